@@ -2,7 +2,8 @@
 ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 .DEFAULT_GOAL := build
 .PHONY: build image demo test race lint integration verify pulsar-image bench bench-vs-pulsar clean
-RACE ?= ./tableview/... ./topics $(addprefix ./internal/,connect history leader mover pages reporter source web)
+RACE ?= ./tableview/... ./topics $(addprefix ./internal/,control/leader control/mover model/history ui/dashboard) \
+	$(addprefix ./internal/pulsar/,connect reporter source webclient)
 RELEASE ?= $(or $(shell git -C $(ROOT) describe --tags --always --dirty 2>/dev/null),unknown)
 
 build: ## the program: bin/ballast, one static file
@@ -43,7 +44,7 @@ bench: ## benchmarks, with allocations
 	cd $(ROOT) && go test -run '^$$' -bench . -benchmem ./...
 
 bench-vs-pulsar: ## beside Pulsar's own classes: a table of ratios; needs a JDK 17 and Maven
-	cd $(ROOT) && go run ./internal/bench $(ARGS)
+	cd $(ROOT) && go run ./internal/sim/bench $(ARGS)
 
 clean: ## removes what was built here
 	cd $(ROOT) && rm -rf bin && go clean -testcache

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast"
-	"github.com/ballast-lb/ballast/internal/simulate"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
 // TestExample: the example gets moves with their reasons from a cluster that is uneven.

@@ -115,7 +115,7 @@ func TestExampleOfAdding(t *testing.T) {
 // TestArchitecture: the page names every internal package and, with its reason, every module that the program needs.
 func TestArchitecture(t *testing.T) {
 	page := read(t, "architecture.md")
-	packages, err := filepath.Glob("../internal/*")
+	packages, err := filepath.Glob("../internal/*/*")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -200,7 +200,7 @@ func registered[T any](list []balance.Entry[T], name string) bool {
 
 // TestAdvice: the page has the codes of package advise and no others.
 func TestAdvice(t *testing.T) {
-	files, err := filepath.Glob("../internal/advise/*.go")
+	files, err := filepath.Glob("../internal/model/advise/*.go")
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)
 	}

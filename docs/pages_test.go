@@ -16,7 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/split"
+	"github.com/ballast-lb/ballast/internal/model/split"
 	"github.com/ballast-lb/ballast/modular"
 	"github.com/ballast-lb/ballast/simple"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/benchstate"
+	"github.com/ballast-lb/ballast/internal/sim/benchstate"
 )
 
 var sizes = [][2]int{{10, 1000}, {100, 10_000}, {1000, 100_000}}

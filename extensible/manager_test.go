@@ -12,8 +12,8 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/benchstate"
-	"github.com/ballast-lb/ballast/internal/jsonfloat"
+	"github.com/ballast-lb/ballast/internal/sim/benchstate"
+	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 )
 
 func TestRecord(t *testing.T) {

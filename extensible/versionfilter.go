@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/semver"
+	"github.com/ballast-lb/ballast/internal/util/semver"
 )
 
 // BrokerVersionFilter keeps brokers of the latest version, if preferLaterVersions is set. From Pulsar 5 on builds

@@ -7,7 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/advise"
+	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 

@@ -17,8 +17,8 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/integration/harness"
-	"github.com/ballast-lb/ballast/internal/admin"
-	diagnose "github.com/ballast-lb/ballast/internal/doctor"
+	diagnose "github.com/ballast-lb/ballast/internal/ops/doctor"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 )
 
 // secured is a cluster that authenticates and authorizes, with what its clients need.

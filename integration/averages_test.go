@@ -10,15 +10,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/cluster"
-	"github.com/ballast-lb/ballast/internal/source"
-	"github.com/ballast-lb/ballast/internal/web"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 
 	config "github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/integration/harness"
-	"github.com/ballast-lb/ballast/internal/admin"
-	"github.com/ballast-lb/ballast/internal/monitor"
-	"github.com/ballast-lb/ballast/internal/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
+	"github.com/ballast-lb/ballast/internal/ui/loadtable"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -49,7 +49,7 @@ type average struct {
 	Samples int32
 }
 
-func ratesOf(r *monitor.Rates) [4]float64 {
+func ratesOf(r *loadtable.Rates) [4]float64 {
 	return [4]float64{float64(r.MsgRateIn), float64(r.MsgRateOut), float64(r.MsgThroughputIn), float64(r.MsgThroughputOut)}
 }
 
@@ -73,7 +73,7 @@ const (
 // governs does, and remembers what they are from.
 func (i *inspected) averages(t *testing.T) {
 	quiet := slog.New(slog.DiscardHandler)
-	rest, err := admin.New(web.Options{URLs: []string{i.c.AdminURL()}, Logger: quiet})
+	rest, err := admin.New(webclient.Options{URLs: []string{i.c.AdminURL()}, Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,8 +15,8 @@ import (
 
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/manager"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/ops/migrate"
 )
 
 // into runs ballast, decodes what it prints as JSON, and gives its exit code.
@@ -32,14 +32,14 @@ func into(t *testing.T, c *harness.Cluster, out any, args ...string) int {
 // shown is what `ballast manager show -o json` prints.
 type shown struct {
 	Leader   string
-	Runs     []manager.Kind
+	Runs     []migrate.Kind
 	Dynamic  *string
-	Brokers  []manager.Broker
-	Findings []manager.Finding
+	Brokers  []migrate.Broker
+	Findings []migrate.Finding
 }
 
 // runsAll checks that every broker is found to run one load manager.
-func runsAll(t *testing.T, c *harness.Cluster, want manager.Kind) shown {
+func runsAll(t *testing.T, c *harness.Cluster, want migrate.Kind) shown {
 	t.Helper()
 	var s shown
 	if code := into(t, c, &s, "manager", "show"); code != 0 {
@@ -58,11 +58,11 @@ func runsAll(t *testing.T, c *harness.Cluster, want manager.Kind) shown {
 
 // switchResult is what `ballast manager switch -o json` prints.
 type switchResult struct {
-	manager.Check
+	migrate.Check
 	Executed, Verified bool
 	TopicsLookedUp     int
 	Millis             int64
-	Unverified         []manager.Finding
+	Unverified         []migrate.Finding
 }
 
 // One load manager to the other at run time: planned first, done with --execute, verified on every broker while
@@ -72,10 +72,10 @@ func TestManagerSwitch(t *testing.T) {
 	full(t)
 	for _, x := range []struct {
 		begin      harness.Manager
-		from, to   manager.Kind
+		from, to   migrate.Kind
 		fromReport string
-	}{{harness.Modular, manager.Modular, manager.Simple, `"loadReportType":"LoadReport"`},
-		{harness.Simple, manager.Simple, manager.Modular, `"loadReportType":"LocalBrokerData"`}} {
+	}{{harness.Modular, migrate.Modular, migrate.Simple, `"loadReportType":"LoadReport"`},
+		{harness.Simple, migrate.Simple, migrate.Modular, `"loadReportType":"LocalBrokerData"`}} {
 		t.Run(fmt.Sprintf("%v to %v", x.from, x.to), func(t *testing.T) {
 			// statistics come often: topics to look up are taken from them
 			c := alone(t, harness.Options{Manager: x.begin, Conf: quickReports()})
@@ -105,7 +105,7 @@ func alone(t *testing.T, options harness.Options) *harness.Cluster {
 	return c
 }
 
-func testSwitch(t *testing.T, c *harness.Cluster, from, to manager.Kind, report string) {
+func testSwitch(t *testing.T, c *harness.Cluster, from, to migrate.Kind, report string) {
 	ns := c.CreateNamespace(t, 8)
 	layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), Rate: 100, Seed: 1})
 	load := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{})
@@ -123,7 +123,7 @@ func testSwitch(t *testing.T, c *harness.Cluster, from, to manager.Kind, report 
 		t.Errorf("a fresh cluster: %+v", before)
 	}
 	for _, name := range []string{"extensible", "org.example.NoSuchManager"} {
-		var check manager.Check
+		var check migrate.Check
 		if code := into(t, c, &check, "manager", "check", name); code != 2 || !check.Refused {
 			t.Errorf("check %s: exit code %d, %+v", name, code, check)
 		}
@@ -148,7 +148,7 @@ func testSwitch(t *testing.T, c *harness.Cluster, from, to manager.Kind, report 
 	var refused switchResult
 	if code := into(t, c, &refused, "manager", "switch", string(from), "--execute"); code != 1 || !refused.Refused ||
 		refused.Executed ||
-		refused.Findings[0].Why.Code != manager.RanIt.ID {
+		refused.Findings[0].Why.Code != migrate.RanIt.ID {
 		t.Fatalf("back without a restart: exit code %d, %+v", code, refused)
 	}
 	runsAll(t, c, to)
@@ -158,7 +158,7 @@ func testSwitch(t *testing.T, c *harness.Cluster, from, to manager.Kind, report 
 }
 
 // switched switches to a load manager, and checks on every broker that it runs.
-func switched(t *testing.T, c *harness.Cluster, to manager.Kind, report string) {
+func switched(t *testing.T, c *harness.Cluster, to migrate.Kind, report string) {
 	t.Helper()
 	var done switchResult
 	begun, why := time.Now(), "a test switches to "+string(to)
@@ -189,8 +189,8 @@ func switched(t *testing.T, c *harness.Cluster, to manager.Kind, report string) 
 }
 
 // switchRecorded checks that the decision log says who switched from what to what and why, and what came of it.
-func switchRecorded(t *testing.T, c *harness.Cluster, begun time.Time, from []manager.Kind,
-	to manager.Kind, why string) {
+func switchRecorded(t *testing.T, c *harness.Cluster, begun time.Time, from []migrate.Kind,
+	to migrate.Kind, why string) {
 	t.Helper()
 	records := decisions(t, c, begun)
 	if len(records) != 2 {

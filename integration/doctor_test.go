@@ -16,7 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ballast-lb/ballast/integration/harness"
-	diagnose "github.com/ballast-lb/ballast/internal/doctor"
+	diagnose "github.com/ballast-lb/ballast/internal/ops/doctor"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )

@@ -16,8 +16,8 @@ import (
 
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
-	"github.com/ballast-lb/ballast/internal/manager"
-	"github.com/ballast-lb/ballast/internal/monitor"
+	"github.com/ballast-lb/ballast/internal/ops/migrate"
+	"github.com/ballast-lb/ballast/internal/ui/loadtable"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -109,7 +109,7 @@ func (i *inspected) report(t *testing.T) {
 
 // shownBundles is what `ballast bundles -o json` prints.
 type shownBundles struct {
-	Bundles []monitor.Bundle
+	Bundles []loadtable.Bundle
 	Notes   []string
 }
 
@@ -157,7 +157,7 @@ func (i *inspected) bundles(t *testing.T) {
 		}
 		for _, x := range []struct {
 			name  string
-			shown *monitor.Average
+			shown *loadtable.Average
 			want  *average
 		}{{"short", b.Short, kept.average(shortSamples)}, {"long", b.Long, kept.average(longSamples)}} {
 			if err := near(ratesOf(&x.shown.Rates), x.want.rates, 1e-9); err != nil || x.shown.Samples != x.want.Samples {
@@ -241,7 +241,7 @@ func during[T any](read func() (T, error), do func()) (all []T, err error) {
 func (i *inspected) brokers(t *testing.T) {
 	var shown struct {
 		Leader  string
-		Brokers []monitor.Broker
+		Brokers []loadtable.Broker
 		Notes   []string
 	}
 	if code := into(t, i.c, &shown, "brokers"); code != 0 || len(shown.Notes) > 0 {
@@ -308,13 +308,13 @@ func (i *inspected) brokers(t *testing.T) {
 // migration: every broker is restarted once, the leader last, and the exit code
 // says whether something is to be done first.
 func (i *inspected) migration(t *testing.T) {
-	var m manager.Migration
+	var m migrate.Migration
 	code := into(t, i.c, &m, "migrate", "plan")
-	if len(m.From) != 1 || m.From[0] != manager.Modular || m.To != manager.Extensible || m.Done || len(m.Brokers) != 3 {
+	if len(m.From) != 1 || m.From[0] != migrate.Modular || m.To != migrate.Extensible || m.Done || len(m.Brokers) != 3 {
 		t.Errorf("%+v", m)
 	}
 	if want := map[bool]int{true: 0, false: 2}[m.Ready]; code != want ||
-		m.Ready == manager.Worst(m.Findings, manager.First) {
+		m.Ready == migrate.Worst(m.Findings, migrate.First) {
 		t.Errorf("ready %v, exit code %d, findings %+v", m.Ready, code, m.Findings)
 	}
 	leader, err := i.c.Leader(t.Context())
@@ -348,10 +348,10 @@ func (i *inspected) migration(t *testing.T) {
 			t.Error(err)
 		}
 	}()
-	var blocked manager.Migration
+	var blocked migrate.Migration
 	if code := into(t, i.c, &blocked, "migrate", "plan"); code != 2 || blocked.Ready ||
-		!slices.ContainsFunc(blocked.Findings, func(f manager.Finding) bool {
-			return f.Severity == manager.First && f.Why.Code == manager.DynamicShedder.ID
+		!slices.ContainsFunc(blocked.Findings, func(f migrate.Finding) bool {
+			return f.Severity == migrate.First && f.Why.Code == migrate.DynamicShedder.ID
 		}) {
 		t.Errorf("with a dynamic shedding strategy: exit code %d, %+v", code, blocked.Findings)
 	}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
-	"github.com/ballast-lb/ballast/internal/manager"
+	"github.com/ballast-lb/ballast/internal/ops/migrate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -96,7 +96,7 @@ func TestReportOfAnExtensibleBroker(t *testing.T) {
 		}
 		return errors.Join(errs...)
 	})
-	var m manager.Migration
+	var m migrate.Migration
 	if code := into(t, c, &m, "migrate", "plan"); !m.Done || len(m.Steps) > 0 ||
 		code != map[bool]int{true: 0, false: 2}[m.Ready] {
 		t.Errorf("a plan of what is done already: exit code %d, %+v", code, m)
@@ -126,7 +126,7 @@ func rebuiltReport(document string, b *harness.Broker, ns string, owners map[str
 	}
 	said := map[string]string{"loadManagerClassName": d.LoadManagerClassName, "brokerVersionString": d.BrokerVersionString,
 		"webServiceUrl": d.WebServiceURL, "pulsarServiceUrl": d.PulsarServiceURL}
-	want := map[string]string{"loadManagerClassName": manager.Extensible.Class(), "brokerVersionString": harness.Version(),
+	want := map[string]string{"loadManagerClassName": migrate.Extensible.Class(), "brokerVersionString": harness.Version(),
 		"webServiceUrl": b.AdminURL(), "pulsarServiceUrl": b.ServiceURL()}
 	if !maps.Equal(said, want) {
 		return fmt.Errorf("it says %v, want %v", said, want)

@@ -18,14 +18,14 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	defaults "github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/integration/harness"
-	"github.com/ballast-lb/ballast/internal/admin"
-	"github.com/ballast-lb/ballast/internal/cluster"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/guard"
-	"github.com/ballast-lb/ballast/internal/leader"
-	"github.com/ballast-lb/ballast/internal/mover"
-	"github.com/ballast-lb/ballast/internal/source"
-	"github.com/ballast-lb/ballast/internal/web"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/control/mover"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -249,7 +249,7 @@ func (f fixed) Record(st balance.State, _ plan.Decision, _ int64) balance.State 
 func govern(t *testing.T, c *harness.Cluster, name string, review bool, plan fixed) (stop func()) {
 	t.Helper()
 	quiet := slog.New(slog.DiscardHandler)
-	rest, err := admin.New(web.Options{URLs: []string{c.AdminURL()}, Logger: quiet})
+	rest, err := admin.New(webclient.Options{URLs: []string{c.AdminURL()}, Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}

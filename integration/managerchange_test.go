@@ -9,7 +9,7 @@ import (
 
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
-	"github.com/ballast-lb/ballast/internal/manager"
+	"github.com/ballast-lb/ballast/internal/ops/migrate"
 )
 
 // The brokers of a Modular cluster are restarted one by one with the Extensible load manager. Ballast follows it all
@@ -36,7 +36,7 @@ func TestManagerChange(t *testing.T) {
 		}
 		b.RunManager(t, harness.Extensible)
 	}
-	runsAll(t, c, manager.Extensible)
+	runsAll(t, c, migrate.Extensible)
 	if code := p.wait(t); code != 1 {
 		t.Errorf("exit code %d", code)
 	}

@@ -20,13 +20,13 @@ import (
 	config "github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
-	"github.com/ballast-lb/ballast/internal/admin"
-	"github.com/ballast-lb/ballast/internal/cluster"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/reporter"
-	"github.com/ballast-lb/ballast/internal/simulate"
-	"github.com/ballast-lb/ballast/internal/source"
-	"github.com/ballast-lb/ballast/internal/web"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/modular"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -214,7 +214,7 @@ func TestRestartOnModular(t *testing.T) {
 	load := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{Size: 2000})
 	load.AwaitFlow(t)
 	quiet := slog.New(slog.DiscardHandler)
-	rest, err := admin.New(web.Options{URLs: []string{c.AdminURL()}, Logger: quiet})
+	rest, err := admin.New(webclient.Options{URLs: []string{c.AdminURL()}, Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}

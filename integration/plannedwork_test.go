@@ -13,7 +13,7 @@ import (
 
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
-	"github.com/ballast-lb/ballast/internal/engine"
+	"github.com/ballast-lb/ballast/internal/control/engine"
 )
 
 // done is what an operator's command prints with -o json, as far as tests look at it.

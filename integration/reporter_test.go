@@ -18,8 +18,8 @@ import (
 
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
-	"github.com/ballast-lb/ballast/internal/admin"
-	"github.com/ballast-lb/ballast/internal/web"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -116,7 +116,7 @@ func TestReporter(t *testing.T) {
 // or others have them where it is not there.
 func apart(t *testing.T, c *harness.Cluster, broker *harness.Broker, names ...string) {
 	t.Helper()
-	rest, err := admin.New(web.Options{URLs: []string{c.AdminURL()}, Logger: slog.New(slog.DiscardHandler)})
+	rest, err := admin.New(webclient.Options{URLs: []string{c.AdminURL()}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/integration/harness"
-	"github.com/ballast-lb/ballast/internal/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 

@@ -10,13 +10,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/cluster"
-	"github.com/ballast-lb/ballast/internal/web"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 
 	config "github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/integration/harness"
-	"github.com/ballast-lb/ballast/internal/admin"
-	"github.com/ballast-lb/ballast/internal/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -54,7 +54,7 @@ func (c haunted) LoadReport(ctx context.Context, id string) (event.BrokerReport,
 // crashed is taken back by the next one when that broker is gone.
 func afterACrash(t *testing.T, c *harness.Cluster) {
 	running := conf(t, c)
-	rest, err := admin.New(web.Options{URLs: []string{c.AdminURL()}, Logger: slog.New(slog.DiscardHandler)})
+	rest, err := admin.New(webclient.Options{URLs: []string{c.AdminURL()}, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}

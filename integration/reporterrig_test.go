@@ -14,11 +14,11 @@ import (
 
 	config "github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/integration/harness"
-	"github.com/ballast-lb/ballast/internal/admin"
-	"github.com/ballast-lb/ballast/internal/cluster"
-	"github.com/ballast-lb/ballast/internal/leader"
-	"github.com/ballast-lb/ballast/internal/reporter"
-	"github.com/ballast-lb/ballast/internal/web"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -130,7 +130,7 @@ type reporting struct {
 
 func report(t *testing.T, c *harness.Cluster, addresses map[string]string) *reporting {
 	t.Helper()
-	a, err := admin.New(web.Options{URLs: []string{c.AdminURL()}, Addresses: addresses,
+	a, err := admin.New(webclient.Options{URLs: []string{c.AdminURL()}, Addresses: addresses,
 		Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)

@@ -19,8 +19,8 @@ import (
 
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
-	diagnose "github.com/ballast-lb/ballast/internal/doctor"
-	"github.com/ballast-lb/ballast/internal/engine"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	diagnose "github.com/ballast-lb/ballast/internal/ops/doctor"
 )
 
 // everywhere are the arguments with which a program reaches all brokers, so that any of them may die.

@@ -19,9 +19,9 @@ import (
 
 	defaults "github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/integration/harness"
-	"github.com/ballast-lb/ballast/internal/alarm"
-	conn "github.com/ballast-lb/ballast/internal/connect"
-	"github.com/ballast-lb/ballast/internal/pages"
+	conn "github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/ui/alerts"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 )
 
 // asSpeaker makes the tests' own binary a process that posts what it reads, a trouble a line, if it is its turn. Its
@@ -37,7 +37,7 @@ func speak() {
 		os.Exit(1)
 	}
 	turn, lines := c.Speaker(), bufio.NewScanner(os.Stdin)
-	hook := &alarm.Webhook{URL: os.Args[3], Client: http.DefaultClient, Logger: logger,
+	hook := &alerts.Webhook{URL: os.Args[3], Client: http.DefaultClient, Logger: logger,
 		Turn: func(ctx context.Context) error {
 			err := turn(ctx)
 			logger.Info("asked", "mine", err == nil, "error", err)
@@ -45,11 +45,11 @@ func speak() {
 		}}
 	next := make(chan struct{})
 	close(next)
-	err = hook.Run(context.Background(), func() (pages.Now, <-chan struct{}) {
+	err = hook.Run(context.Background(), func() (dashboard.Now, <-chan struct{}) {
 		if !lines.Scan() {
 			os.Exit(0)
 		}
-		return pages.Now{Mode: "advise", At: time.Now().UnixMilli(), Review: lines.Text(), Verdict: lines.Text()}, next
+		return dashboard.Now{Mode: "advise", At: time.Now().UnixMilli(), Review: lines.Text(), Verdict: lines.Text()}, next
 	})
 	logger.Error("the webhook ended", "error", err)
 	os.Exit(1)

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/source"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
 
 	"github.com/google/go-cmp/cmp"
 

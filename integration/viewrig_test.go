@@ -15,22 +15,22 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/source"
-	"github.com/ballast-lb/ballast/internal/web"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 
 	client "github.com/apache/pulsar-client-go/pulsar"
 	clientlog "github.com/apache/pulsar-client-go/pulsar/log"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ballast-lb/ballast/integration/harness"
-	"github.com/ballast-lb/ballast/internal/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 )
 
 // follow runs Ballast's views of a cluster in this process.
 func follow(t *testing.T, c *harness.Cluster) *source.Published {
 	t.Helper()
 	quiet := slog.New(slog.DiscardHandler)
-	rest, err := admin.New(web.Options{URLs: []string{c.AdminURL()}, Logger: quiet})
+	rest, err := admin.New(webclient.Options{URLs: []string{c.AdminURL()}, Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}

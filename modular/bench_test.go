@@ -6,7 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/benchstate"
+	"github.com/ballast-lb/ballast/internal/sim/benchstate"
 	"github.com/ballast-lb/ballast/modular"
 )
 

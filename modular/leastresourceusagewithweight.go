@@ -7,7 +7,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/jsonfloat"
+	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 )
 
 // LeastResourceUsageWithWeight draws among the brokers whose average usage is below the average of the candidates by

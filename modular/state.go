@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/internal/jsonfloat"
+	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 

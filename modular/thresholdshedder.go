@@ -3,7 +3,7 @@ package modular
 import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/jsonfloat"
+	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 )
 
 // ThresholdShedder sheds from every broker whose average usage is loadBalancerBrokerThresholdShedderPercentage or more

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/internal/semver"
+	"github.com/ballast-lb/ballast/internal/util/semver"
 )
 
 // errVersions is wrapped by the error about candidates whose versions cannot be compared.

@@ -9,7 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
-	"github.com/ballast-lb/ballast/internal/jsonfloat"
+	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 

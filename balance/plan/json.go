@@ -3,7 +3,7 @@ package plan
 import (
 	"encoding/json"
 
-	"github.com/ballast-lb/ballast/internal/jsonfloat"
+	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 )
 
 type plainDecision Decision

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/ballast-lb/ballast/internal/jsonfloat"
-	"github.com/ballast-lb/ballast/internal/units"
+	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // Code is a stable reason code with the sentence it stands for. In the sentence {name} is replaced by the number of

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/schedule"
+	"github.com/ballast-lb/ballast/internal/util/schedule"
 )
 
 // checkBallast finds values of Ballast's own settings that make no sense, alone or together.

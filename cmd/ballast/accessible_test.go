@@ -11,8 +11,8 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/pages"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 )
 
 // TestAccessibility runs axe on every page, and on Now in each of its states, in light and in dark.
@@ -72,8 +72,8 @@ type stateOfNow struct {
 
 // statesOfNow serves a cluster whose page can be brought into states that the demonstration passes too quickly.
 func statesOfNow(t *testing.T) (address string, states []stateOfNow) {
-	hub := pages.NewHub(pages.About{Cluster: "prod", Mode: engine.Govern, Instance: "here"})
-	p := &proxy{Handler: pages.Handler(hub, pages.Options{Engine: still{}})}
+	hub := dashboard.NewHub(dashboard.About{Cluster: "prod", Mode: engine.Govern, Instance: "here"})
+	p := &proxy{Handler: dashboard.Handler(hub, dashboard.Options{Engine: still{}})}
 	server := httptest.NewServer(p)
 	t.Cleanup(func() {
 		server.CloseClientConnections()

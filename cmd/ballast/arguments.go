@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ballast-lb/ballast/internal/units"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // What arguments must be, as errors say it.

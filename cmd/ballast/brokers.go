@@ -9,11 +9,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/doctor"
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/monitor"
-	"github.com/ballast-lb/ballast/internal/operate"
-	"github.com/ballast-lb/ballast/internal/units"
+	"github.com/ballast-lb/ballast/internal/ops/doctor"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -40,9 +40,9 @@ dead: they exit with 1 then.`,
 			if output != "table" {
 				return a.encode(output, brokersDocument{Leader: p.Leader, Brokers: rows, Notes: p.Missing(h)})
 			}
-			write := monitor.ShortBrokers
+			write := loadtable.ShortBrokers
 			if a.wide {
-				write = monitor.WriteBrokers
+				write = loadtable.WriteBrokers
 			}
 			a.missed(len(rows), h.Lately)
 			if err := write(a.stdout, rows); err != nil {
@@ -64,9 +64,9 @@ func (a *app) missed(there, lately int) {
 }
 
 type brokersDocument struct {
-	Leader  string           `json:"leader,omitempty"`
-	Brokers []monitor.Broker `json:"brokers"`
-	Notes   []string         `json:"notes,omitempty"` // what is estimated or missing
+	Leader  string             `json:"leader,omitempty"`
+	Brokers []loadtable.Broker `json:"brokers"`
+	Notes   []string           `json:"notes,omitempty"` // what is estimated or missing
 }
 
 // lookFlags are the flags of commands that look at the brokers' load once.

@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/monitor"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ui/loadtable"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -58,9 +58,9 @@ SLA namespaces are left out, unless --all.`,
 				return a.encode(output, bundlesDocument{Bundles: rows, Notes: p.Missing(h)})
 			}
 			if a.wide {
-				err = monitor.WriteBundles(a.stdout, rows)
+				err = loadtable.WriteBundles(a.stdout, rows)
 			} else {
-				err = monitor.ShortBundles(a.stdout, rows, all)
+				err = loadtable.ShortBundles(a.stdout, rows, all)
 			}
 			if err != nil {
 				return err
@@ -71,7 +71,7 @@ SLA namespaces are left out, unless --all.`,
 	}
 	cmd.Flags().StringVar(&f.broker, "broker", "", "only bundles that this broker owns, host:port")
 	cmd.Flags().StringVar(&f.namespace, "namespace", "", "only bundles of this namespace, tenant/namespace")
-	cmd.Flags().StringVar(&f.sort, "sort", "throughput", strings.Join(monitor.SortKeys, ", "))
+	cmd.Flags().StringVar(&f.sort, "sort", "throughput", strings.Join(loadtable.SortKeys, ", "))
 	cmd.Flags().IntVar(&f.limit, "limit", 0, "at most this many; 0 = all (a table has 20 by default)")
 	cmd.Flags().BoolVar(&f.all, "all", false, "the brokers' heartbeat and SLA bundles, too")
 	lookFlags(cmd, &output, &wait)
@@ -79,12 +79,12 @@ SLA namespaces are left out, unless --all.`,
 }
 
 type bundlesDocument struct {
-	Bundles []monitor.Bundle `json:"bundles"`
-	Notes   []string         `json:"notes,omitempty"` // what is estimated or missing
+	Bundles []loadtable.Bundle `json:"bundles"`
+	Notes   []string           `json:"notes,omitempty"` // what is estimated or missing
 }
 
 func (f *bundleFilter) check() error {
-	if err := monitor.SortBundles(nil, f.sort); err != nil {
+	if err := loadtable.SortBundles(nil, f.sort); err != nil {
 		return fmt.Errorf("--sort: %w", err)
 	}
 	if tenant, name, ok := strings.Cut(f.namespace, "/"); f.namespace != "" && (!ok || tenant == "" || name == "") {
@@ -118,12 +118,12 @@ func (f *bundleFilter) none() string {
 const shownBundles = 20
 
 // apply chooses what is shown, and says how many there were.
-func (f *bundleFilter) apply(rows []monitor.Bundle) (shown []monitor.Bundle, all int, err error) {
-	rows = slices.DeleteFunc(rows, func(b monitor.Bundle) bool {
+func (f *bundleFilter) apply(rows []loadtable.Bundle) (shown []loadtable.Bundle, all int, err error) {
+	rows = slices.DeleteFunc(rows, func(b loadtable.Bundle) bool {
 		return f.broker != "" && b.Owner != f.broker || f.namespace != "" && b.Namespace != f.namespace ||
 			!f.all && f.namespace == "" && event.IsBrokerBound(b.Name)
 	})
-	if err := monitor.SortBundles(rows, f.sort); err != nil {
+	if err := loadtable.SortBundles(rows, f.sort); err != nil {
 		return nil, 0, err
 	}
 	all = len(rows)

@@ -9,9 +9,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ballast-lb/ballast/internal/admin"
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/show"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
 // complete lets the shell complete what the cluster has: brokers, bundles and namespaces, and the fixed choices of
@@ -20,7 +20,7 @@ func (a *app) complete(root *cobra.Command) {
 	kinds := map[string]func(context.Context, *admin.Client) ([]string, error){
 		"BROKER": func(ctx context.Context, c *admin.Client) ([]string, error) {
 			ids, err := c.BrokerIDs(ctx)
-			return show.Short(ids), err
+			return terminal.Short(ids), err
 		},
 		"NAMESPACE": func(ctx context.Context, c *admin.Client) ([]string, error) { return c.Namespaces(ctx) },
 		"BUNDLE":    allServed,

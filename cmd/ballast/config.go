@@ -10,8 +10,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/connect"
-	"github.com/ballast-lb/ballast/internal/show"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
 func newConfig(a *app) *cobra.Command {
@@ -100,7 +100,7 @@ func (a *app) configTable(values []settings.Value, problems []settings.Problem) 
 	if len(values) == 0 {
 		fmt.Fprintln(a.stdout, "Every setting has its default.")
 	}
-	w := show.NewTable(a.stdout)
+	w := terminal.NewTable(a.stdout)
 	if len(values) > 0 {
 		fmt.Fprintln(w, "KEY\tFROM\tVALUE")
 	}

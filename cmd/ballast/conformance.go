@@ -5,7 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/internal/conformance"
+	"github.com/ballast-lb/ballast/internal/sim/conformance"
 )
 
 func newConformance(a *app) *cobra.Command {

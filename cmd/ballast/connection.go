@@ -4,8 +4,8 @@ import (
 	"strings"
 
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/rollout"
-	"github.com/ballast-lb/ballast/internal/web"
+	"github.com/ballast-lb/ballast/internal/ops/rollout"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 )
 
 // connection are the flags with which a command in a terminal reaches the cluster that this process does. For a secret
@@ -23,7 +23,7 @@ func connection(l *settings.Layered) string {
 		case v.Key.Secret, strings.HasPrefix(v.Text, "data:"): // the key itself instead of its file
 			out.WriteString(` "$` + strings.ToUpper(strings.ReplaceAll(k.flag, "-", "_")) + `"`)
 		case strings.Contains(v.Text, "://"):
-			out.WriteString(" " + rollout.Quote(web.Plain(v.Text)))
+			out.WriteString(" " + rollout.Quote(webclient.Plain(v.Text)))
 		default:
 			out.WriteString(" " + rollout.Quote(v.Text))
 		}

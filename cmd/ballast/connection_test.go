@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 )
 
 // Commands that a page shows reach the cluster of the process that serves it, and tell no secret.

@@ -14,7 +14,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 )
 
 // contexts is the configuration file of pulsarctl: clusters, and how to authenticate at each.

@@ -17,13 +17,13 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/connect"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/leader"
-	"github.com/ballast-lb/ballast/internal/pages"
-	"github.com/ballast-lb/ballast/internal/simulate"
-	"github.com/ballast-lb/ballast/internal/simulate/wire"
-	"github.com/ballast-lb/ballast/internal/units"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/internal/sim/wire"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 type demoOptions struct {
@@ -205,8 +205,8 @@ func (d *demo) drive(ctx context.Context) error {
 var errDemoOver = fmt.Errorf("the demonstration is over: %w", context.Canceled)
 
 // follow tells what is done, and in the end how even the cluster has become.
-func (d *demo) follow(ctx context.Context, h *pages.Hub) error {
-	var first, told pages.Now
+func (d *demo) follow(ctx context.Context, h *dashboard.Hub) error {
+	var first, told dashboard.Now
 	var seen <-chan time.Time // ends the look at the uneven cluster
 	for quiet := 0; ; {
 		now, changed := h.Latest()
@@ -255,11 +255,11 @@ func (d *demo) follow(ctx context.Context, h *pages.Hub) error {
 }
 
 // summary says how even the cluster was and is.
-func (d *demo) summary(before, after *pages.Now) {
+func (d *demo) summary(before, after *dashboard.Now) {
 	fmt.Fprintf(d.out, "\n%-16s %-34s after\n", "", "before")
 	for _, was := range before.Brokers {
 		is := was
-		if at := slices.IndexFunc(after.Brokers, func(b pages.Broker) bool { return b.Name == was.Name }); at >= 0 {
+		if at := slices.IndexFunc(after.Brokers, func(b dashboard.Broker) bool { return b.Name == was.Name }); at >= 0 {
 			is = after.Brokers[at]
 		}
 		fmt.Fprintf(d.out, "%-16s %s %s\n", was.Name, bar(was.Load), strings.TrimRight(bar(is.Load), " "))
@@ -276,14 +276,14 @@ func bar(load float64) string {
 }
 
 // hurts are the buttons of the page that do something to the cluster.
-func (d *demo) hurts() []pages.Deed {
+func (d *demo) hurts() []dashboard.Deed {
 	on := func(f func(*simulate.Cluster) error) func(context.Context) error {
 		return func(ctx context.Context) (err error) {
 			return cmp.Or(d.cluster.With(ctx, func(c *simulate.Cluster) { err = f(c) }), err)
 		}
 	}
 	victim := simulate.DemoBroker(2)
-	return []pages.Deed{
+	return []dashboard.Deed{
 		{Name: "Kill " + victim, Do: on(func(c *simulate.Cluster) error { return c.Kill(victim) })},
 		{Name: "Start it again", Do: on(func(c *simulate.Cluster) error { return c.Restart(victim) })},
 		{

@@ -11,10 +11,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/internal/doctor"
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/show"
-	"github.com/ballast-lb/ballast/internal/units"
+	"github.com/ballast-lb/ballast/internal/ops/doctor"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 func newDoctor(a *app) *cobra.Command {
@@ -97,7 +97,7 @@ func printDiagnosis(w io.Writer, d *diagnosis) {
 	slices.SortStableFunc(list, func(a, b doctor.Finding) int {
 		return cmp.Compare(urgency(a.Severity), urgency(b.Severity))
 	})
-	t := show.NewTable(w)
+	t := terminal.NewTable(w)
 	for _, f := range list {
 		why := f.Why.Readable()
 		if f.Severity != doctor.OK {

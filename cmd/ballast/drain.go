@@ -11,12 +11,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/drain"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/leader"
-	"github.com/ballast-lb/ballast/internal/operate"
-	"github.com/ballast-lb/ballast/internal/show"
-	"github.com/ballast-lb/ballast/internal/units"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 func newDrain(a *app) *cobra.Command {
@@ -113,10 +113,10 @@ func (a *app) drainPlan(ctx context.Context, o operation, d operate.Drain) error
 			p.Decisions[i].Why.Text += "; " + o.Why().String()
 		}
 		if o.output == "table" && len(p.Decisions) > 0 {
-			n := show.NamesOf(snap)
+			n := terminal.NamesOf(snap)
 			fmt.Fprintf(a.stdout, "%s would leave %s (%s).\n\n", units.Count(len(p.Decisions), "bundle"), n.Short(id),
-				show.Total(p.Decisions))
-			show.Brokers(a.stdout, n, snap, p.Decisions, 8)
+				terminal.Total(p.Decisions))
+			terminal.Brokers(a.stdout, n, snap, p.Decisions, 8)
 			fmt.Fprintln(a.stdout)
 		}
 		l.Warnings = p.Hot

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/simulate"
-	"github.com/ballast-lb/ballast/internal/simulate/wire"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/internal/sim/wire"
 )
 
 // program makes the program run as a process of its own, with an environment beside that of the test. It is the test's

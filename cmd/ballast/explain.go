@@ -9,11 +9,11 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/leader"
-	"github.com/ballast-lb/ballast/internal/story"
-	"github.com/ballast-lb/ballast/internal/units"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ui/logtext"
+	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -21,7 +21,7 @@ import (
 func newExplain(a *app) *cobra.Command {
 	var since, output string
 	var all bool
-	var filter story.Filter
+	var filter logtext.Filter
 	cmd := &cobra.Command{
 		Use:   "explain BUNDLE|TOPIC|BROKER|CYCLE",
 		Short: "Tell why a bundle moved or did not, what a broker gave and took, or what a cycle did",
@@ -34,7 +34,7 @@ what was held back or passed over and why, what came of it. Of a broker it shows
 				return err
 			}
 			if topic, _ := event.Topic(args[0]); topic == "" {
-				if filter, err = story.ParseSubject(args[0]); err != nil {
+				if filter, err = logtext.ParseSubject(args[0]); err != nil {
 					return err
 				}
 			}
@@ -60,7 +60,7 @@ type explained struct {
 	Story   []string `json:"story"`
 }
 
-func (a *app) explain(ctx context.Context, subject string, f story.Filter, output string, whole bool) error {
+func (a *app) explain(ctx context.Context, subject string, f logtext.Filter, output string, whole bool) error {
 	s, err := a.connect(ctx)
 	if err != nil {
 		return err
@@ -88,7 +88,7 @@ func (a *app) explain(ctx context.Context, subject string, f story.Filter, outpu
 			return err
 		}
 	}
-	lines := story.Explain(records, f)
+	lines := logtext.Explain(records, f)
 	if output != "table" {
 		return a.encode(output, explained{subject, lines})
 	}
@@ -104,7 +104,7 @@ func (a *app) explain(ctx context.Context, subject string, f story.Filter, outpu
 }
 
 // exists is an error about a subject that neither the decision log nor the cluster knows.
-func (a *app) exists(ctx context.Context, s *session, f story.Filter, records []engine.Record) error {
+func (a *app) exists(ctx context.Context, s *session, f logtext.Filter, records []engine.Record) error {
 	switch {
 	case f.Bundle != "":
 		_, err := s.Bundle(ctx, f.Bundle)

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ballast-lb/ballast/internal/show"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
 // usage is what stands below a command's sentences. Flags that all commands have stand in "ballast options" alone.
@@ -40,7 +40,8 @@ sources win: defaults, the cluster's runtime configuration, the current context 
 environment (BALLAST_...), flags. "ballast config" shows every setting and where it comes from.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := fmt.Fprintf(a.stdout, "%s\n\n%s", show.Fold(cmd.Long), cmd.Root().PersistentFlags().FlagUsagesWrapped(100))
+			_, err := fmt.Fprintf(a.stdout, "%s\n\n%s", terminal.Fold(cmd.Long),
+				cmd.Root().PersistentFlags().FlagUsagesWrapped(100))
 			return err
 		},
 	}
@@ -55,7 +56,7 @@ func init() {
 		}
 		return strings.TrimRight(c.LocalNonPersistentFlags().FlagUsagesWrapped(100), "\n")
 	})
-	cobra.AddTemplateFunc("fold", show.Fold)
+	cobra.AddTemplateFunc("fold", terminal.Fold)
 }
 
 // addHelp gives every command its examples, and the help its form.

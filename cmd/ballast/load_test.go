@@ -7,23 +7,23 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/admin"
-	"github.com/ballast-lb/ballast/internal/connect"
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/manager"
-	"github.com/ballast-lb/ballast/internal/web"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ops/migrate"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // TestNoReport: a broker that gives no load report is shown with why.
 func TestNoReport(t *testing.T) {
-	for _, kind := range []manager.Kind{manager.Modular, manager.Simple} {
+	for _, kind := range []migrate.Kind{migrate.Modular, migrate.Simple} {
 		m, url := newManaged(t, kind)
 		m.refused = "/admin/v2/broker-stats/load-report"
 		id := strings.TrimPrefix(url, "http://")
 		m.extra["/admin/v2/clusters"], m.extra["/admin/v2/brokers/c"] = `["c"]`, `["`+id+`"]`
 		m.extra["/admin/v2/brokers/c/"+id+"/ownedNamespaces"] = `{}`
-		c, err := admin.New(web.Options{URLs: []string{url}})
+		c, err := admin.New(webclient.Options{URLs: []string{url}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -41,14 +41,14 @@ func TestNoReport(t *testing.T) {
 
 // TestReportOfAnother: what answers at a broker's address and is another broker is not shown as that broker.
 func TestReportOfAnother(t *testing.T) {
-	m, url := newManaged(t, manager.Modular)
+	m, url := newManaged(t, migrate.Modular)
 	id := strings.TrimPrefix(url, "http://")
-	report, err := event.Decode[event.LocalBrokerData]([]byte(m.reports[manager.Modular]))
+	report, err := event.Decode[event.LocalBrokerData]([]byte(m.reports[migrate.Modular]))
 	if err != nil {
 		t.Fatal(err)
 	}
 	report.WebServiceURL = "http://" + id
-	m.reports[manager.Modular] = string(mustJSON(report))
+	m.reports[migrate.Modular] = string(mustJSON(report))
 	m.extra["/admin/v2/brokers"] = `["a:8080","` + id + `"]`
 	with := []string{"--admin-service-url", url, "--set", "ballastBrokerAddresses=a:8080=" + id}
 	fails(t, nil, append([]string{"report", "a:8080"}, with...), "a:8080", "is that of "+id, "ballastBrokerAddresses",

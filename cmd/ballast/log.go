@@ -13,16 +13,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/leader"
-	"github.com/ballast-lb/ballast/internal/show"
-	"github.com/ballast-lb/ballast/internal/story"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/ui/logtext"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/topics"
 )
 
 // logOptions say what ballast log shows.
 type logOptions struct {
-	filter story.Filter
+	filter logtext.Filter
 	kinds  []string
 	since  string
 	follow bool
@@ -141,7 +141,7 @@ func (a *app) showLog(ctx context.Context, o logOptions) error {
 type logPrinter struct {
 	out   io.Writer
 	json  bool
-	table *show.Table
+	table *terminal.Table
 	begun bool
 
 	last  leader.Stored // is not printed yet: what follows may say the same
@@ -180,14 +180,14 @@ func (p *logPrinter) line() {
 	}
 	p.times = 0
 	if p.table == nil {
-		p.table = show.NewTable(p.out)
+		p.table = terminal.NewTable(p.out)
 	}
 	if !p.begun {
 		fmt.Fprintln(p.table, "TIME\tCYCLE\tKIND\tWHAT")
 		p.begun = true
 	}
 	fmt.Fprintf(p.table, "%s\t%s\t%s\t%s%s\n", time.UnixMilli(r.At).UTC().Format("01-02 15:04:05"), orDash(r.Cycle),
-		r.Kind, story.Line(r.Record), times)
+		r.Kind, logtext.Line(r.Record), times)
 }
 
 func (p *logPrinter) flush() {

@@ -6,14 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ballast-lb/ballast/internal/manager"
-	"github.com/ballast-lb/ballast/internal/monitor"
+	"github.com/ballast-lb/ballast/internal/ops/migrate"
+	"github.com/ballast-lb/ballast/internal/ui/loadtable"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // TestReport: the report of a Modular or a Simple broker is what it answers.
 func TestReport(t *testing.T) {
-	for _, kind := range []manager.Kind{manager.Modular, manager.Simple} {
+	for _, kind := range []migrate.Kind{migrate.Modular, migrate.Simple} {
 		m, url := newManaged(t, kind)
 		id := strings.TrimPrefix(url, "http://")
 		stdout, stderr, code := ballast(t, nil, "report", id, "--admin-service-url", url)
@@ -33,9 +33,9 @@ func TestReport(t *testing.T) {
 
 // TestBrokersAndBundles: what a Modular broker's report says, with blanks where nobody knows.
 func TestBrokersAndBundles(t *testing.T) {
-	m, url := newManaged(t, manager.Modular)
+	m, url := newManaged(t, migrate.Modular)
 	id := strings.TrimPrefix(url, "http://")
-	report, err := event.Decode[event.LocalBrokerData]([]byte(m.reports[manager.Modular]))
+	report, err := event.Decode[event.LocalBrokerData]([]byte(m.reports[migrate.Modular]))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestBrokersAndBundles(t *testing.T) {
 		*b.Topics != report.NumTopics || b.Short != nil || len(brokers.Notes) == 0 {
 		t.Errorf("%s", stdout)
 	}
-	list := func(args ...string) []monitor.Bundle {
+	list := func(args ...string) []loadtable.Bundle {
 		t.Helper()
 		var doc bundlesDocument
 		stdout, stderr, code := ballast(t, nil,
@@ -65,7 +65,7 @@ func TestBrokersAndBundles(t *testing.T) {
 	}
 	one := all[0].Namespace
 	if got := list("--namespace", one); len(got) == 0 || slices.ContainsFunc(got,
-		func(b monitor.Bundle) bool { return b.Namespace != one }) {
+		func(b loadtable.Bundle) bool { return b.Namespace != one }) {
 		t.Errorf("of a namespace: %+v", got)
 	}
 	stdout, stderr, code = ballast(t, nil, "bundles", "--namespace", "nope/nope", "--admin-service-url", url)

@@ -133,7 +133,7 @@ func TestConfigSaysWhereValuesComeFrom(t *testing.T) {
 }
 
 func TestConformanceCommand(t *testing.T) {
-	dir := "../../internal/conformance/testdata/"
+	dir := "../../internal/sim/conformance/testdata/"
 	stdout, stderr, code := ballast(t, nil, "conformance", dir+"resource_usage.jsonl.gz", dir+"state_transitions.jsonl.gz")
 	if code != 0 || !regexp.MustCompile(`resource_usage\s+200/200\n`).MatchString(stdout) {
 		t.Errorf("exit code %d: %s%s", code, stdout, stderr)

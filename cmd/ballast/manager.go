@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/manager"
-	"github.com/ballast-lb/ballast/internal/show"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ops/migrate"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
 func newManager(a *app) *cobra.Command {
@@ -44,8 +44,8 @@ where brokers differ and where a value in the metadata store counts instead of b
 				return err
 			}
 			doc := managerDocument{Cluster: c.Name, Leader: c.Leader, Runs: c.Kinds(), Brokers: c.Brokers,
-				Findings: manager.Show(c)}
-			if class, ok := c.Dynamic[manager.Key]; ok {
+				Findings: migrate.Show(c)}
+			if class, ok := c.Dynamic[migrate.Key]; ok {
 				doc.Dynamic = &class
 			}
 			if output != "table" {
@@ -68,10 +68,10 @@ where brokers differ and where a value in the metadata store counts instead of b
 type managerDocument struct {
 	Cluster  string            `json:"cluster"`
 	Leader   string            `json:"leader,omitempty"`
-	Runs     []manager.Kind    `json:"runs"`
+	Runs     []migrate.Kind    `json:"runs"`
 	Dynamic  *string           `json:"dynamic"` // loadManagerClassName in the metadata store, null = none
-	Brokers  []manager.Broker  `json:"brokers"`
-	Findings []manager.Finding `json:"findings,omitempty"`
+	Brokers  []migrate.Broker  `json:"brokers"`
+	Findings []migrate.Finding `json:"findings,omitempty"`
 }
 
 func newManagerCheck(a *app) *cobra.Command {
@@ -95,7 +95,7 @@ Exit code: 0 a switch would work or there is nothing to do, 2 it is refused, 1 a
 			if err != nil {
 				return err
 			}
-			check := manager.CheckSwitch(c, args[0])
+			check := migrate.CheckSwitch(c, args[0])
 			if output != "table" {
 				if err := a.encode(output, check); err != nil {
 					return err
@@ -121,8 +121,8 @@ func oneName(_ *cobra.Command, args []string) error {
 	return notBlank("NAME", args[0], what)
 }
 
-func printAllManagers(w io.Writer, c *manager.Cluster) {
-	t := show.NewTable(w)
+func printAllManagers(w io.Writer, c *migrate.Cluster) {
+	t := terminal.NewTable(w)
 	fmt.Fprintln(t, "BROKER\tLEADS\tVERSION\tRUNS\tLOAD REPORT\tCONFIGURED")
 	for _, b := range c.Brokers {
 		leads, report := "", string(b.Report)
@@ -137,7 +137,7 @@ func printAllManagers(w io.Writer, c *manager.Cluster) {
 	t.Flush()
 }
 
-func printCheck(w io.Writer, c manager.Check) {
+func printCheck(w io.Writer, c migrate.Check) {
 	var from []string
 	for _, k := range c.From {
 		from = append(from, k.String())
@@ -160,12 +160,12 @@ func printCheck(w io.Writer, c manager.Check) {
 }
 
 // printFindings prints findings as a table, nothing when there are none.
-func printFindings(w io.Writer, findings []manager.Finding) {
+func printFindings(w io.Writer, findings []migrate.Finding) {
 	if len(findings) == 0 {
 		return
 	}
 	fmt.Fprintln(w, "\nFindings:")
-	t := show.NewTable(w)
+	t := terminal.NewTable(w)
 	for _, f := range findings {
 		text := f.Why.String()
 		if f.Broker != "" {

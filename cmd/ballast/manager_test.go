@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/ballast-lb/ballast/internal/manager"
+	"github.com/ballast-lb/ballast/internal/ops/migrate"
 )
 
 // managed is a web service of one broker whose load manager can be switched: a dynamic value changes its configuration
@@ -23,16 +23,16 @@ type managed struct {
 	asked   []string // requests that change something
 	extra   map[string]string
 	refused string // a path that is answered with 403
-	reports map[manager.Kind]string
+	reports map[migrate.Kind]string
 }
 
-func newManaged(t *testing.T, kind manager.Kind) (*managed, string) {
+func newManaged(t *testing.T, kind migrate.Kind) (*managed, string) {
 	t.Helper()
 	m := &managed{class: kind.Class(), dynamic: map[string]string{}, extra: map[string]string{},
-		reports: map[manager.Kind]string{}}
-	for k, file := range map[manager.Kind]string{manager.Modular: "modular", manager.Simple: "simple",
-		manager.Extensible: "extensible"} {
-		b, err := os.ReadFile("../../internal/admin/testdata/load-report-" + file + ".json")
+		reports: map[migrate.Kind]string{}}
+	for k, file := range map[migrate.Kind]string{migrate.Modular: "modular", migrate.Simple: "simple",
+		migrate.Extensible: "extensible"} {
+		b, err := os.ReadFile("../../internal/pulsar/admin/testdata/load-report-" + file + ".json")
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -44,7 +44,7 @@ func newManaged(t *testing.T, kind manager.Kind) (*managed, string) {
 }
 
 func (m *managed) effective() string {
-	if v, ok := m.dynamic[manager.Key]; ok {
+	if v, ok := m.dynamic[migrate.Key]; ok {
 		return v
 	}
 	return m.class
@@ -62,7 +62,7 @@ func (m *managed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNoContent)
 		return
 	}
-	runs := manager.OfClass(m.effective())
+	runs := migrate.OfClass(m.effective())
 	answers := map[string]string{
 		"/admin/v2/brokers/configuration/runtime": `{"loadManagerClassName":"` + m.effective() + `","clusterName":"c"}`,
 		"/admin/v2/brokers/configuration/values":  string(mustJSON(m.dynamic)),
@@ -83,7 +83,7 @@ func (m *managed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case !ok:
 		w.WriteHeader(http.StatusNotFound)
 		answer = `{"reason":"not found"}`
-	case r.URL.Path == "/admin/v2/broker-stats/load-report" && runs == manager.Extensible:
+	case r.URL.Path == "/admin/v2/broker-stats/load-report" && runs == migrate.Extensible:
 		w.WriteHeader(http.StatusInternalServerError)
 	}
 	_, _ = w.Write([]byte(answer))
@@ -98,15 +98,15 @@ func mustJSON(v any) []byte {
 }
 
 func TestManagerShow(t *testing.T) {
-	for kind, report := range map[manager.Kind]string{manager.Modular: "LocalBrokerData", manager.Simple: "LoadReport",
-		manager.Extensible: "unsupported"} {
+	for kind, report := range map[migrate.Kind]string{migrate.Modular: "LocalBrokerData", migrate.Simple: "LoadReport",
+		migrate.Extensible: "unsupported"} {
 		_, url := newManaged(t, kind)
 		stdout, stderr, code := ballast(t, nil, "manager", "show", "-o", "json", "--admin-service-url", url)
 		var doc managerDocument
 		if err := json.Unmarshal([]byte(stdout), &doc); err != nil || code != 0 {
 			t.Fatalf("%v: exit %d, %v: %s%s", kind, code, err, stdout, stderr)
 		}
-		if !slices.Equal(doc.Runs, []manager.Kind{kind}) || len(doc.Brokers) != 1 ||
+		if !slices.Equal(doc.Runs, []migrate.Kind{kind}) || len(doc.Brokers) != 1 ||
 			string(doc.Brokers[0].Report) != report || doc.Brokers[0].Configured != kind.Class() ||
 			doc.Leader != doc.Brokers[0].ID || doc.Dynamic != nil {
 			t.Errorf("%v: %+v", kind, doc)
@@ -120,17 +120,17 @@ func TestManagerShow(t *testing.T) {
 
 func TestManagerCheck(t *testing.T) {
 	for _, x := range []struct {
-		runs manager.Kind
+		runs migrate.Kind
 		name string
 		code int
 		text string
 	}{
-		{manager.Modular, "simple", 0, "would work"},
-		{manager.Simple, manager.Modular.Class(), 0, "would work"},
-		{manager.Modular, "modular", 0, "NOTHING_TO_SWITCH"},
-		{manager.Modular, "extensible", exitPlanned, "EXTENSIBLE_NEEDS_RESTART"},
-		{manager.Extensible, "modular", exitPlanned, "EXTENSIBLE_NEEDS_RESTART"},
-		{manager.Modular, "modul", exitPlanned, "MANAGER_NAME_UNKNOWN"},
+		{migrate.Modular, "simple", 0, "would work"},
+		{migrate.Simple, migrate.Modular.Class(), 0, "would work"},
+		{migrate.Modular, "modular", 0, "NOTHING_TO_SWITCH"},
+		{migrate.Modular, "extensible", exitPlanned, "EXTENSIBLE_NEEDS_RESTART"},
+		{migrate.Extensible, "modular", exitPlanned, "EXTENSIBLE_NEEDS_RESTART"},
+		{migrate.Modular, "modul", exitPlanned, "MANAGER_NAME_UNKNOWN"},
 	} {
 		m, url := newManaged(t, x.runs)
 		stdout, stderr, code := ballast(t, nil, "manager", "check", x.name, "--admin-service-url", url)
@@ -147,15 +147,15 @@ func TestManagerCheck(t *testing.T) {
 // needs a cluster with topics, for the lock.
 func TestManagerSwitchPlansFirst(t *testing.T) {
 	for _, x := range []struct {
-		runs manager.Kind
+		runs migrate.Kind
 		args []string
 		code int
 		text string
 	}{
-		{manager.Modular, []string{"simple"}, exitPlanned, "Nothing was changed: --execute does it."},
-		{manager.Modular, []string{"modular", "--execute"}, 0, "has nothing to do"},
-		{manager.Extensible, []string{"modular", "--execute"}, exitError, "EXTENSIBLE_NEEDS_RESTART"},
-		{manager.Modular, []string{"modul", "--execute"}, exitError, "MANAGER_NAME_UNKNOWN"},
+		{migrate.Modular, []string{"simple"}, exitPlanned, "Nothing was changed: --execute does it."},
+		{migrate.Modular, []string{"modular", "--execute"}, 0, "has nothing to do"},
+		{migrate.Extensible, []string{"modular", "--execute"}, exitError, "EXTENSIBLE_NEEDS_RESTART"},
+		{migrate.Modular, []string{"modul", "--execute"}, exitError, "MANAGER_NAME_UNKNOWN"},
 	} {
 		m, url := newManaged(t, x.runs)
 		stdout, stderr, code := ballast(t, nil, append([]string{"manager", "switch", "--admin-service-url", url},
@@ -164,7 +164,7 @@ func TestManagerSwitchPlansFirst(t *testing.T) {
 			t.Errorf("%v, %v: exit %d, changed %v, %s%s", x.runs, x.args, code, m.asked, stdout, stderr)
 		}
 	}
-	m, url := newManaged(t, manager.Modular)
+	m, url := newManaged(t, migrate.Modular)
 	m.extra["/admin/v2/persistent/pulsar/system/ballast-leader/stats"] = `{"publishers":[{}]}`
 	if stdout, _, code := ballast(t, nil, "manager", "switch", "simple", "--execute", "--admin-service-url",
 		url); code != exitError ||

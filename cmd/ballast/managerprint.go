@@ -6,13 +6,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ballast-lb/ballast/internal/manager"
-	"github.com/ballast-lb/ballast/internal/show"
-	"github.com/ballast-lb/ballast/internal/units"
+	"github.com/ballast-lb/ballast/internal/ops/migrate"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // printManagers says what brokers run, those that run the same together.
-func printManagers(w io.Writer, c *manager.Cluster) {
+func printManagers(w io.Writer, c *migrate.Cluster) {
 	type group struct {
 		what string
 		ids  []string
@@ -20,10 +20,10 @@ func printManagers(w io.Writer, c *manager.Cluster) {
 	var groups []group
 	for _, b := range c.Brokers {
 		what := fmt.Sprintf("the %s load manager, Pulsar %s", title(b.Runs()), dash(b.Version))
-		if set := manager.OfClass(b.Configured); set != b.Runs() {
+		if set := migrate.OfClass(b.Configured); set != b.Runs() {
 			what += fmt.Sprintf("; its configuration says %s (%s)", set, dash(b.Configured))
 		}
-		if b.Runs() == manager.Unknown {
+		if b.Runs() == migrate.Unknown {
 			what = "what is not known: " + b.Error
 		}
 		at := slices.IndexFunc(groups, func(g group) bool { return g.what == what })
@@ -34,7 +34,7 @@ func printManagers(w io.Writer, c *manager.Cluster) {
 		groups[at].ids = append(groups[at].ids, b.ID)
 	}
 	for _, g := range groups {
-		slices.SortFunc(g.ids, show.Natural)
+		slices.SortFunc(g.ids, terminal.Natural)
 		fmt.Fprintf(w, "%s %s %s\n", units.Count(len(g.ids), "broker"), runs(len(g.ids)), g.what)
 		if len(groups) > 1 {
 			fmt.Fprintf(w, "  %s\n", someOf(g.ids, 6))
@@ -45,7 +45,7 @@ func printManagers(w io.Writer, c *manager.Cluster) {
 	}
 }
 
-func title(k manager.Kind) string {
+func title(k migrate.Kind) string {
 	name := k.String()
 	return strings.ToUpper(name[:1]) + name[1:]
 }

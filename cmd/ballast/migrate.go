@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/manager"
-	"github.com/ballast-lb/ballast/internal/show"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ops/migrate"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
 func newMigrate(a *app) *cobra.Command {
@@ -36,7 +36,7 @@ the steps of a restart broker by broker, with what to watch and when to stop.
 Exit code: 0 the cluster is ready or through, 2 something is to be done first, 1 an error.`,
 		Args: cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error {
-			if kind, ok := manager.Parse(to); !ok || kind != manager.Extensible {
+			if kind, ok := migrate.Parse(to); !ok || kind != migrate.Extensible {
 				return fmt.Errorf("--to is %q: it must be extensible; between simple and modular, "+
 					"ballast manager switch changes at run time", to)
 			}
@@ -52,7 +52,7 @@ Exit code: 0 the cluster is ready or through, 2 something is to be done first, 1
 			if err != nil {
 				return err
 			}
-			m := manager.PlanMigration(facts)
+			m := migrate.PlanMigration(facts)
 			if output != "table" {
 				if err := a.encode(output, m); err != nil {
 					return err
@@ -72,7 +72,7 @@ Exit code: 0 the cluster is ready or through, 2 something is to be done first, 1
 	return cmd
 }
 
-func printMigration(w io.Writer, m manager.Migration, all bool) {
+func printMigration(w io.Writer, m migrate.Migration, all bool) {
 	switch {
 	case m.Done && !m.Ready:
 		fmt.Fprintln(w, "\nThe cluster runs the Extensible load manager, and something was left behind.")
@@ -102,7 +102,7 @@ func printMigration(w io.Writer, m manager.Migration, all bool) {
 			alike = append(alike, strings.TrimPrefix(m.Steps[i].Title, restartTitle))
 		}
 		if len(alike) > 0 {
-			slices.SortFunc(alike, show.Natural)
+			slices.SortFunc(alike, terminal.Natural)
 			fmt.Fprintf(w, "\n   Then the same, one after the other, for %s\n", someOf(alike, 6))
 		}
 	}
@@ -111,8 +111,8 @@ func printMigration(w io.Writer, m manager.Migration, all bool) {
 const restartTitle = "Restart "
 
 // sameRestart says whether two steps restart a broker each, in the same way.
-func sameRestart(a, b manager.MigrationStep) bool {
-	of := func(s manager.MigrationStep) string {
+func sameRestart(a, b migrate.MigrationStep) bool {
+	of := func(s migrate.MigrationStep) string {
 		text := strings.Join(slices.Concat(s.Do, s.Watch, []string{s.Stop}), "\n")
 		return strings.ReplaceAll(text, strings.TrimPrefix(s.Title, restartTitle), "BROKER")
 	}

@@ -8,9 +8,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/internal/cluster"
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/monitor"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ui/loadtable"
 )
 
 func newMonitor(a *app) *cobra.Command {
@@ -67,12 +67,12 @@ func (a *app) monitor(ctx context.Context, every time.Duration, count int) error
 
 // tables prints one look after the other.
 type tables struct {
-	averages monitor.Averages // of this run, where nobody keeps any
+	averages loadtable.Averages // of this run, where nobody keeps any
 }
 
 // print prints what is known of each broker, then of all.
 func (m *tables) print(w io.Writer, p *inspect.Load, h inspect.History) {
-	var rows []monitor.Row
+	var rows []loadtable.Row
 	own := false
 	for i := range p.Brokers {
 		b := &p.Brokers[i]
@@ -86,25 +86,25 @@ func (m *tables) print(w io.Writer, p *inspect.Load, h inspect.History) {
 			} else {
 				own = true
 			}
-			fmt.Fprintf(w, "%s\n\n", monitor.Modular(b.ID, *b.Local, avg))
-			rows = append(rows, monitor.ModularRow(b.ID, *b.Local, avg))
+			fmt.Fprintf(w, "%s\n\n", loadtable.Modular(b.ID, *b.Local, avg))
+			rows = append(rows, loadtable.ModularRow(b.ID, *b.Local, avg))
 		case b.Simple != nil:
-			fmt.Fprintf(w, "%s\n\n", monitor.Simple(b.ID, *b.Simple))
-			rows = append(rows, monitor.SimpleRow(b.ID, *b.Simple))
+			fmt.Fprintf(w, "%s\n\n", loadtable.Simple(b.ID, *b.Simple))
+			rows = append(rows, loadtable.SimpleRow(b.ID, *b.Simple))
 		case b.Load != nil:
 			note := ""
 			if b.Load.Estimated {
 				note = "(estimated from its metrics)\n"
 			}
-			fmt.Fprintf(w, "%s\n%s\n", monitor.Extensible(b.ID, *b.Load.Load), note)
-			rows = append(rows, monitor.ExtensibleRow(b.ID, *b.Load.Load))
+			fmt.Fprintf(w, "%s\n%s\n", loadtable.Extensible(b.ID, *b.Load.Load), note)
+			rows = append(rows, loadtable.ExtensibleRow(b.ID, *b.Load.Load))
 		case b.Error != "":
 			fmt.Fprintf(w, "Broker %s does not answer: %s\n\n", b.ID, b.Error)
 		default:
 			fmt.Fprintf(w, "Broker %s is registered and has not reported yet.\n\n", b.ID)
 		}
 	}
-	fmt.Fprintf(w, "%s\n\n", monitor.Overall(rows))
+	fmt.Fprintf(w, "%s\n\n", loadtable.Overall(rows))
 	if own {
 		fmt.Fprintf(w, "SHORT and LONG are averages of the %d reports that this run has read: "+
 			"nobody keeps them on the log.\n\n", m.averages.Samples())

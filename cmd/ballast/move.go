@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/operate"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
 )
 
 func newMove(a *app) *cobra.Command {

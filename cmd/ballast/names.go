@@ -10,9 +10,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ballast-lb/ballast/internal/admin"
-	"github.com/ballast-lb/ballast/internal/connect"
-	"github.com/ballast-lb/ballast/internal/show"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
 // Where brokers are named: arguments of these commands, and these flags of any command but migrate.
@@ -42,7 +42,7 @@ func (a *app) wholeNames(cmd *cobra.Command, args []string) error {
 				})
 			}
 			var err error
-			if names[i], err = show.Broker(what, typed, ids); err != nil {
+			if names[i], err = terminal.Broker(what, typed, ids); err != nil {
 				return err
 			}
 		}

@@ -16,8 +16,8 @@ import (
 	"github.com/chromedp/chromedp/kb"
 
 	"github.com/ballast-lb/ballast/balance/policy"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/pages"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 )
 
 // proxy stands between the pages and their process. It may answer in its place.
@@ -45,8 +45,8 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func TestAnOpenPage(t *testing.T) {
 	t.Parallel()
 	s := browse(t)
-	hub := pages.NewHub(pages.About{Mode: engine.Advise})
-	p := &proxy{Handler: pages.Handler(hub, pages.Options{Engine: still{}})}
+	hub := dashboard.NewHub(dashboard.About{Mode: engine.Advise})
+	p := &proxy{Handler: dashboard.Handler(hub, dashboard.Options{Engine: still{}})}
 	server := httptest.NewServer(p)
 	t.Cleanup(func() {
 		server.CloseClientConnections()
@@ -109,8 +109,8 @@ func TestAnOpenPage(t *testing.T) {
 func TestTheMapUnderThePointer(t *testing.T) {
 	t.Parallel()
 	s := browse(t)
-	hub := pages.NewHub(pages.About{Mode: engine.Advise})
-	server := httptest.NewServer(pages.Handler(hub, pages.Options{Engine: still{}, Connect: " -s http://b:8080"}))
+	hub := dashboard.NewHub(dashboard.About{Mode: engine.Advise})
+	server := httptest.NewServer(dashboard.Handler(hub, dashboard.Options{Engine: still{}, Connect: " -s http://b:8080"}))
 	t.Cleanup(func() {
 		server.CloseClientConnections()
 		server.Close()

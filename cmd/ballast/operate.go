@@ -13,10 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/operate"
-	"github.com/ballast-lb/ballast/internal/show"
-	"github.com/ballast-lb/ballast/internal/units"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // operation is how an operator's command is carried out.
@@ -79,13 +79,13 @@ func (a *app) operate(ctx context.Context, o operation,
 }
 
 func printOperated(w io.Writer, o *operate.Result) {
-	t := show.NewTable(w)
+	t := terminal.NewTable(w)
 	planned, result := o.Plan, ""
 	if o.Executed || len(o.Refused) > 0 {
 		result = "RESULT"
 	}
 	if len(planned) > 12 && !o.Executed {
-		show.Moves(w, show.Names{}, planned, 12)
+		terminal.Moves(w, terminal.Names{}, planned, 12)
 		fmt.Fprintln(w, "\nNothing was changed: --execute does it, -o json lists each bundle.")
 		planned = nil
 	}

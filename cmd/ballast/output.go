@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ballast-lb/ballast/internal/admin"
-	"github.com/ballast-lb/ballast/internal/show"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
 // outputs are the forms of --output. wide is a table with all columns and whole names.
@@ -62,7 +62,7 @@ func (a *app) present(cmd *cobra.Command) {
 	}
 	a.whole = cmd.Name() == "config" // addresses are settings there
 	if people {
-		a.paper = show.NewPaper(a.stdout, a.columns(), a.colour())
+		a.paper = terminal.NewPaper(a.stdout, a.columns(), a.colour())
 		a.stdout = a.paper
 	}
 }
@@ -73,7 +73,7 @@ func (a *app) columns() int {
 		return n
 	}
 	if isTerminal(a.stdout) {
-		return show.Width
+		return terminal.Width
 	}
 	return 0
 }

@@ -9,19 +9,19 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/cluster"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/leader"
-	"github.com/ballast-lb/ballast/internal/operate"
-	"github.com/ballast-lb/ballast/internal/pages"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // pageWait is how long a page waits for the leader's answer.
 const pageWait = 15 * time.Second
 
-// Send implements pages.Engine.
-func (e *pagesEngine) Send(ctx context.Context, c pages.Command) (engine.Answer, error) {
+// Send implements dashboard.Engine.
+func (e *pagesEngine) Send(ctx context.Context, c dashboard.Command) (engine.Answer, error) {
 	by := cmp.Or(c.By, operator()) + " (page)"
 	if c.Bundle != "" {
 		return e.order(ctx, c, by)
@@ -43,7 +43,7 @@ func (e *pagesEngine) Send(ctx context.Context, c pages.Command) (engine.Answer,
 }
 
 // order moves, unloads or splits a bundle as the commands of these names do, and tells what came of it.
-func (e *pagesEngine) order(ctx context.Context, c pages.Command, by string) (engine.Answer, error) {
+func (e *pagesEngine) order(ctx context.Context, c dashboard.Command, by string) (engine.Answer, error) {
 	cy := e.hub.Last()
 	if cy == nil {
 		return engine.Answer{}, errors.New("the cluster has not been looked at yet: try again in a few seconds")
@@ -61,12 +61,12 @@ func (e *pagesEngine) order(ctx context.Context, c pages.Command, by string) (en
 	o := operate.Order{Execute: true, By: by, Reason: c.Reason, Wait: pageWait / 3}
 	done, err := l.Do(ctx, o, func(l *operate.Live) (ds []plan.Decision, left []plan.LeftOut, err error) {
 		switch c.What {
-		case pages.CommandUnload:
+		case dashboard.CommandUnload:
 			if _, err := event.ParseBundle(c.Bundle); err != nil { // a namespace has many
 				return nil, nil, err
 			}
 			ds, left, err = l.Unload(ctx, c.Bundle, o.Why())
-		case pages.CommandSplit:
+		case dashboard.CommandSplit:
 			ds, left, err = l.Split(ctx, c.Bundle, "", nil, o.Why())
 		default:
 			ds, left, err = l.Move(ctx, c.Bundle, "to", c.To, o.Why())

@@ -19,13 +19,13 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/cluster"
-	"github.com/ballast-lb/ballast/internal/connect"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/operate"
-	"github.com/ballast-lb/ballast/internal/pages"
-	"github.com/ballast-lb/ballast/internal/simulate"
-	"github.com/ballast-lb/ballast/internal/source"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 )
 
 // visited is the API of a ballast run that this test has started.
@@ -167,13 +167,14 @@ func (frozenView) Look(context.Context, time.Time) (*cluster.Look, error) {
 // An order that was never sent is no success.
 func TestAnOrderThatIsNotSent(t *testing.T) {
 	s := &session{Session: operate.On(&connect.Cluster{Logger: slog.New(slog.DiscardHandler)}),
-		hub: pages.NewHub(pages.About{})}
+		hub: dashboard.NewHub(dashboard.About{})}
 	e := &pagesEngine{session: s, views: frozenView{}}
 	look, _ := e.views.Look(t.Context(), time.Time{})
 	e.hub.Ended(&engine.Cycle{Snapshot: look.Snapshot, Frozen: look.Frozen})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
-	a, err := e.order(ctx, pages.Command{What: engine.CommandMove, Bundle: "t/n/0x00000000_0xffffffff", To: "a:1"}, "anna")
+	a, err := e.order(ctx,
+		dashboard.Command{What: engine.CommandMove, Bundle: "t/n/0x00000000_0xffffffff", To: "a:1"}, "anna")
 	if err == nil || !strings.Contains(err.Error(), "nothing was done") {
 		t.Errorf("%+v, %v", a, err)
 	}

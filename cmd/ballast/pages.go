@@ -17,14 +17,14 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/balance/strategies"
-	"github.com/ballast-lb/ballast/internal/cluster"
-	"github.com/ballast-lb/ballast/internal/drain"
-	"github.com/ballast-lb/ballast/internal/engine"
-	loadhistory "github.com/ballast-lb/ballast/internal/history"
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/pages"
-	"github.com/ballast-lb/ballast/internal/source"
-	"github.com/ballast-lb/ballast/internal/whatif"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	loadhistory "github.com/ballast-lb/ballast/internal/model/history"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ops/whatif"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -35,12 +35,12 @@ type pagesEngine struct {
 	keeper *inspect.Gatekeeper // nil until somebody asks
 }
 
-var _ pages.Engine = (*pagesEngine)(nil)
+var _ dashboard.Engine = (*pagesEngine)(nil)
 
 // logAgain is after which time a topic is looked for again that does not exist yet.
 const logAgain = 2 * time.Second
 
-// Log implements pages.Engine.
+// Log implements dashboard.Engine.
 func (e *pagesEngine) Log(ctx context.Context, take func(engine.Record)) error {
 	return e.each(ctx, topics.Decisions, func(m topics.Message) {
 		if r, err := engine.DecodeRecord(m.Payload); err == nil { // others are of a later version
@@ -75,7 +75,7 @@ func (e *pagesEngine) each(ctx context.Context, topic string, take func(topics.M
 	}
 }
 
-// History implements pages.Engine.
+// History implements dashboard.Engine.
 func (e *pagesEngine) History(ctx context.Context, take func(string, []byte) error,
 	writes <-chan []loadhistory.Kept) error {
 	var pub topics.Publisher
@@ -123,7 +123,7 @@ func (e *pagesEngine) History(ctx context.Context, take func(string, []byte) err
 	return g.Wait()
 }
 
-// Look implements pages.Engine.
+// Look implements dashboard.Engine.
 func (e *pagesEngine) Look(ctx context.Context) (*balance.Snapshot, error) {
 	look, err := e.views.Look(ctx, time.Now())
 	if err != nil {
@@ -135,7 +135,8 @@ func (e *pagesEngine) Look(ctx context.Context) (*balance.Snapshot, error) {
 // gateCalm is for how long everything must be well.
 const gateCalm = 3 * time.Second
 
-// Gate implements pages.Engine. Looks are the engine's own: what brokers' clients see is told to the first who looks.
+// Gate implements dashboard.Engine. Looks are the engine's own: what brokers' clients see is told to the first who
+// looks.
 func (e *pagesEngine) Gate(ctx context.Context, last func() *engine.Cycle, want int) (*drain.Opening, error) {
 	if e.keeper == nil {
 		e.keeper = inspect.NewGatekeeper(e.Cluster, e.views)
@@ -147,7 +148,7 @@ func (e *pagesEngine) Gate(ctx context.Context, last func() *engine.Cycle, want 
 	return e.keeper.Judge(ctx, seen, inspect.Question{Want: want, Calm: gateCalm})
 }
 
-// Project implements pages.Engine.
+// Project implements dashboard.Engine.
 func (e *pagesEngine) Project(snap *balance.Snapshot, s whatif.Scenario,
 	set map[string]string) (p whatif.Projection, err error) {
 	layered := e.Settings
@@ -182,8 +183,8 @@ func (e *pagesEngine) follow(ctx context.Context) error {
 }
 
 // letIn says who may see the pages.
-func letIn(own *settings.Ballast) (a pages.Access, err error) {
-	a = pages.Access{TokenFile: own.BallastHTTPTokenFile, Header: own.BallastHTTPUserHeader}
+func letIn(own *settings.Ballast) (a dashboard.Access, err error) {
+	a = dashboard.Access{TokenFile: own.BallastHTTPTokenFile, Header: own.BallastHTTPUserHeader}
 	for _, text := range own.BallastHTTPTrustedProxies {
 		p, err := netip.ParsePrefix(text)
 		if err != nil {

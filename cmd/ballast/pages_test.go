@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/engine"
+	"github.com/ballast-lb/ballast/internal/control/engine"
 
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -18,14 +18,14 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/drain"
-	"github.com/ballast-lb/ballast/internal/pages"
-	"github.com/ballast-lb/ballast/internal/whatif"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/ops/whatif"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // still is an engine that projects nothing.
-type still struct{ pages.Engine }
+type still struct{ dashboard.Engine }
 
 func (still) Project(*balance.Snapshot, whatif.Scenario, map[string]string) (p whatif.Projection, err error) {
 	return p, nil
@@ -67,8 +67,8 @@ func crowd(brokers, bundles int) *balance.Snapshot {
 func TestLargeClusterInABrowser(t *testing.T) {
 	s := browse(t)
 	snap := crowd(1000, 100)
-	hub := pages.NewHub(pages.About{Mode: engine.Advise})
-	server := httptest.NewServer(pages.Handler(hub, pages.Options{Engine: still{}}))
+	hub := dashboard.NewHub(dashboard.About{Mode: engine.Advise})
+	server := httptest.NewServer(dashboard.Handler(hub, dashboard.Options{Engine: still{}}))
 	t.Cleanup(func() {
 		server.CloseClientConnections()
 		server.Close()
@@ -206,8 +206,9 @@ func TestHostileNames(t *testing.T) {
 	}
 	snap.Index()
 	cy.Verdict.Run = cy.Plan.Decisions
-	hub := pages.NewHub(pages.About{Cluster: hostile[1], Mode: engine.Advise})
-	server := httptest.NewServer(http.StripPrefix("/below/a/path", pages.Handler(hub, pages.Options{Engine: still{}})))
+	hub := dashboard.NewHub(dashboard.About{Cluster: hostile[1], Mode: engine.Advise})
+	server := httptest.NewServer(http.StripPrefix("/below/a/path",
+		dashboard.Handler(hub, dashboard.Options{Engine: still{}})))
 	t.Cleanup(func() {
 		server.CloseClientConnections()
 		server.Close()

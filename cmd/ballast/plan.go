@@ -14,18 +14,18 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
-	"github.com/ballast-lb/ballast/internal/advise"
-	"github.com/ballast-lb/ballast/internal/cluster"
-	"github.com/ballast-lb/ballast/internal/connect"
-	"github.com/ballast-lb/ballast/internal/doctor"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/operate"
-	"github.com/ballast-lb/ballast/internal/pages"
-	"github.com/ballast-lb/ballast/internal/show"
-	"github.com/ballast-lb/ballast/internal/source"
-	"github.com/ballast-lb/ballast/internal/units"
-	"github.com/ballast-lb/ballast/internal/whatif"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/advise"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/ops/doctor"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/ops/whatif"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 func newPlan(a *app) *cobra.Command {
@@ -67,7 +67,7 @@ or an error.`,
 			switch {
 			case err != nil:
 				return err
-			case len(cy.Frozen) > 0, pages.Silence(cy.Snapshot) != "":
+			case len(cy.Frozen) > 0, dashboard.Silence(cy.Snapshot) != "":
 				return exitCode(exitError)
 			case len(cy.Verdict.Run) > 0,
 				slices.ContainsFunc(cy.LeftOut, func(l plan.LeftOut) bool { return l.Why.Code == doctor.Fewer.ID }):
@@ -155,13 +155,14 @@ const reportsWait = 20 * time.Second
 
 // printPlan prints a cycle for people: the answer, the brokers before and after, what moves, and why.
 func printPlan(w io.Writer, cy *engine.Cycle, hits int, advice []plan.LeftOut) {
-	n := show.NamesOf(cy.Snapshot)
+	n := terminal.NamesOf(cy.Snapshot)
 	printSummary(w, n, cy)
 	if len(cy.Frozen) > 0 {
 		return
 	}
 	if hits > 1 && len(cy.Plan.Decisions) > 0 {
-		show.Line(w, "Assumed", fmt.Sprintf("that this state lasts: the strategy acts after %s", units.Count(hits, "cycle")))
+		terminal.Line(w, "Assumed",
+			fmt.Sprintf("that this state lasts: the strategy acts after %s", units.Count(hits, "cycle")))
 	}
 	estimated := 0
 	for i := range cy.Snapshot.Brokers {
@@ -170,16 +171,16 @@ func printPlan(w io.Writer, cy *engine.Cycle, hits int, advice []plan.LeftOut) {
 		}
 	}
 	if estimated > 0 {
-		show.Line(w, "Note", "the load of "+units.Count(estimated,
+		terminal.Line(w, "Note", "the load of "+units.Count(estimated,
 			"broker")+" is estimated from metrics: brokers publish it only now and then")
 	}
 	if _, share := cy.Snapshot.Explained(); share < 0.95 {
-		show.Line(w, "Note", fmt.Sprintf("the bundles whose traffic is known explain %.0f %% of what the brokers carry",
+		terminal.Line(w, "Note", fmt.Sprintf("the bundles whose traffic is known explain %.0f %% of what the brokers carry",
 			100*share))
 	}
 	for i, x := range advice {
 		if i == 3 {
-			show.Line(w, "", units.Count(len(advice)-i, "further note")+": --details")
+			terminal.Line(w, "", units.Count(len(advice)-i, "further note")+": --details")
 			break
 		}
 		about := ""
@@ -190,17 +191,17 @@ func printPlan(w io.Writer, cy *engine.Cycle, hits int, advice []plan.LeftOut) {
 		if slices.Contains([]string{policy.ServedByNobody.ID, policy.Frozen.ID, policy.BrokenPattern.ID}, x.Why.Code) {
 			label = "Error"
 		}
-		show.Line(w, label, n.In(about+x.Why.Readable()))
+		terminal.Line(w, label, n.In(about+x.Why.Readable()))
 	}
 }
 
 // printSummary prints the answer, the brokers before and after it, and the moves with their reason.
-func printSummary(w io.Writer, n show.Names, cy *engine.Cycle) {
+func printSummary(w io.Writer, n terminal.Names, cy *engine.Cycle) {
 	if len(cy.Frozen) > 0 {
 		printDetails(w, cy)
 		return
 	}
-	if silent := pages.Silence(cy.Snapshot); silent != "" {
+	if silent := dashboard.Silence(cy.Snapshot); silent != "" {
 		fmt.Fprintf(w, "%s\n", silent)
 	}
 	if orders := (engine.State{Pause: cy.Pause}); cy.Pause != nil {
@@ -212,10 +213,10 @@ func printSummary(w io.Writer, n show.Names, cy *engine.Cycle) {
 		}
 	}
 	fmt.Fprintf(w, "%s\n\n", verdict(cy))
-	show.Brokers(w, n, cy.Snapshot, cy.Verdict.Run, 8)
+	terminal.Brokers(w, n, cy.Snapshot, cy.Verdict.Run, 8)
 	fmt.Fprintln(w)
 	if len(cy.Verdict.Run) > 0 {
-		show.Moves(w, n, cy.Verdict.Run, 5)
+		terminal.Moves(w, n, cy.Verdict.Run, 5)
 		fmt.Fprintln(w)
 	}
 	why := cy.Plan.Outcome.Readable()
@@ -224,12 +225,12 @@ func printSummary(w io.Writer, n show.Names, cy *engine.Cycle) {
 			return cmp.Compare(used(cy.Snapshot, a.Source), used(cy.Snapshot, b.Source))
 		}).Why.Readable()
 	}
-	show.Line(w, "Why", n.In(strings.TrimPrefix(cy.Plan.Strategy+": "+why, ": ")))
+	terminal.Line(w, "Why", n.In(strings.TrimPrefix(cy.Plan.Strategy+": "+why, ": ")))
 	if held := cy.Verdict.Refused; len(held) > 0 {
-		show.Line(w, "Held", fmt.Sprintf("%s back: %s", units.Count(len(held), "bundle"), n.In(held[0].Why.Readable())))
+		terminal.Line(w, "Held", fmt.Sprintf("%s back: %s", units.Count(len(held), "bundle"), n.In(held[0].Why.Readable())))
 	}
 	if stay := len(cy.Snapshot.Bundles) - len(cy.Plan.Decisions); stay > 0 && len(cy.Plan.Decisions) > 0 {
-		show.Line(w, "Stays", units.Count(stay, "bundle")+"; --details says why")
+		terminal.Line(w, "Stays", units.Count(stay, "bundle")+"; --details says why")
 	}
 }
 
@@ -288,7 +289,7 @@ func verdict(cy *engine.Cycle) string {
 	case moves == 0:
 		return fmt.Sprintf("%s would be split. %s.", units.Count(splits, "bundle"), state)
 	}
-	text := fmt.Sprintf("Uneven: %s would move (%s).", units.Count(moves, "bundle"), show.Total(cy.Verdict.Run))
+	text := fmt.Sprintf("Uneven: %s would move (%s).", units.Count(moves, "bundle"), terminal.Total(cy.Verdict.Run))
 	if cy.Plan.Strategy == "" { // it did not plan: what moves leaves drained brokers
 		text = strings.TrimPrefix(text, "Uneven: ")
 	}
@@ -322,7 +323,7 @@ func printLeftOut(w io.Writer, title string, list []plan.LeftOut) {
 		return
 	}
 	fmt.Fprintf(w, "\n%s:\n", title)
-	t := show.NewTable(w)
+	t := terminal.NewTable(w)
 	for _, l := range list {
 		fmt.Fprintf(t, "  %s\t%s\t%s\n", subject(l), l.Why.Code, l.Why.Readable())
 	}
@@ -340,10 +341,10 @@ func outcome(p plan.Plan) string {
 }
 
 func printLoads(w io.Writer, cy *engine.Cycle) {
-	t := show.NewTable(w)
+	t := terminal.NewTable(w)
 	fmt.Fprintln(t, "BROKER\tLOAD %\tMB/S\tMSG/S\tBUNDLES\tHEARD")
 	brokers := slices.Clone(cy.Snapshot.Brokers)
-	slices.SortStableFunc(brokers, func(a, b balance.Broker) int { return show.Natural(a.ID, b.ID) })
+	slices.SortStableFunc(brokers, func(a, b balance.Broker) int { return terminal.Natural(a.ID, b.ID) })
 	for i := range brokers {
 		b := &brokers[i]
 		if b.Load == nil {
@@ -366,7 +367,7 @@ func printDecisions(w io.Writer, cy *engine.Cycle) {
 	for _, r := range cy.Verdict.Refused {
 		refused[r.Decision.Bundle] = r.Why
 	}
-	t := show.NewTable(w)
+	t := terminal.NewTable(w)
 	fmt.Fprintln(t, "ACTION\tBUNDLE\tFROM\tTO\tMB/S\tTOPICS\tWHY")
 	for _, d := range cy.Plan.Decisions {
 		why := d.Why.Readable()

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ballast-lb/ballast/internal/simulate"
-	"github.com/ballast-lb/ballast/internal/whatif"
+	"github.com/ballast-lb/ballast/internal/ops/whatif"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
 // What operators' commands refuse before they ask anybody.

@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ballast-lb/ballast/internal/alarm"
-	"github.com/ballast-lb/ballast/internal/leader"
-	"github.com/ballast-lb/ballast/internal/reporter"
-	"github.com/ballast-lb/ballast/internal/source"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/ui/alerts"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write the references in docs anew")
@@ -121,7 +121,7 @@ func metricsReference(t *testing.T) string {
 	leader.NewMetrics(d, "example")
 	d.MustRegister(source.NewCollector(nil, "example"))
 	reporter.NewMetrics(d, "example")
-	d.MustRegister(alarm.NewCollector(nil, "example"))
+	d.MustRegister(alerts.NewCollector(nil, "example"))
 	if len(d.rows) < 5 {
 		t.Fatalf("only %d metrics are registered", len(d.rows))
 	}

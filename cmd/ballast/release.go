@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/internal/leader"
+	"github.com/ballast-lb/ballast/internal/control/leader"
 )
 
 func newRelease(a *app) *cobra.Command {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/internal/inspect"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
 )
 
 func newReport(a *app) *cobra.Command {

@@ -10,10 +10,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ballast-lb/ballast/internal/cluster"
-	"github.com/ballast-lb/ballast/internal/drain"
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/web"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 )
 
 func newRestartGate(a *app) *cobra.Command {
@@ -77,7 +77,7 @@ func (a *app) restartGate(ctx context.Context, q inspect.Question) (*drain.Openi
 func (a *app) judgeGate(ctx context.Context, q inspect.Question) (*drain.Opening, error) {
 	s, err := a.connect(ctx)
 	if err != nil {
-		var failed *web.Error
+		var failed *webclient.Error
 		if !errors.As(err, &failed) || !failed.Temporary {
 			err = backoff.Permanent(err) // wrong settings, say
 		}

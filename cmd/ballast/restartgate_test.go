@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/history"
-	"github.com/ballast-lb/ballast/internal/simulate"
-	"github.com/ballast-lb/ballast/internal/simulate/wire"
+	"github.com/ballast-lb/ballast/internal/model/history"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/internal/sim/wire"
 	"github.com/ballast-lb/ballast/topics"
 )
 

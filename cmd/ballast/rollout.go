@@ -14,11 +14,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/operate"
-	"github.com/ballast-lb/ballast/internal/rollout"
-	"github.com/ballast-lb/ballast/internal/show"
-	"github.com/ballast-lb/ballast/internal/units"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/ops/rollout"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -169,7 +169,7 @@ func (a *app) rolloutPlan(ctx context.Context, o rolloutOptions, named []string)
 		case y:
 			return -1
 		}
-		return show.Natural(x, y)
+		return terminal.Natural(x, y)
 	})
 	extensible := s.Extensible() // pulsar/system holds its ownership log
 	for _, id := range chosen {
@@ -223,7 +223,7 @@ func printRollout(w io.Writer, p *rolloutPlan, o rolloutOptions) {
 		how = "as you say"
 	}
 	fmt.Fprintf(w, "%s would be restarted, one after the other.\n\n", units.Count(len(p.Brokers), "broker"))
-	t := show.NewTable(w)
+	t := terminal.NewTable(w)
 	fmt.Fprintln(t, "\tBROKER\tBUNDLES THAT LEAVE FIRST\t")
 	for i, b := range p.Brokers {
 		note := ""
@@ -235,13 +235,14 @@ func printRollout(w io.Writer, p *rolloutPlan, o rolloutOptions) {
 	t.Flush()
 	fmt.Fprintln(w)
 	if p.There < p.Want {
-		show.Line(w, "Waits", fmt.Sprintf("%d brokers are registered, %d are wanted (--brokers): "+
+		terminal.Line(w, "Waits", fmt.Sprintf("%d brokers are registered, %d are wanted (--brokers): "+
 			"none is restarted before", p.There, p.Want))
 	}
-	show.Line(w, "Each", fmt.Sprintf("wait until all %d brokers serve; drain; restart (%s); wait until it serves; undrain",
-		p.Want, how))
+	terminal.Line(w, "Each",
+		fmt.Sprintf("wait until all %d brokers serve; drain; restart (%s); wait until it serves; undrain",
+			p.Want, how))
 	if p.Current > 0 {
-		show.Line(w, "Others", units.Count(p.Current, "broker")+" "+runs(p.Current)+" the newest revision already")
+		terminal.Line(w, "Others", units.Count(p.Current, "broker")+" "+runs(p.Current)+" the newest revision already")
 	}
 	if p.noWay != nil {
 		fmt.Fprintf(w, "\nNothing was changed, and --execute cannot do it yet: %v.\n", p.noWay)

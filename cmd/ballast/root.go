@@ -12,8 +12,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/configfile"
-	"github.com/ballast-lb/ballast/internal/show"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/configfile"
 )
 
 // configVariable names the configuration file in the environment.
@@ -29,11 +29,11 @@ type app struct {
 	brief          bool             // the command ends by itself: it has warnings and no log
 	looks          bool             // the command only looks: what it does on the way is not worth a line
 	flags          *pflag.FlagSet
-	stage          *demo       // nil = the cluster is a real one
-	paper          *show.Paper // stdout of a command that prints for people
-	wide           bool        // all columns, whole names
-	whole          bool        // names are not cut
-	context        string      // --context
+	stage          *demo           // nil = the cluster is a real one
+	paper          *terminal.Paper // stdout of a command that prints for people
+	wide           bool            // all columns, whole names
+	whole          bool            // names are not cut
+	context        string          // --context
 }
 
 // flagKeys are the flags that stand for one setting, named as in pulsarctl where it has them.
@@ -200,7 +200,7 @@ func (a *app) logger(b *settings.Ballast) *slog.Logger {
 		return slog.New(slog.NewJSONHandler(a.stderr, o))
 	}
 	if a.brief && !a.flags.Lookup("log-level").Changed {
-		return slog.New(show.NewLog(a.stderr, level))
+		return slog.New(terminal.NewLog(a.stderr, level))
 	}
 	return slog.New(slog.NewTextHandler(a.stderr, o))
 }

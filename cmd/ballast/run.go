@@ -14,15 +14,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/alarm"
-	"github.com/ballast-lb/ballast/internal/connect"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/inspect"
-	"github.com/ballast-lb/ballast/internal/leader"
-	"github.com/ballast-lb/ballast/internal/manager"
-	"github.com/ballast-lb/ballast/internal/pages"
-	"github.com/ballast-lb/ballast/internal/reporter"
-	"github.com/ballast-lb/ballast/internal/source"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ops/migrate"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/ui/alerts"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 )
 
 const leaveTimeout = 30 * time.Second
@@ -76,8 +76,9 @@ func (a *app) run(ctx context.Context) error {
 	registry := prometheus.NewRegistry()
 	s.metrics = leader.NewMetrics(registry, name)
 	s.Reported = reporter.NewMetrics(registry, name)
-	s.hub = pages.NewHub(pages.About{Cluster: name, LoadManager: manager.OfClass(s.Class).String(), Pulsar: s.Version,
-		Mode: mode, Instance: s.Instance, Interval: s.Settings.Ballast.BallastCycleInterval, Limits: s.Limits})
+	s.hub = dashboard.NewHub(dashboard.About{Cluster: name, LoadManager: migrate.OfClass(s.Class).String(),
+		Pulsar: s.Version,
+		Mode:   mode, Instance: s.Instance, Interval: s.Settings.Ballast.BallastCycleInterval, Limits: s.Limits})
 	views, stop, err := s.Follow(ctx, connect.Following{
 		Publish: reporter.Wanted(s.Settings.Ballast.BallastReport, string(mode)), Keep: mode == engine.Govern,
 		Estimate: true, Balancer: mode == engine.Observe, Counted: true,
@@ -114,21 +115,21 @@ func (a *app) run(ctx context.Context) error {
 	shown := &pagesEngine{session: s, views: views}
 	runs := []func(context.Context) error{service.Run, shown.follow,
 		func(ctx context.Context) error { return inspect.WatchManager(ctx, s.Cluster) }}
-	options := pages.Options{Engine: shown, Access: guests, Version: buildVersion(), Connect: connection(s.Settings)}
+	options := dashboard.Options{Engine: shown, Access: guests, Version: buildVersion(), Connect: connection(s.Settings)}
 	if a.stage != nil {
 		options.Stage = a.stage.hurts()
 		runs = append(runs, func(ctx context.Context) error { return a.stage.follow(ctx, s.hub) })
 	}
-	registry.MustRegister(alarm.NewCollector(s.hub.Latest, name))
+	registry.MustRegister(alerts.NewCollector(s.hub.Latest, name))
 	if url := s.Settings.Ballast.BallastWebhookURL; url != "" {
-		hook := &alarm.Webhook{URL: url, Client: http.DefaultClient, Logger: s.Logger, Turn: s.Speaker()}
+		hook := &alerts.Webhook{URL: url, Client: http.DefaultClient, Logger: s.Logger, Turn: s.Speaker()}
 		runs = append(runs, func(ctx context.Context) error { return hook.Run(ctx, s.hub.Latest) })
 	}
 	if listener != nil {
 		mux := http.NewServeMux()
 		mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
 		addProbes(mux, s.hub.Latest)
-		mux.Handle("/", pages.Handler(s.hub, options))
+		mux.Handle("/", dashboard.Handler(s.hub, options))
 		runs = append(runs, func(ctx context.Context) error { return serve(ctx, listener, mux) })
 	}
 	err = together(ctx, runs...)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/internal/simulate/scoreboard"
+	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
 )
 
 type scoreboardOptions struct {

@@ -3,9 +3,9 @@ package main
 import (
 	"fmt"
 
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/leader"
-	"github.com/ballast-lb/ballast/internal/source"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
 )
 
 // service makes the process that runs the engine.

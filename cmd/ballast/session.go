@@ -7,11 +7,11 @@ import (
 	"net/http"
 
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/connect"
-	"github.com/ballast-lb/ballast/internal/leader"
-	"github.com/ballast-lb/ballast/internal/operate"
-	"github.com/ballast-lb/ballast/internal/pages"
-	"github.com/ballast-lb/ballast/internal/simulate/wire"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/sim/wire"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -19,7 +19,7 @@ import (
 type session struct {
 	*operate.Session
 	metrics *leader.Metrics // nil = none
-	hub     *pages.Hub      // nil = there are no pages
+	hub     *dashboard.Hub  // nil = there are no pages
 }
 
 // connect is reach for a cluster on which something can be planned.

@@ -14,8 +14,8 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/show"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -247,7 +247,7 @@ func TestPlanOfManyBrokers(t *testing.T) {
 	}
 	cy.Verdict.Run = cy.Plan.Decisions
 	var out strings.Builder
-	paper := show.NewPaper(&out, show.Width, false)
+	paper := terminal.NewPaper(&out, terminal.Width, false)
 	paper.Brokers(ids)
 	printPlan(paper, cy, 1, nil)
 	if err := paper.End(); err != nil {

@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/engine"
-	"github.com/ballast-lb/ballast/internal/operate"
-	"github.com/ballast-lb/ballast/internal/simulate"
-	"github.com/ballast-lb/ballast/internal/simulate/wire"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/internal/sim/wire"
 	"github.com/ballast-lb/ballast/topics"
 )
 

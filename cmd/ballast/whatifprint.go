@@ -7,9 +7,9 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ballast-lb/ballast/internal/show"
-	"github.com/ballast-lb/ballast/internal/units"
-	"github.com/ballast-lb/ballast/internal/whatif"
+	"github.com/ballast-lb/ballast/internal/ops/whatif"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // printWhatif prints a projection: whether it fits, the brokers that change most, how much room is left.
@@ -18,14 +18,14 @@ func printWhatif(w io.Writer, p whatif.Projection, placer string) {
 	printProjected(w, p)
 	fmt.Fprintln(w)
 	if p.Moved > 0 {
-		show.Line(w, "Moves", fmt.Sprintf("%s another owner, placed by %s", gets(p.Moved), placer))
+		terminal.Line(w, "Moves", fmt.Sprintf("%s another owner, placed by %s", gets(p.Moved), placer))
 	}
-	show.Line(w, "Room", roomOf(p))
+	terminal.Line(w, "Room", roomOf(p))
 	if len(p.Losses) > 0 {
-		show.Line(w, "Losses", losses(p.Losses))
+		terminal.Line(w, "Losses", losses(p.Losses))
 	}
-	show.Line(w, "Then", p.Plan.Strategy+": "+outcome(p.Plan))
-	show.Moves(w, show.NamesOf(p.Snapshot), p.Plan.Decisions, 6)
+	terminal.Line(w, "Then", p.Plan.Strategy+": "+outcome(p.Plan))
+	terminal.Moves(w, terminal.NamesOf(p.Snapshot), p.Plan.Decisions, 6)
 	printLeftOut(w, "Bundles that nobody may take", p.Nowhere)
 }
 
@@ -68,7 +68,7 @@ func times(factor float64) string {
 // losses says what the loss of one more broker would do, at worst.
 func losses(all []whatif.Loss) string {
 	worst := slices.MaxFunc(all, func(a, b whatif.Loss) int {
-		return cmp.Or(cmp.Compare(a.Stuck, b.Stuck), cmp.Compare(a.Highest, b.Highest), show.Natural(b.Broker, a.Broker))
+		return cmp.Or(cmp.Compare(a.Stuck, b.Stuck), cmp.Compare(a.Highest, b.Highest), terminal.Natural(b.Broker, a.Broker))
 	})
 	bad := 0
 	for _, l := range all {
@@ -126,14 +126,14 @@ func printProjected(w io.Writer, p whatif.Projection) {
 		}
 	}
 	slices.SortStableFunc(rows, func(a, b row) int {
-		return cmp.Or(cmp.Compare(b.weight, a.weight), show.Natural(a.id, b.id))
+		return cmp.Or(cmp.Compare(b.weight, a.weight), terminal.Natural(a.id, b.id))
 	})
 	rest := 0
 	if len(rows) > shownBrokers+1 {
 		rest, rows = len(rows)-shownBrokers, rows[:shownBrokers]
 	}
-	slices.SortStableFunc(rows, func(a, b row) int { return show.Natural(a.id, b.id) })
-	t := show.NewTable(w)
+	slices.SortStableFunc(rows, func(a, b row) int { return terminal.Natural(a.id, b.id) })
+	t := terminal.NewTable(w)
 	fmt.Fprintln(t, "BROKER\tUSED\tTRAFFIC\tBUNDLES\t")
 	for _, r := range rows {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", r.id, r.usage, r.traffic, r.bundles, r.note)

@@ -22,10 +22,10 @@ older='^Test(GovernOn(Modular|Simple)|Reporter.*|RestartOnModular|JavaClientRead
 
 for version in ${VERSION:-memory 4.2.4 5.0.1}; do
   if [ "$version" = memory ]; then
-    verify memory "${tests[@]}" "${RUN:-$long}" ./internal/leader
+    verify memory "${tests[@]}" "${RUN:-$long}" ./internal/control/leader
   else
     verify "$version" "${tests[@]}" "${RUN:-.}" ./integration
-    verify "$version" go run ./integration/cluster -- "${tests[@]}" "${RUN:-.}" ./internal/admin ./topics/pulsar
+    verify "$version" go run ./integration/cluster -- "${tests[@]}" "${RUN:-.}" ./internal/pulsar/admin ./topics/pulsar
   fi
 done
 if [ -z "${VERSION:-}${RUN:-}" ]; then

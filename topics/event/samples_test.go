@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ballast-lb/ballast/internal/jsondiff"
+	"github.com/ballast-lb/ballast/internal/sim/jsondiff"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 

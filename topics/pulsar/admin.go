@@ -5,15 +5,15 @@ import (
 	"encoding/json"
 	"errors"
 
-	"github.com/ballast-lb/ballast/internal/web"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics"
 )
 
 // admin is the little of admin REST that an event log needs.
-type admin struct{ *web.Client }
+type admin struct{ *webclient.Client }
 
 func newAdmin(o Options) (admin, error) {
-	c, err := web.New(web.Options{URLs: []string{o.AdminURL}, Addresses: o.Addresses, Auth: o.Auth, TLS: o.TLS,
+	c, err := webclient.New(webclient.Options{URLs: []string{o.AdminURL}, Addresses: o.Addresses, Auth: o.Auth, TLS: o.TLS,
 		ConnectTimeout: o.ConnectTimeout, ReadTimeout: o.OperationTimeout, Logger: o.Logger,
 		Retries: -1}) // who asks tries again
 	return admin{c}, err
@@ -21,7 +21,7 @@ func newAdmin(o Options) (admin, error) {
 
 // stats is where the statistics of a topic are.
 func stats(n topics.Name) string {
-	return "/admin/v2" + web.Path(n.Domain(), n.Tenant, n.Namespace, n.Local) + "/stats"
+	return "/admin/v2" + webclient.Path(n.Domain(), n.Tenant, n.Namespace, n.Local) + "/stats"
 }
 
 // registered is a schema as the registry has it.
@@ -36,8 +36,8 @@ type registered struct {
 func (a admin) schema(ctx context.Context, n topics.Name) (*registered, error) {
 	var r registered
 	err := a.Read(ctx, "read the schema of "+n.String(),
-		web.Get("/admin/v2/schemas"+web.Path(n.Tenant, n.Namespace, n.Local)+"/schema", web.JSON(&r)))
-	if errors.Is(err, web.NotFound) {
+		webclient.Get("/admin/v2/schemas"+webclient.Path(n.Tenant, n.Namespace, n.Local)+"/schema", webclient.JSON(&r)))
+	if errors.Is(err, webclient.NotFound) {
 		return nil, nil
 	}
 	return &r, err
@@ -45,8 +45,8 @@ func (a admin) schema(ctx context.Context, n topics.Name) (*registered, error) {
 
 // exists says whether a topic exists, or is loaded if it is a non-persistent one.
 func (a admin) exists(ctx context.Context, n topics.Name) (bool, error) {
-	err := a.Read(ctx, "look for "+n.String(), web.Get(stats(n), nil))
-	if errors.Is(err, web.NotFound) {
+	err := a.Read(ctx, "look for "+n.String(), webclient.Get(stats(n), nil))
+	if errors.Is(err, webclient.NotFound) {
 		return false, nil
 	}
 	return err == nil, err
@@ -57,8 +57,8 @@ func (a admin) consumers(ctx context.Context, n topics.Name, subscription string
 	var answer struct {
 		Subscriptions map[string]struct{ Consumers []json.RawMessage }
 	}
-	err := a.Read(ctx, "consumers of "+n.String(), web.Get(stats(n), web.JSON(&answer)))
-	if errors.Is(err, web.NotFound) {
+	err := a.Read(ctx, "consumers of "+n.String(), webclient.Get(stats(n), webclient.JSON(&answer)))
+	if errors.Is(err, webclient.NotFound) {
 		return 0, nil
 	}
 	return len(answer.Subscriptions[subscription].Consumers), err

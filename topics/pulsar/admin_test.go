@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ballast-lb/ballast/internal/web/fake"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient/fake"
 	"github.com/ballast-lb/ballast/topics"
 )
 

@@ -1,0 +1,273 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/extensible"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+)
+
+// Cycle is one cycle from look to outcome.
+type Cycle struct {
+	N        int64          `json:"cycle"`
+	At       int64          `json:"at"` // Unix ms: when the cluster was looked at
+	Mode     Mode           `json:"mode"`
+	Missing  []string       `json:"missing,omitempty"` // registered brokers that were not heard
+	Frozen   []plan.Reason  `json:"frozen,omitempty"`  // why nothing was decided
+	Plan     plan.Plan      `json:"plan"`
+	LeftOut  []plan.LeftOut `json:"leftOut,omitempty"`
+	Verdict  guard.Verdict  `json:"verdict"`
+	Outcomes []Outcome      `json:"outcomes,omitempty"`
+	Drains   []Drained      `json:"drains,omitempty"` // how far the standing drains are
+	Harm     *guard.Harm    `json:"harm,omitempty"`   // what clients see of the brokers
+	Pause    *Pause         `json:"pause,omitempty"`  // in force: nothing is done
+	Review   *Review        `json:"review,omitempty"` // the plan that waits for an operator
+
+	// Observed is what the cluster's own balancer did since the last cycle, each move with why, and Agreement how far it
+	// and the plans agreed over the last day (observe only).
+	Observed  *extensible.Observation `json:"observed,omitempty"`
+	Agreement *extensible.Score       `json:"agreement,omitempty"`
+
+	Snapshot *balance.Snapshot `json:"-"`
+}
+
+// NoLook is the outcome of a cycle that could not look at the cluster.
+var NoLook = plan.Code{ID: "NO_LOOK", Template: "the cluster cannot be looked at: {error}"}
+
+// ErrBuiltInShedding is returned when Ballast should govern while the cluster's own shedder is on.
+var ErrBuiltInShedding = errors.New("the cluster's own shedder is on (loadBalancerSheddingEnabled=true): " +
+	"two balancers would undo each other's moves; " +
+	"switch it off, or let Ballast do so with --take-over, which puts back what was there when it leaves")
+
+// A leader that cannot look at the cluster gives another process the turn after so many looks in a row, or when so much
+// time has passed since the first of them began: as long as a broker takes to ask after a silent connection
+// (keepAliveIntervalSeconds).
+const (
+	blindLooks = 3
+	blindTime  = 30 * time.Second
+)
+
+// looked takes in a look: it answers the commands that waited for one, and makes a cycle when that is due.
+func (e *Engine) looked(x Looked) {
+	e.looking = false
+	switch {
+	case e.stopped:
+		return
+	case x.Err != nil:
+		e.sawNothing(x)
+		return
+	}
+	e.unseen = 0
+	if e.shedderIsOn(x.Config) {
+		e.out.Fail = fmt.Errorf("it was switched on while Ballast governed: %w", ErrBuiltInShedding)
+		return
+	}
+	waiting := e.waiting
+	e.waiting = nil
+	for _, k := range waiting {
+		if k.Received.After(x.Began) {
+			e.waiting = append(e.waiting, k) // what it is about may have changed since the look began
+			continue
+		}
+		e.judge(k, x)
+	}
+	if e.cycleDue() && !x.Began.Before(e.last) {
+		e.cycle(x)
+	}
+}
+
+// shedderIsOn says whether the cluster's own shedder was on for a whole interval. Once is not enough to believe it:
+// brokers take over what was set dynamically one after the other.
+func (e *Engine) shedderIsOn(config map[string]string) bool {
+	if e.o.Mode != Govern || e.o.Manager == nil || config == nil {
+		return false
+	}
+	switch {
+	case !BuiltInShedding(config):
+		e.shedding = time.Time{}
+	case e.shedding.IsZero():
+		e.shedding = e.now
+	default:
+		return e.now.Sub(e.shedding) >= e.o.Interval
+	}
+	return false
+}
+
+// BuiltInShedding says whether the cluster's own shedder is on by its runtime configuration.
+func BuiltInShedding(config map[string]string) bool {
+	return isOn(config, "loadBalancerEnabled") && isOn(config, "loadBalancerSheddingEnabled")
+}
+
+// isOn says whether a switch of the cluster that is on by default is on.
+func isOn(config map[string]string, key string) bool { return !strings.EqualFold(config[key], "false") }
+
+// sawNothing ends a cycle that could not look at the cluster, and the leadership when this lasts.
+func (e *Engine) sawNothing(x Looked) {
+	for _, k := range e.waiting {
+		e.answer(k.Command, "", fmt.Errorf("the cluster cannot be looked at: %w", x.Err))
+	}
+	e.waiting = nil
+	at := x.Began.UnixMilli()
+	e.finish(&Cycle{At: at, Plan: plan.Plan{At: at, Outcome: NoLook.Because(plan.S("error", x.Err.Error()))}})
+	if e.unseen++; e.unseen == 1 {
+		e.blind = x.Began
+	}
+	lasted := e.now.Sub(e.blind)
+	if e.o.Mode == Govern && (e.unseen >= blindLooks || lasted >= blindTime) {
+		e.out.Fail = fmt.Errorf("%w after %d looks in %v that failed: %w", ErrStepDown, e.unseen,
+			lasted.Round(time.Millisecond), x.Err)
+	}
+}
+
+// planning is a cycle while it is planned: drains, the strategy and splits add their decisions one after the other.
+type planning struct {
+	*Cycle
+	looked   Looked
+	policies *policy.View      // nil = the cluster has none
+	seen     *balance.Snapshot // by which the guard judges: what is under way is taken for done
+	snap     *balance.Snapshot // by which the next planner plans: so is what was planned before
+	trace    *plan.Trace
+	around   []guard.Refusal // what the strategy's plan was made around
+}
+
+// cycle plans, and lines up what the guard lets through.
+func (e *Engine) cycle(x Looked) {
+	look := x.Look
+	p := &planning{looked: x, trace: new(plan.Trace), policies: PolicyView(look.Snapshot),
+		Cycle: &Cycle{N: e.state.Cycle + 1, At: look.Snapshot.Now,
+			Missing: look.Missing, Frozen: look.Frozen, Harm: look.Clients, Snapshot: look.Snapshot}}
+	p.Plan = plan.Plan{At: p.At, Decisions: []plan.Decision{}}
+	e.observe(p, look)
+	if len(p.Frozen) > 0 {
+		p.Plan.Outcome = p.Frozen[0]
+		e.finish(p.Cycle)
+		return
+	}
+	e.state.Guard = guard.Observe(e.state.Guard, p.Snapshot, p.Harm, e.o.Limits)
+	p.seen = e.projected(p.Snapshot)
+	p.snap = p.seen
+	e.reviewed(p)
+	e.drain(p)
+	e.even(p)
+	e.split(p)
+	p.LeftOut = append(p.LeftOut, p.trace.Entries...)
+	p.Verdict = e.check(p.seen, p.Plan.Decisions, p.policies)
+	for _, r := range p.around {
+		p.Plan.Decisions = append(p.Plan.Decisions, r.Decision)
+		p.Verdict.Refused = append(p.Verdict.Refused, r)
+	}
+	e.propose(p.Cycle)
+	e.finish(p.Cycle)
+}
+
+// UnderWay holds a decision back.
+var UnderWay = plan.Code{ID: "MOVE_UNDER_WAY",
+	Template: "a request about the bundle was sent, and may still have an effect"}
+
+// check is the guard's word on decisions.
+func (e *Engine) check(snap *balance.Snapshot, ds []plan.Decision, policies *policy.View) guard.Verdict {
+	return e.holdBack(guard.Check(snap, ds, policies, e.state.Guard, e.o.Limits))
+}
+
+// holdBack refuses also what is about bundles that are on their way, and what no record has room for.
+func (e *Engine) holdBack(v guard.Verdict) guard.Verdict {
+	run := v.Run
+	v.Run = nil
+	for _, d := range run {
+		if e.state.underWay(d.Bundle) {
+			v.Refused = append(v.Refused, guard.Refusal{Decision: d, Why: UnderWay.Because()})
+			continue
+		}
+		v.Run = append(v.Run, d)
+	}
+	fit(&v)
+	return v
+}
+
+// projected is the snapshot with every bundle that is on its way where it goes. Strategies leave it there.
+func (e *Engine) projected(snap *balance.Snapshot) *balance.Snapshot {
+	if len(e.state.Begun) == 0 {
+		return snap
+	}
+	owners, stays := map[string]string{}, map[string]bool{}
+	for _, t := range e.state.Begun {
+		if d := t.Decision; snap.BundleIndex(d.Bundle) >= 0 {
+			stays[d.Bundle] = true
+			if d.Destination != "" {
+				owners[d.Bundle] = d.Destination
+			}
+		}
+	}
+	out := snap.WithOwners(owners)
+	out.Stays = stays
+	return out
+}
+
+// awaited is the time between two cycles while a broker is awaited whose drain was ended.
+const awaited = 2 * time.Second
+
+// finish writes a cycle down, and lines up what is to be done.
+func (e *Engine) finish(cy *Cycle) {
+	cy.N, cy.Mode, cy.Pause = e.state.Cycle+1, e.o.Mode, e.state.Pause
+	r := Record{Kind: KindPlan, Cycle: cy.N, Plan: &cy.Plan, LeftOut: cy.LeftOut, Missing: cy.Missing, Frozen: cy.Frozen,
+		Drains: cy.Drains, Harm: cy.Harm, Pause: cy.Pause, Review: cy.Review}
+	if len(cy.Plan.Decisions) > 0 {
+		r.Verdict = &cy.Verdict
+	}
+	before := len(e.state.Queue)
+	e.keep()
+	e.emit(r)
+	e.due = e.now.Add(e.o.Interval)
+	if cy.Plan.Outcome.Code == PlannedWork.ID && len(e.state.Drains) == 0 {
+		e.due = e.now.Add(min(e.o.Interval, awaited))
+	}
+	e.out.Planned = append(e.out.Planned, cy)
+	if left := len(e.state.Queue) - before; left > 0 {
+		e.cycles[cy.N] = &cycleLeft{cy, left}
+		return
+	}
+	e.out.Ended = append(e.out.Ended, cy)
+}
+
+// PolicyView evaluates the snapshot's policies over its brokers; nil for a cluster without any.
+func PolicyView(snap *balance.Snapshot) *policy.View {
+	if snap.Policies == nil {
+		return nil
+	}
+	brokers := make([]policy.Broker, len(snap.Brokers))
+	for i := range snap.Brokers {
+		b := &snap.Brokers[i]
+		brokers[i] = policy.Broker{ID: b.ID, PersistentTopics: b.PersistentTopics, NonPersistentTopics: b.NonPersistentTopics}
+	}
+	return snap.Policies.Over(brokers)
+}
+
+// HitsAsked is for how many cycles the condition of a strategy must have held before it acts, at most.
+func HitsAsked(s *settings.Settings) int {
+	return int(max(s.LoadBalancerSheddingConditionHitCountThreshold+1, s.LoadBalancerAvgShedderHitCountLowThreshold,
+		s.LoadBalancerAvgShedderHitCountHighThreshold, 1))
+}
+
+// Preview shows in a single cycle what would be planned if the state of the cluster lasted: it plans on one look until
+// there is a plan, since strategies act only when their condition has held for a number of cycles. It says how many
+// that took. Orders are what operators ordered.
+func Preview(o Options, x Looked, orders State) (*Cycle, int) {
+	e, most := New(o), HitsAsked(x.Look.Snapshot.Settings)
+	orders.Seed = e.state.Seed
+	e.state = orders
+	e.recall()
+	for hits := 1; ; hits++ {
+		e.due = time.Time{}
+		cy := e.Step(x.Began, x).Planned[0]
+		if len(cy.Plan.Decisions) > 0 || hits >= most || len(cy.Frozen) > 0 || x.Err != nil {
+			return cy, hits
+		}
+	}
+}

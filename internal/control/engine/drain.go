@@ -1,0 +1,127 @@
+package engine
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+)
+
+// DrainOrder is a standing order to keep a broker empty, until it is ended.
+type DrainOrder struct {
+	Since  int64    `json:"since"` // Unix ms
+	By     string   `json:"by,omitempty"`
+	Reason string   `json:"reason,omitempty"`
+	Also   []string `json:"also,omitempty"` // other brokers that receive nothing of it
+}
+
+// Drained is how far a drain is.
+type Drained struct {
+	Broker string `json:"broker"`
+	Leave  int    `json:"leave"` // bundles that leave now, or as soon as the budgets allow
+	// bundles that may leave later: they are on their way, or not all is known about them
+	Wait int `json:"wait"`
+	Stay int `json:"stay"` // bundles that no other broker may take, or that are the broker's own
+	// bundles that failed to leave again and again, if nothing else is left that may
+	Stuck []string `json:"stuck,omitempty"`
+	Gone  bool     `json:"gone,omitempty"` // the broker is not registered
+}
+
+// Empty says whether nothing is left on the broker that may leave.
+func (d Drained) Empty() bool { return d.Gone || d.Leave+d.Wait == 0 }
+
+// stuckFrom is how often in a row the move of a bundle fails before a drain calls it stuck.
+const stuckFrom = 5
+
+// DrainStands says in each cycle that a broker is drained.
+var DrainStands = plan.Code{ID: "DRAIN_STANDS",
+	Template: "{broker} is drained since {since} by {by}, until ballast undrain: {reason}"}
+
+// drained are the brokers that are drained, in order.
+func (e *Engine) drained() []string { return slices.Sorted(maps.Keys(e.state.Drains)) }
+
+// drain empties the brokers that are drained. It is an operator's order: neither a pause nor a plan that waits for
+// review holds it up.
+func (e *Engine) drain(p *planning) {
+	for _, id := range e.drained() {
+		order := e.state.Drains[id]
+		by, reason := cmp.Or(order.By, "an operator"), cmp.Or(order.Reason, "no reason given")
+		p.LeftOut = append(p.LeftOut, order.stands(id))
+		doubts := e.told(p, id)
+		made := drain.Of(drain.Input{Snapshot: p.snap, Policies: p.policies, Broker: id,
+			Others: slices.Concat(order.Also, e.drained()), Failures: e.state.Guard.Failures, Points: e.o.Limits.DrainPoints})
+		owners := map[string]string{}
+		for i := range made.Decisions {
+			d := &made.Decisions[i]
+			d.Why.Text += fmt.Sprintf("; %s ordered it: %s", by, reason)
+			owners[d.Bundle] = d.Destination
+		}
+		made.Waiting = append(made.Waiting, doubts...)
+		p.Drains = append(p.Drains, Drained{Broker: id, Leave: len(made.Decisions), Wait: len(made.Waiting),
+			Stay: len(made.Stay), Stuck: e.stuck(made.Decisions), Gone: p.Snapshot.BrokerIndex(id) < 0})
+		p.Plan.Decisions = append(p.Plan.Decisions, made.Decisions...)
+		p.LeftOut = slices.Concat(p.LeftOut, made.Stay, made.Waiting)
+		if len(owners) > 0 {
+			stays := p.snap.Stays
+			p.snap = p.snap.WithOwners(owners) // the next broker's bundles are placed with these in mind
+			p.snap.Stays = stays
+		}
+	}
+}
+
+// told takes in what a drained broker says itself, and returns what of that is in doubt: it is not empty until both
+// agree.
+func (e *Engine) told(p *planning, id string) []plan.LeftOut {
+	told, asked := p.looked.Owned[id]
+	switch {
+	case !asked || p.snap.BrokerIndex(id) < 0:
+		return nil
+	case told.Err != nil:
+		return []plan.LeftOut{{Broker: id, Why: drain.NotTold.Because(plan.S("broker", id),
+			plan.S("error", told.Err.Error()))}}
+	case e.o.Reported:
+		p.seen, p.snap = drain.Told(p.seen, id, told.Bundles), drain.Told(p.snap, id, told.Bundles)
+		return nil
+	}
+	return drain.Doubts(p.snap, id, told.Bundles)
+}
+
+// stuck are the bundles of a drain that failed to leave again and again, if nothing else is left.
+func (e *Engine) stuck(ds []plan.Decision) (out []string) {
+	for _, d := range ds {
+		if e.state.Guard.Failures[d.Bundle] < stuckFrom {
+			return nil
+		}
+		out = append(out, d.Bundle)
+	}
+	return out
+}
+
+// mayDrain checks that the brokers are there, and that one is left to serve.
+func (e *Engine) mayDrain(args DrainArgs, snap *balance.Snapshot) error {
+	left := 0
+	ids := snap.BrokerIDs()
+	for _, id := range ids {
+		_, drained := e.state.Drains[id]
+		if !drained && id != args.Broker && !slices.Contains(args.Also, id) {
+			left++
+		}
+	}
+	for _, id := range append([]string{args.Broker}, args.Also...) {
+		if !slices.Contains(ids, id) {
+			return fmt.Errorf("broker is %q: it must be a registered one, one of %s", id, strings.Join(ids, ", "))
+		}
+	}
+	if left == 0 {
+		return fmt.Errorf("broker is %q: no other would be left that is not drained", args.Broker)
+	}
+	return nil
+}
+
+func clockTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04:05 UTC") }

@@ -1,0 +1,307 @@
+// Package engine decides what a process of Ballast does. It is a step without I/O: an event goes in (the cluster was
+// looked at, an operator's command came, a move ended, time passed), and out comes what is to be done (store these
+// records, begin these moves, look again). Package leader does it, and brings the next event.
+//
+// What an engine knows follows from the records that it writes, so a next leader that reads them goes on where this one
+// ended.
+package engine
+
+import (
+	"errors"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/extensible"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+)
+
+// Options are what an engine is made of.
+type Options struct {
+	Instance string
+	Mode     Mode
+	Manager  balance.Manager // what plans; nil = nothing is planned but what operators order
+	Strategy string          // its name: only its own memory is read back
+	Seed     uint64          // of the randomness of placement; the same seed and events give the same plans
+	Interval time.Duration   // from one cycle to the next; 0 = one second
+	Limits   guard.Limits
+	PlanLife time.Duration // what is left of a plan that is older is not carried out; 0 = no limit
+	Lease    time.Duration // how long after its intent the request of a move may be sent
+	Review   bool          // a plan waits until an operator approves it
+	Split    Splitting     // "" = no bundle is split
+	Explain  Explainer     // observe only: compares what the cluster's own balancer did; nil = nothing does
+	// Reported: who owns what follows from load reports, which may be old or missing. What a broker says itself counts
+	// more.
+	Reported bool
+}
+
+// Explainer compares moves that somebody else made with its own plan on the same data. extensible.Manager is one.
+type Explainer interface {
+	Explain(snap *balance.Snapshot, state balance.State, moves []extensible.Move) extensible.Observation
+}
+
+// Event is what an engine is told: one of the types below.
+type Event interface{ isEvent() }
+
+// Tick: time has passed.
+type Tick struct{}
+
+// Elected: this process leads, and this is the log before its first record.
+type Elected struct {
+	Epoch  int64
+	Seq    int64 // of the newest record that was written in this epoch
+	Replay *Replay
+}
+
+// Looked: the cluster was looked at.
+type Looked struct {
+	Began  time.Time
+	Look   *cluster.Look
+	Config map[string]string // the brokers' runtime configuration; nil = it could not be read
+	Owned  map[string]Told   // what drained brokers say themselves, by broker id
+	Err    error             // why it could not be looked at; the other fields are empty then
+}
+
+// Told is what a broker says that it owns.
+type Told struct {
+	Bundles []string
+	Err     error
+}
+
+// Asked: an operator's command has come.
+type Asked struct {
+	Command
+	Received time.Time // zero = before this process listened
+}
+
+// Ended: a move has ended.
+type Ended struct {
+	Key     string // of its intent
+	Outcome Outcome
+}
+
+// Stopping: this process ends, or leads no longer. Nothing further is begun; what is under way may still end.
+type Stopping struct {
+	Why     string
+	Deposed bool // another process leads, or will: what is left is for that one
+}
+
+// Left: this process has ended its lead.
+type Left struct {
+	What string // Stops or StepsDown
+	Why  string
+}
+
+func (Tick) isEvent()     {}
+func (Elected) isEvent()  {}
+func (Looked) isEvent()   {}
+func (Asked) isEvent()    {}
+func (Ended) isEvent()    {}
+func (Stopping) isEvent() {}
+func (Left) isEvent()     {}
+
+// Effects are what is to be done after a step, in the order of the fields.
+type Effects struct {
+	// first of all: what follows may be done only when they are stored. Who cannot store them leads no longer.
+	Store   []Record
+	Planned []*Cycle // that were made
+	Begin   []Move
+	Stop    []Halt
+	Forget  []string // ids of commands that were answered
+	Ended   []*Cycle // whose decisions have all ended
+	Look    *Wanted  // the cluster is to be looked at; nil = not now
+	Next    time.Time
+	Fail    error // why this process cannot go on; ErrStepDown: another one may try
+}
+
+// Move is a decision to be carried out.
+type Move struct {
+	Key      string // of its intent
+	Decision plan.Decision
+	// Until is for how long an earlier leader's request may have an effect: it is only looked what comes of it. Zero: it
+	// is asked for.
+	Until time.Time
+}
+
+// Halt is a move about which nothing further may be asked, and why.
+type Halt struct{ Key, Why string }
+
+// Wanted is what a look is to tell.
+type Wanted struct {
+	Owned []string // brokers that are to say themselves what they own
+}
+
+// ErrStepDown is wrapped by the error of a leader that can lead no longer, so that another one may try.
+var ErrStepDown = errors.New("this process steps down")
+
+// Engine is the state of one process. Its methods are for one goroutine at a time.
+type Engine struct {
+	o     Options
+	state State
+	epoch int64
+	seq   int64 // of the newest record
+
+	now time.Time // of the step that is going on
+	out Effects   // likewise
+
+	memory   balance.State // of the strategy, as it was when it planned last; nil = it is still to be read from the state
+	due      time.Time     // of the next cycle
+	looking  bool
+	waiting  []Asked   // commands that need a look
+	unseen   int       // looks in a row that failed,
+	blind    time.Time // and when the first of them began
+	shedding time.Time // since when the cluster's own shedder is seen on; zero = it is off
+	stopped  bool
+
+	cycles    map[int64]*cycleLeft // whose decisions have not all ended
+	flying    map[string]bool      // keys of what this leader has begun
+	last      time.Time            // when a decision ended last
+	taken     map[string]bool      // brokers that have taken over a bundle since the queue was last empty
+	pace      time.Time            // not before this the next decision begins
+	agreement extensible.Agreement
+}
+
+// cycleLeft is a cycle, and how many of its decisions have not ended.
+type cycleLeft struct {
+	*Cycle
+	left int
+}
+
+// New makes an engine in the state before its first cycle.
+func New(o Options) *Engine {
+	if o.Interval <= 0 {
+		o.Interval = time.Second
+	}
+	return &Engine{o: o, state: State{Guard: guard.State{}, Seed: o.Seed}, cycles: map[int64]*cycleLeft{},
+		flying: map[string]bool{},
+		taken:  map[string]bool{}, agreement: extensible.Agreement{WindowMillis: agreementWindow.Milliseconds()}}
+}
+
+// Step takes in one event and says what is to be done.
+func (e *Engine) Step(now time.Time, event Event) Effects {
+	e.now, e.out = now, Effects{Next: now.Add(e.o.Interval)}
+	switch x := event.(type) {
+	case Elected:
+		e.elected(x)
+	case Looked:
+		e.looked(x)
+	case Asked:
+		e.asked(x)
+	case Ended:
+		e.ended(x)
+	case Stopping:
+		e.stopping(x)
+	case Left:
+		e.emit(Record{Kind: KindLeader, Cycle: e.state.Cycle, Leader: &Leadership{What: x.What, Why: x.Why}})
+	case Tick:
+	}
+	if !e.stopped {
+		e.endPause()
+		e.begin()
+		e.schedule()
+	}
+	return e.out
+}
+
+// emit writes a record, takes it in, and returns its key.
+func (e *Engine) emit(r Record) string {
+	r.Version, r.At, r.Instance, r.Epoch, r.Mode = RecordVersion, e.now.UnixMilli(), e.o.Instance, e.epoch, e.o.Mode
+	e.seq++
+	r.Seq = e.seq
+	r = r.bounded()
+	key := r.Key()
+	e.state.apply(key, &r, e.o.Limits)
+	if r.Kind == KindPlan {
+		r.State = e.state.checkpoint()
+	}
+	e.out.Store = append(e.out.Store, r)
+	return key
+}
+
+// checkpoint is the state as it is written. What the log has no room for is left out.
+func (s State) checkpoint() *State {
+	if sized(s.Guard) > maxGuard {
+		kept := guard.State{}
+		kept.Draining, kept.Paused = s.Guard.Draining, s.Guard.Paused
+		kept.Pace, kept.Back, kept.More = s.Guard.Pace, s.Guard.Back, s.Guard.More
+		s.Guard = kept
+	}
+	return &s
+}
+
+// schedule has the cluster looked at when a cycle is due, or a command waits for that.
+func (e *Engine) schedule() {
+	wanted := len(e.waiting) > 0 || e.cycleDue()
+	if wanted && !e.looking {
+		e.looking = true
+		e.out.Look = &Wanted{Owned: e.drained()}
+	}
+	sooner := func(t time.Time) {
+		if t.After(e.now) && t.Before(e.out.Next) {
+			e.out.Next = t
+		}
+	}
+	sooner(e.due)
+	if len(e.state.Queue) > 0 {
+		sooner(e.pace)
+	}
+	if p := e.state.Pause; p != nil && p.Until > 0 {
+		sooner(time.UnixMilli(p.Until))
+	}
+}
+
+// cycleDue says whether it is time for the next cycle. It waits until the decisions of the one before have begun, and
+// for one interval at most until they have ended: what is under way then is taken for done.
+func (e *Engine) cycleDue() bool {
+	if e.now.Before(e.due) || len(e.state.Queue) > 0 || e.o.Manager == nil && len(e.state.Drains) == 0 {
+		return false
+	}
+	for _, t := range e.state.Begun {
+		if e.flying[t.Key] && e.now.Sub(time.UnixMilli(t.At)) < e.o.Interval {
+			return false
+		}
+	}
+	return true
+}
+
+// elected goes on with what the leader before left. Of what it had begun it is looked what comes of it.
+func (e *Engine) elected(x Elected) {
+	e.epoch, e.seq = x.Epoch, x.Seq
+	if x.Replay.Epoch > 0 {
+		seed := e.state.Seed
+		if e.state = x.Replay.State; e.state.Draws == 0 && e.state.Seed == 0 {
+			e.state.Seed = seed
+		}
+	}
+	if e.state.Planned > 0 {
+		e.due = time.UnixMilli(e.state.Planned).Add(e.o.Interval)
+		if latest := e.now.Add(e.o.Interval); e.due.After(latest) { // its clock was ahead
+			e.due = latest
+		}
+	}
+	for _, t := range e.state.Begun {
+		until := e.now.Add(time.Duration(t.Limit) * time.Millisecond)
+		e.out.Begin = append(e.out.Begin, Move{Key: t.Key, Decision: t.Decision, Until: until})
+	}
+	if why := e.recall(); why != "" {
+		e.emit(Record{Kind: KindLeader, Cycle: e.state.Cycle, Leader: &Leadership{What: Leads, After: e.epoch - 1,
+			Memory: why}})
+	}
+}
+
+// stopping begins nothing further. What a plan had let through is answered for, unless that is the next leader's.
+func (e *Engine) stopping(x Stopping) {
+	e.stopped = true
+	for _, t := range e.state.Queue {
+		if !x.Deposed {
+			e.conclude(t, Outcome{Decision: t.Decision, Result: Skipped, Why: NotBegun})
+		}
+	}
+	for _, t := range e.state.Begun {
+		e.out.Stop = append(e.out.Stop, Halt{Key: t.Key, Why: x.Why})
+	}
+}
+
+// NotBegun is why a decision was skipped that was still to be begun when the process was told to stop.
+const NotBegun = "not begun: the process was told to stop"

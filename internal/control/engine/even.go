@@ -1,0 +1,130 @@
+package engine
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+)
+
+// PlannedWork is the outcome of a cycle in which nothing is balanced.
+var PlannedWork = plan.Code{ID: "PLANNED_WORK",
+	Template: "nothing is balanced during planned work: {brokers}"}
+
+// even has the strategy plan. While brokers are away for planned work it does not: what it would move now would have to
+// be moved again. Nor does it while a plan waits for review.
+func (e *Engine) even(p *planning) {
+	if e.o.Manager == nil {
+		return
+	}
+	before := e.remembered() // also when nothing is planned: what was moved meanwhile must not pile up
+	if p.Review != nil {
+		return
+	}
+	if away := guard.Away(e.state.Guard, p.Snapshot); len(away) > 0 {
+		p.Plan.Outcome = PlannedWork.Because(plan.S("brokers", strings.Join(away, ", ")))
+		return
+	}
+	e.state.Draws++
+	made := e.planAround(p, p.snap.Undrained(e.drained()), before)
+	made.Decisions = append(p.Plan.Decisions, made.Decisions...)
+	p.Plan = made
+}
+
+// shed has a plan of the strategy. Its randomness follows from the seed and from how many plans there were before, so
+// that a leader that goes on with the log draws what the one before would have drawn.
+func (e *Engine) shed(snap *balance.Snapshot, st balance.State, trace *plan.Trace) (plan.Plan, balance.State) {
+	return e.o.Manager.Shed(snap, st, rand.New(rand.NewPCG(e.state.Seed, uint64(e.state.Draws))), trace)
+}
+
+// replans is how often a plan is made again at most.
+const replans = 5
+
+// planAround has the strategy plan, and again, from its state before, while the guard refuses single bundles: one that
+// is too big to move would keep all others where they are, in every cycle, and one that rests would leave a gap in the
+// plan. Each new plan leaves them where they are. It returns the plan of which most may run; the refusals that it was
+// made around are kept for the verdict.
+func (e *Engine) planAround(p *planning, snap *balance.Snapshot, before balance.State) (made plan.Plan) {
+	around := *snap
+	around.Stays = map[string]bool{}
+	maps.Copy(around.Stays, snap.Stays)
+	entries := slices.Clip(p.trace.Entries)
+	var refused []guard.Refusal
+	most := 0
+	for again := 0; ; again++ {
+		trace := &plan.Trace{Entries: entries}
+		other, next := e.shed(&around, before, trace)
+		v := e.check(p.seen, other.Decisions, p.policies)
+		if again == 0 || len(v.Run) > most {
+			made, e.memory, p.trace, p.around, most = other, next, trace, slices.Clip(refused), len(v.Run)
+		}
+		known := len(refused)
+		for _, r := range v.Refused {
+			if r.AboutBundle() && !around.Stays[r.Decision.Bundle] {
+				around.Stays[r.Decision.Bundle] = true
+				refused = append(refused, r)
+			}
+		}
+		if len(refused) == known || again == replans {
+			return made
+		}
+	}
+}
+
+// remembered is what the strategy remembers, with what was done since it planned last.
+func (e *Engine) remembered() balance.State {
+	st := e.memory
+	if st == nil {
+		st = e.o.Manager.NewState()
+	}
+	for _, m := range e.state.Moved {
+		st = e.o.Manager.Record(st, m.Decision, m.At)
+	}
+	e.memory, e.state.Moved = st, nil
+	return st
+}
+
+// recall reads what the strategy of the leader before remembered. It says why that cannot be used, "" if it can, or
+// there is none.
+func (e *Engine) recall() string {
+	s := &e.state
+	if e.o.Manager == nil || s.Strategy == "" {
+		return ""
+	}
+	why := ""
+	st := e.o.Manager.NewState()
+	switch {
+	case s.TooLarge > 0:
+		why = fmt.Sprintf("it was too large to be kept: %d bytes", s.TooLarge)
+	case s.Strategy != e.o.Strategy:
+		why = fmt.Sprintf("it belongs to %s, this leader plans with %s", s.Strategy, e.o.Strategy)
+	case st != nil:
+		if err := json.Unmarshal(s.Memory, st); err != nil {
+			why = err.Error()
+		}
+	}
+	if why != "" {
+		s.Moved = nil
+		return why
+	}
+	e.memory = st
+	return ""
+}
+
+// keep writes what the strategy remembers into the state.
+func (e *Engine) keep() {
+	if e.memory == nil {
+		return // it has not planned yet: what the leader before left stays
+	}
+	b, err := json.Marshal(e.memory)
+	s := &e.state
+	if s.Strategy, s.Memory, s.TooLarge = e.o.Strategy, b, 0; err != nil || len(b) > maxMemory {
+		s.Memory, s.TooLarge = nil, max(len(b), 1)
+	}
+}

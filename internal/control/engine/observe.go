@@ -1,0 +1,55 @@
+package engine
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/extensible"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+)
+
+// agreementWindow is how long an observation counts in the agreement.
+const agreementWindow = 24 * time.Hour
+
+// observe compares what the cluster's own balancer did with the plan on the same data, and tells the strategy of its
+// moves, which count as unloads of the cluster, whoever made them.
+func (e *Engine) observe(p *planning, look *cluster.Look) {
+	if e.o.Explain == nil {
+		return
+	}
+	if b := look.Balanced; b != nil {
+		seen := e.o.Explain.Explain(b.Before, e.remembered(), b.Moves)
+		e.agreement.Add(seen, p.At)
+		p.Observed = &seen
+		for _, m := range seen.Moves {
+			d := plan.Decision{Action: plan.Transfer, Bundle: m.Move.Bundle, Source: m.Move.Source,
+				Destination: m.Move.Destination, Label: extensible.Success, PulsarReason: extensible.Admin}
+			e.state.Moved = append(e.state.Moved, Moved{Decision: d, At: seen.At})
+		}
+	}
+	score := e.agreement.Score(p.At)
+	p.Agreement = &score
+}
+
+// Explaining is an Explainer for any load manager: the moves are compared with what it plans to leave which broker.
+// Where it goes is not compared: Modular and Simple clusters choose that when a bundle is looked up, and by chance.
+type Explaining struct{ Manager balance.Manager }
+
+// Explain implements Explainer. What a manager remembers may make it wait; so it is also asked without its memory.
+func (x Explaining) Explain(snap *balance.Snapshot, state balance.State,
+	moves []extensible.Move) extensible.Observation {
+	trace := &plan.Trace{}
+	draw := func() balance.Rand { return rand.New(rand.NewPCG(uint64(snap.Now), 0)) }
+	now, _ := x.Manager.Shed(snap, state, draw(), trace)
+	eager, _ := x.Manager.Shed(snap, x.Manager.NewState(), draw(), &plan.Trace{})
+	for _, p := range []*plan.Plan{&now, &eager} {
+		p.Decisions = slices.Clone(p.Decisions)
+		for i := range p.Decisions {
+			p.Decisions[i].Destination = ""
+		}
+	}
+	return extensible.Compare(snap, &now, &eager, trace, moves)
+}

@@ -1,0 +1,196 @@
+package engine
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/util/units"
+)
+
+// OperatorStrategy is the strategy of a plan that an operator made.
+const OperatorStrategy = "operator"
+
+// asked obeys a command at once or, when it depends on what the cluster looks like, after the next look.
+func (e *Engine) asked(k Asked) {
+	if err := e.late(k); err != nil {
+		e.answer(k.Command, "", err)
+		return
+	}
+	var text string
+	var err error
+	switch k.What {
+	case CommandPause:
+		text, err = e.pause(k.Command)
+	case CommandResume:
+		text, err = e.resume(k.Command)
+	case CommandDiscard:
+		text, err = e.discard(k.Command)
+	case CommandUndrain:
+		if slices.ContainsFunc(e.waiting, func(w Asked) bool { return w.What == CommandDrain }) {
+			e.waiting = append(e.waiting, k) // it may be about the one that waits
+			return
+		}
+		text, err = e.undrain(k.Command)
+	case CommandDrain, CommandApprove, CommandMove:
+		e.waiting = append(e.waiting, k)
+		return
+	default:
+		err = fmt.Errorf("this leader (version of %s) knows no command %q", e.o.Instance, k.What)
+	}
+	e.answer(k.Command, text, err)
+	e.halt()
+}
+
+// late is why a command is refused whose sender does not wait for the answer any more, nil if it may be obeyed. What
+// stops something is never too late.
+func (e *Engine) late(k Asked) error {
+	wait := time.Duration(k.Wait) * time.Millisecond
+	switch {
+	case Halts(k.What):
+	case k.Received.IsZero():
+		return errors.New("it is older than the process that leads now, and its sender may be gone: send it again")
+	case wait > 0 && e.now.Sub(k.Received) > wait:
+		return fmt.Errorf("its sender waited for %v and is gone", wait)
+	}
+	return nil
+}
+
+// judge obeys a command that waited for a look.
+func (e *Engine) judge(k Asked, x Looked) {
+	var text string
+	err := e.late(k) // the look may have taken its time
+	frozen, snap := x.Look.Frozen, x.Look.Snapshot
+	backsOff := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits)
+	switch {
+	case err != nil:
+	case k.What == CommandUndrain:
+		text, err = e.undrain(k.Command)
+	case k.What == CommandDrain:
+		var args DrainArgs
+		if args, err = k.drain(); err == nil {
+			err = e.mayDrain(args, snap)
+		}
+		text = fmt.Sprintf("%s is drained from now on, until ballast undrain %[1]s", args.Broker) + e.allTheSame()
+		if !backsOff.IsZero() {
+			text += fmt.Sprintf(". But %s; %s", backsOff, endsBackOff)
+		}
+		e.due, e.last = e.now, e.now // the next look asks the broker, too
+	case len(frozen) > 0:
+		err = fmt.Errorf("nothing can be done now: %s", frozen[0])
+	case !backsOff.IsZero():
+		err = fmt.Errorf("%s; %s", backsOff, endsBackOff)
+	case k.What == CommandApprove:
+		text, err = e.approve(k.Command, snap)
+	default:
+		text, err = e.move(k.Command, x)
+	}
+	e.answer(k.Command, text, err)
+}
+
+const endsBackOff = "ballast resume ends that"
+
+// answer writes down what became of a command: the text, or the error that refused it.
+func (e *Engine) answer(k Command, text string, refused error) {
+	a := &Answer{Done: refused == nil, Text: text}
+	if refused != nil {
+		a.Text = refused.Error()
+	}
+	e.emit(Record{Kind: KindCommand, Cycle: e.state.Cycle, Command: &k, Answer: a})
+	e.out.Forget = append(e.out.Forget, k.ID)
+}
+
+func (e *Engine) pause(k Command) (string, error) {
+	p := Pause{On: true, Reason: cmp.Or(strings.TrimSpace(k.Reason), "no reason given"), By: k.By, At: e.now.UnixMilli()}
+	until := "somebody resumes"
+	if k.For > 0 {
+		p.Until = p.At + k.For
+		until = clockTime(p.Until)
+	}
+	e.emit(Record{Kind: KindPause, Cycle: e.state.Cycle, Pause: &p})
+	return "All moves are paused until " + until + ", but not what you order yourself (drain, move, unload, split)", nil
+}
+
+// resume ends a pause, and the back-off after moves that ended badly.
+func (e *Engine) resume(k Command) (string, error) {
+	p, backsOff := e.state.Pause, guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits)
+	text := ""
+	if backsOff.Code != "" {
+		text = "The back-off has ended (" + backsOff.Text + ")"
+	}
+	switch {
+	case p == nil && text == "":
+		return "", errors.New("it is not paused, and does not back off after moves that ended badly")
+	case p == nil:
+		return text, nil
+	case text != "":
+		text = "; " + strings.ToLower(text[:1]) + text[1:]
+	}
+	e.emit(Record{Kind: KindPause, Cycle: e.state.Cycle, Pause: &Pause{Reason: k.Reason, By: k.By, At: e.now.UnixMilli()}})
+	return fmt.Sprintf("Resumed; it was paused since %s: %s%s", clockTime(p.At), p.Reason, text), nil
+}
+
+// endPause ends a pause whose time is over.
+func (e *Engine) endPause() {
+	if p := e.state.Pause; p != nil && p.Until > 0 && e.now.UnixMilli() >= p.Until {
+		e.emit(Record{Kind: KindPause, Cycle: e.state.Cycle, Pause: &Pause{Reason: "its time is over",
+			At: e.now.UnixMilli()}})
+	}
+}
+
+func (e *Engine) undrain(k Command) (string, error) {
+	args, err := k.drain()
+	if err != nil {
+		return "", err
+	}
+	order, drained := e.state.Drains[args.Broker]
+	if !drained {
+		return "", fmt.Errorf("%s is not drained; drained brokers: %s", args.Broker,
+			cmp.Or(strings.Join(e.drained(), ", "), "none"))
+	}
+	e.due = e.now
+	return fmt.Sprintf("%s was drained since %s and takes bundles again", args.Broker, clockTime(order.Since)), nil
+}
+
+// move has carried out what an operator decided. Cool-downs and budgets are for what Ballast decides by itself; the
+// pace holds for everybody.
+func (e *Engine) move(k Command, x Looked) (string, error) {
+	var args MoveArgs
+	if err := json.Unmarshal(k.Args, &args); err != nil {
+		return "", fmt.Errorf("%s: args are %q: %w", k.What, k.Args, err)
+	}
+	for i := range args.Decisions {
+		args.Decisions[i].PulsarReason = plan.Admin
+	}
+	snap := x.Look.Snapshot
+	v := e.holdBack(guard.Check(snap, args.Decisions, PolicyView(snap), guard.State{}, guard.Limits{}))
+	if len(v.Run) == 0 {
+		if len(v.Refused) == 0 {
+			return "", errors.New("it names no bundle")
+		}
+		return "", fmt.Errorf("%s may not move: %s (%s)", v.Refused[0].Decision.Bundle, v.Refused[0].Why,
+			v.Refused[0].Why.Code)
+	}
+	due := e.due
+	e.finish(&Cycle{At: snap.Now, Snapshot: snap, Verdict: v, Plan: plan.Plan{Strategy: OperatorStrategy, At: snap.Now,
+		Decisions: args.Decisions}})
+	e.due = due
+	return fmt.Sprintf("%d of %s will be carried out now", len(v.Run), units.Count(len(args.Decisions), "decision")) +
+		e.allTheSame(), nil
+}
+
+// AllTheSame is said of an order that is carried out during a pause.
+const AllTheSame = "Moves are paused, but not what you order."
+
+func (e *Engine) allTheSame() string {
+	if e.state.Pause == nil {
+		return ""
+	}
+	return ". " + AllTheSame
+}

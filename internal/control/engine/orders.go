@@ -1,0 +1,54 @@
+package engine
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+)
+
+// PauseStands says that an operator paused all moves.
+var PauseStands = plan.Code{ID: "PAUSE_STANDS",
+	Template: "moves are paused since {since} by {by}, until {until}: {reason}"}
+
+// atWork is how old the last plan of a leader is at most; with an older one it counts as gone.
+const atWork = 2 * time.Minute
+
+// Orders is the state of a process that knows only what operators ordered and what holds at a time (Unix ms), and what
+// the strategy of a leader at work remembers. What a pause would hold back is planned all the same.
+func (s *State) Orders(now int64) State {
+	out := State{Drains: s.Drains,
+		Guard: guard.State{Draining: s.Guard.Draining, Back: s.Guard.Back, More: s.Guard.More}}
+	if now-s.Planned < atWork.Milliseconds() {
+		out.Strategy, out.Memory, out.TooLarge, out.Moved = s.Strategy, s.Memory, s.TooLarge, s.Moved
+	}
+	if p := s.Pause; p != nil && (p.Until == 0 || now < p.Until) {
+		out.Pause = p
+	}
+	return out
+}
+
+// Standing are the orders in force: the pause, and each broker that is drained.
+func (s *State) Standing() (out []plan.LeftOut) {
+	if p := s.Pause; p != nil {
+		until := "ballast resume"
+		if p.Until > 0 {
+			until = clockTime(p.Until)
+		}
+		out = append(out, plan.LeftOut{Why: PauseStands.Because(plan.S("since", clockTime(p.At)),
+			plan.S("by", cmp.Or(p.By, "an operator")), plan.S("until", until), plan.S("reason", p.Reason))})
+	}
+	for _, id := range slices.Sorted(maps.Keys(s.Drains)) {
+		out = append(out, s.Drains[id].stands(id))
+	}
+	return out
+}
+
+func (o DrainOrder) stands(broker string) plan.LeftOut {
+	return plan.LeftOut{Broker: broker, Why: DrainStands.Because(plan.S("broker", broker),
+		plan.S("since", clockTime(o.Since)), plan.S("by", cmp.Or(o.By, "an operator")),
+		plan.S("reason", cmp.Or(o.Reason, "no reason given")))}
+}

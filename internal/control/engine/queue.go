@@ -1,0 +1,140 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+)
+
+// begin begins the decisions of the queue that there is room for: as many at once as the guard's pace allows, and
+// never two of one bundle. What may not be begun any more has an outcome, too.
+func (e *Engine) begin() {
+	if e.o.Mode != Govern {
+		return
+	}
+	for _, t := range slices.Clone(e.state.Queue) {
+		if why := e.halted(t); why != "" {
+			e.conclude(t, Outcome{Decision: t.Decision, Result: Skipped, Why: why})
+		}
+	}
+	width := max(e.state.Guard.Pace.AtOnce(e.o.Limits), 1)
+	for len(e.state.Begun) < width && !e.now.Before(e.pace) {
+		i := slices.IndexFunc(e.state.Queue, e.fits)
+		if i < 0 {
+			return
+		}
+		t := e.state.Queue[i]
+		key := e.emit(Record{Kind: KindIntent, Cycle: t.Cycle, Decision: &t.Decision, Limit: e.o.Lease.Milliseconds()})
+		e.flying[key] = true
+		e.out.Begin = append(e.out.Begin, Move{Key: key, Decision: t.Decision})
+		e.pace = e.now.Add(time.Duration(e.o.Limits.Pause(t.Decision)) * time.Millisecond)
+	}
+}
+
+// fits says whether a decision may be begun beside those that are under way. A broker gives one bundle at a time, and
+// takes one: its clients wait least that way. It is sent its smallest one first, as one that has just started takes its
+// time.
+func (e *Engine) fits(t Task) bool {
+	d := t.Decision
+	if e.state.underWay(d.Bundle) {
+		return false
+	}
+	busy := func(o Task) bool {
+		x := o.Decision
+		return x.Source == d.Source || x.Destination != "" && x.Destination == d.Destination
+	}
+	if slices.ContainsFunc(e.state.Begun, busy) {
+		return false
+	}
+	smaller := func(o Task) bool { return o.Decision.Destination == d.Destination && o.Decision.Topics < d.Topics }
+	return d.Destination == "" || e.taken[d.Destination] || !slices.ContainsFunc(e.state.Queue, smaller)
+}
+
+// ended takes in what came of a move.
+func (e *Engine) ended(x Ended) {
+	i := slices.IndexFunc(e.state.Begun, func(t Task) bool { return t.Key == x.Key })
+	if i < 0 {
+		return
+	}
+	delete(e.flying, x.Key)
+	e.conclude(e.state.Begun[i], x.Outcome)
+	if x.Outcome.Moved() && guard.ForADrain(x.Outcome.Decision) {
+		e.due = e.now // that may have made room for more
+	}
+}
+
+// conclude writes an outcome down. A cycle whose last one it is has ended.
+func (e *Engine) conclude(t Task, out Outcome) {
+	e.emit(Record{Kind: KindOutcome, Cycle: t.Cycle, Of: t.Key, Outcome: &out})
+	e.last = e.now
+	if out.Result == Done {
+		e.taken[out.Owner] = true
+	}
+	if len(e.state.Queue) == 0 {
+		clear(e.taken)
+	}
+	c := e.cycles[t.Cycle]
+	if c == nil || out.Result == Unknown { // that one comes again
+		return
+	}
+	c.Outcomes = append(c.Outcomes, out)
+	if c.left--; c.left == 0 {
+		delete(e.cycles, t.Cycle)
+		e.out.Ended = append(e.out.Ended, c.Cycle)
+	}
+}
+
+// clocksApart is how far the clocks of two processes may be apart for what one of them planned to be carried out by the
+// other.
+const clocksApart = 5 * time.Second
+
+// halted says why a decision may not be begun now, "" if it may. What an operator orders is done during a pause, too,
+// but not during the back-off after moves that ended badly.
+func (e *Engine) halted(t Task) string {
+	if why := e.revoked(t.Decision); why != "" {
+		return why
+	}
+	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); why.Code != "" {
+		return why.Code + ": " + why.Text
+	}
+	// Requests that hang must not let a plan be carried out that is from long ago. What comes from the future was planned
+	// by another clock: how old it is cannot be told.
+	switch age := e.now.Sub(time.UnixMilli(t.Made)); {
+	case e.o.PlanLife <= 0, guard.Ordered(t.Decision) && !guard.ForADrain(t.Decision): // nobody would plan it again
+	case age > e.o.PlanLife:
+		return fmt.Sprintf("the plan is %v old, the limit is %v", age, e.o.PlanLife)
+	case age < -clocksApart:
+		return fmt.Sprintf("the plan was made %v from now by the clock of another process: how old it is cannot be told",
+			-age)
+	}
+	return ""
+}
+
+// revoked says why an operator does not want a decision any more, "" if nobody said so.
+func (e *Engine) revoked(d plan.Decision) string {
+	if p := e.state.Pause; p != nil && !guard.Ordered(d) {
+		return "paused: " + p.Reason
+	}
+	if e.o.Manager == nil && !guard.Ordered(d) {
+		return "not begun: this process carries out only what operators order"
+	}
+	if _, drained := e.state.Drains[d.Destination]; drained && (guard.ForADrain(d) || !guard.Ordered(d)) {
+		return fmt.Sprintf("not begun: %s is drained meanwhile", d.Destination)
+	}
+	if _, stands := e.state.Drains[d.Source]; guard.ForADrain(d) && !stands {
+		return fmt.Sprintf("not begun: the drain of %s was ended", d.Source)
+	}
+	return ""
+}
+
+// halt has nothing further asked about what is under way and not wanted any more.
+func (e *Engine) halt() {
+	for _, t := range e.state.Begun {
+		if why := e.revoked(t.Decision); why != "" && e.flying[t.Key] {
+			e.out.Stop = append(e.out.Stop, Halt{Key: t.Key, Why: why})
+		}
+	}
+}

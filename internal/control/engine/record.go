@@ -1,0 +1,177 @@
+package engine
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+)
+
+// Kind is what a record of the decision log is about.
+type Kind string
+
+// The kinds of records.
+const (
+	KindLeader  Kind = "leader"  // a process leads from now on, or does no longer
+	KindPlan    Kind = "plan"    // what one cycle planned, or why it planned nothing
+	KindIntent  Kind = "intent"  // what is about to be done
+	KindOutcome Kind = "outcome" // what came of it
+	KindPause   Kind = "pause"   // nothing is done from now on, or something again
+	KindReview  Kind = "review"  // what became of a plan that waited for an operator
+	KindCommand Kind = "command" // what an operator asked for, and the answer
+)
+
+// Kinds are the kinds of records in the order of the documentation.
+var Kinds = []Kind{KindLeader, KindPlan, KindIntent, KindOutcome, KindPause, KindReview, KindCommand}
+
+// RecordVersion is the version of the record schema. Readers skip records of a newer version.
+const RecordVersion = 2
+
+// Record is one event of the decision log: JSON on topics.Decisions, each under a key of its own. docs/decision-log.md
+// describes it field by field.
+type Record struct {
+	Version  int    `json:"version"`
+	Kind     Kind   `json:"kind"`
+	At       int64  `json:"at"`              // Unix ms by the writer's clock
+	Instance string `json:"instance"`        // the writer
+	Epoch    int64  `json:"epoch,omitempty"` // grows with every leader; 0 = written by a process that does not lead
+	Seq      int64  `json:"seq,omitempty"`   // counts the records of one writer from 1
+	Cycle    int64  `json:"cycle,omitempty"` // counts on from leader to leader
+	Mode     Mode   `json:"mode,omitempty"`
+
+	Leader *Leadership `json:"leader,omitempty"`
+
+	Missing       []string       `json:"missing,omitempty"` // registered brokers that were not heard
+	Frozen        []plan.Reason  `json:"frozen,omitempty"`  // why nothing could be decided
+	Plan          *plan.Plan     `json:"plan,omitempty"`
+	DecisionsMore int            `json:"decisionsMore,omitempty"` // how many decisions the plan has beyond those listed
+	Verdict       *guard.Verdict `json:"verdict,omitempty"`       // what of the plan may run
+	RefusedMore   int            `json:"refusedMore,omitempty"`   // how many were refused beyond those listed
+	SlowedMore    int            `json:"slowedMore,omitempty"`    // how much is slowed or rests beyond what is listed
+	Drains        []Drained      `json:"drains,omitempty"`        // how far the standing drains are
+	Harm          *guard.Harm    `json:"harm,omitempty"`          // what clients see of the brokers
+	LeftOut       []plan.LeftOut `json:"leftOut,omitempty"`       // what was looked at and passed over
+	LeftOutMore   int            `json:"leftOutMore,omitempty"`   // how many more there were
+
+	Decision *plan.Decision `json:"decision,omitempty"` // of an intent
+	// ms from At after which the request of an intent is not sent any more
+	Limit   int64    `json:"limit,omitempty"`
+	Of      string   `json:"of,omitempty"` // key of the intent that an outcome answers
+	Outcome *Outcome `json:"outcome,omitempty"`
+
+	Pause   *Pause   `json:"pause,omitempty"`
+	Review  *Review  `json:"review,omitempty"`
+	Command *Command `json:"command,omitempty"`
+	Answer  *Answer  `json:"answer,omitempty"`
+
+	State *State `json:"state,omitempty"` // what the leader knows after this record; a next one goes on from there
+}
+
+// Leadership says that a process begins to lead, or ends.
+type Leadership struct {
+	What   string `json:"what"`             // leads, steps-down, stops
+	Why    string `json:"why,omitempty"`    // why it ends
+	After  int64  `json:"after,omitempty"`  // epoch of the leader before
+	Memory string `json:"memory,omitempty"` // why the strategy begins without what it remembered
+}
+
+// The ways of a leadership.
+const (
+	Leads     = "leads"
+	StepsDown = "steps-down"
+	Stops     = "stops"
+)
+
+// Pause is a time in which nothing is done.
+type Pause struct {
+	On     bool   `json:"on"` // false: it ends
+	Reason string `json:"reason"`
+	By     string `json:"by,omitempty"`
+	At     int64  `json:"at"`              // Unix ms when it began
+	Until  int64  `json:"until,omitempty"` // Unix ms when it ends by itself; 0 = it is ended by an operator
+}
+
+// Result is how an action ended.
+type Result string
+
+// The results of an action.
+const (
+	Done      Result = "done"      // the wanted owner was seen
+	Elsewhere Result = "elsewhere" // another broker owns the bundle now
+	Refused   Result = "refused"   // the cluster refused; nothing changed
+	Failed    Result = "failed"    // the request failed
+	TimedOut  Result = "timed-out" // no owner was seen in time
+	Skipped   Result = "skipped"   // not tried: the cluster changed since the plan, or somebody stopped it
+	Unknown   Result = "unknown"   // an earlier leader's request had no effect, and cannot have one any more
+)
+
+// Outcome is what came of one decision.
+type Outcome struct {
+	Decision  plan.Decision `json:"decision"`
+	Result    Result        `json:"result"`
+	Owner     string        `json:"owner,omitempty"` // the owner seen at the end
+	Parts     []Part        `json:"parts,omitempty"` // of a split: what the bundle became, in range order
+	Millis    int64         `json:"millis"`          // from the request to the end
+	Attempts  int           `json:"attempts"`        // requests that were sent
+	Why       string        `json:"why,omitempty"`
+	Inherited bool          `json:"inherited,omitempty"` // found by the leader after the one that acted
+}
+
+// Moved says whether the bundle is no longer where it was, wherever it is now.
+func (o Outcome) Moved() bool { return o.Result == Done || o.Result == Elsewhere }
+
+// Part is one of the bundles that a split made of another.
+type Part struct {
+	Bundle string `json:"bundle"`
+	Owner  string `json:"owner,omitempty"` // broker id; "" = nobody had asked for it when it was looked at
+}
+
+// Key is unique: brokers compact the topics of pulsar/system, and of two records with one key only the newer one stays.
+// A leader's keys are epoch and number; who does not lead has its name and the time in place of the epoch, as a name
+// can come back after a restart.
+func (r Record) Key() string {
+	if r.Epoch > 0 {
+		return fmt.Sprintf("%d/%d/%s", r.Epoch, r.Seq, r.Kind)
+	}
+	return fmt.Sprintf("%s/%d/%d/%s", r.Instance, r.At, r.Seq, r.Kind)
+}
+
+// DecodeRecord reads a record of the decision log.
+func DecodeRecord(b []byte) (Record, error) {
+	var r Record
+	if err := json.Unmarshal(b, &r); err != nil {
+		return Record{}, fmt.Errorf("decision log: %w", err)
+	}
+	if r.Version < 1 || r.Version > RecordVersion {
+		return Record{}, fmt.Errorf("decision log: version is %d, this program reads 1 to %d", r.Version, RecordVersion)
+	}
+	if missing := r.missing(); missing != "" {
+		return Record{}, fmt.Errorf("decision log: a record of kind %q has no %s", r.Kind, missing)
+	}
+	return r, nil
+}
+
+// missing names what a record of its kind must have and this one has not. Kinds that are not known are left to the
+// reader.
+func (r *Record) missing() string {
+	for _, x := range [...]struct {
+		kind Kind
+		has  bool
+		what string
+	}{
+		{KindLeader, r.Leader != nil, "leader"},
+		{KindPlan, r.Plan != nil, "plan"},
+		{KindIntent, r.Decision != nil, "decision"},
+		{KindOutcome, r.Outcome != nil, "outcome"},
+		{KindPause, r.Pause != nil, "pause"},
+		{KindReview, r.Review != nil, "review"},
+		{KindCommand, r.Command != nil, "command"},
+		{KindCommand, r.Answer != nil, "answer"},
+	} {
+		if r.Kind == x.kind && !x.has {
+			return x.what
+		}
+	}
+	return ""
+}

@@ -1,0 +1,131 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/util/units"
+)
+
+// ReviewState is what became of a plan that an operator has to approve.
+type ReviewState string
+
+// The states of a review.
+const (
+	Waiting   ReviewState = "waiting"
+	Approved  ReviewState = "approved"
+	Discarded ReviewState = "discarded"
+	Withdrawn ReviewState = "withdrawn" // the cluster changed: the plan does not hold any more
+)
+
+// Review is a plan that is carried out only when an operator approves it.
+type Review struct {
+	ID        string          `json:"id"` // epoch-cycle
+	State     ReviewState     `json:"state"`
+	Cycle     int64           `json:"cycle"` // that planned it
+	At        int64           `json:"at"`    // Unix ms when it was planned
+	Decisions []plan.Decision `json:"decisions"`
+	Brokers   []string        `json:"brokers"` // that were registered then
+	By        string          `json:"by,omitempty"`
+	Why       string          `json:"why,omitempty"`
+}
+
+// AwaitsReview is the outcome of a cycle that plans nothing because an earlier plan waits.
+var AwaitsReview = plan.Code{ID: "AWAITS_REVIEW",
+	Template: "the plan {id} of {decisions} decisions waits for ballast approve or discard " +
+		"since {seconds} s"}
+
+// reviewed looks at the plan that waits: it waits on, and nothing else is planned; or the cluster has changed, and the
+// cycle plans anew.
+func (e *Engine) reviewed(p *planning) {
+	r := e.state.Review
+	if r == nil {
+		return
+	}
+	why := "plans need no review any more"
+	if e.o.Review {
+		why = e.changed(p.seen, r)
+	}
+	if why != "" && e.o.Manager != nil && (e.state.Pause == nil || !e.o.Review) {
+		e.close(Withdrawn, "", why)
+		return
+	}
+	p.Review = r
+	p.Plan.Outcome = AwaitsReview.Because(plan.S("id", r.ID), plan.N("decisions", len(r.Decisions)),
+		plan.N("seconds", (p.At-r.At)/1000))
+}
+
+// propose lets what the strategy wants wait, if plans have to be reviewed.
+func (e *Engine) propose(cy *Cycle) {
+	waits := slices.DeleteFunc(slices.Clone(cy.Verdict.Run), guard.Ordered)
+	if !e.o.Review || e.o.Mode != Govern || cy.Review != nil || len(waits) == 0 {
+		return
+	}
+	cy.Review = &Review{ID: fmt.Sprintf("%d-%d", e.epoch, cy.N), State: Waiting, Cycle: cy.N, At: cy.At, Decisions: waits,
+		Brokers: cy.Snapshot.BrokerIDs()}
+}
+
+// changed says what keeps a plan from being carried out as it was reviewed, "" if nothing does.
+func (e *Engine) changed(snap *balance.Snapshot, r *Review) string {
+	if ids := snap.BrokerIDs(); !slices.Equal(ids, r.Brokers) {
+		return fmt.Sprintf("the registered brokers were %v, now they are %v", r.Brokers, ids)
+	}
+	if v := e.check(snap, r.Decisions, PolicyView(snap)); len(v.Refused) > 0 {
+		return fmt.Sprintf("%s may not move any more: %s", v.Refused[0].Decision.Bundle, v.Refused[0].Why)
+	}
+	return ""
+}
+
+// close ends a review.
+func (e *Engine) close(state ReviewState, by, why string) {
+	r := *e.state.Review
+	r.State, r.By, r.Why = state, by, why
+	e.emit(Record{Kind: KindReview, Cycle: r.Cycle, Review: &r})
+}
+
+// named is the plan that a command names.
+func (e *Engine) named(k Command) (*Review, error) {
+	switch r := e.state.Review; {
+	case r == nil:
+		return nil, fmt.Errorf("no plan waits, so not %q either", k.Plan)
+	case r.ID != k.Plan:
+		return nil, fmt.Errorf("plan is %q: the plan that waits is %s", k.Plan, r.ID)
+	default:
+		return r, nil
+	}
+}
+
+// approve has the plan that waits carried out, exactly as it was reviewed, or refuses because the cluster has changed.
+func (e *Engine) approve(k Command, snap *balance.Snapshot) (string, error) {
+	r, err := e.named(k)
+	switch {
+	case err != nil:
+		return "", err
+	case e.state.Pause != nil:
+		return "", fmt.Errorf("it is paused: %s; resume it first", e.state.Pause.Reason)
+	}
+	if why := e.changed(e.projected(snap), r); why != "" {
+		e.close(Withdrawn, k.By, why)
+		return "", fmt.Errorf("the cluster changed since the plan was made: %s; the next cycle plans anew", why)
+	}
+	e.close(Approved, k.By, k.Reason)
+	cy := &Cycle{N: r.Cycle, At: e.now.UnixMilli(), Mode: e.o.Mode, Snapshot: snap,
+		Verdict: guard.Verdict{Run: r.Decisions}}
+	cy.Plan = plan.Plan{At: r.At, Decisions: r.Decisions}
+	e.cycles[r.Cycle] = &cycleLeft{cy, len(r.Decisions)}
+	return fmt.Sprintf("Approved: %s will be carried out now", units.Count(len(r.Decisions), "decision")), nil
+}
+
+// discard drops the plan that waits.
+func (e *Engine) discard(k Command) (string, error) {
+	r, err := e.named(k)
+	if err != nil {
+		return "", err
+	}
+	e.close(Discarded, k.By, k.Reason)
+	e.due = e.now
+	return fmt.Sprintf("Discarded: %s will not be carried out", units.Count(len(r.Decisions), "decision")), nil
+}

@@ -1,0 +1,179 @@
+package engine
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+)
+
+// State is what a leader knows and a next one goes on with. Records change it, by apply alone: the same records give
+// the same state, whether they were just written or are read from the log. Every record of a cycle holds the state
+// after it, so that a next leader reads the newest of these and what came after it. What goes in is never changed in
+// place.
+type State struct {
+	Cycle   int64 `json:"cycle"`             // the newest one
+	Planned int64 `json:"planned,omitempty"` // Unix ms: when that began
+
+	Strategy string          `json:"strategy,omitempty"` // whose Memory it is; another strategy begins without
+	Memory   json.RawMessage `json:"memory,omitempty"`   // what the strategy remembered when it planned last
+	TooLarge int             `json:"tooLarge,omitempty"` // bytes of a memory that was left out
+	// what was done since, which the strategy is told before it plans again
+	Moved []Moved `json:"moved,omitempty"`
+
+	Guard guard.State `json:"guard"`
+	Seed  uint64      `json:"seed,string"`     // of the randomness of every plan, together with Draws
+	Draws int64       `json:"draws,omitempty"` // plans that were made with it so far
+
+	Pause  *Pause                `json:"pause,omitempty"`  // in force
+	Review *Review               `json:"review,omitempty"` // the plan that waits for an operator
+	Drains map[string]DrainOrder `json:"drains,omitempty"` // by broker id
+	Queue  []Task                `json:"queue,omitempty"`  // let through, and not begun
+	Begun  []Task                `json:"begun,omitempty"`  // begun, and not known to have ended
+}
+
+// Task is a decision on its way from the plan to its outcome.
+type Task struct {
+	Decision plan.Decision `json:"decision"`
+	Cycle    int64         `json:"cycle"`           // that planned it
+	Made     int64         `json:"made"`            // Unix ms when it was planned, or approved
+	Key      string        `json:"key,omitempty"`   // of its intent; "" = not begun
+	At       int64         `json:"at,omitempty"`    // Unix ms when it was begun
+	Limit    int64         `json:"limit,omitempty"` // ms from then after which its request is not sent any more
+}
+
+// Moved is a decision that was carried out.
+type Moved struct {
+	Decision plan.Decision `json:"decision"`
+	At       int64         `json:"at"` // Unix ms
+}
+
+// apply takes a record in.
+func (s *State) apply(key string, r *Record, lim guard.Limits) {
+	switch r.Kind {
+	case KindPlan:
+		s.Cycle, s.Planned = r.Cycle, r.At
+		if r.Review != nil {
+			s.Review = r.Review
+		}
+		if r.Verdict != nil && r.Mode == Govern {
+			s.enqueue(r.Verdict.Run, r.Review != nil, r.Cycle, r.At)
+		}
+	case KindIntent:
+		t, _ := s.take(r.Decision, r.Cycle)
+		t.Decision, t.Cycle = *r.Decision, r.Cycle
+		t.Key, t.At, t.Limit = key, r.At, r.Limit
+		s.Begun = append(slices.Clip(s.Begun), t)
+	case KindOutcome:
+		s.settle(r, lim)
+	case KindPause:
+		s.Pause, s.Guard = nil, guard.Resume(s.Guard)
+		if p := r.Pause; p.On {
+			s.Pause = p
+			s.Guard = guard.Stop(s.Guard, guard.Pause{Reason: p.Reason, By: p.By, Since: p.At, Until: p.Until})
+		}
+	case KindReview:
+		s.Review = nil
+		if r.Review.State == Approved {
+			s.enqueue(r.Review.Decisions, false, r.Review.Cycle, r.At)
+		}
+	case KindCommand:
+		if r.Answer.Done {
+			s.obey(r.Command, r.At)
+		}
+	case KindLeader:
+	}
+}
+
+// enqueue lines decisions up. While a plan waits for review only what operators ordered is carried out.
+func (s *State) enqueue(ds []plan.Decision, reviewed bool, cycle, at int64) {
+	s.Queue = slices.Clip(s.Queue)
+	for _, d := range ds {
+		if !reviewed || guard.Ordered(d) {
+			s.Queue = append(s.Queue, Task{Decision: d, Cycle: cycle, Made: at})
+		}
+	}
+}
+
+// take takes the decision of a cycle out of the queue.
+func (s *State) take(d *plan.Decision, cycle int64) (Task, bool) {
+	i := slices.IndexFunc(s.Queue, func(t Task) bool {
+		return t.Cycle == cycle && t.Decision.Bundle == d.Bundle && t.Decision.Action == d.Action
+	})
+	if i < 0 {
+		return Task{}, false
+	}
+	t := s.Queue[i]
+	s.Queue = slices.Delete(slices.Clone(s.Queue), i, i+1)
+	return t, true
+}
+
+// settle takes in what came of a decision. One whose request had no effect, and cannot have one any more, is lined up
+// again.
+func (s *State) settle(r *Record, lim guard.Limits) {
+	d := r.Outcome.Decision
+	if r.Of == "" {
+		s.take(&d, r.Cycle)
+		return
+	}
+	i := slices.IndexFunc(s.Begun, func(t Task) bool { return t.Key == r.Of })
+	if i < 0 {
+		return
+	}
+	t := s.Begun[i]
+	s.Begun = slices.Delete(slices.Clone(s.Begun), i, i+1)
+	switch r.Outcome.Result {
+	case Skipped:
+		return
+	case Unknown:
+		s.Queue = slices.Insert(slices.Clone(s.Queue), 0, Task{Decision: d, Cycle: t.Cycle, Made: t.Made})
+		return
+	default:
+	}
+	moved := r.Outcome.Moved()
+	if moved {
+		s.Moved = append(slices.Clip(s.Moved), Moved{Decision: d, At: r.At})
+		s.Moved = s.Moved[max(0, len(s.Moved)-maxDecisions):] // where no strategy plans nobody ever asks for them
+	}
+	s.Guard = guard.Learn(s.Guard, guard.Outcome{Decision: d, Moved: moved, Owner: r.Outcome.Owner,
+		Millis: r.Outcome.Millis, At: r.At}, lim)
+}
+
+// obey takes in what an operator ordered, where that is no record of its own.
+func (s *State) obey(k *Command, at int64) {
+	switch k.What {
+	case CommandResume:
+		s.Guard = guard.EndBackOff(s.Guard)
+	case CommandDrain:
+		args, err := k.drain()
+		if err != nil {
+			return // it would not have been done
+		}
+		order := DrainOrder{Since: at, By: k.By, Reason: k.Reason, Also: args.Also}
+		if before, drained := s.Drains[args.Broker]; drained {
+			order.Since = before.Since
+		}
+		s.Drains = maps.Clone(s.Drains)
+		if s.Drains == nil {
+			s.Drains = map[string]DrainOrder{}
+		}
+		s.Drains[args.Broker] = order
+		s.Guard = guard.Drain(s.Guard, args.Broker, order.Since)
+		if args.More > 0 {
+			s.Guard = guard.Follow(s.Guard, args.More)
+		}
+	case CommandUndrain:
+		if args, err := k.drain(); err == nil {
+			s.Drains = maps.Clone(s.Drains)
+			delete(s.Drains, args.Broker)
+			s.Guard = guard.Undrain(s.Guard, args.Broker, at)
+		}
+	}
+}
+
+// underWay says whether a decision about a bundle was begun and is not known to have ended.
+func (s *State) underWay(bundle string) bool {
+	return slices.ContainsFunc(s.Begun, func(t Task) bool { return t.Decision.Bundle == bundle })
+}

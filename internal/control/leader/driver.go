@@ -1,0 +1,358 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// driver does what an engine says, and tells it what comes of it. It decides nothing. Looks and moves run beside it:
+// whatever hangs, commands are heard.
+type driver struct {
+	*Service
+	engine   *engine.Engine
+	follower *follower // nil = this process does not lead
+	journal  *journal  // likewise
+
+	jobs   []*job
+	next   time.Time     // when the engine wants to be told that time has passed
+	beat   time.Time     // when the lock was last confirmed for its own sake
+	looked time.Duration // how long the last look took; 0 = there was none
+	mute   bool          // the decision log cannot be written
+}
+
+// job is something that runs beside the driver.
+type job struct {
+	key   string // of the intent, for a move
+	done  context.Context
+	stop  context.CancelCauseFunc
+	event engine.Event // what came of it; nil = nothing that the engine should know
+}
+
+const (
+	listenEvery = 250 * time.Millisecond // how often a leader reads what operators ask
+	beatEvery   = 5 * time.Second        // how often it proves to itself that it still leads
+	storeLimit  = 10 * time.Second       // for records to be stored
+	pruned      = 200                    // old records that are removed at once
+)
+
+// run drives the engine until ctx ends or this process can lead no longer, and then until what is under way has ended.
+func (d *driver) run(ctx context.Context, first engine.Event) error {
+	err := d.step(ctx, first)
+	for err == nil {
+		if err = ctx.Err(); err != nil {
+			break
+		}
+		if event, ok := d.landed(); ok {
+			err = d.step(ctx, event)
+			continue
+		}
+		if err = d.listen(ctx); err != nil {
+			break
+		}
+		if err = d.step(ctx, engine.Tick{}); err == nil && !d.ready() {
+			err = d.wait(ctx)
+		}
+	}
+	d.end(ctx, err)
+	return err
+}
+
+// step tells the engine of an event, and does what it says.
+func (d *driver) step(ctx context.Context, event engine.Event) error {
+	out := d.engine.Step(d.Clock.Now(), event)
+	if err := d.store(ctx, out.Store); err != nil {
+		return err
+	}
+	for _, cy := range out.Planned {
+		d.Metrics.cycle(cy)
+		call(d.Planned, cy)
+	}
+	for _, m := range out.Begin {
+		d.move(ctx, m)
+	}
+	for _, h := range out.Stop {
+		for _, j := range d.jobs {
+			if j.key == h.Key {
+				j.stop(errors.New(h.Why))
+			}
+		}
+	}
+	if len(out.Forget) > 0 {
+		if err := d.forget(ctx, out.Forget); err != nil {
+			return err
+		}
+	}
+	for _, cy := range out.Ended {
+		d.Metrics.ended(cy)
+		call(d.Ended, cy)
+		d.prune(ctx)
+	}
+	if out.Look != nil {
+		d.look(ctx, out.Look.Owned)
+	}
+	d.next = out.Next
+	return out.Fail
+}
+
+// forget removes answered commands from their topic. Who leads no longer leaves them there: the next leader does not
+// count the answer.
+func (d *driver) forget(ctx context.Context, ids []string) error {
+	ctx, cancel := finish(ctx)
+	defer cancel()
+	if err := d.Lock.Confirm(ctx, "answered"); err != nil {
+		return err
+	}
+	d.warn("an answered command stays on its topic", d.journal.remove(ctx, topics.Commands, ids))
+	return nil
+}
+
+func call(f func(*engine.Cycle), cy *engine.Cycle) {
+	if f != nil {
+		f(cy)
+	}
+}
+
+// store writes records. It is finished also when ctx has ended, so that no intent stands without what came of it.
+// Without the log nothing may be done: a leader that cannot write it is none.
+func (d *driver) store(ctx context.Context, rs []engine.Record) error {
+	for _, r := range rs {
+		d.tell(r)
+	}
+	if d.journal == nil || len(rs) == 0 || d.mute {
+		return nil
+	}
+	ctx, cancel := finish(ctx)
+	defer cancel()
+	if err := d.journal.append(ctx, rs); err != nil {
+		d.mute = true
+		return fmt.Errorf("%w: %w", engine.ErrStepDown, err)
+	}
+	return nil
+}
+
+// finish is the context of a write that is finished also when ctx has ended.
+func finish(ctx context.Context) (context.Context, context.CancelFunc) {
+	return context.WithTimeout(context.WithoutCancel(ctx), storeLimit)
+}
+
+// tell tells the program's log and the metrics of a record.
+func (d *driver) tell(r engine.Record) {
+	switch r.Kind {
+	case engine.KindOutcome:
+		o := r.Outcome
+		d.Metrics.acted(*o)
+		d.Logger.Info("a move ended", "bundle", o.Decision.Bundle, "from", o.Decision.Source, "to", o.Decision.Destination,
+			"result", o.Result, "owner", o.Owner, "millis", o.Millis, "why", o.Why)
+	case engine.KindCommand:
+		k := r.Command
+		d.Logger.Info("command", "what", k.What, "id", k.ID, "by", k.By, "reason", k.Reason, "done", r.Answer.Done, "answer",
+			r.Answer.Text)
+	case engine.KindLeader:
+		if r.Leader.Memory != "" {
+			d.Logger.Warn("what the strategy of the leader before remembered is not used", "why", r.Leader.Memory)
+		}
+	default:
+	}
+}
+
+// beside does something beside the driver. Its context ends with ctx, or when the job is stopped.
+func (d *driver) beside(ctx context.Context, key string, do func(ctx context.Context) engine.Event) {
+	ctx, stop := context.WithCancelCause(ctx)
+	j := &job{key: key, stop: stop}
+	d.jobs = append(d.jobs, j)
+	j.done = cluster.Beside(d.Clock, func() { j.event = do(ctx) })
+}
+
+// move carries a decision out, or looks what came of it when an earlier leader had begun it.
+func (d *driver) move(ctx context.Context, m engine.Move) {
+	d.beside(ctx, m.Key, func(ctx context.Context) engine.Event {
+		var out engine.Outcome
+		if m.Until.IsZero() {
+			out = d.Mover.Run(ctx, m.Decision)
+		} else {
+			out = d.Mover.Follow(ctx, m.Decision, m.Until)
+		}
+		if out.Result == "" {
+			return nil // nobody knows yet: the next leader finds out
+		}
+		return engine.Ended{Key: m.Key, Outcome: out}
+	})
+}
+
+// blindTime is how long a look may take, or several times what the last one took. The first one may take any time.
+const blindTime = 30 * time.Second
+
+// ownersAsked is for how many bundles of a drained broker it is asked in a look who owns them.
+const ownersAsked = 64
+
+// owned are the bundles that a drained broker owns. Only an Extensible one is asked: another one may hang on that for
+// ever, see admin.Client.OwnerOf. There the owners are asked for of what it may have by the snapshot or, where its
+// reports do not come, by its statistics. Beyond the first ones that is taken for true.
+func (d *driver) owned(ctx context.Context, snap *balance.Snapshot, id string) (owned []string, err error) {
+	if !d.Engine.Reported {
+		return d.Cluster.Owned(ctx, id)
+	}
+	var maybe []string
+	for i := range snap.Bundles {
+		if snap.Bundles[i].Owner == id {
+			maybe = append(maybe, snap.Bundles[i].Name)
+		}
+	}
+	if at := snap.BrokerIndex(id); at >= 0 && !snap.Brokers[at].Stale.IsZero() {
+		stats, err := d.Cluster.BundleStats(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		for i := range stats { // they are up to a minute old: what another broker has is not in doubt
+			if at := snap.BundleIndex(stats[i].Bundle); at < 0 || snap.Bundles[at].Owner == "" {
+				maybe = append(maybe, stats[i].Bundle)
+			}
+		}
+	}
+	for i, bundle := range maybe {
+		if i >= ownersAsked || event.IsBrokerBound(bundle) {
+			owned = append(owned, bundle)
+			continue
+		}
+		o, err := d.Viewer.Owner(ctx, bundle)
+		if err != nil {
+			return nil, err
+		}
+		if o.Owner == id {
+			owned = append(owned, bundle)
+		}
+	}
+	return owned, nil
+}
+
+// look looks at the cluster, and asks what some brokers own.
+func (d *driver) look(ctx context.Context, owned []string) {
+	began, limit := d.Clock.Now(), max(blindTime, 4*d.looked)
+	govern := d.Engine.Mode == engine.Govern
+	d.beside(ctx, "", func(ctx context.Context) engine.Event {
+		if govern && d.looked > 0 {
+			var cancel context.CancelFunc
+			ctx, cancel = context.WithTimeout(ctx, limit)
+			defer cancel()
+		}
+		x, at := engine.Looked{Began: began, Owned: map[string]engine.Told{}}, time.Now()
+		if x.Look, x.Err = d.Viewer.Look(ctx, began); x.Err != nil {
+			return x
+		}
+		d.looked = max(time.Since(at), 1)
+		var err error
+		if x.Config, err = d.Cluster.RuntimeConfig(ctx); err != nil {
+			d.Logger.Debug("the runtime configuration cannot be read", "error", err)
+		}
+		for _, id := range owned {
+			bundles, err := d.owned(ctx, x.Look.Snapshot, id)
+			x.Owned[id] = engine.Told{Bundles: bundles, Err: err}
+		}
+		if !govern {
+			d.watchBuiltIn(ctx, x.Config)
+		}
+		return x
+	})
+}
+
+// ready says whether a job has ended.
+func (d *driver) ready() bool {
+	return slices.ContainsFunc(d.jobs, func(j *job) bool { return j.done.Err() != nil })
+}
+
+// landed is what came of the first job that has ended; false if none has.
+func (d *driver) landed() (engine.Event, bool) {
+	i := slices.IndexFunc(d.jobs, func(j *job) bool { return j.done.Err() != nil })
+	if i < 0 {
+		return nil, false
+	}
+	j := d.jobs[i]
+	d.jobs = slices.Delete(d.jobs, i, i+1)
+	j.stop(nil)
+	if j.event == nil {
+		return engine.Tick{}, true
+	}
+	return j.event, true
+}
+
+// listen takes in what operators ask, and proves now and then that this process still leads.
+func (d *driver) listen(ctx context.Context) error {
+	if d.follower == nil {
+		return nil
+	}
+	if err := d.follower.follow(ctx); err != nil {
+		return stepDown(ctx, err)
+	}
+	for _, k := range d.follower.take() {
+		if err := d.step(ctx, k); err != nil {
+			return err
+		}
+	}
+	if now := d.Clock.Now(); now.Sub(d.beat) >= beatEvery {
+		d.beat = now
+		return d.Lock.Confirm(ctx, engine.Leads)
+	}
+	return nil
+}
+
+// wait waits until a job has ended, the engine wants to know the time, or operators may have asked for something.
+func (d *driver) wait(ctx context.Context) error {
+	pause := d.next.Sub(d.Clock.Now())
+	if d.follower != nil || pause <= 0 {
+		pause = min(max(pause, time.Millisecond), listenEvery)
+	}
+	awake, wake := context.WithCancel(context.WithoutCancel(ctx))
+	defer wake()
+	for _, j := range d.jobs {
+		defer context.AfterFunc(j.done, wake)()
+	}
+	if ctx.Err() == nil { // otherwise its end is known
+		defer context.AfterFunc(ctx, wake)()
+	}
+	if err := d.Clock.Sleep(awake, pause); err != nil && awake.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+// end begins nothing further, waits until what is under way has ended, and writes down what came of it.
+func (d *driver) end(ctx context.Context, why error) {
+	stopping := engine.Stopping{Why: stopWhy(ctx, why), Deposed: leaderless(why)}
+	d.warn("write the decision log", d.step(ctx, stopping))
+	for _, j := range d.jobs {
+		j.stop(errors.New(stopping.Why))
+	}
+	for len(d.jobs) > 0 {
+		event, ok := d.landed()
+		if !ok {
+			if d.wait(ctx) != nil {
+				return // there is no time any more
+			}
+			continue
+		}
+		d.warn("write the decision log", d.step(ctx, event))
+	}
+}
+
+// prune removes the oldest records of the decision log beyond the retention. Answers are needed for as long as their
+// commands stand on their topic.
+func (d *driver) prune(ctx context.Context) {
+	if d.follower == nil || d.Retention == (engine.Retention{}) || d.mute {
+		return
+	}
+	if err := d.journal.remove(ctx, topics.Commands, d.follower.answered()); err != nil {
+		d.warn("old records stay on the decision log", err)
+		return
+	}
+	keys := d.follower.replay.Excess(d.Clock.Now(), d.Retention, pruned)
+	d.warn("old records stay on the decision log", d.journal.remove(ctx, topics.Decisions, keys))
+}

@@ -1,0 +1,103 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+// ErrNoLeader is returned by Send when no process leads.
+var ErrNoLeader = errors.New("no Ballast process leads on this cluster: start one with ballast run --mode govern")
+
+// ErrNoAnswer is returned by Send when the leader has not answered in time: whether it has carried the command out is
+// not known then.
+var ErrNoAnswer = errors.New("the leader did not answer")
+
+// Send sends a command and waits for the leader's answer, for as long as the command says.
+func Send(ctx context.Context, log topics.Log, c cluster.Cluster, k engine.Command) (engine.Record, error) {
+	n, err := c.Publishers(ctx, topics.Leader)
+	if err != nil {
+		return engine.Record{}, fmt.Errorf("ask for the leader: %w", err)
+	}
+	if n == 0 {
+		return engine.Record{}, ErrNoLeader
+	}
+	wait := time.Duration(k.Wait) * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	sub, err := log.Subscribe(ctx, topics.Decisions, topics.SubscribeOptions{From: topics.Latest})
+	if err != nil {
+		return engine.Record{}, fmt.Errorf("read %s: %w", topics.Decisions, err)
+	}
+	defer sub.Close()
+	if err := Post(ctx, log, k); err != nil {
+		return engine.Record{}, err
+	}
+	for {
+		m, err := sub.Receive(ctx)
+		if errors.Is(err, context.DeadlineExceeded) {
+			becomes := "is carried out or not"
+			if engine.Halts(k.What) {
+				becomes = "is carried out as soon as it arrives"
+			}
+			return engine.Record{}, fmt.Errorf("%w within %v: %s %s, ballast log --kind command tells", ErrNoAnswer, wait,
+				k.What, becomes)
+		}
+		if err != nil {
+			return engine.Record{}, fmt.Errorf("read %s: %w", topics.Decisions, err)
+		}
+		if r, err := engine.DecodeRecord(m.Payload); err == nil && r.Kind == engine.KindCommand && r.Command.ID == k.ID {
+			return r, nil
+		}
+	}
+}
+
+// Next is the next record of the decision log, for whoever waits for what the leader does. It gives up when nobody has
+// led for half a minute: a leader writes more often, and the next one comes sooner.
+func Next(ctx context.Context, c cluster.Cluster, sub topics.Subscription) (engine.Record, error) {
+	const silence, looks = 10 * time.Second, 3
+	for alone := 0; alone < looks; {
+		waiting, cancel := context.WithTimeout(ctx, silence)
+		m, err := sub.Receive(waiting)
+		silent := waiting.Err() != nil && ctx.Err() == nil
+		cancel()
+		switch {
+		case err == nil:
+			if r, err := engine.DecodeRecord(m.Payload); err == nil { // else a tombstone, or of a newer version
+				return r, nil
+			}
+			continue
+		case !silent:
+			return engine.Record{}, fmt.Errorf("read %s: %w", topics.Decisions, err)
+		}
+		if n, err := c.Publishers(ctx, topics.Leader); err != nil || n > 0 {
+			alone = 0
+			continue
+		}
+		alone++
+	}
+	return engine.Record{}, errors.New("nobody leads any more: the order is on record, and the next leader goes on with " +
+		"it; or run the command again")
+}
+
+// Post writes a command for who leads, or will, and does not wait for the answer.
+func Post(ctx context.Context, log topics.Log, k engine.Command) error {
+	payload, err := engine.EncodeCommand(k)
+	if err != nil {
+		return err
+	}
+	pub, err := log.Publisher(ctx, topics.Commands, topics.PublishOptions{})
+	if err != nil {
+		return fmt.Errorf("write %s: %w", topics.Commands, err)
+	}
+	defer pub.Close()
+	if _, err := pub.Publish(ctx, k.ID, payload); err != nil {
+		return fmt.Errorf("write %s: %w", topics.Commands, err)
+	}
+	return nil
+}

@@ -1,0 +1,338 @@
+// Package leader makes one of several processes act, and runs its engine: the lock and its lease, the decision log, the
+// take-over of the cluster's own balancer, and the loop that brings the engine its events and does what it says.
+package leader
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+// Service runs an engine in one of the modes: it waits for the lock, takes the built-in shedder over and gives it back.
+type Service struct {
+	Engine  engine.Options
+	Cluster cluster.Cluster
+	Viewer  cluster.Viewer
+	Clock   cluster.Clock
+	Logger  *slog.Logger
+	Metrics *Metrics            // nil = none
+	Planned func(*engine.Cycle) // called with every cycle when its plan is on record; may be nil
+	Ended   func(*engine.Cycle) // called with every cycle whose decisions have all ended; may be nil
+
+	// Unwatched is told with every look, but in govern, whether the built-in shedder
+	// is off while no Ballast acts; may be nil.
+	Unwatched func(bool)
+
+	// What follows is for govern.
+	Mover     Mover
+	Log       topics.Log
+	Lock      *Lock
+	TakeOvers *TakeOvers // nil = the cluster's settings are none of its business: an operator's command leads for a moment
+	TakeOver  bool
+	Retention engine.Retention // of the decision log; the zero value keeps everything
+	// between two tries to get the lock; 0 = stand in line for it, which asks nothing of the cluster
+	Pause time.Duration
+	Leave time.Duration // limit of putting the cluster's settings back when leaving, and of Leaving after that
+	// Leaving is called when the run ends and no other process acts yet, once the settings are back; nil = nothing is left
+	// to do.
+	Leaving func(ctx context.Context) error
+
+	follower *follower
+	journal  *journal
+	last     *engine.Engine // that led last
+	owes     bool           // there may be a take-over to put back when leaving
+	made     bool           // the topics exist
+	idle     bool           // it stands by, and has said so
+	alone    time.Time      // since when the built-in shedder is off and no Ballast acts; zero = somebody balances
+	worked   bool           // set once this process has led or stood by: later failures are retried
+}
+
+// Mover carries decisions out. Package mover has it.
+type Mover interface {
+	Run(ctx context.Context, d plan.Decision) engine.Outcome
+	// Follow looks what comes of what an earlier leader may have asked for until a time.
+	Follow(ctx context.Context, d plan.Decision, until time.Time) engine.Outcome
+}
+
+const (
+	// standbyPause is how often a process that stands in line reads what the leader did.
+	standbyPause = 500 * time.Millisecond
+	// unfitPauses is how many pauses between two tries a process waits that could not lead any more, so that another one
+	// gets its turn.
+	unfitPauses = 10
+	// handover is how long a process that leaves gives another one to take the lead, before it puts the cluster's settings
+	// back.
+	handover = 2 * time.Second
+	// unwatchedFor is how long nobody may balance before that is an alarm: a process that leaves puts the settings back by
+	// then.
+	unwatchedFor = 10 * time.Second
+)
+
+// Run runs until ctx ends, whose error it then returns. What went wrong while leaving is returned instead of that: it
+// is what an operator has to know.
+func (s *Service) Run(ctx context.Context) error {
+	if s.Engine.Mode != engine.Govern {
+		return (&driver{Service: s, engine: engine.New(s.Engine)}).run(ctx, engine.Tick{})
+	}
+	s.follower = newFollower(s.Log, s.Clock, s.Engine.Limits, s.Logger)
+	s.journal = newJournal(s.Log)
+	s.Engine.Lease = s.Lock.lease()
+	defer func() {
+		s.warn("release the lock", s.Lock.Release())
+		s.warn("close the decision log", errors.Join(s.follower.close(), s.journal.close()))
+	}()
+	for {
+		err := s.govern(ctx)
+		lost, unfit := errors.Is(err, ErrNotHolder), errors.Is(err, engine.ErrStepDown)
+		s.worked = s.worked || lost
+		if ctx.Err() != nil || !lost && !unfit {
+			return s.leave(ctx, err)
+		}
+		if !s.idle || unfit {
+			s.Logger.Info("standing by", "topic", topics.Leader, "why", err)
+		}
+		s.idle = true
+		s.warn("release the lock", s.Lock.Release())
+		if s.last != nil {
+			s.warn("write the decision log", s.left(ctx, engine.StepsDown, err.Error()))
+		}
+		if err := s.standBy(ctx, unfit); err != nil {
+			return s.leave(ctx, err)
+		}
+	}
+}
+
+// govern leads for as long as this process holds the lock.
+func (s *Service) govern(ctx context.Context) error {
+	if err := s.createTopics(ctx); err != nil {
+		return err
+	}
+	elected := engine.Elected{Seq: 1}
+	err := s.follower.elect(ctx, s.Lock, func(ctx context.Context, epoch int64) (string, error) {
+		elected.Epoch = epoch
+		r := engine.Record{Version: engine.RecordVersion, Kind: engine.KindLeader, At: s.Clock.Now().UnixMilli(),
+			Instance: s.Engine.Instance,
+			Epoch:    epoch, Seq: elected.Seq, Mode: engine.Govern, Leader: &engine.Leadership{What: engine.Leads}}
+		return r.Key(), s.journal.append(ctx, []engine.Record{r})
+	})
+	if err != nil {
+		return s.later(ctx, err)
+	}
+	elected.Replay = s.follower.replay
+	s.last = engine.New(s.Engine)
+	// The first look counts traffic for seconds: it begins while the take-over is under way, and the engine's own comes
+	// after it. What fails in it fails again there.
+	defer cluster.Meanwhile(ctx, s.Clock, blindTime, func(ctx context.Context) {
+		_, _ = s.Viewer.Look(ctx, s.Clock.Now())
+	})()
+	if err := s.begin(ctx); err != nil {
+		return s.later(ctx, err)
+	}
+	s.worked, s.idle = true, false
+	s.Logger.Info("leads", "epoch", elected.Epoch, "cycle", elected.Replay.State.Cycle, "under way",
+		len(elected.Replay.State.Begun), "to be done", len(elected.Replay.State.Queue))
+	return (&driver{Service: s, engine: s.last, follower: s.follower, journal: s.journal}).run(ctx, elected)
+}
+
+// later makes an error one after which this process tries again, if what failed has worked before. At the first start
+// an operator has to see it.
+func (s *Service) later(ctx context.Context, err error) error {
+	if !s.worked || errors.Is(err, engine.ErrBuiltInShedding) {
+		return err
+	}
+	return stepDown(ctx, err)
+}
+
+// standBy waits until it is time to try again: in line for the lock, or, after this process could not lead, for long
+// enough that another one gets its turn.
+func (s *Service) standBy(ctx context.Context, unfit bool) error {
+	pause := cmp.Or(s.Pause, standbyPause)
+	if unfit {
+		return s.Clock.Sleep(ctx, pause*unfitPauses)
+	}
+	if s.Pause > 0 {
+		return s.Clock.Sleep(ctx, pause)
+	}
+	err := s.Lock.StandBy(ctx, s.Clock, pause, s.follower.follow)
+	if err == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	s.Logger.Warn("stand in line for the lock", "topic", topics.Leader, "error", err)
+	return s.Clock.Sleep(ctx, pause)
+}
+
+func (s *Service) createTopics(ctx context.Context) error {
+	if s.made {
+		return nil
+	}
+	for _, topic := range []string{topics.Leader, topics.Takeover, topics.Decisions, topics.Commands} {
+		if err := s.Cluster.CreateTopic(ctx, topic); err != nil {
+			return err
+		}
+	}
+	s.made = true
+	return nil
+}
+
+// begin takes over if told to, and goes on with the take-over of a process that died; else it undoes that.
+func (s *Service) begin(ctx context.Context) error {
+	if s.TakeOvers == nil {
+		return nil
+	}
+	s.owes = true // also when what follows fails half-way
+	if s.TakeOver {
+		record, err := s.TakeOvers.Begin(ctx)
+		if err != nil {
+			return fmt.Errorf("take over: %w", err)
+		}
+		s.Logger.Info("took over", "set", record.Set)
+		return nil
+	}
+	restored, err := s.TakeOvers.Undo(ctx)
+	if err != nil {
+		return fmt.Errorf("undo an earlier take-over: %w", err)
+	}
+	s.report("an earlier take-over is undone", restored)
+	config, err := s.Cluster.RuntimeConfig(ctx)
+	if err != nil {
+		return fmt.Errorf("read the runtime configuration: %w", err)
+	}
+	if engine.BuiltInShedding(config) {
+		return engine.ErrBuiltInShedding
+	}
+	return nil
+}
+
+// leave ends the run for the reason err. Where another process takes the lead at once the cluster's settings stay as
+// they are, or the built-in shedder would be switched on and off again; otherwise everything is put back, whatever
+// ended the run. Who has lost the lock meanwhile takes it again for that.
+func (s *Service) leave(ctx context.Context, err error) error {
+	stopped := context.WithoutCancel(ctx)
+	s.warn("write the decision log", s.left(stopped, engine.Stops, stopWhy(ctx, err)))
+	if !s.owes {
+		return err
+	}
+	s.warn("release the lock", s.Lock.Release())
+	if s.TakeOver {
+		if late := s.Clock.Sleep(stopped, handover); late != nil {
+			return errors.Join(err, late)
+		}
+	}
+	const later = "put the cluster's settings back (ballast release does it later)"
+	settings, cancel := context.WithTimeout(stopped, s.Leave)
+	defer cancel()
+	switch taken := s.Lock.Acquire(settings, false); {
+	case errors.Is(taken, topics.ErrFenced):
+		s.Logger.Info("the take-over is left to the process that acts now")
+		return err
+	case taken != nil:
+		return instead(ctx, err, fmt.Errorf("%s: %w", later, taken))
+	}
+	restored, failed := s.TakeOvers.Undo(settings)
+	s.report("put back", restored)
+	if s.Leaving != nil {
+		rest, cancel := context.WithTimeout(stopped, s.Leave)
+		defer cancel()
+		s.warn("not everything could be left to the next process", s.Leaving(rest))
+	}
+	if failed != nil {
+		return instead(ctx, err, fmt.Errorf("%s: %w", later, failed))
+	}
+	s.owes = false
+	return err
+}
+
+// instead is what went wrong while leaving, with why the run ended unless that was only that it was told to.
+func instead(ctx context.Context, err, left error) error {
+	if ctx.Err() != nil {
+		return left
+	}
+	return errors.Join(err, left)
+}
+
+// left writes down that this process leads no longer, if it did.
+func (s *Service) left(ctx context.Context, what, why string) error {
+	if s.last == nil {
+		return nil
+	}
+	out := s.last.Step(s.Clock.Now(), engine.Left{What: what, Why: why})
+	s.last = nil
+	ctx, cancel := finish(ctx)
+	defer cancel()
+	return s.journal.append(ctx, out.Store)
+}
+
+// stopWhy is why a process stops.
+func stopWhy(ctx context.Context, err error) string {
+	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
+		return cause.Error()
+	}
+	if ctx.Err() != nil || err == nil {
+		return "stopped"
+	}
+	return err.Error()
+}
+
+// leaderless says whether an error means that this process leads no longer.
+func leaderless(err error) bool {
+	return errors.Is(err, ErrNotHolder) || errors.Is(err, engine.ErrStepDown)
+}
+
+// stepDown is the error of a leader that cannot use its own topics.
+func stepDown(ctx context.Context, err error) error {
+	if ctx.Err() != nil || leaderless(err) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", engine.ErrStepDown, err)
+}
+
+func (s *Service) warn(what string, err error) {
+	if err != nil {
+		s.Logger.Warn(what, "error", err)
+	}
+}
+
+func (s *Service) report(what string, restored []Restored) {
+	for _, r := range restored {
+		s.Logger.Info(what, "restored", r.String())
+	}
+}
+
+// watchBuiltIn raises the alarm when the built-in shedder is off and no Ballast acts.
+func (s *Service) watchBuiltIn(ctx context.Context, config map[string]string) {
+	alarm, err := Unwatched(ctx, s.Cluster, config)
+	if err != nil {
+		s.Logger.Warn("cannot tell whether anybody balances", "error", err)
+		return
+	}
+	if s.Unwatched != nil {
+		s.Unwatched(alarm)
+	}
+	switch now := s.Clock.Now(); {
+	case !alarm:
+		s.alone = time.Time{}
+	case s.alone.IsZero():
+		s.alone = now
+	case now.Sub(s.alone) > unwatchedFor:
+		s.Logger.Error("ALARM: the built-in balancing is off and no Ballast is alive; " +
+			"run ballast release, or ballast run --mode govern")
+	}
+}
+
+// Unwatched says whether the built-in shedder is off, by the runtime configuration, while no Ballast holds the lock:
+// nobody balances the cluster.
+func Unwatched(ctx context.Context, c cluster.Cluster, config map[string]string) (bool, error) {
+	if config == nil || engine.BuiltInShedding(config) {
+		return false, nil
+	}
+	n, err := c.Publishers(ctx, topics.Leader)
+	return n == 0, err
+}

@@ -1,0 +1,234 @@
+package leader
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+// TakeOver is what was changed in a cluster's dynamic configuration, kept on the compacted topic topics.Takeover under
+// the cluster's name from before the first change until after the last one is undone.
+type TakeOver struct {
+	Version  int                `json:"version"`
+	Instance string             `json:"instance"`
+	At       int64              `json:"at"`       // Unix ms
+	Found    map[string]*string `json:"found"`    // values before; null = the key was absent
+	Set      map[string]string  `json:"set"`      // values written
+	Undone   bool               `json:"released"` // true once everything was put back
+}
+
+// takeOverVersion is the version of the schema of a TakeOver.
+const takeOverVersion = 1
+
+// takeOverSettings are the keys that are written while Ballast governs: the built-in shedder off, a report at least
+// every minute, which names all bundles of an Extensible broker instead of the ten heaviest. Built-in splitting stays
+// as it is.
+var takeOverSettings = map[string]string{
+	"loadBalancerSheddingEnabled":                      "false",
+	"loadBalancerReportUpdateMaxIntervalMinutes":       "1",
+	"loadBalancerMaxNumberOfBundlesInBundleLoadReport": strconv.Itoa(allBundles),
+}
+
+// allBundles is how many bundles an Extensible broker is to report. A bundle takes some 350 bytes: with 5,000 a report
+// stays far below the 5 MiB that a message may have (maxMessageSize). A broker that serves more reports the heaviest.
+const allBundles = 5_000
+
+// TakeOvers reads and writes take-overs.
+type TakeOvers struct {
+	log      topics.Log
+	cluster  cluster.Cluster
+	instance string
+	now      func() time.Time
+}
+
+// NewTakeOvers makes the keeper of take-overs of one instance.
+func NewTakeOvers(log topics.Log, c cluster.Cluster, instance string, now func() time.Time) *TakeOvers {
+	return &TakeOvers{log: log, cluster: c, instance: instance, now: now}
+}
+
+// takeOverLimit is how long reading the records of take-overs may take.
+const takeOverLimit = time.Minute
+
+// Current is the take-over that has not been undone, nil if there is none.
+func (t *TakeOvers) Current(ctx context.Context) (*TakeOver, error) {
+	name, err := t.cluster.Name(ctx)
+	if err != nil {
+		return nil, err
+	}
+	sub, err := t.log.Subscribe(ctx, topics.Takeover, topics.SubscribeOptions{From: topics.Earliest, Compacted: true,
+		Existing: true})
+	if errors.Is(err, topics.ErrNoTopic) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", topics.Takeover, err)
+	}
+	defer sub.Close()
+	ctx, cancel := context.WithTimeout(ctx, takeOverLimit)
+	defer cancel()
+	var found *TakeOver
+	err = topics.Drain(ctx, sub, func(m topics.Message) error {
+		if m.Key != name || m.Tombstone() {
+			return nil
+		}
+		record := new(TakeOver)
+		if err := json.Unmarshal(m.Payload, record); err != nil {
+			return fmt.Errorf("message %v: %w", m.ID, err)
+		}
+		if found = record; record.Undone {
+			found = nil
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", topics.Takeover, err)
+	}
+	return found, nil
+}
+
+// Begin writes what it finds, then switches the built-in shedder off. One that was left behind by a process that died
+// goes on: what it had set stays as it is, and what it had found is kept, which is always the operator's own
+// configuration.
+func (t *TakeOvers) Begin(ctx context.Context) (*TakeOver, error) {
+	before, err := t.Current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	dynamic, err := t.cluster.DynamicConfig(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read the dynamic configuration: %w", err)
+	}
+	record := &TakeOver{Version: takeOverVersion, Instance: t.instance, At: t.now().UnixMilli(),
+		Found: map[string]*string{}, Set: maps.Clone(takeOverSettings)}
+	for key := range record.Set {
+		record.Found[key] = lookup(dynamic, key)
+	}
+	if before != nil {
+		for _, key := range slices.Sorted(maps.Keys(before.Set)) {
+			switch _, wanted := record.Set[key]; {
+			case !equal(lookup(dynamic, key), ptr(before.Set[key])): // never set, or somebody else has changed it since
+			case wanted:
+				record.Found[key] = before.Found[key]
+			default: // another version had set it
+				if err := t.restore(ctx, key, before.Found[key]); err != nil {
+					return nil, err
+				}
+			}
+		}
+	}
+	if err := t.publish(ctx, record); err != nil {
+		return nil, err
+	}
+	for _, key := range slices.Sorted(maps.Keys(record.Set)) {
+		if equal(lookup(dynamic, key), ptr(record.Set[key])) {
+			continue
+		}
+		if err := t.cluster.SetDynamicConfig(ctx, key, record.Set[key]); err != nil {
+			return record, fmt.Errorf("set %s=%s: %w", key, record.Set[key], err)
+		}
+	}
+	return record, nil
+}
+
+// Restored says what Undo did with one key.
+type Restored struct {
+	Key   string  `json:"key"`
+	Value *string `json:"value"`          // what stands there now; nil = absent
+	Kept  bool    `json:"kept,omitempty"` // somebody else had changed it since: left alone
+}
+
+// String is what was done with the key.
+func (r Restored) String() string {
+	switch {
+	case r.Kept && r.Value == nil:
+		return r.Key + " was left absent: somebody else had deleted it"
+	case r.Kept:
+		return fmt.Sprintf("%s was left at %s: somebody else had set it", r.Key, *r.Value)
+	case r.Value == nil:
+		return r.Key + " was deleted, as it was absent before"
+	}
+	return fmt.Sprintf("%s is %s again", r.Key, *r.Value)
+}
+
+// Undo puts back exactly what was there before the take-over: a value that was absent is deleted. A key that no
+// longer holds what Ballast wrote was changed by somebody else and is left alone. No take-over: nothing to do.
+func (t *TakeOvers) Undo(ctx context.Context) ([]Restored, error) {
+	record, err := t.Current(ctx)
+	if err != nil || record == nil {
+		return nil, err
+	}
+	dynamic, err := t.cluster.DynamicConfig(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("read the dynamic configuration: %w", err)
+	}
+	var done []Restored
+	for _, key := range slices.Sorted(maps.Keys(record.Set)) {
+		found, now := record.Found[key], lookup(dynamic, key)
+		switch {
+		case equal(now, found): // never set, or already put back
+		case !equal(now, ptr(record.Set[key])):
+			done = append(done, Restored{Key: key, Value: now, Kept: true})
+			continue
+		default:
+			if err := t.restore(ctx, key, found); err != nil {
+				return done, err
+			}
+		}
+		done = append(done, Restored{Key: key, Value: found})
+	}
+	record.Undone = true
+	return done, t.publish(ctx, record)
+}
+
+// restore gives a key the value that it had; nil = it was absent.
+func (t *TakeOvers) restore(ctx context.Context, key string, found *string) error {
+	var err error
+	if found == nil {
+		err = t.cluster.DeleteDynamicConfig(ctx, key)
+	} else {
+		err = t.cluster.SetDynamicConfig(ctx, key, *found)
+	}
+	if err != nil {
+		return fmt.Errorf("put %s back: %w", key, err)
+	}
+	return nil
+}
+
+func (t *TakeOvers) publish(ctx context.Context, record *TakeOver) error {
+	name, err := t.cluster.Name(ctx)
+	if err != nil {
+		return err
+	}
+	payload, err := json.Marshal(record)
+	if err != nil {
+		return err
+	}
+	pub, err := t.log.Publisher(ctx, topics.Takeover, topics.PublishOptions{})
+	if err != nil {
+		return fmt.Errorf("write %s: %w", topics.Takeover, err)
+	}
+	defer pub.Close()
+	if _, err := pub.Publish(ctx, name, payload); err != nil {
+		return fmt.Errorf("write %s: %w", topics.Takeover, err)
+	}
+	return nil
+}
+
+func lookup(m map[string]string, key string) *string {
+	if v, ok := m[key]; ok {
+		return &v
+	}
+	return nil
+}
+
+func ptr(s string) *string { return &s }
+
+func equal(a, b *string) bool { return (a == nil) == (b == nil) && (a == nil || *a == *b) }

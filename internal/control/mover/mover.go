@@ -1,0 +1,260 @@
+// Package mover carries decisions out over admin REST and verifies what came of each: who owns the bundle counts, and
+// not what the request said.
+package mover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Options are what a mover is made of.
+type Options struct {
+	Cluster cluster.Cluster // changed by the holder of the lock alone: leader.Locked
+	Owners  cluster.Owners
+	Clock   cluster.Clock
+	// Reported: the cluster does not run the Extensible load manager, which brings a bundle to its destination by itself.
+	// There the destination is told to take it, and a client that comes first may bring it elsewhere.
+	Reported bool
+	Attempts int           // most requests for one move, where Reported; 0 = 1
+	Request  time.Duration // limit of one request
+	Verify   time.Duration // from the request until the new owner must be seen
+	Poll     time.Duration // between two looks at the owner
+}
+
+// Mover carries decisions out. Several may be under way at once.
+//
+// Without the Extensible load manager it asks again, up to a limit, when a bundle did not go where it should, as long
+// as the destination is still there.
+type Mover struct {
+	o    Options
+	live liveTopics
+}
+
+// New makes a mover.
+func New(o Options) *Mover {
+	if !o.Reported || o.Attempts < 1 {
+		o.Attempts = 1
+	}
+	return &Mover{o: o, live: liveTopics{cluster: o.Cluster, clock: o.Clock, of: map[string]*brokerTopics{}}}
+}
+
+// restBefore is the time between a bundle's arrival and the next request about it. Its clients are just coming back:
+// one whose topic closes again within a moment may stay away (seen of a consumer of pulsar-client-go v0.19.0 that was
+// closed again 150 ms after it had come back: it never did a second time, while its producer did).
+const restBefore = 3 * time.Second
+
+// Run carries one decision out. When ctx ends nothing further is asked, and what is under way is followed for a bounded
+// time; its cause says why. A request whose outcome is not known is never repeated.
+func (m *Mover) Run(ctx context.Context, d plan.Decision) engine.Outcome {
+	start := m.o.Clock.Now()
+	out := m.run(ctx, d)
+	out.Decision, out.Millis = d, m.o.Clock.Now().Sub(start).Milliseconds()
+	return out
+}
+
+func (m *Mover) run(ctx context.Context, d plan.Decision) engine.Outcome {
+	if why := m.changed(ctx, d); why != "" && ctx.Err() == nil {
+		return engine.Outcome{Result: engine.Skipped, Why: why}
+	}
+	if d.Action == plan.Split {
+		return m.split(ctx, d)
+	}
+	topic := m.live.topic(ctx, d.Source, d.Bundle)
+	wanted := topic
+	if m.o.Reported && topic == "" {
+		wanted = within(d.Bundle)
+	}
+	m.prepare(ctx, d)
+	out := m.unload(ctx, d, wanted)
+	for out.Attempts > 0 && out.Attempts < m.o.Attempts && m.again(ctx, d, out) {
+		if m.o.Clock.Sleep(ctx, restBefore) != nil {
+			break // stopped: what came of the request before stands
+		}
+		next := m.unload(ctx, d, wanted)
+		if next.Attempts == 0 || next.Result == engine.Refused {
+			out.Why += "; asking again: " + next.Why
+			break
+		}
+		next.Attempts += out.Attempts
+		out = next
+	}
+	return m.served(ctx, out, topic)
+}
+
+// changed says what has changed since the plan was made, "" if the decision still holds.
+func (m *Mover) changed(ctx context.Context, d plan.Decision) string {
+	if d.Destination != "" {
+		brokers, err := m.o.Cluster.BrokerIDs(ctx)
+		if err != nil {
+			return fmt.Sprintf("the registry cannot be read: %v", err)
+		}
+		if !slices.Contains(brokers, d.Destination) {
+			return fmt.Sprintf("the destination %s is not registered any more", d.Destination)
+		}
+	}
+	o, err := m.o.Owners.Owner(ctx, d.Bundle, d.Source, d.Destination)
+	if err != nil {
+		return fmt.Sprintf("the owner cannot be read: %v", err)
+	}
+	if o.Owner != d.Source || o.State != event.Owned {
+		return fmt.Sprintf("the bundle is %s by %q, not owned by %s any more", o.State, o.Owner, d.Source)
+	}
+	return ""
+}
+
+// request sends a request, unless ctx has ended. What was sent is followed beyond the end of ctx: going is for that,
+// and must be ended. An outcome is returned when nothing came of the request.
+func (m *Mover) request(ctx context.Context, send func(context.Context) error) (going context.Context, end func(),
+	out *engine.Outcome, err error) {
+	if ctx.Err() != nil {
+		return nil, nil, &engine.Outcome{Result: engine.Skipped, Why: stopped(ctx)}, nil
+	}
+	going, end = graceContext(ctx, m.o.Clock)
+	limited, cancel := context.WithTimeout(going, m.o.Request)
+	err = send(limited)
+	cancel()
+	var no interface{ Refused() bool }
+	var lock interface{ NotHolder() bool }
+	switch {
+	case errors.As(err, &lock) && lock.NotHolder():
+		out = &engine.Outcome{Result: engine.Skipped, Why: err.Error()}
+	case errors.As(err, &no) && no.Refused():
+		out = &engine.Outcome{Result: engine.Refused, Why: err.Error(), Attempts: 1}
+	default:
+		return going, end, nil, err
+	}
+	end()
+	return nil, nil, out, err
+}
+
+// unload asks for a bundle to be unloaded once, and looks where it goes. topic lies in it, whether it exists or not; ""
+// if none is known.
+func (m *Mover) unload(ctx context.Context, d plan.Decision, topic string) engine.Outcome {
+	going, end, nothing, err := m.request(ctx, func(ctx context.Context) error {
+		defer m.take(ctx, d, topic)()
+		return m.o.Cluster.Unload(ctx, d.Bundle, d.Destination)
+	})
+	if nothing != nil {
+		return *nothing
+	}
+	defer end()
+	out := m.landed(ctx, going, d, topic, err == nil)
+	out.Attempts = 1
+	if err != nil && out.Result != engine.Done {
+		out.Why = fmt.Sprintf("%v; %s", err, out.Why)
+		if out.Result == engine.TimedOut {
+			out.Result = engine.Failed
+		}
+	}
+	return out
+}
+
+// again says whether it makes sense to ask once more.
+func (m *Mover) again(ctx context.Context, d plan.Decision, out engine.Outcome) bool {
+	if out.Result != engine.Elsewhere && out.Result != engine.Failed || out.Owner == "" || ctx.Err() != nil {
+		return false
+	}
+	if d.Destination == "" {
+		return out.Owner == d.Source
+	}
+	brokers, err := m.o.Cluster.BrokerIDs(ctx)
+	return err == nil && slices.Contains(brokers, d.Destination)
+}
+
+// landed waits until the bundle has the wanted owner, or another, or nobody, or time is up. unloaded: the unload is
+// known to be done.
+func (m *Mover) landed(ctx, going context.Context, d plan.Decision, topic string, unloaded bool) engine.Outcome {
+	binding := !m.o.Reported
+	begun := m.o.Clock.Now()
+	g := grace{ctx: ctx, clock: m.o.Clock, deadline: begun.Add(m.o.Verify)}
+	for {
+		near := []string{d.Destination, d.Source}
+		if !binding && unloaded {
+			near = m.lookUp(going, d, topic, near)
+		}
+		o, err := m.o.Owners.Owner(going, d.Bundle, near...)
+		last := fmt.Sprintf("the bundle is %s by %q", o.State, o.Owner)
+		free := err == nil && (o.State == event.Free || o.State == event.Init)
+		switch {
+		case err != nil:
+			last = err.Error()
+		case binding && d.Destination == "" && free:
+			return engine.Outcome{Result: engine.Done} // released; its next lookup gives it an owner
+		case o.State != event.Owned:
+		case o.Owner == d.Source && unloaded && !binding: // the ownership log would say so only later
+			return engine.Outcome{Result: engine.Failed, Owner: o.Owner, Why: "the cluster gave it back to " + o.Owner}
+		case o.Owner == d.Source:
+		case d.Destination == "" || o.Owner == d.Destination:
+			return engine.Outcome{Result: engine.Done, Owner: o.Owner}
+		default:
+			return engine.Outcome{Result: engine.Elsewhere, Owner: o.Owner, Why: fmt.Sprintf("%s owns it, not %s", o.Owner,
+				d.Destination)}
+		}
+		if g.over() {
+			waited := m.o.Clock.Now().Sub(begun).Round(time.Millisecond)
+			if !binding && free && unloaded {
+				return engine.Outcome{Result: engine.Done, Why: fmt.Sprintf("released; nobody has asked for it in %v", waited)}
+			}
+			return engine.Outcome{Result: engine.TimedOut, Owner: o.Owner, Why: g.why(fmt.Sprintf("after %v %s", waited, last))}
+		}
+		if err := g.sleep(m.o.Poll); err != nil {
+			return engine.Outcome{Result: engine.TimedOut, Owner: o.Owner, Why: err.Error()}
+		}
+	}
+}
+
+// Follow looks what comes of a request that an earlier leader may have sent, until it can have no effect any more.
+func (m *Mover) Follow(ctx context.Context, d plan.Decision, until time.Time) engine.Outcome {
+	for {
+		out, settled := m.found(ctx, d)
+		out.Decision, out.Inherited = d, true
+		if settled {
+			return out
+		}
+		if !m.o.Clock.Now().Before(until) {
+			out.Result = engine.Unknown
+			return out
+		}
+		if m.o.Clock.Sleep(ctx, min(until.Sub(m.o.Clock.Now()), 10*m.o.Poll)) != nil {
+			out.Result = "" // the next leader finds out
+			return out
+		}
+	}
+}
+
+// found is what came of an earlier request, as far as the owner of the bundle tells.
+func (m *Mover) found(ctx context.Context, d plan.Decision) (out engine.Outcome, settled bool) {
+	o, err := m.o.Owners.Owner(ctx, d.Bundle, d.Destination, d.Source)
+	out.Owner = o.Owner
+	free := o.State == event.Free || o.State == event.Init
+	switch {
+	case err != nil:
+		out.Why = err.Error()
+		return out, false
+	case o.State == event.Owned && o.Owner == d.Source:
+		out.Why = fmt.Sprintf("%s still owns it", d.Source)
+		return out, false
+	case d.Action == plan.Split && o.State == event.Owned:
+		out.Result, out.Why = engine.Failed, fmt.Sprintf("%s owns it, undivided", o.Owner)
+	case d.Action == plan.Split && (free || o.State == event.Deleted):
+		out.Result = engine.Done // a bundle that was split is nobody's
+	case o.State == event.Owned && (d.Destination == "" || o.Owner == d.Destination):
+		out.Result = engine.Done
+	case o.State == event.Owned:
+		out.Result, out.Why = engine.Elsewhere, fmt.Sprintf("%s owns it, not %s", o.Owner, d.Destination)
+	case d.Destination == "" && free:
+		out.Result = engine.Done
+	default:
+		out.Why = fmt.Sprintf("the bundle is %s by %q", o.State, o.Owner)
+		return out, false
+	}
+	return out, true
+}

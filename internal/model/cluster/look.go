@@ -1,0 +1,48 @@
+package cluster
+
+import (
+	"context"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/extensible"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Look is what was seen of the cluster at one moment.
+type Look struct {
+	Snapshot *balance.Snapshot
+	Missing  []string      // registered brokers without load data
+	Frozen   []plan.Reason // why nothing may be decided from it; empty = it may be acted on
+	Clients  *guard.Harm   // what the brokers' clients see; nil = that is not known
+	Balanced *Balanced     // what the cluster's own balancer did since the last look; nil = nothing, or nobody watches it
+}
+
+// Balanced is one cycle of the cluster's own balancer.
+type Balanced struct {
+	Before *balance.Snapshot // the cluster as it was before the first move
+	Moves  []extensible.Move
+}
+
+// Viewer looks at a cluster. Package source has one for each kind of cluster.
+type Viewer interface {
+	Owners
+	Look(ctx context.Context, now time.Time) (*Look, error)
+}
+
+// Ownership is who owns a bundle.
+type Ownership struct {
+	Bundle string
+	Owner  string // "" = nobody
+	Since  int64  // Unix ms by our clock: since when Owner has it; 0 = nobody knows
+	To     string // the broker that it is on its way to; "" = none
+	State  event.ServiceUnitState
+}
+
+// Owners tells who owns a bundle now, from the ownership log or, where there is none, from the brokers. likely are
+// brokers that probably own it: they are asked first where brokers are asked.
+type Owners interface {
+	Owner(ctx context.Context, bundle string, likely ...string) (Ownership, error)
+}

@@ -1,0 +1,135 @@
+package inspect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/history"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+// Gatekeeper judges whether the next broker may be restarted. It is for one goroutine at a time.
+type Gatekeeper struct {
+	c         *connect.Cluster
+	published *source.Published // nil where there is no ownership log
+	detector  *source.Detector  // likewise
+}
+
+// NewGatekeeper makes one that sees the cluster through views.
+func NewGatekeeper(c *connect.Cluster, views source.View) *Gatekeeper {
+	k := &Gatekeeper{c: c}
+	if k.published, _ = views.(*source.Published); k.published != nil {
+		limits := source.WatchLimits(c.Settings.Settings)
+		limits.Gone = 1 // an owner that is not registered is reason enough at once
+		k.detector = source.NewDetector(k.published, limits, TopicFacts(c))
+	}
+	return k
+}
+
+// Question is what is asked of a Gatekeeper.
+type Question struct {
+	Want int           // brokers that must be registered; 0 = as many as there were lately
+	Next string        // the broker that is restarted; "" = any
+	Full bool          // the others need have no room for what it serves
+	Wait time.Duration // how long to wait until it may
+	Calm time.Duration // for how long everything must be well
+}
+
+// Wanted is how many brokers there were at one time lately, as the load history knows; 0 = nobody kept one.
+func Wanted(ctx context.Context, log topics.Log) (int, error) {
+	sub, err := log.Subscribe(ctx, topics.History,
+		topics.SubscribeOptions{From: topics.Earliest, Compacted: true, Existing: true})
+	if errors.Is(err, topics.ErrNoTopic) {
+		return 0, nil
+	}
+	if err != nil {
+		return 0, fmt.Errorf("read %s: %w", topics.History, err)
+	}
+	defer sub.Close()
+	var h history.History
+	err = topics.Drain(ctx, sub, func(m topics.Message) error {
+		if m.Tombstone() {
+			return nil
+		}
+		return h.Unpack(m.Key, m.Payload)
+	})
+	return h.Most(time.Now().Add(-drain.Lately).UnixMilli()), err
+}
+
+// Judge looks until everything was well for as long as it must be, or something is not when the wait is over.
+func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, error), q Question) (*drain.Opening,
+	error) {
+	if q.Want == 0 {
+		var err error
+		if q.Want, err = Wanted(ctx, k.c.Topics); err != nil {
+			return nil, err
+		}
+	}
+	clock := cluster.SystemClock{}
+	end := clock.Now().Add(q.Wait)
+	var well time.Time
+	for {
+		seen, err := look()
+		if err != nil {
+			return nil, err
+		}
+		f := k.facts(ctx, seen)
+		f.Want, f.Next, f.Room = q.Want, q.Next, !q.Full
+		g := &drain.Opening{Brokers: len(f.Snapshot.Brokers), Want: q.Want, Why: drain.Gate(f)}
+		now := clock.Now()
+		switch {
+		case len(g.Why) > 0:
+			well = time.Time{}
+			if !now.Before(end) {
+				return g, nil
+			}
+		case well.IsZero():
+			well = now
+		}
+		if g.Open = !well.IsZero() && now.Sub(well) >= q.Calm; g.Open {
+			return g, nil
+		}
+		if err := clock.Sleep(ctx, min(time.Second, max(q.Calm/3, 50*time.Millisecond))); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (k *Gatekeeper) facts(ctx context.Context, look *cluster.Look) drain.Facts {
+	f := drain.Facts{Snapshot: look.Snapshot, Silent: map[string]string{}, NotReady: map[string]string{},
+		Missing: look.Missing, CaughtUp: true, Policies: engine.PolicyView(look.Snapshot)}
+	if k.published != nil {
+		f.Owners, f.CaughtUp = k.published.Ownership(), k.published.CaughtUp()
+		var err error
+		if f.Anomalies, err = k.detector.Look(ctx, cluster.SystemClock{}.Now(), look.Snapshot); err != nil {
+			k.c.Logger.Warn("who writes to the ownership topic is not known", "error", err)
+		}
+	}
+	for _, why := range look.Frozen {
+		switch why.Code { // the others have reasons of their own
+		case source.NotHeard.ID:
+		case source.NotCaught.ID:
+			if f.CaughtUp { // of another topic than that of ownership
+				f.Frozen = append(f.Frozen, why)
+			}
+		default:
+			f.Frozen = append(f.Frozen, why)
+		}
+	}
+	for i := range look.Snapshot.Brokers {
+		b := &look.Snapshot.Brokers[i]
+		if b.LoadManager == "" {
+			f.Silent[b.ID] = "it did not tell its configuration"
+		} else if err := k.c.Admin.Ready(ctx, b.ID); err != nil {
+			f.NotReady[b.ID] = err.Error()
+		}
+	}
+	return f
+}

@@ -1,0 +1,232 @@
+package inspect
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/ops/migrate"
+	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
+	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// History is what Ballast keeps on the log of bundles and brokers; all is empty where nobody keeps it.
+type History struct {
+	Orders  engine.State // of operators, in force
+	Lately  int          // brokers that were there at one time lately
+	Bundles map[string]event.BundleData
+	Brokers map[string]event.TimeAverageBrokerData
+}
+
+// ReadHistory reads the averages that are kept on topics.
+func ReadHistory(ctx context.Context, log topics.Log) (h History, err error) {
+	if h.Bundles, err = readKept[event.BundleData](ctx, log, topics.BundleData); err != nil {
+		return h, err
+	}
+	h.Brokers, err = readKept[event.TimeAverageBrokerData](ctx, log, topics.BrokerAverages)
+	return h, err
+}
+
+// ReadBrokerHistory reads also the orders and how many brokers there were lately, which takes the decision log and the
+// load history.
+func ReadBrokerHistory(ctx context.Context, log topics.Log) (History, error) {
+	h, err := ReadHistory(ctx, log)
+	if err != nil {
+		return h, err
+	}
+	if h.Orders, err = Orders(ctx, log); err != nil {
+		return h, err
+	}
+	h.Lately, err = Wanted(ctx, log)
+	return h, err
+}
+
+// readKept reads a compacted topic to its end: the latest value of each key. A topic that does not exist holds nothing.
+func readKept[T any, P interface {
+	*T
+	json.Unmarshaler
+}](ctx context.Context, log topics.Log, topic string) (map[string]T, error) {
+	sub, err := log.Subscribe(ctx, topic, topics.SubscribeOptions{From: topics.Earliest, Compacted: true, Existing: true})
+	if errors.Is(err, topics.ErrNoTopic) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", topic, err)
+	}
+	defer sub.Close()
+	out := map[string]T{}
+	err = topics.Drain(ctx, sub, func(m topics.Message) error {
+		if m.Tombstone() {
+			delete(out, m.Key)
+			return nil
+		}
+		v, err := event.Decode[T, P](m.Payload)
+		if err != nil {
+			return fmt.Errorf("message %v: %w", m.ID, err)
+		}
+		out[m.Key] = v
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", topic, err)
+	}
+	return out, nil
+}
+
+// BrokerRows are the brokers. What one carries is what the bundles do that it has now: its own statistics are of before
+// the last moves for up to a minute.
+func (p *Load) BrokerRows(h History) []loadtable.Broker {
+	out := make([]loadtable.Broker, 0, len(p.Brokers))
+	carried := map[string]*loadtable.Rates{}
+	for _, r := range p.BundleRows(History{}) {
+		if r.Now != nil {
+			carried[r.Owner] = r.Now.Plus(carried[r.Owner])
+		}
+	}
+	for i := range p.Brokers {
+		b := &p.Brokers[i]
+		row := b.row(p.at.UnixMilli())
+		if b.statsRead {
+			row.Now = new(loadtable.Rates).Plus(carried[b.ID])
+		}
+		row.Leads = b.ID == p.Leader
+		_, row.Drained = h.Orders.Drains[b.ID]
+		if avg, ok := h.Brokers[b.ID]; ok {
+			row.Short, row.Long = loadtable.AveragesOf(&avg)
+		}
+		out = append(out, row)
+	}
+	return out
+}
+
+// row is a broker with what its report or its load data say.
+func (b *BrokerLoad) row(now int64) loadtable.Broker {
+	row := loadtable.Broker{ID: b.ID, Version: b.Version, Manager: b.Runs().String(), Error: b.Error}
+	if b.statsRead {
+		var topics, producers, consumers int64
+		for i := range b.stats {
+			topics += b.stats[i].Stats.Topics
+			producers += int64(b.stats[i].Stats.ProducerCount)
+			consumers += int64(b.stats[i].Stats.ConsumerCount)
+		}
+		bundles := int64(len(b.stats))
+		row.Bundles, row.Topics, row.Producers, row.Consumers = &bundles, &topics, &producers, &consumers
+	}
+	switch {
+	case b.Local != nil:
+		d := b.Local
+		row.Usage, row.Age = loadtable.UsageOf(d.CPU, d.Memory, d.DirectMemory, d.BandwidthIn, d.BandwidthOut),
+			since(now, d.LastUpdate)
+	case b.Simple != nil:
+		if u := b.Simple.SystemResourceUsage; u != nil {
+			row.Usage = loadtable.UsageOf(u.CPU, u.Memory, u.DirectMemory, u.BandwidthIn, u.BandwidthOut)
+		}
+		row.Age = since(now, b.Simple.Timestamp)
+	case b.Load != nil:
+		d := b.Load.Load
+		row.Usage, row.Age, row.Estimated = loadtable.UsageOf(d.CPU, d.Memory, d.DirectMemory, d.BandwidthIn, d.BandwidthOut),
+			since(now, b.Load.LoadHeard), b.Load.Estimated
+		if !b.Load.Estimated {
+			load, throughput := jsonfloat.Float(d.WeightedMaxEMA), jsonfloat.Float(d.MsgThroughputEMA)
+			row.LoadEMA, row.ThroughputEMA = &load, &throughput
+		}
+	}
+	return row
+}
+
+// since is the age of what was said at a time, nil if that is not known. Clocks may differ: it is never negative.
+func since(now, then int64) *int64 {
+	if then <= 0 {
+		return nil
+	}
+	age := max(0, now-then)
+	return &age
+}
+
+// BundleRows are the bundles: those that brokers have statistics of, and on an Extensible cluster those that are owned
+// without topics in use, and those that are on their way.
+func (p *Load) BundleRows(h History) []loadtable.Bundle {
+	rows := map[string]*loadtable.Bundle{}
+	var order []string
+	row := func(name string) *loadtable.Bundle {
+		if r := rows[name]; r != nil {
+			return r
+		}
+		r := &loadtable.Bundle{Name: name, Namespace: event.NamespaceOf(name)}
+		if d, ok := h.Bundles[name]; ok {
+			r.Short, r.Long = loadtable.AverageOf(&d.ShortTermData), loadtable.AverageOf(&d.LongTermData)
+		}
+		rows[name] = r
+		order = append(order, name)
+		return r
+	}
+	for i := range p.Brokers {
+		b := &p.Brokers[i]
+		for _, name := range b.owned {
+			row(name).Owner = b.ID
+		}
+		for k := range b.stats {
+			s := &b.stats[k]
+			r := row(s.Bundle)
+			if r.Now != nil && r.Owner != b.ID {
+				continue // it has just moved: its owner's figures count
+			}
+			r.Topics, r.Producers, r.Consumers, r.Now = &s.Stats.Topics, &s.Stats.ProducerCount, &s.Stats.ConsumerCount,
+				loadtable.Of(&s.Stats)
+			if r.Owner == "" {
+				r.Owner = b.ID
+			}
+		}
+	}
+	for name, s := range p.states {
+		if s.Owner == "" && (s.State == event.Init || s.State == event.Free || s.State == event.Deleted) {
+			if r := rows[name]; r != nil {
+				r.State = string(s.State)
+			}
+			continue
+		}
+		r := row(name)
+		r.State, r.Owner = string(s.State), s.Owner
+		if s.Known { // as plans have it
+			r.Now = loadtable.Of(&s.Stats)
+		}
+	}
+	out := make([]loadtable.Bundle, 0, len(order))
+	for _, name := range order {
+		out = append(out, *rows[name])
+	}
+	return out
+}
+
+// Missing says what is not known, for people.
+func (p *Load) Missing(h History) []string {
+	notes := p.Doubts()
+	if len(h.Bundles) == 0 && len(h.Brokers) == 0 {
+		notes = append(notes, "there are no averages of this cluster on "+topics.BundleData+
+			", where the leader writes them each minute: short and long term are blank")
+	}
+	return notes
+}
+
+// Doubts are what is estimated or missing of the brokers' load.
+func (p *Load) Doubts() (notes []string) {
+	for i := range p.Brokers {
+		b := &p.Brokers[i]
+		switch {
+		case b.Another:
+			notes = append(notes, fmt.Sprintf("nothing is known of %s: %s", b.ID, b.Error))
+		case b.Error != "":
+			notes = append(notes, fmt.Sprintf("%s does not say everything: %s", b.ID, b.Error))
+		case b.Load != nil && b.Load.Estimated:
+			notes = append(notes, fmt.Sprintf("%s has not published its load yet: its usage is estimated from its metrics",
+				b.ID))
+		case b.Runs() == migrate.Extensible && b.Load == nil:
+			notes = append(notes, fmt.Sprintf("%s has not published its load yet", b.ID))
+		}
+	}
+	return append(notes, p.Frozen...)
+}

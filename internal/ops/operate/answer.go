@@ -1,0 +1,52 @@
+package operate
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/util/units"
+)
+
+// Answer says in a sentence what came of an order for one bundle.
+func (o *Result) Answer() engine.Answer {
+	a := o.answer()
+	if o.Paused {
+		a.Text += " " + engine.AllTheSame
+	}
+	return a
+}
+
+func (o *Result) answer() engine.Answer {
+	switch {
+	case len(o.Refused) > 0:
+		r := o.Refused[0]
+		return engine.Answer{Text: fmt.Sprintf("Refused: %s (%s).", r.Why.Readable(), r.Why.Code)}
+	case len(o.Outcomes) == 0:
+		text := "there is nothing to do"
+		if len(o.LeftOut) > 0 {
+			text = o.LeftOut[0].Why.Readable()
+		}
+		return engine.Answer{Text: "Nothing was done: " + text + "."}
+	}
+	x := o.Outcomes[0]
+	took := units.Duration(time.Duration(x.Millis) * time.Millisecond)
+	switch {
+	case x.Result == engine.Refused:
+		return engine.Answer{Text: "The cluster refused it: " + x.Why}
+	case x.Result != engine.Done:
+		return engine.Answer{Text: strings.TrimSpace(fmt.Sprintf("It was not seen to end well within %s. %s", took, x.Why))}
+	case x.Decision.Action == plan.Split:
+		text := fmt.Sprintf("%s was split in %s.", x.Decision.Bundle, took)
+		for _, against := range o.LeftOut {
+			text += " But " + against.Why.Readable() + "."
+		}
+		return engine.Answer{Done: true, Text: text}
+	case x.Owner == "":
+		return engine.Answer{Done: true, Text: fmt.Sprintf("%s has left %s: its next client decides who gets it.",
+			x.Decision.Bundle, x.Decision.Source)}
+	}
+	return engine.Answer{Done: true, Text: fmt.Sprintf("%s moved to %s in %s.", x.Decision.Bundle, x.Owner, took)}
+}

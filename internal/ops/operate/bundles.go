@@ -1,0 +1,265 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Why nothing, or nothing useful, is done with a bundle.
+var (
+	alreadyThere   = plan.Code{ID: "ALREADY_THERE", Template: "{broker} owns it already"}
+	nobodyOwns     = plan.Code{ID: "NOBODY_OWNS_IT", Template: "no broker owns it: its next lookup gives it one"}
+	splitsOneTopic = plan.Code{ID: "SPLIT_OF_ONE_TOPIC",
+		Template: "it has {topics} topics: a split divides no topic; partition the topic to spread it"}
+)
+
+// The words that stand for a bundle, as pulsar-admin has them.
+const (
+	largest = "LARGEST" // most topics
+	hottest = "HOT"     // most throughput
+)
+
+// Move is the move of a bundle to a broker, which flag names.
+func (l *Live) Move(ctx context.Context, name, flag, to string, why plan.Reason) ([]plan.Decision, []plan.LeftOut,
+	error) {
+	b, err := l.Bundle(ctx, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	broker, err := l.Broker(flag, to)
+	if err != nil {
+		return nil, nil, err
+	}
+	switch bundle, ok, err := l.owned(ctx, b.String()); {
+	case err != nil:
+		return nil, nil, err
+	case !ok:
+		return nil, []plan.LeftOut{{Bundle: b.String(), Why: nobodyOwns.Because()}}, nil
+	case bundle.Owner == broker && bundle.State == event.Owned:
+		return nil, []plan.LeftOut{{Bundle: b.String(), Broker: broker, Why: alreadyThere.Because(plan.S("broker", broker))}},
+			nil
+	default:
+		return []plan.Decision{l.decision(plan.Transfer, bundle.Name, bundle.Owner, broker, why)}, nil, nil
+	}
+}
+
+// Unload are the unloads of a bundle, or of all bundles of a namespace that have an owner.
+func (l *Live) Unload(ctx context.Context, name string, why plan.Reason) (ds []plan.Decision, left []plan.LeftOut,
+	err error) {
+	names, err := l.named(ctx, name)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, name := range names {
+		switch b, ok, err := l.owned(ctx, name); {
+		case err != nil:
+			return nil, nil, err
+		case ok:
+			ds = append(ds, l.decision(plan.Unload, name, b.Owner, "", why))
+		default:
+			left = append(left, plan.LeftOut{Bundle: name, Why: nobodyOwns.Because()})
+		}
+	}
+	return ds, left, nil
+}
+
+// Split is the split of the bundle that a name or one of the words stands for, and what speaks against it. The words
+// count in a namespace, or in all if that is "". at are the hashes to split at; none = as the brokers choose.
+func (l *Live) Split(ctx context.Context, name, namespace string, at []string, why plan.Reason) (ds []plan.Decision,
+	left []plan.LeftOut, err error) {
+	bundle, err := l.splittable(ctx, name, namespace)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := checkBoundaries(bundle.Name, at); err != nil {
+		return nil, nil, err
+	}
+	if bundle.Known && bundle.Stats.Topics < 2 {
+		left = append(left, plan.LeftOut{Bundle: bundle.Name,
+			Why: splitsOneTopic.Because(plan.N("topics", bundle.Stats.Topics))})
+	}
+	d := l.decision(plan.Split, bundle.Name, bundle.Owner, "", why)
+	d.Boundaries = at
+	return []plan.Decision{d}, left, nil
+}
+
+// splittable is the bundle that a name or one of the words stands for.
+func (l *Live) splittable(ctx context.Context, name, namespace string) (*balance.Bundle, error) {
+	if name == largest || name == hottest {
+		return l.most(ctx, name, namespace)
+	}
+	if namespace != "" {
+		return nil, fmt.Errorf("--namespace belongs to %s and %s, not to a bundle's name", largest, hottest)
+	}
+	b, err := l.Bundle(ctx, name)
+	if err != nil {
+		if up := strings.ToUpper(name); up == largest || up == hottest {
+			err = fmt.Errorf("%w; did you mean %s?", err, up)
+		}
+		return nil, err
+	}
+	if found, ok, err := l.owned(ctx, b.String()); ok || err != nil {
+		return found, err
+	}
+	return nil, fmt.Errorf("bundle %s is owned by nobody: a split needs its broker; look one of its topics up first", name)
+}
+
+// most is the bundle with most topics or most throughput, of those that a split can divide.
+func (l *Live) most(ctx context.Context, word, namespace string) (best *balance.Bundle, err error) {
+	if namespace != "" {
+		if _, err := l.Admin.Bundles(ctx, namespace); err != nil {
+			return nil, fmt.Errorf("--namespace %s: %w", namespace, err)
+		}
+	}
+	score := func(b *balance.Bundle) float64 {
+		if word == largest {
+			return float64(b.Stats.Topics)
+		}
+		return b.Stats.MsgThroughputIn + b.Stats.MsgThroughputOut
+	}
+	for i := range l.Look.Snapshot.Bundles {
+		b := &l.Look.Snapshot.Bundles[i]
+		if !b.Known || b.Owner == "" || b.Stats.Topics < 2 || namespace != "" && b.Namespace != namespace ||
+			!event.IsOrdinary(b.Namespace) {
+			continue
+		}
+		if best == nil || score(b) > score(best) {
+			best = b
+		}
+	}
+	if best == nil {
+		return nil, errors.New("no bundle has two topics or more: there is none whose split could help")
+	}
+	return best, nil
+}
+
+// checkBoundaries checks that hashes lie inside a bundle and rise.
+func checkBoundaries(bundle string, at []string) error {
+	if len(at) == 0 {
+		return nil
+	}
+	b, err := event.ParseBundle(bundle)
+	if err != nil {
+		return err
+	}
+	hash := b.Range.String()
+	texts := append([]string{hash[:10]}, at...)
+	if err := event.CheckBoundaries(append(texts, hash[11:])); err != nil {
+		return fmt.Errorf("--at: %w; they must rise and lie inside %s", err, hash)
+	}
+	return nil
+}
+
+// named are the bundles that a name stands for: one, or all of a namespace.
+func (l *Live) named(ctx context.Context, name string) ([]string, error) {
+	_, text, _ := event.CutBundle(name)
+	if topic, _ := event.Topic(name); topic != "" || strings.HasPrefix(text, "0x") {
+		b, err := l.Bundle(ctx, name)
+		return []string{b.String()}, err
+	}
+	if err := checkNamespace(name); err != nil {
+		return nil, err
+	}
+	names, err := l.Admin.Bundles(ctx, name)
+	if err != nil {
+		return nil, fmt.Errorf("namespace %s: %w", name, err)
+	}
+	return names, nil
+}
+
+// checkNamespace checks the form tenant/namespace.
+func checkNamespace(name string) error {
+	parts := strings.Split(name, "/")
+	if len(parts) < 2 || len(parts) > 3 || strings.Contains(name, "//") || strings.HasPrefix(name, "/") ||
+		strings.HasSuffix(name, "/") || strings.Contains(name, ":/") {
+		return fmt.Errorf("%q is neither a bundle nor a namespace: it must be tenant/namespace/0x........_0x........ "+
+			"or tenant/namespace", name)
+	}
+	return nil
+}
+
+// Bundle is a bundle that exists, given by its name or by a topic of it.
+func (s *Session) Bundle(ctx context.Context, name string) (event.BundleName, error) {
+	if topic, _ := event.Topic(name); topic != "" {
+		of, err := s.Admin.BundleOf(ctx, topic)
+		if err != nil {
+			return event.BundleName{}, err
+		}
+		name = of
+	}
+	b, err := event.ParseBundle(name)
+	if err != nil {
+		return b, err
+	}
+	all, err := s.Admin.Bundles(ctx, b.Namespace)
+	if err != nil {
+		return b, fmt.Errorf("bundle %s: %w", name, err)
+	}
+	if slices.Contains(all, b.String()) {
+		return b, nil
+	}
+	for _, other := range all {
+		if o, err := event.ParseBundle(other); err == nil && o.Range.Contains(b.Range.Lower) {
+			return b, fmt.Errorf("bundle %s does not exist: namespace %s has %d bundles, %s among them", name, b.Namespace,
+				len(all), other)
+		}
+	}
+	return b, fmt.Errorf("bundle %s does not exist in namespace %s", name, b.Namespace)
+}
+
+// Broker is the id of a registered broker as operators may write it; flag says where.
+func (l *Live) Broker(flag, name string) (string, error) {
+	id := BrokerID(name)
+	if l.Look.Snapshot.BrokerIndex(id) >= 0 {
+		return id, nil
+	}
+	return "", inspect.NotRegistered(flag, name, l.Look.Snapshot.BrokerIDs())
+}
+
+// BrokerID is a broker's id without what belongs to an address.
+func BrokerID(name string) string {
+	return strings.TrimSuffix(strings.TrimPrefix(strings.TrimPrefix(name, "http://"), "https://"), "/")
+}
+
+// decision is an action on a bundle with what is known of it.
+func (l *Live) decision(action plan.Action, bundle, source, destination string, why plan.Reason) plan.Decision {
+	d := plan.Decision{Action: action, Bundle: bundle, Source: source, Destination: destination, Label: "Success",
+		PulsarReason: plan.Admin, Why: why}
+	if i := l.Look.Snapshot.BundleIndex(bundle); i >= 0 {
+		s := l.Look.Snapshot.Bundles[i].Stats
+		d.Throughput, d.MsgRate, d.Topics = s.MsgThroughputIn+s.MsgThroughputOut, s.MsgRateIn+s.MsgRateOut, s.Topics
+	}
+	return d
+}
+
+// owned is a bundle when a broker serves it. Where the owners in a look follow from load reports the brokers are asked
+// before a bundle counts as nobody's: of one that does not report nothing is known.
+func (l *Live) owned(ctx context.Context, bundle string) (*balance.Bundle, bool, error) {
+	at := func() (*balance.Bundle, bool) {
+		i := l.Look.Snapshot.BundleIndex(bundle)
+		if i < 0 || l.Look.Snapshot.Bundles[i].Owner == "" {
+			return nil, false
+		}
+		return &l.Look.Snapshot.Bundles[i], true
+	}
+	if b, ok := at(); ok {
+		return b, true, nil
+	}
+	o, err := l.Views.Owner(ctx, bundle)
+	if err != nil {
+		return nil, false, err
+	}
+	if o.Owner != "" && o.State == event.Owned {
+		l.Look.Snapshot = l.Look.Snapshot.WithOwners(map[string]string{bundle: o.Owner})
+	}
+	b, ok := at()
+	return b, ok, nil
+}

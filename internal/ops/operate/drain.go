@@ -1,0 +1,169 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Drain is the order to empty a broker, and how that is followed.
+type Drain struct {
+	Broker     string
+	Also       []string // other brokers that are drained: nothing is moved to them
+	More       int      // brokers that are drained after this one
+	By, Reason string
+	Wait       time.Duration // for the leader's answer
+	Follow     time.Duration // how long the drain is followed; 0 = until the broker is empty
+	Hold       time.Duration // how long to stay after the broker is empty
+	Stands     bool          // the order outlives its sender also while nobody governs
+}
+
+// ErrNotFollowed is returned for a drain whose sender was stopped before the broker was empty.
+var ErrNotFollowed = errors.New("the drain was not followed to its end")
+
+// Tell gives the leader the order, and does not wait until the broker is empty.
+func (d *Drain) Tell(ctx context.Context, s *Session) (engine.Record, error) {
+	return d.tell(ctx, s, engine.CommandDrain)
+}
+
+// tell gives the leader a command about the drain.
+func (d *Drain) tell(ctx context.Context, s *Session, what string) (engine.Record, error) {
+	args := engine.DrainArgs{Broker: BrokerID(d.Broker), More: d.More}
+	for _, id := range d.Also {
+		args.Also = append(args.Also, BrokerID(id))
+	}
+	k, err := command(what, d.By, d.Reason, d.Wait, args)
+	if err != nil {
+		return engine.Record{}, err
+	}
+	return s.Tell(ctx, k)
+}
+
+// Drain has the leader empty a broker, and follows that in the decision log until nothing is left that may leave it.
+// Where this process has to lead for it, the drain ends with it, unless it stands. There is a result beside an error,
+// too.
+func (s *Session) Drain(ctx context.Context, d Drain) (*Result, error) {
+	out := &Result{Executed: true, Plan: []plan.Decision{}}
+	return out, s.led(ctx, nil, func(ctx context.Context, alone bool) error {
+		if config, err := s.Admin.RuntimeConfig(ctx); alone && err == nil && engine.BuiltInShedding(config) {
+			s.Logger.Warn("the cluster's own shedder is on: it may move bundles to the broker that is drained", "broker",
+				d.Broker)
+		}
+		ordered, err := s.drain(ctx, &d, out)
+		if !ordered || !alone || d.Stands {
+			return err
+		}
+		d.Reason = "the command that drained it has ended"
+		_, ended := d.tell(context.WithoutCancel(ctx), s, engine.CommandUndrain)
+		return errors.Join(err, ended)
+	})
+}
+
+// drain gives the leader the order, and follows it. ordered says whether the leader may have taken it.
+func (s *Session) drain(ctx context.Context, d *Drain, out *Result) (ordered bool, err error) {
+	sub, err := s.Topics.Subscribe(ctx, topics.Decisions, topics.SubscribeOptions{From: topics.Latest})
+	if err != nil {
+		return false, fmt.Errorf("read %s: %w", topics.Decisions, err)
+	}
+	defer sub.Close()
+	answer, err := d.Tell(ctx, s)
+	if err != nil {
+		return errors.Is(err, leader.ErrNoAnswer), err
+	}
+	s.Logger.Info(answer.Answer.Text)
+	following, cancel := ctx, context.CancelFunc(func() {})
+	if d.Follow > 0 {
+		following, cancel = context.WithTimeout(ctx, d.Follow)
+	}
+	defer cancel()
+	id := BrokerID(d.Broker)
+	err = (&drainLog{Cluster: s.Cluster, broker: id, command: answer.Command.ID, out: out}).follow(following, sub)
+	switch {
+	case ctx.Err() != nil:
+		s.Logger.Info(ErrNotFollowed.Error(), "broker", id)
+		return true, ErrNotFollowed
+	case err != nil && following.Err() != nil:
+		return true, fmt.Errorf("%s is not empty after %v (--follow): the leader goes on with the drain; "+
+			"ballast undrain ends it", id, d.Follow)
+	case err != nil:
+		return true, err
+	}
+	out.LeftOut = append(out.LeftOut, s.elsewhere(ctx, id)...)
+	if d.Hold > 0 {
+		s.Logger.Info(id+" is empty", "held for", d.Hold)
+		_ = cluster.SystemClock{}.Sleep(ctx, d.Hold) // stopped by the user, it has held for long enough
+	}
+	return true, nil
+}
+
+// elsewhere are the broker's own namespaces, which are on no ownership log and never leave it.
+func (s *Session) elsewhere(ctx context.Context, id string) (out []plan.LeftOut) {
+	names, err := inspect.Served(ctx, s.Cluster, id)
+	if err != nil {
+		return nil // they are named for completeness
+	}
+	for _, name := range names {
+		if event.IsBrokerBound(name) {
+			out = append(out, plan.LeftOut{Bundle: name, Broker: id, Why: policy.BrokerNamespace.Because(plan.S("namespace",
+				event.NamespaceOf(name)))})
+		}
+	}
+	return out
+}
+
+// Undrain ends a drain, also while nobody governs, and says what became of it.
+func (s *Session) Undrain(ctx context.Context, d Drain) (text string, err error) {
+	there, err := s.leads(ctx)
+	if err != nil {
+		return "", err
+	}
+	d.Broker = BrokerID(d.Broker)
+	orders, err := inspect.Orders(ctx, s.Topics)
+	if err != nil {
+		return "", err
+	}
+	drained := slices.Sorted(maps.Keys(orders.Drains)) // one that is away is in no registry
+	if d.Broker, err = terminal.Broker("BROKER", d.Broker, drained); err != nil {
+		return "", err
+	}
+	if !slices.Contains(drained, d.Broker) {
+		ids, err := s.Admin.BrokerIDs(ctx)
+		if err != nil {
+			return "", err
+		}
+		if d.Broker, err = terminal.Broker("BROKER", d.Broker, ids); err != nil {
+			return "", err
+		}
+		if !slices.Contains(ids, d.Broker) {
+			return "", inspect.NotRegistered("BROKER", d.Broker, ids)
+		}
+		if !there { // a leader may have an order that it has not written down yet
+			return d.Broker + " is not drained: it takes bundles as the cluster places them", nil
+		}
+	}
+	err = s.led(ctx, nil, func(ctx context.Context, alone bool) error {
+		r, err := d.tell(ctx, s, engine.CommandUndrain)
+		if err != nil {
+			return err
+		}
+		text = r.Answer.Text
+		if alone {
+			text += "; nobody leads now, and the next leader knows it"
+		}
+		return nil
+	})
+	return text, err
+}

@@ -1,0 +1,80 @@
+package operate
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+// Who follows a drain is told that the leader cannot decide, is done when the broker is empty or gone, and not before:
+// records of other brokers, and those from before the order, do not count.
+func TestFollowDrain(t *testing.T) {
+	const id, other = "a:8080", "b:8080"
+	cycle := func(d engine.Drained) engine.Record {
+		return engine.Record{Kind: engine.KindPlan, Plan: &plan.Plan{}, Drains: []engine.Drained{d}}
+	}
+	order := engine.Record{Kind: engine.KindCommand, Command: &engine.Command{ID: "1", What: engine.CommandDrain},
+		Answer: &engine.Answer{Done: true}}
+	frozen := engine.Record{Kind: engine.KindPlan, Plan: &plan.Plan{},
+		Frozen: []plan.Reason{{Code: "X", Text: "no load data"}}}
+	moved := engine.Record{Kind: engine.KindOutcome, Outcome: &engine.Outcome{Result: engine.Done,
+		Decision: plan.Decision{Source: id, Why: plan.Reason{Code: drain.Leaves.ID}}}}
+	for name, tc := range map[string]struct {
+		log  []engine.Record
+		done bool
+	}{
+		"empty": {[]engine.Record{order, frozen, frozen, moved, cycle(engine.Drained{Broker: id, Stay: 2})},
+			true},
+		"gone":             {[]engine.Record{order, frozen, moved, cycle(engine.Drained{Broker: id, Gone: true})}, true},
+		"goes on":          {[]engine.Record{order, frozen, moved, cycle(engine.Drained{Broker: id, Leave: 1})}, false},
+		"another broker":   {[]engine.Record{order, frozen, moved, cycle(engine.Drained{Broker: other})}, false},
+		"before the order": {[]engine.Record{cycle(engine.Drained{Broker: id, Stay: 2}), order, frozen, moved}, false},
+		"an earlier outcome": {[]engine.Record{moved, order, frozen, moved, cycle(engine.Drained{Broker: id, Stay: 2})},
+			true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
+			defer cancel()
+			log := topics.NewMemory(topics.MemoryOptions{})
+			sub, err := log.Subscribe(ctx, topics.Decisions, topics.SubscribeOptions{From: topics.Latest})
+			if err != nil {
+				t.Fatal(err)
+			}
+			pub, err := log.Publisher(ctx, topics.Decisions, topics.PublishOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			for i, r := range tc.log {
+				r.Version, r.Epoch, r.Seq = engine.RecordVersion, 1, int64(i+1)
+				payload, err := json.Marshal(r)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if _, err := pub.Publish(ctx, r.Key(), payload); err != nil {
+					t.Fatal(err)
+				}
+			}
+			var said bytes.Buffer
+			c, out := &connect.Cluster{Logger: slog.New(slog.NewTextHandler(&said, nil))}, &Result{}
+			err = (&drainLog{Cluster: c, broker: id, command: "1", out: out}).follow(ctx, sub)
+			if tc.done && err != nil || !tc.done && !errors.Is(err, context.DeadlineExceeded) {
+				t.Error(err)
+			}
+			if n := strings.Count(said.String(), "no load data"); n != 1 || len(out.Outcomes) != 1 {
+				t.Errorf("it was told %d times that the leader cannot decide, and of %d moves:\n%s", n, len(out.Outcomes),
+					said.String())
+			}
+		})
+	}
+}

@@ -1,0 +1,146 @@
+package operate
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+// led does something that needs a leader. Where no process leads, this one does for as long as that takes: it carries
+// out what operators order, and nothing else. alone says so. It sees the cluster through views; nil = it follows it
+// itself.
+func (s *Session) led(ctx context.Context, views source.View, do func(ctx context.Context, alone bool) error) error {
+	select {
+	case s.alone <- struct{}{}: // who leads for another order of this process stops when that is done
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	there, err := s.leads(ctx)
+	if err != nil || there {
+		<-s.alone
+		if err != nil {
+			return err
+		}
+		return do(ctx, false)
+	}
+	defer func() { <-s.alone }()
+	if views == nil {
+		l, err := s.Live(ctx)
+		if err != nil {
+			return err
+		}
+		defer l.End()
+		views = l.Views
+	}
+	service := s.Service(views, s.Obeying(engine.Govern))
+	leading, stop := context.WithCancel(context.WithoutCancel(ctx)) // what is under way is followed until it has ended
+	ended := make(chan error, 1)
+	go func() { ended <- service.Run(leading) }()
+	defer func() {
+		stop()
+		if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {
+			s.Logger.Warn("this process led for a command", "error", err)
+		}
+	}()
+	for clock := (cluster.SystemClock{}); !there; {
+		select {
+		case err := <-ended:
+			ended <- nil
+			return fmt.Errorf("no Ballast process leads on this cluster, and this one cannot lead: %w", err)
+		default:
+		}
+		if err := clock.Sleep(ctx, 50*time.Millisecond); err != nil {
+			return err
+		}
+		if there, err = s.leads(ctx); err != nil {
+			return err
+		}
+	}
+	return do(ctx, true)
+}
+
+// leads says whether a process leads.
+func (s *Session) leads(ctx context.Context) (bool, error) {
+	n, err := s.Admin.Publishers(ctx, topics.Leader)
+	if err != nil {
+		return false, fmt.Errorf("ask for the leader: %w", err)
+	}
+	return n > 0, nil
+}
+
+// Tell gives the leader a command. An error says why it refused.
+func (s *Session) Tell(ctx context.Context, k engine.Command) (engine.Record, error) {
+	r, err := leader.Send(ctx, s.Topics, s.Admin, k)
+	if err == nil && !r.Answer.Done {
+		err = fmt.Errorf("%s refused: %s", r.Instance, r.Answer.Text)
+	}
+	return r, err
+}
+
+// command is a command to the leader with its arguments.
+func command(what, by, reason string, wait time.Duration, args any) (engine.Command, error) {
+	k := engine.NewCommand(what, by, time.Now(), wait)
+	k.Reason = reason
+	var err error
+	k.Args, err = json.Marshal(args)
+	return k, err
+}
+
+// answerTime is how long the leader is waited for that carries out a move.
+const answerTime = 15 * time.Second
+
+// carryOut has the leader carry out a plan, and waits until that has ended. refused is what it did not let through; the
+// result says whether it may have the order, also where there is an error.
+func (l *Live) carryOut(ctx context.Context, o Order, out *Result) (refused []guard.Refusal, err error) {
+	err = l.led(ctx, l.Views, func(ctx context.Context, _ bool) error {
+		sub, err := l.Topics.Subscribe(ctx, topics.Decisions, topics.SubscribeOptions{From: topics.Latest})
+		if err != nil {
+			return fmt.Errorf("read %s: %w", topics.Decisions, err)
+		}
+		defer sub.Close()
+		k, err := command(engine.CommandMove, o.By, o.Reason, answerTime, engine.MoveArgs{Decisions: out.Plan})
+		if err != nil {
+			return err
+		}
+		answer, err := l.Tell(ctx, k)
+		out.Executed = err == nil || errors.Is(err, leader.ErrNoAnswer)
+		if err != nil {
+			return err
+		}
+		left := 0
+		for heard := false; !heard || left > 0; {
+			r, err := leader.Next(ctx, l.Admin, sub)
+			switch {
+			case err != nil:
+				return err
+			case r.Cycle != answer.Cycle: // it is about something else
+			case r.Kind == engine.KindPlan && r.Verdict != nil:
+				heard, left, refused, out.Paused = true, len(r.Verdict.Run), r.Verdict.Refused, r.Pause != nil
+			case r.Kind == engine.KindOutcome && r.Outcome.Result != engine.Unknown:
+				left--
+				out.Outcomes = append(out.Outcomes, exact(*r.Outcome))
+			}
+		}
+		return nil
+	})
+	return refused, err
+}
+
+// exact is an outcome as an operator sees it who named a destination: the move is done once that has the bundle, and
+// not when the bundle was released.
+func exact(o engine.Outcome) engine.Outcome {
+	if d := o.Decision; o.Result == engine.Done && d.Destination != "" && o.Owner != d.Destination {
+		o.Result, o.Why = engine.TimedOut,
+			o.Why+": its first client decides where it goes, which may be another broker than "+d.Destination
+	}
+	return o
+}

@@ -1,0 +1,163 @@
+// Package operate gives a cluster the orders of its operators: to move, unload and split bundles, to drain brokers, to
+// switch the load manager. An order is checked against the cluster as it is, carried out by the process that leads, and
+// followed to its end. Where none leads, this process does for as long as that takes.
+package operate
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+// Session is a connection to a cluster through which orders are given.
+type Session struct {
+	*connect.Cluster
+	alone chan struct{} // holds one while this process leads for an order
+}
+
+// On gives orders to a cluster.
+func On(c *connect.Cluster) *Session { return &Session{Cluster: c, alone: make(chan struct{}, 1)} }
+
+// Live is a cluster that is followed, with a look at it, on which orders are checked.
+type Live struct {
+	*Session
+	Views    source.View
+	Look     *cluster.Look
+	Warnings []plan.LeftOut // what an order would do harm to
+	stop     func()
+}
+
+// readTime is how long load reports and the ownership topic may take to be read.
+const readTime = 30 * time.Second
+
+// Live follows the cluster until it can be looked at. Load that was not heard is estimated.
+func (s *Session) Live(ctx context.Context) (*Live, error) {
+	l := &Live{Session: s}
+	var err error
+	if l.Views, l.stop, err = s.Follow(ctx, connect.Following{Estimate: true}); err != nil {
+		return nil, err
+	}
+	if l.Look, err = connect.Read(ctx, l.Views, readTime); err != nil {
+		l.stop()
+		return nil, err
+	}
+	return l, nil
+}
+
+// Kept reads what Ballast keeps on topics, for an answer that changes nothing: where it cannot be read, as the broker
+// is dead that has it, the answer goes on without it, and unknown is logged.
+func Kept[T any](ctx context.Context, s *Session, unknown string,
+	read func(context.Context, topics.Log) (T, error)) (T, error) {
+	kept, err := read(ctx, s.Topics)
+	if err != nil && ctx.Err() == nil {
+		s.Logger.Warn(unknown, "error", err)
+		err = nil
+	}
+	return kept, err
+}
+
+// Ordered are the operators' orders that hold, for an answer that changes nothing.
+func (s *Session) Ordered(ctx context.Context) (engine.State, error) {
+	return Kept(ctx, s, "pauses and drains are not known: drained brokers count as the others", inspect.Orders)
+}
+
+// End ends following the cluster.
+func (l *Live) End() { l.stop() }
+
+// Order says how something is to be done.
+type Order struct {
+	Execute bool // it is done, not only planned
+	By      string
+	Reason  string
+	Wait    time.Duration // until the cluster may be judged
+	Apart   bool          // the parts of a split go to other brokers
+}
+
+var operatorAsked = plan.Code{ID: "OPERATOR_ASKED", Template: "an operator asked for it: {reason}"}
+
+// Why is the reason of the order's decisions.
+func (o *Order) Why() plan.Reason {
+	reason := cmp.Or(o.Reason, "no reason given")
+	return operatorAsked.Because(plan.S("reason", reason))
+}
+
+// Result is what came of an order.
+type Result struct {
+	Plan     []plan.Decision  `json:"plan"` // what may run
+	Refused  []guard.Refusal  `json:"refused,omitempty"`
+	LeftOut  []plan.LeftOut   `json:"leftOut,omitempty"`
+	Advice   []plan.LeftOut   `json:"advice,omitempty"` // what can be promised of destinations
+	Executed bool             `json:"executed"`
+	Outcomes []engine.Outcome `json:"outcomes,omitempty"`
+	Paused   bool             `json:"paused,omitempty"` // moves were paused, which does not hold for orders
+}
+
+// Do plans with build, checks the plan as the guard does, and has it carried out where the order says so. There is a
+// result beside an error where some of it was done.
+func (l *Live) Do(ctx context.Context, o Order,
+	build func(*Live) ([]plan.Decision, []plan.LeftOut, error)) (*Result, error) {
+	if err := l.trust(ctx, o.Wait); err != nil {
+		return nil, err
+	}
+	decisions, left, err := build(l)
+	if err != nil {
+		return nil, err
+	}
+	// Cool-downs and budgets are for what Ballast decides by itself; the pace holds for everybody.
+	verdict := guard.Check(l.Look.Snapshot, decisions, engine.PolicyView(l.Look.Snapshot), guard.State{}, guard.Limits{})
+	out := &Result{Plan: verdict.Run, Refused: verdict.Refused, LeftOut: left}
+	out.Advice = l.Warnings
+	if o.Execute && len(out.Plan) > 0 {
+		var refused []guard.Refusal
+		if refused, err = l.carryOut(ctx, o, out); !out.Executed {
+			return nil, err
+		}
+		out.Refused = append(out.Refused, refused...)
+		out.Plan = slices.DeleteFunc(slices.Clone(out.Plan), func(d plan.Decision) bool {
+			return slices.ContainsFunc(refused, func(r guard.Refusal) bool { return r.Decision.Bundle == d.Bundle })
+		})
+		out.Plan = inOrder(out.Plan, out.Outcomes)
+		if o.Apart && err == nil {
+			err = l.apart(ctx, o, out)
+		}
+	}
+	return out, err
+}
+
+// trust waits until the look may be decided on.
+func (l *Live) trust(ctx context.Context, wait time.Duration) error {
+	if len(l.Look.Frozen) == 0 {
+		return nil
+	}
+	l.Logger.Info("waiting until the cluster can be judged", "code", l.Look.Frozen[0].Code, "why",
+		l.Look.Frozen[0].String(), "most", wait)
+	look, err := source.Trusted(ctx, l.Views, cluster.SystemClock{}, wait)
+	if err == nil {
+		l.Look = look
+	}
+	return err
+}
+
+// inOrder are the decisions of a plan in the order in which they ended, and then those that did not.
+func inOrder(ds []plan.Decision, ended []engine.Outcome) []plan.Decision {
+	var out []plan.Decision
+	for _, x := range ended {
+		out = append(out, x.Decision)
+	}
+	for _, d := range ds {
+		if !slices.ContainsFunc(out, func(o plan.Decision) bool { return o.Bundle == d.Bundle && o.Action == d.Action }) {
+			out = append(out, d)
+		}
+	}
+	return out
+}

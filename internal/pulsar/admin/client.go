@@ -1,0 +1,81 @@
+// Package admin talks to the web service of a Pulsar cluster: it reads brokers, configuration, namespaces, policies,
+// statistics and load reports, and unloads and splits bundles. How requests get there, and their errors, are package
+// web's. A Client is what package cluster calls a Cluster.
+package admin
+
+import (
+	"context"
+	"iter"
+	"net/url"
+	"slices"
+	"sync"
+
+	"golang.org/x/time/rate"
+
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+)
+
+// Client asks one cluster, whose registry tells it further addresses. It is safe for concurrent use.
+type Client struct {
+	*webclient.Client
+	bulk *rate.Limiter
+
+	mu      sync.Mutex
+	brokers map[string]*url.URL // where they are asked, by broker id
+	others  []string            // registered brokers: they are asked when nobody answers at the addresses that were given
+	self    *identity           // of the cluster, once it was heard
+	silent  map[string]bool     // brokers that did not answer when they were asked last
+	// web address (host:port) -> broker id, of leaders that are told by another address than their id
+	ids map[string]string
+}
+
+// When brokers or namespaces are asked one by one.
+const (
+	concurrent = 8   // requests at once
+	bulkRate   = 200 // requests per second
+)
+
+// How long a broker's answers may be, in bytes.
+const (
+	maxStatistics = 512 << 20 // or metrics
+	maxReport     = 32 << 20  // which names every bundle that the broker serves
+)
+
+// New makes a client. Besides the given addresses it asks some of the registered brokers.
+func New(o webclient.Options) (*Client, error) {
+	c := &Client{bulk: rate.NewLimiter(bulkRate, concurrent), brokers: map[string]*url.URL{}, silent: map[string]bool{},
+		ids: map[string]string{}}
+	o.Others = c.registered
+	var err error
+	if c.Client, err = webclient.New(o); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// registered is where the registered brokers are asked, of those that answered last.
+func (c *Client) registered(ctx context.Context) iter.Seq[*url.URL] {
+	c.mu.Lock()
+	others := slices.DeleteFunc(slices.Clone(c.others), func(id string) bool { return c.silent[id] })
+	known := c.self != nil
+	c.mu.Unlock()
+	return func(yield func(*url.URL) bool) {
+		if c.Given[0].Scheme == "https" && !known {
+			return // the brokers' TLS port is not known yet
+		}
+		for _, id := range others {
+			if at, err := c.address(ctx, id); err == nil && !yield(at) {
+				return
+			}
+		}
+	}
+}
+
+// readAt sends a request that changes nothing to one broker.
+func (c *Client) readAt(ctx context.Context, op, broker string, r webclient.Request) error {
+	at, err := c.address(ctx, broker)
+	if err != nil {
+		return err
+	}
+	return c.ReadAt(ctx, op, at, r)
+}

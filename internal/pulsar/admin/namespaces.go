@@ -1,0 +1,196 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Tenants are the tenants of the instance, ordered.
+func (c *Client) Tenants(ctx context.Context) (tenants []string, err error) {
+	err = c.Read(ctx, "list the tenants", webclient.Get("/admin/v2/tenants", webclient.NotNull(&tenants)))
+	slices.Sort(tenants)
+	return tenants, err
+}
+
+// NamespacesOf are the namespaces of a tenant (tenant/ns), ordered.
+func (c *Client) NamespacesOf(ctx context.Context, tenant string) (namespaces []string, err error) {
+	err = c.Read(ctx, "list the namespaces of "+tenant,
+		webclient.Get(namespacePath(tenant), webclient.NotNull(&namespaces)))
+	slices.Sort(namespaces)
+	return namespaces, err
+}
+
+// Namespaces are all namespaces of the instance, ordered. A tenant that is deleted meanwhile has none.
+func (c *Client) Namespaces(ctx context.Context) ([]string, error) {
+	tenants, err := c.Tenants(ctx)
+	if err != nil {
+		return nil, err
+	}
+	lists, failed := make([][]string, len(tenants)), make([]error, len(tenants))
+	c.each(len(tenants), func(i int) {
+		if failed[i] = c.bulk.Wait(ctx); failed[i] == nil {
+			lists[i], failed[i] = c.NamespacesOf(ctx, tenants[i])
+		}
+	})
+	for _, err := range failed {
+		if err != nil && !errors.Is(err, webclient.NotFound) {
+			return nil, webclient.Failure(ctx, "list the namespaces", err)
+		}
+	}
+	out := slices.Concat(lists...)
+	slices.Sort(out)
+	return slices.Compact(out), nil
+}
+
+// namespacePath is the path of a namespace, tenant/ns or tenant/cluster/ns.
+func namespacePath(namespace string) string {
+	return "/admin/v2/namespaces" + webclient.Path(strings.Split(namespace, "/")...)
+}
+
+// Bundles are the names of all bundles of a namespace (tenant/ns/0x........_0x........), in range order.
+func (c *Client) Bundles(ctx context.Context, namespace string) (bundles []string, err error) {
+	err = c.Read(ctx, "list the bundles of "+namespace, webclient.Get(namespacePath(namespace)+"/bundles",
+		func(r io.Reader) error {
+			var answer struct{ Boundaries []string }
+			if err := webclient.JSON(&answer)(r); err != nil {
+				return err
+			}
+			bundles, err = bundleNames(namespace, answer.Boundaries)
+			return err
+		}))
+	return bundles, err
+}
+
+// bundleNames makes names of boundaries, which must rise from 0x00000000 to 0xffffffff.
+func bundleNames(namespace string, boundaries []string) ([]string, error) {
+	if len(boundaries) < 2 {
+		return nil, webclient.AnswerError("%d boundaries, want at least 2", len(boundaries))
+	}
+	if first, last := boundaries[0], boundaries[len(boundaries)-1]; first != "0x00000000" || last != "0xffffffff" {
+		return nil, webclient.AnswerError("boundaries from %q to %q, want 0x00000000 to 0xffffffff", webclient.OneLine(first),
+			webclient.OneLine(last))
+	}
+	var out []string
+	for i, upper := range boundaries[1:] {
+		r, err := event.ParseRange(boundaries[i] + "_" + upper)
+		if err != nil {
+			return nil, webclient.AnswerError("boundaries: %v", err)
+		}
+		out = append(out, event.BundleName{Namespace: namespace, Range: r}.String())
+	}
+	return out, nil
+}
+
+// Owned are the bundles that a broker says it owns, ordered; its heartbeat and SLA namespaces' bundles are among them.
+// Ask Extensible brokers alone: see OwnerOf.
+func (c *Client) Owned(ctx context.Context, broker string) (bundles []string, err error) {
+	name, err := c.Name(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var owned map[string]struct{}
+	err = c.Read(ctx, "list the bundles that "+broker+" owns",
+		webclient.Get("/admin/v2/brokers"+webclient.Path(name, broker, "ownedNamespaces"), webclient.NotNull(&owned)))
+	if err != nil {
+		return nil, err
+	}
+	return slices.Sorted(maps.Keys(owned)), nil
+}
+
+// OwnerOf is the broker that serves a bundle, "" if none does. Every broker knows it, since it sends requests about the
+// bundle on to its owner. likely are asked first, the last one first: the owner itself would list its topics.
+// Nobody is asked what it owns (Owned): on Modular and Simple clusters a broker that is getting bundles at that moment
+// may hang on that for ever, and with it all that it does (Pulsar 4.2.4,
+// NamespaceService.getOwnedNameSpacesStatusAsync).
+func (c *Client) OwnerOf(ctx context.Context, bundle string, likely ...string) (string, error) {
+	op := "find the owner of " + bundle
+	b, err := event.ParseBundle(bundle)
+	if err != nil {
+		return "", webclient.Refuse(op, err)
+	}
+	ids, err := c.BrokerIDs(ctx)
+	if err != nil {
+		return "", err
+	}
+	whom := slices.DeleteFunc(slices.Clone(likely), func(id string) bool { return !slices.Contains(ids, id) })
+	slices.Reverse(whom)
+	for _, id := range append(whom, ids...) {
+		var at *url.URL
+		if at, err = c.address(ctx, id); err != nil {
+			return "", err
+		}
+		var to url.URL
+		err = c.ReadAt(ctx, op, at, webclient.Request{Timeout: webclient.Patience, SentOn: &to,
+			Path: namespacePath(b.Namespace) + webclient.Path(b.Range.String()) + "/topicHashPositions"})
+		var e *webclient.Error
+		switch {
+		case to.Host == at.Host:
+			return "", nil // it has just given the bundle away
+		case errors.Is(err, webclient.Precondition), errors.Is(err, webclient.NotFound):
+			return "", nil
+		case err == nil && to.Host == "":
+			return id, nil
+		case err == nil && slices.Contains(ids, to.Host):
+			return to.Host, nil
+		case err == nil:
+			return c.idOf(ctx, to.Host)
+		case !errors.As(err, &e) || !e.Temporary:
+			return "", err
+		}
+	}
+	return "", err
+}
+
+// Unload asks for a bundle to be unloaded, to the named broker when destination is not "", and waits until the cluster
+// says that it was. It is never repeated once a broker may have heard it: whoever gets an error looks for the owner.
+// Simple load managers ignore the destination, Modular ones may, too. Isolation policies are not asked.
+func (c *Client) Unload(ctx context.Context, bundle, destination string) error {
+	query := url.Values{}
+	if destination != "" {
+		query.Set("destinationBroker", destination)
+	}
+	return c.change(ctx, "unload "+bundle, bundle, "/unload", query, nil)
+}
+
+// Split splits a bundle by an algorithm of the brokers, "" for their default; boundaries ("0x........") only for
+// specified_positions_divide. The children stay where the parent was; unload asks for them to be unloaded afterwards.
+func (c *Client) Split(ctx context.Context, bundle, algorithm string, boundaries []string, unload bool) error {
+	query := url.Values{"unload": {strconv.FormatBool(unload)}}
+	if algorithm != "" {
+		query.Set("splitAlgorithmName", algorithm)
+	}
+	op := "split " + bundle
+	var positions []int64
+	for _, b := range boundaries {
+		n, err := strconv.ParseUint(b, 0, 32)
+		if err != nil || !strings.HasPrefix(b, "0x") {
+			return webclient.Refuse(op, fmt.Errorf("boundary %q: want 0x and eight digits", b))
+		}
+		positions = append(positions, int64(n))
+	}
+	var body any
+	if positions != nil {
+		body = positions
+	}
+	return c.change(ctx, op, bundle, "/split", query, body)
+}
+
+func (c *Client) change(ctx context.Context, op, bundle, what string, query url.Values, body any) error {
+	b, err := event.ParseBundle(bundle)
+	if err != nil {
+		return webclient.Refuse(op, err)
+	}
+	p := namespacePath(b.Namespace) + webclient.Path(b.Range.String()) + what
+	return c.Write(ctx, op, webclient.Request{Method: http.MethodPut, Path: p, Query: query, Body: body})
+}

@@ -1,0 +1,154 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// topicPath is the path of a topic, domain/tenant/ns/name.
+func topicPath(topic string) (string, error) {
+	domain, rest, ok := strings.Cut(topic, "://")
+	parts := strings.SplitN(rest, "/", 3)
+	if !ok || len(parts) < 3 || slices.Contains(parts, "") {
+		return "", fmt.Errorf("%q is no topic, want persistent://tenant/ns/name", topic)
+	}
+	return webclient.Path(append([]string{domain}, parts...)...), nil
+}
+
+// BundleOf is the bundle that a topic belongs to.
+func (c *Client) BundleOf(ctx context.Context, topic string) (string, error) {
+	var text string
+	err := c.lookup(ctx, "find the bundle of "+topic, topic, "/bundle", "", func(r io.Reader) error {
+		if err := webclient.Text(&text)(r); err != nil {
+			return err
+		}
+		if _, err := event.ParseRange(text); err != nil {
+			return webclient.AnswerError("%v", err)
+		}
+		return nil
+	})
+	if err != nil {
+		return "", err
+	}
+	_, rest, _ := strings.Cut(topic, "://")
+	parts := strings.SplitN(rest, "/", 3)
+	return parts[0] + "/" + parts[1] + "/" + text, nil
+}
+
+// Lookup is the web address (http://host:port) of the broker that serves a topic. Like a client's look-up it makes the
+// cluster assign the topic's bundle if nobody owns it.
+//
+// The broker taker, unless it is "", is asked as the load manager's leader sends clients to the broker that it chose:
+// it takes the bundle then. An Extensible one does not (Pulsar: NamespaceService.searchForCandidateBroker).
+func (c *Client) Lookup(ctx context.Context, topic, taker string) (string, error) {
+	var answer struct {
+		Plain string `json:"httpUrl"`
+		TLS   string `json:"httpUrlTls"`
+	}
+	err := c.lookup(ctx, "look up "+topic, topic, "", taker, func(r io.Reader) error {
+		err := webclient.JSON(&answer)(r)
+		return answered(err, answer.Plain != "" || answer.TLS != "")
+	})
+	return cmp.Or(answer.Plain, answer.TLS), err
+}
+
+// lookup asks for what the look-up knows of a topic: any broker or, as its load manager's leader sends clients, taker.
+func (c *Client) lookup(ctx context.Context, op, topic, what, taker string, accept func(io.Reader) error) error {
+	p, err := topicPath(topic)
+	if err != nil {
+		return webclient.Refuse(op, err)
+	}
+	r := webclient.Get("/lookup/v2/topic"+p+what, accept)
+	if taker == "" {
+		return c.Read(ctx, op, r)
+	}
+	r.Query = url.Values{"authoritative": {"true"}}
+	return c.readAt(ctx, op+" at "+taker, taker, r)
+}
+
+// LiveTopics is one topic with clients of every bundle of a broker that has such topics, by bundle: the one with the
+// most.
+func (c *Client) LiveTopics(ctx context.Context, broker string) (map[string]string, error) {
+	topics, err := c.TopicStats(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	live, most := map[string]string{}, map[string]int32{}
+	for _, t := range topics {
+		if clients := t.Producers + t.Consumers; clients > most[t.Bundle] {
+			live[t.Bundle], most[t.Bundle] = t.Topic, clients
+		}
+	}
+	return live, nil
+}
+
+// Serves is nil as soon as a broker serves a topic: it answers for its statistics when it has loaded it. Ask only for
+// topics with clients: one without any that is loaded for this may be deleted as inactive
+// (brokerDeleteInactiveTopicsEnabled).
+func (c *Client) Serves(ctx context.Context, broker, topic string) error {
+	op := "wait until " + broker + " serves " + topic
+	p, err := topicPath(topic)
+	if err != nil {
+		return webclient.Refuse(op, err)
+	}
+	err = c.readAt(ctx, op, broker, webclient.Request{Path: "/admin/v2" + p + "/stats", Timeout: c.Options.WriteTimeout})
+	if errors.Is(err, webclient.NotFound) {
+		return nil
+	}
+	return err
+}
+
+// Prepare has a broker read the topic policies of a topic's namespace: it needs them to estimate the backlog of a topic
+// that is not loaded, which it does for topics of other brokers, too, and for those that do not exist.
+func (c *Client) Prepare(ctx context.Context, broker, topic string) error {
+	op := "prepare " + broker + " for " + topic
+	p, err := topicPath(topic)
+	if err != nil {
+		return webclient.Refuse(op, err)
+	}
+	return c.readAt(ctx, op, broker, webclient.Request{Path: "/admin/v2" + p + "/backlog"})
+}
+
+// Publishers is how many producers are connected to a topic; 0 when the topic does not exist.
+func (c *Client) Publishers(ctx context.Context, topic string) (int, error) {
+	op := "count the producers of " + topic
+	p, err := topicPath(topic)
+	if err != nil {
+		return 0, webclient.Refuse(op, err)
+	}
+	var answer struct{ Publishers []struct{} }
+	err = c.Read(ctx, op, webclient.Get("/admin/v2"+p+"/stats", func(r io.Reader) error {
+		if err := webclient.JSON(&answer)(r); err != nil {
+			return err
+		}
+		return answered(nil, answer.Publishers != nil)
+	}))
+	if errors.Is(err, webclient.NotFound) {
+		return 0, nil
+	}
+	return len(answer.Publishers), err
+}
+
+// CreateTopic makes a non-partitioned topic where it does not exist yet.
+func (c *Client) CreateTopic(ctx context.Context, topic string) error {
+	op := "create " + topic
+	p, err := topicPath(topic)
+	if err != nil {
+		return webclient.Refuse(op, err)
+	}
+	err = c.Write(ctx, op, webclient.Request{Method: http.MethodPut, Path: "/admin/v2" + p})
+	if errors.Is(err, webclient.Conflict) {
+		return nil // it exists
+	}
+	return err
+}

@@ -1,0 +1,260 @@
+// Package connect connects to a cluster and follows it, whichever load manager it runs: for the library and for the
+// program.
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/pulsar"
+)
+
+// Options say which cluster it is, and how it is looked at.
+type Options struct {
+	Layers []settings.Layer // over the cluster's own configuration: addresses, authentication, what Ballast does
+	Logger *slog.Logger
+	// Embedded reaches a simulated cluster at simulated://HOST:PORT; nil = there are only real ones
+	Embedded func(address string) (http.RoundTripper, topics.Log)
+}
+
+// Cluster is a connection to a cluster: its admin REST, its topics and the settings as it has them.
+type Cluster struct {
+	Admin    *admin.Client
+	Topics   topics.Log
+	Settings *settings.Layered
+	Limits   guard.Limits      // as the settings give them
+	Runtime  map[string]string // the cluster's own configuration
+	Version  string            // of Pulsar
+	Class    string            // of the load manager that the cluster runs
+	Instance string            // tells this process from others in the logs and in the decision log
+	Outside  error             // why no broker can be asked, though the cluster's own address answers; nil = they can
+	Logger   *slog.Logger
+	Reported *reporter.Metrics // nil = none
+
+	layers []settings.Layer // of its settings
+}
+
+// To connects to a cluster on which something can be planned.
+func To(ctx context.Context, o Options) (*Cluster, error) {
+	c, err := Reach(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	if c.Outside != nil {
+		c.Close()
+		return nil, c.Outside
+	}
+	planAnyway(c.Settings)
+	return c, nil
+}
+
+// Reach asks a cluster for its version and runtime configuration, and lays the given settings over them. It takes a
+// cluster none of whose brokers can be asked, too.
+func Reach(ctx context.Context, o Options) (*Cluster, error) {
+	c := &Cluster{Logger: o.Logger, Instance: instance()}
+	if err := c.open(ctx, o); err != nil {
+		c.Close()
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Cluster) open(ctx context.Context, o Options) error {
+	given, err := Resolve("", o.Layers...)
+	if err != nil {
+		return err
+	}
+	own := given.Ballast
+	options, err := AdminOptions(own)
+	if err != nil {
+		return err
+	}
+	if address, is := strings.CutPrefix(own.ServiceURL, simulated); is && o.Embedded != nil {
+		options = webclient.Options{URLs: []string{"http://" + address}, WriteTimeout: own.BallastUnloadTimeout}
+		options.Transport, c.Topics = o.Embedded(address) // all of it is at one address
+	}
+	options.Logger = o.Logger
+	if c.Admin, err = admin.New(options); err != nil {
+		return err
+	}
+	if c.Runtime, err = c.Admin.RuntimeConfig(ctx); err != nil {
+		return fmt.Errorf("the cluster at %s (webServiceUrl) does not answer: %w", own.WebServiceURL, err)
+	}
+	if c.Class = c.Runtime["loadManagerClassName"]; strings.HasSuffix(c.Class, noopManager) {
+		return ErrStandalone
+	}
+	if c.Version, err = version(ctx, c.Admin); errors.Is(err, webclient.Unreachable) || errors.Is(err, webclient.Timeout) {
+		c.Outside = outside(ctx, c.Admin, err)
+		c.Version, err = c.Admin.Version(ctx, "")
+	}
+	if err != nil {
+		return err
+	}
+	c.layers = append([]settings.Layer{settings.ClusterLayer(own.WebServiceURL, c.Runtime)}, o.Layers...)
+	if c.Settings, err = Resolve(c.Version, c.layers...); err != nil {
+		return err
+	}
+	if c.Limits, err = guardLimits(c.Settings); err != nil || c.Topics != nil {
+		return err
+	}
+	topicOptions := pulsarOptions(own, o.Logger)
+	topicOptions.Addresses = options.Addresses
+	c.learn(ctx, &topicOptions)
+	log, err := pulsar.Open(topicOptions)
+	if err == nil {
+		c.Topics = log
+	}
+	return err
+}
+
+// Close ends the connections.
+func (c *Cluster) Close() {
+	var errs []error
+	if c.Topics != nil {
+		errs = append(errs, c.Topics.Close())
+	}
+	if c.Admin != nil {
+		errs = append(errs, c.Admin.Close())
+	}
+	if err := errors.Join(errs...); err != nil {
+		c.Logger.Warn("close the connection", "error", err)
+	}
+}
+
+// lockTimeout bounds one send through a lock; after it the lock counts as lost. It is far below the lease.
+const lockTimeout = 5 * time.Second
+
+// Lock is that of the process that acts on the cluster, not taken yet.
+func (c *Cluster) Lock() *leader.Lock { return c.lockOn(topics.Leader) }
+
+// TakeOvers are those of the cluster's settings. They change it through changer.
+func (c *Cluster) TakeOvers(changer cluster.Cluster) *leader.TakeOvers {
+	return leader.NewTakeOvers(c.Topics, changer, c.Instance, time.Now)
+}
+
+// Speaker gives the turn to post what needs a person where nobody leads to one process, for as long as it runs.
+func (c *Cluster) Speaker() func(context.Context) error {
+	lock := c.lockOn(topics.Speaker)
+	return func(ctx context.Context) error {
+		if err := c.Admin.CreateTopic(ctx, topics.Speaker); err != nil { // automatic creation may be off
+			return err
+		}
+		held := lock.Held() == nil
+		err := lock.Acquire(ctx, false)
+		if err != nil && held { // it was lost meanwhile, and may be free
+			err = lock.Acquire(ctx, false)
+		}
+		return err
+	}
+}
+
+func (c *Cluster) lockOn(topic string) *leader.Lock {
+	return leader.NewLock(c.Topics, topic, c.Instance, lockTimeout, time.Now)
+}
+
+// noopManager is what a broker runs that was started with loadBalancerEnabled=false as the only one, as Pulsar
+// standalone is.
+const noopManager = "NoopLoadManager"
+
+// ErrStandalone is returned for a cluster of one broker that has no load manager.
+var ErrStandalone = errors.New("this is Pulsar standalone: one broker, nothing to balance; " +
+	"ballast demo shows a cluster that Ballast balances")
+
+// outside says that no broker can be reached at the address by which it is registered.
+func outside(ctx context.Context, c *admin.Client, err error) error {
+	ids, _ := c.BrokerIDs(ctx) // it has just answered
+	first := strings.SplitN(err.Error(), "\n", 2)[0]
+	return fmt.Errorf("brokers are asked at their own addresses, and none of %s can be reached from here: "+
+		"run ballast inside the brokers' network, or set ballastBrokerAddresses, as %s=HOST:PORT for each (%s)",
+		strings.Join(ids, ", "), slices.Concat(ids, []string{"BROKER"})[0], first)
+}
+
+// addressesLimit is how long brokers may take to say where they take clients.
+const addressesLimit = 3 * time.Second
+
+// learn adds the addresses of further brokers, so that topics are found when the one that was given is away. An address
+// that no broker has is that of a proxy: whoever comes through it may not reach the brokers, so it stays alone.
+func (c *Cluster) learn(ctx context.Context, o *pulsar.Options) {
+	if o.ListenerName != "" || c.Outside != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, addressesLimit)
+	defer cancel()
+	web, service, err := c.Admin.Addresses(ctx, strings.HasPrefix(o.ServiceURL, "pulsar+ssl:"))
+	if err != nil {
+		c.Logger.Debug("further brokers are not known", "error", err)
+		return
+	}
+	o.ServiceURL, o.AdminURL = withOthers(o.ServiceURL, service), withOthers(o.AdminURL, web)
+}
+
+// withOthers adds the addresses that were found to those of a URL, if one of them is in it.
+func withOthers(url string, found []string) string {
+	scheme, hosts, _ := strings.Cut(url, "://")
+	given := strings.Split(strings.TrimSuffix(strings.ReplaceAll(hosts, scheme+"://", ""), "/"), ",")
+	if !slices.ContainsFunc(given, func(host string) bool { return slices.Contains(found, host) }) {
+		return url
+	}
+	for _, address := range found {
+		if !slices.Contains(given, address) {
+			given = append(given, address)
+		}
+	}
+	return scheme + "://" + strings.Join(given, ",")
+}
+
+// versionLimit is how long one broker is asked for its version while there are others to ask.
+const versionLimit = 5 * time.Second
+
+// version is the Pulsar version of the leader, whose decisions are the cluster's; of another broker where there
+// is no leader, or it does not answer: one that has died stays registered for a while.
+func version(ctx context.Context, c *admin.Client) (string, error) {
+	ids, err := c.BrokerIDs(ctx)
+	if err != nil {
+		return "", err
+	}
+	if leader, err := c.Leader(ctx); err == nil && leader != "" {
+		ids = append([]string{leader}, slices.DeleteFunc(ids, func(id string) bool { return id == leader })...)
+	}
+	if len(ids) == 0 {
+		return "", errors.New("the cluster has no registered broker")
+	}
+	var failed error
+	for i, id := range ids {
+		asked, cancel := ctx, context.CancelFunc(func() {})
+		if i+1 < len(ids) {
+			asked, cancel = context.WithTimeout(ctx, versionLimit)
+		}
+		version, err := c.Version(asked, id)
+		cancel()
+		if err == nil || ctx.Err() != nil {
+			return version, err
+		}
+		failed = errors.Join(failed, err)
+	}
+	return "", failed
+}
+
+// instance names this process.
+func instance() string {
+	host, err := os.Hostname()
+	if err != nil {
+		host = "unknown"
+	}
+	return fmt.Sprintf("%s-%d", host, os.Getpid())
+}

@@ -1,0 +1,91 @@
+package connect
+
+import (
+	"time"
+	_ "time/tzdata" // maintenance windows name time zones, also where the system has no table of them
+
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/balance/strategies"
+	"github.com/ballast-lb/ballast/hindsight"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/control/mover"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+)
+
+// planLife is how old a plan may become while it is carried out.
+const planLife = 2 * time.Minute
+
+// Engine is what an engine is made of that balances the cluster in a mode.
+func (c *Cluster) Engine(mode engine.Mode) (engine.Options, strategies.Choice, error) {
+	m, choice, err := c.Manager()
+	if err != nil {
+		return engine.Options{}, choice, err
+	}
+	own := c.Settings.Ballast
+	o := c.Obeying(mode)
+	o.Manager, o.Strategy = c.Planner(m), choice.Manager+"/"+choice.Shedder
+	o.Seed, o.Interval = uint64(time.Now().UnixNano()), c.interval(choice)
+	o.Review, o.Split = own.BallastReview, engine.Splitting(own.BallastSplit)
+	if explains, ok := m.(engine.Explainer); mode == engine.Observe && ok && !o.Reported {
+		o.Explain = explains
+	} else if mode == engine.Observe && o.Reported {
+		o.Explain = engine.Explaining{Manager: m}
+	}
+	return o, choice, nil
+}
+
+// Obeying is what an engine is made of that plans nothing by itself: it carries out what operators order.
+func (c *Cluster) Obeying(mode engine.Mode) engine.Options {
+	return engine.Options{Instance: c.Instance, Mode: mode, Limits: c.Limits, Interval: 5 * time.Second,
+		PlanLife: planLife, Reported: !c.Extensible()}
+}
+
+// Service runs an engine on the cluster that it sees through views.
+func (c *Cluster) Service(views source.View, o engine.Options) *leader.Service {
+	lock := c.Lock()
+	var viewer cluster.Viewer = views
+	if o.Mode == engine.Govern {
+		viewer = &waker{Viewer: views, cluster: c}
+	}
+	return &leader.Service{Engine: o, Cluster: c.Admin, Viewer: viewer, Clock: cluster.SystemClock{}, Logger: c.Logger,
+		Mover: c.mover(leader.Locked(c.Admin, lock), views), Log: c.Topics, Lock: lock}
+}
+
+// interval is the pause between two cycles. Pulsar's strategies count in how many cycles they saw a thing: theirs are a
+// minute apart, as Pulsar's own (loadBalancerSheddingIntervalMinutes), unless somebody wants something else.
+func (c *Cluster) interval(choice strategies.Choice) time.Duration {
+	if v, ok := c.Settings.Value("ballastCycleInterval"); choice.Shedder != hindsight.Name && ok &&
+		v.Origin == settings.OriginDefault {
+		return time.Minute
+	}
+	return c.Settings.Ballast.BallastCycleInterval
+}
+
+// mover carries decisions out.
+func (c *Cluster) mover(on cluster.Cluster, views source.View) *mover.Mover {
+	own := c.Settings.Ballast
+	o := mover.Options{Cluster: on, Owners: views, Clock: cluster.SystemClock{}, Reported: !c.Extensible(),
+		Attempts: int(own.BallastUnloadAttempts), Request: own.BallastUnloadTimeout, Verify: own.BallastVerifyTimeout,
+		Poll: 50 * time.Millisecond}
+	if o.Reported {
+		o.Poll = 200 * time.Millisecond // the brokers are asked who owns a bundle
+	}
+	return mover.New(o)
+}
+
+// guardLimits are the guard's limits as the settings give them. An error names the window whose time zone is not known.
+func guardLimits(l *settings.Layered) (guard.Limits, error) {
+	limits, err := guard.FromSettings(l.Ballast, l.Settings, planLife, time.LoadLocation)
+	if err != nil || l.Ballast.BallastGainBy != "strategy" {
+		return limits, err
+	}
+	// Hindsight compares brokers by the traffic of their bundles. What a host uses besides is no bundle's: on a busy one
+	// no move would gain.
+	if _, choice, err := strategies.New(l); err == nil && choice.Shedder == hindsight.Name {
+		limits.GainBy = guard.Traffic
+	}
+	return limits, nil
+}

@@ -1,0 +1,255 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/cenkalti/backoff/v4"
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/strategies"
+	"github.com/ballast-lb/ballast/extensible"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+// Following says how a cluster is followed. What its brokers do not publish is read into a log in memory, unless it is
+// to be published.
+type Following struct {
+	Publish  bool // what the brokers do not publish
+	Keep     bool // the history of bundles, on the log
+	Estimate bool // brokers that were not heard, from their metrics
+	Balancer bool // watch what the cluster's own balancer does
+	Counted  bool // the first look counts the traffic for a moment, for plans of what is so now
+}
+
+// Follow feeds views of the cluster until stop is called.
+func (c *Cluster) Follow(ctx context.Context, o Following) (views source.View, stop func(), err error) {
+	running, err := strategies.Running(c.Class)
+	if err != nil {
+		return nil, nil, err
+	}
+	if running == extensible.Name {
+		if views, err = c.published(o); err != nil {
+			return nil, nil, err
+		}
+		stop, err = c.Feed(ctx, views)
+		return views, stop, err
+	}
+	log, on := c.Topics, reporter.Cluster(c.Admin)
+	if !o.Publish {
+		log, on = topics.NewMemory(topics.MemoryOptions{}), unpublished{c.Admin}
+	}
+	report := c.reporter(log, on)
+	if views, err = c.reports(ctx, log, o, report.Stale); err != nil {
+		return nil, nil, err
+	}
+	stop, err = c.Feed(ctx, views, report.Run)
+	return views, stop, err
+}
+
+// Feed opens views and feeds them until stop is called. What feeds them runs beside.
+func (c *Cluster) Feed(ctx context.Context, views source.View, feeds ...func(context.Context) error) (stop func(),
+	err error) {
+	if err := views.Open(ctx); err != nil {
+		return nil, c.unread(ctx, err)
+	}
+	end := Background(ctx, append(feeds, views.Run)...)
+	return func() {
+		if err := errors.Join(end(), views.Close()); err != nil {
+			c.Logger.Warn("following the cluster ended", "error", err)
+		}
+	}, nil
+}
+
+// unread is why the topics cannot be read: the address is wrong, unless a broker is dead that may serve them.
+func (c *Cluster) unread(ctx context.Context, err error) error {
+	if _, silent, failed := c.Admin.Answers(ctx); failed == nil && len(silent) > 0 {
+		return fmt.Errorf("%s: registered, but no answer. Another broker takes over its topics within a minute, "+
+			"try again then: %w", strings.Join(slices.Sorted(maps.Keys(silent)), ", "), err)
+	}
+	return fmt.Errorf("the topics at %s (serviceUrl) cannot be read: %w", c.Settings.Ballast.ServiceURL, err)
+}
+
+// CaughtUp waits until the ownership topic was read to its end.
+func CaughtUp(ctx context.Context, views *source.Published, wait time.Duration) error {
+	clock := cluster.SystemClock{}
+	for end := clock.Now().Add(wait); !views.CaughtUp(); {
+		if clock.Now().After(end) {
+			return fmt.Errorf("it was not read to its end within %v", wait)
+		}
+		if err := clock.Sleep(ctx, 50*time.Millisecond); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Read is the first look at what views have read: the ownership topic to its end, or the brokers' load reports, those
+// that come in time.
+func Read(ctx context.Context, views source.View, wait time.Duration) (*cluster.Look, error) {
+	clock := cluster.SystemClock{}
+	if published, ok := views.(*source.Published); ok {
+		if err := CaughtUp(ctx, published, wait); err != nil {
+			return nil, fmt.Errorf("%s: %w", topics.ServiceUnitState, err)
+		}
+		return views.Look(ctx, clock.Now())
+	}
+	look, err := source.Trusted(ctx, views, clock, wait)
+	if errors.Is(err, source.ErrFrozen) {
+		err = nil // the look says why
+	}
+	return look, err
+}
+
+// Background runs functions until stop is called or one of them fails. They outlive ctx: what is under way when the
+// process is told to stop is followed until it has ended.
+func Background(ctx context.Context, runs ...func(context.Context) error) (stop func() error) {
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	g, ctx := errgroup.WithContext(ctx)
+	for _, run := range runs {
+		g.Go(func() error { return run(ctx) })
+	}
+	return func() error {
+		cancel()
+		if err := g.Wait(); !errors.Is(err, context.Canceled) {
+			return err
+		}
+		return nil
+	}
+}
+
+// unpublished is a cluster whose reports are read into a log of our own: no topic is made for them.
+type unpublished struct{ reporter.Cluster }
+
+// CreateTopic does nothing.
+func (unpublished) CreateTopic(context.Context, string) error { return nil }
+
+// reporter reads what brokers do not publish into a log. On the cluster's own log only one process does.
+func (c *Cluster) reporter(log topics.Log, on reporter.Cluster) *reporter.Reporter {
+	own := c.Settings.Ballast
+	o := reporter.Options{Cluster: on, Log: log, Settings: c.Settings.Settings, Version: c.Version,
+		Clock: cluster.SystemClock{}, Interval: reporter.Interval(own, c.Settings.Settings), Logger: c.Logger,
+		Metrics: c.Reported}
+	if log == c.Topics {
+		o.Lock = c.lockOn(topics.Reporter)
+	}
+	return reporter.New(o)
+}
+
+// published are the views of a cluster whose brokers publish their load and their ownership.
+func (c *Cluster) published(o Following) (*source.Published, error) {
+	const read = "ServiceUnitStateTableViewImpl"
+	set := c.Settings.Settings
+	if store := set.LoadManagerServiceUnitStateTableViewClassName; !strings.HasSuffix(store, read) {
+		return nil, fmt.Errorf("this cluster keeps ownership in its metadata store "+
+			"(loadManagerServiceUnitStateTableViewClassName is %s); "+
+			"this version reads it from the system topic, %s", store, read)
+	}
+	derived, err := c.derived()
+	if err != nil {
+		return nil, err
+	}
+	return source.NewPublished(source.PublishedOptions{
+		Cluster: c.Admin, Log: c.Topics, Settings: set, Version: c.Version,
+		Estimate: o.Estimate, Balancer: o.Balancer, Counted: o.Counted, Derived: derived, Logger: c.Logger,
+		Silence: 2 * time.Duration(max(set.LoadBalancerReportUpdateMaxIntervalMinutes, 1)) * time.Minute,
+	}), nil
+}
+
+// reports are the views of a cluster whose brokers only report. Who governs keeps the history.
+func (c *Cluster) reports(ctx context.Context, log topics.Log, o Following,
+	faults func() map[string]plan.Reason) (*source.Reported, error) {
+	derived, err := c.derived()
+	if err != nil {
+		return nil, err
+	}
+	repairs, err := strategies.ModularOptions(c.Settings.Ballast.BallastRepairs)
+	if err != nil {
+		return nil, err
+	}
+	var needed []string
+	if o.Publish {
+		needed = append(needed, topics.LocalBrokerData)
+	}
+	if o.Keep {
+		needed = append(needed, topics.BundleData, topics.BrokerAverages)
+	}
+	for _, topic := range needed { // automatic creation may be off
+		if err := c.create(ctx, topic); err != nil {
+			return nil, err
+		}
+	}
+	return source.NewReported(source.ReportedOptions{
+		Cluster: c.Admin, Log: log, Settings: c.Settings.Settings, Version: c.Version, Class: c.Class,
+		History: source.NewHistory(source.HistoryOptions{Log: c.Topics, Keep: o.Keep, Logger: c.Logger}),
+		Stale:   3*reporter.Interval(c.Settings.Ballast, c.Settings.Settings) + 10*time.Second, // three were not heard then
+		Faults:  faults, Repairs: repairs, Derived: derived, Balancer: o.Balancer, Counted: o.Counted, Logger: c.Logger,
+	}), nil
+}
+
+// create makes a topic. Its broker may be restarting: the cluster gives the topic to another one as soon as it has
+// noticed, within a minute.
+func (c *Cluster) create(ctx context.Context, topic string) error {
+	return backoff.RetryNotify(func() error {
+		err := c.Admin.CreateTopic(ctx, topic)
+		if failed := (*webclient.Error)(nil); errors.As(err, &failed) && failed.Temporary {
+			return err
+		}
+		return backoff.Permanent(err)
+	}, backoff.WithContext(backoff.NewExponentialBackOff(backoff.WithMaxElapsedTime(time.Minute)), ctx),
+		func(err error, _ time.Duration) {
+			c.Logger.Info("a topic cannot be made yet, its broker may be restarting: trying again", "topic", topic, "why", err)
+		})
+}
+
+// derived is our own average of the load, nil when the settings ask for the published one.
+func (c *Cluster) derived() (*load.Derived, error) {
+	own := c.Settings.Ballast
+	if own.BallastLoadSource != "derived" {
+		return nil, nil
+	}
+	capacities, err := readCapacities(own.BallastCapacityOverridesFile)
+	if err != nil {
+		return nil, err
+	}
+	return load.NewDerived(load.DeriveRules{
+		Weights: load.Weights{
+			CPU: own.BallastCPUWeight, Memory: own.BallastMemoryWeight, DirectMemory: own.BallastDirectMemoryWeight,
+			BandwidthIn: own.BallastBandwidthInWeight, BandwidthOut: own.BallastBandwidthOutWeight,
+		},
+		HalfLifeMillis: own.BallastLoadHalfLife.Milliseconds(), Capacities: capacities,
+	})
+}
+
+// Manager is the load manager that the settings name.
+func (c *Cluster) Manager() (balance.Manager, strategies.Choice, error) {
+	return strategies.For(c.Settings, c.Class)
+}
+
+// Extensible says whether the cluster runs the Extensible load manager. Others' brokers publish neither their load nor
+// who owns what.
+func (c *Cluster) Extensible() bool {
+	running, err := strategies.Running(c.Class)
+	return err != nil || running == extensible.Name
+}
+
+// Planner is a load manager as the engine uses it.
+func (c *Cluster) Planner(m balance.Manager) balance.Manager {
+	if c.Extensible() {
+		return m
+	}
+	return engine.OnReports(m)
+}

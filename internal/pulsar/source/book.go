@@ -1,0 +1,275 @@
+package source
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// book is every bundle with its owner and its traffic, as the last look left it. What was heard since is written into a
+// copy: snapshots never change, and what stayed as it was costs nothing.
+type book struct {
+	snap  *balance.Snapshot // of the last look; nil before
+	taken map[string]int64  // by broker: when the published list was heard that was taken last
+}
+
+// measured is the traffic of bundles as one broker tells it.
+type measured struct {
+	broker    string
+	bundles   []event.BundleLoad
+	at        int64            // Unix ms by our clock: when it was heard
+	over      int64            // ms that the rates are averages over
+	late      int64            // ms: so old they may have been when they were heard
+	rates     bool             // only rates and topics were measured
+	published bool             // by the broker itself: bundles that are in no ownership record are added
+	all       bool             // what the broker serves and the list does not name has no traffic
+	serves    map[string]tally // bundles with topics there; nil = it was not asked
+}
+
+// better says whether what was measured takes the place of what is known of a bundle. The first figures after a move
+// cover part of a minute and what clients catch up on, so those of before stay until a whole one is over.
+func (m *measured) better(b *balance.Bundle) bool {
+	begun, before := m.at-m.over, b.MeasuredAt-b.MeasuredOver
+	switch {
+	case !b.Known:
+		return true
+	case b.Owner == "":
+		return begun > before
+	case b.Owner != m.broker || begun <= before:
+		return false
+	}
+	return m.whole(b) || b.MeasuredAt > b.OwnerSince // what is known is no better
+}
+
+// whole says whether the bundle had its owner all the time that the figures are of.
+func (m *measured) whole(b *balance.Bundle) bool { return m.at-m.over-m.late >= b.OwnerSince }
+
+// page is a snapshot that is still written.
+type page struct {
+	*balance.Snapshot
+	copied bool    // its bundles are its own, not the last snapshot's
+	others []other // what brokers tell of bundles that are not theirs
+}
+
+// other is what a broker tells of a bundle that it does not own, or that nobody knows.
+type other struct {
+	by     *measured
+	bundle event.BundleLoad
+}
+
+// turn begins the page of this moment. in.Owners are all bundles or, unless anew, those that changed since the last
+// one.
+func (k *book) turn(in Inputs, anew bool) *page {
+	before := k.snap
+	if before == nil {
+		before, anew = new(balance.Snapshot), true
+	}
+	if anew {
+		k.taken = map[string]int64{}
+	}
+	p := &page{Snapshot: head(in)}
+	if anew {
+		p.begin(before, in.Owners)
+	} else {
+		p.goOn(before, in.Owners)
+	}
+	for _, t := range in.Top {
+		if k.taken[t.Key] != t.At {
+			p.take(published(p.Snapshot, t, statsPass(in.Settings)))
+			k.taken[t.Key] = t.At
+		}
+	}
+	p.settle()
+	k.snap = p.Snapshot
+	return p
+}
+
+// begin lists every bundle anew. What is known of its traffic stays.
+func (p *page) begin(before *balance.Snapshot, owners []cluster.Ownership) {
+	p.copied = true
+	p.Bundles = make([]balance.Bundle, len(owners))
+	for i := range owners {
+		b := &p.Bundles[i]
+		if at := before.BundleIndex(owners[i].Bundle); at >= 0 {
+			*b = before.Bundles[at]
+		}
+		assign(b, &owners[i])
+	}
+	p.order()
+}
+
+// order puts the bundles in the order of their names, and tells the brokers what they serve.
+func (p *page) order() {
+	byName := func(a, b balance.Bundle) int { return strings.Compare(a.Name, b.Name) }
+	if !slices.IsSortedFunc(p.Bundles, byName) {
+		slices.SortFunc(p.Bundles, byName)
+	}
+	p.Index()
+	p.serve()
+}
+
+func (p *page) serve() {
+	for i := range p.Brokers {
+		p.Brokers[i].Bundles = nil
+	}
+	for i := range p.Bundles {
+		if at := p.BrokerIndex(p.Bundles[i].Owner); at >= 0 {
+			p.Brokers[at].Bundles = append(p.Brokers[at].Bundles, i)
+		}
+	}
+}
+
+// goOn takes over the bundles of the last snapshot, but for the owners that changed.
+func (p *page) goOn(before *balance.Snapshot, changed []cluster.Ownership) {
+	p.Bundles = before.Bundles
+	p.SameBundles(before)
+	known := true
+	for i := range p.Brokers {
+		at := before.BrokerIndex(p.Brokers[i].ID)
+		if known = at >= 0; !known {
+			break // it may own bundles since before it was registered
+		}
+		p.Brokers[i].Bundles = before.Brokers[at].Bundles
+	}
+	for _, o := range changed {
+		i := p.BundleIndex(o.Bundle)
+		from := p.Bundles[i].Owner
+		assign(p.bundle(i), &o)
+		if !known || from == o.Owner {
+			continue
+		}
+		if at := p.BrokerIndex(from); at >= 0 {
+			list := p.Brokers[at].Bundles
+			p.Brokers[at].Bundles = slices.DeleteFunc(slices.Clone(list), func(x int) bool { return x == i })
+		}
+		if at := p.BrokerIndex(o.Owner); at >= 0 {
+			list := p.Brokers[at].Bundles
+			place, _ := slices.BinarySearch(list, i)
+			p.Brokers[at].Bundles = slices.Insert(slices.Clip(list), place, i)
+		}
+	}
+	if !known {
+		p.serve()
+	}
+}
+
+// bundle is a bundle that is to be changed.
+func (p *page) bundle(i int) *balance.Bundle {
+	if !p.copied {
+		p.Bundles, p.copied = slices.Clone(p.Bundles), true
+	}
+	return &p.Bundles[i]
+}
+
+// take books what was measured of the broker's own bundles, and keeps the rest for settle.
+func (p *page) take(m *measured) {
+	named := make(map[int]struct{}, len(m.bundles))
+	for _, l := range m.bundles {
+		i := p.BundleIndex(l.BundleName)
+		if i < 0 || p.Bundles[i].Owner != m.broker {
+			p.others = append(p.others, other{m, l})
+			continue
+		}
+		named[i] = struct{}{}
+		p.book(i, m, l.Stats)
+	}
+	if at := p.BrokerIndex(m.broker); m.all && at >= 0 {
+		for _, i := range p.Brokers[at].Bundles {
+			if _, told := named[i]; !told && m.whole(&p.Bundles[i]) {
+				p.book(i, m, event.NamespaceBundleStats{})
+			}
+		}
+	}
+}
+
+// count books what was measured by counters.
+func (p *page) count(fresh []*measured) {
+	for _, m := range fresh {
+		p.take(m)
+	}
+	p.settle()
+}
+
+// settle books what was told of bundles by brokers that do not own them, where nobody knows better: of those that have
+// just moved, and of those that nobody owns. Bundles that are in no ownership record are added.
+func (p *page) settle() {
+	var added []balance.Bundle
+	place := map[string]int{}
+	for _, o := range p.others {
+		name := o.bundle.BundleName
+		if i := p.BundleIndex(name); i >= 0 {
+			p.book(i, o.by, o.bundle.Stats)
+			continue
+		}
+		if !o.by.published {
+			continue // it was split: statistics go on naming it for a minute
+		}
+		i, again := place[name]
+		if !again {
+			i, place[name] = len(added), len(added)
+			added = append(added, balance.Bundle{Name: name, Namespace: event.NamespaceOf(name), State: event.Init})
+		}
+		if b := &added[i]; o.by.better(b) {
+			b.Stats, b.Known, b.MeasuredAt, b.MeasuredOver = o.bundle.Stats, true, o.by.at, o.by.over
+		}
+	}
+	p.others = nil
+	if len(added) > 0 {
+		p.Bundles, p.copied = append(slices.Clip(p.Bundles), added...), true
+		p.order()
+	}
+}
+
+func (p *page) book(i int, m *measured, stats event.NamespaceBundleStats) {
+	if !m.better(&p.Bundles[i]) {
+		return
+	}
+	b := p.bundle(i)
+	if m.rates {
+		stats.ProducerCount, stats.ConsumerCount, stats.CacheSize = b.Stats.ProducerCount, b.Stats.ConsumerCount,
+			b.Stats.CacheSize
+	}
+	b.Stats, b.Known, b.MeasuredAt, b.MeasuredOver = stats, true, m.at, m.over
+}
+
+// published is what a broker's list of its heaviest bundles says. Where they make up all of its traffic the others have
+// none.
+func published(snap *balance.Snapshot, t Heard[event.TopBundlesLoadData], pass int64) *measured {
+	m := &measured{broker: t.Key, bundles: t.Value.TopBundlesLoadData, at: t.At, over: pass, late: pass,
+		published: !t.Estimated}
+	at := snap.LoadIndex(t.Key)
+	if at < 0 || snap.Load[at].Heard < t.At-pass {
+		return m
+	}
+	sum := 0.0
+	for i := range m.bundles {
+		sum += m.bundles[i].Stats.MsgThroughputIn + m.bundles[i].Stats.MsgThroughputOut
+	}
+	d := &snap.Load[at].Data
+	m.all = sum >= explained*(d.MsgThroughputIn+d.MsgThroughputOut)
+	return m
+}
+
+// explained is the part of a broker's traffic that all its bundles make up at least: both are told at different
+// moments.
+const explained = 0.99
+
+// unknown are the brokers that serve bundles of whose traffic nothing is known, or nothing lately, in order.
+func (p *page) unknown() []string {
+	out := map[string]struct{}{}
+	for i := range p.Bundles {
+		b := &p.Bundles[i]
+		if b.State == event.Owned && (!b.Known || p.Now-b.MeasuredAt > lately) {
+			out[b.Owner] = struct{}{}
+		}
+	}
+	maps.DeleteFunc(out, func(id string, _ struct{}) bool { return p.BrokerIndex(id) < 0 })
+	return slices.Sorted(maps.Keys(out))
+}
+
+// lately is how old figures may be, in ms, before they are asked for.
+const lately = 10 * 60_000

@@ -1,0 +1,208 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/tableview"
+	"github.com/ballast-lb/ballast/tableview/ownership"
+	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Why a cycle decides nothing.
+var (
+	NotHeard = plan.Code{ID: "FROZEN_NOT_HEARD",
+		Template: "not every registered broker has reported its load: {brokers} missing"}
+	NotCaught = plan.Code{ID: "FROZEN_NOT_CAUGHT_UP", Template: "{topic} has not been read to its end"}
+	Blind     = plan.Code{ID: "FROZEN_BLIND", Template: "{topic} cannot be read since {seconds} s: {error}"}
+	Silent    = plan.Code{ID: "FROZEN_SILENT",
+		Template: "{topic} has been silent for {seconds} s, the limit is {limit} s"}
+	Mixed = plan.Code{ID: "FROZEN_MIXED_MANAGERS",
+		Template: "{broker} runs {class}: while load managers are mixed, who owns what is not certain"}
+	LostEvents = plan.Code{ID: "FROZEN_LOST_EVENTS",
+		Template: "{count} events of {topic} are lost or may be; who owns what is not certain"}
+)
+
+// PublishedOptions say how the cluster is looked at.
+type PublishedOptions struct {
+	Cluster  cluster.Cluster
+	Log      topics.Log
+	Settings *settings.Settings // nil = Pulsar's defaults
+	Version  string             // Pulsar version of the cluster
+	Stepwise bool               // Look and Owner read the topics themselves; nobody calls Run. For simulated time.
+	Estimate bool               // fill in brokers that were not heard from their metrics, marked as estimated
+	Silence  time.Duration      // a load topic silent for longer is subscribed again, and older load data is not acted on
+	Derived  *load.Derived      // decide on averages of our own; nil = on those that the brokers publish
+	Balancer bool               // tell what the cluster's own balancer does
+	Counted  bool               // the first look counts the traffic for a moment
+	Logger   *slog.Logger
+}
+
+// Published follow the system topics of an Extensible cluster and make snapshots of what they say.
+type Published struct {
+	o      PublishedOptions
+	load   *tableview.View[event.BrokerLoadData]
+	top    *tableview.View[event.TopBundlesLoadData]
+	owners *owners
+	feeds  []*feed
+	owning *feed // one of feeds: that of the ownership topic
+
+	mu     sync.Mutex        // guards o.Derived and recent
+	recent *Inputs           // of the last look
+	snap   *balance.Snapshot // what it saw
+	read   time.Time         // when its policies were read
+
+	looking   sync.Mutex // one look at a time; guards what follows
+	book      book
+	counters  *counters
+	balancer  *balancer
+	completed time.Time           // when the brokers were asked last for what they do not publish
+	estimates map[string]estimate // by broker
+
+	stale         staleLog
+	replays       atomic.Int64 // reports that were refused
+	withdrawnLoad withdrawn[event.BrokerLoadData]
+	withdrawnTop  withdrawn[event.TopBundlesLoadData]
+}
+
+// NewPublished makes the views; Open subscribes them.
+func NewPublished(o PublishedOptions) *Published {
+	if o.Settings == nil {
+		o.Settings = settings.Defaults()
+	}
+	v := &Published{o: o, counters: newCounters(o.Cluster, o.Settings, o.Stepwise, o.Counted, o.Logger)}
+	v.load = tableview.New(tableview.Options[event.BrokerLoadData]{Decode: event.Decode[event.BrokerLoadData],
+		Keep: replayed, MaxKeys: maxBrokers, Logger: o.Logger})
+	v.top = tableview.New(tableview.Options[event.TopBundlesLoadData]{Decode: event.Decode[event.TopBundlesLoadData],
+		MaxKeys: maxBrokers, Logger: o.Logger})
+	v.owners = newOwners(o.Logger)
+	v.load.Listen(v.derive)
+	v.load.Listen(v.refused)
+	v.load.Listen(v.withdrawnLoad.listen)
+	v.top.Listen(v.withdrawnTop.listen)
+	v.owning = &feed{topic: topics.ServiceUnitState, fold: v.owners}
+	v.feeds = []*feed{
+		{topic: topics.BrokerLoadData, fold: v.load},
+		{topic: topics.TopBundles, fold: v.top},
+		v.owning,
+	}
+	if o.Balancer {
+		v.watch()
+	}
+	return v
+}
+
+// derive folds a report into our own averages.
+func (v *Published) derive(c tableview.Change[event.BrokerLoadData]) {
+	if v.o.Derived == nil {
+		return
+	}
+	var notes []load.Note
+	v.mu.Lock()
+	switch c.Kind {
+	case tableview.Put:
+		notes = v.o.Derived.Hear(c.Key, &c.New.Value, c.New.Received.UnixMilli())
+	case tableview.Expired: // one of too many: see maxBrokers
+		v.o.Derived.Forget(c.Key)
+	default:
+	}
+	v.mu.Unlock()
+	logNotes(v.o.Logger, c.Key, notes)
+}
+
+func logNotes(logger *slog.Logger, broker string, notes []load.Note) {
+	for _, n := range notes {
+		logger.Warn("load report", "broker", broker, "note", n.Kind, "resource", n.Resource, "usage", n.Usage, "limit",
+			n.Limit, "before", n.Before)
+	}
+}
+
+// Watch calls f with what every further ownership record did, in order, whether it was accepted or not.
+func (v *Published) Watch(f func(OwnershipEvent)) { v.owners.watch(f) }
+
+// Ownership is who owns what now. It never changes.
+func (v *Published) Ownership() *ownership.Snapshot { return v.owners.snapshot() }
+
+// Open subscribes to the three topics. It creates none: a topic that is missing means that the cluster does not run the
+// Extensible load manager.
+func (v *Published) Open(ctx context.Context) error {
+	for _, f := range v.feeds {
+		sub, err := v.subscribe(ctx, f.topic)
+		if err != nil {
+			return errors.Join(err, v.Close())
+		}
+		f.replace(sub)
+	}
+	return nil
+}
+
+func (v *Published) subscribe(ctx context.Context, topic string) (topics.Subscription, error) {
+	o := topics.SubscribeOptions{From: topics.Earliest, Existing: true}
+	if topic == topics.ServiceUnitState {
+		o.Compacted = true // brokers delete the history that was compacted
+	} else {
+		o.Silence = v.o.Silence
+	}
+	sub, err := v.o.Log.Subscribe(ctx, topic, o)
+	if err != nil {
+		return nil, fmt.Errorf("subscribe to %s: %w", topic, err)
+	}
+	return sub, nil
+}
+
+// Estimate switches filling in from metrics on or off.
+func (v *Published) Estimate(on bool) { v.o.Estimate = on }
+
+// Close ends the subscriptions.
+func (v *Published) Close() error {
+	var errs []error
+	for _, f := range v.feeds {
+		if sub := f.subscription(); sub != nil {
+			errs = append(errs, sub.Close())
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Run feeds the views until ctx ends.
+func (v *Published) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	for _, f := range v.feeds {
+		g.Go(func() error { return f.run(ctx) })
+	}
+	g.Go(func() error { return v.counters.run(ctx) })
+	return g.Wait()
+}
+
+// CatchUp feeds the views with what the topics hold now, for callers that drive them one step at a time.
+func (v *Published) CatchUp(ctx context.Context) error {
+	for _, f := range v.feeds {
+		if err := topics.CatchUp(ctx, f.subscription(), f.fold.Apply); err != nil {
+			return fmt.Errorf("%s: %w", f.topic, err)
+		}
+	}
+	return nil
+}
+
+// Owner is who owns a bundle by the ownership log.
+func (v *Published) Owner(ctx context.Context, bundle string, _ ...string) (cluster.Ownership, error) {
+	if v.o.Stepwise {
+		if err := v.CatchUp(ctx); err != nil {
+			return cluster.Ownership{}, err
+		}
+	}
+	return v.owners.owner(bundle)
+}

@@ -1,0 +1,313 @@
+// Package webclient asks the web service of a Pulsar cluster: at several addresses, authenticated, within its time.
+// Package admin and the topics stand on it.
+//
+// Reads are repeated when that may help; nothing that changes the cluster is repeated unless it certainly reached no
+// broker. All errors of requests are of type *Error.
+package webclient
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"reflect"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/cenkalti/backoff/v4"
+)
+
+// Client asks one cluster. It is safe for concurrent use.
+type Client struct {
+	Options  Options    // as they count: with defaults
+	Given    []*url.URL // the addresses of Options.URLs
+	http     *http.Client
+	own      *http.Transport         // nil if the caller gave one
+	answered atomic.Pointer[url.URL] // the address that answered last, given or not; nil = none yet
+}
+
+// New makes a client. It connects to the issuer of tokens when Auth is OAuth2, and otherwise to nobody.
+func New(o Options) (*Client, error) {
+	o = o.withDefaults()
+	given, err := o.addresses()
+	if err != nil {
+		return nil, err
+	}
+	c := &Client{Options: o, Given: given}
+	transport := o.Transport
+	if transport == nil {
+		if transport, c.own, err = newTransport(o); err != nil {
+			return nil, err
+		}
+	}
+	c.http = &http.Client{Transport: redirectGuard{transport}}
+	return c, nil
+}
+
+// Close closes idle connections.
+func (c *Client) Close() error {
+	if c.own != nil {
+		c.own.CloseIdleConnections()
+	}
+	return nil
+}
+
+// Request is one HTTP request.
+type Request struct {
+	Method    string // "" = GET
+	Path      string // below the address, escaped
+	Query     url.Values
+	Body      any                   // written as JSON; nil = none
+	Accept    func(io.Reader) error // reads the answer; nil = nobody does
+	MaxAnswer int64                 // bytes of the answer; 0 = 16 MiB
+	Timeout   time.Duration         // of one attempt; 0 = as the options say
+	Header    *http.Header          // not nil: becomes that of the answer
+	// not nil: redirects are not followed, and it becomes where the request was sent on to
+	SentOn *url.URL
+}
+
+// Get is a GET request.
+func Get(path string, accept func(io.Reader) error) Request {
+	return Request{Path: path, Accept: accept}
+}
+
+// Read sends a request that changes nothing, to one address after the other, and again when all of them failed.
+func (c *Client) Read(ctx context.Context, op string, r Request) error {
+	retries := backoff.NewExponentialBackOff(backoff.WithInitialInterval(c.Options.RetryWait),
+		backoff.WithMaxElapsedTime(0))
+	policy := backoff.WithContext(backoff.WithMaxRetries(retries, uint64(max(0, c.Options.Retries))), ctx)
+	var last error
+	err := backoff.Retry(func() error {
+		var again bool
+		if last, again = c.everywhere(ctx, op, true, r); !again {
+			return permanent(last)
+		}
+		c.Options.Logger.LogAttrs(ctx, slog.LevelDebug, "asking again", slog.Any("error", last))
+		return last
+	}, policy)
+	if err != nil && last != nil {
+		return last
+	}
+	return err
+}
+
+func permanent(err error) error {
+	if err == nil {
+		return nil
+	}
+	return backoff.Permanent(err)
+}
+
+// Write sends a request that changes something: once, except to addresses that could not be reached at all.
+func (c *Client) Write(ctx context.Context, op string, r Request) error {
+	err, _ := c.everywhere(ctx, op, false, r)
+	return err
+}
+
+// ReadAt sends a request that changes nothing to one address, once.
+func (c *Client) ReadAt(ctx context.Context, op string, at *url.URL, r Request) error {
+	if failed := c.once(ctx, op, true, cmp.Or(r.Timeout, c.Options.ReadTimeout), at, r); failed != nil {
+		return failed
+	}
+	return nil
+}
+
+// everywhere sends a request to the addresses until one of them answers. It says whether trying again may help.
+func (c *Client) everywhere(ctx context.Context, op string, read bool, r Request) (err error, again bool) {
+	timeout := cmp.Or(r.Timeout, c.Options.WriteTimeout)
+	if read {
+		timeout = cmp.Or(r.Timeout, c.Options.ReadTimeout)
+	}
+	all := c.candidates(ctx)
+	var told *Error
+	for i, at := range all {
+		limit := timeout
+		if read && i+1 < len(all) {
+			limit = min(timeout, Patience)
+		}
+		failed := c.once(ctx, op, read, limit, at, r)
+		switch {
+		case failed == nil:
+			c.answered.Store(at)
+			return nil, false
+		case ctx.Err() != nil || !failed.unsent && !(read && (failed.Temporary || failed.Kind == BadAnswer)):
+			return failed, false
+		}
+		if told == nil || told.unsent { // what somebody answered says more than that nobody did
+			told = failed
+		}
+		again = again || read && failed.Temporary
+	}
+	return told, again
+}
+
+// Patience is how long one address is asked for something while there are others.
+const Patience = 3 * time.Second
+
+// mostOthers is how many addresses are asked besides those that were given.
+const mostOthers = 3
+
+// candidates are whom to ask, in order: who answered last, the addresses that were given, then some of the others.
+func (c *Client) candidates(ctx context.Context) []*url.URL {
+	var out []*url.URL
+	add := func(at *url.URL) {
+		if at != nil && !slices.ContainsFunc(out, func(x *url.URL) bool { return x.Host == at.Host }) {
+			out = append(out, at)
+		}
+	}
+	add(c.answered.Load())
+	for _, at := range c.Given {
+		add(at)
+	}
+	if c.Options.Others == nil {
+		return out
+	}
+	given := len(out)
+	for at := range c.Options.Others(ctx) {
+		if add(at); len(out) == given+mostOthers {
+			break
+		}
+	}
+	return out
+}
+
+// once sends a request to one address, within its time.
+func (c *Client) once(ctx context.Context, op string, read bool, timeout time.Duration, at *url.URL,
+	r Request) *Error {
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	err := c.do(limited, at, r)
+	if err == nil {
+		return nil
+	}
+	e := failure(ctx, limited, op, read, err)
+	if e.URL == "" {
+		e.URL = Plain(at.String())
+	}
+	return e
+}
+
+// do sends a request and has its answer read.
+func (c *Client) do(ctx context.Context, at *url.URL, r Request) error {
+	r.Method = cmp.Or(r.Method, http.MethodGet)
+	target, err := url.Parse(strings.TrimSuffix(at.String(), "/") + r.Path)
+	if err != nil {
+		return &Error{Method: r.Method, URL: Plain(at.String()) + r.Path, Kind: BadRequest, Reason: "this makes no address",
+			Err: err, unsent: true}
+	}
+	target.RawQuery = r.Query.Encode()
+	var body io.Reader = http.NoBody
+	if r.Body != nil {
+		text, err := json.Marshal(r.Body)
+		if err != nil {
+			return err
+		}
+		body = strings.NewReader(string(text))
+	}
+	req, err := http.NewRequestWithContext(ctx, r.Method, target.String(), body)
+	if err != nil {
+		return err
+	}
+	req.Header.Set("Accept", "application/json, text/plain")
+	req.Header.Set("User-Agent", "ballast")
+	if r.Body != nil {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	client := c.http
+	if r.SentOn != nil {
+		client = &http.Client{Transport: client.Transport,
+			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	}
+	resp, err := client.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if r.SentOn != nil && resp.StatusCode/100 == 3 {
+		to, err := resp.Location()
+		if err == nil {
+			*r.SentOn = *to
+		}
+		return err
+	}
+	if resp.StatusCode/100 != 2 {
+		return statusError(resp)
+	}
+	if r.Header != nil {
+		*r.Header = resp.Header
+	}
+	if r.Accept == nil {
+		_, _ = io.CopyN(io.Discard, resp.Body, 64<<10) // the connection can be used again when all has been read
+		return nil
+	}
+	limit := cmp.Or(r.MaxAnswer, maxAnswer)
+	if err := r.Accept(&bounded{Reader: resp.Body, left: limit, limit: limit}); err != nil {
+		e := &Error{Method: r.Method, URL: Plain(resp.Request.URL.String()), Reason: reasonOf(err), Err: err}
+		if e.Kind, _ = kindOf(err); e.Kind == BadAnswer {
+			e.Status = resp.StatusCode
+		}
+		e.Temporary = e.Kind != BadAnswer || errors.Is(err, io.ErrUnexpectedEOF)
+		return e
+	}
+	return nil
+}
+
+// JSON decodes an answer that is one JSON value.
+func JSON(v any) func(io.Reader) error {
+	return func(r io.Reader) error {
+		d := json.NewDecoder(r)
+		if err := d.Decode(v); err != nil {
+			if errors.Is(err, io.EOF) {
+				return AnswerError("empty")
+			}
+			return err
+		}
+		if _, err := d.Token(); !errors.Is(err, io.EOF) {
+			return AnswerError("something after the JSON value")
+		}
+		return nil
+	}
+}
+
+// NotNull decodes an answer that is a list or a map, and may not be null.
+func NotNull[T any](v *T) func(io.Reader) error {
+	return func(r io.Reader) error {
+		var answer T // an attempt that failed leaves nothing behind
+		err := JSON(&answer)(r)
+		if err == nil && reflect.ValueOf(answer).IsNil() {
+			err = AnswerError("empty")
+		}
+		*v = answer
+		return err
+	}
+}
+
+// Text takes an answer that is a short text, written as JSON or plainly.
+func Text(text *string) func(io.Reader) error {
+	return func(r io.Reader) error {
+		b, err := io.ReadAll(r)
+		if err != nil {
+			return err
+		}
+		*text = strings.TrimSpace(string(b))
+		if strings.HasPrefix(*text, `"`) {
+			return json.Unmarshal([]byte(*text), text)
+		}
+		return nil
+	}
+}
+
+// Path joins the parts of a path and escapes each.
+func Path(parts ...string) string {
+	var b strings.Builder
+	for _, p := range parts {
+		b.WriteString("/" + url.PathEscape(p))
+	}
+	return b.String()
+}

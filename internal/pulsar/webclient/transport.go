@@ -1,0 +1,95 @@
+package webclient
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"time"
+)
+
+// newTransport connects, secures and authenticates each request, also the ones that redirects lead to.
+func newTransport(o Options) (http.RoundTripper, *http.Transport, error) {
+	config, err := o.TLS.Config()
+	if err != nil {
+		return nil, nil, err
+	}
+	p, err := o.Auth.Provider()
+	if err != nil {
+		return nil, nil, err
+	}
+	t := http.DefaultTransport.(*http.Transport).Clone()
+	t.TLSClientConfig = config
+	t.MaxIdleConnsPerHost = 8
+	t.IdleConnTimeout = 30 * time.Second
+	dialer := &net.Dialer{Timeout: o.ConnectTimeout, KeepAlive: 15 * time.Second}
+	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if instead, ok := o.Addresses[address]; ok {
+			address = instead
+		}
+		return dialer.DialContext(ctx, network, address)
+	}
+	if len(o.Addresses) > 0 {
+		t.Proxy = nil // a proxy would be asked for the address that cannot be reached
+	}
+	if p == nil {
+		return t, t, nil
+	}
+	if err := p.WithTransport(t); err != nil {
+		return nil, nil, fmt.Errorf("option Auth.%s: %w", o.Auth, err)
+	}
+	return p, t, nil
+}
+
+// maxRedirects is how often a request may be sent on. A healthy cluster sends it on once, to the owner or the leader.
+const maxRedirects = 5
+
+// redirectGuard keeps redirects within bounds: not for ever, and credentials never from https to http.
+type redirectGuard struct{ next http.RoundTripper }
+
+func (g redirectGuard) RoundTrip(r *http.Request) (*http.Response, error) {
+	hops := 0
+	for at := r; at.Response != nil; at = at.Response.Request {
+		hops++
+		if at.URL.Scheme == "http" && at.Response.Request.URL.Scheme == "https" {
+			return nil, redirectError(r, "redirected from https to http")
+		}
+		if at.Method != at.Response.Request.Method {
+			return nil, redirectError(r, fmt.Sprintf("redirected with %d, which makes a %s of a %s", at.Response.StatusCode,
+				at.Method, at.Response.Request.Method))
+		}
+	}
+	if hops > maxRedirects {
+		return nil, redirectError(r, fmt.Sprintf("redirected %d times", hops))
+	}
+	return g.next.RoundTrip(r)
+}
+
+func redirectError(r *http.Request, reason string) *Error {
+	return &Error{Method: r.Method, URL: Plain(r.URL.String()), Kind: Redirects, Reason: reason, Temporary: true,
+		unsent: true}
+}
+
+// maxAnswer is how long an answer may be, in bytes, unless its request says otherwise.
+const maxAnswer = 16 << 20
+
+// bounded fails when an answer is longer than is allowed.
+type bounded struct {
+	io.Reader
+	left, limit int64
+}
+
+func (b *bounded) Read(p []byte) (int, error) {
+	if b.left < 0 {
+		return 0, AnswerError("more than %d bytes", b.limit)
+	}
+	if int64(len(p)) > b.left+1 {
+		p = p[:b.left+1]
+	}
+	n, err := b.Reader.Read(p)
+	if b.left -= int64(n); b.left < 0 {
+		return n, AnswerError("more than %d bytes", b.limit)
+	}
+	return n, err
+}

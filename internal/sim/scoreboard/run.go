@@ -1,0 +1,177 @@
+package scoreboard
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ballast-lb/ballast/internal/sim/scenario"
+)
+
+// Score is how a strategy did in a scenario: means over the seeds.
+type Score struct {
+	Scenario string `json:"scenario"`
+	Strategy string `json:"strategy"`
+	Own      bool   `json:"own"` // Ballast's own strategy, not one of Pulsar's
+	// the highest load over the least reachable, in the last ten minutes; 1 = nobody could do better
+	End float64 `json:"end"`
+	// integral over time of what the highest load was above the least reachable, seconds
+	Excess   float64 `json:"excess"`
+	Topics   float64 `json:"topics"`   // moved by choice
+	Fewest   float64 `json:"fewest"`   // lower bound of the topics that had to move
+	Again    float64 `json:"again"`    // moves of bundles that had been moved before
+	Futile   float64 `json:"futile"`   // moves that ended where they began
+	Cycles   float64 `json:"cycles"`   // that moved something
+	PlanTime float64 `json:"planTime"` // real time for a plan, milliseconds
+}
+
+// Options say what runs.
+type Options struct {
+	Scenarios  []Scenario
+	Strategies []Strategy
+	Seeds      int                  // each scenario runs with the seeds 1 to Seeds
+	Workers    int                  // runs at a time
+	Stopwatch  func() time.Duration // real time; nil = plans are not timed
+	Done       func(runs, of int)   // called after each run, one call at a time; nil = nobody asks
+}
+
+// needed is the level, over the least reachable, that the lower bound of topics is for.
+const needed = 1.05
+
+// Run lets every strategy balance every scenario, and returns the scores in that order: scenarios first, then
+// strategies. The moves do not go through Ballast's loop and guard but straight to the simulated brokers, for Pulsar's
+// strategies and for Ballast's own alike: what is compared is the strategies, and it takes a twentieth of the time.
+func Run(ctx context.Context, o Options) ([]Score, error) {
+	scores := make([]Score, len(o.Scenarios)*len(o.Strategies))
+	fewest := make([]float64, len(o.Scenarios)*o.Seeds)
+	single := make([]Score, len(scores)*o.Seeds)
+	runs, done := 0, 0
+	for _, s := range o.Scenarios {
+		runs += s.seeds(o) * (1 + len(o.Strategies))
+	}
+	var mu sync.Mutex
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(max(o.Workers, 1))
+	start := func(do func() error) {
+		group.Go(func() error {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			if err := do(); err != nil {
+				return err
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			if done++; o.Done != nil {
+				o.Done(done, runs)
+			}
+			return nil
+		})
+	}
+	for i, scenario := range o.Scenarios {
+		for seed := range scenario.seeds(o) {
+			start(func() (err error) {
+				fewest[i*o.Seeds+seed], err = scenario.fewest(uint64(seed) + 1)
+				return err
+			})
+			for k, strategy := range o.Strategies {
+				start(func() (err error) {
+					single[(i*len(o.Strategies)+k)*o.Seeds+seed], err = strategy.run(scenario, uint64(seed)+1, o.Stopwatch)
+					return err
+				})
+			}
+		}
+	}
+	if err := group.Wait(); err != nil {
+		return nil, err
+	}
+	for i := range scores {
+		s := &scores[i]
+		scenario, strategy := o.Scenarios[i/len(o.Strategies)], o.Strategies[i%len(o.Strategies)]
+		*s = Score{Scenario: scenario.Name, Strategy: strategy.Name, Own: strategy.Own}
+		seeds := scenario.seeds(o)
+		for seed := range seeds {
+			one := single[i*o.Seeds+seed]
+			one.Fewest = fewest[i/len(o.Strategies)*o.Seeds+seed]
+			s.add(one, 1/float64(seeds))
+		}
+	}
+	return scores, nil
+}
+
+// seeds is with how many seeds the scenario runs.
+func (s Scenario) seeds(o Options) int {
+	if s.once {
+		return min(o.Seeds, 1)
+	}
+	return o.Seeds
+}
+
+// add adds a part of another score.
+func (s *Score) add(o Score, part float64) {
+	for _, f := range []struct {
+		to   *float64
+		from float64
+	}{
+		{&s.End, o.End}, {&s.Excess, o.Excess}, {&s.Topics, o.Topics}, {&s.Fewest, o.Fewest}, {&s.Again, o.Again},
+		{&s.Futile, o.Futile}, {&s.Cycles, o.Cycles}, {&s.PlanTime, o.PlanTime},
+	} {
+		*f.to += float64(f.from * part)
+	}
+}
+
+// fewest is the lower bound of the topics to move, from what becomes of the cluster when nobody balances it.
+func (s Scenario) fewest(seed uint64) (float64, error) {
+	r, err := s.make(seed).Run(nil)
+	if err != nil {
+		return 0, err
+	}
+	return r.Cluster.FewestTopics(r.Scenario.Measure, needed), nil
+}
+
+// run is one run.
+func (s Strategy) run(scenario Scenario, seed uint64, watch func() time.Duration) (Score, error) {
+	x := scenario.make(seed)
+	set := *x.Config.Settings
+	if s.tune != nil {
+		s.tune(&set)
+	}
+	m, kind, err := s.manager(&set)
+	if err != nil {
+		return Score{}, err
+	}
+	x.Config.Settings, x.Config.Kind, x.Config.Cycle, x.Config.Outside, x.Config.Stopwatch = &set, kind, s.cycle,
+		s.Own, watch
+	r, err := x.Run(m)
+	if err != nil {
+		return Score{}, fmt.Errorf("strategy %s: %w", s.Name, err)
+	}
+	return scoreOf(r), nil
+}
+
+// scoreOf is the account of a run.
+func scoreOf(r *scenario.Run) Score {
+	board := r.Scoreboard()
+	s := Score{Topics: float64(board.Topics), Again: float64(board.Repeats), Futile: float64(board.Futile),
+		Cycles: float64(board.Acting)}
+	last := r.Samples[len(r.Samples)-1].At
+	n := 0
+	for i, x := range r.Samples {
+		if i > 0 {
+			s.Excess += float64((r.Samples[i-1].Over - 1) * float64(x.At-r.Samples[i-1].At) / 1000)
+		}
+		if last-x.At < (10 * time.Minute).Milliseconds() {
+			s.End, n = s.End+x.Over, n+1
+		}
+	}
+	s.End /= float64(n)
+	var took time.Duration
+	for _, cycle := range r.Cluster.Cycles() {
+		took += cycle.Took
+	}
+	s.PlanTime = float64(took) / float64(time.Millisecond) / float64(max(len(r.Cluster.Cycles()), 1))
+	return s
+}

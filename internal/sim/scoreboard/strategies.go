@@ -1,0 +1,129 @@
+package scoreboard
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/balance/strategies"
+	"github.com/ballast-lb/ballast/extensible"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/modular"
+)
+
+// Strategy is a way to balance: a load manager with its strategies and settings.
+type Strategy struct {
+	Name    string
+	Manager string // short name
+	Shedder string
+	Placer  string
+	Own     bool                     // Ballast's own, not one of Pulsar's
+	tune    func(*settings.Settings) // nil = as shipped
+	cycle   time.Duration            // between two plans; 0 = as the settings say
+}
+
+// Strategies are Pulsar's pairs, as shipped and with settings under which they act sooner, and Ballast's own strategy.
+func Strategies() ([]Strategy, error) {
+	pair := func(name, shedder, placer string, tune func(*settings.Settings)) Strategy {
+		return Strategy{Name: name, Manager: modular.Name, Shedder: shedder, Placer: placer, tune: tune}
+	}
+	transfer := Strategy{Name: "Transfer", Manager: extensible.Name, Shedder: "TransferShedder",
+		Placer: "LeastResourceUsageWithWeight"}
+	tunedTransfer := transfer
+	tunedTransfer.Name, tunedTransfer.tune = "Transfer*", tuneTransfer
+	const longTerm, usage = "LeastLongTermMessageRate", "LeastResourceUsageWithWeight"
+	out := []Strategy{
+		pair("Threshold+LongTerm", "ThresholdShedder", longTerm, nil),
+		pair("Threshold+Usage", "ThresholdShedder", usage, nil),
+		pair("Threshold+Usage*", "ThresholdShedder", usage, tuneThreshold),
+		pair("Overload+LongTerm", "OverloadShedder", longTerm, nil),
+		pair("Uniform+LongTerm", "UniformLoadShedder", longTerm, nil),
+		pair("Uniform+LongTerm*", "UniformLoadShedder", longTerm, tuneUniform),
+		pair("Avg+Avg", "AvgShedder", "AvgShedder", nil),
+		pair("Avg+Avg*", "AvgShedder", "AvgShedder", tuneAvg),
+		transfer, tunedTransfer,
+	}
+	r, err := strategies.Registry(nil)
+	if err != nil {
+		return nil, err
+	}
+	if own := "Hindsight"; slices.Contains(r.ShedderNames(extensible.Name), own) {
+		out = append(out, Strategy{Name: own, Manager: extensible.Name, Shedder: own, Placer: own, Own: true,
+			cycle: 10 * time.Second})
+	}
+	return out, nil
+}
+
+func tuneThreshold(s *settings.Settings) {
+	s.LoadBalancerBrokerThresholdShedderPercentage = 4
+	s.LoadBalancerBundleUnloadMinThroughputThreshold = 0.1
+	s.LoadBalancerHistoryResourcePercentage = 0
+	s.LoadBalancerAverageResourceUsageDifferenceThresholdPercentage = 4
+	quick(s)
+}
+
+func tuneUniform(s *settings.Settings) {
+	s.LoadBalancerMsgRateDifferenceShedderThreshold = 10
+	s.LoadBalancerMsgThroughputMultiplierDifferenceShedderThreshold = 1.1
+	s.MinUnloadMessage = 10
+	s.MinUnloadMessageThroughput = 10_000
+	quick(s)
+}
+
+func tuneAvg(s *settings.Settings) {
+	s.LoadBalancerAvgShedderLowThreshold = 3
+	s.LoadBalancerAvgShedderHighThreshold = 10
+	s.LoadBalancerAvgShedderHitCountLowThreshold = 3
+	s.LoadBalancerAvgShedderHitCountHighThreshold = 2
+	s.MaxUnloadPercentage = 0.5
+	s.MinUnloadMessage = 10
+	s.MinUnloadMessageThroughput = 10_000
+	quick(s)
+}
+
+func tuneTransfer(s *settings.Settings) {
+	s.LoadBalancerBrokerLoadTargetStd = 0.05
+	s.LoadBalancerSheddingConditionHitCountThreshold = 0
+	s.LoadBalanceSheddingDelayInSeconds = 120
+	s.LoadBalancerHistoryResourcePercentage = 0
+	quick(s)
+}
+
+// quick lets brokers report every minute, and bundles move again after ten. Without the filter by bundle counts, which
+// as shipped keeps the brokers out that have many small bundles, bundles go where their strategies send them.
+func quick(s *settings.Settings) {
+	s.LoadBalancerDistributeBundlesEvenlyEnabled = false
+	s.LoadBalancerReportUpdateMaxIntervalMinutes = 1
+	s.LoadBalancerSheddingGracePeriodMinutes = 10
+}
+
+// manager makes the load manager with the settings of a scenario.
+func (s Strategy) manager(set *settings.Settings) (balance.Manager, simulate.Kind, error) {
+	r, err := strategies.Registry(nil)
+	if err != nil {
+		return nil, 0, err
+	}
+	m, err := r.Manager(s.Manager)
+	if err != nil {
+		return nil, 0, err
+	}
+	shedder, err := r.Shedder(s.Shedder, m.Name)
+	if err != nil {
+		return nil, 0, err
+	}
+	placer, err := r.Placer(s.Placer, m.Name)
+	if err != nil {
+		return nil, 0, err
+	}
+	out, err := m.New(balance.Parts{Settings: set, Shedder: shedder.New(set), Placer: placer.New(set)})
+	if err != nil {
+		return nil, 0, fmt.Errorf("strategy %s: %w", s.Name, err)
+	}
+	kind := simulate.Extensible
+	if m.Name == modular.Name {
+		kind = simulate.Modular
+	}
+	return out, kind, nil
+}

@@ -1,0 +1,227 @@
+package alerts
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/common/expfmt"
+
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+func TestMetrics(t *testing.T) {
+	now := dashboard.Now{Mode: "govern", State: "waiting"}
+	c := NewCollector(func() (dashboard.Now, <-chan struct{}) { return now, nil }, "prod")
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(c)
+	expect := func(want string) {
+		t.Helper()
+		families, err := registry.Gather()
+		if err != nil {
+			t.Fatal(err)
+		}
+		var text strings.Builder
+		for _, f := range families {
+			if _, err := expfmt.MetricFamilyToText(&text, f); err != nil {
+				t.Fatal(err)
+			}
+		}
+		var got []string
+		for line := range strings.Lines(text.String()) {
+			if !strings.HasPrefix(line, "#") {
+				got = append(got, strings.NewReplacer(`{cluster="prod"}`, "", `cluster="prod",`, "", "ballast_", "", "\n",
+					"").Replace(line))
+			}
+		}
+		if all := strings.Join(got, ", "); all != want {
+			t.Errorf("got  %s\nwant %s", all, want)
+		}
+	}
+	expect(`leader 0, mode{mode="govern"} 1`)
+	now = dashboard.Now{Mode: "govern", Instance: "a", Leader: "a", Interval: 5000, State: "review", At: 5000,
+		MaxMean: 1.5, Review: "7", Findings: []dashboard.Finding{{Code: "X"}, {Code: "X"}}}
+	expect(`cycle_interval_seconds 5, findings{code="X"} 2, frozen 0, imbalance_ratio 1.5, last_cycle_timestamp_seconds 5, leader 1, mode{mode="govern"} 1, nobody_balances 0, paused 0, review_waiting 1`)
+	now.Leader = "b"
+	expect(`leader 0, mode{mode="govern"} 1`)
+	now = dashboard.Now{Mode: "advise", State: "frozen", At: 5000, Pause: &dashboard.Pause{}, Unwatched: true}
+	expect(`cycle_interval_seconds 0, frozen 1, last_cycle_timestamp_seconds 5, leader 0, mode{mode="advise"} 1, nobody_balances 1, paused 1, review_waiting 0`)
+}
+
+func TestMessages(t *testing.T) {
+	begin := time.Unix(1e9, 0)
+	even := dashboard.Now{State: "even"}
+	frozen := dashboard.Now{State: "frozen"}
+	silent := dashboard.Now{State: "silent", Silent: "b-1 does not answer."}
+	finding := dashboard.Now{Findings: []dashboard.Finding{{Code: "X", About: "t/n", Text: "has few bundles", More: 2}}}
+	type step struct {
+		after time.Duration
+		now   dashboard.Now
+		says  string // a part of it; "" = nothing
+	}
+	for name, steps := range map[string][]step{
+		"plans wait": {
+			{0, even, ""},
+			{time.Second, dashboard.Now{Review: "7-1"},
+				"Verdict. `ballast log --kind plan` shows it, `ballast approve 7-1` lets it run."},
+			{2 * time.Second, dashboard.Now{Review: "7-1"}, ""},
+			{3 * time.Second, dashboard.Now{Review: "8-1"}, "ballast approve 8-1"},
+			{4 * time.Second, even, ""},
+		},
+		"no data": {
+			{0, frozen, ""},
+			{time.Minute, even, ""}, // it was over before it was worth a word
+			{2 * time.Minute, frozen, ""},
+			{6 * time.Minute, frozen, ""},
+			{7 * time.Minute, frozen, "Verdict. `ballast doctor`"},
+			{8 * time.Minute, frozen, ""},
+			{9 * time.Minute, even, ""},
+			{14 * time.Minute, even, "can decide again"},
+			{15 * time.Minute, even, ""},
+		},
+		"a silent broker, and then no data": {
+			{0, silent, ""},
+			{5 * time.Minute, silent, "b-1 does not answer."},
+			{6 * time.Minute, frozen, ""},
+			{10 * time.Minute, frozen, ""}, // nothing is known of the broker
+			{11 * time.Minute, frozen, "ballast doctor"},
+			{12 * time.Minute, silent, ""},
+			{18 * time.Minute, even, "can decide again"},
+			{23 * time.Minute, even, "All brokers report"},
+		},
+		"it comes and goes": {
+			{0, finding, ""},
+			{10 * time.Minute, finding, "t/n: has few bundles (and 2 more like it)."},
+			{11 * time.Minute, even, ""},
+			{12 * time.Minute, finding, ""},
+			{13 * time.Minute, even, ""},
+			{23 * time.Minute, even, "This is mended: t/n: has few bundles"},
+		},
+		"a full broker": {{0, dashboard.Now{Full: []string{"b-1"}}, ""},
+			{10 * time.Minute, dashboard.Now{Full: []string{"b-1"}}, "b-1 uses more than 90 %"}},
+		"an uneven load": {{0, dashboard.Now{MaxMean: 2}, ""},
+			{30 * time.Minute, dashboard.Now{MaxMean: 2}, "2.0 times as much"}},
+		"moves that fail": {{0, dashboard.Now{Failed: 6}, "6 moves failed"}, {time.Second, even, "do not fail any more"}},
+		"a long pause": {{0, dashboard.Now{Pause: &dashboard.Pause{Reason: "lunch"}}, ""},
+			{24 * time.Hour, dashboard.Now{Pause: &dashboard.Pause{Reason: "lunch"}}, "lunch. `ballast resume`"}},
+		"another leader": {{0, dashboard.Now{Review: "1-1", Leader: "anna"}, ""}},
+		"a dead leader": {{0, dashboard.Now{Leader: "anna", At: begin.UnixMilli()}, ""},
+			{6 * time.Minute, dashboard.Now{Leader: "anna", At: begin.UnixMilli()}, "has not looked at the cluster for 6m"}},
+		"long cycles": {{0, dashboard.Now{Interval: 600_000, At: begin.UnixMilli()}, ""},
+			{20 * time.Minute, dashboard.Now{Interval: 600_000, At: begin.UnixMilli()}, ""},
+			{26 * time.Minute, dashboard.Now{Interval: 600_000, At: begin.UnixMilli()},
+				"has not looked at the cluster for 26m"}},
+		"nobody balances": {{0, dashboard.Now{Unwatched: true}, ""}, {3 * time.Minute, dashboard.Now{Unwatched: true},
+			"`ballast release`"}},
+		"nobody leads": {{0, dashboard.Now{Mode: "govern", At: -1}, ""},
+			{3 * time.Minute, dashboard.Now{Mode: "govern", At: -1}, "No Ballast process leads"}},
+		"nothing is seen": {{0, dashboard.Now{At: begin.UnixMilli()}, ""},
+			{6 * time.Minute, dashboard.Now{At: begin.UnixMilli()}, "has not looked at the cluster for 6m"}},
+		"told by a leader": {{0, dashboard.Now{Failed: 6}, "6 moves"}, {time.Minute, dashboard.Now{Leader: "anna"}, ""}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := Memory{}
+			for _, x := range steps {
+				now, at := x.now, begin.Add(x.after)
+				switch now.Cluster, now.Verdict = "prod", "Verdict."; now.At {
+				case 0:
+					now.At = at.UnixMilli()
+				case -1:
+					now.At = 0
+				}
+				texts, _ := m.Messages(&now, at)
+				all := strings.Join(texts, "\n")
+				if (all == "") != (x.says == "") || !strings.Contains(all, x.says) || len(texts) > 1 {
+					t.Errorf("after %v it says %q, want %q", x.after, all, x.says)
+				}
+			}
+		})
+	}
+}
+
+// A message that does not arrive is sent again, and the address is in no error.
+func TestWebhook(t *testing.T) {
+	got := make(chan string, 1)
+	refused := false
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !refused {
+			refused = true
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		var body struct{ Text string }
+		if err := json.NewDecoder(r.Body).Decode(&body); err != nil || r.Header.Get("Content-Type") != "application/json" {
+			t.Errorf("%v, %v", r.Header, err)
+		}
+		got <- body.Text
+	}))
+	defer server.Close()
+	w := &Webhook{URL: server.URL + "/secret", Client: server.Client(), Logger: slog.New(slog.DiscardHandler),
+		Turn: func(context.Context) error { return errors.New("the cluster does not answer") }}
+	ctx, cancel := context.WithCancel(t.Context())
+	done := make(chan error, 1)
+	go func() {
+		done <- w.Run(ctx, func() (dashboard.Now, <-chan struct{}) {
+			return dashboard.Now{Cluster: "prod", State: "review", Review: "7-1", At: time.Now().UnixMilli(),
+				Verdict: "A plan waits."}, nil
+		})
+	}()
+	if text := <-got; !strings.HasPrefix(text, "Pulsar cluster prod: A plan waits.") {
+		t.Errorf("it says %q", text)
+	}
+	cancel()
+	<-done
+	server.Close()
+	_, err := w.post(t.Context(), nil)
+	if err == nil || strings.Contains(err.Error(), "secret") || slices.Contains(strings.Fields(err.Error()), server.URL) {
+		t.Errorf("the error is %v", err)
+	}
+}
+
+// Where nobody leads, one of several processes tells what all of them see.
+func TestOneOfSeveralSpeaks(t *testing.T) {
+	var posted atomic.Int32
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { posted.Add(1) }))
+	defer server.Close()
+	log := topics.NewMemory(topics.MemoryOptions{})
+	defer log.Close()
+	ctx, cancel := context.WithCancel(t.Context())
+	asked, done := make(chan error), make(chan error)
+	for _, name := range []string{"one", "two"} {
+		lock := leader.NewLock(log, topics.Speaker, name, time.Second, time.Now)
+		w := &Webhook{URL: server.URL, Client: server.Client(), Logger: slog.New(slog.DiscardHandler),
+			Turn: func(ctx context.Context) error {
+				err := lock.Acquire(ctx, false)
+				asked <- err
+				return err
+			}}
+		go func() {
+			done <- w.Run(ctx, func() (dashboard.Now, <-chan struct{}) {
+				return dashboard.Now{Cluster: "prod", Mode: "advise", Failed: 6, At: time.Now().UnixMilli()}, nil
+			})
+		}()
+	}
+	if first, second := <-asked, <-asked; (first == nil) == (second == nil) {
+		t.Errorf("it is the turn of none or of both: %v, %v", first, second)
+	}
+	for end := time.Now().Add(10 * time.Second); posted.Load() == 0 && time.Now().Before(end); {
+		time.Sleep(time.Millisecond)
+	}
+	cancel()
+	<-done
+	<-done
+	if n := posted.Load(); n != 1 {
+		t.Errorf("%d messages arrived", n)
+	}
+}

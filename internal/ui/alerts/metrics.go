@@ -1,0 +1,87 @@
+// Package alerts tells machines and people what the page Now shows: metrics for every state that somebody may want to
+// be told of, and a message where something needs a person.
+package alerts
+
+import (
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
+)
+
+// Latest is the newest document of the page Now, and a channel that is closed when there is a newer one.
+type Latest func() (dashboard.Now, <-chan struct{})
+
+// Collector exports the state of a process.
+type Collector struct {
+	latest                                                                           Latest
+	leader, cycle, interval, imbalance, mode, frozen, paused, review, man, unwatched *prometheus.Desc
+}
+
+// NewCollector makes the collector; latest may be nil when only the descriptions are wanted.
+func NewCollector(latest Latest, cluster string) *Collector {
+	desc := func(name, help string, labels ...string) *prometheus.Desc {
+		return prometheus.NewDesc(name, help, labels, prometheus.Labels{"cluster": cluster})
+	}
+	return &Collector{
+		latest:    latest,
+		leader:    desc("ballast_leader", "1 while this process governs the cluster."),
+		cycle:     desc("ballast_last_cycle_timestamp_seconds", "When the last cycle began, Unix time."),
+		interval:  desc("ballast_cycle_interval_seconds", "Pause between two cycles."),
+		imbalance: desc("ballast_imbalance_ratio", "Load of the busiest broker over the mean: 1 is even."),
+		mode:      desc("ballast_mode", "1 for the mode of this process: observe, advise or govern.", "mode"),
+		frozen:    desc("ballast_frozen", "1 while nothing can be decided, for want of data."),
+		paused:    desc("ballast_paused", "1 while somebody has paused all moves."),
+		review:    desc("ballast_review_waiting", "1 while a plan waits for approval."),
+		man:       desc("ballast_findings", "Things that only a person can mend, by code.", "code"),
+		unwatched: desc("ballast_nobody_balances", "1 when the built-in balancing is off and no Ballast acts."),
+	}
+}
+
+// Describe implements prometheus.Collector.
+func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{c.leader, c.cycle, c.interval, c.imbalance, c.mode, c.frozen, c.paused, c.review,
+		c.man, c.unwatched} {
+		ch <- d
+	}
+}
+
+// Collect implements prometheus.Collector.
+func (c *Collector) Collect(ch chan<- prometheus.Metric) {
+	now, _ := c.latest()
+	set := func(d *prometheus.Desc, v float64, labels ...string) {
+		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, labels...)
+	}
+	set(c.mode, 1, now.Mode)
+	set(c.leader, truth(leads(&now)))
+	if now.At == 0 || now.Mode == string(engine.Govern) && !leads(&now) {
+		return // the leader has the figures
+	}
+	set(c.cycle, float64(now.At)/1000)
+	set(c.interval, float64(now.Interval)/1000)
+	if now.MaxMean > 0 {
+		set(c.imbalance, now.MaxMean)
+	}
+	set(c.frozen, truth(now.State == "frozen"))
+	set(c.paused, truth(now.Pause != nil))
+	set(c.review, truth(now.Review != ""))
+	set(c.unwatched, truth(now.Unwatched))
+	findings := map[string]float64{}
+	for _, f := range now.Findings {
+		findings[f.Code]++
+	}
+	for code, n := range findings {
+		set(c.man, n, code)
+	}
+}
+
+func leads(now *dashboard.Now) bool {
+	return now.Mode == string(engine.Govern) && now.At > 0 && now.Leader == now.Instance
+}
+
+func truth(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -1,0 +1,355 @@
+package dashboard
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/danielgtaylor/huma/v2"
+	"github.com/danielgtaylor/huma/v2/adapters/humago"
+	"github.com/danielgtaylor/huma/v2/sse"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/advise"
+	"github.com/ballast-lb/ballast/internal/ops/whatif"
+	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+)
+
+const (
+	keepAlive   = 15 * time.Second // between two signs of life on the event stream
+	commandTime = 20 * time.Second
+	prefix      = "/api/v1"
+)
+
+// api serves the documents under /api/v1, and says in /api/v1/openapi.json what they are.
+type api struct {
+	huma.API
+	hub   *Hub
+	o     Options
+	order ordered
+
+	gate       gate
+	projecting chan struct{} // holds one while somebody projects
+}
+
+// reply is a document as an answer.
+type reply[T any] struct{ Body T }
+
+// get makes an operation that only reads.
+func get[I, T any](a *api, path, summary string, f func(context.Context, *I) (T, error)) {
+	operation := huma.Operation{
+		OperationID: "get" + strings.NewReplacer("/", "-", "{", "", "}", "").Replace(path),
+		Method:      http.MethodGet,
+		Path:        prefix + path,
+		Summary:     summary,
+	}
+	huma.Register(a.API, operation, func(ctx context.Context, in *I) (*reply[T], error) {
+		out, err := f(ctx, in)
+		return &reply[T]{out}, err
+	})
+}
+
+func post[I, T any](a *api, path, id, summary string, f func(context.Context, *I) (T, error)) {
+	operation := huma.Operation{
+		OperationID:  id,
+		Method:       http.MethodPost,
+		Path:         prefix + path,
+		Summary:      summary,
+		MaxBodyBytes: 64 << 10,
+	}
+	huma.Register(a.API, operation, func(ctx context.Context, in *I) (*reply[T], error) {
+		out, err := f(ctx, in)
+		return &reply[T]{out}, err
+	})
+}
+
+// schemaName names a type in the description: types of several packages have one name.
+func schemaName(t reflect.Type, hint string) string {
+	name := huma.DefaultSchemaNamer(t, hint)
+	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
+		t = t.Elem()
+	}
+	if at := strings.LastIndexByte(t.PkgPath(), '/'); at >= 0 && t.PkgPath()[at+1:] != "pages" {
+		part := t.PkgPath()[at+1:]
+		return strings.ToUpper(part[:1]) + part[1:] + name
+	}
+	return name
+}
+
+// number is how a plan.Number is written.
+type number struct {
+	Name  string `json:"name"`
+	Value any    `json:"value" doc:"a number, or a text"`
+}
+
+type nothing struct{}
+
+func register(mux *http.ServeMux, h *Hub, o Options) {
+	config := huma.DefaultConfig("Ballast", cmp.Or(o.Version, "unknown"))
+	config.Info.Description = "The documents are those that the commands of the same names print with -o json."
+	config.OpenAPIPath, config.DocsPath, config.SchemasPath, config.CreateHooks = prefix+"/openapi", "", "", nil
+	config.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", schemaName)
+	config.Components.Schemas.RegisterTypeAlias(reflect.TypeFor[plan.Number](), reflect.TypeFor[number]())
+	a := &api{API: humago.New(mux, config), hub: h, o: o, projecting: make(chan struct{}, 1)}
+	get(a, "/now", "How even the cluster is, and what is done about it", func(context.Context, *nothing) (Now, error) {
+		now, _ := h.Latest()
+		return now, nil
+	})
+	sse.Register(a.API, huma.Operation{OperationID: "get-events", Method: http.MethodGet, Path: prefix + "/events",
+		Summary: "The document of /now, again whenever it has changed"}, map[string]any{"now": Now{}}, a.events)
+	get(a, "/gate", "Whether the next broker may be restarted, as ballast restart-gate -o json says", a.restartGate)
+	a.tables()
+	a.decisions()
+	a.plans()
+	post(a, "/commands", "command", "Give the leader a command, whichever process leads", a.command)
+	if len(o.Stage) > 0 {
+		post(a, "/stage/{deed}", "stage", "Do something to a simulated cluster", a.stage)
+	}
+}
+
+// events sends every new document, until the client goes.
+func (a *api) events(ctx context.Context, _ *nothing, send sse.Sender) {
+	alive := time.NewTicker(keepAlive)
+	defer alive.Stop()
+	for {
+		now, changed := a.hub.Latest()
+		if send.Data(now) != nil {
+			return
+		}
+		for waiting := true; waiting; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-changed:
+				waiting = false
+			case <-alive.C:
+				if send.Comment("alive") != nil {
+					return
+				}
+			}
+		}
+	}
+}
+
+// errNothing is the answer while there is no snapshot of the cluster.
+var errNothing = huma.Error503ServiceUnavailable("The cluster has not been looked at yet: try again in a few seconds.")
+
+// snapshot is the newest one of the cluster.
+func (a *api) snapshot() (*balance.Snapshot, int64, error) {
+	if cy := a.hub.Last(); cy != nil && cy.Snapshot != nil {
+		return cy.Snapshot, cy.At, nil
+	}
+	return nil, 0, errNothing
+}
+
+// whole puts the ids of brokers where somebody typed them as tables show them.
+func (a *api) whole(names ...*string) error {
+	cy := a.hub.Last()
+	if cy == nil {
+		return nil
+	}
+	ids := cy.Snapshot.BrokerIDs()
+	for _, name := range names {
+		id, err := terminal.Broker("broker", *name, ids)
+		if err != nil {
+			return huma.Error422UnprocessableEntity(err.Error())
+		}
+		*name = id
+	}
+	return nil
+}
+
+type brokersDocument struct {
+	Brokers []loadtable.Broker           `json:"brokers"`
+	Drains  map[string]engine.DrainOrder `json:"drains,omitempty"` // brokers that are kept empty, by id
+}
+
+type bundlesDocument struct {
+	Total   int      `json:"total"` // how many there are with what was asked for
+	Bundles []Listed `json:"bundles"`
+}
+
+func (a *api) tables() {
+	get(
+		a,
+		"/brokers",
+		"The brokers: what they use and carry",
+		func(context.Context, *nothing) (out brokersDocument, err error) {
+			snap, at, err := a.snapshot()
+			if err != nil {
+				return out, err
+			}
+			out.Brokers = brokerRows(snap, at)
+			slices.SortStableFunc(out.Brokers, func(a, b loadtable.Broker) int { return terminal.Natural(a.ID, b.ID) })
+			_, out.Drains = a.hub.log.standing()
+			return out, nil
+		},
+	)
+	type bundlesAsked struct {
+		Search string `query:"search" maxLength:"1000" doc:"part of a name, or a topic"`
+		Broker string `query:"broker" maxLength:"300" doc:"host:port of the owner"`
+		Sort   string `query:"sort" enum:"throughput,rate,topics,name,owner" default:"throughput"`
+		Offset int    `query:"offset" minimum:"0"`
+		Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
+	}
+	get(
+		a,
+		"/bundles",
+		"The bundles, a part of the list at a time",
+		func(_ context.Context, in *bundlesAsked) (out bundlesDocument, err error) {
+			snap, _, err := a.snapshot()
+			if err != nil {
+				return out, err
+			}
+			if err := a.whole(&in.Broker); err != nil {
+				return out, err
+			}
+			rows := a.order.bundles(snap, wanted{Search: in.Search, Broker: in.Broker, Sort: in.Sort})
+			part := rows[min(in.Offset, len(rows)):min(in.Offset+in.Limit, len(rows))]
+			out.Total, out.Bundles = len(rows), a.hub.listed(snap, part)
+			return out, nil
+		},
+	)
+	type one struct {
+		Broker string `query:"broker" required:"true" maxLength:"300" doc:"host:port"`
+	}
+	get(
+		a,
+		"/policies",
+		"The policies that bind a broker, a sentence each",
+		func(_ context.Context, in *one) ([]string, error) {
+			snap, _, err := a.snapshot()
+			if err == nil {
+				err = a.whole(&in.Broker)
+			}
+			if err != nil {
+				return nil, err
+			}
+			return bound(snap, in.Broker), nil
+		},
+	)
+	type searched struct {
+		Text string `query:"q" minLength:"1" maxLength:"1000"`
+	}
+	get(
+		a,
+		"/search",
+		"Find brokers and bundles by a part of their name, and the bundle of a topic",
+		func(_ context.Context, in *searched) ([]Found, error) {
+			snap, _, err := a.snapshot()
+			if err != nil {
+				return nil, err
+			}
+			return append([]Found{}, search(snap, in.Text)...), nil
+		},
+	)
+}
+
+// planned is a cycle with what an operator should know besides, as ballast plan -o json prints it.
+type planned struct {
+	engine.Cycle
+	Advice []plan.LeftOut `json:"advice,omitempty"`
+}
+
+// Assumed is what the page Plan assumes.
+type Assumed struct {
+	Lose    []string          `json:"lose,omitempty" maxItems:"1000" doc:"brokers that are lost, host:port"`
+	Add     int               `json:"add,omitempty" minimum:"0" maximum:"1000" doc:"empty brokers that are added"`
+	Traffic float64           `json:"traffic,omitempty" minimum:"0" maximum:"1000000" doc:"factor; 0 or nothing = 1"`
+	Set     map[string]string `json:"set,omitempty" doc:"loadBalancer... keys and their values"`
+}
+
+func (a *api) plans() {
+	type period struct {
+		Measure string `query:"measure" enum:"usage,throughput,messages,latency" default:"usage"`
+		Broker  string `query:"broker" maxLength:"300" doc:"host:port; the traffic of its bundles, for an hour"`
+		From    int64  `query:"from" doc:"Unix ms"`
+		Until   int64  `query:"until" doc:"Unix ms; 0 = now"`
+	}
+	get(
+		a,
+		"/loads",
+		"How loaded each broker was, for up to five weeks, or each bundle of one",
+		func(_ context.Context, in *period) (loadsDocument, error) {
+			return a.hub.loads(in.Measure, in.Broker, in.From, in.Until), nil
+		},
+	)
+	type carried struct {
+		Broker string `query:"broker" required:"true" maxLength:"300" doc:"host:port"`
+		At     int64  `query:"at" doc:"Unix ms; bundles are known for an hour"`
+		Limit  int    `query:"limit" minimum:"1" maximum:"100" default:"3"`
+	}
+	get(
+		a,
+		"/heaviest",
+		"The heaviest bundles that a broker had at a time",
+		func(_ context.Context, in *carried) (carriedDocument, error) {
+			return a.hub.carried(in.Broker, in.At, in.Limit)
+		},
+	)
+	get(
+		a,
+		"/plan",
+		"The last plan, as ballast plan -o json prints it",
+		func(context.Context, *nothing) (planned, error) {
+			cy := a.hub.Last()
+			if cy == nil {
+				return planned{}, errNothing
+			}
+			return planned{*cy, slices.Concat(advise.All(cy.Snapshot), cy.Plan.Advice)}, nil
+		},
+	)
+	post(a, "/plan", "project",
+		"What would be, and would be planned, under assumptions, as ballast whatif -o json prints it. "+
+			"Nothing is changed", a.project)
+}
+
+type assumed struct{ Body Assumed }
+
+type projection struct {
+	whatif.Projection
+	Takes int64 `json:"takes,omitempty" doc:"ms that the moves of the plan take, about"`
+}
+
+// project makes one projection at a time: a slider that moves asks for more than are read.
+func (a *api) project(ctx context.Context, in *assumed) (out projection, err error) {
+	snap, _, err := a.snapshot()
+	if err != nil {
+		return out, err
+	}
+	for _, key := range slices.Sorted(maps.Keys(in.Body.Set)) {
+		if !strings.HasPrefix(key, "loadBalance") {
+			return out, huma.Error422UnprocessableEntity(key + " does not say how to plan: only loadBalancer... keys do")
+		}
+	}
+	for i := range in.Body.Lose {
+		if err := a.whole(&in.Body.Lose[i]); err != nil {
+			return out, err
+		}
+	}
+	_, drains := a.hub.log.standing()
+	s := whatif.Scenario{Lose: in.Body.Lose, Add: in.Body.Add, Traffic: in.Body.Traffic, Brief: true,
+		Drained: slices.Sorted(maps.Keys(drains))}
+	if err := whatif.Check(snap, s); err != nil {
+		return out, huma.Error422UnprocessableEntity(err.Error())
+	}
+	select {
+	case a.projecting <- struct{}{}:
+		defer func() { <-a.projecting }()
+	case <-ctx.Done(): // nobody waits for it any more
+		return out, ctx.Err()
+	}
+	if out.Projection, err = a.o.Engine.Project(snap, s, in.Body.Set); err != nil {
+		return out, huma.Error422UnprocessableEntity(err.Error())
+	}
+	out.Takes = a.hub.takes(out.Plan.Decisions)
+	return out, nil
+}

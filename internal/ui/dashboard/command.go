@@ -1,0 +1,72 @@
+package dashboard
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
+)
+
+type done struct {
+	Text string `json:"text"`
+}
+
+type commandAsked struct{ Body Command }
+
+func (a *api) command(ctx context.Context, in *commandAsked) (done, error) {
+	c := in.Body
+	if err := c.check(); err != nil {
+		return done{}, huma.Error422UnprocessableEntity(err.Error())
+	}
+	if err := a.whole(&c.Broker, &c.To); err != nil {
+		return done{}, err
+	}
+	c.By = whoAsks(ctx)
+	ctx, cancel := context.WithTimeout(ctx, commandTime)
+	defer cancel()
+	answer, err := a.o.Engine.Send(ctx, c)
+	switch {
+	case err != nil:
+		return done{}, huma.Error409Conflict(err.Error())
+	case !answer.Done:
+		return done{}, huma.Error409Conflict(answer.Text)
+	}
+	return done{answer.Text}, nil
+}
+
+// check says what a command lacks.
+func (c Command) check() error {
+	switch reason := strings.TrimSpace(c.Reason); {
+	case (c.What == engine.CommandApprove || c.What == engine.CommandDiscard) && c.Plan == "":
+		return errors.New("plan is empty: " + c.What + " names the plan that was shown")
+	case (c.What == engine.CommandDrain || c.What == engine.CommandUndrain) && c.Broker == "":
+		return errors.New("broker is empty: " + c.What + " names one, as host:port")
+	case c.aboutBundle() != (c.Bundle != ""):
+		return errors.New("bundle is " + strconv.Quote(c.Bundle) + ": move, unload and split name one, other commands none")
+	case (c.What == engine.CommandMove) != (c.To != ""):
+		return errors.New("to is " + strconv.Quote(c.To) + ": move names a broker, as host:port, other commands none")
+	case reason == "" && (c.What == engine.CommandDrain || c.aboutBundle()):
+		return errors.New("reason is empty: say why, whoever reads the log wants to know")
+	}
+	return nil
+}
+
+type deedAsked struct {
+	Deed string `path:"deed"`
+}
+
+func (a *api) stage(ctx context.Context, in *deedAsked) (done, error) {
+	at := slices.IndexFunc(a.o.Stage, func(d Deed) bool { return d.Name == in.Deed })
+	if at < 0 {
+		return done{}, huma.Error404NotFound("There is nothing of this name to do.")
+	}
+	if err := a.o.Stage[at].Do(ctx); err != nil {
+		return done{}, huma.Error409Conflict(err.Error())
+	}
+	return done{"Done: " + a.o.Stage[at].Name + "."}, nil
+}

@@ -1,0 +1,151 @@
+package dashboard
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/hindsight"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+)
+
+// Decided is one cycle with all that it decided, and why.
+type Decided struct {
+	Entry
+	Strategy string         `json:"strategy"`
+	Why      plan.Reason    `json:"why"`
+	Each     []Move         `json:"each"`              // in the order of the plan
+	Brokers  []Weighed      `json:"brokers,omitempty"` // that were compared, the fullest first
+	Passed   []plan.LeftOut `json:"passed,omitempty"`  // what was looked at and passed over
+	More     int            `json:"more,omitempty"`    // how many more there were
+}
+
+// Move is one decision, and what came of it.
+type Move struct {
+	Action      plan.Action   `json:"action"`
+	Bundle      string        `json:"bundle"`
+	Source      string        `json:"source,omitempty"`
+	Destination string        `json:"destination,omitempty"` // "" = the cluster chooses
+	Throughput  float64       `json:"throughput"`            // bytes/s
+	Topics      int64         `json:"topics"`
+	Why         plan.Reason   `json:"why"`
+	Held        *plan.Reason  `json:"held,omitempty"` // why it did not run
+	Result      engine.Result `json:"result,omitempty"`
+	Millis      int64         `json:"millis,omitempty"`
+	Owner       string        `json:"owner,omitempty"` // who got it, if that is another one
+}
+
+// Weighed is a broker as a plan compared it with others.
+type Weighed struct {
+	Broker string  `json:"broker"`
+	Before float64 `json:"before"` // % of its fair share
+	After  float64 `json:"after"`  // likewise, once all moves are done
+	Gives  int     `json:"gives,omitempty"`
+	Takes  int     `json:"takes,omitempty"`
+}
+
+// weighed are the brokers of a plan with the figures that its reasons name; none if they name no such figures. What was
+// held back, by bundle, changes no broker.
+func weighed(moves []plan.Decision, held map[string]plan.Reason, left []plan.LeftOut) (out []Weighed) {
+	at := map[string]int{}
+	broker := func(id string, before float64) int {
+		i, known := at[id]
+		if !known {
+			i, at[id] = len(out), len(out)
+			out = append(out, Weighed{Broker: id, Before: before, After: before})
+		}
+		return i
+	}
+	for i := range moves {
+		d := &moves[i]
+		f := map[string]float64{}
+		for _, n := range d.Why.Numbers {
+			f[n.Name] = n.Value
+		}
+		if _, ok := f["otherAfter"]; ok {
+			from, to := broker(d.Source, f["load"]), broker(d.Destination, f["other"])
+			if _, refused := held[d.Bundle]; refused {
+				continue
+			}
+			out[from].After, out[to].After = f["after"], f["otherAfter"]
+			out[from].Gives++
+			out[to].Takes++
+		}
+	}
+	for _, l := range left {
+		if l.Why.Code == hindsight.TakesNone.ID && len(out) > 0 {
+			for _, n := range l.Why.Numbers {
+				if n.Name == "load" {
+					broker(l.Broker, n.Value)
+				}
+			}
+		}
+	}
+	slices.SortStableFunc(out, func(a, b Weighed) int { return cmp.Compare(b.Before, a.Before) })
+	return out
+}
+
+// decided is a cycle in full; false if the log does not hold it.
+func decided(records []engine.Record, names terminal.Names, n int64) (Decided, bool) {
+	all := cyclesOf(records)
+	at := slices.IndexFunc(all, func(t told) bool { return t.Kind == engine.KindPlan && t.Cycle == n })
+	if at < 0 {
+		return Decided{}, false
+	}
+	t := &all[at]
+	cy := t.cycle()
+	d := Decided{
+		Entry:    t.entry(names),
+		Strategy: cy.Plan.Strategy,
+		Why:      readable(cy.Plan.Outcome),
+		Each:     []Move{},
+		More:     t.LeftOutMore,
+	}
+	held, came := map[string]plan.Reason{}, map[string]engine.Outcome{}
+	for _, r := range cy.Verdict.Refused {
+		held[r.Decision.Bundle] = readable(r.Why)
+	}
+	for _, o := range t.outcomes {
+		came[o.Decision.Bundle] = o
+	}
+	for _, x := range cy.Plan.Decisions {
+		m := Move{
+			Action:      x.Action,
+			Bundle:      x.Bundle,
+			Source:      x.Source,
+			Destination: x.Destination,
+			Throughput:  math.Round(x.Throughput),
+			Topics:      x.Topics,
+			Why:         readable(x.Why),
+		}
+		if why, ok := held[x.Bundle]; ok {
+			m.Held = &why
+		}
+		if o, ok := came[x.Bundle]; ok {
+			m.Result, m.Millis = o.Result, o.Millis
+			if o.Owner != x.Destination {
+				m.Owner = o.Owner
+			}
+		}
+		d.Each = append(d.Each, m)
+	}
+	d.Brokers = weighed(cy.Plan.Decisions, held, t.LeftOut)
+	for _, x := range t.LeftOut {
+		if x.Why.Code == hindsight.TakesNone.ID {
+			continue // it is among the brokers
+		}
+		x.Why = readable(x.Why)
+		d.Passed = append(d.Passed, x)
+	}
+	return d, true
+}
+
+// readable is a reason with its figures as people read them.
+func readable(r plan.Reason) plan.Reason {
+	if r.Text != "" {
+		r.Text = r.Readable()
+	}
+	return r
+}

@@ -1,0 +1,52 @@
+package dashboard
+
+import (
+	"context"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/history"
+	"github.com/ballast-lb/ballast/internal/ops/whatif"
+)
+
+// Engine is all that the pages know of the engine and of its cluster, besides the cycles that a Hub is told. One file
+// of the program implements it.
+type Engine interface {
+	// Log hands over the decision log from its beginning, and then what comes, until ctx ends.
+	Log(ctx context.Context, take func(engine.Record)) error
+	// Look is the cluster as this process sees it. It is asked for while another process leads.
+	Look(ctx context.Context) (*balance.Snapshot, error)
+	// Send gives the leader a command, whichever process leads, and waits for its answer. Where none does, this one leads
+	// for as long as it takes to move, unload or split a bundle, in every mode.
+	Send(ctx context.Context, c Command) (engine.Answer, error)
+	// History hands over what is kept of the past, and then what comes, and keeps what writes holds, until ctx ends.
+	History(ctx context.Context, take func(key string, payload []byte) error, writes <-chan []history.Kept) error
+	// Gate says whether the next broker may be restarted, as ballast restart-gate does, where so many brokers are wanted.
+	// last is the newest cycle with a snapshot. It is called by one goroutine at a time.
+	Gate(ctx context.Context, last func() *engine.Cycle, want int) (*drain.Opening, error)
+	// Project is a cluster under assumptions, planned with some settings changed. It is pure: the cluster is not asked.
+	Project(snap *balance.Snapshot, s whatif.Scenario, set map[string]string) (whatif.Projection, error)
+}
+
+// What somebody may ask for besides the commands that a leader knows: the Engine makes a plan of them.
+const (
+	CommandUnload = "unload"
+	CommandSplit  = "split"
+)
+
+// Command is what somebody asks for in the browser. By is who.
+type Command struct {
+	What   string `json:"what" enum:"pause,resume,approve,discard,drain,undrain,move,unload,split" doc:"what to do"`
+	Reason string `json:"reason,omitempty" maxLength:"300" doc:"why; the decision log keeps it. Needed for all that moves something"`
+	Plan   string `json:"plan,omitempty" maxLength:"100" doc:"approve, discard: id of the plan that was shown"`
+	Broker string `json:"broker,omitempty" maxLength:"300" doc:"drain, undrain: host:port. move, unload, split: who had the bundle when it was shown; another owner refuses"`
+	Bundle string `json:"bundle,omitempty" maxLength:"1000" doc:"move, unload, split: tenant/namespace/0x........_0x........"`
+	To     string `json:"to,omitempty" maxLength:"300" doc:"move: host:port of the broker that shall have it"`
+	By     string `json:"-"`
+}
+
+// aboutBundle says whether a command does something to one bundle.
+func (c *Command) aboutBundle() bool {
+	return c.What == engine.CommandMove || c.What == CommandUnload || c.What == CommandSplit
+}

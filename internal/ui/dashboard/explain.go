@@ -1,0 +1,81 @@
+package dashboard
+
+import (
+	"context"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
+
+	"github.com/danielgtaylor/huma/v2"
+
+	"github.com/ballast-lb/ballast/internal/ui/logtext"
+)
+
+type decisionsDocument struct {
+	Decisions []Entry `json:"decisions"` // newest first; equal ones in a row are one
+	More      bool    `json:"more,omitempty"`
+}
+
+type storyDocument struct {
+	Subject string   `json:"subject"`
+	Story   []string `json:"story"`
+}
+
+func (a *api) decisions() {
+	type asked struct {
+		Broker string `query:"broker" maxLength:"300"`
+		Bundle string `query:"bundle" maxLength:"1000"`
+		Code   string `query:"code" maxLength:"100" doc:"of any reason, as GUARD_COOL_DOWN"`
+		From   int64  `query:"from" doc:"Unix ms"`
+		Until  int64  `query:"until" doc:"Unix ms"`
+		Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
+	}
+	get(
+		a,
+		"/decisions",
+		"What was decided and done, the newest first",
+		func(_ context.Context, in *asked) (out decisionsDocument, err error) {
+			f := sought{logtext.Filter{Broker: in.Broker, Bundle: in.Bundle, Since: in.From}, in.Code, in.Until}
+			out.Decisions, out.More = entries(a.hub.log.all(), a.hub.names(), f, in.Limit)
+			out.Decisions = append([]Entry{}, out.Decisions...)
+			return out, nil
+		},
+	)
+	type cycle struct {
+		N int64 `path:"cycle"`
+	}
+	get(
+		a,
+		"/decisions/{cycle}",
+		"One cycle: each move with its reason, what was held back, what was passed over",
+		func(_ context.Context, in *cycle) (Decided, error) {
+			d, ok := decided(a.hub.log.all(), a.hub.names(), in.N)
+			if !ok {
+				return d, huma.Error404NotFound("Nothing is known of this cycle: it is older than what is kept, or has not been.")
+			}
+			return d, nil
+		},
+	)
+	type subject struct {
+		What string `query:"what" maxLength:"1000" doc:"a bundle (tenant/namespace/0x00000000_0x40000000), a broker (host:port), or the number of a cycle"`
+	}
+	get(
+		a,
+		"/explain",
+		"The story of a bundle, a broker or a cycle, as ballast explain -o json tells it",
+		func(_ context.Context, in *subject) (storyDocument, error) {
+			f, err := logtext.ParseSubject(in.What)
+			if err != nil {
+				return storyDocument{}, huma.Error422UnprocessableEntity(err.Error())
+			}
+			return storyDocument{in.What, logtext.Explain(a.hub.log.all(), f)}, nil
+		},
+	)
+	get(
+		a,
+		"/log",
+		"The records of the decision log, as ballast log -o json prints them",
+		func(context.Context, *nothing) ([]engine.Record, error) {
+			return append([]engine.Record{}, a.hub.log.all()...), nil
+		},
+	)
+}

@@ -1,0 +1,66 @@
+package dashboard
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+)
+
+// keeper counts how often the brokers are asked.
+type keeper struct {
+	Engine
+	asked int
+	gone  context.CancelFunc // of who asks first
+}
+
+func (k *keeper) Gate(context.Context, func() *engine.Cycle, int) (*drain.Opening, error) {
+	if k.asked++; k.gone != nil && k.asked == 1 {
+		k.gone()
+	}
+	return &drain.Opening{Open: true, Brokers: 2}, nil
+}
+
+// The lamp says nothing about a cluster that was not looked at for long, and brokers are not asked for every open page.
+func TestLimitsOfTheRestartGate(t *testing.T) {
+	for _, c := range []struct {
+		name     string
+		age      time.Duration // of the last cycle
+		interval time.Duration
+		leaves   bool // who asks first
+		code     int
+		asked    int
+	}{
+		{"now", 0, 0, false, http.StatusOK, 1},
+		{"two minutes ago", 2 * time.Minute, 0, false, http.StatusOK, 1},
+		{"four minutes ago", 4 * time.Minute, 0, false, http.StatusServiceUnavailable, 0},
+		{"four minutes ago, with long cycles", 4 * time.Minute, time.Minute, false, http.StatusOK, 1},
+		{"the first has gone", 0, 0, true, http.StatusOK, 2},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			hub, e := NewHub(About{Mode: engine.Advise, Interval: c.interval}), &keeper{}
+			h := Handler(hub, Options{Engine: e})
+			if code, text := ask(t, h, "GET", "/api/v1/gate", "", nil); code != http.StatusServiceUnavailable {
+				t.Errorf("before the first cycle: %d %s", code, text)
+			}
+			hub.Ended(&engine.Cycle{N: 1, At: time.Now().Add(-c.age).UnixMilli(), Mode: engine.Advise, Snapshot: snapshot()})
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			if c.leaves {
+				e.gone = cancel
+			}
+			ask(t, h, "GET", "/api/v1/gate", "", func(r *http.Request) { *r = *r.WithContext(ctx) })
+			code, text := ask(t, h, "GET", "/api/v1/gate", "", nil)
+			if code != c.code || e.asked != c.asked {
+				t.Errorf("%d %s, asked %d times; want %d, %d times", code, text, e.asked, c.code, c.asked)
+			}
+			if code != http.StatusOK && !strings.Contains(text, "Nothing has been seen of the cluster for 4m") {
+				t.Error(text)
+			}
+		})
+	}
+}

@@ -1,0 +1,111 @@
+// Package dashboard serves what an operator sees in a browser: how even the cluster is, what is done about it and why,
+// live, and the commands that stop, approve or resume it; and the same as an API. The pages are plain files, embedded
+// as they stand.
+package dashboard
+
+import (
+	"context"
+	"crypto/sha256"
+	"embed"
+	"encoding/hex"
+	"io/fs"
+	"net/http"
+)
+
+//go:embed static
+var static embed.FS
+
+// Deed is something that can be done to a simulated cluster.
+type Deed struct {
+	Name string
+	Do   func(ctx context.Context) error
+}
+
+// Options are what pages can do besides showing.
+type Options struct {
+	Engine  Engine
+	Access  Access
+	Version string // of Ballast
+	Stage   []Deed // of a simulated cluster; a button each
+	Connect string // flags with which a command in a terminal reaches the same cluster
+}
+
+// Handler serves the pages and their API to whoever Access lets in.
+func Handler(h *Hub, o Options) http.Handler {
+	files, err := fs.Sub(static, "static")
+	if err != nil {
+		panic(err) // the folder is embedded
+	}
+	mux := http.NewServeMux()
+	mux.Handle("GET /", http.FileServerFS(files))
+	for _, page := range []string{"now", "map", "decisions", "plan", "brokers", "bundles"} {
+		// The address is relative: a proxy may serve the pages below a path of its own.
+		mux.HandleFunc("GET /"+page, func(w http.ResponseWriter, _ *http.Request) {
+			w.Header().Set("Location", "./#/"+page)
+			w.WriteHeader(http.StatusFound)
+		})
+	}
+	register(mux, h, o)
+	build := buildOf(files)
+	h.replace(func(n *Now) {
+		n.Build, n.Connect = build, o.Connect
+		for _, d := range o.Stage {
+			n.Stage = append(n.Stage, d.Name)
+		}
+	})
+	return o.Access.guard(headers(http.NewCrossOriginProtection().Handler(mux)))
+}
+
+// buildOf tells the pages of one program from those of another: an open page that is older than its server loads itself
+// anew.
+func buildOf(files fs.FS) string {
+	sum := sha256.New()
+	err := fs.WalkDir(files, ".", func(path string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		content, err := fs.ReadFile(files, path)
+		sum.Write(content)
+		return err
+	})
+	if err != nil {
+		panic(err) // they are embedded
+	}
+	return hex.EncodeToString(sum.Sum(nil)[:6])
+}
+
+func headers(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		set := w.Header().Set
+		set(
+			"Content-Security-Policy",
+			"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "+
+				"frame-ancestors 'none'; base-uri 'none'; form-action 'self'",
+		)
+		set("X-Content-Type-Options", "nosniff")
+		set("Referrer-Policy", "no-referrer")
+		set("Cache-Control", "no-cache")
+		next.ServeHTTP(&answer{ResponseWriter: w}, r)
+	})
+}
+
+// answer has one status: huma gives a second one when the client has gone meanwhile.
+type answer struct {
+	http.ResponseWriter
+	begun bool
+}
+
+func (a *answer) WriteHeader(status int) {
+	if !a.begun {
+		a.begun = true
+		a.ResponseWriter.WriteHeader(status)
+	}
+}
+
+func (a *answer) Write(b []byte) (int, error) {
+	a.begun = true
+	return a.ResponseWriter.Write(b)
+}
+
+// Unwrap lets http.ResponseController find what the server's own writer can do.
+func (a *answer) Unwrap() http.ResponseWriter { return a.ResponseWriter }

@@ -1,0 +1,23 @@
+package terminal
+
+import (
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+)
+
+func TestLog(t *testing.T) {
+	var out strings.Builder
+	logger := slog.New(NewLog(&out, slog.LevelInfo)).With("topic", "t")
+	logger.Debug("nobody reads this")
+	logger.Info("reading")
+	logger.Warn("a broker is stale", "broker", "b\x1b[2J:1", "code", "X", "why", "it does not answer")
+	logger.WithGroup("g").Error("messages were lost", "error", errors.New("closed"))
+	const want = "reading (topic t)\n" +
+		"warning: a broker is stale (topic t, broker b?[2J:1): it does not answer\n" +
+		"warning: messages were lost (topic t): closed\n"
+	if out.String() != want {
+		t.Errorf("got\n%s\nwant\n%s", &out, want)
+	}
+}

@@ -1,0 +1,301 @@
+// Package terminal prints clusters and what would move in them for people: the answer first, few lines, short names.
+// What stands in a pipe is the same text.
+package terminal
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/room"
+	"github.com/ballast-lb/ballast/internal/util/units"
+)
+
+// Width is how many columns a line has at most, where its names allow that.
+const Width = 100
+
+// Names are broker ids without what all of them end in.
+type Names struct {
+	Suffix string // "" if they have none in common
+}
+
+// NamesOf are the names of the brokers of a snapshot.
+func NamesOf(snap *balance.Snapshot) Names { return namesOf(snap.BrokerIDs()) }
+
+func namesOf(ids []string) Names {
+	if len(ids) < 2 {
+		return Names{}
+	}
+	suffix := ids[0]
+	ip := false
+	for _, id := range ids {
+		for !strings.HasSuffix(id, suffix) {
+			suffix = suffix[1:]
+		}
+		host, _, _ := net.SplitHostPort(id)
+		ip = ip || net.ParseIP(host) != nil
+	}
+	begin := ".:"
+	if ip {
+		begin = ":"
+	}
+	if i := strings.IndexAny(suffix, begin); i >= 0 && !strings.Contains(suffix[i:], "]") {
+		return Names{Suffix: suffix[i:]}
+	}
+	return Names{}
+}
+
+// Broker is the id of the broker that somebody typed as tables show it, or as the beginning of its host. What is no
+// broker stays as it is: whoever needs one says what is wrong with it.
+func Broker(what, typed string, ids []string) (string, error) {
+	var found []string
+	n := namesOf(ids)
+	for _, id := range ids {
+		switch {
+		case id == typed, n.Short(id) == typed:
+			return id, nil
+		case strings.HasPrefix(id, typed+"."), strings.HasPrefix(id, typed+":"):
+			found = append(found, id)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return typed, nil
+	case 1:
+		return found[0], nil
+	}
+	return "", fmt.Errorf("%s is %q: it must name one broker, and may be %s", what, typed, strings.Join(found, " or "))
+}
+
+// Short are brokers as people call them, without the domain that all of them share.
+func Short(ids []string) []string {
+	n, out := namesOf(ids), make([]string, len(ids))
+	if !strings.HasPrefix(n.Suffix, ".") {
+		return ids
+	}
+	for i := range ids {
+		out[i] = n.Short(ids[i])
+	}
+	return out
+}
+
+// Short is the name of a broker.
+func (n Names) Short(id string) string { return strings.TrimSuffix(id, n.Suffix) }
+
+// In is a text without the domain that all brokers share. A port alone stays: a text may be about it.
+func (n Names) In(text string) string {
+	if !strings.HasPrefix(n.Suffix, ".") {
+		return text
+	}
+	return strings.ReplaceAll(text, n.Suffix, "")
+}
+
+// Natural compares names as people count: -2 before -10.
+func Natural(a, b string) int {
+	for a != "" && b != "" {
+		na, nb := digits(a), digits(b)
+		if na == 0 || nb == 0 {
+			if a[0] != b[0] {
+				return cmp.Compare(a[0], b[0])
+			}
+			a, b = a[1:], b[1:]
+			continue
+		}
+		x, y := strings.TrimLeft(a[:na], "0"), strings.TrimLeft(b[:nb], "0")
+		if c := cmp.Or(cmp.Compare(len(x), len(y)), cmp.Compare(x, y)); c != 0 {
+			return c
+		}
+		a, b = a[na:], b[nb:]
+	}
+	return cmp.Compare(len(a), len(b))
+}
+
+func digits(s string) int { return len(s) - len(strings.TrimLeft(s, "0123456789")) }
+
+// Line writes a text behind a label, in lines of Width.
+func Line(w io.Writer, label, text string) {
+	const indent = 9
+	if p, ok := w.(*Paper); ok {
+		text = p.names.In(text)
+	}
+	line := fmt.Sprintf("%-*s", indent, label)
+	empty := true
+	for word := range strings.FieldsSeq(strings.ReplaceAll(text, " %", "\x00%")) { // a figure keeps its sign
+		word = strings.ReplaceAll(word, "\x00", " ")
+		if !empty && len(line)+1+len(word) > Width {
+			fmt.Fprintln(w, strings.TrimRight(line, " "))
+			line, empty = strings.Repeat(" ", indent), true
+		}
+		if !empty {
+			line += " "
+		}
+		line, empty = line+word, false
+	}
+	fmt.Fprintln(w, strings.TrimRight(line, " "))
+}
+
+// Pair is what moves from one broker to another.
+type Pair struct {
+	From, To   string // broker ids; no To: the cluster chooses
+	Action     plan.Action
+	Bundles    int
+	Topics     int64
+	Throughput float64 // bytes/s
+}
+
+// Pairs are decisions by pair of brokers and action, those with most traffic first.
+func Pairs(decisions []plan.Decision) (out []Pair) {
+	for i := range decisions {
+		d := &decisions[i]
+		at := slices.IndexFunc(out, func(p Pair) bool {
+			return p.From == d.Source && p.To == d.Destination &&
+				p.Action == d.Action
+		})
+		if at < 0 {
+			at = len(out)
+			out = append(out, Pair{From: d.Source, To: d.Destination, Action: d.Action})
+		}
+		p := &out[at]
+		p.Bundles++
+		p.Topics += d.Topics
+		p.Throughput += d.Throughput
+	}
+	slices.SortStableFunc(out, func(a, b Pair) int {
+		return cmp.Or(cmp.Compare(b.Throughput, a.Throughput), Natural(a.From, b.From), Natural(a.To, b.To))
+	})
+	return out
+}
+
+// Total is what moves in all.
+func Total(decisions []plan.Decision) string {
+	var p Pair
+	for i := range decisions {
+		p.Topics += decisions[i].Topics
+		p.Throughput += decisions[i].Throughput
+	}
+	return fmt.Sprintf("%s, %s", units.Count(int(p.Topics), "topic"), units.Rate(p.Throughput))
+}
+
+// Moves writes what moves, a line for each pair of brokers, most lines at most.
+func Moves(w io.Writer, n Names, decisions []plan.Decision, most int) {
+	pairs := Pairs(decisions)
+	for i, p := range pairs {
+		if i == most-1 && len(pairs) > most {
+			rest := 0
+			for _, p := range pairs[i:] {
+				rest += p.Bundles
+			}
+			fmt.Fprintf(w, "  and %s between %s\n", units.Count(rest, "bundle"), units.Count(len(pairs)-i, "other pair"))
+			return
+		}
+		what := fmt.Sprintf("%s (%s, %s)", units.Count(p.Bundles, "bundle"), units.Count(int(p.Topics), "topic"),
+			units.Rate(p.Throughput))
+		switch {
+		case p.Action == plan.Split:
+			fmt.Fprintf(w, "  %s: split %s\n", n.Short(p.From), what)
+		case p.To == "":
+			fmt.Fprintf(w, "  %s -> where the cluster places them: %s\n", n.Short(p.From), what)
+		case p.From == "":
+			fmt.Fprintf(w, "  to %s: %s\n", n.Short(p.To), what)
+		default:
+			fmt.Fprintf(w, "  %s -> %s: %s\n", n.Short(p.From), n.Short(p.To), what)
+		}
+	}
+}
+
+// row is a broker, or several that are much alike.
+type row struct {
+	name       string
+	now, then  float64
+	gives, has int
+	unknown    bool
+}
+
+// Brokers writes how full each broker is and would be after the decisions, most lines at most: those that give and
+// those that take most, and the others together.
+func Brokers(w io.Writer, n Names, snap *balance.Snapshot, decisions []plan.Decision, most int) {
+	r := room.Of(snap).Move(decisions)
+	rows := make([]row, len(snap.Brokers))
+	for i := range snap.Brokers {
+		rows[i] = row{name: n.Short(snap.Brokers[i].ID), unknown: snap.Brokers[i].Load == nil}
+		rows[i].now, rows[i].then = r.Usage(i)
+	}
+	for i := range decisions {
+		if decisions[i].Action == plan.Split {
+			continue
+		}
+		if at := snap.BrokerIndex(decisions[i].Source); at >= 0 {
+			rows[at].gives++
+		}
+		if at := snap.BrokerIndex(decisions[i].Destination); at >= 0 {
+			rows[at].has++
+		}
+	}
+	// Unknown ones first, then the largest changes, then the fullest.
+	rank := func(x row) float64 {
+		if x.unknown {
+			return -1e9
+		}
+		return -max(x.now-x.then, x.then-x.now)*100 - x.now
+	}
+	slices.SortStableFunc(rows, func(a, b row) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), Natural(a.name, b.name))
+	})
+	var others []row
+	if len(rows) > most {
+		rows, others = rows[:most-1], rows[most-1:]
+	}
+	slices.SortStableFunc(rows, func(a, b row) int { return Natural(a.name, b.name) })
+	if len(others) > 0 {
+		sum := row{name: units.Count(len(others), "other")}
+		for _, o := range others {
+			sum.now, sum.then = sum.now+o.now/float64(len(others)), sum.then+o.then/float64(len(others))
+			sum.gives, sum.has = sum.gives+o.gives, sum.has+o.has
+		}
+		rows = append(rows, sum)
+	}
+	width := len("BROKER")
+	for _, x := range rows {
+		width = max(width, len(x.name))
+	}
+	after := ""
+	if len(decisions) > 0 {
+		after = "AFTER"
+	}
+	line(w, "%-*s  %-23s%s", width, "BROKER", "NOW", after)
+	for _, x := range rows {
+		switch {
+		case x.unknown:
+			line(w, "%-*s  its load is not known", width, x.name)
+		case after == "":
+			line(w, "%-*s  %s", width, x.name, bar(x.now))
+		default:
+			line(w, "%-*s  %s  %s  %s", width, x.name, bar(x.now), bar(x.then), x.moves())
+		}
+	}
+}
+
+func line(w io.Writer, format string, args ...any) {
+	fmt.Fprintln(w, strings.TrimRight(fmt.Sprintf(format, args...), " "))
+}
+
+func (x row) moves() string {
+	var parts []string
+	if x.gives > 0 {
+		parts = append(parts, "gives "+units.Count(x.gives, "bundle"))
+	}
+	if x.has > 0 {
+		parts = append(parts, "takes "+units.Count(x.has, "bundle"))
+	}
+	return strings.Join(parts, ", ")
+}
+
+// bar is a usage as figure and bar, 21 columns wide.
+func bar(usage float64) string {
+	return fmt.Sprintf("%5s %-15s", units.Percent(usage), strings.Repeat("#", min(int(usage*15+0.5), 15)))
+}
