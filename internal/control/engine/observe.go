@@ -21,7 +21,11 @@ func (e *Engine) observe(p *planning, look *cluster.Look) {
 		return
 	}
 	if b := look.Balanced; b != nil {
-		seen := e.o.Explain.Explain(b.Before, e.remembered(), b.Moves)
+		moves := make([]extensible.Move, len(b.Moves))
+		for i, m := range b.Moves {
+			moves[i] = extensible.Move(m)
+		}
+		seen := e.o.Explain.Explain(b.Before, e.remembered(), moves)
 		e.agreement.Add(seen, p.At)
 		p.Observed = &seen
 		for _, m := range seen.Moves {

@@ -3,20 +3,15 @@ package guard
 import (
 	"fmt"
 	"maps"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
-// Harm is what clients see of the brokers, as the brokers' metrics tell it.
-type Harm struct {
-	At      int64     `json:"at"` // Unix ms of the reading
-	Brokers []Clients `json:"brokers"`
-}
+// Harm is the client impact that brokers report in their metrics.
+type Harm = cluster.Harm
 
-// Clients is what the clients of one broker see.
-type Clients struct {
-	Broker     string  `json:"broker,omitempty"`
-	Latency    float64 `json:"latency"`    // 99th percentile of publish latency, ms; below 0 = not known
-	Reconnects float64 `json:"reconnects"` // connections opened per second; below 0 = not known
-}
+// Clients is the client impact on one broker.
+type Clients = cluster.Clients
 
 const (
 	harmWindow = 5 * 60_000 // ms after a move during which it may be what hurts
@@ -57,7 +52,7 @@ func (st *State) suffer(h *Harm, lim Limits) {
 		}
 		u, known := usual[c.Broker]
 		if st.suspect(c.Broker, h.At) {
-			if w := c.hurt(u, lim); w != "" && why == "" && st.lastMove(c.Broker) > st.Pace.At {
+			if w := clientImpact(c, u, lim); w != "" && why == "" && st.lastMove(c.Broker) > st.Pace.At {
 				why = w
 			}
 			continue
@@ -73,8 +68,8 @@ func (st *State) suffer(h *Harm, lim Limits) {
 	}
 }
 
-// hurt says how clients are hurt, "" if they are not.
-func (c Clients) hurt(usual Clients, lim Limits) string {
+// clientImpact describes how a reading exceeds the limits, "" if it does not.
+func clientImpact(c, usual Clients, lim Limits) string {
 	if limit := max(lim.MaxLatency, harmFactor*usual.Latency); lim.MaxLatency > 0 && measured(c.Latency) &&
 		c.Latency > limit {
 		return fmt.Sprintf("publish latency of %s rose to %.0f ms, more than %.0f", c.Broker, c.Latency, limit)

@@ -6,8 +6,6 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/extensible"
-	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -16,14 +14,39 @@ type Look struct {
 	Snapshot *balance.Snapshot
 	Missing  []string      // registered brokers without load data
 	Frozen   []plan.Reason // why nothing may be decided from it; empty = it may be acted on
-	Clients  *guard.Harm   // what the brokers' clients see; nil = that is not known
+	Clients  *Harm         // what the brokers' clients see; nil = that is not known
 	Balanced *Balanced     // what the cluster's own balancer did since the last look; nil = nothing, or nobody watches it
+
+	// Blind lists the load data that is unreadable or contradictory. While it is not empty, the cluster must not be
+	// reported as balanced. See BlindBrokers and CannotBalance for its extent.
+	Blind []plan.Reason
 }
 
 // Balanced is one cycle of the cluster's own balancer.
 type Balanced struct {
 	Before *balance.Snapshot // the cluster as it was before the first move
-	Moves  []extensible.Move
+	Moves  []Move
+}
+
+// Move is an observed transfer of a bundle. It converts to extensible.Move.
+type Move struct {
+	Bundle      string `json:"bundle"`
+	Source      string `json:"source"`
+	Destination string `json:"destination,omitempty"` // "" = released without a destination
+	At          int64  `json:"at"`                    // Unix ms
+}
+
+// Harm is the client impact that brokers report in their metrics.
+type Harm struct {
+	At      int64     `json:"at"` // Unix ms of the reading
+	Brokers []Clients `json:"brokers"`
+}
+
+// Clients is the client impact on one broker.
+type Clients struct {
+	Broker     string  `json:"broker,omitempty"`
+	Latency    float64 `json:"latency"`    // 99th percentile of publish latency, ms; below 0 = unknown
+	Reconnects float64 `json:"reconnects"` // connections opened per second; below 0 = unknown
 }
 
 // Viewer looks at a cluster. Package source has one for each kind of cluster.

@@ -17,13 +17,13 @@ const cycleGap = 15 * time.Second
 // first move of each of its cycles. A nil one sees nothing.
 type balancer struct {
 	mu     sync.Mutex
-	open   []extensible.Move // moves of the cycle that is going on
+	open   []cluster.Move    // moves of the cycle that is going on
 	last   time.Time         // when the newest of them was seen, by our clock
 	before *balance.Snapshot // the snapshot before the first of them; nil when none was made yet
 }
 
 // see takes in a move that was made at a time; before gives the snapshot from before it.
-func (b *balancer) see(move extensible.Move, at time.Time, before func() *balance.Snapshot) {
+func (b *balancer) see(move cluster.Move, at time.Time, before func() *balance.Snapshot) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if len(b.open) == 0 {
@@ -58,7 +58,7 @@ func (v *Published) watch() {
 			return
 		}
 		if move, ok := extensible.MoveOf(e.Bundle, &e.After.Data); ok {
-			v.balancer.see(move, e.At, func() *balance.Snapshot { return v.Before(e) })
+			v.balancer.see(cluster.Move(move), e.At, func() *balance.Snapshot { return v.Before(e) })
 		}
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
@@ -40,7 +39,7 @@ func (l *lookMoves) look(snap *balance.Snapshot) *cluster.Balanced {
 
 // next is what has moved since the snapshot before, and the snapshot from before the first of these moves. A bundle
 // whose broker left the registry was not moved by the balancer, nor was one that nobody had served.
-func (l *lookMoves) next(snap *balance.Snapshot) (moves []extensible.Move, before *balance.Snapshot) {
+func (l *lookMoves) next(snap *balance.Snapshot) (moves []cluster.Move, before *balance.Snapshot) {
 	for len(l.snapshots) > 1 && l.snapshots[1].Now <= snap.Now-l.lag.Milliseconds() {
 		l.snapshots = l.snapshots[1:]
 	}
@@ -61,7 +60,7 @@ func (l *lookMoves) next(snap *balance.Snapshot) (moves []extensible.Move, befor
 			if before == nil || from.Now < before.Now {
 				before = from
 			}
-			moves = append(moves, extensible.Move{Bundle: b.Name, Source: was, Destination: b.Owner, At: snap.Now})
+			moves = append(moves, cluster.Move{Bundle: b.Name, Source: was, Destination: b.Owner, At: snap.Now})
 		}
 		owners[b.Name] = b.Owner
 	}

@@ -1,0 +1,34 @@
+package cluster
+
+import "github.com/ballast-lb/ballast/balance/plan"
+
+// Reasons in Look.Blind.
+var (
+	// BlindBroker means that the load data of one broker is unreadable or contradictory. The others can be balanced.
+	BlindBroker = plan.Code{ID: "BLIND_BROKER", Template: "the load of {broker} is unknown: {why}"}
+	// BlindCluster means that too little load data is usable to balance the cluster. It comes first in Look.Blind.
+	BlindCluster = plan.Code{ID: "BLIND_CLUSTER", Template: "cannot balance the cluster: {why}"}
+)
+
+// CannotBalance returns why the cluster cannot be balanced for lack of load data, or the zero reason if it can.
+func (l *Look) CannotBalance() plan.Reason {
+	for _, why := range l.Blind {
+		if why.Code == BlindCluster.ID {
+			return why
+		}
+	}
+	return plan.Reason{}
+}
+
+// BlindBrokers returns the ids of the brokers whose load is in doubt.
+func (l *Look) BlindBrokers() []string {
+	var ids []string
+	for _, why := range l.Blind {
+		for _, n := range why.Numbers {
+			if n.Name == "broker" {
+				ids = append(ids, n.Text)
+			}
+		}
+	}
+	return ids
+}
