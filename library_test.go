@@ -34,7 +34,7 @@ func TestExample(t *testing.T) {
 
 // TestDocumentedExample: the page for users of the library has the example's lines.
 func TestDocumentedExample(t *testing.T) {
-	page, err := os.ReadFile("docs/architecture.md")
+	page, err := os.ReadFile("docs/library.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -45,6 +45,6 @@ func TestDocumentedExample(t *testing.T) {
 	_, rest, _ := strings.Cut(string(page), "```go\n")
 	lines, _, found := strings.Cut(rest, "```\n")
 	if !found || !strings.Contains(strings.ReplaceAll(string(example), "\n\t", "\n"), lines) {
-		t.Errorf("docs/architecture.md does not quote example_test.go:\n%s", lines)
+		t.Errorf("docs/library.md does not quote example_test.go:\n%s", lines)
 	}
 }

@@ -25,7 +25,7 @@ var reported = []string{
 // TestCases: the page has every case once, each with tests, or why there are none; and
 // every test and file that it names exists.
 func TestCases(t *testing.T) {
-	text := read(t, "internals/cases.md")
+	text := read(t, "testdata/cases.md")
 	all := append(rows(text, "| case |"), rows(text, "| PIP |")...)
 	var got []string
 	anchor := regexp.MustCompile(`^<a id="([a-z0-9-]+)"></a>(\w+)$`)

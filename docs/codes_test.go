@@ -1,20 +1,24 @@
 package docs
 
 import (
+	"fmt"
 	"go/ast"
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 )
 
-// TestCodesMeanOneThing: whoever alerts on a reason code must know what it says, so
-// each code has one sentence in all packages.
-func TestCodesMeanOneThing(t *testing.T) {
-	type declared struct{ sentence, at string }
+type declared struct{ sentence, at string }
+
+// reasonCodes collects the reason codes in the source. A code with two different messages fails the test.
+func reasonCodes(t *testing.T) map[string]declared {
+	t.Helper()
 	codes := make(map[string]declared)
 	for _, path := range goFiles(t) {
 		files := token.NewFileSet()
@@ -40,6 +44,25 @@ func TestCodesMeanOneThing(t *testing.T) {
 		if _, found := codes[id]; !found {
 			t.Errorf("%s was not found among %d codes", id, len(codes))
 		}
+	}
+	return codes
+}
+
+// TestReasonCodeReference checks the generated page against the source.
+func TestReasonCodeReference(t *testing.T) {
+	const page = "reference/reason-codes.md"
+	var want strings.Builder
+	want.WriteString("# Reason codes\n\nCodes are stable; messages can change. Names in braces are the `numbers` of " +
+		"a reason in JSON output.\n`make docs` generates this page.\n\n| Code | Message |\n|---|---|\n")
+	codes, escape := reasonCodes(t), strings.NewReplacer("|", `\|`, "<", `\<`)
+	for _, id := range slices.Sorted(maps.Keys(codes)) {
+		fmt.Fprintf(&want, "| `%s` | %s |\n", id, escape.Replace(codes[id].sentence))
+	}
+	if rewriting() {
+		write(t, page, want.String())
+	}
+	if read(t, page) != want.String() {
+		t.Errorf("%s is out of date: run make docs", page)
 	}
 }
 

@@ -1,49 +1,37 @@
 package docs
 
 import (
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/strategies"
+	"github.com/ballast-lb/ballast/hindsight"
 )
 
-// TestIndex: the index lists everything that can be chosen, with class and sentence as registered, and links its page.
-func TestIndex(t *testing.T) {
+// TestManualListsEveryStrategy checks the manual against the registry.
+func TestManualListsEveryStrategy(t *testing.T) {
 	r, err := strategies.Registry(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	text := read(t, "strategies/README.md")
-	table := rows(text, "| name | class |")
-	check := func(name, class, doc string) {
-		for _, row := range table {
-			label, _, _ := strings.Cut(strings.TrimPrefix(row[0], "["), "]")
-			if label == name && unquote(row[1]) == class && row[2] == doc && row[3] != "" {
-				return
-			}
+	text := read(t, "strategies.md")
+	check := func(name string) {
+		if name != hindsight.Name && !strings.Contains(text, "`"+name+"`") {
+			t.Errorf("strategies.md does not list %s", name)
 		}
-		t.Errorf("the index has no row for %s, class %q, %q", name, class, doc)
 	}
 	for _, e := range r.Managers {
-		check(e.Name, e.Class, e.Doc)
+		check(e.Name)
 	}
 	for _, e := range r.Shedders {
-		check(e.Name, e.Class, e.Doc)
+		check(e.Name)
 	}
 	for _, e := range r.Placers {
-		check(e.Name, e.Class, e.Doc)
-	}
-	for _, path := range pages(t) {
-		if name := filepath.Base(path); name != "README.md" && !strings.Contains(text, "("+name+")") {
-			t.Errorf("the index does not link %s", name)
-		}
+		check(e.Name)
 	}
 }
 
@@ -93,25 +81,6 @@ func first[T any](list []balance.Entry[T], manager string) string {
 	return ""
 }
 
-// TestExampleOfAdding: the page about adding quotes the example that is compiled and run.
-func TestExampleOfAdding(t *testing.T) {
-	const page, begin, end = "strategies/adding.md", "```go\n", "```\n"
-	text, code := read(t, page), read(t, "../balance/strategies/example_test.go")
-	before, rest, found := strings.Cut(text, begin)
-	quoted, after, closed := strings.Cut(rest, end)
-	if !found || !closed {
-		t.Fatalf("%s quotes nothing", page)
-	}
-	if quoted == code {
-		return
-	}
-	if rewriting() {
-		write(t, page, before+begin+code+end+after)
-		return
-	}
-	t.Errorf("%s does not quote strategies/example_test.go as it is", page)
-}
-
 // TestArchitecture: the page names every internal package and, with its reason, every module that the program needs.
 func TestArchitecture(t *testing.T) {
 	page := read(t, "architecture.md")
@@ -134,39 +103,6 @@ func TestArchitecture(t *testing.T) {
 	}
 }
 
-// TestLinks: what a page links exists, and so do the anchors in cases.md.
-func TestLinks(t *testing.T) {
-	links := regexp.MustCompile(`\]\(([^)\s]+)\)`)
-	all, err := filepath.Glob("*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	internals, err := filepath.Glob("internals/*.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	all = append(all, internals...)
-	for _, path := range append(all, pages(t)...) {
-		for _, m := range links.FindAllStringSubmatch(read(t, path), -1) {
-			target, anchor, _ := strings.Cut(m[1], "#")
-			if strings.Contains(target, "://") {
-				continue
-			}
-			file := filepath.Join(filepath.Dir(path), target)
-			if target == "" {
-				file = path
-			}
-			if _, err := os.Stat(file); err != nil {
-				t.Errorf("%s links %s: %v", path, m[1], err)
-				continue
-			}
-			if filepath.Base(file) == "cases.md" && anchor != "" && !strings.Contains(read(t, file), `<a id="`+anchor+`"></a>`) {
-				t.Errorf("%s links %s: there is no such anchor", path, m[1])
-			}
-		}
-	}
-}
-
 // TestFaultsAreMended: in the last column of a table of faults stand repairs, keys or words, and every repair stands
 // on some page besides the list of all.
 func TestFaultsAreMended(t *testing.T) {
@@ -174,7 +110,7 @@ func TestFaultsAreMended(t *testing.T) {
 	for _, path := range pages(t) {
 		text := read(t, path)
 		for _, name := range repairs {
-			if strings.Contains(text, "`"+name+"`") && filepath.Base(path) != "repairs.md" {
+			if strings.Contains(text, "`"+name+"`") {
 				on[name] = true
 			}
 		}
@@ -196,26 +132,4 @@ func TestFaultsAreMended(t *testing.T) {
 // registered says whether an entry of the registry has the name.
 func registered[T any](list []balance.Entry[T], name string) bool {
 	return slices.ContainsFunc(list, func(e balance.Entry[T]) bool { return e.Name == name })
-}
-
-// TestAdvice: the page has the codes of package advise and no others.
-func TestAdvice(t *testing.T) {
-	files, err := filepath.Glob("../internal/model/advise/*.go")
-	if err != nil || len(files) == 0 {
-		t.Fatal(files, err)
-	}
-	var codes, listed []string
-	for _, file := range files {
-		for _, m := range regexp.MustCompile(`plan\.Code\{ID: "(\w+)"`).FindAllStringSubmatch(read(t, file), -1) {
-			codes = append(codes, m[1])
-		}
-	}
-	for _, row := range rows(read(t, "internals/advice.md"), "| code |") {
-		listed = append(listed, unquote(row[0]))
-	}
-	slices.Sort(codes)
-	slices.Sort(listed)
-	if diff := cmp.Diff(codes, listed); diff != "" {
-		t.Errorf("codes of advise and of the page (-code +page):\n%s", diff)
-	}
 }

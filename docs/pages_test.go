@@ -70,7 +70,7 @@ const fence = "```datadriven\n"
 // pages are the pages of the strategies.
 func pages(t *testing.T) []string {
 	t.Helper()
-	paths, err := filepath.Glob("strategies/*.md")
+	paths, err := filepath.Glob("testdata/strategies/*.md")
 	if err != nil || len(paths) < 10 {
 		t.Fatalf("pages of the strategies: %v, %v", paths, err)
 	}

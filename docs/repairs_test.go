@@ -19,7 +19,7 @@ import (
 // TestRepairs: the table of repairs is made of the comments of the options, and
 // has all that can be named and nothing else.
 func TestRepairs(t *testing.T) {
-	const page, header = "strategies/repairs.md", "| name | manager | what it does | fault |\n|---|---|---|---|\n"
+	const page, header = "reference/repairs.md", "| name | manager | what it does | fault |\n|---|---|---|---|\n"
 	var table strings.Builder
 	var names []string
 	r, err := strategies.Registry(nil)

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	page  = "../docs/strategies/simple.md"
+	page  = "../docs/testdata/strategies/simple.md"
 	fence = "```dialogue\n"
 )
 

@@ -52,7 +52,7 @@ Pulsar once misspelt two keys. The effective weight of inbound bandwidth is ` + 
 `
 )
 
-// Reference is the Markdown reference of all settings, docs/configuration.md.
+// Reference is the Markdown reference of all settings, docs/reference/settings.md.
 func Reference() string {
 	var b strings.Builder
 	b.WriteString(referenceHead)

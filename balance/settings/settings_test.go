@@ -12,10 +12,10 @@ import (
 	"pgregory.net/rapid"
 )
 
-var rewrite = flag.Bool("rewrite-docs", false, "write docs/configuration.md anew")
+var rewrite = flag.Bool("rewrite-docs", false, "write docs/reference/settings.md anew")
 
 func TestReferenceIsTheDocument(t *testing.T) {
-	const path = "../../docs/configuration.md"
+	const path = "../../docs/reference/settings.md"
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(Reference()), 0o644); err != nil {
 			t.Fatal(err)
