@@ -90,6 +90,13 @@ type Ballast struct {
 	BallastBandwidthOutWeight    float64       `key:"ballastBandwidthOutWeight" type:"double" default:"1.0" range:"0.." group:"Load" doc:"derived load: weight of outbound bandwidth usage"`
 	BallastCapacityOverridesFile string        `key:"ballastCapacityOverridesFile" type:"string" default:"" group:"Load" doc:"file with limits per broker that count instead of the reported ones"`
 
+	// Kubernetes.
+
+	BallastKubeStatefulSets []string `key:"ballastKubeStatefulSets" type:"list" default:"" group:"Kubernetes" doc:"the brokers' StatefulSets, as name or namespace/name; the expected broker count follows their replicas; empty = Kubernetes is not watched"`
+	BallastKubeAutoDrain    bool     `key:"ballastKubeAutoDrain" type:"boolean" default:"false" group:"Kubernetes" doc:"govern: drain a broker whenever Kubernetes terminates its pod; requires ballastKubeStatefulSets"`
+	BallastKubeconfig       string   `key:"ballastKubeconfig" type:"string" default:"" group:"Kubernetes" doc:"kubeconfig file; empty = the pod's service account, or kubectl's files if ballastKubeContext is set"`
+	BallastKubeContext      string   `key:"ballastKubeContext" type:"string" default:"" group:"Kubernetes" doc:"kubeconfig context; empty = the current context of ballastKubeconfig"`
+
 	// Alarms.
 
 	BallastWebhookURL string `key:"ballastWebhookUrl" type:"string" default:"" secret:"true" group:"Pages, metrics and log" doc:"address that is told, in Slack's form, when something needs a person; empty = none"`
