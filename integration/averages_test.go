@@ -10,15 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/pulsar/source"
-	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
-
 	config "github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/integration/harness"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
-	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -49,7 +48,7 @@ type average struct {
 	Samples int32
 }
 
-func ratesOf(r *loadtable.Rates) [4]float64 {
+func ratesOf(r *loadreport.Rates) [4]float64 {
 	return [4]float64{float64(r.MsgRateIn), float64(r.MsgRateOut), float64(r.MsgThroughputIn), float64(r.MsgThroughputOut)}
 }
 

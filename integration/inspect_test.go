@@ -17,7 +17,7 @@ import (
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
-	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -109,7 +109,7 @@ func (i *inspected) report(t *testing.T) {
 
 // shownBundles is what `ballast bundles -o json` prints.
 type shownBundles struct {
-	Bundles []loadtable.Bundle
+	Bundles []loadreport.Bundle
 	Notes   []string
 }
 
@@ -157,7 +157,7 @@ func (i *inspected) bundles(t *testing.T) {
 		}
 		for _, x := range []struct {
 			name  string
-			shown *loadtable.Average
+			shown *loadreport.Average
 			want  *average
 		}{{"short", b.Short, kept.average(shortSamples)}, {"long", b.Long, kept.average(longSamples)}} {
 			if err := near(ratesOf(&x.shown.Rates), x.want.rates, 1e-9); err != nil || x.shown.Samples != x.want.Samples {
@@ -241,7 +241,7 @@ func during[T any](read func() (T, error), do func()) (all []T, err error) {
 func (i *inspected) brokers(t *testing.T) {
 	var shown struct {
 		Leader  string
-		Brokers []loadtable.Broker
+		Brokers []loadreport.Broker
 		Notes   []string
 	}
 	if code := into(t, i.c, &shown, "brokers"); code != 0 || len(shown.Notes) > 0 {

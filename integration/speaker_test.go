@@ -20,8 +20,8 @@ import (
 	defaults "github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/integration/harness"
 	conn "github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/alerts"
-	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 )
 
 // asSpeaker makes the tests' own binary a process that posts what it reads, a trouble a line, if it is its turn. Its
@@ -45,11 +45,11 @@ func speak() {
 		}}
 	next := make(chan struct{})
 	close(next)
-	err = hook.Run(context.Background(), func() (dashboard.Now, <-chan struct{}) {
+	err = hook.Run(context.Background(), func() (status.Now, <-chan struct{}) {
 		if !lines.Scan() {
 			os.Exit(0)
 		}
-		return dashboard.Now{Mode: "advise", At: time.Now().UnixMilli(), Review: lines.Text(), Verdict: lines.Text()}, next
+		return status.Now{Mode: "advise", At: time.Now().UnixMilli(), Review: lines.Text(), Verdict: lines.Text()}, next
 	})
 	logger.Error("the webhook ended", "error", err)
 	os.Exit(1)

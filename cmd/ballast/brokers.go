@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/loadtable"
 	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics"
@@ -64,9 +65,9 @@ func (a *app) missed(there, lately int) {
 }
 
 type brokersDocument struct {
-	Leader  string             `json:"leader,omitempty"`
-	Brokers []loadtable.Broker `json:"brokers"`
-	Notes   []string           `json:"notes,omitempty"` // what is estimated or missing
+	Leader  string              `json:"leader,omitempty"`
+	Brokers []loadreport.Broker `json:"brokers"`
+	Notes   []string            `json:"notes,omitempty"` // what is estimated or missing
 }
 
 // lookFlags are the flags of commands that look at the brokers' load once.

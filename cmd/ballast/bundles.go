@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/loadtable"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -71,7 +72,7 @@ SLA namespaces are left out, unless --all.`,
 	}
 	cmd.Flags().StringVar(&f.broker, "broker", "", "only bundles that this broker owns, host:port")
 	cmd.Flags().StringVar(&f.namespace, "namespace", "", "only bundles of this namespace, tenant/namespace")
-	cmd.Flags().StringVar(&f.sort, "sort", "throughput", strings.Join(loadtable.SortKeys, ", "))
+	cmd.Flags().StringVar(&f.sort, "sort", "throughput", strings.Join(loadreport.SortKeys, ", "))
 	cmd.Flags().IntVar(&f.limit, "limit", 0, "at most this many; 0 = all (a table has 20 by default)")
 	cmd.Flags().BoolVar(&f.all, "all", false, "the brokers' heartbeat and SLA bundles, too")
 	lookFlags(cmd, &output, &wait)
@@ -79,12 +80,12 @@ SLA namespaces are left out, unless --all.`,
 }
 
 type bundlesDocument struct {
-	Bundles []loadtable.Bundle `json:"bundles"`
-	Notes   []string           `json:"notes,omitempty"` // what is estimated or missing
+	Bundles []loadreport.Bundle `json:"bundles"`
+	Notes   []string            `json:"notes,omitempty"` // what is estimated or missing
 }
 
 func (f *bundleFilter) check() error {
-	if err := loadtable.SortBundles(nil, f.sort); err != nil {
+	if err := loadreport.SortBundles(nil, f.sort); err != nil {
 		return fmt.Errorf("--sort: %w", err)
 	}
 	if tenant, name, ok := strings.Cut(f.namespace, "/"); f.namespace != "" && (!ok || tenant == "" || name == "") {
@@ -118,12 +119,12 @@ func (f *bundleFilter) none() string {
 const shownBundles = 20
 
 // apply chooses what is shown, and says how many there were.
-func (f *bundleFilter) apply(rows []loadtable.Bundle) (shown []loadtable.Bundle, all int, err error) {
-	rows = slices.DeleteFunc(rows, func(b loadtable.Bundle) bool {
+func (f *bundleFilter) apply(rows []loadreport.Bundle) (shown []loadreport.Bundle, all int, err error) {
+	rows = slices.DeleteFunc(rows, func(b loadreport.Bundle) bool {
 		return f.broker != "" && b.Owner != f.broker || f.namespace != "" && b.Namespace != f.namespace ||
 			!f.all && f.namespace == "" && event.IsBrokerBound(b.Name)
 	})
-	if err := loadtable.SortBundles(rows, f.sort); err != nil {
+	if err := loadreport.SortBundles(rows, f.sort); err != nil {
 		return nil, 0, err
 	}
 	all = len(rows)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
-	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
 )
 
 // complete lets the shell complete what the cluster has: brokers, bundles and namespaces, and the fixed choices of
@@ -20,7 +20,7 @@ func (a *app) complete(root *cobra.Command) {
 	kinds := map[string]func(context.Context, *admin.Client) ([]string, error){
 		"BROKER": func(ctx context.Context, c *admin.Client) ([]string, error) {
 			ids, err := c.BrokerIDs(ctx)
-			return terminal.Short(ids), err
+			return brokername.Short(ids), err
 		},
 		"NAMESPACE": func(ctx context.Context, c *admin.Client) ([]string, error) { return c.Namespaces(ctx) },
 		"BUNDLE":    allServed,

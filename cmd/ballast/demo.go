@@ -22,6 +22,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/sim/wire"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -206,7 +207,7 @@ var errDemoOver = fmt.Errorf("the demonstration is over: %w", context.Canceled)
 
 // follow tells what is done, and in the end how even the cluster has become.
 func (d *demo) follow(ctx context.Context, h *dashboard.Hub) error {
-	var first, told dashboard.Now
+	var first, told status.Now
 	var seen <-chan time.Time // ends the look at the uneven cluster
 	for quiet := 0; ; {
 		now, changed := h.Latest()
@@ -255,11 +256,11 @@ func (d *demo) follow(ctx context.Context, h *dashboard.Hub) error {
 }
 
 // summary says how even the cluster was and is.
-func (d *demo) summary(before, after *dashboard.Now) {
+func (d *demo) summary(before, after *status.Now) {
 	fmt.Fprintf(d.out, "\n%-16s %-34s after\n", "", "before")
 	for _, was := range before.Brokers {
 		is := was
-		if at := slices.IndexFunc(after.Brokers, func(b dashboard.Broker) bool { return b.Name == was.Name }); at >= 0 {
+		if at := slices.IndexFunc(after.Brokers, func(b status.Broker) bool { return b.Name == was.Name }); at >= 0 {
 			is = after.Brokers[at]
 		}
 		fmt.Fprintf(d.out, "%-16s %s %s\n", was.Name, bar(was.Load), strings.TrimRight(bar(is.Load), " "))

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
-	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -49,7 +49,7 @@ func TestBrokersAndBundles(t *testing.T) {
 		*b.Topics != report.NumTopics || b.Short != nil || len(brokers.Notes) == 0 {
 		t.Errorf("%s", stdout)
 	}
-	list := func(args ...string) []loadtable.Bundle {
+	list := func(args ...string) []loadreport.Bundle {
 		t.Helper()
 		var doc bundlesDocument
 		stdout, stderr, code := ballast(t, nil,
@@ -65,7 +65,7 @@ func TestBrokersAndBundles(t *testing.T) {
 	}
 	one := all[0].Namespace
 	if got := list("--namespace", one); len(got) == 0 || slices.ContainsFunc(got,
-		func(b loadtable.Bundle) bool { return b.Namespace != one }) {
+		func(b loadreport.Bundle) bool { return b.Namespace != one }) {
 		t.Errorf("of a namespace: %+v", got)
 	}
 	stdout, stderr, code = ballast(t, nil, "bundles", "--namespace", "nope/nope", "--admin-service-url", url)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
-	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
 )
 
 // Where brokers are named: arguments of these commands, and these flags of any command but migrate.
@@ -42,7 +42,7 @@ func (a *app) wholeNames(cmd *cobra.Command, args []string) error {
 				})
 			}
 			var err error
-			if names[i], err = terminal.Broker(what, typed, ids); err != nil {
+			if names[i], err = brokername.Resolve(what, typed, ids); err != nil {
 				return err
 			}
 		}

@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/ballast-lb/ballast/internal/ui/dashboard"
+	"github.com/ballast-lb/ballast/internal/status"
 )
 
 // addProbes answers Kubernetes: /healthz while the process serves, /readyz unless nothing can be decided, with the
 // reason.
-func addProbes(mux *http.ServeMux, latest func() (dashboard.Now, <-chan struct{})) {
+func addProbes(mux *http.ServeMux, latest func() (status.Now, <-chan struct{})) {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
 		now, _ := latest()
@@ -23,7 +23,7 @@ func addProbes(mux *http.ServeMux, latest func() (dashboard.Now, <-chan struct{}
 
 // unready says why a process is not ready; "" = it is. One that may govern and has no figures yet can follow the
 // leader.
-func unready(now *dashboard.Now) string {
+func unready(now *status.Now) string {
 	if now.State == "frozen" || now.State == "waiting" && now.Mode != "govern" {
 		return now.Verdict
 	}

@@ -6,13 +6,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ballast-lb/ballast/internal/ui/dashboard"
+	"github.com/ballast-lb/ballast/internal/status"
 )
 
 func TestProbes(t *testing.T) {
-	var now dashboard.Now
+	var now status.Now
 	mux := http.NewServeMux()
-	addProbes(mux, func() (dashboard.Now, <-chan struct{}) { return now, nil })
+	addProbes(mux, func() (status.Now, <-chan struct{}) { return now, nil })
 	for _, step := range []struct {
 		path, mode, state string
 		code              int
@@ -25,7 +25,7 @@ func TestProbes(t *testing.T) {
 		{"/readyz", "govern", "frozen", 503, "Because."},
 		{"/readyz", "govern", "uneven", 200, "ok"},
 	} {
-		now = dashboard.Now{Mode: step.mode, State: step.state, Verdict: "Because."}
+		now = status.Now{Mode: step.mode, State: step.state, Verdict: "Because."}
 		answer := httptest.NewRecorder()
 		mux.ServeHTTP(answer, httptest.NewRequest(http.MethodGet, step.path, nil))
 		if got := strings.TrimSpace(answer.Body.String()); answer.Code != step.code || got != step.says {

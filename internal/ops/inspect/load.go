@@ -18,7 +18,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
-	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
 	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -144,7 +144,7 @@ func pick(brokers []balance.Broker, id string) ([]balance.Broker, error) {
 // NotRegistered names what was typed and some of the brokers that there are.
 func NotRegistered(what, typed string, ids []string) error {
 	const most = 6
-	ids = terminal.Short(ids)
+	ids = brokername.Short(ids)
 	rest := ""
 	if len(ids) > most {
 		ids, rest = ids[:most], " and "+units.Count(len(ids)-most, "other")

@@ -8,7 +8,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
-	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
 )
 
 // Report is the load report of a broker, as it answers it or rebuilt.
@@ -35,7 +35,7 @@ func rebuild(ctx context.Context, c *connect.Cluster, p *Load, b *BrokerLoad) (j
 	if err != nil {
 		return nil, err
 	}
-	src := loadtable.Sources{Broker: b.ID, Version: b.Version, Class: b.Configured, Config: config, Now: p.at.UnixMilli(),
+	src := loadreport.Sources{Broker: b.ID, Version: b.Version, Class: b.Configured, Config: config, Now: p.at.UnixMilli(),
 		Stats: b.stats, Top: b.top}
 	if b.statsRead {
 		src.StatsFrom = statsSource
@@ -48,5 +48,5 @@ func rebuild(ctx context.Context, c *connect.Cluster, p *Load, b *BrokerLoad) (j
 			src.Owned = append(src.Owned, name)
 		}
 	}
-	return loadtable.Rebuild(src), nil
+	return loadreport.Rebuild(src), nil
 }

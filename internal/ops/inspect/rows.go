@@ -8,7 +8,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
-	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -79,9 +79,9 @@ func readKept[T any, P interface {
 
 // BrokerRows are the brokers. What one carries is what the bundles do that it has now: its own statistics are of before
 // the last moves for up to a minute.
-func (p *Load) BrokerRows(h History) []loadtable.Broker {
-	out := make([]loadtable.Broker, 0, len(p.Brokers))
-	carried := map[string]*loadtable.Rates{}
+func (p *Load) BrokerRows(h History) []loadreport.Broker {
+	out := make([]loadreport.Broker, 0, len(p.Brokers))
+	carried := map[string]*loadreport.Rates{}
 	for _, r := range p.BundleRows(History{}) {
 		if r.Now != nil {
 			carried[r.Owner] = r.Now.Plus(carried[r.Owner])
@@ -91,12 +91,12 @@ func (p *Load) BrokerRows(h History) []loadtable.Broker {
 		b := &p.Brokers[i]
 		row := b.row(p.at.UnixMilli())
 		if b.statsRead {
-			row.Now = new(loadtable.Rates).Plus(carried[b.ID])
+			row.Now = new(loadreport.Rates).Plus(carried[b.ID])
 		}
 		row.Leads = b.ID == p.Leader
 		_, row.Drained = h.Orders.Drains[b.ID]
 		if avg, ok := h.Brokers[b.ID]; ok {
-			row.Short, row.Long = loadtable.AveragesOf(&avg)
+			row.Short, row.Long = loadreport.AveragesOf(&avg)
 		}
 		out = append(out, row)
 	}
@@ -104,8 +104,8 @@ func (p *Load) BrokerRows(h History) []loadtable.Broker {
 }
 
 // row is a broker with what its report or its load data say.
-func (b *BrokerLoad) row(now int64) loadtable.Broker {
-	row := loadtable.Broker{ID: b.ID, Version: b.Version, Manager: b.Runs().String(), Error: b.Error}
+func (b *BrokerLoad) row(now int64) loadreport.Broker {
+	row := loadreport.Broker{ID: b.ID, Version: b.Version, Manager: b.Runs().String(), Error: b.Error}
 	if b.statsRead {
 		var topics, producers, consumers int64
 		for i := range b.stats {
@@ -119,17 +119,17 @@ func (b *BrokerLoad) row(now int64) loadtable.Broker {
 	switch {
 	case b.Local != nil:
 		d := b.Local
-		row.Usage, row.Age = loadtable.UsageOf(d.CPU, d.Memory, d.DirectMemory, d.BandwidthIn, d.BandwidthOut),
+		row.Usage, row.Age = loadreport.UsageOf(d.CPU, d.Memory, d.DirectMemory, d.BandwidthIn, d.BandwidthOut),
 			since(now, d.LastUpdate)
 	case b.Simple != nil:
 		if u := b.Simple.SystemResourceUsage; u != nil {
-			row.Usage = loadtable.UsageOf(u.CPU, u.Memory, u.DirectMemory, u.BandwidthIn, u.BandwidthOut)
+			row.Usage = loadreport.UsageOf(u.CPU, u.Memory, u.DirectMemory, u.BandwidthIn, u.BandwidthOut)
 		}
 		row.Age = since(now, b.Simple.Timestamp)
 	case b.Load != nil:
 		d := b.Load.Load
-		row.Usage, row.Age, row.Estimated = loadtable.UsageOf(d.CPU, d.Memory, d.DirectMemory, d.BandwidthIn, d.BandwidthOut),
-			since(now, b.Load.LoadHeard), b.Load.Estimated
+		row.Usage = loadreport.UsageOf(d.CPU, d.Memory, d.DirectMemory, d.BandwidthIn, d.BandwidthOut)
+		row.Age, row.Estimated = since(now, b.Load.LoadHeard), b.Load.Estimated
 		if !b.Load.Estimated {
 			load, throughput := jsonfloat.Float(d.WeightedMaxEMA), jsonfloat.Float(d.MsgThroughputEMA)
 			row.LoadEMA, row.ThroughputEMA = &load, &throughput
@@ -149,16 +149,16 @@ func since(now, then int64) *int64 {
 
 // BundleRows are the bundles: those that brokers have statistics of, and on an Extensible cluster those that are owned
 // without topics in use, and those that are on their way.
-func (p *Load) BundleRows(h History) []loadtable.Bundle {
-	rows := map[string]*loadtable.Bundle{}
+func (p *Load) BundleRows(h History) []loadreport.Bundle {
+	rows := map[string]*loadreport.Bundle{}
 	var order []string
-	row := func(name string) *loadtable.Bundle {
+	row := func(name string) *loadreport.Bundle {
 		if r := rows[name]; r != nil {
 			return r
 		}
-		r := &loadtable.Bundle{Name: name, Namespace: event.NamespaceOf(name)}
+		r := &loadreport.Bundle{Name: name, Namespace: event.NamespaceOf(name)}
 		if d, ok := h.Bundles[name]; ok {
-			r.Short, r.Long = loadtable.AverageOf(&d.ShortTermData), loadtable.AverageOf(&d.LongTermData)
+			r.Short, r.Long = loadreport.AverageOf(&d.ShortTermData), loadreport.AverageOf(&d.LongTermData)
 		}
 		rows[name] = r
 		order = append(order, name)
@@ -176,7 +176,7 @@ func (p *Load) BundleRows(h History) []loadtable.Bundle {
 				continue // it has just moved: its owner's figures count
 			}
 			r.Topics, r.Producers, r.Consumers, r.Now = &s.Stats.Topics, &s.Stats.ProducerCount, &s.Stats.ConsumerCount,
-				loadtable.Of(&s.Stats)
+				loadreport.Of(&s.Stats)
 			if r.Owner == "" {
 				r.Owner = b.ID
 			}
@@ -192,10 +192,10 @@ func (p *Load) BundleRows(h History) []loadtable.Bundle {
 		r := row(name)
 		r.State, r.Owner = string(s.State), s.Owner
 		if s.Known { // as plans have it
-			r.Now = loadtable.Of(&s.Stats)
+			r.Now = loadreport.Of(&s.Stats)
 		}
 	}
-	out := make([]loadtable.Bundle, 0, len(order))
+	out := make([]loadreport.Bundle, 0, len(order))
 	for _, name := range order {
 		out = append(out, *rows[name])
 	}

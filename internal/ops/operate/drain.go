@@ -14,7 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
-	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -136,7 +136,7 @@ func (s *Session) Undrain(ctx context.Context, d Drain) (text string, err error)
 		return "", err
 	}
 	drained := slices.Sorted(maps.Keys(orders.Drains)) // one that is away is in no registry
-	if d.Broker, err = terminal.Broker("BROKER", d.Broker, drained); err != nil {
+	if d.Broker, err = brokername.Resolve("BROKER", d.Broker, drained); err != nil {
 		return "", err
 	}
 	if !slices.Contains(drained, d.Broker) {
@@ -144,7 +144,7 @@ func (s *Session) Undrain(ctx context.Context, d Drain) (text string, err error)
 		if err != nil {
 			return "", err
 		}
-		if d.Broker, err = terminal.Broker("BROKER", d.Broker, ids); err != nil {
+		if d.Broker, err = brokername.Resolve("BROKER", d.Broker, ids); err != nil {
 			return "", err
 		}
 		if !slices.Contains(ids, d.Broker) {

@@ -17,13 +17,13 @@ import (
 	"github.com/prometheus/common/expfmt"
 
 	"github.com/ballast-lb/ballast/internal/control/leader"
-	"github.com/ballast-lb/ballast/internal/ui/dashboard"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/topics"
 )
 
 func TestMetrics(t *testing.T) {
-	now := dashboard.Now{Mode: "govern", State: "waiting"}
-	c := NewCollector(func() (dashboard.Now, <-chan struct{}) { return now, nil }, "prod")
+	now := status.Now{Mode: "govern", State: "waiting"}
+	c := NewCollector(func() (status.Now, <-chan struct{}) { return now, nil }, "prod")
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(c)
 	expect := func(want string) {
@@ -50,33 +50,33 @@ func TestMetrics(t *testing.T) {
 		}
 	}
 	expect(`leader 0, mode{mode="govern"} 1`)
-	now = dashboard.Now{Mode: "govern", Instance: "a", Leader: "a", Interval: 5000, State: "review", At: 5000,
-		MaxMean: 1.5, Review: "7", Findings: []dashboard.Finding{{Code: "X"}, {Code: "X"}}}
+	now = status.Now{Mode: "govern", Instance: "a", Leader: "a", Interval: 5000, State: "review", At: 5000,
+		MaxMean: 1.5, Review: "7", Findings: []status.Finding{{Code: "X"}, {Code: "X"}}}
 	expect(`cycle_interval_seconds 5, findings{code="X"} 2, frozen 0, imbalance_ratio 1.5, last_cycle_timestamp_seconds 5, leader 1, mode{mode="govern"} 1, nobody_balances 0, paused 0, review_waiting 1`)
 	now.Leader = "b"
 	expect(`leader 0, mode{mode="govern"} 1`)
-	now = dashboard.Now{Mode: "advise", State: "frozen", At: 5000, Pause: &dashboard.Pause{}, Unwatched: true}
+	now = status.Now{Mode: "advise", State: "frozen", At: 5000, Pause: &status.Pause{}, Unwatched: true}
 	expect(`cycle_interval_seconds 0, frozen 1, last_cycle_timestamp_seconds 5, leader 0, mode{mode="advise"} 1, nobody_balances 1, paused 1, review_waiting 0`)
 }
 
 func TestMessages(t *testing.T) {
 	begin := time.Unix(1e9, 0)
-	even := dashboard.Now{State: "even"}
-	frozen := dashboard.Now{State: "frozen"}
-	silent := dashboard.Now{State: "silent", Silent: "b-1 does not answer."}
-	finding := dashboard.Now{Findings: []dashboard.Finding{{Code: "X", About: "t/n", Text: "has few bundles", More: 2}}}
+	even := status.Now{State: "even"}
+	frozen := status.Now{State: "frozen"}
+	silent := status.Now{State: "silent", Silent: "b-1 does not answer."}
+	finding := status.Now{Findings: []status.Finding{{Code: "X", About: "t/n", Text: "has few bundles", More: 2}}}
 	type step struct {
 		after time.Duration
-		now   dashboard.Now
+		now   status.Now
 		says  string // a part of it; "" = nothing
 	}
 	for name, steps := range map[string][]step{
 		"plans wait": {
 			{0, even, ""},
-			{time.Second, dashboard.Now{Review: "7-1"},
+			{time.Second, status.Now{Review: "7-1"},
 				"Verdict. `ballast log --kind plan` shows it, `ballast approve 7-1` lets it run."},
-			{2 * time.Second, dashboard.Now{Review: "7-1"}, ""},
-			{3 * time.Second, dashboard.Now{Review: "8-1"}, "ballast approve 8-1"},
+			{2 * time.Second, status.Now{Review: "7-1"}, ""},
+			{3 * time.Second, status.Now{Review: "8-1"}, "ballast approve 8-1"},
 			{4 * time.Second, even, ""},
 		},
 		"no data": {
@@ -108,27 +108,27 @@ func TestMessages(t *testing.T) {
 			{13 * time.Minute, even, ""},
 			{23 * time.Minute, even, "This is mended: t/n: has few bundles"},
 		},
-		"a full broker": {{0, dashboard.Now{Full: []string{"b-1"}}, ""},
-			{10 * time.Minute, dashboard.Now{Full: []string{"b-1"}}, "b-1 uses more than 90 %"}},
-		"an uneven load": {{0, dashboard.Now{MaxMean: 2}, ""},
-			{30 * time.Minute, dashboard.Now{MaxMean: 2}, "2.0 times as much"}},
-		"moves that fail": {{0, dashboard.Now{Failed: 6}, "6 moves failed"}, {time.Second, even, "do not fail any more"}},
-		"a long pause": {{0, dashboard.Now{Pause: &dashboard.Pause{Reason: "lunch"}}, ""},
-			{24 * time.Hour, dashboard.Now{Pause: &dashboard.Pause{Reason: "lunch"}}, "lunch. `ballast resume`"}},
-		"another leader": {{0, dashboard.Now{Review: "1-1", Leader: "anna"}, ""}},
-		"a dead leader": {{0, dashboard.Now{Leader: "anna", At: begin.UnixMilli()}, ""},
-			{6 * time.Minute, dashboard.Now{Leader: "anna", At: begin.UnixMilli()}, "has not looked at the cluster for 6m"}},
-		"long cycles": {{0, dashboard.Now{Interval: 600_000, At: begin.UnixMilli()}, ""},
-			{20 * time.Minute, dashboard.Now{Interval: 600_000, At: begin.UnixMilli()}, ""},
-			{26 * time.Minute, dashboard.Now{Interval: 600_000, At: begin.UnixMilli()},
+		"a full broker": {{0, status.Now{Full: []string{"b-1"}}, ""},
+			{10 * time.Minute, status.Now{Full: []string{"b-1"}}, "b-1 uses more than 90 %"}},
+		"an uneven load": {{0, status.Now{MaxMean: 2}, ""},
+			{30 * time.Minute, status.Now{MaxMean: 2}, "2.0 times as much"}},
+		"moves that fail": {{0, status.Now{Failed: 6}, "6 moves failed"}, {time.Second, even, "do not fail any more"}},
+		"a long pause": {{0, status.Now{Pause: &status.Pause{Reason: "lunch"}}, ""},
+			{24 * time.Hour, status.Now{Pause: &status.Pause{Reason: "lunch"}}, "lunch. `ballast resume`"}},
+		"another leader": {{0, status.Now{Review: "1-1", Leader: "anna"}, ""}},
+		"a dead leader": {{0, status.Now{Leader: "anna", At: begin.UnixMilli()}, ""},
+			{6 * time.Minute, status.Now{Leader: "anna", At: begin.UnixMilli()}, "has not looked at the cluster for 6m"}},
+		"long cycles": {{0, status.Now{Interval: 600_000, At: begin.UnixMilli()}, ""},
+			{20 * time.Minute, status.Now{Interval: 600_000, At: begin.UnixMilli()}, ""},
+			{26 * time.Minute, status.Now{Interval: 600_000, At: begin.UnixMilli()},
 				"has not looked at the cluster for 26m"}},
-		"nobody balances": {{0, dashboard.Now{Unwatched: true}, ""}, {3 * time.Minute, dashboard.Now{Unwatched: true},
+		"nobody balances": {{0, status.Now{Unwatched: true}, ""}, {3 * time.Minute, status.Now{Unwatched: true},
 			"`ballast release`"}},
-		"nobody leads": {{0, dashboard.Now{Mode: "govern", At: -1}, ""},
-			{3 * time.Minute, dashboard.Now{Mode: "govern", At: -1}, "No Ballast process leads"}},
-		"nothing is seen": {{0, dashboard.Now{At: begin.UnixMilli()}, ""},
-			{6 * time.Minute, dashboard.Now{At: begin.UnixMilli()}, "has not looked at the cluster for 6m"}},
-		"told by a leader": {{0, dashboard.Now{Failed: 6}, "6 moves"}, {time.Minute, dashboard.Now{Leader: "anna"}, ""}},
+		"nobody leads": {{0, status.Now{Mode: "govern", At: -1}, ""},
+			{3 * time.Minute, status.Now{Mode: "govern", At: -1}, "No Ballast process leads"}},
+		"nothing is seen": {{0, status.Now{At: begin.UnixMilli()}, ""},
+			{6 * time.Minute, status.Now{At: begin.UnixMilli()}, "has not looked at the cluster for 6m"}},
+		"told by a leader": {{0, status.Now{Failed: 6}, "6 moves"}, {time.Minute, status.Now{Leader: "anna"}, ""}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := Memory{}
@@ -172,8 +172,8 @@ func TestWebhook(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() {
-		done <- w.Run(ctx, func() (dashboard.Now, <-chan struct{}) {
-			return dashboard.Now{Cluster: "prod", State: "review", Review: "7-1", At: time.Now().UnixMilli(),
+		done <- w.Run(ctx, func() (status.Now, <-chan struct{}) {
+			return status.Now{Cluster: "prod", State: "review", Review: "7-1", At: time.Now().UnixMilli(),
 				Verdict: "A plan waits."}, nil
 		})
 	}()
@@ -207,8 +207,8 @@ func TestOneOfSeveralSpeaks(t *testing.T) {
 				return err
 			}}
 		go func() {
-			done <- w.Run(ctx, func() (dashboard.Now, <-chan struct{}) {
-				return dashboard.Now{Cluster: "prod", Mode: "advise", Failed: 6, At: time.Now().UnixMilli()}, nil
+			done <- w.Run(ctx, func() (status.Now, <-chan struct{}) {
+				return status.Now{Cluster: "prod", Mode: "advise", Failed: 6, At: time.Now().UnixMilli()}, nil
 			})
 		}()
 	}

@@ -6,11 +6,11 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
-	"github.com/ballast-lb/ballast/internal/ui/dashboard"
+	"github.com/ballast-lb/ballast/internal/status"
 )
 
 // Latest is the newest document of the page Now, and a channel that is closed when there is a newer one.
-type Latest func() (dashboard.Now, <-chan struct{})
+type Latest func() (status.Now, <-chan struct{})
 
 // Collector exports the state of a process.
 type Collector struct {
@@ -75,7 +75,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-func leads(now *dashboard.Now) bool {
+func leads(now *status.Now) bool {
 	return now.Mode == string(engine.Govern) && now.At > 0 && now.Leader == now.Instance
 }
 

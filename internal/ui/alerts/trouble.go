@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
-	"github.com/ballast-lb/ballast/internal/ui/dashboard"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -26,7 +26,7 @@ const (
 
 // troubles are what needs a person at a time, by what it is about: the same that deploy/monitoring/alerts.yaml knows.
 // blind says that nothing is known of the others.
-func troubles(now *dashboard.Now, at time.Time) (out map[string]trouble, blind bool) {
+func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool) {
 	out = map[string]trouble{}
 	if now.At == 0 {
 		if now.Mode == string(engine.Govern) {
@@ -86,8 +86,8 @@ func troubles(now *dashboard.Now, at time.Time) (out map[string]trouble, blind b
 	return out, false
 }
 
-func still(now *dashboard.Now) time.Duration {
-	return dashboard.Still(time.Duration(now.Interval) * time.Millisecond)
+func still(now *status.Now) time.Duration {
+	return status.Still(time.Duration(now.Interval) * time.Millisecond)
 }
 
 // Memory is what people were told of. It is no more than that: a new process tells again.
@@ -102,7 +102,7 @@ type remembered struct {
 
 // Messages are what has to be said at a time, once for each trouble and once when it is over, and when to look again; 0
 // = not before something changes.
-func (m Memory) Messages(now *dashboard.Now, at time.Time) (texts []string, again time.Duration) {
+func (m Memory) Messages(now *status.Now, at time.Time) (texts []string, again time.Duration) {
 	if now.Leader != "" && now.Leader != now.Instance && at.Sub(time.UnixMilli(now.At)) <= still(now) {
 		clear(m) // the leader tells
 		return nil, 0

@@ -19,8 +19,10 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
-	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/status"
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
 )
 
 const (
@@ -71,14 +73,20 @@ func post[I, T any](a *api, path, id, summary string, f func(context.Context, *I
 	})
 }
 
+// schemaPrefixes keeps the released schema names, which generated clients depend on, independent of package names.
+var schemaPrefixes = map[string]string{"dashboard": "", "status": "", "loadreport": "Monitor"}
+
 // schemaName names a type in the description: types of several packages have one name.
 func schemaName(t reflect.Type, hint string) string {
 	name := huma.DefaultSchemaNamer(t, hint)
 	for t.Kind() == reflect.Pointer || t.Kind() == reflect.Slice {
 		t = t.Elem()
 	}
-	if at := strings.LastIndexByte(t.PkgPath(), '/'); at >= 0 && t.PkgPath()[at+1:] != "pages" {
+	if at := strings.LastIndexByte(t.PkgPath(), '/'); at >= 0 {
 		part := t.PkgPath()[at+1:]
+		if prefix, ok := schemaPrefixes[part]; ok {
+			return prefix + name
+		}
 		return strings.ToUpper(part[:1]) + part[1:] + name
 	}
 	return name
@@ -99,12 +107,12 @@ func register(mux *http.ServeMux, h *Hub, o Options) {
 	config.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", schemaName)
 	config.Components.Schemas.RegisterTypeAlias(reflect.TypeFor[plan.Number](), reflect.TypeFor[number]())
 	a := &api{API: humago.New(mux, config), hub: h, o: o, projecting: make(chan struct{}, 1)}
-	get(a, "/now", "How even the cluster is, and what is done about it", func(context.Context, *nothing) (Now, error) {
+	get(a, "/now", "Get the cluster status", func(context.Context, *nothing) (status.Now, error) {
 		now, _ := h.Latest()
 		return now, nil
 	})
 	sse.Register(a.API, huma.Operation{OperationID: "get-events", Method: http.MethodGet, Path: prefix + "/events",
-		Summary: "The document of /now, again whenever it has changed"}, map[string]any{"now": Now{}}, a.events)
+		Summary: "The document of /now, again whenever it has changed"}, map[string]any{"now": status.Now{}}, a.events)
 	get(a, "/gate", "Whether the next broker may be restarted, as ballast restart-gate -o json says", a.restartGate)
 	a.tables()
 	a.decisions()
@@ -158,7 +166,7 @@ func (a *api) whole(names ...*string) error {
 	}
 	ids := cy.Snapshot.BrokerIDs()
 	for _, name := range names {
-		id, err := terminal.Broker("broker", *name, ids)
+		id, err := brokername.Resolve("broker", *name, ids)
 		if err != nil {
 			return huma.Error422UnprocessableEntity(err.Error())
 		}
@@ -168,7 +176,7 @@ func (a *api) whole(names ...*string) error {
 }
 
 type brokersDocument struct {
-	Brokers []loadtable.Broker           `json:"brokers"`
+	Brokers []loadreport.Broker          `json:"brokers"`
 	Drains  map[string]engine.DrainOrder `json:"drains,omitempty"` // brokers that are kept empty, by id
 }
 
@@ -188,7 +196,7 @@ func (a *api) tables() {
 				return out, err
 			}
 			out.Brokers = brokerRows(snap, at)
-			slices.SortStableFunc(out.Brokers, func(a, b loadtable.Broker) int { return terminal.Natural(a.ID, b.ID) })
+			slices.SortStableFunc(out.Brokers, func(a, b loadreport.Broker) int { return terminal.Natural(a.ID, b.ID) })
 			_, out.Drains = a.hub.log.standing()
 			return out, nil
 		},

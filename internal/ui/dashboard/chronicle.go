@@ -5,10 +5,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/control/engine"
-
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/logtext"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
@@ -91,14 +91,11 @@ func (c *chronicle) all() []engine.Record {
 	return slices.Clip(c.records)
 }
 
-// Still is after which time without a cycle a process counts as gone: one that was killed does not say so.
-func Still(interval time.Duration) time.Duration { return 5*time.Minute + 2*interval }
-
 // standing is who leads, "" where nobody does, and which brokers are drained.
 func (c *chronicle) standing() (leader string, drains map[string]engine.DrainOrder) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(time.UnixMilli(c.heard)) > Still(c.interval) {
+	if time.Since(time.UnixMilli(c.heard)) > status.Still(c.interval) {
 		return "", c.drains
 	}
 	return c.leader, c.drains
@@ -224,9 +221,9 @@ func (t *told) cycle() *engine.Cycle {
 	return cy
 }
 
-func (t *told) entry(names terminal.Names) Entry {
+func (t *told) entry(names terminal.Names) status.Entry {
 	if t.Kind != engine.KindPlan {
-		return Entry{Kind: string(t.Kind), From: t.At, To: t.At, Times: 1, Text: names.In(logtext.Line(*t.Record))}
+		return status.Entry{Kind: string(t.Kind), From: t.At, To: t.At, Times: 1, Text: names.In(logtext.Line(*t.Record))}
 	}
 	cy := t.cycle()
 	e := entry(cy)
@@ -235,7 +232,7 @@ func (t *told) entry(names terminal.Names) Entry {
 }
 
 // entries are the decisions that are wanted, the newest first, at most so many. more says that there are older ones.
-func entries(records []engine.Record, names terminal.Names, s sought, most int) (out []Entry, more bool) {
+func entries(records []engine.Record, names terminal.Names, s sought, most int) (out []status.Entry, more bool) {
 	all := cyclesOf(records)
 	for i := len(all) - 1; i >= 0; i-- {
 		t := &all[i]
@@ -245,7 +242,7 @@ func entries(records []engine.Record, names terminal.Names, s sought, most int) 
 			continue
 		}
 		e := t.entry(names)
-		if last := len(out) - 1; last >= 0 && e.code != "" && out[last].code == e.code &&
+		if last := len(out) - 1; last >= 0 && e.Code != "" && out[last].Code == e.Code &&
 			(out[last].Held == "") == (e.Held == "") {
 			out[last].From, out[last].Times = e.From, out[last].Times+1
 			continue

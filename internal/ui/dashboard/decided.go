@@ -8,12 +8,13 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
 // Decided is one cycle with all that it decided, and why.
 type Decided struct {
-	Entry
+	status.Entry
 	Strategy string         `json:"strategy"`
 	Why      plan.Reason    `json:"why"`
 	Each     []Move         `json:"each"`              // in the order of the plan

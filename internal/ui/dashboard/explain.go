@@ -3,16 +3,16 @@ package dashboard
 import (
 	"context"
 
-	"github.com/ballast-lb/ballast/internal/control/engine"
-
 	"github.com/danielgtaylor/huma/v2"
 
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/logtext"
 )
 
 type decisionsDocument struct {
-	Decisions []Entry `json:"decisions"` // newest first; equal ones in a row are one
-	More      bool    `json:"more,omitempty"`
+	Decisions []status.Entry `json:"decisions"` // newest first; equal ones in a row are one
+	More      bool           `json:"more,omitempty"`
 }
 
 type storyDocument struct {
@@ -36,7 +36,7 @@ func (a *api) decisions() {
 		func(_ context.Context, in *asked) (out decisionsDocument, err error) {
 			f := sought{logtext.Filter{Broker: in.Broker, Bundle: in.Bundle, Since: in.From}, in.Code, in.Until}
 			out.Decisions, out.More = entries(a.hub.log.all(), a.hub.names(), f, in.Limit)
-			out.Decisions = append([]Entry{}, out.Decisions...)
+			out.Decisions = append([]status.Entry{}, out.Decisions...)
 			return out, nil
 		},
 	)

@@ -10,13 +10,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/control/engine"
-
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/history"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -29,7 +29,7 @@ type Hub struct {
 	past  past
 
 	mu      sync.Mutex
-	now     Now
+	now     status.Now
 	cycle   *engine.Cycle // the newest one with a snapshot of the cluster
 	own     time.Time     // when this process made a cycle itself
 	changed chan struct{} // closed when now is replaced
@@ -50,7 +50,7 @@ type About struct {
 func NewHub(a About) *Hub {
 	h := &Hub{about: a, log: chronicle{interval: a.Interval}, past: past{writes: make(chan []history.Kept, 10)},
 		changed: make(chan struct{})}
-	h.now = Now{
+	h.now = status.Now{
 		Cluster:     a.Cluster,
 		LoadManager: a.LoadManager,
 		Pulsar:      a.Pulsar,
@@ -59,13 +59,13 @@ func NewHub(a About) *Hub {
 		Interval:    a.Interval.Milliseconds(),
 		State:       "waiting",
 		Verdict:     "Waiting for the first figures.",
-		Brokers:     []Broker{},
+		Brokers:     []status.Broker{},
 	}
 	return h
 }
 
 // Latest is the newest document, and a channel that is closed when there is a newer one.
-func (h *Hub) Latest() (Now, <-chan struct{}) {
+func (h *Hub) Latest() (status.Now, <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	now := h.now
@@ -91,7 +91,7 @@ func (h *Hub) Ended(cy *engine.Cycle) {
 // Unwatched takes in whether the cluster's own shedding is off while no Ballast balances.
 func (h *Hub) Unwatched(on bool) {
 	if now, _ := h.Latest(); now.Unwatched != on {
-		h.replace(func(n *Now) { n.Unwatched = on })
+		h.replace(func(n *status.Now) { n.Unwatched = on })
 	}
 }
 
@@ -188,7 +188,7 @@ const (
 )
 
 // recent takes over what the log says was decided and done last. The hub is locked.
-func (h *Hub) recent(n *Now) {
+func (h *Hub) recent(n *status.Now) {
 	records := h.log.all()
 	names := terminal.Names{Suffix: n.Suffix}
 	n.Moved = movedSince(records, time.Now().Add(-24*time.Hour).UnixMilli())
@@ -199,7 +199,7 @@ func (h *Hub) recent(n *Now) {
 	}
 }
 
-func (h *Hub) replace(change func(*Now)) {
+func (h *Hub) replace(change func(*status.Now)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	change(&h.now)
@@ -217,11 +217,11 @@ func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
 			cy = &next
 		}
 	}
-	var findings []Finding
+	var findings []status.Finding
 	if ended && cy.Snapshot != nil {
 		findings = findingsOf(cy)
 	}
-	h.replace(func(n *Now) {
+	h.replace(func(n *status.Now) {
 		if cy.Snapshot != nil {
 			kept := *cy // the engine goes on writing into its own
 			h.cycle = &kept
@@ -234,7 +234,7 @@ func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
 			n.Findings = findings
 		}
 		if p := cy.Pause; p != nil {
-			n.Pause = &Pause{Reason: p.Reason, By: p.By, Until: p.Until}
+			n.Pause = &status.Pause{Reason: p.Reason, By: p.By, Until: p.Until}
 		}
 		if cy.Review != nil {
 			n.Review = cy.Review.ID
@@ -244,10 +244,10 @@ func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
 			moves = cy.Review.Decisions
 		}
 		if cy.Snapshot != nil {
-			n.saw(cy, moves, ended)
+			saw(n, cy, moves, ended)
 			n.Takes = h.takes(moves)
 		}
-		n.judge(cy, moves, ended)
+		judge(n, cy, moves, ended)
 		if ended && cy.Mode == engine.Govern && len(cy.Outcomes) > 0 {
 			n.Plan, n.Takes = nil, 0
 		}
@@ -256,19 +256,19 @@ func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
 }
 
 // saw takes in what the cycle saw of the brokers.
-func (n *Now) saw(cy *engine.Cycle, moves []plan.Decision, ended bool) {
+func saw(n *status.Now, cy *engine.Cycle, moves []plan.Decision, ended bool) {
 	all := loads(cy.Snapshot, moves)
 	if ended && cy.Mode == engine.Govern && len(cy.Outcomes) > 0 {
 		// The next cycle sees it; until then what was moved counts.
 		all = loads(cy.Snapshot, arrived(cy))
 		for i := range all {
-			all[i].Load, all[i].Bundles = all[i].After, all[i].Bundles-all[i].leaves
+			all[i].Load, all[i].Bundles = all[i].After, all[i].Bundles-all[i].Leaves
 		}
 	}
 	names := terminal.NamesOf(cy.Snapshot)
 	n.Suffix, n.Room, n.Count = names.Suffix, roomOf(cy.Snapshot), len(all)
 	n.MaxMean, n.Silent = maxMean(all), silence(all, names)
-	slices.SortStableFunc(all, func(a, b Broker) int { return cmp.Compare(b.Load, a.Load) })
+	slices.SortStableFunc(all, func(a, b status.Broker) int { return cmp.Compare(b.Load, a.Load) })
 	n.Others, n.Full = nil, nil
 	listed := len(all)
 	if listed > maxBrokers {
@@ -302,7 +302,7 @@ func arrived(cy *engine.Cycle) []plan.Decision {
 }
 
 // maxMean is the load of the busiest broker over the mean of those that report, 0 where there is next to no load.
-func maxMean(all []Broker) float64 {
+func maxMean(all []status.Broker) float64 {
 	sum, most, known := 0.0, 0.0, 0.0
 	for _, b := range all {
 		if b.Trouble == "" {
@@ -316,8 +316,8 @@ func maxMean(all []Broker) float64 {
 }
 
 // judge says in a sentence how things stand.
-func (n *Now) judge(cy *engine.Cycle, moves []plan.Decision, ended bool) {
-	uneven, names := n.evenness(), terminal.Names{Suffix: n.Suffix}
+func judge(n *status.Now, cy *engine.Cycle, moves []plan.Decision, ended bool) {
+	uneven, names := evenness(n), terminal.Names{Suffix: n.Suffix}
 	topics := int64(0)
 	for _, d := range moves {
 		topics += d.Topics
@@ -337,7 +337,7 @@ func (n *Now) judge(cy *engine.Cycle, moves []plan.Decision, ended bool) {
 		n.Detail = fmt.Sprintf("%s would move. Clients of %s reconnect once. Nothing moves until you approve it.",
 			units.Count(len(moves), "bundle"), units.Count(int(topics), "topic"))
 	case n.Silent != "":
-		n.State, n.Verdict, n.Detail = "silent", n.Silent, "Of the others: "+lower(n.evenness())
+		n.State, n.Verdict, n.Detail = "silent", n.Silent, "Of the others: "+lower(evenness(n))
 	case cy.Mode == engine.Govern && len(moves) > 0 && !ended:
 		n.State, n.Verdict = "moving", uneven+" "+units.Count(len(moves), "bundle")+" on the way."
 		n.Detail = fmt.Sprintf("Clients of %s reconnect once. Nobody has to do anything.", units.Count(int(topics), "topic"))
@@ -352,24 +352,24 @@ func (n *Now) judge(cy *engine.Cycle, moves []plan.Decision, ended bool) {
 			}
 		}
 	default:
-		n.State, n.Verdict = "even", n.evenness()
+		n.State, n.Verdict = "even", evenness(n)
 	}
 }
 
 // evenness says how even the load is.
-func (n *Now) evenness() string {
+func evenness(n *status.Now) string {
 	switch {
 	case n.MaxMean == 0:
 		return "Next to no traffic."
 	case n.MaxMean >= evenBelow:
-		return fmt.Sprintf("Uneven: %s carries %.1f times the mean.", n.busiest(), n.MaxMean)
+		return fmt.Sprintf("Uneven: %s carries %.1f times the mean.", busiest(n), n.MaxMean)
 	}
 	return fmt.Sprintf("Even: the busiest broker carries %.2f times the mean.", n.MaxMean)
 }
 
 func lower(s string) string { return strings.ToLower(s[:1]) + s[1:] }
 
-func (n *Now) busiest() string {
+func busiest(n *status.Now) string {
 	for _, b := range n.Brokers {
 		if b.Trouble == "" {
 			return b.Name

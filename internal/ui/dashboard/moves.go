@@ -5,12 +5,12 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
-	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
 )
 
 // Listed is a bundle as `ballast bundles -o json` lists it, with what the decision log says of it.
 type Listed struct {
-	loadtable.Bundle
+	loadreport.Bundle
 	Moved int64  `json:"moved,omitempty"`     // Unix ms of its last move
 	From  string `json:"movedFrom,omitempty"` // who had it before
 	Held  int64  `json:"heldUntil,omitempty"` // Unix ms until which it is not moved for balance

@@ -10,6 +10,8 @@ import (
 	"encoding/hex"
 	"io/fs"
 	"net/http"
+
+	"github.com/ballast-lb/ballast/internal/status"
 )
 
 //go:embed static
@@ -47,7 +49,7 @@ func Handler(h *Hub, o Options) http.Handler {
 	}
 	register(mux, h, o)
 	build := buildOf(files)
-	h.replace(func(n *Now) {
+	h.replace(func(n *status.Now) {
 		n.Build, n.Connect = build, o.Connect
 		for _, d := range o.Stage {
 			n.Stage = append(n.Stage, d.Name)

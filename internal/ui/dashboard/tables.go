@@ -7,13 +7,13 @@ import (
 	"sync"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // brokerRows are the brokers of a snapshot as `ballast brokers -o json` lists them.
-func brokerRows(snap *balance.Snapshot, now int64) []loadtable.Broker {
-	out := make([]loadtable.Broker, len(snap.Brokers))
+func brokerRows(snap *balance.Snapshot, now int64) []loadreport.Broker {
+	out := make([]loadreport.Broker, len(snap.Brokers))
 	sums := make([]event.NamespaceBundleStats, len(snap.Brokers))
 	bundles := make([]int64, len(snap.Brokers))
 	for i := range snap.Bundles {
@@ -26,7 +26,7 @@ func brokerRows(snap *balance.Snapshot, now int64) []loadtable.Broker {
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
 		topics, producers, consumers := sums[i].Topics, int64(sums[i].ProducerCount), int64(sums[i].ConsumerCount)
-		row := loadtable.Broker{
+		row := loadreport.Broker{
 			ID:        b.ID,
 			Version:   b.Version,
 			Estimated: b.Estimated,
@@ -34,10 +34,10 @@ func brokerRows(snap *balance.Snapshot, now int64) []loadtable.Broker {
 			Topics:    &topics,
 			Producers: &producers,
 			Consumers: &consumers,
-			Now:       loadtable.Of(&sums[i]),
+			Now:       loadreport.Of(&sums[i]),
 		}
 		if d := b.Load; d != nil {
-			row.Usage = loadtable.UsageOf(d.CPU, d.Memory, d.DirectMemory, d.BandwidthIn, d.BandwidthOut)
+			row.Usage = loadreport.UsageOf(d.CPU, d.Memory, d.DirectMemory, d.BandwidthIn, d.BandwidthOut)
 			age := max(0, now-b.LoadHeard)
 			row.Age = &age
 		}
@@ -112,11 +112,11 @@ func bundleOrder(snap *balance.Snapshot, w wanted) []int32 {
 }
 
 // bundleRow is a bundle as `ballast bundles -o json` lists it.
-func bundleRow(b *balance.Bundle) loadtable.Bundle {
-	row := loadtable.Bundle{Name: b.Name, Namespace: b.Namespace, Owner: b.Owner, State: string(b.State)}
+func bundleRow(b *balance.Bundle) loadreport.Bundle {
+	row := loadreport.Bundle{Name: b.Name, Namespace: b.Namespace, Owner: b.Owner, State: string(b.State)}
 	if b.Known {
 		row.Topics, row.Producers, row.Consumers, row.Now = &b.Stats.Topics, &b.Stats.ProducerCount,
-			&b.Stats.ConsumerCount, loadtable.Of(&b.Stats)
+			&b.Stats.ConsumerCount, loadreport.Of(&b.Stats)
 	}
 	return row
 }

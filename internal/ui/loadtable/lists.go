@@ -6,11 +6,12 @@ import (
 	"text/tabwriter"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 )
 
 // WriteBrokers writes brokers as a table. A cell is blank where a figure is not known.
-func WriteBrokers(w io.Writer, list []Broker) error {
+func WriteBrokers(w io.Writer, list []loadreport.Broker) error {
 	t := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(t, "BROKER\tLEADS\tMANAGER\tCPU %\tMEMORY %\tDIRECT %\tBW IN %\tBW OUT %\tMAX "+
 		"%\tBUNDLES\tTOPICS\tMSG/S IN\tMSG/S OUT\tKB/S IN\tKB/S OUT\t"+
@@ -22,7 +23,7 @@ func WriteBrokers(w io.Writer, list []Broker) error {
 			leads = "*"
 		}
 		if u == nil {
-			u = new(Usage)
+			u = new(loadreport.Usage)
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", b.ID, leads, b.Manager,
 			decimal(u.CPU), decimal(u.Memory), decimal(u.DirectMemory), decimal(u.BandwidthIn), decimal(u.BandwidthOut),
@@ -33,7 +34,7 @@ func WriteBrokers(w io.Writer, list []Broker) error {
 }
 
 // WriteBundles writes bundles as a table. A cell is blank where a figure is not known.
-func WriteBundles(w io.Writer, list []Bundle) error {
+func WriteBundles(w io.Writer, list []loadreport.Bundle) error {
 	states := false
 	for i := range list {
 		states = states || list[i].State != ""
@@ -72,7 +73,7 @@ func count[T ~int32 | ~int64](v *T) string {
 }
 
 // four are the cells of rates in, out, and throughput in, out.
-func four(r *Rates) string {
+func four(r *loadreport.Rates) string {
 	if r == nil {
 		return "\t\t\t"
 	}
@@ -81,14 +82,14 @@ func four(r *Rates) string {
 }
 
 // two are the cells of an average: messages and kilobytes, in and out together.
-func two(a *Average) string {
+func two(a *loadreport.Average) string {
 	if a == nil {
 		return "\t"
 	}
 	return fmt.Sprintf("%.2f\t%.2f", float64(a.MsgRateIn+a.MsgRateOut), float64(a.MsgThroughputIn+a.MsgThroughputOut)/1024)
 }
 
-func age(b *Broker) string {
+func age(b *loadreport.Broker) string {
 	switch {
 	case b.Estimated:
 		return "estimated"

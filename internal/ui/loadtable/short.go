@@ -7,13 +7,14 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // ShortBrokers writes what matters of brokers, the answer first: WriteBrokers has all columns.
-func ShortBrokers(w io.Writer, list []Broker) error {
+func ShortBrokers(w io.Writer, list []loadreport.Broker) error {
 	var sum, most float64
 	busiest, unknown := "", 0
 	for i := range list {
@@ -21,7 +22,7 @@ func ShortBrokers(w io.Writer, list []Broker) error {
 			unknown++
 			continue
 		}
-		load := *total(list[i].Now, false)
+		load := float64(list[i].Now.MsgThroughputIn + list[i].Now.MsgThroughputOut)
 		if sum += load; load > most {
 			most, busiest = load, list[i].ID
 		}
@@ -33,12 +34,12 @@ func ShortBrokers(w io.Writer, list []Broker) error {
 	}
 	fmt.Fprintf(w, "%s%s\n\n", silent(list), answer)
 	list = slices.Clone(list)
-	slices.SortStableFunc(list, func(a, b Broker) int { return terminal.Natural(a.ID, b.ID) })
+	slices.SortStableFunc(list, func(a, b loadreport.Broker) int { return terminal.Natural(a.ID, b.ID) })
 	t := terminal.NewTable(w)
 	fmt.Fprintln(t, "BROKER\tUSED\tOF ITS\tTRAFFIC\tMESSAGES\tBUNDLES\tTOPICS\tHEARD\t")
 	for i := range list {
 		b := &list[i]
-		used, of := b.Usage.highest()
+		used, of := highest(b.Usage)
 		role := ""
 		if b.Leads {
 			role = "leads"
@@ -63,7 +64,7 @@ func ShortBrokers(w io.Writer, list []Broker) error {
 }
 
 // silent names the brokers that do not answer, in a line.
-func silent(list []Broker) string {
+func silent(list []loadreport.Broker) string {
 	var ids []string
 	for i := range list {
 		if list[i].Error != "" {
@@ -80,7 +81,7 @@ func silent(list []Broker) string {
 }
 
 // ShortBundles writes what matters of bundles: WriteBundles has all columns. of is how many there are in all.
-func ShortBundles(w io.Writer, list []Bundle, of int) error {
+func ShortBundles(w io.Writer, list []loadreport.Bundle, of int) error {
 	t := terminal.NewTable(w)
 	fmt.Fprintln(t, "BUNDLE\tOWNER\tTRAFFIC\tMESSAGES\tTOPICS\tCLIENTS\t")
 	for i := range list {
@@ -105,7 +106,7 @@ func ShortBundles(w io.Writer, list []Bundle, of int) error {
 }
 
 // highest is the most used resource, and its name.
-func (u *Usage) highest() (percent, name string) {
+func highest(u *loadreport.Usage) (percent, name string) {
 	if u == nil || u.Max == nil {
 		return "-", ""
 	}
@@ -120,16 +121,16 @@ func (u *Usage) highest() (percent, name string) {
 	return units.Percent(float64(*u.Max) / 100), ""
 }
 
-func traffic(r *Rates) string {
+func traffic(r *loadreport.Rates) string {
 	if r == nil {
 		return "-"
 	}
-	return units.Rate(*total(r, false))
+	return units.Rate(float64(r.MsgThroughputIn + r.MsgThroughputOut))
 }
 
-func messagesOf(r *Rates) string {
+func messagesOf(r *loadreport.Rates) string {
 	if r == nil {
 		return "-"
 	}
-	return units.Digits(*total(r, true)) + "/s"
+	return units.Digits(float64(r.MsgRateIn+r.MsgRateOut)) + "/s"
 }

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/ballast-lb/ballast/internal/util/brokername"
 )
 
 // Paper is what a person reads. Broker names are cut by what all of them end in, which is said once at the end, and on
@@ -31,7 +33,7 @@ func NewPaper(w io.Writer, width int, bold bool) *Paper {
 
 // Brokers says which brokers there are.
 func (p *Paper) Brokers(ids []string) {
-	p.ids, p.names = ids, namesOf(ids)
+	p.ids, p.names = ids, brokername.Of(ids)
 	p.known = map[string]bool{}
 	for _, id := range ids {
 		p.known[id] = true

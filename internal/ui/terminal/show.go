@@ -6,94 +6,24 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"strings"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/room"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // Width is how many columns a line has at most, where its names allow that.
 const Width = 100
 
-// Names are broker ids without what all of them end in.
-type Names struct {
-	Suffix string // "" if they have none in common
-}
+// Names shortens broker IDs for display.
+type Names = brokername.Names
 
 // NamesOf are the names of the brokers of a snapshot.
-func NamesOf(snap *balance.Snapshot) Names { return namesOf(snap.BrokerIDs()) }
-
-func namesOf(ids []string) Names {
-	if len(ids) < 2 {
-		return Names{}
-	}
-	suffix := ids[0]
-	ip := false
-	for _, id := range ids {
-		for !strings.HasSuffix(id, suffix) {
-			suffix = suffix[1:]
-		}
-		host, _, _ := net.SplitHostPort(id)
-		ip = ip || net.ParseIP(host) != nil
-	}
-	begin := ".:"
-	if ip {
-		begin = ":"
-	}
-	if i := strings.IndexAny(suffix, begin); i >= 0 && !strings.Contains(suffix[i:], "]") {
-		return Names{Suffix: suffix[i:]}
-	}
-	return Names{}
-}
-
-// Broker is the id of the broker that somebody typed as tables show it, or as the beginning of its host. What is no
-// broker stays as it is: whoever needs one says what is wrong with it.
-func Broker(what, typed string, ids []string) (string, error) {
-	var found []string
-	n := namesOf(ids)
-	for _, id := range ids {
-		switch {
-		case id == typed, n.Short(id) == typed:
-			return id, nil
-		case strings.HasPrefix(id, typed+"."), strings.HasPrefix(id, typed+":"):
-			found = append(found, id)
-		}
-	}
-	switch len(found) {
-	case 0:
-		return typed, nil
-	case 1:
-		return found[0], nil
-	}
-	return "", fmt.Errorf("%s is %q: it must name one broker, and may be %s", what, typed, strings.Join(found, " or "))
-}
-
-// Short are brokers as people call them, without the domain that all of them share.
-func Short(ids []string) []string {
-	n, out := namesOf(ids), make([]string, len(ids))
-	if !strings.HasPrefix(n.Suffix, ".") {
-		return ids
-	}
-	for i := range ids {
-		out[i] = n.Short(ids[i])
-	}
-	return out
-}
-
-// Short is the name of a broker.
-func (n Names) Short(id string) string { return strings.TrimSuffix(id, n.Suffix) }
-
-// In is a text without the domain that all brokers share. A port alone stays: a text may be about it.
-func (n Names) In(text string) string {
-	if !strings.HasPrefix(n.Suffix, ".") {
-		return text
-	}
-	return strings.ReplaceAll(text, n.Suffix, "")
-}
+func NamesOf(snap *balance.Snapshot) Names { return brokername.Of(snap.BrokerIDs()) }
 
 // Natural compares names as people count: -2 before -10.
 func Natural(a, b string) int {

@@ -1,4 +1,4 @@
-package loadtable
+package loadreport
 
 import (
 	"encoding/json"

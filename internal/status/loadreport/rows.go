@@ -1,4 +1,5 @@
-package loadtable
+// Package loadreport holds the per-broker and per-bundle rows that the CLI and the HTTP API report.
+package loadreport
 
 import (
 	"cmp"
