@@ -22,10 +22,10 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the references in docs anew")
 
-// TestReferences holds docs/cli.md and docs/metrics.md to the code; -rewrite makes them from it.
+// TestReferences holds the CLI and metrics references to the code; -rewrite makes them from it.
 func TestReferences(t *testing.T) {
-	for file, want := range map[string]string{"../../docs/cli.md": cliReference(),
-		"../../docs/metrics.md": metricsReference(t)} {
+	for file, want := range map[string]string{"../../docs/reference/cli.md": cliReference(),
+		"../../docs/reference/metrics.md": metricsReference(t)} {
 		if *rewrite {
 			if err := os.WriteFile(file, []byte(want), 0o644); err != nil {
 				t.Fatal(err)
@@ -45,8 +45,8 @@ func cliReference() string {
 	root := newRoot(&app{})
 	root.InitDefaultCompletionCmd()
 	var b strings.Builder
-	b.WriteString("# Command line\n\nMade from the code; `ballast COMMAND --help` says the same.\n\n")
-	fmt.Fprintf(&b, "%s\n\nFlags of every command:\n\n%s", root.Long, flagTable(root.PersistentFlags()))
+	b.WriteString("# Command line\n\nGenerated from the code. `ballast COMMAND --help` prints the same text.\n\n")
+	fmt.Fprintf(&b, "%s\n\nGlobal flags:\n\n%s", root.Long, flagTable(root.PersistentFlags()))
 	for _, c := range root.Commands() {
 		describe(&b, c)
 	}
@@ -54,7 +54,7 @@ func cliReference() string {
 }
 
 func describe(b *strings.Builder, c *cobra.Command) {
-	if c.Name() == "help" {
+	if c.Name() == "help" || c.Hidden {
 		return
 	}
 	long := c.Long
@@ -64,6 +64,11 @@ func describe(b *strings.Builder, c *cobra.Command) {
 	fmt.Fprintf(b, "\n## %s\n\n    %s\n\n%s\n", c.CommandPath(), c.UseLine(), long)
 	if table := flagTable(c.LocalNonPersistentFlags()); table != "" {
 		b.WriteString("\n" + table)
+	}
+	if c.Name() != "completion" {
+		for _, sub := range c.Commands() {
+			describe(b, sub)
+		}
 	}
 }
 
@@ -99,7 +104,7 @@ type described struct {
 
 func (d *described) MustRegister(all ...prometheus.Collector) {
 	for _, c := range all {
-		ch := make(chan *prometheus.Desc, 16)
+		ch := make(chan *prometheus.Desc, 64)
 		c.Describe(ch)
 		close(ch)
 		for desc := range ch {
@@ -130,12 +135,12 @@ func metricsReference(t *testing.T) string {
 
 const metricsHead = `# Metrics
 
-` + "`ballast run` serves them at `/metrics` of `ballastHttpListenAddress`" + `. Every name begins with ballast_, so that sums over a cluster never mix
-Ballast's figures with the brokers'; those that begin with ballast_lb_ mean what Pulsar's pulsar_lb_ metrics of the same name mean, and
-have its label metric. Every metric has the label cluster. Beside them are those of the Go runtime and of the process (go_, process_).
+` + "`ballast run` serves these metrics at `/metrics` on `ballastHttpListenAddress`" + `, along with the Go runtime and
+process metrics (go_*, process_*). Every Ballast metric has the prefix ballast_ and the label cluster. The ballast_lb_*
+metrics have the same meaning and the same metric label as Pulsar's pulsar_lb_* metrics.
 
-[A dashboard for Grafana](../deploy/monitoring/dashboard.json) and [alerts](../deploy/monitoring/alerts.yaml) use them;
-[alarms](alarms.md) says what to do about each.
+The [Grafana dashboard](../../deploy/monitoring/dashboard.json) and [alert rules](../../deploy/monitoring/alerts.yaml)
+use them. See [Monitoring](../monitoring.md#alerts) for how to respond to each alert.
 
 | metric | labels | meaning |
 |---|---|---|
