@@ -37,8 +37,8 @@ func newLog(a *app) *cobra.Command {
 		Short: "Print what Ballast decided and did, from the decision log",
 		Long: `Prints the records of the decision log, oldest first, a sentence each, or as JSON lines (-o json) exactly as
 they are stored. Cycles in a row that did nothing for the same reason are one line. The log holds each cycle's plan or
-why there is none, intents and outcomes, leaders, pauses, reviewed plans and commands; docs/decision-log.md describes
-the records.`,
+why there is none, intents and outcomes, leaders, pauses, reviewed plans and commands; docs/reference/decision-log.md
+describes the records.`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := cmp.Or(flagGiven(cmd, "broker", aBroker), flagGiven(cmd, "bundle", aBundle)); err != nil {

@@ -16,9 +16,10 @@ const (
 	CommandResume  = "resume"
 	CommandApprove = "approve"
 	CommandDiscard = "discard"
-	CommandDrain   = "drain"   // Args are DrainArgs
-	CommandUndrain = "undrain" // likewise
-	CommandMove    = "move"    // moves, unloads and splits that an operator decided: Args are MoveArgs
+	CommandDrain   = "drain"          // Args are DrainArgs
+	CommandUndrain = "undrain"        // likewise
+	CommandMove    = "move"           // moves, unloads and splits that an operator decided: Args are MoveArgs
+	CommandExpect  = "expect-brokers" // Args are ExpectArgs
 )
 
 // CommandSwitchManager is in the decision log only: ballast manager switch carries it out itself. Its Args are a
@@ -30,7 +31,7 @@ const CommandSwitchManager = "switch-manager"
 type Command struct {
 	Version int    `json:"version"`
 	ID      string `json:"id"`
-	What    string `json:"what"` // pause, resume, approve, discard, drain, undrain, move, switch-manager
+	What    string `json:"what"` // one of the Command constants
 	At      int64  `json:"at"`   // Unix ms by the sender's clock
 	By      string `json:"by,omitempty"`
 	Reason  string `json:"reason,omitempty"`
@@ -47,6 +48,25 @@ type DrainArgs struct {
 	Also   []string `json:"also,omitempty"` // other brokers that receive nothing of it
 	// brokers that are drained after it: until then the rest of the cluster stays as it is
 	More int `json:"more,omitempty"`
+	// Owner identifies the automation that sends the command, for example a pod UID; "" is an operator. An owner never
+	// replaces an operator's drain, and ends only its own.
+	Owner string `json:"owner,omitempty"`
+	// Decommission means that the broker will not return, so balancing does not wait for it. An operator's drain with
+	// it also lowers the expected broker count, and ends when the broker leaves the registry.
+	Decommission bool `json:"decommission,omitempty"`
+	// Brokers is the expected broker count before a decommission, if the sender knows it.
+	Brokers int `json:"brokers,omitempty"`
+}
+
+// ExpectArgs set the expected broker count.
+type ExpectArgs struct {
+	Brokers int `json:"brokers"`
+}
+
+// With returns the command with its arguments set.
+func With[T DrainArgs | ExpectArgs](k Command, args T) Command {
+	k.Args, _ = json.Marshal(args) // strings, integers and booleans always encode
+	return k
 }
 
 // MoveArgs are what an operator decided. Each decision says where its bundle is now.
@@ -69,9 +89,10 @@ func Halts(what string) bool {
 
 // Answer is what became of a command.
 type Answer struct {
-	Done  bool   `json:"done"`
-	Begun bool   `json:"begun,omitempty"` // it is being done; another answer comes
-	Text  string `json:"text"`            // what was done, or why nothing
+	Done     bool   `json:"done"`
+	Begun    bool   `json:"begun,omitempty"`    // it is being done; another answer comes
+	Text     string `json:"text"`               // what was done, or why nothing
+	Expected int    `json:"expected,omitempty"` // the new expected broker count, if the command sets it
 }
 
 // CommandVersion is the version of the commands' schema.

@@ -21,6 +21,7 @@ type Cycle struct {
 	Mode     Mode           `json:"mode"`
 	Missing  []string       `json:"missing,omitempty"` // registered brokers that were not heard
 	Frozen   []plan.Reason  `json:"frozen,omitempty"`  // why nothing was decided
+	Blind    []plan.Reason  `json:"blind,omitempty"`   // why the load data cannot be trusted
 	Plan     plan.Plan      `json:"plan"`
 	LeftOut  []plan.LeftOut `json:"leftOut,omitempty"`
 	Verdict  guard.Verdict  `json:"verdict"`
@@ -69,6 +70,7 @@ func (e *Engine) looked(x Looked) {
 		e.out.Fail = fmt.Errorf("it was switched on while Ballast governed: %w", ErrBuiltInShedding)
 		return
 	}
+	e.trackRegistry(x.Look.Snapshot.BrokerIDs())
 	waiting := e.waiting
 	e.waiting = nil
 	for _, k := range waiting {
@@ -111,7 +113,7 @@ func isOn(config map[string]string, key string) bool { return !strings.EqualFold
 // sawNothing ends a cycle that could not look at the cluster, and the leadership when this lasts.
 func (e *Engine) sawNothing(x Looked) {
 	for _, k := range e.waiting {
-		e.answer(k.Command, "", fmt.Errorf("the cluster cannot be looked at: %w", x.Err))
+		e.answer(k.Command, Answer{}, fmt.Errorf("the cluster cannot be looked at: %w", x.Err))
 	}
 	e.waiting = nil
 	at := x.Began.UnixMilli()
@@ -142,7 +144,7 @@ func (e *Engine) cycle(x Looked) {
 	look := x.Look
 	p := &planning{looked: x, trace: new(plan.Trace), policies: PolicyView(look.Snapshot),
 		Cycle: &Cycle{N: e.state.Cycle + 1, At: look.Snapshot.Now,
-			Missing: look.Missing, Frozen: look.Frozen, Harm: look.Clients, Snapshot: look.Snapshot}}
+			Missing: look.Missing, Frozen: look.Frozen, Blind: look.Blind, Harm: look.Clients, Snapshot: look.Snapshot}}
 	p.Plan = plan.Plan{At: p.At, Decisions: []plan.Decision{}}
 	e.observe(p, look)
 	if len(p.Frozen) > 0 {
@@ -217,7 +219,7 @@ const awaited = 2 * time.Second
 func (e *Engine) finish(cy *Cycle) {
 	cy.N, cy.Mode, cy.Pause = e.state.Cycle+1, e.o.Mode, e.state.Pause
 	r := Record{Kind: KindPlan, Cycle: cy.N, Plan: &cy.Plan, LeftOut: cy.LeftOut, Missing: cy.Missing, Frozen: cy.Frozen,
-		Drains: cy.Drains, Harm: cy.Harm, Pause: cy.Pause, Review: cy.Review}
+		Blind: cy.Blind, Drains: cy.Drains, Harm: cy.Harm, Pause: cy.Pause, Review: cy.Review}
 	if len(cy.Plan.Decisions) > 0 {
 		r.Verdict = &cy.Verdict
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 )
 
-// docs/decision-log.md has every field of the records, in their order, and no other; and every kind.
+// docs/reference/decision-log.md has every field of the records, in their order, and no other; and every kind.
 func TestTheDecisionLogIsDocumented(t *testing.T) {
-	b, err := os.ReadFile("../../../docs/decision-log.md")
+	b, err := os.ReadFile("../../../docs/reference/decision-log.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,10 +5,8 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 )
@@ -19,6 +17,9 @@ type DrainOrder struct {
 	By     string   `json:"by,omitempty"`
 	Reason string   `json:"reason,omitempty"`
 	Also   []string `json:"also,omitempty"` // other brokers that receive nothing of it
+
+	Owner        string `json:"owner,omitempty"`        // see DrainArgs; "" = an operator
+	Decommission bool   `json:"decommission,omitempty"` // the broker will not return
 }
 
 // Drained is how far a drain is.
@@ -101,27 +102,6 @@ func (e *Engine) stuck(ds []plan.Decision) (out []string) {
 		out = append(out, d.Bundle)
 	}
 	return out
-}
-
-// mayDrain checks that the brokers are there, and that one is left to serve.
-func (e *Engine) mayDrain(args DrainArgs, snap *balance.Snapshot) error {
-	left := 0
-	ids := snap.BrokerIDs()
-	for _, id := range ids {
-		_, drained := e.state.Drains[id]
-		if !drained && id != args.Broker && !slices.Contains(args.Also, id) {
-			left++
-		}
-	}
-	for _, id := range append([]string{args.Broker}, args.Also...) {
-		if !slices.Contains(ids, id) {
-			return fmt.Errorf("broker is %q: it must be a registered one, one of %s", id, strings.Join(ids, ", "))
-		}
-	}
-	if left == 0 {
-		return fmt.Errorf("broker is %q: no other would be left that is not drained", args.Broker)
-	}
-	return nil
 }
 
 func clockTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04:05 UTC") }

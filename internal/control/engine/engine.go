@@ -160,7 +160,20 @@ type Engine struct {
 	taken     map[string]bool      // brokers that have taken over a bundle since the queue was last empty
 	pace      time.Time            // not before this the next decision begins
 	agreement extensible.Agreement
+
+	local Local
 }
+
+// Local is what an engine tracks that the next leader does not need. It is plain data that survives JSON encoding.
+type Local struct {
+	Registered []string `json:"registered,omitempty"` // broker ids in the latest observation
+}
+
+// Options returns the engine's options.
+func (e *Engine) Options() Options { return e.o }
+
+// State returns the current state. The engine never changes its maps and slices in place; neither may the caller.
+func (e *Engine) State() State { return e.state }
 
 // cycleLeft is a cycle, and how many of its decisions have not ended.
 type cycleLeft struct {
@@ -180,6 +193,7 @@ func New(o Options) *Engine {
 
 // Step takes in one event and says what is to be done.
 func (e *Engine) Step(now time.Time, event Event) Effects {
+	now = now.Round(0) // a recorded step has no monotonic clock reading, and must replay identically
 	e.now, e.out = now, Effects{Next: now.Add(e.o.Interval)}
 	switch x := event.(type) {
 	case Elected:

@@ -27,7 +27,7 @@ func (e *Engine) even(p *planning) {
 	if p.Review != nil {
 		return
 	}
-	if away := guard.Away(e.state.Guard, p.Snapshot); len(away) > 0 {
+	if away := e.maintenance(p.Snapshot); len(away) > 0 {
 		p.Plan.Outcome = PlannedWork.Because(plan.S("brokers", strings.Join(away, ", ")))
 		return
 	}

@@ -20,31 +20,33 @@ const OperatorStrategy = "operator"
 // asked obeys a command at once or, when it depends on what the cluster looks like, after the next look.
 func (e *Engine) asked(k Asked) {
 	if err := e.late(k); err != nil {
-		e.answer(k.Command, "", err)
+		e.answer(k.Command, Answer{}, err)
 		return
 	}
-	var text string
+	var a Answer
 	var err error
 	switch k.What {
 	case CommandPause:
-		text, err = e.pause(k.Command)
+		a.Text, err = e.pause(k.Command)
 	case CommandResume:
-		text, err = e.resume(k.Command)
+		a.Text, err = e.resume(k.Command)
 	case CommandDiscard:
-		text, err = e.discard(k.Command)
+		a.Text, err = e.discard(k.Command)
+	case CommandExpect:
+		a, err = e.expect(k.Command)
 	case CommandUndrain:
 		if slices.ContainsFunc(e.waiting, func(w Asked) bool { return w.What == CommandDrain }) {
 			e.waiting = append(e.waiting, k) // it may be about the one that waits
 			return
 		}
-		text, err = e.undrain(k.Command)
+		a, err = e.undrain(k.Command)
 	case CommandDrain, CommandApprove, CommandMove:
 		e.waiting = append(e.waiting, k)
 		return
 	default:
 		err = fmt.Errorf("this leader (version of %s) knows no command %q", e.o.Instance, k.What)
 	}
-	e.answer(k.Command, text, err)
+	e.answer(k.Command, a, err)
 	e.halt()
 }
 
@@ -64,45 +66,36 @@ func (e *Engine) late(k Asked) error {
 
 // judge obeys a command that waited for a look.
 func (e *Engine) judge(k Asked, x Looked) {
-	var text string
+	var a Answer
 	err := e.late(k) // the look may have taken its time
 	frozen, snap := x.Look.Frozen, x.Look.Snapshot
 	backsOff := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits)
 	switch {
 	case err != nil:
 	case k.What == CommandUndrain:
-		text, err = e.undrain(k.Command)
+		a, err = e.undrain(k.Command)
 	case k.What == CommandDrain:
-		var args DrainArgs
-		if args, err = k.drain(); err == nil {
-			err = e.mayDrain(args, snap)
-		}
-		text = fmt.Sprintf("%s is drained from now on, until ballast undrain %[1]s", args.Broker) + e.allTheSame()
-		if !backsOff.IsZero() {
-			text += fmt.Sprintf(". But %s; %s", backsOff, endsBackOff)
-		}
-		e.due, e.last = e.now, e.now // the next look asks the broker, too
+		a, err = e.startDrain(k.Command)
 	case len(frozen) > 0:
 		err = fmt.Errorf("nothing can be done now: %s", frozen[0])
 	case !backsOff.IsZero():
 		err = fmt.Errorf("%s; %s", backsOff, endsBackOff)
 	case k.What == CommandApprove:
-		text, err = e.approve(k.Command, snap)
+		a.Text, err = e.approve(k.Command, snap)
 	default:
-		text, err = e.move(k.Command, x)
+		a.Text, err = e.move(k.Command, x)
 	}
-	e.answer(k.Command, text, err)
+	e.answer(k.Command, a, err)
 }
 
 const endsBackOff = "ballast resume ends that"
 
-// answer writes down what became of a command: the text, or the error that refused it.
-func (e *Engine) answer(k Command, text string, refused error) {
-	a := &Answer{Done: refused == nil, Text: text}
-	if refused != nil {
-		a.Text = refused.Error()
+// answer records the final answer to a command, or the error that refused it.
+func (e *Engine) answer(k Command, a Answer, refused error) {
+	if a.Done = true; refused != nil {
+		a = Answer{Text: refused.Error()}
 	}
-	e.emit(Record{Kind: KindCommand, Cycle: e.state.Cycle, Command: &k, Answer: a})
+	e.emit(Record{Kind: KindCommand, Cycle: e.state.Cycle, Command: &k, Answer: &a})
 	e.out.Forget = append(e.out.Forget, k.ID)
 }
 
@@ -142,20 +135,6 @@ func (e *Engine) endPause() {
 		e.emit(Record{Kind: KindPause, Cycle: e.state.Cycle, Pause: &Pause{Reason: "its time is over",
 			At: e.now.UnixMilli()}})
 	}
-}
-
-func (e *Engine) undrain(k Command) (string, error) {
-	args, err := k.drain()
-	if err != nil {
-		return "", err
-	}
-	order, drained := e.state.Drains[args.Broker]
-	if !drained {
-		return "", fmt.Errorf("%s is not drained; drained brokers: %s", args.Broker,
-			cmp.Or(strings.Join(e.drained(), ", "), "none"))
-	}
-	e.due = e.now
-	return fmt.Sprintf("%s was drained since %s and takes bundles again", args.Broker, clockTime(order.Since)), nil
 }
 
 // move has carried out what an operator decided. Cool-downs and budgets are for what Ballast decides by itself; the

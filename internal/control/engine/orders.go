@@ -20,7 +20,7 @@ const atWork = 2 * time.Minute
 // Orders is the state of a process that knows only what operators ordered and what holds at a time (Unix ms), and what
 // the strategy of a leader at work remembers. What a pause would hold back is planned all the same.
 func (s *State) Orders(now int64) State {
-	out := State{Drains: s.Drains,
+	out := State{Drains: s.Drains, Expected: s.Expected,
 		Guard: guard.State{Draining: s.Guard.Draining, Back: s.Guard.Back, More: s.Guard.More}}
 	if now-s.Planned < atWork.Milliseconds() {
 		out.Strategy, out.Memory, out.TooLarge, out.Moved = s.Strategy, s.Memory, s.TooLarge, s.Moved

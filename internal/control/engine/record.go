@@ -28,8 +28,8 @@ var Kinds = []Kind{KindLeader, KindPlan, KindIntent, KindOutcome, KindPause, Kin
 // RecordVersion is the version of the record schema. Readers skip records of a newer version.
 const RecordVersion = 2
 
-// Record is one event of the decision log: JSON on topics.Decisions, each under a key of its own. docs/decision-log.md
-// describes it field by field.
+// Record is one event of the decision log: JSON on topics.Decisions, each under a key of its own.
+// docs/reference/decision-log.md describes it field by field.
 type Record struct {
 	Version  int    `json:"version"`
 	Kind     Kind   `json:"kind"`
@@ -44,6 +44,7 @@ type Record struct {
 
 	Missing       []string       `json:"missing,omitempty"` // registered brokers that were not heard
 	Frozen        []plan.Reason  `json:"frozen,omitempty"`  // why nothing could be decided
+	Blind         []plan.Reason  `json:"blind,omitempty"`   // why the load data cannot be trusted
 	Plan          *plan.Plan     `json:"plan,omitempty"`
 	DecisionsMore int            `json:"decisionsMore,omitempty"` // how many decisions the plan has beyond those listed
 	Verdict       *guard.Verdict `json:"verdict,omitempty"`       // what of the plan may run

@@ -16,6 +16,8 @@ type Replay struct {
 	Epoch int64 // the highest so far
 	State State
 	Last  string // key of the newest record
+	// Progress is the latest progress of each drain since its command. It is replaced, never modified.
+	Progress []Drained
 
 	limits  guard.Limits
 	entries []entry // of the log, oldest first
@@ -53,6 +55,7 @@ func (p *Replay) Apply(key string, payload []byte) {
 		return
 	}
 	p.Epoch = r.Epoch
+	p.trackDrains(&r)
 	if r.State != nil {
 		p.State, p.needed = *r.State, key
 		return
@@ -60,6 +63,17 @@ func (p *Replay) Apply(key string, payload []byte) {
 	p.State.apply(key, &r, p.limits)
 	if r.Kind == KindCommand {
 		p.entries[len(p.entries)-1].command = r.Command.ID
+	}
+}
+
+func (p *Replay) trackDrains(r *Record) {
+	switch {
+	case r.Kind == KindPlan && r.Plan.Strategy != OperatorStrategy:
+		p.Progress = r.Drains
+	case r.Kind == KindCommand && r.Answer.Done:
+		if args, err := r.Command.drain(); err == nil {
+			p.Progress = slices.DeleteFunc(slices.Clone(p.Progress), func(d Drained) bool { return d.Broker == args.Broker })
+		}
 	}
 }
 

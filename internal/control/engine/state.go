@@ -2,7 +2,6 @@ package engine
 
 import (
 	"encoding/json"
-	"maps"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -32,6 +31,8 @@ type State struct {
 	Drains map[string]DrainOrder `json:"drains,omitempty"` // by broker id
 	Queue  []Task                `json:"queue,omitempty"`  // let through, and not begun
 	Begun  []Task                `json:"begun,omitempty"`  // begun, and not known to have ended
+
+	Expected *Expected `json:"expected,omitempty"` // read it with ExpectedBrokers
 }
 
 // Task is a decision on its way from the plan to its outcome.
@@ -82,6 +83,9 @@ func (s *State) apply(key string, r *Record, lim guard.Limits) {
 	case KindCommand:
 		if r.Answer.Done {
 			s.obey(r.Command, r.At)
+		}
+		if r.Answer.Expected > 0 {
+			s.Expected = &Expected{Brokers: r.Answer.Expected, At: r.At}
 		}
 	case KindLeader:
 	}
@@ -147,28 +151,12 @@ func (s *State) obey(k *Command, at int64) {
 	case CommandResume:
 		s.Guard = guard.EndBackOff(s.Guard)
 	case CommandDrain:
-		args, err := k.drain()
-		if err != nil {
-			return // it would not have been done
-		}
-		order := DrainOrder{Since: at, By: k.By, Reason: k.Reason, Also: args.Also}
-		if before, drained := s.Drains[args.Broker]; drained {
-			order.Since = before.Since
-		}
-		s.Drains = maps.Clone(s.Drains)
-		if s.Drains == nil {
-			s.Drains = map[string]DrainOrder{}
-		}
-		s.Drains[args.Broker] = order
-		s.Guard = guard.Drain(s.Guard, args.Broker, order.Since)
-		if args.More > 0 {
-			s.Guard = guard.Follow(s.Guard, args.More)
+		if args, err := k.drain(); err == nil {
+			s.applyDrain(k, args, at)
 		}
 	case CommandUndrain:
 		if args, err := k.drain(); err == nil {
-			s.Drains = maps.Clone(s.Drains)
-			delete(s.Drains, args.Broker)
-			s.Guard = guard.Undrain(s.Guard, args.Broker, at)
+			s.applyUndrain(args, at)
 		}
 	}
 }

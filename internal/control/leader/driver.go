@@ -46,6 +46,7 @@ const (
 
 // run drives the engine until ctx ends or this process can lead no longer, and then until what is under way has ended.
 func (d *driver) run(ctx context.Context, first engine.Event) error {
+	defer d.mailbox.close()
 	err := d.step(ctx, first)
 	for err == nil {
 		if err = ctx.Err(); err != nil {
@@ -68,7 +69,7 @@ func (d *driver) run(ctx context.Context, first engine.Event) error {
 
 // step tells the engine of an event, and does what it says.
 func (d *driver) step(ctx context.Context, event engine.Event) error {
-	out := d.engine.Step(d.Clock.Now(), event)
+	out := d.advance(d.engine, event)
 	if err := d.store(ctx, out.Store); err != nil {
 		return err
 	}
@@ -90,6 +91,9 @@ func (d *driver) step(ctx context.Context, event engine.Event) error {
 		if err := d.forget(ctx, out.Forget); err != nil {
 			return err
 		}
+	}
+	if d.follower != nil && !d.mute {
+		d.mailbox.publish(d.engine.State(), out.Store)
 	}
 	for _, cy := range out.Ended {
 		d.Metrics.ended(cy)
@@ -236,7 +240,7 @@ func (d *driver) owned(ctx context.Context, snap *balance.Snapshot, id string) (
 
 // look looks at the cluster, and asks what some brokers own.
 func (d *driver) look(ctx context.Context, owned []string) {
-	began, limit := d.Clock.Now(), max(blindTime, 4*d.looked)
+	began, limit := d.Clock.Now().Round(0), max(blindTime, 4*d.looked)
 	govern := d.Engine.Mode == engine.Govern
 	d.beside(ctx, "", func(ctx context.Context) engine.Event {
 		if govern && d.looked > 0 {
@@ -289,10 +293,10 @@ func (d *driver) listen(ctx context.Context) error {
 	if d.follower == nil {
 		return nil
 	}
-	if err := d.follower.follow(ctx); err != nil {
+	if err := d.follow(ctx); err != nil {
 		return stepDown(ctx, err)
 	}
-	for _, k := range d.follower.take() {
+	for _, k := range append(d.follower.take(), d.mailbox.take()...) {
 		if err := d.step(ctx, k); err != nil {
 			return err
 		}

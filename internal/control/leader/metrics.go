@@ -82,6 +82,11 @@ func NewMetrics(r prometheus.Registerer, clusterName string) *Metrics {
 		agreement: gauge("ballast_agreement_ratio",
 			"Share of the cluster's own moves that the plan on the same data has, a fraction."),
 	}
+	// A counter that first appears at 1 shows no increase, so an alert would miss the first failure.
+	for _, result := range []engine.Result{engine.Done, engine.Elsewhere, engine.Refused, engine.Failed, engine.TimedOut,
+		engine.Skipped, engine.Unknown} {
+		m.outcomes.WithLabelValues(string(result))
+	}
 	r.MustRegister(m.usage, m.stats, m.bundles, m.brokers, m.breakdown, m.splits, m.splitWhy, m.assigned, m.cycles,
 		m.outcomes, m.requests, m.duration, m.missing, m.agreement)
 	return m

@@ -31,6 +31,10 @@ type Service struct {
 	// is off while no Ballast acts; may be nil.
 	Unwatched func(bool)
 
+	// Stepped is called after every engine step, before its effects are executed; may be nil. It runs on the engine's
+	// goroutine, so it can read the engine but must not block. Every election starts a new engine.
+	Stepped func(e *engine.Engine, now time.Time, event engine.Event, out engine.Effects)
+
 	// What follows is for govern.
 	Mover     Mover
 	Log       topics.Log
@@ -45,6 +49,7 @@ type Service struct {
 	// to do.
 	Leaving func(ctx context.Context) error
 
+	mailbox  mailbox
 	follower *follower
 	journal  *journal
 	last     *engine.Engine // that led last
@@ -161,7 +166,7 @@ func (s *Service) standBy(ctx context.Context, unfit bool) error {
 	if s.Pause > 0 {
 		return s.Clock.Sleep(ctx, pause)
 	}
-	err := s.Lock.StandBy(ctx, s.Clock, pause, s.follower.follow)
+	err := s.Lock.StandBy(ctx, s.Clock, pause, s.follow)
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -263,11 +268,21 @@ func (s *Service) left(ctx context.Context, what, why string) error {
 	if s.last == nil {
 		return nil
 	}
-	out := s.last.Step(s.Clock.Now(), engine.Left{What: what, Why: why})
+	out := s.advance(s.last, engine.Left{What: what, Why: why})
 	s.last = nil
 	ctx, cancel := finish(ctx)
 	defer cancel()
 	return s.journal.append(ctx, out.Store)
+}
+
+// advance runs one step of an engine.
+func (s *Service) advance(e *engine.Engine, event engine.Event) engine.Effects {
+	now := s.Clock.Now()
+	out := e.Step(now, event)
+	if s.Stepped != nil {
+		s.Stepped(e, now, event, out)
+	}
+	return out
 }
 
 // stopWhy is why a process stops.

@@ -42,8 +42,20 @@ type Question struct {
 	Calm time.Duration // for how long everything must be well
 }
 
-// Wanted is how many brokers there were at one time lately, as the load history knows; 0 = nobody kept one.
+// Wanted returns the expected broker count: the one set by a scale-in, else the recent peak in the load history. It is
+// 0 if neither is known.
 func Wanted(ctx context.Context, log topics.Log) (int, error) {
+	orders, err := Orders(ctx, log)
+	if err != nil {
+		return 0, err
+	}
+	return wanted(ctx, log, orders)
+}
+
+func wanted(ctx context.Context, log topics.Log, orders engine.State) (int, error) {
+	if n := orders.ExpectedBrokers(time.Now().UnixMilli()); n > 0 {
+		return n, nil
+	}
 	sub, err := log.Subscribe(ctx, topics.History,
 		topics.SubscribeOptions{From: topics.Earliest, Compacted: true, Existing: true})
 	if errors.Is(err, topics.ErrNoTopic) {
@@ -66,9 +78,13 @@ func Wanted(ctx context.Context, log topics.Log) (int, error) {
 // Judge looks until everything was well for as long as it must be, or something is not when the wait is over.
 func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, error), q Question) (*drain.Opening,
 	error) {
+	var orders engine.State
 	if q.Want == 0 {
 		var err error
-		if q.Want, err = Wanted(ctx, k.c.Topics); err != nil {
+		if orders, err = Orders(ctx, k.c.Topics); err != nil {
+			return nil, err
+		}
+		if q.Want, err = wanted(ctx, k.c.Topics, orders); err != nil {
 			return nil, err
 		}
 	}
@@ -81,8 +97,8 @@ func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, erro
 			return nil, err
 		}
 		f := k.facts(ctx, seen)
-		f.Want, f.Next, f.Room = q.Want, q.Next, !q.Full
-		g := &drain.Opening{Brokers: len(f.Snapshot.Brokers), Want: q.Want, Why: drain.Gate(f)}
+		f.Want, f.Next, f.Room = q.Want+orders.Leaving(f.Snapshot.BrokerIDs()), q.Next, !q.Full
+		g := &drain.Opening{Brokers: len(f.Snapshot.Brokers), Want: f.Want, Why: drain.Gate(f)}
 		now := clock.Now()
 		switch {
 		case len(g.Why) > 0:

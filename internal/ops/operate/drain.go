@@ -29,6 +29,9 @@ type Drain struct {
 	Follow     time.Duration // how long the drain is followed; 0 = until the broker is empty
 	Hold       time.Duration // how long to stay after the broker is empty
 	Stands     bool          // the order outlives its sender also while nobody governs
+
+	Owner        string // see engine.DrainArgs
+	Decommission bool   // likewise
 }
 
 // ErrNotFollowed is returned for a drain whose sender was stopped before the broker was empty.
@@ -41,7 +44,7 @@ func (d *Drain) Tell(ctx context.Context, s *Session) (engine.Record, error) {
 
 // tell gives the leader a command about the drain.
 func (d *Drain) tell(ctx context.Context, s *Session, what string) (engine.Record, error) {
-	args := engine.DrainArgs{Broker: BrokerID(d.Broker), More: d.More}
+	args := engine.DrainArgs{Broker: BrokerID(d.Broker), More: d.More, Owner: d.Owner, Decommission: d.Decommission}
 	for _, id := range d.Also {
 		args.Also = append(args.Also, BrokerID(id))
 	}
