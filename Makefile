@@ -34,7 +34,7 @@ integration: ## the tests that need a real Pulsar, in containers; as root on Deb
 	cd $(ROOT) && deploy/ci/prepare.sh
 	cd $(ROOT) && deploy/ci/with-docker.sh go tool gotestsum --format testname -- -tags integration -count=1 -timeout 30m $(ARGS) ./integration
 
-verify: ## all tests at full length, for hours, into docs/verification.md; VERSION="5.0.1" RUN="TestView" verifies less
+verify: ## all tests at full length, for hours, into bin/verification.md; VERSION="5.0.1" RUN="TestView" verifies less
 	cd $(ROOT) && deploy/ci/with-docker.sh env VERSION='$(VERSION)' RUN='$(RUN)' deploy/ci/verify.sh
 
 pulsar-image: ## the local image of Pulsar for the tests (VERSION=4.2.4, 4.0.7, 3.0.7 or 5.0.1)

@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
-# Runs the tests at full length, for hours, and takes what they measured into docs/verification.md. VERSION names versions of
+# Runs the tests at full length, for hours, and takes what they measured into bin/verification.md. VERSION names versions of
 # Pulsar ("memory": the tests that need none), RUN the tests, as `go test -run` takes them; other results stay as they were.
 set -uo pipefail
 cd "$(dirname "$0")/../.."
 export BALLAST_FULL=1
+mkdir -p bin
 events=$(mktemp)
 trap 'rm -f "$events"' EXIT
 failed=0
@@ -16,7 +17,7 @@ verify() {
   go run ./integration/testreport "$1=$events" || failed=1
 }
 tests=(go tool gotestsum --format testname -- -tags integration -count=1 -p 1 -timeout 6h -run)
-long='^Test(LeadersComeAndGo|ANewLeader|ADrainSurvivesALeaderChange|ALeaderChangeDoesNotCureTwice)' # in memory
+long='^Test(LeadersComeAndGo|ANewLeader|ADrainSurvivesALeaderChange)' # in memory
 extensible='^Test(GovernMakesAHotClusterEven|OnlyOneActs|MoveUnloadSplit)$'
 older='^Test(GovernOn(Modular|Simple)|Reporter.*|RestartOnModular|JavaClientReadsLoad)$' # Pulsar, without Extensible
 

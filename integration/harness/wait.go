@@ -59,7 +59,7 @@ func Length(short, full time.Duration) time.Duration {
 	return short
 }
 
-// Figure logs a figure that a test measured. Those of a run at full length go into docs/verification.md. The name is a
+// Figure logs a figure that a test measured. Those of a run at full length go into bin/verification.md. The name is a
 // short phrase with its unit, such as "longest gap, ms".
 func Figure(t testing.TB, name string, value any) {
 	t.Helper()

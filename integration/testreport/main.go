@@ -1,5 +1,5 @@
 // Command testreport keeps what the tests measured at full length: it takes the events of `go test -json` into
-// docs/verification.json and writes docs/verification.md from it. Tests that are gone from the source are dropped.
+// bin/verification.json and writes bin/verification.md from it. Tests that are gone from the source are dropped.
 //
 //	testreport VERSION=FILE...  takes saved events of a run on that version of Pulsar (memory: on none)
 //	testreport                  only writes the document anew
@@ -16,7 +16,7 @@ import (
 
 func main() {
 	machine := fmt.Sprintf("%s %s/%s, %d processors", runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
-	if err := update(".", "docs/verification", machine, os.Args[1:]); err != nil {
+	if err := update(".", "bin/verification", machine, os.Args[1:]); err != nil {
 		fmt.Fprintln(os.Stderr, "testreport:", err)
 		os.Exit(1)
 	}

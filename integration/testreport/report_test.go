@@ -137,33 +137,6 @@ func TestMergeFiles(t *testing.T) {
 	}
 }
 
-// TestDocument holds docs/verification.md to docs/verification.json, and both to the tests that there are.
-func TestDocument(t *testing.T) {
-	const remedy = "; `go run ./integration/testreport` writes it anew"
-	d, err := load("../../docs/verification.json")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := os.ReadFile("../../docs/verification.md")
-	if os.IsNotExist(err) && len(d.Versions) == 0 {
-		t.Skip("nothing was verified yet")
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(text) != d.markdown() {
-		t.Error("docs/verification.md is not what docs/verification.json says" + remedy)
-	}
-	source := newSource("../..")
-	for _, v := range d.Versions {
-		for _, r := range v.Tests {
-			if !source.has(r.Package, r.top()) {
-				t.Errorf("docs/verification.md has %s of %s on %s: the test is gone"+remedy, r.Test, r.Package, v.Version)
-			}
-		}
-	}
-}
-
 func TestLongReasonIsCut(t *testing.T) {
 	wordy := &test{output: []string{"    a_test.go:1: " + strings.Repeat("ü", 300)}}
 	if got := wordy.reason(); got != strings.Repeat("ü", 200)+"..." {

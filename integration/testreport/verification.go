@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// verification is docs/verification.json: the latest result of every test on every version of Pulsar, each with the
+// verification is bin/verification.json: the latest result of every test on every version of Pulsar, each with the
 // source and the time that it is of. Versions ascend; tests are in the order of their packages and names, subtests
 // behind their test in the order in which they ran.
 type verification struct {
@@ -194,14 +194,13 @@ func separator(i int) string {
 	return ","
 }
 
-// checkedOut is the state of the source; the document itself does not count as a
-// change. It is "" where git does not know.
+// checkedOut is the state of the source. It is "" where git does not know.
 func checkedOut(root string) string {
 	hash, err := exec.Command("git", "-C", root, "rev-parse", "--short=12", "HEAD").Output()
 	if err != nil {
 		return ""
 	}
-	changes, err := exec.Command("git", "-C", root, "status", "--porcelain", "--", ".", ":!docs/verification.*").Output()
+	changes, err := exec.Command("git", "-C", root, "status", "--porcelain").Output()
 	if err != nil || len(changes) > 0 {
 		return strings.TrimSpace(string(hash)) + " with changes"
 	}
