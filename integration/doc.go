@@ -21,10 +21,11 @@
 //	map[string]string{"loadBalancerHistoryResourcePercentage": "0"}})
 //
 // Tests that use clusters are not parallel; a cluster that is not in use may stay up for later tests. Figures worth
-// keeping are recorded with harness.Figure; they end up in docs/verification.md. Environment:
+// keeping are recorded with harness.Figure; they end up in bin/verification.md. Environment:
 //
 //	BALLAST_PULSAR_VERSION  the version of the image built here: 4.2.4 (default) or 5.0.1
 //	BALLAST_PULSAR_IMAGE    another image instead, such as apachepulsar/pulsar:4.2.4
+//	BALLAST_BINARY          the program to test instead of building it, such as an earlier release
 //	BALLAST_FULL            not empty: full lengths (harness.Full)
 //	BALLAST_LOGS            where the containers' logs go when a test fails (default:
 //	ballast-logs in the temporary directory)

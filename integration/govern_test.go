@@ -114,6 +114,7 @@ func hotStartOn(t *testing.T, seed uint64, options harness.Options) *hot {
 	h.load.AwaitFlow(t)
 	c.Place(t, ns, c.Brokers()[0])
 	h.load.AwaitFlow(t)
+	awaitStatistics(t, c, layout)
 	h.figure(t, "max/mean before", round(h.meter.MaxOverMean(t, 5*time.Second)))
 	return h
 }

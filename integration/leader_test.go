@@ -93,7 +93,6 @@ func TestLeadersAreKilledAndFrozen(t *testing.T) {
 	var c *harness.Cluster
 	again, acting := func(engine.Record) {}, 0
 	if harness.Full() {
-		limit = 2 * time.Second // on a machine with other work 2 s cannot be asked for
 		rounds = slices.Concat(slices.Repeat([]harm{killed}, 8),
 			slices.Repeat([]harm{frozen, cutFromPulsar, cutFromAdmin}, 4))
 		rng.Shuffle(len(rounds), func(i, j int) { rounds[i], rounds[j] = rounds[j], rounds[i] })

@@ -24,8 +24,11 @@ import (
 	"github.com/ballast-lb/ballast/topics/pulsar"
 )
 
-// binary builds the program once.
+// binary builds the program once, unless BALLAST_BINARY names one.
 var binary = sync.OnceValues(func() (string, error) {
+	if path := os.Getenv("BALLAST_BINARY"); path != "" {
+		return path, nil
+	}
 	dir, err := os.MkdirTemp("", "ballast-program-")
 	if err != nil {
 		return "", err

@@ -84,18 +84,15 @@ func TestShippedSettingsNeverGetEven(t *testing.T) {
 	begun := time.Now()
 	args := append([]string{"run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress="}, derived...)
 	p := start(t, c, append(args, shippedStrategy...)...)
-	harness.Eventually(t, 15*time.Minute, "it says that the cluster is balanced", func(context.Context) error {
-		_, stderr := p.text()
-		if n := strings.Count(stderr, "<= target 0.25"); n < 3 {
-			return fmt.Errorf("said %d times, want 3", n)
-		}
-		return nil
-	})
+	p.says(t, "<= target 0.25", 15*time.Minute)
 	byCycle, all := outcomes(decisions(t, c, begun))
 	harness.Figure(t, "acting cycles with the shipped settings", len(byCycle))
 	harness.Figure(t, "moves with the shipped settings", len(all))
-	harness.Figure(t, "max/mean where the shipped settings stop",
-		round(traffic.Meter{Namespace: ns, URLs: urls(c.Brokers())}.MaxOverMean(t, 30*time.Second)))
+	imbalance := traffic.Meter{Namespace: ns, URLs: urls(c.Brokers())}.MaxOverMean(t, 30*time.Second)
+	harness.Figure(t, "max/mean where the shipped settings stop", round(imbalance))
+	if len(all) == 0 || !(imbalance > 1.25) {
+		t.Errorf("imbalance is %.2f after %d moves; want some moves and more than 1.25", imbalance, len(all))
+	}
 	if code := p.stop(t); code != 0 {
 		t.Errorf("exit code %d", code)
 	}

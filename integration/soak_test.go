@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
-	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -90,16 +89,10 @@ func TestSoak(t *testing.T) {
 		traffic.Shape{Bundles: c.Bundles(t, ns), Rate: 100, Exponent: 0.6, MaxShare: 0.12, Seed: 3}),
 		traffic.Options{Drain: 3 * time.Minute})
 	load.AwaitFlow(t)
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := listener.Addr().String()
-	listener.Close()
+	address := unusedAddress(t)
 	begun := time.Now()
 	p := launch(t, nil, slices.Concat([]string{"run", "--mode", "govern", "--take-over"}, everywhere(c),
-		settings("ballastHttpListenAddress="+address, "ballastCycleInterval=5s", "ballastLoadSource=derived",
-			"ballastNewBrokerTime=0s"))...)
+		settings("ballastHttpListenAddress="+address))...)
 	p.says(t, "took over", 2*time.Minute)
 	p.says(t, "msg=cycle", 3*time.Minute)
 	before := p.settled(t, address, 15*time.Second)

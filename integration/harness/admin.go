@@ -145,3 +145,8 @@ func (c *Cluster) resetDynamic(ctx context.Context) error {
 	}
 	return errors.Join(errs...)
 }
+
+// Get is Cluster.Get on this broker.
+func (b *Broker) Get(ctx context.Context, path string, out any) error {
+	return call(ctx, http.MethodGet, b.AdminURL()+path, nil, out)
+}

@@ -72,7 +72,11 @@ func (b *Broker) set(s State) {
 // create makes and starts the container and waits until the broker is ready.
 func (b *Broker) create(ctx context.Context) error {
 	c := b.cluster
-	what := request(c.network, b.Name, b.IP, brokerEnv(b.conf), brokerScript)
+	env := brokerEnv(b.conf)
+	if heap := c.options.HeapMiB; heap > 0 {
+		env["PULSAR_MEM"] = fmt.Sprintf("-Xms%[1]dm -Xmx%[1]dm -XX:MaxDirectMemorySize=%[1]dm", heap)
+	}
+	what := request(c.network, b.Name, b.IP, env, brokerScript)
 	if c.options.Secure != nil {
 		files, err := c.options.Secure.files(b.IP)
 		if err != nil {

@@ -30,6 +30,9 @@ type Options struct {
 	Brokers int               // how many; 0 = 3
 	Conf    map[string]string // keys of broker.conf, before the harness's own and the manager's
 	Secure  *Secure           // authentication, authorization and TLS; nil = none of them
+
+	NICs    []float64 // Gbit/s that each of the first brokers reports as its NIC speed
+	HeapMiB int       // heap and direct memory of each broker; 0 = 256
 }
 
 func (o Options) withDefaults() Options {
@@ -41,7 +44,8 @@ func (o Options) withDefaults() Options {
 
 func (o Options) equal(p Options) bool {
 	o, p = o.withDefaults(), p.withDefaults()
-	return o.Manager == p.Manager && o.Brokers == p.Brokers && maps.Equal(o.Conf, p.Conf) && o.Secure == p.Secure
+	return o.Manager == p.Manager && o.Brokers == p.Brokers && maps.Equal(o.Conf, p.Conf) && o.Secure == p.Secure &&
+		slices.Equal(o.NICs, p.NICs) && o.HeapMiB == p.HeapMiB
 }
 
 // The limits of waiting. They only bound what hangs; nothing is expected to take that long.
@@ -178,6 +182,10 @@ func (c *Cluster) newBroker(conf map[string]string) *Broker {
 	ip := address(c.subnet, brokerAddress+c.added)
 	c.added++
 	layers := []map[string]string{c.options.Manager.conf(), c.options.Conf, conf}
+	if c.added <= len(c.options.NICs) {
+		speed := fmt.Sprint(c.options.NICs[c.added-1])
+		layers = append(layers, map[string]string{"loadBalancerOverrideBrokerNicSpeedGbps": speed})
+	}
 	if c.options.Secure != nil {
 		layers = append(layers, c.options.Secure.conf())
 		tokens.Store(ip.String(), c.options.Secure.Token(Super))

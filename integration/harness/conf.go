@@ -76,6 +76,9 @@ func brokerConf(meta, advertised string, layers ...map[string]string) map[string
 		"statsUpdateFrequencyInSecs":      "15",
 		"statsUpdateInitialDelayInSecs":   "15",
 		"defaultNumberOfNamespaceBundles": "4",
+		// As in Pulsar's Helm chart.
+		"exposeTopicLevelMetricsInPrometheus":    "true",
+		"exposeConsumerLevelMetricsInPrometheus": "true",
 		// Few threads: three brokers share the machine with the tests.
 		"numHttpServerThreads":                  "8",
 		"numIOThreads":                          "2",

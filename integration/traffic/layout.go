@@ -1,4 +1,4 @@
-// Package traffic puts a load on a cluster that balancing can be seen on: producers and exclusive consumers on many
+// Package traffic puts a load on a cluster that balancing can be seen on: producers and consumers on many
 // topics whose rates follow a skewed distribution. It then says what was lost, doubled, out of order or late, and how
 // the load was spread over the brokers. The layout of the load and the judgement are plain functions of their input.
 package traffic
@@ -31,7 +31,14 @@ type Topic struct {
 	Name   string // persistent://tenant/namespace/name
 	Bundle string
 	Rate   float64 // messages per second
+
+	Subscriptions int  // 0 = 1
+	Consumers     int  // per subscription; 0 = 1. With more than one the subscription is shared, and unordered.
+	Batching      bool // the producer batches messages
 }
+
+// Traffic is the rate that the topic's broker receives plus the rate that it dispatches, in messages per second.
+func (t Topic) Traffic() float64 { return t.Rate * float64(1+max(t.Subscriptions, 1)) }
 
 // Layout is a load: topics, each in a known bundle with a known rate.
 type Layout []Topic

@@ -120,7 +120,8 @@ func parse(text, namespace string) counters {
 		}
 		labels, value, ok := strings.Cut(rest, "} ")
 		topic := label(labels, "topic")
-		if !ok || topic == "" || namespace != "" && label(labels, "namespace") != namespace {
+		perConsumer := label(labels, "consumer_id") != "" // repeats its subscription's count
+		if !ok || topic == "" || perConsumer || namespace != "" && label(labels, "namespace") != namespace {
 			continue
 		}
 		number, _, _ := strings.Cut(value, " ")

@@ -45,13 +45,13 @@ type Run struct {
 
 // flow is one topic's traffic.
 type flow struct {
-	topic    Topic
-	producer pulsar.Producer
-	consumer pulsar.Consumer
-	first    time.Time // when the first message is due
+	topic     Topic
+	producer  pulsar.Producer
+	consumers [][]pulsar.Consumer // by subscription
+	first     time.Time           // when the first message is due
 
-	mu    sync.Mutex
-	tally *tally
+	mu      sync.Mutex
+	tallies []*tally // by subscription; the first also counts what was sent
 }
 
 // Start puts the layout's load on the cluster at the URL. It returns when all consumers have subscribed and all
@@ -109,8 +109,13 @@ func start(url string, layout Layout, options Options) (_ *Run, err error) {
 		if f.topic.Rate > 0 { // not all at once
 			f.first = r.begun.Add(time.Duration(float64(i) / float64(len(r.flows)) * float64(time.Second) / f.topic.Rate))
 		}
-		f.tally = newTally(f.topic, f.first)
-		r.consumers.Go(func() { f.consume(consumeCtx) })
+		for _, consumers := range f.consumers {
+			y := newTally(f.topic, f.first)
+			f.tallies = append(f.tallies, y)
+			for _, consumer := range consumers {
+				r.consumers.Go(func() { f.consume(consumeCtx, consumer, y) })
+			}
+		}
 		r.producers.Go(func() { r.produce(produceCtx, f) })
 	}
 	return r, nil
@@ -143,19 +148,26 @@ func (f *flow) open(r *Run) error {
 		return backoff.NewExponentialBackOff(backoff.WithInitialInterval(200*time.Millisecond),
 			backoff.WithMaxInterval(2*time.Second), backoff.WithMaxElapsedTime(time.Minute))
 	}
-	err := backoff.Retry(func() (err error) {
-		f.consumer, err = r.consuming.Subscribe(pulsar.ConsumerOptions{
-			Topic: topic, SubscriptionName: "traffic", Type: pulsar.Exclusive,
-			SubscriptionInitialPosition: pulsar.SubscriptionPositionEarliest,
-		})
-		return err
-	}, patience())
-	if err != nil {
-		return fmt.Errorf("subscribing to %s: %w", topic, err)
+	f.consumers = make([][]pulsar.Consumer, max(f.topic.Subscriptions, 1))
+	for s := range f.consumers {
+		options := pulsar.ConsumerOptions{Topic: topic, SubscriptionName: fmt.Sprintf("traffic-%d", s),
+			Type: pulsar.Exclusive, SubscriptionInitialPosition: pulsar.SubscriptionPositionEarliest}
+		if f.topic.Consumers > 1 {
+			options.Type = pulsar.Shared
+		}
+		for range max(f.topic.Consumers, 1) {
+			consumer, err := backoff.RetryWithData(func() (pulsar.Consumer, error) {
+				return r.consuming.Subscribe(options)
+			}, patience())
+			if err != nil {
+				return fmt.Errorf("subscribing to %s: %w", topic, err)
+			}
+			f.consumers[s] = append(f.consumers[s], consumer)
+		}
 	}
-	err = backoff.Retry(func() (err error) {
+	err := backoff.Retry(func() (err error) {
 		f.producer, err = r.producing.CreateProducer(pulsar.ProducerOptions{Topic: topic, SendTimeout: -1,
-			DisableBatching: true})
+			DisableBatching: !f.topic.Batching, BatchingMaxPublishDelay: 200 * time.Millisecond})
 		return err
 	}, patience())
 	if err != nil {
@@ -199,7 +211,7 @@ func (f *flow) send(ctx context.Context, seq int64, size int) {
 	payload := make([]byte, size)
 	binary.BigEndian.PutUint64(payload, uint64(seq))
 	f.mu.Lock()
-	f.tally.sent = seq + 1
+	f.tallies[0].sent = seq + 1
 	f.mu.Unlock()
 	begun := time.Now()
 	f.producer.SendAsync(ctx, &pulsar.ProducerMessage{Payload: payload},
@@ -208,25 +220,27 @@ func (f *flow) send(ctx context.Context, seq int64, size int) {
 			defer f.mu.Unlock()
 			if errors.Is(err, context.Canceled) {
 				// Stopped while the queue was full: the message never went to the client.
-				f.tally.sent--
+				f.tallies[0].sent--
 				return
 			}
-			f.tally.ack(seq, time.Since(begun), err)
+			for _, y := range f.tallies {
+				y.ack(seq, time.Since(begun), err)
+			}
 		})
 }
 
-func (f *flow) consume(ctx context.Context) {
+func (f *flow) consume(ctx context.Context, consumer pulsar.Consumer, y *tally) {
 	for {
-		m, err := f.consumer.Receive(ctx)
+		m, err := consumer.Receive(ctx)
 		if err != nil {
 			return // stopped
 		}
 		if len(m.Payload()) >= headerSize {
 			f.mu.Lock()
-			f.tally.receive(int64(binary.BigEndian.Uint64(m.Payload())), time.Now())
+			y.receive(int64(binary.BigEndian.Uint64(m.Payload())), time.Now())
 			f.mu.Unlock()
 		}
-		f.consumer.Ack(m) //nolint:errcheck // a message that stays unacknowledged comes again and counts as a duplicate
+		consumer.Ack(m) //nolint:errcheck // a message that stays unacknowledged comes again and counts as a duplicate
 	}
 }
 
@@ -259,7 +273,9 @@ func (r *Run) AwaitCalm(t testing.TB) {
 	for range 20 {
 		for _, f := range r.flows {
 			f.mu.Lock()
-			f.tally.gap = 0
+			for _, y := range f.tallies {
+				y.gap = 0
+			}
 			f.mu.Unlock()
 		}
 		time.Sleep(3 * time.Second)
@@ -278,7 +294,7 @@ func (r *Run) Report() Report {
 	report := Report{Duration: time.Since(r.begun)}
 	for _, f := range r.flows {
 		f.mu.Lock()
-		report.Topics = append(report.Topics, f.tally.report())
+		report.Topics = append(report.Topics, reportAll(f.tallies))
 		f.mu.Unlock()
 	}
 	return report
@@ -297,7 +313,7 @@ func (r *Run) Stop(t testing.TB) Report {
 		flushes.Go(func() {
 			if err := f.producer.FlushWithCtx(ctx); err != nil {
 				f.mu.Lock()
-				f.tally.fail(fmt.Errorf("flushing: %w", err))
+				f.tallies[0].fail(fmt.Errorf("flushing: %w", err))
 				f.mu.Unlock()
 			}
 		})
@@ -315,7 +331,7 @@ func (r *Run) Stop(t testing.TB) Report {
 func (r *Run) complete() bool {
 	for _, f := range r.flows {
 		f.mu.Lock()
-		missing := f.tally.missing()
+		missing := reportAll(f.tallies).Missing
 		f.mu.Unlock()
 		if len(missing) > 0 {
 			return false

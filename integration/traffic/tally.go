@@ -69,7 +69,7 @@ func (y *tally) receive(seq int64, at time.Time) {
 	}
 	y.seen = mark(y.seen, seq)
 	y.received++
-	if seq < y.highest {
+	if seq < y.highest && y.topic.Consumers <= 1 {
 		y.disorder++
 		if len(y.misplaced) < 5 {
 			y.misplaced = append(y.misplaced, seq)
@@ -98,6 +98,23 @@ func (y *tally) report() TopicReport {
 	if y.topic.Rate > 0 {
 		interval := time.Duration(min(float64(time.Second)/y.topic.Rate, math.MaxInt64/2))
 		r.Stall = max(0, y.gap-interval)
+	}
+	return r
+}
+
+// reportAll reports on a topic from the tallies of its subscriptions. A fault in any of them counts.
+func reportAll(tallies []*tally) TopicReport {
+	r := tallies[0].report()
+	for _, y := range tallies[1:] {
+		other := y.report()
+		r.Received = min(r.Received, other.Received)
+		r.Duplicates += other.Duplicates
+		r.OutOfOrder += other.OutOfOrder
+		r.Misplaced = append(r.Misplaced, other.Misplaced...)
+		r.Missing = append(r.Missing, other.Missing...)
+		if other.LongestGap > r.LongestGap {
+			r.LongestGap, r.GapEnd, r.Stall = other.LongestGap, other.GapEnd, other.Stall
+		}
 	}
 	return r
 }

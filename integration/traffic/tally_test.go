@@ -98,3 +98,17 @@ func TestSumNamesTheWorstTopic(t *testing.T) {
 		t.Errorf("sum %+v", sum)
 	}
 }
+
+func TestLossOnOneSharedSubscriptionIsReported(t *testing.T) {
+	topic := Topic{Name: "t", Subscriptions: 2, Consumers: 2}
+	complete, lossy := newTally(topic, epoch), newTally(topic, epoch)
+	for seq := range int64(2) {
+		complete.ack(seq, 0, nil)
+		lossy.ack(seq, 0, nil)
+		complete.receive(1-seq, epoch)
+	}
+	lossy.receive(0, epoch)
+	if r := reportAll([]*tally{complete, lossy}); len(r.Missing) != 1 || r.Missing[0] != 1 || r.OutOfOrder != 0 {
+		t.Errorf("missing %v, %d out of order; want message 1 missing and no ordering fault", r.Missing, r.OutOfOrder)
+	}
+}

@@ -1,0 +1,193 @@
+//go:build integration
+
+package integration
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"math"
+	"net"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/integration/harness"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+)
+
+// With default settings Ballast balances fan-out over unequal brokers that buffer their metrics, plan and dashboard
+// agree with the result, and a drain spreads load by capacity.
+func TestProductionShape(t *testing.T) {
+	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular, harness.Simple} {
+		t.Run(manager.String(), func(t *testing.T) {
+			if manager == harness.Simple {
+				full(t)
+			}
+			w := startProduction(t, standard(manager))
+			before := w.owners(t)
+			harness.Figure(t, "imbalance before", round(w.imbalance(before)))
+			harness.Figure(t, "best imbalance", round(w.best()))
+			if cy, code := planned(t, w.c, "--wait", "2m"); code != 2 || len(cy.Verdict.Run) == 0 {
+				t.Errorf("plan exited with %d, want 2 and moves: %+v", code, cy)
+			}
+
+			address, begun := unusedAddress(t), time.Now()
+			leader := start(t, w.c, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress="+address)
+			harness.Figure(t, "within 5% of the best after, s", seconds(w.awaitBalance(t, before, begun)))
+			w.awaitAgreement(t, address)
+			after, moved := w.imbalance(w.owners(t)), 0
+			_, moves := outcomes(decisions(t, w.c, begun))
+			for _, move := range moves {
+				moved += move.Attempts * w.topics(move.Decision.Bundle)
+			}
+			harness.Figure(t, "imbalance after", round(after))
+			harness.Figure(t, "topics moved", moved)
+			if after > 1.05*w.best() {
+				t.Errorf("imbalance is %.3f, more than 5%% above the best, %.3f", after, w.best())
+			}
+
+			w.drain(t, w.c.Brokers()[2].ID)
+			if code := leader.stop(t); code != 0 {
+				t.Errorf("exit code %d", code)
+			}
+			if _, stderr, code := run(t, w.c, "undrain", w.c.Brokers()[2].ID); code != 0 {
+				t.Errorf("undrain exited with %d: %s", code, stderr)
+			}
+			w.stop(t)
+		})
+	}
+}
+
+// awaitBalance returns how long Ballast took to come within 5% of the best. It follows the decision log, because a
+// lookup during a move could assign the bundle elsewhere.
+func (w *production) awaitBalance(t *testing.T, before map[string]string, begun time.Time) (took time.Duration) {
+	t.Helper()
+	harness.Eventually(t, 4*time.Minute, "the cluster is balanced", func(context.Context) error {
+		time.Sleep(2 * time.Second)
+		owners := maps.Clone(before)
+		for _, r := range decisions(t, w.c, begun) {
+			if r.Kind != engine.KindOutcome || r.Outcome.Owner == "" {
+				continue
+			}
+			owners[r.Outcome.Decision.Bundle] = r.Outcome.Owner
+			if w.imbalance(owners) <= 1.05*w.best() {
+				took = time.UnixMilli(r.At).Sub(begun)
+				return nil
+			}
+		}
+		return fmt.Errorf("imbalance is %.3f, the best is %.3f", w.imbalance(owners), w.best())
+	})
+	return took
+}
+
+// awaitAgreement waits until the leader's dashboard shows the real imbalance and plan has nothing to do.
+func (w *production) awaitAgreement(t *testing.T, address string) {
+	t.Helper()
+	harness.Eventually(t, 3*time.Minute, "plan and dashboard agree", func(context.Context) error {
+		time.Sleep(3 * time.Second)
+		response, err := http.Get("http://" + address + "/api/v1/now")
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		var now struct {
+			State, Verdict string
+			MaxMean        float64
+		}
+		if err := json.NewDecoder(response.Body).Decode(&now); err != nil {
+			return err
+		}
+		if now.State != "even" || math.Abs(now.MaxMean-w.imbalance(w.owners(t))) > 0.07 {
+			return fmt.Errorf("the dashboard shows %+v", now)
+		}
+		if cy, code := planned(t, w.c); code != 0 || len(cy.Plan.Decisions) > 0 {
+			return fmt.Errorf("plan exited with %d: %s", code, cy.Plan.Outcome.Text)
+		}
+		return nil
+	})
+}
+
+func (w *production) drain(t *testing.T, id string) {
+	t.Helper()
+	command(t, w.c, 0, "drain", id, "--execute")
+	delete(w.nic, id)
+	owners := w.owners(t)
+	for _, topic := range w.layout {
+		if owners[topic.Bundle] == id {
+			t.Errorf("%s is still on the drained broker", topic.Bundle)
+		}
+	}
+	got := w.imbalance(owners)
+	harness.Figure(t, "imbalance after a drain", round(got))
+	if got > 1.1*w.best() {
+		t.Errorf("imbalance after the drain is %.3f, more than 10%% above the best, %.3f", got, w.best())
+	}
+}
+
+func unusedAddress(t *testing.T) string {
+	t.Helper()
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer listener.Close()
+	return listener.Addr().String()
+}
+
+// The baseline for TestProductionShape: Pulsar's own balancer on the same cluster and workload for eight minutes.
+func TestProductionShapeUnderPulsar(t *testing.T) {
+	full(t)
+	const avgShedder = "org.apache.pulsar.broker.loadbalance.impl.AvgShedder"
+	for _, tuning := range []struct {
+		name    string
+		manager harness.Manager
+		conf    map[string]string
+	}{
+		{"default", harness.Extensible, nil},
+		{"default", harness.Modular, nil},
+		{"tuned", harness.Extensible, map[string]string{
+			"loadBalancerBrokerLoadTargetStd":                  "0.015",
+			"loadBalancerSheddingConditionHitCountThreshold":   "0",
+			"loadBalanceSheddingDelayInSeconds":                "70",
+			"loadBalancerMaxNumberOfBundlesInBundleLoadReport": "1000",
+		}},
+		{"tuned", harness.Modular, map[string]string{
+			"loadBalancerLoadSheddingStrategy":            avgShedder,
+			"loadBalancerLoadPlacementStrategy":           avgShedder,
+			"loadBalancerDistributeBundlesEvenlyEnabled":  "false",
+			"loadBalancerAvgShedderLowThreshold":          "2",
+			"loadBalancerAvgShedderHitCountLowThreshold":  "2",
+			"loadBalancerAvgShedderHitCountHighThreshold": "1",
+			"maxUnloadPercentage":                         "0.5",
+			"minUnloadMessage":                            "10",
+		}},
+	} {
+		t.Run(tuning.manager.String()+"-"+tuning.name, func(t *testing.T) {
+			options := standard(tuning.manager)
+			maps.Copy(options.Conf, tuning.conf)
+			w := startProduction(t, options)
+			owners, moved := w.owners(t), 0
+			lowest, reached := w.imbalance(owners), time.Duration(0)
+			w.c.SetDynamic(t, "loadBalancerSheddingEnabled", "true")
+			for begun := time.Now(); time.Since(begun) < 8*time.Minute; {
+				time.Sleep(10 * time.Second)
+				for bundle, owner := range w.owners(t) {
+					if owners[bundle] != owner {
+						owners[bundle] = owner
+						moved += w.topics(bundle)
+					}
+				}
+				if now := w.imbalance(owners); now < lowest-0.001 {
+					lowest, reached = now, time.Since(begun)
+				}
+			}
+			harness.Figure(t, "lowest imbalance", round(lowest))
+			harness.Figure(t, "lowest imbalance after, s", seconds(reached))
+			harness.Figure(t, "imbalance after", round(w.imbalance(owners)))
+			harness.Figure(t, "topics moved", moved)
+			w.stop(t)
+		})
+	}
+}
