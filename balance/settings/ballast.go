@@ -73,6 +73,8 @@ type Ballast struct {
 	BallastMaxReconnectRate         float64       `key:"ballastMaxReconnectRate" type:"double" default:"50" unit:"connections/s" range:"0.." group:"Limits" doc:"clients of a broker count as hurt by moves when they open more connections than this and twice what is usual; 0 = not watched"`
 	BallastMaintenanceWindows       []string      `key:"ballastMaintenanceWindows" type:"list" default:"" group:"Limits" doc:"when moves for balance are allowed, such as Mon-Fri 22:00-06:00 Europe/Berlin; with not before it: when they are not; empty = always"`
 
+	BallastClientMetricsInterval time.Duration `key:"ballastClientMetricsInterval" type:"duration" default:"30s" range:"0s.." group:"Limits" doc:"minimum time between two scrapes of /metrics of a broker that took part in a move in the last two minutes, for ballastMaxPublishLatency and ballastMaxReconnectRate; leader only; 0s = never scrape, which disables both limits"`
+
 	// Balance: the strategy Hindsight.
 
 	BallastBalanceTolerance float64       `key:"ballastBalanceTolerance" type:"double" default:"7" unit:"percent" range:"1..100" group:"Balance" doc:"Hindsight: nothing moves until a broker has this much more than its fair share, or half of it once nothing has moved for 20 minutes"`
