@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
@@ -34,6 +35,9 @@ type Snapshot struct {
 	// came.
 	Drained []string
 
+	// History is what earlier snapshots showed of the brokers' load. If it is nil, this snapshot is judged alone.
+	History *load.History
+
 	brokers map[string]int
 	bundles map[string]int
 	load    map[string]int
@@ -52,6 +56,9 @@ type Broker struct {
 	// It is no destination then, and what it serves is not lost. Load, Local and Report are nil. The zero value: it is
 	// known.
 	Stale plan.Reason
+
+	// PublishLatency is the 99th percentile of its publish latency in ms, if that was measured recently; 0 = unknown.
+	PublishLatency float64
 
 	Load        *event.BrokerLoadData        // load data as decided on; nil if none was heard
 	LoadHeard   int64                        // Unix ms by our clock when Load was heard

@@ -1,0 +1,209 @@
+package loadmodel
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Model is the load of every broker in a snapshot, plus any moves applied to it. Traffic is booked on a bundle's
+// current owner, so a move shows at once and not when the brokers next report. A Model is not safe for concurrent use.
+type Model struct {
+	*Scale
+
+	accounts []account   // by broker
+	moved    map[int]int // bundle to broker
+	pools    *pools      // computed on first use
+}
+
+// account is the traffic booked on one broker.
+type account struct {
+	clients  Traffic
+	other    Traffic // system topics, and reported traffic that no bundle accounts for
+	measured Traffic // of all its bundles that have statistics, before any applied move
+	estimate Traffic // of each client bundle without statistics
+
+	known, unknown int  // client bundles with and without statistics
+	unknownSystem  bool // it owns a system bundle without statistics
+	excluded       bool
+}
+
+// systemAllowance is the most traffic attributed to unmeasured system topics on one broker.
+var systemAllowance = Traffic{BytesIn: 1e6, BytesOut: 1e6, Messages: 1000}
+
+// Of builds the model of an indexed snapshot in one pass over its bundles.
+func Of(snap *balance.Snapshot) *Model {
+	m := &Model{Scale: NewScale(snap), accounts: make([]account, len(snap.Brokers)), moved: map[int]int{}}
+	for i := range snap.Bundles {
+		b := &snap.Bundles[i]
+		owner := snap.BrokerIndex(b.Owner)
+		if owner < 0 {
+			continue
+		}
+		a := &m.accounts[owner]
+		t, ok := measuredTraffic(b)
+		a.measured = a.measured.Plus(t)
+		switch {
+		case !event.IsOrdinary(b.Name):
+			a.other, a.unknownSystem = a.other.Plus(t), a.unknownSystem || !ok && event.IsSystem(b.Name)
+		case ok:
+			a.clients = a.clients.Plus(t)
+			a.known++
+		default:
+			a.unknown++
+		}
+	}
+	m.bookRemainders()
+	return m
+}
+
+func measuredTraffic(b *balance.Bundle) (Traffic, bool) {
+	if !b.Known {
+		return Traffic{}, false
+	}
+	return fromStats(&b.Stats)
+}
+
+// bookRemainders books what brokers report beyond their measured bundles; Extensible brokers publish only their
+// busiest. A report that predates a move leaves a remainder on the source and an equal surplus on the destination, so
+// only the cluster's net remainder is real.
+func (m *Model) bookRemainders() {
+	var gross, surplus Traffic
+	for i := range m.accounts {
+		if m.Known(i) {
+			gross = gross.Plus(m.latest[i].traffic.Minus(m.accounts[i].measured))
+			surplus = surplus.Plus(m.accounts[i].measured.Minus(m.latest[i].traffic))
+		}
+	}
+	net := gross.Minus(surplus)
+	for i := range m.accounts {
+		a := &m.accounts[i]
+		rest := m.latest[i].traffic.Minus(a.measured)
+		rest = Traffic{rest.BytesIn * ratio(net.BytesIn, gross.BytesIn),
+			rest.BytesOut * ratio(net.BytesOut, gross.BytesOut), rest.Messages * ratio(net.Messages, gross.Messages)}
+		switch {
+		case len(m.snap.Bundles) == 0: // broker totals are all there is
+			a.clients = rest
+		case a.unknown == 0 || m.isSystemTraffic(i, rest):
+			a.other = a.other.Plus(rest)
+		default:
+			a.clients, a.estimate = a.clients.Plus(rest), rest.Times(1/float64(a.unknown))
+		}
+	}
+}
+
+// isSystemTraffic reports whether a remainder belongs to the broker's system topics, which a top-bundles report never
+// lists. That report omits a client bundle with traffic only when it is full.
+func (m *Model) isSystemTraffic(broker int, rest Traffic) bool {
+	a := &m.accounts[broker]
+	if !a.unknownSystem || rest.Minus(systemAllowance) != (Traffic{}) {
+		return false
+	}
+	at, set := m.snap.LoadIndex(m.snap.Brokers[broker].ID), m.snap.Settings
+	return a.clients.Idle() || at >= 0 && set != nil && m.snap.Load[at].HasTop &&
+		int64(len(m.snap.Load[at].TopBundles)) < set.LoadBalancerMaxNumberOfBundlesInBundleLoadReport
+}
+
+// Traffic returns a broker's client traffic. System topics, Ballast's among them, are left out.
+func (m *Model) Traffic(broker int) Traffic { return m.accounts[broker].clients }
+
+// Bundle returns a bundle's traffic. Without statistics it is an equal part of what its owner reports beyond the
+// measured bundles.
+func (m *Model) Bundle(bundle int) Traffic {
+	b := &m.snap.Bundles[bundle]
+	t, ok := measuredTraffic(b)
+	if ok || !event.IsOrdinary(b.Name) {
+		return t
+	}
+	if owner := m.snap.BrokerIndex(b.Owner); owner >= 0 {
+		return m.accounts[owner].estimate
+	}
+	return t
+}
+
+// Load returns the quantity that is balanced, as a fraction of the broker's capacity.
+func (m *Model) Load(broker int) float64 { return m.LoadWith(broker, Traffic{}) }
+
+// LoadWith returns the broker's load if it received more traffic.
+func (m *Model) LoadWith(broker int, more Traffic) float64 {
+	return m.LoadAt(broker, m.accounts[broker].clients.Plus(more))
+}
+
+// Utilization returns the weighted usage of a broker's busiest resource, as a fraction.
+func (m *Model) Utilization(broker int) float64 { return m.UtilizationWith(broker, Traffic{}) }
+
+// UtilizationWith returns the broker's utilization if it received more traffic.
+func (m *Model) UtilizationWith(broker int, more Traffic) float64 {
+	a := &m.accounts[broker]
+	return m.UtilizationAt(broker, a.clients.Plus(a.other).Plus(more))
+}
+
+// Bottleneck returns the resource that determines a broker's utilization.
+func (m *Model) Bottleneck(broker int) event.Resource {
+	a := &m.accounts[broker]
+	x, r := m.peak(broker, m.Fixed[broker], a.clients.Plus(a.other))
+	if memory, kind := m.memoryOf(broker); memory > x {
+		return kind
+	}
+	return [Resources]event.Resource{event.CPU, event.BandwidthIn, event.BandwidthOut}[r]
+}
+
+// Owner returns the broker that a bundle is booked on, or -1.
+func (m *Model) Owner(bundle int) int {
+	if to, ok := m.moved[bundle]; ok {
+		return to
+	}
+	return m.snap.BrokerIndex(m.snap.Bundles[bundle].Owner)
+}
+
+// Move books a bundle on another broker, or on none if to is -1. A bundle of -1 is ignored.
+func (m *Model) Move(bundle, to int) {
+	if bundle < 0 {
+		return
+	}
+	t, from := m.Bundle(bundle), m.Owner(bundle)
+	booked := func(broker int) *Traffic {
+		if event.IsOrdinary(m.snap.Bundles[bundle].Name) {
+			return &m.accounts[broker].clients
+		}
+		return &m.accounts[broker].other
+	}
+	if from >= 0 {
+		*booked(from) = booked(from).Minus(t)
+	}
+	if to >= 0 {
+		*booked(to) = booked(to).Plus(t)
+	}
+	m.moved[bundle] = to
+	if p := m.pools; p != nil && (from < 0 || to < 0 || p.of[from] != p.of[to]) {
+		m.pools = &pools{of: p.of}
+	}
+}
+
+// Apply books the transfers and unloads among the decisions and returns m. A bundle without a destination only leaves.
+func (m *Model) Apply(decisions []plan.Decision) *Model {
+	for i := range decisions {
+		if d := &decisions[i]; d.Action == plan.Transfer || d.Action == plan.Unload {
+			m.Move(m.snap.BundleIndex(d.Bundle), m.snap.BrokerIndex(d.Destination))
+		}
+	}
+	return m
+}
+
+// Exclude leaves brokers, such as draining ones, out of fair shares and the imbalance. It returns m.
+func (m *Model) Exclude(ids ...string) *Model {
+	for _, id := range ids {
+		if i := m.snap.BrokerIndex(id); i >= 0 {
+			m.accounts[i].excluded, m.pools = true, nil
+		}
+	}
+	return m
+}
+
+// Clone returns a model on which moves can be tried without changing m.
+func (m *Model) Clone() *Model {
+	return &Model{Scale: m.Scale, accounts: slices.Clone(m.accounts), moved: maps.Clone(m.moved), pools: m.pools}
+}

@@ -1,0 +1,159 @@
+package loadmodel
+
+import (
+	"math"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+const (
+	kbitPerByte = 8.0 / 1000
+	maxReplicas = 5 // copies of each inbound byte that a broker writes to bookies
+
+	// Traffic costs at most this much CPU, in percent of a core: a core handles at least 5,000 messages or 5 MB a second.
+	// Usage beyond that comes from the JVM or other processes on the host, and does not move with a bundle.
+	maxCPUPerMessage = 100.0 / 5000
+	maxCPUPerByte    = 100.0 / 5e6
+
+	// minPrice, a fraction of the highest price, keeps traffic comparable when brokers report no usage yet.
+	minPrice = 0.001
+
+	// representative is the fraction of mean traffic above which a broker's usage shows what traffic costs.
+	representative = 0.5
+)
+
+// sample is one broker's usage and the traffic that caused it.
+type sample struct {
+	ok           bool
+	usage, limit Vector // a limit of 0 is unknown
+	measured     [Resources]bool
+	traffic      Traffic
+}
+
+// samplesOf reads the latest report of each broker.
+func samplesOf(snap *balance.Snapshot) []sample {
+	samples := make([]sample, len(snap.Brokers))
+	for i := range samples {
+		b, s := &snap.Brokers[i], &samples[i]
+		s.traffic, s.ok = Reported(b)
+		all, _ := b.Resources()
+		for r, u := range [Resources]event.ResourceUsage{all.CPU, all.BandwidthIn, all.BandwidthOut} {
+			if !valid(u.Limit) || u.Limit == 0 {
+				continue
+			}
+			s.limit[r] = u.Limit
+			if valid(u.Usage) {
+				s.usage[r], s.measured[r] = u.Usage, true
+			}
+		}
+		if s.limit == (Vector{}) && b.Load != nil && valid(b.Load.WeightedMaxEMA) {
+			s.usage[CPU], s.limit[CPU], s.measured[CPU] = 100*b.Load.WeightedMaxEMA, 100, true // all that it reports
+		}
+	}
+	return samples
+}
+
+// averaged returns the samples with the history's averages in place of the latest values.
+func averaged(snap *balance.Snapshot, latest []sample, h *load.History) []sample {
+	samples := slices.Clone(latest)
+	for i := range samples {
+		if past, ok := h.Brokers[snap.Brokers[i].ID]; ok && samples[i].ok {
+			samples[i].usage, samples[i].traffic = past.Usage, averageTraffic(past)
+		}
+	}
+	return samples
+}
+
+func averageTraffic(h load.BrokerHistory) Traffic {
+	return Traffic{h.Traffic[0], h.Traffic[1], h.Traffic[2]}
+}
+
+func meanTraffic(samples []sample) Traffic {
+	sum, n := Traffic{}, 0.0
+	for i := range samples {
+		if samples[i].ok {
+			sum, n = sum.Plus(samples[i].traffic), n+1
+		}
+	}
+	return sum.Times(ratio(1, n))
+}
+
+// prices are the resources that a unit of traffic uses.
+type prices struct {
+	cpuPerByte, cpuPerMessage float64
+	inPerByte, outPerByte     float64
+	outPerByteIn              float64 // writes to bookies
+
+	// cpuExplained is true if at least two brokers show a plausible CPU price, so that an outlier means something.
+	cpuExplained bool
+}
+
+// Cost returns the resources that traffic uses on any broker. It is linear.
+func (p *prices) Cost(t Traffic) Vector {
+	return Vector{
+		CPU:          p.cpuPerByte*t.Bytes() + p.cpuPerMessage*t.Messages,
+		BandwidthIn:  p.inPerByte * t.BytesIn,
+		BandwidthOut: p.outPerByte*t.BytesOut + p.outPerByteIn*t.BytesIn,
+	}
+}
+
+// fitPrices takes each price from the median broker, so that one busy host does not change it.
+func fitPrices(samples []sample, h *load.History) prices {
+	mean, byMessages := meanTraffic(samples), messageWeight(h)
+	p := prices{cpuPerByte: ratio(1-byMessages, mean.Bytes()), cpuPerMessage: ratio(byMessages, mean.Messages)}
+	var cpu, in, out, replicas []float64
+	for i := range samples {
+		s := &samples[i]
+		work := p.Cost(s.traffic)[CPU]
+		if !s.ok || work <= representative*p.Cost(mean)[CPU] {
+			continue
+		}
+		kbitIn, kbitOut := s.traffic.BytesIn*kbitPerByte, s.traffic.BytesOut*kbitPerByte
+		if s.measured[CPU] {
+			cpu = append(cpu, s.usage[CPU]/work)
+		}
+		if s.measured[BandwidthIn] && kbitIn > 0 {
+			in = append(in, s.usage[BandwidthIn]/kbitIn)
+		}
+		if s.measured[BandwidthOut] && kbitOut > 0 {
+			out = append(out, s.usage[BandwidthOut]/kbitOut)
+		}
+		if s.measured[BandwidthOut] && kbitIn > 0 {
+			replicas = append(replicas, (s.usage[BandwidthOut]-kbitOut)/kbitIn)
+		}
+	}
+	// Traffic can bypass the interface that a broker measures, so a byte can cost less than a byte.
+	p.inPerByte = kbitPerByte * clamp(median(in, 1), minPrice, 1)
+	p.outPerByte = kbitPerByte * clamp(median(out, 1), minPrice, 1)
+	p.outPerByteIn = kbitPerByte * clamp(median(replicas, 0), 0, maxReplicas)
+	if len(cpu) == 0 {
+		p.cpuPerByte, p.cpuPerMessage = minPrice*maxCPUPerByte, minPrice*maxCPUPerMessage
+		return p
+	}
+	highest := (maxCPUPerByte*mean.Bytes() + maxCPUPerMessage*mean.Messages) / p.Cost(mean)[CPU]
+	price := clamp(median(cpu, 0), minPrice*highest, highest)
+	p.cpuPerByte, p.cpuPerMessage = p.cpuPerByte*price, p.cpuPerMessage*price
+	p.cpuExplained = len(cpu) >= 2 && price < highest
+	return p
+}
+
+// messageWeight is the fraction of CPU cost that follows messages rather than bytes. It starts at a half and changes in
+// quarters, because a price that drifts would keep bundles moving.
+func messageWeight(h *load.History) float64 {
+	const prior, steps = 0.002, 4
+	return math.Round(steps*clamp((h.Covariance+prior/2)/(h.Variance+prior), 0, 1)) / steps
+}
+
+func clamp(x, low, high float64) float64 { return min(max(x, low), high) }
+
+// median sorts the values and returns the lower median, or fallback if there are none.
+func median(values []float64, fallback float64) float64 {
+	if len(values) == 0 {
+		return fallback
+	}
+	slices.Sort(values)
+	return values[(len(values)-1)/2]
+}

@@ -1,0 +1,213 @@
+package loadmodel
+
+import (
+	"math"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// The resources that follow traffic, as indexes into a Vector.
+const (
+	CPU          = iota // percent of one core
+	BandwidthIn         // kbit/s
+	BandwidthOut        // kbit/s
+	Resources
+)
+
+// Vector has one value per resource.
+type Vector [Resources]float64
+
+// A broker is slow if its publish latency exceeds both limits.
+const (
+	slowLatency = 100 // ms
+	slowFactor  = 5   // times the median of the measured brokers
+)
+
+// Scale converts traffic to load and utilization. It is immutable. Slices are indexed by broker.
+type Scale struct {
+	prices
+
+	Capacity   []Vector  // always positive: an unknown or absurd limit is replaced by the median
+	Weight     Vector    // 0 for a resource that is switched off or that no broker reports
+	Fixed      []Vector  // time-averaged usage minus the cost of the reported traffic; can be negative
+	Background []float64 // the lasting, exceptional part of fixed CPU that balancing makes up for
+	Limit      float64   // utilization above which a broker is overloaded; +Inf without settings
+
+	snap    *balance.Snapshot
+	latest  []sample
+	weights load.Weights
+	memory  []float64 // weighted utilization of heap or direct memory, which no move changes
+	latency float64   // median, ms
+}
+
+// NewScale calibrates the model from the brokers' reports and the snapshot's history. It reads no bundles.
+func NewScale(snap *balance.Snapshot) *Scale {
+	h, n := snap.History, len(snap.Brokers)
+	if h == nil {
+		h = Learn(nil, snap)
+	}
+	s := &Scale{snap: snap, latest: samplesOf(snap), weights: weightsOf(snap, h.Weights), Limit: math.Inf(1),
+		Capacity: make([]Vector, n), Fixed: make([]Vector, n), Background: make([]float64, n), memory: make([]float64, n)}
+	if snap.Settings != nil {
+		s.Limit = float64(snap.Settings.LoadBalancerBrokerOverloadedThresholdPercentage) / 100
+	}
+	average := averaged(snap, s.latest, h)
+	s.prices = fitPrices(average, h)
+	s.readCapacities()
+	var latencies []float64
+	for i := range snap.Brokers {
+		b := &snap.Brokers[i]
+		for r, cost := range s.Cost(average[i].traffic) {
+			if average[i].measured[r] {
+				s.Fixed[i][r] = average[i].usage[r] - cost
+			}
+		}
+		if past := h.Brokers[b.ID]; snap.Now-past.BackgroundSince >= backgroundDelay.Milliseconds() {
+			s.Background[i] = past.Background
+		}
+		s.memory[i], _ = s.memoryOf(i)
+		if b.PublishLatency > 0 {
+			latencies = append(latencies, b.PublishLatency)
+		}
+	}
+	s.latency = median(latencies, 0)
+	return s
+}
+
+func weightsOf(snap *balance.Snapshot, own *load.Weights) load.Weights {
+	switch {
+	case own != nil:
+		return *own
+	case snap.Settings != nil:
+		return load.WeightsOf(snap.Settings)
+	}
+	return load.Weights{CPU: 1, BandwidthIn: 1, BandwidthOut: 1}
+}
+
+func (s *Scale) readCapacities() {
+	const absurd = 1000 // times the median
+	limits := make([]float64, 0, len(s.latest))
+	for r, weight := range (Vector{s.weights.CPU, s.weights.BandwidthIn, s.weights.BandwidthOut}) {
+		limits = limits[:0]
+		for i := range s.latest {
+			if limit := s.latest[i].limit[r]; limit > 0 {
+				limits = append(limits, limit)
+			}
+		}
+		if len(limits) > 0 && valid(weight) {
+			s.Weight[r] = weight
+		}
+		usual := median(limits, 100)
+		for i := range s.latest {
+			s.Capacity[i][r] = usual
+			if limit := s.latest[i].limit[r]; limit > usual/absurd && limit < usual*absurd {
+				s.Capacity[i][r] = limit
+			}
+		}
+	}
+	if s.Weight == (Vector{}) {
+		s.Weight[CPU] = 1e-3 // no resource counts: traffic is still balanced, but overloads nobody
+	}
+}
+
+// memoryOf returns the weighted utilization of the fuller kind of memory. Like Pulsar, it counts the heap only on
+// Extensible brokers, unless Ballast has weights of its own.
+func (s *Scale) memoryOf(broker int) (float64, event.Resource) {
+	b := &s.snap.Brokers[broker]
+	all, _ := b.Resources()
+	used := func(u event.ResourceUsage, weight float64) float64 {
+		if x := weight * ratio(u.Usage, u.Limit); valid(x) {
+			return x
+		}
+		return 0
+	}
+	heap, direct := used(all.Memory, s.weights.Memory), used(all.DirectMemory, s.weights.DirectMemory)
+	ownWeights := s.snap.History != nil && s.snap.History.Weights != nil
+	if heap > direct && (ownWeights || b.Local == nil && b.Report == nil) {
+		return heap, event.Memory
+	}
+	return direct, event.DirectMemory
+}
+
+// Known reports whether a broker has a usable load report.
+func (s *Scale) Known(broker int) bool { return s.latest[broker].ok }
+
+// Saturated reports whether a broker has run out of a resource, so that its traffic may understate demand.
+func (s *Scale) Saturated(broker int) bool {
+	for r, limit := range s.latest[broker].limit {
+		if limit > 0 && s.latest[broker].usage[r] >= saturation*limit {
+			return true
+		}
+	}
+	return false
+}
+
+// Slow reports whether a broker is known to be much slower than its peers. It should receive no load.
+func (s *Scale) Slow(broker int) bool {
+	return s.snap.Brokers[broker].PublishLatency > max(slowLatency, slowFactor*s.latency)
+}
+
+// LoadAt returns a broker's load with the given client traffic, as a fraction of its capacity.
+func (s *Scale) LoadAt(broker int, t Traffic) float64 {
+	x, _ := s.peak(broker, Vector{CPU: s.Background[broker]}, t)
+	return x
+}
+
+// UtilizationAt returns a broker's utilization with the given traffic, as a fraction. It can exceed 1.
+func (s *Scale) UtilizationAt(broker int, t Traffic) float64 {
+	x, _ := s.peak(broker, s.Fixed[broker], t)
+	return max(x, s.memory[broker])
+}
+
+// peak is the weighted maximum over the resources.
+func (s *Scale) peak(broker int, base Vector, t Traffic) (highest float64, resource int) {
+	for r, cost := range s.Cost(t) {
+		if x := s.Weight[r] * (base[r] + cost) / s.Capacity[broker][r]; x > highest {
+			highest, resource = x, r
+		}
+	}
+	return highest, resource
+}
+
+// Level returns the load that each of the brokers would have if they divided the traffic perfectly. It is 0 without
+// brokers or traffic.
+func (s *Scale) Level(brokers []int, total Traffic) float64 {
+	return s.level(brokers, total, func(b int) Vector { return Vector{CPU: s.Background[b]} })
+}
+
+// level finds by bisection the lowest weighted maximum at which all the traffic fits.
+func (s *Scale) level(brokers []int, total Traffic, base func(broker int) Vector) float64 {
+	if len(brokers) == 0 {
+		return 0
+	}
+	if x, _ := s.peak(brokers[0], Vector{}, total); x == 0 {
+		return 0
+	}
+	high, _ := s.peak(brokers[0], base(brokers[0]), total)
+	low, cost := 0.0, s.Cost(total)
+	for range 48 {
+		middle, fits := (low+high)/2, 0.0
+		for _, b := range brokers {
+			fits += s.fit(b, base(b), cost, middle)
+		}
+		if fits >= 1 {
+			high = middle
+		} else {
+			low = middle
+		}
+	}
+	return high
+}
+
+// fit returns how many times a cost fits on a broker below a level; +Inf if it costs nothing.
+func (s *Scale) fit(broker int, base, cost Vector, level float64) float64 {
+	times := math.Inf(1)
+	for r, weight := range s.Weight {
+		if weight > 0 && cost[r] > 0 {
+			times = min(times, (level*s.Capacity[broker][r]/weight-base[r])/cost[r])
+		}
+	}
+	return max(times, 0)
+}

@@ -1,0 +1,125 @@
+package loadmodel
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Tracker carries the model's history from one snapshot of a cluster to the next. The zero value uses the cluster's
+// weights and reported capacities. It is safe for concurrent use.
+type Tracker struct {
+	capacities map[string]load.Capacity
+	weights    *load.Weights // set with halfLife, for ballastLoadSource=derived
+	halfLife   time.Duration
+
+	mu      sync.Mutex
+	history *load.History
+}
+
+// NewTracker returns a tracker that overrides reported limits with capacities, keyed by broker id or "*".
+func NewTracker(own *settings.Ballast, capacities map[string]load.Capacity) *Tracker {
+	t := &Tracker{capacities: capacities}
+	if own != nil && own.BallastLoadSource == "derived" {
+		t.halfLife = own.BallastLoadHalfLife
+		t.weights = &load.Weights{CPU: own.BallastCPUWeight, Memory: own.BallastMemoryWeight,
+			DirectMemory: own.BallastDirectMemoryWeight, BandwidthIn: own.BallastBandwidthInWeight,
+			BandwidthOut: own.BallastBandwidthOutWeight}
+	}
+	return t
+}
+
+// Observe applies the capacity overrides to an indexed snapshot and sets its History. Call it before sharing the
+// snapshot. It changes nothing that the snapshot points to.
+func (t *Tracker) Observe(snap *balance.Snapshot) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.override(snap)
+	halfLife := defaultHalfLife
+	if t.weights != nil {
+		halfLife = t.halfLife
+	}
+	h := learn(t.history, snap, halfLife)
+	h.Weights, snap.History = t.weights, h
+
+	since := map[string]int64{}
+	for _, x := range Of(snap).disagreements() {
+		switch before := h.Brokers[x.Broker].MismatchSince; {
+		case before != 0:
+			since[x.Broker] = before
+		case t.history == nil && x.simultaneous: // a one-shot command cannot wait
+			since[x.Broker] = snap.Now - settleMillis
+		default:
+			since[x.Broker] = snap.Now
+		}
+	}
+	for id, b := range h.Brokers {
+		b.MismatchSince = since[id]
+		h.Brokers[id] = b
+	}
+	t.history = h
+}
+
+// override rewrites the limits in copies of the reports, so that every reader sees the same capacity.
+func (t *Tracker) override(snap *balance.Snapshot) {
+	if len(t.capacities) == 0 {
+		return
+	}
+	snap.Brokers, snap.Load = slices.Clone(snap.Brokers), slices.Clone(snap.Load)
+	weights := weightsOf(snap, t.weights)
+	for i := range snap.Brokers {
+		b := &snap.Brokers[i]
+		c, ok := t.capacities[b.ID]
+		if !ok {
+			c = t.capacities["*"]
+		}
+		if b.Local != nil {
+			d := *b.Local
+			setLimits(c, &d.CPU, &d.Memory, &d.DirectMemory, &d.BandwidthIn, &d.BandwidthOut)
+			b.Local = &d
+		}
+		if b.Report != nil && b.Report.SystemResourceUsage != nil {
+			report, u := *b.Report, *b.Report.SystemResourceUsage
+			setLimits(c, &u.CPU, &u.Memory, &u.DirectMemory, &u.BandwidthIn, &u.BandwidthOut)
+			b.Report, report.SystemResourceUsage = &report, &u
+		}
+		if b.Load != nil {
+			overrideLoadData(b, c, weights)
+			if at := snap.LoadIndex(b.ID); at >= 0 {
+				snap.Load[at].Data = *b.Load
+			}
+		}
+	}
+}
+
+// overrideLoadData also rescales the figures that the broker computed from its own limits.
+func overrideLoadData(b *balance.Broker, c load.Capacity, weights load.Weights) {
+	before, _ := b.Resources()
+	d := *b.Load
+	setLimits(c, &d.CPU, &d.Memory, &d.DirectMemory, &d.BandwidthIn, &d.BandwidthOut)
+	b.Load = &d
+	after, _ := b.Resources()
+	if after == before {
+		return
+	}
+	lag := 1.0
+	if was := load.WeightedMax(before, weights); was > 0 {
+		lag = d.WeightedMaxEMA / was
+	}
+	d.WeightedMaxEMA = lag * load.WeightedMax(after, weights)
+	d.MaxResourceUsage = load.WeightedMax(after, load.Weights{CPU: 1, DirectMemory: 1, BandwidthIn: 1, BandwidthOut: 1})
+}
+
+// setLimits takes the resources in the order of load.Capacity's fields.
+func setLimits(c load.Capacity, resources ...*event.ResourceUsage) {
+	for i, limit := range [...]float64{c.CPU, c.Memory, c.DirectMemory, c.BandwidthIn, c.BandwidthOut} {
+		if limit > 0 {
+			resources[i].Limit = limit
+		}
+	}
+}

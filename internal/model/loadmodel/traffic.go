@@ -1,0 +1,97 @@
+// Package loadmodel is Ballast's only definition of broker load. It is pure.
+//
+// A broker's usage of each resource is linear in its traffic:
+//
+//	usage       = fixed + Cost(traffic)
+//	utilization = max over resources of weight * usage / capacity
+//	load        = the same maximum, counting only client traffic and lasting background CPU
+//	share       = load / the load of every broker if traffic were divided perfectly
+//	imbalance   = the largest share
+//
+// Utilization says whether a broker is overloaded. Load is what Ballast balances: it leaves out system topics and the
+// noise in CPU readings. Scale holds the coefficients, Model applies them to the bundles of a snapshot, and Tracker
+// averages the reports behind them over time. Brokers and bundles are indexes into the snapshot.
+package loadmodel
+
+import (
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// The idle floor: traffic below both rates is not worth a move.
+const (
+	IdleMessages = 100     // messages/s, in and out
+	IdleBytes    = 100_000 // bytes/s, in and out
+)
+
+// Traffic is what a bundle or broker handles per second. Outbound rates cover every subscription and replicator.
+type Traffic struct {
+	BytesIn, BytesOut float64
+	Messages          float64 // in and out
+}
+
+// Bytes is the throughput in both directions.
+func (t Traffic) Bytes() float64 { return t.BytesIn + t.BytesOut }
+
+// Plus returns the sum.
+func (t Traffic) Plus(o Traffic) Traffic {
+	return Traffic{t.BytesIn + o.BytesIn, t.BytesOut + o.BytesOut, t.Messages + o.Messages}
+}
+
+// Minus returns the difference, with no rate below zero.
+func (t Traffic) Minus(o Traffic) Traffic {
+	return Traffic{max(0, t.BytesIn-o.BytesIn), max(0, t.BytesOut-o.BytesOut), max(0, t.Messages-o.Messages)}
+}
+
+// Times returns a multiple.
+func (t Traffic) Times(k float64) Traffic {
+	return Traffic{t.BytesIn * k, t.BytesOut * k, t.Messages * k}
+}
+
+// Idle reports whether the traffic is below the idle floor.
+func (t Traffic) Idle() bool { return t.Messages < IdleMessages && t.Bytes() < IdleBytes }
+
+// TrafficOf returns the traffic in a bundle's statistics, or none if a rate is negative or not finite.
+func TrafficOf(s *event.NamespaceBundleStats) Traffic {
+	t, _ := fromStats(s)
+	return t
+}
+
+// Reported returns a broker's own totals, system topics included, and false if it has no usable report.
+func Reported(b *balance.Broker) (Traffic, bool) {
+	switch {
+	case b.Load != nil:
+		return fromRates(b.Load.MsgThroughputIn, b.Load.MsgThroughputOut, b.Load.MsgRateIn, b.Load.MsgRateOut)
+	case b.Local != nil:
+		return fromRates(b.Local.MsgThroughputIn, b.Local.MsgThroughputOut, b.Local.MsgRateIn, b.Local.MsgRateOut)
+	case b.Report != nil:
+		var sum Traffic
+		for i := range b.Report.BundleStats {
+			sum = sum.Plus(TrafficOf(&b.Report.BundleStats[i].Stats))
+		}
+		return sum, true
+	}
+	return Traffic{}, false
+}
+
+func fromStats(s *event.NamespaceBundleStats) (Traffic, bool) {
+	return fromRates(s.MsgThroughputIn, s.MsgThroughputOut, s.MsgRateIn, s.MsgRateOut)
+}
+
+func fromRates(bytesIn, bytesOut, messagesIn, messagesOut float64) (Traffic, bool) {
+	if !valid(bytesIn) || !valid(bytesOut) || !valid(messagesIn) || !valid(messagesOut) {
+		return Traffic{}, false
+	}
+	return Traffic{bytesIn, bytesOut, messagesIn + messagesOut}, true
+}
+
+// valid rejects NaN, negative values and values too large to add up.
+func valid(x float64) bool { return x >= 0 && x < 1e15 }
+
+// ratio is x/y, or 0 unless y is positive.
+func ratio(x, y float64) float64 {
+	if y > 0 {
+		return x / y
+	}
+	return 0
+}
