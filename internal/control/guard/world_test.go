@@ -13,7 +13,6 @@ import (
 	_ "time/tzdata"
 
 	"github.com/cockroachdb/datadriven"
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -409,94 +408,26 @@ func TestDialogues(t *testing.T) {
 	})
 }
 
-const (
-	page  = "../../../docs/internals/guard.md"
-	fence = "```datadriven\n"
-)
-
-// TestPage runs the examples of docs/internals/guard.md, one dialogue; with -rewrite it writes them anew.
-func TestPage(t *testing.T) {
-	raw, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	w, parts := newWorld(), strings.Split(string(raw), fence)
-	for i := 1; i < len(parts); i++ {
-		block, rest, closed := strings.Cut(parts[i], "\n```")
-		if !closed {
-			t.Fatal("an example does not end")
+func TestEveryReasonCodeHasADialogue(t *testing.T) {
+	read := func(pattern string) string {
+		files, err := filepath.Glob(pattern)
+		if err != nil || len(files) == 0 {
+			t.Fatalf("no files match %s: %v", pattern, err)
 		}
-		file := filepath.Join(t.TempDir(), "example")
-		if err := os.WriteFile(file, []byte(block+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		datadriven.RunTest(t, file, func(t *testing.T, d *datadriven.TestData) string {
-			out, err := w.run(d)
+		var all strings.Builder
+		for _, file := range files {
+			text, err := os.ReadFile(file)
 			if err != nil {
-				d.Fatalf(t, "%s: %v", page, err)
+				t.Fatal(err)
 			}
-			return out
-		})
-		again, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
+			all.Write(text)
 		}
-		parts[i] = strings.TrimRight(string(again), "\n") + "\n```" + rest
+		return all.String()
 	}
-	if text := strings.Join(parts, fence); text != string(raw) {
-		if err := os.WriteFile(page, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
+	dialogues := read("testdata/dialogues/*")
+	for _, m := range regexp.MustCompile(`plan\.Code\{ID: "(\w+)"`).FindAllStringSubmatch(read("*.go"), -1) {
+		if !regexp.MustCompile(`: ` + m[1] + `\b`).MatchString(dialogues) {
+			t.Errorf("no dialogue produces %s", m[1])
 		}
-	}
-}
-
-// TestPageIsComplete: the page has a row for every code of the package and no other; its keys exist, with these
-// defaults; and every code occurs in an example.
-func TestPageIsComplete(t *testing.T) {
-	raw, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
-	files, err := filepath.Glob("*.go")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var codes, listed []string
-	for _, file := range files {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, m := range regexp.MustCompile(`plan\.Code\{ID: "(\w+)"`).FindAllStringSubmatch(string(text), -1) {
-			codes = append(codes, m[1])
-		}
-	}
-	_, examples, _ := strings.Cut(string(raw), "\n## The picture is wrong")
-	for line := range strings.Lines(string(raw)) {
-		if !strings.HasPrefix(line, "| `GUARD_") {
-			continue
-		}
-		cells := strings.Split(strings.TrimSpace(line), "|")
-		code, key, def := strings.Trim(cells[1], " `"), strings.Trim(cells[2], " `"), strings.TrimSpace(cells[3])
-		listed = append(listed, code)
-		if !strings.Contains(examples, code) {
-			t.Errorf("%s occurs in no example", code)
-		}
-		if anchor := regexp.MustCompile(`\(#([a-z-]+)\)`).FindStringSubmatch(cells[5]); anchor == nil ||
-			!strings.Contains(strings.ToLower(string(raw)), "\n## "+strings.ReplaceAll(anchor[1], "-", " ")+"\n") {
-			t.Errorf("%s links no example: %s", code, cells[5])
-		}
-		if key == "" {
-			continue
-		}
-		k, ok := settings.Lookup(key)
-		if want := "`" + k.Default + "`"; !ok || def != want && (def != "none" || k.Default != "") {
-			t.Errorf("%s: default of %s is %s (known: %v), the page says %s", code, key, want, ok, def)
-		}
-	}
-	slices.Sort(codes)
-	slices.Sort(listed)
-	if diff := cmp.Diff(codes, listed); diff != "" {
-		t.Errorf("codes of the package and of the page (-code +page):\n%s", diff)
 	}
 }

@@ -34,6 +34,7 @@ type Scale struct {
 	Fixed      []Vector  // time-averaged usage minus the cost of the reported traffic; can be negative
 	Background []float64 // the lasting, exceptional part of fixed CPU that balancing makes up for
 	Limit      float64   // utilization above which a broker is overloaded; +Inf without settings
+	Measured   bool      // some broker reports a resource that counts; if not, utilization means nothing
 
 	snap    *balance.Snapshot
 	latest  []sample
@@ -107,7 +108,7 @@ func (s *Scale) readCapacities() {
 			}
 		}
 	}
-	if s.Weight == (Vector{}) {
+	if s.Measured = s.Weight != (Vector{}); !s.Measured {
 		s.Weight[CPU] = 1e-3 // no resource counts: traffic is still balanced, but overloads nobody
 	}
 }

@@ -53,9 +53,9 @@ func (m *Model) Idle() bool {
 	return broker < 0
 }
 
-// Balanced returns the utilization of the serving brokers if they divided all client traffic perfectly, that of excluded
-// brokers included, and how many more like the largest it takes to stay within a limit. It ignores policies. No brokers
-// are missing if more of them would not help.
+// Balanced returns the utilization of the serving brokers if they divided all client traffic perfectly, that of
+// excluded brokers included, and how many more like the largest it takes to stay within a limit. It ignores policies.
+// No brokers are missing if more of them would not help.
 func (m *Model) Balanced(limit float64) (utilization float64, missing int) {
 	var serving []int
 	total, mean := m.total(), 0.0
