@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-// documented is with how many seeds docs/scoreboard.md was made.
+// documented is with how many seeds docs/reference/scoreboard.md was made.
 const documented = 3
 
 // TestDocument runs a few short scenarios and looks for their lines in the document, which takes minutes to make.
 func TestDocument(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/scoreboard.md")
+	text, err := os.ReadFile("../../../docs/reference/scoreboard.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,13 +29,13 @@ func TestDocument(t *testing.T) {
 	}
 	for _, c := range Compare(scores) {
 		if row := c.row(); !strings.Contains(string(text), row) {
-			t.Errorf("docs/scoreboard.md has not this line (ballast scoreboard -o markdown > docs/scoreboard.md makes it "+
+			t.Errorf("docs/reference/scoreboard.md has not this line (ballast scoreboard -o markdown > docs/reference/scoreboard.md makes it "+
 				"anew, in a few minutes):\n%s", row)
 		}
 	}
 	for _, s := range Scenarios() {
 		if !strings.Contains(string(text), "\n| "+s.Name+" | ") {
-			t.Errorf("docs/scoreboard.md does not know the scenario %s", s.Name)
+			t.Errorf("docs/reference/scoreboard.md does not know the scenario %s", s.Name)
 		}
 	}
 }
