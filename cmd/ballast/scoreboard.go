@@ -18,7 +18,9 @@ import (
 type scoreboardOptions struct {
 	scenarios, strategies []string
 	seeds                 int
-	output                string
+	output, trace         string
+	traceStep             time.Duration
+	traceUtilization      float64 // percent
 }
 
 func newScoreboard(a *app) *cobra.Command {
@@ -26,21 +28,29 @@ func newScoreboard(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scoreboard",
 		Short: "Compare balancing strategies on simulated clusters, without any Pulsar",
-		Long: `Lets every strategy balance every scenario and prints how even the load became and what that cost: first
-Ballast's own strategy against the best of Pulsar's in each scenario, then all results. * marks Pulsar's with settings
-under which they act sooner.
+		Long: `Runs every strategy on every scenario and prints how much overload remained and how many topics moved.
+Hindsight is Ballast with its default settings, assembled as in "ballast run --mode govern --take-over". None is a
+cluster without load shedding. The others are Pulsar's strategies: * is tuned, ** is tuned aggressively.
 
-END       the highest load in the last ten minutes, over the least that any strategy could reach: 1 is perfect
-EXCESS    the same, added up over time: 60 s are one minute at 2 or ten minutes at 1.1
-TOPICS    moved by choice; those of a broker that was gone are not counted
-AT LEAST  lower bound of the topics that had to move
-AGAIN     moves of bundles that had been moved before
-FUTILE    moves that ended where they began
-PLAN      time to make one plan
+OVERLOAD    time with a broker above 85% utilization
+TOPICS/DAY  TOPICS, scaled to 24 hours
+END         highest load over the best possible, in the last ten minutes; 1 is perfect
+EXCESS      the same, minus 1, integrated over time; 60 s is ten minutes at 1.1
+TOPICS      topics moved by choice, excluding those of a broker that left
+AT LEAST    lower bound of the topics that had to move
+AGAIN       moves of bundles that had moved before
+FUTILE      moves that ended where they began
+PLAN        planning time per cycle; the only figure that varies between runs
 
-The same seeds give the same results, but for the times.`,
+--trace runs your own traffic on 8 brokers and 128 bundles. The file is CSV, up to 64 MiB and 31 days, with one topic
+per line: its name, then equally spaced values in any unit, such as "orders,120,135,410".`,
 		Args: cobra.NoArgs,
-		PreRunE: func(*cobra.Command, []string) error {
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			for _, name := range []string{"trace", "trace-step", "trace-utilization"} {
+				if o.trace == "" && cmd.Flags().Changed(name) {
+					return fmt.Errorf("--%s needs a trace: add --trace FILE", name)
+				}
+			}
 			if o.output == "markdown" {
 				return nil
 			}
@@ -52,7 +62,37 @@ The same seeds give the same results, but for the times.`,
 	cmd.Flags().StringSliceVar(&o.strategies, "strategy", nil, "strategies to run, separated by commas (default: all)")
 	cmd.Flags().IntVar(&o.seeds, "seeds", 3, "runs of each, with other bundles each time; results are their means")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "table", "table, json, yaml or markdown (a page without times)")
+	cmd.Flags().StringVar(&o.trace, "trace", "", "CSV `file` of per-topic traffic to run instead of the scenarios")
+	cmd.Flags().DurationVar(&o.traceStep, "trace-step", 5*time.Minute, "time between two values of the trace")
+	cmd.Flags().Float64Var(&o.traceUtilization, "trace-utilization", 45,
+		"mean broker utilization to scale the trace to, in percent")
+	cmd.MarkFlagsMutuallyExclusive("trace", "scenario")
 	return cmd
+}
+
+// chosenScenarios returns the trace, or else the named scenarios.
+func (o scoreboardOptions) chosenScenarios() ([]scoreboard.Scenario, error) {
+	if o.trace == "" {
+		return choose("scenario", o.scenarios, scoreboard.Scenarios(), func(s scoreboard.Scenario) string { return s.Name })
+	}
+	if !(o.traceUtilization >= 1 && o.traceUtilization <= 100) {
+		return nil, fmt.Errorf("--trace-utilization is %v: it must be a percentage from 1 to 100", o.traceUtilization)
+	}
+	file, err := os.Open(o.trace)
+	if err != nil {
+		return nil, fmt.Errorf("--trace: %w", err)
+	}
+	defer file.Close()
+	trace, err := scoreboard.ReadTrace(file)
+	if err != nil {
+		return nil, fmt.Errorf("--trace %s: %w", o.trace, err)
+	}
+	name := fmt.Sprintf("trace-%dx%d", len(trace.Series), len(trace.Series[0]))
+	s, err := trace.Scenario(name, o.traceStep, o.traceUtilization/100)
+	if err != nil {
+		return nil, fmt.Errorf("--trace-step: %w", err)
+	}
+	return []scoreboard.Scenario{s}, nil
 }
 
 func (a *app) scoreboard(ctx context.Context, o scoreboardOptions) error {
@@ -67,8 +107,7 @@ func (a *app) scoreboard(ctx context.Context, o scoreboardOptions) error {
 	if err != nil {
 		return err
 	}
-	scenarios, err := choose("scenario", o.scenarios, scoreboard.Scenarios(),
-		func(s scoreboard.Scenario) string { return s.Name })
+	scenarios, err := o.chosenScenarios()
 	if err != nil {
 		return err
 	}

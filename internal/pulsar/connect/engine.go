@@ -51,7 +51,7 @@ func (c *Cluster) Service(views source.View, o engine.Options) *leader.Service {
 		viewer = &waker{Viewer: views, cluster: c}
 	}
 	return &leader.Service{Engine: o, Cluster: c.Admin, Viewer: viewer, Clock: cluster.SystemClock{}, Logger: c.Logger,
-		Mover: c.mover(leader.Locked(c.Admin, lock), views), Log: c.Topics, Lock: lock}
+		Mover: mover.New(c.moverOptions(leader.Locked(c.Admin, lock), views)), Log: c.Topics, Lock: lock}
 }
 
 // interval is the pause between two cycles. Pulsar's strategies count in how many cycles they saw a thing: theirs are a
@@ -64,8 +64,8 @@ func (c *Cluster) interval(choice strategies.Choice) time.Duration {
 	return c.Settings.Ballast.BallastCycleInterval
 }
 
-// mover carries decisions out.
-func (c *Cluster) mover(on cluster.Cluster, views source.View) *mover.Mover {
+// moverOptions configure how decisions are executed.
+func (c *Cluster) moverOptions(on cluster.Cluster, views source.View) mover.Options {
 	own := c.Settings.Ballast
 	o := mover.Options{Cluster: on, Owners: views, Clock: cluster.SystemClock{}, Reported: !c.Extensible(),
 		Attempts: int(own.BallastUnloadAttempts), Request: own.BallastUnloadTimeout, Verify: own.BallastVerifyTimeout,
@@ -73,7 +73,7 @@ func (c *Cluster) mover(on cluster.Cluster, views source.View) *mover.Mover {
 	if o.Reported {
 		o.Poll = 200 * time.Millisecond // the brokers are asked who owns a bundle
 	}
-	return mover.New(o)
+	return o
 }
 
 // guardLimits are the guard's limits as the settings give them. An error names the window whose time zone is not known.

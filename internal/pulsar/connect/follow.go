@@ -150,7 +150,7 @@ func (c *Cluster) reporter(log topics.Log, on reporter.Cluster) *reporter.Report
 }
 
 // published are the views of a cluster whose brokers publish their load and their ownership.
-func (c *Cluster) published(o Following) (*source.Published, error) {
+func (c *Cluster) published(o Following, adjust ...func(*source.PublishedOptions)) (*source.Published, error) {
 	const read = "ServiceUnitStateTableViewImpl"
 	set := c.Settings.Settings
 	if store := set.LoadManagerServiceUnitStateTableViewClassName; !strings.HasSuffix(store, read) {
@@ -162,11 +162,15 @@ func (c *Cluster) published(o Following) (*source.Published, error) {
 	if err != nil {
 		return nil, err
 	}
-	return source.NewPublished(source.PublishedOptions{
+	options := source.PublishedOptions{
 		Cluster: c.Admin, Log: c.Topics, Settings: set, Version: c.Version,
 		Estimate: o.Estimate, Balancer: o.Balancer, Counted: o.Counted, Derived: derived, Logger: c.Logger,
 		Silence: 2 * time.Duration(max(set.LoadBalancerReportUpdateMaxIntervalMinutes, 1)) * time.Minute,
-	}), nil
+	}
+	for _, f := range adjust {
+		f(&options)
+	}
+	return source.NewPublished(options), nil
 }
 
 // reports are the views of a cluster whose brokers only report. Who governs keeps the history.

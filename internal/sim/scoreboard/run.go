@@ -2,7 +2,6 @@ package scoreboard
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
@@ -26,6 +25,11 @@ type Score struct {
 	Futile   float64 `json:"futile"`   // moves that ended where they began
 	Cycles   float64 `json:"cycles"`   // that moved something
 	PlanTime float64 `json:"planTime"` // real time for a plan, milliseconds
+
+	Overload     float64 `json:"overload"`     // minutes with a broker above 85% utilization
+	Peak         float64 `json:"peak"`         // highest utilization of any broker, a fraction
+	Moves        float64 `json:"moves"`        // bundles moved by choice
+	TopicsPerDay float64 `json:"topicsPerDay"` // Topics, scaled to 24 hours
 }
 
 // Options say what runs.
@@ -42,8 +46,7 @@ type Options struct {
 const needed = 1.05
 
 // Run lets every strategy balance every scenario, and returns the scores in that order: scenarios first, then
-// strategies. The moves do not go through Ballast's loop and guard but straight to the simulated brokers, for Pulsar's
-// strategies and for Ballast's own alike: what is compared is the strategies, and it takes a twentieth of the time.
+// strategies.
 func Run(ctx context.Context, o Options) ([]Score, error) {
 	scores := make([]Score, len(o.Scenarios)*len(o.Strategies))
 	fewest := make([]float64, len(o.Scenarios)*o.Seeds)
@@ -79,7 +82,9 @@ func Run(ctx context.Context, o Options) ([]Score, error) {
 			})
 			for k, strategy := range o.Strategies {
 				start(func() (err error) {
-					single[(i*len(o.Strategies)+k)*o.Seeds+seed], err = strategy.run(scenario, uint64(seed)+1, o.Stopwatch)
+					x := scenario.build(uint64(seed) + 1)
+					x.Config.Stopwatch = o.Stopwatch
+					single[(i*len(o.Strategies)+k)*o.Seeds+seed], err = strategy.Run(ctx, x)
 					return err
 				})
 			}
@@ -118,6 +123,7 @@ func (s *Score) add(o Score, part float64) {
 	}{
 		{&s.End, o.End}, {&s.Excess, o.Excess}, {&s.Topics, o.Topics}, {&s.Fewest, o.Fewest}, {&s.Again, o.Again},
 		{&s.Futile, o.Futile}, {&s.Cycles, o.Cycles}, {&s.PlanTime, o.PlanTime},
+		{&s.Overload, o.Overload}, {&s.Peak, o.Peak}, {&s.Moves, o.Moves}, {&s.TopicsPerDay, o.TopicsPerDay},
 	} {
 		*f.to += float64(f.from * part)
 	}
@@ -125,53 +131,19 @@ func (s *Score) add(o Score, part float64) {
 
 // fewest is the lower bound of the topics to move, from what becomes of the cluster when nobody balances it.
 func (s Scenario) fewest(seed uint64) (float64, error) {
-	r, err := s.make(seed).Run(nil)
+	x := s.make(seed)
+	x.Every = x.Duration // only the final state counts
+	r, err := x.Run(nil)
 	if err != nil {
 		return 0, err
 	}
 	return r.Cluster.FewestTopics(r.Scenario.Measure, needed), nil
 }
 
-// run is one run.
-func (s Strategy) run(scenario Scenario, seed uint64, watch func() time.Duration) (Score, error) {
-	x := scenario.make(seed)
-	set := *x.Config.Settings
-	if s.tune != nil {
-		s.tune(&set)
-	}
-	m, kind, err := s.manager(&set)
-	if err != nil {
-		return Score{}, err
-	}
-	x.Config.Settings, x.Config.Kind, x.Config.Cycle, x.Config.Outside, x.Config.Stopwatch = &set, kind, s.cycle,
-		s.Own, watch
-	r, err := x.Run(m)
-	if err != nil {
-		return Score{}, fmt.Errorf("strategy %s: %w", s.Name, err)
-	}
-	return scoreOf(r), nil
-}
-
-// scoreOf is the account of a run.
-func scoreOf(r *scenario.Run) Score {
-	board := r.Scoreboard()
-	s := Score{Topics: float64(board.Topics), Again: float64(board.Repeats), Futile: float64(board.Futile),
-		Cycles: float64(board.Acting)}
-	last := r.Samples[len(r.Samples)-1].At
-	n := 0
-	for i, x := range r.Samples {
-		if i > 0 {
-			s.Excess += float64((r.Samples[i-1].Over - 1) * float64(x.At-r.Samples[i-1].At) / 1000)
-		}
-		if last-x.At < (10 * time.Minute).Milliseconds() {
-			s.End, n = s.End+x.Over, n+1
-		}
-	}
-	s.End /= float64(n)
-	var took time.Duration
-	for _, cycle := range r.Cluster.Cycles() {
-		took += cycle.Took
-	}
-	s.PlanTime = float64(took) / float64(time.Millisecond) / float64(max(len(r.Cluster.Cycles()), 1))
-	return s
+// build makes the scenario's cluster, on which every move costs its destination CPU.
+func (s Scenario) build(seed uint64) scenario.Scenario {
+	x := s.make(seed)
+	x.Name = s.Name
+	x.Config.Cost.MoveCPUPerTopic, x.Config.Cost.MoveBacklog = 20*time.Millisecond, time.Second
+	return x
 }

@@ -102,6 +102,22 @@ func Scenarios() []Scenario {
 	add("steady-day", "steady load for 24 hours", town{sizes: alike(6), bundles: 72, load: 0.5, skew: 0.6,
 		length: 24 * hour, samples: minute})
 
+	six := town{sizes: alike(6), bundles: 96, load: 0.4, skew: 0.6, shape: flicker}
+	add("plain-restart", "one of 6 brokers restarts without a drain", with(six, func(t *town) {
+		t.load, t.after = 0.6, rolling(1, 0)
+	}))
+	add("catch-up", "five backlog reads of 8 minutes on a cluster with headroom", with(six, func(t *town) {
+		t.load, t.change, t.length = 0.3, catchUpReads, 2*hour
+	}))
+	add("hourly-batch", "two groups of bundles run a 10-minute job every hour, 6 hours", with(six, func(t *town) {
+		t.shape, t.length, t.samples = hourlyJobs, 6*hour, 30*time.Second
+	}))
+	add("four-bundles", "a namespace with 4 bundles on 6 brokers", with(six, func(t *town) {
+		t.bundles, t.change = 4, manyTopics
+	}))
+	out = append(out, Scenario{Name: "anti-affinity", make: antiAffinity,
+		Shows: "two namespaces of an anti-affinity group, each on one of 6 brokers"})
+
 	bad := town{sizes: alike(6), bundles: 96, load: 0.4, skew: 0.6, owner: leaning(6), shape: flicker, settle: 10 * minute}
 	figures := func(f simulate.FigureFaults, brokers int) []scenario.Change {
 		var all []scenario.Change

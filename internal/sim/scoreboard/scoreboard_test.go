@@ -29,8 +29,7 @@ func TestDocument(t *testing.T) {
 	}
 	for _, c := range Compare(scores) {
 		if row := c.row(); !strings.Contains(string(text), row) {
-			t.Errorf("docs/reference/scoreboard.md has not this line (ballast scoreboard -o markdown > docs/reference/scoreboard.md makes it "+
-				"anew, in a few minutes):\n%s", row)
+			t.Errorf("regenerate docs/reference/scoreboard.md with ballast scoreboard -o markdown; it lacks:\n%s", row)
 		}
 	}
 	for _, s := range Scenarios() {

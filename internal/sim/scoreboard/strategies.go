@@ -2,8 +2,6 @@ package scoreboard
 
 import (
 	"fmt"
-	"slices"
-	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/settings"
@@ -21,7 +19,7 @@ type Strategy struct {
 	Placer  string
 	Own     bool                     // Ballast's own, not one of Pulsar's
 	tune    func(*settings.Settings) // nil = as shipped
-	cycle   time.Duration            // between two plans; 0 = as the settings say
+	layers  []settings.Layer         // of Ballast's own settings
 }
 
 // Strategies are Pulsar's pairs, as shipped and with settings under which they act sooner, and Ballast's own strategy.
@@ -29,10 +27,6 @@ func Strategies() ([]Strategy, error) {
 	pair := func(name, shedder, placer string, tune func(*settings.Settings)) Strategy {
 		return Strategy{Name: name, Manager: modular.Name, Shedder: shedder, Placer: placer, tune: tune}
 	}
-	transfer := Strategy{Name: "Transfer", Manager: extensible.Name, Shedder: "TransferShedder",
-		Placer: "LeastResourceUsageWithWeight"}
-	tunedTransfer := transfer
-	tunedTransfer.Name, tunedTransfer.tune = "Transfer*", tuneTransfer
 	const longTerm, usage = "LeastLongTermMessageRate", "LeastResourceUsageWithWeight"
 	out := []Strategy{
 		pair("Threshold+LongTerm", "ThresholdShedder", longTerm, nil),
@@ -43,17 +37,46 @@ func Strategies() ([]Strategy, error) {
 		pair("Uniform+LongTerm*", "UniformLoadShedder", longTerm, tuneUniform),
 		pair("Avg+Avg", "AvgShedder", "AvgShedder", nil),
 		pair("Avg+Avg*", "AvgShedder", "AvgShedder", tuneAvg),
-		transfer, tunedTransfer,
-	}
-	r, err := strategies.Registry(nil)
-	if err != nil {
-		return nil, err
-	}
-	if own := "Hindsight"; slices.Contains(r.ShedderNames(extensible.Name), own) {
-		out = append(out, Strategy{Name: own, Manager: extensible.Name, Shedder: own, Placer: own, Own: true,
-			cycle: 10 * time.Second})
+		pair("Avg+Avg"+sharpMark, "AvgShedder", "AvgShedder", sharpenAvg),
+		transfer("Transfer", nil), transfer("Transfer*", tuneTransfer), transfer("Transfer"+sharpMark, sharpenTransfer),
+		NoBalancer(), Ballast(),
 	}
 	return out, nil
+}
+
+const (
+	sharpMark  = "**" // ends the name of an aggressively tuned pair
+	noBalancer = "None"
+)
+
+// Ballast is the shipped program in govern mode. layers override its default settings.
+func Ballast(layers ...settings.Layer) Strategy {
+	return Strategy{Name: "Hindsight", Manager: extensible.Name, Own: true, layers: layers}
+}
+
+// NoBalancer is a cluster that places unowned bundles and never sheds.
+func NoBalancer() Strategy {
+	return transfer(noBalancer, func(s *settings.Settings) { s.LoadBalancerSheddingEnabled = false })
+}
+
+func transfer(name string, tune func(*settings.Settings)) Strategy {
+	return Strategy{Name: name, Manager: extensible.Name, Shedder: "TransferShedder",
+		Placer: "LeastResourceUsageWithWeight", tune: tune}
+}
+
+func sharpenAvg(s *settings.Settings) {
+	tuneAvg(s)
+	s.LoadBalancerAvgShedderLowThreshold = 2
+	s.LoadBalancerAvgShedderHitCountLowThreshold = 2
+	s.LoadBalancerAvgShedderHitCountHighThreshold = 1
+}
+
+func sharpenTransfer(s *settings.Settings) {
+	tuneTransfer(s)
+	s.LoadBalancerBrokerLoadTargetStd = 0.015
+	s.LoadBalancerMaxNumberOfBundlesInBundleLoadReport = 100_000
+	s.LoadBalancerMaxNumberOfBrokerSheddingPerCycle = 10
+	s.LoadBalancerSheddingBundlesWithPoliciesEnabled = true
 }
 
 func tuneThreshold(s *settings.Settings) {

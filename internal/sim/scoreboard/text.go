@@ -1,6 +1,7 @@
 package scoreboard
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -8,65 +9,82 @@ import (
 	"text/tabwriter"
 )
 
-// Comparison is Ballast's own strategy beside the one of Pulsar's that did best in the same scenario: the least excess.
+// Comparison is Ballast beside Pulsar's strategies in one scenario.
 type Comparison struct {
-	Best, Own Score
+	Own      Score
+	Best     Score // the pair with the least excess, aggressive tunings aside
+	Sharpest Score // the same, including them
+	// Better names the pairs that beat Ballast by more than 5% on both overload and topics moved.
+	Better []string
 }
 
-// Compare pairs the scores of each scenario; those without one of each kind are left out.
+// Compare groups scores by scenario. A scenario needs Ballast and one of Pulsar's pairs to be included.
 func Compare(scores []Score) []Comparison {
 	var out []Comparison
-	for i := 0; i < len(scores); {
-		n := i
-		var best, own *Score
-		for ; n < len(scores) && scores[n].Scenario == scores[i].Scenario; n++ {
-			s := &scores[n]
-			switch {
-			case s.Own && (own == nil || s.Excess < own.Excess):
-				own = s
-			case !s.Own && (best == nil || s.Excess < best.Excess):
-				best = s
+	for _, own := range scores {
+		if !own.Own {
+			continue
+		}
+		c := Comparison{Own: own}
+		for _, s := range scores {
+			if s.Scenario == own.Scenario && !s.Own && s.Strategy != noBalancer {
+				c.add(s)
 			}
 		}
-		if best != nil && own != nil {
-			out = append(out, Comparison{*best, *own})
+		if c.Best = cmp.Or(c.Best, c.Sharpest); c.Best.Strategy != "" {
+			out = append(out, c)
 		}
-		i = n
 	}
 	return out
 }
 
-// ratio of the excess, as far as it is more than what nobody would notice.
-func (c Comparison) excess() float64 { return (c.Own.Excess + 1) / (c.Best.Excess + 1) }
+func (c *Comparison) add(s Score) {
+	if c.Sharpest.Strategy == "" || s.Excess < c.Sharpest.Excess {
+		c.Sharpest = s
+	}
+	if !strings.HasSuffix(s.Strategy, sharpMark) && (c.Best.Strategy == "" || s.Excess < c.Best.Excess) {
+		c.Best = s
+	}
+	if behind*s.Overload < c.Own.Overload && behind*s.Topics < c.Own.Topics {
+		c.Better = append(c.Better, s.Strategy)
+	}
+}
 
-func (c Comparison) topics() float64 { return (c.Own.Topics + 1) / (c.Best.Topics + 1) }
-
-// behind is by how much more than 5 % the own strategy may be worse before it counts.
+// behind is the ratio from which a difference counts.
 const behind = 1.05
 
-// Answer says in a few lines how the own strategy does.
+// Answer summarizes the comparisons in a few lines.
 func Answer(all []Comparison) string {
 	if len(all) == 0 {
 		return ""
 	}
-	var excess, topics []float64
-	var worse []string
+	var own, best Score
+	var excess, topics, sharpExcess, sharpTopics []float64
+	var worse, beaten []string
+	ratio := func(x, y float64) float64 { return (x + 1) / (y + 1) }
 	for _, c := range all {
-		excess, topics = append(excess, c.excess()), append(topics, c.topics())
-		if c.excess() > behind {
-			worse = append(worse, fmt.Sprintf("%s (%.0f %%)", c.Own.Scenario, 100*(c.excess()-1)))
+		own.add(c.Own, 1)
+		best.add(c.Best, 1)
+		excess = append(excess, ratio(c.Own.Excess, c.Best.Excess))
+		topics = append(topics, ratio(c.Own.Topics, c.Best.Topics))
+		sharpExcess = append(sharpExcess, ratio(c.Own.Excess, c.Sharpest.Excess))
+		sharpTopics = append(sharpTopics, ratio(c.Own.Topics, c.Sharpest.Topics))
+		if r := excess[len(excess)-1]; r > behind {
+			worse = append(worse, fmt.Sprintf("%s (%.1fx)", c.Own.Scenario, r))
+		}
+		if len(c.Better) > 0 {
+			beaten = append(beaten, c.Own.Scenario)
 		}
 	}
-	var b strings.Builder
-	fmt.Fprintf(&b, "%s against the best of Pulsar's in each of %d scenarios: "+
-		"%.2f times the excess load and %.2f times the topics moved (medians).\n",
-		all[0].Own.Strategy, len(all), median(excess), median(topics))
-	if len(worse) > 0 {
-		fmt.Fprintf(&b, "More excess load in %d: %s.\n", len(worse), strings.Join(worse, ", "))
-	} else {
-		b.WriteString("In none of them it has more excess load.\n")
-	}
-	return b.String()
+	list := func(names []string) string { return cmp.Or(strings.Join(names, ", "), "none") }
+	return fmt.Sprintf(`Ballast against the best Pulsar pair of each scenario (%d in total):
+
+- Overload: %.0f minutes against %.0f. Topics moved: %.0f against %.0f.
+- Medians: %.2fx the excess load, %.2fx the topics moved (%.2fx and %.2fx including the aggressive tunings).
+- Scenarios where any pair is over 5%% better on both overload and topics moved: %s.
+- Scenarios where Ballast leaves more excess load: %s.
+`, len(all), own.Overload, best.Overload, own.Topics, best.Topics, median(excess), median(topics),
+		median(sharpExcess), median(sharpTopics), list(beaten), list(worse))
 }
 
 func median(values []float64) float64 {
@@ -82,10 +100,11 @@ func Text(scores []Score) string {
 		b.WriteString(answer + "\n")
 	}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "SCENARIO\tSTRATEGY\tEND\tEXCESS\tTOPICS\tAT LEAST\tAGAIN\tFUTILE\tPLAN")
+	fmt.Fprintln(w, "SCENARIO\tSTRATEGY\tOVERLOAD\tTOPICS/DAY\tEND\tEXCESS\tTOPICS\tAT LEAST\tAGAIN\tFUTILE\tPLAN")
 	for _, s := range scores {
-		fmt.Fprintf(w, "%s\t%s\t%.2f\t%.0f s\t%.0f\t%.0f\t%.0f\t%.0f\t%.2f ms\n",
-			s.Scenario, s.Strategy, s.End, s.Excess, s.Topics, math.Ceil(s.Fewest), s.Again, s.Futile, s.PlanTime)
+		fmt.Fprintf(w, "%s\t%s\t%.1f min\t%.0f\t%.2f\t%.0f s\t%.0f\t%.0f\t%.0f\t%.0f\t%.2f ms\n",
+			s.Scenario, s.Strategy, s.Overload, s.TopicsPerDay,
+			s.End, s.Excess, s.Topics, math.Ceil(s.Fewest), s.Again, s.Futile, s.PlanTime)
 	}
 	if err := w.Flush(); err != nil {
 		panic("scoreboard: a strings.Builder failed: " + err.Error())

@@ -73,6 +73,7 @@ func (t town) scenario() scenario.Scenario {
 	for i := range bundles {
 		b := &bundles[i]
 		part := 0.0
+		b.Shares = shares[:b.NumTopics]
 		for range b.NumTopics {
 			part, shares = part+shares[0], shares[1:]
 		}
@@ -89,7 +90,6 @@ func (t town) scenario() scenario.Scenario {
 		t.change(bundles, total)
 	}
 	set := settings.Defaults()
-	set.LoadBalancerAutoBundleSplitEnabled = false
 	return scenario.Scenario{
 		Config: simulate.Config{Name: "scoreboard", Seed: t.seed, System: -1, Settings: set, Cost: cost,
 			Grid: 10 * time.Second, Brokers: brokers,

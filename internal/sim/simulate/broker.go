@@ -39,8 +39,9 @@ type broker struct {
 	stats   []event.NamedBundleStats
 	totals  load.Totals
 
-	reporter reporter
-	figures  figures
+	surcharges []surcharge
+	reporter   reporter
+	figures    figures
 }
 
 // alive says whether the broker does anything.
@@ -124,7 +125,7 @@ func (b *broker) handled(demand Traffic) float64 {
 // limit: this is the truth that the scoreboard measures, not what the broker reports.
 func (b *broker) usage(elapsed time.Duration) event.SystemResourceUsage {
 	cpu, in, out := b.work(b.demand(elapsed))
-	return b.resources(cpu, in, out)
+	return b.resources(cpu+b.moveCPU(), in, out)
 }
 
 func (b *broker) resources(cpu, in, out float64) event.SystemResourceUsage {

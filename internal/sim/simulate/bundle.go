@@ -16,7 +16,8 @@ type bundle struct {
 	keys      event.Range
 	traffic   Traffic
 	shape     Shape
-	steady    bool // the shape is constant
+	steady    bool    // the shape is constant
+	portion   float64 // of the configured bundle; below 1 after a split
 	topics    []Topic
 	names     []string // of the topics, once somebody asked for them
 	producers int
@@ -40,6 +41,9 @@ type bundle struct {
 func (b *bundle) demand(elapsed time.Duration) Traffic {
 	if b.steady {
 		return b.traffic
+	}
+	if d, ok := b.shape.(DemandShape); ok {
+		return d.Demand(elapsed).Times(b.portion)
 	}
 	return b.traffic.Times(factor(b.shape, elapsed))
 }
@@ -74,7 +78,7 @@ func (c *Cluster) addNamespaces() {
 			b := &bundle{
 				namespace: ns.Name, keys: keys, name: ns.Name + "/" + keys.String(),
 				traffic: spec.Traffic, shape: spec.Shape, steady: spec.Shape == nil, topics: spec.topics(keys),
-				producers: cmp.Or(spec.Producers, 1), consumers: cmp.Or(spec.Consumers, 1), gapSince: -1,
+				producers: cmp.Or(spec.Producers, 1), consumers: cmp.Or(spec.Consumers, 1), gapSince: -1, portion: 1,
 			}
 			c.addBundle(b)
 			c.assignFirst(b, spec.Owner)
@@ -98,6 +102,9 @@ func (s Bundle) topics(keys event.Range) []Topic {
 	size := uint64(keys.Upper-keys.Lower) + 1
 	for i := range out {
 		out[i] = Topic{Hash: keys.Lower + uint32((2*uint64(i)+1)*size/(2*uint64(n))), Share: 1}
+		if i < len(s.Shares) {
+			out[i].Share = s.Shares[i]
+		}
 	}
 	return out
 }
@@ -116,9 +123,9 @@ func (b *bundle) divide(at uint32) (low, high *bundle) {
 				mine += t.Share
 			}
 		}
-		p.traffic = Traffic{}
+		p.traffic, p.portion = Traffic{}, 0
 		if all > 0 {
-			p.traffic = b.traffic.Times(mine / all)
+			p.traffic, p.portion = b.traffic.Times(mine/all), b.portion*mine/all
 		}
 		return &p
 	}

@@ -46,6 +46,7 @@ func (c *Cluster) moved(x *bundle, b *broker) {
 	if from == nil || from == b && why == "" {
 		return
 	}
+	b.chargeMove(x)
 	c.moves = append(c.moves, Move{At: c.now, Bundle: x.name, From: from.ID, To: b.ID, Cause: cmp.Or(why, Asked),
 		Topics: len(x.topics), Traffic: x.demand(c.Elapsed())})
 }

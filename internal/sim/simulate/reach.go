@@ -17,11 +17,34 @@ func (c *Cluster) overOf(m Measure, loads []float64) float64 {
 			highest = max(highest, loads[i])
 		}
 		n := c.needs(m, group, func(x *bundle) Traffic { return x.demand(c.Elapsed()) })
-		if least := n.weight * LeastLevel(n.have, n.rooms); least > 0 {
+		if least := n.weight * LeastLevel(c.indivisible(group, n.have), n.rooms); least > 0 {
 			worst = max(worst, highest/least)
 		}
 	}
 	return worst
+}
+
+// indivisible returns the smallest units of load that can be placed: topics where the cluster splits bundles, otherwise
+// the bundles themselves. An imbalance that a split could fix therefore counts.
+func (c *Cluster) indivisible(group []int, bundles [][]Weight) [][]Weight {
+	if !c.cfg.Settings.LoadBalancerAutoBundleSplitEnabled {
+		return bundles
+	}
+	var topics []Weight
+	for k, i := range group {
+		for j, x := range c.brokers[i].serving {
+			shares := 0.0
+			for _, t := range x.topics {
+				shares += t.Share
+			}
+			for _, t := range x.topics {
+				if t.Share > 0 {
+					topics = append(topics, Weight{bundles[k][j].Load * t.Share / shares, 1})
+				}
+			}
+		}
+	}
+	return [][]Weight{topics}
 }
 
 // need is one resource: what brokers have of it, and what each of their bundles takes.

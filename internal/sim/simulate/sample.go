@@ -24,6 +24,7 @@ type Sample struct {
 	Std     float64   // standard deviation of the loads as a fraction of their mean
 	// the highest load over the least that could be reached with these bundles, brokers and policies; 1 = the best
 	Over float64
+	Peak float64 // utilization of the most loaded broker; above 1 when demand exceeds capacity
 }
 
 // Sample measures the brokers that are registered and alive.
@@ -35,9 +36,9 @@ func (c *Cluster) Sample(m Measure) Sample {
 		if !b.registered || !b.alive() {
 			continue
 		}
-		if m == Usage {
-			s.Loads[i] = load.WeightedMax(b.usage(c.Elapsed()), load.WeightsOf(c.settings))
-		} else {
+		s.Loads[i] = load.WeightedMax(b.usage(c.Elapsed()), load.WeightsOf(c.settings))
+		s.Peak = max(s.Peak, s.Loads[i])
+		if m == Throughput {
 			s.Loads[i] = b.demand(c.Elapsed()).Throughput()
 		}
 		sum, most, least, n = sum+s.Loads[i], max(most, s.Loads[i]), min(least, s.Loads[i]), n+1

@@ -11,6 +11,12 @@ type Shape interface {
 	Factor(elapsed time.Duration) float64
 }
 
+// DemandShape is a Shape whose four rates change independently. Demand replaces the bundle's base traffic.
+type DemandShape interface {
+	Shape
+	Demand(elapsed time.Duration) Traffic
+}
+
 // Square switches between High (first, for the Duty fraction of each Period) and Low.
 type Square struct {
 	Period    time.Duration

@@ -59,13 +59,14 @@ type Namespace struct {
 type Bundle struct {
 	// "0xLLLLLLLL_0xUUUUUUUU"; "" = its even part of the namespace, which then all bundles must leave open
 	Range     string
-	Traffic   Traffic // base traffic
-	Shape     Shape   // how it changes; nil = constant
-	Topics    []Topic // nil = NumTopics of equal share, spread over the range
-	NumTopics int     // 0 = 1
-	Producers int     // of each topic; 0 = 1
-	Consumers int     // of each topic; 0 = 1
-	Owner     string  // broker that owns it at the start; "" = placed by the cluster
+	Traffic   Traffic   // base traffic
+	Shape     Shape     // how it changes; nil = constant
+	Topics    []Topic   // nil = NumTopics of equal share, spread over the range
+	NumTopics int       // 0 = 1
+	Shares    []float64 // relative traffic of each of the NumTopics topics; nil = equal
+	Producers int       // of each topic; 0 = 1
+	Consumers int       // of each topic; 0 = 1
+	Owner     string    // broker that owns it at the start; "" = placed by the cluster
 }
 
 // Topic is one topic of a bundle. Splitting a bundle divides its topics by Hash and its traffic by Share.
@@ -109,6 +110,9 @@ type Cost struct {
 	HeapCeiling  float64 // fraction of the heap at which a collection runs
 	DirectFloor  float64 // MiB of direct memory without traffic
 	DirectPerMBs float64 // MiB of direct memory for each MB/s
+
+	MoveCPUPerTopic time.Duration // CPU time that a new owner needs to load a topic and accept its clients
+	MoveBacklog     time.Duration // traffic that clients catch up on after a move
 }
 
 // DefaultCost is a small broker's: a core handles about 10,000 messages/s of 1 kB.

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/topics"
@@ -21,7 +22,8 @@ type loadEntry struct {
 	heard int64
 }
 
-type topEntry struct{ bundles []event.BundleLoad }
+// topEntry decodes a broker's top bundles on first use; most reports are replaced before anything reads them.
+type topEntry func() ([]event.BundleLoad, bool)
 
 func (v *views) reset() {
 	v.load, v.top = map[string]loadEntry{}, map[string]topEntry{}
@@ -37,11 +39,13 @@ func (v *views) take(now int64, topic, key string, payload []byte) {
 			v.load[key] = loadEntry{d, now}
 		}
 	case topics.TopBundles:
-		delete(v.top, key)
-		d := event.NewTopBundlesLoadData()
-		if len(payload) > 0 && json.Unmarshal(payload, &d) == nil {
-			v.top[key] = topEntry{d.TopBundlesLoadData}
-		}
+		v.top[key] = sync.OnceValues(func() ([]event.BundleLoad, bool) {
+			d := event.NewTopBundlesLoadData()
+			if len(payload) == 0 || json.Unmarshal(payload, &d) != nil {
+				return nil, false
+			}
+			return d.TopBundlesLoadData, true
+		})
 	}
 }
 
@@ -83,7 +87,7 @@ func (c *Cluster) snapshotWithout(exclude string) *balance.Snapshot {
 		e := c.views.load[id]
 		l := balance.BrokerLoad{Broker: id, Data: e.data, Heard: e.heard}
 		if top, ok := c.views.top[id]; ok {
-			l.TopBundles, l.HasTop = top.bundles, true
+			l.TopBundles, l.HasTop = top()
 		}
 		s.Load = append(s.Load, l)
 	}
