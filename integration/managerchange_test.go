@@ -41,7 +41,7 @@ func TestManagerChange(t *testing.T) {
 		t.Errorf("exit code %d", code)
 	}
 	_, stderr := p.text()
-	for _, want := range []string{"STALE_OTHER_MANAGER", "start Ballast again"} {
+	for _, want := range []string{"STALE_OTHER_MANAGER", "restart Ballast"} {
 		if !strings.Contains(stderr, want) {
 			t.Errorf("it did not say %s: %s", want, tail(stderr))
 		}

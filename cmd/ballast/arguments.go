@@ -15,7 +15,7 @@ const (
 	aBroker    = "a broker, by its short name or host:webPort"
 	aBundle    = "a bundle, tenant/namespace/0x........_0x........"
 	aNamespace = "a namespace, tenant/namespace"
-	aPlan      = "the ID of a plan that waits for review"
+	aPlan      = "the ID of a plan that is awaiting approval"
 )
 
 // one takes one argument that is not blank: an empty shell variable must not stand for anything.
@@ -24,9 +24,9 @@ func one(name, what string) cobra.PositionalArgs {
 		use := cmd.Parent().CommandPath() + " " + cmd.Use
 		switch {
 		case len(args) == 0:
-			return fmt.Errorf("name %s, as in %s", what, use)
+			return fmt.Errorf("missing argument: name %s (usage: %s)", what, use)
 		case len(args) > 1:
-			return fmt.Errorf("%s given: name %s, as in %s", units.Count(len(args), "argument"), what, use)
+			return fmt.Errorf("%s given, expected one: name %s (usage: %s)", units.Count(len(args), "argument"), what, use)
 		}
 		return notBlank(name, args[0], what)
 	}

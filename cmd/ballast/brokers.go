@@ -23,13 +23,12 @@ func newBrokers(a *app) *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "brokers",
-		Short: "Show the brokers: what they use, what they carry now and on average, and which one leads",
-		Long: `Reads the load report of each Modular or Simple broker, and of an Extensible one what it publishes, and its
-topics' statistics. Short- and long-term averages are those that a Ballast process keeps on the log. What is not known
-is blank.
+		Short: "List brokers with their utilization and traffic",
+		Long: `Lists each broker's utilization, traffic, bundles and role. With -o wide it adds every resource and the
+short- and long-term averages that a running Ballast stores. Unknown values are blank.
 
-Exit code: 0 here they are, also those that do not answer; 1 an error. Let a script ask plan or doctor whether one is
-dead: they exit with 1 then.`,
+Exit code: 0 on success, even if some brokers do not respond; 1 on error. To detect a dead broker in a script, use
+plan or doctor, which exit with 1.`,
 		Args:    cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -74,7 +73,7 @@ type brokersDocument struct {
 func lookFlags(cmd *cobra.Command, output *string, wait *time.Duration) {
 	outputFlag(cmd.Flags(), output)
 	cmd.Flags().DurationVar(wait, "wait", 0,
-		"how long to wait for what Extensible brokers publish, once a minute or less, before their metrics stand in for it")
+		"maximum time to wait for Extensible brokers to publish their load before estimating it from metrics")
 }
 
 // lookOnce looks at all brokers and reads what is kept of them.
@@ -98,7 +97,7 @@ func (a *app) lookOnce(ctx context.Context, wait time.Duration,
 // kept is what Ballast keeps of brokers and bundles.
 func (s *session) kept(ctx context.Context,
 	read func(context.Context, topics.Log) (inspect.History, error)) (inspect.History, error) {
-	return operate.Kept(ctx, s.Session, "averages, drains and lost brokers are not known", read)
+	return operate.Kept(ctx, s.Session, "cannot read averages, drains and the recent broker count", read)
 }
 
 // notes prints what is estimated or missing, below a table.

@@ -28,10 +28,9 @@ func newBundles(a *app) *cobra.Command {
 	var f bundleFilter
 	cmd := &cobra.Command{
 		Use:   "bundles",
-		Short: "Show the bundles: who owns them, what they carry now and on average",
-		Long: `Every bundle that a broker owns, with its traffic where topics of it are in use. Short- and long-term averages
-are those that a Ballast process keeps on the log. What is not known is blank. Bundles of the brokers' own heartbeat and
-SLA namespaces are left out, unless --all.`,
+		Short: "List bundles with their owner and traffic",
+		Long: `Lists every owned bundle and its traffic. With -o wide it adds the short- and long-term averages that a
+running Ballast stores. Unknown values are blank. Heartbeat and SLA bundles are hidden unless you pass --all.`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			return cmp.Or(f.check(), checkOutput(output), flagGiven(cmd, "broker", aBroker),
@@ -73,8 +72,8 @@ SLA namespaces are left out, unless --all.`,
 	cmd.Flags().StringVar(&f.broker, "broker", "", "only bundles that this broker owns, host:port")
 	cmd.Flags().StringVar(&f.namespace, "namespace", "", "only bundles of this namespace, tenant/namespace")
 	cmd.Flags().StringVar(&f.sort, "sort", "throughput", strings.Join(loadreport.SortKeys, ", "))
-	cmd.Flags().IntVar(&f.limit, "limit", 0, "at most this many; 0 = all (a table has 20 by default)")
-	cmd.Flags().BoolVar(&f.all, "all", false, "the brokers' heartbeat and SLA bundles, too")
+	cmd.Flags().IntVar(&f.limit, "limit", 0, "maximum number of bundles; 0 = all (tables default to 20)")
+	cmd.Flags().BoolVar(&f.all, "all", false, "include heartbeat and SLA bundles")
 	lookFlags(cmd, &output, &wait)
 	return cmd
 }

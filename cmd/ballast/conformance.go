@@ -12,9 +12,11 @@ func newConformance(a *app) *cobra.Command {
 	var pulsar string
 	cmd := &cobra.Command{
 		Use:   "conformance FILE...",
-		Short: "Hold Ballast's decisions against decisions recorded from Pulsar's own classes",
-		Long: `Reads recorded decisions (JSON lines, plain or gzip-compressed), takes each decision again and compares. Prints
-matched and total per kind with the first differences. Exit code 1 on any difference and on a kind that is not known.`,
+		Short: "Compare the ported strategies with decisions recorded from Pulsar",
+		Long: `Replays recorded decisions (JSON lines, optionally gzip-compressed) and compares the results. Prints the
+match count and the first differences for each kind of decision.
+
+Exit code: 0 if all match; 1 on any difference or unknown kind.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(_ *cobra.Command, files []string) error {
 			report, err := conformance.RunFiles(files, pulsar)
@@ -29,6 +31,6 @@ matched and total per kind with the first differences. Exit code 1 on any differ
 		},
 	}
 	cmd.Flags().StringVar(&pulsar, "pulsar", conformance.Pulsar4,
-		"Pulsar version whose decisions are asked for: 4.2.4 or 5.0.1")
+		"Pulsar version to compare with: 4.2.4 or 5.0.1")
 	return cmd
 }

@@ -39,14 +39,13 @@ func newDemo(a *app) *cobra.Command {
 	var o demoOptions
 	cmd := &cobra.Command{
 		Use:   "demo",
-		Short: "Balance an embedded cluster, without any Pulsar",
-		Long: `Starts a simulated cluster of six brokers with 120 bundles, most of them on the first brokers, and governs it
-as "ballast run" governs a real one. Open the address that it prints to watch it: the page has buttons that hurt the
-cluster. Other commands (plan, explain, log, drain, pause) work on it from a second terminal, with the variable that it
-prints.
+		Short: "Balance a simulated cluster; needs no Pulsar",
+		Long: `Starts an imbalanced simulated cluster of six brokers and 120 bundles, and balances it as "ballast run"
+balances a real one. Open the printed URL to watch the dashboard and inject faults. To use other commands (plan,
+explain, log, drain, pause) from a second terminal, export the printed variable.
 
-In a terminal nothing moves until you have seen the page, or for 30 s, and it goes on until Ctrl-C. Elsewhere it begins
-at once and ends when the cluster is even, within half a minute.`,
+In a terminal, balancing starts when you open the dashboard or after 30s, and the demo runs until Ctrl-C. Otherwise
+it starts immediately and exits when the cluster is balanced.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if !cmd.Flags().Changed("stay") {
@@ -58,10 +57,10 @@ at once and ends when the cluster is even, within half a minute.`,
 			return a.demo(cmd.Context(), o)
 		},
 	}
-	cmd.Flags().Uint64Var(&o.seed, "seed", 1, "of the simulated load; the same seed gives the same load")
+	cmd.Flags().Uint64Var(&o.seed, "seed", 1, "random seed of the simulated load")
 	cmd.Flags().StringVar(&o.listen, "listen", "127.0.0.1:8484",
-		"where the pages are served; another port is taken if this one is in use")
-	cmd.Flags().BoolVar(&o.stay, "stay", false, "go on until Ctrl-C (the default in a terminal)")
+		"dashboard address; a free port is chosen if this one is in use")
+	cmd.Flags().BoolVar(&o.stay, "stay", false, "keep running until Ctrl-C (the default in a terminal)")
 	return cmd
 }
 
@@ -148,7 +147,7 @@ func (a *app) demo(ctx context.Context, o demoOptions) (err error) {
 	end := connect.Background(ctx, d.drive,
 		func(ctx context.Context) error { return serve(ctx, cluster, wire.Handler(e)) })
 	defer func() { err = errors.Join(err, end()) }()
-	fmt.Fprintf(a.stdout, `An embedded cluster: %d brokers, %d bundles; no Pulsar needed.
+	fmt.Fprintf(a.stdout, `Simulated cluster: %d brokers, %d bundles; no Pulsar needed.
 
 Watch it in a browser:       http://%s
 Then, in another terminal:   export BALLAST_SERVICE_URL=simulated://%s
@@ -156,10 +155,10 @@ Then, in another terminal:   export BALLAST_SERVICE_URL=simulated://%s
 
 `, simulate.DemoBrokers, simulate.DemoBundles, d.pages.Addr(), cluster.Addr(), alias())
 	if o.look > 0 {
-		fmt.Fprintf(a.stdout, "The load is uneven. Ballast begins %v after the page is opened, or in %v.\n\n",
+		fmt.Fprintf(a.stdout, "The cluster is imbalanced. Balancing starts %v after you open the dashboard, or in %v.\n\n",
 			o.glance, o.look)
 		pause := engine.NewCommand(engine.CommandPause, demoName, time.Now(), 0)
-		pause.Reason, pause.For = "look how uneven the load is, Ballast begins in a few seconds", o.look.Milliseconds()
+		pause.Reason, pause.For = "showing the initial imbalance; balancing starts in a few seconds", o.look.Milliseconds()
 		if err := leader.Post(ctx, e.Log(), pause); err != nil {
 			return err
 		}
@@ -228,7 +227,7 @@ func (d *demo) follow(ctx context.Context, h *dashboard.Hub) error {
 			if !d.options.stay {
 				return errDemoOver
 			}
-			fmt.Fprintln(d.out, "\nIt goes on until Ctrl-C. The page has buttons that hurt the cluster.")
+			fmt.Fprintln(d.out, "\nRunning until Ctrl-C. Use the dashboard's buttons to inject faults.")
 			<-ctx.Done()
 			return ctx.Err()
 		}
@@ -265,7 +264,8 @@ func (d *demo) summary(before, after *status.Now) {
 		}
 		fmt.Fprintf(d.out, "%-16s %s %s\n", was.Name, bar(was.Load), strings.TrimRight(bar(is.Load), " "))
 	}
-	fmt.Fprintf(d.out, "\nThe busiest broker carried %s times the mean, now %.2f times.\n", units.Digits(before.MaxMean),
+	fmt.Fprintf(d.out,
+		"\nImbalance (most loaded broker over its fair share): %sx before, %.2fx now.\n", units.Digits(before.MaxMean),
 		after.MaxMean)
 }
 

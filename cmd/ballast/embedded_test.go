@@ -41,7 +41,7 @@ func TestProgramOnAnEmbeddedCluster(t *testing.T) {
 		{"version", 0, `^ballast `},
 		{"config -o yaml", 0, `key: loadManagerClassName`},
 		{"manager show", 0, `run the Modular load manager`},
-		{"brokers", 0, `pulsar-broker-5 +11 %`},
+		{"brokers", 0, `pulsar-broker-5 +11%`},
 		{"bundles", 0, `shop/orders/0x`},
 		{"doctor", 0, `6 brokers are registered, and answer`},
 		{"plan", 2, `Uneven: \d+ bundles would move`},

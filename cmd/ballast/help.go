@@ -27,17 +27,17 @@ Commands:{{range $all}}{{if .IsAvailableCommand}}
 Flags:
 {{.}}{{end}}
 
-Address, authentication, settings: ballast options
+Global flags (address, authentication, settings): ballast options
 `
 
 // newOptions shows the flags that every command has.
 func newOptions(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "options",
-		Short: "Show the flags that every command takes: address, authentication, settings",
-		Long: `Flags that every command takes. Each stands for a setting, a key of broker.conf or of Ballast's own. Later
-sources win: defaults, the cluster's runtime configuration, the current context of pulsarctl, a file (--config), the
-environment (BALLAST_...), flags. "ballast config" shows every setting and where it comes from.`,
+		Short: "Show the global flags: address, authentication and settings",
+		Long: `Every command accepts these flags. Each sets a broker.conf key or a Ballast setting. Later sources override
+earlier ones: defaults, the cluster's runtime configuration, the current pulsarctl context, the settings file
+(--config), the environment (BALLAST_...), flags. "ballast config" shows each setting and its source.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			_, err := fmt.Fprintf(a.stdout, "%s\n\n%s", terminal.Fold(cmd.Long),
@@ -113,18 +113,18 @@ func wrongFlag(cmd *cobra.Command, err error) error {
 	}
 	switch text := err.Error(); {
 	case strings.HasSuffix(text, "--dry-run") && cmd.Flags().Lookup("execute") != nil:
-		return fmt.Errorf("%w: it is not needed, nothing is changed without --execute", err)
+		return fmt.Errorf("%w: a dry run is the default; nothing is changed without --execute", err)
 	case strings.HasSuffix(text, "--remove") && cmd.Flags().Lookup("lose") != nil:
-		return fmt.Errorf("%w: --lose BROKER takes one away", err)
+		return fmt.Errorf("%w: use --lose BROKER to remove a broker", err)
 	}
-	return fmt.Errorf("%w: %s --help lists them", err, cmd.CommandPath())
+	return fmt.Errorf("%w: %s --help lists the flags", err, cmd.CommandPath())
 }
 
 // examples are what people type, by command.
 var examples = map[string]string{
 	"": `
-ballast demo                                   watch an embedded cluster become even
-ballast plan -s http://pulsar-broker:8080      is a cluster even, and what would be moved
+ballast demo                                   # balance a simulated cluster
+ballast plan -s http://pulsar-broker:8080      # dry run: show what would move
 ballast explain shop/orders/0x00000000_0x40000000`,
 	"approve": `ballast approve 17-3 --reason "checked with the team"`,
 	"brokers": "ballast brokers\nballast brokers -o wide",
@@ -134,11 +134,11 @@ ballast explain shop/orders/0x00000000_0x40000000`,
 	"config":     "ballast config --changed\nballast config --offline -o yaml",
 	"conformance": `
 ballast conformance decisions.jsonl.gz`,
-	"demo":    "ballast demo\nballast demo --stay=false     ends when the cluster is even",
-	"discard": `ballast discard 17-3 --reason "during the sale nothing moves"`,
+	"demo":    "ballast demo\nballast demo --stay=false     # exit once balanced",
+	"discard": `ballast discard 17-3 --reason "change freeze"`,
 	"doctor":  "ballast doctor\nballast doctor --watch 1m",
-	"drain": "ballast drain pulsar-broker-2                                    the plan\nballast drain " +
-		"pulsar-broker-2 --execute --reason \"new disk\"        do it",
+	"drain": "ballast drain pulsar-broker-2                                    # dry run\nballast drain " +
+		"pulsar-broker-2 --execute --reason \"new disk\"",
 	"explain": `
 ballast explain shop/orders/0x00000000_0x40000000
 ballast explain shop/orders/new
@@ -149,34 +149,34 @@ ballast explain 117`,
 	"manager show": "ballast manager show",
 	"manager check": `
 ballast manager check extensible`,
-	"manager switch": "ballast manager switch modular                the plan\nballast manager switch modular " +
-		"--execute      do it",
+	"manager switch": "ballast manager switch modular                # dry run\nballast manager switch modular " +
+		"--execute",
 	"migrate plan": "ballast migrate plan",
 	"monitor":      "ballast monitor\nballast monitor --count 1",
 	"move": `
 ballast move shop/orders/0x00000000_0x40000000 --to pulsar-broker-1
 ballast move shop/orders/0x00000000_0x40000000 --to pulsar-broker-1 --execute`,
 	"options":      "ballast options",
-	"pause":        `ballast pause --reason "release of the shop" --for 2h`,
+	"pause":        `ballast pause --reason "application release" --for 2h`,
 	"plan":         "ballast plan\nballast plan --details\nballast plan -o json",
 	"release":      "ballast release",
 	"report":       "ballast report pulsar-broker-2",
 	"restart-gate": "ballast restart-gate --brokers 6 --wait 10m && kubectl delete pod pulsar-broker-2",
 	"resume":       `ballast resume --reason "the release is over"`,
 	"rollout restart": `
-ballast rollout restart                                             the plan
-ballast rollout restart --execute                                   do it, in a pod of Kubernetes
+ballast rollout restart                                             # dry run
+ballast rollout restart --execute                                   # on Kubernetes
 ballast rollout restart --execute --restart-with "ssh {host} systemctl restart pulsar"`,
-	"run": "ballast run                                 looks and explains, moves nothing by itself\nballast " +
-		"run --mode govern --take-over       balances",
+	"run": "ballast run                                 # dry run: plan and explain\nballast " +
+		"run --mode govern --take-over       # actively balance",
 	"scoreboard": "ballast scoreboard --seeds 1 --scenario skew",
 	"split":      "ballast split HOT\nballast split shop/orders/0x00000000_0x40000000 --execute",
 	"tail":       "ballast tail load\nballast tail decisions --from earliest",
 	"undrain":    "ballast undrain pulsar-broker-2",
 	"unload": `
 ballast unload shop/orders/0x00000000_0x40000000 --execute
-ballast unload shop/orders/new --execute            the bundle of a topic
-ballast unload shop/orders                          all bundles of a namespace`,
+ballast unload shop/orders/new --execute            # the bundle of a topic
+ballast unload shop/orders                          # all bundles of a namespace`,
 	"version": "ballast version",
 	"whatif":  "ballast whatif --lose pulsar-broker-2\nballast whatif --add 2 --traffic x1.5",
 }

@@ -59,7 +59,7 @@ func TestReportOfAnother(t *testing.T) {
 		t.Errorf("brokers: exit %d, %s%s", code, stdout, stderr)
 	}
 	stdout, stderr, code = ballast(t, nil, append([]string{"monitor", "-n", "1"}, with...)...)
-	if code != exitOK || !strings.Contains(stdout, "Nothing is known of broker a:8080") ||
+	if code != exitOK || !strings.Contains(stdout, "No load data for broker a:8080") ||
 		strings.Contains(stdout, "Broker Data for a:8080") || !strings.Contains(stdout, "Broker Data for "+id) {
 		t.Errorf("monitor: exit %d, %s%s", code, stdout, stderr)
 	}

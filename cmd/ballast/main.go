@@ -66,7 +66,7 @@ func ended(ctx context.Context, code <-chan int, limit time.Duration, stderr io.
 	case c := <-code:
 		return c
 	case <-time.After(limit):
-		fmt.Fprintln(stderr, "error: stopped while the cluster had not answered")
+		fmt.Fprintln(stderr, "error: stopped while waiting for the cluster to respond")
 		return exitError
 	}
 }

@@ -42,7 +42,7 @@ func TestDemoMakesTheClusterEven(t *testing.T) {
 	if code != 0 {
 		t.Fatalf("exit code %d: %s", code, stderr)
 	}
-	last := regexp.MustCompile(`The busiest broker carried ([0-9.]+) times the mean, now ([0-9.]+) times.\n$`).FindStringSubmatch(stdout)
+	last := regexp.MustCompile(`fair share\): ([0-9.]+)x before, ([0-9.]+)x now.\n$`).FindStringSubmatch(stdout)
 	if last == nil {
 		t.Fatalf("the last line is not the summary:\n%s", stdout[max(0, len(stdout)-400):])
 	}
@@ -74,7 +74,8 @@ func TestDemoLetsPeopleLookFirst(t *testing.T) {
 			defer visitor.Close()
 		}
 	}
-	if err := <-ended; err != nil || !strings.Contains(said, "Ballast begins 1ms after the page is opened, or in 1h0m0s") {
+	if err := <-ended; err != nil || !strings.Contains(said,
+		"Balancing starts 1ms after you open the dashboard, or in 1h0m0s") {
 		t.Errorf("%v:\n%s", err, said)
 	}
 }

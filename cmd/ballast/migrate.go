@@ -16,7 +16,7 @@ import (
 func newMigrate(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "migrate",
-		Short: "Plan the move of a cluster to the Extensible load manager",
+		Short: "Plan a migration to the Extensible load manager",
 		Args:  commandsOnly,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -28,17 +28,17 @@ func newMigratePlan(a *app) *cobra.Command {
 	var output, to string
 	cmd := &cobra.Command{
 		Use:   "plan",
-		Short: "Check what must be so before the move, and print the steps with what to watch; change nothing",
-		Long: `Looks at versions, the brokers' configuration, values left in the metadata store, the namespace pulsar/system
-and its replication, the load manager's topics and the bundles of the namespaces in use. Prints what to do first, then
-the steps of a restart broker by broker, with what to watch and when to stop.
+		Short: "Check the prerequisites and print the migration steps (read-only)",
+		Long: `Checks broker versions, static and dynamic configuration, the pulsar/system namespace and its replication,
+the load manager's topics, and bundle counts. Prints what to fix first, then the steps of a rolling restart, with
+what to monitor and when to abort.
 
-Exit code: 0 the cluster is ready or through, 2 something is to be done first, 1 an error.`,
+Exit code: 0 if the cluster is ready or already migrated; 2 if a prerequisite is not met; 1 on error.`,
 		Args: cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error {
 			if kind, ok := migrate.Parse(to); !ok || kind != migrate.Extensible {
-				return fmt.Errorf("--to is %q: it must be extensible; between simple and modular, "+
-					"ballast manager switch changes at run time", to)
+				return fmt.Errorf(
+					"--to is %q: it must be extensible; use ballast manager switch to change between simple and modular", to)
 			}
 			return checkOutput(output)
 		},
@@ -68,20 +68,20 @@ Exit code: 0 the cluster is ready or through, 2 something is to be done first, 1
 		},
 	}
 	outputFlag(cmd.Flags(), &output)
-	cmd.Flags().StringVar(&to, "to", "extensible", "the load manager to move to")
+	cmd.Flags().StringVar(&to, "to", "extensible", "target load manager")
 	return cmd
 }
 
 func printMigration(w io.Writer, m migrate.Migration, all bool) {
 	switch {
 	case m.Done && !m.Ready:
-		fmt.Fprintln(w, "\nThe cluster runs the Extensible load manager, and something was left behind.")
+		fmt.Fprintln(w, "\nThe cluster runs the Extensible load manager, but needs cleanup.")
 	case m.Done:
 		fmt.Fprintln(w, "\nThe cluster runs the Extensible load manager: nothing is left to do.")
 	case m.Ready:
-		fmt.Fprintln(w, "\nThe cluster can be moved to the Extensible load manager.")
+		fmt.Fprintln(w, "\nThe cluster is ready to migrate to the Extensible load manager.")
 	default:
-		fmt.Fprintln(w, "\nSomething is to be done before the cluster can be moved.")
+		fmt.Fprintln(w, "\nThe cluster is not ready to migrate: some prerequisites are not met.")
 	}
 	printFindings(w, m.Findings)
 	for i := 0; i < len(m.Steps); i++ {
@@ -103,7 +103,7 @@ func printMigration(w io.Writer, m migrate.Migration, all bool) {
 		}
 		if len(alike) > 0 {
 			slices.SortFunc(alike, terminal.Natural)
-			fmt.Fprintf(w, "\n   Then the same, one after the other, for %s\n", someOf(alike, 6))
+			fmt.Fprintf(w, "\n   Repeat, one broker at a time, for %s\n", someOf(alike, 6))
 		}
 	}
 }

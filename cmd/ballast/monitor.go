@@ -18,11 +18,10 @@ func newMonitor(a *app) *cobra.Command {
 	var count int
 	cmd := &cobra.Command{
 		Use:   "monitor",
-		Short: "Show the brokers' load as tables, live",
-		Long: `Prints a table for each broker and one for all, in the form of pulsar-perf monitor-brokers, every --interval,
-for each of the three load managers and without ZooKeeper. Where that tool leaves cells empty or puts them under another
-header, they stand where they belong. Short- and long-term averages of a Modular cluster are those that a Ballast
-process keeps on the log, or else those of the reports that this run has read.`,
+		Short: "Print broker load tables at an interval",
+		Long: `Prints per-broker and overall load tables in the format of pulsar-perf monitor-brokers. It supports all
+three load managers, needs no ZooKeeper access, and corrects that tool's empty and misplaced cells. On Modular
+clusters, averages come from a running Ballast if available, otherwise from the reports read so far.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if every < time.Second {
@@ -31,8 +30,8 @@ process keeps on the log, or else those of the reports that this run has read.`,
 			return a.monitor(cmd.Context(), every, count)
 		},
 	}
-	cmd.Flags().DurationVar(&every, "interval", 10*time.Second, "time between two prints")
-	cmd.Flags().IntVarP(&count, "count", "n", 0, "stop after this many prints; 0 = never")
+	cmd.Flags().DurationVar(&every, "interval", 10*time.Second, "refresh interval")
+	cmd.Flags().IntVarP(&count, "count", "n", 0, "exit after this many refreshes; 0 = never")
 	return cmd
 }
 
@@ -78,7 +77,7 @@ func (m *tables) print(w io.Writer, p *inspect.Load, h inspect.History) {
 		b := &p.Brokers[i]
 		switch {
 		case b.Another:
-			fmt.Fprintf(w, "Nothing is known of broker %s: %s\n\n", b.ID, b.Error)
+			fmt.Fprintf(w, "No load data for broker %s: %s\n\n", b.ID, b.Error)
 		case b.Local != nil:
 			avg := m.averages.Hear(b.ID, b.Local)
 			if kept, ok := h.Brokers[b.ID]; ok {
@@ -99,15 +98,15 @@ func (m *tables) print(w io.Writer, p *inspect.Load, h inspect.History) {
 			fmt.Fprintf(w, "%s\n%s\n", loadtable.Extensible(b.ID, *b.Load.Load), note)
 			rows = append(rows, loadtable.ExtensibleRow(b.ID, *b.Load.Load))
 		case b.Error != "":
-			fmt.Fprintf(w, "Broker %s does not answer: %s\n\n", b.ID, b.Error)
+			fmt.Fprintf(w, "Broker %s is not responding: %s\n\n", b.ID, b.Error)
 		default:
 			fmt.Fprintf(w, "Broker %s is registered and has not reported yet.\n\n", b.ID)
 		}
 	}
 	fmt.Fprintf(w, "%s\n\n", loadtable.Overall(rows))
 	if own {
-		fmt.Fprintf(w, "SHORT and LONG are averages of the %d reports that this run has read: "+
-			"nobody keeps them on the log.\n\n", m.averages.Samples())
+		fmt.Fprintf(w, "SHORT and LONG are averages of the %d reports that this run has read: no stored "+
+			"averages are available.\n\n", m.averages.Samples())
 	}
 	for _, why := range p.Frozen {
 		fmt.Fprintln(w, why)

@@ -46,7 +46,7 @@ func (e *pagesEngine) Send(ctx context.Context, c dashboard.Command) (engine.Ans
 func (e *pagesEngine) order(ctx context.Context, c dashboard.Command, by string) (engine.Answer, error) {
 	cy := e.hub.Last()
 	if cy == nil {
-		return engine.Answer{}, errors.New("the cluster has not been looked at yet: try again in a few seconds")
+		return engine.Answer{}, errors.New("no cluster data yet: try again in a few seconds")
 	}
 	l := &operate.Live{Session: e.Session, Views: e.views, Look: &cluster.Look{Snapshot: cy.Snapshot, Frozen: cy.Frozen}}
 	if cy.Snapshot.BundleIndex(c.Bundle) >= 0 { // it may have moved since the last cycle
@@ -72,16 +72,16 @@ func (e *pagesEngine) order(ctx context.Context, c dashboard.Command, by string)
 			ds, left, err = l.Move(ctx, c.Bundle, "to", c.To, o.Why())
 		}
 		if err == nil && len(ds) > 0 && c.Broker != "" && ds[0].Source != c.Broker {
-			err = fmt.Errorf("it is on %s now, and not on %s any more as the page showed: nothing was done",
+			err = fmt.Errorf("the bundle is on %s now, not on %s as displayed: nothing was changed",
 				ds[0].Source, c.Broker)
 		}
 		return ds, left, err
 	})
 	switch {
 	case err != nil && ctx.Err() != nil && done == nil:
-		return engine.Answer{}, fmt.Errorf("nothing was done, as the cluster did not answer in time: %w", err)
+		return engine.Answer{}, fmt.Errorf("the cluster did not respond in time, so nothing was changed: %w", err)
 	case err != nil && ctx.Err() != nil:
-		return engine.Answer{Done: true, Text: "How it ends is not known yet: the page Decisions will tell."}, nil
+		return engine.Answer{Done: true, Text: "Still in flight. The Decisions page will show the outcome."}, nil
 	case err != nil:
 		return engine.Answer{}, err
 	}

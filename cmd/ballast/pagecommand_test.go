@@ -120,7 +120,7 @@ func TestBundlesAreMovedFromThePages(t *testing.T) {
 		{"move", map[string]string{"broker": b.Owner, "to": to, "bundle": "<img src=x>"}, 409, "img src=x"},
 		{"move", map[string]string{"broker": b.Owner, "to": to}, 200, b.Bundle + " moved to " + to},
 		// a stale page
-		{"move", map[string]string{"broker": b.Owner, "to": "pulsar-broker-4:8080"}, 409, "it is on " + to + " now"},
+		{"move", map[string]string{"broker": b.Owner, "to": "pulsar-broker-4:8080"}, 409, "the bundle is on " + to + " now"},
 		{"move", map[string]string{"to": to}, 409, "owns it already"},
 		{"unload", map[string]string{"broker": to}, 200, b.Bundle + " has left " + to},
 		{"split", map[string]string{"bundle": other.Bundle, "broker": other.Owner}, 200, other.Bundle + " was split"},

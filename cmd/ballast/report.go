@@ -14,11 +14,11 @@ func newReport(a *app) *cobra.Command {
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "report BROKER",
-		Short: "Show the load report of a broker, whatever its load manager",
-		Long: `Prints the report of a Modular broker (LocalBrokerData) or of a Simple one (LoadReport) as it answers it. An
-Extensible broker answers a request for its report with an error: its report is rebuilt, in the form of a Modular one,
-from the load data that it publishes, from the statistics of its topics and from the ownership log. The member "rebuilt"
-then says from what, and what is estimated or missing.`,
+		Short: "Print a broker's load report",
+		Long: `Prints the load report of a Modular broker (LocalBrokerData) or a Simple broker (LoadReport) unchanged.
+Extensible brokers serve no load report, so Ballast rebuilds one in the Modular format from published load data,
+topic statistics and the service unit state channel. The "rebuilt" field lists the sources and any estimated or
+missing values.`,
 		Args: one("BROKER", aBroker),
 		PreRunE: func(*cobra.Command, []string) error {
 			if output != "json" && output != "yaml" {

@@ -38,16 +38,16 @@ type app struct {
 
 // flagKeys are the flags that stand for one setting, named as in pulsarctl where it has them.
 var flagKeys = []struct{ flag, short, key, usage string }{
-	{"admin-service-url", "s", "webServiceUrl", "admin REST address of the cluster"},
-	{"service-url", "", "serviceUrl", "binary address of the cluster"},
+	{"admin-service-url", "s", "webServiceUrl", "admin API URL of the cluster"},
+	{"service-url", "", "serviceUrl", "binary protocol URL of the cluster"},
 	{"listener-name", "", "listenerName", "advertised listener of the brokers to use"},
-	{"auth-plugin", "", "authPlugin", "authentication plug-in"},
-	{"auth-params", "", "authParams", "parameters of the plug-in"},
+	{"auth-plugin", "", "authPlugin", "authentication plugin"},
+	{"auth-params", "", "authParams", "parameters of the authentication plugin"},
 	{"token", "", "token", "token to authenticate with; visible in the process list, prefer --token-file"},
-	{"token-file", "", "tokenFile", "file with the token"},
-	{"tls-trust-cert-path", "", "tlsTrustCertsFilePath", "certificates of the authorities to trust"},
+	{"token-file", "", "tokenFile", "file that contains the token"},
+	{"tls-trust-cert-path", "", "tlsTrustCertsFilePath", "file with the trusted CA certificates"},
 	{"tls-cert-file", "", "tlsCertFile", "client certificate"},
-	{"tls-key-file", "", "tlsKeyFile", "key of the client certificate"},
+	{"tls-key-file", "", "tlsKeyFile", "private key of the client certificate"},
 	{"tls-allow-insecure", "", "tlsAllowInsecureConnection", "accept any certificate"},
 	{"tls-enable-hostname-verification", "", "tlsEnableHostnameVerification", "no effect: host names are always verified"},
 	{"issuer-endpoint", "", "issuerEndpoint", "OAuth 2.0: issuer"},
@@ -55,17 +55,17 @@ var flagKeys = []struct{ flag, short, key, usage string }{
 	{"audience", "", "audience", "OAuth 2.0: audience"},
 	{"scope", "", "scope", "OAuth 2.0: scope"},
 	{"key-file", "", "keyFile", "OAuth 2.0: file with the client's key"},
-	{"log-level", "", "ballastLogLevel", "least level that is logged"},
+	{"log-level", "", "ballastLogLevel", "minimum log level"},
 }
 
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "ballast",
-		Short: "Keep the brokers of an Apache Pulsar cluster evenly loaded, and say why",
-		Long: `Ballast keeps the brokers of an Apache Pulsar cluster evenly loaded, and says why.
+		Short: "Balance the brokers of an Apache Pulsar cluster and explain every move",
+		Long: `Ballast balances the brokers of an Apache Pulsar cluster and explains every move.
 
-Begin with "ballast demo", which needs no Pulsar, or "ballast plan -s http://BROKER:8080". Commands change nothing
-unless --execute or "run --mode govern" says so.`,
+Start with "ballast demo", which needs no Pulsar, or "ballast plan -s http://BROKER:8080". Commands that move
+bundles do a dry run unless you pass --execute. "ballast run --mode govern" balances continuously.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
 		Version:       buildVersion(),
@@ -84,9 +84,9 @@ unless --execute or "run --mode govern" says so.`,
 	}
 	f := root.PersistentFlags()
 	f.StringVarP(&a.configFile, "config", "c", "",
-		"file of settings: .conf, .properties, .yaml, .yml or .json ($"+configVariable+")")
-	f.StringVar(&a.context, "context", "", "context of pulsarctl to use; without any address the current one is used")
-	f.StringArrayVar(&a.set, "set", nil, "a setting as key=value; may be repeated")
+		"settings file: .conf, .properties, .yaml, .yml or .json ($"+configVariable+")")
+	f.StringVar(&a.context, "context", "", "pulsarctl context (default: the current one, unless an address is given)")
+	f.StringArrayVar(&a.set, "set", nil, "override a setting with key=value (repeatable)")
 	for _, k := range flagKeys {
 		setting, _ := settings.Lookup(k.key)
 		if setting.Type == settings.TypeBoolean {
@@ -107,17 +107,18 @@ unless --execute or "run --mode govern" says so.`,
 
 // addCommands adds the commands by what they are for, in the order of the help.
 func addCommands(root *cobra.Command, a *app) {
-	const own = "Ballast itself:"
+	const own = "Run and configure Ballast:"
 	for _, g := range []struct {
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Stop the moves, and let them go on:", []*cobra.Command{newPause(a), newResume(a), newApprove(a), newDiscard(a)}},
-		{"Look:", []*cobra.Command{newPlan(a), newBrokers(a), newBundles(a), newDoctor(a), newWhatif(a), newRestartGate(a),
-			newMonitor(a), newReport(a), newTail(a)}},
-		{"What Ballast did and why:", []*cobra.Command{newLog(a), newExplain(a)}},
-		{"Change the cluster (with --execute):", []*cobra.Command{newDrain(a), newUndrain(a), newRollout(a), newMove(a),
-			newUnload(a), newSplit(a), newMigrate(a), newManager(a)}},
+		{"Control balancing:", []*cobra.Command{newPause(a), newResume(a), newApprove(a), newDiscard(a)}},
+		{"Inspect the cluster:", []*cobra.Command{newPlan(a), newBrokers(a), newBundles(a), newDoctor(a), newWhatif(a),
+			newRestartGate(a), newMonitor(a), newReport(a), newTail(a)}},
+		{"Review past decisions:", []*cobra.Command{newLog(a), newExplain(a)}},
+		{"Change the cluster (dry " +
+			"run without --execute):", []*cobra.Command{newDrain(a), newUndrain(a),
+			newRollout(a), newMove(a), newUnload(a), newSplit(a), newMigrate(a), newManager(a)}},
 		{own, []*cobra.Command{newRun(a), newDemo(a), newRelease(a), newConfig(a), newOptions(a), newScoreboard(a),
 			newConformance(a), newVersion(a)}},
 	} {

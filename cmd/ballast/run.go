@@ -30,16 +30,19 @@ const leaveTimeout = 30 * time.Second
 func newRun(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "run",
-		Short: "Follow the cluster and, in govern, keep it even",
-		Long: `Runs until it is stopped, one cycle every ballastCycleInterval.
+		Short: "Monitor the cluster continuously and, in govern mode, balance it",
+		Long: `Runs one cycle every ballastCycleInterval until stopped, and serves the dashboard, API and metrics.
 
-observe compares what the cluster's own balancer does with the plan on the same data, advise plans and explains, govern
-plans and acts. Only one process acts on a cluster; further ones stand by. govern refuses while the built-in shedder is
-on, unless --take-over: then it writes down what it finds, switches the shedder off, and puts everything back when it
-leaves, or at the next start after a crash, or by "ballast release".
+Mode advise is a dry run: it plans and explains, but starts no moves of its own. Mode observe also compares its
+plans with the moves of Pulsar's balancer. Mode govern executes its plans. One instance is the leader; the others
+are on standby for failover.
 
-When all brokers were moved to another load manager it ends, for whatever supervises it to start it again: that one is
-followed in another way. While brokers are mixed it decides nothing.`,
+Mode govern refuses to start while Pulsar's built-in shedding is enabled. With --take-over, Ballast records the
+cluster's settings, disables built-in shedding, and restores the settings on exit. After a crash, restart Ballast or
+run "ballast release".
+
+Balancing stops while brokers run different load managers. Once all have switched, Ballast exits so that its
+supervisor can restart it for the new load manager.`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			for _, x := range []struct{ flag, key string }{{"mode", "ballastMode"}, {"take-over", "ballastTakeOver"},
@@ -53,8 +56,8 @@ followed in another way. While brokers are mixed it decides nothing.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.run(cmd.Context()) },
 	}
 	cmd.Flags().String("mode", string(engine.Advise), "observe, advise or govern")
-	cmd.Flags().Bool("take-over", false, "switch the built-in shedder off while governing")
-	cmd.Flags().Bool("review", false, "in govern, let a plan wait until ballast approve or discard (ballastReview)")
+	cmd.Flags().Bool("take-over", false, "disable Pulsar's built-in shedding while in govern mode")
+	cmd.Flags().Bool("review", false, "in govern mode, require ballast approve for each plan (ballastReview)")
 	return cmd
 }
 

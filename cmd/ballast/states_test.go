@@ -172,7 +172,7 @@ func (b *node) report(bundles []string) any {
 // shed sets the strategy, which is not left to Ballast's default where a test counts its moves.
 const shed = "loadBalancerLoadSheddingStrategy="
 
-// three is a cluster with one hot broker: 80, 32 and 16 %.
+// three is a cluster with one hot broker: 80, 32 and 16%.
 func three() *state {
 	return &state{Leader: map[string]string{"serviceUrl": "http://b1:8080", "brokerId": "b1:8080"}, Brokers: []node{
 		{ID: "b1:8080", CPU: 6.4, Cores: 8, Bundles: 10}, {ID: "b2:8080", CPU: 2.56, Cores: 8, Bundles: 4},
@@ -199,8 +199,8 @@ func (s *state) says(t *testing.T, args []string, code int, texts ...string) str
 func TestPlanAtAGlance(t *testing.T) {
 	s := three()
 	text := s.says(t, []string{"plan", "--set", shed + "ThresholdShedder"}, exitPlanned,
-		"Uneven: 4 bundles would move (16 topics, 40 MB/s). The fullest of 3 brokers is at 80 %, the mean at 43 %.",
-		"b1 80 % ############ 48 %", "gives 4 bundles", "b1 -> b3: 4 bundles", "Brokers are called *:8080",
+		"Uneven: 4 bundles would move (16 topics, 40 MB/s). The fullest of 3 brokers is at 80%, the mean at 43%.",
+		"b1 80% ############ 48%", "gives 4 bundles", "b1 -> b3: 4 bundles", "Brokers are called *:8080",
 		"Stays 12 bundles")
 	if strings.Contains(text, "level=INFO") || strings.Contains(text, "1 brokers") {
 		t.Errorf("it is noisy:\n%s", text)
@@ -261,8 +261,8 @@ func TestPlanOfManyBrokers(t *testing.T) {
 	}
 	flat := strings.Join(strings.Fields(out.String()), " ")
 	for _, text := range []string{"Uneven: 45 bundles would move (180 topics, 315 MB/s). The fullest of 100 brokers " +
-		"is at 88 %, the mean at 27 %.",
-		"pulsar-broker-0 88 % ############# 42 % ###### gives 15 bundles", "93 others", "between 41 other pairs",
+		"is at 88%, the mean at 27%.",
+		"pulsar-broker-0 88% ############# 42% ###### gives 15 bundles", "93 others", "between 41 other pairs",
 		"105 MB/s have to leave", "*.pulsar-broker.pulsar.svc.cluster.local:8080"} {
 		if !strings.Contains(flat, text) {
 			t.Errorf("%q is missing", text)
@@ -305,9 +305,9 @@ func TestWhatifPlansForTheProjectedCluster(t *testing.T) {
 	}
 	dead := three()
 	dead.Brokers[1].Down = true
-	dead.says(t, []string{"whatif"}, exitOK, "b2 ? ? ? does not answer: left out", "brokers are at 48 % on average")
+	dead.says(t, []string{"whatif"}, exitOK, "b2 ? ? ? does not answer: left out", "brokers are at 48% on average")
 	dead.says(t, []string{"whatif", "--lose", "b1:8080"}, exitOK,
-		"b1 80 % -> 0 % 100 MB/s -> 0 B/s 10 -> 0 lost", "b2 ? ?")
+		"b1 80% -> 0% 100 MB/s -> 0 B/s 10 -> 0 lost", "b2 ? ?")
 }
 
 // TestDrainKnowsCapacity: the same work is more for a small broker, and a drain that overloads the others says so.
@@ -315,7 +315,7 @@ func TestDrainKnowsCapacity(t *testing.T) {
 	s := &state{Leader: map[string]string{"brokerId": "b1:8080", "serviceUrl": "http://b1:8080"}, Brokers: []node{
 		{ID: "b1:8080", CPU: 6.4, Cores: 16, Bundles: 8}, {ID: "b2:8080", CPU: 6.4, Cores: 32, Bundles: 8},
 		{ID: "b3:8080", CPU: 3, Cores: 4, Bundles: 3}}}
-	text := s.says(t, []string{"drain", "b1:8080"}, exitPlanned, "8 bundles would leave b1", "b2 20 % ### 40 % ######")
+	text := s.says(t, []string{"drain", "b1:8080"}, exitPlanned, "8 bundles would leave b1", "b2 20% ### 40% ######")
 	if strings.Contains(text, "DRAIN_OVERLOADS") || strings.Contains(text, "b3:8080  ") {
 		t.Errorf("the small broker gets some:\n%s", text)
 	}
@@ -336,7 +336,7 @@ func TestLeaderByItsAddress(t *testing.T) {
 	s := three()
 	s.Leader = map[string]string{"serviceUrl": "http://10.20.0.2:8080/"}
 	s.Brokers[1].Address = "http://10.20.0.2:8080"
-	s.says(t, []string{"brokers"}, exitOK, "b2 32 % CPU", "s ago leads")
+	s.says(t, []string{"brokers"}, exitOK, "b2 32% CPU", "s ago leads")
 }
 
 // TestPoliciesAtFault: what is wrong with a policy is told at first sight,
@@ -413,7 +413,7 @@ func TestSeveralAddresses(t *testing.T) {
 
 func TestArgumentsAreNamed(t *testing.T) {
 	for command, want := range map[string]string{
-		"drain": "name a broker, by its short name or host:webPort, as in ballast drain BROKER", "move": "name a bundle",
+		"drain": "name a broker, by its short name or host:webPort (usage: ballast drain BROKER)", "move": "name a bundle",
 		"explain":        "name a bundle",
 		"run --mode foo": `--mode: ballastMode is "foo"`,
 	} {

@@ -84,9 +84,9 @@ func newTail(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tail [TOPIC...]",
 		Short: "Print the events of system topics as JSON lines",
-		Long: `Prints events as they come, decoded, one JSON object a line. TOPIC is one of
-` + tailShort() + `, or a full topic name; without any: load, top and ownership. An event that is not what
-belongs on its topic is shown as it is, with why. A topic that does not exist yet is named and left out.`,
+		Long: `Streams decoded events, one JSON object per line. TOPIC is one of
+` + tailShort() + `, or a full topic name. The default is load, top and ownership. An invalid event is printed raw
+with its error. A topic that does not exist is reported and skipped.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			names, err := tailNames(args)
 			if err != nil {
@@ -103,7 +103,7 @@ belongs on its topic is shown as it is, with why. A topic that does not exist ye
 			return a.tail(cmd, names, position, count)
 		},
 	}
-	cmd.Flags().StringVar(&from, "from", "latest", "where to begin: earliest or latest (load topics have no history)")
+	cmd.Flags().StringVar(&from, "from", "latest", "start position: earliest or latest (load topics have no history)")
 	cmd.Flags().IntVarP(&count, "count", "n", 0, "stop after this many events; 0 = never")
 	return cmd
 }
@@ -139,7 +139,7 @@ func (a *app) tail(cmd *cobra.Command, names []string, from topics.Position, cou
 	}
 	defer s.Close()
 	messages, stop, err := merge(cmd.Context(), s.Topics, names, from, func(topic string) {
-		fmt.Fprintf(a.stderr, "%s does not exist: nobody has written it yet, and it is not followed\n", topic)
+		fmt.Fprintf(a.stderr, "%s does not exist yet; skipping it\n", topic)
 	})
 	if err != nil {
 		return err

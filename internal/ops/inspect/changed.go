@@ -19,7 +19,7 @@ const (
 
 // ErrOtherManager ends a run: brokers that publish their load and their ownership are followed in another way than
 // those that only report.
-var ErrOtherManager = errors.New("every broker that answers runs another load manager: start Ballast again")
+var ErrOtherManager = errors.New("the brokers have switched to another load manager: restart Ballast")
 
 // managerWatch looks whether the brokers still run the load manager that the cluster is followed as.
 type managerWatch struct {
@@ -49,7 +49,7 @@ func (w *managerWatch) run(ctx context.Context) error {
 			seen = 0
 		default:
 			if seen++; seen == managerLooks {
-				return fmt.Errorf("%w: %s, it was followed as %s", ErrOtherManager, to, w.followed)
+				return fmt.Errorf("%w: %s, previously %s", ErrOtherManager, to, w.followed)
 			}
 		}
 	}

@@ -24,7 +24,7 @@ func Report(ctx context.Context, c *connect.Cluster, broker string, wait time.Du
 	case b.Local != nil || b.Simple != nil:
 		return json.RawMessage(b.Document), nil
 	case b.Runs() != migrate.Extensible:
-		return nil, fmt.Errorf("the load report of %s cannot be had: %s", broker, b.Error)
+		return nil, fmt.Errorf("cannot read the load report of %s: %s", broker, b.Error)
 	}
 	return rebuild(ctx, c, p, b)
 }

@@ -206,8 +206,8 @@ func (p *Load) BundleRows(h History) []loadreport.Bundle {
 func (p *Load) Missing(h History) []string {
 	notes := p.Doubts()
 	if len(h.Bundles) == 0 && len(h.Brokers) == 0 {
-		notes = append(notes, "there are no averages of this cluster on "+topics.BundleData+
-			", where the leader writes them each minute: short and long term are blank")
+		notes = append(notes, "no averages are stored in "+topics.BundleData+
+			" (the leader writes them), so the short- and long-term columns are blank")
 	}
 	return notes
 }
@@ -218,11 +218,11 @@ func (p *Load) Doubts() (notes []string) {
 		b := &p.Brokers[i]
 		switch {
 		case b.Another:
-			notes = append(notes, fmt.Sprintf("nothing is known of %s: %s", b.ID, b.Error))
+			notes = append(notes, fmt.Sprintf("no load data for %s: %s", b.ID, b.Error))
 		case b.Error != "":
-			notes = append(notes, fmt.Sprintf("%s does not say everything: %s", b.ID, b.Error))
+			notes = append(notes, fmt.Sprintf("%s returned incomplete data: %s", b.ID, b.Error))
 		case b.Load != nil && b.Load.Estimated:
-			notes = append(notes, fmt.Sprintf("%s has not published its load yet: its usage is estimated from its metrics",
+			notes = append(notes, fmt.Sprintf("%s has not published its load yet: its utilization is estimated from its metrics",
 				b.ID))
 		case b.Runs() == migrate.Extensible && b.Load == nil:
 			notes = append(notes, fmt.Sprintf("%s has not published its load yet", b.ID))

@@ -83,7 +83,7 @@ func TestRebuild(t *testing.T) {
 			t.Errorf("%s is %v, want %v", key, got[key], want)
 		}
 	}
-	want := map[string]any{"from": []any{"the runtime configuration", "its load data, heard 30 s ago", "its topics"},
+	want := map[string]any{"from": []any{"the runtime configuration", "its load data, reported 30 s ago", "its topics"},
 		"missing":     []any{"lastStats.cacheSize", "startTimestamp", "lastBundleGains", "lastBundleLosses"},
 		"idleBundles": []any{"t/idle/0x00000000_0xffffffff"}}
 	if diff := cmp.Diff(want, got["rebuilt"]); diff != "" {

@@ -121,7 +121,7 @@ func (r *Rebuilt) usage(s Sources) {
 		r.Estimated = append(r.Estimated, usage...)
 		return
 	}
-	r.From = append(r.From, fmt.Sprintf("its load data, heard %d s ago", (s.Now-s.Heard)/1000))
+	r.From = append(r.From, fmt.Sprintf("its load data, reported %d s ago", (s.Now-s.Heard)/1000))
 }
 
 // bundles fills in the bundles and what they sum up to (Pulsar: LocalBrokerData.update).

@@ -144,7 +144,7 @@ func SortBundles(list []Bundle, key string) error {
 		"owner":      func(b *Bundle) *float64 { return total(b.Now, false) },
 	}[key]
 	if figure == nil {
-		return fmt.Errorf("%q is nothing to sort by: it must be %s", key, strings.Join(SortKeys, ", "))
+		return fmt.Errorf("%q is not a sort key: it must be %s", key, strings.Join(SortKeys, ", "))
 	}
 	slices.SortFunc(list, func(a, b Bundle) int {
 		owners := 0

@@ -45,8 +45,8 @@ func Digits(x float64) string {
 	return text
 }
 
-// Percent is a fraction as "85 %".
-func Percent(fraction float64) string { return strconv.FormatFloat(fraction*100, 'f', 0, 64) + " %" }
+// Percent is a fraction as "85%".
+func Percent(fraction float64) string { return strconv.FormatFloat(fraction*100, 'f', 0, 64) + "%" }
 
 // Duration is a time as "250ms", "1m" or "2h30m".
 func Duration(d time.Duration) string {
