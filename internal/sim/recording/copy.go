@@ -1,0 +1,38 @@
+package recording
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+)
+
+// Anonymize writes an anonymized copy of the recording's samples to dir, which must not hold a recording. It returns
+// the gaps of the original.
+func (r *Recording) Anonymize(ctx context.Context, dir string) (gaps []Gap, err error) {
+	if names, _ := avroFiles(dir); len(names) > 0 { // NewWriter reports an unusable directory
+		return nil, fmt.Errorf("%s already holds a recording; choose an empty directory", dir)
+	}
+	file := r.Files[0]
+	w, err := NewWriter(Options{Dir: dir, MaxBytes: math.MaxInt64, Anonymize: true, Start: file.Start})
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, w.Close()) }()
+	samples := r.Samples()
+	defer samples.Close()
+	for n := 1; samples.Next() && ctx.Err() == nil; n++ {
+		if next := samples.File(); !slices.Equal(next.Settings, file.Settings) || next.LoadManager != file.LoadManager {
+			file = next
+			w.describe(file.Start)
+		}
+		w.WriteSample(samples.Sample())
+		if n%100 == 0 {
+			if err := w.Flush(); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return samples.Gaps(), errors.Join(samples.Err(), ctx.Err())
+}
