@@ -10,7 +10,6 @@ import (
 	"os"
 	"strings"
 
-	"github.com/apache/pulsar-client-go/oauth2"
 	"github.com/apache/pulsar-client-go/pulsar/auth"
 )
 
@@ -92,7 +91,7 @@ func (a Auth) Provider() (auth.Provider, error) {
 		return nil, fmt.Errorf("more than one way in Auth: %s: want one of them", strings.Join(ways, " and "))
 	}
 	p, err := a.build(ways[0])
-	if err == nil {
+	if err == nil && p != nil {
 		err = p.Init()
 	}
 	if err != nil {
@@ -103,10 +102,8 @@ func (a Auth) Provider() (auth.Provider, error) {
 
 func (a Auth) build(way string) (auth.Provider, error) {
 	switch way {
-	case "Token":
-		return auth.NewAuthenticationToken(a.Token), nil
-	case "TokenFile":
-		return auth.NewAuthenticationTokenFromFile(a.TokenFile), nil
+	case "Token", "TokenFile":
+		return tokenProvider(a.Token, a.TokenFile)
 	case "CertFile":
 		if a.CertFile == "" || a.KeyFile == "" {
 			return nil, errors.New("want both CertFile and KeyFile")
@@ -115,27 +112,12 @@ func (a Auth) build(way string) (auth.Provider, error) {
 	case "BasicUser":
 		return auth.NewAuthenticationBasic(a.BasicUser, a.BasicPassword)
 	case "OAuth2":
-		return a.OAuth2.provider()
+		if a.OAuth2.IssuerURL == "" || a.OAuth2.KeyFile == "" {
+			return nil, errors.New("want an IssuerURL and a KeyFile")
+		}
+		return a.OAuth2.provider("", TLS{})
 	}
-	params, err := pluginParams(a.Plugin, a.Params)
-	if err != nil {
-		return nil, err
-	}
-	return auth.NewProvider(a.Plugin, params)
-}
-
-// provider checks what the library would find out only when it connects.
-func (o OAuth2) provider() (auth.Provider, error) {
-	if o.IssuerURL == "" || o.KeyFile == "" {
-		return nil, errors.New("want an IssuerURL and a KeyFile")
-	}
-	if _, err := oauth2.NewClientCredentialsProviderFromKeyFile(o.KeyFile).GetClientCredentials(); err != nil {
-		return nil, fmt.Errorf("KeyFile: %w", err)
-	}
-	return auth.NewAuthenticationOAuth2WithParams(map[string]string{
-		auth.ConfigParamType: auth.ConfigParamTypeClientCredentials, auth.ConfigParamIssuerURL: o.IssuerURL,
-		auth.ConfigParamClientID: o.ClientID, auth.ConfigParamAudience: o.Audience,
-		auth.ConfigParamScope: o.Scope, auth.ConfigParamKeyFile: o.KeyFile})
+	return pluginProvider(a.Plugin, a.Params)
 }
 
 // Config is the TLS configuration of a client. Its errors name the field.
@@ -148,7 +130,8 @@ func (t TLS) Config() (*tls.Config, error) {
 		}
 		out.RootCAs = x509.NewCertPool()
 		if !out.RootCAs.AppendCertsFromPEM(pem) {
-			return nil, fmt.Errorf("option TLS.TrustCertsFile %s holds no PEM certificate", t.TrustCertsFile)
+			return nil, fmt.Errorf("option TLS.TrustCertsFile %s holds no PEM certificate; "+
+				"JKS and PKCS12 key stores must be converted to PEM", t.TrustCertsFile)
 		}
 	}
 	if (t.CertFile == "") != (t.KeyFile == "") {

@@ -23,7 +23,7 @@ func TestPluginParams(t *testing.T) {
 		{token, "file:///etc/token", map[string]string{"file": "/etc/token"}, ""},
 		{token, "file:/etc/token", map[string]string{"file": "/etc/token"}, ""},
 		{"token", `{"token":"abc"}`, map[string]string{"token": "abc"}, ""},
-		{token, "hunter2", nil, "token:TEXT"},
+		{token, "a.b.c", map[string]string{"token": "a.b.c"}, ""},
 		{token, `{"token":7}`, nil, "JSON object"},
 		{basic, "me:pass:word", map[string]string{"username": "me", "password": "pass:word"}, ""},
 		{basic, `{"userId":"me","password":"hunter2"}`, map[string]string{"userId": "me", "username": "me",
