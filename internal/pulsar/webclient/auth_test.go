@@ -1,15 +1,9 @@
 package webclient_test
 
 import (
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
-	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -17,10 +11,10 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient/fake"
+	"github.com/ballast-lb/ballast/internal/util/testcert"
 	"github.com/ballast-lb/ballast/topics/access"
 )
 
@@ -72,57 +66,41 @@ func TestOAuth2(t *testing.T) {
 	http.DefaultClient.CloseIdleConnections()
 }
 
-func TestMutualTLS(t *testing.T) {
-	cert, key := certificate(t)
-	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM(cert)
+func TestMutualTLSAcrossRenewals(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "tls.pem")
+	var server atomic.Pointer[tls.Config]
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Connection", "close")
 		fake.Text(200, fmt.Sprintf("[%q]", r.TLS.PeerCertificates[0].Subject.CommonName+":1"))(w, r)
 	}))
-	s.TLS = &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert, ClientCAs: pool}
+	s.TLS = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return server.Load(), nil }}
 	s.StartTLS()
 	t.Cleanup(s.Close)
-	files := map[string][]byte{"cert": cert, "key": key, "ca": pemOf(s)}
-	for name, b := range files {
-		files[name] = []byte(filepath.Join(t.TempDir(), name))
-		if err := os.WriteFile(string(files[name]), b, 0o600); err != nil {
+	trust := access.TLS{TrustCertsFile: file}
+	for name, o := range map[string]webclient.Options{
+		"authentication": {TLS: trust, Auth: access.Auth{CertFile: file, KeyFile: file}},
+		"plugin": {TLS: trust,
+			Auth: access.Auth{Plugin: "tls", Params: "tlsCertFile:" + file + ",tlsKeyFile:" + file}},
+		"transport": {TLS: access.TLS{TrustCertsFile: file, CertFile: file, KeyFile: file},
+			Auth: access.Auth{Token: "x"}},
+	} {
+		server.Store(testcert.Write(t, file, "old"))
+		client := newClient(t, o, s.URL)
+		expect := func(want string) {
+			t.Helper()
+			if ids, err := client.brokers(t.Context()); err != nil || len(ids) != 1 || ids[0] != want {
+				t.Errorf("%s: %v, %v; want %s", name, ids, err, want)
+			}
+		}
+		expect("old:1")
+		server.Store(testcert.Write(t, file, "new"))
+		expect("new:1")
+		if err := os.Truncate(file, 0); err != nil { // the middle of a renewal
 			t.Fatal(err)
 		}
+		expect("new:1")
 	}
-	trust := access.TLS{TrustCertsFile: string(files["ca"])}
-	for name, o := range map[string]webclient.Options{
-		"authentication": {TLS: trust, Auth: access.Auth{CertFile: string(files["cert"]), KeyFile: string(files["key"])}},
-		"transport": {TLS: access.TLS{TrustCertsFile: trust.TrustCertsFile, CertFile: string(files["cert"]),
-			KeyFile: string(files["key"])}, Auth: access.Auth{Token: "x"}},
-	} {
-		if ids, err := newClient(t, o, s.URL).brokers(t.Context()); err != nil || len(ids) != 1 || ids[0] != "ballast:1" {
-			t.Errorf("%s: %v, %v", name, ids, err)
-		}
-	}
+	server.Store(testcert.Write(t, file, "server"))
 	_, err := newClient(t, webclient.Options{TLS: trust, Retries: -1}, s.URL).brokers(t.Context())
 	checkError(t, err, webclient.Unreachable, true, true)
-}
-
-// certificate makes a self-signed client certificate.
-func certificate(t *testing.T) (cert, key []byte) {
-	t.Helper()
-	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "ballast"}, IsCA: true, BasicConstraintsValid: true,
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &private.PublicKey, private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	pkcs8, err := x509.MarshalPKCS8PrivateKey(private)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-		pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: pkcs8})
 }

@@ -28,7 +28,7 @@ type Client struct {
 	Options  Options    // as they count: with defaults
 	Given    []*url.URL // the addresses of Options.URLs
 	http     *http.Client
-	own      *http.Transport         // nil if the caller gave one
+	own      *renewingTransport      // nil if the caller gave one
 	answered atomic.Pointer[url.URL] // the address that answered last, given or not; nil = none yet
 }
 

@@ -2,6 +2,7 @@ package webclient
 
 import (
 	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -10,7 +11,7 @@ import (
 )
 
 // newTransport connects, secures and authenticates each request, also the ones that redirects lead to.
-func newTransport(o Options) (http.RoundTripper, *http.Transport, error) {
+func newTransport(o Options) (http.RoundTripper, *renewingTransport, error) {
 	config, err := o.TLS.Config()
 	if err != nil {
 		return nil, nil, err
@@ -33,13 +34,24 @@ func newTransport(o Options) (http.RoundTripper, *http.Transport, error) {
 	if len(o.Addresses) > 0 {
 		t.Proxy = nil // a proxy would be asked for the address that cannot be reached
 	}
-	if p == nil {
-		return t, t, nil
+	own := &renewingTransport{caFile: o.TLS.TrustCertsFile, logger: o.Logger, current: t}
+	if p != nil && p.Name() == "tls" {
+		renewClientCertificate(config, p.GetTLSCertificate, o.Logger)
+		return own, own, nil
 	}
-	if err := p.WithTransport(t); err != nil {
+	if o.TLS.CertFile != "" {
+		renewClientCertificate(config, func() (*tls.Certificate, error) {
+			cert, err := tls.LoadX509KeyPair(o.TLS.CertFile, o.TLS.KeyFile)
+			return &cert, err
+		}, o.Logger)
+	}
+	if p == nil {
+		return own, own, nil
+	}
+	if err := p.WithTransport(own); err != nil {
 		return nil, nil, fmt.Errorf("option Auth.%s: %w", o.Auth, err)
 	}
-	return p, t, nil
+	return p, own, nil
 }
 
 // maxRedirects is how often a request may be sent on. A healthy cluster sends it on once, to the owner or the leader.
