@@ -3,13 +3,11 @@ package main
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
 	"net/netip"
-	"os"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -214,23 +212,9 @@ func secured(listener net.Listener, own *settings.Ballast) (net.Listener, error)
 		}
 		return listener, nil
 	}
-	if _, err := tls.LoadX509KeyPair(own.BallastHTTPCertFile, own.BallastHTTPKeyFile); err != nil {
-		return nil, fmt.Errorf("ballastHttpCertFile and ballastHttpKeyFile: %w", err)
-	}
-	config := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
-	config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { // they are renewed in place
-		c, err := tls.LoadX509KeyPair(own.BallastHTTPCertFile, own.BallastHTTPKeyFile)
-		return &c, err
-	}
-	if own.BallastHTTPClientCAFile != "" {
-		file, err := os.ReadFile(own.BallastHTTPClientCAFile)
-		if err != nil {
-			return nil, fmt.Errorf("ballastHttpClientCaFile: %w", err)
-		}
-		config.ClientAuth, config.ClientCAs = tls.VerifyClientCertIfGiven, x509.NewCertPool()
-		if !config.ClientCAs.AppendCertsFromPEM(file) {
-			return nil, fmt.Errorf("ballastHttpClientCaFile: %s has no certificate", own.BallastHTTPClientCAFile)
-		}
+	config, err := dashboard.TLSConfig(own.BallastHTTPCertFile, own.BallastHTTPKeyFile, own.BallastHTTPClientCAFile)
+	if err != nil {
+		return nil, err
 	}
 	return tls.NewListener(listener, config), nil
 }

@@ -1,16 +1,13 @@
 package dashboard
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/sha256"
-	"crypto/subtle"
 	"fmt"
 	"net"
 	"net/http"
 	"net/netip"
-	"os"
 	"strings"
 )
 
@@ -44,12 +41,12 @@ func (a Access) guard(next http.Handler) http.Handler {
 
 func (a Access) refuse(w http.ResponseWriter) {
 	status, text := http.StatusForbidden,
-		"These pages are served on the machine itself only: use kubectl port-forward or ssh -L, and open "+
-			"http://localhost:PORT. ballastHttpTokenFile lets others in."
+		"The dashboard accepts only local connections: use kubectl port-forward or ssh -L, and open "+
+			"http://localhost:PORT. Set ballastHttpTokenFile to allow remote access."
 	if a.TokenFile != "" {
 		w.Header().Set("WWW-Authenticate", `Basic realm="Ballast: your name and token"`)
 		status, text = http.StatusUnauthorized,
-			"Name and token, please: as user and password in a browser, elsewhere as Authorization: Bearer TOKEN."
+			"Authentication required: enter your token as the password, or send Authorization: Bearer TOKEN."
 	}
 	http.Error(w, text, status)
 }
@@ -94,18 +91,9 @@ func (a Access) token(r *http.Request) (name string, ok bool) {
 	if a.TokenFile == "" || given == "" {
 		return "", false
 	}
-	file, err := os.ReadFile(a.TokenFile)
-	if err != nil {
-		return "", false
-	}
-	want, found := sha256.Sum256([]byte(given)), ""
-	for line := range bytes.Lines(file) {
-		name, token, _ := strings.Cut(strings.TrimSpace(string(line)), ":")
-		if sum := sha256.Sum256([]byte(token)); token != "" && subtle.ConstantTimeCompare(sum[:], want[:]) == 1 {
-			found = name
-		}
-	}
-	return found, found != ""
+	users, _ := readTokens(a.TokenFile) // Check reports invalid lines at startup
+	name, ok = users[sha256.Sum256([]byte(given))]
+	return name, ok
 }
 
 // Check says what is wrong with the file of tokens.
@@ -113,16 +101,8 @@ func (a Access) Check() error {
 	if a.TokenFile == "" {
 		return nil
 	}
-	file, err := os.ReadFile(a.TokenFile)
-	if err != nil {
+	if _, err := readTokens(a.TokenFile); err != nil {
 		return fmt.Errorf("ballastHttpTokenFile: %w", err)
-	}
-	for line := range bytes.Lines(file) {
-		text := strings.TrimSpace(string(line))
-		if name, token, _ := strings.Cut(text, ":"); text != "" && (name == "" || len(token) < 16) {
-			return fmt.Errorf("ballastHttpTokenFile: a line of %s is not name:token with a token of at least 16 characters",
-				a.TokenFile)
-		}
 	}
 	return nil
 }
