@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"net/http"
 	"net/url"
+	"strconv"
+	"strings"
 	"time"
 )
 
@@ -19,6 +21,10 @@ type Webhook struct {
 	Logger *slog.Logger
 	// Turn is asked where nobody leads: of several processes one has it, the others get an error with NotHolder.
 	Turn func(context.Context) error
+
+	pending []string      // alerts not yet delivered, oldest first
+	next    time.Time     // earliest time of the next request
+	backoff time.Duration // after the last failure; 0 after a success
 }
 
 // Run tells what needs a person until ctx ends.
@@ -30,13 +36,12 @@ func (w *Webhook) Run(ctx context.Context, latest Latest) error {
 		if len(texts) > 0 && !leads(&now) && !w.hasTurn(ctx) {
 			texts = nil
 		}
-		for _, text := range texts {
-			if err := w.say(ctx, text); err != nil && ctx.Err() == nil {
-				w.Logger.Warn("nobody was told", "text", text, "error", err)
-			}
-		}
+		w.deliver(ctx, texts)
 		if again == 0 || again > time.Minute {
 			again = time.Minute // a cluster of which nothing is seen any more changes nothing here
+		}
+		if len(w.pending) > 0 {
+			again = min(again, time.Until(w.next))
 		}
 		select {
 		case <-ctx.Done():
@@ -57,36 +62,58 @@ func (w *Webhook) hasTurn(ctx context.Context) bool {
 }
 
 const (
-	tries   = 4
-	timeout = 10 * time.Second
+	timeout       = 10 * time.Second
+	minInterval   = time.Second // Slack's rate limit
+	maxBackoff    = time.Minute
+	maxRetryAfter = time.Hour
+	maxMessage    = 3500 // bytes of alerts that are combined into one message
+	maxPending    = 1000 // alerts
 )
 
-// say posts a message, a few times if it does not arrive. Errors never hold the address: it is a secret.
-func (w *Webhook) say(ctx context.Context, text string) error {
-	body, err := json.Marshal(map[string]string{"text": text})
-	if err != nil {
-		return err
+// escapeMarkup keeps text from users, such as the reason for a pause, from becoming a link or a mention.
+var escapeMarkup = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
+
+// deliver queues alerts and, if a request is due, posts the oldest ones as one message. They stay queued until the
+// receiver accepts them or rejects them permanently.
+func (w *Webhook) deliver(ctx context.Context, texts []string) {
+	w.pending = append(w.pending, texts...)
+	for ; len(w.pending) > maxPending; w.pending = w.pending[1:] {
+		w.Logger.Warn("alert dropped: the webhook queue is full", "text", w.pending[0])
 	}
-	for try := 1; ; try++ {
-		final, err := w.post(ctx, body)
-		if err == nil || final || try == tries {
-			return err
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(time.Duration(try) * time.Second):
-		}
+	if len(w.pending) == 0 || time.Now().Before(w.next) {
+		return
+	}
+	text, n := w.pending[0], 1
+	for ; n < len(w.pending) && len(text)+len(w.pending[n]) < maxMessage; n++ {
+		text += "\n" + w.pending[n]
+	}
+	body, _ := json.Marshal(map[string]string{"text": escapeMarkup.Replace(text)}) // strings always encode
+	final, err := w.post(ctx, body)
+	if err != nil && ctx.Err() == nil {
+		w.Logger.Warn("alert not delivered", "text", text, "retry", !final, "error", err)
+	}
+	if final {
+		w.pending, w.backoff = w.pending[n:], 0
+	} else {
+		w.backoff = min(max(2*w.backoff, minInterval), maxBackoff)
+	}
+	w.postpone(max(w.backoff, minInterval))
+}
+
+// postpone makes the next request wait at least d.
+func (w *Webhook) postpone(d time.Duration) {
+	if at := time.Now().Add(min(d, maxRetryAfter)); at.After(w.next) {
+		w.next = at
 	}
 }
 
-// post says whether another try is of no use.
+// post sends one message and reports whether the result is final. Errors never contain the URL, which is a secret.
 func (w *Webhook) post(ctx context.Context, body []byte) (final bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, w.URL, bytes.NewReader(body))
 	if err != nil {
-		return true, errors.New("ballastWebhookUrl is no address")
+		return true, errors.New("ballastWebhookUrl is not a valid URL")
 	}
 	r.Header.Set("Content-Type", "application/json")
 	answer, err := w.Client.Do(r)
@@ -100,6 +127,12 @@ func (w *Webhook) post(ctx context.Context, body []byte) (final bool, err error)
 	if answer.StatusCode/100 == 2 {
 		return true, nil
 	}
-	return answer.StatusCode/100 == 4 && answer.StatusCode != http.StatusTooManyRequests,
-		fmt.Errorf("ballastWebhookUrl answers %s", answer.Status)
+	if seconds, err := strconv.ParseInt(answer.Header.Get("Retry-After"), 10, 32); err == nil {
+		w.postpone(time.Duration(seconds) * time.Second)
+	} else if at, err := http.ParseTime(answer.Header.Get("Retry-After")); err == nil {
+		w.postpone(time.Until(at))
+	}
+	temporary := answer.StatusCode >= 500 || answer.StatusCode == http.StatusTooManyRequests ||
+		answer.StatusCode == http.StatusRequestTimeout
+	return !temporary, fmt.Errorf("ballastWebhookUrl returned %s", answer.Status)
 }
