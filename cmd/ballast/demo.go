@@ -265,7 +265,7 @@ func (d *demo) summary(before, after *status.Now) {
 		fmt.Fprintf(d.out, "%-16s %s %s\n", was.Name, bar(was.Load), strings.TrimRight(bar(is.Load), " "))
 	}
 	fmt.Fprintf(d.out,
-		"\nImbalance (most loaded broker over its fair share): %sx before, %.2fx now.\n", units.Digits(before.MaxMean),
+		"\nThe busiest broker went from %sx to %.2fx its fair share.\n", units.Digits(before.MaxMean),
 		after.MaxMean)
 }
 

@@ -42,7 +42,7 @@ func TestDemoMakesTheClusterEven(t *testing.T) {
 	if code != 0 {
 		t.Fatalf("exit code %d: %s", code, stderr)
 	}
-	last := regexp.MustCompile(`fair share\): ([0-9.]+)x before, ([0-9.]+)x now.\n$`).FindStringSubmatch(stdout)
+	last := regexp.MustCompile(`went from ([0-9.]+)x to ([0-9.]+)x its fair share.\n$`).FindStringSubmatch(stdout)
 	if last == nil {
 		t.Fatalf("the last line is not the summary:\n%s", stdout[max(0, len(stdout)-400):])
 	}
