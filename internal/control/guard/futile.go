@@ -5,6 +5,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -34,29 +35,22 @@ func (c *check) futile(d *plan.Decision) (plan.Reason, bool) {
 // closer: the destination must not have more of the bundle's anti-affinity group than stays behind on the source.
 // Pulsar: LoadManagerShared.shouldAntiAffinityNamespaceUnload.
 func (c *check) closer(d *plan.Decision) (plan.Reason, bool) {
-	group, counts := c.group(d)
-	from, to := c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)
-	if counts == nil || from < 0 || to < 0 {
+	ns := event.NamespaceOf(d.Bundle)
+	group, from, to := c.snap.Policies.Group(ns), c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)
+	if group == "" || from < 0 || to < 0 {
 		return pass()
 	}
-	if a, b := c.snap.Policies.Domain(d.Source), c.snap.Policies.Domain(d.Destination); a != b && c.byDomain() {
-		here, there := 0, 0
-		for i, n := range counts {
-			switch c.snap.Policies.Domain(c.snap.Brokers[i].ID) {
-			case a:
-				here += n
-			case b:
-				there += n
-			}
-		}
-		if there > here {
+	p := c.place()
+	defer c.lift(d)()
+	if a, b := p.domains[from], p.domains[to]; a != b && c.byDomain() {
+		if here, there := p.inDomain[[2]string{group, a}], p.inDomain[[2]string{group, b}]; there > here {
 			return CloserDomain.Because(plan.S("from", a), plan.S("to", b), plan.S("group", group), plan.N("here", here),
 				plan.N("there", there)), true
 		}
 	}
-	if counts[to] > counts[from] {
+	if here, there := p.members[onBroker{group, from}], p.members[onBroker{group, to}]; there > here {
 		return Closer.Because(plan.S("source", d.Source), plan.S("destination", d.Destination), plan.S("group", group),
-			plan.N("here", counts[from]), plan.N("there", counts[to])), true
+			plan.N("here", here), plan.N("there", there)), true
 	}
 	return pass()
 }
@@ -65,14 +59,14 @@ func (c *check) closer(d *plan.Decision) (plan.Reason, bool) {
 // Pulsar: LoadManagerShared.filterAntiAffinityGroupOwnedBrokers and removeMostServicingBrokersForNamespace.
 func (c *check) back(d *plan.Decision) (plan.Reason, bool) {
 	candidates, why := c.mayTake(d), "no other broker may"
-	if _, counts := c.group(d); counts != nil && c.policies != nil {
-		candidates = c.policies.AntiAffinity(candidates, counts, c.byDomain(), nil)
+	ns, p := event.NamespaceOf(d.Bundle), c.place()
+	defer c.lift(d)()
+	if group := c.snap.Policies.Group(ns); group != "" && c.policies != nil {
+		candidates = c.policies.AntiAffinity(candidates, p.byBroker(p.members, group), c.byDomain(), nil)
 		why = "all others have more of its anti-affinity group"
 	}
 	if c.modular && c.snap.Settings.LoadBalancerDistributeBundlesEvenlyEnabled {
-		counts := make([]int, len(c.snap.Brokers))
-		c.tally(counts, event.NamespaceOf(d.Bundle), d, false)
-		if left := least(candidates, counts); len(left) < len(candidates) {
+		if left := least(candidates, p.byBroker(p.bundles, ns)); len(left) < len(candidates) {
 			candidates, why = left, "all others serve more bundles of the namespace (loadBalancerDistributeBundlesEvenlyEnabled)"
 		}
 	}
@@ -110,8 +104,19 @@ func isModular(snap *balance.Snapshot) bool {
 // places say who has how much of what anti-affinity and even distribution count, once everything that was let through
 // is done.
 type places struct {
-	namespaces map[string]map[int]int // namespace -> index of broker -> bundles
-	groups     map[string][]string    // anti-affinity group -> namespaces
+	policies  *policy.Set
+	modular   bool     // a group's members are namespaces; otherwise they are bundles
+	ungrouped bool     // namespaces without a group are counted too
+	domains   []string // by broker
+
+	bundles  map[onBroker]int  // of a namespace
+	members  map[onBroker]int  // of an anti-affinity group
+	inDomain map[[2]string]int // members by group and failure domain
+}
+
+type onBroker struct {
+	name   string
+	broker int
 }
 
 // place counts the bundles once a cycle, and only if some decision asks.
@@ -119,14 +124,14 @@ func (c *check) place() *places {
 	if c.places != nil {
 		return c.places
 	}
-	p := &places{namespaces: map[string]map[int]int{}, groups: map[string][]string{}}
-	for i := range c.snap.Bundles {
-		b := &c.snap.Bundles[i]
-		p.add(b.Namespace, c.snap.BrokerIndex(c.owner(b)), 1)
+	p := &places{policies: c.snap.Policies, modular: c.modular, ungrouped: c.unloads, bundles: map[onBroker]int{},
+		members: map[onBroker]int{}, inDomain: map[[2]string]int{}}
+	for i := range c.snap.Brokers {
+		p.domains = append(p.domains, p.policies.Domain(c.snap.Brokers[i].ID))
 	}
-	for ns := range p.namespaces {
-		if g := c.snap.Policies.Group(ns); g != "" {
-			p.groups[g] = append(p.groups[g], ns)
+	for i := range c.snap.Bundles {
+		if b := &c.snap.Bundles[i]; p.ungrouped || p.policies.Group(b.Namespace) != "" {
+			p.add(b.Namespace, c.snap.BrokerIndex(c.owner(b)), 1)
 		}
 	}
 	c.places = p
@@ -134,47 +139,35 @@ func (c *check) place() *places {
 }
 
 func (p *places) add(namespace string, broker, n int) {
-	at := p.namespaces[namespace]
-	if at == nil {
-		at = map[int]int{}
-		p.namespaces[namespace] = at
+	group := p.policies.Group(namespace)
+	if broker < 0 || group == "" && !p.ungrouped {
+		return
 	}
-	at[broker] += n
+	before := p.bundles[onBroker{namespace, broker}]
+	p.bundles[onBroker{namespace, broker}] += n
+	if p.modular {
+		n = min(before+n, 1) - min(before, 1)
+	}
+	p.members[onBroker{group, broker}] += n
+	p.inDomain[[2]string{group, p.domains[broker]}] += n
 }
 
-// group is the anti-affinity group of a bundle and how much of it each broker has without this bundle; nil = it has
-// none. The Modular load manager counts namespaces, the Extensible one bundles.
-func (c *check) group(d *plan.Decision) (string, []int) {
-	g := c.snap.Policies.Group(event.NamespaceOf(d.Bundle))
-	if g == "" {
-		return "", nil
+func (p *places) byBroker(counts map[onBroker]int, name string) []int {
+	out := make([]int, len(p.domains))
+	for i := range out {
+		out[i] = counts[onBroker{name, i}]
 	}
-	counts := make([]int, len(c.snap.Brokers))
-	for _, ns := range c.place().groups[g] {
-		c.tally(counts, ns, d, c.modular)
-	}
-	return g, counts
+	return out
 }
 
-// tally adds what each broker has of a namespace, without the bundle that the decision is about: its bundles, or once
-// if it has any.
-func (c *check) tally(counts []int, namespace string, d *plan.Decision, once bool) {
-	without := -1
-	if i := c.snap.BundleIndex(d.Bundle); i >= 0 && c.snap.Bundles[i].Namespace == namespace {
-		without = c.snap.BrokerIndex(c.owner(&c.snap.Bundles[i]))
+// lift takes a decision's bundle out of the counts until the returned function is called.
+func (c *check) lift(d *plan.Decision) (restore func()) {
+	ns, owner := event.NamespaceOf(d.Bundle), -1
+	if i := c.snap.BundleIndex(d.Bundle); i >= 0 {
+		owner = c.snap.BrokerIndex(c.owner(&c.snap.Bundles[i]))
 	}
-	for broker, n := range c.place().namespaces[namespace] {
-		if broker == without {
-			n--
-		}
-		switch {
-		case broker < 0 || n <= 0:
-		case once:
-			counts[broker]++
-		default:
-			counts[broker] += n
-		}
-	}
+	c.place().add(ns, owner, -1)
+	return func() { c.places.add(ns, owner, 1) }
 }
 
 // owner is who has a bundle once everything that was let through is done.

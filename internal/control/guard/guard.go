@@ -6,11 +6,11 @@ package guard
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/shares"
 )
 
@@ -27,17 +27,22 @@ type Verdict struct {
 type Refusal struct {
 	Decision plan.Decision `json:"decision"`
 	Why      plan.Reason   `json:"why"`
+	Scope    Scope         `json:"-"` // set by Check; not stored
 }
 
-// AboutBundle says whether the bundle itself is why it may not move, for longer than this cycle: the next plan would
-// name it again, and others might go instead of it.
-func (r *Refusal) AboutBundle() bool {
-	switch r.Why.Code {
-	case NoGain.ID, Futile.ID, Closer.ID, CloserDomain.ID, CoolDown.ID, FailedRecently.ID, Flapping.ID, TurnedBundle.ID:
-		return true
-	}
-	return !strings.HasPrefix(r.Why.Code, "GUARD_") // policies, and namespaces that are never moved
-}
+// Scope is what a refusal applies to.
+type Scope int
+
+// The scopes.
+const (
+	// ScopeCycle: the cause is a broker, a budget or the cluster's state, so another bundle would fare no better.
+	ScopeCycle Scope = iota
+	// ScopeBundle: the cause is the bundle and outlasts this cycle, so the strategy should plan without it.
+	ScopeBundle
+)
+
+// AboutBundle reports whether another bundle could move instead.
+func (r *Refusal) AboutBundle() bool { return r.Scope == ScopeBundle }
 
 // Check lets through the decisions of a plan that may run now, in their order. policies is nil for a cluster without
 // any.
@@ -46,6 +51,7 @@ func (r *Refusal) AboutBundle() bool {
 // something, are let through together; the others are judged alone.
 func Check(snap *balance.Snapshot, decisions []plan.Decision, policies *policy.View, st State, lim Limits) Verdict {
 	c := newCheck(snap, policies, st, lim)
+	c.unloads = slices.ContainsFunc(decisions, func(d plan.Decision) bool { return d.Destination == "" })
 	v := Verdict{Slowed: c.slowed(), AtOnce: st.Pace.AtOnce(lim)}
 	swaps := swapsOf(decisions)
 	for i := range decisions {
@@ -59,8 +65,8 @@ func Check(snap *balance.Snapshot, decisions []plan.Decision, policies *policy.V
 				continue
 			}
 		}
-		if why, refused := c.refuse(d); refused {
-			v.Refused = append(v.Refused, Refusal{Decision: *d, Why: why})
+		if refusal, refused := c.refuse(d); refused {
+			v.Refused = append(v.Refused, refusal)
 			continue
 		}
 		c.count(d, 1)
@@ -88,19 +94,23 @@ type check struct {
 	owners     map[string]string // bundle -> destination, of what was let through
 
 	modular bool
-	figures []broker      // by index; see figure
+	unloads bool          // some decision has no destination
 	sizes   *sizes        // see size
 	places  *places       // see place
 	births  []int64       // by index; see isNew
 	shares  *shares.Count // see sharing
 	oldest  int64
 
-	brokerSizes []float64 // by index, beside the largest; see coolDown
+	load           *loadmodel.Model          // see model
+	shed, received map[int]loadmodel.Traffic // by broker, in this cycle
+	medianLoad     float64                   // see coolDown
+	averages       map[Figure]float64        // see average
 }
 
 func newCheck(snap *balance.Snapshot, policies *policy.View, st State, lim Limits) *check {
 	c := &check{snap: snap, policies: policies, st: st, lim: lim, from: map[string]int{}, to: map[string]int{},
-		toTopics: map[string]int64{}, seen: map[string]bool{}, owners: map[string]string{}}
+		toTopics: map[string]int64{}, seen: map[string]bool{}, owners: map[string]string{},
+		shed: map[int]loadmodel.Traffic{}, received: map[int]loadmodel.Traffic{}, averages: map[Figure]float64{}}
 	c.modular = isModular(snap)
 	c.frozen, c.stopped = c.freeze()
 	return c
@@ -110,7 +120,7 @@ func newCheck(snap *balance.Snapshot, policies *policy.View, st State, lim Limit
 func (c *check) count(d *plan.Decision, sign int) {
 	c.total += sign
 	c.topics += int64(sign) * c.topicsOf(d)
-	c.throughput += float64(sign) * c.loadOf(d).throughput
+	c.throughput += float64(sign) * c.throughputOf(d)
 	c.from[d.Source] += sign
 	c.to[d.Destination] += sign
 	c.toTopics[d.Destination] += int64(sign) * c.topicsOf(d)
@@ -140,19 +150,40 @@ func (c *check) count(d *plan.Decision, sign int) {
 	}
 }
 
-// refuse is why a decision may not run. The order is that of how much is wrong: what is not so at all, what must never
-// be, what is of no use, what has to wait.
-func (c *check) refuse(d *plan.Decision) (plan.Reason, bool) {
+// rules are the checks in order of precedence: what is outdated, forbidden, useless, or has to wait.
+var rules = [...]struct {
+	refuses func(*check, *plan.Decision) (plan.Reason, bool)
+	scope   Scope
+}{
+	{(*check).namespace, ScopeBundle},
+	{(*check).bundle, ScopeCycle},
+	{(*check).brokers, ScopeCycle},
+	{(*check).policy, ScopeBundle},
+	{(*check).futile, ScopeBundle},
+	{(*check).stop, ScopeCycle},
+	{(*check).bundleCooldown, ScopeBundle},
+	{(*check).brokerCooldown, ScopeCycle},
+	{(*check).bundleFlapping, ScopeBundle},
+	{(*check).brokerFlapping, ScopeCycle},
+	{(*check).newcomer, ScopeCycle},
+	{(*check).drainShare, ScopeCycle},
+	{(*check).slowDestination, ScopeCycle},
+	{(*check).hotterDestination, ScopeCycle},
+	{(*check).gain, ScopeBundle},
+	{(*check).budget, ScopeCycle},
+}
+
+// refuse returns the first objection to a decision.
+func (c *check) refuse(d *plan.Decision) (Refusal, bool) {
 	if !none(c.frozen) {
-		return c.frozen, true
+		return Refusal{Decision: *d, Why: c.frozen}, true
 	}
-	for _, rule := range [...]func(*plan.Decision) (plan.Reason, bool){c.bundle, c.brokers, c.policy, c.futile, c.stop,
-		c.rest, c.turns, c.newcomer, c.drainShare, c.gain, c.budget} {
-		if why, refused := rule(d); refused {
-			return why, true
+	for _, rule := range rules {
+		if why, refused := rule.refuses(c, d); refused {
+			return Refusal{Decision: *d, Why: why, Scope: rule.scope}, true
 		}
 	}
-	return plan.Reason{}, false
+	return Refusal{}, false
 }
 
 func pass() (plan.Reason, bool) { return plan.Reason{}, false }

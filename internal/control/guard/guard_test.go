@@ -137,7 +137,8 @@ func TestRecordKeepsWhatStillCounts(t *testing.T) {
 	before := State{Moved: map[string]int64{first: now - 100, second: now - 99}, Failed: map[string]int64{third: now - 10}}
 	got := Learn(before, Outcome{Decision: transfer(third, b2), Moved: true, At: now}, limits)
 	want := State{Moved: map[string]int64{second: now - 99, third: now}, Failed: map[string]int64{},
-		Brokers: map[string]int64{b1: now, b2: now}}
+		Failures: map[string]int{},
+		Brokers:  map[string]int64{b1: now, b2: now}}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("state (-want +got):\n%s", diff)
 	}

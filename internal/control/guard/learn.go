@@ -14,26 +14,21 @@ import (
 // fail again.
 const leastRest = 60_000
 
-// maxRecent is how many moves are remembered until load data shows them.
-const maxRecent = 2000
-
 // Learn returns the state after a decision was tried. Entries that no rule asks for any more are dropped. The state
 // that goes in is not changed.
 func Learn(st State, o Outcome, lim Limits) State {
 	d, now := o.Decision, o.At
 	st.Moved, st.Brokers = fresh(st.Moved, now-lim.BundleCoolDown), fresh(st.Brokers, now-lim.BrokerCoolDown)
-	// Twice as long as the longest rest: what fails again right after it counts on.
-	st.Failed = fresh(st.Failed, now-2*max(lim.FailureCoolDown, leastRest))
-	st.Failures = maps.Clone(st.Failures)
-	maps.DeleteFunc(st.Failures, func(bundle string, _ int) bool { _, ok := st.Failed[bundle]; return !ok })
-	if lim.MovesAtOnce > 0 {
+	st.forgetFailures(now, lim)
+	// A bundle that keeps failing has its own cooldown and says nothing new about the cluster.
+	if lim.MovesAtOnce > 0 && (o.Moved || st.Failures[d.Bundle] == 0) {
 		st.Pace = o.pace(st.Pace, lim)
 	}
 	to := cmp.Or(o.Owner, d.Destination)
 	missed := !o.Moved || d.Destination != "" && to != d.Destination
 	if missed {
 		st.Failed[d.Bundle] = now
-		st.Failures = with(st.Failures, d.Bundle, st.Failures[d.Bundle]+1)
+		st.Failures[d.Bundle]++
 	} else {
 		delete(st.Failed, d.Bundle)
 		delete(st.Failures, d.Bundle)
@@ -57,15 +52,20 @@ func Learn(st State, o Outcome, lim Limits) State {
 	if !ForADrain(d) {
 		st.follow(d, to, now, lim)
 	}
-	m := Move{At: now, Source: d.Source, Destination: to}
-	if measured(d.Throughput) && measured(d.MsgRate) {
-		m.Throughput, m.MsgRate = min(d.Throughput, mostLoad), min(d.MsgRate, mostLoad)
-	}
-	if m.Throughput > 0 || m.MsgRate > 0 {
-		st.Recent = append(slices.Clone(st.Recent), m)
-		st.Recent = st.Recent[max(0, len(st.Recent)-maxRecent):]
-	}
 	return st
+}
+
+// forgetFailures copies the failures that still count. A single failure outlasts its cooldown and any backoff. Repeated
+// ones are kept for a day, so that a drain goes on reporting the bundle as stuck.
+func (st *State) forgetFailures(now int64, lim Limits) {
+	failed, failures := map[string]int64{}, map[string]int{}
+	for bundle, at := range st.Failed {
+		age := now - max(at, min(st.Pace.BackOffUntil, at+maxBackOff))
+		if n := st.Failures[bundle]; age < 2*max(lim.FailureCoolDown, leastRest) || n > 1 && age < maxPause {
+			failed[bundle], failures[bundle] = at, n
+		}
+	}
+	st.Failed, st.Failures = failed, failures
 }
 
 // ForADrain says whether a bundle left a broker because that is drained. It need not rest, and that it comes back
@@ -81,8 +81,8 @@ func fresh(m map[string]int64, after int64) map[string]int64 {
 	return out
 }
 
-// Observe returns the state at the beginning of a cycle: who is there since when, which moves the load data shows by
-// now, whether clients are hurt. harm may be nil: then nothing is known of clients.
+// Observe returns the state at the beginning of a cycle: who is there since when, and whether clients are hurt.
+// harm may be nil: then nothing is known of clients.
 func Observe(st State, snap *balance.Snapshot, harm *Harm, lim Limits) State {
 	first := st.Round == 0
 	st.Round = snap.Now
@@ -100,10 +100,6 @@ func Observe(st State, snap *balance.Snapshot, harm *Harm, lim Limits) State {
 	st.Seen = seen
 	st.Back = maps.Clone(st.Back)
 	maps.DeleteFunc(st.Back, func(_ string, at int64) bool { return snap.Now-at >= backFor })
-	st.Recent = slices.DeleteFunc(slices.Clone(st.Recent), func(m Move) bool {
-		return shows(snap, m.Source, m.At) &&
-			shows(snap, m.Destination, m.At)
-	})
 	if p := st.Paused; p != nil && p.Until > 0 && snap.Now >= p.Until {
 		st.Paused = nil
 	}
@@ -112,16 +108,6 @@ func Observe(st State, snap *balance.Snapshot, harm *Harm, lim Limits) State {
 	maps.DeleteFunc(st.Clients, func(id string, _ Clients) bool { return snap.BrokerIndex(id) < 0 })
 	st.forgetTurns(snap.Now, lim)
 	return st
-}
-
-// shows says whether what was heard of a broker shows a move as it is, or never will: its rates are averages over a
-// pass of the brokers' statistics, and what it publishes is from the pass before.
-func shows(snap *balance.Snapshot, id string, at int64) bool {
-	i, pass := snap.BrokerIndex(id), int64(60_000)
-	if snap.Settings != nil && snap.Settings.StatsUpdateFrequencyInSecs > 0 {
-		pass = 1000 * snap.Settings.StatsUpdateFrequencyInSecs
-	}
-	return i < 0 || snap.Brokers[i].LoadHeard >= at+2*pass
 }
 
 // slowed is everything that the guard slows or lets rest now.

@@ -112,19 +112,17 @@ func (c *check) share() (bundles int, topics int64) {
 // clamp makes a number of a report one that can be added up, whatever the report says.
 func clamp(n int64) int64 { return min(max(n, 0), 1<<40) }
 
-// average is a figure of a broker and of all brokers of which it is known. The usage of brokers that moved something
-// counts as it was: moves change who uses how much, not how much all do, and the hottest broker gives most.
+// average returns a figure of one broker, and its mean over the known brokers at the start of the cycle.
 func (c *check) average(i int, by Figure) (load, average float64, ok bool) {
-	load, ok = c.figure(i).value(by)
-	sum, n := 0.0, 0
-	for k := range c.snap.Brokers {
-		f := c.figure(k)
-		if x, known := f.value(by); known || by == Usage && f.told {
-			sum, n = sum+x, n+1
+	m := c.model()
+	if _, cached := c.averages[by]; !cached {
+		sum, n := 0.0, 0.0
+		for k := range c.snap.Brokers {
+			if m.Known(k) {
+				sum, n = sum+c.value(by, k, m.AllTraffic(k)), n+1
+			}
 		}
+		c.averages[by] = sum / max(n, 1)
 	}
-	if n == 0 {
-		return 0, 0, false
-	}
-	return load, sum / float64(n), ok
+	return c.value(by, i, c.carried(i)), c.averages[by], m.Known(i)
 }

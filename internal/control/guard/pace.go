@@ -23,6 +23,7 @@ type Pace struct {
 const (
 	patience     = 3       // strikes from which nothing moves for a while
 	firstBackOff = 60_000  // ms
+	maxBackOff   = 480_000 // ms
 	shown        = 600_000 // ms for which people are told of a slower pace
 )
 
@@ -57,7 +58,7 @@ func (p Pace) Takes(moves int, each int64, lim Limits) (ms int64) {
 }
 
 // bad takes in that something that began at a time did not end well. At a width of 1 there is nothing to halve: after
-// the third time in a row nothing moves for a minute, then for two, and so on up to a day. What had begun before the
+// the third time in a row nothing moves for a minute, then for two, up to eight. What had begun before the
 // last bad end ran beside it: it says nothing new, and is no further step.
 func (p Pace) bad(why string, begun, now int64) Pace {
 	switch {
@@ -67,7 +68,7 @@ func (p Pace) bad(why string, begun, now int64) Pace {
 		return p
 	default:
 		if p.Strikes++; p.Strikes >= patience {
-			p.BackOffUntil = now + longer(firstBackOff, p.Strikes-patience)
+			p.BackOffUntil = now + min(longer(firstBackOff, p.Strikes-patience), maxBackOff)
 		}
 	}
 	p.Width, p.Why, p.At = math.Max(1, p.Width/2), why, now
@@ -76,10 +77,14 @@ func (p Pace) bad(why string, begun, now int64) Pace {
 
 // BacksOff is why nothing moves at a time (Unix ms) after moves that ended badly; the zero Reason if it may.
 func BacksOff(st State, now int64, lim Limits) plan.Reason {
-	if lim.MovesAtOnce <= 0 || now >= st.Pace.BackOffUntil {
+	until := st.Pace.BackOffUntil
+	if st.Pace.At > 0 {
+		until = min(until, st.Pace.At+maxBackOff) // earlier releases stored up to a day
+	}
+	if lim.MovesAtOnce <= 0 || now >= until {
 		return plan.Reason{}
 	}
-	return BackingOff.Because(plan.S("until", moment(st.Pace.BackOffUntil)), plan.S("why", st.Pace.Why))
+	return BackingOff.Because(plan.S("until", moment(until)), plan.S("why", st.Pace.Why))
 }
 
 // EndBackOff ends that, and forgets what led to it.

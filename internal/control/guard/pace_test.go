@@ -10,8 +10,10 @@ import (
 // back-off.
 func TestTheHoldAfterBadEnds(t *testing.T) {
 	lim := Limits{MovesAtOnce: 4}
+	bundle := "t/n/"
 	fails := func(st State, begun, at int64) State {
-		return Learn(st, Outcome{Decision: plan.Decision{Bundle: "t/n/0x0_0x1"}, At: at, Millis: at - begun}, lim)
+		bundle += "0" // a different one each time
+		return Learn(st, Outcome{Decision: plan.Decision{Bundle: bundle}, At: at, Millis: at - begun}, lim)
 	}
 	minutes := func(st State, at int64) int64 { return max(st.Pace.BackOffUntil-at, 0) / 60_000 }
 
@@ -24,7 +26,7 @@ func TestTheHoldAfterBadEnds(t *testing.T) {
 	}
 
 	st, at := State{}, int64(1000)
-	for i, want := range []int64{0, 0, 1, 2, 4, 8} {
+	for i, want := range []int64{0, 0, 1, 2, 4, 8, 8, 8} {
 		st = fails(st, at, at) // refused within the same millisecond
 		if got := minutes(st, at); got != want {
 			t.Errorf("after %d in a row nothing moves for %d minutes, want %d", i+1, got, want)
@@ -53,5 +55,24 @@ func TestTheHoldAfterBadEnds(t *testing.T) {
 	}
 	if free = fails(free, at, at); minutes(free, at) != 1 {
 		t.Errorf("three more back off for %d minutes, want 1", minutes(free, at))
+	}
+}
+
+func TestOneUnmovableBundleDoesNotStopTheCluster(t *testing.T) {
+	lim, st := Limits{MovesAtOnce: 4, FailureCoolDown: 600_000}, State{}
+	at := now
+	for attempt := 1; attempt <= 40; attempt++ {
+		st = Learn(st, Outcome{Decision: transfer(first, b2), At: at}, lim)
+		if why := BacksOff(st, at, lim); !none(why) || st.Failures[first] != attempt {
+			t.Fatalf("attempt %d: %d failures counted, backoff %q", attempt, st.Failures[first], why)
+		}
+		at += int64(attempt) * 60_000
+	}
+}
+
+func TestStoredBackoffIsCapped(t *testing.T) {
+	st, lim := State{Pace: Pace{At: now, BackOffUntil: now + maxPause}}, Limits{MovesAtOnce: 4}
+	if none(BacksOff(st, now+7*60_000, lim)) || !none(BacksOff(st, now+8*60_000, lim)) {
+		t.Error("a stored backoff of a day must end after 8m")
 	}
 }

@@ -45,11 +45,19 @@ func Away(st State, snap *balance.Snapshot) []string {
 // Undrain ends Drain at a time (Unix ms). The broker is no new one when it comes back, and what moved and went to and
 // fro meanwhile is forgotten: its cause was the work, and everything is to be evened out at once.
 func Undrain(st State, broker string, now int64) State {
+	st.dropAbandonedRollout(now)
 	st.Draining = maps.Clone(st.Draining)
 	delete(st.Draining, broker)
 	st.Back = with(st.Back, broker, now)
 	st.Moved, st.Trails, st.Swings, st.Rests = nil, nil, nil, nil
 	return st
+}
+
+// dropAbandonedRollout stops expecting further drains once all maintenance has timed out.
+func (st *State) dropAbandonedRollout(now int64) {
+	if len(fresh(st.Draining, now-plannedWork))+len(fresh(st.Back, now-backFor)) == 0 {
+		st.More = 0
+	}
 }
 
 // planned says whether a broker has come back from planned work lately.

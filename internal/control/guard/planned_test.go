@@ -22,7 +22,7 @@ func TestAway(t *testing.T) {
 	st := Drain(Drain(State{}, "b", minute), "a", 2*minute)
 	one := Undrain(st, "a", 5*minute)
 	none := Undrain(one, "b", 6*minute)
-	first := Undrain(Drain(Follow(State{}, 3), "a", minute), "a", 2*minute)
+	first := Undrain(Follow(Drain(State{}, "a", minute), 2), "a", 2*minute)
 	last := Undrain(Drain(Drain(first, "b", 3*minute), "c", 3*minute), "b", 4*minute)
 	for _, tc := range []struct {
 		what string
@@ -40,6 +40,10 @@ func TestAway(t *testing.T) {
 		{"the next one is drained", Drain(first, "b", 3*minute), at(3*minute, "a", "b", "c"), []string{"b is drained"}},
 		{"the last one is back", Undrain(last, "c", 5*minute), at(5*minute, "a", "b", "c"), nil},
 		{"those that follow never did", first, at(20*minute, "a", "b", "c"), nil},
+		{"a plain drain long after an abandoned rollout", Undrain(Drain(first, "b", 90*minute), "b", 91*minute),
+			at(91*minute, "a", "b", "c"), nil},
+		{"a rollout abandoned during a drain", Undrain(Drain(first, "b", 3*minute), "b", 91*minute),
+			at(91*minute, "a", "b", "c"), nil},
 		{"a drain was forgotten", st, at(61*minute+30_000, "a", "b", "c"), []string{"a is drained"}},
 	} {
 		if got := Away(tc.st, tc.snap); !slices.Equal(got, tc.want) {

@@ -7,7 +7,6 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
-	"github.com/ballast-lb/ballast/internal/model/room"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -23,13 +22,8 @@ var (
 	Drained = plan.Code{ID: "GUARD_DRAINING", Template: "{broker} is being drained, it receives nothing"}
 )
 
-// What rests, or has no budget left.
+// Exhausted budgets.
 var (
-	CoolDown    = plan.Code{ID: "GUARD_COOL_DOWN", Template: "the bundle moved {age} ms ago, it rests for {limit} ms"}
-	BrokerRests = plan.Code{ID: "GUARD_BROKER_COOL_DOWN",
-		Template: "{broker} gave or took a bundle {age} ms ago, it rests for {limit} ms"}
-	FailedRecently = plan.Code{ID: "GUARD_FAILED_RECENTLY",
-		Template: "a move of the bundle failed {age} ms ago, it rests for {limit} ms"}
 	CycleBudget  = plan.Code{ID: "GUARD_CYCLE_BUDGET", Template: "{limit} bundles per cycle are used up"}
 	SourceBudget = plan.Code{ID: "GUARD_SOURCE_BUDGET",
 		Template: "{limit} bundles per cycle from {source} are used up"}
@@ -41,11 +35,8 @@ var (
 		Template: "{throughput} bytes/s and the {used} of this cycle so far are above the {limit} of a cycle"}
 )
 
-// bundle: the bundle is one that may move, and it is where the plan thinks it is.
-func (c *check) bundle(d *plan.Decision) (plan.Reason, bool) {
-	if c.seen[d.Bundle] {
-		return Twice.Because(), true
-	}
+// namespace blocks bundles of system, broker-bound and excluded namespaces.
+func (c *check) namespace(d *plan.Decision) (plan.Reason, bool) {
 	var excluded []string
 	if c.snap.Settings != nil && !Ordered(*d) && d.Action != plan.Split {
 		excluded = c.snap.Settings.LoadBalancerSheddingExcludedNamespaces
@@ -55,8 +46,13 @@ func (c *check) bundle(d *plan.Decision) (plan.Reason, bool) {
 	if Ordered(*d) {
 		why = c.snap.Bound(d.Bundle)
 	}
-	if !why.IsZero() {
-		return why, true
+	return why, !why.IsZero()
+}
+
+// bundle requires the bundle to be where the plan expects it.
+func (c *check) bundle(d *plan.Decision) (plan.Reason, bool) {
+	if c.seen[d.Bundle] {
+		return Twice.Because(), true
 	}
 	i := c.snap.BundleIndex(d.Bundle)
 	if i < 0 {
@@ -130,108 +126,8 @@ func (c *check) nonPersistent(d *plan.Decision) bool {
 	return i >= 0 && c.snap.Bundles[i].NonPersistent
 }
 
-// failedRests (ms) is how long a bundle rests after a move of it failed, or ended at another broker than it should;
-// twice as long after each further failure.
-const failedRests = 10_000
-
-// rest: what has just moved, or has just failed to, is left alone for a while, and so are the brokers of a move.
-func (c *check) rest(d *plan.Decision) (plan.Reason, bool) {
-	if why, _ := c.bundleRests(d); !none(why) {
-		return why, true
-	}
-	if Ordered(*d) {
-		return pass()
-	}
-	for _, id := range [...]string{d.Source, d.Destination} {
-		if at, ok := c.st.Brokers[id]; ok && c.snap.Now-at < c.lim.BrokerCoolDown {
-			return BrokerRests.Because(plan.S("broker", id), plan.N("age", c.snap.Now-at),
-				plan.N("limit", c.lim.BrokerCoolDown)), true
-		}
-	}
-	return pass()
-}
-
-// bundleRests is why a bundle rests, and until when (Unix ms).
-func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
-	limit := min(c.lim.FailureCoolDown, longer(failedRests, c.st.Failures[d.Bundle]-1))
-	if at, ok := c.st.Failed[d.Bundle]; ok && c.snap.Now-at < limit {
-		return FailedRecently.Because(plan.N("age", c.snap.Now-at), plan.N("limit", limit)), at + limit
-	}
-	if at, ok := c.st.Moved[d.Bundle]; ok && c.snap.Now-at < c.lim.BundleCoolDown && !Ordered(*d) && !c.undone(d) {
-		limit := c.coolDown(d.Source)
-		if age := c.snap.Now - at; age < limit {
-			return CoolDown.Because(plan.N("age", age), plan.N("limit", limit)), at + limit
-		}
-	}
-	return plan.Reason{}, 0
-}
-
-const (
-	// patient is by how much more than most others a broker may carry for its size, a fraction, for its bundles to rest
-	// in full. With twice as much they rest half as long: who burns cannot wait for what came a moment ago.
-	patient = 0.15
-	// settles (ms) is how long a bundle rests at least: until then its broker has not told what it costs there.
-	settles = 120_000
-)
-
-// coolDown is how long a moved bundle rests at a broker.
-func (c *check) coolDown(broker string) int64 {
-	i := c.snap.BrokerIndex(broker)
-	if i < 0 || !c.figure(i).hasTraffic {
-		return c.lim.BundleCoolDown
-	}
-	if c.brokerSizes == nil {
-		c.brokerSizes = room.Of(c.snap).Size
-	}
-	var traffic, cpu []float64
-	for k, size := range c.brokerSizes {
-		if f := c.figure(k); f.hasTraffic {
-			traffic, cpu = append(traffic, f.throughput/size), append(cpu, f.cpu)
-		}
-	}
-	f := c.figure(i)
-	above := f.throughput/c.brokerSizes[i]/max(most(traffic), 1) - 1
-	if usual := most(cpu); f.hasUsage && f.cpu >= usual+hotter {
-		above = max(above, f.cpu/max(usual, hotter)-1)
-	}
-	rest := float64(c.lim.BundleCoolDown) * min(1, patient/max(above, patient))
-	return min(max(int64(rest), settles), c.lim.BundleCoolDown)
-}
-
-// most is what half of the brokers do not exceed.
-func most(values []float64) float64 {
-	slices.Sort(values)
-	return values[(len(values)-1)/2]
-}
-
-// Resting says of bundles of a snapshot why no strategy may move them for now, whatever the plan, and until when (Unix
-// ms); the zero Reason if one may.
-func Resting(snap *balance.Snapshot, st State, lim Limits) func(*balance.Bundle) (why plan.Reason, until int64) {
-	c := &check{snap: snap, st: st, lim: lim}
-	return func(b *balance.Bundle) (why plan.Reason, until int64) {
-		why, until = c.bundleRests(&plan.Decision{Bundle: b.Name, Source: b.Owner})
-		if lim.watchesTurns() {
-			if turns, end := c.bundleTurns(b.Name); end > until {
-				return turns, end
-			}
-		}
-		return why, until
-	}
-}
-
-// undone says whether somebody else has moved the bundle since the guard let it go where it should be. It need not rest
-// then, but for who does so again: that is a quarrel.
-func (c *check) undone(d *plan.Decision) bool {
-	trail := c.st.Trails[d.Bundle]
-	if len(trail) == 0 || trail[len(trail)-1].To == d.Source {
-		return false
-	}
-	last := trail[len(trail)-1]
-	return !slices.ContainsFunc(trail[:len(trail)-1], func(h Hop) bool { return h.To == last.To })
-}
-
 func (c *check) budget(d *plan.Decision) (plan.Reason, bool) {
-	topics, throughput := c.topicsOf(d), c.loadOf(d).throughput
+	topics, throughput := c.topicsOf(d), c.throughputOf(d)
 	switch {
 	case over(c.total, c.lim.BundlesPerCycle):
 		return CycleBudget.Because(plan.N("limit", c.lim.BundlesPerCycle)), true

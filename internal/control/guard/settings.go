@@ -6,14 +6,14 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/util/schedule"
 )
 
 // FromSettings are the limits that the settings give. planLife is how old a plan may become while it is carried out, 0
 // = any age: what would not be started in it at the pace of ballastMaxTopicsPerSecond is left to a later plan. locate
 // finds a time zone, as time.LoadLocation does; an error names the maintenance window of which it does not.
-func FromSettings(own *settings.Ballast, pulsar *settings.Settings, planLife time.Duration,
+// shedder is the short name of the shedding strategy in use.
+func FromSettings(own *settings.Ballast, pulsar *settings.Settings, shedder string, planLife time.Duration,
 	locate func(string) (*time.Location, error)) (Limits, error) {
 	windows, err := schedule.ParseAll(own.BallastMaintenanceWindows, locate)
 	if err != nil {
@@ -26,7 +26,7 @@ func FromSettings(own *settings.Ballast, pulsar *settings.Settings, planLife tim
 		BundleCoolDown: own.BallastBundleCoolDown.Milliseconds(), BrokerCoolDown: own.BallastBrokerCoolDown.Milliseconds(),
 		FailureCoolDown: own.BallastBundleCoolDown.Milliseconds(),
 		LoadDataTTL:     pulsar.LoadBalancerBrokerLoadDataTTLInSeconds * 1000,
-		SilentFraction:  own.BallastMaxSilentBrokersPercent / 100, GainBy: gainBy(own.BallastGainBy, pulsar),
+		SilentFraction:  own.BallastMaxSilentBrokersPercent / 100, GainBy: gainBy(own.BallastGainBy, shedder),
 		NewBrokerTime: own.BallastNewBrokerTime.Milliseconds(), NewBrokerShare: own.BallastNewBrokerPercent / 100,
 		DrainPoints:       own.BallastDrainPoints / 100,
 		OscillationWindow: own.BallastOscillationWindow.Milliseconds(), OscillationTurns: int(own.BallastOscillationTurns),
@@ -45,17 +45,17 @@ func topicsWithin(perSecond float64, d time.Duration) int64 {
 	return int64(max(1, min(perSecond*d.Seconds(), math.MaxInt32)))
 }
 
-// gainBy is a value of ballastGainBy as a figure. UniformLoadShedder moves for messages or for bytes.
-func gainBy(value string, pulsar *settings.Settings) Figure {
-	switch value {
-	case "off":
+// gainBy resolves ballastGainBy for a shedding strategy, given by its short name.
+func gainBy(value, shedder string) Figure {
+	switch {
+	case value == "off":
 		return NoFigure
-	case "strategy":
-		switch advise.MeasureOf(pulsar.LoadBalancerLoadSheddingStrategy, pulsar) {
-		case advise.MsgRate, advise.Throughput:
-			return Traffic
-		}
-		return Usage
+	case value != "strategy":
+		return Figure(value)
+	case shedder == "Hindsight": // it judges gain itself, with the same model over a longer history
+		return NoFigure
+	case shedder == "UniformLoadShedder":
+		return Traffic
 	}
-	return Figure(value)
+	return Usage
 }

@@ -15,7 +15,6 @@ type State struct {
 
 	Failures map[string]int      `json:"failures,omitempty"` // bundle -> moves that failed in a row
 	Round    int64               `json:"round,omitempty"`    // Unix ms of the look that was last observed
-	Recent   []Move              `json:"recent,omitempty"`   // moves that load data may not show yet, oldest first
 	Seen     map[string]Sighting `json:"seen,omitempty"`     // broker id -> since when it is there
 	Trails   map[string][]Hop    `json:"trails,omitempty"`   // bundle -> where it was, oldest first
 	Swings   map[string][]Swing  `json:"swings,omitempty"`   // broker id -> what rounds brought and took, oldest first
@@ -26,15 +25,6 @@ type State struct {
 	Paused   *Pause              `json:"paused,omitempty"`   // nothing is moved for balance
 	Pace     Pace                `json:"pace"`               // how many moves at once
 	Clients  map[string]Clients  `json:"clients,omitempty"`  // broker id -> what its clients see when nothing moves
-}
-
-// Move is a move that was made.
-type Move struct {
-	At          int64   `json:"at"` // Unix ms
-	Source      string  `json:"source"`
-	Destination string  `json:"destination,omitempty"` // "" = not known
-	Throughput  float64 `json:"throughput,omitempty"`  // bytes/s
-	MsgRate     float64 `json:"msgRate,omitempty"`     // msg/s
 }
 
 // Sighting is when a broker was first seen, and with which start time.
@@ -88,6 +78,7 @@ func Resume(st State) State {
 
 // Drain returns the state in which a broker receives nothing any more, whoever decides it.
 func Drain(st State, broker string, now int64) State {
+	st.dropAbandonedRollout(now)
 	if _, already := st.Draining[broker]; !already {
 		st.More = max(0, st.More-1)
 	}

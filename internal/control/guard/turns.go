@@ -29,13 +29,19 @@ const (
 	minRestShare = 20     // a slowed rest is at least this part of the window
 )
 
-// turns: what is flapping rests longer, at last for the whole window, then for twice as long each time.
-func (c *check) turns(d *plan.Decision) (plan.Reason, bool) {
+// bundleFlapping lengthens the cooldown of a bundle that keeps returning.
+func (c *check) bundleFlapping(d *plan.Decision) (plan.Reason, bool) {
 	if !c.lim.watchesTurns() || Ordered(*d) || d.Action == plan.Split {
 		return pass()
 	}
-	if why, _ := c.bundleTurns(d.Bundle); !none(why) {
-		return why, true
+	why, _ := c.bundleTurns(d.Bundle)
+	return why, !none(why)
+}
+
+// brokerFlapping blocks a broker that keeps alternating between shedding and receiving.
+func (c *check) brokerFlapping(d *plan.Decision) (plan.Reason, bool) {
+	if !c.lim.watchesTurns() || Ordered(*d) || d.Action == plan.Split {
+		return pass()
 	}
 	for _, id := range [...]string{d.Source, d.Destination} {
 		if why := c.brokerTurns(id); !none(why) {

@@ -132,7 +132,8 @@ func (w *world) run(d *datadriven.TestData) (string, error) {
 func (w *world) observe(h *Harm) { w.state = Observe(w.state, w.snap.Index(), h, w.limits()) }
 
 func (w *world) limits() Limits {
-	lim, err := FromSettings(w.own, w.snap.Settings, 2*time.Minute, time.LoadLocation)
+	lim, err := FromSettings(w.own, w.snap.Settings, w.snap.Settings.LoadBalancerLoadSheddingStrategy, 2*time.Minute,
+		time.LoadLocation)
 	if err != nil {
 		panic(err)
 	}
@@ -203,7 +204,7 @@ func (w *world) done(line string) error {
 	}
 	w.state = Learn(w.state, o, w.limits())
 	if i := w.snap.Index().BundleIndex(d.Bundle); o.Moved && i >= 0 {
-		w.snap.Bundles[i].Owner = d.Destination
+		w.snap.Bundles[i].Owner, w.snap.Bundles[i].OwnerSince = d.Destination, w.snap.Now
 	}
 	return nil
 }
@@ -299,6 +300,10 @@ func (w *world) brokerLine(id string, args map[string]string) error {
 			b.Load.MsgRateIn = num(v)
 		case "cores":
 			b.Load.CPU.Limit = 100 * num(v)
+		case "nic": // kbit/s
+			b.Load.BandwidthIn = event.ResourceUsage{Usage: num(args["throughput"]) / 125, Limit: num(v)}
+		case "latency":
+			b.PublishLatency = num(v)
 		case "cpu": // percent of one core
 			b.Load.CPU.Usage = num(v)
 		case "topics":
@@ -332,6 +337,8 @@ func (w *world) bundleLine(name string, args map[string]string) error {
 			b.Owner = long(v)
 		case "to":
 			b.Heading = long(v)
+		case "arrived":
+			b.OwnerSince = w.snap.Now
 		case "state":
 			b.State = event.ServiceUnitState(v)
 		case "throughput":

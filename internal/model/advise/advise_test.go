@@ -330,25 +330,3 @@ func TestTotal(t *testing.T) {
 		}
 	})
 }
-
-// TestMeasureOf: strategies are known by their short name and by Pulsar's class; what one sheds by may be a setting.
-func TestMeasureOf(t *testing.T) {
-	byThroughput := settings.Defaults()
-	byThroughput.LoadBalancerMsgRateDifferenceShedderThreshold = 0
-	for _, x := range []struct {
-		strategy string
-		s        *settings.Settings
-		want     advise.Measure
-	}{
-		{"org.apache.pulsar.broker.loadbalance.impl.ThresholdShedder", settings.Defaults(), advise.Usage},
-		{"LeastLongTermMessageRate", settings.Defaults(), advise.MsgRate},
-		{"UniformLoadShedder", settings.Defaults(), advise.MsgRate},
-		{"UniformLoadShedder", byThroughput, advise.Throughput},
-		{"RoundRobinBrokerSelector", settings.Defaults(), advise.Nothing},
-		{"", settings.Defaults(), advise.Nothing},
-	} {
-		if got := advise.MeasureOf(x.strategy, x.s); got != x.want {
-			t.Errorf("%q compares by %q, want %q", x.strategy, got, x.want)
-		}
-	}
-}

@@ -24,6 +24,7 @@ type account struct {
 	clients  Traffic
 	other    Traffic // system topics, and reported traffic that no bundle accounts for
 	measured Traffic // of all its bundles that have statistics, before any applied move
+	arrived  Traffic // the part of measured that arrived after its report
 	estimate Traffic // of each client bundle without statistics
 
 	known, unknown int  // client bundles with and without statistics
@@ -46,6 +47,9 @@ func Of(snap *balance.Snapshot) *Model {
 		a := &m.accounts[owner]
 		t, ok := measuredTraffic(b)
 		a.measured = a.measured.Plus(t)
+		if b.OwnerSince > snap.Brokers[owner].LoadHeard {
+			a.arrived = a.arrived.Plus(t)
+		}
 		switch {
 		case !event.IsOrdinary(b.Name):
 			a.other, a.unknownSystem = a.other.Plus(t), a.unknownSystem || !ok && event.IsSystem(b.Name)
@@ -71,19 +75,21 @@ func measuredTraffic(b *balance.Bundle) (Traffic, bool) {
 // busiest. A report that predates a move leaves a remainder on the source and an equal surplus on the destination, so
 // only the cluster's net remainder is real.
 func (m *Model) bookRemainders() {
-	var gross, surplus Traffic
+	var gross, reported, measured Traffic
+	remainders := make([]Traffic, len(m.accounts))
 	for i := range m.accounts {
 		if m.Known(i) {
-			gross = gross.Plus(m.latest[i].traffic.Minus(m.accounts[i].measured))
-			surplus = surplus.Plus(m.accounts[i].measured.Minus(m.latest[i].traffic))
+			remainders[i] = m.remainder(i)
+			gross = gross.Plus(remainders[i])
+			reported, measured = reported.Plus(m.latest[i].traffic), measured.Plus(m.accounts[i].measured)
 		}
 	}
-	net := gross.Minus(surplus)
-	for i := range m.accounts {
+	net := reported.Minus(measured)
+	for i, rest := range remainders {
 		a := &m.accounts[i]
-		rest := m.latest[i].traffic.Minus(a.measured)
-		rest = Traffic{rest.BytesIn * ratio(net.BytesIn, gross.BytesIn),
-			rest.BytesOut * ratio(net.BytesOut, gross.BytesOut), rest.Messages * ratio(net.Messages, gross.Messages)}
+		rest.BytesIn *= min(1, ratio(net.BytesIn, gross.BytesIn))
+		rest.BytesOut *= min(1, ratio(net.BytesOut, gross.BytesOut))
+		rest.Messages *= min(1, ratio(net.Messages, gross.Messages))
 		switch {
 		case len(m.snap.Bundles) == 0: // broker totals are all there is
 			a.clients = rest
@@ -93,6 +99,23 @@ func (m *Model) bookRemainders() {
 			a.clients, a.estimate = a.clients.Plus(rest), rest.Times(1/float64(a.unknown))
 		}
 	}
+}
+
+// remainder is what a broker reported beyond the measured bundles that it owned at the time.
+func (m *Model) remainder(broker int) Traffic {
+	a, b := &m.accounts[broker], &m.snap.Brokers[broker]
+	rest := m.latest[broker].traffic.Minus(a.measured.Minus(a.arrived))
+	at := m.snap.LoadIndex(b.ID)
+	if at < 0 || rest.Bytes() < 1 {
+		return rest
+	}
+	for _, top := range m.snap.Load[at].TopBundles {
+		i := m.snap.BundleIndex(top.BundleName)
+		if i >= 0 && m.snap.Bundles[i].Owner != b.ID && m.snap.Bundles[i].OwnerSince > b.LoadHeard {
+			rest = rest.Minus(TrafficOf(&top.Stats))
+		}
+	}
+	return rest
 }
 
 // isSystemTraffic reports whether a remainder belongs to the broker's system topics, which a top-bundles report never
@@ -109,6 +132,11 @@ func (m *Model) isSystemTraffic(broker int, rest Traffic) bool {
 
 // Traffic returns a broker's client traffic. System topics, Ballast's among them, are left out.
 func (m *Model) Traffic(broker int) Traffic { return m.accounts[broker].clients }
+
+// AllTraffic also counts system topics and whatever the broker reports beyond its bundles.
+func (m *Model) AllTraffic(broker int) Traffic {
+	return m.Traffic(broker).Plus(m.accounts[broker].other)
+}
 
 // Bundle returns a bundle's traffic. Without statistics it is an equal part of what its owner reports beyond the
 // measured bundles.
@@ -137,14 +165,12 @@ func (m *Model) Utilization(broker int) float64 { return m.UtilizationWith(broke
 
 // UtilizationWith returns the broker's utilization if it received more traffic.
 func (m *Model) UtilizationWith(broker int, more Traffic) float64 {
-	a := &m.accounts[broker]
-	return m.UtilizationAt(broker, a.clients.Plus(a.other).Plus(more))
+	return m.UtilizationAt(broker, m.AllTraffic(broker).Plus(more))
 }
 
 // Bottleneck returns the resource that determines a broker's utilization.
 func (m *Model) Bottleneck(broker int) event.Resource {
-	a := &m.accounts[broker]
-	x, r := m.peak(broker, m.Fixed[broker], a.clients.Plus(a.other))
+	x, r := m.peak(broker, m.Fixed[broker], m.AllTraffic(broker))
 	if memory, kind := m.memoryOf(broker); memory > x {
 		return kind
 	}

@@ -13,10 +13,12 @@ const (
 	kbitPerByte = 8.0 / 1000
 	maxReplicas = 5 // copies of each inbound byte that a broker writes to bookies
 
-	// Traffic costs at most this much CPU, in percent of a core: a core handles at least 5,000 messages or 5 MB a second.
-	// Usage beyond that comes from the JVM or other processes on the host, and does not move with a bundle.
-	maxCPUPerMessage = 100.0 / 5000
-	maxCPUPerByte    = 100.0 / 5e6
+	// Light traffic costs at most this much CPU: a core handles at least 5,000 messages or 5 MB a second. Usage beyond
+	// that comes from the JVM or other processes on the host, and does not move with a bundle. The limit fades once
+	// traffic can fill a core, where underestimating its cost would be unsafe.
+	oneCore          = 100.0
+	maxCPUPerMessage = oneCore / 5000
+	maxCPUPerByte    = oneCore / 5e6
 
 	// minPrice, a fraction of the highest price, keeps traffic comparable when brokers report no usage yet.
 	minPrice = 0.001
@@ -28,6 +30,7 @@ const (
 // sample is one broker's usage and the traffic that caused it.
 type sample struct {
 	ok           bool
+	unitless     bool   // the broker reports only an overall utilization, which stands in for CPU
 	usage, limit Vector // a limit of 0 is unknown
 	measured     [Resources]bool
 	traffic      Traffic
@@ -50,7 +53,8 @@ func samplesOf(snap *balance.Snapshot) []sample {
 			}
 		}
 		if s.limit == (Vector{}) && b.Load != nil && valid(b.Load.WeightedMaxEMA) {
-			s.usage[CPU], s.limit[CPU], s.measured[CPU] = 100*b.Load.WeightedMaxEMA, 100, true // all that it reports
+			s.usage[CPU], s.limit[CPU], s.measured[CPU] = 100*b.Load.WeightedMaxEMA, 100, true
+			s.unitless = true
 		}
 	}
 	return samples
@@ -133,8 +137,12 @@ func fitPrices(samples []sample, h *load.History) prices {
 		p.cpuPerByte, p.cpuPerMessage = minPrice*maxCPUPerByte, minPrice*maxCPUPerMessage
 		return p
 	}
-	highest := (maxCPUPerByte*mean.Bytes() + maxCPUPerMessage*mean.Messages) / p.Cost(mean)[CPU]
-	price := clamp(median(cpu, 0), minPrice*highest, highest)
+	plausible := maxCPUPerByte*mean.Bytes() + maxCPUPerMessage*mean.Messages
+	highest := plausible * max(1, plausible*plausible/(oneCore*oneCore)) / p.Cost(mean)[CPU]
+	if slices.ContainsFunc(samples, func(s sample) bool { return s.unitless }) {
+		highest = math.Inf(1)
+	}
+	price := clamp(median(cpu, 0), minPrice*plausible, highest)
 	p.cpuPerByte, p.cpuPerMessage = p.cpuPerByte*price, p.cpuPerMessage*price
 	p.cpuExplained = len(cpu) >= 2 && price < highest
 	return p

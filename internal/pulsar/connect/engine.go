@@ -78,14 +78,6 @@ func (c *Cluster) moverOptions(on cluster.Cluster, views source.View) mover.Opti
 
 // guardLimits are the guard's limits as the settings give them. An error names the window whose time zone is not known.
 func guardLimits(l *settings.Layered) (guard.Limits, error) {
-	limits, err := guard.FromSettings(l.Ballast, l.Settings, planLife, time.LoadLocation)
-	if err != nil || l.Ballast.BallastGainBy != "strategy" {
-		return limits, err
-	}
-	// Hindsight compares brokers by the traffic of their bundles. What a host uses besides is no bundle's: on a busy one
-	// no move would gain.
-	if _, choice, err := strategies.New(l); err == nil && choice.Shedder == hindsight.Name {
-		limits.GainBy = guard.Traffic
-	}
-	return limits, nil
+	_, choice, _ := strategies.New(l) // an invalid strategy is reported when the engine is built
+	return guard.FromSettings(l.Ballast, l.Settings, choice.Shedder, planLife, time.LoadLocation)
 }

@@ -35,7 +35,7 @@ func TestGuardLimits(t *testing.T) {
 	}
 	want := guard.Limits{TopicsPerSecond: 500, TopicsPerCycle: 60_000, BundleCoolDown: 10 * minute,
 		FailureCoolDown: 10 * minute,
-		LoadDataTTL:     30 * minute, SilentFraction: 0.25, GainBy: guard.Traffic, NewBrokerTime: 10 * minute,
+		LoadDataTTL:     30 * minute, SilentFraction: 0.25, GainBy: guard.NoFigure, NewBrokerTime: 10 * minute,
 		NewBrokerShare: 0.1, DrainPoints: 0.05,
 		OscillationWindow: 60 * minute, OscillationTurns: 4, MovesAtOnce: 4, SlowMove: 20_000, MaxLatency: 500,
 		MaxReconnects: 50}

@@ -1,0 +1,111 @@
+package guard
+
+import (
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+)
+
+// Cooldowns.
+var (
+	CoolDown    = plan.Code{ID: "GUARD_COOL_DOWN", Template: "the bundle moved {age} ms ago, it rests for {limit} ms"}
+	BrokerRests = plan.Code{ID: "GUARD_BROKER_COOL_DOWN",
+		Template: "{broker} gave or took a bundle {age} ms ago, it rests for {limit} ms"}
+	FailedRecently = plan.Code{ID: "GUARD_FAILED_RECENTLY",
+		Template: "a move of the bundle failed {age} ms ago, it rests for {limit} ms"}
+)
+
+// failedRests (ms) is how long a bundle rests after a move of it failed, or ended at another broker than it should;
+// twice as long after each further failure.
+const failedRests = 10_000
+
+// bundleCooldown blocks a bundle that has just moved or failed to.
+func (c *check) bundleCooldown(d *plan.Decision) (plan.Reason, bool) {
+	why, _ := c.bundleRests(d)
+	return why, !none(why)
+}
+
+// brokerCooldown blocks the brokers of a recent move.
+func (c *check) brokerCooldown(d *plan.Decision) (plan.Reason, bool) {
+	if Ordered(*d) {
+		return pass()
+	}
+	for _, id := range [...]string{d.Source, d.Destination} {
+		if at, ok := c.st.Brokers[id]; ok && c.snap.Now-at < c.lim.BrokerCoolDown {
+			return BrokerRests.Because(plan.S("broker", id), plan.N("age", c.snap.Now-at),
+				plan.N("limit", c.lim.BrokerCoolDown)), true
+		}
+	}
+	return pass()
+}
+
+// bundleRests is why a bundle rests, and until when (Unix ms).
+func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
+	limit := min(c.lim.FailureCoolDown, longer(failedRests, c.st.Failures[d.Bundle]-1))
+	if at, ok := c.st.Failed[d.Bundle]; ok && c.snap.Now-at < limit {
+		return FailedRecently.Because(plan.N("age", c.snap.Now-at), plan.N("limit", limit)), at + limit
+	}
+	if at, ok := c.st.Moved[d.Bundle]; ok && c.snap.Now-at < c.lim.BundleCoolDown && !Ordered(*d) && !c.undone(d) {
+		limit := c.coolDown(d.Source)
+		if age := c.snap.Now - at; age < limit {
+			return CoolDown.Because(plan.N("age", age), plan.N("limit", limit)), at + limit
+		}
+	}
+	return plan.Reason{}, 0
+}
+
+const (
+	// patient is by how much more than most others a broker may carry for its size, a fraction, for its bundles to rest
+	// in full. With twice as much they rest half as long: who burns cannot wait for what came a moment ago.
+	patient = 0.15
+	// settles (ms) is how long a bundle rests at least: until then its broker has not told what it costs there.
+	settles = 120_000
+)
+
+// coolDown returns how long a moved bundle must stay on a broker, in ms.
+func (c *check) coolDown(broker string) int64 {
+	i, m := c.snap.BrokerIndex(broker), c.model()
+	if i < 0 || !m.Known(i) {
+		return c.lim.BundleCoolDown
+	}
+	if c.medianLoad == 0 {
+		var loads []float64
+		for k := range c.snap.Brokers {
+			if m.Known(k) {
+				loads = append(loads, m.LoadAt(k, m.AllTraffic(k)))
+			}
+		}
+		slices.Sort(loads)
+		c.medianLoad = max(loads[(len(loads)-1)/2], 1e-12)
+	}
+	above := m.LoadAt(i, c.carried(i))/c.medianLoad - 1
+	rest := float64(c.lim.BundleCoolDown) * min(1, patient/max(above, patient))
+	return min(max(int64(rest), settles), c.lim.BundleCoolDown)
+}
+
+// Resting says of bundles of a snapshot why no strategy may move them for now, whatever the plan, and until when (Unix
+// ms); the zero Reason if one may.
+func Resting(snap *balance.Snapshot, st State, lim Limits) func(*balance.Bundle) (why plan.Reason, until int64) {
+	c := &check{snap: snap, st: st, lim: lim}
+	return func(b *balance.Bundle) (why plan.Reason, until int64) {
+		why, until = c.bundleRests(&plan.Decision{Bundle: b.Name, Source: b.Owner})
+		if lim.watchesTurns() {
+			if turns, end := c.bundleTurns(b.Name); end > until {
+				return turns, end
+			}
+		}
+		return why, until
+	}
+}
+
+// undone says whether somebody else has moved the bundle since the guard let it go where it should be. It need not rest
+// then, but for who does so again: that is a quarrel.
+func (c *check) undone(d *plan.Decision) bool {
+	trail := c.st.Trails[d.Bundle]
+	if len(trail) == 0 || trail[len(trail)-1].To == d.Source {
+		return false
+	}
+	last := trail[len(trail)-1]
+	return !slices.ContainsFunc(trail[:len(trail)-1], func(h Hop) bool { return h.To == last.To })
+}

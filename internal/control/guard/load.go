@@ -1,0 +1,67 @@
+package guard
+
+import (
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+)
+
+// model returns the load model of the snapshot, without this cycle's moves. It is built on first use.
+func (c *check) model() *loadmodel.Model {
+	if c.load == nil {
+		c.load = loadmodel.Of(c.snap)
+	}
+	return c.load
+}
+
+// carried returns a broker's traffic once the moves allowed so far are done.
+func (c *check) carried(broker int) loadmodel.Traffic {
+	return c.model().AllTraffic(broker).Plus(c.received[broker]).Minus(c.shed[broker])
+}
+
+// shift books an allowed move.
+func (c *check) shift(d *plan.Decision) {
+	t, _ := c.trafficOf(d)
+	from, to := c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)
+	c.shed[from], c.received[to] = c.shed[from].Plus(t), c.received[to].Plus(t)
+}
+
+// value is a figure of a broker with the given traffic. Rates are scaled to the capacity of the largest broker.
+func (c *check) value(by Figure, broker int, t loadmodel.Traffic) float64 {
+	switch by {
+	case Throughput, Traffic:
+		return t.Bytes() / c.model().Size(broker)
+	case MsgRate:
+		return t.Messages / c.model().Size(broker)
+	}
+	return c.model().UtilizationAt(broker, t)
+}
+
+// trafficOf returns what moves with a bundle: its measured traffic, or else what the decision states.
+func (c *check) trafficOf(d *plan.Decision) (t loadmodel.Traffic, known bool) {
+	if i := c.snap.BundleIndex(d.Bundle); i >= 0 && c.snap.Bundles[i].Known {
+		return loadmodel.TrafficOf(&c.snap.Bundles[i].Stats), true
+	}
+	if !measured(d.Throughput) || !measured(d.MsgRate) {
+		return t, false
+	}
+	half := min(d.Throughput, mostLoad) / 2
+	return loadmodel.Traffic{BytesIn: half, BytesOut: half, Messages: min(d.MsgRate, mostLoad)}, half > 0 || d.MsgRate > 0
+}
+
+// throughputOf returns the bytes/s that a move uses of the budget: the higher of measured and stated.
+func (c *check) throughputOf(d *plan.Decision) float64 {
+	t, _ := c.trafficOf(d)
+	if measured(d.Throughput) {
+		return max(t.Bytes(), min(d.Throughput, mostLoad))
+	}
+	return t.Bytes()
+}
+
+// topicsOf returns how many topics move with a bundle.
+func (c *check) topicsOf(d *plan.Decision) int64 {
+	n := d.Topics
+	if i := c.snap.BundleIndex(d.Bundle); n <= 0 && i >= 0 {
+		n = c.snap.Bundles[i].Stats.Topics
+	}
+	return clamp(n)
+}
