@@ -18,7 +18,6 @@ func checkBallast(b *Ballast) []Problem {
 	c.authentication()
 	c.running()
 	c.reporting()
-	c.channel()
 	c.load()
 	return c.problems
 }
@@ -101,11 +100,14 @@ func hostsOf(text string) (hosts []string) {
 }
 
 func withoutUser(text string) string {
-	scheme, rest, _ := strings.Cut(text, "://")
-	if i := strings.LastIndexByte(rest, '@'); i >= 0 {
-		return scheme + "://" + masked + rest[i:]
+	i := strings.LastIndexByte(text, '@')
+	if i < 0 {
+		return text
 	}
-	return text
+	if scheme, _, ok := strings.Cut(text[:i], "://"); ok {
+		return scheme + "://" + masked + text[i:]
+	}
+	return masked + text[i:]
 }
 
 func (c *ballastChecker) authentication() {
@@ -117,10 +119,10 @@ func (c *ballastChecker) authentication() {
 		"authParams is set without authPlugin: name the plug-in too")
 	c.report((c.TLSCertFile == "") != (c.TLSKeyFile == ""), Error, "CERTIFICATE_WITHOUT_KEY",
 		[]string{"tlsCertFile", "tlsKeyFile"},
-		"tlsCertFile=%q and tlsKeyFile=%q: set both or neither", c.TLSCertFile, c.TLSKeyFile)
+		"tlsCertFile=%q and tlsKeyFile=%q: set both or neither", c.TLSCertFile, byName["tlsKeyFile"].shown(c.TLSKeyFile))
 	c.report((c.IssuerEndpoint == "") != (c.KeyFile == ""), Error, "OAUTH_INCOMPLETE",
 		[]string{"issuerEndpoint", "keyFile"},
-		"issuerEndpoint=%q and keyFile=%q: OAuth 2.0 needs both", c.IssuerEndpoint, c.KeyFile)
+		"issuerEndpoint=%q and keyFile=%q: OAuth 2.0 needs both", c.IssuerEndpoint, byName["keyFile"].shown(c.KeyFile))
 	secure := strings.HasPrefix(c.ServiceURL, "pulsar+ssl:") || strings.HasPrefix(c.WebServiceURL, "https:")
 	c.report(!secure && (c.TLSTrustCertsFilePath != "" || c.TLSEnableHostnameVerification), Warning, "TLS_UNUSED",
 		[]string{"serviceUrl", "webServiceUrl", "tlsTrustCertsFilePath", "tlsEnableHostnameVerification"},
@@ -156,9 +158,6 @@ func (c *ballastChecker) reporting() {
 	c.report(c.BallastReportInterval > 0 && c.BallastReportInterval < time.Second, Error, "REPORT_INTERVAL",
 		[]string{"ballastReportInterval"},
 		"ballastReportInterval is %s: it must be 1s or more, or 0s for the cluster's own interval", c.BallastReportInterval)
-}
-
-func (c *ballastChecker) channel() {
 }
 
 func (c *ballastChecker) load() {

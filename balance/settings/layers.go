@@ -51,6 +51,7 @@ type Layer struct {
 	Origin  Origin
 	Scope   Scope
 	Entries []Entry
+	Notes   []Problem // warnings about what the source contains besides Entries
 }
 
 // Value is one setting with its provenance.
@@ -86,6 +87,7 @@ func Resolve(version string, layers ...Layer) (*Layered, error) {
 	slices.SortStableFunc(layers, func(a, b Layer) int { return cmp.Compare(originRank[a.Origin], originRank[b.Origin]) })
 	var faults []error
 	for _, layer := range layers {
+		l.Notes = append(l.Notes, layer.Notes...)
 		seen := map[string]Entry{}
 		for _, e := range layer.Entries {
 			if err := l.apply(layer, e, seen); err != nil {
@@ -137,6 +139,9 @@ func (l *Layered) apply(layer Layer, e Entry, seen map[string]Entry) error {
 func (l *Layered) set(origin Origin, k Key, e Entry) error {
 	f := l.field(k)
 	err := setField(f, k, e.Text)
+	if err == nil && k.Name == "loadBalancerSheddingExcludedNamespaces" {
+		err = checkNamespaces(l.Settings.LoadBalancerSheddingExcludedNamespaces)
+	}
 	if err == nil {
 		return nil
 	}
@@ -155,7 +160,11 @@ func (l *Layered) set(origin Origin, k Key, e Entry) error {
 
 // foreign decides about a key that the layer's scope does not read.
 func (l *Layered) foreign(layer Layer, e Entry) error {
-	if layer.Scope != ScopeAll && !layer.resembles(e.Key) {
+	if instead, ok := deprecated[e.Key]; ok {
+		l.note("KEY_DEPRECATED", e.Key, e.Key+" is deprecated and has no effect: "+instead)
+		return nil
+	}
+	if layer.Scope != ScopeAll && !layer.Resembles(e.Key) {
 		return nil
 	}
 	unknown := &unknownKeyError{Key: e.Key, Nearest: Suggest(e.Key)}
@@ -170,9 +179,8 @@ func (s Scope) reads(k Key) bool {
 	return s != ScopeBroker || !k.own || strings.HasPrefix(k.Name, "ballast")
 }
 
-// resembles says whether a key that is not read looks like a setting, misspelt or too new. A cluster misspells none of
-// its own.
-func (l Layer) resembles(key string) bool {
+// Resembles reports whether an unknown key looks like a setting: misspelled, deprecated or newer than Ballast.
+func (l Layer) Resembles(key string) bool {
 	if _, known := byName[key]; known {
 		return false
 	}
@@ -184,6 +192,9 @@ func (l Layer) resembles(key string) bool {
 	}
 	if l.Origin == OriginCluster {
 		return false
+	}
+	if strings.Contains(low, "ballast") || l.Scope != ScopeBroker && unprefixed(key) != "" {
+		return true
 	}
 	near := func(k Key) bool {
 		return l.Scope.reads(k) && min(len(key), len(k.Name)) > 6 &&
@@ -211,6 +222,10 @@ func (k Key) shown(text string) string {
 		return masked
 	case strings.HasPrefix(text, "data:"):
 		return "data:" + masked
+	case k.own && (strings.HasPrefix(text, "eyJ") || strings.HasPrefix(text, "{")): // a JWT or key in place of its path
+		return masked
+	case k.Name == "serviceUrl" || k.Name == "webServiceUrl":
+		return withoutUser(text)
 	}
 	return text
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -99,6 +100,9 @@ func parseWhole(text string, k Key) (int64, error) {
 }
 
 func parseDouble(text string, k Key) (float64, error) {
+	if n := len(text); n > 1 && strings.ContainsAny(text[n-1:], "dDfF") { // Java accepts a type suffix
+		text = text[:n-1]
+	}
 	decimal := text != "" && strings.Trim(text, "0123456789+-.eE") == "" // neither NaN nor Inf nor hexadecimal
 	x, err := strconv.ParseFloat(text, 64)
 	if !decimal || err != nil {
@@ -135,6 +139,20 @@ func parseList(text string) []string {
 		}
 	}
 	return list
+}
+
+// namespaceName is tenant/namespace or the older tenant/cluster/namespace (Pulsar: NamedEntity).
+var namespaceName = regexp.MustCompile(`^[-=:.\w]+(/[-=:.\w]+){1,2}$`)
+
+// checkNamespaces rejects items that can never match, because an exclusion that fails to match lets bundles move.
+func checkNamespaces(items []string) error {
+	for _, item := range items {
+		if !namespaceName.MatchString(item) {
+			return fmt.Errorf("%q is not a namespace: list tenant/namespace names separated by commas, "+
+				"without quotes, comments or wildcards", item)
+		}
+	}
+	return nil
 }
 
 func parseInt64(text string) (int64, error)     { return strconv.ParseInt(text, 10, 64) }

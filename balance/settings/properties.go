@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"unicode/utf16"
 )
 
 // ParseProperties reads a Java properties file (broker.conf, client.conf): "key=value", "key: value" or "key value",
@@ -11,6 +12,7 @@ import (
 // keep the order of the file, repeated keys included.
 func ParseProperties(name, text string) ([]Entry, error) {
 	var entries []Entry
+	text = strings.TrimPrefix(text, "\ufeff")
 	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n")
 	for i := 0; i < len(lines); i++ {
 		line := strings.TrimLeft(lines[i], " \t\f")
@@ -18,15 +20,15 @@ func ParseProperties(name, text string) ([]Entry, error) {
 		if line == "" || line[0] == '#' || line[0] == '!' {
 			continue
 		}
+		var joined strings.Builder
 		for continued(line) {
-			line = line[:len(line)-1]
-			if i+1 == len(lines) {
-				break
+			joined.WriteString(line[:len(line)-1])
+			if line = ""; i+1 < len(lines) {
+				i++
+				line = strings.TrimLeft(lines[i], " \t\f")
 			}
-			i++
-			line += strings.TrimLeft(lines[i], " \t\f")
 		}
-		key, value := cutProperty(line)
+		key, value := cutProperty(joined.String() + line)
 		key, err := unescape(key)
 		if err != nil {
 			return nil, fmt.Errorf("%s: key: %w", where, err)
@@ -91,8 +93,13 @@ func unescape(text string) (string, error) {
 			if err != nil || len(text) < i+5 {
 				return "", fmt.Errorf(`%q after a backslash: it must be u and four hexadecimal digits`, text[i:min(i+5, len(text))])
 			}
-			b.WriteRune(rune(code))
-			i += 4
+			r := rune(code)
+			if i += 4; utf16.IsSurrogate(r) && strings.HasPrefix(text[i+1:], `\u`) && len(text) >= i+7 {
+				if low, err := strconv.ParseUint(text[i+3:i+7], 16, 16); err == nil {
+					r, i = utf16.DecodeRune(r, rune(low)), i+6
+				}
+			}
+			b.WriteRune(r)
 		default:
 			b.WriteByte(c)
 		}

@@ -46,7 +46,7 @@ func FuzzParseProperties(f *testing.F) {
 		escape := strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`, "\t", `\t`, "\f", `\f`, " ", `\ `, "=", `\=`, ":",
 			`\:`, "#", `\#`, "!", `\!`)
 		for _, e := range entries {
-			again, err := ParseProperties("f", escape.Replace(e.Key)+"="+escape.Replace(e.Text))
+			again, err := ParseProperties("f", "\n"+escape.Replace(e.Key)+"="+escape.Replace(e.Text))
 			if e.Key == "" {
 				continue
 			}

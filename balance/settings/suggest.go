@@ -1,6 +1,9 @@
 package settings
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // Suggest is the known key that was probably meant by an unknown one, "" if none is near: at most a fifth of the
 // letters differ (upper and lower case are one), or at most two. The first of equally near keys in the order of Keys,
@@ -15,7 +18,18 @@ func Suggest(key string) string {
 			}
 		}
 	}
-	return nearest(key, names)
+	return cmp.Or(unprefixed(key), nearest(key, names))
+}
+
+// unprefixed is the key meant by one that lacks its "ballast" prefix, as "mode" or "take-over" do; "" if there is none.
+func unprefixed(key string) string {
+	full := "ballast" + strings.NewReplacer("-", "", "_", "").Replace(key)
+	for _, k := range ballastKeys {
+		if strings.EqualFold(k.Name, full) {
+			return k.Name
+		}
+	}
+	return ""
 }
 
 func nearest(text string, names []string) string {
@@ -24,6 +38,9 @@ func nearest(text string, names []string) string {
 	}
 	best, least := "", max(2, len(text)/5)+1
 	for _, name := range names {
+		if max(len(text)-len(name), len(name)-len(text)) >= least {
+			continue
+		}
 		if d := distance(strings.ToLower(text), strings.ToLower(name)); d < least {
 			best, least = name, d
 		}

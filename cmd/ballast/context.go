@@ -1,43 +1,30 @@
 package main
 
 import (
-	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
+	"log/slog"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
-	"strings"
-
-	"go.yaml.in/yaml/v3"
 
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/internal/util/configfile"
 )
 
-// contexts is the configuration file of pulsarctl: clusters, and how to authenticate at each.
-type contexts struct {
-	Auth     map[string]map[string]string `yaml:"auth-info"`
-	Contexts map[string]struct {
-		URL string `yaml:"admin-service-url"`
-	} `yaml:"contexts"`
-	Current string `yaml:"current-context"`
-}
+var (
+	// authMethods are the settings that each select a way to authenticate.
+	authMethods = []string{"token", "tokenFile", "authPlugin", "issuerEndpoint"}
+	authKeys    = slices.Concat(authMethods, []string{"authParams", "keyFile", "clientId", "audience", "scope"})
+	// connectionKeys are the settings that belong to one cluster.
+	connectionKeys = slices.Concat(connect.Located, authKeys,
+		[]string{"tlsCertFile", "tlsKeyFile", "tlsTrustCertsFilePath", "tlsAllowInsecureConnection"})
+)
 
-// contextKeys are the settings that the fields of pulsarctl's authentication stand for.
-var contextKeys = map[string]string{
-	"token": "token", "tokenFile": "tokenFile", "client-certificate": "tlsCertFile", "client-key": "tlsKeyFile",
-	"tls_trust_certs_file_path": "tlsTrustCertsFilePath", "tls_allow_insecure_connection": "tlsAllowInsecureConnection",
-	"issuer_endpoint": "issuerEndpoint", "client_id": "clientId", "audience": "audience", "scope": "scope",
-	"key_file": "keyFile",
-}
-
-// withContext adds what a context of pulsarctl says: that of --context, or the current one where no address is given.
-// Credentials never go to another address than their own.
+// withContext adds the cluster of --context or, if no address is given, the one that pulsarctl would use.
+// Credentials are never sent to an address other than their own.
 func (a *app) withContext(layers []settings.Layer) ([]settings.Layer, error) {
-	keys := slices.Concat(slices.Collect(maps.Values(contextKeys)), connect.Located, []string{"authPlugin", "authParams"})
 	addressed := false
 	for i, l := range layers {
 		given := connect.Addresses(l)
@@ -47,61 +34,63 @@ func (a *app) withContext(layers []settings.Layer) ([]settings.Layer, error) {
 			addressed = true
 		case l.Origin == settings.OriginFlag:
 			e := given[slices.Sorted(maps.Keys(given))[0]]
-			return nil, fmt.Errorf("--context is %q, and %s is %q: name the cluster once", a.context, e.Where, e.Text)
+			return nil, fmt.Errorf("--context is %q, and %s is %q: name the cluster once", a.context, e.Where,
+				webclient.Plain(e.Text))
 		default:
-			layers[i] = connect.Without(l, keys...) // it is about another cluster
+			layers[i] = connect.Without(l, connectionKeys...) // it describes another cluster
 		}
 	}
 	if addressed {
 		return layers, nil
 	}
-	layer, err := a.contextLayer()
-	if err != nil || len(layer.Entries) == 0 {
-		return layers, err
+	layer, err := a.pulsarctlLayer()
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range layers {
+		for _, e := range l.Entries {
+			if e.Text != "" && slices.Contains(authMethods, e.Key) && !slices.ContainsFunc(layer.Entries,
+				func(own settings.Entry) bool { return own.Key == e.Key }) {
+				layer = connect.Without(layer, authKeys...) // another method was chosen explicitly
+			}
+		}
 	}
 	return append([]settings.Layer{layer}, layers...), nil
 }
 
-func (a *app) contextLayer() (layer settings.Layer, err error) {
-	layer.Origin = settings.OriginFile
+// pulsarctlLayer follows pulsarctl's order: --context, PULSAR_CLIENT_CONF, PULSAR_CLIENT_FROM_ENV, the current context.
+func (a *app) pulsarctlLayer() (layer settings.Layer, err error) {
+	switch file := a.variable("PULSAR_CLIENT_CONF"); {
+	case a.context != "":
+	case file != "":
+		if layer, err = configfile.File(file); err != nil {
+			err = fmt.Errorf("PULSAR_CLIENT_CONF: %w", err)
+		}
+		return layer, err
+	case a.variable("PULSAR_CLIENT_FROM_ENV") == "true":
+		layer.Origin = settings.OriginFile // ranks like a context, below Ballast's own file
+		for _, key := range []string{"webServiceUrl", "brokerServiceUrl", "authPlugin", "authParams",
+			"tlsTrustCertsFilePath", "tlsAllowInsecureConnection"} {
+			if text := a.variable(key); text != "" {
+				layer.Entries = append(layer.Entries, settings.Entry{Key: key, Text: text, Where: "$" + key})
+			}
+		}
+		return layer, nil
+	}
 	paths := filepath.SplitList(a.variable("PULSARCONFIG"))
 	if home := a.variable("HOME"); len(paths) == 0 && home != "" {
 		paths = []string{filepath.Join(home, ".config", "pulsar", "config")}
 	}
-	var names []string
-	for _, path := range paths {
-		text, err := os.ReadFile(path)
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		}
-		if err != nil {
-			return layer, fmt.Errorf("pulsarctl's contexts: %w", err)
-		}
-		var file contexts
-		if err := yaml.Unmarshal(text, &file); err != nil {
-			return layer, fmt.Errorf("pulsarctl's contexts in %s: %w", path, err)
-		}
-		name := cmp.Or(a.context, file.Current)
-		names = slices.AppendSeq(names, maps.Keys(file.Contexts))
-		found, ok := file.Contexts[name]
-		if !ok {
-			continue
-		}
-		add := func(key, text string) {
-			if text != "" && text != "false" {
-				layer.Entries = append(layer.Entries, settings.Entry{Key: key, Text: text, Where: path + ", context " + name})
-			}
-		}
-		add("webServiceUrl", found.URL)
-		for _, field := range slices.Sorted(maps.Keys(contextKeys)) {
-			add(contextKeys[field], file.Auth[name][field])
-		}
-		return layer, nil
+	return configfile.Context(paths, a.context)
+}
+
+// warnAboutSettings logs the settings that are ignored, repeated or deprecated, once per process.
+func (a *app) warnAboutSettings(logger *slog.Logger, given *settings.Layered) {
+	if a.warned {
+		return
 	}
-	if a.context != "" {
-		slices.Sort(names)
-		return layer, fmt.Errorf("--context is %q: pulsarctl's configuration has %s", a.context,
-			cmp.Or(strings.Join(names, ", "), "no context"))
+	a.warned = true
+	for _, note := range given.Notes {
+		logger.Warn(note.Text, "code", note.Code)
 	}
-	return layer, nil
 }

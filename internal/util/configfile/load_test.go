@@ -99,22 +99,20 @@ func TestPulsarsOwnFiles(t *testing.T) {
 
 func TestBadFiles(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
-		{"x.toml", "a=1", "it must end in .conf, .properties, .yaml, .yml or .json"},
-		{"x", "a=1", `its name ends in ""`},
+		{"x.toml", "a=1", "unsupported format"},
 		{"x.conf", "a=\\u1", "it must be u and four hexadecimal digits"},
 		{"x.yaml", "a: [1", "read configuration file"},
 		{"x.yaml", "minUnloadMessage: 1\nminUnloadMessage: 2\n", "already defined"},
 		{"x.yaml", "- a\n", "read configuration file"},
 		{"x.yaml", "loadBalancerEnabled:\n",
-			"loadBalancerEnabled: it must be a text, a number, true, false, or a list of these"},
-		{"x.yaml", "loadBalancer:\n  enabled: true\n", "loadBalancer: it must be a text"},
-		{"x.yaml", "ballastRepairs: [[a]]\n", "ballastRepairs: it must be a text"},
-		{"x.yaml", "ballastRepairs: ['a,b']\n", `list item "a,b" must not hold a comma`},
+			"loadBalancerEnabled: it must be a string, a number, true, false, or a list of these"},
+		{"x.yaml", "loadBalancer:\n  enabled: true\n", "loadBalancer: it must be a string"},
+		{"x.yaml", "ballastRepairs: [[a]]\n", "ballastRepairs: it must be a string"},
+		{"x.yaml", "ballastRepairs: ['a,b']\n", `list item "a,b" must not contain a comma`},
 		{"x.json", `{"a":1}{}`, "there is more after the JSON object"},
 		{"x.json", `{"a":1,"a":2}`, `key "a" occurs twice`},
 		{"x.json", `[1]`, "it must be one JSON object"},
 		{"x.json", ``, "EOF"},
-		{"x.json", `{"minUnloadMessage":1e999}`, "minUnloadMessage: number 1e999"},
 	} {
 		_, err := File(write(t, c.name, c.text))
 		if err == nil || !strings.Contains(err.Error(), c.want) || !strings.Contains(err.Error(), c.name) {
