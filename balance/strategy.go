@@ -18,7 +18,7 @@ type State any
 
 // ForeignState: a load manager was given the state of another one, of which it can use nothing.
 var ForeignState = plan.Code{ID: "STATE_OF_ANOTHER_MANAGER",
-	Template: "the state is a {type}, not a {wanted}: this cycle begins with a new one"}
+	Template: "the saved state is a {type}, not a {wanted}: starting with an empty state"}
 
 // CheckState tells the trace if the state is not a T, so that a manager begins with a new one; nil is none yet.
 func CheckState[T any](state State, trace *plan.Trace) {

@@ -40,15 +40,15 @@ const (
 // Why a move was made, as far as TransferShedder can tell. Where the plan has the move its own reason is given.
 var (
 	// madeEarlier: the plan has it, but waits.
-	madeEarlier = plan.Code{ID: "MOVE_BEFORE_PLAN", Template: "{why}; the plan waits: {waits}"}
+	madeEarlier = plan.Code{ID: "MOVE_BEFORE_PLAN", Template: "{why}; the plan is deferred: {waits}"}
 	// madeToOther: the plan has the bundle, but with another destination.
 	madeToOther = plan.Code{ID: "MOVE_TO_OTHER_BROKER", Template: "planned to {planned} instead: {why}"}
 	// madeOfOther: the plan unloads the broker, but leaves this bundle out.
 	madeOfOther = plan.Code{ID: "MOVE_OF_OTHER_BUNDLE",
-		Template: "{planned} other bundles are planned from {source}; this one is left out: {why}"}
+		Template: "{planned} other bundles are planned from {source}; this one is skipped: {why}"}
 	// notExplained: the plan does not unload the broker: an admin, a broker that stops, or data that differs.
 	notExplained = plan.Code{ID: "MOVE_NOT_PLANNED",
-		Template: "load {sourceLoad} to {destinationLoad}, average {avg}, std {std}: {why}; the plan: {outcome}"}
+		Template: "load {sourceLoad:%} to {destinationLoad:%}, average {avg:%}, std {std:%}: {why}; the plan: {outcome}"}
 )
 
 // Explained is a move that somebody else made, compared with the plan on the same data.
@@ -162,7 +162,7 @@ func (c *comparison) leftOut(m Move) (Verdict, plan.Reason) {
 
 // passedOver is what the trace says about a bundle, or about the broker that it left.
 func (c *comparison) passedOver(m Move) string {
-	text := "not looked at"
+	text := "not evaluated"
 	for _, e := range c.trace.Entries {
 		switch {
 		case e.Bundle == m.Bundle && e.Broker == m.Source:

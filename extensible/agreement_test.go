@@ -55,28 +55,28 @@ func TestExplain(t *testing.T) {
 		verdict Verdict
 		why     string // part of it
 	}{
-		{"the same move", nil, move("t/a/7", "b1", "b3"), Same, "std 0.322525 > target 0.25: load 0.8 to 0.01"},
+		{"the same move", nil, move("t/a/7", "b1", "b3"), Same, "std 32.25% > target 25%: load 80% to 1%"},
 		{"to another broker", nil, move("t/a/7", "b1", "b2"), OtherDestination, "planned to b3:8080 instead: std"},
 		{"without a destination", nil, move("t/a/7", "b1", ""), OtherDestination, "planned to b3:8080 instead"},
 		{"of another bundle", nil, move("t/a/0", "b1", "b3"), OtherBundle,
-			"3 other bundles are planned from b1:8080; this one is left out: not looked at"},
+			"3 other bundles are planned from b1:8080; this one is skipped: not evaluated"},
 		{"of a bundle too big", nil, move("t/a/4", "b1", "b3"), OtherBundle,
 			"> target 39500000 bytes/s; no swap makes room for it"},
 		{"of a bundle without traffic", []string{"bundle t/a/9 on=b1"}, move("t/a/9", "b1", "b3"), OtherBundle,
 			"not among the top bundles of b1:8080"},
 		{"from another broker", nil, move("t/b/0", "b2", "b3"), NotPlanned,
-			"load 0.4 to 0.01, average 0.403333, std 0.322525: not looked at; the plan: 3 decisions"},
-		{"from a broker that is not known", nil, move("t/b/0", "b9", "b3"), NotPlanned, "load unknown to 0.01"},
+			"load 40% to 1%, average 40.33%, std 32.25%: not evaluated; the plan: 3 decisions"},
+		{"from a broker that is not known", nil, move("t/b/0", "b9", "b3"), NotPlanned, "load unknown to 1%"},
 		{"before the hits are there", []string{"set loadBalancerSheddingConditionHitCountThreshold=3"},
-			move("t/a/7", "b1", "b3"), SameButWaiting, "the plan waits: STD_ABOVE_TARGET: hit 1"},
+			move("t/a/7", "b1", "b3"), SameButWaiting, "the plan is deferred: STD_ABOVE_TARGET: hit 1"},
 		{"during a cool-down", []string{"unloaded b2=1m"}, move("t/a/7", "b1", "b3"), SameButWaiting,
-			"the plan waits: b2:8080 was unloaded 60000 ms"},
+			"the plan is deferred: b2:8080 was unloaded 1m"},
 		{"of a bundle unloaded recently", []string{"unloaded t/a/7=1m"}, move("t/a/7", "b1", "b3"), SameButWaiting,
-			"the plan waits: unloaded 60000 ms ago"},
+			"the plan is deferred: unloaded 1m ago"},
 		{"while all is even", []string{
 			"set loadBalancerBrokerLoadTargetStd=2", "set loadBalancerBrokerOverloadedThresholdPercentage=95",
 			"bundle t/c/0..2 on=b3 throughput=20M",
-		}, move("t/a/7", "b1", "b3"), NotPlanned, "the plan: std 0.163"},
+		}, move("t/a/7", "b1", "b3"), NotPlanned, "the plan: balanced: std 16.3"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := agreementWorld(t)

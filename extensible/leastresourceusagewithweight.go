@@ -15,19 +15,20 @@ type LeastResourceUsageWithWeight struct{ Options Options }
 var (
 	// wellBelow: the broker's load is well below the average.
 	wellBelow = plan.Code{ID: "LOAD_WELL_BELOW_AVERAGE",
-		Template: "load {load} + {threshold} <= average {avg}: drawn among {best} of {candidates} candidates"}
+		Template: "load {load:%} + {threshold:%} <= average {avg:%}: " +
+			"chosen at random among {best} of {candidates} candidates"}
 	// noneWellBelow: no candidate's load is; the draw was among all.
 	noneWellBelow = plan.Code{ID: "FALLBACK_NO_CANDIDATE_BELOW_AVERAGE",
-		Template: "no candidate has load + {threshold} <= average {avg}: drawn among all {candidates}; " +
-			"this one has load {load}"}
+		Template: "no candidate has load + {threshold:%} <= average {avg:%}: chosen at random among all {candidates}; " +
+			"this one has load {load:%}"}
 	// noneKnown: no candidate has load data.
 	noneKnown = plan.Code{ID: "FALLBACK_NO_LOAD_DATA",
-		Template: "no candidate has load data: drawn among all {candidates}"}
+		Template: "no candidate has load data: chosen at random among all {candidates}"}
 	// atMostAverage: no candidate's load is well below; the draw was among those not above the average
 	// (Options.AvoidOverloaded).
 	atMostAverage = plan.Code{ID: "FALLBACK_AT_MOST_AVERAGE",
-		Template: "no candidate has load + {threshold} <= average {avg}: " +
-			"drawn among {best} of {candidates} with at most that; this one has load {load}"}
+		Template: "no candidate has load + {threshold:%} <= average {avg:%}: " +
+			"chosen at random among {best} of {candidates} at or below average; this one has load {load:%}"}
 	// noCandidates: there is no candidate.
 	noCandidates = plan.Code{ID: "NO_CANDIDATES", Template: "there is no candidate"}
 )

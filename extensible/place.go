@@ -22,7 +22,7 @@ var (
 	ownerGone = plan.Code{ID: "NAMESPACE_OF_A_BROKER_GONE",
 		Template: "{namespace} belongs to {broker}, which is not registered"}
 	// noneLeft: no broker may take the bundle.
-	noneLeft = plan.Code{ID: "NO_BROKER_ALLOWED", Template: "none of {brokers} brokers may take it"}
+	noneLeft = plan.Code{ID: "NO_BROKER_ALLOWED", Template: "none of {brokers} brokers is eligible"}
 )
 
 // selection is what the placements on one snapshot share.

@@ -19,7 +19,8 @@ type roundRobin struct {
 }
 
 // turn: it is the broker's turn.
-var turn = plan.Code{ID: "ROUND_ROBIN", Template: "turn {count}: place {place} of {candidates} candidates"}
+var turn = plan.Code{ID: "ROUND_ROBIN", Template: "round robin, turn {count}: " +
+	"position {place} of {candidates} candidates"}
 
 // Place implements balance.Placer.
 func (roundRobinBrokerSelectionStrategy) Place(snap *balance.Snapshot, _ string, candidates []int, state balance.State,

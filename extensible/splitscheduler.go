@@ -12,10 +12,10 @@ import (
 var (
 	// splitsPlanned: bundles are split.
 	splitsPlanned = plan.Code{ID: "SPLITS_PLANNED",
-		Template: "{decisions} of {bundles} bundles are split, {failures} could not be"}
+		Template: "splitting {decisions} of {bundles} bundles; {failures} cannot be split"}
 	// nothingToSplit: no bundle is split.
 	nothingToSplit = plan.Code{ID: "NOTHING_TO_SPLIT",
-		Template: "none of {bundles} bundles of {brokers} brokers is to be split, {failures} could not be"}
+		Template: "no split planned for {bundles} bundles on {brokers} brokers; {failures} cannot be split"}
 )
 
 // Split implements balance.Manager: one round of the split schedulers of all brokers, each over the bundles it reports.

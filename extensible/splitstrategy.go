@@ -55,20 +55,21 @@ var (
 	// splitNotYet: it exceeds a limit, but not for long enough.
 	splitNotYet = plan.Code{ID: "SPLIT_HIT_COUNT",
 		Template: "{condition}: {value} > {limit}, hit {hits}, " +
-			"acts above {needed} (loadBalancerNamespaceBundleSplitConditionHitCountThreshold)"}
+			"needs more than {needed} (loadBalancerNamespaceBundleSplitConditionHitCountThreshold)"}
 	// namespaceFull: bundles of the namespace exceed limits, but it has its limit of bundles.
 	namespaceFull = plan.Code{ID: "SPLIT_NAMESPACE_FULL",
 		Template: "{namespace} has {bundles} bundles with {chosen} splits of this round, " +
-			"the limit is {limit} (loadBalancerNamespaceMaximumBundles): {waiting} of its bundles wait"}
+			"the limit is {limit} (loadBalancerNamespaceMaximumBundles): {waiting} of its bundles are deferred"}
 	// countUnknown: it cannot be told how many bundles the namespace has.
-	countUnknown = plan.Code{ID: "SPLIT_COUNT_UNKNOWN", Template: "how many bundles {namespace} has is not known: {error}"}
+	countUnknown = plan.Code{ID: "SPLIT_COUNT_UNKNOWN", Template: "the bundle count of {namespace} is unknown: {error}"}
 	// splitUnderWay: a split of its parent may still be under way.
 	splitUnderWay = plan.Code{ID: "SPLIT_UNDER_WAY", Template: "{other} is being split"}
 	// noBoundary: the algorithm does not say where to cut.
 	noBoundary = plan.Code{ID: "SPLIT_NO_BOUNDARY", Template: "{algorithm} gives no single boundary: {error}"}
 	// splitsFull: the round has its limit of splits.
 	splitsFull = plan.Code{ID: "SPLIT_CYCLE_FULL",
-		Template: "{limit} splits planned (loadBalancerMaxNumberOfBundlesToSplitPerCycle): {waiting} bundles not looked at"}
+		Template: "{limit} splits planned (loadBalancerMaxNumberOfBundlesToSplitPerCycle): " +
+			"{waiting} bundles not evaluated"}
 )
 
 // splitting is one round of splits of one broker.

@@ -11,23 +11,23 @@ import (
 // Why AvgShedder chose a broker.
 var (
 	// plannedTarget: bundles of these averages went there before (Pulsar 4), or the bundle was shed to it (Pulsar 5).
-	plannedTarget = plan.Code{ID: "PLANNED_TARGET", Template: "{target} is the remembered destination"}
+	plannedTarget = plan.Code{ID: "PLANNED_TARGET", Template: "{target} is the planned destination"}
 	// anyCandidate: no destination is remembered for the bundle.
 	anyCandidate = plan.Code{ID: "RANDOM_CANDIDATE",
-		Template: "no destination is remembered, one of {candidates} candidates at random"}
+		Template: "no destination was planned: chosen at random among {candidates} candidates"}
 	// targetGone: the planned destination may not be chosen any more.
 	targetGone = plan.Code{ID: "PLANNED_TARGET_NOT_A_CANDIDATE",
-		Template: "planned destination {target} is no candidate, one of {candidates} others at random"}
+		Template: "planned destination {target} is not eligible: one of {candidates} others at random"}
 	// onlySource: the planned destination may not be chosen any more, nor any other broker.
 	onlySource = plan.Code{ID: "NO_CANDIDATE_BUT_SOURCE",
-		Template: "planned destination {target} is no candidate and there is none but the source {source}"}
+		Template: "planned destination {target} is not eligible, and the source {source} is the only candidate"}
 	// targetOverloaded: the planned destination became overloaded.
 	targetOverloaded = plan.Code{ID: "PLANNED_TARGET_OVERLOADED",
-		Template: "planned destination {target} has usage {usage} > {threshold}, " +
+		Template: "planned destination {target} has usage {usage:%} > {threshold:%}, " +
 			"one of {candidates} others below it at random"}
 	// onlyTarget: the planned destination became overloaded, and so did all others.
 	onlyTarget = plan.Code{ID: "ONLY_PLANNED_TARGET",
-		Template: "planned destination {target} has usage {usage} > {threshold}, but no other candidate is below it"}
+		Template: "planned destination {target} has usage {usage:%} > {threshold:%}, but no other candidate is below it"}
 	// isSource: the bundle is leaving this broker.
 	isSource = plan.Code{ID: "IS_SOURCE", Template: "the bundle is leaving this broker"}
 )

@@ -61,13 +61,15 @@ var (
 			"minUnloadMessageThroughput {throughputLimit}"}
 	// pairApart: the bundle evens out a pair.
 	pairApart = plan.Code{ID: "PAIR_APART",
-		Template: "scores {high} and {low} of {destination} are {gap} apart often enough; {budget} {unit} may leave"}
+		Template: "the gap {gap} between scores {high} and {low} ({destination}) reached the hit count; " +
+			"shedding up to {budget} {unit}"}
 	// noLoadCarried: the bundle carries nothing, so moving it evens nothing out.
 	noLoadCarried = plan.Code{ID: "NO_LOAD_CARRIED", Template: "bundle carries {value}"}
 	// pairsClose is the outcome when all pairs are close.
 	pairsClose = plan.Code{ID: "PAIRS_CLOSE", Template: "no two paired brokers of {brokers} are {threshold} or more apart"}
 	// pairsWait is the outcome when pairs are apart but none moves anything.
-	pairsWait = plan.Code{ID: "PAIRS_WAIT", Template: "{pairs} pairs are apart, none moves anything yet"}
+	pairsWait = plan.Code{ID: "PAIRS_WAIT", Template: "{pairs} pairs of brokers are imbalanced, " +
+		"but none qualifies for shedding yet"}
 )
 
 // pair is two brokers, indexes into Snapshot.Brokers.

@@ -17,7 +17,7 @@ var (
 		Template: "{topics} topics, {assigned} of them just assigned, > loadBalancerBrokerMaxTopics {limit}"}
 	// moreOfNamespace: other candidates serve fewer bundles of the namespace.
 	moreOfNamespace = plan.Code{ID: "MORE_BUNDLES_OF_NAMESPACE",
-		Template: "{bundles} bundles of {namespace}, the least is {least} (loadBalancerDistributeBundlesEvenlyEnabled)"}
+		Template: "{bundles} bundles of {namespace}, the minimum is {least} (loadBalancerDistributeBundlesEvenlyEnabled)"}
 	// otherLoadManager: the broker runs another load manager.
 	otherLoadManager = plan.Code{ID: "OTHER_LOAD_MANAGER", Template: "load manager {class} is not {wanted}"}
 	// olderVersion: the broker has an older version and preferLaterVersions is set.

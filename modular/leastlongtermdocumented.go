@@ -23,10 +23,10 @@ const smallestRoom = 1e-9
 var (
 	// leastWeightedRate: the broker has the lowest weighted rate.
 	leastWeightedRate = plan.Code{ID: "LEAST_WEIGHTED_RATE",
-		Template: "weighted long-term rate {score} is the least; one of {best} such brokers of {candidates}"}
+		Template: "weighted long-term rate {score} is the lowest; one of {best} such brokers of {candidates}"}
 	// moreWeightedRate: the candidate has a higher weighted rate than the chosen one.
 	moreWeightedRate = plan.Code{ID: "MORE_WEIGHTED_RATE",
-		Template: "weighted long-term rate {score} > {least} (usage {usage})"}
+		Template: "weighted long-term rate {score} > {least} (usage {usage:%})"}
 )
 
 // Place implements balance.Placer.

@@ -18,7 +18,7 @@ type LeastLongTermMessageRate struct{}
 var (
 	// leastRate: the broker has the lowest long-term message rate.
 	leastRate = plan.Code{ID: "LEAST_LONG_TERM_RATE",
-		Template: "long-term rate {score} msg/s is the least; one of {best} such brokers of {candidates}"}
+		Template: "long-term rate {score} msg/s is the lowest; one of {best} such brokers of {candidates}"}
 	// noneBest: no candidate has a score that can be compared, or all are overloaded.
 	noneBest = plan.Code{ID: "ALL_OVERLOADED", Template: "all candidates are overloaded, one of {best} at random"}
 	// moreRate: the candidate has a higher long-term message rate than the chosen one.

@@ -19,12 +19,12 @@ type LeastResourceUsageWithWeight struct{ Options Options }
 var (
 	// wellBelowAverage: the broker's average usage is far enough below that of all.
 	wellBelowAverage = plan.Code{ID: "WELL_BELOW_AVERAGE",
-		Template: "average usage {usage} + {difference} <= {average}; one of {best} such brokers of {candidates}"}
+		Template: "average usage {usage:%} + {difference:%} <= {average:%}; one of {best} such brokers of {candidates}"}
 	// noneBelowAverage: no candidate is far enough below the average, so any is taken.
 	noneBelowAverage = plan.Code{ID: "FALLBACK_NO_CANDIDATE",
-		Template: "fallback: no candidate is {difference} below the average {average}, one of {best} at random"}
+		Template: "fallback: no candidate is {difference:%} below the average {average:%}, one of {best} at random"}
 	// nearAverage: the candidate is not far enough below the average.
-	nearAverage = plan.Code{ID: "NOT_BELOW_AVERAGE", Template: "average usage {usage} + {difference} > {average}"}
+	nearAverage = plan.Code{ID: "NOT_BELOW_AVERAGE", Template: "average usage {usage:%} + {difference:%} > {average:%}"}
 )
 
 // Place implements balance.Placer.

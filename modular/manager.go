@@ -65,12 +65,13 @@ var (
 	// ownNamespace: a heartbeat or SLA namespace belongs to the broker it names.
 	ownNamespace = plan.Code{ID: "OWN_NAMESPACE", Template: "{namespace} belongs to {broker}"}
 	// noneAllowed: policies allow no broker.
-	noneAllowed = plan.Code{ID: "NO_BROKER_ALLOWED", Template: "none of {brokers} brokers may take it"}
+	noneAllowed = plan.Code{ID: "NO_BROKER_ALLOWED", Template: "none of {brokers} brokers is eligible"}
 	// noneChosen: the strategy chose none, or one of which nothing is known.
 	noneChosen = plan.Code{ID: "NO_BROKER_CHOSEN", Template: "no broker chosen among {candidates} candidates"}
 	// secondChoice: the chosen broker is overloaded, so another choice was made.
 	secondChoice = plan.Code{ID: "SECOND_CHOICE",
-		Template: "first choice {broker} has usage {usage} > overload threshold {threshold}, chosen again among {candidates}"}
+		Template: "first choice {broker} has usage {usage:%} > overload threshold {threshold:%}, " +
+			"chosen again among {candidates}"}
 )
 
 // Place implements balance.Manager. It changes the state in place: the bundle counts as pre-allocated on its broker

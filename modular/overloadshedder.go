@@ -12,13 +12,14 @@ type OverloadShedder struct{ Options Options }
 
 var (
 	// belowOverload: the broker is not overloaded.
-	belowOverload = plan.Code{ID: "BELOW_OVERLOAD_THRESHOLD", Template: "usage {usage} < overload threshold {threshold}"}
+	belowOverload = plan.Code{ID: "BELOW_OVERLOAD_THRESHOLD", Template: "usage {usage:%} < overload threshold " +
+		"{threshold:%}"}
 	// overloaded: the broker is at or above the overload threshold.
 	overloaded = plan.Code{ID: "OVERLOADED",
-		Template: "usage {usage} >= overload threshold {threshold}, {needed} bytes/s have to leave"}
+		Template: "usage {usage:%} >= overload threshold {threshold:%}, {needed} bytes/s must be shed"}
 	// noneOverloaded is the outcome when no broker is overloaded.
 	noneOverloaded = plan.Code{ID: "NONE_OVERLOADED",
-		Template: "no broker has a usage of {threshold} or more and bundles that may leave"}
+		Template: "no broker has a usage of {threshold:%} or more and movable bundles"}
 )
 
 // Shed implements balance.Shedder.

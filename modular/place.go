@@ -15,7 +15,7 @@ var noCandidates = plan.Code{ID: "NO_USABLE_CANDIDATE", Template: "none of {cand
 
 // overloadedCandidate: the candidate is above the overload threshold.
 var overloadedCandidate = plan.Code{ID: "CANDIDATE_OVERLOADED",
-	Template: "usage {usage} > overload threshold {threshold}"}
+	Template: "usage {usage:%} > overload threshold {threshold:%}"}
 
 // draw picks one of the best brokers, the first where there is no randomness, -1 from none.
 func draw(best []int, rnd balance.Rand) int {

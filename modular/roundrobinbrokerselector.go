@@ -21,7 +21,8 @@ type roundRobinMemory struct {
 }
 
 // turn: it is the broker's turn.
-var turn = plan.Code{ID: "ROUND_ROBIN", Template: "turn {count}: place {place} of {candidates} candidates"}
+var turn = plan.Code{ID: "ROUND_ROBIN", Template: "round robin, turn {count}: " +
+	"position {place} of {candidates} candidates"}
 
 // Place implements balance.Placer.
 func (r RoundRobinBrokerSelector) Place(snap *balance.Snapshot, _ string, candidates []int, state balance.State,

@@ -13,27 +13,29 @@ import (
 // Why a bundle of a broker that is being shed is left where it is. These are common to the shedders.
 var (
 	// noHistory: the broker lists the bundle, but there are no averages of it.
-	noHistory = plan.Code{ID: "NO_HISTORY", Template: "no averages of the bundle are known"}
+	noHistory = plan.Code{ID: "NO_HISTORY", Template: "the bundle has no load history"}
 	// brokerNamespace: a heartbeat or SLA namespace belongs to its broker.
 	brokerNamespace = plan.Code{ID: "BROKER_NAMESPACE",
 		Template: "{namespace} is a broker's own heartbeat or SLA namespace"}
 	// recentlyUnloaded: the bundle was unloaded within loadBalancerSheddingGracePeriodMinutes.
 	recentlyUnloaded = plan.Code{ID: "RECENTLY_UNLOADED",
-		Template: "unloaded {age} ms ago, within {limit} ms (loadBalancerSheddingGracePeriodMinutes)"}
+		Template: "unloaded {age:ms} ago, within {limit:ms} (loadBalancerSheddingGracePeriodMinutes)"}
 	// enoughSelected: heavier bundles already add up to what has to leave.
-	enoughSelected = plan.Code{ID: "ENOUGH_SELECTED", Template: "{selected} bytes/s are selected, {needed} have to leave"}
+	enoughSelected = plan.Code{ID: "ENOUGH_SELECTED", Template: "{selected} bytes/s are selected, " +
+		"{needed} must be shed"}
 	// overBudget: the bundle carries more than what may still leave.
-	overBudget = plan.Code{ID: "OVER_BUDGET", Template: "bundle carries {value}, only {budget} may still leave"}
+	overBudget = plan.Code{ID: "OVER_BUDGET", Template: "bundle carries {value}, " +
+		"more than the remaining budget {budget}"}
 )
 
 // Why a broker is not shed, common to the shedders.
 var (
 	// noReport: the broker is registered but no load report of it was heard.
-	noReport = plan.Code{ID: "NO_LOAD_REPORT", Template: "no load report of the broker is known"}
+	noReport = plan.Code{ID: "NO_LOAD_REPORT", Template: "the broker has no load report"}
 	// singleBundle: with one bundle or none, moving it would only move the load.
 	singleBundle = plan.Code{ID: "SINGLE_BUNDLE", Template: "broker serves {bundles} bundles, at least 2 are needed"}
 	// nothingEligible: the broker should be shed but none of its bundles may leave.
-	nothingEligible = plan.Code{ID: "NOTHING_ELIGIBLE", Template: "none of the broker's {bundles} bundles may leave"}
+	nothingEligible = plan.Code{ID: "NOTHING_ELIGIBLE", Template: "none of the broker's {bundles} bundles can move"}
 )
 
 // Outcomes common to the shedders.

@@ -17,9 +17,10 @@ var (
 	// tooFewBrokers: there is no other broker to move anything to.
 	tooFewBrokers = plan.Code{ID: "TOO_FEW_BROKERS", Template: "{brokers} registered brokers, at least 2 are needed"}
 	// allDropped: the strategy selected bundles, but none of them can leave.
-	allDropped = plan.Code{ID: "ALL_PROPOSALS_DROPPED", Template: "none of {proposals} selected bundles can leave"}
+	allDropped = plan.Code{ID: "ALL_PROPOSALS_DROPPED", Template: "none of {proposals} selected bundles can move"}
 	// moving: bundles leave.
-	moving = plan.Code{ID: "MOVING", Template: "{bundles} of {proposals} selected bundles leave {brokers} brokers"}
+	moving = plan.Code{ID: "MOVING", Template: "shedding {bundles} of {proposals} selected bundles from {brokers} " +
+		"brokers"}
 )
 
 // Why a bundle that the strategy selected is not unloaded.
@@ -28,15 +29,15 @@ var (
 	namespaceExcluded = plan.Code{ID: "NAMESPACE_EXCLUDED",
 		Template: "{namespace} is in loadBalancerSheddingExcludedNamespaces"}
 	// noOtherBroker: policies allow no other broker.
-	noOtherBroker = plan.Code{ID: "NO_OTHER_BROKER_ALLOWED", Template: "no other broker may take {namespace}"}
+	noOtherBroker = plan.Code{ID: "NO_OTHER_BROKER_ALLOWED", Template: "no other broker is eligible for {namespace}"}
 	// antiAffinityEven: moving the bundle would put two namespaces of a group onto one broker.
 	antiAffinityEven = plan.Code{ID: "ANTI_AFFINITY_EVEN",
 		Template: "all {candidates} candidates have {least} namespaces of the anti-affinity group, this broker {current}"}
 	// backToSource: the only sensible destination is the broker that the bundle is on.
-	backToSource = plan.Code{ID: "FUTILE", Template: "the chosen destination is {broker}, where the bundle is"}
+	backToSource = plan.Code{ID: "FUTILE", Template: "the chosen destination {broker} already owns the bundle"}
 	// noReceiver: every broker that could take the bundle is overloaded (Options.NeedReceiver).
 	noReceiver = plan.Code{ID: "NO_RECEIVER",
-		Template: "all {brokers} brokers that could take the bundle are above the overload threshold {threshold}"}
+		Template: "all {brokers} eligible brokers are above the overload threshold {threshold:%}"}
 )
 
 // Shed implements balance.Manager: one shedding cycle of the leader. Every decision is a transfer to the broker that

@@ -19,7 +19,7 @@ var (
 	splitting = plan.Code{ID: "SPLITTING", Template: "{bundles} of {hot} bundles above a limit are split"}
 	// nothingToSplit: no bundle is hot, or none may be split.
 	nothingToSplit = plan.Code{ID: "NO_SPLITS",
-		Template: "{hot} of {bundles} reported bundles are above a limit, none of them may be split"}
+		Template: "{hot} of {bundles} reported bundles are above a limit, but none can be split"}
 )
 
 // Split implements balance.Manager: one round of splits of the leader. The snapshot must hold all bundles of the

@@ -14,30 +14,33 @@ type ThresholdShedder struct{ Options Options }
 
 var (
 	// withinThreshold: the broker is not far enough above the average.
-	withinThreshold = plan.Code{ID: "WITHIN_THRESHOLD", Template: "average usage {usage} < {average} of all + {threshold}"}
+	withinThreshold = plan.Code{ID: "WITHIN_THRESHOLD", Template: "average usage {usage:%} < cluster average " +
+		"{average:%} + {threshold:%}"}
 	// offloadTooSmall: what would leave is below loadBalancerBundleUnloadMinThroughputThreshold.
 	offloadTooSmall = plan.Code{ID: "OFFLOAD_TOO_SMALL",
-		Template: "only {needed} bytes/s have to leave, less than the minimum {minimum}"}
+		Template: "only {needed} bytes/s would be shed, less than the minimum {minimum}"}
 	// currentlyWithin: the broker's average is above, its usage of now is not (Options.CurrentUsageMustExceed).
 	currentlyWithin = plan.Code{ID: "CURRENTLY_WITHIN_THRESHOLD",
-		Template: "usage of now {usage} < {average} of all now + {threshold}"}
+		Template: "current usage {usage:%} < current cluster average {average:%} + {threshold:%}"}
 	// aboveAverage: the broker is shed because it is above the average.
 	aboveAverage = plan.Code{ID: "ABOVE_AVERAGE",
-		Template: "average usage {usage} >= {average} of all + {threshold}, {needed} bytes/s have to leave"}
+		Template: "average usage {usage:%} >= cluster average {average:%} + {threshold:%}, {needed} bytes/s must be shed"}
 	// fillsLowBroker: the broker is shed because another is far below the average.
 	fillsLowBroker = plan.Code{ID: "FILLS_LOW_BROKER",
-		Template: "most used at {usage} while {low} is below {average} of all - {threshold}, {needed} bytes/s have to leave"}
+		Template: "most loaded at {usage:%} while {low} is below cluster average {average:%} - {threshold:%}, " +
+			"{needed} bytes/s must be shed"}
 	// allWithin is the outcome when no broker is far from the average.
 	allWithin = plan.Code{ID: "ALL_WITHIN_THRESHOLD",
-		Template: "no broker with bundles that may leave is {threshold} above the average {average}"}
+		Template: "no broker with movable bundles is {threshold:%} above the average {average:%}"}
 	// noLoad is the outcome when the average usage is zero.
 	noLoad = plan.Code{ID: "NO_LOAD", Template: "the average usage is 0"}
 	// noneLow is the outcome when lower-boundary shedding looked and no broker is far below the average.
 	noneLow = plan.Code{ID: "NONE_BELOW_LOWER_BOUNDARY",
-		Template: "no broker is {threshold} above or below the average {average}"}
+		Template: "no broker is {threshold:%} above or below the average {average:%}"}
 	// noHighBroker is the outcome when a broker is low but none above it has bundles to give.
 	noHighBroker = plan.Code{ID: "NO_BROKER_TO_SHED",
-		Template: "{low} is below {average} of all - {threshold}, but no other broker has more than one bundle"}
+		Template: "{low} is below cluster average {average:%} - {threshold:%}, " +
+			"but no other broker has more than one bundle"}
 )
 
 // thresholdRun is the numbers of one run.

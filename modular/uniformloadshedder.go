@@ -25,14 +25,14 @@ var (
 		Template: "throughput delta {delta} < minUnloadMessageThroughput {limit}"}
 	// rateUneven: the broker has the most messages, too many more than the one with the least.
 	rateUneven = plan.Code{ID: "RATE_UNEVEN",
-		Template: "{most} msg/s, {percent}% above the least {least} of {low}; up to {budget} msg/s may leave"}
+		Template: "{most} msg/s, {percent}% above the lowest ({least} on {low}); shedding up to {budget} msg/s"}
 	// throughputUneven: the broker has the most throughput, too many times that of the one with the least.
 	throughputUneven = plan.Code{ID: "THROUGHPUT_UNEVEN",
-		Template: "{most} bytes/s, {ratio} times the least {least} of {low}; up to {budget} bytes/s may leave"}
+		Template: "{most} bytes/s, {ratio} times the lowest ({least} on {low}); shedding up to {budget} bytes/s"}
 	// countLimit: maxUnloadBundleNumPerShedding bundles are selected.
 	countLimit = plan.Code{ID: "BUNDLE_COUNT_LIMIT", Template: "maxUnloadBundleNumPerShedding {limit} is reached"}
 	// notMost: the broker does not have the most traffic.
-	notMost = plan.Code{ID: "NOT_THE_MOST_LOADED", Template: "{value} is not the most; {most} has {mostValue}"}
+	notMost = plan.Code{ID: "NOT_THE_MOST_LOADED", Template: "{value} is not the highest; {most} has {mostValue}"}
 	// nothingFits is the outcome when traffic is uneven but no bundle of the broker fits the budget.
 	nothingFits = plan.Code{ID: "NO_BUNDLE_FITS", Template: "no bundle of {broker} fits into {budget}"}
 )

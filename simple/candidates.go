@@ -15,7 +15,7 @@ import (
 var (
 	// moreOfNamespace: other candidates serve fewer bundles of the namespace.
 	moreOfNamespace = plan.Code{ID: "NOT_FEWEST_OF_NAMESPACE",
-		Template: "{bundles} bundles of {namespace}, the least is {least}"}
+		Template: "{bundles} bundles of {namespace}, the minimum is {least}"}
 	// notRegistered: the broker was ranked, but it is not registered any more.
 	notRegistered = plan.Code{ID: "BROKER_NOT_REGISTERED", Template: "{broker} is not registered"}
 )

@@ -8,22 +8,22 @@ import (
 var (
 	// leastLoaded: the broker has the least estimated load.
 	leastLoaded = plan.Code{ID: "LEAST_LOADED",
-		Template: "estimated load {load} % is the least of {candidates} candidates"}
+		Template: "estimated load {load}% is the lowest of {candidates} candidates"}
 	// leastMessages: the broker has the lowest estimated message rate.
 	leastMessages = plan.Code{ID: "LEAST_MESSAGES",
-		Template: "estimated {rate} msg/s is the least of {candidates} candidates"}
+		Template: "estimated {rate} msg/s is the lowest of {candidates} candidates"}
 	// idleBroker: the least loaded broker is above the underload threshold, or there is none, so an idle one is used.
 	idleBroker = plan.Code{ID: "IDLE_BROKER",
-		Template: "no broker with bundles is at or below the underload threshold {threshold} %, the broker is idle"}
+		Template: "no broker with bundles is at or below the underload threshold {threshold}%, the broker is idle"}
 	// allFull: all brokers are full, so one is picked in turn.
 	allFull = plan.Code{ID: "ALL_FULL",
-		Template: "the least loaded broker is estimated at {load} %: picked in turn among {candidates} candidates"}
+		Template: "the least loaded broker is estimated at {load}%: picked by round robin among {candidates} candidates"}
 	// mostRoom: the least loaded broker is overloaded, so the one with the most room left is used.
 	mostRoom = plan.Code{ID: "MOST_ROOM",
-		Template: "the least loaded broker is estimated at {load} % > overload threshold {threshold} %: " +
-			"this one has room for the most bundles, {room}"}
+		Template: "the least loaded broker is estimated at {load}% > overload threshold {threshold}%: " +
+			"this one has headroom for the most bundles, {room}"}
 	// notLeast: the broker is more loaded than the best seen before it.
-	notLeast = plan.Code{ID: "NOT_LEAST", Template: "estimated load {load} %, {rate} msg/s; {best} is better"}
+	notLeast = plan.Code{ID: "NOT_LEAST", Template: "estimated load {load}%, {rate} msg/s; {best} is better"}
 )
 
 // cursorEnd is where the rotation cursor begins again.

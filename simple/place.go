@@ -14,7 +14,7 @@ var (
 	preallocatedGone = plan.Code{ID: "ASSIGNED_TO_GONE",
 		Template: "{broker}, which the bundle was assigned to, is not registered"}
 	// noneAllowed: policies allow no broker.
-	noneAllowed = plan.Code{ID: "NO_BROKER_ALLOWED", Template: "none of {brokers} brokers may take it"}
+	noneAllowed = plan.Code{ID: "NO_BROKER_ALLOWED", Template: "none of {brokers} brokers is eligible"}
 	// notRanked: no candidate has ever reported its load.
 	notRanked = plan.Code{ID: "NOT_RANKED", Template: "none of {candidates} candidates has a load report"}
 )

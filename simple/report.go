@@ -27,14 +27,14 @@ type ReportState struct {
 var (
 	reportForced = plan.Code{ID: "REPORT_FORCED", Template: "asked for"}
 	reportOld    = plan.Code{ID: "REPORT_DUE",
-		Template: "the last report is {age} ms old, more than loadBalancerReportUpdateMaxIntervalMinutes {limit}"}
+		Template: "the last report is {age:ms} old, more than loadBalancerReportUpdateMaxIntervalMinutes {limit}"}
 	bundlesChanged = plan.Code{ID: "BUNDLES_CHANGED", Template: "{bundles} bundles, {last} at the last report"}
 	usageChanged   = plan.Code{ID: "USAGE_CHANGED",
 		Template: "usage changed by {change} points > loadBalancerReportUpdateThresholdPercentage {limit}"}
 	reportTooYoung = plan.Code{ID: "REPORT_YOUNG",
-		Template: "the last report is {age} ms old, not more than loadBalancerReportUpdateMinIntervalMillis {limit}"}
+		Template: "the last report is {age:ms} old, not more than loadBalancerReportUpdateMinIntervalMillis {limit}"}
 	usageJustChecked = plan.Code{ID: "USAGE_JUST_CHECKED",
-		Template: "usage was looked at {age} ms ago, not more than loadBalancerHostUsageCheckIntervalMinutes {limit}"}
+		Template: "usage was measured {age:ms} ago, not more than loadBalancerHostUsageCheckIntervalMinutes {limit}"}
 	usageUnchanged = plan.Code{ID: "USAGE_UNCHANGED",
 		Template: "usage changed by {change} points <= loadBalancerReportUpdateThresholdPercentage {limit}"}
 )

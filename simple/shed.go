@@ -17,41 +17,43 @@ var (
 	noReports = plan.Code{ID: "NO_REPORTS", Template: "none of {brokers} brokers has a load report"}
 	// noneOverloaded: no broker is above the overload threshold.
 	noneOverloaded = plan.Code{ID: "FULLEST_NOT_OVERLOADED",
-		Template: "the fullest of {brokers} brokers uses {usage} % <= loadBalancerBrokerOverloadedThresholdPercentage " +
-			"{threshold}"}
+		Template: "the most loaded of {brokers} brokers uses {usage}% <= " +
+			"loadBalancerBrokerOverloadedThresholdPercentage {threshold}"}
 	// nothingToShed: some are, but nothing can leave them.
 	nothingToShed = plan.Code{ID: "NOTHING_TO_SHED",
-		Template: "{overloaded} of {brokers} brokers are above the overload threshold {threshold} %, nothing can leave them"}
+		Template: "{overloaded} of {brokers} brokers are above the overload threshold {threshold}%, " +
+			"but none has a movable bundle"}
 	// shedSome: bundles leave.
-	shedSome = plan.Code{ID: "SHEDDING", Template: "{bundles} bundles leave {overloaded} overloaded of {brokers} brokers"}
+	shedSome = plan.Code{ID: "SHEDDING", Template: "shedding {bundles} bundles; " +
+		"{overloaded} of {brokers} brokers are overloaded"}
 )
 
 // Why a bundle leaves a broker, or does not.
 var (
 	// overloaded: the bundle is the heaviest of an overloaded broker.
 	overloaded = plan.Code{ID: "HEAVIEST_OF_OVERLOADED",
-		Template: "usage {usage} % > loadBalancerBrokerOverloadedThresholdPercentage {threshold}; " +
+		Template: "usage {usage}% > loadBalancerBrokerOverloadedThresholdPercentage {threshold}; " +
 			"heaviest bundle by {resource}; {receiver} is below loadBalancerBrokerComfortLoadLevelPercentage {comfort}"}
 	// notOverloaded: the broker is not.
 	notOverloaded = plan.Code{ID: "NOT_OVERLOADED",
-		Template: "usage {usage} % <= loadBalancerBrokerOverloadedThresholdPercentage {threshold}"}
+		Template: "usage {usage}% <= loadBalancerBrokerOverloadedThresholdPercentage {threshold}"}
 	// noBundles: an overloaded broker reports no bundle.
 	noBundles = plan.Code{ID: "OVERLOADED_WITHOUT_BUNDLES",
-		Template: "usage {usage} % > overload threshold {threshold}, but no bundle is reported"}
+		Template: "usage {usage}% > overload threshold {threshold}, but no bundle is reported"}
 	// soleBundle: an overloaded broker has one bundle, so there is nothing to choose.
 	soleBundle = plan.Code{ID: "OVERLOADED_BY_SOLE_BUNDLE",
-		Template: "{broker} uses {usage} % > overload threshold {threshold} and {bundle} is its only bundle: " +
-			"split it, or give its topics more partitions"}
+		Template: "{broker} uses {usage}% > overload threshold {threshold} and {bundle} is its only bundle: split it, " +
+			"or give its topics more partitions"}
 	// noReceiver: no broker that may take the namespace is below the comfort level.
 	noReceiver = plan.Code{ID: "NONE_BELOW_COMFORT",
-		Template: "none of {candidates} brokers that may take {namespace} is below " +
+		Template: "none of {candidates} brokers eligible for {namespace} is below " +
 			"loadBalancerBrokerComfortLoadLevelPercentage {comfort}"}
 	// notComfortable: a broker that may take it is not below the comfort level.
 	notComfortable = plan.Code{ID: "NOT_BELOW_COMFORT",
-		Template: "usage {usage} % >= loadBalancerBrokerComfortLoadLevelPercentage {comfort}"}
+		Template: "usage {usage}% >= loadBalancerBrokerComfortLoadLevelPercentage {comfort}"}
 	// inGracePeriod: the bundle was shed a short while ago.
 	inGracePeriod = plan.Code{ID: "GRACE_PERIOD",
-		Template: "shed {ago} ms ago, within loadBalancerSheddingGracePeriodMinutes {grace}"}
+		Template: "shed {ago:ms} ago, within loadBalancerSheddingGracePeriodMinutes {grace}"}
 )
 
 // shedding is one cycle.

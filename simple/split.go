@@ -39,7 +39,7 @@ var (
 	splitDryRun = plan.Code{ID: "SPLIT_DRY_RUN", Template: "{key} is false: {bundles} bundles would be split"}
 	// nothingToSplit: no bundle is hot, or none may be split.
 	nothingToSplit = plan.Code{ID: "NO_SPLITS",
-		Template: "{hot} of {bundles} reported bundles are above a limit, none of them may be split"}
+		Template: "{hot} of {bundles} reported bundles are above a limit, but none can be split"}
 )
 
 // splitting is one round.

@@ -11,13 +11,13 @@ import (
 var (
 	// weightedPick: a broker was drawn with its rank as weight.
 	weightedPick = plan.Code{ID: "WEIGHTED_PICK",
-		Template: "drawn with weight {rank} of {total} among {candidates} candidates"}
+		Template: "chosen at random with weight {rank} of {total} among {candidates} candidates"}
 	// uniformPick: the ranks add up to nothing, so all that have rank 0 are alike.
 	uniformPick = plan.Code{ID: "UNIFORM_PICK",
-		Template: "the ranks of {candidates} candidates add up to {total}: drawn among them"}
+		Template: "the ranks of {candidates} candidates add up to {total}: chosen at random"}
 	// pickMissed: the draw fell on no broker, where Pulsar's request fails.
 	pickMissed = plan.Code{ID: "PICK_MISSED",
-		Template: "draw {draw} among {candidates} candidates with ranks that add up to {total} falls on none"}
+		Template: "draw {draw} among {candidates} candidates with ranks that add up to {total} selects none"}
 )
 
 // weighted draws a broker with its rank as weight. Ranks are added up with 32 bits (Options.WideWeights: with 64). If

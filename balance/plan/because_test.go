@@ -17,6 +17,8 @@ func TestBecause(t *testing.T) {
 		{"{a} of {missing}", []Number{N("a", 0.25)}, "0.25 of {missing}"},
 		{"open {a", []Number{N("a", 1)}, "open {a"},
 		{"{{a}}", []Number{N("a", 1)}, "{1}"},
+		{"{a:%} for {b:ms}", []Number{N("a", 0.43), N("b", 600_000)}, "43% for 10m"},
+		{"{a:%} for {b:ms}", []Number{N("a", math.NaN()), N("b", 1e300)}, "NaN for 1e+300 ms"},
 		{"{}", nil, "{}"},
 		{"{a}", []Number{S("a", "{b}"), N("b", 7)}, "{b}"}, // what is filled in is not a template
 		{"{a}", []Number{N("a", math.NaN())}, "NaN"},

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -13,6 +14,8 @@ import (
 
 // Code is a stable reason code with the sentence it stands for. In the sentence {name} is replaced by the number of
 // that name. Codes are declared once, as package variables beside the rule that uses them, and never renamed.
+//
+// {name:%} prints a fraction as a percentage (43%), and {name:ms} prints milliseconds as a duration (10m).
 type Code struct {
 	ID       string // UPPER_SNAKE_CASE, stable
 	Template string // "rate delta {delta} < minUnloadMessage {limit}"
@@ -57,13 +60,14 @@ func (c Code) Because(numbers ...Number) Reason {
 			break
 		}
 		name, next, closed := strings.Cut(after, "}")
+		name, unit, _ := strings.Cut(name, ":")
 		i := slices.IndexFunc(numbers, func(n Number) bool { return n.Name == name })
 		if !closed || i < 0 { // no number of that name: the text stays as it is
 			text.WriteByte('{')
 			rest = after
 			continue
 		}
-		numbers[i].writeTo(&text)
+		numbers[i].writeAs(unit, &text)
 		rest = next
 	}
 	return Reason{Code: c.ID, Text: text.String(), Numbers: numbers}
@@ -82,6 +86,23 @@ func (n Number) String() string {
 	var text strings.Builder
 	n.writeTo(&text)
 	return text.String()
+}
+
+func (n *Number) writeAs(unit string, text *strings.Builder) {
+	ordinary := n.Text == "" && math.Abs(n.Value) < 1e12
+	switch {
+	case unit == "%" && ordinary:
+		percent := Number{Value: math.Round(n.Value*1e4) / 100}
+		percent.writeTo(text)
+		text.WriteByte('%')
+	case unit == "ms" && ordinary:
+		text.WriteString(units.Duration(time.Duration(n.Value) * time.Millisecond))
+	default:
+		n.writeTo(text)
+		if unit == "ms" {
+			text.WriteString(" ms")
+		}
+	}
 }
 
 func (n *Number) writeTo(text *strings.Builder) {

@@ -14,7 +14,7 @@ var (
 			"{namespaces} cannot be served, every lookup of their topics fails; {hint}"}
 	secondaryWaits = plan.Code{ID: "POLICY_SECONDARY_WAITS",
 		Template: "{broker} is secondary in isolation policy {policy}, " +
-			"whose {primaries} primaries are not fewer than min_limit {limit}"}
+			"whose {primaries} available primaries meet min_limit {limit}"}
 	notShared = plan.Code{ID: "POLICY_NOT_SHARED",
 		Template: "{broker} is a primary of an isolation policy and {namespace} has none"}
 	kindNotServed = plan.Code{ID: "TOPIC_KIND_NOT_SERVED", Template: "{broker} does not serve {kind} topics"}
@@ -23,14 +23,14 @@ var (
 	NoOtherBroker = plan.Code{ID: "POLICY_NO_OTHER_BROKER",
 		Template: "no other broker than {broker} may take {namespace}"}
 	DomainHasMore = plan.Code{ID: "ANTI_AFFINITY_DOMAIN",
-		Template: "failure domain {domain} of {broker} has {count} of the group, the least is {least}"}
+		Template: "failure domain {domain} of {broker} has {count} of the anti-affinity group; the minimum is {least}"}
 	BrokerHasMore = plan.Code{ID: "ANTI_AFFINITY_BROKER",
-		Template: "{broker} has {count} of the group, the least is {least}"}
+		Template: "{broker} has {count} of the anti-affinity group; the minimum is {least}"}
 	SystemNamespace = plan.Code{ID: "NAMESPACE_SYSTEM", Template: "{namespace} is the system namespace"}
 	BrokerNamespace = plan.Code{ID: "NAMESPACE_OF_A_BROKER",
 		Template: "{namespace} is the heartbeat or SLA namespace of a broker and belongs to it"}
 	DeletedNamespace = plan.Code{ID: "NAMESPACE_DELETED",
-		Template: "{namespace} was deleted: the bundle has no topics, and the cluster moves it no more"}
+		Template: "{namespace} was deleted: the bundle has no topics, and can no longer be moved"}
 	ExcludedFromMove = plan.Code{ID: "NAMESPACE_EXCLUDED",
 		Template: "{namespace} is in loadBalancerSheddingExcludedNamespaces"}
 )

@@ -99,7 +99,7 @@ func (c *checker) reports() {
 	c.report(float64(least) > float64(most)*60_000, Error, "REPORT_INTERVALS",
 		[]string{"loadBalancerReportUpdateMinIntervalMillis", "loadBalancerReportUpdateMaxIntervalMinutes"},
 		"loadBalancerReportUpdateMinIntervalMillis=%d is longer than loadBalancerReportUpdateMaxIntervalMinutes=%d: "+
-			"reports cannot be both rarer than the one and more frequent than the other",
+			"the minimum must not exceed the maximum",
 		least, most)
 	shed, stats := c.LoadBalancerSheddingIntervalMinutes, c.StatsUpdateFrequencyInSecs
 	c.report(float64(shed)*60 < float64(stats), Warning, "SHEDDING_FASTER_THAN_STATS",
@@ -136,9 +136,9 @@ func (c *checker) weights() {
 
 func (c *checker) misspelt(key, alias string, weight, old float64) {
 	c.report(old != 1.0 && weight != 1.0 && old != weight, Warning, "WEIGHT_TWICE", []string{key, alias},
-		"%s=%v and its misspelt alias %s=%v differ: the first one counts", key, weight, alias, old)
+		"%s=%v and its misspelled alias %s=%v differ: the first one applies", key, weight, alias, old)
 	c.report(old != 1.0 && weight == 1.0, Warning, "MISSPELT_KEY", []string{alias},
-		"%s=%v is the misspelt name of %s and counts while that is 1.0: rename it", alias, old, key)
+		"%s=%v is the misspelled name of %s and applies while that is 1.0: rename it", alias, old, key)
 }
 
 func (c *checker) placement() {
@@ -170,6 +170,6 @@ func (c *checker) splitting() {
 	c.report(c.LoadBalancerNamespaceBundleMaxBandwidthMbytes > math.MaxInt32>>20, Warning, "SPLIT_BANDWIDTH_WRAPS",
 		[]string{"loadBalancerNamespaceBundleMaxBandwidthMbytes"},
 		"loadBalancerNamespaceBundleMaxBandwidthMbytes=%d: "+
-			"Pulsar's Modular and Extensible managers compute it in bytes with 32 bits, which wraps above 2047",
+			"Pulsar's Modular and Extensible managers compute it in bytes as a 32-bit integer, which overflows above 2047",
 		c.LoadBalancerNamespaceBundleMaxBandwidthMbytes)
 }

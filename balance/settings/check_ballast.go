@@ -84,7 +84,8 @@ func (c *ballastChecker) sameAddress() {
 		return err == nil && slices.Contains(web, host)
 	})
 	c.report(same, Error, "SAME_ADDRESS", []string{"serviceUrl", "webServiceUrl"},
-		"serviceUrl is %q, the address of admin REST (webServiceUrl): it must be the brokers' binary port, by default 6650",
+		"serviceUrl is %q, the address of the admin API (webServiceUrl): it must be the brokers' binary port, "+
+			"by default 6650",
 		withoutUser(c.ServiceURL))
 }
 
@@ -116,7 +117,7 @@ func (c *ballastChecker) authentication() {
 	c.report((c.Token != "" || c.TokenFile != "") && c.AuthPlugin != "", Error, "TWO_AUTHENTICATIONS",
 		[]string{"authPlugin", "token", "tokenFile"}, "authPlugin=%s and a token are both set: set one", c.AuthPlugin)
 	c.report(c.AuthParams != "" && c.AuthPlugin == "", Error, "AUTH_PARAMS_ALONE", []string{"authParams", "authPlugin"},
-		"authParams is set without authPlugin: name the plug-in too")
+		"authParams is set without authPlugin: set both")
 	c.report((c.TLSCertFile == "") != (c.TLSKeyFile == ""), Error, "CERTIFICATE_WITHOUT_KEY",
 		[]string{"tlsCertFile", "tlsKeyFile"},
 		"tlsCertFile=%q and tlsKeyFile=%q: set both or neither", c.TLSCertFile, byName["tlsKeyFile"].shown(c.TLSKeyFile))
@@ -126,17 +127,18 @@ func (c *ballastChecker) authentication() {
 	secure := strings.HasPrefix(c.ServiceURL, "pulsar+ssl:") || strings.HasPrefix(c.WebServiceURL, "https:")
 	c.report(!secure && (c.TLSTrustCertsFilePath != "" || c.TLSEnableHostnameVerification), Warning, "TLS_UNUSED",
 		[]string{"serviceUrl", "webServiceUrl", "tlsTrustCertsFilePath", "tlsEnableHostnameVerification"},
-		"TLS is set up, but neither serviceUrl nor webServiceUrl uses it: write pulsar+ssl:// and https://")
+		"TLS is configured, but neither serviceUrl nor webServiceUrl uses it: use pulsar+ssl:// and https://")
 	c.report(c.TLSAllowInsecureConnection && c.TLSEnableHostnameVerification, Error, "TLS_CONTRADICTION",
 		[]string{"tlsAllowInsecureConnection", "tlsEnableHostnameVerification"},
-		"tlsAllowInsecureConnection=true accepts any certificate, so tlsEnableHostnameVerification=true cannot hold: "+
+		"tlsAllowInsecureConnection=true accepts any certificate, so tlsEnableHostnameVerification=true contradicts it: "+
 			"set one to false")
 }
 
 func (c *ballastChecker) running() {
 	c.report(c.BallastTakeOver && c.BallastMode != "govern", Error, "TAKE_OVER_WITHOUT_GOVERN",
 		[]string{"ballastTakeOver", "ballastMode"},
-		"ballastTakeOver=true with ballastMode=%s: only govern acts; set ballastMode=govern or leave ballastTakeOver out",
+		"ballastTakeOver=true with ballastMode=%s: only govern mode can replace built-in shedding; "+
+			"set ballastMode=govern or leave ballastTakeOver out",
 		c.BallastMode)
 	c.report(c.BallastBundleCoolDown < c.BallastCycleInterval, Warning, "COOL_DOWN_BELOW_CYCLE",
 		[]string{"ballastBundleCoolDown", "ballastCycleInterval"},
@@ -145,7 +147,7 @@ func (c *ballastChecker) running() {
 	c.report(c.BallastOscillationWindow > 0 && c.BallastOscillationTurns > 0 &&
 		c.BallastBundleCoolDown >= c.BallastOscillationWindow, Warning, "COOL_DOWN_HIDES_OSCILLATION",
 		[]string{"ballastBundleCoolDown", "ballastOscillationWindow"},
-		"ballastBundleCoolDown=%s is not shorter than ballastOscillationWindow=%s: no bundle can be seen flapping",
+		"ballastBundleCoolDown=%s is not shorter than ballastOscillationWindow=%s: flapping cannot be detected",
 		c.BallastBundleCoolDown, c.BallastOscillationWindow)
 	for _, text := range c.BallastMaintenanceWindows {
 		_, err := schedule.Parse(text, func(string) (*time.Location, error) { return time.UTC, nil })

@@ -65,7 +65,7 @@ func (c *checker) avgPair() {
 	case sheds && !places:
 		c.report(true, Warning, "AVG_SHEDDER_ONLY_SHEDS", keys,
 			"loadBalancerLoadSheddingStrategy=%s with loadBalancerLoadPlacementStrategy=%s: "+
-				"the brokers that AvgShedder plans for its bundles are not kept to; name AvgShedder in both",
+				"placement ignores the destinations that AvgShedder plans; name AvgShedder in both",
 			c.LoadBalancerLoadSheddingStrategy, c.LoadBalancerLoadPlacementStrategy)
 	}
 }
@@ -91,8 +91,8 @@ func (c *checker) extensible() {
 		[]string{"loadBalancerServiceUnitStateTombstoneDelayTimeInSeconds",
 			"loadBalancerInFlightServiceUnitStateWaitingTimeInMillis"},
 		"loadBalancerServiceUnitStateTombstoneDelayTimeInSeconds=%d is shorter than "+
-			"loadBalancerInFlightServiceUnitStateWaitingTimeInMillis=%d: records would be removed while a change is under "+
-			"way; brokers do not start",
+			"loadBalancerInFlightServiceUnitStateWaitingTimeInMillis=%d: "+
+			"records would be removed while a change is in flight; brokers do not start",
 		tombstone, inFlight)
 	ttl, report := c.LoadBalancerBrokerLoadDataTTLInSeconds, c.LoadBalancerReportUpdateMaxIntervalMinutes
 	c.report(float64(ttl) < float64(report)*60, Error, "LOAD_DATA_EXPIRES_BETWEEN_REPORTS",
@@ -124,7 +124,7 @@ func (c *checker) extensible() {
 			"so TransferShedder has nothing to move", c.LoadBalancerMaxNumberOfBundlesInBundleLoadReport)
 	c.report(c.LoadBalancerMaxNumberOfBrokerSheddingPerCycle <= 0, Warning, "NO_PAIRS",
 		[]string{"loadBalancerMaxNumberOfBrokerSheddingPerCycle"},
-		"loadBalancerMaxNumberOfBrokerSheddingPerCycle=%d: TransferShedder looks at no pair of brokers",
+		"loadBalancerMaxNumberOfBrokerSheddingPerCycle=%d: TransferShedder compares no brokers",
 		c.LoadBalancerMaxNumberOfBrokerSheddingPerCycle)
 	c.fallback()
 }
@@ -135,8 +135,9 @@ func (c *checker) fallback() {
 	shedder := short(c.LoadBalancerLoadSheddingStrategy)
 	c.report(slices.Contains(modular, shedder), Warning, "SHEDDER_OF_OTHER_MANAGER",
 		[]string{"loadBalancerLoadSheddingStrategy", "loadManagerClassName"},
-		"loadBalancerLoadSheddingStrategy=%s belongs to the Modular load manager: Extensible brokers silently take "+
-			"TransferShedder instead; set "+
+		"loadBalancerLoadSheddingStrategy=%s belongs to the Modular load manager: "+
+			"Extensible brokers silently use TransferShedder instead; "+
+			"set "+
 			"loadBalancerLoadSheddingStrategy=org.apache.pulsar.broker.loadbalance.extensions.scheduler.TransferShedder",
 		c.LoadBalancerLoadSheddingStrategy)
 }

@@ -120,7 +120,7 @@ func (l *Layered) apply(layer Layer, e Entry, seen map[string]Entry) error {
 		if layer.Scope == ScopeAll {
 			return fmt.Errorf("%s is set twice: %q at %s, then %q", k.Name, k.shown(first.Text), first.Where, k.shown(e.Text))
 		}
-		l.note("SET_TWICE", k.Name, fmt.Sprintf("%s is set twice, the last one counts: %q at %s, then %q at %s",
+		l.note("SET_TWICE", k.Name, fmt.Sprintf("%s is set twice and the last value applies: %q at %s, then %q at %s",
 			k.Name, k.shown(first.Text), first.Where, k.shown(e.Text), e.Where))
 	}
 	seen[k.Name] = e
@@ -128,7 +128,7 @@ func (l *Layered) apply(layer Layer, e Entry, seen map[string]Entry) error {
 		return err
 	}
 	if k.Since != "" && l.Version != "" && major(l.Version) < major(k.Since) {
-		l.note("KEY_TOO_NEW", k.Name, fmt.Sprintf("%s has no effect in Pulsar %s: brokers know it since %s", k.Name,
+		l.note("KEY_TOO_NEW", k.Name, fmt.Sprintf("%s has no effect in Pulsar %s: it was added in %s", k.Name,
 			l.Version, k.Since))
 	}
 	l.from[k.Name], l.origin[k.Name], l.scope[k.Name] = e, layer.Origin, layer.Scope
@@ -171,7 +171,7 @@ func (l *Layered) foreign(layer Layer, e Entry) error {
 	if layer.Scope == ScopeAll || layer.Origin != OriginCluster {
 		return unknown
 	}
-	l.note("UNKNOWN_KEY", e.Key, "the cluster has a load-balancing key that is not known: "+unknown.Error())
+	l.note("UNKNOWN_KEY", e.Key, "the cluster has an unsupported load balancing setting: "+unknown.Error())
 	return nil
 }
 

@@ -128,9 +128,9 @@ func TestResolveNotes(t *testing.T) {
 	}
 	slices.Sort(got)
 	want := []string{
-		`warning KEY_TOO_NEW: loadManagerMigrationEnabled has no effect in Pulsar 4.2.4: brokers know it since 5.0.0`,
-		`warning SET_TWICE: minUnloadMessage is set twice, the last one counts: "1" at f.conf:1, then "2" at f.conf:2`,
-		`warning UNKNOWN_KEY: the cluster has a load-balancing key that is not known: unknown key "loadBalancerNewThing"`,
+		`warning KEY_TOO_NEW: loadManagerMigrationEnabled has no effect in Pulsar 4.2.4: it was added in 5.0.0`,
+		`warning SET_TWICE: minUnloadMessage is set twice and the last value applies: "1" at f.conf:1, then "2" at f.conf:2`,
+		`warning UNKNOWN_KEY: the cluster has an unsupported load balancing setting: unknown key "loadBalancerNewThing"`,
 		`warning VALUE_OUT_OF_RANGE: maxUnloadPercentage is "2.0": it must be a number from 0 to 1; the cluster runs with it`,
 	}
 	if diff := cmp.Diff(want, got); diff != "" {

@@ -8,36 +8,15 @@ import (
 
 // referenceHead and referenceTail are what the reference says besides the tables.
 const (
-	referenceHead = `# Configuration
+	referenceHead = `# Settings
 
-Every setting of Ballast. This page is made from the tables in the code (package ` + "`settings`" + `).
-
-## Where values come from
-
-| from | wins over | form |
-|---|---|---|
-| defaults | | of the cluster's Pulsar version: 4.2.4, or 5.0.1 from Pulsar 5 on |
-| the cluster | defaults | the runtime configuration that a broker reports over admin REST |
-| files | the cluster | ` + "`.conf` or `.properties` (`key=value`, as in `broker.conf`), `.yaml`, `.yml`, `.json` (flat: key to value)" + ` |
-| the environment | files | ` + "`BALLAST_` and the key in upper snake case (`BALLAST_LOAD_BALANCER_CPU_RESOURCE_WEIGHT`, `BALLAST_MODE`); `PULSAR_PREFIX_` and the key, as in Pulsar's images" + ` |
-| flags | the environment | |
-
-` + "`ballast config`" + ` shows every value and where it comes from; secrets show as ` + "`***`" + `.
-
-- An unknown key is an error with the key that was probably meant. A ` + "`broker.conf` or a `client.conf`" + ` may hold other keys too: they are
-  passed over, unless they look like a misspelt setting.
-- A value that cannot be read or is out of range is an error that says what would be right. What a cluster already runs with is noted, not refused.
-- Values that make no sense together are errors or warnings. A pair that the cluster itself runs with is a warning.
-- Lists have commas between their items; brackets around them are allowed.
-
-- Where a cluster is, the strongest source says that names one: ` + "`" + `-s` + "`" + ` wins over what ` + "`" + `BALLAST_SERVICE_URL` + "`" + ` says of another cluster. The
-  address that is missing then is that of the same hosts at Pulsar's usual port.
+Generated from the code. [Configuration](../configuration.md) describes the sources, their precedence and file formats.
 
 ## Keys of broker.conf
 
-These are Pulsar's own keys with Pulsar's defaults. *Changes act*: ` + "`now`" + ` at the next use after a dynamic change; ` + "`mixed`" + ` for some readers at once, for others
-after a restart; ` + "`start`" + ` can be set dynamically, but is read only when a broker starts or becomes leader; ` + "`restart`" + ` is not dynamic.
-*Read by*: S Simple, M Modular, X Extensible load manager, H host usage of every broker.
+These are Pulsar's keys with Pulsar's defaults. *Applies* says when a broker picks up a dynamic change: *now* at the
+next use; *mixed* partly at once and partly after a restart; *start* when it starts or becomes leader; *restart* means
+the key is not dynamic. *Read by*: S Simple, M Modular, X Extensible load manager, H every broker's host usage.
 `
 	referenceBallast = `
 ## Ballast's own keys
@@ -47,7 +26,7 @@ Durations are written with a unit: ` + "`30s`, `5m`, `1h30m`" + `.
 	referenceTail = `
 ## Bandwidth weights
 
-Pulsar once misspelt two keys. The effective weight of inbound bandwidth is ` + "`loadBalancerBandwidthInResourceWeight`" + ` if that is not 1.0, else
+Pulsar once misspelled two keys. The effective weight of inbound bandwidth is ` + "`loadBalancerBandwidthInResourceWeight`" + ` if that is not 1.0, else
 ` + "`loadBalancerBandwithInResourceWeight`" + `; outbound likewise.
 `
 )
@@ -60,7 +39,7 @@ func Reference() string {
 	for _, k := range pulsarKeys {
 		if k.Group != group {
 			group = k.Group
-			fmt.Fprintf(&b, "\n### %s\n\n| key | type | default | unit | allowed | changes act | read by | meaning "+
+			fmt.Fprintf(&b, "\n### %s\n\n| key | type | default | unit | allowed | applies | read by | meaning "+
 				"|\n|---|---|---|---|---|---|---|---|\n", group)
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s | %s | %s | %s | %s |\n",

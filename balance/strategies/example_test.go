@@ -89,7 +89,7 @@ func Example() {
 		}
 	}
 	// Output:
-	// 1 of 1 selected bundles leave 1 brokers
+	// shedding 1 of 1 selected bundles from 1 brokers
 	// transfer t/n/0x80000000_0xc0000000 a:8080 -> c:8080: 3 bundles > average 2
 	// b:8080: 1 bundles <= average 2
 	// c:8080: 0 bundles <= average 2

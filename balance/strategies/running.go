@@ -54,8 +54,8 @@ func For(l *settings.Layered, class string) (balance.Manager, Choice, error) {
 	}
 	if running == extensible.Name && m.Name != running {
 		return nil, Choice{}, fmt.Errorf("%s is %s, but this cluster runs the extensible load manager, "+
-			"whose brokers give no load reports for the %s one to decide on: "+
-			"it must be extensible, or left to the cluster", managerKey, l.Settings.LoadManagerClassName, m.Name)
+			"whose brokers do not publish the load reports that the %s one needs: it must be extensible, or unset",
+			managerKey, l.Settings.LoadManagerClassName, m.Name)
 	}
 	return build(l, r, m)
 }

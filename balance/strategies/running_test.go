@@ -45,7 +45,7 @@ func TestFor(t *testing.T) {
 
 		{"a Modular engine on Extensible", extensible, []string{manager + "modular"}, strategies.Choice{},
 			"loadManagerClassName is modular, but this cluster runs the extensible load manager, whose " +
-				"brokers give no load reports"},
+				"brokers do not publish"},
 		{"a Modular strategy on Extensible", extensible, []string{shed + "ThresholdShedder"}, strategies.Choice{},
 			`"ThresholdShedder" works with the modular load manager, not with extensible`},
 		{"a manager and a strategy that do not fit", modular, []string{manager + "modular", shed + "TransferShedder"},
