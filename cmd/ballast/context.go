@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -82,15 +81,4 @@ func (a *app) pulsarctlLayer() (layer settings.Layer, err error) {
 		paths = []string{filepath.Join(home, ".config", "pulsar", "config")}
 	}
 	return configfile.Context(paths, a.context)
-}
-
-// warnAboutSettings logs the settings that are ignored, repeated or deprecated, once per process.
-func (a *app) warnAboutSettings(logger *slog.Logger, given *settings.Layered) {
-	if a.warned {
-		return
-	}
-	a.warned = true
-	for _, note := range given.Notes {
-		logger.Warn(note.Text, "code", note.Code)
-	}
 }

@@ -73,11 +73,11 @@ func (a *app) wholeNames(cmd *cobra.Command, args []string) error {
 
 // ask asks the cluster's admin REST for something small.
 func (a *app) ask(ctx context.Context, what func(context.Context, *admin.Client) error) error {
-	o, own, err := a.options()
+	o, given, err := a.options()
 	if err != nil {
 		return err
 	}
-	options, err := connect.AdminOptions(own)
+	options, err := connect.AdminOptions(given.Ballast)
 	if err != nil {
 		return err
 	}

@@ -30,9 +30,12 @@ func (a *app) reach(ctx context.Context) (*session, error) { return a.open(ctx, 
 
 func (a *app) open(ctx context.Context,
 	to func(context.Context, connect.Options) (*connect.Cluster, error)) (*session, error) {
-	o, _, err := a.options()
+	o, given, err := a.options()
 	if err != nil {
 		return nil, err
+	}
+	for _, note := range given.Notes { // settings that are ignored, repeated or deprecated
+		o.Logger.Warn(note.Text, "code", note.Code)
 	}
 	c, err := to(ctx, o)
 	if err != nil {
@@ -43,11 +46,11 @@ func (a *app) open(ctx context.Context,
 }
 
 // options say which cluster the program was told to connect to, and how.
-func (a *app) options() (o connect.Options, own *settings.Ballast, err error) {
+func (a *app) options() (o connect.Options, given *settings.Layered, err error) {
 	if o.Layers, err = a.layers(); err != nil {
 		return o, nil, err
 	}
-	given, err := connect.Resolve("", o.Layers...)
+	given, err = connect.Resolve("", o.Layers...)
 	if err != nil {
 		return o, nil, err
 	}
@@ -55,7 +58,7 @@ func (a *app) options() (o connect.Options, own *settings.Ballast, err error) {
 	o.Embedded = func(address string) (http.RoundTripper, topics.Log) {
 		return wire.Transport(address), wire.Open("http://" + address)
 	}
-	return o, given.Ballast, nil
+	return o, given, nil
 }
 
 // standalone makes an answer of connect.ErrStandalone, for commands that only look.
