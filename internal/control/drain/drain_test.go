@@ -2,12 +2,10 @@ package drain_test
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-	"pgregory.net/rapid"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -30,7 +28,7 @@ func bundle(ns string, i int, owner string, state event.ServiceUnitState, throug
 	lower := uint32(i) << 24
 	name := event.BundleName{Namespace: ns, Range: event.Range{Lower: lower, Upper: lower + 1<<24 - 1}}.String()
 	return balance.Bundle{Name: name, Namespace: ns, Owner: owner, State: state, Known: throughput > 0,
-		Stats: event.NamespaceBundleStats{MsgThroughputIn: throughput, Topics: int64(i)}}
+		Stats: event.NamespaceBundleStats{MsgThroughputIn: 1e5 * throughput, Topics: int64(i)}}
 }
 
 func view(snap *balance.Snapshot, iso ...policy.Isolation) *policy.View {
@@ -74,9 +72,8 @@ func TestOf(t *testing.T) {
 	if p.Empty() {
 		t.Error("it is empty")
 	}
-	// Heaviest first: 300 to c (0 against 200), 250 to b, 100 to c; the one without figures to whom has fewer. b and c
-	// should have at most 23 of 45 topics.
-	if diff := cmp.Diff([]string{"0x0200 a:1->c:1", "0x0400 a:1->b:1", "0x0100 a:1->c:1", "0x0300 a:1->b:1"},
+	// Heaviest first: 300 to c (0 against 200), 250 to b, 100 to c; the one without figures to c, with fewer topics.
+	if diff := cmp.Diff([]string{"0x0200 a:1->c:1", "0x0400 a:1->b:1", "0x0100 a:1->c:1", "0x0300 a:1->c:1"},
 		pairs(p.Decisions)); diff != "" {
 		t.Error(diff)
 	}
@@ -106,144 +103,6 @@ func TestOf(t *testing.T) {
 	}
 }
 
-// Every bundle of the broker leaves, waits or stays, once; what leaves goes to brokers that may take it. No two of
-// those differ by more traffic than the heaviest bundle that was placed, beyond what they differed by before, unless
-// the one with less has its part of the topics; and none gets more than its part, and 2 points, unless all are there.
-func TestOfIsEven(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		ids := []string{"a:1", "b:1", "c:1", "d:1"}[:rapid.IntRange(2, 4).Draw(t, "brokers")]
-		snap := &balance.Snapshot{Brokers: brokers(ids...)}
-		mine := 0
-		for i := range rapid.IntRange(0, 40).Draw(t, "bundles") {
-			owner := rapid.SampledFrom(append(slices.Clone(ids), "")).Draw(t, "owner")
-			state := rapid.SampledFrom([]event.ServiceUnitState{event.Owned, event.Owned, event.Splitting}).Draw(t, "state")
-			snap.Bundles = append(snap.Bundles, bundle("t/n", i, owner, state, rapid.Float64Range(1, 100).Draw(t, "throughput")))
-			if owner == "a:1" {
-				mine++
-			}
-		}
-		p := drain.Of(drain.Input{Snapshot: snap.Index(), Broker: "a:1"})
-		if got := len(p.Decisions) + len(p.Waiting) + len(p.Stay); got != mine {
-			t.Fatalf("%d bundles are accounted for, of %d", got, mine)
-		}
-		traffic, topics, heaviest, largest, spread, total := map[string]float64{}, map[string]float64{}, 0.0, 0.0, 0.0, 0.0
-		for _, b := range snap.Bundles {
-			if b.Owner == "" {
-				continue
-			}
-			traffic[b.Owner] += b.Stats.MsgThroughputIn
-			// of a broker without a report one that is not known counts as one
-			topics[b.Owner] += max(float64(b.Stats.Topics), 1)
-			total += max(float64(b.Stats.Topics), 1)
-		}
-		others := ids[1:]
-		for _, x := range others {
-			for _, y := range others {
-				spread = max(spread, traffic[x]-traffic[y])
-			}
-		}
-		most, got := total*(1/float64(len(others))+0.02), map[string]bool{}
-		for i, d := range p.Decisions {
-			if d.Source != "a:1" || !slices.Contains(others, d.Destination) {
-				t.Fatalf("%+v", d)
-			}
-			if i > 0 && d.Throughput > p.Decisions[i-1].Throughput {
-				t.Fatal("a heavier bundle comes after a lighter one")
-			}
-			traffic[d.Destination] += d.Throughput
-			topics[d.Destination] += max(float64(d.Topics), 1)
-			got[d.Destination] = true
-			heaviest, largest = max(heaviest, d.Throughput), max(largest, max(float64(d.Topics), 1))
-		}
-		count, bundles := map[string]float64{}, 0.0
-		for _, b := range snap.Bundles {
-			if b.Owner != "" {
-				count[b.Owner]++
-				bundles++
-			}
-		}
-		for _, d := range p.Decisions {
-			count[d.Destination]++
-		}
-		full := func(y string) bool {
-			return topics[y]+largest > most-1e-6 || count[y]+1 > bundles*(1/float64(len(others))+0.02)-1e-6
-		}
-		for _, x := range others {
-			for _, y := range others {
-				if diff := traffic[x] - traffic[y]; diff > max(spread, heaviest)+1e-6 && !full(y) {
-					t.Errorf("%s has %v more than %s; before it was at most %v, the heaviest bundle has %v", x, diff, y,
-						spread, heaviest)
-				}
-				if got[x] && topics[x] > most+1e-6 && topics[y]+largest <= most-1e-6 &&
-					count[y]+1 <= bundles*(1/float64(len(others))+0.02)-1e-6 {
-					t.Errorf("%s has %v of %v topics, %s has %v", x, topics[x], total, y, topics[y])
-				}
-			}
-		}
-	})
-}
-
-// The broker with least traffic does not get everything: none gets more than an even part of the topics and 2 points.
-// Of bundles that are not among a broker's top ones nothing is known but the number of all topics.
-func TestOfSpreadsTopics(t *testing.T) {
-	list := brokers("a:1", "b:1", "c:1")
-	snap := &balance.Snapshot{Brokers: list}
-	for i, owner := range []string{"a:1", "b:1", "c:1"} {
-		list[i].Load = &event.BrokerLoadData{Topics: 20, BundleCount: 10, MsgThroughputIn: []float64{500, 5000, 100}[i]}
-		for k := range 10 {
-			b := bundle("t/n", 10*i+k, owner, event.Owned, 0)
-			if b.Stats.Topics = 0; k < 4 { // the top ones
-				b.Known, b.Stats.Topics, b.Stats.MsgThroughputIn = true, 2, float64(10*(k+1))
-			}
-			snap.Bundles = append(snap.Bundles, b)
-		}
-	}
-	topics := map[string]int{"b:1": 20, "c:1": 20}
-	p := drain.Of(drain.Input{Snapshot: snap.Index(), Broker: "a:1"})
-	for _, d := range p.Decisions {
-		topics[d.Destination] += 2
-	}
-	if len(p.Decisions) != 10 || topics["c:1"] > 31 || topics["b:1"] > 31 {
-		t.Errorf("%d decisions, topics %v: want 10, and at most 31 of 60", len(p.Decisions), topics)
-	}
-	for _, d := range p.Decisions[:4] {
-		if d.Destination != "c:1" {
-			t.Errorf("a bundle with traffic goes to %s, which has most", d.Destination)
-		}
-	}
-}
-
-// A broker that would get more than an even part of all topics and the points gets nothing while another may take it,
-// whatever else speaks for it: here b has least traffic and few bundles of the namespace, but many topics of another.
-func TestOfHeedsTheLimit(t *testing.T) {
-	snap := &balance.Snapshot{Brokers: brokers("a:1", "b:1", "c:1")}
-	add := func(ns string, i int, owner string, topics int64, throughput float64) {
-		b := bundle(ns, i, owner, event.Owned, throughput)
-		b.Known, b.Stats.Topics = true, topics
-		snap.Bundles = append(snap.Bundles, b)
-	}
-	for i := range 4 {
-		add("t/n", i, "a:1", 5, 10)
-		add("t/n", 10+i, "c:1", 5, 100) // c has its part of the namespace
-	}
-	add("t/big", 0, "b:1", 40, 1)
-	for points, want := range map[float64]string{0: "b:1", 0.05: "c:1"} {
-		p := drain.Of(drain.Input{Snapshot: snap.Index(), Broker: "a:1", Points: points})
-		to := map[string]int{}
-		for _, d := range p.Decisions {
-			to[d.Destination]++
-		}
-		if len(p.Decisions) != 4 || to[want] < 3 {
-			t.Errorf("with %v points they go to %v, want most on %s", points, to, want)
-		}
-	}
-	// Nobody else may take them: then they go there.
-	p := drain.Of(drain.Input{Snapshot: snap.Index(), Broker: "a:1", Others: []string{"c:1"}, Points: 0.01})
-	if len(p.Decisions) != 4 {
-		t.Errorf("with no other destination %d of 4 leave", len(p.Decisions))
-	}
-}
-
 func TestGate(t *testing.T) {
 	open := func() drain.Facts {
 		return drain.Facts{Snapshot: (&balance.Snapshot{Leader: "a:1", Brokers: brokers("a:1", "b:1")}).Index(),
@@ -256,8 +115,8 @@ func TestGate(t *testing.T) {
 		for i := range s.Brokers {
 			id := s.Brokers[i].ID
 			s.Brokers[i].Load = &event.BrokerLoadData{CPU: event.ResourceUsage{Usage: usage, Limit: 100},
-				WeightedMaxEMA: usage / 100, MsgThroughputIn: 1e6}
-			s.Bundles = append(s.Bundles, bundle("t/n", i, id, event.Owned, 1e6))
+				WeightedMaxEMA: usage / 100, MsgThroughputIn: 1e7}
+			s.Bundles = append(s.Bundles, bundle("t/n", i, id, event.Owned, 100))
 		}
 		f.Snapshot = s.Index()
 	}

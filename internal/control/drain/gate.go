@@ -11,8 +11,8 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/ownercheck"
-	"github.com/ballast-lb/ballast/internal/model/room"
 	"github.com/ballast-lb/ballast/tableview/ownership"
 )
 
@@ -136,10 +136,10 @@ func Gate(f Facts) []plan.LeftOut {
 
 // fullest is the broker that leaves most to the others.
 func fullest(snap *balance.Snapshot) (id string) {
-	r, most := room.Of(snap), -1.0
+	m, most := loadmodel.Of(snap), -1.0
 	for i := range snap.Brokers {
-		if now, _ := r.Usage(i); now*r.Size[i] > most {
-			id, most = snap.Brokers[i].ID, now*r.Size[i]
+		if work := m.LoadAt(0, m.Traffic(i)); work > most { // measured on one broker, so that sizes cancel out
+			id, most = snap.Brokers[i].ID, work
 		}
 	}
 	return id

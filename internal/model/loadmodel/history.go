@@ -68,7 +68,7 @@ func decay(elapsed, halfLife time.Duration) float64 {
 
 func blend(past, latest [3]float64, keep float64) [3]float64 {
 	for i := range latest {
-		latest[i] += keep * (past[i] - latest[i])
+		latest[i] = significant(latest[i] + keep*(past[i]-latest[i]))
 	}
 	return latest
 }
@@ -82,7 +82,7 @@ func learnMessageWeight(h *load.History, latest []sample, elapsed time.Duration)
 		}
 	}
 	mean, n := meanTraffic(usable), float64(len(usable))
-	if n < 2 || cpu == 0 || mean.Bytes() < 1 || mean.Messages < 1 {
+	if n < 2 || significant(cpu) == 0 || mean.Bytes() < 1 || mean.Messages < 1 {
 		return
 	}
 	keep, weight := decay(elapsed, priceHalfLife), min(elapsed.Minutes(), 1)/n

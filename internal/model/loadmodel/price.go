@@ -13,12 +13,12 @@ const (
 	kbitPerByte = 8.0 / 1000
 	maxReplicas = 5 // copies of each inbound byte that a broker writes to bookies
 
-	// Light traffic costs at most this much CPU: a core handles at least 5,000 messages or 5 MB a second. Usage beyond
+	// Light traffic costs at most this much CPU: a core handles at least 5,000 messages or 10 MB a second. Usage beyond
 	// that comes from the JVM or other processes on the host, and does not move with a bundle. The limit fades once
 	// traffic can fill a core, where underestimating its cost would be unsafe.
 	oneCore          = 100.0
 	maxCPUPerMessage = oneCore / 5000
-	maxCPUPerByte    = oneCore / 5e6
+	maxCPUPerByte    = oneCore / 10e6
 
 	// minPrice, a fraction of the highest price, keeps traffic comparable when brokers report no usage yet.
 	minPrice = 0.001
@@ -44,7 +44,7 @@ func samplesOf(snap *balance.Snapshot) []sample {
 		s.traffic, s.ok = Reported(b)
 		all, _ := b.Resources()
 		for r, u := range [Resources]event.ResourceUsage{all.CPU, all.BandwidthIn, all.BandwidthOut} {
-			if !valid(u.Limit) || u.Limit == 0 {
+			if !valid(u.Limit) || significant(u.Limit) == 0 {
 				continue
 			}
 			s.limit[r] = u.Limit

@@ -162,6 +162,23 @@ func (s *Scale) UtilizationAt(broker int, t Traffic) float64 {
 	return max(x, s.memory[broker])
 }
 
+// Predict writes into d what a broker would report after carrying the traffic for a long time, and returns its history
+// with matching averages.
+func (s *Scale) Predict(broker int, t Traffic, d *event.BrokerLoadData, h load.BrokerHistory) load.BrokerHistory {
+	for r, u := range [Resources]*event.ResourceUsage{&d.CPU, &d.BandwidthIn, &d.BandwidthOut} {
+		if h.Usage[r] = max(0, s.Fixed[broker][r]+s.Cost(t)[r]); u.Limit > 0 {
+			u.Usage = h.Usage[r]
+		}
+	}
+	h.Traffic = [...]float64{t.BytesIn, t.BytesOut, t.Messages}
+	d.MsgThroughputIn, d.MsgThroughputOut, d.MsgThroughputEMA = t.BytesIn, t.BytesOut, t.Bytes()
+	d.MsgRateIn = t.Messages * ratio(t.BytesIn, t.Bytes())
+	d.MsgRateOut = t.Messages - d.MsgRateIn
+	d.WeightedMaxEMA = s.UtilizationAt(broker, t)
+	d.MaxResourceUsage = d.WeightedMaxEMA
+	return h
+}
+
 // peak is the weighted maximum over the resources.
 func (s *Scale) peak(broker int, base Vector, t Traffic) (highest float64, resource int) {
 	for r, cost := range s.Cost(t) {
@@ -200,6 +217,11 @@ func (s *Scale) level(brokers []int, total Traffic, base func(broker int) Vector
 		}
 	}
 	return high
+}
+
+// Room returns how many times the traffic fits on an otherwise empty broker within a utilization; +Inf for no traffic.
+func (s *Scale) Room(broker int, t Traffic, utilization float64) float64 {
+	return s.fit(broker, s.Fixed[broker], s.Cost(t), utilization)
 }
 
 // fit returns how many times a cost fits on a broker below a level; +Inf if it costs nothing.

@@ -82,7 +82,15 @@ func fromRates(bytesIn, bytesOut, messagesIn, messagesOut float64) (Traffic, boo
 	if !valid(bytesIn) || !valid(bytesOut) || !valid(messagesIn) || !valid(messagesOut) {
 		return Traffic{}, false
 	}
-	return Traffic{bytesIn, bytesOut, messagesIn + messagesOut}, true
+	return Traffic{significant(bytesIn), significant(bytesOut), significant(messagesIn + messagesOut)}, true
+}
+
+// significant rounds a value down to 0 if it is too small to divide by.
+func significant(x float64) float64 {
+	if x < 1e-9 {
+		return 0
+	}
+	return x
 }
 
 // valid rejects NaN, negative values and values too large to add up.

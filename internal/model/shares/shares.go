@@ -154,6 +154,25 @@ func (c *Count) Move(bundle, broker int) {
 	c.put(bundle, broker, 1)
 }
 
+// Topics returns a bundle's topic count, which may be an estimate.
+func (c *Count) Topics(bundle int) float64 { return c.each[bundle] }
+
+// TopicsWith returns how many topics a broker has if the bundle is among its own.
+func (c *Count) TopicsWith(broker, bundle int) float64 {
+	if c.at[bundle] == broker {
+		return c.topics[broker]
+	}
+	return c.topics[broker] + c.each[bundle]
+}
+
+// BundlesWith returns how many bundles a broker has if this one is among them.
+func (c *Count) BundlesWith(broker, bundle int) float64 {
+	if c.at[bundle] == broker {
+		return float64(c.bundles[broker])
+	}
+	return float64(c.bundles[broker] + 1)
+}
+
 // Beyond says whether a broker would have more than it may if it got a bundle; both are indexes.
 func (c *Count) Beyond(broker, bundle int, lim Limit) (Over, bool) {
 	if broker < 0 || bundle < 0 || c.at[bundle] == nowhere || c.at[bundle] == broker {

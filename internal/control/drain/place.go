@@ -1,0 +1,167 @@
+package drain
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/shares"
+)
+
+// To spread topics, a broker may take this much more load than the best packing gives it, as a fraction.
+const (
+	loadSlack     = 0.02
+	wideLoadSlack = 0.05 // when another broker would otherwise exceed ballastDrainPoints
+)
+
+// maxImprovements and maxExchanged bound the search after the greedy pass. Beyond that many bundles the rest are small,
+// and the greedy result is close to the best.
+const (
+	maxImprovements = 64
+	maxExchanged    = 128
+)
+
+// departure is a bundle that has to leave.
+type departure struct {
+	bundle  int
+	traffic loadmodel.Traffic
+	allowed []int // destinations; never empty
+	to      int   // -1 until placed
+}
+
+// placer chooses destinations. Its models include every placement made so far.
+type placer struct {
+	Input
+	load   *loadmodel.Model
+	counts *shares.Count
+	groups *groups
+	size   []float64 // by broker
+	limit  shares.Limit
+}
+
+// place assigns every departure, given busiest first. Load decides; topic counts use the freedom that is left.
+func (p *placer) place(all []*departure) {
+	var busy []*departure
+	for _, d := range all {
+		d.allowed = p.groups.leastConflicts(d.bundle, d.allowed)
+		if d.traffic != (loadmodel.Traffic{}) {
+			busy = append(busy, d)
+			p.assign(d, p.best(d, func(b int) float64 { return p.load.LoadWith(b, d.traffic) }))
+		} else if p.groups.has(d.bundle) {
+			p.assign(d, p.best(d, func(b int) float64 { return p.crowding(b, d) }))
+		}
+		if p.groups.has(d.bundle) {
+			d.allowed = []int{d.to} // later members of its group rely on this placement
+			p.groups.add(d.bundle, d.to)
+		}
+	}
+	for range maxImprovements {
+		if !p.improve(busy[:min(len(busy), maxExchanged)]) {
+			break
+		}
+	}
+	p.spreadTopics(all)
+}
+
+func (p *placer) assign(d *departure, to int) {
+	d.to = to
+	p.load.Move(d.bundle, to)
+	p.counts.Move(d.bundle, to)
+}
+
+// best returns the destination with the lowest score among those with the least objection.
+func (p *placer) best(d *departure, score func(broker int) float64) int {
+	best, bestObjection, bestScore := -1, 0, 0.0
+	for _, b := range d.allowed {
+		objection, s := p.objection(b, d), score(b)
+		if best < 0 || cmp.Or(cmp.Compare(objection, bestObjection), cmp.Compare(s, bestScore),
+			cmp.Compare(p.crowding(b, d), p.crowding(best, d))) < 0 {
+			best, bestObjection, bestScore = b, objection, s
+		}
+	}
+	return best
+}
+
+// objection ranks destinations that are a last resort; 0 is none.
+func (p *placer) objection(broker int, d *departure) int {
+	set := p.Snapshot.Settings
+	switch {
+	case !p.load.Known(broker):
+		return 3
+	case set != nil && set.LoadBalancerBrokerMaxTopics > 0 &&
+		p.counts.TopicsWith(broker, d.bundle) > float64(set.LoadBalancerBrokerMaxTopics):
+		return 2
+	case p.load.Slow(broker):
+		return 1
+	}
+	return 0
+}
+
+// crowding is a broker's topic count with the bundle, for its size. Bundles count too, so that empty ones spread.
+func (p *placer) crowding(broker int, d *departure) float64 {
+	return (p.counts.TopicsWith(broker, d.bundle) + p.counts.BundlesWith(broker, d.bundle)) / p.size[broker]
+}
+
+func (p *placer) accepts(broker int, d *departure) bool {
+	_, allowed := slices.BinarySearch(d.allowed, broker)
+	return allowed && p.objection(broker, d) <= p.objection(d.to, d)
+}
+
+// improve lowers the most loaded destination by the best reassignment or exchange, and reports whether there was one.
+func (p *placer) improve(busy []*departure) bool {
+	if len(busy) == 0 {
+		return false
+	}
+	top := slices.MaxFunc(busy, func(a, b *departure) int { return cmp.Compare(p.load.Load(a.to), p.load.Load(b.to)) }).to
+	var out, back *departure
+	to, peak := -1, p.load.Load(top)*0.999
+	try := func(d, other *departure, broker int, returned loadmodel.Traffic) {
+		x := max(p.load.LoadAt(top, p.load.Traffic(top).Plus(returned).Minus(d.traffic)),
+			p.load.LoadAt(broker, p.load.Traffic(broker).Plus(d.traffic).Minus(returned)))
+		if x < peak && broker != top && p.accepts(broker, d) && (other == nil || p.accepts(top, other)) {
+			out, back, to, peak = d, other, broker, x
+		}
+	}
+	for _, d := range busy {
+		if d.to != top {
+			continue
+		}
+		for _, broker := range d.allowed {
+			try(d, nil, broker, loadmodel.Traffic{})
+		}
+		for _, other := range busy {
+			try(d, other, other.to, other.traffic)
+		}
+	}
+	if back != nil {
+		p.assign(back, top)
+	}
+	if out != nil {
+		p.assign(out, to)
+	}
+	return out != nil
+}
+
+// spreadTopics sends each bundle, largest first, to the broker with the fewest topics whose load allows it.
+func (p *placer) spreadTopics(all []*departure) {
+	packed := make([]float64, len(p.size))
+	for b := range packed {
+		packed[b] = p.load.Load(b)
+	}
+	all = slices.Clone(all)
+	slices.SortStableFunc(all, func(a, b *departure) int {
+		return cmp.Or(compareBool(a.to >= 0, b.to >= 0), // idle bundles first: they cost no load
+			cmp.Compare(p.counts.Topics(b.bundle), p.counts.Topics(a.bundle)))
+	})
+	for _, d := range all {
+		slack := loadSlack
+		if _, crowded := p.counts.Has(d.to, p.limit); crowded {
+			slack = wideLoadSlack
+		}
+		d.allowed = slices.DeleteFunc(slices.Clone(d.allowed), func(b int) bool {
+			return d.to >= 0 && b != d.to && !p.load.Traffic(b).Plus(d.traffic).Idle() &&
+				p.load.LoadWith(b, d.traffic) > packed[b]*(1+slack)
+		})
+		p.assign(d, p.best(d, func(b int) float64 { return p.crowding(b, d) }))
+	}
+}
