@@ -20,13 +20,12 @@ func newWhatif(a *app) *cobra.Command {
 	var seed uint64
 	cmd := &cobra.Command{
 		Use:   "whatif",
-		Short: "Say what the cluster would look like with brokers lost or added, or with other traffic",
-		Long: `Takes the cluster as it is and projects it: brokers that are lost (their bundles are placed by the strategy
-that is set), empty brokers that are added, traffic that is multiplied. It says what each broker would have, how much
-traffic may grow, what the loss of each single broker would do, and what the strategy would plan. A broker's usage is
-taken to be caused by the traffic of its bundles. Without any assumption it says how much room there is now.
+		Short: "Project the effect of losing or adding brokers, or of more traffic",
+		Long: `Projects the cluster with brokers lost, empty brokers added, or traffic multiplied. It shows each broker's
+utilization, the headroom, the effect of losing one more broker, the recommended broker count and the moves that would
+follow. Without flags it shows the current headroom.
 
-It changes nothing. Exit code: 0, or 1 for an error.`,
+The command is read-only. Exit code: 0, or 1 for an error.`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := flagGiven(cmd, "lose", aBroker); err != nil {
@@ -64,6 +63,7 @@ It changes nothing. Exit code: 0, or 1 for an error.`,
 				return err
 			}
 			set := l.Settings.Settings
+			s.Target = l.Settings.Ballast.BallastTargetUtilization / 100
 			p := whatif.Of(l.Look.Snapshot, s, o.Manager, float64(set.LoadBalancerBrokerOverloadedThresholdPercentage)/100,
 				engine.HitsAsked(set), rand.New(rand.NewPCG(seed, seed)))
 			if output != "table" {
@@ -73,10 +73,10 @@ It changes nothing. Exit code: 0, or 1 for an error.`,
 			return nil
 		},
 	}
-	cmd.Flags().StringSliceVar(&s.Lose, "lose", nil, "a broker that is lost, as host:port; may be repeated")
-	cmd.Flags().IntVar(&s.Add, "add", 0, fmt.Sprintf("how many empty brokers are added, at most %d", whatif.MaxAdd))
-	cmd.Flags().StringVar(&traffic, "traffic", "x1", "by what traffic is multiplied, as x1.5")
-	cmd.Flags().Uint64Var(&seed, "seed", 1, "of the randomness of placement")
+	cmd.Flags().StringSliceVar(&s.Lose, "lose", nil, "broker to remove, as host:port; repeatable")
+	cmd.Flags().IntVar(&s.Add, "add", 0, fmt.Sprintf("number of empty brokers to add, at most %d", whatif.MaxAdd))
+	cmd.Flags().StringVar(&traffic, "traffic", "x1", "traffic multiplier, such as x1.5")
+	cmd.Flags().Uint64Var(&seed, "seed", 1, "random seed for placement")
 	outputFlag(cmd.Flags(), &output)
 	return cmd
 }

@@ -24,6 +24,9 @@ func printWhatif(w io.Writer, p whatif.Projection, placer string) {
 	if len(p.Losses) > 0 {
 		terminal.Line(w, "Losses", losses(p.Losses))
 	}
+	if r := p.Recommended; r != nil {
+		terminal.Line(w, "Size", r.Why.String())
+	}
 	terminal.Line(w, "Then", p.Plan.Strategy+": "+outcome(p.Plan))
 	terminal.Moves(w, terminal.NamesOf(p.Snapshot), p.Plan.Decisions, 6)
 	printLeftOut(w, "Bundles that nobody may take", p.Nowhere)

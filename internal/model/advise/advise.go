@@ -9,9 +9,9 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -35,54 +35,16 @@ func view(snap *balance.Snapshot) *policy.View {
 type report struct {
 	resources  [5]event.ResourceUsage // by event.Resource
 	in, out    float64                // bytes/s
-	rate       float64                // msg/s
-	usage      float64                // what strategies compare: published average or weighted maximum, a fraction
-	hasUsage   bool
 	hasTraffic bool
 }
 
-// reportOf is the report of a broker, false if none was heard.
-func reportOf(b *balance.Broker, w load.Weights) (report, bool) {
-	var r report
-	switch {
-	case b.Load != nil:
-		d := b.Load
-		r.resources = [5]event.ResourceUsage{event.CPU: d.CPU, event.Memory: d.Memory, event.DirectMemory: d.DirectMemory,
-			event.BandwidthIn: d.BandwidthIn, event.BandwidthOut: d.BandwidthOut}
-		r.in, r.out, r.rate, r.usage = d.MsgThroughputIn, d.MsgThroughputOut, d.MsgRateIn+d.MsgRateOut, d.WeightedMaxEMA
-	case b.Local != nil:
-		d := b.Local
-		r.resources = [5]event.ResourceUsage{event.CPU: d.CPU, event.Memory: d.Memory, event.DirectMemory: d.DirectMemory,
-			event.BandwidthIn: d.BandwidthIn, event.BandwidthOut: d.BandwidthOut}
-		r.in, r.out, r.rate, r.usage = d.MsgThroughputIn, d.MsgThroughputOut, d.MsgRateIn+d.MsgRateOut,
-			load.LocalWeightedMaxUsage(d, &w)
-	case b.Report != nil:
-		if u := b.Report.SystemResourceUsage; u != nil {
-			r.resources = [5]event.ResourceUsage{event.CPU: u.CPU, event.Memory: u.Memory, event.DirectMemory: u.DirectMemory,
-				event.BandwidthIn: u.BandwidthIn, event.BandwidthOut: u.BandwidthOut}
-		}
-		for _, s := range b.Report.BundleStats {
-			r.in, r.out = r.in+s.Stats.MsgThroughputIn, r.out+s.Stats.MsgThroughputOut
-			r.rate += s.Stats.MsgRateIn + s.Stats.MsgRateOut
-		}
-		r.usage = fullest(r.resources)
-	default:
-		return r, false
-	}
-	r.hasUsage = measured(r.usage)
-	r.hasTraffic = measured(r.in) && measured(r.out) && measured(r.rate)
-	return r, true
-}
-
-// fullest is what the Simple load manager compares: the largest usage of all resources but the heap.
-func fullest(resources [5]event.ResourceUsage) float64 {
-	most := 0.0
-	for res, u := range resources {
-		if event.Resource(res) != event.Memory && known(u) {
-			most = max(most, u.Usage/u.Limit)
-		}
-	}
-	return most
+// reportOf returns a broker's raw report, and false if it has none.
+func reportOf(b *balance.Broker) (report, bool) {
+	u, ok := b.Resources()
+	t, hasTraffic := loadmodel.Reported(b)
+	return report{in: t.BytesIn, out: t.BytesOut, hasTraffic: hasTraffic,
+		resources: [5]event.ResourceUsage{event.CPU: u.CPU, event.Memory: u.Memory, event.DirectMemory: u.DirectMemory,
+			event.BandwidthIn: u.BandwidthIn, event.BandwidthOut: u.BandwidthOut}}, ok
 }
 
 func (r *report) throughput() float64 { return r.in + r.out }

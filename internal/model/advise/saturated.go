@@ -4,8 +4,8 @@ import (
 	"math"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // ClusterSaturated: even a perfect balance would leave no broker below the overload threshold.
@@ -16,22 +16,17 @@ var ClusterSaturated = plan.Code{ID: "CLUSTER_SATURATED",
 // Saturated says that the cluster as a whole is overloaded. It says nothing while some broker's load is unknown, since
 // that one may have room.
 func Saturated(snap *balance.Snapshot) []plan.LeftOut {
-	w := load.WeightsOf(snap.Settings)
-	sum, least := 0.0, 0.0
+	m, least := loadmodel.Of(snap), math.Inf(1)
 	for i := range snap.Brokers {
-		r, ok := reportOf(&snap.Brokers[i], w)
-		if !ok || !r.hasUsage {
+		if !m.Known(i) {
 			return nil
 		}
-		if sum += r.usage; i == 0 || r.usage < least {
-			least = r.usage
-		}
+		least = min(least, m.Utilization(i))
 	}
-	n := len(snap.Brokers)
-	threshold := float64(snap.Settings.LoadBalancerBrokerOverloadedThresholdPercentage) / 100
-	if n == 0 || sum/float64(n) < threshold {
+	balanced, missing := m.Balanced(m.Limit)
+	if len(snap.Brokers) == 0 || balanced < m.Limit {
 		return nil
 	}
-	return []plan.LeftOut{{Why: ClusterSaturated.Because(plan.N("average", sum/float64(n)), plan.N("brokers", n),
-		plan.N("threshold", threshold), plan.N("least", least), plan.N("missing", max(1, int(math.Ceil(sum/threshold))-n)))}}
+	return []plan.LeftOut{{Why: ClusterSaturated.Because(plan.N("average", balanced), plan.N("brokers", len(snap.Brokers)),
+		plan.N("threshold", m.Limit), plan.N("least", least), plan.N("missing", max(1, missing)))}}
 }

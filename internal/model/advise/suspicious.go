@@ -2,7 +2,6 @@ package advise
 
 import (
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -33,11 +32,10 @@ const (
 // brokers with at least half of the median traffic, network usage with the broker's own messages, and limits of
 // networks among brokers. Brokers whose load is estimated are not compared.
 func Suspicious(snap *balance.Snapshot) []plan.LeftOut {
-	w := load.WeightsOf(snap.Settings)
 	reports := make([]report, len(snap.Brokers))
 	heard := make([]bool, len(snap.Brokers))
 	for i := range snap.Brokers {
-		reports[i], heard[i] = reportOf(&snap.Brokers[i], w)
+		reports[i], heard[i] = reportOf(&snap.Brokers[i])
 		heard[i] = heard[i] && !snap.Brokers[i].Estimated // what was filled in says nothing about how a broker measures
 	}
 	s := suspicion{snap: snap, reports: reports, heard: heard}

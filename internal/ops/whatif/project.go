@@ -1,12 +1,15 @@
 package whatif
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -38,13 +41,16 @@ func reindex(snap *balance.Snapshot) *balance.Snapshot {
 	return snap
 }
 
-// scale multiplies traffic, and the usage that it causes.
+// scale multiplies client traffic.
 func (w world) scale(snap *balance.Snapshot, by float64) *balance.Snapshot {
 	if by == 0 || by == 1 {
 		return snap
 	}
 	for i := range snap.Bundles {
 		b := &snap.Bundles[i]
+		if !event.IsOrdinary(b.Name) {
+			continue
+		}
 		scaleStats(&b.Stats, by)
 		if b.Data != nil {
 			history := *b.Data
@@ -54,7 +60,6 @@ func (w world) scale(snap *balance.Snapshot, by float64) *balance.Snapshot {
 		}
 	}
 	for i := range snap.Load {
-		scaleLoad(&snap.Load[i].Data, by)
 		for j := range snap.Load[i].TopBundles {
 			scaleStats(&snap.Load[i].TopBundles[j].Stats, by)
 		}
@@ -111,12 +116,27 @@ func mirror(snap *balance.Snapshot) *balance.Snapshot {
 	return snap
 }
 
-// scaleLoad multiplies what a broker reports. Memory is left as it is: it does not follow the traffic.
-func scaleLoad(d *event.BrokerLoadData, by float64) {
-	for _, x := range []*float64{&d.CPU.Usage, &d.BandwidthIn.Usage, &d.BandwidthOut.Usage, &d.MsgRateIn, &d.MsgRateOut,
-		&d.MsgThroughputIn, &d.MsgThroughputOut, &d.MsgThroughputEMA, &d.MaxResourceUsage, &d.WeightedMaxEMA} {
-		*x *= by
+// report rewrites the brokers' load data to what the load model predicts for the bundles that they now own.
+func (w world) report(snap *balance.Snapshot) *balance.Snapshot {
+	history := *cmp.Or(w.base.History, loadmodel.Learn(nil, w.base))
+	history.Brokers, snap.History = maps.Clone(history.Brokers), &history
+	for i := range snap.Brokers {
+		b := &snap.Brokers[i]
+		if b.Load == nil {
+			continue
+		}
+		like, t := w.template, loadmodel.Traffic{}
+		if at := w.base.BrokerIndex(b.ID); at >= 0 {
+			like, t = at, w.load.AllTraffic(at).Minus(w.load.Traffic(at))
+		}
+		for _, k := range b.Bundles {
+			if event.IsOrdinary(snap.Bundles[k].Name) {
+				t = t.Plus(w.load.Bundle(k).Times(w.factor))
+			}
+		}
+		history.Brokers[b.ID] = w.load.Predict(like, t, b.Load, history.Brokers[b.ID])
 	}
+	return mirror(snap)
 }
 
 // add adds empty brokers that are like the first one that is there, and run for as long: a strategy that waits after
@@ -126,7 +146,7 @@ func (w world) add(snap *balance.Snapshot, n int) *balance.Snapshot {
 		id := fmt.Sprintf("new-%d:8080", i+1)
 		b := balance.Broker{ID: id, Version: snap.Version, PersistentTopics: true, NonPersistentTopics: true}
 		if len(snap.Brokers) > 0 {
-			b = snap.Brokers[like(snap)]
+			b = snap.Brokers[w.template]
 			b.ID, b.Bundles = id, nil
 		}
 		snap.Brokers = append(snap.Brokers, b)
@@ -134,7 +154,6 @@ func (w world) add(snap *balance.Snapshot, n int) *balance.Snapshot {
 		if b.Load != nil {
 			d.CPU, d.Memory, d.DirectMemory, d.BandwidthIn, d.BandwidthOut = b.Load.CPU, b.Load.Memory, b.Load.DirectMemory,
 				b.Load.BandwidthIn, b.Load.BandwidthOut
-			scaleLoad(&d, 0)
 		}
 		snap.Load = append(snap.Load, balance.BrokerLoad{Broker: id, Data: d, Heard: snap.Now, Estimated: true, HasTop: true})
 	}
@@ -147,25 +166,20 @@ func (w world) add(snap *balance.Snapshot, n int) *balance.Snapshot {
 	return snap
 }
 
-// like is the broker that new ones are like: the first whose load is known.
-func like(snap *balance.Snapshot) int {
-	return max(slices.IndexFunc(snap.Brokers, func(b balance.Broker) bool { return b.Load != nil }), 0)
+// template returns the broker that new ones resemble: the first with load data and no background CPU load.
+func template(m *loadmodel.Model) int {
+	for i, background := range m.Background {
+		if m.Known(i) && background == 0 {
+			return i
+		}
+	}
+	return 0
 }
 
 // lose takes brokers away and gives their bundles to others by the strategy that is set.
 func (w world) lose(snap *balance.Snapshot, lost []string) (next *balance.Snapshot, moved int, nowhere []plan.LeftOut) {
 	if len(lost) == 0 {
 		return snap, 0, nil
-	}
-	total := make(map[string]float64, len(lost))
-	data := make(map[string]event.BrokerLoadData, len(lost))
-	for _, id := range lost {
-		for _, i := range ownedBy(snap, id) {
-			total[id] += Throughput(&snap.Bundles[i])
-		}
-		if b := &snap.Brokers[snap.BrokerIndex(id)]; b.Load != nil {
-			data[id] = *b.Load
-		}
 	}
 	snap.Brokers = slices.DeleteFunc(snap.Brokers, func(b balance.Broker) bool { return slices.Contains(lost, b.ID) })
 	snap.Load = slices.DeleteFunc(snap.Load, func(l balance.BrokerLoad) bool { return slices.Contains(lost, l.Broker) })
@@ -200,39 +214,25 @@ func (w world) lose(snap *balance.Snapshot, lost []string) (next *balance.Snapsh
 			continue
 		}
 		moved++
-		b, d := &snap.Bundles[i], data[from[i]]
-		w.give(snap, b, to[n], load.CostOf(&d, Throughput(b)/total[from[i]]))
+		give(snap, &snap.Bundles[i], to[n])
 	}
-	return mirror(reindex(snap)), moved, nowhere
+	return w.report(reindex(snap)), moved, nowhere
 }
 
-// give makes a broker the owner of a bundle, with the traffic and the usage that come with it.
-func (w world) give(snap *balance.Snapshot, b *balance.Bundle, to string, cost load.Cost) {
+// give makes a broker the owner of a bundle.
+func give(snap *balance.Snapshot, b *balance.Bundle, to string) {
 	b.Owner, b.State = to, event.Owned
 	at := snap.LoadIndex(to)
 	if at < 0 {
 		return
 	}
-	d, s := &snap.Load[at].Data, &b.Stats
-	d.MsgRateIn += s.MsgRateIn
-	d.MsgRateOut += s.MsgRateOut
-	d.MsgThroughputIn += s.MsgThroughputIn
-	d.MsgThroughputOut += s.MsgThroughputOut
-	d.MsgThroughputEMA += Throughput(b)
-	d.Topics += s.Topics
-	d.BundleCount++
-	cost.On(d, load.WeightsOf(snap.Settings))
+	l := &snap.Load[at]
+	l.Data.Topics += b.Stats.Topics
+	l.Data.BundleCount++
 	if b.Known {
-		snap.Load[at].TopBundles = append(snap.Load[at].TopBundles, event.BundleLoad{BundleName: b.Name, Stats: b.Stats})
-		slices.SortStableFunc(snap.Load[at].TopBundles, func(x, y event.BundleLoad) int {
-			switch tx, ty := x.Stats.MsgThroughputIn+x.Stats.MsgThroughputOut,
-				y.Stats.MsgThroughputIn+y.Stats.MsgThroughputOut; {
-			case tx < ty:
-				return -1
-			case tx > ty:
-				return 1
-			}
-			return 0
+		l.TopBundles = append(l.TopBundles, event.BundleLoad{BundleName: b.Name, Stats: b.Stats})
+		slices.SortStableFunc(l.TopBundles, func(x, y event.BundleLoad) int {
+			return cmp.Compare(load.Throughput(&x.Stats), load.Throughput(&y.Stats))
 		})
 	}
 }

@@ -4,12 +4,14 @@
 package whatif
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/model/room"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -19,6 +21,7 @@ type Scenario struct {
 	Add     int      // brokers like the present ones, empty
 	Traffic float64  // factor; 0 = 1
 	Drained []string // brokers that nothing is placed on or moved to, in order
+	Target  float64  // utilization that the recommended broker count aims at, a fraction; 0 = recommend none
 	Brief   bool     // leaves Losses out, which take as long as a projection for each broker
 }
 
@@ -31,7 +34,7 @@ type Broker struct {
 	Bundles    int     `json:"bundles"`
 	Throughput float64 `json:"throughput"` // bytes/s, in and out
 	MsgRate    float64 `json:"msgRate"`
-	Usage      float64 `json:"usage"` // fraction, as strategies compare it
+	Usage      float64 `json:"usage"` // utilization, a fraction
 }
 
 // Headroom is how much room a cluster has.
@@ -69,6 +72,9 @@ type Projection struct {
 	Plan     plan.Plan         `json:"plan"` // what would be planned then
 	LeftOut  []plan.LeftOut    `json:"leftOut,omitempty"`
 	Snapshot *balance.Snapshot `json:"-"`
+
+	// Recommended is the broker count for the assumed traffic; nil if data is missing.
+	Recommended *sizing.Recommendation `json:"recommended,omitempty"`
 }
 
 // Nowhere is why a bundle of a lost broker has no new owner.
@@ -102,16 +108,21 @@ func Check(snap *balance.Snapshot, s Scenario) error {
 // usage that no broker should exceed (a fraction); rnd is the randomness of placement. hits is how often in a row a
 // strategy must see its condition before it acts.
 //
-// A broker's usage is taken to be caused by the traffic of its bundles, in proportion to their bytes, and costs a
-// larger broker less (load.Cost); new brokers are like the first one. Bundles of lost brokers are placed by
-// the strategy that is set, on the loads of before, as brokers do: their reports come later than that.
+// Utilization follows the load model. Bundles of lost brokers are placed by the configured strategy on the loads from
+// before the loss, as brokers do.
 func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hits int, rnd balance.Rand) Projection {
-	w := world{m: m, rnd: rnd, drained: s.Drained}
+	w := world{m: m, rnd: rnd, drained: s.Drained, base: snap, load: loadmodel.Of(snap), factor: cmp.Or(s.Traffic, 1)}
+	w.template = template(w.load)
 	p := Projection{Before: w.brokers(snap), Now: w.headroom(snap, limit)}
 	next := w.scale(clone(snap), s.Traffic)
-	next = w.add(next, s.Add)
-	if s.Add > 0 || s.Traffic != 0 && s.Traffic != 1 {
-		mirror(next)
+	if w.factor != 1 {
+		w.report(next)
+	}
+	if r, ok := sizing.Needed(next, s.Target); ok {
+		p.Recommended = &r
+	}
+	if s.Add > 0 {
+		w.report(w.add(next, s.Add))
 	}
 	var moved int
 	next, moved, p.Nowhere = w.lose(next, s.Lose)
@@ -136,6 +147,11 @@ type world struct {
 	m       balance.Manager
 	rnd     balance.Rand
 	drained []string
+
+	base     *balance.Snapshot // the cluster as it is; projections keep its bundle indexes
+	load     *loadmodel.Model  // of base
+	factor   float64           // on client traffic
+	template int               // the broker of base that new ones resemble
 }
 
 // plan is what the strategy plans once its condition has held for long enough.
@@ -171,14 +187,8 @@ func (w world) losses(snap *balance.Snapshot, limit float64) []Loss {
 		}
 		next, moved, nowhere := w.lose(clone(snap), []string{id})
 		l := Loss{Broker: id, Bundles: moved + len(nowhere), Stuck: len(nowhere)}
-		h := w.headroom(next, limit)
-		l.Highest, l.Average = h.Highest, h.Average
-		for _, b := range w.brokers(next) {
-			if b.Usage == h.Highest && !b.Silent {
-				l.On = b.ID
-				break
-			}
-		}
+		top, mean := busiest(w.brokers(next))
+		l.Highest, l.On, l.Average = top.Usage, top.ID, mean
 		l.OK = l.Stuck == 0 && l.Highest <= limit
 		out = append(out, l)
 	}
@@ -186,35 +196,41 @@ func (w world) losses(snap *balance.Snapshot, limit float64) []Loss {
 }
 
 func (w world) brokers(snap *balance.Snapshot) []Broker {
-	out := make([]Broker, len(snap.Brokers))
-	for i := range snap.Brokers {
-		b := &snap.Brokers[i]
-		out[i] = Broker{ID: b.ID, Usage: Usage(b), Silent: silent(b)}
+	out, m := make([]Broker, len(snap.Brokers)), loadmodel.Of(snap)
+	for i, id := range snap.BrokerIDs() {
+		out[i] = Broker{ID: id, Silent: !m.Known(i), Throughput: m.Traffic(i).Bytes(), MsgRate: m.Traffic(i).Messages}
+		if m.Known(i) {
+			out[i].Usage = m.Utilization(i)
+		}
 	}
 	for i := range snap.Bundles {
-		b := &snap.Bundles[i]
-		if at := snap.BrokerIndex(b.Owner); at >= 0 && event.IsOrdinary(b.Namespace) {
+		if at := m.Owner(i); at >= 0 && event.IsOrdinary(snap.Bundles[i].Namespace) {
 			out[at].Bundles++
-			out[at].Throughput += Throughput(b)
-			out[at].MsgRate += b.Stats.MsgRateIn + b.Stats.MsgRateOut
 		}
 	}
 	return out
 }
 
-func (w world) headroom(snap *balance.Snapshot, limit float64) Headroom {
-	h, heard := Headroom{Limit: limit}, 0
-	for i := range snap.Brokers {
-		if b := &snap.Brokers[i]; !silent(b) {
-			h.Highest = max(h.Highest, Usage(b))
-			h.Average += Usage(b)
-			heard++
+// busiest returns the known broker with the highest utilization, and their mean utilization.
+func busiest(brokers []Broker) (top Broker, mean float64) {
+	known := 0.0
+	for _, b := range brokers {
+		if b.Silent {
+			continue
 		}
+		if known == 0 || b.Usage > top.Usage {
+			top = b
+		}
+		mean, known = mean+b.Usage, known+1
 	}
-	h.Average /= float64(max(heard, 1))
-	if h.Highest > 0 {
-		even, missing := room.Of(snap).Even(limit)
-		h.AsItIs, h.IfEven, h.Missing = limit/h.Highest, limit/even, missing
+	return top, mean / max(known, 1)
+}
+
+func (w world) headroom(snap *balance.Snapshot, limit float64) Headroom {
+	top, mean := busiest(w.brokers(snap))
+	h := Headroom{Limit: limit, Highest: top.Usage, Average: mean}
+	if balanced, missing := loadmodel.Of(snap).Balanced(limit); h.Highest > 0 && balanced > 0 {
+		h.AsItIs, h.IfEven, h.Missing = limit/h.Highest, limit/balanced, missing
 	}
 	return h
 }
@@ -222,22 +238,5 @@ func (w world) headroom(snap *balance.Snapshot, limit float64) Headroom {
 // Throughput is the traffic of a bundle in bytes/s, in and out.
 func Throughput(b *balance.Bundle) float64 { return b.Stats.MsgThroughputIn + b.Stats.MsgThroughputOut }
 
-// Usage is a broker's usage as strategies compare it: a fraction, 0 if nothing is known.
-func Usage(b *balance.Broker) float64 {
-	if b.Load != nil {
-		return max(b.Load.WeightedMaxEMA, 0)
-	}
-	return 0
-}
-
 // silent says whether nothing is known of a broker's load.
 func silent(b *balance.Broker) bool { return b.Load == nil }
-
-func ownedBy(snap *balance.Snapshot, id string) (list []int) {
-	for i := range snap.Bundles {
-		if snap.Bundles[i].Owner == id {
-			list = append(list, i)
-		}
-	}
-	return list
-}

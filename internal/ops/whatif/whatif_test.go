@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/hindsight"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
@@ -185,18 +186,26 @@ func TestNewBrokersAreFilled(t *testing.T) {
 
 // What an even cluster has room for counts the size of brokers, and says how many are missing.
 func TestHeadroomOfUnequalBrokers(t *testing.T) {
-	snap := live(t, 1)
-	for i := range snap.Load {
-		d := &snap.Load[i].Data
-		d.CPU.Limit, d.BandwidthOut.Limit, d.WeightedMaxEMA = 400, 1e7, 0.9
-		if i == 0 {
-			d.CPU.Limit, d.WeightedMaxEMA = 100, 0.1
-		}
+	snap := loadtest.New(2, 8, 8).Add("t/n", 0, 5, 1).Add("t/n", 1, 180, 1).Add("t/n", 2, 175, 1).Snapshot()
+	h := whatif.Of(snap, whatif.Scenario{Brief: true}, manager(), 0.4, 0, rnd()).Now
+	if math.Abs(h.IfEven-0.5) > 1e-9 || h.Missing != 3 { // 14.4 of 18 cores are used, and 36 are needed
+		t.Errorf("%+v, want half the traffic or 3 more brokers", h)
 	}
-	n := float64(len(snap.Load))
-	h := whatif.Of(snap, whatif.Scenario{Brief: true}, manager(), 0.6, 0, rnd()).Now
-	size, used := n-1+0.25, 0.9*(n-1)+0.1*0.25
-	if want := 0.6 / (used / size); math.Abs(h.IfEven-want) > 1e-9 || h.Missing != int(math.Ceil(used/0.6-size)) {
-		t.Errorf("%+v, want traffic %v", h, want)
+}
+
+func TestBackgroundCPUNeitherGrowsNorMoves(t *testing.T) {
+	c := loadtest.New(8, 8, 8)
+	for i := range 30 {
+		c.Add("t/n", i%3, 4, 1)
+	}
+	c.Background[0] = 320
+	grown := whatif.Of(c.Snapshot(), whatif.Scenario{Traffic: 2, Target: 0.7}, manager(), 0.85, 0, rnd())
+	if math.Abs(grown.After[0].Usage-0.8) > 1e-6 || grown.Recommended == nil || grown.Recommended.Brokers != 4 {
+		t.Errorf("with twice the traffic: %+v, %+v; want 80%% and 4 brokers", grown.After[0], grown.Recommended)
+	}
+	lost := whatif.Of(c.Snapshot(), whatif.Scenario{Lose: []string{loadtest.ID(0)}},
+		hindsight.New(manager(), hindsight.DefaultRules()), 0.85, 0, rnd())
+	if math.Abs(lost.Then.Average-0.3) > 1e-6 {
+		t.Errorf("without the busy host the mean is %v, want 0.3", lost.Then.Average)
 	}
 }

@@ -1,0 +1,104 @@
+package sizing_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/sizing"
+)
+
+// cluster has six brokers that each reach 70% at 140 MB/s.
+func cluster(bundles int, mb float64) *loadtest.Cluster {
+	c := loadtest.New(8, 8, 8, 8, 8, 8)
+	for i := range bundles {
+		c.Add("t/n", i%6, mb, 10)
+	}
+	return c
+}
+
+func TestNeeded(t *testing.T) {
+	isolate := func(primary string) func(*balance.Snapshot) {
+		return func(s *balance.Snapshot) {
+			s.Policies = policy.New([]policy.Isolation{{Name: "p", Namespaces: []string{"t/n"}, Primary: []string{primary},
+				AutoFailover: policy.AutoFailover{MinLimit: 1}}}, nil, nil, nil)
+		}
+	}
+	for _, tc := range []struct {
+		name    string
+		cluster *loadtest.Cluster
+		change  func(*balance.Snapshot)
+		want    int
+		code    string
+	}{
+		{"idle", cluster(60, 0), nil, 2, "SIZE_FITS"},
+		{"480 MB/s in small bundles", cluster(240, 2), nil, 5, "SIZE_FITS"},
+		{"480 MB/s in large bundles", cluster(6, 80), nil, 7, "SIZE_FITS"},
+		{"oversized bundle", cluster(60, 2).Add("t/n", 0, 160, 1), nil, 3, "SIZE_LARGE_BUNDLE"},
+		{"the largest broker is lost", cluster(240, 2),
+			func(s *balance.Snapshot) { s.Brokers[1].Load.CPU.Limit = 6400 }, 5, "SIZE_FITS"},
+		{"topic limit", cluster(60, 0),
+			func(s *balance.Snapshot) { s.Settings.LoadBalancerBrokerMaxTopics = 200 }, 4, "SIZE_FITS"},
+		{"isolated on high ordinals", cluster(60, 1), isolate("b-[345]"), 5, "SIZE_FITS"},
+		{"a policy that new brokers match", cluster(240, 2), isolate("b-[3-9]"), 8, "SIZE_FITS"},
+		{"a policy that they do not", cluster(240, 2), isolate("b-[01]"), 6, "SIZE_UNREACHABLE"},
+		{"anti-affinity", cluster(6, 1).Add("t/a", 1, 1, 1).Add("t/b", 2, 1, 1), func(s *balance.Snapshot) {
+			s.Policies = policy.New(nil, map[string]string{"t/n": "g", "t/a": "g", "t/b": "g"}, nil, nil)
+		}, 3, "SIZE_FITS"},
+		{"a broker is not reporting", cluster(60, 1), func(s *balance.Snapshot) { s.Brokers[2].Load = nil }, 0, ""},
+		{"bundles miss traffic", cluster(60, 1),
+			func(s *balance.Snapshot) { s.Brokers[2].Load.MsgThroughputOut *= 9 }, 0, ""},
+		{"unreadable policies", cluster(60, 1),
+			func(s *balance.Snapshot) { s.Policies = policy.New(nil, nil, nil, map[string]string{"": "503"}) }, 0, ""},
+	} {
+		snap := tc.cluster.Snapshot()
+		if tc.change != nil {
+			tc.change(snap)
+		}
+		if r, ok := sizing.Needed(snap, 0.7); r.Brokers != tc.want || r.Why.Code != tc.code || ok != (tc.want > 0) {
+			t.Errorf("%s: %d brokers (%s), want %d (%s)", tc.name, r.Brokers, r.Why, tc.want, tc.code)
+		}
+	}
+}
+
+func TestRecommendationRisesAtOnceAndFallsSlowly(t *testing.T) {
+	var r sizing.Recommender
+	elapsed := int64(0)
+	for _, phase := range []struct {
+		name          string
+		minutes, want int
+		mb            float64
+	}{
+		{"after a start", 30, 6, 240},
+		{"half an hour later", 5, 3, 240},
+		{"a burst", 1, 5, 480},
+		{"after the burst", 29, 5, 240},
+		{"just under the boundary", 60, 5, 410},
+		{"clearly under it", 29, 5, 360},
+		{"for half an hour", 1, 4, 360},
+	} {
+		for range phase.minutes {
+			c := cluster(240, phase.mb/240)
+			c.Now, elapsed = c.Now+elapsed, elapsed+60_000
+			if got, _ := r.Next(c.Snapshot(), 0.7); got.Brokers != phase.want {
+				t.Fatalf("%s: %d brokers (%s), want %d", phase.name, got.Brokers, got.Why, phase.want)
+			}
+		}
+	}
+	if _, ok := r.Next(nil, 0.7); ok {
+		t.Error("a recommendation without data")
+	}
+}
+
+func BenchmarkNeeded(b *testing.B) {
+	c := loadtest.New(slices.Repeat([]float64{8}, 1000)...)
+	for i := range 100_000 {
+		c.Add("t/n", i%1000, float64(i%7)/4, 10)
+	}
+	snap := c.Snapshot()
+	for b.Loop() {
+		sizing.Needed(snap, 0.7)
+	}
+}
