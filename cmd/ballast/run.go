@@ -156,6 +156,10 @@ func serve(ctx context.Context, listener net.Listener, handler http.Handler) err
 	shut, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	err := server.Shutdown(shut)
+	if errors.Is(err, context.DeadlineExceeded) {
+		// A slow client, or a connection that a browser opened in advance, is no reason to exit with an error.
+		err = server.Close()
+	}
 	<-done
 	return err
 }
