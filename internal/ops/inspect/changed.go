@@ -74,14 +74,9 @@ func WatchManager(ctx context.Context, s *connect.Cluster) error {
 	w := &managerWatch{
 		followed: migrate.OfClass(s.Class), clock: cluster.SystemClock{}, logger: s.Logger,
 		configured: func(ctx context.Context) ([]migrate.Kind, error) {
-			brokers, silent, err := s.Admin.Answers(ctx)
-			var out []migrate.Kind
-			for i := range brokers {
-				if silent[brokers[i].ID] == nil {
-					out = append(out, migrate.OfClass(brokers[i].LoadManager))
-				}
-			}
-			return out, err
+			// Any one broker will do: all of them are asked only once it has changed.
+			config, err := s.Admin.RuntimeConfig(ctx)
+			return []migrate.Kind{migrate.OfClass(config[migrate.Key])}, err
 		},
 		runs: func(ctx context.Context) ([]migrate.Kind, error) {
 			c, err := Managers(ctx, s)
