@@ -11,6 +11,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -72,13 +73,17 @@ func (m *Mover) run(ctx context.Context, d plan.Decision) engine.Outcome {
 	if m.o.Reported && topic == "" {
 		wanted = within(d.Bundle)
 	}
-	m.prepare(ctx, d)
-	out := m.unload(ctx, d, wanted)
+	// No client waits for an idle bundle or races for it. Sparing the brokers that work shortens a large drain.
+	idle := guard.AuthorityOf(d) == guard.ByDrain && topic == "" && d.MsgRate == 0 && d.Throughput == 0
+	if !idle {
+		m.prepare(ctx, d)
+	}
+	out := m.unload(ctx, d, wanted, idle)
 	for out.Attempts > 0 && out.Attempts < m.o.Attempts && m.again(ctx, d, out) {
 		if m.o.Clock.Sleep(ctx, restBefore) != nil {
 			break // stopped: what came of the request before stands
 		}
-		next := m.unload(ctx, d, wanted)
+		next := m.unload(ctx, d, wanted, false)
 		if next.Attempts == 0 || next.Result == engine.Refused {
 			out.Why += "; asking again: " + next.Why
 			break
@@ -137,9 +142,11 @@ func (m *Mover) request(ctx context.Context, send func(context.Context) error) (
 
 // unload asks for a bundle to be unloaded once, and looks where it goes. topic lies in it, whether it exists or not; ""
 // if none is known.
-func (m *Mover) unload(ctx context.Context, d plan.Decision, topic string) engine.Outcome {
+func (m *Mover) unload(ctx context.Context, d plan.Decision, topic string, idle bool) engine.Outcome {
 	going, end, nothing, err := m.request(ctx, func(ctx context.Context) error {
-		defer m.take(ctx, d, topic)()
+		if !idle {
+			defer m.take(ctx, d, topic)()
+		}
 		return m.o.Cluster.Unload(ctx, d.Bundle, d.Destination)
 	})
 	if nothing != nil {

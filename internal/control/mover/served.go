@@ -1,6 +1,7 @@
 package mover
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -32,7 +33,13 @@ type brokerTopics struct {
 	topics map[string]string // by bundle
 
 	preparing sync.Mutex
-	prepared  map[string]time.Time // when a bundle of a namespace was last on its way there, by namespace
+	prepared  map[string]*preparation // by namespace
+}
+
+// preparation is that of one namespace on one broker.
+type preparation struct {
+	once sync.Once
+	at   time.Time // when a bundle of the namespace last moved there
 }
 
 const (
@@ -49,7 +56,7 @@ func (w *liveTopics) about(broker string) *brokerTopics {
 	defer w.mu.Unlock()
 	b := w.of[broker]
 	if b == nil {
-		b = &brokerTopics{prepared: map[string]time.Time{}}
+		b = &brokerTopics{prepared: map[string]*preparation{}}
 		w.of[broker] = b
 	}
 	return b
@@ -81,15 +88,16 @@ func (m *Mover) prepare(ctx context.Context, d plan.Decision) {
 	}
 	b, namespace := m.live.about(d.Destination), event.NamespaceOf(d.Bundle)
 	b.preparing.Lock()
-	defer b.preparing.Unlock()
 	now := m.o.Clock.Now()
-	maps.DeleteFunc(b.prepared, func(_ string, at time.Time) bool { return now.Sub(at) >= preparedAge })
-	if _, known := b.prepared[namespace]; !known {
+	maps.DeleteFunc(b.prepared, func(_ string, p *preparation) bool { return now.Sub(p.at) >= preparedAge })
+	p := cmp.Or(b.prepared[namespace], &preparation{})
+	b.prepared[namespace], p.at = p, now
+	b.preparing.Unlock()
+	p.once.Do(func() {
 		limited, cancel := context.WithTimeout(ctx, liveLimit)
 		defer cancel()
 		_ = m.o.Cluster.Prepare(limited, d.Destination, topic) // the move goes on either way
-	}
-	b.prepared[namespace] = now
+	})
 }
 
 // served waits until a topic of a bundle that has moved answers at its new owner, for as long as a move may take to be
