@@ -30,7 +30,7 @@ func TestGarbageOnLoadTopics(t *testing.T) {
 	c := shared(t)
 	c.SetDynamic(t, reportThreshold, "0")
 	heard := listen(t, c)
-	p := start(t, c, append([]string{"run", "--mode", "advise", "--set", "ballastHttpListenAddress="},
+	p := start(t, c, append([]string{"run", "--mode", "advise", "--set", "ballastHttpListenAddress=", everyCycle},
 		settings("ballastLoadSource=derived", "ballastCycleInterval=2s")...)...)
 	p.says(t, "msg=cycle", 3*time.Minute)
 	victim := c.Brokers()[1].ID
@@ -135,7 +135,8 @@ func TestGarbageOnLoadTopics(t *testing.T) {
 
 	// Where the brokers' own averages count it is unknown how loaded that one is: it
 	// is no destination until it reports again.
-	p = start(t, c, "run", "--mode", "advise", "--set", "ballastHttpListenAddress=", "--set", "ballastCycleInterval=2s")
+	p = start(t, c, "run", "--mode", "advise", "--set", "ballastHttpListenAddress=", "--set", "ballastCycleInterval=2s",
+		everyCycle)
 	p.says(t, "msg=cycle", 3*time.Minute)
 	mark = p.mark()
 	send(topics.BrokerLoadData, victim, nonsense)
@@ -234,6 +235,9 @@ func (p *program) mark() int {
 	_, stderr := p.text()
 	return len(stderr)
 }
+
+// everyCycle makes the program log unchanged cycles too, which goesOn counts.
+const everyCycle = "--log-level=debug"
 
 // goesOn waits for the first cycle after a mark that could decide and that came after the last one that could not, and
 // gives the lines about those that could not.

@@ -137,7 +137,7 @@ func leftOut(cy cycle, ns, why string) bool {
 
 func testComingAndGoing(t *testing.T, c *harness.Cluster, ns string) {
 	begun := time.Now()
-	p := start(t, c, append([]string{"run", "--mode", "govern", "--take-over"},
+	p := start(t, c, append([]string{"run", "--mode", "govern", "--take-over", everyCycle},
 		settings("ballastHttpListenAddress=", "ballastLoadSource=derived",
 			"ballastLoadHalfLife=0s", "ballastCPUWeight=0", "ballastCycleInterval=2s")...)...)
 	p.says(t, "took over", time.Minute)

@@ -91,7 +91,7 @@ func TestSoak(t *testing.T) {
 	load.AwaitFlow(t)
 	address := unusedAddress(t)
 	begun := time.Now()
-	p := launch(t, nil, slices.Concat([]string{"run", "--mode", "govern", "--take-over"}, everywhere(c),
+	p := launch(t, nil, slices.Concat([]string{"run", "--mode", "govern", "--take-over", everyCycle}, everywhere(c),
 		settings("ballastHttpListenAddress="+address))...)
 	p.says(t, "took over", 2*time.Minute)
 	p.says(t, "msg=cycle", 3*time.Minute)

@@ -13,10 +13,11 @@ import (
 func newRelease(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use:   "release",
-		Short: "Put back the cluster's settings that a take-over changed",
-		Long: `Puts back exactly what was there before Ballast took the built-in balancer over: a value that was absent is
-deleted, one that somebody else has changed since is left alone. Refuses while a Ballast process acts: stop that first,
-it puts everything back by itself.`,
+		Short: "Restore the cluster settings that --take-over changed",
+		Long: `Restores built-in load shedding and the report settings after a crash. Settings that someone has changed since
+keep their value. It is refused while a Ballast process is leading; stopping that process restores them.
+
+If you enabled built-in shedding while Ballast was balancing, this also allows --take-over again.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.release(cmd.Context()) },
 	}
@@ -30,6 +31,11 @@ func (a *app) release(ctx context.Context) (err error) {
 	defer s.Close()
 	lock := s.Lock()
 	takeOvers := s.TakeOvers(leader.Locked(s.Admin, lock))
+	if cleared, err := takeOvers.ClearOverride(ctx); err != nil {
+		return err
+	} else if cleared {
+		fmt.Fprintln(a.stdout, "Override cleared: --take-over can disable built-in shedding again.")
+	}
 	if current, err := takeOvers.Current(ctx); err != nil || current == nil {
 		if err == nil {
 			_, err = fmt.Fprintln(a.stdout, "nothing to put back: no take-over is in force")

@@ -28,7 +28,7 @@ func (s *session) service(views source.View, mode engine.Mode) (*leader.Service,
 	return service, nil
 }
 
-// logPlan writes a cycle into the log before anything of it is done.
+// logPlan logs a cycle before its moves start. An unchanged cycle is logged at debug level.
 func (s *session) logPlan(cy *engine.Cycle) {
 	s.hub.Planned(cy)
 	if cy.Observed != nil {
@@ -39,22 +39,32 @@ func (s *session) logPlan(cy *engine.Cycle) {
 		s.Logger.Info("agreement", "percent", cy.Agreement.Percent, "moves", cy.Agreement.Moves, "same",
 			cy.Agreement.Same+cy.Agreement.SameButWaiting, "missed", cy.Agreement.Missed)
 	}
+	info, warn := s.Logger.Info, s.Logger.Warn
+	if cy.Unchanged {
+		info, warn = s.Logger.Debug, s.Logger.Debug
+	}
+	for _, why := range cy.Blind {
+		warn("load data is unreliable", "cycle", cy.N, "code", why.Code, "why", why.Readable())
+	}
+	if cy.Snapshot == nil {
+		return
+	}
 	if len(cy.Frozen) > 0 {
-		s.Logger.Warn("nothing can be decided", "cycle", cy.N, "code", cy.Frozen[0].Code, "why", cy.Frozen[0].Readable())
+		warn("nothing can be decided", "cycle", cy.N, "code", cy.Frozen[0].Code, "why", cy.Frozen[0].Readable())
 		return
 	}
 	known, share := cy.Snapshot.Explained()
-	s.Logger.Info("cycle", "cycle", cy.N, "mode", cy.Mode, "decisions", len(cy.Plan.Decisions), "run", len(cy.Verdict.Run),
+	info("cycle", "cycle", cy.N, "mode", cy.Mode, "decisions", len(cy.Plan.Decisions), "run", len(cy.Verdict.Run),
 		"outcome", cy.Plan.Outcome.Readable(),
-		"bundles known", known, "traffic explained", fmt.Sprintf("%.0f %%", 100*share))
+		"bundles known", known, "traffic explained", fmt.Sprintf("%.0f%%", 100*share))
 	for _, l := range cy.Plan.Advice {
-		s.Logger.Warn("advice", "about", subject(l), "code", l.Why.Code, "why", l.Why.Readable())
+		warn("advice", "about", subject(l), "code", l.Why.Code, "why", l.Why.Readable())
 	}
 	for _, d := range cy.Plan.Decisions {
-		s.Logger.Info("planned", "cycle", cy.N, "action", d.Action, "bundle", d.Bundle, "from", d.Source, "to", d.Destination,
+		info("planned", "cycle", cy.N, "action", d.Action, "bundle", d.Bundle, "from", d.Source, "to", d.Destination,
 			"why", d.Why.Readable())
 	}
 	for _, r := range cy.Verdict.Refused {
-		s.Logger.Info("held back", "cycle", cy.N, "bundle", r.Decision.Bundle, "code", r.Why.Code, "why", r.Why.Readable())
+		info("held back", "cycle", cy.N, "bundle", r.Decision.Bundle, "code", r.Why.Code, "why", r.Why.Readable())
 	}
 }

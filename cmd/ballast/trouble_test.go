@@ -75,7 +75,7 @@ func TestAnswersNameWhatIsWrong(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	const paused, stands = "oves are paused since", "pulsar-broker-3:8080 is drained since"
+	const paused, stands = "oves are paused since", "pulsar-broker-3:8080 has an active drain since"
 	says("plan", exitPlanned, paused, "ada, until ballast resume: lunch", stands, "a new disk", "pulsar-broker-3 ->")
 	says("brokers", exitOK, "drained")
 	says("doctor --watch 100ms", exitPlanned, "PAUSE_STANDS", "DRAIN_STANDS "+drained)

@@ -53,6 +53,9 @@ func sized(v any) int {
 
 // bounded cuts the lists of a record to what is kept, and says how much is missing.
 func (r Record) bounded() Record {
+	if r.Unchanged {
+		return r // it has only counts
+	}
 	if r.Plan != nil {
 		p := *r.Plan
 		p.Decisions, r.DecisionsMore = cut(p.Decisions, maxDecisions, maxDecided)

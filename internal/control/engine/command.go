@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/topics"
 )
 
 // The commands that a leader knows.
@@ -40,6 +41,8 @@ type Command struct {
 	For  int64           `json:"for,omitempty"`  // pause: ms until it ends by itself
 	Plan string          `json:"plan,omitempty"` // approve, discard: which plan
 	Args json.RawMessage `json:"args,omitempty"` // of other commands
+	// Ack asks for an interim answer (Begun) if the final one is delayed. Earlier senders take that for a refusal.
+	Ack bool `json:"ack,omitempty"`
 }
 
 // DrainArgs say what is drained.
@@ -122,13 +125,10 @@ func DecodeCommand(b []byte) (Command, error) {
 	if len(b) > maxCommand {
 		return Command{}, fmt.Errorf("command: it has %d bytes, at most %d are read", len(b), maxCommand)
 	}
-	if err := json.Unmarshal(b, &k); err != nil {
+	if err := DecodeVersioned(topics.Commands, b, &k, &k.Version, CommandVersion); err != nil {
 		return Command{}, fmt.Errorf("command: %w", err)
 	}
-	switch {
-	case k.Version < 1 || k.Version > CommandVersion:
-		return Command{}, fmt.Errorf("command: version is %d, this program reads 1 to %d", k.Version, CommandVersion)
-	case k.ID == "" || k.What == "":
+	if k.ID == "" || k.What == "" {
 		return Command{}, fmt.Errorf("command: id is %q, what is %q: neither may be empty", k.ID, k.What)
 	}
 	return k, nil

@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 // Cycle is one cycle from look to outcome.
@@ -36,16 +37,16 @@ type Cycle struct {
 	Observed  *extensible.Observation `json:"observed,omitempty"`
 	Agreement *extensible.Score       `json:"agreement,omitempty"`
 
-	Snapshot *balance.Snapshot `json:"-"`
+	// Unchanged means that the cycle starts nothing and repeats a recent one, so it is not worth logging.
+	Unchanged bool              `json:"-"`
+	Snapshot  *balance.Snapshot `json:"-"`
 }
 
 // NoLook is the outcome of a cycle that could not look at the cluster.
 var NoLook = plan.Code{ID: "NO_LOOK", Template: "the cluster cannot be looked at: {error}"}
 
 // ErrBuiltInShedding is returned when Ballast should govern while the cluster's own shedder is on.
-var ErrBuiltInShedding = errors.New("the cluster's own shedder is on (loadBalancerSheddingEnabled=true): " +
-	"two balancers would undo each other's moves; " +
-	"switch it off, or let Ballast do so with --take-over, which puts back what was there when it leaves")
+var ErrBuiltInShedding = errors.New("built-in shedding is enabled (loadBalancerSheddingEnabled=true)")
 
 // A leader that cannot look at the cluster gives another process the turn after so many looks in a row, or when so much
 // time has passed since the first of them began: as long as a broker takes to ask after a silent connection
@@ -66,11 +67,15 @@ func (e *Engine) looked(x Looked) {
 		return
 	}
 	e.unseen = 0
-	if e.shedderIsOn(x.Config) {
-		e.out.Fail = fmt.Errorf("it was switched on while Ballast governed: %w", ErrBuiltInShedding)
+	if x.Yielded {
+		e.shedding = time.Time{}
+	} else if e.shedderIsOn(x.Config) {
+		e.out.Fail = fmt.Errorf("%w: it was switched on while Ballast was balancing; disable it and restart Ballast",
+			ErrBuiltInShedding)
 		return
 	}
 	e.trackRegistry(x.Look.Snapshot.BrokerIDs())
+	e.checkInherited(x.Look)
 	waiting := e.waiting
 	e.waiting = nil
 	for _, k := range waiting {
@@ -112,12 +117,18 @@ func isOn(config map[string]string, key string) bool { return !strings.EqualFold
 
 // sawNothing ends a cycle that could not look at the cluster, and the leadership when this lasts.
 func (e *Engine) sawNothing(x Looked) {
+	e.hurry(0)
 	for _, k := range e.waiting {
 		e.answer(k.Command, Answer{}, fmt.Errorf("the cluster cannot be looked at: %w", x.Err))
 	}
 	e.waiting = nil
 	at := x.Began.UnixMilli()
-	e.finish(&Cycle{At: at, Plan: plan.Plan{At: at, Outcome: NoLook.Because(plan.S("error", x.Err.Error()))}})
+	why := NoLook.Because(plan.S("error", x.Err.Error()))
+	cy := &Cycle{At: at, Plan: plan.Plan{At: at, Outcome: why},
+		Blind: []plan.Reason{cluster.BlindCluster.Because(plan.S("why", why.String()))}}
+	e.trackBlindness(cy, true)
+	e.finish(cy)
+	e.local.Recheck = e.due
 	if e.unseen++; e.unseen == 1 {
 		e.blind = x.Began
 	}
@@ -147,18 +158,26 @@ func (e *Engine) cycle(x Looked) {
 			Missing: look.Missing, Frozen: look.Frozen, Blind: look.Blind, Harm: look.Clients, Snapshot: look.Snapshot}}
 	p.Plan = plan.Plan{At: p.At, Decisions: []plan.Decision{}}
 	e.observe(p, look)
+	e.trackBlindness(p.Cycle, !look.CannotBalance().IsZero())
 	if len(p.Frozen) > 0 {
 		p.Plan.Outcome = p.Frozen[0]
 		e.finish(p.Cycle)
 		return
 	}
-	e.state.Guard = guard.Observe(e.state.Guard, p.Snapshot, p.Harm, e.o.Limits)
+	e.state.setGuard(guard.Observe(e.state.guard(), p.Snapshot, p.Harm, e.o.Limits))
 	p.seen = e.projected(p.Snapshot)
 	p.snap = p.seen
 	e.reviewed(p)
 	e.drain(p)
-	e.even(p)
-	e.split(p)
+	switch blind := look.CannotBalance(); {
+	case !blind.IsZero():
+		p.Plan.Outcome = blind
+	case x.Yielded:
+		p.Plan.Outcome = Resuming.Because()
+	default:
+		e.even(p)
+		e.split(p)
+	}
 	p.LeftOut = append(p.LeftOut, p.trace.Entries...)
 	p.Verdict = e.check(p.seen, p.Plan.Decisions, p.policies)
 	for _, r := range p.around {
@@ -175,7 +194,11 @@ var UnderWay = plan.Code{ID: "MOVE_UNDER_WAY",
 
 // check is the guard's word on decisions.
 func (e *Engine) check(snap *balance.Snapshot, ds []plan.Decision, policies *policy.View) guard.Verdict {
-	return e.holdBack(guard.Check(snap, ds, policies, e.state.Guard, e.o.Limits))
+	st := e.state.guard()
+	if e.local.Preview {
+		st.Paused = nil
+	}
+	return e.holdBack(guard.Check(snap, ds, policies, st, e.o.Limits))
 }
 
 // holdBack refuses also what is about bundles that are on their way, and what no record has room for.
@@ -218,14 +241,8 @@ const awaited = 2 * time.Second
 // finish writes a cycle down, and lines up what is to be done.
 func (e *Engine) finish(cy *Cycle) {
 	cy.N, cy.Mode, cy.Pause = e.state.Cycle+1, e.o.Mode, e.state.Pause
-	r := Record{Kind: KindPlan, Cycle: cy.N, Plan: &cy.Plan, LeftOut: cy.LeftOut, Missing: cy.Missing, Frozen: cy.Frozen,
-		Blind: cy.Blind, Drains: cy.Drains, Harm: cy.Harm, Pause: cy.Pause, Review: cy.Review}
-	if len(cy.Plan.Decisions) > 0 {
-		r.Verdict = &cy.Verdict
-	}
 	before := len(e.state.Queue)
-	e.keep()
-	e.emit(r)
+	e.record(cy)
 	e.due = e.now.Add(e.o.Interval)
 	if cy.Plan.Outcome.Code == PlannedWork.ID && len(e.state.Drains) == 0 {
 		e.due = e.now.Add(min(e.o.Interval, awaited))
@@ -263,7 +280,7 @@ func HitsAsked(s *settings.Settings) int {
 func Preview(o Options, x Looked, orders State) (*Cycle, int) {
 	e, most := New(o), HitsAsked(x.Look.Snapshot.Settings)
 	orders.Seed = e.state.Seed
-	e.state = orders
+	e.state, e.local.Preview = orders, true
 	e.recall()
 	for hits := 1; ; hits++ {
 		e.due = time.Time{}

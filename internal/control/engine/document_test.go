@@ -24,8 +24,8 @@ func TestTheDecisionLogIsDocumented(t *testing.T) {
 		if title, ok := strings.CutPrefix(line, "## "); ok {
 			heading = title
 		}
-		if name, _, ok := strings.Cut(strings.TrimPrefix(line, "| `"), "`"); ok && strings.HasPrefix(line, "| `") {
-			sections[heading] = append(sections[heading], name)
+		if names, _, ok := strings.Cut(strings.TrimPrefix(line, "| `"), "` |"); ok && strings.HasPrefix(line, "| `") {
+			sections[heading] = append(sections[heading], strings.Split(names, "`, `")...)
 		}
 	}
 	for _, v := range []any{engine.Record{}, engine.Leadership{}, engine.Outcome{}, engine.Pause{}, engine.Review{},

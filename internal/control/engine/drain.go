@@ -37,12 +37,20 @@ type Drained struct {
 // Empty says whether nothing is left on the broker that may leave.
 func (d Drained) Empty() bool { return d.Gone || d.Leave+d.Wait == 0 }
 
+// phrase says whether the broker is still draining.
+func (d Drained) phrase() string {
+	if d.Empty() {
+		return d.Broker + " is drained"
+	}
+	return d.Broker + " is draining"
+}
+
 // stuckFrom is how often in a row the move of a bundle fails before a drain calls it stuck.
 const stuckFrom = 5
 
 // DrainStands says in each cycle that a broker is drained.
 var DrainStands = plan.Code{ID: "DRAIN_STANDS",
-	Template: "{broker} is drained since {since} by {by}, until ballast undrain: {reason}"}
+	Template: "{broker} has an active drain since {since} by {by}, until ballast undrain: {reason}"}
 
 // drained are the brokers that are drained, in order.
 func (e *Engine) drained() []string { return slices.Sorted(maps.Keys(e.state.Drains)) }
@@ -53,7 +61,6 @@ func (e *Engine) drain(p *planning) {
 	for _, id := range e.drained() {
 		order := e.state.Drains[id]
 		by, reason := cmp.Or(order.By, "an operator"), cmp.Or(order.Reason, "no reason given")
-		p.LeftOut = append(p.LeftOut, order.stands(id))
 		doubts := e.told(p, id)
 		made := drain.Of(drain.Input{Snapshot: p.snap, Policies: p.policies, Broker: id,
 			Others: slices.Concat(order.Also, e.drained()), Failures: e.state.Guard.Failures, Points: e.o.Limits.DrainPoints})
@@ -67,6 +74,7 @@ func (e *Engine) drain(p *planning) {
 		p.Drains = append(p.Drains, Drained{Broker: id, Leave: len(made.Decisions), Wait: len(made.Waiting),
 			Stay: len(made.Stay), Stuck: e.stuck(made.Decisions), Gone: p.Snapshot.BrokerIndex(id) < 0})
 		p.Plan.Decisions = append(p.Plan.Decisions, made.Decisions...)
+		p.LeftOut = append(p.LeftOut, order.stands(id))
 		p.LeftOut = slices.Concat(p.LeftOut, made.Stay, made.Waiting)
 		if len(owners) > 0 {
 			stays := p.snap.Stays

@@ -106,8 +106,8 @@ func (s *State) applyDrain(k *Command, args DrainArgs, at int64) {
 	drains := map[string]DrainOrder{}
 	maps.Copy(drains, s.Drains)
 	drains[args.Broker] = order
+	s.setGuard(guard.Drain(s.guard(), args.Broker, order.Since))
 	s.Drains = drains
-	s.Guard = guard.Drain(s.Guard, args.Broker, order.Since)
 	if args.More > 0 {
 		s.Guard = guard.Follow(s.Guard, args.More)
 	}
@@ -115,7 +115,7 @@ func (s *State) applyDrain(k *Command, args DrainArgs, at int64) {
 
 // applyUndrain applies an accepted undrain command at a time in Unix ms.
 func (s *State) applyUndrain(args DrainArgs, at int64) {
-	s.Guard = guard.Undrain(s.Guard, args.Broker, at)
+	s.setGuard(guard.Undrain(s.guard(), args.Broker, at))
 	if args.Decommission || s.Drains[args.Broker].Decommission {
 		s.Guard.Back = without(s.Guard.Back, args.Broker)
 	}

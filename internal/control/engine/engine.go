@@ -7,6 +7,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"time"
 
@@ -34,6 +35,10 @@ type Options struct {
 	// Reported: who owns what follows from load reports, which may be old or missing. What a broker says itself counts
 	// more.
 	Reported bool
+	// TakeOver means that the process disables built-in shedding, and so can fall back to it.
+	TakeOver bool
+	// Heartbeat is the time between two records of unchanged cycles; 0 = the constant Heartbeat.
+	Heartbeat time.Duration
 }
 
 // Explainer compares moves that somebody else made with its own plan on the same data. extensible.Manager is one.
@@ -61,6 +66,8 @@ type Looked struct {
 	Config map[string]string // the brokers' runtime configuration; nil = it could not be read
 	Owned  map[string]Told   // what drained brokers say themselves, by broker id
 	Err    error             // why it could not be looked at; the other fields are empty then
+	// Yielded means that a fallback had restored the cluster's own shedding setting when the observation began.
+	Yielded bool
 }
 
 // Told is what a broker says that it owns.
@@ -89,8 +96,9 @@ type Stopping struct {
 
 // Left: this process has ended its lead.
 type Left struct {
-	What string // Stops or StepsDown
-	Why  string
+	What   string // Stops or StepsDown
+	Why    string
+	Failed bool // an error ended it, so the state may be incomplete
 }
 
 func (Tick) isEvent()     {}
@@ -166,7 +174,12 @@ type Engine struct {
 
 // Local is what an engine tracks that the next leader does not need. It is plain data that survives JSON encoding.
 type Local struct {
-	Registered []string `json:"registered,omitempty"` // broker ids in the latest observation
+	Registered []string  `json:"registered,omitempty"` // broker ids in the latest observation
+	Recorded   Recorded  `json:"recorded"`
+	Inherited  int64     `json:"inherited,omitempty"` // the last cycle of earlier leaders
+	Unchecked  bool      `json:"unchecked,omitempty"` // their queued moves are waiting for a policy check
+	Recheck    time.Time `json:"recheck,omitzero"`    // earliest time of the next attempt at it
+	Preview    bool      `json:"preview,omitempty"`   // a dry run, which shows what a pause would block
 }
 
 // Options returns the engine's options.
@@ -186,6 +199,7 @@ func New(o Options) *Engine {
 	if o.Interval <= 0 {
 		o.Interval = time.Second
 	}
+	o.Heartbeat = cmp.Or(o.Heartbeat, Heartbeat)
 	return &Engine{o: o, state: State{Guard: guard.State{}, Seed: o.Seed}, cycles: map[int64]*cycleLeft{},
 		flying: map[string]bool{},
 		taken:  map[string]bool{}, agreement: extensible.Agreement{WindowMillis: agreementWindow.Milliseconds()}}
@@ -207,10 +221,11 @@ func (e *Engine) Step(now time.Time, event Event) Effects {
 	case Stopping:
 		e.stopping(x)
 	case Left:
-		e.emit(Record{Kind: KindLeader, Cycle: e.state.Cycle, Leader: &Leadership{What: x.What, Why: x.Why}})
+		e.left(x)
 	case Tick:
 	}
 	if !e.stopped {
+		e.hurry(ackAfter)
 		e.endPause()
 		e.begin()
 		e.schedule()
@@ -226,27 +241,16 @@ func (e *Engine) emit(r Record) string {
 	r = r.bounded()
 	key := r.Key()
 	e.state.apply(key, &r, e.o.Limits)
-	if r.Kind == KindPlan {
-		r.State = e.state.checkpoint()
+	if r.Kind != KindPlan {
+		e.local.Recorded.Status = "" // readers wait for the cycle that follows a command or a move
 	}
 	e.out.Store = append(e.out.Store, r)
 	return key
 }
 
-// checkpoint is the state as it is written. What the log has no room for is left out.
-func (s State) checkpoint() *State {
-	if sized(s.Guard) > maxGuard {
-		kept := guard.State{}
-		kept.Draining, kept.Paused = s.Guard.Draining, s.Guard.Paused
-		kept.Pace, kept.Back, kept.More = s.Guard.Pace, s.Guard.Back, s.Guard.More
-		s.Guard = kept
-	}
-	return &s
-}
-
 // schedule has the cluster looked at when a cycle is due, or a command waits for that.
 func (e *Engine) schedule() {
-	wanted := len(e.waiting) > 0 || e.cycleDue()
+	wanted := len(e.waiting) > 0 || e.cycleDue() || e.local.Unchecked && !e.now.Before(e.local.Recheck)
 	if wanted && !e.looking {
 		e.looking = true
 		e.out.Look = &Wanted{Owned: e.drained()}
@@ -257,6 +261,9 @@ func (e *Engine) schedule() {
 		}
 	}
 	sooner(e.due)
+	for _, k := range e.waiting {
+		sooner(k.Received.Add(ackAfter))
+	}
 	if len(e.state.Queue) > 0 {
 		sooner(e.pace)
 	}
@@ -288,6 +295,7 @@ func (e *Engine) elected(x Elected) {
 			e.state.Seed = seed
 		}
 	}
+	e.local.Inherited, e.local.Unchecked = e.state.Cycle, len(e.state.Queue) > 0
 	if e.state.Planned > 0 {
 		e.due = time.UnixMilli(e.state.Planned).Add(e.o.Interval)
 		if latest := e.now.Add(e.o.Interval); e.due.After(latest) { // its clock was ahead
@@ -315,6 +323,16 @@ func (e *Engine) stopping(x Stopping) {
 	for _, t := range e.state.Begun {
 		e.out.Stop = append(e.out.Stop, Halt{Key: t.Key, Why: x.Why})
 	}
+}
+
+// left records the end of leadership. An orderly stop hands over what was learned since the last checkpoint.
+func (e *Engine) left(x Left) {
+	r := Record{Kind: KindLeader, Cycle: e.state.Cycle, Leader: &Leadership{What: x.What, Why: x.Why}}
+	if at := e.local.Recorded.Checkpoint; x.What == Stops && !x.Failed && at > 0 && at < e.state.Planned {
+		e.emitCheckpoint(r)
+		return
+	}
+	e.emit(r)
 }
 
 // NotBegun is why a decision was skipped that was still to be begun when the process was told to stop.

@@ -27,12 +27,15 @@ func (e *Engine) even(p *planning) {
 	if p.Review != nil {
 		return
 	}
-	if away := e.maintenance(p.Snapshot); len(away) > 0 {
+	if away := e.maintenance(p.Snapshot, p.Drains); len(away) > 0 {
 		p.Plan.Outcome = PlannedWork.Because(plan.S("brokers", strings.Join(away, ", ")))
 		return
 	}
 	e.state.Draws++
 	made := e.planAround(p, p.snap.Undrained(e.drained()), before)
+	if len(p.Blind) > 0 && len(made.Decisions) == 0 {
+		made.Outcome = p.Blind[0] // the strategy cannot tell whether the cluster is balanced
+	}
 	made.Decisions = append(p.Plan.Decisions, made.Decisions...)
 	p.Plan = made
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -35,7 +34,7 @@ func (e *Engine) asked(k Asked) {
 	case CommandExpect:
 		a, err = e.expect(k.Command)
 	case CommandUndrain:
-		if slices.ContainsFunc(e.waiting, func(w Asked) bool { return w.What == CommandDrain }) {
+		if e.drainIsWaiting() {
 			e.waiting = append(e.waiting, k) // it may be about the one that waits
 			return
 		}
@@ -86,6 +85,9 @@ func (e *Engine) judge(k Asked, x Looked) {
 		a.Text, err = e.move(k.Command, x)
 	}
 	e.answer(k.Command, a, err)
+	if k.What == CommandDrain || k.What == CommandUndrain {
+		e.halt()
+	}
 }
 
 const endsBackOff = "ballast resume ends that"
@@ -148,7 +150,7 @@ func (e *Engine) move(k Command, x Looked) (string, error) {
 		args.Decisions[i].PulsarReason = plan.Admin
 	}
 	snap := x.Look.Snapshot
-	v := e.holdBack(guard.Check(snap, args.Decisions, PolicyView(snap), guard.State{}, guard.Limits{}))
+	v := e.holdBack(e.state.CheckManual(snap, args.Decisions))
 	if len(v.Run) == 0 {
 		if len(v.Refused) == 0 {
 			return "", errors.New("it names no bundle")

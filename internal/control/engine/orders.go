@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
@@ -15,13 +14,13 @@ var PauseStands = plan.Code{ID: "PAUSE_STANDS",
 	Template: "moves are paused since {since} by {by}, until {until}: {reason}"}
 
 // atWork is how old the last plan of a leader is at most; with an older one it counts as gone.
-const atWork = 2 * time.Minute
+const atWork = 3 * Heartbeat
 
 // Orders is the state of a process that knows only what operators ordered and what holds at a time (Unix ms), and what
 // the strategy of a leader at work remembers. What a pause would hold back is planned all the same.
 func (s *State) Orders(now int64) State {
 	out := State{Drains: s.Drains, Expected: s.Expected,
-		Guard: guard.State{Draining: s.Guard.Draining, Back: s.Guard.Back, More: s.Guard.More}}
+		Guard: guard.State{Draining: s.guard().Draining, Back: s.Guard.Back, More: s.Guard.More}}
 	if now-s.Planned < atWork.Milliseconds() {
 		out.Strategy, out.Memory, out.TooLarge, out.Moved = s.Strategy, s.Memory, s.TooLarge, s.Moved
 	}

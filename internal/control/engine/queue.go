@@ -7,6 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 // begin begins the decisions of the queue that there is room for: as many at once as the guard's pace allows, and
@@ -19,6 +20,9 @@ func (e *Engine) begin() {
 		if why := e.halted(t); why != "" {
 			e.conclude(t, Outcome{Decision: t.Decision, Result: Skipped, Why: why})
 		}
+	}
+	if e.local.Unchecked = e.local.Unchecked && len(e.state.Queue) > 0; e.local.Unchecked {
+		return
 	}
 	width := max(e.state.Guard.Pace.AtOnce(e.o.Limits), 1)
 	for len(e.state.Begun) < width && !e.now.Before(e.pace) {
@@ -36,21 +40,63 @@ func (e *Engine) begin() {
 
 // fits says whether a decision may be begun beside those that are under way. A broker gives one bundle at a time, and
 // takes one: its clients wait least that way. It is sent its smallest one first, as one that has just started takes its
-// time.
+// time. The light bundles of a drain are exempt.
 func (e *Engine) fits(t Task) bool {
 	d := t.Decision
 	if e.state.underWay(d.Bundle) {
 		return false
 	}
+	if light(d) {
+		return true
+	}
 	busy := func(o Task) bool {
 		x := o.Decision
-		return x.Source == d.Source || x.Destination != "" && x.Destination == d.Destination
+		return !light(x) && (x.Source == d.Source || x.Destination != "" && x.Destination == d.Destination)
 	}
 	if slices.ContainsFunc(e.state.Begun, busy) {
 		return false
 	}
 	smaller := func(o Task) bool { return o.Decision.Destination == d.Destination && o.Decision.Topics < d.Topics }
 	return d.Destination == "" || e.taken[d.Destination] || !slices.ContainsFunc(e.state.Queue, smaller)
+}
+
+// The most traffic of a light bundle, in plus out.
+const (
+	lightMessages = 10      // per second
+	lightBytes    = 100_000 // per second
+)
+
+// light reports whether a decision drains a bundle with so little traffic that it can move beside others of its broker.
+func light(d plan.Decision) bool {
+	return guard.AuthorityOf(d) == guard.ByDrain && d.MsgRate <= lightMessages && d.Throughput <= lightBytes
+}
+
+// checkInherited drops the queued moves of earlier leaders that are no longer allowed. The mover checks ownership and
+// the registry again, but not the policies.
+func (e *Engine) checkInherited(look *cluster.Look) {
+	if !e.local.Unchecked {
+		return
+	}
+	if len(look.Frozen) > 0 {
+		e.local.Recheck = e.now.Add(time.Second)
+		return
+	}
+	e.local.Unchecked = false
+	queue := e.state.Queue
+	var ds []plan.Decision
+	for _, t := range queue {
+		ds = append(ds, t.Decision)
+	}
+	refused := map[string]plan.Reason{}
+	for _, r := range e.state.CheckManual(e.projected(look.Snapshot), ds).Refused {
+		refused[r.Decision.Bundle] = r.Why
+	}
+	for _, t := range queue {
+		if why, ok := refused[t.Decision.Bundle]; ok && t.Cycle <= e.local.Inherited {
+			e.conclude(t, Outcome{Decision: t.Decision, Result: Skipped,
+				Why: fmt.Sprintf("no longer allowed after the failover: %s (%s)", why, why.Code)})
+		}
+	}
 }
 
 // ended takes in what came of a move.
@@ -61,6 +107,9 @@ func (e *Engine) ended(x Ended) {
 	}
 	delete(e.flying, x.Key)
 	e.conclude(e.state.Begun[i], x.Outcome)
+	if x.Outcome.Result == Unknown {
+		e.local.Unchecked = true // it is queued again
+	}
 	if x.Outcome.Moved() && guard.ForADrain(x.Outcome.Decision) {
 		e.due = e.now // that may have made room for more
 	}
@@ -91,6 +140,10 @@ func (e *Engine) conclude(t Task, out Outcome) {
 // other.
 const clocksApart = 5 * time.Second
 
+// manualLife is how long a manual move may stay queued under the leader that accepted it. Nothing plans it again, and
+// unloading a large namespace takes time.
+const manualLife = time.Hour
+
 // halted says why a decision may not be begun now, "" if it may. What an operator orders is done during a pause, too,
 // but not during the back-off after moves that ended badly.
 func (e *Engine) halted(t Task) string {
@@ -100,12 +153,16 @@ func (e *Engine) halted(t Task) string {
 	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); why.Code != "" {
 		return why.Code + ": " + why.Text
 	}
+	life := e.o.PlanLife
+	if guard.AuthorityOf(t.Decision) == guard.ByOperator && t.Cycle > e.local.Inherited {
+		life = max(life, manualLife)
+	}
 	// Requests that hang must not let a plan be carried out that is from long ago. What comes from the future was planned
 	// by another clock: how old it is cannot be told.
 	switch age := e.now.Sub(time.UnixMilli(t.Made)); {
-	case e.o.PlanLife <= 0, guard.Ordered(t.Decision) && !guard.ForADrain(t.Decision): // nobody would plan it again
-	case age > e.o.PlanLife:
-		return fmt.Sprintf("the plan is %v old, the limit is %v", age, e.o.PlanLife)
+	case e.o.PlanLife <= 0:
+	case age > life:
+		return fmt.Sprintf("the plan is %v old, the limit is %v", age, life)
 	case age < -clocksApart:
 		return fmt.Sprintf("the plan was made %v from now by the clock of another process: how old it is cannot be told",
 			-age)
@@ -115,16 +172,17 @@ func (e *Engine) halted(t Task) string {
 
 // revoked says why an operator does not want a decision any more, "" if nobody said so.
 func (e *Engine) revoked(d plan.Decision) string {
-	if p := e.state.Pause; p != nil && !guard.Ordered(d) {
+	by := guard.AuthorityOf(d)
+	if p := e.state.Pause; p != nil && by == guard.ByStrategy {
 		return "paused: " + p.Reason
 	}
-	if e.o.Manager == nil && !guard.Ordered(d) {
+	if e.o.Manager == nil && by == guard.ByStrategy {
 		return "not begun: this process carries out only what operators order"
 	}
-	if _, drained := e.state.Drains[d.Destination]; drained && (guard.ForADrain(d) || !guard.Ordered(d)) {
+	if _, drained := e.state.Drains[d.Destination]; drained {
 		return fmt.Sprintf("not begun: %s is drained meanwhile", d.Destination)
 	}
-	if _, stands := e.state.Drains[d.Source]; guard.ForADrain(d) && !stands {
+	if _, stands := e.state.Drains[d.Source]; by == guard.ByDrain && !stands {
 		return fmt.Sprintf("not begun: the drain of %s was ended", d.Source)
 	}
 	return ""

@@ -1,11 +1,11 @@
 package engine
 
 import (
-	"encoding/json"
 	"fmt"
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/topics"
 )
 
 // Kind is what a record of the decision log is about.
@@ -25,7 +25,8 @@ const (
 // Kinds are the kinds of records in the order of the documentation.
 var Kinds = []Kind{KindLeader, KindPlan, KindIntent, KindOutcome, KindPause, KindReview, KindCommand}
 
-// RecordVersion is the version of the record schema. Readers skip records of a newer version.
+// RecordVersion is the version of the record schema. Raising it stops earlier releases from leading, so
+// fields that they can ignore are added without that.
 const RecordVersion = 2
 
 // Record is one event of the decision log: JSON on topics.Decisions, each under a key of its own.
@@ -41,6 +42,9 @@ type Record struct {
 	Mode     Mode   `json:"mode,omitempty"`
 
 	Leader *Leadership `json:"leader,omitempty"`
+
+	// Unchanged marks a heartbeat: a cycle that repeats an earlier one, with counts in place of lists.
+	Unchanged bool `json:"unchanged,omitempty"`
 
 	Missing       []string       `json:"missing,omitempty"` // registered brokers that were not heard
 	Frozen        []plan.Reason  `json:"frozen,omitempty"`  // why nothing could be decided
@@ -141,11 +145,8 @@ func (r Record) Key() string {
 // DecodeRecord reads a record of the decision log.
 func DecodeRecord(b []byte) (Record, error) {
 	var r Record
-	if err := json.Unmarshal(b, &r); err != nil {
+	if err := DecodeVersioned(topics.Decisions, b, &r, &r.Version, RecordVersion); err != nil {
 		return Record{}, fmt.Errorf("decision log: %w", err)
-	}
-	if r.Version < 1 || r.Version > RecordVersion {
-		return Record{}, fmt.Errorf("decision log: version is %d, this program reads 1 to %d", r.Version, RecordVersion)
 	}
 	if missing := r.missing(); missing != "" {
 		return Record{}, fmt.Errorf("decision log: a record of kind %q has no %s", r.Kind, missing)
@@ -161,6 +162,7 @@ func (r *Record) missing() string {
 		has  bool
 		what string
 	}{
+		{"", false, "kind"},
 		{KindLeader, r.Leader != nil, "leader"},
 		{KindPlan, r.Plan != nil, "plan"},
 		{KindIntent, r.Decision != nil, "decision"},

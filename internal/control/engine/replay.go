@@ -1,8 +1,8 @@
 package engine
 
 import (
+	"maps"
 	"slices"
-	"time"
 
 	"github.com/ballast-lb/ballast/internal/control/guard"
 )
@@ -20,50 +20,75 @@ type Replay struct {
 	Progress []Drained
 
 	limits  guard.Limits
-	entries []entry // of the log, oldest first
-	bytes   int
-	needed  string // key of the newest record with a state: from it on the log is needed
+	entries []entry          // of the log, oldest first
+	keys    map[string]bool  // of the entries
+	newer   map[string]error // records of a newer version, by key
+	needed  string           // key of the newest checkpoint: from it on the log is needed
+	covered int64            // its sequence number, if it is of the highest epoch
 }
 
 type entry struct {
 	key     string
-	at      int64  // Unix ms
-	size    int    // bytes
+	at      int64 // Unix ms
+	size    int   // bytes
+	class   class
 	command string // id of the command that it answers
 }
 
 // NewReplay is that of an empty log. The limits are those of the leader that goes on from it.
 func NewReplay(lim guard.Limits) *Replay {
-	return &Replay{limits: lim, State: State{Guard: guard.State{}}}
+	return &Replay{limits: lim, keys: map[string]bool{}, newer: map[string]error{}}
 }
 
-// Apply takes in one message of the decision log; an empty payload removes the record of the key. What cannot be read
-// is passed over.
+// Apply takes in one message of the decision log; an empty payload removes the record of the key. A record that was
+// stored twice counts once. Malformed ones are skipped; for those of a newer version see Err.
 func (p *Replay) Apply(key string, payload []byte) {
 	if len(payload) == 0 {
 		p.remove(key)
 		return
 	}
 	r, err := DecodeRecord(payload)
-	if err != nil {
+	if IsNewer(err) {
+		p.newer[key] = err
+	}
+	if err != nil || p.keys[key] {
 		return
 	}
-	p.entries = append(p.entries, entry{key: key, at: r.At, size: len(payload)})
-	p.bytes += len(payload)
-	p.Last = key
+	p.entries = append(p.entries, entry{key: key, at: r.At, size: len(payload), class: classOf(&r)})
+	p.keys[key], p.Last = true, key
 	if r.Epoch == 0 || r.Epoch < p.Epoch {
 		return
 	}
-	p.Epoch = r.Epoch
-	p.trackDrains(&r)
-	if r.State != nil {
-		p.State, p.needed = *r.State, key
-		return
+	if r.Epoch > p.Epoch {
+		p.Epoch, p.covered = r.Epoch, 0
 	}
-	p.State.apply(key, &r, p.limits)
-	if r.Kind == KindCommand {
+	if r.Kind == KindCommand && !r.Answer.Begun {
 		p.entries[len(p.entries)-1].command = r.Command.ID
 	}
+	if r.Seq < p.covered {
+		return // compaction kept only a late copy of it
+	}
+	p.trackDrains(&r)
+	switch {
+	case r.Version == 1:
+		p.State.applyV1(key, &r, payload, p.limits)
+	case r.State != nil:
+		p.State.restore(*r.State)
+		p.needed, p.covered = key, r.Seq
+	case p.needed == "" && r.Kind == KindOutcome && p.State.Planned == 0:
+		// Its plan was pruned, so a checkpoint follows. Learning from a week of such moves would delay the start.
+		p.State.Begun = slices.DeleteFunc(slices.Clone(p.State.Begun), func(t Task) bool { return t.Key == r.Of })
+	default:
+		p.State.apply(key, &r, p.limits)
+	}
+}
+
+// Err wraps cluster.NewerFormatError if the log holds a record of a newer version. State is incomplete then.
+func (p *Replay) Err() error {
+	if len(p.newer) == 0 {
+		return nil
+	}
+	return p.newer[slices.Min(slices.Collect(maps.Keys(p.newer)))]
 }
 
 func (p *Replay) trackDrains(r *Record) {
@@ -82,39 +107,13 @@ func (p *Replay) Answered(id string) bool {
 	return slices.ContainsFunc(p.entries, func(e entry) bool { return e.command == id })
 }
 
-// remove forgets a record. Records go from the oldest on, so it is among the first.
+// remove forgets a record.
 func (p *Replay) remove(key string) {
-	i := slices.IndexFunc(p.entries, func(e entry) bool { return e.key == key })
-	if i < 0 {
+	delete(p.newer, key)
+	if !p.keys[key] {
 		return
 	}
-	p.bytes -= p.entries[i].size
+	delete(p.keys, key)
+	i := slices.IndexFunc(p.entries, func(e entry) bool { return e.key == key })
 	p.entries = slices.Delete(p.entries, i, i+1)
-}
-
-// Retention bounds the decision log. A limit of 0 is no limit.
-type Retention struct {
-	Age     time.Duration
-	Records int
-	Bytes   int
-}
-
-// DefaultRetention bounds what a process that starts has to read.
-var DefaultRetention = Retention{Age: 7 * 24 * time.Hour, Records: 100_000, Bytes: 64 << 20}
-
-// Excess are the keys of the oldest records that need not be kept any more, at most so many. What a next leader needs
-// stays.
-func (p *Replay) Excess(now time.Time, r Retention, most int) []string {
-	var out []string
-	records, bytes := len(p.entries), p.bytes
-	for _, e := range p.entries {
-		old := r.Age > 0 && now.UnixMilli()-e.at > r.Age.Milliseconds()
-		many := r.Records > 0 && records > r.Records || r.Bytes > 0 && bytes > r.Bytes
-		if len(out) == most || e.key == p.needed || p.needed == "" || !old && !many {
-			break
-		}
-		out = append(out, e.key)
-		records, bytes = records-1, bytes-e.size
-	}
-	return out
 }

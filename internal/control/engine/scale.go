@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -100,8 +101,8 @@ func (e *Engine) trackRegistry(ids []string) {
 }
 
 // maintenance lists the brokers that balancing is waiting for. It does not wait for a broker that will not return.
-func (e *Engine) maintenance(snap *balance.Snapshot) []string {
-	st := e.state.Guard
+func (e *Engine) maintenance(snap *balance.Snapshot, progress []Drained) []string {
+	st := e.state.guard()
 	for id, order := range e.state.Drains {
 		if order.Decommission {
 			st.Draining, st.Back = without(st.Draining, id), without(st.Back, id)
@@ -111,5 +112,11 @@ func (e *Engine) maintenance(snap *balance.Snapshot) []string {
 		st.Draining, st.Back = nil, maps.Clone(st.Back)
 		maps.DeleteFunc(st.Back, func(id string, _ int64) bool { return snap.BrokerIndex(id) < 0 })
 	}
-	return guard.Away(st, snap)
+	away := guard.Away(st, snap)
+	for _, d := range progress {
+		if i := slices.IndexFunc(away, func(text string) bool { return strings.HasPrefix(text, d.Broker+" ") }); i >= 0 {
+			away[i] = d.phrase()
+		}
+	}
+	return away
 }

@@ -4,14 +4,13 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 )
 
-// State is what a leader knows and a next one goes on with. Records change it, by apply alone: the same records give
-// the same state, whether they were just written or are read from the log. Every record of a cycle holds the state
-// after it, so that a next leader reads the newest of these and what came after it. What goes in is never changed in
-// place.
+// State is what a leader knows and the next one continues with: the newest checkpoint in the log, with the later
+// records applied. Its maps and slices are never changed in place.
 type State struct {
 	Cycle   int64 `json:"cycle"`             // the newest one
 	Planned int64 `json:"planned,omitempty"` // Unix ms: when that began
@@ -32,7 +31,46 @@ type State struct {
 	Queue  []Task                `json:"queue,omitempty"`  // let through, and not begun
 	Begun  []Task                `json:"begun,omitempty"`  // begun, and not known to have ended
 
-	Expected *Expected `json:"expected,omitempty"` // read it with ExpectedBrokers
+	Expected   *Expected `json:"expected,omitempty"`   // read it with ExpectedBrokers
+	BlindSince int64     `json:"blindSince,omitempty"` // Unix ms since when load data has been unusable
+	Fallback   bool      `json:"fallback,omitempty"`   // the cluster's own shedding setting is to apply
+}
+
+// guard returns the guard's memory together with the pause and the drains, which only Pause and Drains hold.
+func (s *State) guard() guard.State {
+	st := s.Guard
+	st.Paused, st.Draining = nil, nil
+	if p := s.Pause; p != nil {
+		st = guard.Stop(st, guard.Pause{Reason: p.Reason, By: p.By, Since: p.At, Until: p.Until})
+	}
+	if len(s.Drains) > 0 {
+		st.Draining = map[string]int64{}
+	}
+	for id, order := range s.Drains {
+		st.Draining[id] = order.Since
+	}
+	return st
+}
+
+func (s *State) setGuard(st guard.State) {
+	st.Paused, st.Draining = nil, nil
+	s.Guard = st
+}
+
+// checkpoint returns the state as it is stored, within the size limit. It repeats the pause and the drains in the
+// guard's memory, where earlier releases read them.
+func (s State) checkpoint() *State {
+	if sized(s.Guard) > maxGuard {
+		s.Guard = guard.State{Pace: s.Guard.Pace, Back: s.Guard.Back, More: s.Guard.More}
+	}
+	s.Guard = s.guard()
+	return &s
+}
+
+// CheckManual checks an operator's decisions against the policies, the registry, ownership and the drains. Cooldowns
+// and budgets do not apply to them.
+func (s *State) CheckManual(snap *balance.Snapshot, ds []plan.Decision) guard.Verdict {
+	return guard.Check(snap, ds, PolicyView(snap), guard.State{Draining: s.guard().Draining}, guard.Limits{})
 }
 
 // Task is a decision on its way from the plan to its outcome.
@@ -53,9 +91,10 @@ type Moved struct {
 
 // apply takes a record in.
 func (s *State) apply(key string, r *Record, lim guard.Limits) {
+	s.Cycle = max(s.Cycle, r.Cycle)
 	switch r.Kind {
 	case KindPlan:
-		s.Cycle, s.Planned = r.Cycle, r.At
+		s.Planned = r.At
 		if r.Review != nil {
 			s.Review = r.Review
 		}
@@ -70,10 +109,8 @@ func (s *State) apply(key string, r *Record, lim guard.Limits) {
 	case KindOutcome:
 		s.settle(r, lim)
 	case KindPause:
-		s.Pause, s.Guard = nil, guard.Resume(s.Guard)
-		if p := r.Pause; p.On {
-			s.Pause = p
-			s.Guard = guard.Stop(s.Guard, guard.Pause{Reason: p.Reason, By: p.By, Since: p.At, Until: p.Until})
+		if s.Pause = nil; r.Pause.On {
+			s.Pause, s.Fallback = r.Pause, false
 		}
 	case KindReview:
 		s.Review = nil
@@ -141,8 +178,8 @@ func (s *State) settle(r *Record, lim guard.Limits) {
 		s.Moved = append(slices.Clip(s.Moved), Moved{Decision: d, At: r.At})
 		s.Moved = s.Moved[max(0, len(s.Moved)-maxDecisions):] // where no strategy plans nobody ever asks for them
 	}
-	s.Guard = guard.Learn(s.Guard, guard.Outcome{Decision: d, Moved: moved, Owner: r.Outcome.Owner,
-		Millis: r.Outcome.Millis, At: r.At}, lim)
+	s.setGuard(guard.Learn(s.guard(), guard.Outcome{Decision: d, Moved: moved, Owner: r.Outcome.Owner,
+		Millis: r.Outcome.Millis, At: r.At}, lim))
 }
 
 // obey takes in what an operator ordered, where that is no record of its own.

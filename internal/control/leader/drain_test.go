@@ -176,7 +176,8 @@ func TestPlannedWork(t *testing.T) {
 		t.Fatal(answer.Text)
 	}
 	w.run(12 * time.Second)
-	if moves, held := balances(drained); moves > 0 || held < 6 || w.on(b) > 0 {
+	if moves, held := balances(drained); moves > 0 || held < 2 ||
+		w.cyclesWith(drained, engine.PlannedWork.ID) < 6 || w.on(b) > 0 {
 		t.Errorf("while the broker is away %d moves are planned, %d cycles say why not, it has %d bundles", moves,
 			held, w.on(b))
 	}
@@ -288,4 +289,14 @@ func TestADrainSurvivesALeaderChange(t *testing.T) {
 		}
 	}
 	t.Logf("%d points", points)
+}
+
+// cyclesWith counts the cycles since a time that ended with a reason code, recorded or not.
+func (t *town) cyclesWith(since time.Time, code string) (n int) {
+	for _, cy := range t.cycles {
+		if cy.At >= since.UnixMilli() && cy.Plan.Outcome.Code == code {
+			n++
+		}
+	}
+	return n
 }

@@ -43,6 +43,7 @@ func newAsked(seed uint64, change func(w *asked, snap *balance.Snapshot) *balanc
 	w.town.options = func(s *leader.Service) {
 		options(s)
 		s.Engine.Reported = w.reported
+		s.Owned = source.Holdings{Cluster: s.Cluster, Owners: s.Viewer, Reported: w.reported}.Owned
 		if change != nil {
 			s.Viewer = sight{s.Viewer, func(s *balance.Snapshot) *balance.Snapshot { return change(w, s) }}
 		}

@@ -147,7 +147,7 @@ func TestDrainsDrawNothing(t *testing.T) {
 	run := func(drains bool) (drawn []int) {
 		w := drainTown(8)
 		defer w.stop()
-		w.manager = drawing{drawn: &drawn}
+		w.manager, w.heartbeat = drawing{drawn: &drawn}, everyCycle
 		leader := w.start()
 		w.run(25 * time.Second)
 		if drains {

@@ -67,8 +67,8 @@ func TestADrainKeepsTheOthersEven(t *testing.T) {
 		t.Errorf("while a is drained b has %d of 12 bundles", w.on(b))
 	}
 	refused := 0
-	for _, r := range w.since(begun, engine.KindPlan) {
-		if r.Verdict == nil {
+	for _, r := range w.cycles {
+		if r.At < begun.UnixMilli() {
 			continue
 		}
 		for _, x := range r.Verdict.Refused {

@@ -7,11 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics"
-	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // driver does what an engine says, and tells it what comes of it. It decides nothing. Looks and moves run beside it:
@@ -27,6 +25,10 @@ type driver struct {
 	beat   time.Time     // when the lock was last confirmed for its own sake
 	looked time.Duration // how long the last look took; 0 = there was none
 	mute   bool          // the decision log cannot be written
+
+	listened time.Time     // when commands were last read
+	config   runtimeConfig // used by one observation at a time
+	shedding shedding
 }
 
 // job is something that runs beside the driver.
@@ -53,7 +55,9 @@ func (d *driver) run(ctx context.Context, first engine.Event) error {
 			break
 		}
 		if event, ok := d.landed(); ok {
-			err = d.step(ctx, event)
+			if err = d.step(ctx, event); err == nil && d.Clock.Now().Sub(d.listened) >= 2*listenEvery {
+				err = d.listen(ctx) // a stream of short moves must not starve commands
+			}
 			continue
 		}
 		if err = d.listen(ctx); err != nil {
@@ -157,6 +161,9 @@ func (d *driver) tell(r engine.Record) {
 		d.Logger.Info("a move ended", "bundle", o.Decision.Bundle, "from", o.Decision.Source, "to", o.Decision.Destination,
 			"result", o.Result, "owner", o.Owner, "millis", o.Millis, "why", o.Why)
 	case engine.KindCommand:
+		if r.Answer.Begun {
+			return
+		}
 		k := r.Command
 		d.Logger.Info("command", "what", k.What, "id", k.ID, "by", k.By, "reason", k.Reason, "done", r.Answer.Done, "answer",
 			r.Answer.Text)
@@ -192,82 +199,6 @@ func (d *driver) move(ctx context.Context, m engine.Move) {
 	})
 }
 
-// blindTime is how long a look may take, or several times what the last one took. The first one may take any time.
-const blindTime = 30 * time.Second
-
-// ownersAsked is for how many bundles of a drained broker it is asked in a look who owns them.
-const ownersAsked = 64
-
-// owned are the bundles that a drained broker owns. Only an Extensible one is asked: another one may hang on that for
-// ever, see admin.Client.OwnerOf. There the owners are asked for of what it may have by the snapshot or, where its
-// reports do not come, by its statistics. Beyond the first ones that is taken for true.
-func (d *driver) owned(ctx context.Context, snap *balance.Snapshot, id string) (owned []string, err error) {
-	if !d.Engine.Reported {
-		return d.Cluster.Owned(ctx, id)
-	}
-	var maybe []string
-	for i := range snap.Bundles {
-		if snap.Bundles[i].Owner == id {
-			maybe = append(maybe, snap.Bundles[i].Name)
-		}
-	}
-	if at := snap.BrokerIndex(id); at >= 0 && !snap.Brokers[at].Stale.IsZero() {
-		stats, err := d.Cluster.BundleStats(ctx, id)
-		if err != nil {
-			return nil, err
-		}
-		for i := range stats { // they are up to a minute old: what another broker has is not in doubt
-			if at := snap.BundleIndex(stats[i].Bundle); at < 0 || snap.Bundles[at].Owner == "" {
-				maybe = append(maybe, stats[i].Bundle)
-			}
-		}
-	}
-	for i, bundle := range maybe {
-		if i >= ownersAsked || event.IsBrokerBound(bundle) {
-			owned = append(owned, bundle)
-			continue
-		}
-		o, err := d.Viewer.Owner(ctx, bundle)
-		if err != nil {
-			return nil, err
-		}
-		if o.Owner == id {
-			owned = append(owned, bundle)
-		}
-	}
-	return owned, nil
-}
-
-// look looks at the cluster, and asks what some brokers own.
-func (d *driver) look(ctx context.Context, owned []string) {
-	began, limit := d.Clock.Now().Round(0), max(blindTime, 4*d.looked)
-	govern := d.Engine.Mode == engine.Govern
-	d.beside(ctx, "", func(ctx context.Context) engine.Event {
-		if govern && d.looked > 0 {
-			var cancel context.CancelFunc
-			ctx, cancel = context.WithTimeout(ctx, limit)
-			defer cancel()
-		}
-		x, at := engine.Looked{Began: began, Owned: map[string]engine.Told{}}, time.Now()
-		if x.Look, x.Err = d.Viewer.Look(ctx, began); x.Err != nil {
-			return x
-		}
-		d.looked = max(time.Since(at), 1)
-		var err error
-		if x.Config, err = d.Cluster.RuntimeConfig(ctx); err != nil {
-			d.Logger.Debug("the runtime configuration cannot be read", "error", err)
-		}
-		for _, id := range owned {
-			bundles, err := d.owned(ctx, x.Look.Snapshot, id)
-			x.Owned[id] = engine.Told{Bundles: bundles, Err: err}
-		}
-		if !govern {
-			d.watchBuiltIn(ctx, x.Config)
-		}
-		return x
-	})
-}
-
 // ready says whether a job has ended.
 func (d *driver) ready() bool {
 	return slices.ContainsFunc(d.jobs, func(j *job) bool { return j.done.Err() != nil })
@@ -293,6 +224,7 @@ func (d *driver) listen(ctx context.Context) error {
 	if d.follower == nil {
 		return nil
 	}
+	d.listened = d.Clock.Now()
 	if err := d.follow(ctx); err != nil {
 		return stepDown(ctx, err)
 	}
@@ -301,6 +233,7 @@ func (d *driver) listen(ctx context.Context) error {
 			return err
 		}
 	}
+	d.applyFallback(ctx)
 	if now := d.Clock.Now(); now.Sub(d.beat) >= beatEvery {
 		d.beat = now
 		return d.Lock.Confirm(ctx, engine.Leads)
@@ -353,6 +286,8 @@ func (d *driver) prune(ctx context.Context) {
 	if d.follower == nil || d.Retention == (engine.Retention{}) || d.mute {
 		return
 	}
+	ctx, cancel := context.WithTimeout(ctx, storeLimit)
+	defer cancel()
 	if err := d.journal.remove(ctx, topics.Commands, d.follower.answered()); err != nil {
 		d.warn("old records stay on the decision log", err)
 		return

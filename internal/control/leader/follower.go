@@ -1,11 +1,12 @@
 package leader
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -29,8 +30,9 @@ type follower struct {
 	leader    topics.Subscription
 	decisions topics.Subscription
 	commands  topics.Subscription
-	inbox     []command // what stands on the topic of commands
-	listened  time.Time // when the topics were last read; zero = never
+	inbox     []command        // what stands on the topic of commands
+	listened  time.Time        // when the topics were last read; zero = never
+	newer     map[string]error // lock records and commands of a newer version, by topic and key
 }
 
 // command is one that an operator asked for.
@@ -40,7 +42,8 @@ type command struct {
 }
 
 func newFollower(log topics.Log, clock cluster.Clock, lim guard.Limits, logger *slog.Logger) *follower {
-	return &follower{log: log, clock: clock, limits: lim, logger: logger, replay: engine.NewReplay(lim)}
+	return &follower{log: log, clock: clock, limits: lim, logger: logger, replay: engine.NewReplay(lim),
+		newer: map[string]error{}}
 }
 
 // barrierLimit bounds the wait for what was just written to come back.
@@ -68,6 +71,9 @@ func (e *follower) elect(ctx context.Context, lock *Lock, lead func(ctx context.
 	if err != nil {
 		return fmt.Errorf("%w: read back %s: %w", engine.ErrStepDown, topics.Leader, err)
 	}
+	if err := e.outdated(); err != nil {
+		return err
+	}
 	// A log that was lost and begun anew must not lead to an epoch that the decision log has already.
 	epoch := max(e.epoch, e.replay.Epoch) + 1
 	if err := lock.begin(ctx, epoch); err != nil {
@@ -81,7 +87,22 @@ func (e *follower) elect(ctx context.Context, lock *Lock, lead func(ctx context.
 		return fmt.Errorf("%w: read back %s: %w", engine.ErrStepDown, topics.Decisions, err)
 	}
 	e.own = epoch
-	return e.deposed()
+	return cmp.Or(e.outdated(), e.deposed())
+}
+
+// outdated wraps cluster.NewerFormatError if one of the topics holds a record that only a newer release can read.
+func (e *follower) outdated() error {
+	if len(e.newer) > 0 {
+		return e.newer[slices.Min(slices.Collect(maps.Keys(e.newer)))]
+	}
+	return e.replay.Err()
+}
+
+// noteVersion remembers whether the latest message under a key is of a newer version.
+func (e *follower) noteVersion(topic, key string, decoding error) {
+	if delete(e.newer, topic+key); engine.IsNewer(decoding) {
+		e.newer[topic+key] = decoding
+	}
 }
 
 // deposed is an error when the decision log says that a later leader is there: one that was frozen after it took the
@@ -99,7 +120,7 @@ func (e *follower) follow(ctx context.Context) error {
 	err := e.takeIn(ctx)
 	switch {
 	case err == nil:
-		return e.deposed()
+		return cmp.Or(e.outdated(), e.deposed())
 	case ctx.Err() == nil:
 		return errors.Join(err, e.close()) // the next call begins anew
 	}
@@ -171,7 +192,8 @@ func (e *follower) takeIn(ctx context.Context) error {
 
 func (e *follower) led(m topics.Message) {
 	var r leaderRecord
-	if err := json.Unmarshal(m.Payload, &r); err != nil {
+	err := engine.DecodeVersioned(topics.Leader, m.Payload, &r, &r.Version, leaderVersion)
+	if e.noteVersion(topics.Leader, m.Key, err); err != nil {
 		e.logger.Warn("record of the leader skipped", "id", m.ID.String(), "error", err)
 		return
 	}
@@ -181,11 +203,12 @@ func (e *follower) led(m topics.Message) {
 func (e *follower) decided(m topics.Message) { e.replay.Apply(m.Key, m.Payload) }
 
 func (e *follower) asked(m topics.Message) {
+	k, err := engine.DecodeCommand(m.Payload)
+	e.noteVersion(topics.Commands, m.Key, err)
 	if m.Tombstone() {
 		e.inbox = slices.DeleteFunc(e.inbox, func(k command) bool { return k.ID == m.Key })
 		return
 	}
-	k, err := engine.DecodeCommand(m.Payload)
 	if err != nil {
 		e.logger.Warn("command skipped", "id", m.ID.String(), "error", err)
 		return

@@ -98,6 +98,9 @@ func TestLeadersComeAndGo(t *testing.T) {
 	for _, seed := range seeds {
 		w := newTown(seed, 12)
 		w.fault = w.chaos
+		if seed%2 == 0 {
+			w.heartbeat = everyCycle
+		}
 		for range 3 {
 			w.start()
 		}
@@ -172,10 +175,12 @@ func (t *town) check(calm int64, sum *tally) (faults []string) {
 			if e.At > calm {
 				plans++
 			}
-			if n, err := fmt.Sscanf(e.Plan.Strategy, "toy %d", new(int)); n == 1 && err == nil {
-				if toys++; e.Plan.Strategy != fmt.Sprintf("toy %d", toys) {
-					bad("record %d plans as %q, after %d plans before it: a state was lost", i, e.Plan.Strategy, toys-1)
+			var n int
+			if _, err := fmt.Sscanf(e.Plan.Strategy, "toy %d", &n); err == nil && e.State != nil {
+				if n <= toys || t.heartbeat == everyCycle && n != toys+1 {
+					bad("record %d plans as %q, after %d plans before it: a state was lost", i, e.Plan.Strategy, toys)
 				}
+				toys = n
 			}
 			if e.Verdict != nil && e.At < end-20_000 {
 				for _, d := range e.Verdict.Run {
@@ -311,12 +316,13 @@ func (t *town) told() []string {
 
 // The leader is changed at every point of a run at which it calls the outside (every ninth one in short): the plans
 // and what comes of them are the same as without a change, by the strategy of Pulsar that remembers most.
+// As with its default interval, every cycle is a heartbeat.
 func TestANewLeaderPlansAsTheOldOneWouldHave(t *testing.T) {
 	scripted := func(killAt int) (*town, int) {
 		w := newTown(7, 10)
 		w.set.LoadBalancerSheddingConditionHitCountThreshold = 2
-		w.set.LoadBalanceSheddingDelayInSeconds = 25 // no cycle begins within seconds of its end
-		w.options = func(s *leader.Service) { s.Lock.Lease = time.Second }
+		w.set.LoadBalanceSheddingDelayInSeconds = 21 // it ends in the same cycle, even if moves are 8s late
+		w.options = func(s *leader.Service) { s.Lock.Lease, s.Engine.Heartbeat = time.Second, s.Engine.Interval }
 		w.set.LoadBalancerMaxNumberOfBundlesInBundleLoadReport = 6
 		layered, err := settings.Resolve("4.2.4", settings.ClusterLayer("the town", map[string]string{
 			"loadManagerClassName": townManager}), settings.Layer{Origin: settings.OriginFlag,

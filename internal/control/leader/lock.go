@@ -109,11 +109,14 @@ func (l *Lock) StandBy(ctx context.Context, clock cluster.Clock, pause time.Dura
 // leaderRecord is one message of the lock's topic. Those with an epoch have a key of their own: compaction keeps the
 // newest of them whatever follows.
 type leaderRecord struct {
+	Version  int    `json:"version"`
 	Instance string `json:"instance"`
 	At       int64  `json:"at"`
 	Epoch    int64  `json:"epoch,omitempty"`
 	What     string `json:"what"`
 }
+
+const leaderVersion = 1
 
 func (r leaderRecord) key() string {
 	if r.Epoch > 0 {
@@ -139,7 +142,8 @@ func (l *Lock) confirm(ctx context.Context, what string) error {
 		return err
 	}
 	begun := l.now()
-	record := leaderRecord{Instance: l.instance, At: begun.UnixMilli(), Epoch: l.epoch, What: what}
+	record := leaderRecord{Version: leaderVersion, Instance: l.instance, At: begun.UnixMilli(), Epoch: l.epoch,
+		What: what}
 	payload, err := json.Marshal(record)
 	if err != nil {
 		return err

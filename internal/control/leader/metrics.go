@@ -6,6 +6,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 // Metrics are the controller's Prometheus metrics: with Pulsar's own names but for the prefix ballast_ where Pulsar has
@@ -98,7 +99,7 @@ func (m *Metrics) cycle(cy *engine.Cycle) {
 	}
 	result := "nothing"
 	switch {
-	case len(cy.Frozen) > 0:
+	case len(cy.Frozen) > 0, cy.Plan.Outcome.Code == engine.NoLook.ID, cy.Plan.Outcome.Code == cluster.BlindCluster.ID:
 		result = "frozen"
 	case len(cy.Plan.Decisions) > 0:
 		result = "planned"

@@ -97,8 +97,8 @@ func TestAPauseHoldsWhoeverAnswers(t *testing.T) {
 				w.after(time.Second, func() { second.frozen = false })
 			}
 		}
-		w.run(time.Minute)
-		plans := w.since(w.now.Add(-11*time.Second), engine.KindPlan)
+		w.run(2 * time.Minute)
+		plans := w.since(w.now.Add(-engine.Heartbeat-11*time.Second), engine.KindPlan)
 		if !thawed || w.carriedOut(id) == 0 || len(plans) == 0 || plans[len(plans)-1].Pause == nil {
 			t.Errorf("frozen after %d points: the pause was carried out %d times, and the last of %d plans is not paused",
 				points,

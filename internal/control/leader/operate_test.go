@@ -95,8 +95,8 @@ func TestPauseAndResume(t *testing.T) {
 		t.Errorf("%d intents while it is paused", n)
 	}
 	plans := w.since(paused, engine.KindPlan)
-	if len(plans) < 4 {
-		t.Fatalf("%d cycles while it is paused", len(plans))
+	if len(plans) < 2 || plans[0].Epoch == plans[len(plans)-1].Epoch {
+		t.Fatalf("%d cycles while it is paused, want one of each leader", len(plans))
 	}
 	for _, r := range plans {
 		if r.Pause == nil || r.Pause.Reason != "no reason given" {

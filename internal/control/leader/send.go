@@ -20,6 +20,13 @@ var ErrNoAnswer = errors.New("the leader did not answer")
 
 // Send sends a command and waits for the leader's answer, for as long as the command says.
 func Send(ctx context.Context, log topics.Log, c cluster.Cluster, k engine.Command) (engine.Record, error) {
+	return SendAcknowledged(ctx, log, c, k, func(engine.Record) {})
+}
+
+// SendAcknowledged is Send, and calls acknowledged if the leader reports that its answer is delayed.
+func SendAcknowledged(ctx context.Context, log topics.Log, c cluster.Cluster, k engine.Command,
+	acknowledged func(engine.Record)) (engine.Record, error) {
+	k.Ack = true
 	n, err := c.Publishers(ctx, topics.Leader)
 	if err != nil {
 		return engine.Record{}, fmt.Errorf("ask for the leader: %w", err)
@@ -52,13 +59,16 @@ func Send(ctx context.Context, log topics.Log, c cluster.Cluster, k engine.Comma
 			return engine.Record{}, fmt.Errorf("read %s: %w", topics.Decisions, err)
 		}
 		if r, err := engine.DecodeRecord(m.Payload); err == nil && r.Kind == engine.KindCommand && r.Command.ID == k.ID {
-			return r, nil
+			if !r.Answer.Begun {
+				return r, nil
+			}
+			acknowledged(r)
 		}
 	}
 }
 
 // Next is the next record of the decision log, for whoever waits for what the leader does. It gives up when nobody has
-// led for half a minute: a leader writes more often, and the next one comes sooner.
+// led for half a minute: a failover takes less.
 func Next(ctx context.Context, c cluster.Cluster, sub topics.Subscription) (engine.Record, error) {
 	const silence, looks = 10 * time.Second, 3
 	for alone := 0; alone < looks; {

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -48,6 +49,12 @@ type Service struct {
 	// Leaving is called when the run ends and no other process acts yet, once the settings are back; nil = nothing is left
 	// to do.
 	Leaving func(ctx context.Context) error
+
+	// Owned lists the bundles of a draining broker; nil = Cluster.Owned on Extensible clusters, else the snapshot.
+	Owned func(ctx context.Context, snap *balance.Snapshot, broker string) ([]string, error)
+	// Compatible checks the formats of further topics after an election, before anything is changed; may be nil. A
+	// *cluster.NewerFormatError ends the run.
+	Compatible func(ctx context.Context) error
 
 	mailbox  mailbox
 	follower *follower
@@ -89,13 +96,16 @@ func (s *Service) Run(ctx context.Context) error {
 	}
 	s.follower = newFollower(s.Log, s.Clock, s.Engine.Limits, s.Logger)
 	s.journal = newJournal(s.Log)
-	s.Engine.Lease = s.Lock.lease()
+	s.Engine.Lease, s.Engine.TakeOver = s.Lock.lease(), s.TakeOver && s.TakeOvers != nil
 	defer func() {
 		s.warn("release the lock", s.Lock.Release())
 		s.warn("close the decision log", errors.Join(s.follower.close(), s.journal.close()))
 	}()
 	for {
 		err := s.govern(ctx)
+		if engine.IsNewer(err) {
+			return s.leave(ctx, fmt.Errorf("cannot lead: %w", err))
+		}
 		lost, unfit := errors.Is(err, ErrNotHolder), errors.Is(err, engine.ErrStepDown)
 		s.worked = s.worked || lost
 		if ctx.Err() != nil || !lost && !unfit {
@@ -107,7 +117,7 @@ func (s *Service) Run(ctx context.Context) error {
 		s.idle = true
 		s.warn("release the lock", s.Lock.Release())
 		if s.last != nil {
-			s.warn("write the decision log", s.left(ctx, engine.StepsDown, err.Error()))
+			s.warn("write the decision log", s.left(ctx, engine.Left{What: engine.StepsDown, Why: err.Error()}))
 		}
 		if err := s.standBy(ctx, unfit); err != nil {
 			return s.leave(ctx, err)
@@ -136,15 +146,28 @@ func (s *Service) govern(ctx context.Context) error {
 	// The first look counts traffic for seconds: it begins while the take-over is under way, and the engine's own comes
 	// after it. What fails in it fails again there.
 	defer cluster.Meanwhile(ctx, s.Clock, blindTime, func(ctx context.Context) {
+		ctx, cancel := context.WithTimeout(ctx, firstLookLimit)
+		defer cancel()
 		_, _ = s.Viewer.Look(ctx, s.Clock.Now())
 	})()
-	if err := s.begin(ctx); err != nil {
+	fallback := s.Engine.TakeOver && elected.Replay.State.Fallback
+	if err := s.begin(ctx, fallback); err != nil {
 		return s.later(ctx, err)
 	}
 	s.worked, s.idle = true, false
 	s.Logger.Info("leads", "epoch", elected.Epoch, "cycle", elected.Replay.State.Cycle, "under way",
 		len(elected.Replay.State.Begun), "to be done", len(elected.Replay.State.Queue))
-	return (&driver{Service: s, engine: s.last, follower: s.follower, journal: s.journal}).run(ctx, elected)
+	d := &driver{Service: s, engine: s.last, follower: s.follower, journal: s.journal,
+		shedding: shedding{yielded: fallback}}
+	err = d.run(ctx, elected)
+	if s.Engine.TakeOver && errors.Is(err, engine.ErrBuiltInShedding) {
+		overridden, failed := s.TakeOvers.recordOverride(ctx)
+		if overridden {
+			err = errOverridden
+		}
+		return errors.Join(err, failed)
+	}
+	return err
 }
 
 // later makes an error one after which this process tries again, if what failed has worked before. At the first start
@@ -188,13 +211,18 @@ func (s *Service) createTopics(ctx context.Context) error {
 }
 
 // begin takes over if told to, and goes on with the take-over of a process that died; else it undoes that.
-func (s *Service) begin(ctx context.Context) error {
+func (s *Service) begin(ctx context.Context, fallback bool) error {
+	if s.Compatible != nil {
+		if err := s.Compatible(ctx); err != nil {
+			return err
+		}
+	}
 	if s.TakeOvers == nil {
 		return nil
 	}
 	s.owes = true // also when what follows fails half-way
 	if s.TakeOver {
-		record, err := s.TakeOvers.Begin(ctx)
+		record, err := s.TakeOvers.apply(ctx, fallback)
 		if err != nil {
 			return fmt.Errorf("take over: %w", err)
 		}
@@ -211,7 +239,8 @@ func (s *Service) begin(ctx context.Context) error {
 		return fmt.Errorf("read the runtime configuration: %w", err)
 	}
 	if engine.BuiltInShedding(config) {
-		return engine.ErrBuiltInShedding
+		return fmt.Errorf("%w, and two balancers would undo each other's moves: "+
+			"add --take-over to disable it while Ballast runs", engine.ErrBuiltInShedding)
 	}
 	return nil
 }
@@ -221,7 +250,8 @@ func (s *Service) begin(ctx context.Context) error {
 // ended the run. Who has lost the lock meanwhile takes it again for that.
 func (s *Service) leave(ctx context.Context, err error) error {
 	stopped := context.WithoutCancel(ctx)
-	s.warn("write the decision log", s.left(stopped, engine.Stops, stopWhy(ctx, err)))
+	s.warn("write the decision log", s.left(stopped,
+		engine.Left{What: engine.Stops, Why: stopWhy(ctx, err), Failed: !errors.Is(err, context.Canceled)}))
 	if !s.owes {
 		return err
 	}
@@ -264,11 +294,11 @@ func instead(ctx context.Context, err, left error) error {
 }
 
 // left writes down that this process leads no longer, if it did.
-func (s *Service) left(ctx context.Context, what, why string) error {
+func (s *Service) left(ctx context.Context, how engine.Left) error {
 	if s.last == nil {
 		return nil
 	}
-	out := s.advance(s.last, engine.Left{What: what, Why: why})
+	out := s.advance(s.last, how)
 	s.last = nil
 	ctx, cancel := finish(ctx)
 	defer cancel()

@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -23,7 +24,16 @@ type TakeOver struct {
 	Found    map[string]*string `json:"found"`    // values before; null = the key was absent
 	Set      map[string]string  `json:"set"`      // values written
 	Undone   bool               `json:"released"` // true once everything was put back
+	// Overridden means that an operator enabled built-in shedding during the take-over. No process disables it again
+	// until ClearOverride.
+	Overridden bool `json:"overridden,omitempty"`
 }
+
+const sheddingKey = "loadBalancerSheddingEnabled"
+
+// errOverridden refuses a take-over against an operator's choice.
+var errOverridden = fmt.Errorf("%w: an operator enabled it while Ballast was balancing, so Ballast leaves it on; "+
+	`run "ballast release" to allow --take-over again`, engine.ErrBuiltInShedding)
 
 // takeOverVersion is the version of the schema of a TakeOver.
 const takeOverVersion = 1
@@ -32,7 +42,7 @@ const takeOverVersion = 1
 // every minute, which names all bundles of an Extensible broker instead of the ten heaviest. Built-in splitting stays
 // as it is.
 var takeOverSettings = map[string]string{
-	"loadBalancerSheddingEnabled":                      "false",
+	sheddingKey: "false",
 	"loadBalancerReportUpdateMaxIntervalMinutes":       "1",
 	"loadBalancerMaxNumberOfBundlesInBundleLoadReport": strconv.Itoa(allBundles),
 }
@@ -59,6 +69,15 @@ const takeOverLimit = time.Minute
 
 // Current is the take-over that has not been undone, nil if there is none.
 func (t *TakeOvers) Current(ctx context.Context) (*TakeOver, error) {
+	record, err := t.latest(ctx)
+	if record == nil || record.Undone {
+		return nil, err
+	}
+	return record, nil
+}
+
+// latest returns the newest record, or nil if there is none.
+func (t *TakeOvers) latest(ctx context.Context) (*TakeOver, error) {
 	name, err := t.cluster.Name(ctx)
 	if err != nil {
 		return nil, err
@@ -80,12 +99,11 @@ func (t *TakeOvers) Current(ctx context.Context) (*TakeOver, error) {
 			return nil
 		}
 		record := new(TakeOver)
-		if err := json.Unmarshal(m.Payload, record); err != nil {
+		err := engine.DecodeVersioned(topics.Takeover, m.Payload, record, &record.Version, takeOverVersion)
+		if err != nil {
 			return fmt.Errorf("message %v: %w", m.ID, err)
 		}
-		if found = record; record.Undone {
-			found = nil
-		}
+		found = record
 		return nil
 	})
 	if err != nil {
@@ -97,8 +115,11 @@ func (t *TakeOvers) Current(ctx context.Context) (*TakeOver, error) {
 // Begin writes what it finds, then switches the built-in shedder off. One that was left behind by a process that died
 // goes on: what it had set stays as it is, and what it had found is kept, which is always the operator's own
 // configuration.
-func (t *TakeOvers) Begin(ctx context.Context) (*TakeOver, error) {
-	before, err := t.Current(ctx)
+func (t *TakeOvers) Begin(ctx context.Context) (*TakeOver, error) { return t.apply(ctx, false) }
+
+// apply is Begin. In a fallback the cluster gets its own shedding setting, and keeps the more frequent load reports.
+func (t *TakeOvers) apply(ctx context.Context, fallback bool) (*TakeOver, error) {
+	before, err := t.latest(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -106,18 +127,24 @@ func (t *TakeOvers) Begin(ctx context.Context) (*TakeOver, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the dynamic configuration: %w", err)
 	}
+	if before != nil && before.Overridden && engine.BuiltInShedding(dynamic) {
+		return nil, errOverridden
+	}
 	record := &TakeOver{Version: takeOverVersion, Instance: t.instance, At: t.now().UnixMilli(),
 		Found: map[string]*string{}, Set: maps.Clone(takeOverSettings)}
+	if fallback {
+		delete(record.Set, sheddingKey)
+	}
 	for key := range record.Set {
 		record.Found[key] = lookup(dynamic, key)
 	}
-	if before != nil {
+	if before != nil && !before.Undone {
 		for _, key := range slices.Sorted(maps.Keys(before.Set)) {
 			switch _, wanted := record.Set[key]; {
 			case !equal(lookup(dynamic, key), ptr(before.Set[key])): // never set, or somebody else has changed it since
 			case wanted:
 				record.Found[key] = before.Found[key]
-			default: // another version had set it
+			default: // a fallback, or another version had set it
 				if err := t.restore(ctx, key, before.Found[key]); err != nil {
 					return nil, err
 				}
@@ -136,6 +163,30 @@ func (t *TakeOvers) Begin(ctx context.Context) (*TakeOver, error) {
 		}
 	}
 	return record, nil
+}
+
+// recordOverride notes that an operator enabled built-in shedding, if the dynamic configuration confirms it.
+func (t *TakeOvers) recordOverride(ctx context.Context) (bool, error) {
+	record, err := t.Current(ctx)
+	if err != nil || record == nil {
+		return false, err
+	}
+	dynamic, err := t.cluster.DynamicConfig(ctx)
+	if err != nil || !engine.BuiltInShedding(dynamic) {
+		return false, err
+	}
+	record.Overridden = true
+	return true, t.publish(ctx, record)
+}
+
+// ClearOverride allows take-overs again after an operator's override, and reports whether they were blocked.
+func (t *TakeOvers) ClearOverride(ctx context.Context) (bool, error) {
+	record, err := t.latest(ctx)
+	if err != nil || record == nil || !record.Overridden {
+		return false, err
+	}
+	record.Overridden = false
+	return true, t.publish(ctx, record)
 }
 
 // Restored says what Undo did with one key.

@@ -27,12 +27,13 @@ import (
 // process is a coroutine that gives way at every call to the outside; the town decides who goes on, and whether
 // somebody is killed, frozen or cut off there. Everything follows from the seed.
 type town struct {
-	now     time.Time
-	log     *topics.Memory
-	rnd     *rand.Rand
-	set     *settings.Settings
-	manager balance.Manager
-	options func(*leader.Service)
+	now       time.Time
+	log       *topics.Memory
+	rnd       *rand.Rand
+	set       *settings.Settings
+	manager   balance.Manager
+	heartbeat time.Duration // of every process; 0 = the default
+	options   func(*leader.Service)
 
 	brokers  []string
 	weights  map[string]float64 // bundle -> bytes/s
@@ -71,6 +72,9 @@ type request struct {
 }
 
 const townManager = "org.apache.pulsar.broker.loadbalance.extensions.ExtensibleLoadManagerImpl"
+
+// everyCycle is a heartbeat with which every cycle is a checkpoint, as for Pulsar's strategies by default.
+const everyCycle = time.Second
 
 const town0 = 1_700_000_000_000 // Unix ms
 
@@ -203,7 +207,7 @@ func (t *town) start() *proc {
 	}
 	s := &leader.Service{
 		Engine: engine.Options{Instance: p.name, Mode: engine.Govern, Manager: t.manager, Strategy: "town",
-			Seed: uint64(t.born), PlanLife: time.Minute,
+			Seed: uint64(t.born), PlanLife: time.Minute, Heartbeat: t.heartbeat,
 			Interval: 10 * time.Second, Limits: guard.Limits{BundleCoolDown: 60_000, FailureCoolDown: 30_000}},
 		Cluster: p, Viewer: p, Clock: p, Log: log, Lock: lock, TakeOvers: leader.NewTakeOvers(log, p, p.name, p.Now),
 		Logger: quiet,

@@ -1,0 +1,53 @@
+package engine_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+)
+
+func blindCluster(l *cluster.Look) {
+	l.Blind = []plan.Reason{cluster.BlindCluster.Because(plan.S("why", "no reports"))}
+}
+
+func TestBlindVerdicts(t *testing.T) {
+	r := newRig(t, script{[][]plan.Decision{{transfer(names[0], a, b)}, nil}})
+	r.change = blindCluster
+	if r.run(time.Minute); r.cycle.Plan.Outcome.Code != cluster.BlindCluster.ID || r.shop.carries(b) > 0 {
+		t.Errorf("without load data: %v, %v MB/s moved", r.cycle.Plan.Outcome, r.shop.carries(b))
+	}
+	r.change = func(l *cluster.Look) {
+		l.Blind = []plan.Reason{cluster.BlindBroker.Because(plan.S("broker", c), plan.S("why", "no report"))}
+	}
+	r.run(11 * time.Minute)
+	if r.cycle.Plan.Outcome.Code != cluster.BlindBroker.ID || r.shop.carries(b) == 0 || r.replay.State.Fallback {
+		t.Errorf("with one broker in doubt: %v, state %+v", r.cycle.Plan.Outcome, r.replay.State)
+	}
+}
+
+func TestFallbackTiming(t *testing.T) {
+	r := newRig(t, script{})
+	after := func(d time.Duration, want bool) {
+		t.Helper()
+		if r.run(d); r.replay.State.Fallback != want {
+			t.Fatalf("fallback is %t at %v", !want, r.now.Sub(t0))
+		}
+	}
+	r.change = blindCluster
+	after(time.Minute, false)
+	r.now = r.now.Add(time.Hour) // time without a leader does not count
+	r.failover()
+	after(9*time.Minute, false)
+	r.failover()
+	after(55*time.Second, false)
+	after(10*time.Second, true)
+	r.ask(true, engine.CommandPause, nil)
+	after(11*time.Minute, false)
+	r.ask(true, engine.CommandResume, nil)
+	after(5*time.Second, true)
+	r.change = nil
+	after(5*time.Second, false)
+}

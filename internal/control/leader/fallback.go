@@ -1,0 +1,51 @@
+package leader
+
+import (
+	"context"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
+)
+
+// switchRetry is the time between two attempts to change the cluster's shedding setting.
+const switchRetry = 10 * time.Second
+
+// shedding is what the driver has made of the cluster's shedding setting.
+type shedding struct {
+	yielded bool       // the last attempt was to restore the cluster's own value
+	unsure  bool       // that attempt is running, or failed
+	retry   time.Time  // earliest time of the next attempt
+	result  chan error // of the running attempt; nil = none
+}
+
+// applyFallback restores or disables built-in shedding as the engine's state requires. It runs beside the driver,
+// because the admin API may be what is failing.
+func (d *driver) applyFallback(ctx context.Context) {
+	s, want := &d.shedding, d.engine.State().Fallback
+	select {
+	case err := <-s.result:
+		s.result, s.unsure = nil, err != nil
+		switch {
+		case err != nil:
+			s.retry = d.Clock.Now().Add(switchRetry)
+			d.Logger.Error("cannot change "+sheddingKey+"; retrying", "error", err)
+		case s.yielded:
+			d.Logger.Warn("restored the cluster's own " + sheddingKey + " until load data is usable again")
+		default:
+			d.Logger.Info("disabled built-in shedding again")
+		}
+	default:
+	}
+	if !d.Engine.TakeOver || s.result != nil || want == s.yielded && !s.unsure || d.Clock.Now().Before(s.retry) {
+		return
+	}
+	result := make(chan error, 1)
+	s.yielded, s.unsure, s.result = want, true, result
+	d.beside(ctx, "", func(ctx context.Context) engine.Event {
+		ctx, cancel := context.WithTimeout(ctx, takeOverLimit)
+		defer cancel()
+		_, err := d.TakeOvers.apply(ctx, want)
+		result <- err
+		return nil
+	})
+}

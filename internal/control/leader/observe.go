@@ -1,0 +1,85 @@
+package leader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+)
+
+const (
+	blindTime      = 30 * time.Second // limit of an observation, unless the last one took over a quarter of that
+	firstLookLimit = 5 * time.Minute  // limit of the first one
+	askLimit       = 5 * time.Second  // for what an observation asks of a single broker
+	configEvery    = 30 * time.Second // between two reads of one broker's runtime configuration
+)
+
+func (d *driver) owned(ctx context.Context, snap *balance.Snapshot, broker string) ([]string, error) {
+	if d.Owned != nil {
+		return d.Owned(ctx, snap, broker)
+	}
+	return d.Cluster.Owned(ctx, broker)
+}
+
+// look observes the cluster, and asks what some brokers own.
+func (d *driver) look(ctx context.Context, owned []string) {
+	began, limit := d.Clock.Now().Round(0), max(blindTime, 4*d.looked)
+	if d.looked == 0 {
+		limit = firstLookLimit
+	}
+	yielded := d.shedding.yielded || d.shedding.unsure
+	d.beside(ctx, "", func(ctx context.Context) engine.Event {
+		ctx, cancel := context.WithTimeout(ctx, limit)
+		defer cancel()
+		x, at := engine.Looked{Began: began, Owned: map[string]engine.Told{}, Yielded: yielded}, time.Now()
+		if x.Look, x.Err = d.Viewer.Look(ctx, began); x.Err != nil {
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				x.Err = fmt.Errorf("no answer within %v: %w", limit.Round(time.Second), x.Err)
+			}
+			return x
+		}
+		d.looked = max(time.Since(at), 1)
+		x.Config = d.readConfig(ctx, began, yielded)
+		if d.Engine.Reported && d.Owned == nil {
+			owned = nil // asking such a broker directly can deadlock it
+		}
+		for _, id := range owned {
+			asking, cancel := context.WithTimeout(ctx, askLimit)
+			bundles, err := d.owned(asking, x.Look.Snapshot, id)
+			cancel()
+			x.Owned[id] = engine.Told{Bundles: bundles, Err: err}
+		}
+		if d.Engine.Mode != engine.Govern {
+			d.watchBuiltIn(ctx, x.Config)
+		}
+		return x
+	})
+}
+
+// runtimeConfig is the last runtime configuration read.
+type runtimeConfig struct {
+	values map[string]string
+	at     time.Time
+}
+
+// readConfig returns a recent runtime configuration, or nil if it is unreadable. A value that would stop the leader or
+// raise an alert is read again every time.
+func (d *driver) readConfig(ctx context.Context, now time.Time, yielded bool) map[string]string {
+	c := &d.config
+	conflict := d.TakeOvers != nil && d.follower != nil && !yielded && engine.BuiltInShedding(c.values)
+	if c.values != nil && now.Sub(c.at) < configEvery && !conflict && d.alone.IsZero() {
+		return c.values
+	}
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	values, err := d.Cluster.RuntimeConfig(ctx)
+	if err != nil {
+		d.Logger.Debug("cannot read the runtime configuration", "error", err)
+		values = nil
+	}
+	c.values, c.at = values, now
+	return values
+}
