@@ -25,10 +25,13 @@ func newDrain(a *app) *cobra.Command {
 	var detach bool // the leader does it, and nobody waits for that
 	cmd := &cobra.Command{
 		Use:   "drain BROKER",
-		Short: "Empty a broker, evenly and within the budgets",
-		Long: `Moves the bundles of a broker to others that have room, at the pace of ballastMaxTopicsPerSecond, and names
-what may not leave. Beside "ballast run --mode govern" the drain lasts until "ballast undrain", also when this command
-is stopped. While nobody governs, this command does it and the drain ends with it: --hold keeps the broker empty.
+		Short: "Move all bundles off a broker",
+		Long: `Spreads a broker's bundles over the other brokers, within ballastMaxTopicsPerSecond, and lists any that cannot
+leave. With a leader running, the drain lasts until "ballast undrain", even if you stop this command. Without one, it
+ends with this command; --hold keeps the broker empty for longer.
+
+Use --decommission for a broker that will not return. It lowers the expected broker count, and the drain ends when the
+broker leaves the cluster.
 ` + operationExit,
 		Args: one("BROKER", aBroker),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -52,12 +55,14 @@ is stopped. While nobody governs, this command does it and the drain ends with i
 	}
 	o.flags(cmd)
 	cmd.Flags().StringSliceVar(&d.Also, "also", nil, "other brokers that are being drained: nothing is moved to them")
-	cmd.Flags().DurationVar(&d.Hold, "hold", 0, "stay for so long after the broker is empty")
-	cmd.Flags().DurationVar(&d.Wait, "wait", 15*time.Second, "how long to wait for the leader's answer")
-	cmd.Flags().DurationVar(&d.Follow, "follow", 0, "how long to wait until the broker is empty; 0 = no limit")
+	cmd.Flags().DurationVar(&d.Hold, "hold", 0, "time to keep the broker empty before exiting")
+	cmd.Flags().DurationVar(&d.Wait, "wait", 15*time.Second, "maximum time to wait for the leader's answer")
+	cmd.Flags().DurationVar(&d.Follow, "follow", 0, "maximum time to wait until the broker is empty; 0 = no limit")
 	cmd.Flags().BoolVar(&detach, "detach", false, "let the leader drain the broker, and do not wait until it is empty")
 	cmd.Flags().IntVar(&d.More, "more", 0,
-		"how many brokers are drained after this one: no other bundles are moved in between")
+		"number of brokers to be drained after this one; balancing waits for them")
+	cmd.Flags().BoolVar(&d.Decommission, "decommission", false,
+		"the broker will be removed: lower the expected broker count")
 	cmd.MarkFlagsMutuallyExclusive("follow", "detach")
 	check := cmd.PreRunE
 	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
@@ -73,9 +78,9 @@ func newUndrain(a *app) *cobra.Command {
 	var flags commandFlags
 	cmd := &cobra.Command{
 		Use:   "undrain BROKER",
-		Short: "Let a drained broker take bundles again",
-		Long: `Tells the process that governs to end the drain of a broker. While nobody governs it ends the order that the
-next leader would go on with, and moves nothing.`,
+		Short: "Let a drained broker receive bundles again",
+		Long: `Ends the drain of a broker. The leader then rebalances onto it. Without a leader, this records the end of the
+drain and moves nothing.`,
 		Args:    one("BROKER", aBroker),
 		PreRunE: func(*cobra.Command, []string) error { return flags.check() },
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -83,7 +88,7 @@ next leader would go on with, and moves nothing.`,
 				Wait: flags.wait})
 		},
 	}
-	flags.add(cmd, "why; it goes into the decision log")
+	flags.add(cmd)
 	return cmd
 }
 
@@ -143,6 +148,10 @@ func (a *app) drain(ctx context.Context, d operate.Drain, output string) error {
 		return err
 	}
 	defer s.Close()
+	id := operate.BrokerID(d.Broker)
+	if output == "table" {
+		d.Progress = func(p operate.DrainProgress) { fmt.Fprintf(a.stdout, "%s is draining: %s\n", id, p) }
+	}
 	out, err := s.Drain(ctx, d)
 	if errors.Is(err, operate.ErrNotFollowed) {
 		err = exitCode(exitError)
@@ -151,7 +160,7 @@ func (a *app) drain(ctx context.Context, d operate.Drain, output string) error {
 	case output != "table":
 		err = errors.Join(err, a.encode(output, out))
 	case err == nil || len(out.Outcomes) > 0:
-		printOperated(a.stdout, out)
+		printDrained(a.stdout, id, out, err == nil, a.wide)
 	}
 	if err == nil && slices.ContainsFunc(out.LeftOut, nowhere) {
 		return exitCode(exitError)
@@ -179,15 +188,5 @@ func (a *app) leaveDrain(ctx context.Context, d operate.Drain) error {
 
 // undrain ends a drain.
 func (a *app) undrain(ctx context.Context, d operate.Drain) error {
-	s, err := a.connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer s.Close()
-	text, err := s.Undrain(ctx, d)
-	if err != nil {
-		return err
-	}
-	_, err = fmt.Fprintln(a.stdout, text)
-	return err
+	return a.printAnswer(ctx, func(s *session) (string, error) { return s.Undrain(ctx, d) })
 }

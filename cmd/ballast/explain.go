@@ -24,10 +24,9 @@ func newExplain(a *app) *cobra.Command {
 	var filter logtext.Filter
 	cmd := &cobra.Command{
 		Use:   "explain BUNDLE|TOPIC|BROKER|CYCLE",
-		Short: "Tell why a bundle moved or did not, what a broker gave and took, or what a cycle did",
-		Long: `Tells the story of a bundle (tenant/namespace/0x00000000_0x40000000, or a topic of it), of a broker or of a
-cycle (its number) from the decision log, in sentences with the numbers that were compared: what was planned and why,
-what was held back or passed over and why, what came of it. Of a broker it shows the newest lines, with --all all.`,
+		Short: "Explain the decisions about a bundle, a broker or a cycle",
+		Long: `Shows what was planned, blocked or skipped, the numbers behind each decision, and the results, from the
+decision log. Name a bundle (tenant/namespace/0x00000000_0x40000000), a topic, a broker or a cycle number.`,
 		Args: one("BUNDLE|TOPIC|BROKER|CYCLE", aBundle+", a topic, a broker, or the number of a cycle"),
 		PreRunE: func(_ *cobra.Command, args []string) (err error) {
 			if err := checkOutput(output); err != nil {
@@ -45,8 +44,9 @@ what was held back or passed over and why, what came of it. Of a broker it shows
 			return a.explain(cmd.Context(), args[0], filter, output, all)
 		},
 	}
-	cmd.Flags().StringVar(&since, "since", "", "only what is newer: an age like 2h, or a time like 2006-01-02T15:04:05Z")
-	cmd.Flags().BoolVar(&all, "all", false, "the whole story of a broker, not only the newest lines")
+	cmd.Flags().StringVar(&since, "since", "",
+		"only records newer than an age like 2h, or a time like 2006-01-02T15:04:05Z")
+	cmd.Flags().BoolVar(&all, "all", false, "show a broker's full history, not only the latest lines")
 	outputFlag(cmd.Flags(), &output)
 	return cmd
 }
@@ -116,7 +116,8 @@ func (a *app) exists(ctx context.Context, s *session, f logtext.Filter, records 
 		}
 		return err
 	case len(records) > 0:
-		return fmt.Errorf("CYCLE is %d: the decision log has those from %d to %d", f.Cycle, records[0].Cycle,
+		return fmt.Errorf("CYCLE is %d: the decision log has those from %d to %d, except unchanged ones", f.Cycle,
+			records[0].Cycle,
 			records[len(records)-1].Cycle)
 	}
 	return nil

@@ -169,10 +169,11 @@ ballast rollout restart --execute                                   # on Kuberne
 ballast rollout restart --execute --restart-with "ssh {host} systemctl restart pulsar"`,
 	"run": "ballast run                                 # dry run: plan and explain\nballast " +
 		"run --mode govern --take-over       # actively balance",
-	"scoreboard": "ballast scoreboard --seeds 1 --scenario skew",
-	"split":      "ballast split HOT\nballast split shop/orders/0x00000000_0x40000000 --execute",
-	"tail":       "ballast tail load\nballast tail decisions --from earliest",
-	"undrain":    "ballast undrain pulsar-broker-2",
+	"scoreboard":     "ballast scoreboard --seeds 1 --scenario skew",
+	"split":          "ballast split HOT\nballast split shop/orders/0x00000000_0x40000000 --execute",
+	"tail":           "ballast tail load\nballast tail decisions --from earliest",
+	"expect-brokers": "ballast expect-brokers 5",
+	"undrain":        "ballast undrain pulsar-broker-2",
 	"unload": `
 ballast unload shop/orders/0x00000000_0x40000000 --execute
 ballast unload shop/orders/new --execute            # the bundle of a topic

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -72,13 +73,24 @@ func many(n int) *state {
 	return s
 }
 
-// TestCommandsAreMadeTogether: the program looks up its command while it runs it.
+// The program builds one command tree to look up its command while another one runs, so the trees must share no state.
 func TestCommandsAreMadeTogether(t *testing.T) {
+	commands := make([]*cobra.Command, 20)
 	var all sync.WaitGroup
-	for range 50 {
-		all.Go(func() { newRoot(&app{}) })
+	for i := range commands {
+		all.Go(func() {
+			commands[i], _, _ = newRoot(&app{}).Find([]string{"drain"})
+			if err := commands[i].ParseFlags([]string{"--more", strconv.Itoa(i)}); err != nil {
+				t.Error(err)
+			}
+		})
 	}
 	all.Wait()
+	for i, cmd := range commands {
+		if more, _ := cmd.Flags().GetInt("more"); more != i || cmd.UsageString() != commands[0].UsageString() {
+			t.Errorf("tree %d has --more %d and usage:\n%s", i, more, cmd.UsageString())
+		}
+	}
 }
 
 // TestPeopleCanReadIt: the answer stands in the first line, and no line is longer than a terminal is wide.

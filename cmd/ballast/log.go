@@ -34,11 +34,9 @@ func newLog(a *app) *cobra.Command {
 	var o logOptions
 	cmd := &cobra.Command{
 		Use:   "log",
-		Short: "Print what Ballast decided and did, from the decision log",
-		Long: `Prints the records of the decision log, oldest first, a sentence each, or as JSON lines (-o json) exactly as
-they are stored. Cycles in a row that did nothing for the same reason are one line. The log holds each cycle's plan or
-why there is none, intents and outcomes, leaders, pauses, reviewed plans and commands; docs/reference/decision-log.md
-describes the records.`,
+		Short: "Print the decision log",
+		Long: `Prints plans, moves, elections, pauses, reviews and commands, oldest first. With -o json it prints each record
+as stored; see docs/reference/decision-log.md. Cycles that change nothing are not recorded individually.`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := cmp.Or(flagGiven(cmd, "broker", aBroker), flagGiven(cmd, "bundle", aBundle)); err != nil {
@@ -50,13 +48,13 @@ describes the records.`,
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.showLog(cmd.Context(), o) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.filter.Bundle, "bundle", "", "only what concerns this bundle (tenant/namespace/0x00000000_0x40000000)")
-	f.StringVar(&o.filter.Broker, "broker", "", "only what concerns this broker (host:port)")
+	f.StringVar(&o.filter.Bundle, "bundle", "", "only records about this bundle (tenant/namespace/0x00000000_0x40000000)")
+	f.StringVar(&o.filter.Broker, "broker", "", "only records about this broker (host:port)")
 	f.Int64Var(&o.filter.Cycle, "cycle", 0, "only this cycle; 0 = all")
 	f.StringSliceVar(&o.kinds, "kind", nil, "only these kinds: "+kindNames())
-	f.StringVar(&o.since, "since", "", "only what is newer: an age like 2h, or a time like 2006-01-02T15:04:05Z")
-	f.IntVarP(&o.last, "last", "n", 0, "only the last so many; 0 = all")
-	f.BoolVarP(&o.follow, "follow", "f", false, "go on with what comes")
+	f.StringVar(&o.since, "since", "", "only records newer than an age like 2h, or a time like 2006-01-02T15:04:05Z")
+	f.IntVarP(&o.last, "last", "n", 0, "number of most recent records; 0 = all")
+	f.BoolVarP(&o.follow, "follow", "f", false, "keep printing new records")
 	outputFlag(f, &o.output)
 	f.Lookup("output").Usage = "table, wide or json (one record a line)"
 	return cmd
@@ -129,8 +127,8 @@ func (a *app) showLog(ctx context.Context, o logOptions) error {
 		if err != nil {
 			return fmt.Errorf("read %s: %w", topics.Decisions, err)
 		}
-		if r, err := engine.DecodeRecord(m.Payload); err == nil && o.filter.Match(r) {
-			p.print(leader.Stored{Record: r, Payload: m.Payload})
+		if r, ok := leader.Decode(m); ok && o.filter.Match(r.Record) {
+			p.print(r)
 			p.flush()
 		}
 	}
@@ -163,7 +161,7 @@ func (p *logPrinter) print(r leader.Stored) {
 
 // idle is why a cycle did nothing; "" = it did something, or the record is about something else.
 func idle(r leader.Stored) string {
-	if r.Plan == nil || len(r.Plan.Decisions) > 0 || len(r.Frozen) > 0 {
+	if r.Plan == nil || len(r.Plan.Decisions)+r.DecisionsMore > 0 || len(r.Frozen) > 0 {
 		return ""
 	}
 	return r.Plan.Outcome.Code

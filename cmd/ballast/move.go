@@ -15,15 +15,14 @@ func newMove(a *app) *cobra.Command {
 	var to string
 	cmd := &cobra.Command{
 		Use:   "move BUNDLE|TOPIC --to BROKER",
-		Short: "Move a bundle, or that of a topic, to a broker",
-		Long: `Unloads a bundle (tenant/namespace/0x........_0x........, or a topic of it) to a broker (host:port as the
-registry has it) and waits until that broker owns it. Isolation policies hold: an unload over admin REST would ignore
-them.
+		Short: "Move a bundle to a broker",
+		Long: `Moves a bundle (tenant/namespace/0x........_0x........, or one of its topics) and waits until the destination
+owns it. Unlike an unload through the admin API, it respects isolation policies and drains.
 ` + operationExit,
 		Args: one("BUNDLE|TOPIC", aBundle+", or a topic of it"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if strings.TrimSpace(to) == "" {
-				return errors.New("--to is missing: name the broker that the bundle shall move to")
+				return errors.New("--to is missing: name the destination broker")
 			}
 			return a.operate(cmd.Context(), o, func(l *operate.Live) ([]plan.Decision, []plan.LeftOut, error) {
 				return l.Move(cmd.Context(), args[0], "--to", to, o.Why())
@@ -39,9 +38,9 @@ func newUnload(a *app) *cobra.Command {
 	var o operation
 	cmd := &cobra.Command{
 		Use:   "unload BUNDLE|TOPIC|NAMESPACE",
-		Short: "Unload a bundle, that of a topic, or all bundles of a namespace",
-		Long: `Unloads a bundle, that of a topic, or one after the other all bundles of a namespace that are owned, at the
-pace of ballastMaxTopicsPerSecond. The cluster chooses who owns them next, at their next lookup.
+		Short: "Unload a bundle or a whole namespace",
+		Long: `Unloads a bundle, a topic's bundle, or every owned bundle of a namespace, within ballastMaxTopicsPerSecond.
+Pulsar chooses the new owners at the next lookup.
 ` + operationExit,
 		Args: one("BUNDLE|TOPIC|NAMESPACE", aBundle+", a topic, or "+aNamespace),
 		RunE: func(cmd *cobra.Command, args []string) error {

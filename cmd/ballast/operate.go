@@ -28,15 +28,15 @@ type operation struct {
 func (o *operation) flags(cmd *cobra.Command) {
 	o.By, o.Wait = operator(), operateWait
 	f := cmd.Flags()
-	f.BoolVar(&o.Execute, "execute", false, "do it; without, only the plan is shown")
-	f.StringVar(&o.Reason, "reason", "", "why; it goes into the decision log")
+	f.BoolVar(&o.Execute, "execute", false, "execute the plan; the default is a dry run")
+	f.StringVar(&o.Reason, "reason", "", reasonUsage)
 	outputFlag(f, &o.output)
 	cmd.PreRunE = func(*cobra.Command, []string) error { return checkOutput(o.output) }
 }
 
 const operationExit = `
-Without --execute it changes nothing. Exit code: 0 it is done, or there is nothing to do; 2 there is a plan and it was
-not executed; 1 it is refused, or failed.`
+Without --execute this is a dry run. Exit code: 0 done or nothing to do, 2 a plan was not executed,
+1 refused or failed.`
 
 // unanswered is the error of a command whose exit code is an answer, and 0 the good one: stopped by the user before its
 // end it has not given it.

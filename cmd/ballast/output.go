@@ -50,7 +50,7 @@ func (o *outputs) Set(text string) error {
 func (o *outputs) Type() string { return "string" }
 
 // sayers are commands without --output that answer in sentences.
-const sayers = "undrain pause resume approve discard release"
+const sayers = "undrain pause resume approve discard release expect-brokers"
 
 // present makes tables and sentences fit for people: short names, folded lines. JSON, YAML and wide tables stay as they
 // are.

@@ -18,14 +18,16 @@ type commandFlags struct {
 	wait   time.Duration
 }
 
-func (f *commandFlags) add(cmd *cobra.Command, reason string) {
-	late := "; the command is not carried out later"
+func (f *commandFlags) add(cmd *cobra.Command) {
+	late := "; after that the command expires"
 	if engine.Halts(cmd.Name()) {
-		late = "; the command is carried out also when it arrives later"
+		late = "; the command still applies if it arrives later"
 	}
-	cmd.Flags().StringVar(&f.reason, "reason", "", reason)
-	cmd.Flags().DurationVar(&f.wait, "wait", 15*time.Second, "how long to wait for the leader's answer"+late)
+	cmd.Flags().StringVar(&f.reason, "reason", "", reasonUsage)
+	cmd.Flags().DurationVar(&f.wait, "wait", 15*time.Second, "maximum time to wait for the leader's answer"+late)
 }
+
+const reasonUsage = "reason to record in the decision log"
 
 func (f *commandFlags) check() error {
 	if f.wait < time.Second {
@@ -39,10 +41,9 @@ func newPause(a *app) *cobra.Command {
 	var during time.Duration
 	cmd := &cobra.Command{
 		Use:   "pause",
-		Short: "Stop all moves for a while",
-		Long: `Tells the process that governs to carry nothing out, from the next action on, until "ballast resume" or for a
-time (--for). Its cycles go on planning and say that they are paused. A leader that comes later keeps the pause. What
-you order yourself (drain, move, unload, split) is carried out all the same.`,
+		Short: "Pause automatic moves",
+		Long: `Stops automatic moves until "ballast resume", or for the time given with --for. The leader keeps planning, and
+the pause survives a failover. Manual operations (drain, move, unload, split) still run.`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			if cmd.Flags().Changed("for") && during < time.Second {
@@ -55,26 +56,37 @@ you order yourself (drain, move, unload, split) is carried out all the same.`,
 				func(c *engine.Command) { c.For = during.Milliseconds() })
 		},
 	}
-	flags.add(cmd, "why, for the log")
-	cmd.Flags().DurationVar(&during, "for", 0, "for how long; without it until it is resumed")
+	flags.add(cmd)
+	cmd.Flags().DurationVar(&during, "for", 0, "length of the pause; by default until ballast resume")
 	return cmd
 }
 
-// command sends a command to the leader and says what came of it.
+// command sends a command to the leader and prints its answer.
 func (a *app) command(ctx context.Context, what string, flags commandFlags, fill func(*engine.Command)) error {
+	return a.printAnswer(ctx, func(s *session) (string, error) {
+		k := engine.NewCommand(what, operator(), time.Now(), flags.wait)
+		k.Reason = flags.reason
+		fill(&k)
+		r, err := s.Tell(ctx, k)
+		if err != nil {
+			return "", err
+		}
+		return r.Answer.Text, nil
+	})
+}
+
+// printAnswer connects to the cluster and prints what ask returns.
+func (a *app) printAnswer(ctx context.Context, ask func(*session) (string, error)) error {
 	s, err := a.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer s.Close()
-	k := engine.NewCommand(what, operator(), time.Now(), flags.wait)
-	k.Reason = flags.reason
-	fill(&k)
-	r, err := s.Tell(ctx, k)
+	text, err := ask(s)
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintln(a.stdout, r.Answer.Text)
+	_, err = fmt.Fprintln(a.stdout, text)
 	return err
 }
 

@@ -7,21 +7,21 @@ import (
 )
 
 func newResume(a *app) *cobra.Command {
-	return simpleCommand(a, engine.CommandResume, "resume", "End a pause, or the back-off after moves that ended badly",
-		`Tells the process that governs to act again: from the next cycle on it carries out what it plans. It ends a pause,
-and also the time in which nothing moves because moves ended badly again and again (GUARD_BACKING_OFF).`, cobra.NoArgs)
+	return simpleCommand(a, engine.CommandResume, "resume", "End a pause, or the backoff after failed moves",
+		`Resumes automatic moves from the next cycle. It also ends the backoff that follows repeated failed moves
+(GUARD_BACKING_OFF).`, cobra.NoArgs)
 }
 
 func newApprove(a *app) *cobra.Command {
-	return simpleCommand(a, engine.CommandApprove, "approve ID", "Let a plan run that waits for review",
-		`With ballastReview=true a plan waits in the decision log; "ballast log --kind plan" shows it with its ID. What was
-reviewed is what runs: when a bundle is not where it was, a broker came or went, or the guard would hold anything back
-by now, the plan is refused and the next cycle plans anew.`, one("ID", aPlan))
+	return simpleCommand(a, engine.CommandApprove, "approve ID", "Execute a plan that is awaiting approval",
+		`With ballastReview=true, each plan waits for approval; "ballast log --kind plan" shows its ID. The plan runs
+exactly as reviewed. If a bundle has moved, a broker has joined or left, or the guard now blocks a move, the approval is
+refused and the next cycle plans again.`, one("ID", aPlan))
 }
 
 func newDiscard(a *app) *cobra.Command {
-	return simpleCommand(a, engine.CommandDiscard, "discard ID", "Drop a plan that waits for review",
-		"The plan is not carried out; the next cycle plans anew.", one("ID", aPlan))
+	return simpleCommand(a, engine.CommandDiscard, "discard ID", "Discard a plan that is awaiting approval",
+		"Discards the plan without executing it. The next cycle plans again.", one("ID", aPlan))
 }
 
 // simpleCommand is a command to the leader whose one argument, if any, is the plan.
@@ -38,6 +38,6 @@ func simpleCommand(a *app, what, use, short, long string, args cobra.PositionalA
 			})
 		},
 	}
-	flags.add(cmd, "why, for the log")
+	flags.add(cmd)
 	return cmd
 }

@@ -112,7 +112,8 @@ func addCommands(root *cobra.Command, a *app) {
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Control balancing:", []*cobra.Command{newPause(a), newResume(a), newApprove(a), newDiscard(a)}},
+		{"Control balancing:", []*cobra.Command{newPause(a), newResume(a), newApprove(a), newDiscard(a),
+			newExpectBrokers(a)}},
 		{"Inspect the cluster:", []*cobra.Command{newPlan(a), newBrokers(a), newBundles(a), newDoctor(a), newWhatif(a),
 			newRestartGate(a), newMonitor(a), newReport(a), newTail(a)}},
 		{"Review past decisions:", []*cobra.Command{newLog(a), newExplain(a)}},

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -15,6 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
+	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -32,6 +34,16 @@ type Drain struct {
 
 	Owner        string // see engine.DrainArgs
 	Decommission bool   // likewise
+	// Progress is called every few seconds while bundles leave; nil logs it.
+	Progress func(DrainProgress)
+}
+
+// DrainProgress counts the bundles of a drain.
+type DrainProgress struct{ Moved, Remaining int }
+
+// String returns the progress as a phrase.
+func (p DrainProgress) String() string {
+	return fmt.Sprintf("%d of %s moved", p.Moved, units.Count(p.Moved+p.Remaining, "bundle"))
 }
 
 // ErrNotFollowed is returned for a drain whose sender was stopped before the broker was empty.
@@ -39,6 +51,15 @@ var ErrNotFollowed = errors.New("the drain was not followed to its end")
 
 // Tell gives the leader the order, and does not wait until the broker is empty.
 func (d *Drain) Tell(ctx context.Context, s *Session) (engine.Record, error) {
+	if d.Decommission && !strings.Contains(d.Broker, ":") { // a short name that the registry no longer has
+		orders, err := s.Ordered(ctx)
+		if err != nil {
+			return engine.Record{}, err
+		}
+		if d.Broker, err = brokername.Resolve("BROKER", d.Broker, slices.Sorted(maps.Keys(orders.Drains))); err != nil {
+			return engine.Record{}, err
+		}
+	}
 	return d.tell(ctx, s, engine.CommandDrain)
 }
 
@@ -48,11 +69,39 @@ func (d *Drain) tell(ctx context.Context, s *Session, what string) (engine.Recor
 	for _, id := range d.Also {
 		args.Also = append(args.Also, BrokerID(id))
 	}
+	lowers := what == engine.CommandDrain && d.Decommission && d.Owner == ""
+	if lowers {
+		var err error
+		if args.Brokers, err = Kept(ctx, s, "the expected broker count is unknown", inspect.Wanted); err != nil {
+			return engine.Record{}, err
+		}
+	}
 	k, err := command(what, d.By, d.Reason, d.Wait, args)
 	if err != nil {
 		return engine.Record{}, err
 	}
-	return s.Tell(ctx, k)
+	r, err := s.Tell(ctx, k)
+	if err == nil && lowers && r.Answer.Expected == 0 {
+		err = fmt.Errorf("%s is draining, but the leader %s is too old for --decommission: upgrade it and retry",
+			args.Broker, r.Instance)
+	}
+	return r, err
+}
+
+// ExpectBrokers sets the expected broker count, also while no process is leading, and returns the leader's answer.
+func (s *Session) ExpectBrokers(ctx context.Context, count int, o Order) (text string, err error) {
+	err = s.led(ctx, nil, func(ctx context.Context, _ bool) error {
+		k, err := command(engine.CommandExpect, o.By, o.Reason, o.Wait, engine.ExpectArgs{Brokers: count})
+		if err != nil {
+			return err
+		}
+		r, err := s.Tell(ctx, k)
+		if err == nil {
+			text = r.Answer.Text
+		}
+		return err
+	})
+	return text, err
 }
 
 // Drain has the leader empty a broker, and follows that in the decision log until nothing is left that may leave it.
@@ -62,11 +111,11 @@ func (s *Session) Drain(ctx context.Context, d Drain) (*Result, error) {
 	out := &Result{Executed: true, Plan: []plan.Decision{}}
 	return out, s.led(ctx, nil, func(ctx context.Context, alone bool) error {
 		if config, err := s.Admin.RuntimeConfig(ctx); alone && err == nil && engine.BuiltInShedding(config) {
-			s.Logger.Warn("the cluster's own shedder is on: it may move bundles to the broker that is drained", "broker",
+			s.Logger.Warn("built-in shedding is enabled: it can move bundles to the draining broker", "broker",
 				d.Broker)
 		}
 		ordered, err := s.drain(ctx, &d, out)
-		if !ordered || !alone || d.Stands {
+		if !ordered || !alone || d.Stands || d.Decommission {
 			return err
 		}
 		d.Reason = "the command that drained it has ended"
@@ -93,7 +142,13 @@ func (s *Session) drain(ctx context.Context, d *Drain, out *Result) (ordered boo
 	}
 	defer cancel()
 	id := BrokerID(d.Broker)
-	err = (&drainLog{Cluster: s.Cluster, broker: id, command: answer.Command.ID, out: out}).follow(following, sub)
+	log := &drainLog{Cluster: s.Cluster, broker: id, command: answer.Command.ID, out: out, report: d.Progress}
+	if log.report == nil {
+		log.report = func(p DrainProgress) { s.Logger.Info(id + " is draining: " + p.String()) }
+	}
+	began := time.Now()
+	err = log.follow(following, sub)
+	out.Millis = time.Since(began).Milliseconds()
 	switch {
 	case ctx.Err() != nil:
 		s.Logger.Info(ErrNotFollowed.Error(), "broker", id)

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
-	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -23,8 +23,12 @@ type drainLog struct {
 	broker  string
 	command string // id
 	out     *Result
-	told    string // how far it is, as it was said last
-	frozen  string // why the leader decides nothing, as it was said last
+	report  func(DrainProgress)
+
+	progress DrainProgress // as last reported
+	reported int64         // Unix ms of that, by the leader's clock
+	now      DrainProgress
+	frozen   string // why the leader decides nothing, as it was said last
 }
 
 // follow reads until the broker is empty or gone.
@@ -35,11 +39,15 @@ func (d *drainLog) follow(ctx context.Context, sub topics.Subscription) error {
 		case err != nil:
 			return err
 		case r.Kind == engine.KindCommand && r.Command.ID == d.command:
-			heard = true
+			heard = r.Answer.Done
 		case !heard:
 		case r.Kind == engine.KindCommand && r.Command.What == engine.CommandUndrain && r.Answer.Done:
 			var args engine.DrainArgs
 			if json.Unmarshal(r.Command.Args, &args) == nil && args.Broker == d.broker {
+				if args.Decommission {
+					d.out.Gone = true
+					return nil
+				}
 				return fmt.Errorf("%s ended the drain of %s before it was empty: %s", r.Command.By, d.broker,
 					cmp.Or(r.Command.Reason, "-"))
 			}
@@ -47,6 +55,10 @@ func (d *drainLog) follow(ctx context.Context, sub topics.Subscription) error {
 			r.Outcome.Decision.Why.Code == drain.Leaves.ID:
 			x := *r.Outcome
 			d.out.Plan, d.out.Outcomes = append(d.out.Plan, x.Decision), append(d.out.Outcomes, x)
+			if x.Moved() {
+				d.now = DrainProgress{Moved: d.now.Moved + 1, Remaining: max(d.now.Remaining-1, 0)}
+				d.show(r.At)
+			}
 			if x.Result != engine.Done {
 				d.Logger.Info("a bundle did not leave as planned", "bundle", x.Decision.Bundle, "result", x.Result, "why", x.Why)
 			}
@@ -62,11 +74,11 @@ func (d *drainLog) follow(ctx context.Context, sub topics.Subscription) error {
 func (d *drainLog) cycle(r engine.Record) (over bool, err error) {
 	if now := codes(r.Frozen); now != d.frozen {
 		if d.frozen = now; now != "" {
-			d.Logger.Warn("the drain waits: the leader decides nothing now", "codes", now, "why", r.Frozen[0].String())
+			d.Logger.Warn("the drain is waiting: the leader cannot plan moves now", "codes", now, "why", r.Frozen[0].String())
 		}
 	}
 	at := slices.IndexFunc(r.Drains, func(x engine.Drained) bool { return x.Broker == d.broker })
-	if at < 0 {
+	if at < 0 || r.Unchanged {
 		return false, nil
 	}
 	d.out.LeftOut = slices.DeleteFunc(r.LeftOut, func(l plan.LeftOut) bool {
@@ -74,18 +86,26 @@ func (d *drainLog) cycle(r engine.Record) (over bool, err error) {
 			l.Why.Code == engine.DrainStands.ID
 	})
 	x := r.Drains[at]
-	now := fmt.Sprintf("%s moved, %d to go", units.Count(len(d.out.Outcomes), "bundle"), x.Leave+x.Wait)
-	if now != d.told {
-		d.told = now
-		d.Logger.Info(now)
-	}
+	d.now.Remaining = x.Leave + x.Wait
+	d.show(r.At)
 	switch {
 	case len(x.Stuck) > 0:
 		return false, d.stuck(x.Stuck)
 	case x.Gone:
-		d.Logger.Info("the broker has left the registry", "broker", d.broker)
+		d.out.Gone = true
 	}
 	return x.Empty(), nil
+}
+
+// progressEvery is the least time between two progress reports.
+const progressEvery = 2 * time.Second
+
+// show reports new progress at a time in Unix ms.
+func (d *drainLog) show(at int64) {
+	if d.report != nil && d.now.Remaining > 0 && d.now != d.progress && at-d.reported >= progressEvery.Milliseconds() {
+		d.progress, d.reported = d.now, at
+		d.report(d.now)
+	}
 }
 
 // stuck says which bundles do not leave, and what may be done about it.

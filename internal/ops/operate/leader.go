@@ -79,7 +79,9 @@ func (s *Session) leads(ctx context.Context) (bool, error) {
 
 // Tell gives the leader a command. An error says why it refused.
 func (s *Session) Tell(ctx context.Context, k engine.Command) (engine.Record, error) {
-	r, err := leader.Send(ctx, s.Topics, s.Admin, k)
+	r, err := leader.SendAcknowledged(ctx, s.Topics, s.Admin, k, func(r engine.Record) {
+		s.Logger.Info(k.What+" "+r.Answer.Text, "leader", r.Instance)
+	})
 	if err == nil && !r.Answer.Done {
 		err = fmt.Errorf("%s refused: %s", r.Instance, r.Answer.Text)
 	}

@@ -100,6 +100,8 @@ type Result struct {
 	Executed bool             `json:"executed"`
 	Outcomes []engine.Outcome `json:"outcomes,omitempty"`
 	Paused   bool             `json:"paused,omitempty"` // moves were paused, which does not hold for orders
+	Gone     bool             `json:"gone,omitempty"`   // a draining broker left the registry
+	Millis   int64            `json:"millis,omitempty"` // how long a drain was followed
 }
 
 // Do plans with build, checks the plan as the guard does, and has it carried out where the order says so. There is a
@@ -113,8 +115,11 @@ func (l *Live) Do(ctx context.Context, o Order,
 	if err != nil {
 		return nil, err
 	}
-	// Cool-downs and budgets are for what Ballast decides by itself; the pace holds for everybody.
-	verdict := guard.Check(l.Look.Snapshot, decisions, engine.PolicyView(l.Look.Snapshot), guard.State{}, guard.Limits{})
+	orders, err := l.Ordered(ctx)
+	if err != nil {
+		return nil, err
+	}
+	verdict := orders.CheckManual(l.Look.Snapshot, decisions)
 	out := &Result{Plan: verdict.Run, Refused: verdict.Refused, LeftOut: left}
 	out.Advice = l.Warnings
 	if o.Execute && len(out.Plan) > 0 {

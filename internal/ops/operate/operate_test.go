@@ -13,6 +13,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -36,7 +37,8 @@ func (v *seenView) Owner(_ context.Context, bundle string, _ ...string) (cluster
 }
 
 func liveOn(v *seenView) *Live {
-	return &Live{Session: On(&connect.Cluster{Logger: slog.New(slog.DiscardHandler)}), Views: v,
+	return &Live{Session: On(&connect.Cluster{Topics: topics.NewMemory(topics.MemoryOptions{}),
+		Logger: slog.New(slog.DiscardHandler)}), Views: v,
 		Look: &cluster.Look{Snapshot: v.look.Snapshot, Frozen: v.look.Frozen}}
 }
 

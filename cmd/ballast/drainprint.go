@@ -1,0 +1,55 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/units"
+)
+
+// printDrained prints the result of a drain: the moves that did not go as planned (every move with all), the bundles
+// that stay, and a summary. finished means that the drain was followed to its end.
+func printDrained(w io.Writer, broker string, out *operate.Result, finished, all bool) {
+	listed := operate.Result{Executed: true}
+	var moved []plan.Decision
+	received := map[string]int{}
+	for _, x := range out.Outcomes {
+		if all || x.Result != engine.Done && x.Result != engine.Skipped {
+			listed.Plan, listed.Outcomes = append(listed.Plan, x.Decision), append(listed.Outcomes, x)
+		}
+		if x.Moved() {
+			moved = append(moved, x.Decision)
+			received[cmp.Or(x.Owner, "(no owner yet)")]++
+		}
+	}
+	if len(listed.Plan) > 0 {
+		printOperated(w, &listed)
+	}
+	printLeftOut(w, "Left out", out.LeftOut)
+	if len(received) > 0 {
+		fmt.Fprintln(w)
+		t := terminal.NewTable(w)
+		fmt.Fprintln(t, "DESTINATION\tBUNDLES")
+		for _, id := range slices.Sorted(maps.Keys(received)) {
+			fmt.Fprintf(t, "%s\t%d\n", id, received[id])
+		}
+		t.Flush()
+	}
+	state := "is empty"
+	switch {
+	case out.Gone:
+		state = "left the cluster"
+	case !finished || slices.ContainsFunc(out.LeftOut, nowhere):
+		state = "is not empty"
+	}
+	fmt.Fprintf(w, "\n%s %s: moved %s (%s) in %s.\n", broker, state, units.Count(len(moved), "bundle"),
+		terminal.Total(moved), units.Duration(time.Duration(out.Millis)*time.Millisecond))
+}
