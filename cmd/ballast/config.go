@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/configfile"
 )
 
 func newConfig(a *app) *cobra.Command {
@@ -20,8 +21,8 @@ func newConfig(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "config",
 		Short: "Show every setting, its value and where it comes from",
-		Long: `Shows every setting with its value and origin: default, cluster, file, environment or flag, and what makes no
-sense. The cluster's runtime configuration is read unless --offline. Secrets are never shown.`,
+		Long: `Shows every setting with its value and origin (default, cluster, file, environment or flag), then any
+warnings. The cluster's runtime configuration is read unless --offline. Secrets are never shown.`,
 		Args:    cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -34,6 +35,10 @@ sense. The cluster's runtime configuration is read unless --offline. Secrets are
 				values = given(values)
 			}
 			problems := l.Check()
+			if _, err := configfile.Capacities(l.Ballast.BallastCapacityOverridesFile); err != nil {
+				problems = append(problems, settings.Problem{Severity: settings.Error, Code: "CAPACITY_OVERRIDES",
+					Keys: []string{"ballastCapacityOverridesFile"}, Text: err.Error()})
+			}
 			if output == "table" {
 				return a.configTable(values, problems)
 			}
@@ -41,9 +46,9 @@ sense. The cluster's runtime configuration is read unless --offline. Secrets are
 		},
 	}
 	outputFlag(cmd.Flags(), &output)
-	cmd.Flags().BoolVar(&all, "all", true, "show defaults, too")
+	cmd.Flags().BoolVar(&all, "all", true, "include settings that have their default value")
 	cmd.Flags().BoolVar(&changed, "changed", false, "show only what differs from the defaults")
-	cmd.Flags().BoolVar(&offline, "offline", false, "do not ask the cluster")
+	cmd.Flags().BoolVar(&offline, "offline", false, "do not connect to the cluster")
 	return cmd
 }
 

@@ -22,14 +22,12 @@ func newDoctor(a *app) *cobra.Command {
 	var o inspect.DoctorOptions
 	cmd := &cobra.Command{
 		Use:   "doctor",
-		Short: "Check a cluster, the ownership log and what the credentials may do; change nothing",
-		Long: `Checks the brokers, their versions and configuration, dynamic settings that are dangerous or were left behind,
-what the credentials may do (by requests that change nothing), replication of pulsar/system, a take-over that was not
-undone, the schemas of the load topics and the brokers' clocks. Then it follows the ownership log for --watch and says
-what should not be there: bundles that are stuck, owners that are gone, records that no broker wrote. docs/doctor.md
-lists every code.
+		Short: "Diagnose the cluster, its load data and Ballast's permissions (read-only)",
+		Long: `Checks brokers, versions, load data, configuration, permissions, replication and retention of the system
+topics, settings that Ballast has not restored, schemas and clocks. On Extensible clusters it also watches the service
+unit state channel for stuck bundles, missing owners and foreign records. See docs/reference/doctor.md.
 
-Exit code: 0 nothing is wrong, 2 there are warnings, 1 there are errors, or something could not be checked.`,
+Exit code: 0 if there is no problem; 2 on warnings; 1 on errors, or if a check could not run.`,
 		Args:    cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -52,9 +50,9 @@ Exit code: 0 nothing is wrong, 2 there are warnings, 1 there are errors, or some
 		},
 	}
 	outputFlag(cmd.Flags(), &output)
-	cmd.Flags().DurationVar(&o.Watch, "watch", 10*time.Second, "how long to follow the ownership log")
+	cmd.Flags().DurationVar(&o.Watch, "watch", 10*time.Second, "how long to watch the service unit state channel")
 	cmd.Flags().DurationVar(&o.Stuck, "stuck-after", 0,
-		"how long a bundle may be in flight; 0 = as long as brokers let it "+
+		"time in flight after which a bundle counts as stuck; 0 = the brokers' limit "+
 			"(loadBalancerInFlightServiceUnitStateWaitingTimeInMillis)")
 	return cmd
 }

@@ -27,10 +27,9 @@ func newManagerShow(a *app) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "show",
-		Short: "Show which load manager runs on each broker, and how that is told",
-		Long: `A broker's configuration shows what it should run; the form of its load report shows what it does run:
-LocalBrokerData is Modular, LoadReport is Simple, and an Extensible broker refuses to give one. Where the two differ,
-where brokers differ and where a value in the metadata store counts instead of broker.conf, that is said.`,
+		Short: "Show which load manager each broker runs",
+		Long: `Compares each broker's configured load manager with the one it runs, as identified by its load report.
+Warns if they differ, if brokers differ from each other, or if a dynamic value overrides broker.conf.`,
 		Args:    cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -78,11 +77,11 @@ func newManagerCheck(a *app) *cobra.Command {
 	var output string
 	cmd := &cobra.Command{
 		Use:   "check NAME",
-		Short: "Say what a switch to a load manager would break; change nothing",
-		Long: `NAME is simple, modular, extensible or a class name. Looks at what runs, at versions, at the values in the
-metadata store and at the strategies that would count, and says what is refused and why.
+		Short: "Check whether switching the load manager is safe (read-only)",
+		Long: `NAME is simple, modular, extensible or a class name. Checks the running load managers, versions, dynamic
+configuration and strategies, and explains anything that prevents the switch.
 
-Exit code: 0 a switch would work or there is nothing to do, 2 it is refused, 1 an error.`,
+Exit code: 0 if the switch is safe or not needed; 2 if it would be refused; 1 on error.`,
 		Args:    oneName,
 		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -147,7 +146,7 @@ func printCheck(w io.Writer, c migrate.Check) {
 	case c.Refused:
 		verdict = "is refused"
 	case c.Done:
-		verdict = "has nothing to do"
+		verdict = "is not needed"
 	}
 	fmt.Fprintf(w, "A switch from %s to %s %s.\n", strings.Join(from, ", "), c.Name, verdict)
 	printFindings(w, c.Findings)

@@ -152,8 +152,8 @@ func TestManagerSwitchPlansFirst(t *testing.T) {
 		code int
 		text string
 	}{
-		{migrate.Modular, []string{"simple"}, exitPlanned, "Nothing was changed: --execute does it."},
-		{migrate.Modular, []string{"modular", "--execute"}, 0, "has nothing to do"},
+		{migrate.Modular, []string{"simple"}, exitPlanned, "Dry run: add --execute"},
+		{migrate.Modular, []string{"modular", "--execute"}, 0, "is not needed"},
 		{migrate.Extensible, []string{"modular", "--execute"}, exitError, "EXTENSIBLE_NEEDS_RESTART"},
 		{migrate.Modular, []string{"modul", "--execute"}, exitError, "MANAGER_NAME_UNKNOWN"},
 	} {

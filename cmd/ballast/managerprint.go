@@ -24,7 +24,7 @@ func printManagers(w io.Writer, c *migrate.Cluster) {
 			what += fmt.Sprintf("; its configuration says %s (%s)", set, dash(b.Configured))
 		}
 		if b.Runs() == migrate.Unknown {
-			what = "what is not known: " + b.Error
+			what = "an unknown load manager: " + b.Error
 		}
 		at := slices.IndexFunc(groups, func(g group) bool { return g.what == what })
 		if at < 0 {

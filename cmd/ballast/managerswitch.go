@@ -14,13 +14,12 @@ func newManagerSwitch(a *app) *cobra.Command {
 	var o operation
 	cmd := &cobra.Command{
 		Use:   "switch NAME",
-		Short: "Switch all brokers to a load manager at run time, when that breaks nothing",
-		Long: `NAME is simple or modular. Checks as ballast manager check does, prints what it would do and does it only with
---execute: sets loadManagerClassName dynamically, then waits until every broker runs it and topics are found. What
-breaks is refused; the Extensible load manager is entered and left by restarting brokers (ballast migrate plan).
+		Short: "Switch all brokers to another load manager at run time, if that is safe",
+		Long: `NAME is simple or modular. Runs the checks of "ballast manager check". With --execute, sets
+loadManagerClassName dynamically and waits until every broker runs it and lookups succeed. Changing to or from the
+Extensible load manager requires a rolling restart: see "ballast migrate plan".
 
-Exit code: 0 done or nothing to do, 2 there is something to do (without --execute), 1 refused, not verified, or an
-error.`,
+Exit code: 0 if done or not needed; 2 after a dry run; 1 if refused, not verified, or on error.`,
 		Args: oneName,
 		PreRunE: func(*cobra.Command, []string) error {
 			if o.Wait < time.Second {
@@ -31,9 +30,9 @@ error.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return a.switchManager(cmd.Context(), args[0], &o) },
 	}
 	outputFlag(cmd.Flags(), &o.output)
-	cmd.Flags().BoolVar(&o.Execute, "execute", false, "make the change; without it, it is only planned")
-	cmd.Flags().StringVar(&o.Reason, "reason", "", "why; it goes into the decision log")
-	cmd.Flags().DurationVar(&o.Wait, "wait", 2*time.Minute, "how long to wait until every broker has followed")
+	cmd.Flags().BoolVar(&o.Execute, "execute", false, "apply the change (the default is a dry run)")
+	cmd.Flags().StringVar(&o.Reason, "reason", "", "reason to record in the decision log")
+	cmd.Flags().DurationVar(&o.Wait, "wait", 2*time.Minute, "maximum time to wait for all brokers to switch")
 	return cmd
 }
 
@@ -71,10 +70,10 @@ func (a *app) printSwitched(out *operate.Switched) {
 		fmt.Fprintf(a.stdout, "\nDone: every broker runs %s, after %.1f s; %d topics were looked up and found.\n", out.To,
 			float64(out.Millis)/1000, out.Looked)
 	case out.Executed:
-		fmt.Fprintf(a.stdout, "\nThe value was set, and this is not as it should be:")
+		fmt.Fprintf(a.stdout, "\nThe value was set, but verification failed:")
 		printFindings(a.stdout, out.Left)
-		fmt.Fprintf(a.stdout, "\nTo go back: %s\n", out.Back)
+		fmt.Fprintf(a.stdout, "\nTo roll back: %s\n", out.Back)
 	case !out.Refused && !out.Done:
-		fmt.Fprintln(a.stdout, "\nNothing was changed: --execute does it.")
+		fmt.Fprintln(a.stdout, "\nDry run: add --execute to apply the change.")
 	}
 }

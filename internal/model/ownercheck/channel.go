@@ -31,12 +31,12 @@ func (l *look) subscription(c *Channel) {
 		}
 		l.add(Anomaly{Severity: severity, Since: since, Why: ChannelBlind.Because(plan.N("seconds", (l.p.Now-since)/1000),
 			plan.S("error", cmp.Or(c.Error, "none"))),
-			Advice: "nothing is decided meanwhile; look up the topic's owner and its log"})
+			Advice: "balancing is suspended; check the log of the broker that owns the topic"})
 		return
 	}
 	if c.Lost > 0 {
 		l.add(Anomaly{Severity: Warning, Since: l.lasts(ChannelLost, ""), Why: ChannelLost.Because(plan.N("count", c.Lost)),
-			Advice: "the topic is read anew; if this stays, its entries cannot be fetched over admin REST"})
+			Advice: "Ballast reads the topic again; if this persists, the admin API cannot fetch its entries"})
 	}
 	l.behind(c)
 }
@@ -59,8 +59,7 @@ func (l *look) behind(c *Channel) {
 	if age := l.p.Now - since; age >= w.lim.Silence {
 		l.add(Anomaly{Severity: Error, Since: since, Why: ChannelBehind.Because(plan.S("last", entry(last)),
 			plan.S("read", entry(c.Last)), plan.N("seconds", age/1000)),
-			Advice: "the channel is silent although it is written to: the topic may be owned and not served; " +
-				"unload the bundle of pulsar/system that it is in"})
+			Advice: "the topic may be owned but not served: unload its bundle in pulsar/system"})
 	}
 }
 

@@ -55,8 +55,9 @@ func (w *Watcher) versions(e Event) {
 		}
 		if w.back[e.Bundle]++; w.back[e.Bundle] >= 2 {
 			w.tell(e.At, Anomaly{Severity: Warning, Bundle: e.Bundle, Since: e.At, Evidence: w.recent(e.Bundle),
-				Why:    VersionBack.Because(plan.N("version", 1), plan.N("before", e.Before.Data.VersionID)),
-				Advice: "nothing is decided about the bundle by the log; compare with a lookup, and read the topic anew"})
+				Why: VersionBack.Because(plan.N("version", 1), plan.N("before", e.Before.Data.VersionID)),
+				Advice: "Ballast does not move this bundle; compare its owner with a lookup, " +
+					"and restart Ballast to read the topic again"})
 		}
 	}
 }

@@ -88,7 +88,7 @@ func (l *look) producers() {
 			if w.known[name] == 0 {
 				l.add(Anomaly{Severity: Warning, Producer: name, Since: l.lasts(ForeignWriter, name),
 					Why: ForeignWriter.Because(plan.S("producer", name), plan.S("address", at(connected[name]))),
-					Advice: "brokers obey what it writes; stop it unless it is a tool of yours, " +
+					Advice: "brokers apply what it writes; stop it unless it is a tool of yours, " +
 						"and let only the brokers' role produce to pulsar/system"})
 			}
 		}
@@ -119,7 +119,7 @@ func (l *look) absent(found map[string]bool, resolved bool) {
 		if age := l.p.Now - since; age >= l.w.lim.Gone {
 			l.add(Anomaly{Severity: Warning, Broker: id, Since: since, Why: NoProducer.Because(plan.S("broker", id),
 				plan.N("seconds", age/1000)),
-				Advice: "look at its log for a load manager that failed to start; restart it if it does not mend itself"})
+				Advice: "check its log for a load manager that failed to start; restart it if it does not recover"})
 		}
 	}
 }
@@ -137,7 +137,7 @@ func (l *look) records(connected map[string]string, complete bool) {
 		case complete && there || same:
 			l.w.tell(t.last, Anomaly{Severity: Warning, Producer: name, Since: t.first,
 				Why: ForeignRecord.Because(plan.N("count", t.count), plan.S("producer", name), plan.S("address", at(address))),
-				Advice: "brokers obey such records; the last one is about " + t.bundle +
+				Advice: "brokers apply such records; the last one is about " + t.bundle +
 					": find who writes, and let only the brokers' role produce to pulsar/system"})
 			continue // it stays counted, so that the count grows
 		case complete: // brokers came or went: it may have been one of them

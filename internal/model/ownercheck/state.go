@@ -32,7 +32,7 @@ func (l *look) inFlight() {
 			Why: InFlight.Because(plan.S("state", string(r.State())), plan.N("seconds", age/1000),
 				plan.S("source", cmp.Or(r.Data.SourceBroker, "none")),
 				plan.S("destination", cmp.Or(r.Data.DstBroker, "none")), plan.N("limit", l.w.lim.InFlight/1000)),
-			Advice: "clients of the bundle wait; look at the log of " + cmp.Or(actor(r), "none") +
+			Advice: "clients of the bundle are waiting; check the log of " + cmp.Or(actor(r), "none") +
 				", which should act, and of the leader, which should override it"}
 		if who := actor(r); who != "" && len(l.p.Brokers) > 0 && !l.registered(who) {
 			a.Broker = who
@@ -67,8 +67,8 @@ func (l *look) owners() {
 		}
 		a := Anomaly{Severity: l.severity(age, l.w.lim.Gone), Broker: broker, Since: since,
 			Why: OwnerGone.Because(plan.S("broker", broker), plan.N("count", count), plan.N("seconds", age/1000)),
-			Advice: "clients of these bundles are not served; the leader should override them: " +
-				"look at its log, and whether its metadata session is stable"}
+			Advice: "clients of these bundles are not served; the leader should override them: check its log, " +
+				"and whether its metadata session is stable"}
 		for bundle := range l.p.Owners.Owned(broker) {
 			if len(a.Evidence) == l.w.lim.Shown {
 				break
@@ -136,8 +136,7 @@ func (l *look) beside(parent, child *unit) {
 				plan.S("owner", cmp.Or(parent.record.Assigned(), "none")),
 				plan.S("otherState", string(child.record.State())), plan.S("otherOwner", cmp.Or(child.record.Assigned(), "none"))),
 			Advice: "compare with the namespace's bundles (pulsar-admin namespaces bundles): " +
-				"the one that is not among them is left over from a split that failed; " +
-				"do not move either until that is mended"})
+				"the one that is not among them is left over from a split that failed; do not move either until that is fixed"})
 	}
 }
 
@@ -145,9 +144,8 @@ func (l *look) deleted(bundle string, r *ownership.Record) {
 	since := l.sinceOf(r, r.Since)
 	if age := l.p.Now - since; age > l.w.lim.Tombstone+2*l.w.lim.Monitor {
 		l.add(Anomaly{Severity: Warning, Bundle: bundle, Since: since, Evidence: recordEvidence(r),
-			Why: ParentLeft.Because(plan.N("seconds", age/1000), plan.N("limit", l.w.lim.Tombstone/1000)),
-			Advice: "it does no harm by itself; the leader's ownership monitor does not work if it stays: " +
-				"look at the leader's log"})
+			Why:    ParentLeft.Because(plan.N("seconds", age/1000), plan.N("limit", l.w.lim.Tombstone/1000)),
+			Advice: "harmless by itself; if it persists, check the leader broker's log for a failing ownership monitor"})
 	}
 }
 

@@ -12,39 +12,40 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// The codes of anomalies. They are stable; docs/doctor.md says what each means and what to do.
+// The codes of anomalies. They are stable; docs/reference/doctor.md explains them.
 var (
 	InFlight = plan.Code{ID: "BUNDLE_IN_FLIGHT",
-		Template: "the bundle is {state} since {seconds} s (source {source}, destination {destination}), " +
+		Template: "the bundle has been {state} for {seconds} s (source {source}, destination {destination}), " +
 			"brokers override it after {limit} s"}
 	OwnerGone = plan.Code{ID: "OWNER_NOT_REGISTERED",
-		Template: "{broker} owns {count} bundles and is not registered since {seconds} s"}
+		Template: "{broker} owns {count} bundles and has been unregistered for {seconds} s"}
 	Beside = plan.Code{ID: "PARENT_BESIDE_CHILDREN",
 		Template: "the bundle overlaps {other}, and both are owned: {state} by {owner} and {otherState} by {otherOwner}"}
 	ParentLeft = plan.Code{ID: "PARENT_NOT_REMOVED",
-		Template: "the bundle was split and its record is Deleted since {seconds} s, it should be gone after {limit} s"}
+		Template: "the bundle was split and its record has been Deleted for {seconds} s, " +
+			"it should be gone after {limit} s"}
 	VersionGap = plan.Code{ID: "VERSION_GAP",
-		Template: "version {version} followed {before}: brokers obey such a record without checking it"}
+		Template: "version {version} followed {before}: brokers apply such a record without checking it"}
 	VersionBack = plan.Code{ID: "VERSION_BACKWARDS",
-		Template: "versions begin again at {version} below {before} and go on: " +
-			"a tombstone may have been missed, the owner is not certain"}
+		Template: "versions restart at {version} below {before} and continue: a tombstone may have been missed, " +
+			"the owner is not certain"}
 	ForeignRecord = plan.Code{ID: "FOREIGN_RECORD",
-		Template: "{count} records are by producer {producer}{address}, which is no registered broker's (heuristic: " +
+		Template: "{count} records are by producer {producer}{address}, which is not a registered broker (heuristic: " +
 			"its name is matched to the topic's statistics)"}
 	ForeignWriter = plan.Code{ID: "FOREIGN_PRODUCER",
-		Template: "producer {producer}{address} is connected to the ownership topic and is no registered broker's " +
+		Template: "producer {producer}{address} is connected to the ownership topic and is not a registered broker " +
 			"(heuristic: its address is matched to the brokers')"}
 	NoProducer = plan.Code{ID: "CHANNEL_WITHOUT_BROKER",
-		Template: "{broker} is registered and has no producer on the ownership topic since {seconds} s: " +
+		Template: "{broker} is registered and has had no producer on the ownership topic for {seconds} s: " +
 			"it may run without its channel"}
 	ChannelBlind = plan.Code{ID: "CHANNEL_BLIND",
-		Template: "the ownership topic cannot be read since {seconds} s: {error}"}
+		Template: "the ownership topic has been unreadable for {seconds} s: {error}"}
 	ChannelBehind = plan.Code{ID: "CHANNEL_BEHIND",
 		Template: "the ownership topic holds entry {last} and nothing after {read} was delivered for {seconds} s"}
 	ChannelLost = plan.Code{ID: "CHANNEL_LOST_EVENTS",
-		Template: "{count} events of the ownership topic are lost or may be: who owns what is not certain"}
+		Template: "{count} events of the ownership topic may be lost: ownership is uncertain"}
 	ChannelSilent = plan.Code{ID: "CHANNEL_SILENT",
-		Template: "{broker} reports load of {count} bundles that the ownership log does not know, since {seconds} s"}
+		Template: "for {seconds} s {broker} has reported load for {count} bundles that have no ownership record"}
 	UnreadableUnit = plan.Code{ID: "RECORD_UNREADABLE", Template: "the newest record of the bundle cannot be read: {why}"}
 	TooMany        = plan.Code{ID: "MORE_ANOMALIES", Template: "{count} more anomalies are not listed"}
 )
@@ -222,7 +223,7 @@ func (w *Watcher) Look(p Facts) []Anomaly {
 	})
 	if more := len(l.out) - w.lim.Most; more > 0 {
 		l.out = append(l.out[:w.lim.Most], Anomaly{Severity: Warning, Since: p.Now,
-			Why: TooMany.Because(plan.N("count", more)), Advice: "mend what is listed first"})
+			Why: TooMany.Because(plan.N("count", more)), Advice: "fix the listed ones first"})
 	}
 	w.evidence(l.out)
 	return l.out

@@ -13,15 +13,15 @@ import (
 // What is found about permissions, schemas and clocks.
 var (
 	Denied = plan.Code{ID: "PERMISSION_DENIED",
-		Template: "the credentials may not {what}, which mode {mode} needs: {answer}"}
+		Template: "no permission to {what}, which {mode} mode needs: {answer}"}
 	DeniedLater = plan.Code{ID: "PERMISSION_MISSING",
-		Template: "the credentials may not {what}; mode {mode} would need it: {answer}"}
+		Template: "no permission to {what}; {mode} mode would need it: {answer}"}
 	ForeignSchema = plan.Code{ID: "SCHEMA_FOREIGN",
-		Template: "version {version} of the schema is {type} and none that brokers declare: " +
-			"somebody else published onto the topic"}
+		Template: "schema version {version} ({type}) is not one that brokers declare: " +
+			"another client published to this topic"}
 	NewSchema = plan.Code{ID: "SCHEMA_UNKNOWN",
-		Template: "the newest schema (version {version}, {type}) is none that is known: " +
-			"brokers of another version declare it, or somebody else published onto the topic"}
+		Template: "the latest schema (version {version}, {type}) is unknown: " +
+			"it comes from another Pulsar version or another client"}
 	ClockOff = plan.Code{ID: "CLOCK_OFF",
 		Template: "its clock is {seconds} s {direction} (give or take {uncertain} s), the limit is {limit} s"}
 )
@@ -37,14 +37,14 @@ func (c *checker) permissions() {
 			granted++
 		case modes[p.Needed] <= modes[c.Mode]:
 			c.add(Permissions, Error, p.What, Denied.Because(plan.S("what", p.What), plan.S("mode", c.Mode),
-				plan.S("answer", p.Denied)), "grant it to Ballast's role, or choose a lesser mode")
+				plan.S("answer", p.Denied)), "grant it to Ballast's role, or use a mode that does not need it")
 		default:
 			c.add(Permissions, Info, p.What, DeniedLater.Because(plan.S("what", p.What), plan.S("mode", p.Needed),
-				plan.S("answer", p.Denied)), "that is right while Ballast does not act")
+				plan.S("answer", p.Denied)), "no action is needed in the current mode")
 		}
 	}
-	c.fine(Permissions, "the credentials may do what mode {mode} needs ({count} permissions were tried, "+
-		"none changes anything)", plan.S("mode", c.Mode), plan.N("count", granted))
+	c.fine(Permissions, "the credentials are sufficient for {mode} mode ({count} permissions checked)",
+		plan.S("mode", c.Mode), plan.N("count", granted))
 }
 
 // schemas compares the schemas of the load topics with those that brokers declare. Earlier versions count, too: brokers
@@ -60,15 +60,14 @@ func (c *checker) schemas() {
 			number, named := plan.N("version", v.Version), plan.S("type", kind)
 			if i == len(s.Versions)-1 && kind == "JSON" {
 				c.add(Schemas, Warning, s.Topic, NewSchema.Because(number, named),
-					"compare with what the brokers' version declares; nothing is published onto the topic by Ballast meanwhile")
+					"compare it with the schema of the brokers' version; until then Ballast does not publish to this topic")
 			} else {
 				c.add(Schemas, Warning, s.Topic, ForeignSchema.Because(number, named),
-					"find the client that declared it; it can be taken away by deleting the topic's schema, "+
-						"after which brokers declare theirs again")
+					"find the client that declared it, then delete the topic's schema; brokers declare theirs again")
 			}
 		}
 	}
-	c.fine(Schemas, "{count} load topics have the brokers' schemas, and no other", plan.N("count", len(c.Schemas)))
+	c.fine(Schemas, "{count} load topics have the expected schemas", plan.N("count", len(c.Schemas)))
 }
 
 func declared(known []event.Schema, definition string) bool {
@@ -100,7 +99,7 @@ func (c *checker) clocks() {
 		c.add(Clocks, Warning, k.Broker, ClockOff.Because(plan.N("seconds", float64(ahead)/1000),
 			plan.S("direction", direction),
 			plan.N("uncertain", float64(k.Uncertain)/1000), plan.N("limit", clockLimit/1000)),
-			"Pulsar compares timestamps of different brokers; let a time service keep the clocks")
+			"synchronize the clocks with NTP: Pulsar compares timestamps across brokers")
 	}
 	c.fine(Clocks, "the clocks of {count} brokers agree with this one within {limit} s", plan.N("count", len(c.Clocks)),
 		plan.N("limit", clockLimit/1000))
@@ -121,11 +120,11 @@ func (c *checker) ownership() {
 			Anomaly: &a})
 	}
 	if c.NoLog != "" {
-		c.fine(Ownership, "{manager} keeps no ownership log", plan.S("manager", short(c.NoLog)))
+		c.fine(Ownership, "{manager} has no service unit state channel", plan.S("manager", short(c.NoLog)))
 		return
 	}
 	if c.Watched > 0 {
-		c.fine(Ownership, "{count} bundles have records, and nothing is wrong with them; the log was watched for {seconds} s",
+		c.fine(Ownership, "no anomalies in the ownership records of {count} bundles (watched for {seconds} s)",
 			plan.N("count", c.Bundles), plan.N("seconds", c.Watched/1000))
 	}
 }

@@ -17,38 +17,39 @@ import (
 var (
 	Silent = plan.Code{ID: "BROKER_SILENT", Template: "the broker does not answer: {error}"}
 	Fewer  = plan.Code{ID: "BROKERS_MISSING",
-		Template: "{count} brokers are registered, {lately} were at one time in the last hour"}
+		Template: "{count} brokers are registered, but {lately} are expected"}
 	NoLeader      = plan.Code{ID: "NO_BROKER", Template: "no broker is registered"}
 	OutOfReach    = plan.Code{ID: "BROKERS_OUT_OF_REACH", Template: "{error}"}
 	MixedVersions = plan.Code{ID: "VERSIONS_MIXED", Template: "brokers run different versions: {versions}"}
-	Untested      = plan.Code{ID: "VERSION_UNTESTED", Template: "Pulsar {version} was not tested; tested are {tested}"}
+	Untested      = plan.Code{ID: "VERSION_UNTESTED", Template: "Pulsar {version} is untested; tested versions: " +
+		"{tested}"}
 	MixedManagers = plan.Code{ID: "LOAD_MANAGERS_MIXED", Template: "brokers run different load managers: {managers}"}
 	BadSetting    = plan.Code{ID: "SETTING", Template: "{text}"}
 	ConfigDiffers = plan.Code{ID: "CONFIG_DIFFERS", Template: "brokers have different values: {values}"}
 	NoSuchBroker  = plan.Code{ID: "BROKER_ADDRESS_UNKNOWN",
-		Template: "ballastBrokerAddresses names {broker}, which is no registered broker: they are {registered}"}
+		Template: "ballastBrokerAddresses names {broker}, which is not registered; registered brokers: {registered}"}
 	ManagerDynamic = plan.Code{ID: "DYNAMIC_LOAD_MANAGER",
 		Template: "loadManagerClassName is set dynamically to {value}: " +
 			"it changes the load manager of running brokers, and of every broker that starts"}
 	UnknownShedder = plan.Code{ID: "DYNAMIC_UNKNOWN_STRATEGY",
-		Template: "loadBalancerLoadSheddingStrategy is set dynamically to {value}, " +
-			"which is no strategy that is known: brokers take a class that does not exist without a word"}
+		Template: "loadBalancerLoadSheddingStrategy is set dynamically to the unknown strategy {value}; " +
+			"brokers accept nonexistent classes without an error"}
 	NobodyBalances = plan.Code{ID: "NOBODY_BALANCES",
-		Template: "{key} is false and no Ballast acts: nobody balances the cluster"}
+		Template: "{key} is false and Ballast has no leader: nothing is balancing the cluster"}
 	SyncerOn = plan.Code{ID: "TABLE_VIEW_SYNCER",
 		Template: "loadBalancerServiceUnitTableViewSyncer is {value}: ownership is being copied between two stores"}
 	SplittingOff = plan.Code{ID: "DYNAMIC_SPLITTING_OFF",
 		Template: "loadBalancerAutoBundleSplitEnabled was set to false dynamically: hot bundles are not split"}
 	LeftTakeOver = plan.Code{ID: "TAKE_OVER_LEFT",
-		Template: "{instance} took over at {at}, set {keys}, and did not put them back; no Ballast acts"}
+		Template: "{instance} changed {keys} at {at} and did not restore them, and Ballast has no leader"}
 	ActingTakeOver = plan.Code{ID: "TAKE_OVER_IN_FORCE",
-		Template: "{instance} governs and has set {keys}; it puts them back when it leaves"}
-	SeveralActing = plan.Code{ID: "SEVERAL_LOCKS", Template: "{count} producers hold the lock on acting: it must be one"}
+		Template: "{instance} is balancing the cluster and has changed {keys}; they are restored on exit"}
+	SeveralActing = plan.Code{ID: "SEVERAL_LOCKS", Template: "{count} producers hold the leader lock; expected one"}
 	NoSystem      = plan.Code{ID: "SYSTEM_NAMESPACE_MISSING",
 		Template: "pulsar/system does not exist: Ballast keeps its decisions and its lock there"}
 	ReplicatedSpace = plan.Code{ID: "SYSTEM_NAMESPACE_REPLICATED",
-		Template: "pulsar/system is replicated to {clusters}: " +
-			"load data and ownership of this cluster would be mixed with theirs; let it stay in {cluster} alone"}
+		Template: "the topic is replicated from {cluster} to {clusters}, " +
+			"which mixes the load data or ownership of several clusters"}
 )
 
 // tested are the lines of Pulsar that are tested with the load manager that brokers run.
@@ -63,25 +64,25 @@ func (c *checker) tested() []string {
 func (c *checker) brokers() {
 	if c.Outside != "" {
 		c.add(Brokers, Error, "", OutOfReach.Because(plan.S("error", c.Outside)),
-			"nothing can be planned from here until they can be reached")
+			"Ballast cannot plan from this host until the brokers are reachable")
 		return
 	}
 	if len(c.Brokers) == 0 {
-		c.add(Brokers, Error, "", NoLeader.Because(), "look at the address, and at the brokers' metadata store")
+		c.add(Brokers, Error, "", NoLeader.Because(), "check the URL and the brokers' metadata store")
 		return
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.Silent)) {
-		advice := "it may have died and stays registered until its metadata session ends; nothing is planned meanwhile"
+		advice := "check the broker: after a crash it stays registered until its metadata session expires"
 		if strings.Contains(c.Silent[id], "no such host") {
-			advice = "its address is not known here: name one in ballastBrokerAddresses, as " + id + "=HOST:PORT"
+			advice = "its host name does not resolve here: add it to ballastBrokerAddresses as " + id + "=HOST:PORT"
 		}
 		c.add(Brokers, Error, id, Silent.Because(plan.S("error", c.Silent[id])), advice)
 	}
 	if len(c.Brokers) < c.Lately {
 		c.add(Brokers, Warning, "", Fewer.Because(plan.N("count", len(c.Brokers)), plan.N("lately", c.Lately)),
-			"see what became of the others; after an hour they are not missed any more")
+			"check the missing brokers; to scale in, use ballast drain --decommission")
 	}
-	c.fine(Brokers, "{count} brokers are registered, and answer", plan.N("count", len(c.Brokers)))
+	c.fine(Brokers, "{count} brokers are registered and responding", plan.N("count", len(c.Brokers)))
 }
 
 // groups are the values that brokers give, with how many give each, ordered, as "a (2), b (1)".
@@ -104,18 +105,18 @@ func (c *checker) versions() {
 	text, versions := c.groups(func(i int) string { return c.Brokers[i].Version })
 	if len(versions) > 1 {
 		c.add(Versions, Warning, "", MixedVersions.Because(plan.S("versions", text)),
-			"finish the upgrade; Ballast decides by the leader's version, and writes nothing to the ownership log meanwhile")
+			"finish the upgrade; until then Ballast follows the leader broker's version")
 	}
 	tested := c.tested()
 	for _, v := range versions {
 		if !slices.ContainsFunc(tested, func(line string) bool { return strings.HasPrefix(v, line+".") || v == line }) {
 			c.add(Versions, Warning, v, Untested.Because(plan.S("version", v), plan.S("tested", strings.Join(tested, ", "))),
-				"run in advise first, and compare with observe")
+				"start with a dry run in advise mode")
 		}
 	}
 	if text, managers := c.groups(func(i int) string { return short(c.Brokers[i].LoadManager) }); len(managers) > 1 {
 		c.add(Versions, Error, "", MixedManagers.Because(plan.S("managers", text)),
-			"lookups fail while brokers run different load managers; bring all to one")
+			"lookups fail while brokers run different load managers; configure the same one everywhere")
 	}
 	c.fine(Versions, "all brokers run Pulsar {version}", plan.S("version", cmp.Or(strings.Join(versions, ", "),
 		c.Version)))
@@ -137,16 +138,16 @@ func (c *checker) configuration() {
 		c.add(Configuration, severity, strings.Join(p.Keys, ", "), why, "")
 	}
 	for _, why := range c.Policies {
-		advice := "nothing of what it applies to is moved until it can be read"
+		advice := "fix the policy; until then its bundles are not moved"
 		if why.Code == policy.ServedByNobody.ID {
-			advice = "name brokers that are registered, as ballast brokers lists them"
+			advice = "use patterns that match registered brokers (see ballast brokers)"
 		}
 		c.add(Configuration, Error, "policies", why, advice)
 	}
 	c.differences()
 	c.leftovers()
 	c.connections()
-	c.fine(Configuration, "{count} settings make sense together, and brokers agree on them",
+	c.fine(Configuration, "{count} settings are valid and consistent across brokers",
 		plan.N("count", len(settings.Keys())))
 }
 
@@ -170,7 +171,7 @@ func (c *checker) differences() {
 			parts = append(parts, v+" on "+strings.Join(counts[v], ", "))
 		}
 		c.add(Configuration, Warning, k.Name, ConfigDiffers.Because(plan.S("values", strings.Join(parts, "; "))),
-			"the leader's value counts for what the leader decides, and the leader changes: make them equal")
+			"use one value everywhere: behavior changes whenever another broker becomes leader")
 	}
 }
 
@@ -185,8 +186,7 @@ func (c *checker) connections() {
 		if len(ids) > 0 && !slices.Contains(ids, id) {
 			c.add(Configuration, Warning, "ballastBrokerAddresses", NoSuchBroker.Because(plan.S("broker", id),
 				plan.S("registered", strings.Join(ids, ", "))),
-				"name the broker by its id, host:webPort as it is registered; "+
-					"if it is only down, this is right again when it is back")
+				"use the registered broker id (host:webPort); ignore this if the broker is temporarily down")
 		}
 	}
 }
@@ -195,29 +195,28 @@ func (c *checker) connections() {
 func (c *checker) leftovers() {
 	if v, ok := c.Dynamic["loadManagerClassName"]; ok {
 		c.add(Configuration, Warning, "loadManagerClassName", ManagerDynamic.Because(plan.S("value", v)),
-			"write it into broker.conf and delete it from the dynamic configuration; "+
-				"from Extensible to another manager lookups break at run time")
+			"set it in broker.conf and delete the dynamic value; leaving Extensible at run time breaks lookups")
 	}
 	if v, ok := c.Dynamic["loadBalancerLoadSheddingStrategy"]; ok && len(c.Shedders) > 0 &&
 		!slices.Contains(c.Shedders, v) {
 		c.add(Configuration, Warning, "loadBalancerLoadSheddingStrategy", UnknownShedder.Because(plan.S("value", v)),
-			"name a class that the brokers have")
+			"set a class that is on the brokers' classpath")
 	}
 	if c.Acting == 0 {
 		for _, key := range []string{"loadBalancerSheddingEnabled", "loadBalancerEnabled"} {
 			if c.effective(key) == "false" && c.Left == nil {
 				c.add(Configuration, Warning, key, NobodyBalances.Because(plan.S("key", key)),
-					"set it to true, or let Ballast govern")
+					"set it to true, or start ballast run --mode govern")
 			}
 		}
 	}
 	if v := c.effective("loadBalancerServiceUnitTableViewSyncer"); v != "" && v != "None" && v != "null" {
 		c.add(Configuration, Warning, "loadBalancerServiceUnitTableViewSyncer", SyncerOn.Because(plan.S("value", v)),
-			"finish the migration of the ownership store and set it to None; Ballast writes no ownership records meanwhile")
+			"finish migrating the ownership store, then set it to None")
 	}
 	if c.Dynamic["loadBalancerAutoBundleSplitEnabled"] == "false" {
 		c.add(Configuration, Info, "loadBalancerAutoBundleSplitEnabled", SplittingOff.Because(),
-			"delete the key from the dynamic configuration to have them split again")
+			"delete the dynamic value to enable splitting again")
 	}
 }
 
@@ -240,27 +239,14 @@ func (c *checker) takeOver() {
 	}
 	switch l := c.Left; {
 	case l == nil:
-		c.fine(TakeOver, "nothing is left of a take-over")
+		c.fine(TakeOver, "Ballast has left no cluster setting changed")
 	case c.Acting == 0:
 		c.add(TakeOver, Error, l.Instance, LeftTakeOver.Because(plan.S("instance", l.Instance),
 			plan.S("at", time.UnixMilli(l.At).UTC().Format(time.RFC3339)), plan.S("keys", strings.Join(l.Keys, ", "))),
-			"put the cluster's settings back with ballast release, or start ballast run --mode govern again")
+			"restore them with ballast release, or start ballast run --mode govern again")
 	default:
 		c.add(TakeOver, Info, l.Instance, ActingTakeOver.Because(plan.S("instance", l.Instance),
 			plan.S("keys", strings.Join(l.Keys, ", "))), "")
-		c.fine(TakeOver, "Ballast governs")
+		c.fine(TakeOver, "Ballast is balancing the cluster")
 	}
-}
-
-func (c *checker) replication() {
-	if c.NoSystem {
-		c.add(Replication, Error, "pulsar/system", NoSystem.Because(),
-			"create it: pulsar-admin namespaces create pulsar/system")
-	}
-	others := slices.DeleteFunc(slices.Clone(c.Replicated), func(name string) bool { return name == c.Cluster })
-	if len(others) > 0 {
-		c.add(Replication, Error, "pulsar/system", ReplicatedSpace.Because(plan.S("clusters", strings.Join(others, ", ")),
-			plan.S("cluster", c.Cluster)), "take the other clusters out of its replication clusters")
-	}
-	c.fine(Replication, "pulsar/system is not replicated")
 }

@@ -28,9 +28,11 @@ const (
 const (
 	Brokers       = "brokers"
 	Versions      = "versions"
+	Load          = "load"
 	Configuration = "configuration"
 	Permissions   = "permissions"
 	Replication   = "replication"
+	Storage       = "storage"
 	TakeOver      = "take-over"
 	Schemas       = "schemas"
 	Clocks        = "clocks"
@@ -38,7 +40,8 @@ const (
 )
 
 // Areas are the areas in their order.
-var Areas = []string{Brokers, Versions, Configuration, Permissions, Replication, TakeOver, Schemas, Clocks, Ownership}
+var Areas = []string{Brokers, Versions, Load, Configuration, Permissions, Replication, Storage, TakeOver,
+	Schemas, Clocks, Ownership}
 
 // Finding is one thing that was found, or that an area is fine.
 type Finding struct {
@@ -71,7 +74,7 @@ type Facts struct {
 	Dynamic    map[string]string            // what was set dynamically
 	Shedders   []string                     // class names of shedding strategies that are known
 	Probes     []Probe
-	Replicated []string       // clusters that pulsar/system is replicated to
+	Replicated []string       // replication clusters of pulsar/system
 	NoSystem   bool           // there is no pulsar/system
 	Cluster    string         // its own name
 	Left       *Left          // a take-over that was not undone
@@ -85,6 +88,11 @@ type Facts struct {
 	NoLog      string // the load manager that keeps no ownership log; "" = there is one
 	Mode       string
 	Unchecked  []Unchecked
+
+	Blind       []plan.Reason        // why load data cannot be trusted
+	Overridden  []string             // broker ids in the capacity overrides file
+	Replicators map[string][]string  // by topic, the clusters it is being replicated to
+	Retention   map[string]Retention // by topic
 }
 
 // Unchecked is something that could not be found out.
@@ -128,12 +136,12 @@ type Clock struct {
 func Check(f Facts) []Finding {
 	c := &checker{Facts: f}
 	for _, area := range []func(){c.brokers, c.versions, c.configuration, c.permissions, c.replication, c.takeOver,
-		c.schemas, c.clocks, c.ownership} {
+		c.load, c.storage, c.schemas, c.clocks, c.ownership} {
 		area()
 	}
 	for _, u := range f.Unchecked {
 		c.add(u.Area, Error, u.About, NotChecked.Because(plan.S("error", u.Error)),
-			"see that it can be reached and read; nothing is known about it meanwhile")
+			"check connectivity and permissions, then run doctor again")
 	}
 	rank := map[Severity]int{Error: 0, Warning: 1, Info: 2, OK: 3}
 	slices.SortStableFunc(c.out, func(a, b Finding) int {

@@ -11,6 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/ownercheck"
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -48,7 +49,7 @@ func TestCheck(t *testing.T) {
 		{name: "mixed versions", change: func(f *doctor.Facts) { f.Brokers[1].Version = "5.0.1" },
 			want: []string{"warning VERSIONS_MIXED"}, text: "4.2.4 (1), 5.0.1 (1)"},
 		{name: "untested", change: func(f *doctor.Facts) { f.Brokers[0].Version, f.Brokers[1].Version = "4.20.0", "4.20.0" },
-			want: []string{"warning VERSION_UNTESTED 4.20.0"}, text: "tested are 4.0, 4.2, 5.0"},
+			want: []string{"warning VERSION_UNTESTED 4.20.0"}, text: "tested versions: 4.0, 4.2, 5.0"},
 		{name: "no system namespace", change: func(f *doctor.Facts) { f.NoSystem = true },
 			want: []string{"error SYSTEM_NAMESPACE_MISSING pulsar/system"}, text: "its decisions and its lock"},
 		{name: "mixed managers", change: func(f *doctor.Facts) { f.Brokers[1].LoadManager = "x.ModularLoadManagerImpl" },
@@ -67,7 +68,7 @@ func TestCheck(t *testing.T) {
 		}, want: []string{"warning CONFIG_DIFFERS loadBalancerBrokerLoadTargetStd"}, text: "0.1 on b:8080; 0.2 on a:8080"},
 		{name: "an address of nobody", change: func(f *doctor.Facts) { f.Addressed = []string{"a:8080", "x:8080"} },
 			want: []string{"warning BROKER_ADDRESS_UNKNOWN ballastBrokerAddresses"},
-			text: "names x:8080, which is no registered broker: they are a:8080, b:8080"},
+			text: "names x:8080, which is not registered; registered brokers: a:8080, b:8080"},
 		{name: "dangerous leftovers", change: func(f *doctor.Facts) {
 			f.Dynamic = map[string]string{"loadManagerClassName": extensible,
 				"loadBalancerLoadSheddingStrategy": "org.example.Gone", "loadBalancerAutoBundleSplitEnabled": "false"}
@@ -93,8 +94,24 @@ func TestCheck(t *testing.T) {
 			change: func(f *doctor.Facts) { f.Left, f.Acting = &doctor.Left{Instance: "i", Keys: []string{"k"}}, 1 },
 			want:   []string{"info TAKE_OVER_IN_FORCE i"}},
 		{name: "two locks", change: func(f *doctor.Facts) { f.Acting = 2 }, want: []string{"error SEVERAL_LOCKS"}},
-		{name: "replicated", change: func(f *doctor.Facts) { f.Replicated = []string{"c", "far"} },
-			want: []string{"error SYSTEM_NAMESPACE_REPLICATED pulsar/system"}, text: "replicated to far:"},
+		{name: "shared configuration store", change: func(f *doctor.Facts) { f.Replicated = []string{"c", "far"} },
+			want: []string{"info SYSTEM_NAMESPACE_SHARED pulsar/system"}, text: "keep the list"},
+		{name: "replicated", change: func(f *doctor.Facts) { f.Replicators = map[string][]string{"load": {"far"}} },
+			want: []string{"error SYSTEM_NAMESPACE_REPLICATED load"}, text: "from c to far"},
+		{name: "retention", change: func(f *doctor.Facts) {
+			f.Retention = map[string]doctor.Retention{"n/a": {Minutes: -1, MB: -1}, "n/b": {Minutes: -1, MB: -1},
+				"n/hour": {Minutes: 60, MB: -1}, "n/off": {Minutes: -1}}
+		}, want: []string{"warning RETENTION_KEEPS_HISTORY a, b", "info RETENTION_KEEPS_HISTORY hour"},
+			text: "time 60 minutes, size unlimited"},
+		{name: "small messages", change: func(f *doctor.Facts) {
+			f.Configs["a:8080"]["maxMessageSize"], f.Configs["b:8080"]["maxMessageSize"] = "5242880", "65536"
+		}, want: []string{"warning MAX_MESSAGE_SIZE_LOW b:8080"}, text: "65536 bytes"},
+		{name: "blind here and on the leader", change: func(f *doctor.Facts) {
+			why := cluster.BlindBroker.Because(plan.S("broker", "a:8080"), plan.S("why", "no report"))
+			f.Blind = []plan.Reason{why, why}
+		}, want: []string{"error BLIND_BROKER a:8080"}, text: "no report"},
+		{name: "unused override", change: func(f *doctor.Facts) { f.Overridden = []string{"*", "a:8080", "a:6650"} },
+			want: []string{"warning CAPACITY_OVERRIDE_UNUSED a:6650"}},
 		{name: "denied", change: func(f *doctor.Facts) {
 			f.Mode, f.Probes[1].Denied = "govern", "403"
 		}, want: []string{"error PERMISSION_DENIED unload bundles"}},
@@ -118,7 +135,7 @@ func TestCheck(t *testing.T) {
 				{Severity: ownercheck.Error, Bundle: "x", Why: plan.Reason{Code: "E"}}}
 		}, want: []string{"error E x", "warning W p"}},
 		{name: "no ownership log", change: func(f *doctor.Facts) { f.NoLog, f.Watched = "x.ModularLoadManagerImpl", 0 },
-			text: "ModularLoadManagerImpl keeps no ownership log"},
+			text: "ModularLoadManagerImpl has no service unit state channel"},
 		{name: "not checked", change: func(f *doctor.Facts) {
 			f.Unchecked = []doctor.Unchecked{{Area: doctor.Clocks, About: "b:8080", Error: "hangs"}}
 		}, want: []string{"error NOT_CHECKED b:8080"}, text: "hangs"},
@@ -146,7 +163,7 @@ func TestCheck(t *testing.T) {
 				t.Errorf("no sentence has %q: %q", tc.text, texts)
 			}
 			for _, area := range doctor.Areas {
-				if !areas[area] {
+				if !areas[area] && (area != doctor.Load || len(f.Silent) == 0) { // a silent broker is reported once
 					t.Errorf("nothing is said about %s", area)
 				}
 			}

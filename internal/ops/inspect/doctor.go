@@ -54,6 +54,15 @@ func (e *examination) all(ctx context.Context) {
 	e.permissions(ctx)
 	e.system(ctx)
 	e.schemas(ctx)
+	e.replicators(ctx)
+	if err := e.retention(ctx); err != nil {
+		e.unchecked(doctor.Storage, "retention", err)
+	}
+	if e.Outside == nil {
+		if err := e.load(ctx); err != nil {
+			e.unchecked(doctor.Load, "", err)
+		}
+	}
 }
 
 func (e *examination) brokers(ctx context.Context) {

@@ -13,38 +13,35 @@ import (
 var (
 	NoBrokers   = plan.Code{ID: "NO_BROKERS", Template: "no broker is registered"}
 	UnknownName = plan.Code{ID: "MANAGER_NAME_UNKNOWN",
-		Template: "{name} is no load manager of Pulsar, it must be simple, modular, " +
-			"extensible or the class name of one; where it is set all the same, {effect}"}
+		Template: "{name} is not a Pulsar load manager: use simple, modular, extensible or their class names; " +
+			"if it is set anyway, {effect}"}
 	Restart = plan.Code{ID: "EXTENSIBLE_NEEDS_RESTART",
-		Template: "{from} to {to} at run time breaks lookups: " +
-			"the Extensible load manager is entered and left by restarting brokers only (ballast migrate plan)"}
+		Template: "switching from {from} to {to} at run time breaks lookups: " +
+			"changing to or from Extensible requires a rolling restart (ballast migrate plan)"}
 	StaysSilent = plan.Code{ID: "BROKER_NOT_VERIFIABLE",
-		Template: "what the broker runs cannot be told, so neither can whether it follows: {error}"}
+		Template: "cannot determine the broker's load manager, so a switch cannot be verified: {error}"}
 	NotSettable = plan.Code{ID: "NOT_DYNAMIC",
-		Template: "loadManagerClassName is not among the keys that these brokers take dynamically"}
+		Template: "loadManagerClassName is not a dynamic setting on these brokers"}
 	Stuck = plan.Code{ID: "BROKER_STUCK",
-		Template: "the broker is configured with {to} already and runs {runs}: " +
-			"setting the same value changes nothing there, start it again"}
+		Template: "the broker is already configured with {to} but runs {runs}: setting the same value has no effect, " +
+			"so restart it"}
 	RanIt = plan.Code{ID: "BROKER_RAN_IT_BEFORE",
 		Template: "the process of this broker has run {to} before and cannot start it again: " +
-			"the broker would leave the registry and serve no look-ups. " +
+			"the broker would leave the registry and serve no lookups. " +
 			"Restart it with a broker.conf that names what it runs now, then switch"}
 	MayHaveRunIt = plan.Code{ID: "BROKER_MAY_HAVE_RUN_IT",
 		Template: "loadManagerClassName was changed at run time, " +
-			"and whether the process of this broker has run {to} before cannot be told ({error}): " +
-			"if it has, it would leave the registry. " +
-			"Restart it with a broker.conf that names what it runs now, then switch"}
+			"and whether the process of this broker has run {to} before is unknown ({error}): if it has, " +
+			"it would leave the registry. Restart it with a broker.conf that names what it runs now, then switch"}
 	Governed = plan.Code{ID: "BALLAST_GOVERNS",
-		Template: "a Ballast process governs this cluster and planned for {from}: stop it first, start it again afterwards"}
+		Template: "Ballast is balancing this cluster as {from}: stop it before the switch and start it afterwards"}
 	AvgPair = plan.Code{ID: "AVG_SHEDDER_ONLY_PLACES",
 		Template: "loadBalancerLoadPlacementStrategy is AvgShedder and loadBalancerLoadSheddingStrategy is {shedder}: " +
-			"brokers of Pulsar {version} cannot make a Modular load manager of that, and do not start with it; name " +
-			"AvgShedder in both or in none"}
+			"brokers of Pulsar {version} fail to start with this combination; name AvgShedder in both or in none"}
 	NoStrategy = plan.Code{ID: "STRATEGY_UNKNOWN",
-		Template: "{key}={class} is no strategy of the Modular load manager: " +
-			"brokers cannot make one with it, and do not start; it must be one of {names}"}
+		Template: "{key}={class} is not a Modular strategy, so brokers would fail to start; use one of {names}"}
 	OwnStrategy = plan.Code{ID: "STRATEGY_OF_YOUR_OWN",
-		Template: "{key}={class} is not one of Pulsar's: whether the brokers have it cannot be told"}
+		Template: "{key}={class} is a custom class: check that it is on the brokers' classpath"}
 	Overwrites = plan.Code{ID: "DYNAMIC_VALUE_OVERWRITTEN",
 		Template: "loadManagerClassName={class} in the metadata store is overwritten"}
 	OneWay = plan.Code{ID: "SWITCH_IS_ONE_WAY",
@@ -52,15 +49,14 @@ var (
 			"to go back to {from}, write {to} into every broker.conf, restart the brokers one by one, then switch"}
 	Stays = plan.Code{ID: "DYNAMIC_VALUE_STAYS",
 		Template: "loadManagerClassName={class} stays in the metadata store: " +
-			"write it into every broker.conf before any broker is started again. " +
-			"A broker whose broker.conf names another one does not get into the registry"}
+			"write it into every broker.conf before any broker is restarted. " +
+			"A broker whose broker.conf names another one fails to register"}
 	AlreadyRuns   = plan.Code{ID: "NOTHING_TO_SWITCH", Template: "every broker runs {to} already"}
 	HistoryIsLost = plan.Code{ID: "HISTORY_UNUSED",
-		Template: "the histories of bundles stay where they are and are not used by Simple; " +
-			"Simple begins with its stored quotas"}
+		Template: "Simple does not use the stored bundle history; it starts from its resource quotas"}
 	DestinationsLost = plan.Code{ID: "DESTINATIONS_IGNORED",
-		Template: "Simple ignores the destination of an unload: moves that are planned to a broker end anywhere"}
-	Applies = plan.Code{ID: "STRATEGIES", Template: "afterwards {key} counts: {strategies}"}
+		Template: "Simple ignores the destination of an unload, so a moved bundle can land on any broker"}
+	Applies = plan.Code{ID: "STRATEGIES", Template: "after the switch {key} applies: {strategies}"}
 )
 
 // Check is the result of looking at a change before it is made.
@@ -135,7 +131,7 @@ func (l *list) change(c *Cluster, to Kind, done bool) {
 	for _, b := range c.Brokers {
 		switch runs := b.Runs(); {
 		case runs == Unknown:
-			l.add(Refuse, b.ID, StaysSilent.Because(plan.S("error", cmp.Or(b.Error, "it gives no load report"))))
+			l.add(Refuse, b.ID, StaysSilent.Because(plan.S("error", cmp.Or(b.Error, "it returns no load report"))))
 		case runs != to && OfClass(b.Configured) == to:
 			l.add(Refuse, b.ID, Stuck.Because(plan.S("to", to.String()), plan.S("runs", runs.String())))
 		case slices.Contains(b.Ran, to):
@@ -183,8 +179,8 @@ func (l *list) restart(c *Cluster, to Kind) {
 func (c *Cluster) steps(to Kind) []string {
 	return []string{
 		"set " + Key + "=" + to.Class() + " in the dynamic configuration",
-		"wait until every broker says that it is configured with it and answers with the load report of " + to.String(),
-		"check that every broker is registered still, that one leads, and that topics are found where their bundles are",
+		"wait until every broker reports the new setting and returns the load report of " + to.String(),
+		"verify that all brokers are still registered, one is leader, and lookups reach the bundles' owners",
 	}
 }
 
@@ -204,7 +200,7 @@ func (l *list) strategies(c *Cluster, to Kind) {
 		l.add(Note, "", Applies.Because(plan.S("key", "loadBalancerPlacementStrategy"),
 			plan.S("strategies", after.LoadBalancerPlacementStrategy+
 				" places, overloaded brokers shed their first bundle above "+
-				plan.N("", after.LoadBalancerBrokerOverloadedThresholdPercentage).String()+" %")))
+				plan.N("", after.LoadBalancerBrokerOverloadedThresholdPercentage).String()+"%")))
 	}
 	for _, p := range settings.Check(&after, version) {
 		if p.Code == AvgPair.ID && p.Severity == settings.Error {

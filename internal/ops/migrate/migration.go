@@ -6,6 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/ops/doctor"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -13,56 +14,54 @@ import (
 // What is found about moving a cluster to the Extensible load manager.
 var (
 	TooOld = plan.Code{ID: "VERSION_WITHOUT_EXTENSIBLE",
-		Template: "Pulsar {version} has no Extensible load manager: the first one that has it is 3.0"}
+		Template: "Pulsar {version} has no Extensible load manager: it requires 3.0"}
 	OldChannel = plan.Code{ID: "VERSION_OLD_CHANNEL",
-		Template: "Pulsar {version}: many faults of its ownership channel were mended in later versions, " +
+		Template: "Pulsar {version} has bugs in the service unit state channel that later versions fix: " +
 			"upgrade first if you can"}
 	Already = plan.Code{ID: "NOTHING_TO_MIGRATE",
 		Template: "every broker runs the Extensible load manager already"}
 	HalfWay = plan.Code{ID: "MIGRATION_UNDER_WAY",
-		Template: "some brokers are through, some are not: {brokers}; go on with those that are left"}
+		Template: "the migration is in progress ({brokers}): continue with the remaining brokers"}
 	DynamicManager = plan.Code{ID: "DYNAMIC_MANAGER_LEFT",
-		Template: "loadManagerClassName={class} is set in the metadata store and would count instead of broker.conf at " +
-			"the restart, and keep the broker out of the registry: delete the dynamic value. Brokers whose broker.conf " +
-			"named another one when they started change to that at once, and must be restarted"}
+		Template: "loadManagerClassName={class} is set in the metadata store and would override broker.conf at the " +
+			"restart, and keep the broker out of the registry: delete the dynamic value. " +
+			"Brokers whose broker.conf named another one when they started change to that at once, and must be restarted"}
 	DynamicShedder = plan.Code{ID: "DYNAMIC_SHEDDER_LEFT",
 		Template: "{key}={class} is set in the metadata store: " +
-			"the Extensible load manager takes {taken} whatever broker.conf says; delete the dynamic value"}
+			"the Extensible load manager uses {taken} regardless of broker.conf; delete the dynamic value"}
 	DynamicSwitch = plan.Code{ID: "DYNAMIC_SWITCH_LEFT",
-		Template: "{key}={value} is set in the metadata store and counts after the change, too"}
+		Template: "{key}={value} is set in the metadata store and still applies after the migration"}
 	TakenOver = plan.Code{ID: "BALLAST_TAKEOVER_LEFT",
-		Template: "the built-in balancer is taken over by Ballast: " +
-			"stop the process that governs, or run ballast release, before brokers change"}
+		Template: "Ballast has disabled built-in shedding: stop Ballast or run ballast release before migrating"}
 	NotAnswering = plan.Code{ID: "BROKER_NOT_ANSWERING",
-		Template: "the broker does not answer, so what it would do is not known: {error}"}
+		Template: "the broker is not responding and cannot be checked: {error}"}
 	MigrationKey = plan.Code{ID: "MIGRATION_MODE_OFF",
-		Template: "loadManagerMigrationEnabled is {value}: from Pulsar 5 on look-ups are not led to one load manager " +
-			"while two run, so that a bundle may get two owners; set it to true in every broker.conf and restart the " +
-			"brokers once before the change"}
-	OneBroker  = plan.Code{ID: "ONE_BROKER", Template: "the cluster has one broker: nothing serves while it restarts"}
-	Replicated = plan.Code{ID: "SYSTEM_NAMESPACE_REPLICATED",
-		Template: "pulsar/system is replicated to {clusters}: " +
-			"load data and ownership of this cluster would be mixed with theirs; let it stay in {cluster} alone"}
+		Template: "loadManagerMigrationEnabled is {value}: " +
+			"from Pulsar 5 on lookups are not redirected to one load manager while two run, " +
+			"so that a bundle may get two owners; set it to true in every broker.conf and restart the brokers once " +
+			"before the change"}
+	OneBroker = plan.Code{ID: "ONE_BROKER", Template: "the cluster has one broker and is unavailable while it " +
+		"restarts"}
 	NoSchema = plan.Code{ID: "SYSTEM_SCHEMA_CLOSED",
-		Template: "pulsar/system takes no new schemas (is_allow_auto_update_schema is false): " +
-			"brokers could not write onto its topics"}
+		Template: "pulsar/system accepts no new schemas (is_allow_auto_update_schema is false): " +
+			"brokers could not publish to its topics"}
 	Expires = plan.Code{ID: "SYSTEM_MESSAGES_EXPIRE",
-		Template: "pulsar/system has a message TTL of {seconds} s: what the ownership topic holds must not expire, remove it"}
+		Template: "pulsar/system has a message TTL of {seconds} s: remove it, because ownership records must not expire"}
 	Throttled = plan.Code{ID: "SYSTEM_THROTTLED",
 		Template: "pulsar/system has a publish rate limit of {rate} messages a second: " +
 			"ownership records of a restart come in bursts"}
 	Unread      = plan.Code{ID: "NOT_READ", Template: "{what} cannot be read, so it was not checked: {error}"}
 	Partitioned = plan.Code{ID: "SYSTEM_TOPIC_PARTITIONED",
-		Template: "{topic} has {partitions} partitions: the load manager needs it without, delete it"}
+		Template: "{topic} has {partitions} partitions: delete it, because the load manager needs a non-partitioned topic"}
 	OldRecords = plan.Code{ID: "OWNERSHIP_RECORDS_LEFT",
-		Template: "{topic} holds {entries} messages of an earlier time as an Extensible cluster: " +
-			"brokers of the same ids would take old owners for true; delete the topic before the first broker changes"}
+		Template: "{topic} has {entries} messages from an earlier Extensible deployment, " +
+			"which brokers would treat as current ownership: delete the topic before migrating"}
 	TopicStands  = plan.Code{ID: "SYSTEM_TOPIC_EXISTS", Template: "{topic} exists already and is used as it is"}
 	TopicMissing = plan.Code{ID: "SYSTEM_TOPIC_MISSING",
-		Template: "{topic} does not exist: the first broker that changes makes it"}
+		Template: "{topic} does not exist: the first migrated broker creates it"}
 	FewBundles = plan.Code{ID: "NAMESPACE_FEW_BUNDLES",
 		Template: "{namespace} has {bundles} bundles for {brokers} brokers and {mbps} MB/s: " +
-			"not every broker can get a part; split some first"}
+			"not every broker can get a share; split some first"}
 	SystemBundles = plan.Code{ID: "SYSTEM_BUNDLES",
 		Template: "pulsar/system has {bundles} bundles: its topics, the ownership topic among them, " +
 			"are spread by them and are not moved by load"}
@@ -70,12 +69,12 @@ var (
 		Template: "{bundles} bundles become as many ownership records; a broker reads them all before it serves"}
 	NoClientAuth = plan.Code{ID: "BROKER_CLIENT_AUTHENTICATION",
 		Template: "authentication is on and brokerClientAuthenticationPlugin is {plugin}: " +
-			"brokers could not write onto the topics of each other"}
+			"brokers could not publish to each other's topics"}
 	NoTopicPolicies = plan.Code{ID: "TOPIC_POLICIES_OFF",
 		Template: "topicLevelPoliciesEnabled or systemTopicEnabled is off: " +
 			"the ownership topic is not compacted as it should be"}
 	IsolatedSystem = plan.Code{ID: "SYSTEM_NAMESPACE_ISOLATED",
-		Template: "the isolation policy {policy} holds for pulsar/system: the ownership topic lives on its brokers alone"}
+		Template: "the isolation policy {policy} applies to pulsar/system: the ownership topic lives on its brokers alone"}
 	OwnPlacement = plan.Code{ID: "PLACEMENT_NOT_READ",
 		Template: "loadBalancerLoadPlacementStrategy={class} is not read by the Extensible load manager: " +
 			"it places with LeastResourceUsageWithWeight"}
@@ -255,11 +254,8 @@ func (l *list) system(f *Facts) {
 	if s.Missing {
 		return // brokers make it when they start
 	}
-	for _, c := range s.Clusters {
-		if c != f.Name {
-			l.add(First, "", Replicated.Because(plan.S("clusters", joined(s.Clusters)), plan.S("cluster", f.Name)))
-			break
-		}
+	if len(s.Clusters) > 1 {
+		l.add(Note, "", doctor.SharedSystem.Because(plan.S("clusters", joined(s.Clusters))))
 	}
 	if s.SchemasClosed {
 		l.add(First, "", NoSchema.Because())

@@ -9,22 +9,22 @@ var (
 	Mixed       = plan.Code{ID: "MANAGER_MIXED", Template: "the brokers run different load managers: {brokers}"}
 	Silent      = plan.Code{ID: "BROKER_SILENT", Template: "the broker does not answer: {error}"}
 	NotFollowed = plan.Code{ID: "CONFIGURED_NOT_RUNNING",
-		Template: "loadManagerClassName is {configured}, but the broker runs {runs}: " +
-			"it could not change, and takes the configured one when it is started again"}
+		Template: "loadManagerClassName is {configured}, but the broker runs {runs}: the switch failed, " +
+			"and takes effect at its next restart"}
 	NoSuchClass = plan.Code{ID: "MANAGER_CLASS_UNKNOWN",
-		Template: "loadManagerClassName is {class}, which is no load manager of Pulsar: {effect}"}
+		Template: "loadManagerClassName is {class}, which is not a Pulsar load manager: {effect}"}
 	DynamicValue = plan.Code{ID: "DYNAMIC_VALUE",
-		Template: "loadManagerClassName={class} is set in the metadata store and counts instead of broker.conf. Every " +
-			"broker.conf must name the same: a broker whose broker.conf names another one does not get into the registry " +
-			"when it starts"}
+		Template: "loadManagerClassName={class} is set in the metadata store and overrides broker.conf. " +
+			"Every broker.conf must name the same: " +
+			"a broker whose broker.conf names another one fails to register when it starts"}
 	VersionsDiffer = plan.Code{ID: "VERSIONS_DIFFER",
 		Template: "the brokers run different versions of Pulsar: {versions}"}
 	NoLeader = plan.Code{ID: "NO_LEADER",
-		Template: "no broker leads: nothing is shed, and a Modular cluster assigns no bundle by load"}
+		Template: "there is no leader broker: nothing is shed, and a Modular cluster assigns no bundle by load"}
 	NotNamed = plan.Code{ID: "REPORT_NAMES_OTHER",
 		Template: "the load report names {named}, the broker runs {runs}: the broker registered before it changed"}
 	NothingReported = plan.Code{ID: "LOAD_REPORT_UNREADABLE",
-		Template: "the broker's load report cannot be had, so that its configuration alone tells: {error}"}
+		Template: "the broker's load report is unavailable, so only its configuration is known: {error}"}
 )
 
 // Show finds what an operator should know about the load managers that run.
@@ -72,9 +72,9 @@ func (l *list) broker(c *Cluster, b Broker) {
 // unknownClass is what brokers of a version do with a class that does not exist.
 func unknownClass(version string) string {
 	if major, minor, ok := parseVersion(version); ok && (major < 4 || major == 4 && minor < 2) {
-		return "brokers take the Simple load manager instead, at their next start or at once"
+		return "brokers fall back to the Simple load manager, immediately or at their next restart"
 	}
-	return "brokers go on with what they run and do not start again"
+	return "brokers keep their current load manager and fail at their next restart"
 }
 
 func (l *list) versions(c *Cluster) {

@@ -49,7 +49,7 @@ func (f *Facts) steps(findings []Finding) []MigrationStep {
 }
 
 func (f *Facts) firstStep(findings []Finding) MigrationStep {
-	s := MigrationStep{Title: "Do first what the checks ask for"}
+	s := MigrationStep{Title: "Meet the prerequisites"}
 	for _, x := range findings {
 		if x.Severity != First {
 			continue
@@ -64,8 +64,6 @@ func (f *Facts) firstStep(findings []Finding) MigrationStep {
 			s.Do = append(s.Do, "pulsar-admin brokers delete-dynamic-config --config "+Key)
 		case DynamicShedder.ID:
 			s.Do = append(s.Do, "pulsar-admin brokers delete-dynamic-config --config loadBalancerLoadSheddingStrategy")
-		case Replicated.ID:
-			s.Do = append(s.Do, "pulsar-admin namespaces set-clusters --clusters "+f.Name+" pulsar/system")
 		case NoSchema.ID:
 			s.Do = append(s.Do, "pulsar-admin namespaces set-is-allow-auto-update-schema --enable pulsar/system")
 		case Expires.ID:
@@ -76,12 +74,12 @@ func (f *Facts) firstStep(findings []Finding) MigrationStep {
 			s.Do = append(s.Do, "ballast release")
 		}
 	}
-	s.Watch = []string{"ballast migrate plan ends with exit code 0"}
+	s.Watch = []string{"ballast migrate plan exits with code 0"}
 	return s
 }
 
 func (f *Facts) prepare() MigrationStep {
-	s := MigrationStep{Title: "Write this into the broker.conf of every broker, without restarting one", Do: []string{
+	s := MigrationStep{Title: "Add this to every broker.conf, without restarting yet", Do: []string{
 		Key + "=" + Extensible.Class(),
 		"loadBalancerLoadSheddingStrategy=" + transferShedder,
 	}}
@@ -94,48 +92,47 @@ func (f *Facts) prepare() MigrationStep {
 	if _, five := f.Config["loadManagerMigrationEnabled"]; five {
 		s.Do = append(s.Do, "loadManagerMigrationEnabled=true")
 	}
-	s.Watch = []string{"keep the old broker.conf: it is the way back",
-		"stop Ballast where it governs; one that observes or advises may go on: it waits while brokers are mixed"}
+	s.Watch = []string{"keep the old broker.conf for a rollback",
+		"stop Ballast if it is in govern mode; in other modes it waits while load managers are mixed"}
 	return s
 }
 
 func (f *Facts) restart(i int, b Broker) MigrationStep {
 	s := MigrationStep{
 		Title: fmt.Sprintf("Restart %s", b.ID),
-		Do:    []string{"stop the broker in order, so that it hands its bundles over, and start it"},
+		Do:    []string{"stop the broker gracefully, so that it hands over its bundles, then start it"},
 		Watch: []string{
-			fmt.Sprintf("ballast manager show: %s runs extensible, nobody else has left", b.ID),
-			"the rate of failed look-ups and the publish latency of clients are what they were",
+			fmt.Sprintf("ballast manager show: %s runs extensible and no other broker has left", b.ID),
+			"the lookup failure rate and publish latency are back to normal",
 		},
-		Stop: "clients cannot look topics up for longer than two minutes: " +
-			"put the old broker.conf back and restart this broker",
+		Stop: "lookups fail for more than two minutes: restore the old broker.conf and restart this broker",
 	}
 	if b.ID == f.Leader {
-		s.Title += ", which leads"
+		s.Title += " (the leader)"
 	}
 	if i == 0 {
 		s.Watch = append(s.Watch,
 			fmt.Sprintf("%s, %s and %s exist", topics.ServiceUnitState, topics.BrokerLoadData, topics.TopBundles),
-			"from now on look-ups are led to brokers of the load manager that the newest broker runs: "+
-				"it takes most bundles until more are through, so go on without a long pause")
+			"lookups now go to migrated brokers, so this one receives most bundles until others follow: "+
+				"continue without a long pause")
 	}
 	return s
 }
 
 func (f *Facts) finish() MigrationStep {
 	s := MigrationStep{
-		Title: "Check that the cluster is through",
+		Title: "Verify the migration",
 		Do:    []string{"ballast manager show", "ballast bundles --sort owner", "ballast plan --wait 2m"},
 		Watch: []string{
-			"every broker runs extensible and one leads",
-			"every bundle in use has an owner, and look-ups lead there",
-			"ballast plan hears every broker; Ballast goes on as before, now from the brokers' own events",
+			"every broker runs extensible and one is leader",
+			"every bundle in use has an owner, and lookups reach it",
+			"ballast plan has load data from every broker",
 		},
 		Stop: "a bundle stays in Assigning, Releasing or Splitting for longer than a minute (ballast tail): " +
-			"look at the log of the broker that it names",
+			"check the log of the broker that it names",
 	}
 	if _, five := f.Config["loadManagerMigrationEnabled"]; five {
-		s.Do = append(s.Do, "set loadManagerMigrationEnabled=false in broker.conf; it counts from the next restart on")
+		s.Do = append(s.Do, "set loadManagerMigrationEnabled=false in broker.conf; it applies at the next restart")
 	}
 	return s
 }

@@ -15,7 +15,7 @@ var (
 		Template: "the broker was registered before the change and is not any more"}
 	LookupFails = plan.Code{ID: "LOOKUP_FAILS", Template: "the topic {topic} of {bundle} is not found: {error}"}
 	NotServed   = plan.Code{ID: "TOPIC_NOT_SERVED",
-		Template: "the topic {topic} of {bundle} is looked up at {broker}, which does not say that it owns the bundle"}
+		Template: "a lookup of {topic} returns {broker}, which does not report owning {bundle}"}
 )
 
 // Lookup is what came of looking a topic up after a change.

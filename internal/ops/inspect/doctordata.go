@@ -1,0 +1,109 @@
+package inspect
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/ops/doctor"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/util/configfile"
+	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+const loadDataWait = 15 * time.Second
+
+// load reads the load data as a plan would.
+func (e *examination) load(ctx context.Context) error {
+	overrides, err := configfile.Capacities(e.Settings.Ballast.BallastCapacityOverridesFile)
+	if err != nil {
+		return err
+	}
+	e.facts.Overridden = slices.Sorted(maps.Keys(overrides))
+	views, stop, err := e.Follow(ctx, connect.Following{Estimate: true})
+	if err != nil {
+		return err
+	}
+	defer stop()
+	look, err := connect.Read(ctx, views, loadDataWait)
+	if err != nil {
+		return err
+	}
+	e.facts.Blind = slices.Clone(look.Blind)
+	if len(look.Blind) == 0 && !e.Extensible() { // on Extensible clusters the ownership check reports these
+		e.facts.Blind = slices.Clone(look.Frozen)
+	}
+	if e.facts.Acting == 0 {
+		return nil
+	}
+	return e.leaderBlindness(ctx)
+}
+
+// leaderBlindness adds what the running leader reports: some inconsistencies show only over several load reports.
+func (e *examination) leaderBlindness(ctx context.Context) error {
+	records, sub, err := leader.ReadLog(ctx, e.Topics)
+	if err != nil {
+		return err
+	}
+	for _, stored := range slices.Backward(records) {
+		if r, err := engine.DecodeRecord(stored.Payload); err == nil && r.Kind == engine.KindPlan {
+			e.facts.Blind = append(e.facts.Blind, r.Blind...)
+			break
+		}
+	}
+	return sub.Close()
+}
+
+// replicators finds the topics that really are replicated. The namespace's list of clusters does not tell: brokers
+// exempt most topics in pulsar/system (Pulsar: SystemTopic.checkReplication, NonPersistentTopic.checkReplication).
+func (e *examination) replicators(ctx context.Context) {
+	if len(e.facts.Replicated) < 2 {
+		return
+	}
+	names := []string{topics.Decisions, topics.Commands, topics.Leader}
+	if e.Extensible() { // elsewhere Ballast writes the load topics, with replication disabled
+		names = append(names, topics.ServiceUnitState, topics.BrokerLoadData, topics.TopBundles)
+	}
+	e.facts.Replicators = map[string][]string{}
+	for _, topic := range names {
+		if clusters, err := e.Admin.Replicators(ctx, topic); err != nil {
+			e.unchecked(doctor.Replication, topic, err)
+		} else if len(clusters) > 0 {
+			e.facts.Replicators[topic] = clusters
+		}
+	}
+}
+
+// retention finds the policy of each topic that Ballast writes continuously: the topic's, else the namespace's, else
+// the broker's default (Pulsar: BrokerService.getManagedLedgerConfig).
+func (e *examination) retention(ctx context.Context) error {
+	var fallback admin.Retention
+	fallback.Minutes, _ = strconv.ParseInt(e.Runtime["defaultRetentionTimeInMinutes"], 10, 64) // absent means 0
+	fallback.MB, _ = strconv.ParseInt(e.Runtime["defaultRetentionSizeInMB"], 10, 64)
+	namespace, err := e.Admin.NamespaceRetention(ctx, event.SystemNamespace)
+	if err != nil {
+		return err
+	}
+	names := []string{topics.Decisions, topics.History}
+	if !e.Extensible() {
+		names = append(names, topics.BundleData, topics.BrokerAverages)
+	}
+	e.facts.Retention = map[string]doctor.Retention{}
+	for _, topic := range names {
+		var own *admin.Retention
+		if e.Runtime["topicLevelPoliciesEnabled"] == "true" && e.Runtime["systemTopicEnabled"] == "true" {
+			if own, err = e.Admin.TopicRetention(ctx, topic); err != nil {
+				return err
+			}
+		}
+		e.facts.Retention[topic] = doctor.Retention(*cmp.Or(own, namespace, &fallback))
+	}
+	return nil
+}
