@@ -214,7 +214,7 @@ func switchRecorded(t *testing.T, c *harness.Cluster, begun time.Time, from []mi
 		}
 	}
 	stdout, stderr, code := run(t, c, "log", "--kind", "command")
-	if code != 0 || !strings.Contains(stdout, "begun: from "+string(from[0])+" to "+string(to)) ||
+	if code != 0 || !strings.Contains(stdout, "started: from "+string(from[0])+" to "+string(to)) ||
 		!strings.Contains(stdout, "done: every broker runs "+string(to)) || !strings.Contains(stdout, why) {
 		t.Errorf("ballast log: exit code %d\n%s\n%s", code, stdout, stderr)
 	}

@@ -24,8 +24,8 @@ func ParseSubject(s string) (Filter, error) {
 	case s != "" && err != nil && !strings.Contains(s, "/"):
 		return Filter{Broker: s}, nil
 	}
-	return Filter{}, fmt.Errorf("%q is no broker, no bundle (tenant/namespace/0x00000000_0x40000000) "+
-		"and not the number of a cycle", s)
+	return Filter{}, fmt.Errorf(
+		"%q is not a broker, a bundle (tenant/namespace/0x00000000_0x40000000) or a cycle number", s)
 }
 
 // Explain tells the story of a bundle, a broker or a cycle from the records of the decision log, in their order. Each
@@ -46,10 +46,10 @@ func Explain(records []engine.Record, f Filter) []string {
 		return t.lines
 	}
 	if len(records) == 0 {
-		return []string{"The decision log is empty: no Ballast has balanced this cluster, or its records are older than " +
-			"what is kept."}
+		return []string{"The decision log is empty: no Ballast has balanced this cluster, or its records have expired."}
 	}
-	return []string{fmt.Sprintf("The decision log has nothing about it; it reaches back to %s with %s.", At(records[0].At),
+	return []string{fmt.Sprintf("The decision log has no matching record (idle cycles are not stored). It starts at %s "+
+		"and has %s.", At(records[0].At),
 		count(len(records), "record"))}
 }
 
@@ -117,7 +117,7 @@ func (t *teller) subject(records []engine.Record, f Filter, name string) {
 			t.inPlan(r, f)
 		case engine.KindIntent:
 			if !answered[r.Key()] {
-				t.say(r.At, "%s: %s was about to %s; what came of it is not on record yet.", origin(r, *r.Decision), writer(r),
+				t.say(r.At, "%s: %s was about to %s; no outcome is recorded yet.", origin(r, *r.Decision), writer(r),
 					action(*r.Decision))
 			}
 		case engine.KindOutcome:
@@ -128,7 +128,7 @@ func (t *teller) subject(records []engine.Record, f Filter, name string) {
 	}
 	t.flush()
 	if len(t.lines) > 0 {
-		t.lines = append([]string{"The story of " + name + ":"}, t.lines...)
+		t.lines = append([]string{"History of " + name + ":"}, t.lines...)
 	}
 }
 
@@ -149,7 +149,7 @@ func origin(r engine.Record, d plan.Decision) string {
 			why = because(n.Text)
 		}
 	}
-	return "By the command " + command + why
+	return "Manual " + command + why
 }
 
 // writer is who wrote a record: leaders are known by their epoch.
@@ -170,22 +170,35 @@ func (t *teller) inPlan(r engine.Record, f Filter) {
 		if !alone.Match(engine.Record{Decision: &d}) {
 			continue
 		}
-		t.say(r.At, "Cycle %d: %s wants to %s%s.%s", r.Cycle, cmp.Or(r.Plan.Strategy, "the strategy"), action(d), weight(d),
+		t.say(r.At, "Cycle %d: %s planned to %s%s.%s", r.Cycle, planner(r.Plan, d), action(d), weight(d),
 			reason(d.Why))
 		if why, held := heldBack(r, d); held {
-			t.say(r.At, "Cycle %d: held back: %s.", r.Cycle, why)
+			t.say(r.At, "Cycle %d: blocked: %s.", r.Cycle, why)
 		} else if r.Review != nil {
-			t.say(r.At, "Cycle %d: it waits for an operator (plan %s).", r.Cycle, r.Review.ID)
+			t.say(r.At, "Cycle %d: awaiting approval (plan %s).", r.Cycle, r.Review.ID)
 		}
 	}
 	for _, l := range r.LeftOut {
 		if alone.Match(engine.Record{LeftOut: []plan.LeftOut{l}}) {
-			t.repeat(r, l.Why.Code+l.Bundle+l.Broker+l.Other, fmt.Sprintf("passed over%s: %s.", pair(l, f), l.Why))
+			t.repeat(r, l.Why.Code+l.Bundle+l.Broker+l.Other, fmt.Sprintf("skipped%s: %s.", pair(l, f), l.Why))
 		}
 	}
 	if f.Broker != "" && slices.Contains(r.Missing, f.Broker) {
-		t.repeat(r, "missing", "it was registered but had not reported its load, so nothing was decided.")
+		t.repeat(r, "missing", "it was registered but had not reported its load.")
 	}
+}
+
+// planner names what made a decision. One plan can combine drains, manual operations, splits and the strategy's moves.
+func planner(p *plan.Plan, d plan.Decision) string {
+	switch {
+	case d.Why.Code == drain.Leaves.ID:
+		return "a drain"
+	case d.Why.Code == "OPERATOR_ASKED":
+		return "an operator"
+	case d.Action == plan.Split:
+		return "Ballast"
+	}
+	return cmp.Or(p.Strategy, "Ballast")
 }
 
 // pair names what a left-out entry is about besides the subject.
@@ -199,7 +212,7 @@ func pair(l plan.LeftOut, f Filter) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return " with " + strings.Join(names, " and ")
+	return " " + strings.Join(names, " and ")
 }
 
 func weight(d plan.Decision) string {
@@ -246,7 +259,7 @@ func (t *teller) balance(records []engine.Record, f Filter) {
 			failed++
 		}
 	}
-	t.lines = slices.Insert(t.lines, 1, fmt.Sprintf("In all it gave %s with %s and took %d with %s; %d did not succeed.",
+	t.lines = slices.Insert(t.lines, 1, fmt.Sprintf("In total it shed %s (%s) and received %d (%s); %d failed.",
 		count(gave, "bundle"), units.Rate(out), took, units.Rate(in), failed))
 }
 
@@ -275,9 +288,9 @@ func (t *teller) decisions(r engine.Record) {
 		return
 	}
 	for _, d := range r.Plan.Decisions {
-		fate := "let through"
+		fate := "allowed"
 		if why, held := heldBack(r, d); held {
-			fate = "held back: " + why.String()
+			fate = "blocked: " + why.String()
 		}
 		t.lines = append(t.lines, fmt.Sprintf("    %s%s.%s %s.", action(d), weight(d), reason(d.Why), fate))
 	}
@@ -299,10 +312,10 @@ func (t *teller) leftOut(r engine.Record) {
 	}
 	for _, code := range codes {
 		l := example[code]
-		t.lines = append(t.lines, fmt.Sprintf("    passed over %s%s: %s.", times(n[code]), first(n[code], l), l.Why))
+		t.lines = append(t.lines, fmt.Sprintf("    skipped %s%s: %s.", times(n[code]), first(n[code], l), l.Why))
 	}
 	if r.LeftOutMore > 0 {
-		t.lines = append(t.lines, fmt.Sprintf("    and %d passed over that the record does not list.", r.LeftOutMore))
+		t.lines = append(t.lines, fmt.Sprintf("    and %d skipped that the record does not list.", r.LeftOutMore))
 	}
 }
 
@@ -314,7 +327,7 @@ func times(n int) string {
 }
 
 func first(n int, l plan.LeftOut) string {
-	name := strings.TrimPrefix(pair(l, Filter{}), " with ")
+	name := strings.TrimPrefix(pair(l, Filter{}), " ")
 	switch {
 	case name == "":
 		return ""

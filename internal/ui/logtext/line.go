@@ -21,7 +21,7 @@ func Line(r engine.Record) string {
 		return planned(r)
 	case engine.KindIntent:
 		if r.Decision != nil {
-			return "begins: " + action(*r.Decision)
+			return "starting: " + action(*r.Decision)
 		}
 	case engine.KindOutcome:
 		if r.Outcome != nil {
@@ -40,37 +40,40 @@ func Line(r engine.Record) string {
 			return command(*r.Command, *r.Answer)
 		}
 	}
-	return fmt.Sprintf("a record of kind %q that this version cannot tell", r.Kind)
+	return fmt.Sprintf("unknown record kind %q", r.Kind)
 }
 
 func leader(r engine.Record) string {
 	l := r.Leader
 	switch {
 	case l == nil:
-		return "a record of a leader that says nothing"
+		return "empty leader record"
 	case l.What == engine.Leads && l.Memory != "":
-		return fmt.Sprintf("%s leads without what the leader before knew: %s", r.Instance, l.Memory)
+		return fmt.Sprintf("%s became leader without the previous leader's state: %s", r.Instance, l.Memory)
 	case l.What == engine.Leads:
-		return fmt.Sprintf("%s leads (epoch %d)", r.Instance, r.Epoch)
+		return fmt.Sprintf("%s became leader (epoch %d)", r.Instance, r.Epoch)
 	case l.What == engine.StepsDown:
-		return fmt.Sprintf("%s leads no longer: %s", r.Instance, l.Why)
+		return fmt.Sprintf("%s stepped down: %s", r.Instance, l.Why)
 	}
-	return fmt.Sprintf("%s ends: %s", r.Instance, l.Why)
+	return fmt.Sprintf("%s exited: %s", r.Instance, l.Why)
 }
 
 // planned is what a cycle planned in one sentence.
 func planned(r engine.Record) string {
 	if len(r.Frozen) > 0 {
-		return "nothing can be decided: " + texts(r.Frozen)
+		return "cannot plan: " + texts(r.Frozen)
 	}
 	if r.Plan == nil {
 		return "a cycle without a plan"
 	}
 	total := len(r.Plan.Decisions) + r.DecisionsMore
-	if total == 0 {
-		return "plans nothing: " + cmp.Or(r.Plan.Outcome.String(), "there is nothing to do")
+	if total == 0 && len(r.Blind) > 0 {
+		return "no moves; balance unknown: " + texts(r.Blind)
 	}
-	text := fmt.Sprintf("plans %s", count(total, "decision"))
+	if total == 0 {
+		return "no moves: " + cmp.Or(r.Plan.Outcome.String(), "nothing to do")
+	}
+	text := fmt.Sprintf("planned %s", count(total, "decision"))
 	if r.Plan.Strategy != "" {
 		text += " by " + r.Plan.Strategy
 	}
@@ -79,12 +82,12 @@ func planned(r engine.Record) string {
 	}
 	if r.Verdict != nil {
 		if held := len(r.Verdict.Refused) + r.RefusedMore; held > 0 {
-			text += fmt.Sprintf("; %d held back", held)
+			text += fmt.Sprintf("; %d blocked", held)
 		}
 	}
 	switch {
 	case r.Review != nil && r.Review.State == engine.Waiting:
-		text += fmt.Sprintf("; waits for ballast approve %s", r.Review.ID)
+		text += fmt.Sprintf("; awaiting ballast approve %s", r.Review.ID)
 	case r.Pause != nil:
 		text += "; paused: " + r.Pause.Reason
 	}
@@ -118,7 +121,7 @@ func outcome(o engine.Outcome) string {
 func ended(o engine.Outcome) string {
 	d, found := o.Decision, ""
 	if o.Inherited {
-		found = " (seen by the next leader)"
+		found = " (confirmed by the next leader)"
 	}
 	why := ""
 	if o.Why != "" {
@@ -128,7 +131,7 @@ func ended(o engine.Outcome) string {
 	case engine.Done:
 		took := ""
 		if !o.Inherited {
-			took = fmt.Sprintf(" in %d ms", o.Millis)
+			took = fmt.Sprintf(" in %dms", o.Millis)
 		}
 		switch {
 		case d.Action == plan.Split:
@@ -142,22 +145,22 @@ func ended(o engine.Outcome) string {
 	case engine.Refused:
 		return fmt.Sprintf("the cluster refused to %s%s", action(d), why)
 	case engine.Failed:
-		return fmt.Sprintf("it failed to %s%s", action(d), why)
+		return fmt.Sprintf("failed to %s%s", action(d), why)
 	case engine.TimedOut:
-		return fmt.Sprintf("no new owner was seen in time when it was to %s%s", action(d), why)
+		return fmt.Sprintf("timed out waiting for a new owner after the request to %s%s", action(d), why)
 	case engine.Skipped:
-		return fmt.Sprintf("it did not %s%s", action(d), why)
+		return fmt.Sprintf("skipped the request to %s%s", action(d), why)
 	case engine.Unknown:
-		return fmt.Sprintf("the leader before did not %s%s; it is tried again", action(d), why)
+		return fmt.Sprintf("the previous leader did not %s%s; retrying", action(d), why)
 	}
 	return fmt.Sprintf("%s: %s%s", action(d), o.Result, why)
 }
 
 func pause(p engine.Pause) string {
 	if !p.On {
-		return "resumes" + by(p.By) + because(p.Reason)
+		return "resumed" + by(p.By) + because(p.Reason)
 	}
-	text := "pauses" + by(p.By) + because(p.Reason)
+	text := "paused" + by(p.By) + because(p.Reason)
 	if p.Until > 0 {
 		text += ", until " + At(p.Until)
 	}
@@ -168,18 +171,18 @@ func review(r engine.Review) string {
 	what := count(len(r.Decisions), "decision")
 	switch r.State {
 	case engine.Waiting:
-		return fmt.Sprintf("plan %s of %s waits", r.ID, what)
+		return fmt.Sprintf("plan %s (%s) is awaiting approval", r.ID, what)
 	case engine.Withdrawn:
-		return fmt.Sprintf("plan %s of %s is withdrawn%s", r.ID, what, because(r.Why))
+		return fmt.Sprintf("plan %s (%s) was withdrawn%s", r.ID, what, because(r.Why))
 	}
-	return fmt.Sprintf("plan %s of %s is %s%s%s", r.ID, what, r.State, by(r.By), because(r.Why))
+	return fmt.Sprintf("plan %s (%s) was %s%s%s", r.ID, what, r.State, by(r.By), because(r.Why))
 }
 
 func command(c engine.Command, a engine.Answer) string {
 	verdict := "done"
 	switch {
 	case a.Begun:
-		verdict = "begun"
+		verdict = "started"
 	case c.What == engine.CommandSwitchManager && !a.Done:
 		verdict = "not done"
 	case !a.Done:

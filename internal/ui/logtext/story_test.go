@@ -99,7 +99,7 @@ func TestEveryKindHasASentence(t *testing.T) {
 func TestACommandIsTold(t *testing.T) {
 	c := engine.Command{What: engine.CommandSwitchManager, By: "me@here", Reason: "a try"}
 	for want, a := range map[string]engine.Answer{
-		"command switch-manager by me@here (a try): begun: from modular to simple": {Begun: true,
+		"command switch-manager by me@here (a try): started: from modular to simple": {Begun: true,
 			Text: "from modular to simple"},
 		"command switch-manager by me@here (a try): done: every broker runs simple": {Done: true,
 			Text: "every broker runs simple"},
@@ -134,10 +134,10 @@ func TestWhatACommandDidIsTold(t *testing.T) {
 		outcome(4, drained, intent(3, drained).Key()), intent(5, split)},
 		logtext.Filter{Bundle: bundle})
 	want := []string{
-		"By the command move (new disks): " + bundle + " moved from a:8080 to b:8080 in 7 ms.",
-		"By the command drain: " + bundle + " moved from a:8080 to b:8080 in 7 ms.",
-		"By the command split (new disks): desk-1 was about to split " + bundle +
-			" on a:8080; what came of it is not on record yet.",
+		"Manual move (new disks): " + bundle + " moved from a:8080 to b:8080 in 7ms.",
+		"Manual drain: " + bundle + " moved from a:8080 to b:8080 in 7ms.",
+		"Manual split (new disks): desk-1 was about to split " + bundle +
+			" on a:8080; no outcome is recorded yet.",
 	}
 	if len(told) != 1+len(want) {
 		t.Fatalf("the story is %q", told)
