@@ -1,5 +1,7 @@
 // The frame of every page: what is the cluster, who leads, is it live; search, pause, keys. Everything that is open is in the address.
 import {ask, brokerLink, bundleLink, cut, el, link, long, present, sync} from './lib.js'
+import {place} from './route.js'
+import {say, send} from './send.js'
 import * as now from './now.js'
 import * as map from './map.js'
 import * as decisions from './decisions.js'
@@ -13,19 +15,6 @@ const found = {title: 'Search', open: search}
 
 let latest // the newest document
 let page // what is open: {update, close}
-
-// place is what the address says: #/page/id?query
-function place() {
-  const [path, query] = (location.hash.slice(2) || 'now').split('?')
-  const [first, id] = path.split('/')
-  let what = ''
-  try {
-    what = decodeURIComponent(id || '')
-  } catch {
-    /* an address that was cut */
-  }
-  return {page: first, id: what, query: new URLSearchParams(query)}
-}
 
 function open() {
   const at = place(),
@@ -43,23 +32,14 @@ function open() {
   if (latest) page?.update?.(latest)
 }
 
-// change puts something else into the query of the address, without a new step in the browser's history.
-export function change(values) {
-  const at = place()
-  for (const [k, v] of Object.entries(values)) v == null || v === '' ? at.query.delete(k) : at.query.set(k, v)
-  const query = at.query.toString()
-  history.replaceState(
-    null,
-    '',
-    `#/${at.page}${at.id ? '/' + encodeURIComponent(at.id) : ''}${query ? '?' + query : ''}`,
-  )
-}
-
-const modes = {observe: 'observing', advise: 'advising', govern: 'balancing'}
+const modes = {observe: 'observing', advise: 'dry run', govern: 'balancing'}
+/** @param {{mode: string, leader?: string, instance?: string}} n */
+const standby = n => n.mode === 'govern' && n.leader && n.leader !== n.instance
 
 function draw(n) {
   if (latest?.build && n.build !== latest.build) return location.reload() // the program behind this page is another one
   for (const b of n.brokers) b.id = b.name + (n.suffix || '')
+  n.revision = `${n.cycle} ${n.observed}` // pages reload their data when this changes
   latest = n
   cut(n.suffix)
   $('cluster').textContent = [
@@ -69,20 +49,13 @@ function draw(n) {
   ]
     .filter(Boolean)
     .join(' · ')
-  $('mode').textContent = ['paused', 'frozen'].includes(n.state) ? n.state : modes[n.mode]
+  $('mode').textContent = ['paused', 'frozen', 'blind'].includes(n.state) ? n.state : standby(n) ? 'standby' : modes[n.mode]
   $('mode').className = `badge ${n.state}`
-  $('mode').title = n.leader ? `${n.leader} leads` : ''
+  $('mode').title = n.leader ? `Leader: ${n.leader}` : ''
   $('pause').hidden = n.mode !== 'govern' && !n.leader && !n.pause
   $('pause').textContent = n.pause ? 'Resume moves' : 'Pause moves'
   page?.update?.(n)
 }
-
-function say(text, bad) {
-  $('answer').textContent = text
-  $('answer').className = bad ? 'warn' : ''
-}
-
-let busy = false // a click on its way is not sent again
 
 // command asks why, where that is wanted, and sends a command to the leader. choice tells what else was chosen then.
 async function command(what, {title, text, needed = true, label = title, choice, ...rest} = {}) {
@@ -103,32 +76,17 @@ async function command(what, {title, text, needed = true, label = title, choice,
   return send('commands', {what, reason, ...rest, ...choice?.()})
 }
 
-export async function send(path, body) {
-  if (busy) return false
-  busy = true
-  say('Sent; waiting for the answer.')
-  try {
-    say((await ask(path, body)).text)
-    return true
-  } catch (err) {
-    say(err.message, true)
-    return false
-  } finally {
-    busy = false
-  }
-}
-
 const pause = () =>
   latest?.pause
     ? command('resume')
     : command('pause', {
-        title: 'Stop all moves?',
+        title: 'Pause balancing?',
         label: 'Pause',
         needed: false,
         text: el(
           'p',
           {},
-          'Nothing new is moved until somebody resumes. What is under way is finished, and what you order yourself (drain, move, unload, split) is carried out.',
+          'No automatic moves start until you resume. In-flight moves complete, and manual operations (drain, move, unload, split) still run.',
         ),
       })
 $('pause').onclick = pause
@@ -142,7 +100,7 @@ $('search').onsubmit = e => {
 
 function search(view, at) {
   const list = el('ul.list', {})
-  view.append(el('h1', {}, 'Found: ', el('bdi', {}, at.query.get('q') || '')), list)
+  view.append(el('h1', {}, 'Search results: ', el('bdi', {}, at.query.get('q') || '')), list)
   ask('search?' + new URLSearchParams({q: at.query.get('q') || ' '})).then(
     all => {
       if (all.length === 1) return location.replace(link(all[0].kind + 's', all[0].name))
@@ -156,7 +114,7 @@ function search(view, at) {
           ),
         ),
       )
-      if (!all.length) list.replaceWith(el('p', {}, 'No broker, bundle or topic has this in its name.'))
+      if (!all.length) list.replaceWith(el('p', {}, 'No broker, bundle or topic matches.'))
     },
     err => list.replaceWith(el('p.warn', {}, err.message)),
   )
@@ -223,7 +181,7 @@ const again = () =>
   })
 
 function tell() {
-  const age = Math.max(0, Math.round((present() - (latest?.at || 0)) / 1000)),
+  const age = Math.max(0, Math.round((present() - (latest?.observed || 0)) / 1000)),
     live = state === 'live'
   $('live').textContent =
     state === 'refused'
@@ -231,9 +189,9 @@ function tell() {
       : !latest
         ? 'connecting'
         : !live
-          ? `${long(Math.round((Date.now() - heard) / 1000))} old, connecting again`
+          ? `${long(Math.round((Date.now() - heard) / 1000))} old, reconnecting`
           : latest.at && age > 60
-            ? `live, last cycle ${long(age)} ago`
+            ? `live, last update ${long(age)} ago`
             : 'live'
   $('live').className = live && (!latest.at || age < 120 + (latest.interval || 0) / 500) ? '' : 'warn'
 }

@@ -15,7 +15,7 @@ import {
   rate,
   traffic,
 } from './lib.js'
-import {change} from './app.js'
+import {change} from './route.js'
 import {gate} from './gate.js'
 import {chart} from './heat.js'
 import {rows} from './rows.js'
@@ -24,7 +24,7 @@ export const title = 'Brokers'
 
 const columns = [
   ['broker', 'Broker', b => brokerLink(b.broker), null],
-  ['usage', 'Usage', b => (b.usage?.max == null ? '-' : percent(b.usage.max / 100)), b => b.usage?.max ?? -1],
+  ['usage', 'Utilization', b => (b.utilization == null ? '-' : percent(b.utilization)), b => b.utilization ?? -1],
   ['traffic', 'Traffic', b => rate(traffic(b)), traffic],
   ['messages', 'Messages/s', b => (b.rates ? number(messages(b)) : '-'), b => (b.rates ? messages(b) : -1)],
   ['bundles', 'Bundles', b => b.bundles ?? '-', b => b.bundles ?? -1],
@@ -33,7 +33,7 @@ const columns = [
 
 // state says what is special about a broker.
 const state = (b, drains) =>
-  drains?.[b.broker] ? el('span.badge', {}, 'drained') : b.error ? el('span.warn', {title: b.error}, b.error) : ''
+  drains?.[b.broker] ? el('span.badge', {}, 'drain active') : b.error ? el('span.warn', {title: b.error}, b.error) : ''
 
 // restart says how a rolling restart begins: this process has no right to restart brokers.
 function restart({latest, say}) {
@@ -42,7 +42,7 @@ function restart({latest, say}) {
     const code = el('code', {}, `ballast rollout restart${latest()?.connect || ''}${more}`)
     const copy = () => {
       getSelection().selectAllChildren(code)
-      say(document.execCommand('copy') ? 'Copied.' : 'It is selected: copy it.') // the newer way needs https
+      say(document.execCommand('copy') ? 'Copied.' : 'Press Ctrl+C to copy.') // the newer way needs https
     }
     return el(
       'p',
@@ -57,14 +57,14 @@ function restart({latest, say}) {
       el(
         'p',
         {},
-        'Each is drained first, and none is touched while another is away. In a terminal, as pods of a StatefulSet:',
+        'Drain and restart brokers one at a time. For a Kubernetes StatefulSet, run:',
       ),
       line(''),
-      el('p', {}, 'or by a command of your own:'),
+      el('p', {}, 'Or use your own restart command:'),
       line(" --restart-with 'ssh {host} systemctl restart pulsar'"),
-      el('p', {}, 'This shows the plan; with --execute it is done.'),
+      el('p', {}, 'Both are dry runs until you add --execute.'),
     )
-  return el('details', {ontoggle: show}, el('summary', {}, 'Restart them one after the other'), how)
+  return el('details', {ontoggle: show}, el('summary', {}, 'Rolling restart'), how)
 }
 
 export const open = (view, at, frame) => (at.id ? one(view, at.id, frame) : all(view, at, frame))
@@ -114,8 +114,8 @@ function all(view, at, frame) {
   }
   return {
     update(n) {
-      if (cycle === n.cycle) return
-      cycle = n.cycle
+      if (cycle === n.revision) return
+      cycle = n.revision
       ask('brokers').then(
         d => {
           last = d
@@ -148,7 +148,7 @@ function one(view, id, {command}) {
   let cycle, drained
 
   async function drain() {
-    let text = el('p', {}, 'Its bundles go to other brokers. Nothing is balanced until the drain is ended.')
+    let text = el('p', {}, 'Its bundles move to other brokers. It receives none until you end the drain.')
     try {
       const p = await ask('plan', {lose: [id]})
       text = el(
@@ -157,10 +157,10 @@ function one(view, id, {command}) {
         el(
           'p',
           {},
-          `${count(p.moved, 'bundle')} would go to ${count(p.after.length, 'other broker')}. The fullest would then be at ${percent(p.then.highest)} of its most used resource; the limit is ${percent(p.then.limit)}.`,
+          `${count(p.moved, 'bundle')} would go to ${count(p.after.length, 'other broker')}. The highest utilization would be ${percent(p.then.highest)}; the limit is ${percent(p.then.limit)}.`,
         ),
-        p.nowhere ? el('p.warn', {}, `${count(p.nowhere.length, 'bundle')} may go to no other broker.`) : '',
-        el('p', {}, 'Nothing is balanced until the drain is ended.'),
+        p.nowhere ? el('p.warn', {}, `${count(p.nowhere.length, 'bundle')} cannot move to any other broker.`) : '',
+        el('p', {}, 'The broker receives no bundles until you end the drain.'),
       )
     } catch {
       /* the drain itself says what is wrong */
@@ -169,14 +169,14 @@ function one(view, id, {command}) {
   }
   return {
     update(n) {
-      if (cycle === n.cycle) return
-      cycle = n.cycle
+      if (cycle === n.revision) return
+      cycle = n.revision
       ask('brokers').then(
         d => {
           const b = d.brokers.find(b => b.broker === id)
           facts.textContent = !b
-            ? 'It is not registered: it does not run, or its name is another one.'
-            : `${b.usage?.max == null ? 'Its usage is not known' : `At ${percent(b.usage.max / 100)} of its most used resource`}, ${rate(traffic(b))}, ${count(b.bundles ?? 0, 'bundle')} with ${count(b.topics ?? 0, 'topic')}.`
+            ? 'This broker is not registered. It is down, or the name is wrong.'
+            : `${b.utilization == null ? 'Utilization unknown' : `Utilization ${percent(b.utilization)}`}, ${rate(traffic(b))}, ${count(b.bundles ?? 0, 'bundle')} with ${count(b.topics ?? 0, 'topic')}.`
           const order = d.drains?.[id]
           if (drained !== (order?.since ?? 0)) {
             // buttons stay while nothing changes
@@ -184,16 +184,16 @@ function one(view, id, {command}) {
             act.replaceChildren(
               ...(order
                 ? [
-                    `Drained since ${clock(order.since)} by ${order.by || 'somebody'}: ${order.reason || 'no reason given'}. `,
+                    `Drain started at ${clock(order.since)} by ${order.by || 'an operator'}: ${order.reason || 'no reason given'}. `,
                     el('button', {type: 'button', onclick: () => command('undrain', {broker: id})}, 'End the drain'),
                   ]
                 : b
                   ? [
                       el('button', {type: 'button', onclick: drain}, 'Drain'),
                       ' ',
-                      el('a', {href: link('decisions', '', {broker: id})}, 'Decisions about it'),
+                      el('a', {href: link('decisions', '', {broker: id})}, 'Related decisions'),
                       ' · ',
-                      el('a', {href: link('map', id)}, 'Its bundles over time'),
+                      el('a', {href: link('map', id)}, 'Bundle history'),
                     ]
                   : []),
             )
@@ -209,14 +209,14 @@ function one(view, id, {command}) {
             el(
               'h2',
               {},
-              'Heaviest bundles ',
+              'Busiest bundles ',
               el('small', {}, el('a', {href: link('bundles', '', {broker: id})}, `all ${d.total}`)),
             ),
             el(
               'ul.list',
               {},
               d.bundles.map(b =>
-                el('li.split', {}, bundleLink(b.bundle), el('span.n', {}, b.rates ? rate(traffic(b)) : 'not known')),
+                el('li.split', {}, bundleLink(b.bundle), el('span.n', {}, b.rates ? rate(traffic(b)) : 'unknown')),
               ),
             ),
           ),
@@ -225,7 +225,7 @@ function one(view, id, {command}) {
       ask('policies?' + query({broker: id})).then(
         all =>
           policies.replaceChildren(
-            el('h2', {}, 'Policies that bind it'),
+            el('h2', {}, 'Placement policies'),
             all.length
               ? el(
                   'ul.list',
@@ -267,7 +267,7 @@ export const tell = (where, what) =>
         .map(told)
       const open = where.querySelector('details')?.open
       where.replaceChildren(
-        el('h2', {}, 'What happened'),
+        el('h2', {}, 'History'),
         el('ul.list.story', {}, lines.slice(0, newest)),
         lines.length > newest
           ? el(

@@ -18,7 +18,7 @@ import {
   short,
   traffic,
 } from './lib.js'
-import {change} from './app.js'
+import {change} from './route.js'
 import {tell} from './brokers.js'
 import {rows} from './rows.js'
 
@@ -30,7 +30,7 @@ const sorts = {throughput: 'traffic', rate: 'messages', topics: 'topics', name: 
 // moved and held say when a bundle moved last, and until when it stays for now.
 const moved = b =>
   b.moved &&
-  `${long(Math.max(0, Math.round((present() - b.moved) / 1000)))} ago, from ${short(b.movedFrom || 'nobody')}`
+  `${long(Math.max(0, Math.round((present() - b.moved) / 1000)))} ago, from ${short(b.movedFrom || 'no owner')}`
 const held = b => b.heldUntil > present() && clock(b.heldUntil)
 
 export const open = (view, at, frame) => (at.id ? one(view, at.id, frame) : all(view, at, frame))
@@ -55,11 +55,11 @@ function actions(b, frame, done) {
       } catch (err) {
         return frame.say(err.message, true)
       }
-      if (!to.length) return frame.say('There is no other broker that reports its load.', true)
+      if (!to.length) return frame.say('No other broker is reporting its load.', true)
       return frame.command('move', {
         title: `Move ${b.bundle}?`,
         label: 'Move',
-        text: [el('p', {}, `It leaves ${short(b.owner)}. ${reconnect}`), el('label', {for: 'to'}, 'To the broker'), to],
+        text: [el('p', {}, `It leaves ${short(b.owner)}. ${reconnect}`), el('label', {for: 'to'}, 'Destination broker'), to],
         choice: () => ({to: to.value}),
         ...on,
       })
@@ -68,7 +68,7 @@ function actions(b, frame, done) {
       frame.command('unload', {
         title: `Unload ${b.bundle}?`,
         label: 'Unload',
-        text: el('p', {}, `It leaves ${short(b.owner)}, and Pulsar chooses who gets it. ${reconnect}`),
+        text: el('p', {}, `It leaves ${short(b.owner)}, and Pulsar chooses the new owner. ${reconnect}`),
         ...on,
       }),
     Split: () =>
@@ -77,7 +77,7 @@ function actions(b, frame, done) {
         label: 'Split',
         text:
           b.topics < 2
-            ? el('p.warn', {}, `It has ${topics}, and a split divides no topic: this helps nobody.`)
+            ? el('p.warn', {}, `It has ${topics}. A split cannot divide a topic, so it will not spread the load.`)
             : el('p', {}, `Its ${topics} are divided between two bundles, which stay on ${short(b.owner)}.`),
         ...on,
       }),
@@ -129,7 +129,7 @@ function all(view, at, frame) {
     el(
       'label',
       {},
-      'Order by',
+      'Sort by',
       el(
         'select',
         {name: 'sort'},
@@ -144,7 +144,7 @@ function all(view, at, frame) {
     return (
       b && [
         el('td', {}, bundleLink(b.bundle)),
-        el('td', {}, b.owner ? brokerLink(b.owner) : 'nobody'),
+        el('td', {}, b.owner ? brokerLink(b.owner) : 'unassigned'),
         el('td.n', {}, b.rates ? rate(traffic(b)) : '-'),
         el('td.n', {}, b.rates ? number(messages(b)) : '-'),
         el('td.n', {}, b.topics ?? '-'),
@@ -154,7 +154,7 @@ function all(view, at, frame) {
       ]
     )
   })
-  table.head.append(...['Bundle', 'Broker', '.Traffic', '.Msg/s', '.Topics', 'Last move', 'Held until', 'Do'].map(head))
+  table.head.append(...['Bundle', 'Broker', '.Traffic', '.Msg/s', '.Topics', 'Last move', 'Cooldown', 'Actions'].map(head))
   table.box.classList.add('many')
   view.append(el('h1', {}, 'Bundles'), form, total, table.box)
   let parts = new Map(),
@@ -195,8 +195,8 @@ function all(view, at, frame) {
   table.draw()
   return {
     update(n) {
-      if (cycle && cycle !== n.cycle && !table.box.contains(document.activeElement)) again()
-      cycle = n.cycle
+      if (cycle && cycle !== n.revision && !table.box.contains(document.activeElement)) again()
+      cycle = n.revision
     },
     close: () => clearTimeout(timer),
   }
@@ -210,7 +210,7 @@ function one(view, id, frame) {
     el('h1', {}, name(id)),
     facts,
     act,
-    el('p', {}, el('a', {href: link('decisions', '', {bundle: id})}, 'Decisions about it')),
+    el('p', {}, el('a', {href: link('decisions', '', {bundle: id})}, 'Related decisions')),
     story,
   )
   let cycle, before
@@ -228,11 +228,11 @@ function one(view, id, frame) {
                   b.owner ? brokerLink(b.owner) : 'no broker',
                   b.rates
                     ? `, with ${rate(traffic(b))} and ${count(b.topics ?? 0, 'topic')}.`
-                    : '; its traffic is not known.',
+                    : '; its traffic is unknown.',
                   moved(b) && ` It moved ${moved(b)}.`,
-                  held(b) && ` It is not moved for balance until ${held(b)}: ${b.heldWhy}.`,
+                  held(b) && ` It is in cooldown until ${held(b)}: ${b.heldWhy}.`,
                 ]
-              : 'There is no such bundle now: it was split, or its namespace is gone.',
+              : 'This bundle does not exist. It may have been split, or its namespace deleted.',
           ),
         )
         const now = `${b?.owner} ${b?.topics}`
@@ -248,8 +248,8 @@ function one(view, id, frame) {
   }
   return {
     update(n) {
-      if (cycle === n.cycle) return
-      cycle = n.cycle
+      if (cycle === n.revision) return
+      cycle = n.revision
       look()
     },
   }

@@ -1,32 +1,32 @@
 // Decisions: what was decided and done, and why, from the decision log.
 import {ask, brokerLink, bundleLink, clock, count, el, head, link, name, query, rate, upper} from './lib.js'
-import {change} from './app.js'
+import {change} from './route.js'
 
 export const title = 'Decisions'
 
 const results = {
   done: 'done',
-  elsewhere: 'went elsewhere',
+  elsewhere: 'assigned to another broker',
   refused: 'refused',
   failed: 'failed',
-  'timed-out': 'not seen to arrive',
-  skipped: 'not tried',
-  unknown: 'not known',
+  'timed-out': 'timed out',
+  skipped: 'skipped',
+  unknown: 'unknown',
 }
 
 // outcome says what came of a move.
 const outcome = m =>
   m.held
-    ? el('span.warn', {}, 'held back: ', m.held.text || m.held.code)
+    ? el('span.warn', {}, 'blocked: ', m.held.text || m.held.code)
     : m.result
-      ? `${results[m.result]}${m.owner ? ': ' + m.owner : ''}${m.millis ? `, ${(m.millis / 1000).toFixed(1)} s` : ''}`
-      : 'not begun'
+      ? `${results[m.result]}${m.owner ? ': ' + m.owner : ''}${m.millis ? `, ${(m.millis / 1000).toFixed(1)}s` : ''}`
+      : 'not started'
 
 // passed are bundles and brokers that were looked at, by the reason why they were passed over.
 function passed(list, more) {
   const codes = Map.groupBy(list, p => p.why.code)
   return [
-    el('h2', {}, `Looked at and passed over: ${list.length + (more || 0)}`),
+    el('h2', {}, `Considered and skipped: ${list.length + (more || 0)}`),
     el(
       'ul.list',
       {},
@@ -68,11 +68,11 @@ const compared = brokers =>
   el(
     'details',
     {open: brokers.length <= 12},
-    el('summary', {}, `The ${count(brokers.length, 'broker')} that were compared, by load in % of their fair share`),
+    el('summary', {}, `${count(brokers.length, 'broker')} compared, by load as a percentage of fair share`),
     el(
       'table.compared',
       {},
-      el('thead', {}, el('tr', {}, ['Broker', '.Before', '.After', 'What it does'].map(head))),
+      el('thead', {}, el('tr', {}, ['Broker', '.Before', '.After', 'Change'].map(head))),
       el(
         'tbody',
         {},
@@ -81,14 +81,14 @@ const compared = brokers =>
             'tr',
             {},
             el('td', {}, brokerLink(b.broker)),
-            el('td.n', {}, `${b.before} %`),
-            el('td.n', {}, `${b.after} %`),
+            el('td.n', {}, `${b.before}%`),
+            el('td.n', {}, `${b.after}%`),
             el(
               'td',
               {},
-              [b.gives && `gives ${count(b.gives, 'bundle')}`, b.takes && `takes ${count(b.takes, 'bundle')}`]
+              [b.gives && `sheds ${count(b.gives, 'bundle')}`, b.takes && `receives ${count(b.takes, 'bundle')}`]
                 .filter(Boolean)
-                .join(', ') || 'stays as it is',
+                .join(', ') || 'none',
             ),
           ),
         ),
@@ -112,7 +112,7 @@ export function detail(d) {
             el(
               'thead',
               {},
-              el('tr', {}, ['Bundle', 'From', 'To', '.Traffic', '.Topics', 'What came of it'].map(head)),
+              el('tr', {}, ['Bundle', 'From', 'To', '.Traffic', '.Topics', 'Outcome'].map(head)),
             ),
             el(
               'tbody',
@@ -129,8 +129,8 @@ export function detail(d) {
                     m.destination
                       ? brokerLink(m.destination)
                       : m.action === 'split'
-                        ? 'is split'
-                        : 'the cluster chooses',
+                        ? '(split)'
+                        : 'chosen by Pulsar',
                   ),
                   el('td.n', {}, rate(m.throughput)),
                   el('td.n', {}, m.topics),
@@ -179,7 +179,7 @@ export function open(view, at) {
           'p',
           {},
           `From ${clock(+from)} to ${clock(+until)}. `,
-          el('a', {href: link('decisions', '', {...asked, t: ''})}, 'All times'),
+          el('a', {href: link('decisions', '', {...asked, t: ''})}, 'Clear time range'),
         )
       : '',
     list,
@@ -237,11 +237,11 @@ export function open(view, at) {
                   load()
                 },
               },
-              'Older ones',
+              'Show older',
             )
           : lines.length
             ? ''
-            : 'Nothing was decided that this asks for.',
+            : 'No decisions match this filter.',
       )
     } catch (err) {
       more.replaceChildren(el('span.warn', {}, err.message))
@@ -256,8 +256,8 @@ export function open(view, at) {
     const page = el(
       'html',
       {lang: 'en'},
-      el('head', {}, el('meta', {charset: 'utf-8'}), el('title', {}, 'Decisions of Ballast'), el('style', {}, style)),
-      el('body', {}, el('main', {}, el('h1', {}, `Decisions of Ballast, ${new Date().toISOString()}`), copy)),
+      el('head', {}, el('meta', {charset: 'utf-8'}), el('title', {}, 'Ballast decisions'), el('style', {}, style)),
+      el('body', {}, el('main', {}, el('h1', {}, `Ballast decisions, ${new Date().toISOString()}`), copy)),
     )
     const url = URL.createObjectURL(new Blob(['<!doctype html>' + page.outerHTML], {type: 'text/html'}))
     el('a', {href: url, download: 'ballast-decisions.html'}).click()
@@ -267,11 +267,11 @@ export function open(view, at) {
   return {
     update(n) {
       if (
-        cycle === n.cycle ||
+        cycle === n.revision ||
         (cycle && (list.contains(document.activeElement) || list.querySelector('details[open]')))
       )
         return // somebody reads
-      cycle = n.cycle
+      cycle = n.revision
       load()
     },
     close() {

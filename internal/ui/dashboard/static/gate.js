@@ -35,11 +35,11 @@ export function gate() {
         )
     } catch (err) {
       next = again
-      show('shut', '?', 'Whether a broker may be restarted is not known: ', err.message)
+      show('shut', '?', 'Cannot tell whether a restart is safe: ', err.message)
     }
     if (element.isConnected) setTimeout(update, next)
   }
-  show('asks', '…', 'May the next broker be restarted? Asking the brokers.')
+  show('asks', '…', 'Checking whether it is safe to restart a broker.')
   update()
   return element
 }

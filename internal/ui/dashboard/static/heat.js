@@ -5,7 +5,6 @@ import {
   clock,
   count,
   el,
-  isDark,
   link,
   name,
   number,
@@ -16,6 +15,7 @@ import {
   rate,
   short,
 } from './lib.js'
+import {legend, rowLabels} from './legend.js'
 
 export const figure = {
   usage: percent,
@@ -24,6 +24,7 @@ export const figure = {
   latency: x => `${number(x / 1000)} ms`,
 }
 const unknown = 255
+const colorSteps = 48 // cell values below the maximum that the color scale of a rate covers
 
 // read makes a grid of what the server sends: cell(row, column) is a figure, or undefined.
 export async function read(measure, from, until, broker) {
@@ -41,7 +42,7 @@ export async function read(measure, from, until, broker) {
   })
   g.most = Math.max(0, ...peaks)
   // The colours of a rate go by the logarithm, as the cells do.
-  g.part = b => (g.measure === 'usage' ? b / 200 : Math.max(0, 1 - (g.most - b) / 48))
+  g.part = b => (g.measure === 'usage' ? b / 200 : Math.max(0, 1 - (g.most - b) / colorSteps))
   g.last = row => g.cell(row, g.width - 1)
   g.peak = row => g.values[peaks[row]]
   return g
@@ -132,48 +133,51 @@ function every(f) {
   return () => clearInterval(timer)
 }
 
-// strip is the last four hours, small, for the page Now.
+/**
+ * Returns the legend for a grid from read().
+ * @param {{measure: string, most: number, values: number[]}} g
+ */
+export const legendOf = g =>
+  g.measure === 'usage'
+    ? legend('0%', '100%')
+    : legend(`≤ ${figure[g.measure](g.values[Math.max(0, g.most - colorSteps)])}`, `${figure[g.measure](g.values[g.most])} (log scale)`)
+
+const stripRows = 16
+
+/** Creates the overview's heat map: the utilization of the most loaded brokers over the last four hours. */
 export function strip() {
   const canvas = el('canvas.strip', {
       role: 'img',
-      'aria-label': 'Load of the brokers over the last four hours; the page Map has the figures',
+      'aria-label': 'Broker utilization over the last four hours. The Map page has the values as a table',
     }),
-    times = el('div')
+    labels = el('div.names'),
+    scope = el('span'),
+    times = el('div'),
+    key = el('div')
   const element = el(
     'div',
-    {},
-    el(
-      'h2',
-      {},
-      'The last hours ',
-      el(
-        'small',
-        {},
-        'a row is a broker, ',
-        isDark() ? 'brighter' : 'darker',
-        ' is more; ▲ gave, ▼ took bundles; ',
-        el('a', {href: link('map')}, 'larger'),
-      ),
-    ),
-    canvas,
-    times,
+    {hidden: true}, // until there is data
+    el('h2', {}, 'Utilization history ', el('small', {}, scope, el('a', {href: link('map')}, 'full map'))),
+    el('div.mapped', {}, labels, el('div.over', {}, canvas, times)),
+    key,
   )
-  element.hidden = true // until there is something
-  let before = ''
   const draw = async () => {
     const g = await read('usage', present() - 4 * 3600000, 0).catch(() => null)
     if (!g?.width || !element.isConnected) return
     element.hidden = false
     const [from, until] = span(g),
-      rows = order(g, 'load')
-    canvas.style.setProperty('height', `${Math.max(60, Math.min(240, rows.length * 18))}px`)
+      all = order(g, 'load'),
+      rows = all.slice(0, stripRows),
+      height = rows.length * 18
+    scope.textContent = all.length > rows.length ? `top ${rows.length} of ${count(all.length, 'broker')}; ` : ''
+    labels.replaceChildren(...rowLabels(rows.map(row => g.rows[row]), height))
+    canvas.style.setProperty('height', `${height}px`)
     paint(canvas, g, rows, from, until)
     mark(canvas, g, rows, from, until)
     times.replaceChildren(axis(from, until))
-    const then = g.from.findIndex(t => t >= until - 3660000)
-    before = g.ratio[then] ? `${g.ratio[then].toFixed(2)} at ${clock(g.from[then])}` : ''
+    key.replaceChildren(legendOf(g))
   }
-  return {element, close: every(draw), draw, before: () => before}
+  return {element, close: every(draw), draw}
 }
 
 // chart is the load of one broker.
@@ -200,10 +204,10 @@ export function chart(id) {
       c.fillStyle = `rgb(${ramp(0.15 + 0.85 * v).join(' ')})`
       c.fillRect(x(g.from[i]), h * (1 - Math.min(1, v)), Math.max(1, x(g.until[i]) - x(g.from[i])), h)
     }
-    canvas.setAttribute('aria-label', `Usage over time, at most ${percent(most)}`)
+    canvas.setAttribute('aria-label', `Utilization over time, peak ${percent(most)}`)
     times.replaceChildren(
       axis(from, until),
-      el('p.dim', {}, `Its most used resource, from 0 to 100 %. The most was ${percent(most)} at ${clock(when)}.`),
+      el('p.dim', {}, `Utilization, 0 to 100%. Peak: ${percent(most)} at ${clock(when)}.`),
     )
   }
   return {element, update, close() {}}

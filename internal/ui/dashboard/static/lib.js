@@ -31,7 +31,7 @@ export function rate(x) {
   return `${x < 9.95 && i > 0 ? x.toFixed(1) : Math.round(x)} ${units[i]}`
 }
 
-export const percent = x => `${Math.round(100 * x)} %`
+export const percent = x => `${Math.round(100 * x)}%`
 export const count = (n, what) => `${n.toLocaleString('en')} ${what}${n === 1 ? '' : 's'}`
 export const number = x => (x < 10 ? x.toFixed(1) : Math.round(x).toLocaleString('en'))
 
@@ -45,8 +45,8 @@ export const cut = s => {
 export const short = id => (suffix && id.endsWith(suffix) ? id.slice(0, -suffix.length) : id)
 
 // traffic and messages are what a broker or a bundle carries in a second, in and out.
-export const traffic = b => (b.rates ? b.rates.msgThroughputIn + b.rates.msgThroughputOut : 0)
-export const messages = b => (b.rates ? b.rates.msgRateIn + b.rates.msgRateOut : 0)
+export const traffic = b => b.traffic ?? (b.rates ? b.rates.msgThroughputIn + b.rates.msgThroughputOut : 0)
+export const messages = b => b.messages ?? (b.rates ? b.rates.msgRateIn + b.rates.msgRateOut : 0)
 
 let skew = 0 // of the server's clock to ours, in ms
 
@@ -66,10 +66,10 @@ export const clock = ms =>
   new Date(ms).toLocaleTimeString('en-GB')
 
 // long is a time in seconds as people say it.
-export const long = s => (s < 120 ? `${s} s` : s < 7200 ? `${Math.round(s / 60)} min` : `${Math.round(s / 3600)} h`)
+export const long = s => (s < 120 ? `${s}s` : s < 7200 ? `${Math.round(s / 60)}m` : `${Math.round(s / 3600)}h`)
 
 // takes says how long moves take, given in ms.
-export const takes = ms => (ms ? ` It takes about ${long(Math.ceil(ms / 1000))}.` : '')
+export const takes = ms => (ms ? ` Estimated duration: ${long(Math.ceil(ms / 1000))}.` : '')
 
 // name is something from the cluster: it keeps its direction to itself, and its whole text in the title.
 export const name = (text, full = text) => el('bdi.name', {title: full}, text)
@@ -98,7 +98,7 @@ export async function ask(path, body, signal) {
     )
   } catch (err) {
     if (err.name === 'AbortError') throw err
-    throw new Error('Ballast does not answer.')
+    throw new Error('Ballast is not responding.')
   }
   const text = await response.text()
   let document
@@ -141,16 +141,16 @@ export function ramp(part) {
 }
 export const shade = part => `rgb(${ramp(0.15 + 0.85 * Math.min(1, part)).join(' ')})`
 
-// bars are brokers with a bar each, the darker the fuller; the mark is where a plan brings them. Who carries far more than
-// the mean stands out.
-export function bars(brokers, mean) {
+// bars are brokers with a bar each, the darker the fuller; the mark is where a plan brings them. If the cluster
+// is imbalanced, brokers well above their fair share are highlighted.
+export function bars(brokers, mean, imbalanced) {
   const most = Math.max(1, ...brokers.map(b => Math.max(b.load, b.after)))
   return el(
     mean ? 'ul.bars.mean' : 'ul.bars',
     {style: {'--mean': `${(100 * mean) / most}%`}},
     brokers.map(b =>
       el(
-        b.trouble ? 'li.gone' : b.load > 1.5 * mean ? 'li.hot' : 'li',
+        b.trouble ? 'li.gone' : imbalanced && b.share >= 1.25 ? 'li.hot' : 'li',
         {},
         b.id ? brokerLink(b.id, b.name) : name(b.name),
         el(
@@ -161,8 +161,8 @@ export function bars(brokers, mean) {
             el('b', {style: {left: `${Math.min(99.5, (100 * b.after) / most)}%`}}),
         ),
         el('span.n', {title: `after the plan ${rate(b.after)}`}, rate(b.load)),
-        el('span.n', {}, b.note || count(b.bundles, 'bundle')),
-        b.trouble && el('small.warn', {}, `${b.trouble}; its last figures are shown`),
+        el('span.n', {}, b.note || [b.usage ? `${percent(b.usage)} · ` : '', count(b.bundles, 'bundle')]),
+        b.trouble && el('small.warn', {}, `${b.trouble}; showing its last reported load`),
       ),
     ),
   )
@@ -185,18 +185,31 @@ export function moves(groups) {
         el(
           'li',
           {},
-          el('strong', {}, to[0].from ? [name(to[0].from), ' gives '] : 'Others give ', count(bundles, 'bundle')),
+          el('strong', {}, to[0].from ? [name(to[0].from), ' sheds '] : 'Other brokers shed ', count(bundles, 'bundle')),
           ` with ${rate(load)} and ${count(topics, 'topic')}`,
           to[0].from &&
             el(
               'small',
               {},
               'to ',
-              to.map((g, i) => [i ? ', ' : '', g.to ? name(g.to) : 'brokers that the cluster chooses', ` (${g.bundles})`]),
+              to.map((g, i) => [i ? ', ' : '', g.to ? name(g.to) : 'brokers chosen by Pulsar', ` (${g.bundles})`]),
             ),
         ),
       ),
   )
+}
+
+/**
+ * Renders the planned moves and splits of a status document.
+ * @param {{plan?: object[], splits?: {bundle: string, broker: string, why: string}[]}} now
+ * @returns {HTMLElement[]}
+ */
+export function planned({plan, splits}) {
+  if (!plan && !splits) return [el('p.dim', {}, 'No moves are planned.')]
+  const items = splits?.map(s =>
+    el('li', {}, el('strong', {}, 'Split ', bundleLink(s.bundle)), ' on ', name(s.broker), el('small', {}, upper(s.why))),
+  )
+  return [plan && moves(plan), items && el('ul.list', {}, items)].filter(Boolean)
 }
 
 // head is the head of a column; one of figures begins with a point.

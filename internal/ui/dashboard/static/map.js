@@ -1,7 +1,8 @@
 // Map: brokers from top to bottom, or the bundles of one; time from left to right, load as colour.
 import {ask, brokerLink, bundleLink, clock, count, el, head, link, name, query, rate, short} from './lib.js'
-import {change} from './app.js'
-import {axis, figure, mark, order, paint, read, span} from './heat.js'
+import {change} from './route.js'
+import {axis, figure, legendOf, mark, order, paint, read, span} from './heat.js'
+import {rowLabels} from './legend.js'
 
 export const title = 'Map'
 
@@ -48,6 +49,7 @@ export function open(view, at) {
     heavy = el('p.heavy'),
     names = el('div.names', {'aria-hidden': 'true'}),
     times = el('div'),
+    key = el('div'),
     cells = el('div.wide', {
       tabindex: '0',
       role: 'region',
@@ -64,7 +66,7 @@ export function open(view, at) {
         choose(
           'Show',
           'measure',
-          {usage: 'usage', throughput: 'traffic', messages: 'messages', latency: 'publish latency (99th percentile)'},
+          {usage: 'utilization', throughput: 'traffic', messages: 'messages', latency: 'publish latency (99th percentile)'},
           measure,
           v => {
             measure = v
@@ -73,9 +75,9 @@ export function open(view, at) {
           },
         ),
       choose(
-        'Order by',
+        'Sort by',
         'sort',
-        {load: 'load now', name: 'name', ...(!broker && {domain: 'failure domain'})},
+        {load: 'current load', name: 'name', ...(!broker && {domain: 'failure domain'})},
         by,
         v => {
           by = v
@@ -84,12 +86,13 @@ export function open(view, at) {
       ),
       broker && el('a', {href: link('map')}, 'All brokers'),
       asked[1]
-        ? el('a', {href: link('map', broker, {t: '', ...shown()})}, 'All times')
-        : el('span.dim', {}, 'Click to hold a place, drag to zoom in.'),
+        ? el('a', {href: link('map', broker, {t: '', ...shown()})}, 'Reset zoom')
+        : el('span.dim', {}, 'Click to pin a cell, drag to zoom in.'),
     ),
     spot,
     heavy,
     el('div.mapped', {}, names, el('div.over', {}, canvas, cursor, times)),
+    key,
     table,
   )
   let from,
@@ -119,26 +122,21 @@ export function open(view, at) {
     rows = order(g, by)
     const height = Math.min(28, Math.max(1, 620 / Math.max(1, rows.length))) * rows.length
     canvas.style.setProperty('height', `${height}px`)
+    names.replaceChildren(...rowLabels(rows.map(r => g.rows[r]), height, i => domain(rows[i])))
+    key.replaceChildren(rows.length ? legendOf(g) : '')
     paint(canvas, g, rows, from, until)
     mark(canvas, g, rows, from, until)
-    names.replaceChildren(
-      ...(height / Math.max(1, rows.length) >= 15
-        ? rows.map(r =>
-            el('div', {style: {height: `${height / rows.length}px`}}, name(short(g.rows[r]) + domain(r), g.rows[r])),
-          )
-        : []),
-    )
     times.replaceChildren(axis(from, until))
     if (cursor.hidden)
       spot.textContent = rows.length
         ? broker
-          ? `${count(rows.length, 'bundle')} in the last hour, of those that were among the heaviest of the cluster, or are here now.`
-          : `${count(rows.length, 'broker')}; point at one to see its load, double-click it to see its bundles.${by === 'domain' && !g.domains ? ' The cluster has no failure domains.' : ''}`
+          ? `${count(rows.length, 'bundle')}: those it owns now, and its share of the cluster's busiest in the last hour.`
+          : `${count(rows.length, 'broker')}; hover over one to see its load, double-click to see its bundles.${by === 'domain' && !g.domains ? ' The cluster has no failure domains.' : ''}`
         : broker
-          ? 'It had none of the heaviest bundles in this time. Bundles are known for an hour.'
+          ? 'This broker owned none of the busiest bundles in this period. Bundle history covers one hour.'
           : measure === 'latency'
-            ? 'No broker has told its publish latency in this time.'
-            : 'Nothing is known of the past yet: the first minute is not over.'
+            ? 'No publish latency was measured in this period.'
+            : 'No history yet. The first sample takes a minute.'
     list()
   }
 
@@ -155,7 +153,7 @@ export function open(view, at) {
           el(
             'tr',
             {},
-            [broker ? 'Bundle' : 'Broker', '.Now', '.Most in this time', ...(broker ? [] : ['Over time'])].map(head),
+            [broker ? 'Bundle' : 'Broker', '.Now', '.Peak', ...(broker ? [] : ['Over time'])].map(head),
           ),
         ),
         el(
@@ -194,8 +192,8 @@ export function open(view, at) {
     spot.replaceChildren(
       el('strong', {}, broker ? bundleLink(id) : name(id)),
       domain(rows[y]),
-      ` at ${clock(g.from[x])}: ${v === undefined ? (broker ? 'not here, or not among the heaviest' : 'not known') : figure[measure](v)}`,
-      done
+      ` at ${clock(g.from[x])}: ${v === undefined ? (broker ? 'on another broker, or not among the busiest' : 'no data') : figure[measure](v)}`,
+      ...done
         .slice(0, 3)
         .map(m => [
           ' · ',
@@ -203,7 +201,7 @@ export function open(view, at) {
             ? el(
                 'a',
                 {href: link('decisions', '', {open: m.cycle})},
-                broker ? {gave: 'it left', took: 'it came'}[m.what] : `${m.what} ${count(m.count, 'bundle')}`,
+                broker ? {gave: 'moved away', took: 'moved here'}[m.what] : `${{gave: 'shed', took: 'received'}[m.what]} ${count(m.count, 'bundle')}`,
               )
             : m.text,
         ])
@@ -233,9 +231,9 @@ export function open(view, at) {
       if (mine !== told || !d) return
       const then = d.at >= g.from[x] && d.at < g.until[x]
       heavy.replaceChildren(
-        d.bundles.length ? `Heaviest bundles ${then ? 'then' : 'now'}: ` : 'It has none of the heaviest bundles. ',
+        d.bundles.length ? `Busiest bundles ${then ? 'then' : 'now'}: ` : 'It owns none of the busiest bundles. ',
         ...d.bundles.map(b => [bundleLink(b.bundle), ` ${rate(b.throughput)} · `]).flat(),
-        el('a', {href: link('map', id)}, 'all over time'),
+        el('a', {href: link('map', id)}, 'bundle history'),
       )
     }, 120)
   }
@@ -286,8 +284,8 @@ export function open(view, at) {
   resized.observe(view)
   return {
     update(n) {
-      if (cycle === n.cycle) return
-      cycle = n.cycle
+      if (cycle === n.revision) return
+      cycle = n.revision
       load()
     },
     close() {

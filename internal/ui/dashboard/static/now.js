@@ -1,10 +1,10 @@
 // Now: is the cluster even, who is hot, what is done about it.
-import {bars, clock, count, el, link, moves, name, percent, rate, shade, takes, upper} from './lib.js'
-import {send} from './app.js'
+import {bars, clock, count, el, link, name, percent, planned, rate, shade, takes, upper} from './lib.js'
+import {send} from './send.js'
 import {gate} from './gate.js'
 import {strip} from './heat.js'
 
-export const title = 'Now'
+export const title = 'Overview'
 
 const card = (what, value, note) =>
   el('div.card', {}, el('small', {}, what), el('strong', {}, value), el('small', {}, note))
@@ -45,7 +45,7 @@ export function open(view, at, {command}) {
   function update(n) {
     if (past.element.hidden) past.draw()
     parts.verdict.replaceChildren(el('span', {}, n.verdict))
-    parts.detail.replaceChildren(el('span', {}, n.detail || '', takes(n.takes)))
+    parts.detail.replaceChildren(el('span', {}, upper(n.detail || ''), takes(n.takes)))
     if (review !== n.review) {
       // buttons stay where they are while nothing changes
       review = n.review
@@ -57,7 +57,7 @@ export function open(view, at, {command}) {
               {},
               el('button.main', {type: 'button', onclick: () => command('approve', {plan: id})}, 'Approve the plan'),
               ' ',
-              el('button', {type: 'button', onclick: () => command('discard', {plan: id})}, 'Discard it'),
+              el('button', {type: 'button', onclick: () => command('discard', {plan: id})}, 'Discard the plan'),
             )
           : '',
       )
@@ -68,7 +68,7 @@ export function open(view, at, {command}) {
         el(
           'p.stage',
           {},
-          'This cluster is simulated. Hurt it: ',
+          'This cluster is simulated. Inject a fault: ',
           n.stage.map(deed =>
             el('button', {type: 'button', onclick: () => send(`stage/${encodeURIComponent(deed)}`, {})}, deed),
           ),
@@ -79,8 +79,8 @@ export function open(view, at, {command}) {
     parts.cards.replaceChildren(
       ...(hot
         ? [
-            card('Busiest broker over the mean', n.maxMean ? n.maxMean.toFixed(2) : '-', past.before()),
-            card('Busiest broker', hot.usage ? percent(hot.usage) : rate(hot.load), [
+            card('Imbalance', n.maxMean ? `${n.maxMean.toFixed(2)}x` : '-', 'highest load over fair share'),
+            card('Most loaded broker', hot.usage ? percent(hot.usage) : rate(hot.load), [
               name(hot.name, hot.id),
               hot.usage ? ` with ${rate(hot.load)}` : '',
             ]),
@@ -88,23 +88,24 @@ export function open(view, at, {command}) {
               'Moved in 24 hours',
               count(n.moved.bundles, 'bundle'),
               n.moved.bundles
-                ? `${count(n.moved.topics, 'topic')}, slowest ${(n.moved.slowest / 1000).toFixed(1)} s`
-                : 'nothing',
+                ? `${count(n.moved.topics, 'topic')}, slowest ${(n.moved.slowest / 1000).toFixed(1)}s`
+                : 'no moves',
             ),
             n.room
               ? card(
-                  'Room, if load is even',
-                  n.room.fail ? `${count(n.room.fail, 'broker')} may fail` : 'no broker may fail',
-                  `traffic may grow ${n.room.grow} times`,
+                  'Headroom when balanced',
+                  n.room.grow > 100 ? 'over 100x traffic' : `${n.room.grow.toFixed(1)}x traffic`,
+                  n.room.fail ? `or tolerates ${count(n.room.fail, 'broker failure')}` : 'cannot tolerate a broker failure',
                 )
-              : card('Room', 'not known', 'no broker says what it uses'),
+              : card('Headroom', 'unknown', 'needs traffic and utilization data'),
+            n.recommended ? card('Recommended size', count(n.recommended.brokers, 'broker'), n.recommended.reason) : '',
           ]
         : []),
     )
     parts.findings.replaceChildren(
       ...(n.findings
         ? [
-            el('h2', {}, 'For you to mend'),
+            el('h2', {}, 'Needs attention'),
             el(
               'ul.list.findings',
               {},
@@ -113,7 +114,7 @@ export function open(view, at, {command}) {
                   'li',
                   {},
                   el('div', {}, f.about && el('strong', {}, name(f.about), ': '), upper(f.text)),
-                  f.more && el('small', {}, `and ${f.more} more like it`),
+                  f.more && el('small', {}, `and ${f.more} more of this kind`),
                 ),
               ),
             ),
@@ -122,12 +123,12 @@ export function open(view, at, {command}) {
     )
     const others = n.others || []
     parts.brokers.replaceChildren(
-      el('h2', {}, 'Brokers ', el('small', {}, 'traffic now; the line is the mean', n.plan && ', the mark where the plan brings them')),
-      bars(n.brokers, [...n.brokers.map(b => b.load), ...others].reduce((a, b) => a + b, 0) / n.count),
+      el('h2', {}, 'Brokers ', el('small', {}, 'traffic and utilization; dashed line: mean', n.plan && '; mark: after the plan')),
+      bars(n.brokers, [...n.brokers.map(b => b.load), ...others].reduce((a, b) => a + b, 0) / n.count, n.balance === 'imbalanced'),
       others.length
         ? el(
             'p.cells',
-            {role: 'img', 'aria-label': `${count(others.length, 'broker')} with less, at most ${rate(others[0])}`},
+            {role: 'img', 'aria-label': `${count(others.length, 'broker')} with lower load, at most ${rate(Math.max(...others))}`},
             others.map(load =>
               el('i', {style: {background: shade((load / Math.max(1, hot.load)) * (hot.usage || 0.5))}}),
             ),
@@ -137,12 +138,12 @@ export function open(view, at, {command}) {
         'p.dim',
         {},
         n.suffix && ['All names end in ', name(n.suffix), '. '],
-        n.leader && ['Ballast is led by ', name(n.leader), '.'],
+        n.leader && ['Ballast leader: ', name(n.leader), '.'],
       ),
     )
     parts.plan.replaceChildren(
-      el('h2', {}, n.state === 'moving' ? 'On the way' : 'Plan'),
-      n.plan ? moves(n.plan) : el('p.dim', {}, 'Nothing is to be moved.'),
+      el('h2', {}, n.state === 'moving' ? 'In flight' : 'Plan'),
+      ...planned(n),
     )
     parts.decisions.replaceChildren(
       el('h2', {}, 'Decisions ', el('small', {}, el('a', {href: link('decisions')}, 'all'))),

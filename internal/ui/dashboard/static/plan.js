@@ -1,6 +1,6 @@
 // Plan: what is planned now, and what would be with other brokers, other traffic, other settings.
-import {ask, bars, count, el, moves, percent, short, takes, upper} from './lib.js'
-import {change} from './app.js'
+import {ask, bars, count, el, moves, percent, planned, short, takes, upper} from './lib.js'
+import {change} from './route.js'
 
 export const title = 'Plan'
 
@@ -43,9 +43,9 @@ export function open(view, at, {command}) {
   const form = el(
     'form.assume',
     {oninput: () => later(), onsubmit: e => e.preventDefault()},
-    range('traffic', 'Traffic', 0.5, 3, 0.1, q.get('traffic') || 1, x => `${x} times`),
-    range('add', 'More brokers', 0, 20, 1, q.get('add') || 0, x => x),
-    el('label', {}, el('span', {}, 'Lost brokers ', el('small', {}, 'Ctrl and click for several')), lose),
+    range('traffic', 'Traffic', 0.5, 3, 0.1, q.get('traffic') || 1, x => `${x}x`),
+    range('add', 'Added brokers', 0, 20, 1, q.get('add') || 0, x => x),
+    el('label', {}, el('span', {}, 'Lost brokers ', el('small', {}, 'Ctrl-click to select several')), lose),
     el(
       'label',
       {},
@@ -62,7 +62,7 @@ export function open(view, at, {command}) {
     el('h1', {}, 'Plan'),
     present,
     act,
-    el('h2', {}, 'What if? ', el('small', {}, 'nothing is changed: the plan is made anew while you try')),
+    el('h2', {}, 'What if? ', el('small', {}, 'a dry run that updates as you edit')),
     el('div.columns.what', {}, el('div', {}, form, copy), would),
   )
   let timer,
@@ -92,7 +92,7 @@ export function open(view, at, {command}) {
     })
     copy.replaceChildren(
       ...(keys.length
-        ? [el('small', {}, 'For a command: '), el('code', {}, keys.map(([k, v]) => `--set ${k}=${v}`).join(' '))]
+        ? [el('small', {}, 'Command-line flags: '), el('code', {}, keys.map(([k, v]) => `--set ${k}=${v}`).join(' '))]
         : []),
     )
     running?.abort()
@@ -113,10 +113,10 @@ export function open(view, at, {command}) {
         el(
           'p',
           {},
-          el('strong', {}, d.length ? `${count(d.length, 'bundle')} would move then.` : 'Nothing would move then.'),
+          el('strong', {}, d.length ? `${count(d.length, 'bundle')} would move.` : 'Nothing would move.'),
           takes(p.takes),
-          ` The fullest broker would be at ${percent(p.then.highest)} of its most used resource, the mean at ${percent(p.then.average)}; the limit is ${percent(p.then.limit)}.`,
-          p.moved ? ` ${count(p.moved, 'bundle')} of lost brokers would get another one first.` : '',
+          ` The highest utilization would be ${percent(p.then.highest)} and the mean ${percent(p.then.average)}; the limit is ${percent(p.then.limit)}.`,
+          p.moved ? ` ${count(p.moved, 'bundle')} of lost brokers would be reassigned first.` : '',
         ),
         bars(
           p.after
@@ -160,7 +160,7 @@ export function open(view, at, {command}) {
                     onclick: () =>
                       command('discard', {title: 'Discard the plan?', label: 'Discard', needed: false, plan: id}),
                   },
-                  'Discard it',
+                  'Discard the plan',
                 ),
               ]
             : []),
@@ -168,10 +168,10 @@ export function open(view, at, {command}) {
       }
       present.replaceChildren(
         el('p', {}, el('strong', {}, n.verdict), ` ${n.detail || ''}`, takes(n.takes)),
-        n.plan ? moves(n.plan) : el('p.dim', {}, 'Nothing is to be moved now.'),
+        ...planned(n),
       )
-      if (cycle === n.cycle) return
-      cycle = n.cycle
+      if (cycle === n.revision) return
+      cycle = n.revision
       ask('brokers').then(
         d => {
           const ids = d.brokers.map(b => b.broker)
