@@ -44,7 +44,7 @@ func TestAccessibility(t *testing.T) {
 				s := &seat{t, s.ctx, address}
 				s.do("open", inScheme(scheme))
 				s.open("#/now")
-				s.reads("times the mean")
+				s.reads("x its fair share")
 				defer x.enter(s)()
 				s.reads(x.says)
 				s.picture(scheme + "-now-" + strings.ReplaceAll(x.name, " ", "-"))
@@ -100,16 +100,20 @@ func statesOfNow(t *testing.T) (address string, states []stateOfNow) {
 		}
 	}
 	return server.URL, []stateOfNow{
-		{"moving", "3 bundles on the way", shown(func(cy *engine.Cycle) { cy.Verdict.Run = moves })},
+		{"moving", "3 bundles in flight", shown(func(cy *engine.Cycle) { cy.Verdict.Run = moves })},
 		{"waiting for review", "Approve the plan",
 			shown(func(cy *engine.Cycle) { cy.Review = &engine.Review{ID: "1-1", Decisions: moves} })},
 		{"paused", "Paused: lunch", shown(func(cy *engine.Cycle) { cy.Pause = &engine.Pause{On: true, Reason: "lunch"} })},
-		{"frozen", "Nothing can be decided", shown(func(cy *engine.Cycle) { cy.Frozen = []plan.Reason{why} })},
-		{"asking why", "Nothing new is moved until somebody resumes", func(s *seat) func() {
+		{"frozen", "Cannot plan", shown(func(cy *engine.Cycle) { cy.Frozen = []plan.Reason{why} })},
+		{"blind", "Balance unknown", shown(func(cy *engine.Cycle) { cy.Blind = []plan.Reason{why} })},
+		{"splitting", "Split " + moves[0].Bundle, shown(func(cy *engine.Cycle) {
+			cy.Verdict.Run = []plan.Decision{{Action: plan.Split, Bundle: moves[0].Bundle, Source: moves[0].Source, Why: why}}
+		})},
+		{"asking why", "No automatic moves start until you resume", func(s *seat) func() {
 			s.button("Pause moves")
 			return func() { s.button("Cancel") }
 		}},
-		{"disconnected", "old, connecting again", func(*seat) func() {
+		{"disconnected", "old, reconnecting", func(*seat) func() {
 			p.refuses.Store(http.StatusBadGateway)
 			server.CloseClientConnections()
 			return func() { p.refuses.Store(0) }

@@ -145,7 +145,7 @@ func TestOtherLoadManagers(t *testing.T) {
 	}
 	// What shows brokers says which one does not answer, and goes on.
 	stdout, stderr, code := ballast(t, nil, "monitor", "-n", "1", "--admin-service-url", url)
-	if code != exitOK || !strings.Contains(stdout, "does not answer") || !strings.Contains(stdout, "load report") {
+	if code != exitOK || !strings.Contains(stdout, "is not responding") || !strings.Contains(stdout, "load report") {
 		t.Errorf("exit code %d, %s%s", code, stdout, stderr)
 	}
 }

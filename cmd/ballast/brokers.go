@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/loadtable"
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -32,41 +33,51 @@ plan or doctor, which exit with 1.`,
 		Args:    cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			p, h, err := a.lookOnce(cmd.Context(), wait, inspect.ReadBrokerHistory)
-			if err != nil {
-				return a.standalone(err, output)
-			}
-			rows := p.BrokerRows(h)
-			if output != "table" {
-				return a.encode(output, brokersDocument{Leader: p.Leader, Brokers: rows, Notes: p.Missing(h)})
-			}
-			write := loadtable.ShortBrokers
-			if a.wide {
-				write = loadtable.WriteBrokers
-			}
-			a.missed(len(rows), h.Lately)
-			if err := write(a.stdout, rows); err != nil {
-				return err
-			}
-			a.notes(p, h)
-			return nil
+			return a.standalone(a.brokers(cmd.Context(), wait, output), output)
 		},
 	}
 	lookFlags(cmd, &output, &wait)
 	return cmd
 }
 
-// missed says that brokers are gone that were there lately.
-func (a *app) missed(there, lately int) {
-	if there < lately {
-		fmt.Fprintf(a.stdout, "%s.\n", doctor.Fewer.Because(plan.N("count", there), plan.N("lately", lately)))
+func (a *app) brokers(ctx context.Context, wait time.Duration, output string) error {
+	s, err := a.connect(ctx)
+	if err != nil {
+		return err
 	}
+	defer s.Close()
+	h, err := s.kept(ctx, inspect.ReadBrokerHistory)
+	if err != nil {
+		return err
+	}
+	p, load, err := inspect.Brokers(ctx, s.Cluster, inspect.PlanOptions{Estimate: true, Wait: wait, Orders: h.Orders})
+	if err != nil {
+		return err
+	}
+	rows := p.BrokerRows(h)
+	load.Annotate(rows)
+	if output != "table" {
+		return a.encode(output, brokersDocument{Leader: p.Leader, Brokers: rows, Notes: p.Missing(h),
+			Balance: load.Balance, Imbalance: load.Imbalance})
+	}
+	if len(rows) < h.Lately {
+		fmt.Fprintf(a.stdout, "%s.\n", doctor.Fewer.Because(plan.N("count", len(rows)), plan.N("lately", h.Lately)))
+	}
+	if a.wide {
+		err = loadtable.WriteBrokers(a.stdout, rows)
+	} else {
+		err = loadtable.ShortBrokers(a.stdout, rows, load.Verdict())
+	}
+	a.notes(p, h)
+	return err
 }
 
 type brokersDocument struct {
-	Leader  string              `json:"leader,omitempty"`
-	Brokers []loadreport.Broker `json:"brokers"`
-	Notes   []string            `json:"notes,omitempty"` // what is estimated or missing
+	Balance   status.Balance      `json:"balance"`
+	Imbalance float64             `json:"imbalance"`
+	Leader    string              `json:"leader,omitempty"`
+	Brokers   []loadreport.Broker `json:"brokers"`
+	Notes     []string            `json:"notes,omitempty"` // what is estimated or missing
 }
 
 // lookFlags are the flags of commands that look at the brokers' load once.
@@ -132,7 +143,7 @@ func alike(notes []string) (out []string) {
 		case of == 1:
 			out = append(out, n)
 		case of > 1:
-			out = append(out, fmt.Sprintf("each of %d brokers %s", of, rest))
+			out = append(out, fmt.Sprintf("%d brokers: %s", of, rest))
 			same[rest] = 0
 		}
 	}

@@ -25,7 +25,7 @@ var pictures = flag.String("pictures", "", "folder for pictures of the pages, as
 
 // seat is a browser in front of a demonstration.
 type seat struct {
-	*testing.T
+	testing.TB
 	ctx     context.Context
 	address string
 }
@@ -76,8 +76,17 @@ func sit(t *testing.T, args ...string) *seat {
 	return s
 }
 
+// skipOutsideCI skips a test whose tools are missing. In CI it fails the test instead.
+func skipOutsideCI(t testing.TB, format string, args ...any) {
+	t.Helper()
+	if os.Getenv("CI") == "true" {
+		t.Fatalf(format, args...)
+	}
+	t.Skipf(format, args...)
+}
+
 // browse starts a browser.
-func browse(t *testing.T) *seat {
+func browse(t testing.TB) *seat {
 	t.Helper()
 	var program string
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
@@ -87,7 +96,7 @@ func browse(t *testing.T) *seat {
 		}
 	}
 	if program == "" {
-		t.Skip("there is no browser: apt-get install chromium")
+		skipOutsideCI(t, "no browser is installed: apt-get install chromium")
 	}
 	options := append(
 		chromedp.DefaultExecAllocatorOptions[:],
@@ -110,7 +119,7 @@ func browse(t *testing.T) *seat {
 			}
 		}
 	}()
-	return &seat{T: t, ctx: page}
+	return &seat{TB: t, ctx: page}
 }
 
 // patience ends a test whose page will never say what is waited for. A busy machine needs much of it.
@@ -192,13 +201,13 @@ func TestOperatorInABrowser(t *testing.T) {
 	t.Parallel()
 	s := sit(t, "--set", "ballastReview=true")
 	s.open("")
-	s.reads("Uneven: pulsar-broker-0 carries 2.0 times the mean. A plan waits for you.")
+	s.reads("x its fair share. A plan is awaiting approval.")
 	if hot := s.text(`.bars li:first-child a`); hot != "pulsar-broker-0" {
 		t.Errorf("the first broker is %q, not the hot one", hot)
 	}
 	s.reads("The next broker may be restarted")
-	s.reads("The last hours")
-	s.reads("It takes about")
+	s.reads("Utilization history")
+	s.reads("Estimated duration")
 	s.reads("% of its fair share") // the log has the plan
 	s.picture("now")
 	s.button("Approve the plan")
@@ -207,7 +216,7 @@ func TestOperatorInABrowser(t *testing.T) {
 		s,
 		"wait until the cluster is even",
 		chromedp.Poll[bool](
-			`document.querySelector(".card strong")?.textContent < 1.25`,
+			`parseFloat(document.querySelector(".card strong")?.textContent) < 1.25`,
 			chromedp.WithPollingTimeout(patience),
 		),
 	)
@@ -224,10 +233,10 @@ func TestOperatorInABrowser(t *testing.T) {
 		chromedp.Poll[bool](fmt.Sprintf(`window.saved?.includes(%q) && !window.saved.includes("<script")`, bundle),
 			chromedp.WithPollingTimeout(patience)))
 	s.click(`//*[contains(@class, "wide")]//tbody/tr[1]/td[1]//a`)
-	s.reads("What happened")
+	s.reads("History")
 	s.reads(bundle + " moved from")
 	s.reads(" ago, from pulsar-broker-")
-	s.reads("It is not moved for balance until")
+	s.reads("It is in cooldown until")
 
 	s.button("Pause moves")
 	s.do("say why", chromedp.SendKeys(`#reason`, `<b>lunch</b>`), chromedp.Click(`#ask-do`))
@@ -238,7 +247,7 @@ func TestOperatorInABrowser(t *testing.T) {
 	s.reads("Resumed; it was paused")
 
 	s.open("#/brokers/pulsar-broker-4:8080")
-	s.reads("Policies that bind it")
+	s.reads("Placement policies")
 	s.button("Drain")
 	s.reads("would go to 5 other brokers")
 	s.do("say why", chromedp.SendKeys(`#reason`, "a new disk"), chromedp.Click(`#ask-do`))
@@ -249,7 +258,7 @@ func TestOperatorInABrowser(t *testing.T) {
 	s.open("#/bundles")
 	hot := s.text(`.rows td:first-child a`)
 	s.click(`//button[@aria-label="Move ` + hot + `"]`)
-	s.reads("To the broker")
+	s.reads("Destination broker")
 	s.picture("move")
 	s.do("say why", chromedp.SendKeys(`#reason`, "it is hot"), chromedp.Click(`#ask-do`))
 	s.reads(hot + " moved to pulsar-broker-")
@@ -289,7 +298,7 @@ func axe(t *testing.T) string {
 	cmd := exec.CommandContext(t.Context(), "npm", "pack", "--silent", "axe-core@4")
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Skipf("axe-core cannot be had: npm pack: %v %s", err, out)
+		skipOutsideCI(t, "cannot fetch axe-core: npm pack: %v %s", err, out)
 	}
 	files, err := filepath.Glob(filepath.Join(dir, "*.tgz"))
 	if err != nil || len(files) != 1 {

@@ -44,7 +44,7 @@ func TestProgramOnAnEmbeddedCluster(t *testing.T) {
 		{"brokers", 0, `pulsar-broker-5 +11%`},
 		{"bundles", 0, `shop/orders/0x`},
 		{"doctor", 0, `6 brokers are registered, and answer`},
-		{"plan", 2, `Uneven: \d+ bundles would move`},
+		{"plan", 2, `Imbalanced: .*\n\d+ bundles would move`},
 		{"whatif --lose pulsar-broker-5:8080", 0, `pulsar-broker-5.* lost`},
 	} {
 		t.Run(step.args, func(t *testing.T) {
@@ -116,15 +116,15 @@ func TestDemoFromASecondTerminal(t *testing.T) {
 			environment = line
 		}
 	}
-	if !regexp.MustCompile(`now 1\.[01]\d* times`).MatchString(lines.Text()) {
+	if !regexp.MustCompile(`to 1\.[01]\d*x`).MatchString(lines.Text()) {
 		t.Errorf("the cluster did not become even: %q", lines.Text())
 	}
 	for _, step := range []struct{ args, want string }{
-		{"plan", `^(Nothing to do|Even)`},
+		{"plan", `^Balanced: .*\nNo moves are planned`},
 		{"brokers", `pulsar-broker-5 .* \d`},
 		{"log", `moved from pulsar-broker-0:8080 to`},
-		{"explain pulsar-broker-0:8080", `^In all it gave \d\d bundles`},
-		{"explain pulsar-broker-0 --all", `Cycle 1: Hindsight wants to move .* % of its fair share when this was planned`},
+		{"explain pulsar-broker-0:8080", `^In total it shed \d\d bundles`},
+		{"explain pulsar-broker-0 --all", `Cycle 1: Hindsight planned to move .* % of its fair share when this was planned`},
 		{"explain shop/orders/new", `^The (story|decision log)`},
 		{"drain pulsar-broker-1:8080", `bundles would leave pulsar-broker-1`},
 		{"pause", `All moves are paused until somebody resumes`},

@@ -169,7 +169,7 @@ ballast rollout restart --execute                                   # on Kuberne
 ballast rollout restart --execute --restart-with "ssh {host} systemctl restart pulsar"`,
 	"run": "ballast run                                 # dry run: plan and explain\nballast " +
 		"run --mode govern --take-over       # actively balance",
-	"scoreboard":     "ballast scoreboard --seeds 1 --scenario skew",
+	"scoreboard":     "ballast scoreboard --seeds 1 --scenario zipf",
 	"split":          "ballast split HOT\nballast split shop/orders/0x00000000_0x40000000 --execute",
 	"tail":           "ballast tail load\nballast tail decisions --from earliest",
 	"expect-brokers": "ballast expect-brokers 5",

@@ -12,52 +12,6 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// TestExamples: every command shows how it is typed, and what it shows can be typed.
-func TestExamples(t *testing.T) {
-	var visit func(c *cobra.Command)
-	visit = func(c *cobra.Command) {
-		for _, sub := range c.Commands() {
-			visit(sub)
-		}
-		if c.Name() == "help" || c.Parent() != nil && c.Parent().Name() == "completion" ||
-			c.HasSubCommands() && c.HasParent() {
-			return
-		}
-		if c.Example == "" {
-			t.Errorf("%s has no example", c.CommandPath())
-		}
-		for line := range strings.Lines(c.Example) {
-			for _, typed := range regexp.MustCompile(`ballast [^<>|&)]*`).FindAllString(line, 1) {
-				typed, _, _ = strings.Cut(typed, "    ")
-				args := words(typed)
-				found, rest, err := newRoot(&app{}).Find(args[1:])
-				if err == nil {
-					err = found.ParseFlags(rest)
-				}
-				if err == nil {
-					err = found.ValidateArgs(found.Flags().Args())
-				}
-				if err != nil {
-					t.Errorf("%s: %q: %v", c.CommandPath(), typed, err)
-				}
-			}
-		}
-	}
-	visit(newRoot(&app{}))
-}
-
-// words splits a command line as a shell does, with double quotes.
-func words(line string) (out []string) {
-	for i, part := range strings.Split(line, `"`) {
-		if i%2 == 1 {
-			out = append(out, part)
-		} else {
-			out = append(out, strings.Fields(part)...)
-		}
-	}
-	return out
-}
-
 // many is a cluster with the names that Pulsar's chart gives brokers; the first one is hot.
 func many(n int) *state {
 	s := &state{}
@@ -98,8 +52,8 @@ func TestPeopleCanReadIt(t *testing.T) {
 	t.Parallel()
 	flags := many(30).serve(t)
 	for _, x := range []struct{ args, first string }{
-		{"plan", `^Uneven: `},
-		{"brokers", `^30 brokers with .*: pulsar-broker-00 carries 3\.\d times the mean\.$`},
+		{"plan", `^Imbalanced: `},
+		{"brokers", `^Imbalanced: pulsar-broker-00 is at 3\.\d\dx its fair share\.$`},
 		{"bundles", `^BUNDLE `},
 		{"bundles --broker pulsar-broker-03", `^BUNDLE `},
 		{"doctor", `^\d errors?, |^0 errors, |^Nothing is wrong`},

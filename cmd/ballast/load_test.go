@@ -54,7 +54,7 @@ func TestReportOfAnother(t *testing.T) {
 	fails(t, nil, append([]string{"report", "a:8080"}, with...), "a:8080", "is that of "+id, "ballastBrokerAddresses",
 		"REPORT_OF_ANOTHER")
 	stdout, stderr, code := ballast(t, nil, append([]string{"brokers"}, with...)...)
-	if code != exitOK || !strings.Contains(stdout, "nothing is known of a:8080") ||
+	if code != exitOK || !strings.Contains(stdout, "a:8080: no load data") ||
 		!strings.Contains(stdout, "ballastBrokerAddresses") {
 		t.Errorf("brokers: exit %d, %s%s", code, stdout, stderr)
 	}
@@ -69,8 +69,8 @@ func TestReportOfAnother(t *testing.T) {
 }
 
 func TestNotesAreSaidOnce(t *testing.T) {
-	got := alike([]string{"a:1 is silent", "b:1 is late", "c:1 is silent"})
-	if want := []string{"each of 2 brokers is silent", "b:1 is late"}; !slices.Equal(got, want) {
+	got := alike([]string{"a:1: silent", "b:1: late", "c:1: silent"})
+	if want := []string{"2 brokers: silent", "b:1: late"}; !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
 }

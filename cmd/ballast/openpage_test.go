@@ -65,7 +65,7 @@ func TestAnOpenPage(t *testing.T) {
 			chromedp.WithPollingInterval(50*time.Millisecond), chromedp.WithPollingTimeout(patience)))
 	}
 	s.open("#/now")
-	s.reads("times the mean")
+	s.reads("x its fair share")
 	if live := s.text("#live"); live != "live" {
 		t.Errorf("with a clock that is off it is %q", live)
 	}
@@ -73,8 +73,8 @@ func TestAnOpenPage(t *testing.T) {
 
 	p.refuses.Store(http.StatusBadGateway)
 	server.CloseClientConnections()
-	s.reads("old, connecting again")
-	is(".gate.shut", "?Whether a broker may be restarted is not known")
+	s.reads("old, reconnecting")
+	is(".gate.shut", "?Cannot tell whether a restart is safe")
 	p.refuses.Store(0)
 	is("#live", "live")
 	is(".gate.open", "✓")
@@ -124,7 +124,7 @@ func TestTheMapUnderThePointer(t *testing.T) {
 		hub.Ended(&engine.Cycle{N: int64(n + 1), At: at.UnixMilli(), Mode: engine.Advise, Snapshot: snap})
 	}
 	s.open("#/map")
-	s.reads("3 brokers; point at one")
+	s.reads("3 brokers; hover over one")
 	box := get(s, "find the map", chromedp.Evaluate[[]float64](
 		`(b => [b.left, b.top, b.width, b.height])(document.querySelector("canvas.map").getBoundingClientRect())`))
 	x, row := func(part float64) float64 { return box[0] + part*box[2] }, func(n float64) float64 {
@@ -132,8 +132,8 @@ func TestTheMapUnderThePointer(t *testing.T) {
 	}
 	s.do("point at the second row", chromedp.MouseEvent("mouseMoved", x(0.5), row(1)))
 	s.reads("pulsar-broker-1.pulsar-broker.pulsar.svc.cluster.local:8080 at ")
-	s.reads(": 40 %")
-	s.reads("Heaviest bundles")
+	s.reads(": 40%")
+	s.reads("Busiest bundles")
 	s.reads("tenant/ns-1/0x")
 	s.do("hold it and go away", chromedp.MouseClickXY(x(0.5), row(1)), chromedp.MouseEvent("mouseMoved", x(0.6), row(2)))
 	if held := s.text("#spot strong"); !strings.HasPrefix(held, "pulsar-broker-1.") {
@@ -144,22 +144,22 @@ func TestTheMapUnderThePointer(t *testing.T) {
 	s.do("drag", chromedp.MouseEvent("mousePressed", x(0.2), row(1), chromedp.ButtonLeft),
 		chromedp.MouseEvent("mouseMoved", x(0.6), row(1), chromedp.ButtonLeft),
 		chromedp.MouseEvent("mouseReleased", x(0.7), row(1), chromedp.ButtonLeft))
-	s.reads("All times")
+	s.reads("Reset zoom")
 
 	s.open("#/map")
-	s.reads("3 brokers; point at one")
+	s.reads("3 brokers; hover over one")
 	s.do("open the second row by keyboard", chromedp.Focus("canvas.map"), chromedp.KeyEvent(kb.ArrowDown),
 		chromedp.KeyEvent(kb.Enter))
 	s.reads("Bundles of pulsar-broker-1 over time")
-	s.reads("4 bundles in the last hour")
+	s.reads("4 bundles: those it owns now")
 	s.do("go to the newest minute", chromedp.Focus("canvas.map"), chromedp.KeyEvent(kb.ArrowDown))
 	s.reads("/0x")
 	s.reads(" kB/s")
 	s.click(`//summary[.="As a table"]`)
-	s.reads("Most in this time")
+	s.reads("Peak")
 	s.picture("bundles-over-time")
 	s.do("open a bundle", chromedp.Focus("canvas.map"), chromedp.KeyEvent(kb.Enter))
-	s.reads("What happened")
+	s.reads("History")
 
 	s.open("#/map?sort=domain")
 	s.reads("in west")
@@ -169,7 +169,7 @@ func TestTheMapUnderThePointer(t *testing.T) {
 	s.open("#/brokers/" + snap.Brokers[1].ID)
 	s.reads("Its failure domain is east.")
 	s.open("#/brokers")
-	s.click(`//summary[contains(., "Restart them")]`)
+	s.click(`//summary[contains(., "Rolling restart")]`)
 	s.reads("ballast rollout restart -s http://b:8080 --restart-with")
 	s.do("copy it", chromedp.Click(`details button[aria-label^="Copy ballast rollout restart -s"]`))
 	s.reads("Copied.")

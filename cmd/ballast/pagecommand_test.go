@@ -175,7 +175,7 @@ func TestAnOrderThatIsNotSent(t *testing.T) {
 	defer cancel()
 	a, err := e.order(ctx,
 		dashboard.Command{What: engine.CommandMove, Bundle: "t/n/0x00000000_0xffffffff", To: "a:1"}, "anna")
-	if err == nil || !strings.Contains(err.Error(), "nothing was done") {
+	if err == nil || !strings.Contains(err.Error(), "nothing was changed") {
 		t.Errorf("%+v, %v", a, err)
 	}
 }

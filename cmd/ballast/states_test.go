@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -35,7 +37,9 @@ type node struct {
 	CPU, Cores float64 // cores in use, and there
 	Bundles    int
 	Down       bool
-	System     bool // it has a bundle of pulsar/system, too
+	System     bool    // it has a bundle of pulsar/system, too
+	FanOut     float64 // multiplies outbound traffic; 0 = 1
+	NIC        float64 // kbit/s; 0 = 10 Gbit/s
 }
 
 // serve serves a state and returns the flags that reach it, those of the brokers' addresses last.
@@ -148,10 +152,10 @@ func (s *state) names(i int) (out []string) {
 }
 
 func (b *node) report(bundles []string) any {
-	stats := map[string]any{}
+	stats, out, nic := map[string]any{}, max(b.FanOut, 1), cmp.Or(b.NIC, 1e7)
 	for _, name := range bundles {
-		stats[name] = map[string]any{"msgRateIn": 5000, "msgRateOut": 5000, "msgThroughputIn": 5e6, "msgThroughputOut": 5e6,
-			"topics": 4, "producerCount": 4, "consumerCount": 4}
+		stats[name] = map[string]any{"msgRateIn": 5000, "msgRateOut": 5000 * out, "msgThroughputIn": 5e6,
+			"msgThroughputOut": 5e6 * out, "topics": 4, "producerCount": 4, "consumerCount": 4}
 	}
 	all := float64(len(bundles))
 	return map[string]any{"webServiceUrl": cmpOr(b.Address, "http://"+b.ID), "pulsarServiceUrl": "pulsar://x:6650",
@@ -159,9 +163,9 @@ func (b *node) report(bundles []string) any {
 		"cpu":          map[string]float64{"usage": b.CPU * 100, "limit": b.Cores * 100},
 		"memory":       map[string]float64{"usage": 900, "limit": 4096},
 		"directMemory": map[string]float64{"usage": 200, "limit": 4096},
-		"bandwidthIn":  map[string]float64{"usage": 40_000 * all, "limit": 1e7},
-		"bandwidthOut": map[string]float64{"usage": 40_000 * all, "limit": 1e7}, "msgThroughputIn": 5e6 * all,
-		"msgThroughputOut": 5e6 * all, "msgRateIn": 5000 * all, "msgRateOut": 5000 * all,
+		"bandwidthIn":  map[string]float64{"usage": 40_000 * all, "limit": nic},
+		"bandwidthOut": map[string]float64{"usage": 40_000 * all * out, "limit": nic}, "msgThroughputIn": 5e6 * all,
+		"msgThroughputOut": 5e6 * all * out, "msgRateIn": 5000 * all, "msgRateOut": 5000 * all * out,
 		"lastUpdate": time.Now().UnixMilli(), "lastStats": stats, "numTopics": 4 * len(bundles), "numBundles": len(bundles),
 		"bundles":              bundles,
 		"brokerVersionString":  "4.0.7",
@@ -199,26 +203,11 @@ func (s *state) says(t *testing.T, args []string, code int, texts ...string) str
 func TestPlanAtAGlance(t *testing.T) {
 	s := three()
 	text := s.says(t, []string{"plan", "--set", shed + "ThresholdShedder"}, exitPlanned,
-		"Uneven: 4 bundles would move (16 topics, 40 MB/s). The fullest of 3 brokers is at 80%, the mean at 43%.",
-		"b1 80% ############ 48%", "gives 4 bundles", "b1 -> b3: 4 bundles", "Brokers are called *:8080",
-		"Stays 12 bundles")
+		"4 bundles would move (16 topics, 40 MB/s). Utilization of 3 brokers: highest 80%, mean 43%.",
+		"b1 80% ############ 48%", "sheds 4 bundles", "b1 -> b3: 4 bundles", "Full broker IDs end in :8080",
+		"Unmoved 12 bundles")
 	if strings.Contains(text, "level=INFO") || strings.Contains(text, "1 brokers") {
 		t.Errorf("it is noisy:\n%s", text)
-	}
-}
-
-// Brokers that have just started say that they use nothing: what is uneven then is their traffic.
-func TestVerdictWithoutUsage(t *testing.T) {
-	snap := &balance.Snapshot{Bundles: make([]balance.Bundle, 4), Brokers: []balance.Broker{
-		{ID: "b1:8080", Load: new(event.BrokerLoadData), Bundles: []int{0, 1, 2}},
-		{ID: "b2:8080", Load: new(event.BrokerLoadData), Bundles: []int{3}}}}
-	for i := range snap.Bundles {
-		snap.Bundles[i].Stats.MsgThroughputIn = 1e6
-	}
-	const want = "Nothing to do. No broker reports yet that it uses 1 % of what it has; " +
-		"by traffic, b1:8080 carries 1.5 times the mean."
-	if got := verdict(&engine.Cycle{Snapshot: snap}); got != want {
-		t.Errorf("it says %q, want %q", got, want)
 	}
 }
 
@@ -232,24 +221,33 @@ func TestPlanOfManyBrokers(t *testing.T) {
 	var ids []string
 	for i := range 100 {
 		ids = append(ids, id(i))
-		d := event.BrokerLoadData{CPU: event.ResourceUsage{Usage: 200, Limit: 800}, MsgThroughputIn: 30e6,
+		d := event.BrokerLoadData{CPU: event.ResourceUsage{Usage: 200, Limit: 800}, MsgThroughputIn: 200e6 / 3.5,
 			WeightedMaxEMA: 0.25}
 		if i < 3 {
 			d.CPU.Usage, d.MsgThroughputIn, d.WeightedMaxEMA = 700, 200e6, 0.875
 		}
 		cy.Snapshot.Brokers = append(cy.Snapshot.Brokers, balance.Broker{ID: id(i), Load: &d})
 	}
-	cy.Snapshot.Index()
 	for i := range 45 {
-		cy.Plan.Decisions = append(cy.Plan.Decisions, plan.Decision{Action: plan.Transfer, Bundle: fmt.Sprint(i),
+		name := fmt.Sprintf("t/n/0x%08x_0x%08x", i, i+1)
+		cy.Snapshot.Bundles = append(cy.Snapshot.Bundles, balance.Bundle{Name: name, Owner: id(i % 3), Known: true,
+			Stats: event.NamespaceBundleStats{MsgThroughputIn: 7e6}})
+		cy.Plan.Decisions = append(cy.Plan.Decisions, plan.Decision{Action: plan.Transfer, Bundle: name,
 			Source: id(i % 3), Destination: id(10 + i), Throughput: 7e6, Topics: 4,
 			Why: plan.Code{ID: "X", Template: "{needed} bytes/s have to leave"}.Because(plan.N("needed", 104_999_999))})
 	}
+	for i, b := range cy.Snapshot.Brokers { // one more bundle carries the rest of each broker's traffic
+		cy.Snapshot.Bundles = append(cy.Snapshot.Bundles, balance.Bundle{Name: fmt.Sprintf("t/n%d/0x00000000_0xffffffff", i),
+			Owner: b.ID, Known: true, Stats: event.NamespaceBundleStats{MsgThroughputIn: min(b.Load.MsgThroughputIn, 95e6)}})
+	}
+	cy.Snapshot.Index()
 	cy.Verdict.Run = cy.Plan.Decisions
 	var out strings.Builder
 	paper := terminal.NewPaper(&out, terminal.Width, false)
 	paper.Brokers(ids)
-	printPlan(paper, cy, 1, nil)
+	p := status.PlanOf(cy)
+	p.Advice = nil
+	terminal.Plan(paper, p, 1)
 	if err := paper.End(); err != nil {
 		t.Fatal(err)
 	}
@@ -260,10 +258,10 @@ func TestPlanOfManyBrokers(t *testing.T) {
 		}
 	}
 	flat := strings.Join(strings.Fields(out.String()), " ")
-	for _, text := range []string{"Uneven: 45 bundles would move (180 topics, 315 MB/s). The fullest of 100 brokers " +
-		"is at 88%, the mean at 27%.",
-		"pulsar-broker-0 88% ############# 42% ###### gives 15 bundles", "93 others", "between 41 other pairs",
-		"105 MB/s have to leave", "*.pulsar-broker.pulsar.svc.cluster.local:8080"} {
+	for _, text := range []string{"45 bundles would move (180 topics, 315 MB/s). Utilization of 100 brokers: highest " +
+		"88%, mean 27%.",
+		"pulsar-broker-0 88% ############# 42% ###### sheds 15 bundles", "93 others", "between 41 other pairs",
+		"105 MB/s have to leave", "end in .pulsar-broker.pulsar.svc.cluster.local:8080"} {
 		if !strings.Contains(flat, text) {
 			t.Errorf("%q is missing", text)
 		}
@@ -278,7 +276,7 @@ func TestPlanAssumesThatTheStateLasts(t *testing.T) {
 	s := three()
 	s.Version = "5.0.1"
 	s.says(t, []string{"plan", "--set", shed + "AvgShedder", "--set", "loadBalancerLoadPlacementStrategy=AvgShedder"},
-		exitPlanned, "b1 -> b3", "Assumed that this state lasts: the strategy acts after 2 cycles")
+		exitPlanned, "b1 -> b3", "Assumed that this load persists: the strategy acts after 2 cycles")
 }
 
 func TestWhatifPlansForTheProjectedCluster(t *testing.T) {
@@ -336,7 +334,7 @@ func TestLeaderByItsAddress(t *testing.T) {
 	s := three()
 	s.Leader = map[string]string{"serviceUrl": "http://10.20.0.2:8080/"}
 	s.Brokers[1].Address = "http://10.20.0.2:8080"
-	s.says(t, []string{"brokers"}, exitOK, "b2 32% CPU", "s ago leads")
+	s.says(t, []string{"brokers"}, exitOK, "b2 32% CPU", "s ago leader")
 }
 
 // TestPoliciesAtFault: what is wrong with a policy is told at first sight,

@@ -34,7 +34,7 @@ func TestAnswersNameWhatIsWrong(t *testing.T) {
 		}
 		return stderr
 	}
-	if stderr := says("plan", exitPlanned, "Uneven: "); stderr != "" {
+	if stderr := says("plan", exitPlanned, "Imbalanced: "); stderr != "" {
 		t.Errorf("a healthy cluster is warned of: %s", stderr)
 	}
 	says("undrain pulsar-broker-77", exitError, "pulsar-broker-77", "not registered", "pulsar-broker-5")
@@ -77,7 +77,7 @@ func TestAnswersNameWhatIsWrong(t *testing.T) {
 	}
 	const paused, stands = "oves are paused since", "pulsar-broker-3:8080 has an active drain since"
 	says("plan", exitPlanned, paused, "ada, until ballast resume: lunch", stands, "a new disk", "pulsar-broker-3 ->")
-	says("brokers", exitOK, "drained")
+	says("brokers", exitOK, "drain active")
 	says("doctor --watch 100ms", exitPlanned, "PAUSE_STANDS", "DRAIN_STANDS "+drained)
 
 	err = c.With(t.Context(), func(c *simulate.Cluster) {
@@ -88,8 +88,8 @@ func TestAnswersNameWhatIsWrong(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	says("plan", exitError, "pulsar-broker-2 is registered and does not answer, it may be dead. It has")
-	says("brokers", exitOK, "pulsar-broker-2:8080 does not answer, it may be dead.")
+	says("plan", exitError, "pulsar-broker-2 is registered and does not answer, it may be dead. It owns")
+	says("brokers", exitOK, "pulsar-broker-2:8080 is not responding and may be down.")
 }
 
 // What Ballast keeps on topics is out of reach while the brokers are dead that serve them. Who only looks is answered

@@ -5,47 +5,91 @@ import (
 	"time"
 )
 
-// Now is the document of the page Now: how even the cluster is, and what is done about it.
+// Now is the current status of a cluster, as served at /api/v1/now. Times are Unix ms and durations are ms.
 type Now struct {
-	Cluster     string    `json:"cluster"`
-	LoadManager string    `json:"loadManager,omitempty"` // short name: Simple, Modular, Extensible
-	Pulsar      string    `json:"pulsar,omitempty"`      // version of the cluster
-	Mode        string    `json:"mode"`                  // observe, advise, govern
-	State       string    `json:"state"`                 // waiting, frozen, paused, review, silent, moving, uneven, even
-	Verdict     string    `json:"verdict"`               // one sentence
-	Detail      string    `json:"detail,omitempty"`      // what comes next, or who has to do something
-	At          int64     `json:"at"`                    // Unix ms of the last cycle; 0 = there was none yet
-	Cycle       int64     `json:"cycle"`
-	MaxMean     float64   `json:"maxMean"`            // load of the busiest broker over the mean; 0 = no traffic
-	Suffix      string    `json:"suffix,omitempty"`   // what all broker ids end with; it is cut from every name
-	Instance    string    `json:"instance,omitempty"` // this process
-	Leader      string    `json:"leader,omitempty"`   // the process that leads, maybe another one; "" = none is known
-	Interval    int64     `json:"interval,omitempty"` // ms between two cycles
-	Sent        int64     `json:"sent"`               // Unix ms by the server's clock
-	Build       string    `json:"build,omitempty"`    // of the pages: an open one of another build loads itself anew
-	Connect     string    `json:"connect,omitempty"`  // flags with which a command in a terminal reaches this cluster
-	Room        *Room     `json:"room,omitempty"`
-	Moved       Moved     `json:"moved"`               // in the last 24 hours
-	Findings    []Finding `json:"findings,omitempty"`  // what only an operator can mend
-	Count       int       `json:"count"`               // of brokers
-	Brokers     []Broker  `json:"brokers"`             // busiest first; all, or the hottest of many
-	Others      []float64 `json:"others,omitempty"`    // load of the brokers that are not listed, busiest first
-	Pause       *Pause    `json:"pause,omitempty"`     // in force
-	Review      string    `json:"review,omitempty"`    // id of the plan that waits for an operator
-	Entries     []Entry   `json:"entries,omitempty"`   // what was decided, newest first
-	Silent      string    `json:"silent,omitempty"`    // a sentence about brokers that do not report
-	Full        []string  `json:"full,omitempty"`      // brokers that use more than nine tenths of a resource
-	Failed      int       `json:"failed,omitempty"`    // moves that ended badly in the last quarter of an hour
-	Unwatched   bool      `json:"unwatched,omitempty"` // the cluster's own shedding is off, and no Ballast balances
-	Stage       []string  `json:"stage,omitempty"`     // what can be done to a simulated cluster
-	Plan        []Group   `json:"plan,omitempty"`      // the moves that are under way or would be made, by pair of brokers
-	Takes       int64     `json:"takes,omitempty"`     // ms that they take, about; 0 = not known
+	Cluster     string `json:"cluster"`
+	LoadManager string `json:"loadManager,omitempty"` // short name
+	Pulsar      string `json:"pulsar,omitempty"`      // version
+	Mode        string `json:"mode"`                  // observe, advise or govern
+
+	// State is waiting, frozen, paused, review, silent, blind, moving, uneven, tolerated or even.
+	State   string  `json:"state"`
+	Balance Balance `json:"balance,omitempty"`
+	Verdict string  `json:"verdict"`
+	Detail  string  `json:"detail,omitempty"` // what happens next
+	Blind   string  `json:"blind,omitempty"`  // why the load data cannot be trusted
+	Silent  string  `json:"silent,omitempty"` // names the brokers that are not reporting
+
+	At       int64  `json:"at"`                 // last known cycle; 0 before the first
+	Observed int64  `json:"observed,omitempty"` // last load observation; on a standby it can be later than At
+	Cycle    int64  `json:"cycle"`
+	Interval int64  `json:"interval,omitempty"` // between cycles
+	Sent     int64  `json:"sent"`               // by the server's clock
+	Instance string `json:"instance,omitempty"` // this instance
+	Leader   string `json:"leader,omitempty"`   // the leading instance, if known
+
+	MaxMean float64   `json:"maxMean"`          // largest load relative to fair share; 0 if idle or unknown
+	Suffix  string    `json:"suffix,omitempty"` // common suffix of broker IDs, removed from names
+	Count   int       `json:"count"`            // number of brokers
+	Brokers []Broker  `json:"brokers"`          // most loaded first; truncated on large clusters
+	Others  []float64 `json:"others,omitempty"` // bytes/s of the brokers that are not listed
+	Full    []string  `json:"full,omitempty"`   // brokers above 90% utilization
+	Room    *Room     `json:"room,omitempty"`
+
+	Recommended *Recommended `json:"recommended,omitempty"`
+
+	Plan      []Group   `json:"plan,omitempty"`   // moves that are planned or in flight
+	Splits    []Split   `json:"splits,omitempty"` // splits that are planned or in flight
+	Takes     int64     `json:"takes,omitempty"`  // their estimated duration
+	Pause     *Pause    `json:"pause,omitempty"`
+	Review    string    `json:"review,omitempty"`    // ID of the plan that is awaiting approval
+	Entries   []Entry   `json:"entries,omitempty"`   // recent decisions, newest first
+	Moved     Moved     `json:"moved"`               // in the last 24 hours
+	Failed    int       `json:"failed,omitempty"`    // failed moves in the last 15 minutes
+	Findings  []Finding `json:"findings,omitempty"`  // problems that only an operator can fix
+	Unwatched bool      `json:"unwatched,omitempty"` // built-in shedding is disabled and no Ballast is balancing
+
+	Build   string   `json:"build,omitempty"`   // of the dashboard, which reloads when this changes
+	Connect string   `json:"connect,omitempty"` // CLI flags that reach this cluster
+	Stage   []string `json:"stage,omitempty"`   // faults that can be injected into a simulated cluster
 }
 
-// Room is what the cluster could take if its load were even.
+// Still returns how long an instance can go without a cycle before it is presumed dead.
+func Still(interval time.Duration) time.Duration { return 5*time.Minute + 2*interval }
+
+// Broker is the load of one broker.
+type Broker struct {
+	Name    string  `json:"name"`
+	Load    float64 `json:"load"`  // client bytes/s, in and out
+	After   float64 `json:"after"` // Load after the pending moves
+	Bundles int     `json:"bundles"`
+	Usage   float64 `json:"usage,omitempty"`   // utilization as a fraction; 0 if unknown
+	Share   float64 `json:"share,omitempty"`   // load relative to fair share; 0 if draining or unknown
+	Trouble string  `json:"trouble,omitempty"` // why its load data is stale
+
+	Known      bool    `json:"-"` // it has a load report
+	Measured   bool    `json:"-"` // its utilization is known
+	UsageAfter float64 `json:"-"` // Usage after the pending moves
+	Messages   float64 `json:"-"` // client messages/s, in and out
+}
+
+// Room is the headroom of a perfectly balanced cluster before brokers are overloaded.
 type Room struct {
-	Fail int     `json:"fail"` // so many brokers may fail until the others are at the limit
-	Grow float64 `json:"grow"` // traffic may grow by this factor
+	Fail int     `json:"fail"` // number of broker failures it tolerates
+	Grow float64 `json:"grow"` // multiple of the current traffic it can carry
+}
+
+// Recommended is the recommended broker count.
+type Recommended struct {
+	Brokers int    `json:"brokers"`
+	Reason  string `json:"reason"`
+}
+
+// Split is a planned bundle split.
+type Split struct {
+	Bundle string `json:"bundle"`
+	Broker string `json:"broker"`
+	Why    string `json:"why"`
 }
 
 // Moved is what was moved in a time.
@@ -61,18 +105,6 @@ type Finding struct {
 	About string `json:"about,omitempty"`
 	Text  string `json:"text"`
 	More  int    `json:"more,omitempty"` // how many others there are of this kind
-}
-
-// Broker is one bar.
-type Broker struct {
-	Name    string  `json:"name"`  // without the suffix
-	Load    float64 `json:"load"`  // bytes/s, in and out
-	After   float64 `json:"after"` // the same once the moves of the plan are done
-	Bundles int     `json:"bundles"`
-	Usage   float64 `json:"usage,omitempty"`   // of its most used resource, a fraction; 0 = unknown
-	Trouble string  `json:"trouble,omitempty"` // why nothing is known of its load
-
-	Leaves int `json:"-"` // bundles that it has less after the plan
 }
 
 // Pause is a time in which nothing is moved.
@@ -105,6 +137,3 @@ type Entry struct {
 
 	Code string `json:"-"` // entries with the same one are folded
 }
-
-// Still is after which time without a cycle a process counts as gone: one that was killed does not say so.
-func Still(interval time.Duration) time.Duration { return 5*time.Minute + 2*interval }

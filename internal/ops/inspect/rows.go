@@ -218,14 +218,14 @@ func (p *Load) Doubts() (notes []string) {
 		b := &p.Brokers[i]
 		switch {
 		case b.Another:
-			notes = append(notes, fmt.Sprintf("no load data for %s: %s", b.ID, b.Error))
+			notes = append(notes, fmt.Sprintf("%s: no load data: %s", b.ID, b.Error))
 		case b.Error != "":
-			notes = append(notes, fmt.Sprintf("%s returned incomplete data: %s", b.ID, b.Error))
+			notes = append(notes, fmt.Sprintf("%s: incomplete data: %s", b.ID, b.Error))
 		case b.Load != nil && b.Load.Estimated:
-			notes = append(notes, fmt.Sprintf("%s has not published its load yet: its utilization is estimated from its metrics",
+			notes = append(notes, fmt.Sprintf("%s: no load report yet, so utilization is estimated from metrics",
 				b.ID))
 		case b.Runs() == migrate.Extensible && b.Load == nil:
-			notes = append(notes, fmt.Sprintf("%s has not published its load yet", b.ID))
+			notes = append(notes, fmt.Sprintf("%s: no load report yet", b.ID))
 		}
 	}
 	return append(notes, p.Frozen...)

@@ -112,6 +112,13 @@ type Broker struct {
 	Age           *int64           `json:"ageMillis"`                  // of its load data
 	Estimated     bool             `json:"estimated,omitempty"`        // usage was made from its metrics
 	Error         string           `json:"error,omitempty"`            // why something is missing
+
+	// Values of the load model. Unlike the raw values above, they apply weights and capacity overrides.
+	Utilization *float64 `json:"utilization,omitempty"` // fraction
+	Bottleneck  string   `json:"bottleneck,omitempty"`  // resource that determines the utilization
+	Share       float64  `json:"share,omitempty"`       // load relative to fair share
+	Traffic     *float64 `json:"traffic,omitempty"`     // client bytes/s, in and out
+	Messages    *float64 `json:"messages,omitempty"`    // client messages/s, in and out
 }
 
 // Bundle is what is known of a bundle now. What is not known is nil.

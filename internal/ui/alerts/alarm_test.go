@@ -52,11 +52,11 @@ func TestMetrics(t *testing.T) {
 	expect(`leader 0, mode{mode="govern"} 1`)
 	now = status.Now{Mode: "govern", Instance: "a", Leader: "a", Interval: 5000, State: "review", At: 5000,
 		MaxMean: 1.5, Review: "7", Findings: []status.Finding{{Code: "X"}, {Code: "X"}}}
-	expect(`cycle_interval_seconds 5, findings{code="X"} 2, frozen 0, imbalance_ratio 1.5, last_cycle_timestamp_seconds 5, leader 1, mode{mode="govern"} 1, nobody_balances 0, paused 0, review_waiting 1`)
+	expect(`blind 0, cycle_interval_seconds 5, findings{code="X"} 2, frozen 0, imbalance_ratio 1.5, imbalanced 0, last_cycle_timestamp_seconds 5, leader 1, mode{mode="govern"} 1, nobody_balances 0, paused 0, review_waiting 1`)
 	now.Leader = "b"
 	expect(`leader 0, mode{mode="govern"} 1`)
 	now = status.Now{Mode: "advise", State: "frozen", At: 5000, Pause: &status.Pause{}, Unwatched: true}
-	expect(`cycle_interval_seconds 0, frozen 1, last_cycle_timestamp_seconds 5, leader 0, mode{mode="advise"} 1, nobody_balances 1, paused 1, review_waiting 0`)
+	expect(`blind 0, cycle_interval_seconds 0, frozen 1, imbalanced 0, last_cycle_timestamp_seconds 5, leader 0, mode{mode="advise"} 1, nobody_balances 1, paused 1, review_waiting 0`)
 }
 
 func TestMessages(t *testing.T) {
@@ -74,7 +74,7 @@ func TestMessages(t *testing.T) {
 		"plans wait": {
 			{0, even, ""},
 			{time.Second, status.Now{Review: "7-1"},
-				"Verdict. `ballast log --kind plan` shows it, `ballast approve 7-1` lets it run."},
+				"Verdict. Review it with `ballast log --kind plan`, then run `ballast approve 7-1`."},
 			{2 * time.Second, status.Now{Review: "7-1"}, ""},
 			{3 * time.Second, status.Now{Review: "8-1"}, "ballast approve 8-1"},
 			{4 * time.Second, even, ""},
@@ -84,10 +84,10 @@ func TestMessages(t *testing.T) {
 			{time.Minute, even, ""}, // it was over before it was worth a word
 			{2 * time.Minute, frozen, ""},
 			{6 * time.Minute, frozen, ""},
-			{7 * time.Minute, frozen, "Verdict. `ballast doctor`"},
+			{7 * time.Minute, frozen, "Verdict. Run `ballast doctor`"},
 			{8 * time.Minute, frozen, ""},
 			{9 * time.Minute, even, ""},
-			{14 * time.Minute, even, "can decide again"},
+			{14 * time.Minute, even, "can plan again"},
 			{15 * time.Minute, even, ""},
 		},
 		"a silent broker, and then no data": {
@@ -97,37 +97,37 @@ func TestMessages(t *testing.T) {
 			{10 * time.Minute, frozen, ""}, // nothing is known of the broker
 			{11 * time.Minute, frozen, "ballast doctor"},
 			{12 * time.Minute, silent, ""},
-			{18 * time.Minute, even, "can decide again"},
-			{23 * time.Minute, even, "All brokers report"},
+			{18 * time.Minute, even, "can plan again"},
+			{23 * time.Minute, even, "all brokers are reporting"},
 		},
 		"it comes and goes": {
 			{0, finding, ""},
-			{10 * time.Minute, finding, "t/n: has few bundles (and 2 more like it)."},
+			{10 * time.Minute, finding, "t/n: has few bundles (and 2 more of this kind)."},
 			{11 * time.Minute, even, ""},
 			{12 * time.Minute, finding, ""},
 			{13 * time.Minute, even, ""},
-			{23 * time.Minute, even, "This is mended: t/n: has few bundles"},
+			{23 * time.Minute, even, "Resolved: t/n: has few bundles"},
 		},
 		"a full broker": {{0, status.Now{Full: []string{"b-1"}}, ""},
-			{10 * time.Minute, status.Now{Full: []string{"b-1"}}, "b-1 uses more than 90 %"}},
-		"an uneven load": {{0, status.Now{MaxMean: 2}, ""},
-			{30 * time.Minute, status.Now{MaxMean: 2}, "2.0 times as much"}},
-		"moves that fail": {{0, status.Now{Failed: 6}, "6 moves failed"}, {time.Second, even, "do not fail any more"}},
+			{10 * time.Minute, status.Now{Full: []string{"b-1"}}, "b-1 is overloaded"}},
+		"an uneven load": {{0, status.Now{MaxMean: 2, Balance: status.Imbalanced}, ""},
+			{30 * time.Minute, status.Now{MaxMean: 2, Balance: status.Imbalanced}, "2.0x its fair share"}},
+		"moves that fail": {{0, status.Now{Failed: 6}, "6 moves failed"}, {time.Second, even, "no longer failing"}},
 		"a long pause": {{0, status.Now{Pause: &status.Pause{Reason: "lunch"}}, ""},
-			{24 * time.Hour, status.Now{Pause: &status.Pause{Reason: "lunch"}}, "lunch. `ballast resume`"}},
+			{24 * time.Hour, status.Now{Pause: &status.Pause{Reason: "lunch"}}, "lunch. Run `ballast resume`"}},
 		"another leader": {{0, status.Now{Review: "1-1", Leader: "anna"}, ""}},
 		"a dead leader": {{0, status.Now{Leader: "anna", At: begin.UnixMilli()}, ""},
-			{6 * time.Minute, status.Now{Leader: "anna", At: begin.UnixMilli()}, "has not looked at the cluster for 6m"}},
+			{6 * time.Minute, status.Now{Leader: "anna", At: begin.UnixMilli()}, "has not completed a cycle for 6m"}},
 		"long cycles": {{0, status.Now{Interval: 600_000, At: begin.UnixMilli()}, ""},
 			{20 * time.Minute, status.Now{Interval: 600_000, At: begin.UnixMilli()}, ""},
 			{26 * time.Minute, status.Now{Interval: 600_000, At: begin.UnixMilli()},
-				"has not looked at the cluster for 26m"}},
+				"has not completed a cycle for 26m"}},
 		"nobody balances": {{0, status.Now{Unwatched: true}, ""}, {3 * time.Minute, status.Now{Unwatched: true},
 			"`ballast release`"}},
 		"nobody leads": {{0, status.Now{Mode: "govern", At: -1}, ""},
-			{3 * time.Minute, status.Now{Mode: "govern", At: -1}, "No Ballast process leads"}},
+			{3 * time.Minute, status.Now{Mode: "govern", At: -1}, "has no leader"}},
 		"nothing is seen": {{0, status.Now{At: begin.UnixMilli()}, ""},
-			{6 * time.Minute, status.Now{At: begin.UnixMilli()}, "has not looked at the cluster for 6m"}},
+			{6 * time.Minute, status.Now{At: begin.UnixMilli()}, "has not completed a cycle for 6m"}},
 		"told by a leader": {{0, status.Now{Failed: 6}, "6 moves"}, {time.Minute, status.Now{Leader: "anna"}, ""}},
 	} {
 		t.Run(name, func(t *testing.T) {

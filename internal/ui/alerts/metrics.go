@@ -16,6 +16,8 @@ type Latest func() (status.Now, <-chan struct{})
 type Collector struct {
 	latest                                                                           Latest
 	leader, cycle, interval, imbalance, mode, frozen, paused, review, man, unwatched *prometheus.Desc
+
+	blind, imbalanced, recommended *prometheus.Desc
 }
 
 // NewCollector makes the collector; latest may be nil when only the descriptions are wanted.
@@ -24,24 +26,30 @@ func NewCollector(latest Latest, cluster string) *Collector {
 		return prometheus.NewDesc(name, help, labels, prometheus.Labels{"cluster": cluster})
 	}
 	return &Collector{
-		latest:    latest,
-		leader:    desc("ballast_leader", "1 while this process governs the cluster."),
-		cycle:     desc("ballast_last_cycle_timestamp_seconds", "When the last cycle began, Unix time."),
-		interval:  desc("ballast_cycle_interval_seconds", "Pause between two cycles."),
-		imbalance: desc("ballast_imbalance_ratio", "Load of the busiest broker over the mean: 1 is even."),
-		mode:      desc("ballast_mode", "1 for the mode of this process: observe, advise or govern.", "mode"),
-		frozen:    desc("ballast_frozen", "1 while nothing can be decided, for want of data."),
-		paused:    desc("ballast_paused", "1 while somebody has paused all moves."),
-		review:    desc("ballast_review_waiting", "1 while a plan waits for approval."),
-		man:       desc("ballast_findings", "Things that only a person can mend, by code.", "code"),
-		unwatched: desc("ballast_nobody_balances", "1 when the built-in balancing is off and no Ballast acts."),
+		latest:   latest,
+		leader:   desc("ballast_leader", "1 while this instance is the leader."),
+		cycle:    desc("ballast_last_cycle_timestamp_seconds", "Start of the last cycle, in Unix time."),
+		interval: desc("ballast_cycle_interval_seconds", "Interval between cycles."),
+		imbalance: desc("ballast_imbalance_ratio",
+			"Highest broker load relative to its fair share; 1 is balanced. Absent when idle or unknown."),
+		mode:      desc("ballast_mode", "1 for the mode of this instance: observe, advise or govern.", "mode"),
+		frozen:    desc("ballast_frozen", "1 while missing or inconsistent data prevents planning."),
+		paused:    desc("ballast_paused", "1 while an operator has paused balancing."),
+		review:    desc("ballast_review_waiting", "1 while a plan is awaiting approval."),
+		man:       desc("ballast_findings", "Problems that only an operator can fix, by reason code.", "code"),
+		unwatched: desc("ballast_nobody_balances", "1 while built-in shedding is disabled and no Ballast is balancing."),
+
+		blind:      desc("ballast_blind", "1 while load data is unreadable or contradicts a broker's own totals."),
+		imbalanced: desc("ballast_imbalanced", "1 while the cluster has an imbalance that the strategy does not tolerate."),
+		recommended: desc("ballast_recommended_brokers",
+			"Fewest brokers that stay under the target utilization with one lost. Absent without load data."),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{c.leader, c.cycle, c.interval, c.imbalance, c.mode, c.frozen, c.paused, c.review,
-		c.man, c.unwatched} {
+		c.man, c.unwatched, c.blind, c.imbalanced, c.recommended} {
 		ch <- d
 	}
 }
@@ -61,6 +69,11 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	set(c.interval, float64(now.Interval)/1000)
 	if now.MaxMean > 0 {
 		set(c.imbalance, now.MaxMean)
+	}
+	set(c.blind, truth(now.Blind != ""))
+	set(c.imbalanced, truth(now.Balance == status.Imbalanced))
+	if now.Recommended != nil {
+		set(c.recommended, float64(now.Recommended.Brokers))
 	}
 	set(c.frozen, truth(now.State == "frozen"))
 	set(c.paused, truth(now.Pause != nil))

@@ -30,60 +30,71 @@ func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool
 	out = map[string]trouble{}
 	if now.At == 0 {
 		if now.Mode == string(engine.Govern) {
-			out["leader"] = trouble{text: "No Ballast process leads, so that nothing is balanced. Their logs say why.",
-				over: "Ballast leads again.", after: 3 * time.Minute}
+			out["leader"] = trouble{text: "Ballast has no leader, so the cluster is not being balanced. Check its logs.",
+				over: "Resolved: Ballast has a leader.", after: 3 * time.Minute}
 		}
 		return out, true
 	}
 	if age := at.Sub(time.UnixMilli(now.At)); age > still(now) {
-		out["still"] = trouble{text: "Ballast has not looked at the cluster for " +
+		out["still"] = trouble{text: "Ballast has not completed a cycle for " +
 			units.Duration(age.Truncate(time.Minute)) +
-			". Its log says why.", over: "Ballast looks at the cluster again."}
+			". Check its log.", over: "Resolved: Ballast is running cycles again."}
 		return out, true
 	}
 	if now.Unwatched {
-		out["nobody"] = trouble{text: "Pulsar's own shedding is off, and no Ballast balances. " +
-			"`ballast release` switches it on again; or start `ballast run --mode govern`.",
-			over: "Somebody balances again.", after: 3 * time.Minute}
+		out["nobody"] = trouble{text: "Pulsar's built-in shedding is disabled and no Ballast is balancing. Start `ballast " +
+			"run --mode govern`, or restore shedding with `ballast release`.",
+			over: "Resolved: load balancing is active.", after: 3 * time.Minute}
 	}
 	if now.Review != "" {
-		out["review "+now.Review] = trouble{text: fmt.Sprintf("%s `ballast log --kind plan` shows it, "+
-			"`ballast approve %s` lets it run.", now.Verdict, now.Review)}
+		out["review "+now.Review] = trouble{text: fmt.Sprintf(
+			"%s Review it with `ballast log --kind plan`, then run `ballast approve %s`.", now.Verdict, now.Review)}
 	}
 	if now.State == "frozen" {
-		out["frozen"] = trouble{text: now.Verdict + " `ballast doctor` says more.", over: "Ballast can decide again.",
+		out["frozen"] = trouble{text: now.Verdict + " Run `ballast doctor` for details.", over: "Resolved: Ballast " +
+			"can plan again.",
 			after: 5 * time.Minute}
 		return out, true
 	}
+	if now.Blind != "" {
+		out["blind"] = trouble{text: "Balance unknown: " + now.Blind + ". Run `ballast doctor` for details.",
+			over: "Resolved: load data is usable again.", after: 5 * time.Minute}
+	}
 	if now.Silent != "" {
-		out["silent"] = trouble{text: now.Silent, over: "All brokers report their load again.", after: 5 * time.Minute}
+		out["silent"] = trouble{text: now.Silent, over: "Resolved: all brokers are reporting.", after: 5 * time.Minute}
 	}
 	for _, broker := range now.Full {
 		out["full "+broker] = trouble{text: broker +
-			" uses more than 90 % of a resource. `ballast plan` says what would help.",
-			over: broker + " uses less than 90 % of its resources again.", after: 10 * time.Minute}
+			" is overloaded: its utilization is above 90%. Run `ballast plan` to see what would help.",
+			over: broker + " is below 90% utilization again.", after: 10 * time.Minute}
 	}
-	if now.MaxMean > unevenFrom {
-		out["uneven"] = trouble{text: fmt.Sprintf("For half an hour a broker has carried far more than the mean, now "+
-			"%.1f times as much. `ballast plan` says what holds moves back.", now.MaxMean),
-			over: "The load is even again.", after: 30 * time.Minute}
+	if now.Balance == status.Imbalanced && now.MaxMean > unevenFrom {
+		out["uneven"] = trouble{text: fmt.Sprintf("Imbalanced for 30m: the most loaded broker is at %.1fx its fair share. "+
+			"Run `ballast plan` to see what blocks rebalancing.", now.MaxMean),
+			over: "Resolved: the imbalance no longer needs attention.", after: 30 * time.Minute}
 	}
 	if now.Failed > failedFrom {
-		out["failed"] = trouble{text: fmt.Sprintf("%d moves failed in 15 minutes. "+
-			"`ballast log --kind outcome --since 15m` says why.", now.Failed), over: "Moves do not fail any more."}
+		out["failed"] = trouble{text: fmt.Sprintf("%d moves failed in 15m. See `ballast log --kind "+
+			"outcome --since 15m`.", now.Failed), over: "Resolved: moves are no longer failing."}
 	}
 	if now.Pause != nil {
-		out["paused"] = trouble{text: "Moves have been paused for a day: " + now.Pause.Reason + ". `ballast resume` ends it.",
-			over: "Moves are not paused any more.", after: 24 * time.Hour}
+		out["paused"] = trouble{text: "Balancing has been " +
+			"paused for 24h: " + now.Pause.Reason + ". Run `ballast resume`.",
+			over: "Resolved: balancing has resumed.", after: 24 * time.Hour}
 	}
 	for _, f := range now.Findings {
 		text := strings.TrimPrefix(f.About+": "+f.Text, ": ")
 		if f.More > 0 {
-			text += fmt.Sprintf(" (and %d more like it)", f.More)
+			text += fmt.Sprintf(" (and %d more of this kind)", f.More)
 		}
-		out["finding "+f.Code] = trouble{text: text + ".", over: "This is mended: " + text + ".", after: 10 * time.Minute}
+		out["finding "+f.Code] = trouble{text: text + ".", over: "Resolved: " + text + ".", after: 10 * time.Minute}
 	}
 	return out, false
+}
+
+// dependsOnLoad reports whether only trustworthy load data can resolve an alert.
+func dependsOnLoad(key string) bool {
+	return key == "uneven" || strings.HasPrefix(key, "full ") || strings.HasPrefix(key, "finding ")
 }
 
 func still(now *status.Now) time.Duration {
@@ -121,6 +132,9 @@ func (m Memory) Messages(now *status.Now, at time.Time) (texts []string, again t
 		x := m[key]
 		t, there := all[key]
 		if !there && blind && !slices.Contains([]string{"leader", "still", "frozen"}, key) {
+			continue
+		}
+		if !there && now.Blind != "" && dependsOnLoad(key) {
 			continue
 		}
 		if !there && !x.gone {

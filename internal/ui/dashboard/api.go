@@ -17,7 +17,6 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
-	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
@@ -95,14 +94,14 @@ func schemaName(t reflect.Type, hint string) string {
 // number is how a plan.Number is written.
 type number struct {
 	Name  string `json:"name"`
-	Value any    `json:"value" doc:"a number, or a text"`
+	Value any    `json:"value" doc:"a number or a string"`
 }
 
 type nothing struct{}
 
 func register(mux *http.ServeMux, h *Hub, o Options) {
 	config := huma.DefaultConfig("Ballast", cmp.Or(o.Version, "unknown"))
-	config.Info.Description = "The documents are those that the commands of the same names print with -o json."
+	config.Info.Description = "Responses have the same format as the -o json output of the corresponding commands."
 	config.OpenAPIPath, config.DocsPath, config.SchemasPath, config.CreateHooks = prefix+"/openapi", "", "", nil
 	config.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", schemaName)
 	config.Components.Schemas.RegisterTypeAlias(reflect.TypeFor[plan.Number](), reflect.TypeFor[number]())
@@ -112,14 +111,14 @@ func register(mux *http.ServeMux, h *Hub, o Options) {
 		return now, nil
 	})
 	sse.Register(a.API, huma.Operation{OperationID: "get-events", Method: http.MethodGet, Path: prefix + "/events",
-		Summary: "The document of /now, again whenever it has changed"}, map[string]any{"now": status.Now{}}, a.events)
-	get(a, "/gate", "Whether the next broker may be restarted, as ballast restart-gate -o json says", a.restartGate)
+		Summary: "Stream the cluster status on every change"}, map[string]any{"now": status.Now{}}, a.events)
+	get(a, "/gate", "Check whether it is safe to restart a broker (ballast restart-gate)", a.restartGate)
 	a.tables()
 	a.decisions()
 	a.plans()
-	post(a, "/commands", "command", "Give the leader a command, whichever process leads", a.command)
+	post(a, "/commands", "command", "Send a command to the leader", a.command)
 	if len(o.Stage) > 0 {
-		post(a, "/stage/{deed}", "stage", "Do something to a simulated cluster", a.stage)
+		post(a, "/stage/{deed}", "stage", "Inject a fault into the simulated cluster", a.stage)
 	}
 }
 
@@ -148,14 +147,14 @@ func (a *api) events(ctx context.Context, _ *nothing, send sse.Sender) {
 }
 
 // errNothing is the answer while there is no snapshot of the cluster.
-var errNothing = huma.Error503ServiceUnavailable("The cluster has not been looked at yet: try again in a few seconds.")
+var errNothing = huma.Error503ServiceUnavailable("No cluster data yet. Try again in a few seconds.")
 
 // snapshot is the newest one of the cluster.
-func (a *api) snapshot() (*balance.Snapshot, int64, error) {
+func (a *api) snapshot() (*balance.Snapshot, error) {
 	if cy := a.hub.Last(); cy != nil && cy.Snapshot != nil {
-		return cy.Snapshot, cy.At, nil
+		return cy.Snapshot, nil
 	}
-	return nil, 0, errNothing
+	return nil, errNothing
 }
 
 // whole puts the ids of brokers where somebody typed them as tables show them.
@@ -189,13 +188,14 @@ func (a *api) tables() {
 	get(
 		a,
 		"/brokers",
-		"The brokers: what they use and carry",
+		"List brokers with their utilization and traffic",
 		func(context.Context, *nothing) (out brokersDocument, err error) {
-			snap, at, err := a.snapshot()
-			if err != nil {
-				return out, err
+			cy := a.hub.Last()
+			if cy == nil {
+				return out, errNothing
 			}
-			out.Brokers = brokerRows(snap, at)
+			out.Brokers = brokerRows(cy.Snapshot, observedAt(cy))
+			status.LoadOf(cy).Annotate(out.Brokers)
 			slices.SortStableFunc(out.Brokers, func(a, b loadreport.Broker) int { return terminal.Natural(a.ID, b.ID) })
 			_, out.Drains = a.hub.log.standing()
 			return out, nil
@@ -211,9 +211,9 @@ func (a *api) tables() {
 	get(
 		a,
 		"/bundles",
-		"The bundles, a part of the list at a time",
+		"List bundles, one page at a time",
 		func(_ context.Context, in *bundlesAsked) (out bundlesDocument, err error) {
-			snap, _, err := a.snapshot()
+			snap, err := a.snapshot()
 			if err != nil {
 				return out, err
 			}
@@ -232,9 +232,9 @@ func (a *api) tables() {
 	get(
 		a,
 		"/policies",
-		"The policies that bind a broker, a sentence each",
+		"Describe the placement policies that apply to a broker",
 		func(_ context.Context, in *one) ([]string, error) {
-			snap, _, err := a.snapshot()
+			snap, err := a.snapshot()
 			if err == nil {
 				err = a.whole(&in.Broker)
 			}
@@ -250,9 +250,9 @@ func (a *api) tables() {
 	get(
 		a,
 		"/search",
-		"Find brokers and bundles by a part of their name, and the bundle of a topic",
+		"Search brokers and bundles by substring, or find a topic's bundle",
 		func(_ context.Context, in *searched) ([]Found, error) {
-			snap, _, err := a.snapshot()
+			snap, err := a.snapshot()
 			if err != nil {
 				return nil, err
 			}
@@ -261,44 +261,41 @@ func (a *api) tables() {
 	)
 }
 
-// planned is a cycle with what an operator should know besides, as ballast plan -o json prints it.
-type planned struct {
-	engine.Cycle
-	Advice []plan.LeftOut `json:"advice,omitempty"`
-}
+// planned gives the response of /plan its released schema name.
+type planned status.Plan
 
 // Assumed is what the page Plan assumes.
 type Assumed struct {
-	Lose    []string          `json:"lose,omitempty" maxItems:"1000" doc:"brokers that are lost, host:port"`
-	Add     int               `json:"add,omitempty" minimum:"0" maximum:"1000" doc:"empty brokers that are added"`
-	Traffic float64           `json:"traffic,omitempty" minimum:"0" maximum:"1000000" doc:"factor; 0 or nothing = 1"`
+	Lose    []string          `json:"lose,omitempty" maxItems:"1000" doc:"brokers to remove, host:port"`
+	Add     int               `json:"add,omitempty" minimum:"0" maximum:"1000" doc:"number of empty brokers to add"`
+	Traffic float64           `json:"traffic,omitempty" minimum:"0" maximum:"1000000" doc:"traffic multiplier; default 1"`
 	Set     map[string]string `json:"set,omitempty" doc:"loadBalancer... keys and their values"`
 }
 
 func (a *api) plans() {
 	type period struct {
 		Measure string `query:"measure" enum:"usage,throughput,messages,latency" default:"usage"`
-		Broker  string `query:"broker" maxLength:"300" doc:"host:port; the traffic of its bundles, for an hour"`
+		Broker  string `query:"broker" maxLength:"300" doc:"host:port; returns the last hour of its bundles' traffic"`
 		From    int64  `query:"from" doc:"Unix ms"`
 		Until   int64  `query:"until" doc:"Unix ms; 0 = now"`
 	}
 	get(
 		a,
 		"/loads",
-		"How loaded each broker was, for up to five weeks, or each bundle of one",
+		"Get up to five weeks of broker load history, or the bundle history of one broker",
 		func(_ context.Context, in *period) (loadsDocument, error) {
 			return a.hub.loads(in.Measure, in.Broker, in.From, in.Until), nil
 		},
 	)
 	type carried struct {
 		Broker string `query:"broker" required:"true" maxLength:"300" doc:"host:port"`
-		At     int64  `query:"at" doc:"Unix ms; bundles are known for an hour"`
+		At     int64  `query:"at" doc:"Unix ms; bundle history covers one hour"`
 		Limit  int    `query:"limit" minimum:"1" maximum:"100" default:"3"`
 	}
 	get(
 		a,
 		"/heaviest",
-		"The heaviest bundles that a broker had at a time",
+		"List a broker's busiest bundles at a given time",
 		func(_ context.Context, in *carried) (carriedDocument, error) {
 			return a.hub.carried(in.Broker, in.At, in.Limit)
 		},
@@ -306,36 +303,35 @@ func (a *api) plans() {
 	get(
 		a,
 		"/plan",
-		"The last plan, as ballast plan -o json prints it",
+		"Get the latest plan (ballast plan)",
 		func(context.Context, *nothing) (planned, error) {
 			cy := a.hub.Last()
 			if cy == nil {
 				return planned{}, errNothing
 			}
-			return planned{*cy, slices.Concat(advise.All(cy.Snapshot), cy.Plan.Advice)}, nil
+			return planned(*status.PlanOf(cy)), nil
 		},
 	)
 	post(a, "/plan", "project",
-		"What would be, and would be planned, under assumptions, as ballast whatif -o json prints it. "+
-			"Nothing is changed", a.project)
+		"Project load and moves for a scenario, as a dry run (ballast whatif)", a.project)
 }
 
 type assumed struct{ Body Assumed }
 
 type projection struct {
 	whatif.Projection
-	Takes int64 `json:"takes,omitempty" doc:"ms that the moves of the plan take, about"`
+	Takes int64 `json:"takes,omitempty" doc:"estimated duration of the planned moves in ms"`
 }
 
 // project makes one projection at a time: a slider that moves asks for more than are read.
 func (a *api) project(ctx context.Context, in *assumed) (out projection, err error) {
-	snap, _, err := a.snapshot()
+	snap, err := a.snapshot()
 	if err != nil {
 		return out, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(in.Body.Set)) {
 		if !strings.HasPrefix(key, "loadBalance") {
-			return out, huma.Error422UnprocessableEntity(key + " does not say how to plan: only loadBalancer... keys do")
+			return out, huma.Error422UnprocessableEntity(key + " cannot be overridden here: only loadBalancer... keys can")
 		}
 	}
 	for i := range in.Body.Lose {

@@ -171,7 +171,7 @@ func TestCommands(t *testing.T) {
 		{`{"what":"move","reason":"x","to":"b:1"}`, "bundle is", 422},
 		{`{"what":"move","reason":"x","bundle":"t/n/0x0_0x1"}`, "to is", 422},
 		{`{"what":"split","bundle":"t/n/0x0_0x1"}`, "reason is empty", 422},
-		{`{"what":"pause","reason":"x","bundle":"t/n/0x0_0x1"}`, "other commands none", 422},
+		{`{"what":"pause","reason":"x","bundle":"t/n/0x0_0x1"}`, "only move, unload and split take a bundle", 422},
 		{`{"wat":1}`, "unexpected property", 422},
 		{`{"what"`, "", 400},
 	} {
@@ -209,7 +209,8 @@ func TestDocuments(t *testing.T) {
 		path, want string
 		code       int
 	}{
-		{"/now", `"maxMean":1.5`, 200},
+		{"/now", `"maxMean":1,`, 200}, // the isolation policy keeps the brokers in separate pools
+		{"/now", `{"name":"b-0","load":30000000,`, 200},
 		{"/gate", "2 brokers are registered, 2 are wanted", 200},
 		{"/brokers", `"broker":"b-1.pulsar:8080"`, 200},
 		{"/bundles?broker=b-1.pulsar:8080", `"total":1`, 200},
@@ -221,10 +222,10 @@ func TestDocuments(t *testing.T) {
 		{"/decisions", "1 bundle would move", 200},
 		{"/decisions?broker=other:8080", `"decisions":[]`, 200},
 		{"/decisions/7", `"bundle":"t/n/a"`, 200},
-		{"/decisions/8", "Nothing is known of this cycle", 404},
+		{"/decisions/8", "not in the decision log", 404},
 		{"/explain?what=b-0.pulsar:8080", "Cycle 7", 200},
 		{"/explain?what=b-0", "Cycle 7", 200},
-		{"/explain?what=x/y", "not the number of a cycle", 422},
+		{"/explain?what=x/y", "or a cycle number", 422},
 		{"/log", `"kind":"plan"`, 200},
 		{"/plan", `"strategy":"S"`, 200},
 		{"/heaviest?broker=b-0.pulsar:8080", `[{"bundle":"t/n/a","throughput":10000000},{`, 200},
@@ -250,7 +251,7 @@ func TestDocuments(t *testing.T) {
 	}
 	for body, want := range map[string]string{
 		`{"lose":["nobody:1"]}`: "is not a registered broker", `{"traffic":-1}`: "expected number >= 0",
-		`{"set":{"token":"x"}}`:                "does not say how to plan",
+		`{"set":{"token":"x"}}`:                "cannot be overridden",
 		`{"set":{"loadBalancerNonsense":"x"}}`: "is not known",
 	} {
 		if code, text := ask(t, h, "POST", "/api/v1/plan", body, nil); code != 422 || !strings.Contains(text, want) {

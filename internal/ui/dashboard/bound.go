@@ -22,15 +22,15 @@ func bound(snap *balance.Snapshot, broker string) []string {
 		case policy.Primary:
 			say("Isolation policy %s: it is a primary broker of %s.", p.Name, namespaces)
 		case policy.Secondary:
-			say("Isolation policy %s: it is a secondary broker of %s, and takes them while fewer than %s there.",
+			say("Isolation policy %s: it is a secondary broker of %s, used while fewer than %s available.",
 				p.Name, namespaces, primaries(p.AutoFailover.MinLimit))
 		case policy.Undecided:
-			say("Isolation policy %s: it cannot be told whether it names this broker.", p.Name)
+			say("Isolation policy %s: cannot determine whether it matches this broker.", p.Name)
 		case policy.Neither, policy.Shared:
 		}
 	}
 	if len(policies) > 0 && set.Role(-1, broker) == policy.Neither {
-		say("It takes no namespaces without an isolation policy: it is a primary broker of others.")
+		say("As a primary broker, it receives no namespaces that lack an isolation policy.")
 	}
 	if len(set.Domains()) > 0 {
 		say("Its failure domain is %s.", set.Domain(broker))
@@ -44,7 +44,7 @@ func bound(snap *balance.Snapshot, broker string) []string {
 		}
 	}
 	for _, g := range slices.Sorted(maps.Keys(groups)) {
-		say("Anti-affinity group %s: it has %s of it; they are spread over as many brokers as may take them.", g,
+		say("Anti-affinity group %s: it owns %s of the group.", g,
 			units.Count(groups[g], "bundle"))
 	}
 	return out

@@ -28,6 +28,7 @@ type chronicle struct {
 	records []engine.Record
 	added   int         // how many there were in all
 	leader  string      // who led last; "" = nobody, or not known
+	epoch   int64       // highest seen
 	heard   int64       // Unix ms of its newest record
 	guard   guard.State // of the newest cycle
 	drains  map[string]engine.DrainOrder
@@ -42,6 +43,10 @@ func (c *chronicle) add(r engine.Record) {
 		c.guard, c.drains, c.pause, c.review = r.State.Guard, r.State.Drains, r.State.Pause, r.State.Review
 		r.State = nil // nobody looks at the rest here
 	}
+	if r.Kind == engine.KindPlan && r.Epoch > c.epoch { // the record of its election has expired
+		c.leader = r.Instance
+	}
+	c.epoch = max(c.epoch, r.Epoch)
 	if r.Leader != nil {
 		c.leader = ""
 		if r.Leader.What == engine.Leads {
@@ -128,6 +133,7 @@ func recordOf(cy *engine.Cycle, instance string) engine.Record {
 		Mode:     cy.Mode,
 		Missing:  cy.Missing,
 		Frozen:   cy.Frozen,
+		Blind:    cy.Blind,
 		Plan:     &made,
 		Verdict:  &verdict,
 		LeftOut:  cy.LeftOut,
@@ -150,7 +156,7 @@ func (s *sought) match(r *engine.Record) bool {
 
 // reasons are all reasons that a record gives.
 func reasons(r *engine.Record) []plan.Reason {
-	out := slices.Clone(r.Frozen)
+	out := slices.Concat(r.Frozen, r.Blind)
 	if r.Plan != nil {
 		out = append(out, r.Plan.Outcome)
 		for i := range r.Plan.Decisions {
@@ -209,6 +215,8 @@ func (t *told) cycle() *engine.Cycle {
 		Mode:     t.Mode,
 		Missing:  t.Missing,
 		Frozen:   t.Frozen,
+		Blind:    t.Blind,
+		Drains:   t.Drains,
 		LeftOut:  t.LeftOut,
 		Outcomes: t.outcomes,
 	}
@@ -227,7 +235,7 @@ func (t *told) entry(names terminal.Names) status.Entry {
 	}
 	cy := t.cycle()
 	e := entry(cy)
-	e.Moves, e.Text, e.Held = groups(cy.Plan.Decisions, names), names.In(e.Text), names.In(e.Held)
+	e.Moves, e.Text, e.Held = status.Groups(cy.Plan.Decisions, names), names.In(e.Text), names.In(e.Held)
 	return e
 }
 

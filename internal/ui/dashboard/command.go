@@ -43,15 +43,16 @@ func (a *api) command(ctx context.Context, in *commandAsked) (done, error) {
 func (c Command) check() error {
 	switch reason := strings.TrimSpace(c.Reason); {
 	case (c.What == engine.CommandApprove || c.What == engine.CommandDiscard) && c.Plan == "":
-		return errors.New("plan is empty: " + c.What + " names the plan that was shown")
+		return errors.New("plan is empty: " + c.What + " requires a plan ID")
 	case (c.What == engine.CommandDrain || c.What == engine.CommandUndrain) && c.Broker == "":
-		return errors.New("broker is empty: " + c.What + " names one, as host:port")
+		return errors.New("broker is empty: " + c.What + " requires a broker (host:port)")
 	case c.aboutBundle() != (c.Bundle != ""):
-		return errors.New("bundle is " + strconv.Quote(c.Bundle) + ": move, unload and split name one, other commands none")
+		return errors.New("bundle is " + strconv.Quote(c.Bundle) + ": only move, unload and split take a bundle, and " +
+			"they require it")
 	case (c.What == engine.CommandMove) != (c.To != ""):
-		return errors.New("to is " + strconv.Quote(c.To) + ": move names a broker, as host:port, other commands none")
+		return errors.New("to is " + strconv.Quote(c.To) + ": only move takes a destination (host:port), and it requires it")
 	case reason == "" && (c.What == engine.CommandDrain || c.aboutBundle()):
-		return errors.New("reason is empty: say why, whoever reads the log wants to know")
+		return errors.New("reason is empty: give a reason for the decision log")
 	}
 	return nil
 }
@@ -63,7 +64,7 @@ type deedAsked struct {
 func (a *api) stage(ctx context.Context, in *deedAsked) (done, error) {
 	at := slices.IndexFunc(a.o.Stage, func(d Deed) bool { return d.Name == in.Deed })
 	if at < 0 {
-		return done{}, huma.Error404NotFound("There is nothing of this name to do.")
+		return done{}, huma.Error404NotFound("The simulation has no such action.")
 	}
 	if err := a.o.Stage[at].Do(ctx); err != nil {
 		return done{}, huma.Error409Conflict(err.Error())

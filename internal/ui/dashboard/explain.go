@@ -24,7 +24,7 @@ func (a *api) decisions() {
 	type asked struct {
 		Broker string `query:"broker" maxLength:"300"`
 		Bundle string `query:"bundle" maxLength:"1000"`
-		Code   string `query:"code" maxLength:"100" doc:"of any reason, as GUARD_COOL_DOWN"`
+		Code   string `query:"code" maxLength:"100" doc:"reason code, such as GUARD_COOL_DOWN"`
 		From   int64  `query:"from" doc:"Unix ms"`
 		Until  int64  `query:"until" doc:"Unix ms"`
 		Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
@@ -32,7 +32,7 @@ func (a *api) decisions() {
 	get(
 		a,
 		"/decisions",
-		"What was decided and done, the newest first",
+		"List decisions, newest first",
 		func(_ context.Context, in *asked) (out decisionsDocument, err error) {
 			f := sought{logtext.Filter{Broker: in.Broker, Bundle: in.Bundle, Since: in.From}, in.Code, in.Until}
 			out.Decisions, out.More = entries(a.hub.log.all(), a.hub.names(), f, in.Limit)
@@ -46,11 +46,12 @@ func (a *api) decisions() {
 	get(
 		a,
 		"/decisions/{cycle}",
-		"One cycle: each move with its reason, what was held back, what was passed over",
+		"Get a cycle's moves and reasons, including blocked and skipped moves",
 		func(_ context.Context, in *cycle) (Decided, error) {
 			d, ok := decided(a.hub.log.all(), a.hub.names(), in.N)
 			if !ok {
-				return d, huma.Error404NotFound("Nothing is known of this cycle: it is older than what is kept, or has not been.")
+				return d, huma.Error404NotFound(
+					"This cycle is not in the decision log: it was idle, has expired, or has not run yet.")
 			}
 			return d, nil
 		},
@@ -61,7 +62,7 @@ func (a *api) decisions() {
 	get(
 		a,
 		"/explain",
-		"The story of a bundle, a broker or a cycle, as ballast explain -o json tells it",
+		"Get the history of a bundle, broker or cycle (ballast explain)",
 		func(_ context.Context, in *subject) (storyDocument, error) {
 			f, err := logtext.ParseSubject(in.What)
 			if err != nil {
@@ -73,7 +74,7 @@ func (a *api) decisions() {
 	get(
 		a,
 		"/log",
-		"The records of the decision log, as ballast log -o json prints them",
+		"List the records of the decision log (ballast log)",
 		func(context.Context, *nothing) ([]engine.Record, error) {
 			return append([]engine.Record{}, a.hub.log.all()...), nil
 		},

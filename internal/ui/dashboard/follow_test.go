@@ -45,6 +45,7 @@ func TestThePastIsKept(t *testing.T) {
 	for i := range 1000 {
 		d := event.NewBrokerLoadData()
 		d.MaxResourceUsage, d.MsgThroughputIn, d.MsgRateIn = float64(i%97)/100, 1e6*float64(i), 1e3*float64(i%89)
+		d.CPU = event.ResourceUsage{Usage: float64(i % 97), Limit: 100}
 		snap.Brokers = append(snap.Brokers, balance.Broker{ID: fmt.Sprintf("pulsar-broker-%d:8080", i), Load: &d})
 	}
 	leader, now := NewHub(About{}), time.Now().Truncate(time.Minute)
@@ -174,7 +175,7 @@ func TestStandby(t *testing.T) {
 		now, changed := h.Latest()
 		if now.Moved.Bundles == 1 && now.Pause != nil {
 			if now.Leader != "anna" || now.Cycle != 8 || len(now.Brokers) != 2 || len(now.Entries) != 3 ||
-				now.Entries[1].Text != "1 bundle moved with 2 topics, the slowest in 0.1 s" {
+				now.Entries[1].Text != "1 bundle moved with 2 topics, the slowest in 0.1s" {
 				t.Errorf("%+v", now)
 			}
 			break

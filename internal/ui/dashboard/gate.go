@@ -35,8 +35,8 @@ func (a *api) restartGate(ctx context.Context, _ *nothing) (out gateDocument, er
 	if cy == nil {
 		return out, errNothing
 	}
-	if age := time.Since(time.UnixMilli(cy.At)); age > gateSight+2*a.hub.about.Interval {
-		return out, huma.Error503ServiceUnavailable("Nothing has been seen of the cluster for " + units.Duration(age) + ".")
+	if age := time.Since(time.UnixMilli(observedAt(cy))); age > gateSight+2*a.hub.about.Interval {
+		return out, huma.Error503ServiceUnavailable("No cluster data for " + units.Duration(age) + ".")
 	}
 	g := &a.gate
 	g.mu.Lock()

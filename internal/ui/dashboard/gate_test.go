@@ -58,7 +58,7 @@ func TestLimitsOfTheRestartGate(t *testing.T) {
 			if code != c.code || e.asked != c.asked {
 				t.Errorf("%d %s, asked %d times; want %d, %d times", code, text, e.asked, c.code, c.asked)
 			}
-			if code != http.StatusOK && !strings.Contains(text, "Nothing has been seen of the cluster for 4m") {
+			if code != http.StatusOK && !strings.Contains(text, "No cluster data for 4m") {
 				t.Error(text)
 			}
 		})

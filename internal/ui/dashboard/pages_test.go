@@ -25,7 +25,10 @@ import (
 func snapshot() *balance.Snapshot {
 	s := &balance.Snapshot{
 		Settings: settings.Defaults(),
-		Brokers:  []balance.Broker{{ID: "b-0.pulsar:8080"}, {ID: "b-1.pulsar:8080"}},
+		Brokers: []balance.Broker{
+			{ID: "b-0.pulsar:8080", Load: &event.BrokerLoadData{MsgThroughputIn: 12e6, MsgThroughputOut: 18e6}},
+			{ID: "b-1.pulsar:8080", Load: &event.BrokerLoadData{MsgThroughputIn: 4e6, MsgThroughputOut: 6e6}},
+		},
 	}
 	for i, owner := range []int{0, 0, 0, 1} {
 		s.Bundles = append(
@@ -68,18 +71,18 @@ func TestVerdicts(t *testing.T) {
 		want  string
 		ratio float64
 	}{
-		{"moves begin", moving, false, "moving", "Uneven: b-0 carries 1.5 times the mean. 1 bundle on the way.", 1.5},
-		{"moves ended", moved, true, "even", "Even: the busiest broker carries 1.00 times the mean.", 1},
-		{"advice", advised, true, "uneven", "Uneven: b-0 carries 1.5 times the mean.", 1.5},
+		{"moves begin", moving, false, "moving", "Imbalanced: b-0 is at 1.50x its fair share. 1 bundle in flight.", 1.5},
+		{"moves ended", moved, true, "even", "Balanced: the most loaded broker is at 1.00x its fair share.", 1},
+		{"advice", advised, true, "uneven", "Imbalanced: b-0 is at 1.50x its fair share.", 1.5},
 		{"paused", engine.Cycle{Mode: engine.Govern, Snapshot: snapshot(), Pause: &engine.Pause{Reason: "a test"}}, true,
 			"paused", "Paused: a test.", 1.5},
 		{"a silent broker", engine.Cycle{Mode: engine.Govern, Snapshot: silent}, true,
-			"silent", "b-1 does not answer, it may be dead. It has 1 bundle.", 1},
+			"silent", "b-1 does not answer, it may be dead. It owns 1 bundle.", 1},
 		{"a plan waits", engine.Cycle{Mode: engine.Govern, Snapshot: snapshot(),
 			Review: &engine.Review{ID: "1-1", Decisions: []plan.Decision{move()}}}, true,
-			"review", "Uneven: b-0 carries 1.5 times the mean. A plan waits for you.", 1.5},
+			"review", "Imbalanced: b-0 is at 1.50x its fair share. A plan is awaiting approval.", 1.5},
 		{"frozen", engine.Cycle{Frozen: []plan.Reason{{Code: "X", Text: "nobody was heard"}}}, true, "frozen",
-			"Nothing can be decided: nobody was heard.", 0},
+			"Cannot plan: nobody was heard.", 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			h := NewHub(About{Mode: engine.Govern})
@@ -130,11 +133,11 @@ func TestEvents(t *testing.T) {
 			}
 		}
 	}
-	if first, err := next(); err != nil || !strings.Contains(first, "Waiting for the first figures") {
+	if first, err := next(); err != nil || !strings.Contains(first, "Waiting for load data") {
 		t.Fatalf("%s, %v", first, err)
 	}
 	hub.Ended(&engine.Cycle{N: 1, Snapshot: snapshot()})
-	if second, err := next(); err != nil || !strings.Contains(second, "Uneven: b-0") {
+	if second, err := next(); err != nil || !strings.Contains(second, "Imbalanced: b-0") {
 		t.Fatalf("%s, %v", second, err)
 	}
 }
@@ -263,14 +266,14 @@ func TestPoliciesInWords(t *testing.T) {
 	for broker, want := range map[string][]string{
 		"b-0.pulsar:8080": {
 			"Isolation policy p: it is a primary broker of t/n.",
-			"It takes no namespaces without an isolation policy: it is a primary broker of others.",
+			"As a primary broker, it receives no namespaces that lack an isolation policy.",
 			"Its failure domain is east.",
-			"Anti-affinity group db: it has 3 bundles of it; they are spread over as many brokers as may take them.",
+			"Anti-affinity group db: it owns 3 bundles of the group.",
 		},
 		"b-1.pulsar:8080": {
-			"Isolation policy p: it is a secondary broker of t/n, and takes them while fewer than 1 primary broker is there.",
+			"Isolation policy p: it is a secondary broker of t/n, used while fewer than 1 primary broker is available.",
 			"Its failure domain is west.",
-			"Anti-affinity group db: it has 1 bundle of it; they are spread over as many brokers as may take them.",
+			"Anti-affinity group db: it owns 1 bundle of the group.",
 		},
 	} {
 		if got := bound(snap, broker); !slices.Equal(got, want) {

@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/history"
+	"github.com/ballast-lb/ballast/internal/status"
 )
 
 // past is the load history that this process knows. Who leads writes it down for all.
@@ -109,13 +110,16 @@ func loadsOf(cy *engine.Cycle) []history.Load {
 		}
 	}
 	out := make([]history.Load, len(snap.Brokers))
-	for i, b := range loads(snap, nil) {
+	for i, b := range status.LoadOf(&engine.Cycle{Snapshot: snap}).Brokers {
 		out[i] = history.Load{Broker: snap.Brokers[i].ID, Usage: -1, Throughput: b.Load, Messages: -1, Latency: -1}
 		if µs, known := latency[snap.Brokers[i].ID]; known {
 			out[i].Latency = µs
 		}
-		if d := snap.Brokers[i].Load; d != nil {
-			out[i].Usage, out[i].Messages = d.MaxResourceUsage, d.MsgRateIn+d.MsgRateOut
+		if b.Known {
+			out[i].Messages = b.Messages
+		}
+		if b.Measured {
+			out[i].Usage = b.Usage
 		}
 		if b.Trouble != "" {
 			out[i].Throughput = -1
@@ -215,12 +219,12 @@ func marks(records []engine.Record, broker string, from, until int64) []Mark {
 			continue
 		}
 		switch {
-		case r.Outcome != nil && slices.Contains([]engine.Result{engine.Done, engine.Elsewhere}, r.Outcome.Result):
+		case moveOf(r) != nil:
 			d := r.Outcome.Decision
 			add(Mark{At: r.At, Row: d.Source, What: "gave", Count: 1, Cycle: r.Cycle}, d.Bundle)
 			add(Mark{At: r.At, Row: r.Outcome.Owner, What: "took", Count: 1, Cycle: r.Cycle}, d.Bundle)
 		case r.Leader != nil && r.Leader.What == engine.Leads:
-			out = append(out, Mark{At: r.At, What: "leader", Text: r.Instance + " leads"})
+			out = append(out, Mark{At: r.At, What: "leader", Text: r.Instance + " became leader"})
 		case r.Pause != nil && r.Pause.On:
 			out = append(out, Mark{At: r.At, What: "pause", Text: "paused: " + r.Pause.Reason})
 		}

@@ -9,58 +9,46 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
-	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
-// ShortBrokers writes what matters of brokers, the answer first: WriteBrokers has all columns.
-func ShortBrokers(w io.Writer, list []loadreport.Broker) error {
-	var sum, most float64
-	busiest, unknown := "", 0
-	for i := range list {
-		if list[i].Now == nil {
-			unknown++
-			continue
-		}
-		load := float64(list[i].Now.MsgThroughputIn + list[i].Now.MsgThroughputOut)
-		if sum += load; load > most {
-			most, busiest = load, list[i].ID
-		}
-	}
-	answer := fmt.Sprintf("%s: no traffic.", units.Count(len(list), "broker"))
-	if known := len(list) - unknown; sum > 0 {
-		answer = fmt.Sprintf("%s with %s: %s carries %.1f times the mean.", units.Count(len(list), "broker"),
-			units.Rate(sum), busiest, most*float64(known)/sum)
-	}
-	fmt.Fprintf(w, "%s%s\n\n", silent(list), answer)
+// ShortBrokers writes the verdict and the load model's view of each broker. WriteBrokers has the raw values.
+func ShortBrokers(w io.Writer, list []loadreport.Broker, verdict string) error {
+	fmt.Fprintf(w, "%s%s\n\n", silent(list), verdict)
 	list = slices.Clone(list)
 	slices.SortStableFunc(list, func(a, b loadreport.Broker) int { return terminal.Natural(a.ID, b.ID) })
 	t := terminal.NewTable(w)
-	fmt.Fprintln(t, "BROKER\tUSED\tOF ITS\tTRAFFIC\tMESSAGES\tBUNDLES\tTOPICS\tHEARD\t")
+	fmt.Fprintln(t, "BROKER\tUTIL\tRESOURCE\tTRAFFIC\tMESSAGES\tBUNDLES\tTOPICS\tREPORTED\t")
 	for i := range list {
 		b := &list[i]
-		used, of := highest(b.Usage)
-		role := ""
-		if b.Leads {
-			role = "leads"
+		utilization, throughput, rate, reported := "-", traffic(b.Now), messagesOf(b.Now), cmp.Or(age(b), "-")
+		if b.Utilization != nil {
+			utilization = units.Percent(*b.Utilization)
 		}
-		if b.Drained {
-			role = strings.TrimPrefix(role+", drained", ", ")
+		if b.Traffic != nil {
+			throughput, rate = units.Rate(*b.Traffic), units.Digits(*b.Messages)+"/s"
 		}
-		if b.Error != "" {
-			role = "does not answer"
+		if b.Age != nil && !b.Estimated {
+			reported += " ago"
 		}
-		heard := "-"
-		if age(b) != "" {
-			heard = age(b) + " ago"
-		}
-		if b.Estimated {
-			heard = "estimated"
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", b.ID, used, of, traffic(b.Now), messagesOf(b.Now),
-			cmp.Or(count(b.Bundles), "-"), cmp.Or(count(b.Topics), "-"), heard, role)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", b.ID, utilization, b.Bottleneck, throughput, rate,
+			cmp.Or(count(b.Bundles), "-"), cmp.Or(count(b.Topics), "-"), reported, role(b))
 	}
 	return t.Flush()
+}
+
+func role(b *loadreport.Broker) string {
+	if b.Error != "" {
+		return "not responding"
+	}
+	var roles []string
+	if b.Leads {
+		roles = append(roles, "leader")
+	}
+	if b.Drained {
+		roles = append(roles, "drain active")
+	}
+	return strings.Join(roles, ", ")
 }
 
 // silent names the brokers that do not answer, in a line.
@@ -75,9 +63,9 @@ func silent(list []loadreport.Broker) string {
 	case 0:
 		return ""
 	case 1:
-		return ids[0] + " does not answer, it may be dead.\n"
+		return ids[0] + " is not responding and may be down.\n"
 	}
-	return fmt.Sprintf("%d of %d brokers do not answer, %s among them.\n", len(ids), len(list), ids[0])
+	return fmt.Sprintf("%d of %d brokers are not responding, including %s.\n", len(ids), len(list), ids[0])
 }
 
 // ShortBundles writes what matters of bundles: WriteBundles has all columns. of is how many there are in all.
@@ -103,22 +91,6 @@ func ShortBundles(w io.Writer, list []loadreport.Bundle, of int) error {
 		fmt.Fprintf(w, "and %s: --limit 0 shows all\n", units.Count(of-len(list), "other"))
 	}
 	return nil
-}
-
-// highest is the most used resource, and its name.
-func highest(u *loadreport.Usage) (percent, name string) {
-	if u == nil || u.Max == nil {
-		return "-", ""
-	}
-	for _, x := range []struct {
-		name string
-		of   *jsonfloat.Float
-	}{{"CPU", u.CPU}, {"direct memory", u.DirectMemory}, {"network in", u.BandwidthIn}, {"network out", u.BandwidthOut}} {
-		if x.of != nil && *x.of == *u.Max {
-			return units.Percent(float64(*x.of) / 100), x.name
-		}
-	}
-	return units.Percent(float64(*u.Max) / 100), ""
 }
 
 func traffic(r *loadreport.Rates) string {

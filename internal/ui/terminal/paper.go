@@ -91,7 +91,7 @@ func (p *Paper) End() error {
 	if !p.named {
 		return nil
 	}
-	_, err := fmt.Fprintf(p.w, "Brokers are called *%s\n", p.names.Suffix)
+	_, err := fmt.Fprintf(p.w, "Full broker IDs end in %s\n", p.names.Suffix)
 	return err
 }
 

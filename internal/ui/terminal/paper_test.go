@@ -32,7 +32,7 @@ broker-0  85 %  it has most of the
                 bundles of them all
 broker-1   5 %  idle
 no end
-Brokers are called *` + domain + "\n"
+Full broker IDs end in ` + domain + "\n"
 	if out.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
 	}
@@ -54,7 +54,7 @@ func TestPaperOfPorts(t *testing.T) {
 		t.Fatal(err)
 	}
 	want := "the policy names b1:8080\n" + long + "\nBROKER  WHY\nb1      " + strings.TrimSpace(long) +
-		"\nBrokers are called *:8080\n"
+		"\nFull broker IDs end in :8080\n"
 	if out.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", out.String(), want)
 	}

@@ -11,7 +11,8 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/model/room"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -129,7 +130,7 @@ func Moves(w io.Writer, n Names, decisions []plan.Decision, most int) {
 		case p.Action == plan.Split:
 			fmt.Fprintf(w, "  %s: split %s\n", n.Short(p.From), what)
 		case p.To == "":
-			fmt.Fprintf(w, "  %s -> where the cluster places them: %s\n", n.Short(p.From), what)
+			fmt.Fprintf(w, "  %s -> brokers chosen by Pulsar: %s\n", n.Short(p.From), what)
 		case p.From == "":
 			fmt.Fprintf(w, "  to %s: %s\n", n.Short(p.To), what)
 		default:
@@ -149,11 +150,11 @@ type row struct {
 // Brokers writes how full each broker is and would be after the decisions, most lines at most: those that give and
 // those that take most, and the others together.
 func Brokers(w io.Writer, n Names, snap *balance.Snapshot, decisions []plan.Decision, most int) {
-	r := room.Of(snap).Move(decisions)
+	cy := &engine.Cycle{Snapshot: snap}
+	cy.Verdict.Run = decisions
 	rows := make([]row, len(snap.Brokers))
-	for i := range snap.Brokers {
-		rows[i] = row{name: n.Short(snap.Brokers[i].ID), unknown: snap.Brokers[i].Load == nil}
-		rows[i].now, rows[i].then = r.Usage(i)
+	for i, b := range status.LoadOf(cy).Brokers {
+		rows[i] = row{name: n.Short(b.Name), unknown: !b.Measured, now: b.Usage, then: b.UsageAfter}
 	}
 	for i := range decisions {
 		if decisions[i].Action == plan.Split {
@@ -197,11 +198,11 @@ func Brokers(w io.Writer, n Names, snap *balance.Snapshot, decisions []plan.Deci
 	if len(decisions) > 0 {
 		after = "AFTER"
 	}
-	line(w, "%-*s  %-23s%s", width, "BROKER", "NOW", after)
+	line(w, "%-*s  %-23s%s", width, "BROKER", "UTILIZATION", after)
 	for _, x := range rows {
 		switch {
 		case x.unknown:
-			line(w, "%-*s  its load is not known", width, x.name)
+			line(w, "%-*s  %-23s%s", width, x.name, "unknown", x.moves())
 		case after == "":
 			line(w, "%-*s  %s", width, x.name, bar(x.now))
 		default:
@@ -217,10 +218,10 @@ func line(w io.Writer, format string, args ...any) {
 func (x row) moves() string {
 	var parts []string
 	if x.gives > 0 {
-		parts = append(parts, "gives "+units.Count(x.gives, "bundle"))
+		parts = append(parts, "sheds "+units.Count(x.gives, "bundle"))
 	}
 	if x.has > 0 {
-		parts = append(parts, "takes "+units.Count(x.has, "bundle"))
+		parts = append(parts, "receives "+units.Count(x.has, "bundle"))
 	}
 	return strings.Join(parts, ", ")
 }

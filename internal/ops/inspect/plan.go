@@ -1,0 +1,88 @@
+package inspect
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/ops/doctor"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/status"
+)
+
+// PlanOptions configures Plan.
+type PlanOptions struct {
+	Estimate bool          // estimate brokers that have not published their load from their metrics
+	Wait     time.Duration // maximum time to wait for every broker to publish its load
+	Orders   engine.State  // pause and drains in force
+	Expected int           // expected number of brokers; 0 if unknown
+}
+
+// Plan observes the cluster once and returns a dry run of one cycle. hits is the number of consecutive cycles that the
+// strategy needs before it acts.
+func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cycle, hits int, err error) {
+	views, stop, err := c.Follow(ctx, connect.Following{Estimate: o.Estimate})
+	if err != nil {
+		return nil, 0, err
+	}
+	defer stop()
+	end := time.Now().Add(o.Wait)
+	look, err := connect.Read(ctx, views, max(o.Wait, reportsWait))
+	if left := time.Until(end); err == nil && left > 0 && !allReported(look) {
+		look, err = source.Until(ctx, views, cluster.SystemClock{}, left, allReported)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	x := engine.Looked{Began: time.Now(), Look: look}
+	options, _, err := c.Engine(engine.Advise)
+	if err != nil {
+		return nil, 0, err
+	}
+	if x.Config, err = c.Admin.RuntimeConfig(ctx); err != nil {
+		return nil, 0, err
+	}
+	cy, hits = engine.Preview(options, x, o.Orders)
+	if registered := len(cy.Snapshot.Brokers); registered < o.Expected {
+		cy.LeftOut = append(cy.LeftOut, plan.LeftOut{Why: doctor.Fewer.Because(plan.N("count", registered),
+			plan.N("lately", o.Expected))})
+	}
+	return cy, hits, nil
+}
+
+// allReported says whether a look may be decided on and every broker told its load itself.
+func allReported(l *cluster.Look) bool {
+	return len(l.Frozen) == 0 && len(l.Missing) == 0 &&
+		!slices.ContainsFunc(l.Snapshot.Brokers, func(b balance.Broker) bool { return b.Estimated })
+}
+
+// reportsWait is how long load reports and the ownership topic may take to be read.
+const reportsWait = 20 * time.Second
+
+// Brokers returns the brokers' raw reports and the same evaluation of their load as Plan. If planning fails, the
+// reports are still returned and the balance is unknown.
+func Brokers(ctx context.Context, c *connect.Cluster, o PlanOptions) (*Load, *status.Load, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	planned := sync.OnceValue(func() *engine.Cycle {
+		cy, _, err := Plan(ctx, c, o)
+		if err != nil {
+			return &engine.Cycle{Blind: []plan.Reason{engine.NoLook.Because(plan.S("error", err.Error()))}}
+		}
+		return cy
+	})
+	go planned() // overlaps the requests for the reports; the last line waits for it
+	w := NewWatcher(c)
+	defer w.Close()
+	reports, err := w.Look(ctx, "", o.Wait)
+	if err != nil {
+		cancel()
+	}
+	return reports, status.LoadOf(planned()), err
+}

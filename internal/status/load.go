@@ -1,0 +1,202 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
+	"github.com/ballast-lb/ballast/internal/util/units"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Balance classifies how load is distributed.
+type Balance string
+
+// Only Imbalanced and Unknown can require an operator's attention.
+const (
+	Unknown    Balance = "unknown" // load data is missing or cannot be trusted
+	Idle       Balance = "idle"    // there is almost no client traffic
+	Balanced   Balance = "balanced"
+	Tolerated  Balance = "tolerated" // the strategy accepts the imbalance
+	Imbalanced Balance = "imbalanced"
+)
+
+const (
+	imbalancedFrom = 1.25 // share from which a cluster is imbalanced even if nothing is planned
+	noticeableFrom = 1.02 // share from which it is imbalanced if the strategy plans to act
+)
+
+// tolerances explains the strategy outcomes that accept an imbalance, by reason code.
+var tolerances = map[string]string{
+	"AMPLE_HEADROOM": "headroom is ample",
+	"MAY_BE_CHANCE":  "this may be noise",
+	"EVEN":           "it is within tolerance over time",
+}
+
+// Load is the load model's view of one cycle. Every display takes its numbers and its verdict from here.
+type Load struct {
+	Balance   Balance
+	Imbalance float64  // largest load relative to fair share; 0 if the cluster is idle
+	Busiest   string   // ID of the broker with that share
+	Brokers   []Broker // in snapshot order, named by ID
+	Silent    string   // names the brokers that are not reporting; empty if all are
+	Blind     string   // why the load data cannot be trusted; empty if it can
+
+	snap      *balance.Snapshot
+	model     *loadmodel.Model
+	names     brokername.Names
+	tolerance string
+}
+
+// LoadOf evaluates a cycle. Completed moves are already applied; pending ones determine the brokers' After values.
+// Without a snapshot the balance is Unknown.
+func LoadOf(cy *engine.Cycle) *Load {
+	l := &Load{Balance: Unknown, snap: cy.Snapshot}
+	if l.snap == nil {
+		l.snap = new(balance.Snapshot).Index()
+	}
+	l.names = brokername.Of(l.snap.BrokerIDs())
+	l.model = loadmodel.Of(l.snap).Apply(completed(cy))
+	for _, d := range cy.Drains {
+		l.model.Exclude(d.Broker)
+	}
+	for i := range l.snap.Brokers {
+		if b := &l.snap.Brokers[i]; !b.Stale.IsZero() {
+			l.model.Exclude(b.ID)
+		}
+	}
+	l.Brokers = l.brokers(Pending(cy))
+	l.Silent, l.Blind = l.silence(), l.blindness(cy)
+	if imbalance, broker := l.model.Imbalance(); broker >= 0 {
+		l.Imbalance, l.Busiest = imbalance, l.snap.Brokers[broker].ID
+	}
+	l.tolerance = tolerances[cy.Plan.Outcome.Code]
+	l.Balance = l.classify(cy)
+	return l
+}
+
+func (l *Load) classify(cy *engine.Cycle) Balance {
+	acting := len(cy.Plan.Decisions) > len(cy.Outcomes) && len(cy.Drains) == 0
+	switch {
+	case l.Blind != "", len(cy.Frozen) > 0, !slices.ContainsFunc(l.Brokers, func(b Broker) bool { return b.Known }):
+		return Unknown
+	case l.Imbalance == 0:
+		return Idle
+	case l.tolerance != "" && l.Imbalance >= imbalancedFrom:
+		return Tolerated
+	case l.Imbalance >= imbalancedFrom, acting && l.tolerance == "" && l.Imbalance >= noticeableFrom:
+		return Imbalanced
+	}
+	return Balanced
+}
+
+func (l *Load) brokers(pending []plan.Decision) []Broker {
+	m, after := l.model, l.model.Clone().Apply(pending)
+	out := make([]Broker, len(l.snap.Brokers))
+	for i := range out {
+		b := &l.snap.Brokers[i]
+		out[i] = Broker{Name: b.ID, Known: m.Known(i), Share: m.Share(i),
+			Load: math.Round(m.Traffic(i).Bytes()), After: math.Round(after.Traffic(i).Bytes()),
+			Messages: m.Traffic(i).Messages}
+		if out[i].Measured = m.Known(i) && m.Measured; out[i].Measured {
+			out[i].Usage, out[i].UsageAfter = m.Utilization(i), after.Utilization(i)
+		}
+		if !b.Stale.IsZero() {
+			out[i].Trouble = b.Stale.Readable()
+		}
+	}
+	for i := range l.snap.Bundles {
+		if owner := m.Owner(i); owner >= 0 {
+			out[owner].Bundles++
+		}
+	}
+	return out
+}
+
+// Verdict states the balance in one sentence.
+func (l *Load) Verdict() string {
+	share := fmt.Sprintf("%s is at %.2fx its fair share", l.names.Short(l.Busiest), l.Imbalance)
+	switch l.Balance {
+	case Idle:
+		return "Idle: almost no client traffic."
+	case Balanced:
+		return fmt.Sprintf("Balanced: the most loaded broker is at %.2fx its fair share.", l.Imbalance)
+	case Tolerated:
+		return "No action needed: " + share + ", but " + l.tolerance + "."
+	case Imbalanced:
+		return "Imbalanced: " + share + "."
+	default:
+		return "Balance unknown: " + cmp.Or(l.Blind, "load data is incomplete") + "."
+	}
+}
+
+// Utilization returns the highest and the mean utilization as fractions, and how many brokers they cover.
+func (l *Load) Utilization() (highest, mean float64, brokers int) {
+	for _, b := range l.Brokers {
+		if b.Measured && b.Trouble == "" {
+			highest, mean, brokers = max(highest, b.Usage), mean+b.Usage, brokers+1
+		}
+	}
+	return highest, mean / float64(max(brokers, 1)), brokers
+}
+
+var resourceNames = map[event.Resource]string{event.CPU: "CPU", event.Memory: "heap",
+	event.DirectMemory: "direct memory", event.BandwidthIn: "network in", event.BandwidthOut: "network out"}
+
+// Annotate adds the load model's values to the rows of the brokers it has data for.
+func (l *Load) Annotate(rows []loadreport.Broker) {
+	for k := range rows {
+		i := l.snap.BrokerIndex(rows[k].ID)
+		if i < 0 || !l.Brokers[i].Known {
+			continue
+		}
+		b, row := l.Brokers[i], &rows[k]
+		row.Traffic, row.Messages, row.Share = &b.Load, &b.Messages, b.Share
+		if b.Measured {
+			row.Utilization, row.Bottleneck = &b.Usage, resourceNames[l.model.Bottleneck(i)]
+		}
+	}
+}
+
+func (l *Load) blindness(cy *engine.Cycle) string {
+	switch {
+	case len(cy.Blind) > 1:
+		return fmt.Sprintf("%s (and %d more)", l.names.In(cy.Blind[0].Readable()), len(cy.Blind)-1)
+	case len(cy.Blind) == 1:
+		return l.names.In(cy.Blind[0].Readable())
+	case cy.Plan.Outcome.Code == engine.NoLook.ID:
+		return cy.Plan.Outcome.Readable()
+	}
+	return ""
+}
+
+func (l *Load) silence() string {
+	var silent []Broker
+	bundles := 0
+	for _, b := range l.Brokers {
+		if b.Trouble != "" {
+			silent, bundles = append(silent, b), bundles+b.Bundles
+		}
+	}
+	if len(silent) == 0 {
+		return ""
+	}
+	first, owned := l.names.Short(silent[0].Name), units.Count(bundles, "bundle")
+	if len(silent) > 1 {
+		return fmt.Sprintf("%d of %d brokers are not reporting, including %s. They own %s.", len(silent), len(l.Brokers),
+			first, owned)
+	}
+	why, named := strings.CutPrefix(silent[0].Trouble, silent[0].Name+" ")
+	if !named {
+		why = "has no usable load data: " + why
+	}
+	return fmt.Sprintf("%s %s. It owns %s.", first, l.names.In(why), owned)
+}

@@ -1,0 +1,52 @@
+package dashboard
+
+import (
+	"context"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+)
+
+// mirror keeps a standby's status current until ctx ends. The leader logs only changes and heartbeats, so the standby
+// combines the leader's last logged cycle with its own observation, once per interval and after every new record.
+func (h *Hub) mirror(ctx context.Context, e Engine) error {
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	var due time.Time
+	for seen := 0; ; {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-tick.C:
+		}
+		leader, _ := h.log.standing()
+		if leader == "" || leader == h.about.Instance || h.log.count() == seen && time.Now().Before(due) {
+			continue
+		}
+		seen, due = h.log.count(), time.Now().Add(h.about.Interval)
+		cy := lastCycle(h.log.all(), leader)
+		if cy == nil {
+			continue
+		}
+		h.log.stands(cy)
+		var err error
+		if cy.Snapshot, err = e.Look(ctx); err != nil {
+			cy.Blind = []plan.Reason{engine.NoLook.Because(plan.S("error", err.Error()))}
+		}
+		h.update(cy, true, leader)
+	}
+}
+
+// lastCycle returns the last cycle that an instance logged, with its outcomes so far, or nil.
+func lastCycle(records []engine.Record, instance string) *engine.Cycle {
+	for i := len(records) - 1; i >= 0; i-- {
+		if r := &records[i]; r.Kind == engine.KindPlan && r.Instance == instance {
+			return cyclesOf(records[i:])[0].cycle()
+		}
+	}
+	return nil
+}
+
+// observedAt returns when the snapshot of a cycle was taken, in Unix ms. On a standby that is later than the cycle.
+func observedAt(cy *engine.Cycle) int64 { return max(cy.At, cy.Snapshot.Now) }

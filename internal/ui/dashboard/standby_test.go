@@ -1,0 +1,64 @@
+package dashboard
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+)
+
+// changing is a standby's engine whose view of the cluster can be replaced. A nil view is an error.
+type changing struct {
+	other
+	view atomic.Pointer[balance.Snapshot]
+}
+
+func (c *changing) Look(context.Context) (*balance.Snapshot, error) {
+	view := c.view.Load()
+	if view == nil {
+		return nil, errors.New("connection refused")
+	}
+	snap := *view
+	snap.Now = time.Now().UnixMilli()
+	return &snap, nil
+}
+
+func TestStandbyStaysCurrentBetweenRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := &changing{other: other{kept: kept{read: make(chan struct{})}, told: make(chan struct{})}}
+		e.view.Store(snapshot())
+		// The only record is an old heartbeat.
+		record := engine.Record{Kind: engine.KindPlan, Mode: engine.Govern, Instance: "leader", Epoch: 3, Cycle: 8,
+			At: time.Now().Add(-3 * time.Minute).UnixMilli()}
+		e.records = []engine.Record{record}
+		h := NewHub(About{Mode: engine.Govern, Instance: "standby", Interval: 5 * time.Second})
+		go func() { _ = h.Run(t.Context(), e) }()
+		expect := func(state string) {
+			t.Helper()
+			time.Sleep(7 * time.Second)
+			if now, _ := h.Latest(); now.State != state || now.Leader != "leader" || now.At != record.At {
+				t.Errorf("want state %s, got %+v", state, now)
+			}
+		}
+		expect("uneven")
+		balanced := snapshot().WithOwners(map[string]string{move().Bundle: move().Destination})
+		e.view.Store(balanced)
+		expect("even")
+		if age := time.Now().UnixMilli() - observedAt(h.Last()); age > 6000 {
+			t.Errorf("the observation is %d ms old", age)
+		}
+		e.view.Store(nil)
+		expect("blind")
+		e.view.Store(balanced)
+		expect("even")
+		record.Blind = []plan.Reason{{Code: "BLIND_BROKER", Text: "totals differ"}}
+		h.log.add(record)
+		expect("blind")
+	})
+}

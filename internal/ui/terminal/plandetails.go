@@ -1,0 +1,110 @@
+package terminal
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/status"
+	"github.com/ballast-lb/ballast/internal/util/units"
+)
+
+// PlanDetails prints everything that a cycle saw, plans and leaves out, and why.
+func PlanDetails(w io.Writer, cy *status.Plan) {
+	if len(cy.Frozen) > 0 {
+		fmt.Fprintln(w, "Cannot plan:")
+		for _, why := range cy.Frozen {
+			fmt.Fprintf(w, "  %s: %s\n", why.Code, why.Readable())
+		}
+		return
+	}
+	fmt.Fprintf(w, "%s\n\n", cy.Load.Verdict())
+	printLoads(w, cy)
+	fmt.Fprintf(w, "%s: %s\n", cy.Plan.Strategy, Outcome(cy.Plan))
+	if len(cy.Plan.Decisions) > 0 {
+		fmt.Fprintln(w)
+		printDecisions(w, cy)
+	}
+	Reasons(w, "Skipped", cy.LeftOut)
+	Reasons(w, "Advice", cy.Advice)
+}
+
+func printLoads(w io.Writer, cy *status.Plan) {
+	t := NewTable(w)
+	fmt.Fprintln(t, "BROKER\tUTILIZATION\tSHARE\tMB/S\tMSG/S\tBUNDLES\tREPORTED")
+	brokers := slices.Clone(cy.Load.Brokers)
+	slices.SortStableFunc(brokers, func(a, b status.Broker) int { return Natural(a.Name, b.Name) })
+	for _, b := range brokers {
+		if !b.Known {
+			fmt.Fprintf(t, "%s\t\t\t\t\t\tnever\n", b.Name)
+			continue
+		}
+		utilization, reported := "-", "estimated"
+		if b.Measured {
+			utilization = units.Percent(b.Usage)
+		}
+		if raw := &cy.Snapshot.Brokers[cy.Snapshot.BrokerIndex(b.Name)]; !raw.Estimated {
+			reported = fmt.Sprintf("%ds ago", max(0, cy.At-raw.LoadHeard)/1000)
+		}
+		fmt.Fprintf(t, "%s\t%s\t%.2fx\t%.3f\t%.0f\t%d\t%s\n", b.Name, utilization, b.Share, b.Load/1e6, b.Messages,
+			b.Bundles, reported)
+	}
+	t.Flush()
+	fmt.Fprintln(w)
+}
+
+func printDecisions(w io.Writer, cy *status.Plan) {
+	refused := map[string]plan.Reason{}
+	for _, r := range cy.Verdict.Refused {
+		refused[r.Decision.Bundle] = r.Why
+	}
+	t := NewTable(w)
+	fmt.Fprintln(t, "ACTION\tBUNDLE\tFROM\tTO\tMB/S\tTOPICS\tWHY")
+	for _, d := range cy.Plan.Decisions {
+		why := d.Why.Readable()
+		if r, no := refused[d.Bundle]; no {
+			why = "BLOCKED: " + r.Readable()
+		}
+		to := cmp.Or(d.Destination, "(chosen by Pulsar)")
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%.3f\t%d\t%s\n", d.Action, d.Bundle, d.Source, to, d.Throughput/1e6, d.Topics, why)
+	}
+	t.Flush()
+}
+
+// Reasons prints a list under a title, nothing when it is empty.
+func Reasons(w io.Writer, title string, list []plan.LeftOut) {
+	if len(list) == 0 {
+		return
+	}
+	fmt.Fprintf(w, "\n%s:\n", title)
+	t := NewTable(w)
+	for _, l := range list {
+		fmt.Fprintf(t, "  %s\t%s\t%s\n", Subject(l), l.Why.Code, l.Why.Readable())
+	}
+	t.Flush()
+}
+
+// Outcome summarizes a plan in one phrase.
+func Outcome(p plan.Plan) string {
+	if text := p.Outcome.Readable(); text != "" {
+		return text
+	}
+	if len(p.Decisions) == 0 {
+		return "nothing to do"
+	}
+	return units.Count(len(p.Decisions), "decision")
+}
+
+// Subject is what a left-out entry is about.
+func Subject(l plan.LeftOut) string {
+	var parts []string
+	for _, part := range []string{l.Bundle, l.Broker, l.Other} {
+		if part != "" {
+			parts = append(parts, part)
+		}
+	}
+	return strings.Join(parts, " -> ")
+}
