@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
+	"net/http"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics"
@@ -19,9 +21,32 @@ func newAdmin(o Options) (admin, error) {
 	return admin{c}, err
 }
 
-// stats is where the statistics of a topic are.
-func stats(n topics.Name) string {
-	return "/admin/v2" + webclient.Path(n.Domain(), n.Tenant, n.Namespace, n.Local) + "/stats"
+func topicPath(n topics.Name) string {
+	return "/admin/v2" + webclient.Path(n.Domain(), n.Tenant, n.Namespace, n.Local)
+}
+
+// stats reads a topic's statistics. Those of the report topic are summed over its partitions if it has any.
+func (a admin) stats(ctx context.Context, op string, n topics.Name, accept func(io.Reader) error) error {
+	err := a.Read(ctx, op, webclient.Get(topicPath(n)+"/stats", accept))
+	if errors.Is(err, webclient.NotFound) && n.String() == topics.LocalBrokerData {
+		return a.Read(ctx, op, webclient.Get(topicPath(n)+"/partitioned-stats", accept))
+	}
+	return err
+}
+
+// recreate creates Ballast's non-persistent topic, which vanishes whenever it is unloaded. With
+// allowAutoTopicCreationType=partitioned, a client's lookup would bring it back partitioned, and subscribers would no
+// longer hear the publishers from before. A refusal is no error: the topic exists, or the caller may only read.
+func (a admin) recreate(ctx context.Context, n topics.Name) error {
+	if n.String() != topics.LocalBrokerData {
+		return nil
+	}
+	err := a.Write(ctx, "create "+n.String(), webclient.Request{Method: http.MethodPut, Path: topicPath(n),
+		Timeout: a.Options.ReadTimeout})
+	if failed, ok := errors.AsType[*webclient.Error](err); ok && !failed.Temporary {
+		return nil
+	}
+	return err
 }
 
 // registered is a schema as the registry has it.
@@ -45,7 +70,7 @@ func (a admin) schema(ctx context.Context, n topics.Name) (*registered, error) {
 
 // exists says whether a topic exists, or is loaded if it is a non-persistent one.
 func (a admin) exists(ctx context.Context, n topics.Name) (bool, error) {
-	err := a.Read(ctx, "look for "+n.String(), webclient.Get(stats(n), nil))
+	err := a.stats(ctx, "look for "+n.String(), n, nil)
 	if errors.Is(err, webclient.NotFound) {
 		return false, nil
 	}
@@ -57,7 +82,7 @@ func (a admin) consumers(ctx context.Context, n topics.Name, subscription string
 	var answer struct {
 		Subscriptions map[string]struct{ Consumers []json.RawMessage }
 	}
-	err := a.Read(ctx, "consumers of "+n.String(), webclient.Get(stats(n), webclient.JSON(&answer)))
+	err := a.stats(ctx, "consumers of "+n.String(), n, webclient.JSON(&answer))
 	if errors.Is(err, webclient.NotFound) {
 		return 0, nil
 	}

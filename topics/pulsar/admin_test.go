@@ -113,3 +113,20 @@ func TestAdminOfBrokersElsewhere(t *testing.T) {
 		t.Errorf("exists: %v, %v", ok, err)
 	}
 }
+
+func TestPartitionedReportTopic(t *testing.T) {
+	const path = "/admin/v2/non-persistent/pulsar/system/ballast-local-broker-data"
+	n, _ := topics.ParseName(topics.LocalBrokerData)
+	f := fake.New(t).On("GET "+path+"/stats", fake.Reason(404, "Topic not found")).
+		On("GET "+path+"/partitioned-stats", fake.Text(200, `{"subscriptions":{"mine":{"consumers":[{}]}}}`))
+	a := ask(t, f.URL)
+	if got, err := a.consumers(t.Context(), n, "mine"); got != 1 || err != nil {
+		t.Errorf("got %d consumers, %v, want 1", got, err)
+	}
+	for status, connect := range map[int]bool{204: true, 409: true, 403: true, 503: false} {
+		f.On("PUT "+path, fake.Text(status, ""))
+		if err := a.recreate(t.Context(), n); (err == nil) != connect {
+			t.Errorf("after status %d: %v", status, err)
+		}
+	}
+}

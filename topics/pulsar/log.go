@@ -151,7 +151,12 @@ func (l *Log) subscribe(ctx context.Context, n topics.Name, o topics.SubscribeOp
 		sub, err = s, s.subscribe(ctx, o)
 	} else {
 		s := &volatile{loop: common, exists: l.admin.exists, consumers: l.admin.consumers,
-			open: func(t tap) (source, error) { return l.openConsumer(n, t) }}
+			open: func(t tap) (source, error) {
+				if err := l.admin.recreate(common.ctx, n); err != nil {
+					return nil, err
+				}
+				return l.openConsumer(n, t)
+			}}
 		sub, err = s, s.subscribe(ctx, o)
 	}
 	if err != nil {

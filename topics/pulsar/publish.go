@@ -53,6 +53,9 @@ func (l *Log) publisher(ctx context.Context, n topics.Name, o topics.PublishOpti
 		// the topic's statistics tell them: our own writers are known by it
 		Properties: map[string]string{"application": "ballast"},
 	}}
+	if n.String() == topics.LocalBrokerData { // a report names every bundle, and goes to every Ballast process
+		p.options.CompressionType = client.ZLib
+	}
 	if o.Exclusive {
 		// A connection of its own: closing it is the only way out of waiting for one's turn, and it gives the topic up at
 		// once when the broker does not answer.
@@ -111,11 +114,12 @@ func (p *publisher) explain(err error) error {
 }
 
 // message is an event as the library wants it: a tombstone is one without a payload, not with an empty one.
+// Events describe one cluster, so they are never replicated to other regions.
 func message(key string, payload []byte) *client.ProducerMessage {
 	if len(payload) == 0 {
 		payload = nil
 	}
-	return &client.ProducerMessage{Key: key, Payload: payload}
+	return &client.ProducerMessage{Key: key, Payload: payload, DisableReplication: true}
 }
 
 // Publish sends one event and waits until it is accepted. After an error, also after ctx.Err(), the event may have been
@@ -174,6 +178,9 @@ func (p *publisher) ready() (client.Producer, error) {
 func (p *publisher) replace(ctx context.Context, old client.Producer) (client.Producer, error) {
 	if now, err := p.ready(); err != nil || now != old {
 		return now, err
+	}
+	if err := p.log.admin.recreate(ctx, p.name); err != nil {
+		return nil, err
 	}
 	producer, err := p.create(ctx)
 	if err != nil {
