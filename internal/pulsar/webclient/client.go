@@ -30,6 +30,7 @@ type Client struct {
 	http     *http.Client
 	own      *renewingTransport      // nil if the caller gave one
 	answered atomic.Pointer[url.URL] // the address that answered last, given or not; nil = none yet
+	throttle throttle
 }
 
 // New makes a client. It connects to the issuer of tokens when Auth is OAuth2, and otherwise to nobody.
@@ -70,6 +71,8 @@ type Request struct {
 	Header    *http.Header          // not nil: becomes that of the answer
 	// not nil: redirects are not followed, and it becomes where the request was sent on to
 	SentOn *url.URL
+	// Quick marks a read that a healthy broker answers at once. If the first address does not, the others are tried first.
+	Quick bool
 }
 
 // Get is a GET request.
@@ -125,17 +128,26 @@ func (c *Client) everywhere(ctx context.Context, op string, read bool, r Request
 		timeout = cmp.Or(r.Timeout, c.Options.ReadTimeout)
 	}
 	all := c.candidates(ctx)
+	quick := read && r.Quick && len(all) > 1
+	if quick {
+		all = append(all, all[0]) // it may be slow, and the only one within reach
+	}
 	var told *Error
 	for i, at := range all {
 		limit := timeout
 		if read && i+1 < len(all) {
 			limit = min(timeout, Patience)
 		}
+		if quick && i == 0 {
+			limit = min(timeout, quickPatience)
+		}
 		failed := c.once(ctx, op, read, limit, at, r)
 		switch {
 		case failed == nil:
 			c.answered.Store(at)
 			return nil, false
+		case failed.Throttled(): // trying the next broker would only spread the overload
+			return failed, false
 		case ctx.Err() != nil || !failed.unsent && !(read && (failed.Temporary || failed.Kind == BadAnswer)):
 			return failed, false
 		}
@@ -149,6 +161,9 @@ func (c *Client) everywhere(ctx context.Context, op string, read bool, r Request
 
 // Patience is how long one address is asked for something while there are others.
 const Patience = 3 * time.Second
+
+// quickPatience is how long the first address has for a Quick request.
+const quickPatience = 750 * time.Millisecond
 
 // mostOthers is how many addresses are asked besides those that were given.
 const mostOthers = 3
@@ -177,8 +192,27 @@ func (c *Client) candidates(ctx context.Context) []*url.URL {
 	return out
 }
 
-// once sends a request to one address, within its time.
+// throttledWaits is the pause after a 429 without Retry-After, in units of Options.RetryWait: one second by default,
+// which is the window of Pulsar's rate limiter.
+const throttledWaits = 5
+
+// once sends a request to one address. After a 429 it waits, and repeats a read up to Options.Retries times.
 func (c *Client) once(ctx context.Context, op string, read bool, timeout time.Duration, at *url.URL,
+	r Request) *Error {
+	for retries := 0; ; retries++ {
+		if !c.throttle.wait(ctx, at.Host) {
+			return failure(ctx, ctx, op, read, &Error{URL: Plain(at.String()), Status: http.StatusTooManyRequests,
+				Kind: Server, Reason: "not sent: the broker is rate limiting requests", Temporary: true, Err: ctx.Err()})
+		}
+		failed := c.attempt(ctx, op, read, timeout, at, r)
+		if failed == nil || !failed.Throttled() || !read || retries >= c.Options.Retries {
+			return failed
+		}
+	}
+}
+
+// attempt sends a request to one address, within its time.
+func (c *Client) attempt(ctx context.Context, op string, read bool, timeout time.Duration, at *url.URL,
 	r Request) *Error {
 	limited, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -235,6 +269,9 @@ func (c *Client) do(ctx context.Context, at *url.URL, r Request) error {
 			*r.SentOn = *to
 		}
 		return err
+	}
+	if resp.StatusCode == http.StatusTooManyRequests {
+		c.throttle.pause(at.Host, resp.Header.Get("Retry-After"), throttledWaits*c.Options.RetryWait)
 	}
 	if resp.StatusCode/100 != 2 {
 		return statusError(resp)
