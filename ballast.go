@@ -57,7 +57,7 @@ func Follow(ctx context.Context, o Options) (_ *Cluster, err error) {
 	manager, _, err := c.cluster.Manager()
 	if err == nil {
 		c.engine = engine.Options{Mode: engine.Advise, Manager: c.cluster.Planner(manager)}
-		c.views, c.stop, err = c.cluster.Follow(ctx, connect.Following{Estimate: true})
+		c.views, c.stop, err = c.cluster.Follow(ctx, connect.Following{Estimate: true, Unserved: true})
 	}
 	if err != nil {
 		c.cluster.Close()

@@ -84,7 +84,7 @@ func (a *app) run(ctx context.Context) error {
 		Mode:   mode, Instance: s.Instance, Interval: s.Settings.Ballast.BallastCycleInterval, Limits: s.Limits})
 	views, stop, err := s.Follow(ctx, connect.Following{
 		Publish: reporter.Wanted(s.Settings.Ballast.BallastReport, string(mode)), Keep: mode == engine.Govern,
-		Estimate: true, Balancer: mode == engine.Observe, Counted: true,
+		Estimate: true, Balancer: mode == engine.Observe, Continuous: true,
 	})
 	if err != nil {
 		return err

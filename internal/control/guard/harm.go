@@ -51,7 +51,7 @@ func (st *State) suffer(h *Harm, lim Limits) {
 			continue
 		}
 		u, known := usual[c.Broker]
-		if st.suspect(c.Broker, h.At) {
+		if !c.Baseline && st.suspect(c.Broker, h.At) {
 			if w := clientImpact(c, u, lim); w != "" && why == "" && st.lastMove(c.Broker) > st.Pace.At {
 				why = w
 			}

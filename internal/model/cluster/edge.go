@@ -4,11 +4,15 @@ package cluster
 
 import (
 	"context"
+	"errors"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/topics/event"
 )
+
+// ErrNotRead is returned by a caching Cluster for data that it has not read yet.
+var ErrNotRead = errors.New("not read yet")
 
 // Cluster is what is asked of a Pulsar cluster besides its topics. Package admin has the real one (admin REST), package
 // simulate a simulated one. Methods return typed errors (web.Error) that say whether a retry is safe.

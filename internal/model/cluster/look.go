@@ -47,6 +47,8 @@ type Clients struct {
 	Broker     string  `json:"broker,omitempty"`
 	Latency    float64 `json:"latency"`    // 99th percentile of publish latency, ms; below 0 = unknown
 	Reconnects float64 `json:"reconnects"` // connections opened per second; below 0 = unknown
+	// Baseline marks a reading of the time before the broker's recent moves.
+	Baseline bool `json:"baseline,omitempty"`
 }
 
 // Viewer looks at a cluster. Package source has one for each kind of cluster.

@@ -10,6 +10,9 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics"
 )
 
 // layers are the columns by age: an hour in minutes, and four weeks in the end in columns of four hours.
@@ -55,6 +58,9 @@ type Kept struct {
 	Key     string
 	Payload []byte
 }
+
+// formatVersion is written into every column; absent means 1. In version 1 the list of brokers is a bare array.
+const formatVersion = 1
 
 const brokersKey = "brokers"
 
@@ -242,6 +248,12 @@ func value(measure string, cell byte) float64 {
 }
 
 func keep(key string, document any) Kept {
+	if c, ok := document.(*column); ok {
+		document = struct {
+			Version int `json:"version"`
+			*column
+		}{formatVersion, c}
+	}
 	payload, err := json.Marshal(document)
 	if err != nil {
 		panic(fmt.Sprintf("history: a document of our own cannot be written: %v", err))
@@ -251,6 +263,9 @@ func keep(key string, document any) Kept {
 
 // Take takes in what was kept under a key.
 func (h *History) Take(key string, payload []byte) error {
+	if err := cluster.CheckFormat(topics.History, payload, formatVersion); err != nil {
+		return err
+	}
 	if key == brokersKey {
 		var names []string
 		if err := json.Unmarshal(payload, &names); err != nil {

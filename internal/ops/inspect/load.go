@@ -72,10 +72,7 @@ func (w *Watcher) follow(ctx context.Context) error {
 	if w.views != nil {
 		return nil
 	}
-	s := w.c
-	views := source.NewPublished(source.PublishedOptions{Cluster: s.Admin, Log: s.Topics, Settings: s.Settings.Settings,
-		Version: s.Version, Logger: s.Logger})
-	stop, err := s.Feed(ctx, views)
+	views, stop, err := w.c.FollowPublished(ctx, connect.Following{})
 	if err == nil {
 		w.views, w.stop = views, stop
 	}

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
 	"net/url"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -148,15 +150,57 @@ func (c *Client) logSilence(ctx context.Context, broker string, err error) {
 // BrokerIDs are the ids of the registered brokers, ordered.
 func (c *Client) BrokerIDs(ctx context.Context) ([]string, error) {
 	var ids []string
-	err := c.Read(ctx, "list the brokers", webclient.Get("/admin/v2/brokers", webclient.NotNull(&ids)))
+	err := c.Read(ctx, "list the brokers", quick(webclient.Get("/admin/v2/brokers", webclient.NotNull(&ids))))
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
 	if err == nil {
 		c.mu.Lock()
-		c.others = ids
+		for _, id := range c.others {
+			if _, registered := slices.BinarySearch(ids, id); !registered {
+				delete(c.answered, id)
+				delete(c.limiters, id)
+			}
+		}
+		c.others, c.listed = ids, time.Now()
 		c.mu.Unlock()
 	}
 	return slices.Clone(ids), err
+}
+
+// recentBrokerIDs returns the registered brokers as of at most a second ago, the unresponsive ones last.
+func (c *Client) recentBrokerIDs(ctx context.Context) ([]string, error) {
+	c.mu.Lock()
+	old := time.Since(c.listed) > time.Second
+	c.mu.Unlock()
+	if old {
+		if _, err := c.BrokerIDs(ctx); err != nil {
+			return nil, err
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var responsive, silent []string
+	for _, id := range c.others {
+		if c.silent[id] {
+			silent = append(silent, id)
+		} else {
+			responsive = append(responsive, id)
+		}
+	}
+	return append(responsive, silent...), nil
+}
+
+// WithTLSPorts returns the address overrides (host:port to host:port) plus, for each broker that they name by its id,
+// the same override for its TLS port, which is where https requests go. config is a runtime configuration.
+func WithTLSPorts(overrides, config map[string]string) map[string]string {
+	port, portTLS := portIn(config["webServicePort"]), portIn(config["webServicePortTls"])
+	out := maps.Clone(overrides)
+	for from, to := range overrides {
+		if host, ok := strings.CutSuffix(from, ":"+port); ok && portTLS != "" && overrides[host+":"+portTLS] == "" {
+			out[host+":"+portTLS] = to
+		}
+	}
+	return out
 }
 
 // Addresses are where some registered brokers are asked over admin REST, and where they take clients of topics
@@ -241,7 +285,7 @@ func (c *Client) Version(ctx context.Context, broker string) (string, error) {
 		err := c.Read(ctx, "version of the cluster", ask)
 		return text, err
 	}
-	if err := c.bulk.Wait(ctx); err != nil {
+	if err := c.pace(ctx, broker); err != nil {
 		return "", webclient.Failure(ctx, "version of "+broker, err)
 	}
 	err := c.readAt(ctx, "version of "+broker, broker, ask)
@@ -274,7 +318,7 @@ func isOK(r io.Reader) error {
 // Leader is the broker id of the load manager's leader, "" if there is none.
 func (c *Client) Leader(ctx context.Context) (string, error) {
 	var id, address string
-	err := c.Read(ctx, "find the leader", webclient.Get("/admin/v2/brokers/leaderBroker", func(r io.Reader) error {
+	err := c.Read(ctx, "find the leader", quick(webclient.Get("/admin/v2/brokers/leaderBroker", func(r io.Reader) error {
 		var info struct{ BrokerID, ServiceURL string }
 		if err := webclient.JSON(&info)(r); err != nil {
 			return err
@@ -283,7 +327,7 @@ func (c *Client) Leader(ctx context.Context) (string, error) {
 			address = webHost(info.ServiceURL)
 		}
 		return answered(nil, id != "" || address != "")
-	}))
+	})))
 	if errors.Is(err, webclient.NotFound) {
 		return "", nil
 	}
@@ -313,6 +357,11 @@ func (c *Client) idOf(ctx context.Context, address string) (string, error) {
 	c.mu.Unlock()
 	if slices.Contains(ids, known) {
 		return known, nil
+	}
+	for _, id := range ids { // over https, redirects name the TLS port while ids have the plain one
+		if at, err := c.address(ctx, id); err == nil && at.Host == address {
+			return id, nil
+		}
 	}
 	has := make([]bool, len(ids))
 	c.each(len(ids), func(i int) {

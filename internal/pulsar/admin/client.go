@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"slices"
 	"sync"
+	"time"
 
 	"golang.org/x/time/rate"
 
@@ -18,7 +19,6 @@ import (
 // Client asks one cluster, whose registry tells it further addresses. It is safe for concurrent use.
 type Client struct {
 	*webclient.Client
-	bulk *rate.Limiter
 
 	mu      sync.Mutex
 	brokers map[string]*url.URL // where they are asked, by broker id
@@ -27,12 +27,17 @@ type Client struct {
 	silent  map[string]bool     // brokers that did not answer when they were asked last
 	// web address (host:port) -> broker id, of leaders that are told by another address than their id
 	ids map[string]string
+
+	listed   time.Time                // when others was read
+	answered map[string]time.Time     // by broker id: when its last request ended, if that succeeded
+	limiters map[string]*rate.Limiter // of bulk requests, by broker id; "" = the cluster's address
+	bulk     rate.Limit               // of each limiter
 }
 
 // When brokers or namespaces are asked one by one.
 const (
 	concurrent = 8   // requests at once
-	bulkRate   = 200 // requests per second
+	bulkRate   = 200 // requests per second and broker
 )
 
 // How long a broker's answers may be, in bytes.
@@ -43,8 +48,8 @@ const (
 
 // New makes a client. Besides the given addresses it asks some of the registered brokers.
 func New(o webclient.Options) (*Client, error) {
-	c := &Client{bulk: rate.NewLimiter(bulkRate, concurrent), brokers: map[string]*url.URL{}, silent: map[string]bool{},
-		ids: map[string]string{}}
+	c := &Client{bulk: bulkRate, brokers: map[string]*url.URL{}, silent: map[string]bool{},
+		ids: map[string]string{}, answered: map[string]time.Time{}, limiters: map[string]*rate.Limiter{}}
 	o.Others = c.registered
 	var err error
 	if c.Client, err = webclient.New(o); err != nil {
@@ -77,5 +82,24 @@ func (c *Client) readAt(ctx context.Context, op, broker string, r webclient.Requ
 	if err != nil {
 		return err
 	}
-	return c.ReadAt(ctx, op, at, r)
+	err = c.ReadAt(ctx, op, at, r)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if delete(c.answered, broker); err == nil {
+		c.answered[broker] = time.Now()
+	}
+	return err
+}
+
+// answeredWithin reports whether the last request to a broker succeeded, at most maxAge ago.
+func (c *Client) answeredWithin(broker string, maxAge time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return time.Since(c.answered[broker]) <= maxAge
+}
+
+// quick marks a request that a healthy broker answers at once.
+func quick(r webclient.Request) webclient.Request {
+	r.Quick = true
+	return r
 }

@@ -13,13 +13,16 @@ import (
 // RuntimeConfig is the effective configuration of the broker that answers, every key that it reports. It holds what
 // the broker's configuration holds, passwords included: do not log it.
 func (c *Client) RuntimeConfig(ctx context.Context) (config map[string]string, err error) {
-	err = c.Read(ctx, "read the runtime configuration", runtimeConfig(&config))
+	err = c.Read(ctx, "read the runtime configuration", quick(runtimeConfig(&config)))
+	if err == nil {
+		c.adoptRateLimit(config)
+	}
 	return config, err
 }
 
 // RuntimeConfigOf is the effective configuration of one broker.
 func (c *Client) RuntimeConfigOf(ctx context.Context, broker string) (config map[string]string, err error) {
-	if err := c.bulk.Wait(ctx); err != nil {
+	if err := c.pace(ctx, broker); err != nil {
 		return nil, webclient.Failure(ctx, "runtime configuration of "+broker, err)
 	}
 	err = c.readAt(ctx, "runtime configuration of "+broker, broker, runtimeConfig(&config))

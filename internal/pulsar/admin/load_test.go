@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"math"
+	"net/http"
 	"strings"
 	"testing"
 	"time"
@@ -134,25 +135,37 @@ func TestEstimateLoadFromBadAnswers(t *testing.T) {
 	}
 }
 
-// Counters of topics are read from the metrics, those of a partition by its full name.
+// The fixture is the /metrics response of a Pulsar 4.2.4 broker whose topics have nine subscriptions.
 func TestCounters(t *testing.T) {
-	f := fake.New(t).On("GET /metrics/", fake.Text(200, `# TYPE pulsar_in_messages_total gauge
-pulsar_in_messages_total{cluster="c",namespace="t/ns",topic="persistent://t/ns/a"} 12
-pulsar_in_messages_total{cluster="c",namespace="t/ns",topic="persistent://t/ns/p",partition="3"} 5
-pulsar_in_bytes_total{cluster="c",namespace="t/ns",topic="persistent://t/ns/a"} 1.2E4
-pulsar_out_messages_total{cluster="c",namespace="t/ns",topic="persistent://t/ns/a",partition="-1"} 24
-pulsar_out_bytes_total{cluster="c",namespace="t/ns",topic="persistent://t/ns/a"} 24000
-pulsar_in_messages_total{cluster="c",system_topic="false",namespace="t/ns",topic="persistent://t/ns/a \"b\"}"} 1 1700000000000
-pulsar_in_bytes_total{cluster="c",namespace="t/ns"} 7
-pulsar_broker_publish_latency{cluster="c",quantile="0.5"} 3
-pulsar_broker_publish_latency{cluster="c",quantile="0.99"} 41.5
-pulsar_broker_publish_latency_count{cluster="c"} 900
-pulsar_connection_created_total_count{cluster="c"} 17
-`))
-	got, err := newClient(t, webclient.Options{}, f.URL).Counters(t.Context(), f.ID())
-	want := []cluster.TopicCount{{Topic: "persistent://t/ns/a", MsgIn: 12, BytesIn: 12_000, MsgOut: 24, BytesOut: 24_000},
-		{Topic: "persistent://t/ns/p-partition-3", MsgIn: 5}, {Topic: `persistent://t/ns/a "b"}`, MsgIn: 1}}
-	if diff := cmp.Diff(cluster.Counters{Topics: want, Latency: 41.5, Connections: 17}, got); err != nil || diff != "" {
-		t.Errorf("%v (-want +got):\n%s", err, diff)
+	f := fake.New(t).On("GET /metrics/", gzipped("testdata/fan-out-metrics.txt.gz"))
+	c := newClient(t, webclient.Options{}, f.URL)
+	if got, err := c.Counters(t.Context(), f.ID()); err != nil || got.Latency != 192.427 || got.Connections != 11 {
+		t.Errorf("got %+v, %v, want 192.427 ms and 11 connections", got, err)
+	}
+	f.On("GET /metrics/", fake.Text(200, "# TYPE x summary\npulsar_broker_publish_latency{quantile=\"0.99\"} NaN\n"))
+	if got, err := c.Counters(t.Context(), f.ID()); err != nil || got != (cluster.Counters{Latency: -1, Connections: -1}) {
+		t.Errorf("without producers: got %+v, %v, want both unknown", got, err)
+	}
+}
+
+// The fixture is the topic statistics of the same broker.
+func TestBundleStatsCountEverySubscription(t *testing.T) {
+	f := fake.New(t).On("GET /admin/v2/broker-stats/topics", gzipped("testdata/fan-out-topics.json.gz"))
+	stats, err := newClient(t, webclient.Options{}, f.URL).BundleStats(t.Context(), f.ID())
+	var in, out float64
+	for _, s := range stats {
+		if !strings.HasPrefix(s.Bundle, "pulsar/") {
+			in, out = in+s.Stats.MsgRateIn, out+s.Stats.MsgRateOut
+		}
+	}
+	if err != nil || !(out > 8.5*in && out < 9.5*in) {
+		t.Errorf("%v msg/s in and %v out (%v), want a fan-out of nine", in, out, err)
+	}
+}
+
+func gzipped(file string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Encoding", "gzip")
+		http.ServeFile(w, r, file)
 	}
 }

@@ -39,7 +39,7 @@ func (c *Client) Namespaces(ctx context.Context) ([]string, error) {
 	}
 	lists, failed := make([][]string, len(tenants)), make([]error, len(tenants))
 	c.each(len(tenants), func(i int) {
-		if failed[i] = c.bulk.Wait(ctx); failed[i] == nil {
+		if failed[i] = c.pace(ctx, ""); failed[i] == nil {
 			lists[i], failed[i] = c.NamespacesOf(ctx, tenants[i])
 		}
 	})
@@ -59,8 +59,12 @@ func namespacePath(namespace string) string {
 }
 
 // Bundles are the names of all bundles of a namespace (tenant/ns/0x........_0x........), in range order.
-func (c *Client) Bundles(ctx context.Context, namespace string) (bundles []string, err error) {
-	err = c.Read(ctx, "list the bundles of "+namespace, webclient.Get(namespacePath(namespace)+"/bundles",
+func (c *Client) Bundles(ctx context.Context, namespace string) ([]string, error) {
+	return readBundles(ctx, c.Read, namespace)
+}
+
+func readBundles(ctx context.Context, read reader, namespace string) (bundles []string, err error) {
+	err = read(ctx, "list the bundles of "+namespace, webclient.Get(namespacePath(namespace)+"/bundles",
 		func(r io.Reader) error {
 			var answer struct{ Boundaries []string }
 			if err := webclient.JSON(&answer)(r); err != nil {
@@ -119,7 +123,7 @@ func (c *Client) OwnerOf(ctx context.Context, bundle string, likely ...string) (
 	if err != nil {
 		return "", webclient.Refuse(op, err)
 	}
-	ids, err := c.BrokerIDs(ctx)
+	ids, err := c.recentBrokerIDs(ctx)
 	if err != nil {
 		return "", err
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/policy"
@@ -48,7 +49,7 @@ func (c *Client) Policies(ctx context.Context) (*policy.Set, error) {
 	if ctx.Err() != nil {
 		return nil, webclient.Failure(ctx, "read the policies", ctx.Err())
 	}
-	opts := []policy.Option{policy.WithPorts(c.ports(ctx, isolation))}
+	opts := []policy.Option{policy.WithPorts(ports(isolation, func() []string { return c.versions(ctx) }))}
 	if namespaces != nil {
 		opts = append(opts, policy.WithNamespaces(namespaces, asked.UnixMilli()))
 	}
@@ -57,27 +58,28 @@ func (c *Client) Policies(ctx context.Context) (*policy.Set, error) {
 
 // groups asks for the anti-affinity group of each namespace; what cannot be read goes into unread.
 func (c *Client) groups(ctx context.Context, namespaces []string, unread map[string]string) map[string]string {
-	groups, failed := make([]string, len(namespaces)), make([]error, len(namespaces))
-	c.each(len(namespaces), func(i int) {
-		if failed[i] = c.bulk.Wait(ctx); failed[i] == nil {
-			groups[i], failed[i] = c.AntiAffinityGroup(ctx, namespaces[i])
+	var mu sync.Mutex
+	out := map[string]string{}
+	spread(ctx, c, namespaces, readGroup, func(namespace, group string, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		switch {
+		case err == nil && group != "":
+			out[namespace] = group
+		case err != nil && !errors.Is(err, webclient.NotFound): // not found: deleted meanwhile
+			unread[namespace] = err.Error()
 		}
 	})
-	out := map[string]string{}
-	for i, ns := range namespaces {
-		switch {
-		case failed[i] == nil && groups[i] != "":
-			out[ns] = groups[i]
-		case failed[i] != nil && !errors.Is(failed[i], webclient.NotFound): // not found: deleted meanwhile
-			unread[ns] = failed[i].Error()
-		}
-	}
 	return out
 }
 
 // AntiAffinityGroup is the anti-affinity group of a namespace, "" for none.
-func (c *Client) AntiAffinityGroup(ctx context.Context, namespace string) (group string, err error) {
-	err = c.Read(ctx, "anti-affinity group of "+namespace, webclient.Get(namespacePath(namespace)+"/antiAffinity",
+func (c *Client) AntiAffinityGroup(ctx context.Context, namespace string) (string, error) {
+	return readGroup(ctx, c.Read, namespace)
+}
+
+func readGroup(ctx context.Context, read reader, namespace string) (group string, err error) {
+	err = read(ctx, "anti-affinity group of "+namespace, webclient.Get(namespacePath(namespace)+"/antiAffinity",
 		webclient.Text(&group)))
 	return strings.TrimSpace(group), err
 }
@@ -183,24 +185,23 @@ func isolationOf(name string, answer *isolationData) (policy.Isolation, error) {
 
 // ports says how the brokers match patterns with a colon, which depends on their version. It asks them only if there
 // is such a pattern.
-func (c *Client) ports(ctx context.Context, isolation []policy.Isolation) policy.PortPatterns {
+func ports(isolation []policy.Isolation, versions func() []string) policy.PortPatterns {
 	colon := func(pattern string) bool { return strings.Contains(pattern, ":") }
 	if !slices.ContainsFunc(isolation, func(p policy.Isolation) bool {
 		return slices.ContainsFunc(p.Primary, colon) || slices.ContainsFunc(p.Secondary, colon)
 	}) {
 		return policy.HostOnly
 	}
-	ids, err := c.BrokerIDs(ctx)
-	if err != nil || len(ids) == 0 {
+	all := versions()
+	if len(all) == 0 {
 		return policy.HostPortUnknown
 	}
-	old, unknown := make([]bool, len(ids)), make([]bool, len(ids))
-	c.each(len(ids), func(i int) {
-		v, err := c.Version(ctx, ids[i])
+	old, unknown := make([]bool, len(all)), make([]bool, len(all))
+	for i, v := range all {
 		major, _, _ := strings.Cut(v, ".")
-		n, bad := strconv.Atoi(major)
-		old[i], unknown[i] = n < 5, err != nil || bad != nil
-	})
+		n, err := strconv.Atoi(major)
+		old[i], unknown[i] = n < 5, err != nil
+	}
 	switch {
 	case slices.Contains(unknown, true) || slices.Contains(old, true) && slices.Contains(old, false):
 		return policy.HostPortUnknown
@@ -208,4 +209,19 @@ func (c *Client) ports(ctx context.Context, isolation []policy.Isolation) policy
 		return policy.HostOnly
 	}
 	return policy.HostAndPort
+}
+
+// versions returns the version of each registered broker, "" where it is unknown.
+func (c *Client) versions(ctx context.Context) []string {
+	ids, err := c.BrokerIDs(ctx)
+	if err != nil {
+		return nil
+	}
+	versions := make([]string, len(ids))
+	c.each(len(ids), func(i int) {
+		if v, err := c.Version(ctx, ids[i]); err == nil {
+			versions[i] = v
+		}
+	})
+	return versions
 }

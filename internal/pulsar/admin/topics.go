@@ -127,12 +127,12 @@ func (c *Client) Publishers(ctx context.Context, topic string) (int, error) {
 		return 0, webclient.Refuse(op, err)
 	}
 	var answer struct{ Publishers []struct{} }
-	err = c.Read(ctx, op, webclient.Get("/admin/v2"+p+"/stats", func(r io.Reader) error {
+	err = c.Read(ctx, op, quick(webclient.Get("/admin/v2"+p+"/stats", func(r io.Reader) error {
 		if err := webclient.JSON(&answer)(r); err != nil {
 			return err
 		}
 		return answered(nil, answer.Publishers != nil)
-	}))
+	})))
 	if errors.Is(err, webclient.NotFound) {
 		return 0, nil
 	}

@@ -11,6 +11,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/settings"
@@ -46,7 +47,8 @@ type Cluster struct {
 	Logger   *slog.Logger
 	Reported *reporter.Metrics // nil = none
 
-	layers []settings.Layer // of its settings
+	layers    []settings.Layer // of its settings
+	followers sync.Map         // source.View to *follower
 }
 
 // To connects to a cluster on which something can be planned.
@@ -97,6 +99,14 @@ func (c *Cluster) open(ctx context.Context, o Options) error {
 	}
 	if c.Class = c.Runtime["loadManagerClassName"]; strings.HasSuffix(c.Class, noopManager) {
 		return ErrStandalone
+	}
+	if all := admin.WithTLSPorts(options.Addresses, c.Runtime); c.Admin.Given[0].Scheme == "https" &&
+		len(all) > len(options.Addresses) {
+		options.Addresses = all
+		_ = c.Admin.Close() // it only drops idle connections
+		if c.Admin, err = admin.New(options); err != nil {
+			return err
+		}
 	}
 	if c.Version, err = version(ctx, c.Admin); errors.Is(err, webclient.Unreachable) || errors.Is(err, webclient.Timeout) {
 		c.Outside = outside(ctx, c.Admin, err)
@@ -226,7 +236,7 @@ const versionLimit = 5 * time.Second
 func version(ctx context.Context, c *admin.Client) (string, error) {
 	ids, err := c.BrokerIDs(ctx)
 	if err != nil {
-		return "", err
+		return "", explainOldVersion(ctx, c, err)
 	}
 	if leader, err := c.Leader(ctx); err == nil && leader != "" {
 		ids = append([]string{leader}, slices.DeleteFunc(ids, func(id string) bool { return id == leader })...)
@@ -248,6 +258,15 @@ func version(ctx context.Context, c *admin.Client) (string, error) {
 		failed = errors.Join(failed, err)
 	}
 	return "", failed
+}
+
+// explainOldVersion replaces the error of a request that Pulsar 2 does not know with one that says so.
+func explainOldVersion(ctx context.Context, c *admin.Client, err error) error {
+	found, failed := c.Version(ctx, "")
+	if failed != nil || !strings.HasPrefix(found, "2.") || errors.Is(err, webclient.Unauthorized) {
+		return err
+	}
+	return fmt.Errorf("the cluster runs Pulsar %s, but Ballast needs Pulsar 3.0 or later: upgrade the brokers", found)
 }
 
 // instance names this process.

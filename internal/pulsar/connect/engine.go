@@ -50,8 +50,11 @@ func (c *Cluster) Service(views source.View, o engine.Options) *leader.Service {
 	if o.Mode == engine.Govern {
 		viewer = &waker{Viewer: views, cluster: c}
 	}
-	return &leader.Service{Engine: o, Cluster: c.Admin, Viewer: viewer, Clock: cluster.SystemClock{}, Logger: c.Logger,
-		Mover: mover.New(c.moverOptions(leader.Locked(c.Admin, lock), views)), Log: c.Topics, Lock: lock}
+	service := &leader.Service{Engine: o, Cluster: c.Admin, Viewer: viewer, Clock: cluster.SystemClock{},
+		Logger: c.Logger, Mover: mover.New(c.moverOptions(leader.Locked(c.Admin, lock), views)), Log: c.Topics, Lock: lock}
+	service.Owned = source.Holdings{Cluster: c.Admin, Owners: views, Reported: o.Reported}.Owned
+	service.Compatible = c.compatible
+	return c.attach(views, service)
 }
 
 // interval is the pause between two cycles. Pulsar's strategies count in how many cycles they saw a thing: theirs are a

@@ -29,10 +29,13 @@ import (
 // to be published.
 type Following struct {
 	Publish  bool // what the brokers do not publish
-	Keep     bool // the history of bundles, on the log
+	Keep     bool // the history of bundles, on the log; the process is on standby until its Service leads
 	Estimate bool // brokers that were not heard, from their metrics
 	Balancer bool // watch what the cluster's own balancer does
-	Counted  bool // the first look counts the traffic for a moment, for plans of what is so now
+	// Continuous is for processes that observe every few seconds: an observation leaves slow reads to the next one.
+	Continuous bool
+	// Unserved reads the policies and bundles of all namespaces, including those without a bundle on any broker.
+	Unserved bool
 }
 
 // Follow feeds views of the cluster until stop is called.
@@ -42,21 +45,35 @@ func (c *Cluster) Follow(ctx context.Context, o Following) (views source.View, s
 		return nil, nil, err
 	}
 	if running == extensible.Name {
-		if views, err = c.published(o); err != nil {
+		if err := c.ownershipOnTopic(); err != nil {
 			return nil, nil, err
 		}
-		stop, err = c.Feed(ctx, views)
-		return views, stop, err
+		return c.FollowPublished(ctx, o)
 	}
-	log, on := c.Topics, reporter.Cluster(c.Admin)
-	if !o.Publish {
-		log, on = topics.NewMemory(topics.MemoryOptions{}), unpublished{c.Admin}
-	}
-	report := c.reporter(log, on)
-	if views, err = c.reports(ctx, log, o, report.Stale); err != nil {
+	f, err := c.newFollower(o, true)
+	if err != nil {
 		return nil, nil, err
 	}
-	stop, err = c.Feed(ctx, views, report.Run)
+	log := c.Topics
+	if !o.Publish {
+		log = topics.NewMemory(topics.MemoryOptions{})
+	}
+	report := c.reporter(log, f)
+	if views, err = c.reports(ctx, log, f, report.Stale); err != nil {
+		return nil, nil, err
+	}
+	stop, err = c.start(ctx, f, views, report.Run)
+	return views, stop, err
+}
+
+// FollowPublished follows the topics of the Extensible load manager, whichever one the cluster is configured with.
+func (c *Cluster) FollowPublished(ctx context.Context, o Following) (views *source.Published, stop func(), err error) {
+	f, err := c.newFollower(o, false)
+	if err != nil {
+		return nil, nil, err
+	}
+	views = source.NewPublished(c.publishedOptions(f))
+	stop, err = c.start(ctx, f, views)
 	return views, stop, err
 }
 
@@ -137,58 +154,57 @@ type unpublished struct{ reporter.Cluster }
 // CreateTopic does nothing.
 func (unpublished) CreateTopic(context.Context, string) error { return nil }
 
+// heartbeatRounds is after how many rounds the reporter publishes an unchanged load report again.
+const heartbeatRounds = 3
+
 // reporter reads what brokers do not publish into a log. On the cluster's own log only one process does.
-func (c *Cluster) reporter(log topics.Log, on reporter.Cluster) *reporter.Reporter {
+func (c *Cluster) reporter(log topics.Log, f *follower) *reporter.Reporter {
 	own := c.Settings.Ballast
-	o := reporter.Options{Cluster: on, Log: log, Settings: c.Settings.Settings, Version: c.Version,
+	o := reporter.Options{Cluster: unpublished{f.cache}, Log: log, Settings: c.Settings.Settings, Version: c.Version,
 		Clock: cluster.SystemClock{}, Interval: reporter.Interval(own, c.Settings.Settings), Logger: c.Logger,
 		Metrics: c.Reported}
-	if log == c.Topics {
-		o.Lock = c.lockOn(topics.Reporter)
+	if f.Publish {
+		o.Cluster, o.Lock, o.Heartbeat = f.cache, c.lockOn(topics.Reporter), heartbeatRounds*o.Interval-o.Interval/2
+	}
+	if f.Publish && f.Keep {
+		o.Active = func() bool { return !f.standby() }
 	}
 	return reporter.New(o)
 }
 
-// published are the views of a cluster whose brokers publish their load and their ownership.
-func (c *Cluster) published(o Following, adjust ...func(*source.PublishedOptions)) (*source.Published, error) {
+// ownershipOnTopic returns an error if an Extensible cluster keeps ownership where Ballast cannot read it.
+func (c *Cluster) ownershipOnTopic() error {
 	const read = "ServiceUnitStateTableViewImpl"
-	set := c.Settings.Settings
-	if store := set.LoadManagerServiceUnitStateTableViewClassName; !strings.HasSuffix(store, read) {
-		return nil, fmt.Errorf("this cluster keeps ownership in its metadata store "+
+	if store := c.Settings.Settings.LoadManagerServiceUnitStateTableViewClassName; !strings.HasSuffix(store, read) {
+		return fmt.Errorf("this cluster keeps ownership in its metadata store "+
 			"(loadManagerServiceUnitStateTableViewClassName is %s); "+
 			"this version reads it from the system topic, %s", store, read)
 	}
-	derived, err := c.derived()
-	if err != nil {
-		return nil, err
-	}
-	options := source.PublishedOptions{
-		Cluster: c.Admin, Log: c.Topics, Settings: set, Version: c.Version,
-		Estimate: o.Estimate, Balancer: o.Balancer, Counted: o.Counted, Derived: derived, Logger: c.Logger,
-		Silence: 2 * time.Duration(max(set.LoadBalancerReportUpdateMaxIntervalMinutes, 1)) * time.Minute,
-	}
-	for _, f := range adjust {
-		f(&options)
-	}
-	return source.NewPublished(options), nil
+	return nil
 }
 
-// reports are the views of a cluster whose brokers only report. Who governs keeps the history.
-func (c *Cluster) reports(ctx context.Context, log topics.Log, o Following,
-	faults func() map[string]plan.Reason) (*source.Reported, error) {
-	derived, err := c.derived()
-	if err != nil {
-		return nil, err
+// publishedOptions configure the view of a cluster whose brokers publish their load and their ownership.
+func (c *Cluster) publishedOptions(f *follower) source.PublishedOptions {
+	set := c.Settings.Settings
+	return source.PublishedOptions{
+		Cluster: f.cache, Log: c.Topics, Settings: set, Version: c.Version,
+		Estimate: f.Estimate, Balancer: f.Balancer, Process: f.process, Derived: f.derived, Logger: c.Logger,
+		Silence: 2 * time.Duration(max(set.LoadBalancerReportUpdateMaxIntervalMinutes, 1)) * time.Minute,
 	}
+}
+
+// reports returns the view of a cluster whose brokers only report. The leader keeps the history.
+func (c *Cluster) reports(ctx context.Context, log topics.Log, f *follower,
+	faults func() map[string]plan.Reason) (*source.Reported, error) {
 	repairs, err := strategies.ModularOptions(c.Settings.Ballast.BallastRepairs)
 	if err != nil {
 		return nil, err
 	}
 	var needed []string
-	if o.Publish {
+	if f.Publish {
 		needed = append(needed, topics.LocalBrokerData)
 	}
-	if o.Keep {
+	if f.Keep {
 		needed = append(needed, topics.BundleData, topics.BrokerAverages)
 	}
 	for _, topic := range needed { // automatic creation may be off
@@ -196,12 +212,18 @@ func (c *Cluster) reports(ctx context.Context, log topics.Log, o Following,
 			return nil, err
 		}
 	}
-	return source.NewReported(source.ReportedOptions{
-		Cluster: c.Admin, Log: log, Settings: c.Settings.Settings, Version: c.Version, Class: c.Class,
-		History: source.NewHistory(source.HistoryOptions{Log: c.Topics, Keep: o.Keep, Logger: c.Logger}),
-		Stale:   3*reporter.Interval(c.Settings.Ballast, c.Settings.Settings) + 10*time.Second, // three were not heard then
-		Faults:  faults, Repairs: repairs, Derived: derived, Balancer: o.Balancer, Counted: o.Counted, Logger: c.Logger,
-	}), nil
+	const slack = 10 * time.Second
+	interval := reporter.Interval(c.Settings.Ballast, c.Settings.Settings)
+	o := source.ReportedOptions{
+		Cluster: f.cache, Log: log, Settings: c.Settings.Settings, Version: c.Version, Class: c.Class,
+		History: source.NewHistory(source.HistoryOptions{Log: c.Topics, Keep: f.Keep, Logger: c.Logger}),
+		Stale:   3*interval + slack,
+		Faults:  faults, Repairs: repairs, Derived: f.derived, Balancer: f.Balancer, Process: f.process, Logger: c.Logger,
+	}
+	if f.Publish { // the topic is non-persistent, so one heartbeat may get lost
+		o.Interval, o.Stale = interval, 2*heartbeatRounds*interval+slack
+	}
+	return source.NewReported(o), nil
 }
 
 // create makes a topic. Its broker may be restarting: the cluster gives the topic to another one as soon as it has
@@ -220,14 +242,10 @@ func (c *Cluster) create(ctx context.Context, topic string) error {
 }
 
 // derived is our own average of the load, nil when the settings ask for the published one.
-func (c *Cluster) derived() (*load.Derived, error) {
+func (c *Cluster) derived(capacities map[string]load.Capacity) (*load.Derived, error) {
 	own := c.Settings.Ballast
 	if own.BallastLoadSource != "derived" {
 		return nil, nil
-	}
-	capacities, err := readCapacities(own.BallastCapacityOverridesFile)
-	if err != nil {
-		return nil, err
 	}
 	return load.NewDerived(load.DeriveRules{
 		Weights: load.Weights{

@@ -38,12 +38,13 @@ func Simulated(ctx context.Context, on cluster.Cluster, log topics.Log, version 
 	if c.Limits, err = guardLimits(c.Settings); err != nil {
 		return Parts{}, err
 	}
-	views, err := c.published(Following{Estimate: true}, func(o *source.PublishedOptions) {
-		o.Cluster, o.Stepwise = on, true
-	})
+	f, err := c.newFollower(Following{Estimate: true, Continuous: true}, false)
 	if err != nil {
 		return Parts{}, err
 	}
+	options := c.publishedOptions(f)
+	options.Cluster, options.Stepwise, options.Process.Clients = on, true, nil
+	views := source.NewPublished(options)
 	o, _, err := c.Engine(engine.Govern)
 	return Parts{Source: views, Engine: o, Mover: c.moverOptions(on, views)}, err
 }

@@ -8,7 +8,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
 )
 
 // waker lets every broker that comes after the first look check its own health before it is seen, and so before it is
@@ -32,10 +34,21 @@ const (
 // Look implements cluster.Viewer. Where brokers have come it looks again after they have woken.
 func (w *waker) Look(ctx context.Context, now time.Time) (*cluster.Look, error) {
 	look, err := w.Viewer.Look(ctx, now)
-	if err != nil || !w.wake(ctx, look.Snapshot.BrokerIDs()) {
+	if err != nil || !w.wake(ctx, responsive(look.Snapshot)) {
 		return look, err
 	}
 	return w.Viewer.Look(ctx, time.Now())
+}
+
+// responsive returns the brokers that answer. Waiting for any other would delay the observation for nothing.
+func responsive(snap *balance.Snapshot) []string {
+	ids := []string{}
+	for i := range snap.Brokers {
+		if b := &snap.Brokers[i]; b.Stale.Code != source.StaleNoAnswer.ID {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids
 }
 
 // wake lets the brokers check themselves that were not in the last look, and says whether there were any.

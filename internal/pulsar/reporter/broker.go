@@ -32,6 +32,8 @@ type Broker struct {
 	topAt    int64                    // when that was published
 	onTop    bool
 	onReport bool
+	report   event.BrokerReport // as last published
+	reportAt int64              // when that was
 
 	heard    int64        // Unix ms of the last good report; 0 = none
 	failing  int64        // Unix ms of the first reading that failed since; 0 = none
@@ -71,7 +73,8 @@ type Reading struct {
 	HasPolicy  func(namespace string) (bool, error) // whether a namespace has a policy; nil = none has
 }
 
-// Hear takes a report in and returns what is to be published: the report itself always, load data when Pulsar's
+// Hear takes a report in and returns what is to be published: the report when it has changed or its heartbeat is due,
+// load data when Pulsar's
 // conditions say so (load.NeedsReport), top bundles after each pass of the broker's statistics. The averages begin anew
 // when the broker gained or lost a bundle, as those of an Extensible broker do (Pulsar: BrokerLoadDataReporter), or
 // when it is another process. A report that cannot be believed makes the broker stale at once. The error is
@@ -92,8 +95,12 @@ func (b *Broker) Hear(in Reading, r *Rules) ([]Event, error) {
 	b.served = in.Report.Stats()
 	b.heard, b.failing, b.stale = in.Now, 0, nil
 	Derive(&b.load, in.Report, r.Weights, r.History, in.Now)
-	out := []Event{{Topic: topics.LocalBrokerData, Key: b.ID, Value: in.Report}}
-	if need := load.NeedsReport(&b.written, &b.load, in.Now, r.MaxMinutes, r.ThresholdPercent); need.Needed || !b.onLoad {
+	var out []Event
+	need := load.NeedsReport(&b.written, &b.load, in.Now, r.MaxMinutes, r.ThresholdPercent)
+	if !b.onReport || !b.onLoad || need.Needed || in.Now-b.reportAt >= r.Heartbeat || !sameLoad(b.report, in.Report) {
+		out = append(out, Event{Topic: topics.LocalBrokerData, Key: b.ID, Value: in.Report})
+	}
+	if need.Needed || !b.onLoad {
 		out = append(out, Event{Topic: topics.BrokerLoadData, Key: b.ID, Value: b.load, Need: need})
 	}
 	top, err := b.topBundles(&in, r)
@@ -101,6 +108,13 @@ func (b *Broker) Hear(in Reading, r *Rules) ([]Event, error) {
 		out = append(out, *top)
 	}
 	return out, err
+}
+
+// sameLoad compares what brokers measure periodically. Memory usage differs in every reading.
+func sameLoad(a, b event.BrokerReport) bool {
+	x, y := a.Usage(), b.Usage()
+	return x.CPU == y.CPU && x.BandwidthIn == y.BandwidthIn && x.BandwidthOut == y.BandwidthOut &&
+		slices.Equal(a.Stats(), b.Stats())
 }
 
 // sameBundles says whether two lists hold the same bundles, in any order.
@@ -192,6 +206,9 @@ func (b *Broker) Published(e Event, now int64) {
 	}
 	*on = e.Value != nil
 	switch {
+	case e.Topic == topics.LocalBrokerData:
+		b.report, _ = e.Value.(event.BrokerReport)
+		b.reportAt = now
 	case e.Topic == topics.TopBundles:
 		b.topAt, b.stats = now, b.seen
 	case e.Topic == topics.BrokerLoadData && *on:
@@ -236,7 +253,7 @@ func (b *Broker) reported() (list []string) {
 }
 
 // Again makes everything due again: another process may have published meanwhile.
-func (b *Broker) Again() { b.load.ReportedAt, b.topAt = 0, 0 }
+func (b *Broker) Again() { b.load.ReportedAt, b.topAt, b.reportAt = 0, 0, 0 }
 
 // displace makes the broker stale because another one publishes itself, and takes everything back that was published.
 func (b *Broker) displace(why plan.Reason) []Event {

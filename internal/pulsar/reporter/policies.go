@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 const (
@@ -76,7 +77,7 @@ func (c *policies) read(ctx context.Context, limit time.Duration) (*policy.Set, 
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	set, err := c.o.Cluster.Policies(limited)
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil && !errors.Is(err, cluster.ErrNotRead) {
 		c.o.Logger.Warn("the policies cannot be read", "error", err)
 	}
 	return set, err

@@ -1,6 +1,7 @@
 package reporter
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,12 +10,17 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics"
 )
 
+// FormatVersion is the version of the records on topics.Reported.
+const FormatVersion = 1
+
 // onTopics is what is kept of a broker on topics.Reported: the topics that may hold something of it.
 type onTopics struct {
-	Topics []string `json:"topics"` // ordered
+	Version int      `json:"version"` // absent means 1
+	Topics  []string `json:"topics"`  // ordered
 }
 
 // MarshalJSON implements json.Marshaler.
@@ -63,9 +69,10 @@ func (k *record) read(ctx context.Context, o *Options) error {
 		return fmt.Errorf("read %s: %w", topics.Reported, err)
 	}
 	defer sub.Close()
-	kept := map[string][]string{}
+	kept, newer := map[string][]string{}, map[string]error{}
 	err = topics.Drain(ctx, sub, func(m topics.Message) error {
 		var v onTopics
+		newer[m.Key] = cluster.CheckFormat(topics.Reported, m.Payload, FormatVersion)
 		switch {
 		case m.Tombstone():
 			delete(kept, m.Key)
@@ -80,6 +87,9 @@ func (k *record) read(ctx context.Context, o *Options) error {
 	})
 	if err != nil {
 		return fmt.Errorf("read %s: %w", topics.Reported, err)
+	}
+	if err := cmp.Or(slices.Collect(maps.Values(newer))...); err != nil {
+		return err
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -135,7 +145,7 @@ func (r *Reporter) announce(ctx context.Context, id string, events []Event) erro
 		return nil
 	}
 	slices.Sort(list)
-	if err := r.sinks.send(ctx, Event{Topic: topics.Reported, Key: id, Value: onTopics{list}}); err != nil {
+	if err := r.sinks.send(ctx, Event{Topic: topics.Reported, Key: id, Value: onTopics{FormatVersion, list}}); err != nil {
 		return err
 	}
 	r.record.set(id, list)

@@ -66,6 +66,8 @@ type Options struct {
 
 	Lock       Lock          // nil = nobody else reports onto the log
 	Interval   time.Duration // between two rounds; 0 = loadBalancerReportUpdateMinIntervalMillis
+	Heartbeat  time.Duration // an unchanged report is published again after this time; 0 = in every round
+	Active     func() bool   // whether this process may report; nil = always
 	Timeout    time.Duration // of one reading and of one sending; 0 = 5 s
 	Concurrent int           // brokers that are read at once; 0 = 16
 	Standby    time.Duration // between two tries after an error; 0 = 2 s
@@ -130,6 +132,7 @@ func New(o Options) *Reporter {
 	o = o.withDefaults()
 	r := &Reporter{o: o, rules: RulesOf(o.Settings, o.Interval), brokers: map[string]*member{},
 		stale: map[string]plan.Reason{}}
+	r.rules.Heartbeat = o.Heartbeat.Milliseconds()
 	r.sinks = sinks{o: &r.o, open: map[string]*sink{}}
 	r.record.kept = map[string][]string{}
 	r.policies = policies{o: &r.o}

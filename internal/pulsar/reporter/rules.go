@@ -18,6 +18,7 @@ type Rules struct {
 	StatsInterval    int64   // statsUpdateFrequencyInSecs: brokers publish top bundles after each pass
 	Grace            int64   // a broker is stale when its last good report is older
 	Unwritten        bool    // loadBalancerEnabled=false: brokers store no reports, so lastUpdate need not advance
+	Heartbeat        int64   // an unchanged report is published again after this time; 0 = with every reading
 	Top              load.TopKRules
 }
 

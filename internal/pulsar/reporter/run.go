@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"math/bits"
 	"regexp"
+	"time"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -40,6 +42,9 @@ func (r *Reporter) Run(ctx context.Context) error {
 		if err := r.release(); err != nil {
 			r.o.Logger.Warn("release the reporter's lock", "error", err)
 		}
+		if errors.Is(err, errInactive) {
+			continue
+		}
 		if errors.Is(err, topics.ErrFenced) && r.o.Lock.Acquire(ctx, true) == nil { // in line, while another process reports
 			continue
 		}
@@ -49,8 +54,39 @@ func (r *Reporter) Run(ctx context.Context) error {
 	}
 }
 
-// hold takes the lock, if there is one.
+var errInactive = errors.New("this process is on standby")
+
+// activePoll is how often Options.Active is consulted.
+const activePoll = 100 * time.Millisecond
+
+// pause waits between two rounds. It ends early, with errInactive, so that the next leader can report at once.
+func (r *Reporter) pause(ctx context.Context, until time.Time) error {
+	for r.active() {
+		left := max(0, until.Sub(r.o.Clock.Now()))
+		if r.o.Active == nil || left <= activePoll {
+			return r.o.Clock.Sleep(ctx, left)
+		}
+		if err := r.o.Clock.Sleep(ctx, activePoll); err != nil {
+			return err
+		}
+	}
+	return errInactive
+}
+
+func (r *Reporter) active() bool { return r.o.Active == nil || r.o.Active() }
+
+// hold waits until this process may report, and takes the lock if there is one.
 func (r *Reporter) hold(ctx context.Context) error {
+	if !r.active() {
+		if err := r.release(); err != nil { // it may have got the lock while waiting in line
+			return err
+		}
+	}
+	for !r.active() {
+		if err := r.o.Clock.Sleep(ctx, activePoll); err != nil {
+			return err
+		}
+	}
 	if r.o.Lock == nil {
 		return nil
 	}
@@ -71,10 +107,14 @@ func (r *Reporter) serve(ctx context.Context) error {
 				return err
 			}
 		}
-		if _, err := r.Poll(ctx, begun); err != nil && ctx.Err() == nil {
-			r.o.Logger.Warn("a round of reports went wrong", "error", err)
+		_, err := r.Poll(ctx, begun)
+		if newer := new(*cluster.NewerFormatError); errors.As(err, newer) {
+			return err // frees the lock for a process that can read the record
 		}
-		if err := r.o.Clock.Sleep(ctx, max(0, r.o.Interval-r.o.Clock.Now().Sub(begun))); err != nil {
+		if err != nil && ctx.Err() == nil {
+			r.o.Logger.Warn("cannot publish all load reports", "error", err)
+		}
+		if err := r.pause(ctx, begun.Add(r.o.Interval)); err != nil {
 			return err
 		}
 	}
@@ -85,7 +125,7 @@ func (r *Reporter) leave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.o.Leave)
 	defer cancel()
 	var err error
-	if r.o.Lock == nil || r.o.Lock.Confirm(ctx, "leave") == nil {
+	if r.o.Lock == nil || r.o.Lock.Confirm(ctx, "leave") == nil || r.reclaim(ctx) {
 		err = r.Close(ctx)
 	} else {
 		err = r.sinks.close()
@@ -94,6 +134,11 @@ func (r *Reporter) leave(ctx context.Context) error {
 		err = fmt.Errorf("take the reports back: %w", err)
 	}
 	return errors.Join(err, r.release())
+}
+
+// reclaim takes the lock again if this process gave it up with its leadership and nobody has reported since.
+func (r *Reporter) reclaim(ctx context.Context) bool {
+	return r.o.Active != nil && len(r.brokers) > 0 && r.o.Lock.Acquire(ctx, false) == nil
 }
 
 func (r *Reporter) release() error {
@@ -106,6 +151,9 @@ func (r *Reporter) release() error {
 // again makes everything due again, for when it is our turn to report: meanwhile another process may have.
 func (r *Reporter) again() {
 	r.tookOver = false
+	r.mu.Lock()
+	clear(r.stale)
+	r.mu.Unlock()
 	for _, m := range r.brokers {
 		m.Again()
 	}

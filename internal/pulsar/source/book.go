@@ -1,7 +1,6 @@
 package source
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -21,13 +20,11 @@ type book struct {
 type measured struct {
 	broker    string
 	bundles   []event.BundleLoad
-	at        int64            // Unix ms by our clock: when it was heard
-	over      int64            // ms that the rates are averages over
-	late      int64            // ms: so old they may have been when they were heard
-	rates     bool             // only rates and topics were measured
-	published bool             // by the broker itself: bundles that are in no ownership record are added
-	all       bool             // what the broker serves and the list does not name has no traffic
-	serves    map[string]tally // bundles with topics there; nil = it was not asked
+	at        int64 // Unix ms by our clock: when it was heard
+	over      int64 // ms that the rates are averages over
+	late      int64 // ms: so old they may have been when they were heard
+	published bool  // by the broker itself: bundles that are in no ownership record are added
+	all       bool  // what the broker serves and the list does not name has no traffic
 }
 
 // better says whether what was measured takes the place of what is known of a bundle. The first figures after a move
@@ -186,14 +183,6 @@ func (p *page) take(m *measured) {
 	}
 }
 
-// count books what was measured by counters.
-func (p *page) count(fresh []*measured) {
-	for _, m := range fresh {
-		p.take(m)
-	}
-	p.settle()
-}
-
 // settle books what was told of bundles by brokers that do not own them, where nobody knows better: of those that have
 // just moved, and of those that nobody owns. Bundles that are in no ownership record are added.
 func (p *page) settle() {
@@ -229,10 +218,6 @@ func (p *page) book(i int, m *measured, stats event.NamespaceBundleStats) {
 		return
 	}
 	b := p.bundle(i)
-	if m.rates {
-		stats.ProducerCount, stats.ConsumerCount, stats.CacheSize = b.Stats.ProducerCount, b.Stats.ConsumerCount,
-			b.Stats.CacheSize
-	}
 	b.Stats, b.Known, b.MeasuredAt, b.MeasuredOver = stats, true, m.at, m.over
 }
 
@@ -258,18 +243,11 @@ func published(snap *balance.Snapshot, t Heard[event.TopBundlesLoadData], pass i
 // moments.
 const explained = 0.99
 
-// unknown are the brokers that serve bundles of whose traffic nothing is known, or nothing lately, in order.
-func (p *page) unknown() []string {
-	out := map[string]struct{}{}
+// namespaces yields the namespace of every bundle.
+func (p *page) namespaces(yield func(string) bool) {
 	for i := range p.Bundles {
-		b := &p.Bundles[i]
-		if b.State == event.Owned && (!b.Known || p.Now-b.MeasuredAt > lately) {
-			out[b.Owner] = struct{}{}
+		if !yield(p.Bundles[i].Namespace) {
+			return
 		}
 	}
-	maps.DeleteFunc(out, func(id string, _ struct{}) bool { return p.BrokerIndex(id) < 0 })
-	return slices.Sorted(maps.Keys(out))
 }
-
-// lately is how old figures may be, in ms, before they are asked for.
-const lately = 10 * 60_000

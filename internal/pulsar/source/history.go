@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -29,9 +30,7 @@ type HistoryOptions struct {
 	Logger   *slog.Logger
 }
 
-// DefaultHistoryInterval is what a leader that is killed loses of the averages at most. Pulsar writes every
-// loadBalancerResourceQuotaUpdateIntervalMinutes, which spares ZooKeeper; a log takes it more often, and averages do
-// not depend on when they are written.
+// DefaultHistoryInterval is the time between two checkpoints of the averages.
 const DefaultHistoryInterval = time.Minute
 
 // History is the averages of bundles and brokers, kept on topics.BundleData and topics.BrokerAverages: whoever starts,
@@ -48,6 +47,7 @@ type History struct {
 	writing sync.Mutex // one write at a time
 	mu      sync.Mutex // guards what follows; never held while writing, as a look asks
 	written time.Time
+	swept   time.Time // when small changes were last written
 }
 
 // NewHistory makes it; Open subscribes.
@@ -179,7 +179,7 @@ func (h *History) due(now time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.written.IsZero() {
-		h.written = now // the first write is an interval after the start
+		h.written, h.swept = now, now // the first write is an interval after the start
 		return false
 	}
 	return now.Sub(h.written) >= h.o.Interval
@@ -187,7 +187,35 @@ func (h *History) due(now time.Time) bool {
 
 // Write writes what changed since it was last written, by anybody. What could not be written is tried again at the next
 // time.
-func (h *History) Write(ctx context.Context, now time.Time) error {
+func (h *History) Write(ctx context.Context, now time.Time) error { return h.write(ctx, now, nil) }
+
+const (
+	// significantChange is the fraction by which an average must change to be written at the next checkpoint.
+	significantChange = 0.25
+	// sweepEvery is how often smaller changes are written: as often as Pulsar stores these averages.
+	sweepEvery = 15 * time.Minute
+)
+
+// checkpoint is the periodic write. It leaves out averages that have barely changed, such as those of idle bundles.
+func (h *History) checkpoint(ctx context.Context, now time.Time) error {
+	h.mu.Lock()
+	sweep := now.Sub(h.swept) >= sweepEvery
+	if sweep {
+		h.swept = now
+	}
+	h.mu.Unlock()
+	return h.write(ctx, now, func(stored, current *event.BundleData) bool {
+		x, y := &stored.LongTermData, &current.LongTermData
+		was, is := x.MsgThroughputIn+x.MsgThroughputOut, y.MsgThroughputIn+y.MsgThroughputOut
+		if sweep {
+			return x.NumSamples > 0 && was == 0 && is == 0 && stored.Topics == current.Topics
+		}
+		return math.Abs(was-is) <= significantChange*max(was, is)
+	})
+}
+
+// write leaves out the bundles for which similar, unless nil, says that the stored value will do.
+func (h *History) write(ctx context.Context, now time.Time, similar func(stored, now *event.BundleData) bool) error {
 	if !h.o.Keep {
 		return nil
 	}
@@ -200,7 +228,7 @@ func (h *History) Write(ctx context.Context, now time.Time) error {
 	if h.o.Stepwise {
 		limit = 1 // one after the other, always the same
 	}
-	return errors.Join(h.bundles.write(ctx, h.o.Log, limit), h.averages.write(ctx, h.o.Log, limit))
+	return errors.Join(h.bundles.write(ctx, h.o.Log, limit, similar), h.averages.write(ctx, h.o.Log, limit, nil))
 }
 
 // wire is what is kept: plain data that is compared and written as JSON.
@@ -272,8 +300,8 @@ func (k *kept[T]) forget(live func(string) bool) {
 }
 
 // write brings the topic to what is known now.
-func (k *kept[T]) write(ctx context.Context, log topics.Log, limit int) error {
-	changed, err := k.changed()
+func (k *kept[T]) write(ctx context.Context, log topics.Log, limit int, similar func(a, b *T) bool) error {
+	changed, err := k.changed(similar)
 	if err != nil || len(changed) == 0 {
 		return err
 	}
@@ -297,11 +325,11 @@ type change[T wire] struct {
 	payload []byte
 }
 
-func (k *kept[T]) changed() (out []change[T], err error) {
+func (k *kept[T]) changed(similar func(a, b *T) bool) (out []change[T], err error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	for key, v := range k.now {
-		if before, ok := k.stored[key]; ok && before == v {
+		if before, ok := k.stored[key]; ok && before == v || similar != nil && similar(&before, &v) {
 			continue
 		}
 		payload, err := json.Marshal(&v)

@@ -74,17 +74,22 @@ func TestALookDoesNotWaitForTheHistory(t *testing.T) {
 	if len(before) == 0 {
 		t.Fatal("nothing was kept")
 	}
-	r.pass(61 * time.Second)
-	r.report(a, b, c)
-	r.look(v)
-	after, _ := r.kept(topics.BundleData)
-	changed := 0
-	for name, value := range after {
-		if before[name] != value {
-			changed++
+	rewritten := func(after time.Duration) (n int) {
+		r.pass(after)
+		r.report(a, b, c)
+		r.look(v)
+		now, _ := r.kept(topics.BundleData)
+		for name, value := range now {
+			if before[name] != value {
+				n++
+			}
 		}
+		return n
 	}
-	if changed == 0 {
-		t.Error("a minute later nothing is written")
+	if n := rewritten(61 * time.Second); n != 0 {
+		t.Errorf("%d averages of steady bundles were written again after a minute", n)
+	}
+	if n := rewritten(15 * time.Minute); n != 4 {
+		t.Errorf("%d averages were written after 15 minutes, want those of the 4 bundles with traffic", n)
 	}
 }

@@ -25,6 +25,7 @@ const inventoryAge = 2 * time.Minute
 // inventory is every bundle that there is, whether anybody serves it or not.
 type inventory struct {
 	read     time.Time
+	revision int64               // of the metadata cache when it was read
 	bundles  map[string][]string // by namespace, in range order
 	complete bool                // every namespace is known
 	unread   map[string]bool     // namespaces whose bundles could not be read lately
@@ -64,8 +65,12 @@ func (v *inventory) catchUp(ctx context.Context, c ReportCluster, named func(yie
 			again[event.NamespaceOf(bundle)] = true
 		}
 	}
+	read := c.Bundles
+	if cache, ok := c.(metadataCache); ok {
+		read = cache.ReloadBundles
+	}
 	for ns := range again {
-		list, err := c.Bundles(ctx, ns)
+		list, err := read(ctx, ns)
 		switch {
 		case err == nil:
 			for _, bundle := range v.bundles[ns] {
@@ -77,22 +82,25 @@ func (v *inventory) catchUp(ctx context.Context, c ReportCluster, named func(yie
 			v.bundles[ns] = list
 		case !isNotFound(err):
 			v.unread[ns] = true
-			logger.Warn("the bundles of a namespace cannot be listed: they are as they were", "namespace", ns, "error", err)
+			logger.Warn("cannot list the bundles of a namespace; using the previous list", "namespace", ns, "error", err)
 		}
 	}
 }
 
 // refresh reads the list anew when it is too old, and says whether it did. What cannot be read stays as it was: silence
 // is not emptiness.
-func (v *inventory) refresh(ctx context.Context, c ReportCluster, now time.Time, atOnce int, logger *slog.Logger) bool {
-	if v.bundles != nil && now.Sub(v.read) < inventoryAge {
+func (v *inventory) refresh(ctx context.Context, c ReportCluster, now time.Time, revision int64, atOnce int,
+	logger *slog.Logger) bool {
+	if v.bundles != nil && revision == v.revision && now.Sub(v.read) < inventoryAge {
 		return false
 	}
-	v.read = now
+	v.read, v.revision = now, revision
 	namespaces, err := c.Namespaces(ctx)
 	if err != nil {
 		v.complete = false
-		logger.Warn("the namespaces cannot be listed: bundles that nobody serves are as they were", "error", err)
+		if !errors.Is(err, cluster.ErrNotRead) {
+			logger.Warn("cannot list the namespaces; the list of unowned bundles may be out of date", "error", err)
+		}
 		return false
 	}
 	lists, failed := make([][]string, len(namespaces)), make([]error, len(namespaces))
@@ -113,9 +121,11 @@ func (v *inventory) refresh(ctx context.Context, c ReportCluster, now time.Time,
 		case failed[i] == nil:
 			v.bundles[ns] = lists[i]
 		case isNotFound(failed[i]): // deleted meanwhile
+		case errors.Is(failed[i], cluster.ErrNotRead):
+			v.unread[ns] = true
 		default:
 			v.unread[ns], v.bundles[ns] = true, before[ns]
-			logger.Warn("the bundles of a namespace cannot be listed: they are as they were", "namespace", ns,
+			logger.Warn("cannot list the bundles of a namespace; using the previous list", "namespace", ns,
 				"error", failed[i])
 		}
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/util/fetch"
 	"github.com/ballast-lb/ballast/tableview"
 	"github.com/ballast-lb/ballast/tableview/ownership"
 	"github.com/ballast-lb/ballast/topics"
@@ -47,7 +48,7 @@ type PublishedOptions struct {
 	Silence  time.Duration      // a load topic silent for longer is subscribed again, and older load data is not acted on
 	Derived  *load.Derived      // decide on averages of our own; nil = on those that the brokers publish
 	Balancer bool               // tell what the cluster's own balancer does
-	Counted  bool               // the first look counts the traffic for a moment
+	Process  Process
 	Logger   *slog.Logger
 }
 
@@ -63,14 +64,17 @@ type Published struct {
 	mu     sync.Mutex        // guards o.Derived and recent
 	recent *Inputs           // of the last look
 	snap   *balance.Snapshot // what it saw
-	read   time.Time         // when its policies were read
 
-	looking   sync.Mutex // one look at a time; guards what follows
-	book      book
-	counters  *counters
-	balancer  *balancer
-	completed time.Time           // when the brokers were asked last for what they do not publish
-	estimates map[string]estimate // by broker
+	looking    chan struct{} // one look at a time; guards what follows
+	warm       bool          // an observation has waited for the brokers since this process became active
+	book       book
+	metadata   metadata
+	assessor   assessor
+	balancer   *balancer
+	reads      fetch.Group
+	estimates  fetch.Map[estimate]                 // by broker
+	statistics fetch.Map[[]event.NamedBundleStats] // by broker
+	booked     map[string]time.Time                // by broker: when the statistics that are in the book were read
 
 	stale         staleLog
 	replays       atomic.Int64 // reports that were refused
@@ -83,7 +87,9 @@ func NewPublished(o PublishedOptions) *Published {
 	if o.Settings == nil {
 		o.Settings = settings.Defaults()
 	}
-	v := &Published{o: o, counters: newCounters(o.Cluster, o.Settings, o.Stepwise, o.Counted, o.Logger)}
+	o.Process = o.Process.withDefaults()
+	v := &Published{o: o, assessor: assessor{Process: o.Process}, looking: make(chan struct{}, 1),
+		reads: fetch.Group{Inline: o.Stepwise}}
 	v.load = tableview.New(tableview.Options[event.BrokerLoadData]{Decode: event.Decode[event.BrokerLoadData],
 		Keep: replayed, MaxKeys: maxBrokers, Logger: o.Logger})
 	v.top = tableview.New(tableview.Options[event.TopBundlesLoadData]{Decode: event.Decode[event.TopBundlesLoadData],
@@ -168,6 +174,7 @@ func (v *Published) Estimate(on bool) { v.o.Estimate = on }
 
 // Close ends the subscriptions.
 func (v *Published) Close() error {
+	v.reads.Close()
 	var errs []error
 	for _, f := range v.feeds {
 		if sub := f.subscription(); sub != nil {
@@ -183,7 +190,6 @@ func (v *Published) Run(ctx context.Context) error {
 	for _, f := range v.feeds {
 		g.Go(func() error { return f.run(ctx) })
 	}
-	g.Go(func() error { return v.counters.run(ctx) })
 	return g.Wait()
 }
 

@@ -3,15 +3,10 @@ package source
 import (
 	"context"
 	"fmt"
-	"slices"
-	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -26,23 +21,26 @@ func (v *Published) Look(ctx context.Context, now time.Time) (*cluster.Look, err
 			return nil, err
 		}
 	}
-	now = inTurn(&v.looking, now, v.o.Stepwise)
-	defer v.looking.Unlock()
-	look, err := v.look(ctx, now)
-	if err != nil || !v.counters.begin(ctx, look) {
-		return look, err
+	now, err := inTurn(ctx, v.looking, now, v.o.Stepwise)
+	if err != nil {
+		return nil, err
 	}
-	return v.look(ctx, time.Now())
+	defer func() { <-v.looking }()
+	return v.look(ctx, now)
 }
 
-// inTurn locks what one look at a time holds, and says when that was: time has passed if another one was under way.
-func inTurn(looking *sync.Mutex, now time.Time, stepwise bool) time.Time {
+// inTurn waits for the one slot in looking, and returns now plus the time that took.
+func inTurn(ctx context.Context, looking chan<- struct{}, now time.Time, stepwise bool) (time.Time, error) {
 	asked := time.Now()
-	looking.Lock()
-	if stepwise {
-		return now
+	select {
+	case looking <- struct{}{}:
+	case <-ctx.Done():
+		return now, fmt.Errorf("wait for the previous observation of the cluster: %w", ctx.Err())
 	}
-	return now.Add(time.Since(asked))
+	if stepwise {
+		return now, nil
+	}
+	return now.Add(time.Since(asked)), nil
 }
 
 func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, error) {
@@ -59,14 +57,14 @@ func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, err
 	if in.Leader, err = v.o.Cluster.Leader(ctx); err != nil {
 		return nil, fmt.Errorf("ask for the leader: %w", err)
 	}
-	if in.Policies, err = v.policies(ctx, now); err != nil {
-		return nil, fmt.Errorf("read the policies: %w", err)
-	}
 	if err := v.reread(ctx); err != nil {
 		v.o.Logger.Warn("the ownership topic cannot be read again", "error", err)
 	}
 	look := &cluster.Look{Frozen: v.trouble(now)}
-	look.Missing = v.loads(ctx, &in, now)
+	standby := v.o.Process.Standby()
+	if look.Missing = v.reported(&in, now, false); v.o.Estimate && !standby {
+		look.Missing = v.estimate(ctx, &in, now, look.Missing)
+	}
 	recent := in
 	doubts(&in, look.Missing, v.o.Silence)
 	v.stale.look(in.Brokers, now, steady(v.o.Settings), v.o.Logger)
@@ -79,41 +77,40 @@ func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, err
 	var anew bool
 	in.Owners, anew = v.owners.changes()
 	p := v.book.turn(in, anew)
-	p.count(v.counters.measured())
-	if v.owning.subscription().Status().CaughtUp {
+	if v.owning.subscription().Status().CaughtUp && !standby {
 		v.complete(ctx, p, now)
 	}
-	v.counters.seen(p.Snapshot)
+	if err := v.metadata.refresh(ctx, v.o.Cluster, now, p.namespaces); err != nil {
+		return nil, err
+	}
+	p.Policies, recent.Policies = v.metadata.policies, v.metadata.policies
+	v.warm = !standby && (v.warm || len(look.Frozen) == 0)
+	look.Snapshot, look.Balanced = p.Snapshot, v.balancer.cycle(now, cycleGap)
+	v.assessor.assess(look, now, gaps{unreadable: v.unreadable(now), passive: standby || !v.o.Estimate})
 	v.mu.Lock()
 	v.recent, v.snap = &recent, p.Snapshot
 	v.mu.Unlock()
-	look.Snapshot, look.Clients, look.Balanced = p.Snapshot, v.counters.harm(now), v.balancer.cycle(now, cycleGap)
 	return look, nil
+}
+
+// unreadable returns why one of the topics cannot be read, or the zero reason.
+func (v *Published) unreadable(now time.Time) plan.Reason {
+	for _, f := range v.feeds {
+		if st := f.subscription().Status(); !st.Connected {
+			return disconnected(f.topic, st, now)
+		}
+	}
+	return plan.Reason{}
+}
+
+func disconnected(topic string, st topics.Status, now time.Time) plan.Reason {
+	return Blind.Because(plan.S("topic", topic), plan.N("seconds", seconds(now, st.BlindSince)),
+		plan.S("error", st.LastError))
 }
 
 // steady is how often a broker publishes whose load stays as it is, and a minute for what is late.
 func steady(s *settings.Settings) time.Duration {
 	return time.Duration(s.LoadBalancerReportUpdateMaxIntervalMinutes+1) * time.Minute
-}
-
-// policyAge is how old policies may be: reading them takes a request for every namespace.
-const policyAge = 30 * time.Second
-
-func (v *Published) policies(ctx context.Context, now time.Time) (*policy.Set, error) {
-	v.mu.Lock()
-	recent, read := v.recent, v.read
-	v.mu.Unlock()
-	if recent != nil && now.Sub(read) < policyAge {
-		return recent.Policies, nil
-	}
-	set, err := v.o.Cluster.Policies(ctx)
-	if err != nil {
-		return nil, err
-	}
-	v.mu.Lock()
-	v.read = now
-	v.mu.Unlock()
-	return set, nil
 }
 
 // Before is the cluster as it was just before an ownership record: the registry and the policies of the last look, the
@@ -174,126 +171,6 @@ func (v *Published) reported(in *Inputs, now time.Time, top bool) (missing []str
 	return missing
 }
 
-// loads is reported, with estimates for what is missing where that is wanted. It returns what is missing still.
-func (v *Published) loads(ctx context.Context, in *Inputs, now time.Time) (missing []string) {
-	missing = v.reported(in, now, false)
-	if !v.o.Estimate {
-		return missing
-	}
-	var still []string
-	for _, b := range in.Brokers {
-		if b.LoadManager == "" && slices.Contains(missing, b.ID) { // it does not answer
-			still = append(still, b.ID)
-		}
-	}
-	missing = slices.DeleteFunc(missing, func(id string) bool { return slices.Contains(still, id) })
-	fresh, failed := make([]estimate, len(missing)), make([]error, len(missing))
-	v.each(ctx, missing, func(ctx context.Context, i int) {
-		if fresh[i] = v.estimates[missing[i]]; fresh[i].at.IsZero() || now.Sub(fresh[i].at) >= measuredAgain {
-			fresh[i].at = now
-			fresh[i].load, fresh[i].top, failed[i] = v.o.Cluster.EstimateLoad(ctx, missing[i])
-		}
-	})
-	like := sizes(in.Load)
-	v.estimates = make(map[string]estimate, len(missing))
-	for i, id := range missing {
-		if failed[i] != nil {
-			v.o.Logger.Warn("load cannot be estimated", "broker", id, "error", failed[i])
-			still = append(still, id)
-			continue
-		}
-		e := fresh[i]
-		v.estimates[id] = e
-		for r, u := range resources(&e.load) {
-			if limit := like[r]; limit > 0 && u.Limit > 0 {
-				*u = event.ResourceUsage{Usage: u.Usage / u.Limit * limit, Limit: limit}
-			}
-		}
-		at := e.at.UnixMilli()
-		in.Load = append(in.Load, Heard[event.BrokerLoadData]{Key: id, Value: e.load, At: at, Estimated: true})
-		in.Top = append(in.Top, Heard[event.TopBundlesLoadData]{Key: id,
-			Value: event.TopBundlesLoadData{TopBundlesLoadData: e.top}, At: at, Estimated: true})
-	}
-	return still
-}
-
-// resources are the usages of a broker's load data.
-func resources(d *event.BrokerLoadData) [5]*event.ResourceUsage {
-	return [...]*event.ResourceUsage{&d.CPU, &d.Memory, &d.DirectMemory, &d.BandwidthIn, &d.BandwidthOut}
-}
-
-// sizes are the limits of the broker in the middle, by resource; 0 = nobody says. Metrics have percentages alone: a
-// broker whose load comes from them counts as large as that one.
-func sizes(heard []Heard[event.BrokerLoadData]) (middle [5]float64) {
-	for r := range middle {
-		var limits []float64
-		for i := range heard {
-			if limit := resources(&heard[i].Value)[r].Limit; limit > 0 {
-				limits = append(limits, limit)
-			}
-		}
-		if slices.Sort(limits); len(limits) > 0 {
-			middle[r] = limits[len(limits)/2]
-		}
-	}
-	return middle
-}
-
-// estimate is a broker's load from its metrics.
-type estimate struct {
-	at   time.Time
-	load event.BrokerLoadData
-	top  []event.BundleLoad
-}
-
-// measuredAgain is after how long brokers' own figures may be new.
-const measuredAgain = time.Minute
-
-// eachLimit is how long all brokers together may take to tell what they do not publish. The next look goes on.
-const eachLimit = 10 * time.Second
-
-// each asks several brokers at once. Simulated time needs one after the other.
-func (v *Published) each(ctx context.Context, brokers []string, ask func(ctx context.Context, i int)) {
-	ctx, cancel := context.WithTimeout(ctx, eachLimit)
-	defer cancel()
-	var g errgroup.Group
-	g.SetLimit(atOnce(v.o.Stepwise))
-	for i := range brokers {
-		g.Go(func() error { ask(ctx, i); return nil })
-	}
-	_ = g.Wait() // no call returns an error
-}
-
-// complete asks the brokers for the traffic of bundles that they do not publish, where it is not known: an Extensible
-// broker publishes its ten heaviest bundles unless it is told to publish more.
-func (v *Published) complete(ctx context.Context, p *page, now time.Time) {
-	if now.Sub(v.completed) < measuredAgain {
-		return
-	}
-	v.completed = now
-	brokers := slices.DeleteFunc(p.unknown(), func(id string) bool { // who does not answer need not be asked
-		return p.Brokers[p.BrokerIndex(id)].LoadManager == ""
-	})
-	told, failed := make([][]event.NamedBundleStats, len(brokers)), make([]error, len(brokers))
-	v.each(ctx, brokers, func(ctx context.Context, i int) {
-		told[i], failed[i] = v.o.Cluster.BundleStats(ctx, brokers[i])
-	})
-	pass := statsPass(v.o.Settings)
-	for i, id := range brokers {
-		if failed[i] != nil {
-			v.o.Logger.Warn("the traffic of bundles that a broker does not publish is not known", "broker", id,
-				"error", failed[i])
-			continue
-		}
-		m := &measured{broker: id, at: p.Now, over: pass, late: pass, all: true}
-		for _, s := range told[i] {
-			m.bundles = append(m.bundles, event.BundleLoad{BundleName: s.Bundle, Stats: s.Stats})
-		}
-		p.take(m)
-	}
-	p.settle()
-}
-
 // atOnce is how many brokers are asked at once.
 func atOnce(stepwise bool) int {
 	if stepwise {
@@ -308,8 +185,7 @@ func (v *Published) trouble(now time.Time) []plan.Reason {
 	st, topic := v.owning.subscription().Status(), plan.S("topic", topics.ServiceUnitState)
 	switch {
 	case !st.Connected:
-		return []plan.Reason{Blind.Because(topic, plan.N("seconds", seconds(now, st.BlindSince)),
-			plan.S("error", st.LastError))}
+		return []plan.Reason{disconnected(topics.ServiceUnitState, st, now)}
 	case !st.CaughtUp:
 		return []plan.Reason{NotCaught.Because(topic)}
 	case st.Lossy():

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"sync"
 	"time"
 
@@ -14,7 +13,6 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/modular"
@@ -37,14 +35,16 @@ type ReportedOptions struct {
 	// Class is the load manager that the cluster runs. Strategies compare the brokers with it, whatever engine was chosen.
 	Class string
 	Stale time.Duration // a report that was heard longer ago is too old; 0 = never
+	// Interval is how often the reporter reads the brokers, if it leaves out unchanged reports; otherwise 0.
+	Interval time.Duration
 	// Faults is why the reporter of this process cannot read brokers' reports, by broker id; nil = nobody says. They count
 	// for brokers that were not heard lately: another process may report instead.
 	Faults   func() map[string]plan.Reason
 	Repairs  modular.Options
 	Derived  *load.Derived // decide on averages of our own; nil = as the Extensible load manager averages
 	Balancer bool          // tell what the cluster's own balancer does
-	Counted  bool          // the first look counts the traffic for a moment
-	Stepwise bool          // Look and Owner read the topics themselves; nobody calls Run. For simulated time.
+	Process  Process
+	Stepwise bool // Look and Owner read the topics themselves; nobody calls Run. For simulated time.
 	Now      func() time.Time
 	Logger   *slog.Logger
 }
@@ -59,31 +59,31 @@ type Reported struct {
 	feed *feed
 	due  chan time.Time // the history is to be written
 
-	counters *counters
-
 	mu       sync.Mutex // guards what follows, and Derived; never held while something is asked
 	loads    map[string]*foldedLoad
 	verified map[string]evidence // bundles whose owner the cluster told
 	asked    map[string]struct{} // bundles whose owner was asked for since the last look
 
-	looking  sync.Mutex           // one look at a time; guards what follows
-	since    map[string]time.Time // registered brokers: when they were seen first
-	stale    staleLog
-	sampled  modular.Table[int64]
-	counted  map[string]time.Time // when the report was heard that was last taken into the histories
-	averages map[string]event.TimeAverageBrokerData
-	bundles  inventory
-	policies *policy.Set
-	read     time.Time         // when the policies were read
-	last     *balance.Snapshot // of the last look; nil before
-	moves    *lookMoves
+	looking   chan struct{}        // one look at a time; guards what follows
+	since     map[string]time.Time // registered brokers: when they were seen first
+	stale     staleLog
+	sampled   modular.Table[int64]
+	counted   map[string]time.Time // when the report was heard that was last taken into the histories
+	averages  map[string]event.TimeAverageBrokerData
+	bundles   inventory
+	metadata  metadata
+	assessor  assessor
+	active    bool              // the last observation was not a standby's
+	confirmed bool              // the owners were confirmed since the process became active
+	last      *balance.Snapshot // of the last look; nil before
+	moves     *lookMoves
 }
 
 // foldedLoad is a broker's load data, averaged over its reports.
 type foldedLoad struct {
 	data    event.BrokerLoadData
-	bundles map[string]struct{}
-	fault   string // why the newest report cannot be used
+	bundles map[string]time.Time // since when the broker has reported each
+	fault   string               // why the newest report cannot be used
 }
 
 // evidence is an owner that the cluster told, and when.
@@ -100,9 +100,10 @@ func NewReported(o ReportedOptions) *Reported {
 	if o.History == nil {
 		o.History = NewHistory(HistoryOptions{Logger: o.Logger})
 	}
+	o.Process = o.Process.withDefaults()
 	v := &Reported{o: o, due: make(chan time.Time, 1),
-		counters: newCounters(o.Cluster, o.Settings, o.Stepwise, o.Counted, o.Logger),
-		loads:    map[string]*foldedLoad{}, since: map[string]time.Time{},
+		assessor: assessor{Process: o.Process}, looking: make(chan struct{}, 1),
+		loads: map[string]*foldedLoad{}, since: map[string]time.Time{},
 		counted: map[string]time.Time{}, averages: map[string]event.TimeAverageBrokerData{}, verified: map[string]evidence{},
 		asked: map[string]struct{}{}}
 	v.view = tableview.New(tableview.Options[report]{Decode: decodeReport, Logger: o.Logger})
@@ -136,17 +137,29 @@ func (v *Reported) fold(c tableview.Change[report]) {
 	if f.fault = r.unusable(); f.fault != "" {
 		return
 	}
-	served := make(map[string]struct{}, len(r.stats()))
+	served, same := make(map[string]time.Time, len(r.stats())), f.bundles != nil
 	for i := range r.stats() {
-		served[r.stats()[i].Bundle] = struct{}{}
+		since, had := f.bundles[r.stats()[i].Bundle]
+		if !had {
+			since, same = c.New.Received, false
+		}
+		served[r.stats()[i].Bundle] = since
 	}
-	if f.bundles == nil || !maps.Equal(f.bundles, served) {
+	at, set := c.New.Received.UnixMilli(), v.o.Settings
+	update := func(r *report) {
+		usage, _ := r.usage()
+		load.UpdateBrokerLoad(&f.data, usage, r.totals(), load.WeightsOf(set), set.LoadBalancerHistoryResourcePercentage, at)
+	}
+	if !same || len(served) != len(f.bundles) {
 		f.data = event.NewBrokerLoadData()
+	} else if step := v.o.Interval; step > 0 && c.Old != nil && c.Old.Value.unusable() == "" {
+		// Pulsar's averages take one step per reading, including the unchanged ones that were not published.
+		for range min(c.New.Received.Sub(c.Old.Received), v.o.Stale).Round(step)/step - 1 {
+			update(&c.Old.Value)
+		}
 	}
 	f.bundles = served
-	usage, _ := r.usage()
-	at, set := c.New.Received.UnixMilli(), v.o.Settings
-	load.UpdateBrokerLoad(&f.data, usage, r.totals(), load.WeightsOf(set), set.LoadBalancerHistoryResourcePercentage, at)
+	update(r)
 	f.data.ReportedAt = at
 	if v.o.Derived == nil {
 		return
@@ -181,7 +194,6 @@ func (v *Reported) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return v.feed.run(ctx) })
 	g.Go(func() error { return v.o.History.run(ctx) })
-	g.Go(func() error { return v.counters.run(ctx) })
 	g.Go(func() error {
 		for {
 			select {
@@ -196,7 +208,7 @@ func (v *Reported) Run(ctx context.Context) error {
 }
 
 func (v *Reported) save(ctx context.Context, now time.Time) {
-	if err := v.o.History.Write(ctx, now); err != nil && ctx.Err() == nil {
+	if err := v.o.History.checkpoint(ctx, now); err != nil && ctx.Err() == nil {
 		v.o.Logger.Warn("the averages could not be written, they will be again", "error", err)
 	}
 }
@@ -212,22 +224,6 @@ func (v *Reported) CatchUp(ctx context.Context) error {
 		return fmt.Errorf("%s: %w", v.feed.topic, err)
 	}
 	return v.o.History.catchUp(ctx)
-}
-
-// witness notes which broker has topics of a bundle that another one serves by the last look. The reports of both tell
-// so up to a minute later.
-func (v *Reported) witness(counted []*measured) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	for _, m := range counted {
-		at := time.UnixMilli(m.at)
-		for bundle := range m.serves {
-			i := v.last.BundleIndex(bundle)
-			if i >= 0 && v.last.Bundles[i].Owner != m.broker && at.After(v.verified[bundle].at) {
-				v.verified[bundle] = evidence{m.broker, at}
-			}
-		}
-	}
 }
 
 // Owner is who serves a bundle, as the brokers say: their reports lag. likely are brokers that may have it.
@@ -250,7 +246,7 @@ func (v *Reported) trouble(now time.Time) (out []plan.Reason) {
 	st, topic := v.feed.subscription().Status(), plan.S("topic", v.feed.topic)
 	switch {
 	case !st.Connected:
-		out = append(out, Blind.Because(topic, plan.N("seconds", seconds(now, st.BlindSince)), plan.S("error", st.LastError)))
+		out = append(out, disconnected(v.feed.topic, st, now))
 	case v.o.Stale > 0 && !st.LastHeard.IsZero() && now.Sub(st.LastHeard) > v.o.Stale:
 		out = append(out, Silent.Because(topic, plan.N("seconds", seconds(now, st.LastHeard)),
 			plan.N("limit", int64(v.o.Stale.Seconds()))))

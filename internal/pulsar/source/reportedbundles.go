@@ -1,6 +1,8 @@
 package source
 
 import (
+	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +18,7 @@ type claim struct {
 	heard time.Time
 	stats event.NamespaceBundleStats
 	known bool
+	since time.Time // when the owner first reported the bundle
 }
 
 // named are the bundles that registered brokers report, and those whose owner was asked for, as those are that a split
@@ -39,8 +42,19 @@ func (l *reportedLook) named(yield func(bundle string) bool) {
 	}
 }
 
+// namespaces yields the namespace of every bundle that is named, or whose owner the cluster has confirmed.
+func (l *reportedLook) namespaces(yield func(string) bool) {
+	for _, bundles := range []iter.Seq[string]{l.named, maps.Keys(l.verified)} {
+		for bundle := range bundles {
+			if !yield(event.NamespaceOf(bundle)) {
+				return
+			}
+		}
+	}
+}
+
 // addBundles fills in every bundle: those of the reports with their owners, then those that nobody serves. Where two
-// brokers report one bundle, because it has just moved, the newer report counts; where the cluster told an owner after
+// brokers report one bundle, because it has just moved, the later claim counts; where the cluster told an owner after
 // that owner's last report, that counts.
 func (l *reportedLook) addBundles() {
 	snap := l.snap
@@ -57,8 +71,9 @@ func (l *reportedLook) addBundles() {
 			if l.bundles.replaced(s.Bundle) {
 				continue // brokers' statistics go on naming a bundle that was split, for a minute by default
 			}
-			if c, again := claims[s.Bundle]; !again || e.Received.After(c.heard) {
-				claims[s.Bundle] = claim{e.Key, e.Received, s.Stats, true}
+			since := l.loads[e.Key].bundles[s.Bundle]
+			if c, again := claims[s.Bundle]; !again || since.After(c.since) {
+				claims[s.Bundle] = claim{e.Key, e.Received, s.Stats, true, since}
 			}
 		}
 	}
@@ -113,7 +128,8 @@ func (l *reportedLook) goOn(b *balance.Bundle) {
 	}
 	before.Owner, before.OwnerSince = b.Owner, b.OwnerSince
 	m := &measured{broker: b.Owner, at: b.MeasuredAt, over: b.MeasuredOver, late: b.MeasuredOver}
-	if before.Known && l.snap.Now-before.MeasuredAt < lately && (!b.Known || !m.better(&before)) {
+	repeated := b.Stats == before.Stats && b.MeasuredAt-before.MeasuredAt < b.MeasuredOver // not a new measurement
+	if before.Known && l.snap.Now-before.MeasuredAt < lately && (!b.Known || repeated || !m.better(&before)) {
 		b.Stats, b.Known, b.MeasuredAt, b.MeasuredOver = before.Stats, true, before.MeasuredAt, before.MeasuredOver
 	}
 }

@@ -26,44 +26,44 @@ func (v *Reported) Look(ctx context.Context, now time.Time) (*cluster.Look, erro
 			return nil, err
 		}
 	}
-	now = inTurn(&v.looking, now, v.o.Stepwise)
-	defer v.looking.Unlock()
-	counted := v.counters.measured()
-	v.witness(counted)
-	look, err := v.look(ctx, now, counted)
-	if err != nil || !v.counters.begin(ctx, look) {
-		return look, err
+	now, err := inTurn(ctx, v.looking, now, v.o.Stepwise)
+	if err != nil {
+		return nil, err
 	}
-	counted = v.counters.measured()
-	v.witness(counted)
-	v.last = nil // since when bundles are where they were found is not known
-	return v.look(ctx, time.Now(), counted)
-}
-
-func (v *Reported) look(ctx context.Context, now time.Time, counted []*measured) (*cluster.Look, error) {
+	defer func() { <-v.looking }()
 	l := &reportedLook{Reported: v, now: now}
 	if err := l.registry(ctx); err != nil {
 		return nil, err
 	}
+	standby := v.o.Process.Standby()
+	if !v.o.Stepwise {
+		l.warmUp(ctx, standby)
+		now = l.now
+	}
 	l.heard()
+	if err := v.metadata.refresh(ctx, v.o.Cluster, now, l.namespaces); err != nil {
+		return nil, err
+	}
+	l.snap.Policies = v.metadata.policies
 	look := &cluster.Look{Frozen: v.trouble(now), Missing: l.settle()}
 	if len(look.Missing) > 0 {
 		look.Frozen = append(look.Frozen, NotHeard.Because(plan.S("brokers", strings.Join(look.Missing, ", "))))
 	} else if why, none := noneFresh(l.snap); none {
 		look.Frozen = append(look.Frozen, why)
 	}
-	listed := v.bundles.refresh(ctx, v.o.Cluster, now, atOnce(v.o.Stepwise), v.o.Logger)
+	listed := v.bundles.refresh(ctx, v.o.Cluster, now, v.metadata.revision, atOnce(v.o.Stepwise), v.o.Logger)
 	v.bundles.catchUp(ctx, v.o.Cluster, l.named, v.o.Logger)
 	l.addBundles()
-	(&page{Snapshot: l.snap, copied: true}).count(counted)
 	l.join()
 	l.remember(len(look.Frozen) == 0)
 	if listed {
 		l.forget()
 	}
-	v.keep(ctx, now)
-	v.counters.seen(l.snap)
-	v.last, look.Snapshot, look.Clients = l.snap, l.snap, v.counters.harm(now)
+	if !standby {
+		v.keep(ctx, now)
+	}
+	v.last, look.Snapshot = l.snap, l.snap
+	v.assessor.assess(look, now, gaps{})
 	if len(look.Frozen) == 0 {
 		look.Balanced = v.moves.look(l.snap)
 	}
@@ -111,14 +111,6 @@ func (l *reportedLook) registry(ctx context.Context) error {
 	if snap.Leader, err = v.o.Cluster.Leader(ctx); err != nil {
 		return fmt.Errorf("ask for the leader: %w", err)
 	}
-	if v.policies == nil || l.now.Sub(v.read) >= policyAge {
-		if v.policies, err = v.o.Cluster.Policies(ctx); err != nil {
-			v.policies = nil
-			return fmt.Errorf("read the policies: %w", err)
-		}
-		v.read = l.now
-	}
-	snap.Policies = v.policies
 	l.snap = snap
 	return nil
 }

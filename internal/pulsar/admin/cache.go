@@ -1,0 +1,190 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/util/fetch"
+)
+
+// CacheOptions say what a Cache reads and how long its callers wait.
+type CacheOptions struct {
+	// Continuous callers ask again within seconds, so they wait only briefly for missing data. Others wait for all of it.
+	Continuous bool
+	// Bundles makes the cache read each namespace's bundle list as well as its anti-affinity group.
+	Bundles bool
+	// Unserved makes it read all namespaces. Otherwise, on large clusters, it reads only those in use.
+	Unserved bool
+	// Standby reports whether this process is on standby. A standby reads each broker and namespace once. nil = never.
+	Standby func() bool
+}
+
+// Cache is a Client that serves broker descriptions, policies and bundle lists from memory and refreshes them in the
+// background, at a rate that does not grow with the number of namespaces. It is safe for concurrent use.
+type Cache struct {
+	*Client
+	o     CacheOptions
+	reads fetch.Group
+
+	rules   fetch.Value[clusterRules]
+	listing fetch.Value[[]string] // all namespaces
+	batch   fetch.Value[struct{}] // the per-namespace reads in flight
+	budget  *rate.Limiter         // of routine per-namespace refreshes
+
+	mu         sync.Mutex
+	described  fetch.Map[description]
+	class      string    // loadManagerClassName in the last runtime configuration
+	classAt    time.Time // when it changed
+	versions   []string  // of the registered brokers
+	namespaces map[string]*namespace
+	revision   int64 // advances whenever Policies, Namespaces or Bundles may answer differently
+	policies   *policy.Set
+	built      policyInputs // what policies was made from
+}
+
+// description is what a broker says about itself.
+type description struct {
+	balance.Broker
+	read time.Time
+}
+
+const (
+	// A continuous caller waits startWait for the data of its first call, and briefWait for later additions.
+	startWait, briefWait = 2 * time.Second, 300 * time.Millisecond
+
+	pingAge        = 7 * time.Second  // a broker that has answered no request for this long is pinged
+	pingTimeout    = 5 * time.Second  // of a ping or a description
+	descriptionAge = 10 * time.Minute // descriptions change on restarts, which the registry or a ping shows sooner
+	// classSpread is how long brokers take to adopt a dynamic change of their load manager.
+	classSpread = 15 * time.Second
+)
+
+// NewCache returns an empty cache. Stop ends its background reads.
+func NewCache(c *Client, o CacheOptions) *Cache {
+	if o.Standby == nil {
+		o.Standby = func() bool { return false }
+	}
+	return &Cache{Client: c, o: o, budget: rate.NewLimiter(rate.Every(refreshEvery), refreshBurst)}
+}
+
+// Stop cancels the background reads and waits for them. The Client stays open.
+func (c *Cache) Stop() { c.reads.Close() }
+
+// patience is how long a caller waits for missing data.
+func (c *Cache) patience(first bool) time.Duration {
+	switch {
+	case !c.o.Continuous:
+		return time.Hour // every read has its own timeout
+	case first:
+		return startWait
+	}
+	return briefWait
+}
+
+// RuntimeConfig reads the configuration from the cluster. A changed load manager invalidates the broker descriptions.
+func (c *Cache) RuntimeConfig(ctx context.Context) (map[string]string, error) {
+	config, err := c.Client.RuntimeConfig(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	class := config["loadManagerClassName"]
+	if c.class != "" && c.class != class {
+		c.classAt = time.Now()
+	}
+	c.class = class
+	return config, nil
+}
+
+// Brokers reads the registry and adds the cached descriptions. A broker that does not answer has only its id.
+func (c *Cache) Brokers(ctx context.Context) ([]balance.Broker, error) {
+	ids, err := c.BrokerIDs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	standby := c.o.Standby()
+	c.mu.Lock()
+	first, switching := c.described == nil, time.Since(c.classAt) < classSpread
+	c.described.Keep(ids)
+	values := make([]*fetch.Value[description], len(ids))
+	for i, id := range ids {
+		values[i] = c.described.Of(id)
+	}
+	c.mu.Unlock()
+	reads := make([]fetch.Done, len(ids))
+	for i, id := range ids {
+		reads[i] = c.refreshBroker(id, values[i], standby, switching)
+	}
+	fetch.Wait(ctx, c.patience(first), reads...)
+	brokers, versions := make([]balance.Broker, len(ids)), make([]string, len(ids))
+	for i, id := range ids {
+		s := values[i].State()
+		if s.Err == nil {
+			brokers[i] = s.Value.Broker
+		}
+		brokers[i].ID, versions[i] = id, s.Value.Version
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !slices.Equal(c.versions, versions) {
+		c.versions = versions
+		c.revision++
+	}
+	return brokers, ctx.Err()
+}
+
+// refreshBroker describes or pings a broker if that is due. It returns the read, if that is worth waiting for.
+func (c *Cache) refreshBroker(id string, v *fetch.Value[description], standby, switching bool) fetch.Done {
+	s := v.State()
+	known := s.Err == nil && !s.At.IsZero()
+	current := known && !switching && time.Since(s.Value.read) < descriptionAge
+	if known && standby || current && c.answeredWithin(id, pingAge) {
+		return nil
+	}
+	done := v.Refresh(&c.reads, time.Now(), 0, func(ctx context.Context) (description, error) {
+		limited, cancel := context.WithTimeout(ctx, pingTimeout)
+		defer cancel()
+		d, err := c.describe(limited, id, s.Value, current)
+		if ctx.Err() == nil {
+			c.logSilence(ctx, id, err)
+		}
+		return d, err
+	})
+	if s.Err != nil && s.Took >= pingTimeout { // it hangs
+		return nil
+	}
+	return done
+}
+
+// describe asks a broker about itself. While the last description is current, an unchanged version confirms it.
+func (c *Cache) describe(ctx context.Context, id string, last description, current bool) (description, error) {
+	if current {
+		if version, err := c.Version(ctx, id); err != nil || version == last.Version {
+			return last, err
+		}
+	}
+	d := description{Broker: balance.Broker{ID: id}, read: time.Now()}
+	err := c.fill(ctx, &d.Broker)
+	return d, err
+}
+
+// ConfirmBroker returns an error unless a broker answers now, or has within the last second.
+func (c *Cache) ConfirmBroker(ctx context.Context, id string) error {
+	if c.answeredWithin(id, time.Second) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	defer cancel()
+	if _, err := c.Version(ctx, id); err != nil {
+		return fmt.Errorf("broker %s does not answer: %w", id, err)
+	}
+	return nil
+}

@@ -1,0 +1,152 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+)
+
+const (
+	// confirmedAge is how old a namespace's anti-affinity group may be when one of its bundles moves.
+	confirmedAge = 10 * time.Second
+	// mostUnread is how many unread namespaces are frozen one by one. Beyond that, all are frozen with one reason.
+	mostUnread = 50
+)
+
+// clusterRules are the policies that apply to the whole cluster.
+type clusterRules struct {
+	isolation  []policy.Isolation
+	domains    []policy.Domain
+	domainsErr string // why the failure domains are unknown
+}
+
+// policyInputs are what a policy set is made from, besides the per-namespace data that revision stands for.
+type policyInputs struct {
+	revision int64
+	rules    clusterRules
+	rulesErr string
+	listing  []string
+	listed   int64 // Unix ms of the listing, if a cached namespace is missing from it: it may have been deleted
+}
+
+func (c *Cache) readRules(ctx context.Context) (rules clusterRules, err error) {
+	name, err := c.Name(ctx)
+	if err != nil {
+		return rules, err
+	}
+	if rules.isolation, err = c.Isolation(ctx, name); err != nil {
+		return rules, err
+	}
+	if rules.domains, err = c.FailureDomains(ctx, name); err != nil {
+		rules.domainsErr = err.Error()
+	}
+	return rules, nil
+}
+
+// Policies returns the policies as of the last call of Use, or cluster.ErrNotRead before that. Namespaces in use whose
+// policies are not known yet are frozen in the set.
+func (c *Cache) Policies(context.Context) (*policy.Set, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.policies == nil {
+		return nil, cluster.ErrNotRead
+	}
+	return c.policies, nil
+}
+
+// buildPolicies replaces the policy set if its inputs have changed. The caller holds the lock.
+func (c *Cache) buildPolicies() {
+	rules, listing := c.rules.State(), c.listing.State()
+	in := policyInputs{revision: c.revision, rules: rules.Value, listing: listing.Value}
+	if rules.Err != nil || rules.At.IsZero() {
+		in.rulesErr = fmt.Sprintf("isolation policies: %v", cmp.Or(rules.Err, cluster.ErrNotRead))
+	}
+	groups, unread := map[string]string{}, map[string]string{}
+	for name, ns := range c.namespaces {
+		switch {
+		case ns.group.err != nil:
+			unread[name] = ns.group.err.Error()
+		case ns.group.value != "" && in.rules.domainsErr != "":
+			unread[name] = in.rules.domainsErr
+		case ns.group.value != "":
+			groups[name] = ns.group.value
+		}
+		if _, exists := slices.BinarySearch(listing.Value, name); !exists {
+			in.listed = listing.At.UnixMilli()
+		}
+	}
+	if c.policies != nil && reflect.DeepEqual(in, c.built) {
+		return
+	}
+	if len(unread) > mostUnread {
+		first := slices.Min(slices.Collect(maps.Keys(unread)))
+		unread = map[string]string{"": fmt.Sprintf("the anti-affinity of %d namespaces is unknown (%s: %s)",
+			len(unread), first, unread[first])}
+	}
+	if in.rulesErr != "" {
+		unread[""] = in.rulesErr
+	}
+	options := []policy.Option{policy.WithPorts(ports(in.rules.isolation, func() []string { return c.versions }))}
+	if !listing.At.IsZero() {
+		options = append(options, policy.WithNamespaces(listing.Value, listing.At.UnixMilli()))
+	}
+	c.revision++
+	in.revision = c.revision
+	c.policies, c.built = policy.New(in.rules.isolation, groups, in.rules.domains, unread, options...), in
+}
+
+func (c *Cache) storeGroup(name string, began time.Time, group string, err error) {
+	if errors.Is(err, webclient.NotFound) { // the namespace was deleted
+		group, err = "", nil
+	}
+	c.update(name, func(ns *namespace) {
+		last := ns.group
+		if began.Before(last.at) || err != nil && last.err == nil {
+			return
+		}
+		ns.group = entry[string]{group, began, err}
+		if last.err == nil && last.value == group {
+			return
+		}
+		c.revision++
+		if last.err != nil {
+			return
+		}
+		ns.regrouped = time.Now()
+		for _, other := range c.namespaces { // a group has several members, which tend to change together
+			if other.queued.Before(began) {
+				other.queued = time.Time{}
+			}
+		}
+	})
+}
+
+// ConfirmPolicies rereads the anti-affinity group of a namespace before one of its bundles moves. It returns an error
+// if the group cannot be read, or has changed within planAge, so that the move may have been planned without it.
+func (c *Cache) ConfirmPolicies(ctx context.Context, name string, planAge time.Duration) error {
+	var ns namespace
+	c.update(name, func(cached *namespace) { ns = *cached })
+	if ns.group.err != nil || time.Since(ns.group.at) > confirmedAge {
+		began := time.Now()
+		group, err := c.AntiAffinityGroup(ctx, name)
+		if err != nil {
+			return fmt.Errorf("cannot confirm the policies of %s: %w", name, err)
+		}
+		c.storeGroup(name, began, group, nil)
+		c.update(name, func(cached *namespace) { ns = *cached })
+	}
+	if time.Since(ns.regrouped) < planAge {
+		return fmt.Errorf("the anti-affinity group of %s has just changed to %q; its bundles stay for %v", name,
+			ns.group.value, planAge)
+	}
+	return nil
+}

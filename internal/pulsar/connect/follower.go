@@ -1,0 +1,110 @@
+package connect
+
+import (
+	"context"
+	"strconv"
+	"sync/atomic"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// follower is what a view, its reporter and the Service on it share.
+type follower struct {
+	Following
+	cache   *admin.Cache
+	process source.Process
+	derived *load.Derived
+	lock    atomic.Pointer[leader.Lock] // of the first Service on the view
+}
+
+// newFollower starts nothing. reported: the cluster's ownership is on no topic, so its bundles must be listed.
+func (c *Cluster) newFollower(o Following, reported bool) (*follower, error) {
+	own := c.Settings.Ballast
+	capacities, err := readCapacities(own.BallastCapacityOverridesFile)
+	if err != nil {
+		return nil, err
+	}
+	f := &follower{Following: o}
+	f.cache = admin.NewCache(c.Admin, admin.CacheOptions{Continuous: o.Continuous, Bundles: reported,
+		Unserved: o.Unserved, Standby: f.standby})
+	f.process = source.Process{Continuous: o.Continuous, Standby: f.standby, BlindFraction: c.Limits.SilentFraction,
+		Tracker: loadmodel.NewTracker(own, capacities),
+		Clients: source.NewClientProbe(c.Admin.Counters, c.clientMetricsInterval(), c.Logger)}
+	f.derived, err = c.derived(capacities)
+	return f, err
+}
+
+// standby reports whether this is a governing process that does not lead.
+func (f *follower) standby() bool {
+	lock := f.lock.Load()
+	return f.Keep && (lock == nil || lock.Held() != nil)
+}
+
+// clientMetricsInterval is the time between two scrapes of a broker in a move; 0 = never.
+func (c *Cluster) clientMetricsInterval() time.Duration {
+	interval := c.Settings.Ballast.BallastClientMetricsInterval
+	if interval == 0 || c.Limits.MaxLatency == 0 && c.Limits.MaxReconnects == 0 {
+		return 0
+	}
+	if seconds, err := strconv.Atoi(c.Runtime["managedLedgerStatsPeriodSeconds"]); err == nil &&
+		c.Runtime["metricsBufferResponse"] == "true" { // one response serves a whole period
+		return max(interval, time.Duration(seconds)*time.Second)
+	}
+	return interval
+}
+
+// start feeds a follower's view until stop is called.
+func (c *Cluster) start(ctx context.Context, f *follower, views source.View,
+	feeds ...func(context.Context) error) (stop func(), err error) {
+	end, err := c.Feed(ctx, views, feeds...)
+	if err != nil {
+		return nil, err
+	}
+	c.followers.Store(views, f)
+	return func() {
+		c.followers.Delete(views)
+		end()
+		f.process.Clients.Close()
+		f.cache.Stop()
+	}, nil
+}
+
+// attach connects a Service to the follower of its view.
+func (c *Cluster) attach(views source.View, s *leader.Service) *leader.Service {
+	found, _ := c.followers.Load(views)
+	if f, ok := found.(*follower); ok {
+		f.lock.CompareAndSwap(nil, s.Lock)
+		s.Cluster, s.Mover = f.cache, confirmingMover{s.Mover, f}
+	}
+	return s
+}
+
+// confirmingMover checks the cached facts that a move relies on against the cluster before it runs.
+type confirmingMover struct {
+	leader.Mover
+	follower *follower
+}
+
+// Run implements leader.Mover.
+func (m confirmingMover) Run(ctx context.Context, d plan.Decision) engine.Outcome {
+	if d.Action == plan.Split {
+		return m.Mover.Run(ctx, d)
+	}
+	err := m.follower.cache.ConfirmPolicies(ctx, event.NamespaceOf(d.Bundle), planLife)
+	if err == nil && d.Destination != "" {
+		err = m.follower.cache.ConfirmBroker(ctx, d.Destination)
+	}
+	if err != nil && ctx.Err() == nil { // after the end of ctx the mover skips the move itself, and says why
+		return engine.Outcome{Decision: d, Result: engine.Skipped, Why: err.Error()}
+	}
+	m.follower.process.Clients.Moving(time.Now(), d.Bundle, d.Source, d.Destination)
+	return m.Mover.Run(ctx, d)
+}

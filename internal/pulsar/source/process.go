@@ -1,0 +1,30 @@
+package source
+
+import (
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+)
+
+// Process describes the process that a view runs in. The zero value is a one-shot command.
+type Process struct {
+	// Continuous processes observe every few seconds, so an observation leaves slow reads to the next one.
+	Continuous bool
+	// Standby reports whether another process leads. A standby asks no broker for load data and writes nothing.
+	// nil = never.
+	Standby func() bool
+	// Tracker keeps the load model's time averages and capacity overrides. nil = one without overrides.
+	Tracker *loadmodel.Tracker
+	// Clients reads the client impact of moves. nil = it is not read.
+	Clients *ClientProbe
+	// BlindFraction is the fraction of brokers without load data above which nothing moves. 0 = no limit.
+	BlindFraction float64
+}
+
+func (p Process) withDefaults() Process {
+	if p.Standby == nil {
+		p.Standby = func() bool { return false }
+	}
+	if p.Tracker == nil {
+		p.Tracker = new(loadmodel.Tracker)
+	}
+	return p
+}

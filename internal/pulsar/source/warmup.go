@@ -1,0 +1,97 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+)
+
+const (
+	// ownersConfirmed is for how many of the heaviest bundles a process confirms the owner before its first plan.
+	ownersConfirmed = 256
+	ownersPerBroker = 16          // a lower limit for small clusters
+	confirmTimeout  = time.Second // for all of them
+)
+
+// warmUp prepares the first observation of a process that has started or become the leader: it waits briefly for the
+// reporter's first round, which would otherwise cost a whole cycle, and confirms who owns the heaviest bundles.
+func (l *reportedLook) warmUp(ctx context.Context, standby bool) {
+	activated := !standby && !l.active
+	l.active, l.confirmed = !standby, l.confirmed && !standby
+	if standby || l.confirmed {
+		return
+	}
+	began := time.Now()
+	for activated && l.o.Process.Continuous && !l.allReported() && time.Since(began) < firstWait {
+		if (cluster.SystemClock{}).Sleep(ctx, 20*time.Millisecond) != nil {
+			return
+		}
+	}
+	if l.confirmed = l.allReported(); l.confirmed {
+		l.confirmOwners(ctx)
+	}
+	l.now = l.now.Add(time.Since(began))
+	l.snap.Now = l.now.UnixMilli()
+}
+
+// allReported says whether a report, or the reason for its absence, is known of every responsive broker.
+func (l *reportedLook) allReported() bool {
+	var faults map[string]plan.Reason
+	if l.o.Faults != nil {
+		faults = l.o.Faults()
+	}
+	reports := l.view.Snapshot()
+	return !slices.ContainsFunc(l.snap.Brokers, func(b balance.Broker) bool {
+		_, heard := reports.Get(b.ID)
+		return !heard && b.Version != "" && faults[b.ID].IsZero()
+	})
+}
+
+// confirmOwners corrects the reports, which show a move up to a minute late.
+func (l *reportedLook) confirmOwners(ctx context.Context) {
+	type candidate struct {
+		bundle, reporter, witness string
+		bytes                     float64
+	}
+	var candidates []candidate
+	brokers := slices.DeleteFunc(slices.Clone(l.snap.Brokers), func(b balance.Broker) bool { return b.Version == "" })
+	reports := l.view.Snapshot()
+	for i := range brokers {
+		e, ok := reports.Get(brokers[i].ID)
+		if !ok {
+			continue
+		}
+		for k, s := range e.Value.stats() {
+			// Another broker redirects, where the owner would list the bundle's topics.
+			witness := brokers[(i+1+k%max(1, len(brokers)-1))%len(brokers)].ID
+			if bytes := loadmodel.TrafficOf(&s.Stats).Bytes(); bytes > 0 {
+				candidates = append(candidates, candidate{s.Bundle, e.Key, witness, bytes})
+			}
+		}
+	}
+	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(b.bytes, a.bytes) })
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	v := l.Reported
+	var g errgroup.Group
+	g.SetLimit(atOnce(false))
+	for _, c := range candidates[:min(len(candidates), ownersConfirmed, ownersPerBroker*len(brokers))] {
+		g.Go(func() error {
+			if owner, err := v.o.Cluster.OwnerOf(ctx, c.bundle, c.witness); err == nil && owner != "" && owner != c.reporter {
+				v.mu.Lock()
+				defer v.mu.Unlock()
+				v.verified[c.bundle] = evidence{owner, v.o.Now()}
+			}
+			return nil // without an answer the report stands
+		})
+	}
+	_ = g.Wait()
+}
