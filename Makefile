@@ -1,7 +1,7 @@
 # What is done with Ballast from the source. `make build`, `make demo` and `make test` need Go alone.
 ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 .DEFAULT_GOAL := build
-.PHONY: build image demo test race lint integration verify pulsar-image bench bench-vs-pulsar clean
+.PHONY: build image demo test race lint lint-js integration verify pulsar-image bench bench-vs-pulsar clean
 RACE ?= ./tableview/... ./topics $(addprefix ./internal/,control/leader control/mover model/history ui/dashboard) \
 	$(addprefix ./internal/pulsar/,connect reporter source webclient)
 RELEASE ?= $(or $(shell git -C $(ROOT) describe --tags --always --dirty 2>/dev/null),unknown)
@@ -29,6 +29,9 @@ lint: ## gofmt, the length of lines, go vet, staticcheck
 	cd $(ROOT) && awk -f deploy/ci/columns.awk $$(git ls-files '*.go')
 	cd $(ROOT) && go vet -tags integration ./...
 	cd $(ROOT) && go tool staticcheck -tags integration ./...
+
+lint-js: ## ESLint and tsc on the dashboard's typed scripts; needs npm
+	$(ROOT)/deploy/ci/js/lint.sh
 
 integration: ## the tests that need a real Pulsar, in containers; as root on Debian it installs what is missing
 	cd $(ROOT) && deploy/ci/prepare.sh
