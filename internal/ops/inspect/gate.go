@@ -125,7 +125,7 @@ func (k *Gatekeeper) facts(ctx context.Context, look *cluster.Look) drain.Facts 
 		f.Owners, f.CaughtUp = k.published.Ownership(), k.published.CaughtUp()
 		var err error
 		if f.Anomalies, err = k.detector.Look(ctx, cluster.SystemClock{}.Now(), look.Snapshot); err != nil {
-			k.c.Logger.Warn("who writes to the ownership topic is not known", "error", err)
+			k.c.Logger.Warn("cannot list the producers of the service unit state channel", "error", err)
 		}
 	}
 	for _, why := range look.Frozen {
@@ -142,7 +142,7 @@ func (k *Gatekeeper) facts(ctx context.Context, look *cluster.Look) drain.Facts 
 	for i := range look.Snapshot.Brokers {
 		b := &look.Snapshot.Brokers[i]
 		if b.LoadManager == "" {
-			f.Silent[b.ID] = "it did not tell its configuration"
+			f.Silent[b.ID] = "it did not return its configuration"
 		} else if err := k.c.Admin.Ready(ctx, b.ID); err != nil {
 			f.NotReady[b.ID] = err.Error()
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
@@ -55,6 +56,8 @@ type Watcher struct {
 	c     *connect.Cluster
 	views *source.Published // nil until an Extensible broker was seen
 	stop  func()
+
+	planned func() *engine.Cycle // if set, its snapshot is used instead of reading the topics a second time
 }
 
 // NewWatcher makes one of a cluster.
@@ -114,7 +117,9 @@ func (w *Watcher) Look(ctx context.Context, only string, wait time.Duration) (*L
 		return nil, err
 	}
 	extensible := slices.ContainsFunc(p.Brokers, func(b BrokerLoad) bool { return b.Runs() == migrate.Extensible })
-	if extensible {
+	if w.planned != nil && w.planned().Snapshot != nil {
+		p.take(&cluster.Look{Snapshot: w.planned().Snapshot, Frozen: w.planned().Frozen})
+	} else if extensible {
 		if err := w.follow(ctx); err != nil {
 			return nil, err
 		}

@@ -80,6 +80,9 @@ func Brokers(ctx context.Context, c *connect.Cluster, o PlanOptions) (*Load, *st
 	go planned() // overlaps the requests for the reports; the last line waits for it
 	w := NewWatcher(c)
 	defer w.Close()
+	if c.Extensible() {
+		w.planned = planned
+	}
 	reports, err := w.Look(ctx, "", o.Wait)
 	if err != nil {
 		cancel()
