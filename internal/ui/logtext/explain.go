@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -108,6 +109,7 @@ func (t *teller) subject(records []engine.Record, f Filter, name string) {
 			answered[begun[r.Instance+" "+r.Outcome.Decision.Bundle]] = true
 		}
 	}
+	explained := map[int64]bool{0: true} // by cycle; origin gives the reason of a record without one
 	for _, r := range records {
 		if !f.Match(r) {
 			continue
@@ -115,13 +117,18 @@ func (t *teller) subject(records []engine.Record, f Filter, name string) {
 		switch r.Kind {
 		case engine.KindPlan:
 			t.inPlan(r, f)
+			explained[r.Cycle] = true
 		case engine.KindIntent:
 			if !answered[r.Key()] {
 				t.say(r.At, "%s: %s was about to %s; no outcome is recorded yet.", origin(r, *r.Decision), writer(r),
 					action(*r.Decision))
 			}
 		case engine.KindOutcome:
-			t.say(r.At, "%s: %s.", origin(r, r.Outcome.Decision), outcome(*r.Outcome))
+			why := ""
+			if !explained[r.Cycle] { // plans expire before outcomes
+				why = reason(r.Outcome.Decision.Why)
+			}
+			t.say(r.At, "%s: %s.%s", origin(r, r.Outcome.Decision), outcome(*r.Outcome), why)
 		default:
 			t.say(r.At, "%s.", Line(r))
 		}
@@ -191,9 +198,9 @@ func (t *teller) inPlan(r engine.Record, f Filter) {
 // planner names what made a decision. One plan can combine drains, manual operations, splits and the strategy's moves.
 func planner(p *plan.Plan, d plan.Decision) string {
 	switch {
-	case d.Why.Code == drain.Leaves.ID:
+	case guard.AuthorityOf(d) == guard.ByDrain:
 		return "a drain"
-	case d.Why.Code == "OPERATOR_ASKED":
+	case guard.AuthorityOf(d) == guard.ByOperator:
 		return "an operator"
 	case d.Action == plan.Split:
 		return "Ballast"

@@ -18,6 +18,9 @@ func Line(r engine.Record) string {
 	case engine.KindLeader:
 		return leader(r)
 	case engine.KindPlan:
+		if r.Unchanged {
+			return "unchanged: " + planned(r)
+		}
 		return planned(r)
 	case engine.KindIntent:
 		if r.Decision != nil {
@@ -80,10 +83,12 @@ func planned(r engine.Record) string {
 	if why := r.Plan.Outcome.String(); why != "" {
 		text += ": " + why
 	}
+	blocked := r.RefusedMore
 	if r.Verdict != nil {
-		if held := len(r.Verdict.Refused) + r.RefusedMore; held > 0 {
-			text += fmt.Sprintf("; %d blocked", held)
-		}
+		blocked += len(r.Verdict.Refused)
+	}
+	if blocked > 0 {
+		text += fmt.Sprintf("; %d blocked", blocked)
 	}
 	switch {
 	case r.Review != nil && r.Review.State == engine.Waiting:
