@@ -102,7 +102,7 @@ func (e *pagesEngine) History(ctx context.Context, take func(string, []byte) err
 	g.Go(func() error {
 		return e.each(ctx, topics.History, func(m topics.Message) {
 			if err := take(m.Key, m.Payload); err != nil {
-				e.Logger.Debug("a part of the load history is left out", "error", err)
+				e.Logger.Debug("skipping an unreadable load history record", "error", err)
 			}
 		})
 	})
@@ -113,7 +113,7 @@ func (e *pagesEngine) History(ctx context.Context, take func(string, []byte) err
 				return ctx.Err()
 			case list := <-writes:
 				if err := write(list); err != nil && ctx.Err() == nil {
-					e.Logger.Warn("the load history is not kept for others", "error", err)
+					e.Logger.Warn("cannot store the load history", "error", err)
 				}
 			}
 		}
@@ -172,7 +172,7 @@ func (e *pagesEngine) follow(ctx context.Context) error {
 	for {
 		err := e.hub.Run(ctx, e)
 		if ctx.Err() == nil {
-			e.Logger.Warn("the pages show no decisions of other processes for now", "error", err)
+			e.Logger.Warn("the dashboard cannot read the decision log; retrying", "error", err)
 		}
 		if err := (cluster.SystemClock{}).Sleep(ctx, 10*time.Second); err != nil {
 			return err

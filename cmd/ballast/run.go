@@ -80,8 +80,8 @@ func (a *app) run(ctx context.Context) error {
 	s.metrics = leader.NewMetrics(registry, name)
 	s.Reported = reporter.NewMetrics(registry, name)
 	s.hub = dashboard.NewHub(dashboard.About{Cluster: name, LoadManager: migrate.OfClass(s.Class).String(),
-		Pulsar: s.Version,
-		Mode:   mode, Instance: s.Instance, Interval: s.Settings.Ballast.BallastCycleInterval, Limits: s.Limits})
+		Pulsar: s.Version, Target: s.Settings.Ballast.BallastTargetUtilization / 100,
+		Mode: mode, Instance: s.Instance, Interval: s.Settings.Ballast.BallastCycleInterval, Limits: s.Limits})
 	views, stop, err := s.Follow(ctx, connect.Following{
 		Publish: reporter.Wanted(s.Settings.Ballast.BallastReport, string(mode)), Keep: mode == engine.Govern,
 		Estimate: true, Balancer: mode == engine.Observe, Continuous: true,

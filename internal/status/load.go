@@ -167,7 +167,10 @@ func (l *Load) Annotate(rows []loadreport.Broker) {
 }
 
 func (l *Load) blindness(cy *engine.Cycle) string {
+	fallback := slices.IndexFunc(cy.Blind, func(r plan.Reason) bool { return r.Code == engine.FallingBack.ID })
 	switch {
+	case fallback > 0:
+		return l.names.In(cy.Blind[0].Readable()) + "; " + cy.Blind[fallback].Readable()
 	case len(cy.Blind) > 1:
 		return fmt.Sprintf("%s (and %d more)", l.names.In(cy.Blind[0].Readable()), len(cy.Blind)-1)
 	case len(cy.Blind) == 1:

@@ -72,6 +72,9 @@ func TestVerdict(t *testing.T) {
 			"tolerated", 2, "No action needed: b1 is at 2.00x its fair share, but headroom is ample."},
 		"blind": {[]host{plain, plain}, engine.Cycle{Blind: []plan.Reason{{Code: "BLIND_BROKER", Text: "totals differ"}}},
 			"blind", 0, "Balance unknown: totals differ."},
+		"fallback": {nil, engine.Cycle{Blind: []plan.Reason{{Code: "BLIND_CLUSTER", Text: "no reports"},
+			{Code: "BLIND_BROKER"}, {Code: engine.FallingBack.ID, Text: "Pulsar sheds"}}},
+			"blind", 0, "Balance unknown: no reports; Pulsar sheds."},
 		"failed observation": {nil, outcome(engine.NoLook.ID), "blind", 0, "Balance unknown: timeout."},
 	} {
 		if c.hosts != nil {
@@ -103,5 +106,18 @@ func TestSplitsAreNotShownAsMoves(t *testing.T) {
 	if len(n.Plan) > 0 || !slices.Equal(n.Splits, []Split{{Bundle: bundle, Broker: "b1"}}) ||
 		n.Brokers[0].After != 30e6 || !strings.HasPrefix(n.Detail, "1 bundle would be split.") {
 		t.Errorf("%+v", n)
+	}
+}
+
+func TestRecommendationNeedsTrustworthyData(t *testing.T) {
+	busy := host{in: 60, out: 60, nic: 100}
+	cy := &engine.Cycle{Snapshot: snapshotOf(busy, busy, busy)}
+	var s Sizer
+	if r := s.Next(LoadOf(cy), 0.7); r == nil || r.Brokers != 4 || !strings.Contains(r.Reason, "70%") {
+		t.Errorf("got %+v, want 4 brokers for a target of 70%%", r)
+	}
+	cy.Blind = []plan.Reason{{Code: "BLIND_BROKER", Text: "totals differ"}}
+	if r := s.Next(LoadOf(cy), 0.7); r != nil {
+		t.Errorf("got %+v while blind, want none", r)
 	}
 }

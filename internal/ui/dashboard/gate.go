@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -58,6 +59,7 @@ func (a *api) judgeGate(ctx context.Context) (out gateDocument, err error) {
 	a.hub.past.mu.Lock()
 	want := a.hub.past.load.Most(time.Now().Add(-drain.Lately).UnixMilli())
 	a.hub.past.mu.Unlock()
+	want = cmp.Or(a.hub.log.expectedBrokers(a.hub.Last().Snapshot.BrokerIDs()), want)
 	o, err := a.o.Engine.Gate(ctx, a.hub.Last, want)
 	if err != nil {
 		return out, huma.Error503ServiceUnavailable(err.Error())

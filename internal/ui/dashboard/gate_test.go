@@ -64,3 +64,16 @@ func TestLimitsOfTheRestartGate(t *testing.T) {
 		})
 	}
 }
+
+func TestGateFollowsAScaleIn(t *testing.T) {
+	hub, now := NewHub(About{}), time.Now().UnixMilli()
+	hub.Ended(&engine.Cycle{N: 1, At: now, Snapshot: snapshot()})
+	a := &api{hub: hub, o: Options{Engine: &leader{}}}
+	if g, err := a.judgeGate(t.Context()); err != nil || len(g.Why) == 0 {
+		t.Fatalf("before the scale-in: %+v, %v; want too few brokers", g, err)
+	}
+	hub.log.add(engine.Record{Kind: engine.KindCommand, At: now, Answer: &engine.Answer{Done: true, Expected: 1}})
+	if g, err := a.judgeGate(t.Context()); err != nil || len(g.Why) > 0 {
+		t.Errorf("after the scale-in: %+v, %v; want no objection", g, err)
+	}
+}

@@ -20,6 +20,7 @@ type Hub struct {
 	about About
 	log   chronicle
 	past  past
+	sizer status.Sizer
 
 	mu      sync.Mutex
 	now     status.Now
@@ -37,6 +38,7 @@ type About struct {
 	Instance    string        // of this process in the decision log
 	Interval    time.Duration // between two cycles
 	Limits      guard.Limits  // of the moves
+	Target      float64       // utilization, as a fraction, for the recommended broker count
 }
 
 // NewHub makes the hub of one process.
@@ -190,6 +192,7 @@ func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
 		}
 	}
 	load, takes := status.LoadOf(cy), h.takes(status.Pending(cy))
+	recommended := h.sizer.Next(load, h.about.Target)
 	var findings []status.Finding
 	if ended && cy.Snapshot != nil {
 		findings = status.Findings(cy)
@@ -207,7 +210,7 @@ func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
 		if ended {
 			n.Findings = findings
 		}
-		n.Leader, n.Takes = leader, takes
+		n.Leader, n.Takes, n.Recommended = leader, takes, recommended
 		n.Update(cy, load)
 		h.recent(n)
 	})

@@ -2,6 +2,7 @@ package dashboard
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -40,9 +41,9 @@ func (h *Hub) mirror(ctx context.Context, e Engine) error {
 
 // lastCycle returns the last cycle that an instance logged, with its outcomes so far, or nil.
 func lastCycle(records []engine.Record, instance string) *engine.Cycle {
-	for i := len(records) - 1; i >= 0; i-- {
-		if r := &records[i]; r.Kind == engine.KindPlan && r.Instance == instance {
-			return cyclesOf(records[i:])[0].cycle()
+	for _, t := range slices.Backward(cyclesOf(records)) {
+		if t.Kind == engine.KindPlan && t.Instance == instance {
+			return t.cycle()
 		}
 	}
 	return nil

@@ -3,6 +3,7 @@ package dashboard
 import (
 	"context"
 	"errors"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -61,4 +62,15 @@ func TestStandbyStaysCurrentBetweenRecords(t *testing.T) {
 		h.log.add(record)
 		expect("blind")
 	})
+}
+
+func TestHeartbeatKeepsBlockedMoves(t *testing.T) {
+	blocked := guard.Refusal{Decision: move(), Why: plan.Reason{Code: "GUARD_COOL_DOWN"}}
+	cy := lastCycle([]engine.Record{
+		{Kind: engine.KindPlan, Cycle: 1, Verdict: &guard.Verdict{Refused: []guard.Refusal{blocked}}},
+		{Kind: engine.KindPlan, Cycle: 13, Unchanged: true, RefusedMore: 1},
+	}, "")
+	if cy.N != 13 || len(cy.Plan.Decisions) != 1 || len(cy.Verdict.Refused) != 1 {
+		t.Errorf("got %+v, want cycle 13 with one blocked move", cy)
+	}
 }

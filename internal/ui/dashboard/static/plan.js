@@ -117,6 +117,7 @@ export function open(view, at, {command}) {
           takes(p.takes),
           ` The highest utilization would be ${percent(p.then.highest)} and the mean ${percent(p.then.average)}; the limit is ${percent(p.then.limit)}.`,
           p.moved ? ` ${count(p.moved, 'bundle')} of lost brokers would be reassigned first.` : '',
+          p.recommended ? ` Recommended size: ${p.recommended.why.text}.` : '',
         ),
         bars(
           p.after

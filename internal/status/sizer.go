@@ -1,0 +1,28 @@
+package status
+
+import (
+	"sync"
+
+	"github.com/ballast-lb/ballast/internal/model/sizing"
+)
+
+// Sizer tracks the recommended broker count across cycles. The zero value is ready and safe for concurrent use.
+type Sizer struct {
+	mu          sync.Mutex
+	recommender sizing.Recommender
+}
+
+// Next returns the recommendation for a target utilization (a fraction). It is nil unless the load data is
+// trustworthy, so that an autoscaler never acts on partial data.
+func (s *Sizer) Next(l *Load, target float64) *Recommended {
+	if l.Balance == Unknown || target <= 0 {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	r, ok := s.recommender.Next(l.snap, target)
+	if !ok {
+		return nil
+	}
+	return &Recommended{Brokers: r.Brokers, Reason: r.Why.Readable()}
+}
