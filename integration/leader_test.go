@@ -369,7 +369,7 @@ func TestOperatorsReachTheLeader(t *testing.T) {
 	r = await(t, c, began, "a plan that waits",
 		func(r engine.Record) bool { return r.Kind == engine.KindPlan && r.Review != nil })
 	if _, stderr, code := run(t, c, "approve", "0-0"); code != 1 ||
-		!strings.Contains(stderr, "the plan that waits is "+r.Review.ID) {
+		!strings.Contains(stderr, "the pending plan is "+r.Review.ID) {
 		t.Errorf("another plan was approved: %d %s", code, stderr)
 	}
 	if owner := c.Owners(t, ns)[other]; owner != from.ID {

@@ -22,8 +22,7 @@ const (
 
 // CycleFull holds a decision back that the record of a cycle has no room for.
 var CycleFull = plan.Code{ID: "CYCLE_FULL",
-	Template: "one cycle carries out {limit} decisions of {bytes} bytes at most, " +
-		"as its record holds them: the next one plans anew"}
+	Template: "deferred to the next cycle: a cycle executes at most {limit} decisions or {bytes} bytes of them"}
 
 // fit holds back what the record of a cycle has no room for.
 func fit(v *guard.Verdict) {

@@ -43,7 +43,7 @@ type Cycle struct {
 }
 
 // NoLook is the outcome of a cycle that could not look at the cluster.
-var NoLook = plan.Code{ID: "NO_LOOK", Template: "the cluster cannot be looked at: {error}"}
+var NoLook = plan.Code{ID: "NO_LOOK", Template: "cannot observe the cluster: {error}"}
 
 // ErrBuiltInShedding is returned when Ballast should govern while the cluster's own shedder is on.
 var ErrBuiltInShedding = errors.New("built-in shedding is enabled (loadBalancerSheddingEnabled=true)")
@@ -119,7 +119,7 @@ func isOn(config map[string]string, key string) bool { return !strings.EqualFold
 func (e *Engine) sawNothing(x Looked) {
 	e.hurry(0)
 	for _, k := range e.waiting {
-		e.answer(k.Command, Answer{}, fmt.Errorf("the cluster cannot be looked at: %w", x.Err))
+		e.answer(k.Command, Answer{}, fmt.Errorf("cannot observe the cluster: %w", x.Err))
 	}
 	e.waiting = nil
 	at := x.Began.UnixMilli()
@@ -134,7 +134,7 @@ func (e *Engine) sawNothing(x Looked) {
 	}
 	lasted := e.now.Sub(e.blind)
 	if e.o.Mode == Govern && (e.unseen >= blindLooks || lasted >= blindTime) {
-		e.out.Fail = fmt.Errorf("%w after %d looks in %v that failed: %w", ErrStepDown, e.unseen,
+		e.out.Fail = fmt.Errorf("%w after %d failed observations in %v: %w", ErrStepDown, e.unseen,
 			lasted.Round(time.Millisecond), x.Err)
 	}
 }
@@ -190,7 +190,7 @@ func (e *Engine) cycle(x Looked) {
 
 // UnderWay holds a decision back.
 var UnderWay = plan.Code{ID: "MOVE_UNDER_WAY",
-	Template: "a request about the bundle was sent, and may still have an effect"}
+	Template: "a move of this bundle is still in flight"}
 
 // check is the guard's word on decisions.
 func (e *Engine) check(snap *balance.Snapshot, ds []plan.Decision, policies *policy.View) guard.Verdict {

@@ -52,7 +52,7 @@ func (e *Engine) mayDrain(args DrainArgs) error {
 	}
 	remains := func(id string) bool { return id != args.Broker && !slices.Contains(args.Also, id) }
 	if !slices.ContainsFunc(e.serving(), remains) {
-		return fmt.Errorf("broker is %q: no other would be left that is not drained", args.Broker)
+		return fmt.Errorf("cannot drain %s: no other broker would remain to serve its bundles", args.Broker)
 	}
 	return nil
 }

@@ -336,4 +336,4 @@ func (e *Engine) left(x Left) {
 }
 
 // NotBegun is why a decision was skipped that was still to be begun when the process was told to stop.
-const NotBegun = "not begun: the process was told to stop"
+const NotBegun = "not started: the process is stopping"

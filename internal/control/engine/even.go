@@ -15,7 +15,7 @@ import (
 
 // PlannedWork is the outcome of a cycle in which nothing is balanced.
 var PlannedWork = plan.Code{ID: "PLANNED_WORK",
-	Template: "nothing is balanced during planned work: {brokers}"}
+	Template: "balancing is deferred during maintenance: {brokers}"}
 
 // even has the strategy plan. While brokers are away for planned work it does not: what it would move now would have to
 // be moved again. Nor does it while a plan waits for review.

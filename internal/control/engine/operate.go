@@ -43,7 +43,7 @@ func (e *Engine) asked(k Asked) {
 		e.waiting = append(e.waiting, k)
 		return
 	default:
-		err = fmt.Errorf("this leader (version of %s) knows no command %q", e.o.Instance, k.What)
+		err = fmt.Errorf("the leader %s does not support the command %q: upgrade it", e.o.Instance, k.What)
 	}
 	e.answer(k.Command, a, err)
 	e.halt()
@@ -56,9 +56,9 @@ func (e *Engine) late(k Asked) error {
 	switch {
 	case Halts(k.What):
 	case k.Received.IsZero():
-		return errors.New("it is older than the process that leads now, and its sender may be gone: send it again")
+		return errors.New("the command was sent before this leader started: send it again")
 	case wait > 0 && e.now.Sub(k.Received) > wait:
-		return fmt.Errorf("its sender waited for %v and is gone", wait)
+		return fmt.Errorf("the command expired after %v: send it again", wait)
 	}
 	return nil
 }
@@ -90,7 +90,7 @@ func (e *Engine) judge(k Asked, x Looked) {
 	}
 }
 
-const endsBackOff = "ballast resume ends that"
+const endsBackOff = "ballast resume ends the backoff"
 
 // answer records the final answer to a command, or the error that refused it.
 func (e *Engine) answer(k Command, a Answer, refused error) {
@@ -109,7 +109,7 @@ func (e *Engine) pause(k Command) (string, error) {
 		until = clockTime(p.Until)
 	}
 	e.emit(Record{Kind: KindPause, Cycle: e.state.Cycle, Pause: &p})
-	return "All moves are paused until " + until + ", but not what you order yourself (drain, move, unload, split)", nil
+	return "All moves are paused until " + until + "; manual operations (drain, move, unload, split) still run", nil
 }
 
 // resume ends a pause, and the back-off after moves that ended badly.
@@ -117,11 +117,11 @@ func (e *Engine) resume(k Command) (string, error) {
 	p, backsOff := e.state.Pause, guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits)
 	text := ""
 	if backsOff.Code != "" {
-		text = "The back-off has ended (" + backsOff.Text + ")"
+		text = "The backoff has ended (" + backsOff.Text + ")"
 	}
 	switch {
 	case p == nil && text == "":
-		return "", errors.New("it is not paused, and does not back off after moves that ended badly")
+		return "", errors.New("nothing to resume: moves are not paused or backing off")
 	case p == nil:
 		return text, nil
 	case text != "":
@@ -153,16 +153,16 @@ func (e *Engine) move(k Command, x Looked) (string, error) {
 	v := e.holdBack(e.state.CheckManual(snap, args.Decisions))
 	if len(v.Run) == 0 {
 		if len(v.Refused) == 0 {
-			return "", errors.New("it names no bundle")
+			return "", errors.New("the command names no bundle")
 		}
-		return "", fmt.Errorf("%s may not move: %s (%s)", v.Refused[0].Decision.Bundle, v.Refused[0].Why,
+		return "", fmt.Errorf("%s cannot move: %s (%s)", v.Refused[0].Decision.Bundle, v.Refused[0].Why,
 			v.Refused[0].Why.Code)
 	}
 	due := e.due
 	e.finish(&Cycle{At: snap.Now, Snapshot: snap, Verdict: v, Plan: plan.Plan{Strategy: OperatorStrategy, At: snap.Now,
 		Decisions: args.Decisions}})
 	e.due = due
-	return fmt.Sprintf("%d of %s will be carried out now", len(v.Run), units.Count(len(args.Decisions), "decision")) +
+	return fmt.Sprintf("%d of %s will be executed now", len(v.Run), units.Count(len(args.Decisions), "decision")) +
 		e.allTheSame(), nil
 }
 

@@ -177,13 +177,13 @@ func (e *Engine) revoked(d plan.Decision) string {
 		return "paused: " + p.Reason
 	}
 	if e.o.Manager == nil && by == guard.ByStrategy {
-		return "not begun: this process carries out only what operators order"
+		return "not started: this process executes only manual operations"
 	}
 	if _, drained := e.state.Drains[d.Destination]; drained {
-		return fmt.Sprintf("not begun: %s is drained meanwhile", d.Destination)
+		return fmt.Sprintf("not started: %s is now draining", d.Destination)
 	}
 	if _, stands := e.state.Drains[d.Source]; by == guard.ByDrain && !stands {
-		return fmt.Sprintf("not begun: the drain of %s was ended", d.Source)
+		return fmt.Sprintf("not started: the drain of %s was ended", d.Source)
 	}
 	return ""
 }

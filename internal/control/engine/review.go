@@ -35,8 +35,7 @@ type Review struct {
 
 // AwaitsReview is the outcome of a cycle that plans nothing because an earlier plan waits.
 var AwaitsReview = plan.Code{ID: "AWAITS_REVIEW",
-	Template: "the plan {id} of {decisions} decisions waits for ballast approve or discard " +
-		"since {seconds} s"}
+	Template: "plan {id} ({decisions} decisions) has been waiting {seconds}s for ballast approve or discard"}
 
 // reviewed looks at the plan that waits: it waits on, and nothing else is planned; or the cluster has changed, and the
 // cycle plans anew.
@@ -45,7 +44,7 @@ func (e *Engine) reviewed(p *planning) {
 	if r == nil {
 		return
 	}
-	why := "plans need no review any more"
+	why := "plans no longer need approval"
 	if e.o.Review {
 		why = e.changed(p.seen, r)
 	}
@@ -74,7 +73,7 @@ func (e *Engine) changed(snap *balance.Snapshot, r *Review) string {
 		return fmt.Sprintf("the registered brokers were %v, now they are %v", r.Brokers, ids)
 	}
 	if v := e.check(snap, r.Decisions, PolicyView(snap)); len(v.Refused) > 0 {
-		return fmt.Sprintf("%s may not move any more: %s", v.Refused[0].Decision.Bundle, v.Refused[0].Why)
+		return fmt.Sprintf("%s can no longer move: %s", v.Refused[0].Decision.Bundle, v.Refused[0].Why)
 	}
 	return ""
 }
@@ -90,9 +89,9 @@ func (e *Engine) close(state ReviewState, by, why string) {
 func (e *Engine) named(k Command) (*Review, error) {
 	switch r := e.state.Review; {
 	case r == nil:
-		return nil, fmt.Errorf("no plan waits, so not %q either", k.Plan)
+		return nil, fmt.Errorf("cannot %s plan %q: no plan is awaiting approval", k.What, k.Plan)
 	case r.ID != k.Plan:
-		return nil, fmt.Errorf("plan is %q: the plan that waits is %s", k.Plan, r.ID)
+		return nil, fmt.Errorf("plan is %q: the pending plan is %s", k.Plan, r.ID)
 	default:
 		return r, nil
 	}
@@ -105,18 +104,18 @@ func (e *Engine) approve(k Command, snap *balance.Snapshot) (string, error) {
 	case err != nil:
 		return "", err
 	case e.state.Pause != nil:
-		return "", fmt.Errorf("it is paused: %s; resume it first", e.state.Pause.Reason)
+		return "", fmt.Errorf("moves are paused (%s): run ballast resume first", e.state.Pause.Reason)
 	}
 	if why := e.changed(e.projected(snap), r); why != "" {
 		e.close(Withdrawn, k.By, why)
-		return "", fmt.Errorf("the cluster changed since the plan was made: %s; the next cycle plans anew", why)
+		return "", fmt.Errorf("the cluster changed since the plan was made: %s; the next cycle plans again", why)
 	}
 	e.close(Approved, k.By, k.Reason)
 	cy := &Cycle{N: r.Cycle, At: e.now.UnixMilli(), Mode: e.o.Mode, Snapshot: snap,
 		Verdict: guard.Verdict{Run: r.Decisions}}
 	cy.Plan = plan.Plan{At: r.At, Decisions: r.Decisions}
 	e.cycles[r.Cycle] = &cycleLeft{cy, len(r.Decisions)}
-	return fmt.Sprintf("Approved: %s will be carried out now", units.Count(len(r.Decisions), "decision")), nil
+	return fmt.Sprintf("Approved: %s will be executed now", units.Count(len(r.Decisions), "decision")), nil
 }
 
 // discard drops the plan that waits.
@@ -127,5 +126,5 @@ func (e *Engine) discard(k Command) (string, error) {
 	}
 	e.close(Discarded, k.By, k.Reason)
 	e.due = e.now
-	return fmt.Sprintf("Discarded: %s will not be carried out", units.Count(len(r.Decisions), "decision")), nil
+	return fmt.Sprintf("Discarded: %s will not be executed", units.Count(len(r.Decisions), "decision")), nil
 }

@@ -149,7 +149,7 @@ func TestUndrainInterruptsARound(t *testing.T) {
 		case o.Decision.Source != a:
 		case o.Result == engine.Done:
 			done++
-		case o.Result == engine.Skipped && o.Why == fmt.Sprintf("not begun: the drain of %s was ended", a):
+		case o.Result == engine.Skipped && o.Why == fmt.Sprintf("not started: the drain of %s was ended", a):
 			ended++
 		default:
 			t.Errorf("%s: %s %s", short(o.Decision.Bundle), o.Result, o.Why)

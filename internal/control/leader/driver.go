@@ -119,7 +119,7 @@ func (d *driver) forget(ctx context.Context, ids []string) error {
 	if err := d.Lock.Confirm(ctx, "answered"); err != nil {
 		return err
 	}
-	d.warn("an answered command stays on its topic", d.journal.remove(ctx, topics.Commands, ids))
+	d.warn("cannot delete an answered command", d.journal.remove(ctx, topics.Commands, ids))
 	return nil
 }
 
@@ -169,7 +169,7 @@ func (d *driver) tell(r engine.Record) {
 			r.Answer.Text)
 	case engine.KindLeader:
 		if r.Leader.Memory != "" {
-			d.Logger.Warn("what the strategy of the leader before remembered is not used", "why", r.Leader.Memory)
+			d.Logger.Warn("discarded the previous leader's strategy memory", "why", r.Leader.Memory)
 		}
 	default:
 	}
@@ -289,9 +289,9 @@ func (d *driver) prune(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, storeLimit)
 	defer cancel()
 	if err := d.journal.remove(ctx, topics.Commands, d.follower.answered()); err != nil {
-		d.warn("old records stay on the decision log", err)
+		d.warn("cannot prune the decision log", err)
 		return
 	}
 	keys := d.follower.replay.Excess(d.Clock.Now(), d.Retention, pruned)
-	d.warn("old records stay on the decision log", d.journal.remove(ctx, topics.Decisions, keys))
+	d.warn("cannot prune the decision log", d.journal.remove(ctx, topics.Decisions, keys))
 }

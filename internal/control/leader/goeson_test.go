@@ -13,7 +13,7 @@ import (
 )
 
 // Refusals one after the other hold everything for a minute and no more: what is left of the plan is skipped, which
-// counts as no failure, one further refusal holds for two minutes, and an operator ends the hold.
+// counts as no failure, one further bundle's refusal holds for two minutes, and an operator ends the hold.
 func TestAHoldBeginsWithinAPlan(t *testing.T) {
 	w := newTown(4, 12)
 	defer w.stop()
@@ -50,16 +50,16 @@ func TestAHoldBeginsWithinAPlan(t *testing.T) {
 		t.Errorf("%d were tried within the minute", refused)
 	}
 	w.run(60 * time.Second)
-	if refused, held := counts(begun); refused != 4 || held != 20 {
-		t.Errorf("after the minute %d were refused and %d held back, want 4 and 20", refused, held)
+	if refused, held := counts(begun); refused != 7 || held != 17 {
+		t.Errorf("after the minute %d were refused and %d held back, want 7 (three retries, one new) and 17", refused, held)
 	}
 	if answer := w.order(t, engine.CommandResume, reason("permissions are mended")); !answer.Done ||
 		!strings.Contains(answer.Text, "nothing moves until") {
 		t.Errorf("resume: %+v", answer)
 	}
 	w.run(12 * time.Second)
-	if refused, _ := counts(begun); refused != 7 {
-		t.Errorf("after it was resumed %d were refused, want 3 more than 4", refused)
+	if refused, _ := counts(begun); refused != 14 {
+		t.Errorf("after it was resumed %d were refused, want 14 (four retries, three new)", refused)
 	}
 }
 

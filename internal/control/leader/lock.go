@@ -47,7 +47,7 @@ var ErrNotHolder error = notHolder{}
 
 type notHolder struct{}
 
-func (notHolder) Error() string { return "another process acts: the lock is not held" }
+func (notHolder) Error() string { return "this process does not hold the leader lock" }
 
 // NotHolder lets those know the error who do not know this package.
 func (notHolder) NotHolder() bool { return true }

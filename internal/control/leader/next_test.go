@@ -34,7 +34,7 @@ func TestNext(t *testing.T) {
 		after  time.Duration
 	}{
 		"a slow leader": {always, time.Hour, "", time.Hour},
-		"nobody leads": {func(time.Duration) (int, error) { return 0, nil }, 0, "nobody leads any more",
+		"nobody leads": {func(time.Duration) (int, error) { return 0, nil }, 0, "no process is leading",
 			30 * time.Second},
 		"a leader takes over": {func(d time.Duration) (int, error) { return int(d / (25 * time.Second)), nil }, time.Minute,
 			"", time.Minute},
@@ -42,7 +42,7 @@ func TestNext(t *testing.T) {
 			"", time.Hour},
 		"the last one leaves": {func(d time.Duration) (int, error) { return int(max(0, time.Minute-d) / time.Second), nil },
 			0,
-			"nobody leads any more", 80 * time.Second},
+			"no process is leading", 80 * time.Second},
 		"the user gives up": {always, 0, "deadline exceeded", 2 * time.Hour},
 	} {
 		t.Run(name, func(t *testing.T) {

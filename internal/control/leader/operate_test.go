@@ -227,7 +227,7 @@ func TestALateCommandIsRefused(t *testing.T) {
 	for _, r := range w.since(time.UnixMilli(0), engine.KindCommand) {
 		answers[r.Command.What] = *r.Answer
 	}
-	if x := answers[engine.CommandDrain]; x.Done || !strings.Contains(x.Text, "is gone") {
+	if x := answers[engine.CommandDrain]; x.Done || !strings.Contains(x.Text, "expired") {
 		t.Errorf("the answer to the drain is %+v, want a refusal", x)
 	}
 	if x := answers[engine.CommandPause]; !x.Done {
@@ -309,12 +309,12 @@ func TestPlansAreReviewed(t *testing.T) {
 		t.Fatalf("%d requests before anything was approved", n)
 	}
 	if again := waiting(); again.ID != first.ID {
-		t.Errorf("the plan that waits is %s, it was %s", again.ID, first.ID)
+		t.Errorf("the pending plan is %s, it was %s", again.ID, first.ID)
 	}
 	leader.kill()
 	w.start() // the next leader has the same plan waiting
 	if again := waiting(); again.ID != first.ID {
-		t.Errorf("with the next leader the plan that waits is %s, it was %s", again.ID, first.ID)
+		t.Errorf("with the next leader the pending plan is %s, it was %s", again.ID, first.ID)
 	}
 	if a := w.order(t, engine.CommandApprove, named("9-9")); a.Done {
 		t.Errorf("another plan was approved: %s", a.Text)
@@ -348,7 +348,7 @@ func TestPlansAreReviewed(t *testing.T) {
 	if a := w.order(t, engine.CommandApprove, named(third.ID)); a.Done ||
 		!strings.Contains(a.Text, "the cluster changed") {
 		// The next cycle may have withdrawn it before the command came.
-		if !strings.Contains(a.Text, "no plan waits") && !strings.Contains(a.Text, "the plan that waits is") {
+		if !strings.Contains(a.Text, "no plan is awaiting") && !strings.Contains(a.Text, "the pending plan is") {
 			t.Errorf("a plan whose cluster changed: %+v", a)
 		}
 	}

@@ -48,11 +48,11 @@ func SendAcknowledged(ctx context.Context, log topics.Log, c cluster.Cluster, k 
 	for {
 		m, err := sub.Receive(ctx)
 		if errors.Is(err, context.DeadlineExceeded) {
-			becomes := "is carried out or not"
+			becomes := "may or may not have taken effect"
 			if engine.Halts(k.What) {
-				becomes = "is carried out as soon as it arrives"
+				becomes = "takes effect as soon as it arrives"
 			}
-			return engine.Record{}, fmt.Errorf("%w within %v: %s %s, ballast log --kind command tells", ErrNoAnswer, wait,
+			return engine.Record{}, fmt.Errorf("%w within %v: %s %s; see ballast log --kind command", ErrNoAnswer, wait,
 				k.What, becomes)
 		}
 		if err != nil {
@@ -91,8 +91,8 @@ func Next(ctx context.Context, c cluster.Cluster, sub topics.Subscription) (engi
 		}
 		alone++
 	}
-	return engine.Record{}, errors.New("nobody leads any more: the order is on record, and the next leader goes on with " +
-		"it; or run the command again")
+	return engine.Record{}, errors.New("no process is leading: the next leader continues drains, and moves up to 2m " +
+		"old; start one, or run the command again")
 }
 
 // Post writes a command for who leads, or will, and does not wait for the answer.

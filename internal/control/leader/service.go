@@ -193,7 +193,7 @@ func (s *Service) standBy(ctx context.Context, unfit bool) error {
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	s.Logger.Warn("stand in line for the lock", "topic", topics.Leader, "error", err)
+	s.Logger.Warn("cannot wait for the leader lock", "topic", topics.Leader, "error", err)
 	return s.Clock.Sleep(ctx, pause)
 }
 
@@ -266,7 +266,7 @@ func (s *Service) leave(ctx context.Context, err error) error {
 	defer cancel()
 	switch taken := s.Lock.Acquire(settings, false); {
 	case errors.Is(taken, topics.ErrFenced):
-		s.Logger.Info("the take-over is left to the process that acts now")
+		s.Logger.Info("built-in shedding stays disabled for the next leader")
 		return err
 	case taken != nil:
 		return instead(ctx, err, fmt.Errorf("%s: %w", later, taken))
@@ -276,7 +276,7 @@ func (s *Service) leave(ctx context.Context, err error) error {
 	if s.Leaving != nil {
 		rest, cancel := context.WithTimeout(stopped, s.Leave)
 		defer cancel()
-		s.warn("not everything could be left to the next process", s.Leaving(rest))
+		s.warn("the handover to the next process is incomplete", s.Leaving(rest))
 	}
 	if failed != nil {
 		return instead(ctx, err, fmt.Errorf("%s: %w", later, failed))
@@ -355,7 +355,7 @@ func (s *Service) report(what string, restored []Restored) {
 func (s *Service) watchBuiltIn(ctx context.Context, config map[string]string) {
 	alarm, err := Unwatched(ctx, s.Cluster, config)
 	if err != nil {
-		s.Logger.Warn("cannot tell whether anybody balances", "error", err)
+		s.Logger.Warn("cannot determine whether a leader is running", "error", err)
 		return
 	}
 	if s.Unwatched != nil {
@@ -367,7 +367,7 @@ func (s *Service) watchBuiltIn(ctx context.Context, config map[string]string) {
 	case s.alone.IsZero():
 		s.alone = now
 	case now.Sub(s.alone) > unwatchedFor:
-		s.Logger.Error("ALARM: the built-in balancing is off and no Ballast is alive; " +
+		s.Logger.Error("ALARM: built-in shedding is disabled and no Ballast process is leading; " +
 			"run ballast release, or ballast run --mode govern")
 	}
 }

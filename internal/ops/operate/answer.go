@@ -37,7 +37,7 @@ func (o *Result) answer() engine.Answer {
 	case x.Result == engine.Refused:
 		return engine.Answer{Text: "The cluster refused it: " + x.Why}
 	case x.Result != engine.Done:
-		return engine.Answer{Text: strings.TrimSpace(fmt.Sprintf("It was not seen to end well within %s. %s", took, x.Why))}
+		return engine.Answer{Text: strings.TrimSpace(fmt.Sprintf("Completion was not confirmed within %s. %s", took, x.Why))}
 	case x.Decision.Action == plan.Split:
 		text := fmt.Sprintf("%s was split in %s.", x.Decision.Bundle, took)
 		for _, against := range o.LeftOut {

@@ -154,7 +154,7 @@ func (s *Session) drain(ctx context.Context, d *Drain, out *Result) (ordered boo
 		s.Logger.Info(ErrNotFollowed.Error(), "broker", id)
 		return true, ErrNotFollowed
 	case err != nil && following.Err() != nil:
-		return true, fmt.Errorf("%s is not empty after %v (--follow): the leader goes on with the drain; "+
+		return true, fmt.Errorf("%s is not empty after %v (--follow): the drain continues; "+
 			"ballast undrain ends it", id, d.Follow)
 	case err != nil:
 		return true, err
@@ -219,7 +219,7 @@ func (s *Session) Undrain(ctx context.Context, d Drain) (text string, err error)
 		}
 		text = r.Answer.Text
 		if alone {
-			text += "; nobody leads now, and the next leader knows it"
+			text += "; recorded for the next leader"
 		}
 		return nil
 	})

@@ -115,7 +115,7 @@ func (d *drainLog) stuck(names []string) error {
 	if more := len(names) - most; more > 0 {
 		list += fmt.Sprintf(" and %d more", more)
 	}
-	return fmt.Errorf("%s is not empty: %d bundles come back or do not leave: %s; what came of each move says why",
+	return fmt.Errorf("%s is not empty: %d bundles repeatedly failed to move: %s; see ballast explain",
 		d.broker, len(names), list)
 }
 

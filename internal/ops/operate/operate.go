@@ -144,7 +144,7 @@ func (l *Live) trust(ctx context.Context, wait time.Duration) error {
 	if len(l.Look.Frozen) == 0 {
 		return nil
 	}
-	l.Logger.Info("waiting until the cluster can be judged", "code", l.Look.Frozen[0].Code, "why",
+	l.Logger.Info("waiting for a consistent view of the cluster", "code", l.Look.Frozen[0].Code, "why",
 		l.Look.Frozen[0].String(), "most", wait)
 	look, err := source.Trusted(ctx, l.Views, cluster.SystemClock{}, wait)
 	if err == nil {
