@@ -13,6 +13,7 @@ import (
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
 
 // Cycle is one cycle from look to outcome.
@@ -40,6 +41,9 @@ type Cycle struct {
 	// Unchanged means that the cycle starts nothing and repeats a recent one, so it is not worth logging.
 	Unchanged bool              `json:"-"`
 	Snapshot  *balance.Snapshot `json:"-"`
+
+	// TopicsWanted is set by Preview: with these statistics in Looked.Topics, a second preview can plan splits.
+	TopicsWanted splitplan.Request `json:"-"`
 }
 
 // NoLook is the outcome of a cycle that could not look at the cluster.
@@ -159,6 +163,7 @@ func (e *Engine) cycle(x Looked) {
 	p.Plan = plan.Plan{At: p.At, Decisions: []plan.Decision{}}
 	e.observe(p, look)
 	e.trackBlindness(p.Cycle, !look.CannotBalance().IsZero())
+	p.Snapshot = e.local.Splits.Observe(p.Snapshot, x.Topics)
 	if len(p.Frozen) > 0 {
 		p.Plan.Outcome = p.Frozen[0]
 		e.finish(p.Cycle)
@@ -175,7 +180,7 @@ func (e *Engine) cycle(x Looked) {
 	case x.Yielded:
 		p.Plan.Outcome = Resuming.Because()
 	default:
-		e.even(p)
+		e.rebalance(p)
 		e.split(p)
 	}
 	p.LeftOut = append(p.LeftOut, p.trace.Entries...)
@@ -280,12 +285,13 @@ func HitsAsked(s *settings.Settings) int {
 func Preview(o Options, x Looked, orders State) (*Cycle, int) {
 	e, most := New(o), HitsAsked(x.Look.Snapshot.Settings)
 	orders.Seed = e.state.Seed
-	e.state, e.local.Preview = orders, true
+	e.state, e.local.Preview, e.local.Splits.Immediate = orders, true, true
 	e.recall()
 	for hits := 1; ; hits++ {
 		e.due = time.Time{}
 		cy := e.Step(x.Began, x).Planned[0]
 		if len(cy.Plan.Decisions) > 0 || hits >= most || len(cy.Frozen) > 0 || x.Err != nil {
+			cy.TopicsWanted = e.TopicsWanted()
 			return cy, hits
 		}
 	}

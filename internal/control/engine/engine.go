@@ -16,6 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
 
 // Options are what an engine is made of.
@@ -68,6 +69,8 @@ type Looked struct {
 	Err    error             // why it could not be looked at; the other fields are empty then
 	// Yielded means that a fallback had restored the cluster's own shedding setting when the observation began.
 	Yielded bool
+	// Topics answers Engine.TopicsWanted; nil if nothing was read.
+	Topics *splitplan.Topics
 }
 
 // Told is what a broker says that it owns.
@@ -180,6 +183,8 @@ type Local struct {
 	Unchecked  bool      `json:"unchecked,omitempty"` // their queued moves are waiting for a policy check
 	Recheck    time.Time `json:"recheck,omitzero"`    // earliest time of the next attempt at it
 	Preview    bool      `json:"preview,omitempty"`   // a dry run, which shows what a pause would block
+
+	Splits splitplan.Planner `json:"splits,omitzero"`
 }
 
 // Options returns the engine's options.

@@ -7,14 +7,16 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 )
 
-// Splitting says when bundles are split that are above a limit (ballastSplit, loadBalancerNamespaceBundleMax...).
+// Splitting is a value of ballastSplit.
 type Splitting string
 
-// When they are. Never while the cluster splits by itself: two that split one bundle are in each other's way.
+// Every value but SplitOff splits for balance where the cluster has automatic splitting enabled. Where it has not,
+// SplitOn and SplitAuto still do, and also enforce Pulsar's bundle size limits in its place.
 const (
-	SplitAuto Splitting = "auto" // on Modular and Simple clusters
-	SplitOn   Splitting = "on"   // on Extensible ones, too
-	SplitOff  Splitting = "off"  // never
+	SplitBalance Splitting = "balance"
+	SplitAuto    Splitting = "auto" // like SplitOn for Modular and Simple, like SplitBalance for Extensible
+	SplitOn      Splitting = "on"
+	SplitOff     Splitting = "off"
 )
 
 var (
@@ -32,7 +34,7 @@ var (
 // and the guard holds the move back: its parts may move by themselves afterwards. All other splits follow the moves, so
 // that many of them do not use up the budget of a cycle while a broker is overloaded.
 func (e *Engine) split(p *planning) {
-	if e.o.Manager == nil || p.Review != nil || !(e.o.Split == SplitOn || e.o.Split == SplitAuto && e.o.Reported) {
+	if e.o.Manager == nil || p.Review != nil || !e.splitsRequested() {
 		return
 	}
 	const key = "loadBalancerAutoBundleSplitEnabled"

@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/shares"
+	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
 
 // Verdict is what may run, what may not, and what the guard slows or lets rest even if no decision of this cycle is
@@ -150,9 +151,20 @@ func (c *check) count(d *plan.Decision, sign int) {
 	}
 }
 
+// rule returns why it blocks a decision.
+type rule func(*check, *plan.Decision) (plan.Reason, bool)
+
+// unlessSplitForBalance exempts such a split, which disconnects no client, unless an attempt has just failed.
+func unlessSplitForBalance(r rule) rule {
+	return func(c *check, d *plan.Decision) (plan.Reason, bool) {
+		why, refused := r(c, d)
+		return why, refused && (d.Why.Code != splitplan.ForBalance.ID || why.Code == FailedRecently.ID)
+	}
+}
+
 // rules are the checks in order of precedence: what is outdated, forbidden, useless, or has to wait.
 var rules = [...]struct {
-	refuses func(*check, *plan.Decision) (plan.Reason, bool)
+	refuses rule
 	scope   Scope
 }{
 	{(*check).namespace, ScopeBundle},
@@ -161,7 +173,7 @@ var rules = [...]struct {
 	{(*check).policy, ScopeBundle},
 	{(*check).futile, ScopeBundle},
 	{(*check).stop, ScopeCycle},
-	{(*check).bundleCooldown, ScopeBundle},
+	{unlessSplitForBalance((*check).bundleCooldown), ScopeBundle},
 	{(*check).brokerCooldown, ScopeCycle},
 	{(*check).bundleFlapping, ScopeBundle},
 	{(*check).brokerFlapping, ScopeCycle},

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 const (
@@ -30,6 +31,7 @@ func (d *driver) look(ctx context.Context, owned []string) {
 	if d.looked == 0 {
 		limit = firstLookLimit
 	}
+	topics := d.engine.TopicsWanted()
 	yielded := d.shedding.yielded || d.shedding.unsure
 	d.beside(ctx, "", func(ctx context.Context) engine.Event {
 		ctx, cancel := context.WithTimeout(ctx, limit)
@@ -43,6 +45,9 @@ func (d *driver) look(ctx context.Context, owned []string) {
 		}
 		d.looked = max(time.Since(at), 1)
 		x.Config = d.readConfig(ctx, began, yielded)
+		if reader, ok := d.Cluster.(cluster.TopicReader); ok {
+			x.Topics = topics.Read(ctx, reader)
+		}
 		if d.Engine.Reported && d.Owned == nil {
 			owned = nil // asking such a broker directly can deadlock it
 		}

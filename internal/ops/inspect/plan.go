@@ -49,6 +49,9 @@ func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cy
 		return nil, 0, err
 	}
 	cy, hits = engine.Preview(options, x, o.Orders)
+	if x.Topics = cy.TopicsWanted.Read(ctx, c.Admin); x.Topics != nil {
+		cy, hits = engine.Preview(options, x, o.Orders)
+	}
 	if registered := len(cy.Snapshot.Brokers); registered < o.Expected {
 		cy.LeftOut = append(cy.LeftOut, plan.LeftOut{Why: doctor.Fewer.Because(plan.N("count", registered),
 			plan.N("lately", o.Expected))})

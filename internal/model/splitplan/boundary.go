@@ -1,0 +1,139 @@
+package splitplan
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/split"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// profile is how a bundle's traffic is distributed over its hash range.
+type profile struct {
+	bundle int
+	keys   split.Range
+	topics []cluster.TopicLoad // ordered by hash
+	factor float64             // scales their rates to the bundle's, which cover a different window
+}
+
+// option is a boundary before topics[at], and the side that moves.
+type option struct {
+	profile
+	at, to int
+	upper  bool
+	moving loadmodel.Traffic
+	score  float64
+}
+
+// Cut is a planned split and the move that follows it.
+type Cut struct {
+	Decision                    plan.Decision `json:"-"` // needed only in the cycle that plans it
+	Parent, Source, Destination string
+	Moves, Stays                event.NamedBundleStats
+	PlannedAt, DoneAt           int64 // Unix ms; DoneAt is 0 until the parts appear
+}
+
+// profile returns false if the bundle no longer exists, has no statistics, or is dominated by a topic that is too large
+// for a fair share.
+func (s *search) profile(bundle int, topics *Topics) (profile, bool) {
+	b, owner := &s.snap.Bundles[bundle], s.load.Owner(bundle)
+	_, keys, err := split.ParseBundle(b.Name)
+	p := profile{bundle: bundle, keys: keys}
+	var sum, hottest loadmodel.Traffic
+	for _, topic := range topics.Loads[b.Owner] {
+		if topic.Namespace != b.Namespace || !keys.Contains(topic.Hash) {
+			continue
+		}
+		t := loadmodel.TrafficOf(&topic.Stats)
+		p.topics, sum = append(p.topics, topic), sum.Plus(t)
+		if s.share(owner, t) > s.share(owner, hottest) {
+			hottest = t
+		}
+	}
+	if err != nil || sum.Bytes() == 0 || !slices.Contains(topics.Bundles[b.Namespace], b.Name) {
+		s.incomplete = true
+		return p, false
+	}
+	p.factor = s.load.Bundle(bundle).Bytes() / sum.Bytes()
+	if part := hottest.Bytes() / sum.Bytes(); part > 0.5 && s.share(owner, hottest.Times(p.factor)) > goal {
+		s.trace.Skip(b.Name, b.Owner, "", HotTopic.Because(plan.N("part", part)))
+		return p, false
+	}
+	slices.SortStableFunc(p.topics, func(x, y cluster.TopicLoad) int { return cmp.Compare(x.Hash, y.Hash) })
+	return p, true
+}
+
+// bestOption finds the part that comes closest to bringing the source or its destination to a fair share. Its score is
+// 0 if no part helps.
+func (s *search) bestOption(from int, profiles []profile) (best option) {
+	for _, p := range profiles {
+		to := s.destination(from, p.bundle)
+		var lower loadmodel.Traffic
+		for at := 1; at < len(p.topics) && to >= 0; at++ {
+			lower = lower.Plus(loadmodel.TrafficOf(&p.topics[at-1].Stats).Times(p.factor))
+			if p.topics[at].Hash-p.topics[at-1].Hash < 2 {
+				continue // no boundary lies strictly between them
+			}
+			for side, t := range [...]loadmodel.Traffic{lower, s.load.Bundle(p.bundle).Minus(lower)} {
+				if score := s.score(from, to, t); score > best.score+1e-9 {
+					best = option{profile: p, at: at, to: to, upper: side == 1, moving: t, score: score}
+				}
+			}
+		}
+	}
+	return best
+}
+
+// score is the excess over fair shares that a move removes, less a charge on its size to keep it small.
+func (s *search) score(from, to int, t loadmodel.Traffic) float64 {
+	if s.gain(from, to, t) < minGain {
+		return 0
+	}
+	before, after := s.share(from, s.traffic[from]), s.share(from, s.traffic[from].Minus(t))
+	overshoot := max(0, s.share(to, s.traffic[to].Plus(t))-1)
+	return before - max(after, 1) - overshoot - (before-after)/4
+}
+
+func (s *search) describe(from int, o option) Cut {
+	b := &s.snap.Bundles[o.bundle]
+	below, above := o.topics[o.at-1].Hash, o.topics[o.at].Hash
+	boundary := below + (above-below)/2
+	c := Cut{Parent: b.Name, Source: b.Owner, Destination: s.snap.Brokers[o.to].ID, PlannedAt: s.snap.Now,
+		Moves: o.part(b.Namespace, split.Range{Lower: o.keys.Lower, Upper: boundary}),
+		Stays: o.part(b.Namespace, split.Range{Lower: boundary, Upper: o.keys.Upper})}
+	if o.upper {
+		c.Moves, c.Stays = c.Stays, c.Moves
+	}
+	whole := s.load.Bundle(o.bundle)
+	c.Decision = plan.Decision{Action: plan.Split, Bundle: b.Name, Source: b.Owner, Label: "Success",
+		PulsarReason: "Bandwidth", Boundaries: []string{split.FormatBound(boundary)},
+		Throughput: whole.Bytes(), MsgRate: whole.Messages, Topics: b.Stats.Topics,
+		Why: ForBalance.Because(plan.S("broker", b.Owner), plan.N("share", s.share(from, s.traffic[from])),
+			plan.S("boundary", split.FormatBound(boundary)), plan.N("topics", c.Moves.Stats.Topics),
+			plan.S("destination", c.Destination), plan.N("after", s.share(from, s.traffic[from].Minus(o.moving))))}
+	return c
+}
+
+// part sums the topics in a range.
+func (p *profile) part(namespace string, keys split.Range) event.NamedBundleStats {
+	var sum event.NamespaceBundleStats
+	for _, topic := range p.topics {
+		if !keys.Contains(topic.Hash) {
+			continue
+		}
+		s := &topic.Stats
+		sum.Topics++
+		sum.ProducerCount += s.ProducerCount
+		sum.ConsumerCount += s.ConsumerCount
+		if loadmodel.TrafficOf(s) != (loadmodel.Traffic{}) {
+			sum.MsgRateIn += p.factor * s.MsgRateIn
+			sum.MsgRateOut += p.factor * s.MsgRateOut
+			sum.MsgThroughputIn += p.factor * s.MsgThroughputIn
+			sum.MsgThroughputOut += p.factor * s.MsgThroughputOut
+		}
+	}
+	return event.NamedBundleStats{Bundle: namespace + "/" + keys.String(), Stats: sum}
+}

@@ -1,0 +1,163 @@
+// Package splitplan fixes an imbalance that no move can: it splits a bundle at the boundary that balances traffic, and
+// then moves the part. Apart from Request.Read it is pure.
+package splitplan
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Why a bundle is split or its part moved, and why not.
+var (
+	ForBalance = plan.Code{ID: "SPLIT_FOR_BALANCE",
+		Template: "{broker} is at {share:%} of its fair share and no whole bundle fits elsewhere; a split at {boundary} " +
+			"lets {topics} topics move to {destination}, leaving {after:%}"}
+	MovePart = plan.Code{ID: "SPLIT_PART_MOVES", Template: "{parent} was split so that this part can relieve {broker}"}
+	HotTopic = plan.Code{ID: "SPLIT_HOT_TOPIC",
+		Template: "one topic carries {part:%} of the bundle's traffic, so a split would not help; partition the topic"}
+	AtLimit = plan.Code{ID: "SPLIT_BUNDLE_LIMIT",
+		Template: "{namespace} has reached loadBalancerNamespaceMaximumBundles ({limit})"}
+	Unreadable = plan.Code{ID: "SPLIT_NO_STATISTICS", Template: "cannot choose a split boundary: {error}"}
+)
+
+// Durations in ms.
+const (
+	lasting     = 60_000  // an imbalance must outlast a statistics window before the first split
+	followUp    = 120_000 // after a split, in which further ones need not wait again
+	partTimeout = 30_000  // for which the move of a part is proposed
+	unmeasured  = 130_000 // until the brokers' statistics cover a full window of each part
+	refresh     = 60_000  // between reads of topic statistics,
+	retry       = 300_000 // or this, if they showed that no split helps
+)
+
+// Planner holds the little state that splitting needs. None is stored: after a failover the strategy moves the parts
+// once the brokers have measured them. The zero value is ready to use.
+type Planner struct {
+	// Immediate treats every imbalance as lasting, for a one-shot plan.
+	Immediate bool
+
+	Wanted Request // the statistics to read before the next cycle
+
+	StuckSince int64 // Unix ms; 0 = the strategy is not stuck
+	SplitAt    int64 // when the parts of the last split appeared
+	Topics     *Topics
+	ReadAt     int64
+	Futile     bool           // complete statistics showed that no split helps
+	Cuts       map[string]Cut // by parent; copied at the start of each cycle
+}
+
+// Observe starts a cycle. It takes in newly read statistics, which may be nil, and returns the snapshot with the
+// expected traffic of freshly split parts, which brokers report only a minute or two later.
+func (p *Planner) Observe(snap *balance.Snapshot, topics *Topics) *balance.Snapshot {
+	if p.Wanted = (Request{}); topics != nil {
+		p.Topics, p.ReadAt, p.Futile = topics, snap.Now, false
+	}
+	if snap.Now-p.ReadAt > retry+refresh {
+		p.Topics = nil
+	}
+	p.Cuts = maps.Clone(p.Cuts)
+	out := snap
+	for _, parent := range slices.Sorted(maps.Keys(p.Cuts)) {
+		c := p.Cuts[parent]
+		if c.DoneAt == 0 && (owned(snap, c.Moves.Bundle) || owned(snap, c.Stays.Bundle)) {
+			c.DoneAt, p.SplitAt, p.Topics = snap.Now, snap.Now, nil
+			p.Cuts[parent] = c
+		}
+		switch {
+		case c.DoneAt == 0:
+		case snap.Now-c.DoneAt > unmeasured:
+			delete(p.Cuts, parent)
+		default:
+			out = c.overlay(out)
+		}
+	}
+	return out
+}
+
+func owned(snap *balance.Snapshot, bundle string) bool {
+	i := snap.BundleIndex(bundle)
+	return i >= 0 && snap.Bundles[i].Owner != ""
+}
+
+// overlay returns a snapshot in which the parts replace their parent.
+func (c *Cut) overlay(snap *balance.Snapshot) *balance.Snapshot {
+	owners := map[string]string{}
+	if owned(snap, c.Parent) {
+		owners[c.Parent] = ""
+	}
+	out := snap.WithOwners(owners)
+	for _, part := range [...]event.NamedBundleStats{c.Moves, c.Stays} {
+		if i := out.BundleIndex(part.Bundle); i >= 0 {
+			b := &out.Bundles[i]
+			b.Stats, b.Known, b.MeasuredAt = part.Stats, true, c.DoneAt
+		}
+	}
+	return out
+}
+
+// Moves returns the moves of freshly split parts that are still on their source.
+func (p *Planner) Moves(snap *balance.Snapshot) (moves []plan.Decision) {
+	for _, parent := range slices.Sorted(maps.Keys(p.Cuts)) {
+		c := p.Cuts[parent]
+		i := snap.BundleIndex(c.Moves.Bundle)
+		if c.DoneAt == 0 || snap.Now-c.DoneAt > partTimeout || i < 0 || snap.Bundles[i].Owner != c.Source ||
+			snap.BrokerIndex(c.Source) < 0 || snap.BrokerIndex(c.Destination) < 0 {
+			continue
+		}
+		s := &c.Moves.Stats
+		moves = append(moves, plan.Decision{Action: plan.Transfer, Bundle: c.Moves.Bundle, Source: c.Source,
+			Destination: c.Destination, Label: "Success", PulsarReason: "Overloaded", Throughput: load.Throughput(s),
+			MsgRate: load.MsgRate(s), Topics: s.Topics,
+			Why: MovePart.Because(plan.S("parent", parent), plan.S("broker", c.Source))})
+	}
+	return moves
+}
+
+// Splits plans splits in a cycle without moves. stuck says that the strategy found an imbalance worth fixing and no
+// move that helps. policies may be nil.
+func (p *Planner) Splits(snap *balance.Snapshot, policies *policy.View, stuck bool, trace *plan.Trace) []plan.Decision {
+	maps.DeleteFunc(p.Cuts, func(_ string, c Cut) bool { return c.DoneAt == 0 && snap.Now-c.PlannedAt > unmeasured })
+	if !p.due(snap.Now, stuck) {
+		return nil
+	}
+	s := newSearch(snap, policies, trace)
+	if age := snap.Now - p.ReadAt; p.Topics == nil || age >= retry || age >= refresh && !p.Futile {
+		p.Wanted = s.request()
+	}
+	if p.Topics == nil {
+		return nil
+	}
+	if p.Topics.Error != "" {
+		trace.Skip("", "", "", Unreadable.Because(plan.S("error", p.Topics.Error)))
+	}
+	cuts := s.cuts(p.Topics)
+	if p.Futile = len(cuts) == 0 && !s.incomplete; snap.Now-p.ReadAt > 2*refresh {
+		return nil // too old for a step that cannot be undone
+	}
+	var splits []plan.Decision
+	for _, c := range cuts {
+		if p.Cuts == nil {
+			p.Cuts = map[string]Cut{}
+		}
+		p.Cuts[c.Parent], splits = c, append(splits, c.Decision)
+	}
+	return splits
+}
+
+// Interrupt restarts the wait for a lasting imbalance, after a cycle that planned moves or could not plan.
+func (p *Planner) Interrupt() { p.StuckSince = 0 }
+
+func (p *Planner) due(now int64, stuck bool) bool {
+	if !stuck {
+		p.Interrupt()
+	} else if p.StuckSince == 0 {
+		p.StuckSince = now
+	}
+	return stuck && (p.Immediate || now-p.StuckSince >= lasting) || p.SplitAt > 0 && now-p.SplitAt < followUp
+}

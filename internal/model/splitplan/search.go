@@ -1,0 +1,188 @@
+package splitplan
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/shares"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+const (
+	goal    = 1.04 // share up to which a broker needs no split
+	minGain = 0.02 // of a fair share, by which a split must lower the busier of two brokers
+
+	maxSources    = 4 // brokers examined in a cycle
+	maxCandidates = 4 // bundles examined on each
+)
+
+// search plans the splits of one cycle.
+type search struct {
+	snap     *balance.Snapshot
+	policies *policy.View
+	trace    *plan.Trace
+	load     *loadmodel.Model
+	counts   *shares.Count
+	traffic  []loadmodel.Traffic // by broker, once the parts planned so far have moved
+	sources  []int               // brokers above the goal, the most loaded first
+	movable  map[int][]int       // their bundles, the busiest first
+	added    map[string]int      // bundles by namespace
+
+	incomplete bool // statistics of a candidate were missing
+}
+
+func newSearch(snap *balance.Snapshot, policies *policy.View, trace *plan.Trace) *search {
+	m := loadmodel.Of(snap)
+	s := &search{snap: snap, policies: policies, trace: trace, load: m, counts: shares.Of(snap),
+		movable: map[int][]int{}, added: map[string]int{}}
+	for i := range snap.Brokers {
+		s.traffic = append(s.traffic, m.Traffic(i))
+	}
+	for i := range snap.Bundles {
+		b, owner := &snap.Bundles[i], m.Owner(i)
+		if owner < 0 || m.Share(owner) <= goal || m.Traffic(owner).Idle() || b.State != event.Owned && b.State != "" {
+			continue
+		}
+		if policy.Unmanaged(b.Namespace, snap.Settings.LoadBalancerSheddingExcludedNamespaces).IsZero() {
+			s.movable[owner] = append(s.movable[owner], i)
+		}
+	}
+	for owner, bundles := range s.movable {
+		slices.SortStableFunc(bundles, func(a, b int) int {
+			return cmp.Compare(m.LoadAt(owner, m.Bundle(b)), m.LoadAt(owner, m.Bundle(a)))
+		})
+		if len(s.candidates(owner)) > 0 {
+			s.sources = append(s.sources, owner)
+		}
+	}
+	slices.SortFunc(s.sources, func(a, b int) int { return cmp.Or(cmp.Compare(m.Share(b), m.Share(a)), a-b) })
+	s.sources = s.sources[:min(len(s.sources), maxSources)]
+	return s
+}
+
+// candidates returns a broker's busiest bundles that have several topics and enough traffic to matter.
+func (s *search) candidates(broker int) (bundles []int) {
+	for _, i := range s.movable[broker] {
+		relief := s.load.Share(broker) - s.share(broker, s.load.Traffic(broker).Minus(s.load.Bundle(i)))
+		if b := &s.snap.Bundles[i]; b.Known && b.Stats.Topics > 1 && relief > 2*minGain && len(bundles) < maxCandidates {
+			bundles = append(bundles, i)
+		}
+	}
+	return bundles
+}
+
+func (s *search) request() (r Request) {
+	for _, broker := range s.sources {
+		r.Brokers = append(r.Brokers, s.snap.Brokers[broker].ID)
+		for _, i := range s.candidates(broker) {
+			if ns := s.snap.Bundles[i].Namespace; !slices.Contains(r.Namespaces, ns) {
+				r.Namespaces = append(r.Namespaces, ns)
+			}
+		}
+	}
+	return r
+}
+
+func (s *search) share(broker int, t loadmodel.Traffic) float64 {
+	return s.load.LoadAt(broker, t) / s.load.FairLoad(broker)
+}
+
+// gain is how far the share of the busier of two brokers falls if traffic moves between them.
+func (s *search) gain(from, to int, t loadmodel.Traffic) float64 {
+	after := max(s.share(from, s.traffic[from].Minus(t)), s.share(to, s.traffic[to].Plus(t)))
+	return s.share(from, s.traffic[from]) - after
+}
+
+// cuts splits each bundle at most once: Extensible brokers accept only one boundary at a time.
+func (s *search) cuts(topics *Topics) (cuts []Cut) {
+	for _, from := range s.sources {
+		var open []profile
+		for _, i := range s.candidates(from) {
+			if p, ok := s.profile(i, topics); ok {
+				open = append(open, p)
+			}
+		}
+		for s.share(from, s.traffic[from]) > goal {
+			open = slices.DeleteFunc(open, func(p profile) bool { return s.atLimit(p.bundle, topics) })
+			best := s.bestOption(from, open)
+			if best.score == 0 || s.moveSuffices(from, best) {
+				break
+			}
+			cuts = append(cuts, s.describe(from, best))
+			s.traffic[from], s.traffic[best.to] = s.traffic[from].Minus(best.moving), s.traffic[best.to].Plus(best.moving)
+			s.added[s.snap.Bundles[best.bundle].Namespace]++
+			open = slices.DeleteFunc(open, func(p profile) bool { return p.bundle == best.bundle })
+		}
+	}
+	return cuts
+}
+
+func (s *search) atLimit(bundle int, topics *Topics) bool {
+	b, limit := &s.snap.Bundles[bundle], s.snap.Settings.LoadBalancerNamespaceMaximumBundles
+	served := 0 // may be newer than the list, if Pulsar has split a bundle since
+	for i := range s.snap.Bundles {
+		if x := &s.snap.Bundles[i]; x.Namespace == b.Namespace && x.Owner != "" {
+			served++
+		}
+	}
+	if int64(max(served, len(topics.Bundles[b.Namespace]))+s.added[b.Namespace]) < limit {
+		return false
+	}
+	s.trace.Skip(b.Name, b.Owner, "", AtLimit.Because(plan.S("namespace", b.Namespace), plan.N("limit", limit)))
+	return true
+}
+
+// moveSuffices reports whether whole bundles would do nearly as well, once their cooldown has ended.
+func (s *search) moveSuffices(from int, o option) bool {
+	var moving loadmodel.Traffic
+	for _, i := range s.movable[from] {
+		more := moving.Plus(s.load.Bundle(i))
+		if s.gain(from, o.to, more) > s.gain(from, o.to, moving) && s.accepts(i)(o.to) {
+			moving = more
+		}
+	}
+	return s.gain(from, o.to, moving) > 0.75*s.gain(from, o.to, o.moving)
+}
+
+// destination returns the least loaded broker that can take part of a bundle, or -1.
+func (s *search) destination(from, bundle int) int {
+	best, accepts := -1, s.accepts(bundle)
+	for to := range s.snap.Brokers {
+		if to != from && s.load.Pool(to) == s.load.Pool(from) &&
+			(best < 0 || s.share(to, s.traffic[to]) < s.share(best, s.traffic[best])) && accepts(to) {
+			best = to
+		}
+	}
+	return best
+}
+
+// accepts returns a test of destinations against isolation, anti-affinity, the topic limit and latency.
+func (s *search) accepts(bundle int) func(broker int) bool {
+	b, limit := &s.snap.Bundles[bundle], s.snap.Settings.LoadBalancerBrokerMaxTopics
+	taken := map[string]bool{}
+	place := func(id string) string { // what a group must not share
+		if domain := s.snap.Policies.Domain(id); s.snap.Settings.FailureDomainsEnabled &&
+			domain != s.snap.Policies.Domain(b.Owner) {
+			return domain
+		}
+		return id
+	}
+	if group := s.snap.Policies.Group(b.Namespace); group != "" {
+		for i := range s.snap.Bundles {
+			if x := &s.snap.Bundles[i]; x.Namespace != b.Namespace && s.snap.Policies.Group(x.Namespace) == group {
+				taken[place(x.Owner)] = true
+			}
+		}
+	}
+	placed := policy.Placed{Bundle: b.Name, Broker: b.Owner, NonPersistent: b.NonPersistent}
+	return func(broker int) bool {
+		id := s.snap.Brokers[broker].ID
+		full := limit > 0 && s.counts.TopicsWith(broker, bundle) > float64(limit)
+		return !full && !taken[place(id)] && !s.load.Slow(broker) &&
+			(s.policies == nil || s.policies.Move(placed, id).IsZero())
+	}
+}
