@@ -13,6 +13,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/util/configfile"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -28,7 +29,7 @@ type follower struct {
 // newFollower starts nothing. reported: the cluster's ownership is on no topic, so its bundles must be listed.
 func (c *Cluster) newFollower(o Following, reported bool) (*follower, error) {
 	own := c.Settings.Ballast
-	capacities, err := readCapacities(own.BallastCapacityOverridesFile)
+	capacities, err := configfile.Capacities(own.BallastCapacityOverridesFile)
 	if err != nil {
 		return nil, err
 	}

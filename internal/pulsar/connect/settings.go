@@ -1,15 +1,12 @@
 package connect
 
 import (
-	"encoding/json"
 	"fmt"
 	"log/slog"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics/access"
@@ -109,26 +106,6 @@ func BrokerAddresses(pairs []string) (map[string]string, error) {
 			return nil, fmt.Errorf("ballastBrokerAddresses has %q: it must be brokerId=host:port", pair)
 		}
 		out[id] = address
-	}
-	return out, nil
-}
-
-// readCapacities reads limits per broker that count instead of the reported ones: a JSON object of broker id, or "*",
-// to {"cpu": percent of one core, "bandwidthIn": kbit/s, ...}. No file, no overrides.
-func readCapacities(path string) (map[string]load.Capacity, error) {
-	if path == "" {
-		return nil, nil
-	}
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return nil, fmt.Errorf("ballastCapacityOverridesFile: %w", err)
-	}
-	d := json.NewDecoder(strings.NewReader(string(b)))
-	d.DisallowUnknownFields()
-	var out map[string]load.Capacity
-	if err := d.Decode(&out); err != nil {
-		return nil, fmt.Errorf("ballastCapacityOverridesFile %s: %w; "+
-			"it must be like {\"host:8080\": {\"bandwidthIn\": 1000000}}", path, err)
 	}
 	return out, nil
 }
