@@ -174,6 +174,9 @@ ballast rollout restart --execute --restart-with "ssh {host} systemctl restart p
 	"tail":           "ballast tail load\nballast tail decisions --from earliest",
 	"expect-brokers": "ballast expect-brokers 5",
 	"undrain":        "ballast undrain pulsar-broker-2",
+	"place": `
+ballast place shop/orders              # dry run
+ballast place shop/orders --execute`,
 	"unload": `
 ballast unload shop/orders/0x00000000_0x40000000 --execute
 ballast unload shop/orders/new --execute            # the bundle of a topic

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -76,6 +77,7 @@ bundles do a dry run unless you pass --execute. "ballast run --mode govern" bala
 			if err := noNegatives(cmd.Flags()); err != nil {
 				return err
 			}
+			a.warnAboutFlags(cmd)
 			a.present(cmd)
 			return a.wholeNames(cmd, args)
 		},
@@ -101,6 +103,7 @@ bundles do a dry run unless you pass --execute. "ballast run --mode govern" bala
 	}
 	addCommands(root, a)
 	addHelp(root)
+	addDeprecatedFlags(root)
 	a.complete(root)
 	return root
 }
@@ -119,7 +122,7 @@ func addCommands(root *cobra.Command, a *app) {
 		{"Review past decisions:", []*cobra.Command{newLog(a), newExplain(a)}},
 		{"Change the cluster (dry " +
 			"run without --execute):", []*cobra.Command{newDrain(a), newUndrain(a),
-			newRollout(a), newMove(a), newUnload(a), newSplit(a), newMigrate(a), newManager(a)}},
+			newRollout(a), newMove(a), newUnload(a), newPlace(a), newSplit(a), newMigrate(a), newManager(a)}},
 		{own, []*cobra.Command{newRun(a), newDemo(a), newRelease(a), newConfig(a), newOptions(a), newScoreboard(a),
 			newConformance(a), newVersion(a)}},
 	} {
@@ -172,6 +175,9 @@ func (a *app) variable(name string) string {
 	return ""
 }
 
+// setKey is the part of a malformed --set that is safe to print: the rest may be a secret.
+var setKey = regexp.MustCompile(`^\w*`)
+
 func (a *app) flagLayer() (settings.Layer, error) {
 	layer := settings.Layer{Origin: settings.OriginFlag}
 	for _, k := range flagKeys {
@@ -182,7 +188,7 @@ func (a *app) flagLayer() (settings.Layer, error) {
 	for _, s := range a.set {
 		key, text, ok := strings.Cut(s, "=")
 		if !ok {
-			return layer, fmt.Errorf("--set %q: it must be key=value", s)
+			return layer, fmt.Errorf("--set %q: it must be key=value", setKey.FindString(s))
 		}
 		layer.Entries = append(layer.Entries, settings.Entry{Key: strings.TrimSpace(key), Text: text, Where: "--set"})
 	}

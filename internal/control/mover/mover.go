@@ -71,7 +71,7 @@ func (m *Mover) run(ctx context.Context, d plan.Decision) engine.Outcome {
 	topic := m.live.topic(ctx, d.Source, d.Bundle)
 	wanted := topic
 	if m.o.Reported && topic == "" {
-		wanted = within(d.Bundle)
+		wanted = TopicIn("persistent", d.Bundle)
 	}
 	// No client waits for an idle bundle or races for it. Sparing the brokers that work shortens a large drain.
 	idle := guard.AuthorityOf(d) == guard.ByDrain && topic == "" && d.MsgRate == 0 && d.Throughput == 0

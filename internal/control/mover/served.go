@@ -82,7 +82,7 @@ func (w *liveTopics) topic(ctx context.Context, broker, bundle string) string {
 // prepare has the destination learn what it must know of a bundle's namespace, before clients wait for it: a broker
 // that has just started takes a second for that.
 func (m *Mover) prepare(ctx context.Context, d plan.Decision) {
-	topic := within(d.Bundle)
+	topic := TopicIn("persistent", d.Bundle)
 	if d.Destination == "" || topic == "" {
 		return
 	}
@@ -158,15 +158,15 @@ func (m *Mover) take(ctx context.Context, d plan.Decision, topic string) (stop f
 	})
 }
 
-// within is the name of a topic that lies in a bundle, whether it exists or not: asked for, it makes the cluster give a
-// bundle without clients an owner. It is "" for what is no bundle, or one too small for a name to be found soon.
-func within(bundle string) string {
+// TopicIn returns a topic name of a domain (persistent or non-persistent) that hashes into a bundle. Looking it up
+// gives the bundle an owner. The name is empty if the bundle is invalid or too narrow to find one quickly.
+func TopicIn(domain, bundle string) string {
 	b, err := event.ParseBundle(bundle)
 	if err != nil {
 		return ""
 	}
 	for i := range 1 << 17 {
-		topic := fmt.Sprintf("persistent://%s/ballast-%d", b.Namespace, i)
+		topic := fmt.Sprintf("%s://%s/ballast-%d", domain, b.Namespace, i)
 		if h := event.TopicHash(topic); b.Range.Lower <= h && h < b.Range.Upper {
 			return topic
 		}

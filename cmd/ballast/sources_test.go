@@ -1,0 +1,73 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestDeprecatedFlagsAndSettingsWarn(t *testing.T) {
+	t.Parallel()
+	// An invalid setting stops each command before it connects or listens.
+	for _, line := range []string{"run --via=channel", "move t/n/a --to b:1 --beside-leader", "unload t/n --beside-leader",
+		"split HOT --beside-leader", "drain b:1 --beside-leader"} {
+		stdout, stderr, _ := ballast(t, []string{"BALLAST_MODE=invalid"}, strings.Fields(line)...)
+		if stdout != "" || !strings.Contains(stderr, "is deprecated") || !strings.Contains(stderr, "BALLAST_MODE") {
+			t.Errorf("%s: %q, %q", line, stdout, stderr)
+		}
+	}
+	args := []string{"brokers", "-o", "json"}
+	for _, s := range []string{"Via=channel", "Cure=true", "PrePlace=true", "ChannelConcurrent=5",
+		"BundleStatsInterval=1m"} {
+		args = append(args, "--set", "ballast"+s)
+	}
+	stdout, stderr, code := ballast(t, append(embedded(t), "BALLAST_ZOO_KEEPER=zk:2181"), args...)
+	if code != 0 || !json.Valid([]byte(stdout)) || strings.Count(stderr, "is deprecated") != 6 {
+		t.Errorf("exit code %d: %s", code, stderr)
+	}
+}
+
+func TestClusterIsChosenAsPulsarctlDoes(t *testing.T) {
+	t.Parallel()
+	file := func(name, text string) string {
+		path := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return path
+	}
+	contexts := "PULSARCONFIG=" + file("config", "contexts: {a: {admin-service-url: 'http://ctx:1'}}\ncurrent-context: a")
+	conf := "PULSAR_CLIENT_CONF=" + file("client.conf", "webServiceUrl=http://conf:1\nauthPlugin=token\nauthParams=x")
+	for _, c := range []struct {
+		variable, flags, host string
+		plugin                bool
+	}{
+		{"", "", "ctx", false},
+		{conf, "", "conf", true},
+		{conf, "--token y", "conf", false},
+		{conf, "--context a", "ctx", false},
+		{conf, "-s http://flag:1", "flag", false},
+		{"PULSAR_CLIENT_FROM_ENV=true", "", "env", false},
+	} {
+		stdout, stderr, _ := ballast(t, []string{contexts, "webServiceUrl=http://env:1", c.variable},
+			strings.Fields("config --offline --changed "+c.flags)...)
+		if !strings.Contains(stdout, "http://"+c.host) || strings.Contains(stdout, "authPlugin") != c.plugin {
+			t.Errorf("%s %s: %s%s", c.variable, c.flags, stdout, stderr)
+		}
+	}
+}
+
+func TestMistakesDoNotPrintSecrets(t *testing.T) {
+	t.Parallel()
+	for _, flags := range []string{"--set token:hunter2", "--set tokn=hunter2", "--key-file data:,hunter2",
+		"--token-file eyJ.hunter2", "-s me:hunter2@a:1", "-s http://me:hunter2@a:1", "--context a -s http://me:hunter2@a:1",
+		"--service-url pulsar://me:hunter2@a:1", "--token hunter2 --set token=x", "--set ballastWebhookUrl=hunter2",
+		"--auth-params hunter2"} {
+		stdout, stderr, _ := ballast(t, nil, strings.Fields("config --offline --changed "+flags)...)
+		if stdout+stderr == "" || strings.Contains(stdout+stderr, "hunter2") {
+			t.Errorf("%s: %s%s", flags, stdout, stderr)
+		}
+	}
+}
