@@ -37,7 +37,7 @@ func parse(path, text string) (settings.Layer, error) {
 	case ext == ".json", jsonObject.MatchString(text):
 		return mapped(path, text, fromJSON)
 	case ext == ".toml", ext == ".xml":
-		return settings.Layer{}, fmt.Errorf("configuration file %s: unsupported format; use Java properties, YAML or JSON",
+		return settings.Layer{}, fmt.Errorf("configuration file %s: unsupported format; use .conf, .yaml or .json",
 			path)
 	case nestedYAML.MatchString(text):
 		return mapped(path, text, fromYAML)
