@@ -1,24 +1,66 @@
 #!/usr/bin/env bash
-# Installs what the tests need beside Go and this Debian machine lacks: a Docker engine, Maven and a JDK for a real Pulsar, a browser.
+# Installs what the tests need besides Go, if it is missing: from Debian a Docker engine, Maven and a JDK for a real
+# Pulsar, a browser, shellcheck and promtool; from conda-forge a Kubernetes control plane and Helm.
 set -euo pipefail
 
-packages=()
-need() { command -v "$1" >/dev/null || packages+=("${@:2}"); }
-need dockerd docker.io
-need iptables iptables
-need mvn maven
-need javac default-jdk-headless
-need make make
-need gcc gcc libc6-dev # for the race detector
-need chromium chromium fonts-dejavu-core # for the tests of the pages
-[ ${#packages[@]} -gt 0 ] || exit 0
-if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
-  echo "missing here: ${packages[*]} (packages of Debian; root gets them installed there)" >&2
-  exit 1
-fi
-echo "installing ${packages[*]}" >&2
-export DEBIAN_FRONTEND=noninteractive
-install() { apt-get install -y -qq --no-install-recommends "$@" >/dev/null; }
-apt-get update -qq
-install "${packages[@]}"
-command -v docker >/dev/null || install docker-cli # a package of its own since Debian 13
+tools=/opt/ballast-kubernetes # integration/controlplane looks here before the PATH
+
+have() { command -v "$1" >/dev/null; }
+need() { have "$1" || packages+=("${@:2}"); }
+apt_install() { apt-get install -y -qq --no-install-recommends "$@" >/dev/null; }
+
+# Before Debian 13 promtool is part of the server's package, and installing that would start a Prometheus.
+install_promtool() (
+  apt_install promtool 2>/dev/null && exit
+  scratch=$(mktemp -d)
+  trap 'rm -rf "$scratch"' EXIT
+  chown _apt "$scratch"
+  cd "$scratch"
+  apt-get download -qq prometheus
+  dpkg-deb -x prometheus_*.deb .
+  install usr/bin/promtool /usr/local/bin/
+)
+
+install_debian_packages() {
+  packages=()
+  need dockerd docker.io
+  need iptables iptables
+  need mvn maven
+  need javac default-jdk-headless
+  need make make
+  need curl curl # for the preStop hook
+  need shellcheck shellcheck
+  need gcc gcc libc6-dev # for the race detector
+  need chromium chromium fonts-dejavu-core # for the dashboard tests
+  local missing=("${packages[@]}")
+  have promtool || missing+=(promtool)
+  [ ${#missing[@]} -gt 0 ] || return 0
+  if [ "$(id -u)" != 0 ] || ! have apt-get; then
+    echo "missing: ${missing[*]}; install them, or run this as root on Debian" >&2
+    exit 1
+  fi
+  echo "installing ${missing[*]}" >&2
+  export DEBIAN_FRONTEND=noninteractive
+  apt-get update -qq
+  apt_install "${packages[@]}"
+  have docker || apt_install docker-cli # a separate package since Debian 13
+  have promtool || install_promtool
+}
+
+install_control_plane() {
+  local program missing=()
+  for program in etcd kube-apiserver kube-controller-manager kubectl helm; do
+    [ -x "$tools/bin/$program" ] || have "$program" || missing+=("$program")
+  done
+  [ ${#missing[@]} -gt 0 ] || return 0
+  if [ "$(id -u)" != 0 ] || ! have micromamba; then
+    echo "missing: ${missing[*]}; put them on the PATH, or install micromamba and run this as root" >&2
+    exit 1
+  fi
+  echo "installing a Kubernetes control plane in $tools" >&2
+  micromamba create -y -q -p "$tools" --override-channels -c conda-forge \
+    kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm etcd >/dev/null
+}
+
+install_debian_packages
+install_control_plane
