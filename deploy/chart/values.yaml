@@ -1,10 +1,13 @@
 # Values are named as in Apache Pulsar's own chart. Install it into the namespace of Pulsar.
 
-# Where Pulsar is: the services that Pulsar's chart makes for a release called "pulsar".
-# With TLS: https://...:8443 and pulsar+ssl://...:6651.
 pulsar:
-  webServiceUrl: http://pulsar-broker:8080
-  serviceUrl: pulsar://pulsar-broker:6650
+  # The release of Pulsar's chart. Empty names below are derived from it: "pulsar" has the Service and StatefulSet
+  # pulsar-broker, "prod" has prod-pulsar-broker.
+  release: pulsar
+  webServiceUrl: "" # http://BROKER:8080
+  serviceUrl: "" # pulsar://BROKER:6650
+  # All broker StatefulSets, as name or namespace/name. Used by ballast.autoDrain and ballast.rollout.
+  statefulSets: []
 
 images:
   imagePullSecrets: []
@@ -16,29 +19,38 @@ images:
 auth:
   authentication:
     enabled: false
+    provider: jwt # jwt, mtls or oauth2; the role must be a super-user
     jwt:
-      # A secret with the token of a super-user under the key TOKEN, as Pulsar's chart makes it: RELEASE-token-ROLE.
-      secretName: pulsar-token-admin
+      secretName: "" # RELEASE-token-admin, with the key TOKEN
+    mtls:
+      secretName: "" # with the keys tls.crt and tls.key; requires tls.enabled
+    oauth2:
+      secretName: "" # with the key credentials.json, holding client_id and client_secret
+      issuerUrl: ""
+      audience: ""
+      scope: ""
 
 tls:
+  # Switches the addresses to https (8443) and pulsar+ssl (6651). A plaintext address on another port is an error.
   enabled: false
-  # A secret with the certificate authority's certificate as ca.crt, as Pulsar's chart makes it.
-  caSecretName: pulsar-ca-tls
+  caSecretName: "" # RELEASE-ca-tls, with the key ca.crt
 
 ballast:
   component: ballast
-  # One leads, the other is ready to follow it within seconds.
+  # One leader and one standby.
   replicaCount: 2
-  # Settings: keys of broker.conf and Ballast's own, docs/configuration.md has all.
-  # advise moves nothing by itself. To let it balance: ballastMode: govern and ballastTakeOver: "true".
+  # Settings: broker.conf keys and Ballast's own (docs/configuration.md).
+  # advise is read-only. To balance, set ballastMode: govern and ballastTakeOver: true.
   configData:
     ballastMode: advise
   # Further environment, as a list of name and value.
   extraEnvs: []
+  extraVolumes: []
+  extraVolumeMounts: []
   annotations: {}
   nodeSelector: {}
   tolerations: []
-  # At the end it puts the cluster's own settings back.
+  # Seconds for restoring Pulsar's shedding settings at shutdown.
   gracePeriod: 90
   resources:
     requests:
@@ -70,8 +82,14 @@ ballast:
     enabled: false
     interval: 15s
     labels: {}
-  # Lets `kubectl exec deploy/RELEASE -- ballast rollout restart` read the brokers' StatefulSet and delete its pods.
-  # Without it the service account has no rights at all, and the pods no token of it.
+    tlsConfig: {} # used when configData has ballastHttpCertFile
+  # Without autoDrain or rollout, the service account has no permissions and its token is not mounted.
+  # Drain a broker whenever Kubernetes terminates its pod. Needs govern mode and the brokers' preStop hook
+  # (docs/kubernetes.md). Grants read access only.
+  autoDrain:
+    enabled: false
+  # Allow `kubectl exec deploy/RELEASE -- ballast rollout restart` to evict broker pods.
   rollout:
     enabled: false
-    statefulSet: pulsar-broker
+    maxReplicas: 128 # eviction is granted by pod name, for ordinals below this
+    statefulSet: "" # deprecated: use pulsar.statefulSets

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"helm.sh/helm/v3/pkg/chart"
 	"helm.sh/helm/v3/pkg/chart/loader"
 	"helm.sh/helm/v3/pkg/chartutil"
 	"helm.sh/helm/v3/pkg/engine"
@@ -28,23 +29,39 @@ type objects map[string]string
 // field.
 func render(t *testing.T, release, values string) objects {
 	t.Helper()
+	files, err := templates(t, load(t), release, values)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return parse(t, files)
+}
+
+func load(t *testing.T) *chart.Chart {
+	t.Helper()
 	c, err := loader.Load("../chart")
 	if err != nil {
 		t.Fatal(err)
 	}
+	return c
+}
+
+func templates(t *testing.T, c *chart.Chart, release, values string) (map[string]string, error) {
+	t.Helper()
 	given, err := chartutil.ReadValues([]byte(values))
 	if err != nil {
 		t.Fatal(err)
 	}
 	in := chartutil.ReleaseOptions{Name: release, Namespace: "pulsar", IsInstall: true}
-	all, err := chartutil.ToRenderValues(c, given, in, nil)
+	all, err := chartutil.ToRenderValues(c, given, in,
+		&chartutil.Capabilities{KubeVersion: chartutil.KubeVersion{Version: "v1.34.3"}})
 	if err != nil {
-		t.Fatal(err)
+		return nil, err
 	}
-	files, err := engine.Engine{Strict: true}.Render(c, all)
-	if err != nil {
-		t.Fatal(err)
-	}
+	return engine.Engine{Strict: true}.Render(c, all)
+}
+
+func parse(t *testing.T, files map[string]string) objects {
+	t.Helper()
 	out := objects{}
 	for _, name := range slices.Sorted(maps.Keys(files)) {
 		if !strings.HasSuffix(name, ".yaml") {
@@ -148,11 +165,11 @@ ballast:
 		t.Errorf("the deployment is\n%s", o["Deployment"])
 	}
 	settings := as[corev1.ConfigMap](t, o).Data["ballast.yaml"]
-	if !strings.Contains(settings, "tokenFile: /etc/ballast/token/TOKEN") {
+	if !strings.Contains(settings, `tokenFile: "/etc/ballast/token/TOKEN"`) {
 		t.Errorf("the settings are\n%s", settings)
 	}
 	r := as[rbacv1.Role](t, o)
-	if len(r.Rules) != 2 || !slices.Equal(r.Rules[0].ResourceNames, []string{"pulsar-broker"}) {
+	if len(r.Rules) != 3 || !slices.Equal(r.Rules[0].ResourceNames, []string{"pulsar-broker"}) {
 		t.Errorf("the role is\n%s", o["Role"])
 	}
 	if !strings.Contains(o["ServiceMonitor"], "release: prometheus") {

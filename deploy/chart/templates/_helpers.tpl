@@ -15,3 +15,35 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 app.kubernetes.io/managed-by: {{ .Release.Service }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
+
+{{/* Values are read with get and dig where helm upgrade --reuse-values from an older chart leaves them undefined. */}}
+{{- define "ballast.pulsarRelease" -}}
+{{ get .Values.pulsar "release" | default "pulsar" }}
+{{- end }}
+
+{{/* The name of the brokers' Service and StatefulSet in Pulsar's chart. */}}
+{{- define "ballast.broker" -}}
+{{- $release := include "ballast.pulsarRelease" . -}}
+{{ $release }}{{ if not (contains "pulsar" $release) }}-pulsar{{ end }}-broker
+{{- end }}
+
+{{/* Comma-separated namespace/name of the broker StatefulSets; empty when Ballast needs no Kubernetes access. */}}
+{{- define "ballast.statefulSets" -}}
+{{- $b := .Values.ballast }}
+{{- if or $b.rollout.enabled (dig "autoDrain" "enabled" false $b) }}
+{{- $single := $b.rollout.statefulSet | default (include "ballast.broker" .) }}
+{{- range $i, $set := get .Values.pulsar "statefulSets" | default (list $single) }}
+{{- if $i }},{{ end }}{{ if not (contains "/" $set) }}{{ $.Release.Namespace }}/{{ end }}{{ $set }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "ballast.authProvider" -}}
+{{- with .Values.auth.authentication }}{{ if .enabled }}{{ get . "provider" | default "jwt" }}{{ end }}{{ end }}
+{{- end }}
+
+{{- define "ballast.scheme" -}}
+{{- $https := get .Values.ballast.configData "ballastHttpCertFile" }}
+{{- range .Values.ballast.extraEnvs }}{{ if eq .name "BALLAST_HTTP_CERT_FILE" }}{{ $https = true }}{{ end }}{{ end -}}
+http{{ if $https }}s{{ end }}
+{{- end }}

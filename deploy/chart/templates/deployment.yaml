@@ -1,4 +1,6 @@
 {{- $b := .Values.ballast }}
+{{- $provider := include "ballast.authProvider" . }}
+{{- $release := include "ballast.pulsarRelease" . }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -17,7 +19,7 @@ spec:
         {{- with $b.annotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       serviceAccountName: {{ include "ballast.name" . }}
-      automountServiceAccountToken: {{ $b.rollout.enabled }}
+      automountServiceAccountToken: {{ not (empty (include "ballast.statefulSets" .)) }}
       terminationGracePeriodSeconds: {{ $b.gracePeriod }}
       {{- with .Values.images.imagePullSecrets }}
       imagePullSecrets: {{- range . }}{{ printf "- name: %s" . | nindent 8 }}{{ end }}
@@ -59,6 +61,7 @@ spec:
             httpGet:
               path: {{ $path }}
               port: http
+              scheme: {{ include "ballast.scheme" $ | upper }}
             {{- omit . "enabled" | toYaml | nindent 12 }}
           {{- end }}
           {{- end }}
@@ -72,28 +75,38 @@ spec:
           volumeMounts:
             - name: config
               mountPath: /etc/ballast/config
-            {{- if .Values.auth.authentication.enabled }}
+            {{- if eq $provider "jwt" }}
             - name: token
               mountPath: /etc/ballast/token
+            {{- else if $provider }}
+            - name: {{ $provider }}
+              mountPath: /etc/ballast/{{ $provider }}
             {{- end }}
             {{- if .Values.tls.enabled }}
             - name: tls
               mountPath: /etc/ballast/tls
             {{- end }}
+            {{- with get $b "extraVolumeMounts" }}{{ toYaml . | nindent 12 }}{{ end }}
       volumes:
         - name: config
           configMap:
             name: {{ include "ballast.name" . }}
-        {{- if .Values.auth.authentication.enabled }}
+        {{- if eq $provider "jwt" }}
         - name: token
           secret:
-            secretName: {{ .Values.auth.authentication.jwt.secretName }}
+            secretName: {{ .Values.auth.authentication.jwt.secretName | default (print $release "-token-admin") }}
+        {{- else if $provider }}
+        {{- $missing := printf "auth.authentication.%s.secretName is empty: name the credentials' secret" $provider }}
+        - name: {{ $provider }}
+          secret:
+            secretName: {{ dig $provider "secretName" "" .Values.auth.authentication | required $missing }}
         {{- end }}
         {{- if .Values.tls.enabled }}
         - name: tls
           secret:
-            secretName: {{ .Values.tls.caSecretName }}
+            secretName: {{ .Values.tls.caSecretName | default (print $release "-ca-tls") }}
             items:
               - key: ca.crt
                 path: ca.crt
         {{- end }}
+        {{- with get $b "extraVolumes" }}{{ toYaml . | nindent 8 }}{{ end }}

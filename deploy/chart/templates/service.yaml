@@ -26,5 +26,9 @@ spec:
   endpoints:
     - port: http
       path: /metrics
+      scheme: {{ include "ballast.scheme" . }}
+      {{- with get .Values.ballast.serviceMonitor "tlsConfig" }}
+      tlsConfig: {{- toYaml . | nindent 8 }}
+      {{- end }}
       interval: {{ .Values.ballast.serviceMonitor.interval }}
 {{- end }}

@@ -1,0 +1,137 @@
+package check
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"helm.sh/helm/v3/pkg/chartutil"
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	rbacv1 "k8s.io/api/rbac/v1"
+	"sigs.k8s.io/yaml"
+)
+
+func settingsOf(t *testing.T, o objects) (settings map[string]string) {
+	t.Helper()
+	if err := yaml.UnmarshalStrict([]byte(as[corev1.ConfigMap](t, o).Data["ballast.yaml"]), &settings); err != nil {
+		t.Fatal(err)
+	}
+	return settings
+}
+
+func TestValuesBecomeSettings(t *testing.T) {
+	for _, c := range []struct{ values, key, want string }{
+		{`tls: {enabled: true}`, "webServiceUrl", "https://pulsar-broker:8443"},
+		{`{tls: {enabled: true}, pulsar: {release: prod}}`, "serviceUrl", "pulsar+ssl://prod-pulsar-broker:6651"},
+		{`{tls: {enabled: true}, pulsar: {serviceUrl: "pulsar://a:6650,b:6650"}}`, "serviceUrl",
+			"pulsar+ssl://a:6651,b:6651"},
+		{`{tls: {enabled: true}, pulsar: {webServiceUrl: "https://a:8080"}}`, "webServiceUrl", "https://a:8080"},
+		{`ballast: {configData: {k: 1000000}}`, "k", "1000000"},
+		{`ballast: {configData: {k: 0.25}}`, "k", "0.25"},
+		{`ballast: {configData: {k: false}}`, "k", "false"},
+		{`ballast: {configData: {k: [a/b, c/d]}}`, "k", "a/b,c/d"},
+		{`ballast: {configData: {k: "a\"\n#b"}}`, "k", "a\"\n#b"},
+		{`ballast: {configData: {serviceUrl: "pulsar://a:1"}}`, "serviceUrl", "pulsar://a:1"},
+		{`ballast: {autoDrain: {enabled: true}}`, "ballastKubeAutoDrain", "true"},
+		{`ballast: {rollout: {enabled: true, statefulSet: old}}`, "ballastKubeStatefulSets", "pulsar/old"},
+		{`{ballast: {autoDrain: {enabled: true}}, pulsar: {statefulSets: [a, x/b]}}`, "ballastKubeStatefulSets",
+			"pulsar/a,x/b"},
+	} {
+		if got := settingsOf(t, render(t, "ballast", c.values))[c.key]; got != c.want {
+			t.Errorf("%s: %s is %q, want %q", c.values, c.key, got, c.want)
+		}
+	}
+}
+
+func TestBadValuesAreRejected(t *testing.T) {
+	for values, want := range map[string]string{
+		`{tls: {enabled: true}, pulsar: {webServiceUrl: "http://a:80"}}`: "use the https:// address",
+		`auth: {authentication: {enabled: true, provider: mtls}}`:        "set tls.enabled=true",
+		`auth: {authentication: {enabled: true, provider: oauth2}}`:      "oauth2.issuerUrl is empty",
+		`ballast: {autodrain: {enabled: true}}`:                          "autodrain",
+		`ballast: {autoDrain: {enabled: "false"}}`:                       "boolean",
+		`ballast: {configData: {nested: {a: b}}}`:                        "nested",
+		`ballast: {rollout: {maxReplicas: 0}}`:                           "maxReplicas",
+	} {
+		if _, err := templates(t, load(t), "ballast", values); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: error %v, want %q", values, err, want)
+		}
+	}
+}
+
+func TestCredentialFilesAreMounted(t *testing.T) {
+	for _, c := range []struct{ auth, key, secret string }{
+		{`provider: jwt`, "tokenFile", "prod-token-admin"},
+		{`provider: jwt`, "tlsTrustCertsFilePath", "prod-ca-tls"},
+		{`provider: jwt`, "ballastHttpCertFile", "web"},
+		{`provider: mtls, mtls: {secretName: client}`, "tlsKeyFile", "client"},
+		{`provider: oauth2, oauth2: {secretName: key, issuerUrl: "https://issuer.test"}`, "keyFile", "key"},
+	} {
+		o := render(t, "ballast", `
+pulsar: {release: prod}
+tls: {enabled: true}
+auth: {authentication: {enabled: true, `+c.auth+`}}
+ballast:
+  configData: {ballastHttpCertFile: /web/tls.crt}
+  extraVolumes: [{name: web, secret: {secretName: web}}]
+  extraVolumeMounts: [{name: web, mountPath: /web}]`)
+		pod, file := as[appsv1.Deployment](t, o).Spec.Template.Spec, settingsOf(t, o)[c.key]
+		i := slices.IndexFunc(pod.Volumes, func(v corev1.Volume) bool {
+			return v.Secret != nil && v.Secret.SecretName == c.secret
+		})
+		if i < 0 || !slices.ContainsFunc(pod.Containers[0].VolumeMounts, func(m corev1.VolumeMount) bool {
+			return m.Name == pod.Volumes[i].Name && strings.HasPrefix(file, m.MountPath+"/")
+		}) {
+			t.Errorf("%s=%q is not mounted from secret %s:\n%s", c.key, file, c.secret, o["Deployment"])
+		}
+		if scheme := pod.Containers[0].LivenessProbe.HTTPGet.Scheme; scheme != corev1.URISchemeHTTPS {
+			t.Errorf("the probe uses %s with a server certificate", scheme)
+		}
+	}
+}
+
+func TestOnlyBrokerPodsCanBeEvicted(t *testing.T) {
+	for feature, want := range map[string]string{
+		`autoDrain: {enabled: true}`:               "",
+		`rollout: {enabled: true, maxReplicas: 2}`: "create[pods/eviction] [a-0 a-1 b-0 b-1]",
+	} {
+		writes := ""
+		o := render(t, "ballast", `{pulsar: {statefulSets: [a, b]}, ballast: {`+feature+`}}`)
+		for _, rule := range as[rbacv1.Role](t, o).Rules {
+			for _, verb := range rule.Verbs {
+				if !slices.Contains([]string{"get", "list", "watch"}, verb) {
+					writes += fmt.Sprint(verb, rule.Resources, rule.ResourceNames)
+				}
+			}
+		}
+		if writes != want {
+			t.Errorf("%s grants %q, want %q", feature, writes, want)
+		}
+	}
+}
+
+func TestUnreadyPodsDoNotBlockNodeDrains(t *testing.T) {
+	if budget := render(t, "ballast", "")["PodDisruptionBudget"]; !strings.Contains(budget, "AlwaysAllow") {
+		t.Errorf("the budget is\n%s", budget)
+	}
+}
+
+// helm upgrade --reuse-values renders new templates with the old chart's defaults.
+func TestUpgradeReusingReleasedValues(t *testing.T) {
+	c := load(t)
+	var err error
+	if c.Values, err = chartutil.ReadValuesFile("testdata/values-bab1f17.yaml"); err != nil {
+		t.Fatal(err)
+	}
+	files, err := templates(t, c, "ballast", `{tls: {enabled: true}, auth: {authentication: {enabled: true}},
+  ballast: {rollout: {enabled: true}, serviceMonitor: {enabled: true}}}`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := settingsOf(t, parse(t, files))
+	if got["webServiceUrl"] != "https://pulsar-broker:8443" || got["tokenFile"] == "" {
+		t.Errorf("the settings are %v", got)
+	}
+}
