@@ -1,66 +1,101 @@
-# Alerts for Prometheus. Each says what to do; docs/alarms.md has more.
+# Prometheus alert rules; see docs/monitoring.md. Test them with: promtool test rules alerts_test.yaml
 groups:
   - name: ballast
     rules:
-      - alert: BallastHasNoLeader
-        expr: max by (cluster) (ballast_leader) == 0 and on (cluster) max by (cluster) (ballast_mode{mode="govern"}) == 1
+      # The second part covers one silent cluster among several, for a day after its last sample.
+      - alert: BallastDown
+        expr: >-
+          absent(ballast_mode)
+          or (max by (cluster) (max_over_time(ballast_mode[1d])) unless max by (cluster) (ballast_mode))
+          and on () count(ballast_mode)
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "Nobody balances Pulsar cluster {{ $labels.cluster }}"
-          description: "Processes run in govern mode and none leads. Their logs say why: kubectl logs -l app.kubernetes.io/name=ballast"
+          summary: "No Ballast instance is running{{ with $labels.cluster }} for {{ . }}{{ end }}"
+          description: "Pulsar's load shedding may still be disabled. Start Ballast, or run ballast release."
+      - alert: BallastHasNoLeader
+        expr: >-
+          max by (cluster) (ballast_leader) == 0 and on (cluster) max by (cluster) (ballast_mode{mode="govern"}) == 1
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "Ballast has no leader on {{ $labels.cluster }}"
+          description: "Instances are running in govern mode, but none holds the lock. Check their logs."
       - alert: BallastNobodyBalances
         expr: max by (cluster) (ballast_nobody_balances) == 1
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "Pulsar's own shedding is off and no Ballast balances {{ $labels.cluster }}"
-          description: "Run ballast release, which switches it on again, or start ballast run --mode govern."
+          summary: "Load shedding is disabled and Ballast is not balancing {{ $labels.cluster }}"
+          description: "Run ballast release to restore shedding, or start ballast run --mode govern."
       - alert: BallastStandsStill
-        expr: time() - max by (cluster) (ballast_last_cycle_timestamp_seconds) > 300 + 2 * max by (cluster) (ballast_cycle_interval_seconds)
+        expr: >-
+          time() - max by (cluster) (ballast_last_cycle_timestamp_seconds)
+          > 300 + 2 * max by (cluster) (ballast_cycle_interval_seconds)
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Ballast has not looked at {{ $labels.cluster }} for 5 minutes"
-          description: "Look at the log of the leader, and run ballast doctor."
+          summary: "Ballast has not completed a cycle on {{ $labels.cluster }} for 5 minutes"
+          description: "Check the leader's log and run ballast doctor."
       - alert: BallastCannotDecide
         expr: max by (cluster) (ballast_frozen) == 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Ballast moves nothing on {{ $labels.cluster }}: it lacks data"
-          description: "ballast plan says which broker or topic is missing."
+          summary: "Balancing on {{ $labels.cluster }} is blocked by missing data"
+          description: "ballast plan names the missing broker or topic."
+      - alert: BallastBlind
+        expr: max by (cluster) (ballast_blind) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Load data on {{ $labels.cluster }} is unreadable or inconsistent"
+          description: "Run ballast doctor. After 10 minutes Ballast restores Pulsar's own shedding setting."
       - alert: PulsarUneven
-        expr: max by (cluster) (ballast_imbalance_ratio) > 1.5
+        expr: max by (cluster) (ballast_imbalance_ratio) > 1.5 unless max by (cluster) (ballast_imbalanced) == 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "A broker of {{ $labels.cluster }} carries {{ $value | printf \"%.1f\" }} times the mean"
-          description: "ballast plan says what would be moved, and what holds it back."
+          summary: "A broker of {{ $labels.cluster }} carries {{ $value | humanize }}x its fair share"
+          description: "ballast plan shows the planned moves and what blocks them."
       - alert: PulsarBrokerFull
         expr: max by (cluster, broker) (ballast_lb_resource_usage{feature="max"}) > 0.9
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.broker }} uses {{ $value | humanizePercentage }} of a resource"
-          description: "docs/a-broker-burns.md"
+          summary: "{{ $labels.broker }} is at {{ $value | humanizePercentage }} utilization"
+          description: "Run ballast plan, then follow docs/troubleshooting.md."
       - alert: BallastPlanWaits
         expr: max by (cluster) (ballast_review_waiting) == 1
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "A plan for {{ $labels.cluster }} waits for approval"
-          description: "ballast log --kind plan shows it; ballast approve or ballast discard decides."
+          summary: "A plan for {{ $labels.cluster }} is awaiting approval"
+          description: "Review it with ballast log --kind plan, then run ballast approve or ballast discard."
       - alert: BallastPausedForLong
         expr: max by (cluster) (ballast_paused) == 1
         for: 24h
         labels: {severity: warning}
         annotations:
           summary: "Ballast has been paused on {{ $labels.cluster }} for a day"
-          description: "ballast resume ends it."
+          description: "Run ballast resume."
       - alert: BallastMovesFail
         expr: sum by (cluster) (increase(ballast_actions_total{result!~"done|elsewhere|skipped"}[15m])) > 5
         labels: {severity: warning}
         annotations:
-          summary: "Moves on {{ $labels.cluster }} fail"
-          description: "ballast log --kind outcome --since 15m says why."
+          summary: "Moves on {{ $labels.cluster }} are failing"
+          description: "ballast log --kind outcome --since 15m shows the errors."
+      - alert: BallastRecordingFailing
+        expr: max by (cluster) (ballast_recording_failing) == 1
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Ballast cannot write its recording of {{ $labels.cluster }}"
+          description: "Balancing continues. Check free space and permissions of the --record directory."
+      - alert: BallastKubernetesWatchFailing
+        expr: max by (cluster) (ballast_kubernetes_watch_failing) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Ballast cannot watch the broker pods of {{ $labels.cluster }}"
+          description: "Balancing continues, but terminating brokers are not drained. Run ballast doctor."

@@ -1,0 +1,205 @@
+# Each alert is silent before its deadline and fires after it, for cluster a only. Cluster b is healthy.
+rule_files: [alerts.yaml]
+evaluation_interval: 1m
+tests:
+  - name: every instance is gone
+    interval: 1m
+    input_series:
+      - {series: 'ballast_mode{cluster="a",mode="govern"}', values: '1x4 stale'}
+    alert_rule_test:
+      - {alertname: BallastDown, eval_time: 7m}
+      - alertname: BallastDown
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations:
+              summary: No Ballast instance is running
+              description: Pulsar's load shedding may still be disabled. Start Ballast, or run ballast release.
+  - name: one cluster of two loses its instances
+    interval: 1m
+    input_series:
+      - {series: 'ballast_mode{cluster="a",mode="govern"}', values: '1x4 stale'}
+      - {series: 'ballast_mode{cluster="b",mode="govern"}', values: '1x10'}
+    alert_rule_test:
+      - {alertname: BallastDown, eval_time: 7m}
+      - alertname: BallastDown
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a}
+            exp_annotations:
+              summary: No Ballast instance is running for a
+              description: Pulsar's load shedding may still be disabled. Start Ballast, or run ballast release.
+  - name: only govern mode needs a leader
+    interval: 1m
+    input_series:
+      - {series: 'ballast_leader{cluster="a"}', values: '0x5'}
+      - {series: 'ballast_mode{cluster="a",mode="govern"}', values: '1x5'}
+      - {series: 'ballast_leader{cluster="b"}', values: '0x5'}
+      - {series: 'ballast_mode{cluster="b",mode="advise"}', values: '1x5'}
+    alert_rule_test:
+      - {alertname: BallastHasNoLeader, eval_time: 2m}
+      - alertname: BallastHasNoLeader
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a}
+            exp_annotations:
+              summary: Ballast has no leader on a
+              description: Instances are running in govern mode, but none holds the lock. Check their logs.
+  - name: shedding is left disabled
+    interval: 1m
+    input_series:
+      - {series: 'ballast_nobody_balances{cluster="a"}', values: '1x5'}
+      - {series: 'ballast_nobody_balances{cluster="b"}', values: '0x5'}
+    alert_rule_test:
+      - {alertname: BallastNobodyBalances, eval_time: 2m}
+      - alertname: BallastNobodyBalances
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a}
+            exp_annotations:
+              summary: Load shedding is disabled and Ballast is not balancing a
+              description: Run ballast release to restore shedding, or start ballast run --mode govern.
+  - name: cycles stop
+    interval: 1m
+    input_series:
+      - {series: 'ballast_last_cycle_timestamp_seconds{cluster="a"}', values: '0x10'}
+      - {series: 'ballast_last_cycle_timestamp_seconds{cluster="b"}', values: '0+60x10'}
+      - {series: 'ballast_cycle_interval_seconds{cluster="a"}', values: '5x10'}
+      - {series: 'ballast_cycle_interval_seconds{cluster="b"}', values: '5x10'}
+    alert_rule_test:
+      - {alertname: BallastStandsStill, eval_time: 7m}
+      - alertname: BallastStandsStill
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: Ballast has not completed a cycle on a for 5 minutes
+              description: Check the leader's log and run ballast doctor.
+  - name: data is missing
+    interval: 1m
+    input_series:
+      - {series: 'ballast_frozen{cluster="a"}', values: '1x12'}
+      - {series: 'ballast_frozen{cluster="b"}', values: '0x12'}
+    alert_rule_test:
+      - {alertname: BallastCannotDecide, eval_time: 9m}
+      - alertname: BallastCannotDecide
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: Balancing on a is blocked by missing data
+              description: ballast plan names the missing broker or topic.
+  - name: load data is inconsistent
+    interval: 1m
+    input_series:
+      - {series: 'ballast_blind{cluster="a"}', values: '1x7'}
+      - {series: 'ballast_blind{cluster="b"}', values: '0x7'}
+    alert_rule_test:
+      - {alertname: BallastBlind, eval_time: 4m}
+      - alertname: BallastBlind
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: Load data on a is unreadable or inconsistent
+              description: Run ballast doctor. After 10 minutes Ballast restores Pulsar's own shedding setting.
+  - name: a tolerated imbalance does not fire
+    interval: 1m
+    input_series:
+      - {series: 'ballast_imbalanced{cluster="a"}', values: '1x32'}
+      - {series: 'ballast_imbalanced{cluster="b"}', values: '0x32'}
+      - {series: 'ballast_imbalance_ratio{cluster="a"}', values: '2x32'}
+      - {series: 'ballast_imbalance_ratio{cluster="b"}', values: '2x32'}
+    alert_rule_test:
+      - {alertname: PulsarUneven, eval_time: 29m}
+      - alertname: PulsarUneven
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: A broker of a carries 2x its fair share
+              description: ballast plan shows the planned moves and what blocks them.
+  - name: a broker is overloaded
+    interval: 1m
+    input_series:
+      - {series: 'ballast_lb_resource_usage{cluster="a",broker="b1",feature="max"}', values: '0.95x12'}
+      - {series: 'ballast_lb_resource_usage{cluster="a",broker="b2",feature="max"}', values: '0.85x12'}
+    alert_rule_test:
+      - {alertname: PulsarBrokerFull, eval_time: 9m}
+      - alertname: PulsarBrokerFull
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a, broker: b1}
+            exp_annotations:
+              summary: b1 is at 95% utilization
+              description: Run ballast plan, then follow docs/troubleshooting.md.
+  - name: a plan awaits approval
+    interval: 1m
+    input_series:
+      - {series: 'ballast_review_waiting{cluster="a"}', values: '1x12'}
+      - {series: 'ballast_review_waiting{cluster="b"}', values: '0x12'}
+    alert_rule_test:
+      - {alertname: BallastPlanWaits, eval_time: 9m}
+      - alertname: BallastPlanWaits
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: A plan for a is awaiting approval
+              description: Review it with ballast log --kind plan, then run ballast approve or ballast discard.
+  - name: a pause is forgotten
+    interval: 1m
+    input_series:
+      - {series: 'ballast_paused{cluster="a"}', values: '1x1442'}
+      - {series: 'ballast_paused{cluster="b"}', values: '0x1442'}
+    alert_rule_test:
+      - {alertname: BallastPausedForLong, eval_time: 1439m}
+      - alertname: BallastPausedForLong
+        eval_time: 1441m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: Ballast has been paused on a for a day
+              description: Run ballast resume.
+  - name: a single burst of failures
+    interval: 1m
+    input_series:
+      - {series: 'ballast_actions_total{cluster="a",result="failed"}', values: '0x4 8x4'}
+      - {series: 'ballast_actions_total{cluster="b",result="done"}', values: '0+9x9'}
+    alert_rule_test:
+      - {alertname: BallastMovesFail, eval_time: 4m}
+      - alertname: BallastMovesFail
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: Moves on a are failing
+              description: ballast log --kind outcome --since 15m shows the errors.
+  - name: the disk is full
+    interval: 1m
+    input_series:
+      - {series: 'ballast_recording_failing{cluster="a"}', values: '1x4'}
+      - {series: 'ballast_recording_failing{cluster="b"}', values: '0x4'}
+    alert_rule_test:
+      - {alertname: BallastRecordingFailing, eval_time: 1m}
+      - alertname: BallastRecordingFailing
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: Ballast cannot write its recording of a
+              description: Balancing continues. Check free space and permissions of the --record directory.
+  - name: the API server is down
+    interval: 1m
+    input_series:
+      - {series: 'ballast_kubernetes_watch_failing{cluster="a"}', values: '1x7'}
+      - {series: 'ballast_kubernetes_watch_failing{cluster="b"}', values: '0x7'}
+    alert_rule_test:
+      - {alertname: BallastKubernetesWatchFailing, eval_time: 4m}
+      - alertname: BallastKubernetesWatchFailing
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: Ballast cannot watch the broker pods of a
+              description: Balancing continues, but terminating brokers are not drained. Run ballast doctor.
