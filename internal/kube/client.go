@@ -19,6 +19,8 @@ import (
 	"k8s.io/apimachinery/pkg/runtime/serializer"
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
+
+	"github.com/ballast-lb/ballast/balance/settings"
 )
 
 const (
@@ -130,4 +132,24 @@ func requestError(what string, err error) error {
 		return fmt.Errorf("%s: %w; renew the Kubernetes credentials", what, err)
 	}
 	return fmt.Errorf("%s: %w", what, err)
+}
+
+// FromSettings returns a client and the configured StatefulSets. Both are nil if there are none.
+func FromSettings(s *settings.Ballast) (*Client, []Ref, error) {
+	if len(s.BallastKubeStatefulSets) == 0 {
+		if s.BallastKubeAutoDrain {
+			return nil, nil, errors.New("ballastKubeAutoDrain is true, but ballastKubeStatefulSets is empty: " +
+				"name the brokers' StatefulSets")
+		}
+		return nil, nil, nil
+	}
+	c, err := Connect(Options{Kubeconfig: s.BallastKubeconfig, Context: s.BallastKubeContext})
+	if err != nil {
+		return nil, nil, err
+	}
+	refs, err := c.Refs(s.BallastKubeStatefulSets)
+	if err != nil {
+		return nil, nil, fmt.Errorf("ballastKubeStatefulSets: %w", err)
+	}
+	return c, refs, nil
 }
