@@ -87,6 +87,7 @@ type Facts struct {
 	Bundles    int    // that it has records of
 	NoLog      string // the load manager that keeps no ownership log; "" = there is one
 	Mode       string
+	Kubernetes *KubernetesFacts
 	Unchecked  []Unchecked
 
 	Blind       []plan.Reason        // why load data cannot be trusted
@@ -136,7 +137,7 @@ type Clock struct {
 func Check(f Facts) []Finding {
 	c := &checker{Facts: f}
 	for _, area := range []func(){c.brokers, c.versions, c.configuration, c.permissions, c.replication, c.takeOver,
-		c.load, c.storage, c.schemas, c.clocks, c.ownership} {
+		c.load, c.storage, c.schemas, c.clocks, c.ownership, c.kubernetes} {
 		area()
 	}
 	for _, u := range f.Unchecked {

@@ -54,6 +54,9 @@ func (e *examination) all(ctx context.Context) {
 	e.permissions(ctx)
 	e.system(ctx)
 	e.schemas(ctx)
+	if err := addKubernetes(ctx, e.Settings.Ballast, &e.facts); err != nil {
+		e.unchecked(doctor.Kubernetes, "", err)
+	}
 	e.replicators(ctx)
 	if err := e.retention(ctx); err != nil {
 		e.unchecked(doctor.Storage, "retention", err)

@@ -1,0 +1,35 @@
+package inspect
+
+import (
+	"context"
+
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/kube"
+	"github.com/ballast-lb/ballast/internal/ops/doctor"
+)
+
+// addKubernetes adds the configured StatefulSets to facts that already list the brokers.
+func addKubernetes(ctx context.Context, own *settings.Ballast, f *doctor.Facts) error {
+	client, refs, err := kube.FromSettings(own)
+	if client == nil {
+		return err
+	}
+	sets, err := client.Read(ctx, refs)
+	if err != nil {
+		return err
+	}
+	f.Kubernetes = &doctor.KubernetesFacts{Sets: sets, AutoDrain: own.BallastKubeAutoDrain, LosesDNS: map[kube.Ref]bool{}}
+	if !own.BallastKubeAutoDrain {
+		return nil
+	}
+	var ids []string
+	for _, b := range f.Brokers {
+		ids = append(ids, b.ID)
+	}
+	for _, set := range sets {
+		if f.Kubernetes.LosesDNS[set.Ref], err = client.LosesDNS(ctx, &set, ids); err != nil {
+			return err
+		}
+	}
+	return nil
+}
