@@ -44,7 +44,7 @@ func TestRestartGateMissesABroker(t *testing.T) {
 	}
 	gate("6 brokers are registered, 7 are wanted", exitPlanned, "restart-gate")
 	gate("all 6 are registered", exitOK, "restart-gate", "--brokers", "6")
-	gate("6 brokers are registered, 7 are wanted", exitPlanned, "rollout", "restart", "--restart-with", "restart {host}")
+	gate("6 brokers are registered, 7 are expected", exitPlanned, "rollout", "restart", "--restart-with", "restart {host}")
 }
 
 // The broker that is asked may be the one that restarts: a gate that waits asks again.

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -69,7 +70,7 @@ func TestRolloutRestart(t *testing.T) {
 	}
 }
 
-// On Kubernetes the pods that are out of date are deleted, and a second run finds nothing to do.
+// On Kubernetes the pods that are out of date are evicted, and a second run finds nothing to do.
 func TestRolloutOfAStatefulSet(t *testing.T) {
 	e, environ, _, other := staged(t)
 	old, _, _ := strings.Cut(other, ":")
@@ -77,17 +78,26 @@ func TestRolloutOfAStatefulSet(t *testing.T) {
 	api := http.NewServeMux()
 	api.HandleFunc("GET /apis/apps/v1/namespaces/pulsar/statefulsets/pulsar-broker",
 		func(w http.ResponseWriter, _ *http.Request) {
-			fmt.Fprint(w, `{"spec":{"updateStrategy":{"type":"OnDelete"}},"status":{"updateRevision":"new"}}`)
+			w.Header().Set("Content-Type", "application/json")
+			fmt.Fprint(w, `{"metadata":{"namespace":"pulsar","name":"pulsar-broker","uid":"set"},
+				"spec":{"replicas":6,"updateStrategy":{"type":"OnDelete"}},"status":{"updateRevision":"new"}}`)
 		})
-	api.HandleFunc("GET /api/v1/namespaces/pulsar/pods/{pod}", func(w http.ResponseWriter, r *http.Request) {
-		revision := "new"
-		if r.PathValue("pod") == old && uid == 1 {
-			revision = "old"
+	api.HandleFunc("GET /api/v1/namespaces/pulsar/pods", func(w http.ResponseWriter, _ *http.Request) {
+		var pods []string
+		for i := range 6 {
+			name, revision := fmt.Sprint("pulsar-broker-", i), "new"
+			if name == old && uid == 1 {
+				revision = "old"
+			}
+			pods = append(pods, fmt.Sprintf(`{"metadata":{"namespace":"pulsar","name":%q,"uid":"%d-%d",
+				"labels":{"controller-revision-hash":%q},
+				"ownerReferences":[{"kind":"StatefulSet","name":"pulsar-broker","uid":"set","controller":true}]},
+				"status":{"conditions":[{"type":"Ready","status":"True"}]}}`, name, i, uid, revision))
 		}
-		fmt.Fprintf(w, `{"metadata":{"name":%q,"uid":"%d","labels":{"controller-revision-hash":%q}},"status":{"conditions":[{"type":"Ready","status":"True"}]}}`,
-			r.PathValue("pod"), uid, revision)
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprintf(w, `{"items":[%s]}`, strings.Join(pods, ","))
 	})
-	api.HandleFunc("DELETE /api/v1/namespaces/pulsar/pods/"+old, func(_ http.ResponseWriter, r *http.Request) {
+	api.HandleFunc("POST /api/v1/namespaces/pulsar/pods/"+old+"/eviction", func(_ http.ResponseWriter, r *http.Request) {
 		if _, err := restart(r.Context(), e, other); err != nil {
 			t.Error(err)
 		}
@@ -104,6 +114,25 @@ func TestRolloutOfAStatefulSet(t *testing.T) {
 	if stdout, stderr, code := ballast(t, environ, args...); code != exitOK || uid != 2 ||
 		!strings.Contains(stdout, "Nothing to do: 6 brokers run") {
 		t.Errorf("again: exit code %d, pod %d: %s%s", code, uid, stdout, stderr)
+	}
+}
+
+func TestResumeCommandHidesSecretsAndSurvivesTheShell(t *testing.T) {
+	t.Parallel()
+	_, environ, _, other := staged(t)
+	const with = `echo {host} 'a b' "$HOME"`
+	_, stderr, code := ballast(t, environ, "rollout", "restart", other, "--execute", "--all=false", "--brokers", "99",
+		"--limit", "1s", "--token", "s3cret", "--restart-with", with, "--reason", "",
+		"--set", "ballastWebhookUrl=https://hooks.test/s3cret", "--set", "ballastCycleInterval=7s")
+	_, line, found := strings.Cut(stderr, "To resume: ballast rollout restart ")
+	if code != exitError || !found || strings.Contains(stderr, "s3cret") {
+		t.Fatalf("exit code %d: %s", code, stderr)
+	}
+	got, err := exec.Command("sh", "-c", "TOKEN=T BALLASTWEBHOOKURL=W; printf '%s|' "+line).Output()
+	want := other + "|--all=false|--brokers|99|--execute|--limit|1s|--reason||--restart-with|" + with +
+		"|--set|ballastWebhookUrl=W|--set|ballastCycleInterval=7s|--token|T|"
+	if err != nil || string(got) != want {
+		t.Errorf("the shell reads %s (%v), want %s", got, err, want)
 	}
 }
 

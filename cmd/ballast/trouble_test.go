@@ -44,8 +44,8 @@ func TestAnswersNameWhatIsWrong(t *testing.T) {
 	says("move persistent://shop/orders/new --to pulsar-broker-77", exitError, "pulsar-broker-77", "not registered")
 	says("move shop/orders/new", exitError, "--to is missing")
 
-	says("rollout restart", exitPlanned, "6 brokers would be restarted", "--execute cannot do it yet", "--restart-with")
-	says("rollout restart --execute", exitError, "nothing says how brokers are restarted")
+	says("rollout restart", exitPlanned, "6 brokers would be restarted", "--execute would fail", "--restart-with")
+	says("rollout restart --execute", exitError, "no restart method is configured")
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -26,21 +26,25 @@ func (c Command) Check() error {
 	return nil
 }
 
-// Restart runs the command.
+// Ready returns nil: the restart gate is the only health check.
+func (Command) Ready(context.Context) error { return nil }
+
+// Restart runs the command. At the limit, or when ctx ends, the command and its children are killed.
 func (c Command) Restart(ctx context.Context, broker string) error {
 	host, _, err := net.SplitHostPort(broker)
 	if err != nil {
 		host = broker
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.Limit)
+	ctx, cancel := context.WithTimeoutCause(ctx, c.Limit, fmt.Errorf("timed out after %v (--limit)", c.Limit))
 	defer cancel()
 	line := strings.NewReplacer("{host}", Quote(host), "{broker}", Quote(broker)).Replace(c.Line)
 	cmd := exec.CommandContext(ctx, "sh", "-c", line)
+	killChildrenOnCancel(cmd)
 	var out bytes.Buffer
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &out, &out, time.Second
 	err = cmd.Run()
 	if ctx.Err() != nil {
-		return fmt.Errorf("%s: it had not ended after %v", line, c.Limit)
+		return fmt.Errorf("%s was killed: %w", line, context.Cause(ctx))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w: %s", line, err, bytes.TrimSpace(out.Bytes()))
@@ -50,7 +54,8 @@ func (c Command) Restart(ctx context.Context, broker string) error {
 
 // Quote makes a text one word of the shell, whatever it holds: the registry's names are not ours.
 func Quote(text string) string {
-	if strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:-_/,+@%") == "" {
+	if text != "" &&
+		strings.Trim(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:-_/,+@%") == "" {
 		return text
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"

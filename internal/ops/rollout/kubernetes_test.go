@@ -1,135 +1,106 @@
 package rollout
 
 import (
-	"encoding/json"
+	"context"
+	"errors"
 	"fmt"
-	"io"
-	"net/http"
-	"net/http/httptest"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"github.com/ballast-lb/ballast/internal/kube"
 )
 
-// api is Kubernetes' API with one StatefulSet, as far as a rollout asks.
-type api struct {
-	mu       sync.Mutex
-	strategy string
-	revision string
-	pods     map[string]*fakePod
-	stuck    bool // new pods do not become ready
-	deleted  []string
+// fakePods has the StatefulSets "broker" and "broker-gold", each with one up-to-date pod.
+type fakePods struct {
+	sets      kube.Sets
+	refusals  []error // of the next evictions
+	evictions int
 }
 
-type fakePod struct {
-	uid      int
-	revision string
-	away     int // requests after which it is there again
-	starting int // requests after which it is ready
+func newFakePods() (*fakePods, *statefulSets) {
+	f := new(fakePods)
+	for _, name := range []string{"broker", "broker-gold"} {
+		f.sets = append(f.sets, kube.Set{Ref: kube.Ref{Namespace: "pulsar", Name: name}, Replicas: 1, Observed: true,
+			OnDelete: true, Revision: name, Pods: []kube.Pod{
+				{Ref: kube.Ref{Namespace: "pulsar", Name: name + "-0"}, UID: name, Revision: name, Ready: true}}})
+	}
+	return f, &statefulSets{api: f, limit: time.Minute}
 }
 
-func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	refuse := func(code int, message string) {
-		w.WriteHeader(code)
-		fmt.Fprintf(w, `{"kind":"Status","message":%q}`, message)
+func (f *fakePods) Read(context.Context, []kube.Ref) (kube.Sets, error) { return f.sets, nil }
+
+func (f *fakePods) Evict(context.Context, *kube.Pod) error {
+	if f.evictions++; f.evictions <= len(f.refusals) {
+		return f.refusals[f.evictions-1]
 	}
-	name := r.URL.Path[strings.LastIndexByte(r.URL.Path, '/')+1:]
-	pod := a.pods[name]
-	switch {
-	case r.Header.Get("Authorization") != "Bearer secret":
-		refuse(http.StatusForbidden, "pods is forbidden")
-	case r.URL.Path == "/apis/apps/v1/namespaces/pulsar/statefulsets/broker":
-		fmt.Fprintf(w, `{"spec":{"replicas":2,"updateStrategy":{"type":%q}},"status":{"updateRevision":%q}}`,
-			a.strategy, a.revision)
-	case !strings.HasPrefix(r.URL.Path, "/api/v1/namespaces/pulsar/pods/") || pod == nil:
-		refuse(http.StatusNotFound, "not found")
-	case r.Method == http.MethodDelete:
-		var body struct{ Preconditions struct{ UID string } }
-		text, _ := io.ReadAll(r.Body)
-		if err := json.Unmarshal(text, &body); err != nil || body.Preconditions.UID != fmt.Sprint(pod.uid) {
-			refuse(http.StatusConflict, "another pod")
-			return
-		}
-		*pod = fakePod{uid: pod.uid + 1, revision: a.revision, away: 2, starting: 2}
-		a.deleted = append(a.deleted, name)
-		fmt.Fprint(w, `{}`)
-	case pod.away > 0:
-		pod.away--
-		refuse(http.StatusNotFound, "not found")
-	default:
-		ready := "True"
-		if pod.starting > 0 || a.stuck && pod.uid > 1 {
-			pod.starting--
-			ready = "False"
-		}
-		fmt.Fprintf(w, `{"metadata":{"name":%q,"uid":"%d","labels":{"controller-revision-hash":%q}},"status":{"conditions":[{"type":"Ready","status":%q}]}}`,
-			name, pod.uid, pod.revision, ready)
-	}
+	f.sets[0].Pods = nil
+	return nil
 }
 
-func (a *api) set(t *testing.T) *StatefulSet {
-	server := httptest.NewServer(a)
-	t.Cleanup(server.Close)
-	return &StatefulSet{URL: server.URL, Namespace: "pulsar", Name: "broker", Client: server.Client(),
-		Poll: time.Millisecond, Limit: 10 * time.Second,
-		Token: func() (string, error) { return "secret", nil }}
-}
-
-func town() *api {
-	return &api{strategy: "OnDelete", revision: "new", pods: map[string]*fakePod{"broker-0": {uid: 1, revision: "new"},
-		"broker-1": {uid: 1, revision: "old"}}}
-}
-
-// A pod of an old revision is deleted, and the restart ends when the new one is ready.
-func TestStatefulSet(t *testing.T) {
-	a := town()
-	s := a.set(t)
-	brokers := []string{"broker-0.broker.pulsar.svc:8080", "broker-1.broker.pulsar.svc:8080"}
-	old, err := s.Outdated(t.Context(), brokers)
-	if err != nil || !slices.Equal(old, brokers[1:]) {
-		t.Fatalf("outdated are %v, %v", old, err)
-	}
-	if err := s.Restart(t.Context(), old[0]); err != nil {
-		t.Fatal(err)
-	}
-	if p := a.pods["broker-1"]; p.uid != 2 || p.away > 0 || p.starting > 0 ||
-		!slices.Equal(a.deleted, []string{"broker-1"}) {
-		t.Errorf("the pod is %+v, deleted were %v", p, a.deleted)
-	}
-	if old, err = s.Outdated(t.Context(), brokers); err != nil || len(old) > 0 {
-		t.Errorf("after it %v are outdated, %v", old, err)
-	}
-}
-
-func TestStatefulSetInTrouble(t *testing.T) {
-	for name, x := range map[string]struct {
-		change func(*api, *StatefulSet)
-		broker string
-		says   string
-	}{
-		"Kubernetes restarts them itself": {func(a *api, _ *StatefulSet) { a.strategy = "RollingUpdate" }, "broker-1.x:8080",
-			"set it to OnDelete first"},
-		"no rights": {func(_ *api, s *StatefulSet) { s.Token = nil }, "broker-1.x:8080",
-			"pods is forbidden"},
-		"another set": {func(*api, *StatefulSet) {}, "10.0.0.7:8080", "no pod of StatefulSet broker"},
-		"no such pod": {func(*api, *StatefulSet) {}, "broker-7.x:8080",
-			"pod broker-7: it does not exist"},
-		"it does not come back": {func(a *api, s *StatefulSet) { a.stuck, s.Limit = true, 50*time.Millisecond },
-			"broker-1.x:8080", "after 50ms"},
+func TestSelectPods(t *testing.T) {
+	for want, change := range map[string]func(*fakePods, *Options){
+		"restart [], skip [], want 2, done true":  func(*fakePods, *Options) {},
+		"restart [broker-gold-0:80],":             func(f *fakePods, _ *Options) { f.sets[1].Revision = "new" },
+		"restart [broker-0:80 broker-gold-0:80],": func(_ *fakePods, o *Options) { o.All = true },
+		"skip [broker-gold-0:80], want 0":         func(f *fakePods, _ *Options) { f.sets = f.sets[:1] },
+		"want 2, done false":                      func(f *fakePods, _ *Options) { f.sets[0].Pods[0].Ready = false },
+		"want 3, done false":                      func(f *fakePods, _ *Options) { f.sets[0].Replicas = 2 },
+		"check kube-controller-manager":           func(f *fakePods, _ *Options) { f.sets[0].Observed = false },
+		"updateStrategy to OnDelete": func(f *fakePods, _ *Options) {
+			f.sets[0].Revision, f.sets[0].OnDelete = "new", false
+		},
+		"has no pod": func(_ *fakePods, o *Options) { o.Brokers = []string{"broker-0.broker.staging.svc:80"} },
 	} {
-		a := town()
-		s := a.set(t)
-		x.change(a, s)
-		_, err := s.Outdated(t.Context(), []string{x.broker})
-		if err == nil {
-			err = s.Restart(t.Context(), x.broker)
-		}
-		if err == nil || !strings.Contains(err.Error(), x.says) {
-			t.Errorf("%s: it says %v, want %s", name, err, x.says)
-		}
+		synctest.Test(t, func(t *testing.T) {
+			f, s := newFakePods()
+			var o Options
+			var p Plan
+			change(f, &o)
+			ids, err := p.selectPods(t.Context(), s, o, []string{"broker-0:80", "broker-gold-0:80"})
+			got := fmt.Sprintf("restart %v, skip %v, want %d, done %t", ids, p.Skipped, p.Want, p.Done())
+			if err != nil {
+				got = err.Error()
+			}
+			if !strings.Contains(got, want) {
+				t.Errorf("got %q, want %q", got, want)
+			}
+		})
 	}
+}
+
+func TestEvictionIsRetriedOnlyWhileBlocked(t *testing.T) {
+	denied := errors.New("forbidden")
+	for _, c := range []struct {
+		refusals  []error
+		evictions int
+		want      error
+	}{
+		{[]error{kube.ErrEvictionBlocked}, 2, nil},
+		{[]error{denied}, 1, denied},
+		{slices.Repeat([]error{kube.ErrEvictionBlocked}, 100), 61, kube.ErrEvictionBlocked},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f, s := newFakePods()
+			f.refusals = c.refusals
+			if err := s.Restart(t.Context(), "broker-0:80"); !errors.Is(err, c.want) || f.evictions != c.evictions {
+				t.Errorf("%v after %d evictions, want %v after %d", err, f.evictions, c.want, c.evictions)
+			}
+		})
+	}
+}
+
+func TestUnreadyPodBlocksTheRollout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pods, s := newFakePods()
+		pods.sets[1].Pods[0].Ready = false
+		var f fake
+		r := f.rollout()
+		r.Restarter = s
+		if err := r.Run(t.Context()); !strings.Contains(fmt.Sprint(err), "broker-gold-0 is not ready") || f.done != nil {
+			t.Errorf("error %v after %v", err, f.done)
+		}
+	})
 }

@@ -1,78 +1,127 @@
-// Package rollout restarts brokers one after the other, so that clients notice as little as can be: a broker is emptied
-// first, and the next one waits until it serves again.
+// Package rollout drains and restarts brokers one at a time.
 package rollout
 
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
-// Restarter restarts one broker and returns when the new process was begun.
+// Restarter restarts brokers.
 type Restarter interface {
+	// Ready waits until the platform considers all brokers healthy.
+	Ready(ctx context.Context) error
+	// Restart returns after the broker's old process has exited.
 	Restart(ctx context.Context, broker string) error
 }
 
-// Rollout is a restart of several brokers.
+// Rollout executes a Plan.
 type Rollout struct {
-	Brokers []string // ids, in their order
-	// Gate waits until a broker may be restarted: all are there and serve, nothing is on its way, and the others have
-	// room for what it serves. It says why not. "" = none is restarted next: all must serve.
-	Gate      func(ctx context.Context, next string) error
-	Drain     func(ctx context.Context, broker string) error
-	Undrain   func(ctx context.Context, broker string) error
-	Restarter Restarter
-	Now       func() time.Time
-	Say       func(format string, args ...any)
+	*Plan
+	// Gate waits until all brokers are serving, no move is in flight and, unless next is "", the others have headroom
+	// for that broker's load.
+	Gate    func(ctx context.Context, next string) error
+	Drain   func(ctx context.Context, broker string, remaining int) error
+	Undrain func(ctx context.Context, broker string) error
+	Now     func() time.Time
+	Say     func(format string, args ...any)
 }
 
-// Stopped is where a rollout stopped, and why.
+// Stopped is the error of a rollout that did not finish.
 type Stopped struct {
-	Broker  string   // whose turn it was
-	Left    []string // the brokers that were not restarted, that one among them unless it was
-	Drained bool     // the broker is empty and gets no bundles until somebody undrains it
 	Step    string
+	Left    []string // brokers that were not restarted
+	Drained []string // brokers that the rollout left drained
 	Err     error
 }
 
 func (s *Stopped) Error() string {
-	return fmt.Sprintf("%s, %s: %v", s.Broker, s.Step, s.Err)
+	return fmt.Sprintf("the rollout stopped while %s: %v", s.Step, s.Err)
 }
 
 func (s *Stopped) Unwrap() error { return s.Err }
 
-// Run restarts the brokers. It stops at the first thing that goes wrong, which is a *Stopped.
+// Run finishes an earlier rollout's work and restarts the brokers. It stops at the first failure with a *Stopped.
 func (r *Rollout) Run(ctx context.Context) error {
-	for i, id := range r.Brokers {
-		begun := r.Now()
-		stopped := &Stopped{Broker: id, Left: r.Brokers[i:]}
-		for _, step := range []struct {
-			name string
-			do   func(context.Context) error
-			then func()
-		}{
-			{"before it is drained", func(ctx context.Context) error { return r.Gate(ctx, id) }, nil},
-			{"draining it", func(ctx context.Context) error {
-				stopped.Drained = true // the order stands also when the drain does not end
-				return r.Drain(ctx, id)
-			}, nil},
-			{"restarting it", func(ctx context.Context) error { return r.Restarter.Restart(ctx, id) },
-				func() { stopped.Left = r.Brokers[i+1:] }},
-			{"waiting until it serves", func(ctx context.Context) error { return r.Gate(ctx, "") }, nil},
-			{"undraining it", func(ctx context.Context) error { return r.Undrain(ctx, id) }, nil},
-		} {
-			if stopped.Err = step.do(ctx); stopped.Err != nil {
-				stopped.Step = step.name
-				return stopped
-			}
-			if step.then != nil {
-				step.then()
-			}
-		}
-		r.Say("%d of %d: %s was restarted and serves again, after %s", i+1, len(r.Brokers), id,
-			units.Duration(r.Now().Sub(begun)))
+	at := &Stopped{Drained: slices.Clone(r.Unfinished)}
+	for _, b := range r.Brokers {
+		at.Left = append(at.Left, b.ID)
 	}
+	if at.Err = r.resume(ctx, at); at.Err != nil {
+		return at
+	}
+	for i, b := range r.Brokers {
+		started := r.Now()
+		if at.Err = r.restart(ctx, b.ID, at); at.Err != nil {
+			return at
+		}
+		r.Say("%d of %d: %s restarted in %s", i+1, len(r.Brokers), b.ID, units.Duration(r.Now().Sub(started)))
+	}
+	return nil
+}
+
+func (r *Rollout) resume(ctx context.Context, at *Stopped) error {
+	if len(r.Unfinished)+len(r.Unavailable) == 0 {
+		return nil
+	}
+	r.Say("Waiting until all brokers are serving.")
+	at.Step = "waiting for all brokers"
+	if err := r.await(ctx, ""); err != nil {
+		return err
+	}
+	for _, id := range r.Unfinished {
+		if len(at.Left) > 0 && at.Left[0] == id {
+			continue // it is restarted next, so it stays empty
+		}
+		if err := r.undrain(ctx, id, at); err != nil {
+			return err
+		}
+		r.Say("Undrained %s, which an earlier rollout left drained.", id)
+	}
+	return nil
+}
+
+func (r *Rollout) restart(ctx context.Context, id string, at *Stopped) error {
+	at.Step = "waiting to drain " + id
+	if err := r.await(ctx, id); err != nil {
+		return err
+	}
+	at.Step, at.Drained = "draining "+id, []string{id}
+	if err := r.Drain(ctx, id, len(at.Left)-1); err != nil {
+		return err
+	}
+	at.Step = "waiting to restart " + id // another broker may have failed during the drain
+	if err := r.await(ctx, ""); err != nil {
+		return err
+	}
+	at.Step = "restarting " + id
+	if err := r.Restarter.Restart(ctx, id); err != nil {
+		return err
+	}
+	at.Step, at.Left = "waiting for "+id+" to serve", at.Left[1:]
+	if err := r.await(ctx, ""); err != nil {
+		return err
+	}
+	return r.undrain(ctx, id, at)
+}
+
+func (r *Rollout) await(ctx context.Context, next string) error {
+	if err := r.Restarter.Ready(ctx); err != nil {
+		return err
+	}
+	return r.Gate(ctx, next)
+}
+
+func (r *Rollout) undrain(ctx context.Context, id string, at *Stopped) error {
+	at.Step = "undraining " + id
+	if slices.Contains(r.KeepDrained, id) {
+		r.Say("%s was drained before the rollout and stays drained: run ballast undrain %s", id, Quote(id))
+	} else if err := r.Undrain(ctx, id); err != nil {
+		return err
+	}
+	at.Drained = slices.DeleteFunc(at.Drained, func(other string) bool { return other == id })
 	return nil
 }

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -25,15 +27,18 @@ func (f *fake) do(what string) error {
 
 func (f *fake) Restart(_ context.Context, id string) error { return f.do("restart " + id) }
 
+func (*fake) Ready(context.Context) error { return nil }
+
 func (f *fake) rollout() *Rollout {
 	gates := 0
 	return &Rollout{
-		Brokers: []string{"a", "b"}, Restarter: f, Now: func() time.Time { return time.Unix(0, 0) },
+		Plan: &Plan{Brokers: []Broker{{ID: "a"}, {ID: "b"}}, Restarter: f},
+		Now:  func() time.Time { return time.Unix(0, 0) },
 		Gate: func(_ context.Context, next string) error {
 			gates++
 			return f.do(strings.TrimSpace(fmt.Sprintf("gate %d %s", gates, next)))
 		},
-		Drain:   func(_ context.Context, id string) error { return f.do("drain " + id) },
+		Drain:   func(_ context.Context, id string, _ int) error { return f.do("drain " + id) },
 		Undrain: func(_ context.Context, id string) error { return f.do("undrain " + id) },
 		Say:     func(string, ...any) {},
 	}
@@ -44,7 +49,8 @@ func TestOneAfterTheOther(t *testing.T) {
 	if err := f.rollout().Run(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	want := "gate 1 a, drain a, restart a, gate 2, undrain a, gate 3 b, drain b, restart b, gate 4, undrain b"
+	want := "gate 1 a, drain a, gate 2, restart a, gate 3, undrain a, " +
+		"gate 4 b, drain b, gate 5, restart b, gate 6, undrain b"
 	if got := strings.Join(f.done, ", "); got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
@@ -53,12 +59,16 @@ func TestOneAfterTheOther(t *testing.T) {
 // Whatever goes wrong, nothing is begun after it, and what is left is said.
 func TestStopsAtTheFirstDoubt(t *testing.T) {
 	for fails, want := range map[string]string{
-		"gate 1 a":  "a, before it is drained: no; left [a b], drained false",
-		"drain a":   "a, draining it: no; left [a b], drained true",
-		"restart a": "a, restarting it: no; left [a b], drained true",
-		"gate 2":    "a, waiting until it serves: no; left [b], drained true",
-		"undrain a": "a, undraining it: no; left [b], drained true", "drain b": "b, draining it: no; left [b], drained true",
+		"gate 1 a":  "waiting to drain a: no; left [a b], drained []",
+		"drain a":   "draining a: no; left [a b], drained [a]",
+		"gate 2":    "waiting to restart a: no; left [a b], drained [a]",
+		"restart a": "restarting a: no; left [a b], drained [a]",
+		"gate 3":    "waiting for a to serve: no; left [b], drained [a]",
+		"undrain a": "undraining a: no; left [b], drained [a]",
+		"gate 4 b":  "waiting to drain b: no; left [b], drained []",
+		"drain b":   "draining b: no; left [b], drained [b]",
 	} {
+		want = "the rollout stopped while " + want
 		f := fake{fails: fails}
 		err := f.rollout().Run(t.Context())
 		var s *Stopped
@@ -69,6 +79,29 @@ func TestStopsAtTheFirstDoubt(t *testing.T) {
 			f.done[len(f.done)-1] != fails {
 			t.Errorf("%s: %s\nwant %s; done %v", fails, got, want, f.done)
 		}
+	}
+}
+
+func TestResumeEndsOnlyTheRolloutsOwnDrains(t *testing.T) {
+	var f fake
+	r := f.rollout()
+	r.Brokers, r.Unfinished, r.KeepDrained = r.Brokers[1:], []string{"a"}, []string{"b"}
+	err := r.Run(t.Context())
+	want := "gate 1, undrain a, gate 2 b, drain b, gate 3, restart b, gate 4"
+	if got := strings.Join(f.done, ", "); err != nil || got != want {
+		t.Errorf("got  %s (%v)\nwant %s", got, err, want)
+	}
+}
+
+func TestTimedOutCommandLeavesNoChildren(t *testing.T) {
+	// The child holds the output pipe, so Restart waits up to a second for it if it survives.
+	marker := filepath.Join(t.TempDir(), "restarted")
+	c := Command{Line: "(sleep 0.9; touch " + Quote(marker) + "); echo {host}", Limit: 100 * time.Millisecond}
+	if err := c.Restart(t.Context(), "a:8080"); err == nil {
+		t.Fatal("the command did not time out")
+	}
+	if _, err := os.Stat(marker); err == nil {
+		t.Error("a child kept running after the timeout")
 	}
 }
 

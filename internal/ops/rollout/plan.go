@@ -1,0 +1,195 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/kube"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Owner marks a rollout's drains in the decision log, so that a later rollout can end them.
+const Owner = "rollout"
+
+// ErrNoRestarter explains a Plan without a Restarter.
+var ErrNoRestarter = errors.New("no restart method is configured: pass --restart-with; on Kubernetes, pass " +
+	"--kube-context or --kubeconfig, or run this in a Ballast pod")
+
+// Options select the brokers and the restart method.
+type Options struct {
+	Brokers      []string // ids; empty = all
+	All          bool     // include pods that are up to date
+	Want         int      // brokers that must be registered; 0 = the expected count
+	Command      string   // see Command; "" = evict pods
+	Kube         kube.Options
+	StatefulSets []string      // empty = those configured, else the owners of the brokers' pods
+	Limit        time.Duration // of each wait
+}
+
+// Plan is what a rollout would do.
+type Plan struct {
+	Brokers []Broker `json:"brokers"` // in restart order
+	Current int      `json:"current"` // brokers that need no restart
+	There   int      `json:"there"`   // brokers that are registered
+	Want    int      `json:"want"`    // brokers that must be registered before each restart
+
+	Skipped     []string `json:"skipped,omitempty"`     // brokers outside the selected StatefulSets
+	Unfinished  []string `json:"unfinished,omitempty"`  // brokers that an earlier rollout left drained
+	KeepDrained []string `json:"keepDrained,omitempty"` // brokers that an operator drained
+	Unavailable []string `json:"unavailable,omitempty"` // why StatefulSets are not ready
+
+	Restarter Restarter `json:"-"` // nil = see ErrNoRestarter
+}
+
+// Broker is one restart in a Plan.
+type Broker struct {
+	ID      string `json:"broker"`
+	Bundles int    `json:"bundles"` // that the drain moves
+	Leads   bool   `json:"leads,omitempty"`
+}
+
+// Done reports whether there is nothing to restart, finish or wait for.
+func (p *Plan) Done() bool { return len(p.Brokers)+len(p.Unfinished)+len(p.Unavailable) == 0 }
+
+// NewPlan finds the brokers to restart. It changes nothing.
+func NewPlan(ctx context.Context, c *connect.Cluster, o Options) (*Plan, error) {
+	registered, err := c.Admin.BrokerIDs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, id := range o.Brokers {
+		if !slices.Contains(registered, id) {
+			return nil, inspect.NotRegistered("BROKER", id, registered)
+		}
+	}
+	p := &Plan{There: len(registered), Want: o.Want, Brokers: []Broker{}}
+	ids := o.candidates(registered)
+	if o.Command != "" {
+		p.Restarter = Command{Line: o.Command, Limit: o.Limit}
+	} else if ids, err = p.useKubernetes(ctx, c, o, registered); err != nil {
+		return nil, err
+	}
+	if p.Want == 0 {
+		expected, err := inspect.Wanted(ctx, c.Topics)
+		if err != nil {
+			return nil, err
+		}
+		p.Want = max(expected, len(registered))
+	}
+	if err := p.addDrains(ctx, c); err != nil {
+		return nil, err
+	}
+	return p, p.addBrokers(ctx, c, ids)
+}
+
+func (o *Options) candidates(registered []string) []string {
+	if len(o.Brokers) > 0 {
+		registered = o.Brokers
+	}
+	return slices.Compact(slices.SortedFunc(slices.Values(registered), func(a, b string) int {
+		return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) // broker-2 before broker-10
+	}))
+}
+
+// useKubernetes sets the Restarter if a cluster is configured, and returns the brokers to restart.
+func (p *Plan) useKubernetes(ctx context.Context, c *connect.Cluster, o Options, registered []string) ([]string,
+	error) {
+	own := c.Settings.Ballast
+	o.Kube.Kubeconfig = cmp.Or(o.Kube.Kubeconfig, own.BallastKubeconfig)
+	o.Kube.Context = cmp.Or(o.Kube.Context, own.BallastKubeContext)
+	if len(o.StatefulSets) == 0 && o.Kube.Namespace == "" {
+		o.StatefulSets = own.BallastKubeStatefulSets
+	}
+	client, err := kube.Connect(o.Kube)
+	if errors.Is(err, kube.ErrNotConfigured) {
+		return o.candidates(registered), nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	refs, err := client.Refs(o.StatefulSets)
+	if len(o.StatefulSets) == 0 {
+		refs, err = client.Discover(ctx, o.Kube.Namespace, o.candidates(registered))
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p.selectPods(ctx, &statefulSets{api: client, refs: refs, limit: o.Limit}, o, registered)
+}
+
+func (p *Plan) selectPods(ctx context.Context, s *statefulSets, o Options, registered []string) ([]string, error) {
+	sets, err := s.current(ctx)
+	if err != nil {
+		return nil, err
+	}
+	p.Restarter = s
+	var ids []string
+	for _, id := range o.candidates(registered) {
+		switch set, pod := sets.Find(id); {
+		case pod == nil:
+			p.Skipped = append(p.Skipped, id)
+		case pod.Revision != set.Revision && !set.OnDelete:
+			return nil, fmt.Errorf("StatefulSet %s is being restarted by Kubernetes: wait for kubectl rollout status, "+
+				"or set its updateStrategy to OnDelete", set.Ref)
+		case pod.Revision != set.Revision || o.All:
+			ids = append(ids, id)
+		default:
+			p.Current++
+		}
+	}
+	if len(p.Skipped) > 0 && (len(o.Brokers) > 0 || len(ids)+p.Current == 0) {
+		return nil, fmt.Errorf("broker %s has no pod in %v: check --statefulset and --kube-namespace, or pass "+
+			"--restart-with", p.Skipped[0], s.refs)
+	}
+	for _, set := range sets {
+		if err := set.Unavailable(); err != nil {
+			p.Unavailable = append(p.Unavailable, err.Error())
+		}
+	}
+	if !slices.ContainsFunc(registered, func(id string) bool { _, pod := sets.Find(id); return pod == nil }) {
+		p.Want = cmp.Or(p.Want, sets.Replicas())
+	}
+	return ids, nil
+}
+
+func (p *Plan) addDrains(ctx context.Context, c *connect.Cluster) error {
+	orders, err := inspect.Orders(ctx, c.Topics)
+	for _, id := range slices.Sorted(maps.Keys(orders.Drains)) {
+		switch orders.Drains[id].Owner {
+		case Owner:
+			p.Unfinished = append(p.Unfinished, id)
+		case "":
+			p.KeepDrained = append(p.KeepDrained, id)
+		}
+	}
+	return err
+}
+
+// addBrokers puts Pulsar's leader last, so that leadership changes only once.
+func (p *Plan) addBrokers(ctx context.Context, c *connect.Cluster, ids []string) error {
+	leader, err := c.Admin.Leader(ctx)
+	if err != nil {
+		return err
+	}
+	if i := slices.Index(ids, leader); i >= 0 {
+		ids = append(slices.Delete(ids, i, i+1), leader)
+	}
+	for _, id := range ids {
+		owned, err := inspect.Served(ctx, c, id)
+		if err != nil {
+			return err
+		}
+		movable := slices.DeleteFunc(owned, func(bundle string) bool {
+			return event.IsBrokerBound(bundle) || c.Extensible() && event.IsSystem(bundle)
+		})
+		p.Brokers = append(p.Brokers, Broker{ID: id, Bundles: len(movable), Leads: id == leader})
+	}
+	return nil
+}
