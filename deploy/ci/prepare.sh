@@ -29,6 +29,7 @@ install_debian_packages() {
   need javac default-jdk-headless
   need make make
   need curl curl # for the preStop hook
+  need npm npm # for the accessibility test and make lint-js
   need shellcheck shellcheck
   need gcc gcc libc6-dev # for the race detector
   need chromium chromium fonts-dejavu-core # for the dashboard tests
