@@ -65,7 +65,8 @@ func printRestarts(w io.Writer, p *rollout.Plan, command string) {
 	} else if p.Restarter != nil {
 		how = "evict the pod"
 	}
-	terminal.Line(w, "Steps", fmt.Sprintf("wait for all %d brokers; drain; %s; wait until it serves; undrain", p.Want, how))
+	terminal.Line(w, "Steps",
+		fmt.Sprintf("wait for all %d brokers; drain; %s; wait until it serves; undrain", p.Want, how))
 }
 
 // resumeAdvice returns commands that can be pasted into a shell after a rollout has stopped.

@@ -42,7 +42,9 @@ func (c *Client) watchOnce(ctx context.Context, ref Ref, update func(Set, error)
 		return err
 	}
 	what := "watch StatefulSet " + ref.String()
-	setEvents, err := c.statefulSets(ref.Namespace).Param("watch", "true").
+	// Start from the server's cache: the object's own version may have expired, and on an older etcd the cache never
+	// catches up with the latest one while no StatefulSet changes.
+	setEvents, err := c.statefulSets(ref.Namespace).Param("watch", "true").Param("resourceVersion", "0").
 		Param("fieldSelector", "metadata.name="+ref.Name).Watch(ctx)
 	if err != nil {
 		return requestError(what, err)
@@ -65,10 +67,12 @@ func (c *Client) watchOnce(ctx context.Context, ref Ref, update func(Set, error)
 		}
 		switch object := e.Object.(type) {
 		case *appsv1.StatefulSet:
-			if e.Type == watch.Deleted {
+			if e.Type == watch.Deleted || object.UID != set.UID {
 				return nil
 			}
-			set = object
+			if object.Generation >= set.Generation {
+				set = object
+			}
 		case *corev1.Pod:
 			pods.Items = slices.DeleteFunc(pods.Items, func(p corev1.Pod) bool { return p.Name == object.Name })
 			if e.Type != watch.Deleted {
