@@ -1,7 +1,7 @@
 # What is done with Ballast from the source. `make build`, `make demo` and `make test` need Go alone.
 ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 .DEFAULT_GOAL := build
-.PHONY: build image demo test race lint lint-js integration verify pulsar-image bench bench-vs-pulsar clean
+.PHONY: build image dist compat demo test race lint lint-js integration verify pulsar-image bench bench-vs-pulsar clean
 RACE ?= ./tableview/... ./topics $(addprefix ./internal/,control/leader control/mover model/history ui/dashboard) \
 	$(addprefix ./internal/pulsar/,connect reporter source webclient)
 RELEASE ?= $(or $(shell git -C $(ROOT) describe --tags --always --dirty 2>/dev/null),unknown)
@@ -11,6 +11,12 @@ build: ## the program: bin/ballast, one static file
 
 image: build ## a container image of the program, ballast:RELEASE
 	cd $(ROOT) && docker build -f deploy/Dockerfile -t ballast:$(RELEASE) bin
+
+dist: ## release archives, .deb packages, the chart and checksums in bin/dist; PLATFORMS=linux/amd64 builds fewer
+	cd $(ROOT) && RELEASE='$(RELEASE)' PLATFORMS='$(PLATFORMS)' deploy/release/dist.sh
+
+compat: ## fail if the exported Go API is incompatible with the last release; needs the git history
+	cd $(ROOT) && deploy/release/compat.sh
 
 demo: ## an embedded cluster is balanced: no Pulsar needed
 	@echo "Building Ballast: minutes the first time, seconds after that."

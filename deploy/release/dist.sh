@@ -1,0 +1,51 @@
+#!/bin/sh
+# Builds the release files in bin/dist. Run it through `make dist`.
+# A RELEASE such as v1.2.3 is the version; any other becomes a prerelease of the chart's version.
+# DIST_CGO=1 DIST_TRIMPATH=false reuses the build cache of `go test` for a quick trial on the host platform.
+set -eu
+nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+out=$PWD/bin/dist
+stage=$(mktemp -d)
+trap 'rm -rf "$stage"' EXIT
+umask 022
+
+VERSION=${RELEASE#v}
+case $VERSION in
+  [0-9]*.[0-9]*.[0-9]*) ;;
+  *) VERSION=$(sed -n 's/^version: //p' deploy/chart/Chart.yaml)-g$RELEASE ;;
+esac
+export VERSION
+
+# archive FILE DIRECTORY packs a directory of the stage, without the builder's user id.
+archive() { COPYFILE_DISABLE=1 tar --owner=0 --group=0 --numeric-owner -czf "$out/$1" -C "$stage" "$2"; }
+
+rm -rf "$out"
+mkdir -p "$out"
+GOBIN=$stage go install $nfpm
+cp deploy/release/nfpm.yaml deploy/release/deb-*.sh "$stage"
+sed 's#/usr/local/bin/#/usr/bin/#' deploy/systemd/ballast.service >"$stage/ballast.service"
+
+for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}; do
+  os=${platform%/*} arch=${platform#*/}
+  name=ballast_${VERSION}_${os}_$arch
+  echo "building $name"
+  mkdir "$stage/$name"
+  CGO_ENABLED=${DIST_CGO:-0} GOOS=$os GOARCH=$arch go build -trimpath="${DIST_TRIMPATH:-true}" \
+    -ldflags "-s -w -X main.version=$RELEASE" -o "$stage/$name/ballast" ./cmd/ballast
+  cp -R LICENSE README.md docs deploy/systemd deploy/monitoring "$stage/$name"
+  rm -rf "$stage/$name"/docs/testdata "$stage/$name"/docs/*.go
+  archive "$name.tar.gz" "$name"
+  if [ "$os" = linux ]; then
+    (cd "$stage" && ARCH=$arch FILES=$name ./nfpm package --packager deb --target "$out/$name.deb")
+  fi
+done
+
+# appVersion is the default image tag, so it matches `make image`.
+cp -R deploy/chart "$stage/ballast"
+sed -e "s/^version: .*/version: $VERSION/" -e "s/^appVersion: .*/appVersion: \"$RELEASE\"/" deploy/chart/Chart.yaml \
+  >"$stage/ballast/Chart.yaml"
+archive "ballast-$VERSION.tgz" ballast
+
+cd "$out"
+if command -v sha256sum >/dev/null; then sha256sum ballast*; else shasum -a 256 ballast*; fi >SHA256SUMS
+cat SHA256SUMS

@@ -1,0 +1,17 @@
+# The Debian package. dist.sh sets the variables and stages the files.
+name: ballast
+version: ${VERSION}
+arch: ${ARCH}
+section: admin
+maintainer: Ballast
+description: Load manager for Apache Pulsar
+contents:
+  - {src: "${FILES}/ballast", dst: /usr/bin/ballast, expand: true}
+  - {src: "${FILES}/systemd/ballast.conf", dst: /etc/ballast/ballast.conf, type: config|noreplace, expand: true}
+  - {src: "${FILES}/docs", dst: /usr/share/doc/ballast/docs, type: tree, expand: true}
+  - {src: "${FILES}/README.md", dst: /usr/share/doc/ballast/README.md, expand: true}
+  - {src: "${FILES}/LICENSE", dst: /usr/share/doc/ballast/copyright, expand: true}
+  - {src: ballast.service, dst: /usr/lib/systemd/system/ballast.service}
+scripts:
+  postinstall: deb-postinst.sh
+  preremove: deb-prerm.sh
