@@ -4,6 +4,8 @@ import "github.com/ballast-lb/ballast/topics/event"
 
 // Cost is what traffic costs the broker that carries it, in the units of load reports. Memory does not follow the
 // traffic.
+//
+// Deprecated: Cost attributes background load to traffic. Ballast no longer uses it.
 type Cost struct {
 	cpu, in, out float64 // percent of one core, kbit/s
 	usage        float64 // fraction of the broker that carries it now

@@ -17,6 +17,7 @@ type History struct {
 // BrokerHistory holds the time averages of one broker's reports.
 type BrokerHistory struct {
 	Usage   [3]float64 `json:"usage"`   // CPU in percent of a core; bandwidth in and out in kbit/s
+	Limit   [3]float64 `json:"limit"`   // that Usage was reported against
 	Traffic [3]float64 `json:"traffic"` // bytes/s in, bytes/s out, messages/s
 
 	// Background is CPU usage, in percent of a core, that traffic has not explained since BackgroundSince.

@@ -25,6 +25,18 @@ type State struct {
 	Paused   *Pause              `json:"paused,omitempty"`   // nothing is moved for balance
 	Pace     Pace                `json:"pace"`               // how many moves at once
 	Clients  map[string]Clients  `json:"clients,omitempty"`  // broker id -> what its clients see when nothing moves
+
+	// Recent is read from the records of earlier releases and dropped in the next cycle.
+	Recent []Move `json:"recent,omitempty"`
+}
+
+// Move is an entry of State.Recent.
+type Move struct {
+	At          int64   `json:"at"` // Unix ms
+	Source      string  `json:"source"`
+	Destination string  `json:"destination,omitempty"`
+	Throughput  float64 `json:"throughput,omitempty"` // bytes/s
+	MsgRate     float64 `json:"msgRate,omitempty"`
 }
 
 // Sighting is when a broker was first seen, and with which start time.

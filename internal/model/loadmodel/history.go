@@ -47,8 +47,8 @@ func learn(before *load.History, snap *balance.Snapshot, halfLife time.Duration)
 		}
 		b, seen := before.Brokers[id]
 		traffic := [...]float64{s.traffic.BytesIn, s.traffic.BytesOut, s.traffic.Messages}
-		if !seen {
-			b.Usage, b.Traffic = s.usage, traffic
+		if !seen || b.Limit != s.limit { // usage against another limit, such as an estimate's, is not comparable
+			b = load.BrokerHistory{Usage: s.usage, Limit: s.limit, Traffic: traffic, MismatchSince: b.MismatchSince}
 		}
 		b.Usage, b.Traffic = blend(b.Usage, s.usage, keep), blend(b.Traffic, traffic, keep)
 		h.Brokers[id] = b

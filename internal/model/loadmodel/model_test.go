@@ -163,6 +163,31 @@ func TestBackgroundCPUIsAveragedAndMustLast(t *testing.T) {
 	}
 }
 
+func TestEstimatesInPercent(t *testing.T) {
+	c := equal(80)
+	c.NIC = []float64{5e5, 5e5, 5e5}
+	estimated := func() *balance.Snapshot {
+		snap := c.Snapshot()
+		for i, b := range snap.Brokers {
+			snap.Brokers[i].Estimated = true
+			for _, u := range []*event.ResourceUsage{&b.Load.CPU, &b.Load.BandwidthIn, &b.Load.BandwidthOut} {
+				*u = event.ResourceUsage{Usage: 100 * u.Usage / u.Limit, Limit: 100}
+			}
+		}
+		return snap
+	}
+	var tracker loadmodel.Tracker
+	for _, snap := range []*balance.Snapshot{estimated(), c.Snapshot()} {
+		tracker.Observe(snap)
+		m := loadmodel.Of(snap)
+		near(t, "utilization", m.Utilization(0), 0.64)
+		near(t, "utilization with half as much again", m.UtilizationWith(0, m.Bundle(1)), 0.96)
+	}
+	snap := estimated()
+	loadmodel.NewTracker(nil, map[string]load.Capacity{loadtest.ID(0): {BandwidthIn: 4e5}}).Observe(snap)
+	near(t, "utilization with an override", loadmodel.Of(snap).Utilization(0), 0.8)
+}
+
 func TestMismatches(t *testing.T) {
 	triple := func(s *balance.Snapshot) { s.Brokers[0].Load.MsgThroughputOut *= 5 }
 	for _, tc := range []struct {

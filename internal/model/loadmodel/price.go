@@ -4,9 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
-	"github.com/ballast-lb/ballast/topics/event"
 )
 
 const (
@@ -21,69 +19,11 @@ const (
 	maxCPUPerByte    = oneCore / 10e6
 
 	// minPrice, a fraction of the highest price, keeps traffic comparable when brokers report no usage yet.
-	minPrice = 0.001
+	minPrice = 1e-7
 
 	// representative is the fraction of mean traffic above which a broker's usage shows what traffic costs.
 	representative = 0.5
 )
-
-// sample is one broker's usage and the traffic that caused it.
-type sample struct {
-	ok           bool
-	unitless     bool   // the broker reports only an overall utilization, which stands in for CPU
-	usage, limit Vector // a limit of 0 is unknown
-	measured     [Resources]bool
-	traffic      Traffic
-}
-
-// samplesOf reads the latest report of each broker.
-func samplesOf(snap *balance.Snapshot) []sample {
-	samples := make([]sample, len(snap.Brokers))
-	for i := range samples {
-		b, s := &snap.Brokers[i], &samples[i]
-		s.traffic, s.ok = Reported(b)
-		all, _ := b.Resources()
-		for r, u := range [Resources]event.ResourceUsage{all.CPU, all.BandwidthIn, all.BandwidthOut} {
-			if !valid(u.Limit) || significant(u.Limit) == 0 {
-				continue
-			}
-			s.limit[r] = u.Limit
-			if valid(u.Usage) {
-				s.usage[r], s.measured[r] = u.Usage, true
-			}
-		}
-		if s.limit == (Vector{}) && b.Load != nil && valid(b.Load.WeightedMaxEMA) {
-			s.usage[CPU], s.limit[CPU], s.measured[CPU] = 100*b.Load.WeightedMaxEMA, 100, true
-			s.unitless = true
-		}
-	}
-	return samples
-}
-
-// averaged returns the samples with the history's averages in place of the latest values.
-func averaged(snap *balance.Snapshot, latest []sample, h *load.History) []sample {
-	samples := slices.Clone(latest)
-	for i := range samples {
-		if past, ok := h.Brokers[snap.Brokers[i].ID]; ok && samples[i].ok {
-			samples[i].usage, samples[i].traffic = past.Usage, averageTraffic(past)
-		}
-	}
-	return samples
-}
-
-func averageTraffic(h load.BrokerHistory) Traffic {
-	return Traffic{h.Traffic[0], h.Traffic[1], h.Traffic[2]}
-}
-
-func meanTraffic(samples []sample) Traffic {
-	sum, n := Traffic{}, 0.0
-	for i := range samples {
-		if samples[i].ok {
-			sum, n = sum.Plus(samples[i].traffic), n+1
-		}
-	}
-	return sum.Times(ratio(1, n))
-}
 
 // prices are the resources that a unit of traffic uses.
 type prices struct {
@@ -129,7 +69,7 @@ func fitPrices(samples []sample, h *load.History) prices {
 			replicas = append(replicas, (s.usage[BandwidthOut]-kbitOut)/kbitIn)
 		}
 	}
-	// Traffic can bypass the interface that a broker measures, so a byte can cost less than a byte.
+	// A byte can cost less than a byte: traffic may bypass the measured interface.
 	p.inPerByte = kbitPerByte * clamp(median(in, 1), minPrice, 1)
 	p.outPerByte = kbitPerByte * clamp(median(out, 1), minPrice, 1)
 	p.outPerByteIn = kbitPerByte * clamp(median(replicas, 0), 0, maxReplicas)

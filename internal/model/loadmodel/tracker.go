@@ -102,6 +102,17 @@ func overrideLoadData(b *balance.Broker, c load.Capacity, weights load.Weights) 
 	before, _ := b.Resources()
 	d := *b.Load
 	setLimits(c, &d.CPU, &d.Memory, &d.DirectMemory, &d.BandwidthIn, &d.BandwidthOut)
+	if b.Estimated { // its usage is only known relative to a guessed limit
+		d.CPU.Usage *= ratio(d.CPU.Limit, before.CPU.Limit)
+		d.Memory.Usage *= ratio(d.Memory.Limit, before.Memory.Limit)
+		d.DirectMemory.Usage *= ratio(d.DirectMemory.Limit, before.DirectMemory.Limit)
+		if c.BandwidthIn > 0 {
+			d.BandwidthIn.Usage = max(d.BandwidthIn.Usage, d.MsgThroughputIn*kbitPerByte)
+		}
+		if c.BandwidthOut > 0 {
+			d.BandwidthOut.Usage = max(d.BandwidthOut.Usage, d.MsgThroughputOut*kbitPerByte)
+		}
+	}
 	b.Load = &d
 	after, _ := b.Resources()
 	if after == before {

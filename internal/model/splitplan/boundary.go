@@ -2,6 +2,7 @@ package splitplan
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -59,7 +60,7 @@ func (s *search) profile(bundle int, topics *Topics) (profile, bool) {
 	}
 	p.factor = s.load.Bundle(bundle).Bytes() / sum.Bytes()
 	if part := hottest.Bytes() / sum.Bytes(); part > 0.5 && s.share(owner, hottest.Times(p.factor)) > goal {
-		s.trace.Skip(b.Name, b.Owner, "", HotTopic.Because(plan.N("part", part)))
+		s.trace.Skip(b.Name, b.Owner, "", HotTopic.Because(plan.N("part", wholePercent(part))))
 		return p, false
 	}
 	slices.SortStableFunc(p.topics, func(x, y cluster.TopicLoad) int { return cmp.Compare(x.Hash, y.Hash) })
@@ -111,11 +112,14 @@ func (s *search) describe(from int, o option) Cut {
 	c.Decision = plan.Decision{Action: plan.Split, Bundle: b.Name, Source: b.Owner, Label: "Success",
 		PulsarReason: "Bandwidth", Boundaries: []string{split.FormatBound(boundary)},
 		Throughput: whole.Bytes(), MsgRate: whole.Messages, Topics: b.Stats.Topics,
-		Why: ForBalance.Because(plan.S("broker", b.Owner), plan.N("share", s.share(from, s.traffic[from])),
+		Why: ForBalance.Because(plan.S("broker", b.Owner), plan.N("share", wholePercent(s.share(from, s.traffic[from]))),
 			plan.S("boundary", split.FormatBound(boundary)), plan.N("topics", c.Moves.Stats.Topics),
-			plan.S("destination", c.Destination), plan.N("after", s.share(from, s.traffic[from].Minus(o.moving))))}
+			plan.S("destination", c.Destination),
+			plan.N("after", wholePercent(s.share(from, s.traffic[from].Minus(o.moving)))))}
 	return c
 }
+
+func wholePercent(fraction float64) float64 { return math.Round(100*fraction) / 100 }
 
 // part sums the topics in a range.
 func (p *profile) part(namespace string, keys split.Range) event.NamedBundleStats {

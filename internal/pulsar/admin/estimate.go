@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"strconv"
 	"strings"
 	"time"
 
@@ -93,7 +94,7 @@ func sample(name string, m *dto.Metric) Sample {
 }
 
 // EstimateLoad derives load data of a broker from its metrics and its topics' statistics, for brokers that have
-// published nothing yet: usages are percentages of a limit of 100, since metrics tell no limits, and averages begin
+// published nothing yet: a limit that its configuration does not show is 100 (percent), and averages begin
 // with what is now. The bundles are those that the broker would publish, lightest first, also of namespaces that have a
 // policy. Estimates are as old as the brokers' statistics, a minute by default.
 func (c *Client) EstimateLoad(ctx context.Context, broker string) (event.BrokerLoadData, []event.BundleLoad, error) {
@@ -140,6 +141,7 @@ func estimate(samples []Sample, topics []TopicStats, config map[string]string, n
 		}
 		*to = event.ResourceUsage{Usage: v, Limit: 100}
 	}
+	applyConfiguredLimits(&host, config)
 	set, err := loadSettings(config)
 	if err != nil {
 		return d, nil, err
@@ -157,6 +159,20 @@ func estimate(samples []Sample, topics []TopicStats, config map[string]string, n
 		WithPolicies: true,
 	})
 	return d, top, err
+}
+
+// applyConfiguredLimits converts percentages to absolute usage where the runtime configuration shows a broker's size.
+// numExecutorThreadPoolSize defaults to the number of cores.
+func applyConfiguredLimits(host *event.SystemResourceUsage, config map[string]string) {
+	apply := func(u *event.ResourceUsage, key string, unit float64) {
+		n, err := strconv.ParseFloat(strings.TrimSuffix(strings.TrimPrefix(config[key], "Optional["), "]"), 64)
+		if err == nil && n > 0 && n < 1e6 && u.Limit > 0 {
+			*u = event.ResourceUsage{Usage: u.Usage / u.Limit * n * unit, Limit: n * unit}
+		}
+	}
+	apply(&host.CPU, "numExecutorThreadPoolSize", 100)
+	apply(&host.BandwidthIn, "loadBalancerOverrideBrokerNicSpeedGbps", 1e6)
+	apply(&host.BandwidthOut, "loadBalancerOverrideBrokerNicSpeedGbps", 1e6)
 }
 
 // loadSettings are the settings that decide what a broker publishes, as it reports them.

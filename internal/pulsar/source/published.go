@@ -72,6 +72,7 @@ type Published struct {
 	assessor   assessor
 	balancer   *balancer
 	reads      fetch.Group
+	configured map[string]limits                   // by broker, from its last estimate
 	estimates  fetch.Map[estimate]                 // by broker
 	statistics fetch.Map[[]event.NamedBundleStats] // by broker
 	booked     map[string]time.Time                // by broker: when the statistics that are in the book were read

@@ -82,7 +82,6 @@ func (v *Published) estimate(ctx context.Context, in *Inputs, now time.Time, mis
 			e.load, e.top, err = v.o.Cluster.EstimateLoad(ctx, id)
 			return e, err
 		})
-	like := sizes(in.Load)
 	for _, id := range missing {
 		s := v.estimates.Of(id).State()
 		if s.At.IsZero() || s.Err != nil {
@@ -90,38 +89,12 @@ func (v *Published) estimate(ctx context.Context, in *Inputs, now time.Time, mis
 			continue
 		}
 		e, at := s.Value, s.At.UnixMilli()
-		for r, u := range resources(&e.load) {
-			if limit := like[r]; limit > 0 && u.Limit > 0 {
-				*u = event.ResourceUsage{Usage: u.Usage / u.Limit * limit, Limit: limit}
-			}
-		}
 		in.Load = append(in.Load, Heard[event.BrokerLoadData]{Key: id, Value: e.load, At: at, Estimated: true})
 		in.Top = append(in.Top, Heard[event.TopBundlesLoadData]{Key: id,
 			Value: event.TopBundlesLoadData{TopBundlesLoadData: e.top}, At: at, Estimated: true})
 	}
+	v.configured = calibrate(in.Load, v.configured)
 	return still
-}
-
-// resources are the usages of a broker's load data.
-func resources(d *event.BrokerLoadData) [5]*event.ResourceUsage {
-	return [...]*event.ResourceUsage{&d.CPU, &d.Memory, &d.DirectMemory, &d.BandwidthIn, &d.BandwidthOut}
-}
-
-// sizes are the limits of the broker in the middle, by resource; 0 = nobody says. Metrics have percentages alone: a
-// broker whose load comes from them counts as large as that one.
-func sizes(heard []Heard[event.BrokerLoadData]) (middle [5]float64) {
-	for r := range middle {
-		var limits []float64
-		for i := range heard {
-			if limit := resources(&heard[i].Value)[r].Limit; limit > 0 {
-				limits = append(limits, limit)
-			}
-		}
-		if slices.Sort(limits); len(limits) > 0 {
-			middle[r] = limits[len(limits)/2]
-		}
-	}
-	return middle
 }
 
 // complete adds the traffic of unpublished bundles from the brokers' topic statistics.

@@ -1,0 +1,98 @@
+package loadmodel
+
+import (
+	"math"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// sample is one broker's usage and the traffic that caused it.
+type sample struct {
+	ok           bool
+	unitless     bool   // the broker reports only an overall utilization, which stands in for CPU
+	usage, limit Vector // a limit of 0 is unknown
+	measured     [Resources]bool
+	traffic      Traffic
+}
+
+// samplesOf reads the latest report of each broker.
+func samplesOf(snap *balance.Snapshot) []sample {
+	samples, nic := make([]sample, len(snap.Brokers)), impliedNIC(snap)
+	for i := range samples {
+		b, s := &snap.Brokers[i], &samples[i]
+		s.traffic, s.ok = Reported(b)
+		all, _ := b.Resources()
+		for r, u := range [Resources]event.ResourceUsage{all.CPU, all.BandwidthIn, all.BandwidthOut} {
+			if !valid(u.Limit) || significant(u.Limit) == 0 {
+				continue
+			}
+			s.limit[r] = u.Limit
+			if valid(u.Usage) {
+				s.usage[r], s.measured[r] = u.Usage, true
+			}
+		}
+		if b.Estimated {
+			s.inferBandwidth(nic)
+		}
+		if s.limit == (Vector{}) && b.Load != nil && valid(b.Load.WeightedMaxEMA) {
+			s.usage[CPU], s.limit[CPU], s.measured[CPU] = 100*b.Load.WeightedMaxEMA, 100, true
+			s.unitless = true
+		}
+	}
+	return samples
+}
+
+// percentOnly is the limit of a resource whose usage was estimated from a percentage.
+const percentOnly = 100
+
+// impliedNIC returns the kbit/s that make the percentages of estimated brokers match their inbound traffic. It is one
+// figure for all of them, rounded down to a power of two, because one reading is too noisy to tell brokers apart.
+func impliedNIC(snap *balance.Snapshot) float64 {
+	var speeds []float64
+	for i := range snap.Brokers {
+		b := &snap.Brokers[i]
+		if t, _ := Reported(b); b.Estimated && b.Load != nil && b.Load.BandwidthIn.Limit == percentOnly && !t.Idle() {
+			if speed := ratio(t.BytesIn*kbitPerByte*percentOnly, b.Load.BandwidthIn.Usage); speed > 1 && valid(speed) {
+				speeds = append(speeds, speed)
+			}
+		}
+	}
+	return math.Exp2(math.Floor(math.Log2(median(speeds, 1e7))))
+}
+
+// inferBandwidth converts percentages to kbit/s.
+func (s *sample) inferBandwidth(nic float64) {
+	for _, r := range [...]int{BandwidthIn, BandwidthOut} {
+		if s.limit[r] == percentOnly {
+			s.usage[r], s.limit[r] = s.usage[r]*nic/percentOnly, nic
+		}
+	}
+}
+
+// averaged returns the samples with the history's averages in place of the latest values.
+func averaged(snap *balance.Snapshot, latest []sample, h *load.History) []sample {
+	samples := slices.Clone(latest)
+	for i := range samples {
+		if past, ok := h.Brokers[snap.Brokers[i].ID]; ok && samples[i].ok {
+			samples[i].usage, samples[i].traffic = past.Usage, averageTraffic(past)
+		}
+	}
+	return samples
+}
+
+func averageTraffic(h load.BrokerHistory) Traffic {
+	return Traffic{h.Traffic[0], h.Traffic[1], h.Traffic[2]}
+}
+
+func meanTraffic(samples []sample) Traffic {
+	sum, n := Traffic{}, 0.0
+	for i := range samples {
+		if samples[i].ok {
+			sum, n = sum.Plus(samples[i].traffic), n+1
+		}
+	}
+	return sum.Times(ratio(1, n))
+}
