@@ -9,11 +9,11 @@ import (
 
 // Cooldowns.
 var (
-	CoolDown    = plan.Code{ID: "GUARD_COOL_DOWN", Template: "the bundle moved {age} ms ago, it rests for {limit} ms"}
+	CoolDown    = plan.Code{ID: "GUARD_COOL_DOWN", Template: "the bundle moved {age:ms} ago; its cooldown is {limit:ms}"}
 	BrokerRests = plan.Code{ID: "GUARD_BROKER_COOL_DOWN",
-		Template: "{broker} gave or took a bundle {age} ms ago, it rests for {limit} ms"}
+		Template: "{broker} shed or received a bundle {age:ms} ago; its cooldown is {limit:ms}"}
 	FailedRecently = plan.Code{ID: "GUARD_FAILED_RECENTLY",
-		Template: "a move of the bundle failed {age} ms ago, it rests for {limit} ms"}
+		Template: "a move of the bundle failed {age:ms} ago; it can be retried after {limit:ms}"}
 )
 
 // failedRests (ms) is how long a bundle rests after a move of it failed, or ended at another broker than it should;
@@ -48,6 +48,9 @@ func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
 	}
 	if at, ok := c.st.Moved[d.Bundle]; ok && c.snap.Now-at < c.lim.BundleCoolDown && !Ordered(*d) && !c.undone(d) {
 		limit := c.coolDown(d.Source)
+		if c.urgent(d) {
+			limit = min(limit, settles)
+		}
 		if age := c.snap.Now - at; age < limit {
 			return CoolDown.Because(plan.N("age", age), plan.N("limit", limit)), at + limit
 		}

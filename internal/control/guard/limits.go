@@ -64,6 +64,8 @@ type Limits struct {
 	// Movement that cancels out.
 	OscillationWindow int64 // ms: turns that are no further apart than this belong together
 	OscillationTurns  int   // turns after which something rests for the window; from half of them on it is slowed
+	// StrategyDamps is set for a strategy that weighs each move against its cost: only bundles can then be flapping.
+	StrategyDamps bool
 
 	// How many moves at once.
 	MovesAtOnce   int     // most moves in flight together

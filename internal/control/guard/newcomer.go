@@ -9,10 +9,10 @@ import (
 // What brokers that have just come are spared.
 var (
 	Herd = plan.Code{ID: "GUARD_NEW_BROKER",
-		Template: "{destination} is there for {age} ms, new for {limit} ms: it receives at most {bundles} bundles " +
-			"and {topics} topics in a cycle, {had} and {hadTopics} so far"}
+		Template: "{destination} joined {age:ms} ago: for {limit:ms} it receives at most {bundles} bundles " +
+			"and {topics} topics per cycle, and this cycle has {had} and {hadTopics}"}
 	GivesEarly = plan.Code{ID: "GUARD_NEW_BROKER_GIVES",
-		Template: "{source} is there for {age} ms, new for {limit} ms: it gives nothing while its {figure} of {load} " +
+		Template: "{source} joined {age:ms} ago: for {limit:ms} it sheds nothing while its {figure} of {load} " +
 			"is not above the average of {average}"}
 )
 
@@ -34,7 +34,7 @@ func (c *check) newcomer(d *plan.Decision) (plan.Reason, bool) {
 				plan.N("bundles", bundles), plan.N("topics", topics), plan.N("had", had), plan.N("hadTopics", hadTopics)), true
 		}
 	}
-	if age, is := c.isNew(d.Source); is {
+	if age, is := c.isNew(d.Source); is && !c.urgent(d) {
 		var why plan.Reason
 		for _, by := range [...]Figure{Usage, Throughput, MsgRate} {
 			load, average, ok := c.average(c.snap.BrokerIndex(d.Source), by)

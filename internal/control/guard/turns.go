@@ -13,13 +13,13 @@ import (
 // Movement that cancels out.
 var (
 	Flapping = plan.Code{ID: "GUARD_BUNDLE_GOES_TO_AND_FRO",
-		Template: "the bundle came back {turns} times and moved {age} ms ago: it rests for {limit} ms"}
+		Template: "the bundle is flapping (returns: {turns}) and moved {age:ms} ago; its cooldown is {limit:ms}"}
 	UpAndDown = plan.Code{ID: "GUARD_BROKER_UP_AND_DOWN",
-		Template: "{broker} took and gave by turns, {turns} turns, the last {age} ms ago: it rests for {limit} ms"}
+		Template: "{broker} is flapping (reversals: {turns}, the last {age:ms} ago); its cooldown is {limit:ms}"}
 	TurnedBundle = plan.Code{ID: "GUARD_BUNDLE_HELD",
-		Template: "the bundle came back {turns} times: it rests until {until} (rest {level} in a row)"}
+		Template: "the bundle is flapping (returns: {turns}) and is held until {until} (hold {level} in a row)"}
 	TurnedBroker = plan.Code{ID: "GUARD_BROKER_HELD",
-		Template: "{broker} took and gave by turns, {turns} turns: it rests until {until} (rest {level} in a row)"}
+		Template: "{broker} is flapping (reversals: {turns}) and is held until {until} (hold {level} in a row)"}
 )
 
 const (
@@ -31,7 +31,7 @@ const (
 
 // bundleFlapping lengthens the cooldown of a bundle that keeps returning.
 func (c *check) bundleFlapping(d *plan.Decision) (plan.Reason, bool) {
-	if !c.lim.watchesTurns() || Ordered(*d) || d.Action == plan.Split {
+	if !c.lim.watchesTurns() || Ordered(*d) || d.Action == plan.Split || c.urgent(d) {
 		return pass()
 	}
 	why, _ := c.bundleTurns(d.Bundle)
@@ -159,7 +159,7 @@ func (st *State) swing(id string, net float64, now int64, lim Limits) {
 		round = now
 	}
 	swings := slices.Clone(st.Swings[id])
-	if k := len(swings); k > 0 && now-swings[k-1].At >= max(lim.OscillationWindow, 1) {
+	if k := len(swings); k > 0 && (lim.StrategyDamps || now-swings[k-1].At >= max(lim.OscillationWindow, 1)) {
 		swings = nil
 	}
 	if k := len(swings); k > 0 && swings[k-1].Round == round {

@@ -234,7 +234,7 @@ func TestWhatTheLogSaysOfMoves(t *testing.T) {
 	of := h.listed(snap, []int32{0, 1})
 	// Its owner carries three times as much as the other: the guard lets it go soon.
 	if a := of[0]; a.Moved != now-60_000 || a.From != "b-0.pulsar:8080" || a.Held != now+60_000 ||
-		a.Why != "the bundle moved 1m ago, it rests for 2m" {
+		a.Why != "the bundle moved 1m ago; its cooldown is 2m" {
 		t.Errorf("of the bundle that moved: %+v", a)
 	}
 	if b := of[1]; b.Moved != 0 || b.Held != 0 {
