@@ -8,35 +8,28 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/advise"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// What only an operator can mend.
+// Advice on what only an operator can fix.
 var (
-	// notBelieved: figures are no numbers, or far from all that were measured before.
 	notBelieved = plan.Code{ID: "FIGURES_NOT_BELIEVED",
-		Template: "the newest figures of {bundles} bundles, {bundle} among them, are no rates or far from all before: " +
-			"the older ones count until the next ones say the same"}
-	// otherWork: a broker's CPU is used by something else.
+		Template: "the latest load data of {bundles} bundles, including {bundle}, is invalid or an unconfirmed jump: " +
+			"older data is used until the next report confirms it"}
 	otherWork = plan.Code{ID: "HOST_HAS_OTHER_WORK",
-		Template: "{broker} uses {cpu} % of its CPU for other things than traffic, so it gets fewer bundles than others: " +
-			"see what else runs on its host"}
-	// oneTopic: a single topic has more than a broker's part.
+		Template: "{broker} has {cpu}% background CPU load, so it gets less traffic: check what else runs on its host"}
 	oneTopic = plan.Code{ID: "TOPIC_ABOVE_A_PART",
-		Template: "its one topic takes {load} % of a broker's fair share, so that no move makes the cluster even: more " +
-			"partitions would"}
-	// policyKeepsUneven: an isolation policy leaves its brokers with more than the others have.
+		Template: "its one topic takes {load}% of a broker's fair share, which no move can fix: add partitions"}
 	policyKeepsUneven = plan.Code{ID: "POLICY_KEEPS_UNEVEN",
-		Template: "the isolation policy {policy} keeps {bundles} bundles on {brokers} of {all} brokers, and they carry " +
-			"{load} % of an even part: it needs {missing} more of them"}
-	// oneBundle: a bundle has more than a broker's part.
+		Template: "the isolation policy {policy} keeps {bundles} bundles on {brokers} of {all} brokers, at {load}% of the " +
+			"cluster's mean load: add {missing} more to the policy"}
 	oneBundle = plan.Code{ID: "BUNDLE_ABOVE_A_PART",
-		Template: "its {topics} topics take {load} % of a broker's fair share, so that no move makes the cluster even: a " +
-			"split would"}
+		Template: "its {topics} topics take {load}% of a broker's fair share, which no move can fix: it needs a split"}
 )
 
 // advise tells what no move mends: once, for as long as it holds.
-func (st *State) advise(a *ledger, snap *balance.Snapshot, tolerance float64) (fresh []plan.LeftOut) {
+func (st *State) advise(a *projection, snap *balance.Snapshot, tolerance float64) (fresh []plan.LeftOut) {
 	var told []string
 	tell := func(about, bundle, broker string, code *plan.Code, numbers ...plan.Number) {
 		key := strings.TrimSpace(code.ID + " " + about)
@@ -50,13 +43,15 @@ func (st *State) advise(a *ledger, snap *balance.Snapshot, tolerance float64) (f
 	if len(odd) > 0 {
 		tell("", "", "", &notBelieved, plan.N("bundles", len(odd)), plan.S("bundle", a.names[odd[0]]))
 	}
-	for _, x := range advise.Saturated(snap) {
-		tell("", "", "", &advise.ClusterSaturated, x.Why.Numbers...)
+	if !a.hasHeadroom() {
+		for _, x := range advise.Saturated(snap) {
+			tell("", "", "", &advise.ClusterSaturated, x.Why.Numbers...)
+		}
 	}
 	for i, broker := range a.brokers {
-		if a.beside[i] > 0 {
+		if a.scale.Background[i] > 0 {
 			tell(broker, "", broker, &otherWork, plan.S("broker", broker),
-				plan.N("cpu", percent(a.scale.beside[i]/a.scale.capacity[i][cpu])))
+				plan.N("cpu", percent(a.scale.Background[i]/a.scale.Capacity[i][loadmodel.CPU])))
 		}
 	}
 	for _, c := range a.confined() {
@@ -65,13 +60,16 @@ func (st *State) advise(a *ledger, snap *balance.Snapshot, tolerance float64) (f
 			plan.N("brokers", c.brokers), plan.N("all", len(a.brokers)), plan.N("load", percent(c.load)),
 			plan.N("missing", missing))
 	}
-	course := make([]float64, a.width())
+	series := make([]float64, a.width())
 	for i, at := range a.owner {
 		if at < 0 || a.excess[at] <= tolerance || len(told) == mostAdvice {
 			continue
 		}
-		a.bundle(int32(i), int(a.kin.group[at]), course)
-		alone, topics := a.average(int(at), course), a.topics[i]
+		if a.scale.LoadAt(int(at), a.traffic(a.latest().cost, int32(i))) < a.fair[a.pools.group[at]]/2 {
+			continue
+		}
+		a.bundle(int32(i), int(a.pools.group[at]), series)
+		alone, topics := a.average(int(at), series), a.topics[i]
 		if alone <= 1+tolerance {
 			continue
 		}
@@ -95,36 +93,32 @@ type confined struct {
 // tight is from which load on that is worth saying.
 const tight = 1.25
 
-func (a *ledger) confined() (out []confined) {
-	if a.kin.groups < 2 {
+func (a *projection) confined() (out []confined) {
+	if a.pools.groups < 2 {
 		return nil
 	}
-	n, r, last := a.kin.groups, a.use[0], len(a.minutes)-1
-	traffic, capacity, brokers := make([]float64, n), make([]float64, n), make([]int, n)
-	sum, has := 0.0, 0.0
-	for g := range traffic {
-		traffic[g] = a.total[g][last*figures+bytesIn] + a.total[g][last*figures+bytesOut]
-		sum += traffic[g]
+	var total loadmodel.Traffic
+	for _, t := range a.total {
+		total = total.Plus(t)
 	}
-	for i, g := range a.kin.group {
-		capacity[g] += a.scale.capacity[i][r]
-		has += a.scale.capacity[i][r]
-		brokers[g]++
+	if total.Idle() {
+		return nil
 	}
-	bundles := make([]int, len(a.kin.classes))
-	for _, c := range a.kin.of {
+	overall := a.scale.Level(slices.Concat(a.sharing...), total)
+	bundles := make([]int, len(a.pools.classes))
+	for _, c := range a.pools.of {
 		if c >= 0 {
 			bundles[c]++
 		}
 	}
-	for c, class := range a.kin.classes {
+	for c, class := range a.pools.classes {
 		first := slices.Index(class.allowed, true)
 		if class.policy == "" || first < 0 {
 			continue
 		}
-		g := a.kin.group[first]
-		if load := traffic[g] / max(sum, 1) * has / capacity[g]; load > tight && bundles[c] > 0 && sum > leastThroughput {
-			out = append(out, confined{class.policy, bundles[c], brokers[g], load})
+		g := a.pools.group[first]
+		if load := exact(a.fair[g] / overall); load > tight && bundles[c] > 0 {
+			out = append(out, confined{class.policy, bundles[c], len(a.pools.members[g]), load})
 		}
 	}
 	return out

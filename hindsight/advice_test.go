@@ -36,8 +36,8 @@ func TestAPolicyKeepsItUneven(t *testing.T) {
 		{Name: "rest", Namespaces: []string{"t/other"}, Primary: []string{"b00[2-7]"}},
 	}, nil, nil, nil)
 	p, _ := m.Shed(snap, m.NewState(), nil, nil)
-	want := "the isolation policy few keeps 80 bundles on 2 of 8 brokers, and they carry 200 % of an even part: it " +
-		"needs 2 more of them"
+	want := "the isolation policy few keeps 80 bundles on 2 of 8 brokers, at 200% of the cluster's mean load: " +
+		"add 2 more to the policy"
 	if got := texts(p); !slices.Equal(got, []string{want}) {
 		t.Errorf("advice %q, want %q", got, want)
 	}
@@ -48,7 +48,7 @@ func TestAPolicyKeepsItUneven(t *testing.T) {
 
 // Where all brokers are full, it says how many are missing.
 func TestBrokersAreMissing(t *testing.T) {
-	w, m := evenTown(10, 20), manager()
+	w, m := evenTown(10, 20).at(0.95), manager()
 	snap := w.look()
 	for i := range snap.Brokers {
 		d := *snap.Brokers[i].Load

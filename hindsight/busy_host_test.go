@@ -42,8 +42,7 @@ func TestABusyHostIsGivenLess(t *testing.T) {
 			t.Errorf("broker %d uses %.0f %% of a core, want about %.0f: all have %.0f", i, x, want, cpu)
 		}
 	}
-	want := "b000:8080 uses 30 % of its CPU for other things than traffic, so it gets fewer bundles than others: see " +
-		"what else runs on its host"
+	want := "b000:8080 has 30% background CPU load, so it gets less traffic: check what else runs on its host"
 	if !slices.Equal(told, []string{want}) {
 		t.Errorf("told %q, want %q", told, want)
 	}

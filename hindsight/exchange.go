@@ -4,7 +4,7 @@ package hindsight
 // says whether there was one.
 func (p *planner) exchange() (some bool) {
 	for i := range p.brokers {
-		for p.due[i] && p.excess[i]-p.chance[i] > max(swapExcess, p.aim(i)) {
+		for p.due[i] && p.gives[i] && p.excess[i]-p.noise[i] > max(swapExcess, p.aim(i)) {
 			out, back, ok := p.swap(int32(i))
 			if !ok {
 				break
@@ -19,16 +19,10 @@ func (p *planner) exchange() (some bool) {
 
 // swap is the best exchange of a broker.
 func (p *planner) swap(from int32) (out, back move, ok bool) {
-	excess, score, looked := p.excess[from], 0.0, 0
-	for _, j := range p.orders[p.kin.group[from]].list {
-		if j == from {
-			continue
-		}
-		if looked++; looked > receivers {
-			break
-		}
+	excess, score := p.excess[from], 0.0
+	for _, j := range p.destinations(from, none) {
 		for _, b := range p.served[from] {
-			if !p.kin.classes[p.kin.of[b]].allowed[j] {
+			if !p.gives[j] || !p.allows(b, from, j) {
 				continue
 			}
 			big := p.of(b, from)
@@ -37,7 +31,7 @@ func (p *planner) swap(from int32) (out, back move, ok bool) {
 				continue
 			}
 			for _, s := range p.served[j] {
-				if !p.kin.classes[p.kin.of[s]].allowed[from] {
+				if !p.allows(s, j, from) || p.affinity.related(b, s) {
 					continue
 				}
 				small := p.of(s, j)
@@ -51,11 +45,11 @@ func (p *planner) swap(from int32) (out, back move, ok bool) {
 				if spared < worth*excess || after > max(p.aim(int(j)), passedOn*excess) {
 					continue
 				}
-				gain := (spared - max(0, after-p.excess[j])) / float64(p.topics[b]+p.topics[s]+2)
+				gain := (spared - max(0, after-p.excess[j]) - p.addedRisk(from, j, b, s)) / float64(p.topics[b]+p.topics[s]+2)
 				if gain > score {
 					score, ok = gain, true
 					out = move{bundle: b, from: from, to: j}
-					back = move{bundle: s, from: j, to: from, swap: true}
+					back = move{bundle: s, from: j, to: from, why: forSwap}
 				}
 			}
 		}
@@ -63,7 +57,7 @@ func (p *planner) swap(from int32) (out, back move, ok bool) {
 	return out, back, ok
 }
 
-// difference is what one course has more than another, in scratch.
+// difference is what one series has more than another, in scratch.
 func (p *planner) difference(big, small []float64) {
 	if p.scratch == nil {
 		p.scratch = make([]float64, p.width())
@@ -77,7 +71,7 @@ func (p *planner) difference(big, small []float64) {
 // idles lifts none of the others by much.
 func (p *planner) fill() {
 	for i := range p.brokers {
-		if p.level[i] >= idle {
+		if p.level[i] >= idle || p.closed[i] {
 			continue
 		}
 		for p.level[i] < filled && p.draw(int32(i)) {
@@ -87,16 +81,16 @@ func (p *planner) fill() {
 
 // draw moves one bundle to a broker, from the fullest that has a fitting one. It has the most load for its topics.
 func (p *planner) draw(to int32) bool {
-	list := p.orders[p.kin.group[to]].list
-	for k, looked := len(list)-1, 0; k >= 0 && looked < receivers; k-- {
-		from := list[k]
+	tree := p.byLoad[p.pools.group[to]]
+	for k := range min(receivers, tree.Len()) {
+		r, _ := tree.GetAt(tree.Len() - 1 - k)
+		from := r.broker
 		if from == to || p.level[from] <= 1-goal {
 			return false
 		}
-		looked++
 		score, best := 0.0, int32(-1)
 		for _, b := range p.served[from] {
-			if !p.kin.classes[p.kin.of[b]].allowed[to] {
+			if !p.gives[from] || !p.allows(b, from, to) {
 				continue
 			}
 			c := p.of(b, from)
@@ -104,7 +98,7 @@ func (p *planner) draw(to int32) bool {
 			if size < dust*p.level[from] || size > filled+goal-p.level[to] || p.level[from]-p.average(int(from), c) < filled {
 				continue
 			}
-			if x := size / float64(p.topics[b]+1); x > score {
+			if x := (size - p.addedRisk(from, to, b, none)) / float64(p.topics[b]+1); x > score {
 				score, best = x, b
 			}
 		}

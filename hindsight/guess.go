@@ -5,14 +5,15 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// reckon finds what bundles cost of which nothing is known, as brokers may publish only their heaviest: an equal part
+// estimate finds what bundles cost of which nothing is known, as brokers may publish only their heaviest: an equal part
 // each of what their broker handles beyond the others, but no more than the lightest of those, unless they are new, as
 // parts of one that was split. Those of the system namespace cost nothing: what a broker handled may be of a minute
 // ago, and is gone. It says whether anything is new.
-func (b *books) reckon(before *books, snap *balance.Snapshot) bool {
+func (b *history) estimate(before *history, snap *balance.Snapshot) bool {
 	if len(b.minutes) == 0 || !b.holes {
 		return false
 	}
@@ -21,7 +22,7 @@ func (b *books) reckon(before *books, snap *balance.Snapshot) bool {
 	for i, at := range b.owner {
 		if cost[i*figures] != cost[i*figures] && at >= 0 {
 			some = true
-			if snap.Bundles[i].Namespace != event.SystemNamespace {
+			if event.IsOrdinary(snap.Bundles[i].Namespace) {
 				blank[at]++
 			}
 		}
@@ -46,7 +47,7 @@ func (b *books) reckon(before *books, snap *balance.Snapshot) bool {
 		if at < 0 || cost[i*figures] == cost[i*figures] || b.guess[i*figures] == b.guess[i*figures] {
 			continue
 		}
-		if snap.Bundles[i].Namespace == event.SystemNamespace {
+		if !event.IsOrdinary(snap.Bundles[i].Namespace) {
 			if !own {
 				b.guess, own = slices.Clone(b.guess), true
 			}
@@ -60,7 +61,7 @@ func (b *books) reckon(before *books, snap *balance.Snapshot) bool {
 		if !own {
 			b.guess, own = slices.Clone(b.guess), true
 		}
-		b.topics[i] = int32(min(max(1, (count-topics[at])/int64(blank[at])), math.MaxInt32))
+		b.topics[i] = int32(min(max(1, (count-topics[at])/int64(blank[at])), maxCount))
 		for f := range all {
 			rest := max(0, float64(all[f])-known[int(at)*figures+f]) / float64(blank[at])
 			if most := float64(lightest[at][f]); known[int(at)*figures+f] > 0 && b.measured[i] != later {
@@ -74,19 +75,12 @@ func (b *books) reckon(before *books, snap *balance.Snapshot) bool {
 
 // handled are the figures and topics of a broker as it reports them, false if they are none that can be.
 func handled(b *balance.Broker) (all [figures]float32, topics int64, ok bool) {
-	var s event.NamespaceBundleStats
+	t, ok := loadmodel.Reported(b)
 	switch {
 	case b.Load != nil:
-		d := b.Load
-		s = event.NamespaceBundleStats{MsgRateIn: d.MsgRateIn, MsgRateOut: d.MsgRateOut, MsgThroughputIn: d.MsgThroughputIn,
-			MsgThroughputOut: d.MsgThroughputOut, Topics: d.Topics}
+		topics = b.Load.Topics
 	case b.Local != nil:
-		d := b.Local
-		s = event.NamespaceBundleStats{MsgRateIn: d.MsgRateIn, MsgRateOut: d.MsgRateOut, MsgThroughputIn: d.MsgThroughputIn,
-			MsgThroughputOut: d.MsgThroughputOut, Topics: d.NumTopics}
-	default:
-		return all, 0, false
+		topics = b.Local.NumTopics
 	}
-	all, ok = figuresOf(&s)
-	return all, s.Topics, ok
+	return [figures]float32{float32(t.BytesIn), float32(t.BytesOut), float32(1000 * t.Messages)}, topics, ok
 }

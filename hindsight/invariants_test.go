@@ -129,8 +129,9 @@ func TestNoise(t *testing.T) {
 	}
 }
 
-// All brokers restart, one every three minutes: what moves by choice is no more than a broker's worth.
-func TestRollingRestart(t *testing.T) {
+// Where Hindsight also places unowned bundles, as a library user can have it do, a rolling restart costs no more than
+// one broker's topics. The scoreboard's tests cover a deployment, where the cluster places them.
+func TestRollingRestartWithOwnPlacement(t *testing.T) {
 	for seed := range uint64(10) {
 		const brokers, each = 10, 16
 		w, m := evenTown(brokers, each), manager()

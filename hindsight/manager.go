@@ -57,9 +57,15 @@ func (m *Manager) Split(snap *balance.Snapshot, state balance.State, trace *plan
 // Record implements balance.Manager.
 func (m *Manager) Record(state balance.State, done plan.Decision, now int64) balance.State {
 	st := stateOf(state)
-	st.Base = m.Base.Record(st.Base, done, now)
-	if done.Action == plan.Transfer || done.Action == plan.Unload {
+	moved := done.Action == plan.Transfer || done.Action == plan.Unload
+	if !moved || m.BasePlaces { // the base manager forgets a move only when it sheds, which it never does here
+		st.Base = m.Base.Record(st.Base, done, now)
+	}
+	if moved {
 		st.Open = max(0, st.Open-1)
+		if done.Why.Code != PreventsOverload.ID {
+			st.Progress = now
+		}
 		st.moved = append(slices.Clip(st.moved), done.Bundle)
 	}
 	return st
@@ -69,7 +75,7 @@ func (m *Manager) Record(state balance.State, done plan.Decision, now int64) bal
 var (
 	// leastLoaded: the broker is the least loaded with the bundle.
 	leastLoaded = plan.Code{ID: "LEAST_LOADED_WITH_IT",
-		Template: "{broker} is the least loaded of {candidates} brokers that may take it: {load} % of its fair share with it"}
+		Template: "{broker} is the least loaded of {candidates} brokers that may take it: {load}% of its fair share with it"}
 	// noneMayTake: no broker may take the bundle.
 	noneMayTake = plan.Code{ID: "NO_BROKER_MAY_TAKE_IT", Template: "none of {brokers} brokers may take {namespace}"}
 )

@@ -8,13 +8,13 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 )
 
-// counter is what placements on one snapshot share: the ledger as it is with what was placed so far.
+// counter is what placements on one snapshot share: the projection as it is with what was placed so far.
 type counter struct {
-	snap   *balance.Snapshot
-	ledger *ledger
-	usual  []float64 // the course of a bundle of which nothing is known
-	placed []int     // by broker: how many
-	course []float64
+	snap       *balance.Snapshot
+	projection *projection
+	usual      []float64 // the series of a bundle of which nothing is known
+	placed     []int     // by broker: how many
+	series     []float64
 }
 
 // Place implements balance.Placer: the candidate that is the least loaded with the bundle. The state is a *State and
@@ -26,21 +26,23 @@ func (s *Strategy) Place(snap *balance.Snapshot, bundle string, candidates []int
 		st = stateOf(nil)
 	}
 	if st.counter == nil || st.counter.snap != snap {
-		// the books stay those of the last plan, so that the next one sees all that brokers have handed over since
-		st.counter = open(snap, st.books.fold(snap, s.Rules.Memory), st.Price)
+		// the history stays that of the last plan, so that the next one sees all that brokers have handed over since
+		st.counter = open(snap, st.history.fold(snap, s.Rules.Memory))
 		st.counter.recall(st)
 	}
 	c := st.counter
-	rests := func(i int) bool { return st.rests(snap.Brokers[i].ID, snap.Now, s.Rules.Quiet) }
+	rests := func(i int) bool {
+		return st.rests(snap.Brokers[i].ID, snap.Now, s.Rules.Quiet) || c.projection != nil && c.projection.closed[i]
+	}
 	if stay := slices.DeleteFunc(slices.Clone(candidates), rests); len(stay) > 0 {
 		candidates = stay
 	}
-	course := c.of(bundle, candidates)
+	series := c.of(bundle, candidates)
 	best, least, fewest := -1, 0.0, 0
 	for _, i := range candidates {
 		with := 0.0
-		if c.ledger != nil {
-			with = c.ledger.level[i] + c.ledger.average(i, course)
+		if c.projection != nil {
+			with = c.projection.level[i] + c.projection.average(i, series)
 		}
 		count := c.placed[i] + len(snap.Brokers[i].Bundles)
 		if best < 0 || with < least || with == least && count < fewest {
@@ -50,7 +52,7 @@ func (s *Strategy) Place(snap *balance.Snapshot, bundle string, candidates []int
 	if best < 0 {
 		return -1, plan.Reason{}
 	}
-	c.enter(best, course)
+	c.enter(best, series)
 	if st.placed == nil {
 		st.placed = map[string]placement{}
 	}
@@ -81,40 +83,42 @@ func (c *counter) recall(st *State) {
 	}
 }
 
-// of is the course of a bundle's load; one of which nothing is known counts as usual.
+// of is the series of a bundle's load; one of which nothing is known counts as usual.
 func (c *counter) of(bundle string, candidates []int) []float64 {
 	i := c.snap.BundleIndex(bundle)
-	if i < 0 || c.ledger == nil || len(candidates) == 0 || !c.ledger.knows(i) {
+	if i < 0 || c.projection == nil || len(candidates) == 0 || !c.projection.knows(i) {
 		return c.usual
 	}
-	c.ledger.bundle(int32(i), int(c.ledger.kin.group[candidates[0]]), c.course)
-	return c.course
+	c.projection.bundle(int32(i), int(c.projection.pools.group[candidates[0]]), c.series)
+	return c.series
 }
 
-func (c *counter) enter(broker int, course []float64) {
+func (c *counter) enter(broker int, series []float64) {
 	c.placed[broker]++
-	if c.ledger != nil {
-		c.ledger.enter(broker, course, 1)
+	if c.projection != nil {
+		c.projection.enter(broker, series, 1)
 	}
 }
 
 // knows says whether it is known what a bundle costs.
-func (b *books) knows(i int) bool {
+func (b *history) knows(i int) bool {
 	x := b.costs(b.minutes[len(b.minutes)-1].cost, i)[0]
 	return x == x
 }
 
-// open makes the ledger that a snapshot's placements are entered in. A bundle of which nothing is known counts as one
-// of average load.
-func open(snap *balance.Snapshot, b *books, p pricing) *counter {
+// open makes the projection that a snapshot's placements are entered in. A bundle of which nothing is known
+// counts as one of average load.
+func open(snap *balance.Snapshot, b *history) *counter {
 	c := &counter{snap: snap, placed: make([]int, len(snap.Brokers))}
 	if len(b.minutes) == 0 || len(snap.Brokers) == 0 {
 		return c
 	}
-	a := newLedger(b, newScale(snap, p), newKinship(snap, factsOf(snap, b, nil)))
-	c.ledger, c.course, c.usual = a, make([]float64, a.width()), make([]float64, a.width())
-	for i := range c.usual {
-		c.usual[i] = 1 / float64(max(1, len(b.names)))
+	a := newProjection(snap, b, newPools(snap, factsOf(snap, b)), nil)
+	c.projection, c.series, c.usual = a, make([]float64, a.width()), make([]float64, a.width())
+	for _, total := range a.total {
+		for i := range c.usual {
+			c.usual[i] += a.scale.Cost(total)[a.use[i/len(a.minutes)]] / float64(max(1, len(b.names)))
+		}
 	}
 	return c
 }

@@ -26,8 +26,9 @@ type loss struct {
 }
 
 const (
-	lately  = time.Hour        // how long a loss is remembered
-	proving = 20 * time.Minute // how long a broker has to stay at most
+	lately   = time.Hour        // how long a loss is remembered
+	shutdown = 15 * time.Second // how long a broker that handed over its bundles may stay registered
+	proving  = 20 * time.Minute // how long a broker has to stay at most
 )
 
 // rests says whether a broker comes and goes: it is given nothing until it has stayed for a while, twice as long after
@@ -45,6 +46,9 @@ func (st *State) resting(snap *balance.Snapshot, quiet time.Duration) map[string
 			out[id] = true
 		}
 	}
+	if st.stopping != "" && snap.Now-st.Changed < min(quiet, shutdown).Milliseconds() {
+		out[st.stopping] = true
+	}
 	if 2*len(out) > len(snap.Brokers) {
 		return nil
 	}
@@ -52,7 +56,7 @@ func (st *State) resting(snap *balance.Snapshot, quiet time.Duration) map[string
 }
 
 // meet notes when brokers came or went; those that are drained are still there.
-func (st *State) meet(snap *balance.Snapshot, before *books) {
+func (st *State) meet(snap *balance.Snapshot, before *history, quiet time.Duration) {
 	ids := slices.Clone(snap.Drained)
 	for i := range snap.Brokers {
 		ids = append(ids, snap.Brokers[i].ID)
@@ -64,18 +68,30 @@ func (st *State) meet(snap *balance.Snapshot, before *books) {
 		all += h.Sum64()
 	}
 	if st.Brokers != 0 && st.Brokers != all {
-		st.Changed = snap.Now
 		st.miss(snap, before)
+		if st.stopping = ""; before == nil || st.lostWithin(snap.Now, 2*quiet) { // otherwise it is a scale-out
+			st.Changed = snap.Now
+		}
 	}
 	st.Brokers = all
-	if st.books.leaving(before, st.moved) {
-		st.Changed = snap.Now
+	if id := st.history.leaving(before, st.moved); id != "" {
+		st.Changed, st.stopping = snap.Now, id
 	}
 	st.moved = nil
 }
 
+// lostWithin reports whether a broker left within the last d.
+func (st *State) lostWithin(now int64, d time.Duration) bool {
+	for _, l := range st.Lost {
+		if now-l.At <= d.Milliseconds() {
+			return true
+		}
+	}
+	return false
+}
+
 // miss counts the brokers of the last cycle that have gone.
-func (st *State) miss(snap *balance.Snapshot, before *books) {
+func (st *State) miss(snap *balance.Snapshot, before *history) {
 	if before == nil {
 		return
 	}
@@ -91,11 +107,11 @@ func (st *State) miss(snap *balance.Snapshot, before *books) {
 	}
 }
 
-// leaving says whether a broker that had its part has handed nearly all of it to others since the books of before: it
+// leaving returns a broker that had its part and has handed nearly all of it to others since the history of before: it
 // is being stopped. What Ballast itself moved is no sign of that.
-func (b *books) leaving(before *books, moved []string) bool {
+func (b *history) leaving(before *history, moved []string) string {
 	if before == nil || b == before || len(b.minutes) == 0 || !slices.Equal(b.brokers, before.brokers) {
-		return false
+		return ""
 	}
 	newest, gone, all := b.minutes[len(b.minutes)-1], make([]float64, len(b.brokers)), 0.0
 	for _, i := range b.moved {
@@ -111,10 +127,10 @@ func (b *books) leaving(before *books, moved []string) bool {
 	for i := range gone {
 		has := newest.sums[i*figures+bytesIn] + newest.sums[i*figures+bytesOut]
 		if gone[i] > 0 && has+gone[i] > idle*all/float64(len(b.brokers)) && has < (has+gone[i])/10 {
-			return true
+			return b.brokers[i]
 		}
 	}
-	return false
+	return ""
 }
 
 // seconds is a time as people read it.

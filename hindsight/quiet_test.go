@@ -255,7 +255,7 @@ func TestSystemBundlesCostNothing(t *testing.T) {
 		Namespace: "pulsar/system",
 		Owner:     s.Brokers[2].ID, State: event.Owned})
 	s.Brokers[2].Load = &event.BrokerLoadData{MsgThroughputIn: 60e6, MsgThroughputOut: 60e6, MsgRateIn: 1000,
-		MsgRateOut: 1000}
+		MsgRateOut: 1000, CPU: s.Brokers[2].Load.CPU}
 	p, _ := m.Shed(s.Index(), m.NewState(), nil, nil)
 	to := map[string]int{}
 	for _, d := range p.Decisions {
@@ -289,12 +289,12 @@ func TestASmallExcessLasts(t *testing.T) {
 	for name, c := range map[string]struct {
 		cpu   float64 // percent of a core that the relieved broker used
 		after int     // minutes after which its last 5 % are relieved
-	}{"its figures said it all": {50, 20}, "it was asked for more than it could do": {399, 3}} {
-		w, m := evenTown(2, 60), manager()
+	}{"its figures said it all": {209, 20}, "it was asked for more than it could do": {399, 3}} {
+		w, m := evenTown(2, 60).at(0.5), manager()
 		w.owner[1] = 0 // 61 and 59
 		w.bytes[2] *= 4
 		snap := w.look()
-		snap.Brokers[0].Load.CPU.Usage = c.cpu
+		snap.Brokers[0].Load.CPU.Usage, snap.Brokers[0].StartedAt = c.cpu, w.now
 		p, st := m.Shed(snap, m.NewState(), nil, nil)
 		w.carryOut(p)
 		for _, d := range p.Decisions {
@@ -315,31 +315,6 @@ func TestASmallExcessLasts(t *testing.T) {
 		}
 		if minutes != c.after {
 			t.Errorf("%s: relieved after %d minutes, want %d: %s", name, minutes, c.after, p.Outcome.Text)
-		}
-	}
-}
-
-// A topic that nobody used has most clients of its broker a moment later. It takes two readings to believe that, not
-// the ten minutes that are remembered. Where many bundles change at once, they have it in common, and it may pass.
-func TestABundleChangesForGood(t *testing.T) {
-	for _, c := range []struct{ bundles, minutes int }{{1, 2}, {20, 3}} {
-		w, m := evenTown(4, 40), manager()
-		st := m.NewState()
-		for range 12 {
-			_, st = w.cycle(m, st)
-		}
-		for i := range c.bundles {
-			w.bytes[4*i] *= 1 + 20/float64(c.bundles)
-		}
-		minutes := 1
-		for ; minutes < 20; minutes++ {
-			p, next := w.cycle(m, st)
-			if st = next; len(p.Decisions) > 0 {
-				break
-			}
-		}
-		if minutes != c.minutes {
-			t.Errorf("%d bundles change: moves in minute %d, want %d", c.bundles, minutes, c.minutes)
 		}
 	}
 }

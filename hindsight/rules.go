@@ -32,8 +32,7 @@ func DefaultRules() Rules { return RulesOf(settings.DefaultBallast()) }
 func Shedders(managers []string) []balance.Entry[balance.NewShedder] {
 	return []balance.Entry[balance.NewShedder]{{
 		Name: Name, Managers: managers,
-		Doc: "Ballast's own: makes first the moves that would have spared the cluster most overload in the last ten " +
-			"minutes, for each topic moved.",
+		Doc: "Ballast's own: prevents overload and fixes lasting imbalance while moving as few topics as possible.",
 		New: func(*settings.Settings) balance.Shedder { return &Strategy{DefaultRules()} },
 	}}
 }
@@ -49,21 +48,16 @@ func Placers(managers []string) []balance.Entry[balance.NewPlacer] {
 
 // The constants of the rules.
 const (
-	goal      = 0.01 // of its part: where a broker that is relieved should end above it at most
-	sure      = 3    // times what chance may make of an excess has a broker to have more than is tolerated
-	idle      = 0.5  // of its part: a broker with less is filled
-	filled    = 0.9  // of its part: how far
-	worth     = 0.3  // an exchange spares at least this part of the excess
-	passedOn  = 0.7  // a broker that is given a bundle ends with less than this part of the excess that is relieved
-	dust      = 1e-5 // of what its broker carries: a bundle with less is not worth a move
-	receivers = 8    // of the least loaded brokers that are looked at for a bundle
-	// what a topic brings, beside an average one, times the excess of its broker: with less it stays where it is
-	price      = 0.02
+	goal       = 0.01 // of its part: where a broker that is relieved should end above it at most
+	sure       = 3    // times what noise may make of an excess has a broker to have more than is tolerated
+	idle       = 0.5  // of its part: a broker with less is filled
+	filled     = 0.9  // of its part: how far
+	worth      = 0.3  // an exchange spares at least this part of the excess
+	passedOn   = 0.7  // a broker that is given a bundle ends with less than this part of the excess that is relieved
+	dust       = 1e-5 // of what its broker carries: a bundle with less is not worth a move
+	receivers  = 8    // of the least loaded brokers that are looked at for a bundle
 	swapExcess = 0.04 // of its part: an excess that is worth an exchange
 	// so long after the last moves half of what is tolerated is enough to begin: who has not changed for so long will stay
 	// uneven
 	calm = 20 * time.Minute
-
-	leastRate       = 100     // messages/s, and
-	leastThroughput = 100_000 // bytes/s, in and out: a broker with less of both is not relieved
 )

@@ -5,14 +5,14 @@ import (
 	"fmt"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 )
 
 // stateVersion is the version of State that this package writes.
 const stateVersion = 1
 
-// State is what the strategy remembers between cycles. What bundles cost is not part of what JSON carries: with 100,000
-// bundles that would be too much for every record of a decision log, and who leads next sees the newest figures at once
-// and the older ones replaced after ten minutes.
+// State is what the strategy remembers between cycles. Its JSON form is a few kB for a cluster of any size: it leaves
+// out the history of each bundle, and keeps the volatility and peaks that a new leader needs to do without it.
 type State struct {
 	Version int `json:"version"`
 	// Brokers is a fingerprint of the brokers that were registered at the last cycle.
@@ -24,8 +24,21 @@ type State struct {
 	Planned int64 `json:"planned,omitempty"`
 	// Lost are the brokers that went within the last hour.
 	Lost map[string]loss `json:"lost,omitempty"`
-	// Price is what CPU is spent on.
+	// Price is ignored.
+	//
+	// Deprecated: the load model's calibration is in balance.Snapshot.History.
 	Price pricing `json:"price"`
+	// Volatility has one sample per minute, oldest first, of how much traffic changed the brokers' shares.
+	Volatility []byte `json:"volatility,omitempty"`
+	// Peaks are the traffic peaks of the last day.
+	Peaks []peak `json:"peaks,omitempty"`
+	// Unfinished is set if the last rebalance left a skew, which a split or an expired cooldown may help to fix.
+	Unfinished bool `json:"unfinished,omitempty"`
+	// Rebalancing and Spreading are set if the last plan had moves for skew and for counts.
+	Rebalancing bool `json:"rebalancing,omitempty"`
+	Spreading   bool `json:"spreading,omitempty"`
+	// Progress is when such a plan was last triggered or partly executed, Unix ms.
+	Progress int64 `json:"progress,omitempty"`
 	// Open is how many moves of the last plan were not carried out. The next plan goes on with them.
 	Open int `json:"open,omitempty"`
 	// Told is the advice that was given and still holds: code and bundle. Who plans next tells it again.
@@ -33,12 +46,31 @@ type State struct {
 	// Base is the memory of the load manager that the strategy works in; nil if it has none.
 	Base balance.State `json:"base,omitempty"`
 
-	books   *books
-	moved   []string // bundles that Ballast moved since the last plan
-	kin     *kinship
-	counter *counter
-	placed  map[string]placement // by bundle
+	history     *history
+	moved       []string // bundles that Ballast moved since the last plan
+	pools       *pools
+	counter     *counter
+	placed      map[string]placement // by bundle
+	calibration *load.History        // only for snapshots that come without one
+	threatened  bool                 // a broker was near overload in the current minute
+	surges      [][]surge            // Peaks, decoded for history
+	skewed      map[string]int64     // by broker id: since when it is above the tolerance, Unix ms
+	stopping    string               // the broker that was handing over its bundles at Changed
 }
+
+// pricing and beside keep the shape of the deprecated State.Price.
+type (
+	pricing struct {
+		At     int64             `json:"at,omitempty"`
+		Along  float64           `json:"along"`
+		Apart  float64           `json:"apart"`
+		Beside map[string]beside `json:"beside"`
+	}
+	beside struct {
+		Since int64   `json:"since"`
+		CPU   float64 `json:"cpu"`
+	}
+)
 
 // UnmarshalJSON reads a state that this or an earlier version of the package wrote. Base is read into what it points
 // to.

@@ -18,6 +18,8 @@ const (
 type word struct {
 	good, bad int     // bundles
 	was, is   float64 // bytes/s: what was believed, and what it says now
+
+	checked, confirmed bool // cache of confirmed
 }
 
 // trust is what a broker's word is worth.
@@ -29,7 +31,7 @@ type trust struct {
 func (t trust) lies(now int64) bool { return t.wrong > 0 && now-t.wrong < forgiven }
 
 // hear adds a reading to what a broker says; last is the newest minute, nil if there is none.
-func (b *books) hear(w *word, last []float32, i int, f [figures]float32, ok bool) {
+func (b *history) hear(w *word, last []float32, i int, f [figures]float32, ok bool) {
 	if !ok {
 		w.bad++
 		return
@@ -44,7 +46,7 @@ func (b *books) hear(w *word, last []float32, i int, f [figures]float32, ok bool
 }
 
 // judge takes in what brokers said, and returns those, by index, whose bundles nothing is known of any more.
-func (b *books) judge(words []word, now int64) (forget []int32) {
+func (b *history) judge(words []word, now int64) (forget []int32) {
 	own := false
 	for i, w := range words {
 		if w.good+w.bad == 0 {
@@ -77,7 +79,7 @@ func (b *books) judge(words []word, now int64) (forget []int32) {
 }
 
 // by is the bundles of some brokers.
-func (b *books) by(brokers []int32) (bundles []int32) {
+func (b *history) by(brokers []int32) (bundles []int32) {
 	if len(brokers) == 0 {
 		return nil
 	}
@@ -90,7 +92,7 @@ func (b *books) by(brokers []int32) (bundles []int32) {
 }
 
 // forget drops what some bundles cost in some minutes.
-func (b *books) forget(minutes []minute, bundles []int32) {
+func (b *history) forget(minutes []minute, bundles []int32) {
 	if len(bundles) == 0 {
 		return
 	}

@@ -18,6 +18,7 @@ const minute = 60_000 // ms
 type town struct {
 	now     int64
 	brokers int
+	perCore float64 // bytes/s that use one core; 0 = brokers report 50% CPU and no traffic
 	cores   []float64
 	owner   []int
 	bytes   []float64 // bytes/s in and out
@@ -44,6 +45,15 @@ func randomTown(seed uint64, brokers, bundles int) *town {
 	return t
 }
 
+// at makes the brokers report their traffic, and CPU usage that puts the present traffic at a mean utilization.
+func (t *town) at(utilization float64) *town {
+	t.perCore = 0
+	for _, x := range t.bytes {
+		t.perCore += x / (utilization * t.cores[0] * float64(t.brokers))
+	}
+	return t
+}
+
 func bundleName(i int) string { return fmt.Sprintf("t/n/0x%08x_0x%08x", i*1000, i*1000+1000) }
 
 // look is the cluster as it is seen now. All was measured a second ago, unless age says else.
@@ -58,6 +68,9 @@ func (t *town) look() *balance.Snapshot {
 	for i := range t.brokers {
 		d := event.NewBrokerLoadData()
 		d.WeightedMaxEMA, d.CPU = 0.5, event.ResourceUsage{Usage: 50 * t.cores[i], Limit: 100 * t.cores[i]}
+		if t.perCore > 0 {
+			d.CPU.Usage = 0
+		}
 		s.Brokers = append(s.Brokers, balance.Broker{ID: t.ids[i], LoadManager: extensible.Class, PersistentTopics: true,
 			Load: &d, LoadHeard: t.now})
 	}
@@ -75,6 +88,11 @@ func (t *town) look() *balance.Snapshot {
 				MsgRateOut: x / 2000, Topics: t.topics[i]}}
 		s.Brokers[t.owner[i]].Bundles = append(s.Brokers[t.owner[i]].Bundles, len(s.Bundles))
 		s.Bundles = append(s.Bundles, b)
+		if d := s.Brokers[t.owner[i]].Load; t.perCore > 0 {
+			d.MsgThroughputIn, d.MsgRateIn = d.MsgThroughputIn+x/2, d.MsgRateIn+x/1000
+			d.MsgThroughputOut = d.MsgThroughputIn
+			d.CPU.Usage += 100 * x / t.perCore
+		}
 	}
 	return s.Index()
 }

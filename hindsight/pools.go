@@ -9,17 +9,18 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// kinship is which brokers may take which bundles, and which of them exchange bundles with each other: those make a
-// group, and a broker's fair share is that of its group.
-type kinship struct {
-	classes []class
-	of      []int16 // by bundle: its class; -1 = it stays where it is
-	group   []int32 // by broker
-	groups  int
-	facts   facts
-	stays   map[string]bool // bundles that stay where they are this time
-	left    []plan.LeftOut  // bundles that stay, and why
-	leftAt  []int32         // and which they are
+// pools are the sets of brokers that isolation policies let exchange bundles. Fair shares are counted within a pool.
+type pools struct {
+	classes      []class
+	of           []int16 // by bundle: its class; -1 = it stays where it is
+	group        []int32 // by broker
+	groups       int
+	facts        facts
+	members      [][]int          // by pool
+	chained      []bool           // by pool: some brokers exchange bundles only through others, by moves that gain little
+	antiAffinity map[int32]member // by bundle
+	left         []plan.LeftOut   // bundles that stay, and why
+	leftAt       []int32          // and which they are
 }
 
 // class is the namespaces that policies allow the same brokers.
@@ -28,21 +29,15 @@ type class struct {
 	allowed []bool // by broker
 }
 
-// Why a bundle stays where it is.
-var (
-	// inGroup: an anti-affinity group decides where the namespace may be.
-	inGroup = plan.Code{ID: "IN_ANTI_AFFINITY_GROUP",
-		Template: "{namespace} is in an anti-affinity group, whose bundles are not moved for load"}
-	// onItsWay: the bundle is being moved, or split.
-	onItsWay = plan.Code{ID: "ON_ITS_WAY", Template: "the bundle is {state}"}
-)
+// onItsWay is why a bundle that is being moved or split stays.
+var onItsWay = plan.Code{ID: "ON_ITS_WAY", Template: "the bundle is {state}"}
 
 // receives says whether a broker may be given anything.
 func receives(b *balance.Broker) bool { return b.Stale.IsZero() }
 
-// facts are what a kinship was made from.
+// facts are what pools were made from.
 type facts struct {
-	first    *string // of the books' names: the same list again is the same bundles
+	layout   int // of the history
 	special  []special
 	policies *policy.Set
 	excluded []string // namespaces
@@ -50,12 +45,10 @@ type facts struct {
 	closed   []bool // by broker: it is given nothing
 }
 
-func factsOf(snap *balance.Snapshot, b *books, rests map[string]bool) facts {
+func factsOf(snap *balance.Snapshot, b *history) facts {
 	n := len(snap.Brokers)
-	f := facts{special: b.special, policies: snap.Policies, brokers: make([]policy.Broker, n), closed: make([]bool, n)}
-	if len(b.names) > 0 {
-		f.first = &b.names[0]
-	}
+	f := facts{layout: b.layout, special: b.special, policies: snap.Policies,
+		brokers: make([]policy.Broker, n), closed: make([]bool, n)}
 	if snap.Settings != nil {
 		f.excluded = snap.Settings.LoadBalancerSheddingExcludedNamespaces
 	}
@@ -63,21 +56,20 @@ func factsOf(snap *balance.Snapshot, b *books, rests map[string]bool) facts {
 		b := &snap.Brokers[i]
 		f.brokers[i] = policy.Broker{ID: b.ID, PersistentTopics: b.PersistentTopics,
 			NonPersistentTopics: b.NonPersistentTopics}
-		f.closed[i] = !receives(b) || rests[b.ID]
+		f.closed[i] = !receives(b)
 	}
 	return f
 }
 
 func (f *facts) same(o *facts) bool {
-	return f.first == o.first && slices.Equal(f.special, o.special) && f.policies == o.policies &&
+	return f.layout == o.layout && slices.Equal(f.special, o.special) && f.policies == o.policies &&
 		slices.Equal(f.excluded, o.excluded) && slices.Equal(f.brokers, o.brokers) && slices.Equal(f.closed, o.closed)
 }
 
-// over is the kinship in a snapshot: the same one if nothing that it was made from has changed. Brokers that rest are
-// given nothing.
-func (k *kinship) over(snap *balance.Snapshot, b *books, rests map[string]bool, trace *plan.Trace) *kinship {
-	if f := factsOf(snap, b, rests); k == nil || len(snap.Stays) > 0 || len(k.stays) > 0 || !k.facts.same(&f) {
-		k = newKinship(snap, f)
+// over returns the pools of a snapshot, reusing k if none of its inputs changed.
+func (k *pools) over(snap *balance.Snapshot, b *history, trace *plan.Trace) *pools {
+	if f := factsOf(snap, b); k == nil || !k.facts.same(&f) {
+		k = newPools(snap, f)
 	}
 	for i, x := range k.left {
 		trace.Skip(x.Bundle, snap.Bundles[k.leftAt[i]].Owner, "", x.Why)
@@ -85,13 +77,13 @@ func (k *kinship) over(snap *balance.Snapshot, b *books, rests map[string]bool, 
 	return k
 }
 
-// newKinship asks the policies once for each namespace.
-func newKinship(snap *balance.Snapshot, f facts) *kinship {
-	k := &kinship{facts: f, stays: snap.Stays, of: make([]int16, len(snap.Bundles)),
+// newPools asks the policies once for each namespace.
+func newPools(snap *balance.Snapshot, f facts) *pools {
+	k := &pools{facts: f, antiAffinity: map[int32]member{}, of: make([]int16, len(snap.Bundles)),
 		group: make([]int32, len(snap.Brokers))}
 	view := snap.Policies.Over(f.brokers)
 	known := map[*policy.BrokerVerdict]int16{}
-	var last string
+	var last, group string
 	var lastKind bool
 	at, why := int16(-1), plan.Reason{}
 	for i := range snap.Bundles {
@@ -99,6 +91,7 @@ func newKinship(snap *balance.Snapshot, f facts) *kinship {
 		if i == 0 || b.Namespace != last || b.NonPersistent != lastKind {
 			last, lastKind = b.Namespace, b.NonPersistent
 			at, why = k.classify(snap, view, known, b)
+			group = snap.Policies.Group(b.Namespace)
 		}
 		if k.of[i] = at; at >= 0 && b.State != event.Owned && b.State != "" {
 			k.of[i] = -1
@@ -106,26 +99,23 @@ func newKinship(snap *balance.Snapshot, f facts) *kinship {
 		} else if at < 0 {
 			k.leave(i, b, why)
 		}
-		if len(k.stays) > 0 && k.stays[b.Name] {
-			k.of[i] = -1
+		if group != "" {
+			k.antiAffinity[int32(i)] = member{group, b.Namespace}
 		}
 	}
 	k.join()
 	return k
 }
 
-func (k *kinship) leave(i int, b *balance.Bundle, why plan.Reason) {
+func (k *pools) leave(i int, b *balance.Bundle, why plan.Reason) {
 	k.left, k.leftAt = append(k.left, plan.LeftOut{Bundle: b.Name, Broker: b.Owner, Why: why}), append(k.leftAt, int32(i))
 }
 
 // classify finds the class of a bundle's namespace, -1 and why if it is not moved.
-func (k *kinship) classify(snap *balance.Snapshot, view *policy.View, known map[*policy.BrokerVerdict]int16,
+func (k *pools) classify(snap *balance.Snapshot, view *policy.View, known map[*policy.BrokerVerdict]int16,
 	b *balance.Bundle) (int16, plan.Reason) {
 	if why := policy.Unmanaged(b.Namespace, k.facts.excluded); !why.IsZero() {
 		return -1, why
-	}
-	if snap.Policies.HasAntiAffinity(b.Namespace) {
-		return -1, inGroup.Because(plan.S("namespace", b.Namespace))
 	}
 	verdict := view.Allowed(b.Namespace, !b.NonPersistent)
 	if !verdict.Frozen.IsZero() || len(verdict.Brokers) == 0 {
@@ -145,7 +135,7 @@ func (k *kinship) classify(snap *balance.Snapshot, view *policy.View, known map[
 }
 
 // join numbers the groups: brokers that one class is allowed are of one.
-func (k *kinship) join() {
+func (k *pools) join() {
 	for i := range k.group {
 		k.group[i] = int32(i)
 	}
@@ -170,4 +160,14 @@ func (k *kinship) join() {
 		k.group[i] = numbers[g]
 	}
 	k.groups = len(numbers)
+	k.members, k.chained = make([][]int, k.groups), make([]bool, k.groups)
+	for i, g := range k.group {
+		k.members[g] = append(k.members[g], i)
+	}
+	for _, c := range k.classes {
+		if first := slices.Index(c.allowed, true); first >= 0 {
+			g := k.group[first]
+			k.chained[g] = k.chained[g] || slices.ContainsFunc(k.members[g], func(i int) bool { return !c.allowed[i] })
+		}
+	}
 }

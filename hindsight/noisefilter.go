@@ -5,26 +5,26 @@ import (
 	"time"
 )
 
-// lens tells what minutes have in common from chance. Seen through it a bundle is its average and its part of the
+// noiseFilter tells what minutes have in common from noise. Seen through it a bundle is its average and its part of the
 // patterns that many bundles share; what it does on its own is gone. It is linear: the sum of what is seen of bundles
 // is what is seen of their sum.
-type lens struct {
+type noiseFilter struct {
 	average  []float64   // by minute: its weight in an average; they sum to 1
 	patterns [][]float64 // each by minute, of length 1
 }
 
-// Constants of the lens.
+// Constants of the filter.
 const (
 	mostPatterns = 3
 	looked       = 4096 // bundles that are looked at for patterns, at most
-	above        = 1.4  // times what chance makes: from then on a pattern is one
+	above        = 1.4  // times what noise makes: from then on a pattern is one
 )
 
-// see writes what is seen of a course over the minutes, one value for each.
-func (l *lens) see(course, seen []float64) {
+// see writes what is seen of a series over the minutes, one value for each.
+func (l *noiseFilter) see(series, seen []float64) {
 	level := 0.0
 	for t, w := range l.average {
-		level += w * course[t]
+		level += w * series[t]
 	}
 	for t := range seen {
 		seen[t] = level
@@ -32,7 +32,7 @@ func (l *lens) see(course, seen []float64) {
 	for _, p := range l.patterns {
 		part := 0.0
 		for t, u := range p {
-			part += u * (course[t] - level)
+			part += u * (series[t] - level)
 		}
 		for t, u := range p {
 			seen[t] += part * u
@@ -40,17 +40,17 @@ func (l *lens) see(course, seen []float64) {
 	}
 }
 
-// chance is by how much the average of a course may be off, since it goes up and down beyond the patterns.
-func (l *lens) chance(course []float64) float64 {
-	n := len(course)
+// noise is by how much the average of a series may be off, since it goes up and down beyond the patterns.
+func (l *noiseFilter) noise(series []float64) float64 {
+	n := len(series)
 	free := n - 1 - len(l.patterns)
 	if free < 1 {
 		return 0
 	}
-	seen := make([]float64, n)
-	l.see(course, seen)
+	seen := make([]float64, remembered)[:n]
+	l.see(series, seen)
 	squares, spread := 0.0, 0.0
-	for t, x := range course {
+	for t, x := range series {
 		d := x - seen[t]
 		squares += d * d
 		spread += l.average[t] * l.average[t]
@@ -58,10 +58,10 @@ func (l *lens) chance(course []float64) float64 {
 	return math.Sqrt(squares / float64(free) * spread)
 }
 
-// newLens looks for patterns in what bundles cost.
-func newLens(b *books, memory time.Duration) *lens {
+// newNoiseFilter looks for patterns in what bundles cost.
+func newNoiseFilter(b *history, memory time.Duration) *noiseFilter {
 	n := len(b.minutes)
-	l := &lens{average: make([]float64, n)}
+	l := &noiseFilter{average: make([]float64, n)}
 	sum := 0.0
 	for t := range b.minutes {
 		age := float64(b.minutes[n-1].at - b.minutes[t].at)
@@ -81,10 +81,10 @@ func newLens(b *books, memory time.Duration) *lens {
 	if total <= 0 {
 		return l
 	}
-	chance := math.Pow(1+math.Sqrt(float64(n-1)/bundles), 2) / float64(n-1)
+	noise := math.Pow(1+math.Sqrt(float64(n-1)/bundles), 2) / float64(n-1)
 	for range min(mostPatterns, n-2) {
 		p, size := strongest(together)
-		if size < above*chance*total {
+		if size < above*noise*total {
 			break
 		}
 		l.patterns = append(l.patterns, p)
@@ -100,7 +100,7 @@ func newLens(b *books, memory time.Duration) *lens {
 
 // together is how the bundles go up and down together: for each two minutes the sum of the products of their
 // deviations. bundles is how many of them make up the total, should they be equal.
-func (b *books) together(average []float64) (sums [][]float64, total, bundles float64) {
+func (b *history) together(average []float64) (sums [][]float64, total, bundles float64) {
 	n := len(b.minutes)
 	sums = make([][]float64, n)
 	all := make([]float64, n)

@@ -1,0 +1,116 @@
+package hindsight_test
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/extensible"
+	"github.com/ballast-lb/ballast/modular"
+)
+
+// bundlesAfter executes the first plan for a snapshot and returns the number of bundles on each broker.
+func (t *town) bundlesAfter(snap *balance.Snapshot, trace *plan.Trace) []int {
+	p, _ := manager().Shed(snap, nil, nil, trace)
+	t.carryOut(p)
+	counts := make([]int, t.brokers)
+	for _, at := range t.owner {
+		counts[at]++
+	}
+	return counts
+}
+
+func TestAntiAffinityGroupMovesAndStaysApart(t *testing.T) {
+	domains := []policy.Domain{{Name: "a", Brokers: []string{"b000:8080", "b002:8080"}},
+		{Name: "b", Brokers: []string{"b001:8080", "b003:8080"}}}
+	for name, c := range map[string]struct {
+		domains []policy.Domain
+		want    []int
+	}{
+		"free brokers":    {nil, []int{6, 2, 6, 6}},
+		"failure domains": {domains, []int{9, 2, 9, 0}},
+		"no free broker":  {nil, []int{18, 2}},
+	} {
+		for _, class := range []string{modular.Class, extensible.Class} {
+			w := evenTown(len(c.want), 20/len(c.want)).at(0.25)
+			clear(w.owner)
+			w.owner[0], w.owner[1] = 1, 1
+			snap, trace := w.look(), new(plan.Trace)
+			snap.Bundles[0].Namespace, snap.Bundles[1].Namespace = "t/green", "t/green"
+			snap.Settings.LoadManagerClassName, snap.Settings.FailureDomainsEnabled = class, c.domains != nil
+			snap.Policies = policy.New(nil, map[string]string{"t/n": "g", "t/green": "g"}, c.domains, nil)
+			if got := w.bundlesAfter(snap, trace); !slices.Equal(got, c.want) {
+				t.Errorf("%s, %s: bundles per broker are %v, want %v", name, class, got, c.want)
+			}
+			if w.brokers == 2 && (len(trace.Entries) != 18 || trace.Entries[0].Why.Code != "IN_ANTI_AFFINITY_GROUP") {
+				t.Errorf("%s: the trace is %v", name, trace.Entries)
+			}
+		}
+	}
+}
+
+func TestTopicLimitAndSlowBroker(t *testing.T) {
+	for name, c := range map[string]struct {
+		limit   int64
+		latency float64
+		want    []int
+	}{
+		"no constraint":         {1000, 5, []int{8, 9, 8}},
+		"at the limit":          {100, 5, []int{12, 1, 12}},
+		"room for four bundles": {112, 5, []int{10, 5, 10}},
+		"slow":                  {1000, 900, []int{12, 1, 12}},
+	} {
+		w := evenTown(3, 8).at(0.2)
+		clear(w.owner)
+		w.owner, w.bytes, w.topics = append(w.owner, 1), append(w.bytes, 0), append(w.topics, 100)
+		snap := w.look()
+		snap.Settings.LoadBalancerBrokerMaxTopics = c.limit
+		for i, latency := range []float64{5, c.latency, 5} {
+			snap.Brokers[i].PublishLatency = latency
+		}
+		if got := w.bundlesAfter(snap, nil); !slices.Equal(got, c.want) {
+			t.Errorf("%s: bundles per broker are %v, want %v", name, got, c.want)
+		}
+	}
+}
+
+func TestCountsAreSpreadWithAWideTolerance(t *testing.T) {
+	for name, c := range map[string]struct {
+		topics      int64
+		consumers   int32
+		third, want int // bundles on the third broker
+	}{
+		"quiet topics":     {100, 0, 0, 16},
+		"connections":      {1, 500, 0, 16},
+		"within tolerance": {100, 0, 12, 12},
+		"too few":          {3, 3, 0, 0},
+	} {
+		w := evenTown(3, 20)
+		for i := range w.owner {
+			if w.owner[i], w.bytes[i], w.topics[i] = i%2, 0, c.topics; i < c.third {
+				w.owner[i] = 2
+			}
+		}
+		for range 2 { // the second plan changes nothing
+			snap := w.look()
+			for i := range snap.Bundles {
+				snap.Bundles[i].Stats.ConsumerCount = c.consumers
+			}
+			if got := w.bundlesAfter(snap, nil); got[2] != c.want || got[0] != got[1] {
+				t.Errorf("%s: bundles per broker are %v, want %d on the third", name, got, c.want)
+			}
+		}
+	}
+}
+
+func TestCountsNeverCauseSkew(t *testing.T) {
+	w, st := evenTown(3, 10).at(0.3), manager().NewState()
+	for i := 0; i < len(w.owner); i += 3 {
+		w.topics[i] = 1000
+	}
+	if moved := w.run(&st, 3, nil); len(moved) > 0 {
+		t.Errorf("%d busy bundles move, to an imbalance of %.2f", len(moved), w.most())
+	}
+}

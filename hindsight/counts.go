@@ -1,0 +1,131 @@
+package hindsight
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+)
+
+// Topics and connections cost memory and recovery time even without traffic. They are a secondary goal with a wide
+// tolerance, and never worth a skew or a risk of overload.
+const (
+	countTolerance   = 2    // a broker has more than this multiple of its fair count, or less than the inverse
+	countGoal        = 1.25 // the same ratio after spreading
+	minTopicGap      = 200  // smaller distances from the fair count are ignored
+	minConnectionGap = 2000
+)
+
+// counted is something that bundles have a number of.
+type counted struct {
+	why     motive
+	bundles []int32
+	brokers []float64 // totals, including planned moves
+	fair    []float64 // by broker, in proportion to its CPU
+	minGap  float64
+}
+
+func (a *projection) newCounted(why motive, bundles []int32, brokers []float64, minGap float64) counted {
+	c := counted{why, bundles, slices.Clone(brokers), make([]float64, len(brokers)), minGap}
+	for _, members := range a.pools.members {
+		total, capacity := 0.0, 0.0
+		for _, i := range members {
+			total, capacity = total+brokers[i], capacity+a.scale.Capacity[i][loadmodel.CPU]
+		}
+		for _, i := range members {
+			c.fair[i] = total * a.scale.Capacity[i][loadmodel.CPU] / capacity
+		}
+	}
+	return c
+}
+
+// outside reports whether a broker is off its fair count by more than a ratio and a gap.
+func (c *counted) outside(broker int, ratio, gap float64) bool {
+	has, fair := c.brokers[broker], c.fair[broker]
+	return has > max(fair*ratio, fair+gap) || has < min(fair/ratio, fair-gap)
+}
+
+// countsSkewed reports whether some broker is outside the tolerance.
+func (a *projection) countsSkewed() bool {
+	for k := range a.counts {
+		for i := range a.brokers {
+			if c := &a.counts[k]; c.outside(i, countTolerance, c.minGap) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// spreadCounts corrects the brokers outside the tolerance or, to resume an interrupted plan, outside the goal.
+func (p *planner) spreadCounts(resume bool) {
+	for k := range p.counts {
+		c := &p.counts[k]
+		for _, members := range p.pools.members {
+			for _, i := range members {
+				if c.outside(i, countTolerance, c.minGap) || resume && c.outside(i, countGoal, c.minGap/2) {
+					p.spreadCount(c, i, members)
+				}
+			}
+		}
+	}
+}
+
+// spreadCount trades with the brokers at the other extreme, one bundle each in turn.
+func (p *planner) spreadCount(c *counted, broker int, pool []int) {
+	partners, sheds := slices.Clone(pool), c.brokers[broker] > c.fair[broker]
+	slices.SortStableFunc(partners, func(i, j int) int {
+		return cmp.Compare(c.brokers[j]/c.fair[j], c.brokers[i]/c.fair[i])
+	})
+	if sheds {
+		slices.Reverse(partners)
+	}
+	for len(partners) > 0 && c.outside(broker, countGoal, 0) {
+		partner := partners[0]
+		from, to := int32(partner), int32(broker)
+		if partners = partners[1:]; sheds {
+			from, to = to, from
+		}
+		if b := p.quietBundle(c, from, to); b != none {
+			p.do(move{bundle: b, from: from, to: to, why: c.why})
+			partners = append(partners, partner)
+		}
+	}
+}
+
+// quietBundle returns the largest bundle that brings both counts closer to fair and has too little traffic to matter.
+func (p *planner) quietBundle(c *counted, from, to int32) int32 {
+	best, largest := int32(none), 0.0
+	if c.brokers[from] <= c.fair[from] || c.brokers[to] >= c.fair[to] {
+		return none
+	}
+	for _, b := range p.served[from] {
+		n := float64(c.bundles[b])
+		if n <= largest || !p.keepsCounts(c, b, from, to) || !p.allows(b, from, to) {
+			continue
+		}
+		staysIdle := p.outlooks[0].brokers[to].Plus(p.traffic(p.forecast.cost, b)).Idle()
+		fits := p.above(int(to), p.of(b, from), 1) <= max(2*goal, p.excess[to]+goal/100)
+		if staysIdle || fits && p.addedRisk(from, to, b, none) < goal {
+			best, largest = b, n
+		}
+	}
+	return best
+}
+
+// keepsCounts reports whether a move leaves both brokers within the goal for c and within the tolerance for the other
+// count, so that the two cannot undo each other.
+func (p *planner) keepsCounts(c *counted, bundle, from, to int32) bool {
+	for k := range p.counts {
+		o := &p.counts[k]
+		n, ratio, gap := float64(o.bundles[bundle]), float64(countTolerance), o.minGap
+		if o == c {
+			ratio, gap = countGoal, 0
+		}
+		if n > 0 && (o.brokers[to]+n > max(o.fair[to]*ratio, o.fair[to]+gap) ||
+			o.brokers[from]-n < min(o.fair[from]/ratio, o.fair[from]-gap)) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,81 @@
+package hindsight
+
+import (
+	"slices"
+
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+)
+
+const (
+	baselineMinutes = 360 // the baseline is a plain mean up to this age, then an exponential one
+	leadMinutes     = 1   // a rising rate is extrapolated this far, because statistics are that old
+	maxAcceleration = 3   // times the previous rise: a single step is not a trend
+)
+
+// trafficOf converts stored rates; unknown ones are no traffic.
+func trafficOf[T float32 | float64](f []T) loadmodel.Traffic {
+	if f[0] != f[0] {
+		return loadmodel.Traffic{}
+	}
+	return loadmodel.Traffic{BytesIn: float64(f[bytesIn]), BytesOut: float64(f[bytesOut]),
+		Messages: float64(f[messages]) / 1000}
+}
+
+func (m *minute) broker(i int) loadmodel.Traffic { return trafficOf(m.sums[i*figures:]) }
+
+func (b *history) latest() *minute { return &b.minutes[len(b.minutes)-1] }
+
+func (b *history) traffic(rates []float32, bundle int32) loadmodel.Traffic {
+	return trafficOf(b.costs(rates, int(bundle)))
+}
+
+// updateBaseline folds a finished minute into each bundle's long-term mean. A new bundle starts at its first reading.
+func (b *history) updateBaseline(before *history) {
+	latest, mean := b.latest().cost, b.baseline.cost
+	finished := len(before.minutes) > 0 && before.latest().at != b.latest().at
+	if finished {
+		b.age++
+	}
+	if b.age == 0 {
+		b.baseline = minute{cost: latest}
+		return
+	}
+	if !finished && !before.holes && !b.holes {
+		return
+	}
+	mean = slices.Clone(mean)
+	past, weight := before.latest().cost, 1/float32(min(b.age, baselineMinutes))
+	for i := 0; i < len(mean); i += figures {
+		if known := mean[i] + latest[i] + past[i]; known != known {
+			copy(mean[i:i+figures], latest[i:])
+		} else if finished {
+			for f := i; f < i+figures; f++ {
+				mean[f] += float32(weight * (past[f] - mean[f]))
+			}
+		}
+	}
+	b.baseline = minute{cost: mean}
+}
+
+// updateForecast extrapolates the bundles whose traffic has risen twice in a row. The others keep their latest rates.
+func (b *history) updateForecast() {
+	last := len(b.minutes) - 1
+	b.forecast = minute{cost: b.latest().cost}
+	if last < 3 {
+		return
+	}
+	rates := slices.Clone(b.forecast.cost)
+	for i, measured := range b.measured {
+		t := last
+		if measured/60_000 < b.minutes[last].at && rates[i*figures] == b.minutes[last-1].cost[i*figures] {
+			t-- // its broker has not reported in this minute yet
+		}
+		for f := i * figures; f < (i+1)*figures; f++ {
+			previous := b.minutes[t-1].cost[f]
+			if rise := min(rates[f]-previous, maxAcceleration*(previous-b.minutes[t-2].cost[f])); rise > 0 {
+				rates[f] += float32(leadMinutes * rise)
+			}
+		}
+	}
+	b.forecast.cost = rates
+}

@@ -1,0 +1,111 @@
+package hindsight
+
+import (
+	"slices"
+
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+)
+
+// The planner greedily minimizes
+//
+//	sum over brokers of (risk + skew) + price * topics moved / topics per broker
+//
+//	risk = sum over outlooks of weight * ramp(utilization)
+//	skew = mean over recent minutes of max(0, load / fair share - 1), in a pool that is due; see trigger.go
+//
+// An outlook is traffic that the cluster should be ready for: the short-term forecast, or a peak of the last day.
+const (
+	riskMargin = 0.2  // risk starts this far below the overload threshold
+	riskPrice  = 2.5  // price of a move that reduces risk
+	skewPrice  = 0.02 // price of a move that reduces skew, times that skew
+	peakWeight = 0.1  // of a past peak, for each time it occurred; the forecast weighs 1
+)
+
+// ramp is 0 up to riskMargin below the limit, rises quadratically to 1 at the limit, and continues linearly.
+func ramp(utilization, limit float64) float64 {
+	x := max(0, 1+(utilization-limit)/riskMargin)
+	if x > 1 {
+		return 2*x - 1
+	}
+	return x * x
+}
+
+// outlook is one assumption about the traffic of every bundle.
+type outlook struct {
+	weight  float64
+	rates   []float32                   // by bundle
+	surge   map[int32]loadmodel.Traffic // bundles that differ from rates
+	brokers []loadmodel.Traffic         // totals, including planned moves
+}
+
+// addOutlooks adds the forecast, which comes first, and the remembered peaks.
+func (a *projection) addOutlooks(peaks []peak, surges [][]surge) {
+	from := func(m *minute, weight float64) outlook {
+		o := outlook{weight: weight, rates: m.cost, brokers: make([]loadmodel.Traffic, len(a.brokers))}
+		for i := range o.brokers {
+			o.brokers[i] = m.broker(i)
+		}
+		return o
+	}
+	a.outlooks = []outlook{from(&a.forecast, 1)}
+	for k, bundles := range surges {
+		o := from(&a.baseline, min(1, peakWeight*float64(peaks[k].Times)))
+		o.surge = make(map[int32]loadmodel.Traffic, len(bundles))
+		for _, s := range bundles {
+			if at := a.owner[s.bundle]; at >= 0 {
+				o.brokers[at] = o.brokers[at].Plus(s.traffic).Minus(a.traffic(o.rates, s.bundle))
+				o.surge[s.bundle] = s.traffic
+			}
+		}
+		a.outlooks = append(a.outlooks, o)
+	}
+}
+
+// commonOverhead is the median utilization that is not load. Using each broker's own would turn the noise of CPU
+// readings into moves; a difference that lasts is part of the model's load.
+func (a *projection) commonOverhead() float64 {
+	overheads := make([]float64, len(a.brokers))
+	for i := range overheads {
+		t := a.latest().broker(i)
+		overheads[i] = a.scale.UtilizationAt(i, t) - a.scale.LoadAt(i, t)
+	}
+	slices.Sort(overheads)
+	return max(0, overheads[(len(overheads)-1)/2])
+}
+
+func (a *projection) utilization(broker int, t loadmodel.Traffic) float64 {
+	return a.scale.LoadAt(broker, t) + a.overhead
+}
+
+// expected is a bundle's traffic in an outlook. The bundle none has no traffic.
+func (a *projection) expected(o *outlook, bundle int32) loadmodel.Traffic {
+	if t, ok := o.surge[bundle]; ok || bundle == none {
+		return t
+	}
+	return a.traffic(o.rates, bundle)
+}
+
+// none stands for no bundle.
+const none = -1
+
+// riskWith is a broker's risk if it gained one bundle and lost another.
+func (a *projection) riskWith(broker, gained, lost int32) (risk float64) {
+	if !a.scale.Measured {
+		return 0
+	}
+	for k := range a.outlooks {
+		o := &a.outlooks[k]
+		t := o.brokers[broker].Plus(a.expected(o, gained)).Minus(a.expected(o, lost))
+		risk += o.weight * ramp(a.utilization(int(broker), t), a.scale.Limit)
+	}
+	return risk
+}
+
+// addedRisk is how much the total risk rises if a bundle moves and another, or none, comes back. It is 0 if it falls.
+func (p *planner) addedRisk(from, to, bundle, back int32) float64 {
+	added := p.riskWith(to, bundle, back) - p.risk[to]
+	if added <= 0 && back == none {
+		return 0
+	}
+	return max(0, exact(added+p.riskWith(from, back, bundle)-p.risk[from]))
+}

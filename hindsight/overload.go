@@ -1,0 +1,71 @@
+package hindsight
+
+import (
+	"cmp"
+	"slices"
+)
+
+// atRisk returns the brokers with traffic and a risk of overload, the highest risk first.
+func (a *projection) atRisk() (brokers []int32) {
+	for i, risk := range a.risk {
+		if risk > 0 && a.active[i] {
+			brokers = append(brokers, int32(i))
+		}
+	}
+	slices.SortStableFunc(brokers, func(i, j int32) int { return cmp.Compare(a.risk[j], a.risk[i]) })
+	return brokers
+}
+
+// preventOverload makes every move that removes more risk than it costs. It waits for nothing.
+func (p *planner) preventOverload() {
+	for _, from := range p.atRisk() {
+		// A broker with many topics pays less for each, so that no topic count makes its relief too expensive.
+		price := riskPrice / max(p.topicsPerBroker[p.pools.group[from]], p.activeTopics[from])
+		for p.risk[from] > 0 {
+			m, ok := p.bestRelief(from, price)
+			if !ok {
+				break
+			}
+			m.utilization, m.why = p.threat(from)
+			p.do(m)
+		}
+	}
+}
+
+// bestRelief returns the move that removes the most risk per topic, if that is more than price.
+func (p *planner) bestRelief(from int32, price float64) (best move, ok bool) {
+	for _, b := range p.served[from] {
+		topics := float64(p.topics[b] + 1)
+		if p.risk[from]/topics <= price {
+			continue
+		}
+		removed := p.risk[from] - p.riskWith(from, none, b)
+		if removed/topics <= price*tie {
+			continue
+		}
+		for _, to := range p.destinations(from, b) {
+			if gain := (removed + p.risk[to] - p.riskWith(to, b, none)) / topics; gain > price*tie {
+				best, price, ok = move{bundle: b, from: from, to: to}, gain, true
+			}
+			if removed/topics <= price*tie {
+				break // no destination can do better
+			}
+		}
+	}
+	return best, ok
+}
+
+// threat returns a broker's utilization in the outlook that adds most to its risk, and which kind that is.
+func (a *projection) threat(broker int32) (utilization float64, why motive) {
+	highest := 0.0
+	for k, o := range a.outlooks {
+		u := a.utilization(int(broker), o.brokers[broker])
+		if risk := o.weight * ramp(u, a.scale.Limit); risk > highest {
+			highest, utilization, why = risk, u, forPeak
+			if k == 0 {
+				why = forOverload
+			}
+		}
+	}
+	return utilization, why
+}

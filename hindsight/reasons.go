@@ -1,0 +1,121 @@
+package hindsight
+
+import (
+	"math"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
+)
+
+// Outcomes of a cycle. Loads are percentages of a broker's fair share.
+var (
+	balanced = plan.Code{ID: "EVEN",
+		Template: "balanced: {broker} is the most loaded of {brokers} brokers at {load}% of its fair share, and up to " +
+			"{limit}% is tolerated"}
+	moving = plan.Code{ID: "EVENS_OUT",
+		Template: "{bundles} bundles with {topics} topics move: the most loaded of {brokers} brokers, {broker}, goes " +
+			"from {load}% to {after}% of its fair share"}
+	spreading = plan.Code{ID: "SPREADS_COUNTS",
+		Template: "{bundles} quiet bundles with {topics} topics move to balance topic and connection counts"}
+	mayBeNoise = plan.Code{ID: "MAY_BE_CHANCE",
+		Template: "no move is worth its cost yet: {broker} is at {load}% of its fair share, which may be temporary"}
+	ampleHeadroom = plan.Code{ID: "AMPLE_HEADROOM",
+		Template: "no broker is near overload: {broker} is at {load}% of its fair share but {utilization}% utilization, " +
+			"and only a large, lasting imbalance is worth disconnecting clients"}
+	nothingHelps = plan.Code{ID: "NO_MOVE_HELPS",
+		Template: "{broker} is at {load}% of its fair share, but no allowed move would improve that"}
+	justChanged = plan.Code{ID: "QUIET",
+		Template: "waiting {quiet}s for further restarts: a broker joined or left {ago}s ago, and {broker} is the most " +
+			"loaded at {load}% of its fair share"}
+	// TakesNone names a broker that the plan leaves unchanged, with its load.
+	TakesNone = plan.Code{ID: "TAKES_NO_BUNDLE",
+		Template: "{broker} is at {load}% of its fair share and is not part of any move"}
+	littleTraffic = plan.Code{ID: "LITTLE_TRAFFIC",
+		Template: "too little traffic to balance: none of {brokers} brokers handles {rate} messages/s or " +
+			"{throughput} bytes/s"}
+	noFigures      = plan.Code{ID: "NO_FIGURES", Template: "no load data for any of {bundles} bundles"}
+	nobodyElse     = plan.Code{ID: "NOBODY_ELSE", Template: "nothing can move: no second broker is registered"}
+	noBundles      = plan.Code{ID: "NOTHING_THERE", Template: "there are no bundles"}
+	nothingMayMove = plan.Code{ID: "NOTHING_MAY_MOVE", Template: "none of {bundles} bundles can move; for example, {why}"}
+)
+
+// Why a bundle moves.
+var (
+	// Relieves is a move that reduces skew. had is the source's load before the whole plan.
+	Relieves = plan.Code{ID: "RELIEVES",
+		Template: "{source} had {had}% of its fair share when this was planned; this move takes it from {load}% to " +
+			"{after}%, {destination} from {other}% to {otherAfter}%"}
+	// PreventsOverload is a move off a broker that is overloaded or about to be. The guard treats it as urgent.
+	PreventsOverload = plan.Code{ID: "PREVENTS_OVERLOAD",
+		Template: "{source} is heading for {utilization}% utilization and is overloaded above {limit}%; {destination} " +
+			"has more headroom"}
+	preparesForPeak = plan.Code{ID: "PREPARES_FOR_PEAK",
+		Template: "{source} would reach {utilization}% utilization if a peak of the last day recurred; {destination} " +
+			"would have more headroom"}
+	makesRoom = plan.Code{ID: "MAKES_ROOM",
+		Template: "makes room on {source} for a larger bundle: {source} goes from {load}% to {after}%, {destination} " +
+			"from {other}% to {otherAfter}%"}
+	spreadsTopics = plan.Code{ID: "SPREADS_TOPICS",
+		Template: "{source} served {count} topics and {destination} {otherCount} when this was planned"}
+	spreadsConnections = plan.Code{ID: "SPREADS_CONNECTIONS",
+		Template: "{source} served {count} producers and consumers and {destination} {otherCount} when this was planned"}
+)
+
+// motive is why a move was planned.
+type motive uint8
+
+const (
+	forSkew motive = iota
+	forSwap
+	forOverload
+	forPeak
+	forTopics
+	forConnections
+)
+
+var motiveCodes = [...]*plan.Code{forSkew: &Relieves, forSwap: &makesRoom, forOverload: &PreventsOverload,
+	forPeak: &preparesForPeak, forTopics: &spreadsTopics, forConnections: &spreadsConnections}
+
+// because makes a reason that mentions fair shares.
+func (a *projection) because(code *plan.Code, numbers ...plan.Number) plan.Reason {
+	why := code.Because(numbers...)
+	if a.pools.groups > 1 && slices.ContainsFunc(a.pools.classes, func(c class) bool { return c.policy != "" }) {
+		why.Text += "; fair shares are counted within isolation policies"
+	}
+	return why
+}
+
+func percent(x float64) float64 { return math.Round(100 * x) }
+
+// decisions explains the planned moves. had is each broker's share before the plan.
+func (p *planner) decisions(snap *balance.Snapshot, had []float64) []plan.Decision {
+	out, now := slices.Grow([]plan.Decision(nil), len(p.moves)), slices.Clone(had)
+	for _, m := range p.moves {
+		if m.from == m.to { // a later move of the plan brought it back
+			continue
+		}
+		b, source, destination := &snap.Bundles[m.bundle], p.brokers[m.from], p.brokers[m.to]
+		relieved, before, other := m.from, now[m.from], now[m.to]
+		if m.why == forSwap {
+			relieved = m.to
+		}
+		now[m.from], now[m.to] = before-m.less, other+m.more
+		numbers := []plan.Number{plan.S("source", source), plan.S("destination", destination),
+			plan.N("had", percent(had[relieved])), plan.N("load", percent(before)), plan.N("other", percent(other)),
+			plan.N("after", percent(now[m.from])), plan.N("otherAfter", percent(now[m.to]))}
+		switch m.why {
+		case forOverload, forPeak:
+			numbers = append(numbers, plan.N("utilization", percent(m.utilization)), plan.N("limit", percent(p.scale.Limit)))
+		case forTopics:
+			numbers = append(numbers, plan.N("count", p.topicSums[m.from]), plan.N("otherCount", p.topicSums[m.to]))
+		case forConnections:
+			numbers = append(numbers, plan.N("count", p.clientSums[m.from]), plan.N("otherCount", p.clientSums[m.to]))
+		}
+		out = append(out, plan.Decision{Action: plan.Transfer, Bundle: b.Name, Source: source, Destination: destination,
+			Label: "Success", PulsarReason: "Overloaded", Throughput: load.Throughput(&b.Stats),
+			MsgRate: load.MsgRate(&b.Stats), Topics: b.Stats.Topics, Why: motiveCodes[m.why].Because(numbers...)})
+	}
+	return out
+}

@@ -1,0 +1,170 @@
+package hindsight
+
+import (
+	"container/heap"
+	"math"
+	"slices"
+)
+
+// option is the best move of a broker, and what it was found from.
+type option struct {
+	move
+	score float64
+	turns [2]int32
+}
+
+// queue has the best option on top.
+type queue []option
+
+func (q queue) Len() int { return len(q) }
+func (q queue) Less(i, j int) bool {
+	if q[i].score != q[j].score {
+		return q[i].score > q[j].score
+	}
+	return q[i].from < q[j].from
+}
+func (q queue) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
+func (q *queue) Push(x any)   { *q = append(*q, x.(option)) }
+func (q *queue) Pop() any {
+	old := *q
+	x := old[len(old)-1]
+	*q = old[:len(old)-1]
+	return x
+}
+
+// giving says of each broker whether bundles may leave it.
+func (p *planner) giving(quiet bool) []bool {
+	group, out := make([]bool, p.pools.groups), make([]bool, len(p.brokers))
+	for i, g := range p.pools.group {
+		group[g] = group[g] || p.due[i]
+	}
+	for i, g := range p.pools.group {
+		out[i] = p.active[i] && (p.due[i] || group[g] && !quiet)
+	}
+	return out
+}
+
+// aim is how much above its part a broker may end.
+func (p *planner) aim(broker int) float64 { return goal + max(p.noise[broker], p.slack) }
+
+// relieve moves bundles from the brokers that have more than their part, the best move of all first.
+func (p *planner) relieve() {
+	for some := true; some; {
+		some = false
+		p.queue = p.queue[:0]
+		for i := range p.brokers {
+			if p.gives[i] && p.excess[i] > p.aim(i) {
+				if o, ok := p.best(int32(i)); ok {
+					p.queue = append(p.queue, o)
+				}
+			}
+		}
+		heap.Init(&p.queue)
+		for len(p.queue) > 0 {
+			o := p.queue[0]
+			if o.turns == [2]int32{p.turn[o.from], p.turn[o.to]} {
+				p.do(o.move)
+				some = true
+			}
+			if p.excess[o.from] > p.aim(int(o.from)) {
+				if next, ok := p.best(o.from); ok {
+					p.queue[0] = next
+					heap.Fix(&p.queue, 0)
+					continue
+				}
+			}
+			heap.Pop(&p.queue)
+		}
+	}
+}
+
+// tie is how much better a move must be than one that was found before. Many spare the same, and rounding must not
+// choose among them.
+const tie = 1 + 1e-4
+
+var logTie = math.Log(tie)
+
+// order puts the bundles of a broker in the order in which they are looked at: those with most load for their topics
+// first, of equals the one that came first.
+func (p *planner) order(broker int32) {
+	if p.ranked[broker] {
+		return
+	}
+	p.ranked[broker] = true
+	served := p.served[broker]
+	p.keys, p.list = p.keys[:0], append(p.list[:0], served...)
+	for at, b := range served {
+		p.size[b] = p.average(int(broker), p.of(b, broker))
+		rank := int64(math.MaxInt32)
+		if p.size[b] > 0 {
+			rank = -int64(math.Round(math.Log(p.size[b]/float64(p.topics[b]+1)) / logTie))
+		}
+		p.keys = append(p.keys, rank<<32|int64(at))
+	}
+	slices.Sort(p.keys)
+	for at, key := range p.keys {
+		served[at] = p.list[uint32(key)]
+	}
+}
+
+// best is the best move away from a broker. Of bundles that spare as much for their topics it is the smallest one: what
+// a broker gives beyond what it has too much of fills others for nothing.
+func (p *planner) best(from int32) (option, bool) {
+	p.order(from)
+	excess, smallest := p.excess[from], 0.0
+	found, least := option{}, 0.0
+	if pool := p.pools.group[from]; !p.pools.chained[pool] {
+		least = p.price / p.topicsPerBroker[pool] / excess
+	}
+	better := func(score, size float64) bool {
+		return score > least && (score > found.score*tie || score*tie >= found.score && size*tie < smallest)
+	}
+	for _, b := range p.served[from] {
+		size, topics := p.size[b], float64(p.topics[b]+1)
+		if size/topics*tie < max(found.score, least) {
+			break // a move spares no more than the bundle's load, and the others have less
+		}
+		if size < dust*p.level[from] {
+			continue
+		}
+		c := p.of(b, from)
+		spared := excess - p.above(int(from), c, -1)
+		if spared <= 0 || !better(spared/topics, size) {
+			continue
+		}
+		if to, added, ok := p.receiver(from, b, c); ok && spared > added && better((spared-added)/topics, size) {
+			found = option{move: move{bundle: b, from: from, to: to}, score: (spared - added) / topics}
+			smallest = size
+		}
+	}
+	found.turns = [2]int32{p.turn[found.from], p.turn[found.to]}
+	return found, found.score > 0
+}
+
+// receiver returns the destination on which a bundle adds the least skew and risk, and how much that is.
+func (p *planner) receiver(from, bundle int32, series []float64) (to int32, added float64, ok bool) {
+	least, ceiling := 0.0, passedOn*p.excess[from]
+	if p.leveling {
+		ceiling = p.excess[from] - max(goal, p.average(int(from), series)/2)
+	}
+	p.eachDestination(from, bundle, func(j int32) bool {
+		after := p.above(int(j), series, 1)
+		if after > max(p.aim(int(j)), ceiling) {
+			return true // two brokers could pass the bundle back and forth
+		}
+		more := after - p.excess[j]
+		if p.leveling {
+			more /= 2
+		}
+		more += p.addedRisk(from, j, bundle, none)
+		rank := more
+		if p.affinity.claims(bundle, j) {
+			rank += goal
+		}
+		if !ok || rank < least {
+			to, added, least, ok = j, more, rank, true
+		}
+		return least > 0
+	})
+	return to, added, ok
+}

@@ -1,0 +1,126 @@
+package hindsight
+
+import (
+	"math"
+	"slices"
+	"time"
+)
+
+// Skew threatens no broker by itself, so it is fixed only if it will last. Either the bundles' baselines show it, as
+// after a restart, or it has held for some minutes. Both tolerances widen with volatility and with headroom.
+const (
+	busyLoad      = 0.45 // of the overload threshold: below this fair load, tolerances widen
+	lastingSigmas = 3    // volatilities added to the tolerance for skew in the baselines
+	recentSigmas  = 6    // and for skew in recent minutes only
+	maxWidening   = 6    // of the tolerance for skew in the baselines
+
+	maxMargin = 0.9 // however volatile the traffic, baselines at about twice the fair share are fixed
+	finishing = 0.6 // of the tolerance: a rebalance that leaves more skew is unfinished
+
+	holdTime        = 2 * time.Minute  // recent skew must last this long,
+	backlogHoldTime = 30 * time.Minute // or this long if it comes from reads alone,
+	backlogFactor   = 1.15             // which raise outbound over inbound traffic by this factor
+
+	volatilityLag     = 5     // minutes over which a change of share is measured
+	volatilitySamples = 120   // one a minute
+	volatilityUnit    = 0.002 // of a stored sample
+	warmUp            = 60    // minutes after a failover in which baselines are too short to tell skew from noise
+)
+
+// sampleVolatility records how much traffic, not moves, changed the brokers' shares up to the minute t.
+func (st *State) sampleVolatility(a *projection, t int) {
+	now, before := a.shares(&a.minutes[t]), a.shares(&a.minutes[max(0, t-volatilityLag)])
+	squares, n := 0.0, 0.0
+	for i := range now {
+		if change := now[i] - before[i]; a.active[i] && !math.IsNaN(change) {
+			squares, n = squares+change*change, n+1
+		}
+	}
+	if n > 0 {
+		kept := st.Volatility[max(0, len(st.Volatility)-volatilitySamples+1):]
+		st.Volatility = append(slices.Clone(kept), byte(min(math.Sqrt(squares/n)/volatilityUnit, math.MaxUint8)))
+	}
+}
+
+// volatility is the median of the samples, padded with as many zeros as a single step in traffic affects. A burst
+// raises it up to twofold, because a placement made for a burst is wrong afterwards.
+func (st *State) volatility() float64 {
+	samples := append(make([]byte, volatilityLag), st.Volatility...)
+	latest := float64(samples[len(samples)-1])
+	slices.Sort(samples)
+	median := float64(samples[(len(samples)-1)/2])
+	return max(median, min(latest, 2*median)) * volatilityUnit
+}
+
+// trigger decides which brokers have a skew that is worth fixing.
+type trigger struct {
+	due        []bool  // by broker
+	lasting    bool    // a due broker is above its share by its baseline, and by enough to justify a split
+	waiting    bool    // a broker is not due only because brokers joined or left
+	tolerance  float64 // before it widens
+	volatility float64
+}
+
+// trigger evaluates every broker. since is the time since brokers joined or left.
+func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Duration) trigger {
+	t := trigger{due: make([]bool, len(a.brokers)), tolerance: s.tolerance(a), volatility: st.volatility()}
+	if now-st.Planned >= calm.Milliseconds() {
+		t.tolerance = max(goal, t.tolerance/2)
+	}
+	latest, baseline, skewed := a.shares(a.latest()), a.shares(&a.baseline), map[string]int64{}
+	for i, id := range a.brokers {
+		lasting, recent := s.limits(&t, st, a, i)
+		skew := a.excess[i] - sure*a.noise[i]
+		due, wait := a.level[i] < idle && latest[i] < idle && baseline[i] < idle && !a.closed[i], s.Rules.Quiet
+		confirmed := min(skew, baseline[i]-1) > lasting
+		if a.active[i] && (confirmed || skew > recent) {
+			if skewed[id] = st.skewed[id]; skewed[id] == 0 {
+				skewed[id] = now
+			}
+			hold := holdTime
+			if a.readsBacklog(i) {
+				hold = backlogHoldTime
+			} else if confirmed {
+				hold = 0
+			}
+			due = now-skewed[id] >= hold.Milliseconds() && latest[i]-1 > max(lasting, skew/2)
+			wait = s.Rules.wait(a.excess[i])
+		}
+		t.due[i], t.waiting = due && since >= wait, t.waiting || due && since < wait
+		t.lasting = t.lasting || t.due[i] && confirmed && skew > finishing*s.Rules.Tolerance
+	}
+	st.skewed = skewed
+	return t
+}
+
+// limits returns the skew that a broker may have in its baseline, and in recent minutes alone.
+func (s *Strategy) limits(t *trigger, st *State, a *projection, broker int) (lasting, recent float64) {
+	widening := 1.0
+	if fair := a.fair[a.pools.group[broker]]; a.scale.Measured && fair > 0 {
+		widening = max(1, busyLoad*min(a.scale.Limit, 1)/fair)
+	}
+	lasting = t.tolerance * min(widening, 2)
+	if st.Unfinished {
+		lasting = min(lasting, finishing*s.Rules.Tolerance)
+	}
+	margin := min(lastingSigmas*t.volatility*min(widening, maxWidening), maxMargin)
+	if a.age < min(len(st.Volatility), warmUp) {
+		margin *= 2
+	}
+	return lasting + margin, (t.tolerance + recentSigmas*t.volatility) * widening * widening
+}
+
+// tolerance is the configured one, or half the headroom of a nearly full cluster.
+func (s *Strategy) tolerance(a *projection) float64 {
+	fair := slices.Max(a.fair)
+	if !a.scale.Measured || fair <= 0 {
+		return s.Rules.Tolerance
+	}
+	return min(s.Rules.Tolerance, max(goal, (1/fair-1)/2))
+}
+
+// readsBacklog reports whether a broker's consumers read more, for what is published, than they usually do.
+func (a *projection) readsBacklog(broker int) bool {
+	now, usual := a.latest().broker(broker), a.baseline.broker(broker)
+	return now.BytesOut*usual.BytesIn > backlogFactor*usual.BytesOut*now.BytesIn
+}
