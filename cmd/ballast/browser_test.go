@@ -102,7 +102,7 @@ func browse(t testing.TB) *seat {
 		chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(program),
 		chromedp.NoSandbox,
-		chromedp.WindowSize(1280, 940),
+		chromedp.WindowSize(1280, 1000),
 	)
 	allocated, end := chromedp.NewExecAllocator(t.Context(), options...)
 	t.Cleanup(end)
@@ -205,7 +205,7 @@ func TestOperatorInABrowser(t *testing.T) {
 	if hot := s.text(`.bars li:first-child a`); hot != "pulsar-broker-0" {
 		t.Errorf("the first broker is %q, not the hot one", hot)
 	}
-	s.reads("The next broker may be restarted")
+	s.reads("It is safe to restart a broker")
 	s.reads("Utilization history")
 	s.reads("Estimated duration")
 	s.reads("% of its fair share") // the log has the plan
@@ -264,11 +264,11 @@ func TestOperatorInABrowser(t *testing.T) {
 	s.reads(hot + " moved to pulsar-broker-")
 	s.reads(" ago, from pulsar-broker-")
 	get(s, "find why a bundle is held", chromedp.Poll[bool](
-		`!!document.querySelector('.rows td[title*="it rests for "]')`, chromedp.WithPollingTimeout(patience)))
+		`!!document.querySelector('.rows td[title*="its cooldown is "]')`, chromedp.WithPollingTimeout(patience)))
 	s.picture("bundles")
 
 	s.open("#/now")
-	s.reads("The next broker may be restarted: all 6 are registered")
+	s.reads("It is safe to restart a broker: all 6 are registered")
 }
 
 // inScheme makes the browser want light or dark pages.

@@ -91,8 +91,8 @@ export function open(view, at) {
     ),
     spot,
     heavy,
-    el('div.mapped', {}, names, el('div.over', {}, canvas, cursor, times)),
     key,
+    el('div.mapped', {}, names, el('div.over', {}, canvas, cursor, times)),
     table,
   )
   let from,
