@@ -20,6 +20,8 @@ type Shipped struct {
 	Layers     []settings.Layer      // override the default settings
 	Instrument func(*engine.Options) // lets a caller time the planner; may be nil
 	Ended      func(*engine.Cycle)   // called after every cycle; may be nil
+
+	Stepped func(*engine.Engine, time.Time, engine.Event, engine.Effects) // as in leader.Service
 }
 
 // Run starts Ballast after the scenario's Settle and stops it at the scenario's end. Cycles are not retained.
@@ -53,7 +55,7 @@ func (o Shipped) Run(ctx context.Context, s scenario.Scenario) (_ *scenario.Run,
 	defer stop()
 	clock := &idleClock{untilClock: untilClock{e, parts.Source, e.Now().Add(s.Duration), stop}}
 	service := Options{}.withDefaults(run.Cluster).service(e, parts.Source, parts.Mover, clock)
-	service.Engine = parts.Engine
+	service.Engine, service.Stepped = parts.Engine, o.Stepped
 	service.Ended = func(cy *engine.Cycle) {
 		clock.nextCycle = time.UnixMilli(cy.At).Add(parts.Engine.Interval)
 		if o.Ended != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
-// overloaded is the utilization above which a broker counts as overloaded: Pulsar's default threshold.
-const overloaded = 0.85
+// Overloaded is the utilization above which a broker counts as overloaded: Pulsar's default threshold.
+const Overloaded = 0.85
 
 // Run balances one scenario with the strategy and measures the result. Fewest is not filled in.
 func (s Strategy) Run(ctx context.Context, x scenario.Scenario) (Score, error) {
@@ -112,17 +112,19 @@ func scoreOf(r *scenario.Run, board scenario.Scoreboard, planning time.Duration)
 func (s *Score) integrate(samples []simulate.Sample) {
 	final := 0
 	for i, x := range samples {
-		s.Peak = max(s.Peak, x.Peak)
-		if i+1 < len(samples) {
-			seconds := float64(samples[i+1].At-x.At) / 1000
-			s.Excess += float64((x.Over - 1) * seconds)
-			if x.Peak > overloaded {
-				s.Overload += seconds / 60
-			}
-		}
+		s.Accumulate(x, float64(samples[min(i+1, len(samples)-1)].At-x.At)/1000)
 		if samples[len(samples)-1].At-x.At < (10 * time.Minute).Milliseconds() {
 			s.End, final = s.End+x.Over, final+1
 		}
 	}
 	s.End /= float64(max(final, 1))
+}
+
+// Accumulate adds a sample that held for so many seconds to Peak, Excess and Overload.
+func (s *Score) Accumulate(x simulate.Sample, seconds float64) {
+	s.Peak = max(s.Peak, x.Peak)
+	s.Excess += float64((x.Over - 1) * seconds)
+	if x.Peak > Overloaded {
+		s.Overload += seconds / 60
+	}
 }

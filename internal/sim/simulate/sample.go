@@ -36,7 +36,7 @@ func (c *Cluster) Sample(m Measure) Sample {
 		if !b.registered || !b.alive() {
 			continue
 		}
-		s.Loads[i] = load.WeightedMax(b.usage(c.Elapsed()), load.WeightsOf(c.settings))
+		s.Loads[i] = b.utilization()
 		s.Peak = max(s.Peak, s.Loads[i])
 		if m == Throughput {
 			s.Loads[i] = b.demand(c.Elapsed()).Throughput()
@@ -55,4 +55,9 @@ func (c *Cluster) Sample(m Measure) Sample {
 	s.MaxMean, s.MinMean, s.Std = most/mean, least/mean, math.Sqrt(squares/float64(n))/mean
 	s.Over = c.overOf(m, s.Loads)
 	return s
+}
+
+// utilization is the weighted maximum usage that the current demand causes.
+func (b *broker) utilization() float64 {
+	return load.WeightedMax(b.usage(b.c.Elapsed()), load.WeightsOf(b.c.settings))
 }

@@ -1,0 +1,153 @@
+package replay
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/sim/recording"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// calibration averages what the load model makes of the recorded broker reports, so that simulated brokers behave like
+// the recorded ones.
+type calibration struct {
+	settings *settings.Settings
+	history  *load.History
+	weight   loadmodel.Vector // 0 for a resource that does not count
+	brokers  map[string]*brokerAverage
+
+	bytes                             float64 // the weight of the prices: busy times tell the most
+	perByteIn, perByteOut, perMessage loadmodel.Vector
+}
+
+type brokerAverage struct {
+	seconds         float64
+	capacity, usage loadmodel.Vector
+	traffic         loadmodel.Traffic
+	backgroundCPU   float64 // the exceptional part, which balancing compensates
+}
+
+func newCalibration(s *settings.Settings) calibration {
+	return calibration{settings: s, brokers: map[string]*brokerAverage{}}
+}
+
+func usageOf(b *recording.Broker) event.SystemResourceUsage {
+	convert := func(u recording.Usage) event.ResourceUsage {
+		return event.ResourceUsage{Usage: float64(u.Usage), Limit: float64(u.Limit)}
+	}
+	return event.SystemResourceUsage{CPU: convert(b.CPU), BandwidthIn: convert(b.BandwidthIn),
+		BandwidthOut: convert(b.BandwidthOut)}
+}
+
+// reportedPeak is the highest CPU or network utilization that a broker reported itself.
+func (c *calibration) reportedPeak(s *recording.Sample) (peak float64) {
+	for i := range s.Brokers {
+		peak = max(peak, load.WeightedMax(usageOf(&s.Brokers[i]), load.WeightsOf(c.settings)))
+	}
+	return peak
+}
+
+// add takes in a sample that stands for so many seconds.
+func (c *calibration) add(s *recording.Sample, seconds float64) {
+	snap := &balance.Snapshot{Now: s.At, Settings: c.settings}
+	for _, b := range s.Brokers {
+		if u, t := usageOf(&b), trafficOf(b.Traffic); b.Reporting {
+			snap.Brokers = append(snap.Brokers, balance.Broker{ID: b.ID, StartedAt: s.At, LoadHeard: s.At,
+				Load: &event.BrokerLoadData{CPU: u.CPU, BandwidthIn: u.BandwidthIn, BandwidthOut: u.BandwidthOut,
+					MsgRateIn: t.MsgIn, MsgRateOut: t.MsgOut, MsgThroughputIn: t.BytesIn, MsgThroughputOut: t.BytesOut}})
+		}
+	}
+	c.history = loadmodel.Learn(c.history, snap.Index())
+	snap.History = c.history
+	scale, bytes := loadmodel.NewScale(snap), seconds
+	for i := range snap.Brokers {
+		b := &snap.Brokers[i]
+		traffic, _ := loadmodel.Reported(b)
+		a := cmp.Or(c.brokers[b.ID], &brokerAverage{})
+		a.seconds += seconds
+		part := seconds / a.seconds
+		blend(&a.usage, loadmodel.Vector{b.Load.CPU.Usage, b.Load.BandwidthIn.Usage, b.Load.BandwidthOut.Usage}, part)
+		a.capacity, a.traffic = scale.Capacity[i], a.traffic.Times(1-part).Plus(traffic.Times(part))
+		a.backgroundCPU += part * (scale.Background[i] - a.backgroundCPU)
+		c.brokers[b.ID], bytes = a, bytes+seconds*traffic.Bytes()
+	}
+	if scale.Measured {
+		c.weight = scale.Weight
+	}
+	c.bytes += bytes
+	blend(&c.perByteIn, scale.Cost(loadmodel.Traffic{BytesIn: 1}), bytes/c.bytes)
+	blend(&c.perByteOut, scale.Cost(loadmodel.Traffic{BytesOut: 1}), bytes/c.bytes)
+	blend(&c.perMessage, scale.Cost(loadmodel.Traffic{Messages: 1}), bytes/c.bytes)
+}
+
+func blend(mean *loadmodel.Vector, x loadmodel.Vector, part float64) {
+	for r := range x {
+		mean[r] += part * (x[r] - mean[r])
+	}
+}
+
+// measured reports whether utilization is known. If not, only traffic can be compared.
+func (c *calibration) measured() bool { return c.weight != loadmodel.Vector{} }
+
+const kbitPerByte = 8.0 / 1000
+
+// nicScale is 1 unless traffic bypasses the interface that brokers measure. The simulator charges every byte, so its
+// interfaces are then that much larger.
+func (c *calibration) nicScale() float64 {
+	return kbitPerByte / max(c.perByteIn[loadmodel.BandwidthIn], c.perByteOut[loadmodel.BandwidthOut])
+}
+
+// cost leaves out the CPU cost of moves, because the recorded placement is measured without it.
+func (c *calibration) cost() simulate.Cost {
+	k := simulate.DefaultCost
+	k.CPUPerMsg, k.CPUPerMB = c.perMessage[loadmodel.CPU], 1e6*c.perByteOut[loadmodel.CPU]
+	k.Replicas = c.perByteIn[loadmodel.BandwidthOut] / kbitPerByte
+	return k
+}
+
+// broker returns the simulated twin of a broker. One that was not recorded gets the median size and overhead.
+func (c *calibration) broker(id string) simulate.Broker {
+	a := c.brokers[id]
+	if a == nil {
+		var all []simulate.Broker
+		for _, known := range slices.Sorted(maps.Keys(c.brokers)) {
+			all = append(all, c.broker(known))
+		}
+		slices.SortStableFunc(all, func(a, b simulate.Broker) int {
+			return cmp.Or(cmp.Compare(a.Cores, b.Cores), cmp.Compare(a.NICKbit, b.NICKbit),
+				cmp.Compare(a.Background.CPU, b.Background.CPU))
+		})
+		median := all[(len(all)-1)/2]
+		median.ID = id
+		return median
+	}
+	var fixed loadmodel.Vector
+	for r := range fixed {
+		if t := a.traffic; c.weight[r] > 0 {
+			fixed[r] = max(0, a.usage[r]-c.perByteIn[r]*t.BytesIn-c.perByteOut[r]*t.BytesOut-c.perMessage[r]*t.Messages)
+		}
+	}
+	b := simulate.Broker{ID: id, Cores: a.capacity[loadmodel.CPU] / 100, Background: simulate.Background{
+		CPU: fixed[loadmodel.CPU], InKbit: c.nicScale() * fixed[loadmodel.BandwidthIn],
+		OutKbit: c.nicScale() * fixed[loadmodel.BandwidthOut]}}
+	for _, r := range []int{loadmodel.BandwidthIn, loadmodel.BandwidthOut} { // the simulator has one speed for both
+		if c.weight[r] > 0 {
+			b.NICKbit = c.nicScale() * a.capacity[r]
+		}
+	}
+	return b
+}
+
+func (c *calibration) backgroundCPU() map[string]float64 {
+	out := map[string]float64{}
+	for id, a := range c.brokers {
+		out[id] = a.backgroundCPU
+	}
+	return out
+}

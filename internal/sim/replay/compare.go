@@ -1,0 +1,91 @@
+package replay
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/balance/strategies"
+	"github.com/ballast-lb/ballast/internal/sim/recording"
+	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
+)
+
+// MaxBrokers is the largest cluster that Options.Brokers can ask for.
+const MaxBrokers = 1000
+
+// BallastStrategy is the Comparison.Strategy of Ballast itself.
+const BallastStrategy = "Ballast"
+
+const (
+	fineStep   = 5 * time.Second
+	coarseStep = time.Minute
+	// A recording is simulated at the fine step if steps x (bundles + cycleCost) stays within fineBudget.
+	fineBudget = 10_000_000
+	cycleCost  = 400
+
+	surveyShare = 0.1 // of the progress
+)
+
+// Options configure Compare.
+type Options struct {
+	Strategy scoreboard.Strategy // scoreboard.Ballast() or one of scoreboard.Strategies()
+	Layers   []settings.Layer    // override the recorded settings
+	Brokers  int                 // simulate this many brokers throughout; 0 = as recorded
+	Progress func(fraction float64)
+}
+
+// Compare simulates the recorded traffic under a strategy, starting from the recorded placement, and measures the
+// simulated and the recorded placement in the same way. The result is deterministic.
+func Compare(ctx context.Context, rec *recording.Recording, o Options) (*Comparison, error) {
+	v, err := takeSurvey(ctx, rec, func(done float64) { o.Progress(surveyShare * done) })
+	if err != nil {
+		return nil, err
+	}
+	c, err := describe(v, o)
+	if err != nil {
+		return nil, err
+	}
+	samples, interval := rec.Samples(), c.To.Sub(c.From)/timelinePoints
+	defer samples.Close()
+	recorded, simulated := &tally{Result: &c.Recorded, interval: interval}, &tally{Result: &c.Simulated, interval: interval}
+	for i, part := range v.segments {
+		s := &simulation{Options: o, segment: part, index: i, recorded: recorded, simulated: simulated,
+			frames: frames{samples: samples, at: part.from, end: part.to, step: time.Duration(c.StepSeconds) * time.Second}}
+		s.Progress = func(seconds float64) { o.Progress(surveyShare + (1-surveyShare)*seconds/c.Seconds) }
+		if err := s.run(ctx); err != nil {
+			return nil, fmt.Errorf("simulate the recording: %w", err)
+		}
+	}
+	return c, nil
+}
+
+// describe fills in what is known before the simulation.
+func describe(v *survey, o Options) (*Comparison, error) {
+	first, last := v.segments[0], v.segments[len(v.segments)-1]
+	manager, err := strategies.Running(first.file.LoadManager)
+	if err != nil {
+		return nil, err
+	}
+	c := &Comparison{Cluster: first.file.Cluster, LoadManager: manager, Strategy: o.Strategy.Name,
+		From: time.UnixMilli(first.from).UTC(), To: time.UnixMilli(last.to).UTC(), StepSeconds: fineStep.Seconds(),
+		Segments: len(v.segments), Bundles: v.bundles, Coverage: 1, ReportedOverloadMinutes: v.reported.Overload,
+		Recorded: Result{Brokers: v.brokers}, Simulated: Result{Brokers: v.brokers}, Gaps: v.gaps}
+	for _, part := range v.segments {
+		c.Seconds += part.length().Seconds()
+		c.UtilizationKnown = c.UtilizationKnown || part.model.measured()
+	}
+	if c.Seconds/c.StepSeconds*float64(v.bundles+cycleCost) > fineBudget {
+		c.StepSeconds = coarseStep.Seconds()
+	}
+	if v.totalBytes > 0 {
+		c.Coverage = v.measuredBytes / v.totalBytes
+	}
+	if o.Strategy.Own {
+		c.Strategy = BallastStrategy
+	}
+	if o.Brokers > 0 {
+		c.Simulated.Brokers = o.Brokers
+	}
+	return c, nil
+}

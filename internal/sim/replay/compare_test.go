@@ -1,0 +1,149 @@
+package replay
+
+import (
+	"math"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/sim/recording"
+	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
+)
+
+// spread deals twelve bundles, together 90% of one broker, to the first brokers.
+func spread(brokers int) (bundles []recording.Bundle) {
+	for i := range 12 {
+		bundles = append(bundles, bundle(i, i%brokers, 750))
+	}
+	return bundles
+}
+
+// hotStart has everything on one of three brokers for four minutes, and is balanced afterwards.
+func hotStart(at time.Duration) *recording.Sample {
+	if at < 4*time.Minute {
+		return sampleOf(at, 3, spread(1))
+	}
+	return sampleOf(at, 3, spread(3))
+}
+
+func near(t *testing.T, what string, got, want float64) {
+	t.Helper()
+	if !(math.Abs(got-want) <= 0.03*want+1e-6) {
+		t.Errorf("%s = %v, want %v", what, got, want)
+	}
+}
+
+func final(r Result) Point { return r.Timeline[len(r.Timeline)-1] }
+
+func TestCompareHotStart(t *testing.T) {
+	dir := synthesize(t, 8*time.Minute, hotStart)
+	c := compare(t, dir, Options{})
+	near(t, "recorded overload", c.Recorded.OverloadMinutes, 4)
+	near(t, "reported overload", c.ReportedOverloadMinutes, 4)
+	near(t, "recorded peak", c.Recorded.PeakUtilization, 0.9)
+	near(t, "recorded imbalance", c.Recorded.MeanImbalance, 2)
+	near(t, "recorded excess", c.Recorded.ExcessSeconds, 480)
+	near(t, "recorded topics", float64(c.Recorded.TopicsMoved), 40)
+	near(t, "coverage", c.Coverage, 1)
+	near(t, "simulated topics", float64(c.Simulated.TopicsMoved), 40)
+	near(t, "simulated final imbalance", final(c.Simulated).Imbalance, 1)
+	if c.Simulated.OverloadMinutes > 0.5 {
+		t.Errorf("Ballast leaves %v minutes of overload", c.Simulated.OverloadMinutes)
+	}
+	if !reflect.DeepEqual(c, compare(t, dir, Options{})) {
+		t.Error("a second comparison differs")
+	}
+
+	near(t, "overload without a balancer",
+		compare(t, dir, Options{Strategy: scoreboard.NoBalancer()}).Simulated.OverloadMinutes, 8)
+	closed := connect.Given(map[string]string{"ballastMaintenanceWindows": "Sun 01:00-02:00 UTC"}, "")
+	near(t, "topics outside the maintenance window",
+		float64(compare(t, dir, Options{Layers: []settings.Layer{closed}}).Simulated.TopicsMoved), 0)
+	for _, n := range []int{2, 6} {
+		near(t, "utilization after resizing", final(compare(t, dir, Options{Brokers: n}).Simulated).Utilization,
+			0.9/float64(n))
+	}
+}
+
+func TestEveryStrategyCanBeCompared(t *testing.T) {
+	dir := synthesize(t, 2*time.Minute, hotStart)
+	all, err := scoreboard.Strategies()
+	check(t, err)
+	for _, s := range all {
+		near(t, s.Name, compare(t, dir, Options{Strategy: s}).Simulated.PeakUtilization, 0.9)
+	}
+}
+
+// With nothing moving on either side, both sides must show the same load, whatever happens to the bundles.
+func TestSimulationFollowsSplitsAndNewNamespaces(t *testing.T) {
+	dir := synthesize(t, 6*time.Minute, func(at time.Duration) *recording.Sample {
+		low, high := bundle(0, 0, 1000), bundle(0, 0, 3000)
+		low.Name, high.Name = "tenant/ns00000/0x00000000_0x80000000", "tenant/ns00000/0x80000000_0xffffffff"
+		if at < 2*time.Minute {
+			return sampleOf(at, 2, []recording.Bundle{bundle(0, 0, 2000), bundle(1, 1, 500)})
+		}
+		s := sampleOf(at, 2, []recording.Bundle{low, high, bundle(2, 1, 1000)})
+		s.Bundles = slices.Insert(s.Bundles, 1, bundle(0, 0, 2000)) // the parent lingers
+		return s
+	})
+	c := compare(t, dir, Options{Strategy: scoreboard.NoBalancer()})
+	near(t, "final utilization", final(c.Simulated).Utilization, 0.4)
+	near(t, "final imbalance", final(c.Simulated).Imbalance, 1.6)
+	near(t, "mean imbalance", c.Simulated.MeanImbalance, c.Recorded.MeanImbalance)
+}
+
+func TestMovesOffALeavingBrokerAreNotCounted(t *testing.T) {
+	dir := synthesize(t, 4*time.Minute, func(at time.Duration) *recording.Sample {
+		switch {
+		case at < time.Minute:
+			return sampleOf(at, 2, spread(2))
+		case at < 70*time.Second, at > 3*time.Minute: // it hands its bundles over first, and returns empty
+			return sampleOf(at, 2, spread(1))
+		}
+		return sampleOf(at, 1, spread(1))
+	})
+	c := compare(t, dir, Options{Strategy: scoreboard.NoBalancer()})
+	for _, r := range []Result{c.Recorded, c.Simulated} {
+		near(t, "topics moved", float64(r.TopicsMoved), 0)
+		near(t, "final utilization", final(r).Utilization, 0.9)
+		near(t, "final imbalance", final(r).Imbalance, 2)
+	}
+}
+
+func TestUnmeasuredTrafficIsEstimatedAndDisclosed(t *testing.T) {
+	c := compare(t, synthesize(t, time.Minute, func(at time.Duration) *recording.Sample {
+		s := hotStart(at)
+		for i, b := range s.Bundles[:3] {
+			s.Bundles[i] = recording.Bundle{Name: b.Name, Owner: b.Owner}
+		}
+		return s
+	}), Options{})
+	near(t, "coverage", c.Coverage, 0.75)
+	near(t, "peak", c.Recorded.PeakUtilization, 0.9)
+}
+
+func TestInterruptionRestartsTheSimulation(t *testing.T) {
+	c := compare(t, synthesize(t, time.Hour, func(at time.Duration) *recording.Sample {
+		if at > time.Minute && at < 59*time.Minute {
+			return nil
+		}
+		return hotStart(at)
+	}), Options{Strategy: scoreboard.NoBalancer()})
+	if c.Segments != 2 || c.Seconds != 120 || c.Recorded.TopicsMoved != 0 {
+		t.Errorf("%d segments, %v s, %d topics moved", c.Segments, c.Seconds, c.Recorded.TopicsMoved)
+	}
+	near(t, "simulated overload", c.Simulated.OverloadMinutes, 1)
+}
+
+func TestSimulationRespectsRecordedIsolation(t *testing.T) {
+	c := compare(t, synthesize(t, 3*time.Minute, func(at time.Duration) *recording.Sample {
+		s := hotStart(at)
+		s.Policies.Isolation = []recording.Isolation{{Name: "p", Namespaces: []string{"other/.*"},
+			Primary: []string{"broker-102"}}}
+		return s
+	}), Options{})
+	near(t, "final utilization", final(c.Simulated).Utilization, 0.45)
+}

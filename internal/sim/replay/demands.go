@@ -1,0 +1,166 @@
+package replay
+
+import (
+	"fmt"
+
+	"github.com/ballast-lb/ballast/internal/sim/recording"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+const (
+	// handoverMillis is how long the clients of a bundle are assumed to wait for a new owner.
+	handoverMillis = 90_000
+	maxTopics      = 5_000_000
+)
+
+// Demands turns consecutive samples into the traffic that clients asked for. The zero value is ready.
+type Demands struct {
+	bundles []trackedBundle // parallel to the bundles of the latest sample
+	absent  map[string]trackedBundle
+}
+
+type trackedBundle struct {
+	name, namespace string
+	keys            event.Range // zero if the name has no valid range
+	owner           string      // the latest one
+	ownedAt         int64       // Unix ms when it last had one
+	topics          int32       // when it was last measured
+}
+
+// move is a recorded change of owner.
+type move struct {
+	at     int64 // Unix ms
+	from   string
+	topics int
+}
+
+// track follows the owners of bundles and returns their changes.
+func (d *Demands) track(s *recording.Sample) (moves []move) {
+	d.align(s)
+	for i := range s.Bundles {
+		b, t := &s.Bundles[i], &d.bundles[i]
+		if b.Owner == "" {
+			continue
+		}
+		if b.Owner != t.owner {
+			if t.owner != "" && s.At-t.ownedAt <= maxGapMillis {
+				moves = append(moves, move{at: s.At, from: t.owner, topics: int(max(t.topics, b.Topics))})
+			}
+			t.owner = b.Owner
+		}
+		if t.ownedAt = s.At; b.Measured {
+			t.topics = b.Topics
+		}
+	}
+	return moves
+}
+
+// align rebuilds the list when bundles have appeared or disappeared. On Modular clusters a moving bundle does both.
+func (d *Demands) align(s *recording.Sample) {
+	same := len(d.bundles) == len(s.Bundles)
+	for i := 0; same && i < len(s.Bundles); i++ {
+		same = d.bundles[i].name == s.Bundles[i].Name
+	}
+	if same {
+		return
+	}
+	known := make(map[string]trackedBundle, len(d.bundles))
+	for name, t := range d.absent {
+		if s.At-t.ownedAt <= maxGapMillis {
+			known[name] = t
+		}
+	}
+	for _, t := range d.bundles {
+		known[t.name] = t
+	}
+	d.bundles, d.absent = d.bundles[:0], known
+	for i := range s.Bundles {
+		name := s.Bundles[i].Name
+		t, ok := known[name]
+		if !ok {
+			namespace, text, _ := event.CutBundle(name)
+			t = trackedBundle{name: name, namespace: namespace}
+			if keys, err := event.ParseRange(text); err == nil {
+				t.keys = keys
+			}
+		}
+		delete(known, name)
+		d.bundles = append(d.bundles, t)
+	}
+}
+
+// active reports whether the i-th bundle has clients. The parent of a split can linger; it sorts right after its first
+// child.
+func (d *Demands) active(i int, now int64) bool {
+	t := &d.bundles[i]
+	split := i > 0 && d.bundles[i-1].namespace == t.namespace && d.bundles[i-1].keys.Lower == t.keys.Lower
+	return t.keys.Upper > t.keys.Lower && t.owner != "" && now-t.ownedAt <= handoverMillis && !split
+}
+
+// Of returns the demand of each bundle with clients, sorted by name. The part of a broker's traffic that its measured
+// bundles do not explain is spread evenly over its unmeasured ones. It fails above five million topics.
+func (d *Demands) Of(s *recording.Sample) ([]simulate.Demand, error) {
+	d.track(s)
+	out, unmeasured, topics := make([]simulate.Demand, 0, len(s.Bundles)), map[string][]int{}, 0
+	for i := range s.Bundles {
+		b, t := &s.Bundles[i], &d.bundles[i]
+		if !d.active(i, s.At) {
+			continue
+		}
+		x := simulate.Demand{Name: b.Name, Namespace: t.namespace, Range: t.keys, Owner: t.owner, Topics: int(t.topics),
+			Producers: int(b.Producers), Consumers: int(b.Consumers)}
+		if b.Measured {
+			setTraffic(&x, trafficOf(b.Traffic))
+		} else {
+			unmeasured[t.owner] = append(unmeasured[t.owner], len(out))
+		}
+		out, topics = append(out, x), topics+x.Topics
+	}
+	if topics > maxTopics {
+		return nil, fmt.Errorf("the recording has %d topics; the limit is %d", topics, maxTopics)
+	}
+	if len(unmeasured) > 0 {
+		estimate(out, unmeasured, s.Brokers)
+	}
+	return out, nil
+}
+
+func estimate(demands []simulate.Demand, unmeasured map[string][]int, brokers []recording.Broker) {
+	explained, missing, fillable := map[string]simulate.Traffic{}, 0.0, 0.0
+	for i := range demands {
+		explained[demands[i].Owner] = explained[demands[i].Owner].Plus(demands[i].Traffic)
+	}
+	rests := make([]simulate.Traffic, len(brokers))
+	for i, b := range brokers {
+		rest := trafficOf(b.Traffic).Plus(explained[b.ID].Times(-1))
+		if b.Reporting {
+			missing += rest.Throughput()
+		}
+		if len(unmeasured[b.ID]) > 0 {
+			rests[i] = simulate.Traffic{MsgIn: max(rest.MsgIn, 0), MsgOut: max(rest.MsgOut, 0),
+				BytesIn: max(rest.BytesIn, 0), BytesOut: max(rest.BytesOut, 0)}
+			fillable += rests[i].Throughput()
+		}
+	}
+	if missing <= 0 || fillable == 0 {
+		return
+	}
+	// A broker's totals lag behind a move, so no more is added than the whole cluster is missing.
+	for i, b := range brokers {
+		for _, k := range unmeasured[b.ID] {
+			setTraffic(&demands[k], rests[i].Times(min(1, missing/fillable)/float64(len(unmeasured[b.ID]))))
+		}
+	}
+}
+
+func setTraffic(d *simulate.Demand, t simulate.Traffic) {
+	if d.Traffic = t; t != (simulate.Traffic{}) {
+		d.Topics = max(d.Topics, 1)
+	}
+}
+
+func trafficOf(t recording.Traffic) simulate.Traffic {
+	return simulate.Traffic{MsgIn: float64(t.MsgIn), MsgOut: float64(t.MsgOut), BytesIn: float64(t.BytesIn),
+		BytesOut: float64(t.BytesOut)}
+}

@@ -1,0 +1,66 @@
+package replay
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/sim/recording"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+)
+
+// frame is the recorded cluster at one step of a simulation.
+type frame struct {
+	brokers []string
+	demands []simulate.Demand
+}
+
+// frames resamples a segment at a fixed step. Brokers report traffic one statistics period after it happened, but
+// ownership at once. Traffic is therefore read that far ahead, or the recorded balancer would seem to foresee it.
+type frames struct {
+	samples *recording.Reader
+	at, end int64 // Unix ms: the next frame to read, and the last sample of the segment
+	step    time.Duration
+	lead    int // frames by which traffic is read ahead
+	demands Demands
+	window  []frame
+}
+
+func (f *frames) next() (frame, error) {
+	for len(f.window) <= f.lead {
+		x, err := f.read()
+		if err != nil {
+			return frame{}, err
+		}
+		f.window = append(f.window, x)
+	}
+	now, ahead := f.window[0], f.window[f.lead].demands
+	f.window = slices.Delete(f.window, 0, 1)
+	for i := range now.demands {
+		d := &now.demands[i]
+		for len(ahead) > 0 && ahead[0].Name != d.Name && ahead[0].Name < d.Name {
+			ahead = ahead[1:]
+		}
+		if len(ahead) > 0 && ahead[0].Name == d.Name {
+			owner := d.Owner
+			*d = ahead[0]
+			d.Owner = owner
+		}
+	}
+	return now, nil
+}
+
+func (f *frames) read() (x frame, err error) {
+	for f.samples.Sample().At < min(f.at, f.end) || !usable(f.samples.Sample()) {
+		if !f.samples.Next() {
+			return x, cmp.Or(f.samples.Err(), errors.New("files were deleted during the replay; replay a copy"))
+		}
+	}
+	f.at += f.step.Milliseconds()
+	for _, b := range f.samples.Sample().Brokers {
+		x.brokers = append(x.brokers, b.ID)
+	}
+	x.demands, err = f.demands.Of(f.samples.Sample())
+	return x, err
+}

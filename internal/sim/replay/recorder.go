@@ -1,0 +1,123 @@
+package replay
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/sim/recording"
+)
+
+// Recorder records the steps of a process's engines, and a sample for each observation.
+type Recorder struct {
+	Writer  *recording.Writer
+	Secrets []string // masked wherever they appear, such as in an error message from a proxy
+
+	engine *engine.Engine
+	inputs inputStream
+}
+
+// Stepped is the hook of leader.Service. It must see every step of an engine, from the first. Failures go to the
+// Writer.
+func (r *Recorder) Stepped(e *engine.Engine, now time.Time, event engine.Event, out engine.Effects) {
+	if e != r.engine {
+		r.engine, r.inputs = e, inputStream{}
+		r.writeEngine(now, "", nil)
+	}
+	r.Writer.WriteStep(now, func() (recording.Step, error) {
+		name, input, inputErr := r.inputs.encode(event)
+		decided, err := encodeDecisions(out)
+		return recording.Step{Event: name, Input: r.mask(input), Decisions: r.mask(decided)}, errors.Join(inputErr, err)
+	})
+	if snap := snapshotOf(event); snap != nil {
+		r.Writer.WriteSample(recording.SampleOf(snap))
+	}
+	if r.Writer.NeedsEngine() {
+		checkpoint, err := codec.Dump(e)
+		r.writeEngine(now, checkpoint, err)
+	}
+}
+
+func (r *Recorder) writeEngine(now time.Time, checkpoint string, checkpointErr error) {
+	r.inputs.previous = observation{}
+	options, err := codec.Diff(nil, new(r.engine.Options()))
+	if err = errors.Join(err, checkpointErr); err != nil {
+		r.Writer.Fail(fmt.Errorf("record the engine: %w", err))
+		return
+	}
+	r.Writer.WriteEngine(now, recording.Engine{Options: options, Checkpoint: r.mask(checkpoint)})
+}
+
+var urlCredentials = regexp.MustCompile(`://[^/@\s"\\]+@`)
+
+// mask removes credentials from JSON text.
+func (r *Recorder) mask(text string) string {
+	const shortest = 12 // a shorter secret could match a name or a number
+	for _, secret := range r.Secrets {
+		if quoted, _ := json.Marshal(secret); len(secret) >= shortest {
+			text = strings.ReplaceAll(text, string(quoted[1:len(quoted)-1]), "***")
+		}
+	}
+	return urlCredentials.ReplaceAllString(text, "://***@")
+}
+
+// decisions is what a step decided.
+type decisions struct {
+	Cycles  []plan.Reason   `json:"cycles,omitempty"`  // the outcome of each; an idle cycle stores no record
+	Records []engine.Record `json:"records,omitempty"` // as in the decision log, without the engine's state
+	Begin   []string        `json:"begin,omitempty"`   // keys of intents
+	Stop    []string        `json:"stop,omitempty"`
+	Fail    string          `json:"fail,omitempty"`
+}
+
+func encodeDecisions(out engine.Effects) (string, error) {
+	var d decisions
+	for _, cycle := range out.Planned {
+		d.Cycles = append(d.Cycles, cycle.Plan.Outcome)
+	}
+	for _, record := range out.Store {
+		record.State = nil
+		d.Records = append(d.Records, record)
+	}
+	for _, move := range out.Begin {
+		d.Begin = append(d.Begin, move.Key)
+	}
+	for _, halt := range out.Stop {
+		d.Stop = append(d.Stop, halt.Key)
+	}
+	if out.Fail != nil {
+		d.Fail = out.Fail.Error()
+	}
+	text, err := json.Marshal(d)
+	return string(text), err
+}
+
+// Watch records a sample of the cluster at each interval until ctx ends, and returns their number. A failed observation
+// is logged and leaves a gap.
+func Watch(ctx context.Context, viewer cluster.Viewer, w *recording.Writer, interval time.Duration,
+	logger *slog.Logger) (samples int) {
+	failing := false
+	for ticks := time.Tick(interval); ctx.Err() == nil; {
+		look, err := viewer.Look(ctx, time.Now())
+		if err == nil {
+			w.WriteSample(recording.SampleOf(look.Snapshot))
+			samples++
+		} else if !failing && ctx.Err() == nil {
+			logger.Warn("cannot observe the cluster; retrying", "error", err)
+		}
+		failing = err != nil
+		select {
+		case <-ticks:
+		case <-ctx.Done():
+		}
+	}
+	return samples
+}

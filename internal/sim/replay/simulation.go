@@ -1,0 +1,167 @@
+package replay
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/sim/scenario"
+	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+)
+
+// warmUp lets the simulated brokers measure the first frame before balancing starts.
+const warmUp = 3 * time.Minute
+
+// simulation plays one segment as a scoreboard scenario. Its Progress takes the seconds compared so far.
+type simulation struct {
+	Options
+	*segment
+	index               int
+	frames              frames
+	recorded, simulated *tally
+
+	frame      frame
+	cluster    *simulate.Cluster
+	placement  simulate.Placement
+	background map[string]float64
+	tallied    int // moves of the simulated cluster
+}
+
+func (s *simulation) run(ctx context.Context) (err error) {
+	period := time.Duration(s.model.settings.StatsUpdateFrequencyInSecs) * time.Second
+	s.frames.lead = int(min(max(period, 0), warmUp) / s.frames.step)
+	if s.frame, err = s.frames.next(); err != nil {
+		return err
+	}
+	layers := s.layers()
+	config, err := s.config(layers)
+	if err != nil {
+		return err
+	}
+	s.placement.Config, s.background = config, s.model.backgroundCPU()
+	if s.Strategy.Own {
+		s.Strategy = scoreboard.Ballast(layers...)
+	}
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	start := scenario.Change{After: -warmUp, Do: func(c *simulate.Cluster) error {
+		s.cluster = c
+		c.Feed(s.frame.demands)
+		c.Every(warmUp, s.frames.step, func() bool {
+			if err := s.advance(); err != nil {
+				fail(err)
+			}
+			return ctx.Err() == nil
+		})
+		return nil
+	}}
+	_, err = s.Strategy.Run(ctx, scenario.Scenario{Name: "replay", Config: config, Settle: warmUp, Duration: s.length(),
+		Every: warmUp + s.length(), Changes: []scenario.Change{start}})
+	if err = cmp.Or(context.Cause(ctx), err); err == nil {
+		s.tallyMoves(s.to)
+	}
+	return err
+}
+
+// layers returns Ballast's recorded settings below the caller's. The simulated Ballast always acts, without review.
+func (s *simulation) layers() []settings.Layer {
+	own := map[string]string{}
+	for _, x := range s.file.Settings {
+		if key, _ := settings.Lookup(x.Key); key.Own() {
+			own[x.Key] = x.Value
+		}
+	}
+	if s.frames.step == coarseStep {
+		own["ballastCycleInterval"] = coarseStep.String()
+	}
+	recorded := connect.Given(own, "the recording")
+	recorded.Origin = settings.OriginCluster
+	acting := connect.Given(map[string]string{"ballastMode": "govern", "ballastReview": "false"}, "replay")
+	return slices.Concat([]settings.Layer{recorded}, s.Layers, []settings.Layer{acting})
+}
+
+func (s *simulation) config(overrides []settings.Layer) (simulate.Config, error) {
+	layers := s.file.Layers()
+	for i := range layers {
+		layers[i].Origin = settings.OriginCluster
+	}
+	l, err := settings.Resolve(s.file.PulsarVersion, append(layers, overrides...)...)
+	if err != nil {
+		return simulate.Config{}, err
+	}
+	set := l.Settings
+	set.LoadBalancerEnabled, set.LoadBalancerSheddingEnabled = true, true // a governing Ballast had disabled shedding
+	set.LoadBalancerOverrideBrokerNicSpeedGbps = 0                        // the recorded limits include it
+	set.LoadManagerServiceUnitStateTableViewClassName = settings.Defaults().LoadManagerServiceUnitStateTableViewClassName
+	ids := slices.Clone(s.frame.brokers)
+	for len(ids) < s.Brokers {
+		ids = append(ids, fmt.Sprintf("added-%d:8080", len(ids)+1))
+	}
+	return simulate.Config{Version: s.file.PulsarVersion, Seed: 1, Start: s.from - warmUp.Milliseconds(), Settings: set,
+		Brokers: s.specs(ids[:cmp.Or(s.Brokers, len(ids))]), Cost: s.model.cost(), Policies: s.policies.Set(),
+		System: -1}, nil
+}
+
+func (s *simulation) specs(ids []string) []simulate.Broker {
+	specs := make([]simulate.Broker, len(ids))
+	for i, id := range ids {
+		specs[i] = s.model.broker(id)
+	}
+	return specs
+}
+
+// advance applies the current frame, measures both placements and reads the next frame.
+func (s *simulation) advance() (err error) {
+	now := s.cluster.Now()
+	if now >= s.to {
+		return nil
+	}
+	brokers := s.specs(s.frame.brokers)
+	if s.Brokers == 0 {
+		s.cluster.SetRegistry(brokers)
+	}
+	s.cluster.Feed(s.frame.demands)
+	s.tallyMoves(now)
+	measure := simulate.Usage
+	if !s.model.measured() {
+		measure = simulate.Throughput
+	}
+	seconds, idle := min(s.frames.step.Seconds(), float64(s.to-now)/1000), s.frame.idle()
+	add := func(t *tally, x simulate.Sample) {
+		if idle {
+			x.MaxMean, x.Over = 1, 1
+		}
+		t.add(s.index, time.UnixMilli(now).UTC(), x, seconds)
+	}
+	add(s.recorded, s.placement.SampleBalance(brokers, s.frame.demands, measure, s.background))
+	add(s.simulated, s.cluster.SampleBalance(measure, s.background))
+	s.Progress(s.recorded.seconds)
+	s.frame, err = s.frames.next()
+	return err
+}
+
+// idle reports whether there is too little traffic to speak of an imbalance.
+func (f frame) idle() bool {
+	var t simulate.Traffic
+	for i := range f.demands {
+		t = t.Plus(f.demands[i].Traffic)
+	}
+	return loadmodel.Traffic{BytesIn: t.BytesIn, BytesOut: t.BytesOut, Messages: t.MsgIn + t.MsgOut}.Idle()
+}
+
+func (s *simulation) tallyMoves(until int64) {
+	for ; len(s.moves) > 0 && s.moves[0].at <= until; s.moves = s.moves[1:] {
+		s.recorded.addMove(s.moves[0].topics)
+	}
+	for _, m := range s.cluster.Moves()[s.tallied:] {
+		if s.tallied++; m.Cause == simulate.Shed || m.Cause == simulate.Asked {
+			s.simulated.addMove(m.Topics)
+		}
+	}
+}
