@@ -244,3 +244,13 @@ func TestSettingsOmitCredentialsAndAddresses(t *testing.T) {
 		t.Errorf("settings = %v", got)
 	}
 }
+
+func TestSizeLimit(t *testing.T) {
+	for text, want := range map[string]SizeLimit{"500MB": 5e8, "1.5 g": 15e8, "4Gi": 4 << 30, "2000000": 2e6,
+		"500": 0, "-1GB": 0, "NaN": 0, "5mg": 0, "": 0} {
+		var got SizeLimit
+		if err := got.Set(text); got != want || (err != nil) != (want == 0) {
+			t.Errorf("%q = %d, %v", text, got, err)
+		}
+	}
+}

@@ -39,6 +39,7 @@ var omitted = map[reflect.Type][]string{
 	reflect.TypeFor[balance.Snapshot](): {"brokers", "bundles", "load"}, // rebuilt by Index
 	reflect.TypeFor[engine.Options]():   {"Manager", "Explain"},         // rebuilt from the settings
 	reflect.TypeFor[engine.Engine]():    {"o", "out"},                   // recorded separately
+	reflect.TypeFor[extensible.State](): {"selection"},                  // a cache for one snapshot
 }
 
 var codec = newCodec()

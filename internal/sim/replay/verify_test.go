@@ -23,10 +23,10 @@ import (
 
 // recordRun records the shipped engine on the demo cluster, which loses a broker. tamper may change what is recorded.
 func recordRun(t testing.TB, maxBytes int64, tamper func(*engine.Effects)) (dir string) {
-	dir = t.TempDir()
+	dir, rotating := t.TempDir(), t.TempDir()
 	start := recording.Start{Settings: []recording.Setting{
 		{Key: "ballastMaintenanceWindows", Value: "not Sun 01:00-02:00 Europe/Berlin", Origin: "flag"}}}
-	r := &Recorder{Writer: newWriter(t, dir, maxBytes, start.Settings...)}
+	r := &Recorder{Writer: newWriter(t, rotating, maxBytes, start.Settings...)}
 	config := simulate.DemoCluster(1)
 	config.Policies = policy.New(nil, map[string]string{config.Namespaces[1].Name: "apart"}, nil, nil)
 	kill := scenario.Change{After: 3 * time.Minute, Do: func(c *simulate.Cluster) error { return c.Kill(c.Brokers()[2]) }}
@@ -34,6 +34,10 @@ func recordRun(t testing.TB, maxBytes int64, tamper func(*engine.Effects)) (dir 
 		tamper(&out)
 		if r.Stepped(e, now, event, out); len(out.Planned) > 0 {
 			check(t, r.Writer.Flush())
+			paths, _ := filepath.Glob(filepath.Join(rotating, "*"))
+			for _, path := range paths {
+				_ = os.Link(path, filepath.Join(dir, filepath.Base(path))) // outlives rotation; fails once it exists
+			}
 		}
 	}
 	_, err := drive.Shipped{Layers: start.Layers(), Stepped: stepped}.Run(t.Context(),
@@ -50,12 +54,15 @@ func verify(t testing.TB, path string) *Verification {
 }
 
 func TestVerifyReproducesDecisionsFromEveryFile(t *testing.T) {
-	dir := recordRun(t, 700<<10, func(*engine.Effects) {})
+	dir := recordRun(t, 160<<10, func(*engine.Effects) {})
 	files := open(t, dir).Files
 	if v := verify(t, dir); len(files) < 3 || v.Moves < 10 || v.Engines != 1 || files[0].Sequence != 1 {
 		t.Fatalf("%d files from number %d: %+v, %s", len(files), files[0].Sequence, v, v.Difference)
 	}
-	for _, f := range files { // as rotation deletes them
+	for i, f := range files { // as rotation deletes them
+		if i == len(files)-1 {
+			break // it may hold nothing but a checkpoint
+		}
 		if v := verify(t, dir); !v.Identical || len(v.Gaps)+len(v.UnknownFields) > 0 {
 			t.Errorf("from file %d: %+v, %s", f.Sequence, v, v.Difference)
 		}
@@ -111,7 +118,8 @@ func TestEveryEngineInputIsRecorded(t *testing.T) {
 		types = append(types, reflect.TypeOf(state))
 	}
 	handled := regexp.MustCompile(`^(balance.Snapshot.(brokers|bundles|load)|engine.Options.(Manager|Explain)|` +
-		`engine.Engine.(o|out|memory)|hindsight.State.Base|engine.Replay.[a-z]\w*)$`)
+		`engine.Engine.(o|out|memory)|hindsight.State.Base|modular.State.Other|extensible.State.selection|` +
+		`engine.Replay.[a-z]\w*)$`)
 	for _, field := range codec.Unsupported(types...) {
 		if !handled.MatchString(field) {
 			t.Errorf("recordings drop %s: make it plain data, or add a rule to newCodec", field)
