@@ -7,13 +7,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"math"
 	"math/rand/v2"
 	"slices"
-	"strconv"
-	"strings"
 	"testing"
+
+	"github.com/ballast-lb/ballast/internal/pulsar/loadgen"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // Shape describes a load. The same shape always gives the same layout.
@@ -185,35 +185,12 @@ func TopicIn(bundle string) (string, error) {
 	return names[0], nil
 }
 
-// topicsIn finds n names of topics in the bundle by trying. A topic belongs to the bundle whose range its name's CRC32
-// is in (Pulsar: NamespaceBundleFactory).
+// topicsIn returns n names of topics in the bundle.
 func topicsIn(bundle string, n int) ([]string, error) {
-	ns, low, high, err := parseBundle(bundle)
-	if err != nil {
-		return nil, err
+	ns, text, _ := event.CutBundle(bundle)
+	keys, err := event.ParseRange(text)
+	if err != nil || ns == "" || keys.Lower >= keys.Upper {
+		return nil, fmt.Errorf("traffic: bundle %q is not of the form tenant/namespace/0x00000000_0x40000000", bundle)
 	}
-	var names []string
-	for i := 0; len(names) < n; i++ {
-		name := fmt.Sprintf("persistent://%s/t-%d", ns, i)
-		if hash := uint64(crc32.ChecksumIEEE([]byte(name))); low <= hash &&
-			(hash < high || hash == high && high == math.MaxUint32) {
-			names = append(names, name)
-		}
-	}
-	return names, nil
-}
-
-// parseBundle takes tenant/namespace/0xlow_0xhigh apart.
-func parseBundle(bundle string) (ns string, low, high uint64, err error) {
-	slash := strings.LastIndexByte(bundle, '/')
-	from, to, ok := strings.Cut(bundle[slash+1:], "_")
-	if slash > 0 && ok {
-		var errs [2]error
-		low, errs[0] = strconv.ParseUint(from, 0, 32)
-		high, errs[1] = strconv.ParseUint(to, 0, 32)
-		if errors.Join(errs[:]...) == nil && low < high {
-			return bundle[:slash], low, high, nil
-		}
-	}
-	return "", 0, 0, fmt.Errorf("traffic: bundle %q is not of the form tenant/namespace/0x00000000_0x40000000", bundle)
+	return loadgen.TopicsIn("persistent://"+ns+"/t-", keys, n)
 }

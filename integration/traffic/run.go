@@ -1,21 +1,20 @@
 package traffic
 
 import (
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/apache/pulsar-client-go/pulsar"
 	"github.com/apache/pulsar-client-go/pulsar/log"
-	"github.com/cenkalti/backoff/v4"
 	"github.com/prometheus/client_golang/prometheus"
-	"golang.org/x/sync/errgroup"
+
+	"github.com/ballast-lb/ballast/internal/pulsar/loadgen"
 )
 
 // Options of a run. The zero value will do.
@@ -25,30 +24,18 @@ type Options struct {
 	Log   *slog.Logger  // the client library's log; nil = none
 }
 
-// headerSize is the sequence number at the beginning of a payload.
-const headerSize = 8
-
 // Run is a load that is on.
 type Run struct {
 	options   Options
-	producing pulsar.Client
-	consuming pulsar.Client
+	generator *loadgen.Generator
 	flows     []*flow
 	begun     time.Time
-	factor    atomic.Uint64 // per mille of the layout's rates
-
-	stopProducing context.CancelFunc
-	producers     sync.WaitGroup
-	stopConsuming context.CancelFunc
-	consumers     sync.WaitGroup
 }
 
-// flow is one topic's traffic.
+// flow is one topic's traffic. It is the loadgen.Observer of its stream.
 type flow struct {
-	topic     Topic
-	producer  pulsar.Producer
-	consumers [][]pulsar.Consumer // by subscription
-	first     time.Time           // when the first message is due
+	topic  Topic
+	stream *loadgen.Stream
 
 	mu      sync.Mutex
 	tallies []*tally // by subscription; the first also counts what was sent
@@ -58,70 +45,36 @@ type flow struct {
 // producers are there. Stop has to be called; it is, without a report, when the test ends otherwise.
 func Start(t testing.TB, url string, layout Layout, options Options) *Run {
 	t.Helper()
-	r, err := start(url, layout, options)
-	if err != nil {
+	options.Size, options.Drain = cmp.Or(options.Size, 512), cmp.Or(options.Drain, time.Minute)
+	r := &Run{options: options}
+	var streams []*loadgen.Stream
+	for i, topic := range layout {
+		f := &flow{topic: topic}
+		f.stream = &loadgen.Stream{Topic: topic.Name, Subscriptions: max(topic.Subscriptions, 1),
+			Consumers: topic.Consumers, Batching: topic.Batching, Phase: float64(i) / float64(len(layout)), Observer: f}
+		r.flows, streams = append(r.flows, f), append(streams, f.stream)
+	}
+	var err error
+	if r.generator, err = loadgen.Open(t.Context(), clientOptions(url, options.Log), streams); err != nil {
 		t.Fatalf("starting traffic: %v", err)
 	}
-	t.Cleanup(r.close)
+	t.Cleanup(r.generator.Close)
+	r.begun = time.Now()
+	for _, f := range r.flows {
+		first := r.begun
+		if f.topic.Rate > 0 {
+			first = first.Add(time.Duration(f.stream.Phase * float64(time.Second) / f.topic.Rate))
+		}
+		for range f.stream.Subscriptions {
+			f.tallies = append(f.tallies, newTally(f.topic, first))
+		}
+	}
+	r.SetLoad(1)
+	r.generator.Start()
 	return r
 }
 
-func start(url string, layout Layout, options Options) (_ *Run, err error) {
-	if options.Size == 0 {
-		options.Size = 512
-	}
-	options.Size = max(options.Size, headerSize)
-	if options.Drain == 0 {
-		options.Drain = time.Minute
-	}
-	r := &Run{options: options, stopProducing: func() {}, stopConsuming: func() {}}
-	r.factor.Store(1000)
-	defer func() {
-		if err != nil {
-			r.close()
-		}
-	}()
-	// Producers and consumers do not share connections, so that one cannot hold the other up.
-	if r.producing, err = newClient(url, options.Log); err != nil {
-		return nil, err
-	}
-	if r.consuming, err = newClient(url, options.Log); err != nil {
-		return nil, err
-	}
-	for _, topic := range layout {
-		r.flows = append(r.flows, &flow{topic: topic})
-	}
-	var group errgroup.Group
-	group.SetLimit(8)
-	for _, f := range r.flows {
-		group.Go(func() error { return f.open(r) })
-	}
-	if err = group.Wait(); err != nil {
-		return nil, err
-	}
-	// Independent of the test's context, which ends before its clean-up does.
-	produceCtx, stopProducing := context.WithCancel(context.Background())
-	consumeCtx, stopConsuming := context.WithCancel(context.Background())
-	r.stopProducing, r.stopConsuming = stopProducing, stopConsuming
-	r.begun = time.Now()
-	for i, f := range r.flows {
-		f.first = r.begun
-		if f.topic.Rate > 0 { // not all at once
-			f.first = r.begun.Add(time.Duration(float64(i) / float64(len(r.flows)) * float64(time.Second) / f.topic.Rate))
-		}
-		for _, consumers := range f.consumers {
-			y := newTally(f.topic, f.first)
-			f.tallies = append(f.tallies, y)
-			for _, consumer := range consumers {
-				r.consumers.Go(func() { f.consume(consumeCtx, consumer, y) })
-			}
-		}
-		r.producers.Go(func() { r.produce(produceCtx, f) })
-	}
-	return r, nil
-}
-
-func newClient(url string, logger *slog.Logger) (pulsar.Client, error) {
+func clientOptions(url string, logger *slog.Logger) pulsar.ClientOptions {
 	options := pulsar.ClientOptions{
 		URL:               url,
 		ConnectionTimeout: 5 * time.Second,
@@ -133,115 +86,31 @@ func newClient(url string, logger *slog.Logger) (pulsar.Client, error) {
 	if logger != nil {
 		options.Logger = log.NewLoggerWithSlog(logger)
 	}
-	client, err := pulsar.NewClient(options)
-	if err != nil {
-		return nil, fmt.Errorf("connecting to %s: %w", url, err)
-	}
-	return client, nil
+	return options
 }
 
-// open subscribes and makes the producer. A topic that is being loaded, or whose bundle
-// is on its way, is tried again for a while.
-func (f *flow) open(r *Run) error {
-	topic := f.topic.Name
-	patience := func() backoff.BackOff {
-		return backoff.NewExponentialBackOff(backoff.WithInitialInterval(200*time.Millisecond),
-			backoff.WithMaxInterval(2*time.Second), backoff.WithMaxElapsedTime(time.Minute))
-	}
-	f.consumers = make([][]pulsar.Consumer, max(f.topic.Subscriptions, 1))
-	for s := range f.consumers {
-		options := pulsar.ConsumerOptions{Topic: topic, SubscriptionName: fmt.Sprintf("traffic-%d", s),
-			Type: pulsar.Exclusive, SubscriptionInitialPosition: pulsar.SubscriptionPositionEarliest}
-		if f.topic.Consumers > 1 {
-			options.Type = pulsar.Shared
-		}
-		for range max(f.topic.Consumers, 1) {
-			consumer, err := backoff.RetryWithData(func() (pulsar.Consumer, error) {
-				return r.consuming.Subscribe(options)
-			}, patience())
-			if err != nil {
-				return fmt.Errorf("subscribing to %s: %w", topic, err)
-			}
-			f.consumers[s] = append(f.consumers[s], consumer)
-		}
-	}
-	err := backoff.Retry(func() (err error) {
-		f.producer, err = r.producing.CreateProducer(pulsar.ProducerOptions{Topic: topic, SendTimeout: -1,
-			DisableBatching: !f.topic.Batching, BatchingMaxPublishDelay: 200 * time.Millisecond})
-		return err
-	}, patience())
-	if err != nil {
-		return fmt.Errorf("creating a producer on %s: %w", topic, err)
-	}
-	return nil
+func (f *flow) Sending(seq int64) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.tallies[0].sent = seq + 1
 }
 
-// produce sends at the topic's rate. What could not be sent in time is not made up for later.
-func (r *Run) produce(ctx context.Context, f *flow) {
-	if f.topic.Rate <= 0 {
+func (f *flow) Sent(seq int64, took time.Duration, err error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if errors.Is(err, context.Canceled) {
+		f.tallies[0].sent--
 		return
 	}
-	next := f.first
-	timer := time.NewTimer(time.Until(next))
-	defer timer.Stop()
-	for seq := int64(0); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-timer.C:
-		}
-		factor := float64(r.factor.Load()) / 1000
-		if factor > 0 {
-			f.send(ctx, seq, r.options.Size)
-			seq++
-		}
-		interval := time.Second
-		if factor > 0 {
-			interval = time.Duration(float64(time.Second) / (f.topic.Rate * factor))
-		}
-		if next = next.Add(interval); next.Before(time.Now()) {
-			next = time.Now()
-		}
-		timer.Reset(time.Until(next))
+	for _, y := range f.tallies {
+		y.ack(seq, took, err)
 	}
 }
 
-// send hands a message to the client, which keeps trying until the broker has it.
-func (f *flow) send(ctx context.Context, seq int64, size int) {
-	payload := make([]byte, size)
-	binary.BigEndian.PutUint64(payload, uint64(seq))
+func (f *flow) Received(subscription int, seq int64) {
 	f.mu.Lock()
-	f.tallies[0].sent = seq + 1
-	f.mu.Unlock()
-	begun := time.Now()
-	f.producer.SendAsync(ctx, &pulsar.ProducerMessage{Payload: payload},
-		func(_ pulsar.MessageID, _ *pulsar.ProducerMessage, err error) {
-			f.mu.Lock()
-			defer f.mu.Unlock()
-			if errors.Is(err, context.Canceled) {
-				// Stopped while the queue was full: the message never went to the client.
-				f.tallies[0].sent--
-				return
-			}
-			for _, y := range f.tallies {
-				y.ack(seq, time.Since(begun), err)
-			}
-		})
-}
-
-func (f *flow) consume(ctx context.Context, consumer pulsar.Consumer, y *tally) {
-	for {
-		m, err := consumer.Receive(ctx)
-		if err != nil {
-			return // stopped
-		}
-		if len(m.Payload()) >= headerSize {
-			f.mu.Lock()
-			y.receive(int64(binary.BigEndian.Uint64(m.Payload())), time.Now())
-			f.mu.Unlock()
-		}
-		consumer.Ack(m) //nolint:errcheck // a message that stays unacknowledged comes again and counts as a duplicate
-	}
+	defer f.mu.Unlock()
+	f.tallies[subscription].receive(seq, time.Now())
 }
 
 // AwaitFlow waits until a message has arrived on every topic that has a rate.
@@ -287,7 +156,11 @@ func (r *Run) AwaitCalm(t testing.TB) {
 }
 
 // SetLoad makes all topics send at a multiple of the layout's rates from now on; 0 stops them.
-func (r *Run) SetLoad(factor float64) { r.factor.Store(uint64(factor * 1000)) }
+func (r *Run) SetLoad(factor float64) {
+	for _, f := range r.flows {
+		f.stream.SetRate(loadgen.Rate{Messages: factor * f.topic.Rate, Size: r.options.Size})
+	}
+}
 
 // Report is how things stand. What is on its way counts as missing.
 func (r *Run) Report() Report {
@@ -303,28 +176,22 @@ func (r *Run) Report() Report {
 // Stop ends the load, waits until everything that was acknowledged has arrived or the drain time is over, and reports.
 func (r *Run) Stop(t testing.TB) Report {
 	t.Helper()
-	r.stopProducing()
-	r.producers.Wait()
 	duration := time.Since(r.begun)
 	ctx, cancel := context.WithTimeout(t.Context(), r.options.Drain)
 	defer cancel()
-	var flushes sync.WaitGroup
-	for _, f := range r.flows {
-		flushes.Go(func() {
-			if err := f.producer.FlushWithCtx(ctx); err != nil {
-				f.mu.Lock()
-				f.tallies[0].fail(fmt.Errorf("flushing: %w", err))
-				f.mu.Unlock()
-			}
-		})
+	for i, err := range r.generator.Flush(ctx) {
+		if f := r.flows[i]; err != nil {
+			f.mu.Lock()
+			f.tallies[0].fail(fmt.Errorf("flushing: %w", err))
+			f.mu.Unlock()
+		}
 	}
-	flushes.Wait()
 	for ctx.Err() == nil && !r.complete() {
 		time.Sleep(20 * time.Millisecond)
 	}
 	report := r.Report()
 	report.Duration = duration
-	r.close()
+	r.generator.Close()
 	return report
 }
 
@@ -338,18 +205,4 @@ func (r *Run) complete() bool {
 		}
 	}
 	return true
-}
-
-// close ends everything; it may be called again.
-func (r *Run) close() {
-	r.stopProducing()
-	r.producers.Wait()
-	r.stopConsuming()
-	r.consumers.Wait()
-	for _, client := range []pulsar.Client{r.producing, r.consuming} {
-		if client != nil {
-			client.Close()
-		}
-	}
-	r.producing, r.consuming = nil, nil
 }
