@@ -61,6 +61,7 @@ it starts immediately and exits when the cluster is balanced.`,
 	cmd.Flags().StringVar(&o.listen, "listen", "127.0.0.1:8484",
 		"dashboard address; a free port is chosen if this one is in use")
 	cmd.Flags().BoolVar(&o.stay, "stay", false, "keep running until Ctrl-C (the default in a terminal)")
+	a.addRecordFlags(cmd)
 	return cmd
 }
 

@@ -126,7 +126,7 @@ func metricsReference(t *testing.T) string {
 	leader.NewMetrics(d, "example")
 	d.MustRegister(source.NewCollector(nil, "example"))
 	reporter.NewMetrics(d, "example")
-	d.MustRegister(alerts.NewCollector(nil, "example"))
+	d.MustRegister(alerts.NewCollector(nil, "example"), alerts.NewRecordingGauge(nil, "example"))
 	if len(d.rows) < 5 {
 		t.Fatalf("only %d metrics are registered", len(d.rows))
 	}

@@ -35,6 +35,7 @@ type app struct {
 	wide           bool            // all columns, whole names
 	whole          bool            // names are not cut
 	context        string          // --context
+	recording      recordOptions
 }
 
 // flagKeys are the flags that stand for one setting, named as in pulsarctl where it has them.
@@ -120,6 +121,7 @@ func addCommands(root *cobra.Command, a *app) {
 		{"Inspect the cluster:", []*cobra.Command{newPlan(a), newBrokers(a), newBundles(a), newDoctor(a), newWhatif(a),
 			newRestartGate(a), newMonitor(a), newReport(a), newTail(a)}},
 		{"Review past decisions:", []*cobra.Command{newLog(a), newExplain(a)}},
+		{"Record and replay:", []*cobra.Command{newRecord(a), newReplay(a), newLoad(a)}},
 		{"Change the cluster (dry " +
 			"run without --execute):", []*cobra.Command{newDrain(a), newUndrain(a),
 			newRollout(a), newMove(a), newUnload(a), newPlace(a), newSplit(a), newMigrate(a), newManager(a)}},

@@ -58,6 +58,7 @@ supervisor can restart it for the new load manager.`,
 	cmd.Flags().String("mode", string(engine.Advise), "observe, advise or govern")
 	cmd.Flags().Bool("take-over", false, "disable Pulsar's built-in shedding while in govern mode")
 	cmd.Flags().Bool("review", false, "in govern mode, require ballast approve for each plan (ballastReview)")
+	a.addRecordFlags(cmd)
 	return cmd
 }
 
@@ -114,6 +115,11 @@ func (a *app) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	recordingFailure, stopRecording, err := a.recordService(s, name, service)
+	if err != nil {
+		return err
+	}
+	defer stopRecording()
 	s.Logger.Info("following", "cluster", name, "version", s.Version, "mode", mode, "instance", s.Instance)
 	shown := &pagesEngine{session: s, views: views}
 	runs := []func(context.Context) error{service.Run, shown.follow,
@@ -123,9 +129,10 @@ func (a *app) run(ctx context.Context) error {
 		options.Stage = a.stage.hurts()
 		runs = append(runs, func(ctx context.Context) error { return a.stage.follow(ctx, s.hub) })
 	}
-	registry.MustRegister(alerts.NewCollector(s.hub.Latest, name))
+	registry.MustRegister(alerts.NewCollector(s.hub.Latest, name), alerts.NewRecordingGauge(recordingFailure, name))
 	if url := s.Settings.Ballast.BallastWebhookURL; url != "" {
-		hook := &alerts.Webhook{URL: url, Client: http.DefaultClient, Logger: s.Logger, Turn: s.Speaker()}
+		hook := &alerts.Webhook{URL: url, Client: http.DefaultClient, Logger: s.Logger, Turn: s.Speaker(),
+			Recording: recordingFailure}
 		runs = append(runs, func(ctx context.Context) error { return hook.Run(ctx, s.hub.Latest) })
 	}
 	if listener != nil {

@@ -21,6 +21,10 @@ type Webhook struct {
 	Logger *slog.Logger
 	// Turn is asked where nobody leads: of several processes one has it, the others get an error with NotHolder.
 	Turn func(context.Context) error
+	// Recording returns why this process's recording is failing, or nil. It may be nil.
+	Recording func() error
+
+	recordingFailed bool
 
 	pending []string      // alerts not yet delivered, oldest first
 	next    time.Time     // earliest time of the next request
@@ -36,7 +40,7 @@ func (w *Webhook) Run(ctx context.Context, latest Latest) error {
 		if len(texts) > 0 && !leads(&now) && !w.hasTurn(ctx) {
 			texts = nil
 		}
-		w.deliver(ctx, texts)
+		w.deliver(ctx, append(texts, w.recordingAlerts(now.Cluster)...))
 		if again == 0 || again > time.Minute {
 			again = time.Minute // a cluster of which nothing is seen any more changes nothing here
 		}

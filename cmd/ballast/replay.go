@@ -1,0 +1,146 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/sim/recording"
+	"github.com/ballast-lb/ballast/internal/sim/replay"
+	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
+	"github.com/ballast-lb/ballast/internal/ui/replayreport"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+)
+
+type replayOptions struct {
+	verify                 bool
+	strategy, html, output string
+	brokers                int
+}
+
+func newReplay(a *app) *cobra.Command {
+	var o replayOptions
+	cmd := &cobra.Command{
+		Use:   "replay DIR",
+		Short: "Show what Ballast would have done with a recording, or verify its decisions",
+		Long: `Simulates the recorded traffic under Ballast and compares overload, imbalance and topics moved with what
+really happened. It needs no cluster. --strategy, --set and --brokers change what is simulated.
+
+--verify instead feeds the inputs recorded by "ballast run --record" to the engine. It exits with 0 only if the
+decisions are identical, and otherwise shows the first difference.`,
+		Example: `  ballast replay last-week --html report.html
+  ballast replay last-week --brokers 10 --set ballastBalanceTolerance=15
+  ballast replay incident --verify`,
+		Args: one("DIR", "the directory of a recording"),
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			for _, name := range []string{"strategy", "brokers", "html", "set"} {
+				if o.verify && cmd.Flags().Changed(name) {
+					return fmt.Errorf("--verify repeats the recorded run exactly: remove --%s", name)
+				}
+			}
+			if cmd.Flags().Changed("brokers") && (o.brokers < 1 || o.brokers > replay.MaxBrokers) {
+				return fmt.Errorf("--brokers is %d: it must be from 1 to %d", o.brokers, replay.MaxBrokers)
+			}
+			if _, err := os.Stat(filepath.Dir(o.html)); err != nil {
+				return fmt.Errorf("--html: %w", err)
+			}
+			return checkOutput(o.output)
+		},
+		RunE: func(cmd *cobra.Command, args []string) error { return unfinished(a.replay(cmd.Context(), args[0], o)) },
+	}
+	cmd.Flags().BoolVar(&o.verify, "verify", false, "check that the engine reproduces the recorded decisions")
+	cmd.Flags().StringVar(&o.strategy, "strategy", scoreboard.Ballast().Name,
+		"strategy to simulate: a name from ballast scoreboard, or a Pulsar shedder")
+	cmd.Flags().IntVar(&o.brokers, "brokers", 0, "simulate this many brokers (default: as recorded)")
+	cmd.Flags().StringVar(&o.html, "html", "", "also write a self-contained report with plots to this `file`")
+	outputFlag(cmd.Flags(), &o.output)
+	return cmd
+}
+
+// unfinished turns an interruption into a failure, for commands whose exit code 0 vouches for a result.
+func unfinished(err error) error {
+	if errors.Is(err, context.Canceled) {
+		return errors.New("interrupted before the end of the recording")
+	}
+	return err
+}
+
+func (a *app) replay(ctx context.Context, path string, o replayOptions) error {
+	strategy, err := strategyNamed(o.strategy)
+	if err != nil {
+		return err
+	}
+	layers, err := a.layers()
+	if err == nil {
+		_, err = settings.Resolve("", layers...)
+	}
+	if err != nil {
+		return err
+	}
+	rec, err := recording.Open(path)
+	if err != nil {
+		return err
+	}
+	if o.verify {
+		return a.verifyRecording(ctx, rec, o.output)
+	}
+	progress, done := terminal.ProgressBar(a.stderr, "Replaying", isTerminal(a.stderr))
+	c, err := replay.Compare(ctx, rec,
+		replay.Options{Strategy: strategy, Layers: layers, Brokers: o.brokers, Progress: progress})
+	if done(); err != nil {
+		return err
+	}
+	report := replayreport.New(c)
+	if err := a.printResult(o.output, report, report.Text()); err != nil || o.html == "" {
+		return err
+	}
+	page, err := report.HTML()
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(o.html, page, 0o644)
+}
+
+// strategyNamed finds a scoreboard strategy. The name of a shedder stands for its untuned pair.
+func strategyNamed(name string) (scoreboard.Strategy, error) {
+	all, err := scoreboard.Strategies()
+	if err != nil {
+		return scoreboard.Strategy{}, err
+	}
+	for _, s := range all {
+		if s.Own && strings.EqualFold(name, replay.BallastStrategy) || !s.Own && strings.EqualFold(name, s.Shedder) {
+			return s, nil
+		}
+	}
+	if all, err = choose("strategy", []string{name}, all, func(s scoreboard.Strategy) string { return s.Name }); err != nil {
+		return scoreboard.Strategy{}, err
+	}
+	return all[0], nil
+}
+
+func (a *app) verifyRecording(ctx context.Context, rec *recording.Recording, output string) error {
+	progress, done := terminal.ProgressBar(a.stderr, "Verifying", isTerminal(a.stderr))
+	v, err := replay.Verify(ctx, rec, progress)
+	if done(); err != nil {
+		return err
+	}
+	if err := a.printResult(output, v, replayreport.Verification(v, buildVersion())); err != nil || v.Identical {
+		return err
+	}
+	return exitCode(exitError)
+}
+
+// printResult prints text for people, or the value as JSON or YAML.
+func (a *app) printResult(output string, value any, text string) error {
+	if output != "table" {
+		return a.encode(output, value)
+	}
+	_, err := fmt.Fprint(a.stdout, text)
+	return err
+}
