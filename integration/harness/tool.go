@@ -67,16 +67,22 @@ func (t *Tool) Ended(ctx context.Context) (code int, ended bool, err error) {
 	return state.ExitCode, !state.Running, nil
 }
 
-// RunJava starts a Java program that is one file and needs of Pulsar's jars only the client's interface to be
+// RunJava starts a Java program that is one file and needs of Pulsar's jars only the client API and Avro to be
 // compiled. The image's own Java compiles it where it can, else this machine's; without either the test is skipped.
 func (c *Cluster) RunJava(t testing.TB, path string, args ...string) *Tool {
+	t.Helper()
+	return c.RunJavaWith(t, map[string][]byte{}, path, args...)
+}
+
+// RunJavaWith is RunJava with further files in /tool. It adds the program to files.
+func (c *Cluster) RunJavaWith(t testing.TB, files map[string][]byte, path string, args ...string) *Tool {
 	t.Helper()
 	source, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	name := filepath.Base(path)
-	files := map[string][]byte{name: source}
+	files[name] = source
 	target, classpath := "/tool/"+name, "'lib/*'"
 	if !c.compiles(t) {
 		class := strings.TrimSuffix(name, ".java")
@@ -112,12 +118,13 @@ func (c *Cluster) compile(t testing.TB, path, class string) []byte {
 		javac = all[0]
 	}
 	dir := t.TempDir()
-	jar := filepath.Join(dir, "client-api.jar")
-	if err := os.WriteFile(jar, []byte(c.inBroker(t, "cat /pulsar/lib/*pulsar-client-api-[0-9]*.jar")),
-		0o644); err != nil {
-		t.Fatal(err)
+	for _, library := range []string{"pulsar-client-api", "avro-avro"} {
+		jar := c.inBroker(t, "cat /pulsar/lib/*"+library+"-[0-9]*.jar")
+		if err := os.WriteFile(filepath.Join(dir, library+".jar"), []byte(jar), 0o644); err != nil {
+			t.Fatal(err)
+		}
 	}
-	if out, err := exec.CommandContext(t.Context(), javac, "--release", "17", "-cp", jar, "-d", dir,
+	if out, err := exec.CommandContext(t.Context(), javac, "--release", "17", "-cp", dir+"/*", "-d", dir,
 		path).CombinedOutput(); err != nil {
 		t.Fatalf("compiling %s: %v\n%s", path, err, out)
 	}
