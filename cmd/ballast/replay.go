@@ -118,7 +118,8 @@ func strategyNamed(name string) (scoreboard.Strategy, error) {
 			return s, nil
 		}
 	}
-	if all, err = choose("strategy", []string{name}, all, func(s scoreboard.Strategy) string { return s.Name }); err != nil {
+	all, err = choose("strategy", []string{name}, all, func(s scoreboard.Strategy) string { return s.Name })
+	if err != nil {
 		return scoreboard.Strategy{}, err
 	}
 	return all[0], nil

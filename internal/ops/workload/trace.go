@@ -22,7 +22,8 @@ func (w *Workload) readTrace(path string) error {
 	}
 	ns := w.addNamespace("trace", min(max(len(trace.Series), defaultBundles), 128))
 	for i := range trace.Series {
-		if err := w.addStream(ns, &loadgen.Stream{Topic: ns.topic(fmt.Sprint("series-", i+1)), Subscriptions: 1}); err != nil {
+		s := &loadgen.Stream{Topic: ns.topic(fmt.Sprint("series-", i+1)), Subscriptions: 1}
+		if err := w.addStream(ns, s); err != nil {
 			return err
 		}
 	}

@@ -30,7 +30,8 @@ func expect(t *testing.T, path string, o Options, want ...float64) *Workload {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := []float64{float64(w.Topics), float64(w.Consumers), w.Seconds, w.Messages, w.Bytes}; !slices.Equal(got, want) {
+	got := []float64{float64(w.Topics), float64(w.Consumers), w.Seconds, w.Messages, w.Bytes}
+	if !slices.Equal(got, want) {
 		t.Errorf("%s: got %v, want %v", path, got, want)
 	}
 	return w
@@ -69,7 +70,8 @@ func TestInvalidWorkloadsNameLineAndCause(t *testing.T) {
 		{head + "  bundles: 2\n- {name: b, rate: 1, namespace: a, bundles: 3}", "line 6: bundles is 3"},
 		{head + "---\n" + head, "second YAML document"},
 	} {
-		if _, err := Read(t.Context(), write(t, "w.yaml", c[0]), defaults); err == nil || !strings.Contains(err.Error(), c[1]) {
+		_, err := Read(t.Context(), write(t, "w.yaml", c[0]), defaults)
+		if err == nil || !strings.Contains(err.Error(), c[1]) {
 			t.Errorf("%q: error = %v, want %q", c[0], err, c[1])
 		}
 	}

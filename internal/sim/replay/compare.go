@@ -48,7 +48,8 @@ func Compare(ctx context.Context, rec *recording.Recording, o Options) (*Compari
 	}
 	samples, interval := rec.Samples(), c.To.Sub(c.From)/timelinePoints
 	defer samples.Close()
-	recorded, simulated := &tally{Result: &c.Recorded, interval: interval}, &tally{Result: &c.Simulated, interval: interval}
+	recorded := &tally{Result: &c.Recorded, interval: interval}
+	simulated := &tally{Result: &c.Simulated, interval: interval}
 	for i, part := range v.segments {
 		s := &simulation{Options: o, segment: part, index: i, recorded: recorded, simulated: simulated,
 			frames: frames{samples: samples, at: part.from, end: part.to, step: time.Duration(c.StepSeconds) * time.Second}}

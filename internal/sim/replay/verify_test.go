@@ -41,7 +41,8 @@ func recordRun(t testing.TB, maxBytes int64, tamper func(*engine.Effects)) (dir 
 		}
 	}
 	_, err := drive.Shipped{Layers: start.Layers(), Stepped: stepped}.Run(t.Context(),
-		scenario.Scenario{Config: config, Settle: 3 * time.Minute, Duration: 6 * time.Minute, Changes: []scenario.Change{kill}})
+		scenario.Scenario{Config: config, Settle: 3 * time.Minute, Duration: 6 * time.Minute,
+			Changes: []scenario.Change{kill}})
 	check(t, errors.Join(err, r.Writer.Close()))
 	return dir
 }

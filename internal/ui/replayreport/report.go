@@ -77,7 +77,8 @@ func warnings(c *replay.Comparison) (out []string) {
 	}
 	if c.Segments > 1 {
 		out = append(out, fmt.Sprintf("The recording has %s, %s in total. After each, the simulation restarts from "+
-			"the recorded placement.", units.Count(c.Segments-1, "interruption"), duration(c.To.Sub(c.From).Seconds()-c.Seconds)))
+			"the recorded placement.", units.Count(c.Segments-1, "interruption"),
+			duration(c.To.Sub(c.From).Seconds()-c.Seconds)))
 	}
 	for _, gap := range c.Gaps {
 		out = append(out, "Gap in "+gap.String()+".")
