@@ -124,6 +124,12 @@ func (a *app) run(ctx context.Context) error {
 	shown := &pagesEngine{session: s, views: views}
 	runs := []func(context.Context) error{service.Run, shown.follow,
 		func(ctx context.Context) error { return inspect.WatchManager(ctx, s.Cluster) }}
+	pods, err := s.kubeController(service)
+	if err != nil {
+		return err
+	}
+	registry.MustRegister(pods.Collector(name))
+	runs = append(runs, pods.Run)
 	options := dashboard.Options{Engine: shown, Access: guests, Version: buildVersion(), Connect: connection(s.Settings)}
 	if a.stage != nil {
 		options.Stage = a.stage.hurts()
@@ -138,6 +144,7 @@ func (a *app) run(ctx context.Context) error {
 	if listener != nil {
 		mux := http.NewServeMux()
 		mux.Handle("GET /metrics", promhttp.HandlerFor(registry, promhttp.HandlerOpts{}))
+		mux.HandleFunc("GET /prestop/{uid}", pods.PreStop)
 		addProbes(mux, s.hub.Latest)
 		mux.Handle("/", dashboard.Handler(s.hub, options))
 		runs = append(runs, func(ctx context.Context) error { return serve(ctx, listener, mux) })
