@@ -197,7 +197,7 @@ func TestRestartGateOnThePages(t *testing.T) {
 	t.Parallel()
 	c, environment := embeddedCluster(t, simulate.DemoCluster(1), simulate.EmbeddedOptions{SelfDriven: true})
 	v := visit(t, environment)
-	v.says("gate", "The next broker may be restarted: all 6 are registered, and no bundle is on its way.")
+	v.says("gate", "It is safe to restart a broker: all 6 are registered, and no bundle is in flight.")
 	if out, stderr, code := ballast(t, environment, "restart-gate", "-o", "json"); code != exitOK {
 		t.Errorf("the command says %s%s", out, stderr)
 	}

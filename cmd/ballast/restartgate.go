@@ -21,13 +21,14 @@ func newRestartGate(a *app) *cobra.Command {
 	var q inspect.Question
 	cmd := &cobra.Command{
 		Use:   "restart-gate",
-		Short: "Say whether the next broker may be restarted",
-		Long: `The next broker may be restarted when every broker is registered, ready and reporting, no bundle is on its way,
-nothing is wrong in the ownership log, and the others have room for what it serves, for as long as --calm. A broker that
-is down is not in the registry: where Ballast governs, as many are wanted as there were at one time in the last hour;
-elsewhere --brokers says how many. With --wait it waits until it may.
+		Short: "Check whether it is safe to restart a broker",
+		Long: `A restart is safe once these conditions have held for --calm: every broker is registered, ready and reporting;
+no bundle is in flight; the service unit state channel has no anomaly; and the other brokers have enough headroom.
 
-Exit code: 0 it may be restarted, 2 not now (it says why), 1 an error.`,
+A broker that is down is missing from the registry, so the gate needs the expected count. It uses the count that a
+Ballast leader has recorded, or --brokers.
+
+Exit code: 0 if a restart is safe, 2 if it is not, 1 for an error.`,
 		Args:    cobra.NoArgs,
 		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -48,16 +49,16 @@ Exit code: 0 it may be restarted, 2 not now (it says why), 1 an error.`,
 		},
 	}
 	outputFlag(cmd.Flags(), &output)
-	cmd.Flags().DurationVar(&q.Wait, "wait", 0, "wait so long until it may")
-	cmd.Flags().DurationVar(&q.Calm, "calm", gateCalm, "for how long everything must be well")
+	cmd.Flags().DurationVar(&q.Wait, "wait", 0, "maximum time to wait until a restart is safe")
+	cmd.Flags().DurationVar(&q.Calm, "calm", gateCalm, "how long all conditions must hold")
 	gateFlags(cmd.Flags(), &q)
 	return cmd
 }
 
 // gateFlags are the flags of commands that ask whether a broker may be restarted.
 func gateFlags(f *pflag.FlagSet, q *inspect.Question) {
-	f.IntVar(&q.Want, "brokers", 0, "how many brokers must be registered; 0 = as many as there were in the last hour")
-	f.BoolVar(&q.Full, "overload", false, "also where the others have no room for what the broker serves")
+	f.IntVar(&q.Want, "brokers", 0, "expected broker count; 0 = the recorded count")
+	f.BoolVar(&q.Full, "overload", false, "allow a restart that would overload the other brokers")
 }
 
 // restartGate judges whether the next broker may be restarted. While there is time to wait, a cluster that does not

@@ -25,7 +25,7 @@ func TestRestartGateMissesABroker(t *testing.T) {
 			t.Errorf("%v: exit code %d, want %d and %s:\n%s%s", args, got, code, want, out, stderr)
 		}
 	}
-	gate("6 are registered, and no bundle is on its way. Nobody knows whether these are all", exitOK, "restart-gate")
+	gate("6 are registered, and no bundle is in flight. Nobody knows whether these are all", exitOK, "restart-gate")
 	var past history.History
 	var loads []history.Load
 	for i := range simulate.DemoBrokers + 1 {
@@ -42,7 +42,7 @@ func TestRestartGateMissesABroker(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	gate("6 brokers are registered, 7 are wanted", exitPlanned, "restart-gate")
+	gate("6 brokers are registered, 7 are expected", exitPlanned, "restart-gate")
 	gate("all 6 are registered", exitOK, "restart-gate", "--brokers", "6")
 	gate("6 brokers are registered, 7 are expected", exitPlanned, "rollout", "restart", "--restart-with", "restart {host}")
 }

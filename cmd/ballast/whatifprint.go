@@ -20,16 +20,16 @@ func printWhatif(w io.Writer, p whatif.Projection, placer string) {
 	if p.Moved > 0 {
 		terminal.Line(w, "Moves", fmt.Sprintf("%s another owner, placed by %s", gets(p.Moved), placer))
 	}
-	terminal.Line(w, "Room", roomOf(p))
+	terminal.Line(w, "Growth", roomOf(p))
 	if len(p.Losses) > 0 {
-		terminal.Line(w, "Losses", losses(p.Losses))
+		terminal.Line(w, "Failure", losses(p.Losses))
 	}
 	if r := p.Recommended; r != nil {
 		terminal.Line(w, "Size", r.Why.String())
 	}
 	terminal.Line(w, "Then", p.Plan.Strategy+": "+outcome(p.Plan))
 	terminal.Moves(w, terminal.NamesOf(p.Snapshot), p.Plan.Decisions, 6)
-	printLeftOut(w, "Bundles that nobody may take", p.Nowhere)
+	printLeftOut(w, "Bundles that no broker can take", p.Nowhere)
 }
 
 func gets(n int) string {
@@ -41,11 +41,11 @@ func gets(n int) string {
 
 // fits is the answer.
 func fits(p whatif.Projection) string {
-	then := fmt.Sprintf("the fullest broker would be at %s, now it is at %s; the limit is %s.",
+	then := fmt.Sprintf("the most loaded broker would be at %s (now %s); the limit is %s.",
 		units.Percent(p.Then.Highest), units.Percent(p.Now.Highest), units.Percent(p.Then.Limit))
 	switch {
 	case len(p.Nowhere) > 0:
-		return fmt.Sprintf("It does not fit: %s would be served by nobody; %s", units.Count(len(p.Nowhere), "bundle"), then)
+		return fmt.Sprintf("It does not fit: %s would have no broker; %s", units.Count(len(p.Nowhere), "bundle"), then)
 	case p.Then.Highest > p.Then.Limit:
 		return "It does not fit: " + then
 	}
@@ -54,18 +54,18 @@ func fits(p whatif.Projection) string {
 
 func roomOf(p whatif.Projection) string {
 	if p.Then.AsItIs == 0 {
-		return fmt.Sprintf("not known; brokers are at %s on average", units.Percent(p.Then.Average))
+		return fmt.Sprintf("unknown; mean utilization is %s", units.Percent(p.Then.Average))
 	}
-	return fmt.Sprintf("traffic may grow to %s this until the fullest broker is at the limit, to %s if it were even; "+
-		"brokers are at %s on average", times(p.Then.AsItIs), times(p.Then.IfEven), units.Percent(p.Then.Average))
+	return fmt.Sprintf("traffic can grow %s before a broker reaches the limit, or %s when balanced; "+
+		"mean utilization is %s", times(p.Then.AsItIs), times(p.Then.IfEven), units.Percent(p.Then.Average))
 }
 
 // times is a factor of growth. What brokers use next to nothing for says no more than that there is much room.
 func times(factor float64) string {
 	if factor > 100 {
-		return "more than 100 times"
+		return "more than 100x"
 	}
-	return units.Digits(factor) + " times"
+	return units.Digits(factor) + "x"
 }
 
 // losses says what the loss of one more broker would do, at worst.
@@ -82,12 +82,12 @@ func losses(all []whatif.Loss) string {
 	at := fmt.Sprintf("without %s, %s would be at %s", worst.Broker, worst.On, units.Percent(worst.Highest))
 	switch {
 	case worst.Stuck > 0:
-		return fmt.Sprintf("%d of %s cannot be lost: without %s, %s would be served by nobody", bad,
+		return fmt.Sprintf("%d of %s are critical: without %s, %s would have no broker", bad,
 			units.Count(len(all), "broker"), worst.Broker, units.Count(worst.Stuck, "bundle"))
 	case bad > 0:
-		return fmt.Sprintf("%d of %s cannot be lost besides: %s", bad, units.Count(len(all), "broker"), at)
+		return fmt.Sprintf("%d of %s are critical: %s", bad, units.Count(len(all), "broker"), at)
 	}
-	return "any one broker more may be lost; at worst, " + at
+	return "tolerates the loss of one more broker; at worst, " + at
 }
 
 // shownBrokers is how many brokers a projection shows.
@@ -119,7 +119,7 @@ func printProjected(w io.Writer, p whatif.Projection) {
 		case b.Lost:
 			r.note, r.weight = "lost", math.Inf(1)
 		case b.Silent:
-			r = row{id: b.ID, bundles: "?", traffic: "?", usage: "?", note: "does not answer: left out", weight: math.Inf(1)}
+			r = row{id: b.ID, bundles: "?", traffic: "?", usage: "?", note: "not reporting", weight: math.Inf(1)}
 		}
 		rows = append(rows, r)
 	}
@@ -137,7 +137,7 @@ func printProjected(w io.Writer, p whatif.Projection) {
 	}
 	slices.SortStableFunc(rows, func(a, b row) int { return terminal.Natural(a.id, b.id) })
 	t := terminal.NewTable(w)
-	fmt.Fprintln(t, "BROKER\tUSED\tTRAFFIC\tBUNDLES\t")
+	fmt.Fprintln(t, "BROKER\tUTILIZATION\tTRAFFIC\tBUNDLES\t")
 	for _, r := range rows {
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\n", r.id, r.usage, r.traffic, r.bundles, r.note)
 	}

@@ -18,19 +18,23 @@ import (
 
 // Why the next broker may not be restarted yet.
 var (
-	GateFewBrokers = plan.Code{ID: "GATE_BROKERS_MISSING", Template: "{count} brokers are registered, {want} are wanted"}
+	GateFewBrokers = plan.Code{ID: "GATE_BROKERS_MISSING", Template: "{count} brokers are registered, {want} are expected"}
 	GateOnlyOne    = plan.Code{ID: "GATE_LAST_BROKER",
-		Template: "{count} brokers are registered: nobody would serve while it restarts"}
-	GateSilent   = plan.Code{ID: "GATE_BROKER_SILENT", Template: "it is registered and does not answer: {error}"}
-	GateNotReady = plan.Code{ID: "GATE_BROKER_NOT_READY", Template: "it is not ready: {error}"}
-	GateNotHeard = plan.Code{ID: "GATE_BROKER_NOT_REPORTING", Template: "its load is not known: {why}"}
-	GateUnclear  = plan.Code{ID: "GATE_FROZEN", Template: "the cluster cannot be judged now: {code}: {text}"}
+		Template: "{count} brokers are registered, so none would serve during the restart"}
+	GateSilent = plan.Code{ID: "GATE_BROKER_SILENT",
+		Template: "the broker is registered but not responding: {error}"}
+	GateNotReady = plan.Code{ID: "GATE_BROKER_NOT_READY", Template: "the broker is not ready: {error}"}
+	GateNotHeard = plan.Code{ID: "GATE_BROKER_NOT_REPORTING", Template: "the broker has no load data: {why}"}
+	GateUnclear  = plan.Code{ID: "GATE_FROZEN",
+		Template: "the cluster's state is uncertain: {code}: {text}"}
 	GateInFlight = plan.Code{ID: "GATE_IN_FLIGHT",
-		Template: "{count} bundles are on their way, {bundle} among them ({state})"}
-	GateAnomaly   = plan.Code{ID: "GATE_ANOMALY", Template: "{code}: {text}"}
-	GateNoRoom    = plan.Code{ID: "GATE_NO_ROOM", Template: "the others have no room for what {next} serves: {text}"}
+		Template: "{count} bundles are in flight, including {bundle} ({state})"}
+	GateAnomaly = plan.Code{ID: "GATE_ANOMALY", Template: "{code}: {text}"}
+	GateNoRoom  = plan.Code{ID: "GATE_NO_ROOM",
+		Template: "the other brokers lack the headroom to replace {next}: {text}"}
 	GateNoLeader  = plan.Code{ID: "GATE_NO_LEADER", Template: "the load manager has no leader"}
-	GateNotCaught = plan.Code{ID: "GATE_LOG_NOT_READ", Template: "the ownership log has not been read to its end"}
+	GateNotCaught = plan.Code{ID: "GATE_LOG_NOT_READ",
+		Template: "the service unit state channel has not been fully read"}
 )
 
 // Opening says whether the next broker may be restarted.
@@ -45,12 +49,12 @@ type Opening struct {
 func (o *Opening) String() string {
 	switch {
 	case !o.Open:
-		return "No broker may be restarted now."
+		return "It is not safe to restart a broker now."
 	case o.Want == 0:
-		return fmt.Sprintf("The next broker may be restarted: %d are registered, and no bundle is on its way. "+
-			"Nobody knows whether these are all: --brokers says how many there must be.", o.Brokers)
+		return fmt.Sprintf("It is safe to restart a broker: %d are registered, and no bundle is in flight. "+
+			"The expected broker count is unknown; set it with --brokers.", o.Brokers)
 	}
-	return fmt.Sprintf("The next broker may be restarted: all %d are registered, and no bundle is on its way.", o.Brokers)
+	return fmt.Sprintf("It is safe to restart a broker: all %d are registered, and no bundle is in flight.", o.Brokers)
 }
 
 // Lately is how long a broker that was there is wanted after it has gone.

@@ -11,8 +11,8 @@ import (
 
 // DrainShare: what is left of a cluster while brokers are drained stays spread.
 var DrainShare = plan.Code{ID: "GUARD_DRAIN_SHARE",
-	Template: "{destination} would have {after} of all {all} {measure} with what is on its way, the limit is {limit}: " +
-		"an even part among the {serving} brokers that serve while {drained} is drained, and {points} points"}
+	Template: "{destination} would have {after} of {all} {measure}; while {drained} is draining the limit is {limit}, " +
+		"an equal share among {serving} brokers plus {points} points"}
 
 // drainShare: while a broker is drained no other may get much more than an even part of all topics, whatever its load:
 // when the drained one is restarted, or the next one fails, that is how many clients come back at once. Orders are not

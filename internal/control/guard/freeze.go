@@ -10,11 +10,11 @@ import (
 // Why nothing runs.
 var (
 	ManySilent = plan.Code{ID: "GUARD_MANY_SILENT",
-		Template: "{silent} of {brokers} brokers have no fresh load data, {broker} among them; " +
-			"{limit} is the most that may be silent"}
+		Template: "{silent} of {brokers} brokers are not reporting, including {broker}; the limit is {limit}"}
 	BackingOff = plan.Code{ID: "GUARD_BACKING_OFF", Template: "nothing moves until {until}: {why}"}
 	Paused     = plan.Code{ID: "GUARD_PAUSED", Template: "paused since {since} until {until}: {reason}"}
-	Closed     = plan.Code{ID: "GUARD_OUTSIDE_WINDOWS", Template: "no moves now; the next window opens {opens}"}
+	Closed     = plan.Code{ID: "GUARD_OUTSIDE_WINDOWS",
+		Template: "outside the maintenance windows; the next one opens {opens}"}
 )
 
 // freeze is why nothing runs, and why nothing runs that no operator ordered.

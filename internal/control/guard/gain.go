@@ -11,7 +11,7 @@ var (
 		Template: "the move does not improve balance enough: {figure} would go from {from} to {fromAfter} on {source} " +
 			"and from {to} to {toAfter} on {destination}"}
 	Hotter = plan.Code{ID: "GUARD_HOTTER_DESTINATION",
-		Template: "destination {destination} (utilization {to}) is busier than source {source} ({from})"}
+		Template: "destination {destination} ({to:%}) is busier than source {source} ({from:%})"}
 	SlowDestination = plan.Code{ID: "GUARD_SLOW_DESTINATION",
 		Template: "destination {destination} is much slower than its peers: its publish latency is {latency} ms"}
 )

@@ -8,7 +8,8 @@ import (
 )
 
 // Slower: fewer moves at once than the limit allows.
-var Slower = plan.Code{ID: "GUARD_FEWER_AT_ONCE", Template: "{width} moves at once of at most {limit}, after {why}"}
+var Slower = plan.Code{ID: "GUARD_FEWER_AT_ONCE",
+	Template: "concurrency is reduced to {width} of {limit} because {why}"}
 
 // Pace is how many moves may be in flight together. It grows by one for every move that ends well, and from the first
 // one on that does not for every full round of them; then it halves. TCP begins slowly and avoids congestion likewise.

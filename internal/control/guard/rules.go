@@ -16,10 +16,10 @@ var (
 	InFlight      = plan.Code{ID: "GUARD_IN_FLIGHT", Template: "the bundle is {state}"}
 	SourceChanged = plan.Code{ID: "GUARD_SOURCE_CHANGED", Template: "{source} does not own the bundle, {owner} does"}
 	NotRegistered = plan.Code{ID: "GUARD_NOT_REGISTERED", Template: "{broker} is not registered"}
-	Missing       = plan.Code{ID: "GUARD_MISSING_LOAD_DATA", Template: "no load data of {brokers}"}
+	Missing       = plan.Code{ID: "GUARD_MISSING_LOAD_DATA", Template: "no load data for {brokers}"}
 	Stale         = plan.Code{ID: "GUARD_STALE_LOAD_DATA",
-		Template: "the load data of {broker} is {age} ms old, the limit is {limit} ms"}
-	Drained = plan.Code{ID: "GUARD_DRAINING", Template: "{broker} is being drained, it receives nothing"}
+		Template: "load data for {broker} is {age:ms} old; the limit is {limit:ms}"}
+	Drained = plan.Code{ID: "GUARD_DRAINING", Template: "{broker} is draining and receives no bundles"}
 )
 
 // Exhausted budgets.
@@ -30,9 +30,9 @@ var (
 	TargetBudget = plan.Code{ID: "GUARD_DESTINATION_BUDGET",
 		Template: "{limit} bundles per cycle to {destination} are used up"}
 	TopicBudget = plan.Code{ID: "GUARD_TOPIC_BUDGET",
-		Template: "{topics} topics and the {used} of this cycle so far are above the {limit} of a cycle"}
+		Template: "{topics} more topics would exceed the limit of {limit} per cycle ({used} used)"}
 	ThroughputBudget = plan.Code{ID: "GUARD_THROUGHPUT_BUDGET",
-		Template: "{throughput} bytes/s and the {used} of this cycle so far are above the {limit} of a cycle"}
+		Template: "{throughput} bytes/s more would exceed the limit of {limit} bytes/s per cycle ({used} bytes/s used)"}
 )
 
 // namespace blocks bundles of system, broker-bound and excluded namespaces.

@@ -161,9 +161,9 @@ func TestHotTopics(t *testing.T) {
 	b[4].Stats.MsgRateIn = 30_000
 	b[5].Stats.MsgRateIn, b[5].Known = 300_000, false
 	check(t, "hot", advise.HotTopics(s.Index()), `
-t/n/0x00000000_0x2aaaaaaa b1:8080 HOT_TOPIC: its only topic has 300000 msg/s, a bundle may have 30000 (loadBalancerNamespaceBundleMaxMsgRate): no split can divide it, partitions can
-t/n/0x2aaaaaaa_0x55555554 b1:8080 HOT_TOPIC: its only topic has 106000000 bytes/s, a bundle may have 104857600 (loadBalancerNamespaceBundleMaxBandwidthMbytes): no split can divide it, partitions can
-t/n/0x55555554_0x7ffffffe b1:8080 HOT_TOPIC: its only topic has 1001 sessions, a bundle may have 1000 (loadBalancerNamespaceBundleMaxSessions): no split can divide it, partitions can
+t/n/0x00000000_0x2aaaaaaa b1:8080 HOT_TOPIC: its only topic has 300000 msg/s, a bundle may have 30000 (loadBalancerNamespaceBundleMaxMsgRate): a split cannot help; add partitions
+t/n/0x2aaaaaaa_0x55555554 b1:8080 HOT_TOPIC: its only topic has 106000000 bytes/s, a bundle may have 104857600 (loadBalancerNamespaceBundleMaxBandwidthMbytes): a split cannot help; add partitions
+t/n/0x55555554_0x7ffffffe b1:8080 HOT_TOPIC: its only topic has 1001 sessions, a bundle may have 1000 (loadBalancerNamespaceBundleMaxSessions): a split cannot help; add partitions
 `)
 	s.Settings.LoadBalancerNamespaceBundleMaxSessions = 0
 	if got := advise.HotTopics(s); len(got) != 2 {
@@ -179,11 +179,11 @@ func TestSaturated(t *testing.T) {
 		want  string
 	}{
 		{"all at 90", []float64{91, 90, 89, 90},
-			"CLUSTER_SATURATED: the average load 0.9 of 4 brokers reaches the overload threshold 0.85, the least is 0.89: " +
-				"moving cannot help, brokers can: 1 more like them\n"},
+			"CLUSTER_SATURATED: even when balanced, 4 brokers would be at 90% (lowest now 89%, limit 85%); " +
+				"add 1 more like them\n"},
 		{"one has room, but not for all", []float64{100, 95, 70},
-			"CLUSTER_SATURATED: the average load 0.883333 of 3 brokers reaches the overload threshold 0.85, the least is " +
-				"0.7: moving cannot help, brokers can: 1 more like them\n"},
+			"CLUSTER_SATURATED: even when balanced, 3 brokers would be at 88.33% (lowest now 70%, limit 85%); " +
+				"add 1 more like them\n"},
 		{"hot brokers, a cool one", []float64{95, 95, 10}, ""},
 		{"one is not heard", []float64{95, 95, math.NaN()}, ""},
 		{"none", nil, ""},

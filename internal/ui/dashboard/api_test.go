@@ -211,7 +211,7 @@ func TestDocuments(t *testing.T) {
 	}{
 		{"/now", `"maxMean":1,`, 200}, // the isolation policy keeps the brokers in separate pools
 		{"/now", `{"name":"b-0","load":30000000,`, 200},
-		{"/gate", "2 brokers are registered, 2 are wanted", 200},
+		{"/gate", "2 brokers are registered, 2 are expected", 200},
 		{"/brokers", `"broker":"b-1.pulsar:8080"`, 200},
 		{"/bundles?broker=b-1.pulsar:8080", `"total":1`, 200},
 		{"/bundles?broker=b-1", `"total":1`, 200},
