@@ -235,8 +235,5 @@ func (w world) headroom(snap *balance.Snapshot, limit float64) Headroom {
 	return h
 }
 
-// Throughput is the traffic of a bundle in bytes/s, in and out.
-func Throughput(b *balance.Bundle) float64 { return b.Stats.MsgThroughputIn + b.Stats.MsgThroughputOut }
-
 // silent says whether nothing is known of a broker's load.
 func silent(b *balance.Broker) bool { return b.Load == nil }
