@@ -10,8 +10,8 @@ import (
 
 // ClusterSaturated: even a perfect balance would leave no broker below the overload threshold.
 var ClusterSaturated = plan.Code{ID: "CLUSTER_SATURATED",
-	Template: "even when balanced, {brokers} brokers would be at {average:%} (lowest now {least:%}, limit {threshold:%}); " +
-		"add {missing} more like them"}
+	Template: "even when balanced, {brokers} brokers would be at {average:%} " +
+		"(lowest now {least:%}, limit {threshold:%}); add {missing} more like them"}
 
 // Saturated says that the cluster as a whole is overloaded. It says nothing while some broker's load is unknown, since
 // that one may have room.

@@ -32,7 +32,7 @@ const (
 	searchFactor = 4 // times the count that perfectly divisible traffic would need
 
 	interval      = 30 * time.Second // between evaluations
-	scaleInDelay  = 20 * time.Minute
+	scaleInDelay  = 15 * time.Minute
 	scaleInMargin = 0.95 // of the target, which a smaller cluster must stay under
 )
 
@@ -78,7 +78,7 @@ func reporting(snap *balance.Snapshot) bool {
 }
 
 // Recommender adds hysteresis to Needed: the count rises at once, and falls only to what was enough, with a margin,
-// throughout the last 20 minutes. The zero value starts from the current count, so a restart never causes a scale-in.
+// throughout the last 15 minutes. The zero value starts from the current count, so a restart never causes a scale-in.
 type Recommender struct {
 	last   Recommendation
 	at     int64 // Unix ms of the last evaluation
@@ -103,7 +103,7 @@ func (r *Recommender) Next(snap *balance.Snapshot, target float64) (Recommendati
 	if !ok {
 		return now, false
 	}
-	if r.recent == nil || age < 0 || age > scaleInDelay/2 { // too little of the last 20 minutes was observed
+	if r.recent == nil || age < 0 || age > scaleInDelay/2 { // too little of the last 15 minutes was observed
 		r.last.Brokers, r.recent = now.Current, []evaluation{{snap.Now, now.Current}}
 	}
 	withMargin, _ := Needed(snap, scaleInMargin*target)

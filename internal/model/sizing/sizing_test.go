@@ -71,13 +71,13 @@ func TestRecommendationRisesAtOnceAndFallsSlowly(t *testing.T) {
 		minutes, want int
 		mb            float64
 	}{
-		{"after a start", 20, 6, 240},
-		{"20 minutes later", 5, 3, 240},
+		{"after a start", 15, 6, 240},
+		{"15 minutes later", 5, 3, 240},
 		{"a burst", 1, 5, 480},
-		{"after the burst", 19, 5, 240},
+		{"after the burst", 14, 5, 240},
 		{"just under the boundary", 60, 5, 410},
-		{"clearly under it", 19, 5, 360},
-		{"for 20 minutes", 1, 4, 360},
+		{"clearly under it", 14, 5, 360},
+		{"for 15 minutes", 1, 4, 360},
 	} {
 		for range phase.minutes {
 			c := cluster(240, phase.mb/240)
