@@ -1,7 +1,8 @@
 # What is done with Ballast from the source. `make build`, `make demo` and `make test` need Go alone.
 ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 .DEFAULT_GOAL := build
-.PHONY: build image dist compat demo test race lint lint-js integration verify pulsar-image bench bench-vs-pulsar clean
+.PHONY: build image dist compat demo test race lint lint-js lint-sh docs \
+	integration verify pulsar-image bench bench-vs-pulsar clean
 RACE ?= ./tableview/... ./topics $(addprefix ./internal/,control/leader control/mover model/history ui/dashboard) \
 	$(addprefix ./internal/pulsar/,connect reporter source webclient)
 RELEASE ?= $(or $(shell git -C $(ROOT) describe --tags --always --dirty 2>/dev/null),unknown)
@@ -38,6 +39,14 @@ lint: ## gofmt, the length of lines, go vet, staticcheck
 
 lint-js: ## ESLint and tsc on the dashboard's typed scripts; needs npm
 	$(ROOT)/deploy/ci/js/lint.sh
+
+lint-sh: ## ShellCheck on the shell scripts, except those that predate the check
+	cd $(ROOT) && shellcheck $$(git ls-files '*.sh' ':!deploy/image' ':!deploy/ci/verify.sh' ':!deploy/ci/with-docker.sh')
+
+docs: ## regenerate the command, metric, setting, reason code and repair pages in docs/reference
+	cd $(ROOT) && go test ./cmd/ballast -run '^TestReferences$$' -rewrite
+	cd $(ROOT) && go test ./balance/settings -rewrite-docs
+	cd $(ROOT) && go test ./docs -run '^Test(ReasonCodeReference|Repairs)$$' -rewrite
 
 integration: ## the tests that need a real Pulsar, in containers; as root on Debian it installs what is missing
 	cd $(ROOT) && deploy/ci/prepare.sh

@@ -94,7 +94,9 @@ func TestArchitecture(t *testing.T) {
 		t.Fatalf("%d packages, %d modules", len(packages), len(names))
 	}
 	for _, path := range packages {
-		names = append(names, []string{"", strings.TrimPrefix(path, "../")})
+		if name := filepath.Base(path); filepath.Ext(name) == "" && name != "testdata" {
+			names = append(names, []string{"", name})
+		}
 	}
 	for _, name := range names {
 		if !strings.Contains(page, "`"+name[1]+"`") {
