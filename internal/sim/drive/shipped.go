@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/topics"
 )
 
 // Shipped runs Ballast as `ballast run --mode govern --take-over` assembles it, on an Extensible cluster that places
@@ -56,6 +57,9 @@ func (o Shipped) Run(ctx context.Context, s scenario.Scenario) (_ *scenario.Run,
 	clock := &idleClock{untilClock: untilClock{e, parts.Source, e.Now().Add(s.Duration), stop}}
 	service := Options{}.withDefaults(run.Cluster).service(e, parts.Source, parts.Mover, clock)
 	service.Engine, service.Stepped = parts.Engine, o.Stepped
+	// Nothing reads old decisions here, and keeping them would make memory grow with simulated time.
+	service.Log = topics.NewMemory(topics.MemoryOptions{Now: e.Now, Retain: 2000})
+	service.Retention = engine.Retention{Records: 100}
 	service.Ended = func(cy *engine.Cycle) {
 		clock.nextCycle = time.UnixMilli(cy.At).Add(parts.Engine.Interval)
 		if o.Ended != nil {

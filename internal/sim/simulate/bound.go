@@ -24,6 +24,7 @@ func LeastLevel(have [][]Weight, brokers []Room) float64 {
 	var sorted []float64
 	sum, largest := 0.0, 0.0
 	for _, bundles := range have {
+		sorted = slices.Grow(sorted, len(bundles))
 		for _, b := range bundles {
 			sorted, sum = append(sorted, b.Load), sum+b.Load
 		}

@@ -190,9 +190,12 @@ func (b *broker) updateStats() {
 	b.stats, b.totals, b.statsAt = nil, load.Totals{}, b.c.now
 	mapOrder := slices.Clone(b.serving)
 	slices.SortFunc(mapOrder, func(x, y *bundle) int {
-		return cmp.Or(cmp.Compare(mix(hash(x.name)^b.c.cfg.Seed), mix(hash(y.name)^b.c.cfg.Seed)),
-			cmp.Compare(x.name, y.name))
+		if x.order != y.order {
+			return cmp.Compare(x.order, y.order)
+		}
+		return cmp.Compare(x.name, y.name)
 	})
+	b.stats = slices.Grow(b.stats, len(mapOrder))
 	for _, x := range mapOrder {
 		if len(x.topics) == 0 {
 			continue

@@ -13,6 +13,7 @@ import (
 type bundle struct {
 	name      string
 	namespace string
+	order     uint64 // its position in a broker's statistics
 	keys      event.Range
 	traffic   Traffic
 	shape     Shape
@@ -88,7 +89,7 @@ func (c *Cluster) addNamespaces() {
 }
 
 func (c *Cluster) addBundle(b *bundle) {
-	b.from = c.now
+	b.from, b.order = c.now, mix(hash(b.name)^c.cfg.Seed)
 	c.bundles[b.name] = b
 }
 

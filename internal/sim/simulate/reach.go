@@ -30,7 +30,13 @@ func (c *Cluster) indivisible(group []int, bundles [][]Weight) [][]Weight {
 	if !c.cfg.Settings.LoadBalancerAutoBundleSplitEnabled {
 		return bundles
 	}
-	var topics []Weight
+	count := 0
+	for _, i := range group {
+		for _, x := range c.brokers[i].serving {
+			count += len(x.topics)
+		}
+	}
+	topics := make([]Weight, 0, count)
 	for k, i := range group {
 		for j, x := range c.brokers[i].serving {
 			shares := 0.0

@@ -67,9 +67,9 @@ func (b *broker) report() {
 	if b.statsAt > r.built {
 		r.top, _ = load.TopK(b.stats, c.topKRules())
 		r.built = b.statsAt
-		c.emitLoad(topics.TopBundles, b.ID, topPayload(r.top), b)
+		c.emitTop(r.top, b)
 	} else if r.forced {
-		c.emitLoad(topics.TopBundles, b.ID, topPayload(r.top), b)
+		c.emitTop(r.top, b)
 	}
 	r.forced = false
 }
@@ -99,32 +99,38 @@ func (c *Cluster) topKRules() load.TopKRules {
 	return r
 }
 
-func topPayload(top []event.BundleLoad) []byte {
+// emitTop publishes a broker's top bundles. The leader gets them without decoding, which would dominate a large run.
+func (c *Cluster) emitTop(top []event.BundleLoad, by *broker) {
 	data := event.NewTopBundlesLoadData()
 	if top != nil {
 		data.TopBundlesLoadData = top
 	}
-	return encode(&data)
+	if c.emitLoad(topics.TopBundles, by.ID, encode(&data), by) {
+		c.views.top[by.ID] = func() ([]event.BundleLoad, bool) { return data.TopBundlesLoadData, true }
+	}
 }
 
-func encode(v any) []byte {
-	b, err := json.Marshal(v)
+func encode(v json.Marshaler) []byte {
+	b, err := v.MarshalJSON()
 	if err != nil {
 		panic(fmt.Sprintf("simulate: a report that this package made cannot be written: %v", err))
 	}
 	return b
 }
 
-// emitLoad publishes load data: onto the log, and into the view that the leader decides from.
-func (c *Cluster) emitLoad(topic, key string, payload []byte, by *broker) {
+// emitLoad publishes load data: onto the log, and into the view that the leader decides from. It reports whether
+// the payload arrived intact.
+func (c *Cluster) emitLoad(topic, key string, payload []byte, by *broker) bool {
 	if c.cfg.Kind != Extensible || by.mute || c.faults.silence(c.now, topic) > 0 {
-		return
+		return false
 	}
-	if bad := c.faults.garbage[garbageKey{by.ID, topic}]; bad != nil && payload != nil {
+	bad := c.faults.garbage[garbageKey{by.ID, topic}]
+	if bad != nil && payload != nil {
 		payload = bad
 	}
 	c.events = append(c.events, Event{At: c.now, Topic: topic, Key: key, Payload: payload, Producer: by.ID})
 	c.views.take(c.now, topic, key, payload)
+	return bad == nil
 }
 
 // emit publishes on the ownership log.
