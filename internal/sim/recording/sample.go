@@ -21,6 +21,7 @@ type Sample struct {
 type Broker struct {
 	ID           string  `avro:"id"`
 	Reporting    bool    `avro:"reporting"` // false: the fields below are zero
+	Estimated    bool    `avro:"estimated"` // read from metrics: the limits are guesses
 	CPU          Usage   `avro:"cpu"`       // percent of one core
 	Memory       Usage   `avro:"memory"`    // MiB
 	DirectMemory Usage   `avro:"directMemory"`
@@ -89,7 +90,7 @@ func (s *Sample) sort() {
 func brokerOf(b *balance.Broker) Broker {
 	u, ok := b.Resources()
 	usage := func(r event.ResourceUsage) Usage { return Usage{Usage: sanitize(r.Usage), Limit: sanitize(r.Limit)} }
-	out := Broker{ID: b.ID, Reporting: ok, CPU: usage(u.CPU), Memory: usage(u.Memory),
+	out := Broker{ID: b.ID, Reporting: ok, Estimated: b.Estimated, CPU: usage(u.CPU), Memory: usage(u.Memory),
 		DirectMemory: usage(u.DirectMemory), BandwidthIn: usage(u.BandwidthIn), BandwidthOut: usage(u.BandwidthOut)}
 	if d := b.Load; d != nil { // sources derive it from Modular and Simple load reports too
 		out.Traffic = TrafficOf(d.MsgRateIn, d.MsgRateOut, d.MsgThroughputIn, d.MsgThroughputOut)

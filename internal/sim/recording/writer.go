@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 )
 
@@ -65,7 +66,7 @@ type queued struct {
 // NewWriter creates the directory if necessary. It fails if the directory holds a recording that must not be mixed with
 // this one.
 func NewWriter(o Options) (*Writer, error) {
-	if err := os.MkdirAll(o.Dir, 0o750); err != nil {
+	if err := os.MkdirAll(o.Dir, 0o750); err != nil && !errors.Is(err, syscall.ENOSPC) { // a full disk is retried
 		return nil, fmt.Errorf("create the recording directory: %w", err)
 	}
 	limit := cmp.Or(o.MaxBytes, DefaultMaxBytes)
@@ -95,8 +96,8 @@ func (w *Writer) describe(s Start) {
 	w.start, w.full = s, true
 }
 
-// WriteSample records a sample, in a new file if the current one is full. Unless names are anonymized, the writer keeps
-// s, which must not change afterwards.
+// WriteSample records a sample, in a new file if the current one is full. The writer keeps s, which
+// must not change afterwards.
 func (w *Writer) WriteSample(s *Sample) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

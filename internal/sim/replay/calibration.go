@@ -17,20 +17,21 @@ import (
 // calibration averages what the load model makes of the recorded broker reports, so that simulated brokers behave like
 // the recorded ones.
 type calibration struct {
-	settings *settings.Settings
-	history  *load.History
-	weight   loadmodel.Vector // 0 for a resource that does not count
-	brokers  map[string]*brokerAverage
+	settings  *settings.Settings
+	history   *load.History
+	weight    loadmodel.Vector // 0 for a resource that does not count
+	brokers   map[string]*brokerAverage
+	published bool // some broker has published its real limits
 
 	bytes                             float64 // the weight of the prices: busy times tell the most
 	perByteIn, perByteOut, perMessage loadmodel.Vector
 }
 
 type brokerAverage struct {
-	seconds         float64
-	capacity, usage loadmodel.Vector
-	traffic         loadmodel.Traffic
-	backgroundCPU   float64 // the exceptional part, which balancing compensates
+	seconds               float64
+	capacity, utilization loadmodel.Vector
+	traffic               loadmodel.Traffic
+	backgroundCPU         float64 // the exceptional part, which balancing compensates
 }
 
 func newCalibration(s *settings.Settings) calibration {
@@ -58,7 +59,11 @@ func (c *calibration) add(s *recording.Sample, seconds float64) {
 	snap := &balance.Snapshot{Now: s.At, Settings: c.settings}
 	for _, b := range s.Brokers {
 		if u, t := usageOf(&b), trafficOf(b.Traffic); b.Reporting {
+			if !b.Estimated && !c.published {
+				c.published, c.history, c.bytes = true, nil, 0 // the prices so far were in guessed units
+			}
 			snap.Brokers = append(snap.Brokers, balance.Broker{ID: b.ID, StartedAt: s.At, LoadHeard: s.At,
+				Estimated: b.Estimated,
 				Load: &event.BrokerLoadData{CPU: u.CPU, BandwidthIn: u.BandwidthIn, BandwidthOut: u.BandwidthOut,
 					MsgRateIn: t.MsgIn, MsgRateOut: t.MsgOut, MsgThroughputIn: t.BytesIn, MsgThroughputOut: t.BytesOut}})
 		}
@@ -72,7 +77,7 @@ func (c *calibration) add(s *recording.Sample, seconds float64) {
 		a := cmp.Or(c.brokers[b.ID], &brokerAverage{})
 		a.seconds += seconds
 		part := seconds / a.seconds
-		blend(&a.usage, loadmodel.Vector{b.Load.CPU.Usage, b.Load.BandwidthIn.Usage, b.Load.BandwidthOut.Usage}, part)
+		blend(&a.utilization, utilizationOf(b.Load), part)
 		a.capacity, a.traffic = scale.Capacity[i], a.traffic.Times(1-part).Plus(traffic.Times(part))
 		a.backgroundCPU += part * (scale.Background[i] - a.backgroundCPU)
 		c.brokers[b.ID], bytes = a, bytes+seconds*traffic.Bytes()
@@ -84,6 +89,15 @@ func (c *calibration) add(s *recording.Sample, seconds float64) {
 	blend(&c.perByteIn, scale.Cost(loadmodel.Traffic{BytesIn: 1}), bytes/c.bytes)
 	blend(&c.perByteOut, scale.Cost(loadmodel.Traffic{BytesOut: 1}), bytes/c.bytes)
 	blend(&c.perMessage, scale.Cost(loadmodel.Traffic{Messages: 1}), bytes/c.bytes)
+}
+
+func utilizationOf(d *event.BrokerLoadData) (v loadmodel.Vector) {
+	for r, u := range [loadmodel.Resources]event.ResourceUsage{d.CPU, d.BandwidthIn, d.BandwidthOut} {
+		if u.Limit > 0 {
+			v[r] = u.Usage / u.Limit
+		}
+	}
+	return v
 }
 
 func blend(mean *loadmodel.Vector, x loadmodel.Vector, part float64) {
@@ -130,7 +144,8 @@ func (c *calibration) broker(id string) simulate.Broker {
 	var fixed loadmodel.Vector
 	for r := range fixed {
 		if t := a.traffic; c.weight[r] > 0 {
-			fixed[r] = max(0, a.usage[r]-c.perByteIn[r]*t.BytesIn-c.perByteOut[r]*t.BytesOut-c.perMessage[r]*t.Messages)
+			cost := c.perByteIn[r]*t.BytesIn + c.perByteOut[r]*t.BytesOut + c.perMessage[r]*t.Messages
+			fixed[r] = max(0, a.utilization[r]*a.capacity[r]-cost)
 		}
 	}
 	b := simulate.Broker{ID: id, Cores: a.capacity[loadmodel.CPU] / 100, Background: simulate.Background{

@@ -147,3 +147,17 @@ func TestSimulationRespectsRecordedIsolation(t *testing.T) {
 	}), Options{})
 	near(t, "final utilization", final(c.Simulated).Utilization, 0.45)
 }
+
+// Until an Extensible broker publishes its load, which can take 15 minutes, only percentages are known.
+func TestEstimatedLimitsDoNotDistortUtilization(t *testing.T) {
+	c := compare(t, synthesize(t, 6*time.Minute, func(at time.Duration) *recording.Sample {
+		s := hotStart(at)
+		for i := 0; i < len(s.Brokers) && at < 3*time.Minute; i++ {
+			b := &s.Brokers[i]
+			b.Estimated, b.CPU = true, recording.Usage{Usage: b.CPU.Usage / 2, Limit: 100}
+		}
+		return s
+	}), Options{Strategy: scoreboard.NoBalancer()})
+	near(t, "peak", c.Recorded.PeakUtilization, 0.9)
+	near(t, "final utilization", final(c.Recorded).Utilization, 0.3)
+}

@@ -96,8 +96,8 @@ func (s *simulation) config(overrides []settings.Layer) (simulate.Config, error)
 		return simulate.Config{}, err
 	}
 	set := l.Settings
-	set.LoadBalancerEnabled, set.LoadBalancerSheddingEnabled = true, true // a governing Ballast had disabled shedding
-	set.LoadBalancerOverrideBrokerNicSpeedGbps = 0                        // the recorded limits include it
+	set.LoadBalancerEnabled, set.LoadBalancerSheddingEnabled = true, !s.Strategy.Own
+	set.LoadBalancerOverrideBrokerNicSpeedGbps = 0 // the recorded limits include it
 	set.LoadManagerServiceUnitStateTableViewClassName = settings.Defaults().LoadManagerServiceUnitStateTableViewClassName
 	ids := slices.Clone(s.frame.brokers)
 	for len(ids) < s.Brokers {

@@ -55,7 +55,7 @@ func verify(t testing.TB, path string) *Verification {
 }
 
 func TestVerifyReproducesDecisionsFromEveryFile(t *testing.T) {
-	dir := recordRun(t, 160<<10, func(*engine.Effects) {})
+	dir := recordRun(t, 400<<10, func(*engine.Effects) {})
 	files := open(t, dir).Files
 	if v := verify(t, dir); len(files) < 3 || v.Moves < 10 || v.Engines != 1 || files[0].Sequence != 1 {
 		t.Fatalf("%d files from number %d: %+v, %s", len(files), files[0].Sequence, v, v.Difference)

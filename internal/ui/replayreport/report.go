@@ -75,6 +75,10 @@ func warnings(c *replay.Comparison) (out []string) {
 		out = append(out, fmt.Sprintf("The brokers reported %s of overload, but their traffic explains %s. "+
 			"Load that does not follow traffic is simulated as a constant.", minutes(a), minutes(b)))
 	}
+	if c.Recorded.PeakUtilization >= 0.98 {
+		out = append(out, "A recorded broker was saturated. Traffic that it could not serve is missing, which favors the "+
+			"recorded placement.")
+	}
 	if c.Segments > 1 {
 		out = append(out, fmt.Sprintf("The recording has %s, %s in total. After each, the simulation restarts from "+
 			"the recorded placement.", units.Count(c.Segments-1, "interruption"),

@@ -28,9 +28,10 @@ func TestDoubtsBecomeWarnings(t *testing.T) {
 		t.Errorf("warnings = %v", r.Warnings)
 	}
 	text := New(&replay.Comparison{Coverage: 0.6, Segments: 2, ReportedOverloadMinutes: 30,
-		Gaps: []recording.Gap{{File: "\x1b[2J.avro", Cause: "truncated"}}}).Text()
+		Recorded: replay.Result{PeakUtilization: 1},
+		Gaps:     []recording.Gap{{File: "\x1b[2J.avro", Cause: "truncated"}}}).Text()
 	for _, want := range []string{"is short", "40% of the traffic was not", "overload is unknown", "reported 30m",
-		"1 interruption", "\ufffd[2J.avro: truncated"} {
+		"1 interruption", "saturated", "\ufffd[2J.avro: truncated"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing:\n%s", want, text)
 		}
