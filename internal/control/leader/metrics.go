@@ -69,7 +69,7 @@ func NewMetrics(r prometheus.Registerer, clusterName string) *Metrics {
 			Help:        "Splits that Ballast tried by Pulsar's result and reason."}, []string{"result", "reason"}),
 		assigned: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ballast_lb_assign_broker_breakdown_total",
 			ConstLabels: pulsar("assign"),
-			Help:        "Bundles without an owner that Ballast placed, by the broker that was chosen and Pulsar's result."},
+			Help:        "Deprecated: it has no series, because the leader does not place unowned bundles."},
 			[]string{"broker", "result"}),
 		cycles:   counter("ballast_cycles_total", "Cycles by what came of them: planned, nothing, frozen.", "result"),
 		outcomes: counter("ballast_actions_total", "Actions by how they ended.", "result"),
@@ -160,7 +160,7 @@ func (m *Metrics) acted(o engine.Outcome) {
 	}
 }
 
-// counted counts a split or a placement as Pulsar's load manager counts its own (Pulsar: SplitCounter, AssignCounter).
+// counted counts a split as Pulsar's load manager counts its own (Pulsar: SplitCounter).
 func (m *Metrics) counted(o engine.Outcome) {
 	switch d := o.Decision; {
 	case d.Action == plan.Split && o.Result == engine.Done:
@@ -168,11 +168,5 @@ func (m *Metrics) counted(o engine.Outcome) {
 		m.splitWhy.WithLabelValues(extensible.Success, d.PulsarReason).Inc()
 	case d.Action == plan.Split && o.Result != engine.Skipped:
 		m.splitWhy.WithLabelValues(extensible.Failure, extensible.Unknown).Inc()
-	case d.Action == plan.Place && o.Result == engine.Done:
-		m.assigned.WithLabelValues(d.Destination, extensible.Success).Inc()
-	case d.Action == plan.Place && (o.Result == engine.Elsewhere || o.Result == engine.Skipped): // it has an owner by now
-		m.assigned.WithLabelValues(d.Destination, extensible.Skip).Inc()
-	case d.Action == plan.Place:
-		m.assigned.WithLabelValues(d.Destination, extensible.Failure).Inc()
 	}
 }

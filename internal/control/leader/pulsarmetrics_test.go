@@ -28,7 +28,6 @@ func TestPulsarsMetrics(t *testing.T) {
 		"ballast_lb_unload_broker_breakdown_total": {"bundleUnloading", []string{"reason", "result"}},
 		"ballast_lb_bundles_split_total":           {"bundlesSplit", nil},
 		"ballast_lb_bundles_split_breakdown_total": {"bundlesSplit", []string{"reason", "result"}},
-		"ballast_lb_assign_broker_breakdown_total": {"assign", []string{"broker", "result"}},
 	}
 	registry := prometheus.NewRegistry()
 	m := NewMetrics(registry, "c")
@@ -43,8 +42,7 @@ func TestPulsarsMetrics(t *testing.T) {
 	cy := &engine.Cycle{Outcomes: []engine.Outcome{
 		outcome(plan.Transfer, engine.Done), outcome(plan.Unload, engine.Elsewhere),
 		outcome(plan.Split, engine.Done), outcome(plan.Split, engine.Done), outcome(plan.Split, engine.TimedOut),
-		outcome(plan.Split, engine.Skipped), outcome(plan.Place, engine.Done), outcome(plan.Place, engine.Elsewhere),
-		outcome(plan.Place, engine.Failed), outcome(plan.Place, engine.TimedOut)}}
+		outcome(plan.Split, engine.Skipped)}}
 	for _, o := range cy.Outcomes {
 		m.acted(o)
 	}
@@ -89,9 +87,6 @@ func TestPulsarsMetrics(t *testing.T) {
 		"ballast_lb_bundles_split_total  ":                            2,
 		"ballast_lb_bundles_split_breakdown_total Success MsgRate":    2,
 		"ballast_lb_bundles_split_breakdown_total Failure Unknown":    1,
-		"ballast_lb_assign_broker_breakdown_total Success ":           1,
-		"ballast_lb_assign_broker_breakdown_total Skip ":              1,
-		"ballast_lb_assign_broker_breakdown_total Failure ":           2,
 	} {
 		if values[key] != n {
 			t.Errorf("%q is %v, want %v", key, values[key], n)
