@@ -100,9 +100,12 @@ func verdictOf(cy *Cycle) string {
 	for _, r := range cy.Verdict.Refused {
 		codes = append(codes, r.Why.Code)
 	}
+	for _, d := range cy.Verdict.Run { // in a mode that only advises, relieving another broker is news
+		codes = append(codes, string(d.Action)+d.Source)
+	}
 	for _, l := range cy.Plan.Advice {
 		codes = append(codes, l.Why.Code+l.Broker+l.Bundle)
 	}
 	slices.Sort(codes)
-	return fmt.Sprintln(cy.Plan.Outcome.Code, len(cy.Verdict.Run) > 0, slices.Compact(codes))
+	return fmt.Sprintln(cy.Plan.Outcome.Code, slices.Compact(codes))
 }
