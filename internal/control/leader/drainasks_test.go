@@ -209,3 +209,16 @@ func TestADrainWaitsForPolicies(t *testing.T) {
 		t.Errorf("%d bundles are left, empty since %v", w.on(a), w.drained(a, begun))
 	}
 }
+
+func TestReportingBrokersAreNeverAskedForTheirBundles(t *testing.T) {
+	w := drainTown(1)
+	defer w.stop()
+	w.reported = true // asking panics
+	w.options = func(s *leader.Service) { s.Engine.Reported = true }
+	w.start()
+	w.run(time.Second)
+	w.order(t, engine.CommandDrain, drainOf(a))
+	if w.run(time.Minute); w.on(a) > 0 {
+		t.Errorf("%d bundles are left", w.on(a))
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/sim/simtest"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -128,5 +129,13 @@ func TestNewerRecordsStopLeading(t *testing.T) {
 			}
 			w.stop()
 		}
+	}
+}
+
+func TestNewerRecordsOnOtherTopicsPreventTheTakeOver(t *testing.T) {
+	w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
+	w.service.Compatible = func(context.Context) error { return &cluster.NewerFormatError{} }
+	if cycles, err := w.run(t, 1); !engine.IsNewer(err) || len(cycles)+len(dynamic(t, w.Embedded)) > 0 {
+		t.Errorf("error %v after %d cycles, configuration %v", err, len(cycles), dynamic(t, w.Embedded))
 	}
 }

@@ -418,6 +418,11 @@ func TestALargeStateLeavesTheGuardItsMemory(t *testing.T) {
 		last[r.bundle] = r.sent
 		moves++
 	}
+	for _, e := range w.records() {
+		if e.State != nil && (e.State.TooLarge == 0 || len(e.State.Memory) > 0) {
+			t.Fatalf("record %s has %d bytes of memory", e.key, len(e.State.Memory))
+		}
+	}
 	if moves < 12 {
 		t.Errorf("%d moves", moves)
 	}
