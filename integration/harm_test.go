@@ -12,15 +12,15 @@ import (
 	"github.com/ballast-lb/ballast/integration/traffic"
 )
 
-// What clients of real brokers wait for a publish to be stored is on record while Ballast governs. What follows when it
+// What clients of real brokers wait for a publish to be stored is on record around moves. What follows when it
 // rises after moves is tested on a simulated cluster, whose clients can be hurt at will.
 func TestClientsAreWatched(t *testing.T) {
 	full(t)
 	c := shared(t)
 	ns := c.CreateNamespace(t, 6)
-	c.Place(t, ns, c.Brokers()...)
+	c.Place(t, ns, c.Brokers()[0]) // every broker takes part in a move
 	load := traffic.Start(t, c.ServiceURL(), traffic.MustLayout(t,
-		traffic.Shape{Bundles: c.Bundles(t, ns), Rate: 100, Seed: 1}), traffic.Options{})
+		traffic.Shape{Bundles: c.Bundles(t, ns), Rate: evenRate, Seed: 1}), traffic.Options{Size: evenSize})
 	load.AwaitFlow(t)
 	begun := time.Now()
 	p := start(t, c, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress=")

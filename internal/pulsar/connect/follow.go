@@ -167,7 +167,7 @@ func (c *Cluster) reporter(log topics.Log, f *follower) *reporter.Reporter {
 		o.Cluster, o.Lock, o.Heartbeat = f.cache, c.lockOn(topics.Reporter), heartbeatRounds*o.Interval-o.Interval/2
 	}
 	if f.Publish && f.Keep {
-		o.Active = func() bool { return !f.standby() }
+		o.Active = func() bool { return !f.standby() && f.compatible.Load() }
 	}
 	return reporter.New(o)
 }

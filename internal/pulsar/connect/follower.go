@@ -20,10 +20,11 @@ import (
 // follower is what a view, its reporter and the Service on it share.
 type follower struct {
 	Following
-	cache   *admin.Cache
-	process source.Process
-	derived *load.Derived
-	lock    atomic.Pointer[leader.Lock] // of the first Service on the view
+	cache      *admin.Cache
+	process    source.Process
+	derived    *load.Derived
+	lock       atomic.Pointer[leader.Lock] // of the first Service on the view
+	compatible atomic.Bool                 // the stored formats passed the check of the last election
 }
 
 // newFollower starts nothing. reported: the cluster's ownership is on no topic, so its bundles must be listed.
@@ -83,6 +84,11 @@ func (c *Cluster) attach(views source.View, s *leader.Service) *leader.Service {
 	found, _ := c.followers.Load(views)
 	if f, ok := found.(*follower); ok {
 		f.lock.CompareAndSwap(nil, s.Lock)
+		s.Compatible = func(ctx context.Context) error {
+			err := c.compatible(ctx)
+			f.compatible.Store(err == nil)
+			return err
+		}
 		s.Cluster, s.Mover = f.cache, confirmingMover{s.Mover, f}
 	}
 	return s

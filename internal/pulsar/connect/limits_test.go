@@ -48,7 +48,8 @@ func TestGuardLimits(t *testing.T) {
 	}{
 		{[]string{"ballastGainBy", "off"}, func(l guard.Limits) bool { return l.GainBy == guard.NoFigure }},
 		{[]string{"ballastGainBy", "throughput"}, func(l guard.Limits) bool { return l.GainBy == guard.Throughput }},
-		{[]string{"loadBalancerLoadSheddingStrategy", "org.apache.pulsar.broker.loadbalance.impl.UniformLoadShedder"},
+		{[]string{"loadBalancerLoadSheddingStrategy", "org.apache.pulsar.broker.loadbalance.impl.UniformLoadShedder",
+			"ballastStrategy", "Pulsar"},
 			func(l guard.Limits) bool { return l.GainBy == guard.Traffic }},
 		{[]string{"ballastMaxTopicsPerSecond", "0.001"}, func(l guard.Limits) bool { return l.TopicsPerCycle == 1 }},
 		{[]string{"ballastMaxTopicsPerSecond", "0"}, func(l guard.Limits) bool { return l.TopicsPerCycle == 0 }},

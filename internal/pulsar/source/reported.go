@@ -73,7 +73,7 @@ type Reported struct {
 	bundles   inventory
 	metadata  metadata
 	assessor  assessor
-	active    bool              // the last observation was not a standby's
+	activated time.Time         // when the process started or became the leader; zero on standby
 	confirmed bool              // the owners were confirmed since the process became active
 	last      *balance.Snapshot // of the last look; nil before
 	moves     *lookMoves

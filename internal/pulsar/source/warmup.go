@@ -19,18 +19,23 @@ const (
 	ownersConfirmed = 256
 	ownersPerBroker = 16          // a lower limit for small clusters
 	confirmTimeout  = time.Second // for all of them
+	// firstRoundWait allows for the reporter creating its topics.
+	firstRoundWait = 5 * time.Second
 )
 
 // warmUp prepares the first observation of a process that has started or become the leader: it waits briefly for the
 // reporter's first round, which would otherwise cost a whole cycle, and confirms who owns the heaviest bundles.
 func (l *reportedLook) warmUp(ctx context.Context, standby bool) {
-	activated := !standby && !l.active
-	l.active, l.confirmed = !standby, l.confirmed && !standby
+	began := time.Now()
+	if standby {
+		l.activated, l.confirmed = time.Time{}, false
+	} else if l.activated.IsZero() {
+		l.activated = began
+	}
 	if standby || l.confirmed {
 		return
 	}
-	began := time.Now()
-	for activated && l.o.Process.Continuous && !l.allReported() && time.Since(began) < firstWait {
+	for l.o.Process.Continuous && !l.allReported() && time.Since(l.activated) < firstRoundWait {
 		if (cluster.SystemClock{}).Sleep(ctx, 20*time.Millisecond) != nil {
 			return
 		}
