@@ -48,9 +48,10 @@ func TestFourBundlesAreSplitAndBalanced(t *testing.T) {
 			if code := leader.stop(t); code != 0 {
 				t.Errorf("exit code %d", code)
 			}
-			_, done := outcomes(decisions(t, c, begun))
-			for _, o := range done {
-				t.Logf("%s %s: %s: %s", o.Decision.Action, o.Decision.Bundle, o.Result, o.Decision.Why)
+			for _, r := range decisions(t, c, begun) {
+				if r.Plan != nil {
+					t.Logf("%v: %s", time.UnixMilli(r.At).Sub(begun).Round(time.Second), r.Plan.Outcome)
+				}
 			}
 			got, splits := imbalanceByHash(layout, c.Owners(t, ns)), len(c.Bundles(t, ns))-4
 			harness.Figure(t, "imbalance after", round(got))

@@ -56,7 +56,7 @@ func roomOf(p whatif.Projection) string {
 	if p.Then.AsItIs == 0 {
 		return fmt.Sprintf("unknown; mean utilization is %s", units.Percent(p.Then.Average))
 	}
-	return fmt.Sprintf("traffic can grow %s before a broker reaches the limit, or %s when balanced; "+
+	return fmt.Sprintf("a broker reaches the limit at %s this traffic, or at %s when balanced; "+
 		"mean utilization is %s", times(p.Then.AsItIs), times(p.Then.IfEven), units.Percent(p.Then.Average))
 }
 

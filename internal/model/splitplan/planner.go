@@ -3,6 +3,7 @@
 package splitplan
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -29,7 +30,8 @@ var (
 // Durations in ms.
 const (
 	lasting     = 60_000  // an imbalance must outlast a statistics window before the first split
-	followUp    = 120_000 // after a split, in which further ones need not wait again
+	maxGap      = 20_000  // for which the strategy may report something else without restarting that wait
+	followUp    = 180_000 // after a split, in which further ones need not wait again
 	partTimeout = 30_000  // for which the move of a part is proposed
 	unmeasured  = 130_000 // until the brokers' statistics cover a full window of each part
 	refresh     = 60_000  // between reads of topic statistics,
@@ -45,6 +47,7 @@ type Planner struct {
 	Wanted Request // the statistics to read before the next cycle
 
 	StuckSince int64 // Unix ms; 0 = the strategy is not stuck
+	StuckAt    int64 // when it last was
 	SplitAt    int64 // when the parts of the last split appeared
 	Topics     *Topics
 	ReadAt     int64
@@ -154,10 +157,12 @@ func (p *Planner) Splits(snap *balance.Snapshot, policies *policy.View, stuck bo
 func (p *Planner) Interrupt() { p.StuckSince = 0 }
 
 func (p *Planner) due(now int64, stuck bool) bool {
-	if !stuck {
+	if !stuck && now-p.StuckAt > maxGap {
 		p.Interrupt()
-	} else if p.StuckSince == 0 {
-		p.StuckSince = now
 	}
-	return stuck && (p.Immediate || now-p.StuckSince >= lasting) || p.SplitAt > 0 && now-p.SplitAt < followUp
+	if stuck {
+		p.StuckSince, p.StuckAt = cmp.Or(p.StuckSince, now), now
+	}
+	// Follow-up splits do not extend their own window, or noise could keep them going.
+	return stuck && (p.Immediate || now-p.StuckSince >= lasting) || now-min(p.SplitAt, p.StuckAt) < followUp
 }

@@ -86,6 +86,13 @@ func TestSplitsAtTheBalancingBoundaryAndMovesThePart(t *testing.T) {
 	}
 }
 
+func TestABriefChangeOfOutcomeDoesNotRestartTheWait(t *testing.T) {
+	r := newRig()
+	if r.run(t, 40, true) != nil || r.run(t, 15, false) != nil || r.run(t, 15, true) == nil {
+		t.Error("want a split after 70s")
+	}
+}
+
 func TestConcurrentSplitByPulsarCancelsTheMove(t *testing.T) {
 	r := newRig()
 	if r.run(t, 70, true) == nil {
