@@ -82,7 +82,7 @@ func (s *shedding) pairUp() {
 		switch {
 		case len(top) == 0:
 			s.emptyData++
-			heard := "none were heard"
+			heard := "none were reported"
 			if p.source.HasTop {
 				heard = "its list is empty"
 			}
@@ -131,7 +131,7 @@ func (s *shedding) move(p *pair, b *event.BundleLoad) bool {
 	transfer := s.conf.LoadBalancerTransferEnabled
 	if p.out-p.gain+q > p.target {
 		if !transfer || !p.destination.HasTop {
-			s.exceeds(p, b.BundleName, q, "swaps are off or the destination's top bundles were not heard")
+			s.exceeds(p, b.BundleName, q, "swaps are off or the destination's top bundles are not reported")
 			return false
 		}
 		back, z := s.swap(p, q)

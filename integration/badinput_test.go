@@ -250,7 +250,7 @@ func (p *program) goesOn(t *testing.T, mark int) (frozen []string) {
 		_, stderr := p.text()
 		for line := range strings.Lines(stderr[mark:]) {
 			switch {
-			case strings.Contains(line, `msg="nothing can be decided"`):
+			case strings.Contains(line, `msg="cannot plan"`):
 				frozen, inARow, last = append(frozen, line), 0, line
 			case strings.Contains(line, `msg="cycle failed"`):
 				inARow, last = 0, line

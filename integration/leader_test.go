@@ -316,7 +316,7 @@ func TestOperatorsReachTheLeader(t *testing.T) {
 	full(t)
 	c := shared(t)
 	if _, stderr, code := run(t, c, "pause", "--reason", "nobody is there"); code != 1 ||
-		!strings.Contains(stderr, "no Ballast process leads") {
+		!strings.Contains(stderr, "no Ballast leader") {
 		t.Errorf("without a leader pause ended with %d: %s", code, stderr)
 	}
 	ns := c.CreateNamespace(t, 4)
@@ -383,7 +383,7 @@ func TestOperatorsReachTheLeader(t *testing.T) {
 	}
 	stdout, stderr, code := run(t, c, "explain", bundle, "-o", "wide")
 	if code != 0 || !strings.Contains(stdout, "moved from "+from.ID+" to "+to.ID) ||
-		!strings.Contains(stdout, "held back: the bundle moved") {
+		!strings.Contains(stdout, "blocked: the bundle moved") {
 		t.Errorf("explain ended with %d: %s%s", code, stdout, stderr)
 	}
 	stdout, stderr, code = run(t, c, "log", "--kind", "command", "-o", "json")

@@ -70,7 +70,7 @@ func TestTakeOverIsUndone(t *testing.T) {
 			t.Errorf("release ended with %d: %s %s", code, stdout, stderr)
 		}
 		undone(t)
-		if stdout, _, code := run(t, c, "release"); code != 0 || !strings.Contains(stdout, "nothing to put back") {
+		if stdout, _, code := run(t, c, "release"); code != 0 || !strings.Contains(stdout, "nothing to restore") {
 			t.Errorf("a second release ended with %d: %s", code, stdout)
 		}
 	})

@@ -50,7 +50,7 @@ func Shedders(o Options) []balance.Entry[balance.NewShedder] {
 		entry("UniformLoadShedder",
 			"Sheds from the broker with the most messages or throughput when it has far more than the one with the least.",
 			UniformLoadShedder{Options: o}),
-		entry("AvgShedder", "Pairs the most with the least used brokers and evens out pairs that stay apart.",
+		entry("AvgShedder", "Pairs the most with the least used brokers and rebalances pairs that stay apart.",
 			AvgShedder{Options: o}),
 	}
 }
@@ -64,7 +64,7 @@ func Placers(o Options) []balance.Entry[balance.NewPlacer] {
 		}
 	}
 	documented := entry("LeastLongTermMessageRateDocumented",
-		"LeastLongTermMessageRate as Pulsar's documents describe it, weighted by the room below the overload threshold.",
+		"LeastLongTermMessageRate as Pulsar's documents describe it, weighted by the headroom below the overload threshold.",
 		LeastLongTermMessageRateDocumented{})
 	documented.Class = "" // Pulsar has no such class
 	return []balance.Entry[balance.NewPlacer]{

@@ -240,7 +240,7 @@ func TestOperatorInABrowser(t *testing.T) {
 
 	s.button("Pause moves")
 	s.do("say why", chromedp.SendKeys(`#reason`, `<b>lunch</b>`), chromedp.Click(`#ask-do`))
-	s.reads("All moves are paused until somebody resumes")
+	s.reads("All moves are paused until you resume")
 	s.open("#/now")
 	s.reads("Paused: <b>lunch</b>.") // as text, not as markup
 	s.button("Resume moves")

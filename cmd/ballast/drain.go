@@ -41,7 +41,7 @@ broker leaves the cluster.
 			case d.More < 0:
 				return fmt.Errorf("--more is %d: it must not be negative", d.More)
 			case detach && !o.Execute:
-				return errors.New("--detach says how to act: it needs --execute")
+				return errors.New("--detach needs --execute")
 			}
 			d.Broker, d.By, d.Reason = args[0], o.By, o.Reason
 			switch {
@@ -177,7 +177,7 @@ func (a *app) leaveDrain(ctx context.Context, d operate.Drain) error {
 	defer s.Close()
 	r, err := d.Tell(ctx, s.Session)
 	if errors.Is(err, leader.ErrNoLeader) {
-		return errors.New("--detach leaves the drain to the leader, and no Ballast process leads on this cluster")
+		return errors.New("--detach leaves the drain to the leader, and this cluster has no Ballast leader")
 	}
 	if err != nil {
 		return err

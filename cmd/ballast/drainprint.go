@@ -33,7 +33,7 @@ func printDrained(w io.Writer, broker string, out *operate.Result, finished, all
 	if len(listed.Plan) > 0 {
 		printOperated(w, &listed)
 	}
-	printLeftOut(w, "Left out", out.LeftOut)
+	terminal.Reasons(w, "Left out", out.LeftOut)
 	if len(received) > 0 {
 		fmt.Fprintln(w)
 		t := terminal.NewTable(w)

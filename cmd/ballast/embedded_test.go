@@ -127,7 +127,7 @@ func TestDemoFromASecondTerminal(t *testing.T) {
 		{"explain pulsar-broker-0 --all", `Cycle 1: Hindsight planned to move .*% of its fair share when this was planned`},
 		{"explain shop/orders/new", `^The (story|decision log)`},
 		{"drain pulsar-broker-1:8080", `bundles would leave pulsar-broker-1`},
-		{"pause", `All moves are paused until somebody resumes`},
+		{"pause", `All moves are paused until you resume`},
 		{"split HOT --execute", `^Moves are paused, but not what you order`},
 		{"drain pulsar-broker-1 --execute", `ballast undrain pulsar-broker-1.*. Moves are paused, but not what you order`},
 		{"undrain pulsar-broker-1", `takes bundles again`},

@@ -41,7 +41,7 @@ func printManagers(w io.Writer, c *migrate.Cluster) {
 		}
 	}
 	if c.Leader != "" {
-		fmt.Fprintf(w, "%s leads.\n", c.Leader)
+		fmt.Fprintf(w, "The leader broker is %s.\n", c.Leader)
 	}
 }
 

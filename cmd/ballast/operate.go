@@ -129,6 +129,6 @@ func printOperated(w io.Writer, o *operate.Result) {
 	default:
 		fmt.Fprintln(w, "Nothing to do.")
 	}
-	printLeftOut(w, "Left out", o.LeftOut)
-	printLeftOut(w, "Advice", o.Advice)
+	terminal.Reasons(w, "Left out", o.LeftOut)
+	terminal.Reasons(w, "Advice", o.Advice)
 }

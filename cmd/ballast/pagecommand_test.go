@@ -233,7 +233,7 @@ func TestPauseFromAnotherProcess(t *testing.T) {
 			visit(t, environment, "--mode", "govern", "--take-over")
 			s.button("Pause moves")
 			s.do("say why", chromedp.SendKeys(`#reason`, leader), chromedp.Click(`#ask-do`))
-			s.reads("All moves are paused until somebody resumes")
+			s.reads("All moves are paused until you resume")
 			s.reads("Paused: " + leader + ".")
 			s.button("Resume moves")
 			s.reads("Resumed; it was paused")

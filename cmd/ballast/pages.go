@@ -196,7 +196,7 @@ func letIn(own *settings.Ballast) (a dashboard.Access, err error) {
 	}
 	if (a.Header == "") != (len(a.Proxies) == 0) {
 		return a, errors.New(
-			"ballastHttpUserHeader and ballastHttpTrustedProxies go together: one says which header, the other from whom",
+			"ballastHttpUserHeader and ballastHttpTrustedProxies must be set together",
 		)
 	}
 	return a, a.Check()

@@ -91,10 +91,3 @@ func (a *app) plan(ctx context.Context, o inspect.PlanOptions, output string, de
 	}
 	return nil
 }
-
-// Shorthands for the commands that print reasons.
-var (
-	printLeftOut = terminal.Reasons
-	subject      = terminal.Subject
-	outcome      = terminal.Outcome
-)

@@ -38,7 +38,7 @@ func (a *app) release(ctx context.Context) (err error) {
 	}
 	if current, err := takeOvers.Current(ctx); err != nil || current == nil {
 		if err == nil {
-			_, err = fmt.Fprintln(a.stdout, "nothing to put back: no take-over is in force")
+			_, err = fmt.Fprintln(a.stdout, "nothing to restore: Ballast has not changed the cluster's settings")
 		}
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
 func newRestartGate(a *app) *cobra.Command {
@@ -38,7 +39,7 @@ Exit code: 0 if a restart is safe, 2 if it is not, 1 for an error.`,
 			}
 			if output == "table" {
 				fmt.Fprintln(a.stdout, g)
-				printLeftOut(a.stdout, "Why", g.Why)
+				terminal.Reasons(a.stdout, "Why", g.Why)
 			} else if err := a.encode(output, g); err != nil {
 				return err
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 	"github.com/ballast-lb/ballast/internal/ops/rollout"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -153,7 +154,7 @@ func (a *app) gateOpens(ctx context.Context, q inspect.Question) error {
 	}
 	var why []string
 	for _, l := range g.Why {
-		why = append(why, strings.TrimSpace(subject(l)+" "+l.Why.Readable()))
+		why = append(why, strings.TrimSpace(terminal.Subject(l)+" "+l.Why.Readable()))
 	}
 	return fmt.Errorf("a restart is still unsafe after %s: %s", units.Duration(q.Wait), someOf(why, 3))
 }

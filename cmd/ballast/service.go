@@ -6,6 +6,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
 // service makes the process that runs the engine.
@@ -50,7 +51,7 @@ func (s *session) logPlan(cy *engine.Cycle) {
 		return
 	}
 	if len(cy.Frozen) > 0 {
-		warn("nothing can be decided", "cycle", cy.N, "code", cy.Frozen[0].Code, "why", cy.Frozen[0].Readable())
+		warn("cannot plan", "cycle", cy.N, "code", cy.Frozen[0].Code, "why", cy.Frozen[0].Readable())
 		return
 	}
 	known, share := cy.Snapshot.Explained()
@@ -58,13 +59,13 @@ func (s *session) logPlan(cy *engine.Cycle) {
 		"outcome", cy.Plan.Outcome.Readable(),
 		"bundles known", known, "traffic explained", fmt.Sprintf("%.0f%%", 100*share))
 	for _, l := range cy.Plan.Advice {
-		warn("advice", "about", subject(l), "code", l.Why.Code, "why", l.Why.Readable())
+		warn("advice", "about", terminal.Subject(l), "code", l.Why.Code, "why", l.Why.Readable())
 	}
 	for _, d := range cy.Plan.Decisions {
 		info("planned", "cycle", cy.N, "action", d.Action, "bundle", d.Bundle, "from", d.Source, "to", d.Destination,
 			"why", d.Why.Readable())
 	}
 	for _, r := range cy.Verdict.Refused {
-		info("held back", "cycle", cy.N, "bundle", r.Decision.Bundle, "code", r.Why.Code, "why", r.Why.Readable())
+		info("blocked", "cycle", cy.N, "bundle", r.Decision.Bundle, "code", r.Why.Code, "why", r.Why.Readable())
 	}
 }

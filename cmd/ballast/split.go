@@ -14,10 +14,10 @@ func newSplit(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "split BUNDLE|TOPIC|LARGEST|HOT",
 		Short: "Split a bundle",
-		Long: `Splits a bundle, or that of a topic, by the brokers' default algorithm
-(defaultNamespaceBundleSplitAlgorithm), or at the hashes that --at names. LARGEST is the bundle with most topics, HOT
-the one with most throughput, of the cluster or of --namespace; of bundles with at least two topics, as a split divides
-no topic. The parts stay on their broker; with --unload they go to others that have room.
+		Long: `Splits a bundle, or the bundle of a topic, with the brokers' defaultNamespaceBundleSplitAlgorithm or at the
+hashes given by --at. LARGEST selects the bundle with the most topics and HOT the one with the most throughput,
+among bundles with at least two topics. The new bundles stay on their broker unless you pass --unload.
+
 ` + operationExit,
 		Args: one("BUNDLE", aBundle+", a topic of it, or LARGEST or HOT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -30,7 +30,7 @@ no topic. The parts stay on their broker; with --unload they go to others that h
 			})
 		},
 	}
-	cmd.Flags().StringVar(&namespace, "namespace", "", "LARGEST and HOT: of this namespace")
+	cmd.Flags().StringVar(&namespace, "namespace", "", "select LARGEST or HOT within this namespace")
 	cmd.Flags().StringSliceVar(&at, "at", nil, "hashes to split at, as 0x........")
 	cmd.Flags().BoolVar(&o.Apart, "unload", false, "move the parts to other brokers afterwards")
 	o.flags(cmd)

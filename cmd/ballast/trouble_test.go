@@ -88,7 +88,7 @@ func TestAnswersNameWhatIsWrong(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	says("plan", exitError, "pulsar-broker-2 is registered and does not answer, it may be dead. It owns")
+	says("plan", exitError, "pulsar-broker-2 is registered but not responding. It owns")
 	says("brokers", exitOK, "pulsar-broker-2:8080 is not responding and may be down.")
 }
 
@@ -97,7 +97,7 @@ func TestAnswersNameWhatIsWrong(t *testing.T) {
 func TestAnswersWhileBrokersDie(t *testing.T) {
 	t.Parallel()
 	for kind, want := range map[simulate.Kind]string{
-		simulate.Modular:    "pulsar-broker-2:8080 is registered and does not answer",
+		simulate.Modular:    "pulsar-broker-2:8080 is registered but not responding",
 		simulate.Extensible: "pulsar-broker-2:8080, pulsar-broker-3:8080: registered, but no answer",
 	} {
 		config := simulate.DemoCluster(1)

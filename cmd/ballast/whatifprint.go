@@ -27,9 +27,9 @@ func printWhatif(w io.Writer, p whatif.Projection, placer string) {
 	if r := p.Recommended; r != nil {
 		terminal.Line(w, "Size", r.Why.String())
 	}
-	terminal.Line(w, "Then", p.Plan.Strategy+": "+outcome(p.Plan))
+	terminal.Line(w, "Then", p.Plan.Strategy+": "+terminal.Outcome(p.Plan))
 	terminal.Moves(w, terminal.NamesOf(p.Snapshot), p.Plan.Decisions, 6)
-	printLeftOut(w, "Bundles that no broker can take", p.Nowhere)
+	terminal.Reasons(w, "Bundles that no broker can take", p.Nowhere)
 }
 
 func gets(n int) string {

@@ -10,7 +10,8 @@ import (
 // What a broker's own word makes of a drain that found nothing left on it.
 var (
 	NotTold    = plan.Code{ID: "DRAIN_NOT_TOLD", Template: "{broker} does not say what it owns: {error}"}
-	StillOwned = plan.Code{ID: "DRAIN_STILL_OWNED", Template: "{broker} says that it owns it, on record is {owner}"}
+	StillOwned = plan.Code{ID: "DRAIN_STILL_OWNED", Template: "{broker} claims the bundle, but the recorded " +
+		"owner is {owner}"}
 )
 
 // Told is the snapshot with what a broker says itself that it owns, where that is newer than what is known otherwise:

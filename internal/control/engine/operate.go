@@ -103,7 +103,7 @@ func (e *Engine) answer(k Command, a Answer, refused error) {
 
 func (e *Engine) pause(k Command) (string, error) {
 	p := Pause{On: true, Reason: cmp.Or(strings.TrimSpace(k.Reason), "no reason given"), By: k.By, At: e.now.UnixMilli()}
-	until := "somebody resumes"
+	until := "you resume"
 	if k.For > 0 {
 		p.Until = p.At + k.For
 		until = clockTime(p.Until)

@@ -109,7 +109,7 @@ func (e *follower) noteVersion(topic, key string, decoding error) {
 // lock may not take what its successor is doing for what a leader before it has left.
 func (e *follower) deposed() error {
 	if e.own > 0 && e.replay.Epoch > e.own {
-		return fmt.Errorf("%w: this is epoch %d, and epoch %d leads by now", ErrNotHolder, e.own, e.replay.Epoch)
+		return fmt.Errorf("%w: this is epoch %d, and epoch %d is now the leader", ErrNotHolder, e.own, e.replay.Epoch)
 	}
 	return nil
 }

@@ -272,7 +272,7 @@ func (s *Service) leave(ctx context.Context, err error) error {
 		return instead(ctx, err, fmt.Errorf("%s: %w", later, taken))
 	}
 	restored, failed := s.TakeOvers.Undo(settings)
-	s.report("put back", restored)
+	s.report("restored", restored)
 	if s.Leaving != nil {
 		rest, cancel := context.WithTimeout(stopped, s.Leave)
 		defer cancel()
@@ -367,8 +367,8 @@ func (s *Service) watchBuiltIn(ctx context.Context, config map[string]string) {
 	case s.alone.IsZero():
 		s.alone = now
 	case now.Sub(s.alone) > unwatchedFor:
-		s.Logger.Error("ALARM: built-in shedding is disabled and no Ballast process is leading; " +
-			"run ballast release, or ballast run --mode govern")
+		s.Logger.Error("ALERT: built-in shedding is disabled and no Ballast process is leading; run ballast release, or " +
+			"ballast run --mode govern")
 	}
 }
 

@@ -200,9 +200,9 @@ type Restored struct {
 func (r Restored) String() string {
 	switch {
 	case r.Kept && r.Value == nil:
-		return r.Key + " was left absent: somebody else had deleted it"
+		return r.Key + " was left absent: it was deleted outside Ballast"
 	case r.Kept:
-		return fmt.Sprintf("%s was left at %s: somebody else had set it", r.Key, *r.Value)
+		return fmt.Sprintf("%s was left at %s: it was changed outside Ballast", r.Key, *r.Value)
 	case r.Value == nil:
 		return r.Key + " was deleted, as it was absent before"
 	}

@@ -197,7 +197,7 @@ func (m *Mover) landed(ctx, going context.Context, d plan.Decision, topic string
 			return engine.Outcome{Result: engine.Done} // released; its next lookup gives it an owner
 		case o.State != event.Owned:
 		case o.Owner == d.Source && unloaded && !binding: // the ownership log would say so only later
-			return engine.Outcome{Result: engine.Failed, Owner: o.Owner, Why: "the cluster gave it back to " + o.Owner}
+			return engine.Outcome{Result: engine.Failed, Owner: o.Owner, Why: "the cluster reassigned it to " + o.Owner}
 		case o.Owner == d.Source:
 		case d.Destination == "" || o.Owner == d.Destination:
 			return engine.Outcome{Result: engine.Done, Owner: o.Owner}
@@ -208,7 +208,7 @@ func (m *Mover) landed(ctx, going context.Context, d plan.Decision, topic string
 		if g.over() {
 			waited := m.o.Clock.Now().Sub(begun).Round(time.Millisecond)
 			if !binding && free && unloaded {
-				return engine.Outcome{Result: engine.Done, Why: fmt.Sprintf("released; nobody has asked for it in %v", waited)}
+				return engine.Outcome{Result: engine.Done, Why: fmt.Sprintf("released; no client looked it up within %v", waited)}
 			}
 			return engine.Outcome{Result: engine.TimedOut, Owner: o.Owner, Why: g.why(fmt.Sprintf("after %v %s", waited, last))}
 		}

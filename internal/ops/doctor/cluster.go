@@ -15,7 +15,7 @@ import (
 
 // What is found about brokers, versions and configuration.
 var (
-	Silent = plan.Code{ID: "BROKER_SILENT", Template: "the broker does not answer: {error}"}
+	Silent = plan.Code{ID: "BROKER_SILENT", Template: "the broker is not responding: {error}"}
 	Fewer  = plan.Code{ID: "BROKERS_MISSING",
 		Template: "{count} brokers are registered, but {lately} are expected"}
 	NoLeader      = plan.Code{ID: "NO_BROKER", Template: "no broker is registered"}

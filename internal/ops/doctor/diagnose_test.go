@@ -45,7 +45,7 @@ func TestCheck(t *testing.T) {
 		{name: "healthy", change: func(*doctor.Facts) {}},
 		{name: "no brokers", change: func(f *doctor.Facts) { f.Brokers = nil }, want: []string{"error NO_BROKER"}},
 		{name: "a silent broker", change: func(f *doctor.Facts) { f.Silent = map[string]string{"b:8080": "refused"} },
-			want: []string{"error BROKER_SILENT b:8080"}, text: "does not answer: refused"},
+			want: []string{"error BROKER_SILENT b:8080"}, text: "is not responding: refused"},
 		{name: "mixed versions", change: func(f *doctor.Facts) { f.Brokers[1].Version = "5.0.1" },
 			want: []string{"warning VERSIONS_MIXED"}, text: "4.2.4 (1), 5.0.1 (1)"},
 		{name: "untested", change: func(f *doctor.Facts) { f.Brokers[0].Version, f.Brokers[1].Version = "4.20.0", "4.20.0" },

@@ -7,7 +7,7 @@ import (
 // What is found about the load managers that run.
 var (
 	Mixed       = plan.Code{ID: "MANAGER_MIXED", Template: "the brokers run different load managers: {brokers}"}
-	Silent      = plan.Code{ID: "BROKER_SILENT", Template: "the broker does not answer: {error}"}
+	Silent      = plan.Code{ID: "BROKER_SILENT", Template: "the broker is not responding: {error}"}
 	NotFollowed = plan.Code{ID: "CONFIGURED_NOT_RUNNING",
 		Template: "loadManagerClassName is {configured}, but the broker runs {runs}: the switch failed, " +
 			"and takes effect at its next restart"}

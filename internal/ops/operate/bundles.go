@@ -16,7 +16,7 @@ import (
 // Why nothing, or nothing useful, is done with a bundle.
 var (
 	alreadyThere   = plan.Code{ID: "ALREADY_THERE", Template: "{broker} owns it already"}
-	nobodyOwns     = plan.Code{ID: "NOBODY_OWNS_IT", Template: "no broker owns it: its next lookup gives it one"}
+	nobodyOwns     = plan.Code{ID: "NOBODY_OWNS_IT", Template: "no broker owns it: the next lookup assigns it"}
 	splitsOneTopic = plan.Code{ID: "SPLIT_OF_ONE_TOPIC",
 		Template: "it has {topics} topics: a split divides no topic; partition the topic to spread it"}
 )
@@ -109,7 +109,7 @@ func (l *Live) splittable(ctx context.Context, name, namespace string) (*balance
 	if found, ok, err := l.owned(ctx, b.String()); ok || err != nil {
 		return found, err
 	}
-	return nil, fmt.Errorf("bundle %s is owned by nobody: a split needs its broker; look one of its topics up first", name)
+	return nil, fmt.Errorf("bundle %s has no owner, so it cannot be split: look up one of its topics first", name)
 }
 
 // most is the bundle with most topics or most throughput, of those that a split can divide.

@@ -55,7 +55,7 @@ func (s *Session) led(ctx context.Context, views source.View, do func(ctx contex
 		select {
 		case err := <-ended:
 			ended <- nil
-			return fmt.Errorf("no Ballast process leads on this cluster, and this one cannot lead: %w", err)
+			return fmt.Errorf("this cluster has no Ballast leader, and this process cannot become the leader: %w", err)
 		default:
 		}
 		if err := clock.Sleep(ctx, 50*time.Millisecond); err != nil {

@@ -68,7 +68,7 @@ func Kept[T any](ctx context.Context, s *Session, unknown string,
 
 // Ordered are the operators' orders that hold, for an answer that changes nothing.
 func (s *Session) Ordered(ctx context.Context) (engine.State, error) {
-	return Kept(ctx, s, "pauses and drains are not known: drained brokers count as the others", inspect.Orders)
+	return Kept(ctx, s, "cannot read pauses and drains: assuming there are none", inspect.Orders)
 }
 
 // End ends following the cluster.

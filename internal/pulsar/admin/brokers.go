@@ -140,7 +140,7 @@ func (c *Client) logSilence(ctx context.Context, broker string, err error) {
 	c.mu.Unlock()
 	switch {
 	case err != nil && !was:
-		c.Options.Logger.LogAttrs(ctx, slog.LevelInfo, "a registered broker does not answer", slog.String("broker", broker),
+		c.Options.Logger.LogAttrs(ctx, slog.LevelInfo, "a registered broker is not responding", slog.String("broker", broker),
 			slog.Any("error", err))
 	case err == nil && was:
 		c.Options.Logger.LogAttrs(ctx, slog.LevelInfo, "a broker answers again", slog.String("broker", broker))
@@ -277,7 +277,7 @@ func (c *Client) Version(ctx context.Context, broker string) (string, error) {
 			return err
 		}
 		if !version.MatchString(text) {
-			return webclient.AnswerError("%q is no version", webclient.OneLine(text))
+			return webclient.AnswerError("%q is not a version", webclient.OneLine(text))
 		}
 		return nil
 	})

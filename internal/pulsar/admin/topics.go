@@ -20,7 +20,7 @@ func topicPath(topic string) (string, error) {
 	domain, rest, ok := strings.Cut(topic, "://")
 	parts := strings.SplitN(rest, "/", 3)
 	if !ok || len(parts) < 3 || slices.Contains(parts, "") {
-		return "", fmt.Errorf("%q is no topic, want persistent://tenant/ns/name", topic)
+		return "", fmt.Errorf("%q is not a topic: expected persistent://tenant/ns/name", topic)
 	}
 	return webclient.Path(append([]string{domain}, parts...)...), nil
 }

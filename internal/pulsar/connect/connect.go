@@ -207,7 +207,7 @@ func (c *Cluster) learn(ctx context.Context, o *pulsar.Options) {
 	defer cancel()
 	web, service, err := c.Admin.Addresses(ctx, strings.HasPrefix(o.ServiceURL, "pulsar+ssl:"))
 	if err != nil {
-		c.Logger.Debug("further brokers are not known", "error", err)
+		c.Logger.Debug("cannot discover other brokers", "error", err)
 		return
 	}
 	o.ServiceURL, o.AdminURL = withOthers(o.ServiceURL, service), withOthers(o.AdminURL, web)

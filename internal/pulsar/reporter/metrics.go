@@ -26,7 +26,7 @@ func NewMetrics(r prometheus.Registerer, clusterName string) *Metrics {
 		reads: counter("ballast_report_reads_total", "Readings of load reports by result: good, refused, failed.", "result"),
 		events: counter("ballast_report_events_total", "Events that the reporter published: value or tombstone.",
 			"topic", "kind"),
-		stale: gauge("ballast_report_stale", "1 for a broker whose load is not known, with the code of the reason.",
+		stale: gauge("ballast_report_stale", "1 for a broker whose load is unknown, by reason code.",
 			"broker", "code"),
 		age: gauge("ballast_report_age_seconds",
 			"Time from the last good report of a broker to the last round.", "broker"),

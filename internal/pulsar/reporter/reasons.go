@@ -7,9 +7,9 @@ var (
 	NotRead = plan.Code{ID: "REPORT_NOT_READ",
 		Template: "its load report cannot be read since {seconds} s: {error}"}
 	NoAnswer = plan.Code{ID: "REPORT_NO_ANSWER",
-		Template: "no load report came within {limit} ms, since {seconds} s: {error}"}
+		Template: "no load report within {limit:ms}, failing for {seconds}s: {error}"}
 	Unreadable = plan.Code{ID: "REPORT_UNREADABLE",
-		Template: "what it answers is no load report, since {seconds} s: {error}"}
+		Template: "invalid load reports for {seconds}s: {error}"}
 	WentBack = plan.Code{ID: "REPORT_WENT_BACK",
 		Template: "its load report is older than the one before: lastUpdate {lastUpdate} after {before}"}
 	NotAdvancing = plan.Code{ID: "REPORT_NOT_ADVANCING",
@@ -18,7 +18,7 @@ var (
 		Template: "the first load report was {seconds} s old, the limit is {limit} s; " +
 			"it counts once lastUpdate advances from {lastUpdate}"}
 	OfAnother = plan.Code{ID: "REPORT_OF_ANOTHER",
-		Template: "the load report that came is that of {other}: look at ballastBrokerAddresses"}
+		Template: "the load report received is that of {other}: check ballastBrokerAddresses"}
 	BadFigure = plan.Code{ID: "REPORT_BAD_FIGURE",
 		Template: "{what} in its load report is {value}: it must be a number of 0 or more"}
 	NoUsage = plan.Code{ID: "REPORT_NO_USAGE",

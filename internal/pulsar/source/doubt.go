@@ -80,7 +80,7 @@ func (l *staleLog) look(brokers []balance.Broker, at time.Time, patience time.Du
 		case why.Code == StaleUnpublished.ID && at.Sub(l.first) <= patience:
 			continue
 		case !why.IsZero() && before != why.Code:
-			logger.Warn("a broker is stale: it is no destination, what it serves stays with it", "broker", id, "code", why.Code,
+			logger.Warn("a broker is stale: no bundles move to or from it", "broker", id, "code", why.Code,
 				"why", why.String())
 		case why.IsZero() && before != "":
 			logger.Info("a broker is not stale any more", "broker", id)

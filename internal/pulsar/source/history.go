@@ -89,7 +89,7 @@ func (h *History) Open(ctx context.Context) error {
 			continue
 		}
 		if err != nil && !h.o.Keep && ctx.Err() == nil {
-			h.o.Logger.Warn("the averages of bundles are not known, only what they carry now", "error", err)
+			h.o.Logger.Warn("bundle averages are unavailable: using current traffic only", "error", err)
 			return nil
 		}
 		if err != nil {

@@ -30,7 +30,7 @@ var (
 	NotCaught = plan.Code{ID: "FROZEN_NOT_CAUGHT_UP", Template: "{topic} has not been read to its end"}
 	Blind     = plan.Code{ID: "FROZEN_BLIND", Template: "{topic} cannot be read since {seconds} s: {error}"}
 	Silent    = plan.Code{ID: "FROZEN_SILENT",
-		Template: "{topic} has been silent for {seconds} s, the limit is {limit} s"}
+		Template: "{topic} has had no events for {seconds} s, the limit is {limit} s"}
 	Mixed = plan.Code{ID: "FROZEN_MIXED_MANAGERS",
 		Template: "{broker} runs {class}: while load managers are mixed, who owns what is not certain"}
 	LostEvents = plan.Code{ID: "FROZEN_LOST_EVENTS",

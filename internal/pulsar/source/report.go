@@ -53,7 +53,7 @@ var (
 		Template: "no load report of {broker} came in the {age} ms that it was seen registered, the limit is {limit} ms"}
 	// StaleNoAnswer: it does not answer admin requests; it may be dead.
 	StaleNoAnswer = plan.Code{ID: "STALE_NO_ANSWER",
-		Template: "{broker} is registered and does not answer, it may be dead"}
+		Template: "{broker} is registered but not responding"}
 	// StaleUnpublished: an Extensible broker publishes its load by itself.
 	StaleUnpublished = plan.Code{ID: "STALE_UNPUBLISHED",
 		Template: "{broker} is registered and has published no load data yet"}
@@ -67,7 +67,7 @@ var (
 func (r report) unusable() string {
 	u, ok := r.usage()
 	if !ok {
-		return "it tells no resource usage"
+		return "it reports no resource usage"
 	}
 	known := false
 	for _, x := range [...]struct {
