@@ -72,7 +72,7 @@ func TestADrainKeepsTheOthersEven(t *testing.T) {
 			continue
 		}
 		for _, x := range r.Verdict.Refused {
-			if x.Why.Code == guard.DrainShare.ID && strings.Contains(x.Why.Text, "b:8080 would have 21 of all 36 topics") &&
+			if x.Why.Code == guard.DrainShare.ID && strings.Contains(x.Why.Text, "b:8080 would have 21 of 36 topics") &&
 				strings.Contains(x.Why.Text, "19.8") {
 				refused++
 			}
