@@ -57,7 +57,7 @@ type description struct {
 
 const (
 	// A continuous caller waits startWait for the data of its first call, and briefWait for later additions.
-	startWait, briefWait = 2 * time.Second, 300 * time.Millisecond
+	startWait, briefWait = 2500 * time.Millisecond, 500 * time.Millisecond
 
 	pingAge        = 7 * time.Second  // a broker that has answered no request for this long is pinged
 	pingTimeout    = 5 * time.Second  // of a ping or a description

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -166,4 +167,34 @@ func TestHeartbeatsKeepThePaceOfAverages(t *testing.T) {
 	if all, few := average(1), average(3); all != few || all < 0.5 || all > 0.7 {
 		t.Errorf("%v with every report, %v with heartbeats, want both near 0.62", all, few)
 	}
+}
+
+// slowMetrics takes ten seconds to estimate broker c.
+type slowMetrics struct{ *simulate.Embedded }
+
+func (s slowMetrics) EstimateLoad(ctx context.Context, id string) (event.BrokerLoadData, []event.BundleLoad, error) {
+	if id == c {
+		time.Sleep(10 * time.Second)
+	}
+	return s.Embedded.EstimateLoad(ctx, id)
+}
+
+func TestFirstPlanWaitsForASlowEstimate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{Embedded: simtest.Small(t, nil)}
+		check(t, w.Sleep(t.Context(), 2*time.Minute))
+		w.views = source.NewPublished(source.PublishedOptions{Cluster: slowMetrics{w.Embedded}, Log: w.Log(),
+			Estimate: true, Process: source.Process{Continuous: true}, Logger: quiet})
+		check(t, w.views.Open(t.Context()))
+		defer w.views.Close()
+		check(t, w.views.CatchUp(t.Context()))
+		began := time.Now()
+		if got := frozen(look(t, w)); !slices.Equal(got, []string{source.NotHeard.ID}) || time.Since(began) > 4*time.Second {
+			t.Errorf("frozen: %v after %v, want an early observation that cannot be acted on", got, time.Since(began))
+		}
+		time.Sleep(10 * time.Second)
+		if l := look(t, w); len(l.Frozen) > 0 || len(l.Snapshot.Load) != 3 {
+			t.Errorf("frozen: %v, missing: %v", l.Frozen, l.Missing)
+		}
+	})
 }

@@ -3,6 +3,8 @@ package source
 import (
 	"context"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -64,6 +66,9 @@ func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, err
 	standby := v.o.Process.Standby()
 	if look.Missing = v.reported(&in, now, false); v.o.Estimate && !standby {
 		look.Missing = v.estimate(ctx, &in, now, look.Missing)
+		if !v.warm && slices.ContainsFunc(look.Missing, v.estimating) { // a plan without them would have to be undone
+			look.Frozen = append(look.Frozen, NotHeard.Because(plan.S("brokers", strings.Join(look.Missing, ", "))))
+		}
 	}
 	recent := in
 	doubts(&in, look.Missing, v.o.Silence)

@@ -97,6 +97,12 @@ func (v *Published) estimate(ctx context.Context, in *Inputs, now time.Time, mis
 	return still
 }
 
+// estimating reports whether the first estimate of a broker is still being read.
+func (v *Published) estimating(broker string) bool {
+	s := v.estimates.Of(broker).State()
+	return s.Running != nil && !s.Finished()
+}
+
 // complete adds the traffic of unpublished bundles from the brokers' topic statistics.
 func (v *Published) complete(ctx context.Context, p *page, now time.Time) {
 	var responsive, wanted []string
