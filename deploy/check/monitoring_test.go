@@ -123,8 +123,7 @@ func queries(t *testing.T) map[string]string {
 // TestQueries: every selector of every query finds something in what the program exports. One
 // that excludes values must find the metric.
 func TestQueries(t *testing.T) {
-	// The demo does not record, and only ballast run --record exports this metric.
-	series := append(scrape(t), labels.FromStrings("__name__", "ballast_recording_failing"))
+	series := scrape(t)
 	for where, query := range queries(t) {
 		expr, err := parser.NewParser(parser.Options{}).ParseExpr(query)
 		if err != nil {
