@@ -33,6 +33,7 @@ func TestRecordedDemoVerifiesAndReplays(t *testing.T) {
 		"replay", dir, "--strategy", "AvgShedder", "--brokers", "4", "-o", "json")
 	expectRun(t, nil, 0, "anonymized copy", "record", "--from", dir, "--out", shared, "--anonymize")
 	expectRun(t, nil, 0, `Cluster "anonymized".* 120 bundles`, "replay", shared)
+	expectRun(t, nil, 1, "already anonymized", "record", "--from", shared, "--out", t.TempDir(), "--anonymize")
 	expectRun(t, nil, 1, "no engine inputs", "replay", shared, "--verify")
 	expectRun(t, nil, 0, `^Dry run: .*ballast-load/recorded-1`, "load", shared, "--scale", "0.01")
 }

@@ -32,7 +32,7 @@ const (
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,99}$`)
 
-const nameRule = "use up to 100 letters, digits, '.', '_' and '-'"
+const nameRule = "use up to 100 ASCII letters, digits, '.', '_' and '-'"
 
 // Options say how a source becomes traffic. Errors name them by their flags.
 type Options struct {

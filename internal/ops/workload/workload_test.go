@@ -53,6 +53,9 @@ func TestInvalidWorkloadsNameLineAndCause(t *testing.T) {
 	const head = "duration: 1m\ngroups:\n- name: a\n  rate: 1\n"
 	for _, c := range [][2]string{
 		{"", "is empty"},
+		{head + "\tsize: 9", "line 5 is indented with a tab"},
+		{"```yaml\n" + head, "line 1 is a Markdown fence"},
+		{"duration:\u00a01m\ngroups: []", "line 1 has a non-breaking space"},
 		{"duration: 60", `line 1: duration is "60"`},
 		{"duration: 1m\ngroups: []", "groups is empty"},
 		{head + "  size: 1KB", `line 5: size is "1KB"`},

@@ -34,7 +34,7 @@ func parseDocument(text string) (root *yaml.Node, err error) {
 		case errors.Is(err, io.EOF):
 			return root, nil
 		case err != nil:
-			return nil, err
+			return nil, explainSyntax(text, err)
 		case document.Content[0].Tag == "!!null":
 		case root != nil:
 			return nil, errorAt(&document, "a second YAML document; put all groups in one")
@@ -42,6 +42,21 @@ func parseDocument(text string) (root *yaml.Node, err error) {
 			root = document.Content[0]
 		}
 	}
+}
+
+// explainSyntax names the traces of copy and paste that the parser's errors do not.
+func explainSyntax(text string, err error) error {
+	for i, line := range strings.Split(text, "\n") {
+		switch line = strings.TrimLeft(line, " "); {
+		case strings.HasPrefix(line, "\t"):
+			return fmt.Errorf("%w; line %d is indented with a tab: use spaces", err, i+1)
+		case strings.HasPrefix(line, "```"):
+			return fmt.Errorf("%w; line %d is a Markdown fence: remove it", err, i+1)
+		case strings.Contains(line, "\u00a0"):
+			return fmt.Errorf("%w; line %d has a non-breaking space: use a plain one", err, i+1)
+		}
+	}
+	return err
 }
 
 // read refuses unknown, repeated and missing keys.

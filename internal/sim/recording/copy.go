@@ -15,6 +15,9 @@ func (r *Recording) Anonymize(ctx context.Context, dir string) (gaps []Gap, err 
 		return nil, fmt.Errorf("%s already holds a recording; choose an empty directory", dir)
 	}
 	file := r.Files[0]
+	if file.Anonymized {
+		return nil, errors.New("the recording is already anonymized")
+	}
 	w, err := NewWriter(Options{Dir: dir, MaxBytes: math.MaxInt64, Anonymize: true, Start: file.Start})
 	if err != nil {
 		return nil, err
