@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/settings"
@@ -122,11 +123,7 @@ func (s *simulation) advance() (err error) {
 	if now >= s.to {
 		return nil
 	}
-	brokers := s.specs(s.frame.brokers)
-	if s.Brokers == 0 {
-		s.cluster.SetRegistry(brokers)
-	}
-	s.cluster.Feed(s.frame.demands)
+	brokers, demands := s.specs(s.frame.brokers), s.frame.demands
 	s.tallyMoves(now)
 	measure := simulate.Usage
 	if !s.model.measured() {
@@ -139,10 +136,18 @@ func (s *simulation) advance() (err error) {
 		}
 		t.add(s.index, time.UnixMilli(now).UTC(), x, seconds)
 	}
-	add(s.recorded, s.placement.SampleBalance(brokers, s.frame.demands, measure, s.background))
+	var recorded sync.WaitGroup // the two sides share only what they read
+	recorded.Go(func() {
+		add(s.recorded, s.placement.SampleBalance(brokers, demands, measure, s.background))
+		s.frame, err = s.frames.next()
+	})
+	if s.Brokers == 0 {
+		s.cluster.SetRegistry(brokers)
+	}
+	s.cluster.Feed(demands)
 	add(s.simulated, s.cluster.SampleBalance(measure, s.background))
+	recorded.Wait()
 	s.Progress(s.recorded.seconds)
-	s.frame, err = s.frames.next()
 	return err
 }
 

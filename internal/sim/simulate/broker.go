@@ -176,7 +176,9 @@ func (b *broker) measureHost() {
 
 // systemUsage is the last measurement of the host with the memory of this moment, as load reports carry it.
 func (b *broker) systemUsage() event.SystemResourceUsage {
-	b.count()
+	if b.HeapMiB > 0 { // only the heap needs current counters
+		b.count()
+	}
 	u := b.host
 	u.Memory = event.ResourceUsage{Usage: b.heap(), Limit: b.HeapMiB}
 	u.DirectMemory = event.ResourceUsage{Usage: b.direct(), Limit: b.DirectMiB}
