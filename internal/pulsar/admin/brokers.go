@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -203,6 +204,9 @@ func WithTLSPorts(overrides, config map[string]string) map[string]string {
 	return out
 }
 
+// stragglerWait is how long Addresses waits for the last broker, which may hang.
+const stragglerWait = 750 * time.Millisecond
+
 // Addresses are where some registered brokers are asked over admin REST, and where they take clients of topics
 // (host:port), at most eight, ordered by id. tls: the latter's encrypted ports. Brokers that do not answer are left
 // out.
@@ -216,10 +220,16 @@ func (c *Client) Addresses(ctx context.Context, tls bool) (admin, service []stri
 		key = "brokerServicePortTls"
 	}
 	admin, service = make([]string, min(len(ids), 8)), make([]string, min(len(ids), 8))
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	var answers atomic.Int32
 	c.each(len(admin), func(i int) {
 		config, err := c.RuntimeConfigOf(ctx, ids[i])
 		if err != nil {
 			return
+		}
+		if n := int(answers.Add(1)); n >= 2 && n == len(admin)-1 {
+			time.AfterFunc(stragglerWait, cancel)
 		}
 		if at, err := c.address(ctx, ids[i]); err == nil {
 			admin[i] = at.Host

@@ -231,6 +231,9 @@ func withOthers(url string, found []string) string {
 // versionLimit is how long one broker is asked for its version while there are others to ask.
 const versionLimit = 5 * time.Second
 
+// leaderVersionLimit is shorter, so that a hanging leader barely delays a command when two others can answer.
+const leaderVersionLimit = time.Second
+
 // version is the Pulsar version of the leader, whose decisions are the cluster's; of another broker where there
 // is no leader, or it does not answer: one that has died stays registered for a while.
 func version(ctx context.Context, c *admin.Client) (string, error) {
@@ -247,7 +250,9 @@ func version(ctx context.Context, c *admin.Client) (string, error) {
 	var failed error
 	for i, id := range ids {
 		asked, cancel := ctx, context.CancelFunc(func() {})
-		if i+1 < len(ids) {
+		if i == 0 && len(ids) > 2 {
+			asked, cancel = context.WithTimeout(ctx, leaderVersionLimit)
+		} else if i+1 < len(ids) {
 			asked, cancel = context.WithTimeout(ctx, versionLimit)
 		}
 		version, err := c.Version(asked, id)

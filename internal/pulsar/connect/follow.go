@@ -86,7 +86,7 @@ func (c *Cluster) Feed(ctx context.Context, views source.View, feeds ...func(con
 	end := Background(ctx, append(feeds, views.Run)...)
 	return func() {
 		if err := errors.Join(end(), views.Close()); err != nil {
-			c.Logger.Warn("following the cluster ended", "error", err)
+			c.Logger.Warn("stopped following the cluster", "error", err)
 		}
 	}, nil
 }
@@ -237,7 +237,7 @@ func (c *Cluster) create(ctx context.Context, topic string) error {
 		return backoff.Permanent(err)
 	}, backoff.WithContext(backoff.NewExponentialBackOff(backoff.WithMaxElapsedTime(time.Minute)), ctx),
 		func(err error, _ time.Duration) {
-			c.Logger.Info("a topic cannot be made yet, its broker may be restarting: trying again", "topic", topic, "why", err)
+			c.Logger.Info("cannot create a topic yet; its broker may be restarting; retrying", "topic", topic, "why", err)
 		})
 }
 

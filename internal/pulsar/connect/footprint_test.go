@@ -295,3 +295,16 @@ func TestPulsar2IsRefusedByVersion(t *testing.T) {
 		}
 	})
 }
+
+func TestConnectingWhileABrokerHangs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, began := newMock(3, 3, 3), time.Now()
+		m.hanging = m.brokers[1] // Pulsar's leader
+		p, err := m.connect(t.Context())
+		must(t, err)
+		found, _, err := p.conn.Admin.Addresses(t.Context(), false)
+		if must(t, err); len(found) != 2 || time.Since(began) > 2*time.Second {
+			t.Errorf("found %v after %v", found, time.Since(began))
+		}
+	})
+}

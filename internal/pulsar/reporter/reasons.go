@@ -5,7 +5,7 @@ import "github.com/ballast-lb/ballast/balance/plan"
 // Why a broker is stale: its load is not known, so it is no destination, and what it serves is as it was last reported.
 var (
 	NotRead = plan.Code{ID: "REPORT_NOT_READ",
-		Template: "its load report cannot be read since {seconds} s: {error}"}
+		Template: "its load report has been unreadable for {seconds} s: {error}"}
 	NoAnswer = plan.Code{ID: "REPORT_NO_ANSWER",
 		Template: "no load report within {limit:ms}, failing for {seconds}s: {error}"}
 	Unreadable = plan.Code{ID: "REPORT_UNREADABLE",
@@ -24,9 +24,9 @@ var (
 	NoUsage = plan.Code{ID: "REPORT_NO_USAGE",
 		Template: "its load report has no resource with a limit above 0: the usage is unknown, not 0"}
 	ManagerUnknown = plan.Code{ID: "REPORT_MANAGER_UNKNOWN",
-		Template: "it does not say which load manager it runs: {error}"}
+		Template: "its load manager is unknown: {error}"}
 	Mixed = plan.Code{ID: "REPORT_MIXED_MANAGERS",
-		Template: "{other} runs {class} and publishes its load itself: nothing is reported beside it"}
+		Template: "{other} runs {class} and publishes its load itself, so the reporter is suspended"}
 )
 
 // Why nothing is published although the reporter runs.
@@ -34,7 +34,7 @@ var (
 	NotHolder  = plan.Code{ID: "REPORTER_NOT_HOLDER", Template: "another process reports, or the lock was lost: {error}"}
 	NoRegistry = plan.Code{ID: "REPORTER_NO_REGISTRY", Template: "the registry of brokers cannot be read: {error}"}
 	NoRecord   = plan.Code{ID: "REPORTER_NO_RECORD",
-		Template: "nothing is published: what was published before cannot be read: {error}"}
+		Template: "not publishing: cannot read the previous reporter's records: {error}"}
 	NoPolicies = plan.Code{ID: "REPORTER_NO_POLICIES",
 		Template: "top bundles are not published: the policies cannot be read: {error}"}
 )

@@ -77,7 +77,7 @@ func (k *record) read(ctx context.Context, o *Options) error {
 		case m.Tombstone():
 			delete(kept, m.Key)
 		case json.Unmarshal(m.Payload, &v) != nil: // to take back what is not there does no harm
-			o.Logger.Warn("what was reported of a broker cannot be read, everything of it is taken for reported", "topic",
+			o.Logger.Warn("unreadable record; assuming that the broker has load data on every topic", "topic",
 				topics.Reported, "broker", m.Key)
 			kept[m.Key] = slices.Sorted(slices.Values(reportTopics[:]))
 		default:
@@ -126,7 +126,7 @@ func (p *round) inherit() {
 		b := NewBroker(id)
 		b.inherit(r.found[id])
 		r.gone = append(r.gone, p.leaving(b))
-		r.o.Logger.Info("what another process reported of a broker that has gone is taken back", "broker", id, "topics",
+		r.o.Logger.Info("retracting the load data of a broker that has left", "broker", id, "topics",
 			r.found[id])
 	}
 	r.found = nil

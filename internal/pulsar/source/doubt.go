@@ -83,7 +83,7 @@ func (l *staleLog) look(brokers []balance.Broker, at time.Time, patience time.Du
 			logger.Warn("a broker is stale: no bundles move to or from it", "broker", id, "code", why.Code,
 				"why", why.String())
 		case why.IsZero() && before != "":
-			logger.Info("a broker is not stale any more", "broker", id)
+			logger.Info("a broker is no longer stale", "broker", id)
 		}
 		if !why.IsZero() {
 			now[id] = why.Code
@@ -93,7 +93,7 @@ func (l *staleLog) look(brokers []balance.Broker, at time.Time, patience time.Du
 }
 
 // ErrFrozen is wrapped by the error that says why a snapshot of the cluster may not be decided on.
-var ErrFrozen = errors.New("nothing can be decided from what is seen of the cluster")
+var ErrFrozen = errors.New("the cluster data is too incomplete to plan")
 
 // Trusted looks until the snapshot may be decided on, for a time at most: the error is ErrFrozen then, beside the last
 // look. Where ctx ends before, its error says what was waited for.
@@ -104,7 +104,7 @@ func Trusted(ctx context.Context, v cluster.Viewer, clock cluster.Clock, wait ti
 	}
 	why := fmt.Sprintf("%s (%s)", look.Frozen[0], look.Frozen[0].Code)
 	if err != nil {
-		return nil, fmt.Errorf("nothing could be decided yet: %s: %w", why, err)
+		return nil, fmt.Errorf("still waiting for cluster data: %s: %w", why, err)
 	}
 	return look, fmt.Errorf("%w: %s", ErrFrozen, why)
 }

@@ -35,7 +35,7 @@ func (v *Published) refused(c tableview.Change[event.BrokerLoadData]) {
 		return
 	}
 	if n := v.replays.Add(1); bits.OnesCount64(uint64(n)) == 1 {
-		v.o.Logger.Warn("load report refused: it was sent again, or is dated ahead", "broker", c.Key, "producer",
+		v.o.Logger.Warn("rejected a replayed or future-dated load report", "broker", c.Key, "producer",
 			c.New.Producer, "its time", c.New.Value.UpdatedAt, "producer before", c.Old.Producer, "refused", n)
 	}
 }

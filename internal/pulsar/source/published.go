@@ -28,13 +28,13 @@ var (
 	NotHeard = plan.Code{ID: "FROZEN_NOT_HEARD",
 		Template: "not every registered broker has reported its load: {brokers} missing"}
 	NotCaught = plan.Code{ID: "FROZEN_NOT_CAUGHT_UP", Template: "{topic} has not been read to its end"}
-	Blind     = plan.Code{ID: "FROZEN_BLIND", Template: "{topic} cannot be read since {seconds} s: {error}"}
+	Blind     = plan.Code{ID: "FROZEN_BLIND", Template: "{topic} has been unreadable for {seconds} s: {error}"}
 	Silent    = plan.Code{ID: "FROZEN_SILENT",
 		Template: "{topic} has had no events for {seconds} s, the limit is {limit} s"}
 	Mixed = plan.Code{ID: "FROZEN_MIXED_MANAGERS",
-		Template: "{broker} runs {class}: while load managers are mixed, who owns what is not certain"}
+		Template: "{broker} runs {class}: bundle ownership is uncertain while load managers are mixed"}
 	LostEvents = plan.Code{ID: "FROZEN_LOST_EVENTS",
-		Template: "{count} events of {topic} are lost or may be; who owns what is not certain"}
+		Template: "{count} events of {topic} may be lost, so bundle ownership is uncertain"}
 )
 
 // PublishedOptions say how the cluster is looked at.

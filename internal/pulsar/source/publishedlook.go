@@ -60,7 +60,7 @@ func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, err
 		return nil, fmt.Errorf("ask for the leader: %w", err)
 	}
 	if err := v.reread(ctx); err != nil {
-		v.o.Logger.Warn("the ownership topic cannot be read again", "error", err)
+		v.o.Logger.Warn("cannot reread the service unit state channel", "error", err)
 	}
 	look := &cluster.Look{Frozen: v.trouble(now)}
 	standby := v.o.Process.Standby()

@@ -50,7 +50,7 @@ var (
 		Template: "the load report of {broker} is {age} ms old, the limit is {limit} ms"}
 	// StaleNotHeard: nothing was heard of it for as long as a report may take.
 	StaleNotHeard = plan.Code{ID: "STALE_NOT_HEARD",
-		Template: "no load report of {broker} came in the {age} ms that it was seen registered, the limit is {limit} ms"}
+		Template: "{broker} has been registered for {age} ms without a load report, the limit is {limit} ms"}
 	// StaleNoAnswer: it does not answer admin requests; it may be dead.
 	StaleNoAnswer = plan.Code{ID: "STALE_NO_ANSWER",
 		Template: "{broker} is registered but not responding"}

@@ -23,7 +23,7 @@ import (
 
 // NoneFresh freezes: no registered broker's load is known.
 var NoneFresh = plan.Code{ID: "FROZEN_NONE_FRESH",
-	Template: "the load of none of {brokers} registered brokers is known: {why}"}
+	Template: "none of the {brokers} registered brokers has usable load data: {why}"}
 
 // ReportedOptions say how a cluster without the Extensible load manager is looked at.
 type ReportedOptions struct {
@@ -209,7 +209,7 @@ func (v *Reported) Run(ctx context.Context) error {
 
 func (v *Reported) save(ctx context.Context, now time.Time) {
 	if err := v.o.History.checkpoint(ctx, now); err != nil && ctx.Err() == nil {
-		v.o.Logger.Warn("the averages could not be written, they will be again", "error", err)
+		v.o.Logger.Warn("cannot store the load averages; will retry", "error", err)
 	}
 }
 
