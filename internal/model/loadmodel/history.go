@@ -53,7 +53,7 @@ func learn(before *load.History, snap *balance.Snapshot, halfLife time.Duration)
 		b.Usage, b.Traffic = blend(b.Usage, s.usage, keep), blend(b.Traffic, traffic, keep)
 		h.Brokers[id] = b
 	}
-	learnBackground(&h, snap, latest, first)
+	learnBackground(&h, snap, latest, first, elapsed)
 	learnMessageWeight(&h, latest, elapsed)
 	return &h
 }
@@ -97,7 +97,7 @@ func learnMessageWeight(h *load.History, latest []sample, elapsed time.Duration)
 
 // learnBackground finds brokers that use far more CPU than their traffic would cost on their peers. In the first
 // snapshot such load is dated from the broker's start, so that a one-shot plan sees it.
-func learnBackground(h *load.History, snap *balance.Snapshot, latest []sample, first bool) {
+func learnBackground(h *load.History, snap *balance.Snapshot, latest []sample, first bool, elapsed time.Duration) {
 	average := averaged(snap, latest, h)
 	p, mean := fitPrices(average, h), 0.0
 	for i := range latest {
@@ -114,8 +114,10 @@ func learnBackground(h *load.History, snap *balance.Snapshot, latest []sample, f
 		switch {
 		case excess <= backgroundMin*s.limit[CPU]:
 			b.Background, b.BackgroundSince = 0, 0
-		case b.Background > 0:
+		case b.Background > 0 && snap.Now-b.BackgroundSince < backgroundDelay.Milliseconds():
 			b.Background = unexplained(&average[i])
+		case b.Background > 0: // slowly: after a move, the CPU and traffic windows disagree for a minute or two
+			b.Background += (excess - b.Background) * (1 - decay(elapsed, backgroundDelay))
 		case standsOut && p.cpuExplained && first:
 			b.Background, b.BackgroundSince = excess, snap.Brokers[i].StartedAt
 		case standsOut && p.cpuExplained:

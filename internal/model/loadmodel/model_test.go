@@ -154,7 +154,7 @@ func TestCapacityOverrides(t *testing.T) {
 
 func TestBackgroundCPUIsAveragedAndMustLast(t *testing.T) {
 	c, tracker := equal(80), new(loadmodel.Tracker)
-	for minute, want := range [][2]float64{{0.4, 1}, {0.55, 1}, {0.625, 1}, {0.66, 1}, {0.68, 1}, {0.69, 1.39}} {
+	for minute, want := range [][2]float64{{0.4, 1}, {0.55, 1}, {0.625, 1}, {0.66, 1}, {0.68, 1}, {0.69, 1.381}} {
 		snap := c.Snapshot()
 		tracker.Observe(snap)
 		near(t, fmt.Sprint("utilization in minute ", minute), loadmodel.Of(snap).Utilization(0), want[0])

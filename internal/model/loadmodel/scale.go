@@ -2,6 +2,7 @@ package loadmodel
 
 import (
 	"math"
+	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
@@ -205,6 +206,13 @@ func (s *Scale) level(brokers []int, total Traffic, base func(broker int) Vector
 	}
 	high, _ := s.peak(brokers[0], base(brokers[0]), total)
 	low, cost := 0.0, s.Cost(total)
+	if !slices.ContainsFunc(brokers, func(b int) bool { return base(b) != Vector{} }) {
+		fits := 0.0 // proportional to the level, so there is nothing to search
+		for _, b := range brokers {
+			fits += s.fit(b, Vector{}, cost, 1)
+		}
+		return 1 / fits
+	}
 	for range 48 {
 		middle, fits := (low+high)/2, 0.0
 		for _, b := range brokers {
