@@ -40,7 +40,7 @@ func (c *check) bundleFlapping(d *plan.Decision) (plan.Reason, bool) {
 
 // brokerFlapping blocks a broker that keeps alternating between shedding and receiving.
 func (c *check) brokerFlapping(d *plan.Decision) (plan.Reason, bool) {
-	if !c.lim.watchesTurns() || Ordered(*d) || d.Action == plan.Split {
+	if !c.lim.watchesTurns() || Ordered(*d) || d.Action == plan.Split || c.urgent(d) {
 		return pass()
 	}
 	for _, id := range [...]string{d.Source, d.Destination} {
