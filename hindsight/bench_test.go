@@ -1,11 +1,26 @@
 package hindsight_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+)
 
 // BenchmarkCycle is a cluster of 1,000 brokers and 100,000 bundles.
-func BenchmarkCycle(b *testing.B) {
-	w, m := randomTown(1, 1000, 100_000), manager()
-	snap := w.look()
+func BenchmarkCycle(b *testing.B) { benchmarkCycle(b, 1000) }
+
+// BenchmarkTenfoldCycle is ten times that size.
+func BenchmarkTenfoldCycle(b *testing.B) { benchmarkCycle(b, 10_000) }
+
+func benchmarkCycle(b *testing.B, brokers int) {
+	w, m := randomTown(1, brokers, 100*brokers).at(0.4), manager()
+	look := func() *balance.Snapshot { // as a source delivers it
+		snap := w.look()
+		snap.History = loadmodel.Learn(nil, snap)
+		return snap
+	}
+	snap := look()
 	b.Run("from random owners", func(b *testing.B) {
 		for b.Loop() {
 			m.Shed(snap, m.NewState(), nil, nil)
@@ -13,7 +28,7 @@ func BenchmarkCycle(b *testing.B) {
 	})
 	p, st := m.Shed(snap, m.NewState(), nil, nil)
 	w.carryOut(p)
-	snap = w.look()
+	snap = look()
 	_, st = m.Shed(snap, st, nil, nil)
 	b.Run("nothing new", func(b *testing.B) {
 		for b.Loop() {
@@ -29,7 +44,7 @@ func BenchmarkCycle(b *testing.B) {
 			w.age[i] = 10_000
 		}
 	}
-	snap = w.look()
+	snap = look()
 	b.Run("one in a hundred measured anew", func(b *testing.B) {
 		for b.Loop() {
 			m.Shed(snap, st, nil, nil)
@@ -38,7 +53,7 @@ func BenchmarkCycle(b *testing.B) {
 	for i := range w.owner {
 		w.owner[i] /= 2
 	}
-	snap = w.look()
+	snap = look()
 	b.Run("half of the brokers empty", func(b *testing.B) {
 		for b.Loop() {
 			m.Shed(snap, m.NewState(), nil, nil)

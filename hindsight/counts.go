@@ -14,6 +14,7 @@ const (
 	countGoal        = 1.25 // the same ratio after spreading
 	minTopicGap      = 200  // smaller distances from the fair count are ignored
 	minConnectionGap = 2000
+	quietLoad        = 0.25 // of the mean load per topic or connection: only quieter bundles move for counts
 )
 
 // counted is something that bundles have a number of.
@@ -61,52 +62,73 @@ func (a *projection) countsSkewed() bool {
 func (p *planner) spreadCounts(resume bool) {
 	for k := range p.counts {
 		c := &p.counts[k]
+		p.noQuiet = make([]bool, len(p.brokers))
 		for _, members := range p.pools.members {
+			over, under := c.extremes(members)
 			for _, i := range members {
-				if c.outside(i, countTolerance, c.minGap) || resume && c.outside(i, countGoal, c.minGap/2) {
-					p.spreadCount(c, i, members)
+				switch {
+				case !c.outside(i, countTolerance, c.minGap) && !(resume && c.outside(i, countGoal, c.minGap/2)):
+				case c.brokers[i] > c.fair[i]:
+					under = p.spreadCount(c, i, under)
+				default:
+					over = p.spreadCount(c, i, over)
 				}
 			}
 		}
 	}
 }
 
-// spreadCount trades with the brokers at the other extreme, one bundle each in turn.
-func (p *planner) spreadCount(c *counted, broker int, pool []int) {
-	partners, sheds := slices.Clone(pool), c.brokers[broker] > c.fair[broker]
-	slices.SortStableFunc(partners, func(i, j int) int {
-		return cmp.Compare(c.brokers[j]/c.fair[j], c.brokers[i]/c.fair[i])
-	})
-	if sheds {
-		slices.Reverse(partners)
+// extremes returns the brokers above and below their fair count, the furthest first.
+func (c *counted) extremes(pool []int) (over, under []int) {
+	over = slices.Clone(pool)
+	slices.SortStableFunc(over, func(i, j int) int { return cmp.Compare(c.brokers[j]/c.fair[j], c.brokers[i]/c.fair[i]) })
+	for last := len(over) - 1; last >= 0 && c.brokers[over[last]] <= c.fair[over[last]]; last-- {
+		over, under = over[:last], append(under, over[last])
 	}
-	for len(partners) > 0 && c.outside(broker, countGoal, 0) {
+	return over, under
+}
+
+// spreadCount trades one bundle with each partner in turn, until several in a row have none. It returns the queue of
+// partners for the next broker.
+func (p *planner) spreadCount(c *counted, broker int, partners []int) []int {
+	sheds := c.brokers[broker] > c.fair[broker]
+	for misses := 0; misses < min(len(partners), receivers) && c.outside(broker, countGoal, 0); {
 		partner := partners[0]
 		from, to := int32(partner), int32(broker)
 		if partners = partners[1:]; sheds {
 			from, to = to, from
 		}
+		if c.brokers[from] <= c.fair[from] || c.brokers[to] >= c.fair[to] || !sheds && p.noQuiet[from] {
+			continue
+		}
+		misses, partners = misses+1, append(partners, partner)
 		if b := p.quietBundle(c, from, to); b != none {
 			p.do(move{bundle: b, from: from, to: to, why: c.why})
-			partners = append(partners, partner)
+			misses = 0
 		}
 	}
+	return partners
 }
 
 // quietBundle returns the largest bundle that brings both counts closer to fair and has too little traffic to matter.
 func (p *planner) quietBundle(c *counted, from, to int32) int32 {
 	best, largest := int32(none), 0.0
-	if c.brokers[from] <= c.fair[from] || c.brokers[to] >= c.fair[to] {
+	if p.noQuiet[from] {
 		return none
 	}
+	p.noQuiet[from] = true
+	quiet := quietLoad * p.fair[p.pools.group[from]] / c.fair[from]
+	background := p.scale.LoadAt(int(from), loadmodel.Traffic{})
 	for _, b := range p.served[from] {
-		n := float64(c.bundles[b])
-		if n <= largest || !p.keepsCounts(c, b, from, to) || !p.allows(b, from, to) {
+		n, t := float64(c.bundles[b]), p.traffic(p.forecast.cost, b)
+		if n <= largest || p.active[from] && p.scale.LoadAt(int(from), t)-background > n*quiet {
 			continue
 		}
-		staysIdle := p.outlooks[0].brokers[to].Plus(p.traffic(p.forecast.cost, b)).Idle()
+		if p.noQuiet[from] = false; !p.keepsCounts(c, b, from, to) || !p.allows(b, from, to) {
+			continue
+		}
 		fits := p.above(int(to), p.of(b, from), 1) <= max(2*goal, p.excess[to]+goal/100)
-		if staysIdle || fits && p.addedRisk(from, to, b, none) < goal {
+		if p.outlooks[0].brokers[to].Plus(t).Idle() || fits && p.addedRisk(from, to, b, none) < goal {
 			best, largest = b, n
 		}
 	}

@@ -22,7 +22,7 @@ func (p *planner) swap(from int32) (out, back move, ok bool) {
 	excess, score := p.excess[from], 0.0
 	for _, j := range p.destinations(from, none) {
 		for _, b := range p.served[from] {
-			if !p.gives[j] || !p.allows(b, from, j) {
+			if p.active[j] && !p.gives[j] || !p.allows(b, from, j) {
 				continue
 			}
 			big := p.of(b, from)
@@ -46,7 +46,7 @@ func (p *planner) swap(from int32) (out, back move, ok bool) {
 					continue
 				}
 				gain := (spared - max(0, after-p.excess[j]) - p.addedRisk(from, j, b, s)) / float64(p.topics[b]+p.topics[s]+2)
-				if gain > score {
+				if gain > score*tie {
 					score, ok = gain, true
 					out = move{bundle: b, from: from, to: j}
 					back = move{bundle: s, from: j, to: from, why: forSwap}
@@ -98,7 +98,7 @@ func (p *planner) draw(to int32) bool {
 			if size < dust*p.level[from] || size > filled+goal-p.level[to] || p.level[from]-p.average(int(from), c) < filled {
 				continue
 			}
-			if x := (size - p.addedRisk(from, to, b, none)) / float64(p.topics[b]+1); x > score {
+			if x := (size - p.addedRisk(from, to, b, none)) / float64(p.topics[b]+1); x > score*tie {
 				score, best = x, b
 			}
 		}

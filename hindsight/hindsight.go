@@ -46,6 +46,9 @@ func (s *Strategy) Shed(snap *balance.Snapshot, state balance.State, trace *plan
 // observe records a snapshot in the state. It returns the projection to plan on, or nil and why there is none.
 func (s *Strategy) observe(st *State, snap *balance.Snapshot, trace *plan.Trace) (*projection, plan.Reason) {
 	before := st.history
+	if before == nil {
+		st.inherit(snap.Now)
+	}
 	st.history = before.fold(snap, s.Rules.Memory)
 	st.meet(snap, before, s.Rules.Quiet)
 	if before == nil || before.layout != st.history.layout || len(st.surges) != len(st.Peaks) {
@@ -105,7 +108,7 @@ func (c *cycle) plan(trace *plan.Trace) []plan.Decision {
 	}
 	p.preventOverload()
 	forLoad := len(p.moves)
-	if crowded || resumeCounts {
+	if (crowded || resumeCounts) && !st.Rebalancing { // load comes first
 		p.spreadCounts(resumeCounts)
 	}
 	st.Spreading, c.countsOnly = len(p.moves) > forLoad, forLoad == 0

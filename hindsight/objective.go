@@ -16,7 +16,7 @@ import (
 // An outlook is traffic that the cluster should be ready for: the short-term forecast, or a peak of the last day.
 const (
 	riskMargin = 0.2  // risk starts this far below the overload threshold
-	riskPrice  = 2.5  // price of a move that reduces risk
+	riskPrice  = 3    // price of a move that reduces risk
 	skewPrice  = 0.02 // price of a move that reduces skew, times that skew
 	peakWeight = 0.1  // of a past peak, for each time it occurred; the forecast weighs 1
 )

@@ -109,7 +109,7 @@ func TestPeakIsRememberedForADayAcrossFailover(t *testing.T) {
 		w.run(&st, 60, func(minute int) {
 			for i := 0; i < 16; i += 4 {
 				if w.bytes[i] = 5e6; minute >= 50 && minute < 53 {
-					w.bytes[i] = 70e6
+					w.bytes[i] = 80e6
 				}
 			}
 		})
@@ -151,5 +151,18 @@ func TestStateOfTheFirstReleaseIsRead(t *testing.T) {
 	clear(w.owner)
 	if w.run(&st, 1, nil); w.most() > 1.03 {
 		t.Errorf("the imbalance is %.2f after the first plan", w.most())
+	}
+}
+
+func TestPlanWithoutHistoryAgreesWithTheLeader(t *testing.T) {
+	w, st := evenTown(4, 20).at(0.1), manager().NewState()
+	w.run(&st, 120, nil)
+	w.bytes[0] = 50e6
+	moved := w.run(&st, 3, nil)
+	if p, _ := manager().Shed(w.look(), failover(t, st), nil, nil); len(moved) > 0 || p.Outcome.Code != "AMPLE_HEADROOM" {
+		t.Errorf("the leader moved %d bundles; with its stored state: %s", len(moved), p.Outcome)
+	}
+	if p, _ := manager().Shed(w.look(), nil, nil, nil); len(p.Decisions) == 0 {
+		t.Errorf("without any state the skew must count as lasting: %s", p.Outcome)
 	}
 }

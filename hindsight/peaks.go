@@ -94,7 +94,7 @@ func (a *projection) surging(m *minute) (surges []surge) {
 	return surges[:min(len(surges), maxSurges)]
 }
 
-// comparePeaks reports whether two peaks are mostly the same bundles, and whether the first is higher.
+// comparePeaks reports whether x is mostly the bundles of y and at least half as high, and whether it is higher.
 func (b *history) comparePeaks(x, y []surge) (same, higher bool) {
 	var xx, yy, xy float64
 	for _, s := range y {
@@ -106,15 +106,16 @@ func (b *history) comparePeaks(x, y []surge) (same, higher bool) {
 			xy += b.rise(s) * b.rise(y[k])
 		}
 	}
-	return xy*xy > xx*yy/2, xx > yy
+	return xy*xy > xx*yy/2 && xx > yy/4, xx > yy
 }
 
 // rememberPeak updates the peak memory with a finished minute. When it is full, the rarest, oldest peak is dropped.
 func (st *State) rememberPeak(a *projection, m *minute, now int64) {
 	expired := func(p peak) bool { return now-p.At > peakLife.Milliseconds() }
 	var current []surge
-	if st.threatened {
-		current, st.threatened = a.surging(m), false
+	threatened := st.threatened
+	if st.threatened = false; threatened || len(st.Peaks) > 0 { // a known peak counts even when it is placed well
+		current = a.surging(m)
 	}
 	if len(current) == 0 && !slices.ContainsFunc(st.Peaks, expired) {
 		return
@@ -135,7 +136,7 @@ func (st *State) rememberPeak(a *projection, m *minute, now int64) {
 		}
 	}
 	peaks = slices.DeleteFunc(peaks, expired)
-	if !known {
+	if !known && threatened {
 		slices.SortStableFunc(peaks, func(x, y peak) int { return cmp.Or(y.Times-x.Times, cmp.Compare(y.At, x.At)) })
 		peaks = append(peaks[:min(len(peaks), maxPeaks-1)], peak{At: now, Times: 1, Surges: a.encodePeak(current)})
 	}

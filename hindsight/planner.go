@@ -35,6 +35,8 @@ type planner struct {
 	leveling   bool      // the fair share is out of reach, so passing skew to a less loaded broker counts as a gain
 	queue      queue
 
+	noQuiet []bool // by broker: the count stage found no quiet bundle on it
+
 	scratch          []float64
 	keys             []int64
 	list, candidates []int32
@@ -153,9 +155,7 @@ func (p *planner) do(m move) {
 	m.less, m.more = -p.account(m.from, m.bundle, series, -1), p.account(m.to, m.bundle, series, 1)
 	at := slices.Index(p.served[m.from], m.bundle)
 	p.served[m.from] = slices.Delete(p.served[m.from], at, at+1)
-	if p.active[m.to] {
-		p.served[m.to], p.ranked[m.to] = append(p.served[m.to], m.bundle), false
-	}
+	p.served[m.to], p.ranked[m.to] = append(p.served[m.to], m.bundle), false
 	if k := p.onWay[m.bundle]; k > 0 {
 		first := &p.moves[k-1]
 		if first.to, first.more = m.to, m.more; first.why == forSwap {

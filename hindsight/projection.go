@@ -66,7 +66,7 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 	return a
 }
 
-// closeBrokers marks the brokers that rest, are slow or understated, or have no room for an average bundle under
+// closeBrokers marks the brokers that rest, are slow, or have no room for an average bundle under
 // loadBalancerBrokerMaxTopics. Like the Modular load manager, it ignores that limit if every broker has reached it.
 func (a *projection) closeBrokers(snap *balance.Snapshot, resting map[string]bool) {
 	a.closed, a.maxTopics = make([]bool, len(a.brokers)), math.Inf(1)
@@ -78,18 +78,8 @@ func (a *projection) closeBrokers(snap *balance.Snapshot, resting map[string]boo
 		average += topics / float64(max(1, len(a.names)))
 	}
 	for i, id := range a.brokers {
-		a.closed[i] = resting[id] || a.scale.Slow(i) || a.topicSums[i]+average > a.maxTopics || a.understated(snap, i)
+		a.closed[i] = resting[id] || a.scale.Slow(i) || a.topicSums[i]+average > a.maxTopics
 	}
-}
-
-// understated reports whether a broker only looks lightly loaded: it has its share of topics, and its own total is far
-// above the sum of its bundles for no reason that the load model knows.
-func (a *projection) understated(snap *balance.Snapshot, broker int) bool {
-	if snap.History == nil || snap.History.Brokers[a.brokers[broker]].MismatchSince == 0 {
-		return false
-	}
-	total, _ := loadmodel.Reported(&snap.Brokers[broker])
-	return a.topicSums[broker] >= a.counts[0].fair[broker] && total.Bytes() > 2*a.latest().broker(broker).Bytes()
 }
 
 // addPool finds the fair load of the next pool. The spare capacity of a closed broker does not count.

@@ -56,7 +56,7 @@ const (
 	passedOn   = 0.7  // a broker that is given a bundle ends with less than this part of the excess that is relieved
 	dust       = 1e-5 // of what its broker carries: a bundle with less is not worth a move
 	receivers  = 8    // of the least loaded brokers that are looked at for a bundle
-	swapExcess = 0.04 // of its part: an excess that is worth an exchange
+	swapExcess = 0.03 // of its part: an excess that is worth an exchange
 	// so long after the last moves half of what is tolerated is enough to begin: who has not changed for so long will stay
 	// uneven
 	calm = 20 * time.Minute

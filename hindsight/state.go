@@ -32,6 +32,8 @@ type State struct {
 	Volatility []byte `json:"volatility,omitempty"`
 	// Peaks are the traffic peaks of the last day.
 	Peaks []peak `json:"peaks,omitempty"`
+	// Tolerated is the skew that the last cycle left alone; nil if there was none.
+	Tolerated *tolerated `json:"tolerated,omitempty"`
 	// Unfinished is set if the last rebalance left a skew, which a split or an expired cooldown may help to fix.
 	Unfinished bool `json:"unfinished,omitempty"`
 	// Rebalancing and Spreading are set if the last plan had moves for skew and for counts.
@@ -53,6 +55,7 @@ type State struct {
 	placed      map[string]placement // by bundle
 	calibration *load.History        // only for snapshots that come without one
 	threatened  bool                 // a broker was near overload in the current minute
+	inherited   map[string]float64   // Tolerated of the previous leader
 	surges      [][]surge            // Peaks, decoded for history
 	skewed      map[string]int64     // by broker id: since when it is above the tolerance, Unix ms
 	stopping    string               // the broker that was handing over its bundles at Changed

@@ -18,6 +18,7 @@ const (
 	finishing = 0.6 // of the tolerance: a rebalance that leaves more skew is unfinished
 
 	holdTime        = 2 * time.Minute  // recent skew must last this long,
+	jobHoldTime     = 20 * time.Minute // or this long on a cluster with recurring peaks,
 	backlogHoldTime = 30 * time.Minute // or this long if it comes from reads alone,
 	backlogFactor   = 1.15             // which raise outbound over inbound traffic by this factor
 
@@ -77,12 +78,7 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 			if skewed[id] = st.skewed[id]; skewed[id] == 0 {
 				skewed[id] = now
 			}
-			hold := holdTime
-			if a.readsBacklog(i) {
-				hold = backlogHoldTime
-			} else if confirmed {
-				hold = 0
-			}
+			hold := st.holdTime(a.readsBacklog(i), confirmed && baseline[i]-1 > (latest[i]-1)*2/3)
 			due = now-skewed[id] >= hold.Milliseconds() && latest[i]-1 > max(lasting, skew/2)
 			wait = s.Rules.wait(a.excess[i])
 		}
@@ -90,7 +86,21 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 		t.lasting = t.lasting || t.due[i] && confirmed && skew > finishing*s.Rules.Tolerance
 	}
 	st.skewed = skewed
+	st.noteTolerated(a, &t, latest, now)
 	return t
+}
+
+// holdTime is how long a skew must last before it is fixed. explained means that the baselines account for most of it.
+func (st *State) holdTime(backlog, explained bool) time.Duration {
+	switch {
+	case backlog:
+		return backlogHoldTime
+	case explained:
+		return 0
+	case slices.ContainsFunc(st.Peaks, func(p peak) bool { return p.Times > 1 }):
+		return jobHoldTime
+	}
+	return holdTime
 }
 
 // limits returns the skew that a broker may have in its baseline, and in recent minutes alone.
@@ -107,7 +117,11 @@ func (s *Strategy) limits(t *trigger, st *State, a *projection, broker int) (las
 	if a.age < min(len(st.Volatility), warmUp) {
 		margin *= 2
 	}
-	return lasting + margin, (t.tolerance + recentSigmas*t.volatility) * widening * widening
+	lasting, recent = lasting+margin, (t.tolerance+recentSigmas*t.volatility)*widening*widening
+	if a.age < remembered { // the previous leader had a history to judge by
+		lasting = max(lasting, st.inherited[a.brokers[broker]])
+	}
+	return lasting, recent
 }
 
 // tolerance is the configured one, or half the headroom of a nearly full cluster.

@@ -1,0 +1,67 @@
+package scoreboard
+
+import (
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestReadTraceAcceptsCommonForms(t *testing.T) {
+	want := Trace{Names: []string{"a", "b"}, Series: [][]float64{{1.5, 2, 9000}, {0, 4, 5}}}
+	for name, text := range map[string]string{
+		"plain":            "a,1.5,2,9000\nb,0,4,5",
+		"BOM and CRLF":     "\ufeffa,1.5,2,9000\r\nb,0,4,5\r\n",
+		"decimal comma":    "a;1,5;2,0;9000,00\nb;0,0;4,0;5,0\n",
+		"tabs":             "a\t1.5\t2\t9e3\nb\t0\t4\t5\n",
+		"title and header": "Traffic,,,\n\nqueue,00:00,00:05,00:10\na,1.5,2,9000\n,,,\nb,0,4,5,\n",
+		"numeric header":   "# export\nTopic,0,5,10\n\"a\", 1.5, 2, 9000\nb,0,4,5\n",
+	} {
+		got, err := ReadTrace(strings.NewReader(text))
+		if diff := cmp.Diff(want, got); err != nil || diff != "" {
+			t.Errorf("%s: %v (-want +got):\n%s", name, err, diff)
+		}
+	}
+}
+
+func TestReadTraceNamesLineAndCause(t *testing.T) {
+	for text, want := range map[string]string{
+		"a,1,2,3\nb,1,,3":                "line 2: column 3 is empty",
+		"a,1,2,3\n\nb,1,2":               `line 3: "b" has 2 values, but line 1 has 3`,
+		"a,1,NaN":                        `line 1: column 3 is "NaN"`,
+		"a,1,-2":                         `line 1: column 3 is "-2"`,
+		"a;1;1,234":                      `line 1: column 3 is "1,234"`,
+		"a,1,2\na,1,2":                   "already on line 1",
+		"a,1,2\nTotal,1,2":               "line 2: \"Total\" looks like a sum",
+		"time,a,b\n2026-01-01 00:00,1,2": "transpose",
+		"a,1,2\n\"b,1,2":                 "line 2",
+		"a,0,0":                          "no line has traffic",
+		"":                               "no line has traffic",
+	} {
+		if _, err := ReadTrace(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: error %v, want %q", text, err, want)
+		}
+	}
+}
+
+func TestTraceIsScaledAndInterpolated(t *testing.T) {
+	trace := Trace{Names: []string{"a", "b"}, Series: [][]float64{{1, 5}, {1, 1}}}
+	s, err := trace.Scenario("trace", time.Minute, 0.4)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for after, want := range map[time.Duration]float64{0: 0.2, 30 * time.Second: 0.4, time.Hour: 0.6} {
+		got := 0.0
+		for _, b := range s.build(1).Config.Namespaces[0].Bundles {
+			got += b.Traffic.Throughput() * b.Shape.Factor(settle+after) / (traceBrokers * full)
+		}
+		if math.Abs(got-want) > 1e-9 {
+			t.Errorf("utilization after %v is %v, want %v", after, got, want)
+		}
+	}
+	if _, err := trace.Scenario("trace", 400*time.Hour, 0.4); err == nil {
+		t.Error("a trace of 33 days was accepted")
+	}
+}
