@@ -32,6 +32,9 @@ func (o Shipped) Run(ctx context.Context, s scenario.Scenario) (_ *scenario.Run,
 	if err != nil {
 		return nil, err
 	}
+	// A built-in shedding cycle that falls on Ballast's first moment must not get ahead of the take-over.
+	run.Cluster.After(s.Settle, func() { run.Cluster.Hold(true) })
+	run.Cluster.After(s.Settle+time.Second, func() { run.Cluster.Hold(false) })
 	e, err := simulate.NewEmbedded(ctx, run.Cluster, simulate.EmbeddedOptions{SelfDriven: true})
 	if err != nil {
 		return nil, fmt.Errorf("start the simulated cluster: %w", err)
