@@ -35,6 +35,19 @@ func (n *Now) Update(cy *engine.Cycle, l *Load) {
 	pending := Pending(cy)
 	n.Plan, n.Splits = largest(Groups(pending, l.names)), splits(pending, l.names)
 	n.State, n.Verdict, n.Detail = n.describe(cy, l, pending)
+	if n.State == "silent" && n.catchingUp(cy, l) {
+		n.State, n.Verdict = "waiting", "This standby is waiting for the brokers' next load reports."
+		n.Detail = "The leader's last cycle: " + l.names.In(cmp.Or(cy.Plan.Outcome.Readable(), "nothing to do")) + "."
+		n.Balance, n.MaxMean, n.Silent, n.Room, n.Brokers, n.Others = Unknown, 0, "", nil, []Broker{}, nil
+	}
+}
+
+// catchingUp reports whether a standby lacks only load reports that the leader has. Load topics keep no history, so a
+// new standby knows nothing about a broker until it reports again.
+func (n *Now) catchingUp(cy *engine.Cycle, l *Load) bool {
+	standby := cy.Mode == engine.Govern && n.Leader != n.Instance
+	return standby && len(cy.Missing)+len(cy.Blind) == 0 &&
+		!slices.ContainsFunc(l.Brokers, func(b Broker) bool { return b.Known && b.Trouble != "" })
 }
 
 func (n *Now) setBrokers(l *Load) {

@@ -33,7 +33,9 @@ func (c *changing) Look(context.Context) (*balance.Snapshot, error) {
 func TestStandbyStaysCurrentBetweenRecords(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := &changing{other: other{kept: kept{read: make(chan struct{})}, told: make(chan struct{})}}
-		e.view.Store(snapshot())
+		unreported := snapshot()
+		unreported.Brokers[0].Load, unreported.Brokers[0].Stale = nil, plan.Reason{Code: "X", Text: "no report yet"}
+		e.view.Store(unreported)
 		// The only record is an old heartbeat.
 		record := engine.Record{Kind: engine.KindPlan, Mode: engine.Govern, Instance: "leader", Epoch: 3, Cycle: 8,
 			At: time.Now().Add(-3 * time.Minute).UnixMilli()}
@@ -47,6 +49,8 @@ func TestStandbyStaysCurrentBetweenRecords(t *testing.T) {
 				t.Errorf("want state %s, got %+v", state, now)
 			}
 		}
+		expect("waiting")
+		e.view.Store(snapshot())
 		expect("uneven")
 		balanced := snapshot().WithOwners(map[string]string{move().Bundle: move().Destination})
 		e.view.Store(balanced)
