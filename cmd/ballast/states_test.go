@@ -303,7 +303,7 @@ func TestWhatifPlansForTheProjectedCluster(t *testing.T) {
 	}
 	dead := three()
 	dead.Brokers[1].Down = true
-	dead.says(t, []string{"whatif"}, exitOK, "b2 ? ? ? does not answer: left out", "brokers are at 48% on average")
+	dead.says(t, []string{"whatif"}, exitOK, "b2 ? ? ? not reporting", "mean utilization is 48%")
 	dead.says(t, []string{"whatif", "--lose", "b1:8080"}, exitOK,
 		"b1 80% -> 0% 100 MB/s -> 0 B/s 10 -> 0 lost", "b2 ? ?")
 }
@@ -318,7 +318,7 @@ func TestDrainKnowsCapacity(t *testing.T) {
 		t.Errorf("the small broker gets some:\n%s", text)
 	}
 	s.Brokers[1].CPU = 27
-	s.says(t, []string{"drain", "b1:8080"}, exitPlanned, "DRAIN_OVERLOADS b2:8080 would be at", "the limit is 85 %")
+	s.says(t, []string{"drain", "b1:8080"}, exitPlanned, "DRAIN_OVERLOADS b2:8080 would be at", "the limit is 85%")
 }
 
 // TestSystemNamespaceMoves: on Modular clusters pulsar/system holds no ownership log, and
@@ -351,7 +351,7 @@ func TestPoliciesAtFault(t *testing.T) {
 		{"wildcard", "pay/.*", "b*", "1", exitPlanned,
 			[]string{"every lookup of their topics fails; a pattern is a regular expression for the whole host"}},
 		{"pattern", "t/.*", "b[1", "1", exitOK, []string{`isolation policy p cannot be evaluated: pattern "b[1"`}},
-		{"limit", "pay/.*", "b1", "x", exitOK, []string{"the policies of all namespaces are not known",
+		{"limit", "pay/.*", "b1", "x", exitError, []string{"the policies of all namespaces are not known",
 			`isolation policy p: min_limit is "x", want a number`}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
