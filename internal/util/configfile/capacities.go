@@ -74,7 +74,7 @@ func capacity(n yaml.Node) (c load.Capacity, err error) {
 			return c, fmt.Errorf("unknown field %q: use cpu, memory, directMemory, bandwidthIn or bandwidthOut", name)
 		case *field != 0:
 			return c, errors.New(name + " occurs twice")
-		case value.ShortTag() == "!!null":
+		case isNull(value):
 		case err != nil || !(x >= 0) || math.IsInf(x, 0):
 			return c, fmt.Errorf("%s is %q: expected a non-negative number without a unit "+
 				"(cpu in percent of one core, memory in MiB, bandwidth in kbit/s)", name, value.Value)

@@ -13,6 +13,8 @@ import (
 // document is a YAML mapping or a JSON object. Scalars keep the text they were written with.
 type document map[string]yaml.Node
 
+func isNull(n yaml.Node) bool { return n.ShortTag() == "!!null" && n.Style&yaml.TaggedStyle == 0 }
+
 func resolve(n yaml.Node) yaml.Node {
 	if n.Kind == yaml.AliasNode {
 		return *n.Alias
@@ -23,9 +25,9 @@ func resolve(n yaml.Node) yaml.Node {
 // mapping returns the keys of a node, none for a null or absent one. A repeated key is an error.
 func mapping(n yaml.Node) (d document, err error) {
 	switch n = resolve(n); {
-	case n.ShortTag() == "!!null":
+	case isNull(n):
 		return nil, nil
-	case n.Kind != yaml.MappingNode:
+	case n.Kind != yaml.MappingNode || n.ShortTag() != "!!map":
 		return nil, errors.New(`expected a mapping ("key: value", with a space after the colon)`)
 	case len(n.Content) > 2*maxEntries: // the library's check for duplicates is quadratic
 		return nil, fmt.Errorf("more than the limit of %d keys", maxEntries)
@@ -42,8 +44,8 @@ func fromYAML(text string) (d document, err error) {
 		case errors.Is(err, io.EOF):
 			return d, nil
 		case err != nil:
-			return nil, err
-		case n.Content[0].ShortTag() == "!!null":
+			return nil, withLikelyCause(err, text)
+		case isNull(*n.Content[0]):
 			continue
 		case len(d) > 0:
 			return nil, fmt.Errorf("line %d: a second YAML document starts here: remove the --- to merge the two", n.Line)
@@ -54,14 +56,26 @@ func fromYAML(text string) (d document, err error) {
 	}
 }
 
+// withLikelyCause adds to a syntax error what pasted text often brings along and parsers do not name.
+func withLikelyCause(err error, text string) error {
+	for _, c := range []struct{ text, name string }{{"```", "a Markdown fence"}, {"\u00a0", "a no-break space"},
+		{"\u200b", "a zero-width space"}, {"“", "a typographic quote"}} {
+		if before, _, found := strings.Cut(text, c.text); found {
+			return fmt.Errorf("%w; line %d has %s", err, 1+strings.Count(before, "\n"), c.name)
+		}
+	}
+	return err
+}
+
 // fromJSON decodes exactly one JSON object.
 func fromJSON(text string) (document, error) {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	var raw json.RawMessage
 	if err := decoder.Decode(&raw); err != nil {
 		if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-			return nil, fmt.Errorf("line %d: %w (JSON needs double quotes and allows no comments or trailing commas)",
+			err = fmt.Errorf("line %d: %w (JSON needs double quotes and allows no comments or trailing commas)",
 				1+strings.Count(text[:min(int(syntax.Offset), len(text))], "\n"), err)
+			return nil, withLikelyCause(err, text)
 		}
 		return nil, fmt.Errorf("the JSON is empty or incomplete: %w", err)
 	}

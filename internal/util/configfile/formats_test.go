@@ -67,6 +67,8 @@ var variations = []struct{ name, text, want, message string }{
 	{"x.yaml", "---\n---\nballastReview: 'true' # note\n---\n# end\n", review, ""},
 	{"x.yaml", "ballastMode: govern\n---\nballastReview: true", "", "line 2: a second YAML document"},
 	{"x.yaml", "minUnloadMessage: 010\nclientId: 1e3", "minUnloadMessage=10 clientId=1e3", ""},
+	{"x.yaml", "a:\u00a0b\nc: d", "", "line 1 has a no-break space"},
+	{"x.json", "```json\n{}\n```", "", "Markdown fence"},
 	{"x.yaml", "a=hunter2", "", "expected a mapping"},
 	{"x.yaml", "token: !hunter2", "", "YAML tag"},
 	{"x.yaml", "colour: red", "", "unknown key"},
@@ -138,6 +140,12 @@ func TestRuntimeConfigurationDumps(t *testing.T) {
 	}
 }
 
+func TestEmptyFileWarns(t *testing.T) {
+	if l, err := resolveFile(t, "x.conf", "\n"); err != nil || len(l.Notes) != 1 || l.Notes[0].Code != "EMPTY_FILE" {
+		t.Errorf("%v, %v", l, err)
+	}
+}
+
 func TestPulsarKeysAreSorted(t *testing.T) {
 	if !slices.IsSorted(pulsarKeys) {
 		t.Error("pulsar-keys.txt must be in byte order")
@@ -200,6 +208,7 @@ func FuzzSettingIsNeverDropped(f *testing.F) {
 	for _, c := range variations {
 		f.Add(c.text[:min(len(c.text), 200)])
 	}
+	f.Add("!!null")
 	f.Add("a=Optional.empty\n;\\")
 	f.Fuzz(func(t *testing.T, before string) {
 		for _, name := range []string{"x.conf", "x.yaml"} {

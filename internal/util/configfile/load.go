@@ -4,6 +4,7 @@ package configfile
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -19,7 +20,11 @@ func File(path string) (settings.Layer, error) {
 	if err != nil {
 		return settings.Layer{}, fmt.Errorf("read configuration file: %w", err)
 	}
-	return parse(path, text)
+	layer, err := parse(path, text)
+	if strings.TrimSpace(text) == "" && path != os.DevNull {
+		warn(&layer, "EMPTY_FILE", settings.Entry{Where: path}, "the settings file is empty")
+	}
+	return layer, err
 }
 
 var (

@@ -41,7 +41,7 @@ func mapped(path, text string, decode func(string) (document, error)) (layer set
 	var entries []settings.Entry
 	for _, key := range slices.Sorted(maps.Keys(d)) {
 		n := resolve(d[key])
-		if n.ShortTag() == "!!null" && (ofBroker || scope == settings.ScopeBroker) {
+		if isNull(n) && (ofBroker || scope == settings.ScopeBroker) {
 			continue
 		}
 		k, _ := settings.Lookup(strings.TrimPrefix(key, "PULSAR_PREFIX_"))
@@ -86,7 +86,7 @@ func textOf(n yaml.Node, kind settings.Type) (string, error) {
 
 // scalarText writes 1e3 and 1_000 as 1000 for numeric settings. It never reads 010 as octal or changes a string.
 func scalarText(n yaml.Node, kind settings.Type) (string, error) {
-	if n.Kind != yaml.ScalarNode || n.ShortTag() == "!!null" {
+	if n.Kind != yaml.ScalarNode || isNull(n) {
 		return "", errValue
 	}
 	if !strings.HasPrefix(n.ShortTag(), "!!") {

@@ -89,7 +89,7 @@ func contextLayer(where string, d document, name string) (settings.Layer, error)
 			n := resolve(fields[field])
 			text, err := scalarText(n, settings.TypeString)
 			switch e := (settings.Entry{Key: contextKeys[field], Text: text, Where: where}); {
-			case err != nil && n.ShortTag() != "!!null":
+			case err != nil && !isNull(n):
 				return layer, fmt.Errorf("%s: %s: %w", where, field, err)
 			case text == "" || text == "false" || slices.Contains(irrelevantFields, field):
 			case e.Key == "":
