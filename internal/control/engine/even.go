@@ -59,12 +59,21 @@ func (e *Engine) planAround(p *planning, snap *balance.Snapshot, before balance.
 	maps.Copy(around.Stays, snap.Stays)
 	entries := slices.Clip(p.trace.Entries)
 	var refused []guard.Refusal
-	most := 0
+	// Where the strategy judges gain itself, nothing would stop half of a swap: a plan with gaps must not run.
+	most, interdependent := 0, e.o.Limits.StrategyDamps
 	for again := 0; ; again++ {
+		if interdependent && again == replans {
+			for bundle := range e.state.Guard.Moved {
+				around.Stays[bundle] = true
+			}
+		}
 		trace := &plan.Trace{Entries: entries}
 		other, next := e.shed(&around, before, trace)
 		v := e.check(p.seen, other.Decisions, p.policies)
-		if again == 0 || len(v.Run) > most {
+		if again == 0 || len(v.Run) > most || interdependent && most > 0 {
+			if again > 0 && len(other.Decisions) == 0 {
+				other.Outcome = made.Outcome // moves would help, but they are blocked
+			}
 			made, e.memory, p.trace, p.around, most = other, next, trace, slices.Clip(refused), len(v.Run)
 		}
 		known := len(refused)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/sim/drive"
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
@@ -99,5 +100,21 @@ func TestImbalanceThatASplitCouldFixCounts(t *testing.T) {
 	x.Config.Settings.LoadBalancerAutoBundleSplitEnabled = false
 	if whole := mustRun(t, NoBalancer(), x).End; splittable < 1.5 || whole > 1.001 {
 		t.Errorf("the imbalance is %.2f with splits and %.2f without", splittable, whole)
+	}
+}
+
+// Most bundles are in cooldown when the true demand of a saturated broker shows, so swaps have a blocked half.
+func TestCooldownNeverLeavesHalfASwap(t *testing.T) {
+	x := town{seed: 2, sizes: alike(3), bundles: 32, load: 0.6, skew: 0.6, owner: first(1),
+		length: 12 * time.Minute}.scenario()
+	r, err := drive.Shipped{}.Run(t.Context(), x)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const settled = 18 // samples: three minutes
+	for _, s := range r.Samples[settled:] {
+		if before := r.Samples[settled].Over; s.Over > before+0.01 {
+			t.Fatalf("steady traffic, but the imbalance rose from %.2f to %.2f at %s", before, s.Over, r.Time(s.At))
+		}
 	}
 }
