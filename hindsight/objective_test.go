@@ -8,6 +8,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // run executes one cycle a minute and returns all moves. traffic, if not nil, sets the traffic of each minute.
@@ -164,5 +165,16 @@ func TestPlanWithoutHistoryAgreesWithTheLeader(t *testing.T) {
 	}
 	if p, _ := manager().Shed(w.look(), nil, nil, nil); len(p.Decisions) == 0 {
 		t.Errorf("without any state the skew must count as lasting: %s", p.Outcome)
+	}
+}
+
+func TestBundleMissingFromStatisticsKeepsItsLoad(t *testing.T) {
+	w, st := evenTown(3, 4).at(0.5), manager().NewState()
+	w.run(&st, 1, nil)
+	w.now -= minute / 2
+	snap := w.look()
+	snap.Bundles[0].Stats = event.NamespaceBundleStats{}
+	if p, _ := manager().Shed(snap, st, nil, nil); p.Outcome.Code != "EVEN" {
+		t.Errorf("the broker's total is unchanged, but: %s", p.Outcome)
 	}
 }

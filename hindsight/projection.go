@@ -47,6 +47,11 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 	a := &projection{history: b, scale: loadmodel.NewScale(snap), pools: k, weights: b.filter.average,
 		raw: make([]float64, len(b.minutes)), excess: make([]float64, n), level: make([]float64, n),
 		noise: make([]float64, n), risk: make([]float64, n), active: make([]bool, n), size: make([][]float64, n)}
+	for i, id := range b.brokers {
+		if a.scale.Background[i] > 0 && b.trust[id].wrong > 0 { // its CPU readings are as doubtful as its rates
+			a.scale.Background[i] = 0
+		}
+	}
 	a.overhead = a.commonOverhead()
 	a.counts = [...]counted{a.newCounted(forTopics, b.topics, b.topicSums, minTopicGap),
 		a.newCounted(forConnections, b.clients, b.clientSums, minConnectionGap)}

@@ -52,6 +52,10 @@ func (b *history) read(before *history, snap *balance.Snapshot, sameBrokers bool
 			}
 			continue
 		}
+		if b.omitted(words, snap, i) {
+			b.topics[i], b.clients[i] = before.topics[i], before.clients[i]
+			continue
+		}
 		old := last != nil && x.MeasuredAt > 0 && x.MeasuredAt < x.OwnerSince // by the broker that had it before
 		if old && (last[i*figures] == last[i*figures] || doubtful) {
 			continue
@@ -165,19 +169,39 @@ func (b *history) backfill() {
 	}
 }
 
-// confirmed reports whether a broker's own total agrees with its bundles, which makes a leap a real burst.
-func confirmed(words []word, snap *balance.Snapshot, broker int32) bool {
+// totals returns a broker's own total and the sum of its bundles, in bytes/s; zeros without a broker.
+func totals(words []word, snap *balance.Snapshot, broker int32) (reported, sum float64) {
 	if broker < 0 {
-		return false
+		return 0, 0
 	}
 	w := &words[broker]
-	if !w.checked {
-		total, ok := loadmodel.Reported(&snap.Brokers[broker])
-		sum := 0.0
+	if !w.summed {
+		total, _ := loadmodel.Reported(&snap.Brokers[broker])
+		w.summed, w.reported = true, total.Bytes()
 		for _, i := range snap.Brokers[broker].Bundles {
-			sum += loadmodel.TrafficOf(&snap.Bundles[i].Stats).Bytes()
+			w.sum += loadmodel.TrafficOf(&snap.Bundles[i].Stats).Bytes()
 		}
-		w.checked, w.confirmed = true, ok && max(sum, total.Bytes()) < 1.5*min(sum, total.Bytes())
 	}
-	return w.confirmed
+	return w.reported, w.sum
+}
+
+// confirmed reports whether a broker's own total agrees with its bundles, which makes a leap a real burst.
+func confirmed(words []word, snap *balance.Snapshot, broker int32) bool {
+	reported, sum := totals(words, snap, broker)
+	return max(sum, reported) < 1.5*min(sum, reported)
+}
+
+// omitted reports whether a busy bundle has only dropped out of its broker's statistics, as it can after a move: it is
+// listed without topics or traffic. Its last reading then counts for a few more minutes, unless the broker's total
+// shows that the traffic is gone.
+func (b *history) omitted(words []word, snap *balance.Snapshot, i int) bool {
+	const patience = 5 * 60_000 // ms
+	x := &snap.Bundles[i]
+	if x.Stats.Topics != 0 || len(b.minutes) == 0 || snap.Now-b.measured[i] > patience ||
+		loadmodel.TrafficOf(&x.Stats).Bytes() > 0 {
+		return false
+	}
+	reported, sum := totals(words, snap, b.owner[i])
+	last := trafficOf(b.latest().cost[i*figures:]).Bytes()
+	return last > 0 && (reported-sum > last/2 || snap.Now-x.OwnerSince < patience)
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // Outcomes of a cycle. Loads are percentages of a broker's fair share.
@@ -113,9 +113,10 @@ func (p *planner) decisions(snap *balance.Snapshot, had []float64) []plan.Decisi
 		case forConnections:
 			numbers = append(numbers, plan.N("count", p.clientSums[m.from]), plan.N("otherCount", p.clientSums[m.to]))
 		}
+		traffic := loadmodel.TrafficOf(&b.Stats)
 		out = append(out, plan.Decision{Action: plan.Transfer, Bundle: b.Name, Source: source, Destination: destination,
-			Label: "Success", PulsarReason: "Overloaded", Throughput: load.Throughput(&b.Stats),
-			MsgRate: load.MsgRate(&b.Stats), Topics: b.Stats.Topics, Why: motiveCodes[m.why].Because(numbers...)})
+			Label: "Success", PulsarReason: "Overloaded", Throughput: traffic.Bytes(),
+			MsgRate: traffic.Messages, Topics: b.Stats.Topics, Why: motiveCodes[m.why].Because(numbers...)})
 	}
 	return out
 }

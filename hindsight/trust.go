@@ -19,7 +19,8 @@ type word struct {
 	good, bad int     // bundles
 	was, is   float64 // bytes/s: what was believed, and what it says now
 
-	checked, confirmed bool // cache of confirmed
+	summed        bool // the fields below are set; see totals
+	reported, sum float64
 }
 
 // trust is what a broker's word is worth.
