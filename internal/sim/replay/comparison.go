@@ -78,7 +78,7 @@ func (t *tally) add(segment int, at time.Time, x simulate.Sample, seconds float6
 func (t *tally) addMove(topics int) {
 	t.BundlesMoved++
 	t.TopicsMoved += topics
-	if n := len(t.Timeline); n > 0 {
+	if n := len(t.Timeline); n > 1 { // the first point stays at zero
 		t.Timeline[n-1].TopicsMoved = t.TopicsMoved
 	}
 }
