@@ -36,7 +36,6 @@ func TestPlannedWorkUsage(t *testing.T) {
 func TestDrainsOfSeveralBrokers(t *testing.T) {
 	t.Parallel()
 	_, environment := embeddedCluster(t, simulate.DemoCluster(1), simulate.EmbeddedOptions{SelfDriven: true})
-	visit(t, environment, "--mode", "govern", "--take-over", "--set", "ballastBalanceTolerance=100")
 	const drained, other = "pulsar-broker-5:8080", "pulsar-broker-4:8080"
 	var rollout struct{ Brokers []struct{ Bundles int } }
 	var drain struct {
@@ -54,6 +53,7 @@ func TestDrainsOfSeveralBrokers(t *testing.T) {
 	if got := rollout.Brokers[0].Bundles; got != len(drain.Plan) {
 		t.Errorf("the rollout says that %d bundles leave, the drain %d", got, len(drain.Plan))
 	}
+	visit(t, environment, "--mode", "govern", "--take-over", "--set", "ballastBalanceTolerance=100")
 	if stdout, stderr, code := ballast(t, environment, "drain", drained, "--execute", "--detach"); code != exitOK {
 		t.Fatalf("exit code %d: %s%s", code, stdout, stderr)
 	}

@@ -25,7 +25,7 @@ func TestRestartGateMissesABroker(t *testing.T) {
 			t.Errorf("%v: exit code %d, want %d and %s:\n%s%s", args, got, code, want, out, stderr)
 		}
 	}
-	gate("6 are registered, and no bundle is in flight. Nobody knows whether these are all", exitOK, "restart-gate")
+	gate("6 are registered, and no bundle is in flight. The expected broker count is unknown", exitOK, "restart-gate")
 	var past history.History
 	var loads []history.Load
 	for i := range simulate.DemoBrokers + 1 {

@@ -46,7 +46,7 @@ func (p *placer) place(all []*departure) {
 		d.allowed = p.groups.leastConflicts(d.bundle, d.allowed)
 		if d.traffic != (loadmodel.Traffic{}) {
 			busy = append(busy, d)
-			p.assign(d, p.best(d, func(b int) float64 { return p.load.LoadWith(b, d.traffic) }))
+			p.assign(d, p.best(d, func(b int) float64 { return p.pressureWith(b, d.traffic) }))
 		} else if p.groups.has(d.bundle) {
 			p.assign(d, p.best(d, func(b int) float64 { return p.crowding(b, d) }))
 		}
@@ -61,6 +61,12 @@ func (p *placer) place(all []*departure) {
 		}
 	}
 	p.spreadTopics(all)
+}
+
+func (p *placer) pressure(broker int) float64 { return p.pressureWith(broker, loadmodel.Traffic{}) }
+
+func (p *placer) pressureWith(broker int, more loadmodel.Traffic) float64 {
+	return p.load.Pressure(broker, p.load.Traffic(broker).Plus(more))
 }
 
 func (p *placer) assign(d *departure, to int) {
@@ -112,12 +118,12 @@ func (p *placer) improve(busy []*departure) bool {
 	if len(busy) == 0 {
 		return false
 	}
-	top := slices.MaxFunc(busy, func(a, b *departure) int { return cmp.Compare(p.load.Load(a.to), p.load.Load(b.to)) }).to
+	top := slices.MaxFunc(busy, func(a, b *departure) int { return cmp.Compare(p.pressure(a.to), p.pressure(b.to)) }).to
 	var out, back *departure
-	to, peak := -1, p.load.Load(top)*0.999
+	to, peak := -1, p.pressure(top)*0.999
 	try := func(d, other *departure, broker int, returned loadmodel.Traffic) {
-		x := max(p.load.LoadAt(top, p.load.Traffic(top).Plus(returned).Minus(d.traffic)),
-			p.load.LoadAt(broker, p.load.Traffic(broker).Plus(d.traffic).Minus(returned)))
+		x := max(p.load.Pressure(top, p.load.Traffic(top).Plus(returned).Minus(d.traffic)),
+			p.load.Pressure(broker, p.load.Traffic(broker).Plus(d.traffic).Minus(returned)))
 		if x < peak && broker != top && p.accepts(broker, d) && (other == nil || p.accepts(top, other)) {
 			out, back, to, peak = d, other, broker, x
 		}
@@ -146,7 +152,7 @@ func (p *placer) improve(busy []*departure) bool {
 func (p *placer) spreadTopics(all []*departure) {
 	packed := make([]float64, len(p.size))
 	for b := range packed {
-		packed[b] = p.load.Load(b)
+		packed[b] = p.pressure(b)
 	}
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, func(a, b *departure) int {
@@ -160,7 +166,7 @@ func (p *placer) spreadTopics(all []*departure) {
 		}
 		d.allowed = slices.DeleteFunc(slices.Clone(d.allowed), func(b int) bool {
 			return d.to >= 0 && b != d.to && !p.load.Traffic(b).Plus(d.traffic).Idle() &&
-				p.load.LoadWith(b, d.traffic) > packed[b]*(1+slack)
+				p.pressureWith(b, d.traffic) > packed[b]*(1+slack)
 		})
 		p.assign(d, p.best(d, func(b int) float64 { return p.crowding(b, d) }))
 	}

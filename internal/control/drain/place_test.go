@@ -95,6 +95,17 @@ func TestDrainWeighsLoadAndTopics(t *testing.T) {
 	}
 }
 
+func TestDrainAvoidsOverloadBeforeImbalance(t *testing.T) {
+	c := loadtest.New(8, 8, 8).Add("t/n", 1, 100, 1).Add("t/n", 2, 100, 1)
+	for range 12 {
+		c.Add("t/n", 0, 9.9, 1)
+	}
+	c.Background[1] = 80 // too little to count as load, but an equal split would end at 89%
+	if got := received(c.Snapshot(), 0.05); got != [3]int{0, 5, 7} {
+		t.Errorf("received %v, want 5 and 7", got)
+	}
+}
+
 func TestDrainSpreadsUnmeasuredBundles(t *testing.T) {
 	c := loadtest.New(8, 8, 8)
 	for i := range 30 {

@@ -168,6 +168,17 @@ func (m *Model) UtilizationWith(broker int, more Traffic) float64 {
 	return m.UtilizationAt(broker, m.AllTraffic(broker).Plus(more))
 }
 
+// Pressure ranks placements: it is the broker's load with the given client traffic, plus a steep penalty on utilization
+// above the overload threshold. The penalty is left out where traffic does not explain the CPU readings.
+func (m *Model) Pressure(broker int, clients Traffic) float64 {
+	const penalty = 100
+	x := m.LoadAt(broker, clients)
+	if m.cpuExplained {
+		x += penalty * max(0, m.UtilizationAt(broker, clients.Plus(m.accounts[broker].other))-m.Limit)
+	}
+	return x
+}
+
 // Bottleneck returns the resource that determines a broker's utilization.
 func (m *Model) Bottleneck(broker int) event.Resource {
 	x, r := m.peak(broker, m.Fixed[broker], m.AllTraffic(broker))
