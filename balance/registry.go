@@ -70,7 +70,7 @@ func find[T any](what string, list []Entry[T], name, manager string) (Entry[T], 
 	}
 	possible := strings.Join(names(list, manager), ", ")
 	if misfit != nil {
-		return Entry[T]{}, fmt.Errorf("%s %q works with the %s load manager, not with %s: possible here are %s",
+		return Entry[T]{}, fmt.Errorf("%s %q works with the %s load manager, not with %s: use one of %s",
 			what, name, strings.Join(misfit.Managers, " and "), manager, possible)
 	}
 	if manager != "" {

@@ -20,7 +20,7 @@ func TestRegistry(t *testing.T) {
 		{"org.example.TransferShedder", "Extensible", "TransferShedder", ""},
 		{"own", "Modular", "Own", ""},
 		{"org.example.ThresholdShedder", "Extensible", "",
-			"works with the Modular load manager, not with Extensible: possible here are TransferShedder, Own"},
+			"works with the Modular load manager, not with Extensible: use one of TransferShedder, Own"},
 		{"ThresholdSheder", "Modular", "",
 			`shedding strategy for the Modular load manager is "ThresholdSheder": it must be one of ThresholdShedder, Own`},
 		{"", "Modular", "", `is "": it must be one of`},

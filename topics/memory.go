@@ -203,7 +203,7 @@ func (m *Memory) Publisher(ctx context.Context, topic string, o PublishOptions) 
 		return nil, fmt.Errorf("publish to %s: %w", topic, ErrFenced)
 	default:
 		if err := m.await(ctx, t, p); err != nil {
-			return nil, fmt.Errorf("wait for one's turn on %s: %w", topic, err)
+			return nil, fmt.Errorf("wait for exclusive access to %s: %w", topic, err)
 		}
 	}
 	return p, nil

@@ -41,7 +41,7 @@ type DeriveRules struct {
 func (r *DeriveRules) Validate() error {
 	switch {
 	case r.HalfLifeMillis < 0:
-		return fmt.Errorf("derived load: half-life %d ms is negative; right is 0 (use the history weight) or more",
+		return fmt.Errorf("derived load: half-life %d ms is negative; expected 0 (use the history weight) or more",
 			r.HalfLifeMillis)
 	case !(r.History >= 0 && r.History <= 1):
 		return fmt.Errorf("derived load: history weight %v is not between 0 and 1", r.History)
@@ -53,7 +53,7 @@ func (r *DeriveRules) Validate() error {
 		for res, limit := range c.limits() {
 			if !(limit >= 0) || math.IsInf(limit, 1) {
 				return fmt.Errorf("derived load: capacity %s of %s is %v; "+
-					"right is a number above 0, or 0 for what the broker reports", event.Resource(res), broker, limit)
+					"expected a number above 0, or 0 for what the broker reports", event.Resource(res), broker, limit)
 			}
 		}
 	}

@@ -233,7 +233,7 @@ func (t *translator) quoted() {
 // group reads a group whose opening is n bytes long.
 func (t *translator) group(open string, n int) {
 	if t.nesting++; t.nesting > maxNesting {
-		t.fail("more than %d parentheses within each other", maxNesting)
+		t.fail("more than %d nested parentheses", maxNesting)
 		return
 	}
 	t.pos += n
@@ -318,7 +318,7 @@ func (t *translator) named(after string) {
 	}
 	for _, n := range t.names {
 		if n == name {
-			t.fail("two groups of the name %s", name)
+			t.fail("duplicate group name %s", name)
 			return
 		}
 	}
@@ -359,7 +359,7 @@ func (t *translator) quantifier() {
 		return
 	}
 	if many := t.in[from:t.pos]; t.behind > 0 && (many == "*" || many == "+" || strings.HasSuffix(many, ",}")) {
-		t.fail("%s looks behind without a greatest length", many)
+		t.fail("%s makes a lookbehind unbounded", many)
 		return
 	}
 	t.out.WriteString(t.in[from:t.pos])

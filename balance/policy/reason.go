@@ -21,7 +21,7 @@ var (
 	hostless      = plan.Code{ID: "BROKER_WITHOUT_HOST", Template: "broker id {broker} is not host:port"}
 	notRegistered = plan.Code{ID: "BROKER_NOT_REGISTERED", Template: "{broker} is not registered"}
 	NoOtherBroker = plan.Code{ID: "POLICY_NO_OTHER_BROKER",
-		Template: "no other broker than {broker} may take {namespace}"}
+		Template: "no broker other than {broker} may take {namespace}"}
 	DomainHasMore = plan.Code{ID: "ANTI_AFFINITY_DOMAIN",
 		Template: "failure domain {domain} of {broker} has {count} of the anti-affinity group; the minimum is {least}"}
 	BrokerHasMore = plan.Code{ID: "ANTI_AFFINITY_BROKER",

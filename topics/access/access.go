@@ -88,7 +88,7 @@ func (a Auth) Provider() (auth.Provider, error) {
 		return nil, nil
 	case 1:
 	default:
-		return nil, fmt.Errorf("more than one way in Auth: %s: want one of them", strings.Join(ways, " and "))
+		return nil, fmt.Errorf("multiple methods in Auth: %s: want one of them", strings.Join(ways, " and "))
 	}
 	p, err := a.build(ways[0])
 	if err == nil && p != nil {

@@ -58,7 +58,7 @@ func TestPluginParams(t *testing.T) {
 func TestAuthShowsNoSecret(t *testing.T) {
 	a := Auth{Token: "hunter2", Plugin: "token", Params: "token:hunter2", BasicPassword: "hunter2"}
 	_, err := a.Provider()
-	if err == nil || !strings.Contains(err.Error(), "more than one way in Auth: Token and BasicUser and Plugin") {
+	if err == nil || !strings.Contains(err.Error(), "multiple methods in Auth: Token and BasicUser and Plugin") {
 		t.Errorf("three ways at once: %v", err)
 	}
 	for _, text := range []string{fmt.Sprint(a), fmt.Sprintf("%+v %#v", a, a), a.LogValue().String(), fmt.Sprint(err)} {

@@ -124,7 +124,7 @@ func CheckBoundaries(texts []string) error {
 		last = n
 	}
 	if len(texts) < 2 {
-		return fmt.Errorf("%d boundaries make no bundle: there must be two or more", len(texts))
+		return fmt.Errorf("%d boundaries: a bundle needs at least two", len(texts))
 	}
 	return nil
 }

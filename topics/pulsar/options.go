@@ -107,7 +107,7 @@ func checkURL(field, value string, schemes ...string) error {
 	for host := range strings.SplitSeq(hosts, ",") {
 		u, err := url.Parse(scheme + "://" + host)
 		if err != nil || u.Hostname() == "" || u.User != nil || (u.Path != "" && u.Path != "/") {
-			return fmt.Errorf("%s is %q: %q is no host: %s", field, value, host, want)
+			return fmt.Errorf("%s is %q: %q is not a host: %s", field, value, host, want)
 		}
 	}
 	return nil

@@ -25,7 +25,7 @@ func TestBadOptions(t *testing.T) {
 		"service for web": {Options{ServiceURL: service, AdminURL: service}, `AdminURL is "pulsar://127.0.0.1:6650"`},
 		"no scheme":       {Options{ServiceURL: "127.0.0.1:6650", AdminURL: admin}, "ServiceURL"},
 		"path":            {Options{ServiceURL: service, AdminURL: admin + "/admin/v2"}, "AdminURL"},
-		"empty host":      {Options{ServiceURL: service + ",", AdminURL: admin}, `"" is no host`},
+		"empty host":      {Options{ServiceURL: service + ",", AdminURL: admin}, `"" is not a host`},
 		"bad port":        {Options{ServiceURL: "pulsar://h:port", AdminURL: admin}, "ServiceURL"},
 		"user":            {Options{ServiceURL: service, AdminURL: "http://me:pw@h:1"}, "AdminURL"},
 		"negative time":   {Options{ServiceURL: service, AdminURL: admin, SendTimeout: -time.Second}, "SendTimeout is -1s"},

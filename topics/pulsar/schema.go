@@ -33,7 +33,7 @@ func declare(ctx context.Context, n topics.Name, o topics.PublishOptions,
 		return nil, nil
 	}
 	if !json.Valid([]byte(want.Definition)) {
-		return nil, fmt.Errorf("publish to %s: the schema is no JSON: %s", n, want.Definition)
+		return nil, fmt.Errorf("publish to %s: the schema is not JSON: %s", n, want.Definition)
 	}
 	reg, err := lookup(ctx, n)
 	if err != nil {
@@ -68,11 +68,11 @@ func differ(definition string, reg *registered) string {
 	}
 	ours, err := canonical(definition)
 	if err != nil {
-		return fmt.Sprintf("ours is not readable: %v", err)
+		return fmt.Sprintf("the new schema is unreadable: %v", err)
 	}
 	theirs, err := canonical(reg.Data)
 	if err != nil {
-		return fmt.Sprintf("theirs is not readable: %v", err)
+		return fmt.Sprintf("the registered schema is unreadable: %v", err)
 	}
 	if ours != theirs {
 		return "the definitions differ"

@@ -50,9 +50,9 @@ func TestDeclare(t *testing.T) {
 		"of another type": {options: schemas(now), reg: &registered{Type: "AVRO", Data: now},
 			mismatch: "not of type JSON"},
 		"registered unreadable": {options: schemas(now), reg: &registered{Type: "JSON", Data: `{"type":"recording"}`},
-			mismatch: "theirs is not readable"},
+			mismatch: "the registered schema is unreadable"},
 		"ours unreadable": {options: schemas(`{"type":"recording"}`), reg: &registered{Type: "JSON", Data: now},
-			mismatch: "ours is not readable"},
+			mismatch: "the new schema is unreadable"},
 		"ours unreadable, first": {options: schemas(`{"type":"recording"}`), want: `{"type":"recording"}`},
 	} {
 		t.Run(name, func(t *testing.T) {

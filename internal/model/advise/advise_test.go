@@ -213,7 +213,7 @@ func TestMustMove(t *testing.T) {
 	check(t, "must move", advise.MustMove(s.Index()), `
 t/n/0x00000000_0x80000000 b1:8080 MUST_MOVE: must leave b1:8080: isolation policy p names b1:8080 neither as primary nor as secondary
 t/n/0x80000000_0xffffffff b1:8080 MUST_MOVE: must leave b1:8080: isolation policy p names b1:8080 neither as primary nor as secondary
-t/alone/0x00000000_0xffffffff b1:8080 MUST_MOVE_NOWHERE: must leave b1:8080: isolation policy q names b1:8080 neither as primary nor as secondary; but no other broker than b1:8080 may take t/alone
+t/alone/0x00000000_0xffffffff b1:8080 MUST_MOVE_NOWHERE: must leave b1:8080: isolation policy q names b1:8080 neither as primary nor as secondary; but no broker other than b1:8080 may take t/alone
 `)
 	s.Bundles[0].Owner, s.Bundles[1].Owner, s.Bundles[2].Owner = "b2:8080", "", "gone:8080"
 	check(t, "where they belong, unowned, on a broker that is gone", advise.MustMove(s), "")

@@ -20,7 +20,7 @@ type Range struct {
 func ParseRange(text string) (Range, error) {
 	low, up, ok := strings.Cut(text, "_")
 	if !ok {
-		return Range{}, fmt.Errorf("range %q has no '_' between its bounds; right is 0x00000000_0x40000000", text)
+		return Range{}, fmt.Errorf("range %q has no '_' between its bounds; expected 0x00000000_0x40000000", text)
 	}
 	lower, err := parseBound(low)
 	if err != nil {
@@ -52,7 +52,7 @@ func parseBound(text string) (uint32, error) {
 func ParseBundle(name string) (namespace string, r Range, err error) {
 	i := strings.LastIndexByte(name, '/')
 	if i < 0 {
-		return "", Range{}, fmt.Errorf("bundle %q has no namespace; right is tenant/namespace/0x00000000_0x40000000", name)
+		return "", Range{}, fmt.Errorf("bundle %q has no namespace; expected tenant/namespace/0x00000000_0x40000000", name)
 	}
 	if r, err = ParseRange(name[i+1:]); err != nil {
 		return "", Range{}, fmt.Errorf("bundle %q: %w", name, err)

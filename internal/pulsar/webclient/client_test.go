@@ -195,7 +195,7 @@ func TestOptionsAreChecked(t *testing.T) {
 		"want both or neither":          {URLs: ok, TLS: access.TLS{CertFile: missing}},
 		"TLS.CertFile: ":                {URLs: ok, TLS: access.TLS{CertFile: missing, KeyFile: missing}},
 		"want both CertFile and":        {URLs: ok, Auth: access.Auth{CertFile: missing}},
-		"more than one way in Auth":     {URLs: ok, Auth: access.Auth{Token: "hunter2", BasicUser: "u"}},
+		"multiple methods in Auth":      {URLs: ok, Auth: access.Auth{Token: "hunter2", BasicUser: "u"}},
 		"Auth.TokenFile":                {URLs: ok, Auth: access.Auth{TokenFile: missing}},
 		"Auth.Plugin": {URLs: ok, Auth: access.Auth{Plugin: "no.such.Plugin",
 			Params: `{"password":"hunter2"}`}},

@@ -19,7 +19,7 @@ var ErrVersion = errors.New("not a strict semantic version")
 func Check(version string) error {
 	v := "v" + version
 	if !semver.IsValid(v) || semver.Canonical(v)+semver.Build(v) != v {
-		return fmt.Errorf("version %q: %w; right is x.y.z[-pre-release][+build]", version, ErrVersion)
+		return fmt.Errorf("version %q: %w; expected x.y.z[-pre-release][+build]", version, ErrVersion)
 	}
 	return nil
 }
