@@ -32,7 +32,7 @@ func TestDrainByTheLeader(t *testing.T) {
 		"--set", "ballastStrategy=Pulsar"} // it moves nothing here, so that every move is the drain's
 	leader := start(t, c, govern...)
 	leader.says(t, "took over", 2*time.Minute)
-	refuses(t, c, "it must be a registered one", "drain", "nobody:8080", "--execute")
+	refuses(t, c, "it must be a registered broker", "drain", "nobody:8080", "--execute")
 	refuses(t, c, "is not drained", "undrain", id)
 
 	d := command(t, c, 0, "drain", "http://"+id, "--execute", "--reason", "new disks")

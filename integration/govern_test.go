@@ -356,7 +356,7 @@ func TestOnlyOneActs(t *testing.T) {
 	if _, stderr := second.text(); strings.Contains(stderr, "took over") {
 		t.Error("both took over")
 	}
-	if _, stderr, code := run(t, c, "release"); code != 1 || !strings.Contains(stderr, "a Ballast process acts") {
+	if _, stderr, code := run(t, c, "release"); code != 1 || !strings.Contains(stderr, "a Ballast leader is running") {
 		t.Errorf("release beside a program that acts ended with %d: %s", code, stderr)
 	}
 	if err := first.cmd.Process.Signal(syscall.SIGKILL); err != nil {

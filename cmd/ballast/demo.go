@@ -203,7 +203,7 @@ func (d *demo) drive(ctx context.Context) error {
 }
 
 // errDemoOver ends a demonstration that has shown what it can.
-var errDemoOver = fmt.Errorf("the demonstration is over: %w", context.Canceled)
+var errDemoOver = fmt.Errorf("the demo has finished: %w", context.Canceled)
 
 // follow tells what is done, and in the end how even the cluster has become.
 func (d *demo) follow(ctx context.Context, h *dashboard.Hub) error {

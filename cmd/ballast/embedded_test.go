@@ -128,9 +128,9 @@ func TestDemoFromASecondTerminal(t *testing.T) {
 		{"explain shop/orders/new", `^The (story|decision log)`},
 		{"drain pulsar-broker-1:8080", `bundles would leave pulsar-broker-1`},
 		{"pause", `All moves are paused until you resume`},
-		{"split HOT --execute", `^Moves are paused, but not what you order`},
-		{"drain pulsar-broker-1 --execute", `ballast undrain pulsar-broker-1.*. Moves are paused, but not what you order`},
-		{"undrain pulsar-broker-1", `takes bundles again`},
+		{"split HOT --execute", `^Balancing is paused; manual operations still run`},
+		{"drain pulsar-broker-1 --execute", `ballast undrain pulsar-broker-1.*. Balancing is paused; manual operations still run`},
+		{"undrain pulsar-broker-1", `can receive bundles again`},
 		{"resume", `no reason given`},
 	} {
 		if out, _ := program(t, []string{environment}, strings.Fields(step.args)...).CombinedOutput(); !regexp.MustCompile(

@@ -207,7 +207,7 @@ func secured(listener net.Listener, own *settings.Ballast) (net.Listener, error)
 	if own.BallastHTTPCertFile == "" {
 		if own.BallastHTTPClientCAFile != "" {
 			return nil, errors.New(
-				"ballastHttpClientCaFile needs ballastHttpCertFile: clients show certificates over https only",
+				"ballastHttpClientCaFile needs ballastHttpCertFile: client certificates require HTTPS",
 			)
 		}
 		return listener, nil

@@ -44,7 +44,7 @@ func (a *app) release(ctx context.Context) (err error) {
 	}
 	if err := lock.Acquire(ctx, false); err != nil {
 		if errors.Is(err, leader.ErrNotHolder) {
-			return fmt.Errorf("a Ballast process acts on this cluster; stop it to restore the settings: %w", err)
+			return fmt.Errorf("a Ballast leader is running; stop it to restore the settings: %w", err)
 		}
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 
 // What a broker's own word makes of a drain that found nothing left on it.
 var (
-	NotTold    = plan.Code{ID: "DRAIN_NOT_TOLD", Template: "{broker} does not say what it owns: {error}"}
+	NotTold    = plan.Code{ID: "DRAIN_NOT_TOLD", Template: "{broker} did not list its bundles: {error}"}
 	StillOwned = plan.Code{ID: "DRAIN_STILL_OWNED", Template: "{broker} claims the bundle, but the recorded " +
 		"owner is {owner}"}
 )

@@ -113,7 +113,7 @@ func NewCommand(what, by string, at time.Time, wait time.Duration) Command {
 func EncodeCommand(k Command) ([]byte, error) {
 	b, err := json.Marshal(k)
 	if err == nil && len(b) > maxCommand {
-		err = fmt.Errorf("%s: the command has %d bytes, it may have %d: shorten the reason, or name fewer bundles", k.What,
+		err = fmt.Errorf("%s: the command has %d bytes, the limit is %d: shorten the reason, or name fewer bundles", k.What,
 			len(b), maxCommand)
 	}
 	return b, err

@@ -46,7 +46,7 @@ func (e *Engine) mayDrain(args DrainArgs) error {
 	for _, id := range append([]string{args.Broker}, args.Also...) {
 		removed := id == args.Broker && args.Decommission && (draining || awaited)
 		if !removed && !slices.Contains(e.local.Registered, id) {
-			return fmt.Errorf("broker is %q: it must be a registered one, one of %s", id,
+			return fmt.Errorf("broker is %q: it must be a registered broker, one of %s", id,
 				strings.Join(e.local.Registered, ", "))
 		}
 	}
@@ -85,7 +85,7 @@ func (e *Engine) undrain(k Command) (Answer, error) {
 		return Answer{Done: true, Text: args.Broker + " is decommissioned"}, nil
 	}
 	a := Answer{Done: true,
-		Text: fmt.Sprintf("%s was drained since %s and takes bundles again", args.Broker, clockTime(order.Since))}
+		Text: fmt.Sprintf("%s was drained since %s and can receive bundles again", args.Broker, clockTime(order.Since))}
 	if n := e.state.ExpectedBrokers(e.now.UnixMilli()); n > 0 && order.Decommission && order.Owner == "" {
 		a.Expected = max(n, min(n+1, len(e.local.Registered)))
 	}

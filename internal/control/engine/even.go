@@ -113,7 +113,7 @@ func (e *Engine) recall() string {
 	st := e.o.Manager.NewState()
 	switch {
 	case s.TooLarge > 0:
-		why = fmt.Sprintf("it was too large to be kept: %d bytes", s.TooLarge)
+		why = fmt.Sprintf("it was too large to store: %d bytes", s.TooLarge)
 	case s.Strategy != e.o.Strategy:
 		why = fmt.Sprintf("it belongs to %s, this leader plans with %s", s.Strategy, e.o.Strategy)
 	case st != nil:

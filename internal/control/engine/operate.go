@@ -76,7 +76,7 @@ func (e *Engine) judge(k Asked, x Looked) {
 	case k.What == CommandDrain:
 		a, err = e.startDrain(k.Command)
 	case len(frozen) > 0:
-		err = fmt.Errorf("nothing can be done now: %s", frozen[0])
+		err = fmt.Errorf("cannot execute the command now: %s", frozen[0])
 	case !backsOff.IsZero():
 		err = fmt.Errorf("%s; %s", backsOff, endsBackOff)
 	case k.What == CommandApprove:
@@ -134,7 +134,7 @@ func (e *Engine) resume(k Command) (string, error) {
 // endPause ends a pause whose time is over.
 func (e *Engine) endPause() {
 	if p := e.state.Pause; p != nil && p.Until > 0 && e.now.UnixMilli() >= p.Until {
-		e.emit(Record{Kind: KindPause, Cycle: e.state.Cycle, Pause: &Pause{Reason: "its time is over",
+		e.emit(Record{Kind: KindPause, Cycle: e.state.Cycle, Pause: &Pause{Reason: "the pause expired",
 			At: e.now.UnixMilli()}})
 	}
 }
@@ -167,7 +167,7 @@ func (e *Engine) move(k Command, x Looked) (string, error) {
 }
 
 // AllTheSame is said of an order that is carried out during a pause.
-const AllTheSame = "Moves are paused, but not what you order."
+const AllTheSame = "Balancing is paused; manual operations still run."
 
 func (e *Engine) allTheSame() string {
 	if e.state.Pause == nil {

@@ -164,7 +164,7 @@ func (e *Engine) halted(t Task) string {
 	case age > life:
 		return fmt.Sprintf("the plan is %v old, the limit is %v", age, life)
 	case age < -clocksApart:
-		return fmt.Sprintf("the plan was made %v from now by the clock of another process: how old it is cannot be told",
+		return fmt.Sprintf("the plan was made %v from now by the clock of another process: its age is unknown",
 			-age)
 	}
 	return ""

@@ -25,7 +25,7 @@ var (
 		Template: "the cluster splits bundles by itself ({key} is true)"}
 	// SplitUnclear: nobody knows whether it is on.
 	SplitUnclear = plan.Code{ID: "SPLITTING_UNCLEAR",
-		Template: "it cannot be read whether the cluster splits bundles by itself, so none is split"}
+		Template: "the cluster's automatic split setting is unreadable, so no bundle is split"}
 	// AndSplits is the outcome of a cycle that splits bundles.
 	AndSplits = plan.Code{ID: "SPLITS", Template: "{splits} splits: {why}; {moves} moves: {outcome}"}
 )
@@ -57,7 +57,7 @@ func (e *Engine) split(p *planning) {
 	}
 	moves, splits := p.Plan.Decisions, slices.Clone(made.Decisions)
 	p.Plan.Outcome = AndSplits.Because(plan.N("splits", len(splits)), plan.S("why", made.Outcome.String()),
-		plan.N("moves", len(moves)), plan.S("outcome", cmp.Or(p.Plan.Outcome.String(), "no more is said")))
+		plan.N("moves", len(moves)), plan.S("outcome", cmp.Or(p.Plan.Outcome.String(), "no details")))
 	p.Plan.Counts = append(slices.Clip(p.Plan.Counts), made.Counts...)
 	p.Plan.Decisions = nil
 	for _, m := range moves {

@@ -246,7 +246,7 @@ func (e *follower) await(ctx context.Context, sub topics.Subscription, apply fun
 		case ok:
 			apply(m)
 		case !e.clock.Now().Before(limit):
-			return fmt.Errorf("what was just written did not come back within %v", barrierLimit)
+			return fmt.Errorf("the last write could not be read back within %v", barrierLimit)
 		default:
 			if err := e.clock.Sleep(ctx, barrierPoll); err != nil {
 				return err

@@ -175,7 +175,7 @@ func (l *Lock) held() error {
 	return nil
 }
 
-var errLeaseOver = errors.New("the lease was over before the request could be sent")
+var errLeaseOver = errors.New("the lease expired before the request could be sent")
 
 // Act confirms the lock and does something within the lease: what it does gets a context that ends with the lease. It
 // is not begun when the lease is over already, because the process was frozen meanwhile; the lock is lost then.

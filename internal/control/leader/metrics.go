@@ -71,8 +71,8 @@ func NewMetrics(r prometheus.Registerer, clusterName string) *Metrics {
 			ConstLabels: pulsar("assign"),
 			Help:        "Deprecated: it has no series, because the leader does not place unowned bundles."},
 			[]string{"broker", "result"}),
-		cycles:   counter("ballast_cycles_total", "Cycles by what came of them: planned, nothing, frozen.", "result"),
-		outcomes: counter("ballast_actions_total", "Actions by how they ended.", "result"),
+		cycles:   counter("ballast_cycles_total", "Cycles by outcome: planned, nothing, frozen.", "result"),
+		outcomes: counter("ballast_actions_total", "Actions by result.", "result"),
 		requests: prometheus.NewCounter(prometheus.CounterOpts{Name: "ballast_unload_requests_total", ConstLabels: labels,
 			Help: "Requests for unloads and splits. More than actions: " +
 				"on Modular and Simple clusters some are repeated, where a client was faster than the destination."}),

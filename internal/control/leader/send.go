@@ -29,7 +29,7 @@ func SendAcknowledged(ctx context.Context, log topics.Log, c cluster.Cluster, k 
 	k.Ack = true
 	n, err := c.Publishers(ctx, topics.Leader)
 	if err != nil {
-		return engine.Record{}, fmt.Errorf("ask for the leader: %w", err)
+		return engine.Record{}, fmt.Errorf("find the leader: %w", err)
 	}
 	if n == 0 {
 		return engine.Record{}, ErrNoLeader

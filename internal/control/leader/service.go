@@ -261,7 +261,7 @@ func (s *Service) leave(ctx context.Context, err error) error {
 			return errors.Join(err, late)
 		}
 	}
-	const later = "put the cluster's settings back (ballast release does it later)"
+	const later = "cannot restore the cluster's settings; run ballast release"
 	settings, cancel := context.WithTimeout(stopped, s.Leave)
 	defer cancel()
 	switch taken := s.Lock.Acquire(settings, false); {

@@ -248,7 +248,7 @@ func (t *TakeOvers) restore(ctx context.Context, key string, found *string) erro
 		err = t.cluster.SetDynamicConfig(ctx, key, *found)
 	}
 	if err != nil {
-		return fmt.Errorf("put %s back: %w", key, err)
+		return fmt.Errorf("restore %s: %w", key, err)
 	}
 	return nil
 }

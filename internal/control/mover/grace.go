@@ -80,5 +80,5 @@ func (g *grace) why(last string) string {
 	if cause := context.Cause(g.ctx); !errors.Is(cause, context.Canceled) {
 		return cause.Error() + "; " + last
 	}
-	return "the process was told to stop meanwhile; " + last
+	return "the process was stopping; " + last
 }

@@ -102,7 +102,7 @@ func (m *Mover) changed(ctx context.Context, d plan.Decision) string {
 			return fmt.Sprintf("the registry cannot be read: %v", err)
 		}
 		if !slices.Contains(brokers, d.Destination) {
-			return fmt.Sprintf("the destination %s is not registered any more", d.Destination)
+			return fmt.Sprintf("the destination %s is no longer registered", d.Destination)
 		}
 	}
 	o, err := m.o.Owners.Owner(ctx, d.Bundle, d.Source, d.Destination)

@@ -114,7 +114,7 @@ func (m *Mover) placed(ctx, going context.Context, d plan.Decision, parts []stri
 		}
 		if !d.UnloadAfter || here == 0 || g.over() {
 			if d.UnloadAfter && here > 0 && out.Why == "" {
-				out.Why = fmt.Sprintf("%d of %d parts are at %s, which they were to leave: not unloaded, or placed there again",
+				out.Why = fmt.Sprintf("%d of %d parts are at %s: they were not unloaded, or were reassigned to it",
 					here, len(parts), d.Source)
 			}
 			return out

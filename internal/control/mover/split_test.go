@@ -108,7 +108,7 @@ func TestAStoppedSplitIsSeenThrough(t *testing.T) {
 			Poll: time.Second})
 		out := x.Run(ctx, plan.Decision{Action: plan.Split, Bundle: parent, Source: a})
 		if out.Result != tc.result || strings.Contains(out.Why, "canceled") ||
-			tc.result == engine.TimedOut && !strings.Contains(out.Why, "told to stop") {
+			tc.result == engine.TimedOut && !strings.Contains(out.Why, "was stopping") {
 			t.Errorf("%+v, want %s", out, tc.result)
 		}
 		if took := clock.now.Sub(time.Unix(0, 0)); took > 15*time.Second {

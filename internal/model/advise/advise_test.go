@@ -70,11 +70,11 @@ func TestBundles(t *testing.T) {
 		want    string
 	}{
 		{"four bundles, three brokers, topics in two of them", 3, func(s *balance.Snapshot) { fill(s, "t/n", 4, 0, 4, 0) }, `
-t/n FEW_BUNDLES: 4 bundles cannot fill 3 brokers evenly (at best one has 1.5 times the mean) and carry 100 % of what the brokers carry; split to at least 12
-t/n TOPICS_IN_FEW_BUNDLES: 8 topics lie in 2 of 4 bundles, so at most 2 of 3 brokers serve them; split the bundles that hold them
+t/n FEW_BUNDLES: 4 bundles cannot fill 3 brokers evenly (at best one has 1.5 times the mean) and carry 100 % of the cluster's traffic; split to at least 12
+t/n TOPICS_IN_FEW_BUNDLES: 8 topics are in 2 of 4 bundles, so at most 2 of 3 brokers serve them; split the bundles that hold them
 `},
 		{"fewer bundles than brokers", 5, func(s *balance.Snapshot) { fill(s, "t/n", 9, 9, 9, 9) }, `
-t/n FEW_BUNDLES: 4 bundles cannot fill 5 brokers evenly (at best one has 1.25 times the mean) and carry 100 % of what the brokers carry; split to at least 20
+t/n FEW_BUNDLES: 4 bundles cannot fill 5 brokers evenly (at best one has 1.25 times the mean) and carry 100 % of the cluster's traffic; split to at least 20
 `},
 		{"as many as brokers", 4, func(s *balance.Snapshot) { fill(s, "t/n", 9, 9, 9, 9) }, ""},
 		{"enough", 3, func(s *balance.Snapshot) { fill(s, "t/n", 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1) }, ""},
@@ -86,7 +86,7 @@ t/n FEW_BUNDLES: 4 bundles cannot fill 5 brokers evenly (at best one has 1.25 ti
 			fill(s, "t/big", 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9)
 			fill(s, "t/half", 27, 27, 27, 27)
 		}, `
-t/half FEW_BUNDLES: 4 bundles cannot fill 3 brokers evenly (at best one has 1.5 times the mean) and carry 50 % of what the brokers carry; split to at least 6
+t/half FEW_BUNDLES: 4 bundles cannot fill 3 brokers evenly (at best one has 1.5 times the mean) and carry 50 % of the cluster's traffic; split to at least 6
 `},
 		{"no traffic yet: topics count", 3, func(s *balance.Snapshot) {
 			fill(s, "t/n", 4, 4, 4, 4)
@@ -94,14 +94,14 @@ t/half FEW_BUNDLES: 4 bundles cannot fill 3 brokers evenly (at best one has 1.5 
 				s.Bundles[i].Stats.MsgThroughputIn = 0
 			}
 		}, `
-t/n FEW_BUNDLES: 4 bundles cannot fill 3 brokers evenly (at best one has 1.5 times the mean) and carry 100 % of what the brokers carry; split to at least 12
+t/n FEW_BUNDLES: 4 bundles cannot fill 3 brokers evenly (at best one has 1.5 times the mean) and carry 100 % of the cluster's traffic; split to at least 12
 `},
 		{"isolated to two brokers of four", 4, func(s *balance.Snapshot) {
 			s.Policies = policy.New([]policy.Isolation{{Name: "p", Namespaces: []string{"t/n"}, Primary: []string{"b1|b2"}}},
 				nil, nil, nil)
 			fill(s, "t/n", 4, 4, 4)
 		}, `
-t/n FEW_BUNDLES: 3 bundles cannot fill 2 brokers evenly (at best one has 1.33333 times the mean) and carry 100 % of what the brokers carry; split to at least 8
+t/n FEW_BUNDLES: 3 bundles cannot fill 2 brokers evenly (at best one has 1.33333 times the mean) and carry 100 % of the cluster's traffic; split to at least 8
 `},
 		{"isolated to two of four, with half of the traffic, which is all that two can have", 4, func(s *balance.Snapshot) {
 			s.Policies = policy.New([]policy.Isolation{{Name: "p", Namespaces: []string{"t/n"}, Primary: []string{"b1|b2"}}},
@@ -109,7 +109,7 @@ t/n FEW_BUNDLES: 3 bundles cannot fill 2 brokers evenly (at best one has 1.33333
 			fill(s, "t/n", 4, 4, 4)
 			fill(s, "t/rest", 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1)
 		}, `
-t/n FEW_BUNDLES: 3 bundles cannot fill 2 brokers evenly (at best one has 1.33333 times the mean) and carry 100 % of what the brokers carry; split to at least 8
+t/n FEW_BUNDLES: 3 bundles cannot fill 2 brokers evenly (at best one has 1.33333 times the mean) and carry 100 % of the cluster's traffic; split to at least 8
 `},
 		{"topics of one that carries little lie in one bundle", 3, func(s *balance.Snapshot) {
 			fill(s, "t/big", 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9, 9)
@@ -126,7 +126,7 @@ t/n FEW_BUNDLES: 3 bundles cannot fill 2 brokers evenly (at best one has 1.33333
 		}, ""},
 		{"stats of a bundle are not known", 3,
 			func(s *balance.Snapshot) { fill(s, "t/n", 4, 0, 4, 0); s.Bundles[1].Known = false }, `
-t/n FEW_BUNDLES: 4 bundles cannot fill 3 brokers evenly (at best one has 1.5 times the mean) and carry 100 % of what the brokers carry; split to at least 12
+t/n FEW_BUNDLES: 4 bundles cannot fill 3 brokers evenly (at best one has 1.5 times the mean) and carry 100 % of the cluster's traffic; split to at least 12
 `},
 		{"at the limit of bundles", 3, func(s *balance.Snapshot) {
 			s.Settings.LoadBalancerNamespaceMaximumBundles = 4
@@ -255,8 +255,8 @@ func TestSuspicious(t *testing.T) {
 	check(t, "odd reports", advise.Suspicious(s.Index()), `
 b3:8080 CPU_UNLIKE_TRAFFIC: 8.13 of 200 % CPU at 100000000 bytes/s is 8.61009 times less per byte than the median broker's: usage and limit may be of different scope (host and container)
 b2:8080 NETWORK_BELOW_TRAFFIC: bandwidthIn is 100000 kbit/s, its messages alone are 400000: the wrong interface is measured, or clients are on its host
-b3:8080 LIMIT_UNLIKE_OTHERS: the limit of bandwidthIn is 1000000 kbit/s, the median broker's 10000000: override it (ballastCapacityOverridesFile) if it is not so
-b6:8080 LIMIT_UNLIKE_OTHERS: the limit of bandwidthIn is 40000000 kbit/s, the median broker's 10000000: override it (ballastCapacityOverridesFile) if it is not so
+b3:8080 LIMIT_UNLIKE_OTHERS: the limit of bandwidthIn is 1000000 kbit/s, the median broker's 10000000: override it (ballastCapacityOverridesFile) if it is wrong
+b6:8080 LIMIT_UNLIKE_OTHERS: the limit of bandwidthIn is 40000000 kbit/s, the median broker's 10000000: override it (ballastCapacityOverridesFile) if it is wrong
 `)
 	s.Brokers[2].Estimated, s.Brokers[5].Estimated = true, true
 	check(t, "estimated", advise.Suspicious(s.Index()), `

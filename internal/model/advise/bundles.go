@@ -13,10 +13,10 @@ var (
 	// FewBundles: the namespace has too few bundles for the brokers that may serve it and for what it carries.
 	FewBundles = plan.Code{ID: "FEW_BUNDLES",
 		Template: "{bundles} bundles cannot fill {brokers} brokers evenly (at best one has {worst} times the mean) " +
-			"and carry {share} % of what the brokers carry; split to at least {needed}"}
+			"and carry {share} % of the cluster's traffic; split to at least {needed}"}
 	// HashClumps: the topics of the namespace lie in few of its bundles.
 	HashClumps = plan.Code{ID: "TOPICS_IN_FEW_BUNDLES",
-		Template: "{topics} topics lie in {filled} of {bundles} bundles, " +
+		Template: "{topics} topics are in {filled} of {bundles} bundles, " +
 			"so at most {filled} of {brokers} brokers serve them; split the bundles that hold them"}
 )
 

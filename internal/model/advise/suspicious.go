@@ -18,7 +18,7 @@ var (
 	// UnlikeLimit: the limit of the broker's network is far from that of the others.
 	UnlikeLimit = plan.Code{ID: "LIMIT_UNLIKE_OTHERS",
 		Template: "the limit of {resource} is {limit} kbit/s, the median broker's {median}: " +
-			"override it (ballastCapacityOverridesFile) if it is not so"}
+			"override it (ballastCapacityOverridesFile) if it is wrong"}
 )
 
 const (

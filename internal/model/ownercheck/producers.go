@@ -153,7 +153,7 @@ func (l *look) records(connected map[string]string, complete bool) {
 
 func at(address string) string {
 	if address == "" {
-		return " (not connected any more)"
+		return " (no longer connected)"
 	}
 	return " at " + address
 }

@@ -33,7 +33,7 @@ func ParseAlgorithm(name string) (Algorithm, error) {
 	for _, a := range Algorithms() {
 		names = append(names, string(a))
 	}
-	return "", fmt.Errorf("split algorithm %q is unknown; there are %s", name, strings.Join(names, ", "))
+	return "", fmt.Errorf("split algorithm %q is unknown; use one of %s", name, strings.Join(names, ", "))
 }
 
 // Topic is one topic that the owner of a bundle has loaded.

@@ -12,7 +12,7 @@ var (
 		Template: "the broker says loadManagerClassName={configured}, not {class}"}
 	NotRunning = plan.Code{ID: "NOT_RUNNING", Template: "the broker runs {runs}, not {to}"}
 	Gone       = plan.Code{ID: "BROKER_GONE",
-		Template: "the broker was registered before the change and is not any more"}
+		Template: "the broker left the registry during the change"}
 	LookupFails = plan.Code{ID: "LOOKUP_FAILS", Template: "the topic {topic} of {bundle} is not found: {error}"}
 	NotServed   = plan.Code{ID: "TOPIC_NOT_SERVED",
 		Template: "a lookup of {topic} returns {broker}, which does not report owning {bundle}"}

@@ -45,7 +45,7 @@ func (o *Result) answer() engine.Answer {
 		}
 		return engine.Answer{Done: true, Text: text}
 	case x.Owner == "":
-		return engine.Answer{Done: true, Text: fmt.Sprintf("%s has left %s: its next client decides who gets it.",
+		return engine.Answer{Done: true, Text: fmt.Sprintf("%s has left %s: the next lookup assigns its owner.",
 			x.Decision.Bundle, x.Decision.Source)}
 	}
 	return engine.Answer{Done: true, Text: fmt.Sprintf("%s moved to %s in %s.", x.Decision.Bundle, x.Owner, took)}

@@ -28,7 +28,7 @@ func (l *Live) apart(ctx context.Context, o Order, out *Result) error {
 	}
 	look, err := l.Views.Look(ctx, time.Now())
 	if err != nil {
-		return fmt.Errorf("the bundle was split, and its parts are at %s still: %w", source, err)
+		return fmt.Errorf("the bundle was split, and its parts are still on %s: %w", source, err)
 	}
 	l.Look, o.Apart = look, false
 	moved, err := l.Do(ctx, o, func(l *Live) ([]plan.Decision, []plan.LeftOut, error) {
@@ -45,12 +45,12 @@ func (l *Live) apart(ctx context.Context, o Order, out *Result) error {
 			func(x plan.LeftOut) bool { return other(x.Bundle) }), nil
 	})
 	if err != nil {
-		return fmt.Errorf("the bundle was split, and its parts are at %s still: %w", source, err)
+		return fmt.Errorf("the bundle was split, and its parts are still on %s: %w", source, err)
 	}
 	out.Plan, out.Outcomes = append(out.Plan, moved.Plan...), append(out.Outcomes, moved.Outcomes...)
 	out.Refused, out.LeftOut = append(out.Refused, moved.Refused...), append(out.LeftOut, moved.LeftOut...)
 	if len(moved.Outcomes) == 0 && len(moved.Refused) == 0 {
-		return fmt.Errorf("the bundle was split, and its parts are at %s still: no other broker may take them", source)
+		return fmt.Errorf("the bundle was split, and its parts are still on %s: no other broker may take them", source)
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ var (
 	alreadyThere   = plan.Code{ID: "ALREADY_THERE", Template: "{broker} owns it already"}
 	nobodyOwns     = plan.Code{ID: "NOBODY_OWNS_IT", Template: "no broker owns it: the next lookup assigns it"}
 	splitsOneTopic = plan.Code{ID: "SPLIT_OF_ONE_TOPIC",
-		Template: "it has {topics} topics: a split divides no topic; partition the topic to spread it"}
+		Template: "it has {topics} topics: a split cannot divide a topic; partition the topic to spread it"}
 )
 
 // The words that stand for a bundle, as pulsar-admin has them.
@@ -136,7 +136,7 @@ func (l *Live) most(ctx context.Context, word, namespace string) (best *balance.
 		}
 	}
 	if best == nil {
-		return nil, errors.New("no bundle has two topics or more: there is none whose split could help")
+		return nil, errors.New("no bundle has two topics or more: a split would not help")
 	}
 	return best, nil
 }
@@ -153,7 +153,7 @@ func checkBoundaries(bundle string, at []string) error {
 	hash := b.Range.String()
 	texts := append([]string{hash[:10]}, at...)
 	if err := event.CheckBoundaries(append(texts, hash[11:])); err != nil {
-		return fmt.Errorf("--at: %w; they must rise and lie inside %s", err, hash)
+		return fmt.Errorf("--at: %w; they must be ascending and inside %s", err, hash)
 	}
 	return nil
 }

@@ -47,7 +47,7 @@ func (p DrainProgress) String() string {
 }
 
 // ErrNotFollowed is returned for a drain whose sender was stopped before the broker was empty.
-var ErrNotFollowed = errors.New("the drain was not followed to its end")
+var ErrNotFollowed = errors.New("stopped waiting before the drain finished")
 
 // Tell gives the leader the order, and does not wait until the broker is empty.
 func (d *Drain) Tell(ctx context.Context, s *Session) (engine.Record, error) {
@@ -209,7 +209,7 @@ func (s *Session) Undrain(ctx context.Context, d Drain) (text string, err error)
 			return "", inspect.NotRegistered("BROKER", d.Broker, ids)
 		}
 		if !there { // a leader may have an order that it has not written down yet
-			return d.Broker + " is not drained: it takes bundles as the cluster places them", nil
+			return d.Broker + " is not drained: it can already receive bundles", nil
 		}
 	}
 	err = s.led(ctx, nil, func(ctx context.Context, alone bool) error {

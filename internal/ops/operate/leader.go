@@ -48,7 +48,7 @@ func (s *Session) led(ctx context.Context, views source.View, do func(ctx contex
 	defer func() {
 		stop()
 		if err := <-ended; err != nil && !errors.Is(err, context.Canceled) {
-			s.Logger.Warn("this process led for a command", "error", err)
+			s.Logger.Warn("the manual operation has finished", "error", err)
 		}
 	}()
 	for clock := (cluster.SystemClock{}); !there; {
@@ -72,7 +72,7 @@ func (s *Session) led(ctx context.Context, views source.View, do func(ctx contex
 func (s *Session) leads(ctx context.Context) (bool, error) {
 	n, err := s.Admin.Publishers(ctx, topics.Leader)
 	if err != nil {
-		return false, fmt.Errorf("ask for the leader: %w", err)
+		return false, fmt.Errorf("find the leader: %w", err)
 	}
 	return n > 0, nil
 }
@@ -142,7 +142,7 @@ func (l *Live) carryOut(ctx context.Context, o Order, out *Result) (refused []gu
 func exact(o engine.Outcome) engine.Outcome {
 	if d := o.Decision; o.Result == engine.Done && d.Destination != "" && o.Owner != d.Destination {
 		o.Result, o.Why = engine.TimedOut,
-			o.Why+": its first client decides where it goes, which may be another broker than "+d.Destination
+			o.Why+": the next lookup assigns it, possibly to a broker other than "+d.Destination
 	}
 	return o
 }

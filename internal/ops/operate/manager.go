@@ -64,7 +64,7 @@ func (s *Session) SwitchManager(ctx context.Context, name string, o Order) (*Swi
 		return out.answer(), err
 	})
 	if errors.Is(err, leader.ErrNotHolder) {
-		err = fmt.Errorf("a Ballast process acts on this cluster, and would undo what this does: stop it first: %w", err)
+		err = fmt.Errorf("a Ballast leader is running, and would undo what this does: stop it first: %w", err)
 	}
 	return out, err
 }
@@ -80,7 +80,7 @@ func (out *Switched) answer() engine.Answer {
 	for _, f := range out.Left {
 		left = append(left, strings.TrimSpace(f.Broker+" "+f.Why.String()))
 	}
-	return engine.Answer{Text: fmt.Sprintf("%s is set and after %d ms this is not as it should be: %s", migrate.Key,
+	return engine.Answer{Text: fmt.Sprintf("%s is set, but verification failed after %d ms: %s", migrate.Key,
 		out.Millis, strings.Join(left, "; "))}
 }
 
@@ -101,7 +101,7 @@ func (s *Session) switchAndVerify(ctx context.Context, before *migrate.Cluster, 
 			return nil
 		}
 		if err := clock.Sleep(ctx, switchPoll); err != nil {
-			return fmt.Errorf("%s is set and not verified (to go back: %s): %w", migrate.Key, out.Back, err)
+			return fmt.Errorf("%s is set and not verified (to roll back: %s): %w", migrate.Key, out.Back, err)
 		}
 	}
 }

@@ -56,7 +56,7 @@ func (c *Client) DynamicConfigNames(ctx context.Context) (names []string, err er
 func (c *Client) SetDynamicConfig(ctx context.Context, key, value string) error {
 	op := "set " + key
 	if key == "" || value == "" {
-		return webclient.Refuse(op, errors.New("the web service takes no empty key or value; delete the key instead"))
+		return webclient.Refuse(op, errors.New("the admin API accepts no empty key or value; delete the key instead"))
 	}
 	return c.Write(ctx, op, webclient.Request{Method: http.MethodPost, Path: dynamicConfig + webclient.Path(key, value)})
 }

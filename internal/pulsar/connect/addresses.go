@@ -54,7 +54,7 @@ func oneCluster(layers []settings.Layer) ([]settings.Layer, error) {
 	web, service := named["webServiceUrl"], named["serviceUrl"]
 	if strings.HasPrefix(service.Text, simulated) && web.Text != "" &&
 		!meet(hosts(web.Text, false), hosts(service.Text, false)) {
-		return nil, fmt.Errorf("two clusters are named, %s by %s and %s by %s: leave one away",
+		return nil, fmt.Errorf("two clusters are named, %s by %s and %s by %s: remove one",
 			strings.Join(hosts(service.Text, false), ","), service.Where, strings.Join(hosts(web.Text, false), ","), web.Where)
 	}
 	out := slices.Clone(layers)

@@ -131,7 +131,7 @@ func (r *Reporter) leave(ctx context.Context) error {
 		err = r.sinks.close()
 	}
 	if err != nil {
-		err = fmt.Errorf("take the reports back: %w", err)
+		err = fmt.Errorf("retract the reports: %w", err)
 	}
 	return errors.Join(err, r.release())
 }

@@ -57,7 +57,7 @@ func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, err
 	v.withdrawnLoad.keep(in.Brokers)
 	v.withdrawnTop.keep(in.Brokers)
 	if in.Leader, err = v.o.Cluster.Leader(ctx); err != nil {
-		return nil, fmt.Errorf("ask for the leader: %w", err)
+		return nil, fmt.Errorf("find the leader: %w", err)
 	}
 	if err := v.reread(ctx); err != nil {
 		v.o.Logger.Warn("cannot reread the service unit state channel", "error", err)

@@ -109,7 +109,7 @@ func (l *reportedLook) registry(ctx context.Context) error {
 	}
 	slices.SortFunc(snap.Brokers, func(a, b balance.Broker) int { return strings.Compare(a.ID, b.ID) })
 	if snap.Leader, err = v.o.Cluster.Leader(ctx); err != nil {
-		return fmt.Errorf("ask for the leader: %w", err)
+		return fmt.Errorf("find the leader: %w", err)
 	}
 	l.snap = snap
 	return nil

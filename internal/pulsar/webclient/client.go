@@ -232,7 +232,7 @@ func (c *Client) do(ctx context.Context, at *url.URL, r Request) error {
 	r.Method = cmp.Or(r.Method, http.MethodGet)
 	target, err := url.Parse(strings.TrimSuffix(at.String(), "/") + r.Path)
 	if err != nil {
-		return &Error{Method: r.Method, URL: Plain(at.String()) + r.Path, Kind: BadRequest, Reason: "this makes no address",
+		return &Error{Method: r.Method, URL: Plain(at.String()) + r.Path, Kind: BadRequest, Reason: "invalid request URL",
 			Err: err, unsent: true}
 	}
 	target.RawQuery = r.Query.Encode()
@@ -306,7 +306,7 @@ func JSON(v any) func(io.Reader) error {
 			return err
 		}
 		if _, err := d.Token(); !errors.Is(err, io.EOF) {
-			return AnswerError("something after the JSON value")
+			return AnswerError("trailing data after the JSON value")
 		}
 		return nil
 	}

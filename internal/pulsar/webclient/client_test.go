@@ -199,7 +199,7 @@ func TestOptionsAreChecked(t *testing.T) {
 		"Auth.TokenFile":                {URLs: ok, Auth: access.Auth{TokenFile: missing}},
 		"Auth.Plugin": {URLs: ok, Auth: access.Auth{Plugin: "no.such.Plugin",
 			Params: `{"password":"hunter2"}`}},
-		"Transport is set beside":         {URLs: ok, Transport: http.DefaultTransport, Auth: access.Auth{Token: "hunter2"}},
+		"Transport is set with":           {URLs: ok, Transport: http.DefaultTransport, Auth: access.Auth{Token: "hunter2"}},
 		`URLs: "http://b:8080?a=1": want`: {URLs: []string{"http://b:8080?a=1"}},
 	} {
 		_, err := webclient.New(o)

@@ -62,7 +62,7 @@ func (o Options) addresses() ([]*url.URL, error) {
 		return nil, fmt.Errorf("option Retries is %d: want a positive number, 0 for the default, or -1 for none", o.Retries)
 	}
 	if o.Transport != nil && (len(o.Addresses) > 0 || o.TLS != access.TLS{} || !o.Auth.None()) {
-		return nil, errors.New("option Transport is set beside Addresses, Auth or TLS: want one or the other")
+		return nil, errors.New("option Transport is set with Addresses, Auth or TLS: want one or the other")
 	}
 	var out []*url.URL
 	for _, list := range o.URLs {

@@ -121,7 +121,7 @@ func parse(args []string, usage io.Writer) (options, error) {
 		return o, fmt.Errorf("-rounds=%d: at least 1 is needed", o.method.rounds)
 	}
 	if o.method.heap > 1<<16 {
-		return o, fmt.Errorf("-heap=%d: that many MiB are not to be had", o.method.heap)
+		return o, fmt.Errorf("-heap=%d: the size in MiB is out of range", o.method.heap)
 	}
 	if o.method.round < time.Millisecond || o.method.warm < 0 {
 		return o, fmt.Errorf("-round=%v -warm=%v: a round takes at least 1ms, a warm-up is not negative", o.method.round,

@@ -165,7 +165,7 @@ func TestArguments(t *testing.T) {
 		"extra":              `unexpected argument "extra"`,
 		"-rounds=0":          "-rounds=0: at least 1",
 		"-round=1us":         "a round takes at least 1ms",
-		"-heap=99999999":     "that many MiB are not to be had",
+		"-heap=99999999":     "the size in MiB is out of range",
 		"-warm=-1s":          "a warm-up is not negative",
 		"-sizes=10":          `-sizes: "10" is not brokers/bundles`,
 		"-sizes=10/5":        "with a bundle or more for each broker",

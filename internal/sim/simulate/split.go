@@ -108,7 +108,7 @@ func (c *Cluster) split(name, algorithm string, given []string, done func(error)
 		return refused(http.StatusPreconditionFailed, "split %s: %w", name, err)
 	}
 	if !ok {
-		return refused(http.StatusPreconditionFailed, "split %s: there is no place to cut it", name)
+		return refused(http.StatusPreconditionFailed, "split %s: it has no valid boundary", name)
 	}
 	next := c.next(d, event.Splitting, "", d.DstBroker)
 	for _, r := range []event.Range{{Lower: x.keys.Lower, Upper: at}, {Lower: at, Upper: x.keys.Upper}} {
