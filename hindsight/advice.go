@@ -19,6 +19,9 @@ var (
 			"older data is used until the next report confirms it"}
 	otherWork = plan.Code{ID: "HOST_HAS_OTHER_WORK",
 		Template: "{broker} has {cpu}% background CPU load, so it gets less traffic: check what else runs on its host"}
+	unexplainedUsage = plan.Code{ID: "USAGE_OUTSIDE_BUNDLES",
+		Template: "{broker} is at {utilization}% utilization, far more than its bundles explain, so it gets less traffic: " +
+			"check for offloading, protocol handlers or other work on its host"}
 	oneTopic = plan.Code{ID: "TOPIC_ABOVE_A_PART",
 		Template: "its one topic takes {load}% of a broker's fair share, which no move can fix: add partitions"}
 	policyKeepsUneven = plan.Code{ID: "POLICY_KEEPS_UNEVEN",
@@ -49,6 +52,10 @@ func (st *State) advise(a *projection, snap *balance.Snapshot, tolerance float64
 		}
 	}
 	for i, broker := range a.brokers {
+		if a.burdened[i] {
+			tell(broker, "", broker, &unexplainedUsage, plan.S("broker", broker),
+				plan.N("utilization", percent(a.utilization(i, a.latest().broker(i)))))
+		}
 		if a.scale.Background[i] > 0 {
 			tell(broker, "", broker, &otherWork, plan.S("broker", broker),
 				plan.N("cpu", percent(a.scale.Background[i]/a.scale.Capacity[i][loadmodel.CPU])))

@@ -114,3 +114,33 @@ func TestCountsNeverCauseSkew(t *testing.T) {
 		t.Errorf("%d busy bundles move, to an imbalance of %.2f", len(moved), w.most())
 	}
 }
+
+func TestFullPeersAreNamedAsTheObstacle(t *testing.T) {
+	w := evenTown(3, 4).at(0.3)
+	clear(w.owner)
+	w.owner, w.bytes, w.topics = append(w.owner, 1, 2), append(w.bytes, 0, 0), append(w.topics, 100, 100)
+	snap := w.look()
+	snap.Settings.LoadBalancerBrokerMaxTopics = 100
+	if p, _ := manager().Shed(snap, nil, nil, nil); p.Outcome.Code != "BROKERS_CANNOT_RECEIVE" {
+		t.Errorf("all traffic is on one broker: %s", p.Outcome)
+	}
+}
+
+func TestLastingOverloadOutsideBundlesIsRelievedOnce(t *testing.T) {
+	w, st := evenTown(3, 10).at(0.16), manager().NewState()
+	for i := range 30 {
+		snap := w.look()
+		for _, b := range snap.Brokers {
+			b.Load.BandwidthOut.Usage, b.Load.BandwidthOut.Limit = b.Load.MsgThroughputOut*8/1000, 1.25e6
+		}
+		nic := &snap.Brokers[0].Load.BandwidthOut
+		nic.Usage += 0.75 * nic.Limit
+		var p plan.Plan
+		p, st = manager().Shed(snap, st, nil, nil)
+		if (len(p.Decisions) > 0) != (i == 4) || i > 4 && nic.Usage > 0.85*nic.Limit {
+			t.Fatalf("minute %d, NIC at %.2f: %s", i, nic.Usage/nic.Limit, p.Outcome)
+		}
+		w.carryOut(p)
+		w.now += minute
+	}
+}

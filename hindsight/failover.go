@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	maxTolerated  = 8 // brokers
-	toleratedLife = 5 * time.Minute
+	maxTolerated    = 8 // brokers
+	toleratedGrowth = 4 // the state can date from the first report of a burst, which covers only part of it
+	toleratedLife   = 5 * time.Minute
 )
 
 // tolerated is skew that was judged temporary. A process without history, such as a new leader or a one-shot plan,
@@ -34,7 +35,7 @@ func (st *State) noteTolerated(a *projection, t *trigger, shares []float64, now 
 	slices.SortStableFunc(brokers, func(i, j int) int { return cmp.Compare(shares[j], shares[i]) })
 	st.Tolerated = &tolerated{At: now, Skew: map[string]float64{}}
 	for _, i := range brokers[:min(len(brokers), maxTolerated)] {
-		st.Tolerated.Skew[a.brokers[i]] = math.Ceil(100*(shares[i]*(1+t.tolerance)-1)) / 100
+		st.Tolerated.Skew[a.brokers[i]] = math.Ceil(100*(toleratedGrowth*(shares[i]-1))) / 100
 	}
 }
 

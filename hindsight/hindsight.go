@@ -66,7 +66,8 @@ func (s *Strategy) observe(st *State, snap *balance.Snapshot, trace *plan.Trace)
 	if st.pools = st.pools.over(snap, st.history, trace); len(st.pools.left) == len(snap.Bundles) {
 		return nil, nothingMayMove.Because(bundles, plan.S("why", st.pools.left[0].Why.Text))
 	}
-	a := newProjection(snap, st.history, st.pools, st.resting(snap, s.Rules.Quiet))
+	a := newProjection(snap, st.history, st.pools, st.resting(snap, s.Rules.Quiet), st.Unexplained)
+	st.Unexplained = a.unexplained
 	if finished := len(a.minutes) - 2; before != nil && a.age > before.age {
 		st.sampleVolatility(a, finished)
 		st.rememberPeak(a, &a.minutes[finished], snap.Now)
@@ -166,6 +167,8 @@ func (c *cycle) outcome(decisions []plan.Decision) plan.Reason {
 			plan.N("throughput", loadmodel.IdleBytes))
 	}
 	broker, load := plan.S("broker", c.brokers[c.top]), plan.N("load", percent(1+c.topExcess))
+	pool := c.pools.group[c.top]
+	overall := (1 + c.topExcess) * c.fair[pool] / c.ideal[pool]
 	utilization := c.scale.UtilizationAt(c.top, c.latest().broker(c.top))
 	switch {
 	case len(decisions) > 0:
@@ -176,6 +179,9 @@ func (c *cycle) outcome(decisions []plan.Decision) plan.Reason {
 	case c.skew.waiting, c.st.stopping != "" && c.since < min(c.Rules.Quiet, shutdown):
 		return c.because(&justChanged, plan.N("ago", seconds(c.since)),
 			plan.N("quiet", seconds(c.Rules.wait(c.topExcess))), broker, load)
+	case c.topExcess <= c.Rules.Tolerance && overall > 1+2*c.Rules.Tolerance:
+		return c.because(&noDestination, broker, plan.N("load", percent(overall)),
+			plan.N("brokers", len(c.pools.members[pool])-len(c.sharing[pool])))
 	case c.topExcess <= c.Rules.Tolerance:
 		return c.because(&balanced, broker, brokers, load, plan.N("limit", percent(1+c.Rules.Tolerance)))
 	case c.hasHeadroom():

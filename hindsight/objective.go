@@ -74,6 +74,9 @@ func (a *projection) commonOverhead() float64 {
 }
 
 func (a *projection) utilization(broker int, t loadmodel.Traffic) float64 {
+	if a.burdened[broker] {
+		return a.scale.UtilizationAt(broker, t)
+	}
 	return a.scale.LoadAt(broker, t) + a.overhead
 }
 

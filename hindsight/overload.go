@@ -23,6 +23,9 @@ func (p *planner) preventOverload() {
 		price := riskPrice / max(p.topicsPerBroker[p.pools.group[from]], p.activeTopics[from])
 		for p.risk[from] > 0 {
 			m, ok := p.bestRelief(from, price)
+			if t := p.outlooks[0].brokers[from]; !ok && p.burdened[from] && p.utilization(int(from), t) > p.scale.Limit {
+				m, ok = p.bestRelief(from, price*p.scale.LoadAt(int(from), t)) // its light bundles are all that can move
+			}
 			if !ok {
 				break
 			}

@@ -113,7 +113,7 @@ func open(snap *balance.Snapshot, b *history) *counter {
 	if len(b.minutes) == 0 || len(snap.Brokers) == 0 {
 		return c
 	}
-	a := newProjection(snap, b, newPools(snap, factsOf(snap, b)), nil)
+	a := newProjection(snap, b, newPools(snap, factsOf(snap, b)), nil, nil)
 	c.projection, c.series, c.usual = a, make([]float64, a.width()), make([]float64, a.width())
 	for _, total := range a.total {
 		for i := range c.usual {

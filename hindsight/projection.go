@@ -26,6 +26,7 @@ type projection struct {
 	sharing [][]int             // the brokers that divide its traffic
 	total   []loadmodel.Traffic // their recent mean
 	fair    []float64           // the load of each if it were divided perfectly
+	ideal   []float64           // fair, if no broker were closed
 	factors [][]float64         // per minute: scales that minute's traffic to total
 
 	// By broker.
@@ -38,11 +39,15 @@ type projection struct {
 	active []bool // it has enough traffic to be worth a move
 	closed []bool // it must not receive bundles
 
+	burdened    []bool // by broker; see trackUnexplained
+	unexplained map[string]int64
+
 	raw []float64 // scratch, by minute
 }
 
 // newProjection needs at least one broker and one minute of history. resting brokers receive nothing.
-func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[string]bool) *projection {
+func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[string]bool,
+	unexplained map[string]int64) *projection {
 	n := len(b.brokers)
 	a := &projection{history: b, scale: loadmodel.NewScale(snap), pools: k, weights: b.filter.average,
 		raw: make([]float64, len(b.minutes)), excess: make([]float64, n), level: make([]float64, n),
@@ -53,6 +58,7 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 		}
 	}
 	a.overhead = a.commonOverhead()
+	a.trackUnexplained(unexplained, snap.Now)
 	a.counts = [...]counted{a.newCounted(forTopics, b.topics, b.topicSums, minTopicGap),
 		a.newCounted(forConnections, b.clients, b.clientSums, minConnectionGap)}
 	a.closeBrokers(snap, resting)
@@ -71,7 +77,7 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 	return a
 }
 
-// closeBrokers marks the brokers that rest, are slow, or have no room for an average bundle under
+// closeBrokers marks the brokers that rest, are slow or burdened, or have no room for an average bundle under
 // loadBalancerBrokerMaxTopics. Like the Modular load manager, it ignores that limit if every broker has reached it.
 func (a *projection) closeBrokers(snap *balance.Snapshot, resting map[string]bool) {
 	a.closed, a.maxTopics = make([]bool, len(a.brokers)), math.Inf(1)
@@ -83,7 +89,7 @@ func (a *projection) closeBrokers(snap *balance.Snapshot, resting map[string]boo
 		average += topics / float64(max(1, len(a.names)))
 	}
 	for i, id := range a.brokers {
-		a.closed[i] = resting[id] || a.scale.Slow(i) || a.topicSums[i]+average > a.maxTopics
+		a.closed[i] = resting[id] || a.burdened[i] || a.scale.Slow(i) || a.topicSums[i]+average > a.maxTopics
 	}
 }
 
@@ -96,6 +102,7 @@ func (a *projection) addPool(members []int, recent []loadmodel.Traffic) {
 		return total, a.scale.Level(brokers, total)
 	}
 	total, fair := divide(members)
+	a.ideal = append(a.ideal, fair)
 	sharing := slices.DeleteFunc(slices.Clone(members), func(i int) bool {
 		return a.closed[i] && a.scale.LoadAt(i, recent[i])*tie < fair
 	})

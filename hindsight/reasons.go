@@ -26,6 +26,9 @@ var (
 			"and only a large, lasting imbalance is worth disconnecting clients"}
 	nothingHelps = plan.Code{ID: "NO_MOVE_HELPS",
 		Template: "{broker} is at {load}% of its fair share, but no allowed move would improve that"}
+	noDestination = plan.Code{ID: "BROKERS_CANNOT_RECEIVE",
+		Template: "{broker} is at {load}% of its fair share, but the less loaded brokers ({brokers}) cannot receive: " +
+			"they are at loadBalancerBrokerMaxTopics, slow, restarting repeatedly or busy with other work"}
 	justChanged = plan.Code{ID: "QUIET",
 		Template: "waiting {quiet}s for further restarts: a broker joined or left {ago}s ago, and {broker} is the most " +
 			"loaded at {load}% of its fair share"}

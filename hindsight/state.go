@@ -34,6 +34,8 @@ type State struct {
 	Peaks []peak `json:"peaks,omitempty"`
 	// Tolerated is the skew that the last cycle left alone; nil if there was none.
 	Tolerated *tolerated `json:"tolerated,omitempty"`
+	// Unexplained is since when usage outside their bundles has burdened brokers, Unix ms by broker id.
+	Unexplained map[string]int64 `json:"unexplained,omitempty"`
 	// Unfinished is set if the last rebalance left a skew, which a split or an expired cooldown may help to fix.
 	Unfinished bool `json:"unfinished,omitempty"`
 	// Rebalancing and Spreading are set if the last plan had moves for skew and for counts.

@@ -1,0 +1,28 @@
+package hindsight
+
+import "time"
+
+// unexplainedDelay outlasts any offset between a broker's usage and traffic windows.
+const unexplainedDelay = 4 * time.Minute
+
+// trackUnexplained finds the brokers that are overloaded by usage outside their bundles' statistics, such as offloading
+// or a protocol handler. Once that has lasted, their risk follows their own utilization and they receive nothing.
+// before is the previous cycle's result: since when, in Unix ms, by broker id.
+func (a *projection) trackUnexplained(before map[string]int64, now int64) {
+	a.burdened = make([]bool, len(a.brokers))
+	for i, id := range a.brokers {
+		t := a.latest().broker(i)
+		own := a.scale.UtilizationAt(i, t)
+		since, known := before[id]
+		if !known && own <= a.scale.Limit || own-a.utilization(i, t) < riskMargin/2 || a.trust[id].wrong > 0 {
+			continue
+		}
+		if !known {
+			since = now
+		}
+		if a.unexplained == nil {
+			a.unexplained = map[string]int64{}
+		}
+		a.unexplained[id], a.burdened[i] = since, now-since >= unexplainedDelay.Milliseconds()
+	}
+}
