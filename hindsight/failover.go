@@ -1,16 +1,14 @@
 package hindsight
 
 import (
-	"cmp"
+	"fmt"
 	"math"
-	"slices"
 	"time"
 )
 
 const (
-	maxTolerated    = 8 // brokers
-	toleratedGrowth = 4 // the state can date from the first report of a burst, which covers only part of it
-	toleratedLife   = 5 * time.Minute
+	maxTolerated  = 16               // brokers
+	toleratedLife = 12 * time.Minute // an unchanged state is stored every ten minutes
 )
 
 // tolerated is skew that was judged temporary. A process without history, such as a new leader or a one-shot plan,
@@ -20,23 +18,25 @@ type tolerated struct {
 	Skew map[string]float64 `json:"skew"` // by broker id, with a margin
 }
 
-// noteTolerated records the largest skews, unless one is to be fixed.
-func (st *State) noteTolerated(a *projection, t *trigger, shares []float64, now int64) {
-	st.Tolerated = nil
-	var brokers []int
-	for i, share := range shares {
-		if a.active[i] && share-1 > t.tolerance {
-			brokers = append(brokers, i)
-		}
+// tolerate records a broker's skew, rounded up to a power of two so that the record rarely changes.
+func (st *State) tolerate(broker string, skew float64, now int64) {
+	if st.Tolerated == nil {
+		st.Tolerated = &tolerated{At: now, Skew: map[string]float64{}}
 	}
-	if len(brokers) == 0 || t.waiting || slices.Contains(t.due, true) {
-		return
+	if len(st.Tolerated.Skew) < maxTolerated {
+		_, exponent := math.Frexp(max(1.2*skew, 0.125))
+		st.Tolerated.Skew[broker] = math.Ldexp(1, exponent)
 	}
-	slices.SortStableFunc(brokers, func(i, j int) int { return cmp.Compare(shares[j], shares[i]) })
-	st.Tolerated = &tolerated{At: now, Skew: map[string]float64{}}
-	for _, i := range brokers[:min(len(brokers), maxTolerated)] {
-		st.Tolerated.Skew[a.brokers[i]] = math.Ceil(100*(toleratedGrowth*(shares[i]-1))) / 100
+}
+
+// CheckpointKey changes when the state should be stored although the plan is the same, because a process that starts
+// from the older state would decide differently.
+func (st *State) CheckpointKey() string {
+	var skew map[string]float64
+	if st.Tolerated != nil {
+		skew = st.Tolerated.Skew
 	}
+	return fmt.Sprint(skew, len(st.Peaks), len(st.Unexplained))
 }
 
 // inherit adopts the recent judgment of the process that stored the state.

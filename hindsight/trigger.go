@@ -69,8 +69,13 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 		t.tolerance = max(goal, t.tolerance/2)
 	}
 	latest, baseline, skewed := a.shares(a.latest()), a.shares(&a.baseline), map[string]int64{}
+	st.Tolerated = nil
 	for i, id := range a.brokers {
 		lasting, recent := s.limits(&t, st, a, i)
+		looksLasting := a.active[i] && latest[i]-1 > lasting
+		if a.age < remembered { // the previous leader had a history to judge by
+			lasting = max(lasting, st.inherited[id])
+		}
 		skew := a.excess[i] - sure*a.noise[i]
 		due, wait := a.level[i] < idle && latest[i] < idle && baseline[i] < idle && !a.closed[i], s.Rules.Quiet
 		confirmed := min(skew, baseline[i]-1) > lasting
@@ -82,11 +87,13 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 			due = now-skewed[id] >= hold.Milliseconds() && latest[i]-1 > max(lasting, skew/2)
 			wait = s.Rules.wait(a.excess[i])
 		}
+		if looksLasting && !due {
+			st.tolerate(id, latest[i]-1, now)
+		}
 		t.due[i], t.waiting = due && since >= wait, t.waiting || due && since < wait
 		t.lasting = t.lasting || t.due[i] && confirmed && skew > finishing*s.Rules.Tolerance
 	}
 	st.skewed = skewed
-	st.noteTolerated(a, &t, latest, now)
 	return t
 }
 
@@ -117,11 +124,7 @@ func (s *Strategy) limits(t *trigger, st *State, a *projection, broker int) (las
 	if a.age < min(len(st.Volatility), warmUp) {
 		margin *= 2
 	}
-	lasting, recent = lasting+margin, (t.tolerance+recentSigmas*t.volatility)*widening*widening
-	if a.age < remembered { // the previous leader had a history to judge by
-		lasting = max(lasting, st.inherited[a.brokers[broker]])
-	}
-	return lasting, recent
+	return lasting + margin, (t.tolerance + recentSigmas*t.volatility) * widening * widening
 }
 
 // tolerance is the configured one, or half the headroom of a nearly full cluster.

@@ -90,6 +90,9 @@ func (e *Engine) status(cy *Cycle) string {
 	for _, why := range slices.Concat(cy.Frozen, cy.Blind) {
 		codes = append(codes, why.Code)
 	}
+	if memory, ok := e.memory.(interface{ CheckpointKey() string }); ok {
+		codes = append(codes, memory.CheckpointKey())
+	}
 	return fmt.Sprintln(codes, cy.Missing, cy.Drains, cy.Review != nil, e.local.Registered, e.state.Fallback,
 		e.state.ExpectedBrokers(cy.At))
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/drive"
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
@@ -116,5 +117,19 @@ func TestCooldownNeverLeavesHalfASwap(t *testing.T) {
 		if before := r.Samples[settled].Over; s.Over > before+0.01 {
 			t.Fatalf("steady traffic, but the imbalance rose from %.2f to %.2f at %s", before, s.Over, r.Time(s.At))
 		}
+	}
+}
+
+// The backlog read starts at minute 15. Without a checkpoint, plan and the next leader would take it for lasting skew.
+func TestToleratedSkewIsCheckpointed(t *testing.T) {
+	stored, previous := 0, ""
+	_, err := drive.Shipped{Ended: func(cy *engine.Cycle) {
+		if code := cy.Plan.Outcome.Code; code == "AMPLE_HEADROOM" && code == previous && !cy.Unchanged {
+			stored++
+		}
+		previous = cy.Plan.Outcome.Code
+	}}.Run(t.Context(), named("catch-up", 30*time.Minute))
+	if err != nil || stored < 1 || stored > 8 {
+		t.Errorf("%d records while the outcome stayed the same, want one per change of the skew: %v", stored, err)
 	}
 }
