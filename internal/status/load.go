@@ -32,6 +32,7 @@ const (
 const (
 	imbalancedFrom = 1.25 // share from which a cluster is imbalanced even if nothing is planned
 	noticeableFrom = 1.02 // share from which it is imbalanced if the strategy plans to act
+	roomFrom       = 0.3  // difference in utilization from which a peer could relieve an overloaded broker
 )
 
 // tolerances explains the strategy outcomes that accept an imbalance, by reason code.
@@ -54,6 +55,7 @@ type Load struct {
 	model     *loadmodel.Model
 	names     brokername.Names
 	tolerance string
+	overload  string // see avoidableOverload
 }
 
 // LoadOf evaluates a cycle. Completed moves are already applied; pending ones determine the brokers' After values.
@@ -78,7 +80,7 @@ func LoadOf(cy *engine.Cycle) *Load {
 	if imbalance, broker := l.model.Imbalance(); broker >= 0 {
 		l.Imbalance, l.Busiest = imbalance, l.snap.Brokers[broker].ID
 	}
-	l.tolerance = tolerances[cy.Plan.Outcome.Code]
+	l.tolerance, l.overload = tolerances[cy.Plan.Outcome.Code], l.avoidableOverload()
 	l.Balance = l.classify(cy)
 	return l
 }
@@ -90,12 +92,32 @@ func (l *Load) classify(cy *engine.Cycle) Balance {
 		return Unknown
 	case l.Imbalance == 0:
 		return Idle
+	case l.overload != "":
+		return Imbalanced
 	case l.tolerance != "" && l.Imbalance >= imbalancedFrom:
 		return Tolerated
 	case l.Imbalance >= imbalancedFrom, acting && l.tolerance == "" && l.Imbalance >= noticeableFrom:
 		return Imbalanced
 	}
 	return Balanced
+}
+
+// avoidableOverload describes an overloaded broker that serves clients while another in its pool has room, or returns
+// "". Shares do not show it if the load is in no bundle's statistics, as with protocol handlers and offloading.
+func (l *Load) avoidableOverload() string {
+	m := l.model
+	for i, b := range l.Brokers {
+		if b.Usage <= m.Limit || m.Pool(i) < 0 || m.Traffic(i).Idle() {
+			continue
+		}
+		for k, peer := range l.Brokers {
+			if m.Pool(k) == m.Pool(i) && peer.Usage <= min(m.Limit, b.Usage-roomFrom) {
+				return fmt.Sprintf("%s is overloaded (%s at %.0f%%) while other brokers have room", l.names.Short(b.Name),
+					resourceNames[m.Bottleneck(i)], 100*b.Usage)
+			}
+		}
+	}
+	return ""
 }
 
 func (l *Load) brokers(pending []plan.Decision) []Broker {
@@ -132,6 +154,9 @@ func (l *Load) Verdict() string {
 	case Tolerated:
 		return "No action needed: " + share + ", but " + l.tolerance + "."
 	case Imbalanced:
+		if l.overload != "" && l.Imbalance < imbalancedFrom {
+			return "Imbalanced: " + l.overload + "."
+		}
 		return "Imbalanced: " + share + "."
 	default:
 		return "Balance unknown: " + cmp.Or(l.Blind, "load data is incomplete") + "."
@@ -193,6 +218,9 @@ func (l *Load) silence() string {
 		return ""
 	}
 	first, owned := l.names.Short(silent[0].Name), units.Count(bundles, "bundle")
+	if bundles == 0 { // on Modular and Simple clusters, ownership comes from the missing reports
+		owned = "no known bundles"
+	}
 	if len(silent) > 1 {
 		return fmt.Sprintf("%d of %d brokers are not reporting, including %s. They own %s.", len(silent), len(l.Brokers),
 			first, owned)

@@ -18,6 +18,7 @@ import (
 // host is a broker with ten equal bundles. Rates are MB/s.
 type host struct {
 	in, out, nic float64
+	unlisted     float64 // outbound, in no bundle's statistics
 	namespace    string
 }
 
@@ -28,7 +29,7 @@ func snapshotOf(hosts ...host) *balance.Snapshot {
 		snap.Brokers = append(snap.Brokers, balance.Broker{ID: id, PersistentTopics: true, Load: &event.BrokerLoadData{
 			MsgThroughputIn: h.in * 1e6, MsgThroughputOut: h.out * 1e6,
 			BandwidthIn:  event.ResourceUsage{Usage: h.in * 8000, Limit: h.nic * 8000},
-			BandwidthOut: event.ResourceUsage{Usage: h.out * 8000, Limit: h.nic * 8000}}})
+			BandwidthOut: event.ResourceUsage{Usage: (h.out + h.unlisted) * 8000, Limit: h.nic * 8000}}})
 		for k := 10 * i; k < 10*i+10; k++ {
 			snap.Bundles = append(snap.Bundles, balance.Bundle{Name: fmt.Sprintf("%s/0x%08x_0x%08x", namespace, k, k+1),
 				Namespace: namespace, Owner: id, Known: true,
@@ -70,6 +71,11 @@ func TestVerdict(t *testing.T) {
 			"even", 1, balanced},
 		"ample headroom": {[]host{plain, empty}, outcome("AMPLE_HEADROOM"),
 			"tolerated", 2, "No action needed: b1 is at 2.00x its fair share, but headroom is ample."},
+		"overloaded beside an empty broker": {[]host{{in: 90, nic: 100}, empty}, outcome("EVEN"),
+			"uneven", 2, "Imbalanced: b1 is at 2.00x its fair share."},
+		"overloaded by traffic outside the bundles": {[]host{plain, plain, {in: 10, out: 10, unlisted: 86, nic: 100}},
+			outcome("EVEN"), "uneven", 1, "Imbalanced: b3 is overloaded (network out at 96%) while other brokers have room."},
+		"all overloaded": {[]host{{in: 90, nic: 100}, {in: 90, nic: 100}}, outcome("EVEN"), "even", 1, balanced},
 		"blind": {[]host{plain, plain}, engine.Cycle{Blind: []plan.Reason{{Code: "BLIND_BROKER", Text: "totals differ"}}},
 			"blind", 0, "Balance unknown: totals differ."},
 		"fallback": {nil, engine.Cycle{Blind: []plan.Reason{{Code: "BLIND_CLUSTER", Text: "no reports"},
@@ -83,6 +89,16 @@ func TestVerdict(t *testing.T) {
 		if n := nowOf(&c.cycle); n.State != c.state || n.Verdict != c.verdict || math.Abs(n.MaxMean-c.imbalance) > 1e-6 {
 			t.Errorf("%s: %s, %v, %q; want %s, %v, %q", name, n.State, n.MaxMean, n.Verdict, c.state, c.imbalance, c.verdict)
 		}
+	}
+}
+
+func TestABrokerThatNeverReportedIsNotCalledEmpty(t *testing.T) {
+	snap := snapshotOf(host{in: 10, nic: 100})
+	snap.Brokers = append(snap.Brokers,
+		balance.Broker{ID: "b2:8080", Stale: plan.Reason{Code: "STALE_NO_ANSWER", Text: "b2:8080 is not responding"}})
+	const want = "b2 is not responding. It owns no known bundles."
+	if got := LoadOf(&engine.Cycle{Snapshot: snap.Index()}).Silent; got != want {
+		t.Errorf("%q, want %q", got, want)
 	}
 }
 
