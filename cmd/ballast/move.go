@@ -24,6 +24,7 @@ owns it. Unlike an unload through the admin API, it respects isolation policies 
 			if strings.TrimSpace(to) == "" {
 				return errors.New("--to is missing: name the destination broker")
 			}
+			o.needs = func(broker string) bool { return broker == operate.BrokerID(to) }
 			return a.operate(cmd.Context(), o, func(l *operate.Live) ([]plan.Decision, []plan.LeftOut, error) {
 				return l.Move(cmd.Context(), args[0], "--to", to, o.Why())
 			})
@@ -35,7 +36,7 @@ owns it. Unlike an unload through the admin API, it respects isolation policies 
 }
 
 func newUnload(a *app) *cobra.Command {
-	var o operation
+	o := operation{needs: func(string) bool { return false }}
 	cmd := &cobra.Command{
 		Use:   "unload BUNDLE|TOPIC|NAMESPACE",
 		Short: "Unload a bundle or a whole namespace",

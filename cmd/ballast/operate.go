@@ -23,6 +23,7 @@ import (
 type operation struct {
 	operate.Order
 	output string
+	needs  func(broker string) bool // whether to wait for a slow broker before executing; nil = for all
 }
 
 func (o *operation) flags(cmd *cobra.Command) {
@@ -53,7 +54,10 @@ const operateWait = 15 * time.Second
 // operate plans with build, checks the plan as the guard does, and carries it out with --execute.
 func (a *app) operate(ctx context.Context, o operation,
 	build func(*operate.Live) ([]plan.Decision, []plan.LeftOut, error)) error {
-	l, end, err := a.live(ctx)
+	if !o.Execute {
+		o.needs = nil // a dry run should be complete rather than quick
+	}
+	l, end, err := a.live(ctx, o.needs)
 	if err != nil {
 		return unanswered(ctx, err)
 	}

@@ -70,13 +70,14 @@ func (a *app) standalone(err error, output string) error {
 	return err
 }
 
-// live connects to the cluster and follows it until it can be looked at. end closes both.
-func (a *app) live(ctx context.Context) (l *operate.Live, end func(), err error) {
+// live connects to the cluster and follows it until it can be looked at. end closes both. For needs see
+// operate.Session.LiveFor.
+func (a *app) live(ctx context.Context, needs func(broker string) bool) (l *operate.Live, end func(), err error) {
 	s, err := a.connect(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	if l, err = s.Live(ctx); err != nil {
+	if l, err = s.LiveFor(ctx, needs); err != nil {
 		s.Close()
 		return nil, nil, err
 	}

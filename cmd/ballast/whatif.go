@@ -37,7 +37,7 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			return checkOutput(output)
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			l, end, err := a.live(cmd.Context())
+			l, end, err := a.live(cmd.Context(), nil)
 			if err != nil {
 				return a.standalone(err, output)
 			}

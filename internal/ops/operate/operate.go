@@ -41,10 +41,14 @@ type Live struct {
 const readTime = 30 * time.Second
 
 // Live follows the cluster until it can be looked at. Load that was not heard is estimated.
-func (s *Session) Live(ctx context.Context) (*Live, error) {
+func (s *Session) Live(ctx context.Context) (*Live, error) { return s.LiveFor(ctx, nil) }
+
+// LiveFor is Live for an operation that needs only some brokers to answer, so that a hanging one among the others does
+// not delay it. A nil needs stands for all brokers.
+func (s *Session) LiveFor(ctx context.Context, needs func(broker string) bool) (*Live, error) {
 	l := &Live{Session: s}
 	var err error
-	if l.Views, l.stop, err = s.Follow(ctx, connect.Following{Estimate: true}); err != nil {
+	if l.Views, l.stop, err = s.Follow(ctx, connect.Following{Estimate: true, Needs: needs}); err != nil {
 		return nil, err
 	}
 	if l.Look, err = connect.Read(ctx, l.Views, readTime); err != nil {

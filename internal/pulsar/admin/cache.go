@@ -24,6 +24,9 @@ type CacheOptions struct {
 	Unserved bool
 	// Standby reports whether this process is on standby. A standby reads each broker and namespace once. nil = never.
 	Standby func() bool
+	// Needs reports whether the caller must wait for a broker. Others count as unresponsive for as long as they lag far
+	// behind the majority. nil = it needs all.
+	Needs func(broker string) bool
 }
 
 // Cache is a Client that serves broker descriptions, policies and bundle lists from memory and refreshes them in the
@@ -123,7 +126,7 @@ func (c *Cache) Brokers(ctx context.Context) ([]balance.Broker, error) {
 	for i, id := range ids {
 		reads[i] = c.refreshBroker(id, values[i], standby, switching)
 	}
-	fetch.Wait(ctx, c.patience(first), reads...)
+	c.awaitBrokers(ctx, ids, reads, c.patience(first))
 	brokers, versions := make([]balance.Broker, len(ids)), make([]string, len(ids))
 	for i, id := range ids {
 		s := values[i].State()
@@ -139,6 +142,29 @@ func (c *Cache) Brokers(ctx context.Context) ([]balance.Broker, error) {
 		c.revision++
 	}
 	return brokers, ctx.Err()
+}
+
+// awaitBrokers waits for the reads of the brokers that the caller needs. The others get as long again as the majority
+// took, and at least briefWait.
+func (c *Cache) awaitBrokers(ctx context.Context, ids []string, reads []fetch.Done, limit time.Duration) {
+	if c.o.Needs == nil {
+		fetch.Wait(ctx, limit, reads...)
+		return
+	}
+	const poll = 10 * time.Millisecond
+	began := time.Now()
+	for !fetch.Wait(ctx, poll, reads...) && ctx.Err() == nil {
+		running, needed := 0, false
+		for i, read := range reads {
+			if read.Running() {
+				running, needed = running+1, needed || c.o.Needs(ids[i])
+			}
+		}
+		if !needed && 2*running < len(reads) {
+			fetch.Wait(ctx, max(briefWait, time.Since(began)), reads...)
+			return
+		}
+	}
 }
 
 // refreshBroker describes or pings a broker if that is due. It returns the read, if that is worth waiting for.

@@ -36,6 +36,8 @@ type Following struct {
 	Continuous bool
 	// Unserved reads the policies and bundles of all namespaces, including those without a bundle on any broker.
 	Unserved bool
+	// Needs reports whether an observation must wait for a slow broker; nil = for all.
+	Needs func(broker string) bool
 }
 
 // Follow feeds views of the cluster until stop is called.

@@ -36,7 +36,7 @@ func (c *Cluster) newFollower(o Following, reported bool) (*follower, error) {
 	}
 	f := &follower{Following: o}
 	f.cache = admin.NewCache(c.Admin, admin.CacheOptions{Continuous: o.Continuous, Bundles: reported,
-		Unserved: o.Unserved, Standby: f.standby})
+		Unserved: o.Unserved, Standby: f.standby, Needs: o.Needs})
 	f.process = source.Process{Continuous: o.Continuous, Standby: f.standby, BlindFraction: c.Limits.SilentFraction,
 		Tracker: loadmodel.NewTracker(own, capacities),
 		Clients: source.NewClientProbe(c.Admin.Counters, c.clientMetricsInterval(), c.Logger)}

@@ -50,6 +50,16 @@ func (g *Group) run(read func(context.Context)) {
 // Done is closed when a read has ended. A nil Done stands for no read.
 type Done <-chan struct{}
 
+// Running reports whether the read is in flight.
+func (d Done) Running() bool {
+	select {
+	case <-d:
+		return false
+	default:
+		return d != nil
+	}
+}
+
 // State is what a Value holds at one moment.
 type State[T any] struct {
 	Value   T             // of the last successful read
