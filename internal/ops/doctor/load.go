@@ -27,7 +27,7 @@ func (c *checker) load() {
 	for _, id := range c.Overridden {
 		if id != "*" && !slices.ContainsFunc(c.Brokers, func(b balance.Broker) bool { return b.ID == id }) {
 			c.add(Load, Warning, id, UnusedOverride.Because(plan.S("broker", id)),
-				"use the id that ballast brokers --wide prints; ignore this if the broker is temporarily down")
+				"use the id that ballast brokers -o wide prints; ignore this if the broker is temporarily down")
 		}
 	}
 	if len(c.Blind) == 0 && len(c.Silent) == 0 && c.Outside == "" {
