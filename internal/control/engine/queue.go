@@ -153,6 +153,12 @@ func (e *Engine) halted(t Task) string {
 	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); why.Code != "" {
 		return why.Code + ": " + why.Text
 	}
+	for _, id := range e.drained() {
+		// An automatic drain has a deadline, and is planned only once the queue is empty.
+		if o := e.state.Drains[id]; o.Owner != "" && o.Since > t.Made && guard.AuthorityOf(t.Decision) == guard.ByStrategy {
+			return fmt.Sprintf("not started: the drain of %s takes priority", id)
+		}
+	}
 	life := e.o.PlanLife
 	if guard.AuthorityOf(t.Decision) == guard.ByOperator && t.Cycle > e.local.Inherited {
 		life = max(life, manualLife)
