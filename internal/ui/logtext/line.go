@@ -56,9 +56,9 @@ func leader(r engine.Record) string {
 	case l.What == engine.Leads:
 		return fmt.Sprintf("%s became leader (epoch %d)", r.Instance, r.Epoch)
 	case l.What == engine.StepsDown:
-		return fmt.Sprintf("%s stepped down: %s", r.Instance, l.Why)
+		return fmt.Sprintf("%s stepped down: %s", r.Instance, strings.ReplaceAll(l.Why, "\n", "; "))
 	}
-	return fmt.Sprintf("%s exited: %s", r.Instance, l.Why)
+	return fmt.Sprintf("%s exited: %s", r.Instance, strings.ReplaceAll(l.Why, "\n", "; "))
 }
 
 // planned is what a cycle planned in one sentence.
