@@ -57,27 +57,32 @@ func (st *State) resting(snap *balance.Snapshot, quiet time.Duration) map[string
 
 // meet notes when brokers came or went; those that are drained are still there.
 func (st *State) meet(snap *balance.Snapshot, before *history, quiet time.Duration) {
-	ids := slices.Clone(snap.Drained)
-	for i := range snap.Brokers {
-		ids = append(ids, snap.Brokers[i].ID)
-	}
-	all := uint64(len(ids)) + 1
-	for _, id := range ids {
-		h := fnv.New64a()
-		h.Write([]byte(id))
-		all += h.Sum64()
-	}
-	if st.Brokers != 0 && st.Brokers != all {
+	undrained := 1 + fingerprint(snap.BrokerIDs())
+	all := undrained + fingerprint(snap.Drained)
+	// If only drained brokers left, it is a scale-in. A new leader must see that too: the scale-in often elects it.
+	if st.Brokers != 0 && st.Brokers != all && st.Undrained != all {
 		st.miss(snap, before)
 		if st.stopping = ""; before == nil || st.lostWithin(snap.Now, 2*quiet) { // otherwise it is a scale-out
 			st.Changed = snap.Now
 		}
 	}
-	st.Brokers = all
+	if st.Brokers, st.Undrained = all, 0; len(snap.Drained) > 0 {
+		st.Undrained = undrained
+	}
 	if id := st.history.leaving(before, st.moved); id != "" {
 		st.Changed, st.stopping = snap.Now, id
 	}
 	st.moved = nil
+}
+
+// fingerprint is additive over disjoint sets of broker ids.
+func fingerprint(ids []string) (sum uint64) {
+	for _, id := range ids {
+		h := fnv.New64a()
+		h.Write([]byte(id))
+		sum += h.Sum64() + 1
+	}
+	return sum
 }
 
 // lostWithin reports whether a broker left within the last d.
