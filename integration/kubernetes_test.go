@@ -34,8 +34,12 @@ func kubernetesLifecycle(t *testing.T, options harness.Options, withBallast bool
 	r := startKubeRig(t, options, withBallast)
 	r.Run(t, "kubectl", "rollout", "restart", brokerSet)
 	r.Settle(t)
-	r.Evict(t, "pulsar-broker-1")
-	r.Settle(t)
+	want := 4
+	if harness.Full() {
+		r.Evict(t, "pulsar-broker-1")
+		r.Settle(t)
+		want++
+	}
 	r.scale(t, 2)
 	if withBallast {
 		r.awaitOrders(t, 2)
@@ -48,8 +52,8 @@ func kubernetesLifecycle(t *testing.T, options harness.Options, withBallast bool
 			drains++
 		}
 	}
-	if r.stops != 5 || withBallast && drains != r.stops {
-		t.Errorf("%d brokers stopped and %d drains are in the decision log, want 5", r.stops, drains)
+	if r.stops != want || withBallast && drains != r.stops {
+		t.Errorf("%d brokers stopped and %d drains are in the decision log, want %d", r.stops, drains, want)
 	}
 }
 
