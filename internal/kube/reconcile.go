@@ -48,10 +48,12 @@ func Reconcile(o Observation) Plan {
 	r.Drains = maps.Clone(o.Drains)
 	for _, id := range o.Registered {
 		_, drained := o.Drains[id]
-		if _, pod := o.Sets.Find(id); pod != nil {
+		if set, pod := o.Sets.Find(id); pod != nil {
 			r.brokers[pod.UID] = id
 			if pod.Terminating {
 				r.terminating = append(r.terminating, id)
+			} else if !set.Keeps(pod.Ref) {
+				r.surplus = append(r.surplus, id)
 			}
 		} else if !drained {
 			r.foreign = append(r.foreign, id)
@@ -69,6 +71,7 @@ type reconciler struct {
 	Observation
 	brokers     map[string]string // pod UID -> registered broker
 	terminating []string          // registered brokers
+	surplus     []string          // registered brokers that a scale-in has yet to terminate
 	foreign     []string          // registered brokers without a pod
 	plan        Plan
 }
@@ -134,11 +137,28 @@ func (r *reconciler) endReason(broker string) string {
 	return ""
 }
 
-func (r *reconciler) startDrains() {
-	hasDestination := slices.ContainsFunc(r.Registered, func(id string) bool {
+// hasDestination reports whether a broker other than the excluded ones can take bundles.
+func (r *reconciler) hasDestination(excluded []string) bool {
+	return slices.ContainsFunc(r.Registered, func(id string) bool {
 		_, drained := r.Drains[id]
-		return !drained && !slices.Contains(r.terminating, id)
+		return !drained && !slices.Contains(excluded, id)
 	})
+}
+
+// avoided returns the undrained brokers that must not receive a broker's bundles. It covers the moment in which only
+// some simultaneous drains have been accepted, and a scale-in that terminates its pods one after another.
+func (r *reconciler) avoided(broker string, scaleIn bool) []string {
+	ids := slices.Concat(r.terminating, r.surplus)
+	if !scaleIn || !r.hasDestination(ids) {
+		ids = ids[:len(r.terminating)]
+	}
+	return slices.DeleteFunc(ids, func(id string) bool {
+		_, drained := r.Drains[id]
+		return drained || id == broker
+	})
+}
+
+func (r *reconciler) startDrains() {
 	for _, set := range r.Sets {
 		for _, pod := range set.Pods {
 			id := r.brokers[pod.UID]
@@ -146,17 +166,14 @@ func (r *reconciler) startDrains() {
 			case !pod.Terminating:
 			case id == "":
 				r.plan.Undrainable[pod.UID] = "the pod has no registered broker"
-			case !hasDestination:
+			case !r.hasDestination(r.terminating):
 				why := fmt.Sprintf("cannot drain %s: no other broker is left to take its bundles", id)
 				r.plan.Undrainable[pod.UID], r.plan.Warnings = why, append(r.plan.Warnings, why)
 			case !drained:
-				// Also covers the moment in which only some of the simultaneous drains have been accepted.
-				others := slices.DeleteFunc(slices.Clone(r.terminating), func(other string) bool {
-					_, drained := r.Drains[other]
-					return drained || other == id
-				})
+				scaleIn := !set.Keeps(pod.Ref)
 				r.plan.Drain = append(r.plan.Drain, Change{Reason: fmt.Sprintf("pod %s is terminating", pod.Ref),
-					DrainArgs: engine.DrainArgs{Broker: id, Also: others, Owner: owner(&pod), Decommission: !set.Keeps(pod.Ref)}})
+					DrainArgs: engine.DrainArgs{Broker: id, Also: r.avoided(id, scaleIn), Owner: owner(&pod),
+						Decommission: scaleIn}})
 			}
 		}
 	}

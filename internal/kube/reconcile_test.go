@@ -109,6 +109,13 @@ func TestReconcile(t *testing.T) {
 		"shrink terminate incomplete":      "drain b-2 for good",
 		"second-set":                       "expect 5",
 
+		"shrink shrink terminate":            "expect 1, drain b-2 avoiding [b-1] for good",
+		"shrink shrink shrink terminate":     "drain b-2 for good",
+		"shrink shrink shift terminate":      "expect 1, drain b-2 avoiding [b-0] for good",
+		"shrink shrink second-set terminate": "drain b-2 avoiding [b-1] for good",
+		"shrink terminate0":                  "expect 2, drain b-0",
+		"shrink shrink terminate terminate0": "expect 1, drain b-0 avoiding [b-2], drain b-2 avoiding [b-0] for good",
+
 		"operator terminate":             "",
 		"operator replace late":          "",
 		"operator terminate0 terminate1": "release 2, warn 2",
