@@ -101,6 +101,10 @@ func TestPreStop(t *testing.T) {
 	check("empty", "u2", "0", 200)
 	c.watched = nil
 	check("a new instance", "u2", "60", 202)
+	c.store(c.Refs[0], watched{err: errors.New("refused")})
+	check("it cannot reach the API server", "u2", "60", 200)
+	e.progress = []engine.Drained{{Broker: "b-2:80", Leave: 1}}
+	check("it cannot reach the API server, but the leader is draining", "u2", "60", 202)
 	c.AutoDrain = false
 	check("disabled", "u2", "0", 200)
 	c, _ = newController(0, 1, 2)

@@ -44,10 +44,16 @@ func (c *Controller) canStop(uid string, waited int) (stop bool, why string) {
 	if why != "" {
 		return true, why
 	}
+	unmatched := false
 	for _, d := range c.Engine.Progress() {
-		if _, pod := sets.Find(d.Broker); pod != nil && pod.UID == uid && !d.Gone {
+		_, pod := sets.Find(d.Broker)
+		if pod != nil && pod.UID == uid && !d.Gone {
 			return d.Empty(), fmt.Sprintf("bundles left to move: %d", d.Leave+d.Wait)
 		}
+		unmatched = unmatched || pod == nil && !d.Empty()
+	}
+	if _, incomplete := c.sets(); incomplete && unmatched {
+		return false, "Kubernetes cannot be watched, and a drain in progress may be this pod's"
 	}
 	for _, set := range sets {
 		if slices.ContainsFunc(set.Pods, func(p Pod) bool { return p.UID == uid && p.Terminating }) {
