@@ -254,3 +254,19 @@ func TestSizeLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestLeadershipThatReturnsKeepsAllSamples(t *testing.T) {
+	dir, samples := t.TempDir(), changingSamples(6)
+	first, err := NewWriter(Options{Dir: dir})
+	check(t, err)
+	second, err := NewWriter(Options{Dir: dir})
+	check(t, err)
+	for term, w := range []*Writer{first, second, first} {
+		w.WriteEngine(time.UnixMilli(samples[2*term].At), Engine{})
+		w.WriteSample(samples[2*term])
+		w.WriteSample(samples[2*term+1])
+	}
+	check(t, first.Close())
+	check(t, second.Close())
+	expect(t, dir, samples, 0)
+}

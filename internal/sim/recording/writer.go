@@ -125,6 +125,9 @@ func (w *Writer) NeedsEngine() bool {
 func (w *Writer) WriteEngine(at time.Time, e Engine) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if e.Checkpoint == "" && w.open && len(w.previous.Brokers) > 0 {
+		w.endFile() // a file that spanned two terms of leadership would hide the samples of the leader in between
+	}
 	if w.names == nil && w.ensureFile(at.UnixMilli()) {
 		w.hasEngine = true
 		w.enqueue("", entry{Engine: &e})
