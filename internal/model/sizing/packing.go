@@ -11,6 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/shares"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -74,10 +75,7 @@ func (p *packing) addFutureBrokers(snap *balance.Snapshot) []policy.Broker {
 			cmp.Compare(p.load.Fixed[a][loadmodel.CPU], p.load.Fixed[b][loadmodel.CPU]))
 	})
 	p.typical = p.brokers[(len(p.brokers)-1)/2]
-	slices.SortFunc(p.brokers, func(a, b int) int {
-		x, y := snap.Brokers[a].ID, snap.Brokers[b].ID
-		return cmp.Or(len(x)-len(y), cmp.Compare(x, y)) // broker-9 before broker-10
-	})
+	slices.SortFunc(p.brokers, func(a, b int) int { return brokername.Compare(snap.Brokers[a].ID, snap.Brokers[b].ID) })
 	var list []policy.Broker
 	for _, i := range p.brokers {
 		b := &snap.Brokers[i]

@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/kube"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -93,9 +94,7 @@ func (o *Options) candidates(registered []string) []string {
 	if len(o.Brokers) > 0 {
 		registered = o.Brokers
 	}
-	return slices.Compact(slices.SortedFunc(slices.Values(registered), func(a, b string) int {
-		return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) // broker-2 before broker-10
-	}))
+	return slices.Compact(slices.SortedFunc(slices.Values(registered), brokername.Compare))
 }
 
 // useKubernetes sets the Restarter if a cluster is configured, and returns the brokers to restart.

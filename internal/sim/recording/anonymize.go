@@ -7,6 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -63,7 +64,8 @@ func (a anonymizer) start(s Start) Start {
 
 func (a anonymizer) sample(s *Sample) *Sample {
 	out := &Sample{At: s.At}
-	for _, b := range s.Brokers {
+	byOrdinal := func(a, b Broker) int { return brokername.Compare(a.ID, b.ID) }
+	for _, b := range slices.SortedFunc(slices.Values(s.Brokers), byOrdinal) {
 		b.ID = a.broker(b.ID)
 		out.Brokers = append(out.Brokers, b)
 	}

@@ -68,6 +68,20 @@ func TestCompareHotStart(t *testing.T) {
 	}
 }
 
+func TestFewerBrokersRemovesTheHighestOrdinals(t *testing.T) {
+	plain, anonymized := synthesize(t, time.Minute, func(at time.Duration) *recording.Sample {
+		s := sampleOf(at, 2, []recording.Bundle{bundle(0, 1, 4000)})
+		s.Brokers[0].ID, s.Brokers[0].CPU.Limit = "b-10:8080", 100
+		s.Brokers[1].ID, s.Bundles[0].Owner = "b-9:8080", "b-9:8080"
+		return s
+	}), t.TempDir()
+	_, err := open(t, plain).Anonymize(t.Context(), anonymized)
+	check(t, err)
+	for _, dir := range []string{plain, anonymized} {
+		near(t, "utilization of b-9 alone", final(compare(t, dir, Options{Brokers: 1}).Simulated).Utilization, 0.4)
+	}
+}
+
 func TestEveryStrategyCanBeCompared(t *testing.T) {
 	dir := synthesize(t, 2*time.Minute, hotStart)
 	all, err := scoreboard.Strategies()

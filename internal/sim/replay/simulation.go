@@ -14,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
 	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
 )
 
 // warmUp lets the simulated brokers measure the first frame before balancing starts.
@@ -101,6 +102,9 @@ func (s *simulation) config(overrides []settings.Layer) (simulate.Config, error)
 	set.LoadBalancerOverrideBrokerNicSpeedGbps = 0 // the recorded limits include it
 	set.LoadManagerServiceUnitStateTableViewClassName = settings.Defaults().LoadManagerServiceUnitStateTableViewClassName
 	ids := slices.Clone(s.frame.brokers)
+	if s.Brokers > 0 {
+		slices.SortFunc(ids, brokername.Compare) // a scale-in removes the highest ordinals
+	}
 	for len(ids) < s.Brokers {
 		ids = append(ids, fmt.Sprintf("added-%d:8080", len(ids)+1))
 	}
