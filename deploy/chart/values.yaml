@@ -43,6 +43,8 @@ ballast:
   # advise is read-only. To balance, set ballastMode: govern and ballastTakeOver: true.
   configData:
     ballastMode: advise
+  # Flags for ballast run, such as [--record, /recordings] with a writable volume mounted there.
+  extraArgs: []
   # Further environment, as a list of name and value.
   extraEnvs: []
   extraVolumes: []

@@ -135,3 +135,22 @@ func TestUpgradeReusingReleasedValues(t *testing.T) {
 		t.Errorf("the settings are %v", got)
 	}
 }
+
+func TestSchemaAcceptsWhatTheReleasedChartRendered(t *testing.T) {
+	o := render(t, "ballast", `
+x-team: &team {team: messaging}
+tls: {enabled: "true"} # as from --set-string
+images: {ballast: {pullPolicy: ""}}
+ballast: {annotations: *team, tolerations: {}, nodeSelector: [], rollout: {enabled: "true"}}`)
+	if got := settingsOf(t, o); got["tlsTrustCertsFilePath"] == "" || got["ballastKubeStatefulSets"] == "" {
+		t.Errorf("the settings are %v", got)
+	}
+}
+
+func TestExtraArgsCanEnableRecording(t *testing.T) {
+	o := render(t, "ballast", `ballast: {extraArgs: [--record, "/data/a, b"]}`)
+	args := as[appsv1.Deployment](t, o).Spec.Template.Spec.Containers[0].Args
+	if !slices.Equal(args, []string{"run", "--record", "/data/a, b"}) {
+		t.Errorf("the arguments are %q", args)
+	}
+}

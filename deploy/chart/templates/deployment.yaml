@@ -46,7 +46,7 @@ spec:
         - name: ballast
           image: "{{ .Values.images.ballast.repository }}:{{ .Values.images.ballast.tag | default .Chart.AppVersion }}"
           imagePullPolicy: {{ .Values.images.ballast.pullPolicy }}
-          args: [run]
+          args: [run{{ range get $b "extraArgs" | default list }}, {{ quote . }}{{ end }}]
           env:
             - name: BALLAST_CONFIG # also for commands by kubectl exec
               value: /etc/ballast/config/ballast.yaml
