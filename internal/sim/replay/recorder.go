@@ -56,7 +56,12 @@ func (r *Recorder) writeEngine(now time.Time, checkpoint string, checkpointErr e
 	r.Writer.WriteEngine(now, recording.Engine{Options: options, Checkpoint: r.mask(checkpoint)})
 }
 
-var urlCredentials = regexp.MustCompile(`://[^/@\s"\\]+@`)
+var (
+	urlCredentials = regexp.MustCompile(`://[^/@\s"\\]+@`)
+	// Tokens from a file or an OAuth2 issuer rotate, so they are recognized by their form.
+	bearerToken = regexp.MustCompile(`Bearer [\w.~+/=-]{12,}`)
+	jwt         = regexp.MustCompile(`eyJ[\w-]+\.[\w-]+\.[\w-]+`)
+)
 
 // mask removes credentials from JSON text.
 func (r *Recorder) mask(text string) string {
@@ -66,6 +71,7 @@ func (r *Recorder) mask(text string) string {
 			text = strings.ReplaceAll(text, string(quoted[1:len(quoted)-1]), "***")
 		}
 	}
+	text = jwt.ReplaceAllString(bearerToken.ReplaceAllString(text, "Bearer ***"), "***")
 	return urlCredentials.ReplaceAllString(text, "://***@")
 }
 

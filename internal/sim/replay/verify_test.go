@@ -138,7 +138,8 @@ func TestRecordedInputsHoldNoSecrets(t *testing.T) {
 	for _, event := range []engine.Looked{
 		{Look: &cluster.Look{Snapshot: &balance.Snapshot{}}, Config: map[string]string{"loadBalancerEnabled": "true",
 			"tokenSecretKey": "hunter2", "brokerClientAuthenticationParameters": "hunter2", "authParams": "hunter2"}},
-		{Err: errors.New("GET https://admin:hunter2@broker/: bad token hunter2<token>")},
+		{Err: errors.New("GET https://admin:hunter2@broker/: bad token hunter2<token>, " +
+			"Bearer hunter2-from-a-file or eyJhbGc.hunter2.c2ln")},
 	} {
 		r.Stepped(e, now, event, e.Step(now, event))
 	}
