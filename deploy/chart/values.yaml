@@ -45,6 +45,8 @@ ballast:
     ballastMode: advise
   # Flags for ballast run, such as [--record, /recordings] with a writable volume mounted there.
   extraArgs: []
+  # Group that owns mounted volumes; 65532 lets Ballast write to a persistent volume. 0 leaves it unset.
+  fsGroup: 0
   # Further environment, as a list of name and value.
   extraEnvs: []
   extraVolumes: []

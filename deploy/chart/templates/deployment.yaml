@@ -40,6 +40,9 @@ spec:
                   matchLabels: {{- include "ballast.matchLabels" . | nindent 20 }}
       securityContext:
         runAsNonRoot: true
+        {{- with get $b "fsGroup" }}
+        fsGroup: {{ int64 . }}
+        {{- end }}
         seccompProfile:
           type: RuntimeDefault
       containers:
