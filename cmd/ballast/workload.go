@@ -61,7 +61,7 @@ A rate is messages per second and topic; a size is bytes. A workload can have up
 	f.StringVar(&o.Tenant, "tenant", "ballast-load", "tenant of the new namespaces; created if missing")
 	f.DurationVar(&o.TraceStep, "trace-step", 5*time.Minute, "time between two values of a trace")
 	f.IntVar(&o.TopicsPerBundle, "topics-per-bundle", 4, "maximum topics that carry a recorded bundle's traffic")
-	f.BoolVar(&o.cleanup, "cleanup", false, "remove the namespaces that killed runs left in the tenant")
+	f.BoolVar(&o.cleanup, "cleanup", false, "remove the namespaces of all runs in the tenant, killed or active")
 	outputFlag(f, &o.output)
 	return cmd
 }

@@ -63,7 +63,7 @@ func (s *Sandbox) create(ctx context.Context, namespaces []*Namespace) error {
 		})
 		if errors.Is(err, webclient.Conflict) {
 			return fmt.Errorf("namespace %s already exists; choose another --tenant, or remove what a killed run left "+
-				"with ballast load --cleanup", ns.Name)
+				"with ballast load --cleanup --tenant %s", ns.Name, s.Tenant)
 		} else if err != nil {
 			return err
 		}
