@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,7 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/loadtable"
-	"github.com/ballast-lb/ballast/internal/util/units"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -68,7 +67,7 @@ func (a *app) brokers(ctx context.Context, wait time.Duration, output string) er
 	} else {
 		err = loadtable.ShortBrokers(a.stdout, rows, load.Verdict())
 	}
-	a.notes(p, h)
+	opstext.Notes(a.stdout, p, h, a.wide)
 	return err
 }
 
@@ -109,43 +108,4 @@ func (a *app) lookOnce(ctx context.Context, wait time.Duration,
 func (s *session) kept(ctx context.Context,
 	read func(context.Context, topics.Log) (inspect.History, error)) (inspect.History, error) {
 	return operate.Kept(ctx, s.Session, "cannot read averages, drains and the recent broker count", read)
-}
-
-// notes prints what is estimated or missing, below a table.
-func (a *app) notes(p *inspect.Load, h inspect.History) {
-	const most = 3
-	notes := alike(p.Doubts()) // a short table has no averages
-	if a.wide {
-		notes = p.Missing(h)
-	}
-	if len(notes) > 0 {
-		fmt.Fprintln(a.stdout)
-	}
-	for i, n := range notes {
-		if !a.wide && i == most && len(notes) > most+1 {
-			fmt.Fprintf(a.stdout, "%s: -o wide\n", units.Count(len(notes)-i, "further note"))
-			return
-		}
-		fmt.Fprintln(a.stdout, n)
-	}
-}
-
-// alike says once what several notes say of a broker each.
-func alike(notes []string) (out []string) {
-	same := map[string]int{}
-	for _, n := range notes {
-		_, rest, _ := strings.Cut(n, " ")
-		same[rest]++
-	}
-	for _, n := range notes {
-		_, rest, _ := strings.Cut(n, " ")
-		switch of := same[rest]; {
-		case of == 1:
-			out = append(out, n)
-		case of > 1:
-			out = append(out, fmt.Sprintf("%d brokers: %s", of, rest))
-			same[rest] = 0
-		}
-	}
-	return out
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -65,7 +66,7 @@ running Ballast stores. Unknown values are blank. Heartbeat and SLA bundles are 
 			if err != nil {
 				return err
 			}
-			a.notes(p, h)
+			opstext.Notes(a.stdout, p, h, a.wide)
 			return nil
 		},
 	}

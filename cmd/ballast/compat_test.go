@@ -28,6 +28,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 	"github.com/ballast-lb/ballast/internal/ops/rollout"
+	"github.com/ballast-lb/ballast/internal/ops/tail"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
 	"github.com/ballast-lb/ballast/internal/status"
@@ -199,7 +200,7 @@ func (s surface) outputs(t *testing.T) {
 		"brokers": brokersDocument{}, "bundles": bundlesDocument{}, "config": configOutput{}, "doctor": diagnosis{},
 		"explain": explained{}, "log": engine.Record{}, "manager show": managerDocument{}, "manager check": migrate.Check{},
 		"manager switch": operate.Switched{}, "migrate": migrate.Migration{}, "move": operate.Result{},
-		"plan": status.Plan{}, "restart-gate": drain.Opening{}, "rollout": rollout.Plan{}, "tail": tailed{},
+		"plan": status.Plan{}, "restart-gate": drain.Opening{}, "rollout": rollout.Plan{}, "tail": tail.Event{},
 		"scoreboard": scoreboard.Score{}, "whatif": whatif.Projection{}, "reason": plan.Reason{},
 	} {
 		ref := registry.Schema(reflect.TypeOf(document), true, "").Ref

@@ -1,20 +1,14 @@
 package main
 
 import (
-	"cmp"
 	"context"
-	"fmt"
-	"io"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
-	"github.com/ballast-lb/ballast/internal/ui/terminal"
-	"github.com/ballast-lb/ballast/internal/util/units"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 )
 
 func newDoctor(a *app) *cobra.Command {
@@ -36,7 +30,7 @@ Exit code: 0 if there is no problem; 2 on warnings; 1 on errors, or if a check c
 				return a.standalone(err, output)
 			}
 			if output == "table" {
-				printDiagnosis(a.stdout, d)
+				opstext.Diagnosis(a.stdout, d.Cluster, d.Version, d.Findings)
 			} else if err := a.encode(output, d); err != nil {
 				return err
 			}
@@ -78,55 +72,4 @@ func (a *app) doctor(ctx context.Context, o inspect.DoctorOptions) (*diagnosis, 
 	d := &diagnosis{Cluster: facts.Cluster, Version: s.Version, Findings: doctor.Check(facts)}
 	d.Severity = doctor.Worst(d.Findings)
 	return d, ctx.Err()
-}
-
-// printDiagnosis prints the findings for people: what is wrong first.
-func printDiagnosis(w io.Writer, d *diagnosis) {
-	wrong := map[doctor.Severity]int{}
-	for _, f := range d.Findings {
-		wrong[f.Severity]++
-	}
-	answer := "Nothing is wrong"
-	if n, m := wrong[doctor.Error], wrong[doctor.Warning]; n+m > 0 {
-		answer = units.Count(n, "error") + ", " + units.Count(m, "warning")
-	}
-	fmt.Fprintf(w, "%s: cluster %s, Pulsar %s.\n\n", answer, d.Cluster, d.Version)
-	list := slices.Clone(d.Findings)
-	slices.SortStableFunc(list, func(a, b doctor.Finding) int {
-		return cmp.Compare(urgency(a.Severity), urgency(b.Severity))
-	})
-	t := terminal.NewTable(w)
-	for _, f := range list {
-		why := f.Why.Readable()
-		if f.Severity != doctor.OK {
-			why = strings.TrimSpace(strings.Join([]string{f.Why.Code, f.About}, " ")) + ": " + why
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s\n", f.Severity, f.Area, why)
-		if f.Advice != "" {
-			fmt.Fprintf(t, "\t\t-> %s\n", f.Advice)
-		}
-		if f.Anomaly == nil {
-			continue
-		}
-		for _, r := range f.Anomaly.Evidence {
-			ignored := ""
-			if r.Ignored {
-				ignored = ", ignored"
-			}
-			fmt.Fprintf(t, "\t\t%s %s v%d %s -> %s by %s (%s%s)\n", stamp(time.UnixMilli(r.At)), r.State, r.Version,
-				dash(r.Source), dash(r.Destination), dash(r.Producer), r.Rule, ignored)
-		}
-	}
-	t.Flush()
-}
-
-func urgency(s doctor.Severity) int {
-	return slices.Index([]doctor.Severity{doctor.Error, doctor.Warning, doctor.Info, doctor.OK}, s)
-}
-
-func dash(text string) string {
-	if text == "" {
-		return "-"
-	}
-	return text
 }

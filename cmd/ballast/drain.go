@@ -15,6 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -130,16 +131,13 @@ func (a *app) drainPlan(ctx context.Context, o operation, d operate.Drain) error
 	switch {
 	case err != nil:
 		return err
-	case slices.ContainsFunc(p.Stay, nowhere):
+	case slices.ContainsFunc(p.Stay, operate.Nowhere):
 		return exitCode(exitError)
 	case !p.Empty(): // nothing can be planned yet of what is left
 		return exitCode(exitPlanned)
 	}
 	return nil
 }
-
-// nowhere says of what a drain left whether no other broker may take it.
-func nowhere(l plan.LeftOut) bool { return l.Why.Code == drain.Nowhere.ID }
 
 // drain empties a broker, and prints what came of it.
 func (a *app) drain(ctx context.Context, d operate.Drain, output string) error {
@@ -160,9 +158,9 @@ func (a *app) drain(ctx context.Context, d operate.Drain, output string) error {
 	case output != "table":
 		err = errors.Join(err, a.encode(output, out))
 	case err == nil || len(out.Outcomes) > 0:
-		printDrained(a.stdout, id, out, err == nil, a.wide)
+		opstext.Drained(a.stdout, id, out, err == nil, a.wide)
 	}
-	if err == nil && slices.ContainsFunc(out.LeftOut, nowhere) {
+	if err == nil && slices.ContainsFunc(out.LeftOut, operate.Nowhere) {
 		return exitCode(exitError)
 	}
 	return err

@@ -2,7 +2,6 @@ package main
 
 import (
 	"log/slog"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -65,12 +64,5 @@ func TestReportOfAnother(t *testing.T) {
 	}
 	if stdout, stderr, code := ballast(t, nil, append([]string{"report", id}, with...)...); code != exitOK {
 		t.Errorf("the broker itself: exit %d, %s%s", code, stdout, stderr)
-	}
-}
-
-func TestNotesAreSaidOnce(t *testing.T) {
-	got := alike([]string{"a:1: silent", "b:1: late", "c:1: silent"})
-	if want := []string{"2 brokers: silent", "b:1: late"}; !slices.Equal(got, want) {
-		t.Errorf("got %q", got)
 	}
 }

@@ -3,10 +3,8 @@ package main
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/ui/logtext"
-	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -110,15 +108,15 @@ func (a *app) showLog(ctx context.Context, o logOptions) error {
 		return err
 	}
 	defer sub.Close()
-	p := &logPrinter{out: a.stdout, json: o.output == "json"}
+	p := opstext.NewLog(a.stdout, o.output == "json")
 	records = slices.DeleteFunc(records, func(r leader.Stored) bool { return !o.filter.Match(r.Record) })
 	if o.last > 0 && len(records) > o.last {
 		records = records[len(records)-o.last:]
 	}
 	for _, r := range records {
-		p.print(r)
+		p.Print(r)
 	}
-	p.flush()
+	p.Flush()
 	for o.follow {
 		m, err := sub.Receive(ctx)
 		if ctx.Err() != nil {
@@ -128,88 +126,9 @@ func (a *app) showLog(ctx context.Context, o logOptions) error {
 			return fmt.Errorf("read %s: %w", topics.Decisions, err)
 		}
 		if r, ok := leader.Decode(m); ok && o.filter.Match(r.Record) {
-			p.print(r)
-			p.flush()
+			p.Print(r)
+			p.Flush()
 		}
 	}
 	return nil
-}
-
-// logPrinter prints records.
-type logPrinter struct {
-	out   io.Writer
-	json  bool
-	table *terminal.Table
-	begun bool
-
-	last  leader.Stored // is not printed yet: what follows may say the same
-	times int
-}
-
-func (p *logPrinter) print(r leader.Stored) {
-	if p.json {
-		fmt.Fprintln(p.out, string(compactJSON(r.Payload)))
-		return
-	}
-	if p.times > 0 && idle(r) != "" && idle(r) == idle(p.last) {
-		p.last, p.times = r, p.times+1
-		return
-	}
-	p.line()
-	p.last, p.times = r, 1
-}
-
-// idle is why a cycle did nothing; "" = it did something, or the record is about something else.
-func idle(r leader.Stored) string {
-	if r.Plan == nil || len(r.Plan.Decisions)+r.DecisionsMore > 0 || len(r.Frozen) > 0 {
-		return ""
-	}
-	return r.Plan.Outcome.Code
-}
-
-func (p *logPrinter) line() {
-	r, times := p.last, ""
-	switch p.times {
-	case 0:
-		return
-	case 1:
-	default:
-		times = fmt.Sprintf(" (%d times)", p.times)
-	}
-	p.times = 0
-	if p.table == nil {
-		p.table = terminal.NewTable(p.out)
-	}
-	if !p.begun {
-		fmt.Fprintln(p.table, "TIME\tCYCLE\tKIND\tWHAT")
-		p.begun = true
-	}
-	fmt.Fprintf(p.table, "%s\t%s\t%s\t%s%s\n", time.UnixMilli(r.At).UTC().Format("01-02 15:04:05"), orDash(r.Cycle),
-		r.Kind, logtext.Line(r.Record), times)
-}
-
-func (p *logPrinter) flush() {
-	p.line()
-	if p.table != nil {
-		p.table.Flush()
-	}
-}
-
-func compactJSON(b []byte) []byte {
-	var v json.RawMessage
-	if err := json.Unmarshal(b, &v); err != nil {
-		return b
-	}
-	out, err := json.Marshal(v) // on one line
-	if err != nil {
-		return b
-	}
-	return out
-}
-
-func orDash(n int64) string {
-	if n == 0 {
-		return "-"
-	}
-	return fmt.Sprint(n)
 }

@@ -2,14 +2,12 @@ package main
 
 import (
 	"fmt"
-	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
-	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 )
 
 func newManager(a *app) *cobra.Command {
@@ -51,11 +49,11 @@ Warns if they differ, if brokers differ from each other, or if a dynamic value o
 				return a.encode(output, doc)
 			}
 			if a.wide {
-				printAllManagers(a.stdout, c)
+				opstext.AllManagers(a.stdout, c)
 			} else {
-				printManagers(a.stdout, c)
+				opstext.Managers(a.stdout, c)
 			}
-			printFindings(a.stdout, doc.Findings)
+			opstext.Findings(a.stdout, doc.Findings)
 			return nil
 		},
 	}
@@ -100,7 +98,7 @@ Exit code: 0 if the switch is safe or not needed; 2 if it would be refused; 1 on
 					return err
 				}
 			} else {
-				printCheck(a.stdout, check)
+				opstext.SwitchCheck(a.stdout, check)
 			}
 			if check.Refused {
 				return exitCode(exitPlanned)
@@ -118,59 +116,4 @@ func oneName(_ *cobra.Command, args []string) error {
 		return fmt.Errorf("%d names given: it must be %s", len(args), what)
 	}
 	return notBlank("NAME", args[0], what)
-}
-
-func printAllManagers(w io.Writer, c *migrate.Cluster) {
-	t := terminal.NewTable(w)
-	fmt.Fprintln(t, "BROKER\tLEADS\tVERSION\tRUNS\tLOAD REPORT\tCONFIGURED")
-	for _, b := range c.Brokers {
-		leads, report := "", string(b.Report)
-		if b.ID == c.Leader {
-			leads = "*"
-		}
-		if report == "" {
-			report = "none"
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\n", b.ID, leads, b.Version, b.Runs(), report, b.Configured)
-	}
-	t.Flush()
-}
-
-func printCheck(w io.Writer, c migrate.Check) {
-	var from []string
-	for _, k := range c.From {
-		from = append(from, k.String())
-	}
-	verdict := "would work"
-	switch {
-	case c.Refused:
-		verdict = "is refused"
-	case c.Done:
-		verdict = "is not needed"
-	}
-	fmt.Fprintf(w, "A switch from %s to %s %s.\n", strings.Join(from, ", "), c.Name, verdict)
-	printFindings(w, c.Findings)
-	if len(c.Steps) > 0 {
-		fmt.Fprintln(w, "\nSteps:")
-		for i, step := range c.Steps {
-			fmt.Fprintf(w, "  %d. %s\n", i+1, step)
-		}
-	}
-}
-
-// printFindings prints findings as a table, nothing when there are none.
-func printFindings(w io.Writer, findings []migrate.Finding) {
-	if len(findings) == 0 {
-		return
-	}
-	fmt.Fprintln(w, "\nFindings:")
-	t := terminal.NewTable(w)
-	for _, f := range findings {
-		text := f.Why.String()
-		if f.Broker != "" {
-			text = f.Broker + ": " + text
-		}
-		fmt.Fprintf(t, "  %s\t%s\t%s\n", f.Severity, f.Why.Code, text)
-	}
-	t.Flush()
 }

@@ -112,7 +112,7 @@ func TestManagerShow(t *testing.T) {
 			t.Errorf("%v: %+v", kind, doc)
 		}
 		if stdout, _, code := ballast(t, nil, "manager", "show", "--admin-service-url", url); code != 0 ||
-			!strings.Contains(stdout, "1 broker runs the "+title(kind)) {
+			!strings.Contains(stdout, "1 broker runs the "+strings.ToUpper(kind.String()[:1])+kind.String()[1:]) {
 			t.Errorf("%v: exit %d, %s", kind, code, stdout)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 )
 
 func newManagerSwitch(a *app) *cobra.Command {
@@ -50,7 +50,7 @@ func (a *app) switchManager(ctx context.Context, name string, o *operation) erro
 	if o.output != "table" {
 		err = a.encode(o.output, out)
 	} else {
-		a.printSwitched(out)
+		opstext.Switched(a.stdout, out)
 	}
 	switch {
 	case err != nil:
@@ -61,19 +61,4 @@ func (a *app) switchManager(ctx context.Context, name string, o *operation) erro
 		return exitCode(exitPlanned)
 	}
 	return nil
-}
-
-func (a *app) printSwitched(out *operate.Switched) {
-	printCheck(a.stdout, out.Check)
-	switch {
-	case out.Verified:
-		fmt.Fprintf(a.stdout, "\nDone: every broker runs %s, after %.1f s; %d topics were looked up and found.\n", out.To,
-			float64(out.Millis)/1000, out.Looked)
-	case out.Executed:
-		fmt.Fprintf(a.stdout, "\nThe value was set, but verification failed:")
-		printFindings(a.stdout, out.Left)
-		fmt.Fprintf(a.stdout, "\nTo roll back: %s\n", out.Back)
-	case !out.Refused && !out.Done:
-		fmt.Fprintln(a.stdout, "\nDry run: add --execute to apply the change.")
-	}
 }

@@ -2,15 +2,12 @@ package main
 
 import (
 	"fmt"
-	"io"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
-	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 )
 
 func newMigrate(a *app) *cobra.Command {
@@ -58,8 +55,8 @@ Exit code: 0 if the cluster is ready or already migrated; 2 if a prerequisite is
 					return err
 				}
 			} else {
-				printManagers(a.stdout, &facts.Cluster)
-				printMigration(a.stdout, m, a.wide)
+				opstext.Managers(a.stdout, &facts.Cluster)
+				opstext.Migration(a.stdout, m, a.wide)
 			}
 			if !m.Ready {
 				return exitCode(exitPlanned)
@@ -70,51 +67,4 @@ Exit code: 0 if the cluster is ready or already migrated; 2 if a prerequisite is
 	outputFlag(cmd.Flags(), &output)
 	cmd.Flags().StringVar(&to, "to", "extensible", "target load manager")
 	return cmd
-}
-
-func printMigration(w io.Writer, m migrate.Migration, all bool) {
-	switch {
-	case m.Done && !m.Ready:
-		fmt.Fprintln(w, "\nThe cluster runs the Extensible load manager, but needs cleanup.")
-	case m.Done:
-		fmt.Fprintln(w, "\nThe cluster runs the Extensible load manager: nothing is left to do.")
-	case m.Ready:
-		fmt.Fprintln(w, "\nThe cluster is ready to migrate to the Extensible load manager.")
-	default:
-		fmt.Fprintln(w, "\nThe cluster is not ready to migrate: some prerequisites are not met.")
-	}
-	printFindings(w, m.Findings)
-	for i := 0; i < len(m.Steps); i++ {
-		step := m.Steps[i]
-		fmt.Fprintf(w, "\n%d. %s\n", i+1, step.Title)
-		for _, do := range step.Do {
-			fmt.Fprintf(w, "     %s\n", strings.ReplaceAll(do, "\n", " "))
-		}
-		for _, watch := range step.Watch {
-			fmt.Fprintf(w, "   watch: %s\n", watch)
-		}
-		if step.Stop != "" {
-			fmt.Fprintf(w, "   stop:  %s\n", step.Stop)
-		}
-		var alike []string
-		for !all && i+1 < len(m.Steps) && sameRestart(step, m.Steps[i+1]) {
-			i++
-			alike = append(alike, strings.TrimPrefix(m.Steps[i].Title, restartTitle))
-		}
-		if len(alike) > 0 {
-			slices.SortFunc(alike, terminal.Natural)
-			fmt.Fprintf(w, "\n   Repeat, one broker at a time, for %s\n", someOf(alike, 6))
-		}
-	}
-}
-
-const restartTitle = "Restart "
-
-// sameRestart says whether two steps restart a broker each, in the same way.
-func sameRestart(a, b migrate.MigrationStep) bool {
-	of := func(s migrate.MigrationStep) string {
-		text := strings.Join(slices.Concat(s.Do, s.Watch, []string{s.Stop}), "\n")
-		return strings.ReplaceAll(text, strings.TrimPrefix(s.Title, restartTitle), "BROKER")
-	}
-	return strings.HasPrefix(a.Title, restartTitle) && strings.HasPrefix(b.Title, restartTitle) && of(a) == of(b)
 }

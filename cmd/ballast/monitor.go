@@ -3,14 +3,13 @@ package main
 import (
 	"context"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
-	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 )
 
 func newMonitor(a *app) *cobra.Command {
@@ -43,7 +42,7 @@ func (a *app) monitor(ctx context.Context, every time.Duration, count int) error
 	defer s.Close()
 	w := inspect.NewWatcher(s.Cluster)
 	defer w.Close()
-	m := &tables{}
+	m := &opstext.Monitor{}
 	clock := cluster.SystemClock{}
 	for n := 0; count == 0 || n < count; n++ {
 		if n > 0 {
@@ -59,56 +58,7 @@ func (a *app) monitor(ctx context.Context, every time.Duration, count int) error
 		if err != nil {
 			return err
 		}
-		m.print(a.stdout, p, h)
+		m.Print(a.stdout, p, h)
 	}
 	return nil
-}
-
-// tables prints one look after the other.
-type tables struct {
-	averages loadtable.Averages // of this run, where nobody keeps any
-}
-
-// print prints what is known of each broker, then of all.
-func (m *tables) print(w io.Writer, p *inspect.Load, h inspect.History) {
-	var rows []loadtable.Row
-	own := false
-	for i := range p.Brokers {
-		b := &p.Brokers[i]
-		switch {
-		case b.Another:
-			fmt.Fprintf(w, "No load data for broker %s: %s\n\n", b.ID, b.Error)
-		case b.Local != nil:
-			avg := m.averages.Hear(b.ID, b.Local)
-			if kept, ok := h.Brokers[b.ID]; ok {
-				avg = &kept
-			} else {
-				own = true
-			}
-			fmt.Fprintf(w, "%s\n\n", loadtable.Modular(b.ID, *b.Local, avg))
-			rows = append(rows, loadtable.ModularRow(b.ID, *b.Local, avg))
-		case b.Simple != nil:
-			fmt.Fprintf(w, "%s\n\n", loadtable.Simple(b.ID, *b.Simple))
-			rows = append(rows, loadtable.SimpleRow(b.ID, *b.Simple))
-		case b.Load != nil:
-			note := ""
-			if b.Load.Estimated {
-				note = "(estimated from its metrics)\n"
-			}
-			fmt.Fprintf(w, "%s\n%s\n", loadtable.Extensible(b.ID, *b.Load.Load), note)
-			rows = append(rows, loadtable.ExtensibleRow(b.ID, *b.Load.Load))
-		case b.Error != "":
-			fmt.Fprintf(w, "Broker %s is not responding: %s\n\n", b.ID, b.Error)
-		default:
-			fmt.Fprintf(w, "Broker %s is registered and has not reported yet.\n\n", b.ID)
-		}
-	}
-	fmt.Fprintf(w, "%s\n\n", loadtable.Overall(rows))
-	if own {
-		fmt.Fprintf(w, "SHORT and LONG are averages of the %d reports that this run has read: no stored "+
-			"averages are available.\n\n", m.averages.Samples())
-	}
-	for _, why := range p.Frozen {
-		fmt.Fprintln(w, why)
-	}
 }

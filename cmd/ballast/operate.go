@@ -1,13 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,8 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
-	"github.com/ballast-lb/ballast/internal/ui/terminal"
-	"github.com/ballast-lb/ballast/internal/util/units"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 )
 
 // operation is how an operator's command is carried out.
@@ -69,7 +64,7 @@ func (a *app) operate(ctx context.Context, o operation,
 	if o.output != "table" {
 		err = errors.Join(err, a.encode(o.output, out))
 	} else {
-		printOperated(a.stdout, out)
+		opstext.Operation(a.stdout, out)
 	}
 	switch failed := slices.ContainsFunc(out.Outcomes, func(x engine.Outcome) bool { return x.Result != engine.Done }); {
 	case err != nil:
@@ -80,59 +75,4 @@ func (a *app) operate(ctx context.Context, o operation,
 		return exitCode(exitPlanned)
 	}
 	return nil
-}
-
-func printOperated(w io.Writer, o *operate.Result) {
-	t := terminal.NewTable(w)
-	planned, result := o.Plan, ""
-	if o.Executed || len(o.Refused) > 0 {
-		result = "RESULT"
-	}
-	if len(planned) > 12 && !o.Executed {
-		terminal.Moves(w, terminal.Names{}, planned, 12)
-		fmt.Fprintln(w, "\nNothing was changed: --execute does it, -o json lists each bundle.")
-		planned = nil
-	}
-	if len(planned)+len(o.Refused) > 0 {
-		fmt.Fprintln(t, "ACTION\tBUNDLE\tFROM\tTO\tTRAFFIC\tTOPICS\t"+result)
-	}
-	row := func(d plan.Decision, what string) {
-		to := cmp.Or(d.Destination, "(the cluster chooses)")
-		if d.Action == plan.Split {
-			to = strings.Join(d.Boundaries, " ")
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%s\n", d.Action, d.Bundle, dash(d.Source), dash(to), units.Rate(d.Throughput),
-			d.Topics, what)
-	}
-	for i, d := range planned {
-		what := ""
-		switch {
-		case i < len(o.Outcomes):
-			x := o.Outcomes[i]
-			what = strings.TrimSpace(fmt.Sprintf("%s after %s %s", x.Result,
-				units.Duration(time.Duration(x.Millis)*time.Millisecond), x.Why))
-		case o.Executed:
-			what = "not begun"
-		}
-		row(d, what)
-	}
-	for _, r := range o.Refused {
-		row(r.Decision, "REFUSED: "+r.Why.Code+" "+r.Why.Readable())
-	}
-	t.Flush()
-	if len(planned) > 0 && !o.Executed {
-		fmt.Fprintln(w, "\nNothing was changed: --execute does it.")
-	}
-	if o.Paused {
-		fmt.Fprintln(w, "\n"+engine.AllTheSame)
-	}
-	switch stuck := slices.IndexFunc(o.LeftOut, nowhere); {
-	case len(o.Plan)+len(o.Refused) > 0:
-	case stuck >= 0:
-		fmt.Fprintf(w, "Nothing can leave: %s.\n", o.LeftOut[stuck].Why.Readable())
-	default:
-		fmt.Fprintln(w, "Nothing to do.")
-	}
-	terminal.Reasons(w, "Left out", o.LeftOut)
-	terminal.Reasons(w, "Advice", o.Advice)
 }

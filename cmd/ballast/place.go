@@ -10,6 +10,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 )
 
 func newPlace(a *app) *cobra.Command {
@@ -42,7 +43,7 @@ func (a *app) place(ctx context.Context, namespace string, o operation) error {
 		return err
 	}
 	if o.output == "table" {
-		printOperated(a.stdout,
+		opstext.Operation(a.stdout,
 			&operate.Result{Plan: cy.Plan.Decisions, LeftOut: cy.LeftOut, Executed: o.Execute, Outcomes: cy.Outcomes})
 	} else {
 		err = errors.Join(err, a.encode(o.output, cy))

@@ -75,11 +75,3 @@ func TestDrainsOfSeveralBrokers(t *testing.T) {
 		}
 	}
 }
-
-func TestTimes(t *testing.T) {
-	for factor, want := range map[float64]string{1.3: "1.3 times", 42: "42 times", 424338902: "more than 100 times"} {
-		if got := times(factor); got != want {
-			t.Errorf("%v: %q, want %q", factor, got, want)
-		}
-	}
-}

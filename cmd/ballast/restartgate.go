@@ -51,7 +51,7 @@ Exit code: 0 if a restart is safe, 2 if it is not, 1 for an error.`,
 	}
 	outputFlag(cmd.Flags(), &output)
 	cmd.Flags().DurationVar(&q.Wait, "wait", 0, "maximum time to wait until a restart is safe")
-	cmd.Flags().DurationVar(&q.Calm, "calm", gateCalm, "how long all conditions must hold")
+	cmd.Flags().DurationVar(&q.Calm, "calm", inspect.DefaultCalm, "how long all conditions must hold")
 	gateFlags(cmd.Flags(), &q)
 	return cmd
 }

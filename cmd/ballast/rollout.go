@@ -14,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 	"github.com/ballast-lb/ballast/internal/ops/rollout"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -105,13 +106,13 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 		return err
 	}
 	if len(p.Skipped) > 0 {
-		s.Logger.Warn("skipping brokers outside the selected StatefulSets: " + someOf(p.Skipped, 3))
+		s.Logger.Warn("skipping brokers outside the selected StatefulSets: " + opstext.SomeOf(p.Skipped, 3))
 	}
 	switch {
 	case !o.execute && o.output != "table":
 		err = a.encode(o.output, p)
 	case !o.execute || p.Done():
-		printRollout(a.stdout, p, o.Command)
+		opstext.Rollout(a.stdout, p, o.Command)
 	case p.Restarter == nil:
 		return rollout.ErrNoRestarter
 	default:
@@ -156,7 +157,7 @@ func (a *app) gateOpens(ctx context.Context, q inspect.Question) error {
 	for _, l := range g.Why {
 		why = append(why, strings.TrimSpace(terminal.Subject(l)+" "+l.Why.Readable()))
 	}
-	return fmt.Errorf("a restart is still unsafe after %s: %s", units.Duration(q.Wait), someOf(why, 3))
+	return fmt.Errorf("a restart is still unsafe after %s: %s", units.Duration(q.Wait), opstext.SomeOf(why, 3))
 }
 
 // emptied drains a broker, after which some more are. What cannot leave it is an error.

@@ -22,6 +22,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/ui/alerts"
+	"github.com/ballast-lb/ballast/internal/ui/backend"
 	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 )
 
@@ -103,11 +104,11 @@ func (a *app) run(ctx context.Context) error {
 				"--set ballastHttpListenAddress=127.0.0.1:8486, or none with --set ballastHttpListenAddress=", address, err)
 		}
 		defer listener.Close()
-		if listener, err = secured(listener, s.Settings.Ballast); err != nil {
+		if listener, err = backend.WithTLS(listener, s.Settings.Ballast); err != nil {
 			return err
 		}
 	}
-	guests, err := letIn(s.Settings.Ballast)
+	guests, err := backend.Access(s.Settings.Ballast)
 	if err != nil {
 		return err
 	}
@@ -121,8 +122,8 @@ func (a *app) run(ctx context.Context) error {
 	}
 	defer stopRecording()
 	s.Logger.Info("following", "cluster", name, "version", s.Version, "mode", mode, "instance", s.Instance)
-	shown := &pagesEngine{session: s, views: views}
-	runs := []func(context.Context) error{service.Run, shown.follow,
+	shown := backend.New(s.Session, views, s.hub, operator())
+	runs := []func(context.Context) error{service.Run, shown.Run,
 		func(ctx context.Context) error { return inspect.WatchManager(ctx, s.Cluster) }}
 	pods, err := s.kubeController(service)
 	if err != nil {

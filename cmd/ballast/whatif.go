@@ -12,6 +12,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 )
 
 func newWhatif(a *app) *cobra.Command {
@@ -69,7 +70,7 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			if output != "table" {
 				return a.encode(output, p)
 			}
-			printWhatif(a.stdout, p, choice.Placer)
+			opstext.Whatif(a.stdout, p, choice.Placer)
 			return nil
 		},
 	}

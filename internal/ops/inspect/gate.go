@@ -149,3 +149,6 @@ func (k *Gatekeeper) facts(ctx context.Context, look *cluster.Look) drain.Facts 
 	}
 	return f
 }
+
+// DefaultCalm is how long the conditions of the restart gate must hold by default.
+const DefaultCalm = 3 * time.Second

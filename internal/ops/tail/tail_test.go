@@ -1,4 +1,4 @@
-package main
+package tail
 
 import (
 	"errors"
@@ -26,19 +26,19 @@ func TestTailDecodesByTopic(t *testing.T) {
 		{"averages", topics.BrokerAverages, `{"shortTermMsgRateIn":1.0}`, `{"shortTermMsgRateIn":"much"}`},
 		{"leader", topics.Leader, `{"a":1}`, `{"a`},
 	} {
-		names, err := tailNames([]string{x.short})
+		names, err := Topics([]string{x.short})
 		if err != nil || len(names) != 1 || names[0] != x.topic {
 			t.Errorf("%s: %v, %v", x.short, names, err)
 		}
-		if e := decode(topics.Message{Topic: x.topic, Payload: []byte(x.good)}); e.Error != "" || string(e.Value) != x.good {
+		if e := Decode(topics.Message{Topic: x.topic, Payload: []byte(x.good)}); e.Error != "" || string(e.Value) != x.good {
 			t.Errorf("%s: %+v", x.short, e)
 		}
-		if e := decode(topics.Message{Topic: x.topic, Payload: []byte(x.bad)}); e.Error == "" || e.Payload != x.bad ||
+		if e := Decode(topics.Message{Topic: x.topic, Payload: []byte(x.bad)}); e.Error == "" || e.Payload != x.bad ||
 			e.Value != nil {
 			t.Errorf("%s takes %s: %+v", x.short, x.bad, e)
 		}
 	}
-	if _, err := tailNames([]string{"nothing"}); err == nil || !strings.Contains(err.Error(), "commands") {
+	if _, err := Topics([]string{"nothing"}); err == nil || !strings.Contains(err.Error(), "commands") {
 		t.Errorf("%v", err)
 	}
 }
@@ -58,19 +58,19 @@ func TestTailOfMissingTopics(t *testing.T) {
 	}
 	var absent []string
 	note := func(topic string) { absent = append(absent, topic) }
-	messages, stop, err := merge(t.Context(), log, []string{topics.Commands, topics.Decisions, topics.Reported},
+	messages, stop, err := Merge(t.Context(), log, []string{topics.Commands, topics.Decisions, topics.Reported},
 		topics.Earliest, note)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if m := <-messages; m.err != nil || m.Topic != topics.Decisions {
+	if m := <-messages; m.Err != nil || m.Topic != topics.Decisions {
 		t.Errorf("%+v", m)
 	}
 	stop()
 	if want := []string{topics.Commands, topics.Reported}; !slices.Equal(absent, want) {
 		t.Errorf("absent are %q, want %q", absent, want)
 	}
-	_, _, err = merge(t.Context(), log, []string{topics.Commands, topics.Reported}, topics.Earliest, note)
+	_, _, err = Merge(t.Context(), log, []string{topics.Commands, topics.Reported}, topics.Earliest, note)
 	if !errors.Is(err, topics.ErrNoTopic) || !strings.Contains(err.Error(), topics.Commands) || len(absent) != 2 {
 		t.Errorf("none of them: %v, %q", err, absent)
 	}

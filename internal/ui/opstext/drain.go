@@ -1,4 +1,4 @@
-package main
+package opstext
 
 import (
 	"cmp"
@@ -15,9 +15,9 @@ import (
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
-// printDrained prints the result of a drain: the moves that did not go as planned (every move with all), the bundles
+// Drained prints the result of a drain: the moves that did not go as planned (every move with all), the bundles
 // that stay, and a summary. finished means that the drain was followed to its end.
-func printDrained(w io.Writer, broker string, out *operate.Result, finished, all bool) {
+func Drained(w io.Writer, broker string, out *operate.Result, finished, all bool) {
 	listed := operate.Result{Executed: true}
 	var moved []plan.Decision
 	received := map[string]int{}
@@ -31,7 +31,7 @@ func printDrained(w io.Writer, broker string, out *operate.Result, finished, all
 		}
 	}
 	if len(listed.Plan) > 0 {
-		printOperated(w, &listed)
+		Operation(w, &listed)
 	}
 	terminal.Reasons(w, "Left out", out.LeftOut)
 	if len(received) > 0 {
@@ -47,7 +47,7 @@ func printDrained(w io.Writer, broker string, out *operate.Result, finished, all
 	switch {
 	case out.Gone:
 		state = "left the cluster"
-	case !finished || slices.ContainsFunc(out.LeftOut, nowhere):
+	case !finished || slices.ContainsFunc(out.LeftOut, operate.Nowhere):
 		state = "is not empty"
 	}
 	fmt.Fprintf(w, "\n%s %s: moved %s (%s) in %s.\n", broker, state, units.Count(len(moved), "bundle"),

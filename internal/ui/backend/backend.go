@@ -1,45 +1,51 @@
-package main
+// Package backend connects the dashboard to a cluster.
+package backend
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net"
-	"net/netip"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/balance/strategies"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	loadhistory "github.com/ballast-lb/ballast/internal/model/history"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 	"github.com/ballast-lb/ballast/topics"
 )
 
-// pagesEngine is what the pages need of the engine and its cluster.
-type pagesEngine struct {
-	*session
+// Engine implements dashboard.Engine.
+// Engine implements dashboard.Engine.
+type Engine struct {
+	*operate.Session
+	hub    *dashboard.Hub
+	user   string
 	views  source.View
 	keeper *inspect.Gatekeeper // nil until somebody asks
 }
 
-var _ dashboard.Engine = (*pagesEngine)(nil)
+// New returns the engine of a session. Commands from local connections, which need no login, are attributed to user.
+func New(s *operate.Session, views source.View, hub *dashboard.Hub, user string) *Engine {
+	return &Engine{Session: s, views: views, hub: hub, user: user}
+}
+
+var _ dashboard.Engine = (*Engine)(nil)
 
 // logAgain is after which time a topic is looked for again that does not exist yet.
 const logAgain = 2 * time.Second
 
 // Log implements dashboard.Engine.
-func (e *pagesEngine) Log(ctx context.Context, take func(engine.Record)) error {
+func (e *Engine) Log(ctx context.Context, take func(engine.Record)) error {
 	return e.each(ctx, topics.Decisions, func(m topics.Message) {
 		if r, err := engine.DecodeRecord(m.Payload); err == nil { // others are of a later version
 			take(r)
@@ -49,7 +55,7 @@ func (e *pagesEngine) Log(ctx context.Context, take func(engine.Record)) error {
 
 // each hands over what a compacted topic holds, and then what comes, until ctx ends. A topic that does not exist yet is
 // waited for.
-func (e *pagesEngine) each(ctx context.Context, topic string, take func(topics.Message)) error {
+func (e *Engine) each(ctx context.Context, topic string, take func(topics.Message)) error {
 	o := topics.SubscribeOptions{From: topics.Earliest, Compacted: true, Existing: true}
 	sub, err := e.Topics.Subscribe(ctx, topic, o)
 	for errors.Is(err, topics.ErrNoTopic) {
@@ -74,7 +80,7 @@ func (e *pagesEngine) each(ctx context.Context, topic string, take func(topics.M
 }
 
 // History implements dashboard.Engine.
-func (e *pagesEngine) History(ctx context.Context, take func(string, []byte) error,
+func (e *Engine) History(ctx context.Context, take func(string, []byte) error,
 	writes <-chan []loadhistory.Kept) error {
 	var pub topics.Publisher
 	defer func() {
@@ -122,7 +128,7 @@ func (e *pagesEngine) History(ctx context.Context, take func(string, []byte) err
 }
 
 // Look implements dashboard.Engine.
-func (e *pagesEngine) Look(ctx context.Context) (*balance.Snapshot, error) {
+func (e *Engine) Look(ctx context.Context) (*balance.Snapshot, error) {
 	look, err := e.views.Look(ctx, time.Now())
 	if err != nil {
 		return nil, err
@@ -130,12 +136,9 @@ func (e *pagesEngine) Look(ctx context.Context) (*balance.Snapshot, error) {
 	return look.Snapshot, nil
 }
 
-// gateCalm is for how long everything must be well.
-const gateCalm = 3 * time.Second
-
 // Gate implements dashboard.Engine. Looks are the engine's own: what brokers' clients see is told to the first who
 // looks.
-func (e *pagesEngine) Gate(ctx context.Context, last func() *engine.Cycle, want int) (*drain.Opening, error) {
+func (e *Engine) Gate(ctx context.Context, last func() *engine.Cycle, want int) (*drain.Opening, error) {
 	if e.keeper == nil {
 		e.keeper = inspect.NewGatekeeper(e.Cluster, e.views)
 	}
@@ -143,11 +146,11 @@ func (e *pagesEngine) Gate(ctx context.Context, last func() *engine.Cycle, want 
 		cy := last()
 		return &cluster.Look{Snapshot: cy.Snapshot, Missing: cy.Missing, Frozen: cy.Frozen}, nil
 	}
-	return e.keeper.Judge(ctx, seen, inspect.Question{Want: want, Calm: gateCalm})
+	return e.keeper.Judge(ctx, seen, inspect.Question{Want: want, Calm: inspect.DefaultCalm})
 }
 
 // Project implements dashboard.Engine.
-func (e *pagesEngine) Project(snap *balance.Snapshot, s whatif.Scenario,
+func (e *Engine) Project(snap *balance.Snapshot, s whatif.Scenario,
 	set map[string]string) (p whatif.Projection, err error) {
 	layered := e.Settings
 	if len(set) > 0 {
@@ -167,8 +170,8 @@ func (e *pagesEngine) Project(snap *balance.Snapshot, s whatif.Scenario,
 		rand.New(rand.NewPCG(1, 1))), nil
 }
 
-// follow keeps the pages at what the decision log says. Without it they show what this process sees itself.
-func (e *pagesEngine) follow(ctx context.Context) error {
+// Run feeds the decision log to the hub until ctx ends, retrying after errors.
+func (e *Engine) Run(ctx context.Context) error {
 	for {
 		err := e.hub.Run(ctx, e)
 		if ctx.Err() == nil {
@@ -178,43 +181,4 @@ func (e *pagesEngine) follow(ctx context.Context) error {
 			return err
 		}
 	}
-}
-
-// letIn says who may see the pages.
-func letIn(own *settings.Ballast) (a dashboard.Access, err error) {
-	a = dashboard.Access{TokenFile: own.BallastHTTPTokenFile, Header: own.BallastHTTPUserHeader}
-	for _, text := range own.BallastHTTPTrustedProxies {
-		p, err := netip.ParsePrefix(text)
-		if err != nil {
-			address, failed := netip.ParseAddr(text)
-			if failed != nil {
-				return a, fmt.Errorf("ballastHttpTrustedProxies has %q: it must be an address or a network like 10.0.0.0/8", text)
-			}
-			p = netip.PrefixFrom(address, address.BitLen())
-		}
-		a.Proxies = append(a.Proxies, p)
-	}
-	if (a.Header == "") != (len(a.Proxies) == 0) {
-		return a, errors.New(
-			"ballastHttpUserHeader and ballastHttpTrustedProxies must be set together",
-		)
-	}
-	return a, a.Check()
-}
-
-// secured serves https on a listener where the settings have a certificate.
-func secured(listener net.Listener, own *settings.Ballast) (net.Listener, error) {
-	if own.BallastHTTPCertFile == "" {
-		if own.BallastHTTPClientCAFile != "" {
-			return nil, errors.New(
-				"ballastHttpClientCaFile needs ballastHttpCertFile: client certificates require HTTPS",
-			)
-		}
-		return listener, nil
-	}
-	config, err := dashboard.TLSConfig(own.BallastHTTPCertFile, own.BallastHTTPKeyFile, own.BallastHTTPClientCAFile)
-	if err != nil {
-		return nil, err
-	}
-	return tls.NewListener(listener, config), nil
 }

@@ -1,4 +1,4 @@
-package main
+package backend
 
 import (
 	"cmp"
@@ -21,8 +21,8 @@ import (
 const pageWait = 15 * time.Second
 
 // Send implements dashboard.Engine.
-func (e *pagesEngine) Send(ctx context.Context, c dashboard.Command) (engine.Answer, error) {
-	by := cmp.Or(c.By, operator()) + " (page)"
+func (e *Engine) Send(ctx context.Context, c dashboard.Command) (engine.Answer, error) {
+	by := cmp.Or(c.By, e.user) + " (page)"
 	if c.Bundle != "" {
 		return e.order(ctx, c, by)
 	}
@@ -43,7 +43,7 @@ func (e *pagesEngine) Send(ctx context.Context, c dashboard.Command) (engine.Ans
 }
 
 // order moves, unloads or splits a bundle as the commands of these names do, and tells what came of it.
-func (e *pagesEngine) order(ctx context.Context, c dashboard.Command, by string) (engine.Answer, error) {
+func (e *Engine) order(ctx context.Context, c dashboard.Command, by string) (engine.Answer, error) {
 	cy := e.hub.Last()
 	if cy == nil {
 		return engine.Answer{}, errors.New("no cluster data yet: try again in a few seconds")

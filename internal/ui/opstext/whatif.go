@@ -1,4 +1,4 @@
-package main
+package opstext
 
 import (
 	"cmp"
@@ -12,8 +12,9 @@ import (
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
-// printWhatif prints a projection: whether it fits, the brokers that change most, how much room is left.
-func printWhatif(w io.Writer, p whatif.Projection, placer string) {
+// Whatif prints a projection: whether it fits, the brokers that change most, and the headroom.
+// Whatif prints a projection: whether it fits, the brokers that change most, and the headroom.
+func Whatif(w io.Writer, p whatif.Projection, placer string) {
 	fmt.Fprintf(w, "%s\n\n", fits(p))
 	printProjected(w, p)
 	fmt.Fprintln(w)

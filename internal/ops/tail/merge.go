@@ -1,4 +1,4 @@
-package main
+package tail
 
 import (
 	"context"
@@ -13,18 +13,18 @@ import (
 // compacted are the topics whose keys are all that matters. Brokers delete the history of what they compacted.
 var compacted = map[string]bool{topics.Decisions: true, topics.Takeover: true}
 
-// received is a message, or why there are no more.
-type received struct {
+// Received is a message, or why there are no more.
+type Received struct {
 	topics.Message
-	err error
+	Err error
 }
 
-// merge delivers the messages of several topics. stop ends the subscriptions and what reads them. Topics that do not
+// Merge delivers the messages of several topics. stop ends the subscriptions and what reads them. Topics that do not
 // exist are handed to absent; when none exists that is the error.
-func merge(ctx context.Context, log topics.Log, names []string, from topics.Position,
-	absent func(topic string)) (<-chan received, func(), error) {
+func Merge(ctx context.Context, log topics.Log, names []string, from topics.Position,
+	absent func(topic string)) (<-chan Received, func(), error) {
 	ctx, cancel := context.WithCancel(ctx)
-	out := make(chan received)
+	out := make(chan Received)
 	var wg sync.WaitGroup
 	var subs []topics.Subscription
 	var missing []string
@@ -65,7 +65,7 @@ func merge(ctx context.Context, log topics.Log, names []string, from topics.Posi
 					return
 				}
 				select {
-				case out <- received{m, err}:
+				case out <- Received{m, err}:
 				case <-ctx.Done():
 					return
 				}

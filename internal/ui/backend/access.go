@@ -1,0 +1,53 @@
+package backend
+
+import (
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
+)
+
+// Access returns the dashboard's access rules, or an error if their settings are invalid.
+// Access returns the dashboard's access rules, or an error if their settings are invalid.
+func Access(own *settings.Ballast) (a dashboard.Access, err error) {
+	a = dashboard.Access{TokenFile: own.BallastHTTPTokenFile, Header: own.BallastHTTPUserHeader}
+	for _, text := range own.BallastHTTPTrustedProxies {
+		p, err := netip.ParsePrefix(text)
+		if err != nil {
+			address, failed := netip.ParseAddr(text)
+			if failed != nil {
+				return a, fmt.Errorf("ballastHttpTrustedProxies has %q: it must be an address or a network like 10.0.0.0/8", text)
+			}
+			p = netip.PrefixFrom(address, address.BitLen())
+		}
+		a.Proxies = append(a.Proxies, p)
+	}
+	if (a.Header == "") != (len(a.Proxies) == 0) {
+		return a, errors.New(
+			"ballastHttpUserHeader and ballastHttpTrustedProxies must be set together",
+		)
+	}
+	return a, a.Check()
+}
+
+// WithTLS wraps a listener in TLS if the settings name a certificate.
+// WithTLS wraps a listener in TLS if the settings name a certificate.
+func WithTLS(listener net.Listener, own *settings.Ballast) (net.Listener, error) {
+	if own.BallastHTTPCertFile == "" {
+		if own.BallastHTTPClientCAFile != "" {
+			return nil, errors.New(
+				"ballastHttpClientCaFile needs ballastHttpCertFile: client certificates require HTTPS",
+			)
+		}
+		return listener, nil
+	}
+	config, err := dashboard.TLSConfig(own.BallastHTTPCertFile, own.BallastHTTPKeyFile, own.BallastHTTPClientCAFile)
+	if err != nil {
+		return nil, err
+	}
+	return tls.NewListener(listener, config), nil
+}

@@ -1,0 +1,67 @@
+package opstext
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/ops/doctor"
+	"github.com/ballast-lb/ballast/internal/ops/tail"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/units"
+)
+
+// Diagnosis prints the doctor's findings, most severe first.
+// Diagnosis prints the doctor's findings, most severe first.
+func Diagnosis(w io.Writer, cluster, version string, findings []doctor.Finding) {
+	wrong := map[doctor.Severity]int{}
+	for _, f := range findings {
+		wrong[f.Severity]++
+	}
+	answer := "Nothing is wrong"
+	if n, m := wrong[doctor.Error], wrong[doctor.Warning]; n+m > 0 {
+		answer = units.Count(n, "error") + ", " + units.Count(m, "warning")
+	}
+	fmt.Fprintf(w, "%s: cluster %s, Pulsar %s.\n\n", answer, cluster, version)
+	list := slices.Clone(findings)
+	slices.SortStableFunc(list, func(a, b doctor.Finding) int {
+		return cmp.Compare(urgency(a.Severity), urgency(b.Severity))
+	})
+	t := terminal.NewTable(w)
+	for _, f := range list {
+		why := f.Why.Readable()
+		if f.Severity != doctor.OK {
+			why = strings.TrimSpace(strings.Join([]string{f.Why.Code, f.About}, " ")) + ": " + why
+		}
+		fmt.Fprintf(t, "%s\t%s\t%s\n", f.Severity, f.Area, why)
+		if f.Advice != "" {
+			fmt.Fprintf(t, "\t\t-> %s\n", f.Advice)
+		}
+		if f.Anomaly == nil {
+			continue
+		}
+		for _, r := range f.Anomaly.Evidence {
+			at, ignored := time.UnixMilli(r.At).UTC().Format(tail.TimeLayout), ""
+			if r.Ignored {
+				ignored = ", ignored"
+			}
+			fmt.Fprintf(t, "\t\t%s %s v%d %s -> %s by %s (%s%s)\n", at, r.State, r.Version,
+				dash(r.Source), dash(r.Destination), dash(r.Producer), r.Rule, ignored)
+		}
+	}
+	t.Flush()
+}
+
+func urgency(s doctor.Severity) int {
+	return slices.Index([]doctor.Severity{doctor.Error, doctor.Warning, doctor.Info, doctor.OK}, s)
+}
+
+func dash(text string) string {
+	if text == "" {
+		return "-"
+	}
+	return text
+}

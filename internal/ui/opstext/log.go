@@ -1,0 +1,97 @@
+package opstext
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/ui/logtext"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+)
+
+// Log prints records of the decision log.
+// Log prints records of the decision log.
+type Log struct {
+	out   io.Writer
+	json  bool
+	table *terminal.Table
+	begun bool
+
+	last  leader.Stored // is not printed yet: what follows may say the same
+	times int
+}
+
+// NewLog returns a printer that writes a table, or one JSON record per line.
+func NewLog(w io.Writer, asJSON bool) *Log { return &Log{out: w, json: asJSON} }
+
+// Print adds a record. Consecutive idle cycles share one row.
+func (p *Log) Print(r leader.Stored) {
+	if p.json {
+		fmt.Fprintln(p.out, string(compactJSON(r.Payload)))
+		return
+	}
+	if p.times > 0 && idle(r) != "" && idle(r) == idle(p.last) {
+		p.last, p.times = r, p.times+1
+		return
+	}
+	p.line()
+	p.last, p.times = r, 1
+}
+
+// idle is why a cycle did nothing; "" = it did something, or the record is about something else.
+func idle(r leader.Stored) string {
+	if r.Plan == nil || len(r.Plan.Decisions)+r.DecisionsMore > 0 || len(r.Frozen) > 0 {
+		return ""
+	}
+	return r.Plan.Outcome.Code
+}
+
+func (p *Log) line() {
+	r, times := p.last, ""
+	switch p.times {
+	case 0:
+		return
+	case 1:
+	default:
+		times = fmt.Sprintf(" (%d times)", p.times)
+	}
+	p.times = 0
+	if p.table == nil {
+		p.table = terminal.NewTable(p.out)
+	}
+	if !p.begun {
+		fmt.Fprintln(p.table, "TIME\tCYCLE\tKIND\tWHAT")
+		p.begun = true
+	}
+	fmt.Fprintf(p.table, "%s\t%s\t%s\t%s%s\n", time.UnixMilli(r.At).UTC().Format("01-02 15:04:05"), orDash(r.Cycle),
+		r.Kind, logtext.Line(r.Record), times)
+}
+
+// Flush writes the buffered rows.
+func (p *Log) Flush() {
+	p.line()
+	if p.table != nil {
+		p.table.Flush()
+	}
+}
+
+func compactJSON(b []byte) []byte {
+	var v json.RawMessage
+	if err := json.Unmarshal(b, &v); err != nil {
+		return b
+	}
+	out, err := json.Marshal(v) // on one line
+	if err != nil {
+		return b
+	}
+	return out
+}
+
+func orDash(n int64) string {
+	if n == 0 {
+		return "-"
+	}
+	return fmt.Sprint(n)
+}

@@ -1,0 +1,66 @@
+package opstext
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/ballast-lb/ballast/internal/ops/rollout"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/units"
+)
+
+// Rollout prints the dry run of a rolling restart. command is the value of --restart-with.
+func Rollout(w io.Writer, p *rollout.Plan, command string) {
+	current := units.Count(p.Current, "broker") + " " + runs(p.Current) + " the latest revision"
+	switch {
+	case p.Done():
+		fmt.Fprintf(w, "Nothing to do: %s. Pass --all to restart anyway.\n"+
+			"Changed settings create a revision only with broker.restartPodsOnConfigMapChange=true in Pulsar's chart.\n",
+			current)
+		return
+	case len(p.Brokers) == 0:
+		fmt.Fprint(w, "No registered broker needs a restart, but the rollout is not finished.\n\n")
+	default:
+		printRestarts(w, p, command)
+	}
+	if p.There < p.Want {
+		terminal.Line(w, "Blocked", fmt.Sprintf("%d brokers are registered, %d are expected (--brokers)", p.There, p.Want))
+	}
+	for _, why := range p.Unavailable {
+		terminal.Line(w, "Blocked", why)
+	}
+	if len(p.Unfinished) > 0 {
+		terminal.Line(w, "Undrain", SomeOf(p.Unfinished, 3)+", left drained by an earlier rollout")
+	}
+	if p.Current > 0 {
+		terminal.Line(w, "Current", current)
+	}
+	if p.Restarter == nil {
+		fmt.Fprintf(w, "\nDry run. --execute would fail because %v.\n", rollout.ErrNoRestarter)
+		return
+	}
+	fmt.Fprintln(w, "\nDry run: nothing was changed. Add --execute to proceed.")
+}
+
+func printRestarts(w io.Writer, p *rollout.Plan, command string) {
+	fmt.Fprintf(w, "%s would be restarted, one at a time.\n\n", units.Count(len(p.Brokers), "broker"))
+	t := terminal.NewTable(w)
+	fmt.Fprintln(t, "\tBROKER\tBUNDLES TO MOVE\t")
+	for i, b := range p.Brokers {
+		note := ""
+		if b.Leads {
+			note = "Pulsar's leader goes last"
+		}
+		fmt.Fprintf(t, "%d\t%s\t%d\t%s\n", i+1, b.ID, b.Bundles, note)
+	}
+	t.Flush()
+	fmt.Fprintln(w)
+	how := "restart"
+	if command != "" {
+		how = "run " + command
+	} else if p.Restarter != nil {
+		how = "evict the pod"
+	}
+	terminal.Line(w, "Steps",
+		fmt.Sprintf("wait for all %d brokers; drain; %s; wait until it serves; undrain", p.Want, how))
+}
