@@ -44,7 +44,7 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			}
 			defer end()
 			for _, why := range l.Look.Frozen {
-				l.Logger.Warn("what is projected may be wrong", "code", why.Code, "why", why.String())
+				l.Logger.Warn("the projection may be inaccurate", "code", why.Code, "why", why.String())
 			}
 			for i := range s.Lose {
 				if s.Lose[i], err = l.Broker("--lose", s.Lose[i]); err != nil {

@@ -13,7 +13,7 @@ import (
 // WriteBrokers writes brokers as a table. A cell is blank where a figure is not known.
 func WriteBrokers(w io.Writer, list []loadreport.Broker) error {
 	t := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(t, "BROKER\tLEADS\tMANAGER\tCPU %\tMEMORY %\tDIRECT %\tBW IN %\tBW OUT %\tMAX "+
+	fmt.Fprintln(t, "BROKER\tLEADER\tMANAGER\tCPU %\tMEMORY %\tDIRECT %\tBW IN %\tBW OUT %\tMAX "+
 		"%\tBUNDLES\tTOPICS\tMSG/S IN\tMSG/S OUT\tKB/S IN\tKB/S OUT\t"+
 		"SHORT MSG/S\tSHORT KB/S\tLONG MSG/S\tLONG KB/S\tAGE")
 	for i := range list {

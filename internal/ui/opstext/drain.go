@@ -33,7 +33,7 @@ func Drained(w io.Writer, broker string, out *operate.Result, finished, all bool
 	if len(listed.Plan) > 0 {
 		Operation(w, &listed)
 	}
-	terminal.Reasons(w, "Left out", out.LeftOut)
+	terminal.Reasons(w, "Skipped", out.LeftOut)
 	if len(received) > 0 {
 		fmt.Fprintln(w)
 		t := terminal.NewTable(w)

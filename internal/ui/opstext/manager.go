@@ -71,7 +71,7 @@ func SomeOf(names []string, most int) string {
 // AllManagers prints the load manager of each broker.
 func AllManagers(w io.Writer, c *migrate.Cluster) {
 	t := terminal.NewTable(w)
-	fmt.Fprintln(t, "BROKER\tLEADS\tVERSION\tRUNS\tLOAD REPORT\tCONFIGURED")
+	fmt.Fprintln(t, "BROKER\tLEADER\tVERSION\tRUNS\tLOAD REPORT\tCONFIGURED")
 	for _, b := range c.Brokers {
 		leads, report := "", string(b.Report)
 		if b.ID == c.Leader {

@@ -25,7 +25,7 @@ func Operation(w io.Writer, o *operate.Result) {
 	}
 	if len(planned) > 12 && !o.Executed {
 		terminal.Moves(w, terminal.Names{}, planned, 12)
-		fmt.Fprintln(w, "\nNothing was changed: --execute does it, -o json lists each bundle.")
+		fmt.Fprintln(w, "\nDry run: nothing was changed. Add --execute to proceed, or -o json to list each bundle.")
 		planned = nil
 	}
 	if len(planned)+len(o.Refused) > 0 {
@@ -47,7 +47,7 @@ func Operation(w io.Writer, o *operate.Result) {
 			what = strings.TrimSpace(fmt.Sprintf("%s after %s %s", x.Result,
 				units.Duration(time.Duration(x.Millis)*time.Millisecond), x.Why))
 		case o.Executed:
-			what = "not begun"
+			what = "not started"
 		}
 		row(d, what)
 	}
@@ -56,7 +56,7 @@ func Operation(w io.Writer, o *operate.Result) {
 	}
 	t.Flush()
 	if len(planned) > 0 && !o.Executed {
-		fmt.Fprintln(w, "\nNothing was changed: --execute does it.")
+		fmt.Fprintln(w, "\nDry run: nothing was changed. Add --execute to proceed.")
 	}
 	if o.Paused {
 		fmt.Fprintln(w, "\n"+engine.AllTheSame)
@@ -64,10 +64,10 @@ func Operation(w io.Writer, o *operate.Result) {
 	switch stuck := slices.IndexFunc(o.LeftOut, operate.Nowhere); {
 	case len(o.Plan)+len(o.Refused) > 0:
 	case stuck >= 0:
-		fmt.Fprintf(w, "Nothing can leave: %s.\n", o.LeftOut[stuck].Why.Readable())
+		fmt.Fprintf(w, "No bundle can move: %s.\n", o.LeftOut[stuck].Why.Readable())
 	default:
 		fmt.Fprintln(w, "Nothing to do.")
 	}
-	terminal.Reasons(w, "Left out", o.LeftOut)
+	terminal.Reasons(w, "Skipped", o.LeftOut)
 	terminal.Reasons(w, "Advice", o.Advice)
 }
