@@ -62,10 +62,13 @@ func (st *State) meet(snap *balance.Snapshot, before *history, quiet time.Durati
 	// If only drained brokers left, it is a scale-in. A new leader must see that too: the scale-in often elects it.
 	if st.Brokers != 0 && st.Brokers != all && st.Undrained != all {
 		st.miss(snap, before)
-		if st.stopping = ""; before == nil || st.lostWithin(snap.Now, 2*quiet) { // otherwise it is a scale-out
+		// A new leader has no list of the earlier brokers. It assumes a loss unless their number grew.
+		assumedLoss := before == nil && (st.Count == 0 || len(snap.Brokers) <= st.Count)
+		if st.stopping = ""; assumedLoss || st.lostWithin(snap.Now, 2*quiet) { // otherwise it is a scale-out
 			st.Changed = snap.Now
 		}
 	}
+	st.Count = len(snap.Brokers)
 	if st.Brokers, st.Undrained = all, 0; len(snap.Drained) > 0 {
 		st.Undrained = undrained
 	}

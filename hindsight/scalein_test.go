@@ -25,3 +25,18 @@ func TestScaleInAcrossFailoverStartsNoQuietTime(t *testing.T) {
 		}
 	}
 }
+
+func TestScaleOutAcrossFailoverStartsNoQuietTime(t *testing.T) {
+	var s hindsight.Strategy
+	brokers := []balance.Broker{{ID: "a"}, {ID: "b"}, {ID: "c"}}
+	_, state := s.Shed((&balance.Snapshot{Now: 1000, Brokers: brokers[:2]}).Index(), nil, nil)
+	inherited := new(hindsight.State)
+	stored, err := json.Marshal(state)
+	if err := errors.Join(err, json.Unmarshal(stored, inherited)); err != nil {
+		t.Fatal(err)
+	}
+	_, state = s.Shed((&balance.Snapshot{Now: 2000, Brokers: brokers}).Index(), inherited, nil)
+	if at := state.(*hindsight.State).Changed; at != 0 {
+		t.Errorf("a quiet time began at %d, although no broker left", at)
+	}
+}

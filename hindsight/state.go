@@ -19,6 +19,8 @@ type State struct {
 	Brokers uint64 `json:"brokers"`
 	// Undrained is that fingerprint without the drained brokers; 0 = none was drained.
 	Undrained uint64 `json:"undrained,omitempty"`
+	// Count is the number of undrained brokers at the last cycle; 0 = unknown.
+	Count int `json:"count,omitempty"`
 	// Changed is when brokers came or went last, Unix ms; 0 = not since the state was new.
 	Changed int64 `json:"changed,omitempty"`
 	// Planned is when bundles last had to move, Unix ms. Plans that relieve a saturated broker do not count: how much it
