@@ -66,7 +66,7 @@ type Ballast struct {
 	BallastDrainPoints              float64       `key:"ballastDrainPoints" type:"double" default:"5" unit:"percent points" range:"0..100" group:"Limits" doc:"share of all topics, above an equal share, that balancing may put on a broker during a drain; the drain itself gives up to 5% of load balance to stay within it; 0 = no limit"`
 	BallastMaxSilentBrokersPercent  float64       `key:"ballastMaxSilentBrokersPercent" type:"double" default:"25" unit:"percent" range:"0..100" group:"Limits" doc:"moves stop when a larger share of brokers, and at least two, have no fresh load data; 0 = no limit"`
 	BallastOscillationWindow        time.Duration `key:"ballastOscillationWindow" type:"duration" default:"1h" range:"0s.." group:"Limits" doc:"reversals within this time count as flapping; also the first cooldown after flapping; 0s = off"`
-	BallastOscillationTurns         int64         `key:"ballastOscillationTurns" type:"int" default:"4" range:"0..15" group:"Limits" doc:"reversals after which a bundle or broker cools down for the whole window; from half as many, each one doubles its cooldown; 0 = off"`
+	BallastOscillationTurns         int64         `key:"ballastOscillationTurns" type:"int" default:"4" range:"0..15" group:"Limits" doc:"reversals after which a bundle (or, except with Hindsight, a broker) cools down for the whole window; from half as many, each one doubles its cooldown; 0 = off"`
 	BallastMaxMovesAtOnce           int64         `key:"ballastMaxMovesAtOnce" type:"int" default:"4" unit:"moves" range:"0.." group:"Limits" doc:"maximum concurrent moves; concurrency grows by one after a success and halves after a move that fails, is slow or affects clients; 0 = one at a time, with no backoff"`
 	BallastSlowMove                 time.Duration `key:"ballastSlowMove" type:"duration" default:"20s" range:"0s.." group:"Limits" doc:"a move that takes longer counts as slow; 0s = off"`
 	BallastMaxPublishLatency        time.Duration `key:"ballastMaxPublishLatency" type:"duration" default:"500ms" range:"0s.." group:"Limits" doc:"moves slow down when a broker's p99 publish latency exceeds both this and twice its baseline; 0s = off"`
@@ -77,9 +77,9 @@ type Ballast struct {
 
 	// Balance: the strategy Hindsight.
 
-	BallastBalanceTolerance float64       `key:"ballastBalanceTolerance" type:"double" default:"7" unit:"percent" range:"1..100" group:"Balance" doc:"Hindsight: nothing moves until a broker has this much more than its fair share, or half of it once nothing has moved for 20 minutes"`
+	BallastBalanceTolerance float64       `key:"ballastBalanceTolerance" type:"double" default:"7" unit:"percent" range:"1..100" group:"Balance" doc:"Hindsight: lasting load above the fair share that starts a rebalance; halved after 20 minutes without one, and widened by headroom and volatile traffic"`
 	BallastBalanceMemory    time.Duration `key:"ballastBalanceMemory" type:"duration" default:"3m" range:"0s.." group:"Balance" doc:"Hindsight: half-life of a bundle's load history; 0s = all samples have equal weight"`
-	BallastBalanceQuiet     time.Duration `key:"ballastBalanceQuiet" type:"duration" default:"4m" range:"0s.." group:"Balance" doc:"Hindsight: delay after a broker joins or leaves, shortened under overload; 0s = no delay"`
+	BallastBalanceQuiet     time.Duration `key:"ballastBalanceQuiet" type:"duration" default:"4m" range:"0s.." group:"Balance" doc:"Hindsight: delay after a broker leaves or restarts, shortened under overload; 0s = no delay"`
 
 	// Load.
 
