@@ -56,7 +56,7 @@ func TestNamesInPages(t *testing.T) {
 		known[name] = true
 	}
 	like := regexp.MustCompile("`((?:load[BM]|maxUnload|minUnload|lowerB|ballast|flowOrQps|defaultN|supported)[A-Za-z0-9]+)(?:[=`])")
-	all := append(pages(t), "internals/cases.md")
+	all := append(pages(t), "testdata/cases.md")
 	for _, path := range all {
 		for _, m := range like.FindAllStringSubmatch(read(t, path), -1) {
 			if _, ok := settings.Lookup(m[1]); !ok && !known[m[1]] {

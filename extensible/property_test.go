@@ -90,12 +90,16 @@ func checkShed(tb testing.TB, t failer, snap *balance.Snapshot, o Options, st *S
 	if _, err := json.Marshal(traced); err != nil {
 		t.Fatalf("%v", err)
 	}
-	moved := make(map[string]bool)
-	for _, d := range p.Decisions {
-		if moved[d.Bundle+" "+d.Source] {
-			t.Fatalf("%s is moved twice", d.Bundle)
+	listed := make(map[string]int) // a malformed report can list a name twice
+	for _, l := range snap.Load {
+		for _, b := range l.TopBundles {
+			listed[b.BundleName+" "+l.Broker]++
 		}
-		moved[d.Bundle+" "+d.Source] = true
+	}
+	for _, d := range p.Decisions {
+		if listed[d.Bundle+" "+d.Source]--; listed[d.Bundle+" "+d.Source] < 0 {
+			t.Fatalf("%q is moved more often than %s lists it", d.Bundle, d.Source)
+		}
 		if (d.Action == plan.Transfer) != snap.Settings.LoadBalancerTransferEnabled {
 			t.Fatalf("action %s with transfers %v", d.Action, snap.Settings.LoadBalancerTransferEnabled)
 		}

@@ -43,7 +43,7 @@ func TestProgramOnAnEmbeddedCluster(t *testing.T) {
 		{"manager show", 0, `run the Modular load manager`},
 		{"brokers", 0, `pulsar-broker-5 +11%`},
 		{"bundles", 0, `shop/orders/0x`},
-		{"doctor", 0, `6 brokers are registered, and answer`},
+		{"doctor", 0, `6 brokers are registered and responding`},
 		{"plan", 2, `Imbalanced: .*\n\d+ bundles would move`},
 		{"whatif --lose pulsar-broker-5:8080", 0, `pulsar-broker-5.* lost`},
 	} {
