@@ -65,6 +65,9 @@ func TestGovernMakesAHotClusterEven(t *testing.T) {
 	for _, options := range []harness.Options{evenExtensible(), evenModular()} {
 		for _, seed := range seeds {
 			t.Run(fmt.Sprintf("%s, layout %d", options.Manager, seed), func(t *testing.T) {
+				if options.Manager == harness.Modular {
+					full(t) // TestProductionShape balances a Modular cluster in CI
+				}
 				hotStartOn(t, seed, options).byDefault(t)
 			})
 		}

@@ -5,6 +5,7 @@ package integration
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -77,11 +78,13 @@ func (p *program) settled(t *testing.T, address string, over time.Duration) foot
 	return least
 }
 
+var soakLength = flag.Duration("soak", 30*time.Minute, "how long TestSoak kills brokers")
+
 // A broker is killed every minute while Ballast governs under load: what Ballast takes stays flat, no bundle is stuck
 // at the end, and every intent has an outcome.
 func TestSoak(t *testing.T) {
 	full(t)
-	length := harness.Length(2*time.Minute, 30*time.Minute)
+	length := *soakLength
 	c := shared(t)
 	ns := c.CreateNamespace(t, 24)
 	c.Place(t, ns, c.Brokers()...)

@@ -19,7 +19,7 @@ verify() {
 tests=(go tool gotestsum --format testname -- -tags integration -count=1 -p 1 -timeout 6h -run)
 long='^Test(LeadersComeAndGo|ANewLeader|ADrainSurvivesALeaderChange)' # in memory
 extensible='^Test(GovernMakesAHotClusterEven|OnlyOneActs|MoveUnloadSplit)$'
-older='^Test(GovernOn(Modular|Simple)|Reporter.*|RestartOnModular|JavaClientReadsLoad)$' # Pulsar, without Extensible
+older='^Test(Compatibility|GovernOn(Modular|Simple)|Reporter.*|RestartOnModular|JavaClientReadsLoad)$' # Pulsar, without Extensible
 
 for version in ${VERSION:-memory 4.2.4 5.0.1}; do
   if [ "$version" = memory ]; then
