@@ -6,6 +6,9 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"time"
+
+	"github.com/cenkalti/backoff/v4"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics"
@@ -41,8 +44,16 @@ func (a admin) recreate(ctx context.Context, n topics.Name) error {
 	if n.String() != topics.LocalBrokerData {
 		return nil
 	}
-	err := a.Write(ctx, "create "+n.String(), webclient.Request{Method: http.MethodPut, Path: topicPath(n),
-		Timeout: a.Options.ReadTimeout})
+	patience := backoff.NewExponentialBackOff(backoff.WithInitialInterval(100*time.Millisecond),
+		backoff.WithMaxElapsedTime(a.Options.ReadTimeout))
+	err := backoff.Retry(func() error {
+		err := a.Write(ctx, "create "+n.String(), webclient.Request{Method: http.MethodPut, Path: topicPath(n),
+			Timeout: a.Options.ReadTimeout})
+		if errors.Is(err, webclient.Precondition) { // the topic's bundle is still being unloaded
+			return err
+		}
+		return backoff.Permanent(err)
+	}, backoff.WithContext(patience, ctx))
 	if failed, ok := errors.AsType[*webclient.Error](err); ok && !failed.Temporary {
 		return nil
 	}
