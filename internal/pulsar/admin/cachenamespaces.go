@@ -42,7 +42,7 @@ type entry[T any] struct {
 }
 
 // Use declares the namespaces that have bundles on brokers, starts the reads that are due and waits for missing data.
-// It returns a revision that changes whenever Policies, Namespaces or Bundles may answer differently.
+// It returns a revision that changes whenever Policies, Namespaces or CachedBundles may answer differently.
 func (c *Cache) Use(ctx context.Context, inUse []string) (revision int64) {
 	c.mu.Lock()
 	deadline := time.Now().Add(c.patience(len(c.namespaces) == 0 && len(inUse) > 0 || c.policies == nil))
@@ -198,15 +198,15 @@ func (c *Cache) Namespaces(context.Context) ([]string, error) {
 	return slices.Compact(names), nil
 }
 
-// Bundles returns the cached bundles of a namespace, or cluster.ErrNotRead. The caller must not modify them.
-func (c *Cache) Bundles(_ context.Context, name string) (bundles []string, err error) {
+// CachedBundles returns the cached bundles of a namespace, or cluster.ErrNotRead. The caller must not modify them.
+func (c *Cache) CachedBundles(_ context.Context, name string) (bundles []string, err error) {
 	err = cluster.ErrNotRead
 	c.update(name, func(ns *namespace) { bundles, err = ns.bundles.value, ns.bundles.err })
 	return bundles, err
 }
 
-// ReloadBundles reads the bundles of a namespace from the cluster, for example after a split.
-func (c *Cache) ReloadBundles(ctx context.Context, name string) ([]string, error) {
+// Bundles reads the bundles of a namespace from the cluster and caches them.
+func (c *Cache) Bundles(ctx context.Context, name string) ([]string, error) {
 	began := time.Now()
 	bundles, err := c.Client.Bundles(ctx, name)
 	c.storeBundles(name, began, bundles, err)

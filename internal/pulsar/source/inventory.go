@@ -65,12 +65,8 @@ func (v *inventory) catchUp(ctx context.Context, c ReportCluster, named func(yie
 			again[event.NamespaceOf(bundle)] = true
 		}
 	}
-	read := c.Bundles
-	if cache, ok := c.(metadataCache); ok {
-		read = cache.ReloadBundles
-	}
 	for ns := range again {
-		list, err := read(ctx, ns)
+		list, err := c.Bundles(ctx, ns)
 		switch {
 		case err == nil:
 			for _, bundle := range v.bundles[ns] {
@@ -104,11 +100,15 @@ func (v *inventory) refresh(ctx context.Context, c ReportCluster, now time.Time,
 		return false
 	}
 	lists, failed := make([][]string, len(namespaces)), make([]error, len(namespaces))
+	list := c.Bundles
+	if cache, ok := c.(metadataCache); ok {
+		list = cache.CachedBundles
+	}
 	var g errgroup.Group
 	g.SetLimit(atOnce)
 	for i, ns := range namespaces {
 		g.Go(func() error {
-			lists[i], failed[i] = c.Bundles(ctx, ns)
+			lists[i], failed[i] = list(ctx, ns)
 			return nil
 		})
 	}

@@ -16,8 +16,8 @@ import (
 type metadataCache interface {
 	// Use declares the namespaces in use. The revision changes whenever the cached metadata does.
 	Use(ctx context.Context, namespaces []string) (revision int64)
-	// ReloadBundles reads the bundles of a namespace from the cluster.
-	ReloadBundles(ctx context.Context, namespace string) ([]string, error)
+	// CachedBundles returns the bundles of a namespace without a request, or cluster.ErrNotRead.
+	CachedBundles(ctx context.Context, namespace string) ([]string, error)
 }
 
 // policyAge is how often the policies of a cluster without a metadata cache are read.
