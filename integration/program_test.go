@@ -214,6 +214,9 @@ func decisions(t *testing.T, c *harness.Cluster, since time.Time) []engine.Recor
 	defer sub.Close()
 	var out []engine.Record
 	err = topics.Drain(t.Context(), sub, func(m topics.Message) error {
+		if m.Tombstone() { // a pruned record
+			return nil
+		}
 		r, err := engine.DecodeRecord(m.Payload)
 		if err == nil && r.At >= since.UnixMilli() {
 			out = append(out, r)
