@@ -50,12 +50,29 @@ func learn(before *load.History, snap *balance.Snapshot, halfLife time.Duration)
 		if !seen || b.Limit != s.limit { // usage against another limit, such as an estimate's, is not comparable
 			b = load.BrokerHistory{Usage: s.usage, Limit: s.limit, Traffic: traffic, MismatchSince: b.MismatchSince}
 		}
+		if hidesOverload(b, s, overloadLimit(snap)) {
+			b.Usage, b.Traffic = s.usage, traffic
+		}
 		b.Usage, b.Traffic = blend(b.Usage, s.usage, keep), blend(b.Traffic, traffic, keep)
 		h.Brokers[id] = b
 	}
 	learnBackground(&h, snap, latest, first, elapsed)
 	learnMessageWeight(&h, latest, elapsed)
 	return &h
+}
+
+// hidesOverload reports whether a broker's averages would hide an overloaded NIC. Brokers measure usage up to a minute
+// after traffic, so a surge leaves averages that make its traffic look cheap. Once traffic has fallen, it is the usage
+// that is out of date. CPU is left to the average, because it also spikes without traffic.
+func hidesOverload(past load.BrokerHistory, s *sample, limit float64) bool {
+	const steady = 0.9
+	growth := ratio(s.traffic.Bytes(), averageTraffic(past).Bytes())
+	for _, r := range [...]int{BandwidthIn, BandwidthOut} {
+		if growth >= steady && s.usage[r] > limit*s.limit[r] && past.Usage[r]*growth < steady*s.usage[r] {
+			return true
+		}
+	}
+	return false
 }
 
 // decay is the weight that the past keeps.

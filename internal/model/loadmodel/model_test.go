@@ -257,3 +257,17 @@ func BenchmarkImbalance(b *testing.B) {
 		})
 	}
 }
+
+func TestReportedNICOverloadIsNotAveragedAway(t *testing.T) {
+	c := loadtest.New(64, 64, 64).Add("t/n", 0, 230, 1).Add("t/n", 1, 50, 1).Add("t/n", 2, 50, 1)
+	c.NIC = []float64{1e6, 1e6, 1e6}
+	lagging := c.Snapshot() // the first broker's traffic has surged, and its usage is still that of the others
+	hot, calm := lagging.Brokers[0].Load, lagging.Brokers[1].Load
+	hot.BandwidthIn, hot.BandwidthOut = calm.BandwidthIn, calm.BandwidthOut
+	c.Now += 5000
+	snap := c.Snapshot()
+	snap.History = loadmodel.Learn(loadmodel.Learn(nil, lagging), snap)
+	if got := loadmodel.Of(snap).Utilization(0); math.Abs(got-0.92) > 0.01 {
+		t.Errorf("utilization is %.2f, but the broker reports 0.92", got)
+	}
+}

@@ -50,11 +50,8 @@ func NewScale(snap *balance.Snapshot) *Scale {
 	if h == nil {
 		h = Learn(nil, snap)
 	}
-	s := &Scale{snap: snap, latest: samplesOf(snap), weights: weightsOf(snap, h.Weights), Limit: math.Inf(1),
+	s := &Scale{snap: snap, latest: samplesOf(snap), weights: weightsOf(snap, h.Weights), Limit: overloadLimit(snap),
 		Capacity: make([]Vector, n), Fixed: make([]Vector, n), Background: make([]float64, n), memory: make([]float64, n)}
-	if snap.Settings != nil {
-		s.Limit = float64(snap.Settings.LoadBalancerBrokerOverloadedThresholdPercentage) / 100
-	}
 	average := averaged(snap, s.latest, h)
 	s.prices = fitPrices(average, h)
 	s.readCapacities()
@@ -76,6 +73,13 @@ func NewScale(snap *balance.Snapshot) *Scale {
 	}
 	s.latency = median(latencies, 0)
 	return s
+}
+
+func overloadLimit(snap *balance.Snapshot) float64 {
+	if snap.Settings == nil {
+		return math.Inf(1)
+	}
+	return float64(snap.Settings.LoadBalancerBrokerOverloadedThresholdPercentage) / 100
 }
 
 func weightsOf(snap *balance.Snapshot, own *load.Weights) load.Weights {
