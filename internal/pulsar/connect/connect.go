@@ -189,7 +189,7 @@ var ErrStandalone = errors.New("this is Pulsar standalone: one broker, nothing t
 func outside(ctx context.Context, c *admin.Client, err error) error {
 	ids, _ := c.BrokerIDs(ctx) // it has just answered
 	first := strings.SplitN(err.Error(), "\n", 2)[0]
-	return fmt.Errorf("Ballast connects to brokers directly, and none of %s can be reached from here: "+
+	return fmt.Errorf("brokers must be reachable directly, and none of %s can be reached from here: "+
 		"run ballast inside the brokers' network, or set ballastBrokerAddresses, as %s=HOST:PORT for each (%s)",
 		strings.Join(ids, ", "), slices.Concat(ids, []string{"BROKER"})[0], first)
 }
