@@ -8,11 +8,11 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"net"
 	"net/http"
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/integration/controlplane"
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 )
@@ -34,7 +34,7 @@ func TestProductionShape(t *testing.T) {
 				t.Errorf("plan exited with %d, want 2 and moves: %+v", code, cy)
 			}
 
-			address, begun := unusedAddress(t), time.Now()
+			address, begun := controlplane.FreeAddress(t), time.Now()
 			leader := start(t, w.c, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress="+address)
 			harness.Figure(t, "balanced after, s", seconds(w.awaitBalance(t, before, begun)))
 			w.awaitAgreement(t, address)
@@ -134,16 +134,6 @@ func (w *production) drain(t *testing.T, id string) {
 	if got > w.bound(0.1) {
 		t.Errorf("imbalance after the drain is %.3f, want at most %.3f", got, w.bound(0.1))
 	}
-}
-
-func unusedAddress(t *testing.T) string {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	return listener.Addr().String()
 }
 
 // The baseline for TestProductionShape: Pulsar's own balancer on the same cluster and workload for eight minutes.

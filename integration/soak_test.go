@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"github.com/ballast-lb/ballast/integration/controlplane"
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -92,7 +93,7 @@ func TestSoak(t *testing.T) {
 		traffic.Shape{Bundles: c.Bundles(t, ns), Rate: 100, Exponent: 0.6, MaxShare: 0.12, Seed: 3}),
 		traffic.Options{Drain: 3 * time.Minute})
 	load.AwaitFlow(t)
-	address := unusedAddress(t)
+	address := controlplane.FreeAddress(t)
 	begun := time.Now()
 	p := launch(t, nil, slices.Concat([]string{"run", "--mode", "govern", "--take-over", everyCycle}, everywhere(c),
 		settings("ballastHttpListenAddress="+address))...)

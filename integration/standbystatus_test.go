@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/integration/controlplane"
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/internal/status"
 )
@@ -24,7 +25,7 @@ func TestStandbyDashboard(t *testing.T) {
 		t.Run(manager.String(), func(t *testing.T) {
 			w := startProduction(t, standard(manager))
 			govern := func() (address string) {
-				address = unusedAddress(t)
+				address = controlplane.FreeAddress(t)
 				start(t, w.c, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress="+address)
 				return address
 			}
