@@ -93,16 +93,16 @@ func (b *history) fold(snap *balance.Snapshot, memory time.Duration) *history {
 		next = b.next(snap, brokers)
 		moved, fresh, _ = next.read(b, snap, sameBrokers)
 	}
-	anew := next.estimate(b, snap) || !sameBrokers || len(moved) > n/8
+	recompute := next.estimate(b, snap) || !sameBrokers || len(moved) > n/8
 	if len(next.minutes) > 0 {
 		if fresh {
 			next.updateBaseline(b)
 			next.updateForecast()
 		}
-		next.addUp(b.owner, moved, anew)
+		next.addUp(b.owner, moved, recompute)
 	}
 	next.moved, next.was = moved, b.owner
-	if next.filter = b.filter; fresh || anew || len(moved) > 0 || b.filter == nil {
+	if next.filter = b.filter; fresh || recompute || len(moved) > 0 || b.filter == nil {
 		next.filter = newNoiseFilter(next, memory)
 	}
 	return next

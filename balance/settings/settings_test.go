@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-var rewrite = flag.Bool("rewrite-docs", false, "write docs/reference/settings.md anew")
+var rewrite = flag.Bool("rewrite-docs", false, "regenerate docs/reference/settings.md")
 
 func TestReferenceIsTheDocument(t *testing.T) {
 	const path = "../../docs/reference/settings.md"

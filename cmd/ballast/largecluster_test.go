@@ -122,7 +122,7 @@ func (s *seat) keys(rows int, last string) {
 		return last() !== row && document.activeElement.textContent === link.textContent
 	})()`, chromedp.EvalAwaitPromise))
 	if !held {
-		s.Error("the focus is lost when rows are made anew")
+		s.Error("the focus is lost when rows are redrawn")
 	}
 	s.do("go to the last row", chromedp.Focus(`.rows`), chromedp.KeyEvent(kb.End))
 	row(rows, last)
