@@ -30,6 +30,16 @@ func (s sight) Look(ctx context.Context, now time.Time) (*cluster.Look, error) {
 	return l, err
 }
 
+// ownersOf answers ownership requests, which come concurrently and so take no simulated time.
+type ownersOf struct {
+	cluster.Cluster
+	town *town
+}
+
+func (o ownersOf) OwnerOf(_ context.Context, bundle string, _ ...string) (string, error) {
+	return o.town.owners[bundle], nil
+}
+
 // asked is a drainTown whose brokers are asked what they own, which is counted.
 type asked struct {
 	*town
@@ -43,7 +53,7 @@ func newAsked(seed uint64, change func(w *asked, snap *balance.Snapshot) *balanc
 	w.town.options = func(s *leader.Service) {
 		options(s)
 		s.Engine.Reported = w.reported
-		s.Owned = source.Holdings{Cluster: s.Cluster, Owners: s.Viewer, Reported: w.reported}.Owned
+		s.Owned = source.Holdings{Cluster: ownersOf{s.Cluster, w.town}, Owners: s.Viewer, Reported: w.reported}.Track
 		if change != nil {
 			s.Viewer = sight{s.Viewer, func(s *balance.Snapshot) *balance.Snapshot { return change(w, s) }}
 		}
@@ -155,6 +165,24 @@ func TestADrainedBrokerWhoseReportIsOld(t *testing.T) {
 		if r.Decision.Bundle == left {
 			t.Errorf("%s was moved, and %s had it", left, b)
 		}
+	}
+}
+
+func TestEveryDrainSearchesForUnreportedBundles(t *testing.T) {
+	w := newAsked(26, func(w *asked, s *balance.Snapshot) *balance.Snapshot {
+		return s.WithOwners(map[string]string{w.bundles()[3]: ""})
+	})
+	w.reported = true
+	defer w.stop()
+	w.start()
+	for round := range 2 {
+		w.run(time.Minute)
+		w.owners[w.bundles()[3]] = a
+		w.order(t, engine.CommandDrain, drainOf(a))
+		if w.run(30 * time.Second); w.on(a) > 0 {
+			t.Errorf("drain %d left %d bundles", round, w.on(a))
+		}
+		w.order(t, engine.CommandUndrain, drainOf(a))
 	}
 }
 

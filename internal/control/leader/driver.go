@@ -29,6 +29,7 @@ type driver struct {
 	listened time.Time     // when commands were last read
 	config   runtimeConfig // used by one observation at a time
 	shedding shedding
+	draining map[string]holdings // by broker
 }
 
 // job is something that runs beside the driver.

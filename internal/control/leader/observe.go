@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -18,11 +20,26 @@ const (
 	configEvery    = 30 * time.Second // between two reads of one broker's runtime configuration
 )
 
-func (d *driver) owned(ctx context.Context, snap *balance.Snapshot, broker string) ([]string, error) {
-	if d.Owned != nil {
-		return d.Owned(ctx, snap, broker)
+// holdings lists the bundles of one draining broker.
+type holdings = func(context.Context, *balance.Snapshot) ([]string, error)
+
+// track returns the holdings of the draining brokers, and forgets the drains that have ended.
+func (d *driver) track(brokers []string) map[string]holdings {
+	draining := map[string]holdings{}
+	for _, id := range brokers {
+		switch {
+		case d.draining[id] != nil:
+			draining[id] = d.draining[id]
+		case d.Owned != nil:
+			draining[id] = d.Owned(id)
+		case !d.Engine.Reported: // asking any other broker directly can deadlock it
+			draining[id] = func(ctx context.Context, _ *balance.Snapshot) ([]string, error) {
+				return d.Cluster.Owned(ctx, id)
+			}
+		}
 	}
-	return d.Cluster.Owned(ctx, broker)
+	d.draining = draining
+	return draining
 }
 
 // look observes the cluster, and asks what some brokers own.
@@ -31,7 +48,7 @@ func (d *driver) look(ctx context.Context, owned []string) {
 	if d.looked == 0 {
 		limit = firstLookLimit
 	}
-	topics := d.engine.TopicsWanted()
+	topics, draining := d.engine.TopicsWanted(), d.track(owned)
 	yielded := d.shedding.yielded || d.shedding.unsure
 	d.beside(ctx, "", func(ctx context.Context) engine.Event {
 		ctx, cancel := context.WithTimeout(ctx, limit)
@@ -48,12 +65,12 @@ func (d *driver) look(ctx context.Context, owned []string) {
 		if reader, ok := d.Cluster.(cluster.TopicReader); ok {
 			x.Topics = topics.Read(ctx, reader)
 		}
-		if d.Engine.Reported && d.Owned == nil {
-			owned = nil // asking such a broker directly can deadlock it
+		if len(x.Look.Frozen) > 0 {
+			draining = nil // the snapshot is incomplete, and nothing is planned on it
 		}
-		for _, id := range owned {
+		for _, id := range slices.Sorted(maps.Keys(draining)) {
 			asking, cancel := context.WithTimeout(ctx, askLimit)
-			bundles, err := d.owned(asking, x.Look.Snapshot, id)
+			bundles, err := draining[id](asking, x.Look.Snapshot)
 			cancel()
 			x.Owned[id] = engine.Told{Bundles: bundles, Err: err}
 		}

@@ -10,7 +10,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -50,8 +49,9 @@ type Service struct {
 	// to do.
 	Leaving func(ctx context.Context) error
 
-	// Owned lists the bundles of a draining broker; nil = Cluster.Owned on Extensible clusters, else the snapshot.
-	Owned func(ctx context.Context, snap *balance.Snapshot, broker string) ([]string, error)
+	// Owned is called once per drain for a function that lists the broker's bundles; nil = Cluster.Owned on Extensible
+	// clusters, else the snapshot.
+	Owned func(broker string) holdings
 	// Compatible checks the formats of further topics after an election, before anything is changed; may be nil. A
 	// *cluster.NewerFormatError ends the run.
 	Compatible func(ctx context.Context) error

@@ -52,7 +52,7 @@ func (c *Cluster) Service(views source.View, o engine.Options) *leader.Service {
 	}
 	service := &leader.Service{Engine: o, Cluster: c.Admin, Viewer: viewer, Clock: cluster.SystemClock{},
 		Logger: c.Logger, Mover: mover.New(c.moverOptions(leader.Locked(c.Admin, lock), views)), Log: c.Topics, Lock: lock}
-	service.Owned = source.Holdings{Cluster: c.Admin, Owners: views, Reported: o.Reported}.Owned
+	service.Owned = source.Holdings{Cluster: c.Admin, Owners: views, Reported: o.Reported}.Track
 	service.Compatible = c.compatible
 	return c.attach(views, service)
 }

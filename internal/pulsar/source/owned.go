@@ -1,8 +1,10 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -24,10 +26,18 @@ type Holdings struct {
 	Reported bool // the cluster runs the Modular or the Simple load manager
 }
 
-// Owned returns the bundles that a broker owns or may own. Only an Extensible broker is asked for the list, because
-// that request can deadlock the others (see admin.Client.OwnerOf). For those, the candidates come from the snapshot,
-// and each one counts as owned unless the cluster names another owner in time.
-func (h Holdings) Owned(ctx context.Context, snap *balance.Snapshot, broker string) ([]string, error) {
+// Track returns a function that lists the bundles that a broker owns or may own. It serves one drain and one caller.
+func (h Holdings) Track(broker string) func(context.Context, *balance.Snapshot) ([]string, error) {
+	recent := new(unreported)
+	return func(ctx context.Context, snap *balance.Snapshot) ([]string, error) {
+		return h.owned(ctx, snap, broker, recent)
+	}
+}
+
+// owned asks only an Extensible broker for the list, because that request can deadlock the others (see
+// admin.Client.OwnerOf). For those, each candidate counts as owned unless the cluster names another owner in time.
+func (h Holdings) owned(ctx context.Context, snap *balance.Snapshot, broker string,
+	recent *unreported) ([]string, error) {
 	var stale bool
 	if i := snap.BrokerIndex(broker); i >= 0 {
 		why := snap.Brokers[i].Stale
@@ -45,7 +55,13 @@ func (h Holdings) Owned(ctx context.Context, snap *balance.Snapshot, broker stri
 	if err != nil {
 		return nil, err
 	}
-	var owned []string
+	var owned, found []string
+	if snap.BrokerIndex(broker) >= 0 {
+		found = recent.search(limited, h.Cluster, snap, broker)
+	}
+	candidates = slices.Concat(found, slices.DeleteFunc(candidates, func(b string) bool {
+		return slices.Contains(found, b)
+	}))
 	for i, bundle := range candidates {
 		if i < ownersChecked && !event.IsBrokerBound(bundle) && limited.Err() == nil {
 			o, err := h.Owners.Owner(limited, bundle)
@@ -58,7 +74,7 @@ func (h Holdings) Owned(ctx context.Context, snap *balance.Snapshot, broker stri
 		}
 		owned = append(owned, bundle)
 	}
-	return owned, ctx.Err()
+	return owned, cmp.Or(ctx.Err(), recent.incomplete(found))
 }
 
 // candidates are a broker's bundles by the snapshot and, if its reports are stale, by its topic statistics.

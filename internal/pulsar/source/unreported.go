@@ -1,0 +1,86 @@
+package source
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// reportDelay is the time, in ms, from a broker's statistics update until a snapshot shows it.
+const reportDelay = 30_000
+
+// unreported searches for bundles that a draining broker acquired after its last statistics update. Its load report
+// lacks them, so the broker would look empty while it serves clients.
+type unreported struct {
+	until   int64    // Unix ms from which the reports cover the time before the drain; 0 = the search has not started
+	pending []string // bundles whose owner is still to be checked
+}
+
+// search continues until ctx ends, and returns the bundles that it finds on the broker.
+func (u *unreported) search(ctx context.Context, c cluster.Cluster, snap *balance.Snapshot, broker string) []string {
+	if u.until == 0 {
+		u.until, u.pending = snap.Now+statsPass(snap.Settings)+reportDelay, suspects(snap, broker)
+	}
+	if snap.Now >= u.until {
+		u.pending = nil
+	}
+	owners, errs := make([]string, len(u.pending)), make([]error, len(u.pending))
+	var g errgroup.Group
+	g.SetLimit(atOnce(false))
+	for i, bundle := range u.pending {
+		g.Go(func() error {
+			if errs[i] = ctx.Err(); errs[i] == nil {
+				owners[i], errs[i] = c.OwnerOf(ctx, bundle, broker)
+			}
+			return nil
+		})
+	}
+	_ = g.Wait() // no call returns an error
+	var found, pending []string
+	for i, bundle := range u.pending {
+		if owners[i] == broker {
+			found = append(found, bundle)
+		}
+		if owners[i] == broker || errs[i] != nil { // a bundle that was found is checked until it has left
+			pending = append(pending, bundle)
+		}
+	}
+	u.pending = pending
+	return found
+}
+
+// incomplete returns an error while bundles other than the found ones are unchecked.
+func (u *unreported) incomplete(found []string) error {
+	if left := len(u.pending) - len(found); left > 0 {
+		return fmt.Errorf("its load report may lack recent arrivals; bundles still to be checked: %d", left)
+	}
+	return nil
+}
+
+// suspects are the busiest bundles of the other brokers, and all bundles that no broker reports.
+func suspects(snap *balance.Snapshot, broker string) (names []string) {
+	traffic := func(b *balance.Bundle) float64 { return loadmodel.TrafficOf(&b.Stats).Bytes() }
+	var busy, unclaimed []*balance.Bundle
+	for i := range snap.Bundles {
+		switch b := &snap.Bundles[i]; {
+		case b.Owner == broker || event.IsBrokerBound(b.Name):
+		case b.Owner == "":
+			unclaimed = append(unclaimed, b)
+		case traffic(b) > 0:
+			busy = append(busy, b)
+		}
+	}
+	slices.SortStableFunc(busy, func(a, b *balance.Bundle) int { return cmp.Compare(traffic(b), traffic(a)) })
+	for _, b := range slices.Concat(busy[:min(len(busy), ownersConfirmed)], unclaimed) {
+		names = append(names, b.Name)
+	}
+	return names
+}

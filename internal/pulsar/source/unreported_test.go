@@ -1,0 +1,66 @@
+package source_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+)
+
+// actualOwners is a cluster whose ownership is ahead of its load reports.
+type actualOwners struct {
+	cluster.Cluster
+	owners   map[string]string
+	err      error
+	searches atomic.Int64
+}
+
+func (c *actualOwners) OwnerOf(_ context.Context, bundle string, _ ...string) (string, error) {
+	c.searches.Add(1)
+	return c.owners[bundle], c.err
+}
+
+func (c *actualOwners) Owner(_ context.Context, bundle string, _ ...string) (cluster.Ownership, error) {
+	return cluster.Ownership{Bundle: bundle, Owner: c.owners[bundle]}, nil
+}
+
+// laggingReports has two bundles on the second broker and two that nobody reports.
+func laggingReports() *balance.Snapshot {
+	c := loadtest.New(8, 8).Add("t/n", 1, 1, 1).Add("t/n", 1, 1, 1).Add("t/n", 1, 0, 0).Add("t/n", 1, 0, 0)
+	return c.Snapshot().WithOwners(map[string]string{c.Bundles[2].Name: "", c.Bundles[3].Name: ""})
+}
+
+func TestDrainFindsBundlesMissingFromTheLoadReport(t *testing.T) {
+	snap, draining := laggingReports(), loadtest.ID(0)
+	moved, assigned := snap.Bundles[0].Name, snap.Bundles[2].Name
+	c := &actualOwners{owners: map[string]string{moved: draining, assigned: draining}}
+	owned := source.Holdings{Cluster: c, Owners: c, Reported: true}.Track(draining)
+	for _, want := range [][]string{{moved, assigned}, {assigned}, nil, nil} {
+		if got, err := owned(t.Context(), snap); err != nil || !slices.Equal(got, want) {
+			t.Fatalf("owned = %v, %v; want %v", got, err, want)
+		}
+		if len(want) > 0 {
+			c.owners[want[0]] = loadtest.ID(1)
+		}
+	}
+	if got := c.searches.Load(); got != 4+2+1 {
+		t.Errorf("%d requests, want one per bundle and then only for those on the broker", got)
+	}
+}
+
+func TestDrainWaitsForTheNextReportIfOwnersAreUnreadable(t *testing.T) {
+	snap, c := laggingReports(), &actualOwners{err: errors.New("503")}
+	owned, began := source.Holdings{Cluster: c, Owners: c, Reported: true}.Track(loadtest.ID(0)), snap.Now
+	for _, seconds := range []int64{0, 60, 90} {
+		snap.Now = began + 1000*seconds
+		if _, err := owned(t.Context(), snap); (err == nil) != (seconds == 90) {
+			t.Errorf("after %ds: %v; want an error until the reports have caught up", seconds, err)
+		}
+	}
+}
