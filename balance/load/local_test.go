@@ -214,7 +214,7 @@ func TestSelectGreatest(t *testing.T) {
 	for i, v := range values {
 		a = append(a, kv{i, v})
 	}
-	selectGreatest(a, 3, func(x, y *kv) int { return x.value - y.value })
+	selectGreatest(a, 3, func(x, y kv) int { return x.value - y.value })
 	var order []int
 	for _, x := range a {
 		order = append(order, x.name)
@@ -227,7 +227,7 @@ func TestSelectGreatest(t *testing.T) {
 		k := rapid.IntRange(0, len(a)).Draw(t, "k")
 		want := slices.Clone(a)
 		slices.SortFunc(want, func(x, y int) int { return y - x })
-		selectGreatest(a, k, func(x, y *int) int { return *x - *y })
+		selectGreatest(a, k, func(x, y int) int { return x - y })
 		if !slices.Equal(a[:k], want[:k]) {
 			t.Fatalf("%v, want %v", a[:k], want[:k])
 		}

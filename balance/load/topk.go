@@ -19,7 +19,7 @@ type TopKRules struct {
 // TopK is the report of a broker's heaviest bundles, lightest first, made from the stats of all its bundles. Which of
 // bundles of equal load are taken follows from the order of stats. Pulsar: TopKBundles.update.
 func TopK(stats []event.NamedBundleStats, r TopKRules) ([]event.BundleLoad, error) {
-	var heap []event.BundleLoad
+	heap := make([]*event.NamedBundleStats, 0, len(stats))
 	for i := range stats {
 		s := &stats[i]
 		may, err := r.allow(s)
@@ -27,7 +27,7 @@ func TopK(stats []event.NamedBundleStats, r TopKRules) ([]event.BundleLoad, erro
 			return nil, err
 		}
 		if may {
-			heap = append(heap, event.BundleLoad{BundleName: s.Bundle, Stats: s.Stats})
+			heap = append(heap, s)
 		}
 	}
 	k := min(r.K, len(heap))
@@ -35,12 +35,14 @@ func TopK(stats []event.NamedBundleStats, r TopKRules) ([]event.BundleLoad, erro
 		return nil, nil
 	}
 	selectGreatest(heap, k, compareLoad)
-	top := heap[:k]
-	slices.Reverse(top)
-	return slices.Clip(top), nil
+	top := make([]event.BundleLoad, k)
+	for i, s := range heap[:k] {
+		top[k-1-i] = event.BundleLoad{BundleName: s.Bundle, Stats: s.Stats}
+	}
+	return top, nil
 }
 
-func compareLoad(x, y *event.BundleLoad) int { return x.Stats.Compare(y.Stats) }
+func compareLoad(x, y *event.NamedBundleStats) int { return x.Stats.Compare(y.Stats) }
 
 // allow says whether a bundle may appear in the report.
 func (r *TopKRules) allow(s *event.NamedBundleStats) (bool, error) {

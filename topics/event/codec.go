@@ -126,7 +126,8 @@ func (d *TopBundlesLoadData) UnmarshalJSON(document []byte) error {
 
 // MarshalJSON encodes as Pulsar does.
 func (d TopBundlesLoadData) MarshalJSON() ([]byte, error) {
-	w := newWriter()
+	const perBundle = 320 // bytes, with a typical name
+	w := &writer{out: make([]byte, 0, perBundle*(1+len(d.TopBundlesLoadData)))}
 	w.topBundlesLoadData(&d)
 	return w.out, nil
 }

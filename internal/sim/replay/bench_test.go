@@ -15,13 +15,16 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-var benchLength = flag.Duration("recorded", time.Hour, "length of the recording in BenchmarkReplay")
+var (
+	benchLength  = flag.Duration("recorded", time.Hour, "length of the recording in BenchmarkReplay")
+	benchBrokers = flag.Int("brokers", 100, "brokers in BenchmarkReplay, with 100 bundles each")
+)
 
-// largeCluster has 100 brokers and 10,000 bundles with daily waves. All four rates of every bundle change every minute.
-func largeCluster() func(time.Duration) *recording.Sample {
-	const brokers, perNamespace = 100, 16
+// largeCluster has 100 bundles per broker, with daily waves. All four rates of every bundle change every minute.
+func largeCluster(brokers int) func(time.Duration) *recording.Sample {
+	const perNamespace = 16
 	rnd := rand.New(rand.NewPCG(1, 2))
-	bundles, rates := make([]recording.Bundle, 10_000), make([]float64, 10_000)
+	bundles, rates := make([]recording.Bundle, 100*brokers), make([]float64, 100*brokers)
 	for i := range bundles {
 		k := uint64(i % perNamespace)
 		keys := event.Range{Lower: uint32(k << 28), Upper: uint32(min((k+1)<<28, 1<<32-1))}
@@ -43,7 +46,7 @@ func largeCluster() func(time.Duration) *recording.Sample {
 
 // BenchmarkReplay reports the size of a recording, and the time and peak memory of comparing it.
 func BenchmarkReplay(b *testing.B) {
-	dir, size, peak := synthesize(b, *benchLength, largeCluster()), int64(0), uint64(0)
+	dir, size, peak := synthesize(b, *benchLength, largeCluster(*benchBrokers)), int64(0), uint64(0)
 	for _, f := range open(b, dir).Files {
 		size += f.Size
 	}

@@ -21,16 +21,12 @@ type Weight struct {
 // Bundles that could be cut would fill the brokers like water. Whole ones cannot do that: of the k*n+1 biggest, some of
 // the n brokers has at least k+1.
 func LeastLevel(have [][]Weight, brokers []Room) float64 {
-	var sorted []float64
-	sum, largest := 0.0, 0.0
+	sum, heaviest, largest := 0.0, 0.0, 0.0
 	for _, bundles := range have {
-		sorted = slices.Grow(sorted, len(bundles))
 		for _, b := range bundles {
-			sorted, sum = append(sorted, b.Load), sum+b.Load
+			sum, heaviest = sum+b.Load, max(heaviest, b.Load)
 		}
 	}
-	slices.Sort(sorted)
-	slices.Reverse(sorted)
 	for _, r := range brokers {
 		largest = max(largest, r.Capacity)
 	}
@@ -38,6 +34,18 @@ func LeastLevel(have [][]Weight, brokers []Room) float64 {
 		return 0
 	}
 	level := waterLevel(sum, brokers)
+	if finelyDivided(have, heaviest, len(brokers), level*largest) {
+		return level
+	}
+	var sorted []float64
+	for _, bundles := range have {
+		sorted = slices.Grow(sorted, len(bundles))
+		for _, b := range bundles {
+			sorted = append(sorted, b.Load)
+		}
+	}
+	slices.Sort(sorted)
+	slices.Reverse(sorted)
 	for k := 0; k*len(brokers) < len(sorted); k++ {
 		last := k * len(brokers)
 		together := 0.0
@@ -47,6 +55,28 @@ func LeastLevel(have [][]Weight, brokers []Room) float64 {
 		level = max(level, together/largest)
 	}
 	return level
+}
+
+// finelyDivided proves from a histogram that none of the sums in LeastLevel exceeds limit, which saves sorting the
+// topics of a large cluster. False means unknown.
+func finelyDivided(have [][]Weight, heaviest float64, brokers int, limit float64) bool {
+	const bins = 1024
+	var counts [bins + 1]int
+	width := heaviest / bins
+	if !(width > 1e-300) || math.IsInf(width, 0) || brokers < 2 {
+		return false
+	}
+	for _, bundles := range have {
+		for _, b := range bundles {
+			counts[int(max(b.Load, 0)/width)]++
+		}
+	}
+	for bin, seen := bins, 0; bin >= 0; bin-- { // the k-th sum has k+1 terms, the first at rank k*(brokers-1)
+		if seen += counts[bin]; float64((seen-1)/(brokers-1)+1)*float64(bin+1)*width > limit {
+			return false
+		}
+	}
+	return true
 }
 
 // waterLevel is how high an amount stands that flows where there is room, or the highest fixed load if that is higher.

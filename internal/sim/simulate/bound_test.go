@@ -2,6 +2,7 @@ package simulate
 
 import (
 	"math"
+	"slices"
 	"testing"
 )
 
@@ -85,4 +86,27 @@ func next(places []int, brokers int) bool {
 		places[i] = 0
 	}
 	return false
+}
+
+func TestFinelyDividedNeverHidesABindingSum(t *testing.T) {
+	rnd := NewRand(1, 1)
+	for range 200 {
+		values, brokers, highest := make([]float64, 1+rnd.IntN(300)), 2+rnd.IntN(8), 0.0
+		for i := range values {
+			values[i] = rnd.ExpFloat64()
+		}
+		have := [][]Weight{loads(values...)}
+		slices.Sort(values)
+		slices.Reverse(values)
+		for k := 0; k*brokers < len(values); k++ {
+			sum := 0.0
+			for _, v := range values[k*brokers-k : k*brokers+1] {
+				sum += v
+			}
+			highest = max(highest, sum)
+		}
+		if finelyDivided(have, values[0], brokers, 0.999*highest) || !finelyDivided(have, values[0], brokers, 4*highest) {
+			t.Fatalf("wrong near the highest sum %v of %v on %d brokers", highest, values, brokers)
+		}
+	}
 }

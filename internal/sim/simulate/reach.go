@@ -62,8 +62,8 @@ type need struct {
 	there  float64
 }
 
-func (n *need) add(r Room) {
-	n.rooms, n.have = append(n.rooms, r), append(n.have, nil)
+func (n *need) add(r Room, bundles int) {
+	n.rooms, n.have = append(n.rooms, r), append(n.have, make([]Weight, 0, bundles))
 	n.used, n.there = n.used+r.Fixed, n.there+r.Capacity
 }
 
@@ -79,7 +79,7 @@ func (c *Cluster) needs(m Measure, group []int, demand func(*bundle) Traffic) *n
 	if m == Throughput {
 		n := &need{weight: 1}
 		for _, i := range group {
-			n.add(Room{Capacity: 1})
+			n.add(Room{Capacity: 1}, len(c.brokers[i].serving))
 			for _, x := range c.brokers[i].serving {
 				n.take(demand(x).Throughput(), len(x.topics))
 			}
@@ -90,9 +90,9 @@ func (c *Cluster) needs(m Measure, group []int, demand func(*bundle) Traffic) *n
 	all := [3]need{{weight: w.CPU}, {weight: w.BandwidthIn}, {weight: w.BandwidthOut}}
 	for _, i := range group {
 		b := c.brokers[i]
-		all[0].add(Room{100 * b.Cores, b.Background.CPU})
-		all[1].add(Room{b.NICKbit, b.Background.InKbit})
-		all[2].add(Room{b.NICKbit, b.Background.OutKbit})
+		all[0].add(Room{100 * b.Cores, b.Background.CPU}, len(b.serving))
+		all[1].add(Room{b.NICKbit, b.Background.InKbit}, len(b.serving))
+		all[2].add(Room{b.NICKbit, b.Background.OutKbit}, len(b.serving))
 		for _, x := range b.serving {
 			cpu, in, out := b.work(demand(x))
 			all[0].take(cpu-b.Background.CPU, len(x.topics))
