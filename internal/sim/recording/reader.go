@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // Recording is a list of recorded files. Reading it takes memory for one block and one sample, whatever its length.
@@ -25,7 +27,7 @@ type File struct {
 	Size int64 // bytes when the recording was opened; what is appended later is not read
 }
 
-// Gap is a part of a recording that cannot be read.
+// Gap is a part of a recording that cannot be read, or a break in its clock.
 type Gap struct {
 	File  string    `json:"file"`
 	After time.Time `json:"after,omitzero"` // the last readable entry
@@ -142,15 +144,23 @@ type Reader struct {
 	entry     entry
 	at        time.Time
 	sample    Sample
-	latest    int64 // Unix ms of the latest sample that was returned
+	latest    int64                   // Unix ms of the latest sample that was returned
+	shift     int64                   // ms added to the times of samples, because a clock stepped back
+	clocks    map[string]clockReading // by process
 	gaps      []Gap
 	err       error
 }
 
+// clockReading is the latest sample of a process.
+type clockReading struct {
+	file         *File
+	at, interval int64 // Unix ms as recorded, and ms since the sample before
+}
+
 // Samples returns a reader that stops at samples, in the order of time. Where processes recorded side by side, the file
-// that started first is used.
+// that started first is used. After a clock has stepped back, times continue from before the step.
 func (r *Recording) Samples() *Reader {
-	return &Reader{files: r.Files, samples: true, gaps: slices.Clone(r.gaps)}
+	return &Reader{files: r.Files, samples: true, clocks: map[string]clockReading{}, gaps: slices.Clone(r.gaps)}
 }
 
 // Steps returns a reader that stops at engines and steps, file by file.
@@ -169,14 +179,36 @@ func (r *Reader) Next() bool {
 		case e.End:
 			r.Close()
 			r.index++
-		case r.samples && e.Sample != nil && e.Time > r.latest:
-			r.sample.At, r.latest = e.Time, e.Time
-			return true
+		case r.samples && e.Sample != nil:
+			if r.followClock(e.Time); e.Time+r.shift > r.latest {
+				r.sample.At, r.latest = e.Time+r.shift, e.Time+r.shift
+				return true
+			}
 		case !r.samples && (e.Engine != nil || e.Step != nil):
 			return true
 		}
 	}
 	return false
+}
+
+// followClock adjusts the shift if a sample is older than the previous one of its process.
+func (r *Reader) followClock(at int64) {
+	now := clockReading{file: r.File(), at: at, interval: 1}
+	switch last, known := r.clocks[now.file.Process]; {
+	case !known:
+	case at >= last.at:
+		now.interval = max(at-last.at, 1)
+	case now.file != last.file && now.file.Sequence <= last.file.Sequence:
+		return // a copy of a file that was already read
+	default:
+		now.interval = min(last.interval, time.Minute.Milliseconds())
+		step := last.at + now.interval - at
+		r.shift += step
+		r.gaps = append(r.gaps, Gap{File: filepath.Base(now.file.Path), Cause: fmt.Sprintf(
+			"the clock stepped back by about %s after %s; later times are shifted forward by as much",
+			units.Duration(time.Duration(step)*time.Millisecond), time.UnixMilli(last.at).UTC().Format(time.RFC3339))})
+	}
+	r.clocks[now.file.Process] = now
 }
 
 func (r *Reader) open(f *File) (err error) {

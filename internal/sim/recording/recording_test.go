@@ -125,6 +125,23 @@ func TestOverlappingProcessesYieldEachMomentOnce(t *testing.T) {
 	expect(t, dir, samples, 0)
 }
 
+func TestClockSteppingBackLosesNoSample(t *testing.T) {
+	dir, stepped := t.TempDir(), changingSamples(40)
+	for _, s := range stepped[10:] {
+		s.At -= time.Hour.Milliseconds()
+	}
+	files := record(t, Options{Dir: dir, MaxBytes: 40 << 10}, stepped)
+	if len(files) < 3 || !strings.HasSuffix(files[0], "-000001.avro") {
+		t.Errorf("rotation would not delete the oldest of %v first", files)
+	}
+	expect(t, dir, changingSamples(40), 1)
+
+	data, err := os.ReadFile(files[len(files)-2])
+	check(t, err)
+	check(t, os.WriteFile(filepath.Join(dir, "copy.avro"), data, 0o600))
+	expect(t, dir, changingSamples(40), 1)
+}
+
 // faultyFile calls fault before each write. If that fails, half of the data is written.
 type faultyFile struct {
 	io.WriteCloser

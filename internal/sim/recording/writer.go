@@ -50,6 +50,7 @@ type Writer struct {
 	hasEngine  bool    // the current file has an Engine entry
 	previous   *Sample // of the current file
 	now        int64   // Unix ms of the latest entry
+	fileAt     int64   // Unix ms of the latest file; it orders files, so it never decreases
 	retryAt    int64   // Unix ms
 	queue      []queued
 	queueBytes int
@@ -165,10 +166,12 @@ func (w *Writer) fail(err error) {
 }
 
 func (w *Writer) ensureFile(now int64) bool {
-	if w.now = now; !w.open && now >= w.retryAt {
+	w.now, w.retryAt = now, min(w.retryAt, now+retryInterval.Milliseconds()) // the clock can step back
+	if !w.open && now >= w.retryAt {
 		w.open, w.full, w.hasEngine, w.previous = true, false, false, &Sample{}
 		w.start.Sequence++
-		w.enqueue(fileName(now, &w.start), entry{Start: &w.start})
+		w.fileAt, w.retryAt = max(w.fileAt, now), 0
+		w.enqueue(fileName(w.fileAt, &w.start), entry{Time: w.fileAt, Start: &w.start})
 	}
 	return w.open
 }
@@ -181,7 +184,7 @@ func (w *Writer) endFile() {
 }
 
 func (w *Writer) enqueue(newFile string, e entry) {
-	e.Time = w.now
+	e.Time = cmp.Or(e.Time, w.now)
 	switch data, err := e.marshal(); {
 	case err != nil:
 		w.fail(err)
