@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
@@ -174,4 +175,24 @@ func TestEstimatedLimitsDoNotDistortUtilization(t *testing.T) {
 	}), Options{Strategy: scoreboard.NoBalancer()})
 	near(t, "peak", c.Recorded.PeakUtilization, 0.9)
 	near(t, "final utilization", final(c.Recorded).Utilization, 0.3)
+}
+
+func TestAddedBrokersJoinIsolationPoolsInProportion(t *testing.T) {
+	dir := synthesize(t, 3*time.Minute, func(at time.Duration) *recording.Sample {
+		s := hotStart(at)
+		s.Policies.Isolation = []recording.Isolation{{Name: "p", Namespaces: []string{"tenant/.*"},
+			Primary: []string{"broker-10[01]"}}}
+		return s
+	})
+	for brokers, primaries := range map[int]float64{4: 3, 6: 4} {
+		near(t, "final utilization", final(compare(t, dir, Options{Brokers: brokers}).Simulated).Utilization, 0.9/primaries)
+	}
+}
+
+func TestAddedBrokersJoinFailureDomains(t *testing.T) {
+	ids, set := resize([]string{"a:8080", "b:8080"}, policy.New(nil, nil,
+		[]policy.Domain{{Name: "east", Brokers: []string{"a:8080"}}, {Name: "west", Brokers: []string{"b:8080"}}}, nil), 4)
+	if set.Domain(ids[2]) != "east" || set.Domain(ids[3]) != "west" {
+		t.Errorf("domains = %v", set.Domains())
+	}
 }

@@ -3,7 +3,6 @@ package replay
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -14,7 +13,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
 	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
-	"github.com/ballast-lb/ballast/internal/util/brokername"
 )
 
 // warmUp lets the simulated brokers measure the first frame before balancing starts.
@@ -101,16 +99,12 @@ func (s *simulation) config(overrides []settings.Layer) (simulate.Config, error)
 	set.LoadBalancerEnabled, set.LoadBalancerSheddingEnabled = true, !s.Strategy.Own
 	set.LoadBalancerOverrideBrokerNicSpeedGbps = 0 // the recorded limits include it
 	set.LoadManagerServiceUnitStateTableViewClassName = settings.Defaults().LoadManagerServiceUnitStateTableViewClassName
-	ids := slices.Clone(s.frame.brokers)
+	ids, policies := s.frame.brokers, s.policies.Set()
 	if s.Brokers > 0 {
-		slices.SortFunc(ids, brokername.Compare) // a scale-in removes the highest ordinals
-	}
-	for len(ids) < s.Brokers {
-		ids = append(ids, fmt.Sprintf("added-%d:8080", len(ids)+1))
+		ids, policies = resize(ids, policies, s.Brokers)
 	}
 	return simulate.Config{Version: s.file.PulsarVersion, Seed: 1, Start: s.from - warmUp.Milliseconds(), Settings: set,
-		Brokers: s.specs(ids[:cmp.Or(s.Brokers, len(ids))]), Cost: s.model.cost(), Policies: s.policies.Set(),
-		System: -1}, nil
+		Brokers: s.specs(ids), Cost: s.model.cost(), Policies: policies, System: -1}, nil
 }
 
 func (s *simulation) specs(ids []string) []simulate.Broker {
