@@ -1,6 +1,13 @@
 package replay
 
 import (
+	"fmt"
+	"go/token"
+	"maps"
+	"os"
+	"reflect"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -47,5 +54,28 @@ func TestVersion1InputsStayReadable(t *testing.T) {
 	}
 	if v := verify(t, version1); v.Steps < 2 {
 		t.Errorf("verification = %+v", v)
+	}
+}
+
+// Inputs are keyed by Go field names, and a fixture holds only the fields that happened to be set. The list has all of
+// them except the library's exported ones, which cannot change. Only the type names in it are not part of the format.
+func TestInputFieldsKeepTheirNames(t *testing.T) {
+	const path = "testdata/input-fields.txt"
+	current := map[string]bool{}
+	codec.EachField(func(owner reflect.Type, f reflect.StructField) {
+		if !f.IsExported() || !token.IsExported(owner.Name()) || strings.Contains(owner.PkgPath(), "/internal/") {
+			current[fmt.Sprintf("%s.%s %s\n", owner, f.Name, f.Type)] = true
+		}
+	}, append(slices.Collect(maps.Values(events)), reflect.TypeFor[observation](), reflect.TypeFor[engine.Options]())...)
+	listed, err := os.ReadFile(path)
+	check(t, err)
+	for line := range strings.Lines(string(listed)) {
+		if !current[line] {
+			t.Errorf("recordings hold a field that is gone; restore it, or migrate it when reading: %s", line)
+		}
+		delete(current, line)
+	}
+	if len(current) > 0 {
+		t.Errorf("add the new fields to %s:\n%s", path, strings.Join(slices.Sorted(maps.Keys(current)), ""))
 	}
 }

@@ -66,6 +66,16 @@ func (c *Codec) Register(examples ...any) {
 // Unsupported lists what patches of a type cannot carry without further rules: skipped fields, functions and channels,
 // and interfaces, whose types must be registered. Tests use it to notice such a field when it is added.
 func (c *Codec) Unsupported(types ...reflect.Type) (fields []string) {
+	c.walk(types, func(reflect.Type, reflect.StructField) {}, func(name string) { fields = append(fields, name) })
+	return fields
+}
+
+// EachField visits the fields that patches of the types can name.
+func (c *Codec) EachField(visit func(owner reflect.Type, field reflect.StructField), types ...reflect.Type) {
+	c.walk(types, visit, func(string) {})
+}
+
+func (c *Codec) walk(types []reflect.Type, encoded func(reflect.Type, reflect.StructField), unsupported func(string)) {
 	seen := map[reflect.Type]bool{}
 	var visit func(t reflect.Type, name string)
 	visit = func(t reflect.Type, name string) {
@@ -85,20 +95,20 @@ func (c *Codec) Unsupported(types ...reflect.Type) (fields []string) {
 			seen[t] = true
 			for f := range t.Fields() {
 				if name := fmt.Sprintf("%s.%s", t, f.Name); c.Skip != nil && c.Skip(t, f) {
-					fields = append(fields, name)
+					unsupported(name)
 				} else {
+					encoded(t, f)
 					visit(f.Type, name)
 				}
 			}
 		case reflect.Interface, reflect.Func, reflect.Chan, reflect.UnsafePointer, reflect.Complex64, reflect.Complex128:
-			fields = append(fields, name)
+			unsupported(name)
 		default:
 		}
 	}
 	for _, t := range types {
 		visit(t, t.String())
 	}
-	return fields
 }
 
 func (c *Codec) fields(t reflect.Type) []reflect.StructField {
