@@ -10,14 +10,17 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/sim/drive"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
+	"github.com/ballast-lb/ballast/internal/sim/scenario"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
 var (
-	benchLength  = flag.Duration("recorded", time.Hour, "length of the recording in BenchmarkReplay")
-	benchBrokers = flag.Int("brokers", 100, "brokers in BenchmarkReplay, with 100 bundles each")
+	benchLength  = flag.Duration("recorded", time.Hour, "length of the recording in the benchmarks")
+	benchBrokers = flag.Int("brokers", 100, "brokers in the benchmarks, with 100 bundles each")
 )
 
 // largeCluster has 100 bundles per broker, with daily waves. All four rates of every bundle change every minute.
@@ -46,10 +49,7 @@ func largeCluster(brokers int) func(time.Duration) *recording.Sample {
 
 // BenchmarkReplay reports the size of a recording, and the time and peak memory of comparing it.
 func BenchmarkReplay(b *testing.B) {
-	dir, size, peak := synthesize(b, *benchLength, largeCluster(*benchBrokers)), int64(0), uint64(0)
-	for _, f := range open(b, dir).Files {
-		size += f.Size
-	}
+	dir, peak := synthesize(b, *benchLength, largeCluster(*benchBrokers)), uint64(0)
 	debug.FreeOSMemory()
 	var c *Comparison
 	for b.Loop() {
@@ -62,7 +62,44 @@ func BenchmarkReplay(b *testing.B) {
 			}
 		}})
 	}
-	b.ReportMetric(float64(size)/1e6, "disk-MB")
+	b.ReportMetric(diskMB(b, dir), "disk-MB")
 	b.ReportMetric(float64(peak)/1e6, "peak-MB")
 	b.ReportMetric(float64(c.Simulated.TopicsMoved), "topics-moved")
+}
+
+func diskMB(b *testing.B, dir string) (size float64) {
+	for _, f := range open(b, dir).Files {
+		size += float64(f.Size) / 1e6
+	}
+	return size
+}
+
+// BenchmarkRecordedEngine reports the size of what run --record writes for the same cluster.
+func BenchmarkRecordedEngine(b *testing.B) {
+	var config simulate.Config
+	for i := range *benchBrokers {
+		config.Brokers = append(config.Brokers, simulate.Broker{ID: brokerID(i), Cores: 2})
+	}
+	for b.Loop() {
+		dir, sample, demands := b.ArtifactDir(), largeCluster(*benchBrokers), Demands{}
+		r := &Recorder{Writer: newWriter(b, dir, 0)}
+		feed := scenario.Change{After: -warmUp, Do: func(c *simulate.Cluster) error {
+			c.Every(0, fineStep, func() bool {
+				now, err := demands.Of(sample(c.Elapsed()))
+				check(b, err)
+				c.Feed(now)
+				return true
+			})
+			return nil
+		}}
+		_, err := drive.Shipped{Stepped: func(e *engine.Engine, now time.Time, event engine.Event, out engine.Effects) {
+			if r.Stepped(e, now, event, out); len(out.Planned) > 0 {
+				check(b, r.Writer.Flush())
+			}
+		}}.Run(b.Context(), scenario.Scenario{Config: config, Settle: warmUp, Duration: *benchLength,
+			Changes: []scenario.Change{feed}})
+		check(b, err)
+		check(b, r.Writer.Close())
+		b.ReportMetric(diskMB(b, dir), "disk-MB")
+	}
 }
