@@ -60,7 +60,7 @@ func (st *State) meet(snap *balance.Snapshot, before *history, quiet time.Durati
 	undrained := 1 + fingerprint(snap.BrokerIDs())
 	all := undrained + fingerprint(snap.Drained)
 	// If only drained brokers left, it is a scale-in. A new leader must see that too: the scale-in often elects it.
-	if st.Brokers != 0 && st.Brokers != all && st.Undrained != all {
+	if st.Brokers != 0 && st.Brokers != all && st.Undrained != undrained {
 		st.miss(snap, before)
 		// A new leader has no list of the earlier brokers. It assumes a loss unless their number grew.
 		assumedLoss := before == nil && (st.Count == 0 || len(snap.Brokers) <= st.Count)

@@ -11,7 +11,7 @@ import (
 
 func TestScaleInAcrossFailoverStartsNoQuietTime(t *testing.T) {
 	brokers := []balance.Broker{{ID: "a"}, {ID: "b"}, {ID: "c"}}
-	for _, drained := range [][]string{{"c"}, nil} {
+	for _, drained := range [][]string{{"c"}, {"b", "c"}, nil} {
 		var s hindsight.Strategy
 		_, state := s.Shed((&balance.Snapshot{Now: 1000, Brokers: brokers}).Index().Undrained(drained), nil, nil)
 		inherited := new(hindsight.State)
@@ -19,7 +19,9 @@ func TestScaleInAcrossFailoverStartsNoQuietTime(t *testing.T) {
 		if err := errors.Join(err, json.Unmarshal(stored, inherited)); err != nil {
 			t.Fatal(err)
 		}
-		_, state = s.Shed((&balance.Snapshot{Now: 2000, Brokers: brokers[:2]}).Index(), inherited, nil)
+		stillDrained := drained[:max(0, len(drained)-1)]
+		_, state = s.Shed((&balance.Snapshot{Now: 2000, Brokers: brokers[:2]}).Index().Undrained(stillDrained),
+			inherited, nil)
 		if quiet := state.(*hindsight.State).Changed != 0; quiet != (drained == nil) {
 			t.Errorf("c left while %v was drained: quiet time is %t", drained, quiet)
 		}
