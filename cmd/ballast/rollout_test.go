@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -98,6 +99,9 @@ func TestRolloutOfAStatefulSet(t *testing.T) {
 		fmt.Fprintf(w, `{"items":[%s]}`, strings.Join(pods, ","))
 	})
 	api.HandleFunc("POST /api/v1/namespaces/pulsar/pods/"+old+"/eviction", func(_ http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), `"dryRun":["All"]`) {
+			return
+		}
 		if _, err := restart(r.Context(), e, other); err != nil {
 			t.Error(err)
 		}

@@ -95,11 +95,19 @@ func (c *Client) ownedPods(ctx context.Context, namespace string) (sets Sets, er
 var ErrEvictionBlocked = errors.New("the eviction is blocked")
 
 // Evict terminates a pod if its disruption budget allows. It never touches a replacement of the same name.
-func (c *Client) Evict(ctx context.Context, pod *Pod) error {
+func (c *Client) Evict(ctx context.Context, pod *Pod) error { return c.evict(ctx, pod) }
+
+// CanEvict returns the error that Evict would return now. It changes nothing.
+func (c *Client) CanEvict(ctx context.Context, pod *Pod) error {
+	return c.evict(ctx, pod, metav1.DryRunAll)
+}
+
+func (c *Client) evict(ctx context.Context, pod *Pod, dryRun ...string) error {
 	eviction := &policyv1.Eviction{
 		ObjectMeta:    metav1.ObjectMeta{Namespace: pod.Namespace, Name: pod.Name},
 		DeleteOptions: metav1.NewPreconditionDeleteOptions(pod.UID),
 	}
+	eviction.DeleteOptions.DryRun = dryRun
 	err := c.core.Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource("eviction").
 		MaxRetries(0).Timeout(requestTimeout).Body(eviction).Do(ctx).Error()
 	switch {

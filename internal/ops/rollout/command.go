@@ -27,7 +27,7 @@ func (c Command) Check() error {
 }
 
 // Ready returns nil: the restart gate is the only health check.
-func (Command) Ready(context.Context) error { return nil }
+func (Command) Ready(context.Context, string) error { return nil }
 
 // Restart runs the command. At the limit, or when ctx ends, the command and its children are killed.
 func (c Command) Restart(ctx context.Context, broker string) error {

@@ -16,6 +16,7 @@ import (
 type podAPI interface {
 	Read(ctx context.Context, refs []kube.Ref) (kube.Sets, error)
 	Evict(ctx context.Context, pod *kube.Pod) error
+	CanEvict(ctx context.Context, pod *kube.Pod) error
 }
 
 // statefulSets restarts brokers by evicting their pods.
@@ -41,12 +42,16 @@ func (s *statefulSets) current(ctx context.Context) (sets kube.Sets, err error) 
 	return sets, err
 }
 
-// Ready waits until every pod is ready.
-func (s *statefulSets) Ready(ctx context.Context) error {
+// Ready waits until every pod is ready and the next broker's pod can be evicted. Without that check, a missing
+// permission or an exhausted disruption budget would leave the broker drained.
+func (s *statefulSets) Ready(ctx context.Context, next string) error {
 	return retry(ctx, s.limit, func() error {
 		sets, err := s.api.Read(ctx, s.refs)
 		for _, set := range sets {
 			err = errors.Join(err, set.Unavailable())
+		}
+		if _, pod := sets.Find(next); err == nil && pod != nil {
+			return retryIfBlocked(s.api.CanEvict(ctx, pod))
 		}
 		return err
 	})
@@ -62,13 +67,7 @@ func (s *statefulSets) Restart(ctx context.Context, broker string) error {
 	if old == nil {
 		return fmt.Errorf("broker %s no longer has a pod in %v", broker, s.refs)
 	}
-	err = retry(ctx, s.limit, func() error {
-		err := s.api.Evict(ctx, old)
-		if errors.Is(err, kube.ErrEvictionBlocked) {
-			return err
-		}
-		return backoff.Permanent(err)
-	})
+	err = retry(ctx, s.limit, func() error { return retryIfBlocked(s.api.Evict(ctx, old)) })
 	if err != nil {
 		return err
 	}
@@ -82,6 +81,13 @@ func (s *statefulSets) Restart(ctx context.Context, broker string) error {
 		}
 		return nil
 	})
+}
+
+func retryIfBlocked(err error) error {
+	if errors.Is(err, kube.ErrEvictionBlocked) {
+		return err
+	}
+	return backoff.Permanent(err)
 }
 
 // retry calls try every second until it succeeds, fails permanently or the limit passes.

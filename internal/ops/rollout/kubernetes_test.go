@@ -40,6 +40,23 @@ func (f *fakePods) Evict(context.Context, *kube.Pod) error {
 	return nil
 }
 
+func (f *fakePods) CanEvict(context.Context, *kube.Pod) error { return errors.Join(f.refusals...) }
+
+func TestBrokerThatCannotBeEvictedIsNotDrained(t *testing.T) {
+	for _, refusal := range []error{errors.New("forbidden"), kube.ErrEvictionBlocked} {
+		synctest.Test(t, func(t *testing.T) {
+			pods, s := newFakePods()
+			pods.refusals = []error{refusal}
+			var f fake
+			r := f.rollout()
+			r.Restarter, r.Brokers = s, []Broker{{ID: "broker-0:80"}}
+			if err := r.Run(t.Context()); !errors.Is(err, refusal) || f.done != nil {
+				t.Errorf("error %v after %v", err, f.done)
+			}
+		})
+	}
+}
+
 func TestSelectPods(t *testing.T) {
 	for want, change := range map[string]func(*fakePods, *Options){
 		"restart [], skip [], want 2, done true":  func(*fakePods, *Options) {},

@@ -12,8 +12,8 @@ import (
 
 // Restarter restarts brokers.
 type Restarter interface {
-	// Ready waits until the platform considers all brokers healthy.
-	Ready(ctx context.Context) error
+	// Ready waits until the platform considers all brokers healthy and, unless next is "", would restart that broker.
+	Ready(ctx context.Context, next string) error
 	// Restart returns after the broker's old process has exited.
 	Restart(ctx context.Context, broker string) error
 }
@@ -109,7 +109,7 @@ func (r *Rollout) restart(ctx context.Context, id string, at *Stopped) error {
 }
 
 func (r *Rollout) await(ctx context.Context, next string) error {
-	if err := r.Restarter.Ready(ctx); err != nil {
+	if err := r.Restarter.Ready(ctx, next); err != nil {
 		return err
 	}
 	return r.Gate(ctx, next)

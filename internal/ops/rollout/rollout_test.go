@@ -27,7 +27,7 @@ func (f *fake) do(what string) error {
 
 func (f *fake) Restart(_ context.Context, id string) error { return f.do("restart " + id) }
 
-func (*fake) Ready(context.Context) error { return nil }
+func (*fake) Ready(context.Context, string) error { return nil }
 
 func (f *fake) rollout() *Rollout {
 	gates := 0
