@@ -10,8 +10,10 @@
 {{- if dig "autoDrain" "enabled" false $b }}{{ $_ = set $s "ballastKubeAutoDrain" "true" }}{{ end }}
 {{- range $key, $value := $b.configData }}{{ $_ = set $s $key (include "ballast.text" (list $value)) }}{{ end }}
 {{- if .Values.tls.enabled }}
-{{- include "ballast.encrypt" (dict "in" $s "key" "webServiceUrl" "plain" "http://" "secure" "https://" "from" 8080 "to" 8443) }}
-{{- include "ballast.encrypt" (dict "in" $s "key" "serviceUrl" "plain" "pulsar://" "secure" "pulsar+ssl://" "from" 6650 "to" 6651) }}
+{{- include "ballast.encrypt" (dict "in" $s "key" "webServiceUrl"
+  "plain" "http://" "secure" "https://" "from" 8080 "to" 8443) }}
+{{- include "ballast.encrypt" (dict "in" $s "key" "serviceUrl"
+  "plain" "pulsar://" "secure" "pulsar+ssl://" "from" 6650 "to" 6651) }}
 {{- end }}
 {{- range $key, $value := $s }}
 {{ $key }}: {{ $value | quote }}
@@ -32,7 +34,8 @@ tlsKeyFile: /etc/ballast/mtls/tls.key
 {{- else if eq $provider "oauth2" }}
 {{- $o := get .Values.auth.authentication "oauth2" | default dict }}
 keyFile: /etc/ballast/oauth2/credentials.json
-issuerEndpoint: {{ get $o "issuerUrl" | required "auth.authentication.oauth2.issuerUrl is empty: name the issuer" | quote }}
+{{- $missing := "auth.authentication.oauth2.issuerUrl is empty: name the issuer" }}
+issuerEndpoint: {{ get $o "issuerUrl" | required $missing | quote }}
 audience: {{ get $o "audience" | quote }}
 scope: {{ get $o "scope" | quote }}
 {{- end }}
