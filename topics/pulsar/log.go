@@ -43,6 +43,7 @@ func Open(o Options) (*Log, error) {
 	o = o.withDefaults()
 	l := &Log{options: o, taps: newTaps(), logger: o.Logger, closers: map[closer]struct{}{}}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
+	l.taps.hosts.logger = l.logger
 	var err error
 	if l.provider, err = o.Auth.Provider(); err != nil {
 		return nil, fmt.Errorf("pulsar log: %w", err)
@@ -50,14 +51,26 @@ func Open(o Options) (*Log, error) {
 	if l.admin, err = newAdmin(o); err != nil {
 		return nil, fmt.Errorf("pulsar log: %w", err)
 	}
-	if l.client, err = l.newClient(); err != nil {
+	if l.client, err = l.newClient(nil); err != nil {
 		return nil, fmt.Errorf("pulsar log: %w", err)
 	}
 	return l, nil
 }
 
-func (l *Log) newClient() (client.Client, error) {
-	return client.NewClient(l.options.clientOptions(l.provider, newClientLogger(l.logger, l.taps)))
+// newClient calls producerConnected, unless it is nil, whenever a broker accepts one of the client's producers.
+func (l *Log) newClient(producerConnected func()) (client.Client, error) {
+	logger := newClientLogger(l.logger, l.taps)
+	logger.producerConnected = producerConnected
+	c, err := client.NewClient(l.options.clientOptions(l.provider, logger))
+	if err == nil {
+		l.taps.hosts.add(c)
+	}
+	return c, err
+}
+
+func (l *Log) closeClient(c client.Client) {
+	l.taps.hosts.remove(c)
+	c.Close()
 }
 
 // clientError is an error of the library in one line, with the reason why it could not connect.
@@ -182,7 +195,7 @@ func (l *Log) Close() error {
 		errs = append(errs, c.Close())
 	}
 	l.work.Wait()
-	l.client.Close()
+	l.closeClient(l.client)
 	errs = append(errs, l.admin.Close())
 	if l.provider != nil {
 		errs = append(errs, l.provider.Close())

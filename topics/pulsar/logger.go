@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +19,8 @@ import (
 // by itself and only such a loss is not noticed: logtest's "interrupted" fails then on a real cluster.
 const lineClosed = "connection closed and send to connectClosedCh"
 
+const lineProducerConnected = "Connected producer"
+
 // noConnection begins the lines that say why a connection failed; the library's errors only say that it did.
 var noConnection = []string{"Failed to connect to broker", "Failed to configure TLS", "Failed to load auth credentials",
 	"Failed to perform initial handshake", "Failed to establish connection with broker"}
@@ -28,6 +31,8 @@ type tap func(why string)
 // taps finds the tap of a subscription by its name, and remembers why connecting failed last, which the library's
 // errors do not say.
 type taps struct {
+	hosts lookupHosts
+
 	mu     sync.Mutex
 	byName map[string]tap
 	reason string
@@ -71,6 +76,9 @@ type clientLogger struct {
 	taps         *taps
 	subscription string
 	err          string
+	host         string // of the connection
+
+	producerConnected func() // may be nil; must not block
 }
 
 var (
@@ -90,6 +98,10 @@ func (l *clientLogger) with(fields log.Fields) *clientLogger {
 		switch v := value.(type) {
 		case error:
 			next.err = v.Error()
+		case *url.URL:
+			if name == "remote_addr" {
+				next.host = v.Host
+			}
 		case string:
 			if name == "subscription" {
 				next.subscription = v
@@ -104,9 +116,13 @@ func (l *clientLogger) with(fields log.Fields) *clientLogger {
 // line logs one line and acts on it.
 func (l *clientLogger) line(level slog.Level, text string) {
 	l.out.Log(context.Background(), level, text)
+	if text == lineProducerConnected && l.producerConnected != nil {
+		l.producerConnected()
+	}
 	if text != lineClosed {
 		if slices.ContainsFunc(noConnection, func(begin string) bool { return strings.HasPrefix(text, begin) }) {
 			l.taps.failed(text, l.err)
+			l.taps.hosts.failed(l.host)
 		}
 		return
 	}

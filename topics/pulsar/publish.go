@@ -20,6 +20,7 @@ type publisher struct {
 	name    topics.Name
 	options client.ProducerOptions
 	own     client.Client // an exclusive publisher's connection; nil = the log's
+	revived chan struct{} // signaled when the library reconnects an exclusive producer after Close
 
 	mu       sync.Mutex
 	producer client.Producer
@@ -59,7 +60,8 @@ func (l *Log) publisher(ctx context.Context, n topics.Name, o topics.PublishOpti
 	if o.Exclusive {
 		// A connection of its own: closing it is the only way out of waiting for one's turn, and it gives the topic up at
 		// once when the broker does not answer.
-		if p.own, err = l.newClient(); err != nil {
+		p.revived = make(chan struct{}, 1)
+		if p.own, err = l.newClient(p.connected); err != nil {
 			return nil, err
 		}
 		p.options.ProducerAccessMode = client.ProducerAccessModeExclusive
@@ -93,7 +95,7 @@ func (p *publisher) create(ctx context.Context) (client.Producer, error) {
 // hangUp closes an exclusive publisher's connection.
 func (p *publisher) hangUp() {
 	if p.own != nil {
-		p.log.work.Go(p.own.Close)
+		p.log.work.Go(func() { p.log.closeClient(p.own) })
 	}
 }
 
@@ -245,7 +247,18 @@ func (p *publisher) linger() {
 	defer timer.Stop()
 	select {
 	case <-timer.C:
+	case <-p.revived:
 	case <-p.log.ctx.Done():
 	}
-	p.own.Close()
+	p.log.closeClient(p.own)
+}
+
+// connected ends linger as soon as a closed producer holds the topic again.
+func (p *publisher) connected() {
+	if _, err := p.ready(); errors.Is(err, topics.ErrClosed) {
+		select {
+		case p.revived <- struct{}{}:
+		default:
+		}
+	}
 }

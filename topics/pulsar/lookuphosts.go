@@ -1,0 +1,91 @@
+package pulsar
+
+import (
+	"log/slog"
+	"net/url"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+
+	client "github.com/apache/pulsar-client-go/pulsar"
+)
+
+// lookupHosts keeps lookups away from the unreachable hosts of a service URL. The client library rotates through all
+// hosts on every request, so each stopped machine would add a connect timeout to every lookup. That is longer than an
+// exclusive publisher can wait.
+type lookupHosts struct {
+	logger *slog.Logger
+
+	mu        sync.Mutex
+	all       []*url.URL
+	usable    []*url.URL
+	resolvers map[client.Client]resolver
+}
+
+// resolver is the client library's list of hosts. UpdateServiceURL is safe for concurrent use.
+type resolver interface {
+	GetAddressList() []*url.URL
+	UpdateServiceURL(serviceURL string) error
+}
+
+// resolverOf returns nil if the library's internals have changed. Version 0.21.0 has no public way to update the
+// service URL or to replace the dialer.
+func resolverOf(c client.Client) (r resolver) {
+	defer func() { _ = recover() }() // reflect panics on any other layout
+	field := reflect.ValueOf(c).Elem().FieldByName("lookupService")
+	service := reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem()
+	r, _ = service.MethodByName("ServiceNameResolver").Call(nil)[0].Elem().Interface().(resolver)
+	return r
+}
+
+// add applies past and future failures to a new client, until remove is called.
+func (h *lookupHosts) add(c client.Client) {
+	r := resolverOf(c)
+	if r == nil || len(r.GetAddressList()) < 2 {
+		return
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.resolvers == nil {
+		h.all, h.usable, h.resolvers = r.GetAddressList(), r.GetAddressList(), map[client.Client]resolver{}
+	}
+	h.resolvers[c] = r
+	h.update(r)
+}
+
+func (h *lookupHosts) remove(c client.Client) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.resolvers, c)
+}
+
+// failed excludes a host:port until every other host has failed too.
+func (h *lookupHosts) failed(host string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	others := func(hosts []*url.URL) []*url.URL {
+		return slices.DeleteFunc(slices.Clone(hosts), func(u *url.URL) bool { return u.Host == host })
+	}
+	next := others(h.usable)
+	if len(next) == 0 {
+		next = others(h.all)
+	}
+	if len(next) == 0 || slices.Equal(next, h.usable) {
+		return
+	}
+	h.usable = next
+	for _, r := range h.resolvers {
+		h.update(r)
+	}
+}
+
+func (h *lookupHosts) update(r resolver) {
+	var hosts []string
+	for _, u := range h.usable {
+		hosts = append(hosts, u.Host)
+	}
+	if err := r.UpdateServiceURL(h.usable[0].Scheme + "://" + strings.Join(hosts, ",")); err != nil {
+		h.logger.Warn("cannot exclude unreachable hosts from lookups", "error", err)
+	}
+}
