@@ -1,6 +1,8 @@
 package main
 
 import (
+	"strings"
+
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -21,6 +23,7 @@ among bundles with at least two topics. The new bundles stay on their broker unl
 ` + operationExit,
 		Args: one("BUNDLE", aBundle+", a topic of it, or LARGEST or HOT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
+			o.needs = func(string) bool { return o.Apart || !strings.Contains(args[0], "/") } // to compare brokers
 			return a.operate(cmd.Context(), o, func(l *operate.Live) ([]plan.Decision, []plan.LeftOut, error) {
 				ds, left, err := l.Split(cmd.Context(), args[0], namespace, at, o.Why())
 				if err == nil {
