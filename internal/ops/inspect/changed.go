@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	managerEvery = 15 * time.Second // between two looks at what the brokers run
+	managerEvery = 30 * time.Second // between two looks at what the brokers run
 	managerLooks = 2                // in a row say that they run another one before that is believed
 )
 

@@ -46,6 +46,8 @@ type Cache struct {
 	class      string    // loadManagerClassName in the last runtime configuration
 	classAt    time.Time // when it changed
 	versions   []string  // of the registered brokers
+	leader     string    // the leader broker
+	leaderAt   time.Time // when it was read
 	namespaces map[string]*namespace
 	revision   int64 // advances whenever Policies, Namespaces or Bundles may answer differently
 	policies   *policy.Set
@@ -142,6 +144,22 @@ func (c *Cache) Brokers(ctx context.Context) ([]balance.Broker, error) {
 		c.revision++
 	}
 	return brokers, ctx.Err()
+}
+
+// Leader returns the leader broker, or "" if there is none. A continuous caller gets a recent answer for as long as
+// that broker is among the last Brokers.
+func (c *Cache) Leader(ctx context.Context) (string, error) {
+	c.mu.Lock()
+	id, current := c.leader, c.described[c.leader] != nil && time.Since(c.leaderAt) < metadataAge
+	c.mu.Unlock()
+	if c.o.Continuous && current {
+		return id, nil
+	}
+	id, err := c.Client.Leader(ctx)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.leader, c.leaderAt = id, time.Now()
+	return id, err
 }
 
 // awaitBrokers waits for the reads of the brokers that the caller needs. The others get as long again as the majority

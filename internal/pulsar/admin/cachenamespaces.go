@@ -18,7 +18,7 @@ const (
 	// metadataAge is the minimum time between two routine reads of the same policy or list.
 	metadataAge = 30 * time.Second
 	// One namespace is refreshed per refreshEvery, and up to refreshBurst at once.
-	refreshEvery, refreshBurst = 1500 * time.Millisecond, 16
+	refreshEvery, refreshBurst = 4 * time.Second, 16
 	// listingAgePerTenant stretches the refresh of the namespace list, which takes one request per tenant.
 	listingAgePerTenant = 2 * time.Second
 	// smallCluster is the number of namespaces up to which all are read, in use or not.

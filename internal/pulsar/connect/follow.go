@@ -165,6 +165,9 @@ func (c *Cluster) reporter(log topics.Log, f *follower) *reporter.Reporter {
 	o := reporter.Options{Cluster: unpublished{f.cache}, Log: log, Settings: c.Settings.Settings, Version: c.Version,
 		Clock: cluster.SystemClock{}, Interval: reporter.Interval(own, c.Settings.Settings), Logger: c.Logger,
 		Metrics: c.Reported}
+	if f.Continuous {
+		o.Reuse = reporter.Reuse(own, c.Settings.Settings)
+	}
 	if f.Publish {
 		o.Cluster, o.Lock, o.Heartbeat = f.cache, c.lockOn(topics.Reporter), heartbeatRounds*o.Interval-o.Interval/2
 	}

@@ -67,6 +67,7 @@ type Options struct {
 	Lock       Lock          // nil = nobody else reports onto the log
 	Interval   time.Duration // between two rounds; 0 = loadBalancerReportUpdateMinIntervalMillis
 	Heartbeat  time.Duration // an unchanged report is published again after this time; 0 = in every round
+	Reuse      time.Duration // a good report stands in for new readings for this long; 0 = read in every round
 	Active     func() bool   // whether this process may report; nil = always
 	Timeout    time.Duration // of one reading and of one sending; 0 = 5 s
 	Concurrent int           // brokers that are read at once; 0 = 16
@@ -81,6 +82,16 @@ type Options struct {
 // averages move as fast as those of Extensible brokers.
 func Interval(own *settings.Ballast, s *settings.Settings) time.Duration {
 	return cmp.Or(own.BallastReportInterval, clusterInterval(s))
+}
+
+// Reuse is how long a report stands in for new readings: under a quarter of the interval at which brokers update it, as
+// serializing every bundle is costly for them. An explicit ballastReportInterval is taken literally.
+func Reuse(own *settings.Ballast, s *settings.Settings) time.Duration {
+	if own.BallastReportInterval > 0 {
+		return 0
+	}
+	update := min(time.Duration(s.StatsUpdateFrequencyInSecs)*time.Second, time.Minute)
+	return max(0, update/4-clusterInterval(s)/2)
 }
 
 func clusterInterval(s *settings.Settings) time.Duration {
@@ -125,6 +136,9 @@ type member struct {
 	*Broker
 	class   string    // of its load manager; "" = not known yet
 	classAt time.Time // when it was asked for that
+
+	last   event.BrokerReport // the last one read
+	lastAt time.Time          // when that was
 }
 
 // New makes a reporter. It does nothing until Run or Poll.
@@ -177,7 +191,7 @@ type Round struct {
 type BrokerRound struct {
 	ID     string
 	Class  string                // of its load manager, "" if it did not say
-	Report event.BrokerReport    // as it was read now; empty if it was not
+	Report event.BrokerReport    // as it was read or reused now; empty if neither
 	Load   *event.BrokerLoadData // what follows from its reports, published or not; nil when there is none to believe
 	Stale  *plan.Reason
 	Heard  int64 // when its last good report was read, Unix ms; 0 = never

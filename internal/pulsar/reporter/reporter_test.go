@@ -69,6 +69,28 @@ func TestStaleBrokers(t *testing.T) {
 	}
 }
 
+func TestReportsAreReadFourTimesPerStatisticsUpdate(t *testing.T) {
+	for interval, want := range map[time.Duration]int{0: 4, 5 * time.Second: 12} {
+		w := newWorld(t, newFake(a), func(o *reporter.Options) {
+			o.Reuse = reporter.Reuse(&settings.Ballast{BallastReportInterval: interval}, o.Settings)
+		})
+		for range 12 {
+			w.poll(t)
+			w.onTopics(t, "a", "a", "a")
+		}
+		if len(w.asked) != want {
+			t.Errorf("ballastReportInterval=%v: %d readings in a minute, want %d", interval, len(w.asked), want)
+		}
+		w.do(func() { w.fails[a] = errDown })
+		for range 4 {
+			w.poll(t)
+		}
+		if len(w.Stale()) != 1 {
+			t.Errorf("ballastReportInterval=%v: an old report hides the failure", interval)
+		}
+	}
+}
+
 // TestLeavingTheRegistry: what was published of a broker that is gone is taken back, also when the first try fails; a
 // registry that cannot be read changes nothing.
 func TestLeavingTheRegistry(t *testing.T) {

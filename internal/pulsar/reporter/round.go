@@ -121,9 +121,7 @@ func (p *round) broker(ctx context.Context, m *member) {
 	if p.beside() != nil {
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, p.r.o.Timeout)
-	report, err := p.r.o.Cluster.LoadReport(limited, m.ID)
-	cancel()
+	report, err := p.read(ctx, m)
 	switch {
 	case ctx.Err() != nil:
 		return
@@ -141,6 +139,20 @@ func (p *round) broker(ctx context.Context, m *member) {
 		p.note(m)
 	}
 	p.hear(ctx, m, report)
+}
+
+// read returns a broker's report. A reused one still advances the averages, which take one step per round.
+func (p *round) read(ctx context.Context, m *member) (event.BrokerReport, error) {
+	if age := p.now.Sub(m.lastAt); m.stale == nil && age >= 0 && age < p.r.o.Reuse {
+		return m.last, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, p.r.o.Timeout)
+	defer cancel()
+	report, err := p.r.o.Cluster.LoadReport(ctx, m.ID)
+	if err == nil {
+		m.last, m.lastAt = report, p.now
+	}
+	return report, err
 }
 
 // classify asks which load manager a broker runs. False: it did not say.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
@@ -38,7 +39,7 @@ func (o Options) reported(e *simulate.Embedded, version string, kind simulate.Ki
 			Logger: o.Logger}),
 		e: e,
 		reporter: reporter.New(reporter.Options{Cluster: e, Log: e.Log(), Settings: o.Settings, Version: version, Clock: e,
-			Interval:   reading,
+			Interval: reading, Reuse: reporter.Reuse(new(settings.Ballast), o.Settings),
 			Concurrent: 1, Logger: o.Logger}),
 	}
 }
