@@ -33,6 +33,8 @@ type Options struct {
 	Layers   []settings.Layer    // override the recorded settings
 	Brokers  int                 // simulate this many brokers throughout; 0 = as recorded
 	Progress func(fraction float64)
+
+	coarse bool // use the coarse step even for a short recording
 }
 
 // Compare simulates the recorded traffic under a strategy, starting from the recorded placement, and measures the
@@ -76,7 +78,7 @@ func describe(v *survey, o Options) (*Comparison, error) {
 		c.Seconds += part.length().Seconds()
 		c.UtilizationKnown = c.UtilizationKnown || part.model.measured()
 	}
-	if c.Seconds/c.StepSeconds*float64(v.bundles+cycleCost) > fineBudget {
+	if c.Seconds/c.StepSeconds*float64(v.bundles+cycleCost) > fineBudget || o.coarse {
 		c.StepSeconds = coarseStep.Seconds()
 	}
 	if v.totalBytes > 0 {

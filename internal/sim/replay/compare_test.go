@@ -196,3 +196,42 @@ func TestAddedBrokersJoinFailureDomains(t *testing.T) {
 		t.Errorf("domains = %v", set.Domains())
 	}
 }
+
+func TestSimulationDoesNotForeseeASurgeInTheFirstMinute(t *testing.T) {
+	c := compare(t, synthesize(t, 5*time.Minute, surgeAt(time.Minute)), Options{})
+	if early := c.Simulated.Timeline[2].TopicsMoved; early > 0 || c.Simulated.TopicsMoved == 0 {
+		t.Errorf("%d of %d topics moved before a broker could report the surge", early, c.Simulated.TopicsMoved)
+	}
+}
+
+// Brokers report a step from 30% to 96% at once. The simulated ones must do so at the same time, not in two parts.
+func TestSimulatedBrokersReportWhenTheRecordedOnesDid(t *testing.T) {
+	for _, reported := range []time.Duration{250 * time.Second, 270 * time.Second, 290 * time.Second} {
+		c := compare(t, synthesize(t, 7*time.Minute, surgeAt(reported)), Options{})
+		i := slices.IndexFunc(c.Simulated.Timeline, func(p Point) bool { return p.TopicsMoved > 0 })
+		if delay := time.Duration(i)*fineStep - reported; delay < 0 || delay > 2*fineStep {
+			t.Errorf("the first move comes %v after the report at %v", delay, reported)
+		}
+	}
+}
+
+func surgeAt(reported time.Duration) func(time.Duration) *recording.Sample {
+	return func(at time.Duration) *recording.Sample {
+		bundles := spread(3)
+		for i := 0; i < len(bundles) && at >= reported; i += 3 {
+			bundles[i] = bundle(i, 0, 2400)
+		}
+		return sampleOf(at, 3, bundles)
+	}
+}
+
+func TestCoarseStepAgreesWithFineStep(t *testing.T) {
+	for _, reported := range []time.Duration{250 * time.Second, 290 * time.Second} {
+		dir := synthesize(t, 8*time.Minute, surgeAt(reported))
+		fine, coarse := compare(t, dir, Options{}).Simulated, compare(t, dir, Options{coarse: true}).Simulated
+		if coarse.OverloadMinutes != 1 || math.Abs(fine.OverloadMinutes-1) > 0.3 {
+			t.Errorf("overload is %v minutes at the coarse step and %v at the fine one; want one statistics period",
+				coarse.OverloadMinutes, fine.OverloadMinutes)
+		}
+	}
+}

@@ -27,6 +27,13 @@ type frames struct {
 	window  []frame
 }
 
+// history returns the traffic from before the segment, which its first sample reports. Call it before next.
+func (f *frames) history() ([]simulate.Demand, error) {
+	x, err := f.read()
+	f.window = append(f.window, x)
+	return slices.Clone(x.demands), err
+}
+
 func (f *frames) next() (frame, error) {
 	for len(f.window) <= f.lead {
 		x, err := f.read()

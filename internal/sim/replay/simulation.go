@@ -15,7 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
-// warmUp lets the simulated brokers measure the first frame before balancing starts.
+// warmUp lets the simulated brokers measure the traffic of the first sample before balancing starts.
 const warmUp = 3 * time.Minute
 
 // simulation plays one segment as a scoreboard scenario. Its Progress takes the seconds compared so far.
@@ -34,8 +34,11 @@ type simulation struct {
 }
 
 func (s *simulation) run(ctx context.Context) (err error) {
-	period := time.Duration(s.model.settings.StatsUpdateFrequencyInSecs) * time.Second
-	s.frames.lead = int(min(max(period, 0), warmUp) / s.frames.step)
+	s.frames.lead = int(s.phases.period / s.frames.step)
+	history, err := s.frames.history()
+	if err != nil {
+		return err
+	}
 	if s.frame, err = s.frames.next(); err != nil {
 		return err
 	}
@@ -52,7 +55,7 @@ func (s *simulation) run(ctx context.Context) (err error) {
 	defer fail(nil)
 	start := scenario.Change{After: -warmUp, Do: func(c *simulate.Cluster) error {
 		s.cluster = c
-		c.Feed(s.frame.demands)
+		c.Feed(history)
 		c.Every(warmUp, s.frames.step, func() bool {
 			if err := s.advance(); err != nil {
 				fail(err)
@@ -111,6 +114,7 @@ func (s *simulation) specs(ids []string) []simulate.Broker {
 	specs := make([]simulate.Broker, len(ids))
 	for i, id := range ids {
 		specs[i] = s.model.broker(id)
+		specs[i].StatsPhase = s.phases.of(id, s.frames.step)
 	}
 	return specs
 }
@@ -143,7 +147,12 @@ func (s *simulation) advance() (err error) {
 		s.cluster.SetRegistry(brokers)
 	}
 	s.cluster.Feed(demands)
-	add(s.simulated, s.cluster.SampleBalance(measure, s.background))
+	sample := func() { add(s.simulated, s.cluster.SampleBalance(measure, s.background)) }
+	if s.frames.step == coarseStep { // a cycle starts now, and moves that take seconds must not cost a whole step
+		s.cluster.After(time.Duration(seconds/2*float64(time.Second)), sample)
+	} else {
+		sample()
+	}
 	recorded.Wait()
 	s.Progress(s.recorded.seconds)
 	return err

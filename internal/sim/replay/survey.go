@@ -22,6 +22,7 @@ type segment struct {
 	from, to int64           // Unix ms
 	policies recording.Policies
 	model    calibration
+	phases   statsPhases
 	moves    []move // by choice: those off a broker that was leaving are not included
 }
 
@@ -82,7 +83,8 @@ func (v *survey) segmentFor(file *recording.File, at int64) (*segment, error) {
 	if err != nil {
 		return nil, err
 	}
-	part := &segment{file: file, from: at, to: at, model: newCalibration(l.Settings)}
+	part := &segment{file: file, from: at, to: at, model: newCalibration(l.Settings),
+		phases: newStatsPhases(l.Settings.StatsUpdateFrequencyInSecs)}
 	v.segments, v.owners, v.calibratedAt = append(v.segments, part), Demands{}, 0
 	return part, nil
 }
@@ -91,6 +93,7 @@ func (v *survey) add(part *segment, s *recording.Sample) {
 	v.brokers, v.bundles = max(v.brokers, len(s.Brokers)), max(v.bundles, len(s.Bundles))
 	v.reported.Accumulate(simulate.Sample{Peak: part.model.reportedPeak(s), Over: 1}, float64(s.At-part.to)/1000)
 	part.to, part.policies = s.At, s.Policies
+	part.phases.add(s.Brokers, part.length())
 
 	part.moves = append(part.moves, v.owners.track(s)...)
 	recent := len(part.moves)

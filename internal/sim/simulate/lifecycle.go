@@ -52,11 +52,12 @@ func (b *broker) register() {
 	b.reporter = b.newReporter()
 
 	report := time.Duration(c.settings.LoadBalancerReportUpdateMinIntervalMillis) * time.Millisecond
-	b.periodically(report, b.report)
-	b.periodically(time.Duration(c.settings.StatsUpdateFrequencyInSecs)*time.Second, b.updateStats)
+	b.periodically(report, 0, b.report)
+	b.periodically(time.Duration(c.settings.StatsUpdateFrequencyInSecs)*time.Second, b.StatsPhase, b.updateStats)
 	b.periodically(cmp.Or(c.cfg.Timing.Measure,
-		time.Duration(c.settings.LoadBalancerHostUsageCheckIntervalMinutes)*time.Minute), b.measureHost)
-	b.periodically(time.Duration(c.settings.LoadBalancerSplitIntervalMinutes)*time.Minute, func() { c.balancer.split(b) })
+		time.Duration(c.settings.LoadBalancerHostUsageCheckIntervalMinutes)*time.Minute), b.StatsPhase, b.measureHost)
+	b.periodically(time.Duration(c.settings.LoadBalancerSplitIntervalMinutes)*time.Minute, 0,
+		func() { c.balancer.split(b) })
 }
 
 // resume takes up, after a restart within the session, what the log says the broker owns or was asked to.
@@ -75,14 +76,16 @@ func (b *broker) resume() {
 }
 
 // periodically repeats something while this start of the process lives. Brokers that are there from the beginning were
-// not all started in one moment: their first turn comes anywhere in the period.
-func (b *broker) periodically(period time.Duration, do func()) {
+// not all started in one moment: their first turn comes anywhere in the period, unless a phase is given.
+func (b *broker) periodically(period, phase time.Duration, do func()) {
 	c, life := b.c, b.life
 	if period <= 0 {
 		return
 	}
 	first := period
-	if c.now == c.cfg.Start {
+	if phase > 0 {
+		first -= (c.Elapsed() + period - phase%period) % period
+	} else if c.now == c.cfg.Start {
 		first = time.Duration(1+c.rnd.IntN(int(period/time.Millisecond))) * time.Millisecond
 	}
 	c.Every(first, period, func() bool {

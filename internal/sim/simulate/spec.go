@@ -40,6 +40,9 @@ type Broker struct {
 	DirectMiB  float64
 	NICKbit    float64 // kbit/s, each direction; 0 or less = unknown and unlimited
 	Background Background
+
+	// StatsPhase is the time from Config.Start to one of its updates of statistics and host usage; 0 = random.
+	StatsPhase time.Duration
 }
 
 // Background is load that no move takes away: other processes on the broker's host.
