@@ -235,3 +235,19 @@ func TestCoarseStepAgreesWithFineStep(t *testing.T) {
 		}
 	}
 }
+
+func TestSpikeAfterAMoveIsNotTakenForUnmeasuredTraffic(t *testing.T) {
+	c := compare(t, synthesize(t, 4*time.Minute, func(at time.Duration) *recording.Sample {
+		bundles := append(spread(3), recording.Bundle{Name: bundle(12, 0, 0).Name, Owner: brokerID(0)})
+		if at >= time.Minute {
+			bundles[1].Owner = brokerID(0)
+		}
+		s := sampleOf(at, 3, bundles)
+		if at >= time.Minute && at < 2*time.Minute {
+			s.Brokers[0].Traffic = bundle(0, 0, 200_000).Traffic
+		}
+		return s
+	}), Options{Strategy: scoreboard.NoBalancer()})
+	near(t, "coverage", c.Coverage, 1)
+	near(t, "peak", c.Recorded.PeakUtilization, 0.375)
+}

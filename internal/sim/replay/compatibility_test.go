@@ -13,25 +13,40 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 )
 
-// version1 was recorded on a Pulsar 4.2.4 Modular cluster with 100 msg/s: a drain, a killed leader and a broker's
-// death. Never regenerate it. If a change makes these tests fail, migrate old recordings when reading them.
-const version1 = "testdata/v1"
+// These were recorded on Pulsar 4.2.4 with 100 msg/s: a drain, a killed leader and a broker's death. Never regenerate
+// them. If a change makes these tests fail, migrate old recordings when reading them. Nothing that is asserted depends
+// on the strategy.
+var version1 = []struct {
+	manager                      string
+	seconds, coverage, imbalance float64
+	bundles, topicsMoved, steps  int
+}{
+	{"modular", 61.445, 1, 1.33, 28, 9, 333},
+	{"extensible", 52.02, 0.92, 1.25, 16, 12, 300}, // one broker's totals spike 50-fold after a move
+}
 
-func TestVersion1SamplesStayReadable(t *testing.T) {
-	c := compare(t, version1, Options{})
-	if c.LoadManager != "modular" || c.Seconds != 61.445 || c.Bundles != 28 || c.Recorded.Brokers != 3 ||
-		c.Recorded.TopicsMoved != 9 || len(c.Gaps) != 1 {
-		t.Errorf("comparison = %+v", c)
+func TestVersion1StaysReadable(t *testing.T) {
+	for _, want := range version1 {
+		t.Run(want.manager, func(t *testing.T) {
+			dir := "testdata/v1-" + want.manager
+			c := compare(t, dir, Options{})
+			if c.LoadManager != want.manager || c.Seconds != want.seconds || c.Bundles != want.bundles ||
+				c.Recorded.Brokers != 3 || c.Recorded.TopicsMoved != want.topicsMoved || len(c.Gaps) != 1 {
+				t.Errorf("comparison = %+v", c)
+			}
+			near(t, "coverage", c.Coverage, want.coverage)
+			near(t, "mean imbalance", c.Recorded.MeanImbalance, want.imbalance)
+			expectInputs(t, dir, want.steps)
+		})
 	}
-	near(t, "coverage", c.Coverage, 1)
-	near(t, "mean imbalance", c.Recorded.MeanImbalance, 1.33)
 }
 
 // A later engine may decide differently, but it must receive every recorded field.
-func TestVersion1InputsStayReadable(t *testing.T) {
+func expectInputs(t *testing.T, dir string, wantSteps int) {
+	t.Helper()
 	var inputs inputStream
 	steps, drains := 0, 0
-	for r := open(t, version1).Steps(); r.Next(); {
+	for r := open(t, dir).Steps(); r.Next(); {
 		var event engine.Event
 		var unknown []string
 		var err error
@@ -49,10 +64,10 @@ func TestVersion1InputsStayReadable(t *testing.T) {
 			drains++
 		}
 	}
-	if steps != 333 || drains != 1 {
-		t.Errorf("%d steps with %d drains, want 333 with 1", steps, drains)
+	if steps != wantSteps || drains != 1 {
+		t.Errorf("%d steps with %d drains, want %d with 1", steps, drains, wantSteps)
 	}
-	if v := verify(t, version1); v.Steps < 2 {
+	if v := verify(t, dir); v.Steps < 2 {
 		t.Errorf("verification = %+v", v)
 	}
 }

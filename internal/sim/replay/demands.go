@@ -18,6 +18,8 @@ const (
 type Demands struct {
 	bundles []trackedBundle // parallel to the bundles of the latest sample
 	absent  map[string]trackedBundle
+	totals  brokerTotals
+	brokers []recording.Broker // of the latest sample, without spikes
 }
 
 type trackedBundle struct {
@@ -37,6 +39,9 @@ type move struct {
 
 // track follows the owners of bundles and returns their changes.
 func (d *Demands) track(s *recording.Sample) (moves []move) {
+	if d.totals == nil {
+		d.totals = brokerTotals{}
+	}
 	d.align(s)
 	for i := range s.Bundles {
 		b, t := &s.Bundles[i], &d.bundles[i]
@@ -46,6 +51,7 @@ func (d *Demands) track(s *recording.Sample) (moves []move) {
 		if b.Owner != t.owner {
 			if t.owner != "" && s.At-t.ownedAt <= maxGapMillis {
 				moves = append(moves, move{at: s.At, from: t.owner, topics: int(max(t.topics, b.Topics))})
+				d.totals[b.Owner] = brokerTotal{d.totals[b.Owner].accepted, s.At}
 			}
 			t.owner = b.Owner
 		}
@@ -53,6 +59,7 @@ func (d *Demands) track(s *recording.Sample) (moves []move) {
 			t.topics = b.Topics
 		}
 	}
+	d.brokers = d.totals.filter(d.brokers[:0], s)
 	return moves
 }
 
@@ -121,7 +128,7 @@ func (d *Demands) Of(s *recording.Sample) ([]simulate.Demand, error) {
 		return nil, fmt.Errorf("the recording has %d topics; the limit is %d", topics, maxTopics)
 	}
 	if len(unmeasured) > 0 {
-		estimate(out, unmeasured, s.Brokers)
+		estimate(out, unmeasured, d.brokers)
 	}
 	return out, nil
 }

@@ -93,9 +93,10 @@ func (v *survey) add(part *segment, s *recording.Sample) {
 	v.brokers, v.bundles = max(v.brokers, len(s.Brokers)), max(v.bundles, len(s.Bundles))
 	v.reported.Accumulate(simulate.Sample{Peak: part.model.reportedPeak(s), Over: 1}, float64(s.At-part.to)/1000)
 	part.to, part.policies = s.At, s.Policies
-	part.phases.add(s.Brokers, part.length())
 
 	part.moves = append(part.moves, v.owners.track(s)...)
+	s = &recording.Sample{At: s.At, Brokers: v.owners.brokers, Bundles: s.Bundles}
+	part.phases.add(s.Brokers, part.length())
 	recent := len(part.moves)
 	for recent > 0 && s.At-part.moves[recent-1].at <= handoverMillis {
 		recent--
