@@ -33,12 +33,12 @@ func Scenarios() []Scenario {
 
 	add("one-of-three", "3 brokers, everything on one", town{sizes: alike(3), bundles: 32, load: 0.3, skew: 0.6,
 		owner: first(1)})
-	add("overloaded", "the same with more than the one can do: its figures are too low",
+	add("overloaded", "the same, but the broker is saturated and understates demand",
 		town{sizes: alike(3), bundles: 32, load: 0.6, skew: 0.6, owner: first(1)})
 	add("two-of-ten", "10 brokers, everything on two", with(ten, func(t *town) { t.load, t.owner = 0.18, first(2) }))
 	add("zipf", "10 brokers with as many bundles each, topics by Zipf's law", with(ten, func(t *town) { t.skew = 0.9 }))
 	add("few-bundles", "14 bundles on 4 brokers", town{sizes: alike(4), bundles: 14, load: 0.4, skew: 0.6})
-	add("giant-topic", "one topic is half as big again as a broker's part", with(ten, func(t *town) { t.change = giant }))
+	add("giant-topic", "one topic carries 1.5x a broker's fair share", with(ten, func(t *town) { t.change = giant }))
 	add("big-bundles", "8 bundles on 3 brokers, one of them twice as large",
 		town{sizes: []float64{1, 1, 2}, bundles: 8, load: 0.4, skew: 0.4})
 	add("thirty", "30 brokers, two of them idle", town{sizes: alike(30), bundles: 480, load: 0.5, skew: 0.6,
@@ -57,7 +57,7 @@ func Scenarios() []Scenario {
 	add("all-full", "4 brokers between 90 and 100 %: there is nowhere to go",
 		town{sizes: alike(4), bundles: 64, load: 0.95, skew: 0.1})
 
-	add("eleventh", "10 brokers, an eleventh comes", with(ten, func(t *town) {
+	add("eleventh", "10 brokers, an eleventh joins", with(ten, func(t *town) {
 		t.after = []scenario.Change{{After: 5 * minute, What: "an eleventh broker",
 			Do: func(c *simulate.Cluster) error { return c.AddBroker(machine(10, 1)) }}}
 	}))
@@ -85,7 +85,7 @@ func Scenarios() []Scenario {
 		with(ten, func(t *town) { t.load, t.shape = 0.4, inTurns }))
 	add("crowd", "a tenth of the bundles has 6 times the traffic for 20 minutes",
 		with(ten, func(t *town) { t.load, t.shape = 0.4, crowd(6, 10*minute, 20*minute) }))
-	add("hot-topic", "one topic takes half of a broker's part from one minute to the next", with(ten, func(t *town) {
+	add("hot-topic", "one topic takes half of a broker's fair share from one minute to the next", with(ten, func(t *town) {
 		t.shape, t.change = flicker, hot(10*minute)
 	}))
 	add("blips", "a tenth of the bundles has 4 times the traffic for 90 s, three times", with(ten, func(t *town) {
@@ -127,15 +127,15 @@ func Scenarios() []Scenario {
 		}
 		return all
 	}
-	add("late-figures", "6 uneven brokers whose figures are 5 minutes old", with(bad,
+	add("late-figures", "6 imbalanced brokers whose load data is 5 minutes old", with(bad,
 		func(t *town) { t.after = figures(simulate.FigureFaults{Late: 5 * minute}, 6) }))
-	add("late-crowd", "the crowd on 6 brokers whose figures are 3 minutes old", with(bad, func(t *town) {
+	add("late-crowd", "the crowd on 6 brokers whose load data is 3 minutes old", with(bad, func(t *town) {
 		t.owner, t.shape, t.after = nil, crowd(6, 10*minute, 20*minute), figures(simulate.FigureFaults{Late: 3 * minute}, 6)
 	}))
-	add("half-missing", "6 uneven brokers, half of all bundles' figures missing each minute", with(bad, func(t *town) {
+	add("half-missing", "6 imbalanced brokers, half of the bundle statistics missing each minute", with(bad, func(t *town) {
 		t.after = figures(simulate.FigureFaults{Missing: 0.5}, 6)
 	}))
-	add("nonsense", "6 uneven brokers, one tells nonsense about its load", with(bad,
+	add("nonsense", "6 imbalanced brokers, one reports invalid load", with(bad,
 		func(t *town) { t.after = figures(simulate.FigureFaults{Nonsense: true}, 1) }))
 
 	for _, s := range scenario.Cases() {

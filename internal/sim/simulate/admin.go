@@ -293,7 +293,7 @@ func (e *Embedded) request(ctx context.Context, start func(*Cluster, func(error)
 	case err != nil:
 		return err
 	case !answered:
-		return &Error{Err: fmt.Errorf("no answer within %v: %w", time.Duration(e.options.Patience), context.DeadlineExceeded)}
+		return &Error{Err: fmt.Errorf("no response in %v: %w", time.Duration(e.options.Patience), context.DeadlineExceeded)}
 	}
 	return result
 }

@@ -220,7 +220,7 @@ func payload(d *event.ServiceUnitStateData) []byte {
 	}
 	b, err := json.Marshal(d)
 	if err != nil {
-		panic(fmt.Sprintf("simulate: a record that this package made cannot be written: %v", err))
+		panic(fmt.Sprintf("simulate: cannot encode a record: %v", err))
 	}
 	return b
 }

@@ -280,28 +280,28 @@ func TestConfigIsChecked(t *testing.T) {
 		cfg  Config
 		want string
 	}{
-		{"no broker", Config{}, "simulate: no broker: at least one is needed"},
-		{"twice", Config{Brokers: []Broker{ok, ok}}, `simulate: broker 1 has the id "a:1": ids must be there and differ`},
+		{"no broker", Config{}, "simulate: at least one broker is required"},
+		{"twice", Config{Brokers: []Broker{ok, ok}}, `simulate: broker 1 has the id "a:1": ids must be unique and not empty`},
 		{"capacity", Config{Brokers: []Broker{{ID: "a:1", Cores: math.Inf(1)}}},
-			"simulate: broker a:1 has the capacity +Inf: it must be finite"},
+			"simulate: broker a:1 has capacity +Inf: it must be finite"},
 		{"namespace", Config{Brokers: []Broker{ok}, Namespaces: []Namespace{{Name: "pulsar/system"}}},
-			`simulate: namespace "pulsar/system": names must be there and differ`},
+			`simulate: namespace "pulsar/system": names must be unique and not empty`},
 		{"traffic", Config{Brokers: []Broker{ok},
 			Namespaces: []Namespace{{Name: "a/b", Bundles: []Bundle{{Traffic: Traffic{MsgIn: math.NaN()}}}}}},
-			"simulate: bundle 0 of a/b has the traffic {MsgIn:NaN MsgOut:0 BytesIn:0 BytesOut:0}: it " +
+			"simulate: bundle 0 of a/b has traffic {MsgIn:NaN MsgOut:0 BytesIn:0 BytesOut:0}: it " +
 				"must be finite and not negative"},
 		{"owner", Config{Brokers: []Broker{ok}, Namespaces: []Namespace{{Name: "a/b", Bundles: []Bundle{{Owner: "b:1"}}}}},
-			`simulate: bundle 0 of a/b starts on "b:1", which is no broker`},
+			`simulate: bundle 0 of a/b starts on "b:1", which is not a broker`},
 		{"range", Config{Brokers: []Broker{ok},
 			Namespaces: []Namespace{{Name: "a/b", Bundles: []Bundle{{Range: "0x0_0x1"}}}}},
 			`simulate: bundle 0 of a/b: "0x0_0x1" is not a range of hashes: it must be 0xLLLLLLLL_0xUUUUUUUU with the lower bound first`},
 		{"overlap", Config{Brokers: []Broker{ok},
 			Namespaces: []Namespace{{Name: "a/b", Bundles: []Bundle{{Range: "0x00000000_0x80000000"},
 				{Range: "0x40000000_0xffffffff"}}}}},
-			"simulate: bundle 1 of a/b begins at 0x40000000, before the end of the one before it"},
+			"simulate: bundle 1 of a/b begins at 0x40000000 and overlaps the previous bundle"},
 		{"some ranges", Config{Brokers: []Broker{ok},
 			Namespaces: []Namespace{{Name: "a/b", Bundles: []Bundle{{Range: "0x00000000_0x80000000"}, {}}}}},
-			"simulate: 1 of the 2 bundles of a/b have a range: give all or none"},
+			"simulate: 1 of the 2 bundles of a/b have a range: set all or none"},
 	} {
 		if _, err := New(x.cfg); err == nil || err.Error() != x.want {
 			t.Errorf("%s: got %v, want %s", x.name, err, x.want)

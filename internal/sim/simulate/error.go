@@ -35,7 +35,7 @@ func refused(status int, format string, args ...any) error {
 func unreachable() error { return &Error{Err: errUnreachable, no: true} }
 
 var (
-	errTimedOut    = errors.New("not done in time")
+	errTimedOut    = errors.New("timed out")
 	errBroken      = errors.New("the broker failed")
 	errUnreachable = errors.New("connection refused")
 	errUnsupported = errors.New("java.lang.UnsupportedOperationException: the load manager has no load reports")

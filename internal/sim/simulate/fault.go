@@ -128,7 +128,7 @@ func (c *Cluster) Scale(name string, factor float64) error {
 		b.traffic = b.traffic.Times(factor)
 	}
 	if !scaled {
-		return fmt.Errorf("there is no bundle or namespace %q", name)
+		return fmt.Errorf("bundle or namespace %q does not exist", name)
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func (e *Embedded) hear(topic string, own *Event) error {
 		m, ok, err := e.ears[topic].TryReceive()
 		switch {
 		case err != nil:
-			return fmt.Errorf("simulated cluster: hear %s: %w", topic, err)
+			return fmt.Errorf("simulated cluster: read %s: %w", topic, err)
 		case !ok:
 			return nil
 		case own != nil && m.Key == own.Key && bytes.Equal(m.Payload, own.Payload):

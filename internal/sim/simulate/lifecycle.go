@@ -107,7 +107,7 @@ func (c *Cluster) Kill(id string) error {
 		return err
 	}
 	if !b.up {
-		return fmt.Errorf("broker %s does not run", id)
+		return fmt.Errorf("broker %s is not running", id)
 	}
 	b.end()
 	b.loseSession()
@@ -131,7 +131,7 @@ func (c *Cluster) Restart(id string) error {
 		return err
 	}
 	if b.up {
-		return fmt.Errorf("broker %s runs already", id)
+		return fmt.Errorf("broker %s is already running", id)
 	}
 	b.boot(max(c.jittered(c.cfg.Timing.Boot), time.Millisecond))
 	return nil
@@ -140,7 +140,7 @@ func (c *Cluster) Restart(id string) error {
 // AddBroker adds a broker and starts it.
 func (c *Cluster) AddBroker(spec Broker) error {
 	if spec.ID == "" || c.brokerByID[spec.ID] != nil {
-		return fmt.Errorf("broker id is %q: it must be there and new", spec.ID)
+		return fmt.Errorf("broker id is %q: it must be unique and not empty", spec.ID)
 	}
 	c.addBroker(spec).boot(max(c.jittered(c.cfg.Timing.Boot), time.Millisecond))
 	return nil
@@ -153,7 +153,7 @@ func (c *Cluster) Freeze(id string) error {
 		return err
 	}
 	if !b.alive() {
-		return fmt.Errorf("broker %s does not run", id)
+		return fmt.Errorf("broker %s is not running", id)
 	}
 	b.count()
 	b.frozen = true
@@ -193,7 +193,7 @@ func (c *Cluster) Stop(id string) error {
 		return err
 	}
 	if !b.alive() {
-		return fmt.Errorf("broker %s does not run", id)
+		return fmt.Errorf("broker %s is not running", id)
 	}
 	for _, bundle := range c.recordsOf(b.ID) {
 		if d := c.records[bundle]; c.stored() && d.State == event.Owned {

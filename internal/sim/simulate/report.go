@@ -113,7 +113,7 @@ func (c *Cluster) emitTop(top []event.BundleLoad, by *broker) {
 func encode(v json.Marshaler) []byte {
 	b, err := v.MarshalJSON()
 	if err != nil {
-		panic(fmt.Sprintf("simulate: a report that this package made cannot be written: %v", err))
+		panic(fmt.Sprintf("simulate: cannot encode a report: %v", err))
 	}
 	return b
 }

@@ -101,7 +101,7 @@ func (c *Cluster) split(name, algorithm string, given []string, done func(error)
 	}
 	d := c.records[name]
 	if d == nil || d.State != event.Owned || x.server == nil {
-		return refused(http.StatusPreconditionFailed, "split %s: it is not owned by any broker now", name)
+		return refused(http.StatusPreconditionFailed, "split %s: it has no owner", name)
 	}
 	at, ok, err := c.boundary(x, cmp.Or(algorithm, c.settings.DefaultNamespaceBundleSplitAlgorithm), given)
 	if err != nil {

@@ -34,7 +34,7 @@ func Handler(e *simulate.Embedded) http.Handler {
 			nil,
 			&simulate.Error{
 				Status: http.StatusNotFound,
-				Err:    fmt.Errorf("a simulated cluster has no %s %s", r.Method, r.URL.Path),
+				Err:    fmt.Errorf("the simulated cluster does not support %s %s", r.Method, r.URL.Path),
 			},
 		)
 	})
@@ -112,7 +112,7 @@ func (s *server) sentOn(w http.ResponseWriter, r *http.Request) {
 	}
 	switch {
 	case err == nil && owner == "":
-		err = &simulate.Error{Status: http.StatusPreconditionFailed, Err: errors.New("nobody serves the bundle")}
+		err = &simulate.Error{Status: http.StatusPreconditionFailed, Err: errors.New("the bundle has no owner")}
 	case err == nil && owner != id:
 		http.Redirect(w, r, "http://"+owner+r.URL.Path, http.StatusTemporaryRedirect)
 		return

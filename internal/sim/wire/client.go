@@ -78,12 +78,12 @@ func (l *Log) ask(
 	case ctx.Err() != nil && err != nil:
 		return nil, ctx.Err()
 	case err != nil:
-		return nil, fmt.Errorf("the simulated cluster does not answer: %w", err)
+		return nil, fmt.Errorf("the simulated cluster is not responding: %w", err)
 	case resp.StatusCode != http.StatusOK:
 		defer resp.Body.Close()
 		var f failure
 		if err := json.NewDecoder(resp.Body).Decode(&f); err != nil {
-			return nil, fmt.Errorf("the simulated cluster answers %s: %w", resp.Status, err)
+			return nil, fmt.Errorf("the simulated cluster returned %s: %w", resp.Status, err)
 		}
 		return nil, f
 	}
@@ -209,7 +209,7 @@ func (s *subscription) read(in *json.Decoder) {
 		var x line
 		if err := in.Decode(&x); err != nil {
 			s.mu.Lock()
-			s.status.Connected, s.status.BlindSince, s.status.LastError = false, time.Now(), "the simulated cluster has ended"
+			s.status.Connected, s.status.BlindSince, s.status.LastError = false, time.Now(), "the simulated cluster has stopped"
 			s.mu.Unlock()
 			return
 		}
@@ -221,7 +221,7 @@ func (s *subscription) read(in *json.Decoder) {
 	}
 }
 
-var errEnded = errors.New("the simulated cluster has ended")
+var errEnded = errors.New("the simulated cluster has stopped")
 
 func (s *subscription) Receive(ctx context.Context) (topics.Message, error) {
 	for {

@@ -51,7 +51,7 @@ func (s *server) topics(mux *http.ServeMux) {
 		func(ctx context.Context, r *http.Request, _ string) (any, error) {
 			bundle, owner, err := s.place(ctx, topicOf(r), namespaceOf(r))
 			if err == nil && owner == "" {
-				err = &simulate.Error{Status: http.StatusNotFound, Err: fmt.Errorf("nobody serves %s", bundle)}
+				err = &simulate.Error{Status: http.StatusNotFound, Err: fmt.Errorf("%s has no owner", bundle)}
 			}
 			return map[string]string{"httpUrl": "http://" + owner}, err
 		},
