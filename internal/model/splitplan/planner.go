@@ -11,6 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -126,7 +127,7 @@ func (p *Planner) Moves(snap *balance.Snapshot) (moves []plan.Decision) {
 // move that helps. policies may be nil.
 func (p *Planner) Splits(snap *balance.Snapshot, policies *policy.View, stuck bool, trace *plan.Trace) []plan.Decision {
 	maps.DeleteFunc(p.Cuts, func(_ string, c Cut) bool { return c.DoneAt == 0 && snap.Now-c.PlannedAt > unmeasured })
-	if !p.due(snap.Now, stuck) {
+	if !p.due(snap.Now, stuck) && !(stuck && overloaded(snap)) {
 		return nil
 	}
 	s := newSearch(snap, policies, trace)
@@ -165,4 +166,12 @@ func (p *Planner) due(now int64, stuck bool) bool {
 	}
 	// Follow-up splits do not extend their own window, or noise could keep them going.
 	return stuck && (p.Immediate || now-p.StuckSince >= lasting) || now-min(p.SplitAt, p.StuckAt) < followUp
+}
+
+// overloaded reports whether the most loaded broker is above the overload threshold and balance would end that. Its
+// split does not wait.
+func overloaded(snap *balance.Snapshot) bool {
+	m := loadmodel.Of(snap)
+	_, top := m.Imbalance()
+	return top >= 0 && m.Utilization(top) > m.Limit && m.Utilization(top)-m.Load(top)+m.FairLoad(top) < m.Limit
 }
