@@ -4,17 +4,21 @@ import (
 	"math"
 	"slices"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // LoadMismatch means that the model cannot be trusted for a broker.
 var LoadMismatch = plan.Code{ID: "LOAD_MISMATCH",
 	Template: "{broker} reports {reported} bytes/s, but its bundles add up to {bundles} bytes/s"}
 
+// SettleMillis is two one-minute statistics windows and a report: bundle statistics and totals show any change by then.
+const SettleMillis = 150_000
+
 const (
-	mismatchFactor = 1.5     // between the larger and the smaller figure
-	settleMillis   = 150_000 // two one-minute statistics windows and a report: both figures show any change by then
-	sameWindow     = 10_000  // ms within which two figures count as measured together
+	mismatchFactor = 1.5    // between the larger and the smaller figure
+	sameWindow     = 10_000 // ms within which two figures count as measured together
 )
 
 // Mismatch is a broker whose bundles do not add up to its own totals.
@@ -38,9 +42,17 @@ func (m *Model) Mismatches() []Mismatch {
 		if m.snap.History == nil {
 			return !x.simultaneous
 		}
-		since := m.snap.History.Brokers[x.Broker].MismatchSince
-		return since == 0 || m.snap.Now-since < settleMillis
+		return !Contradicted(m.snap, x.Broker)
 	})
+}
+
+// Contradicted reports whether a Tracker has found a lasting mismatch on a broker. It reads no bundles.
+func Contradicted(snap *balance.Snapshot, broker string) bool {
+	if snap.History == nil {
+		return false
+	}
+	since := snap.History.Brokers[broker].MismatchSince
+	return since != 0 && snap.Now-since >= SettleMillis
 }
 
 // disagreements compares the figures as they stand. A recently moved bundle may be missing from its owner's totals and
@@ -55,7 +67,7 @@ func (m *Model) disagreements() []Mismatch {
 			moved += t.Bytes()
 			continue
 		}
-		if b.OwnerSince > 0 && m.snap.Now-b.OwnerSince < settleMillis {
+		if b.OwnerSince > 0 && m.snap.Now-b.OwnerSince < SettleMillis {
 			arrived[owner], moved = arrived[owner]+t.Bytes(), moved+t.Bytes()
 		}
 		offset := b.MeasuredAt - m.snap.Brokers[owner].LoadHeard
@@ -86,4 +98,23 @@ func (m *Model) disagrees(broker int, arrived, left float64) bool {
 	}
 	partial := a.unknown > 0 && a.estimate.Bytes() <= a.measured.Bytes() // lighter, unlisted bundles explain the rest
 	return !partial && exceeds(reported.Bytes()-left, a.measured.Bytes())
+}
+
+// StatisticsLag reports whether any broker's load data names a bundle that it does not own.
+func StatisticsLag(snap *balance.Snapshot) bool {
+	foreign := func(broker, bundle string) bool {
+		i := snap.BundleIndex(bundle)
+		return i < 0 || snap.Bundles[i].Owner != broker
+	}
+	for i := range snap.Load {
+		for _, b := range snap.Load[i].TopBundles {
+			if foreign(snap.Load[i].Broker, b.BundleName) {
+				return true
+			}
+		}
+	}
+	return slices.ContainsFunc(snap.Brokers, func(b balance.Broker) bool {
+		return b.Local != nil && slices.ContainsFunc(b.Local.LastStats,
+			func(s event.NamedBundleStats) bool { return foreign(b.ID, s.Bundle) })
+	})
 }

@@ -14,6 +14,7 @@ import (
 type Model struct {
 	*Scale
 
+	reading  func(bundle int) (Traffic, bool)
 	accounts []account   // by broker
 	moved    map[int]int // bundle to broker
 	pools    *pools      // computed on first use
@@ -37,7 +38,14 @@ var systemAllowance = Traffic{BytesIn: 1e6, BytesOut: 1e6, Messages: 1000}
 
 // Of builds the model of an indexed snapshot in one pass over its bundles.
 func Of(snap *balance.Snapshot) *Model {
-	m := &Model{Scale: NewScale(snap), accounts: make([]account, len(snap.Brokers)), moved: map[int]int{}}
+	return OfReadings(snap, func(i int) (Traffic, bool) { return measuredTraffic(&snap.Bundles[i]) })
+}
+
+// OfReadings is Of for a caller that filters or remembers bundle statistics. reading returns a bundle's traffic, or no
+// traffic and false if it is unknown.
+func OfReadings(snap *balance.Snapshot, reading func(bundle int) (Traffic, bool)) *Model {
+	m := &Model{reading: reading, Scale: NewScale(snap), accounts: make([]account, len(snap.Brokers)),
+		moved: map[int]int{}}
 	for i := range snap.Bundles {
 		b := &snap.Bundles[i]
 		owner := snap.BrokerIndex(b.Owner)
@@ -45,7 +53,7 @@ func Of(snap *balance.Snapshot) *Model {
 			continue
 		}
 		a := &m.accounts[owner]
-		t, ok := measuredTraffic(b)
+		t, ok := reading(i)
 		a.measured = a.measured.Plus(t)
 		if b.OwnerSince > snap.Brokers[owner].LoadHeard {
 			a.arrived = a.arrived.Plus(t)
@@ -142,7 +150,7 @@ func (m *Model) AllTraffic(broker int) Traffic {
 // measured bundles.
 func (m *Model) Bundle(bundle int) Traffic {
 	b := &m.snap.Bundles[bundle]
-	t, ok := measuredTraffic(b)
+	t, ok := m.reading(bundle)
 	if ok || !event.IsOrdinary(b.Name) {
 		return t
 	}
@@ -242,5 +250,6 @@ func (m *Model) Exclude(ids ...string) *Model {
 
 // Clone returns a model on which moves can be tried without changing m.
 func (m *Model) Clone() *Model {
-	return &Model{Scale: m.Scale, accounts: slices.Clone(m.accounts), moved: maps.Clone(m.moved), pools: m.pools}
+	return &Model{Scale: m.Scale, accounts: slices.Clone(m.accounts), moved: maps.Clone(m.moved), pools: m.pools,
+		reading: m.reading}
 }

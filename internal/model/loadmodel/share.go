@@ -3,6 +3,7 @@ package loadmodel
 import (
 	"math"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -94,7 +95,7 @@ func (m *Model) total() (sum Traffic) {
 
 func (m *Model) levels() *pools {
 	if m.pools == nil {
-		m.pools = &pools{of: m.findPools()}
+		m.pools = &pools{of: Pools(m.snap, m.serves)}
 	}
 	if m.pools.level != nil {
 		return m.pools
@@ -127,18 +128,18 @@ func (m *Model) sizes() []float64 {
 	return sizes
 }
 
-// findPools joins the brokers that any one namespace may use.
-func (m *Model) findPools() []int {
-	of, brokers := make([]int, len(m.accounts)), make([]policy.Broker, len(m.accounts))
-	restricted := len(m.snap.Policies.Policies()) > 0
+// Pools joins the brokers that any one namespace may use. It returns each broker's pool, or -1 if it does not serve.
+func Pools(snap *balance.Snapshot, serves func(broker int) bool) []int {
+	of, brokers := make([]int, len(snap.Brokers)), make([]policy.Broker, len(snap.Brokers))
+	restricted := len(snap.Policies.Policies()) > 0
 	for i := range brokers {
-		b := &m.snap.Brokers[i]
+		b := &snap.Brokers[i]
 		brokers[i] = policy.Broker{ID: b.ID, PersistentTopics: b.PersistentTopics,
 			NonPersistentTopics: b.NonPersistentTopics}
 		restricted = restricted || b.NonPersistentTopics && !b.PersistentTopics
 	}
 	for i := range of {
-		if !m.serves(i) {
+		if !serves(i) {
 			of[i] = -1
 		} else if restricted {
 			of[i] = i
@@ -147,9 +148,9 @@ func (m *Model) findPools() []int {
 	if !restricted {
 		return of
 	}
-	view, seen := m.snap.Policies.Over(brokers), map[*policy.BrokerVerdict]bool{}
-	for i := range m.snap.Bundles {
-		b, previous := &m.snap.Bundles[i], &m.snap.Bundles[max(i-1, 0)]
+	view, seen := snap.Policies.Over(brokers), map[*policy.BrokerVerdict]bool{}
+	for i := range snap.Bundles {
+		b, previous := &snap.Bundles[i], &snap.Bundles[max(i-1, 0)]
 		if i > 0 && b.Namespace == previous.Namespace && b.NonPersistent == previous.NonPersistent ||
 			!event.IsOrdinary(b.Namespace) {
 			continue

@@ -20,6 +20,7 @@ type Tracker struct {
 
 	mu      sync.Mutex
 	history *load.History
+	started int64 // Unix ms of the first snapshot
 }
 
 // NewTracker returns a tracker that overrides reported limits with capacities, keyed by broker id or "*".
@@ -45,15 +46,20 @@ func (t *Tracker) Observe(snap *balance.Snapshot) {
 		halfLife = t.halfLife
 	}
 	h := learn(t.history, snap, halfLife)
+	if t.history == nil {
+		t.started = snap.Now
+	} else if halfLife > 0 && reshuffled(snap, t.started+SettleMillis) {
+		holdPrices(h, t.history, snap)
+	}
 	h.Weights, snap.History = t.weights, h
 
-	since := map[string]int64{}
+	since, settled := map[string]int64{}, t.history == nil && !StatisticsLag(snap)
 	for _, x := range Of(snap).disagreements() {
 		switch before := h.Brokers[x.Broker].MismatchSince; {
 		case before != 0:
 			since[x.Broker] = before
-		case t.history == nil && x.simultaneous: // a one-shot command cannot wait
-			since[x.Broker] = snap.Now - settleMillis
+		case settled && x.simultaneous: // a one-shot command cannot wait
+			since[x.Broker] = snap.Now - SettleMillis
 		default:
 			since[x.Broker] = snap.Now
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
-	"github.com/ballast-lb/ballast/topics/event"
 )
 
 const (
@@ -18,6 +17,9 @@ const (
 	blindAfter = 45 * time.Second
 	// startupSettling is how long moves from before the first observation can distort the brokers' statistics.
 	startupSettling = 150 * time.Second
+	// busiestLead is how many times the traffic of any other broker one must carry for its faulty bundle statistics to
+	// stop all balancing. Below that, estimates from its totals are good enough.
+	busiestLead = 2
 )
 
 // assessor completes observations: it feeds the load model and determines Look.Blind.
@@ -93,7 +95,7 @@ func (a *assessor) grace(snap *balance.Snapshot, why plan.Reason, g gaps) time.D
 // seen; those from before the first observation show only as statistics that lag ownership.
 func (a *assessor) mismatches(snap *balance.Snapshot, now time.Time, g gaps) []loadmodel.Mismatch {
 	if now.Sub(a.started) < startupSettling {
-		if a.lagging = a.lagging || statisticsLag(snap); a.lagging {
+		if a.lagging = a.lagging || loadmodel.StatisticsLag(snap); a.lagging {
 			return nil
 		}
 	}
@@ -106,25 +108,6 @@ func (a *assessor) mismatches(snap *balance.Snapshot, now time.Time, g gaps) []l
 		}
 	}
 	return nil
-}
-
-// statisticsLag reports whether any broker's load data names a bundle that it does not own.
-func statisticsLag(snap *balance.Snapshot) bool {
-	foreign := func(broker, bundle string) bool {
-		i := snap.BundleIndex(bundle)
-		return i < 0 || snap.Bundles[i].Owner != broker
-	}
-	for i := range snap.Load {
-		for _, b := range snap.Load[i].TopBundles {
-			if foreign(snap.Load[i].Broker, b.BundleName) {
-				return true
-			}
-		}
-	}
-	return slices.ContainsFunc(snap.Brokers, func(b balance.Broker) bool {
-		return b.Local != nil && slices.ContainsFunc(b.Local.LastStats,
-			func(s event.NamedBundleStats) bool { return foreign(b.ID, s.Bundle) })
-	})
 }
 
 // clusterFault returns what prevents all balancing, apart from the load data of single brokers.
@@ -151,7 +134,7 @@ func (a *assessor) tooBlind(look *cluster.Look, mismatches []loadmodel.Mismatch)
 	for _, m := range mismatches {
 		if !slices.ContainsFunc(brokers, func(b balance.Broker) bool {
 			t, _ := loadmodel.Reported(&b)
-			return b.ID != m.Broker && t.Bytes() >= m.Reported.Bytes()
+			return b.ID != m.Broker && busiestLead*t.Bytes() >= m.Reported.Bytes()
 		}) {
 			return "the bundles of the busiest broker do not explain its traffic: " + m.Reason().String()
 		}

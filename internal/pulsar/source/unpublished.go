@@ -116,7 +116,7 @@ func (v *Published) complete(ctx context.Context, p *page, now time.Time) {
 			wanted = append(wanted, b.ID)
 		}
 	}
-	if v.booked == nil && len(wanted) > 0 && statisticsLag(p.Snapshot) {
+	if v.booked == nil && len(wanted) > 0 && loadmodel.StatisticsLag(p.Snapshot) {
 		wanted = responsive // the figures of a bundle that has just moved are with its previous owner
 	}
 	v.statistics.Keep(responsive)
