@@ -84,7 +84,8 @@ func (st *State) advise(a *projection, snap *balance.Snapshot, tolerance float64
 		if topics <= 1 {
 			code = &oneTopic
 		}
-		tell(a.names[i], a.names[i], snap.Brokers[at].ID, code, plan.N("topics", topics), plan.N("load", percent(alone)))
+		tell(a.names[i], a.names[i], snap.Brokers[at].ID, code, plan.N("topics", topics),
+			plan.N("load", a.percentOfFair(int(at), alone)))
 	}
 	st.Told = told
 	return fresh

@@ -2,12 +2,14 @@ package hindsight_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/extensible"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/modular"
 )
 
@@ -142,5 +144,18 @@ func TestLastingOverloadOutsideBundlesIsRelievedOnce(t *testing.T) {
 		}
 		w.carryOut(p)
 		w.now += minute
+	}
+}
+
+func TestReasonsUseTheLoadModelsFairShare(t *testing.T) {
+	w := evenTown(3, 8).at(0.2)
+	clear(w.owner)
+	w.owner, w.bytes, w.topics = append(w.owner, 1), append(w.bytes, 0), append(w.topics, 100)
+	snap := w.look()
+	snap.Settings.LoadBalancerBrokerMaxTopics = 100
+	p, _ := manager().Shed(snap, nil, nil, nil)
+	if share := loadmodel.Of(snap).Share(0); share != 3 || !strings.Contains(p.Outcome.Text, "from 300% to 150%") ||
+		!strings.Contains(p.Decisions[0].Why.Text, "had 300%") {
+		t.Errorf("the share is %v, but the plan says %q and %q", share, p.Outcome, p.Decisions[0].Why)
 	}
 }

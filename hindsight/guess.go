@@ -9,78 +9,69 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// estimate finds what bundles cost of which nothing is known, as brokers may publish only their heaviest: an equal part
-// each of what their broker handles beyond the others, but no more than the lightest of those, unless they are new, as
-// parts of one that was split. Those of the system namespace cost nothing: what a broker handled may be of a minute
-// ago, and is gone. It says whether anything is new.
+// estimate asks the load model for the traffic of the bundles without a usable reading, and reports whether it did.
+// An estimate moves with its bundle. It is renewed once a minute, but not while broker totals can predate a move.
 func (b *history) estimate(before *history, snap *balance.Snapshot) bool {
 	if len(b.minutes) == 0 || !b.holes {
 		return false
 	}
-	cost, blank := b.minutes[len(b.minutes)-1].cost, make([]int, len(b.brokers))
-	some := false
+	b.guess = before.guess
+	latest := b.latest()
+	renew := len(before.minutes) > 0 && before.latest().at != latest.at && snap.Now-b.movedAt >= loadmodel.SettleMillis
+	believed := func(i int) (loadmodel.Traffic, bool) {
+		rates := b.costs(latest.cost, i)
+		if renew {
+			rates = latest.cost[i*figures:]
+		}
+		return trafficOf(rates), rates[0] == rates[0]
+	}
+	var missing []int
 	for i, at := range b.owner {
-		if cost[i*figures] != cost[i*figures] && at >= 0 {
-			some = true
-			if event.IsOrdinary(snap.Bundles[i].Namespace) {
-				blank[at]++
-			}
+		if x := latest.cost[i*figures]; x == x || at < 0 || !event.IsOrdinary(snap.Bundles[i].Namespace) {
+			continue
+		}
+		_, reports := loadmodel.Reported(&snap.Brokers[at])
+		if _, ok := believed(i); !ok && reports {
+			missing = append(missing, i)
 		}
 	}
-	if !some {
+	if len(missing) == 0 {
 		return false
 	}
-	known, lightest, topics := b.sum(cost), make([][figures]float32, len(b.brokers)), make([]int64, len(b.brokers))
-	for i, at := range b.owner {
-		if c := [figures]float32(cost[i*figures:]); at >= 0 && c[0] == c[0] && blank[at] > 0 {
-			topics[at] += int64(b.topics[i])
-			if l := &lightest[at]; *l == [figures]float32{} || c[bytesIn]+c[bytesOut] < l[bytesIn]+l[bytesOut] {
-				*l = c
-			}
+	model := loadmodel.OfReadings(snap, believed)
+	if b.guess = slices.Clone(b.guess); b.guess == nil {
+		b.guess = slices.Repeat([]float32{unknown}, len(latest.cost))
+	}
+	for _, i := range missing {
+		t := model.Bundle(i)
+		for f, rate := range [figures]float64{t.BytesIn, t.BytesOut, 1000 * t.Messages} {
+			b.guess[i*figures+f] = float32(math.Round(rate))
 		}
 	}
-	if b.guess = before.guess; b.guess == nil {
-		b.guess = slices.Repeat([]float32{unknown}, len(cost))
-	}
-	own := before.guess == nil
-	for i, at := range b.owner {
-		if at < 0 || cost[i*figures] == cost[i*figures] || b.guess[i*figures] == b.guess[i*figures] {
-			continue
-		}
-		if !event.IsOrdinary(snap.Bundles[i].Namespace) {
-			if !own {
-				b.guess, own = slices.Clone(b.guess), true
-			}
-			clear(b.guess[i*figures : (i+1)*figures])
-			continue
-		}
-		all, count, ok := handled(&snap.Brokers[at])
-		if !ok {
-			continue
-		}
-		if !own {
-			b.guess, own = slices.Clone(b.guess), true
-		}
-		b.topics[i] = int32(min(max(1, (count-topics[at])/int64(blank[at])), maxCount))
-		for f := range all {
-			rest := max(0, float64(all[f])-known[int(at)*figures+f]) / float64(blank[at])
-			if most := float64(lightest[at][f]); known[int(at)*figures+f] > 0 && b.measured[i] != later {
-				rest = min(rest, most)
-			}
-			b.guess[i*figures+f] = float32(math.Round(rest))
-		}
-	}
-	return own
+	b.estimateTopics(snap, slices.DeleteFunc(missing, func(i int) bool { return snap.Bundles[i].Stats.Topics > 0 }))
+	return true
 }
 
-// handled are the figures and topics of a broker as it reports them, false if they are none that can be.
-func handled(b *balance.Broker) (all [figures]float32, topics int64, ok bool) {
-	t, ok := loadmodel.Reported(b)
-	switch {
-	case b.Load != nil:
-		topics = b.Load.Topics
-	case b.Local != nil:
-		topics = b.Local.NumTopics
+// estimateTopics gives each of the bundles an equal part of the topics that its broker reports beyond the others.
+func (b *history) estimateTopics(snap *balance.Snapshot, bundles []int) {
+	counted, parts := make([]int64, len(b.brokers)), make([]int64, len(b.brokers))
+	for _, i := range bundles {
+		b.topics[i] = 0
+		parts[b.owner[i]]++
 	}
-	return [figures]float32{float32(t.BytesIn), float32(t.BytesOut), float32(1000 * t.Messages)}, topics, ok
+	for i, at := range b.owner {
+		if at >= 0 {
+			counted[at] += int64(b.topics[i])
+		}
+	}
+	for _, i := range bundles {
+		at, reported := b.owner[i], int64(0)
+		switch x := &snap.Brokers[at]; {
+		case x.Load != nil:
+			reported = x.Load.Topics
+		case x.Local != nil:
+			reported = x.Local.NumTopics
+		}
+		b.topics[i] = int32(min(max(1, (reported-counted[at])/parts[at]), maxCount))
+	}
 }

@@ -31,6 +31,9 @@ func (s *Strategy) Shed(snap *balance.Snapshot, state balance.State, trace *plan
 		return out, st
 	}
 	out.Advice = st.advise(c.projection, snap, s.Rules.Tolerance)
+	if st.Changed != 0 && st.restartOver(snap, s.Rules.Quiet) && len(c.atRisk()) > 0 {
+		st.Changed = 0 // near capacity, the restarted broker is needed now
+	}
 	if st.Changed != 0 {
 		c.since = time.Duration(snap.Now-st.Changed) * time.Millisecond
 	}
@@ -96,7 +99,7 @@ type cycle struct {
 // plan runs the stages that have something to do.
 func (c *cycle) plan(trace *plan.Trace) []plan.Decision {
 	st, quiet := c.st, c.since < c.Rules.Quiet
-	resume := st.Open > 0 && !quiet && c.snap.Now-st.Progress < resumeWithin.Milliseconds()
+	resume := st.Open > 0 && (!quiet || st.Progress > st.Changed) && c.snap.Now-st.Progress < resumeWithin.Milliseconds()
 	resumeSkew, resumeCounts := resume && st.Rebalancing, resume && st.Spreading
 	st.Open, st.Rebalancing, st.Spreading, st.Unfinished = 0, false, false, st.Unfinished && c.inFlight()
 	skewed, crowded := slices.Contains(c.skew.due, true), !quiet && c.countsSkewed()
@@ -166,24 +169,23 @@ func (c *cycle) outcome(decisions []plan.Decision) plan.Reason {
 		return littleTraffic.Because(brokers, plan.N("rate", loadmodel.IdleMessages),
 			plan.N("throughput", loadmodel.IdleBytes))
 	}
-	broker, load := plan.S("broker", c.brokers[c.top]), plan.N("load", percent(1+c.topExcess))
+	broker, load := plan.S("broker", c.brokers[c.top]), plan.N("load", c.percentOfFair(c.top, 1+c.topExcess))
 	pool := c.pools.group[c.top]
 	overall := (1 + c.topExcess) * c.fair[pool] / c.ideal[pool]
 	utilization := c.scale.UtilizationAt(c.top, c.latest().broker(c.top))
 	switch {
 	case len(decisions) > 0:
 		return c.because(&moving, bundles, plan.N("topics", moved), brokers, broker, load,
-			plan.N("after", percent(1+c.excess[c.top])))
+			plan.N("after", c.percentOfFair(c.top, 1+c.excess[c.top])))
 	case c.skew.lasting, c.skew.due[c.top] && utilization > c.scale.Limit && c.topExcess > c.Rules.Tolerance:
 		return c.because(&nothingHelps, broker, load)
 	case c.skew.waiting, c.st.stopping != "" && c.since < min(c.Rules.Quiet, shutdown):
 		return c.because(&justChanged, plan.N("ago", seconds(c.since)),
-			plan.N("quiet", seconds(c.Rules.wait(c.topExcess))), broker, load)
+			plan.N("quiet", seconds(c.st.wait(c.Rules.Quiet, c.topExcess))), broker, load)
 	case c.topExcess <= c.Rules.Tolerance && overall > 1+2*c.Rules.Tolerance:
-		return c.because(&noDestination, broker, plan.N("load", percent(overall)),
-			plan.N("brokers", len(c.pools.members[pool])-len(c.sharing[pool])))
+		return c.because(&noDestination, broker, load, plan.N("brokers", len(c.pools.members[pool])-len(c.sharing[pool])))
 	case c.topExcess <= c.Rules.Tolerance:
-		return c.because(&balanced, broker, brokers, load, plan.N("limit", percent(1+c.Rules.Tolerance)))
+		return c.because(&balanced, broker, brokers, load, plan.N("limit", c.percentOfFair(c.top, 1+c.Rules.Tolerance)))
 	case c.hasHeadroom():
 		return c.because(&ampleHeadroom, broker, load, plan.N("utilization", percent(utilization)))
 	}

@@ -40,18 +40,20 @@ type history struct {
 
 	topicSums, clientSums []float64 // by broker
 
-	moved []int32 // bundles that others served in the history before: was says who
-	was   []int32 // by bundle
+	moved   []int32 // bundles that others served in the history before: was says who
+	was     []int32 // by bundle
+	movedAt int64   // when an owner last changed, Unix ms
 
 	first   *balance.Bundle // of the snapshot: the same list again has nothing new
 	special []special
 	// by bundle, its figures: what counts while nothing is known of it; nil = all are known
-	guess  []float32
-	doubts map[int32][figures]float32 // by bundle: a reading that the next one has to confirm
-	odd    []int32                    // bundles whose newest figures are not believed
-	trust  map[string]trust           // by broker id
-	holes  bool                       // something is not known of some bundle in some minute
-	filter *noiseFilter
+	guess   []float32
+	doubts  map[int32][figures]float32 // by bundle: a reading that the next one has to confirm
+	odd     []int32                    // bundles whose newest figures are not believed
+	trust   map[string]trust           // by broker id
+	holes   bool                       // something is not known of some bundle in some minute
+	recheck bool                       // a broker is contradicted, which new totals can end
+	filter  *noiseFilter
 }
 
 // special is a bundle that is not simply served, or that has topics of another kind than most.
@@ -76,7 +78,7 @@ func (b *history) fold(snap *balance.Snapshot, memory time.Duration) *history {
 		b = &history{}
 	}
 	sameBrokers := sameIDs(b.brokers, snap)
-	if sameBrokers && n > 0 && b.first == &snap.Bundles[0] && len(b.names) == n {
+	if sameBrokers && n > 0 && b.first == &snap.Bundles[0] && len(b.names) == n && !b.recheck {
 		return b
 	}
 	brokers := b.brokers
@@ -92,6 +94,9 @@ func (b *history) fold(snap *balance.Snapshot, memory time.Duration) *history {
 		b = b.aligned(snap)
 		next = b.next(snap, brokers)
 		moved, fresh, _ = next.read(b, snap, sameBrokers)
+	}
+	if len(moved) > 0 {
+		next.movedAt = snap.Now
 	}
 	recompute := next.estimate(b, snap) || !sameBrokers || len(moved) > n/8
 	if len(next.minutes) > 0 {
@@ -172,7 +177,8 @@ func sameIDs(ids []string, snap *balance.Snapshot) bool {
 func (b *history) next(snap *balance.Snapshot, brokers []string) *history {
 	out := &history{names: b.names, measured: slices.Clone(b.measured), topics: slices.Clone(b.topics),
 		owner: slices.Clone(b.owner), brokers: brokers, minutes: slices.Clone(b.minutes), holes: b.holes, trust: b.trust,
-		clients: slices.Clone(b.clients), baseline: b.baseline, forecast: b.forecast, age: b.age, layout: b.layout}
+		clients: slices.Clone(b.clients), baseline: b.baseline, forecast: b.forecast, age: b.age, layout: b.layout,
+		movedAt: b.movedAt}
 	if len(snap.Bundles) > 0 {
 		out.first = &snap.Bundles[0]
 	}
@@ -208,7 +214,7 @@ func (b *history) aligned(snap *balance.Snapshot) *history {
 		places[name] = i
 	}
 	out := &history{names: make([]string, n), measured: make([]int64, n), topics: make([]int32, n),
-		owner:   make([]int32, n),
+		owner: make([]int32, n), movedAt: b.movedAt,
 		brokers: b.brokers, clients: make([]int32, n), age: b.age, layout: b.layout + 1, holes: b.holes, trust: b.trust}
 	from := make([]int, n)
 	for i := range snap.Bundles {

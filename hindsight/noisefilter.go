@@ -9,6 +9,7 @@ import (
 // patterns that many bundles share; what it does on its own is gone. It is linear: the sum of what is seen of bundles
 // is what is seen of their sum.
 type noiseFilter struct {
+	from     int         // earlier minutes have no weight; see lastStep
 	average  []float64   // by minute: its weight in an average; they sum to 1
 	patterns [][]float64 // each by minute, of length 1
 }
@@ -43,15 +44,15 @@ func (l *noiseFilter) see(series, seen []float64) {
 // noise is by how much the average of a series may be off, since it goes up and down beyond the patterns.
 func (l *noiseFilter) noise(series []float64) float64 {
 	n := len(series)
-	free := n - 1 - len(l.patterns)
+	free := n - l.from - 1 - len(l.patterns)
 	if free < 1 {
 		return 0
 	}
 	seen := make([]float64, remembered)[:n]
 	l.see(series, seen)
 	squares, spread := 0.0, 0.0
-	for t, x := range series {
-		d := x - seen[t]
+	for t := l.from; t < n; t++ {
+		d := series[t] - seen[t]
 		squares += d * d
 		spread += l.average[t] * l.average[t]
 	}
@@ -61,9 +62,9 @@ func (l *noiseFilter) noise(series []float64) float64 {
 // newNoiseFilter looks for patterns in what bundles cost.
 func newNoiseFilter(b *history, memory time.Duration) *noiseFilter {
 	n := len(b.minutes)
-	l := &noiseFilter{average: make([]float64, n)}
+	l := &noiseFilter{average: make([]float64, n), from: b.lastStep()}
 	sum := 0.0
-	for t := range b.minutes {
+	for t := l.from; t < n; t++ {
 		age := float64(b.minutes[n-1].at - b.minutes[t].at)
 		l.average[t] = 1
 		if memory > 0 {
@@ -74,7 +75,7 @@ func newNoiseFilter(b *history, memory time.Duration) *noiseFilter {
 	for t := range l.average {
 		l.average[t] /= sum
 	}
-	if n < 3 {
+	if n < 3 || l.from > 0 {
 		return l
 	}
 	together, total, bundles := b.together(l.average)

@@ -96,7 +96,7 @@ func (p *planner) findMovable(snap *balance.Snapshot) {
 	}
 	for i, at := range p.owner {
 		if at >= 0 && p.pools.of[i] >= 0 && !snap.Stays[p.names[i]] &&
-			(measured(i) || 2*known[at] < owned[at] && p.measured[i] != later || p.trust[p.brokers[at]].wrong > 0) {
+			(measured(i) || 2*known[at] < owned[at] && p.measured[i] != later || p.trust[p.brokers[at]].suspect(snap.Now)) {
 			p.served[at] = append(p.served[at], int32(i))
 		}
 	}
@@ -204,6 +204,6 @@ func (p *planner) others(trace *plan.Trace) {
 	slices.SortStableFunc(rest, func(i, j int) int { return cmp.Compare(p.level[i], p.level[j]) })
 	for _, i := range rest[:min(len(rest), told)] {
 		trace.Skip("", p.brokers[i], "", trace.Because(TakesNone, plan.S("broker", p.brokers[i]),
-			plan.N("load", percent(p.level[i]))))
+			plan.N("load", p.percentOfFair(i, p.level[i]))))
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -103,7 +104,7 @@ func newPools(snap *balance.Snapshot, f facts) *pools {
 			k.antiAffinity[int32(i)] = member{group, b.Namespace}
 		}
 	}
-	k.join()
+	k.join(snap)
 	return k
 }
 
@@ -134,30 +135,17 @@ func (k *pools) classify(snap *balance.Snapshot, view *policy.View, known map[*p
 	return at, plan.Reason{}
 }
 
-// join numbers the groups: brokers that one class is allowed are of one.
-func (k *pools) join() {
-	for i := range k.group {
-		k.group[i] = int32(i)
-	}
-	for _, c := range k.classes {
-		joined, first := map[int32]bool{}, slices.Index(c.allowed, true)
-		for i, ok := range c.allowed {
-			if ok {
-				joined[k.group[i]] = true
-			}
+// join numbers the load model's pools. A broker that is in none gets its own.
+func (k *pools) join(snap *balance.Snapshot) {
+	numbers := map[int]int32{}
+	for i, pool := range loadmodel.Pools(snap, func(i int) bool { return !k.facts.closed[i] }) {
+		if pool < 0 {
+			pool = -1 - i
 		}
-		for i, g := range k.group {
-			if joined[g] {
-				k.group[i] = k.group[first]
-			}
+		if _, ok := numbers[pool]; !ok {
+			numbers[pool] = int32(len(numbers))
 		}
-	}
-	numbers := map[int32]int32{}
-	for i, g := range k.group {
-		if _, ok := numbers[g]; !ok {
-			numbers[g] = int32(len(numbers))
-		}
-		k.group[i] = numbers[g]
+		k.group[i] = numbers[pool]
 	}
 	k.groups = len(numbers)
 	k.members, k.chained = make([][]int, k.groups), make([]bool, k.groups)

@@ -1,6 +1,7 @@
 package hindsight
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -27,6 +28,7 @@ type projection struct {
 	total   []loadmodel.Traffic // their recent mean
 	fair    []float64           // the load of each if it were divided perfectly
 	ideal   []float64           // fair, if no broker were closed
+	usual   []float64           // fair, at the baselines
 	factors [][]float64         // per minute: scales that minute's traffic to total
 
 	// By broker.
@@ -53,7 +55,7 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 		raw: make([]float64, len(b.minutes)), excess: make([]float64, n), level: make([]float64, n),
 		noise: make([]float64, n), risk: make([]float64, n), active: make([]bool, n), size: make([][]float64, n)}
 	for i, id := range b.brokers {
-		if a.scale.Background[i] > 0 && b.trust[id].wrong > 0 { // its CPU readings are as doubtful as its rates
+		if a.scale.Background[i] > 0 && b.trust[id].suspect(snap.Now) { // its CPU readings are as doubtful as its rates
 			a.scale.Background[i] = 0
 		}
 	}
@@ -77,7 +79,7 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 	return a
 }
 
-// closeBrokers marks the brokers that rest, are slow or burdened, or have no room for an average bundle under
+// closeBrokers marks the brokers that rest, are slow, burdened or suspect, or have no room for an average bundle under
 // loadBalancerBrokerMaxTopics. Like the Modular load manager, it ignores that limit if every broker has reached it.
 func (a *projection) closeBrokers(snap *balance.Snapshot, resting map[string]bool) {
 	a.closed, a.maxTopics = make([]bool, len(a.brokers)), math.Inf(1)
@@ -89,7 +91,8 @@ func (a *projection) closeBrokers(snap *balance.Snapshot, resting map[string]boo
 		average += topics / float64(max(1, len(a.names)))
 	}
 	for i, id := range a.brokers {
-		a.closed[i] = resting[id] || a.burdened[i] || a.scale.Slow(i) || a.topicSums[i]+average > a.maxTopics
+		a.closed[i] = resting[id] || a.burdened[i] || a.scale.Slow(i) || a.topicSums[i]+average > a.maxTopics ||
+			a.trust[id].suspect(snap.Now)
 	}
 }
 
@@ -114,6 +117,8 @@ func (a *projection) addPool(members []int, recent []loadmodel.Traffic) {
 	for t := range factors {
 		factors[t], _ = a.factor(len(a.factors), &a.minutes[t])
 	}
+	growth, _ := a.factor(len(a.factors), &a.baseline)
+	a.usual = append(a.usual, fair/cmp.Or(growth, 1))
 	a.factors = append(a.factors, factors)
 }
 

@@ -10,13 +10,22 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 )
 
-// Who restarts brokers one after the other makes every move in between a waste. So it is waited after one came or went,
-// for as long as the rules say where a broker has up to patience more than its part, and the shorter the more it has.
+// patience is the skew above which the wait for further restarts gets shorter.
 const patience = 0.15
 
-// wait is how long a broker with an excess is not relieved after others came or went.
-func (r Rules) wait(excess float64) time.Duration {
-	return time.Duration(float64(r.Quiet) * min(1, patience/max(excess, patience)))
+// wait is how long a skew is tolerated after brokers joined or left. In a rolling restart it is the whole quiet time:
+// the empty broker is about to get the bundles of the next one, and filling it first would overload it.
+func (st *State) wait(quiet time.Duration, skew float64) time.Duration {
+	if len(st.lostWithin(st.Changed, 2*quiet)) > 1 {
+		return quiet
+	}
+	return time.Duration(float64(quiet) * min(1, patience/max(skew, patience)))
+}
+
+// restartOver reports whether a single broker left, once, and is back.
+func (st *State) restartOver(snap *balance.Snapshot, quiet time.Duration) bool {
+	lost := st.lostWithin(st.Changed, 2*quiet)
+	return len(lost) == 1 && st.Lost[lost[0]].Times == 1 && snap.BrokerIndex(lost[0]) >= 0 && st.stopping == ""
 }
 
 // loss is how often a broker went of late, and when last (Unix ms).
@@ -64,7 +73,7 @@ func (st *State) meet(snap *balance.Snapshot, before *history, quiet time.Durati
 		st.miss(snap, before)
 		// A new leader has no list of the earlier brokers. It assumes a loss unless their number grew.
 		assumedLoss := before == nil && (st.Count == 0 || len(snap.Brokers) <= st.Count)
-		if st.stopping = ""; assumedLoss || st.lostWithin(snap.Now, 2*quiet) { // otherwise it is a scale-out
+		if st.stopping = ""; assumedLoss || len(st.lostWithin(snap.Now, 2*quiet)) > 0 { // otherwise it is a scale-out
 			st.Changed = snap.Now
 		}
 	}
@@ -88,14 +97,14 @@ func fingerprint(ids []string) (sum uint64) {
 	return sum
 }
 
-// lostWithin reports whether a broker left within the last d.
-func (st *State) lostWithin(now int64, d time.Duration) bool {
-	for _, l := range st.Lost {
+// lostWithin returns the brokers that left within the last d, in no order.
+func (st *State) lostWithin(now int64, d time.Duration) (ids []string) {
+	for id, l := range st.Lost {
 		if now-l.At <= d.Milliseconds() {
-			return true
+			ids = append(ids, id)
 		}
 	}
-	return false
+	return ids
 }
 
 // miss counts the brokers of the last cycle that have gone.

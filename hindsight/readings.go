@@ -30,8 +30,9 @@ func (b *history) read(before *history, snap *balance.Snapshot, sameBrokers bool
 	}
 	var cost []float32 // made when something is other than before
 	words, lies := make([]word, len(b.brokers)), make([]bool, len(b.brokers))
+	b.crossCheck(words, snap)
 	for i, id := range b.brokers {
-		lies[i] = b.trust[id].lies(snap.Now)
+		lies[i] = b.trust[id].suspect(snap.Now)
 	}
 	namespace, internal := "", false
 	doubtful := slices.Contains(lies, true)
@@ -68,7 +69,7 @@ func (b *history) read(before *history, snap *balance.Snapshot, sameBrokers bool
 			f, ok = [figures]float32{}, true
 		} else if at := b.owner[i]; at >= 0 && !old {
 			b.hear(&words[at], last, i, f, ok)
-			ok = ok && !lies[at]
+			ok = ok && (!lies[at] || words[at].correct(&f))
 		}
 		if !ok {
 			b.odd = append(b.odd, int32(i))
@@ -179,7 +180,9 @@ func totals(words []word, snap *balance.Snapshot, broker int32) (reported, sum f
 		total, _ := loadmodel.Reported(&snap.Brokers[broker])
 		w.summed, w.reported = true, total.Bytes()
 		for _, i := range snap.Brokers[broker].Bundles {
-			w.sum += loadmodel.TrafficOf(&snap.Bundles[i].Stats).Bytes()
+			x := &snap.Bundles[i]
+			w.sum += loadmodel.TrafficOf(&x.Stats).Bytes()
+			w.blanks = w.blanks || blank(x) && event.IsOrdinary(x.Namespace)
 		}
 	}
 	return w.reported, w.sum
@@ -191,14 +194,30 @@ func confirmed(words []word, snap *balance.Snapshot, broker int32) bool {
 	return max(sum, reported) < 1.5*min(sum, reported)
 }
 
-// omitted reports whether a busy bundle has only dropped out of its broker's statistics, as it can after a move: it is
-// listed without topics or traffic. Its last reading then counts for a few more minutes, unless the broker's total
-// shows that the traffic is gone.
+// blank reports whether a bundle is listed without topics or traffic.
+func blank(x *balance.Bundle) bool {
+	return x.Known && x.Stats.Topics == 0 && loadmodel.TrafficOf(&x.Stats).Bytes() == 0
+}
+
+// incomplete reports whether a broker has blank bundles, and much more traffic than its other bundles explain.
+func incomplete(words []word, snap *balance.Snapshot, broker int32) bool {
+	const margin, systemTopics = 1.1, 2e6 // bytes/s
+	reported, sum := totals(words, snap, broker)
+	return reported > margin*sum+systemTopics && words[broker].blanks
+}
+
+// omitted reports whether a blank bundle has only dropped out of its broker's statistics, as it can after a move. Its
+// last reading or estimate then still counts, unless the broker's total shows that the traffic is gone.
 func (b *history) omitted(words []word, snap *balance.Snapshot, i int) bool {
 	const patience = 5 * 60_000 // ms
 	x := &snap.Bundles[i]
-	if x.Stats.Topics != 0 || len(b.minutes) == 0 || snap.Now-b.measured[i] > patience ||
-		loadmodel.TrafficOf(&x.Stats).Bytes() > 0 {
+	if !blank(x) {
+		return false
+	}
+	if incomplete(words, snap, b.owner[i]) {
+		return true
+	}
+	if len(b.minutes) == 0 || snap.Now-b.measured[i] > patience {
 		return false
 	}
 	reported, sum := totals(words, snap, b.owner[i])

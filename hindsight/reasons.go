@@ -28,7 +28,7 @@ var (
 		Template: "{broker} is at {load}% of its fair share, but no allowed move would improve that"}
 	noDestination = plan.Code{ID: "BROKERS_CANNOT_RECEIVE",
 		Template: "{broker} is at {load}% of its fair share, but the less loaded brokers ({brokers}) cannot receive: " +
-			"they are at loadBalancerBrokerMaxTopics, slow, restarting repeatedly or busy with other work"}
+			"they are at loadBalancerBrokerMaxTopics, slow, restarting repeatedly, reporting invalid load or busy with other work"}
 	justChanged = plan.Code{ID: "QUIET",
 		Template: "waiting {quiet}s for further restarts: a broker joined or left {ago}s ago, and {broker} is the most " +
 			"loaded at {load}% of its fair share"}
@@ -92,6 +92,15 @@ func (a *projection) because(code *plan.Code, numbers ...plan.Number) plan.Reaso
 
 func percent(x float64) float64 { return math.Round(100 * x) }
 
+// percentOfFair converts a share to the load model's, which every display shows. The planner's own leaves out the
+// brokers that cannot receive.
+func (a *projection) percentOfFair(broker int, share float64) float64 {
+	if pool := a.pools.group[broker]; a.ideal[pool] > 0 {
+		share *= a.fair[pool] / a.ideal[pool]
+	}
+	return percent(share)
+}
+
 // decisions explains the planned moves. had is each broker's share before the plan.
 func (p *planner) decisions(snap *balance.Snapshot, had []float64) []plan.Decision {
 	out, now := slices.Grow([]plan.Decision(nil), len(p.moves)), slices.Clone(had)
@@ -105,9 +114,10 @@ func (p *planner) decisions(snap *balance.Snapshot, had []float64) []plan.Decisi
 			relieved = m.to
 		}
 		now[m.from], now[m.to] = before-m.less, other+m.more
+		share := func(name string, x float64) plan.Number { return plan.N(name, p.percentOfFair(int(m.from), x)) }
 		numbers := []plan.Number{plan.S("source", source), plan.S("destination", destination),
-			plan.N("had", percent(had[relieved])), plan.N("load", percent(before)), plan.N("other", percent(other)),
-			plan.N("after", percent(now[m.from])), plan.N("otherAfter", percent(now[m.to]))}
+			share("had", had[relieved]), share("load", before), share("other", other),
+			share("after", now[m.from]), share("otherAfter", now[m.to])}
 		switch m.why {
 		case forOverload, forPeak:
 			numbers = append(numbers, plan.N("utilization", percent(m.utilization)), plan.N("limit", percent(p.scale.Limit)))

@@ -4,15 +4,16 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // Skew threatens no broker by itself, so it is fixed only if it will last. Either the bundles' baselines show it, as
 // after a restart, or it has held for some minutes. Both tolerances widen with volatility and with headroom.
 const (
-	busyLoad      = 0.45 // of the overload threshold: below this fair load, tolerances widen
-	lastingSigmas = 3    // volatilities added to the tolerance for skew in the baselines
-	recentSigmas  = 6    // and for skew in recent minutes only
-	maxWidening   = 6    // of the tolerance for skew in the baselines
+	busyLoad    = 0.45 // of the overload threshold: below this fair load, tolerances widen
+	sigmas      = 3    // volatilities added to the tolerance
+	maxWidening = 6    // of the tolerance for skew in the baselines
 
 	maxMargin = 0.9 // however volatile the traffic, baselines at about twice the fair share are fixed
 	finishing = 0.6 // of the tolerance: a rebalance that leaves more skew is unfinished
@@ -65,7 +66,9 @@ type trigger struct {
 // trigger evaluates every broker. since is the time since brokers joined or left.
 func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Duration) trigger {
 	t := trigger{due: make([]bool, len(a.brokers)), tolerance: s.tolerance(a), volatility: st.volatility()}
-	if now-st.Planned >= calm.Milliseconds() {
+	if a.recheck { // some loads are only estimates
+		t.tolerance *= 2
+	} else if now-st.Planned >= calm.Milliseconds() {
 		t.tolerance = max(goal, t.tolerance/2)
 	}
 	latest, baseline, skewed := a.shares(a.latest()), a.shares(&a.baseline), map[string]int64{}
@@ -84,8 +87,11 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 				skewed[id] = now
 			}
 			hold := st.holdTime(a.readsBacklog(i), confirmed && baseline[i]-1 > (latest[i]-1)*2/3)
+			if a.filter.from > 0 { // the skew began with the step
+				skewed[id] = min(skewed[id], a.minutes[a.filter.from+1].at*60_000)
+			}
 			due = now-skewed[id] >= hold.Milliseconds() && latest[i]-1 > max(lasting, skew/2)
-			wait = s.Rules.wait(a.excess[i])
+			wait = st.wait(s.Rules.Quiet, a.excess[i])
 		}
 		if looksLasting && !due {
 			st.tolerate(id, latest[i]-1, now)
@@ -112,19 +118,26 @@ func (st *State) holdTime(backlog, explained bool) time.Duration {
 
 // limits returns the skew that a broker may have in its baseline, and in recent minutes alone.
 func (s *Strategy) limits(t *trigger, st *State, a *projection, broker int) (lasting, recent float64) {
-	widening := 1.0
-	if fair := a.fair[a.pools.group[broker]]; a.scale.Measured && fair > 0 {
-		widening = max(1, busyLoad*min(a.scale.Limit, 1)/fair)
-	}
+	pool := a.pools.group[broker]
+	widening := a.widening(a.fair[pool])
 	lasting = t.tolerance * min(widening, 2)
 	if st.Unfinished {
 		lasting = min(lasting, finishing*s.Rules.Tolerance)
 	}
-	margin := min(lastingSigmas*t.volatility*min(widening, maxWidening), maxMargin)
+	margin := min(sigmas*t.volatility*min(widening, maxWidening), maxMargin)
 	if a.age < min(len(st.Volatility), warmUp) {
 		margin *= 2
 	}
-	return lasting + margin, (t.tolerance + recentSigmas*t.volatility) * widening * widening
+	usual := min(a.widening(a.usual[pool]), 2) // a burst must not narrow the tolerance that judges it
+	return lasting + margin, (t.tolerance + sigmas*t.volatility*usual*usual) * widening * widening
+}
+
+// widening is the factor by which headroom widens a tolerance, for a pool with the given fair load.
+func (a *projection) widening(fair float64) float64 {
+	if !a.scale.Measured || fair <= 0 {
+		return 1
+	}
+	return max(1, busyLoad*min(a.scale.Limit, 1)/fair)
 }
 
 // tolerance is the configured one, or half the headroom of a nearly full cluster.
@@ -136,8 +149,16 @@ func (s *Strategy) tolerance(a *projection) float64 {
 	return min(s.Rules.Tolerance, max(goal, (1/fair-1)/2))
 }
 
-// readsBacklog reports whether a broker's consumers read more, for what is published, than they usually do.
+// readsBacklog reports whether a broker's consumers read more, for what is published, than they usually do. A read
+// that is just ending still counts, because it is still part of the skew.
 func (a *projection) readsBacklog(broker int) bool {
-	now, usual := a.latest().broker(broker), a.baseline.broker(broker)
-	return now.BytesOut*usual.BytesIn > backlogFactor*usual.BytesOut*now.BytesIn
+	var recent loadmodel.Traffic
+	for t, weight := range a.weights {
+		recent = recent.Plus(a.minutes[t].broker(broker).Times(weight))
+	}
+	usual := a.baseline.broker(broker)
+	high := func(t loadmodel.Traffic) bool {
+		return t.BytesOut*usual.BytesIn > backlogFactor*usual.BytesOut*t.BytesIn
+	}
+	return high(a.latest().broker(broker)) || high(recent)
 }

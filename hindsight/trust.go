@@ -19,17 +19,24 @@ type word struct {
 	good, bad int     // bundles
 	was, is   float64 // bytes/s: what was believed, and what it says now
 
+	correction float64 // scales its bundles to its totals; 0 = none
+
 	summed        bool // the fields below are set; see totals
 	reported, sum float64
+	blanks        bool
 }
 
 // trust is what a broker's word is worth.
 type trust struct {
-	same  int   // readings in a row that said about the same
-	wrong int64 // when it last said what cannot be, Unix ms; 0 = never
+	same         int   // readings in a row that said about the same
+	wrong        int64 // when it last said what cannot be, Unix ms; 0 = never
+	contradicted int64 // when its own totals last contradicted its bundles, Unix ms; 0 = they have agreed since
 }
 
 func (t trust) lies(now int64) bool { return t.wrong > 0 && now-t.wrong < forgiven }
+
+// suspect reports whether the broker's bundle statistics cannot be taken as they are.
+func (t trust) suspect(now int64) bool { return t.lies(now) || t.contradicted > 0 }
 
 // hear adds a reading to what a broker says; last is the newest minute, nil if there is none.
 func (b *history) hear(w *word, last []float32, i int, f [figures]float32, ok bool) {
@@ -59,8 +66,8 @@ func (b *history) judge(words []word, now int64) (forget []int32) {
 			if !t.lies(now) && t.same < settled {
 				forget = append(forget, int32(i))
 			}
-			t = trust{same: t.same, wrong: now}
-		case t.lies(now):
+			t.wrong = now
+		case t.suspect(now):
 			continue
 		case w.is > 2*w.was || w.was > 2*w.is:
 			t.same = 1

@@ -14,7 +14,7 @@ func (a *projection) trackUnexplained(before map[string]int64, now int64) {
 		t := a.latest().broker(i)
 		own := a.scale.UtilizationAt(i, t)
 		since, known := before[id]
-		if !known && own <= a.scale.Limit || own-a.utilization(i, t) < riskMargin/2 || a.trust[id].wrong > 0 {
+		if !known && own <= a.scale.Limit || own-a.utilization(i, t) < riskMargin/2 || a.trust[id].suspect(now) {
 			continue
 		}
 		if !known {

@@ -133,3 +133,23 @@ func TestToleratedSkewIsCheckpointed(t *testing.T) {
 		t.Errorf("%d records while the outcome stayed the same, want one per change of the skew: %v", stored, err)
 	}
 }
+
+func TestShippedBallastReactsInTime(t *testing.T) {
+	for _, c := range []struct {
+		name, scenario        string
+		minutes               time.Duration
+		overload, end, topics float64 // at most
+	}{
+		{"a broker with false statistics receives nothing", "nonsense", 25, 0, 1.1, 110},
+		{"an overloaded broker's split does not wait", "four-bundles", 12, 0.5, 1.1, 40},
+		{"a reshuffle does not hide the next overload", "case-A7", 25, 0.5, 1.1, 90},
+		{"a step in traffic is planned at its new level", "hot-topic", 26, 0, 1.06, 85},
+		{"near capacity a restarted broker is refilled at once", "plain-restart", 16, 0, 1.05, 55},
+		{"a rolling restart is rebalanced once", "case-A24", 26, 0.1, 1.05, 80},
+	} {
+		s := mustRun(t, Ballast(), named(c.scenario, c.minutes*time.Minute))
+		if s.Overload > c.overload || s.End > c.end || s.Topics > c.topics {
+			t.Errorf("%+v: got %.2f min of overload, imbalance %.3f, %v topics", c, s.Overload, s.End, s.Topics)
+		}
+	}
+}
