@@ -132,7 +132,7 @@ func Scenarios() []Scenario {
 	add("late-crowd", "the crowd on 6 brokers whose load data is 3 minutes old", with(bad, func(t *town) {
 		t.owner, t.shape, t.after = nil, crowd(6, 10*minute, 20*minute), figures(simulate.FigureFaults{Late: 3 * minute}, 6)
 	}))
-	add("half-missing", "6 imbalanced brokers, half of the bundle statistics missing each minute", with(bad, func(t *town) {
+	add("half-missing", "6 imbalanced brokers, half of the statistics missing each minute", with(bad, func(t *town) {
 		t.after = figures(simulate.FigureFaults{Missing: 0.5}, 6)
 	}))
 	add("nonsense", "6 imbalanced brokers, one reports invalid load", with(bad,

@@ -117,7 +117,7 @@ func (c *Cluster) unload(bundle, dst string, why Cause, done func(error)) error 
 		return refused(http.StatusConflict, "unload %s: the destination %s is not a broker of this cluster", bundle, dst)
 	}
 	if dst != "" && strings.HasSuffix(d.DstBroker, dst) {
-		return refused(http.StatusInternalServerError, "unload %s: %s already owns it", bundle, dst)
+		return refused(http.StatusInternalServerError, "unload %s: %s owns it already", bundle, dst)
 	}
 	x.why = why
 	c.wait(bundle, untilMoved, done)
