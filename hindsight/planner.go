@@ -23,23 +23,24 @@ type planner struct {
 	served          [][]int32                     // by broker: the bundles that can move
 	turn            []int32                       // by broker: how often its load has changed
 	onWay           []int32                       // by bundle: its move in this plan, counted from 1
-	series          [][]float64                   // by bundle, computed on first use
-	arena           []float64                     // backs series
+	series          []int32                       // by bundle: its place in arena, counted from 1; 0 = not computed
+	arena           [][]float64                   // blocks of blockSize series
+	computed        int32                         // series in arena
 
 	// The rebalance stage.
-	due, gives []bool    // by broker: it triggered the stage; it may shed
-	ranked     []bool    // by broker: served is sorted, and size is known
-	size       []float64 // by bundle: its load on its broker
-	price      float64   // see skewPrice
-	slack      float64   // skew too small to remove, given the volatility
-	leveling   bool      // the fair share is out of reach, so passing skew to a less loaded broker counts as a gain
+	due, gives []bool        // by broker: it triggered the stage; it may shed
+	ranked     [][]candidate // by broker: served, in the same order, once that is sorted
+	price      float64       // see skewPrice
+	slack      float64       // skew too small to remove, given the volatility
+	leveling   bool          // the fair share is out of reach, so passing skew to a less loaded broker counts as a gain
 	queue      queue
 
 	noQuiet []bool // by broker: the count stage found no quiet bundle on it
 
-	scratch          []float64
-	keys             []int64
-	list, candidates []int32
+	scratch    []float64
+	keys       []int64
+	list       []candidate
+	candidates []int32
 }
 
 // move is one bundle that goes from one broker to another.
@@ -58,8 +59,9 @@ type rankedBroker struct {
 func newPlanner(a *projection, snap *balance.Snapshot) *planner {
 	n, bundles := len(a.brokers), len(a.names)
 	p := &planner{projection: a, affinity: newAntiAffinity(snap, a.pools.antiAffinity, a.owner),
-		served: make([][]int32, n), turn: make([]int32, n), ranked: make([]bool, n), activeTopics: make([]float64, n),
-		series: make([][]float64, bundles), size: make([]float64, bundles), onWay: make([]int32, bundles)}
+		served: make([][]int32, n), turn: make([]int32, n), ranked: make([][]candidate, n),
+		activeTopics: make([]float64, n),
+		series:       make([]int32, bundles), onWay: make([]int32, bundles)}
 	p.findMovable(snap)
 	for _, members := range a.pools.members {
 		tree, topics := btree.NewBTreeGOptions(func(x, y rankedBroker) bool {
@@ -136,17 +138,23 @@ func (p *planner) destinations(from, bundle int32) []int32 {
 	return p.candidates
 }
 
+const blockSize = 256
+
 // of is the series of a bundle.
 func (p *planner) of(bundle, broker int32) []float64 {
-	if p.series[bundle] == nil {
-		width := p.width()
-		if len(p.arena) < width {
-			p.arena = make([]float64, 256*width)
+	if p.series[bundle] == 0 {
+		if p.computed%blockSize == 0 {
+			p.arena = append(p.arena, make([]float64, blockSize*p.width()))
 		}
-		p.series[bundle], p.arena = p.arena[:width:width], p.arena[width:]
-		p.bundle(bundle, int(p.pools.group[broker]), p.series[bundle])
+		p.computed++
+		p.series[bundle] = p.computed
+		p.bundle(bundle, int(p.pools.group[broker]), p.seriesAt(p.computed))
 	}
-	return p.series[bundle]
+	return p.seriesAt(p.series[bundle])
+}
+
+func (p *planner) seriesAt(place int32) []float64 {
+	return p.arena[(place-1)/blockSize][int(place-1)%blockSize*p.width():][:p.width()]
 }
 
 // do adds a move to the plan. A bundle that is passed on within the plan moves once, to its final broker.
@@ -155,7 +163,10 @@ func (p *planner) do(m move) {
 	m.less, m.more = -p.account(m.from, m.bundle, series, -1), p.account(m.to, m.bundle, series, 1)
 	at := slices.Index(p.served[m.from], m.bundle)
 	p.served[m.from] = slices.Delete(p.served[m.from], at, at+1)
-	p.served[m.to], p.ranked[m.to] = append(p.served[m.to], m.bundle), false
+	if ranked := p.ranked[m.from]; len(ranked) > 0 {
+		p.ranked[m.from] = slices.Delete(ranked, at, at+1)
+	}
+	p.served[m.to], p.ranked[m.to] = append(p.served[m.to], m.bundle), p.ranked[m.to][:0]
 	if k := p.onWay[m.bundle]; k > 0 {
 		first := &p.moves[k-1]
 		if first.to, first.more = m.to, m.more; first.why == forSwap {

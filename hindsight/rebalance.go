@@ -84,27 +84,39 @@ const tie = 1 + 1e-4
 
 var logTie = math.Log(tie)
 
-// order puts the bundles of a broker in the order in which they are looked at: those with most load for their topics
-// first, of equals the one that came first.
+// candidate is what the search reads of a bundle. A broker's candidates are adjacent in memory, because cache misses
+// dominate a large plan.
+type candidate struct {
+	size           float64 // its load on its broker
+	bundle, topics int32
+	series         int32 // see planner.series
+}
+
+// order sorts a broker's bundles by load per topic, the highest first. Ties keep their order.
 func (p *planner) order(broker int32) {
-	if p.ranked[broker] {
+	if len(p.ranked[broker]) > 0 {
 		return
 	}
-	p.ranked[broker] = true
 	served := p.served[broker]
-	p.keys, p.list = p.keys[:0], append(p.list[:0], served...)
-	for at, b := range served {
-		p.size[b] = p.average(int(broker), p.of(b, broker))
-		rank := int64(math.MaxInt32)
-		if p.size[b] > 0 {
-			rank = -int64(math.Round(math.Log(p.size[b]/float64(p.topics[b]+1)) / logTie))
+	p.keys, p.list = p.keys[:0], p.list[:0]
+	for _, b := range served { // a loop of its own, so that the cache misses overlap
+		p.list = append(p.list, candidate{bundle: b, topics: p.topics[b], series: p.series[b]})
+	}
+	for at := range p.list {
+		c, rank := &p.list[at], int64(math.MaxInt32)
+		c.size = p.average(int(broker), p.of(c.bundle, broker))
+		if c.series = p.series[c.bundle]; c.size > 0 {
+			rank = -int64(math.Round(math.Log(c.size/float64(c.topics+1)) / logTie))
 		}
 		p.keys = append(p.keys, rank<<32|int64(at))
 	}
 	slices.Sort(p.keys)
+	ranked := slices.Grow(p.ranked[broker], len(served))
 	for at, key := range p.keys {
-		served[at] = p.list[uint32(key)]
+		ranked = append(ranked, p.list[uint32(key)])
+		served[at] = ranked[at].bundle
 	}
+	p.ranked[broker] = ranked
 }
 
 // best is the best move away from a broker. Of bundles that spare as much for their topics it is the smallest one: what
@@ -119,15 +131,15 @@ func (p *planner) best(from int32) (option, bool) {
 	better := func(score, size float64) bool {
 		return score > least && (score > found.score*tie || score*tie >= found.score && size*tie < smallest)
 	}
-	for _, b := range p.served[from] {
-		size, topics := p.size[b], float64(p.topics[b]+1)
+	for _, x := range p.ranked[from] {
+		b, size, topics := x.bundle, x.size, float64(x.topics+1)
 		if size/topics*tie < max(found.score, least) {
 			break // a move spares no more than the bundle's load, and the others have less
 		}
-		if size < dust*p.level[from] {
+		if size < dust*p.level[from] || excess/topics*tie < max(found.score, least) {
 			continue
 		}
-		c := p.of(b, from)
+		c := p.seriesAt(x.series)
 		spared := excess - p.above(int(from), c, -1)
 		if spared <= 0 || !better(spared/topics, size) {
 			continue

@@ -74,6 +74,7 @@ func (t *town) look() *balance.Snapshot {
 		s.Brokers = append(s.Brokers, balance.Broker{ID: t.ids[i], LoadManager: extensible.Class, PersistentTopics: true,
 			Load: &d, LoadHeard: t.now})
 	}
+	s.Bundles = make([]balance.Bundle, 0, len(t.owner))
 	order := t.order
 	if order == nil {
 		for i := range t.owner {

@@ -14,7 +14,8 @@ import (
 // BenchmarkCheck checks a plan of a ninth of all bundles with every rule on, an isolation policy, an anti-affinity
 // group, a new broker in ten, and a memory of as many moves.
 func BenchmarkCheck(b *testing.B) {
-	for _, size := range []struct{ brokers, bundles int }{{10, 1000}, {100, 10_000}, {1000, 100_000}} {
+	for _, size := range []struct{ brokers, bundles int }{{10, 1000}, {100, 10_000}, {1000, 100_000},
+		{10_000, 1_000_000}} {
 		b.Run(fmt.Sprintf("brokers=%d/bundles=%d", size.brokers, size.bundles), func(b *testing.B) {
 			snap := &balance.Snapshot{Now: now, Settings: settings.Defaults()}
 			var brokers []policy.Broker

@@ -54,6 +54,8 @@ func Check(snap *balance.Snapshot, decisions []plan.Decision, policies *policy.V
 	c := newCheck(snap, policies, st, lim)
 	c.unloads = slices.ContainsFunc(decisions, func(d plan.Decision) bool { return d.Destination == "" })
 	v := Verdict{Slowed: c.slowed(), AtOnce: st.Pace.AtOnce(lim)}
+	v.Run = slices.Grow(v.Run, len(decisions))
+	c.seen, c.owners = make(map[string]bool, len(decisions)), make(map[string]string, len(decisions))
 	swaps := swapsOf(decisions)
 	for i := range decisions {
 		d := &decisions[i]
@@ -72,6 +74,9 @@ func Check(snap *balance.Snapshot, decisions []plan.Decision, policies *policy.V
 		}
 		c.count(d, 1)
 		v.Run = append(v.Run, *d)
+	}
+	if len(v.Run) == 0 {
+		v.Run = nil
 	}
 	return v
 }

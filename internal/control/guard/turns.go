@@ -31,21 +31,21 @@ const (
 
 // bundleFlapping lengthens the cooldown of a bundle that keeps returning.
 func (c *check) bundleFlapping(d *plan.Decision) (plan.Reason, bool) {
-	if !c.lim.watchesTurns() || Ordered(*d) || d.Action == plan.Split || c.urgent(d) {
+	if !c.lim.watchesTurns() || Ordered(*d) || d.Action == plan.Split {
 		return pass()
 	}
 	why, _ := c.bundleTurns(d.Bundle)
-	return why, !none(why)
+	return why, !none(why) && !c.urgent(d)
 }
 
 // brokerFlapping blocks a broker that keeps alternating between shedding and receiving.
 func (c *check) brokerFlapping(d *plan.Decision) (plan.Reason, bool) {
-	if !c.lim.watchesTurns() || Ordered(*d) || d.Action == plan.Split || c.urgent(d) {
+	if !c.lim.watchesTurns() || Ordered(*d) || d.Action == plan.Split {
 		return pass()
 	}
 	for _, id := range [...]string{d.Source, d.Destination} {
 		if why := c.brokerTurns(id); !none(why) {
-			return why, true
+			return why, !c.urgent(d)
 		}
 	}
 	return pass()

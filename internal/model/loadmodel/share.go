@@ -149,12 +149,18 @@ func Pools(snap *balance.Snapshot, serves func(broker int) bool) []int {
 		return of
 	}
 	view, seen := snap.Policies.Over(brokers), map[*policy.BrokerVerdict]bool{}
+	type kind struct {
+		namespace     string
+		nonPersistent bool
+	}
+	asked := map[kind]bool{}
 	for i := range snap.Bundles {
 		b, previous := &snap.Bundles[i], &snap.Bundles[max(i-1, 0)]
 		if i > 0 && b.Namespace == previous.Namespace && b.NonPersistent == previous.NonPersistent ||
-			!event.IsOrdinary(b.Namespace) {
+			asked[kind{b.Namespace, b.NonPersistent}] || !event.IsOrdinary(b.Namespace) {
 			continue
 		}
+		asked[kind{b.Namespace, b.NonPersistent}] = true
 		// Namespaces under one policy share their slice of verdicts.
 		if v := view.Allowed(b.Namespace, !b.NonPersistent); len(v.Brokers) > 0 && !seen[&v.Brokers[0]] {
 			seen[&v.Brokers[0]] = true
