@@ -25,26 +25,28 @@ GOBIN=$stage go install $nfpm
 cp deploy/release/nfpm.yaml deploy/release/deb-*.sh "$stage"
 sed 's#/usr/local/bin/#/usr/bin/#' deploy/systemd/ballast.service >"$stage/ballast.service"
 
+# appVersion is the default image tag, so it matches `make image`.
+cp -R deploy/chart "$stage/ballast"
+sed -e "s/^version: .*/version: $VERSION/" -e "s/^appVersion: .*/appVersion: \"$RELEASE\"/" deploy/chart/Chart.yaml \
+  >"$stage/ballast/Chart.yaml"
+archive "ballast-$VERSION.tgz" ballast
+
 for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64}; do
   os=${platform%/*} arch=${platform#*/}
   name=ballast_${VERSION}_${os}_$arch
   echo "building $name"
-  mkdir "$stage/$name"
+  mkdir -p "$stage/$name/deploy"
   CGO_ENABLED=${DIST_CGO:-0} GOOS=$os GOARCH=$arch go build -trimpath="${DIST_TRIMPATH:-true}" \
     -ldflags "-s -w -X main.version=$RELEASE" -o "$stage/$name/ballast" ./cmd/ballast
-  cp -R LICENSE README.md docs deploy/systemd deploy/monitoring "$stage/$name"
+  cp -R LICENSE README.md docs "$stage/$name"
+  cp -R "$stage/ballast" "$stage/$name/deploy/chart"
+  cp -R deploy/kubernetes deploy/monitoring deploy/systemd "$stage/$name/deploy" # where the manual links to them
   rm -rf "$stage/$name"/docs/testdata "$stage/$name"/docs/*.go
   archive "$name.tar.gz" "$name"
   if [ "$os" = linux ]; then
     (cd "$stage" && ARCH=$arch FILES=$name ./nfpm package --packager deb --target "$out/$name.deb")
   fi
 done
-
-# appVersion is the default image tag, so it matches `make image`.
-cp -R deploy/chart "$stage/ballast"
-sed -e "s/^version: .*/version: $VERSION/" -e "s/^appVersion: .*/appVersion: \"$RELEASE\"/" deploy/chart/Chart.yaml \
-  >"$stage/ballast/Chart.yaml"
-archive "ballast-$VERSION.tgz" ballast
 
 cd "$out"
 if command -v sha256sum >/dev/null; then sha256sum ballast*; else shasum -a 256 ballast*; fi >SHA256SUMS

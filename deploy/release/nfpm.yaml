@@ -7,7 +7,8 @@ maintainer: Ballast
 description: Load manager for Apache Pulsar
 contents:
   - {src: "${FILES}/ballast", dst: /usr/bin/ballast, expand: true}
-  - {src: "${FILES}/systemd/ballast.conf", dst: /etc/ballast/ballast.conf, type: config|noreplace, expand: true}
+  - {src: "${FILES}/deploy/systemd/ballast.conf", dst: /etc/ballast/ballast.conf, type: config|noreplace, expand: true}
+  - {src: "${FILES}/deploy", dst: /usr/share/doc/ballast/deploy, type: tree, expand: true}
   - {src: "${FILES}/docs", dst: /usr/share/doc/ballast/docs, type: tree, expand: true}
   - {src: "${FILES}/README.md", dst: /usr/share/doc/ballast/README.md, expand: true}
   - {src: "${FILES}/LICENSE", dst: /usr/share/doc/ballast/copyright, expand: true}
