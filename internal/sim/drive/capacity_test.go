@@ -1,6 +1,7 @@
 package drive_test
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -83,10 +84,50 @@ func TestUnequalBrokersAreBalancedByUtilization(t *testing.T) {
 	}
 }
 
-// An autoscaler follows the recommendation every five minutes through a day with a threefold swing. It stops brokers
-// without draining them.
 func TestFollowingTheRecommendedBrokerCount(t *testing.T) {
-	s := zipfCluster(5, 5, 96, 750, simulate.Daily{High: 1, Low: 1.0 / 3})
+	day := followRecommendation(t, 1, 0)
+	t.Logf("%+v", day)
+	if day.forPeak != 12 { // 750 MB/s need 11 brokers at 70%, and one spare
+		t.Errorf("%d brokers at the peak, want 12", day.forPeak)
+	}
+	if day.saved < 0.25 || day.peak > 0.85 || day.extraSteps != 0 {
+		t.Error("want at least 25% saved, no overload, and a single rise and fall")
+	}
+}
+
+func BenchmarkAutoscaledDay(b *testing.B) {
+	for _, noise := range []float64{0, 0.1, 0.3} {
+		for seed := range uint64(3) {
+			b.Run(fmt.Sprintf("noise=%v/seed=%d", noise, seed+1), func(b *testing.B) {
+				for b.Loop() {
+					day := followRecommendation(b, seed+1, noise)
+					b.ReportMetric(100*day.saved, "%saved")
+					b.ReportMetric(100*day.peak, "%peak")
+					b.ReportMetric(24*float64(day.forPeak)*(1-day.saved), "broker-hours")
+					b.ReportMetric(float64(day.forPeak), "brokers")
+					b.ReportMetric(float64(day.extraSteps), "extra-steps")
+				}
+			})
+		}
+	}
+}
+
+type autoscaledDay struct {
+	forPeak    int     // the highest broker count
+	saved      float64 // fraction of the broker-hours that forPeak brokers use
+	peak       float64 // the highest utilization of any broker
+	extraSteps int     // changes of the count beyond a single rise and fall
+}
+
+// followRecommendation runs an autoscaler every five minutes through a day with a threefold swing. It stops brokers
+// without draining them. Every minute, each bundle deviates from the curve by up to the fraction noise.
+func followRecommendation(t testing.TB, seed uint64, noise float64) autoscaledDay {
+	s := zipfCluster(5, 5, 96, 750, nil)
+	s.Config.Seed = seed
+	for i := range s.Config.Namespaces[0].Bundles {
+		s.Config.Namespaces[0].Bundles[i].Shape = simulate.Product{simulate.Daily{High: 1, Low: 1.0 / 3},
+			simulate.Noise{Seed: seed<<16 + uint64(i), Amplitude: noise, Every: time.Minute}}
+	}
 	s.Duration, s.Every, s.Config.Grid = 24*time.Hour, time.Minute, time.Minute
 	var recommender sizing.Recommender
 	var counts []int
@@ -109,10 +150,9 @@ func TestFollowingTheRecommendedBrokerCount(t *testing.T) {
 	for at := 5 * time.Minute; at < s.Duration; at += 5 * time.Minute {
 		s.Changes = append(s.Changes, scenario.Change{After: at, What: "autoscaler", Do: scale})
 	}
-	forPeak := 0
 	run, err := drive.Shipped{Ended: func(cy *engine.Cycle) {
 		if r, ok := recommender.Next(cy.Snapshot, settings.DefaultBallast().BallastTargetUtilization/100); ok {
-			wanted, forPeak = r.Brokers, max(forPeak, r.Brokers)
+			wanted = r.Brokers
 		}
 	}}.Run(t.Context(), s)
 	if err != nil {
@@ -125,12 +165,8 @@ func TestFollowingTheRecommendedBrokerCount(t *testing.T) {
 	for _, sample := range run.Samples {
 		peak = max(peak, sample.Peak)
 	}
+	forPeak := slices.Max(counts)
 	saved, steps := 1-float64(sum)/float64(forPeak*len(counts)), slices.Compact(counts)
-	t.Logf("%.1f%% fewer broker-hours than %d brokers; peak utilization %.0f%%; %v", 100*saved, forPeak, 100*peak, steps)
-	if forPeak != 12 { // 750 MB/s need 11 brokers at 70%, and one spare
-		t.Errorf("%d brokers at the peak, want 12", forPeak)
-	}
-	if oneWave := 2*forPeak - steps[0] - steps[len(steps)-1] + 1; saved < 0.25 || peak > 0.85 || len(steps) != oneWave {
-		t.Error("want at least 25% saved, no overload, and a single rise and fall")
-	}
+	oneWave := 2*forPeak - steps[0] - steps[len(steps)-1] + 1
+	return autoscaledDay{forPeak, saved, peak, len(steps) - oneWave}
 }
