@@ -52,7 +52,8 @@ func (s *secured) issuer(t *testing.T, role string) (address, keyFile string) {
 		case r.PostFormValue("client_id") != id || r.PostFormValue("client_secret") != secret:
 			http.Error(w, `{"error":"invalid_client"}`, http.StatusUnauthorized)
 		default:
-			fmt.Fprintf(w, `{"access_token":%q,"token_type":"Bearer","expires_in":3600}`, s.keys.Token(role))
+			fmt.Fprintf(w, `{"access_token":%q,"token_type":"Bearer","expires_in":30}`,
+				s.keys.Until(time.Now().Add(30*time.Second)).Token(role))
 		}
 	})
 	server.Start()

@@ -16,7 +16,11 @@ import (
 	"github.com/ballast-lb/ballast/integration/harness"
 )
 
-const podsPath = "/api/v1/namespaces/" + Namespace + "/pods/"
+const (
+	corePath = "/api/v1/namespaces/" + Namespace
+	appsPath = "/apis/apps/v1/namespaces/" + Namespace
+	podsPath = corePath + "/pods/"
+)
 
 // Kubelet runs the pods of one StatefulSet, on the test's goroutine. preStop hooks run on the host.
 type Kubelet struct {
@@ -31,7 +35,7 @@ func (k *Kubelet) Settle(t *testing.T) {
 	t.Helper()
 	harness.Eventually(t, 15*time.Minute, "the StatefulSet settles", func(ctx context.Context) error {
 		var set appsv1.StatefulSet
-		must(t, k.request(ctx, http.MethodGet, "/apis/apps/v1/namespaces/"+Namespace+"/statefulsets/"+k.Set, "", &set))
+		must(t, k.request(ctx, http.MethodGet, appsPath+"/statefulsets/"+k.Set, "", &set))
 		running, changed := k.Step(t)
 		if want, s := *set.Spec.Replicas, set.Status; changed || running != int(want) ||
 			s.ObservedGeneration < set.Generation || s.ReadyReplicas != want || s.UpdatedReplicas != want {

@@ -43,13 +43,14 @@ type Secure struct {
 	secret    []byte // of the tokens
 	authority *x509.Certificate
 	key       *ecdsa.PrivateKey
-	dir       string // of the files for clients
+	dir       string    // of the files for clients
+	expiry    time.Time // of tokens and certificates
 }
 
 // NewSecure makes the keys of a secure cluster. Their files are kept until the test ends.
 func NewSecure(t testing.TB) *Secure {
 	t.Helper()
-	s := &Secure{secret: make([]byte, 32), dir: t.TempDir()}
+	s := &Secure{secret: make([]byte, 32), dir: t.TempDir(), expiry: time.Now().Add(24 * time.Hour)}
 	rand.Read(s.secret) // never fails
 	var err error
 	if s.key, err = ecdsa.GenerateKey(elliptic.P256(), rand.Reader); err != nil {
@@ -57,7 +58,7 @@ func NewSecure(t testing.TB) *Secure {
 	}
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "test authority"},
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign, NotBefore: time.Now().Add(-time.Hour),
-		NotAfter: time.Now().Add(24 * time.Hour)}
+		NotAfter: s.expiry}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &s.key.PublicKey, s.key)
 	if err != nil {
 		t.Fatal(err)
@@ -68,10 +69,17 @@ func NewSecure(t testing.TB) *Secure {
 	return s
 }
 
-// Token is a token of a role that never ends.
+// Until returns the same keys, issuing tokens and certificates that expire at the given time instead of in a day.
+func (s *Secure) Until(expiry time.Time) *Secure {
+	short := *s
+	short.expiry = expiry
+	return &short
+}
+
+// Token is a token of a role.
 func (s *Secure) Token(role string) string {
 	encode := base64.RawURLEncoding.EncodeToString
-	text := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":%q}`, role))
+	text := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":%q,"exp":%d}`, role, s.expiry.Unix()))
 	mac := hmac.New(sha256.New, s.secret)
 	mac.Write([]byte(text))
 	return text + "." + encode(mac.Sum(nil))
@@ -114,7 +122,7 @@ func (s *Secure) sign(name string, ip net.IP) (cert, key []byte, err error) {
 		return nil, nil, err
 	}
 	template := &x509.Certificate{SerialNumber: big.NewInt(time.Now().UnixNano()), Subject: pkix.Name{CommonName: name},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(24 * time.Hour),
+		NotBefore: time.Now().Add(-time.Hour), NotAfter: s.expiry,
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}}
 	if ip != nil {
