@@ -95,9 +95,11 @@ func TestNew(t *testing.T) {
 
 		{"a shedder of the other manager that somebody asked for", "4.2.4",
 			[]string{manager + "extensible", shed + "ThresholdShedder"}, strategies.Choice{},
-			`loadBalancerLoadSheddingStrategy: shedding strategy "ThresholdShedder" works with the modular load manager, not with extensible: use one of TransferShedder`},
+			`loadBalancerLoadSheddingStrategy: shedding strategy "ThresholdShedder" works with the modular load manager, ` +
+				`not with extensible: use one of TransferShedder`},
 		{"and the other way round", "4.2.4", []string{shed + extensions + "scheduler.TransferShedder"}, strategies.Choice{},
-			`works with the extensible load manager, not with modular: use one of OverloadShedder, ThresholdShedder, UniformLoadShedder, AvgShedder`},
+			`works with the extensible load manager, not with modular: use one of ` +
+				`OverloadShedder, ThresholdShedder, UniformLoadShedder, AvgShedder`},
 		{"a placer of the other manager", "4.2.4", []string{place + extensions + "strategy.LeastResourceUsageWithWeight"},
 			strategies.Choice{},
 			`loadBalancerLoadPlacementStrategy: placement strategy "` + extensions +

@@ -129,7 +129,8 @@ func TestDemoFromASecondTerminal(t *testing.T) {
 		{"drain pulsar-broker-1:8080", `bundles would leave pulsar-broker-1`},
 		{"pause", `All moves are paused until you resume`},
 		{"split HOT --execute", `^Balancing is paused; manual operations still run`},
-		{"drain pulsar-broker-1 --execute", `ballast undrain pulsar-broker-1.*. Balancing is paused; manual operations still run`},
+		{"drain pulsar-broker-1 --execute",
+			`ballast undrain pulsar-broker-1.*. Balancing is paused; manual operations still run`},
 		{"undrain pulsar-broker-1", `can receive bundles again`},
 		{"resume", `no reason given`},
 	} {

@@ -24,11 +24,13 @@ type example struct {
 }
 
 var (
-	commandLine = regexp.MustCompile(`(?:^\s*|\$ |&& |\|\| |; |\(|\bdo |-- )(?:\S*/)?ballast ((?:"[^"]*"|'[^']*'|[^#|&;<>)])+)`)
+	commandLine = regexp.MustCompile(`(?:^\s*|\$ |&& |\|\| |; |\(|\bdo |-- )` +
+		`(?:\S*/)?ballast ((?:"[^"]*"|'[^']*'|[^#|&;<>)])+)`)
 	inlineCode  = regexp.MustCompile("`(ballast\\s[^`]*?)`|\"(ballast\\s[^\"]*)\"")
 	shellWord   = regexp.MustCompile(`(?:"[^"]*"|'[^']*'|\S)+`)
 	placeholder = regexp.MustCompile(`"(\$\w+|[A-Z]+)"`)
-	omitted     = regexp.MustCompile(`missing argument|is missing|needs an argument|requires at least|received 0|0 names given|required`)
+	omitted     = regexp.MustCompile(`missing argument|is missing|needs an argument|` +
+		`requires at least|received 0|0 names given|required`)
 )
 
 // examplesIn finds the command lines in the code blocks and inline code of a help text or Markdown page.

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs the tests at full length, for hours, and takes what they measured into bin/verification.md. VERSION names versions of
-# Pulsar ("memory": the tests that need none), RUN the tests, as `go test -run` takes them; other results stay as they were.
+# Runs the tests at full length, for hours, and updates their results in bin/verification.md. VERSION lists Pulsar
+# versions ("memory": the tests that need none), and RUN selects tests as `go test -run` does.
 set -uo pipefail
 cd "$(dirname "$0")/../.."
 export BALLAST_FULL=1
@@ -19,7 +19,8 @@ verify() {
 tests=(go tool gotestsum --format testname -- -tags integration -count=1 -p 1 -timeout 6h -run)
 long='^Test(LeadersComeAndGo|ANewLeader|ADrainSurvivesALeaderChange)' # in memory
 extensible='^Test(GovernMakesAHotClusterEven|OnlyOneActs|MoveUnloadSplit)$'
-older='^Test(Compatibility|GovernOn(Modular|Simple)|Reporter.*|RestartOnModular|JavaClientReadsLoad)$' # Pulsar, without Extensible
+# Without the Extensible load manager:
+older='^Test(Compatibility|GovernOn(Modular|Simple)|Reporter.*|RestartOnModular|JavaClientReadsLoad)$'
 
 for version in ${VERSION:-memory 4.2.4 5.0.1}; do
   if [ "$version" = memory ]; then

@@ -24,4 +24,5 @@ done
 cd "$work"
 npm install --loglevel=error --no-audit --no-fund --ignore-scripts
 node_modules/.bin/eslint --max-warnings 0 "${checked[@]}"
-node_modules/.bin/tsc --noEmit --allowJs --checkJs --strict --skipLibCheck --target esnext --module nodenext "${checked[@]}"
+node_modules/.bin/tsc --noEmit --allowJs --checkJs --strict --skipLibCheck --target esnext --module nodenext \
+  "${checked[@]}"

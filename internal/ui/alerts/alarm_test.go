@@ -52,11 +52,13 @@ func TestMetrics(t *testing.T) {
 	expect(`leader 0, mode{mode="govern"} 1`)
 	now = status.Now{Mode: "govern", Instance: "a", Leader: "a", Interval: 5000, State: "review", At: 5000,
 		MaxMean: 1.5, Review: "7", Findings: []status.Finding{{Code: "X"}, {Code: "X"}}}
-	expect(`blind 0, cycle_interval_seconds 5, findings{code="X"} 2, frozen 0, imbalance_ratio 1.5, imbalanced 0, last_cycle_timestamp_seconds 5, leader 1, mode{mode="govern"} 1, nobody_balances 0, paused 0, review_waiting 1`)
+	expect(`blind 0, cycle_interval_seconds 5, findings{code="X"} 2, frozen 0, imbalance_ratio 1.5, imbalanced 0, ` +
+		`last_cycle_timestamp_seconds 5, leader 1, mode{mode="govern"} 1, nobody_balances 0, paused 0, review_waiting 1`)
 	now.Leader = "b"
 	expect(`leader 0, mode{mode="govern"} 1`)
 	now = status.Now{Mode: "advise", State: "frozen", At: 5000, Pause: &status.Pause{}, Unwatched: true}
-	expect(`blind 0, cycle_interval_seconds 0, frozen 1, imbalanced 0, last_cycle_timestamp_seconds 5, leader 0, mode{mode="advise"} 1, nobody_balances 1, paused 1, review_waiting 0`)
+	expect(`blind 0, cycle_interval_seconds 0, frozen 1, imbalanced 0, ` +
+		`last_cycle_timestamp_seconds 5, leader 0, mode{mode="advise"} 1, nobody_balances 1, paused 1, review_waiting 0`)
 }
 
 func TestMessages(t *testing.T) {

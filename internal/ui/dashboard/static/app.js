@@ -49,7 +49,8 @@ function draw(n) {
   ]
     .filter(Boolean)
     .join(' · ')
-  $('mode').textContent = ['paused', 'frozen', 'blind'].includes(n.state) ? n.state : standby(n) ? 'standby' : modes[n.mode]
+  $('mode').textContent =
+    ['paused', 'frozen', 'blind'].includes(n.state) ? n.state : standby(n) ? 'standby' : modes[n.mode]
   $('mode').className = `badge ${n.state}`
   $('mode').title = n.leader ? `Leader: ${n.leader}` : ''
   $('pause').hidden = n.mode !== 'govern' && !n.leader && !n.pause
@@ -86,7 +87,8 @@ const pause = () =>
         text: el(
           'p',
           {},
-          'No automatic moves start until you resume. In-flight moves complete, and manual operations (drain, move, unload, split) still run.',
+          'No automatic moves start until you resume. ' +
+            'In-flight moves complete, and manual operations (drain, move, unload, split) still run.',
         ),
       })
 $('pause').onclick = pause

@@ -157,7 +157,8 @@ function one(view, id, {command}) {
         el(
           'p',
           {},
-          `${count(p.moved, 'bundle')} would go to ${count(p.after.length, 'other broker')}. The highest utilization would be ${percent(p.then.highest)}; the limit is ${percent(p.then.limit)}.`,
+          `${count(p.moved, 'bundle')} would go to ${count(p.after.length, 'other broker')}. ` +
+            `The highest utilization would be ${percent(p.then.highest)}; the limit is ${percent(p.then.limit)}.`,
         ),
         p.nowhere ? el('p.warn', {}, `${count(p.nowhere.length, 'bundle')} cannot move to any other broker.`) : '',
         el('p', {}, 'The broker receives no bundles until you end the drain.'),
@@ -176,7 +177,8 @@ function one(view, id, {command}) {
           const b = d.brokers.find(b => b.broker === id)
           facts.textContent = !b
             ? 'This broker is not registered. It is down, or the name is wrong.'
-            : `${b.utilization == null ? 'Utilization unknown' : `Utilization ${percent(b.utilization)}`}, ${rate(traffic(b))}, ${count(b.bundles ?? 0, 'bundle')} with ${count(b.topics ?? 0, 'topic')}.`
+            : `${b.utilization == null ? 'Utilization unknown' : `Utilization ${percent(b.utilization)}`}, ` +
+              `${rate(traffic(b))}, ${count(b.bundles ?? 0, 'bundle')} with ${count(b.topics ?? 0, 'topic')}.`
           const order = d.drains?.[id]
           if (drained !== (order?.since ?? 0)) {
             // buttons stay while nothing changes
@@ -184,7 +186,8 @@ function one(view, id, {command}) {
             act.replaceChildren(
               ...(order
                 ? [
-                    `Drain started at ${clock(order.since)} by ${order.by || 'an operator'}: ${order.reason || 'no reason given'}. `,
+                    `Drain started at ${clock(order.since)} by ${order.by || 'an operator'}: ` +
+                      `${order.reason || 'no reason given'}. `,
                     el('button', {type: 'button', onclick: () => command('undrain', {broker: id})}, 'End the drain'),
                   ]
                 : b

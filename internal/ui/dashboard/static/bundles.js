@@ -59,7 +59,8 @@ function actions(b, frame, done) {
       return frame.command('move', {
         title: `Move ${b.bundle}?`,
         label: 'Move',
-        text: [el('p', {}, `It leaves ${short(b.owner)}. ${reconnect}`), el('label', {for: 'to'}, 'Destination broker'), to],
+        text: [el('p', {}, `It leaves ${short(b.owner)}. ${reconnect}`),
+          el('label', {for: 'to'}, 'Destination broker'), to],
         choice: () => ({to: to.value}),
         ...on,
       })
@@ -154,7 +155,8 @@ function all(view, at, frame) {
       ]
     )
   })
-  table.head.append(...['Bundle', 'Broker', '.Traffic', '.Msg/s', '.Topics', 'Last move', 'Cooldown', 'Actions'].map(head))
+  table.head.append(...['Bundle', 'Broker', '.Traffic', '.Msg/s', '.Topics',
+    'Last move', 'Cooldown', 'Actions'].map(head))
   table.box.classList.add('many')
   view.append(el('h1', {}, 'Bundles'), form, total, table.box)
   let parts = new Map(),

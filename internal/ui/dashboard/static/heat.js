@@ -140,7 +140,8 @@ function every(f) {
 export const legendOf = g =>
   g.measure === 'usage'
     ? legend('0%', '100%')
-    : legend(`≤ ${figure[g.measure](g.values[Math.max(0, g.most - colorSteps)])}`, `${figure[g.measure](g.values[g.most])} (log scale)`)
+    : legend(`≤ ${figure[g.measure](g.values[Math.max(0, g.most - colorSteps)])}`,
+      `${figure[g.measure](g.values[g.most])} (log scale)`)
 
 const stripRows = 16
 

@@ -185,7 +185,8 @@ export function moves(groups) {
         el(
           'li',
           {},
-          el('strong', {}, to[0].from ? [name(to[0].from), ' sheds '] : 'Other brokers shed ', count(bundles, 'bundle')),
+          el('strong', {}, to[0].from ? [name(to[0].from), ' sheds '] : 'Other brokers shed ',
+            count(bundles, 'bundle')),
           ` with ${rate(load)} and ${count(topics, 'topic')}`,
           to[0].from &&
             el(
@@ -207,7 +208,8 @@ export function moves(groups) {
 export function planned({plan, splits}) {
   if (!plan && !splits) return [el('p.dim', {}, 'No moves are planned.')]
   const items = splits?.map(s =>
-    el('li', {}, el('strong', {}, 'Split ', bundleLink(s.bundle)), ' on ', name(s.broker), el('small', {}, upper(s.why))),
+    el('li', {}, el('strong', {}, 'Split ', bundleLink(s.bundle)), ' on ', name(s.broker),
+      el('small', {}, upper(s.why))),
   )
   return [plan && moves(plan), items && el('ul.list', {}, items)].filter(Boolean)
 }

@@ -66,7 +66,8 @@ export function open(view, at) {
         choose(
           'Show',
           'measure',
-          {usage: 'utilization', throughput: 'traffic', messages: 'messages', latency: 'publish latency (99th percentile)'},
+          {usage: 'utilization', throughput: 'traffic', messages: 'messages',
+            latency: 'publish latency (99th percentile)'},
           measure,
           v => {
             measure = v
@@ -130,8 +131,10 @@ export function open(view, at) {
     if (cursor.hidden)
       spot.textContent = rows.length
         ? broker
-          ? `${count(rows.length, 'bundle')}: those it owns now, and its share of the cluster's busiest in the last hour.`
-          : `${count(rows.length, 'broker')}; hover over one to see its load, double-click to see its bundles.${by === 'domain' && !g.domains ? ' The cluster has no failure domains.' : ''}`
+          ? `${count(rows.length, 'bundle')}: those it owns now, ` +
+            `and its share of the cluster's busiest in the last hour.`
+          : `${count(rows.length, 'broker')}; hover over one to see its load, double-click to see its bundles.` +
+            `${by === 'domain' && !g.domains ? ' The cluster has no failure domains.' : ''}`
         : broker
           ? 'This broker owned none of the busiest bundles in this period. Bundle history covers one hour.'
           : measure === 'latency'
@@ -192,7 +195,8 @@ export function open(view, at) {
     spot.replaceChildren(
       el('strong', {}, broker ? bundleLink(id) : name(id)),
       domain(rows[y]),
-      ` at ${clock(g.from[x])}: ${v === undefined ? (broker ? 'on another broker, or not among the busiest' : 'no data') : figure[measure](v)}`,
+      ` at ${clock(g.from[x])}: ` +
+        (v === undefined ? (broker ? 'on another broker, or not among the busiest' : 'no data') : figure[measure](v)),
       ...done
         .slice(0, 3)
         .map(m => [
@@ -201,7 +205,8 @@ export function open(view, at) {
             ? el(
                 'a',
                 {href: link('decisions', '', {open: m.cycle})},
-                broker ? {gave: 'moved away', took: 'moved here'}[m.what] : `${{gave: 'shed', took: 'received'}[m.what]} ${count(m.count, 'bundle')}`,
+                broker ? {gave: 'moved away', took: 'moved here'}[m.what]
+                  : `${{gave: 'shed', took: 'received'}[m.what]} ${count(m.count, 'bundle')}`,
               )
             : m.text,
         ])

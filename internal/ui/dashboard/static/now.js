@@ -95,7 +95,8 @@ export function open(view, at, {command}) {
               ? card(
                   'Headroom when balanced',
                   n.room.grow > 100 ? 'over 100x traffic' : `${n.room.grow.toFixed(1)}x traffic`,
-                  n.room.fail ? `or tolerates ${count(n.room.fail, 'broker failure')}` : 'cannot tolerate a broker failure',
+                  n.room.fail ? `or tolerates ${count(n.room.fail, 'broker failure')}`
+                    : 'cannot tolerate a broker failure',
                 )
               : card('Headroom', 'unknown', 'needs traffic and utilization data'),
             n.recommended ? card('Recommended size', count(n.recommended.brokers, 'broker'), n.recommended.reason) : '',
@@ -123,12 +124,15 @@ export function open(view, at, {command}) {
     )
     const others = n.others || []
     parts.brokers.replaceChildren(
-      el('h2', {}, 'Brokers ', el('small', {}, 'traffic and utilization; dashed line: mean', n.plan && '; mark: after the plan')),
-      bars(n.brokers, [...n.brokers.map(b => b.load), ...others].reduce((a, b) => a + b, 0) / n.count, n.balance === 'imbalanced'),
+      el('h2', {}, 'Brokers ',
+        el('small', {}, 'traffic and utilization; dashed line: mean', n.plan && '; mark: after the plan')),
+      bars(n.brokers, [...n.brokers.map(b => b.load), ...others].reduce((a, b) => a + b, 0) / n.count,
+        n.balance === 'imbalanced'),
       others.length
         ? el(
             'p.cells',
-            {role: 'img', 'aria-label': `${count(others.length, 'broker')} with lower load, at most ${rate(Math.max(...others))}`},
+            {role: 'img',
+              'aria-label': `${count(others.length, 'broker')} with lower load, at most ${rate(Math.max(...others))}`},
             others.map(load =>
               el('i', {style: {background: shade((load / Math.max(1, hot.load)) * (hot.usage || 0.5))}}),
             ),

@@ -115,7 +115,8 @@ export function open(view, at, {command}) {
           {},
           el('strong', {}, d.length ? `${count(d.length, 'bundle')} would move.` : 'Nothing would move.'),
           takes(p.takes),
-          ` The highest utilization would be ${percent(p.then.highest)} and the mean ${percent(p.then.average)}; the limit is ${percent(p.then.limit)}.`,
+          ` The highest utilization would be ${percent(p.then.highest)} and the mean ${percent(p.then.average)}; ` +
+            `the limit is ${percent(p.then.limit)}.`,
           p.moved ? ` ${count(p.moved, 'bundle')} of lost brokers would be reassigned first.` : '',
           p.recommended ? ` Recommended size: ${p.recommended.why.text}.` : '',
         ),
