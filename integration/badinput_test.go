@@ -81,7 +81,7 @@ func TestGarbageOnLoadTopics(t *testing.T) {
 			publish(topics.BrokerLoadData, victim,
 				dated(changed(t, honest, map[string]any{"msgThroughputIn": 1e12, "weightedMaxEMA": 9}), at))
 		}
-		p.saysAfter(t, mark, "load report refused", "broker="+victim)
+		p.saysAfter(t, mark, "rejected a replayed or future-dated load report", "broker="+victim)
 	}
 	if frozen := p.goesOn(t, mark); len(frozen) > 0 {
 		t.Errorf("replays froze: %v", frozen)

@@ -327,7 +327,7 @@ func (i *inspected) migration(t *testing.T) {
 			restarted = append(restarted, id)
 		}
 	}
-	if n := len(restarted); n != 3 || restarted[n-1] != leader+", which leads" {
+	if n := len(restarted); n != 3 || restarted[n-1] != leader+" (the leader)" {
 		t.Errorf("restarted are %v, the leader is %s", restarted, leader)
 	}
 	stdout, stderr, again := run(t, i.c, "migrate", "plan", "-o", "wide")

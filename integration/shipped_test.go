@@ -84,7 +84,7 @@ func TestShippedSettingsNeverGetEven(t *testing.T) {
 	begun := time.Now()
 	args := append([]string{"run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress="}, derived...)
 	p := start(t, c, append(args, shippedStrategy...)...)
-	p.says(t, "<= target 0.25", 15*time.Minute)
+	p.says(t, "<= target 25%", 15*time.Minute)
 	byCycle, all := outcomes(decisions(t, c, begun))
 	harness.Figure(t, "acting cycles with the shipped settings", len(byCycle))
 	harness.Figure(t, "moves with the shipped settings", len(all))
