@@ -11,9 +11,10 @@ import (
 // Skew threatens no broker by itself, so it is fixed only if it will last. Either the bundles' baselines show it, as
 // after a restart, or it has held for some minutes. Both tolerances widen with volatility and with headroom.
 const (
-	busyLoad    = 0.45 // of the overload threshold: below this fair load, tolerances widen
-	sigmas      = 3    // volatilities added to the tolerance
-	maxWidening = 6    // of the tolerance for skew in the baselines
+	busyLoad    = 0.45  // of the overload threshold: below this fair load, tolerances widen
+	sigmas      = 3     // volatilities added to the tolerance
+	drift       = 0.015 // volatility beyond this counts twice for skew in recent minutes: fast changes tend to revert
+	maxWidening = 6     // of the tolerance for skew in the baselines
 
 	maxMargin = 0.9 // however volatile the traffic, baselines at about twice the fair share are fixed
 	finishing = 0.6 // of the tolerance: a rebalance that leaves more skew is unfinished
@@ -129,7 +130,8 @@ func (s *Strategy) limits(t *trigger, st *State, a *projection, broker int) (las
 		margin *= 2
 	}
 	usual := min(a.widening(a.usual[pool]), 2) // a burst must not narrow the tolerance that judges it
-	return lasting + margin, (t.tolerance + sigmas*t.volatility*usual*usual) * widening * widening
+	swing := t.volatility + max(0, t.volatility-drift)
+	return lasting + margin, (t.tolerance + sigmas*swing*usual*usual) * widening * widening
 }
 
 // widening is the factor by which headroom widens a tolerance, for a pool with the given fair load.
