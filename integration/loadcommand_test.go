@@ -19,9 +19,9 @@ import (
 
 const loadConnected = "All clients are connected"
 
-func workloadFile(t *testing.T, text string) string {
+func workloadFile(t *testing.T, name, text string) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "workload.yaml")
+	path := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -49,17 +49,18 @@ func playedToTheEnd(t *testing.T, c *harness.Cluster, args ...string) workload.R
 
 func TestLoadPlaysAWorkloadInItsOwnNamespaces(t *testing.T) {
 	c := pool.Get(t, evenExtensible())
-	path := workloadFile(t, `
-duration: 3s
+	c.SetDynamic(t, "loadBalancerSheddingEnabled", "false") // a move would redeliver messages
+	path := workloadFile(t, "workload.yaml", `
+duration: 6s
 groups: [{name: played, bundles: 2, topics: 3, rate: 10, subscriptions: 2, changes: [{at: 1s, rate: 40}]}]`)
-	if r := playedToTheEnd(t, c, path); r.Received != 2*r.Published || r.Planned < 200 {
-		t.Errorf("result = %+v, want 270 messages, each received twice", r)
+	if r := playedToTheEnd(t, c, path); r.Received != 2*r.Published || r.Planned < 470 {
+		t.Errorf("result = %+v, want 630 messages, each received twice", r)
 	}
 
 	if err := c.Do(t.Context(), http.MethodPut, "/admin/v2/namespaces/public/not-played", struct{}{}); err != nil {
 		t.Fatal(err)
 	}
-	clash := workloadFile(t, "duration: 1s\ngroups: [{name: first, rate: 1}, {name: not-played, rate: 1}]")
+	clash := workloadFile(t, "clash.yaml", "duration: 1s\ngroups: [{name: first, rate: 1}, {name: not-played, rate: 1}]")
 	refuses(t, c, "public/not-played already exists", "load", clash, "--tenant", "public", "--execute")
 	expectListed(t, c, "namespaces/public", "public/first", false)
 
@@ -76,43 +77,56 @@ groups: [{name: played, bundles: 2, topics: 3, rate: 10, subscriptions: 2, chang
 }
 
 // A workload is recorded under Pulsar's balancer and then under Ballast. The simulation of the first recording must
-// predict the second. Statistics every 10 s keep the phase of the brokers' timers from dominating four minutes.
+// predict the second. Each namespace starts on its own broker, at about 20% of its NIC. Then come a skew without
+// overload, an overload, and a shift between namespaces. A balancer's reaction depends on where a change falls in the
+// brokers' statistics minute, so the changes fall on different thirds of it and both runs start at the same second.
 func TestReplayPredictsARealRun(t *testing.T) {
 	full(t)
+	const warmUp, end = 2 * time.Minute, 730 * time.Second // brokers measure their NICs once a minute
 	options := evenExtensible()
-	options.Conf["statsUpdateFrequencyInSecs"], options.Conf["statsUpdateInitialDelayInSecs"] = "10", "10"
+	options.Conf["statsUpdateFrequencyInSecs"], options.Conf["statsUpdateInitialDelayInSecs"] = "60", "60"
 	options.Conf["loadBalancerOverrideBrokerNicSpeedGbps"] = "0.03"
 	delete(options.Conf, "loadBalancerMaxNumberOfBundlesInBundleLoadReport")
 	c := pool.Get(t, options)
-	path := workloadFile(t, `
-duration: 10m
+	path := workloadFile(t, "workload.yaml", `
+duration: 15m
 groups:
-  - {name: a, bundles: 16, topics: 24, rate: 1, size: 16000, changes: [{at: 90s, rate: 4.5}]}
-  - {name: b, bundles: 16, topics: 24, rate: 1, size: 16000, changes: [{at: 160s, rate: 3.5}]}
-  - {name: c, bundles: 16, topics: 24, rate: 1, size: 16000}`)
-	play := func(name string, recorder ...string) replay.Comparison {
-		dir := filepath.Join(t.ArtifactDir(), name)
+  - {name: a, bundles: 32, topics: 48, rate: 0.4, size: 20000, changes: [{at: 250s, rate: 1.2}, {at: 570s, rate: 0.4}]}
+  - {name: b, bundles: 32, topics: 48, rate: 0.4, size: 20000, changes: [{at: 470s, rate: 1.6}]}
+  - {name: c, bundles: 32, topics: 48, rate: 0.4, size: 20000, changes: [{at: 570s, rate: 1.2}]}`)
+	var firstStart time.Time
+	play := func(name string, recorder ...string) (dir string) {
+		dir = filepath.Join(t.ArtifactDir(), name)
 		c.SetDynamic(t, "loadBalancerSheddingEnabled", "false")
+		if firstStart.IsZero() {
+			firstStart = time.Now()
+		} else {
+			time.Sleep(time.Minute - time.Since(firstStart)%time.Minute)
+		}
 		load := start(t, c, "load", path, "--execute", "-o", "json")
 		load.says(t, loadConnected, 2*time.Minute)
 		begun := time.Now()
 		for i, ns := range []string{"a", "b", "c"} {
 			c.Place(t, "ballast-load/"+ns, c.Brokers()[i])
 		}
-		time.Sleep(time.Until(begun.Add(60 * time.Second)))
+		if took := time.Since(begun); took > warmUp {
+			t.Fatalf("placing the bundles took %v, so the runs would not be comparable; use a quieter machine", took)
+		}
+		time.Sleep(time.Until(begun.Add(warmUp)))
 		if name == "pulsar" {
 			c.SetDynamic(t, "loadBalancerSheddingEnabled", "true")
 		}
 		p := start(t, c, append(recorder, dir)...)
-		time.Sleep(time.Until(begun.Add(230 * time.Second)))
+		time.Sleep(time.Until(begun.Add(end)))
 		p.stop(t)
 		load.signal(t, syscall.SIGINT)
 		t.Logf("under %s: %+v", name, jsonResult[workload.Result](t, load))
-		return replayed(t, dir)
+		return dir
 	}
-	first := play("pulsar", "record", "--out")
-	actual := play("ballast", "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress=",
-		"--record").Recorded
+	underPulsar := play("pulsar", "record", "--out")
+	underBallast := play("ballast", "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress=",
+		"--record")
+	first, actual := replayed(t, underPulsar), replayed(t, underBallast).Recorded
 	for name, measure := range map[string]func(replay.Result) float64{
 		"excess load, s": func(r replay.Result) float64 { return r.ExcessSeconds },
 		"topics moved":   func(r replay.Result) float64 { return float64(r.TopicsMoved) },

@@ -51,6 +51,7 @@ func TestRecordedDecisionsVerify(t *testing.T) {
 	for _, options := range []harness.Options{evenExtensible(), evenModular()} {
 		t.Run(options.Manager.String(), func(t *testing.T) {
 			c, dir := pool.Get(t, options), t.ArtifactDir()
+			c.SetDynamic(t, "loadBalancerSheddingEnabled", "false") // the six moves below must be Ballast's
 			ns, drained := c.CreateNamespace(t, 12), c.Brokers()[1]
 			c.Place(t, ns, c.Brokers()[0], drained)
 			layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), TopicsPerBundle: 1, Rate: 100})
@@ -71,6 +72,9 @@ func TestRecordedDecisionsVerify(t *testing.T) {
 			if _, stderr, code := run(t, c, "undrain", drained.ID); code != 0 {
 				t.Fatalf("undrain: %s", stderr)
 			}
+			awaitSample(t, dir, "the new leader records bundles", func(s *recordings.Sample, since int64) bool {
+				return s.At > since && len(s.Bundles) > 0
+			})
 			if harness.Full() {
 				c.Brokers()[2].Kill(t)
 				awaitSample(t, dir, "the death is recorded", func(s *recordings.Sample, since int64) bool {
@@ -171,6 +175,10 @@ func TestRecordIsCompleteAndReadOnly(t *testing.T) {
 			}
 			if r := playedToTheEnd(t, c, dir, "--speed", "5"); r.Planned < 80*r.Seconds || r.Planned > 120*r.Seconds {
 				t.Errorf("the recording of 100 msg/s plays as %+v", r)
+			}
+			trace := workloadFile(t, "trace.csv", "orders,10,30,20\nclicks,40,0,50\n")
+			if r := playedToTheEnd(t, c, trace, "--trace-step", "2s"); r.Planned < 270 || r.Planned > 330 {
+				t.Errorf("the trace of 300 messages plays as %+v", r)
 			}
 		})
 	}
