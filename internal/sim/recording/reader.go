@@ -145,7 +145,6 @@ type Reader struct {
 	at        time.Time
 	sample    Sample
 	latest    int64                   // Unix ms of the latest sample that was returned
-	shift     int64                   // ms added to the times of samples, because a clock stepped back
 	clocks    map[string]clockReading // by process
 	gaps      []Gap
 	err       error
@@ -155,6 +154,7 @@ type Reader struct {
 type clockReading struct {
 	file         *File
 	at, interval int64 // Unix ms as recorded, and ms since the sample before
+	shift        int64 // ms added to its times, because the clock stepped back
 }
 
 // Samples returns a reader that stops at samples, in the order of time. Where processes recorded side by side, the file
@@ -180,8 +180,8 @@ func (r *Reader) Next() bool {
 			r.Close()
 			r.index++
 		case r.samples && e.Sample != nil:
-			if r.followClock(e.Time); e.Time+r.shift > r.latest {
-				r.sample.At, r.latest = e.Time+r.shift, e.Time+r.shift
+			if at := r.followClock(e.Time); at > r.latest {
+				r.sample.At, r.latest = at, at
 				return true
 			}
 		case !r.samples && (e.Engine != nil || e.Step != nil):
@@ -191,24 +191,26 @@ func (r *Reader) Next() bool {
 	return false
 }
 
-// followClock adjusts the shift if a sample is older than the previous one of its process.
-func (r *Reader) followClock(at int64) {
-	now := clockReading{file: r.File(), at: at, interval: 1}
-	switch last, known := r.clocks[now.file.Process]; {
+// followClock returns the time of a sample, shifted by the backward steps of its process's clock.
+func (r *Reader) followClock(at int64) int64 {
+	last, known := r.clocks[r.File().Process]
+	now := clockReading{file: r.File(), at: at, interval: 1, shift: last.shift}
+	switch {
 	case !known:
 	case at >= last.at:
 		now.interval = max(at-last.at, 1)
 	case now.file != last.file && now.file.Sequence <= last.file.Sequence:
-		return // a copy of a file that was already read
+		return 0 // a copy of a file that was already read
 	default:
 		now.interval = min(last.interval, time.Minute.Milliseconds())
 		step := last.at + now.interval - at
-		r.shift += step
+		now.shift += step
 		r.gaps = append(r.gaps, Gap{File: filepath.Base(now.file.Path), Cause: fmt.Sprintf(
-			"the clock stepped back by about %s after %s; later times are shifted forward by as much",
+			"the clock stepped back by about %s after %s; later samples are shifted forward and hide any they overlap",
 			units.Duration(time.Duration(step)*time.Millisecond), time.UnixMilli(last.at).UTC().Format(time.RFC3339))})
 	}
 	r.clocks[now.file.Process] = now
+	return at + now.shift
 }
 
 func (r *Reader) open(f *File) (err error) {

@@ -140,6 +140,9 @@ func TestClockSteppingBackLosesNoSample(t *testing.T) {
 	check(t, err)
 	check(t, os.WriteFile(filepath.Join(dir, "copy.avro"), data, 0o600))
 	expect(t, dir, changingSamples(40), 1)
+
+	record(t, Options{Dir: dir}, stepped[1:]) // a second recorder sees the same step
+	expect(t, dir, changingSamples(40), 2)
 }
 
 // faultyFile calls fault before each write. If that fails, half of the data is written.
