@@ -68,7 +68,11 @@ func (st *State) advise(a *projection, snap *balance.Snapshot, tolerance float64
 			plan.N("missing", missing))
 	}
 	series := make([]float64, a.width())
-	for i, at := range a.owner {
+	owners := a.owner
+	if slices.Max(a.excess) <= tolerance {
+		owners = nil // no bundle can be too large
+	}
+	for i, at := range owners {
 		if at < 0 || a.excess[at] <= tolerance || len(told) == mostAdvice {
 			continue
 		}

@@ -26,7 +26,7 @@ func (b *history) crossCheck(words []word, snap *balance.Snapshot) {
 		switch lasting := loadmodel.Contradicted(snap, id); {
 		case total.Idle() || confirmed(words, snap, int32(i)) || incomplete(words, snap, int32(i)):
 			t.contradicted = 0
-		case lasting || mismatch && !lagging():
+		case lasting || mismatch && (settled || len(b.minutes) == 0) && !lagging():
 			t.contradicted = snap.Now
 			if reported, sum := totals(words, snap, int32(i)); sum >= 1 && (lasting || len(b.minutes) == 0) {
 				words[i].correction = reported / sum

@@ -42,7 +42,7 @@ type history struct {
 
 	moved   []int32 // bundles that others served in the history before: was says who
 	was     []int32 // by bundle
-	movedAt int64   // when an owner last changed, Unix ms
+	movedAt int64   // when a bundle last appeared or changed its owner, Unix ms
 
 	first   *balance.Bundle // of the snapshot: the same list again has nothing new
 	special []special
@@ -226,7 +226,7 @@ func (b *history) aligned(snap *balance.Snapshot) *history {
 				out.doubt(int32(i), d)
 			}
 		} else if len(b.minutes) > 0 {
-			out.measured[i] = later
+			out.measured[i], out.movedAt = later, snap.Now
 		}
 	}
 	if b.guess != nil {

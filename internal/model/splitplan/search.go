@@ -182,7 +182,25 @@ func (s *search) accepts(bundle int) func(broker int) bool {
 	return func(broker int) bool {
 		id := s.snap.Brokers[broker].ID
 		full := limit > 0 && s.counts.TopicsWith(broker, bundle) > float64(limit)
-		return !full && !taken[place(id)] && !s.load.Slow(broker) &&
+		return !full && !taken[place(id)] && !s.load.Slow(broker) && !s.understated(broker) &&
 			(s.policies == nil || s.policies.Move(placed, id).IsZero())
 	}
+}
+
+// understated reports whether a broker only looks light because its new bundles are still estimated, such as the parts
+// of a split. The search is then incomplete.
+func (s *search) understated(broker int) bool {
+	const margin = 1.1
+	b := &s.snap.Brokers[broker]
+	isNew := func(i int) bool {
+		x := &s.snap.Bundles[i]
+		return event.IsOrdinary(x.Namespace) && s.snap.Now-x.OwnerSince < unmeasured
+	}
+	reported, _ := loadmodel.Reported(b)
+	if reported.Bytes() <= margin*s.load.Traffic(broker).Bytes()+loadmodel.IdleBytes ||
+		!slices.ContainsFunc(b.Bundles, isNew) {
+		return false
+	}
+	s.incomplete = true
+	return true
 }

@@ -153,3 +153,22 @@ func TestShippedBallastReactsInTime(t *testing.T) {
 		}
 	}
 }
+
+// Broker totals lag behind splits, and with seed 4 Pulsar splits a bundle too. Neither may undo the progress.
+func TestUnmeasuredPartsCauseNoWrongMoves(t *testing.T) {
+	for seed := range uint64(8) {
+		x := town{seed: seed, sizes: alike(6), bundles: 4, load: 0.4, skew: 0.6, shape: flicker, change: manyTopics,
+			length: 4 * time.Minute}.scenario()
+		r, err := drive.Shipped{}.Run(t.Context(), x)
+		if err != nil {
+			t.Fatal(err)
+		}
+		best := math.Inf(1)
+		for _, s := range r.Samples {
+			if best = min(best, s.Over); s.Over > 1.12*best {
+				t.Errorf("seed %d: the imbalance rose from %.2f to %.2f at %s", seed, best, s.Over, r.Time(s.At))
+				break
+			}
+		}
+	}
+}
