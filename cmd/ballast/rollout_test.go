@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -99,7 +98,7 @@ func TestRolloutOfAStatefulSet(t *testing.T) {
 		fmt.Fprintf(w, `{"items":[%s]}`, strings.Join(pods, ","))
 	})
 	api.HandleFunc("POST /api/v1/namespaces/pulsar/pods/"+old+"/eviction", func(_ http.ResponseWriter, r *http.Request) {
-		if body, _ := io.ReadAll(r.Body); strings.Contains(string(body), `"dryRun":["All"]`) {
+		if r.URL.Query().Get("dryRun") == "All" {
 			return
 		}
 		if _, err := restart(r.Context(), e, other); err != nil {

@@ -108,8 +108,11 @@ func (c *Client) evict(ctx context.Context, pod *Pod, dryRun ...string) error {
 		DeleteOptions: metav1.NewPreconditionDeleteOptions(pod.UID),
 	}
 	eviction.DeleteOptions.DryRun = dryRun
-	err := c.core.Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource("eviction").
-		MaxRetries(0).Timeout(requestTimeout).Body(eviction).Do(ctx).Error()
+	request := c.core.Post().Namespace(pod.Namespace).Resource("pods").Name(pod.Name).SubResource("eviction")
+	for _, stages := range dryRun {
+		request.Param("dryRun", stages) // admission webhooks see only this one
+	}
+	err := request.MaxRetries(0).Timeout(requestTimeout).Body(eviction).Do(ctx).Error()
 	switch {
 	case apierrors.IsTooManyRequests(err):
 		err = fmt.Errorf("%w: %w", ErrEvictionBlocked, err)
