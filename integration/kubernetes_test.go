@@ -4,6 +4,7 @@ package integration
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -46,14 +47,18 @@ func kubernetesLifecycle(t *testing.T, options harness.Options, withBallast bool
 	}
 	r.scale(t, 3)
 	r.finish(t)
-	drains := 0
+	pods := map[string]bool{} // a drain is submitted again if its answer is lost
 	for _, x := range decisions(t, r.c, r.started) {
 		if x.Kind == engine.KindCommand && x.Command.What == engine.CommandDrain && x.Answer.Done {
-			drains++
+			var args engine.DrainArgs
+			if err := json.Unmarshal(x.Command.Args, &args); err != nil {
+				t.Fatal(err)
+			}
+			pods[args.Owner] = true
 		}
 	}
-	if r.stops != want || withBallast && drains != r.stops {
-		t.Errorf("%d brokers stopped and %d drains are in the decision log, want %d", r.stops, drains, want)
+	if r.stops != want || withBallast && len(pods) != r.stops {
+		t.Errorf("%d brokers stopped and %d drains are in the decision log, want %d", r.stops, len(pods), want)
 	}
 }
 
@@ -127,10 +132,13 @@ func TestKubernetesAPI(t *testing.T) {
 		t.Errorf("a Service without publishNotReadyAddresses passed the check (%v)", err)
 	}
 	zookeeper := &kube.Pod{Ref: kube.Ref{Namespace: "pulsar", Name: "pulsar-zookeeper-0"}}
-	if err := client.Evict(ctx, zookeeper); !strings.Contains(fmt.Sprint(err), "forbidden") {
+	if err := client.CanEvict(ctx, zookeeper); !strings.Contains(fmt.Sprint(err), "forbidden") {
 		t.Errorf("evicting ZooKeeper: %v", err)
 	}
 	sees := watchStatefulSet(t, client, refs[0])
+	harness.Eventually(t, time.Minute, "a dry run succeeds without using the budget", func(ctx context.Context) error {
+		return client.CanEvict(ctx, &sets[0].Pods[2])
+	})
 	sees("<nil>")
 	harness.Eventually(t, time.Minute, "the first eviction succeeds", func(ctx context.Context) error {
 		return client.Evict(ctx, &sets[0].Pods[0])

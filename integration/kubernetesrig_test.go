@@ -9,6 +9,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
@@ -78,14 +79,23 @@ func startKubeRig(t *testing.T, options harness.Options, withBallast bool) *kube
 	config := r.Run(t, "kubectl", "get", "configmap/ballast", "-o", `jsonpath={.data.ballast\.yaml}`)
 	r.flags = append(everywhere(c), "--config", r.Write(t, "ballast.yaml", config),
 		"--set", "ballastKubeconfig="+r.KubeconfigOf(t, "ballast"))
-	for _, address := range addresses {
+	for i, address := range addresses {
 		p := r.ballast(t, "run", "--set", "ballastHttpListenAddress="+address)
 		r.instances = append(r.instances, p)
+		path := filepath.Join(t.ArtifactDir(), fmt.Sprintf("ballast-%d.log", i)) // kept with -artifacts
+		t.Cleanup(func() {
+			_, log := p.text()
+			if err := os.WriteFile(path, []byte(log), 0o644); err != nil {
+				t.Error(err)
+			}
+		})
 		p.says(t, "watching StatefulSet", 2*time.Minute)
 		r.awaitOrders(t, 3)
 	}
 	r.load.AwaitFlow(t)
-	r.load.AwaitCalm(t)
+	if !r.load.WarmUp() {
+		t.Log("clients already pause before the first change: the machine is too busy for valid timings")
+	}
 	return r
 }
 

@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -167,13 +168,22 @@ func (p *Plane) request(ctx context.Context, method, path, body string, into any
 	return json.Unmarshal(text, into)
 }
 
-// FreeAddress returns an unused host:port on loopback.
+var portsTried atomic.Int32
+
+// FreeAddress returns an unused host:port on loopback, a different one on every call. The port is below the ephemeral
+// range, so the kernel does not give it to another socket before its server starts or while it restarts.
 func FreeAddress(t *testing.T) string {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer l.Close()
-	return l.Addr().String()
+	const first, count, perProcess = 20_000, 10_000, 100
+	for try := 1; ; try++ {
+		port := first + (os.Getpid()*perProcess+int(portsTried.Add(1)))%count
+		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+		if err == nil || try == perProcess {
+			must(t, err)
+			must(t, l.Close())
+			return l.Addr().String()
+		}
+	}
 }
 
 func must(t *testing.T, err error) {

@@ -139,6 +139,13 @@ func (r *Run) AwaitFlow(t testing.TB) {
 // slowly. Stalls until then are forgotten.
 func (r *Run) AwaitCalm(t testing.TB) {
 	t.Helper()
+	if !r.WarmUp() {
+		t.Fatal("topics still stall after a minute")
+	}
+}
+
+// WarmUp is AwaitCalm for tests that only report pauses. It returns false if topics still stall after a minute.
+func (r *Run) WarmUp() bool {
 	for range 20 {
 		for _, f := range r.flows {
 			f.mu.Lock()
@@ -149,10 +156,10 @@ func (r *Run) AwaitCalm(t testing.TB) {
 		}
 		time.Sleep(3 * time.Second)
 		if r.Report().Sum().Stall < 500*time.Millisecond {
-			return
+			return true
 		}
 	}
-	t.Fatal("topics still stall after a minute")
+	return false
 }
 
 // SetLoad makes all topics send at a multiple of the layout's rates from now on; 0 stops them.
