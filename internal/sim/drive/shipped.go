@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
@@ -60,8 +61,9 @@ func (o Shipped) Run(ctx context.Context, s scenario.Scenario) (_ *scenario.Run,
 	clock := &idleClock{untilClock: untilClock{e, parts.Source, e.Now().Add(s.Duration), stop}}
 	service := Options{}.withDefaults(run.Cluster).service(e, parts.Source, parts.Mover, clock)
 	service.Engine, service.Stepped = parts.Engine, o.Stepped
-	// Nothing reads old decisions here, and keeping them would make memory grow with simulated time.
-	service.Log = topics.NewMemory(topics.MemoryOptions{Now: e.Now, Retain: 2000})
+	// Nothing reads old decisions or lock records here, and keeping them would make memory grow with simulated time.
+	service.Log = topics.NewMemory(topics.MemoryOptions{Now: e.Now, Retain: 200})
+	service.Lock = leader.NewLock(service.Log, topics.Leader, "simulation", 5*time.Second, e.Now)
 	service.Retention = engine.Retention{Records: 100}
 	service.Ended = func(cy *engine.Cycle) {
 		clock.nextCycle = time.UnixMilli(cy.At).Add(parts.Engine.Interval)
