@@ -251,3 +251,18 @@ func TestSpikeAfterAMoveIsNotTakenForUnmeasuredTraffic(t *testing.T) {
 	near(t, "coverage", c.Coverage, 1)
 	near(t, "peak", c.Recorded.PeakUtilization, 0.375)
 }
+
+func TestStaleBundlesDoNotHideASurge(t *testing.T) {
+	dir := synthesize(t, 6*time.Minute, func(at time.Duration) *recording.Sample {
+		s := surgeAt(2 * time.Minute)(at)
+		if at < 5*time.Minute { // the broker publishes only two of its four bundles
+			copy(s.Bundles[6:], spread(3)[6:])
+		}
+		return s
+	})
+	for _, coarse := range []bool{false, true} {
+		r := compare(t, dir, Options{Strategy: scoreboard.NoBalancer(), coarse: coarse}).Recorded
+		near(t, "overload", r.OverloadMinutes, 5)
+		near(t, "peak", r.PeakUtilization, 0.96)
+	}
+}

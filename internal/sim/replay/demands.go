@@ -2,6 +2,7 @@ package replay
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
@@ -20,14 +21,18 @@ type Demands struct {
 	absent  map[string]trackedBundle
 	totals  brokerTotals
 	brokers []recording.Broker // of the latest sample, without spikes
+	at      int64              // Unix ms of the latest sample
+	movedAt map[string]int64   // by broker: Unix ms when it last shed or received a bundle
 }
 
 type trackedBundle struct {
 	name, namespace string
-	keys            event.Range // zero if the name has no valid range
-	owner           string      // the latest one
-	ownedAt         int64       // Unix ms when it last had one
-	topics          int32       // when it was last measured
+	keys            event.Range       // zero if the name has no valid range
+	owner           string            // the latest one
+	ownedAt         int64             // Unix ms when it last had one
+	topics          int32             // when it was last measured
+	traffic         recording.Traffic // as last recorded
+	scale           float64           // corrects stale traffic
 }
 
 // move is a recorded change of owner.
@@ -40,7 +45,7 @@ type move struct {
 // track follows the owners of bundles and returns their changes.
 func (d *Demands) track(s *recording.Sample) (moves []move) {
 	if d.totals == nil {
-		d.totals = brokerTotals{}
+		d.totals, d.movedAt = brokerTotals{}, map[string]int64{}
 	}
 	d.align(s)
 	for i := range s.Bundles {
@@ -52,6 +57,7 @@ func (d *Demands) track(s *recording.Sample) (moves []move) {
 			if t.owner != "" && s.At-t.ownedAt <= maxGapMillis {
 				moves = append(moves, move{at: s.At, from: t.owner, topics: int(max(t.topics, b.Topics))})
 				d.totals[b.Owner] = brokerTotal{d.totals[b.Owner].accepted, s.At}
+				d.movedAt[t.owner], d.movedAt[b.Owner] = s.At, s.At
 			}
 			t.owner = b.Owner
 		}
@@ -59,7 +65,7 @@ func (d *Demands) track(s *recording.Sample) (moves []move) {
 			t.topics = b.Topics
 		}
 	}
-	d.brokers = d.totals.filter(d.brokers[:0], s)
+	d.brokers, d.at = d.totals.filter(d.brokers[:0], s), s.At
 	return moves
 }
 
@@ -108,7 +114,9 @@ func (d *Demands) active(i int, now int64) bool {
 // Of returns the demand of each bundle with clients, sorted by name. The part of a broker's traffic that its measured
 // bundles do not explain is spread evenly over its unmeasured ones. It fails above five million topics.
 func (d *Demands) Of(s *recording.Sample) ([]simulate.Demand, error) {
+	previous, previousAt := slices.Clone(d.brokers), d.at
 	d.track(s)
+	d.correctStale(s, previous, previousAt)
 	out, unmeasured, topics := make([]simulate.Demand, 0, len(s.Bundles)), map[string][]int{}, 0
 	for i := range s.Bundles {
 		b, t := &s.Bundles[i], &d.bundles[i]
@@ -118,7 +126,7 @@ func (d *Demands) Of(s *recording.Sample) ([]simulate.Demand, error) {
 		x := simulate.Demand{Name: b.Name, Namespace: t.namespace, Range: t.keys, Owner: t.owner, Topics: int(t.topics),
 			Producers: int(b.Producers), Consumers: int(b.Consumers)}
 		if b.Measured {
-			setTraffic(&x, trafficOf(b.Traffic))
+			setTraffic(&x, trafficOf(b.Traffic).Times(t.scale))
 		} else {
 			unmeasured[t.owner] = append(unmeasured[t.owner], len(out))
 		}
