@@ -175,14 +175,16 @@ func TestEveryDrainSearchesForUnreportedBundles(t *testing.T) {
 	w.reported = true
 	defer w.stop()
 	w.start()
-	for round := range 2 {
+	for round, undrain := range []bool{true, false, true} {
 		w.run(time.Minute)
 		w.owners[w.bundles()[3]] = a
 		w.order(t, engine.CommandDrain, drainOf(a))
 		if w.run(30 * time.Second); w.on(a) > 0 {
 			t.Errorf("drain %d left %d bundles", round, w.on(a))
 		}
-		w.order(t, engine.CommandUndrain, drainOf(a))
+		if undrain {
+			w.order(t, engine.CommandUndrain, drainOf(a))
+		}
 	}
 }
 

@@ -105,6 +105,7 @@ func (d *driver) step(ctx context.Context, event engine.Event) error {
 		call(d.Ended, cy)
 		d.prune(ctx)
 	}
+	d.retrack(out.Store)
 	if out.Look != nil {
 		d.look(ctx, out.Look.Owned)
 	}

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -38,8 +39,19 @@ func (d *driver) track(brokers []string) map[string]holdings {
 			}
 		}
 	}
-	d.draining = draining
+	d.draining = maps.Clone(draining)
 	return draining
+}
+
+// retrack starts over for each broker whose drain is ordered again: the sender waits to hear that it is empty now.
+func (d *driver) retrack(records []engine.Record) {
+	for i := range records {
+		var args engine.DrainArgs
+		if r := &records[i]; r.Kind == engine.KindCommand && r.Command.What == engine.CommandDrain && r.Answer.Done &&
+			json.Unmarshal(r.Command.Args, &args) == nil {
+			delete(d.draining, args.Broker)
+		}
+	}
 }
 
 // look observes the cluster, and asks what some brokers own.

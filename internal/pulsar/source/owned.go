@@ -74,7 +74,18 @@ func (h Holdings) owned(ctx context.Context, snap *balance.Snapshot, broker stri
 		}
 		owned = append(owned, bundle)
 	}
+	if recent.serving && !anyMovable(snap, owned) && snap.BrokerIndex(broker) >= 0 {
+		// Bundles can also arrive during the drain. This search gets one observation, so it cannot hold up a restart.
+		owned = append(owned, new(unreported).search(limited, h.Cluster, snap, broker)...)
+	}
+	if recent.serving = anyMovable(snap, owned); anyMovable(snap, found) && recent.serving {
+		return owned, ctx.Err() // with an error, the found bundles would stay until the search ends
+	}
 	return owned, cmp.Or(ctx.Err(), recent.incomplete(found))
+}
+
+func anyMovable(snap *balance.Snapshot, bundles []string) bool {
+	return slices.ContainsFunc(bundles, func(b string) bool { return snap.Bound(b).IsZero() })
 }
 
 // candidates are a broker's bundles by the snapshot and, if its reports are stale, by its topic statistics.

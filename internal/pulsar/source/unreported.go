@@ -22,6 +22,7 @@ const reportDelay = 30_000
 type unreported struct {
 	until   int64    // Unix ms from which the reports cover the time before the drain; 0 = the search has not started
 	pending []string // bundles whose owner is still to be checked
+	serving bool     // the last listing had bundles that must leave
 }
 
 // search continues until ctx ends, and returns the bundles that it finds on the broker.

@@ -17,13 +17,16 @@ import (
 type actualOwners struct {
 	cluster.Cluster
 	owners   map[string]string
-	err      error
+	err      error // for bundles that are not in owners
 	searches atomic.Int64
 }
 
 func (c *actualOwners) OwnerOf(_ context.Context, bundle string, _ ...string) (string, error) {
 	c.searches.Add(1)
-	return c.owners[bundle], c.err
+	if owner, ok := c.owners[bundle]; ok {
+		return owner, nil
+	}
+	return "", c.err
 }
 
 func (c *actualOwners) Owner(_ context.Context, bundle string, _ ...string) (cluster.Ownership, error) {
@@ -49,8 +52,8 @@ func TestDrainFindsBundlesMissingFromTheLoadReport(t *testing.T) {
 			c.owners[want[0]] = loadtest.ID(1)
 		}
 	}
-	if got := c.searches.Load(); got != 4+2+1 {
-		t.Errorf("%d requests, want one per bundle and then only for those on the broker", got)
+	if got := c.searches.Load(); got != 4+2+1+4 {
+		t.Errorf("%d requests, want one per bundle at the start and the end, and otherwise only for found ones", got)
 	}
 }
 
@@ -62,5 +65,30 @@ func TestDrainWaitsForTheNextReportIfOwnersAreUnreadable(t *testing.T) {
 		if _, err := owned(t.Context(), snap); (err == nil) != (seconds == 90) {
 			t.Errorf("after %ds: %v; want an error until the reports have caught up", seconds, err)
 		}
+	}
+}
+
+func TestDrainFindsBundlesThatArriveMeanwhile(t *testing.T) {
+	snap, draining, c := laggingReports(), loadtest.ID(0), new(actualOwners)
+	owned := source.Holdings{Cluster: c, Owners: c, Reported: true}.Track(draining)
+	for _, b := range snap.Bundles {
+		c.owners = map[string]string{b.Name: draining}
+		if got, err := owned(t.Context(), snap); err != nil || !slices.Equal(got, []string{b.Name}) {
+			t.Fatalf("owned = %v, %v; want %s", got, err, b.Name)
+		}
+	}
+}
+
+func TestFoundBundlesLeaveBeforeTheSearchEnds(t *testing.T) {
+	snap, draining := laggingReports(), loadtest.ID(0)
+	busy := snap.Bundles[0].Name
+	c := &actualOwners{owners: map[string]string{busy: draining}, err: context.DeadlineExceeded}
+	owned := source.Holdings{Cluster: c, Owners: c, Reported: true}.Track(draining)
+	if got, err := owned(t.Context(), snap); err != nil || !slices.Equal(got, []string{busy}) {
+		t.Errorf("owned = %v, %v; want %s", got, err, busy)
+	}
+	c.owners[busy] = loadtest.ID(1)
+	if _, err := owned(t.Context(), snap); err == nil {
+		t.Error("the broker counts as empty while bundles are unchecked")
 	}
 }
