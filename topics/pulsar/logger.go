@@ -19,7 +19,10 @@ import (
 // by itself and only such a loss is not noticed: logtest's "interrupted" fails then on a real cluster.
 const lineClosed = "connection closed and send to connectClosedCh"
 
-const lineProducerConnected = "Connected producer"
+const (
+	lineProducerConnected = "Connected producer"
+	lineReady             = "Connection is ready"
+)
 
 // noConnection begins the lines that say why a connection failed; the library's errors only say that it did.
 var noConnection = []string{"Failed to connect to broker", "Failed to configure TLS", "Failed to load auth credentials",
@@ -118,6 +121,9 @@ func (l *clientLogger) line(level slog.Level, text string) {
 	l.out.Log(context.Background(), level, text)
 	if text == lineProducerConnected && l.producerConnected != nil {
 		l.producerConnected()
+	}
+	if text == lineReady {
+		l.taps.hosts.connected(l.host)
 	}
 	if text != lineClosed {
 		if slices.ContainsFunc(noConnection, func(begin string) bool { return strings.HasPrefix(text, begin) }) {

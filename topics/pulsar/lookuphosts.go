@@ -60,7 +60,7 @@ func (h *lookupHosts) remove(c client.Client) {
 	delete(h.resolvers, c)
 }
 
-// failed excludes a host:port until every other host has failed too.
+// failed excludes a host:port until it accepts a connection or every other host has failed too.
 func (h *lookupHosts) failed(host string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -71,6 +71,19 @@ func (h *lookupHosts) failed(host string) {
 	if len(next) == 0 {
 		next = others(h.all)
 	}
+	h.use(next)
+}
+
+// connected admits a host:port again.
+func (h *lookupHosts) connected(host string) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.use(slices.DeleteFunc(slices.Clone(h.all), func(u *url.URL) bool {
+		return u.Host != host && !slices.Contains(h.usable, u)
+	}))
+}
+
+func (h *lookupHosts) use(next []*url.URL) {
 	if len(next) == 0 || slices.Equal(next, h.usable) {
 		return
 	}

@@ -38,6 +38,12 @@ func TestLookupsSkipUnreachableHosts(t *testing.T) {
 			t.Fatal("a lookup succeeded without a broker")
 		}
 	}
+	for _, host := range l.taps.hosts.all {
+		newClientLogger(l.logger, l.taps).WithField("remote_addr", host).Info(lineReady)
+	}
+	if got := resolverOf(l.client).GetAddressList(); len(got) != 3 {
+		t.Errorf("after all hosts have returned, lookups go to %v", got)
+	}
 	if n := len(l.taps.hosts.resolvers); n != 1 {
 		t.Errorf("%d clients are tracked, want only the open one", n)
 	}
