@@ -7,6 +7,9 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 )
 
+// longestHold, in ms, lets the model follow the reports on a cluster whose bundles never stop moving.
+const longestHold = 600_000
+
 // reshuffled reports whether much of the traffic has just changed owners, ignoring moves before a time (Unix ms).
 // Brokers then report usage and traffic for different sets of bundles, which says nothing about what traffic costs.
 func reshuffled(snap *balance.Snapshot, since int64) bool {

@@ -21,6 +21,7 @@ type Tracker struct {
 	mu      sync.Mutex
 	history *load.History
 	started int64 // Unix ms of the first snapshot
+	calm    int64 // Unix ms of the last one without a reshuffle
 }
 
 // NewTracker returns a tracker that overrides reported limits with capacities, keyed by broker id or "*".
@@ -46,9 +47,12 @@ func (t *Tracker) Observe(snap *balance.Snapshot) {
 		halfLife = t.halfLife
 	}
 	h := learn(t.history, snap, halfLife)
-	if t.history == nil {
-		t.started = snap.Now
-	} else if halfLife > 0 && reshuffled(snap, t.started+SettleMillis) {
+	switch {
+	case t.history == nil:
+		t.started, t.calm = snap.Now, snap.Now
+	case halfLife <= 0 || !reshuffled(snap, t.started+SettleMillis):
+		t.calm = snap.Now
+	case snap.Now-t.calm < longestHold:
 		holdPrices(h, t.history, snap)
 	}
 	h.Weights, snap.History = t.weights, h
