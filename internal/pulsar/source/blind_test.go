@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/sim/simtest"
@@ -52,8 +54,12 @@ func running(t *testing.T, standby bool, dynamic map[string]string) (*world, *as
 	}
 	check(t, w.Sleep(t.Context(), 150*time.Second))
 	asked := &askedCluster{Embedded: w.Embedded}
+	set := settings.Defaults()
+	if n, err := strconv.ParseInt(dynamic[bundlesReported], 10, 64); err == nil {
+		set.LoadBalancerMaxNumberOfBundlesInBundleLoadReport = n
+	}
 	w.views = source.NewPublished(source.PublishedOptions{Cluster: asked, Log: w.Log(), Stepwise: true, Estimate: true,
-		Silence: 3 * time.Minute, Logger: quiet,
+		Silence: 3 * time.Minute, Logger: quiet, Settings: set,
 		Process: source.Process{Continuous: true, BlindFraction: 0.25, Standby: func() bool { return standby }}})
 	check(t, w.views.Open(t.Context()))
 	t.Cleanup(func() { check(t, w.views.Close()) })
@@ -147,6 +153,23 @@ func TestBrokersAreAskedOnlyForWhatTheLogLacks(t *testing.T) {
 		if l, _ := w.observe(t, 30*time.Minute); asked.requests > 0 || len(l.Snapshot.Load) != 3 {
 			t.Errorf("standby %v: %d requests once %d brokers publish", standby, asked.requests, len(l.Snapshot.Load))
 		}
+	}
+}
+
+// Traffic can shift between unpublished bundles without changing the broker's totals.
+func TestUnpublishedBundlesFollowEveryStatisticsUpdate(t *testing.T) {
+	w, asked := running(t, false, map[string]string{bundlesReported: "1"})
+	bundles := w.bundles(t)
+	w.change(t, func(cl *simulate.Cluster) error { return cl.Scale(bundles[0], 20) })
+	rate := func(after time.Duration) float64 {
+		l, _ := w.observe(t, after)
+		return l.Snapshot.Bundles[l.Snapshot.BundleIndex(bundles[1])].Stats.MsgThroughputIn
+	}
+	before := rate(5 * time.Minute)
+	w.change(t, func(cl *simulate.Cluster) error { return cl.Scale(bundles[1], 0.5) })
+	asked.requests = 0
+	if after := rate(2 * time.Minute); before == 0 || after > 0.55*before || asked.requests > 2 {
+		t.Errorf("%.0f bytes/s became %.0f after %d requests, want half after two", before, after, asked.requests)
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 // bundles. This file asks a broker for the rest, for as long as the log lacks it.
 
 const (
-	// askEvery is the minimum time between two reads from one broker: its statistics change no more often.
+	// askEvery is the usual time between two reads from one broker: its statistics change no more often.
 	askEvery = time.Minute
 	// askShare bounds the cost on large brokers: the pause after a read is this many times its duration, up to askAtLeast.
 	askShare   = 200
@@ -35,7 +35,7 @@ const (
 // ask starts the reads that are due and waits for them as long as the process can afford. failure is the warning for
 // a read that fails.
 func ask[T any](ctx context.Context, v *Published, values *fetch.Map[T], brokers []string, now time.Time,
-	failure string, read func(ctx context.Context, broker string) (T, error)) {
+	minPause time.Duration, failure string, read func(ctx context.Context, broker string) (T, error)) {
 	wait := laterWait
 	if !v.o.Process.Continuous {
 		wait = oneShotWait
@@ -45,7 +45,7 @@ func ask[T any](ctx context.Context, v *Published, values *fetch.Map[T], brokers
 	reads := make([]fetch.Done, len(brokers))
 	for i, id := range brokers {
 		last := values.Of(id).State()
-		pause := min(max(askEvery, askShare*last.Took), askAtLeast)
+		pause := min(max(minPause, askShare*last.Took), askAtLeast)
 		if last.Err != nil { // a broker that has just started fails quickly, and not for long
 			pause = min(max(askEvery/6, probeShare*last.Took), askAtLeast)
 		}
@@ -77,7 +77,8 @@ func (v *Published) estimate(ctx context.Context, in *Inputs, now time.Time, mis
 	if v.estimates.Keep(responsive); len(responsive) == 0 {
 		return missing
 	}
-	ask(ctx, v, &v.estimates, responsive, now, "cannot estimate the load of a broker that has published none",
+	ask(ctx, v, &v.estimates, responsive, now, askEvery,
+		"cannot estimate the load of a broker that has published none",
 		func(ctx context.Context, id string) (e estimate, err error) {
 			e.load, e.top, err = v.o.Cluster.EstimateLoad(ctx, id)
 			return e, err
@@ -112,7 +113,8 @@ func (v *Published) complete(ctx context.Context, p *page, now time.Time) {
 			continue
 		}
 		responsive = append(responsive, b.ID)
-		if now.Sub(v.booked[b.ID]) >= askEvery && p.incomplete(b) {
+		updated := v.book.taken[b.ID] > v.booked[b.ID].UnixMilli() // a list follows every statistics update
+		if updated && p.truncated(b) || now.Sub(v.booked[b.ID]) >= askEvery && p.incomplete(b) {
 			wanted = append(wanted, b.ID)
 		}
 	}
@@ -120,8 +122,8 @@ func (v *Published) complete(ctx context.Context, p *page, now time.Time) {
 		wanted = responsive // the figures of a bundle that has just moved are with its previous owner
 	}
 	v.statistics.Keep(responsive)
-	ask(ctx, v, &v.statistics, wanted, now, "cannot read the traffic of the bundles that a broker does not publish",
-		v.o.Cluster.BundleStats)
+	ask(ctx, v, &v.statistics, wanted, now, askEvery/2, // a shorter pause lets the reads fall in step with the lists
+		"cannot read the traffic of the bundles that a broker does not publish", v.o.Cluster.BundleStats)
 	pass, before := statsPass(v.o.Settings), v.booked
 	v.booked = make(map[string]time.Time, len(responsive))
 	for _, id := range responsive {
@@ -136,6 +138,26 @@ func (v *Published) complete(ctx context.Context, p *page, now time.Time) {
 		p.take(m)
 	}
 	p.settle()
+}
+
+// truncated reports whether a broker's list of top bundles is full and leaves out a notable part of its traffic.
+func (p *page) truncated(b *balance.Broker) bool {
+	at := p.LoadIndex(b.ID)
+	if at < 0 || p.Settings == nil ||
+		int64(len(p.Load[at].TopBundles)) != p.Settings.LoadBalancerMaxNumberOfBundlesInBundleLoadReport {
+		return false
+	}
+	listed := map[string]bool{}
+	for _, top := range p.Load[at].TopBundles {
+		listed[top.BundleName] = true
+	}
+	var rest loadmodel.Traffic
+	for _, i := range b.Bundles {
+		if x := &p.Bundles[i]; !listed[x.Name] && event.IsOrdinary(x.Name) && p.Now-x.OwnerSince > x.MeasuredOver {
+			rest = rest.Plus(loadmodel.TrafficOf(&x.Stats))
+		}
+	}
+	return !rest.Idle()
 }
 
 // incomplete reports whether a broker has bundles whose traffic is unknown or old, or unpublished ones that no longer
