@@ -43,9 +43,10 @@ func (l *Log) Handle(_ context.Context, r slog.Record) error {
 	add := func(a slog.Attr) bool {
 		switch text := a.Value.Resolve().String(); {
 		case a.Key == "code": // the reason beside it says the same
+		case text == "":
 		case a.Key == "error" || a.Key == "why":
 			why = ": " + text
-		case text != "":
+		default:
 			about = append(about, a.Key+" "+text)
 		}
 		return true
