@@ -254,6 +254,7 @@ func TestOperatorInABrowser(t *testing.T) {
 	s.reads("a new disk")
 	s.reads(", 0 B/s,") // bundles of pulsar/system may stay
 	s.button("End the drain")
+	s.reads("can receive bundles again")
 
 	s.open("#/bundles")
 	hot := s.text(`.rows td:first-child a`)

@@ -12,25 +12,36 @@ export function say(text, isError) {
   line.className = isError ? 'warn' : ''
 }
 
-let inFlight = false
+/** @type {Set<string>} */
+const inFlight = new Set()
+/** @type {{text: string, accepted: boolean}[]} Responses to commands that overlapped, so that none hides another. */
+let responses = []
+
+function showResponses() {
+  const lines = responses.map(r => r.text)
+  if (inFlight.size) lines.push('Sent; waiting for a response.')
+  say(lines.join('\n'), responses.some(r => !r.accepted))
+}
 
 /**
- * Posts a command, unless another is in flight, so that a double click sends it once.
+ * Posts a command, unless the same one is in flight, so that a double click sends it once.
  * @param {string} path Relative to api/v1.
  * @param {object} body
  * @returns {Promise<boolean>} Whether the server accepted the command.
  */
 export async function send(path, body) {
-  if (inFlight) return false
-  inFlight = true
-  say('Sent; waiting for a response.')
-  try {
-    say((await ask(path, body)).text)
-    return true
-  } catch (err) {
-    say(/** @type {Error} */ (err).message, true)
-    return false
-  } finally {
-    inFlight = false
-  }
+  const key = JSON.stringify([path, body])
+  if (!inFlight.size) responses = []
+  const isRepeat = inFlight.has(key)
+  inFlight.add(key)
+  showResponses()
+  if (isRepeat) return false
+  const response = await ask(path, body).then(
+    answer => ({text: answer.text, accepted: true}),
+    err => ({text: err.message, accepted: false}),
+  )
+  inFlight.delete(key)
+  responses.push(response)
+  showResponses()
+  return response.accepted
 }
