@@ -38,7 +38,7 @@ type Ballast struct {
 	// Reporting: what brokers do not publish themselves.
 
 	BallastReport         string        `key:"ballastReport" type:"string" default:"auto" oneof:"auto|never|always" group:"Reporting" doc:"whether Ballast publishes the load reports of Modular and Simple brokers on system topics; auto: in advise and govern, not in observe"`
-	BallastReportInterval time.Duration `key:"ballastReportInterval" type:"duration" default:"0s" range:"0s.." group:"Reporting" doc:"polling interval for load reports; 0s = loadBalancerReportUpdateMinIntervalMillis"`
+	BallastReportInterval time.Duration `key:"ballastReportInterval" type:"duration" default:"0s" range:"0s.." group:"Reporting" doc:"polling interval for load reports; 0s = four times per statistics update, at most every loadBalancerReportUpdateMinIntervalMillis"`
 
 	// Decision log.
 

@@ -71,7 +71,9 @@ func TestStaleBrokers(t *testing.T) {
 
 func TestReportsAreReadFourTimesPerStatisticsUpdate(t *testing.T) {
 	for interval, want := range map[time.Duration]int{0: 4, 5 * time.Second: 12} {
+		registry := prometheus.NewRegistry()
 		w := newWorld(t, newFake(a), func(o *reporter.Options) {
+			o.Metrics = reporter.NewMetrics(registry, "test")
 			o.Reuse = reporter.Reuse(&settings.Ballast{BallastReportInterval: interval}, o.Settings)
 		})
 		for range 12 {
@@ -80,6 +82,18 @@ func TestReportsAreReadFourTimesPerStatisticsUpdate(t *testing.T) {
 		}
 		if len(w.asked) != want {
 			t.Errorf("ballastReportInterval=%v: %d readings in a minute, want %d", interval, len(w.asked), want)
+		}
+		families, err := registry.Gather()
+		counted := 0.0
+		for _, f := range families {
+			if f.GetName() == "ballast_report_reads_total" {
+				for _, m := range f.GetMetric() {
+					counted += m.GetCounter().GetValue()
+				}
+			}
+		}
+		if err != nil || counted != float64(want) {
+			t.Errorf("ballastReportInterval=%v: the metric counts %v readings (%v), want %d", interval, counted, err, want)
 		}
 		w.do(func() { w.fails[a] = errDown })
 		for range 4 {

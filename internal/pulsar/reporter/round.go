@@ -207,7 +207,9 @@ func (p *round) hear(ctx context.Context, m *member, report event.BrokerReport) 
 	if _, stale := m.Stale(); stale {
 		result = "refused"
 	}
-	r.o.Metrics.read(result)
+	if m.lastAt.Equal(p.now) { // not a reused report
+		r.o.Metrics.read(result)
+	}
 	if p.beside() == nil {
 		p.mark(m)
 		p.send(ctx, m.Broker, events)
