@@ -79,7 +79,8 @@ func (s *Secure) Until(expiry time.Time) *Secure {
 // Token is a token of a role.
 func (s *Secure) Token(role string) string {
 	encode := base64.RawURLEncoding.EncodeToString
-	text := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(fmt.Appendf(nil, `{"sub":%q,"exp":%d}`, role, s.expiry.Unix()))
+	claims := fmt.Appendf(nil, `{"sub":%q,"exp":%d}`, role, s.expiry.Unix())
+	text := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(claims)
 	mac := hmac.New(sha256.New, s.secret)
 	mac.Write([]byte(text))
 	return text + "." + encode(mac.Sum(nil))

@@ -155,7 +155,7 @@ func (s *Service) govern(ctx context.Context) error {
 		return s.later(ctx, err)
 	}
 	s.worked, s.idle = true, false
-	s.Logger.Info("leads", "epoch", elected.Epoch, "cycle", elected.Replay.State.Cycle, "under way",
+	s.Logger.Info("elected leader", "epoch", elected.Epoch, "cycle", elected.Replay.State.Cycle, "under way",
 		len(elected.Replay.State.Begun), "to be done", len(elected.Replay.State.Queue))
 	d := &driver{Service: s, engine: s.last, follower: s.follower, journal: s.journal,
 		shedding: shedding{yielded: fallback}}

@@ -110,9 +110,20 @@ func (m *Mover) changed(ctx context.Context, d plan.Decision) string {
 		return fmt.Sprintf("the owner cannot be read: %v", err)
 	}
 	if o.Owner != d.Source || o.State != event.Owned {
-		return fmt.Sprintf("the bundle is %s by %q, not owned by %s any more", o.State, o.Owner, d.Source)
+		return fmt.Sprintf("%s; the plan expected %s to own it", describe(o), d.Source)
 	}
 	return ""
+}
+
+// describe says where a bundle is, for the reason of an outcome.
+func describe(o cluster.Ownership) string {
+	switch {
+	case o.Owner == "":
+		return fmt.Sprintf("the bundle has no owner (state %s)", o.State)
+	case o.State == event.Owned:
+		return "the bundle is owned by " + o.Owner
+	}
+	return fmt.Sprintf("the bundle is in state %s on %s", o.State, o.Owner)
 }
 
 // request sends a request, unless ctx has ended. What was sent is followed beyond the end of ctx: going is for that,
@@ -188,7 +199,7 @@ func (m *Mover) landed(ctx, going context.Context, d plan.Decision, topic string
 			near = m.lookUp(going, d, topic, near)
 		}
 		o, err := m.o.Owners.Owner(going, d.Bundle, near...)
-		last := fmt.Sprintf("the bundle is %s by %q", o.State, o.Owner)
+		last := describe(o)
 		free := err == nil && (o.State == event.Free || o.State == event.Init)
 		switch {
 		case err != nil:
@@ -260,7 +271,7 @@ func (m *Mover) found(ctx context.Context, d plan.Decision) (out engine.Outcome,
 	case d.Destination == "" && free:
 		out.Result = engine.Done
 	default:
-		out.Why = fmt.Sprintf("the bundle is %s by %q", o.State, o.Owner)
+		out.Why = describe(o)
 		return out, false
 	}
 	return out, true

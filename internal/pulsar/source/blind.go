@@ -16,7 +16,7 @@ const (
 	// crashed broker's metadata session all end sooner.
 	blindAfter = 45 * time.Second
 	// startupSettling is how long moves from before the first observation can distort the brokers' statistics.
-	startupSettling = 150 * time.Second
+	startupSettling = loadmodel.SettleMillis * time.Millisecond
 	// busiestLead is how many times the traffic of any other broker one must carry for its faulty bundle statistics to
 	// stop all balancing. Below that, estimates from its totals are good enough.
 	busiestLead = 2
