@@ -191,6 +191,7 @@ func TestUsageErrors(t *testing.T) {
 		{[]string{"monitor", "--interval", "1ms"}, "--interval is 1ms: it must be 1s or more"},
 		{[]string{"log", "--last", "x"}, `--last is "x": it must be a whole number`},
 		{[]string{"drain", "b", "--follow", "5"}, `--follow is "5": it must be a duration with a unit, such as 30s or 5m`},
+		{[]string{"config", "--offline", "-c", "a.conf", "-c", "b.conf"}, `it is "a.conf" already; merge the files`},
 		{[]string{"tail", "lode"}, `topic is "lode"`},
 		{[]string{"tail", "--from", "begin"}, `--from is "begin"`},
 		{[]string{"config", "--offline", "--set", "ballastMode"}, "it must be key=value"},

@@ -86,7 +86,7 @@ bundles do a dry run unless you pass --execute. "ballast run --mode govern" bala
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	f := root.PersistentFlags()
-	f.StringVarP(&a.configFile, "config", "c", "",
+	f.VarP((*oneFile)(&a.configFile), "config", "c",
 		"settings file: .conf, .properties, .yaml, .yml or .json ($"+configVariable+")")
 	f.StringVar(&a.context, "context", "", "pulsarctl context (default: the current one, unless an address is given)")
 	f.StringArrayVar(&a.set, "set", nil, "override a setting with key=value (repeatable)")
@@ -158,6 +158,20 @@ func (a *app) layers() ([]settings.Layer, error) {
 		return nil, err
 	}
 	return a.withContext(append(layers, flags))
+}
+
+// oneFile is a flag that refuses a second file, which would silently replace the first.
+type oneFile string
+
+func (f *oneFile) String() string { return string(*f) }
+func (f *oneFile) Type() string   { return "string" }
+
+func (f *oneFile) Set(path string) error {
+	if *f != "" && string(*f) != path {
+		return fmt.Errorf("only one file is read, and it is %q already; merge the files or use --set", *f)
+	}
+	*f = oneFile(path)
+	return nil
 }
 
 func (a *app) configPath() string {
