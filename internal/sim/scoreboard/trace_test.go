@@ -12,12 +12,14 @@ import (
 func TestReadTraceAcceptsCommonForms(t *testing.T) {
 	want := Trace{Names: []string{"a", "b"}, Series: [][]float64{{1.5, 2, 9000}, {0, 4, 5}}}
 	for name, text := range map[string]string{
-		"plain":            "a,1.5,2,9000\nb,0,4,5",
-		"BOM and CRLF":     "\ufeffa,1.5,2,9000\r\nb,0,4,5\r\n",
-		"decimal comma":    "a;1,5;2,0;9000,00\nb;0,0;4,0;5,0\n",
-		"tabs":             "a\t1.5\t2\t9e3\nb\t0\t4\t5\n",
-		"title and header": "Traffic,,,\n\nqueue,00:00,00:05,00:10\na,1.5,2,9000\n,,,\nb,0,4,5,\n",
-		"numeric header":   "# export\nTopic,0,5,10\n\"a\", 1.5, 2, 9000\nb,0,4,5\n",
+		"plain":               "a,1.5,2,9000\nb,0,4,5",
+		"BOM and CRLF":        "\ufeffa,1.5,2,9000\r\nb,0,4,5\r\n",
+		"decimal comma":       "a;1,5;2,0;9000,00\nb;0,0;4,0;5,0\n",
+		"tabs":                "a\t1.5\t2\t9e3\nb\t0\t4\t5\n",
+		"title and header":    "Traffic,,,\n\nqueue,00:00,00:05,00:10\na,1.5,2,9000\n,,,\nb,0,4,5,\n",
+		"plural header":       "Topics,0,300,600\na,1.5,2,9000\nb,0,4,5",
+		"dates and durations": "Traffic, 25 Dec\nday,2026-01-01,2.1.2026,1/3\nat,0m,5 min,1h30m\na,1.5,2,9000\nb,0,4,5",
+		"numeric header":      "# export\nTopic,0,5,10\n\"a\", 1.5, 2, 9000\nb,0,4,5\n",
 	} {
 		got, err := ReadTrace(strings.NewReader(text))
 		if diff := cmp.Diff(want, got); err != nil || diff != "" {
@@ -37,6 +39,10 @@ func TestReadTraceNamesLineAndCause(t *testing.T) {
 		"a,1,2\nTotal,1,2":               "line 2: \"Total\" looks like a sum",
 		"time,a,b\n2026-01-01 00:00,1,2": "transpose",
 		"a,1,2\n\"b,1,2":                 "line 2",
+		"a,1k,2k\nb,1,2":                 `line 1: column 2 is "1k"`,
+		"a,\"1,200\",\"1,350\"\nb,1,2":   `line 1: column 2 is "1,200"`,
+		"a;1;2\nb,1,2\nc,1,2\nd,1,2":     `line 1: "a;1;2" uses another separator`,
+		"at,600,900,1200\nb,1,2,3":       `line 1: "at" rises in equal steps`,
 		"a,0,0":                          "no line has traffic",
 		"":                               "no line has traffic",
 	} {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -19,10 +20,12 @@ const (
 )
 
 var (
-	headerName   = regexp.MustCompile(`(?i)^((topic|series)[ _]?)?(|name|id|time|timestamp|date|minutes?)$`)
+	headerName   = regexp.MustCompile(`(?i)^((topics?|series|metric)[ _]?)?(|name|id|time(stamp)?|date|minutes?|seconds)$`)
 	totalName    = regexp.MustCompile(`(?i)^(grand |sub)?(totals?|sum):?$`)
 	timeOrNumber = regexp.MustCompile(`^\d[\d\-/:.,+TZ ]*( [AP]M| UTC)?$`)
 	decimalComma = regexp.MustCompile(`^\d+,(\d{1,2}|\d{4,})$`) // three digits could be a thousands group
+	timeLabel    = regexp.MustCompile(`^\d+([:/-]\d|\.\d+\.\d{4}|[ -][A-Z][a-z]{2}\b| ?([smhd]|sec|min|(?i:[ap]m))(\d|$))`)
+	unsplitRow   = regexp.MustCompile(`([,;|\t] ?[\d.]+){2}$`)
 )
 
 // ReadTrace reads a CSV file of up to 64 MiB with one topic per line: its name, then equally spaced values. Fields are
@@ -74,7 +77,8 @@ func separator(text string) rune {
 
 type traceParser struct {
 	Trace
-	lines map[string]int // by topic name
+	lines  map[string]int // by topic name
+	headed bool           // a header row was skipped
 }
 
 // add validates a row and appends its series.
@@ -86,6 +90,7 @@ func (p *traceParser) add(row []string, line int) error {
 		row = row[:len(row)-1]
 	}
 	if len(row) == 0 || len(p.Names) == 0 && isHeading(row) {
+		p.headed = p.headed || len(row) > 1
 		return nil
 	}
 	name, cells := row[0], row[1:]
@@ -96,6 +101,8 @@ func (p *traceParser) add(row []string, line int) error {
 		return fmt.Errorf("%q looks like a sum of other lines: remove or rename it", name)
 	case p.lines[name] > 0:
 		return fmt.Errorf("topic %.80q is already on line %d: %s", name, p.lines[name], traceLayout)
+	case unsplitRow.MatchString(name) && len(cells) == 0:
+		return fmt.Errorf("%.40q uses another separator than the rest of the file: use one throughout", name)
 	case len(cells) < 2 || len(cells) > maxTracePoints:
 		return fmt.Errorf("%.80q has %d values: a topic needs 2 to %d", name, len(cells), maxTracePoints)
 	case len(p.Series) > 0 && len(cells) != len(p.Series[0]):
@@ -113,14 +120,35 @@ func (p *traceParser) add(row []string, line int) error {
 		}
 		series[i] = v
 	}
+	if len(p.Names) == 0 && !p.headed && isTimeAxis(series) {
+		return fmt.Errorf("%.80q rises in equal steps, like a header of times: if it is one, rename it to \"topic\"; "+
+			"if it is traffic, add a header row above it", name)
+	}
 	p.Names, p.Series, p.lines[name] = append(p.Names, name), append(p.Series, series), line
 	return nil
 }
 
-// isHeading reports whether a row is a title or labels the columns.
+// isHeading reports whether a row is a title or labels the columns. A row of malformed values, such as 1k, is neither.
 func isHeading(row []string) bool {
-	return row[0] != "" && headerName.MatchString(row[0]) ||
-		!slices.ContainsFunc(row[1:], func(cell string) bool { _, err := number(cell); return err == nil })
+	if len(row) == 1 {
+		return !unsplitRow.MatchString(row[0])
+	}
+	return row[0] != "" && headerName.MatchString(row[0]) || !slices.ContainsFunc(row[1:], func(cell string) bool {
+		_, err := number(cell)
+		return err == nil || cell != "" && cell[0] >= '0' && cell[0] <= '9' && !timeLabel.MatchString(cell)
+	})
+}
+
+// isTimeAxis reports whether values rise in equal steps that are many, or whole minutes in seconds.
+func isTimeAxis(values []float64) bool {
+	const many = 12
+	step := values[1] - values[0]
+	for i := range values[1:] {
+		if values[i+1]-values[i] != step {
+			return false
+		}
+	}
+	return step > 0 && (len(values) >= many || len(values) > 2 && math.Mod(step, 60) == 0)
 }
 
 func number(cell string) (float64, error) {
