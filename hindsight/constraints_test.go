@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/modular"
 )
 
@@ -157,5 +158,24 @@ func TestReasonsUseTheLoadModelsFairShare(t *testing.T) {
 	if share := loadmodel.Of(snap).Share(0); share != 3 || !strings.Contains(p.Outcome.Text, "from 300% to 150%") ||
 		!strings.Contains(p.Decisions[0].Why.Text, "had 300%") {
 		t.Errorf("the share is %v, but the plan says %q and %q", share, p.Outcome, p.Decisions[0].Why)
+	}
+}
+
+func TestSpareBrokerGoesToTheGroupMemberThatNeedsItMost(t *testing.T) {
+	for _, class := range []string{modular.Class, extensible.Class} {
+		c := loadtest.New(8, 8, 8)
+		for range 16 {
+			c.Add("t/blue", 0, 12, 4)
+		}
+		for range 10 {
+			c.Add("t/green", 1, 14, 4) // larger bundles gain more per move
+		}
+		snap := c.Snapshot()
+		snap.Settings.LoadManagerClassName = class
+		snap.Policies = policy.New(nil, map[string]string{"t/blue": "g", "t/green": "g"}, nil, nil)
+		p, _ := manager().Shed(snap, nil, nil, nil)
+		if got := loadmodel.Of(snap).Apply(p.Decisions).Utilization(0); got > 0.6 {
+			t.Errorf("%s: the overloaded broker ends at %.2f", class, got)
+		}
 	}
 }

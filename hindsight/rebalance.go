@@ -10,14 +10,18 @@ import (
 type option struct {
 	move
 	score float64
+	claim float64 // the source's excess, if the move closes its destination to the rest of an anti-affinity group
 	turns [2]int32
 }
 
-// queue has the best option on top.
+// queue has the best option on top. Claims come last, and the most loaded source makes the first.
 type queue []option
 
 func (q queue) Len() int { return len(q) }
 func (q queue) Less(i, j int) bool {
+	if a, b := q[i].claim, q[j].claim; a != b {
+		return a == 0 || b != 0 && a > b
+	}
 	if q[i].score != q[j].score {
 		return q[i].score > q[j].score
 	}
@@ -148,6 +152,9 @@ func (p *planner) best(from int32) (option, bool) {
 			found = option{move: move{bundle: b, from: from, to: to}, score: (spared - added) / topics}
 			smallest = size
 		}
+	}
+	if found.score > 0 && p.affinity.claims(found.bundle, found.to) {
+		found.claim = excess
 	}
 	found.turns = [2]int32{p.turn[found.from], p.turn[found.to]}
 	return found, found.score > 0
