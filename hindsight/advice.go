@@ -81,6 +81,11 @@ func (st *State) advise(a *projection, snap *balance.Snapshot, tolerance float64
 		}
 		a.bundle(int32(i), int(a.pools.group[at]), series)
 		alone, topics := a.average(int(at), series), a.topics[i]
+		for _, other := range a.pools.members[a.pools.group[at]] { // a larger broker may have room for it
+			if class := a.pools.of[i]; alone > 1+tolerance && class >= 0 && a.pools.classes[class].allowed[other] {
+				alone = min(alone, a.average(other, series))
+			}
+		}
 		if alone <= 1+tolerance {
 			continue
 		}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -74,5 +75,17 @@ func TestNothingMayMove(t *testing.T) {
 	p, _ := m.Shed(snap, m.NewState(), nil, nil)
 	if p.Outcome.Code != "NOTHING_MAY_MOVE" || !strings.Contains(p.Outcome.Text, "the bundle is Splitting") {
 		t.Errorf("%s", p.Outcome.Text)
+	}
+}
+
+func TestNoSplitIsAdvisedIfALargerBrokerHasRoom(t *testing.T) {
+	for cores, want := range map[float64]int{2: 1, 16: 0} {
+		c := loadtest.New(2, cores).Add("t/n", 0, 30, 4)
+		for range 10 {
+			c.Add("t/n", 1, 1, 4)
+		}
+		if p, _ := manager().Shed(c.Snapshot(), nil, nil, nil); len(p.Advice) != want {
+			t.Errorf("beside %v cores the advice is %q, want %d entries", cores, texts(p), want)
+		}
 	}
 }
