@@ -219,6 +219,28 @@ func (w world) lose(snap *balance.Snapshot, lost []string) (next *balance.Snapsh
 	return w.report(reindex(snap)), moved, nowhere
 }
 
+// transfer returns the snapshot after the decisions that name a destination, and leaves snap unchanged.
+func (w world) transfer(snap *balance.Snapshot, decisions []plan.Decision) *balance.Snapshot {
+	if len(decisions) == 0 {
+		return snap
+	}
+	next := clone(snap)
+	for _, d := range decisions {
+		i := next.BundleIndex(d.Bundle)
+		if i < 0 || d.Destination == "" {
+			continue
+		}
+		if at := next.LoadIndex(d.Source); at >= 0 {
+			l := &next.Load[at]
+			l.Data.Topics -= next.Bundles[i].Stats.Topics
+			l.Data.BundleCount--
+			l.TopBundles = slices.DeleteFunc(l.TopBundles, func(b event.BundleLoad) bool { return b.BundleName == d.Bundle })
+		}
+		give(next, &next.Bundles[i], d.Destination)
+	}
+	return w.report(reindex(next))
+}
+
 // give makes a broker the owner of a bundle.
 func give(snap *balance.Snapshot, b *balance.Bundle, to string) {
 	b.Owner, b.State = to, event.Owned

@@ -73,6 +73,8 @@ type Projection struct {
 	LeftOut  []plan.LeftOut    `json:"leftOut,omitempty"`
 	Snapshot *balance.Snapshot `json:"-"`
 
+	// Rebalanced is the highest utilization after the transfers of Plan, a fraction.
+	Rebalanced float64 `json:"rebalanced"`
 	// Recommended is the broker count for the assumed traffic; nil if data is missing.
 	Recommended *sizing.Recommendation `json:"recommended,omitempty"`
 }
@@ -135,11 +137,17 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 		p.Before[i].Lost = slices.Contains(s.Lose, p.Before[i].ID)
 	}
 	p.Then = w.headroom(next, limit)
+	p.Plan, p.LeftOut = w.plan(next, hits)
+	p.Snapshot = next
+	rebalanced := w.transfer(next, p.Plan.Decisions)
+	top, _ := busiest(w.brokers(rebalanced))
+	p.Rebalanced = top.Usage
+	if s.Add > 0 { // new brokers do not stay empty until the next failure
+		next = rebalanced
+	}
 	if !s.Brief {
 		p.Losses = w.losses(next, limit)
 	}
-	p.Plan, p.LeftOut = w.plan(next, hits)
-	p.Snapshot = next
 	return p
 }
 
@@ -229,7 +237,7 @@ func busiest(brokers []Broker) (top Broker, mean float64) {
 func (w world) headroom(snap *balance.Snapshot, limit float64) Headroom {
 	top, mean := busiest(w.brokers(snap))
 	h := Headroom{Limit: limit, Highest: top.Usage, Average: mean}
-	if balanced, missing := loadmodel.Of(snap).Balanced(limit); h.Highest > 0 && balanced > 0 {
+	if balanced, missing := loadmodel.Of(snap).Exclude(w.drained...).Balanced(limit); h.Highest > 0 && balanced > 0 {
 		h.AsItIs, h.IfEven, h.Missing = limit/h.Highest, limit/balanced, missing
 	}
 	return h

@@ -13,7 +13,6 @@ import (
 )
 
 // Whatif prints a projection: whether it fits, the brokers that change most, and the headroom.
-// Whatif prints a projection: whether it fits, the brokers that change most, and the headroom.
 func Whatif(w io.Writer, p whatif.Projection, placer string) {
 	fmt.Fprintf(w, "%s\n\n", fits(p))
 	printProjected(w, p)
@@ -44,11 +43,17 @@ func gets(n int) string {
 func fits(p whatif.Projection) string {
 	then := fmt.Sprintf("the most loaded broker would be at %s (now %s); the limit is %s.",
 		units.Percent(p.Then.Highest), units.Percent(p.Now.Highest), units.Percent(p.Then.Limit))
+	silent := slices.IndexFunc(p.Before, func(b whatif.Broker) bool { return b.Silent })
 	switch {
 	case len(p.Nowhere) > 0:
 		return fmt.Sprintf("It does not fit: %s would have no broker; %s", units.Count(len(p.Nowhere), "bundle"), then)
-	case p.Then.Highest > p.Then.Limit:
+	case silent >= 0:
+		return fmt.Sprintf("Cannot tell whether it fits: the load of %s is unknown. Without it, %s",
+			p.Before[silent].ID, then)
+	case min(p.Then.Highest, p.Rebalanced) > p.Then.Limit:
 		return "It does not fit: " + then
+	case p.Then.Highest > p.Then.Limit:
+		return fmt.Sprintf("It fits only after rebalancing, at %s. Until then, %s", units.Percent(p.Rebalanced), then)
 	}
 	return "It fits: " + then
 }
@@ -117,10 +122,10 @@ func printProjected(w io.Writer, p whatif.Projection) {
 			usage:   arrow(units.Percent(b.Usage), units.Percent(x.Usage)),
 			traffic: arrow(units.Rate(b.Throughput), units.Rate(x.Throughput)), weight: math.Abs(x.Usage-b.Usage)*100 + b.Usage}
 		switch {
-		case b.Lost:
-			r.note, r.weight = "lost", math.Inf(1)
 		case b.Silent:
 			r = row{id: b.ID, bundles: "?", traffic: "?", usage: "?", note: "not reporting", weight: math.Inf(1)}
+		case b.Lost:
+			r.note, r.weight = "lost", math.Inf(1)
 		}
 		rows = append(rows, r)
 	}

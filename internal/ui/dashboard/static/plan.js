@@ -117,6 +117,8 @@ export function open(view, at, {command}) {
           takes(p.takes),
           ` The highest utilization would be ${percent(p.then.highest)} and the mean ${percent(p.then.average)}; ` +
             `the limit is ${percent(p.then.limit)}.`,
+          p.rebalanced < p.then.highest ? ` After the moves, the highest would be ${percent(p.rebalanced)}.` : '',
+          p.before.some(b => b.silent) ? ' This omits brokers that are not reporting their load.' : '',
           p.moved ? ` ${count(p.moved, 'bundle')} of lost brokers would be reassigned first.` : '',
           p.recommended ? ` Recommended size: ${p.recommended.why.text}.` : '',
         ),

@@ -1,0 +1,42 @@
+package opstext_test
+
+import (
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	"github.com/ballast-lb/ballast/extensible"
+	"github.com/ballast-lb/ballast/hindsight"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/ops/whatif"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
+)
+
+func TestWhatifVerdictOnThreeBrokersAt90Percent(t *testing.T) {
+	last := []string{loadtest.ID(2)}
+	for want, tc := range map[string]struct {
+		whatif.Scenario
+		silent bool
+	}{
+		"It does not fit":                        {},
+		"It fits only after rebalancing, at 45%": {Scenario: whatif.Scenario{Add: 3}},
+		"tolerates the loss of one more broker":  {Scenario: whatif.Scenario{Add: 3}},
+		"or at 6.3x when":                        {Scenario: whatif.Scenario{Traffic: 0.1, Drained: last}},
+		"Cannot tell whether it fits":            {whatif.Scenario{Traffic: 0.1, Lose: last}, true},
+	} {
+		c := loadtest.New(8, 8, 8)
+		for i := range 54 {
+			c.Add("t/n", i%3, 10, 4)
+		}
+		snap := c.Snapshot()
+		if tc.silent {
+			snap.Brokers[2].Load, snap.Load = nil, snap.Load[:2]
+		}
+		m := hindsight.New(extensible.New(nil, nil, extensible.Options{}), hindsight.DefaultRules())
+		var out strings.Builder
+		opstext.Whatif(&out, whatif.Of(snap.Index(), tc.Scenario, m, 0.85, 0, rand.New(rand.NewPCG(1, 1))), "")
+		if !strings.Contains(strings.Join(strings.Fields(out.String()), " "), want) {
+			t.Errorf("want %q in:\n%s", want, &out)
+		}
+	}
+}
