@@ -35,6 +35,10 @@ type Snapshot struct {
 	// came.
 	Drained []string
 
+	// Maintenance asks a strategy to relieve overloaded brokers only, because others are about to return. Pulsar's
+	// strategies ignore it.
+	Maintenance bool
+
 	// History is what earlier snapshots showed of the brokers' load. If it is nil, this snapshot is judged alone.
 	History *load.History
 

@@ -37,11 +37,16 @@ func (s *Strategy) Shed(snap *balance.Snapshot, state balance.State, trace *plan
 	if st.Changed != 0 {
 		c.since = time.Duration(snap.Now-st.Changed) * time.Millisecond
 	}
-	c.skew = s.trigger(st, c.projection, snap.Now, c.since)
 	if c.top = c.mostLoaded(); c.top >= 0 {
 		c.topExcess = c.excess[c.top]
 	}
-	out.Decisions = c.plan(trace)
+	if snap.Maintenance {
+		c.skew.due = make([]bool, len(c.brokers))
+		out.Decisions = c.planMaintenance()
+	} else {
+		c.skew = s.trigger(st, c.projection, snap.Now, c.since)
+		out.Decisions = c.plan(trace)
+	}
 	out.Outcome = c.outcome(out.Decisions)
 	return out, st
 }
@@ -110,7 +115,7 @@ func (c *cycle) plan(trace *plan.Trace) []plan.Decision {
 	if c.top >= 0 && (skewed || resumeSkew) {
 		c.rebalance(p, resumeSkew, quiet)
 	}
-	p.preventOverload()
+	p.preventOverload(p.atRisk())
 	forLoad := len(p.moves)
 	if (crowded || resumeCounts) && !st.Rebalancing { // load comes first
 		p.spreadCounts(resumeCounts)

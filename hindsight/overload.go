@@ -3,6 +3,8 @@ package hindsight
 import (
 	"cmp"
 	"slices"
+
+	"github.com/ballast-lb/ballast/balance/plan"
 )
 
 // atRisk returns the brokers with traffic and a risk of overload, the highest risk first.
@@ -16,9 +18,18 @@ func (a *projection) atRisk() (brokers []int32) {
 	return brokers
 }
 
-// preventOverload makes every move that removes more risk than it costs. It waits for nothing.
-func (p *planner) preventOverload() {
-	for _, from := range p.atRisk() {
+// planMaintenance relieves the brokers that are overloaded now, and leaves all other imbalance for later.
+func (c *cycle) planMaintenance() []plan.Decision {
+	had, p := slices.Clone(c.level), newPlanner(c.projection, c.snap)
+	p.preventOverload(slices.DeleteFunc(c.atRisk(), func(i int32) bool {
+		return c.utilization(int(i), c.latest().broker(int(i))) <= c.scale.Limit
+	}))
+	return p.decisions(c.snap, had)
+}
+
+// preventOverload makes every move off the brokers that removes more risk than it costs. It waits for nothing.
+func (p *planner) preventOverload(brokers []int32) {
+	for _, from := range brokers {
 		// A broker with many topics pays less for each, so that no topic count makes its relief too expensive.
 		price := riskPrice / max(p.topicsPerBroker[p.pools.group[from]], p.activeTopics[from])
 		for p.risk[from] > 0 {

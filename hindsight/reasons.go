@@ -15,10 +15,10 @@ var (
 		Template: "balanced: {broker} is the most loaded of {brokers} brokers at {load}% of its fair share, and up to " +
 			"{limit}% is tolerated"}
 	moving = plan.Code{ID: "EVENS_OUT",
-		Template: "{bundles} bundles with {topics} topics move: the most loaded of {brokers} brokers, {broker}, goes " +
+		Template: "moving {bundles} bundles with {topics} topics: the most loaded of {brokers} brokers, {broker}, goes " +
 			"from {load}% to {after}% of its fair share"}
 	spreading = plan.Code{ID: "SPREADS_COUNTS",
-		Template: "{bundles} quiet bundles with {topics} topics move to balance topic and connection counts"}
+		Template: "moving {bundles} quiet bundles with {topics} topics to balance topic and connection counts"}
 	mayBeNoise = plan.Code{ID: "MAY_BE_CHANCE",
 		Template: "no move is worth its cost yet: {broker} is at {load}% of its fair share, which may be temporary"}
 	ampleHeadroom = plan.Code{ID: "AMPLE_HEADROOM",
@@ -39,7 +39,7 @@ var (
 		Template: "too little traffic to balance: none of {brokers} brokers handles {rate} messages/s or " +
 			"{throughput} bytes/s"}
 	noFigures      = plan.Code{ID: "NO_FIGURES", Template: "no load data for any of {bundles} bundles"}
-	nobodyElse     = plan.Code{ID: "NOBODY_ELSE", Template: "nothing can move: no second broker is registered"}
+	nobodyElse     = plan.Code{ID: "NOBODY_ELSE", Template: "nothing can move: no second broker can receive bundles"}
 	noBundles      = plan.Code{ID: "NOTHING_THERE", Template: "there are no bundles"}
 	nothingMayMove = plan.Code{ID: "NOTHING_MAY_MOVE", Template: "none of {bundles} bundles can move; for example, {why}"}
 )

@@ -30,7 +30,7 @@ func TestIdleClusterFootprint(t *testing.T) {
 	leader := start(t, c, args...)
 	leader.says(t, "msg=cycle", 3*time.Minute)
 	harness.Figure(t, "first cycle after, s", seconds(time.Since(begun)))
-	start(t, c, args...)
+	standby := start(t, c, args...)
 	time.Sleep(time.Minute) // startup reads are not steady state
 	cpu, sent := brokerCost(t, c)
 	harness.Figure(t, "broker CPU without and with Ballast, % of a core", fmt.Sprintf("%.1f, %.1f", cpuBefore, cpu))
@@ -42,6 +42,18 @@ func TestIdleClusterFootprint(t *testing.T) {
 		t.Errorf("%d moves on an idle cluster, the first: %+v", len(moves), moves[0])
 	}
 
+	// The brokers' JIT compilers settle with time, so the later sample needs a baseline of its own.
+	time.Sleep(5 * time.Minute)
+	cpu, _ = brokerCost(t, c)
+	if a, b := standby.stop(t), leader.stop(t); a != 0 || b != 0 {
+		t.Errorf("exit codes %d and %d", a, b)
+	}
+	time.Sleep(15 * time.Second)
+	cpuAfter, _ := brokerCost(t, c)
+	harness.Figure(t, "later broker CPU without and with Ballast, % of a core", fmt.Sprintf("%.1f, %.1f", cpuAfter, cpu))
+
+	start(t, c, args...).says(t, "msg=cycle", 3*time.Minute)
+	time.Sleep(30 * time.Second)
 	begun = time.Now()
 	drained := command(t, c, 0, "drain", c.Brokers()[2].ID, "--execute")
 	harness.Figure(t, "bundles drained", len(drained.Outcomes))

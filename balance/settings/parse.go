@@ -118,7 +118,7 @@ func parseDouble(text string, k Key) (float64, error) {
 func parseDuration(text string, k Key) (time.Duration, error) {
 	d, err := time.ParseDuration(text)
 	if err != nil {
-		return 0, fmt.Errorf("it must be a duration%s with a unit, such as 30s or 5m", k.rangeText())
+		return 0, fmt.Errorf("it must be a duration%s in ms, s, m or h, such as 30s or 5m", k.rangeText())
 	}
 	least, most := bounds(k.Range, time.ParseDuration, math.MinInt64, math.MaxInt64)
 	if d < least || d > most {

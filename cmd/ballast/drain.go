@@ -115,6 +115,10 @@ func (a *app) drainPlan(ctx context.Context, o operation, d operate.Drain) error
 		snap := l.Look.Snapshot
 		p = drain.Of(drain.Input{Snapshot: snap, Policies: engine.PolicyView(snap), Broker: id, Others: others,
 			Points: l.Limits.DrainPoints})
+		if at := snap.BrokerIndex(id); at >= 0 && !snap.Brokers[at].Stale.IsZero() {
+			p.Waiting = append(p.Waiting, plan.LeftOut{Broker: id,
+				Why: drain.NotTold.Because(plan.S("broker", id), plan.S("error", snap.Brokers[at].Stale.Readable()))})
+		}
 		for i := range p.Decisions {
 			p.Decisions[i].Why.Text += "; " + o.Why().String()
 		}

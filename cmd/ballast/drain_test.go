@@ -42,3 +42,42 @@ func TestDecommissionFromTheCommandLine(t *testing.T) {
 	}
 	fails(t, environment, []string{"expect-brokers", "0"}, "at least 1")
 }
+
+func TestRestartGateDoesNotCountOnDecommissionedBrokers(t *testing.T) {
+	t.Parallel()
+	config := simulate.DemoCluster(1)
+	config.Brokers, config.Namespaces = config.Brokers[:2], []simulate.Namespace{{Name: "public/default"}}
+	config.System, config.Cost.CPUPerMB = 0, 50*float64(config.Brokers[0].Cores)/100 // 100 MB/s use half a broker
+	for i := range 2 {
+		config.Namespaces[0].Bundles = append(config.Namespaces[0].Bundles,
+			simulate.Bundle{NumTopics: 1, Traffic: simulate.Messages(50_000, 1000), Owner: simulate.DemoBroker(i)})
+	}
+	_, environment := embeddedCluster(t, config, simulate.EmbeddedOptions{SelfDriven: true})
+	v := visit(t, environment, "--mode", "govern", "--take-over")
+	v.says("gate", "GATE_NO_ROOM")
+	stdout, stderr, code := ballast(t, environment, "drain", simulate.DemoBroker(1), "--decommission", "--execute")
+	if code != exitOK || !strings.Contains(stderr, "add a broker, or drain when") {
+		t.Fatalf("exit code %d; the drain must warn of overload: %s%s", code, stdout, stderr)
+	}
+	v.says("gate", "all of them are drained")
+	for _, count := range []string{"0", "2"} {
+		out, _, code := ballast(t, environment, "restart-gate", "--brokers", count, "-o", "json")
+		if code != exitPlanned || !strings.Contains(out, "all of them are drained") {
+			t.Errorf("--brokers %s: exit code %d: %s", count, code, out)
+		}
+	}
+}
+
+func TestDryRunDoesNotTakeASilentBrokerForEmpty(t *testing.T) {
+	t.Parallel()
+	c, environment := embeddedCluster(t, simulate.DemoCluster(1), simulate.EmbeddedOptions{})
+	var killed error
+	if err := c.With(t.Context(), func(c *simulate.Cluster) { killed = c.Kill(simulate.DemoBroker(2)) }); err != nil ||
+		killed != nil {
+		t.Fatal(err, killed)
+	}
+	out, stderr, code := ballast(t, environment, "drain", simulate.DemoBroker(2), "-o", "json")
+	if code == exitOK || !strings.Contains(out, "DRAIN_NOT_TOLD") {
+		t.Errorf("exit code %d: %s%s", code, out, stderr)
+	}
+}

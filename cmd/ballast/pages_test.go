@@ -29,7 +29,8 @@ func (still) Project(*balance.Snapshot, whatif.Scenario, map[string]string) (p w
 	return p, nil
 }
 
-func (still) Gate(context.Context, func() *engine.Cycle, int) (*drain.Opening, error) {
+func (still) Gate(context.Context, func() *engine.Cycle, int,
+	map[string]engine.DrainOrder) (*drain.Opening, error) {
 	return &drain.Opening{Open: true}, nil
 }
 

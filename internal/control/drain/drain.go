@@ -51,6 +51,11 @@ type Plan struct {
 // Empty says whether nothing is left that could leave.
 func (p Plan) Empty() bool { return len(p.Decisions)+len(p.Waiting) == 0 }
 
+// Waits reports whether an entry is a reason for a drain to wait.
+func Waits(l plan.LeftOut) bool {
+	return slices.Contains([]string{OnWay.ID, policy.Frozen.ID, NotTold.ID, StillOwned.ID}, l.Why.Code)
+}
+
 // Of plans the drain of a broker, busiest bundle first. Within isolation policies, it keeps anti-affinity groups apart,
 // avoids brokers that are not reporting, full of topics or slow, minimizes the highest load, and then spreads topics.
 func Of(in Input) Plan {
@@ -106,7 +111,7 @@ func (p *placer) departures(emptied []string, open []int, out *Plan) (leaving []
 		case why.IsZero():
 			leaving = append(leaving, &departure{bundle: i, traffic: p.load.Bundle(i), allowed: allowed, to: -1})
 		case b.Owner != p.Broker:
-		case why.Code == OnWay.ID || why.Code == policy.Frozen.ID:
+		case Waits(left):
 			out.Waiting = append(out.Waiting, left)
 		default:
 			out.Stay = append(out.Stay, left)

@@ -153,6 +153,11 @@ func TestGate(t *testing.T) {
 			[]string{"GATE_IN_FLIGHT t/n/0x00000000_0xffffffff"}},
 		{"the others have room", func(f *drain.Facts) { busy(f, 40) }, nil},
 		{"they have none", func(f *drain.Facts) { busy(f, 60) }, []string{"GATE_NO_ROOM"}},
+		{"only a drained broker has room", func(f *drain.Facts) {
+			f.Snapshot.Brokers, f.Drained = brokers("a:1", "b:1", "c:1"), []string{"c:1"}
+			busy(f, 35)
+		}, []string{"GATE_NO_ROOM"}},
+		{"a drained broker has left", func(f *drain.Facts) { busy(f, 40); f.Drained = []string{"c:1"} }, nil},
 		{"nobody asks for room", func(f *drain.Facts) { busy(f, 60); f.Room = false }, nil},
 		{"anomaly", func(f *drain.Facts) {
 			f.Anomalies = []ownercheck.Anomaly{{Broker: "x", Why: ownercheck.OwnerGone.Because()}}

@@ -74,6 +74,7 @@ type Facts struct {
 	Anomalies []ownercheck.Anomaly
 	Room      bool         // the others must have room for what the broker serves that is restarted
 	Next      string       // that broker; "" = the fullest one
+	Drained   []string     // brokers that will take none of its load
 	Policies  *policy.View // where its bundles may go; nil = anywhere
 }
 
@@ -130,7 +131,13 @@ func Gate(f Facts) []plan.LeftOut {
 	}
 	if f.Room && len(out) == 0 {
 		next := cmp.Or(f.Next, fullest(f.Snapshot))
-		hot := Of(Input{Snapshot: f.Snapshot, Policies: f.Policies, Broker: next}).Hot
+		drained := slices.DeleteFunc(slices.Clone(f.Drained), func(id string) bool {
+			return id == next || f.Snapshot.BrokerIndex(id) < 0
+		})
+		if len(drained) == len(f.Snapshot.Brokers)-1 {
+			add("", "", GateNoRoom.Because(plan.S("next", next), plan.S("text", "all of them are drained")))
+		}
+		hot := Of(Input{Snapshot: f.Snapshot, Policies: f.Policies, Broker: next, With: drained}).Hot
 		for _, l := range hot[:min(len(hot), 3)] {
 			add("", l.Broker, GateNoRoom.Because(plan.S("next", next), plan.S("text", l.Why.String())))
 		}

@@ -50,7 +50,7 @@ const stuckFrom = 5
 
 // DrainStands says in each cycle that a broker is drained.
 var DrainStands = plan.Code{ID: "DRAIN_STANDS",
-	Template: "{broker} has an active drain since {since} by {by}, until ballast undrain: {reason}"}
+	Template: "{broker} has an active drain since {since} by {by}; ballast undrain ends it. Reason: {reason}"}
 
 // drained are the brokers that are drained, in order.
 func (e *Engine) drained() []string { return slices.Sorted(maps.Keys(e.state.Drains)) }
@@ -74,6 +74,11 @@ func (e *Engine) drain(p *planning) {
 		p.Drains = append(p.Drains, Drained{Broker: id, Leave: len(made.Decisions), Wait: len(made.Waiting),
 			Stay: len(made.Stay), Stuck: e.stuck(made.Decisions), Gone: p.Snapshot.BrokerIndex(id) < 0})
 		p.Plan.Decisions = append(p.Plan.Decisions, made.Decisions...)
+		for _, hot := range made.Hot {
+			if !slices.ContainsFunc(p.Plan.Advice, func(l plan.LeftOut) bool { return l.Broker == hot.Broker }) {
+				p.Plan.Advice = append(p.Plan.Advice, hot)
+			}
+		}
 		p.LeftOut = append(p.LeftOut, order.stands(id))
 		p.LeftOut = slices.Concat(p.LeftOut, made.Stay, made.Waiting)
 		if len(owners) > 0 {

@@ -85,7 +85,7 @@ func (e *Engine) undrain(k Command) (Answer, error) {
 		return Answer{Done: true, Text: args.Broker + " is decommissioned"}, nil
 	}
 	a := Answer{Done: true,
-		Text: fmt.Sprintf("%s was drained since %s and can receive bundles again", args.Broker, clockTime(order.Since))}
+		Text: fmt.Sprintf("%s can receive bundles again; its drain began at %s", args.Broker, clockTime(order.Since))}
 	if n := e.state.ExpectedBrokers(e.now.UnixMilli()); n > 0 && order.Decommission && order.Owner == "" {
 		a.Expected = max(n, min(n+1, len(e.local.Registered)))
 	}

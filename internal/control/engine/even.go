@@ -11,14 +11,15 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // PlannedWork is the outcome of a cycle in which nothing is balanced.
 var PlannedWork = plan.Code{ID: "PLANNED_WORK",
 	Template: "balancing is deferred during maintenance: {brokers}"}
 
-// even has the strategy plan. While brokers are away for planned work it does not: what it would move now would have to
-// be moved again. Nor does it while a plan waits for review.
+// even has the strategy plan, unless a plan is awaiting review. During maintenance it only relieves overload: any other
+// move would have to be made again when the brokers return.
 func (e *Engine) even(p *planning) {
 	if e.o.Manager == nil {
 		return
@@ -27,17 +28,53 @@ func (e *Engine) even(p *planning) {
 	if p.Review != nil {
 		return
 	}
+	snap := p.snap.Undrained(e.drained())
 	if away := e.maintenance(p.Snapshot, p.Drains); len(away) > 0 {
 		p.Plan.Outcome = PlannedWork.Because(plan.S("brokers", strings.Join(away, ", ")))
-		return
+		if !e.overloadedInMaintenance(p) {
+			return
+		}
+		snap = e.inMaintenance(snap)
 	}
 	e.state.Draws++
-	made := e.planAround(p, p.snap.Undrained(e.drained()), before)
-	if len(p.Blind) > 0 && len(made.Decisions) == 0 {
+	made := e.planAround(p, snap, before)
+	switch {
+	case len(made.Decisions) > 0:
+	case snap.Maintenance:
+		made.Outcome = p.Plan.Outcome
+	case len(p.Blind) > 0:
 		made.Outcome = p.Blind[0] // the strategy cannot tell whether the cluster is balanced
 	}
 	made.Decisions = append(p.Plan.Decisions, made.Decisions...)
+	made.Advice = append(p.Plan.Advice, made.Advice...)
 	p.Plan = made
+}
+
+// overloadedInMaintenance reports whether a serving broker is overloaded and the drains are out of the way: each has
+// moved what it can.
+func (e *Engine) overloadedInMaintenance(p *planning) bool {
+	if slices.ContainsFunc(p.Drains, func(d Drained) bool { return d.Leave > len(d.Stuck) }) {
+		return false
+	}
+	m := loadmodel.Of(p.snap)
+	for i, id := range p.snap.BrokerIDs() {
+		if _, drained := e.state.Drains[id]; !drained && m.Known(i) && m.Utilization(i) > m.Limit {
+			return true
+		}
+	}
+	return false
+}
+
+// inMaintenance marks a copy of the strategy's snapshot. Brokers that are restarting count as drained, not as lost.
+func (e *Engine) inMaintenance(snap *balance.Snapshot) *balance.Snapshot {
+	marked := *snap
+	marked.Maintenance = true
+	for _, id := range slices.Sorted(maps.Keys(e.state.Guard.Back)) {
+		if snap.BrokerIndex(id) < 0 && !slices.Contains(snap.Drained, id) {
+			marked.Drained = append(slices.Clip(marked.Drained), id)
+		}
+	}
+	return &marked
 }
 
 // shed has a plan of the strategy. Its randomness follows from the seed and from how many plans there were before, so

@@ -91,7 +91,7 @@ func (e *Engine) named(k Command) (*Review, error) {
 	case r == nil:
 		return nil, fmt.Errorf("cannot %s plan %q: no plan is awaiting approval", k.What, k.Plan)
 	case r.ID != k.Plan:
-		return nil, fmt.Errorf("plan is %q: the pending plan is %s", k.Plan, r.ID)
+		return nil, fmt.Errorf("plan %q is not pending: the pending plan is %s", k.Plan, r.ID)
 	default:
 		return r, nil
 	}

@@ -16,9 +16,10 @@ var DrainShare = plan.Code{ID: "GUARD_DRAIN_SHARE",
 
 // drainShare: while a broker is drained no other may get much more than an even part of all topics, whatever its load:
 // when the drained one is restarted, or the next one fails, that is how many clients come back at once. Orders are not
-// held up: a drain heeds the limit by itself, where it can (drain.Of).
+// held up: a drain heeds the limit by itself, where it can (drain.Of). Nor is the relief of an overloaded broker.
 func (c *check) drainShare(d *plan.Decision) (plan.Reason, bool) {
-	if c.swapping || d.Destination == "" || Ordered(*d) || d.Action == plan.Split || !c.sharing() {
+	if c.swapping || d.Destination == "" || Ordered(*d) || d.Action == plan.Split || !c.sharing() ||
+		d.Why.Code == preventsOverload {
 		return pass()
 	}
 	over, yes := c.shares.Beyond(c.snap.BrokerIndex(d.Destination), c.snap.BundleIndex(d.Bundle), c.shareLimit())

@@ -40,6 +40,19 @@ type Question struct {
 	Full bool          // the others need have no room for what it serves
 	Wait time.Duration // how long to wait until it may
 	Calm time.Duration // for how long everything must be well
+
+	Orders *engine.State // its drains are used; nil = read them from the decision log
+}
+
+// unavailable lists the drained brokers that will take no load. Without a next broker, the question may be whether a
+// restarted one is ready to be undrained, so only decommissions count.
+func (q *Question) unavailable() (ids []string) {
+	for id, order := range q.Orders.Drains {
+		if order.Decommission || q.Next != "" {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // Wanted returns the expected broker count: the one set by a scale-in, else the recent peak in the load history. It is
@@ -87,6 +100,7 @@ func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, erro
 		if q.Want, err = wanted(ctx, k.c.Topics, orders); err != nil {
 			return nil, err
 		}
+		q.Orders = &orders
 	}
 	clock := cluster.SystemClock{}
 	end := clock.Now().Add(q.Wait)
@@ -97,7 +111,16 @@ func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, erro
 			return nil, err
 		}
 		f := k.facts(ctx, seen)
-		f.Want, f.Next, f.Room = q.Want+orders.Leaving(f.Snapshot.BrokerIDs()), q.Next, !q.Full
+		f.Want, f.Next = q.Want+orders.Leaving(f.Snapshot.BrokerIDs()), q.Next
+		if q.Orders == nil && !q.Full && len(drain.Gate(f)) == 0 { // not earlier: the log's broker may be restarting
+			read, err := Orders(ctx, k.c.Topics)
+			if q.Orders = &read; err != nil {
+				k.c.Logger.Warn("cannot read the drains: assuming there are none", "error", err)
+			}
+		}
+		if f.Room = !q.Full; q.Orders != nil {
+			f.Drained = q.unavailable()
+		}
 		g := &drain.Opening{Brokers: len(f.Snapshot.Brokers), Want: f.Want, Why: drain.Gate(f)}
 		now := clock.Now()
 		switch {

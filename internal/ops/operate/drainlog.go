@@ -85,6 +85,7 @@ func (d *drainLog) cycle(r engine.Record) (over bool, err error) {
 		return l.Broker != d.broker ||
 			l.Why.Code == engine.DrainStands.ID
 	})
+	d.warn(r.Plan)
 	x := r.Drains[at]
 	d.now.Remaining = x.Leave + x.Wait
 	d.show(r.At)
@@ -95,6 +96,20 @@ func (d *drainLog) cycle(r engine.Record) (over bool, err error) {
 		d.out.Gone = true
 	}
 	return x.Empty(), nil
+}
+
+// warn reports each broker that the drain overloads, once.
+func (d *drainLog) warn(p *plan.Plan) {
+	if p == nil {
+		return
+	}
+	for _, hot := range p.Advice {
+		known := slices.ContainsFunc(d.out.Advice, func(l plan.LeftOut) bool { return l.Broker == hot.Broker })
+		if hot.Why.Code == drain.Hot.ID && !known {
+			d.out.Advice = append(d.out.Advice, hot)
+			d.Logger.Warn(hot.Why.String(), "code", hot.Why.Code)
+		}
+	}
 }
 
 // progressEvery is the least time between two progress reports.

@@ -54,7 +54,7 @@ func (r *Reporter) Run(ctx context.Context) error {
 	}
 }
 
-var errInactive = errors.New("this process is on standby")
+var errInactive = errors.New("this process is not the leader")
 
 // activePoll is how often Options.Active is consulted.
 const activePoll = 100 * time.Millisecond

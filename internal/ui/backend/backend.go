@@ -138,7 +138,8 @@ func (e *Engine) Look(ctx context.Context) (*balance.Snapshot, error) {
 
 // Gate implements dashboard.Engine. Looks are the engine's own: what brokers' clients see is told to the first who
 // looks.
-func (e *Engine) Gate(ctx context.Context, last func() *engine.Cycle, want int) (*drain.Opening, error) {
+func (e *Engine) Gate(ctx context.Context, last func() *engine.Cycle, want int,
+	drains map[string]engine.DrainOrder) (*drain.Opening, error) {
 	if e.keeper == nil {
 		e.keeper = inspect.NewGatekeeper(e.Cluster, e.views)
 	}
@@ -146,7 +147,8 @@ func (e *Engine) Gate(ctx context.Context, last func() *engine.Cycle, want int) 
 		cy := last()
 		return &cluster.Look{Snapshot: cy.Snapshot, Missing: cy.Missing, Frozen: cy.Frozen}, nil
 	}
-	return e.keeper.Judge(ctx, seen, inspect.Question{Want: want, Calm: inspect.DefaultCalm})
+	return e.keeper.Judge(ctx, seen,
+		inspect.Question{Want: want, Calm: inspect.DefaultCalm, Orders: &engine.State{Drains: drains}})
 }
 
 // Project implements dashboard.Engine.

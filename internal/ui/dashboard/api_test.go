@@ -52,7 +52,8 @@ func (l *leader) Project(
 	return p, err
 }
 
-func (l *leader) Gate(_ context.Context, last func() *engine.Cycle, want int) (*drain.Opening, error) {
+func (l *leader) Gate(_ context.Context, last func() *engine.Cycle, want int,
+	_ map[string]engine.DrainOrder) (*drain.Opening, error) {
 	o := &drain.Opening{Brokers: len(last().Snapshot.Brokers)}
 	if o.Brokers <= want {
 		o.Why = []plan.LeftOut{{Why: drain.GateFewBrokers.Because(plan.N("count", o.Brokers), plan.N("want", want))}}

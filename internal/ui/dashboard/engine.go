@@ -24,7 +24,8 @@ type Engine interface {
 	History(ctx context.Context, take func(key string, payload []byte) error, writes <-chan []history.Kept) error
 	// Gate says whether the next broker may be restarted, as ballast restart-gate does, where so many brokers are wanted.
 	// last is the newest cycle with a snapshot. It is called by one goroutine at a time.
-	Gate(ctx context.Context, last func() *engine.Cycle, want int) (*drain.Opening, error)
+	Gate(ctx context.Context, last func() *engine.Cycle, want int,
+		drains map[string]engine.DrainOrder) (*drain.Opening, error)
 	// Project is a cluster under assumptions, planned with some settings changed. It is pure: the cluster is not asked.
 	Project(snap *balance.Snapshot, s whatif.Scenario, set map[string]string) (whatif.Projection, error)
 }

@@ -18,7 +18,8 @@ type keeper struct {
 	gone  context.CancelFunc // of who asks first
 }
 
-func (k *keeper) Gate(context.Context, func() *engine.Cycle, int) (*drain.Opening, error) {
+func (k *keeper) Gate(context.Context, func() *engine.Cycle, int,
+	map[string]engine.DrainOrder) (*drain.Opening, error) {
 	if k.asked++; k.gone != nil && k.asked == 1 {
 		k.gone()
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
@@ -65,6 +66,8 @@ func Operation(w io.Writer, o *operate.Result) {
 	case len(o.Plan)+len(o.Refused) > 0:
 	case stuck >= 0:
 		fmt.Fprintf(w, "No bundle can move: %s.\n", o.LeftOut[stuck].Why.Readable())
+	case slices.ContainsFunc(o.LeftOut, drain.Waits):
+		fmt.Fprintln(w, "No move can be planned yet, but bundles may remain.")
 	default:
 		fmt.Fprintln(w, "Nothing to do.")
 	}
