@@ -9,7 +9,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/moby/moby/client"
 	tc "github.com/testcontainers/testcontainers-go"
 )
 
@@ -48,6 +50,12 @@ func (c *Cluster) dumpLogs(ctx context.Context, t testing.TB) {
 			t.Logf("log of %s not kept: %v", name, err)
 		}
 	}
+	for _, b := range c.Live() { // a JVM logs its threads on SIGQUIT, which shows why a broker hangs
+		if _, err := c.docker.ContainerKill(ctx, b.ContainerID(), client.ContainerKillOptions{Signal: "QUIT"}); err != nil {
+			t.Logf("no thread dump of %s: %v", b.Name, err)
+		}
+	}
+	time.Sleep(time.Second)
 	keep("meta", c.containerLog(ctx, c.meta))
 	for _, b := range c.Brokers() {
 		keep(b.Name, b.log(ctx))
