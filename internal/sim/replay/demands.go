@@ -33,6 +33,7 @@ type trackedBundle struct {
 	topics          int32             // when it was last measured
 	traffic         recording.Traffic // as last recorded
 	scale           float64           // corrects stale traffic
+	part            *partEstimate     // nil unless it was just split off and is not measured yet
 }
 
 // move is a recorded change of owner.
@@ -50,6 +51,9 @@ func (d *Demands) track(s *recording.Sample) (moves []move) {
 	d.align(s)
 	for i := range s.Bundles {
 		b, t := &s.Bundles[i], &d.bundles[i]
+		if t.part != nil && (b.Measured || s.At > t.part.until) {
+			t.part = nil
+		}
 		if b.Owner == "" {
 			continue
 		}
@@ -87,6 +91,17 @@ func (d *Demands) align(s *recording.Sample) {
 	for _, t := range d.bundles {
 		known[t.name] = t
 	}
+	earlier := map[string][]trackedBundle{} // by namespace, for those with new bundles
+	for i := range s.Bundles {
+		if _, ok := known[s.Bundles[i].Name]; !ok {
+			earlier[event.NamespaceOf(s.Bundles[i].Name)] = nil
+		}
+	}
+	for _, t := range known {
+		if list, ok := earlier[t.namespace]; ok {
+			earlier[t.namespace] = append(list, t)
+		}
+	}
 	d.bundles, d.absent = d.bundles[:0], known
 	for i := range s.Bundles {
 		name := s.Bundles[i].Name
@@ -96,6 +111,7 @@ func (d *Demands) align(s *recording.Sample) {
 			t = trackedBundle{name: name, namespace: namespace}
 			if keys, err := event.ParseRange(text); err == nil {
 				t.keys = keys
+				t.inherit(earlier[namespace], s.At)
 			}
 		}
 		delete(known, name)
@@ -125,9 +141,12 @@ func (d *Demands) Of(s *recording.Sample) ([]simulate.Demand, error) {
 		}
 		x := simulate.Demand{Name: b.Name, Namespace: t.namespace, Range: t.keys, Owner: t.owner, Topics: int(t.topics),
 			Producers: int(b.Producers), Consumers: int(b.Consumers)}
-		if b.Measured {
+		switch {
+		case b.Measured:
 			setTraffic(&x, trafficOf(b.Traffic).Times(t.scale))
-		} else {
+		case t.part != nil:
+			setTraffic(&x, t.part.traffic)
+		default:
 			unmeasured[t.owner] = append(unmeasured[t.owner], len(out))
 		}
 		out, topics = append(out, x), topics+x.Topics

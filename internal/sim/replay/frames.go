@@ -42,7 +42,8 @@ func (f *frames) next() (frame, error) {
 		}
 		f.window = append(f.window, x)
 	}
-	now, ahead := f.window[0], f.window[f.lead].demands
+	now, later := f.window[0], f.window[f.lead].demands
+	ahead := later
 	f.window = slices.Delete(f.window, 0, 1)
 	for i := range now.demands {
 		d := &now.demands[i]
@@ -53,6 +54,8 @@ func (f *frames) next() (frame, error) {
 			owner := d.Owner
 			*d = ahead[0]
 			d.Owner = owner
+		} else if sum, ok := trafficOfParts(d, later); ok {
+			setTraffic(d, sum)
 		}
 	}
 	return now, nil
