@@ -19,6 +19,7 @@ func TestReadTraceAcceptsCommonForms(t *testing.T) {
 		"title and header":    "Traffic,,,\n\nqueue,00:00,00:05,00:10\na,1.5,2,9000\n,,,\nb,0,4,5,\n",
 		"plural header":       "Topics,0,300,600\na,1.5,2,9000\nb,0,4,5",
 		"dates and durations": "Traffic, 25 Dec\nday,2026-01-01,2.1.2026,1/3\nat,0m,5 min,1h30m\na,1.5,2,9000\nb,0,4,5",
+		"words":               "Traffic,7 days\nat,5 minutes,1 January,20260101T0000\na,1.5,2,9000\nb,0,4,5",
 		"numeric header":      "# export\nTopic,0,5,10\n\"a\", 1.5, 2, 9000\nb,0,4,5\n",
 	} {
 		got, err := ReadTrace(strings.NewReader(text))
@@ -43,6 +44,8 @@ func TestReadTraceNamesLineAndCause(t *testing.T) {
 		"a,\"1,200\",\"1,350\"\nb,1,2":   `line 1: column 2 is "1,200"`,
 		"a;1;2\nb,1,2\nc,1,2\nd,1,2":     `line 1: "a;1;2" uses another separator`,
 		"at,600,900,1200\nb,1,2,3":       `line 1: "at" rises in equal steps`,
+		"Title,x\nt,0,5,10\nb,1,2,3":     `line 2: "t" rises in equal steps`,
+		"a 1 2 3\nb,1,2,3":               "another separator",
 		"a,0,0":                          "no line has traffic",
 		"":                               "no line has traffic",
 	} {

@@ -20,12 +20,13 @@ const (
 )
 
 var (
-	headerName   = regexp.MustCompile(`(?i)^((topics?|series|metric)[ _]?)?(|name|id|time(stamp)?|date|minutes?|seconds)$`)
+	headerName   = regexp.MustCompile(`(?i)^((topics?|series)[ _]?)?(|name|id|time(stamp)?|date|minutes?|seconds)$`)
 	totalName    = regexp.MustCompile(`(?i)^(grand |sub)?(totals?|sum):?$`)
 	timeOrNumber = regexp.MustCompile(`^\d[\d\-/:.,+TZ ]*( [AP]M| UTC)?$`)
 	decimalComma = regexp.MustCompile(`^\d+,(\d{1,2}|\d{4,})$`) // three digits could be a thousands group
-	timeLabel    = regexp.MustCompile(`^\d+([:/-]\d|\.\d+\.\d{4}|[ -][A-Z][a-z]{2}\b| ?([smhd]|sec|min|(?i:[ap]m))(\d|$))`)
-	unsplitRow   = regexp.MustCompile(`([,;|\t] ?[\d.]+){2}$`)
+	timeLabel    = regexp.MustCompile(`(?i)^\d+([:/T-]\d|\.\d+\.\d{4}| ?((?-i:[smhd])|[ap]m)(\d|$)|[ -]?` +
+		`(sec|min|hour|day|week|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec))`)
+	unsplitRow = regexp.MustCompile(`([,;|\t] ?[\d.]+){2}[,;|]?$|^\S+( +[\d.]+){3,}$`)
 )
 
 // ReadTrace reads a CSV file of up to 64 MiB with one topic per line: its name, then equally spaced values. Fields are
@@ -55,6 +56,9 @@ func ReadTrace(r io.Reader) (Trace, error) {
 		}
 		line, _ := rows.FieldPos(0)
 		if err := p.add(row, line); err != nil {
+			if len(p.Names) == 0 {
+				err = fmt.Errorf("%w (to skip a title or header, start its line with #)", err)
+			}
 			return Trace{}, fmt.Errorf("line %d: %w", line, err)
 		}
 	}
@@ -90,7 +94,7 @@ func (p *traceParser) add(row []string, line int) error {
 		row = row[:len(row)-1]
 	}
 	if len(row) == 0 || len(p.Names) == 0 && isHeading(row) {
-		p.headed = p.headed || len(row) > 1
+		p.headed = p.headed || len(row) > 2 || headerName.MatchString(row[0])
 		return nil
 	}
 	name, cells := row[0], row[1:]
@@ -121,8 +125,8 @@ func (p *traceParser) add(row []string, line int) error {
 		series[i] = v
 	}
 	if len(p.Names) == 0 && !p.headed && isTimeAxis(series) {
-		return fmt.Errorf("%.80q rises in equal steps, like a header of times: if it is one, rename it to \"topic\"; "+
-			"if it is traffic, add a header row above it", name)
+		return fmt.Errorf("%.80q rises in equal steps, like a header of times: if it is traffic, add a header above it",
+			name)
 	}
 	p.Names, p.Series, p.lines[name] = append(p.Names, name), append(p.Series, series), line
 	return nil
@@ -139,7 +143,7 @@ func isHeading(row []string) bool {
 	})
 }
 
-// isTimeAxis reports whether values rise in equal steps that are many, or whole minutes in seconds.
+// isTimeAxis reports whether values rise in equal steps that are many, or look like seconds or minutes.
 func isTimeAxis(values []float64) bool {
 	const many = 12
 	step := values[1] - values[0]
@@ -148,7 +152,8 @@ func isTimeAxis(values []float64) bool {
 			return false
 		}
 	}
-	return step > 0 && (len(values) >= many || len(values) > 2 && math.Mod(step, 60) == 0)
+	return step > 0 && (len(values) >= many ||
+		len(values) > 2 && (math.Mod(step, 60) == 0 || values[0] == 0 && math.Mod(step, 5) == 0))
 }
 
 func number(cell string) (float64, error) {
