@@ -52,8 +52,7 @@ func TestOverloadDuringMaintenance(t *testing.T) {
 			harness.Figure(t, "relief began after, s", seconds(time.Since(begun)))
 
 			command(t, w.c, 0, "drain", drained, "--decommission", "--execute")
-			time.Sleep(time.Minute) // the larger broker becomes the fullest, and the smaller cannot replace it
-			prints("GATE_NO_ROOM", "restart-gate", "--wait", "15s", "-o", "json")
+			prints("GATE_NO_ROOM", "restart-gate", "--wait", "15s", "-o", "json") // the small broker cannot carry it all
 			prints("add a broker, or drain when", "drain", w.c.Brokers()[1].ID, "--execute")
 			for _, b := range w.c.Brokers()[1:] {
 				prints("can receive bundles again", "undrain", b.ID)

@@ -59,10 +59,10 @@ func TestRestartGateDoesNotCountOnDecommissionedBrokers(t *testing.T) {
 	if code != exitOK || !strings.Contains(stderr, "add a broker, or drain when") {
 		t.Fatalf("exit code %d; the drain must warn of overload: %s%s", code, stdout, stderr)
 	}
-	v.says("gate", "all of them are drained")
+	v.says("gate", "no broker can take it")
 	for _, count := range []string{"0", "2"} {
 		out, _, code := ballast(t, environment, "restart-gate", "--brokers", count, "-o", "json")
-		if code != exitPlanned || !strings.Contains(out, "all of them are drained") {
+		if code != exitPlanned || !strings.Contains(out, "no broker can take it") {
 			t.Errorf("--brokers %s: exit code %d: %s", count, code, out)
 		}
 	}

@@ -73,7 +73,7 @@ type Facts struct {
 	CaughtUp  bool
 	Anomalies []ownercheck.Anomaly
 	Room      bool         // the others must have room for what the broker serves that is restarted
-	Next      string       // that broker; "" = the fullest one
+	Next      string       // that broker; "" = any
 	Drained   []string     // brokers that will take none of its load
 	Policies  *policy.View // where its bundles may go; nil = anywhere
 }
@@ -130,28 +130,51 @@ func Gate(f Facts) []plan.LeftOut {
 			plan.S("text", strings.TrimSpace(a.Why.String()))))
 	}
 	if f.Room && len(out) == 0 {
-		next := cmp.Or(f.Next, fullest(f.Snapshot))
-		drained := slices.DeleteFunc(slices.Clone(f.Drained), func(id string) bool {
-			return id == next || f.Snapshot.BrokerIndex(id) < 0
-		})
-		if len(drained) == len(f.Snapshot.Brokers)-1 {
-			add("", "", GateNoRoom.Because(plan.S("next", next), plan.S("text", "all of them are drained")))
-		}
-		hot := Of(Input{Snapshot: f.Snapshot, Policies: f.Policies, Broker: next, With: drained}).Hot
-		for _, l := range hot[:min(len(hot), 3)] {
-			add("", l.Broker, GateNoRoom.Because(plan.S("next", next), plan.S("text", l.Why.String())))
+		for _, next := range f.candidates() {
+			if out = f.noRoom(next); len(out) > 0 {
+				break
+			}
 		}
 	}
 	return out
 }
 
-// fullest is the broker that leaves most to the others.
-func fullest(snap *balance.Snapshot) (id string) {
-	m, most := loadmodel.Of(snap), -1.0
-	for i := range snap.Brokers {
-		if work := m.LoadAt(0, m.Traffic(i)); work > most { // measured on one broker, so that sizes cancel out
-			id, most = snap.Brokers[i].ID, work
+// noRoom says why the other brokers cannot replace one.
+func (f *Facts) noRoom(next string) (out []plan.LeftOut) {
+	in := Input{Snapshot: f.Snapshot, Policies: f.Policies, Broker: next, With: f.Drained}
+	p := Of(in)
+	why := p.Hot
+	nowhere := slices.IndexFunc(p.Stay, func(l plan.LeftOut) bool { return l.Why.Code == Nowhere.ID })
+	// A bundle that policies alone tie to one broker does not close the gate: it would never open.
+	if in.With = nil; nowhere >= 0 && len(p.Stay) > len(Of(in).Stay) {
+		why = p.Stay[nowhere : nowhere+1]
+	}
+	for _, l := range why[:min(len(why), 3)] {
+		l.Why = GateNoRoom.Because(plan.S("next", next), plan.S("text", l.Why.String()))
+		out = append(out, l)
+	}
+	return out
+}
+
+// candidates are the next broker or, without one, those that are hardest to replace: the busiest and the largest of
+// each isolation pool.
+func (f *Facts) candidates() (ids []string) {
+	if f.Next != "" {
+		return []string{f.Next}
+	}
+	m, pools := loadmodel.Of(f.Snapshot).Exclude(f.Drained...), map[int][]int{}
+	for i := range f.Snapshot.Brokers {
+		if pool := m.Pool(i); pool >= 0 {
+			pools[pool] = append(pools[pool], i)
 		}
 	}
-	return id
+	busier := func(a, b int) int { // measured on one broker, so that sizes cancel out
+		return cmp.Compare(m.LoadAt(0, m.Traffic(a)), m.LoadAt(0, m.Traffic(b)))
+	}
+	larger := func(a, b int) int { return cmp.Or(cmp.Compare(m.Size(a), m.Size(b)), busier(a, b)) }
+	for _, pool := range slices.Sorted(maps.Keys(pools)) {
+		ids = append(ids, f.Snapshot.Brokers[slices.MaxFunc(pools[pool], busier)].ID,
+			f.Snapshot.Brokers[slices.MaxFunc(pools[pool], larger)].ID)
+	}
+	return slices.Compact(ids)
 }
