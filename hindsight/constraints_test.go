@@ -179,3 +179,18 @@ func TestSpareBrokerGoesToTheGroupMemberThatNeedsItMost(t *testing.T) {
 		}
 	}
 }
+
+func TestOverloadedGroupMembersGetASpareBrokerEach(t *testing.T) {
+	c := loadtest.New(8, 8, 8, 8)
+	for range 16 {
+		c.Add("t/blue", 0, 11.5, 4).Add("t/green", 1, 11.25, 4).Add("t/n", 2, 7, 4).Add("t/n", 3, 7, 4)
+	}
+	snap := c.Snapshot()
+	snap.Policies, snap.Maintenance = policy.New(nil, map[string]string{"t/blue": "g", "t/green": "g"}, nil, nil), true
+	p, _ := manager().Shed(snap, nil, nil, nil)
+	for i := range snap.Brokers {
+		if got := loadmodel.Of(snap).Apply(p.Decisions).Utilization(i); got > 0.8 {
+			t.Errorf("broker %d ends at %.2f", i, got)
+		}
+	}
+}

@@ -41,8 +41,7 @@ func (s *Strategy) Shed(snap *balance.Snapshot, state balance.State, trace *plan
 		c.topExcess = c.excess[c.top]
 	}
 	if snap.Maintenance {
-		c.skew.due = make([]bool, len(c.brokers))
-		out.Decisions = c.planMaintenance()
+		out.Decisions = c.planMaintenance(trace)
 	} else {
 		c.skew = s.trigger(st, c.projection, snap.Now, c.since)
 		out.Decisions = c.plan(trace)

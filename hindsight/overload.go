@@ -19,26 +19,35 @@ func (a *projection) atRisk() (brokers []int32) {
 }
 
 // planMaintenance relieves the brokers that are overloaded now, and leaves all other imbalance for later.
-func (c *cycle) planMaintenance() []plan.Decision {
+func (c *cycle) planMaintenance(trace *plan.Trace) []plan.Decision {
+	for i := range c.brokers {
+		c.skew.due = append(c.skew.due, c.utilization(i, c.latest().broker(i)) > c.scale.Limit)
+	}
 	had, p := slices.Clone(c.level), newPlanner(c.projection, c.snap)
-	p.preventOverload(slices.DeleteFunc(c.atRisk(), func(i int32) bool {
-		return c.utilization(int(i), c.latest().broker(int(i))) <= c.scale.Limit
-	}))
+	p.preventOverload(slices.DeleteFunc(c.atRisk(), func(i int32) bool { return !c.skew.due[i] }))
+	if len(p.moves) == 0 && c.top >= 0 && c.skew.due[c.top] {
+		p.explainAntiAffinity(int32(c.top), trace)
+	}
 	return p.decisions(c.snap, had)
 }
 
 // preventOverload makes every move off the brokers that removes more risk than it costs. It waits for nothing.
+// A broker that claims a destination for an anti-affinity group lets the others have their turn before it claims more.
 func (p *planner) preventOverload(brokers []int32) {
-	for _, from := range brokers {
+	for turn := 0; turn < len(brokers); turn++ {
+		from, mayClaim := brokers[turn], true
 		// A broker with many topics pays less for each, so that no topic count makes its relief too expensive.
 		price := riskPrice / max(p.topicsPerBroker[p.pools.group[from]], p.activeTopics[from])
 		for p.risk[from] > 0 {
-			m, ok := p.bestRelief(from, price)
+			m, ok := p.bestRelief(from, price, mayClaim)
 			if t := p.outlooks[0].brokers[from]; !ok && p.burdened[from] && p.utilization(int(from), t) > p.scale.Limit {
-				m, ok = p.bestRelief(from, price*p.scale.LoadAt(int(from), t)) // its light bundles are all that can move
+				m, ok = p.bestRelief(from, price*p.scale.LoadAt(int(from), t), mayClaim) // only its light bundles can move
 			}
 			if !ok {
 				break
+			}
+			if p.affinity.claims(m.bundle, m.to) {
+				brokers, mayClaim = append(brokers, from), false
 			}
 			m.utilization, m.why = p.threat(from)
 			p.do(m)
@@ -47,7 +56,7 @@ func (p *planner) preventOverload(brokers []int32) {
 }
 
 // bestRelief returns the move that removes the most risk per topic, if that is more than price.
-func (p *planner) bestRelief(from int32, price float64) (best move, ok bool) {
+func (p *planner) bestRelief(from int32, price float64, mayClaim bool) (best move, ok bool) {
 	for _, b := range p.served[from] {
 		topics := float64(p.topics[b] + 1)
 		if p.risk[from]/topics <= price {
@@ -58,6 +67,9 @@ func (p *planner) bestRelief(from int32, price float64) (best move, ok bool) {
 			continue
 		}
 		for _, to := range p.destinations(from, b) {
+			if !mayClaim && p.affinity.claims(b, to) {
+				continue
+			}
 			if gain := (removed + p.risk[to] - p.riskWith(to, b, none)) / topics; gain > price*tie {
 				best, price, ok = move{bundle: b, from: from, to: to}, gain, true
 			}

@@ -40,7 +40,7 @@ func (e *Engine) even(p *planning) {
 	made := e.planAround(p, snap, before)
 	switch {
 	case len(made.Decisions) > 0:
-	case snap.Maintenance:
+	case snap.Maintenance && made.Outcome.Code != noMoveHelps:
 		made.Outcome = p.Plan.Outcome
 	case len(p.Blind) > 0:
 		made.Outcome = p.Blind[0] // the strategy cannot tell whether the cluster is balanced

@@ -78,3 +78,17 @@ func TestDrainRecordsTheOverloadItCauses(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyOverloadJustifiesASplitDuringMaintenance(t *testing.T) {
+	for mb, want := range map[float64]int{100: 0, 185: 1} {
+		x, brokers := oneBundle(t0, "true"), loadtest.New(8, 8, 8).Add("t/n", 0, mb, 2)
+		brokers.Now = t0.UnixMilli()
+		x.Look.Snapshot = brokers.Snapshot()
+		orders := engine.State{Drains: map[string]engine.DrainOrder{loadtest.ID(2): {Since: brokers.Now}}}
+		cy, _ := engine.Preview(engine.Options{Mode: engine.Advise, Split: engine.SplitBalance,
+			Manager: hindsight.New(extensible.New(nil, nil, extensible.Options{}), hindsight.DefaultRules())}, x, orders)
+		if len(cy.Verdict.Run) != want || want > 0 && len(cy.Verdict.Run[0].Boundaries) == 0 {
+			t.Errorf("%v MB/s: runs %+v: %v", mb, cy.Verdict.Run, cy.Plan.Outcome)
+		}
+	}
+}

@@ -20,7 +20,8 @@ func (e *Engine) TopicsWanted() splitplan.Request { return e.local.Splits.Wanted
 
 // rebalance plans one kind of step: the moves that complete a split, else the strategy's moves, else splits.
 func (e *Engine) rebalance(p *planning) {
-	active := e.o.Manager != nil && p.Review == nil && len(e.maintenance(p.Snapshot, p.Drains)) == 0
+	active := e.o.Manager != nil && p.Review == nil &&
+		(len(e.maintenance(p.Snapshot, p.Drains)) == 0 || e.overloadedInMaintenance(p))
 	snap := p.snap.Undrained(e.drained())
 	moves := e.local.Splits.Moves(snap)
 	if active && len(moves) > 0 && len(e.check(p.seen, moves, p.policies).Run) > 0 {

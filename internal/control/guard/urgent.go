@@ -8,15 +8,20 @@ const preventsOverload = "PREVENTS_OVERLOAD"
 // urgent reports whether a move relieves a broker that is or will be overloaded, or refills one that has just joined.
 // Flapping does not block such a move, and its bundle has the shortest cooldown. All safety limits still apply.
 func (c *check) urgent(d *plan.Decision) bool {
+	if _, joined := c.isNew(d.Destination); joined {
+		if load, average, ok := c.average(c.snap.BrokerIndex(d.Destination), Usage); ok && load < average {
+			return true
+		}
+	}
+	return c.relievesOverload(d)
+}
+
+// relievesOverload reports whether a move relieves a broker that is or will be overloaded.
+func (c *check) relievesOverload(d *plan.Decision) bool {
 	if d.Why.Code == preventsOverload {
 		return true
 	}
 	m, from, to := c.model(), c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)
-	if _, joined := c.isNew(d.Destination); joined {
-		if load, average, ok := c.average(to, Usage); ok && load < average {
-			return true
-		}
-	}
 	overloaded := func(i int) bool { return i >= 0 && m.Known(i) && m.UtilizationAt(i, c.carried(i)) > m.Limit }
 	return overloaded(from) && !overloaded(to)
 }
