@@ -319,6 +319,7 @@ func TestRestartOnModular(t *testing.T) {
 			t.Fatal(err)
 		}
 		p, _ := m.Shed(l.Snapshot, m.NewState(), simulate.NewRand(1, 1), nil)
+		p.At = 0 // a first observation takes longer, because it confirms owners
 		plans = append(plans, p)
 		known := map[string]event.BundleData{}
 		for _, b := range l.Snapshot.Bundles {
