@@ -150,6 +150,10 @@ func (l *Load) Verdict() string {
 	case Idle:
 		return "Idle: almost no client traffic."
 	case Balanced:
+		if highest, mean, _ := l.Utilization(); mean > l.model.Limit {
+			return fmt.Sprintf("Balanced: the most loaded broker is at %.2fx its fair share, but the cluster is overloaded "+
+				"(up to %.0f%% utilization).", l.Imbalance, 100*highest)
+		}
 		return fmt.Sprintf("Balanced: the most loaded broker is at %.2fx its fair share.", l.Imbalance)
 	case Tolerated:
 		return "No action needed: " + share + ", but " + l.tolerance + "."

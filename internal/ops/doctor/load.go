@@ -31,6 +31,6 @@ func (c *checker) load() {
 		}
 	}
 	if len(c.Blind) == 0 && len(c.Silent) == 0 && c.Outside == "" {
-		c.fine(Load, "load data is readable, and no inconsistency was found")
+		c.fine(Load, "load data is readable, and no inconsistency was found; ballast plan checks for overload")
 	}
 }

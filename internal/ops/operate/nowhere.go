@@ -6,5 +6,4 @@ import (
 )
 
 // Nowhere reports whether a bundle stays because no other broker can own it.
-// Nowhere reports whether a bundle stays because no other broker can own it.
 func Nowhere(l plan.LeftOut) bool { return l.Why.Code == drain.Nowhere.ID }

@@ -55,7 +55,6 @@ func isJSON(b []byte) error {
 }
 
 // ShortNames lists the short topic names, separated by commas.
-// ShortNames lists the short topic names, separated by commas.
 func ShortNames() string {
 	var names []string
 	for _, t := range tailTopics {

@@ -30,7 +30,8 @@ type Broker struct {
 	ID         string  `json:"broker"`
 	New        bool    `json:"new,omitempty"`
 	Lost       bool    `json:"lost,omitempty"`
-	Silent     bool    `json:"silent,omitempty"` // registered, and nothing is known of its load: it counts in no average
+	Silent     bool    `json:"silent,omitempty"`  // registered, and nothing is known of its load: it counts in no average
+	Drained    bool    `json:"drained,omitempty"` // it counts in no average
 	Bundles    int     `json:"bundles"`
 	Throughput float64 `json:"throughput"` // bytes/s, in and out
 	MsgRate    float64 `json:"msgRate"`
@@ -207,6 +208,7 @@ func (w world) brokers(snap *balance.Snapshot) []Broker {
 	out, m := make([]Broker, len(snap.Brokers)), loadmodel.Of(snap)
 	for i, id := range snap.BrokerIDs() {
 		out[i] = Broker{ID: id, Silent: !m.Known(i), Throughput: m.Traffic(i).Bytes(), MsgRate: m.Traffic(i).Messages}
+		out[i].Drained = slices.Contains(w.drained, id)
 		if m.Known(i) {
 			out[i].Usage = m.Utilization(i)
 		}
@@ -226,10 +228,12 @@ func busiest(brokers []Broker) (top Broker, mean float64) {
 		if b.Silent {
 			continue
 		}
-		if known == 0 || b.Usage > top.Usage {
+		if top.ID == "" || b.Usage > top.Usage {
 			top = b
 		}
-		mean, known = mean+b.Usage, known+1
+		if !b.Drained {
+			mean, known = mean+b.Usage, known+1
+		}
 	}
 	return top, mean / max(known, 1)
 }

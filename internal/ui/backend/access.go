@@ -12,7 +12,6 @@ import (
 )
 
 // Access returns the dashboard's access rules, or an error if their settings are invalid.
-// Access returns the dashboard's access rules, or an error if their settings are invalid.
 func Access(own *settings.Ballast) (a dashboard.Access, err error) {
 	a = dashboard.Access{TokenFile: own.BallastHTTPTokenFile, Header: own.BallastHTTPUserHeader}
 	for _, text := range own.BallastHTTPTrustedProxies {
@@ -34,7 +33,6 @@ func Access(own *settings.Ballast) (a dashboard.Access, err error) {
 	return a, a.Check()
 }
 
-// WithTLS wraps a listener in TLS if the settings name a certificate.
 // WithTLS wraps a listener in TLS if the settings name a certificate.
 func WithTLS(listener net.Listener, own *settings.Ballast) (net.Listener, error) {
 	if own.BallastHTTPCertFile == "" {

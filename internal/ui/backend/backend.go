@@ -25,7 +25,6 @@ import (
 )
 
 // Engine implements dashboard.Engine.
-// Engine implements dashboard.Engine.
 type Engine struct {
 	*operate.Session
 	hub    *dashboard.Hub

@@ -15,7 +15,6 @@ import (
 )
 
 // Diagnosis prints the doctor's findings, most severe first.
-// Diagnosis prints the doctor's findings, most severe first.
 func Diagnosis(w io.Writer, cluster, version string, findings []doctor.Finding) {
 	wrong := map[doctor.Severity]int{}
 	for _, f := range findings {

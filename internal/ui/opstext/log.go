@@ -12,7 +12,6 @@ import (
 )
 
 // Log prints records of the decision log.
-// Log prints records of the decision log.
 type Log struct {
 	out   io.Writer
 	json  bool

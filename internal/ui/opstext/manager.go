@@ -13,7 +13,6 @@ import (
 )
 
 // Managers prints the load managers in use, grouping identical brokers.
-// Managers prints the load managers in use, grouping identical brokers.
 func Managers(w io.Writer, c *migrate.Cluster) {
 	type group struct {
 		what string
@@ -59,7 +58,6 @@ func runs(n int) string {
 	return "run"
 }
 
-// SomeOf joins names. If two or more exceed the first most, they are counted instead.
 // SomeOf joins names. If two or more exceed the first most, they are counted instead.
 func SomeOf(names []string, most int) string {
 	if len(names) <= most+1 {

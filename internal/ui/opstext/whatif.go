@@ -126,6 +126,8 @@ func printProjected(w io.Writer, p whatif.Projection) {
 			r = row{id: b.ID, bundles: "?", traffic: "?", usage: "?", note: "not reporting", weight: math.Inf(1)}
 		case b.Lost:
 			r.note, r.weight = "lost", math.Inf(1)
+		case b.Drained:
+			r.note, r.weight = "drained", math.Inf(1)
 		}
 		rows = append(rows, r)
 	}

@@ -22,6 +22,7 @@ func TestWhatifVerdictOnThreeBrokersAt90Percent(t *testing.T) {
 		"It fits only after rebalancing, at 45%": {Scenario: whatif.Scenario{Add: 3}},
 		"tolerates the loss of one more broker":  {Scenario: whatif.Scenario{Add: 3}},
 		"or at 6.3x when":                        {Scenario: whatif.Scenario{Traffic: 0.1, Drained: last}},
+		"18 drained":                             {Scenario: whatif.Scenario{Drained: last}},
 		"Cannot tell whether it fits":            {whatif.Scenario{Traffic: 0.1, Lose: last}, true},
 	} {
 		c := loadtest.New(8, 8, 8)
