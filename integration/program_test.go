@@ -153,7 +153,11 @@ func (p *program) wait(t *testing.T) int {
 	select {
 	case <-p.done:
 	case <-time.After(2 * time.Minute):
-		t.Fatal("the program does not end")
+		_, before := p.text()
+		p.signal(t, syscall.SIGQUIT) // prints its goroutines
+		time.Sleep(time.Second)
+		_, after := p.text()
+		t.Fatalf("the program does not end:\n%s", after[len(before):])
 	}
 	if exit := (*exec.ExitError)(nil); errors.As(p.err, &exit) {
 		return exit.ExitCode()

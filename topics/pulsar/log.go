@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"time"
 
 	client "github.com/apache/pulsar-client-go/pulsar"
 	"github.com/apache/pulsar-client-go/pulsar/auth"
@@ -182,7 +183,11 @@ func (l *Log) subscribe(ctx context.Context, n topics.Name, o topics.SubscribeOp
 	return s, nil
 }
 
-// Close ends all subscriptions and publishers and waits until their goroutines have ended.
+// closeTimeout outlasts the client library's wait for an unanswered connection.
+const closeTimeout = 45 * time.Second
+
+// Close ends all subscriptions and publishers and waits until their goroutines have ended. If the client library is
+// still blocked after 45s, it returns an error that wraps context.DeadlineExceeded.
 func (l *Log) Close() error {
 	l.mu.Lock()
 	l.closed = true
@@ -194,8 +199,18 @@ func (l *Log) Close() error {
 	for c := range closers {
 		errs = append(errs, c.Close())
 	}
-	l.work.Wait()
-	l.closeClient(l.client)
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		l.work.Wait()
+		l.closeClient(l.client)
+	}()
+	select {
+	case <-ended:
+	case <-time.After(closeTimeout):
+		errs = append(errs, fmt.Errorf("the Pulsar client did not close within %v: %w", closeTimeout,
+			context.DeadlineExceeded))
+	}
 	errs = append(errs, l.admin.Close())
 	if l.provider != nil {
 		errs = append(errs, l.provider.Close())

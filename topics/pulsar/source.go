@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/hex"
+	"errors"
 	"math"
 	"time"
 
@@ -139,8 +140,23 @@ func startID(after position) client.MessageID {
 	return client.NewMessageID(after.ledger, after.entry, -1, 0)
 }
 
+var errReaderClosed = errors.New("the reader was closed before the broker named its last message")
+
+// last abandons the request when the reader closes. In pulsar-client-go 0.21.0, a request that is queued or retried
+// after that never returns, and nothing can end its goroutine.
 func (s *readerSource) last() (position, error) {
-	id, err := s.reader.GetLastMessageID()
+	var id client.MessageID
+	var err error
+	answered := make(chan struct{})
+	go func() {
+		defer close(answered)
+		id, err = s.reader.GetLastMessageID()
+	}()
+	select {
+	case <-answered:
+	case <-s.done:
+		return position{}, errReaderClosed
+	}
 	if err != nil {
 		return position{}, err
 	}
