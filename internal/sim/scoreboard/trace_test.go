@@ -20,6 +20,7 @@ func TestReadTraceAcceptsCommonForms(t *testing.T) {
 		"plural header":       "Topics,0,300,600\na,1.5,2,9000\nb,0,4,5",
 		"dates and durations": "Traffic, 25 Dec\nday,2026-01-01,2.1.2026,1/3\nat,0m,5 min,1h30m\na,1.5,2,9000\nb,0,4,5",
 		"words":               "Traffic,7 days\nat,5 minutes,1 January,20260101T0000\na,1.5,2,9000\nb,0,4,5",
+		"empty rows":          ",,,\na,1.5,2,9000\n  \nb,0,4,5",
 		"numeric header":      "# export\nTopic,0,5,10\n\"a\", 1.5, 2, 9000\nb,0,4,5\n",
 	} {
 		got, err := ReadTrace(strings.NewReader(text))
@@ -73,4 +74,14 @@ func TestTraceIsScaledAndInterpolated(t *testing.T) {
 	if _, err := trace.Scenario("trace", 400*time.Hour, 0.4); err == nil {
 		t.Error("a trace of 33 days was accepted")
 	}
+}
+
+func FuzzReadTrace(f *testing.F) {
+	f.Add("Title\ntopic,0,5\na,1.5,2\n,,\nb,0,4\n")
+	f.Fuzz(func(t *testing.T, text string) {
+		trace, err := ReadTrace(strings.NewReader(text))
+		if err == nil && (len(trace.Names) == 0 || len(trace.Names) != len(trace.Series)) {
+			t.Errorf("accepted as %+v", trace)
+		}
+	})
 }

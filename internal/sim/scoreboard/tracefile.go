@@ -93,7 +93,10 @@ func (p *traceParser) add(row []string, line int) error {
 	for len(row) > 0 && row[len(row)-1] == "" {
 		row = row[:len(row)-1]
 	}
-	if len(row) == 0 || len(p.Names) == 0 && isHeading(row) {
+	if len(row) == 0 {
+		return nil
+	}
+	if len(p.Names) == 0 && isHeading(row) {
 		p.headed = p.headed || len(row) > 2 || headerName.MatchString(row[0])
 		return nil
 	}
