@@ -10,9 +10,10 @@ import (
 // A slow command must not block or hide another one, and a double click sends a command once.
 func TestOverlappingDashboardCommands(t *testing.T) {
 	t.Parallel()
-	s := sit(t)
+	s := browse(t)
+	s.address, _ = statesOfNow(t)
 	s.open("")
-	s.reads("live")
+	s.reads("x its fair share")
 	eval := func(script string) { get(s, script, chromedp.Evaluate[bool](script+"; true")) }
 	eval(`const real = fetch
 		window.held = []

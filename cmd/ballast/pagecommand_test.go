@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/chromedp/chromedp"
 
+	"github.com/ballast-lb/ballast/integration/controlplane"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
@@ -27,14 +27,7 @@ type visited struct {
 // visit starts ballast run on a cluster, and waits until its pages know the brokers.
 func visit(t *testing.T, environment []string, args ...string) *visited {
 	t.Helper()
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	v := &visited{t, free.Addr().String()}
-	if err := free.Close(); err != nil {
-		t.Fatal(err)
-	}
+	v := &visited{t, controlplane.FreeAddress(t)}
 	_, url, _ := strings.Cut(environment[0], "=")
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan string, 1)
