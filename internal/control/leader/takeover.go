@@ -27,6 +27,10 @@ type TakeOver struct {
 	// Overridden means that an operator enabled built-in shedding during the take-over. No process disables it again
 	// until ClearOverride.
 	Overridden bool `json:"overridden,omitempty"`
+	// Effective has the brokers' own values of the keys that were absent. Records of earlier releases lack it.
+	Effective map[string]string `json:"effective,omitempty"`
+	// Restoring names the keys whose Effective value may have been written back, and not yet deleted.
+	Restoring []string `json:"restoring,omitempty"`
 }
 
 const sheddingKey = "loadBalancerSheddingEnabled"
@@ -53,6 +57,9 @@ const allBundles = 5_000
 
 // TakeOvers reads and writes take-overs.
 type TakeOvers struct {
+	// RuntimeOf reads one broker's runtime configuration; nil = only the broker that answers is verified.
+	RuntimeOf func(ctx context.Context, broker string) (map[string]string, error)
+
 	log      topics.Log
 	cluster  cluster.Cluster
 	instance string
@@ -131,7 +138,7 @@ func (t *TakeOvers) apply(ctx context.Context, fallback bool) (*TakeOver, error)
 		return nil, errOverridden
 	}
 	record := &TakeOver{Version: takeOverVersion, Instance: t.instance, At: t.now().UnixMilli(),
-		Found: map[string]*string{}, Set: maps.Clone(takeOverSettings)}
+		Found: map[string]*string{}, Set: maps.Clone(takeOverSettings), Effective: map[string]string{}}
 	if fallback {
 		delete(record.Set, sheddingKey)
 	}
@@ -139,17 +146,12 @@ func (t *TakeOvers) apply(ctx context.Context, fallback bool) (*TakeOver, error)
 		record.Found[key] = lookup(dynamic, key)
 	}
 	if before != nil && !before.Undone {
-		for _, key := range slices.Sorted(maps.Keys(before.Set)) {
-			switch _, wanted := record.Set[key]; {
-			case !equal(lookup(dynamic, key), ptr(before.Set[key])): // never set, or somebody else has changed it since
-			case wanted:
-				record.Found[key] = before.Found[key]
-			default: // a fallback, or another version had set it
-				if err := t.restore(ctx, key, before.Found[key]); err != nil {
-					return nil, err
-				}
-			}
+		if err := t.inherit(ctx, record, before, dynamic); err != nil {
+			return nil, err
 		}
+	}
+	if err := t.noteEffective(ctx, record, dynamic); err != nil {
+		return nil, err
 	}
 	if err := t.publish(ctx, record); err != nil {
 		return nil, err
@@ -163,6 +165,25 @@ func (t *TakeOvers) apply(ctx context.Context, fallback bool) (*TakeOver, error)
 		}
 	}
 	return record, nil
+}
+
+// inherit copies the original values from an unfinished take-over, and restores the keys that are no longer wanted.
+func (t *TakeOvers) inherit(ctx context.Context, record, before *TakeOver, dynamic map[string]string) error {
+	maps.Copy(record.Effective, before.Effective)
+	var dropped []string
+	for _, key := range slices.Sorted(maps.Keys(before.Set)) {
+		switch _, wanted := record.Set[key]; {
+		case !before.wrote(key, lookup(dynamic, key)): // never set, or somebody else has changed it since
+		case wanted:
+			record.Found[key] = before.Found[key]
+		default: // a fallback, or another version had set it
+			dropped = append(dropped, key)
+		}
+	}
+	if err := t.restore(ctx, before, dynamic, dropped); err != nil {
+		return err
+	}
+	return t.checkDeleted(ctx, before, dropped)
 }
 
 // recordOverride notes that an operator enabled built-in shedding, if the dynamic configuration confirms it.
@@ -187,70 +208,6 @@ func (t *TakeOvers) ClearOverride(ctx context.Context) (bool, error) {
 	}
 	record.Overridden = false
 	return true, t.publish(ctx, record)
-}
-
-// Restored says what Undo did with one key.
-type Restored struct {
-	Key   string  `json:"key"`
-	Value *string `json:"value"`          // what stands there now; nil = absent
-	Kept  bool    `json:"kept,omitempty"` // somebody else had changed it since: left alone
-}
-
-// String is what was done with the key.
-func (r Restored) String() string {
-	switch {
-	case r.Kept && r.Value == nil:
-		return r.Key + " was left absent: it was deleted outside Ballast"
-	case r.Kept:
-		return fmt.Sprintf("%s was left at %s: it was changed outside Ballast", r.Key, *r.Value)
-	case r.Value == nil:
-		return r.Key + " was deleted, as it was absent before"
-	}
-	return fmt.Sprintf("%s is %s again", r.Key, *r.Value)
-}
-
-// Undo puts back exactly what was there before the take-over: a value that was absent is deleted. A key that no
-// longer holds what Ballast wrote was changed by somebody else and is left alone. No take-over: nothing to do.
-func (t *TakeOvers) Undo(ctx context.Context) ([]Restored, error) {
-	record, err := t.Current(ctx)
-	if err != nil || record == nil {
-		return nil, err
-	}
-	dynamic, err := t.cluster.DynamicConfig(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("read the dynamic configuration: %w", err)
-	}
-	var done []Restored
-	for _, key := range slices.Sorted(maps.Keys(record.Set)) {
-		found, now := record.Found[key], lookup(dynamic, key)
-		switch {
-		case equal(now, found): // never set, or already put back
-		case !equal(now, ptr(record.Set[key])):
-			done = append(done, Restored{Key: key, Value: now, Kept: true})
-			continue
-		default:
-			if err := t.restore(ctx, key, found); err != nil {
-				return done, err
-			}
-		}
-		done = append(done, Restored{Key: key, Value: found})
-	}
-	record.Undone = true
-	return done, t.publish(ctx, record)
-}
-
-// restore gives a key the value that it had; nil = it was absent.
-func (t *TakeOvers) restore(ctx context.Context, key string, found *string) error {
-	var err error
-	if found == nil {
-		err = t.cluster.DeleteDynamicConfig(ctx, key)
-	} else {
-		err = t.cluster.SetDynamicConfig(ctx, key, *found)
-	}
-	if err != nil {
-		return fmt.Errorf("restore %s: %w", key, err)
-	}
-	return nil
 }
 
 func (t *TakeOvers) publish(ctx context.Context, record *TakeOver) error {

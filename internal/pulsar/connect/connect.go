@@ -154,7 +154,9 @@ func (c *Cluster) Lock() *leader.Lock { return c.lockOn(topics.Leader) }
 
 // TakeOvers are those of the cluster's settings. They change it through changer.
 func (c *Cluster) TakeOvers(changer cluster.Cluster) *leader.TakeOvers {
-	return leader.NewTakeOvers(c.Topics, changer, c.Instance, time.Now)
+	t := leader.NewTakeOvers(c.Topics, changer, c.Instance, time.Now)
+	t.RuntimeOf = c.Admin.RuntimeConfigOf
+	return t
 }
 
 // Speaker gives the turn to post what needs a person where nobody leads to one process, for as long as it runs.
