@@ -51,7 +51,7 @@ broker leaves the cluster.
 			case detach:
 				return a.leaveDrain(cmd.Context(), d)
 			}
-			return unanswered(cmd.Context(), a.drain(cmd.Context(), d, o.output))
+			return a.drain(cmd.Context(), d, o.output)
 		},
 	}
 	o.flags(cmd)
@@ -155,9 +155,6 @@ func (a *app) drain(ctx context.Context, d operate.Drain, output string) error {
 		d.Progress = func(p operate.DrainProgress) { fmt.Fprintf(a.stdout, "%s is draining: %s\n", id, p) }
 	}
 	out, err := s.Drain(ctx, d)
-	if errors.Is(err, operate.ErrNotFollowed) {
-		err = exitCode(exitError)
-	}
 	switch {
 	case output != "table":
 		err = errors.Join(err, a.encode(output, out))

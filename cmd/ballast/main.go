@@ -43,8 +43,7 @@ func stopLimit(args []string) time.Duration {
 	switch {
 	case err != nil:
 		return 0
-	case slices.Contains([]string{"run", "demo", "release", "pause", "resume", "approve", "discard", "undrain"},
-		cmd.Name()):
+	case slices.Contains([]string{"run", "demo", "record"}, cmd.Name()), slices.Contains(actsAtOnce, cmd.Name()):
 		return 0
 	case slices.ContainsFunc(args, func(s string) bool { return strings.HasPrefix(s, "--execute") }):
 		return 0
@@ -83,7 +82,10 @@ func run(ctx context.Context, args, environ []string, stdout, stderr io.Writer) 
 	root.SetArgs(args)
 	root.SetOut(stdout)
 	root.SetErr(stderr)
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
+	if ctx.Err() != nil {
+		err = afterSignal(cmd, err)
+	}
 	if a.paper != nil {
 		err = errors.Join(err, a.paper.End())
 	}
@@ -93,8 +95,6 @@ func run(ctx context.Context, args, environ []string, stdout, stderr io.Writer) 
 		return exitOK
 	case errors.As(err, &code):
 		return int(code)
-	case ctx.Err() != nil && errors.Is(err, context.Canceled):
-		return exitOK // stopped by the user
 	}
 	fmt.Fprintln(stderr, "error:", err)
 	return exitError

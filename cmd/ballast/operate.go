@@ -34,15 +34,6 @@ const operationExit = `
 Without --execute this is a dry run. Exit code: 0 done or nothing to do, 2 a plan was not executed,
 1 refused or failed.`
 
-// unanswered is the error of a command whose exit code is an answer, and 0 the good one: stopped by the user before its
-// end it has not given it.
-func unanswered(ctx context.Context, err error) error {
-	if err != nil && ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		return exitCode(exitError)
-	}
-	return err
-}
-
 // operateWait is how long an operator's command waits until the cluster may be judged.
 const operateWait = 15 * time.Second
 
@@ -54,12 +45,12 @@ func (a *app) operate(ctx context.Context, o operation,
 	}
 	l, end, err := a.live(ctx, o.needs)
 	if err != nil {
-		return unanswered(ctx, err)
+		return err
 	}
 	defer end()
 	out, err := l.Do(ctx, o.Order, build)
 	if out == nil {
-		return unanswered(ctx, err)
+		return err
 	}
 	if o.output != "table" {
 		err = errors.Join(err, a.encode(o.output, out))
@@ -68,7 +59,7 @@ func (a *app) operate(ctx context.Context, o operation,
 	}
 	switch failed := slices.ContainsFunc(out.Outcomes, func(x engine.Outcome) bool { return x.Result != engine.Done }); {
 	case err != nil:
-		return unanswered(ctx, err)
+		return err
 	case len(out.Refused) > 0 || failed:
 		return exitCode(exitError)
 	case len(out.Plan) > 0 && !out.Executed:

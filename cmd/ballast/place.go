@@ -23,9 +23,7 @@ not draining. Each bundle is assigned by a lookup, and transferred if the cluste
 already have an owner stay where they are.
 ` + operationExit,
 		Args: one("NAMESPACE", aNamespace),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			return unanswered(cmd.Context(), a.place(cmd.Context(), args[0], o))
-		},
+		RunE: func(cmd *cobra.Command, args []string) error { return a.place(cmd.Context(), args[0], o) },
 	}
 	o.flags(cmd)
 	cmd.Flags().DurationVar(&o.Wait, "wait", 20*time.Second, "maximum time to wait for the cluster's state")

@@ -35,7 +35,7 @@ Exit code: 0 if a restart is safe, 2 if it is not, 1 for an error.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			g, err := a.restartGate(cmd.Context(), q)
 			if err != nil {
-				return unanswered(cmd.Context(), err)
+				return err
 			}
 			if output == "table" {
 				fmt.Fprintln(a.stdout, g)

@@ -142,6 +142,9 @@ func (a *app) rollout(ctx context.Context, p *rollout.Plan, o rolloutOptions, fl
 	err := r.Run(ctx)
 	var stopped *rollout.Stopped
 	if errors.As(err, &stopped) {
+		if ctx.Err() != nil {
+			stopped.Err = errors.New("interrupted")
+		}
 		return fmt.Errorf("%w%s", stopped, resumeAdvice(stopped, flags, a.flags))
 	}
 	return err

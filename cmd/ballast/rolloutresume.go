@@ -13,30 +13,39 @@ import (
 
 // resumeAdvice returns commands that can be pasted into a shell after a rollout has stopped.
 func resumeAdvice(s *rollout.Stopped, flags, global *pflag.FlagSet) string {
-	var all, connection, out strings.Builder
-	flags.Visit(func(f *pflag.Flag) {
-		values := []string{f.Value.String()}
-		if list, ok := f.Value.(pflag.SliceValue); ok {
-			values = list.GetSlice()
-		}
-		for _, value := range values {
-			text := " --" + f.Name + flagArgument(f, value)
-			all.WriteString(text)
-			if global.Lookup(f.Name) != nil {
-				connection.WriteString(text)
-			}
-		}
-	})
+	var out strings.Builder
+	if s.Restarting != "" {
+		fmt.Fprintf(&out, "\nThe restart of %s did not finish: check that it is running.", s.Restarting)
+	}
 	for _, id := range s.Drained {
-		fmt.Fprintf(&out, "\n%s is still drained. To undo that: ballast undrain %s%s", id, rollout.Quote(id), &connection)
+		fmt.Fprintf(&out, "\n%s is still drained. To undo that: ballast undrain %s%s", id, rollout.Quote(id),
+			givenFlags(flags, global))
 	}
 	if len(s.Left) > 0 {
 		out.WriteString("\nTo resume: ballast rollout restart")
 		for _, id := range s.Left {
 			out.WriteString(" " + rollout.Quote(id))
 		}
-		out.WriteString(all.String())
+		out.WriteString(givenFlags(flags, nil))
 	}
+	return out.String()
+}
+
+// givenFlags returns the flags that were set, for a command line. Unless among is nil, it omits those not in it.
+func givenFlags(flags, among *pflag.FlagSet) string {
+	var out strings.Builder
+	flags.Visit(func(f *pflag.Flag) {
+		if among != nil && among.Lookup(f.Name) == nil {
+			return
+		}
+		values := []string{f.Value.String()}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			values = list.GetSlice()
+		}
+		for _, value := range values {
+			out.WriteString(" --" + f.Name + flagArgument(f, value))
+		}
+	})
 	return out.String()
 }
 

@@ -1,10 +1,13 @@
 package main
 
 import (
+	"bytes"
 	"context"
-	"errors"
-	"fmt"
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
@@ -56,19 +59,83 @@ func TestNoNegatives(t *testing.T) {
 	}
 }
 
-// A command whose exit code is an answer does not give the good one when it is stopped before its end.
-func TestStoppedIsNoAnswer(t *testing.T) {
-	ctx, stop := context.WithCancel(t.Context())
-	bad := errors.New("bad")
-	if err := unanswered(ctx, bad); err != bad || unanswered(ctx, nil) != nil {
-		t.Errorf("before it is stopped: %v", err)
-	}
+// A signal is a failure unless it is the normal way to end the command.
+func TestExitCodeAfterSignal(t *testing.T) {
+	_, environ, _, other := staged(t)
+	stopped, stop := context.WithCancel(t.Context())
 	stop()
-	var code exitCode
-	if err := unanswered(ctx, fmt.Errorf("look: %w", ctx.Err())); !errors.As(err, &code) || code != exitError {
-		t.Errorf("stopped: %v", err)
+	const unchanged, resume = "the cluster was not changed", "To resume: ballast "
+	for args, want := range map[string]string{
+		"run": "", "demo --listen 127.0.0.1:0": "", "record --out " + t.TempDir(): "", "log -f": "", "tail": "",
+		"monitor": "", "plan": unchanged, "doctor": unchanged, "migrate plan": unchanged, "restart-gate": unchanged,
+		"log": unchanged, "whatif": unchanged, "rollout restart": unchanged, "drain " + other: unchanged,
+		"release": resume + "release", "pause --reason x": resume + "pause --reason x",
+		"expect-brokers 3":                    "may have reached the leader",
+		"rollout restart --execute":           resume + "rollout restart --execute",
+		"manager switch simple --execute":     resume + "manager switch simple --execute",
+		"place a/b --execute --token s3cret":  resume + `place a/b --execute --token "$TOKEN"`,
+		"unload a/b --execute":                resume + "unload a/b --execute",
+		"drain " + other + " --execute":       resume + "drain " + other + " --execute",
+		"move a/b/t --execute --to " + other:  resume + "move a/b/t --execute --to " + other,
+		"load --cleanup --execute --tenant t": resume + "load --cleanup --execute --tenant t",
+	} {
+		var stderr strings.Builder
+		code := run(stopped, strings.Fields(args), environ, io.Discard, &stderr)
+		if (code == exitOK) != (want == "") || code == exitPlanned || !strings.Contains(stderr.String(), want) {
+			t.Errorf("%s: exit code %d, want %q in: %s", args, code, want, &stderr)
+		}
 	}
-	if err := unanswered(ctx, bad); err != bad || unanswered(ctx, nil) != nil {
-		t.Errorf("it had an answer when it was stopped: %v", err)
+}
+
+// stopAt cancels a context when a text is written to it.
+type stopAt struct {
+	text string
+	stop func()
+}
+
+func (w stopAt) Write(p []byte) (int, error) {
+	if strings.Contains(string(p), w.text) {
+		w.stop()
+	}
+	return len(p), nil
+}
+
+func TestInterruptedDrainSaysWhatItLeft(t *testing.T) {
+	_, environ, _, other := staged(t)
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	var stderr bytes.Buffer
+	code := run(ctx, []string{"drain", other, "--execute"}, environ, stopAt{"is draining", stop}, &stderr)
+	want := "interrupted: " + other + " is not empty; the drain has ended, so it can receive bundles again\n" +
+		"To resume: ballast drain " + other + " --execute\n"
+	if code != exitError || !strings.HasSuffix(stderr.String(), want) {
+		t.Errorf("exit code %d: %s", code, &stderr)
+	}
+	if stdout, _, _ := ballast(t, environ, "undrain", other); !strings.Contains(stdout, "is not drained") {
+		t.Errorf("afterwards: %s", stdout)
+	}
+}
+
+func TestInterruptedRolloutSaysWhatItLeft(t *testing.T) {
+	_, environ, _, other := staged(t)
+	ctx, stop := context.WithCancel(t.Context())
+	started := filepath.Join(t.TempDir(), "started")
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	defer stop()
+	watch.Go(func() {
+		for _, err := os.Stat(started); err != nil && ctx.Err() == nil; _, err = os.Stat(started) {
+			time.Sleep(10 * time.Millisecond)
+		}
+		stop()
+	})
+	var stderr bytes.Buffer
+	code := run(ctx, []string{"rollout", "restart", other, "--execute", "--calm", "100ms", "--restart-with",
+		"touch " + started + "; sleep 600 # {host}"}, environ, io.Discard, &stderr)
+	for _, want := range []string{"stopped while restarting " + other + ": interrupted", other + " is still drained",
+		"To resume: ballast rollout restart " + other + " --calm 100ms --execute --restart-with 'touch"} {
+		if code != exitError || !strings.Contains(stderr.String(), want) {
+			t.Errorf("exit code %d, want %q in: %s", code, want, &stderr)
+		}
 	}
 }

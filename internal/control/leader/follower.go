@@ -283,8 +283,8 @@ func tryReceive(ctx context.Context, sub topics.Subscription) (topics.Message, b
 	wait, cancel := context.WithTimeout(ctx, quickWait)
 	defer cancel()
 	m, err := sub.Receive(wait)
-	if err != nil && ctx.Err() == nil && errors.Is(err, context.DeadlineExceeded) {
-		return topics.Message{}, false, nil
+	if errors.Is(err, context.DeadlineExceeded) { // the short wait is over, which is no error of its own
+		return topics.Message{}, false, ctx.Err()
 	}
 	return m, err == nil, err
 }

@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"testing"
 	"time"
@@ -55,5 +56,24 @@ func TestWhoIsCalledAwayReadsAnew(t *testing.T) {
 	defer f.close()
 	if asked := f.take(); len(asked) != 1 || !asked[0].Received.IsZero() {
 		t.Errorf("it takes %+v, want one command that came before it listened", asked)
+	}
+}
+
+// stoppedLate is a subscription whose reader is stopped just after its wait has expired.
+type stoppedLate struct {
+	topics.Subscription
+	stop func()
+}
+
+func (s stoppedLate) Receive(ctx context.Context) (topics.Message, error) {
+	<-ctx.Done()
+	s.stop()
+	return topics.Message{}, ctx.Err()
+}
+
+func TestStopAfterShortWaitIsNoTimeout(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	if _, _, err := tryReceive(ctx, stoppedLate{stop: stop}); !errors.Is(err, context.Canceled) {
+		t.Errorf("error %v, want the cancellation", err)
 	}
 }

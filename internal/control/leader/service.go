@@ -109,7 +109,7 @@ func (s *Service) Run(ctx context.Context) error {
 		lost, unfit := errors.Is(err, ErrNotHolder), errors.Is(err, engine.ErrStepDown)
 		s.worked = s.worked || lost
 		if ctx.Err() != nil || !lost && !unfit {
-			return s.leave(ctx, err)
+			return s.leave(ctx, cmp.Or(ctx.Err(), err)) // a request that the stop cut short is no failure
 		}
 		if !s.idle || unfit {
 			s.Logger.Info("standing by", "topic", topics.Leader, "why", err)

@@ -46,9 +46,6 @@ func (p DrainProgress) String() string {
 	return fmt.Sprintf("%d of %s moved", p.Moved, units.Count(p.Moved+p.Remaining, "bundle"))
 }
 
-// ErrNotFollowed is returned for a drain whose sender was stopped before the broker was empty.
-var ErrNotFollowed = errors.New("stopped waiting before the drain finished")
-
 // Tell gives the leader the order, and does not wait until the broker is empty.
 func (d *Drain) Tell(ctx context.Context, s *Session) (engine.Record, error) {
 	if d.Decommission && !strings.Contains(d.Broker, ":") { // a short name that the registry no longer has
@@ -115,12 +112,24 @@ func (s *Session) Drain(ctx context.Context, d Drain) (*Result, error) {
 				d.Broker)
 		}
 		ordered, err := s.drain(ctx, &d, out)
-		if !ordered || !alone || d.Stands || d.Decommission {
+		id := BrokerID(d.Broker)
+		switch {
+		case !ordered:
 			return err
+		case !alone:
+			return interrupted(ctx, err, false, "%s is not empty yet; the leader continues the drain until "+
+				"ballast undrain %[1]s", id)
+		case d.Stands || d.Decommission:
+			return interrupted(ctx, err, false, "%s is not empty; the next leader continues the drain until "+
+				"ballast undrain %[1]s", id)
 		}
 		d.Reason = "the command that drained it has ended"
-		_, ended := d.tell(context.WithoutCancel(ctx), s, engine.CommandUndrain)
-		return errors.Join(err, ended)
+		r, failed := d.tell(context.WithoutCancel(ctx), s, engine.CommandUndrain)
+		if failed != nil && r.Answer == nil { // a refusal means that the drain never started
+			err = errors.Join(err, failed)
+			return interrupted(ctx, err, false, "%s is not empty, and may stay drained until ballast undrain %[1]s", id)
+		}
+		return interrupted(ctx, err, false, "%s is not empty; the drain has ended, so it can receive bundles again", id)
 	})
 }
 
@@ -133,7 +142,7 @@ func (s *Session) drain(ctx context.Context, d *Drain, out *Result) (ordered boo
 	defer sub.Close()
 	answer, err := d.Tell(ctx, s)
 	if err != nil {
-		return errors.Is(err, leader.ErrNoAnswer), err
+		return errors.Is(err, leader.ErrNoAnswer) || ctx.Err() != nil, err
 	}
 	s.Logger.Info(answer.Answer.Text)
 	following, cancel := ctx, context.CancelFunc(func() {})
@@ -151,8 +160,7 @@ func (s *Session) drain(ctx context.Context, d *Drain, out *Result) (ordered boo
 	out.Millis = time.Since(began).Milliseconds()
 	switch {
 	case ctx.Err() != nil:
-		s.Logger.Info(ErrNotFollowed.Error(), "broker", id)
-		return true, ErrNotFollowed
+		return true, ctx.Err()
 	case err != nil && following.Err() != nil:
 		return true, fmt.Errorf("%s is not empty after %v (--follow): the drain continues; "+
 			"ballast undrain ends it", id, d.Follow)

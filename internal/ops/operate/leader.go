@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -103,7 +104,8 @@ const answerTime = 15 * time.Second
 // carryOut has the leader carry out a plan, and waits until that has ended. refused is what it did not let through; the
 // result says whether it may have the order, also where there is an error.
 func (l *Live) carryOut(ctx context.Context, o Order, out *Result) (refused []guard.Refusal, err error) {
-	err = l.led(ctx, l.Views, func(ctx context.Context, _ bool) error {
+	continues := false
+	err = l.led(ctx, l.Views, func(ctx context.Context, alone bool) error {
 		sub, err := l.Topics.Subscribe(ctx, topics.Decisions, topics.SubscribeOptions{From: topics.Latest})
 		if err != nil {
 			return fmt.Errorf("read %s: %w", topics.Decisions, err)
@@ -114,7 +116,7 @@ func (l *Live) carryOut(ctx context.Context, o Order, out *Result) (refused []gu
 			return err
 		}
 		answer, err := l.Tell(ctx, k)
-		out.Executed = err == nil || errors.Is(err, leader.ErrNoAnswer)
+		continues, out.Executed = !alone, err == nil || errors.Is(err, leader.ErrNoAnswer) || ctx.Err() != nil
 		if err != nil {
 			return err
 		}
@@ -134,7 +136,15 @@ func (l *Live) carryOut(ctx context.Context, o Order, out *Result) (refused []gu
 		}
 		return nil
 	})
-	return refused, err
+	if !out.Executed {
+		return refused, err
+	}
+	rest := "one that was in flight may have finished too; see ballast log"
+	if continues {
+		rest = "the leader continues with the rest; follow it with ballast log -f"
+	}
+	return refused, interrupted(ctx, err, continues, "%d of %s finished; %s", len(out.Outcomes),
+		units.Count(len(out.Plan), "operation"), rest)
 }
 
 // exact is an outcome as an operator sees it who named a destination: the move is done once that has the bundle, and

@@ -101,7 +101,8 @@ func (s *Session) switchAndVerify(ctx context.Context, before *migrate.Cluster, 
 			return nil
 		}
 		if err := clock.Sleep(ctx, switchPoll); err != nil {
-			return fmt.Errorf("%s is set and not verified (to roll back: %s): %w", migrate.Key, out.Back, err)
+			return interrupted(ctx, err, true, "%s is set and not verified: check with ballast manager show "+
+				"(to roll back: %s)", migrate.Key, out.Back)
 		}
 	}
 }

@@ -137,7 +137,8 @@ func (l *Live) Do(ctx context.Context, o Order,
 		})
 		out.Plan = inOrder(out.Plan, out.Outcomes)
 		if o.Apart && err == nil {
-			err = l.apart(ctx, o, out)
+			err = interrupted(ctx, l.apart(ctx, o, out), true, "the bundle was split, but its parts may still be on "+
+				"one broker: see ballast bundles, and finish with ballast move")
 		}
 	}
 	return out, err

@@ -72,7 +72,9 @@ func (l *Live) place(ctx context.Context, namespace string, names []string, o Or
 		start := time.Now()
 		out, err := l.assign(ctx, d)
 		if err != nil {
-			return cy, fmt.Errorf("place %s: %w", d.Bundle, err)
+			return cy, interrupted(ctx, fmt.Errorf("place %s: %w", d.Bundle, err), false,
+				"%d of %d bundles were assigned; Pulsar assigns the others at their first lookup", len(cy.Outcomes),
+				len(cy.Plan.Decisions))
 		}
 		out.Decision, out.Millis = d, time.Since(start).Milliseconds()
 		cy.Outcomes = append(cy.Outcomes, out)

@@ -36,6 +36,8 @@ type Stopped struct {
 	Left    []string // brokers that were not restarted
 	Drained []string // brokers that the rollout left drained
 	Err     error
+
+	Restarting string // the broker whose restart began and did not finish
 }
 
 func (s *Stopped) Error() string {
@@ -99,6 +101,7 @@ func (r *Rollout) restart(ctx context.Context, id string, at *Stopped) error {
 	}
 	at.Step = "restarting " + id
 	if err := r.Restarter.Restart(ctx, id); err != nil {
+		at.Restarting = id
 		return err
 	}
 	at.Step, at.Left = "waiting for "+id+" to serve", at.Left[1:]

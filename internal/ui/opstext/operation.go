@@ -48,7 +48,7 @@ func Operation(w io.Writer, o *operate.Result) {
 			what = strings.TrimSpace(fmt.Sprintf("%s after %s %s", x.Result,
 				units.Duration(time.Duration(x.Millis)*time.Millisecond), x.Why))
 		case o.Executed:
-			what = "not started"
+			what = "no result"
 		}
 		row(d, what)
 	}
