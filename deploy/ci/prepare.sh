@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs what the tests need besides Go, if it is missing: from Debian a Docker engine, Maven and a JDK for a real
-# Pulsar, a browser, shellcheck and promtool; from conda-forge a Kubernetes control plane and Helm.
+# Pulsar, a browser, shellcheck and promtool; from conda-forge a Kubernetes control plane, Helm 3 and Helm 4.
 set -euo pipefail
 
 tools=/opt/ballast-kubernetes # integration/controlplane looks here before the PATH
@@ -48,20 +48,36 @@ install_debian_packages() {
   have promtool || install_promtool
 }
 
-install_control_plane() {
-  local program missing=()
-  for program in etcd kube-apiserver kube-controller-manager kubectl helm; do
-    [ -x "$tools/bin/$program" ] || have "$program" || missing+=("$program")
-  done
-  [ ${#missing[@]} -gt 0 ] || return 0
+# conda_install PREFIX PACKAGE...: replaces PREFIX with an environment of these packages.
+conda_install() {
   if [ "$(id -u)" != 0 ] || ! have micromamba; then
-    echo "missing: ${missing[*]}; put them on the PATH, or install micromamba and run this as root" >&2
+    echo "missing: ${*:2}; put the programs on the PATH (Helm as helm3 and helm4)," \
+      "or install micromamba and run this as root" >&2
     exit 1
   fi
-  echo "installing a Kubernetes control plane in $tools" >&2
-  micromamba create -y -q -p "$tools" --override-channels -c conda-forge \
-    kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm etcd >/dev/null
+  echo "installing ${*:2} in $1" >&2
+  micromamba create -y -q -p "$1" --override-channels -c conda-forge "${@:2}" >/dev/null
+}
+
+install_control_plane() {
+  local program
+  for program in etcd kube-apiserver kube-controller-manager kubectl helm; do
+    [ -x "$tools/bin/$program" ] || have "$program" ||
+      conda_install "$tools" kubernetes-server=1.34 kubernetes-client=1.34 kubernetes-helm etcd
+  done
+}
+
+# Helm 3 and 4 merge changes differently, and the Kubernetes guide must hold for both.
+install_helm() {
+  local major
+  for major in 3 4; do
+    if [ -x "$tools/bin/helm$major" ] || have "helm$major"; then continue; fi
+    conda_install "$tools-helm$major" "kubernetes-helm=$major"
+    mkdir -p "$tools/bin"
+    ln -sf "$tools-helm$major/bin/helm" "$tools/bin/helm$major"
+  done
 }
 
 install_debian_packages
 install_control_plane
+install_helm
