@@ -19,25 +19,35 @@ import (
 // at most as much of each broker and keeps packing linear.
 const smallItem = 0.05
 
+// Parts returns into how many equal parts a bundle with so many topics is assumed to split.
+func Parts(topics float64) int {
+	const most = 32
+	return int(min(max(topics, 1), most))
+}
+
 // packing fits the cluster's bundles on its first n brokers.
 type packing struct {
-	load      *loadmodel.Model
+	model     *loadmodel.Model
+	load      *loadmodel.Projection
+	policies  *policy.Set
 	target    float64
 	maxTopics float64
 	mix       loadmodel.Traffic // of all clients
 
-	brokers []int // in order of joining: the broker's index or, for a future broker, that of the one it resembles
-	typical int
-	classes []*class // the most restricted first
+	brokers  []policy.Broker     // in order of joining, future ones included
+	machines []loadmodel.Machine // likewise
+	typical  loadmodel.Machine
+	classes  []*class
 
 	oversized    string // a bundle that alone exceeds the target
 	largestGroup int    // namespaces in the largest anti-affinity group
 }
 
-// class is the bundles that policies allow on the same brokers.
+// class is the bundles that policies treat alike.
 type class struct {
-	allowed []int  // positions in packing.brokers, ascending
-	items   []item // largest first
+	like   *balance.Bundle // one of them
+	pinned bool            // policies name only one broker for them, at any count
+	items  []item          // largest first
 }
 
 // item is a bundle, or the sum of those on a broker.
@@ -47,59 +57,58 @@ type item struct {
 	load    float64 // on the typical broker
 }
 
-func newPacking(snap *balance.Snapshot, target float64) (*packing, bool) {
-	p := &packing{load: loadmodel.Of(snap), target: target, maxTopics: math.Inf(1)}
+func newPacking(snap *balance.Snapshot, factor, target float64) (*packing, bool) {
+	m := loadmodel.Of(snap)
+	p := &packing{model: m, load: m.Project(factor), policies: snap.Policies, target: target, maxTopics: math.Inf(1)}
 	if set := snap.Settings; set != nil && set.LoadBalancerBrokerMaxTopics > 0 {
 		p.maxTopics = float64(set.LoadBalancerBrokerMaxTopics)
 	}
 	for i := range snap.Brokers {
-		if !p.load.Known(i) {
+		if !m.Known(i) {
 			return nil, false
 		}
-		p.brokers, p.mix = append(p.brokers, i), p.mix.Plus(p.load.Traffic(i))
+		p.mix = p.mix.Plus(p.load.Traffic(i))
 	}
-	if !(target > 0) || !p.load.Measured || len(p.load.Mismatches()) > 0 || len(snap.Bundles) == 0 && !p.load.Idle() {
+	if !(target > 0) || !m.Measured || len(m.Mismatches()) > 0 || len(snap.Bundles) == 0 && !m.Idle() {
 		return nil, false
 	}
-	return p, p.classify(snap, snap.Policies.Over(p.addFutureBrokers(snap)))
+	p.addBrokers(snap)
+	return p, p.classify(snap)
 }
 
 // ordinal matches the last number in the first label of a host name.
 var ordinal = regexp.MustCompile(`^([^.:]*?)(\d{1,9})([^\d.:]*(?:[.:].*)?)$`)
 
-// addFutureBrokers orders the brokers and continues their numbering, so that isolation policies apply to new ones.
-// New brokers resemble the median one.
-func (p *packing) addFutureBrokers(snap *balance.Snapshot) []policy.Broker {
-	slices.SortStableFunc(p.brokers, func(a, b int) int {
-		return cmp.Or(cmp.Compare(p.load.Size(a), p.load.Size(b)),
-			cmp.Compare(p.load.Fixed[a][loadmodel.CPU], p.load.Fixed[b][loadmodel.CPU]))
-	})
-	p.typical = p.brokers[(len(p.brokers)-1)/2]
-	slices.SortFunc(p.brokers, func(a, b int) int { return brokername.Compare(snap.Brokers[a].ID, snap.Brokers[b].ID) })
-	var list []policy.Broker
-	for _, i := range p.brokers {
+// addBrokers orders the brokers and continues their numbering, so that isolation policies apply to new ones.
+func (p *packing) addBrokers(snap *balance.Snapshot) {
+	p.typical = p.load.NewMachine()
+	for _, id := range slices.SortedFunc(slices.Values(snap.BrokerIDs()), brokername.Compare) {
+		i := snap.BrokerIndex(id)
 		b := &snap.Brokers[i]
-		list = append(list, policy.Broker{ID: b.ID, PersistentTopics: b.PersistentTopics,
+		p.machines = append(p.machines, p.load.Machine(i))
+		p.brokers = append(p.brokers, policy.Broker{ID: id, PersistentTopics: b.PersistentTopics,
 			NonPersistentTopics: b.NonPersistentTopics})
 	}
-	next := list[len(list)-1]
+	next := p.brokers[len(p.brokers)-1]
 	prefix, number, suffix := "new-", 0, ":8080"
 	if m := ordinal.FindStringSubmatch(next.ID); m != nil {
 		number, _ = strconv.Atoi(m[2]) // at most nine digits
 		prefix, suffix = m[1], m[3]
 	}
-	_, missing := p.load.Balanced(p.target)
-	for len(list) < min(searchFactor*(len(snap.Brokers)+missing+1), maxBrokers) {
+	enough := len(snap.Brokers)
+	if room := p.typical.Room(p.mix, p.target); room > 0 {
+		enough = max(enough, int(min(1/room, maxBrokers))+1)
+	}
+	for len(p.brokers) < min(searchFactor*(enough+1), maxBrokers) {
 		number++
 		next.ID = prefix + strconv.Itoa(number) + suffix
-		list, p.brokers = append(list, next), append(p.brokers, p.typical)
+		p.brokers, p.machines = append(p.brokers, next), append(p.machines, p.typical)
 	}
-	return list
 }
 
 // classify groups the client bundles by policy. It returns false if a policy cannot be read.
-func (p *packing) classify(snap *balance.Snapshot, view *policy.View) bool {
-	counts, idle := shares.Of(snap), p.load.LoadAt(p.typical, loadmodel.Traffic{})
+func (p *packing) classify(snap *balance.Snapshot) bool {
+	counts, view := shares.Of(snap), p.policies.Over(p.brokers)
 	classes, groups, seen := map[*policy.BrokerVerdict]*class{}, map[string]int{}, map[string]bool{}
 	for i := range snap.Bundles {
 		b := &snap.Bundles[i]
@@ -112,14 +121,13 @@ func (p *packing) classify(snap *balance.Snapshot, view *policy.View) bool {
 		}
 		c := classes[&v.Brokers[0]] // namespaces under one policy share their slice of verdicts
 		if c == nil {
-			c = &class{allowed: v.Candidates()}
+			c = &class{like: b}
+			if all := v.Candidates(); len(all) == 1 {
+				c.pinned = len(p.allowed(len(p.brokers), all[0], c)[0]) == 0
+			}
 			classes[&v.Brokers[0]], p.classes = c, append(p.classes, c)
 		}
-		t := p.load.Bundle(i)
-		c.items = append(c.items, item{t, counts.Topics(i), p.load.LoadAt(p.typical, t) - idle})
-		if p.oversized == "" && p.load.UtilizationAt(p.typical, t) > p.target {
-			p.oversized = b.Name
-		}
+		p.add(c, b.Name, p.load.Bundle(i), counts.Topics(i))
 		if g := snap.Policies.Group(b.Namespace); g != "" && !seen[b.Namespace] {
 			groups[g]++
 			seen[b.Namespace], p.largestGroup = true, max(p.largestGroup, groups[g])
@@ -130,42 +138,74 @@ func (p *packing) classify(snap *balance.Snapshot, view *policy.View) bool {
 			return cmp.Or(cmp.Compare(b.load, a.load), cmp.Compare(b.topics, a.topics))
 		})
 	}
-	slices.SortStableFunc(p.classes, func(a, b *class) int { return len(a.allowed) - len(b.allowed) })
 	return true
 }
 
-// among returns the class's brokers in a cluster of n.
-func (c *class) among(n int) []int {
-	end, _ := slices.BinarySearch(c.allowed, n)
-	return c.allowed[:end]
+// add gives a class a bundle, or its parts if it alone exceeds the target.
+func (p *packing) add(c *class, name string, t loadmodel.Traffic, topics float64) {
+	parts := 1
+	if p.typical.Usage(t) > p.target {
+		p.oversized, parts = cmp.Or(p.oversized, name), Parts(topics)
+	}
+	x := item{traffic: t.Times(1 / float64(parts)), topics: topics / float64(parts)}
+	x.load = p.typical.Usage(x.traffic) - p.typical.Usage(loadmodel.Traffic{})
+	for range parts {
+		c.items = append(c.items, x)
+	}
 }
 
-// overflow counts the bundles that do not fit on n brokers, summed over the loss of each class's largest broker. A
-// class that policies pin to one broker survives its loss at no size, so that loss is not tried.
-func (p *packing) overflow(n int) int {
-	sum := 0
-	for _, c := range p.classes {
-		lost := -1
-		if brokers := c.among(n); len(brokers) > 0 && len(c.allowed) > 1 {
-			lost = slices.MaxFunc(brokers, func(a, b int) int {
-				return cmp.Compare(p.load.Room(p.brokers[a], p.mix, p.target), p.load.Room(p.brokers[b], p.mix, p.target))
-			})
+// allowed returns each class's brokers among the first n without the lost one, which may be -1. Policies are evaluated
+// on just those, because secondaries serve only while too few primaries are left.
+func (p *packing) allowed(n, lost int, classes ...*class) [][]int {
+	left := p.brokers[:n]
+	if lost >= 0 {
+		left = slices.Delete(slices.Clone(left), lost, lost+1)
+	}
+	view, out := p.policies.Over(left), make([][]int, len(classes))
+	for k, c := range classes {
+		verdict := view.Allowed(c.like.Namespace, !c.like.NonPersistent)
+		for _, i := range verdict.Candidates() {
+			if lost >= 0 && i >= lost {
+				i++
+			}
+			out[k] = append(out[k], i)
 		}
-		sum += p.pack(n, lost)
+	}
+	return out
+}
+
+// overflow counts the bundles that do not fit on n brokers, summed over no loss and the loss of each class's largest
+// broker. A pinned class survives that loss at no size, so it is not tried.
+func (p *packing) overflow(n int) int {
+	healthy := p.allowed(n, -1, p.classes...)
+	sum := p.pack(n, healthy) // can be the worst case: one primary may fail over to several secondaries
+	for k, c := range p.classes {
+		if len(healthy[k]) == 0 || c.pinned {
+			continue
+		}
+		lost := slices.MaxFunc(healthy[k], func(a, b int) int {
+			return cmp.Compare(p.machines[a].Room(p.mix, p.target), p.machines[b].Room(p.mix, p.target))
+		})
+		sum += p.pack(n, p.allowed(n, lost, p.classes...))
 	}
 	return sum
 }
 
-// pack places the bundles first fit, largest first, and returns how many are left over.
-func (p *packing) pack(n, lost int) (left int) {
-	placed := make([]item, n)
-	for _, c := range p.classes {
-		brokers, from, idle := c.among(n), 0, false
-		for _, x := range c.items {
-			if x.traffic.Idle() && !idle {
+// pack places the bundles first fit, the most restricted class and the largest bundle first, and returns how many are
+// left over.
+func (p *packing) pack(n int, allowed [][]int) (left int) {
+	placed, order := make([]item, n), make([]int, len(allowed))
+	for k := range order {
+		order[k] = k
+	}
+	slices.SortStableFunc(order, func(a, b int) int { return len(allowed[a]) - len(allowed[b]) })
+	for _, k := range order {
+		brokers, from, idle := allowed[k], 0, false
+		for _, x := range p.classes[k].items {
+			if x.traffic.Idle() && x.load < smallItem*p.target && !idle {
 				from, idle = 0, true // brokers that are full of traffic may have room for topics
 			}
-			at := slices.IndexFunc(brokers[from:], func(b int) bool { return b != lost && p.fits(b, placed[b], x) })
+			at := slices.IndexFunc(brokers[from:], func(b int) bool { return p.fits(&p.machines[b], placed[b], x) })
 			if at < 0 {
 				left++
 				at = len(brokers) - from
@@ -181,12 +221,11 @@ func (p *packing) pack(n, lost int) (left int) {
 	return left
 }
 
-// fits lets an oversized bundle have an empty broker to itself.
-func (p *packing) fits(position int, sum, x item) bool {
-	under := func(broker int, t loadmodel.Traffic) bool { return p.load.UtilizationAt(broker, t) <= p.target+1e-9 }
-	broker := p.brokers[position]
+// fits lets an oversized topic have an empty broker to itself.
+func (p *packing) fits(m *loadmodel.Machine, sum, x item) bool {
+	under := func(m *loadmodel.Machine, t loadmodel.Traffic) bool { return m.Usage(t) <= p.target+1e-9 }
 	if sum == (item{}) {
-		return under(broker, x.traffic) || x.load > p.target/2 && under(broker, sum.traffic) && !under(p.typical, x.traffic)
+		return under(m, x.traffic) || x.load > p.target/2 && under(m, sum.traffic) && !under(&p.typical, x.traffic)
 	}
-	return sum.topics+x.topics <= p.maxTopics && under(broker, sum.traffic.Plus(x.traffic))
+	return sum.topics+x.topics <= p.maxTopics && under(m, sum.traffic.Plus(x.traffic))
 }

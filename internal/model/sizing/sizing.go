@@ -2,6 +2,7 @@
 package sizing
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sort"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // The reasons for a count.
@@ -17,13 +19,15 @@ var (
 		Template: "{brokers} brokers are the fewest that stay under {target}% utilization with one of them lost"}
 	LargeBundle = plan.Code{ID: "SIZE_LARGE_BUNDLE",
 		Template: "{bundle} alone exceeds {target}% of a broker and should be split; " +
-			"{brokers} brokers keep the others under that with one lost"}
+			"{brokers} brokers carry the load with one lost"}
 	Unreachable = plan.Code{ID: "SIZE_UNREACHABLE",
 		Template: "no broker count reaches {target}% utilization, because of isolation policies or load that does not " +
 			"move with bundles; more than {brokers} brokers would not help"}
 	Holding = plan.Code{ID: "SIZE_HOLDING",
 		Template: "{needed} brokers would do now; the recommendation stays at {brokers} " +
 			"until load has been clearly lower for {minutes} minutes"}
+	HighMemory = plan.Code{ID: "SIZE_HIGH_MEMORY",
+		Template: "memory is at {usage}% on {broker}, which traffic does not predict, so no scale-in is recommended"}
 )
 
 const (
@@ -42,21 +46,43 @@ type Recommendation struct {
 	Current int         `json:"current"` // registered now
 	Target  float64     `json:"target"`  // utilization, a fraction
 	Why     plan.Reason `json:"why"`
+
+	// Memory is set if a broker's memory is above the target. Why ends with its text.
+	Memory plan.Reason `json:"memory,omitzero"`
+}
+
+func (r *Recommendation) because(why plan.Reason) {
+	if r.Why = why; !r.Memory.IsZero() {
+		r.Why.Text += "; " + r.Memory.Text
+	}
 }
 
 // Needed returns the fewest brokers whose utilization stays under target, a fraction, with one of them lost. It assumes
 // that brokers leave and join like the pods of a StatefulSet, at the highest ordinal. It returns false if a broker's
 // load or a policy is unknown.
 func Needed(snap *balance.Snapshot, target float64) (Recommendation, bool) {
+	return NeededFor(snap, 1, target)
+}
+
+// NeededFor is Needed for a positive multiple of the client traffic.
+func NeededFor(snap *balance.Snapshot, factor, target float64) (Recommendation, bool) {
 	if !reporting(snap) {
 		return Recommendation{}, false
 	}
-	p, ok := newPacking(snap, target)
+	p, ok := newPacking(snap, factor, target)
 	if !ok {
 		return Recommendation{}, false
 	}
 	r := Recommendation{Current: len(snap.Brokers), Target: target}
 	low, high, code := max(minBrokers, min(p.largestGroup, r.Current)), len(p.brokers), Fits
+	fullest := slices.MaxFunc(p.machines[:r.Current], func(a, b loadmodel.Machine) int {
+		return cmp.Compare(a.Memory(), b.Memory())
+	})
+	if fullest.Memory() > target {
+		low = max(low, r.Current)
+		r.Memory = HighMemory.Because(plan.N("usage", math.Round(100*fullest.Memory())),
+			plan.S("broker", snap.Brokers[fullest.Like].ID))
+	}
 	unavoidable := p.overflow(high)
 	if unavoidable > 0 {
 		low, code = max(low, r.Current), Unreachable
@@ -66,7 +92,7 @@ func Needed(snap *balance.Snapshot, target float64) (Recommendation, bool) {
 	if p.oversized != "" && unavoidable == 0 {
 		code, numbers = LargeBundle, append(numbers, plan.S("bundle", p.oversized))
 	}
-	r.Why = code.Because(numbers...)
+	r.because(code.Because(numbers...))
 	return r, true
 }
 
@@ -112,8 +138,8 @@ func (r *Recommender) Next(snap *balance.Snapshot, target float64) (Recommendati
 	}), evaluation{snap.Now, withMargin.Brokers})
 	peak := slices.MaxFunc(r.recent, func(a, b evaluation) int { return a.brokers - b.brokers }).brokers
 	if held := min(r.last.Brokers, peak); held > now.Brokers {
-		now.Why = Holding.Because(plan.N("needed", now.Brokers), plan.N("brokers", held),
-			plan.N("minutes", scaleInDelay.Minutes()))
+		now.because(Holding.Because(plan.N("needed", now.Brokers), plan.N("brokers", held),
+			plan.N("minutes", scaleInDelay.Minutes())))
 		now.Brokers = held
 	}
 	r.last, r.at = now, snap.Now

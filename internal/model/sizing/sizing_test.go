@@ -8,6 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/internal/model/sizing"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // cluster has six brokers that each reach 70% at 140 MB/s.
@@ -24,6 +25,18 @@ func TestNeeded(t *testing.T) {
 		return func(s *balance.Snapshot) {
 			s.Policies = policy.New([]policy.Isolation{{Name: "p", Namespaces: []string{"t/n"}, Primary: []string{primary},
 				AutoFailover: policy.AutoFailover{MinLimit: 1}}}, nil, nil, nil)
+		}
+	}
+	failover := func(primary, secondary string, minLimit int) func(*balance.Snapshot) {
+		return func(s *balance.Snapshot) {
+			s.Policies = policy.New([]policy.Isolation{{Name: "p", Namespaces: []string{"t/n"}, Primary: []string{primary},
+				Secondary: []string{secondary}, AutoFailover: policy.AutoFailover{MinLimit: minLimit}}}, nil, nil, nil)
+		}
+	}
+	memory := func(s *balance.Snapshot) {
+		s.Settings.LoadBalancerDirectMemoryResourceWeight = 1
+		for i := range s.Brokers {
+			s.Brokers[i].Load.DirectMemory = event.ResourceUsage{Usage: 75, Limit: 100}
 		}
 	}
 	for _, tc := range []struct {
@@ -44,6 +57,15 @@ func TestNeeded(t *testing.T) {
 		{"isolated on high ordinals", cluster(60, 1), isolate("b-[345]"), 5, "SIZE_FITS"},
 		{"a policy that new brokers match", cluster(240, 2), isolate("b-[3-9]"), 8, "SIZE_FITS"},
 		{"a policy that they do not", cluster(240, 2), isolate("b-[01]"), 6, "SIZE_UNREACHABLE"},
+		{"the only secondary is the last broker", cluster(60, 1), failover("b-0", "b-5", 1), 6, "SIZE_FITS"},
+		{"a secondary replaces one of two primaries", cluster(60, 4), failover("b-[01]", "b-[34]", 2), 4, "SIZE_FITS"},
+		{"one primary is left, so no secondary serves", cluster(60, 4), failover("b-[01]", "b-[34]", 1), 6,
+			"SIZE_UNREACHABLE"},
+		{"only failover would help", cluster(60, 4), failover("b-0", "b-[34]", 1), 6, "SIZE_UNREACHABLE"},
+		{"oversized bundles that can be split", loadtest.New(8, 8, 8).Add("t/n", 0, 180, 24).Add("t/n", 1, 180, 24),
+			nil, 4, "SIZE_LARGE_BUNDLE"},
+		{"high memory allows a scale-out", cluster(540, 2), memory, 9, "SIZE_FITS"},
+		{"high memory prevents a scale-in", cluster(60, 1), memory, 6, "SIZE_FITS"},
 		{"anti-affinity", cluster(6, 1).Add("t/a", 1, 1, 1).Add("t/b", 2, 1, 1), func(s *balance.Snapshot) {
 			s.Policies = policy.New(nil, map[string]string{"t/n": "g", "t/a": "g", "t/b": "g"}, nil, nil)
 		}, 3, "SIZE_FITS"},

@@ -116,37 +116,26 @@ func mirror(snap *balance.Snapshot) *balance.Snapshot {
 	return snap
 }
 
-// report rewrites the brokers' load data to what the load model predicts for the bundles that they now own.
+// report rewrites the brokers' load data to what the projection says. Only strategies read the result.
 func (w world) report(snap *balance.Snapshot) *balance.Snapshot {
 	history := *cmp.Or(w.base.History, loadmodel.Learn(nil, w.base))
 	history.Brokers, snap.History = maps.Clone(history.Brokers), &history
-	for i := range snap.Brokers {
-		b := &snap.Brokers[i]
-		if b.Load == nil {
-			continue
+	for i, x := range w.members(snap) {
+		if b := &snap.Brokers[i]; b.Load != nil {
+			history.Brokers[b.ID] = x.Report(x.Traffic, b.Load, history.Brokers[b.ID])
 		}
-		like, t := w.template, loadmodel.Traffic{}
-		if at := w.base.BrokerIndex(b.ID); at >= 0 {
-			like, t = at, w.load.AllTraffic(at).Minus(w.load.Traffic(at))
-		}
-		for _, k := range b.Bundles {
-			if event.IsOrdinary(snap.Bundles[k].Name) {
-				t = t.Plus(w.load.Bundle(k).Times(w.factor))
-			}
-		}
-		history.Brokers[b.ID] = w.load.Predict(like, t, b.Load, history.Brokers[b.ID])
 	}
 	return mirror(snap)
 }
 
-// add adds empty brokers that are like the first one that is there, and run for as long: a strategy that waits after
-// brokers came would plan nothing.
+// add adds empty brokers that are like the median one, and have run for as long: a strategy that waits after brokers
+// join would plan nothing.
 func (w world) add(snap *balance.Snapshot, n int) *balance.Snapshot {
 	for i := range n {
 		id := fmt.Sprintf("new-%d:8080", i+1)
 		b := balance.Broker{ID: id, Version: snap.Version, PersistentTopics: true, NonPersistentTopics: true}
 		if len(snap.Brokers) > 0 {
-			b = snap.Brokers[w.template]
+			b = snap.Brokers[w.fresh.Like]
 			b.ID, b.Bundles = id, nil
 		}
 		snap.Brokers = append(snap.Brokers, b)
@@ -164,16 +153,6 @@ func (w world) add(snap *balance.Snapshot, n int) *balance.Snapshot {
 		}
 	}
 	return snap
-}
-
-// template returns the broker that new ones resemble: the first with load data and no background CPU load.
-func template(m *loadmodel.Model) int {
-	for i, background := range m.Background {
-		if m.Known(i) && background == 0 {
-			return i
-		}
-	}
-	return 0
 }
 
 // lose takes brokers away and gives their bundles to others by the strategy that is set.
@@ -216,7 +195,7 @@ func (w world) lose(snap *balance.Snapshot, lost []string) (next *balance.Snapsh
 		moved++
 		give(snap, &snap.Bundles[i], to[n])
 	}
-	return w.report(reindex(snap)), moved, nowhere
+	return reindex(snap), moved, nowhere
 }
 
 // transfer returns the snapshot after the decisions that name a destination, and leaves snap unchanged.
@@ -238,7 +217,7 @@ func (w world) transfer(snap *balance.Snapshot, decisions []plan.Decision) *bala
 		}
 		give(next, &next.Bundles[i], d.Destination)
 	}
-	return w.report(reindex(next))
+	return reindex(next)
 }
 
 // give makes a broker the owner of a bundle.

@@ -45,7 +45,7 @@ type Headroom struct {
 	Average float64 `json:"average"`
 	// by how much traffic may grow until the hottest broker reaches the limit; 0 = unknown
 	AsItIs  float64 `json:"asItIs"`
-	IfEven  float64 `json:"ifEven"`  // likewise if all brokers were even, each for its size
+	IfEven  float64 `json:"ifEven"`  // likewise if every isolation pool were balanced
 	Missing int     `json:"missing"` // brokers like the largest one that it would take more to stay at the limit
 }
 
@@ -76,6 +76,8 @@ type Projection struct {
 
 	// Rebalanced is the highest utilization after the transfers of Plan, a fraction.
 	Rebalanced float64 `json:"rebalanced"`
+	// Splits is set if whole bundles leave a broker above the limit and splitting them would help.
+	Splits *Splits `json:"splits,omitempty"`
 	// Recommended is the broker count for the assumed traffic; nil if data is missing.
 	Recommended *sizing.Recommendation `json:"recommended,omitempty"`
 }
@@ -111,25 +113,25 @@ func Check(snap *balance.Snapshot, s Scenario) error {
 // usage that no broker should exceed (a fraction); rnd is the randomness of placement. hits is how often in a row a
 // strategy must see its condition before it acts.
 //
-// Utilization follows the load model. Bundles of lost brokers are placed by the configured strategy on the loads from
-// before the loss, as brokers do.
+// Utilization follows the load model. Bundles of lost brokers are placed by the configured strategy on the
+// loads from before the loss, as brokers do.
 func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hits int, rnd balance.Rand) Projection {
-	w := world{m: m, rnd: rnd, drained: s.Drained, base: snap, load: loadmodel.Of(snap), factor: cmp.Or(s.Traffic, 1)}
-	w.template = template(w.load)
+	model := loadmodel.Of(snap)
+	w := world{m: m, rnd: rnd, drained: s.Drained, base: snap, model: model, load: model.Project(1)}
 	p := Projection{Before: w.brokers(snap), Now: w.headroom(snap, limit)}
-	next := w.scale(clone(snap), s.Traffic)
-	if w.factor != 1 {
-		w.report(next)
-	}
-	if r, ok := sizing.Needed(next, s.Target); ok {
+	factor := cmp.Or(s.Traffic, 1)
+	if r, ok := sizing.NeededFor(snap, factor, s.Target); ok {
 		p.Recommended = &r
 	}
-	if s.Add > 0 {
-		w.report(w.add(next, s.Add))
+	w.load = model.Project(factor)
+	w.fresh = w.load.NewMachine()
+	next := w.add(w.scale(clone(snap), factor), s.Add)
+	if factor != 1 || s.Add > 0 {
+		w.report(next)
 	}
-	var moved int
-	next, moved, p.Nowhere = w.lose(next, s.Lose)
-	p.Moved = moved
+	if next, p.Moved, p.Nowhere = w.lose(next, s.Lose); len(s.Lose) > 0 {
+		w.report(next)
+	}
 	p.After = w.brokers(next)
 	for i := range p.After {
 		p.After[i].New = snap.BrokerIndex(p.After[i].ID) < 0
@@ -143,8 +145,11 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 	rebalanced := w.transfer(next, p.Plan.Decisions)
 	top, _ := busiest(w.brokers(rebalanced))
 	p.Rebalanced = top.Usage
+	if p.Rebalanced > limit && snap.Settings != nil {
+		p.Splits = w.splits(rebalanced, limit)
+	}
 	if s.Add > 0 { // new brokers do not stay empty until the next failure
-		next = rebalanced
+		next = w.report(rebalanced)
 	}
 	if !s.Brief {
 		p.Losses = w.losses(next, limit)
@@ -157,10 +162,38 @@ type world struct {
 	rnd     balance.Rand
 	drained []string
 
-	base     *balance.Snapshot // the cluster as it is; projections keep its bundle indexes
-	load     *loadmodel.Model  // of base
-	factor   float64           // on client traffic
-	template int               // the broker of base that new ones resemble
+	base  *balance.Snapshot // the cluster as it is; projected snapshots keep its bundle indexes
+	model *loadmodel.Model  // of base
+	load  *loadmodel.Projection
+	fresh loadmodel.Machine // an added broker
+}
+
+// members returns the brokers of a projected snapshot with the traffic of the bundles that they own in it. It takes
+// nothing but owners from that snapshot.
+func (w world) members(snap *balance.Snapshot) []sizing.Broker {
+	out := make([]sizing.Broker, len(snap.Brokers))
+	for i, id := range snap.BrokerIDs() {
+		out[i].Machine = w.fresh
+		if at := w.base.BrokerIndex(id); at >= 0 {
+			out[i].Machine, out[i].Traffic = w.load.Machine(at), w.load.Traffic(at)
+		}
+		if !w.model.Known(out[i].Like) || slices.Contains(w.drained, id) {
+			out[i].Pool = -1
+		}
+	}
+	for k := range snap.Bundles {
+		was, b := w.base.Bundles[k].Owner, &snap.Bundles[k]
+		if b.Owner == was || !event.IsOrdinary(b.Name) {
+			continue
+		}
+		if from := snap.BrokerIndex(was); from >= 0 {
+			out[from].Traffic = out[from].Traffic.Minus(w.load.Bundle(k))
+		}
+		if to := snap.BrokerIndex(b.Owner); to >= 0 {
+			out[to].Traffic = out[to].Traffic.Plus(w.load.Bundle(k))
+		}
+	}
+	return out
 }
 
 // plan is what the strategy plans once its condition has held for long enough.
@@ -205,16 +238,18 @@ func (w world) losses(snap *balance.Snapshot, limit float64) []Loss {
 }
 
 func (w world) brokers(snap *balance.Snapshot) []Broker {
-	out, m := make([]Broker, len(snap.Brokers)), loadmodel.Of(snap)
-	for i, id := range snap.BrokerIDs() {
-		out[i] = Broker{ID: id, Silent: !m.Known(i), Throughput: m.Traffic(i).Bytes(), MsgRate: m.Traffic(i).Messages}
-		out[i].Drained = slices.Contains(w.drained, id)
-		if m.Known(i) {
-			out[i].Usage = m.Utilization(i)
+	out := make([]Broker, len(snap.Brokers))
+	for i, x := range w.members(snap) {
+		id := snap.Brokers[i].ID
+		out[i] = Broker{ID: id, Silent: !w.model.Known(x.Like), Drained: slices.Contains(w.drained, id),
+			Throughput: x.Traffic.Bytes(), MsgRate: x.Traffic.Messages}
+		if !out[i].Silent {
+			out[i].Usage = x.Utilization(x.Traffic)
 		}
 	}
 	for i := range snap.Bundles {
-		if at := m.Owner(i); at >= 0 && event.IsOrdinary(snap.Bundles[i].Namespace) {
+		b := &snap.Bundles[i]
+		if at := snap.BrokerIndex(b.Owner); at >= 0 && event.IsOrdinary(b.Namespace) {
 			out[at].Bundles++
 		}
 	}
@@ -241,9 +276,19 @@ func busiest(brokers []Broker) (top Broker, mean float64) {
 func (w world) headroom(snap *balance.Snapshot, limit float64) Headroom {
 	top, mean := busiest(w.brokers(snap))
 	h := Headroom{Limit: limit, Highest: top.Usage, Average: mean}
-	if balanced, missing := loadmodel.Of(snap).Exclude(w.drained...).Balanced(limit); h.Highest > 0 && balanced > 0 {
-		h.AsItIs, h.IfEven, h.Missing = limit/h.Highest, limit/balanced, missing
+	if !w.model.Measured || h.Highest == 0 {
+		return h
 	}
+	members := w.members(snap)
+	h.AsItIs = sizing.MaxGrowth
+	for i, pool := range loadmodel.Pools(snap, func(i int) bool { return members[i].Pool >= 0 }) {
+		x := &members[i]
+		if x.Pool = pool; w.model.Known(x.Like) {
+			h.AsItIs = min(h.AsItIs, x.Room(x.Traffic, limit))
+		}
+	}
+	even := sizing.HeadroomOf(members, limit)
+	h.IfEven, h.Missing = even.Grow, even.Missing
 	return h
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // live is a snapshot of a simulated cluster with the figures of all bundles.
@@ -83,8 +84,9 @@ func TestOf(t *testing.T) {
 				t.Errorf("loss of %s: %+v", l.Broker, l)
 			}
 		}
-		if math.Abs(p.Then.AsItIs*p.Then.Highest-0.85) > 1e-9 {
-			t.Errorf("headroom is %+v", p.Then)
+		full := whatif.Of(snap, whatif.Scenario{Traffic: p.Now.AsItIs, Brief: true}, manager(), 0.85, 3, rnd())
+		if math.Abs(full.Then.Highest-0.85) > 1e-3 {
+			t.Errorf("headroom is %+v, but with that growth %+v", p.Now, full.Then)
 		}
 		again := whatif.Of(snap, s, manager(), 0.85, 3, rnd())
 		a, _ := json.Marshal(p)
@@ -207,5 +209,72 @@ func TestBackgroundCPUNeitherGrowsNorMoves(t *testing.T) {
 		hindsight.New(manager(), hindsight.DefaultRules()), 0.85, 0, rnd())
 	if math.Abs(lost.Then.Average-0.3) > 1e-6 {
 		t.Errorf("without the busy host the mean is %v, want 0.3", lost.Then.Average)
+	}
+}
+
+// An estimated broker reports percentages. The NIC is its bottleneck here, at 20%.
+func TestEstimatedLoadScalesWithTraffic(t *testing.T) {
+	c := loadtest.New(64, 64, 64, 64)
+	for i := range 40 {
+		c.Add("t/n", i%4, 50, 1)
+	}
+	snap := c.Snapshot()
+	for i := range snap.Brokers {
+		d := snap.Brokers[i].Load
+		for _, u := range []*event.ResourceUsage{&d.CPU, &d.BandwidthIn, &d.BandwidthOut} {
+			*u = event.ResourceUsage{Usage: 100 * u.Usage / u.Limit, Limit: 100}
+		}
+		d.CPU.Usage, snap.Brokers[i].Estimated, snap.Load[i].Estimated = 5, true, true
+	}
+	m := hindsight.New(manager(), hindsight.DefaultRules())
+	for _, tc := range []struct {
+		whatif.Scenario
+		mean float64
+	}{
+		{whatif.Scenario{}, 0.2},
+		{whatif.Scenario{Traffic: 1.5}, 0.3},
+		{whatif.Scenario{Add: 1}, 0.16},
+		{whatif.Scenario{Lose: []string{loadtest.ID(0)}}, 0.267},
+	} {
+		p := whatif.Of(snap, tc.Scenario, m, 0.85, 0, rnd())
+		if math.Abs(p.Then.Average-tc.mean) > 0.015 || p.Then.Highest > 0.31 || !p.Losses[0].OK {
+			t.Errorf("%+v: %+v, %+v; want a mean of %v", tc.Scenario, p.Then, p.Losses[0], tc.mean)
+		}
+	}
+}
+
+// Four of six brokers each serve one bundle at 90%.
+func TestSplits(t *testing.T) {
+	for name, tc := range map[string]struct {
+		topics, maxBundles int64
+		want               float64 // 0 = splits do not help
+	}{
+		"many topics":       {24, 128, 0.6},
+		"two topics":        {2, 128, 0},
+		"one topic":         {1, 128, 0},
+		"no further bundle": {24, 4, 0},
+	} {
+		c := loadtest.New(8, 8, 8, 8, 8, 8)
+		for i := range 4 {
+			c.Add("t/n", i, 180, tc.topics)
+		}
+		snap := c.Snapshot()
+		snap.Settings.LoadBalancerNamespaceMaximumBundles = tc.maxBundles
+		s := whatif.Of(snap, whatif.Scenario{Brief: true}, manager(), 0.85, 0, rnd()).Splits
+		if (s == nil) != (tc.want == 0) || s != nil && (math.Abs(s.Highest-tc.want) > 0.04 || s.Bundles != 4) {
+			t.Errorf("%s: %+v, want %v", name, s, tc.want)
+		}
+	}
+}
+
+func TestMemoryDoesNotLimitGrowth(t *testing.T) {
+	snap := loadtest.New(8, 8).Add("t/n", 0, 40, 1).Add("t/n", 1, 40, 1).Snapshot()
+	snap.Settings.LoadBalancerDirectMemoryResourceWeight = 1
+	for i := range snap.Brokers {
+		snap.Brokers[i].Load.DirectMemory = event.ResourceUsage{Usage: 75, Limit: 100}
+	}
+	h := whatif.Of(snap, whatif.Scenario{Brief: true}, manager(), 0.8, 0, rnd()).Now
+	if h.Highest != 0.75 || math.Abs(h.AsItIs-4) > 1e-6 || math.Abs(h.IfEven-4) > 1e-6 {
+		t.Errorf("%+v, want 75%% and room for 4x", h)
 	}
 }

@@ -20,6 +20,11 @@ func Whatif(w io.Writer, p whatif.Projection, placer string) {
 	if p.Moved > 0 {
 		terminal.Line(w, "Moves", fmt.Sprintf("%s another owner, placed by %s", gets(p.Moved), placer))
 	}
+	if s := p.Splits; s != nil {
+		terminal.Line(w, "Splits", fmt.Sprintf("splitting %s would leave %s, if the topics in each carry equal traffic "+
+			"and ballastSplit allows it; the other figures are without splits", units.Count(s.Bundles, "bundle"),
+			units.Percent(s.Highest)))
+	}
 	terminal.Line(w, "Growth", roomOf(p))
 	if len(p.Losses) > 0 {
 		terminal.Line(w, "Failure", losses(p.Losses))
@@ -50,6 +55,9 @@ func fits(p whatif.Projection) string {
 	case silent >= 0:
 		return fmt.Sprintf("Cannot tell whether it fits: the load of %s is unknown. Without it, %s",
 			p.Before[silent].ID, then)
+	case p.Then.Highest > p.Then.Limit && p.Splits != nil && p.Splits.Highest <= p.Then.Limit:
+		return fmt.Sprintf("It fits only if bundles are split, at about %s. Until then, %s",
+			units.Percent(p.Splits.Highest), then)
 	case min(p.Then.Highest, p.Rebalanced) > p.Then.Limit:
 		return "It does not fit: " + then
 	case p.Then.Highest > p.Then.Limit:
