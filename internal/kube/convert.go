@@ -39,7 +39,7 @@ func newPod(p *corev1.Pod) Pod {
 	pod := Pod{
 		Ref: Ref{p.Namespace, p.Name}, UID: string(p.UID), Service: p.Spec.Subdomain,
 		Revision: p.Labels[appsv1.StatefulSetRevisionLabel], Terminating: p.DeletionTimestamp != nil,
-		Shutdown: newShutdown(&p.Spec),
+		Shutdown: newShutdown(&p.Spec), NoCPULimit: lacksCPULimit(p),
 	}
 	pod.Ready = !pod.Terminating && slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
@@ -53,6 +53,24 @@ func newPod(p *corev1.Pod) Pod {
 		}
 	}
 	return pod
+}
+
+// lacksCPULimit looks at the broker's container: the one named after the StatefulSet, as in Pulsar's chart, else the
+// one that kubectl would choose.
+func lacksCPULimit(p *corev1.Pod) bool {
+	if r := p.Spec.Resources; len(p.Spec.Containers) == 0 || r != nil && !r.Limits.Cpu().IsZero() {
+		return false
+	}
+	broker := slices.IndexFunc(p.Spec.Containers, func(c corev1.Container) bool {
+		owner := metav1.GetControllerOf(p)
+		return owner != nil && c.Name == owner.Name
+	})
+	if broker < 0 {
+		broker = slices.IndexFunc(p.Spec.Containers, func(c corev1.Container) bool {
+			return c.Name == p.Annotations["kubectl.kubernetes.io/default-container"]
+		})
+	}
+	return p.Spec.Containers[max(broker, 0)].Resources.Limits.Cpu().IsZero()
 }
 
 // newShutdown recognizes the hook of deploy/kubernetes/broker-prestop.yaml.

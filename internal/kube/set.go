@@ -58,6 +58,7 @@ type Pod struct {
 	Revision    string
 	Ready       bool // false while terminating
 	Terminating bool
+	NoCPULimit  bool // the broker can use, and reports, every core of its node
 	Shutdown    Shutdown
 }
 

@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/kube"
 )
@@ -23,6 +24,9 @@ var (
 		Template: "the grace period is {grace}s, but the hook and the broker's shutdown can take {needed}s"}
 	KubeLosesDNS = plan.Code{ID: "KUBE_DNS_NOT_PUBLISHED",
 		Template: "Service {service} drops a terminating pod's DNS name, so its broker cannot be reached for the drain"}
+	KubeNoCPULimit = plan.Code{ID: "KUBE_CPU_LIMIT_MISSING",
+		Template: "{count} of {brokers} broker pods, including {pod}, have no CPU limit and report their node's cores " +
+			"as their capacity; this distorts fair shares, headroom and the recommended broker count"}
 	KubeNotDraining = plan.Code{ID: "KUBE_AUTO_DRAIN_INACTIVE",
 		Template: "automatic drains are enabled, but the mode is {mode}"}
 )
@@ -32,6 +36,8 @@ type KubernetesFacts struct {
 	Sets      kube.Sets
 	AutoDrain bool
 	LosesDNS  map[kube.Ref]bool
+	// Capacities are the entries of ballastCapacityOverridesFile.
+	Capacities map[string]load.Capacity
 }
 
 func (c *checker) kubernetes() {
@@ -45,6 +51,7 @@ func (c *checker) kubernetes() {
 				"add its StatefulSet to ballastKubeStatefulSets (pulsar.statefulSets in the chart)")
 		}
 	}
+	c.cpuLimits()
 	if !k.AutoDrain {
 		c.fine(Kubernetes, "every broker has a pod; automatic drains are disabled")
 		return
@@ -68,6 +75,25 @@ func (c *checker) kubernetes() {
 		}
 	}
 	c.fine(Kubernetes, "every broker pod has the preStop hook and a sufficient grace period")
+}
+
+// cpuLimits warns about brokers whose CPU capacity is set neither on their pod nor in the overrides.
+func (c *checker) cpuLimits() {
+	var pods []string
+	for _, b := range c.Brokers {
+		override, ok := c.Kubernetes.Capacities[b.ID]
+		if !ok {
+			override = c.Kubernetes.Capacities["*"]
+		}
+		if _, pod := c.Kubernetes.Sets.Find(b.ID); pod != nil && pod.NoCPULimit && override.CPU == 0 {
+			pods = append(pods, pod.Ref.String())
+		}
+	}
+	if len(pods) > 0 {
+		c.add(Load, Warning, "", KubeNoCPULimit.Because(plan.N("count", len(pods)), plan.N("brokers", len(c.Brokers)),
+			plan.S("pod", pods[0])), `set broker.resources.limits.cpu in Pulsar's chart, or put the cores that a broker `+
+			`can rely on in ballastCapacityOverridesFile, as {"*": {"cpu": 400}} for four`)
+	}
 }
 
 func checkShutdown(s kube.Shutdown) (why plan.Reason, advice string) {

@@ -1,10 +1,12 @@
 package doctor_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/kube"
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
 )
@@ -34,6 +36,27 @@ func TestKubernetes(t *testing.T) {
 		}
 		if got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestPodWithoutCPULimit(t *testing.T) {
+	for name, tc := range map[string]struct {
+		unlimited, warns bool
+		overrides        map[string]load.Capacity
+	}{
+		"limit":                  {},
+		"no limit":               {true, true, nil},
+		"override for all":       {true, false, map[string]load.Capacity{"*": {CPU: 400}}},
+		"own override":           {true, false, map[string]load.Capacity{"b-0:80": {CPU: 400}}},
+		"own entry without CPUs": {true, true, map[string]load.Capacity{"*": {CPU: 400}, "b-0:80": {BandwidthIn: 1e6}}},
+	} {
+		sets := kube.Sets{{Pods: []kube.Pod{{Ref: kube.Ref{Namespace: "ns", Name: "b-0"}, NoCPULimit: tc.unlimited}}}}
+		findings := doctor.Check(doctor.Facts{Brokers: []balance.Broker{{ID: "b-0:80"}},
+			Kubernetes: &doctor.KubernetesFacts{Sets: sets, Capacities: tc.overrides}})
+		warns := slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Why.Code == "KUBE_CPU_LIMIT_MISSING" })
+		if warns != tc.warns {
+			t.Errorf("%s: %+v", name, findings)
 		}
 	}
 }

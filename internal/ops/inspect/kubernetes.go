@@ -6,6 +6,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/kube"
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
+	"github.com/ballast-lb/ballast/internal/util/configfile"
 )
 
 // addKubernetes adds the configured StatefulSets to facts that already list the brokers.
@@ -19,6 +20,9 @@ func addKubernetes(ctx context.Context, own *settings.Ballast, f *doctor.Facts) 
 		return err
 	}
 	f.Kubernetes = &doctor.KubernetesFacts{Sets: sets, AutoDrain: own.BallastKubeAutoDrain, LosesDNS: map[kube.Ref]bool{}}
+	if f.Kubernetes.Capacities, err = configfile.Capacities(own.BallastCapacityOverridesFile); err != nil {
+		return err
+	}
 	if !own.BallastKubeAutoDrain {
 		return nil
 	}
