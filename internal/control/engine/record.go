@@ -121,6 +121,10 @@ type Outcome struct {
 	Attempts  int           `json:"attempts"`        // requests that were sent
 	Why       string        `json:"why,omitempty"`
 	Inherited bool          `json:"inherited,omitempty"` // found by the leader after the one that acted
+
+	Absent   []Absent `json:"absent,omitempty"`   // clients that had not reconnected at the end
+	Unserved bool     `json:"unserved,omitempty"` // the owner did not serve the bundle's topics at the end
+	Faulty   string   `json:"faulty,omitempty"`   // the broker that received the bundle and did not serve it
 }
 
 // Moved says whether the bundle is no longer where it was, wherever it is now.

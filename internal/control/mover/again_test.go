@@ -46,7 +46,9 @@ func (w *wayward) Prepare(context.Context, string, string) error {
 	return nil
 }
 
-func (w *wayward) LiveTopics(context.Context, string) (map[string]string, error) { return nil, nil }
+func (w *wayward) LiveTopics(context.Context, string) ([]cluster.TopicClients, error) {
+	return nil, nil
+}
 
 func (w *wayward) Unload(_ context.Context, _, destination string) error {
 	next := w.script[min(len(w.asked), len(w.script)-1)]
@@ -195,38 +197,6 @@ func TestTheDestinationIsFirst(t *testing.T) {
 	if out := x.Run(t.Context(), transfer(ns+"/0x00000000_0x40000000", a, c)); out.Result != engine.Done ||
 		out.Owner != c {
 		t.Errorf("%+v", out)
-	}
-}
-
-// told is a cluster that tells a live topic to whoever waits for the answer.
-type told struct {
-	*wayward
-	served int // how often it was asked whether the topic is served
-}
-
-func (w *told) LiveTopics(ctx context.Context, _ string) (map[string]string, error) {
-	if ctx.Err() != nil {
-		return nil, ctx.Err()
-	}
-	return map[string]string{ns + "/0x00000000_0x40000000": "persistent://" + ns + "/orders"}, nil
-}
-
-func (w *told) Serves(context.Context, string, string) error {
-	w.served++
-	return nil
-}
-
-// After a move that was stopped the next one from the same broker still waits until clients are served.
-func TestAStoppedMoveLeavesTheNextOneVerified(t *testing.T) {
-	w := &told{wayward: &wayward{owner: a, script: []string{c}}}
-	x := mover.New(mover.Options{Cluster: w, Owners: w, Clock: &testClock{now: time.Unix(0, 0)}, Request: time.Minute,
-		Verify: time.Minute, Poll: time.Second})
-	d := transfer(ns+"/0x00000000_0x40000000", a, c)
-	ctx, stop := context.WithCancel(t.Context())
-	stop()
-	x.Run(ctx, d)
-	if out := x.Run(t.Context(), d); out.Result != engine.Done || w.served != 1 {
-		t.Errorf("%+v, asked %d times whether clients are served, want once", out, w.served)
 	}
 }
 

@@ -1,5 +1,5 @@
-// Package mover carries decisions out over admin REST and verifies what came of each: who owns the bundle counts, and
-// not what the request said.
+// Package mover executes decisions through the admin API and verifies each: a move is done when the new owner serves
+// the bundle and its clients are back, whatever the request said.
 package mover
 
 import (
@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -24,6 +25,7 @@ type Options struct {
 	// Reported: the cluster does not run the Extensible load manager, which brings a bundle to its destination by itself.
 	// There the destination is told to take it, and a client that comes first may bring it elsewhere.
 	Reported bool
+	Hints    Hints         // nil unless the cluster runs the Modular load manager
 	Attempts int           // most requests for one move, where Reported; 0 = 1
 	Request  time.Duration // limit of one request
 	Verify   time.Duration // from the request until the new owner must be seen
@@ -35,8 +37,12 @@ type Options struct {
 // Without the Extensible load manager it asks again, up to a limit, when a bundle did not go where it should, as long
 // as the destination is still there.
 type Mover struct {
-	o    Options
-	live liveTopics
+	o Options
+
+	mu       sync.Mutex
+	brokers  map[string]*broker // by id
+	leader   string             // of the load manager
+	leaderAt time.Time
 }
 
 // New makes a mover.
@@ -44,46 +50,55 @@ func New(o Options) *Mover {
 	if !o.Reported || o.Attempts < 1 {
 		o.Attempts = 1
 	}
-	return &Mover{o: o, live: liveTopics{cluster: o.Cluster, clock: o.Clock, of: map[string]*brokerTopics{}}}
+	return &Mover{o: o, brokers: map[string]*broker{}}
 }
-
-// restBefore is the time between a bundle's arrival and the next request about it. Its clients are just coming back:
-// one whose topic closes again within a moment may stay away (seen of a consumer of pulsar-client-go v0.19.0 that was
-// closed again 150 ms after it had come back: it never did a second time, while its producer did).
-const restBefore = 3 * time.Second
 
 // Run carries one decision out. When ctx ends nothing further is asked, and what is under way is followed for a bounded
 // time; its cause says why. A request whose outcome is not known is never repeated.
 func (m *Mover) Run(ctx context.Context, d plan.Decision) engine.Outcome {
+	var topics []cluster.TopicClients
+	if d.Action != plan.Split {
+		var arrived time.Time
+		if topics, arrived = m.liveTopics(ctx, d); len(topics) > 0 {
+			defer m.awaitTurn(ctx, d.Source, arrived)()
+		}
+	}
 	start := m.o.Clock.Now()
-	out := m.run(ctx, d)
+	out := m.run(ctx, d, topics)
 	out.Decision, out.Millis = d, m.o.Clock.Now().Sub(start).Milliseconds()
 	return out
 }
 
-func (m *Mover) run(ctx context.Context, d plan.Decision) engine.Outcome {
+func (m *Mover) run(ctx context.Context, d plan.Decision, topics []cluster.TopicClients) engine.Outcome {
 	if why := m.changed(ctx, d); why != "" && ctx.Err() == nil {
 		return engine.Outcome{Result: engine.Skipped, Why: why}
 	}
 	if d.Action == plan.Split {
 		return m.split(ctx, d)
 	}
-	topic := m.live.topic(ctx, d.Source, d.Bundle)
-	wanted := topic
-	if m.o.Reported && topic == "" {
-		wanted = TopicIn("persistent", d.Bundle)
-	}
 	// No client waits for an idle bundle or races for it. Sparing the brokers that work shortens a large drain.
-	idle := guard.AuthorityOf(d) == guard.ByDrain && topic == "" && d.MsgRate == 0 && d.Throughput == 0
+	idle := guard.AuthorityOf(d) == guard.ByDrain && len(topics) == 0 && d.MsgRate == 0 && d.Throughput == 0
 	if !idle {
 		m.prepare(ctx, d)
 	}
-	out := m.unload(ctx, d, wanted, idle)
+	before := m.countSettled(ctx, d.Source, topics)
+	want, connected := expected(d.Bundle, before)
+	requested := m.o.Clock.Now()
+	out := m.transfer(ctx, d, m.newClaim(d.Bundle, topics), idle)
+	if out = m.verify(ctx, d, out, want, requested, !refuses(before)); out.Owner != "" && len(connected) > 0 {
+		m.arrive(d, out.Owner, connected)
+	}
+	return out
+}
+
+// transfer unloads a bundle, and again if it went to the wrong broker.
+func (m *Mover) transfer(ctx context.Context, d plan.Decision, c *claim, idle bool) engine.Outcome {
+	out := m.unload(ctx, d, c, idle)
 	for out.Attempts > 0 && out.Attempts < m.o.Attempts && m.again(ctx, d, out) {
 		if m.o.Clock.Sleep(ctx, restBefore) != nil {
 			break // stopped: what came of the request before stands
 		}
-		next := m.unload(ctx, d, wanted, false)
+		next := m.unload(ctx, d, c, false)
 		if next.Attempts == 0 || next.Result == engine.Refused {
 			out.Why += "; asking again: " + next.Why
 			break
@@ -91,7 +106,7 @@ func (m *Mover) run(ctx context.Context, d plan.Decision) engine.Outcome {
 		next.Attempts += out.Attempts
 		out = next
 	}
-	return m.served(ctx, out, topic)
+	return out
 }
 
 // changed says what has changed since the plan was made, "" if the decision still holds.
@@ -151,12 +166,11 @@ func (m *Mover) request(ctx context.Context, send func(context.Context) error) (
 	return nil, nil, out, err
 }
 
-// unload asks for a bundle to be unloaded once, and looks where it goes. topic lies in it, whether it exists or not; ""
-// if none is known.
-func (m *Mover) unload(ctx context.Context, d plan.Decision, topic string, idle bool) engine.Outcome {
+// unload asks for a bundle to be unloaded once, and looks where it goes.
+func (m *Mover) unload(ctx context.Context, d plan.Decision, c *claim, idle bool) engine.Outcome {
 	going, end, nothing, err := m.request(ctx, func(ctx context.Context) error {
 		if !idle {
-			defer m.take(ctx, d, topic)()
+			defer m.take(ctx, d, *c)()
 		}
 		return m.o.Cluster.Unload(ctx, d.Bundle, d.Destination)
 	})
@@ -164,7 +178,7 @@ func (m *Mover) unload(ctx context.Context, d plan.Decision, topic string, idle 
 		return *nothing
 	}
 	defer end()
-	out := m.landed(ctx, going, d, topic, err == nil)
+	out := m.landed(ctx, going, d, c, err == nil, idle)
 	out.Attempts = 1
 	if err != nil && out.Result != engine.Done {
 		out.Why = fmt.Sprintf("%v; %s", err, out.Why)
@@ -187,16 +201,21 @@ func (m *Mover) again(ctx context.Context, d plan.Decision, out engine.Outcome) 
 	return err == nil && slices.Contains(brokers, d.Destination)
 }
 
+// releaseLimit is how long an idle bundle that was released is offered to its destination. No client waits for it.
+const releaseLimit = 3 * time.Second
+
 // landed waits until the bundle has the wanted owner, or another, or nobody, or time is up. unloaded: the unload is
 // known to be done.
-func (m *Mover) landed(ctx, going context.Context, d plan.Decision, topic string, unloaded bool) engine.Outcome {
+func (m *Mover) landed(ctx, going context.Context, d plan.Decision, c *claim, unloaded, idle bool) engine.Outcome {
 	binding := !m.o.Reported
 	begun := m.o.Clock.Now()
 	g := grace{ctx: ctx, clock: m.o.Clock, deadline: begun.Add(m.o.Verify)}
-	for {
+	for pause := takeEvery; ; pause = min(2*pause, m.o.Poll) {
 		near := []string{d.Destination, d.Source}
 		if !binding && unloaded {
-			near = m.lookUp(going, d, topic, near)
+			if id := c.lookUp(going, d.Destination, m.o.Clock.Now().Sub(begun) >= hintLimit); id != "" {
+				near = slices.Insert(near, 0, id)
+			}
 		}
 		o, err := m.o.Owners.Owner(going, d.Bundle, near...)
 		last := describe(o)
@@ -216,14 +235,17 @@ func (m *Mover) landed(ctx, going context.Context, d plan.Decision, topic string
 			return engine.Outcome{Result: engine.Elsewhere, Owner: o.Owner, Why: fmt.Sprintf("%s owns it, not %s", o.Owner,
 				d.Destination)}
 		}
+		waited := m.o.Clock.Now().Sub(begun).Round(time.Millisecond)
+		if !binding && free && unloaded && (g.over() || idle && waited >= releaseLimit) {
+			return engine.Outcome{Result: engine.Done, Why: fmt.Sprintf("released; no client looked it up within %v", waited)}
+		}
 		if g.over() {
-			waited := m.o.Clock.Now().Sub(begun).Round(time.Millisecond)
-			if !binding && free && unloaded {
-				return engine.Outcome{Result: engine.Done, Why: fmt.Sprintf("released; no client looked it up within %v", waited)}
-			}
 			return engine.Outcome{Result: engine.TimedOut, Owner: o.Owner, Why: g.why(fmt.Sprintf("after %v %s", waited, last))}
 		}
-		if err := g.sleep(m.o.Poll); err != nil {
+		if m.o.Hints == nil {
+			pause = m.o.Poll // only the leader's view can lag the unload for a moment
+		}
+		if err := g.sleep(pause); err != nil {
 			return engine.Outcome{Result: engine.TimedOut, Owner: o.Owner, Why: err.Error()}
 		}
 	}
@@ -234,6 +256,12 @@ func (m *Mover) Follow(ctx context.Context, d plan.Decision, until time.Time) en
 	for {
 		out, settled := m.found(ctx, d)
 		out.Decision, out.Inherited = d, true
+		if settled && out.Moved() && d.Action != plan.Split {
+			// Nobody counted its clients before the move, but the source's statistics may still name a topic.
+			topics, _ := m.liveTopics(ctx, d)
+			probe, _ := expected(d.Bundle, newCounts(topics))
+			return m.verify(ctx, d, out, probe, m.o.Clock.Now(), true)
+		}
 		if settled {
 			return out
 		}

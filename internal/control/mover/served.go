@@ -4,172 +4,107 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// liveTopics are topics with clients, one a bundle: by them it is told when a bundle is served, and not only owned,
-// after a move.
-type liveTopics struct {
-	cluster cluster.Cluster
-	clock   cluster.Clock
-
-	mu sync.Mutex
-	of map[string]*brokerTopics // by broker
-}
-
-// brokerTopics is what was heard of one broker.
-type brokerTopics struct {
-	mu     sync.Mutex
-	at     time.Time
-	topics map[string]string // by bundle
-
-	preparing sync.Mutex
-	prepared  map[string]*preparation // by namespace
-}
-
-// preparation is that of one namespace on one broker.
-type preparation struct {
-	once sync.Once
-	at   time.Time // when a bundle of the namespace last moved there
-}
-
+// Once a bundle is served, its clients get as long as they had to wait for that, within these limits: their backoff
+// has grown meanwhile.
 const (
-	liveAge   = time.Minute     // brokers renew the statistics of topics as often
-	liveLimit = 5 * time.Second // for one broker to tell them
-
-	// preparedAge is shorter than a broker takes to start again: then it knows nothing of any namespace.
-	preparedAge = 10 * time.Second
+	minReconnect = 5 * time.Second
+	maxReconnect = 10 * time.Second
 )
 
-// about is what was heard of a broker.
-func (w *liveTopics) about(broker string) *brokerTopics {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	b := w.of[broker]
-	if b == nil {
-		b = &brokerTopics{prepared: map[string]*preparation{}}
-		w.of[broker] = b
-	}
-	return b
-}
-
-// topic is a topic of a bundle that a broker serves, "" if none with clients is known.
-func (w *liveTopics) topic(ctx context.Context, broker, bundle string) string {
-	b := w.about(broker)
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if now := w.clock.Now(); b.at.IsZero() || now.Sub(b.at) >= liveAge {
-		limited, cancel := context.WithTimeout(ctx, liveLimit)
-		defer cancel()
-		b.topics, _ = w.cluster.LiveTopics(limited, broker) // without any, who owns a bundle is all that can be told
-		// a move that is stopped says nothing of the broker
-		if ctx.Err() == nil {
-			b.at = now
-		}
-	}
-	return b.topics[bundle]
-}
-
-// prepare has the destination learn what it must know of a bundle's namespace, before clients wait for it: a broker
-// that has just started takes a second for that.
-func (m *Mover) prepare(ctx context.Context, d plan.Decision) {
-	topic := TopicIn("persistent", d.Bundle)
-	if d.Destination == "" || topic == "" {
-		return
-	}
-	b, namespace := m.live.about(d.Destination), event.NamespaceOf(d.Bundle)
-	b.preparing.Lock()
-	now := m.o.Clock.Now()
-	maps.DeleteFunc(b.prepared, func(_ string, p *preparation) bool { return now.Sub(p.at) >= preparedAge })
-	p := cmp.Or(b.prepared[namespace], &preparation{})
-	b.prepared[namespace], p.at = p, now
-	b.preparing.Unlock()
-	p.once.Do(func() {
-		limited, cancel := context.WithTimeout(ctx, liveLimit)
-		defer cancel()
-		_ = m.o.Cluster.Prepare(limited, d.Destination, topic) // the move goes on either way
-	})
-}
-
-// served waits until a topic of a bundle that has moved answers at its new owner, for as long as a move may take to be
-// verified: a broker that has just started owns bundles seconds before it serves them. The move is done either way; how
-// long it took tells the guard how fast to go on.
-func (m *Mover) served(ctx context.Context, out engine.Outcome, topic string) engine.Outcome {
-	if topic == "" || out.Owner == "" || !out.Moved() {
+// verify completes the outcome of a move whose unload was requested at the given time. It waits until the new owner
+// serves the bundle and the wanted clients are back. A bundle that is not served has failed to move, and with
+// canReturn it goes back to its source, which ends the outage without needing a new plan.
+func (m *Mover) verify(ctx context.Context, d plan.Decision, out engine.Outcome, want []cluster.TopicClients,
+	requested time.Time, canReturn bool) engine.Outcome {
+	if len(want) == 0 || !out.Moved() {
 		return out
 	}
+	counts, why := m.awaitClients(ctx, out.Owner, want, requested)
+	if why != "" {
+		out.Result, out.Unserved, out.Why = engine.Failed, true, join(out.Why, why)
+	}
+	if why != "" && canReturn && out.Owner != "" && ctx.Err() == nil {
+		out.Faulty = out.Owner
+		back := m.transfer(ctx, m.wayBack(ctx, d, out.Owner), m.newClaim(d.Bundle, want), false)
+		out.Attempts += back.Attempts
+		if back.Moved() {
+			out.Owner, out.Why = back.Owner, join(out.Why, "it went to "+cmp.Or(back.Owner, "no broker")+" instead")
+			if counts, why = m.awaitClients(ctx, back.Owner, want, requested); why != "" {
+				out.Faulty = "" // the cause is not one broker
+			}
+			out.Unserved, out.Why = why != "", join(out.Why, why)
+		} else {
+			out.Why = join(out.Why, "it could not be moved back: "+back.Why)
+		}
+	}
+	if out.Absent = absent(counts); len(out.Absent) > 0 {
+		out.Why = join(out.Why, engine.DescribeAbsent(out.Absent))
+	}
+	return out
+}
+
+// wayBack is the move that takes a bundle from a broker that does not serve it.
+func (m *Mover) wayBack(ctx context.Context, d plan.Decision, from string) plan.Decision {
+	d.Source, d.Destination = from, d.Source
+	if ids, err := m.o.Cluster.BrokerIDs(ctx); err == nil && !slices.Contains(ids, d.Destination) {
+		d.Destination = "" // the cluster chooses
+	}
+	return d
+}
+
+// awaitClients counts until the wanted clients are connected or time is up. If the bundle is not served, it says why.
+// A broker that has just started owns bundles seconds before it serves them.
+func (m *Mover) awaitClients(ctx context.Context, owner string, want []cluster.TopicClients,
+	requested time.Time) (counts []count, why string) {
 	going, end := graceContext(ctx, m.o.Clock)
 	defer end()
-	limited, cancel := context.WithTimeout(going, m.o.Verify)
-	defer cancel()
-	for g := (grace{ctx: ctx, clock: m.o.Clock, deadline: m.o.Clock.Now().Add(m.o.Verify)}); ; {
-		err := m.o.Cluster.Serves(limited, out.Owner, topic)
+	g := grace{ctx: ctx, clock: m.o.Clock, deadline: m.o.Clock.Now().Add(m.o.Verify)}
+	ask := func(counts []count, chosen func(*count) bool) {
+		limited, cancel := context.WithTimeout(going, max(g.deadline.Sub(m.o.Clock.Now()), countLimit))
+		defer cancel()
+		m.count(limited, owner, counts, chosen)
+	}
+	counts = newCounts(want)
+	// A few topics are enough to tell whether the broker serves the bundle.
+	probes := counts[:min(len(counts), countWidth)]
+	for pause := firstPause; ; pause = min(2*pause, maxPause) {
+		ask(probes, func(*count) bool { return true })
+		err := unserved(probes)
 		if err == nil {
-			return out
+			break
 		}
-		if g.over() || g.sleep(m.o.Poll) != nil {
-			if out.Why != "" {
-				out.Why += "; "
+		if g.over() || g.sleep(pause) != nil {
+			for i := range counts {
+				counts[i].err = err
 			}
-			out.Why += g.why(fmt.Sprintf("%s does not serve its topics yet: %v", out.Owner, err))
-			return out
+			return counts, g.why(fmt.Sprintf("%s does not serve its topics: %v", cmp.Or(owner, "the new owner"), err))
 		}
 	}
-}
-
-// lookUp looks a topic of a free bundle up, which gives it an owner: the destination, or without one whom the cluster
-// chooses, as when a client comes. That one is put first among the brokers that are likely to have it.
-func (m *Mover) lookUp(ctx context.Context, d plan.Decision, topic string, near []string) []string {
-	if topic == "" {
-		return near
+	now := m.o.Clock.Now()
+	if until := now.Add(min(max(now.Sub(requested), minReconnect), maxReconnect)); !g.stopped {
+		g.deadline = until
 	}
-	address, err := m.o.Cluster.Lookup(ctx, topic, d.Destination)
-	if err != nil {
-		return near
-	}
-	_, id, _ := strings.Cut(address, "://")
-	return slices.Insert(near, 0, id)
-}
-
-// takeEvery is the pause between two requests to a destination to take a bundle. It answers the one during which the
-// bundle becomes free only then.
-const takeEvery = 20 * time.Millisecond
-
-// take has the destination look for the bundle from before it is free until stop is called: the first client that comes
-// back would have the cluster choose a broker. Where nothing runs beside the unload it is asked afterwards alone.
-func (m *Mover) take(ctx context.Context, d plan.Decision, topic string) (stop func()) {
-	if !m.o.Reported || d.Destination == "" {
-		return func() {}
-	}
-	return cluster.Meanwhile(ctx, m.o.Clock, m.o.Request, func(ctx context.Context) {
-		for ctx.Err() == nil {
-			m.lookUp(ctx, d, topic, nil)
-			_ = m.o.Clock.Sleep(ctx, takeEvery) // it ends with ctx
+	ask(counts[len(probes):], func(*count) bool { return true })
+	for pause := firstPause; some(counts, incomplete); pause = min(2*pause, maxPause) {
+		if g.over() || g.sleep(pause) != nil {
+			break
 		}
-	})
+		ask(counts, incomplete)
+	}
+	return counts, ""
 }
 
-// TopicIn returns a topic name of a domain (persistent or non-persistent) that hashes into a bundle. Looking it up
-// gives the bundle an owner. The name is empty if the bundle is invalid or too narrow to find one quickly.
-func TopicIn(domain, bundle string) string {
-	b, err := event.ParseBundle(bundle)
-	if err != nil {
-		return ""
+func join(why, more string) string {
+	if why == "" || more == "" {
+		return why + more
 	}
-	for i := range 1 << 17 {
-		topic := fmt.Sprintf("%s://%s/ballast-%d", domain, b.Namespace, i)
-		if h := event.TopicHash(topic); b.Range.Lower <= h && h < b.Range.Upper {
-			return topic
-		}
-	}
-	return ""
+	return why + "; " + more
 }

@@ -41,11 +41,11 @@ type Cluster interface {
 	OwnerOf(ctx context.Context, bundle string, likely ...string) (string, error)
 	// Owned are the bundles that a broker says it owns. Ask Extensible brokers alone: see admin.Client.OwnerOf.
 	Owned(ctx context.Context, broker string) ([]string, error)
-	// LiveTopics is one topic with clients of every bundle of a broker that has such topics, by bundle.
-	LiveTopics(ctx context.Context, broker string) (map[string]string, error)
-	// Serves is nil as soon as a broker serves a topic, which it loads for that if it has to. A topic that is gone is no
-	// error.
-	Serves(ctx context.Context, broker, topic string) error
+	// LiveTopics are the topics of a broker that had clients when it last renewed its statistics.
+	LiveTopics(ctx context.Context, broker string) ([]TopicClients, error)
+	// Clients counts a topic's clients now, at a broker or with "" at its owner, which loads the topic if it has to. An
+	// error means that the topic is not served. Nil means that it does not exist or cannot be counted.
+	Clients(ctx context.Context, broker, topic string) (*TopicClients, error)
 	// Prepare has a broker read the topic policies of a topic's namespace, whether it owns anything there or not. Without
 	// that the first client of the namespace waits a second for it on a broker that has just started.
 	Prepare(ctx context.Context, broker, topic string) error

@@ -29,21 +29,33 @@ type TopicStats struct {
 // TopicStats are the statistics of all topics that a broker serves, ordered by bundle and name. Brokers renew them once
 // a minute by default.
 func (c *Client) TopicStats(ctx context.Context, broker string) (topics []TopicStats, err error) {
-	err = c.readAt(ctx, "topics of "+broker, broker, webclient.Request{Path: "/admin/v2/broker-stats/topics",
-		MaxAnswer: maxStatistics, Accept: func(r io.Reader) error {
-			topics, err = readTopicStats(r)
-			return err
-		}})
+	err = c.readTopics(ctx, broker, func(r io.Reader) error {
+		topics, err = readTopicStats(r)
+		return err
+	})
 	slices.SortFunc(topics, func(a, b TopicStats) int {
 		return cmp.Or(strings.Compare(a.Bundle, b.Bundle), strings.Compare(a.Topic, b.Topic))
 	})
 	return topics, err
 }
 
-// readTopicStats reads namespace -> range -> domain -> topic -> statistics, one topic at a time.
+func (c *Client) readTopics(ctx context.Context, broker string, accept func(io.Reader) error) error {
+	return c.readAt(ctx, "topics of "+broker, broker,
+		webclient.Request{Path: "/admin/v2/broker-stats/topics", MaxAnswer: maxStatistics, Accept: accept})
+}
+
 func readTopicStats(r io.Reader) (out []TopicStats, err error) {
+	err = eachTopic(r, func(topic, bundle string, s *topicAnswer) { out = append(out, s.stats(topic, bundle)) })
+	if err != nil {
+		return nil, err
+	}
+	return out, nil
+}
+
+// eachTopic reads namespace -> range -> domain -> topic -> statistics, one topic at a time.
+func eachTopic(r io.Reader, f func(topic, bundle string, s *topicAnswer)) error {
 	d := json.NewDecoder(r)
-	err = eachMember(d, func(namespace string) error {
+	return eachMember(d, func(namespace string) error {
 		return eachMember(d, func(hashRange string) error {
 			b, err := event.ParseBundle(namespace + "/" + hashRange)
 			if err != nil {
@@ -55,16 +67,12 @@ func readTopicStats(r io.Reader) (out []TopicStats, err error) {
 					if err := d.Decode(&s); err != nil {
 						return fmt.Errorf("topic %s: %w", topic, err)
 					}
-					out = append(out, s.stats(topic, b.String()))
+					f(topic, b.String(), &s)
 					return nil
 				})
 			})
 		})
 	})
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
 }
 
 // eachMember calls f for the name of each member of the object that comes next; f reads its value.

@@ -76,36 +76,18 @@ func (c *Client) lookup(ctx context.Context, op, topic, what, taker string, acce
 	return c.readAt(ctx, op+" at "+taker, taker, r)
 }
 
-// LiveTopics is one topic with clients of every bundle of a broker that has such topics, by bundle: the one with the
-// most.
-func (c *Client) LiveTopics(ctx context.Context, broker string) (map[string]string, error) {
-	topics, err := c.TopicStats(ctx, broker)
-	if err != nil {
-		return nil, err
-	}
-	live, most := map[string]string{}, map[string]int32{}
-	for _, t := range topics {
-		if clients := t.Producers + t.Consumers; clients > most[t.Bundle] {
-			live[t.Bundle], most[t.Bundle] = t.Topic, clients
-		}
-	}
-	return live, nil
-}
-
-// Serves is nil as soon as a broker serves a topic: it answers for its statistics when it has loaded it. Ask only for
-// topics with clients: one without any that is loaded for this may be deleted as inactive
-// (brokerDeleteInactiveTopicsEnabled).
-func (c *Client) Serves(ctx context.Context, broker, topic string) error {
-	op := "wait until " + broker + " serves " + topic
+// UseHint looks a topic up at the leader of a Modular cluster, and reports whether that redirected it: then the bundle
+// is free, and the leader has forgotten the destination of its last unload. The redirect is not followed.
+func (c *Client) UseHint(ctx context.Context, leader, topic string) (free bool, err error) {
+	op := "look up " + topic + " at " + leader
 	p, err := topicPath(topic)
 	if err != nil {
-		return webclient.Refuse(op, err)
+		return false, webclient.Refuse(op, err)
 	}
-	err = c.readAt(ctx, op, broker, webclient.Request{Path: "/admin/v2" + p + "/stats", Timeout: c.Options.WriteTimeout})
-	if errors.Is(err, webclient.NotFound) {
-		return nil
-	}
-	return err
+	var to url.URL
+	err = c.readAt(ctx, op, leader,
+		webclient.Request{Path: "/lookup/v2/topic" + p, SentOn: &to, Timeout: webclient.Patience})
+	return to.Host != "", err
 }
 
 // Prepare has a broker read the topic policies of a topic's namespace: it needs them to estimate the backlog of a topic

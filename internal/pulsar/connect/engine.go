@@ -13,6 +13,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/mover"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/modular"
 )
 
 // planLife is how old a plan may become while it is carried out.
@@ -75,6 +76,9 @@ func (c *Cluster) moverOptions(on cluster.Cluster, views source.View) mover.Opti
 		Poll: 50 * time.Millisecond}
 	if o.Reported {
 		o.Poll = 200 * time.Millisecond // the brokers are asked who owns a bundle
+	}
+	if running, err := strategies.Running(c.Class); err == nil && running == modular.Name {
+		o.Hints = c.Admin
 	}
 	return o
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -21,10 +22,14 @@ func (e *Embedded) BrokerIDs(ctx context.Context) (out []string, err error) {
 }
 
 // LiveTopics tells of none: what is owned is served here.
-func (e *Embedded) LiveTopics(context.Context, string) (map[string]string, error) { return nil, nil }
+func (e *Embedded) LiveTopics(context.Context, string) ([]cluster.TopicClients, error) {
+	return nil, nil
+}
 
-// Serves is nil at once.
-func (e *Embedded) Serves(context.Context, string, string) error { return nil }
+// Clients counts nothing.
+func (e *Embedded) Clients(context.Context, string, string) (*cluster.TopicClients, error) {
+	return nil, nil
+}
 
 // Prepare is nil at once.
 func (e *Embedded) Prepare(context.Context, string, string) error { return nil }

@@ -1,0 +1,41 @@
+package engine
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/ballast-lb/ballast/internal/util/units"
+)
+
+// Absent is the producers of a topic, or the consumers of a subscription, of which some did not reconnect after a move.
+type Absent struct {
+	Topic        string `json:"topic"`
+	Subscription string `json:"subscription,omitempty"` // "" = producers
+	Before       int    `json:"before"`                 // connected before the move
+	Now          int    `json:"now"`                    // connected at the last count
+}
+
+// CountAbsent is the number of clients that have not reconnected.
+func CountAbsent(clients []Absent) (n int) {
+	for _, a := range clients {
+		n += a.Before - a.Now
+	}
+	return n
+}
+
+// DescribeAbsent says how many clients have not reconnected, and names the first ten topics and subscriptions.
+func DescribeAbsent(clients []Absent) string {
+	const most = 10
+	var names []string
+	for _, a := range clients[:min(len(clients), most)] {
+		who := units.Count(a.Before, "producer")
+		if a.Subscription != "" {
+			who = fmt.Sprintf("%s of subscription %q", units.Count(a.Before, "consumer"), a.Subscription)
+		}
+		names = append(names, fmt.Sprintf("%d of %s on %s", a.Before-a.Now, who, a.Topic))
+	}
+	if len(clients) > most {
+		names = append(names, fmt.Sprintf("and %d more", CountAbsent(clients[most:])))
+	}
+	return units.Count(CountAbsent(clients), "client") + " did not reconnect: " + strings.Join(names, ", ")
+}

@@ -1,0 +1,166 @@
+package mover
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// preparation is that of one namespace on one broker.
+type preparation struct {
+	once sync.Once
+	at   time.Time // when a bundle of the namespace last moved there
+}
+
+const (
+	// preparedAge is shorter than a broker takes to start again: then it knows nothing of any namespace.
+	preparedAge = 10 * time.Second
+	takeEvery   = 20 * time.Millisecond // between two lookups while a bundle is being unloaded
+	leaderAge   = 5 * time.Second       // how long the load manager's leader is remembered
+	// hintLimit is how long a free bundle waits for a leader whose lookups fail.
+	hintLimit = 2 * time.Second
+)
+
+// prepare has the destination learn what it must know of a bundle's namespace, before clients wait for it: a broker
+// that has just started takes a second for that.
+func (m *Mover) prepare(ctx context.Context, d plan.Decision) {
+	topic := TopicIn("persistent", d.Bundle)
+	if d.Destination == "" || topic == "" {
+		return
+	}
+	b, namespace := m.broker(d.Destination), event.NamespaceOf(d.Bundle)
+	b.mu.Lock()
+	now := m.o.Clock.Now()
+	maps.DeleteFunc(b.prepared, func(_ string, p *preparation) bool { return now.Sub(p.at) >= preparedAge })
+	p := cmp.Or(b.prepared[namespace], &preparation{})
+	b.prepared[namespace], p.at = p, now
+	b.mu.Unlock()
+	p.once.Do(func() {
+		limited, cancel := context.WithTimeout(ctx, liveLimit)
+		defer cancel()
+		_ = m.o.Cluster.Prepare(limited, d.Destination, topic) // the move goes on either way
+	})
+}
+
+// Hints is the leader of a Modular cluster, which stores the destination of an unload as a hint. Only an assignment
+// removes a hint. One that stays sends the bundle's next assignment to the same broker, even if that has left the
+// cluster, and in Pulsar 3.0 and 4.0 it applies to the same hash range in every namespace.
+type Hints interface {
+	// UseHint looks a topic up at the leader without following its redirect. It reports whether there was one, which
+	// means that the bundle is free and its hint is used up.
+	UseHint(ctx context.Context, leader, topic string) (free bool, err error)
+}
+
+// claim gives a free bundle an owner by looking up a topic name in it, as a client would. It serves one move, and one
+// goroutine at a time.
+type claim struct {
+	m      *Mover
+	bundle string
+	topic  string // "" = no name is known
+}
+
+// newClaim prefers a persistent topic that exists. The Extensible load manager needs no claim.
+func (m *Mover) newClaim(bundle string, topics []cluster.TopicClients) *claim {
+	c := &claim{m: m, bundle: bundle}
+	if !m.o.Reported {
+		return c
+	}
+	for _, t := range topics {
+		if strings.HasPrefix(t.Topic, "persistent://") {
+			c.topic = t.Topic
+			return c
+		}
+	}
+	c.topic = TopicIn("persistent", bundle)
+	return c
+}
+
+// lookUp has the destination take the bundle if it is free; without a destination the cluster chooses. It returns the
+// likely owner, or "". With force, the destination is asked even if the leader's lookup fails.
+func (c *claim) lookUp(ctx context.Context, destination string, force bool) string {
+	if c.topic == "" {
+		return ""
+	}
+	owner, err := c.try(ctx, destination, force)
+	var gone interface{ NotFound() bool }
+	if errors.As(err, &gone) && gone.NotFound() && strings.HasPrefix(c.topic, "persistent://") {
+		// Without automatic topic creation, only non-persistent names resolve. They are not the first choice because the
+		// broker then places the bundle as one with non-persistent topics.
+		c.topic = TopicIn("non-persistent", c.bundle)
+		return c.lookUp(ctx, destination, force)
+	}
+	return owner
+}
+
+func (c *claim) try(ctx context.Context, destination string, force bool) (owner string, err error) {
+	if leader := c.m.hintKeeper(ctx, destination); leader != "" {
+		free, err := c.m.o.Hints.UseHint(ctx, leader, c.topic)
+		if !free && (err == nil || !force) {
+			return "", err
+		}
+	}
+	address, err := c.m.o.Cluster.Lookup(ctx, c.topic, destination)
+	_, owner, _ = strings.Cut(address, "://")
+	return owner, err
+}
+
+// hintKeeper is the broker that stores a move's destination as a hint, or "".
+func (m *Mover) hintKeeper(ctx context.Context, destination string) string {
+	if m.o.Hints == nil || destination == "" {
+		return ""
+	}
+	m.mu.Lock()
+	leader, at := m.leader, m.leaderAt
+	m.mu.Unlock()
+	now := m.o.Clock.Now()
+	if leader != "" && now.Sub(at) < leaderAge {
+		return leader
+	}
+	current, err := m.o.Cluster.Leader(ctx)
+	if err != nil {
+		return leader
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.leader, m.leaderAt = current, now
+	return current
+}
+
+// take looks the bundle up from before it is free until stop is called: otherwise the clients that come back first
+// would have the cluster choose a broker. Where nothing runs beside the unload it is looked up only afterwards.
+func (m *Mover) take(ctx context.Context, d plan.Decision, c claim) (stop func()) {
+	if !m.o.Reported || d.Destination == "" {
+		return func() {}
+	}
+	return cluster.Meanwhile(ctx, m.o.Clock, m.o.Request, func(ctx context.Context) {
+		for ctx.Err() == nil {
+			c.lookUp(ctx, d.Destination, false)
+			_ = m.o.Clock.Sleep(ctx, takeEvery) // it ends with ctx
+		}
+	})
+}
+
+// TopicIn returns a topic name of a domain (persistent or non-persistent) that hashes into a bundle. Looking it up
+// gives the bundle an owner. The name is empty if the bundle is invalid or too narrow to find one quickly.
+func TopicIn(domain, bundle string) string {
+	b, err := event.ParseBundle(bundle)
+	if err != nil {
+		return ""
+	}
+	for i := range 1 << 17 {
+		topic := fmt.Sprintf("%s://%s/ballast-%d", domain, b.Namespace, i)
+		if h := event.TopicHash(topic); b.Range.Lower <= h && h < b.Range.Upper {
+			return topic
+		}
+	}
+	return ""
+}

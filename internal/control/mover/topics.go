@@ -1,0 +1,132 @@
+package mover
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+const (
+	liveAge   = time.Minute      // brokers renew their topic statistics this often
+	liveRetry = 10 * time.Second // how soon they are read again for a busy bundle that they lack
+	liveLimit = 5 * time.Second  // timeout of that request
+	// arrivalAge is when the statistics that were read last must include a bundle that arrived.
+	arrivalAge = 2*liveAge + liveRetry
+	// maxTopics is how many topics of a bundle are checked: those with the most clients.
+	maxTopics = 64
+)
+
+// broker is what the mover knows about one broker.
+type broker struct {
+	reading sync.Mutex // guards the next three fields, and is held while the statistics are read
+	readAt  time.Time
+	failed  bool
+	listed  map[string][]cluster.TopicClients // topics with clients, by namespace
+
+	mu       sync.Mutex
+	arrived  map[string]arrival      // by topic
+	prepared map[string]*preparation // by namespace
+	wave     wave
+}
+
+// arrival is a topic that moved to a broker, whose statistics include it only later.
+type arrival struct {
+	cluster.TopicClients
+	at time.Time
+}
+
+func (m *Mover) broker(id string) *broker {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.brokers[id] == nil {
+		m.brokers[id] = &broker{arrived: map[string]arrival{}, prepared: map[string]*preparation{}}
+	}
+	return m.brokers[id]
+}
+
+// liveTopics returns the topics of a bundle that recently had clients on its source, busiest first, and when the last
+// of them arrived there. No other topic is ever asked about, since that would load it.
+func (m *Mover) liveTopics(ctx context.Context, d plan.Decision) (topics []cluster.TopicClients, arrived time.Time) {
+	bundle, err := event.ParseBundle(d.Bundle)
+	if err != nil {
+		return nil, arrived
+	}
+	b, found := m.broker(d.Source), map[string]cluster.TopicClients{}
+	b.mu.Lock()
+	for _, a := range b.arrived {
+		if holds(bundle, a.TopicClients) && m.o.Clock.Now().Sub(a.at) < arrivalAge {
+			if found[a.Topic] = a.TopicClients; a.at.After(arrived) {
+				arrived = a.at
+			}
+		}
+	}
+	b.mu.Unlock()
+	for _, t := range m.listed(ctx, d.Source, bundle, d.MsgRate > 0 && len(found) == 0) {
+		if t.Total() > found[t.Topic].Total() {
+			found[t.Topic] = t
+		}
+	}
+	topics = slices.SortedFunc(maps.Values(found), func(a, b cluster.TopicClients) int {
+		return cmp.Or(cmp.Compare(b.Total(), a.Total()), cmp.Compare(a.Topic, b.Topic))
+	})
+	return topics[:min(len(topics), maxTopics)], arrived
+}
+
+// listed returns a bundle's topics from a broker's statistics. If some are expected and missing, it reads them early.
+func (m *Mover) listed(ctx context.Context, id string, bundle event.BundleName, expected bool) []cluster.TopicClients {
+	b := m.broker(id)
+	b.reading.Lock()
+	defer b.reading.Unlock()
+	find := func() []cluster.TopicClients {
+		return slices.DeleteFunc(slices.Clone(b.listed[bundle.Namespace]),
+			func(t cluster.TopicClients) bool { return !holds(bundle, t) })
+	}
+	topics, now := find(), m.o.Clock.Now()
+	age := now.Sub(b.readAt)
+	if !b.readAt.IsZero() && age < liveAge && (len(topics) > 0 || !expected || b.failed || age < liveRetry) {
+		return topics
+	}
+	limited, cancel := context.WithTimeout(ctx, liveLimit)
+	defer cancel()
+	all, err := m.o.Cluster.LiveTopics(limited, id)
+	if ctx.Err() != nil {
+		return topics // a stopped move says nothing about the broker
+	}
+	b.readAt, b.failed, b.listed = now, err != nil, map[string][]cluster.TopicClients{}
+	for _, t := range all {
+		// The clients of topics such as __change_events are brokers, which come and go with the namespace's bundles.
+		if ns := event.NamespaceOf(t.Bundle); !strings.Contains(t.Topic, "://"+ns+"/__") {
+			b.listed[ns] = append(b.listed[ns], t)
+		}
+	}
+	return find()
+}
+
+// holds reports whether a topic is in a bundle. After a split, statistics still name the parent.
+func holds(bundle event.BundleName, t cluster.TopicClients) bool {
+	named, err := event.ParseBundle(t.Bundle)
+	if err != nil || named.Namespace != bundle.Namespace {
+		return false
+	}
+	return named.Range == bundle.Range || bundle.Range.Contains(event.TopicHash(t.Topic))
+}
+
+// arrive remembers where a bundle's topics are now.
+func (m *Mover) arrive(d plan.Decision, owner string, topics []cluster.TopicClients) {
+	b, now := m.broker(owner), m.o.Clock.Now()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	maps.DeleteFunc(b.arrived, func(_ string, a arrival) bool { return now.Sub(a.at) >= arrivalAge })
+	for _, t := range topics {
+		t.Bundle = d.Bundle
+		b.arrived[t.Topic] = arrival{t, now}
+	}
+}

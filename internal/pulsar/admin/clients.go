@@ -1,0 +1,93 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net/url"
+	"strings"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+)
+
+// LiveTopics are the topics of a broker that had clients when it last renewed its statistics.
+func (c *Client) LiveTopics(ctx context.Context, broker string) (live []cluster.TopicClients, err error) {
+	err = c.readTopics(ctx, broker, func(r io.Reader) error {
+		return eachTopic(r, func(topic, bundle string, s *topicAnswer) {
+			t := cluster.TopicClients{Topic: topic, Bundle: bundle, Producers: int(s.ProducerCount), Consumers: s.consumers()}
+			if t.Total() > 0 {
+				live = append(live, t)
+			}
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return live, nil
+}
+
+// consumers counts by subscription, except the broker's own such as __compaction.
+func (s *topicAnswer) consumers() map[string]int {
+	counts := make(map[string]int, len(s.Subscriptions))
+	for name, sub := range s.Subscriptions {
+		if !strings.HasPrefix(name, "__") {
+			counts[name] = len(sub.Consumers)
+		}
+	}
+	return counts
+}
+
+// Clients counts a topic's clients now, at a broker or with "" at its owner. An error means that the topic is not
+// served. Nil means that it does not exist, or that the broker does not say.
+//
+// The request loads the topic, so ask only about topics with clients: one without any may then be deleted as inactive
+// (brokerDeleteInactiveTopicsEnabled).
+func (c *Client) Clients(ctx context.Context, broker, topic string) (*cluster.TopicClients, error) {
+	op := "count the clients of " + topic
+	p, err := statsPath(topic)
+	if err != nil {
+		return nil, nil // it has no statistics to ask for
+	}
+	var answer struct {
+		topicAnswer
+		Publishers []struct{}
+		Producers  []struct{} // of a segment
+	}
+	r := webclient.Request{Path: p, Timeout: c.Options.WriteTimeout, Accept: webclient.JSON(&answer),
+		Query: url.Values{"subscriptionBacklogSize": {"false"}}} // it would take a ledger lock
+	if broker == "" {
+		err = c.Read(ctx, op, r)
+	} else {
+		err = c.readAt(ctx, op, broker, r)
+	}
+	if err == nil {
+		return &cluster.TopicClients{Topic: topic, Producers: len(answer.Publishers) + len(answer.Producers),
+			Consumers: answer.consumers()}, nil
+	}
+	if e := (*webclient.Error)(nil); errors.As(err, &e) {
+		switch e.Kind {
+		case webclient.NotFound, webclient.Unauthorized, webclient.BadRequest, webclient.BadAnswer, webclient.Unsupported:
+			return nil, nil
+		default:
+			if e.Throttled() {
+				return nil, nil
+			}
+		}
+	}
+	return nil, err
+}
+
+// statsPath is the path of a topic's statistics. A segment of a scalable topic (Pulsar 5) is named
+// segment://tenant/ns/topic/START-END-ID.
+func statsPath(topic string) (string, error) {
+	rest, segment := strings.CutPrefix(topic, "segment://")
+	if parts := strings.Split(rest, "/"); segment && len(parts) >= 4 {
+		last := len(parts) - 1
+		id := parts[last][strings.LastIndexByte(parts[last], '-')+1:]
+		return "/admin/v2/scalable" + webclient.Path(parts[0], parts[1], strings.Join(parts[2:last], "/"), "segments", id,
+			"stats"), nil
+	}
+	p, err := topicPath(topic)
+	return "/admin/v2" + p + "/stats", err
+}
