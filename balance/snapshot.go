@@ -63,6 +63,12 @@ type Broker struct {
 
 	// PublishLatency is the 99th percentile of its publish latency in ms, if that was measured recently; 0 = unknown.
 	PublishLatency float64
+	// Unhealthy is the error of its last health check; "" = it passed, or was not checked.
+	Unhealthy string
+	// Losses is how often it has left the cluster without a drain, at intervals under an hour, and LostAt when last
+	// (Unix ms). Both are 0 if that is unknown.
+	Losses int
+	LostAt int64
 
 	Load        *event.BrokerLoadData        // load data as decided on; nil if none was heard
 	LoadHeard   int64                        // Unix ms by our clock when Load was heard
@@ -161,6 +167,16 @@ func (s *Snapshot) BrokerIDs() []string {
 		ids[i] = s.Brokers[i].ID
 	}
 	return ids
+}
+
+// PolicyBrokers returns the brokers as policies see them, in their order.
+func (s *Snapshot) PolicyBrokers() []policy.Broker {
+	out := make([]policy.Broker, len(s.Brokers))
+	for i := range s.Brokers {
+		b := &s.Brokers[i]
+		out[i] = policy.Broker{ID: b.ID, PersistentTopics: b.PersistentTopics, NonPersistentTopics: b.NonPersistentTopics}
+	}
+	return out
 }
 
 // BrokerIndex is the place of a broker id in Brokers, -1 if it is not registered.

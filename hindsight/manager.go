@@ -6,7 +6,6 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -103,13 +102,8 @@ func (m *Manager) Place(snap *balance.Snapshot, bundle string, state balance.Sta
 		persistent = !b.NonPersistent
 		d.Throughput, d.MsgRate, d.Topics = load.Throughput(&b.Stats), load.MsgRate(&b.Stats), b.Stats.Topics
 	}
-	brokers := make([]policy.Broker, len(snap.Brokers))
-	for i := range snap.Brokers {
-		b := &snap.Brokers[i]
-		brokers[i] = policy.Broker{ID: b.ID, PersistentTopics: b.PersistentTopics, NonPersistentTopics: b.NonPersistentTopics}
-	}
 	var candidates []int
-	for i, v := range snap.Policies.Allowed(ns, brokers, persistent).Brokers {
+	for i, v := range snap.Policies.Allowed(ns, snap.PolicyBrokers(), persistent).Brokers {
 		if v.Allowed && receives(&snap.Brokers[i]) {
 			candidates = append(candidates, i)
 		}

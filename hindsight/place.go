@@ -54,15 +54,15 @@ func (s *Strategy) Place(snap *balance.Snapshot, bundle string, candidates []int
 	}
 	c.enter(best, series)
 	if st.placed == nil {
-		st.placed = map[string]placement{}
+		st.placed = map[string]placed{}
 	}
-	st.placed[bundle] = placement{snap.Brokers[best].ID, snap.Now}
+	st.placed[bundle] = placed{snap.Brokers[best].ID, snap.Now}
 	return best, trace.Because(leastLoaded, plan.S("broker", snap.Brokers[best].ID),
 		plan.N("candidates", len(candidates)), plan.N("load", percent(least)))
 }
 
-// placement is where a bundle was placed a moment ago, and when (Unix ms).
-type placement struct {
+// placed is where a bundle was placed a moment ago, and when (Unix ms).
+type placed struct {
 	broker string
 	at     int64
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -17,11 +18,11 @@ type pools struct {
 	group        []int32 // by broker
 	groups       int
 	facts        facts
-	members      [][]int          // by pool
-	chained      []bool           // by pool: some brokers exchange bundles only through others, by moves that gain little
-	antiAffinity map[int32]member // by bundle
-	left         []plan.LeftOut   // bundles that stay, and why
-	leftAt       []int32          // and which they are
+	members      [][]int                    // by pool
+	chained      []bool                     // by pool: some brokers exchange bundles only through others, with little gain
+	antiAffinity map[int32]placement.Member // by bundle
+	left         []plan.LeftOut             // bundles that stay, and why
+	leftAt       []int32                    // and which they are
 }
 
 // class is the namespaces that policies allow the same brokers.
@@ -49,15 +50,12 @@ type facts struct {
 func factsOf(snap *balance.Snapshot, b *history) facts {
 	n := len(snap.Brokers)
 	f := facts{layout: b.layout, special: b.special, policies: snap.Policies,
-		brokers: make([]policy.Broker, n), closed: make([]bool, n)}
+		brokers: snap.PolicyBrokers(), closed: make([]bool, n)}
 	if snap.Settings != nil {
 		f.excluded = snap.Settings.LoadBalancerSheddingExcludedNamespaces
 	}
 	for i := range snap.Brokers {
-		b := &snap.Brokers[i]
-		f.brokers[i] = policy.Broker{ID: b.ID, PersistentTopics: b.PersistentTopics,
-			NonPersistentTopics: b.NonPersistentTopics}
-		f.closed[i] = !receives(b)
+		f.closed[i] = !receives(&snap.Brokers[i])
 	}
 	return f
 }
@@ -80,10 +78,10 @@ func (k *pools) over(snap *balance.Snapshot, b *history, trace *plan.Trace) *poo
 
 // newPools asks the policies once for each namespace.
 func newPools(snap *balance.Snapshot, f facts) *pools {
-	k := &pools{facts: f, antiAffinity: map[int32]member{}, of: make([]int16, len(snap.Bundles)),
+	k := &pools{facts: f, antiAffinity: map[int32]placement.Member{}, of: make([]int16, len(snap.Bundles)),
 		group: make([]int32, len(snap.Brokers))}
 	view := snap.Policies.Over(f.brokers)
-	known := map[*policy.BrokerVerdict]int16{}
+	known := map[int]int16{}
 	var last, group string
 	var lastKind bool
 	at, why := int16(-1), plan.Reason{}
@@ -101,7 +99,7 @@ func newPools(snap *balance.Snapshot, f facts) *pools {
 			k.leave(i, b, why)
 		}
 		if group != "" {
-			k.antiAffinity[int32(i)] = member{group, b.Namespace}
+			k.antiAffinity[int32(i)] = placement.Member{Group: group, Namespace: b.Namespace}
 		}
 	}
 	k.join(snap)
@@ -113,7 +111,7 @@ func (k *pools) leave(i int, b *balance.Bundle, why plan.Reason) {
 }
 
 // classify finds the class of a bundle's namespace, -1 and why if it is not moved.
-func (k *pools) classify(snap *balance.Snapshot, view *policy.View, known map[*policy.BrokerVerdict]int16,
+func (k *pools) classify(snap *balance.Snapshot, view *policy.View, known map[int]int16,
 	b *balance.Bundle) (int16, plan.Reason) {
 	if why := policy.Unmanaged(b.Namespace, k.facts.excluded); !why.IsZero() {
 		return -1, why
@@ -122,7 +120,7 @@ func (k *pools) classify(snap *balance.Snapshot, view *policy.View, known map[*p
 	if !verdict.Frozen.IsZero() || len(verdict.Brokers) == 0 {
 		return -1, verdict.Frozen
 	}
-	at, ok := known[&verdict.Brokers[0]]
+	at, ok := known[verdict.Class]
 	if !ok {
 		c := class{policy: verdict.Policy, allowed: make([]bool, len(snap.Brokers))}
 		for j := range verdict.Brokers {
@@ -130,7 +128,7 @@ func (k *pools) classify(snap *balance.Snapshot, view *policy.View, known map[*p
 		}
 		at = int16(len(k.classes))
 		k.classes = append(k.classes, c)
-		known[&verdict.Brokers[0]] = at
+		known[verdict.Class] = at
 	}
 	return at, plan.Reason{}
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
 // projection applies the load model to the history: each broker's load as a multiple of its fair share, per resource
@@ -79,20 +80,21 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 	return a
 }
 
-// closeBrokers marks the brokers that rest, are slow, burdened or suspect, or have no room for an average bundle under
-// loadBalancerBrokerMaxTopics. Like the Modular load manager, it ignores that limit if every broker has reached it.
+// closeBrokers marks the brokers that rest, are burdened or suspect, present an obstacle to placement, or have no room
+// for an average bundle under the topic limit.
 func (a *projection) closeBrokers(snap *balance.Snapshot, resting map[string]bool) {
-	a.closed, a.maxTopics = make([]bool, len(a.brokers)), math.Inf(1)
-	if set := snap.Settings; set != nil && slices.Min(a.topicSums) < float64(set.LoadBalancerBrokerMaxTopics) {
-		a.maxTopics = float64(set.LoadBalancerBrokerMaxTopics)
-	}
+	a.closed, a.maxTopics = make([]bool, len(a.brokers)), placement.TopicLimit(snap, a.topicSums)
+	conditions := placement.Assess(snap, a.scale)
 	average := 0.0
 	for _, topics := range a.topicSums {
 		average += topics / float64(max(1, len(a.names)))
 	}
 	for i, id := range a.brokers {
-		a.closed[i] = resting[id] || a.burdened[i] || a.scale.Slow(i) || a.topicSums[i]+average > a.maxTopics ||
+		a.closed[i] = resting[id] || a.burdened[i] || a.topicSums[i]+average > a.maxTopics ||
 			a.trust[id].suspect(snap.Now)
+		if o := conditions.Of(i); o != placement.None && o != placement.Silent { // pools leave out stale brokers
+			a.closed[i] = true
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
 // patience is the skew above which the wait for further restarts gets shorter.
@@ -37,14 +38,13 @@ type loss struct {
 const (
 	lately   = time.Hour        // how long a loss is remembered
 	shutdown = 15 * time.Second // how long a broker that handed over its bundles may stay registered
-	proving  = 20 * time.Minute // how long a broker has to stay at most
 )
 
 // rests says whether a broker comes and goes: it is given nothing until it has stayed for a while, twice as long after
 // each loss.
 func (st *State) rests(id string, now int64, quiet time.Duration) bool {
 	l := st.Lost[id]
-	return l.Times > 1 && now-l.At < min(quiet<<min(l.Times, 8), proving).Milliseconds()
+	return l.Times > 1 && now-l.At < placement.Probation(l.Times, quiet).Milliseconds()
 }
 
 // resting are the brokers that come and go; none where most do, as somebody must serve.

@@ -28,7 +28,8 @@ var (
 		Template: "{broker} is at {load}% of its fair share, but no allowed move would improve that"}
 	noDestination = plan.Code{ID: "BROKERS_CANNOT_RECEIVE",
 		Template: "{broker} is at {load}% of its fair share, but the less loaded brokers ({brokers}) cannot receive: " +
-			"they are at loadBalancerBrokerMaxTopics, slow, restarting repeatedly, misreporting load or busy with other work"}
+			"they are unhealthy, slow, restarting repeatedly, short of memory, outdated, at loadBalancerBrokerMaxTopics, " +
+			"misreporting load or busy with other work"}
 	justChanged = plan.Code{ID: "QUIET",
 		Template: "waiting {quiet}s for further restarts: a broker joined or left {ago}s ago, and {broker} is the most " +
 			"loaded at {load}% of its fair share"}

@@ -58,13 +58,13 @@ type State struct {
 	moved       []string // bundles that Ballast moved since the last plan
 	pools       *pools
 	counter     *counter
-	placed      map[string]placement // by bundle
-	calibration *load.History        // only for snapshots that come without one
-	threatened  bool                 // a broker was near overload in the current minute
-	inherited   map[string]float64   // Tolerated of the previous leader
-	surges      [][]surge            // Peaks, decoded for history
-	skewed      map[string]int64     // by broker id: since when it is above the tolerance, Unix ms
-	stopping    string               // the broker that was handing over its bundles at Changed
+	placed      map[string]placed  // by bundle
+	calibration *load.History      // only for snapshots that come without one
+	threatened  bool               // a broker was near overload in the current minute
+	inherited   map[string]float64 // Tolerated of the previous leader
+	surges      [][]surge          // Peaks, decoded for history
+	skewed      map[string]int64   // by broker id: since when it is above the tolerance, Unix ms
+	stopping    string             // the broker that was handing over its bundles at Changed
 }
 
 // pricing and beside keep the shape of the deprecated State.Price.

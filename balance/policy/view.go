@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -35,6 +36,9 @@ type Verdict struct {
 	MinLimit  int         // min_limit of the policy
 	Failover  bool        // there are fewer primaries than MinLimit, so secondaries serve, too
 	Brokers   []BrokerVerdict
+	// Class is equal for the verdicts of one View that have the same policy and kind of topics, and so the same Brokers.
+	// It means nothing if Frozen is set.
+	Class int
 }
 
 // BrokerVerdict is whether one broker may take the bundles of a namespace.
@@ -53,6 +57,7 @@ type View struct {
 	brokers    []Broker
 	index      map[string]int
 	checkKinds bool
+	gone       []string          // see Without
 	roles      [][]Role          // by policy, the last entry for namespaces without one; nil = not worked out
 	verdicts   [][2]*Verdict     // like roles, for non-persistent and persistent topics; without the namespace
 	names      map[string]lookup // namespaces looked up
@@ -87,6 +92,17 @@ func (s *Set) Over(brokers []Broker, opts ...ViewOption) *View {
 	v.roles = make([][]Role, len(s.isolation)+1)
 	v.verdicts = make([][2]*Verdict, len(s.isolation)+1)
 	return v
+}
+
+// Without returns the view as it will be once the brokers have stopped: they are allowed nothing and do not count
+// towards min_limit, so secondaries can take over. Indexes stay the same. A nil View stays nil.
+func (v *View) Without(brokers ...string) *View {
+	if v == nil || len(brokers) == 0 {
+		return v
+	}
+	out := *v
+	out.gone, out.verdicts = slices.Concat(v.gone, brokers), make([][2]*Verdict, len(v.verdicts))
+	return &out
 }
 
 // Allowed is which of the brokers may take bundles of the namespace; persistent is the kind of the bundle's topics.
@@ -144,6 +160,7 @@ func (v *View) verdict(policy int, persistent bool) *Verdict {
 	}
 	if v.verdicts[at][kind] == nil {
 		v.verdicts[at][kind] = v.judge(policy, v.rolesOf(policy, at), persistent)
+		v.verdicts[at][kind].Class = 2*at + kind
 	}
 	return v.verdicts[at][kind]
 }
@@ -154,7 +171,7 @@ func (v *View) judge(policy int, roles []Role, persistent bool) *Verdict {
 		p := &v.set.isolation[policy]
 		out.Policy, out.MinLimit = p.Name, p.AutoFailover.MinLimit
 		for i := range roles {
-			if roles[i] == Primary && v.index[v.brokers[i].ID] == i {
+			if roles[i] == Primary && v.index[v.brokers[i].ID] == i && !slices.Contains(v.gone, v.brokers[i].ID) {
 				out.Primaries++
 			}
 		}
@@ -168,6 +185,8 @@ func (v *View) judge(policy int, roles []Role, persistent bool) *Verdict {
 		switch {
 		case noHost(b.Broker):
 			b.code = &hostless
+		case slices.Contains(v.gone, b.Broker):
+			b.code = &notRegistered
 		case (policy < 0 || v.checkKinds) && !v.brokers[i].serves(persistent):
 			b.code = &kindNotServed
 		case b.Role == Undecided:

@@ -11,6 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/model/shares"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -22,6 +23,8 @@ var (
 	OnWay   = plan.Code{ID: "DRAIN_IN_FLIGHT", Template: "the bundle is {state}; the drain waits for that to finish"}
 	Nowhere = plan.Code{ID: "DRAIN_NOWHERE",
 		Template: "no broker can take it: of {brokers} others, policies exclude {refused} and {drained} are draining"}
+	NoHealthyBroker = plan.Code{ID: "DRAIN_NO_HEALTHY_BROKER",
+		Template: "no healthy broker can take it: {why}"}
 	Hot = plan.Code{ID: "DRAIN_OVERLOADS",
 		Template: "{broker} would be at {usage}%, up from {before}%; the limit is {limit}%: " +
 			"add a broker, or drain when there is less traffic"}
@@ -35,6 +38,7 @@ type Input struct {
 	Broker   string            // that is drained
 	Others   []string          // brokers that receive nothing
 	With     []string          // brokers emptied at the same time: they receive nothing, and their bundles need room
+	Remains  bool              // Broker keeps serving, so its secondaries do not take over
 	Failures map[string]int    // by bundle, how often in a row its move failed: such a one comes last
 	// fraction of all topics above an equal share from which some load balance is traded for spreading them; 0 = never
 	Points float64
@@ -53,11 +57,13 @@ func (p Plan) Empty() bool { return len(p.Decisions)+len(p.Waiting) == 0 }
 
 // Waits reports whether an entry is a reason for a drain to wait.
 func Waits(l plan.LeftOut) bool {
-	return slices.Contains([]string{OnWay.ID, policy.Frozen.ID, NotTold.ID, StillOwned.ID}, l.Why.Code)
+	return slices.Contains([]string{OnWay.ID, policy.Frozen.ID, NotTold.ID, StillOwned.ID, NoHealthyBroker.ID},
+		l.Why.Code)
 }
 
-// Of plans the drain of a broker, busiest bundle first. Within isolation policies, it keeps anti-affinity groups apart,
-// avoids brokers that are not reporting, full of topics or slow, minimizes the highest load, and then spreads topics.
+// Of plans the drain of a broker, busiest bundle first. Isolation policies apply as if the emptied brokers had stopped,
+// and unhealthy brokers receive nothing. It then keeps anti-affinity groups apart, takes the mildest placement
+// obstacle, minimizes the highest load, and spreads topics.
 func Of(in Input) Plan {
 	snap := in.Snapshot
 	out := Plan{Decisions: []plan.Decision{}}
@@ -67,7 +73,12 @@ func Of(in Input) Plan {
 		return out
 	}
 	emptied, before := append([]string{in.Broker}, in.With...), loadmodel.Of(snap)
-	p := &placer{Input: in, load: before.Clone(), counts: shares.Of(snap), groups: newGroups(snap, emptied)}
+	stopping := emptied
+	if in.Remains {
+		stopping = in.With
+	}
+	rules := placement.New(snap, before.Scale, in.Policies, stopping...)
+	p := &placer{Input: in, load: before.Clone(), rules: rules, counts: rules.Counts, mixed: rules.Any(placement.Outdated)}
 	var open []int
 	for i, id := range snap.BrokerIDs() {
 		p.size = append(p.size, before.Size(i))
@@ -106,7 +117,7 @@ func (p *placer) departures(emptied []string, open []int, out *Plan) (leaving []
 		if !slices.Contains(emptied, b.Owner) {
 			continue
 		}
-		allowed, why := p.destinations(b, open)
+		allowed, why := p.destinations(i, open)
 		switch left := (plan.LeftOut{Bundle: b.Name, Broker: b.Owner, Why: why}); {
 		case why.IsZero():
 			leaving = append(leaving, &departure{bundle: i, traffic: p.load.Bundle(i), allowed: allowed, to: -1})
@@ -121,38 +132,61 @@ func (p *placer) departures(emptied []string, open []int, out *Plan) (leaving []
 }
 
 // destinations returns the open brokers that can take a bundle, in order, or why there are none.
-func (p *placer) destinations(b *balance.Bundle, open []int) ([]int, plan.Reason) {
+func (p *placer) destinations(bundle int, open []int) ([]int, plan.Reason) {
+	b := &p.Snapshot.Bundles[bundle]
 	if why := p.Snapshot.Bound(b.Name); !why.IsZero() {
 		return nil, why
 	}
 	if b.State != "" && b.State != event.Owned {
 		return nil, OnWay.Because(plan.S("state", string(b.State)))
 	}
-	allowed := open
-	if p.Policies != nil {
-		verdict := p.Policies.Allowed(event.NamespaceOf(b.Name), !b.NonPersistent)
-		if !verdict.Frozen.IsZero() {
-			return nil, verdict.Frozen
+	verdict := p.rules.Policy(bundle)
+	if !verdict.Frozen.IsZero() {
+		return nil, verdict.Frozen
+	}
+	allowed, unhealthy := make([]int, 0, len(open)), -1
+	for _, i := range open {
+		if o := p.rules.Check(bundle, i); !o.Bars() {
+			allowed = append(allowed, i)
+		} else if o == placement.Unhealthy {
+			unhealthy = i
 		}
-		allowed = slices.DeleteFunc(slices.Clone(open), func(i int) bool {
-			at := p.Policies.Index(p.Snapshot.Brokers[i].ID)
-			return at < 0 || !verdict.Brokers[at].Allowed
-		})
 	}
-	if others := len(p.Snapshot.Brokers) - 1; len(allowed) == 0 {
-		return nil, Nowhere.Because(plan.N("brokers", others), plan.N("refused", len(open)),
-			plan.N("drained", others-len(open)))
+	switch others := len(p.Snapshot.Brokers) - 1; {
+	case len(allowed) > 0:
+		return allowed, plan.Reason{}
+	case unhealthy >= 0:
+		return nil, NoHealthyBroker.Because(plan.S("why", p.rules.Why(bundle, unhealthy).String()))
+	default:
+		why := Nowhere.Because(plan.N("brokers", others), plan.N("refused", len(open)), plan.N("drained", others-len(open)))
+		if verdict.Policy != "" && len(open) > 0 {
+			why.Text += "; add a secondary broker to isolation policy " + verdict.Policy
+		}
+		return nil, why
 	}
-	return allowed, plan.Reason{}
+}
+
+// lastResort names the number that a move's reason has if no destination was free of obstacles.
+const lastResort = "obstacle"
+
+// LastResort reports whether a drain chose a destination although it knew of an obstacle.
+func LastResort(d plan.Decision) bool {
+	return slices.ContainsFunc(d.Why.Numbers, func(n plan.Number) bool { return n.Name == lastResort })
 }
 
 func (p *placer) decision(d *departure) plan.Decision {
 	b, to := &p.Snapshot.Bundles[d.bundle], p.Snapshot.Brokers[d.to].ID
-	return plan.Decision{Action: plan.Transfer, Bundle: b.Name, Source: b.Owner, Destination: to, Label: "Success",
+	out := plan.Decision{Action: plan.Transfer, Bundle: b.Name, Source: b.Owner, Destination: to, Label: "Success",
 		PulsarReason: plan.Admin, Throughput: d.traffic.Bytes(), MsgRate: d.traffic.Messages, Topics: b.Stats.Topics,
 		Why: Leaves.Because(plan.S("broker", b.Owner), plan.S("destination", to),
 			plan.N("throughput", math.Round(p.load.Traffic(d.to).Bytes())),
 			plan.N("bundles", p.counts.BundlesWith(d.to, d.bundle)))}
+	if p.rules.Check(d.bundle, d.to) > placement.Closer {
+		why := p.rules.Why(d.bundle, d.to)
+		out.Why.Text += "; there is no better choice, although " + why.String()
+		out.Why.Numbers = append(out.Why.Numbers, plan.S(lastResort, why.Code))
+	}
+	return out
 }
 
 // overloaded lists the brokers that receive client traffic and end above the overload threshold.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/model/shares"
 )
 
@@ -33,9 +34,10 @@ type departure struct {
 type placer struct {
 	Input
 	load   *loadmodel.Model
-	counts *shares.Count
-	groups *groups
-	size   []float64 // by broker
+	rules  *placement.Rules
+	counts *shares.Count // of rules
+	mixed  bool          // some broker is outdated
+	size   []float64     // by broker
 	limit  shares.Limit
 }
 
@@ -43,16 +45,15 @@ type placer struct {
 func (p *placer) place(all []*departure) {
 	var busy []*departure
 	for _, d := range all {
-		d.allowed = p.groups.leastConflicts(d.bundle, d.allowed)
+		d.allowed = p.leastConflicts(d)
 		if d.traffic != (loadmodel.Traffic{}) {
 			busy = append(busy, d)
 			p.assign(d, p.best(d, func(b int) float64 { return p.pressureWith(b, d.traffic) }))
-		} else if p.groups.has(d.bundle) {
+		} else if p.rules.Grouped(d.bundle) {
 			p.assign(d, p.best(d, func(b int) float64 { return p.crowding(b, d) }))
 		}
-		if p.groups.has(d.bundle) {
+		if p.rules.Grouped(d.bundle) {
 			d.allowed = []int{d.to} // later members of its group rely on this placement
-			p.groups.add(d.bundle, d.to)
 		}
 	}
 	for range maxImprovements {
@@ -61,6 +62,16 @@ func (p *placer) place(all []*departure) {
 		}
 	}
 	p.spreadTopics(all)
+}
+
+// leastConflicts keeps the destinations where a bundle meets the fewest other namespaces of its anti-affinity group.
+func (p *placer) leastConflicts(d *departure) []int {
+	if !p.rules.Grouped(d.bundle) {
+		return d.allowed
+	}
+	order := func(a, b int) int { return p.rules.Conflicts(d.bundle, a).Compare(p.rules.Conflicts(d.bundle, b)) }
+	best := slices.MinFunc(d.allowed, order)
+	return slices.DeleteFunc(d.allowed, func(b int) bool { return order(b, best) > 0 })
 }
 
 func (p *placer) pressure(broker int) float64 { return p.pressureWith(broker, loadmodel.Traffic{}) }
@@ -72,7 +83,7 @@ func (p *placer) pressureWith(broker int, more loadmodel.Traffic) float64 {
 func (p *placer) assign(d *departure, to int) {
 	d.to = to
 	p.load.Move(d.bundle, to)
-	p.counts.Move(d.bundle, to)
+	p.rules.Move(d.bundle, to)
 }
 
 // best returns the destination with the lowest score among those with the least objection.
@@ -88,19 +99,17 @@ func (p *placer) best(d *departure, score func(broker int) float64) int {
 	return best
 }
 
-// objection ranks destinations that are a last resort; 0 is none.
+// objection ranks destinations that are a last resort; 0 is none. An older version is better than an overload.
 func (p *placer) objection(broker int, d *departure) int {
-	set := p.Snapshot.Settings
-	switch {
-	case !p.load.Known(broker):
-		return 3
-	case set != nil && set.LoadBalancerBrokerMaxTopics > 0 &&
-		p.counts.TopicsWith(broker, d.bundle) > float64(set.LoadBalancerBrokerMaxTopics):
-		return 2
-	case p.load.Slow(broker):
-		return 1
+	o := p.rules.Check(d.bundle, broker)
+	if o == placement.Closer { // see leastConflicts
+		o = placement.None
 	}
-	return 0
+	if p.mixed && o <= placement.Outdated && broker != d.to && !d.traffic.Idle() &&
+		p.load.UtilizationWith(broker, d.traffic) > p.load.Limit {
+		return 2*int(placement.Outdated) + 1
+	}
+	return 2 * int(o)
 }
 
 // crowding is a broker's topic count with the bundle, for its size. Bundles count too, so that empty ones spread.

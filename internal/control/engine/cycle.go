@@ -13,6 +13,8 @@ import (
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
 
@@ -170,6 +172,7 @@ func (e *Engine) cycle(x Looked) {
 		return
 	}
 	e.state.setGuard(guard.Observe(e.state.guard(), p.Snapshot, p.Harm, e.o.Limits))
+	p.Snapshot = guard.WithLosses(e.state.Guard, p.Snapshot)
 	p.seen = e.projected(p.Snapshot)
 	p.snap = p.seen
 	e.reviewed(p)
@@ -183,7 +186,8 @@ func (e *Engine) cycle(x Looked) {
 		e.rebalance(p)
 		e.split(p)
 	}
-	p.LeftOut = append(p.LeftOut, p.trace.Entries...)
+	faults := placement.Assess(p.Snapshot, loadmodel.NewScale(p.Snapshot)).Faults()
+	p.Plan.Advice, p.LeftOut = append(faults, p.Plan.Advice...), append(p.LeftOut, p.trace.Entries...)
 	p.Verdict = e.check(p.seen, p.Plan.Decisions, p.policies)
 	for _, r := range p.around {
 		p.Plan.Decisions = append(p.Plan.Decisions, r.Decision)
@@ -265,12 +269,7 @@ func PolicyView(snap *balance.Snapshot) *policy.View {
 	if snap.Policies == nil {
 		return nil
 	}
-	brokers := make([]policy.Broker, len(snap.Brokers))
-	for i := range snap.Brokers {
-		b := &snap.Brokers[i]
-		brokers[i] = policy.Broker{ID: b.ID, PersistentTopics: b.PersistentTopics, NonPersistentTopics: b.NonPersistentTopics}
-	}
-	return snap.Policies.Over(brokers)
+	return snap.Policies.Over(snap.PolicyBrokers())
 }
 
 // HitsAsked is for how many cycles the condition of a strategy must have held before it acts, at most.

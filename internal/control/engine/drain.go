@@ -72,7 +72,7 @@ func (e *Engine) drain(p *planning) {
 		}
 		made.Waiting = append(made.Waiting, doubts...)
 		p.Drains = append(p.Drains, Drained{Broker: id, Leave: len(made.Decisions), Wait: len(made.Waiting),
-			Stay: len(made.Stay), Stuck: e.stuck(made.Decisions), Gone: p.Snapshot.BrokerIndex(id) < 0})
+			Stay: len(made.Stay), Stuck: e.stuck(made), Gone: p.Snapshot.BrokerIndex(id) < 0})
 		p.Plan.Decisions = append(p.Plan.Decisions, made.Decisions...)
 		for _, hot := range made.Hot {
 			if !slices.ContainsFunc(p.Plan.Advice, func(l plan.LeftOut) bool { return l.Broker == hot.Broker }) {
@@ -106,9 +106,15 @@ func (e *Engine) told(p *planning, id string) []plan.LeftOut {
 	return drain.Doubts(p.snap, id, told.Bundles)
 }
 
-// stuck are the bundles of a drain that failed to leave again and again, if nothing else is left.
-func (e *Engine) stuck(ds []plan.Decision) (out []string) {
-	for _, d := range ds {
+// stuck are the bundles of a drain that failed to leave again and again or have no healthy destination, if nothing
+// else is left.
+func (e *Engine) stuck(made drain.Plan) (out []string) {
+	for _, l := range made.Waiting {
+		if l.Why.Code == drain.NoHealthyBroker.ID {
+			out = append(out, l.Bundle)
+		}
+	}
+	for _, d := range made.Decisions {
 		if e.state.Guard.Failures[d.Bundle] < stuckFrom {
 			return nil
 		}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/model/split"
 	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
@@ -18,12 +19,16 @@ var SplitNotAllowed = plan.Code{ID: "SPLIT_NOT_ALLOWED", Template: "no split is 
 // TopicsWanted returns the statistics that the next observation should carry in Looked.Topics.
 func (e *Engine) TopicsWanted() splitplan.Request { return e.local.Splits.Wanted }
 
-// rebalance plans one kind of step: the moves that complete a split, else the strategy's moves, else splits.
+// rebalance plans one kind of step: the moves that complete a split or restore isolation, else the strategy's moves,
+// else splits.
 func (e *Engine) rebalance(p *planning) {
 	active := e.o.Manager != nil && p.Review == nil &&
 		(len(e.maintenance(p.Snapshot, p.Drains)) == 0 || e.overloadedInMaintenance(p))
 	snap := p.snap.Undrained(e.drained())
 	moves := e.local.Splits.Moves(snap)
+	if active && len(moves) == 0 && e.o.Limits.StrategyDamps { // Pulsar's strategies do this as Pulsar does
+		moves = drain.Failback(p.snap, p.policies, e.drained(), len(e.maintenance(p.Snapshot, p.Drains)) > 0)
+	}
 	if active && len(moves) > 0 && len(e.check(p.seen, moves, p.policies).Run) > 0 {
 		_, p.Plan.Strategy, _ = strings.Cut(e.o.Strategy, "/")
 		p.Plan.Decisions, p.Plan.Outcome = append(p.Plan.Decisions, moves...), moves[0].Why

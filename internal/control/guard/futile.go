@@ -1,11 +1,9 @@
 package guard
 
 import (
-	"strings"
-
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -37,21 +35,20 @@ func (c *check) futile(d *plan.Decision) (plan.Reason, bool) {
 // closer: the destination must not have more of the bundle's anti-affinity group than stays behind on the source.
 // Pulsar: LoadManagerShared.shouldAntiAffinityNamespaceUnload.
 func (c *check) closer(d *plan.Decision) (plan.Reason, bool) {
-	ns := event.NamespaceOf(d.Bundle)
-	group, from, to := c.snap.Policies.Group(ns), c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)
-	if group == "" || from < 0 || to < 0 {
+	m := placement.MemberOf(c.snap, event.NamespaceOf(d.Bundle))
+	from, to := c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)
+	if m.Group == "" || from < 0 || to < 0 {
 		return pass()
 	}
-	p := c.place()
+	g := c.grouped()
 	defer c.lift(d)()
-	if a, b := p.domains[from], p.domains[to]; a != b && c.byDomain() {
-		if here, there := p.inDomain[[2]string{group, a}], p.inDomain[[2]string{group, b}]; there > here {
-			return CloserDomain.Because(plan.S("from", a), plan.S("to", b), plan.S("group", group), plan.N("here", here),
-				plan.N("there", there)), true
-		}
-	}
-	if here, there := p.members[onBroker{group, from}], p.members[onBroker{group, to}]; there > here {
-		return Closer.Because(plan.S("source", d.Source), plan.S("destination", d.Destination), plan.S("group", group),
+	hereDomain, here := g.Weight(m, from)
+	switch thereDomain, there := g.Weight(m, to); {
+	case thereDomain > hereDomain:
+		return CloserDomain.Because(plan.S("from", g.Domain(from)), plan.S("to", g.Domain(to)), plan.S("group", m.Group),
+			plan.N("here", hereDomain), plan.N("there", thereDomain)), true
+	case there > here:
+		return Closer.Because(plan.S("source", d.Source), plan.S("destination", d.Destination), plan.S("group", m.Group),
 			plan.N("here", here), plan.N("there", there)), true
 	}
 	return pass()
@@ -61,14 +58,19 @@ func (c *check) closer(d *plan.Decision) (plan.Reason, bool) {
 // Pulsar: LoadManagerShared.filterAntiAffinityGroupOwnedBrokers and removeMostServicingBrokersForNamespace.
 func (c *check) back(d *plan.Decision) (plan.Reason, bool) {
 	candidates, why := c.mayTake(d), "no other broker may"
-	ns, p := event.NamespaceOf(d.Bundle), c.place()
+	m, g := placement.MemberOf(c.snap, event.NamespaceOf(d.Bundle)), c.grouped()
 	defer c.lift(d)()
-	if group := c.snap.Policies.Group(ns); group != "" && c.policies != nil {
-		candidates = c.policies.AntiAffinity(candidates, p.byBroker(p.members, group), c.byDomain(), nil)
+	weights, bundles := make([]int, len(c.snap.Brokers)), make([]int, len(c.snap.Brokers))
+	for i := range weights {
+		_, weights[i] = g.Weight(m, i)
+		bundles[i] = g.Bundles(m, i)
+	}
+	if m.Group != "" && c.policies != nil {
+		candidates = c.policies.AntiAffinity(candidates, weights, c.byDomain(), nil)
 		why = "all others have more of its anti-affinity group"
 	}
 	if c.modular && c.snap.Settings.LoadBalancerDistributeBundlesEvenlyEnabled {
-		if left := least(candidates, p.byBroker(p.bundles, ns)); len(left) < len(candidates) {
+		if left := least(candidates, bundles); len(left) < len(candidates) {
 			candidates, why = left, "all others serve more bundles of the namespace (loadBalancerDistributeBundlesEvenlyEnabled)"
 		}
 	}
@@ -98,68 +100,23 @@ func (c *check) byDomain() bool {
 	return c.snap.Settings == nil || c.snap.Settings.FailureDomainsEnabled
 }
 
-// isModular says whether the Modular load manager runs.
-func isModular(snap *balance.Snapshot) bool {
-	return snap.Settings != nil && strings.Contains(strings.ToLower(snap.Settings.LoadManagerClassName), "modular")
-}
-
-// places say who has how much of what anti-affinity and even distribution count, once everything that was let through
-// is done.
-type places struct {
-	policies  *policy.Set
-	modular   bool     // a group's members are namespaces; otherwise they are bundles
-	ungrouped bool     // namespaces without a group are counted too
-	domains   []string // by broker
-
-	bundles  map[onBroker]int  // of a namespace
-	members  map[onBroker]int  // of an anti-affinity group
-	inDomain map[[2]string]int // members by group and failure domain
-}
-
-type onBroker struct {
-	name   string
-	broker int
-}
-
-// place counts the bundles once a cycle, and only if some decision asks.
-func (c *check) place() *places {
-	if c.places != nil {
-		return c.places
-	}
-	p := &places{policies: c.snap.Policies, modular: c.modular, ungrouped: c.unloads, bundles: map[onBroker]int{},
-		members: map[onBroker]int{}, inDomain: map[[2]string]int{}}
-	for i := range c.snap.Brokers {
-		p.domains = append(p.domains, p.policies.Domain(c.snap.Brokers[i].ID))
-	}
-	for i := range c.snap.Bundles {
-		if b := &c.snap.Bundles[i]; p.ungrouped || p.policies.Group(b.Namespace) != "" {
-			p.add(b.Namespace, c.snap.BrokerIndex(c.owner(b)), 1)
+// grouped returns where namespaces are served once the allowed moves are done. It is built on first use.
+func (c *check) grouped() *placement.Groups {
+	if c.groups == nil {
+		c.groups = placement.NewGroups(c.snap)
+		for i := range c.snap.Bundles {
+			b := &c.snap.Bundles[i]
+			c.addToGroup(b.Namespace, c.snap.BrokerIndex(c.owner(b)), 1)
 		}
 	}
-	c.places = p
-	return p
+	return c.groups
 }
 
-func (p *places) add(namespace string, broker, n int) {
-	group := p.policies.Group(namespace)
-	if broker < 0 || group == "" && !p.ungrouped {
-		return
+// addToGroup counts a bundle. Namespaces without a group matter only to unloads.
+func (c *check) addToGroup(namespace string, broker, n int) {
+	if m := placement.MemberOf(c.snap, namespace); m.Group != "" || c.unloads {
+		c.groups.Add(m, broker, n)
 	}
-	before := p.bundles[onBroker{namespace, broker}]
-	p.bundles[onBroker{namespace, broker}] += n
-	if p.modular {
-		n = min(before+n, 1) - min(before, 1)
-	}
-	p.members[onBroker{group, broker}] += n
-	p.inDomain[[2]string{group, p.domains[broker]}] += n
-}
-
-func (p *places) byBroker(counts map[onBroker]int, name string) []int {
-	out := make([]int, len(p.domains))
-	for i := range out {
-		out[i] = counts[onBroker{name, i}]
-	}
-	return out
 }
 
 // lift takes a decision's bundle out of the counts until the returned function is called.
@@ -168,8 +125,8 @@ func (c *check) lift(d *plan.Decision) (restore func()) {
 	if i := c.snap.BundleIndex(d.Bundle); i >= 0 {
 		owner = c.snap.BrokerIndex(c.owner(&c.snap.Bundles[i]))
 	}
-	c.place().add(ns, owner, -1)
-	return func() { c.places.add(ns, owner, 1) }
+	c.addToGroup(ns, owner, -1)
+	return func() { c.addToGroup(ns, owner, 1) }
 }
 
 // owner is who has a bundle once everything that was let through is done.

@@ -12,8 +12,6 @@ var (
 			"and from {to} to {toAfter} on {destination}"}
 	Hotter = plan.Code{ID: "GUARD_HOTTER_DESTINATION",
 		Template: "destination {destination} ({to:%}) is busier than source {source} ({from:%})"}
-	SlowDestination = plan.Code{ID: "GUARD_SLOW_DESTINATION",
-		Template: "destination {destination} is much slower than its peers: its publish latency is {latency} ms"}
 )
 
 const (
@@ -23,16 +21,6 @@ const (
 	// into 21 and 80.9 improves nothing.
 	leastGain = 0.1
 )
-
-// slowDestination blocks balancing moves to a slow broker. A drain avoids such brokers itself while it has a choice.
-func (c *check) slowDestination(d *plan.Decision) (plan.Reason, bool) {
-	to := c.snap.BrokerIndex(d.Destination)
-	if to < 0 || Ordered(*d) || c.snap.Brokers[to].PublishLatency == 0 || !c.model().Slow(to) {
-		return pass()
-	}
-	return SlowDestination.Because(plan.S("destination", d.Destination),
-		plan.N("latency", c.snap.Brokers[to].PublishLatency)), true
-}
 
 // judged returns the two brokers of a move that must bring a gain. A move is exempt if the load of the bundle or of
 // either broker is unknown.

@@ -5,12 +5,14 @@
 package guard
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/model/shares"
 	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
@@ -84,7 +86,8 @@ func Check(snap *balance.Snapshot, decisions []plan.Decision, policies *policy.V
 // check is one cycle: what it has let through so far counts for what comes next.
 type check struct {
 	snap     *balance.Snapshot
-	policies *policy.View
+	policies *policy.View // without the draining brokers
+	draining []string
 	st       State
 	lim      Limits
 	frozen   plan.Reason // why nothing runs; zero = it may
@@ -99,13 +102,15 @@ type check struct {
 	seen       map[string]bool
 	owners     map[string]string // bundle -> destination, of what was let through
 
-	modular bool
-	unloads bool          // some decision has no destination
-	sizes   *sizes        // see size
-	places  *places       // see place
-	births  []int64       // by index; see isNew
-	shares  *shares.Count // see sharing
-	oldest  int64
+	modular    bool
+	unloads    bool                    // some decision has no destination
+	sizes      *sizes                  // see size
+	groups     *placement.Groups       // see grouped
+	conditions *placement.Conditions   // see destination
+	stopping   map[string]*policy.View // see policy
+	births     []int64                 // by index; see isNew
+	shares     *shares.Count           // see sharing
+	oldest     int64
 
 	load           *loadmodel.Model          // see model
 	shed, received map[int]loadmodel.Traffic // by broker, in this cycle
@@ -117,7 +122,8 @@ func newCheck(snap *balance.Snapshot, policies *policy.View, st State, lim Limit
 	c := &check{snap: snap, policies: policies, st: st, lim: lim, from: map[string]int{}, to: map[string]int{},
 		toTopics: map[string]int64{}, seen: map[string]bool{}, owners: map[string]string{},
 		shed: map[int]loadmodel.Traffic{}, received: map[int]loadmodel.Traffic{}, averages: map[Figure]float64{}}
-	c.modular = isModular(snap)
+	c.modular, c.draining = placement.Modular(snap), slices.Collect(maps.Keys(st.Draining))
+	c.policies, c.stopping = policies.Without(c.draining...), map[string]*policy.View{}
 	c.frozen, c.stopped = c.freeze()
 	return c
 }
@@ -130,10 +136,10 @@ func (c *check) count(d *plan.Decision, sign int) {
 	c.from[d.Source] += sign
 	c.to[d.Destination] += sign
 	c.toTopics[d.Destination] += int64(sign) * c.topicsOf(d)
-	if i := c.snap.BundleIndex(d.Bundle); c.places != nil && i >= 0 && d.Destination != "" && d.Action != plan.Split {
+	if i := c.snap.BundleIndex(d.Bundle); c.groups != nil && i >= 0 && d.Destination != "" && d.Action != plan.Split {
 		ns := c.snap.Bundles[i].Namespace
-		c.places.add(ns, c.snap.BrokerIndex(d.Source), -sign)
-		c.places.add(ns, c.snap.BrokerIndex(d.Destination), sign)
+		c.addToGroup(ns, c.snap.BrokerIndex(d.Source), -sign)
+		c.addToGroup(ns, c.snap.BrokerIndex(d.Destination), sign)
 	}
 	if c.shares != nil && d.Destination != "" && d.Action != plan.Split {
 		at := d.Destination
@@ -175,6 +181,7 @@ var rules = [...]struct {
 	{(*check).namespace, ScopeBundle},
 	{(*check).bundle, ScopeCycle},
 	{(*check).brokers, ScopeCycle},
+	{(*check).destination, ScopeCycle},
 	{(*check).policy, ScopeBundle},
 	{(*check).futile, ScopeBundle},
 	{(*check).stop, ScopeCycle},
@@ -184,7 +191,6 @@ var rules = [...]struct {
 	{(*check).brokerFlapping, ScopeCycle},
 	{(*check).newcomer, ScopeCycle},
 	{(*check).drainShare, ScopeCycle},
-	{(*check).slowDestination, ScopeCycle},
 	{(*check).hotterDestination, ScopeCycle},
 	{(*check).gain, ScopeBundle},
 	{(*check).budget, ScopeCycle},

@@ -85,6 +85,7 @@ func fresh(m map[string]int64, after int64) map[string]int64 {
 // harm may be nil: then nothing is known of clients.
 func Observe(st State, snap *balance.Snapshot, harm *Harm, lim Limits) State {
 	first := st.Round == 0
+	st.noteLosses(snap)
 	st.Round, st.Recent = snap.Now, nil
 	seen := make(map[string]Sighting, len(snap.Brokers))
 	for i := range snap.Brokers {

@@ -13,6 +13,14 @@ func (c *check) model() *loadmodel.Model {
 	return c.load
 }
 
+// scale returns the model's coefficients without reading the bundles for them.
+func (c *check) scale() *loadmodel.Scale {
+	if c.load != nil {
+		return c.load.Scale
+	}
+	return loadmodel.NewScale(c.snap)
+}
+
 // carried returns a broker's traffic once the moves allowed so far are done.
 func (c *check) carried(broker int) loadmodel.Traffic {
 	return c.model().AllTraffic(broker).Plus(c.received[broker]).Minus(c.shed[broker])

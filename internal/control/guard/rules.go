@@ -100,14 +100,21 @@ func (c *check) silent(b *balance.Broker) plan.Reason {
 	return plan.Reason{}
 }
 
-// policy: an admin unload ignores isolation, so it is checked here for every move.
+// policy: an admin unload ignores isolation, so it is checked here for every move. Draining brokers count as stopped,
+// in a drain's dry run too.
 func (c *check) policy(d *plan.Decision) (plan.Reason, bool) {
 	if c.policies == nil || d.Action == plan.Split {
 		return pass()
 	}
 	if d.Destination != "" {
-		why := c.policies.Move(policy.Placed{Bundle: d.Bundle, Broker: d.Source, NonPersistent: c.nonPersistent(d)},
-			d.Destination)
+		view := c.policies
+		if ForADrain(*d) {
+			if c.stopping[d.Source] == nil {
+				c.stopping[d.Source] = view.Without(d.Source)
+			}
+			view = c.stopping[d.Source]
+		}
+		why := view.Move(policy.Placed{Bundle: d.Bundle, Broker: d.Source, NonPersistent: c.nonPersistent(d)}, d.Destination)
 		return why, !why.IsZero()
 	}
 	verdict := c.policies.Allowed(event.NamespaceOf(d.Bundle), !c.nonPersistent(d))

@@ -16,6 +16,7 @@ type State struct {
 	Failures map[string]int      `json:"failures,omitempty"` // bundle -> moves that failed in a row
 	Round    int64               `json:"round,omitempty"`    // Unix ms of the look that was last observed
 	Seen     map[string]Sighting `json:"seen,omitempty"`     // broker id -> since when it is there
+	Lost     map[string]Loss     `json:"lost,omitempty"`     // broker id -> its losses in the last hour
 	Trails   map[string][]Hop    `json:"trails,omitempty"`   // bundle -> where it was, oldest first
 	Swings   map[string][]Swing  `json:"swings,omitempty"`   // broker id -> what rounds brought and took, oldest first
 	Rests    map[string]Rest     `json:"holds,omitempty"`    // bundle or broker id -> left alone, as it was flapping

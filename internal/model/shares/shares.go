@@ -157,6 +157,9 @@ func (c *Count) Move(bundle, broker int) {
 // Topics returns a bundle's topic count, which may be an estimate.
 func (c *Count) Topics(bundle int) float64 { return c.each[bundle] }
 
+// TopicsOn returns how many topics a broker has.
+func (c *Count) TopicsOn(broker int) float64 { return c.topics[broker] }
+
 // TopicsWith returns how many topics a broker has if the bundle is among its own.
 func (c *Count) TopicsWith(broker, bundle int) float64 {
 	if c.at[bundle] == broker {

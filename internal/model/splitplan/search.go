@@ -8,7 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
-	"github.com/ballast-lb/ballast/internal/model/shares"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -26,7 +26,7 @@ type search struct {
 	policies *policy.View
 	trace    *plan.Trace
 	load     *loadmodel.Model
-	counts   *shares.Count
+	rules    *placement.Rules    // nil until a destination is needed
 	traffic  []loadmodel.Traffic // by broker, once the parts planned so far have moved
 	sources  []int               // brokers above the goal, the most loaded first
 	movable  map[int][]int       // their bundles, the busiest first
@@ -37,7 +37,7 @@ type search struct {
 
 func newSearch(snap *balance.Snapshot, policies *policy.View, trace *plan.Trace) *search {
 	m := loadmodel.Of(snap)
-	s := &search{snap: snap, policies: policies, trace: trace, load: m, counts: shares.Of(snap),
+	s := &search{snap: snap, policies: policies, trace: trace, load: m,
 		movable: map[int][]int{}, added: map[string]int{}}
 	for i := range snap.Brokers {
 		s.traffic = append(s.traffic, m.Traffic(i))
@@ -141,7 +141,7 @@ func (s *search) moveSuffices(from int, o option) bool {
 	var moving loadmodel.Traffic
 	for _, i := range s.movable[from] {
 		more := moving.Plus(s.load.Bundle(i))
-		if s.gain(from, o.to, more) > s.gain(from, o.to, moving) && s.accepts(i)(o.to) {
+		if s.gain(from, o.to, more) > s.gain(from, o.to, moving) && s.accepts(i, o.to) {
 			moving = more
 		}
 	}
@@ -150,41 +150,24 @@ func (s *search) moveSuffices(from int, o option) bool {
 
 // destination returns the least loaded broker that can take part of a bundle, or -1.
 func (s *search) destination(from, bundle int) int {
-	best, accepts := -1, s.accepts(bundle)
+	best := -1
 	for to := range s.snap.Brokers {
 		if to != from && s.load.Pool(to) == s.load.Pool(from) &&
-			(best < 0 || s.share(to, s.traffic[to]) < s.share(best, s.traffic[best])) && accepts(to) {
+			(best < 0 || s.share(to, s.traffic[to]) < s.share(best, s.traffic[best])) && s.accepts(bundle, to) {
 			best = to
 		}
 	}
 	return best
 }
 
-// accepts returns a test of destinations against isolation, anti-affinity, the topic limit and latency.
-func (s *search) accepts(bundle int) func(broker int) bool {
-	b, limit := &s.snap.Bundles[bundle], s.snap.Settings.LoadBalancerBrokerMaxTopics
-	taken := map[string]bool{}
-	place := func(id string) string { // what a group must not share
-		if domain := s.snap.Policies.Domain(id); s.snap.Settings.FailureDomainsEnabled &&
-			domain != s.snap.Policies.Domain(b.Owner) {
-			return domain
-		}
-		return id
+// accepts reports whether a broker can take a bundle or a part of it. The rest of the namespace stays on the source, so
+// a part must not meet its anti-affinity group at all.
+func (s *search) accepts(bundle, broker int) bool {
+	if s.rules == nil {
+		s.rules = placement.New(s.snap, s.load.Scale, s.policies, s.snap.Drained...)
 	}
-	if group := s.snap.Policies.Group(b.Namespace); group != "" {
-		for i := range s.snap.Bundles {
-			if x := &s.snap.Bundles[i]; x.Namespace != b.Namespace && s.snap.Policies.Group(x.Namespace) == group {
-				taken[place(x.Owner)] = true
-			}
-		}
-	}
-	placed := policy.Placed{Bundle: b.Name, Broker: b.Owner, NonPersistent: b.NonPersistent}
-	return func(broker int) bool {
-		id := s.snap.Brokers[broker].ID
-		full := limit > 0 && s.counts.TopicsWith(broker, bundle) > float64(limit)
-		return !full && !taken[place(id)] && !s.load.Slow(broker) && !s.understated(broker) &&
-			(s.policies == nil || s.policies.Move(placed, id).IsZero())
-	}
+	return s.rules.Check(bundle, broker) == placement.None && s.rules.Conflicts(bundle, broker).Broker == 0 &&
+		!s.understated(broker)
 }
 
 // understated reports whether a broker only looks light because its new bundles are still estimated, such as the parts

@@ -1,0 +1,232 @@
+package placement
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/util/semver"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Why a broker should receive no bundles.
+var (
+	FailsHealthCheck = plan.Code{ID: "BROKER_UNHEALTHY",
+		Template: "{broker} fails its health check and receives no bundles: {error}"}
+	AllFailHealthCheck = plan.Code{ID: "ALL_BROKERS_UNHEALTHY",
+		Template: "all {count} brokers fail their health check, so the cause is not one broker; check BookKeeper and " +
+			"the metadata store: {error}"}
+	notReporting = plan.Code{ID: "BROKER_NOT_REPORTING", Template: "{broker} has no usable load report"}
+	flaps        = plan.Code{ID: "BROKER_FLAPPING",
+		Template: "{broker} has left the cluster {times} times without a drain; it is avoided until it has stayed " +
+			"for {limit:ms}"}
+	lacksMemory = plan.Code{ID: "BROKER_SHORT_OF_MEMORY",
+		Template: "{broker} is avoided because its {memory} is at {usage}%; the limit is {limit}%"}
+	isSlow = plan.Code{ID: "BROKER_SLOW",
+		Template: "{broker} is avoided because its p99 publish latency is {latency} ms, against {peers} ms on its peers"}
+	isOutdated = plan.Code{ID: "BROKER_OUTDATED",
+		Template: "{broker} runs {version}, a comparable broker runs a later version, and preferLaterVersions is set"}
+	leaves = plan.Code{ID: "BROKER_LEAVING", Template: "{broker} is being taken out of service"}
+)
+
+// A broker is slow if its publish latency exceeds both SlowLatency and a multiple of its peers' median.
+const (
+	SlowLatency = 100 // ms
+	slowFactor  = 5
+	// slowWhenIdle (ms) replaces SlowLatency on a broker without traffic, where the percentile is one cold write.
+	slowWhenIdle = 500
+)
+
+const (
+	// LossMemory is how long a broker's loss counts towards flapping.
+	LossMemory = time.Hour
+	// probation doubles with each loss, up to maxProbation.
+	probation    = 4 * time.Minute
+	maxProbation = 20 * time.Minute
+)
+
+// Conditions are the obstacles that brokers present to any bundle. A fault that all brokers share is no obstacle,
+// because its cause is not one broker and somebody must serve.
+type Conditions struct {
+	snap  *balance.Snapshot
+	scale *loadmodel.Scale
+	of    []Obstacle
+}
+
+// Assess judges every broker of a snapshot. It reads no bundles. The leaving brokers make no other one outdated.
+func Assess(snap *balance.Snapshot, scale *loadmodel.Scale, leaving ...string) Conditions {
+	c := Conditions{snap, scale, make([]Obstacle, len(snap.Brokers))}
+	reporting := 0
+	for i := range c.of {
+		if scale.Known(i) {
+			reporting++
+		} else {
+			c.of[i] = Silent
+		}
+	}
+	mark := func(o Obstacle, most int, has func(broker int) bool) {
+		var found []int
+		for i := range c.of {
+			if has(i) {
+				found = append(found, i)
+			}
+		}
+		for _, i := range found {
+			if len(found) <= most {
+				c.of[i] = max(c.of[i], o)
+			}
+		}
+	}
+	if AllUnhealthy(snap).IsZero() {
+		mark(Unhealthy, len(c.of), func(i int) bool { return snap.Brokers[i].Unhealthy != "" })
+	}
+	mark(Flapping, len(c.of)/2, func(i int) bool { // more than half is a repeated rolling restart
+		b := &snap.Brokers[i]
+		return max(0, snap.Now-b.LostAt) < Probation(b.Losses, probation).Milliseconds()
+	})
+	mark(ShortOfMemory, reporting-1, func(i int) bool {
+		usage, _ := scale.Memory(i)
+		return usage > scale.Limit
+	})
+	mark(Slow, len(c.of), func(i int) bool { return IsSlow(snap, i) })
+	c.markOutdated(leaving)
+	return c
+}
+
+// Probation returns how long a broker must stay after repeated losses before it receives bundles again.
+func Probation(losses int, unit time.Duration) time.Duration {
+	if losses < 2 {
+		return 0
+	}
+	return min(unit<<min(losses, 8), maxProbation)
+}
+
+// AllUnhealthy returns a reason if every broker that responds fails its health check, and there are several.
+func AllUnhealthy(snap *balance.Snapshot) plan.Reason {
+	count, failure := 0, ""
+	for i := range snap.Brokers {
+		switch b := &snap.Brokers[i]; {
+		case b.Unhealthy != "":
+			count, failure = count+1, b.Unhealthy
+		case b.Stale.IsZero():
+			return plan.Reason{}
+		}
+	}
+	if count < 2 {
+		return plan.Reason{}
+	}
+	return AllFailHealthCheck.Because(plan.N("count", count), plan.S("error", failure))
+}
+
+// IsSlow reports whether a broker is known to be much slower than its peers.
+func IsSlow(snap *balance.Snapshot, broker int) bool {
+	b := &snap.Brokers[broker]
+	if !(b.PublishLatency > SlowLatency) {
+		return false
+	}
+	if t, _ := loadmodel.Reported(b); t.Idle() && b.PublishLatency <= slowWhenIdle {
+		return false
+	}
+	return b.PublishLatency > slowFactor*peerLatency(snap, broker)
+}
+
+// peerLatency returns the lower median of the other brokers' latencies in ms, or +Inf if none is known.
+func peerLatency(snap *balance.Snapshot, broker int) float64 {
+	var known []float64
+	for i := range snap.Brokers {
+		if x := snap.Brokers[i].PublishLatency; i != broker && x > 0 {
+			known = append(known, x)
+		}
+	}
+	if len(known) == 0 {
+		return math.Inf(1)
+	}
+	slices.Sort(known)
+	return known[(len(known)-1)/2]
+}
+
+// markOutdated compares the fit brokers that are primaries of the same isolation policies. As in Pulsar, one version
+// that cannot be compared switches the rule off.
+func (c Conditions) markOutdated(leaving []string) {
+	brokers := c.snap.Brokers
+	if c.snap.Settings == nil || !c.snap.Settings.PreferLaterVersions ||
+		!slices.ContainsFunc(brokers, func(b balance.Broker) bool { return b.Version != brokers[0].Version }) {
+		return
+	}
+	builds, policies := semver.Major(c.snap.Version) >= 5, len(c.snap.Policies.Policies())
+	kinds, latest := map[int]string{}, map[string]string{}
+	for i := range brokers {
+		b := &brokers[i]
+		if c.of[i] != None || slices.Contains(leaving, b.ID) {
+			continue
+		}
+		if semver.Check(b.Version) != nil {
+			return
+		}
+		kind := fmt.Sprint(b.PersistentTopics)
+		for p := range policies {
+			kind += fmt.Sprint(c.snap.Policies.Role(p, b.ID) == policy.Primary)
+		}
+		if kinds[i] = kind; latest[kind] == "" || semver.Compare(b.Version, latest[kind], builds) > 0 {
+			latest[kind] = b.Version
+		}
+	}
+	for i, kind := range kinds {
+		if semver.Compare(brokers[i].Version, latest[kind], builds) < 0 {
+			c.of[i] = Outdated
+		}
+	}
+}
+
+// Of returns a broker's most severe obstacle.
+func (c Conditions) Of(broker int) Obstacle { return c.of[broker] }
+
+// Any reports whether the obstacle is some broker's most severe one.
+func (c Conditions) Any(o Obstacle) bool { return slices.Contains(c.of, o) }
+
+// Reason explains Of. It is zero for None.
+func (c Conditions) Reason(broker int) plan.Reason {
+	b := &c.snap.Brokers[broker]
+	id := plan.S("broker", b.ID)
+	switch c.of[broker] {
+	case Unhealthy:
+		return FailsHealthCheck.Because(id, plan.S("error", b.Unhealthy))
+	case Silent:
+		return notReporting.Because(id)
+	case Flapping:
+		return flaps.Because(id, plan.N("times", b.Losses), plan.N("limit", Probation(b.Losses, probation).Milliseconds()))
+	case ShortOfMemory:
+		usage, kind := c.scale.Memory(broker)
+		name := "direct memory"
+		if kind == event.Memory {
+			name = "heap"
+		}
+		return lacksMemory.Because(id, plan.S("memory", name), plan.N("usage", math.Round(100*usage)),
+			plan.N("limit", math.Round(100*c.scale.Limit)))
+	case Slow:
+		return isSlow.Because(id, plan.N("latency", math.Round(b.PublishLatency)),
+			plan.N("peers", math.Ceil(peerLatency(c.snap, broker))))
+	case Outdated:
+		return isOutdated.Because(id, plan.S("version", b.Version))
+	default:
+		return plan.Reason{}
+	}
+}
+
+// Faults lists the conditions that an operator should look into. Missing load data is reported elsewhere.
+func (c Conditions) Faults() (faults []plan.LeftOut) {
+	if why := AllUnhealthy(c.snap); !why.IsZero() {
+		faults = append(faults, plan.LeftOut{Why: why})
+	}
+	for i, o := range c.of {
+		if o > Outdated && o != Silent {
+			faults = append(faults, plan.LeftOut{Broker: c.snap.Brokers[i].ID, Why: c.Reason(i)})
+		}
+	}
+	return faults
+}
