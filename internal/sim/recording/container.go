@@ -21,6 +21,7 @@ var ErrUnsupported = errors.New("unsupported file")
 // claims, inflates without a limit, and reports a truncated file as complete.
 type container struct {
 	in       *bufio.Reader
+	notes    Notes
 	marker   [16]byte
 	inflater io.ReadCloser
 	block    bytes.Buffer
@@ -43,7 +44,11 @@ func openContainer(r io.Reader) (*container, error) {
 	if _, err := io.ReadFull(c.in, c.marker[:]); err != nil {
 		return nil, err
 	}
-	return c, checkMetadata(meta)
+	if err := checkMetadata(meta); err != nil {
+		return nil, err
+	}
+	c.notes, err = decodeNotes(meta[notesKey])
+	return c, err
 }
 
 func (c *container) readMetadata() (map[string]string, error) {

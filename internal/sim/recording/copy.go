@@ -8,17 +8,30 @@ import (
 	"slices"
 )
 
+// CheckUnused fails if dir holds a recording.
+func CheckUnused(dir string) error {
+	if names, _ := avroFiles(dir); len(names) > 0 { // NewWriter reports an unusable directory
+		return fmt.Errorf("%s already holds a recording; choose an empty directory", dir)
+	}
+	return nil
+}
+
 // Anonymize writes an anonymized copy of the recording's samples to dir, which must not hold a recording. It returns
 // the gaps of the original.
 func (r *Recording) Anonymize(ctx context.Context, dir string) (gaps []Gap, err error) {
-	if names, _ := avroFiles(dir); len(names) > 0 { // NewWriter reports an unusable directory
-		return nil, fmt.Errorf("%s already holds a recording; choose an empty directory", dir)
+	if err := CheckUnused(dir); err != nil {
+		return nil, err
 	}
 	file := r.Files[0]
 	if file.Anonymized {
 		return nil, errors.New("the recording is already anonymized")
 	}
-	w, err := NewWriter(Options{Dir: dir, MaxBytes: math.MaxInt64, Anonymize: true, Start: file.Start})
+	start := func() Start {
+		s := file.Start
+		s.Notes = r.Notes()
+		return s
+	}
+	w, err := NewWriter(Options{Dir: dir, MaxBytes: math.MaxInt64, Anonymize: true, Start: start()})
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +41,7 @@ func (r *Recording) Anonymize(ctx context.Context, dir string) (gaps []Gap, err 
 	for n := 1; samples.Next() && ctx.Err() == nil; n++ {
 		if next := samples.File(); !slices.Equal(next.Settings, file.Settings) || next.LoadManager != file.LoadManager {
 			file = next
-			w.describe(file.Start)
+			w.describe(start())
 		}
 		w.WriteSample(samples.Sample())
 		if n%100 == 0 {

@@ -63,7 +63,7 @@ func (d *disk) write(batch []queued) error {
 func (d *disk) append(batch []queued) error {
 	for _, q := range batch {
 		if q.newFile != "" {
-			if err := d.rotate(q.newFile); err != nil {
+			if err := d.rotate(q.newFile, q.notes); err != nil {
 				return err
 			}
 		}
@@ -81,7 +81,7 @@ func (d *disk) append(batch []queued) error {
 	return err
 }
 
-func (d *disk) rotate(name string) error {
+func (d *disk) rotate(name string, notes Notes) error {
 	if err := errors.Join(d.close(), os.MkdirAll(d.dir, 0o750)); err != nil {
 		return err
 	}
@@ -90,8 +90,12 @@ func (d *disk) rotate(name string) error {
 		return err
 	}
 	d.name, d.file, d.size = name, file, 0
+	meta := map[string][]byte{versionKey: []byte(strconv.Itoa(Version))}
+	if text := notes.encode(); text != nil {
+		meta[notesKey] = text
+	}
 	d.encoder, err = ocf.NewEncoderWithSchema(schema(), file, ocf.WithCodec(ocf.Deflate), ocf.WithBlockLength(0),
-		ocf.WithBlockSize(blockBytes), ocf.WithMetadataKeyVal(versionKey, []byte(strconv.Itoa(Version))))
+		ocf.WithBlockSize(blockBytes), ocf.WithMetadata(meta))
 	return err
 }
 

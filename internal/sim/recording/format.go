@@ -55,6 +55,7 @@ type Start struct {
 	PulsarVersion string    `avro:"pulsarVersion"`
 	LoadManager   string    `avro:"loadManager"` // class name
 	Settings      []Setting `avro:"settings"`
+	Notes         Notes     `avro:"-"` // stored in the file's header
 }
 
 // Engine introduces the engine that the following steps belong to. Package replay encodes its fields.

@@ -130,6 +130,7 @@ func readStart(path string) (*File, error) {
 		return nil, errors.New("no start entry")
 	}
 	f.Start, f.At = *e.Start, e.Time
+	f.Notes = r.container.notes
 	return f, nil
 }
 

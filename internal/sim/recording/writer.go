@@ -61,6 +61,7 @@ type Writer struct {
 // queued is an encoded entry on its way to the disk.
 type queued struct {
 	newFile string // the entry starts a file of this name
+	notes   Notes  // of that file
 	data    []byte
 }
 
@@ -105,9 +106,22 @@ func (w *Writer) WriteSample(s *Sample) {
 	if w.full {
 		w.endFile()
 	}
-	if !w.ensureFile(s.At) {
-		return
+	if w.ensureFile(s.At) {
+		w.appendSample(s)
 	}
+}
+
+// AppendSample is WriteSample between the steps of an engine. It never starts a file, which would lose the next step.
+func (w *Writer) AppendSample(s *Sample) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.open {
+		w.now = s.At
+		w.appendSample(s)
+	}
+}
+
+func (w *Writer) appendSample(s *Sample) {
 	if w.names != nil {
 		s = w.names.sample(s)
 	}
@@ -191,7 +205,7 @@ func (w *Writer) enqueue(newFile string, e entry) {
 	case w.queueBytes+len(data) > maxQueueBytes:
 		w.fail(errStalled)
 	default:
-		w.queue, w.queueBytes = append(w.queue, queued{newFile, data}), w.queueBytes+len(data)
+		w.queue, w.queueBytes = append(w.queue, queued{newFile, w.start.Notes, data}), w.queueBytes+len(data)
 	}
 }
 

@@ -25,6 +25,7 @@ type frames struct {
 	lead    int // frames by which traffic is read ahead
 	demands Demands
 	window  []frame
+	latest  frame // as read
 }
 
 // history returns the traffic from before the segment, which its first sample reports. Call it before next.
@@ -67,10 +68,14 @@ func (f *frames) read() (x frame, err error) {
 			return x, cmp.Or(f.samples.Err(), errors.New("files were deleted during the replay; replay a copy"))
 		}
 	}
-	f.at += f.step.Milliseconds()
-	for _, b := range f.samples.Sample().Brokers {
-		x.brokers = append(x.brokers, b.ID)
+	// A sample applies from the fine step that it falls in. Until then the previous owners stay.
+	if s := f.samples.Sample(); s.At-f.at < fineStep.Milliseconds() || f.latest.brokers == nil {
+		for _, b := range s.Brokers {
+			x.brokers = append(x.brokers, b.ID)
+		}
+		x.demands, err = f.demands.Of(s)
+		f.latest = x
 	}
-	x.demands, err = f.demands.Of(f.samples.Sample())
-	return x, err
+	f.at += f.step.Milliseconds()
+	return frame{f.latest.brokers, slices.Clone(f.latest.demands)}, err
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -23,11 +24,20 @@ type Recorder struct {
 
 	engine *engine.Engine
 	inputs inputStream
+
+	mu        sync.Mutex
+	moving    bool  // the engine leads and has moves queued or in flight
+	sampledAt int64 // Unix ms of the latest sample
+	filled    bool  // that sample is from SampleMoves
 }
 
 // Stepped is the hook of leader.Service. It must see every step of an engine, from the first. Failures go to the
 // Writer.
 func (r *Recorder) Stepped(e *engine.Engine, now time.Time, event engine.Event, out engine.Effects) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	_, left := event.(engine.Left)
+	r.moving = !left && len(e.State().Queue)+len(e.State().Begun) > 0
 	if e != r.engine {
 		r.engine, r.inputs = e, inputStream{}
 		r.writeEngine(now, "", nil)
@@ -37,12 +47,47 @@ func (r *Recorder) Stepped(e *engine.Engine, now time.Time, event engine.Event, 
 		decided, err := encodeDecisions(out)
 		return recording.Step{Event: name, Input: r.mask(input), Decisions: r.mask(decided)}, errors.Join(inputErr, err)
 	})
-	if snap := snapshotOf(event); snap != nil {
+	if snap := snapshotOf(event); snap != nil && (!r.filled || snap.Now > r.sampledAt) {
 		r.Writer.WriteSample(recording.SampleOf(snap))
+		r.sampledAt, r.filled = snap.Now, false
+	} else if snap != nil {
+		r.filled = false // a slow observation was overtaken; an older sample would read as a step of the clock
 	}
 	if r.Writer.NeedsEngine() {
 		checkpoint, err := codec.Dump(e)
 		r.writeEngine(now, checkpoint, err)
+	}
+}
+
+// SampleMoves keeps the samples at most an interval apart while moves run, when the engine does not observe the
+// cluster. It returns when ctx ends. A failed observation leaves a gap; the engine reports the cause.
+func (r *Recorder) SampleMoves(ctx context.Context, viewer cluster.Viewer, interval time.Duration) {
+	const checks = 10 // per interval
+	due := func(now time.Time) bool {
+		return r.moving && now.Sub(time.UnixMilli(r.sampledAt)) > interval-interval/checks
+	}
+	for ticks := time.Tick(interval / checks); ; {
+		select {
+		case <-ticks:
+		case <-ctx.Done():
+			return
+		}
+		now := time.Now()
+		r.mu.Lock()
+		wanted := due(now)
+		r.mu.Unlock()
+		if !wanted {
+			continue
+		}
+		look, err := viewer.Look(ctx, now)
+		r.mu.Lock()
+		if due(now) { // the engine has not observed meanwhile
+			if r.sampledAt, r.filled = now.UnixMilli(), true; err == nil {
+				r.Writer.AppendSample(recording.SampleOf(look.Snapshot))
+				r.sampledAt = max(r.sampledAt, look.Snapshot.Now)
+			}
+		}
+		r.mu.Unlock()
 	}
 }
 

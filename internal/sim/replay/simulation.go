@@ -67,7 +67,8 @@ func (s *simulation) run(ctx context.Context) (err error) {
 	_, err = s.Strategy.Run(ctx, scenario.Scenario{Name: "replay", Config: config, Settle: warmUp, Duration: s.length(),
 		Every: warmUp + s.length(), Changes: []scenario.Change{start}})
 	if err = cmp.Or(context.Cause(ctx), err); err == nil {
-		s.tallyMoves(s.to)
+		s.tallyRecordedMoves(s.to)
+		s.tallySimulatedMoves()
 	}
 	return err
 }
@@ -126,7 +127,7 @@ func (s *simulation) advance() (err error) {
 		return nil
 	}
 	brokers, demands := s.specs(s.frame.brokers), s.frame.demands
-	s.tallyMoves(now)
+	s.tallySimulatedMoves()
 	measure := simulate.Usage
 	if !s.model.measured() {
 		measure = simulate.Throughput
@@ -141,6 +142,7 @@ func (s *simulation) advance() (err error) {
 	var recorded sync.WaitGroup // the two sides share only what they read
 	recorded.Go(func() {
 		add(s.recorded, s.placement.SampleBalance(brokers, demands, measure, s.background))
+		s.tallyRecordedMoves(now + fineStep.Milliseconds() - 1) // those that the frame shows
 		s.frame, err = s.frames.next()
 	})
 	if s.Brokers == 0 {
@@ -167,10 +169,13 @@ func (f frame) idle() bool {
 	return loadmodel.Traffic{BytesIn: t.BytesIn, BytesOut: t.BytesOut, Messages: t.MsgIn + t.MsgOut}.Idle()
 }
 
-func (s *simulation) tallyMoves(until int64) {
+func (s *simulation) tallyRecordedMoves(until int64) {
 	for ; len(s.moves) > 0 && s.moves[0].at <= until; s.moves = s.moves[1:] {
 		s.recorded.addMove(s.moves[0].topics)
 	}
+}
+
+func (s *simulation) tallySimulatedMoves() {
 	for _, m := range s.cluster.Moves()[s.tallied:] {
 		if s.tallied++; m.Cause == simulate.Shed || m.Cause == simulate.Asked {
 			s.simulated.addMove(m.Topics)
