@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/ops/promimport"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 	"github.com/ballast-lb/ballast/internal/sim/replay"
@@ -46,23 +49,31 @@ func (a *app) addRecordFlags(cmd *cobra.Command) {
 func newRecord(a *app) *cobra.Command {
 	var from string
 	var duration time.Duration
+	var history importOptions
 	cmd := &cobra.Command{
 		Use:   "record --out DIR",
-		Short: "Record the cluster's load for ballast replay; read-only",
+		Short: "Record the cluster's load, or import it from Prometheus; read-only",
 		Long: `Records broker load, bundle traffic and ownership until it is stopped. It changes nothing on the cluster and
 works with all three load managers. Files hold no credentials and no messages.
 
+--from-prometheus instead imports the past from the brokers' metrics. Limits, policies and bundle boundaries come from
+the cluster if an address or a pulsarctl context is set, and otherwise from flags.
+
 "ballast replay DIR" then shows what Ballast would have done. To record Ballast's own decisions too, use
 "ballast run --record DIR".`,
-		Example: `  ballast record --out last-week --duration 168h
+		Example: `  ballast record --from-prometheus http://prometheus:9090 --last 7d --out last-week
+  ballast record --out last-week --duration 168h
   ballast record --from last-week --out shared --anonymize`,
-		Args: cobra.NoArgs,
+		Args:    cobra.NoArgs,
+		PreRunE: func(*cobra.Command, []string) error { return history.checkUnused() },
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
 			case a.recording.dir == "":
 				return errors.New("--out is missing: name the directory to record to")
 			case from != "":
 				return a.anonymize(cmd.Context(), from)
+			case history.wanted():
+				return a.recordHistory(cmd.Context(), &history)
 			}
 			return a.record(cmd.Context(), duration)
 		},
@@ -70,16 +81,50 @@ works with all three load managers. Files hold no credentials and no messages.
 	a.recording.addFlags(cmd.Flags(), "out", "max-size", "load")
 	cmd.Flags().DurationVar(&duration, "duration", 0, "stop after this long (default: at Ctrl-C)")
 	cmd.Flags().StringVar(&from, "from", "", "with --anonymize: copy this `recording` instead of reading a cluster")
-	cmd.MarkFlagsMutuallyExclusive("from", "duration")
+	history.addFlags(cmd)
+	cmd.MarkFlagsMutuallyExclusive("from", "duration", "from-prometheus")
 	cmd.MarkFlagsMutuallyExclusive("from", "max-size")
 	return cmd
 }
 
+func (o recordOptions) writerOptions(start recording.Start, logger *slog.Logger) recording.Options {
+	start.Program = buildVersion()
+	return recording.Options{Dir: o.dir, MaxBytes: int64(o.maxSize), Anonymize: o.anonymize, Logger: logger, Start: start}
+}
+
+func startOf(s *session, cluster string) recording.Start {
+	return recording.Start{Cluster: cluster, PulsarVersion: s.Version, LoadManager: s.Class,
+		Settings: recording.SettingsOf(s.Settings)}
+}
+
 func (a *app) newWriter(s *session, cluster string) (*recording.Writer, error) {
-	o := a.recording
-	return recording.NewWriter(recording.Options{Dir: o.dir, MaxBytes: int64(o.maxSize), Anonymize: o.anonymize,
-		Logger: s.Logger, Start: recording.Start{Program: buildVersion(), Cluster: cluster, PulsarVersion: s.Version,
-			LoadManager: s.Class, Settings: recording.SettingsOf(s.Settings)}})
+	return recording.NewWriter(a.recording.writerOptions(startOf(s, cluster), s.Logger))
+}
+
+func (a *app) recordHistory(ctx context.Context, o *importOptions) error {
+	r, err := a.importHistory(ctx, o)
+	if err != nil {
+		return incomplete(err, r, a.recording.dir)
+	}
+	fmt.Fprintf(a.stdout, "Imported %s of %s in %s. Next: ballast replay %s --html report.html\n",
+		units.Duration(r.To.Sub(r.From)), units.Count(r.Brokers, "broker"), units.Count(r.Samples, "sample"),
+		a.recording.dir)
+	for _, warning := range r.Notes.Warnings {
+		fmt.Fprintln(a.stdout, "Warning:", warning)
+	}
+	_, err = fmt.Fprintln(a.stdout, strings.Join(r.Notes.Assumptions, "\n"))
+	return err
+}
+
+// incomplete is the error of an import that has left its samples so far in dir, if any.
+func incomplete(err error, r promimport.Result, dir string) error {
+	if errors.Is(err, context.Canceled) {
+		err = errors.New("the import was interrupted")
+	}
+	if r.Samples == 0 || dir == "" {
+		return err
+	}
+	return fmt.Errorf("%w. %s holds a readable recording up to %s", err, dir, r.To.Format(time.RFC3339))
 }
 
 func (a *app) record(ctx context.Context, duration time.Duration) error {
@@ -112,12 +157,16 @@ func (a *app) record(ctx context.Context, duration time.Duration) error {
 	dir := a.recording.dir
 	fmt.Fprintf(a.stdout, "Recording cluster %q to %s, up to %s. Stop with Ctrl-C.\n", name, dir, &a.recording.maxSize)
 	closeWriter := w.FlushInBackground()
-	samples := replay.Watch(ctx, views, w, min(s.Settings.Ballast.BallastCycleInterval, time.Minute), s.Logger)
+	samples := replay.Watch(ctx, views, w, sampleInterval(s), s.Logger)
 	if err := closeWriter(); err != nil {
 		return fmt.Errorf("the recording is incomplete: %w", err)
 	}
 	_, err = fmt.Fprintf(a.stdout, "Recorded %s. Next: ballast replay %s\n", units.Count(samples, "sample"), dir)
 	return err
+}
+
+func sampleInterval(s *session) time.Duration {
+	return min(s.Settings.Ballast.BallastCycleInterval, time.Minute)
 }
 
 func (a *app) anonymize(ctx context.Context, from string) error {
@@ -153,9 +202,15 @@ func (a *app) recordService(s *session, cluster string, service *leader.Service)
 		return nil, nil, fmt.Errorf("--record: %w", err)
 	}
 	own := s.Settings.Ballast
-	service.Stepped = (&replay.Recorder{Writer: w, Secrets: []string{own.Token, own.AuthParams}}).Stepped
+	recorder := &replay.Recorder{Writer: w, Secrets: []string{own.Token, own.AuthParams}}
+	service.Stepped = recorder.Stepped
 	closeWriter := w.FlushInBackground()
+	stopSampling := connect.Background(context.Background(), func(ctx context.Context) error {
+		recorder.SampleMoves(ctx, service.Viewer, sampleInterval(s))
+		return nil
+	})
 	return w.Err, func() {
+		_ = stopSampling() // it cannot fail
 		if err := closeWriter(); err != nil {
 			s.Logger.Error("the recording is incomplete", "error", err)
 		}

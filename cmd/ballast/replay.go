@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,24 +23,38 @@ type replayOptions struct {
 	verify                 bool
 	strategy, html, output string
 	brokers                int
+	history                importOptions
 }
 
 func newReplay(a *app) *cobra.Command {
 	var o replayOptions
 	cmd := &cobra.Command{
-		Use:   "replay DIR",
+		Use:   "replay [DIR]",
 		Short: "Show what Ballast would have done with a recording, or verify its decisions",
 		Long: `Simulates the recorded traffic under Ballast and compares overload, imbalance and topics moved with what
 really happened. It needs no cluster. --strategy, --set and --brokers change what is simulated.
 
+--from-prometheus first imports the recording, as "ballast record" does. --out keeps it.
+
 --verify instead feeds the inputs recorded by "ballast run --record" to the engine. It exits with 0 only if the
 decisions are identical, and otherwise shows the first difference.`,
-		Example: `  ballast replay last-week --html report.html
+		Example: `  ballast replay --from-prometheus http://prometheus:9090 --html report.html
+  ballast replay last-week --html report.html
   ballast replay last-week --brokers 10 --set ballastBalanceTolerance=15
   ballast replay incident --verify`,
-		Args: one("DIR", "the directory of a recording"),
+		Args: func(cmd *cobra.Command, args []string) error {
+			switch {
+			case o.history.wanted() && len(args) > 0:
+				return errors.New("name either a recording or --from-prometheus; to keep an import, use --out DIR")
+			case o.history.wanted():
+				return nil
+			case cmd.Flags().Changed("out"):
+				return errors.New("--out keeps an import: add --from-prometheus URL, or use --html for the report")
+			}
+			return cmp.Or(o.history.checkUnused(), one("DIR", "the directory of a recording")(cmd, args))
+		},
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
-			for _, name := range []string{"strategy", "brokers", "html", "set"} {
+			for _, name := range []string{"strategy", "brokers", "html", "set", "from-prometheus"} {
 				if o.verify && cmd.Flags().Changed(name) {
 					return fmt.Errorf("--verify repeats the recorded run exactly: remove --%s", name)
 				}
@@ -52,13 +67,15 @@ decisions are identical, and otherwise shows the first difference.`,
 			}
 			return checkOutput(o.output)
 		},
-		RunE: func(cmd *cobra.Command, args []string) error { return unfinished(a.replay(cmd.Context(), args[0], o)) },
+		RunE: func(cmd *cobra.Command, args []string) error { return unfinished(a.replay(cmd.Context(), args, &o)) },
 	}
 	cmd.Flags().BoolVar(&o.verify, "verify", false, "check that the engine reproduces the recorded decisions")
 	cmd.Flags().StringVar(&o.strategy, "strategy", scoreboard.Ballast().Name,
 		"strategy to simulate: a name from ballast scoreboard, or a Pulsar shedder")
 	cmd.Flags().IntVar(&o.brokers, "brokers", 0, "simulate this many brokers (default: as recorded)")
 	cmd.Flags().StringVar(&o.html, "html", "", "also write a self-contained report with plots to this `file`")
+	o.history.addFlags(cmd)
+	cmd.Flags().StringVar(&a.recording.dir, "out", "", "keep the imported recording in this `directory`")
 	outputFlag(cmd.Flags(), &o.output)
 	return cmd
 }
@@ -71,7 +88,7 @@ func unfinished(err error) error {
 	return err
 }
 
-func (a *app) replay(ctx context.Context, path string, o replayOptions) error {
+func (a *app) replay(ctx context.Context, args []string, o *replayOptions) error {
 	strategy, err := strategyNamed(o.strategy)
 	if err != nil {
 		return err
@@ -83,7 +100,20 @@ func (a *app) replay(ctx context.Context, path string, o replayOptions) error {
 	if err != nil {
 		return err
 	}
-	rec, err := recording.Open(path)
+	if o.history.wanted() {
+		kept := a.recording.dir
+		if kept == "" {
+			if a.recording.dir, err = os.MkdirTemp("", "ballast-import-"); err != nil {
+				return fmt.Errorf("%w; name a directory for the import with --out", err)
+			}
+			defer os.RemoveAll(a.recording.dir)
+		}
+		if r, err := a.importHistory(ctx, &o.history); err != nil {
+			return incomplete(err, r, kept)
+		}
+		args = []string{a.recording.dir}
+	}
+	rec, err := recording.Open(args[0])
 	if err != nil {
 		return err
 	}

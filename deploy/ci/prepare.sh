@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs what the tests need besides Go, if it is missing: from Debian a Docker engine, Maven and a JDK for a real
-# Pulsar, a browser, shellcheck and promtool; from conda-forge a Kubernetes control plane, Helm 3 and Helm 4.
+# Pulsar, a browser, shellcheck and Prometheus; from conda-forge a Kubernetes control plane, Helm 3 and Helm 4.
 set -euo pipefail
 
 tools=/opt/ballast-kubernetes # integration/controlplane looks here before the PATH
@@ -9,16 +9,16 @@ have() { command -v "$1" >/dev/null; }
 need() { have "$1" || packages+=("${@:2}"); }
 apt_install() { apt-get install -y -qq --no-install-recommends "$@" >/dev/null; }
 
-# Before Debian 13 promtool is part of the server's package, and installing that would start a Prometheus.
-install_promtool() (
-  apt_install promtool 2>/dev/null && exit
+# Installing the package would start a Prometheus, so it is only unpacked. Before Debian 13 it has promtool too.
+install_prometheus() (
   scratch=$(mktemp -d)
   trap 'rm -rf "$scratch"' EXIT
   chown _apt "$scratch"
   cd "$scratch"
   apt-get download -qq prometheus
   dpkg-deb -x prometheus_*.deb .
-  install usr/bin/promtool /usr/local/bin/
+  have prometheus || install usr/bin/prometheus /usr/local/bin/
+  have promtool || apt_install promtool 2>/dev/null || install usr/bin/promtool /usr/local/bin/
 )
 
 install_debian_packages() {
@@ -34,6 +34,7 @@ install_debian_packages() {
   need gcc gcc libc6-dev # for the race detector
   need chromium chromium fonts-dejavu-core # for the dashboard tests
   local missing=("${packages[@]}")
+  have prometheus || missing+=(prometheus)
   have promtool || missing+=(promtool)
   [ ${#missing[@]} -gt 0 ] || return 0
   if [ "$(id -u)" != 0 ] || ! have apt-get; then
@@ -45,7 +46,7 @@ install_debian_packages() {
   apt-get update -qq
   apt_install "${packages[@]}"
   have docker || apt_install docker-cli # a separate package since Debian 13
-  have promtool || install_promtool
+  if ! have prometheus || ! have promtool; then install_prometheus; fi
 }
 
 # conda_install PREFIX PACKAGE...: replaces PREFIX with an environment of these packages.

@@ -48,6 +48,7 @@ func Compare(ctx context.Context, rec *recording.Recording, o Options) (*Compari
 	if err != nil {
 		return nil, err
 	}
+	c.Source = rec.Notes()
 	samples, interval := rec.Samples(), c.To.Sub(c.From)/timelinePoints
 	defer samples.Close()
 	recorded := &tally{Result: &c.Recorded, interval: interval}

@@ -29,6 +29,8 @@ type Comparison struct {
 	Recorded  Result          `json:"recorded"`
 	Simulated Result          `json:"simulated"`
 	Gaps      []recording.Gap `json:"gaps,omitempty"`
+	// Source is what the recording says about its own origin, such as the assumptions of an import.
+	Source recording.Notes `json:"-"`
 }
 
 // Result is how one placement of the recorded traffic performed, by the scoreboard's measures.

@@ -17,12 +17,15 @@ type Report struct {
 	Verdict  string   `json:"verdict"`
 	Warnings []string `json:"warnings,omitempty"` // reasons to trust the verdict less
 	Notes    []string `json:"notes"`              // how the figures were obtained
+	// Assumptions say where imported data came from, and what was assumed in place of missing data.
+	Assumptions []string `json:"assumptions,omitempty"`
 	*replay.Comparison
 }
 
 // New interprets a comparison.
 func New(c *replay.Comparison) Report {
-	return Report{Verdict: verdict(c), Warnings: warnings(c), Notes: notes(c), Comparison: c}
+	return Report{Verdict: verdict(c), Warnings: warnings(c), Notes: notes(c), Assumptions: c.Source.Assumptions,
+		Comparison: c}
 }
 
 func duration(seconds float64) string {
@@ -62,6 +65,7 @@ func change(what string, was, is float64, format func(float64) string) string {
 }
 
 func warnings(c *replay.Comparison) (out []string) {
+	out = append(out, c.Source.Warnings...)
 	if c.Seconds < time.Hour.Seconds() {
 		out = append(out, "The recording is short. Record at least a day to include the daily peak.")
 	}

@@ -21,6 +21,9 @@ func (r Report) Text() string {
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(&b, "Warning:", warning)
 	}
+	for _, assumption := range r.Assumptions {
+		fmt.Fprintln(&b, assumption)
+	}
 	fmt.Fprintln(&b, strings.Join(r.Notes, "\n"))
 	return printable(b.String())
 }

@@ -1,0 +1,174 @@
+package promimport
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/sim/recording"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// maxSilence is how long a broker without data keeps its bundles and their last rates, in ms.
+const maxSilence = 5 * 60_000
+
+type state int
+
+const (
+	absent    state = iota // not yet seen, or its bundles went to other brokers
+	reporting              // it has current data
+	silent                 // it has no current data, but no other broker has taken its bundles
+	lost                   // silent for too long: it is left out, with its traffic
+	restarted              // since the previous point: it is left out of one sample, so that replay sees the restart
+)
+
+type broker struct {
+	id     string
+	limits limits
+	known  bool // its limits are its own
+
+	state     state
+	target    *target // nil without current data
+	seenAt    int64   // Unix ms
+	started   float64 // Unix seconds; 0 = unknown
+	traffic   rates   // of its bundles
+	lastBytes float64 // per second, when it was last seen
+}
+
+func (b *broker) silent() bool { return b != nil && b.state == silent }
+
+// see takes in the i-th point of the broker's target.
+func (b *broker) see(i int, now int64) {
+	started, before := b.target.started.or0(i), b.state
+	b.state = reporting
+	if (before == reporting || before == silent) && min(started, b.started) > 0 && math.Abs(started-b.started) > 1 {
+		b.state = restarted
+	}
+	b.seenAt, b.started = now, started
+}
+
+// miss takes in a point without data. held is the throughput of its bundles that no other broker has taken.
+func (b *broker) miss(now int64, held float64) {
+	switch {
+	case b.state == absent:
+	case b.state != lost && 2*held <= b.lastBytes:
+		b.state = absent
+	case now-b.seenAt > maxSilence:
+		b.state = lost
+	}
+}
+
+// limits are the sizes of a broker's resources, in the units of recording.Broker.
+type limits struct {
+	reported  [resources]float64 // that its percentages refer to; 0 = unknown
+	given     [resources]float64 // overrides; 0 = none
+	estimated bool
+}
+
+// percentOnly is the limit of a resource that is only known as a percentage. The load model infers the rest.
+const percentOnly = 100
+
+// record converts the i-th point of the broker's target.
+func (b *broker) record(i int) recording.Broker {
+	out := recording.Broker{ID: b.id}
+	if b.state != reporting {
+		return out
+	}
+	t, l := b.traffic, b.limits
+	// Traffic that the broker's totals show beyond its bundles lowers the coverage.
+	if total := b.target.bytes[0].or0(i) + b.target.bytes[1].or0(i); t.bytes() > 0 && total > 1.1*t.bytes() {
+		t = rates{t[0] * total / t.bytes(), t[1] * total / t.bytes(), b.target.bytes[0].or0(i), b.target.bytes[1].or0(i)}
+	}
+	out.Reporting, out.Estimated, out.Traffic = true, l.estimated, recording.TrafficOf(t[0], t[1], t[2], t[3])
+	for r, u := range [resources]*recording.Usage{&out.CPU, &out.Memory, &out.DirectMemory, &out.BandwidthIn,
+		&out.BandwidthOut} {
+		if !b.target.usage[r].has(i) || !l.estimated && l.reported[r]+l.given[r] == 0 {
+			continue
+		}
+		usage := b.target.usage[r][i] / 100 * cmp.Or(l.reported[r], l.given[r], percentOnly)
+		if r >= bandwidthIn && l.reported[r] == 0 && l.given[r] > 0 { // the percentage may refer to a virtual interface
+			usage = max(usage, t[2+r-bandwidthIn]*8/1000)
+		}
+		*u = recording.Usage{Usage: float32(min(usage, 1e15)),
+			Limit: float32(cmp.Or(l.given[r], l.reported[r], percentOnly))}
+	}
+	return out
+}
+
+// brokers are all brokers that the series have shown.
+type brokers struct {
+	o     *Options
+	list  []*broker          // sorted by id
+	named map[string]*broker // by the id in the series
+}
+
+// get finds or adds the broker of an id in the series.
+func (s *brokers) get(name string) *broker {
+	if b := s.named[name]; b != nil {
+		return b
+	}
+	today, known := s.o.Cluster.find(name)
+	id := name
+	if known {
+		id = today.ID
+	}
+	i, found := slices.BinarySearchFunc(s.list, id, func(b *broker, id string) int { return cmp.Compare(b.id, id) })
+	if !found {
+		b := &broker{id: id, known: known && today.Reporting}
+		if !b.known {
+			today = s.o.Cluster.median()
+		}
+		b.limits = limitsOf(today, s.o.Capacities[id], s.o.Capacities["*"])
+		s.list = slices.Insert(s.list, i, b)
+	}
+	s.named[name] = s.list[i]
+	return s.list[i]
+}
+
+func limitsOf(b recording.Broker, overrides ...load.Capacity) (l limits) {
+	l.estimated = b.Estimated || !b.Reporting
+	for r, u := range [resources]recording.Usage{b.CPU, b.Memory, b.DirectMemory, b.BandwidthIn, b.BandwidthOut} {
+		if !b.Estimated || u.Limit != percentOnly {
+			l.reported[r] = float64(u.Limit)
+		}
+	}
+	for _, c := range overrides {
+		for r, limit := range [resources]float64{c.CPU, c.Memory, c.DirectMemory, c.BandwidthIn, c.BandwidthOut} {
+			l.given[r] = cmp.Or(l.given[r], limit)
+		}
+	}
+	return l
+}
+
+// find returns today's broker of an id in the series. That id has the scraped port, and possibly only a pod's name.
+func (c *Cluster) find(id string) (recording.Broker, bool) {
+	host, _ := event.BrokerHost(id)
+	sameHost := map[string]recording.Broker{}
+	for _, b := range c.Sample.Brokers {
+		if b.ID == id {
+			return b, true
+		}
+		if strings.HasPrefix(b.ID, host+":") || strings.HasPrefix(b.ID, host+".") {
+			sameHost[b.ID] = b
+		}
+	}
+	if len(sameHost) != 1 {
+		return recording.Broker{}, false
+	}
+	return slices.Collect(maps.Values(sameHost))[0], true
+}
+
+// median returns today's broker of the median size, or a zero value.
+func (c *Cluster) median() recording.Broker {
+	all := slices.DeleteFunc(slices.Clone(c.Sample.Brokers), func(b recording.Broker) bool { return !b.Reporting })
+	if len(all) == 0 {
+		return recording.Broker{}
+	}
+	slices.SortStableFunc(all, func(a, b recording.Broker) int {
+		return cmp.Or(cmp.Compare(a.CPU.Limit, b.CPU.Limit), cmp.Compare(a.BandwidthIn.Limit, b.BandwidthIn.Limit))
+	})
+	return all[(len(all)-1)/2]
+}

@@ -1,0 +1,175 @@
+package promimport
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/sim/recording"
+	"github.com/ballast-lb/ballast/internal/util/units"
+)
+
+// coverage counts what the samples are made of.
+type coverage struct {
+	samples     int
+	first, last int64 // Unix ms
+
+	fromBundles, fromTopics, silent, lost int // brokers in samples
+	observed, contested                   int // bundles or topics in samples
+	scrapes, failedScrapes                int
+}
+
+func (c *coverage) addSample(at int64) {
+	if c.samples++; c.samples == 1 {
+		c.first = at
+	}
+	c.last = at
+}
+
+func (c *coverage) addBroker(b *broker, i int) {
+	switch {
+	case b.state == silent:
+		c.silent++
+	case b.state == lost:
+		c.lost++
+	case b.state != reporting:
+	case b.target.source[i] == bundleMetrics:
+		c.fromBundles++
+	case b.target.source[i] == topicMetrics:
+		c.fromTopics++
+	}
+}
+
+func (c *coverage) addScrapes(up []series) {
+	for _, x := range up {
+		for i, v := range x.values {
+			if x.values.has(i) {
+				c.scrapes++
+			}
+			if v == 0 {
+				c.failedScrapes++
+			}
+		}
+	}
+}
+
+// percent never rounds a part to nothing or to everything.
+func percent(part, whole int) string {
+	fraction := float64(part) / float64(max(whole, 1))
+	if part > 0 && part < whole {
+		fraction = min(max(fraction, 0.01), 0.99)
+	}
+	return units.Percent(fraction)
+}
+
+// notes state the coverage and each assumption, without any name from the cluster.
+func (im *Import) notes() (n recording.Notes) {
+	c, step := &im.sampler.coverage, millis(im.grid.step)
+	assume := func(format string, args ...any) { n.Assumptions = append(n.Assumptions, fmt.Sprintf(format, args...)) }
+	warn := func(format string, args ...any) { n.Warnings = append(n.Warnings, fmt.Sprintf(format, args...)) }
+	points := func(count int) string { return units.Duration(time.Duration(count) * step) }
+
+	asked := int(im.o.Last/step) + 1
+	assume("Imported from Prometheus at a step of %s (scrape interval: %s). The data covers %s of the %s until %s. "+
+		"Changes within one step are not visible.", units.Duration(step), units.Duration(im.source.scrape),
+		percent(min(c.samples+1, asked), asked), period(im.o.Last), timestamp(im.o.Until.UnixMilli()))
+	if missing := millis(c.first) - millis(im.o.Until.Add(-im.o.Last).UnixMilli()); missing > im.o.Last/10+2*step {
+		warn("The server has no usable data before %s. Check its retention.", timestamp(c.first))
+	}
+	switch all := c.fromBundles + c.fromTopics; {
+	case c.fromTopics == 0:
+		assume("Traffic and owners come from bundle metrics, which show a move up to %s late.",
+			units.Duration(im.o.StatsPeriod))
+	case c.fromBundles == 0:
+		assume("Traffic and owners come from topic metrics, including replication.")
+	default:
+		assume("Traffic and owners come from bundle metrics for %s of the brokers' time, and otherwise from topic "+
+			"metrics.", percent(c.fromBundles, all))
+	}
+	if guessed := len(im.sampler.spans.assumed); guessed > 0 {
+		assume("Bundle boundaries of %s are assumed: %s each (--bundles), halved where topics were on different brokers.",
+			units.Count(guessed, "namespace"), units.Count(im.o.Bundles, "equal range"))
+	}
+	if len(im.sampler.spans.byName) > len(im.sampler.spans.assumed) {
+		assume("Known bundle boundaries are applied to the whole period, so a bundle that was split later counts as " +
+			"its parts.")
+	}
+	im.describeCluster(assume, warn)
+
+	if c.silent > 0 {
+		assume("Single brokers had no data for %s in total. Their bundles keep the last rates for up to %s.",
+			points(c.silent), units.Duration(millis(maxSilence)))
+	}
+	if c.lost > 0 {
+		warn("Brokers with traffic had no data for %s in total, and no other broker took their bundles. They are left "+
+			"out for that time, with their traffic.", points(c.lost))
+	}
+	if 100*c.failedScrapes > c.scrapes {
+		warn("%s of the scrapes in the brokers' job failed (up is 0). If the brokers were running, raise the scrape "+
+			"timeout or the size limit (-promscrape.maxScrapeSize in vmagent).", percent(c.failedScrapes, c.scrapes))
+	}
+	if replicas := im.source.replicas; len(replicas) > 0 {
+		warn("Brokers have duplicate series that differ in %s, as from replicated servers. They are merged, not added. "+
+			"To read one replica, name it with --selector.", strings.Join(replicas[:min(len(replicas), 5)], ", "))
+	}
+	if 4*c.contested > c.observed {
+		warn("%s of the bundles or topics had series on several brokers at once. If the server holds several clusters, "+
+			"choose one with --selector.", percent(c.contested, c.observed))
+	}
+	return n
+}
+
+// describeCluster says where limits, policies and settings came from.
+func (im *Import) describeCluster(assume, warn func(format string, args ...any)) {
+	cluster, all := &im.o.Cluster, im.sampler.brokers.list
+	others, guessed, given := 0, 0, 0
+	for _, b := range all {
+		l := b.limits
+		if !b.known {
+			others++
+		}
+		if l.estimated && (l.reported[cpu]+l.given[cpu] == 0 || l.reported[bandwidthIn]+l.given[bandwidthIn] == 0) {
+			guessed++
+		}
+		if l.given != [resources]float64{} {
+			given++
+		}
+	}
+	switch {
+	case cluster.Problem != "":
+		warn("The cluster was not read: %s.", cluster.Problem)
+		fallthrough
+	case cluster.Name == "":
+		assume("Without the cluster, isolation policies, anti-affinity groups and failure domains are unknown, and " +
+			"none is applied. Pulsar's settings are the defaults, unless given with --set.")
+	default:
+		assume("Broker limits, policies and settings are the cluster's as of %s, applied to the whole period.",
+			timestamp(cluster.Sample.At))
+		if others > 0 {
+			assume("The median limits are assumed for %s that the cluster no longer has.", units.Count(others, "broker"))
+		}
+		unseen := slices.DeleteFunc(slices.Clone(cluster.Sample.Brokers), func(today recording.Broker) bool {
+			return slices.ContainsFunc(all, func(b *broker) bool { return b.id == today.ID })
+		})
+		if len(unseen) > 0 {
+			warn("The period has no series of %s of the cluster. Unless they are new, their traffic is missing: check "+
+				"that they are scraped.", units.Count(len(unseen), "broker"))
+		}
+	}
+	if given > 0 {
+		assume("Limits of %s come from flags or ballastCapacityOverridesFile.", units.Count(given, "broker"))
+	}
+	if guessed > 0 {
+		assume("The CPU or network limits of %s are unknown, so equal sizes are assumed. If sizes differ, connect to "+
+			"the cluster or set ballastCapacityOverridesFile.", units.Count(guessed, "broker"))
+	}
+}
+
+// period prints whole days as such.
+func period(d time.Duration) string {
+	if day := 24 * time.Hour; d%day == 0 {
+		return fmt.Sprintf("%dd", d/day)
+	}
+	return units.Duration(d)
+}

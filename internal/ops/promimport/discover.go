@@ -1,0 +1,216 @@
+package promimport
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
+	"github.com/prometheus/common/model"
+
+	"github.com/ballast-lb/ballast/extensible"
+	"github.com/ballast-lb/ballast/internal/util/units"
+	"github.com/ballast-lb/ballast/modular"
+)
+
+// presenceMetrics are exported by every running broker and by nothing else. Only the first names the broker.
+var presenceMetrics = []string{"pulsar_lb_cpu_usage", "pulsar_topics_count"}
+
+// source describes the series of one cluster.
+type source struct {
+	selector Selector
+	targets  Selector // matches the up series of the brokers' scrape job; nil = unknown
+	presence string   // one of presenceMetrics
+	from, to int64    // Unix ms: no series exists outside
+	scrape   time.Duration
+	replicas []string // labels in which the series of one broker differ
+	brokers  []string // ids, at the end
+
+	cluster, version, loadManager string
+}
+
+// discover finds the cluster that has series between two times. Among several it takes the one of the preferred name.
+func discover(ctx context.Context, server *Server, o *Options, from, to int64) (*source, error) {
+	const windows = 200
+	window := max((to-from)/windows/1000*1000, time.Minute.Milliseconds())
+	g := grid{step: window, n: int((to-from-1)/window) + 1}
+	g.start = to - int64(g.n-1)*window
+	s := &source{selector: o.Selector}
+	var found []series
+	for _, s.presence = range presenceMetrics {
+		var err error
+		query := fmt.Sprintf("count_over_time(%s[%ds])", s.selector.of(s.presence), window/1000)
+		if found, err = server.queryRange(ctx, query, g); err != nil {
+			return nil, err
+		}
+		if len(found) > 0 {
+			break
+		}
+	}
+	if len(found) == 0 {
+		return nil, server.fail("has no series of Pulsar brokers (%s) from %s to %s: check that it scrapes the brokers' "+
+			"/metrics/ and that up is 1, then --selector, --last and --until", s.selector.of(presenceMetrics[0]),
+			timestamp(from), timestamp(to))
+	}
+	found, err := s.chooseCluster(server, found, o.Cluster.Name)
+	if err != nil {
+		return nil, err
+	}
+	first, last := g.n, 0
+	for _, x := range found {
+		for i := range g.n {
+			if x.values.has(i) {
+				first, last = min(first, i), max(last, i)
+			}
+		}
+	}
+	s.from, s.to = max(from, g.at(first-1)), g.at(last)
+	return s, s.inspect(ctx, server, millis(window))
+}
+
+func timestamp(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04 MST") }
+
+// clusterOf is Pulsar's own label. Prometheus renames it if the scrape target has one too.
+func clusterOf(labels model.LabelSet) string {
+	return string(cmp.Or(labels["exported_cluster"], labels["cluster"]))
+}
+
+// chooseCluster returns the series of the only cluster, or of the preferred one.
+func (s *source) chooseCluster(server *Server, found []series, preferred string) ([]series, error) {
+	identifying := []model.LabelName{"exported_cluster", "cluster", "kubernetes_namespace", "namespace"}
+	if s.presence != presenceMetrics[0] {
+		identifying = identifying[:3] // the others have Pulsar's namespace
+	}
+	if len(distinct(found, identifying[0]))*len(distinct(found, identifying[1])) > 1 && preferred != "" {
+		own := slices.DeleteFunc(slices.Clone(found), func(x series) bool { return clusterOf(x.labels) != preferred })
+		for _, label := range identifying[:2] {
+			if slices.Equal(distinct(own, label), []string{preferred}) {
+				found, s.selector = own, s.selector.with(string(label), "=", preferred)
+				break
+			}
+		}
+	}
+	for _, label := range identifying {
+		names := slices.DeleteFunc(distinct(found, label), func(name string) bool { return name == "" })
+		if len(names) < 2 {
+			continue
+		}
+		var choices []string
+		for _, name := range names[:min(len(names), 10)] {
+			matcher := Selector{}.with(string(label), "=", name)[0]
+			choices = append(choices, "--selector '"+strings.ReplaceAll(matcher, "'", `\x27`)+"'")
+		}
+		return nil, server.fail("has series of %d Pulsar clusters: choose one with %s", len(names),
+			strings.Join(choices, " or "))
+	}
+	s.cluster = clusterOf(found[0].labels)
+	return found, nil
+}
+
+// distinct returns the sorted values of a label.
+func distinct(found []series, label model.LabelName) []string {
+	set := map[string]bool{}
+	for _, x := range found {
+		set[string(x.labels[label])] = true
+	}
+	return slices.Sorted(maps.Keys(set))
+}
+
+// inspect reads the last raw samples, which lie within a window before the end.
+func (s *source) inspect(ctx context.Context, server *Server, window time.Duration) error {
+	raw := func(selector string) (model.Matrix, error) {
+		query := fmt.Sprintf("%s[%.0fs]", selector, (window + 2*maxStep).Seconds())
+		value, _, _, err := v1.NewAPI(server).Query(ctx, query, time.UnixMilli(s.to))
+		if _, ok := err.(*v1.Error); ok { // the others are the server's own
+			err = server.fail("gave a malformed answer (%s): %s", server.quote(err.Error()), pathAdvice)
+		}
+		matrix, _ := value.(model.Matrix)
+		return matrix, err
+	}
+	brokers, err := raw(s.selector.of(s.presence))
+	if err != nil {
+		return err
+	}
+	if s.scrape = scrapeInterval(brokers); s.scrape == 0 || s.scrape > maxStep {
+		return server.fail("has fewer than two samples of %s within %s: an import needs a shorter scrape interval, "+
+			"and data that is not downsampled", s.presence, units.Duration(maxStep))
+	}
+	if s.presence == presenceMetrics[0] {
+		s.replicas = replicaLabels(brokers)
+	}
+	versions, err := raw(s.selector.of("pulsar_version_info"))
+	if err != nil {
+		return err
+	}
+	for _, x := range versions {
+		s.version = max(s.version, string(x.Metric["version"]))
+	}
+	averages, err := raw(s.selector.of("pulsar_lb_resource_usage"))
+	if err != nil {
+		return err
+	}
+	if s.loadManager = modular.Class; len(averages) > 0 {
+		s.loadManager = extensible.Class
+	}
+	var instances []string
+	for _, x := range brokers {
+		instances = append(instances, string(x.Metric["instance"]))
+		s.brokers = append(s.brokers, brokerID(model.LabelSet(x.Metric)))
+	}
+	slices.Sort(instances)
+	up, err := raw(Selector{}.withAny("instance", slices.Compact(instances)).of("up"))
+	s.targets = commonLabels(up)
+	return err
+}
+
+// scrapeInterval is the median time between samples, in whole seconds; 0 if there are none.
+func scrapeInterval(matrix model.Matrix) time.Duration {
+	var intervals []time.Duration
+	for _, x := range matrix {
+		for i := 1; i < len(x.Values); i++ {
+			intervals = append(intervals, x.Values[i].Timestamp.Sub(x.Values[i-1].Timestamp))
+		}
+	}
+	if len(intervals) == 0 {
+		return 0
+	}
+	slices.Sort(intervals)
+	return max(intervals[len(intervals)/2].Round(time.Second), time.Second)
+}
+
+// replicaLabels returns the labels that tell simultaneous series of one broker apart.
+func replicaLabels(brokers model.Matrix) []string {
+	differing, firstOf := map[string]bool{}, map[string]*model.SampleStream{}
+	for _, x := range brokers {
+		id := brokerID(model.LabelSet(x.Metric))
+		switch y := firstOf[id]; {
+		case len(x.Values) == 0:
+		case y == nil:
+			firstOf[id] = x
+		case x.Values[0].Timestamp < y.Values[len(y.Values)-1].Timestamp &&
+			y.Values[0].Timestamp < x.Values[len(x.Values)-1].Timestamp:
+			for name := range model.LabelSet(x.Metric).Merge(model.LabelSet(y.Metric)) {
+				if x.Metric[name] != y.Metric[name] && name.IsValidLegacy() {
+					differing[string(name)] = true
+				}
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(differing))
+}
+
+// commonLabels selects the targets of a job by what all the given ones share. It leaves out labels that change with a
+// deployment.
+func commonLabels(up model.Matrix) (s Selector) {
+	for _, label := range []model.LabelName{"job", "cluster", "namespace", "kubernetes_namespace", "component"} {
+		if len(up) > 0 && up[0].Metric[label] != "" &&
+			!slices.ContainsFunc(up, func(x *model.SampleStream) bool { return x.Metric[label] != up[0].Metric[label] }) {
+			s = s.with(string(label), "=", string(up[0].Metric[label]))
+		}
+	}
+	return s
+}

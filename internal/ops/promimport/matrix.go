@@ -1,0 +1,155 @@
+package promimport
+
+import (
+	"context"
+	"errors"
+	"math"
+	"net/http"
+	"strconv"
+	"time"
+
+	jsoniter "github.com/json-iterator/go"
+	"github.com/prometheus/common/model"
+)
+
+// grid is n points in time.
+type grid struct {
+	start, step int64 // Unix ms, ms
+	n           int
+}
+
+func (g grid) at(i int) int64 { return g.start + int64(i)*g.step }
+
+func (g grid) slice(from, to int) grid { return grid{g.at(from), g.step, min(to, g.n) - from} }
+
+// values has one value for each point of a grid, and NaN where there is none. nil has none at all.
+type values []float64
+
+func newValues(n int) values {
+	v := make(values, n)
+	for i := range v {
+		v[i] = math.NaN()
+	}
+	return v
+}
+
+func (v values) has(i int) bool { return i < len(v) && !math.IsNaN(v[i]) }
+
+// or0 is the value at a point, or 0.
+func (v values) or0(i int) float64 {
+	if v.has(i) {
+		return v[i]
+	}
+	return 0
+}
+
+type series struct {
+	labels model.LabelSet
+	values values
+}
+
+// queryRange evaluates a query on a grid. When it hits a limit of the server, this and all later queries are divided
+// into shorter ones.
+func (s *Server) queryRange(ctx context.Context, query string, g grid) (all []series, err error) {
+	index := map[model.Fingerprint]int{}
+	for from := 0; from < g.n; {
+		part := g.slice(from, from+int(s.maxPoints.Load()))
+		found, err := s.queryOnce(ctx, query, part)
+		if f, ok := errors.AsType[*failure](err); ok && f.tooLarge && part.n > 1 {
+			s.maxPoints.Store(min(s.maxPoints.Load(), int64(part.n/2)))
+			continue
+		}
+		if err != nil || part == g {
+			return found, err
+		}
+		for _, x := range found {
+			key := x.labels.Fingerprint()
+			if _, ok := index[key]; !ok {
+				index[key], all = len(all), append(all, series{x.labels, newValues(g.n)})
+			}
+			copy(all[index[key]].values[from:], x.values)
+		}
+		from += part.n
+	}
+	return all, nil
+}
+
+func (s *Server) queryOnce(ctx context.Context, query string, g grid) ([]series, error) {
+	seconds := func(ms int64) string { return strconv.FormatFloat(float64(ms)/1000, 'f', -1, 64) }
+	u := s.URL("/api/v1/query_range", nil)
+	q := u.Query()
+	q.Set("query", query)
+	q.Set("start", seconds(g.start))
+	q.Set("end", seconds(g.at(g.n-1)))
+	q.Set("step", seconds(g.step))
+	q.Set("nocache", "1") // VictoriaMetrics then keeps the grid, and its cache for dashboards
+	u.RawQuery = q.Encode()
+	_, body, err := s.Do(ctx, &http.Request{Method: http.MethodGet, URL: u, Header: http.Header{}})
+	if err != nil {
+		return nil, err
+	}
+	found, err := decodeMatrix(body, g)
+	if err != nil {
+		return nil, s.fail("gave a malformed answer (%s): check for a proxy that cuts answers", s.quote(err.Error()))
+	}
+	return found, nil
+}
+
+// decodeMatrix reads the answer to a range query. A week has over 100 million values, and the API client's own decoder
+// takes several minutes for them. Negative and infinite values are no measurements.
+func decodeMatrix(body []byte, g grid) (found []series, err error) {
+	in := jsoniter.ParseBytes(jsoniter.ConfigDefault, body)
+	field := func(name string, read func()) {
+		in.ReadObjectCB(func(_ *jsoniter.Iterator, key string) bool {
+			if key == name {
+				read()
+			} else {
+				in.Skip()
+			}
+			return in.Error == nil
+		})
+	}
+	hasResult := false
+	field("data", func() {
+		field("result", func() {
+			for hasResult = true; in.Error == nil && in.ReadArray(); {
+				found = append(found, decodeSeries(in, g))
+			}
+		})
+	})
+	if in.Error == nil && !hasResult {
+		return nil, errors.New("it has no result")
+	}
+	return found, in.Error
+}
+
+func decodeSeries(in *jsoniter.Iterator, g grid) series {
+	x := series{model.LabelSet{}, newValues(g.n)}
+	in.ReadObjectCB(func(_ *jsoniter.Iterator, key string) bool {
+		switch key {
+		case "metric":
+			in.ReadMapCB(func(_ *jsoniter.Iterator, name string) bool {
+				x.labels[model.LabelName(name)] = model.LabelValue(in.ReadString())
+				return true
+			})
+		case "values":
+			for in.Error == nil && in.ReadArray() && in.ReadArray() {
+				i := int(math.Round((1000*in.ReadFloat64() - float64(g.start)) / float64(g.step)))
+				in.ReadArray()
+				v, err := strconv.ParseFloat(string(in.ReadStringAsSlice()), 64)
+				if in.ReadArray() || err != nil {
+					in.ReportError("values", "not a pair of a time and a number")
+				}
+				if i >= 0 && i < g.n && v >= 0 && !math.IsInf(v, 0) {
+					x.values[i] = v
+				}
+			}
+		default:
+			in.Skip()
+		}
+		return in.Error == nil
+	})
+	return x
+}
+
+func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }

@@ -1,0 +1,276 @@
+package promimport
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"golang.org/x/sync/errgroup"
+)
+
+const parallelQueries = 3
+
+// The order of usageMetrics.
+const (
+	cpu = iota
+	memory
+	directMemory
+	bandwidthIn
+	bandwidthOut
+	resources
+)
+
+var usageMetrics = [resources]string{"pulsar_lb_cpu_usage", "pulsar_lb_memory_usage", "pulsar_lb_directMemory_usage",
+	"pulsar_lb_bandwidth_in_usage", "pulsar_lb_bandwidth_out_usage"}
+
+// page holds the series of a part of the period.
+type page struct {
+	grid
+	targets         map[string]*target // by instance
+	bundles, topics []*row
+	up              []series
+}
+
+// target is a scraped address. Over time it can belong to several brokers, and a broker to several targets.
+type target struct {
+	instance string
+	brokers  []string // by point: the broker that was scraped here; "" = no current data
+	scraped  values   // Unix seconds
+	started  values   // Unix seconds
+	usage    [resources]values
+	bytes    [2]values // per second, in and out, by the broker's own totals
+	source   []*family // by point: where its traffic is read from; nil = nowhere
+
+	broker *broker // at the point that is being sampled; nil = none
+}
+
+// row holds the series of one bundle or topic at one target.
+type row struct {
+	target      *target
+	family      *family
+	name        string
+	rates       [4]values // messages in and out, bytes in and out
+	replication [4]values
+	counts      [3]values // topics, producers and consumers, at every countEvery-th point
+}
+
+// countEvery saves a third of all values: counts change slowly and only weigh moves.
+const countEvery = 10
+
+func (r *row) has(i int) bool {
+	return r.rates[0].has(i) && r.rates[1].has(i) && r.rates[2].has(i) && r.rates[3].has(i)
+}
+
+// family is a set of metrics that describe traffic.
+type family struct {
+	label              model.LabelName // names the bundle or topic
+	by                 string
+	rates, replication [4]string
+	counts             [3]string
+}
+
+var (
+	bundleMetrics = &family{label: "bundle", by: "instance,bundle",
+		rates: [4]string{"pulsar_bundle_msg_rate_in", "pulsar_bundle_msg_rate_out", "pulsar_bundle_msg_throughput_in",
+			"pulsar_bundle_msg_throughput_out"},
+		counts: [3]string{"pulsar_bundle_topics_count", "pulsar_bundle_producer_count", "pulsar_bundle_consumer_count"}}
+	topicMetrics = &family{label: "topic", by: "instance,topic,partition",
+		rates: [4]string{"pulsar_rate_in", "pulsar_rate_out", "pulsar_throughput_in", "pulsar_throughput_out"},
+		replication: [4]string{"pulsar_replication_rate_in", "pulsar_replication_rate_out",
+			"pulsar_replication_throughput_in", "pulsar_replication_throughput_out"},
+		counts: [3]string{"", "pulsar_producers_count", "pulsar_consumers_count"}}
+)
+
+// brokerID is the broker's advertised address with the port that is scraped.
+func brokerID(labels model.LabelSet) string {
+	host, port, err := net.SplitHostPort(string(labels["instance"]))
+	if err != nil {
+		host, port = string(labels["instance"]), "8080"
+	}
+	return cmp.Or(string(cmp.Or(labels["broker"], labels["kubernetes_pod_name"], labels["pod"])), host) + ":" + port
+}
+
+// batch runs queries side by side.
+type batch struct {
+	server  *Server
+	queries []func(context.Context) error
+	uses    []func()
+}
+
+func (b *batch) add(query string, g grid, use func(series)) {
+	var found []series
+	b.queries = append(b.queries, func(ctx context.Context) (err error) {
+		found, err = b.server.queryRange(ctx, query, g)
+		return err
+	})
+	b.uses = append(b.uses, func() {
+		for _, x := range found {
+			use(x)
+		}
+	})
+}
+
+// run hands the series to their users in the order of the queries.
+func (b *batch) run(ctx context.Context) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(parallelQueries)
+	for _, query := range b.queries {
+		group.Go(func() error { return query(ctx) })
+	}
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	for _, use := range b.uses {
+		use()
+	}
+	return nil
+}
+
+// maxBy merges the series of replicated servers, and drops the labels that are not needed.
+func maxBy(labels, query string) string { return fmt.Sprintf("max by (%s) (%s)", labels, query) }
+
+func (s *source) fetch(ctx context.Context, server *Server, g grid) (p *page, err error) {
+	p = &page{grid: g, targets: map[string]*target{}}
+	if err := s.fetchTargets(ctx, server, p); err != nil || len(p.targets) == 0 {
+		return p, err
+	}
+	if p.bundles, err = p.fetchRows(ctx, server, bundleMetrics, s.selector); err != nil {
+		return nil, err
+	}
+	var lacking []string
+	for _, t := range p.targets {
+		if t.lacksBundles(len(p.bundles) > 0) {
+			lacking = append(lacking, t.instance)
+		}
+	}
+	if selector := s.selector; len(lacking) > 0 {
+		if slices.Sort(lacking); len(lacking) < len(p.targets) {
+			selector = selector.withAny("instance", lacking)
+		}
+		p.topics, err = p.fetchRows(ctx, server, topicMetrics, selector.with("topic", "!=", ""))
+	}
+	return p, err
+}
+
+func (s *source) fetchTargets(ctx context.Context, server *Server, p *page) error {
+	// Without staleness markers, a server repeats the last sample for five minutes.
+	maxAge, b := max(2*s.scrape, 75*time.Second), batch{server: server}
+	query := "timestamp(" + s.selector.of(s.presence) + ")"
+	b.add(maxBy("instance,broker,kubernetes_pod_name,pod", query), p.grid, func(x series) {
+		instance, id := string(x.labels["instance"]), brokerID(x.labels)
+		t := p.targets[instance]
+		if t == nil {
+			t = &target{instance: instance, brokers: make([]string, p.n), scraped: make(values, p.n),
+				source: make([]*family, p.n)}
+			p.targets[instance] = t
+		}
+		for i, at := range x.values {
+			if at > t.scraped[i] && float64(p.at(i))/1000-at <= maxAge.Seconds() {
+				t.brokers[i], t.scraped[i] = id, at
+			}
+		}
+	})
+	add := func(metric string, field func(*target) *values) {
+		b.add(maxBy("instance", s.selector.of(metric)), p.grid, func(x series) {
+			if t := p.targets[string(x.labels["instance"])]; t != nil {
+				*field(t) = x.values
+			}
+		})
+	}
+	for r, metric := range usageMetrics {
+		add(metric, func(t *target) *values { return &t.usage[r] })
+	}
+	add("process_start_time_seconds", func(t *target) *values { return &t.started })
+	add("pulsar_broker_throughput_in", func(t *target) *values { return &t.bytes[0] })
+	add("pulsar_broker_throughput_out", func(t *target) *values { return &t.bytes[1] })
+	if s.targets != nil {
+		b.add(maxBy("instance", s.targets.of("up")), p.grid, func(x series) { p.up = append(p.up, x) })
+	}
+	return b.run(ctx)
+}
+
+// busy reports whether the broker's own totals show traffic beyond that of its system topics.
+func (t *target) busy(i int) bool { return t.bytes[0].or0(i)+t.bytes[1].or0(i) > 10_000 }
+
+// lacksBundles reports whether topic metrics are needed. A broker's bundle metrics trail its first traffic.
+func (t *target) lacksBundles(othersHave bool) bool {
+	const trailing = 2
+	points := 0
+	for i, id := range t.brokers {
+		if id != "" && t.source[i] == nil && (t.busy(i) || !t.bytes[0].has(i)) {
+			points++
+		}
+	}
+	return !othersHave || points > trailing
+}
+
+// fetchRows reads a family of metrics, and makes it the source of the targets that have none yet.
+func (p *page) fetchRows(ctx context.Context, server *Server, f *family, selector Selector) (rows []*row, err error) {
+	type key struct{ instance, name string }
+	index, b := map[key]*row{}, batch{server: server}
+	add := func(query string, g grid, use func(*row, values)) {
+		b.add(query, g, func(x series) {
+			k := key{string(x.labels["instance"]), string(x.labels[f.label])}
+			if partition := string(x.labels["partition"]); partition != "" && partition != "-1" {
+				k.name += "-partition-" + partition
+			}
+			if t := p.targets[k.instance]; t != nil && index[k] == nil {
+				index[k] = &row{target: t, family: f, name: k.name}
+				rows = append(rows, index[k])
+			}
+			if r := index[k]; r != nil {
+				use(r, x.values)
+			}
+		})
+	}
+	for k, metric := range f.rates {
+		add(maxBy(f.by, selector.of(metric)), p.grid, func(r *row, v values) { r.rates[k] = merge(r.rates[k], v, greater) })
+	}
+	for k, metric := range f.replication {
+		if metric != "" {
+			add(maxBy(f.by+",remote_cluster", selector.of(metric)), p.grid, func(r *row, v values) {
+				r.replication[k] = merge(r.replication[k], v, sum)
+			})
+		}
+	}
+	// Each point covers the time up to it, so that no short-lived series is missed.
+	sparse := grid{p.at(countEvery - 1), countEvery * p.step, (p.n-1)/countEvery + 1}
+	sparse.start = min(sparse.start, p.at(p.n-1))
+	for k, metric := range f.counts {
+		if metric != "" {
+			query := fmt.Sprintf("max_over_time(%s[%ds])", selector.of(metric), sparse.step/1000)
+			add(maxBy(f.by, query), sparse, func(r *row, v values) { r.counts[k] = merge(r.counts[k], v, greater) })
+		}
+	}
+	if err := b.run(ctx); err != nil {
+		return nil, err
+	}
+	for _, r := range rows {
+		for i, source := range r.target.source {
+			if source == nil && r.has(i) {
+				r.target.source[i] = f
+			}
+		}
+	}
+	return rows, nil
+}
+
+func greater(a, b float64) float64 { return max(a, b) }
+func sum(a, b float64) float64     { return a + b }
+
+// merge combines the values of two series, in place.
+func merge(into, v values, combine func(a, b float64) float64) values {
+	if into == nil {
+		return v
+	}
+	for i := range v {
+		if v.has(i) {
+			into[i] = combine(into.or0(i), v[i])
+		}
+	}
+	return into
+}

@@ -1,0 +1,62 @@
+package promimport
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Selector is a list of PromQL label matchers whose values are quoted.
+type Selector []string
+
+var matcherText = regexp.MustCompile(`^\s*([a-zA-Z_]\w*)\s*(=~|!~|!=|=)\s*` +
+	`("(?:[^"\\]|\\.)*"|'[^']*'|` + "`[^`]*`" + `|[^\s,"'{}=][^\s,"'{}]*)\s*(?:,\s*|$)`)
+
+// ParseSelector reads matchers such as {cluster="east", job=~"broker.*"}. Braces and quotes are optional.
+func ParseSelector(texts ...string) (s Selector, err error) {
+	for _, text := range texts {
+		rest := strings.TrimSpace(text)
+		if strings.HasPrefix(rest, "{") && strings.HasSuffix(rest, "}") {
+			rest = rest[1 : len(rest)-1]
+		}
+		for rest != "" {
+			m := matcherText.FindStringSubmatch(rest)
+			if m == nil || m[1] == "__name__" {
+				return nil, fmt.Errorf(`--selector is %q: it must be label matchers, such as cluster="east",job=~"broker.*"`,
+					text)
+			}
+			value := m[3]
+			switch value[0] {
+			case '"':
+				if value, err = strconv.Unquote(value); err != nil {
+					return nil, fmt.Errorf("--selector has the value %s: write each backslash twice", m[3])
+				}
+			case '\'', '`':
+				value = value[1 : len(value)-1]
+			}
+			if _, err := regexp.Compile(value); err != nil && strings.Contains(m[2], "~") {
+				return nil, fmt.Errorf("--selector, label %s: %w", m[1], err)
+			}
+			s, rest = s.with(m[1], m[2], value), rest[len(m[0]):]
+		}
+	}
+	return s, nil
+}
+
+func (s Selector) with(label, operator, value string) Selector {
+	return append(slices.Clip(s), label+operator+strconv.Quote(value))
+}
+
+// withAny adds a matcher for any of the values, taken literally.
+func (s Selector) withAny(label string, values []string) Selector {
+	patterns := make([]string, len(values))
+	for i, value := range values {
+		patterns[i] = regexp.QuoteMeta(value)
+	}
+	return s.with(label, "=~", strings.Join(patterns, "|"))
+}
+
+// of returns the PromQL selector of a metric.
+func (s Selector) of(metric string) string { return metric + "{" + strings.Join(s, ",") + "}" }
