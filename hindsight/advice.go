@@ -17,8 +17,6 @@ var (
 	notBelieved = plan.Code{ID: "FIGURES_NOT_BELIEVED",
 		Template: "the latest load data of {bundles} bundles, including {bundle}, is invalid or an unconfirmed jump: " +
 			"older data is used until the next report confirms it"}
-	otherWork = plan.Code{ID: "HOST_HAS_OTHER_WORK",
-		Template: "{broker} has {cpu}% background CPU load, so it gets less traffic: check what else runs on its host"}
 	unexplainedUsage = plan.Code{ID: "USAGE_OUTSIDE_BUNDLES",
 		Template: "{broker} is at {utilization}% utilization, far more than its bundles explain, so it gets less traffic: " +
 			"check for offloading, protocol handlers or other work on its host"}
@@ -56,9 +54,8 @@ func (st *State) advise(a *projection, snap *balance.Snapshot, tolerance float64
 			tell(broker, "", broker, &unexplainedUsage, plan.S("broker", broker),
 				plan.N("utilization", percent(a.utilization(i, a.latest().broker(i)))))
 		}
-		if a.scale.Background[i] > 0 {
-			tell(broker, "", broker, &otherWork, plan.S("broker", broker),
-				plan.N("cpu", percent(a.scale.Background[i]/a.scale.Capacity[i][loadmodel.CPU])))
+		if code, numbers := a.explainCPU(snap, i); code != nil {
+			tell(broker, "", broker, code, numbers...)
 		}
 	}
 	for _, c := range a.confined() {

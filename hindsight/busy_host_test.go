@@ -1,12 +1,12 @@
 package hindsight_test
 
 import (
-	"slices"
+	"strings"
 	"testing"
 )
 
 // A broker whose host has other work ends with as much CPU in use as the others, not with as much traffic. The operator
-// is told once.
+// is told of the excess, and then that it stayed.
 func TestABusyHostIsGivenLess(t *testing.T) {
 	const perByte, other = 2.5e-6, 120.0 // percent of a core
 	w, m := evenTown(4, 120), manager()
@@ -42,8 +42,8 @@ func TestABusyHostIsGivenLess(t *testing.T) {
 			t.Errorf("broker %d uses %.0f %% of a core, want about %.0f: all have %.0f", i, x, want, cpu)
 		}
 	}
-	want := "b000:8080 has 30% background CPU load, so it gets less traffic: check what else runs on its host"
-	if !slices.Equal(told, []string{want}) {
+	want := "30% of the CPU of b000:8080 stayed when bundles left, so it gets less traffic"
+	if len(told) != 2 || !strings.HasPrefix(told[1], want) {
 		t.Errorf("told %q, want %q", told, want)
 	}
 }

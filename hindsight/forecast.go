@@ -12,24 +12,31 @@ const (
 	maxAcceleration = 3   // times the previous rise: a single step is not a trend
 )
 
-// trafficOf converts stored rates; unknown ones are no traffic.
+// trafficOf converts stored rates.
 func trafficOf[T float32 | float64](f []T) loadmodel.Traffic {
-	if f[0] != f[0] {
-		return loadmodel.Traffic{}
-	}
 	return loadmodel.Traffic{BytesIn: float64(f[bytesIn]), BytesOut: float64(f[bytesOut]),
 		Messages: float64(f[messages]) / 1000}
 }
 
-func (m *minute) broker(i int) loadmodel.Traffic { return trafficOf(m.sums[i*figures:]) }
+func (m *minute) broker(i int) loadmodel.Traffic {
+	t := trafficOf(m.sums[i*figures:])
+	if m.cpu != nil {
+		t.CPU = m.cpu[i]
+	}
+	return t
+}
 
 func (b *history) latest() *minute { return &b.minutes[len(b.minutes)-1] }
 
 func (b *history) traffic(rates []float32, bundle int32) loadmodel.Traffic {
-	return trafficOf(b.costs(rates, int(bundle)))
+	t := trafficOf(b.costs(rates, int(bundle)))
+	if b.cpu != nil {
+		t.CPU = b.cpu[bundle]
+	}
+	return t
 }
 
-// updateBaseline folds a finished minute into each bundle's long-term mean. A new bundle starts at its first reading.
+// updateBaseline folds a finished minute into each bundle's long-term mean.
 func (b *history) updateBaseline(before *history) {
 	latest, mean := b.latest().cost, b.baseline.cost
 	finished := len(before.minutes) > 0 && before.latest().at != b.latest().at
@@ -40,19 +47,13 @@ func (b *history) updateBaseline(before *history) {
 		b.baseline = minute{cost: latest}
 		return
 	}
-	if !finished && !before.holes && !b.holes {
+	if !finished {
 		return
 	}
 	mean = slices.Clone(mean)
-	past, weight := before.latest().cost, 1/float32(min(b.age, baselineMinutes))
-	for i := 0; i < len(mean); i += figures {
-		if known := mean[i] + latest[i] + past[i]; known != known {
-			copy(mean[i:i+figures], latest[i:])
-		} else if finished {
-			for f := i; f < i+figures; f++ {
-				mean[f] += float32(weight * (past[f] - mean[f]))
-			}
-		}
+	past, weight := b.minutes[len(b.minutes)-2].cost, 1/float32(min(b.age, baselineMinutes))
+	for f := range mean {
+		mean[f] += float32(weight * (past[f] - mean[f]))
 	}
 	b.baseline = minute{cost: mean}
 }

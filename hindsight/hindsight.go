@@ -19,11 +19,8 @@ const resumeWithin = 2 * time.Minute
 // Shed implements balance.Shedder.
 func (s *Strategy) Shed(snap *balance.Snapshot, state balance.State, trace *plan.Trace) (plan.Plan, balance.State) {
 	st := stateOf(state)
-	if snap.History == nil { // the caller keeps no averages, and a single report after a move looks like background CPU
-		calibrated := *snap
-		st.calibration = loadmodel.Learn(st.calibration, snap)
-		calibrated.History, snap = st.calibration, &calibrated
-	}
+	snap = st.reconciled(snap)
+	st.previous = snap
 	out := plan.Plan{Strategy: Name, At: snap.Now}
 	c := cycle{Strategy: s, st: st, snap: snap, since: s.Rules.Quiet}
 	if c.projection, out.Outcome = s.observe(st, snap, trace); c.projection == nil {
@@ -48,6 +45,16 @@ func (s *Strategy) Shed(snap *balance.Snapshot, state balance.State, trace *plan
 	}
 	out.Outcome = c.outcome(out.Decisions)
 	return out, st
+}
+
+// reconciled returns the snapshot with a History. If the caller keeps none, it continues from the previous cycle.
+func (st *State) reconciled(snap *balance.Snapshot) *balance.Snapshot {
+	if snap.History != nil {
+		return snap
+	}
+	judged := *snap
+	judged.History = loadmodel.Reconcile(st.previous, snap)
+	return &judged
 }
 
 // observe records a snapshot in the state. It returns the projection to plan on, or nil and why there is none.

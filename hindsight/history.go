@@ -1,11 +1,11 @@
 package hindsight
 
 import (
-	"math"
 	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -40,20 +40,15 @@ type history struct {
 
 	topicSums, clientSums []float64 // by broker
 
-	moved   []int32 // bundles that others served in the history before: was says who
-	was     []int32 // by bundle
-	movedAt int64   // when a bundle last appeared or changed its owner, Unix ms
+	moved []int32 // bundles that others served in the history before: was says who
+	was   []int32 // by bundle
 
-	first   *balance.Bundle // of the snapshot: the same list again has nothing new
-	special []special
-	// by bundle, its figures: what counts while nothing is known of it; nil = all are known
-	guess   []float32
-	doubts  map[int32][figures]float32 // by bundle: a reading that the next one has to confirm
-	odd     []int32                    // bundles whose newest figures are not believed
-	trust   map[string]trust           // by broker id
-	holes   bool                       // something is not known of some bundle in some minute
-	recheck bool                       // a broker is contradicted, which new totals can end
-	filter  *noiseFilter
+	first    *balance.Bundle // of the snapshot: the same list again has nothing new
+	readings loadmodel.Readings
+	special  []special
+	cpu      []float64 // by bundle: attributed beyond its traffic, percent of a core; nil = none
+	odd      []int32   // bundles whose newest statistics were rejected
+	filter   *noiseFilter
 }
 
 // special is a bundle that is not simply served, or that has topics of another kind than most.
@@ -69,6 +64,7 @@ type minute struct {
 	at   int64     // minutes since 1970
 	cost []float32 // by bundle, its figures
 	sums []float64 // by broker, its figures
+	cpu  []float64 // by broker, the sum of history.cpu; nil = none
 }
 
 // fold takes in a snapshot. memory is after which time what a bundle cost counts half.
@@ -78,7 +74,8 @@ func (b *history) fold(snap *balance.Snapshot, memory time.Duration) *history {
 		b = &history{}
 	}
 	sameBrokers := sameIDs(b.brokers, snap)
-	if sameBrokers && n > 0 && b.first == &snap.Bundles[0] && len(b.names) == n && !b.recheck {
+	readings := loadmodel.ReadingsOf(snap)
+	if sameBrokers && n > 0 && b.first == &snap.Bundles[0] && len(b.names) == n && readings.Same(b.readings) {
 		return b
 	}
 	brokers := b.brokers
@@ -88,26 +85,23 @@ func (b *history) fold(snap *balance.Snapshot, memory time.Duration) *history {
 			brokers[i] = snap.Brokers[i].ID
 		}
 	}
-	next := b.next(snap, brokers)
+	next := b.next(snap, brokers, readings)
 	moved, fresh, ok := next.read(b, snap, sameBrokers)
 	if !ok {
 		b = b.aligned(snap)
-		next = b.next(snap, brokers)
+		next = b.next(snap, brokers, readings)
 		moved, fresh, _ = next.read(b, snap, sameBrokers)
 	}
-	if len(moved) > 0 {
-		next.movedAt = snap.Now
-	}
-	recompute := next.estimate(b, snap) || !sameBrokers || len(moved) > n/8
+	changed := fresh || !sameBrokers || len(moved) > 0 || b.filter == nil
 	if len(next.minutes) > 0 {
-		if fresh {
+		if changed = changed || next.minutes[0].sums == nil; fresh {
 			next.updateBaseline(b)
 			next.updateForecast()
 		}
-		next.addUp(b.owner, moved, recompute)
+		next.addUp(b.owner, moved, !sameBrokers || len(moved) > n/8)
 	}
 	next.moved, next.was = moved, b.owner
-	if next.filter = b.filter; fresh || recompute || len(moved) > 0 || b.filter == nil {
+	if next.filter = b.filter; changed {
 		next.filter = newNoiseFilter(next, memory)
 	}
 	return next
@@ -115,8 +109,17 @@ func (b *history) fold(snap *balance.Snapshot, memory time.Duration) *history {
 
 // addUp brings the totals of each broker up to date. Unless all is set, it reuses those that still hold.
 func (b *history) addUp(owners, moved []int32, all bool) {
+	var cpu []float64
+	if b.cpu != nil {
+		cpu = make([]float64, len(b.brokers))
+		for i, at := range b.owner {
+			if at >= 0 {
+				cpu[at] += b.cpu[i]
+			}
+		}
+	}
 	update := func(m *minute) {
-		if all || m.sums == nil {
+		if m.cpu = cpu; all || m.sums == nil {
 			m.sums = b.sum(m.cost)
 		} else if len(moved) > 0 {
 			m.sums = b.shift(m, owners, moved)
@@ -127,7 +130,7 @@ func (b *history) addUp(owners, moved []int32, all bool) {
 	}
 	for _, m := range [...]*minute{&b.baseline, &b.forecast} {
 		if len(m.cost) > 0 && &m.cost[0] == &b.latest().cost[0] {
-			m.sums = b.latest().sums
+			m.sums, m.cpu = b.latest().sums, cpu
 		} else {
 			update(m)
 		}
@@ -145,11 +148,7 @@ func (b *history) addUp(owners, moved []int32, all bool) {
 func (b *history) shift(m *minute, before []int32, moved []int32) []float64 {
 	sums := slices.Clone(m.sums)
 	for _, i := range moved {
-		c := b.costs(m.cost, int(i))
-		if c[0] != c[0] {
-			continue
-		}
-		for f, x := range c {
+		for f, x := range b.costs(m.cost, int(i)) {
 			if at := before[i]; at >= 0 {
 				sums[int(at)*figures+f] -= float64(x)
 			}
@@ -174,11 +173,10 @@ func sameIDs(ids []string, snap *balance.Snapshot) bool {
 }
 
 // next is a new history that begins with what is known.
-func (b *history) next(snap *balance.Snapshot, brokers []string) *history {
+func (b *history) next(snap *balance.Snapshot, brokers []string, readings loadmodel.Readings) *history {
 	out := &history{names: b.names, measured: slices.Clone(b.measured), topics: slices.Clone(b.topics),
-		owner: slices.Clone(b.owner), brokers: brokers, minutes: slices.Clone(b.minutes), holes: b.holes, trust: b.trust,
-		clients: slices.Clone(b.clients), baseline: b.baseline, forecast: b.forecast, age: b.age, layout: b.layout,
-		movedAt: b.movedAt}
+		owner: slices.Clone(b.owner), brokers: brokers, minutes: slices.Clone(b.minutes), readings: readings,
+		clients: slices.Clone(b.clients), baseline: b.baseline, forecast: b.forecast, age: b.age, layout: b.layout}
 	if len(snap.Bundles) > 0 {
 		out.first = &snap.Bundles[0]
 	}
@@ -191,10 +189,6 @@ func (b *history) look(before *history, snap *balance.Snapshot, i int, sameBroke
 	if x.NonPersistent || x.State != event.Owned && x.State != "" {
 		b.special = append(b.special, special{int32(i), x.State, x.NonPersistent})
 	}
-	if x.Known && (x.MeasuredAt == 0 || x.MeasuredAt != before.measured[i]) {
-		b.topics[i] = int32(min(max(x.Stats.Topics, 0), maxCount))
-		b.clients[i] = int32(min(max(int64(x.Stats.ProducerCount)+int64(x.Stats.ConsumerCount), 0), maxCount))
-	}
 	if at := before.owner[i]; sameBrokers && at >= 0 && b.brokers[at] == x.Owner || at < 0 && x.Owner == "" {
 		return false
 	}
@@ -206,7 +200,7 @@ func (b *history) look(before *history, snap *balance.Snapshot, i int, sameBroke
 // of one that was split, until it is, too.
 const later = -1
 
-// aligned is the history with the bundles of a snapshot in its order. What is not known of a new one is NaN.
+// aligned is the history with the bundles of a snapshot in its order. A new one has no traffic.
 func (b *history) aligned(snap *balance.Snapshot) *history {
 	n := len(snap.Bundles)
 	places := make(map[string]int, len(b.names))
@@ -214,27 +208,15 @@ func (b *history) aligned(snap *balance.Snapshot) *history {
 		places[name] = i
 	}
 	out := &history{names: make([]string, n), measured: make([]int64, n), topics: make([]int32, n),
-		owner: make([]int32, n), movedAt: b.movedAt,
-		brokers: b.brokers, clients: make([]int32, n), age: b.age, layout: b.layout + 1, holes: b.holes, trust: b.trust}
+		owner: make([]int32, n), brokers: b.brokers, clients: make([]int32, n), age: b.age, layout: b.layout + 1}
 	from := make([]int, n)
 	for i := range snap.Bundles {
 		out.names[i], out.owner[i], from[i] = snap.Bundles[i].Name, -1, -1
 		if at, ok := places[out.names[i]]; ok {
 			out.measured[i], out.owner[i], out.topics[i], from[i] = b.measured[at], b.owner[at], b.topics[at], at
 			out.clients[i] = b.clients[at]
-			if d, ok := b.doubts[int32(at)]; ok {
-				out.doubt(int32(i), d)
-			}
 		} else if len(b.minutes) > 0 {
-			out.measured[i], out.movedAt = later, snap.Now
-		}
-	}
-	if b.guess != nil {
-		out.guess = slices.Repeat([]float32{unknown}, n*figures)
-		for i, at := range from {
-			if at >= 0 {
-				copy(out.guess[i*figures:(i+1)*figures], b.guess[at*figures:])
-			}
+			out.measured[i] = later
 		}
 	}
 	align := func(m minute) minute {
@@ -242,8 +224,6 @@ func (b *history) aligned(snap *balance.Snapshot) *history {
 		for i, at := range from {
 			if at >= 0 {
 				copy(cost[i*figures:(i+1)*figures], m.cost[at*figures:])
-			} else {
-				cost[i*figures], out.holes = unknown, true
 			}
 		}
 		return minute{at: m.at, cost: cost}
@@ -257,16 +237,9 @@ func (b *history) aligned(snap *balance.Snapshot) *history {
 	return out
 }
 
-// unknown marks, as the first figure of a bundle, that nothing is known of it.
-var unknown = float32(math.NaN())
-
-// costs are the figures of a bundle in a minute, or what counts instead.
+// costs are the figures of a bundle in a minute.
 func (b *history) costs(minute []float32, i int) []float32 {
-	c := minute[i*figures : i*figures+figures]
-	if c[0] != c[0] && b.guess != nil {
-		return b.guess[i*figures : i*figures+figures]
-	}
-	return c
+	return minute[i*figures : i*figures+figures]
 }
 
 // sum adds up by broker.
@@ -274,7 +247,7 @@ func (b *history) sum(cost []float32) []float64 {
 	sums := make([]float64, len(b.brokers)*figures)
 	for i, at := range b.owner {
 		c := b.costs(cost, i)
-		if at < 0 || c[0] != c[0] {
+		if at < 0 {
 			continue
 		}
 		s := sums[int(at)*figures : int(at)*figures+figures]

@@ -121,7 +121,7 @@ func (b *history) together(average []float64) (sums [][]float64, total, bundles 
 			d[t] = float64(c[bytesIn]+c[bytesOut]) / all[t]
 			level += average[t] * d[t]
 		}
-		if b.owner[i] < 0 || level != level {
+		if b.owner[i] < 0 {
 			continue
 		}
 		squares := 0.0

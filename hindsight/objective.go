@@ -53,7 +53,9 @@ func (a *projection) addOutlooks(peaks []peak, surges [][]surge) {
 		o.surge = make(map[int32]loadmodel.Traffic, len(bundles))
 		for _, s := range bundles {
 			if at := a.owner[s.bundle]; at >= 0 {
-				o.brokers[at] = o.brokers[at].Plus(s.traffic).Minus(a.traffic(o.rates, s.bundle))
+				usual := a.traffic(o.rates, s.bundle)
+				s.traffic.CPU = usual.CPU
+				o.brokers[at] = o.brokers[at].Plus(s.traffic).Minus(usual)
 				o.surge[s.bundle] = s.traffic
 			}
 		}

@@ -69,8 +69,8 @@ func decodePeaks(peaks []peak, names []string) [][]surge {
 func (b *history) encodePeak(surges []surge) (data []byte) {
 	for _, s := range surges {
 		data = binary.BigEndian.AppendUint32(data, nameHash(b.names[s.bundle]))
-		for _, rate := range [figures]float64{s.traffic.BytesIn, s.traffic.BytesOut, 1000 * s.traffic.Messages} {
-			data = binary.BigEndian.AppendUint16(data, uint16(math.Float32bits(float32(rate))>>16))
+		for _, rate := range ratesOf(s.traffic) {
+			data = binary.BigEndian.AppendUint16(data, uint16(math.Float32bits(rate)>>16))
 		}
 	}
 	return data

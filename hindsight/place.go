@@ -27,7 +27,9 @@ func (s *Strategy) Place(snap *balance.Snapshot, bundle string, candidates []int
 	}
 	if st.counter == nil || st.counter.snap != snap {
 		// the history stays that of the last plan, so that the next one sees all that brokers have handed over since
-		st.counter = open(snap, st.history.fold(snap, s.Rules.Memory))
+		judged := st.reconciled(snap)
+		st.counter = open(judged, st.history.fold(judged, s.Rules.Memory))
+		st.counter.snap = snap
 		st.counter.recall(st)
 	}
 	c := st.counter
@@ -102,8 +104,7 @@ func (c *counter) enter(broker int, series []float64) {
 
 // knows says whether it is known what a bundle costs.
 func (b *history) knows(i int) bool {
-	x := b.costs(b.minutes[len(b.minutes)-1].cost, i)[0]
-	return x == x
+	return b.measured[i] > 0 || b.topics[i] > 0
 }
 
 // open makes the projection that a snapshot's placements are entered in. A bundle of which nothing is known

@@ -80,7 +80,7 @@ func newPlanner(a *projection, snap *balance.Snapshot) *planner {
 // its bundles or cannot be trusted.
 func (p *planner) findMovable(snap *balance.Snapshot) {
 	latest := p.latest().cost
-	measured := func(i int) bool { return latest[i*figures] == latest[i*figures] }
+	measured := func(i int) bool { return p.measured[i] > 0 }
 	owned, known := make([]int, len(p.brokers)), make([]int, len(p.brokers))
 	for i, at := range p.owner {
 		if at < 0 {
@@ -89,7 +89,7 @@ func (p *planner) findMovable(snap *balance.Snapshot) {
 		if owned[at]++; measured(i) {
 			known[at]++
 		}
-		if c := p.costs(latest, i); c[bytesIn]+c[bytesOut] > 0 {
+		if t := p.traffic(latest, int32(i)); t.Bytes() > 0 || t.CPU > 0 {
 			p.activeTopics[at] += float64(p.topics[i]) + 1
 		}
 	}
@@ -98,10 +98,11 @@ func (p *planner) findMovable(snap *balance.Snapshot) {
 	}
 	for i, at := range p.owner {
 		if at >= 0 && p.pools.of[i] >= 0 && !snap.Stays[p.names[i]] &&
-			(measured(i) || 2*known[at] < owned[at] && p.measured[i] != later || p.trust[p.brokers[at]].suspect(snap.Now)) {
+			(measured(i) || 2*known[at] < owned[at] && p.measured[i] != later || p.suspect(int(at))) {
 			p.served[at] = append(p.served[at], int32(i))
 		}
 	}
+	p.keepPrimeSuspects(snap)
 	if !slices.IsSorted(p.names) { // ties go to the first bundle, whatever the order of the snapshot
 		for _, list := range p.served {
 			slices.SortFunc(list, func(x, y int32) int { return strings.Compare(p.names[x], p.names[y]) })

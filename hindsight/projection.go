@@ -55,11 +55,6 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 	a := &projection{history: b, scale: loadmodel.NewScale(snap), pools: k, weights: b.filter.average,
 		raw: make([]float64, len(b.minutes)), excess: make([]float64, n), level: make([]float64, n),
 		noise: make([]float64, n), risk: make([]float64, n), active: make([]bool, n), size: make([][]float64, n)}
-	for i, id := range b.brokers {
-		if a.scale.Background[i] > 0 && b.trust[id].suspect(snap.Now) { // its CPU readings are as doubtful as its rates
-			a.scale.Background[i] = 0
-		}
-	}
 	a.overhead = a.commonOverhead()
 	a.trackUnexplained(unexplained, snap.Now)
 	a.counts = [...]counted{a.newCounted(forTopics, b.topics, b.topicSums, minTopicGap),
@@ -90,8 +85,7 @@ func (a *projection) closeBrokers(snap *balance.Snapshot, resting map[string]boo
 		average += topics / float64(max(1, len(a.names)))
 	}
 	for i, id := range a.brokers {
-		a.closed[i] = resting[id] || a.burdened[i] || a.topicSums[i]+average > a.maxTopics ||
-			a.trust[id].suspect(snap.Now)
+		a.closed[i] = resting[id] || a.burdened[i] || a.topicSums[i]+average > a.maxTopics || a.suspect(i)
 		if o := conditions.Of(i); o != placement.None && o != placement.Silent { // pools leave out stale brokers
 			a.closed[i] = true
 		}

@@ -133,9 +133,7 @@ func (b *history) leaving(before *history, moved []string) string {
 	newest, gone, all := b.minutes[len(b.minutes)-1], make([]float64, len(b.brokers)), 0.0
 	for _, i := range b.moved {
 		if at := b.was[i]; at >= 0 && !slices.Contains(moved, b.names[i]) {
-			if c := b.costs(newest.cost, int(i)); c[0] == c[0] {
-				gone[at] += float64(c[bytesIn] + c[bytesOut])
-			}
+			gone[at] += b.traffic(newest.cost, i).Bytes()
 		}
 	}
 	for i := 0; i < len(newest.sums); i += figures {

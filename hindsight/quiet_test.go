@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -294,7 +295,7 @@ func TestASmallExcessLasts(t *testing.T) {
 		w.owner[1] = 0 // 61 and 59
 		w.bytes[2] *= 4
 		snap := w.look()
-		snap.Brokers[0].Load.CPU.Usage, snap.Brokers[0].StartedAt = c.cpu, w.now
+		snap.Brokers[0].Load.CPU.Usage, snap.History = c.cpu, new(load.History) // no CPU is attributed
 		p, st := m.Shed(snap, m.NewState(), nil, nil)
 		w.carryOut(p)
 		for _, d := range p.Decisions {

@@ -49,7 +49,9 @@ func (p *planner) giving(quiet bool) []bool {
 }
 
 // aim is how much above its part a broker may end.
-func (p *planner) aim(broker int) float64 { return goal + max(p.noise[broker], p.slack) }
+func (p *planner) aim(broker int) float64 {
+	return goal + max(p.noise[broker], p.slack, p.doubt(broker))
+}
 
 // relieve moves bundles from the brokers that have more than their part, the best move of all first.
 func (p *planner) relieve() {

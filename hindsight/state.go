@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 )
 
 // stateVersion is the version of State that this package writes.
@@ -54,17 +53,17 @@ type State struct {
 	// Base is the memory of the load manager that the strategy works in; nil if it has none.
 	Base balance.State `json:"base,omitempty"`
 
-	history     *history
-	moved       []string // bundles that Ballast moved since the last plan
-	pools       *pools
-	counter     *counter
-	placed      map[string]placed  // by bundle
-	calibration *load.History      // only for snapshots that come without one
-	threatened  bool               // a broker was near overload in the current minute
-	inherited   map[string]float64 // Tolerated of the previous leader
-	surges      [][]surge          // Peaks, decoded for history
-	skewed      map[string]int64   // by broker id: since when it is above the tolerance, Unix ms
-	stopping    string             // the broker that was handing over its bundles at Changed
+	history    *history
+	moved      []string // bundles that Ballast moved since the last plan
+	pools      *pools
+	counter    *counter
+	placed     map[string]placed  // by bundle
+	previous   *balance.Snapshot  // of the last cycle, with its History
+	threatened bool               // a broker was near overload in the current minute
+	inherited  map[string]float64 // Tolerated of the previous leader
+	surges     [][]surge          // Peaks, decoded for history
+	skewed     map[string]int64   // by broker id: since when it is above the tolerance, Unix ms
+	stopping   string             // the broker that was handing over its bundles at Changed
 }
 
 // pricing and beside keep the shape of the deprecated State.Price.

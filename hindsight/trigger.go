@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
@@ -67,7 +68,7 @@ type trigger struct {
 // trigger evaluates every broker. since is the time since brokers joined or left.
 func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Duration) trigger {
 	t := trigger{due: make([]bool, len(a.brokers)), tolerance: s.tolerance(a), volatility: st.volatility()}
-	if a.recheck { // some loads are only estimates
+	if slices.Contains(a.scale.State, load.Contradictory) { // some loads are only estimates
 		t.tolerance *= 2
 	} else if now-st.Planned >= calm.Milliseconds() {
 		t.tolerance = max(goal, t.tolerance/2)
@@ -80,7 +81,7 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 		if a.age < remembered { // the previous leader had a history to judge by
 			lasting = max(lasting, st.inherited[id])
 		}
-		skew := a.excess[i] - sure*a.noise[i]
+		skew := a.excess[i] - sure*a.noise[i] - a.doubt(i)
 		due, wait := a.level[i] < idle && latest[i] < idle && baseline[i] < idle && !a.closed[i], s.Rules.Quiet
 		confirmed := min(skew, baseline[i]-1) > lasting
 		if a.active[i] && (confirmed || skew > recent) {

@@ -1,6 +1,10 @@
 package hindsight
 
-import "time"
+import (
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/load"
+)
 
 // unexplainedDelay outlasts any offset between a broker's usage and traffic windows.
 const unexplainedDelay = 4 * time.Minute
@@ -14,7 +18,8 @@ func (a *projection) trackUnexplained(before map[string]int64, now int64) {
 		t := a.latest().broker(i)
 		own := a.scale.UtilizationAt(i, t)
 		since, known := before[id]
-		if !known && own <= a.scale.Limit || own-a.utilization(i, t) < riskMargin/2 || a.trust[id].suspect(now) {
+		if !known && (own <= a.scale.Limit || a.scale.State[i] == load.Settling) ||
+			own-a.utilization(i, t) < riskMargin/2 || a.suspect(i) {
 			continue
 		}
 		if !known {

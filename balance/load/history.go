@@ -1,10 +1,21 @@
 package load
 
 // History is what Ballast's load model has learned from successive load reports. It is immutable once a snapshot refers
-// to it. Times are Unix ms by Ballast's clock.
+// to it. Times are Unix ms by Ballast's clock, and CPU is in percent of one core.
 type History struct {
 	At      int64                    `json:"at"`
 	Brokers map[string]BrokerHistory `json:"brokers"`
+
+	// Bundles has the bundles that cost more or less CPU than their traffic explains, by name.
+	Bundles map[string]BundleHistory `json:"bundles,omitempty"`
+	// Revision changes with Bundles, with any broker's Background, and when a move begins or ends to test them.
+	Revision int64 `json:"revision,omitempty"`
+
+	// ProvisionalUntil is set while Bundles rests on a single snapshot, in which traffic may have been changing.
+	ProvisionalUntil int64 `json:"provisionalUntil,omitempty"`
+
+	// Readings has the bundles whose statistics were not accepted as they stand, by name. It is not stored.
+	Readings map[string]Reading `json:"-"`
 
 	// Covariance and Variance regress CPU usage on message size across brokers.
 	Covariance float64 `json:"covariance"`
@@ -14,16 +25,78 @@ type History struct {
 	Weights *Weights `json:"weights,omitempty"`
 }
 
-// BrokerHistory holds the time averages of one broker's reports.
+// BrokerHistory holds the time averages of one broker's reports, and how far they can be trusted.
 type BrokerHistory struct {
-	Usage   [3]float64 `json:"usage"`   // CPU in percent of a core; bandwidth in and out in kbit/s
+	Usage   [3]float64 `json:"usage"`   // CPU; bandwidth in and out in kbit/s
 	Limit   [3]float64 `json:"limit"`   // that Usage was reported against
 	Traffic [3]float64 `json:"traffic"` // bytes/s in, bytes/s out, messages/s
 
-	// Background is CPU usage, in percent of a core, that traffic has not explained since BackgroundSince.
+	Estimated bool `json:"estimated,omitempty"` // Limit is a guess
+
+	// Attributed is the part of the CPU in Usage that History.Bundles accounts for.
+	Attributed float64 `json:"attributed,omitempty"`
+	// Background is the part that is assumed to stay on the host. BackgroundSince is when it had outlasted every bundle
+	// under suspicion, or 0.
 	Background      float64 `json:"background,omitempty"`
 	BackgroundSince int64   `json:"backgroundSince,omitempty"`
+	// Residual is CPU usage that none of these has explained since ResidualSince, at a steady ResidualBytes
+	// per second. It can be negative.
+	Residual      float64 `json:"residual,omitempty"`
+	ResidualBytes float64 `json:"residualBytes,omitempty"`
+	ResidualSince int64   `json:"residualSince,omitempty"`
+	// Surplus is how much more than the averages predict the latest report shows of an overloaded resource.
+	Surplus [3]float64 `json:"surplus,omitzero"`
 
+	State Consistency `json:"state,omitempty"`
 	// MismatchSince is when its bundles stopped adding up to its own totals; 0 if they add up.
 	MismatchSince int64 `json:"mismatchSince,omitempty"`
+	// InvalidAt is when most of its bundle statistics were last negative or not numbers; 0 if that was long ago.
+	InvalidAt int64 `json:"invalidAt,omitempty"`
+	// SettlingSince and MovedAt are the first and the last move that its reports do not cover yet; 0 if there is none.
+	// Shed is the usage that left with those moves.
+	SettlingSince int64      `json:"settlingSince,omitempty"`
+	MovedAt       int64      `json:"movedAt,omitempty"`
+	Shed          [3]float64 `json:"shed,omitzero"`
+}
+
+// Consistency says whether a broker's reports agree with each other.
+type Consistency string
+
+// The states of a broker's reports.
+const (
+	Consistent    Consistency = ""
+	Settling      Consistency = "settling"      // they still show bundles that have moved, or a recent mismatch
+	Contradictory Consistency = "contradictory" // its bundle statistics are invalid, or do not add up to its totals
+)
+
+// BundleHistory is what a bundle costs beyond the price of its traffic.
+type BundleHistory struct {
+	CPU float64 `json:"cpu"` // negative if the bundle is cheaper than most
+	// Followed is set once the CPU has moved with the bundle. Until then it is a presumption.
+	Followed bool `json:"followed,omitempty"`
+	// Moved is set from a move until the new owner's reports cover it.
+	Moved bool `json:"moved,omitempty"`
+}
+
+// Quality says where a bundle's accepted traffic comes from.
+type Quality uint8
+
+// The qualities of a reading.
+const (
+	Measured    Quality = iota // by its owner
+	CarriedOver                // from earlier statistics, because newer ones are missing or distorted by a move
+	Estimated                  // from its owner's totals
+	Rejected                   // its statistics are not credible; the traffic is carried over or estimated
+)
+
+// Reading is the traffic that the load model accepts for a bundle.
+type Reading struct {
+	Traffic [3]float64 // as in BrokerHistory
+	Topics  int64
+	Clients int64 // producers and consumers
+	Quality Quality
+	At      int64 // when the statistics behind it were measured; 0 if there are none
+
+	Replaces int64   // MeasuredAt of the statistics that it stands in for; -1 if the bundle has none
+	Jump     float64 // 1 + the bytes/s of a rejected jump that the next statistics can confirm; 0 if there is none
 }

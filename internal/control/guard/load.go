@@ -47,7 +47,7 @@ func (c *check) value(by Figure, broker int, t loadmodel.Traffic) float64 {
 // trafficOf returns what moves with a bundle: its measured traffic, or else what the decision states.
 func (c *check) trafficOf(d *plan.Decision) (t loadmodel.Traffic, known bool) {
 	if i := c.snap.BundleIndex(d.Bundle); i >= 0 && c.snap.Bundles[i].Known {
-		return loadmodel.TrafficOf(&c.snap.Bundles[i].Stats), true
+		return c.model().Bundle(i), true
 	}
 	if !measured(d.Throughput) || !measured(d.MsgRate) {
 		return t, false

@@ -15,9 +15,11 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -129,6 +131,18 @@ func (w *world) run(d *datadriven.TestData) (string, error) {
 	return "", fmt.Errorf("what is %q?", d.Cmd)
 }
 
+// history takes the figures of a dialogue as they stand, and any CPU beyond traffic for the host's.
+func (w *world) history() *load.History {
+	w.snap.History = nil
+	h := loadmodel.Reconcile(nil, w.snap.Index())
+	h.Readings, h.Bundles = nil, nil
+	for id, b := range h.Brokers {
+		b.Background, b.Attributed, b.Surplus = max(0, b.Background+b.Attributed), 0, [3]float64{}
+		h.Brokers[id] = b
+	}
+	return h
+}
+
 func (w *world) observe(h *Harm) { w.state = Observe(w.state, w.snap.Index(), h, w.limits()) }
 
 func (w *world) limits() Limits {
@@ -160,6 +174,7 @@ func (w *world) check(lines []string) (string, error) {
 		decisions = append(decisions, d)
 	}
 	view := w.view()
+	w.snap.History = w.history()
 	v := Check(w.snap.Index(), decisions, view, w.state, w.limits())
 	var out strings.Builder
 	for _, d := range decisions {

@@ -1,10 +1,11 @@
 package loadmodel
 
 import (
+	"maps"
 	"math"
+	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 )
 
@@ -14,65 +15,110 @@ const (
 
 	// saturation is the fraction of a resource above which usage no longer shows demand.
 	saturation = 0.95
-
-	// Unexplained CPU counts as background load under these conditions, in fractions of the broker's CPU.
-	backgroundMin    = 0.12            // it is at least this large,
-	backgroundLead   = 0.1             // it put the broker this far above the mean,
-	backgroundMinCPU = 0.4             // and above this level,
-	backgroundDelay  = 4 * time.Minute // and it has outlasted any offset between the CPU and traffic windows.
 )
 
-// Learn folds a snapshot's broker reports into a history, which may be nil, and returns a new one. It reads no bundles.
-func Learn(before *load.History, snap *balance.Snapshot) *load.History {
-	return learn(before, snap, defaultHalfLife)
-}
-
-func learn(before *load.History, snap *balance.Snapshot, halfLife time.Duration) *load.History {
-	first := before == nil || len(before.Brokers) == 0
-	if first {
-		before = &load.History{At: snap.Now - time.Minute.Milliseconds()}
-	}
-	h := *before
-	h.At, h.Brokers = snap.Now, make(map[string]load.BrokerHistory, len(snap.Brokers))
-	elapsed := time.Duration(max(0, snap.Now-before.At)) * time.Millisecond
-	latest, keep := samplesOf(snap), decay(elapsed, halfLife)
-	was, is := meanTraffic(averaged(snap, latest, before)).Bytes(), meanTraffic(latest).Bytes()
-	if is > 2*was || was > 2*is {
-		keep = 0 // prices do not extrapolate that far
-	}
-	for i := range latest {
-		s, id := &latest[i], snap.Brokers[i].ID
-		if !s.ok {
+// followLimits starts the averages of new brokers, and of those whose limits have changed. An estimate shows only
+// utilization, so everything that was learned from it is converted to the new limits.
+func (s *step) followLimits() {
+	factors := make([]float64, len(s.brokers))
+	for i := range s.brokers {
+		b, x := &s.brokers[i], &s.latest[i]
+		_, seen := s.past.Brokers[s.snap.Brokers[i].ID]
+		if factors[i] = 1; !x.ok || seen && b.Limit == x.limit {
 			continue
 		}
-		b, seen := before.Brokers[id]
-		traffic := [...]float64{s.traffic.BytesIn, s.traffic.BytesOut, s.traffic.Messages}
-		if !seen || b.Limit != s.limit { // usage against another limit, such as an estimate's, is not comparable
-			b = load.BrokerHistory{Usage: s.usage, Limit: s.limit, Traffic: traffic, MismatchSince: b.MismatchSince}
+		if b.Estimated && b.Limit[CPU] > 0 {
+			factors[i] = x.limit[CPU] / b.Limit[CPU]
+			b.Attributed, b.Background = b.Attributed*factors[i], b.Background*factors[i]
 		}
-		if hidesOverload(b, s, overloadLimit(snap)) {
-			b.Usage, b.Traffic = s.usage, traffic
+		if !b.Estimated || b.MovedAt == 0 {
+			b.Usage, b.Traffic = x.usage, x.traffic.rates()
+		} else {
+			for r := range b.Usage {
+				factor := ratio(x.limit[r], b.Limit[r])
+				b.Usage[r], b.Shed[r] = b.Usage[r]*factor, b.Shed[r]*factor
+			}
 		}
-		b.Usage, b.Traffic = blend(b.Usage, s.usage, keep), blend(b.Traffic, traffic, keep)
-		h.Brokers[id] = b
+		b.Limit = x.limit
 	}
-	learnBackground(&h, snap, latest, first, elapsed)
-	learnMessageWeight(&h, latest, elapsed)
-	return &h
+	for i := range s.brokers {
+		if s.latest[i].ok {
+			s.brokers[i].Estimated = s.snap.Brokers[i].Estimated
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.h.Bundles)) {
+		if owner, cost := ownerOf(s.snap, name), s.h.Bundles[name]; owner >= 0 && factors[owner] != 1 {
+			cost.CPU *= factors[owner]
+			s.setBundle(name, cost)
+		}
+	}
 }
 
-// hidesOverload reports whether a broker's averages would hide an overloaded NIC. Brokers measure usage up to a minute
-// after traffic, so a surge leaves averages that make its traffic look cheap. Once traffic has fallen, it is the usage
-// that is out of date. CPU is left to the average, because it also spikes without traffic.
-func hidesOverload(past load.BrokerHistory, s *sample, limit float64) bool {
-	const steady = 0.9
-	growth := ratio(s.traffic.Bytes(), averageTraffic(past).Bytes())
-	for _, r := range [...]int{BandwidthIn, BandwidthOut} {
-		if growth >= steady && s.usage[r] > limit*s.limit[r] && past.Usage[r]*growth < steady*s.usage[r] {
-			return true
+func (s *step) averaged(broker int) sample { return averaged(s.latest[broker], &s.brokers[broker]) }
+
+func (s *step) averages() []sample {
+	all := make([]sample, len(s.brokers))
+	for i := range all {
+		all[i] = s.averaged(i)
+	}
+	return all
+}
+
+func (s *step) fitPrices() prices { return fitPrices(s.averages(), s.h) }
+
+// average folds the latest reports into the averages. Those of a broker stand still until its reports cover its moves,
+// unless all brokers together use far more than they predict: the prices were then too low.
+func (s *step) average(halfLife time.Duration) {
+	elapsed := time.Duration(max(0, s.snap.Now-s.past.At)) * time.Millisecond
+	keep, held := decay(elapsed, halfLife), halfLife > 0
+	if was, is := meanTraffic(s.averages()).Bytes(), meanTraffic(s.latest).Bytes(); is > 2*was || was > 2*is {
+		keep = 0 // prices do not extrapolate that far
+	}
+	var predicted, reported Vector
+	for i := range s.brokers {
+		for r := range reported {
+			predicted[r], reported[r] = predicted[r]+s.brokers[i].Usage[r], reported[r]+s.latest[i].usage[r]
 		}
 	}
-	return false
+	for r := range reported {
+		held = held && reported[r] <= mismatchFactor*predicted[r]
+	}
+	for i := range s.brokers {
+		b, x, kept := &s.brokers[i], &s.latest[i], keep
+		if !x.ok || b.MovedAt != 0 && held {
+			continue
+		}
+		if s.tested[i] {
+			kept = 0
+		}
+		b.Usage, b.Traffic = blend(b.Usage, x.usage, kept), blend(b.Traffic, x.traffic.rates(), kept)
+		b.Attributed += (1 - kept) * (s.attributed(i) - b.Attributed)
+	}
+	s.learnMessageWeight(elapsed)
+}
+
+// findSurplus keeps the averages from hiding an overload that a broker reports.
+func (s *step) findSurplus() {
+	weights, limit := weightsOf(s.snap, s.h.Weights), overloadLimit(s.snap)
+	var accounts []account
+	var p prices
+	for i := range s.brokers {
+		b, x := &s.brokers[i], &s.latest[i]
+		b.Surplus = Vector{}
+		for r, weight := range (Vector{weights.CPU, weights.BandwidthIn, weights.BandwidthOut}) {
+			usage := x.usage[r] - b.Shed[r]
+			if !x.ok || !(weight*usage > limit*x.limit[r]) {
+				continue
+			}
+			if accounts == nil {
+				snap := *s.snap
+				snap.History = s.h
+				accounts, p = book(&snap, s.latest, ReadingsOf(&snap)), s.fitPrices()
+			}
+			modelled := fixedUsage(&p, s.averaged(i), b)[r] + p.Cost(accounts[i].clients.Plus(accounts[i].other))[r]
+			b.Surplus[r] = max(0, usage-modelled)
+		}
+	}
 }
 
 // decay is the weight that the past keeps.
@@ -91,55 +137,25 @@ func blend(past, latest [3]float64, keep float64) [3]float64 {
 }
 
 // learnMessageWeight compares brokers with different message sizes, each value relative to the mean.
-func learnMessageWeight(h *load.History, latest []sample, elapsed time.Duration) {
-	usable, cpu := make([]sample, 0, len(latest)), 0.0
-	for _, s := range latest {
-		if s.ok && s.measured[CPU] && s.usage[CPU] < saturation*s.limit[CPU] {
-			usable, cpu = append(usable, s), cpu+s.usage[CPU]
+func (s *step) learnMessageWeight(elapsed time.Duration) {
+	usable, cpu := make([]sample, 0, len(s.latest)), 0.0
+	for i, x := range s.latest {
+		b := &s.brokers[i]
+		if x.ok && x.measured[CPU] && x.usage[CPU] < saturation*x.limit[CPU] && b.State == load.Consistent {
+			x.usage[CPU] = max(0, x.usage[CPU]-b.Attributed-b.Background)
+			usable, cpu = append(usable, x), cpu+x.usage[CPU]
 		}
 	}
-	mean, n := meanTraffic(usable), float64(len(usable))
+	mean, n, h := meanTraffic(usable), float64(len(usable)), s.h
 	if n < 2 || significant(cpu) == 0 || mean.Bytes() < 1 || mean.Messages < 1 {
 		return
 	}
 	keep, weight := decay(elapsed, priceHalfLife), min(elapsed.Minutes(), 1)/n
 	h.Covariance, h.Variance = h.Covariance*keep, h.Variance*keep
-	for _, s := range usable {
-		bytes := s.traffic.Bytes() / mean.Bytes()
-		difference := s.traffic.Messages/mean.Messages - bytes
-		h.Covariance += weight * difference * (s.usage[CPU]*n/cpu - bytes)
+	for _, x := range usable {
+		bytes := x.traffic.Bytes() / mean.Bytes()
+		difference := x.traffic.Messages/mean.Messages - bytes
+		h.Covariance += weight * difference * (x.usage[CPU]*n/cpu - bytes)
 		h.Variance += weight * difference * difference
-	}
-}
-
-// learnBackground finds brokers that use far more CPU than their traffic would cost on their peers. In the first
-// snapshot such load is dated from the broker's start, so that a one-shot plan sees it.
-func learnBackground(h *load.History, snap *balance.Snapshot, latest []sample, first bool, elapsed time.Duration) {
-	average := averaged(snap, latest, h)
-	p, mean := fitPrices(average, h), 0.0
-	for i := range latest {
-		mean += ratio(latest[i].usage[CPU], latest[i].limit[CPU]*float64(len(h.Brokers)))
-	}
-	unexplained := func(s *sample) float64 { return s.usage[CPU] - p.Cost(s.traffic)[CPU] }
-	for i := range latest {
-		s, id := &latest[i], snap.Brokers[i].ID
-		if !s.ok {
-			continue
-		}
-		b, excess := h.Brokers[id], min(unexplained(s), unexplained(&average[i]))
-		standsOut := ratio(s.usage[CPU], s.limit[CPU]) > max(mean+backgroundLead, backgroundMinCPU)
-		switch {
-		case excess <= backgroundMin*s.limit[CPU]:
-			b.Background, b.BackgroundSince = 0, 0
-		case b.Background > 0 && snap.Now-b.BackgroundSince < backgroundDelay.Milliseconds():
-			b.Background = unexplained(&average[i])
-		case b.Background > 0: // slowly: after a move, the CPU and traffic windows disagree for a minute or two
-			b.Background += (excess - b.Background) * (1 - decay(elapsed, backgroundDelay))
-		case standsOut && p.cpuExplained && first:
-			b.Background, b.BackgroundSince = excess, snap.Brokers[i].StartedAt
-		case standsOut && p.cpuExplained:
-			b.Background, b.BackgroundSince = excess, snap.Now
-		}
-		h.Brokers[id] = b
 	}
 }

@@ -14,128 +14,19 @@ import (
 type Model struct {
 	*Scale
 
-	reading  func(bundle int) (Traffic, bool)
+	readings Readings
+	extra    []float64   // by bundle: further CPU; see Cautious
 	accounts []account   // by broker
 	moved    map[int]int // bundle to broker
 	pools    *pools      // computed on first use
 }
 
-// account is the traffic booked on one broker.
-type account struct {
-	clients  Traffic
-	other    Traffic // system topics, and reported traffic that no bundle accounts for
-	measured Traffic // of all its bundles that have statistics, before any applied move
-	arrived  Traffic // the part of measured that arrived after its report
-	estimate Traffic // of each client bundle without statistics
-
-	known, unknown int  // client bundles with and without statistics
-	unknownSystem  bool // it owns a system bundle without statistics
-	excluded       bool
-}
-
-// systemAllowance is the most traffic attributed to unmeasured system topics on one broker.
-var systemAllowance = Traffic{BytesIn: 1e6, BytesOut: 1e6, Messages: 1000}
-
 // Of builds the model of an indexed snapshot in one pass over its bundles.
 func Of(snap *balance.Snapshot) *Model {
-	return OfReadings(snap, func(i int) (Traffic, bool) { return measuredTraffic(&snap.Bundles[i]) })
-}
-
-// OfReadings is Of for a caller that filters or remembers bundle statistics. reading returns a bundle's traffic, or no
-// traffic and false if it is unknown.
-func OfReadings(snap *balance.Snapshot, reading func(bundle int) (Traffic, bool)) *Model {
-	m := &Model{reading: reading, Scale: NewScale(snap), accounts: make([]account, len(snap.Brokers)),
-		moved: map[int]int{}}
-	for i := range snap.Bundles {
-		b := &snap.Bundles[i]
-		owner := snap.BrokerIndex(b.Owner)
-		if owner < 0 {
-			continue
-		}
-		a := &m.accounts[owner]
-		t, ok := reading(i)
-		a.measured = a.measured.Plus(t)
-		if b.OwnerSince > snap.Brokers[owner].LoadHeard {
-			a.arrived = a.arrived.Plus(t)
-		}
-		switch {
-		case !event.IsOrdinary(b.Name):
-			a.other, a.unknownSystem = a.other.Plus(t), a.unknownSystem || !ok && event.IsSystem(b.Name)
-		case ok:
-			a.clients = a.clients.Plus(t)
-			a.known++
-		default:
-			a.unknown++
-		}
-	}
-	m.bookRemainders()
+	snap = Reconciled(snap)
+	m := &Model{readings: ReadingsOf(snap), Scale: NewScale(snap), moved: map[int]int{}}
+	m.accounts = book(snap, m.latest, m.readings)
 	return m
-}
-
-func measuredTraffic(b *balance.Bundle) (Traffic, bool) {
-	if !b.Known {
-		return Traffic{}, false
-	}
-	return fromStats(&b.Stats)
-}
-
-// bookRemainders books what brokers report beyond their measured bundles; Extensible brokers publish only their
-// busiest. A report that predates a move leaves a remainder on the source and an equal surplus on the destination, so
-// only the cluster's net remainder is real.
-func (m *Model) bookRemainders() {
-	var gross, reported, measured Traffic
-	remainders := make([]Traffic, len(m.accounts))
-	for i := range m.accounts {
-		if m.Known(i) {
-			remainders[i] = m.remainder(i)
-			gross = gross.Plus(remainders[i])
-			reported, measured = reported.Plus(m.latest[i].traffic), measured.Plus(m.accounts[i].measured)
-		}
-	}
-	net := reported.Minus(measured)
-	for i, rest := range remainders {
-		a := &m.accounts[i]
-		rest.BytesIn *= min(1, ratio(net.BytesIn, gross.BytesIn))
-		rest.BytesOut *= min(1, ratio(net.BytesOut, gross.BytesOut))
-		rest.Messages *= min(1, ratio(net.Messages, gross.Messages))
-		switch {
-		case len(m.snap.Bundles) == 0: // broker totals are all there is
-			a.clients = rest
-		case a.unknown == 0 || m.isSystemTraffic(i, rest):
-			a.other = a.other.Plus(rest)
-		default:
-			a.clients, a.estimate = a.clients.Plus(rest), rest.Times(1/float64(a.unknown))
-		}
-	}
-}
-
-// remainder is what a broker reported beyond the measured bundles that it owned at the time.
-func (m *Model) remainder(broker int) Traffic {
-	a, b := &m.accounts[broker], &m.snap.Brokers[broker]
-	rest := m.latest[broker].traffic.Minus(a.measured.Minus(a.arrived))
-	at := m.snap.LoadIndex(b.ID)
-	if at < 0 || rest.Bytes() < 1 {
-		return rest
-	}
-	for _, top := range m.snap.Load[at].TopBundles {
-		i := m.snap.BundleIndex(top.BundleName)
-		if i >= 0 && m.snap.Bundles[i].Owner != b.ID && m.snap.Bundles[i].OwnerSince > b.LoadHeard {
-			rest = rest.Minus(TrafficOf(&top.Stats))
-		}
-	}
-	return rest
-}
-
-// isSystemTraffic reports whether a remainder belongs to the broker's system topics, which a top-bundles report never
-// lists. That report omits a client bundle with traffic only when it is full.
-func (m *Model) isSystemTraffic(broker int, rest Traffic) bool {
-	a := &m.accounts[broker]
-	if !a.unknownSystem || rest.Minus(systemAllowance) != (Traffic{}) {
-		return false
-	}
-	at, set := m.snap.LoadIndex(m.snap.Brokers[broker].ID), m.snap.Settings
-	return a.clients.Idle() || at >= 0 && set != nil && m.snap.Load[at].HasTop &&
-		int64(len(m.snap.Load[at].TopBundles)) < set.LoadBalancerMaxNumberOfBundlesInBundleLoadReport
 }
 
 // Traffic returns a broker's client traffic. System topics, Ballast's among them, are left out.
@@ -149,15 +40,20 @@ func (m *Model) AllTraffic(broker int) Traffic {
 // Bundle returns a bundle's traffic. Without statistics it is an equal part of what its owner reports beyond the
 // measured bundles.
 func (m *Model) Bundle(bundle int) Traffic {
-	b := &m.snap.Bundles[bundle]
-	t, ok := m.reading(bundle)
-	if ok || !event.IsOrdinary(b.Name) {
-		return t
+	b, r := &m.snap.Bundles[bundle], m.readings.Of(bundle)
+	if owner := m.snap.BrokerIndex(b.Owner); r.unknown() && owner >= 0 && event.IsOrdinary(b.Name) {
+		r.Traffic = r.Traffic.Plus(m.accounts[owner].estimate)
 	}
-	if owner := m.snap.BrokerIndex(b.Owner); owner >= 0 {
-		return m.accounts[owner].estimate
+	if m.extra != nil {
+		r.Traffic.CPU += m.extra[bundle]
 	}
-	return t
+	return r.Traffic
+}
+
+// Overloaded reports whether a broker is above the overload threshold. That is so at once when it reports more than
+// the bundles that have left it since can account for.
+func (m *Model) Overloaded(broker int) bool {
+	return m.Known(broker) && m.Utilization(broker) > m.Limit
 }
 
 // Load returns the quantity that is balanced, as a fraction of the broker's capacity.
@@ -181,7 +77,7 @@ func (m *Model) UtilizationWith(broker int, more Traffic) float64 {
 func (m *Model) Pressure(broker int, clients Traffic) float64 {
 	const penalty = 100
 	x := m.LoadAt(broker, clients)
-	if m.cpuExplained {
+	if m.cpuExplained || m.extra != nil {
 		x += penalty * max(0, m.UtilizationAt(broker, clients.Plus(m.accounts[broker].other))-m.Limit)
 	}
 	return x
@@ -251,5 +147,5 @@ func (m *Model) Exclude(ids ...string) *Model {
 // Clone returns a model on which moves can be tried without changing m.
 func (m *Model) Clone() *Model {
 	return &Model{Scale: m.Scale, accounts: slices.Clone(m.accounts), moved: maps.Clone(m.moved), pools: m.pools,
-		reading: m.reading}
+		readings: m.readings, extra: m.extra}
 }

@@ -53,7 +53,7 @@ func TestImbalanceAndUtilization(t *testing.T) {
 		{"half the cores", 80, func(c *loadtest.Cluster) { c.Cores[0] = 4 }, 0.8 / 0.48, 0.8},
 		{"slow NIC", 80, func(c *loadtest.Cluster) { c.NIC[0] = 4e5 }, 0.8 / 0.48, 0.8},
 		{"background CPU", 80, func(c *loadtest.Cluster) { c.Background[0] = 240 }, 0.7 / 0.5, 0.7},
-		{"noisy shared host", 0.5, func(c *loadtest.Cluster) { c.Background = []float64{718, 300, 450} }, 1, 0.9},
+		{"noisy shared host", 0.5, func(c *loadtest.Cluster) { c.Background = []float64{638, 300, 450} }, 1, 0.8},
 		{"system topics", 2, func(c *loadtest.Cluster) { c.Add("pulsar/system", 0, 8, 9) }, 1, 0.05},
 		{"below the idle floor", 0, func(c *loadtest.Cluster) { c.Add("t/n", 0, 0.09, 1) }, 1, 0},
 		{"above the idle floor", 0, func(c *loadtest.Cluster) { c.Add("t/n", 0, 0.11, 1) }, 3, 0},
@@ -90,7 +90,7 @@ func reportAs(manager string, snap *balance.Snapshot) *balance.Snapshot {
 
 func TestMovePredictsTheNextReports(t *testing.T) {
 	c := equal(80)
-	c.Cores[1], c.Background[0] = 16, 240
+	c.Cores[1] = 16
 	before := c.Snapshot()
 	moved := loadmodel.Of(before)
 	moved.Move(0, 1)
@@ -154,7 +154,7 @@ func TestCapacityOverrides(t *testing.T) {
 
 func TestBackgroundCPUIsAveragedAndMustLast(t *testing.T) {
 	c, tracker := equal(80), new(loadmodel.Tracker)
-	for minute, want := range [][2]float64{{0.4, 1}, {0.55, 1}, {0.625, 1}, {0.66, 1}, {0.68, 1}, {0.69, 1.381}} {
+	for minute, want := range [][2]float64{{0.4, 1}, {0.55, 1}, {0.625, 1}, {0.66, 1}, {0.68, 1}, {0.7, 1.4}} {
 		snap := c.Snapshot()
 		tracker.Observe(snap)
 		near(t, fmt.Sprint("utilization in minute ", minute), loadmodel.Of(snap).Utilization(0), want[0])
@@ -212,7 +212,7 @@ func TestMismatches(t *testing.T) {
 				tc.change(snap)
 			}
 			tracker.Observe(snap)
-			if got := loadmodel.Of(snap).Mismatches(); (len(got) > 0) != want {
+			if got := loadmodel.Mismatches(snap); (len(got) > 0) != want {
 				t.Errorf("%s, after %d s: %+v", tc.name, 90*step, got)
 			}
 			c.Now += 90_000

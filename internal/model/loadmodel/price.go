@@ -17,6 +17,10 @@ const (
 	oneCore          = 100.0
 	maxCPUPerMessage = oneCore / 5000
 	maxCPUPerByte    = oneCore / 10e6
+	maxCPUPerClient  = oneCore / 50_000
+
+	// Pulsar counts a bonded interface and its members, so each byte can count several times.
+	maxInterfaces = 4
 
 	// minPrice, a fraction of the highest price, keeps traffic comparable when brokers report no usage yet.
 	minPrice = 1e-7
@@ -38,7 +42,7 @@ type prices struct {
 // Cost returns the resources that traffic uses on any broker. It is linear.
 func (p *prices) Cost(t Traffic) Vector {
 	return Vector{
-		CPU:          p.cpuPerByte*t.Bytes() + p.cpuPerMessage*t.Messages,
+		CPU:          p.cpuPerByte*t.Bytes() + p.cpuPerMessage*t.Messages + t.CPU,
 		BandwidthIn:  p.inPerByte * t.BytesIn,
 		BandwidthOut: p.outPerByte*t.BytesOut + p.outPerByteIn*t.BytesIn,
 	}
@@ -49,6 +53,7 @@ func fitPrices(samples []sample, h *load.History) prices {
 	mean, byMessages := meanTraffic(samples), messageWeight(h)
 	p := prices{cpuPerByte: ratio(1-byMessages, mean.Bytes()), cpuPerMessage: ratio(byMessages, mean.Messages)}
 	var cpu, in, out, replicas []float64
+	counted := timesCounted(samples)
 	for i := range samples {
 		s := &samples[i]
 		work := p.Cost(s.traffic)[CPU]
@@ -66,18 +71,18 @@ func fitPrices(samples []sample, h *load.History) prices {
 			out = append(out, s.usage[BandwidthOut]/kbitOut)
 		}
 		if s.measured[BandwidthOut] && kbitIn > 0 {
-			replicas = append(replicas, (s.usage[BandwidthOut]-kbitOut)/kbitIn)
+			replicas = append(replicas, (s.usage[BandwidthOut]-counted*kbitOut)/kbitIn)
 		}
 	}
 	// A byte can cost less than a byte: traffic may bypass the measured interface.
-	p.inPerByte = kbitPerByte * clamp(median(in, 1), minPrice, 1)
-	p.outPerByte = kbitPerByte * clamp(median(out, 1), minPrice, 1)
-	p.outPerByteIn = kbitPerByte * clamp(median(replicas, 0), 0, maxReplicas)
+	p.inPerByte = kbitPerByte * clamp(median(in, 1), minPrice, counted)
+	p.outPerByte = kbitPerByte * clamp(median(out, 1), minPrice, counted)
+	p.outPerByteIn = kbitPerByte * clamp(median(replicas, 0), 0, counted*maxReplicas)
 	if len(cpu) == 0 {
 		p.cpuPerByte, p.cpuPerMessage = minPrice*maxCPUPerByte, minPrice*maxCPUPerMessage
 		return p
 	}
-	plausible := maxCPUPerByte*mean.Bytes() + maxCPUPerMessage*mean.Messages
+	plausible := plausibleCPU(mean)
 	highest := plausible * max(1, plausible*plausible/(oneCore*oneCore)) / p.Cost(mean)[CPU]
 	if slices.ContainsFunc(samples, func(s sample) bool { return s.unitless }) {
 		highest = math.Inf(1)
@@ -86,6 +91,24 @@ func fitPrices(samples []sample, h *load.History) prices {
 	p.cpuPerByte, p.cpuPerMessage = p.cpuPerByte*price, p.cpuPerMessage*price
 	p.cpuExplained = len(cpu) >= 2 && price < highest
 	return p
+}
+
+func plausibleCPU(t Traffic) float64 { return maxCPUPerByte*t.Bytes() + maxCPUPerMessage*t.Messages }
+
+// timesCounted returns how often brokers count each byte of their traffic: once, unless all busy ones agree on more.
+func timesCounted(samples []sample) float64 {
+	const busy, agree = 0.05, 1.15
+	var times []float64
+	for i := range samples {
+		if s := &samples[i]; s.ok && s.traffic.BytesIn*kbitPerByte > busy*s.limit[BandwidthIn]/maxInterfaces &&
+			s.measured[BandwidthIn] {
+			times = append(times, s.usage[BandwidthIn]/(s.traffic.BytesIn*kbitPerByte))
+		}
+	}
+	if x := median(times, 1); len(times) >= 2 && x < agree*times[0] {
+		return clamp(math.Round(x), 1, maxInterfaces)
+	}
+	return 1
 }
 
 // messageWeight is the fraction of CPU cost that follows messages rather than bytes. It starts at a half and changes in

@@ -17,7 +17,7 @@ type Projection struct {
 
 // Project returns the projection for a positive multiple of the client traffic. m must not change while it is in use.
 func (m *Model) Project(factor float64) *Projection {
-	return &Projection{model: m, factor: factor}
+	return &Projection{model: m.Cautious(), factor: factor}
 }
 
 // Bundle returns a bundle's projected traffic.
@@ -103,7 +103,7 @@ func (x *Machine) Report(clients Traffic, d *event.BrokerLoadData, h load.Broker
 			*u = event.ResourceUsage{Usage: h.Usage[r], Limit: h.Limit[r]}
 		}
 	}
-	h.Traffic = [...]float64{t.BytesIn, t.BytesOut, t.Messages}
+	h.Traffic, h.Attributed, h.Surplus = t.rates(), t.CPU, Vector{}
 	d.MsgThroughputIn, d.MsgThroughputOut, d.MsgThroughputEMA = t.BytesIn, t.BytesOut, t.Bytes()
 	d.MsgRateIn = t.Messages * ratio(t.BytesIn, t.Bytes())
 	d.MsgRateOut = t.Messages - d.MsgRateIn

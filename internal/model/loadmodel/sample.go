@@ -2,7 +2,6 @@ package loadmodel
 
 import (
 	"math"
-	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
@@ -72,20 +71,26 @@ func (s *sample) inferBandwidth(nic float64) {
 	}
 }
 
-// averaged returns the samples with the history's averages in place of the latest values.
-func averaged(snap *balance.Snapshot, latest []sample, h *load.History) []sample {
-	samples := slices.Clone(latest)
-	for i := range samples {
-		if past, ok := h.Brokers[snap.Brokers[i].ID]; ok && samples[i].ok {
-			samples[i].usage, samples[i].traffic = past.Usage, averageTraffic(past)
-		}
-	}
-	return samples
+// averaged returns a sample with the history's averages in place of the latest values, and without the CPU that is
+// attributed to bundles or to the host.
+func averaged(s sample, h *load.BrokerHistory) sample {
+	s.usage, s.traffic = h.Usage, averageTraffic(*h)
+	s.usage[CPU] = max(0, s.usage[CPU]-h.Attributed-h.Background)
+	return s
 }
 
-func averageTraffic(h load.BrokerHistory) Traffic {
-	return Traffic{h.Traffic[0], h.Traffic[1], h.Traffic[2]}
+// fixedUsage is the usage of a broker that no bundle accounts for, given its averaged sample.
+func fixedUsage(p *prices, average sample, h *load.BrokerHistory) (fixed Vector) {
+	for r, cost := range p.Cost(average.traffic) {
+		if average.measured[r] {
+			fixed[r] = average.usage[r] - cost
+		}
+	}
+	fixed[CPU] += h.Background
+	return fixed
 }
+
+func averageTraffic(h load.BrokerHistory) Traffic { return trafficFrom(h.Traffic) }
 
 func meanTraffic(samples []sample) Traffic {
 	sum, n := Traffic{}, 0.0

@@ -32,10 +32,12 @@ type Scale struct {
 
 	Capacity   []Vector  // always positive: an unknown or absurd limit is replaced by the median
 	Weight     Vector    // 0 for a resource that is switched off or that no broker reports
-	Fixed      []Vector  // time-averaged usage minus the cost of the reported traffic; can be negative
-	Background []float64 // the lasting, exceptional part of fixed CPU that balancing makes up for
+	Fixed      []Vector  // usage that no bundle accounts for; can be negative
+	Background []float64 // the part of fixed CPU that is attributed to the host; balancing makes up for it
 	Limit      float64   // utilization above which a broker is overloaded; +Inf without settings
 	Measured   bool      // some broker reports a resource that counts; if not, utilization means nothing
+
+	State []load.Consistency
 
 	snap    *balance.Snapshot
 	latest  []sample
@@ -44,27 +46,29 @@ type Scale struct {
 	latency float64   // median, ms
 }
 
-// NewScale calibrates the model from the brokers' reports and the snapshot's history. It reads no bundles.
+// NewScale calibrates the model from the brokers' reports and the snapshot's history.
 func NewScale(snap *balance.Snapshot) *Scale {
+	snap = Reconciled(snap)
 	h, n := snap.History, len(snap.Brokers)
-	if h == nil {
-		h = Learn(nil, snap)
-	}
 	s := &Scale{snap: snap, latest: samplesOf(snap), weights: weightsOf(snap, h.Weights), Limit: overloadLimit(snap),
-		Capacity: make([]Vector, n), Fixed: make([]Vector, n), Background: make([]float64, n), memory: make([]float64, n)}
-	average := averaged(snap, s.latest, h)
+		Capacity: make([]Vector, n), Fixed: make([]Vector, n), Background: make([]float64, n), memory: make([]float64, n),
+		State: make([]load.Consistency, n)}
+	average, pasts := make([]sample, n), make([]load.BrokerHistory, n)
+	for i := range average {
+		past, seen := h.Brokers[snap.Brokers[i].ID]
+		if average[i] = s.latest[i]; seen && average[i].ok {
+			average[i], pasts[i] = averaged(s.latest[i], &past), past
+		}
+	}
 	s.prices = fitPrices(average, h)
 	s.readCapacities()
 	var latencies []float64
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
-		for r, cost := range s.Cost(average[i].traffic) {
-			if average[i].measured[r] {
-				s.Fixed[i][r] = average[i].usage[r] - cost
-			}
-		}
-		if past := h.Brokers[b.ID]; snap.Now-past.BackgroundSince >= backgroundDelay.Milliseconds() {
-			s.Background[i] = past.Background
+		s.Fixed[i], s.Background[i], s.State[i] = fixedUsage(&s.prices, average[i], &pasts[i]), pasts[i].Background,
+			pasts[i].State
+		for r, surplus := range pasts[i].Surplus {
+			s.Fixed[i][r] += surplus
 		}
 		s.memory[i], _ = s.memoryOf(i)
 		if b.PublishLatency > 0 {
@@ -165,23 +169,6 @@ func (s *Scale) LoadAt(broker int, t Traffic) float64 {
 func (s *Scale) UtilizationAt(broker int, t Traffic) float64 {
 	x, _ := s.peak(broker, s.Fixed[broker], t)
 	return max(x, s.memory[broker])
-}
-
-// Predict writes into d what a broker would report after carrying the traffic for a long time, and returns its history
-// with matching averages.
-func (s *Scale) Predict(broker int, t Traffic, d *event.BrokerLoadData, h load.BrokerHistory) load.BrokerHistory {
-	for r, u := range [Resources]*event.ResourceUsage{&d.CPU, &d.BandwidthIn, &d.BandwidthOut} {
-		if h.Usage[r] = max(0, s.Fixed[broker][r]+s.Cost(t)[r]); u.Limit > 0 {
-			u.Usage = h.Usage[r]
-		}
-	}
-	h.Traffic = [...]float64{t.BytesIn, t.BytesOut, t.Messages}
-	d.MsgThroughputIn, d.MsgThroughputOut, d.MsgThroughputEMA = t.BytesIn, t.BytesOut, t.Bytes()
-	d.MsgRateIn = t.Messages * ratio(t.BytesIn, t.Bytes())
-	d.MsgRateOut = t.Messages - d.MsgRateIn
-	d.WeightedMaxEMA = s.UtilizationAt(broker, t)
-	d.MaxResourceUsage = d.WeightedMaxEMA
-	return h
 }
 
 // peak is the weighted maximum over the resources.

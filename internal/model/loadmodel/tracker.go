@@ -18,10 +18,8 @@ type Tracker struct {
 	weights    *load.Weights // set with halfLife, for ballastLoadSource=derived
 	halfLife   time.Duration
 
-	mu      sync.Mutex
-	history *load.History
-	started int64 // Unix ms of the first snapshot
-	calm    int64 // Unix ms of the last one without a reshuffle
+	mu     sync.Mutex
+	before *balance.Snapshot
 }
 
 // NewTracker returns a tracker that overrides reported limits with capacities, keyed by broker id or "*".
@@ -46,33 +44,21 @@ func (t *Tracker) Observe(snap *balance.Snapshot) {
 	if t.weights != nil {
 		halfLife = t.halfLife
 	}
-	h := learn(t.history, snap, halfLife)
-	switch {
-	case t.history == nil:
-		t.started, t.calm = snap.Now, snap.Now
-	case halfLife <= 0 || !reshuffled(snap, t.started+SettleMillis):
-		t.calm = snap.Now
-	case snap.Now-t.calm < longestHold:
-		holdPrices(h, t.history, snap)
-	}
-	h.Weights, snap.History = t.weights, h
+	snap.History = reconcile(t.before, snap, t.weights, halfLife)
+	kept := *snap
+	t.before = &kept
+}
 
-	since, settled := map[string]int64{}, t.history == nil && !StatisticsLag(snap)
-	for _, x := range Of(snap).disagreements() {
-		switch before := h.Brokers[x.Broker].MismatchSince; {
-		case before != 0:
-			since[x.Broker] = before
-		case settled && x.simultaneous: // a one-shot command cannot wait
-			since[x.Broker] = snap.Now - SettleMillis
-		default:
-			since[x.Broker] = snap.Now
-		}
+// Adopt continues from the history of another process, such as the leader, in place of the tracker's own.
+func (t *Tracker) Adopt(h *load.History) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var before balance.Snapshot
+	adopted := *h
+	if adopted.Readings = nil; t.before != nil {
+		before, adopted.Readings = *t.before, t.before.History.Readings
 	}
-	for id, b := range h.Brokers {
-		b.MismatchSince = since[id]
-		h.Brokers[id] = b
-	}
-	t.history = h
+	before.History, t.before = &adopted, &before
 }
 
 // override rewrites the limits in copies of the reports, so that every reader sees the same capacity.

@@ -1,16 +1,16 @@
 // Package loadmodel is Ballast's only definition of broker load. It is pure.
 //
-// A broker's usage of each resource is linear in its traffic:
+// A broker's usage of each resource is linear in its traffic, which includes any CPU attributed to its bundles:
 //
 //	usage       = fixed + Cost(traffic)
 //	utilization = max over resources of weight * usage / capacity
-//	load        = the same maximum, counting only client traffic and lasting background CPU
+//	load        = the same maximum, counting only client traffic and the host's background CPU
 //	share       = load / the load of every broker if traffic were divided perfectly
 //	imbalance   = the largest share
 //
 // Utilization says whether a broker is overloaded. Load is what Ballast balances: it leaves out system topics and the
-// noise in CPU readings. Scale holds the coefficients, Model applies them to the bundles of a snapshot, and Tracker
-// averages the reports behind them over time. Brokers and bundles are indexes into the snapshot.
+// noise in CPU readings. Reconcile judges the reports once per snapshot, Scale holds the resulting coefficients, and
+// Model applies them to the bundles. Brokers and bundles are indexes into the snapshot.
 package loadmodel
 
 import (
@@ -18,38 +18,49 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// The idle floor: traffic below both rates is not worth a move.
+// The idle floor: traffic below all of these is not worth a move.
 const (
 	IdleMessages = 100     // messages/s, in and out
 	IdleBytes    = 100_000 // bytes/s, in and out
+	idleCPU      = 5       // percent of one core
 )
 
 // Traffic is what a bundle or broker handles per second. Outbound rates cover every subscription and replicator.
 type Traffic struct {
 	BytesIn, BytesOut float64
 	Messages          float64 // in and out
+	CPU               float64 // percent of one core beyond the price of the rates; can be negative
 }
+
+func trafficFrom(rates [3]float64) Traffic {
+	return Traffic{BytesIn: rates[0], BytesOut: rates[1], Messages: rates[2]}
+}
+
+func (t Traffic) rates() [3]float64 { return [...]float64{t.BytesIn, t.BytesOut, t.Messages} }
 
 // Bytes is the throughput in both directions.
 func (t Traffic) Bytes() float64 { return t.BytesIn + t.BytesOut }
 
 // Plus returns the sum.
 func (t Traffic) Plus(o Traffic) Traffic {
-	return Traffic{t.BytesIn + o.BytesIn, t.BytesOut + o.BytesOut, t.Messages + o.Messages}
+	return Traffic{t.BytesIn + o.BytesIn, t.BytesOut + o.BytesOut, t.Messages + o.Messages, t.CPU + o.CPU}
 }
 
 // Minus returns the difference, with no rate below zero.
 func (t Traffic) Minus(o Traffic) Traffic {
-	return Traffic{max(0, t.BytesIn-o.BytesIn), max(0, t.BytesOut-o.BytesOut), max(0, t.Messages-o.Messages)}
+	return Traffic{max(0, t.BytesIn-o.BytesIn), max(0, t.BytesOut-o.BytesOut), max(0, t.Messages-o.Messages),
+		t.CPU - o.CPU}
 }
 
 // Times returns a multiple.
 func (t Traffic) Times(k float64) Traffic {
-	return Traffic{t.BytesIn * k, t.BytesOut * k, t.Messages * k}
+	return Traffic{t.BytesIn * k, t.BytesOut * k, t.Messages * k, t.CPU * k}
 }
 
 // Idle reports whether the traffic is below the idle floor.
-func (t Traffic) Idle() bool { return t.Messages < IdleMessages && t.Bytes() < IdleBytes }
+func (t Traffic) Idle() bool {
+	return t.Messages < IdleMessages && t.Bytes() < IdleBytes && t.CPU < idleCPU
+}
 
 // TrafficOf returns the traffic in a bundle's statistics, or none if a rate is negative or not finite.
 func TrafficOf(s *event.NamespaceBundleStats) Traffic {
@@ -82,7 +93,7 @@ func fromRates(bytesIn, bytesOut, messagesIn, messagesOut float64) (Traffic, boo
 	if !valid(bytesIn) || !valid(bytesOut) || !valid(messagesIn) || !valid(messagesOut) {
 		return Traffic{}, false
 	}
-	return Traffic{significant(bytesIn), significant(bytesOut), significant(messagesIn + messagesOut)}, true
+	return Traffic{significant(bytesIn), significant(bytesOut), significant(messagesIn + messagesOut), 0}, true
 }
 
 // significant rounds a value down to 0 if it is too small to divide by.

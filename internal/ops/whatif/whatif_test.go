@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/hindsight"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
@@ -201,11 +202,15 @@ func TestBackgroundCPUNeitherGrowsNorMoves(t *testing.T) {
 		c.Add("t/n", i%3, 4, 1)
 	}
 	c.Background[0] = 320
-	grown := whatif.Of(c.Snapshot(), whatif.Scenario{Traffic: 2, Target: 0.7}, manager(), 0.85, 0, rnd())
+	snap := loadmodel.Reconciled(c.Snapshot())
+	busy := snap.History.Brokers[loadtest.ID(0)]
+	busy.Background, busy.BackgroundSince, busy.Attributed = 320, c.Now, 0 // as moves have shown
+	snap.History.Brokers[loadtest.ID(0)], snap.History.Bundles = busy, nil
+	grown := whatif.Of(snap, whatif.Scenario{Traffic: 2, Target: 0.7}, manager(), 0.85, 0, rnd())
 	if math.Abs(grown.After[0].Usage-0.8) > 1e-6 || grown.Recommended == nil || grown.Recommended.Brokers != 4 {
 		t.Errorf("with twice the traffic: %+v, %+v; want 80%% and 4 brokers", grown.After[0], grown.Recommended)
 	}
-	lost := whatif.Of(c.Snapshot(), whatif.Scenario{Lose: []string{loadtest.ID(0)}},
+	lost := whatif.Of(snap, whatif.Scenario{Lose: []string{loadtest.ID(0)}},
 		hindsight.New(manager(), hindsight.DefaultRules()), 0.85, 0, rnd())
 	if math.Abs(lost.Then.Average-0.3) > 1e-6 {
 		t.Errorf("without the busy host the mean is %v, want 0.3", lost.Then.Average)

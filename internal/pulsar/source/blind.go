@@ -15,8 +15,6 @@ const (
 	// blindAfter is how long load data must be unusable to count as blindness. A broker restart, a topic that moves and a
 	// crashed broker's metadata session all end sooner.
 	blindAfter = 45 * time.Second
-	// startupSettling is how long moves from before the first observation can distort the brokers' statistics.
-	startupSettling = loadmodel.SettleMillis * time.Millisecond
 	// busiestLead is how many times the traffic of any other broker one must carry for its faulty bundle statistics to
 	// stop all balancing. Below that, estimates from its totals are good enough.
 	busiestLead = 2
@@ -94,7 +92,7 @@ func (a *assessor) grace(snap *balance.Snapshot, why plan.Reason, g gaps) time.D
 // mismatches returns the brokers whose bundles do not add up to their own totals. The model allows for the moves it has
 // seen; those from before the first observation show only as statistics that lag ownership.
 func (a *assessor) mismatches(snap *balance.Snapshot, now time.Time, g gaps) []loadmodel.Mismatch {
-	if now.Sub(a.started) < startupSettling {
+	if now.Sub(a.started).Milliseconds() < loadmodel.SettlingTime(snap.Settings) {
 		if a.lagging = a.lagging || loadmodel.StatisticsLag(snap); a.lagging {
 			return nil
 		}
@@ -102,12 +100,7 @@ func (a *assessor) mismatches(snap *balance.Snapshot, now time.Time, g gaps) []l
 	if g.passive && a.Standby() { // its figures of unpublished bundles are missing or old
 		return nil
 	}
-	for _, b := range snap.History.Brokers {
-		if b.MismatchSince != 0 {
-			return loadmodel.Of(snap).Mismatches()
-		}
-	}
-	return nil
+	return loadmodel.Mismatches(snap)
 }
 
 // clusterFault returns what prevents all balancing, apart from the load data of single brokers.

@@ -34,7 +34,7 @@ func (t *trackedBundle) inherit(earlier []trackedBundle, now int64) {
 	}
 	t.owner, t.ownedAt, t.topics = parent.owner, parent.ownedAt, int32(math.Round(share*float64(parent.topics)))
 	if traffic != (simulate.Traffic{}) {
-		t.part = &partEstimate{traffic: traffic.Times(share), until: now + loadmodel.SettleMillis}
+		t.part = &partEstimate{traffic: traffic.Times(share), until: now + loadmodel.SettlingTime(nil)}
 	}
 }
 

@@ -100,7 +100,7 @@ func (b *broker) demand(elapsed time.Duration) Traffic {
 // work is what traffic costs: percent of a core, kbit/s in and out, background included.
 func (b *broker) work(t Traffic) (cpu, in, out float64) {
 	k := b.c.cfg.Cost
-	cpu = b.Background.CPU + float64(k.CPUPerMsg*(t.MsgIn+t.MsgOut)) + float64(k.CPUPerMB*t.Throughput()/1e6)
+	cpu = b.Background.CPU + t.CPU + float64(k.CPUPerMsg*(t.MsgIn+t.MsgOut)) + float64(k.CPUPerMB*t.Throughput()/1e6)
 	in = b.Background.InKbit + t.BytesIn*8/1000
 	out = b.Background.OutKbit + (t.BytesOut+float64(k.Replicas*t.BytesIn))*8/1000
 	return cpu, in, out

@@ -82,6 +82,8 @@ type Topic struct {
 // Traffic is messages/second and bytes/second.
 type Traffic struct {
 	MsgIn, MsgOut, BytesIn, BytesOut float64
+
+	CPU float64 // percent of one core that it costs beyond Config.Cost, which no statistics show
 }
 
 // Throughput is bytes/second in and out.
@@ -89,12 +91,14 @@ func (t Traffic) Throughput() float64 { return t.BytesIn + t.BytesOut }
 
 // Plus adds traffic.
 func (t Traffic) Plus(o Traffic) Traffic {
-	return Traffic{t.MsgIn + o.MsgIn, t.MsgOut + o.MsgOut, t.BytesIn + o.BytesIn, t.BytesOut + o.BytesOut}
+	return Traffic{t.MsgIn + o.MsgIn, t.MsgOut + o.MsgOut, t.BytesIn + o.BytesIn, t.BytesOut + o.BytesOut,
+		t.CPU + o.CPU}
 }
 
 // Times multiplies traffic.
 func (t Traffic) Times(f float64) Traffic { // rounded at once: no fused multiply-add
-	return Traffic{float64(t.MsgIn * f), float64(t.MsgOut * f), float64(t.BytesIn * f), float64(t.BytesOut * f)}
+	return Traffic{float64(t.MsgIn * f), float64(t.MsgOut * f), float64(t.BytesIn * f), float64(t.BytesOut * f),
+		float64(t.CPU * f)}
 }
 
 // Messages is the traffic of a message rate, in and out alike, with messages of a size in bytes.

@@ -1,0 +1,70 @@
+package loadmodel
+
+import (
+	"slices"
+
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// An idle broker uses about this much CPU: the larger of a percentage of one core and a fraction of all its cores.
+const idleJVM, idleJVMFraction = 2, 0.01
+
+// loose is the CPU of a broker that no bundle accounts for, and that is not known to stay when they leave.
+func (m *Model) loose(broker int) float64 {
+	if m.extra != nil || !m.Known(broker) {
+		return 0
+	}
+	stays := max(idleJVM, idleJVMFraction*m.Capacity[broker][CPU])
+	if m.HostIsBusy(broker) {
+		stays += m.Background[broker]
+	}
+	return max(0, m.Fixed[broker][CPU]-stays)
+}
+
+// HostIsBusy reports whether moves have shown that a broker's background CPU belongs to its host.
+func (s *Scale) HostIsBusy(broker int) bool {
+	return s.snap.History.Brokers[s.snap.Brokers[broker].ID].BackgroundSince != 0 && s.Background[broker] > 0
+}
+
+// Unexplained returns the part of a broker's utilization that its traffic does not explain, as a fraction, without what
+// is known to stay when its bundles leave. It is the same in the cautious model.
+func (m *Model) Unexplained(broker int) float64 {
+	return max(0, m.loose(broker)+m.accounts[broker].clients.CPU) * m.Weight[CPU] / m.Capacity[broker][CPU]
+}
+
+// Cautious returns a model for predictions that must not be too low: all unexplained CPU moves with the bundles, in
+// proportion to their load and clients. Before any move, utilizations are the same as in m.
+func (m *Model) Cautious() *Model {
+	out := m.Clone()
+	if m.extra != nil {
+		return out
+	}
+	scale := *m.Scale
+	scale.Fixed, scale.Background = slices.Clone(m.Fixed), slices.Clone(m.Background)
+	out.Scale, out.extra, out.pools = &scale, make([]float64, len(m.snap.Bundles)), nil
+	weights := make([]float64, len(m.accounts))
+	for i := range out.extra {
+		b := &m.snap.Bundles[i]
+		if owner := m.snap.BrokerIndex(b.Owner); owner >= 0 && event.IsOrdinary(b.Name) {
+			t, r := m.Bundle(i), m.readings.Of(i)
+			out.extra[i] = plausibleCPU(t) + max(0, t.CPU) + maxCPUPerClient*float64(r.Clients+r.Topics)
+			weights[owner] += out.extra[i]
+		}
+	}
+	for i, weight := range out.extra {
+		if weight > 0 {
+			owner := m.snap.BrokerIndex(m.snap.Bundles[i].Owner)
+			out.extra[i] = m.loose(owner) * weight / weights[owner]
+			if now := m.Owner(i); now >= 0 {
+				out.accounts[now].clients.CPU += out.extra[i]
+			}
+		}
+	}
+	for i, weight := range weights {
+		if weight > 0 {
+			scale.Fixed[i][CPU] -= m.loose(i)
+			scale.Background[i] *= boolean(m.HostIsBusy(i))
+		}
+	}
+	return out
+}

@@ -1,0 +1,168 @@
+package loadmodel
+
+import (
+	"math"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// LoadMismatch means that the model cannot be trusted for a broker.
+var LoadMismatch = plan.Code{ID: "LOAD_MISMATCH",
+	Template: "{broker} reports {reported} bytes/s, but its bundles add up to {bundles} bytes/s"}
+
+const (
+	mismatchFactor = 1.5    // between the larger and the smaller figure
+	sameWindow     = 10_000 // ms within which two figures count as measured together
+)
+
+// tally adds up the statistics of a broker's bundles as they stand. Rates are bytes/s.
+type tally struct {
+	sum, arrived   float64 // of all bundles, and of those that came within the settling time
+	valid, invalid int     // client bundles
+	missing        int     // client bundles without statistics, or with blank ones
+	unknownSystem  bool    // a system bundle has no statistics
+	apart          bool    // some were not measured together with the broker's totals
+	costly         []int   // the bundles in History.Bundles
+}
+
+// judgeBrokers checks each broker's bundle statistics against its own totals.
+func (s *step) judgeBrokers() {
+	now, settling := s.snap.Now, SettlingTime(s.snap.Settings)
+	moved := s.tally()
+	for i := range s.brokers {
+		b, t := &s.brokers[i], &s.tallies[i]
+		if t.invalid > t.valid {
+			b.InvalidAt = now
+		} else if now-b.InvalidAt >= patience*settling {
+			b.InvalidAt = 0
+		}
+		switch {
+		case !s.latest[i].ok || !t.disagrees(s.latest[i].traffic, moved-t.arrived):
+			b.MismatchSince = 0
+		case b.MismatchSince != 0:
+		case s.first && !t.apart && t.valid > 0 && !s.lagging(): // a one-shot command cannot wait
+			b.MismatchSince = now - settling
+		default:
+			b.MismatchSince = now
+		}
+		mismatch, lasting := b.MismatchSince != 0, b.MismatchSince != 0 && now-b.MismatchSince >= settling
+		// The broker's own moves can hide a contradiction, and can fake one.
+		hidden := b.State == load.Contradictory && b.MovedAt != 0 && !s.agrees(i)
+		switch {
+		case b.InvalidAt != 0, !s.latest[i].traffic.Idle() && t.missing == 0 && t.valid > 0 &&
+			(hidden || mismatch && b.MovedAt == 0 && (lasting || !s.lagging())):
+			b.State = load.Contradictory
+		case mismatch || b.MovedAt != 0:
+			b.State = load.Settling
+		default:
+			b.State = load.Consistent
+		}
+	}
+}
+
+// tally fills in s.tallies, and returns the bytes/s of all bundles that have recently moved or have no owner.
+func (s *step) tally() (moved float64) {
+	snap, settling := s.snap, SettlingTime(s.snap.Settings)
+	for i := range snap.Bundles {
+		b := &snap.Bundles[i]
+		traffic, ok := measuredTraffic(b)
+		owner := snap.BrokerIndex(b.Owner)
+		if owner < 0 {
+			moved += traffic.Bytes()
+			continue
+		}
+		t := &s.tallies[owner]
+		if t.sum += traffic.Bytes(); b.OwnerSince > 0 && snap.Now-b.OwnerSince < settling {
+			t.arrived, moved = t.arrived+traffic.Bytes(), moved+traffic.Bytes()
+		}
+		offset := b.MeasuredAt - snap.Brokers[owner].LoadHeard
+		t.apart = t.apart || b.Known && b.MeasuredAt > 0 && max(offset, -offset) > sameWindow
+		switch {
+		case !event.IsOrdinary(b.Name):
+			t.unknownSystem = t.unknownSystem || !b.Known && event.IsSystem(b.Name)
+		case !b.Known || blank(b):
+			t.missing++
+		case b.MeasuredAt > 0 && b.MeasuredAt < b.OwnerSince: // its previous owner's word
+		case ok:
+			t.valid++
+		default:
+			t.invalid++
+		}
+	}
+	return moved
+}
+
+// disagrees allows for the traffic that recently arrived at the broker, and for the bytes/s that may have left it.
+func (t *tally) disagrees(reported Traffic, left float64) bool {
+	exceeds := func(x, y float64) bool { return x > mismatchFactor*y+IdleBytes }
+	if exceeds(t.sum-t.arrived, reported.Bytes()) {
+		return true
+	}
+	if t.unknownSystem {
+		reported = reported.Minus(systemAllowance)
+	}
+	// Extensible brokers list only their busiest bundles, so lighter ones can explain the rest.
+	return exceeds(reported.Bytes()-left, t.sum) && reported.Bytes() > t.sum*float64(1+t.missing)
+}
+
+// agrees reports whether a broker's totals confirm its bundle statistics, without any allowance.
+func (s *step) agrees(broker int) bool {
+	reported, sum := s.latest[broker].traffic.Bytes(), s.tallies[broker].sum
+	return max(sum, reported) < mismatchFactor*min(sum, reported)
+}
+
+// Mismatch is a broker whose bundles do not add up to its own totals.
+type Mismatch struct {
+	Broker            string
+	Reported, Bundles Traffic
+}
+
+// Reason describes the mismatch.
+func (x Mismatch) Reason() plan.Reason {
+	return LoadMismatch.Because(plan.S("broker", x.Broker), plan.N("reported", math.Round(x.Reported.Bytes())),
+		plan.N("bundles", math.Round(x.Bundles.Bytes())))
+}
+
+// Mismatches returns the disagreements that have outlasted the settling time.
+func Mismatches(snap *balance.Snapshot) (found []Mismatch) {
+	snap = Reconciled(snap)
+	for i := range snap.Brokers {
+		b := &snap.Brokers[i]
+		if since := snap.History.Brokers[b.ID].MismatchSince; since == 0 || snap.Now-since < SettlingTime(snap.Settings) {
+			continue
+		}
+		x := Mismatch{Broker: b.ID}
+		x.Reported, _ = Reported(b)
+		for _, k := range b.Bundles {
+			t, _ := measuredTraffic(&snap.Bundles[k])
+			x.Bundles = x.Bundles.Plus(t)
+		}
+		found = append(found, x)
+	}
+	return found
+}
+
+// Mismatches returns those of the model's snapshot.
+func (m *Model) Mismatches() []Mismatch { return Mismatches(m.snap) }
+
+// StatisticsLag reports whether any broker's load data names a bundle that it does not own.
+func StatisticsLag(snap *balance.Snapshot) bool {
+	return slices.ContainsFunc(snap.Brokers, func(b balance.Broker) bool { return lags(snap, &b) })
+}
+
+func lags(snap *balance.Snapshot, b *balance.Broker) bool {
+	foreign := func(bundle string) bool {
+		i := snap.BundleIndex(bundle)
+		return i < 0 || snap.Bundles[i].Owner != b.ID
+	}
+	if at := snap.LoadIndex(b.ID); at >= 0 &&
+		slices.ContainsFunc(snap.Load[at].TopBundles, func(x event.BundleLoad) bool { return foreign(x.BundleName) }) {
+		return true
+	}
+	return b.Local != nil &&
+		slices.ContainsFunc(b.Local.LastStats, func(x event.NamedBundleStats) bool { return foreign(x.Bundle) })
+}

@@ -1,0 +1,134 @@
+package loadmodel
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+const (
+	// notable is the fraction of a broker's traffic that must move at once to distort its reports.
+	notable = 0.02
+	// patience is how many settling times the model waits for a broker whose bundles never stop moving, and distrusts
+	// one that reported nonsense.
+	patience = 4
+)
+
+// followMoves finds the brokers whose reports do not cover their moves yet. Usage and traffic are then measured for
+// different sets of bundles, which says nothing about what either costs.
+func (s *step) followMoves(p *prices) {
+	snap, moved := s.snap, make([]Traffic, len(s.brokers))
+	interval := usageInterval(snap.Settings)
+	move := func(was *balance.Bundle, owner string) {
+		t := readingOf(was, s.past).Traffic
+		t.CPU = s.past.Bundles[was.Name].CPU
+		if cost, ok := s.h.Bundles[was.Name]; ok {
+			cost.Moved = true
+			s.setBundle(was.Name, cost)
+		}
+		if from := snap.BrokerIndex(was.Owner); from >= 0 {
+			moved[from] = moved[from].Plus(t)
+			for r, x := range p.Cost(t) {
+				s.brokers[from].Shed[r] += x
+			}
+		}
+		if to := snap.BrokerIndex(owner); to >= 0 {
+			moved[to] = moved[to].Plus(t)
+		}
+	}
+	kept := 0
+	for i := range snap.Bundles {
+		switch b, was := &snap.Bundles[i], s.earlier(i); {
+		case was != nil:
+			if kept++; was.Owner != b.Owner {
+				move(was, b.Owner)
+			}
+		case b.OwnerSince > 0 && snap.Now-b.OwnerSince < interval: // from an unknown broker
+			move(&balance.Bundle{Stats: b.Stats, Known: b.Known}, b.Owner)
+		}
+	}
+	for i := 0; kept < len(s.before.Bundles) && i < len(s.before.Bundles); i++ {
+		if was := &s.before.Bundles[i]; snap.BundleIndex(was.Name) < 0 { // split or deleted: any of it can have left
+			move(was, "")
+		}
+	}
+	for name, cost := range s.h.Bundles {
+		if owner := ownerOf(snap, name); owner >= 0 {
+			s.tallies[owner].costly = append(s.tallies[owner].costly, snap.BundleIndex(name))
+			moved[owner].CPU += boolean(cost.Moved && s.brokers[owner].MovedAt == 0)
+		}
+	}
+	waiting := false // for a broker that is part of an experiment
+	for i := range s.brokers {
+		b, heard := &s.brokers[i], cmp.Or(snap.Brokers[i].LoadHeard, snap.Now)
+		slices.Sort(s.tallies[i].costly)
+		// An adopted history can predate moves, which then show only as bundles that are no longer there.
+		missed := b.MovedAt == 0 && math.Abs(s.attributed(i)-b.Attributed) > notable*b.Limit[CPU]
+		if missed || moved[i].CPU != 0 || moved[i].Bytes() > notable*averageTraffic(*b).Bytes() && !moved[i].Idle() {
+			b.MovedAt, b.SettlingSince = snap.Now, cmp.Or(b.SettlingSince, snap.Now)
+		}
+		s.tested[i] = b.MovedAt != 0 && s.latest[i].ok && heard-b.MovedAt >= 2*interval && !lags(snap, &snap.Brokers[i])
+		waiting = waiting || s.inExperiment(i) && s.latest[i].ok && !s.tested[i]
+	}
+	for i := range s.brokers {
+		b := &s.brokers[i]
+		overdue := b.MovedAt != 0 && snap.Now-b.SettlingSince >= patience*(2*interval+reportDelay)
+		if s.tested[i] = overdue || s.tested[i] && !(waiting && s.inExperiment(i)); s.tested[i] || b.MovedAt == 0 {
+			b.SettlingSince, b.MovedAt, b.Shed = 0, 0, [3]float64{}
+		}
+	}
+}
+
+// inExperiment reports whether a broker is settling with attributed CPU. Such brokers are evaluated together, because
+// what one lacks explains what another has.
+func (s *step) inExperiment(broker int) bool {
+	b := &s.brokers[broker]
+	return b.MovedAt != 0 && (len(s.tallies[broker].costly) > 0 || b.Attributed != 0)
+}
+
+func boolean(b bool) float64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// ownerOf returns the broker that owns the named bundle, or -1.
+func ownerOf(snap *balance.Snapshot, bundle string) int {
+	if i := snap.BundleIndex(bundle); i >= 0 {
+		return snap.BrokerIndex(snap.Bundles[i].Owner)
+	}
+	return -1
+}
+
+// followSplits divides the CPU of a bundle that was split among its parts, by hash range, and forgets deleted bundles.
+func (s *step) followSplits() {
+	width := func(r event.Range) float64 { return float64(r.Upper) - float64(r.Lower) }
+	for _, name := range slices.Sorted(maps.Keys(s.h.Bundles)) {
+		at := s.snap.BundleIndex(name)
+		if at >= 0 && s.snap.Bundles[at].Owner != "" && s.snap.Bundles[at].State == event.Owned {
+			continue
+		}
+		parent, err := event.ParseBundle(name)
+		cost, split := s.h.Bundles[name], false
+		for i := 0; i < len(s.snap.Bundles) && err == nil; i++ {
+			b := &s.snap.Bundles[i]
+			if b.Namespace != parent.Namespace || i == at || b.Owner == "" {
+				continue
+			}
+			if part, err := event.ParseBundle(b.Name); err == nil && parent.Range.Lower <= part.Range.Lower &&
+				part.Range.Upper <= parent.Range.Upper {
+				s.setBundle(b.Name, load.BundleHistory{CPU: cost.CPU * ratio(width(part.Range), width(parent.Range))})
+				split = true
+			}
+		}
+		if split || at < 0 {
+			s.setBundle(name, load.BundleHistory{})
+		}
+	}
+}

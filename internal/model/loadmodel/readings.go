@@ -1,0 +1,226 @@
+package loadmodel
+
+import (
+	"cmp"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Reading is the load that the model accepts for a bundle.
+type Reading struct {
+	Traffic         Traffic // with the CPU that is attributed to the bundle
+	Topics, Clients int64
+	Quality         load.Quality
+	At              int64 // Unix ms when the statistics behind it were measured; 0 if there are none
+}
+
+// Readings looks up the accepted load of the bundles of a snapshot.
+type Readings struct {
+	snap    *balance.Snapshot
+	special []bool // by bundle: History has an entry for it; nil if it has none
+}
+
+// ReadingsOf indexes the history of a snapshot; see Reconciled.
+func ReadingsOf(snap *balance.Snapshot) Readings {
+	r, h := Readings{snap: snap}, snap.History
+	if len(h.Readings)+len(h.Bundles) == 0 {
+		return r
+	}
+	r.special = make([]bool, len(snap.Bundles))
+	mark := func(name string) {
+		if i := snap.BundleIndex(name); i >= 0 {
+			r.special[i] = true
+		}
+	}
+	for name := range h.Readings {
+		mark(name)
+	}
+	for name := range h.Bundles {
+		mark(name)
+	}
+	return r
+}
+
+// Plain reports whether a bundle's load is exactly what its statistics say.
+func (r Readings) Plain(bundle int) bool { return r.special == nil || !r.special[bundle] }
+
+// Same reports whether two snapshots with the same statistics are known to have the same readings.
+func (r Readings) Same(o Readings) bool {
+	return r.special == nil && o.special == nil || o.snap != nil && r.snap.History == o.snap.History
+}
+
+// Of returns a bundle's load.
+func (r Readings) Of(bundle int) Reading {
+	b := &r.snap.Bundles[bundle]
+	if r.Plain(bundle) {
+		return plainReading(b, r.snap.Now)
+	}
+	x := readingOf(b, r.snap.History)
+	x.Traffic.CPU = r.snap.History.Bundles[b.Name].CPU
+	return x
+}
+
+// readingOf returns a bundle's accepted traffic. An entry of the history lapses when the bundle gets other statistics.
+func readingOf(b *balance.Bundle, h *load.History) Reading {
+	if x, ok := h.Readings[b.Name]; ok && x.Replaces == statisticsID(b) {
+		return Reading{trafficFrom(x.Traffic), x.Topics, x.Clients, x.Quality, x.At}
+	}
+	return plainReading(b, h.At)
+}
+
+func plainReading(b *balance.Bundle, now int64) Reading {
+	t, ok := measuredTraffic(b)
+	r := Reading{Traffic: t, At: cmp.Or(b.MeasuredAt, now, 1), Topics: max(b.Stats.Topics, 0),
+		Clients: max(int64(b.Stats.ProducerCount)+int64(b.Stats.ConsumerCount), 0)}
+	switch {
+	case !b.Known:
+		return Reading{Quality: load.Estimated}
+	case !ok:
+		r.Quality, r.At = load.Rejected, 0
+	case b.MeasuredAt > 0 && b.MeasuredAt < b.OwnerSince:
+		r.Quality = load.CarriedOver
+	}
+	return r
+}
+
+func statisticsID(b *balance.Bundle) int64 {
+	if !b.Known {
+		return -1
+	}
+	return b.MeasuredAt
+}
+
+func measuredTraffic(b *balance.Bundle) (Traffic, bool) {
+	if !b.Known {
+		return Traffic{}, false
+	}
+	return fromStats(&b.Stats)
+}
+
+// blank reports whether a bundle is listed without topics or traffic.
+func blank(b *balance.Bundle) bool {
+	return b.Known && b.Stats.Topics == 0 && b.Stats.MsgThroughputIn+b.Stats.MsgThroughputOut == 0
+}
+
+// jump is the factor by which a bundle's traffic can change before its broker's totals or the next statistics must
+// confirm it.
+const jump = 8
+
+// acceptBundles records a reading for every client bundle whose statistics cannot be taken as they stand.
+func (s *step) acceptBundles() {
+	var unmeasured []int
+	for i := range s.snap.Bundles {
+		b := &s.snap.Bundles[i]
+		r, doubted, plain := s.accept(i)
+		if plain || !event.IsOrdinary(b.Name) {
+			continue
+		}
+		if s.h.Readings == nil {
+			s.h.Readings = map[string]load.Reading{}
+		}
+		if r.At == 0 {
+			unmeasured = append(unmeasured, i)
+		}
+		s.h.Readings[b.Name] = load.Reading{Traffic: r.Traffic.rates(), Topics: r.Topics, Clients: r.Clients,
+			Quality: r.Quality, At: r.At, Replaces: statisticsID(b), Jump: doubted}
+	}
+	s.estimate(unmeasured)
+}
+
+// accept returns the reading that replaces a bundle's statistics and its load.Reading.Jump, or plain if none does.
+func (s *step) accept(bundle int) (r Reading, doubted float64, plain bool) {
+	b, was := &s.snap.Bundles[bundle], s.earlier(bundle)
+	now, owner := plainReading(b, s.snap.Now), s.snap.BrokerIndex(b.Owner)
+	last, entry, replaced := Reading{Quality: load.Estimated}, load.Reading{}, false
+	if was != nil {
+		last = readingOf(was, s.past)
+		entry, replaced = s.past.Readings[b.Name]
+	}
+	instead := func(q load.Quality) Reading {
+		if last.Quality = q; last.At == 0 && q == load.CarriedOver {
+			last.Quality = load.Estimated
+		}
+		return last
+	}
+	repeated := was != nil && b.Known && was.Known && b.MeasuredAt != 0 && b.MeasuredAt == was.MeasuredAt
+	switch {
+	case owner < 0 && last.At == 0, repeated && !replaced:
+		return r, 0, true
+	case !b.Known || owner >= 0 && blank(b) && s.omitted(b, owner, last):
+		return instead(load.CarriedOver), 0, false
+	case now.At == 0:
+		return instead(load.Rejected), 0, false
+	case now.Quality == load.CarriedOver && replaced && (repeated || entry.Quality == load.Rejected):
+		// The statistics are the previous owner's, and so is the verdict on them.
+		return last, entry.Jump, false
+	case owner < 0 || now.Quality == load.CarriedOver:
+		return r, 0, true
+	case s.brokers[owner].State == load.Contradictory && !s.agrees(owner) || s.brokers[owner].InvalidAt != 0:
+		since, sum := s.brokers[owner].MismatchSince, s.tallies[owner].sum
+		lasting := s.snap.Now-since >= SettlingTime(s.snap.Settings) && s.brokers[owner].MovedAt == 0
+		if since != 0 && sum >= 1 && (last.At == 0 || lasting) {
+			now.Traffic, now.Quality = now.Traffic.Times(s.latest[owner].traffic.Bytes()/sum), load.Estimated
+			return now, 0, false
+		}
+		return instead(load.Rejected), 0, false
+	}
+	x, y := now.Traffic.Bytes(), last.Traffic.Bytes()
+	within := func(factor, y float64) bool { return max(x, y) <= factor*min(x, y) }
+	if last.At == 0 || b.MeasuredAt == 0 || within(jump, y) || s.agrees(owner) ||
+		entry.Jump > 0 && !repeated && within(2, entry.Jump-1) {
+		return r, 0, true
+	}
+	return instead(load.Rejected), 1 + x, false
+}
+
+// omitted reports whether a blank bundle has only dropped out of its broker's statistics, as it can after a move. Its
+// earlier traffic then still counts, unless the broker's totals show that it is gone.
+func (s *step) omitted(b *balance.Bundle, owner int, last Reading) bool {
+	sum, limit := s.tallies[owner].sum, 2*SettlingTime(s.snap.Settings)
+	gap, had := s.latest[owner].traffic.Bytes()-sum, last.Traffic.Bytes()
+	return gap > sum/10+systemAllowance.Bytes() ||
+		had > 0 && s.snap.Now-last.At <= limit && (gap > had/2 || s.snap.Now-b.OwnerSince < limit)
+}
+
+// estimate gives each of the bundles an equal part of the traffic and topics that its broker reports beyond the
+// others. An estimate moves with its bundle, and is not renewed while the totals can predate a move.
+func (s *step) estimate(bundles []int) {
+	if len(bundles) == 0 {
+		return
+	}
+	snap, renew := *s.snap, bundles[:0]
+	snap.History = s.h
+	for _, i := range bundles {
+		b, owner := &snap.Bundles[i], snap.BrokerIndex(snap.Bundles[i].Owner)
+		if _, had := s.past.Readings[b.Name]; !had || owner >= 0 && s.latest[owner].ok && s.brokers[owner].MovedAt == 0 {
+			renew = append(renew, i)
+		}
+	}
+	kept := make([]load.Reading, len(renew))
+	for k, i := range renew {
+		kept[k] = s.h.Readings[snap.Bundles[i].Name]
+		kept[k].Topics = max(snap.Bundles[i].Stats.Topics, 0)
+		s.h.Readings[snap.Bundles[i].Name] = load.Reading{Quality: load.Estimated, Replaces: kept[k].Replaces}
+	}
+	accounts := book(&snap, s.latest, ReadingsOf(&snap))
+	for k, i := range renew {
+		if owner := snap.BrokerIndex(snap.Bundles[i].Owner); owner >= 0 {
+			a := &accounts[owner]
+			kept[k].Traffic = a.estimate.rates()
+			kept[k].Topics = cmp.Or(kept[k].Topics, max(1, (reportedTopics(&snap.Brokers[owner])-a.topics)/int64(a.unknown)))
+		}
+		s.h.Readings[snap.Bundles[i].Name] = kept[k]
+	}
+}
+
+func reportedTopics(b *balance.Broker) int64 {
+	switch {
+	case b.Load != nil:
+		return b.Load.Topics
+	case b.Local != nil:
+		return b.Local.NumTopics
+	}
+	return 0
+}

@@ -1,0 +1,128 @@
+package loadmodel
+
+import (
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/settings"
+)
+
+// Reconcile judges the load data of an indexed snapshot, and returns the History to give it: the accepted traffic of
+// every bundle, the state of every broker, and what traffic and bundles cost. before is the previous snapshot with its
+// History, or nil. Every decision and display reads this result instead of judging reports itself.
+func Reconcile(before, snap *balance.Snapshot) *load.History {
+	return reconcile(before, snap, nil, defaultHalfLife)
+}
+
+// Learn is Reconcile for a caller that has kept only the history, which may be nil.
+func Learn(before *load.History, snap *balance.Snapshot) *load.History {
+	return Reconcile(&balance.Snapshot{History: before}, snap)
+}
+
+// Reconciled returns a snapshot that has a History: snap, or else a copy that is judged alone.
+func Reconciled(snap *balance.Snapshot) *balance.Snapshot {
+	if snap.History != nil {
+		return snap
+	}
+	judged := *snap
+	judged.History = Reconcile(nil, snap)
+	return &judged
+}
+
+// Interval is the time, in ms, that brokers average bundle statistics over. set may be nil.
+func Interval(set *settings.Settings) int64 {
+	if set == nil {
+		return time.Minute.Milliseconds()
+	}
+	return 1000 * set.StatsUpdateFrequencyInSecs
+}
+
+// reportDelay is the longest time, in ms, from a broker's measurement until a snapshot shows it.
+const reportDelay = 30_000
+
+// SettlingTime is how long, in ms, a move or another change can distort bundle statistics and totals: the interval in
+// which it happens, the next one, and the report. set may be nil.
+func SettlingTime(set *settings.Settings) int64 { return 2*Interval(set) + reportDelay }
+
+// usageInterval is the longer of the intervals of traffic and of CPU and NIC usage, in ms.
+func usageInterval(set *settings.Settings) int64 {
+	if set == nil {
+		return Interval(nil)
+	}
+	return max(Interval(set), set.LoadBalancerHostUsageCheckIntervalMinutes*time.Minute.Milliseconds())
+}
+
+// step is one call of Reconcile.
+type step struct {
+	snap, before *balance.Snapshot
+	past         *load.History
+	first        bool // nothing is known from before, and nothing can wait for a later snapshot
+	h            *load.History
+	ownsBundles  bool        // h.Bundles is a copy
+	lagging      func() bool // StatisticsLag, computed once
+
+	// By broker.
+	latest  []sample
+	brokers []load.BrokerHistory
+	tallies []tally
+	tested  []bool // its reports have just come to cover its moves
+}
+
+func reconcile(before, snap *balance.Snapshot, weights *load.Weights, halfLife time.Duration) *load.History {
+	if before == nil {
+		before = new(balance.Snapshot)
+	}
+	n := len(snap.Brokers)
+	s := &step{snap: snap, before: before, past: before.History, latest: samplesOf(snap),
+		brokers: make([]load.BrokerHistory, n), tallies: make([]tally, n), tested: make([]bool, n)}
+	if s.first = s.past == nil || len(s.past.Brokers) == 0; s.first {
+		s.past = &load.History{At: snap.Now - time.Minute.Milliseconds()}
+	}
+	s.lagging = sync.OnceValue(func() bool { return StatisticsLag(snap) })
+	h := *s.past
+	h.At, h.Readings, h.Weights, s.h = snap.Now, nil, weights, &h
+	for i := range snap.Brokers {
+		s.brokers[i] = s.past.Brokers[snap.Brokers[i].ID]
+	}
+	s.followLimits()
+	s.followSplits()
+	s.retract()
+	p := s.fitPrices()
+	s.followMoves(&p)
+	s.judgeBrokers()
+	s.acceptBundles()
+	s.attribute(&p)
+	s.average(halfLife)
+	s.findSurplus()
+	h.Brokers = make(map[string]load.BrokerHistory, n)
+	for i, b := range s.brokers {
+		if _, seen := s.past.Brokers[snap.Brokers[i].ID]; seen || s.latest[i].ok {
+			h.Brokers[snap.Brokers[i].ID] = b
+		}
+	}
+	return &h
+}
+
+// setBundle records what a bundle costs. Without CPU it is forgotten.
+func (s *step) setBundle(name string, b load.BundleHistory) {
+	if !s.ownsBundles {
+		s.h.Bundles, s.ownsBundles = maps.Collect(maps.All(s.h.Bundles)), true
+	}
+	if s.h.Bundles[name], s.h.Revision = b, s.past.Revision+1; b.CPU == 0 {
+		delete(s.h.Bundles, name)
+	}
+}
+
+// earlier returns a bundle as the previous snapshot had it, or nil.
+func (s *step) earlier(bundle int) *balance.Bundle {
+	all, name := s.before.Bundles, s.snap.Bundles[bundle].Name
+	if bundle >= len(all) || all[bundle].Name != name {
+		if bundle = s.before.BundleIndex(name); bundle < 0 {
+			return nil
+		}
+	}
+	return &all[bundle]
+}
