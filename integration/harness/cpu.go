@@ -11,20 +11,22 @@ import (
 )
 
 // LimitCPU gives the broker's container a quota of so many cores until the test ends. The broker reports the new limit
-// with its next measurement of the host.
+// with its next measurement of the host. It can use the quota even if the host is busy.
 func (b *Broker) LimitCPU(t testing.TB, cores float64) {
 	t.Helper()
 	const period, unlimited = 100_000, -1 // microseconds
-	set := func(ctx context.Context, quota int64) error {
+	const usualShares = 1024
+	set := func(ctx context.Context, quota, shares int64) error {
 		_, err := b.cluster.docker.ContainerUpdate(ctx, b.ContainerID(),
-			client.ContainerUpdateOptions{Resources: &container.Resources{CPUPeriod: period, CPUQuota: quota}})
+			client.ContainerUpdateOptions{Resources: &container.Resources{CPUPeriod: period, CPUQuota: quota,
+				CPUShares: shares}})
 		return err
 	}
-	if err := set(t.Context(), int64(cores*period)); err != nil {
+	if err := set(t.Context(), int64(cores*period), 16*usualShares); err != nil {
 		t.Fatalf("limiting the CPU of %s: %v", b.Name, err)
 	}
 	t.Cleanup(func() {
-		if err := set(context.Background(), unlimited); err != nil {
+		if err := set(context.Background(), unlimited, usualShares); err != nil {
 			t.Errorf("removing the CPU limit of %s: %v", b.Name, err)
 		}
 	})
