@@ -65,7 +65,7 @@ func (a *projection) explainCPU(snap *balance.Snapshot, broker int) (*plan.Code,
 
 // doubt is the share of a broker's load that may be misattributed. No plan aims at less skew than that.
 func (a *projection) doubt(broker int) float64 {
-	const uncertain = 0.1 // of the CPU that is attributed to its bundles
+	const uncertain = 0.05 // of the CPU that is attributed to its bundles
 	if a.cpu == nil {
 		return 0
 	}

@@ -38,12 +38,12 @@ func (s *Strategy) Shed(snap *balance.Snapshot, state balance.State, trace *plan
 		c.topExcess = c.excess[c.top]
 	}
 	if snap.Maintenance {
-		out.Decisions = c.planMaintenance(trace)
+		out.Triggers, out.Decisions = c.judge(), c.planMaintenance(trace)
 	} else {
 		c.skew = s.trigger(st, c.projection, snap.Now, c.since)
-		out.Decisions = c.plan(trace)
+		out.Triggers, out.Decisions = c.judge(), c.plan(trace)
 	}
-	out.Outcome = c.outcome(out.Decisions)
+	out.Outcome = c.outcome(out.Decisions, out.Triggers)
 	return out, st
 }
 
@@ -164,53 +164,6 @@ func (c *cycle) rebalance(p *planner, resume, quiet bool) {
 	if c.st.Rebalancing && !slices.ContainsFunc(p.moves, func(m move) bool { return c.scale.Saturated(int(m.from)) }) {
 		c.st.Planned = c.snap.Now
 	}
-}
-
-// outcome summarizes the plan, or says why there is none.
-func (c *cycle) outcome(decisions []plan.Decision) plan.Reason {
-	moved := int64(0)
-	for i := range decisions {
-		moved += decisions[i].Topics
-	}
-	brokers, bundles := plan.N("brokers", len(c.brokers)), plan.N("bundles", len(decisions))
-	switch {
-	case len(decisions) > 0 && c.countsOnly:
-		return spreading.Because(bundles, plan.N("topics", moved))
-	case c.top < 0:
-		return littleTraffic.Because(brokers, plan.N("rate", loadmodel.IdleMessages),
-			plan.N("throughput", loadmodel.IdleBytes))
-	}
-	broker, load := plan.S("broker", c.brokers[c.top]), plan.N("load", c.percentOfFair(c.top, 1+c.topExcess))
-	pool := c.pools.group[c.top]
-	overall := (1 + c.topExcess) * c.fair[pool] / c.ideal[pool]
-	utilization := c.scale.UtilizationAt(c.top, c.latest().broker(c.top))
-	switch {
-	case len(decisions) > 0:
-		return c.because(&moving, bundles, plan.N("topics", moved), brokers, broker, load,
-			plan.N("after", c.percentOfFair(c.top, 1+c.excess[c.top])))
-	case c.skew.lasting, c.skew.due[c.top] && utilization > c.scale.Limit && c.topExcess > c.Rules.Tolerance:
-		return c.because(&nothingHelps, broker, load)
-	case c.skew.waiting, c.st.stopping != "" && c.since < min(c.Rules.Quiet, shutdown):
-		return c.because(&justChanged, plan.N("ago", seconds(c.since)),
-			plan.N("quiet", seconds(c.st.wait(c.Rules.Quiet, c.topExcess))), broker, load)
-	case c.topExcess <= c.Rules.Tolerance && overall > 1+2*c.Rules.Tolerance:
-		return c.because(&noDestination, broker, load, plan.N("brokers", len(c.pools.members[pool])-len(c.sharing[pool])))
-	case c.topExcess <= c.Rules.Tolerance:
-		return c.because(&balanced, broker, brokers, load, plan.N("limit", c.percentOfFair(c.top, 1+c.Rules.Tolerance)))
-	case c.hasHeadroom():
-		return c.because(&ampleHeadroom, broker, load, plan.N("utilization", percent(utilization)))
-	}
-	return c.because(&mayBeNoise, broker, load)
-}
-
-// hasHeadroom reports whether every broker is known to be far from overload now.
-func (a *projection) hasHeadroom() bool {
-	for i := range a.brokers {
-		if ramp(a.scale.UtilizationAt(i, a.latest().broker(i)), a.scale.Limit) > 0 {
-			return false
-		}
-	}
-	return a.scale.Measured
 }
 
 // mostLoaded returns the active broker furthest above its fair share, or -1 if all are idle.

@@ -7,25 +7,16 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
 // Outcomes of a cycle. Loads are percentages of a broker's fair share.
 var (
-	balanced = plan.Code{ID: "EVEN",
-		Template: "balanced: {broker} is the most loaded of {brokers} brokers at {load}% of its fair share, and up to " +
-			"{limit}% is tolerated"}
 	moving = plan.Code{ID: "EVENS_OUT",
 		Template: "moving {bundles} bundles with {topics} topics: the most loaded of {brokers} brokers, {broker}, goes " +
 			"from {load}% to {after}% of its fair share"}
 	spreading = plan.Code{ID: "SPREADS_COUNTS",
 		Template: "moving {bundles} quiet bundles with {topics} topics to balance topic and connection counts"}
-	mayBeNoise = plan.Code{ID: "MAY_BE_CHANCE",
-		Template: "no move is worth its cost yet: {broker} is at {load}% of its fair share, which may be temporary"}
-	ampleHeadroom = plan.Code{ID: "AMPLE_HEADROOM",
-		Template: "no broker is near overload: {broker} is at {load}% of its fair share but {utilization}% utilization, " +
-			"and only a large, lasting imbalance is worth disconnecting clients"}
-	nothingHelps = plan.Code{ID: "NO_MOVE_HELPS",
-		Template: "{broker} is at {load}% of its fair share, but no allowed move would improve that"}
 	noDestination = plan.Code{ID: "BROKERS_CANNOT_RECEIVE",
 		Template: "{broker} is at {load}% of its fair share, but the less loaded brokers ({brokers}) cannot receive: " +
 			"they are unhealthy, slow, restarting repeatedly, short of memory, outdated, at loadBalancerBrokerMaxTopics, " +
@@ -52,10 +43,8 @@ var (
 		Template: "{source} had {had}% of its fair share when this was planned; this move takes it from {load}% to " +
 			"{after}%, {destination} from {other}% to {otherAfter}%"}
 	// PreventsOverload is a move off a broker that is overloaded or about to be. The guard treats it as urgent.
-	PreventsOverload = plan.Code{ID: "PREVENTS_OVERLOAD",
-		Template: "{source} is heading for {utilization}% utilization and is overloaded above {limit}%; {destination} " +
-			"has more headroom"}
-	preparesForPeak = plan.Code{ID: "PREPARES_FOR_PEAK",
+	PreventsOverload = outcome.PreventsOverload
+	preparesForPeak  = plan.Code{ID: "PREPARES_FOR_PEAK",
 		Template: "{source} would reach {utilization}% utilization if a peak of the last day recurred; {destination} " +
 			"would have more headroom"}
 	makesRoom = plan.Code{ID: "MAKES_ROOM",

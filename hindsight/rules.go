@@ -5,10 +5,11 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
 // Name is the strategy's name, in the settings and in plans.
-const Name = "Hindsight"
+const Name = outcome.Hindsight
 
 // Rules are what an operator can set. Everything else is a constant beside its rule: results hardly depend on them.
 type Rules struct {

@@ -1,11 +1,13 @@
 package hindsight
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
@@ -58,16 +60,18 @@ func (st *State) volatility() float64 {
 
 // trigger decides which brokers have a skew that is worth fixing.
 type trigger struct {
-	due        []bool  // by broker
-	lasting    bool    // a due broker is above its share by its baseline, and by enough to justify a split
-	waiting    bool    // a broker is not due only because brokers joined or left
-	tolerance  float64 // before it widens
+	brokers    []plan.Trigger // without their names and shares
+	due        []bool         // by broker
+	lasting    bool           // a due broker is above its share by its baseline, and by enough to justify a split
+	waiting    bool           // a broker is not due only because brokers joined or left
+	tolerance  float64        // before it widens
 	volatility float64
 }
 
 // trigger evaluates every broker. since is the time since brokers joined or left.
 func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Duration) trigger {
-	t := trigger{due: make([]bool, len(a.brokers)), tolerance: s.tolerance(a), volatility: st.volatility()}
+	t := trigger{brokers: make([]plan.Trigger, len(a.brokers)), due: make([]bool, len(a.brokers)),
+		tolerance: s.tolerance(a), volatility: st.volatility()}
 	if slices.Contains(a.scale.State, load.Contradictory) { // some loads are only estimates
 		t.tolerance *= 2
 	} else if now-st.Planned >= calm.Milliseconds() {
@@ -81,19 +85,37 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 		if a.age < remembered { // the previous leader had a history to judge by
 			lasting = max(lasting, st.inherited[id])
 		}
-		skew := a.excess[i] - sure*a.noise[i] - a.doubt(i)
-		due, wait := a.level[i] < idle && latest[i] < idle && baseline[i] < idle && !a.closed[i], s.Rules.Quiet
-		confirmed := min(skew, baseline[i]-1) > lasting
-		if a.active[i] && (confirmed || skew > recent) {
-			if skewed[id] = st.skewed[id]; skewed[id] == 0 {
-				skewed[id] = now
-			}
+		allowance := sure*a.noise[i] + a.doubt(i)
+		skew, x := a.excess[i]-allowance, &t.brokers[i]
+		if *x = (plan.Trigger{State: plan.Balanced, Threshold: 1 + allowance + lasting, Wait: never}); !a.active[i] {
+			x.State = plan.Idle
+		}
+		if skew > lasting && baseline[i]-1 <= lasting || recent < lasting {
+			x.Threshold = 1 + allowance + recent
+		}
+		confirmed, wait := min(skew, baseline[i]-1) > lasting, s.Rules.Quiet
+		switch {
+		case a.active[i] && (confirmed || skew > recent):
+			skewed[id] = cmp.Or(st.skewed[id], now)
 			hold := st.holdTime(a.readsBacklog(i), confirmed && baseline[i]-1 > (latest[i]-1)*2/3)
 			if a.filter.from > 0 { // the skew began with the step
 				skewed[id] = min(skewed[id], a.minutes[a.filter.from+1].at*60_000)
 			}
-			due = now-skewed[id] >= hold.Milliseconds() && latest[i]-1 > max(lasting, skew/2)
-			wait = st.wait(s.Rules.Quiet, a.excess[i])
+			x.State, x.Wait, wait = plan.Holding, never, st.wait(s.Rules.Quiet, a.excess[i])
+			if latest[i]-1 > max(lasting, skew/2) { // otherwise it is already fading
+				if x.Wait = max(0, skewed[id]+hold.Milliseconds()-now); x.Wait == 0 {
+					x.State = plan.Imbalanced
+				}
+			}
+		case a.level[i] < idle && latest[i] < idle && baseline[i] < idle && !a.closed[i]:
+			x.State, x.Wait = plan.Underloaded, 0
+		}
+		due := x.Wait == 0
+		if x.Wait != never {
+			x.Wait = max(x.Wait, (wait - since).Milliseconds())
+		}
+		if due && since < wait {
+			x.State = plan.Deferred
 		}
 		if looksLasting && !due {
 			st.tolerate(id, latest[i]-1, now)

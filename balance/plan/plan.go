@@ -62,6 +62,9 @@ type Plan struct {
 	Counts    []Count    `json:"counts,omitempty"`
 	LoadAvg   float64    `json:"loadAvg"` // average load that the strategy compared with (fraction), 0 if it has none
 	LoadStd   float64    `json:"loadStd"` // standard deviation of the loads, 0 if it has none
+
+	// Triggers has the state of each broker, if the strategy gives one. The decision log leaves it out.
+	Triggers []Trigger `json:"triggers,omitempty"`
 }
 
 // Trace collects what was looked at and left out. A nil *Trace drops what it is told, so nobody has to ask for one.

@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
 // PlannedWork is the outcome of a cycle in which nothing is balanced.
@@ -38,9 +39,9 @@ func (e *Engine) even(p *planning) {
 	}
 	e.state.Draws++
 	made := e.planAround(p, snap, before)
-	switch {
+	switch class := outcome.ClassOf(made.Outcome); {
 	case len(made.Decisions) > 0:
-	case snap.Maintenance && made.Outcome.Code != noMoveHelps:
+	case snap.Maintenance && class != outcome.Blocked && class != outcome.Urgent:
 		made.Outcome = p.Plan.Outcome
 	case len(p.Blind) > 0:
 		made.Outcome = p.Blind[0] // the strategy cannot tell whether the cluster is balanced

@@ -27,7 +27,9 @@ type Recorded struct {
 
 // record stores a cycle if it starts a move or reports a change. An unchanged cycle is stored only as a heartbeat.
 func (e *Engine) record(cy *Cycle) {
-	r := Record{Kind: KindPlan, Cycle: cy.N, Plan: &cy.Plan, LeftOut: cy.LeftOut, Missing: cy.Missing, Frozen: cy.Frozen,
+	stored := cy.Plan
+	stored.Triggers = nil
+	r := Record{Kind: KindPlan, Cycle: cy.N, Plan: &stored, LeftOut: cy.LeftOut, Missing: cy.Missing, Frozen: cy.Frozen,
 		Blind: cy.Blind, Drains: cy.Drains, Harm: cy.Harm, Pause: cy.Pause, Review: cy.Review}
 	if len(cy.Plan.Decisions) > 0 {
 		r.Verdict = &cy.Verdict

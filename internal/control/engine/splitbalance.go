@@ -6,12 +6,10 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/model/split"
 	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
-
-// noMoveHelps is the outcome with which a strategy reports an imbalance that is worth fixing and that it cannot fix.
-const noMoveHelps = "NO_MOVE_HELPS"
 
 // SplitNotAllowed says which setting keeps Ballast from splitting for balance.
 var SplitNotAllowed = plan.Code{ID: "SPLIT_NOT_ALLOWED", Template: "no split is considered: {why}"}
@@ -39,7 +37,7 @@ func (e *Engine) rebalance(p *planning) {
 		e.local.Splits.Interrupt()
 		return
 	}
-	stuck := p.Plan.Outcome.Code == noMoveHelps
+	stuck := outcome.ClassOf(p.Plan.Outcome) == outcome.Blocked
 	if why := e.splitsForbidden(p); why != "" {
 		if e.local.Splits.Interrupt(); stuck {
 			p.trace.Skip("", "", "", SplitNotAllowed.Because(plan.S("why", why)))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/util/schedule"
 )
 
@@ -30,7 +31,7 @@ func FromSettings(own *settings.Ballast, pulsar *settings.Settings, shedder stri
 		NewBrokerTime: own.BallastNewBrokerTime.Milliseconds(), NewBrokerShare: own.BallastNewBrokerPercent / 100,
 		DrainPoints:       own.BallastDrainPoints / 100,
 		OscillationWindow: own.BallastOscillationWindow.Milliseconds(), OscillationTurns: int(own.BallastOscillationTurns),
-		StrategyDamps: shedder == "Hindsight",
+		StrategyDamps: outcome.JudgesGain(shedder),
 		MovesAtOnce:   int(own.BallastMaxMovesAtOnce), SlowMove: own.BallastSlowMove.Milliseconds(),
 		MaxLatency:    float64(own.BallastMaxPublishLatency) / float64(time.Millisecond),
 		MaxReconnects: own.BallastMaxReconnectRate,
@@ -53,7 +54,7 @@ func gainBy(value, shedder string) Figure {
 		return NoFigure
 	case value != "strategy":
 		return Figure(value)
-	case shedder == "Hindsight": // it judges gain itself, with the same model over a longer history
+	case outcome.JudgesGain(shedder):
 		return NoFigure
 	case shedder == "UniformLoadShedder":
 		return Traffic

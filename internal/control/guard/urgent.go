@@ -1,9 +1,9 @@
 package guard
 
-import "github.com/ballast-lb/ballast/balance/plan"
-
-// preventsOverload is the code of hindsight.PreventsOverload: a move that was weighed against its cost to clients.
-const preventsOverload = "PREVENTS_OVERLOAD"
+import (
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
+)
 
 // urgent reports whether a move relieves a broker that is or will be overloaded, or refills one that has just joined.
 // Flapping does not block such a move, and its bundle has the shortest cooldown. All safety limits still apply.
@@ -18,7 +18,7 @@ func (c *check) urgent(d *plan.Decision) bool {
 
 // relievesOverload reports whether a move relieves a broker that is or will be overloaded.
 func (c *check) relievesOverload(d *plan.Decision) bool {
-	if d.Why.Code == preventsOverload {
+	if outcome.ClassOf(d.Why) == outcome.Urgent {
 		return true
 	}
 	m, from, to := c.model(), c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)

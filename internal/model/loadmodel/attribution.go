@@ -132,6 +132,21 @@ func residualHold(snap *balance.Snapshot, overloaded bool) int64 {
 	return patience * usageInterval(snap.Settings)
 }
 
+// Pending returns the time, in ms, until the model accounts for an overload that a broker reports: until the reports
+// cover its moves, or until its unexplained CPU is attributed. It is 0 if the model is waiting for neither.
+func (s *Scale) Pending(broker int) int64 {
+	until := int64(0)
+	switch b := s.snap.History.Brokers[s.snap.Brokers[broker].ID]; {
+	case b.MovedAt != 0:
+		until = b.MovedAt + 2*usageInterval(s.snap.Settings) + reportDelay
+	case b.ResidualSince != 0:
+		until = b.ResidualSince + residualHold(s.snap, true)
+	default:
+		return 0
+	}
+	return max(until-s.snap.Now, 1)
+}
+
 // retract forgets a provisional attribution if the next statistics show that the traffic was not steady.
 func (s *step) retract() {
 	if s.snap.Now >= s.h.ProvisionalUntil {

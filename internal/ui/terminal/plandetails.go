@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/status"
@@ -23,6 +24,7 @@ func PlanDetails(w io.Writer, cy *status.Plan) {
 	}
 	fmt.Fprintf(w, "%s\n\n", cy.Load.Verdict())
 	printLoads(w, cy)
+	printTriggers(w, cy.Plan.Triggers)
 	fmt.Fprintf(w, "%s: %s\n", cy.Plan.Strategy, Outcome(cy.Plan))
 	if len(cy.Plan.Decisions) > 0 {
 		fmt.Fprintln(w)
@@ -51,6 +53,31 @@ func printLoads(w io.Writer, cy *status.Plan) {
 		}
 		fmt.Fprintf(t, "%s\t%s\t%.2fx\t%.3f\t%.0f\t%d\t%s\n", b.Name, utilization, b.Share, b.Load/1e6, b.Messages,
 			b.Bundles, reported)
+	}
+	t.Flush()
+	fmt.Fprintln(w)
+}
+
+// printTriggers shows what the strategy makes of each broker, and when it will act.
+func printTriggers(w io.Writer, triggers []plan.Trigger) {
+	if len(triggers) == 0 {
+		return
+	}
+	t := NewTable(w)
+	fmt.Fprintln(t, "BROKER\tSTATE\tAVERAGE SHARE\tTHRESHOLD\tACTS")
+	triggers = slices.Clone(triggers)
+	slices.SortStableFunc(triggers, func(a, b plan.Trigger) int { return Natural(a.Broker, b.Broker) })
+	for _, x := range triggers {
+		threshold, acts := "-", "-"
+		if x.Threshold > 0 {
+			threshold = fmt.Sprintf("%.2fx", x.Threshold)
+		}
+		if x.Wait == 0 {
+			acts = "now"
+		} else if x.Wait > 0 {
+			acts = "in " + units.Duration(max(time.Duration(x.Wait)*time.Millisecond, time.Second))
+		}
+		fmt.Fprintf(t, "%s\t%s\t%.2fx\t%s\t%s\n", x.Broker, x.State, x.Share, threshold, acts)
 	}
 	t.Flush()
 	fmt.Fprintln(w)

@@ -1,0 +1,124 @@
+package hindsight
+
+import (
+	"cmp"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
+)
+
+// never is the wait of a broker that gives no reason to act.
+const never = -1
+
+// judge returns every broker's state before the plan: the trigger's, unless the broker is overloaded.
+func (c *cycle) judge() []plan.Trigger {
+	out := make([]plan.Trigger, len(c.brokers))
+	for i, id := range c.brokers {
+		x := &out[i]
+		if x.State, x.Wait = plan.Balanced, never; c.skew.brokers != nil {
+			*x = c.skew.brokers[i]
+			x.Threshold = c.percentOfFair(i, x.Threshold) / 100
+		}
+		x.Broker, x.Share = id, c.percentOfFair(i, c.level[i])/100
+		t := c.latest().broker(i)
+		if !c.scale.Known(i) || c.scale.UtilizationAt(i, t) <= c.scale.Limit {
+			continue
+		}
+		wait := c.scale.Pending(i)
+		if since, ok := c.unexplained[id]; ok && wait == 0 {
+			wait = max(0, since+unexplainedDelay.Milliseconds()-c.snap.Now)
+		}
+		if x.State, x.Wait = plan.Overloaded, 0; wait > 0 && c.utilization(i, t) <= c.scale.Limit {
+			x.State, x.Wait = plan.Confirming, wait
+		}
+	}
+	return out
+}
+
+// mostOverloaded returns the overloaded broker with the highest utilization, or -1.
+func (c *cycle) mostOverloaded(states []plan.Trigger) (broker int, utilization float64) {
+	broker = -1
+	for i, x := range states {
+		if u := c.scale.UtilizationAt(i, c.latest().broker(i)); u > utilization &&
+			(x.State == plan.Overloaded || x.State == plan.Confirming) {
+			broker, utilization = i, u
+		}
+	}
+	return broker, utilization
+}
+
+// outcome summarizes the plan, or says why there is none.
+func (c *cycle) outcome(decisions []plan.Decision, states []plan.Trigger) plan.Reason {
+	moved := int64(0)
+	for i := range decisions {
+		moved += decisions[i].Topics
+	}
+	brokers, bundles := plan.N("brokers", len(c.brokers)), plan.N("bundles", len(decisions))
+	hot, highest := c.mostOverloaded(states)
+	switch {
+	case len(decisions) > 0 && c.countsOnly:
+		return spreading.Because(bundles, plan.N("topics", moved))
+	case len(decisions) == 0 && hot >= 0 && !c.stuck(states) && !c.lacksDestination():
+		code := &outcome.Overloaded
+		if states[hot].State == plan.Confirming {
+			code = &outcome.Unconfirmed
+		}
+		return code.Because(plan.S("broker", c.brokers[hot]), plan.N("utilization", percent(highest)),
+			waitNumber(states[hot].Wait))
+	case c.top < 0:
+		return littleTraffic.Because(brokers, plan.N("rate", loadmodel.IdleMessages),
+			plan.N("throughput", loadmodel.IdleBytes))
+	}
+	broker, load := plan.S("broker", c.brokers[c.top]), plan.N("load", c.percentOfFair(c.top, 1+c.topExcess))
+	pool, top := c.pools.group[c.top], states[c.top]
+	limit := plan.N("limit", percent(top.Threshold))
+	switch {
+	case len(decisions) > 0:
+		return c.because(&moving, bundles, plan.N("topics", moved), brokers, broker, load,
+			plan.N("after", c.percentOfFair(c.top, 1+c.excess[c.top])))
+	case c.stuck(states):
+		return c.because(&outcome.NoMoveHelps, broker, load)
+	case c.skew.waiting, c.st.stopping != "" && c.since < min(c.Rules.Quiet, shutdown):
+		return c.because(&justChanged, plan.N("ago", seconds(c.since)),
+			plan.N("quiet", seconds(c.st.wait(c.Rules.Quiet, c.topExcess))), broker, load)
+	case c.lacksDestination():
+		return c.because(&noDestination, broker, load, plan.N("brokers", len(c.pools.members[pool])-len(c.sharing[pool])))
+	case c.topExcess <= c.Rules.Tolerance:
+		return c.because(&outcome.Even, broker, brokers, load, limit)
+	case c.hasHeadroom():
+		return c.because(&outcome.AmpleHeadroom, broker, load, limit,
+			plan.N("utilization", percent(c.scale.UtilizationAt(c.top, c.latest().broker(c.top)))))
+	}
+	wait := cmp.Or(max(0, top.Wait), c.st.holdTime(false, false).Milliseconds())
+	return c.because(&outcome.MayBeNoise, broker, load, limit, waitNumber(wait))
+}
+
+// waitNumber rounds a wait in ms up to whole seconds.
+func waitNumber(ms int64) plan.Number {
+	second := time.Second.Milliseconds()
+	return plan.N("wait", (ms+second-1)/second*second)
+}
+
+// stuck reports whether an imbalance is worth a split, given that no move helps.
+func (c *cycle) stuck(states []plan.Trigger) bool {
+	return c.skew.lasting ||
+		c.top >= 0 && c.skew.due[c.top] && states[c.top].State == plan.Overloaded && c.topExcess > c.Rules.Tolerance
+}
+
+// lacksDestination reports whether the most loaded broker is far above its share only because others cannot receive.
+func (c *cycle) lacksDestination() bool {
+	return c.top >= 0 && c.topExcess <= c.Rules.Tolerance &&
+		c.percentOfFair(c.top, 1+c.topExcess) > percent(1+2*c.Rules.Tolerance)
+}
+
+// hasHeadroom reports whether every broker is known to be far from overload now.
+func (a *projection) hasHeadroom() bool {
+	for i := range a.brokers {
+		if ramp(a.scale.UtilizationAt(i, a.latest().broker(i)), a.scale.Limit) > 0 {
+			return false
+		}
+	}
+	return a.scale.Measured
+}
