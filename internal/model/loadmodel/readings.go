@@ -22,10 +22,10 @@ type Readings struct {
 	special []bool // by bundle: History has an entry for it; nil if it has none
 }
 
-// ReadingsOf indexes the history of a snapshot; see Reconciled.
+// ReadingsOf indexes the history of a snapshot. Without one, statistics count as they stand; see Reconciled.
 func ReadingsOf(snap *balance.Snapshot) Readings {
 	r, h := Readings{snap: snap}, snap.History
-	if len(h.Readings)+len(h.Bundles) == 0 {
+	if h == nil || len(h.Readings)+len(h.Bundles) == 0 {
 		return r
 	}
 	r.special = make([]bool, len(snap.Bundles))

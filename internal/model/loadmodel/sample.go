@@ -86,7 +86,7 @@ func fixedUsage(p *prices, average sample, h *load.BrokerHistory) (fixed Vector)
 			fixed[r] = average.usage[r] - cost
 		}
 	}
-	fixed[CPU] += h.Background
+	fixed[CPU] += min(h.Background, h.Usage[CPU]-h.Attributed)
 	return fixed
 }
 
