@@ -6,6 +6,8 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -68,18 +70,32 @@ func SampleOf(snap *balance.Snapshot) *Sample {
 		s.Brokers = append(s.Brokers, brokerOf(&snap.Brokers[i]))
 	}
 	count := func(n int64) int32 { return int32(min(max(n, 0), math.MaxInt32)) }
+	readings := loadmodel.ReadingsOf(snap)
 	for i := range snap.Bundles {
 		b := &snap.Bundles[i]
 		if !event.IsOrdinary(b.Name) || b.State == event.Deleted {
 			continue
 		}
 		x := &b.Stats
+		if b.Known && !readings.Plain(i) {
+			x = accepted(*x, readings.Of(i))
+		}
 		s.Bundles = append(s.Bundles, Bundle{Name: b.Name, Owner: b.Owner, Measured: b.Known, Topics: count(x.Topics),
 			Producers: max(x.ProducerCount, 0), Consumers: max(x.ConsumerCount, 0),
 			Traffic: TrafficOf(x.MsgRateIn, x.MsgRateOut, x.MsgThroughputIn, x.MsgThroughputOut)})
 	}
 	s.sort()
 	return s
+}
+
+// accepted returns statistics with the traffic and topics that the load model takes in their place.
+func accepted(x event.NamespaceBundleStats, r loadmodel.Reading) *event.NamespaceBundleStats {
+	if t := r.Traffic; r.Quality != load.Measured && t.Bytes() != x.MsgThroughputIn+x.MsgThroughputOut {
+		x.MsgThroughputIn, x.MsgThroughputOut, x.Topics = t.BytesIn, t.BytesOut, r.Topics
+		x.MsgRateIn = t.Messages * t.BytesIn / max(t.Bytes(), 1)
+		x.MsgRateOut = t.Messages - x.MsgRateIn
+	}
+	return &x
 }
 
 func (s *Sample) sort() {
