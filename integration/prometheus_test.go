@@ -117,7 +117,7 @@ func TestImportAgreesWithDirectRecording(t *testing.T) {
 			from := time.Now()
 			if harness.Full() {
 				time.Sleep(30 * time.Second)
-				load.SetLoad(2.7)
+				load.SetLoad(3)
 				time.Sleep(100 * time.Second)
 				c.Move(t, bundles[0], b[1])
 				c.Move(t, bundles[1], b[2])

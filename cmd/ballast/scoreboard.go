@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -20,6 +21,7 @@ type scoreboardOptions struct {
 	seeds                 int
 	output, trace         string
 	traceStep             time.Duration
+	traceStepGiven        bool
 	traceUtilization      float64 // percent
 }
 
@@ -42,8 +44,8 @@ AGAIN       moves of bundles that had moved before
 FUTILE      moves that ended where they began
 PLAN        planning time per cycle; the only figure that varies between runs
 
---trace runs your own traffic on 8 brokers and 128 bundles. The file is CSV, up to 64 MiB and 31 days, with one topic
-per line: its name, then equally spaced values in any unit, such as "orders,120,135,410".`,
+--trace runs your own traffic on 8 brokers and 128 bundles. The file has up to 64 MiB and 31 days. It is a Grafana
+CSV export, the JSON of a Prometheus range query, or CSV with one topic per line, such as "orders,120,135,410".`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			for _, name := range []string{"trace", "trace-step", "trace-utilization"} {
@@ -51,6 +53,7 @@ per line: its name, then equally spaced values in any unit, such as "orders,120,
 					return fmt.Errorf("--%s needs a trace: add --trace FILE", name)
 				}
 			}
+			o.traceStepGiven = cmd.Flags().Changed("trace-step")
 			if o.output == "markdown" {
 				return nil
 			}
@@ -62,8 +65,10 @@ per line: its name, then equally spaced values in any unit, such as "orders,120,
 	cmd.Flags().StringSliceVar(&o.strategies, "strategy", nil, "strategies to run, separated by commas (default: all)")
 	cmd.Flags().IntVar(&o.seeds, "seeds", 3, "runs of each, with other bundles each time; results are their means")
 	cmd.Flags().StringVarP(&o.output, "output", "o", "table", "table, json, yaml or markdown (a page without times)")
-	cmd.Flags().StringVar(&o.trace, "trace", "", "CSV `file` of per-topic traffic to run instead of the scenarios")
-	cmd.Flags().DurationVar(&o.traceStep, "trace-step", 5*time.Minute, "time between two values of the trace")
+	cmd.Flags().StringVar(&o.trace, "trace", "",
+		"CSV or JSON `file` of per-topic traffic to run instead of the scenarios")
+	cmd.Flags().DurationVar(&o.traceStep, "trace-step", 5*time.Minute,
+		"time between two values of a trace without timestamps")
 	cmd.Flags().Float64Var(&o.traceUtilization, "trace-utilization", 45,
 		"mean broker utilization to scale the trace to, in percent")
 	cmd.MarkFlagsMutuallyExclusive("trace", "scenario")
@@ -71,7 +76,7 @@ per line: its name, then equally spaced values in any unit, such as "orders,120,
 }
 
 // chosenScenarios returns the trace, or else the named scenarios.
-func (o scoreboardOptions) chosenScenarios() ([]scoreboard.Scenario, error) {
+func (o scoreboardOptions) chosenScenarios(stderr io.Writer) ([]scoreboard.Scenario, error) {
 	if o.trace == "" {
 		return choose("scenario", o.scenarios, scoreboard.Scenarios(), func(s scoreboard.Scenario) string { return s.Name })
 	}
@@ -87,10 +92,14 @@ func (o scoreboardOptions) chosenScenarios() ([]scoreboard.Scenario, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--trace %s: %w", o.trace, err)
 	}
+	trace.UseStep(o.traceStep, o.traceStepGiven)
+	for _, warning := range trace.Warnings {
+		fmt.Fprintln(stderr, "Warning:", warning)
+	}
 	name := fmt.Sprintf("trace-%dx%d", len(trace.Series), len(trace.Series[0]))
-	s, err := trace.Scenario(name, o.traceStep, o.traceUtilization/100)
+	s, err := trace.Scenario(name, trace.Step, o.traceUtilization/100)
 	if err != nil {
-		return nil, fmt.Errorf("--trace-step: %w", err)
+		return nil, fmt.Errorf("--trace %s: %w; change the file or --trace-step", o.trace, err)
 	}
 	return []scoreboard.Scenario{s}, nil
 }
@@ -107,7 +116,7 @@ func (a *app) scoreboard(ctx context.Context, o scoreboardOptions) error {
 	if err != nil {
 		return err
 	}
-	scenarios, err := o.chosenScenarios()
+	scenarios, err := o.chosenScenarios(a.stderr)
 	if err != nil {
 		return err
 	}

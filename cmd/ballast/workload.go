@@ -28,7 +28,8 @@ func newLoad(a *app) *cobra.Command {
 		Long: `Produces and consumes real messages. It writes only to namespaces that it creates, and removes them at the end
 or at Ctrl-C. Without --execute it prints the plan and does not connect.
 
-SOURCE is a recording, a CSV trace in messages per second (see ballast scoreboard), or a YAML file:
+SOURCE is a recording, a trace in messages per second (Grafana CSV, Prometheus JSON; see ballast scoreboard), or
+a YAML file:
 
     duration: 10m
     groups:
@@ -40,7 +41,8 @@ A rate is messages per second and topic; a size is bytes. A workload can have up
   ballast load last-week --scale 0.01 --speed 24 --execute
   ballast load --cleanup --execute`,
 		Args: cobra.MaximumNArgs(1),
-		PreRunE: func(_ *cobra.Command, args []string) error {
+		PreRunE: func(cmd *cobra.Command, args []string) error {
+			o.TraceStepGiven = cmd.Flags().Changed("trace-step")
 			if o.cleanup == (len(args) == 1) {
 				return errors.New("name either a recording, trace or workload file, or --cleanup")
 			}
@@ -59,7 +61,7 @@ A rate is messages per second and topic; a size is bytes. A workload can have up
 	f.Float64Var(&o.Speed, "speed", 1, "play the timeline this many times faster, at the same rates")
 	f.DurationVar(&o.Duration, "duration", 0, "stop after this long (default: at the end of the source)")
 	f.StringVar(&o.Tenant, "tenant", "ballast-load", "tenant of the new namespaces; created if missing")
-	f.DurationVar(&o.TraceStep, "trace-step", 5*time.Minute, "time between two values of a trace")
+	f.DurationVar(&o.TraceStep, "trace-step", 5*time.Minute, "time between two values of a trace without timestamps")
 	f.IntVar(&o.TopicsPerBundle, "topics-per-bundle", 4, "maximum topics that carry a recorded bundle's traffic")
 	f.BoolVar(&o.cleanup, "cleanup", false, "remove the namespaces of all runs in the tenant, killed or active")
 	outputFlag(f, &o.output)

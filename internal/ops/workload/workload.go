@@ -40,7 +40,8 @@ type Options struct {
 	Scale           float64       // multiplies every rate
 	Speed           float64       // 2 plays the source in half the time
 	Duration        time.Duration // stops early; 0 = at the end of the source
-	TraceStep       time.Duration // between two values of a trace
+	TraceStep       time.Duration // between two values of a trace without timestamps
+	TraceStepGiven  bool          // TraceStep also overrides timestamps
 	TopicsPerBundle int           // at most, of a recording
 }
 
@@ -94,7 +95,8 @@ func (o Options) Check() error {
 	return nil
 }
 
-// Read plans a workload from a recording (a directory or .avro file), a trace (.csv, .tsv, .txt) or a YAML file.
+// Read plans a workload from a recording (a directory or .avro file), a trace (.csv, .tsv, .txt, or an answer of
+// Prometheus) or a YAML file.
 func Read(ctx context.Context, path string, o Options) (*Workload, error) {
 	info, err := os.Stat(path)
 	if err := cmp.Or(o.Check(), err); err != nil {
@@ -104,7 +106,7 @@ func Read(ctx context.Context, path string, o Options) (*Workload, error) {
 	switch ext := strings.ToLower(filepath.Ext(path)); {
 	case info.IsDir() || ext == ".avro":
 		err = w.readRecording(ctx, path)
-	case ext == ".csv" || ext == ".tsv" || ext == ".txt":
+	case ext == ".csv" || ext == ".tsv" || ext == ".txt" || isQueryResult(path):
 		err = w.readTrace(path)
 	default:
 		err = w.readYAML(path)

@@ -82,6 +82,17 @@ func TestInvalidWorkloadsNameLineAndCause(t *testing.T) {
 
 func TestTraceWorkload(t *testing.T) {
 	expect(t, write(t, "t.csv", "orders,1,5,2\nclicks,4,0,8\n"), defaults, 2, 2, 180, 1200, 1200*1024)
+	grafana := write(t, "t.csv", "Time,a\n2026-03-01 10:00:00,1 KiB/s\n2026-03-01 10:00:10,3 KiB/s\n")
+	expect(t, grafana, defaults, 1, 1, 20, 40, 40*1024)
+	expect(t, write(t, "answer", `{"status":"success","data":{"result":[{"values":[[1e9,"1"],[1000000030,"3"]]}]}}`),
+		defaults, 1, 1, 60, 120, 120*1024)
+	expect(t, write(t, "w.json", `{"duration": "1s", "groups": [{"name": "status", "rate": 5}]}`), defaults,
+		1, 1, 1, 5, 5*1024)
+	o := defaults
+	o.TraceStepGiven = true
+	if w := expect(t, grafana, o, 1, 1, 120, 240, 240*1024); !strings.Contains(w.Warnings[0], "10s apart") {
+		t.Errorf("warnings = %v", w.Warnings)
+	}
 }
 
 func TestRecordedWorkloadKeepsRangesFanOutAndSizes(t *testing.T) {

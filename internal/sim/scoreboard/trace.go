@@ -11,8 +11,11 @@ import (
 
 // Trace is the traffic of topics over time, in any unit.
 type Trace struct {
-	Names  []string
-	Series [][]float64 // one for each name, all of the same length
+	Names    []string
+	Series   [][]float64   // one for each name, all of the same length
+	Step     time.Duration // between two values; 0 = the file has no timestamps
+	Bytes    bool          // the file says that its values are bytes per second
+	Warnings []string      // what was skipped or filled in
 }
 
 // The cluster that a trace runs on.

@@ -24,7 +24,7 @@ func TestReadTraceAcceptsCommonForms(t *testing.T) {
 		"numeric header":      "# export\nTopic,0,5,10\n\"a\", 1.5, 2, 9000\nb,0,4,5\n",
 	} {
 		got, err := ReadTrace(strings.NewReader(text))
-		if diff := cmp.Diff(want, got); err != nil || diff != "" {
+		if diff := cmp.Diff(want, Trace{Names: got.Names, Series: got.Series}); err != nil || diff != "" {
 			t.Errorf("%s: %v (-want +got):\n%s", name, err, diff)
 		}
 	}
@@ -32,23 +32,20 @@ func TestReadTraceAcceptsCommonForms(t *testing.T) {
 
 func TestReadTraceNamesLineAndCause(t *testing.T) {
 	for text, want := range map[string]string{
-		"a,1,2,3\nb,1,,3":                "line 2: column 3 is empty",
-		"a,1,2,3\n\nb,1,2":               `line 3: "b" has 2 values, but line 1 has 3`,
-		"a,1,NaN":                        `line 1: column 3 is "NaN"`,
-		"a,1,-2":                         `line 1: column 3 is "-2"`,
-		"a;1;1,234":                      `line 1: column 3 is "1,234"`,
-		"a,1,2\na,1,2":                   "already on line 1",
-		"a,1,2\nTotal,1,2":               "line 2: \"Total\" looks like a sum",
-		"time,a,b\n2026-01-01 00:00,1,2": "transpose",
-		"a,1,2\n\"b,1,2":                 "line 2",
-		"a,1k,2k\nb,1,2":                 `line 1: column 2 is "1k"`,
-		"a,\"1,200\",\"1,350\"\nb,1,2":   `line 1: column 2 is "1,200"`,
-		"a;1;2\nb,1,2\nc,1,2\nd,1,2":     `line 1: "a;1;2" uses another separator`,
-		"at,600,900,1200\nb,1,2,3":       `line 1: "at" rises in equal steps`,
-		"Title,x\nt,0,5,10\nb,1,2,3":     `line 2: "t" rises in equal steps`,
-		"a 1 2 3\nb,1,2,3":               "another separator",
-		"a,0,0":                          "no line has traffic",
-		"":                               "no line has traffic",
+		"a,1,2,3\n\nb,1,2":             `line 3: "b" has 2 values, but line 1 has 3`,
+		"a,1,-2":                       `line 1: column 3 is "-2"`,
+		"a;1;1,234":                    `line 1: column 3 is "1,234"`,
+		"a,1,2\na,1,2":                 "already on line 1",
+		"a,1,2\nTotal,1,2":             "line 2: \"Total\" looks like a sum",
+		"a,1,2\n\"b,1,2":               "line 2",
+		"a,1x,2x\nb,1,2":               `line 1: column 2 is "1x"`,
+		"a,\"1,200\",\"1,350\"\nb,1,2": `line 1: column 2 is "1,200"`,
+		"a;1;2\nb,1,2\nc,1,2\nd,1,2":   `line 1: "a;1;2" uses another separator`,
+		"at,600,900,1200\nb,1,2,3":     `line 1: "at" rises in equal steps`,
+		"Title,x\nt,0,5,10\nb,1,2,3":   `line 2: "t" rises in equal steps`,
+		"a 1 2 3\nb,1,2,3":             "another separator",
+		"a,0,0":                        "no line has traffic",
+		"":                             "no line has traffic",
 	} {
 		if _, err := ReadTrace(strings.NewReader(text)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: error %v, want %q", text, err, want)
@@ -77,6 +74,8 @@ func TestTraceIsScaledAndInterpolated(t *testing.T) {
 }
 
 func FuzzReadTrace(f *testing.F) {
+	f.Add("Time,a\n10:00,1K msg/s\n10:01,\n10:03,2")
+	f.Add(`[{"metric":{},"values":[[60,"1"],[120,"2"]]}]`)
 	f.Add("Title\ntopic,0,5\na,1.5,2\n,,\nb,0,4\n")
 	f.Fuzz(func(t *testing.T, text string) {
 		trace, err := ReadTrace(strings.NewReader(text))

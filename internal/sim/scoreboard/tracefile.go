@@ -2,166 +2,202 @@ package scoreboard
 
 import (
 	"bytes"
-	"encoding/csv"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"math"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/ballast-lb/ballast/internal/util/textfile"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 const (
 	maxTraceBytes  = 64 << 20
 	maxTracePoints = 100_000
-	traceLayout    = "each line must be a topic name followed by its values"
+	maxTraceValues = 32_000_000 // after gaps are filled
+	maxWarnings    = 10
 )
 
-var (
-	headerName   = regexp.MustCompile(`(?i)^((topics?|series)[ _]?)?(|name|id|time(stamp)?|date|minutes?|seconds)$`)
-	totalName    = regexp.MustCompile(`(?i)^(grand |sub)?(totals?|sum):?$`)
-	timeOrNumber = regexp.MustCompile(`^\d[\d\-/:.,+TZ ]*( [AP]M| UTC)?$`)
-	decimalComma = regexp.MustCompile(`^\d+,(\d{1,2}|\d{4,})$`) // three digits could be a thousands group
-	timeLabel    = regexp.MustCompile(`(?i)^\d+([:/T-]\d|\.\d+\.\d{4}| ?((?-i:[smhd])|[ap]m)(\d|$)|[ -]?` +
-		`(sec|min|hour|day|week|jan|feb|mar|apr|may|jun|jul|aug|sep|oct|nov|dec))`)
-	unsplitRow = regexp.MustCompile(`([,;|\t] ?[\d.]+){2}[,;|]?$|^\S+( +[\d.]+){3,}$`)
-)
-
-// ReadTrace reads a CSV file of up to 64 MiB with one topic per line: its name, then equally spaced values. Fields are
-// separated by commas, semicolons, tabs or bars. Blank lines, # comments, and title and header rows before the first
-// topic are skipped. Any other irregularity is an error that names the line.
+// ReadTrace reads a file of up to 64 MiB: the JSON answer to a Prometheus range query, or CSV with a line per topic, a
+// column per topic, or a line per time and topic. Timestamps set the step, and gaps are interpolated. What is skipped
+// or filled in becomes a warning, and any other irregularity an error that names the line.
 func ReadTrace(r io.Reader) (Trace, error) {
 	data, err := io.ReadAll(io.LimitReader(r, maxTraceBytes+1))
-	switch {
-	case err != nil:
+	if err != nil {
 		return Trace{}, fmt.Errorf("read the trace: %w", err)
-	case len(data) > maxTraceBytes:
+	}
+	if len(data) > maxTraceBytes {
 		return Trace{}, errors.New("the trace is larger than 64 MiB: use fewer topics or a longer step")
-	case bytes.IndexByte(data, 0) >= 0:
-		return Trace{}, errors.New("line 1: the file is UTF-16 or binary: save it as UTF-8 CSV")
 	}
 	text := strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n").Replace(string(data))
-	rows := csv.NewReader(strings.NewReader(text))
-	rows.Comma, rows.Comment, rows.FieldsPerRecord = separator(text), '#', -1
-	p := traceParser{lines: map[string]int{}}
-	for {
-		row, err := rows.Read()
-		if errors.Is(err, io.EOF) {
-			break
-		}
-		if err != nil {
-			return Trace{}, fmt.Errorf("invalid CSV: %w", err)
-		}
-		line, _ := rows.FieldPos(0)
-		if err := p.add(row, line); err != nil {
-			if len(p.Names) == 0 {
-				err = fmt.Errorf("%w (to skip a title or header, start its line with #)", err)
-			}
-			return Trace{}, fmt.Errorf("line %d: %w", line, err)
+	if !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0 {
+		if text, err = textfile.Decode(data); err != nil {
+			return Trace{}, err
 		}
 	}
-	if !slices.ContainsFunc(p.Series, func(s []float64) bool { return slices.Max(s) > 0 }) {
-		return Trace{}, errors.New("no line has traffic: " + traceLayout + ", separated by commas, semicolons or tabs")
+	var b traceBuilder
+	if IsQueryResult(text) {
+		err = b.readQueryResult(text)
+	} else {
+		err = b.readCSV(text)
 	}
-	return p.Trace, nil
+	if err != nil {
+		return Trace{}, err
+	}
+	return b.finish()
 }
 
-// separator guesses the field separator. Commas may be decimal marks, so another one wins with half their count.
-func separator(text string) rune {
-	best, most := ',', strings.Count(text, ",")/2
-	for _, c := range ";\t|" {
-		if n := strings.Count(text, string(c)); n > most {
-			best, most = c, n
-		}
+// UseStep sets the step of a trace without timestamps. A step that the user gave also overrides them, with a warning.
+func (t *Trace) UseStep(step time.Duration, given bool) {
+	if given && t.Step != 0 && t.Step != step {
+		t.Warnings = append(t.Warnings, fmt.Sprintf("The timestamps are %s apart, but --trace-step overrides them with %s.",
+			t.Step, step))
 	}
-	return best
+	if given || t.Step == 0 {
+		t.Step = step
+	}
 }
 
-type traceParser struct {
+// traceBuilder collects series whose gaps are NaN.
+type traceBuilder struct {
 	Trace
-	lines  map[string]int // by topic name
-	headed bool           // a header row was skipped
+	index   map[string]int // by name
+	omitted int            // warnings
 }
 
-// add validates a row and appends its series.
-func (p *traceParser) add(row []string, line int) error {
-	for i := range row {
-		row[i] = strings.TrimSpace(row[i])
+func (b *traceBuilder) warn(format string, args ...any) {
+	if len(b.Warnings) < maxWarnings {
+		b.Warnings = append(b.Warnings, fmt.Sprintf(format, args...))
+	} else {
+		b.omitted++
 	}
-	for len(row) > 0 && row[len(row)-1] == "" {
-		row = row[:len(row)-1]
-	}
-	if len(row) == 0 {
-		return nil
-	}
-	if len(p.Names) == 0 && isHeading(row) {
-		p.headed = p.headed || len(row) > 2 || headerName.MatchString(row[0])
-		return nil
-	}
-	name, cells := row[0], row[1:]
-	switch {
-	case name == "" || timeOrNumber.MatchString(name):
-		return fmt.Errorf("%.40q is not a topic name: %s; transpose a file that has a column per topic", name, traceLayout)
-	case totalName.MatchString(name):
-		return fmt.Errorf("%q looks like a sum of other lines: remove or rename it", name)
-	case p.lines[name] > 0:
-		return fmt.Errorf("topic %.80q is already on line %d: %s", name, p.lines[name], traceLayout)
-	case unsplitRow.MatchString(name) && len(cells) == 0:
-		return fmt.Errorf("%.40q uses another separator than the rest of the file: use one throughout", name)
-	case len(cells) < 2 || len(cells) > maxTracePoints:
-		return fmt.Errorf("%.80q has %d values: a topic needs 2 to %d", name, len(cells), maxTracePoints)
-	case len(p.Series) > 0 && len(cells) != len(p.Series[0]):
-		return fmt.Errorf("%.80q has %d values, but line %d has %d: all topics must cover the same time",
-			name, len(cells), p.lines[p.Names[0]], len(p.Series[0]))
-	}
-	series := make([]float64, len(cells))
-	for i, cell := range cells {
-		v, err := number(cell)
-		if cell == "" {
-			return fmt.Errorf("column %d is empty: fill the gap, with 0 for no traffic", i+2)
+}
+
+func gaps(n int) []float64 { return slices.Repeat([]float64{math.NaN()}, n) }
+
+// series finds or adds the series of a name.
+func (b *traceBuilder) series(name string, points int) ([]float64, error) {
+	i, ok := b.index[name]
+	if !ok {
+		if (len(b.Series)+1)*points > maxTraceValues {
+			return nil, fmt.Errorf("the trace has over %d million values: use fewer topics or a longer step",
+				maxTraceValues/1_000_000)
 		}
-		if err != nil || !(v >= 0 && v <= 1e18) {
-			return fmt.Errorf("column %d is %.40q: expected a number from 0 to 1e18, such as 1234.5", i+2, cell)
+		if b.index == nil {
+			b.index = map[string]int{}
 		}
-		series[i] = v
+		i, b.index[name] = len(b.Series), len(b.Series)
+		b.Names, b.Series = append(b.Names, name), append(b.Series, gaps(points))
 	}
-	if len(p.Names) == 0 && !p.headed && isTimeAxis(series) {
-		return fmt.Errorf("%.80q rises in equal steps, like a header of times: if it is traffic, add a header above it",
-			name)
+	return b.Series[i], nil
+}
+
+// add joins a series with an earlier one of the same name. A topic that moves has one series per broker.
+func (b *traceBuilder) add(name string, values []float64) error {
+	into, err := b.series(name, len(values))
+	both, either := 0, 0
+	for i := range into {
+		switch had, has := !math.IsNaN(into[i]), !math.IsNaN(values[i]); {
+		case had && has:
+			both, into[i] = both+1, max(into[i], values[i])
+		case has:
+			into[i] = values[i]
+		case !had:
+			continue
+		}
+		either++
 	}
-	p.Names, p.Series, p.lines[name] = append(p.Names, name), append(p.Series, series), line
+	if 2*both > either {
+		return fmt.Errorf("%.80q has several series at the same time: query one per topic, with sum by (topic), or "+
+			"with max by (topic) for replicas", name)
+	}
+	return err
+}
+
+var seriesLabel = regexp.MustCompile(`[{, ](topic|bundle|partition)="((?:[^"\\]|\\.)*)"`)
+
+// seriesName shortens a series in PromQL notation to its topic, partition or bundle, if it has one.
+func seriesName(text string) string {
+	labels := map[string]string{}
+	for _, m := range seriesLabel.FindAllStringSubmatch(text, -1) {
+		labels[m[1]] = m[2]
+	}
+	return withPartition(cmp.Or(labels["topic"], labels["bundle"], text), labels["partition"])
+}
+
+func withPartition(topic, partition string) string {
+	if partition == "" || partition == "-1" {
+		return topic
+	}
+	return topic + "-partition-" + partition
+}
+
+var metricName = regexp.MustCompile(`^(?:\{.*__name__=")?(pulsar_\w+)(?:"|\{|$)`)
+
+// noteMetric takes the unit from the name of a Pulsar metric, if a series has one, and refuses counters.
+func (b *traceBuilder) noteMetric(series string) error {
+	switch m := metricName.FindStringSubmatch(series); {
+	case m == nil:
+	case strings.HasSuffix(m[1], "_total"):
+		return fmt.Errorf("%.80s is a counter: query pulsar_rate_in, or the counter's rate()", m[1])
+	case strings.Contains(m[1], "throughput"):
+		b.Bytes = true
+	}
 	return nil
 }
 
-// isHeading reports whether a row is a title or labels the columns. A row of malformed values, such as 1k, is neither.
-func isHeading(row []string) bool {
-	if len(row) == 1 {
-		return !unsplitRow.MatchString(row[0])
+// finish drops empty series and fills the gaps of the others.
+func (b *traceBuilder) finish() (Trace, error) {
+	names, all, filled, longest := b.Names, b.Series, 0, 0
+	b.Names, b.Series = nil, nil
+	for i, series := range all {
+		n, run := fillGaps(series)
+		if n == len(series) {
+			b.warn("%.80q is skipped: it has no values.", names[i])
+			continue
+		}
+		b.Names, b.Series, filled, longest = append(b.Names, names[i]), append(b.Series, series), filled+n, max(longest, run)
 	}
-	return row[0] != "" && headerName.MatchString(row[0]) || !slices.ContainsFunc(row[1:], func(cell string) bool {
-		_, err := number(cell)
-		return err == nil || cell != "" && cell[0] >= '0' && cell[0] <= '9' && !timeLabel.MatchString(cell)
-	})
+	if !slices.ContainsFunc(b.Series, func(s []float64) bool { return slices.Max(s) > 0 }) {
+		return Trace{}, errors.New("no line has traffic: " + traceLayout + ", separated by commas, semicolons or tabs")
+	}
+	if b.omitted > 0 {
+		b.Warnings = append(b.Warnings, fmt.Sprintf("%s not shown.", units.Count(b.omitted, "more warning")))
+	}
+	if filled > 0 {
+		b.Warnings = append(b.Warnings, fmt.Sprintf("Gaps are filled from neighboring values: %d of %d, up to %d in a row.",
+			filled, len(b.Series)*len(b.Series[0]), longest))
+	}
+	return b.Trace, nil
 }
 
-// isTimeAxis reports whether values rise in equal steps that are many, or look like seconds or minutes.
-func isTimeAxis(values []float64) bool {
-	const many = 12
-	step := values[1] - values[0]
-	for i := range values[1:] {
-		if values[i+1]-values[i] != step {
-			return false
+// fillGaps interpolates between values and extends the first and the last. It returns the number of gaps and their
+// longest run.
+func fillGaps(series []float64) (n, longest int) {
+	for i := 0; i < len(series); i++ {
+		from := i
+		for i < len(series) && math.IsNaN(series[i]) {
+			i++
+		}
+		if n, longest = n+i-from, max(longest, i-from); i-from == len(series) {
+			break
+		}
+		for k := from; k < i; k++ {
+			switch {
+			case from == 0:
+				series[k] = series[i]
+			case i == len(series):
+				series[k] = series[from-1]
+			default:
+				series[k] = series[from-1] + (series[i]-series[from-1])*float64(k-from+1)/float64(i-from+1)
+			}
 		}
 	}
-	return step > 0 && (len(values) >= many ||
-		len(values) > 2 && (math.Mod(step, 60) == 0 || values[0] == 0 && math.Mod(step, 5) == 0))
-}
-
-func number(cell string) (float64, error) {
-	if strings.Contains(cell, ",") && decimalComma.MatchString(cell) {
-		cell = strings.Replace(cell, ",", ".", 1)
-	}
-	return strconv.ParseFloat(cell, 64)
+	return n, longest
 }
