@@ -10,6 +10,7 @@ export RAPID_SEED ?= 1
 RELEASE ?= $(or $(shell git -C $(ROOT) describe --tags --always --dirty 2>/dev/null),unknown)
 
 build: ## the program: bin/ballast, one static file
+	@echo "Building Ballast: minutes the first time, seconds after that."
 	cd $(ROOT) && CGO_ENABLED=0 go build -trimpath -ldflags '-s -w -X main.version=$(RELEASE)' -o bin/ballast ./cmd/ballast
 
 image: build ## a container image of the program, ballast:RELEASE
@@ -21,9 +22,8 @@ dist: ## release archives, .deb packages, the chart and checksums in bin/dist; P
 compat: ## fail if the exported Go API is incompatible with the last release; needs the git history
 	cd $(ROOT) && deploy/release/compat.sh
 
-demo: ## an embedded cluster is balanced: no Pulsar needed
-	@echo "Building Ballast: minutes the first time, seconds after that."
-	@cd $(ROOT) && go run ./cmd/ballast demo
+demo: build ## an embedded cluster is balanced: no Pulsar needed
+	@cd $(ROOT) && bin/ballast demo
 
 test: lint ## lint, unit tests, and the program against an embedded cluster
 	cd $(ROOT) && go tool gotestsum --format pkgname --hide-summary skipped -- -vet=off -parallel 8 $(ARGS) ./... # many wait more than they compute
