@@ -83,7 +83,7 @@ type Ballast struct {
 
 	// Load.
 
-	BallastLoadSource            string        `key:"ballastLoadSource" type:"string" default:"published" oneof:"published|derived" group:"Load" doc:"published: the averages in the brokers' own events; derived: Ballast's own, from the raw usage in the events"`
+	BallastLoadSource            string        `key:"ballastLoadSource" type:"string" default:"published" oneof:"published|derived" group:"Load" doc:"averages that Pulsar's strategies use: published takes the brokers' own, derived computes them from raw usage; Hindsight always uses raw usage"`
 	BallastLoadHalfLife          time.Duration `key:"ballastLoadHalfLife" type:"duration" default:"5m" range:"0s.." group:"Load" doc:"derived load: half-life of the average; 0s = use the latest value"`
 	BallastCPUWeight             float64       `key:"ballastCPUWeight" type:"double" default:"1.0" range:"0.." group:"Load" doc:"derived load: weight of CPU usage"`
 	BallastMemoryWeight          float64       `key:"ballastMemoryWeight" type:"double" default:"0" range:"0.." group:"Load" doc:"derived load: weight of heap usage"`
