@@ -40,9 +40,9 @@ func newDemo(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Balance a simulated cluster; needs no Pulsar",
-		Long: `Starts an imbalanced simulated cluster of six brokers and 120 bundles, and balances it as "ballast run"
-balances a real one. Open the printed URL to watch the dashboard and inject faults. To use other commands (plan,
-explain, log, drain, pause) from a second terminal, export the printed variable.
+		Long: `Starts an imbalanced simulated cluster of six brokers and 120 client bundles, and balances it as
+"ballast run" balances a real one. Open the printed URL to watch the dashboard and inject faults. To use other
+commands (plan, explain, log, drain, pause) from a second terminal, export the printed variable.
 
 In a terminal, balancing starts when you open the dashboard or after 30s, and the demo runs until Ctrl-C. Otherwise
 it starts immediately and exits when the cluster is balanced.`,
@@ -123,6 +123,8 @@ func (a *app) demo(ctx context.Context, o demoOptions) (err error) {
 	// Nobody wants to wait a minute until figures follow what was done.
 	config.Timing = simulate.DefaultTiming
 	config.Timing.Measure, config.Settings.StatsUpdateFrequencyInSecs = 5*time.Second, 5
+	config.Settings.LoadBalancerLoadSheddingStrategy =
+		"org.apache.pulsar.broker.loadbalance.extensions.scheduler.TransferShedder" // the default is for Modular brokers
 	cl, err := simulate.New(config)
 	if err != nil {
 		return err
@@ -148,7 +150,7 @@ func (a *app) demo(ctx context.Context, o demoOptions) (err error) {
 	end := connect.Background(ctx, d.drive,
 		func(ctx context.Context) error { return serve(ctx, cluster, wire.Handler(e)) })
 	defer func() { err = errors.Join(err, end()) }()
-	fmt.Fprintf(a.stdout, `Simulated cluster: %d brokers, %d bundles; no Pulsar needed.
+	fmt.Fprintf(a.stdout, `Simulated cluster: %d brokers, %d client bundles and the system bundles; no Pulsar needed.
 
 Watch it in a browser:       http://%s
 Then, in another terminal:   export BALLAST_SERVICE_URL=simulated://%s

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -18,8 +19,7 @@ const usage = `Usage:
 Examples:
 {{.Example}}{{end}}{{if .HasAvailableSubCommands}}{{$all := .Commands}}{{range $g := .Groups}}
 
-{{$g.Title}}{{range $all}}{{if and (eq .GroupID $g.ID) .IsAvailableCommand}}
-  {{rpad .Name .NamePadding}} {{.Short}}{{end}}{{end}}{{end}}{{if not .Groups}}
+{{$g.Title}}{{groupHelp $all $g.ID}}{{end}}{{if not .Groups}}
 
 Commands:{{range $all}}{{if .IsAvailableCommand}}
   {{rpad .Name .NamePadding}} {{.Short}}{{end}}{{end}}{{end}}{{end}}{{with flagHelp .}}
@@ -30,21 +30,41 @@ Flags:
 Global flags (address, authentication, settings): ballast options
 `
 
+// moreCommands is the group of rarely used commands, which the help lists by name only.
+const moreCommands = "More commands (see ballast COMMAND --help):"
+
+// groupHelp lists the commands of one group.
+func groupHelp(all []*cobra.Command, group string) string {
+	var lines, names []string
+	for _, c := range all {
+		if c.GroupID == group && c.IsAvailableCommand() {
+			lines = append(lines, fmt.Sprintf("%-*s %s", c.NamePadding(), c.Name(), c.Short))
+			names = append(names, c.Name())
+		}
+	}
+	if group == moreCommands {
+		lines = nil
+		for row := range slices.Chunk(names, 8) {
+			lines = append(lines, strings.Join(row, "  "))
+		}
+	}
+	return "\n  " + strings.Join(lines, "\n  ")
+}
+
 // newOptions shows the flags that every command has.
 func newOptions(a *app) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "options",
 		Short: "Show the global flags: address, authentication and settings",
 		Long: `Every command accepts these flags. Each sets a broker.conf key or a Ballast setting. Later sources override
 earlier ones: defaults, the cluster's runtime configuration, the current pulsarctl context, the settings file
 (--config), the environment (BALLAST_...), flags. "ballast config" shows each setting and its source.`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			_, err := fmt.Fprintf(a.stdout, "%s\n\n%s", terminal.Fold(cmd.Long),
-				cmd.Root().PersistentFlags().FlagUsagesWrapped(100))
-			return err
-		},
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
+	cmd.SetOut(a.stdout)
+	cmd.SetHelpTemplate("{{fold .Long}}\n\n{{.Root.PersistentFlags.FlagUsagesWrapped 100}}")
+	return cmd
 }
 
 // Cobra has one table of these for the whole process, without a lock: newRoot is called beside itself, and must not
@@ -56,6 +76,7 @@ func init() {
 		}
 		return strings.TrimRight(c.LocalNonPersistentFlags().FlagUsagesWrapped(100), "\n")
 	})
+	cobra.AddTemplateFunc("groupHelp", groupHelp)
 	cobra.AddTemplateFunc("fold", terminal.Fold)
 }
 
@@ -125,7 +146,7 @@ var examples = map[string]string{
 	"": `
 ballast demo                                   # balance a simulated cluster
 ballast plan -s http://pulsar-broker:8080      # dry run: show what would move
-ballast explain shop/orders/0x00000000_0x40000000`,
+ballast explain pulsar-broker-0                # why bundles moved to or from a broker`,
 	"approve": `ballast approve 17-3 --reason "checked with the team"`,
 	"brokers": "ballast brokers\nballast brokers -o wide",
 	"bundles": "ballast bundles --limit 10\nballast bundles --broker pulsar-broker-2 --sort topics\nballast " +
@@ -140,7 +161,7 @@ ballast conformance decisions.jsonl.gz`,
 	"drain": "ballast drain pulsar-broker-2                                    # dry run\nballast drain " +
 		"pulsar-broker-2 --execute --reason \"new disk\"",
 	"explain": `
-ballast explain shop/orders/0x00000000_0x40000000
+ballast explain shop/orders/0x00000000_0x06666666
 ballast explain shop/orders/new
 ballast explain pulsar-broker-2 --since 2h
 ballast explain 117`,
@@ -154,8 +175,8 @@ ballast manager check extensible`,
 	"migrate plan": "ballast migrate plan",
 	"monitor":      "ballast monitor\nballast monitor --count 1",
 	"move": `
-ballast move shop/orders/0x00000000_0x40000000 --to pulsar-broker-1
-ballast move shop/orders/0x00000000_0x40000000 --to pulsar-broker-1 --execute`,
+ballast move shop/orders/0x00000000_0x06666666 --to pulsar-broker-1
+ballast move shop/orders/0x00000000_0x06666666 --to pulsar-broker-1 --execute`,
 	"options":      "ballast options",
 	"pause":        `ballast pause --reason "application release" --for 2h`,
 	"plan":         "ballast plan\nballast plan --details\nballast plan -o json",
@@ -170,7 +191,7 @@ ballast rollout restart --execute --restart-with "ssh {host} systemctl restart p
 	"run": "ballast run                                 # dry run: plan and explain\nballast " +
 		"run --mode govern --take-over       # actively balance",
 	"scoreboard":     "ballast scoreboard --seeds 1 --scenario zipf",
-	"split":          "ballast split HOT\nballast split shop/orders/0x00000000_0x40000000 --execute",
+	"split":          "ballast split HOT\nballast split shop/orders/0x00000000_0x06666666 --execute",
 	"tail":           "ballast tail load\nballast tail decisions --from earliest",
 	"expect-brokers": "ballast expect-brokers 5",
 	"undrain":        "ballast undrain pulsar-broker-2",
@@ -178,7 +199,7 @@ ballast rollout restart --execute --restart-with "ssh {host} systemctl restart p
 ballast place shop/orders              # dry run
 ballast place shop/orders --execute`,
 	"unload": `
-ballast unload shop/orders/0x00000000_0x40000000 --execute
+ballast unload shop/orders/0x00000000_0x06666666 --execute
 ballast unload shop/orders/new --execute            # the bundle of a topic
 ballast unload shop/orders                          # all bundles of a namespace`,
 	"version": "ballast version",

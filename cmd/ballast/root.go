@@ -25,6 +25,7 @@ type app struct {
 	environ        []string
 	stdout, stderr io.Writer
 	configFile     string
+	installed      string           // settings file of last resort; "" = none
 	set            []string         // --set key=value
 	named          []settings.Entry // settings that a command's own flags stand for
 	brief          bool             // the command ends by itself: it has warnings and no log
@@ -74,6 +75,9 @@ bundles do a dry run unless you pass --execute. "ballast run --mode govern" bala
 		PersistentPreRunE: func(cmd *cobra.Command, args []string) error {
 			execute := cmd.Flags().Lookup("execute")
 			a.brief = cmd.Name() != "run"
+			if cmd.Name() == "run" {
+				a.installed = "" // its mode would turn a dry run into a second balancing instance
+			}
 			a.looks = cmd.Name() != "run" && cmd.Name() != "release" && (execute == nil || !execute.Changed)
 			if err := noNegatives(cmd.Flags()); err != nil {
 				return err
@@ -111,22 +115,19 @@ bundles do a dry run unless you pass --execute. "ballast run --mode govern" bala
 
 // addCommands adds the commands by what they are for, in the order of the help.
 func addCommands(root *cobra.Command, a *app) {
-	const own = "Run and configure Ballast:"
 	for _, g := range []struct {
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Control balancing:", []*cobra.Command{newPause(a), newResume(a), newApprove(a), newDiscard(a),
-			newExpectBrokers(a)}},
-		{"Inspect the cluster:", []*cobra.Command{newPlan(a), newBrokers(a), newBundles(a), newDoctor(a), newWhatif(a),
-			newRestartGate(a), newMonitor(a), newReport(a), newTail(a)}},
-		{"Review past decisions:", []*cobra.Command{newLog(a), newExplain(a)}},
-		{"Record and replay:", []*cobra.Command{newRecord(a), newReplay(a), newLoad(a)}},
-		{"Change the cluster (dry " +
-			"run without --execute):", []*cobra.Command{newDrain(a), newUndrain(a),
-			newRollout(a), newMove(a), newUnload(a), newPlace(a), newSplit(a), newMigrate(a), newManager(a)}},
-		{own, []*cobra.Command{newRun(a), newDemo(a), newRelease(a), newConfig(a), newOptions(a), newScoreboard(a),
-			newConformance(a), newVersion(a)}},
+		{"Get started:", []*cobra.Command{newDemo(a), newDoctor(a), newPlan(a), newRun(a)}},
+		{"Inspect the cluster and past decisions:", []*cobra.Command{newBrokers(a), newBundles(a), newWhatif(a),
+			newRestartGate(a), newLog(a), newExplain(a), newRecord(a), newReplay(a)}},
+		{"Change the cluster (dry run without --execute):", []*cobra.Command{newDrain(a), newUndrain(a), newRollout(a),
+			newMove(a), newUnload(a), newSplit(a)}},
+		{"Control balancing:", []*cobra.Command{newPause(a), newResume(a), newApprove(a), newDiscard(a), newRelease(a)}},
+		{moreCommands, []*cobra.Command{newConfig(a), newOptions(a), newExpectBrokers(a), newMonitor(a), newReport(a),
+			newTail(a), newPlace(a), newMigrate(a), newManager(a), newLoad(a), newScoreboard(a), newConformance(a),
+			newVersion(a)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
 		for _, c := range g.commands {
@@ -134,8 +135,8 @@ func addCommands(root *cobra.Command, a *app) {
 		}
 		root.AddCommand(g.commands...)
 	}
-	root.SetHelpCommandGroupID(own)
-	root.SetCompletionCommandGroupID(own)
+	root.SetHelpCommandGroupID(moreCommands)
+	root.SetCompletionCommandGroupID(moreCommands)
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 }
@@ -157,7 +158,10 @@ func (a *app) layers() ([]settings.Layer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return a.withContext(append(layers, flags))
+	if layers, err = a.withContext(append(layers, flags)); err != nil {
+		return nil, err
+	}
+	return a.withInstalled(layers)
 }
 
 // oneFile is a flag that refuses a second file, which would silently replace the first.
