@@ -76,7 +76,7 @@ func TestExplain(t *testing.T) {
 		{"while all is even", []string{
 			"set loadBalancerBrokerLoadTargetStd=2", "set loadBalancerBrokerOverloadedThresholdPercentage=95",
 			"bundle t/c/0..2 on=b3 throughput=20M",
-		}, move("t/a/7", "b1", "b3"), NotPlanned, "the plan: balanced: std 16.3"},
+		}, move("t/a/7", "b1", "b3"), NotPlanned, "the plan: spread within target: std 16.3"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			w := agreementWorld(t)

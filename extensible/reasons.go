@@ -29,7 +29,7 @@ var (
 		Template: "{missing} of {brokers} registered brokers have no load data, including {broker}"}
 	// balanced: no condition for shedding holds.
 	balanced = plan.Code{ID: "BALANCED",
-		Template: "balanced: std {std:%} <= target {targetStd:%}; " +
+		Template: "spread within target: std {std:%} <= target {targetStd:%}; " +
 			"lowest load {least:%} >= {underLimit:%} and its throughput {leastThroughput} >= {throughputLimit}; " +
 			"highest load {most:%} <= {overLimit:%} or within {targetStd:%} of the average {avg:%}"}
 	// notYet: the condition holds, but not for long enough.

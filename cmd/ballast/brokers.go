@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -55,28 +56,46 @@ func (a *app) brokers(ctx context.Context, wait time.Duration, output string) er
 	}
 	rows := p.BrokerRows(h)
 	load.Annotate(rows)
+	overloads := s.withLeader(ctx, load).Overloads()
 	if output != "table" {
 		return a.encode(output, brokersDocument{Leader: p.Leader, Brokers: rows, Notes: p.Missing(h),
-			Balance: load.Balance, Imbalance: load.Imbalance})
+			Balance: load.Balance, Imbalance: load.Imbalance, Overloaded: overloads})
 	}
 	if len(rows) < h.Lately {
 		fmt.Fprintf(a.stdout, "%s.\n", doctor.Fewer.Because(plan.N("count", len(rows)), plan.N("lately", h.Lately)))
 	}
+	verdict := strings.Join(append([]string{load.Verdict()}, status.Remedies(overloads)...), "\n")
 	if a.wide {
+		if load.Overloaded() {
+			fmt.Fprintf(a.stdout, "%s\n\n", verdict)
+		}
 		err = loadtable.WriteBrokers(a.stdout, rows)
 	} else {
-		err = loadtable.ShortBrokers(a.stdout, rows, load.Verdict())
+		err = loadtable.ShortBrokers(a.stdout, rows, verdict)
 	}
 	opstext.Notes(a.stdout, p, h, a.wide)
 	return err
 }
 
 type brokersDocument struct {
-	Balance   status.Balance      `json:"balance"`
-	Imbalance float64             `json:"imbalance"`
-	Leader    string              `json:"leader,omitempty"`
-	Brokers   []loadreport.Broker `json:"brokers"`
-	Notes     []string            `json:"notes,omitempty"` // what is estimated or missing
+	Balance    status.Balance      `json:"balance"`
+	Imbalance  float64             `json:"imbalance"`
+	Overloaded []status.Overload   `json:"overloaded,omitempty"`
+	Leader     string              `json:"leader,omitempty"`
+	Brokers    []loadreport.Broker `json:"brokers"`
+	Notes      []string            `json:"notes,omitempty"` // what is estimated or missing
+}
+
+// withLeader finds out whether a Ballast leader is running, if the remedy for an overload depends on it.
+func (s *session) withLeader(ctx context.Context, load *status.Load) *status.Load {
+	if load.Overloaded() {
+		leaders, err := s.Admin.Publishers(ctx, topics.Leader)
+		if err != nil {
+			s.Logger.Warn("cannot determine whether a leader is running", "error", err)
+		}
+		load.Led = leaders > 0
+	}
+	return load
 }
 
 // lookFlags are the flags of commands that look at the brokers' load once.

@@ -17,9 +17,10 @@ func newDoctor(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Diagnose the cluster, its load data and Ballast's permissions (read-only)",
-		Long: `Checks brokers, versions, load data, configuration, permissions, replication and retention of the system
-topics, settings that Ballast has not restored, schemas and clocks. On Extensible clusters it also watches the service
-unit state channel for stuck bundles, missing owners and foreign records. See docs/reference/doctor.md.
+		Long: `Checks brokers, versions, overload, load data, configuration, permissions, replication and retention of the
+system topics, settings that Ballast has not restored, schemas and clocks. On Extensible clusters it also watches the
+service unit state channel for stuck bundles, missing owners and foreign records.
+See docs/reference/doctor.md.
 
 Exit code: 0 if there is no problem; 2 on warnings; 1 on errors, or if a check could not run.`,
 		Args:    cobra.NoArgs,

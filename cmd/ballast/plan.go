@@ -72,7 +72,7 @@ func (a *app) plan(ctx context.Context, o inspect.PlanOptions, output string, de
 	if err != nil {
 		return err
 	}
-	p := status.PlanOf(cy)
+	p := s.withLeader(ctx, status.LoadOf(cy)).Plan()
 	switch {
 	case output != "table":
 		err = a.encode(output, p)

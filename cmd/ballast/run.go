@@ -121,6 +121,7 @@ func (a *app) run(ctx context.Context) error {
 		return err
 	}
 	defer stopRecording()
+	s.showSteps(service)
 	s.Logger.Info("following", "cluster", name, "version", s.Version, "mode", mode, "instance", s.Instance)
 	shown := backend.New(s.Session, views, s.hub, operator())
 	runs := []func(context.Context) error{service.Run, shown.Run,

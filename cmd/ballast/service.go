@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
@@ -19,7 +20,9 @@ func (s *session) service(views source.View, mode engine.Mode) (*leader.Service,
 	own := s.Settings.Ballast
 	service := s.Service(views, o)
 	service.Metrics = s.metrics
-	service.Planned, service.Ended, service.Unwatched = s.logPlan, s.hub.Ended, s.hub.Unwatched
+	overloads := overloadLog{}
+	service.Planned = func(cy *engine.Cycle) { s.logPlan(cy, overloads) }
+	service.Ended, service.Unwatched = s.hub.Ended, s.hub.Unwatched
 	service.TakeOvers, service.TakeOver = s.TakeOvers(leader.Locked(s.Admin, service.Lock)), own.BallastTakeOver
 	service.Retention, service.Leave = engine.DefaultRetention, leaveTimeout
 	service.Retention.Age = own.BallastDecisionRetention
@@ -29,9 +32,21 @@ func (s *session) service(views source.View, mode engine.Mode) (*leader.Service,
 	return service, nil
 }
 
+// showSteps passes every step of the engine to the hub, and then to the hook that the service already has.
+func (s *session) showSteps(service *leader.Service) {
+	next := service.Stepped
+	service.Stepped = func(e *engine.Engine, now time.Time, event engine.Event, out engine.Effects) {
+		s.hub.Stepped(event, out)
+		if next != nil {
+			next(e, now, event, out)
+		}
+	}
+}
+
 // logPlan logs a cycle before its moves start. An unchanged cycle is logged at debug level.
-func (s *session) logPlan(cy *engine.Cycle) {
-	s.hub.Planned(cy)
+func (s *session) logPlan(cy *engine.Cycle, overloads overloadLog) {
+	now, _ := s.hub.Latest()
+	overloads.log(s.Logger, &now, !cy.Unchanged)
 	if cy.Observed != nil {
 		for _, m := range cy.Observed.Moves {
 			s.Logger.Info("the cluster moved", "bundle", m.Move.Bundle, "from", m.Move.Source, "to", m.Move.Destination,
@@ -56,7 +71,7 @@ func (s *session) logPlan(cy *engine.Cycle) {
 	}
 	known, share := cy.Snapshot.Explained()
 	info("cycle", "cycle", cy.N, "mode", cy.Mode, "decisions", len(cy.Plan.Decisions), "run", len(cy.Verdict.Run),
-		"outcome", cy.Plan.Outcome.Readable(),
+		"balance", now.Balance, "overloaded", len(now.Overloaded), "outcome", cy.Plan.Outcome.Readable(),
 		"bundles known", known, "traffic explained", fmt.Sprintf("%.0f%%", 100*share))
 	for _, l := range cy.Plan.Advice {
 		warn("advice", "about", terminal.Subject(l), "code", l.Why.Code, "why", l.Why.Readable())

@@ -58,6 +58,16 @@ groups:
         annotations:
           summary: "A broker of {{ $labels.cluster }} carries {{ $value | humanize }}x its fair share"
           description: "ballast plan shows the planned moves and what blocks them."
+      # It fires at once, and ends two minutes after the overload so that it does not flap.
+      - alert: PulsarBrokerOverloaded
+        expr: max by (cluster, broker) (max_over_time(ballast_overloaded_broker_utilization[2m]))
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.broker }} is overloaded at {{ $value | humanizePercentage }} utilization"
+          description: >-
+            {{ with printf "ballast_overloaded_broker_utilization{cluster=%q,broker=%q}" $labels.cluster $labels.broker
+            | query }}{{ . | first | label "resource" }}: {{ . | first | label "code" }}. {{ end }}ballast plan
+            shows what Ballast is doing, or why it cannot help.
       - alert: PulsarBrokerFull
         expr: max by (cluster, broker) (ballast_lb_resource_usage{feature="max"}) > 0.9
         for: 10m

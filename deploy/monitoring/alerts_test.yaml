@@ -133,6 +133,21 @@ tests:
             exp_annotations:
               summary: b1 is at 95% utilization
               description: Run ballast plan, then follow docs/troubleshooting.md.
+  - name: overload is reported at once, with its remedy
+    interval: 1m
+    input_series:
+      - series: 'ballast_overloaded_broker_utilization{cluster="a",broker="b1",resource="CPU",code="OVERLOAD_PAUSED"}'
+        values: '_ 0.88x2 stale'
+    alert_rule_test:
+      - {alertname: PulsarBrokerOverloaded, eval_time: 0m}
+      - alertname: PulsarBrokerOverloaded
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, broker: b1}
+            exp_annotations:
+              summary: b1 is overloaded at 88% utilization
+              description: 'CPU: OVERLOAD_PAUSED. ballast plan shows what Ballast is doing, or why it cannot help.'
+      - {alertname: PulsarBrokerOverloaded, eval_time: 6m}
   - name: a plan awaits approval
     interval: 1m
     input_series:

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -20,18 +21,20 @@ import (
 // Balance classifies how load is distributed.
 type Balance string
 
-// Only Imbalanced and Unknown can require an operator's attention.
+// Imbalanced, Overloaded and Unknown can require an operator's attention.
 const (
 	Unknown    Balance = "unknown" // load data is missing or cannot be trusted
 	Idle       Balance = "idle"    // there is almost no client traffic
 	Balanced   Balance = "balanced"
 	Tolerated  Balance = "tolerated" // the strategy accepts the imbalance
 	Imbalanced Balance = "imbalanced"
+	Overloaded Balance = "overloaded" // a broker is overloaded although the load is not imbalanced
 )
 
 const (
 	imbalancedFrom = 1.25 // share from which a cluster is imbalanced even if nothing is planned
 	noticeableFrom = 1.02 // share from which it is imbalanced if the strategy plans to act
+	visibleFrom    = 1.1  // share from which a balanced verdict explains itself
 	roomFrom       = 0.3  // difference in utilization from which a peer could relieve an overloaded broker
 )
 
@@ -51,17 +54,28 @@ type Load struct {
 	Silent    string   // names the brokers that are not reporting; empty if all are
 	Blind     string   // why the load data cannot be trusted; empty if it can
 
-	snap      *balance.Snapshot
-	model     *loadmodel.Model
-	names     brokername.Names
-	tolerance string
-	overload  string // see avoidableOverload
+	// Led says that a Ballast leader is balancing the cluster. LoadOf assumes so only for a cycle in govern mode.
+	Led bool
+
+	cycle      *engine.Cycle
+	pending    []plan.Decision
+	snap       *balance.Snapshot
+	model      *loadmodel.Model
+	names      brokername.Names
+	tolerance  string
+	overloaded []int              // see findOverloaded
+	fullness   func() plan.Reason // clusterFullness, computed once
 }
 
 // LoadOf evaluates a cycle. Completed moves are already applied; pending ones determine the brokers' After values.
-// Without a snapshot the balance is Unknown.
-func LoadOf(cy *engine.Cycle) *Load {
-	l := &Load{Balance: Unknown, snap: cy.Snapshot}
+// Without a snapshot the balance is Unknown. inFlight are unfinished moves that earlier cycles may have started.
+func LoadOf(cy *engine.Cycle, inFlight ...plan.Decision) *Load {
+	l := &Load{Balance: Unknown, Led: cy.Mode == engine.Govern, cycle: cy, snap: cy.Snapshot, pending: Pending(cy)}
+	for _, d := range inFlight {
+		if !slices.ContainsFunc(cy.Verdict.Run, func(own plan.Decision) bool { return own.Bundle == d.Bundle }) {
+			l.pending = append(slices.Clip(l.pending), d)
+		}
+	}
 	if l.snap == nil {
 		l.snap = new(balance.Snapshot).Index()
 	}
@@ -75,12 +89,13 @@ func LoadOf(cy *engine.Cycle) *Load {
 			l.model.Exclude(b.ID)
 		}
 	}
-	l.Brokers = l.brokers(Pending(cy))
+	l.Brokers = l.brokers()
 	l.Silent, l.Blind = l.silence(), l.blindness(cy)
 	if imbalance, broker := l.model.Imbalance(); broker >= 0 {
 		l.Imbalance, l.Busiest = imbalance, l.snap.Brokers[broker].ID
 	}
-	l.tolerance, l.overload = tolerances[cy.Plan.Outcome.Code], l.avoidableOverload()
+	l.tolerance, l.overloaded = tolerances[cy.Plan.Outcome.Code], l.findOverloaded()
+	l.fullness = sync.OnceValue(l.clusterFullness)
 	l.Balance = l.classify(cy)
 	return l
 }
@@ -90,10 +105,12 @@ func (l *Load) classify(cy *engine.Cycle) Balance {
 	switch {
 	case l.Blind != "", len(cy.Frozen) > 0, !slices.ContainsFunc(l.Brokers, func(b Broker) bool { return b.Known }):
 		return Unknown
+	case l.Overloaded() && (l.Imbalance >= imbalancedFrom || l.avoidableOverload()):
+		return Imbalanced
+	case l.Overloaded():
+		return Overloaded
 	case l.Imbalance == 0:
 		return Idle
-	case l.overload != "":
-		return Imbalanced
 	case l.tolerance != "" && l.Imbalance >= imbalancedFrom:
 		return Tolerated
 	case l.Imbalance >= imbalancedFrom, acting && l.tolerance == "" && l.Imbalance >= noticeableFrom:
@@ -102,26 +119,28 @@ func (l *Load) classify(cy *engine.Cycle) Balance {
 	return Balanced
 }
 
-// avoidableOverload describes an overloaded broker that serves clients while another in its pool has room, or returns
-// "". Shares do not show it if the load is in no bundle's statistics, as with protocol handlers and offloading.
-func (l *Load) avoidableOverload() string {
+// avoidableOverload reports whether an overloaded broker serves clients while another in its pool has room. Shares do
+// not show it if the load is in no bundle's statistics, as with protocol handlers and offloading.
+func (l *Load) avoidableOverload() bool {
 	m := l.model
-	for i, b := range l.Brokers {
-		if b.Usage <= m.Limit || m.Pool(i) < 0 || m.Traffic(i).Idle() {
+	for _, i := range l.overloaded {
+		if m.Pool(i) < 0 || m.Traffic(i).Idle() {
 			continue
 		}
 		for k, peer := range l.Brokers {
-			if m.Pool(k) == m.Pool(i) && peer.Usage <= min(m.Limit, b.Usage-roomFrom) {
-				return fmt.Sprintf("%s is overloaded (%s at %.0f%%) while other brokers have room", l.names.Short(b.Name),
-					resourceNames[m.Bottleneck(i)], 100*b.Usage)
+			if m.Pool(k) == m.Pool(i) && peer.Usage <= min(m.Limit, l.Brokers[i].Usage-roomFrom) {
+				return true
 			}
 		}
 	}
-	return ""
+	return false
 }
 
-func (l *Load) brokers(pending []plan.Decision) []Broker {
-	m, after := l.model, l.model.Clone().Apply(pending)
+// rounded drops the digits of a fraction that would order equal-looking brokers at random.
+func rounded(x float64) float64 { return math.Round(100 * x) }
+
+func (l *Load) brokers() []Broker {
+	m, after := l.model, l.model.Clone().Apply(l.pending)
 	out := make([]Broker, len(l.snap.Brokers))
 	for i := range out {
 		b := &l.snap.Brokers[i]
@@ -134,6 +153,8 @@ func (l *Load) brokers(pending []plan.Decision) []Broker {
 		if !b.Stale.IsZero() {
 			out[i].Trouble = b.Stale.Readable()
 		}
+		out[i].Overloaded = out[i].Measured && out[i].Trouble == "" && m.Utilization(i) > m.Limit
+		out[i].Draining = slices.ContainsFunc(l.cycle.Drains, func(d engine.Drained) bool { return d.Broker == b.ID })
 	}
 	for i := range l.snap.Bundles {
 		if owner := m.Owner(i); owner >= 0 {
@@ -143,34 +164,39 @@ func (l *Load) brokers(pending []plan.Decision) []Broker {
 	return out
 }
 
-// Verdict states the balance in one sentence.
+// Verdict states the balance in one sentence. Overload comes before everything else.
 func (l *Load) Verdict() string {
+	if l.Overloaded() && l.Balance != Unknown {
+		return l.overloadVerdict()
+	}
 	share := fmt.Sprintf("%s is at %.2fx its fair share", l.names.Short(l.Busiest), l.Imbalance)
 	switch l.Balance {
 	case Idle:
 		return "Idle: almost no client traffic."
 	case Balanced:
-		if highest, mean, _ := l.Utilization(); mean > l.model.Limit {
-			return fmt.Sprintf("Balanced: the most loaded broker is at %.2fx its fair share, but the cluster is overloaded "+
-				"(up to %.0f%% utilization).", l.Imbalance, 100*highest)
+		if l.Imbalance >= visibleFrom {
+			return fmt.Sprintf("Balanced: the most loaded broker is at %.2fx its fair share (imbalanced from %.2fx).",
+				l.Imbalance, imbalancedFrom)
 		}
 		return fmt.Sprintf("Balanced: the most loaded broker is at %.2fx its fair share.", l.Imbalance)
 	case Tolerated:
 		return "No action needed: " + share + ", but " + l.tolerance + "."
 	case Imbalanced:
-		if l.overload != "" && l.Imbalance < imbalancedFrom {
-			return "Imbalanced: " + l.overload + "."
-		}
 		return "Imbalanced: " + share + "."
 	default:
-		return "Balance unknown: " + cmp.Or(l.Blind, "load data is incomplete") + "."
+		unknown := "Balance unknown: " + cmp.Or(l.Blind, "load data is incomplete") + "."
+		if l.Overloaded() {
+			return l.overloadVerdict() + " " + unknown
+		}
+		return unknown
 	}
 }
 
-// Utilization returns the highest and the mean utilization as fractions, and how many brokers they cover.
+// Utilization returns the highest and the mean utilization as fractions, and how many brokers they cover. Draining
+// brokers are left out: an empty one would hide how full the others are.
 func (l *Load) Utilization() (highest, mean float64, brokers int) {
 	for _, b := range l.Brokers {
-		if b.Measured && b.Trouble == "" {
+		if b.serving() {
 			highest, mean, brokers = max(highest, b.Usage), mean+b.Usage, brokers+1
 		}
 	}
@@ -190,7 +216,7 @@ func (l *Load) Annotate(rows []loadreport.Broker) {
 		b, row := l.Brokers[i], &rows[k]
 		row.Traffic, row.Messages, row.Share = &b.Load, &b.Messages, b.Share
 		if b.Measured {
-			row.Utilization, row.Bottleneck = &b.Usage, resourceNames[l.model.Bottleneck(i)]
+			row.Utilization, row.Bottleneck, row.Overloaded = &b.Usage, resourceNames[l.model.Bottleneck(i)], b.Overloaded
 		}
 	}
 }

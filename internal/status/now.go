@@ -12,13 +12,16 @@ type Now struct {
 	Pulsar      string `json:"pulsar,omitempty"`      // version
 	Mode        string `json:"mode"`                  // observe, advise or govern
 
-	// State is waiting, frozen, paused, review, silent, blind, moving, uneven, tolerated or even.
+	// State is waiting, frozen, paused, review, silent, blind, moving, uneven, overloaded, tolerated or even.
 	State   string  `json:"state"`
 	Balance Balance `json:"balance,omitempty"`
 	Verdict string  `json:"verdict"`
 	Detail  string  `json:"detail,omitempty"` // what happens next
 	Blind   string  `json:"blind,omitempty"`  // why the load data cannot be trusted
 	Silent  string  `json:"silent,omitempty"` // names the brokers that are not reporting
+
+	Overloaded []Overload  `json:"overloaded,omitempty"` // brokers above the overload threshold, the most utilized first
+	Missing    []Departure `json:"missing,omitempty"`    // brokers that left recently and are expected back
 
 	At       int64  `json:"at"`                 // last known cycle; 0 before the first
 	Observed int64  `json:"observed,omitempty"` // last load observation; on a standby it can be later than At
@@ -33,14 +36,16 @@ type Now struct {
 	Count   int       `json:"count"`            // number of brokers
 	Brokers []Broker  `json:"brokers"`          // most loaded first; truncated on large clusters
 	Others  []float64 `json:"others,omitempty"` // bytes/s of the brokers that are not listed
+	Limit   float64   `json:"limit,omitempty"`  // overload threshold, as a fraction
 	Full    []string  `json:"full,omitempty"`   // brokers above 90% utilization
 	Room    *Room     `json:"room,omitempty"`
 
 	Recommended *Recommended `json:"recommended,omitempty"`
 
-	Plan      []Group   `json:"plan,omitempty"`   // moves that are planned or in flight
-	Splits    []Split   `json:"splits,omitempty"` // splits that are planned or in flight
-	Takes     int64     `json:"takes,omitempty"`  // their estimated duration
+	Plan      []Group   `json:"plan,omitempty"`    // moves that are planned or in flight
+	Sources   []Source  `json:"sources,omitempty"` // their totals by source, which are exact when Plan is shortened
+	Splits    []Split   `json:"splits,omitempty"`  // splits that are planned or in flight
+	Takes     int64     `json:"takes,omitempty"`   // their estimated duration
 	Pause     *Pause    `json:"pause,omitempty"`
 	Review    string    `json:"review,omitempty"`    // ID of the plan that is awaiting approval
 	Entries   []Entry   `json:"entries,omitempty"`   // recent decisions, newest first
@@ -67,10 +72,23 @@ type Broker struct {
 	Share   float64 `json:"share,omitempty"`   // load relative to fair share; 0 if draining or unknown
 	Trouble string  `json:"trouble,omitempty"` // why its load data is stale
 
-	Known      bool    `json:"-"` // it has a load report
-	Measured   bool    `json:"-"` // its utilization is known
-	UsageAfter float64 `json:"-"` // Usage after the pending moves
-	Messages   float64 `json:"-"` // client messages/s, in and out
+	UsageAfter float64 `json:"usageAfter,omitempty"` // Usage after the pending moves
+	Overloaded bool    `json:"overloaded,omitempty"` // above the overload threshold
+	Draining   bool    `json:"draining,omitempty"`   // it has an active drain
+
+	Known    bool    `json:"-"` // it has a load report
+	Measured bool    `json:"-"` // its utilization is known
+	Messages float64 `json:"-"` // client messages/s, in and out
+}
+
+// serving reports whether the broker's utilization is current and it is meant to carry load.
+func (b *Broker) serving() bool { return b.Measured && b.Trouble == "" && !b.Draining }
+
+// Departure is a broker that is no longer registered.
+type Departure struct {
+	Broker  string `json:"broker"`            // ID
+	Since   int64  `json:"since"`             // Unix ms
+	Drained bool   `json:"drained,omitempty"` // it was drained first, as for a restart
 }
 
 // Room is the headroom of a perfectly balanced cluster before brokers are overloaded.
@@ -82,6 +100,7 @@ type Room struct {
 // Recommended is the recommended broker count.
 type Recommended struct {
 	Brokers int    `json:"brokers"`
+	Needed  int    `json:"needed,omitempty"` // for the current load, if that is fewer: a scale-in is recommended with a delay
 	Reason  string `json:"reason"`
 }
 
@@ -124,9 +143,17 @@ type Group struct {
 	Why     string  `json:"why,omitempty"` // where all have the same reason
 }
 
+// Source is what one broker sheds in a plan.
+type Source struct {
+	From    string  `json:"from,omitempty"` // "" = all brokers that are not listed
+	Bundles int     `json:"bundles"`
+	Topics  int64   `json:"topics"`
+	Load    float64 `json:"load"` // bytes/s
+}
+
 // Entry is what came of one cycle, or of several in a row with the same outcome.
 type Entry struct {
-	Kind  string  `json:"kind,omitempty"` // of a record that is no cycle: leader, pause, command, review
+	Kind  string  `json:"kind,omitempty"` // of a record that is no cycle: leader, pause, command, review, broker
 	From  int64   `json:"from"`           // Unix ms of the first
 	To    int64   `json:"to"`             // Unix ms of the last
 	Times int     `json:"times"`

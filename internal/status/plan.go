@@ -19,17 +19,21 @@ const maxGroups = 30
 // Plan is a cycle with advice for the operator, as printed by ballast plan -o json.
 type Plan struct {
 	engine.Cycle
-	Advice    []plan.LeftOut `json:"advice,omitempty"`
-	Balance   Balance        `json:"balance"`
-	Imbalance float64        `json:"imbalance"` // largest load relative to fair share; 0 if the cluster is idle
+	Advice     []plan.LeftOut `json:"advice,omitempty"`
+	Balance    Balance        `json:"balance"`
+	Imbalance  float64        `json:"imbalance"` // largest load relative to fair share; 0 if the cluster is idle
+	Overloaded []Overload     `json:"overloaded,omitempty"`
 
 	Load *Load `json:"-"`
 }
 
 // PlanOf evaluates a cycle that has a snapshot.
-func PlanOf(cy *engine.Cycle) *Plan {
-	l := LoadOf(cy)
-	return &Plan{Cycle: *cy, Load: l, Balance: l.Balance, Imbalance: l.Imbalance,
+func PlanOf(cy *engine.Cycle) *Plan { return LoadOf(cy).Plan() }
+
+// Plan returns the evaluated cycle with its advice. The cycle must have a snapshot.
+func (l *Load) Plan() *Plan {
+	cy := l.cycle
+	return &Plan{Cycle: *cy, Load: l, Balance: l.Balance, Imbalance: l.Imbalance, Overloaded: l.Overloads(),
 		Advice: slices.Concat(cy.Plan.Advice, advise.All(cy.Snapshot))}
 }
 
@@ -110,6 +114,29 @@ func Groups(moves []plan.Decision, names brokername.Names) []Group {
 	}
 	slices.SortStableFunc(out, func(a, b Group) int { return cmp.Compare(b.Load, a.Load) })
 	return out
+}
+
+// sources sums up all groups by source, highest traffic first. Beyond maxGroups, the last entry covers the rest.
+func sources(all []Group) (out []Source) {
+	at := map[string]int{}
+	for _, g := range all {
+		if _, known := at[g.From]; !known {
+			at[g.From], out = len(out), append(out, Source{From: g.From})
+		}
+		s := &out[at[g.From]]
+		s.Bundles, s.Topics, s.Load = s.Bundles+g.Bundles, s.Topics+g.Topics, s.Load+g.Load
+	}
+	slices.SortFunc(out, func(a, b Source) int {
+		return cmp.Or(cmp.Compare(b.Load, a.Load), brokername.Natural(a.From, b.From))
+	})
+	if len(out) <= maxGroups {
+		return out
+	}
+	var rest Source
+	for _, s := range out[maxGroups-1:] {
+		rest.Bundles, rest.Topics, rest.Load = rest.Bundles+s.Bundles, rest.Topics+s.Topics, rest.Load+s.Load
+	}
+	return append(out[:maxGroups-1], rest)
 }
 
 // largest are the groups with most traffic, and what the others move together.

@@ -24,5 +24,11 @@ func (s *Sizer) Next(l *Load, target float64) *Recommended {
 	if !ok {
 		return nil
 	}
-	return &Recommended{Brokers: r.Brokers, Reason: r.Why.Readable()}
+	out := &Recommended{Brokers: r.Brokers, Reason: r.Why.Readable()}
+	for _, n := range r.Why.Numbers {
+		if r.Why.Code == sizing.Holding.ID && n.Name == "needed" {
+			out.Needed = int(n.Value)
+		}
+	}
+	return out
 }

@@ -2,10 +2,15 @@ package status
 
 import (
 	"cmp"
+	"fmt"
+	"math"
 	"slices"
+	"strings"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -15,8 +20,8 @@ const (
 	fullFrom   = 0.9 // utilization above which a broker is listed in Now.Full
 )
 
-// Update sets the load, plan and verdict from a cycle and its load. Set Leader first. A cycle without a snapshot keeps
-// the last known brokers.
+// Update sets the load, plan and verdict from a cycle and its load. Set Leader and Missing first. A cycle without a
+// snapshot keeps the last known brokers.
 func (n *Now) Update(cy *engine.Cycle, l *Load) {
 	n.At, n.Observed, n.Cycle, n.Pause, n.Review = cy.At, max(cy.At, l.snap.Now), cy.N, nil, ""
 	if p := cy.Pause; p != nil {
@@ -32,44 +37,83 @@ func (n *Now) Update(cy *engine.Cycle, l *Load) {
 	if cy.Snapshot != nil {
 		n.setBrokers(l)
 	}
-	pending := Pending(cy)
-	n.Plan, n.Splits = largest(Groups(pending, l.names)), splits(pending, l.names)
-	n.State, n.Verdict, n.Detail = n.describe(cy, l, pending)
+	groups := Groups(l.pending, l.names)
+	n.Plan, n.Sources, n.Splits = largest(groups), sources(groups), splits(l.pending, l.names)
+	n.Overloaded = l.Overloads()
+	n.State, n.Verdict, n.Detail = n.describe(cy, l, l.pending)
 	if n.State == "silent" && n.catchingUp(cy, l) {
 		n.State, n.Verdict = "waiting", "This standby is waiting for the brokers' next load reports."
 		n.Detail = "The leader's last cycle: " + l.names.In(cmp.Or(cy.Plan.Outcome.Readable(), "nothing to do")) + "."
 		n.Balance, n.MaxMean, n.Silent, n.Room, n.Brokers, n.Others = Unknown, 0, "", nil, []Broker{}, nil
 	}
+	n.addUrgent(cy, l)
+}
+
+// addUrgent puts first what no other state may hide: overload, a missing broker and a missing leader.
+func (n *Now) addUrgent(cy *engine.Cycle, l *Load) {
+	var urgent []string
+	if l.Overloaded() {
+		urgent = append(urgent, l.overloadVerdict())
+		n.Verdict = strings.TrimSpace(strings.Replace(n.Verdict, l.overloadVerdict(), "", 1))
+		n.Detail = strings.Join(Remedies(n.Overloaded), " ")
+		if n.State == "review" {
+			n.Detail = Proposal(l.pending) + ". " + n.Detail
+		}
+	}
+	if gone := slices.DeleteFunc(slices.Clone(n.Missing), func(d Departure) bool { return d.Drained }); len(gone) == 1 {
+		urgent = append(urgent, l.names.Short(gone[0].Broker)+" has left the cluster.")
+	} else if len(gone) > 1 {
+		urgent = append(urgent, fmt.Sprintf("%d brokers have left the cluster, including %s.", len(gone),
+			l.names.Short(gone[0].Broker)))
+	}
+	if cy.Mode == engine.Govern && !l.Led {
+		urgent = append(urgent, "Ballast has no leader.")
+		if n.State == "even" || n.State == "tolerated" {
+			n.State = "waiting"
+		}
+		if !l.Overloaded() {
+			n.Detail = "Nothing moves until an instance is elected. If this lasts, check the instances' logs."
+		}
+	}
+	n.Verdict = strings.TrimSpace(strings.Join(append(urgent, n.Verdict), " "))
 }
 
 // catchingUp reports whether a standby lacks only load reports that the leader has. Load topics keep no history, so a
 // new standby knows nothing about a broker until it reports again.
 func (n *Now) catchingUp(cy *engine.Cycle, l *Load) bool {
-	standby := cy.Mode == engine.Govern && n.Leader != n.Instance
-	return standby && len(cy.Missing)+len(cy.Blind) == 0 &&
+	standby := cy.Mode == engine.Govern && l.Led && n.Leader != n.Instance
+	dead := func(b balance.Broker) bool { return b.Stale.Code == "STALE_NO_ANSWER" }
+	return standby && len(cy.Missing)+len(cy.Blind) == 0 && !l.Overloaded() &&
+		!slices.ContainsFunc(l.snap.Brokers, dead) &&
 		!slices.ContainsFunc(l.Brokers, func(b Broker) bool { return b.Known && b.Trouble != "" })
 }
 
+// setBrokers lists the brokers. A shortened list keeps the most utilized one and those that need attention.
 func (n *Now) setBrokers(l *Load) {
 	all := slices.Clone(l.Brokers)
-	slices.SortStableFunc(all, func(a, b Broker) int {
-		return cmp.Or(cmp.Compare(b.Share, a.Share), cmp.Compare(b.Load, a.Load))
+	slices.SortFunc(all, func(a, b Broker) int {
+		return cmp.Or(cmp.Compare(rounded(b.Share), rounded(a.Share)), cmp.Compare(rounded(b.Usage), rounded(a.Usage)),
+			cmp.Compare(b.Load, a.Load), brokername.Natural(a.Name, b.Name))
 	})
-	listed := len(all)
-	if listed > maxBrokers {
-		listed = topBrokers
-	}
 	n.Suffix, n.Count, n.Silent, n.Others, n.Full = l.names.Suffix, len(all), l.Silent, nil, nil
-	for i := range all {
-		all[i].Name = l.names.Short(all[i].Name)
-		if all[i].Usage > fullFrom {
-			n.Full = append(n.Full, all[i].Name)
+	if n.Limit = l.model.Limit; math.IsInf(n.Limit, 0) {
+		n.Limit = 0
+	}
+	highest, _, _ := l.Utilization()
+	top := slices.IndexFunc(all, func(b Broker) bool { return b.Usage == highest })
+	n.Brokers = []Broker{}
+	for i, b := range all {
+		b.Name = l.names.Short(b.Name)
+		if b.Usage > fullFrom {
+			n.Full = append(n.Full, b.Name)
 		}
-		if i >= listed {
-			n.Others = append(n.Others, all[i].Load)
+		notable := b.Overloaded || b.Draining || b.Trouble != ""
+		if len(all) <= maxBrokers || i < topBrokers || i == top || notable && len(n.Brokers) < maxBrokers-1 {
+			n.Brokers = append(n.Brokers, b)
+		} else {
+			n.Others = append(n.Others, b.Load)
 		}
 	}
-	n.Brokers = all[:listed]
 }
 
 // describe picks the state that matters most to an operator.
@@ -92,10 +136,14 @@ func (n *Now) describe(cy *engine.Cycle, l *Load, pending []plan.Decision) (stat
 			"Clients of moved topics reconnect once. No action is needed."
 	case l.Balance == Imbalanced:
 		return "uneven", l.Verdict(), n.nextStep(cy, l, pending)
+	case l.Balance == Overloaded:
+		return "overloaded", l.Verdict(), ""
 	case l.Balance == Tolerated:
 		return "tolerated", l.Verdict(), n.nextStep(cy, l, pending)
-	case len(pending) > 0:
+	case len(pending) > 0, l.Imbalance >= visibleFrom && l.tolerance == "":
 		return "even", l.Verdict(), n.nextStep(cy, l, pending)
+	case l.Imbalance >= visibleFrom:
+		return "even", l.Verdict(), "No moves are planned because " + l.tolerance + "."
 	}
 	return "even", l.Verdict(), ""
 }

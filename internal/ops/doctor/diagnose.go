@@ -11,6 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/ownercheck"
+	"github.com/ballast-lb/ballast/internal/status"
 )
 
 // Severity says how bad a finding is.
@@ -90,7 +91,8 @@ type Facts struct {
 	Kubernetes *KubernetesFacts
 	Unchecked  []Unchecked
 
-	Blind       []plan.Reason        // why load data cannot be trusted
+	Blind       []plan.Reason // why load data cannot be trusted
+	Overloads   []status.Overload
 	Overridden  []string             // broker ids in the capacity overrides file
 	Replicators map[string][]string  // by topic, the clusters it is being replicated to
 	Retention   map[string]Retention // by topic

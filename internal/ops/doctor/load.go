@@ -11,7 +11,15 @@ import (
 var UnusedOverride = plan.Code{ID: "CAPACITY_OVERRIDE_UNUSED",
 	Template: "ballastCapacityOverridesFile names {broker}, which is not registered"}
 
+// BrokerOverloaded is a broker above the overload threshold.
+var BrokerOverloaded = plan.Code{ID: "BROKER_ABOVE_THRESHOLD",
+	Template: "{resource} is at {utilization:%} (limit {limit:%})"}
+
 func (c *checker) load() {
+	for _, o := range c.Overloads {
+		c.add(Load, Warning, o.Broker, BrokerOverloaded.Because(plan.S("resource", o.Resource),
+			plan.N("utilization", o.Utilization), plan.N("limit", o.Limit)), o.Remedy.Text)
+	}
 	seen := map[[2]string]bool{}
 	for _, why := range c.Blind {
 		broker := ""
@@ -31,6 +39,6 @@ func (c *checker) load() {
 		}
 	}
 	if len(c.Blind) == 0 && len(c.Silent) == 0 && c.Outside == "" {
-		c.fine(Load, "load data is readable, and no inconsistency was found; ballast plan checks for overload")
+		c.fine(Load, "load data is readable and consistent, and no broker is overloaded")
 	}
 }

@@ -20,7 +20,8 @@ import (
 // examination finds out what doctor judges. What cannot be found out is noted, and the rest goes on.
 type examination struct {
 	*connect.Cluster
-	facts doctor.Facts
+	facts  doctor.Facts
+	orders engine.State // pause and drains in force
 }
 
 // DoctorOptions say how long the ownership log is followed, and what counts as stuck there; 0 = what brokers let be.
@@ -160,11 +161,10 @@ func (e *examination) system(ctx context.Context) {
 	if e.facts.Acting, err = e.Admin.Publishers(ctx, topics.Leader); err != nil {
 		e.unchecked(doctor.TakeOver, topics.Leader, err)
 	}
-	orders, err := Orders(ctx, e.Topics)
-	if err != nil {
+	if e.orders, err = Orders(ctx, e.Topics); err != nil {
 		e.unchecked(doctor.TakeOver, topics.Decisions, err)
 	}
-	e.facts.Standing = orders.Standing()
+	e.facts.Standing = e.orders.Standing()
 	left, err := e.TakeOvers(e.Admin).Current(ctx)
 	switch {
 	case err != nil:

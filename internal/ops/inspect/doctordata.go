@@ -13,6 +13,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/util/configfile"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -27,23 +28,37 @@ func (e *examination) load(ctx context.Context) error {
 		return err
 	}
 	e.facts.Overridden = slices.Sorted(maps.Keys(overrides))
-	views, stop, err := e.Follow(ctx, connect.Following{Estimate: true})
-	if err != nil {
-		return err
+	cy, _, err := Plan(ctx, e.Cluster, PlanOptions{Estimate: true, Orders: e.orders})
+	if err != nil { // as with an unknown strategy, which is a finding of its own
+		if cy, err = e.unplanned(ctx); err != nil {
+			return err
+		}
 	}
-	defer stop()
-	look, err := connect.Read(ctx, views, loadDataWait)
-	if err != nil {
-		return err
+	e.facts.Blind = slices.Clone(cy.Blind)
+	if len(cy.Blind) == 0 && !e.Extensible() { // on Extensible clusters the ownership check reports these
+		e.facts.Blind = slices.Clone(cy.Frozen)
 	}
-	e.facts.Blind = slices.Clone(look.Blind)
-	if len(look.Blind) == 0 && !e.Extensible() { // on Extensible clusters the ownership check reports these
-		e.facts.Blind = slices.Clone(look.Frozen)
-	}
+	load := status.LoadOf(cy)
+	load.Led = e.facts.Acting > 0
+	e.facts.Overloads = load.Overloads()
 	if e.facts.Acting == 0 {
 		return nil
 	}
 	return e.leaderBlindness(ctx)
+}
+
+// unplanned returns a cycle that only observes the cluster.
+func (e *examination) unplanned(ctx context.Context) (*engine.Cycle, error) {
+	views, stop, err := e.Follow(ctx, connect.Following{Estimate: true})
+	if err != nil {
+		return nil, err
+	}
+	defer stop()
+	look, err := connect.Read(ctx, views, loadDataWait)
+	if err != nil {
+		return nil, err
+	}
+	return &engine.Cycle{Snapshot: look.Snapshot, Blind: look.Blind, Frozen: look.Frozen}, nil
 }
 
 // leaderBlindness adds what the running leader reports: some inconsistencies show only over several load reports.

@@ -116,6 +116,7 @@ type Broker struct {
 	// Values of the load model. Unlike the raw values above, they apply weights and capacity overrides.
 	Utilization *float64 `json:"utilization,omitempty"` // fraction
 	Bottleneck  string   `json:"bottleneck,omitempty"`  // resource that determines the utilization
+	Overloaded  bool     `json:"overloaded,omitempty"`  // above the overload threshold
 	Share       float64  `json:"share,omitempty"`       // load relative to fair share
 	Traffic     *float64 `json:"traffic,omitempty"`     // client bytes/s, in and out
 	Messages    *float64 `json:"messages,omitempty"`    // client messages/s, in and out

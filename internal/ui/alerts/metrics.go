@@ -17,7 +17,7 @@ type Collector struct {
 	latest                                                                           Latest
 	leader, cycle, interval, imbalance, mode, frozen, paused, review, man, unwatched *prometheus.Desc
 
-	blind, imbalanced, recommended *prometheus.Desc
+	blind, imbalanced, recommended, overloadedCount, overloaded *prometheus.Desc
 }
 
 // NewCollector makes the collector; latest may be nil when only the descriptions are wanted.
@@ -39,8 +39,12 @@ func NewCollector(latest Latest, cluster string) *Collector {
 		man:       desc("ballast_findings", "Problems that only an operator can fix, by reason code.", "code"),
 		unwatched: desc("ballast_nobody_balances", "1 while built-in shedding is disabled and no Ballast is balancing."),
 
-		blind:      desc("ballast_blind", "1 while load data is unreadable or contradicts a broker's own totals."),
-		imbalanced: desc("ballast_imbalanced", "1 while the cluster has an imbalance that the strategy does not tolerate."),
+		blind:           desc("ballast_blind", "1 while load data is unreadable or contradicts a broker's own totals."),
+		imbalanced:      desc("ballast_imbalanced", "1 while the cluster has an imbalance that the strategy does not tolerate."),
+		overloadedCount: desc("ballast_overloaded_brokers", "Number of brokers above the overload threshold."),
+		overloaded: desc("ballast_overloaded_broker_utilization",
+			"Utilization of each overloaded broker, as a fraction. The code says what Ballast does or why it cannot help.",
+			"broker", "resource", "code"),
 		recommended: desc("ballast_recommended_brokers",
 			"Fewest brokers that stay under the target utilization with one lost. Absent without load data."),
 	}
@@ -49,7 +53,7 @@ func NewCollector(latest Latest, cluster string) *Collector {
 // Describe implements prometheus.Collector.
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{c.leader, c.cycle, c.interval, c.imbalance, c.mode, c.frozen, c.paused, c.review,
-		c.man, c.unwatched, c.blind, c.imbalanced, c.recommended} {
+		c.man, c.unwatched, c.blind, c.imbalanced, c.recommended, c.overloadedCount, c.overloaded} {
 		ch <- d
 	}
 }
@@ -62,6 +66,12 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	set(c.mode, 1, now.Mode)
 	set(c.leader, truth(leads(&now)))
+	if now.Count > 0 && (now.Mode != string(engine.Govern) || now.Leader == "" || leads(&now)) {
+		set(c.overloadedCount, float64(len(now.Overloaded)))
+		for _, o := range now.Overloaded {
+			set(c.overloaded, o.Utilization, o.Broker, o.Resource, o.Remedy.Code)
+		}
+	}
 	if now.At == 0 || now.Mode == string(engine.Govern) && !leads(&now) {
 		return // the leader has the figures
 	}

@@ -14,9 +14,10 @@ import (
 
 // trouble is something that needs a person.
 type trouble struct {
-	text  string
-	over  string        // what is said when it has ended; "" = nothing
-	after time.Duration // how long it must last before anybody is told, and be gone before it counts as over
+	text    string
+	over    string        // what is said when it has ended; "" = nothing
+	after   time.Duration // how long it must last before anybody is told, and be gone before it counts as over
+	settles time.Duration // how long it must be gone, if that is longer than after
 }
 
 const (
@@ -28,11 +29,12 @@ const (
 // blind says that nothing is known of the others.
 func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool) {
 	out = map[string]trouble{}
-	if now.At == 0 {
+	if leaderless := now.Mode == string(engine.Govern) && now.Leader == ""; leaderless || now.At == 0 {
 		if now.Mode == string(engine.Govern) {
 			out["leader"] = trouble{text: "Ballast has no leader, so the cluster is not being balanced. Check its logs.",
 				over: "Resolved: Ballast has a leader.", after: 3 * time.Minute}
 		}
+		addOverloads(out, now)
 		return out, true
 	}
 	if age := at.Sub(time.UnixMilli(now.At)); age > still(now) {
@@ -41,6 +43,7 @@ func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool
 			". Check its log.", over: "Resolved: Ballast is running cycles again."}
 		return out, true
 	}
+	addOverloads(out, now)
 	if now.Unwatched {
 		out["nobody"] = trouble{text: "Pulsar's built-in shedding is disabled and no Ballast is balancing. Start `ballast " +
 			"run --mode govern`, or restore shedding with `ballast release`.",
@@ -65,7 +68,7 @@ func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool
 	}
 	for _, broker := range now.Full {
 		out["full "+broker] = trouble{text: broker +
-			" is overloaded: its utilization is above 90%. Run `ballast plan` to see what would help.",
+			" is overloaded: its utilization has been above 90% for 10m. Run `ballast plan` to see what would help.",
 			over: broker + " is below 90% utilization again.", after: 10 * time.Minute}
 	}
 	if now.Balance == status.Imbalanced && now.MaxMean > unevenFrom {
@@ -94,7 +97,8 @@ func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool
 
 // dependsOnLoad reports whether only trustworthy load data can resolve an alert.
 func dependsOnLoad(key string) bool {
-	return key == "uneven" || strings.HasPrefix(key, "full ") || strings.HasPrefix(key, "finding ")
+	return key == "uneven" || strings.HasPrefix(key, "full ") || strings.HasPrefix(key, "finding ") ||
+		strings.HasPrefix(key, "overload ")
 }
 
 func still(now *status.Now) time.Duration {
@@ -141,6 +145,9 @@ func (m Memory) Messages(now *status.Now, at time.Time) (texts []string, again t
 			x.gone, x.since = true, at
 		}
 		left := x.after - at.Sub(x.since)
+		if !there {
+			left = max(x.after, x.settles) - at.Sub(x.since)
+		}
 		switch {
 		case there && x.told, !there && !x.told:
 			left = 0

@@ -269,7 +269,7 @@ type Assumed struct {
 	Lose    []string          `json:"lose,omitempty" maxItems:"1000" doc:"brokers to remove, host:port"`
 	Add     int               `json:"add,omitempty" minimum:"0" maximum:"1000" doc:"number of empty brokers to add"`
 	Traffic float64           `json:"traffic,omitempty" minimum:"0" maximum:"1000000" doc:"traffic multiplier; default 1"`
-	Set     map[string]string `json:"set,omitempty" doc:"loadBalancer... keys and their values"`
+	Set     map[string]string `json:"set,omitempty" doc:"settings of the strategy, such as ballastBalanceTolerance"`
 }
 
 func (a *api) plans() {
@@ -309,7 +309,8 @@ func (a *api) plans() {
 			if cy == nil {
 				return planned{}, errNothing
 			}
-			return planned(*status.PlanOf(cy)), nil
+			now, _ := a.hub.Latest()
+			return planned(*a.hub.load(cy, now.Leader).Plan()), nil
 		},
 	)
 	post(a, "/plan", "project",
@@ -323,6 +324,14 @@ type projection struct {
 	Takes int64 `json:"takes,omitempty" doc:"estimated duration of the planned moves in ms"`
 }
 
+const planningKeys = "ballastStrategy, ballastRepairs, ballastBalance... or loadBalancer... keys"
+
+// plansWith reports whether a projection honors a setting.
+func plansWith(key string) bool {
+	return key == "ballastStrategy" || key == "ballastRepairs" || strings.HasPrefix(key, "ballastBalance") ||
+		strings.HasPrefix(key, "loadBalance")
+}
+
 // project makes one projection at a time: a slider that moves asks for more than are read.
 func (a *api) project(ctx context.Context, in *assumed) (out projection, err error) {
 	snap, err := a.snapshot()
@@ -330,8 +339,8 @@ func (a *api) project(ctx context.Context, in *assumed) (out projection, err err
 		return out, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(in.Body.Set)) {
-		if !strings.HasPrefix(key, "loadBalance") {
-			return out, huma.Error422UnprocessableEntity(key + " cannot be overridden here: only loadBalancer... keys can")
+		if !plansWith(key) {
+			return out, huma.Error422UnprocessableEntity(key + " cannot be overridden here; use " + planningKeys)
 		}
 	}
 	for i := range in.Body.Lose {

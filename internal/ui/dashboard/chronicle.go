@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/status"
@@ -32,6 +33,7 @@ type chronicle struct {
 	scaled  *engine.Expected // broker count set by a scale-in
 	pause   *engine.Pause    // in force
 	review  *engine.Review   // waits
+	begun   []engine.Record  // intents that have no outcome yet
 }
 
 func (c *chronicle) add(r engine.Record) {
@@ -51,6 +53,17 @@ func (c *chronicle) add(r engine.Record) {
 		if r.Leader.What == engine.Leads {
 			c.leader = r.Instance
 		}
+	}
+	switch {
+	case r.Kind == engine.KindIntent && r.Decision != nil:
+		c.begun = append(c.begun, r)
+	case r.Outcome != nil:
+		c.begun = slices.DeleteFunc(c.begun, func(x engine.Record) bool {
+			return x.Decision.Bundle == r.Outcome.Decision.Bundle
+		})
+	}
+	for len(c.begun) > 0 && r.At-c.begun[0].At > longestMove.Milliseconds() {
+		c.begun = c.begun[1:]
 	}
 	if r.Instance == c.leader {
 		c.heard = r.At
@@ -81,7 +94,22 @@ func (c *chronicle) add(r engine.Record) {
 func (c *chronicle) clear() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.records = nil
+	c.records, c.begun = nil, nil
+}
+
+// longestMove is when a move whose outcome was never logged stops counting as in flight.
+const longestMove = 5 * time.Minute
+
+// inFlight returns the unfinished moves that were started before a cycle.
+func (c *chronicle) inFlight(cycle int64) (out []plan.Decision) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, r := range c.begun {
+		if r.Cycle < cycle && time.Since(time.UnixMilli(r.At)) < longestMove {
+			out = append(out, *r.Decision)
+		}
+	}
+	return out
 }
 
 // count is how many records there were so far.

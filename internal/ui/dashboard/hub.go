@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/history"
@@ -26,6 +27,8 @@ type Hub struct {
 	now     status.Now
 	cycle   *engine.Cycle // the newest one with a snapshot of the cluster
 	own     int64         // Unix ms of the last cycle that this instance ran
+	role    role
+	roster  roster
 	changed chan struct{} // closed when now is replaced
 }
 
@@ -168,6 +171,7 @@ func (h *Hub) recent(n *status.Now) {
 	n.Moved = movedSince(records, time.Now().Add(-24*time.Hour).UnixMilli())
 	n.Failed = failedSince(records, time.Now().Add(-15*time.Minute).UnixMilli())
 	n.Entries, _ = entries(records[max(0, len(records)-recentRecords):], names, sought{}, keptEntries)
+	n.Entries, _ = h.roster.merge(n.Entries, false, sought{}, keptEntries)
 	for i := range n.Entries {
 		n.Entries[i].Moves = nil
 	}
@@ -181,31 +185,50 @@ func (h *Hub) replace(change func(*status.Now)) {
 	h.changed = make(chan struct{})
 }
 
-// update shows a cycle that a process has made.
-func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
-	leader := by
-	if cy.Mode != engine.Govern {
-		if leader, _ = h.log.standing(); leader != "" { // what operators told it holds for the cluster
-			next := *cy
-			h.log.stands(&next)
-			cy = &next
-		}
+// load evaluates a cycle together with the leader's moves that are still in flight.
+func (h *Hub) load(cy *engine.Cycle, leader string) *status.Load {
+	var inFlight []plan.Decision
+	if cy.Mode == engine.Govern && leader != "" {
+		inFlight = h.log.inFlight(cy.N)
 	}
-	load, takes := status.LoadOf(cy), h.takes(status.Pending(cy))
+	load := status.LoadOf(cy, inFlight...)
+	load.Led = leader != ""
+	return load
+}
+
+// update shows a cycle that a process has made; by is empty while there is no leader.
+func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
+	leader, _ := h.leader()
+	switch {
+	case cy.Mode != engine.Govern && leader != "": // what operators told it holds for the cluster
+		next := *cy
+		h.log.stands(&next)
+		cy = &next
+	case cy.Mode == engine.Govern:
+		leader = by
+	}
+	load, takes := h.load(cy, leader), h.takes(status.Pending(cy))
 	recommended := h.sizer.Next(load, h.about.Target)
 	var findings []status.Finding
 	if ended && cy.Snapshot != nil {
 		findings = status.Findings(cy)
 	}
 	h.replace(func(n *status.Now) {
-		if by == h.about.Instance {
+		switch {
+		case by == h.about.Instance && cy.Mode == engine.Govern && h.role == deposed:
+			return // a move ended after the step-down
+		case by == h.about.Instance:
 			h.own = cy.At
-		} else if cy.At < h.own {
+		case cy.At < h.own || h.role == leading:
 			return // this instance took over while it was displaying the previous leader's cycle
 		}
 		if cy.Snapshot != nil {
 			kept := *cy // the engine keeps appending outcomes to its copy
 			h.cycle = &kept
+			ids := cy.Snapshot.BrokerIDs()
+			_, drains := h.log.standing()
+			h.roster.see(observedAt(cy), ids, drains, h.log.expectedBrokers(ids))
+			n.Missing = h.roster.missing
 		}
 		if ended {
 			n.Findings = findings

@@ -85,8 +85,8 @@ func TestVerdicts(t *testing.T) {
 			"Cannot plan: nobody was heard.", 0},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			h := NewHub(About{Mode: engine.Govern})
-			if h.update(&c.cycle, c.ended, ""); h.now.State != c.state || h.now.Verdict != c.want ||
+			h := NewHub(About{Mode: engine.Govern, Instance: "anna"})
+			if h.update(&c.cycle, c.ended, "anna"); h.now.State != c.state || h.now.Verdict != c.want ||
 				h.now.MaxMean != c.ratio {
 				t.Errorf(
 					"%s, %q, %v; want %s, %q, %v",

@@ -42,6 +42,9 @@ func role(b *loadreport.Broker) string {
 		return "not responding"
 	}
 	var roles []string
+	if b.Overloaded {
+		roles = append(roles, "overloaded")
+	}
 	if b.Leads {
 		roles = append(roles, "leader")
 	}

@@ -58,8 +58,16 @@ func Plan(w io.Writer, cy *status.Plan, hits int) {
 	}
 }
 
+// Verdict returns the verdict, followed by one line for each kind of remedy if brokers are overloaded.
+func Verdict(cy *status.Plan) string {
+	return strings.Join(append([]string{cy.Load.Verdict()}, status.Remedies(cy.Overloaded)...), "\n")
+}
+
 // printSummary prints the verdict, the brokers before and after the plan, and the moves with their reason.
 func printSummary(w io.Writer, n Names, cy *status.Plan) {
+	if len(cy.Overloaded) > 0 {
+		fmt.Fprintln(w, Verdict(cy))
+	}
 	if cy.Load.Silent != "" {
 		fmt.Fprintln(w, cy.Load.Silent)
 	}
@@ -72,7 +80,10 @@ func printSummary(w io.Writer, n Names, cy *status.Plan) {
 			fmt.Fprintf(w, "%s.\n", n.In(l.Why.Readable()))
 		}
 	}
-	fmt.Fprintf(w, "%s\n%s\n\n", cy.Load.Verdict(), proposal(cy))
+	if len(cy.Overloaded) == 0 {
+		fmt.Fprintln(w, Verdict(cy))
+	}
+	fmt.Fprintf(w, "%s\n\n", proposal(cy))
 	Brokers(w, n, cy.Snapshot, cy.Verdict.Run, 8)
 	fmt.Fprintln(w)
 	if len(cy.Verdict.Run) > 0 {
@@ -108,8 +119,8 @@ func proposal(cy *status.Plan) string {
 // mainReason returns why the most utilized source sheds load, or why nothing is planned.
 func mainReason(cy *status.Plan) string {
 	if len(cy.Plan.Decisions) == 0 {
-		if cy.Balance == status.Unknown {
-			return "" // the strategy judged incomplete data
+		if cy.Balance == status.Unknown || len(cy.Overloaded) > 0 {
+			return "" // the strategy judged incomplete data, or the remedy has given the reason
 		}
 		return cy.Plan.Outcome.Readable()
 	}

@@ -27,26 +27,7 @@ type Names = brokername.Names
 func NamesOf(snap *balance.Snapshot) Names { return brokername.Of(snap.BrokerIDs()) }
 
 // Natural compares names as people count: -2 before -10.
-func Natural(a, b string) int {
-	for a != "" && b != "" {
-		na, nb := digits(a), digits(b)
-		if na == 0 || nb == 0 {
-			if a[0] != b[0] {
-				return cmp.Compare(a[0], b[0])
-			}
-			a, b = a[1:], b[1:]
-			continue
-		}
-		x, y := strings.TrimLeft(a[:na], "0"), strings.TrimLeft(b[:nb], "0")
-		if c := cmp.Or(cmp.Compare(len(x), len(y)), cmp.Compare(x, y)); c != 0 {
-			return c
-		}
-		a, b = a[na:], b[nb:]
-	}
-	return cmp.Compare(len(a), len(b))
-}
-
-func digits(s string) int { return len(s) - len(strings.TrimLeft(s, "0123456789")) }
+func Natural(a, b string) int { return brokername.Natural(a, b) }
 
 // Line writes a text behind a label, in lines of Width.
 func Line(w io.Writer, label, text string) {

@@ -50,7 +50,8 @@ function draw(n) {
     .filter(Boolean)
     .join(' · ')
   $('mode').textContent =
-    ['paused', 'frozen', 'blind'].includes(n.state) ? n.state : standby(n) ? 'standby' : modes[n.mode]
+    ['paused', 'frozen', 'blind'].includes(n.state) ? n.state
+      : standby(n) ? 'standby' : n.mode === 'govern' && !n.leader ? 'no leader' : modes[n.mode]
   $('mode').className = `badge ${n.state}`
   $('mode').title = n.leader ? `Leader: ${n.leader}` : ''
   $('pause').hidden = n.mode !== 'govern' && !n.leader && !n.pause

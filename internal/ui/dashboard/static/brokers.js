@@ -14,6 +14,7 @@ import {
   query,
   rate,
   traffic,
+  upper,
 } from './lib.js'
 import {change} from './route.js'
 import {gate} from './gate.js'
@@ -25,7 +26,7 @@ export const title = 'Brokers'
 const columns = [
   ['broker', 'Broker', b => brokerLink(b.broker), null],
   ['usage', 'Utilization', b => (b.utilization == null ? '-' : percent(b.utilization)), b => b.utilization ?? -1],
-  ['traffic', 'Traffic', b => rate(traffic(b)), traffic],
+  ['traffic', 'Traffic', b => (b.error ? '-' : rate(traffic(b))), traffic],
   ['messages', 'Messages/s', b => (b.rates ? number(messages(b)) : '-'), b => (b.rates ? messages(b) : -1)],
   ['bundles', 'Bundles', b => b.bundles ?? '-', b => b.bundles ?? -1],
   ['topics', 'Topics', b => b.topics ?? '-', b => b.topics ?? -1],
@@ -33,7 +34,9 @@ const columns = [
 
 // state says what is special about a broker.
 const state = (b, drains) =>
-  drains?.[b.broker] ? el('span.badge', {}, 'drain active') : b.error ? el('span.warn', {title: b.error}, b.error) : ''
+  b.error
+    ? el('span.warn', {title: b.error}, b.absent || 'not reporting')
+    : [b.overloaded && el('strong.warn', {}, 'overloaded '), drains?.[b.broker] && el('span.badge', {}, 'drain active')]
 
 // restart says how a rolling restart begins: this process has no right to restart brokers.
 function restart({latest, say}) {
@@ -109,7 +112,12 @@ function all(view, at, frame) {
     )
     const figure = columns.find(c => c[0] === by)?.[3]
     shown = figure ? last.brokers.toSorted((a, b) => figure(b) - figure(a)) : last.brokers
-    total.textContent = count(shown.length, 'broker')
+    const missing = (frame.latest().missing || []).map(m =>
+      ({broker: m.broker, absent: 'missing', error: `left at ${clock(m.since)}`}))
+    const counts = [[missing, 'missing'], [shown.filter(b => b.error), 'not reporting'],
+      [shown.filter(b => b.overloaded), 'overloaded']].filter(([list]) => list.length)
+    total.textContent = [count(shown.length, 'broker'), ...counts.map(([l, what]) => `${l.length} ${what}`)].join('; ')
+    shown = [...missing, ...shown.filter(b => b.error), ...shown.filter(b => !b.error)]
     table.draw(shown.length)
   }
   return {
@@ -175,10 +183,14 @@ function one(view, id, {command}) {
       ask('brokers').then(
         d => {
           const b = d.brokers.find(b => b.broker === id)
+          const left = n.missing?.find(m => m.broker === id), over = n.overloaded?.find(o => o.broker === id)
           facts.textContent = !b
-            ? 'This broker is not registered. It is down, or the name is wrong.'
+            ? left ? `This broker left the cluster at ${clock(left.since)}.`
+              : 'This broker is not registered. It is down, or the name is wrong.'
+            : b.error ? `${upper(b.error)}.`
             : `${b.utilization == null ? 'Utilization unknown' : `Utilization ${percent(b.utilization)}`}, ` +
               `${rate(traffic(b))}, ${count(b.bundles ?? 0, 'bundle')} with ${count(b.topics ?? 0, 'topic')}.`
+          if (over) facts.append(el('br'), el('strong.warn', {}, over.text), ` ${upper(over.remedy.text)}.`)
           const order = d.drains?.[id]
           if (drained !== (order?.since ?? 0)) {
             // buttons stay while nothing changes

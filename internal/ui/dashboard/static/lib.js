@@ -36,7 +36,7 @@ export const count = (n, what) => `${n.toLocaleString('en')} ${what}${n === 1 ? 
 export const number = x => (x < 10 ? x.toFixed(1) : Math.round(x).toLocaleString('en'))
 
 // upper begins a sentence; a name at its beginning stays as it is.
-export const upper = s => (/^[a-z]+[ ,:]/.test(s) ? s.charAt(0).toUpperCase() + s.slice(1) : s)
+export const upper = s => (/^[a-z]+[,:]? /.test(s) ? s.charAt(0).toUpperCase() + s.slice(1) : s)
 
 let suffix = '' // what all brokers' names end with: it is cut where many of them stand
 export const cut = s => {
@@ -141,77 +141,83 @@ export function ramp(part) {
 }
 export const shade = part => `rgb(${ramp(0.15 + 0.85 * Math.min(1, part)).join(' ')})`
 
-// bars are brokers with a bar each, the darker the fuller; the mark is where a plan brings them. If the cluster
-// is imbalanced, brokers well above their fair share are highlighted.
-export function bars(brokers, mean, imbalanced) {
-  const most = Math.max(1, ...brokers.map(b => Math.max(b.load, b.after)))
+// bars shows one bar per broker: its utilization against the limit or, without a limit, its traffic. A mark shows
+// where a plan takes it. Only overloaded brokers are highlighted.
+export function bars(brokers, limit) {
+  const [now, then] = limit ? ['usage', 'usageAfter'] : ['load', 'after']
+  const most = Math.max(1, ...brokers.map(b => Math.max(b[now] || 0, b[then] || 0)))
+  const at = x => `${Math.min(99.5, (100 * (x || 0)) / most)}%`
   return el(
-    mean ? 'ul.bars.mean' : 'ul.bars',
-    {style: {'--mean': `${(100 * mean) / most}%`}},
+    limit ? 'ul.bars.limit' : 'ul.bars',
+    {style: {'--limit': at(limit)}},
     brokers.map(b =>
       el(
-        b.trouble ? 'li.gone' : imbalanced && b.share >= 1.25 ? 'li.hot' : 'li',
+        b.trouble || b.absent ? 'li.gone' : b.overloaded ? 'li.hot' : 'li',
         {},
         b.id ? brokerLink(b.id, b.name) : name(b.name),
         el(
           'span.bar',
           {'aria-hidden': 'true'},
-          el('i', {style: {width: `${(100 * b.load) / most}%`, background: shade(b.usage || b.load / most / 2)}}),
-          Math.abs(b.after - b.load) > most / 50 &&
-            el('b', {style: {left: `${Math.min(99.5, (100 * b.after) / most)}%`}}),
+          el('i', {style: {width: at(b[now]), background: shade(b.usage || b.load / most / 2)}}),
+          Math.abs((b[then] || 0) - (b[now] || 0)) > most / 50 && el('b', {style: {left: at(b[then])}}),
         ),
-        el('span.n', {title: `after the plan ${rate(b.after)}`}, rate(b.load)),
-        el('span.n', {}, b.note || [b.usage ? `${percent(b.usage)} · ` : '', count(b.bundles, 'bundle')]),
-        b.trouble && el('small.warn', {}, `${b.trouble}; showing its last reported load`),
+        el('span.n', {}, b.absent || (b.trouble ? 'unknown' : b.usage || limit ? percent(b.usage || 0) : '')),
+        el('span.n.dim', {}, b.note ?? [rate(b.load), ' · ', b.draining ? 'drain active' : count(b.bundles, 'bundle')]),
+        b.trouble && el('small.warn', {}, upper(b.trouble)),
       ),
     ),
   )
 }
 
-// moves are the moves of a plan by the broker that gives.
-export function moves(groups) {
-  const givers = [...Map.groupBy(groups, g => g.from).values()].map(to => {
-    const sum = key => to.reduce((n, g) => n + g[key], 0)
-    return {to, load: sum('load'), bundles: sum('bundles'), topics: sum('topics')}
-  })
+// totals sums up groups of moves by source, highest traffic first.
+const totals = groups =>
+  [...Map.groupBy(groups, g => g.from)]
+    .map(([from, to]) => {
+      const sum = key => to.reduce((n, g) => n + g[key], 0)
+      return {from, load: sum('load'), bundles: sum('bundles'), topics: sum('topics')}
+    })
+    .sort((a, b) => b.load - a.load)
+
+// moves lists a plan by source. If groups is shortened, sources must give the totals.
+export function moves(groups, sources = totals(groups)) {
   const why = groups.length && groups.every(g => g.why === groups[0].why) && groups[0].why
   return el(
     'ul.list',
     {},
     why && el('li', {}, upper(why)),
-    givers
-      .sort((a, b) => b.load - a.load)
-      .map(({to, load, bundles, topics}) =>
-        el(
-          'li',
-          {},
-          el('strong', {}, to[0].from ? [name(to[0].from), ' sheds '] : 'Other brokers shed ',
-            count(bundles, 'bundle')),
-          ` with ${rate(load)} and ${count(topics, 'topic')}`,
-          to[0].from &&
-            el(
-              'small',
-              {},
-              'to ',
-              to.map((g, i) => [i ? ', ' : '', g.to ? name(g.to) : 'brokers chosen by Pulsar', ` (${g.bundles})`]),
-            ),
-        ),
-      ),
+    sources.map(({from, load, bundles, topics}) => {
+      const to = groups.filter(g => from && g.from === from).slice(0, 8)
+      const rest = bundles - to.reduce((n, g) => n + g.bundles, 0)
+      return el(
+        'li',
+        {},
+        el('strong', {}, from ? [name(from), ' sheds '] : 'Other brokers shed ', count(bundles, 'bundle')),
+        ` with ${rate(load)} and ${count(topics, 'topic')}`,
+        to.length > 0 &&
+          el(
+            'small',
+            {},
+            'to ',
+            to.map((g, i) => [i ? ', ' : '', g.to ? name(g.to) : 'brokers chosen by Pulsar', ` (${g.bundles})`]),
+            rest > 0 && `, other brokers (${rest})`,
+          ),
+      )
+    }),
   )
 }
 
 /**
  * Renders the planned moves and splits of a status document.
- * @param {{plan?: object[], splits?: {bundle: string, broker: string, why: string}[]}} now
+ * @param {{plan?: object[], sources?: object[], splits?: {bundle: string, broker: string, why: string}[]}} now
  * @returns {HTMLElement[]}
  */
-export function planned({plan, splits}) {
+export function planned({plan, sources, splits}) {
   if (!plan && !splits) return [el('p.dim', {}, 'No moves are planned.')]
   const items = splits?.map(s =>
     el('li', {}, el('strong', {}, 'Split ', bundleLink(s.bundle)), ' on ', name(s.broker),
       el('small', {}, upper(s.why))),
   )
-  return [plan && moves(plan), items && el('ul.list', {}, items)].filter(Boolean)
+  return [plan && moves(plan, sources), items && el('ul.list', {}, items)].filter(Boolean)
 }
 
 // head is the head of a column; one of figures begins with a point.

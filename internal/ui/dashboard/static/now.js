@@ -1,5 +1,5 @@
 // Now: is the cluster even, who is hot, what is done about it.
-import {bars, clock, count, el, link, name, percent, planned, rate, shade, takes, upper} from './lib.js'
+import {bars, clock, count, el, link, name, percent, planned, rate, short, takes, upper} from './lib.js'
 import {send} from './send.js'
 import {gate} from './gate.js'
 import {strip} from './heat.js'
@@ -27,11 +27,10 @@ export function open(view, at, {command}) {
   )
   parts.verdict = el('h1', {'aria-live': 'polite'})
   parts.detail = el('p.dim')
+  const headline = el('div', {}, parts.verdict, parts.detail, parts.act)
   const past = strip()
   view.append(
-    parts.verdict,
-    parts.detail,
-    parts.act,
+    headline,
     parts.cards,
     gate(),
     parts.findings,
@@ -44,6 +43,7 @@ export function open(view, at, {command}) {
 
   function update(n) {
     if (past.element.hidden) past.draw()
+    headline.className = n.overloaded ? 'alarm' : ''
     parts.verdict.replaceChildren(el('span', {}, n.verdict))
     parts.detail.replaceChildren(el('span', {}, upper(n.detail || ''), takes(n.takes)))
     if (review !== n.review) {
@@ -75,15 +75,18 @@ export function open(view, at, {command}) {
         ),
       )
     }
-    const hot = n.brokers.find(b => !b.trouble)
+    const brokers = n.brokers.toSorted((a, b) =>
+      !a.trouble - !b.trouble || Math.round(100 * (b.usage || 0)) - Math.round(100 * (a.usage || 0)))
+    const hot = brokers.find(b => !b.trouble), busiest = n.brokers.find(b => !b.trouble)
     parts.cards.replaceChildren(
       ...(hot
         ? [
-            card('Imbalance', n.maxMean ? `${n.maxMean.toFixed(2)}x` : '-', 'highest load over fair share'),
-            card('Most loaded broker', hot.usage ? percent(hot.usage) : rate(hot.load), [
-              name(hot.name, hot.id),
-              hot.usage ? ` with ${rate(hot.load)}` : '',
-            ]),
+            card('Imbalance', n.maxMean ? `${n.maxMean.toFixed(2)}x` : '-',
+              n.maxMean ? ['load of ', name(busiest.name, busiest.id), ' over its fair share'] : 'idle or unknown'),
+            hot.usage
+              ? card('Highest utilization', percent(hot.usage),
+                [name(hot.name, hot.id), n.limit && `; overloaded above ${percent(n.limit)}`])
+              : card('Highest utilization', 'unknown', 'no broker reports resource usage'),
             card(
               'Moved in 24 hours',
               count(n.moved.bundles, 'bundle'),
@@ -99,7 +102,10 @@ export function open(view, at, {command}) {
                     : 'cannot tolerate a broker failure',
                 )
               : card('Headroom', 'unknown', 'needs traffic and utilization data'),
-            n.recommended ? card('Recommended size', count(n.recommended.brokers, 'broker'), n.recommended.reason) : '',
+            n.recommended
+              ? card('Brokers needed', `${n.recommended.needed || n.recommended.brokers} (${n.count} running)`,
+                n.recommended.reason)
+              : '',
           ]
         : []),
     )
@@ -122,21 +128,17 @@ export function open(view, at, {command}) {
           ]
         : []),
     )
-    const others = n.others || []
+    const others = n.others || [], limit = hot?.usage && n.limit
+    const missing = (n.missing || []).map(m => ({id: m.broker, name: short(m.broker), load: 0, absent: 'missing',
+      note: `left at ${clock(m.since)}`}))
     parts.brokers.replaceChildren(
       el('h2', {}, 'Brokers ',
-        el('small', {}, 'traffic and utilization; dashed line: mean', n.plan && '; mark: after the plan')),
-      bars(n.brokers, [...n.brokers.map(b => b.load), ...others].reduce((a, b) => a + b, 0) / n.count,
-        n.balance === 'imbalanced'),
+        el('small', {}, limit ? 'utilization; dashed line: overload threshold' : 'traffic',
+          n.plan && '; mark: after the plan')),
+      bars([...missing, ...brokers], limit),
       others.length
-        ? el(
-            'p.cells',
-            {role: 'img',
-              'aria-label': `${count(others.length, 'broker')} with lower load, at most ${rate(Math.max(...others))}`},
-            others.map(load =>
-              el('i', {style: {background: shade((load / Math.max(1, hot.load)) * (hot.usage || 0.5))}}),
-            ),
-          )
+        ? el('p', {}, el('a', {href: link('brokers', '', {sort: 'usage'})}, count(others.length, 'other broker')),
+          ` with ${rate(Math.min(...others))} to ${rate(Math.max(...others))}.`)
         : '',
       el(
         'p.dim',

@@ -1,8 +1,10 @@
 // Plan: what is planned now, and what would be with other brokers, other traffic, other settings.
-import {ask, bars, count, el, moves, percent, planned, short, takes, upper} from './lib.js'
+import {ask, bars, count, el, moves, percent, planned, rate, short, takes, upper} from './lib.js'
 import {change} from './route.js'
 
 export const title = 'Plan'
+
+const listed = 30 // brokers in a projection
 
 // pairs are the decisions of a plan by pair of brokers.
 function pairs(decisions) {
@@ -52,7 +54,7 @@ export function open(view, at, {command}) {
       'Settings',
       el(
         'textarea',
-        {name: 'set', rows: 4, spellcheck: 'false', placeholder: 'loadBalancerBrokerLoadTargetStd=0.1'},
+        {name: 'set', rows: 4, spellcheck: 'false', placeholder: 'ballastBalanceTolerance=15'},
         q.get('set') || '',
       ),
     ),
@@ -103,7 +105,7 @@ export function open(view, at, {command}) {
         {traffic: +form.elements.traffic.value, add: +form.elements.add.value, lose: lost, set},
         running.signal,
       )
-      const d = p.plan.decisions || [],
+      const d = (p.plan.decisions || []).filter(x => x.action !== 'split'),
         delta = new Map()
       for (const x of d) {
         delta.set(x.source, (delta.get(x.source) || 0) - x.throughput)
@@ -120,8 +122,9 @@ export function open(view, at, {command}) {
           p.rebalanced < p.then.highest ? ` After the moves, the highest would be ${percent(p.rebalanced)}.` : '',
           p.before.some(b => b.silent) ? ' This omits brokers that are not reporting their load.' : '',
           p.moved ? ` ${count(p.moved, 'bundle')} of lost brokers would be reassigned first.` : '',
-          p.recommended ? ` Recommended size: ${p.recommended.why.text}.` : '',
+          p.recommended ? ` Brokers needed: ${p.recommended.why.text}.` : '',
         ),
+        el('h2', {}, 'Brokers ', el('small', {}, 'bar: traffic; percentage: utilization; mark: after the moves')),
         bars(
           p.after
             .map(b => ({
@@ -131,12 +134,15 @@ export function open(view, at, {command}) {
               after: b.throughput + (delta.get(b.broker) || 0),
               bundles: b.bundles,
               usage: b.usage,
-              note: b.new ? 'new' : percent(b.usage),
+              overloaded: b.usage > p.then.limit,
+              trouble: b.silent && 'not reporting',
+              note: b.silent ? '' : rate(b.throughput) + (b.new ? ' · new' : b.drained ? ' · drain active' : ''),
             }))
-            .sort((a, b) => b.load - a.load)
-            .slice(0, 80),
+            .sort((a, b) => !a.trouble - !b.trouble || b.usage - a.usage)
+            .slice(0, listed),
         ),
-        d.length ? moves(pairs(d).slice(0, 20)) : el('p.dim', {}, upper(p.plan.outcome.text || '')),
+        p.after.length > listed ? el('p.dim', {}, `${count(p.after.length - listed, 'less utilized broker')} not shown.`) : '',
+        d.length ? moves(pairs(d)) : el('p.dim', {}, upper(p.plan.outcome.text || '')),
       )
     } catch (err) {
       if (err.name !== 'AbortError') would.replaceChildren(el('p.warn', {}, err.message))

@@ -1,0 +1,104 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
+	"github.com/ballast-lb/ballast/internal/util/units"
+)
+
+// Overload is a broker above the overload threshold, and what is being done about it.
+type Overload struct {
+	Broker      string  `json:"broker"`      // ID
+	Utilization float64 `json:"utilization"` // fraction
+	Limit       float64 `json:"limit"`       // overload threshold, as a fraction
+	Resource    string  `json:"resource"`    // the one that determines the utilization
+	Text        string  `json:"text"`        // states the overload in one sentence
+
+	Remedy  plan.Reason `json:"remedy"`  // what Ballast is doing, or why it cannot help
+	Handled bool        `json:"handled"` // Ballast is relieving the broker, so no operator is needed yet
+}
+
+// Sentence returns the remedy as a sentence.
+func (o *Overload) Sentence() string { return sentence(o.Remedy.Text) }
+
+// Overloads returns the overloaded brokers, the most utilized first. Set Led first.
+func (l *Load) Overloads() (out []Overload) {
+	for _, i := range l.overloaded {
+		b := &l.Brokers[i]
+		why := l.remedy(i)
+		why.Text = l.names.In(why.Readable())
+		out = append(out, Overload{Broker: b.Name, Utilization: b.Usage, Limit: l.model.Limit,
+			Resource: resourceNames[l.model.Bottleneck(i)], Remedy: why,
+			Text:    fmt.Sprintf("%s is overloaded: %s (limit %s).", l.names.Short(b.Name), l.usage(i), l.limit()),
+			Handled: slices.Contains([]string{relieving.ID, splitting.ID, leftToLeader.ID, emptying.ID}, why.Code)})
+	}
+	return out
+}
+
+// Overloaded reports whether any broker is above the overload threshold.
+func (l *Load) Overloaded() bool { return len(l.overloaded) > 0 }
+
+// findOverloaded returns the indexes of the overloaded brokers, the most utilized first.
+func (l *Load) findOverloaded() (out []int) {
+	for i := range l.Brokers {
+		if l.Brokers[i].Overloaded {
+			out = append(out, i)
+		}
+	}
+	slices.SortFunc(out, func(i, k int) int {
+		a, b := &l.Brokers[i], &l.Brokers[k]
+		return cmp.Or(cmp.Compare(rounded(b.Usage), rounded(a.Usage)), brokername.Natural(a.Name, b.Name))
+	})
+	return out
+}
+
+// overloadVerdict names the most utilized of the overloaded brokers, and counts the others.
+func (l *Load) overloadVerdict() string {
+	worst := l.overloaded[0]
+	name := l.names.Short(l.Brokers[worst].Name)
+	if len(l.overloaded) == 1 {
+		return fmt.Sprintf("Overloaded: %s has %s (limit %s).", name, l.usage(worst), l.limit())
+	}
+	return fmt.Sprintf("Overloaded: %d of %d brokers are above %s; %s has %s.", len(l.overloaded), len(l.Brokers),
+		l.limit(), name, l.usage(worst))
+}
+
+func (l *Load) limit() string { return units.Percent(l.model.Limit) }
+
+func (l *Load) usage(broker int) string {
+	return resourceNames[l.model.Bottleneck(broker)] + " at " + units.Percent(l.Brokers[broker].Usage)
+}
+
+// Remedies says what is being done about overloads, in one sentence for each kind of remedy.
+func Remedies(overloads []Overload) (out []string) {
+	alike := map[string]int{}
+	for i := range overloads {
+		alike[overloads[i].Remedy.Code]++
+	}
+	for i := range overloads {
+		o := &overloads[i]
+		switch n := alike[o.Remedy.Code]; {
+		case n == 0:
+		case n > 1 && strings.Contains(fmt.Sprint(o.Remedy.Numbers), o.Broker):
+			out = append(out, o.Sentence()+" Likewise for "+units.Count(n-1, "other broker")+".")
+		default:
+			out = append(out, o.Sentence())
+		}
+		alike[o.Remedy.Code] = 0
+	}
+	return out
+}
+
+// sentence ends a phrase with a period. It capitalizes a first word, but not a name.
+func sentence(text string) string {
+	first, _, _ := strings.Cut(text, " ")
+	if first != "" && strings.Trim(first, "abcdefghijklmnopqrstuvwxyz") == "" {
+		text = strings.ToUpper(text[:1]) + text[1:]
+	}
+	return text + "."
+}
