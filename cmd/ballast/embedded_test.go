@@ -33,6 +33,7 @@ func program(t *testing.T, environ []string, args ...string) *exec.Cmd {
 func TestProgramOnAnEmbeddedCluster(t *testing.T) {
 	t.Parallel()
 	c := embedded(t)
+	const roomy = " --set loadBalancerBrokerOverloadedThresholdPercentage=95" // the busiest broker is at about 85%
 	for _, step := range []struct {
 		args string
 		code int
@@ -43,8 +44,8 @@ func TestProgramOnAnEmbeddedCluster(t *testing.T) {
 		{"manager show", 0, `run the Modular load manager`},
 		{"brokers", 0, `pulsar-broker-5 +11%`},
 		{"bundles", 0, `shop/orders/0x`},
-		{"doctor", 0, `6 brokers are registered and responding`},
-		{"plan", 2, `Imbalanced: .*\n\d+ bundles would move`},
+		{"doctor" + roomy, 0, `6 brokers are registered and responding`},
+		{"plan" + roomy, 2, `Imbalanced: .*\n\d+ bundles would move`},
 		{"whatif --lose pulsar-broker-5:8080", 0, `pulsar-broker-5.* lost`},
 	} {
 		t.Run(step.args, func(t *testing.T) {

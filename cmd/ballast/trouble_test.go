@@ -34,7 +34,7 @@ func TestAnswersNameWhatIsWrong(t *testing.T) {
 		}
 		return stderr
 	}
-	if stderr := says("plan", exitPlanned, "Imbalanced: "); stderr != "" {
+	if stderr := says("plan", exitPlanned, "bundles would move"); stderr != "" {
 		t.Errorf("a healthy cluster is warned of: %s", stderr)
 	}
 	says("undrain pulsar-broker-77", exitError, "pulsar-broker-77", "not registered", "pulsar-broker-5")

@@ -31,7 +31,7 @@ func (l *Load) Overloads() (out []Overload) {
 	for _, i := range l.overloaded {
 		b := &l.Brokers[i]
 		why := l.remedy(i)
-		why.Text = l.names.In(why.Readable())
+		why.Text = strings.ReplaceAll(l.names.In(why.Readable()), b.Name, l.names.Short(b.Name))
 		out = append(out, Overload{Broker: b.Name, Utilization: b.Usage, Limit: l.model.Limit,
 			Resource: resourceNames[l.model.Bottleneck(i)], Remedy: why,
 			Text:    fmt.Sprintf("%s is overloaded: %s (limit %s).", l.names.Short(b.Name), l.usage(i), l.limit()),
@@ -71,7 +71,11 @@ func (l *Load) overloadVerdict() string {
 func (l *Load) limit() string { return units.Percent(l.model.Limit) }
 
 func (l *Load) usage(broker int) string {
-	return resourceNames[l.model.Bottleneck(broker)] + " at " + units.Percent(l.Brokers[broker].Usage)
+	usage := units.Percent(l.Brokers[broker].Usage)
+	if usage == l.limit() {
+		usage = "just over " + usage
+	}
+	return resourceNames[l.model.Bottleneck(broker)] + " at " + usage
 }
 
 // Remedies says what is being done about overloads, in one sentence for each kind of remedy.

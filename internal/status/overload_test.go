@@ -27,15 +27,15 @@ func TestOverloadLeadsWithItsRemedy(t *testing.T) {
 		led, handled        bool
 		change              func(*engine.Cycle)
 	}{
-		{"MOVING", "moving", "Ballast is moving 1 bundle off b1:8080, which should bring it to 81%.", true, true, move},
-		{"DRY_RUN", "uneven", "would move 1 bundle off b1:8080, but this is a dry run", false, false, dry},
+		{"MOVING", "moving", "Ballast is moving 1 bundle off b1, which should bring it to 81%.", true, true, move},
+		{"DRY_RUN", "uneven", "would move 1 bundle off b1, but this is a dry run", false, false, dry},
 		{"LEFT_TO_LEADER", "uneven", "what the leader is doing", true, true, dry},
 		{"NO_LEADER", "uneven", "no Ballast instance is the leader", false, false, func(*engine.Cycle) {}},
-		{"SPLITTING", "moving", "splitting 1 bundle on b1:8080", true, true, func(cy *engine.Cycle) {
+		{"SPLITTING", "moving", "splitting 1 bundle on b1", true, true, func(cy *engine.Cycle) {
 			move(cy)
 			cy.Verdict.Run[0].Action = plan.Split
 		}},
-		{"DRAINING", "moving", "draining b1:8080", true, true, func(cy *engine.Cycle) {
+		{"DRAINING", "moving", "draining b1", true, true, func(cy *engine.Cycle) {
 			move(cy)
 			cy.Drains = []engine.Drained{{Broker: "b1:8080", Leave: 10}}
 		}},
@@ -93,7 +93,7 @@ func TestDrainedBrokerDoesNotDiluteOverload(t *testing.T) {
 	full := host{in: 98, nic: 100}
 	cy := &engine.Cycle{Snapshot: snapshotOf(full, full, host{nic: 100}), Drains: []engine.Drained{{Broker: "b3:8080"}}}
 	n := nowOf(cy)
-	const detail = "The cluster is full: even when balanced, its brokers would be at 98%; end the drain of b3:8080, " +
+	const detail = "The cluster is full: even when balanced, its brokers would be at 98%; end the drain of b3, " +
 		"or add 1 broker."
 	if n.Balance != Overloaded || n.State != "overloaded" || len(n.Overloaded) != 2 || n.Detail != detail {
 		t.Errorf("got %s, %s, %q, %+v", n.Balance, n.State, n.Detail, n.Overloaded)

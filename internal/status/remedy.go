@@ -142,9 +142,9 @@ func (l *Load) clusterFullness() plan.Reason {
 	}
 	fix := "add " + units.Count(max(missing, 1), "broker")
 	if i := slices.IndexFunc(l.Brokers, func(b Broker) bool { return b.Draining }); i >= 0 {
-		fix = "end the drain of " + l.Brokers[i].Name + ", or " + fix
+		fix = "end the drain of " + l.names.Short(l.Brokers[i].Name) + ", or " + fix
 	} else if i := slices.IndexFunc(l.Brokers, func(b Broker) bool { return b.Trouble != "" }); i >= 0 {
-		fix = "restore " + l.Brokers[i].Name + ", or " + fix
+		fix = "restore " + l.names.Short(l.Brokers[i].Name) + ", or " + fix
 	}
 	return clusterFull.Because(plan.N("average", average), plan.S("fix", fix))
 }

@@ -43,7 +43,8 @@ func NewCollector(latest Latest, cluster string) *Collector {
 		imbalanced:      desc("ballast_imbalanced", "1 while the cluster has an imbalance that the strategy does not tolerate."),
 		overloadedCount: desc("ballast_overloaded_brokers", "Number of brokers above the overload threshold."),
 		overloaded: desc("ballast_overloaded_broker_utilization",
-			"Utilization of each overloaded broker, as a fraction. The code says what Ballast does or why it cannot help.",
+			"Utilization of each overloaded broker, as a fraction. "+
+				"The code says what Ballast does or why it cannot help.",
 			"broker", "resource", "code"),
 		recommended: desc("ballast_recommended_brokers",
 			"Fewest brokers that stay under the target utilization with one lost. Absent without load data."),
