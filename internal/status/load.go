@@ -93,6 +93,11 @@ func LoadOf(cy *engine.Cycle, inFlight ...plan.Decision) *Load {
 	l.Silent, l.Blind = l.silence(), l.blindness(cy)
 	if imbalance, broker := l.model.Imbalance(); broker >= 0 {
 		l.Imbalance, l.Busiest = imbalance, l.snap.Brokers[broker].ID
+		for _, b := range l.Brokers { // of equally loaded brokers, name the one that lists show first
+			if math.Abs(b.Share-imbalance) < 1e-6 && brokername.Natural(b.Name, l.Busiest) < 0 {
+				l.Busiest = b.Name
+			}
+		}
 	}
 	l.tolerance, l.overloaded = tolerances[cy.Plan.Outcome.Code], l.findOverloaded()
 	l.fullness = sync.OnceValue(l.clusterFullness)
@@ -153,7 +158,7 @@ func (l *Load) brokers() []Broker {
 		if !b.Stale.IsZero() {
 			out[i].Trouble = b.Stale.Readable()
 		}
-		out[i].Overloaded = out[i].Measured && out[i].Trouble == "" && m.Utilization(i) > m.Limit
+		out[i].Overloaded = out[i].Measured && out[i].Trouble == "" && m.Overloaded(i)
 		out[i].Draining = slices.ContainsFunc(l.cycle.Drains, func(d engine.Drained) bool { return d.Broker == b.ID })
 	}
 	for i := range l.snap.Bundles {

@@ -39,8 +39,9 @@ func NewCollector(latest Latest, cluster string) *Collector {
 		man:       desc("ballast_findings", "Problems that only an operator can fix, by reason code.", "code"),
 		unwatched: desc("ballast_nobody_balances", "1 while built-in shedding is disabled and no Ballast is balancing."),
 
-		blind:           desc("ballast_blind", "1 while load data is unreadable or contradicts a broker's own totals."),
-		imbalanced:      desc("ballast_imbalanced", "1 while the cluster has an imbalance that the strategy does not tolerate."),
+		blind:      desc("ballast_blind", "1 while load data is unreadable or contradicts a broker's own totals."),
+		imbalanced: desc("ballast_imbalanced", "1 while the cluster has an imbalance that the strategy does not tolerate."),
+
 		overloadedCount: desc("ballast_overloaded_brokers", "Number of brokers above the overload threshold."),
 		overloaded: desc("ballast_overloaded_broker_utilization",
 			"Utilization of each overloaded broker, as a fraction. "+

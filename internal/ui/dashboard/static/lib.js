@@ -146,6 +146,7 @@ export const shade = part => `rgb(${ramp(0.15 + 0.85 * Math.min(1, part)).join('
 export function bars(brokers, limit) {
   const [now, then] = limit ? ['usage', 'usageAfter'] : ['load', 'after']
   const most = Math.max(1, ...brokers.map(b => Math.max(b[now] || 0, b[then] || 0)))
+  const few = brokers.filter(b => b.trouble).length <= 3
   const at = x => `${Math.min(99.5, (100 * (x || 0)) / most)}%`
   return el(
     limit ? 'ul.bars.limit' : 'ul.bars',
@@ -161,9 +162,10 @@ export function bars(brokers, limit) {
           el('i', {style: {width: at(b[now]), background: shade(b.usage || b.load / most / 2)}}),
           Math.abs((b[then] || 0) - (b[now] || 0)) > most / 50 && el('b', {style: {left: at(b[then])}}),
         ),
-        el('span.n', {}, b.absent || (b.trouble ? 'unknown' : b.usage || limit ? percent(b.usage || 0) : '')),
+        el('span.n', {title: b.trouble},
+          b.absent || (b.trouble ? 'unknown' : b.usage || limit ? percent(b.usage || 0) : '')),
         el('span.n.dim', {}, b.note ?? [rate(b.load), ' · ', b.draining ? 'drain active' : count(b.bundles, 'bundle')]),
-        b.trouble && el('small.warn', {}, upper(b.trouble)),
+        b.trouble && few && el('small.warn', {}, upper(b.trouble)),
       ),
     ),
   )

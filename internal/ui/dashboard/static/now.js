@@ -44,7 +44,8 @@ export function open(view, at, {command}) {
   function update(n) {
     if (past.element.hidden) past.draw()
     headline.className = n.overloaded ? 'alarm' : ''
-    parts.verdict.replaceChildren(el('span', {}, n.verdict))
+    parts.verdict.replaceChildren(
+      el('span', {}, n.verdict.split(' ').map((word, i) => [i ? ' ' : '', el('span.word', {}, word)])))
     parts.detail.replaceChildren(el('span', {}, upper(n.detail || ''), takes(n.takes)))
     if (review !== n.review) {
       // buttons stay where they are while nothing changes
@@ -76,7 +77,8 @@ export function open(view, at, {command}) {
       )
     }
     const brokers = n.brokers.toSorted((a, b) =>
-      !a.trouble - !b.trouble || Math.round(100 * (b.usage || 0)) - Math.round(100 * (a.usage || 0)))
+      !a.overloaded - !b.overloaded || !a.trouble - !b.trouble ||
+      Math.round(100 * (b.usage || 0)) - Math.round(100 * (a.usage || 0)))
     const hot = brokers.find(b => !b.trouble), busiest = n.brokers.find(b => !b.trouble)
     parts.cards.replaceChildren(
       ...(hot

@@ -106,6 +106,7 @@ export function open(view, at, {command}) {
         running.signal,
       )
       const d = (p.plan.decisions || []).filter(x => x.action !== 'split'),
+        splits = (p.plan.decisions || []).length - d.length,
         delta = new Map()
       for (const x of d) {
         delta.set(x.source, (delta.get(x.source) || 0) - x.throughput)
@@ -116,13 +117,14 @@ export function open(view, at, {command}) {
           'p',
           {},
           el('strong', {}, d.length ? `${count(d.length, 'bundle')} would move.` : 'Nothing would move.'),
+          splits > 0 && ` ${count(splits, 'bundle')} would be split.`,
           takes(p.takes),
           ` The highest utilization would be ${percent(p.then.highest)} and the mean ${percent(p.then.average)}; ` +
             `the limit is ${percent(p.then.limit)}.`,
           p.rebalanced < p.then.highest ? ` After the moves, the highest would be ${percent(p.rebalanced)}.` : '',
           p.before.some(b => b.silent) ? ' This omits brokers that are not reporting their load.' : '',
           p.moved ? ` ${count(p.moved, 'bundle')} of lost brokers would be reassigned first.` : '',
-          p.recommended ? ` Brokers needed: ${p.recommended.why.text}.` : '',
+          p.recommended ? ` ${upper(p.recommended.why.text)}.` : '',
         ),
         el('h2', {}, 'Brokers ', el('small', {}, 'bar: traffic; percentage: utilization; mark: after the moves')),
         bars(
