@@ -180,7 +180,7 @@ func (r *reconciler) startDrains() {
 }
 
 // owner identifies a pod in the decision log. The format is stored, so it must not change.
-func owner(p *Pod) string { return "pod/" + p.Ref.String() + "/" + p.UID }
+func owner(p *Pod) string { return engine.PodOwner + p.Ref.String() + "/" + p.UID }
 
 func parseOwner(text string) (pod Ref, uid string, ok bool) {
 	parts := strings.Split(text, "/")

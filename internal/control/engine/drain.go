@@ -87,6 +87,7 @@ func (e *Engine) drain(p *planning) {
 			p.snap.Stays = stays
 		}
 	}
+	e.awaitMoves(p)
 }
 
 // told takes in what a drained broker says itself, and returns what of that is in doubt: it is not empty until both

@@ -31,7 +31,8 @@ func (e *Engine) startDrain(k Command) (Answer, error) {
 		a.Text = fmt.Sprintf("%s is draining for removal; the expected broker count is %d", args.Broker, a.Expected)
 	}
 	a.Text += e.allTheSame()
-	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); !why.IsZero() {
+	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); !why.IsZero() &&
+		!strings.HasPrefix(args.Owner, PodOwner) {
 		a.Text += fmt.Sprintf(". But %s; %s", why, endsBackOff)
 	}
 	e.due, e.last = e.now, e.now // the next observation also asks the broker what it owns

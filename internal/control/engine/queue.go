@@ -150,7 +150,7 @@ func (e *Engine) halted(t Task) string {
 	if why := e.revoked(t.Decision); why != "" {
 		return why
 	}
-	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); why.Code != "" {
+	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); why.Code != "" && !e.hasDeadline(t.Decision) {
 		return why.Code + ": " + why.Text
 	}
 	for _, id := range e.drained() {
