@@ -49,6 +49,7 @@ type Cache struct {
 	leader     string    // the leader broker
 	leaderAt   time.Time // when it was read
 	namespaces map[string]*namespace
+	standby    bool  // at the last refresh
 	revision   int64 // advances whenever Policies, Namespaces or Bundles may answer differently
 	policies   *policy.Set
 	built      policyInputs // what policies was made from

@@ -73,6 +73,7 @@ func (c *Cache) refresh(inUse []string) (missing []fetch.Done) {
 	if c.o.Unserved || len(listing.Value) <= smallCluster {
 		inUse = slices.Concat(inUse, listing.Value)
 	}
+	c.catchUp(now, standby)
 	running := c.batch.State().Running
 	due, incomplete := c.track(inUse, now, running == nil && !standby)
 	if running == nil && len(due) > 0 {
@@ -85,6 +86,20 @@ func (c *Cache) refresh(inUse []string) (missing []fetch.Done) {
 		missing = append(missing, running)
 	}
 	return missing
+}
+
+// catchUp makes the namespaces due when a standby becomes the leader, because a standby does not refresh them.
+func (c *Cache) catchUp(now time.Time, standby bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.standby && !standby {
+		for _, ns := range c.namespaces {
+			if now.Sub(ns.queued) >= metadataAge {
+				ns.queued = time.Time{}
+			}
+		}
+	}
+	c.standby = standby
 }
 
 func listingAge(namespaces []string) time.Duration {
