@@ -13,7 +13,7 @@ images:
   imagePullSecrets: []
   ballast:
     repository: ballast
-    tag: "" # appVersion of the chart
+    tag: "" # in quotes, or YAML reads 1.10 as 1.1; the default is appVersion of the chart
     pullPolicy: IfNotPresent
 
 auth:

@@ -45,6 +45,16 @@ func TestValuesBecomeSettings(t *testing.T) {
 	}
 }
 
+func TestImageTags(t *testing.T) {
+	for tag, want := range map[string]string{`2651500`: "2651500", `7`: "7", `1.5`: "1.5", `"1.10"`: "1.10",
+		`"1234e56"`: "1234e56", `123456789012`: "123456789012", `v1`: "v1"} {
+		pod := as[appsv1.Deployment](t, render(t, "ballast", "images: {ballast: {tag: "+tag+"}}")).Spec.Template.Spec
+		if got := pod.Containers[0].Image; got != "ballast:"+want {
+			t.Errorf("tag %s gives the image %s", tag, got)
+		}
+	}
+}
+
 func TestBadValuesAreRejected(t *testing.T) {
 	for values, want := range map[string]string{
 		`{tls: {enabled: true}, pulsar: {webServiceUrl: "http://a:80"}}`: "use the https:// address",
@@ -53,6 +63,7 @@ func TestBadValuesAreRejected(t *testing.T) {
 		`ballast: {autodrain: {enabled: true}}`:                          "autodrain",
 		`ballast: {autoDrain: {enabled: "false"}}`:                       "boolean",
 		`ballast: {configData: {nested: {a: b}}}`:                        "nested",
+		`images: {ballast: {tag: 1234e56}}`:                              "put the tag in quotes",
 		`ballast: {rollout: {maxReplicas: 0}}`:                           "maxReplicas",
 	} {
 		if _, err := templates(t, load(t), "ballast", values); err == nil || !strings.Contains(err.Error(), want) {

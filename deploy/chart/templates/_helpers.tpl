@@ -47,3 +47,13 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- range .Values.ballast.extraEnvs }}{{ if eq .name "BALLAST_HTTP_CERT_FILE" }}{{ $https = true }}{{ end }}{{ end -}}
 http{{ if $https }}s{{ end }}
 {{- end }}
+
+{{/* The image tag. YAML turns an unquoted one into a number, which keeps at most 15 digits. */}}
+{{- define "ballast.tag" -}}
+{{- $tag := .Values.images.ballast.tag | default .Chart.AppVersion }}
+{{- $text := include "ballast.text" (list $tag) }}
+{{- if and (kindIs "float64" $tag) (not (regexMatch "^[0-9.]{1,15}$" $text)) }}
+{{- fail (printf "images.ballast.tag was read as the number %s: put the tag in quotes" $text) }}
+{{- end }}
+{{- $text }}
+{{- end }}

@@ -47,7 +47,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: ballast
-          image: "{{ .Values.images.ballast.repository }}:{{ .Values.images.ballast.tag | default .Chart.AppVersion }}"
+          image: "{{ .Values.images.ballast.repository }}:{{ include "ballast.tag" . }}"
           imagePullPolicy: {{ .Values.images.ballast.pullPolicy }}
           args: [run{{ range get $b "extraArgs" | default list }}, {{ quote . }}{{ end }}]
           env:
