@@ -147,6 +147,11 @@ func TestKubernetesAPI(t *testing.T) {
 		t.Errorf("the second eviction was not blocked by the budget: %v", err)
 	}
 	sees("pulsar-broker-0 is not ready")
+	for i, want := range []bool{true, false} {
+		if deleted, err := client.Deleted(ctx, sets[0].Pods[i].Ref); err != nil || deleted != want {
+			t.Errorf("pod %d: deleted is %t (%v)", i, deleted, err)
+		}
+	}
 	k.Run(t, "kubectl", "delete", "rolebinding/ballast")
 	k.KillAPIServer()
 	sees("connection refused")

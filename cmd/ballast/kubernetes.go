@@ -16,6 +16,6 @@ func (s *session) kubeController(service *leader.Service) (*kube.Controller, err
 	if own.BallastKubeAutoDrain && mode != engine.Govern {
 		s.Logger.Warn("automatic drains are inactive: ballastKubeAutoDrain needs ballastMode=govern", "mode", mode)
 	}
-	return &kube.Controller{Refs: refs, Watch: client.Watch, AutoDrain: own.BallastKubeAutoDrain && mode == engine.Govern,
-		Engine: service, Registered: s.Admin.BrokerIDs, Logger: s.Logger}, nil
+	return &kube.Controller{Refs: refs, Watch: client.Watch, Deleted: client.Deleted, Engine: service,
+		AutoDrain: own.BallastKubeAutoDrain && mode == engine.Govern, Registered: s.Admin.BrokerIDs, Logger: s.Logger}, nil
 }

@@ -1,3 +1,4 @@
+# With Pulsar's chart, which also sets replicas, use autoscaling-values.yaml instead of this file.
 # Scales the brokers to Ballast's recommendation. Every Ballast pod exports the metric and the HPA adds series up,
 # so the metrics adapter must serve their maximum. For prometheus-adapter:
 #   externalRules:

@@ -1,4 +1,5 @@
 # Scales the brokers to Ballast's recommendation with KEDA's Prometheus scaler.
+# This conflicts with Pulsar's chart, which also sets replicas: see docs/kubernetes.md before the next helm upgrade.
 apiVersion: keda.sh/v1alpha1
 kind: ScaledObject
 metadata:

@@ -109,3 +109,14 @@ groups:
         annotations:
           summary: "Ballast cannot watch the broker pods of {{ $labels.cluster }}"
           description: "Balancing continues, but terminating brokers are not drained. Run ballast doctor."
+      - alert: BallastPreStopHookFailing
+        # A hook asks any instance, so completions add up. Every instance sees every termination.
+        expr: >-
+          max by (cluster) (ballast_kubernetes_prestop_missing) > 0
+          or (max by (cluster) (increase(ballast_kubernetes_pod_terminations_total[1h])) > 0
+          unless sum by (cluster) (increase(ballast_kubernetes_prestop_completed_total[1h])) > 0)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker pods of {{ $labels.cluster }} stop without being drained"
+          description: "A preStop hook is missing or did not complete. Run ballast doctor; see FailedPreStopHook events."

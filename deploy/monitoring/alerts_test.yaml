@@ -218,3 +218,26 @@ tests:
             exp_annotations:
               summary: Ballast cannot watch the broker pods of a
               description: Balancing continues, but terminating brokers are not drained. Run ballast doctor.
+  - name: a hook is missing in a, never completes in b, and completes through the standby in c
+    interval: 1m
+    input_series:
+      - {series: 'ballast_kubernetes_prestop_missing{cluster="a"}', values: '4x90'}
+      - {series: 'ballast_kubernetes_prestop_missing{cluster="c"}', values: '0x90'}
+      - {series: 'ballast_kubernetes_pod_terminations_total{cluster="b"}', values: '0 0 1x88'}
+      - {series: 'ballast_kubernetes_prestop_completed_total{cluster="b"}', values: '0x90'}
+      - {series: 'ballast_kubernetes_pod_terminations_total{cluster="c",pod="1"}', values: '0 0 1x88'}
+      - {series: 'ballast_kubernetes_prestop_completed_total{cluster="c",pod="1"}', values: '0x90'}
+      - {series: 'ballast_kubernetes_prestop_completed_total{cluster="c",pod="2"}', values: '0x3 1x86'}
+    alert_rule_test:
+      - {alertname: BallastPreStopHookFailing, eval_time: 14m}
+      - alertname: BallastPreStopHookFailing
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: Broker pods of a stop without being drained
+              description: A preStop hook is missing or did not complete. Run ballast doctor; see FailedPreStopHook events.
+          - exp_labels: {severity: warning, cluster: b}
+            exp_annotations:
+              summary: Broker pods of b stop without being drained
+              description: A preStop hook is missing or did not complete. Run ballast doctor; see FailedPreStopHook events.

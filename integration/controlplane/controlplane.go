@@ -82,7 +82,28 @@ func (p *Plane) StartAPIServer(t *testing.T) {
 // Run runs kubectl or helm as the administrator and returns its output. File arguments must be absolute.
 func (p *Plane) Run(t *testing.T, tool string, args ...string) string {
 	t.Helper()
-	cmd := p.command(t, tool, args...)
+	return output(t, p.command(t, tool, args...))
+}
+
+// Shell runs a script as the administrator until a command fails, with helm3 or helm4 as its helm.
+func (p *Plane) Shell(t *testing.T, helm, script string) string {
+	t.Helper()
+	bin := t.TempDir()
+	must(t, os.Symlink(find(t, helm), filepath.Join(bin, "helm")))
+	must(t, os.Symlink(find(t, "kubectl"), filepath.Join(bin, "kubectl")))
+	cmd := p.command(t, "sh", "-ec", script)
+	cmd.Env = append(cmd.Env, "PATH="+bin+":"+os.Getenv("PATH"))
+	return output(t, cmd)
+}
+
+// Link makes a file or directory available to commands under its base name.
+func (p *Plane) Link(t *testing.T, path string) {
+	t.Helper()
+	must(t, os.Symlink(path, filepath.Join(p.dir, filepath.Base(path))))
+}
+
+func output(t *testing.T, cmd *exec.Cmd) string {
+	t.Helper()
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
 	out, err := cmd.Output()
@@ -114,8 +135,7 @@ func (p *Plane) kubeconfig(t *testing.T, user, token string) string {
  "users": [{"name": "user", "user": {"token": %q}}]}`, Namespace, "https://"+p.api, token))
 }
 
-// command inherits no environment, so it cannot reach another cluster.
-func (p *Plane) command(t *testing.T, tool string, args ...string) *exec.Cmd {
+func find(t *testing.T, tool string) string {
 	t.Helper()
 	path, err := exec.LookPath(filepath.Join(toolDir, tool))
 	if err != nil {
@@ -123,7 +143,13 @@ func (p *Plane) command(t *testing.T, tool string, args ...string) *exec.Cmd {
 			t.Fatalf("%v: run deploy/ci/prepare.sh", err)
 		}
 	}
-	cmd := exec.Command(path, args...)
+	return path
+}
+
+// command inherits no environment, so it cannot reach another cluster.
+func (p *Plane) command(t *testing.T, tool string, args ...string) *exec.Cmd {
+	t.Helper()
+	cmd := exec.Command(find(t, tool), args...)
 	cmd.Dir, cmd.Env = p.dir, []string{"HOME=" + p.dir, "KUBECONFIG=" + filepath.Join(p.dir, "admin.kubeconfig")}
 	return cmd
 }

@@ -79,7 +79,7 @@ func preStop(t *testing.T, pod *corev1.Pod) {
 	defer cancel()
 	args := container.Lifecycle.PreStop.Exec.Command
 	hook := exec.CommandContext(ctx, args[0], args[1:]...)
-	hook.Env = []string{"PATH=" + os.Getenv("PATH")}
+	hook.Env = []string{"PATH=" + os.Getenv("PATH"), "HOSTNAME=" + pod.Name}
 	for _, v := range container.Env {
 		if v.ValueFrom != nil && v.ValueFrom.FieldRef.FieldPath == "metadata.uid" {
 			v.Value = string(pod.UID)

@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -33,6 +32,7 @@ type Engine interface {
 type Controller struct {
 	Refs       []Ref
 	Watch      func(ctx context.Context, ref Ref, update func(Set, error)) // Client.Watch
+	Deleted    func(ctx context.Context, pod Ref) (bool, error)            // Client.Deleted
 	AutoDrain  bool
 	Engine     Engine
 	Registered func(ctx context.Context) ([]string, error) // broker ids from Pulsar's registry
@@ -41,6 +41,7 @@ type Controller struct {
 	mu          sync.Mutex
 	watched     map[Ref]watched
 	undrainable map[string]string
+	hooks       hookCounts
 
 	warned []string // by the previous reconciliation
 }
@@ -90,6 +91,9 @@ func (c *Controller) store(ref Ref, now watched) {
 	}
 	if now.err != nil {
 		now.set = c.watched[ref].set
+	}
+	if c.AutoDrain {
+		c.hooks.observe(c.watched[ref].set.Pods, now.set.Pods)
 	}
 	c.watched[ref] = now
 }
@@ -195,17 +199,4 @@ func (c *Controller) submit(ctx context.Context, k engine.Command) error {
 	}
 	c.Logger.Info("applied a Kubernetes change", "command", k.What, "reason", k.Reason)
 	return nil
-}
-
-// Collector exports the health of the watches.
-func (c *Controller) Collector(cluster string) prometheus.Collector {
-	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "ballast_kubernetes_watch_failing", ConstLabels: prometheus.Labels{"cluster": cluster},
-		Help: "1 while a StatefulSet in ballastKubeStatefulSets cannot be watched.",
-	}, func() float64 {
-		if _, incomplete := c.sets(); incomplete {
-			return 1
-		}
-		return 0
-	})
 }

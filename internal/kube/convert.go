@@ -3,6 +3,7 @@ package kube
 import (
 	"cmp"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -73,6 +74,9 @@ func lacksCPULimit(p *corev1.Pod) bool {
 	return p.Spec.Containers[max(broker, 0)].Resources.Limits.Cpu().IsZero()
 }
 
+// defaultSeconds finds the time limit that the hook uses without its variable. The first release's hook has none.
+var defaultSeconds = regexp.MustCompile(`\$\{BALLAST_DRAIN_SECONDS:-(\d+)\}`)
+
 // newShutdown recognizes the hook of deploy/kubernetes/broker-prestop.yaml.
 func newShutdown(spec *corev1.PodSpec) Shutdown {
 	s := Shutdown{GraceSeconds: corev1.DefaultTerminationGracePeriodSeconds}
@@ -84,10 +88,18 @@ func newShutdown(spec *corev1.PodSpec) Shutdown {
 			!strings.Contains(strings.Join(l.PreStop.Exec.Command, " "), "/prestop/") {
 			continue
 		}
+		var seconds string
+		if m := defaultSeconds.FindStringSubmatch(strings.Join(c.Lifecycle.PreStop.Exec.Command, " ")); m != nil {
+			seconds = m[1]
+		}
+		named := !spec.HostNetwork // otherwise the host name is the node's, and does not identify the pod
 		for _, v := range c.Env {
-			if n, err := strconv.Atoi(v.Value); v.Name == "BALLAST_DRAIN_SECONDS" && err == nil {
-				s.HookSeconds = max(n, 0)
+			if named = named || v.Name == "BALLAST_POD_UID"; v.Name == "BALLAST_DRAIN_SECONDS" {
+				seconds = cmp.Or(v.Value, seconds)
 			}
+		}
+		if n, err := strconv.Atoi(seconds); err == nil && named {
+			s.HookSeconds = max(n, 0)
 		}
 	}
 	return s

@@ -50,6 +50,17 @@ func (c *Client) podsOf(set *appsv1.StatefulSet) *rest.Request {
 	return c.pods(set.Namespace).Param("labelSelector", metav1.FormatLabelSelector(set.Spec.Selector))
 }
 
+// Deleted reports whether a pod is being deleted or is gone. It lists by name, because the chart grants no get.
+func (c *Client) Deleted(ctx context.Context, pod Ref) (bool, error) {
+	var pods corev1.PodList
+	err := c.pods(pod.Namespace).Param("fieldSelector", "metadata.name="+pod.Name).Timeout(requestTimeout).
+		Do(ctx).Into(&pods)
+	if err != nil {
+		return false, requestError("read pod "+pod.String(), err)
+	}
+	return len(pods.Items) == 0 || pods.Items[0].DeletionTimestamp != nil, nil
+}
+
 // Discover returns the StatefulSets that own the brokers' pods. It searches the given namespace, else the one in a
 // broker's DNS name, else the client's default. It fails unless every broker has exactly one pod.
 func (c *Client) Discover(ctx context.Context, namespace string, brokers []string) ([]Ref, error) {
