@@ -62,6 +62,9 @@ type diagnosis struct {
 
 func (a *app) doctor(ctx context.Context, o inspect.DoctorOptions) (*diagnosis, error) {
 	s, err := a.reach(ctx)
+	if inspect.Denied(err) {
+		return &diagnosis{Severity: doctor.Error, Findings: inspect.DeniedAtConnect(err)}, nil
+	}
 	if err != nil {
 		return nil, err
 	}

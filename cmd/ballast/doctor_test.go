@@ -40,3 +40,17 @@ func TestDoctorReadsLoadDataAndStorage(t *testing.T) {
 		}
 	}
 }
+
+func TestRejectedCredentialsAreNoOutage(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"reason":"This operation requires super-user access"}`, http.StatusUnauthorized)
+	}))
+	defer server.Close()
+	for command, want := range map[string]string{"doctor": "PERMISSION_DENIED", "brokers": "denies access"} {
+		stdout, stderr, code := ballast(t, nil, command, "-s", server.URL)
+		if out := stdout + stderr; code != exitError || !strings.Contains(out, want) ||
+			!strings.Contains(out, "superUserRoles") || strings.Contains(out, "does not answer") {
+			t.Errorf("%s: exit code %d: %s", command, code, out)
+		}
+	}
+}

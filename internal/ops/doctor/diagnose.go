@@ -99,7 +99,10 @@ type Facts struct {
 }
 
 // Unchecked is something that could not be found out.
-type Unchecked struct{ Area, About, Error string }
+type Unchecked struct {
+	Area, About, Error string
+	Advice             string // "" = check connectivity
+}
 
 // Probe is a permission and whether the credentials have it.
 type Probe struct {
@@ -144,7 +147,7 @@ func Check(f Facts) []Finding {
 	}
 	for _, u := range f.Unchecked {
 		c.add(u.Area, Error, u.About, NotChecked.Because(plan.S("error", u.Error)),
-			"check connectivity and permissions, then run doctor again")
+			cmp.Or(u.Advice, "check connectivity and permissions, then run doctor again"))
 	}
 	rank := map[Severity]int{Error: 0, Warning: 1, Info: 2, OK: 3}
 	slices.SortStableFunc(c.out, func(a, b Finding) int {

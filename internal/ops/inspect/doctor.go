@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/strategies"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
@@ -41,7 +42,12 @@ func Doctor(ctx context.Context, c *connect.Cluster, o DoctorOptions) (doctor.Fa
 }
 
 func (e *examination) unchecked(area, about string, err error) {
-	e.facts.Unchecked = append(e.facts.Unchecked, doctor.Unchecked{Area: area, About: about, Error: err.Error()})
+	u := doctor.Unchecked{Area: area, About: about, Error: err.Error()}
+	if errors.Is(err, connect.ErrOwnershipInStore) {
+		u.Advice = "keep Pulsar's own balancing, or migrate ownership to the system topic with " +
+			"loadBalancerServiceUnitTableViewSyncer"
+	}
+	e.facts.Unchecked = append(e.facts.Unchecked, u)
 }
 
 func (e *examination) all(ctx context.Context) {
@@ -132,6 +138,16 @@ func (e *examination) configuration(ctx context.Context) {
 			e.facts.Shedders = append(e.facts.Shedders, s.Class)
 		}
 	}
+}
+
+// DeniedAtConnect returns the findings for a cluster that refused the first request with err.
+func DeniedAtConnect(err error) []doctor.Finding {
+	if refusal, ok := errors.AsType[*webclient.Error](err); ok {
+		err = refusal
+	}
+	const what = "read the brokers' configuration"
+	return []doctor.Finding{{Area: doctor.Permissions, Severity: doctor.Error, About: what, Advice: connect.AccessAdvice,
+		Why: doctor.Denied.Because(plan.S("what", what), plan.S("mode", "every"), plan.S("answer", err.Error()))}}
 }
 
 // Denied says whether an error is that we may not do something, on admin REST or on a topic.

@@ -140,6 +140,10 @@ func (s *Session) drain(ctx context.Context, d *Drain, out *Result) (ordered boo
 		return false, fmt.Errorf("read %s: %w", topics.Decisions, err)
 	}
 	defer sub.Close()
+	out.Advice = s.DrainEffects(ctx, BrokerID(d.Broker))
+	for _, l := range out.Advice {
+		s.Logger.Warn(l.Why.String(), "code", l.Why.Code)
+	}
 	answer, err := d.Tell(ctx, s)
 	if err != nil {
 		return errors.Is(err, leader.ErrNoAnswer) || ctx.Err() != nil, err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -125,7 +126,7 @@ func (l *Live) Do(ctx context.Context, o Order,
 	}
 	verdict := orders.CheckManual(l.Look.Snapshot, decisions)
 	out := &Result{Plan: verdict.Run, Refused: verdict.Refused, LeftOut: left}
-	out.Advice = l.Warnings
+	out.Advice = slices.Concat(l.Warnings, l.Effects(ctx, connect.Sources(out.Plan), staying(left)))
 	if o.Execute && len(out.Plan) > 0 {
 		var refused []guard.Refusal
 		if refused, err = l.carryOut(ctx, o, out); !out.Executed {
@@ -142,6 +143,17 @@ func (l *Live) Do(ctx context.Context, o Order,
 		}
 	}
 	return out, err
+}
+
+// staying maps the bundles that a plan leaves on a broker to that broker.
+func staying(left []plan.LeftOut) map[string]string {
+	owners := map[string]string{}
+	for _, l := range left {
+		if l.Bundle != "" && l.Why.Code != alreadyThere.ID && !drain.Waits(l) {
+			owners[l.Bundle] = l.Broker
+		}
+	}
+	return owners
 }
 
 // trust waits until the look may be decided on.

@@ -39,6 +39,9 @@ func (s *Session) Place(ctx context.Context, namespace string, o Order) (*engine
 	if err != nil {
 		return nil, fmt.Errorf("NAMESPACE is %q: %w", namespace, err)
 	}
+	if err := s.checkServed(ctx, namespace); err != nil {
+		return nil, err
+	}
 	l := &Live{Session: s}
 	if l.Views, l.stop, err = s.Follow(ctx, connect.Following{Estimate: true, Unserved: true}); err != nil {
 		return nil, err
@@ -48,6 +51,23 @@ func (s *Session) Place(ctx context.Context, namespace string, o Order) (*engine
 		return nil, err
 	}
 	return l.place(ctx, namespace, names, o)
+}
+
+// checkServed refuses a namespace of other clusters. Its lookups would fail, or make a peer cluster take the bundles.
+func (s *Session) checkServed(ctx context.Context, namespace string) error {
+	here, err := s.Admin.Name(ctx)
+	if err != nil {
+		return err
+	}
+	clusters, err := s.Admin.ServingClusters(ctx, namespace)
+	if err != nil {
+		return fmt.Errorf("NAMESPACE is %q: %w", namespace, err)
+	}
+	if !slices.Contains(clusters, here) {
+		return fmt.Errorf("NAMESPACE is %q: its clusters are %v, and this is %s; run the command against one of them, "+
+			"or add %[3]s with pulsar-admin namespaces set-clusters", namespace, clusters, here)
+	}
+	return nil
 }
 
 func (l *Live) place(ctx context.Context, namespace string, names []string, o Order) (*engine.Cycle, error) {

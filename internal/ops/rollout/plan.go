@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/kube"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
@@ -32,6 +33,7 @@ type Options struct {
 	Kube         kube.Options
 	StatefulSets []string      // empty = those configured, else the owners of the brokers' pods
 	Limit        time.Duration // of each wait
+	DryRun       bool          // fill Plan.Advice; otherwise each drain warns for itself
 }
 
 // Plan is what a rollout would do.
@@ -45,6 +47,8 @@ type Plan struct {
 	Unfinished  []string `json:"unfinished,omitempty"`  // brokers that an earlier rollout left drained
 	KeepDrained []string `json:"keepDrained,omitempty"` // brokers that an operator drained
 	Unavailable []string `json:"unavailable,omitempty"` // why StatefulSets are not ready
+
+	Advice []plan.LeftOut `json:"advice,omitempty"` // of a dry run: effects on transactions and exclusive producers
 
 	Restarter Restarter `json:"-"` // nil = see ErrNoRestarter
 }
@@ -86,6 +90,9 @@ func NewPlan(ctx context.Context, c *connect.Cluster, o Options) (*Plan, error) 
 	}
 	if err := p.addDrains(ctx, c); err != nil {
 		return nil, err
+	}
+	if o.DryRun && len(ids) > 0 {
+		p.Advice = c.DrainEffects(ctx, ids...)
 	}
 	return p, p.addBrokers(ctx, c, ids)
 }

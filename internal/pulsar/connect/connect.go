@@ -94,7 +94,9 @@ func (c *Cluster) open(ctx context.Context, o Options) error {
 	if c.Admin, err = admin.New(options); err != nil {
 		return err
 	}
-	if c.Runtime, err = c.Admin.RuntimeConfig(ctx); err != nil {
+	if c.Runtime, err = c.Admin.RuntimeConfig(ctx); errors.Is(err, webclient.Unauthorized) {
+		return fmt.Errorf("the cluster at %s (webServiceUrl) denies access; %s: %w", own.WebServiceURL, AccessAdvice, err)
+	} else if err != nil {
 		return fmt.Errorf("the cluster at %s (webServiceUrl) does not answer: %w", own.WebServiceURL, err)
 	}
 	if c.Class = c.Runtime["loadManagerClassName"]; strings.HasSuffix(c.Class, noopManager) {
@@ -131,6 +133,9 @@ func (c *Cluster) open(ctx context.Context, o Options) error {
 	}
 	return err
 }
+
+// AccessAdvice is the fix for a cluster that refuses to show its configuration.
+const AccessAdvice = "pass valid credentials, and add their role to the brokers' superUserRoles"
 
 // Close ends the connections.
 func (c *Cluster) Close() {

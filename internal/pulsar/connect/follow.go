@@ -47,9 +47,6 @@ func (c *Cluster) Follow(ctx context.Context, o Following) (views source.View, s
 		return nil, nil, err
 	}
 	if running == extensible.Name {
-		if err := c.ownershipOnTopic(); err != nil {
-			return nil, nil, err
-		}
 		return c.FollowPublished(ctx, o)
 	}
 	f, err := c.newFollower(o, true)
@@ -70,6 +67,9 @@ func (c *Cluster) Follow(ctx context.Context, o Following) (views source.View, s
 
 // FollowPublished follows the topics of the Extensible load manager, whichever one the cluster is configured with.
 func (c *Cluster) FollowPublished(ctx context.Context, o Following) (views *source.Published, stop func(), err error) {
+	if err := c.ownershipOnTopic(); err != nil {
+		return nil, nil, err
+	}
 	f, err := c.newFollower(o, false)
 	if err != nil {
 		return nil, nil, err
@@ -177,13 +177,15 @@ func (c *Cluster) reporter(log topics.Log, f *follower) *reporter.Reporter {
 	return reporter.New(o)
 }
 
+// ErrOwnershipInStore is wrapped by the error about an Extensible cluster that has no ownership topic.
+var ErrOwnershipInStore = errors.New("this cluster keeps ownership in its metadata store")
+
 // ownershipOnTopic returns an error if an Extensible cluster keeps ownership where Ballast cannot read it.
 func (c *Cluster) ownershipOnTopic() error {
 	const read = "ServiceUnitStateTableViewImpl"
 	if store := c.Settings.Settings.LoadManagerServiceUnitStateTableViewClassName; !strings.HasSuffix(store, read) {
-		return fmt.Errorf("this cluster keeps ownership in its metadata store "+
-			"(loadManagerServiceUnitStateTableViewClassName is %s); "+
-			"this version reads it from the system topic, %s", store, read)
+		return fmt.Errorf("%w (loadManagerServiceUnitStateTableViewClassName is %s); "+
+			"this version reads it from the system topic, %s", ErrOwnershipInStore, store, read)
 	}
 	return nil
 }

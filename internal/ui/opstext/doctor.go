@@ -24,7 +24,10 @@ func Diagnosis(w io.Writer, cluster, version string, findings []doctor.Finding) 
 	if n, m := wrong[doctor.Error], wrong[doctor.Warning]; n+m > 0 {
 		answer = units.Count(n, "error") + ", " + units.Count(m, "warning")
 	}
-	fmt.Fprintf(w, "%s: cluster %s, Pulsar %s.\n\n", answer, cluster, version)
+	if cluster+version != "" { // both are unknown if access is denied
+		answer += fmt.Sprintf(": cluster %s, Pulsar %s", cluster, version)
+	}
+	fmt.Fprintf(w, "%s.\n\n", answer)
 	list := slices.Clone(findings)
 	slices.SortStableFunc(list, func(a, b doctor.Finding) int {
 		return cmp.Compare(urgency(a.Severity), urgency(b.Severity))

@@ -34,6 +34,7 @@ func Drained(w io.Writer, broker string, out *operate.Result, finished, all bool
 		Operation(w, &listed)
 	}
 	terminal.Reasons(w, "Skipped", out.LeftOut)
+	terminal.Reasons(w, "Advice", out.Advice)
 	if len(received) > 0 {
 		fmt.Fprintln(w)
 		t := terminal.NewTable(w)

@@ -35,6 +35,7 @@ func Rollout(w io.Writer, p *rollout.Plan, command string) {
 	if p.Current > 0 {
 		terminal.Line(w, "Current", current)
 	}
+	terminal.Reasons(w, "Advice", p.Advice)
 	if p.Restarter == nil {
 		fmt.Fprintf(w, "\nDry run. --execute would fail because %v.\n", rollout.ErrNoRestarter)
 		return
