@@ -141,7 +141,7 @@ func TestImportAgreesWithDirectRecording(t *testing.T) {
 				}
 				harness.Figure(t, name+": largest traffic difference", round(worst))
 				if !(worst <= 0.1) {
-					t.Errorf("%s: bytes/s = %.0f, recorded directly %.0f", name, got, want)
+					t.Errorf("%s: bytes/s = %v, recorded directly %v", name, got, want)
 				}
 				if report := replayed(t, dir); harness.Full() {
 					compareOverloads(t, name, report, wantReport, scrape)
