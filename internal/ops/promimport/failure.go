@@ -164,8 +164,8 @@ func (s *Server) quote(text string) string {
 			text = strings.NewReplacer(secret, "***", url.QueryEscape(secret), "***").Replace(text)
 		}
 	}
-	if i := strings.LastIndex(text, "): "); i >= 0 && strings.HasPrefix(text, "error when executing query") {
-		text = text[i+len("): "):] // VictoriaMetrics repeats the query before the cause
-	}
-	return webclient.OneLine(text)
+	return webclient.OneLine(repeatedRequest.ReplaceAllString(text, ""))
 }
+
+// repeatedRequest is what VictoriaMetrics writes before the cause of an error.
+var repeatedRequest = regexp.MustCompile(`^remoteAddr: .*?requestURI: \S+; |^error when executing query.*?step=\d+\): `)

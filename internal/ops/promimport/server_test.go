@@ -54,6 +54,7 @@ func TestFailuresNameCauseAndFix(t *testing.T) {
 		"refused the credentials (HTTP 403)":            answering(403, ""),
 		"API (HTTP 404, no Bearer ***): use":            answering(404, "no ECHO"),
 		"not a Prometheus query API (HTTP 200, OK)":     answering(200, "<html>Grafana</html>"),
+		"(HTTP 400, unsupported path): use":             answering(400, `remoteAddr: "a"; requestURI: /x?y; unsupported path`),
 		"/login: use the final address":                 answering(302, ""),
 		"busy or failing (HTTP 502, Bad Gateway): try":  answering(502, ""),
 		"partial answer (store down): import again":     answering(200, success+empty+`,"warnings":["store down"]}`),
