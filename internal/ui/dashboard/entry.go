@@ -30,6 +30,8 @@ func entry(cy *engine.Cycle) status.Entry {
 		e.Text, e.Code = cy.Blind[0].Readable(), cy.Blind[0].Code
 	case len(cy.Plan.Decisions) > 0 && cy.Mode != engine.Govern:
 		e.Text, e.Code = status.Proposal(cy.Plan.Decisions), ""
+	case len(cy.Plan.Decisions) > 0 && e.Text != "": // nothing has moved: the plan may be blocked or awaiting approval
+		e.Text = "planned: " + e.Text
 	}
 	if e.Text == "" {
 		e.Text = "nothing to do"

@@ -16,13 +16,16 @@ import (
 // PlanDetails prints everything that a cycle saw, plans and leaves out, and why.
 func PlanDetails(w io.Writer, cy *status.Plan) {
 	if len(cy.Frozen) > 0 {
+		if len(cy.Overloaded) > 0 {
+			fmt.Fprintln(w, cy.Load.Verdict())
+		}
 		fmt.Fprintln(w, "Cannot plan:")
 		for _, why := range cy.Frozen {
 			fmt.Fprintf(w, "  %s: %s\n", why.Code, why.Readable())
 		}
 		return
 	}
-	fmt.Fprintf(w, "%s\n\n", cy.Load.Verdict())
+	fmt.Fprintf(w, "%s\n\n", Verdict(cy))
 	printLoads(w, cy)
 	printTriggers(w, cy.Plan.Triggers)
 	fmt.Fprintf(w, "%s: %s\n", cy.Plan.Strategy, Outcome(cy.Plan))

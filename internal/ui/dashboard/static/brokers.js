@@ -23,13 +23,16 @@ import {rows} from './rows.js'
 
 export const title = 'Brokers'
 
+// known is a count, or a dash: zero says nothing about a broker that is not reporting.
+const known = (b, n) => (n == null || (b.error && !n) ? '-' : n)
+
 const columns = [
   ['broker', 'Broker', b => brokerLink(b.broker), null],
   ['usage', 'Utilization', b => (b.utilization == null ? '-' : percent(b.utilization)), b => b.utilization ?? -1],
   ['traffic', 'Traffic', b => (b.error ? '-' : rate(traffic(b))), traffic],
-  ['messages', 'Messages/s', b => (b.rates ? number(messages(b)) : '-'), b => (b.rates ? messages(b) : -1)],
-  ['bundles', 'Bundles', b => b.bundles ?? '-', b => b.bundles ?? -1],
-  ['topics', 'Topics', b => b.topics ?? '-', b => b.topics ?? -1],
+  ['messages', 'Messages/s', b => (b.rates && !b.error ? number(messages(b)) : '-'), b => (b.rates ? messages(b) : -1)],
+  ['bundles', 'Bundles', b => known(b, b.bundles), b => b.bundles ?? -1],
+  ['topics', 'Topics', b => known(b, b.topics), b => b.topics ?? -1],
 ]
 
 // state says what is special about a broker.
@@ -117,7 +120,7 @@ function all(view, at, frame) {
     const counts = [[missing, 'missing'], [shown.filter(b => b.error), 'not reporting'],
       [shown.filter(b => b.overloaded), 'overloaded']].filter(([list]) => list.length)
     total.textContent = [count(shown.length, 'broker'), ...counts.map(([l, what]) => `${l.length} ${what}`)].join('; ')
-    shown = [...missing, ...shown.filter(b => b.error), ...shown.filter(b => !b.error)]
+    shown = [...missing, ...shown.toSorted((a, b) => !a.overloaded - !b.overloaded || !a.error - !b.error)]
     table.draw(shown.length)
   }
   return {

@@ -1,7 +1,7 @@
 // Row labels and color legend of the heat maps.
 import {el, name, ramp, short} from './lib.js'
 
-const minLabelHeight = 15 // px
+export const minLabelHeight = 15 // px
 
 /**
  * Labels the rows of a heat map. If the rows are too thin for text, it labels every nth row.

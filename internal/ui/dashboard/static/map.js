@@ -2,7 +2,7 @@
 import {ask, brokerLink, bundleLink, clock, count, el, head, link, name, query, rate, short} from './lib.js'
 import {change} from './route.js'
 import {axis, figure, legendOf, mark, order, paint, read, span} from './heat.js'
-import {rowLabels} from './legend.js'
+import {minLabelHeight, rowLabels} from './legend.js'
 
 export const title = 'Map'
 
@@ -121,7 +121,8 @@ export function open(view, at) {
     if (!g) return
     ;[from, until] = asked[1] ? asked : span(g)
     rows = order(g, by)
-    const height = Math.min(28, Math.max(1, 620 / Math.max(1, rows.length))) * rows.length
+    const least = rows.length <= 120 ? minLabelHeight : 1 // up to that many, every row has its own label
+    const height = Math.min(28, Math.max(least, 620 / Math.max(1, rows.length))) * rows.length
     canvas.style.setProperty('height', `${height}px`)
     names.replaceChildren(...rowLabels(rows.map(r => g.rows[r]), height, i => domain(rows[i])))
     key.replaceChildren(rows.length ? legendOf(g) : '')

@@ -140,10 +140,10 @@ export function open(view, at, {command}) {
               trouble: b.silent && 'not reporting',
               note: b.silent ? '' : rate(b.throughput) + (b.new ? ' · new' : b.drained ? ' · drain active' : ''),
             }))
-            .sort((a, b) => !a.trouble - !b.trouble || b.usage - a.usage)
+            .sort((a, b) => b.usage - a.usage)
             .slice(0, listed),
         ),
-        p.after.length > listed ? el('p.dim', {}, `${count(p.after.length - listed, 'less utilized broker')} not shown.`) : '',
+        p.after.length > listed ? el('p.dim', {}, `${count(p.after.length - listed, 'other broker')} not shown.`) : '',
         d.length ? moves(pairs(d)) : el('p.dim', {}, upper(p.plan.outcome.text || '')),
       )
     } catch (err) {
