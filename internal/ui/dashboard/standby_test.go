@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // changing is a standby's engine whose view of the cluster can be replaced. A nil view is an error.
@@ -53,6 +54,9 @@ func TestStandbyStaysCurrentBetweenRecords(t *testing.T) {
 		e.view.Store(snapshot())
 		expect("uneven")
 		balanced := snapshot().WithOwners(map[string]string{move().Bundle: move().Destination})
+		for i := range balanced.Brokers { // both have reported since the move
+			balanced.Brokers[i].Load = &event.BrokerLoadData{MsgThroughputIn: 8e6, MsgThroughputOut: 12e6}
+		}
 		e.view.Store(balanced)
 		expect("even")
 		if age := time.Now().UnixMilli() - observedAt(h.Last()); age > 6000 {
