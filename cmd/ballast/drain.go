@@ -13,8 +13,12 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/ui/opstext"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -111,10 +115,9 @@ func (a *app) drainPlan(ctx context.Context, o operation, d operate.Drain) error
 		if err != nil {
 			return nil, nil, err
 		}
-		others = slices.AppendSeq(others, maps.Keys(orders.Drains))
-		snap := l.Look.Snapshot
+		snap := guard.WithLosses(orders.Guard, l.Checked(ctx, l.Views, l.Look.Snapshot, source.Inquiry{Latency: true}))
 		p = drain.Of(drain.Input{Snapshot: snap, Policies: engine.PolicyView(snap), Broker: id, Others: others,
-			Points: l.Limits.DrainPoints})
+			With: slices.Collect(maps.Keys(orders.Drains)), Points: l.Limits.DrainPoints})
 		if at := snap.BrokerIndex(id); at >= 0 && !snap.Brokers[at].Stale.IsZero() {
 			p.Waiting = append(p.Waiting, plan.LeftOut{Broker: id,
 				Why: drain.NotTold.Because(plan.S("broker", id), plan.S("error", snap.Brokers[at].Stale.Readable()))})
@@ -129,7 +132,7 @@ func (a *app) drainPlan(ctx context.Context, o operation, d operate.Drain) error
 			terminal.Brokers(a.stdout, n, snap, p.Decisions, 8)
 			fmt.Fprintln(a.stdout)
 		}
-		l.Warnings = p.Hot
+		l.Warnings = slices.Concat(p.Hot, placement.Assess(snap, loadmodel.NewScale(snap)).Faults())
 		return p.Decisions, slices.Concat(p.Stay, p.Waiting), nil
 	})
 	switch {

@@ -13,6 +13,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/ownercheck"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/tableview/ownership"
 )
 
@@ -23,9 +24,10 @@ var (
 		Template: "{count} brokers are registered, so none would serve during the restart"}
 	GateSilent = plan.Code{ID: "GATE_BROKER_SILENT",
 		Template: "the broker is registered but not responding: {error}"}
-	GateNotReady = plan.Code{ID: "GATE_BROKER_NOT_READY", Template: "the broker is not ready: {error}"}
-	GateNotHeard = plan.Code{ID: "GATE_BROKER_NOT_REPORTING", Template: "the broker has no load data: {why}"}
-	GateUnclear  = plan.Code{ID: "GATE_FROZEN",
+	GateNotReady  = plan.Code{ID: "GATE_BROKER_NOT_READY", Template: "the broker is not ready: {error}"}
+	GateUnhealthy = plan.Code{ID: "GATE_BROKER_UNHEALTHY", Template: "the broker fails its health check: {error}"}
+	GateNotHeard  = plan.Code{ID: "GATE_BROKER_NOT_REPORTING", Template: "the broker has no load data: {why}"}
+	GateUnclear   = plan.Code{ID: "GATE_FROZEN",
 		Template: "the cluster's state is uncertain: {code}: {text}"}
 	GateInFlight = plan.Code{ID: "GATE_IN_FLIGHT",
 		Template: "{count} bundles are in flight, including {bundle} ({state})"}
@@ -99,6 +101,7 @@ func Gate(f Facts) []plan.LeftOut {
 			add("", id, list.code.Because(plan.S("error", list.of[id])))
 		}
 	}
+	out = append(out, f.unhealthy()...)
 	for _, id := range f.Missing {
 		add("", id, GateNotHeard.Because(plan.S("why",
 			"it has not reported its load, and nothing can be read from its metrics")))
@@ -134,6 +137,24 @@ func Gate(f Facts) []plan.LeftOut {
 			if out = f.noRoom(next); len(out) > 0 {
 				break
 			}
+		}
+	}
+	return out
+}
+
+// unhealthy lists the brokers that fail their health check, except the one that is to be restarted. If all fail while
+// clients have traffic, the check itself is at fault.
+func (f *Facts) unhealthy() (out []plan.LeftOut) {
+	if why := placement.AllUnhealthy(f.Snapshot); !why.IsZero() {
+		if loadmodel.Of(f.Snapshot).Idle() {
+			return []plan.LeftOut{{Why: why}}
+		}
+		return nil
+	}
+	for i := range f.Snapshot.Brokers {
+		b := &f.Snapshot.Brokers[i]
+		if b.Unhealthy != "" && b.ID != f.Next && f.Silent[b.ID]+f.NotReady[b.ID] == "" {
+			out = append(out, plan.LeftOut{Broker: b.ID, Why: GateUnhealthy.Because(plan.S("error", b.Unhealthy))})
 		}
 	}
 	return out

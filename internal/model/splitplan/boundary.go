@@ -38,7 +38,7 @@ type Cut struct {
 }
 
 // profile returns false if the bundle no longer exists, has no statistics, or is dominated by a topic that is too large
-// for a fair share.
+// for a fair share and has no neighbors worth splitting off.
 func (s *search) profile(bundle int, topics *Topics) (profile, bool) {
 	b, owner := &s.snap.Bundles[bundle], s.load.Owner(bundle)
 	_, keys, err := split.ParseBundle(b.Name)
@@ -61,7 +61,11 @@ func (s *search) profile(bundle int, topics *Topics) (profile, bool) {
 	p.factor = s.load.Bundle(bundle).Bytes() / sum.Bytes()
 	if part := hottest.Bytes() / sum.Bytes(); part > 0.5 && s.share(owner, hottest.Times(p.factor)) > goal {
 		s.trace.Skip(b.Name, b.Owner, "", HotTopic.Because(plan.N("part", wholePercent(part))))
-		return p, false
+		neighbors := sum.Minus(hottest).Times(p.factor)
+		relief := s.load.Share(owner) - s.share(owner, s.load.Traffic(owner).Minus(neighbors))
+		if relief < minNeighbors && s.load.Utilization(owner) <= s.load.Limit {
+			return p, false
+		}
 	}
 	slices.SortStableFunc(p.topics, func(x, y cluster.TopicLoad) int { return cmp.Compare(x.Hash, y.Hash) })
 	return p, true

@@ -22,7 +22,7 @@ var (
 			"lets {topics} topics move to {destination}, leaving {after:%}"}
 	MovePart = plan.Code{ID: "SPLIT_PART_MOVES", Template: "{parent} was split so that this part can relieve {broker}"}
 	HotTopic = plan.Code{ID: "SPLIT_HOT_TOPIC",
-		Template: "one topic carries {part:%} of the bundle's traffic, so a split would not help; partition the topic"}
+		Template: "one topic carries {part:%} of the bundle's traffic, and no split can divide a topic; partition the topic"}
 	AtLimit = plan.Code{ID: "SPLIT_BUNDLE_LIMIT",
 		Template: "{namespace} has reached loadBalancerNamespaceMaximumBundles ({limit})"}
 	Unreadable = plan.Code{ID: "SPLIT_NO_STATISTICS", Template: "cannot choose a split boundary: {error}"}

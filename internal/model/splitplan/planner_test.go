@@ -103,12 +103,26 @@ func TestConcurrentSplitByPulsarCancelsTheMove(t *testing.T) {
 	}
 }
 
+func TestNeighborsAreSplitOffAHotTopic(t *testing.T) {
+	r := newRig()
+	r.snap, r.topics = loadtest.New(8, 8).Add("t/n", 0, 196, 5).Add("t/other", 1, 20, 5).Snapshot(),
+		[]float64{120, 19, 19, 19, 19}
+	splits := r.run(t, 15, true)
+	if len(splits) != 1 || r.trace.Entries[0].Why.Code != "SPLIT_HOT_TOPIC" {
+		t.Fatalf("splits %+v, trace %+v", splits, r.trace.Entries)
+	}
+	snap := r.split(splits[0].Boundaries[0])
+	if got := loadmodel.Of(snap).Apply(r.Moves(snap)).Utilization(0); got < 0.59 || got > 0.61 {
+		t.Errorf("the broker ends at %.2f, want the hot topic's 0.60", got)
+	}
+}
+
 func TestNoSplit(t *testing.T) {
 	for _, tc := range []struct {
 		name, code string
 		change     func(*rig)
 	}{
-		{"hot topic", "SPLIT_HOT_TOPIC", func(r *rig) { r.topics = []float64{85, 5, 5, 5} }},
+		{"hot topic", "SPLIT_HOT_TOPIC", func(r *rig) { r.topics = []float64{94, 2, 2, 2} }},
 		{"one topic", "", func(r *rig) { r.snap.Bundles[0].Stats.Topics = 1 }},
 		{"unowned bundles reach the limit", "SPLIT_BUNDLE_LIMIT", func(r *rig) {
 			r.listed, r.snap.Settings.LoadBalancerNamespaceMaximumBundles = append(r.listed, "t/n/0x00001000_0xffffffff"), 2

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	goal    = 1.04 // share up to which a broker needs no split
-	minGain = 0.02 // of a fair share, by which a split must lower the busier of two brokers
+	goal         = 1.04 // share up to which a broker needs no split
+	minGain      = 0.02 // of a fair share, by which a split must lower the busier of two brokers
+	minNeighbors = 0.15 // of a fair share: what the other topics beside a hot one must carry, short of an overload
 
 	maxSources    = 4 // brokers examined in a cycle
 	maxCandidates = 4 // bundles examined on each

@@ -8,9 +8,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
 // What is found about brokers, versions and configuration.
@@ -77,6 +80,16 @@ func (c *checker) brokers() {
 			advice = "its host name does not resolve here: add it to ballastBrokerAddresses as " + id + "=HOST:PORT"
 		}
 		c.add(Brokers, Error, id, Silent.Because(plan.S("error", c.Silent[id])), advice)
+	}
+	snap := (&balance.Snapshot{Brokers: c.Brokers}).Index()
+	for _, fault := range placement.Assess(snap, loadmodel.NewScale(snap)).Faults() {
+		severity, advice := Warning, "check the broker's log and resources; it receives bundles only as a last resort"
+		if code := fault.Why.Code; code == placement.FailsHealthCheck.ID || code == placement.AllFailHealthCheck.ID {
+			severity, advice = Error, "check the log and the connections to the bookies; drain a broker that stays unhealthy"
+		}
+		if c.Silent[fault.Broker] == "" {
+			c.add(Brokers, severity, fault.Broker, fault.Why, advice)
+		}
 	}
 	if len(c.Brokers) < c.Lately {
 		c.add(Brokers, Warning, "", Fewer.Because(plan.N("count", len(c.Brokers)), plan.N("lately", c.Lately)),

@@ -8,11 +8,13 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/util/configfile"
 	"github.com/ballast-lb/ballast/topics"
@@ -34,6 +36,7 @@ func (e *examination) load(ctx context.Context) error {
 			return err
 		}
 	}
+	e.checkBrokers(ctx, cy.Snapshot)
 	e.facts.Blind = slices.Clone(cy.Blind)
 	if len(cy.Blind) == 0 && !e.Extensible() { // on Extensible clusters the ownership check reports these
 		e.facts.Blind = slices.Clone(cy.Frozen)
@@ -59,6 +62,22 @@ func (e *examination) unplanned(ctx context.Context) (*engine.Cycle, error) {
 		return nil, err
 	}
 	return &engine.Cycle{Snapshot: look.Snapshot, Blind: look.Blind, Frozen: look.Frozen}, nil
+}
+
+// checkBrokers adds health and latency to the brokers' facts, and the load that these are judged by.
+func (e *examination) checkBrokers(ctx context.Context, snap *balance.Snapshot) {
+	if snap == nil {
+		return
+	}
+	snap = e.Checked(ctx, nil, snap, source.Inquiry{Latency: true})
+	for i := range e.facts.Brokers {
+		b := &e.facts.Brokers[i]
+		if at := snap.BrokerIndex(b.ID); at >= 0 {
+			x := &snap.Brokers[at]
+			b.Unhealthy, b.PublishLatency, b.Stale = x.Unhealthy, x.PublishLatency, x.Stale
+			b.Load, b.Local, b.Report = x.Load, x.Local, x.Report
+		}
+	}
 }
 
 // leaderBlindness adds what the running leader reports: some inconsistencies show only over several load reports.

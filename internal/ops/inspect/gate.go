@@ -18,13 +18,14 @@ import (
 // Gatekeeper judges whether the next broker may be restarted. It is for one goroutine at a time.
 type Gatekeeper struct {
 	c         *connect.Cluster
+	views     source.View
 	published *source.Published // nil where there is no ownership log
 	detector  *source.Detector  // likewise
 }
 
 // NewGatekeeper makes one that sees the cluster through views.
 func NewGatekeeper(c *connect.Cluster, views source.View) *Gatekeeper {
-	k := &Gatekeeper{c: c}
+	k := &Gatekeeper{c: c, views: views}
 	if k.published, _ = views.(*source.Published); k.published != nil {
 		limits := source.WatchLimits(c.Settings.Settings)
 		limits.Gone = 1 // an owner that is not registered is reason enough at once
@@ -144,6 +145,7 @@ func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, erro
 func (k *Gatekeeper) facts(ctx context.Context, look *cluster.Look) drain.Facts {
 	f := drain.Facts{Snapshot: look.Snapshot, Silent: map[string]string{}, NotReady: map[string]string{},
 		Missing: look.Missing, CaughtUp: true, Policies: engine.PolicyView(look.Snapshot)}
+	f.Snapshot = k.c.Checked(ctx, k.views, f.Snapshot, source.Inquiry{MaxAge: time.Minute}) // dashboards ask often
 	if k.published != nil {
 		f.Owners, f.CaughtUp = k.published.Ownership(), k.published.CaughtUp()
 		var err error

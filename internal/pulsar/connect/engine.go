@@ -47,14 +47,13 @@ func (c *Cluster) Obeying(mode engine.Mode) engine.Options {
 // Service runs an engine on the cluster that it sees through views.
 func (c *Cluster) Service(views source.View, o engine.Options) *leader.Service {
 	lock := c.Lock()
-	var viewer cluster.Viewer = views
-	if o.Mode == engine.Govern {
-		viewer = &waker{Viewer: views, cluster: c}
-	}
-	service := &leader.Service{Engine: o, Cluster: c.Admin, Viewer: viewer, Clock: cluster.SystemClock{},
+	service := &leader.Service{Engine: o, Cluster: c.Admin, Viewer: views, Clock: cluster.SystemClock{},
 		Logger: c.Logger, Mover: mover.New(c.moverOptions(leader.Locked(c.Admin, lock), views)), Log: c.Topics, Lock: lock}
 	service.Owned = source.Holdings{Cluster: c.Admin, Owners: views, Reported: o.Reported}.Track
 	service.Compatible = c.compatible
+	if probe := c.probe(views); probe != nil && o.Mode == engine.Govern {
+		vet(service, probe, c.healthy, service.Clock)
+	}
 	return c.attach(views, service)
 }
 

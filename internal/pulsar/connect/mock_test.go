@@ -53,10 +53,11 @@ type mockCluster struct {
 	brokers    []string
 	namespaces []*mockNamespace
 	byName     map[string]*mockNamespace
-	pass       time.Time       // of the brokers' statistics, once a minute
-	hanging    string          // a broker that never answers
-	failing    string          // a kind of request that gets status 500
-	limiters   []*rate.Limiter // by broker; nil = httpRequestsLimitEnabled=false
+	pass       time.Time              // of the brokers' statistics, once a minute
+	hanging    string                 // a broker that never answers
+	failing    string                 // a kind of request that gets status 500
+	faults     map[int]map[string]int // by broker: its "latency" in ms, and the status of its "health"; -1 = it hangs
+	limiters   []*rate.Limiter        // by broker; nil = httpRequestsLimitEnabled=false
 }
 
 // newMock spreads the first served namespaces evenly over the brokers.
@@ -104,8 +105,11 @@ func (m *mockCluster) serve(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusTooManyRequests)
 	case kind == m.failing:
 		w.WriteHeader(http.StatusInternalServerError)
+	case kind == "health" && m.faults[broker][kind] > 0:
+		w.WriteHeader(m.faults[broker][kind])
 	case kind == "metrics":
-		_, _ = io.WriteString(w, "# TYPE x summary\npulsar_broker_publish_latency{quantile=\"0.99\"} 7\n")
+		fmt.Fprintf(w, "# TYPE x summary\npulsar_broker_publish_latency{quantile=\"0.99\"} %d\n",
+			max(7, m.faults[broker]["latency"]))
 	case parts[0] == "lookup":
 		_ = json.NewEncoder(w).Encode(object{"httpUrl": "http://" + m.brokers[m.byName[parts[4]+"/"+parts[5]].owner]})
 	case len(parts) > 5 && parts[2] == "namespaces":
@@ -239,7 +243,11 @@ func (p *process) logged() string {
 func (p *process) RoundTrip(r *http.Request) (*http.Response, error) {
 	p.count("requests", path.Base(r.URL.Path))
 	var hangs bool
-	if p.cluster.with(func() { hangs = p.cluster.hanging == r.URL.Host }); hangs {
+	p.cluster.with(func() {
+		m := p.cluster
+		hangs = m.hanging == r.URL.Host || m.faults[slices.Index(m.brokers, r.URL.Host)][path.Base(r.URL.Path)] < 0
+	})
+	if hangs {
 		<-r.Context().Done()
 	}
 	if time.Sleep(p.cluster.latency); r.Context().Err() != nil {

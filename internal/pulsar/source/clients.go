@@ -2,9 +2,6 @@ package source
 
 import (
 	"context"
-	"log/slog"
-	"maps"
-	"sync"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -21,100 +18,73 @@ const (
 	probeShare = 40
 )
 
-// ClientProbe reads publish latency and reconnect rates for the guard, only of brokers that recently took part in a
-// move of a bundle with traffic. It never measures load. A nil probe reads nothing. It is safe for concurrent use.
-type ClientProbe struct {
-	read     func(ctx context.Context, broker string) (cluster.Counters, error)
-	interval time.Duration
-	logger   *slog.Logger
-	reads    fetch.Group
-
-	mu      sync.Mutex
-	snap    *balance.Snapshot // of the last observation
-	brokers map[string]*probed
-}
-
-type probed struct {
+// impact follows publish latency and reconnects on a broker that took part in a move, for the guard.
+type impact struct {
 	first, moved time.Time // when its first and its last move began
-	counters     fetch.Value[cluster.Counters]
 	delivered    fetch.State[cluster.Counters]
 	warned       bool
 }
 
-// NewClientProbe returns a probe that scrapes a broker at most once per interval, or nil if interval is 0.
-func NewClientProbe(read func(ctx context.Context, broker string) (cluster.Counters, error), interval time.Duration,
-	logger *slog.Logger) *ClientProbe {
-	if interval <= 0 {
-		return nil
-	}
-	return &ClientProbe{read: read, interval: interval, logger: logger, brokers: map[string]*probed{}}
-}
-
-// Close cancels the scrapes in flight and waits for them.
-func (p *ClientProbe) Close() {
-	if p != nil {
-		p.reads.Close()
-	}
-}
-
-// Moving announces that a bundle is about to move between brokers. It does not block.
-func (p *ClientProbe) Moving(now time.Time, bundle string, brokers ...string) {
+// Busy reports whether a client bundle had traffic in the last observation. Only then is a move worth a scrape.
+func (p *ClientProbe) Busy(bundle string) bool {
 	if p == nil {
-		return
+		return false
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.snap == nil {
-		return
+		return false
 	}
-	if i := p.snap.BundleIndex(bundle); i < 0 || event.IsSystem(p.snap.Bundles[i].Namespace) ||
-		loadmodel.TrafficOf(&p.snap.Bundles[i].Stats).Bytes() == 0 {
-		return
-	}
-	for _, id := range brokers {
-		if id == "" {
-			continue
-		}
-		if p.brokers[id] == nil {
-			p.brokers[id] = &probed{first: now}
-		}
-		p.brokers[id].moved = now
-		p.scrape(id, now)
-	}
+	i := p.snap.BundleIndex(bundle)
+	return i >= 0 && !event.IsSystem(p.snap.Bundles[i].Namespace) &&
+		loadmodel.TrafficOf(&p.snap.Bundles[i].Stats).Bytes() > 0
 }
 
-func (p *ClientProbe) scrape(id string, now time.Time) {
-	v := &p.brokers[id].counters
-	v.Refresh(&p.reads, now, max(p.interval, probeShare*v.State().Took),
-		func(ctx context.Context) (cluster.Counters, error) { return p.read(ctx, id) })
-}
-
-// observe starts the scrapes that are due, sets the known latencies in the snapshot and returns the new readings.
-func (p *ClientProbe) observe(snap *balance.Snapshot, now time.Time, standby bool) *cluster.Harm {
-	if p == nil {
-		return nil
+// Moving announces that a bundle is about to move between brokers. It does not block.
+func (p *ClientProbe) Moving(now time.Time, bundle string, brokers ...string) {
+	if !p.Busy(bundle) {
+		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.snap = snap
-	maps.DeleteFunc(p.brokers, func(id string, b *probed) bool {
-		return standby || now.Sub(b.moved) > probeWindow || snap.BrokerIndex(id) < 0
-	})
+	for _, id := range brokers {
+		i := p.snap.BrokerIndex(id)
+		if i < 0 {
+			continue
+		}
+		b := p.of(&p.snap.Brokers[i])
+		if now.Sub(b.moved) > probeWindow {
+			b.impact = impact{first: now}
+		}
+		b.moved = now
+		p.scrape(id, now, 0)
+	}
+}
+
+// scrape reads a broker's metrics unless the last reading is younger than maxAge or than the configured interval.
+func (p *ClientProbe) scrape(id string, now time.Time, maxAge time.Duration) {
+	if v := &p.brokers[id].counters; p.interval > 0 {
+		v.Refresh(&p.reads, now, max(maxAge, p.interval, probeShare*v.State().Took),
+			func(ctx context.Context) (cluster.Counters, error) { return p.read(ctx, id) })
+	}
+}
+
+// clientImpact scrapes the brokers of recent moves when that is due, and returns the new readings.
+func (p *ClientProbe) clientImpact(snap *balance.Snapshot, now time.Time) *cluster.Harm {
 	var readings []cluster.Clients
 	for i := range snap.Brokers {
 		id := snap.Brokers[i].ID
 		b := p.brokers[id]
-		if b == nil {
+		if b == nil || now.Sub(b.moved) > probeWindow {
 			continue
 		}
-		p.scrape(id, now)
+		p.scrape(id, now, 0)
 		s := b.counters.State()
 		if s.Err != nil && !b.warned {
 			p.logger.Warn("cannot read a broker's metrics, so client latency and reconnects do not slow down its moves; "+
 				"set ballastClientMetricsInterval=0s to stop trying", "broker", id, "error", s.Err)
 		}
 		b.warned = s.Err != nil
-		snap.Brokers[i].PublishLatency = max(s.Value.Latency, 0)
 		if s.At.After(b.delivered.At) {
 			readings = append(readings, b.deliver(id, s))
 		}
@@ -125,10 +95,10 @@ func (p *ClientProbe) observe(snap *balance.Snapshot, now time.Time, standby boo
 	return &cluster.Harm{At: now.UnixMilli(), Brokers: readings}
 }
 
-// deliver turns a scrape into a reading. Brokers summarize latency per finished statistics period, so the scrape at
+// deliver turns a scrape into a reading. Brokers summarize latency per finished statistics period, so a scrape up to
 // the start of the first move shows the latency before it.
-func (b *probed) deliver(id string, s fetch.State[cluster.Counters]) cluster.Clients {
-	c := cluster.Clients{Broker: id, Latency: s.Value.Latency, Reconnects: -1, Baseline: s.At.Equal(b.first)}
+func (b *impact) deliver(id string, s fetch.State[cluster.Counters]) cluster.Clients {
+	c := cluster.Clients{Broker: id, Latency: s.Value.Latency, Reconnects: -1, Baseline: !s.At.After(b.first)}
 	last := b.delivered
 	if opened := s.Value.Connections - last.Value.Connections; !last.At.IsZero() && last.Value.Connections >= 0 &&
 		opened >= 0 {

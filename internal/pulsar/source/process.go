@@ -13,7 +13,7 @@ type Process struct {
 	Standby func() bool
 	// Tracker keeps the load model's time averages and capacity overrides. nil = one without overrides.
 	Tracker *loadmodel.Tracker
-	// Clients reads the client impact of moves. nil = it is not read.
+	// Clients reads brokers' health and client impact. nil = they are not read.
 	Clients *ClientProbe
 	// BlindFraction is the fraction of brokers without load data above which nothing moves. 0 = no limit.
 	BlindFraction float64

@@ -86,6 +86,13 @@ func (v *Value[T]) State() State[T] {
 	return v.state
 }
 
+// Reset forgets the last result. A read in flight continues.
+func (v *Value[T]) Reset() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.state = State[T]{Started: v.state.Started, Running: v.state.Running}
+}
+
 // Refresh starts a read and returns its Done. It returns nil if a read is in flight or started less than maxAge ago.
 func (v *Value[T]) Refresh(g *Group, now time.Time, maxAge time.Duration, read func(context.Context) (T, error)) Done {
 	v.mu.Lock()

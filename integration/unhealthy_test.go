@@ -1,0 +1,57 @@
+//go:build integration
+
+package integration
+
+import (
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/ballast-lb/ballast/integration/harness"
+)
+
+// cutFromBookie rejects a broker's connections to the bookie, inside the broker's own network namespace. It stays
+// registered and keeps reporting load.
+func cutFromBookie(t *testing.T, b *harness.Broker) {
+	t.Helper()
+	pid, err := exec.Command("docker", "inspect", "--format", "{{.State.Pid}}", b.ContainerID()).Output()
+	if err != nil {
+		t.Fatal(err)
+	}
+	rule := func(action string) {
+		out, err := exec.Command("nsenter", "--net", "--target", strings.TrimSpace(string(pid)), "iptables", action,
+			"OUTPUT", "-p", "tcp", "--dport", "3181", "-j", "REJECT", "--reject-with", "tcp-reset").CombinedOutput()
+		if err != nil {
+			t.Fatalf("iptables %s: %v: %s", action, err, out)
+		}
+	}
+	rule("-I")
+	t.Cleanup(func() { rule("-D") })
+}
+
+// A broker without its bookie receives nothing from a drain, closes the restart gate, and is named by doctor.
+func TestUnhealthyBrokerReceivesNothing(t *testing.T) {
+	full(t)
+	c := pool.Get(t, evenModular())
+	drained, healthy, broken := c.Brokers()[0], c.Brokers()[1], c.Brokers()[2]
+	ns := c.CreateNamespace(t, 6)
+	c.Place(t, ns, drained)
+	command(t, c, 0, "drain", broken.ID, "--execute") // Ballast's own topics must be served elsewhere
+	cutFromBookie(t, broken)
+
+	names := func(code string, args ...string) {
+		t.Helper()
+		stdout, stderr, exit := run(t, c, append(args, "-o", "json")...)
+		if exit == 0 || !strings.Contains(stdout, `"`+code+`"`) || !strings.Contains(stdout, broken.ID) {
+			t.Errorf("%v: exit code %d, want %s in:\n%s%s", args, exit, code, stdout, tail(stderr))
+		}
+	}
+	names("GATE_BROKER_UNHEALTHY", "restart-gate", "--brokers", "3")
+	command(t, c, 0, "drain", drained.ID, "--execute")
+	for bundle, owner := range c.Owners(t, ns) {
+		if owner != healthy.ID {
+			t.Errorf("%s is on %s, want the healthy broker %s", bundle, owner, healthy.ID)
+		}
+	}
+	names("BROKER_UNHEALTHY", "doctor")
+}

@@ -1,0 +1,171 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+)
+
+const (
+	healthValid = 10 * time.Second       // how long a passed health check vouches for a destination
+	drainWait   = time.Second            // for the checks before a drain is planned; each move waits for the rest
+	wakeTime    = 5 * time.Second        // for the checks of brokers that have joined
+	awakeIn     = 300 * time.Millisecond // a broker whose check takes less is warm
+	wakeChecks  = 8                      // of one broker, at most
+)
+
+// healthy runs a broker's health check. A refused request says nothing about the broker, so it is no error.
+func (c *Cluster) healthy(ctx context.Context, broker string) error {
+	err := c.Admin.Healthy(ctx, broker)
+	var failed *webclient.Error
+	if !errors.As(err, &failed) || failed.Kind == webclient.Timeout || failed.Kind == webclient.Unreachable ||
+		failed.Status >= http.StatusInternalServerError {
+		return err
+	}
+	c.Logger.Debug("cannot run a broker's health check", "broker", broker, "error", err)
+	return nil
+}
+
+// probe returns the probe of a view from Follow, else nil.
+func (c *Cluster) probe(views source.View) *source.ClientProbe {
+	found, _ := c.followers.Load(views)
+	if f, ok := found.(*follower); ok {
+		return f.process.Clients.CheckWith(c.healthy)
+	}
+	return nil
+}
+
+// Checked returns a copy of a snapshot with the brokers' health, and their latency if q asks for it and the
+// cluster has traffic. Recent results are reused if views, which may be nil, is from Follow.
+func (c *Cluster) Checked(ctx context.Context, views source.View, snap *balance.Snapshot,
+	q source.Inquiry) *balance.Snapshot {
+	probe := c.probe(views)
+	if probe == nil {
+		probe = source.NewClientProbe(c.Admin.Counters, c.clientMetricsInterval(), c.Logger).CheckWith(c.healthy)
+		defer probe.Close()
+	}
+	q.Latency, q.MaxAge = q.Latency && !loadmodel.Of(snap).Idle(), max(q.MaxAge, healthValid)
+	return probe.Check(ctx, cluster.SystemClock{}, snap, q)
+}
+
+// vetter checks brokers before a leader gives them bundles: those that join, all when a drain begins, and the
+// destination of each move.
+type vetter struct {
+	viewer  cluster.Viewer
+	mover   leader.Mover
+	probe   *source.ClientProbe
+	healthy func(context.Context, string) error
+	clock   cluster.Clock
+
+	draining atomic.Bool // a drain has begun since the last observation
+	awake    []string    // the brokers that answered in the last observation; nil = there was none
+}
+
+// vet puts a vetter between a governing Service and the cluster.
+func vet(s *leader.Service, probe *source.ClientProbe, healthy func(context.Context, string) error,
+	clock cluster.Clock) {
+	v := &vetter{viewer: s.Viewer, mover: s.Mover, probe: probe, healthy: healthy, clock: clock}
+	s.Viewer, s.Mover = vettedViewer{v.viewer, v}, vettedMover{v.mover, v}
+	owned := s.Owned
+	s.Owned = func(broker string) func(context.Context, *balance.Snapshot) ([]string, error) {
+		v.draining.Store(true)
+		return owned(broker)
+	}
+}
+
+type vettedViewer struct {
+	cluster.Viewer
+	*vetter
+}
+
+// Look implements cluster.Viewer, for one goroutine at a time.
+func (v vettedViewer) Look(ctx context.Context, now time.Time) (*cluster.Look, error) {
+	look, err := v.viewer.Look(ctx, now)
+	if err == nil && v.wake(ctx, look.Snapshot) {
+		look, err = v.viewer.Look(ctx, v.clock.Now())
+	}
+	if err != nil || len(look.Frozen) > 0 || !v.draining.Swap(false) {
+		return look, err
+	}
+	checked := *look
+	checked.Snapshot = v.probe.Check(ctx, v.clock, look.Snapshot,
+		source.Inquiry{Latency: !loadmodel.Of(look.Snapshot).Idle(), MaxAge: healthValid, Wait: drainWait})
+	return &checked, nil
+}
+
+// wake checks the brokers that have joined until they answer quickly, and reports whether there were any. A broker
+// takes seconds for each of the first topics that it loads; those are then no client's.
+func (v *vetter) wake(ctx context.Context, snap *balance.Snapshot) bool {
+	awake, joined := []string{}, []string(nil)
+	for i := range snap.Brokers {
+		if b := &snap.Brokers[i]; b.Stale.Code != source.StaleNoAnswer.ID {
+			if awake = append(awake, b.ID); v.awake != nil && !slices.Contains(v.awake, b.ID) {
+				joined = append(joined, b.ID)
+			}
+		}
+	}
+	if v.awake = awake; joined == nil {
+		return false
+	}
+	until := v.clock.Now().Add(wakeTime)
+	v.probe.Warm(ctx, v.clock.Now(), joined, wakeTime, func(ctx context.Context, id string) error {
+		for n := 1; ; n++ {
+			begun := v.clock.Now()
+			err := v.healthy(ctx, id)
+			if now := v.clock.Now(); err != nil || n == wakeChecks || now.Sub(begun) < awakeIn || now.After(until) {
+				return err
+			}
+		}
+	})
+	return true
+}
+
+type vettedMover struct {
+	leader.Mover
+	*vetter
+}
+
+// Run implements leader.Mover. It skips a move whose destination turns out to be unhealthy or slow; the next snapshot
+// shows that, so the next plan chooses another broker.
+func (v vettedMover) Run(ctx context.Context, d plan.Decision) engine.Outcome {
+	if why := v.objection(ctx, d); !why.IsZero() && ctx.Err() == nil {
+		return engine.Outcome{Decision: d, Result: engine.Skipped, Why: why.String()}
+	}
+	return v.mover.Run(ctx, d)
+}
+
+func (v *vetter) objection(ctx context.Context, d plan.Decision) plan.Reason {
+	if d.Destination == "" {
+		return plan.Reason{}
+	}
+	mayBeSlow := guard.AuthorityOf(d) == guard.ByOperator || drain.LastResort(d)
+	snap := v.probe.Check(ctx, v.clock, nil, source.Inquiry{Brokers: []string{d.Destination}, MaxAge: healthValid,
+		Latency: !mayBeSlow && v.probe.Busy(d.Bundle)})
+	if snap == nil || snap.BrokerIndex(d.Destination) < 0 {
+		return plan.Reason{}
+	}
+	to := snap.BrokerIndex(d.Destination)
+	if snap.Brokers[to].Unhealthy == "" && !placement.IsSlow(snap, to) {
+		return plan.Reason{}
+	}
+	conditions := placement.Assess(snap, loadmodel.NewScale(snap))
+	if o := conditions.Of(to); o.Bars() || o == placement.Slow && !mayBeSlow {
+		return conditions.Reason(to)
+	}
+	return plan.Reason{}
+}

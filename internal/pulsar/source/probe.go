@@ -1,0 +1,278 @@
+package source
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/placement"
+	"github.com/ballast-lb/ballast/internal/util/fetch"
+)
+
+const (
+	// HealthLimit is how long a health check may run before its broker counts as unhealthy.
+	HealthLimit = 10 * time.Second
+	// scrapeWait is how long a move waits for a broker's latency. Large brokers take longer, and are judged later.
+	scrapeWait = 3 * time.Second
+
+	recheckUnhealthy = 10 * time.Second // between checks of a broker that fails
+	recheckPeers     = time.Minute      // of the others meanwhile, and of all if all fail
+	recheckSlow      = 2 * time.Minute  // between scrapes of a slow broker
+	latencyLife      = 5 * time.Minute  // of a reading, while no broker is slow
+	latencyPeers     = 4                // brokers that a high latency is compared with
+)
+
+// HealthCheck runs a broker's health check. It returns nil if the check passes or cannot be requested.
+type HealthCheck = func(ctx context.Context, broker string) error
+
+// ClientProbe reads brokers' health and client impact, and records them in snapshots. Both cost the broker work, so it
+// reads only on demand, around moves, and until a fault that it found is over. It never measures load. A nil probe
+// reads nothing. It is safe for concurrent use.
+type ClientProbe struct {
+	read     func(ctx context.Context, broker string) (cluster.Counters, error)
+	interval time.Duration
+	logger   *slog.Logger
+	reads    fetch.Group
+
+	mu      sync.Mutex
+	healthy HealthCheck       // nil until CheckWith
+	snap    *balance.Snapshot // a copy of the last observation
+	brokers map[string]*probed
+}
+
+// probed is what is known of one run of a broker.
+type probed struct {
+	startedAt int64
+	health    fetch.Value[string] // the error of the check; "" = passed
+	counters  fetch.Value[cluster.Counters]
+	impact
+}
+
+// NewClientProbe returns a probe that scrapes a broker at most once per interval, or never if interval is 0.
+func NewClientProbe(read func(ctx context.Context, broker string) (cluster.Counters, error), interval time.Duration,
+	logger *slog.Logger) *ClientProbe {
+	return &ClientProbe{read: read, interval: interval, logger: logger, brokers: map[string]*probed{}}
+}
+
+// CheckWith sets the health check, which Check and Warm need, and returns p.
+func (p *ClientProbe) CheckWith(healthy HealthCheck) *ClientProbe {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.healthy = healthy
+	return p
+}
+
+// Inline makes a new probe read in its caller's goroutine, as simulated time requires. It returns p.
+func (p *ClientProbe) Inline() *ClientProbe {
+	p.reads.Inline = true
+	return p
+}
+
+// Close cancels the reads in flight and waits for them.
+func (p *ClientProbe) Close() {
+	if p != nil {
+		p.reads.Close()
+	}
+}
+
+// Inquiry says what Check reads.
+type Inquiry struct {
+	Brokers []string      // nil = all
+	Latency bool          // scrape them too
+	MaxAge  time.Duration // of a passed health check that is reused
+	Wait    time.Duration // limit of each wait; 0 = HealthLimit
+}
+
+// Check reads the brokers' health and returns a copy of snap with all that is known. A nil snap stands for the last
+// observation; without one the result is nil. If a broker looks bad, Check reads its peers too, since a fault that
+// they share is not that broker's.
+func (p *ClientProbe) Check(ctx context.Context, clock cluster.Clock, snap *balance.Snapshot,
+	q Inquiry) *balance.Snapshot {
+	if p == nil {
+		return snap
+	}
+	if p.mu.Lock(); snap == nil {
+		snap = p.snap
+	}
+	if p.mu.Unlock(); snap == nil {
+		return nil
+	}
+	if q.Brokers == nil {
+		q.Brokers = snap.BrokerIDs()
+	}
+	snap = p.ask(ctx, clock, snap, q)
+	var failing, high bool
+	var peers []string
+	for i := range snap.Brokers {
+		if b := &snap.Brokers[i]; slices.Contains(q.Brokers, b.ID) {
+			failing, high = failing || b.Unhealthy != "", high || b.PublishLatency > placement.SlowLatency
+		} else if b.Stale.IsZero() {
+			peers = append(peers, b.ID)
+		}
+	}
+	if failing {
+		snap = p.ask(ctx, clock, snap, Inquiry{Brokers: peers, MaxAge: recheckPeers, Wait: q.Wait})
+	}
+	if high && q.Latency {
+		q.Brokers, q.MaxAge = peers[:min(len(peers), latencyPeers)], recheckPeers
+		snap = p.ask(ctx, clock, snap, q)
+	}
+	return snap
+}
+
+// ask starts the reads that are due and waits for those that can change a broker from good to bad.
+func (p *ClientProbe) ask(ctx context.Context, clock cluster.Clock, snap *balance.Snapshot,
+	q Inquiry) *balance.Snapshot {
+	now := clock.Now()
+	var checks, scrapes []fetch.Done
+	var limit time.Duration
+	p.mu.Lock()
+	for _, id := range q.Brokers {
+		i := snap.BrokerIndex(id)
+		if i < 0 || snap.Brokers[i].Stale.Code == StaleNoAnswer.ID {
+			continue // waiting for it would only delay the caller
+		}
+		b := p.of(&snap.Brokers[i])
+		if b.failure(now) != "" {
+			p.check(id, now, min(q.MaxAge, recheckUnhealthy), p.healthy)
+			continue
+		}
+		p.check(id, now, q.MaxAge, p.healthy)
+		if s := b.health.State(); s.Running != nil {
+			checks, limit = append(checks, s.Running), max(limit, HealthLimit-now.Sub(s.Started))
+		}
+		if q.Latency {
+			p.scrape(id, now, 0)
+			if s := b.counters.State(); now.Sub(s.At) > recheckSlow && s.Err == nil && now.Sub(s.Started) < scrapeWait {
+				scrapes = append(scrapes, s.Running)
+			}
+		}
+	}
+	p.mu.Unlock()
+	if q.Wait > 0 {
+		limit = min(limit, q.Wait)
+	}
+	fetch.Wait(ctx, limit, checks...)
+	fetch.Wait(ctx, scrapeWait-clock.Now().Sub(now), scrapes...)
+	out := detach(snap)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.record(out, clock.Now())
+	return out
+}
+
+// Warm runs another kind of health check on brokers of the last observation, and waits for it up to a limit.
+func (p *ClientProbe) Warm(ctx context.Context, now time.Time, brokers []string, limit time.Duration,
+	healthy HealthCheck) {
+	var checks []fetch.Done
+	p.mu.Lock()
+	for _, id := range brokers {
+		if i := p.snap.BrokerIndex(id); i >= 0 {
+			p.of(&p.snap.Brokers[i])
+			checks = append(checks, p.check(id, now, 0, healthy))
+		}
+	}
+	p.mu.Unlock()
+	fetch.Wait(ctx, limit, checks...)
+}
+
+// detach copies a snapshot so that its brokers can be changed.
+func detach(snap *balance.Snapshot) *balance.Snapshot {
+	out := *snap
+	out.Brokers = slices.Clone(snap.Brokers)
+	return &out
+}
+
+func (p *ClientProbe) of(b *balance.Broker) *probed {
+	if p.brokers[b.ID] == nil {
+		p.brokers[b.ID] = &probed{startedAt: b.StartedAt}
+	}
+	return p.brokers[b.ID]
+}
+
+func (p *ClientProbe) check(id string, now time.Time, maxAge time.Duration,
+	healthy HealthCheck) fetch.Done {
+	return p.brokers[id].health.Refresh(&p.reads, now, maxAge, func(ctx context.Context) (string, error) {
+		if err := healthy(ctx, id); err != nil {
+			return err.Error(), ctx.Err()
+		}
+		return "", nil
+	})
+}
+
+// failure returns why the broker is unhealthy, or "".
+func (b *probed) failure(now time.Time) string {
+	s := b.health.State()
+	if s.Value == "" && s.Running != nil && now.Sub(s.Started) >= HealthLimit {
+		return fmt.Sprintf("no answer within %v", HealthLimit)
+	}
+	return s.Value
+}
+
+// record writes what is known into a snapshot's brokers.
+func (p *ClientProbe) record(snap *balance.Snapshot, now time.Time) {
+	for i := range snap.Brokers {
+		if b := p.brokers[snap.Brokers[i].ID]; b != nil {
+			snap.Brokers[i].Unhealthy = b.failure(now)
+			snap.Brokers[i].PublishLatency = max(b.counters.State().Value.Latency, 0)
+		}
+	}
+}
+
+// observe records what is known in the snapshot, follows up on faults and moves, and returns the new client readings.
+func (p *ClientProbe) observe(snap *balance.Snapshot, now time.Time, standby bool) *cluster.Harm {
+	if p == nil {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.brokers, func(id string, b *probed) bool {
+		i := snap.BrokerIndex(id)
+		return i < 0 || b.startedAt > 0 && snap.Brokers[i].StartedAt > b.startedAt ||
+			standby && now.Sub(b.health.State().Started) > recheckPeers
+	})
+	p.record(snap, now)
+	var harm *cluster.Harm
+	if !standby {
+		p.followUp(snap, now)
+		harm = p.clientImpact(snap, now)
+	}
+	p.snap = detach(snap)
+	return harm
+}
+
+// followUp reads the brokers with a fault again, and forgets latencies that nothing depends on any more.
+func (p *ClientProbe) followUp(snap *balance.Snapshot, now time.Time) {
+	var failing, slow bool
+	for i := range snap.Brokers {
+		failing = failing || snap.Brokers[i].Unhealthy != ""
+		if placement.IsSlow(snap, i) {
+			slow = true
+			p.of(&snap.Brokers[i])
+			p.scrape(snap.Brokers[i].ID, now, recheckSlow)
+		}
+	}
+	all := !placement.AllUnhealthy(snap).IsZero()
+	for i := range snap.Brokers {
+		b := &snap.Brokers[i]
+		if failing && p.healthy != nil && b.Stale.Code != StaleNoAnswer.ID {
+			maxAge := recheckPeers
+			if b.Unhealthy != "" && !all {
+				maxAge = recheckUnhealthy
+			}
+			p.of(b)
+			p.check(b.ID, now, maxAge, p.healthy)
+		}
+		if known := p.brokers[b.ID]; known != nil && !slow && b.PublishLatency > 0 &&
+			now.Sub(known.counters.State().Started) > latencyLife {
+			b.PublishLatency = 0
+			known.counters.Reset()
+		}
+	}
+}
