@@ -17,14 +17,14 @@ verify() {
   go run ./integration/testreport "$1=$events" || failed=1
 }
 tests=(go tool gotestsum --format testname -- -tags integration -count=1 -p 1 -timeout 6h -run)
-long='^Test(LeadersComeAndGo|ANewLeader|ADrainSurvivesALeaderChange)' # in memory
+long='^Test(LeadersComeAndGo|ANewLeader|ADrainSurvivesALeaderChange|Invariants)' # in memory
 extensible='^Test(GovernMakesAHotClusterEven|OnlyOneActs|MoveUnloadSplit)$'
 # Without the Extensible load manager:
 older='^Test(Compatibility|GovernOn(Modular|Simple)|Reporter.*|RestartOnModular|JavaClientReadsLoad)$'
 
 for version in ${VERSION:-memory 4.2.4 5.0.1}; do
   if [ "$version" = memory ]; then
-    verify memory "${tests[@]}" "${RUN:-$long}" ./internal/control/leader
+    verify memory "${tests[@]}" "${RUN:-$long}" ./internal/control/leader ./internal/sim/drive
   else
     verify "$version" "${tests[@]}" "${RUN:-.}" ./integration
     verify "$version" go run ./integration/cluster -- "${tests[@]}" "${RUN:-.}" ./internal/pulsar/admin ./topics/pulsar

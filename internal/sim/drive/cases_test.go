@@ -8,16 +8,10 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/ballast-lb/ballast/balance/load"
-	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/control/engine"
-	"github.com/ballast-lb/ballast/internal/control/guard"
-	"github.com/ballast-lb/ballast/internal/sim/drive"
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
 	"github.com/ballast-lb/ballast/internal/sim/simtest"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
-	"github.com/ballast-lb/ballast/modular"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -47,21 +41,9 @@ func TestBallast(t *testing.T) {
 	})
 }
 
-// options are Ballast as it might run in production: TransferShedder without Pulsar's known faults, on load of its own
-// reckoning, behind a guard that lets a bundle rest.
-func options(t *testing.T, weights load.Weights) drive.Options {
-	d, err := load.NewDerived(load.DeriveRules{Weights: weights})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return drive.Options{
-		Derived: d,
-		Manager: extensible.New(nil, nil, extensible.Options{CountSwapGain: true, RankFreshLiveOnly: true,
-			CheckSwapCandidates: true,
-			TargetWithoutLoad:   true, SkipInFlight: true}),
-		Limits: guard.Limits{BundleCoolDown: halfHour, FailureCoolDown: 120_000, LoadDataTTL: 180_000},
-	}
-}
+// repaired is TransferShedder without Pulsar's known faults, on Ballast's own averages.
+var repaired = []string{transfer, "ballastLoadSource=derived",
+	"ballastRepairs=countSwapGain,rankFreshLiveOnly,checkSwapCandidates,targetWithoutLoad,skipInFlight"}
 
 func reported(t *testing.T) string {
 	var rows []scenario.Row
@@ -71,7 +53,7 @@ func reported(t *testing.T) string {
 		set.LoadBalanceSheddingDelayInSeconds = 120
 		set.LoadBalancerReportUpdateMaxIntervalMinutes = 1
 		s.Config.Settings = &set
-		r, err := drive.Run(t.Context(), s, options(t, load.WeightsOf(&set)))
+		r, err := pulsarStrategies(t, s, engine.Govern, repaired...)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -83,7 +65,7 @@ func reported(t *testing.T) string {
 
 // rested checks that bundles that moved have rested: for half an hour, or a sixth of it where their broker carried
 // twice as much as others.
-func rested(t *testing.T, r *drive.Result) {
+func rested(t *testing.T, r *result) {
 	last := map[string]int64{}
 	for _, m := range r.Cluster.Moves() {
 		if m.Cause != simulate.Asked {
@@ -133,7 +115,7 @@ func demo(t *testing.T, td *datadriven.TestData) string {
 		}
 		s.Changes = append(s.Changes, scenario.Change{After: -time.Minute, What: a.Key, Do: fault})
 	}
-	r, err := drive.Run(t.Context(), s, options(t, load.WeightsOf(settings.Defaults())))
+	r, err := pulsarStrategies(t, s, engine.Govern, repaired...)
 	out := r.Log() + r.Scoreboard().String()
 	if err != nil {
 		out += fmt.Sprintf("ended with: %v\n", err)
@@ -145,23 +127,19 @@ func onModular(t *testing.T, td *datadriven.TestData) string {
 	s := simtest.HotStart(1, simulate.Messages(1000, 5000), 0.8, simtest.HotTuned)
 	s.Config.Kind = simulate.Modular
 	s.Config.Settings.MinUnloadMessage = 10
-	o := options(t, load.WeightsOf(s.Config.Settings))
+	set := repaired
 	for _, a := range td.CmdArgs {
 		switch fault, ok := modularFaults[a.Key]; {
 		case a.Key == "manager":
-			m, err := modular.New(modular.UniformLoadShedder{}, modular.LeastResourceUsageWithWeight{},
-				modular.Options{CountPlanned: true})
-			if err != nil {
-				t.Fatal(err)
-			}
-			o.Manager = m
+			set = []string{"loadBalancerLoadSheddingStrategy=UniformLoadShedder", "ballastRepairs=countPlanned",
+				"loadBalancerLoadPlacementStrategy=LeastResourceUsageWithWeight"}
 		case ok:
 			s.Changes = append(s.Changes, scenario.Change{After: -30 * time.Second, What: a.Key, Do: fault})
 		default:
 			td.Fatalf(t, "no such fault: %s", a.Key)
 		}
 	}
-	r, err := drive.Run(t.Context(), s, o)
+	r, err := pulsarStrategies(t, s, engine.Govern, set...)
 	out := r.Log() + r.Scoreboard().String()
 	asked, moved := 0, 0
 	for _, cy := range r.Cycles {

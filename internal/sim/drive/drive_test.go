@@ -7,11 +7,7 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/ballast-lb/ballast/balance/load"
-	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/control/engine"
-	"github.com/ballast-lb/ballast/internal/control/guard"
-	"github.com/ballast-lb/ballast/internal/sim/drive"
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
 	"github.com/ballast-lb/ballast/internal/sim/simtest"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
@@ -21,12 +17,13 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 const halfHour = 30 * 60 * 1000 // ms
 
+const transfer = "loadBalancerLoadSheddingStrategy=TransferShedder"
+
 // hot is Ballast on a hot start.
-func hot(t *testing.T, seed uint64, o drive.Options) *drive.Result {
+func hot(t *testing.T, seed uint64, mode engine.Mode, set ...string) *result {
 	t.Helper()
-	o.Manager = extensible.New(nil, nil, extensible.Options{})
-	o.Limits = guard.Limits{BundleCoolDown: halfHour, FailureCoolDown: 60_000, LoadDataTTL: 180_000}
-	r, err := drive.Run(t.Context(), simtest.HotStart(seed, simulate.Messages(1000, 5000), 0.8, simtest.HotTuned), o)
+	r, err := pulsarStrategies(t, simtest.HotStart(seed, simulate.Messages(1000, 5000), 0.8, simtest.HotTuned), mode,
+		append(set, transfer)...)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -37,47 +34,29 @@ func hot(t *testing.T, seed uint64, o drive.Options) *drive.Result {
 // cycles, and no bundle moves twice.
 func TestHotStart(t *testing.T) {
 	for seed := uint64(1); seed <= 5; seed++ {
-		for _, derive := range []bool{true, false} {
-			var o drive.Options
-			if derive {
-				d, err := load.NewDerived(load.DeriveRules{Weights: load.Weights{BandwidthIn: 1, BandwidthOut: 1}})
-				if err != nil {
-					t.Fatal(err)
-				}
-				o.Derived = d
-			}
-			r := hot(t, seed, o)
+		for _, source := range []string{"derived", "published"} {
+			r := hot(t, seed, engine.Govern, "ballastLoadSource="+source, "ballastCPUWeight=0", "ballastLoadHalfLife=0s")
 			if s := r.Scoreboard(); s.Reached < 0 || s.Needed > 4 || s.Repeats > 0 {
-				t.Errorf("layout %d, derived %v:\n%s%s", seed, derive, r.Log(), s)
+				t.Errorf("layout %d, %s:\n%s%s", seed, source, r.Log(), s)
 			}
 		}
 	}
 }
 
-// TestOnlyGovernMoves: in the other modes the cluster is left alone.
+// In the other modes Ballast plans, and leaves the moves to the cluster's own shedder.
 func TestOnlyGovernMoves(t *testing.T) {
 	for _, mode := range []engine.Mode{engine.Observe, engine.Advise} {
-		r := hot(t, 1, drive.Options{Mode: mode})
-		if s := r.Scoreboard(); s.Moves != 0 || s.Acting != 0 || len(r.Cycles) == 0 {
-			t.Errorf("%s: %s", mode, s)
+		r, planned := hot(t, 1, mode), 0
+		for _, cy := range r.Cycles {
+			planned += len(cy.Plan.Decisions)
 		}
-	}
-}
-
-// TestObserveBesideTheBuiltIn: Ballast watches a cluster that balances itself.
-func TestObserveBesideTheBuiltIn(t *testing.T) {
-	r := hot(t, 1, drive.Options{Mode: engine.Observe, BuiltIn: extensible.New(nil, nil, extensible.Options{})})
-	planned := 0
-	for _, cy := range r.Cycles {
-		planned += len(cy.Plan.Decisions)
-	}
-	s := r.Scoreboard()
-	if s.Moves == 0 || planned == 0 || s.Acting != 0 {
-		t.Errorf("planned %d moves, saw:\n%s", planned, s)
-	}
-	for _, m := range r.Cluster.Moves() {
-		if m.Cause != simulate.Shed {
-			t.Errorf("%+v", m)
+		if s := r.Scoreboard(); s.Moves == 0 || planned == 0 || s.Acting != 0 {
+			t.Errorf("%s: planned %d moves, saw:\n%s", mode, planned, s)
+		}
+		for _, m := range r.Cluster.Moves() {
+			if m.Cause != simulate.Shed {
+				t.Errorf("%s: %+v", mode, m)
+			}
 		}
 	}
 }
@@ -91,7 +70,7 @@ func TestRunsRepeat(t *testing.T) {
 			c.SetAdminFaults(simulate.AdminFaults{Ignore: 0.1, Fail: 0.1, Stray: 0.2})
 			return c.Kill("pulsar-broker-2:8080")
 		}}}
-		r, err := drive.Run(t.Context(), s, drive.Options{Manager: extensible.New(nil, nil, extensible.Options{})})
+		r, err := pulsarStrategies(t, s, engine.Govern, transfer)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -7,36 +7,17 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/balance/strategies"
 	"github.com/ballast-lb/ballast/internal/control/engine"
-	"github.com/ballast-lb/ballast/internal/sim/drive"
 	"github.com/ballast-lb/ballast/internal/sim/simtest"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
-	"github.com/ballast-lb/ballast/simple"
 )
 
-// hotSimple is the hot start on a Simple cluster whose hot broker uses a part of its bandwidth, with what Ballast
-// chooses when nobody names a strategy.
-func hotSimple(t *testing.T, seed uint64, hot float64, tune func(*settings.Settings)) (*drive.Result, float64) {
+// hotSimple is the hot start on a Simple cluster whose hot broker uses a part of its bandwidth, with Pulsar's strategy.
+func hotSimple(t *testing.T, seed uint64, hot float64, tune func(*settings.Settings)) (*result, float64) {
 	t.Helper()
 	s := simtest.HotStart(seed, simulate.Messages(1000, 5000), hot, tune)
 	s.Config.Kind, s.Duration = simulate.Simple, 40*time.Minute
-	layered, err := settings.Resolve("4.2.4", settings.ClusterLayer("cluster",
-		map[string]string{"loadManagerClassName": simple.Class}),
-		settings.Layer{Origin: settings.OriginFlag, Entries: []settings.Entry{{Key: "ballastStrategy", Text: "Pulsar"}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	m, choice, err := strategies.For(layered, simple.Class)
-	if _, own := m.(*simple.Manager); !own || err != nil || choice.Manager != simple.Name || choice.Shedder != "" {
-		t.Fatalf("on a Simple cluster %T is chosen, %+v, %v", m, choice, err)
-	}
-	planning := *s.Config.Settings
-	s.Config.Settings.LoadBalancerSheddingEnabled = false // the cluster's own: it only places
-	o := drive.Options{Manager: m, BuiltIn: &simple.Manager{}, Settings: &planning}
-	o.Limits.BundlesPerCycle, o.Limits.BundleCoolDown, o.Limits.FailureCoolDown, o.Limits.LoadDataTTL = 10, 600_000,
-		600_000, 1_800_000
-	r, err := drive.Run(t.Context(), s, o)
+	r, err := pulsarStrategies(t, s, engine.Govern)
 	if err != nil {
 		t.Fatal(err)
 	}
