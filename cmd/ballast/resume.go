@@ -9,7 +9,8 @@ import (
 func newResume(a *app) *cobra.Command {
 	return simpleCommand(a, engine.CommandResume, "resume", "End a pause, or the backoff after failed moves",
 		`Resumes automatic moves from the next cycle. It also ends the backoff that follows repeated failed moves
-(GUARD_BACKING_OFF).`, cobra.NoArgs)
+(GUARD_BACKING_OFF), the probation of a broker that did not serve a bundle, and the wait for clients that did not
+reconnect after a move.`, cobra.NoArgs)
 }
 
 func newApprove(a *app) *cobra.Command {

@@ -3,6 +3,8 @@ package status
 
 import (
 	"time"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
 )
 
 // Now is the current status of a cluster, as served at /api/v1/now. Times are Unix ms and durations are ms.
@@ -53,6 +55,8 @@ type Now struct {
 	Failed    int       `json:"failed,omitempty"`    // failed moves in the last 15 minutes
 	Findings  []Finding `json:"findings,omitempty"`  // problems that only an operator can fix
 	Unwatched bool      `json:"unwatched,omitempty"` // built-in shedding is disabled and no Ballast is balancing
+
+	Absent engine.Absences `json:"absent,omitempty"` // clients that have not reconnected after a move
 
 	Build   string   `json:"build,omitempty"`   // of the dashboard, which reloads when this changes
 	Connect string   `json:"connect,omitempty"` // CLI flags that reach this cluster

@@ -23,8 +23,13 @@ func CountAbsent(clients []Absent) (n int) {
 	return n
 }
 
-// DescribeAbsent says how many clients have not reconnected, and names the first ten topics and subscriptions.
+// DescribeAbsent says how many clients have not reconnected, and which.
 func DescribeAbsent(clients []Absent) string {
+	return units.Count(CountAbsent(clients), "client") + " did not reconnect: " + NameAbsent(clients)
+}
+
+// NameAbsent names the first ten groups by topic and subscription.
+func NameAbsent(clients []Absent) string {
 	const most = 10
 	var names []string
 	for _, a := range clients[:min(len(clients), most)] {
@@ -32,10 +37,13 @@ func DescribeAbsent(clients []Absent) string {
 		if a.Subscription != "" {
 			who = fmt.Sprintf("%s of subscription %q", units.Count(a.Before, "consumer"), a.Subscription)
 		}
-		names = append(names, fmt.Sprintf("%d of %s on %s", a.Before-a.Now, who, a.Topic))
+		if a.Now < a.Before {
+			who = fmt.Sprintf("%d of %s", a.Before-a.Now, who)
+		}
+		names = append(names, who+" on "+a.Topic)
 	}
 	if len(clients) > most {
-		names = append(names, fmt.Sprintf("and %d more", CountAbsent(clients[most:])))
+		names = append(names, fmt.Sprintf("and %d more groups", len(clients)-most))
 	}
-	return units.Count(CountAbsent(clients), "client") + " did not reconnect: " + strings.Join(names, ", ")
+	return strings.Join(names, ", ")
 }

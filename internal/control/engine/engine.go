@@ -91,6 +91,12 @@ type Ended struct {
 	Outcome Outcome
 }
 
+// Recounted answers Effects.Recount.
+type Recounted struct {
+	Asked  []Absent
+	Absent []Absent // those that still are, with their current number
+}
+
 // Stopping: this process ends, or leads no longer. Nothing further is begun; what is under way may still end.
 type Stopping struct {
 	Why     string
@@ -104,13 +110,14 @@ type Left struct {
 	Failed bool // an error ended it, so the state may be incomplete
 }
 
-func (Tick) isEvent()     {}
-func (Elected) isEvent()  {}
-func (Looked) isEvent()   {}
-func (Asked) isEvent()    {}
-func (Ended) isEvent()    {}
-func (Stopping) isEvent() {}
-func (Left) isEvent()     {}
+func (Tick) isEvent()      {}
+func (Elected) isEvent()   {}
+func (Looked) isEvent()    {}
+func (Asked) isEvent()     {}
+func (Ended) isEvent()     {}
+func (Recounted) isEvent() {}
+func (Stopping) isEvent()  {}
+func (Left) isEvent()      {}
 
 // Effects are what is to be done after a step, in the order of the fields.
 type Effects struct {
@@ -122,6 +129,7 @@ type Effects struct {
 	Forget  []string // ids of commands that were answered
 	Ended   []*Cycle // whose decisions have all ended
 	Look    *Wanted  // the cluster is to be looked at; nil = not now
+	Recount []Absent // clients that are to be counted again
 	Next    time.Time
 	Fail    error // why this process cannot go on; ErrStepDown: another one may try
 }
@@ -184,6 +192,9 @@ type Local struct {
 	Recheck    time.Time `json:"recheck,omitzero"`    // earliest time of the next attempt at it
 	Preview    bool      `json:"preview,omitempty"`   // a dry run, which shows what a pause would block
 
+	Counting bool      `json:"counting,omitempty"` // absent clients are being counted
+	Counted  time.Time `json:"counted,omitzero"`   // when that last began
+
 	Splits splitplan.Planner `json:"splits,omitzero"`
 }
 
@@ -218,11 +229,15 @@ func (e *Engine) Step(now time.Time, event Event) Effects {
 	case Elected:
 		e.elected(x)
 	case Looked:
+		x.Look = e.withFaults(x.Look)
 		e.looked(x)
 	case Asked:
 		e.asked(x)
 	case Ended:
 		e.ended(x)
+		e.skipMovesToFaulty(x.Outcome)
+	case Recounted:
+		e.recounted(x)
 	case Stopping:
 		e.stopping(x)
 	case Left:
@@ -233,6 +248,7 @@ func (e *Engine) Step(now time.Time, event Event) Effects {
 		e.hurry(ackAfter)
 		e.endPause()
 		e.begin()
+		e.recount()
 		e.schedule()
 	}
 	return e.out

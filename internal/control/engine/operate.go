@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -112,20 +114,30 @@ func (e *Engine) pause(k Command) (string, error) {
 	return "All moves are paused until " + until + "; manual operations (drain, move, unload, split) still run", nil
 }
 
-// resume ends a pause, and the back-off after moves that ended badly.
+// resume ends a pause, and all that follows from moves that ended badly: the backoff, the probation of brokers and the
+// wait for absent clients.
 func (e *Engine) resume(k Command) (string, error) {
-	p, backsOff := e.state.Pause, guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits)
-	text := ""
-	if backsOff.Code != "" {
-		text = "The backoff has ended (" + backsOff.Text + ")"
+	var ended []string
+	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); why.Code != "" {
+		ended = append(ended, "the backoff has ended ("+why.Text+")")
 	}
+	for _, id := range slices.Sorted(maps.Keys(e.state.Faults)) {
+		if e.now.UnixMilli() < e.state.Faults[id].until() {
+			ended = append(ended, "the probation of "+id+" has ended")
+		}
+	}
+	if n := CountAbsent(e.state.Absent.Clients()); n > 0 {
+		ended = append(ended, "no longer waiting for "+units.Count(n, "absent client"))
+		e.dismissAbsent()
+	}
+	p, text := e.state.Pause, strings.Join(ended, "; ")
 	switch {
 	case p == nil && text == "":
 		return "", errors.New("nothing to resume: moves are not paused or backing off")
 	case p == nil:
-		return text, nil
+		return strings.ToUpper(text[:1]) + text[1:], nil
 	case text != "":
-		text = "; " + strings.ToLower(text[:1]) + text[1:]
+		text = "; " + text
 	}
 	e.emit(Record{Kind: KindPause, Cycle: e.state.Cycle, Pause: &Pause{Reason: k.Reason, By: k.By, At: e.now.UnixMilli()}})
 	return fmt.Sprintf("Resumed; it was paused since %s: %s%s", clockTime(p.At), p.Reason, text), nil

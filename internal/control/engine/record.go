@@ -20,10 +20,11 @@ const (
 	KindPause   Kind = "pause"   // nothing is done from now on, or something again
 	KindReview  Kind = "review"  // what became of a plan that waited for an operator
 	KindCommand Kind = "command" // what an operator asked for, and the answer
+	KindClients Kind = "clients" // what became of clients that had not reconnected after a move
 )
 
 // Kinds are the kinds of records in the order of the documentation.
-var Kinds = []Kind{KindLeader, KindPlan, KindIntent, KindOutcome, KindPause, KindReview, KindCommand}
+var Kinds = []Kind{KindLeader, KindPlan, KindIntent, KindOutcome, KindPause, KindReview, KindCommand, KindClients}
 
 // RecordVersion is the version of the record schema. Raising it stops earlier releases from leading, so
 // fields that they can ignore are added without that.
@@ -69,6 +70,8 @@ type Record struct {
 	Review  *Review  `json:"review,omitempty"`
 	Command *Command `json:"command,omitempty"`
 	Answer  *Answer  `json:"answer,omitempty"`
+
+	Clients Absences `json:"clients,omitempty"` // those that changed
 
 	State *State `json:"state,omitempty"` // what the leader knows after this record; a next one goes on from there
 }

@@ -34,12 +34,15 @@ type State struct {
 	Expected   *Expected `json:"expected,omitempty"`   // read it with ExpectedBrokers
 	BlindSince int64     `json:"blindSince,omitempty"` // Unix ms since when load data has been unusable
 	Fallback   bool      `json:"fallback,omitempty"`   // the cluster's own shedding setting is to apply
+
+	Absent Absences         `json:"absent,omitempty"`
+	Faults map[string]Fault `json:"faults,omitempty"` // by broker id
 }
 
-// guard returns the guard's memory together with the pause and the drains, which only Pause and Drains hold.
+// guard returns the guard's memory together with the pause, the drains and the absent clients, which it does not hold.
 func (s *State) guard() guard.State {
 	st := s.Guard
-	st.Paused, st.Draining = nil, nil
+	st.Paused, st.Draining, st.Absent = nil, nil, s.Absent.byBroker()
 	if p := s.Pause; p != nil {
 		st = guard.Stop(st, guard.Pause{Reason: p.Reason, By: p.By, Since: p.At, Until: p.Until})
 	}
@@ -53,7 +56,7 @@ func (s *State) guard() guard.State {
 }
 
 func (s *State) setGuard(st guard.State) {
-	st.Paused, st.Draining = nil, nil
+	st.Paused, st.Draining, st.Absent = nil, nil, nil
 	s.Guard = st
 }
 
@@ -91,7 +94,7 @@ type Moved struct {
 
 // apply takes a record in.
 func (s *State) apply(key string, r *Record, lim guard.Limits) {
-	s.Cycle = max(s.Cycle, r.Cycle)
+	s.Cycle, s.Absent = max(s.Cycle, r.Cycle), s.Absent.After(r)
 	switch r.Kind {
 	case KindPlan:
 		s.Planned = r.At
@@ -124,7 +127,7 @@ func (s *State) apply(key string, r *Record, lim guard.Limits) {
 		if r.Answer.Expected > 0 {
 			s.Expected = &Expected{Brokers: r.Answer.Expected, At: r.At}
 		}
-	case KindLeader:
+	case KindLeader, KindClients:
 	}
 }
 
@@ -173,20 +176,21 @@ func (s *State) settle(r *Record, lim guard.Limits) {
 		return
 	default:
 	}
+	s.noteFault(r.Outcome, r.At)
 	moved := r.Outcome.Moved()
 	if moved {
 		s.Moved = append(slices.Clip(s.Moved), Moved{Decision: d, At: r.At})
 		s.Moved = s.Moved[max(0, len(s.Moved)-maxDecisions):] // where no strategy plans nobody ever asks for them
 	}
 	s.setGuard(guard.Learn(s.guard(), guard.Outcome{Decision: d, Moved: moved, Owner: r.Outcome.Owner,
-		Millis: r.Outcome.Millis, At: r.At}, lim))
+		Millis: r.Outcome.Millis, At: r.At, Absent: len(r.Outcome.Absent) > 0}, lim))
 }
 
 // obey takes in what an operator ordered, where that is no record of its own.
 func (s *State) obey(k *Command, at int64) {
 	switch k.What {
 	case CommandResume:
-		s.Guard = guard.EndBackOff(s.Guard)
+		s.Guard, s.Faults = guard.EndBackOff(s.Guard), nil
 	case CommandDrain:
 		if args, err := k.drain(); err == nil {
 			s.applyDrain(k, args, at)

@@ -187,6 +187,7 @@ var rules = [...]struct {
 	{(*check).stop, ScopeCycle},
 	{unlessSplitForBalance((*check).bundleCooldown), ScopeBundle},
 	{(*check).brokerCooldown, ScopeCycle},
+	{(*check).absentClients, ScopeCycle},
 	{(*check).bundleFlapping, ScopeBundle},
 	{(*check).brokerFlapping, ScopeCycle},
 	{(*check).newcomer, ScopeCycle},

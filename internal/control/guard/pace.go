@@ -101,6 +101,7 @@ type Outcome struct {
 	Owner    string // who has it now; "" = the decision's destination
 	Millis   int64  // from the request to the end; 0 = not known
 	At       int64  // Unix ms of the end
+	Absent   bool   // some clients did not reconnect
 }
 
 // pace is the pace after an outcome.
@@ -111,6 +112,9 @@ func (o *Outcome) pace(p Pace, lim Limits) Pace {
 	case lim.SlowMove > 0 && o.Millis > lim.SlowMove:
 		return p.bad(fmt.Sprintf("the move of %s took %d ms, more than %d", o.Decision.Bundle, o.Millis, lim.SlowMove),
 			o.At-o.Millis, o.At)
+	case o.Absent: // it is no strike: clients can also leave by themselves, and a backoff would stop drains and relief
+		p.Width, p.Why, p.At = math.Max(1, p.Width/2), "clients of "+o.Decision.Bundle+" did not reconnect", o.At
+		return p
 	}
 	return p.good(lim)
 }

@@ -27,6 +27,9 @@ type State struct {
 	Pace     Pace                `json:"pace"`               // how many moves at once
 	Clients  map[string]Clients  `json:"clients,omitempty"`  // broker id -> what its clients see when nothing moves
 
+	// Absent is when clients last failed to reconnect to a broker, in Unix ms by broker id. The caller keeps it.
+	Absent map[string]int64 `json:"-"`
+
 	// Recent is read from the records of earlier releases and dropped in the next cycle.
 	Recent []Move `json:"recent,omitempty"`
 }

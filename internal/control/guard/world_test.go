@@ -64,6 +64,7 @@ func newWorld() *world {
 //	an operator's done         what came of decisions; "failed" or "took=30s" after it
 //	later 5m     time passes; brokers that are not silent are heard again, and a cycle begins
 //	harm         what clients see: "b1 latency=20 reconnects=1"
+//	absent b1    clients have not reconnected to a broker
 //	pause, resume, drain, undrain    orders of an operator
 func (w *world) run(d *datadriven.TestData) (string, error) {
 	lines := strings.Split(strings.TrimSpace(d.Input), "\n")
@@ -123,6 +124,9 @@ func (w *world) run(d *datadriven.TestData) (string, error) {
 		return "", nil
 	case "drain":
 		w.state = Drain(w.state, long(d.CmdArgs[0].Key), w.snap.Now)
+		return "", nil
+	case "absent":
+		w.state.Absent = map[string]int64{long(d.CmdArgs[0].Key): w.snap.Now}
 		return "", nil
 	case "undrain":
 		w.state = Undrain(w.state, long(d.CmdArgs[0].Key), w.snap.Now)

@@ -41,10 +41,11 @@ type job struct {
 }
 
 const (
-	listenEvery = 250 * time.Millisecond // how often a leader reads what operators ask
-	beatEvery   = 5 * time.Second        // how often it proves to itself that it still leads
-	storeLimit  = 10 * time.Second       // for records to be stored
-	pruned      = 200                    // old records that are removed at once
+	listenEvery  = 250 * time.Millisecond // how often a leader reads what operators ask
+	beatEvery    = 5 * time.Second        // how often it proves to itself that it still leads
+	storeLimit   = 10 * time.Second       // for records to be stored
+	pruned       = 200                    // old records that are removed at once
+	loggedAbsent = 20                     // groups of absent clients that one move logs; its record has all
 )
 
 // run drives the engine until ctx ends or this process can lead no longer, and then until what is under way has ended.
@@ -109,6 +110,11 @@ func (d *driver) step(ctx context.Context, event engine.Event) error {
 	if out.Look != nil {
 		d.look(ctx, out.Look.Owned)
 	}
+	if len(out.Recount) > 0 {
+		d.beside(ctx, "", func(ctx context.Context) engine.Event {
+			return engine.Recounted{Asked: out.Recount, Absent: d.Mover.Recount(ctx, out.Recount)}
+		})
+	}
 	d.next = out.Next
 	return out.Fail
 }
@@ -162,6 +168,15 @@ func (d *driver) tell(r engine.Record) {
 		d.Metrics.acted(*o)
 		d.Logger.Info("a move ended", "bundle", o.Decision.Bundle, "from", o.Decision.Source, "to", o.Decision.Destination,
 			"result", o.Result, "owner", o.Owner, "millis", o.Millis, "why", o.Why)
+		for _, a := range o.Absent[:min(len(o.Absent), loggedAbsent)] {
+			d.Logger.Warn("clients did not reconnect", "bundle", o.Decision.Bundle, "topic", a.Topic, "subscription",
+				a.Subscription, "before", a.Before, "now", a.Now)
+		}
+	case engine.KindClients:
+		for _, a := range r.Clients {
+			d.Logger.Info("absent clients changed", "bundle", a.Bundle, "topic", a.Topic, "subscription", a.Subscription,
+				"before", a.Before, "now", a.Now, "tracked", !a.Dropped && a.Now < a.Before)
+		}
 	case engine.KindCommand:
 		if r.Answer.Begun {
 			return

@@ -182,6 +182,8 @@ type acting func(ctx context.Context, d plan.Decision) engine.Outcome
 
 func (f acting) Run(ctx context.Context, d plan.Decision) engine.Outcome { return f(ctx, d) }
 
+func (f acting) Recount(_ context.Context, clients []engine.Absent) []engine.Absent { return clients }
+
 func (f acting) Follow(_ context.Context, d plan.Decision, _ time.Time) engine.Outcome {
 	return engine.Outcome{Decision: d, Result: engine.Unknown, Inherited: true}
 }

@@ -44,6 +44,9 @@ func (o *Result) answer() engine.Answer {
 			text += " But " + against.Why.Readable() + "."
 		}
 		return engine.Answer{Done: true, Text: text}
+	case len(x.Absent) > 0:
+		return engine.Answer{Done: true, Text: fmt.Sprintf("%s has left %s, but %s.", x.Decision.Bundle, x.Decision.Source,
+			engine.DescribeAbsent(x.Absent))}
 	case x.Owner == "":
 		return engine.Answer{Done: true, Text: fmt.Sprintf("%s has left %s: the next lookup assigns its owner.",
 			x.Decision.Bundle, x.Decision.Source)}

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -62,12 +65,35 @@ func (d *drainLog) follow(ctx context.Context, sub topics.Subscription) error {
 			if x.Result != engine.Done {
 				d.Logger.Info("a bundle did not leave as planned", "bundle", x.Decision.Bundle, "result", x.Result, "why", x.Why)
 			}
+			if len(x.Absent) > 0 {
+				d.Logger.Warn(engine.DescribeAbsent(x.Absent), "bundle", x.Decision.Bundle)
+			}
 		case r.Kind == engine.KindPlan:
 			if over, err := d.cycle(r); over || err != nil {
-				return err
+				return cmp.Or(err, d.unserved())
 			}
 		}
 	}
+}
+
+// ErrUnserved is wrapped by the error of a drain that emptied its broker, but left bundles unserved.
+var ErrUnserved = errors.New("not served after the drain")
+
+// unserved returns an error if the last move of some bundle left it unserved.
+func (d *drainLog) unserved() error {
+	last := map[string]engine.Outcome{}
+	for _, x := range d.out.Outcomes {
+		if x.Moved() || x.Unserved {
+			last[x.Decision.Bundle] = x
+		}
+	}
+	maps.DeleteFunc(last, func(_ string, x engine.Outcome) bool { return !x.Unserved })
+	if len(last) == 0 {
+		return nil
+	}
+	first := slices.Min(slices.Collect(maps.Keys(last)))
+	return fmt.Errorf("%s %w, first %s: %s; run ballast doctor, then ballast move", units.Count(len(last), "bundle"),
+		ErrUnserved, first, last[first].Why)
 }
 
 // cycle takes in what a cycle says of the drain, and says whether that is over.

@@ -78,3 +78,14 @@ func TestFollowDrain(t *testing.T) {
 		})
 	}
 }
+
+func TestADrainThatLeavesABundleUnservedFails(t *testing.T) {
+	d := plan.Decision{Bundle: "t/ns/0x00000000_0xffffffff"}
+	unserved := engine.Outcome{Decision: d, Result: engine.Failed, Unserved: true}
+	for later, fails := range map[engine.Result]bool{engine.Skipped: true, engine.Done: false} {
+		log := &drainLog{out: &Result{Outcomes: []engine.Outcome{unserved, {Decision: d, Result: later}}}}
+		if err := log.unserved(); errors.Is(err, ErrUnserved) != fails {
+			t.Errorf("then %s: %v", later, err)
+		}
+	}
+}

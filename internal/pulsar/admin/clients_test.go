@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"net/http"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -30,5 +31,19 @@ func TestClients(t *testing.T) {
 		if got, err := client.Clients(t.Context(), "", "persistent://t/ns/"+name); got != nil || (err != nil) != unserved {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
+	}
+}
+
+func TestBundleOfAScalableTopic(t *testing.T) {
+	f := broker(t)
+	f.On("GET /admin/v2/namespaces/t/ns/bundles",
+		fake.Text(http.StatusOK, `{"boundaries":["0x00000000","0x00000001","0xffffffff"]}`))
+	client := newClient(t, webclient.Options{}, f.URL)
+	if got, err := client.BundleOf(t.Context(), "segment://t/ns/a/0000-7fff-1"); got != "t/ns/0x00000001_0xffffffff" {
+		t.Errorf("segment: %q, %v", got, err)
+	}
+	_, err := client.BundleOf(t.Context(), "topic://t/ns/a")
+	if err == nil || !strings.Contains(err.Error(), "segment://") {
+		t.Errorf("topic: %v", err)
 	}
 }

@@ -25,8 +25,15 @@ func topicPath(topic string) (string, error) {
 	return webclient.Path(append([]string{domain}, parts...)...), nil
 }
 
-// BundleOf is the bundle that a topic belongs to.
+// BundleOf is the bundle that a topic, or a segment of a scalable topic (Pulsar 5), belongs to.
 func (c *Client) BundleOf(ctx context.Context, topic string) (string, error) {
+	switch domain, rest, _ := strings.Cut(topic, "://"); domain {
+	case "topic":
+		return "", fmt.Errorf("%s is a scalable topic, whose segments are in different bundles: name a segment, such as "+
+			"segment://%s/0000-7fff-1", topic, rest)
+	case "segment":
+		return c.bundleByHash(ctx, topic)
+	}
 	var text string
 	err := c.lookup(ctx, "find the bundle of "+topic, topic, "/bundle", "", func(r io.Reader) error {
 		if err := webclient.Text(&text)(r); err != nil {
@@ -43,6 +50,21 @@ func (c *Client) BundleOf(ctx context.Context, topic string) (string, error) {
 	_, rest, _ := strings.Cut(topic, "://")
 	parts := strings.SplitN(rest, "/", 3)
 	return parts[0] + "/" + parts[1] + "/" + text, nil
+}
+
+// bundleByHash finds the bundle of a name that the lookup service has no route for.
+func (c *Client) bundleByHash(ctx context.Context, topic string) (string, error) {
+	_, namespace := event.Topic(topic)
+	bundles, err := c.Bundles(ctx, namespace)
+	if err != nil {
+		return "", err
+	}
+	for _, name := range bundles {
+		if b, err := event.ParseBundle(name); err == nil && b.Range.Contains(event.TopicHash(topic)) {
+			return name, nil
+		}
+	}
+	return "", fmt.Errorf("no bundle of %s holds %s", namespace, topic)
 }
 
 // Lookup is the web address (http://host:port) of the broker that serves a topic. Like a client's look-up it makes the

@@ -22,13 +22,14 @@ import (
 
 // events maps the event names of the file format to their types.
 var events = map[string]reflect.Type{
-	"Tick":     reflect.TypeFor[engine.Tick](),
-	"Elected":  reflect.TypeFor[engine.Elected](),
-	"Looked":   reflect.TypeFor[engine.Looked](),
-	"Asked":    reflect.TypeFor[engine.Asked](),
-	"Ended":    reflect.TypeFor[engine.Ended](),
-	"Stopping": reflect.TypeFor[engine.Stopping](),
-	"Left":     reflect.TypeFor[engine.Left](),
+	"Tick":      reflect.TypeFor[engine.Tick](),
+	"Elected":   reflect.TypeFor[engine.Elected](),
+	"Looked":    reflect.TypeFor[engine.Looked](),
+	"Asked":     reflect.TypeFor[engine.Asked](),
+	"Ended":     reflect.TypeFor[engine.Ended](),
+	"Recounted": reflect.TypeFor[engine.Recounted](),
+	"Stopping":  reflect.TypeFor[engine.Stopping](),
+	"Left":      reflect.TypeFor[engine.Left](),
 }
 
 // strategyStates are the types that a balance.State can have.

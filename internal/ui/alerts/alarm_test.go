@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/common/expfmt"
 
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/topics"
@@ -51,14 +52,31 @@ func TestMetrics(t *testing.T) {
 	}
 	expect(`leader 0, mode{mode="govern"} 1`)
 	now = status.Now{Mode: "govern", Instance: "a", Leader: "a", Interval: 5000, State: "review", At: 5000,
-		MaxMean: 1.5, Review: "7", Findings: []status.Finding{{Code: "X"}, {Code: "X"}}}
-	expect(`blind 0, cycle_interval_seconds 5, findings{code="X"} 2, frozen 0, imbalance_ratio 1.5, imbalanced 0, ` +
+		MaxMean: 1.5, Review: "7", Findings: []status.Finding{{Code: "X"}, {Code: "X"}},
+		Absent: stranded}
+	expect(`absent_clients{subscription="audit",topic="t"} 2, ` +
+		`blind 0, cycle_interval_seconds 5, findings{code="X"} 2, frozen 0, imbalance_ratio 1.5, imbalanced 0, ` +
 		`last_cycle_timestamp_seconds 5, leader 1, mode{mode="govern"} 1, nobody_balances 0, paused 0, review_waiting 1`)
 	now.Leader = "b"
 	expect(`leader 0, mode{mode="govern"} 1`)
 	now = status.Now{Mode: "advise", State: "frozen", At: 5000, Pause: &status.Pause{}, Unwatched: true}
-	expect(`blind 0, cycle_interval_seconds 0, frozen 1, imbalanced 0, ` +
+	expect(`absent_clients{subscription="",topic=""} 0, blind 0, cycle_interval_seconds 0, frozen 1, imbalanced 0, ` +
 		`last_cycle_timestamp_seconds 5, leader 0, mode{mode="advise"} 1, nobody_balances 1, paused 1, review_waiting 0`)
+}
+
+var stranded = engine.Absences{{Absent: engine.Absent{Topic: "t", Subscription: "audit", Before: 3, Now: 1}}}
+
+func TestAbsentClientsAreNamed(t *testing.T) {
+	m, begin := Memory{}, time.Unix(1e9, 0)
+	now := status.Now{At: begin.UnixMilli(), Absent: stranded}
+	texts, again := m.Messages(&now, begin)
+	if texts != nil || again > 30*time.Second {
+		t.Fatalf("%q at once, the next check in %v", texts, again)
+	}
+	if texts, _ = m.Messages(&now, begin.Add(again)); len(texts) != 1 ||
+		!strings.Contains(texts[0], `2 of 3 consumers of subscription "audit" on t`) {
+		t.Errorf("%q", texts)
+	}
 }
 
 func TestMessages(t *testing.T) {

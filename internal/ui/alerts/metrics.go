@@ -17,7 +17,7 @@ type Collector struct {
 	latest                                                                           Latest
 	leader, cycle, interval, imbalance, mode, frozen, paused, review, man, unwatched *prometheus.Desc
 
-	blind, imbalanced, recommended, overloadedCount, overloaded *prometheus.Desc
+	blind, imbalanced, recommended, overloadedCount, overloaded, absent *prometheus.Desc
 }
 
 // NewCollector makes the collector; latest may be nil when only the descriptions are wanted.
@@ -47,6 +47,8 @@ func NewCollector(latest Latest, cluster string) *Collector {
 			"Utilization of each overloaded broker, as a fraction. "+
 				"The code says what Ballast does or why it cannot help.",
 			"broker", "resource", "code"),
+		absent: desc("ballast_absent_clients", "Clients that have not reconnected after a move. Producers have no "+
+			"subscription. Without any, there is one series with empty labels.", "topic", "subscription"),
 		recommended: desc("ballast_recommended_brokers",
 			"Fewest brokers that stay under the target utilization with one lost. Absent without load data."),
 	}
@@ -55,7 +57,7 @@ func NewCollector(latest Latest, cluster string) *Collector {
 // Describe implements prometheus.Collector.
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{c.leader, c.cycle, c.interval, c.imbalance, c.mode, c.frozen, c.paused, c.review,
-		c.man, c.unwatched, c.blind, c.imbalanced, c.recommended, c.overloadedCount, c.overloaded} {
+		c.man, c.unwatched, c.blind, c.imbalanced, c.recommended, c.overloadedCount, c.overloaded, c.absent} {
 		ch <- d
 	}
 }
@@ -91,6 +93,12 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	set(c.paused, truth(now.Pause != nil))
 	set(c.review, truth(now.Review != ""))
 	set(c.unwatched, truth(now.Unwatched))
+	for _, a := range now.Absent {
+		set(c.absent, float64(a.Before-a.Now), a.Topic, a.Subscription)
+	}
+	if len(now.Absent) == 0 {
+		set(c.absent, 0, "", "")
+	}
 	findings := map[string]float64{}
 	for _, f := range now.Findings {
 		findings[f.Code]++

@@ -53,6 +53,12 @@ func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool
 		out["review "+now.Review] = trouble{text: fmt.Sprintf(
 			"%s Review it with `ballast log --kind plan`, then run `ballast approve %s`.", now.Verdict, now.Review)}
 	}
+	if len(now.Absent) > 0 {
+		out["absent"] = trouble{text: "After a move, " + engine.DescribeAbsent(now.Absent.Clients()) +
+			". Restart them, or run `ballast resume` if they left on purpose.",
+			over:  "Ballast is no longer waiting for absent clients; see `ballast log --kind clients`.",
+			after: 20 * time.Second}
+	}
 	if now.State == "frozen" {
 		out["frozen"] = trouble{text: now.Verdict + " Run `ballast doctor` for details.", over: "Resolved: Ballast " +
 			"can plan again.",

@@ -34,14 +34,16 @@ type chronicle struct {
 	pause   *engine.Pause    // in force
 	review  *engine.Review   // waits
 	begun   []engine.Record  // intents that have no outcome yet
+	absent  engine.Absences
 }
 
 func (c *chronicle) add(r engine.Record) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.absent = c.absent.After(&r)
 	if r.State != nil {
 		c.guard, c.drains, c.pause, c.review = r.State.Guard, r.State.Drains, r.State.Pause, r.State.Review
-		c.scaled = r.State.Expected
+		c.scaled, c.absent = r.State.Expected, r.State.Absent
 		r.State = nil // nobody looks at the rest here
 	}
 	if r.Kind == engine.KindPlan && r.Epoch > c.epoch { // the record of its election has expired
@@ -145,6 +147,13 @@ func (c *chronicle) expectedBrokers(registered []string) int {
 		return n + orders.Leaving(registered)
 	}
 	return 0
+}
+
+// absentClients are those that have not reconnected after a move.
+func (c *chronicle) absentClients() engine.Absences {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.absent
 }
 
 // memory is what the guard of who leads remembers.

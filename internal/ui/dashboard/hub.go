@@ -170,6 +170,7 @@ func (h *Hub) recent(n *status.Now) {
 	names := terminal.Names{Suffix: n.Suffix}
 	n.Moved = movedSince(records, time.Now().Add(-24*time.Hour).UnixMilli())
 	n.Failed = failedSince(records, time.Now().Add(-15*time.Minute).UnixMilli())
+	n.Absent = h.log.absentClients()
 	n.Entries, _ = entries(records[max(0, len(records)-recentRecords):], names, sought{}, keptEntries)
 	n.Entries, _ = h.roster.merge(n.Entries, false, sought{}, keptEntries)
 	for i := range n.Entries {

@@ -141,7 +141,7 @@ func (o *ordered) bundles(snap *balance.Snapshot, w wanted) []int32 {
 // topicBundle finds the bundle of a topic, given as people write one: with or without its domain, and its partition.
 func topicBundle(text string) func(*balance.Bundle) bool {
 	topic, namespace := event.Topic(text)
-	if topic == "" {
+	if topic == "" || strings.HasPrefix(topic, "topic://") { // a scalable topic is in no bundle: its segments are
 		return func(*balance.Bundle) bool { return false }
 	}
 	hash := event.TopicHash(topic)

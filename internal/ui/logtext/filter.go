@@ -72,6 +72,10 @@ func about(r engine.Record, decision func(plan.Decision) bool, leftOut func(plan
 		return true
 	case r.Plan != nil && slices.ContainsFunc(r.Plan.Decisions, decision), slices.ContainsFunc(r.LeftOut, leftOut):
 		return true
+	case slices.ContainsFunc(r.Clients, func(a engine.Absence) bool {
+		return leftOut(plan.LeftOut{Bundle: a.Bundle, Broker: a.Broker})
+	}):
+		return true
 	}
 	return r.Review != nil && slices.ContainsFunc(r.Review.Decisions, decision)
 }

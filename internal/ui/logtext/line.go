@@ -38,6 +38,10 @@ func Line(r engine.Record) string {
 		if r.Review != nil {
 			return review(*r.Review)
 		}
+	case engine.KindClients:
+		if len(r.Clients) > 0 {
+			return clients(r.Clients)
+		}
 	case engine.KindCommand:
 		if r.Command != nil && r.Answer != nil {
 			return command(*r.Command, *r.Answer)
@@ -119,6 +123,9 @@ func outcome(o engine.Outcome) string {
 	text := ended(o)
 	if o.Attempts > 1 { // a cluster that takes destinations for hints is asked again
 		text += fmt.Sprintf(" (%d unloads)", o.Attempts)
+	}
+	if o.Moved() && len(o.Absent) > 0 {
+		text += ", but " + engine.DescribeAbsent(o.Absent)
 	}
 	return text
 }

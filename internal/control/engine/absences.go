@@ -1,0 +1,139 @@
+package engine
+
+import (
+	"slices"
+	"time"
+)
+
+// Absence is a group of absent clients that the leader tracks.
+type Absence struct {
+	Absent
+	Bundle string `json:"bundle"`
+	Broker string `json:"broker,omitempty"` // the bundle's owner after its last move
+	Since  int64  `json:"since"`            // Unix ms when the move ended
+	// Dropped means that the clients are no longer tracked, although they have not reconnected.
+	Dropped bool `json:"dropped,omitempty"`
+}
+
+// Absences is the clients that have not reconnected after their moves, oldest first. It is never changed in place.
+type Absences []Absence
+
+const (
+	maxAbsences  = 256       // beyond that, the oldest are forgotten
+	absenceLife  = time.Hour // how long absent clients are tracked
+	recountEvery = 5 * time.Second
+	// recountLater is the interval once every absence is a minute old.
+	recountLater = 30 * time.Second
+)
+
+func (a Absent) same(b Absent) bool { return a.Topic == b.Topic && a.Subscription == b.Subscription }
+
+// Clients returns the groups without their moves.
+func (list Absences) Clients() (out []Absent) {
+	for _, a := range list {
+		out = append(out, a.Absent)
+	}
+	return out
+}
+
+// After returns the absences after a record.
+func (list Absences) After(r *Record) Absences {
+	out := r.Outcome
+	if len(r.Clients) == 0 && (out == nil || len(list)+len(out.Absent) == 0) {
+		return list
+	}
+	list = slices.Clone(list)
+	for _, changed := range r.Clients {
+		if i := list.index(changed.Absent); i >= 0 {
+			list[i] = changed
+		}
+	}
+	if out != nil {
+		for _, a := range out.Absent {
+			if i := list.index(a); i >= 0 { // those that an earlier move stranded are still expected
+				a.Before, list = max(a.Before, list[i].Before), slices.Delete(list, i, i+1)
+			}
+			list = append(list, Absence{Absent: a, Bundle: out.Decision.Bundle, Since: r.At})
+		}
+		for i := range list {
+			if list[i].Bundle == out.Decision.Bundle && out.Owner != "" {
+				list[i].Broker = out.Owner
+			}
+		}
+	}
+	if list = slices.DeleteFunc(list, func(a Absence) bool { return a.Dropped || a.Now >= a.Before }); len(list) == 0 {
+		return nil
+	}
+	return list[max(0, len(list)-maxAbsences):]
+}
+
+func (list Absences) index(a Absent) int {
+	return slices.IndexFunc(list, func(x Absence) bool { return x.same(a) })
+}
+
+// byBroker returns when each broker's latest absence began, in Unix ms.
+func (list Absences) byBroker() map[string]int64 {
+	if len(list) == 0 {
+		return nil
+	}
+	since := map[string]int64{}
+	for _, a := range list {
+		if a.Broker != "" {
+			since[a.Broker] = a.Since
+		}
+	}
+	return since
+}
+
+// recount has the absent clients counted again when that is due. Cycles wait for the queue, so it is not part of one.
+func (e *Engine) recount() {
+	list := e.state.Absent
+	if len(list) == 0 || e.o.Mode != Govern || e.local.Counting {
+		return
+	}
+	newest, every := time.UnixMilli(list[len(list)-1].Since), recountEvery
+	if e.now.Sub(newest) > time.Minute {
+		every = recountLater
+	}
+	if e.now.Sub(e.local.Counted) >= every {
+		e.local.Counting, e.local.Counted, e.out.Recount = true, e.now, list.Clients()
+	}
+}
+
+// recounted records what has changed.
+func (e *Engine) recounted(x Recounted) {
+	if e.local.Counting = false; e.stopped {
+		return
+	}
+	var changed Absences
+	for _, a := range e.state.Absent {
+		if !slices.Contains(x.Asked, a.Absent) {
+			continue // a move has ended since
+		}
+		was := a
+		if i := slices.IndexFunc(x.Absent, a.same); i < 0 {
+			a.Now = a.Before
+		} else {
+			a.Now, a.Dropped = x.Absent[i].Now, e.now.Sub(time.UnixMilli(a.Since)) >= absenceLife
+		}
+		if a != was {
+			changed = append(changed, a)
+		}
+	}
+	e.recordClients(changed)
+}
+
+// dismissAbsent stops tracking all absent clients.
+func (e *Engine) dismissAbsent() {
+	dropped := slices.Clone(e.state.Absent)
+	for i := range dropped {
+		dropped[i].Dropped = true
+	}
+	e.recordClients(dropped)
+}
+
+func (e *Engine) recordClients(changed Absences) {
+	if len(changed) > 0 {
+		e.emit(Record{Kind: KindClients, Cycle: e.state.Cycle, Clients: changed})
+	}
+}
