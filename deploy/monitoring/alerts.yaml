@@ -95,6 +95,15 @@ groups:
         annotations:
           summary: "Moves on {{ $labels.cluster }} are failing"
           description: "ballast log --kind outcome --since 15m shows the errors."
+      - alert: BallastClientsAbsent
+        expr: max by (cluster, topic, subscription) (ballast_absent_clients) > 0
+        for: 20s
+        labels: {severity: warning}
+        annotations:
+          summary: >-
+            {{ $value }} {{ with $labels.subscription }}consumers of {{ . }}{{ else }}producers{{ end }}
+            did not reconnect to {{ $labels.topic }} after a move
+          description: "Restart them, or run ballast resume if they left on purpose."
       - alert: BallastRecordingFailing
         expr: max by (cluster) (ballast_recording_failing) == 1
         for: 2m

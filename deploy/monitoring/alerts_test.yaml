@@ -204,6 +204,20 @@ tests:
             exp_annotations:
               summary: Ballast cannot write its recording of a
               description: Balancing continues. Check free space and permissions of the --record directory.
+  - name: consumers stay away after a move
+    interval: 1m
+    input_series:
+      - {series: 'ballast_absent_clients{cluster="a",topic="persistent://t/ns/x",subscription="audit"}', values: '6x3'}
+      - {series: 'ballast_absent_clients{cluster="b"}', values: '0x3'}
+    alert_rule_test:
+      - {alertname: BallastClientsAbsent, eval_time: 0m}
+      - alertname: BallastClientsAbsent
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, topic: "persistent://t/ns/x", subscription: audit}
+            exp_annotations:
+              summary: 6 consumers of audit did not reconnect to persistent://t/ns/x after a move
+              description: Restart them, or run ballast resume if they left on purpose.
   - name: the API server is down
     interval: 1m
     input_series:
