@@ -31,6 +31,10 @@ type Snapshot struct {
 	// refused to move them.
 	Stays map[string]bool
 
+	// Exclusive names a topic with an exclusive producer, by bundle, as far as those are known. A move can fence such a
+	// producer permanently. Pulsar's strategies ignore it.
+	Exclusive map[string]string
+
 	// Drained are brokers, by id, that Brokers lacks only because they are drained: for strategies they neither went nor
 	// came.
 	Drained []string

@@ -45,7 +45,8 @@ func (p *planner) swap(from int32) (out, back move, ok bool) {
 				if spared < worth*excess || after > max(p.aim(int(j)), passedOn*excess) {
 					continue
 				}
-				gain := (spared - max(0, after-p.excess[j]) - p.addedRisk(from, j, b, s)) / float64(p.topics[b]+p.topics[s]+2)
+				gain := (spared - max(0, after-p.excess[j]) - p.addedRisk(from, j, b, s)) /
+					float64(p.charged(b)+p.charged(s)+2)
 				if gain > score*tie {
 					score, ok = gain, true
 					out = move{bundle: b, from: from, to: j}
@@ -98,7 +99,7 @@ func (p *planner) draw(to int32) bool {
 			if size < dust*p.level[from] || size > filled+goal-p.level[to] || p.level[from]-p.average(int(from), c) < filled {
 				continue
 			}
-			if x := (size - p.addedRisk(from, to, b, none)) / float64(p.topics[b]+1); x > score*tie {
+			if x := (size - p.addedRisk(from, to, b, none)) / float64(p.charged(b)+1); x > score*tie {
 				score, best = x, b
 			}
 		}

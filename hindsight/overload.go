@@ -55,11 +55,11 @@ func (p *planner) preventOverload(brokers []int32) {
 	}
 }
 
-// bestRelief returns the move that removes the most risk per topic, if that is more than price.
-func (p *planner) bestRelief(from int32, price float64, mayClaim bool) (best move, ok bool) {
+// reliefAmong is bestRelief among the bundles with, or those without, an exclusive producer.
+func (p *planner) reliefAmong(from int32, price float64, mayClaim, exclusive bool) (best move, ok bool) {
 	for _, b := range p.served[from] {
 		topics := float64(p.topics[b] + 1)
-		if p.risk[from]/topics <= price {
+		if p.risk[from]/topics <= price || p.exclusive[b] != exclusive {
 			continue
 		}
 		removed := p.risk[from] - p.riskWith(from, none, b)

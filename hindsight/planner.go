@@ -17,6 +17,8 @@ type planner struct {
 	affinity *antiAffinity
 	moves    []move
 
+	exclusive map[int32]bool // bundles with an exclusive producer
+
 	byLoad          []*btree.BTreeG[rankedBroker] // by pool, the least loaded first
 	topicsPerBroker []float64                     // by pool: mean of activeTopics
 	activeTopics    []float64                     // by broker: topics of bundles with traffic, plus one per bundle
@@ -60,8 +62,8 @@ func newPlanner(a *projection, snap *balance.Snapshot) *planner {
 	n, bundles := len(a.brokers), len(a.names)
 	p := &planner{projection: a, affinity: newAntiAffinity(snap, a.pools.antiAffinity, a.owner),
 		served: make([][]int32, n), turn: make([]int32, n), ranked: make([][]candidate, n),
-		activeTopics: make([]float64, n),
-		series:       make([]int32, bundles), onWay: make([]int32, bundles)}
+		activeTopics: make([]float64, n), exclusive: exclusiveBundles(snap),
+		series: make([]int32, bundles), onWay: make([]int32, bundles)}
 	p.findMovable(snap)
 	for _, members := range a.pools.members {
 		tree, topics := btree.NewBTreeGOptions(func(x, y rankedBroker) bool {

@@ -106,7 +106,7 @@ func (p *planner) order(broker int32) {
 	served := p.served[broker]
 	p.keys, p.list = p.keys[:0], p.list[:0]
 	for _, b := range served { // a loop of its own, so that the cache misses overlap
-		p.list = append(p.list, candidate{bundle: b, topics: p.topics[b], series: p.series[b]})
+		p.list = append(p.list, candidate{bundle: b, topics: p.charged(b), series: p.series[b]})
 	}
 	for at := range p.list {
 		c, rank := &p.list[at], int64(math.MaxInt32)

@@ -22,7 +22,12 @@ type PlanOptions struct {
 	Wait     time.Duration // maximum time to wait for every broker to publish its load
 	Orders   engine.State  // pause and drains in force
 	Expected int           // expected number of brokers; 0 if unknown
+
+	loadOnly bool // the moves are not shown
 }
+
+// exclusiveRounds is how often a dry run plans again after finding exclusive producers in the bundles that it chose.
+const exclusiveRounds = 3
 
 // Plan observes the cluster once and returns a dry run of one cycle. hits is the number of consecutive cycles that the
 // strategy needs before it acts.
@@ -49,6 +54,9 @@ func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cy
 		return nil, 0, err
 	}
 	cy, hits = engine.Preview(options, x, o.Orders)
+	for i := 0; i < exclusiveRounds && !o.loadOnly && c.MarkExclusive(ctx, look.Snapshot, cy.Verdict.Run); i++ {
+		cy, hits = engine.Preview(options, x, o.Orders)
+	}
 	if x.Topics = cy.TopicsWanted.Read(ctx, c.Admin); x.Topics != nil {
 		cy, hits = engine.Preview(options, x, o.Orders)
 	}
@@ -73,6 +81,7 @@ const reportsWait = 20 * time.Second
 func Brokers(ctx context.Context, c *connect.Cluster, o PlanOptions) (*Load, *status.Load, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	o.loadOnly = true
 	planned := sync.OnceValue(func() *engine.Cycle {
 		cy, _, err := Plan(ctx, c, o)
 		if err != nil {

@@ -3,11 +3,13 @@ package connect
 import (
 	"context"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
@@ -90,6 +92,9 @@ func (c *Cluster) attach(views source.View, s *leader.Service) *leader.Service {
 			return err
 		}
 		s.Cluster, s.Mover = f.cache, confirmingMover{s.Mover, f}
+		if strings.HasSuffix(s.Engine.Strategy, "/"+hindsight.Name) {
+			c.findExclusive(s)
+		}
 	}
 	return s
 }
