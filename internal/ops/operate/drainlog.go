@@ -15,6 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics"
@@ -124,14 +125,16 @@ func (d *drainLog) cycle(r engine.Record) (over bool, err error) {
 	return x.Empty(), nil
 }
 
-// warn reports each broker that the drain overloads, once.
+// warn reports each broker that the drain overloads or that is unhealthy, once.
 func (d *drainLog) warn(p *plan.Plan) {
 	if p == nil {
 		return
 	}
 	for _, hot := range p.Advice {
-		known := slices.ContainsFunc(d.out.Advice, func(l plan.LeftOut) bool { return l.Broker == hot.Broker })
-		if hot.Why.Code == drain.Hot.ID && !known {
+		known := slices.ContainsFunc(d.out.Advice, func(l plan.LeftOut) bool {
+			return l.Broker == hot.Broker && l.Why.Code == hot.Why.Code
+		})
+		if (hot.Why.Code == drain.Hot.ID || hot.Why.Code == placement.FailsHealthCheck.ID) && !known {
 			d.out.Advice = append(d.out.Advice, hot)
 			d.Logger.Warn(hot.Why.String(), "code", hot.Why.Code)
 		}
@@ -155,6 +158,11 @@ func (d *drainLog) stuck(names []string) error {
 	list := strings.Join(names[:min(len(names), most)], ", ")
 	if more := len(names) - most; more > 0 {
 		list += fmt.Sprintf(" and %d more", more)
+	}
+	for _, l := range d.out.LeftOut {
+		if l.Why.Code == drain.NoHealthyBroker.ID {
+			return fmt.Errorf("%s is not empty: %s cannot leave: %s", d.broker, list, l.Why)
+		}
 	}
 	return fmt.Errorf("%s is not empty: %d bundles repeatedly failed to move: %s; see ballast explain",
 		d.broker, len(names), list)
