@@ -162,7 +162,7 @@ func (a *app) drain(ctx context.Context, d operate.Drain, output string) error {
 	case output != "table":
 		err = errors.Join(err, a.encode(output, out))
 	case err == nil || len(out.Outcomes) > 0:
-		opstext.Drained(a.stdout, id, out, err == nil, a.wide)
+		opstext.Drained(a.stdout, id, out, err == nil || errors.Is(err, operate.ErrUnserved), a.wide)
 	}
 	if err == nil && slices.ContainsFunc(out.LeftOut, operate.Nowhere) {
 		return exitCode(exitError)
