@@ -11,6 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
@@ -145,7 +146,11 @@ func (l *Load) avoidableOverload() bool {
 func rounded(x float64) float64 { return math.Round(100 * x) }
 
 func (l *Load) brokers() []Broker {
-	m, after := l.model, l.model.Clone().Apply(l.pending)
+	m, after := l.model, l.model.Clone()
+	if slices.ContainsFunc(l.pending, guard.ForADrain) {
+		after = m.Cautious() // as the drain predicts
+	}
+	after.Apply(l.pending)
 	out := make([]Broker, len(l.snap.Brokers))
 	for i := range out {
 		b := &l.snap.Brokers[i]

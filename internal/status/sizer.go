@@ -25,6 +25,9 @@ func (s *Sizer) Next(l *Load, target float64) *Recommended {
 		return nil
 	}
 	out := &Recommended{Brokers: r.Brokers, Reason: r.Why.Readable()}
+	if !r.Unexplained.IsZero() {
+		out.Reason += "; " + l.names.In(r.Unexplained.Readable())
+	}
 	for _, n := range r.Why.Numbers {
 		if r.Why.Code == sizing.Holding.ID && n.Name == "needed" {
 			out.Needed = int(n.Value)

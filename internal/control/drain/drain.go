@@ -50,6 +50,17 @@ type Plan struct {
 	Waiting   []plan.LeftOut  `json:"waiting,omitempty"` // on their way, or policies cannot be read: they may leave later
 	Stay      []plan.LeftOut  `json:"stay,omitempty"`    // for as long as policies and brokers are as they are
 	Hot       []plan.LeftOut  `json:"hot,omitempty"`     // brokers that the drain would overload
+
+	// Unexplained says how much of the broker's usage is assumed to leave with its bundles, if that is enough to matter.
+	Unexplained plan.Reason `json:"unexplained,omitzero"`
+}
+
+// Advice returns the overloads, followed by the assumption behind the prediction.
+func (p Plan) Advice() []plan.LeftOut {
+	if p.Unexplained.IsZero() || len(p.Decisions) == 0 {
+		return p.Hot
+	}
+	return append(slices.Clip(p.Hot), plan.LeftOut{Broker: p.Decisions[0].Source, Why: p.Unexplained})
 }
 
 // Empty says whether nothing is left that could leave.
@@ -72,7 +83,7 @@ func Of(in Input) Plan {
 		out.Stay = []plan.LeftOut{{Broker: in.Broker, Why: Unknown.Because(plan.S("broker", in.Broker))}}
 		return out
 	}
-	emptied, before := append([]string{in.Broker}, in.With...), loadmodel.Of(snap)
+	emptied, before := append([]string{in.Broker}, in.With...), loadmodel.Of(snap).Cautious()
 	stopping := emptied
 	if in.Remains {
 		stopping = in.With
@@ -106,7 +117,7 @@ func Of(in Input) Plan {
 			compareBool(in.Failures[a.Bundle] > 0, in.Failures[b.Bundle] > 0))
 	})
 	slices.SortFunc(out.Waiting, func(a, b plan.LeftOut) int { return cmp.Compare(a.Bundle, b.Bundle) })
-	out.Hot = p.overloaded(before)
+	out.Hot, out.Unexplained = p.overloaded(before), before.Caveat(in.Broker)
 	return out
 }
 
@@ -189,11 +200,21 @@ func (p *placer) decision(d *departure) plan.Decision {
 	return out
 }
 
-// overloaded lists the brokers that receive client traffic and end above the overload threshold.
+// overloaded lists the brokers that receive clients and end above the overload threshold.
 func (p *placer) overloaded(before *loadmodel.Model) (hot []plan.LeftOut) {
+	connects := map[int]bool{} // idle clients cost CPU, too
+	for k := range p.Snapshot.Bundles {
+		if s, to := &p.Snapshot.Bundles[k].Stats, p.load.Owner(k); s.ProducerCount > 0 || s.ConsumerCount > 0 {
+			connects[to] = connects[to] || to != before.Owner(k)
+		}
+	}
 	for i, id := range p.Snapshot.BrokerIDs() {
 		now, then := before.Utilization(i), p.load.Utilization(i)
-		if then > max(now, before.Limit) && !p.load.Traffic(i).Minus(before.Traffic(i)).Idle() {
+		more := p.load.Traffic(i).Minus(before.Traffic(i))
+		if !connects[i] {
+			more.CPU = 0 // topics without clients do not explain a busy host
+		}
+		if !more.Idle() && then > max(now, before.Limit) {
 			hot = append(hot, plan.LeftOut{Broker: id, Why: Hot.Because(plan.S("broker", id),
 				plan.N("usage", math.Round(then*100)), plan.N("before", math.Round(now*100)),
 				plan.N("limit", math.Round(before.Limit*100)))})

@@ -45,10 +45,20 @@ type Opening struct {
 	Brokers int            `json:"brokers"` // that are registered
 	Want    int            `json:"want"`    // so many must be; 0 = that is not known
 	Why     []plan.LeftOut `json:"why,omitempty"`
+
+	// Unexplained says how much usage the headroom check assumed to move with the bundles, if that is enough to matter.
+	Unexplained plan.Reason `json:"unexplained,omitzero"`
 }
 
-// String is the answer in one sentence; Why has the reasons.
+// String is the answer and what it assumes; Why has the reasons.
 func (o *Opening) String() string {
+	if o.Unexplained.IsZero() {
+		return o.answer()
+	}
+	return o.answer() + " Caution: " + o.Unexplained.Readable() + "."
+}
+
+func (o *Opening) answer() string {
 	switch {
 	case !o.Open:
 		return "It is not safe to restart a broker now."
@@ -134,7 +144,7 @@ func Gate(f Facts) []plan.LeftOut {
 	}
 	if f.Room && len(out) == 0 {
 		for _, next := range f.candidates() {
-			if out = f.noRoom(next); len(out) > 0 {
+			if out = f.NoRoom(next); len(out) > 0 {
 				break
 			}
 		}
@@ -160,8 +170,16 @@ func (f *Facts) unhealthy() (out []plan.LeftOut) {
 	return out
 }
 
-// noRoom says why the other brokers cannot replace one.
-func (f *Facts) noRoom(next string) (out []plan.LeftOut) {
+// Caveat returns the assumption behind an answer that depends on headroom. why is the result of Gate.
+func (f *Facts) Caveat(why []plan.LeftOut) plan.Reason {
+	if !f.Room || len(why) > 0 && why[0].Why.Code != GateNoRoom.ID {
+		return plan.Reason{}
+	}
+	return loadmodel.Of(f.Snapshot).Caveat(strings.Fields(f.Next)...)
+}
+
+// NoRoom says why the other brokers cannot replace one.
+func (f *Facts) NoRoom(next string) (out []plan.LeftOut) {
 	in := Input{Snapshot: f.Snapshot, Policies: f.Policies, Broker: next, With: f.Drained}
 	p := Of(in)
 	why := p.Hot
@@ -177,13 +195,13 @@ func (f *Facts) noRoom(next string) (out []plan.LeftOut) {
 	return out
 }
 
-// candidates are the next broker or, without one, those that are hardest to replace: the busiest and the largest of
-// each isolation pool.
+// candidates are the next broker or, without one, those that are hardest to replace: in each isolation pool the
+// busiest, the largest, and the owner of the busiest bundle.
 func (f *Facts) candidates() (ids []string) {
 	if f.Next != "" {
 		return []string{f.Next}
 	}
-	m, pools := loadmodel.Of(f.Snapshot).Exclude(f.Drained...), map[int][]int{}
+	m, pools := loadmodel.Of(f.Snapshot).Cautious().Exclude(f.Drained...), map[int][]int{}
 	for i := range f.Snapshot.Brokers {
 		if pool := m.Pool(i); pool >= 0 {
 			pools[pool] = append(pools[pool], i)
@@ -193,9 +211,19 @@ func (f *Facts) candidates() (ids []string) {
 		return cmp.Compare(m.LoadAt(0, m.Traffic(a)), m.LoadAt(0, m.Traffic(b)))
 	}
 	larger := func(a, b int) int { return cmp.Or(cmp.Compare(m.Size(a), m.Size(b)), busier(a, b)) }
-	for _, pool := range slices.Sorted(maps.Keys(pools)) {
-		ids = append(ids, f.Snapshot.Brokers[slices.MaxFunc(pools[pool], busier)].ID,
-			f.Snapshot.Brokers[slices.MaxFunc(pools[pool], larger)].ID)
+	heaviest := make([]float64, len(f.Snapshot.Brokers))
+	for i := range f.Snapshot.Bundles {
+		if owner := m.Owner(i); owner >= 0 {
+			heaviest[owner] = max(heaviest[owner], m.LoadAt(0, m.Bundle(i)))
+		}
 	}
-	return slices.Compact(ids)
+	lumpier := func(a, b int) int { return cmp.Compare(heaviest[a], heaviest[b]) }
+	for _, pool := range slices.Sorted(maps.Keys(pools)) {
+		for _, harder := range []func(a, b int) int{busier, larger, lumpier} {
+			if id := f.Snapshot.Brokers[slices.MaxFunc(pools[pool], harder)].ID; !slices.Contains(ids, id) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	return ids
 }

@@ -1,6 +1,7 @@
 package drain_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance/policy"
@@ -29,6 +30,34 @@ func TestGateChecksEveryPoolAndItsLargestBroker(t *testing.T) {
 			Drained: tc.drained})
 		if (len(why) == 0) != tc.open || !tc.open && why[0].Why.Code != drain.GateNoRoom.ID {
 			t.Errorf("%s: %+v", name, why)
+		}
+	}
+}
+
+func TestGateCountsUsageBeyondTraffic(t *testing.T) {
+	costly := loadtest.New(8, 8, 8, 8) // 80% from little traffic on broker 0, 68% on the others
+	for i := range 16 {
+		costly.Add("t/n", i%4, [...]float64{4, 34, 34, 34}[i%4], 1)
+	}
+	costly.Background[0] = 576
+	bonded := loadtest.New(64, 64, 64) // NICs at 63%, each byte counted on the bond and on its member
+	for i := range 30 {
+		bonded.Add("t/n", i%3, 157.5, 1)
+	}
+	doubled := bonded.Snapshot()
+	for i := range doubled.Brokers {
+		d := doubled.Brokers[i].Load
+		d.CPU.Limit, d.BandwidthIn.Limit, d.BandwidthOut.Limit = 64_000, 2e7, 2e7
+		d.BandwidthIn.Usage, d.BandwidthOut.Usage = 2*d.BandwidthIn.Usage, 2*d.BandwidthOut.Usage
+	}
+	for want, f := range map[string]drain.Facts{
+		"b-0:8080 uses 7": {Snapshot: costly.Snapshot()},
+		"would be at 9":   {Snapshot: doubled},
+	} {
+		f.Snapshot.Leader, f.CaughtUp, f.Room = loadtest.ID(0), true, true
+		why := drain.Gate(f)
+		if len(why) == 0 || !strings.Contains(why[0].Why.Text+f.Caveat(why).Text, want) {
+			t.Errorf("want a closed gate and %q: %v, %v", want, why, f.Caveat(why))
 		}
 	}
 }

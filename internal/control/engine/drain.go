@@ -74,7 +74,7 @@ func (e *Engine) drain(p *planning) {
 		p.Drains = append(p.Drains, Drained{Broker: id, Leave: len(made.Decisions), Wait: len(made.Waiting),
 			Stay: len(made.Stay), Stuck: e.stuck(made), Gone: p.Snapshot.BrokerIndex(id) < 0})
 		p.Plan.Decisions = append(p.Plan.Decisions, made.Decisions...)
-		for _, hot := range made.Hot {
+		for _, hot := range made.Advice() {
 			if !slices.ContainsFunc(p.Plan.Advice, func(l plan.LeftOut) bool { return l.Broker == hot.Broker }) {
 				p.Plan.Advice = append(p.Plan.Advice, hot)
 			}

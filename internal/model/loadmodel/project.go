@@ -2,13 +2,15 @@ package loadmodel
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// Projection is a model with client traffic multiplied. It prices any traffic on present and future brokers,
+// Projection is the cautious model with client traffic multiplied. It prices any traffic on present and future brokers,
 // so predictions need no invented load reports.
 type Projection struct {
 	model  *Model
@@ -97,6 +99,10 @@ func (x *Machine) Room(clients Traffic, limit float64) float64 {
 // traffic for a long time, and returns its history with matching averages.
 func (x *Machine) Report(clients Traffic, d *event.BrokerLoadData, h load.BrokerHistory) load.BrokerHistory {
 	cost, t := x.scale.Cost(clients), clients.Plus(x.other)
+	if h.BackgroundSince == 0 { // the cautious model gave it to the bundles
+		h.Background = 0
+	}
+	h.State, h.MismatchSince, h.SettlingSince, h.MovedAt, h.Shed = load.Consistent, 0, 0, 0, Vector{}
 	for r, u := range [Resources]*event.ResourceUsage{&d.CPU, &d.BandwidthIn, &d.BandwidthOut} {
 		if h.Usage[r] = max(0, x.base[r]+cost[r]); u.Limit > 0 {
 			h.Limit[r] = x.scale.Capacity[x.Like][r]
@@ -110,4 +116,27 @@ func (x *Machine) Report(clients Traffic, d *event.BrokerLoadData, h load.Broker
 	d.WeightedMaxEMA = x.Utilization(clients)
 	d.MaxResourceUsage = d.WeightedMaxEMA
 	return h
+}
+
+// AssumedToMove qualifies a prediction of the cautious model.
+var AssumedToMove = plan.Code{ID: "USAGE_UNEXPLAINED",
+	Template: "{broker} uses {usage}% of its capacity beyond the usual cost of its traffic; " +
+		"the prediction assumes that such usage moves with the bundles"}
+
+// noteworthy is the fraction of a broker's capacity from which a prediction mentions unexplained usage.
+const noteworthy = 0.05
+
+// Caveat names the broker with the most unexplained usage among the given ones, or among all if none is given. It is
+// the zero value if there is too little to matter.
+func (m *Model) Caveat(brokers ...string) plan.Reason {
+	most, why := noteworthy, plan.Reason{}
+	for i, id := range m.snap.BrokerIDs() {
+		if !m.Known(i) || len(brokers) > 0 && !slices.Contains(brokers, id) {
+			continue
+		}
+		if x := m.Unexplained(i); x > most+1e-9 {
+			most, why = x, AssumedToMove.Because(plan.S("broker", id), plan.N("usage", math.Round(100*x)))
+		}
+	}
+	return why
 }

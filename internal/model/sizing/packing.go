@@ -2,7 +2,6 @@ package sizing
 
 import (
 	"cmp"
-	"math"
 	"regexp"
 	"slices"
 	"strconv"
@@ -10,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/model/shares"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -59,10 +59,8 @@ type item struct {
 
 func newPacking(snap *balance.Snapshot, factor, target float64) (*packing, bool) {
 	m := loadmodel.Of(snap)
-	p := &packing{model: m, load: m.Project(factor), policies: snap.Policies, target: target, maxTopics: math.Inf(1)}
-	if set := snap.Settings; set != nil && set.LoadBalancerBrokerMaxTopics > 0 {
-		p.maxTopics = float64(set.LoadBalancerBrokerMaxTopics)
-	}
+	p := &packing{model: m, load: m.Project(factor), policies: snap.Policies, target: target,
+		maxTopics: placement.TopicLimit(snap, []float64{0})} // a new broker is below the limit
 	for i := range snap.Brokers {
 		if !m.Known(i) {
 			return nil, false
@@ -82,12 +80,11 @@ var ordinal = regexp.MustCompile(`^([^.:]*?)(\d{1,9})([^\d.:]*(?:[.:].*)?)$`)
 // addBrokers orders the brokers and continues their numbering, so that isolation policies apply to new ones.
 func (p *packing) addBrokers(snap *balance.Snapshot) {
 	p.typical = p.load.NewMachine()
-	for _, id := range slices.SortedFunc(slices.Values(snap.BrokerIDs()), brokername.Compare) {
-		i := snap.BrokerIndex(id)
-		b := &snap.Brokers[i]
-		p.machines = append(p.machines, p.load.Machine(i))
-		p.brokers = append(p.brokers, policy.Broker{ID: id, PersistentTopics: b.PersistentTopics,
-			NonPersistentTopics: b.NonPersistentTopics})
+	p.brokers = slices.SortedFunc(slices.Values(snap.PolicyBrokers()), func(a, b policy.Broker) int {
+		return brokername.Compare(a.ID, b.ID)
+	})
+	for _, b := range p.brokers {
+		p.machines = append(p.machines, p.load.Machine(snap.BrokerIndex(b.ID)))
 	}
 	next := p.brokers[len(p.brokers)-1]
 	prefix, number, suffix := "new-", 0, ":8080"
@@ -109,7 +106,7 @@ func (p *packing) addBrokers(snap *balance.Snapshot) {
 // classify groups the client bundles by policy. It returns false if a policy cannot be read.
 func (p *packing) classify(snap *balance.Snapshot) bool {
 	counts, view := shares.Of(snap), p.policies.Over(p.brokers)
-	classes, groups, seen := map[*policy.BrokerVerdict]*class{}, map[string]int{}, map[string]bool{}
+	classes, groups, seen := map[int]*class{}, map[string]int{}, map[string]bool{}
 	for i := range snap.Bundles {
 		b := &snap.Bundles[i]
 		if b.Owner == "" && b.Heading == "" || !event.IsOrdinary(b.Name) {
@@ -119,13 +116,13 @@ func (p *packing) classify(snap *balance.Snapshot) bool {
 		if !v.Frozen.IsZero() {
 			return false
 		}
-		c := classes[&v.Brokers[0]] // namespaces under one policy share their slice of verdicts
+		c := classes[v.Class]
 		if c == nil {
 			c = &class{like: b}
 			if all := v.Candidates(); len(all) == 1 {
-				c.pinned = len(p.allowed(len(p.brokers), all[0], c)[0]) == 0
+				c.pinned = len(allowed(view.Without(p.brokers[all[0]].ID), c)[0]) == 0
 			}
-			classes[&v.Brokers[0]], p.classes = c, append(p.classes, c)
+			classes[v.Class], p.classes = c, append(p.classes, c)
 		}
 		p.add(c, b.Name, p.load.Bundle(i), counts.Topics(i))
 		if g := snap.Policies.Group(b.Namespace); g != "" && !seen[b.Namespace] {
@@ -154,30 +151,20 @@ func (p *packing) add(c *class, name string, t loadmodel.Traffic, topics float64
 	}
 }
 
-// allowed returns each class's brokers among the first n without the lost one, which may be -1. Policies are evaluated
-// on just those, because secondaries serve only while too few primaries are left.
-func (p *packing) allowed(n, lost int, classes ...*class) [][]int {
-	left := p.brokers[:n]
-	if lost >= 0 {
-		left = slices.Delete(slices.Clone(left), lost, lost+1)
-	}
-	view, out := p.policies.Over(left), make([][]int, len(classes))
-	for k, c := range classes {
+// allowed returns the brokers of each class.
+func allowed(view *policy.View, classes ...*class) (brokers [][]int) {
+	for _, c := range classes {
 		verdict := view.Allowed(c.like.Namespace, !c.like.NonPersistent)
-		for _, i := range verdict.Candidates() {
-			if lost >= 0 && i >= lost {
-				i++
-			}
-			out[k] = append(out[k], i)
-		}
+		brokers = append(brokers, verdict.Candidates())
 	}
-	return out
+	return brokers
 }
 
 // overflow counts the bundles that do not fit on n brokers, summed over no loss and the loss of each class's largest
 // broker. A pinned class survives that loss at no size, so it is not tried.
 func (p *packing) overflow(n int) int {
-	healthy := p.allowed(n, -1, p.classes...)
+	view := p.policies.Over(p.brokers[:n])
+	healthy := allowed(view, p.classes...)
 	sum := p.pack(n, healthy) // can be the worst case: one primary may fail over to several secondaries
 	for k, c := range p.classes {
 		if len(healthy[k]) == 0 || c.pinned {
@@ -186,7 +173,7 @@ func (p *packing) overflow(n int) int {
 		lost := slices.MaxFunc(healthy[k], func(a, b int) int {
 			return cmp.Compare(p.machines[a].Room(p.mix, p.target), p.machines[b].Room(p.mix, p.target))
 		})
-		sum += p.pack(n, p.allowed(n, lost, p.classes...))
+		sum += p.pack(n, allowed(view.Without(p.brokers[lost].ID), p.classes...))
 	}
 	return sum
 }

@@ -49,6 +49,8 @@ type Recommendation struct {
 
 	// Memory is set if a broker's memory is above the target. Why ends with its text.
 	Memory plan.Reason `json:"memory,omitzero"`
+	// Unexplained says how much usage is assumed to move with the bundles, if that is enough to matter.
+	Unexplained plan.Reason `json:"unexplained,omitzero"`
 }
 
 func (r *Recommendation) because(why plan.Reason) {
@@ -73,7 +75,7 @@ func NeededFor(snap *balance.Snapshot, factor, target float64) (Recommendation, 
 	if !ok {
 		return Recommendation{}, false
 	}
-	r := Recommendation{Current: len(snap.Brokers), Target: target}
+	r := Recommendation{Current: len(snap.Brokers), Target: target, Unexplained: p.model.Caveat()}
 	low, high, code := max(minBrokers, min(p.largestGroup, r.Current)), len(p.brokers), Fits
 	fullest := slices.MaxFunc(p.machines[:r.Current], func(a, b loadmodel.Machine) int {
 		return cmp.Compare(a.Memory(), b.Memory())

@@ -123,6 +123,7 @@ func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, erro
 			f.Drained = q.unavailable()
 		}
 		g := &drain.Opening{Brokers: len(f.Snapshot.Brokers), Want: f.Want, Why: drain.Gate(f)}
+		g.Unexplained = f.Caveat(g.Why)
 		now := clock.Now()
 		switch {
 		case len(g.Why) > 0:

@@ -9,7 +9,6 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -118,8 +117,23 @@ func mirror(snap *balance.Snapshot) *balance.Snapshot {
 
 // report rewrites the brokers' load data to what the projection says. Only strategies read the result.
 func (w world) report(snap *balance.Snapshot) *balance.Snapshot {
-	history := *cmp.Or(w.base.History, loadmodel.Learn(nil, w.base))
-	history.Brokers, snap.History = maps.Clone(history.Brokers), &history
+	history := *w.base.History
+	history.Brokers, history.Readings, snap.History = maps.Clone(history.Brokers), nil, &history
+	history.Bundles = map[string]load.BundleHistory{}
+	for k := range snap.Bundles {
+		b := &snap.Bundles[k]
+		if !event.IsOrdinary(b.Name) {
+			continue
+		}
+		t := w.load.Bundle(k)
+		if t.CPU != 0 {
+			history.Bundles[b.Name] = load.BundleHistory{CPU: t.CPU, Followed: true}
+		}
+		if _, corrected := w.base.History.Readings[b.Name]; corrected {
+			b.Known, b.Stats.MsgThroughputIn, b.Stats.MsgThroughputOut = true, t.BytesIn, t.BytesOut
+			b.Stats.MsgRateIn, b.Stats.MsgRateOut = t.Messages/2, t.Messages/2
+		}
+	}
 	for i, x := range w.members(snap) {
 		if b := &snap.Brokers[i]; b.Load != nil {
 			history.Brokers[b.ID] = x.Report(x.Traffic, b.Load, history.Brokers[b.ID])

@@ -7,6 +7,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -25,13 +26,13 @@ const maxSteps = 2000
 type piece struct {
 	bundle, parts int
 	part          loadmodel.Traffic
-	allowed       []int // brokers
 }
 
 // splitter relieves the most loaded broker step by step.
 type splitter struct {
 	snap    *balance.Snapshot
 	brokers []sizing.Broker
+	rules   *placement.Rules
 	pieces  [][]*piece       // by broker
 	room    map[string]int64 // bundles that each namespace may still gain
 	cuts    map[[2]int]bool  // bundle and destination of each new bundle
@@ -63,12 +64,7 @@ func (w world) splits(snap *balance.Snapshot, limit float64) *Splits {
 func (w world) newSplitter(snap *balance.Snapshot) *splitter {
 	s := &splitter{snap: snap, brokers: w.members(snap), pieces: make([][]*piece, len(snap.Brokers)),
 		room: map[string]int64{}, cuts: map[[2]int]bool{}}
-	list := make([]policy.Broker, len(snap.Brokers))
-	for i := range snap.Brokers {
-		b := &snap.Brokers[i]
-		list[i] = policy.Broker{ID: b.ID, PersistentTopics: b.PersistentTopics, NonPersistentTopics: b.NonPersistentTopics}
-	}
-	view := snap.Policies.Over(list)
+	s.rules = placement.New(snap, loadmodel.NewScale(snap), snap.Policies.Over(snap.PolicyBrokers()), w.drained...)
 	for i := range snap.Bundles {
 		b := &snap.Bundles[i]
 		owner := snap.BrokerIndex(b.Owner)
@@ -79,9 +75,9 @@ func (w world) newSplitter(snap *balance.Snapshot) *splitter {
 		if !policy.Unmanaged(b.Namespace, snap.Settings.LoadBalancerSheddingExcludedNamespaces).IsZero() {
 			continue
 		}
-		parts, verdict := sizing.Parts(float64(b.Stats.Topics)), view.Allowed(b.Namespace, !b.NonPersistent)
-		s.pieces[owner] = append(s.pieces[owner], &piece{bundle: i, parts: parts,
-			part: w.load.Bundle(i).Times(1 / float64(parts)), allowed: verdict.Candidates()})
+		parts := sizing.Parts(float64(b.Stats.Topics))
+		s.pieces[owner] = append(s.pieces[owner],
+			&piece{bundle: i, parts: parts, part: w.load.Bundle(i).Times(1 / float64(parts))})
 	}
 	for namespace := range s.room {
 		s.room[namespace] += snap.Settings.LoadBalancerNamespaceMaximumBundles
@@ -110,15 +106,20 @@ func (s *splitter) level(move func(from int, p *piece) bool) float64 {
 	}
 }
 
-// shift moves traffic to the broker where it weighs least, if that lowers the peak. It returns that broker, or -1.
-func (s *splitter) shift(from int, t loadmodel.Traffic, allowed []int) int {
+// shift moves parts of a piece to the broker where they weigh least, if that lowers the peak. It returns that broker,
+// or -1.
+func (s *splitter) shift(from int, p *piece, parts int) int {
+	t := p.part.Times(float64(parts))
 	source, to, peak := &s.brokers[from], -1, s.usage(from)-1e-6
 	if source.Usage(source.Traffic.Minus(t)) >= peak {
 		return -1
 	}
-	for _, i := range allowed {
-		if b := &s.brokers[i]; b.Pool >= 0 && b.Usage(b.Traffic.Plus(t)) < peak {
-			to, peak = i, b.Usage(b.Traffic.Plus(t))
+	noNewBundle := parts < p.parts && s.room[s.snap.Bundles[p.bundle].Namespace] <= 0
+	for i := range s.brokers {
+		b := &s.brokers[i]
+		if x := b.Usage(b.Traffic.Plus(t)); x < peak && b.Pool >= 0 && s.rules.Check(p.bundle, i) == placement.None &&
+			(!noNewBundle || s.cuts[[2]int{p.bundle, i}]) {
+			to, peak = i, x
 		}
 	}
 	if to >= 0 {
@@ -128,8 +129,9 @@ func (s *splitter) shift(from int, t loadmodel.Traffic, allowed []int) int {
 }
 
 func (s *splitter) moveWhole(from int, p *piece) bool {
-	to := s.shift(from, p.part.Times(float64(p.parts)), p.allowed)
+	to := s.shift(from, p, p.parts)
 	if to >= 0 {
+		s.rules.Move(p.bundle, to)
 		s.pieces[to] = append(s.pieces[to], p)
 		s.pieces[from] = slices.DeleteFunc(s.pieces[from], func(other *piece) bool { return other == p })
 	}
@@ -140,17 +142,13 @@ func (s *splitter) movePart(from int, p *piece) bool {
 	if p.parts < 2 {
 		return s.moveWhole(from, p)
 	}
-	namespace, allowed := s.snap.Bundles[p.bundle].Namespace, p.allowed
-	if s.room[namespace] <= 0 { // only the parts that exist can grow
-		allowed = slices.DeleteFunc(slices.Clone(allowed), func(to int) bool { return !s.cuts[[2]int{p.bundle, to}] })
-	}
-	to := s.shift(from, p.part, allowed)
+	to := s.shift(from, p, 1)
 	if to < 0 {
 		return false
 	}
 	if cut := [2]int{p.bundle, to}; !s.cuts[cut] {
 		s.cuts[cut] = true
-		s.room[namespace]--
+		s.room[s.snap.Bundles[p.bundle].Namespace]--
 	}
 	p.parts--
 	return true

@@ -78,6 +78,8 @@ type Projection struct {
 	Rebalanced float64 `json:"rebalanced"`
 	// Splits is set if whole bundles leave a broker above the limit and splitting them would help.
 	Splits *Splits `json:"splits,omitempty"`
+	// Unexplained says how much usage is assumed to move with the bundles, if that is enough to matter.
+	Unexplained plan.Reason `json:"unexplained,omitzero"`
 	// Recommended is the broker count for the assumed traffic; nil if data is missing.
 	Recommended *sizing.Recommendation `json:"recommended,omitempty"`
 }
@@ -113,12 +115,13 @@ func Check(snap *balance.Snapshot, s Scenario) error {
 // usage that no broker should exceed (a fraction); rnd is the randomness of placement. hits is how often in a row a
 // strategy must see its condition before it acts.
 //
-// Utilization follows the load model. Bundles of lost brokers are placed by the configured strategy on the
+// Utilization follows the cautious load model. Bundles of lost brokers are placed by the configured strategy on the
 // loads from before the loss, as brokers do.
 func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hits int, rnd balance.Rand) Projection {
+	snap = loadmodel.Reconciled(snap)
 	model := loadmodel.Of(snap)
 	w := world{m: m, rnd: rnd, drained: s.Drained, base: snap, model: model, load: model.Project(1)}
-	p := Projection{Before: w.brokers(snap), Now: w.headroom(snap, limit)}
+	p := Projection{Before: w.brokers(snap), Now: w.headroom(snap, limit), Unexplained: model.Caveat()}
 	factor := cmp.Or(s.Traffic, 1)
 	if r, ok := sizing.NeededFor(snap, factor, s.Target); ok {
 		p.Recommended = &r
@@ -146,7 +149,7 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 	top, _ := busiest(w.brokers(rebalanced))
 	p.Rebalanced = top.Usage
 	if p.Rebalanced > limit && snap.Settings != nil {
-		p.Splits = w.splits(rebalanced, limit)
+		p.Splits = w.splits(w.report(clone(rebalanced)), limit)
 	}
 	if s.Add > 0 { // new brokers do not stay empty until the next failure
 		next = w.report(rebalanced)

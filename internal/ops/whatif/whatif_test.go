@@ -283,3 +283,18 @@ func TestMemoryDoesNotLimitGrowth(t *testing.T) {
 		t.Errorf("%+v, want 75%% and room for 4x", h)
 	}
 }
+
+// Six brokers at 49% serve idle clients: their traffic explains almost none of it.
+func TestUnexplainedCPUMovesWithTheBundles(t *testing.T) {
+	c := loadtest.New(8, 8, 8, 8, 8, 8)
+	for i := range 60 {
+		c.Add("t/n", i%6, 0.04, 15)
+		c.Background[i%6] = 390
+	}
+	s := whatif.Scenario{Lose: []string{loadtest.ID(0), loadtest.ID(1), loadtest.ID(2)}, Target: 0.7, Brief: true}
+	p := whatif.Of(c.Snapshot(), s, hindsight.New(manager(), hindsight.DefaultRules()), 0.85, 0, rnd())
+	if math.Abs(p.Then.Average-0.98) > 0.03 || p.Recommended.Brokers != 6 || p.Unexplained.Code != "USAGE_UNEXPLAINED" {
+		t.Errorf("%+v, %+v, %v; want 98%% on three brokers, six recommended, and a caveat", p.Then, p.Recommended,
+			p.Unexplained)
+	}
+}

@@ -25,6 +25,9 @@ func Whatif(w io.Writer, p whatif.Projection, placer string) {
 			"and ballastSplit allows it; the other figures are without splits", units.Count(s.Bundles, "bundle"),
 			units.Percent(s.Highest)))
 	}
+	if !p.Unexplained.IsZero() {
+		terminal.Line(w, "Caution", p.Unexplained.Readable())
+	}
 	terminal.Line(w, "Growth", roomOf(p))
 	if len(p.Losses) > 0 {
 		terminal.Line(w, "Failure", losses(p.Losses))

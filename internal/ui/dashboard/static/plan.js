@@ -122,6 +122,8 @@ export function open(view, at, {command}) {
           ` The highest utilization would be ${percent(p.then.highest)} and the mean ${percent(p.then.average)}; ` +
             `the limit is ${percent(p.then.limit)}.`,
           p.rebalanced < p.then.highest ? ` After the moves, the highest would be ${percent(p.rebalanced)}.` : '',
+          p.splits ? ` With splits, it would be about ${percent(p.splits.highest)}.` : '',
+          p.unexplained ? ` Caution: ${p.unexplained.text}.` : '',
           p.before.some(b => b.silent) ? ' This omits brokers that are not reporting their load.' : '',
           p.moved ? ` ${count(p.moved, 'bundle')} of lost brokers would be reassigned first.` : '',
           p.recommended ? ` ${upper(p.recommended.why.text)}.` : '',
