@@ -101,6 +101,9 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 		return err
 	}
 	p, err := rollout.NewPlan(ctx, s.Cluster, o.Options)
+	if err == nil && !o.execute && !o.gate.Full && len(p.Brokers) > 0 {
+		p.CheckHeadroom(ctx, s.Cluster)
+	}
 	s.Close()
 	if err != nil {
 		return err

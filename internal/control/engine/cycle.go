@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -163,6 +164,7 @@ func (e *Engine) cycle(x Looked) {
 		Cycle: &Cycle{N: e.state.Cycle + 1, At: look.Snapshot.Now,
 			Missing: look.Missing, Frozen: look.Frozen, Blind: look.Blind, Harm: look.Clients, Snapshot: look.Snapshot}}
 	p.Plan = plan.Plan{At: p.At, Decisions: []plan.Decision{}}
+	e.model = cmp.Or(look.Snapshot.History, e.model)
 	e.observe(p, look)
 	e.trackBlindness(p.Cycle, !look.CannotBalance().IsZero())
 	p.Snapshot = e.local.Splits.Observe(p.Snapshot, x.Topics)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/control/guard"
@@ -165,6 +166,7 @@ type Engine struct {
 	out Effects   // likewise
 
 	memory   balance.State // of the strategy, as it was when it planned last; nil = it is still to be read from the state
+	model    *load.History // of the latest observation; nil = none yet
 	due      time.Time     // of the next cycle
 	looking  bool
 	waiting  []Asked   // commands that need a look

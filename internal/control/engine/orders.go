@@ -17,12 +17,13 @@ var PauseStands = plan.Code{ID: "PAUSE_STANDS",
 const atWork = 3 * Heartbeat
 
 // Orders is the state of a process that knows only what operators ordered and what holds at a time (Unix ms), and what
-// the strategy of a leader at work remembers. What a pause would hold back is planned all the same.
+// the strategy and the load model of a running leader remember. What a pause would block is planned all the same.
 func (s *State) Orders(now int64) State {
 	out := State{Drains: s.Drains, Expected: s.Expected,
 		Guard: guard.State{Draining: s.guard().Draining, Back: s.Guard.Back, More: s.Guard.More}}
 	if now-s.Planned < atWork.Milliseconds() {
 		out.Strategy, out.Memory, out.TooLarge, out.Moved = s.Strategy, s.Memory, s.TooLarge, s.Moved
+		out.Model = s.Model
 	}
 	if p := s.Pause; p != nil && (p.Until == 0 || now < p.Until) {
 		out.Pause = p

@@ -23,6 +23,7 @@ type Recorded struct {
 	Status     string `json:"status"`     // see status; "" = the next cycle is recorded
 	// Verdicts are those recorded under this status, with Unix ms, so that alternating between two is not news.
 	Verdicts map[string]int64 `json:"verdicts,omitempty"`
+	Model    edition          `json:"model,omitzero"` // of the load model in the last checkpoint
 }
 
 // record stores a cycle if it starts a move or reports a change. An unchanged cycle is stored only as a heartbeat.
@@ -42,7 +43,7 @@ func (e *Engine) record(cy *Cycle) {
 	switch {
 	case !cy.Unchanged:
 		e.emitCheckpoint(r)
-	case slow || now-last.Checkpoint >= checkpointEvery.Milliseconds():
+	case slow || now-last.Checkpoint >= checkpointEvery.Milliseconds() || e.modelRevised(now):
 		e.emitCheckpoint(r.brief())
 	case now-last.At >= e.o.Heartbeat.Milliseconds() || now < last.At:
 		e.emit(r.brief())
@@ -56,6 +57,7 @@ func (e *Engine) record(cy *Cycle) {
 // emitCheckpoint writes a record together with the state after it.
 func (e *Engine) emitCheckpoint(r Record) {
 	e.keep()
+	e.keepModel()
 	e.emit(r)
 	e.out.Store[len(e.out.Store)-1].State = e.state.checkpoint()
 	e.local.Recorded.Checkpoint = e.now.UnixMilli()

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 )
@@ -20,6 +21,9 @@ type State struct {
 	TooLarge int             `json:"tooLarge,omitempty"` // bytes of a memory that was left out
 	// what was done since, which the strategy is told before it plans again
 	Moved []Moved `json:"moved,omitempty"`
+
+	// Model is what the load model had learned at the newest checkpoint. One-shot commands and the next leader adopt it.
+	Model *load.History `json:"model,omitempty"`
 
 	Guard guard.State `json:"guard"`
 	Seed  uint64      `json:"seed,string"`     // of the randomness of every plan, together with Draws

@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -52,6 +53,8 @@ type Service struct {
 	// Owned is called once per drain for a function that lists the broker's bundles; nil = Cluster.Owned on Extensible
 	// clusters, else the snapshot.
 	Owned func(broker string) holdings
+	// Adopt is given the previous leader's load model, which may be nil, before the first observation; may be nil.
+	Adopt func(*load.History)
 	// Compatible checks the formats of further topics after an election, before anything is changed; may be nil. A
 	// *cluster.NewerFormatError ends the run.
 	Compatible func(ctx context.Context) error
@@ -145,6 +148,9 @@ func (s *Service) govern(ctx context.Context) error {
 	}
 	elected.Replay = s.follower.replay
 	s.last = engine.New(s.Engine)
+	if s.Adopt != nil {
+		s.Adopt(elected.Replay.State.InheritedModel(s.Clock.Now().UnixMilli()))
+	}
 	// The first look counts traffic for seconds: it begins while the take-over is under way, and the engine's own comes
 	// after it. What fails in it fails again there.
 	defer cluster.Meanwhile(ctx, s.Clock, blindTime, func(ctx context.Context) {

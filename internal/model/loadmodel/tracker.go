@@ -20,6 +20,7 @@ type Tracker struct {
 
 	mu     sync.Mutex
 	before *balance.Snapshot
+	limits adoptedLimits
 }
 
 // NewTracker returns a tracker that overrides reported limits with capacities, keyed by broker id or "*".
@@ -39,6 +40,7 @@ func NewTracker(own *settings.Ballast, capacities map[string]load.Capacity) *Tra
 func (t *Tracker) Observe(snap *balance.Snapshot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.limits.apply(snap)
 	t.override(snap)
 	halfLife := defaultHalfLife
 	if t.weights != nil {
@@ -59,6 +61,7 @@ func (t *Tracker) Adopt(h *load.History) {
 		before, adopted.Readings = *t.before, t.before.History.Readings
 	}
 	before.History, t.before = &adopted, &before
+	t.limits = limitsOf(h)
 }
 
 // override rewrites the limits in copies of the reports, so that every reader sees the same capacity.

@@ -7,6 +7,8 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -20,4 +22,19 @@ func Orders(ctx context.Context, log topics.Log) (engine.State, error) {
 		return engine.State{}, err
 	}
 	return state.Orders(time.Now().UnixMilli()), nil
+}
+
+// leaderWait is how long AdoptLeader waits for the decision log, whose broker may be restarting.
+const leaderWait = 5 * time.Second
+
+// AdoptLeader makes a view that has not been observed yet continue from the load model of a running leader. Without
+// one, the view judges from its own observations.
+func AdoptLeader(ctx context.Context, c *connect.Cluster, views source.View) {
+	limited, cancel := context.WithTimeout(ctx, leaderWait)
+	defer cancel()
+	orders, err := Orders(limited, c.Topics)
+	if err != nil && ctx.Err() == nil {
+		c.Logger.Warn("cannot read the leader's load model: figures may differ from the leader's", "error", err)
+	}
+	c.Adopt(views, orders.Model)
 }

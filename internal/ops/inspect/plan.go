@@ -37,6 +37,7 @@ func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cy
 		return nil, 0, err
 	}
 	defer stop()
+	c.Adopt(views, o.Orders.Model)
 	end := time.Now().Add(o.Wait)
 	look, err := connect.Read(ctx, views, max(o.Wait, reportsWait))
 	if left := time.Until(end); err == nil && left > 0 && !allReported(look) {

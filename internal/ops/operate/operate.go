@@ -52,6 +52,9 @@ func (s *Session) LiveFor(ctx context.Context, needs func(broker string) bool) (
 	if l.Views, l.stop, err = s.Follow(ctx, connect.Following{Estimate: true, Needs: needs}); err != nil {
 		return nil, err
 	}
+	if needs == nil { // the decision log may be on the hanging broker
+		inspect.AdoptLeader(ctx, s.Cluster, l.Views)
+	}
 	if l.Look, err = connect.Read(ctx, l.Views, readTime); err != nil {
 		l.stop()
 		return nil, err

@@ -49,6 +49,8 @@ type Plan struct {
 	Unavailable []string `json:"unavailable,omitempty"` // why StatefulSets are not ready
 
 	Advice []plan.LeftOut `json:"advice,omitempty"` // of a dry run: effects on transactions and exclusive producers
+	// Headroom is filled in a dry run: the restarts that lack it at the present load, and what that assumes.
+	Headroom []plan.LeftOut `json:"headroom,omitempty"`
 
 	Restarter Restarter `json:"-"` // nil = see ErrNoRestarter
 }
@@ -62,6 +64,18 @@ type Broker struct {
 
 // Done reports whether there is nothing to restart, finish or wait for.
 func (p *Plan) Done() bool { return len(p.Brokers)+len(p.Unfinished)+len(p.Unavailable) == 0 }
+
+// CheckHeadroom sets Headroom. Unreadable load is only logged: the rollout asks the gate before each restart.
+func (p *Plan) CheckHeadroom(ctx context.Context, c *connect.Cluster) {
+	var ids []string
+	for _, b := range p.Brokers {
+		ids = append(ids, b.ID)
+	}
+	var err error
+	if p.Headroom, err = inspect.Restarts(ctx, c, ids, p.KeepDrained); err != nil {
+		c.Logger.Warn("cannot check the headroom for the restarts", "error", err)
+	}
+}
 
 // NewPlan finds the brokers to restart. It changes nothing.
 func NewPlan(ctx context.Context, c *connect.Cluster, o Options) (*Plan, error) {

@@ -86,6 +86,7 @@ func (c *Cluster) attach(views source.View, s *leader.Service) *leader.Service {
 	found, _ := c.followers.Load(views)
 	if f, ok := found.(*follower); ok {
 		f.lock.CompareAndSwap(nil, s.Lock)
+		s.Adopt = func(h *load.History) { c.Adopt(views, h) }
 		s.Compatible = func(ctx context.Context) error {
 			err := c.compatible(ctx)
 			f.compatible.Store(err == nil)

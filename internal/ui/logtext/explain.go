@@ -35,6 +35,9 @@ func Explain(records []engine.Record, f Filter) []string {
 	t := &teller{}
 	switch {
 	case f.Bundle != "":
+		if line := cost(records, f.Bundle); line != "" {
+			t.lines = append(t.lines, line)
+		}
 		t.subject(records, f, f.Bundle)
 	case f.Broker != "":
 		f.Broker = f.id(records)

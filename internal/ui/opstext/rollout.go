@@ -36,6 +36,7 @@ func Rollout(w io.Writer, p *rollout.Plan, command string) {
 		terminal.Line(w, "Current", current)
 	}
 	terminal.Reasons(w, "Advice", p.Advice)
+	terminal.Reasons(w, "Headroom", p.Headroom)
 	if p.Restarter == nil {
 		fmt.Fprintf(w, "\nDry run. --execute would fail because %v.\n", rollout.ErrNoRestarter)
 		return

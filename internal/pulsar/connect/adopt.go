@@ -1,0 +1,14 @@
+package connect
+
+import (
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+)
+
+// Adopt makes a view continue from the leader's load model, so that both see the same load. Call it before the view's
+// first observation. A nil history changes nothing.
+func (c *Cluster) Adopt(views source.View, h *load.History) {
+	if f, ok := c.followers.Load(views); ok && h != nil {
+		f.(*follower).process.Tracker.Adopt(h)
+	}
+}
