@@ -15,6 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -125,7 +126,7 @@ func (d *drainLog) cycle(r engine.Record) (over bool, err error) {
 	return x.Empty(), nil
 }
 
-// warn reports each broker that the drain overloads or that is unhealthy, once.
+// warn reports each broker that the drain overloads, that is unhealthy or that has unexplained usage, once.
 func (d *drainLog) warn(p *plan.Plan) {
 	if p == nil {
 		return
@@ -134,7 +135,8 @@ func (d *drainLog) warn(p *plan.Plan) {
 		known := slices.ContainsFunc(d.out.Advice, func(l plan.LeftOut) bool {
 			return l.Broker == hot.Broker && l.Why.Code == hot.Why.Code
 		})
-		if (hot.Why.Code == drain.Hot.ID || hot.Why.Code == placement.FailsHealthCheck.ID) && !known {
+		warnings := []string{drain.Hot.ID, placement.FailsHealthCheck.ID, loadmodel.AssumedToMove.ID}
+		if slices.Contains(warnings, hot.Why.Code) && !known {
 			d.out.Advice = append(d.out.Advice, hot)
 			d.Logger.Warn(hot.Why.String(), "code", hot.Why.Code)
 		}
