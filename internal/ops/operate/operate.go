@@ -35,6 +35,7 @@ type Live struct {
 	Views    source.View
 	Look     *cluster.Look
 	Warnings []plan.LeftOut // what an order would do harm to
+	Draining string         // the broker whose drain is planned; "" = it is another operation
 	stop     func()
 }
 
@@ -129,7 +130,11 @@ func (l *Live) Do(ctx context.Context, o Order,
 	}
 	verdict := orders.CheckManual(l.Look.Snapshot, decisions)
 	out := &Result{Plan: verdict.Run, Refused: verdict.Refused, LeftOut: left}
-	out.Advice = slices.Concat(l.Warnings, l.Effects(ctx, connect.Sources(out.Plan), staying(left)))
+	if l.Draining != "" { // Modular load reports omit a bundle that holds only transaction coordinators
+		out.Advice = slices.Concat(l.Warnings, l.DrainEffects(ctx, l.Draining))
+	} else {
+		out.Advice = slices.Concat(l.Warnings, l.Effects(ctx, connect.Sources(out.Plan), staying(left)))
+	}
 	if o.Execute && len(out.Plan) > 0 {
 		var refused []guard.Refusal
 		if refused, err = l.carryOut(ctx, o, out); !out.Executed {
