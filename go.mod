@@ -1,6 +1,6 @@
 module github.com/ballast-lb/ballast
 
-go 1.26.8
+go 1.26.0
 
 require (
 	github.com/apache/pulsar-client-go v0.21.0
