@@ -6,31 +6,29 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // Skew threatens no broker by itself, so it is fixed only if it will last. Either the bundles' baselines show it, as
 // after a restart, or it has held for some minutes. Both tolerances widen with volatility and with headroom.
+// Each special case names, in parentheses, the scoreboard scenario, trace or test that gets worse without it.
 const (
-	busyLoad    = 0.45  // of the overload threshold: below this fair load, tolerances widen
-	sigmas      = 3     // volatilities added to the tolerance
-	drift       = 0.015 // volatility beyond this counts twice for skew in recent minutes: fast changes tend to revert
-	maxWidening = 6     // of the tolerance for skew in the baselines
+	busyLoad = 0.45  // of the overload threshold: below this fair load, tolerances widen
+	sigmas   = 3     // volatilities added to the tolerance
+	drift    = 0.015 // volatility beyond this counts twice in recent minutes: fast changes revert (noisy-day)
 
 	maxMargin = 0.9 // however volatile the traffic, baselines at about twice the fair share are fixed
-	finishing = 0.6 // of the tolerance: a rebalance that leaves more skew is unfinished
+	finishing = 0.6 // of the tolerance: a rebalance that leaves more skew is unfinished (big-bundles)
 
 	holdTime        = 2 * time.Minute  // recent skew must last this long,
-	jobHoldTime     = 20 * time.Minute // or this long on a cluster with recurring peaks,
-	backlogHoldTime = 30 * time.Minute // or this long if it comes from reads alone,
+	jobHoldTime     = 20 * time.Minute // or this long on a cluster with recurring peaks (hourly-batch),
+	backlogHoldTime = 30 * time.Minute // or this long if it comes from reads alone (catch-up),
 	backlogFactor   = 1.15             // which raise outbound over inbound traffic by this factor
 
 	volatilityLag     = 5     // minutes over which a change of share is measured
 	volatilitySamples = 120   // one a minute
 	volatilityUnit    = 0.002 // of a stored sample
-	warmUp            = 60    // minutes after a failover in which baselines are too short to tell skew from noise
 )
 
 // sampleVolatility records how much traffic, not moves, changed the brokers' shares up to the minute t.
@@ -49,7 +47,7 @@ func (st *State) sampleVolatility(a *projection, t int) {
 }
 
 // volatility is the median of the samples, padded with as many zeros as a single step in traffic affects. A burst
-// raises it up to twofold, because a placement made for a burst is wrong afterwards.
+// raises it up to twofold, because a placement made for a burst is wrong afterwards (daily-waves).
 func (st *State) volatility() float64 {
 	samples := append(make([]byte, volatilityLag), st.Volatility...)
 	latest := float64(samples[len(samples)-1])
@@ -72,9 +70,7 @@ type trigger struct {
 func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Duration) trigger {
 	t := trigger{brokers: make([]plan.Trigger, len(a.brokers)), due: make([]bool, len(a.brokers)),
 		tolerance: s.tolerance(a), volatility: st.volatility()}
-	if slices.Contains(a.scale.State, load.Contradictory) { // some loads are only estimates
-		t.tolerance *= 2
-	} else if now-st.Planned >= calm.Milliseconds() {
+	if now-st.Planned >= calm.Milliseconds() { // TestASmallExcessLasts
 		t.tolerance = max(goal, t.tolerance/2)
 	}
 	latest, baseline, skewed := a.shares(a.latest()), a.shares(&a.baseline), map[string]int64{}
@@ -82,7 +78,7 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 	for i, id := range a.brokers {
 		lasting, recent := s.limits(&t, st, a, i)
 		looksLasting := a.active[i] && latest[i]-1 > lasting
-		if a.age < remembered { // the previous leader had a history to judge by
+		if a.age < remembered { // the previous leader had a history to judge by (TestFailoverCausesNoMoves)
 			lasting = max(lasting, st.inherited[id])
 		}
 		allowance := sure*a.noise[i] + a.doubt(i)
@@ -97,12 +93,13 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 		switch {
 		case a.active[i] && (confirmed || skew > recent):
 			skewed[id] = cmp.Or(st.skewed[id], now)
-			hold := st.holdTime(a.readsBacklog(i), confirmed && baseline[i]-1 > (latest[i]-1)*2/3)
-			if a.filter.from > 0 { // the skew began with the step
+			explained := confirmed && baseline[i]-1 > (latest[i]-1)*2/3 // not a burst on top of it (late-crowd)
+			hold := st.holdTime(a.readsBacklog(i), explained)
+			if a.filter.from > 0 { // the skew began with the step (hot-topic)
 				skewed[id] = min(skewed[id], a.minutes[a.filter.from+1].at*60_000)
 			}
 			x.State, x.Wait, wait = plan.Holding, never, st.wait(s.Rules.Quiet, a.excess[i])
-			if latest[i]-1 > max(lasting, skew/2) { // otherwise it is already fading
+			if latest[i]-1 > lasting { // otherwise it is already over
 				if x.Wait = max(0, skewed[id]+hold.Milliseconds()-now); x.Wait == 0 {
 					x.State = plan.Imbalanced
 				}
@@ -148,11 +145,8 @@ func (s *Strategy) limits(t *trigger, st *State, a *projection, broker int) (las
 	if st.Unfinished {
 		lasting = min(lasting, finishing*s.Rules.Tolerance)
 	}
-	margin := min(sigmas*t.volatility*min(widening, maxWidening), maxMargin)
-	if a.age < min(len(st.Volatility), warmUp) {
-		margin *= 2
-	}
-	usual := min(a.widening(a.usual[pool]), 2) // a burst must not narrow the tolerance that judges it
+	margin := min(sigmas*t.volatility*widening, maxMargin)
+	usual := min(a.widening(a.usual[pool]), 2) // a burst must not narrow the tolerance that judges it (tweets at 15%)
 	swing := t.volatility + max(0, t.volatility-drift)
 	return lasting + margin, (t.tolerance + sigmas*swing*usual*usual) * widening * widening
 }
@@ -165,7 +159,7 @@ func (a *projection) widening(fair float64) float64 {
 	return max(1, busyLoad*min(a.scale.Limit, 1)/fair)
 }
 
-// tolerance is the configured one, or half the headroom of a nearly full cluster.
+// tolerance is the configured one, or half the headroom of a nearly full cluster (all-full).
 func (s *Strategy) tolerance(a *projection) float64 {
 	fair := slices.Max(a.fair)
 	if !a.scale.Measured || fair <= 0 {
