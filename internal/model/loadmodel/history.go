@@ -27,17 +27,19 @@ func (s *step) followLimits() {
 		if factors[i] = 1; !x.ok || seen && b.Limit == x.limit {
 			continue
 		}
-		if b.Estimated && b.Limit[CPU] > 0 {
+		for r := range b.Usage {
+			if b.Estimated && b.Limit[r] > 0 {
+				factor := x.limit[r] / b.Limit[r]
+				b.Usage[r], b.Shed[r] = b.Usage[r]*factor, b.Shed[r]*factor
+			} else {
+				b.Usage[r] = x.usage[r]
+			}
+		}
+		if !b.Estimated {
+			b.Traffic = x.traffic.rates()
+		} else if b.Limit[CPU] > 0 {
 			factors[i] = x.limit[CPU] / b.Limit[CPU]
 			b.Attributed, b.Background = b.Attributed*factors[i], b.Background*factors[i]
-		}
-		if !b.Estimated || b.MovedAt == 0 {
-			b.Usage, b.Traffic = x.usage, x.traffic.rates()
-		} else {
-			for r := range b.Usage {
-				factor := ratio(x.limit[r], b.Limit[r])
-				b.Usage[r], b.Shed[r] = b.Usage[r]*factor, b.Shed[r]*factor
-			}
 		}
 		b.Limit = x.limit
 	}

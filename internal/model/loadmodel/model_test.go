@@ -188,6 +188,22 @@ func TestEstimatesInPercent(t *testing.T) {
 	near(t, "utilization with an override", loadmodel.Of(snap).Utilization(0), 0.8)
 }
 
+// The first published reports often come with the first moves, and measure usage and traffic on either side of them.
+func TestEstimatesAreConvertedAcrossAMove(t *testing.T) {
+	c, tracker := equal(80), new(loadmodel.Tracker)
+	estimated := c.Snapshot()
+	for i, b := range estimated.Brokers {
+		estimated.Brokers[i].Estimated, b.Load.CPU = true, event.ResourceUsage{Usage: 40, Limit: 100}
+	}
+	tracker.Observe(estimated)
+	c.Now, c.Bundles[0].Owner = c.Now+5000, loadtest.ID(1)
+	snap := c.Snapshot()
+	snap.Brokers[0].Load.CPU.Usage, snap.Brokers[1].Load.CPU.Usage = 320, 320
+	tracker.Observe(snap)
+	near(t, "source", loadmodel.Of(snap).Utilization(0), 0.2)
+	near(t, "destination", loadmodel.Of(snap).Utilization(1), 0.6)
+}
+
 func TestMismatches(t *testing.T) {
 	triple := func(s *balance.Snapshot) { s.Brokers[0].Load.MsgThroughputOut *= 5 }
 	for _, tc := range []struct {

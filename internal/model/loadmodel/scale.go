@@ -20,12 +20,6 @@ const (
 // Vector has one value per resource.
 type Vector [Resources]float64
 
-// A broker is slow if its publish latency exceeds both limits.
-const (
-	slowLatency = 100 // ms
-	slowFactor  = 5   // times the median of the measured brokers
-)
-
 // Scale converts traffic to load and utilization. It is immutable. Slices are indexed by broker.
 type Scale struct {
 	prices
@@ -43,7 +37,6 @@ type Scale struct {
 	latest  []sample
 	weights load.Weights
 	memory  []float64 // weighted utilization of heap or direct memory, which no move changes
-	latency float64   // median, ms
 }
 
 // NewScale calibrates the model from the brokers' reports and the snapshot's history.
@@ -62,20 +55,14 @@ func NewScale(snap *balance.Snapshot) *Scale {
 	}
 	s.prices = fitPrices(average, h)
 	s.readCapacities()
-	var latencies []float64
 	for i := range snap.Brokers {
-		b := &snap.Brokers[i]
 		s.Fixed[i], s.Background[i], s.State[i] = fixedUsage(&s.prices, average[i], &pasts[i]), pasts[i].Background,
 			pasts[i].State
 		for r, surplus := range pasts[i].Surplus {
 			s.Fixed[i][r] += surplus
 		}
 		s.memory[i], _ = s.memoryOf(i)
-		if b.PublishLatency > 0 {
-			latencies = append(latencies, b.PublishLatency)
-		}
 	}
-	s.latency = median(latencies, 0)
 	return s
 }
 
@@ -152,11 +139,6 @@ func (s *Scale) Saturated(broker int) bool {
 		}
 	}
 	return false
-}
-
-// Slow reports whether a broker is known to be much slower than its peers. It should receive no load.
-func (s *Scale) Slow(broker int) bool {
-	return s.snap.Brokers[broker].PublishLatency > max(slowLatency, slowFactor*s.latency)
 }
 
 // LoadAt returns a broker's load with the given client traffic, as a fraction of its capacity.
