@@ -5,6 +5,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // Cooldowns.
@@ -49,7 +50,7 @@ func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
 	if at, ok := c.st.Moved[d.Bundle]; ok && c.snap.Now-at < c.lim.BundleCoolDown && !Ordered(*d) && !c.undone(d) {
 		limit := c.coolDown(d.Source)
 		if c.urgent(d) {
-			limit = min(limit, settles)
+			limit = min(limit, c.shortestCooldown())
 		}
 		if age := c.snap.Now - at; age < limit {
 			return CoolDown.Because(plan.N("age", age), plan.N("limit", limit)), at + limit
@@ -58,13 +59,12 @@ func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
 	return plan.Reason{}, 0
 }
 
-const (
-	// patient is by how much more than most others a broker may carry for its size, a fraction, for its bundles to rest
-	// in full. With twice as much they rest half as long: who burns cannot wait for what came a moment ago.
-	patient = 0.15
-	// settles (ms) is how long a bundle rests at least: until then its broker has not told what it costs there.
-	settles = 120_000
-)
+// patient is by how much more than most others a broker may carry for its size, a fraction, for its bundles to rest
+// in full. With twice as much they rest half as long: who burns cannot wait for what came a moment ago.
+const patient = 0.15
+
+// shortestCooldown is the time, in ms, until a bundle's new owner has measured it for a whole interval.
+func (c *check) shortestCooldown() int64 { return 2 * loadmodel.Interval(c.snap.Settings) }
 
 // coolDown returns how long a moved bundle must stay on a broker, in ms.
 func (c *check) coolDown(broker string) int64 {
@@ -84,7 +84,7 @@ func (c *check) coolDown(broker string) int64 {
 	}
 	above := m.LoadAt(i, c.carried(i))/c.medianLoad - 1
 	rest := float64(c.lim.BundleCoolDown) * min(1, patient/max(above, patient))
-	return min(max(int64(rest), settles), c.lim.BundleCoolDown)
+	return min(max(int64(rest), c.shortestCooldown()), c.lim.BundleCoolDown)
 }
 
 // Resting says of bundles of a snapshot why no strategy may move them for now, whatever the plan, and until when (Unix

@@ -18,6 +18,15 @@ type profile struct {
 	keys   split.Range
 	topics []cluster.TopicLoad // ordered by hash
 	factor float64             // scales their rates to the bundle's, which cover a different window
+
+	cpuPerByte float64 // of a topic's rates: its part of the CPU that is attributed to the bundle
+}
+
+// scaled returns a topic's part of its bundle's load.
+func (p *profile) scaled(topic loadmodel.Traffic) loadmodel.Traffic {
+	t := topic.Times(p.factor)
+	t.CPU = p.cpuPerByte * topic.Bytes()
+	return t
 }
 
 // option is a boundary before topics[at], and the side that moves.
@@ -58,8 +67,9 @@ func (s *search) profile(bundle int, topics *Topics) (profile, bool) {
 		s.incomplete = true
 		return p, false
 	}
-	p.factor = s.load.Bundle(bundle).Bytes() / sum.Bytes()
-	if part := hottest.Bytes() / sum.Bytes(); part > 0.5 && s.share(owner, hottest.Times(p.factor)) > goal {
+	whole := s.load.Bundle(bundle)
+	p.factor, p.cpuPerByte = whole.Bytes()/sum.Bytes(), whole.CPU/sum.Bytes()
+	if part := hottest.Bytes() / sum.Bytes(); part > 0.5 && s.share(owner, p.scaled(hottest)) > goal {
 		s.trace.Skip(b.Name, b.Owner, "", HotTopic.Because(plan.N("part", wholePercent(part))))
 		neighbors := sum.Minus(hottest).Times(p.factor)
 		relief := s.load.Share(owner) - s.share(owner, s.load.Traffic(owner).Minus(neighbors))
@@ -78,7 +88,7 @@ func (s *search) bestOption(from int, profiles []profile) (best option) {
 		to := s.destination(from, p.bundle)
 		var lower loadmodel.Traffic
 		for at := 1; at < len(p.topics) && to >= 0; at++ {
-			lower = lower.Plus(loadmodel.TrafficOf(&p.topics[at-1].Stats).Times(p.factor))
+			lower = lower.Plus(p.scaled(loadmodel.TrafficOf(&p.topics[at-1].Stats)))
 			if p.topics[at].Hash-p.topics[at-1].Hash < 2 {
 				continue // no boundary lies strictly between them
 			}

@@ -32,9 +32,8 @@ var (
 const (
 	lasting     = 60_000  // an imbalance must outlast a statistics window before the first split
 	maxGap      = 20_000  // for which the strategy may report something else without restarting that wait
-	followUp    = 180_000 // after a split, in which further ones need not wait again
+	followUp    = 180_000 // after a split, in which its parts must appear and further ones need not wait again
 	partTimeout = 30_000  // for which the move of a part is proposed
-	unmeasured  = 130_000 // until the brokers' statistics cover a full window of each part
 	refresh     = 60_000  // between reads of topic statistics,
 	retry       = 300_000 // or this, if they showed that no split helps
 )
@@ -75,7 +74,7 @@ func (p *Planner) Observe(snap *balance.Snapshot, topics *Topics) *balance.Snaps
 		}
 		switch {
 		case c.DoneAt == 0:
-		case snap.Now-c.DoneAt > unmeasured:
+		case snap.Now-c.DoneAt > loadmodel.SettlingTime(snap.Settings):
 			delete(p.Cuts, parent)
 		default:
 			out = c.overlay(out)
@@ -126,7 +125,7 @@ func (p *Planner) Moves(snap *balance.Snapshot) (moves []plan.Decision) {
 // Splits plans splits in a cycle without moves. stuck says that the strategy found an imbalance worth fixing and no
 // move that helps. policies may be nil.
 func (p *Planner) Splits(snap *balance.Snapshot, policies *policy.View, stuck bool, trace *plan.Trace) []plan.Decision {
-	maps.DeleteFunc(p.Cuts, func(_ string, c Cut) bool { return c.DoneAt == 0 && snap.Now-c.PlannedAt > unmeasured })
+	maps.DeleteFunc(p.Cuts, func(_ string, c Cut) bool { return c.DoneAt == 0 && snap.Now-c.PlannedAt > followUp })
 	if !p.due(snap.Now, stuck) && !(stuck && overloaded(snap)) {
 		return nil
 	}

@@ -178,7 +178,7 @@ func (s *search) understated(broker int) bool {
 	b := &s.snap.Brokers[broker]
 	isNew := func(i int) bool {
 		x := &s.snap.Bundles[i]
-		return event.IsOrdinary(x.Namespace) && s.snap.Now-x.OwnerSince < unmeasured
+		return event.IsOrdinary(x.Namespace) && s.snap.Now-x.OwnerSince < loadmodel.SettlingTime(s.snap.Settings)
 	}
 	reported, _ := loadmodel.Reported(b)
 	if reported.Bytes() <= margin*s.load.Traffic(broker).Bytes()+loadmodel.IdleBytes ||
