@@ -55,6 +55,10 @@ func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cy
 		return nil, 0, err
 	}
 	cy, hits = engine.Preview(options, x, o.Orders)
+	if !o.loadOnly && len(cy.Verdict.Run)+len(cy.TopicsWanted.Brokers) > 0 { // a leader would check destinations now
+		look.Snapshot = c.Checked(ctx, views, look.Snapshot, source.Inquiry{Latency: true})
+		cy, hits = engine.Preview(options, x, o.Orders)
+	}
 	for i := 0; i < exclusiveRounds && !o.loadOnly && c.MarkExclusive(ctx, look.Snapshot, cy.Verdict.Run); i++ {
 		cy, hits = engine.Preview(options, x, o.Orders)
 	}
