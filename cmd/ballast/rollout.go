@@ -2,6 +2,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,7 +36,7 @@ const commandWait = 15 * time.Second
 
 type rolloutOptions struct {
 	rollout.Options
-	execute              bool
+	execute, unserved    bool
 	output, reason, sets string
 	gate                 inspect.Question
 }
@@ -64,6 +65,8 @@ Without --execute, this is a dry run. Exit code: 0 done or nothing to do; 2 ther
 	f := cmd.Flags()
 	f.BoolVar(&o.execute, "execute", false, "restart the brokers instead of showing the plan")
 	f.BoolVar(&o.All, "all", false, "also restart pods that are up to date")
+	f.BoolVar(&o.unserved, "allow-unserved", false,
+		"restart a broker even if isolation policies let no other one serve its bundles")
 	f.StringVar(&o.Command, "restart-with", "", "shell command that restarts {host} or {broker}")
 	f.StringVar(&o.sets, "statefulset", "",
 		"comma-separated broker StatefulSets (default: ballastKubeStatefulSets, else the pods' owners)")
@@ -118,6 +121,8 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 		opstext.Rollout(a.stdout, p, o.Command)
 	case p.Restarter == nil:
 		return rollout.ErrNoRestarter
+	case len(p.Obstacles()) > 0 && !o.unserved:
+		return errors.New("nothing was restarted: " + p.Obstacles()[0])
 	default:
 		return a.rollout(ctx, p, o, flags)
 	}
@@ -129,14 +134,19 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 
 // rollout executes a plan. Each step opens its own connection, because the previous one may have been restarted.
 func (a *app) rollout(ctx context.Context, p *rollout.Plan, o rolloutOptions, flags *pflag.FlagSet) error {
+	emptied := "" // a broker between its drain and its restart, which need not be healthy
 	r := rollout.Rollout{
 		Plan: p, Now: time.Now,
 		Gate: func(ctx context.Context, next string) error {
 			q := o.gate
-			q.Want, q.Next, q.Full, q.Wait = p.Want, next, q.Full || next == "", o.Limit
+			q.Want, q.Next, q.Full, q.Wait = p.Want, cmp.Or(next, emptied), q.Full || next == "", o.Limit
+			emptied = ""
 			return a.gateOpens(ctx, q)
 		},
-		Drain: func(ctx context.Context, id string, remaining int) error { return a.emptied(ctx, id, remaining, o) },
+		Drain: func(ctx context.Context, id string, remaining int) error {
+			emptied = id
+			return a.emptied(ctx, id, remaining, o)
+		},
 		Undrain: func(ctx context.Context, id string) error {
 			return a.quietly(func(q *app) error { return q.undrain(ctx, o.drain(id)) })
 		},
@@ -166,11 +176,17 @@ func (a *app) gateOpens(ctx context.Context, q inspect.Question) error {
 	return fmt.Errorf("a restart is still unsafe after %s: %s", units.Duration(q.Wait), opstext.SomeOf(why, 3))
 }
 
-// emptied drains a broker, after which some more are. What cannot leave it is an error.
+// emptied drains a broker, after which some more are. What cannot leave it is an error, unless that is allowed.
 func (a *app) emptied(ctx context.Context, id string, more int, o rolloutOptions) error {
 	d := o.drain(id)
 	d.Follow, d.More, d.Stands = o.Limit, more, true
-	return a.quietly(func(q *app) error { return q.drain(ctx, d, "table") })
+	return a.quietly(func(q *app) error {
+		err := q.drain(ctx, d, "table")
+		if stranded := exitCode(0); o.unserved && errors.As(err, &stranded) {
+			return nil
+		}
+		return err
+	})
 }
 
 // drain is the order to drain a broker, or to end that.

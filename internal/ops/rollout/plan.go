@@ -60,6 +60,10 @@ type Broker struct {
 	ID      string `json:"broker"`
 	Bundles int    `json:"bundles"` // that the drain moves
 	Leads   bool   `json:"leads,omitempty"`
+
+	Failover   int      `json:"failover,omitempty"`           // of Bundles, those that an isolation policy's secondaries can take over
+	Stranded   int      `json:"stranded,omitempty"`           // bundles that no other broker may serve
+	Namespaces []string `json:"strandedNamespaces,omitempty"` // of those
 }
 
 // Done reports whether there is nothing to restart, finish or wait for.
@@ -201,6 +205,11 @@ func (p *Plan) addBrokers(ctx context.Context, c *connect.Cluster, ids []string)
 	if i := slices.Index(ids, leader); i >= 0 {
 		ids = append(slices.Delete(ids, i, i+1), leader)
 	}
+	policies, err := isolation(ctx, c)
+	if err != nil {
+		c.Logger.Warn("cannot read the isolation policies: the plan may miss bundles that cannot move", "error", err)
+		policies = nil
+	}
 	for _, id := range ids {
 		owned, err := inspect.Served(ctx, c, id)
 		if err != nil {
@@ -209,7 +218,10 @@ func (p *Plan) addBrokers(ctx context.Context, c *connect.Cluster, ids []string)
 		movable := slices.DeleteFunc(owned, func(bundle string) bool {
 			return event.IsBrokerBound(bundle) || c.Extensible() && event.IsSystem(bundle)
 		})
-		p.Brokers = append(p.Brokers, Broker{ID: id, Bundles: len(movable), Leads: id == leader})
+		b := Broker{ID: id, Leads: id == leader}
+		b.classify(policies, movable)
+		b.Bundles = len(movable) - b.Stranded
+		p.Brokers = append(p.Brokers, b)
 	}
 	return nil
 }

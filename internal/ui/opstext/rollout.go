@@ -29,6 +29,15 @@ func Rollout(w io.Writer, p *rollout.Plan, command string) {
 	for _, why := range p.Unavailable {
 		terminal.Line(w, "Blocked", why)
 	}
+	for _, why := range p.Obstacles() {
+		terminal.Line(w, "Obstacle", why)
+	}
+	for _, b := range p.Brokers {
+		if b.Failover > 0 {
+			terminal.Line(w, "Failover", fmt.Sprintf("%s is a required primary of an isolation policy: secondaries can serve "+
+				"%s while it restarts", b.ID, units.Count(b.Failover, "bundle")))
+		}
+	}
 	if len(p.Unfinished) > 0 {
 		terminal.Line(w, "Undrain", SomeOf(p.Unfinished, 3)+", left drained by an earlier rollout")
 	}
