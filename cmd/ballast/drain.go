@@ -132,7 +132,7 @@ func (a *app) drainPlan(ctx context.Context, o operation, d operate.Drain) error
 			terminal.Brokers(a.stdout, n, snap, p.Decisions, 8)
 			fmt.Fprintln(a.stdout)
 		}
-		l.Draining = id
+		l.Draining, l.Predicted = id, p.After
 		l.Warnings = slices.Concat(p.Advice(), placement.Assess(snap, loadmodel.NewScale(snap)).Faults())
 		return p.Decisions, slices.Concat(p.Stay, p.Waiting), nil
 	})

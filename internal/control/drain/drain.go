@@ -51,8 +51,17 @@ type Plan struct {
 	Stay      []plan.LeftOut  `json:"stay,omitempty"`    // for as long as policies and brokers are as they are
 	Hot       []plan.LeftOut  `json:"hot,omitempty"`     // brokers that the drain would overload
 
+	After []Prediction `json:"after,omitempty"` // of the brokers that keep serving
+
 	// Unexplained says how much of the broker's usage is assumed to leave with its bundles, if that is enough to matter.
 	Unexplained plan.Reason `json:"unexplained,omitzero"`
+}
+
+// Prediction is a broker's utilization before and after a drain, as fractions.
+type Prediction struct {
+	Broker string  `json:"broker"`
+	Now    float64 `json:"now"`
+	After  float64 `json:"after"`
 }
 
 // Advice returns the overloads, followed by the assumption behind the prediction.
@@ -117,6 +126,11 @@ func Of(in Input) Plan {
 			compareBool(in.Failures[a.Bundle] > 0, in.Failures[b.Bundle] > 0))
 	})
 	slices.SortFunc(out.Waiting, func(a, b plan.LeftOut) int { return cmp.Compare(a.Bundle, b.Bundle) })
+	for _, i := range open {
+		if before.Known(i) && before.Measured {
+			out.After = append(out.After, Prediction{snap.Brokers[i].ID, before.Utilization(i), p.load.Utilization(i)})
+		}
+	}
 	out.Hot, out.Unexplained = p.overloaded(before), before.Caveat(in.Broker)
 	return out
 }

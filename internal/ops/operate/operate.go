@@ -32,11 +32,12 @@ func On(c *connect.Cluster) *Session { return &Session{Cluster: c, alone: make(c
 // Live is a cluster that is followed, with a look at it, on which orders are checked.
 type Live struct {
 	*Session
-	Views    source.View
-	Look     *cluster.Look
-	Warnings []plan.LeftOut // what an order would do harm to
-	Draining string         // the broker whose drain is planned; "" = it is another operation
-	stop     func()
+	Views     source.View
+	Look      *cluster.Look
+	Warnings  []plan.LeftOut     // what an order would do harm to
+	Predicted []drain.Prediction // by the dry run of a drain
+	Draining  string             // the broker whose drain is planned; "" = it is another operation
+	stop      func()
 }
 
 // readTime is how long load reports and the ownership topic may take to be read.
@@ -111,6 +112,8 @@ type Result struct {
 	Paused   bool             `json:"paused,omitempty"` // moves were paused, which does not hold for orders
 	Gone     bool             `json:"gone,omitempty"`   // a draining broker left the registry
 	Millis   int64            `json:"millis,omitempty"` // how long a drain was followed
+
+	Predicted []drain.Prediction `json:"predicted,omitempty"` // by the dry run of a drain
 }
 
 // Do plans with build, checks the plan as the guard does, and has it carried out where the order says so. There is a
@@ -129,7 +132,7 @@ func (l *Live) Do(ctx context.Context, o Order,
 		return nil, err
 	}
 	verdict := orders.CheckManual(l.Look.Snapshot, decisions)
-	out := &Result{Plan: verdict.Run, Refused: verdict.Refused, LeftOut: left}
+	out := &Result{Plan: verdict.Run, Refused: verdict.Refused, LeftOut: left, Predicted: l.Predicted}
 	if l.Draining != "" { // Modular load reports omit a bundle that holds only transaction coordinators
 		out.Advice = slices.Concat(l.Warnings, l.DrainEffects(ctx, l.Draining))
 	} else {
