@@ -108,7 +108,7 @@ func TestABrokerThatServesNothingReceivesNoMore(t *testing.T) {
 		r.land()
 	}
 	r.failover()
-	if r.run(time.Minute); r.shop.carries(a)+r.shop.carries(faulty) > 0 {
+	if r.run(30 * time.Second); r.shop.carries(a)+r.shop.carries(faulty) > 0 {
 		t.Errorf("%s does not serve bundles, and the drain ended with %v", faulty, r.shop.owner)
 	}
 	back := engine.MoveArgs{Decisions: []plan.Decision{transfer(names[0], r.shop.owner[names[0]], faulty)}}

@@ -17,13 +17,13 @@ type Fault struct {
 }
 
 const (
-	firstProbation = 10 * time.Minute // it doubles with each further fault
+	firstProbation = time.Minute // short, because the cause may not be this broker; it doubles with each further fault
 	faultMemory    = 24 * time.Hour
 )
 
 // until is when the broker can receive bundles again, in Unix ms.
 func (f Fault) until() int64 {
-	return f.At + (firstProbation << min(max(f.Times-1, 0), 6)).Milliseconds()
+	return f.At + (firstProbation << min(max(f.Times-1, 0), 9)).Milliseconds()
 }
 
 // noteFault takes in an outcome at a time in Unix ms.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -73,7 +74,9 @@ type vetter struct {
 	clock   cluster.Clock
 
 	draining atomic.Bool // a drain has begun since the last observation
-	awake    []string    // the brokers that answered in the last observation; nil = there was none
+
+	mu    sync.Mutex
+	awake []string // the brokers that answered in the last observation; nil = there was none
 }
 
 // vet puts a vetter between a governing Service and the cluster.
@@ -93,7 +96,7 @@ type vettedViewer struct {
 	*vetter
 }
 
-// Look implements cluster.Viewer, for one goroutine at a time.
+// Look implements cluster.Viewer.
 func (v vettedViewer) Look(ctx context.Context, now time.Time) (*cluster.Look, error) {
 	look, err := v.viewer.Look(ctx, now)
 	if err == nil && v.wake(ctx, look.Snapshot) {
@@ -112,6 +115,7 @@ func (v vettedViewer) Look(ctx context.Context, now time.Time) (*cluster.Look, e
 // takes seconds for each of the first topics that it loads; those are then no client's.
 func (v *vetter) wake(ctx context.Context, snap *balance.Snapshot) bool {
 	awake, joined := []string{}, []string(nil)
+	v.mu.Lock()
 	for i := range snap.Brokers {
 		if b := &snap.Brokers[i]; b.Stale.Code != source.StaleNoAnswer.ID {
 			if awake = append(awake, b.ID); v.awake != nil && !slices.Contains(v.awake, b.ID) {
@@ -119,7 +123,8 @@ func (v *vetter) wake(ctx context.Context, snap *balance.Snapshot) bool {
 			}
 		}
 	}
-	if v.awake = awake; joined == nil {
+	v.awake = awake
+	if v.mu.Unlock(); joined == nil {
 		return false
 	}
 	until := v.clock.Now().Add(wakeTime)
