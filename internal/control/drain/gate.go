@@ -34,6 +34,8 @@ var (
 	GateAnomaly = plan.Code{ID: "GATE_ANOMALY", Template: "{code}: {text}"}
 	GateNoRoom  = plan.Code{ID: "GATE_NO_ROOM",
 		Template: "the other brokers lack the headroom to replace {next}: {text}"}
+	GateUnderstated = plan.Code{ID: "GATE_DEMAND_UNKNOWN",
+		Template: "the broker was saturated until its latest moves, so the headroom is unknown until its next reports"}
 	GateNoLeader  = plan.Code{ID: "GATE_NO_LEADER", Template: "the load manager has no leader"}
 	GateNotCaught = plan.Code{ID: "GATE_LOG_NOT_READ",
 		Template: "the service unit state channel has not been fully read"}
@@ -145,15 +147,16 @@ func Gate(f Facts) []plan.LeftOut {
 	if f.Room && len(out) == 0 {
 		for _, next := range f.candidates() {
 			if out = f.NoRoom(next); len(out) > 0 {
-				break
+				return out
 			}
 		}
+		return f.understated()
 	}
 	return out
 }
 
-// unhealthy lists the brokers that fail their health check, except the one that is to be restarted. If all fail while
-// clients have traffic, the check itself is at fault.
+// unhealthy lists the brokers that fail their health check, unless one of them is to be restarted. If all fail
+// while clients have traffic, the check itself is at fault.
 func (f *Facts) unhealthy() (out []plan.LeftOut) {
 	if why := placement.AllUnhealthy(f.Snapshot); !why.IsZero() {
 		if loadmodel.Of(f.Snapshot).Idle() {
@@ -161,10 +164,24 @@ func (f *Facts) unhealthy() (out []plan.LeftOut) {
 		}
 		return nil
 	}
+	if next := f.Snapshot.BrokerIndex(f.Next); next >= 0 && f.Snapshot.Brokers[next].Unhealthy != "" {
+		return nil
+	}
 	for i := range f.Snapshot.Brokers {
 		b := &f.Snapshot.Brokers[i]
-		if b.Unhealthy != "" && b.ID != f.Next && f.Silent[b.ID]+f.NotReady[b.ID] == "" {
+		if b.Unhealthy != "" && f.Silent[b.ID]+f.NotReady[b.ID] == "" {
 			out = append(out, plan.LeftOut{Broker: b.ID, Why: GateUnhealthy.Because(plan.S("error", b.Unhealthy))})
+		}
+	}
+	return out
+}
+
+// understated lists the brokers whose clients may want more than the load model knows.
+func (f *Facts) understated() (out []plan.LeftOut) {
+	scale := loadmodel.NewScale(f.Snapshot)
+	for i, id := range f.Snapshot.BrokerIDs() {
+		if scale.Understated(i) {
+			out = append(out, plan.LeftOut{Broker: id, Why: GateUnderstated.Because()})
 		}
 	}
 	return out

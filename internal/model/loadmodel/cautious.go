@@ -26,6 +26,18 @@ func (s *Scale) HostIsBusy(broker int) bool {
 	return s.snap.History.Brokers[s.snap.Brokers[broker].ID].BackgroundSince != 0 && s.Background[broker] > 0
 }
 
+// Understated reports whether a broker was out of a resource when its bundles, including those that have left since,
+// were measured. Its clients may then want more than any statistics show.
+func (s *Scale) Understated(broker int) bool {
+	h := s.snap.History.Brokers[s.snap.Brokers[broker].ID]
+	for r, weight := range s.Weight {
+		if h.MovedAt != 0 && s.Measured && weight > 0 && h.Limit[r] > 0 && h.Usage[r] >= saturation*h.Limit[r] {
+			return true
+		}
+	}
+	return false
+}
+
 // Unexplained returns the part of a broker's utilization that its traffic does not explain, as a fraction, without what
 // is known to stay when its bundles leave. It is the same in the cautious model.
 func (m *Model) Unexplained(broker int) float64 {
@@ -33,7 +45,7 @@ func (m *Model) Unexplained(broker int) float64 {
 }
 
 // Cautious returns a model for predictions that must not be too low: all unexplained CPU moves with the bundles, in
-// proportion to their load and clients. Before any move, utilizations are the same as in m.
+// proportion to their load and clients, and no bundle is presumed cheap. Before any move, utilizations are as in m.
 func (m *Model) Cautious() *Model {
 	out := m.Clone()
 	if m.extra != nil {
@@ -55,6 +67,9 @@ func (m *Model) Cautious() *Model {
 		if weight > 0 {
 			owner := m.snap.BrokerIndex(m.snap.Bundles[i].Owner)
 			out.extra[i] = m.loose(owner) * weight / weights[owner]
+			if cost := m.snap.History.Bundles[m.snap.Bundles[i].Name]; cost.CPU < 0 && !cost.Followed {
+				out.extra[i], scale.Fixed[owner][CPU] = out.extra[i]-cost.CPU, scale.Fixed[owner][CPU]+cost.CPU
+			}
 			if now := m.Owner(i); now >= 0 {
 				out.accounts[now].clients.CPU += out.extra[i]
 			}

@@ -27,9 +27,6 @@ func TestInvariants(t *testing.T) {
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			if why := knownFaults[seed]; why != "" {
-				t.Skip(why)
-			}
 			a := &audit{t: t, world: newWorld(seed), fixable: map[string]time.Duration{},
 				arrived: map[string]time.Duration{}}
 			_, err := drive.Shipped{Kind: a.kind, Commands: a.commands, Stepped: a.step,
@@ -49,11 +46,6 @@ func TestInvariants(t *testing.T) {
 			}
 		})
 	}
-}
-
-// knownFaults are the seeds that show a fault which is not fixed yet.
-var knownFaults = map[uint64]string{
-	20: "on a Modular cluster, the gate underestimates load seconds after a bundle has moved twice",
 }
 
 // audit checks the invariants without the product's placement rules.
