@@ -42,7 +42,7 @@ func TestABusyHostIsGivenLess(t *testing.T) {
 			t.Errorf("broker %d uses %.0f %% of a core, want about %.0f: all have %.0f", i, x, want, cpu)
 		}
 	}
-	want := "30% of the CPU of b000:8080 stayed when bundles left, so it gets less traffic"
+	want := "30% of the CPU of b000:8080 is expected to stay when bundles leave, so it gets less traffic"
 	if len(told) != 2 || !strings.HasPrefix(told[1], want) {
 		t.Errorf("told %q, want %q", told, want)
 	}

@@ -16,8 +16,8 @@ var (
 	otherWork = plan.Code{ID: "HOST_HAS_OTHER_WORK",
 		Template: "{broker} has {cpu}% background CPU load, so it gets less traffic: check what else runs on its host"}
 	cpuStays = plan.Code{ID: "CPU_STAYS_ON_BROKER",
-		Template: "{cpu}% of the CPU of {broker} stayed when bundles left, so it gets less traffic: check what else runs " +
-			"on its host, or else {bundles} remaining bundles, such as {bundle}"}
+		Template: "{cpu}% of the CPU of {broker} is expected to stay when bundles leave, so it gets less traffic: check " +
+			"what else runs on its host, or else {bundles} remaining bundles, such as {bundle}"}
 	costlyBundles = plan.Code{ID: "CPU_BEYOND_TRAFFIC",
 		Template: "{broker} uses {cpu}% of its CPU beyond what its traffic explains, so it gets less traffic: that is " +
 			"attributed to {bundles} of its bundles, most of all {bundle}; check their batching and subscriptions"}
@@ -41,7 +41,7 @@ func (b *history) costliest(bundles []int) (top int32, count int) {
 
 // explainCPU returns the advice for a broker that uses notably more CPU than its traffic explains, or nil.
 func (a *projection) explainCPU(snap *balance.Snapshot, broker int) (*plan.Code, []plan.Number) {
-	cpu := a.scale.Background[broker]
+	cpu := snap.History.Brokers[a.brokers[broker]].Background
 	if cpu == 0 && a.cpu == nil {
 		return nil, nil
 	}
@@ -61,6 +61,21 @@ func (a *projection) explainCPU(snap *balance.Snapshot, broker int) (*plan.Code,
 		code = &cpuStays
 	}
 	return code, append(numbers(cpu+attributed), plan.N("bundles", count), plan.S("bundle", a.names[top]))
+}
+
+// hedge makes an overloaded broker shed more than its presumed costs require, until its reports cover the moves. It
+// counts part of the presumed CPU as if it also stayed: it can be the host's, and on real brokers the last messages
+// are the cheapest (TestCPULimitedBrokerIsRelieved).
+func (a *projection) hedge(snap *balance.Snapshot) {
+	const stays = 0.75
+	for i := 0; a.cpu != nil && i < len(a.brokers); i++ {
+		h := snap.History.Brokers[a.brokers[i]]
+		top, _ := a.costliest(snap.Brokers[i].Bundles)
+		if top != none && h.Usage[loadmodel.CPU]*a.perUnit(i, loadmodel.CPU) > a.scale.Limit &&
+			!snap.History.Bundles[a.names[top]].Followed && a.cpu[top] < h.Attributed/2 {
+			a.scale.Background[i] += stays * h.Attributed
+		}
+	}
 }
 
 // doubt is the share of a broker's load that may be misattributed. No plan aims at less skew than that.

@@ -56,6 +56,7 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 		raw: make([]float64, len(b.minutes)), excess: make([]float64, n), level: make([]float64, n),
 		noise: make([]float64, n), risk: make([]float64, n), active: make([]bool, n), size: make([][]float64, n)}
 	a.overhead = a.commonOverhead()
+	a.hedge(snap)
 	a.trackUnexplained(unexplained, snap.Now)
 	a.counts = [...]counted{a.newCounted(forTopics, b.topics, b.topicSums, minTopicGap),
 		a.newCounted(forConnections, b.clients, b.clientSums, minConnectionGap)}

@@ -11,7 +11,7 @@ type History struct {
 	// Revision changes with Bundles, with any broker's Background, and when a move begins or ends to test them.
 	Revision int64 `json:"revision,omitempty"`
 
-	// ProvisionalUntil is set while Bundles rests on a single snapshot, in which traffic may have been changing.
+	// ProvisionalUntil is set while Bundles rests on its first readings, in which traffic may have been changing.
 	ProvisionalUntil int64 `json:"provisionalUntil,omitempty"`
 
 	// Readings has the bundles whose statistics were not accepted as they stand, by name. It is not stored.

@@ -29,6 +29,8 @@ const (
 	reserve = 0.1
 	// acquitted scales the suspicion of a bundle whose namespace costs nothing extra on another broker.
 	acquitted = 0.02
+	// warmUp is the time after its start, in ms, in which a broker's own JIT can look like other work on its host.
+	warmUp = 600_000
 	// leastShare bounds how many bundles of a broker are tracked.
 	leastShare = 0.0002
 )
@@ -62,7 +64,7 @@ func (s *step) attribute(p *prices) {
 	if len(due) == 0 {
 		return
 	}
-	if s.first {
+	if len(s.past.Bundles) == 0 {
 		s.h.ProvisionalUntil = s.snap.Now + Interval(s.snap.Settings) + reportDelay
 	}
 	snap := *s.snap
@@ -120,8 +122,16 @@ func (s *step) residualIsDue(broker int, residual float64, priced bool) bool {
 		b.ResidualSince, b.ResidualBytes = now, bytes
 	}
 	b.Residual = residual
-	return s.first && (overloaded || residual > 0) && !s.lagging() || known && s.tested[broker] ||
-		now-b.ResidualSince >= residualHold(s.snap, overloaded)
+	unwatched := s.first || overloaded && now-s.past.At > SettlingTime(s.snap.Settings) // it may have lasted for long
+	return unwatched && (residual > 0 || s.anyOverloaded()) && !s.lagging() ||
+		s.tested[broker] && (known || overloaded && residual > 0) || now-b.ResidualSince >= residualHold(s.snap, overloaded)
+}
+
+// anyOverloaded reports whether a broker's CPU is above the overload threshold. Only then is it urgent to know that
+// another one's bundles are cheap.
+func (s *step) anyOverloaded() bool {
+	weight, limit := weightsOf(s.snap, s.h.Weights).CPU, overloadLimit(s.snap)
+	return slices.ContainsFunc(s.latest, func(x sample) bool { return weight*x.usage[CPU] > limit*x.limit[CPU] })
 }
 
 // residualHold is how long a residual must last, in ms: beyond the next statistics, or several of them.
@@ -163,7 +173,7 @@ func (s *step) retract() {
 	if math.Abs(is-was) <= 2*steady*was+IdleBytes {
 		return
 	}
-	s.h.Bundles, s.h.ProvisionalUntil, s.h.Revision = nil, 0, s.past.Revision+1
+	s.h.Bundles, s.ownsBundles, s.h.ProvisionalUntil, s.h.Revision = nil, false, 0, s.past.Revision+1
 	for i := range s.brokers {
 		b := &s.brokers[i]
 		b.Usage[CPU], b.Attributed, b.Background = max(0, b.Usage[CPU]-b.Attributed-b.Background), 0, 0
@@ -201,7 +211,11 @@ func (s *step) distribute(broker int, suspects []suspect, residual, vanished flo
 		weight := math.Abs(x.CPU) + fresh*ratio(x.suspicion, suspicion)
 		x.CPU = max(x.CPU+residual*ratio(weight, assumed+fresh), -(1-reserve)*x.priced)
 		if x.CPU > 0 && !x.Moved && !x.Followed {
-			x.CPU, host = (1-stays)*x.CPU, host+stays*x.CPU
+			part := stays
+			if x.priced+x.CPU+host > overloadLimit(s.snap)*s.latest[broker].limit[CPU] {
+				part = 1 - reserve // no broker could take the bundle, so no move would ever test the presumption
+			}
+			x.CPU, host = (1-part)*x.CPU, host+part*x.CPU
 		}
 		total += math.Abs(x.CPU)
 	}
@@ -219,7 +233,7 @@ func (s *step) distribute(broker int, suspects []suspect, residual, vanished flo
 	slices.Sort(*tracked)
 	if b.Background = max(0, host) * boolean(total >= noise); b.Background == 0 || len(*tracked) > 0 {
 		b.BackgroundSince = 0
-	} else if b.BackgroundSince == 0 {
+	} else if b.BackgroundSince == 0 && !s.first && s.snap.Now-s.snap.Brokers[broker].StartedAt > warmUp {
 		b.BackgroundSince = s.snap.Now
 	}
 	b.Residual, b.ResidualSince, s.h.Revision, s.tested[broker] = 0, 0, s.past.Revision+1, true

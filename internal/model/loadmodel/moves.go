@@ -33,7 +33,9 @@ func (s *step) followMoves(p *prices) {
 		}
 		if from := snap.BrokerIndex(was.Owner); from >= 0 {
 			moved[from] = moved[from].Plus(t)
-			for r, x := range p.Cost(t) {
+			certain := t
+			certain.CPU *= boolean(s.past.Bundles[was.Name].Followed) // a presumption must not hide a reported overload
+			for r, x := range p.Cost(certain) {
 				s.brokers[from].Shed[r] += x
 			}
 		}
@@ -48,7 +50,7 @@ func (s *step) followMoves(p *prices) {
 			if kept++; was.Owner != b.Owner {
 				move(was, b.Owner)
 			}
-		case b.OwnerSince > 0 && snap.Now-b.OwnerSince < interval: // from an unknown broker
+		case len(s.before.Bundles) > 0 && b.OwnerSince > 0 && snap.Now-b.OwnerSince < interval: // from an unknown broker
 			move(&balance.Bundle{Stats: b.Stats, Known: b.Known}, b.Owner)
 		}
 	}
