@@ -1,0 +1,180 @@
+//go:build integration
+
+package integration
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/integration/harness"
+	"github.com/ballast-lb/ballast/integration/traffic"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+)
+
+// cpuLimit is the quota of each broker, in cores.
+const cpuLimit = 0.25
+
+// pulsarDefaults undoes the harness's shorter intervals.
+func pulsarDefaults(manager harness.Manager) harness.Options {
+	return harness.Options{Manager: manager, Conf: map[string]string{
+		"statsUpdateFrequencyInSecs": "60", "statsUpdateInitialDelayInSecs": "60",
+		"loadBalancerReportUpdateMaxIntervalMinutes": "15",
+	}}
+}
+
+// limited is three brokers with a CPU quota, which serve equal message rates from one namespace.
+type limited struct {
+	c    *harness.Cluster
+	load *traffic.Run
+}
+
+// startLimited returns when the brokers have reported the workload for two minutes. change alters the topics of the
+// first broker. What a message costs depends on the machine, so all rates rise until that broker uses the target
+// fraction of its quota. With burn, another process then takes the rest.
+func startLimited(t *testing.T, manager harness.Manager, change func(*traffic.Topic), target float64,
+	burn bool) limited {
+	t.Helper()
+	c := pool.Get(t, pulsarDefaults(manager))
+	c.SetDynamic(t, "loadBalancerSheddingEnabled", "false")
+	ns, brokers := c.CreateNamespace(t, 36), c.Brokers()
+	c.Place(t, ns, brokers...)
+	owners := c.Owners(t, ns)
+	layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), TopicsPerBundle: 1, Rate: 300})
+	for i := range layout {
+		if layout[i].Batching = true; owners[layout[i].Bundle] == brokers[0].ID {
+			change(&layout[i])
+		}
+	}
+	w := limited{c, traffic.Start(t, c.ServiceURL(), layout, traffic.Options{})}
+	w.load.AwaitFlow(t)
+	w.load.WarmUp()
+	for _, b := range brokers {
+		b.LimitCPU(t, cpuLimit)
+	}
+	time.Sleep(10 * time.Second) // for the JIT
+	factor, used := 3*target, 0.0
+	for ; factor < 40; factor *= min(1.5, 1.15*target/used) {
+		w.load.SetLoad(factor)
+		if used = w.utilization(t, 8*time.Second)[0]; used >= target {
+			break
+		}
+	}
+	if harness.Figure(t, "msg/s of all producers", int(factor*layout.Rate())); burn {
+		brokers[0].BurnCPU(t, (1-used)*cpuLimit)
+	}
+	time.Sleep(85 * time.Second)
+	harness.Figure(t, "CPU before, %", percents(w.utilization(t, 30*time.Second)))
+	return w
+}
+
+// utilization measures the containers' CPU over the next d, as fractions of the quota.
+func (w limited) utilization(t *testing.T, d time.Duration) []float64 {
+	used := w.c.CPUOver(t, d)
+	for i := range used {
+		used[i] /= cpuLimit
+	}
+	return used
+}
+
+func percents(fractions []float64) string {
+	var all []string
+	for _, x := range fractions {
+		all = append(all, fmt.Sprintf("%.0f", 100*x))
+	}
+	return strings.Join(all, ", ")
+}
+
+// One broker is at its CPU limit although all handle the same message rate. Ballast relieves it, and blames
+// the host only if it is to blame.
+func TestCPULimitedBrokerIsRelieved(t *testing.T) {
+	full(t)
+	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular} {
+		for _, cause := range []struct {
+			name   string
+			change func(*traffic.Topic)
+			target float64
+		}{
+			{"unbatched", func(x *traffic.Topic) { x.Batching = false }, 0.95},
+			{"process", func(*traffic.Topic) {}, 0.42},
+			{"subscriptions", func(x *traffic.Topic) { x.Subscriptions, x.Rate, x.Batching = 9, x.Rate/5, false }, 0.95},
+		} {
+			t.Run(manager.String()+"-"+cause.name, func(t *testing.T) {
+				burn := cause.name == "process"
+				startLimited(t, manager, cause.change, cause.target, burn).relieve(t, burn)
+			})
+		}
+	}
+}
+
+func (w limited) relieve(t *testing.T, hostIsBusy bool) {
+	const window, length = 12 * time.Second, 130 * time.Second
+	begun := time.Now()
+	leader := start(t, w.c, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress=")
+	var overloadedUntil time.Duration
+	var used []float64
+	for time.Since(begun) < length {
+		used = w.utilization(t, window)
+		if t.Logf("%3.0fs: %s", time.Since(begun).Seconds(), percents(used)); slices.Max(used) >= 0.85 {
+			overloadedUntil = time.Since(begun)
+		}
+	}
+	records := decisions(t, w.c, begun)
+	_, moves := outcomes(records)
+	first := slices.IndexFunc(records, func(r engine.Record) bool { return r.Kind == engine.KindOutcome })
+	_, log := leader.text()
+	if t.Log(log); first < 0 {
+		t.Fatal("no bundle moved")
+	}
+	for _, r := range records {
+		if r.Verdict != nil && len(r.Verdict.Run) > 0 {
+			harness.Figure(t, "moves started after, s", seconds(time.UnixMilli(r.At).Sub(begun)))
+		}
+	}
+	harness.Figure(t, "first move done after, s", seconds(time.UnixMilli(records[first].At).Sub(begun)))
+	harness.Figure(t, "every broker below 85% from, s", seconds(overloadedUntil))
+	harness.Figure(t, "CPU after, %", percents(used))
+	harness.Figure(t, "bundles moved", len(moves))
+	if slices.Max(used) >= 0.85 {
+		t.Errorf("CPU ends at %s%%", percents(used))
+	}
+	if !hostIsBusy && strings.Contains(log, "HOST_HAS_OTHER_WORK") {
+		t.Error("the host is blamed for what the bundles cost")
+	}
+	if code := leader.stop(t); code != 0 {
+		t.Errorf("exit code %d", code)
+	}
+	if err := w.load.Stop(t).Err(); err != nil {
+		t.Error(err)
+	}
+}
+
+// What a drain predicts for CPU-limited brokers is not much too high, and hardly too low.
+func TestDrainPredictsCPU(t *testing.T) {
+	full(t)
+	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular} {
+		t.Run(manager.String(), func(t *testing.T) {
+			w := startLimited(t, manager, func(x *traffic.Topic) { x.Batching = false }, 0.6, false)
+			drained := w.c.Brokers()[0].ID
+			stdout, stderr, _ := run(t, w.c, "drain", drained, "-o", "json")
+			var plan struct{ Predicted []drain.Prediction }
+			if err := json.Unmarshal([]byte(stdout), &plan); err != nil || len(plan.Predicted) != 2 {
+				t.Fatalf("no prediction for two brokers: %v\n%s%s", err, stdout, stderr)
+			}
+			command(t, w.c, 0, "drain", drained, "--execute")
+			time.Sleep(15 * time.Second)
+			used := w.utilization(t, 30*time.Second)[1:]
+			harness.Figure(t, "CPU predicted, %", percents([]float64{plan.Predicted[0].After, plan.Predicted[1].After}))
+			harness.Figure(t, "CPU after, %", percents(used))
+			for i, x := range plan.Predicted {
+				if x.After < used[i]-0.05 || x.After > used[i]+0.1 {
+					t.Errorf("%+v, but it uses %.2f", x, used[i])
+				}
+			}
+		})
+	}
+}
