@@ -153,7 +153,8 @@ func (w limited) relieve(t *testing.T, hostIsBusy bool) {
 	}
 }
 
-// What a drain predicts for CPU-limited brokers is not much too high, and hardly too low.
+// What a drain predicts for CPU-limited brokers is hardly too low, and at most 10 points too high. The latter does not
+// hold in every run; see docs/benchmarks.md.
 func TestDrainPredictsCPU(t *testing.T) {
 	full(t)
 	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular} {
