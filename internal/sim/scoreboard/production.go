@@ -49,6 +49,17 @@ func manyTopics(bundles []simulate.Bundle, _ float64) {
 	}
 }
 
+// unbatched makes the bundles of the first of three brokers cost 2.2 times the usual CPU.
+func unbatched(bundles []simulate.Bundle, _ float64) {
+	for i := 0; i < len(bundles); i += 3 {
+		t := &bundles[i].Traffic
+		t.CPU = 1.2 * cost.CPUPerMB * t.Throughput() / 1e6
+	}
+}
+
+// costlyBundle makes the first bundle cost two cores more, as a Key_Shared subscription with a slow consumer can.
+func costlyBundle(bundles []simulate.Bundle, _ float64) { bundles[0].Traffic.CPU = 200 }
+
 // antiAffinity is two namespaces of one anti-affinity group, each on one of six brokers.
 func antiAffinity(seed uint64) scenario.Scenario {
 	const blue = 32

@@ -118,6 +118,14 @@ func Scenarios() []Scenario {
 	out = append(out, Scenario{Name: "anti-affinity", make: antiAffinity,
 		Shows: "two namespaces of an anti-affinity group, each on one of 6 brokers"})
 
+	three := town{sizes: alike(3), bundles: 33, load: 0.45, skew: 0.3, shape: flicker, length: 30 * minute}
+	add("unbatched", "equal traffic on 3 brokers, but on one it costs 2.2x the CPU",
+		with(three, func(t *town) { t.change = unbatched }))
+	add("costly-bundle", "one bundle with ordinary traffic costs half of a broker's CPU",
+		with(three, func(t *town) { t.change = costlyBundle }))
+	add("busy-host", "another process takes half of one broker's CPU",
+		with(three, func(t *town) { t.background = 200 }))
+
 	bad := town{sizes: alike(6), bundles: 96, load: 0.4, skew: 0.6, owner: leaning(6), shape: flicker, settle: 10 * minute}
 	figures := func(f simulate.FigureFaults, brokers int) []scenario.Change {
 		var all []scenario.Change

@@ -33,6 +33,8 @@ type town struct {
 	settle  time.Duration // 0 = settle
 	length  time.Duration // 0 = one hour
 	samples time.Duration // between two samples; 0 = 10 s
+
+	background float64 // percent of one core that another process takes on the first broker
 }
 
 // alike are n brokers of size 1.
@@ -61,6 +63,7 @@ func (t town) scenario() scenario.Scenario {
 		capacity += size
 		brokers = append(brokers, machine(i, size))
 	}
+	brokers[0].Background.CPU = t.background
 	total := t.load * capacity * full
 	bundles := make([]simulate.Bundle, t.bundles)
 	topics := 0
