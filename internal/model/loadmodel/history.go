@@ -79,6 +79,9 @@ func (s *step) average(halfLife time.Duration) {
 	var predicted, reported Vector
 	for i := range s.brokers {
 		for r := range reported {
+			if b := &s.brokers[i]; b.Usage[r] == 0 && !averageTraffic(*b).Idle() { // the broker had not measured it yet
+				b.Usage[r] = s.latest[i].usage[r]
+			}
 			predicted[r], reported[r] = predicted[r]+s.brokers[i].Usage[r], reported[r]+s.latest[i].usage[r]
 		}
 	}

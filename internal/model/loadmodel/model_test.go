@@ -111,6 +111,23 @@ func TestBookieWritesMoveWithInboundTraffic(t *testing.T) {
 		loadmodel.NewScale(snap).Cost(loadmodel.Traffic{BytesIn: 125})[loadmodel.BandwidthOut], 2)
 }
 
+// A broker reports no usage in its first minute, and its first measurement can cover only part of the traffic.
+func TestPricesFromAFirstMeasurement(t *testing.T) {
+	c, tracker := equal(80), new(loadmodel.Tracker)
+	var snap *balance.Snapshot
+	for _, covered := range []float64{0, 0.6} {
+		c.Now += 5000
+		snap = c.Snapshot()
+		for _, b := range snap.Brokers {
+			b.Load.BandwidthOut.Usage = covered * (b.Load.BandwidthOut.Usage + b.Load.BandwidthIn.Usage)
+			b.Load.BandwidthIn.Usage *= covered
+		}
+		tracker.Observe(snap)
+	}
+	out := func(x loadmodel.Traffic) float64 { return loadmodel.NewScale(snap).Cost(x)[loadmodel.BandwidthOut] }
+	near(t, "bookie writes / dispatch", out(loadmodel.Traffic{BytesIn: 1})/out(loadmodel.Traffic{BytesOut: 1}), 1)
+}
+
 func TestTopBundlesOnly(t *testing.T) {
 	snap := equal(80).Snapshot()
 	for i := range 3 {

@@ -95,9 +95,10 @@ func fitPrices(samples []sample, h *load.History) prices {
 
 func plausibleCPU(t Traffic) float64 { return maxCPUPerByte*t.Bytes() + maxCPUPerMessage*t.Messages }
 
-// timesCounted returns how often brokers count each byte of their traffic: once, unless all busy ones agree on more.
+// timesCounted returns how often brokers count each byte of their traffic. That is once, unless all busy ones agree on
+// more. It is less if their measurement began before the traffic did, which would otherwise hide the writes to bookies.
 func timesCounted(samples []sample) float64 {
-	const busy, agree = 0.05, 1.15
+	const busy, agree, least = 0.05, 1.15, 0.1
 	var times []float64
 	for i := range samples {
 		if s := &samples[i]; s.ok && s.traffic.BytesIn*kbitPerByte > busy*s.limit[BandwidthIn]/maxInterfaces &&
@@ -105,10 +106,14 @@ func timesCounted(samples []sample) float64 {
 			times = append(times, s.usage[BandwidthIn]/(s.traffic.BytesIn*kbitPerByte))
 		}
 	}
-	if x := median(times, 1); len(times) >= 2 && x < agree*times[0] {
-		return clamp(math.Round(x), 1, maxInterfaces)
+	switch x := median(times, 1); {
+	case len(times) < 2 || x < least || x >= agree*times[0]:
+		return 1
+	case x < 1/agree:
+		return x
+	default:
+		return min(math.Round(x), maxInterfaces)
 	}
-	return 1
 }
 
 // messageWeight is the fraction of CPU cost that follows messages rather than bytes. It starts at a half and changes in
