@@ -66,6 +66,7 @@ type claim struct {
 	m      *Mover
 	bundle string
 	topic  string // "" = no name is known
+	racing bool   // against clients: the destination is asked without using up the hint
 }
 
 // newClaim prefers a persistent topic that exists. The Extensible load manager needs no claim.
@@ -102,7 +103,7 @@ func (c *claim) lookUp(ctx context.Context, destination string, force bool) stri
 }
 
 func (c *claim) try(ctx context.Context, destination string, force bool) (owner string, err error) {
-	if leader := c.m.hintKeeper(ctx, destination); leader != "" {
+	if leader := c.hintKeeper(ctx, destination); leader != "" {
 		free, err := c.m.o.Hints.UseHint(ctx, leader, c.topic)
 		if !free && (err == nil || !force) {
 			return "", err
@@ -114,8 +115,9 @@ func (c *claim) try(ctx context.Context, destination string, force bool) (owner 
 }
 
 // hintKeeper is the broker that stores a move's destination as a hint, or "".
-func (m *Mover) hintKeeper(ctx context.Context, destination string) string {
-	if m.o.Hints == nil || destination == "" {
+func (c *claim) hintKeeper(ctx context.Context, destination string) string {
+	m := c.m
+	if m.o.Hints == nil || destination == "" || c.racing {
 		return ""
 	}
 	m.mu.Lock()
@@ -137,10 +139,13 @@ func (m *Mover) hintKeeper(ctx context.Context, destination string) string {
 
 // take looks the bundle up from before it is free until stop is called: otherwise the clients that come back first
 // would have the cluster choose a broker. Where nothing runs beside the unload it is looked up only afterwards.
+// It leaves the hint alone, which sends a client that wins to the destination too. With the hint used up, a fifth of
+// the moves on real brokers had to be repeated.
 func (m *Mover) take(ctx context.Context, d plan.Decision, c claim) (stop func()) {
 	if !m.o.Reported || d.Destination == "" {
 		return func() {}
 	}
+	c.racing = true
 	return cluster.Meanwhile(ctx, m.o.Clock, m.o.Request, func(ctx context.Context) {
 		for ctx.Err() == nil {
 			c.lookUp(ctx, d.Destination, false)
