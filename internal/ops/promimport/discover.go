@@ -194,7 +194,7 @@ func replicaLabels(brokers model.Matrix) []string {
 		case x.Values[0].Timestamp < y.Values[len(y.Values)-1].Timestamp &&
 			y.Values[0].Timestamp < x.Values[len(x.Values)-1].Timestamp:
 			for name := range model.LabelSet(x.Metric).Merge(model.LabelSet(y.Metric)) {
-				if x.Metric[name] != y.Metric[name] && name.IsValidLegacy() {
+				if x.Metric[name] != y.Metric[name] && model.LegacyValidation.IsValidLabelName(string(name)) {
 					differing[string(name)] = true
 				}
 			}
