@@ -23,6 +23,8 @@ type scoreboardOptions struct {
 	traceStep             time.Duration
 	traceStepGiven        bool
 	traceUtilization      float64 // percent
+	traceNoise            float64 // percent
+	statsInterval         time.Duration
 }
 
 func newScoreboard(a *app) *cobra.Command {
@@ -33,6 +35,7 @@ func newScoreboard(a *app) *cobra.Command {
 		Long: `Runs every strategy on every scenario and prints how much overload remained and how many topics moved.
 Hindsight is Ballast with its default settings, assembled as in "ballast run --mode govern --take-over". None is a
 cluster without load shedding. The others are Pulsar's strategies: * is tuned, ** is tuned aggressively.
+Hindsight/Modular is Ballast on a Modular cluster; JSON and YAML include it only if --strategy names it.
 
 OVERLOAD    time with a broker above 85% utilization
 TOPICS/DAY  TOPICS, scaled to 24 hours
@@ -43,15 +46,21 @@ AT LEAST    lower bound of the topics that had to move
 AGAIN       moves of bundles that had moved before
 FUTILE      moves that ended where they began
 PLAN        planning time per cycle; the only figure that varies between runs
+ABOVE 100%  time with more demand on a broker than it can serve
+UNAVOIDABLE the part of OVERLOAD that the best possible placement has too
 
 --trace runs your own traffic on 8 brokers and 128 bundles. The file has up to 64 MiB and 31 days. It is a Grafana
 CSV export, the JSON of a Prometheus range query, or CSV with one topic per line, such as "orders,120,135,410".`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
-			for _, name := range []string{"trace", "trace-step", "trace-utilization"} {
+			for _, name := range []string{"trace", "trace-step", "trace-utilization", "trace-noise"} {
 				if o.trace == "" && cmd.Flags().Changed(name) {
 					return fmt.Errorf("--%s needs a trace: add --trace FILE", name)
 				}
+			}
+			if d := o.statsInterval; cmd.Flags().Changed("stats-interval") &&
+				(d < time.Second || d > 10*time.Minute || d%time.Second != 0) {
+				return fmt.Errorf("--stats-interval is %v: it must be whole seconds from 1s to 10m", d)
 			}
 			o.traceStepGiven = cmd.Flags().Changed("trace-step")
 			if o.output == "markdown" {
@@ -71,6 +80,10 @@ CSV export, the JSON of a Prometheus range query, or CSV with one topic per line
 		"time between two values of a trace without timestamps")
 	cmd.Flags().Float64Var(&o.traceUtilization, "trace-utilization", 45,
 		"mean broker utilization to scale the trace to, in percent")
+	cmd.Flags().Float64Var(&o.traceNoise, "trace-noise", 0,
+		"vary each bundle's traffic by up to this `percent`, anew every 10s")
+	cmd.Flags().DurationVar(&o.statsInterval, "stats-interval", 0,
+		"the brokers' statsUpdateFrequencyInSecs, such as 10s (default: 1m)")
 	cmd.MarkFlagsMutuallyExclusive("trace", "scenario")
 	return cmd
 }
@@ -83,6 +96,9 @@ func (o scoreboardOptions) chosenScenarios(stderr io.Writer) ([]scoreboard.Scena
 	if !(o.traceUtilization >= 1 && o.traceUtilization <= 100) {
 		return nil, fmt.Errorf("--trace-utilization is %v: it must be a percentage from 1 to 100", o.traceUtilization)
 	}
+	if !(o.traceNoise >= 0 && o.traceNoise <= 100) {
+		return nil, fmt.Errorf("--trace-noise is %v: it must be a percentage from 0 to 100", o.traceNoise)
+	}
 	file, err := os.Open(o.trace)
 	if err != nil {
 		return nil, fmt.Errorf("--trace: %w", err)
@@ -92,6 +108,7 @@ func (o scoreboardOptions) chosenScenarios(stderr io.Writer) ([]scoreboard.Scena
 	if err != nil {
 		return nil, fmt.Errorf("--trace %s: %w", o.trace, err)
 	}
+	trace.Noise = o.traceNoise / 100
 	trace.UseStep(o.traceStep, o.traceStepGiven)
 	for _, warning := range trace.Warnings {
 		fmt.Fprintln(stderr, "Warning:", warning)
@@ -112,6 +129,9 @@ func (a *app) scoreboard(ctx context.Context, o scoreboardOptions) error {
 	if err != nil {
 		return err
 	}
+	if len(o.strategies) > 0 || o.output == "table" || o.output == "markdown" { // programs expect one "own" score
+		known = append(known, scoreboard.BallastOnModular())
+	}
 	chosen, err := choose("strategy", o.strategies, known, func(s scoreboard.Strategy) string { return s.Name })
 	if err != nil {
 		return err
@@ -124,7 +144,7 @@ func (a *app) scoreboard(ctx context.Context, o scoreboardOptions) error {
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	began := time.Now()
 	options := scoreboard.Options{Scenarios: scenarios, Strategies: chosen, Seeds: o.seeds, Workers: runtime.GOMAXPROCS(0),
-		Stopwatch: func() time.Duration { return time.Since(began) }}
+		Stopwatch: func() time.Duration { return time.Since(began) }, StatsInterval: o.statsInterval}
 	if info, err := os.Stderr.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
 		options.Done = func(runs, of int) { fmt.Fprintf(a.stderr, "\r%d of %d runs ", runs, of) }
 		defer fmt.Fprintln(a.stderr)

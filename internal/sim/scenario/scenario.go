@@ -24,6 +24,8 @@ type Scenario struct {
 	Changes  []Change
 	Measure  simulate.Measure
 	Every    time.Duration // between samples; 0 = 5 s
+	// Scatter takes each sample at a random moment of its interval, so that samples are not in step with the traffic.
+	Scatter bool
 }
 
 // Change happens to the cluster at a time after Settle.
@@ -70,8 +72,13 @@ func (s Scenario) Start(m balance.Manager) (*Run, error) {
 		if every <= 0 {
 			every = 5 * time.Second
 		}
+		rnd, sample := simulate.NewRand(cfg.Seed, 40), func() { r.Samples = append(r.Samples, c.Sample(s.Measure)) }
 		c.Every(0, every, func() bool {
-			r.Samples = append(r.Samples, c.Sample(s.Measure))
+			if s.Scatter && len(r.Samples) > 0 {
+				c.After(time.Duration(rnd.Int64N(int64(every))), sample)
+			} else {
+				sample()
+			}
 			return true
 		})
 	})

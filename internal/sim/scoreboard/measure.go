@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/sim/drive"
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/modular"
 )
 
 // Overloaded is the utilization above which a broker counts as overloaded: Pulsar's default threshold.
@@ -72,6 +73,9 @@ func (s Strategy) runBallast(ctx context.Context, x scenario.Scenario) (Score, e
 			acting = append(acting, cy.At)
 		}
 	}}
+	if s.Manager == modular.Name {
+		shipped.Kind = simulate.Modular
+	}
 	if timer.watch != nil {
 		shipped.Instrument = func(o *engine.Options) { timer.Manager, o.Manager = o.Manager, timer }
 	}
@@ -120,11 +124,17 @@ func (s *Score) integrate(samples []simulate.Sample) {
 	s.End /= float64(max(final, 1))
 }
 
-// Accumulate adds a sample that held for so many seconds to Peak, Excess and Overload.
+// Accumulate adds a sample that held for so many seconds to Peak, Excess and the minutes of overload.
 func (s *Score) Accumulate(x simulate.Sample, seconds float64) {
 	s.Peak = max(s.Peak, x.Peak)
 	s.Excess += float64((x.Over - 1) * seconds)
 	if x.Peak > Overloaded {
 		s.Overload += seconds / 60
+	}
+	if x.Peak > 1 {
+		s.Saturated += seconds / 60
+	}
+	if x.Peak/max(x.Over, 1) > Overloaded {
+		s.Unavoidable += seconds / 60
 	}
 }

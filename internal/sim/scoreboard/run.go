@@ -1,12 +1,14 @@
 package scoreboard
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
 )
 
@@ -30,6 +32,18 @@ type Score struct {
 	Peak         float64 `json:"peak"`         // highest utilization of any broker, a fraction
 	Moves        float64 `json:"moves"`        // bundles moved by choice
 	TopicsPerDay float64 `json:"topicsPerDay"` // Topics, scaled to 24 hours
+
+	Saturated float64 `json:"saturated"` // minutes with a broker's demand above 100% of its capacity
+	// Unavoidable is the part of Overload in which the best possible placement is above 85% too, in minutes.
+	Unavoidable float64 `json:"unavoidable"`
+	BySeed      []Seed  `json:"bySeed,omitempty"` // the runs behind the means, from seed 1
+}
+
+// Seed is the result of one run, in the units of Score.
+type Seed struct {
+	Overload  float64 `json:"overload"`
+	Saturated float64 `json:"saturated"`
+	Topics    float64 `json:"topics"`
 }
 
 // Options say what runs.
@@ -40,6 +54,8 @@ type Options struct {
 	Workers    int                  // runs at a time
 	Stopwatch  func() time.Duration // real time; nil = plans are not timed
 	Done       func(runs, of int)   // called after each run, one call at a time; nil = nobody asks
+
+	StatsInterval time.Duration // the brokers' statsUpdateFrequencyInSecs, in whole seconds; 0 = each scenario's own
 }
 
 // needed is the level, over the least reachable, that the lower bound of topics is for.
@@ -84,6 +100,10 @@ func Run(ctx context.Context, o Options) ([]Score, error) {
 				start(func() (err error) {
 					x := scenario.build(uint64(seed) + 1)
 					x.Config.Stopwatch = o.Stopwatch
+					if o.StatsInterval > 0 {
+						set := *cmp.Or(x.Config.Settings, settings.Defaults())
+						set.StatsUpdateFrequencyInSecs, x.Config.Settings = int64(o.StatsInterval/time.Second), &set
+					}
 					single[(i*len(o.Strategies)+k)*o.Seeds+seed], err = strategy.Run(ctx, x)
 					return err
 				})
@@ -102,6 +122,7 @@ func Run(ctx context.Context, o Options) ([]Score, error) {
 			one := single[i*o.Seeds+seed]
 			one.Fewest = fewest[i/len(o.Strategies)*o.Seeds+seed]
 			s.add(one, 1/float64(seeds))
+			s.BySeed = append(s.BySeed, Seed{Overload: one.Overload, Saturated: one.Saturated, Topics: one.Topics})
 		}
 	}
 	return scores, nil
@@ -124,6 +145,7 @@ func (s *Score) add(o Score, part float64) {
 		{&s.End, o.End}, {&s.Excess, o.Excess}, {&s.Topics, o.Topics}, {&s.Fewest, o.Fewest}, {&s.Again, o.Again},
 		{&s.Futile, o.Futile}, {&s.Cycles, o.Cycles}, {&s.PlanTime, o.PlanTime},
 		{&s.Overload, o.Overload}, {&s.Peak, o.Peak}, {&s.Moves, o.Moves}, {&s.TopicsPerDay, o.TopicsPerDay},
+		{&s.Saturated, o.Saturated}, {&s.Unavoidable, o.Unavoidable},
 	} {
 		*f.to += float64(f.from * part)
 	}

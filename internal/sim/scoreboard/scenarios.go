@@ -11,7 +11,7 @@ import (
 type Scenario struct {
 	Name  string
 	Shows string
-	once  bool // it takes long, or other seeds change nothing: one seed must do
+	once  bool // it has no randomness, so one seed is enough
 	make  func(seed uint64) scenario.Scenario
 }
 
@@ -20,7 +20,7 @@ type Scenario struct {
 func Scenarios() []Scenario {
 	var out []Scenario
 	add := func(name, shows string, t town) {
-		out = append(out, Scenario{Name: name, Shows: shows, once: t.length >= 12*time.Hour,
+		out = append(out, Scenario{Name: name, Shows: shows,
 			make: func(seed uint64) scenario.Scenario {
 				t := t // several seeds run at once
 				t.seed = seed
@@ -125,6 +125,9 @@ func Scenarios() []Scenario {
 		with(three, func(t *town) { t.change = costlyBundle }))
 	add("busy-host", "another process takes half of one broker's CPU",
 		with(three, func(t *town) { t.background = 200 }))
+
+	out = append(out, Scenario{Name: "surges", make: surges,
+		Shows: "3 brokers at 45% of their NIC; six times, the topics of one take it to 110% for 4 minutes"})
 
 	bad := town{sizes: alike(6), bundles: 96, load: 0.4, skew: 0.6, owner: leaning(6), shape: flicker, settle: 10 * minute}
 	figures := func(f simulate.FigureFaults, brokers int) []scenario.Change {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
 // documented is with how many seeds docs/reference/scoreboard.md was made.
@@ -23,6 +25,7 @@ func TestDocument(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	all = append(all, BallastOnModular())
 	scores, err := Run(t.Context(), Options{Scenarios: short, Strategies: all, Seeds: documented, Workers: 2})
 	if err != nil {
 		t.Fatal(err)
@@ -36,6 +39,31 @@ func TestDocument(t *testing.T) {
 		if !strings.Contains(string(text), "\n| "+s.Name+" | ") {
 			t.Errorf("docs/reference/scoreboard.md does not know the scenario %s", s.Name)
 		}
+	}
+}
+
+func TestBestPairHasLeastOverloadThenFewestTopics(t *testing.T) {
+	c := Compare([]Score{
+		{Strategy: "even", Overload: 5, Topics: 10, Excess: 1},
+		{Strategy: "busy", Overload: 1, Topics: 900, Excess: 50},
+		{Strategy: "frugal", Overload: 1.01, Topics: 90, Excess: 70},
+		{Strategy: "aggressive" + sharpMark, Excess: 0.5},
+		{Strategy: noBalancer},
+		{Strategy: Ballast().Name, Own: true},
+		{Strategy: onModular, Own: true, Topics: 7},
+	})
+	if len(c) != 1 || c[0].Best.Strategy != "frugal" || c[0].Evenest.Strategy != "even" || c[0].Modular.Topics != 7 {
+		t.Errorf("got %+v", c)
+	}
+}
+
+func TestOverloadIsClassified(t *testing.T) {
+	var s Score
+	for _, x := range []simulate.Sample{{Peak: 0.8, Over: 1}, {Peak: 0.9, Over: 1.01}, {Peak: 1.2, Over: 2}} {
+		s.Accumulate(x, 60)
+	}
+	if s.Overload != 2 || s.Saturated != 1 || s.Unavoidable != 1 {
+		t.Errorf("got %+v", s)
 	}
 }
 

@@ -47,11 +47,17 @@ func Strategies() ([]Strategy, error) {
 const (
 	sharpMark  = "**" // ends the name of an aggressively tuned pair
 	noBalancer = "None"
+	onModular  = "Hindsight/Modular"
 )
 
 // Ballast is the shipped program in govern mode. layers override its default settings.
 func Ballast(layers ...settings.Layer) Strategy {
 	return Strategy{Name: "Hindsight", Manager: extensible.Name, Own: true, layers: layers}
+}
+
+// BallastOnModular is Ballast on a Modular cluster, whose load reports it has to poll.
+func BallastOnModular() Strategy {
+	return Strategy{Name: onModular, Manager: modular.Name, Own: true}
 }
 
 // NoBalancer is a cluster that places unowned bundles and never sheds.

@@ -12,7 +12,9 @@ import (
 // Comparison is Ballast beside Pulsar's strategies in one scenario.
 type Comparison struct {
 	Own      Score
-	Best     Score // the pair with the least excess, aggressive tunings aside
+	Modular  Score // Ballast on a Modular cluster; zero if it did not run
+	Best     Score // the pair with the least overload, then the fewest topics; aggressive tunings aside
+	Evenest  Score // the pair with the least excess, aggressive tunings aside
 	Sharpest Score // the same, including them
 	// Better names the pairs that beat Ballast by more than 5% on both overload and topics moved.
 	Better []string
@@ -22,16 +24,23 @@ type Comparison struct {
 func Compare(scores []Score) []Comparison {
 	var out []Comparison
 	for _, own := range scores {
-		if !own.Own {
+		if !own.Own || own.Strategy == onModular {
 			continue
 		}
 		c := Comparison{Own: own}
 		for _, s := range scores {
-			if s.Scenario == own.Scenario && !s.Own && s.Strategy != noBalancer {
+			switch {
+			case s.Scenario != own.Scenario:
+			case s.Strategy == onModular:
+				c.Modular = s
+			case !s.Own && s.Strategy != noBalancer:
 				c.add(s)
 			}
 		}
-		if c.Best = cmp.Or(c.Best, c.Sharpest); c.Best.Strategy != "" {
+		if c.Best.Strategy == "" {
+			c.Best, c.Evenest = c.Sharpest, c.Sharpest
+		}
+		if c.Best.Strategy != "" {
 			out = append(out, c)
 		}
 	}
@@ -42,8 +51,14 @@ func (c *Comparison) add(s Score) {
 	if c.Sharpest.Strategy == "" || s.Excess < c.Sharpest.Excess {
 		c.Sharpest = s
 	}
-	if !strings.HasSuffix(s.Strategy, sharpMark) && (c.Best.Strategy == "" || s.Excess < c.Best.Excess) {
-		c.Best = s
+	if !strings.HasSuffix(s.Strategy, sharpMark) {
+		if c.Evenest.Strategy == "" || s.Excess < c.Evenest.Excess {
+			c.Evenest = s
+		}
+		shown := func(s Score) float64 { return math.Round(10 * s.Overload) }
+		if c.Best.Strategy == "" || cmp.Or(shown(s)-shown(c.Best), s.Topics-c.Best.Topics, s.Excess-c.Best.Excess) < 0 {
+			c.Best = s
+		}
 	}
 	if behind*s.Overload < c.Own.Overload && behind*s.Topics < c.Own.Topics {
 		c.Better = append(c.Better, s.Strategy)
@@ -65,8 +80,8 @@ func Answer(all []Comparison) string {
 	for _, c := range all {
 		own.add(c.Own, 1)
 		best.add(c.Best, 1)
-		excess = append(excess, ratio(c.Own.Excess, c.Best.Excess))
-		topics = append(topics, ratio(c.Own.Topics, c.Best.Topics))
+		excess = append(excess, ratio(c.Own.Excess, c.Evenest.Excess))
+		topics = append(topics, ratio(c.Own.Topics, c.Evenest.Topics))
 		sharpExcess = append(sharpExcess, ratio(c.Own.Excess, c.Sharpest.Excess))
 		sharpTopics = append(sharpTopics, ratio(c.Own.Topics, c.Sharpest.Topics))
 		if r := excess[len(excess)-1]; r > behind {
@@ -80,17 +95,30 @@ func Answer(all []Comparison) string {
 	return fmt.Sprintf(`Ballast against the best Pulsar pair of each scenario (%d in total):
 
 - Overload: %.0f minutes against %.0f. Topics moved: %.0f against %.0f.
-- Medians: %.2fx the excess load, %.2fx the topics moved (%.2fx and %.2fx including the aggressive tunings).
+- Above 100%%: %.0f minutes against %.0f. No placement could have avoided %.0f minutes of Ballast's overload.
 - Scenarios where any pair is over 5%% better on both overload and topics moved: %s.
+
+Against the pair with the least excess load:
+
+- Medians: %.2fx the excess load, %.2fx the topics moved (%.2fx and %.2fx including the aggressive tunings).
 - Scenarios where Ballast leaves more excess load: %s.
-`, len(all), own.Overload, best.Overload, own.Topics, best.Topics, median(excess), median(topics),
-		median(sharpExcess), median(sharpTopics), list(beaten), list(worse))
+`, len(all), own.Overload, best.Overload, own.Topics, best.Topics, own.Saturated, best.Saturated, own.Unavoidable,
+		list(beaten), median(excess), median(topics), median(sharpExcess), median(sharpTopics), list(worse))
 }
 
 func median(values []float64) float64 {
 	sorted := slices.Sorted(slices.Values(values))
 	n := len(sorted)
 	return (sorted[(n-1)/2] + sorted[n/2]) / 2
+}
+
+// overloads lists the minutes of overload of each run.
+func (s Score) overloads() string {
+	var minutes []string
+	for _, run := range s.BySeed {
+		minutes = append(minutes, fmt.Sprintf("%.1f", run.Overload))
+	}
+	return strings.Join(minutes, ", ")
 }
 
 // Text is the answer, and then every score.
@@ -100,11 +128,14 @@ func Text(scores []Score) string {
 		b.WriteString(answer + "\n")
 	}
 	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(w, "SCENARIO\tSTRATEGY\tOVERLOAD\tTOPICS/DAY\tEND\tEXCESS\tTOPICS\tAT LEAST\tAGAIN\tFUTILE\tPLAN")
+	fmt.Fprintln(w, "SCENARIO\tSTRATEGY\tOVERLOAD\tTOPICS/DAY\tEND\tEXCESS\tTOPICS\tAT LEAST\tAGAIN\tFUTILE\tPLAN"+
+		"\tABOVE 100%\tUNAVOIDABLE\tOVERLOAD BY SEED")
 	for _, s := range scores {
-		fmt.Fprintf(w, "%s\t%s\t%.1f min\t%.0f\t%.2f\t%.0f s\t%.0f\t%.0f\t%.0f\t%.0f\t%.2f ms\n",
+		fmt.Fprintf(w, "%s\t%s\t%.1f min\t%.0f\t%.2f\t%.0f s\t%.0f\t%.0f\t%.0f\t%.0f\t%.2f ms"+
+			"\t%.1f min\t%.1f min\t%s\n",
 			s.Scenario, s.Strategy, s.Overload, s.TopicsPerDay,
-			s.End, s.Excess, s.Topics, math.Ceil(s.Fewest), s.Again, s.Futile, s.PlanTime)
+			s.End, s.Excess, s.Topics, math.Ceil(s.Fewest), s.Again, s.Futile, s.PlanTime,
+			s.Saturated, s.Unavoidable, s.overloads())
 	}
 	if err := w.Flush(); err != nil {
 		panic("scoreboard: a strings.Builder failed: " + err.Error())

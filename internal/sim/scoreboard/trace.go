@@ -16,6 +16,9 @@ type Trace struct {
 	Step     time.Duration // between two values; 0 = the file has no timestamps
 	Bytes    bool          // the file says that its values are bytes per second
 	Warnings []string      // what was skipped or filled in
+
+	// Noise makes each bundle's traffic vary uniformly by this fraction, up and down, drawn anew every 10s.
+	Noise float64
 }
 
 // The cluster that a trace runs on.
@@ -35,9 +38,10 @@ func (t Trace) Scenario(name string, step time.Duration, utilization float64) (S
 	}
 	build := func(seed uint64) scenario.Scenario {
 		s := town{seed: seed, sizes: alike(traceBrokers), bundles: traceBundles, load: utilization,
-			length: step * time.Duration(points), samples: 50 * time.Second,
+			length: step * time.Duration(points),
 			change: func(bundles []simulate.Bundle, total float64) { t.distribute(bundles, total, step, seed) }}.scenario()
 		s.Config.Settings.LoadBalancerAutoBundleSplitEnabled = false
+		s.Scatter = true
 		return s
 	}
 	return Scenario{Name: name, Shows: fmt.Sprintf("a trace of %d topics", len(t.Names)), make: build}, nil
@@ -56,6 +60,9 @@ func (t Trace) distribute(bundles []simulate.Bundle, throughput float64, step ti
 	for i := range bundles {
 		shapes[i] = interpolated{step, make([]float64, points)}
 		bundles[i] = simulate.Bundle{Owner: bundles[i].Owner, Traffic: carrying(throughput), Shape: shapes[i]}
+		if t.Noise > 0 {
+			bundles[i].Shape = simulate.Product{shapes[i], simulate.Noise{Seed: seed<<16 + uint64(i), Amplitude: t.Noise}}
+		}
 	}
 	rnd := simulate.NewRand(seed, 30)
 	for i, series := range t.Series {

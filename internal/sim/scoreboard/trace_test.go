@@ -2,6 +2,7 @@ package scoreboard
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -70,6 +71,27 @@ func TestTraceIsScaledAndInterpolated(t *testing.T) {
 	}
 	if _, err := trace.Scenario("trace", 400*time.Hour, 0.4); err == nil {
 		t.Error("a trace of 33 days was accepted")
+	}
+}
+
+// Samples in step with these peaks would see all of them or none.
+func TestTraceSamplesAreNotInStepWithTraffic(t *testing.T) {
+	s, err := Trace{Series: [][]float64{slices.Repeat([]float64{0, 1}, 600)}}.Scenario("trace", 5*time.Second, 0.5)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := s.build(1).Run(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	total := 0.0
+	for _, x := range r.Samples {
+		for _, load := range x.Loads {
+			total += load
+		}
+	}
+	if mean := total / traceBrokers / float64(len(r.Samples)); math.Abs(mean-0.5) > 0.05 {
+		t.Errorf("the sampled mean utilization is %.2f, want 0.5", mean)
 	}
 }
 
