@@ -1,0 +1,186 @@
+//go:build integration
+
+package integration
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/integration/harness"
+)
+
+const (
+	surgeHold = 30 * time.Second // a surge goes on for this long after the last overload
+	surgeCap  = 4 * time.Minute  // and at most for this long in all
+)
+
+// One broker after another goes from 45% to 110% of its NIC or CPU, each time at another moment of the statistics
+// interval. A subtest, such as Extensible-NIC-60s-Ballast, takes about 15 minutes. Those of Pulsar's shedders (default,
+// tuned) are baselines that take twice as long, and run only if -run selects subtests.
+//
+// BALLAST_SURGES sets the number of surges (6), BALLAST_BINARY the program, and BALLAST_SURGE_DIR a directory that
+// keeps Ballast's log and recording.
+func TestSurgesAreRelieved(t *testing.T) {
+	full(t)
+	surges, err := strconv.Atoi(cmp.Or(os.Getenv("BALLAST_SURGES"), "6"))
+	if err != nil || surges < 1 {
+		t.Fatalf("BALLAST_SURGES is %q: set it to a whole number above 0", os.Getenv("BALLAST_SURGES"))
+	}
+	balancers := []string{"Ballast"}
+	if strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
+		balancers = append(balancers, "default", "tuned")
+	}
+	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular} {
+		for _, resource := range []string{"NIC", "CPU"} {
+			for _, interval := range []time.Duration{time.Minute, 10 * time.Second} {
+				for _, balancer := range balancers {
+					s := surgeCase{manager, resource, interval, balancer}
+					t.Run(s.String(), func(t *testing.T) { startSurgeRig(t, s).runSurges(t, surges) })
+				}
+			}
+		}
+	}
+}
+
+func (r *surgeRig) runSurges(t *testing.T, surges int) {
+	time.Sleep(surgeRest)
+	r.startBalancer(t)
+	r.watch(t, time.Now().Add(surgeRest))
+	harness.Figure(t, "topics moved before the first surge", r.owners.Moves())
+	origin, movedBefore := time.Now(), r.owners.Moves()
+	var moments []time.Duration // of the interval, not used yet
+	for i := 1; i < surges; i++ {
+		moments = append(moments, r.interval*time.Duration(i)/time.Duration(surges))
+	}
+	var overloads []float64
+	for i := range surges {
+		broker, begun, moves := i%len(r.c.Brokers()), time.Now(), r.owners.Moves()
+		_, before := r.tick(t)
+		overload, peak, after := r.surge(t, broker)
+		length, during := time.Since(begun), r.owners.Moves()-moves
+
+		r.load.SetRates(r.rates(-1))
+		next := time.Now().Add(surgeRest)
+		if len(moments) > 0 { // the unused moment that comes first
+			wait := func(m time.Duration) time.Duration {
+				return (m + r.interval - next.Sub(origin)%r.interval) % r.interval
+			}
+			slices.SortFunc(moments, func(a, b time.Duration) int { return cmp.Compare(wait(a), wait(b)) })
+			next, moments = next.Add(wait(moments[0])), moments[1:]
+		}
+		later := r.watch(t, next)
+		overloads = append(overloads, (overload + later).Seconds())
+		harness.Figure(t, fmt.Sprintf("surge %d", i+1), fmt.Sprintf(
+			"%.0fs above 85%%, %d topics moved (%d after its end); broker %d from %s for %.0fs, at second %.0f of the "+
+				"interval; %s%% before, peak %.0f%%, %s%% at its end",
+			overloads[i], r.owners.Moves()-moves, r.owners.Moves()-moves-during, broker+1, begun.Format(time.TimeOnly),
+			length.Seconds(), (begun.Sub(origin)%r.interval).Seconds(), percents(before), 100*peak, percents(after)))
+		if peak <= overloadLevel {
+			t.Errorf("surge %d overloaded no broker, so it measures nothing", i+1)
+		}
+	}
+	topics := float64(r.owners.Moves()-movedBefore) / float64(surges)
+	harness.Figure(t, "median above 85%, s", fmt.Sprintf("%.0f", median(overloads)))
+	harness.Figure(t, "longest above 85%, s", fmt.Sprintf("%.0f", slices.Max(overloads)))
+	harness.Figure(t, "mean topics moved per surge", fmt.Sprintf("%.1f", topics))
+	r.finish(t)
+	if r.balancer != "Ballast" {
+		return
+	}
+	target := 30.0
+	if r.interval < time.Minute {
+		target = 20
+	}
+	if median(overloads) > target || slices.Max(overloads) > 45 {
+		t.Errorf("seconds above 85%%: %.0f, want a median of at most %.0f and none above 45", overloads, target)
+	}
+	if topics > 8 {
+		t.Errorf("%.1f topics moved per surge, want at most 8", topics)
+	}
+}
+
+// surge raises the topics that a broker owns now, and returns when the surge is due to end. overload is the time with
+// any broker above overloadLevel.
+func (r *surgeRig) surge(t *testing.T, broker int) (overload time.Duration, peak float64, used []float64) {
+	r.load.SetRates(r.rates(broker))
+	begun := time.Now()
+	for last := begun; time.Since(last) < surgeHold && time.Since(begun) < surgeCap; {
+		var step time.Duration
+		step, used = r.tick(t)
+		if peak = max(peak, slices.Max(used)); slices.Max(used) > overloadLevel {
+			overload, last = overload+step, time.Now()
+		}
+	}
+	return overload, peak, used
+}
+
+// watch returns how long any broker was above overloadLevel before the deadline.
+func (r *surgeRig) watch(t *testing.T, deadline time.Time) (overload time.Duration) {
+	for time.Now().Before(deadline) {
+		if step, used := r.tick(t); slices.Max(used) > overloadLevel {
+			overload += step
+		}
+	}
+	return overload
+}
+
+// Every topic sends bursts of two to four seconds at four times its mean rate. Two thirds of the first broker's topics
+// do so together, which takes it above 85% for a moment. On average all brokers are at 45%, so nothing should move.
+func TestBurstsMoveNothing(t *testing.T) {
+	full(t)
+	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular} {
+		for _, resource := range []string{"NIC", "CPU"} {
+			s := surgeCase{manager, resource, time.Minute, "Ballast"}
+			t.Run(s.String(), func(t *testing.T) { startSurgeRig(t, s).runBursts(t) })
+		}
+	}
+}
+
+func (r *surgeRig) runBursts(t *testing.T) {
+	const height, length = 4.0, 6 * time.Minute
+	type rhythm struct{ period, burst, offset int } // seconds
+	random, means := rand.New(rand.NewPCG(1, 0)), r.rates(-1)
+	rhythms, onFirst := make([]rhythm, len(means)), 0
+	for i, topic := range r.layout {
+		rhythms[i] = rhythm{period: 19 + random.IntN(20), burst: 2 + random.IntN(3), offset: random.IntN(60)}
+		if r.owner(topic) == 0 {
+			if onFirst++; onFirst%3 != 0 {
+				rhythms[i] = rhythm{period: 23, burst: 4} // drifts through the statistics interval
+			}
+		}
+	}
+	begun, peak := time.Now(), 0.0
+	play := func(d time.Duration) {
+		for end := time.Now().Add(d); time.Now().Before(end); {
+			rates := make([]float64, len(means))
+			for i, x := range rhythms {
+				duty := float64(x.burst) / float64(x.period)
+				if rates[i] = means[i] * height; (int(time.Since(begun).Seconds())+x.offset)%x.period >= x.burst {
+					rates[i] = means[i] * (1 - height*duty) / (1 - duty)
+				}
+			}
+			r.load.SetRates(rates)
+			_, used := r.tick(t)
+			peak = max(peak, slices.Max(used))
+		}
+	}
+	play(surgeRest)
+	r.startBalancer(t)
+	from := r.total(t)
+	play(length)
+	harness.Figure(t, "mean utilization, %", percents(r.total(t).since(from)))
+	harness.Figure(t, "peak utilization, %", percents([]float64{peak}))
+	harness.Figure(t, "topics moved", r.owners.Moves())
+	if _, moves := outcomes(decisions(t, r.c, begun)); len(moves) > 0 || r.owners.Moves() > 0 {
+		t.Errorf("%d topics moved on a healthy cluster: %+v", r.owners.Moves(), moves)
+	}
+	r.finish(t)
+}

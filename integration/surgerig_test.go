@@ -1,0 +1,294 @@
+//go:build integration
+
+package integration
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/integration/harness"
+	"github.com/ballast-lb/ballast/integration/traffic"
+)
+
+// Utilization of the limiting resource.
+const (
+	calmLevel     = 0.45
+	overloadLevel = 0.85
+	surgeLevel    = 1.10
+)
+
+const (
+	surgeSize = 8000 // bytes of a message on NIC-limited brokers
+	// surgeNIC is the NIC speed in bytes per second. A broker sends each message twice: to the bookie and the consumer.
+	surgeNIC = 2_500_000.0
+	// surgeCores is the quota of CPU-limited brokers.
+	surgeCores = 0.2
+	// surgeRest lets the brokers' one-minute averages forget what came before.
+	surgeRest = 65 * time.Second
+)
+
+// surgeCase selects a cluster and its balancer.
+type surgeCase struct {
+	manager  harness.Manager
+	resource string        // NIC or CPU
+	interval time.Duration // of the brokers' statistics
+	balancer string        // Ballast, or Pulsar's shedder: default or tuned
+}
+
+func (s surgeCase) String() string {
+	return fmt.Sprintf("%s-%s-%.0fs-%s", s.manager, s.resource, s.interval.Seconds(), s.balancer)
+}
+
+func (s surgeCase) options() harness.Options {
+	o := pulsarDefaults(s.manager)
+	o.Conf["statsUpdateFrequencyInSecs"] = fmt.Sprint(s.interval.Seconds())
+	if s.resource == "NIC" {
+		o.Conf["loadBalancerOverrideBrokerNicSpeedGbps"] = fmt.Sprint(8 * surgeNIC / 1e9)
+	}
+	if s.balancer == "tuned" {
+		maps.Copy(o.Conf, tunedShedders[s.manager])
+	}
+	return o
+}
+
+// tunedShedders act on the first report of a surge, and can choose among all bundles.
+var tunedShedders = map[harness.Manager]map[string]string{
+	harness.Extensible: {
+		"loadBalancerBrokerLoadTargetStd":                  "0.1",
+		"loadBalancerSheddingConditionHitCountThreshold":   "0",
+		"loadBalanceSheddingDelayInSeconds":                "70",
+		"loadBalancerMaxNumberOfBundlesInBundleLoadReport": "1000",
+	},
+	harness.Modular: {
+		"loadBalancerLoadSheddingStrategy":            "org.apache.pulsar.broker.loadbalance.impl.AvgShedder",
+		"loadBalancerLoadPlacementStrategy":           "org.apache.pulsar.broker.loadbalance.impl.AvgShedder",
+		"loadBalancerDistributeBundlesEvenlyEnabled":  "false",
+		"loadBalancerAvgShedderHitCountLowThreshold":  "2",
+		"loadBalancerAvgShedderHitCountHighThreshold": "1",
+		"maxUnloadPercentage":                         "0.5",
+		"minUnloadMessage":                            "10",
+		"minUnloadMessageThroughput":                  "10000",
+	},
+}
+
+// surgeRig is three brokers with 64 topics in 32 bundles. It measures utilization without the brokers' reports.
+type surgeRig struct {
+	surgeCase
+	c      *harness.Cluster
+	layout traffic.Layout
+	load   *traffic.Run
+	owners traffic.Owners
+
+	calmRate, surgeRate float64 // messages per second that bring one broker to calmLevel and surgeLevel
+
+	sent     []int64      // by topic, at the last reading
+	bytes    []float64    // sent by each broker until then
+	readings []surgeTotal // the last few, oldest first
+}
+
+// surgeTotal is how much of its resource each broker has used so far, in seconds at full utilization.
+type surgeTotal struct {
+	at   time.Time
+	used []float64
+}
+
+// startSurgeRig returns with all brokers at calmLevel and no balancer.
+func startSurgeRig(t *testing.T, s surgeCase) *surgeRig {
+	t.Helper()
+	c := pool.Get(t, s.options())
+	c.SetDynamic(t, "loadBalancerSheddingEnabled", "false")
+	ns := c.CreateNamespace(t, 32)
+	c.Place(t, ns, c.Brokers()...)
+	r := &surgeRig{surgeCase: s, c: c, bytes: make([]float64, len(c.Brokers())),
+		calmRate: calmLevel * surgeNIC / (2 * surgeSize), surgeRate: surgeLevel * surgeNIC / (2 * surgeSize)}
+	r.layout = traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), Rate: 3 * r.calmRate})
+	options := traffic.Options{Size: surgeSize, Log: r.owners.Log()}
+	if s.resource == "CPU" {
+		options.Size = 512
+	}
+	r.load = traffic.Start(t, c.ServiceURL(), r.layout, options)
+	r.sent = r.load.Sent()
+	r.load.AwaitFlow(t)
+	r.checkOwners(t)
+	if s.resource == "CPU" {
+		r.calibrateCPU(t)
+	}
+	r.load.SetRates(r.rates(-1))
+	return r
+}
+
+// calibrateCPU finds the two message rates, which depend on the machine, and then limits the brokers.
+func (r *surgeRig) calibrateCPU(t *testing.T) {
+	r.calmRate = r.surgeRate
+	r.load.SetRates(r.rates(-1))
+	time.Sleep(20 * time.Second) // for the JIT
+	find := func(level, rate float64) float64 {
+		for range 6 {
+			r.calmRate = rate
+			r.load.SetRates(r.rates(-1))
+			time.Sleep(time.Second)
+			used := median(r.c.CPUOver(t, 6*time.Second)) / surgeCores
+			t.Logf("%.0f msg/s use %.0f%% of the quota", rate, 100*used)
+			// CPU grows more slowly than the rate.
+			if rate *= min(2, math.Pow(level/used, 1.3)); math.Abs(used/level-1) < 0.05 {
+				break
+			}
+		}
+		return rate
+	}
+	r.surgeRate = find(surgeLevel, r.surgeRate)
+	r.calmRate = find(calmLevel, r.surgeRate/4)
+	for _, b := range r.c.Brokers() {
+		b.LimitCPU(t, surgeCores)
+	}
+}
+
+// startBalancer enables Pulsar's shedder, or starts Ballast with default settings until the test ends.
+func (r *surgeRig) startBalancer(t *testing.T) {
+	t.Helper()
+	if r.balancer != "Ballast" {
+		r.c.SetDynamic(t, "loadBalancerSheddingEnabled", "true")
+		return
+	}
+	dir := filepath.Join(cmp.Or(os.Getenv("BALLAST_SURGE_DIR"), t.ArtifactDir()),
+		strings.ReplaceAll(t.Name(), "/", "-")+time.Now().Format("-150405"))
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("Ballast's log and recording: %s", dir)
+	leader := start(t, r.c, "run", "--mode", "govern", "--take-over", "--record", filepath.Join(dir, "recording"),
+		"--set", "ballastHttpListenAddress=")
+	keepLog := func() {
+		_, log := leader.text()
+		if err := os.WriteFile(filepath.Join(dir, "ballast.log"), []byte(log), 0o644); err != nil {
+			t.Error(err)
+		}
+	}
+	var keeper sync.WaitGroup
+	keeper.Go(func() {
+		for ; t.Context().Err() == nil; time.Sleep(time.Second) {
+			keepLog()
+		}
+	})
+	t.Cleanup(func() {
+		if code := leader.stop(t); code != 0 {
+			t.Errorf("Ballast's exit code is %d", code)
+		}
+		keeper.Wait()
+		keepLog()
+	})
+}
+
+// owner returns the index of the broker that serves a topic.
+func (r *surgeRig) owner(topic traffic.Topic) int {
+	address := r.owners.Of(topic.Name)
+	return slices.IndexFunc(r.c.Brokers(), func(b *harness.Broker) bool { return b.IP == address })
+}
+
+// checkOwners compares the producers' connections with lookups.
+func (r *surgeRig) checkOwners(t *testing.T) {
+	t.Helper()
+	for _, topic := range r.layout {
+		var lookup struct{ BrokerURL string }
+		err := r.c.Get(t.Context(), "/lookup/v2/topic/"+strings.Replace(topic.Name, "://", "/", 1), &lookup)
+		if i := r.owner(topic); err != nil || i < 0 || r.c.Brokers()[i].ServiceURL() != lookup.BrokerURL {
+			t.Fatalf("%s is produced on %v, but a lookup says %q, %v", topic.Name, r.owners.Of(topic.Name),
+				lookup.BrokerURL, err)
+		}
+	}
+}
+
+// rates returns the topics' rates that, under the present owners, put one broker (or -1) at surgeLevel and the others
+// at calmLevel.
+func (r *surgeRig) rates(surging int) []float64 {
+	owners, count := make([]int, len(r.layout)), map[int]float64{}
+	for i, topic := range r.layout {
+		owners[i] = r.owner(topic)
+		count[owners[i]]++
+	}
+	rates := make([]float64, len(r.layout))
+	for i, owner := range owners {
+		if rates[i] = r.calmRate / count[owner]; owner == surging {
+			rates[i] = r.surgeRate / count[owner]
+		}
+	}
+	return rates
+}
+
+// total reads the cgroups' CPU time, or adds the messages sent since the last reading to their topics' owners.
+func (r *surgeRig) total(t *testing.T) surgeTotal {
+	used := make([]float64, len(r.bytes))
+	if r.resource == "CPU" {
+		var readers sync.WaitGroup
+		for i, b := range r.c.Brokers() {
+			readers.Go(func() {
+				cpu, _ := b.Usage(t)
+				used[i] = cpu.Seconds() / surgeCores
+			})
+		}
+		readers.Wait()
+		return surgeTotal{time.Now(), used}
+	}
+	sent := r.load.Sent()
+	for i, topic := range r.layout {
+		r.bytes[r.owner(topic)] += float64(2 * surgeSize * (sent[i] - r.sent[i]))
+	}
+	r.sent = sent
+	for i := range used {
+		used[i] = r.bytes[i] / surgeNIC
+	}
+	return surgeTotal{time.Now(), used}
+}
+
+// tick waits for the next second. It returns the time since the last tick, and each broker's utilization over the last
+// few seconds: three for the NIC, and five for the CPU, which is noisier.
+func (r *surgeRig) tick(t *testing.T) (time.Duration, []float64) {
+	if len(r.readings) == 0 {
+		r.readings = append(r.readings, r.total(t))
+	}
+	window := 3 * time.Second
+	if r.resource == "CPU" {
+		window = 5 * time.Second
+	}
+	last := r.readings[len(r.readings)-1]
+	time.Sleep(time.Until(last.at.Add(time.Second)))
+	now := r.total(t)
+	for r.readings = append(r.readings, now); now.at.Sub(r.readings[1].at) >= window; {
+		r.readings = r.readings[1:]
+	}
+	return now.at.Sub(last.at), now.since(r.readings[0])
+}
+
+// since returns each broker's mean utilization after an earlier reading.
+func (s surgeTotal) since(earlier surgeTotal) []float64 {
+	mean := make([]float64, len(s.used))
+	for i := range mean {
+		mean[i] = (s.used[i] - earlier.used[i]) / s.at.Sub(earlier.at).Seconds()
+	}
+	return mean
+}
+
+// finish checks that the owners were followed correctly and that no message was lost.
+func (r *surgeRig) finish(t *testing.T) {
+	t.Helper()
+	if r.balancer == "Ballast" { // Pulsar's shedder may still be moving bundles
+		r.checkOwners(t)
+	}
+	if err := r.load.Stop(t).Err(); err != nil {
+		t.Error(err)
+	}
+}
+
+func median(values []float64) float64 {
+	sorted := slices.Sorted(slices.Values(values))
+	return (sorted[(len(sorted)-1)/2] + sorted[len(sorted)/2]) / 2
+}
