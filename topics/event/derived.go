@@ -45,13 +45,17 @@ func order(x float64) int {
 // and sessions (500), cache (100 kB), the first that differs decides. It is a weak order: unequal stats can tie
 // (Pulsar: NamespaceBundleStats.compareTo).
 func (s NamespaceBundleStats) Compare(o NamespaceBundleStats) int {
-	return cmp.Or(
-		cmp.Compare(round(s.MsgThroughputIn/100000), round(o.MsgThroughputIn/100000)),
-		cmp.Compare(round(s.MsgThroughputOut/100000), round(o.MsgThroughputOut/100000)),
-		cmp.Compare(round((s.MsgRateIn+s.MsgRateOut)/100), round((o.MsgRateIn+o.MsgRateOut)/100)),
-		cmp.Compare(s.sessions()/500, o.sessions()/500),
-		cmp.Compare(s.CacheSize/100000, o.CacheSize/100000),
-	)
+	// Sorting calls this often, so each key is computed only if those before it are equal.
+	if c := cmp.Compare(round(s.MsgThroughputIn/100000), round(o.MsgThroughputIn/100000)); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(round(s.MsgThroughputOut/100000), round(o.MsgThroughputOut/100000)); c != 0 {
+		return c
+	}
+	if c := cmp.Compare(round((s.MsgRateIn+s.MsgRateOut)/100), round((o.MsgRateIn+o.MsgRateOut)/100)); c != 0 {
+		return c
+	}
+	return cmp.Or(cmp.Compare(s.sessions()/500, o.sessions()/500), cmp.Compare(s.CacheSize/100000, o.CacheSize/100000))
 }
 
 // sessions is topics, consumers and producers together.
@@ -80,6 +84,9 @@ func (t TimeAverageMessageData) Compare(o TimeAverageMessageData) int {
 // round is the nearest integer, ties toward +Infinity, exactly; NaN is 0 and what does not fit saturates (Java:
 // Math.round).
 func round(x float64) int64 {
+	if x >= 0 && x < 1<<52 { // nearly always, and several times faster
+		return int64(x) + int64(2*(x-float64(int64(x))))
+	}
 	floor := math.Floor(x)
 	if x-floor >= 0.5 { // the difference is exact, or so near to 1 that its rounding does not matter
 		floor++

@@ -130,6 +130,7 @@ func (im *Import) Start() recording.Start {
 func (im *Import) Run(ctx context.Context, o recording.Options, progress func(float64)) (Result, error) {
 	const unfinished = "The import did not finish, so the end of the period is missing."
 	o.Start.Notes.Warnings = []string{unfinished} // remains if the process is killed
+	o.Fast = true
 	w, err := recording.NewWriter(o)
 	if err != nil {
 		return Result{}, err
@@ -193,12 +194,18 @@ func (im *Import) write(ctx context.Context, p *page, w *recording.Writer) error
 	if err := im.sampler.load(ctx, p); err != nil {
 		return err
 	}
+	const flushBundles = 20_000 // each flush sets up a compressor
+	queued := 0
 	for i := range p.n {
 		if s := im.sampler.sample(i); s != nil {
 			w.WriteSample(s)
+			queued += len(s.Bundles)
+		}
+		if queued >= flushBundles || i == p.n-1 {
 			if err := w.Flush(); err != nil {
 				return fmt.Errorf("write the recording: %w", err)
 			}
+			queued = 0
 		}
 	}
 	return nil

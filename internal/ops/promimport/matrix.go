@@ -136,7 +136,7 @@ func decodeSeries(in *jsoniter.Iterator, g grid) series {
 			for in.Error == nil && in.ReadArray() && in.ReadArray() {
 				i := int(math.Round((1000*in.ReadFloat64() - float64(g.start)) / float64(g.step)))
 				in.ReadArray()
-				v, err := strconv.ParseFloat(string(in.ReadStringAsSlice()), 64)
+				v, err := parseFloat(in.ReadStringAsSlice())
 				if in.ReadArray() || err != nil {
 					in.ReportError("values", "not a pair of a time and a number")
 				}
@@ -150,6 +150,28 @@ func decodeSeries(in *jsoniter.Iterator, g grid) series {
 		return in.Error == nil
 	})
 	return x
+}
+
+// parseFloat is strconv.ParseFloat with a shortcut for plain decimals of up to 15 digits. Those digits and their power
+// of ten are exact as floats, so one division rounds correctly.
+func parseFloat(text []byte) (float64, error) {
+	whole, divisor, point := int64(0), int64(1), false
+	for _, c := range text {
+		switch {
+		case len(text) <= 15 && c-'0' <= 9:
+			if whole = 10*whole + int64(c-'0'); point {
+				divisor *= 10
+			}
+		case c == '.' && !point && len(text) > 1:
+			point = true
+		default:
+			return strconv.ParseFloat(string(text), 64)
+		}
+	}
+	if len(text) == 0 {
+		return 0, strconv.ErrSyntax
+	}
+	return float64(whole) / float64(divisor), nil
 }
 
 func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }

@@ -15,6 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // SimulatedCluster is a cluster with its own time. Its brokers are checked if it also has Healthy and Counters, as
@@ -24,6 +25,8 @@ type SimulatedCluster interface {
 	cluster.Clock
 	reporter.Cluster
 	source.ReportCluster
+	// PackTopBundles switches the brokers' top bundles to a faster encoding, and returns its decoder.
+	PackTopBundles() func([]byte) (event.TopBundlesLoadData, error)
 }
 
 // SteppedView is a view that is fed by CatchUp instead of Run.
@@ -91,7 +94,7 @@ func Simulated(ctx context.Context, on SimulatedCluster, log topics.Log, version
 func (c *Cluster) steppedView(on SimulatedCluster, f *follower) (SteppedView, error) {
 	if c.Extensible() {
 		o := c.publishedOptions(f)
-		o.Cluster, o.Stepwise = on, true
+		o.Cluster, o.Stepwise, o.DecodeTop = on, true, on.PackTopBundles()
 		return source.NewPublished(o), nil
 	}
 	own, set := c.Settings.Ballast, c.Settings.Settings

@@ -50,6 +50,8 @@ type PublishedOptions struct {
 	Balancer bool               // tell what the cluster's own balancer does
 	Process  Process
 	Logger   *slog.Logger
+
+	DecodeTop func([]byte) (event.TopBundlesLoadData, error) // nil = Pulsar's JSON
 }
 
 // Published follow the system topics of an Extensible cluster and make snapshots of what they say.
@@ -88,12 +90,15 @@ func NewPublished(o PublishedOptions) *Published {
 	if o.Settings == nil {
 		o.Settings = settings.Defaults()
 	}
+	if o.DecodeTop == nil {
+		o.DecodeTop = event.Decode[event.TopBundlesLoadData]
+	}
 	o.Process = o.Process.withDefaults()
 	v := &Published{o: o, assessor: assessor{Process: o.Process}, looking: make(chan struct{}, 1),
 		reads: fetch.Group{Inline: o.Stepwise}}
 	v.load = tableview.New(tableview.Options[event.BrokerLoadData]{Decode: event.Decode[event.BrokerLoadData],
 		Keep: replayed, MaxKeys: maxBrokers, Logger: o.Logger})
-	v.top = tableview.New(tableview.Options[event.TopBundlesLoadData]{Decode: event.Decode[event.TopBundlesLoadData],
+	v.top = tableview.New(tableview.Options[event.TopBundlesLoadData]{Decode: o.DecodeTop,
 		MaxKeys: maxBrokers, Logger: o.Logger})
 	v.owners = newOwners(o.Logger)
 	v.load.Listen(v.derive)

@@ -30,6 +30,7 @@ func fileName(at int64, s *Start) string {
 type disk struct {
 	dir      string
 	maxBytes int64
+	level    int // of package flate
 	create   func(path string) (io.WriteCloser, error)
 
 	name    string // of the current file
@@ -94,8 +95,8 @@ func (d *disk) rotate(name string, notes Notes) error {
 	if text := notes.encode(); text != nil {
 		meta[notesKey] = text
 	}
-	d.encoder, err = ocf.NewEncoderWithSchema(schema(), file, ocf.WithCodec(ocf.Deflate), ocf.WithBlockLength(0),
-		ocf.WithBlockSize(blockBytes), ocf.WithMetadata(meta))
+	d.encoder, err = ocf.NewEncoderWithSchema(schema(), file, ocf.WithCompressionLevel(d.level),
+		ocf.WithBlockLength(0), ocf.WithBlockSize(blockBytes), ocf.WithMetadata(meta))
 	return err
 }
 

@@ -152,6 +152,12 @@ func skipArray(items avro.Schema, data []byte) (rest []byte, ok bool) {
 		if data, allowed = data[n:], allowed-count; count == 0 {
 			return data, true
 		}
+		if items.Type() == avro.Float { // nearly all of a recording
+			if data, ok = skipBytes(data, 4*count); !ok {
+				return nil, false
+			}
+			continue
+		}
 		for range count {
 			if data, ok = skipValue(items, data); !ok {
 				return nil, false

@@ -2,6 +2,7 @@ package recording
 
 import (
 	"cmp"
+	"compress/flate"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -29,6 +30,7 @@ type Options struct {
 	Dir       string
 	MaxBytes  int64 // of all files; the oldest are deleted beyond it. 0 = DefaultMaxBytes
 	Anonymize bool  // replace names, and keep samples only
+	Fast      bool  // compress less, for a writer that is not waiting for a cluster
 	Start     Start
 	Logger    *slog.Logger // nil = none
 }
@@ -73,7 +75,10 @@ func NewWriter(o Options) (*Writer, error) {
 	}
 	limit := cmp.Or(o.MaxBytes, DefaultMaxBytes)
 	w := &Writer{logger: cmp.Or(o.Logger, slog.New(slog.DiscardHandler)), fileBytes: min(limit/8, maxFileBytes),
-		disk: disk{dir: o.Dir, maxBytes: limit, create: createFile}}
+		disk: disk{dir: o.Dir, maxBytes: limit, level: flate.DefaultCompression, create: createFile}}
+	if o.Fast {
+		w.disk.level = flate.BestSpeed
+	}
 	if o.Anonymize {
 		w.names = anonymizer{}
 	}

@@ -6,7 +6,10 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -26,6 +29,8 @@ type balancer struct {
 	rnd     *rand.Rand
 	pending int  // unloads of the last cycle that have not ended
 	held    bool // no shedding for now
+
+	extremes extremes
 }
 
 func (b *balancer) init(c *Cluster) {
@@ -117,6 +122,9 @@ func (b *balancer) split(by *broker) {
 	if b.manager == nil || by != c.leader || !set.LoadBalancerEnabled || !set.LoadBalancerAutoBundleSplitEnabled {
 		return
 	}
+	if st, ok := b.state.(*extensible.State); ok && len(st.SplitHits) == 0 && b.extremes.splitNothing(set) {
+		return // the round would change nothing, and its snapshot is costly
+	}
 	var p plan.Plan
 	p, b.state = b.manager.Split(c.Snapshot(), b.state, nil)
 	for _, d := range p.Decisions {
@@ -127,6 +135,25 @@ func (b *balancer) split(by *broker) {
 			}
 		})
 	}
+}
+
+// extremes are the highest statistics that any bundle has had.
+type extremes struct {
+	topics, sessions    int64
+	msgRate, throughput float64
+}
+
+func (e *extremes) add(s *event.NamespaceBundleStats) {
+	e.topics, e.sessions = max(e.topics, s.Topics), max(e.sessions, int64(s.ProducerCount)+int64(s.ConsumerCount))
+	e.msgRate, e.throughput = max(e.msgRate, load.MsgRate(s)), max(e.throughput, load.Throughput(s))
+}
+
+// splitNothing reports whether the Extensible load manager's limits for a bundle have never been exceeded.
+func (e *extremes) splitNothing(set *settings.Settings) bool {
+	mbytes, sessions := set.LoadBalancerNamespaceBundleMaxBandwidthMbytes, set.LoadBalancerNamespaceBundleMaxSessions
+	return e.topics <= set.LoadBalancerNamespaceBundleMaxTopics && (sessions <= 0 || e.sessions <= sessions) &&
+		e.msgRate <= float64(set.LoadBalancerNamespaceBundleMaxMsgRate) &&
+		e.throughput <= float64(min(mbytes<<20, int64(int32(mbytes)<<20))) // Pulsar's product wraps
 }
 
 // choose is the broker that an unowned bundle goes to, "" if there is none. exclude is never chosen.

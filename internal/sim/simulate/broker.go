@@ -24,12 +24,13 @@ type broker struct {
 	skew       time.Duration
 	mute       bool // it publishes no load data
 
-	serving []*bundle // in the order in which they came
-	wanted  []Traffic // of each, kept for its memory only
-	counted int64     // Unix ms up to which the counters below are right
-	cpu     float64   // percent of a core x seconds
-	in, out float64   // kbit
-	bytes   float64   // in and out
+	serving  []*bundle // in the order in which they came
+	mapOrder []*bundle // the same in the order of its statistics; nil after a change
+	wanted   []Traffic // of each, kept for its memory only
+	counted  int64     // Unix ms up to which the counters below are right
+	cpu      float64   // percent of a core x seconds
+	in, out  float64   // kbit
+	bytes    float64   // in and out
 
 	hostAt int64 // last measurement of the host, and the counters then
 	host   event.SystemResourceUsage
@@ -70,15 +71,15 @@ func (b *broker) count() {
 func (b *broker) countUntil(end int64) {
 	seconds, elapsed := float64(end-b.counted)/1000, b.c.elapsedAt(b.counted)
 	var demand Traffic
-	b.wanted = b.wanted[:0]
-	for _, x := range b.serving {
-		t := x.demand(elapsed)
-		b.wanted, demand = append(b.wanted, t), demand.Plus(t)
+	b.wanted = slices.Grow(b.wanted[:0], len(b.serving))[:len(b.serving)]
+	for i, x := range b.serving {
+		b.wanted[i] = x.demand(elapsed)
+		demand.add(&b.wanted[i], 1)
 	}
 	share := b.handled(demand)
 	for i, x := range b.serving {
-		handled := b.wanted[i].Times(share * seconds)
-		x.counted, x.total = x.counted.Plus(handled), x.total.Plus(handled)
+		x.counted.add(&b.wanted[i], share*seconds)
+		x.total.add(&b.wanted[i], share*seconds)
 	}
 	cpu, in, out := b.work(demand.Times(share))
 	b.cpu += float64(cpu * seconds)
@@ -92,7 +93,11 @@ func (b *broker) countUntil(end int64) {
 func (b *broker) demand(elapsed time.Duration) Traffic {
 	var sum Traffic
 	for _, x := range b.serving {
-		sum = sum.Plus(x.demand(elapsed))
+		if x.steady {
+			sum.add(&x.traffic, 1)
+		} else {
+			sum = sum.Plus(x.shaped(elapsed))
+		}
 	}
 	return sum
 }
@@ -190,15 +195,13 @@ func (b *broker) systemUsage() event.SystemResourceUsage {
 func (b *broker) updateStats() {
 	b.count()
 	b.stats, b.totals, b.statsAt = nil, load.Totals{}, b.c.now
-	mapOrder := slices.Clone(b.serving)
-	slices.SortFunc(mapOrder, func(x, y *bundle) int {
-		if x.order != y.order {
-			return cmp.Compare(x.order, y.order)
-		}
-		return cmp.Compare(x.name, y.name)
-	})
-	b.stats = slices.Grow(b.stats, len(mapOrder))
-	for _, x := range mapOrder {
+	if b.mapOrder == nil {
+		b.mapOrder = slices.SortedFunc(slices.Values(b.serving), func(x, y *bundle) int {
+			return cmp.Or(cmp.Compare(x.order, y.order), cmp.Compare(x.name, y.name))
+		})
+	}
+	b.stats = slices.Grow(b.stats, len(b.mapOrder))
+	for _, x := range b.mapOrder {
 		if len(x.topics) == 0 {
 			continue
 		}
@@ -212,10 +215,20 @@ func (b *broker) updateStats() {
 		b.totals.Topics += s.Topics
 	}
 	b.tellStats()
+	next := b.mapOrder
 	for _, s := range b.stats {
-		x := b.c.bundles[s.Bundle]
+		for len(next) > 0 && len(next[0].topics) == 0 {
+			next = next[1:]
+		}
+		var x *bundle
+		if len(next) > 0 && next[0].name == s.Bundle {
+			x, next = next[0], next[1:]
+		} else { // a fault has changed the list
+			x = b.c.bundles[s.Bundle]
+		}
 		if x != nil && x.server == b && (x.toldAt == 0 || b.c.now-x.since >= 1000*b.c.settings.StatsUpdateFrequencyInSecs) {
 			x.told, x.toldAt = s.Stats, b.c.now
+			b.c.balancer.extremes.add(&x.told)
 		}
 	}
 }
@@ -227,11 +240,12 @@ func (c *Cluster) serve(x *bundle, b *broker) {
 	}
 	if old := x.server; old != nil {
 		old.count()
+		old.mapOrder = nil
 		old.serving = slices.DeleteFunc(old.serving, func(y *bundle) bool { return y == x })
 	}
 	if x.server = b; b != nil {
 		b.count()
-		b.serving = append(b.serving, x)
+		b.serving, b.mapOrder = append(b.serving, x), nil
 		x.counted, x.total, x.from, x.since = Traffic{}, Traffic{}, c.now, c.now
 		c.moved(x, b)
 	}

@@ -43,6 +43,11 @@ func (b *bundle) demand(elapsed time.Duration) Traffic {
 	if b.steady {
 		return b.traffic
 	}
+	return b.shaped(elapsed)
+}
+
+// shaped is apart from demand, so that the steady case is inlined.
+func (b *bundle) shaped(elapsed time.Duration) Traffic {
 	if d, ok := b.shape.(DemandShape); ok {
 		return d.Demand(elapsed).Times(b.portion)
 	}
@@ -90,7 +95,7 @@ func (c *Cluster) addNamespaces() {
 
 func (c *Cluster) addBundle(b *bundle) {
 	b.from, b.order = c.now, mix(hash(b.name)^c.cfg.Seed)
-	c.bundles[b.name] = b
+	c.bundles[b.name], c.ordered = b, nil
 }
 
 // topics are the topics as given, or of equal share and spread evenly over the range.

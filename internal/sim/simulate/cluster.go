@@ -3,6 +3,7 @@ package simulate
 import (
 	"cmp"
 	"container/heap"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -33,6 +34,7 @@ type Cluster struct {
 	brokers    []*broker  // in the order in which they came
 	brokerByID map[string]*broker
 	bundles    map[string]*bundle
+	ordered    []*bundle // the same, by name; nil after a change
 	namespaces []string
 	records    map[string]*event.ServiceUnitStateData // the ownership log, folded
 	recorded   []string                               // its keys, in order
@@ -45,9 +47,11 @@ type Cluster struct {
 	balancer   balancer
 	faults     faults
 	gaps       CutOff
+	packsTop   bool // see Embedded.PackTopBundles
 	events     []Event
 	moves      []Move
 	log        []CycleLog
+	scratch    scratch
 }
 
 // New makes a cluster whose brokers have just registered and whose bundles are as Config says. Nothing has been
@@ -161,14 +165,12 @@ func (c *Cluster) registered() []*broker {
 	return out
 }
 
-// sortedBundles are all bundles, ordered by name.
+// sortedBundles are all bundles, ordered by name. The caller must not change the slice.
 func (c *Cluster) sortedBundles() []*bundle {
-	out := make([]*bundle, 0, len(c.bundles))
-	for _, b := range c.bundles {
-		out = append(out, b)
+	if c.ordered == nil {
+		c.ordered = slices.SortedFunc(maps.Values(c.bundles), func(a, b *bundle) int { return cmp.Compare(a.name, b.name) })
 	}
-	slices.SortFunc(out, func(a, b *bundle) int { return cmp.Compare(a.name, b.name) })
-	return out
+	return c.ordered
 }
 
 func clone(s *settings.Settings) *settings.Settings {

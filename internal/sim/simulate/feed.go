@@ -24,12 +24,21 @@ func (c *Cluster) Feed(demands []Demand) {
 	for _, b := range c.brokers {
 		b.count()
 	}
-	for _, x := range c.bundles {
+	next := c.sortedBundles() // demands usually have the same order, which saves looking them up
+	for _, x := range next {
 		x.traffic, x.steady, x.topics = Traffic{}, true, x.topics[:0]
 	}
 	var byNamespace map[string][]*bundle // built on first use
 	for i := range demands {
 		d := &demands[i]
+		for len(next) > 0 && next[0].name != d.Name && next[0].name < d.Name {
+			next = next[1:]
+		}
+		if len(next) > 0 && next[0].name == d.Name {
+			next[0].absorb(d)
+			next = next[1:]
+			continue
+		}
 		if x := c.bundles[d.Name]; x != nil {
 			x.absorb(d)
 			continue
@@ -51,7 +60,7 @@ func (c *Cluster) Feed(demands []Demand) {
 			c.createBundle(d)
 		}
 	}
-	for _, x := range c.bundles {
+	for _, x := range c.sortedBundles() {
 		if len(x.names) != len(x.topics) {
 			x.names = nil
 		}
@@ -70,7 +79,7 @@ func (b *bundle) absorb(d *Demand) {
 			b.topics = append(b.topics, Topic{Hash: hash, Share: share})
 		}
 	}
-	b.traffic = b.traffic.Plus(d.Traffic.Times(float64(len(b.topics)-before) / float64(d.Topics)))
+	b.traffic.add(&d.Traffic, float64(len(b.topics)-before)/float64(d.Topics))
 	b.producers, b.consumers = (d.Producers+d.Topics/2)/d.Topics, (d.Consumers+d.Topics/2)/d.Topics
 }
 
@@ -134,13 +143,15 @@ func (c *Cluster) SampleBalance(m Measure, backgroundCPU map[string]float64) Sam
 type Placement struct {
 	Config  Config // its settings, cost and policies are used
 	bundles []bundle
+	scratch scratch
 }
 
 // SampleBalance is Cluster.SampleBalance with each demand served by its owner.
 func (p *Placement) SampleBalance(brokers []Broker, demands []Demand, m Measure,
 	backgroundCPU map[string]float64) Sample {
 	cfg := p.Config.withDefaults()
-	c := &Cluster{cfg: cfg, settings: cfg.Settings, brokerByID: map[string]*broker{}}
+	c := &Cluster{cfg: cfg, settings: cfg.Settings, brokerByID: map[string]*broker{}, scratch: p.scratch}
+	defer func() { p.scratch = c.scratch }()
 	for _, spec := range brokers {
 		b := c.addBroker(spec)
 		b.up, b.registered = true, true
@@ -152,7 +163,8 @@ func (p *Placement) SampleBalance(brokers []Broker, demands []Demand, m Measure,
 			c.namespaces = append(c.namespaces, d.Namespace)
 		}
 		if b := c.brokerByID[d.Owner]; b != nil {
-			*x = bundle{name: d.Name, namespace: d.Namespace, keys: d.Range, steady: true, topics: x.topics[:0]}
+			x.name, x.namespace, x.keys, x.steady = d.Name, d.Namespace, d.Range, true
+			x.traffic, x.topics = Traffic{}, x.topics[:0]
 			x.absorb(d)
 			b.serving = append(b.serving, x)
 		}

@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/load"
@@ -30,13 +31,7 @@ func (c *Cluster) indivisible(group []int, bundles [][]Weight) [][]Weight {
 	if !c.cfg.Settings.LoadBalancerAutoBundleSplitEnabled {
 		return bundles
 	}
-	count := 0
-	for _, i := range group {
-		for _, x := range c.brokers[i].serving {
-			count += len(x.topics)
-		}
-	}
-	topics := make([]Weight, 0, count)
+	topics := c.scratch.topics[:0]
 	for k, i := range group {
 		for j, x := range c.brokers[i].serving {
 			shares := 0.0
@@ -50,7 +45,14 @@ func (c *Cluster) indivisible(group []int, bundles [][]Weight) [][]Weight {
 			}
 		}
 	}
+	c.scratch.topics = topics
 	return [][]Weight{topics}
+}
+
+// scratch is memory that one sample leaves to the next.
+type scratch struct {
+	topics []Weight
+	needs  [3]need
 }
 
 // need is one resource: what brokers have of it, and what each of their bundles takes.
@@ -63,7 +65,9 @@ type need struct {
 }
 
 func (n *need) add(r Room, bundles int) {
-	n.rooms, n.have = append(n.rooms, r), append(n.have, make([]Weight, 0, bundles))
+	last := len(n.have)
+	n.rooms, n.have = append(n.rooms, r), slices.Grow(n.have, 1)[:last+1]
+	n.have[last] = slices.Grow(n.have[last][:0], bundles)
 	n.used, n.there = n.used+r.Fixed, n.there+r.Capacity
 }
 
@@ -74,7 +78,7 @@ func (n *need) take(load float64, topics int) {
 }
 
 // needs are what the bundles of these brokers take of the resource that is scarcest, with the traffic that demand
-// tells.
+// tells. The result is valid until the next call.
 func (c *Cluster) needs(m Measure, group []int, demand func(*bundle) Traffic) *need {
 	if m == Throughput {
 		n := &need{weight: 1}
@@ -87,7 +91,10 @@ func (c *Cluster) needs(m Measure, group []int, demand func(*bundle) Traffic) *n
 		return n
 	}
 	w := load.WeightsOf(c.settings)
-	all := [3]need{{weight: w.CPU}, {weight: w.BandwidthIn}, {weight: w.BandwidthOut}}
+	all := &c.scratch.needs
+	for i, weight := range [...]float64{w.CPU, w.BandwidthIn, w.BandwidthOut} {
+		all[i] = need{weight: weight, have: all[i].have[:0]}
+	}
 	for _, i := range group {
 		b := c.brokers[i]
 		all[0].add(Room{100 * b.Cores, b.Background.CPU}, len(b.serving))

@@ -105,7 +105,13 @@ func (c *Cluster) emitTop(top []event.BundleLoad, by *broker) {
 	if top != nil {
 		data.TopBundlesLoadData = top
 	}
-	if c.emitLoad(topics.TopBundles, by.ID, encode(&data), by) {
+	var payload []byte
+	if c.packsTop {
+		payload = packTop(top)
+	} else {
+		payload = encode(&data)
+	}
+	if c.emitLoad(topics.TopBundles, by.ID, payload, by) {
 		c.views.top[by.ID] = func() ([]event.BundleLoad, bool) { return data.TopBundlesLoadData, true }
 	}
 }

@@ -95,6 +95,15 @@ func (t Traffic) Plus(o Traffic) Traffic {
 		t.CPU + o.CPU}
 }
 
+// add is *t = t.Plus(o.Times(f)) without the copies, for loops over all bundles.
+func (t *Traffic) add(o *Traffic, f float64) {
+	t.MsgIn += float64(o.MsgIn * f)
+	t.MsgOut += float64(o.MsgOut * f)
+	t.BytesIn += float64(o.BytesIn * f)
+	t.BytesOut += float64(o.BytesOut * f)
+	t.CPU += float64(o.CPU * f)
+}
+
 // Times multiplies traffic.
 func (t Traffic) Times(f float64) Traffic { // rounded at once: no fused multiply-add
 	return Traffic{float64(t.MsgIn * f), float64(t.MsgOut * f), float64(t.BytesIn * f), float64(t.BytesOut * f),

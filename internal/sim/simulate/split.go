@@ -23,6 +23,7 @@ func (c *Cluster) splitOn(b *broker, parent string, d *event.ServiceUnitStateDat
 		low, high := x.divide(first.Upper)
 		c.serve(x, nil)
 		delete(c.bundles, parent)
+		c.ordered = nil
 		for _, child := range []*bundle{low, high} {
 			c.addBundle(child)
 			child.last = b

@@ -34,8 +34,7 @@ func (v *views) take(now int64, topic, key string, payload []byte) {
 	switch topic {
 	case topics.BrokerLoadData:
 		delete(v.load, key)
-		d := event.NewBrokerLoadData()
-		if len(payload) > 0 && json.Unmarshal(payload, &d) == nil {
+		if d := event.NewBrokerLoadData(); len(payload) > 0 && d.UnmarshalJSON(payload) == nil {
 			v.load[key] = loadEntry{d, now}
 		}
 	case topics.TopBundles:
