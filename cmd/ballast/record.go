@@ -14,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/ops/promimport"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 	"github.com/ballast-lb/ballast/internal/sim/replay"
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -192,8 +193,8 @@ func (a *app) anonymize(ctx context.Context, from string) error {
 }
 
 // recordService records the service's engine if --record is set. failure tells why recording currently fails.
-func (a *app) recordService(s *session, cluster string, service *leader.Service) (failure func() error, stop func(),
-	err error) {
+func (a *app) recordService(s *session, cluster string, views source.View,
+	service *leader.Service) (failure func() error, stop func(), err error) {
 	if a.recording.dir == "" {
 		return func() error { return nil }, func() {}, nil
 	}
@@ -206,7 +207,7 @@ func (a *app) recordService(s *session, cluster string, service *leader.Service)
 	service.Stepped = recorder.Stepped
 	closeWriter := w.FlushInBackground()
 	stopSampling := connect.Background(context.Background(), func(ctx context.Context) error {
-		recorder.SampleMoves(ctx, service.Viewer, sampleInterval(s))
+		recorder.SampleMoves(ctx, views, sampleInterval(s))
 		return nil
 	})
 	return w.Err, func() {

@@ -116,7 +116,7 @@ func (a *app) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	recordingFailure, stopRecording, err := a.recordService(s, name, service)
+	recordingFailure, stopRecording, err := a.recordService(s, name, views, service)
 	if err != nil {
 		return err
 	}
@@ -192,6 +192,9 @@ func together(ctx context.Context, runs ...func(context.Context) error) error {
 	var errs []error
 	for range runs {
 		err := <-ended
+		if ctx.Err() == nil && errors.Is(err, context.Canceled) { // nobody asked for a stop, so this is a failure
+			err = errors.New(err.Error())
+		}
 		cancel(err) // the first one counts
 		if !errors.Is(err, context.Canceled) {
 			errs = append(errs, err)

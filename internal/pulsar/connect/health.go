@@ -96,18 +96,21 @@ type vettedViewer struct {
 	*vetter
 }
 
-// Look implements cluster.Viewer.
+// Look implements cluster.Viewer. It consumes client readings and due checks, so it serves the engine alone.
 func (v vettedViewer) Look(ctx context.Context, now time.Time) (*cluster.Look, error) {
 	look, err := v.viewer.Look(ctx, now)
 	if err == nil && v.wake(ctx, look.Snapshot) {
 		look, err = v.viewer.Look(ctx, v.clock.Now())
 	}
-	if err != nil || len(look.Frozen) > 0 || !v.draining.Swap(false) {
+	if err != nil || len(look.Frozen) > 0 {
 		return look, err
 	}
 	checked := *look
-	checked.Snapshot = v.probe.Check(ctx, v.clock, look.Snapshot,
-		source.Inquiry{Latency: !loadmodel.Of(look.Snapshot).Idle(), MaxAge: healthValid, Wait: drainWait})
+	checked.Clients = v.probe.TakeReadings(look.Snapshot, now)
+	if v.draining.Swap(false) {
+		checked.Snapshot = v.probe.Check(ctx, v.clock, look.Snapshot,
+			source.Inquiry{Latency: !loadmodel.Of(look.Snapshot).Idle(), MaxAge: healthValid, Wait: drainWait})
+	}
 	return &checked, nil
 }
 

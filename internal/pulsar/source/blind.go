@@ -37,7 +37,7 @@ type gaps struct {
 
 func (a *assessor) assess(look *cluster.Look, now time.Time, g gaps) {
 	snap := look.Snapshot
-	look.Clients = a.Clients.observe(snap, now, a.Standby())
+	a.Clients.observe(snap, now, a.Standby())
 	if a.started.IsZero() && len(look.Frozen) == 0 {
 		a.started = now
 	}

@@ -69,8 +69,11 @@ func (p *ClientProbe) scrape(id string, now time.Time, maxAge time.Duration) {
 	}
 }
 
-// clientImpact scrapes the brokers of recent moves when that is due, and returns the new readings.
-func (p *ClientProbe) clientImpact(snap *balance.Snapshot, now time.Time) *cluster.Harm {
+// TakeReadings scrapes the snapshot's brokers of recent moves when that is due, and returns the new readings, or nil.
+// Each reading is returned once, so only the leader's own observations may call it.
+func (p *ClientProbe) TakeReadings(snap *balance.Snapshot, now time.Time) *cluster.Harm {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	var readings []cluster.Clients
 	for i := range snap.Brokers {
 		id := snap.Brokers[i].ID

@@ -29,7 +29,9 @@ func TestClientProbeReadings(t *testing.T) {
 	var got []cluster.Clients
 	for range 100 {
 		now = now.Add(5 * time.Second)
-		if h := p.observe(snap, now, false); h != nil {
+		p.observe(snap, now, false) // by a recorder or the dashboard
+		p.observe(snap, now, false)
+		if h := p.TakeReadings(snap, now); h != nil {
 			got = append(got, h.Brokers...)
 		}
 	}

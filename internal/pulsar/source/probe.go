@@ -225,10 +225,10 @@ func (p *ClientProbe) record(snap *balance.Snapshot, now time.Time) {
 	}
 }
 
-// observe records what is known in the snapshot, follows up on faults and moves, and returns the new client readings.
-func (p *ClientProbe) observe(snap *balance.Snapshot, now time.Time, standby bool) *cluster.Harm {
+// observe records what is known in the snapshot, and follows up on faults.
+func (p *ClientProbe) observe(snap *balance.Snapshot, now time.Time, standby bool) {
 	if p == nil {
-		return nil
+		return
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -238,13 +238,10 @@ func (p *ClientProbe) observe(snap *balance.Snapshot, now time.Time, standby boo
 			standby && now.Sub(b.health.State().Started) > recheckPeers
 	})
 	p.record(snap, now)
-	var harm *cluster.Harm
 	if !standby {
 		p.followUp(snap, now)
-		harm = p.clientImpact(snap, now)
 	}
 	p.snap = detach(snap)
-	return harm
 }
 
 // followUp reads the brokers with a fault again, and forgets latencies that nothing depends on any more.
