@@ -73,7 +73,7 @@ type Ballast struct {
 	BallastMaxReconnectRate         float64       `key:"ballastMaxReconnectRate" type:"double" default:"50" unit:"connections/s" range:"0.." group:"Limits" doc:"moves slow down when a broker's rate of new connections exceeds both this and twice its baseline; 0 = off"`
 	BallastMaintenanceWindows       []string      `key:"ballastMaintenanceWindows" type:"list" default:"" group:"Limits" doc:"times when rebalancing is allowed, such as Mon-Fri 22:00-06:00 Europe/Berlin; the prefix not excludes a window; empty = always"`
 
-	BallastClientMetricsInterval time.Duration `key:"ballastClientMetricsInterval" type:"duration" default:"30s" range:"0s.." group:"Limits" doc:"minimum time between two scrapes of /metrics of a broker that took part in a move in the last two minutes, for ballastMaxPublishLatency and ballastMaxReconnectRate; leader only; 0s = never scrape, which disables both limits"`
+	BallastClientMetricsInterval time.Duration `key:"ballastClientMetricsInterval" type:"duration" default:"30s" range:"0s.." group:"Limits" doc:"minimum time between two scrapes of /metrics of one broker: before it receives busy bundles, to avoid slow destinations, and for two minutes after a move, for ballastMaxPublishLatency and ballastMaxReconnectRate; 0s = never scrape, which disables that check and both limits"`
 
 	// Balance: the strategy Hindsight.
 

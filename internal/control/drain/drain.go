@@ -38,6 +38,7 @@ type Input struct {
 	Broker   string            // that is drained
 	Others   []string          // brokers that receive nothing
 	With     []string          // brokers emptied at the same time: they receive nothing, and their bundles need room
+	Doubtful []string          // unhealthy brokers that receive what no healthy one can take
 	Remains  bool              // Broker keeps serving, so its secondaries do not take over
 	Failures map[string]int    // by bundle, how often in a row its move failed: such a one comes last
 	// fraction of all topics above an equal share from which some load balance is traded for spreading them; 0 = never
@@ -169,17 +170,21 @@ func (p *placer) destinations(bundle int, open []int) ([]int, plan.Reason) {
 	if !verdict.Frozen.IsZero() {
 		return nil, verdict.Frozen
 	}
-	allowed, unhealthy := make([]int, 0, len(open)), -1
+	allowed, doubtful, unhealthy := make([]int, 0, len(open)), []int(nil), -1
 	for _, i := range open {
 		if o := p.rules.Check(bundle, i); !o.Bars() {
 			allowed = append(allowed, i)
 		} else if o == placement.Unhealthy {
-			unhealthy = i
+			if unhealthy = i; slices.Contains(p.Doubtful, p.Snapshot.Brokers[i].ID) {
+				doubtful = append(doubtful, i)
+			}
 		}
 	}
 	switch others := len(p.Snapshot.Brokers) - 1; {
 	case len(allowed) > 0:
 		return allowed, plan.Reason{}
+	case len(doubtful) > 0:
+		return doubtful, plan.Reason{}
 	case unhealthy >= 0:
 		return nil, NoHealthyBroker.Because(plan.S("why", p.rules.Why(bundle, unhealthy).String()))
 	default:

@@ -214,9 +214,10 @@ func (e *Engine) check(snap *balance.Snapshot, ds []plan.Decision, policies *pol
 	if e.local.Preview {
 		st.Paused = nil
 	}
-	return e.holdBack(e.checkPastBackOff(ds, st, snap.Now, func(ds []plan.Decision, st guard.State) guard.Verdict {
-		return guard.Check(snap, ds, policies, st, e.o.Limits)
-	}))
+	return e.holdBack(e.checkWithDeadlines(snap, ds, st,
+		func(snap *balance.Snapshot, ds []plan.Decision, st guard.State) guard.Verdict {
+			return guard.Check(snap, ds, policies, st, e.o.Limits)
+		}))
 }
 
 // holdBack refuses also what is about bundles that are on their way, and what no record has room for.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 )
@@ -16,14 +17,28 @@ func (e *Engine) hasDeadline(d plan.Decision) bool {
 	return guard.ForADrain(d) && strings.HasPrefix(e.state.Drains[d.Source].Owner, PodOwner)
 }
 
-// checkPastBackOff runs check, the guard, so that a backoff refuses only the decisions without a deadline.
-func (e *Engine) checkPastBackOff(ds []plan.Decision, st guard.State, now int64,
-	check func([]plan.Decision, guard.State) guard.Verdict) guard.Verdict {
-	if guard.BacksOff(st, now, e.o.Limits).IsZero() || !slices.ContainsFunc(ds, e.hasDeadline) {
-		return check(ds, st)
+// lastResorts returns the brokers on probation if a drain has a deadline: when its broker stops, Pulsar would assign
+// the bundles to them anyway.
+func (e *Engine) lastResorts(order DrainOrder, snap *balance.Snapshot) []string {
+	if !strings.HasPrefix(order.Owner, PodOwner) {
+		return nil
 	}
+	return e.onProbation(snap)
+}
+
+// checkWithDeadlines runs check, the guard, so that a backoff or a probation refuses only the decisions without a
+// deadline.
+func (e *Engine) checkWithDeadlines(snap *balance.Snapshot, ds []plan.Decision, st guard.State,
+	check func(*balance.Snapshot, []plan.Decision, guard.State) guard.Verdict) guard.Verdict {
 	urgent := slices.DeleteFunc(slices.Clone(ds), func(d plan.Decision) bool { return !e.hasDeadline(d) })
-	v := check(urgent, guard.EndBackOff(st))
-	v.Refused = append(v.Refused, check(slices.DeleteFunc(slices.Clone(ds), e.hasDeadline), st).Refused...)
+	probation := e.onProbation(snap)
+	lastResort := func(d plan.Decision) bool { return slices.Contains(probation, d.Destination) }
+	if len(urgent) == 0 ||
+		!slices.ContainsFunc(urgent, lastResort) && guard.BacksOff(st, snap.Now, e.o.Limits).IsZero() {
+		return check(snap, ds, st)
+	}
+	v := check(e.withoutProbation(snap), urgent, guard.EndBackOff(st))
+	others := check(snap, slices.DeleteFunc(slices.Clone(ds), e.hasDeadline), st)
+	v.Run, v.Refused = append(v.Run, others.Run...), append(v.Refused, others.Refused...)
 	return v
 }

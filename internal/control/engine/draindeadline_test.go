@@ -6,6 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 func TestOnlyTerminatingPodsDrainDuringABackoff(t *testing.T) {
@@ -19,6 +20,33 @@ func TestOnlyTerminatingPodsDrainDuringABackoff(t *testing.T) {
 		r.run(time.Minute)
 		if o := r.shop.owner; (o[names[0]] == c && o[names[1]] == c) != moves || o[names[2]] != b {
 			t.Errorf("owner %q: %v", owner, o)
+		}
+	}
+}
+
+func TestOnlyTerminatingPodsDrainToABrokerOnProbation(t *testing.T) {
+	const pod = engine.PodOwner + "ns/b-0/uid"
+	for name, tc := range map[string]struct {
+		owner   string
+		failing []string // their health check
+		want    string
+	}{
+		"pod, with a choice":       {pod, nil, c},
+		"pod, as a last resort":    {pod, []string{c}, b},
+		"pod, failed health check": {pod, []string{b, c}, a},
+		"operator":                 {"", []string{c}, a},
+	} {
+		r := newRig(t, script{})
+		r.replay.State.Faults = map[string]engine.Fault{b: {Bundle: names[0], At: r.now.UnixMilli(), Times: 5}}
+		r.failover()
+		r.change = func(l *cluster.Look) {
+			for _, id := range tc.failing {
+				l.Snapshot.Brokers[l.Snapshot.BrokerIndex(id)].Unhealthy = "HTTP 500"
+			}
+		}
+		r.ask(true, engine.CommandDrain, engine.DrainArgs{Broker: a, Owner: tc.owner})
+		if r.run(time.Minute); r.shop.carries(tc.want) != 30 {
+			t.Errorf("%s: want all on %s, got %v", name, tc.want, r.shop.owner)
 		}
 	}
 }

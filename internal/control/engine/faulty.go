@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
@@ -52,9 +53,33 @@ func (e *Engine) withFaults(look *cluster.Look) *cluster.Look {
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
 		if f, ok := e.state.Faults[b.ID]; ok && snap.Now < f.until() && b.StartedAt <= f.At && b.Unhealthy == "" {
-			b.Unhealthy = fmt.Sprintf("it did not serve %s after a move, and receives nothing until %s, its restart or "+
-				"ballast resume", f.Bundle, clockTime(f.until()))
+			b.Unhealthy = f.describe()
 		}
+	}
+	return &out
+}
+
+func (f Fault) describe() string {
+	return fmt.Sprintf("it did not serve %s after a move, and receives nothing until %s, its restart or ballast resume",
+		f.Bundle, clockTime(f.until()))
+}
+
+// onProbation returns the brokers that are unhealthy only because of withFaults.
+func (e *Engine) onProbation(snap *balance.Snapshot) (ids []string) {
+	for i := range snap.Brokers {
+		if f, ok := e.state.Faults[snap.Brokers[i].ID]; ok && snap.Brokers[i].Unhealthy == f.describe() {
+			ids = append(ids, snap.Brokers[i].ID)
+		}
+	}
+	return ids
+}
+
+// withoutProbation undoes withFaults.
+func (e *Engine) withoutProbation(snap *balance.Snapshot) *balance.Snapshot {
+	out := *snap
+	out.Brokers = slices.Clone(snap.Brokers)
+	for _, id := range e.onProbation(snap) {
+		out.Brokers[snap.BrokerIndex(id)].Unhealthy = ""
 	}
 	return &out
 }
