@@ -1,8 +1,10 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -70,12 +72,26 @@ func (e *Engine) propose(cy *Cycle) {
 // changed says what keeps a plan from being carried out as it was reviewed, "" if nothing does.
 func (e *Engine) changed(snap *balance.Snapshot, r *Review) string {
 	if ids := snap.BrokerIDs(); !slices.Equal(ids, r.Brokers) {
-		return fmt.Sprintf("the registered brokers were %v, now they are %v", r.Brokers, ids)
+		return registryChange(r.Brokers, ids)
 	}
 	if v := e.check(snap, r.Decisions, PolicyView(snap)); len(v.Refused) > 0 {
 		return fmt.Sprintf("%s can no longer move: %s", v.Refused[0].Decision.Bundle, v.Refused[0].Why)
 	}
 	return ""
+}
+
+// registryChange names the brokers that have left and those that have joined.
+func registryChange(before, now []string) string {
+	var changes []string
+	note := func(ids, others []string, verb string) {
+		ids = slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(others, id) })
+		if len(ids) > 0 {
+			changes = append(changes, strings.Join(ids, ", ")+verb)
+		}
+	}
+	note(before, now, " left the cluster")
+	note(now, before, " joined the cluster")
+	return cmp.Or(strings.Join(changes, ", and "), "the registered brokers changed")
 }
 
 // close ends a review.
