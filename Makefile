@@ -7,7 +7,8 @@ RACE ?= ./tableview/... ./topics $(addprefix ./internal/,control/leader control/
 	$(addprefix ./internal/pulsar/,connect reporter source webclient)
 # Property tests repeat exactly; RAPID_SEED=0 draws new cases.
 export RAPID_SEED ?= 1
-RELEASE ?= $(or $(shell git -C $(ROOT) describe --tags --always --dirty 2>/dev/null),unknown)
+export CHART_VERSION := $(shell sed -n 's/^version: &version //p' $(ROOT)/deploy/chart/Chart.yaml)
+RELEASE ?= $(CHART_VERSION)
 
 build: ## the program: bin/ballast, one static file
 	@echo "Building Ballast: minutes the first time, seconds after that."
@@ -33,11 +34,12 @@ test: lint ## lint, unit tests, and the program against an embedded cluster
 race: ## the tests of what runs at once, with race detection; `make verify` does so with all, which takes far longer to build
 	cd $(ROOT) && go tool gotestsum --format pkgname --hide-summary skipped -- -vet=off -race $(RACE)
 
-lint: ## gofmt, the length of lines, go vet, staticcheck
+lint: ## gofmt, the length of lines, go vet, staticcheck, unreachable functions
 	cd $(ROOT) && files=$$(gofmt -l .) && if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 	cd $(ROOT) && awk -f deploy/ci/columns.awk $$(git ls-files '*.go')
 	cd $(ROOT) && go vet -tags integration ./...
 	cd $(ROOT) && go tool staticcheck -tags integration ./...
+	cd $(ROOT) && deploy/ci/deadcode.sh
 
 lint-js: ## ESLint and tsc on the dashboard's typed scripts; needs npm
 	$(ROOT)/deploy/ci/js/lint.sh

@@ -204,9 +204,6 @@ func (d *demo) drive(ctx context.Context) error {
 	}
 }
 
-// errDemoOver ends a demonstration that has shown what it can.
-var errDemoOver = fmt.Errorf("the demo has finished: %w", context.Canceled)
-
 // follow tells what is done, and in the end how even the cluster has become.
 func (d *demo) follow(ctx context.Context, h *dashboard.Hub) error {
 	var first, told status.Now
@@ -228,7 +225,7 @@ func (d *demo) follow(ctx context.Context, h *dashboard.Hub) error {
 		if told.Moved.Bundles > 0 && quiet == 2 {
 			d.summary(&first, &now)
 			if !d.options.stay {
-				return errDemoOver
+				return nil // the demo has shown what it can
 			}
 			fmt.Fprintln(d.out, "\nRunning until Ctrl-C. Use the dashboard's buttons to inject faults.")
 			<-ctx.Done()

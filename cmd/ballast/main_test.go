@@ -6,6 +6,8 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
@@ -162,8 +164,21 @@ func TestConformanceCommand(t *testing.T) {
 	}
 }
 
+func TestACancellationThatNobodyAskedForIsAFailure(t *testing.T) {
+	waits := func(ctx context.Context) error { <-ctx.Done(); return ctx.Err() }
+	err := together(t.Context(), waits, func(context.Context) error { return fmt.Errorf("lock: %w", context.Canceled) })
+	if err == nil || errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "lock") {
+		t.Errorf("got %v, want a failure that names its cause", err)
+	}
+	stopped, stop := context.WithCancel(t.Context())
+	if stop(); !errors.Is(together(stopped, waits, waits), context.Canceled) {
+		t.Error("a requested stop is a failure")
+	}
+}
+
 func TestVersionAndCompletion(t *testing.T) {
-	if stdout, _, code := ballast(t, nil, "version"); code != 0 || !strings.HasPrefix(stdout, "ballast ") {
+	if stdout, _, code := ballast(t, nil, "version"); code != 0 ||
+		!regexp.MustCompile(`^ballast [1-9]\d*\.\d+\.\d+\S* go`).MatchString(stdout) {
 		t.Errorf("version: exit code %d: %s", code, stdout)
 	}
 	for _, shell := range []string{"bash", "zsh", "fish", "powershell"} {

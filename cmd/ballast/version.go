@@ -1,14 +1,17 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	library "github.com/ballast-lb/ballast"
 )
 
-// version is set by the linker for releases.
+// version replaces the repository's version if the linker sets it, as for make RELEASE=v1.2.3.
 var version = ""
 
 func newVersion(a *app) *cobra.Command {
@@ -17,27 +20,26 @@ func newVersion(a *app) *cobra.Command {
 		Short: "Print the version",
 		Args:  cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error {
-			_, err := fmt.Fprintf(a.stdout, "ballast %s %s %s/%s\n", buildVersion(), runtime.Version(), runtime.GOOS,
-				runtime.GOARCH)
+			_, err := fmt.Fprintf(a.stdout, "ballast %s %s %s/%s%s\n", releaseVersion(), runtime.Version(), runtime.GOOS,
+				runtime.GOARCH, commitNote())
 			return err
 		},
 	}
 }
 
-// buildVersion is the linker's version, else what the module system and version control know.
-func buildVersion() string {
-	if version != "" {
-		return version
-	}
-	info, ok := debug.ReadBuildInfo()
-	if !ok {
-		return "unknown"
-	}
-	v := info.Main.Version
-	for _, s := range info.Settings {
-		if s.Key == "vcs.revision" && len(s.Value) >= 12 {
-			v += " " + s.Value[:12]
+func releaseVersion() string { return cmp.Or(version, library.Version()) }
+
+// buildVersion tells builds of one release apart.
+func buildVersion() string { return releaseVersion() + commitNote() }
+
+// commitNote is " (COMMIT)" for a build from a Git checkout, else "".
+func commitNote() string {
+	if info, ok := debug.ReadBuildInfo(); ok {
+		for _, s := range info.Settings {
+			if s.Key == "vcs.revision" && len(s.Value) >= 12 {
+				return " (" + s.Value[:12] + ")"
+			}
 		}
 	}
-	return v
+	return ""
 }

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds the release files in bin/dist. Run it through `make dist`.
-# A RELEASE such as v1.2.3 is the version; any other becomes a prerelease of the chart's version.
+# RELEASE defaults to the chart's version. One such as v1.2.3 replaces it; any other becomes a prerelease of it.
 # DIST_CGO=1 DIST_TRIMPATH=false reuses the build cache of `go test` for a quick trial on the host platform.
 set -eu
 nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
@@ -12,7 +12,7 @@ umask 022
 VERSION=${RELEASE#v}
 case $VERSION in
   [0-9]*.[0-9]*.[0-9]*) ;;
-  *) VERSION=$(sed -n 's/^version: //p' deploy/chart/Chart.yaml)-g$RELEASE ;;
+  *) VERSION=$CHART_VERSION-g$RELEASE ;;
 esac
 export VERSION
 
