@@ -131,9 +131,21 @@ func TestUnreadyPodsDoNotBlockNodeDrains(t *testing.T) {
 
 // helm upgrade --reuse-values renders new templates with the old chart's defaults.
 func TestUpgradeReusingReleasedValues(t *testing.T) {
+	for _, release := range []string{"bab1f17", "26515f0"} {
+		t.Run(release, func(t *testing.T) { rendersWithDefaults(t, "testdata/values-"+release+".yaml") })
+	}
+}
+
+func TestChartAndImageHaveOneVersion(t *testing.T) {
+	if m := load(t).Metadata; m.Version != m.AppVersion || m.Validate() != nil {
+		t.Errorf("version %q, appVersion %q: %v", m.Version, m.AppVersion, m.Validate())
+	}
+}
+
+func rendersWithDefaults(t *testing.T, file string) {
 	c := load(t)
 	var err error
-	if c.Values, err = chartutil.ReadValuesFile("testdata/values-bab1f17.yaml"); err != nil {
+	if c.Values, err = chartutil.ReadValuesFile(file); err != nil {
 		t.Fatal(err)
 	}
 	files, err := templates(t, c, "ballast", `{tls: {enabled: true}, auth: {authentication: {enabled: true}},

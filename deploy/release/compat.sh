@@ -2,7 +2,7 @@
 # Compares the exported Go API with the last release. Run it through `make compat`.
 # TestReleasedInterface in cmd/ballast covers commands, settings, routes, JSON fields, metrics and chart values.
 set -eu
-released=bab1f17
+released=26515f0 # its API includes that of every earlier release since bab1f17
 apidiff=golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 module=$(go list -m)
 baseline=$PWD/bin/api-$released-$(go env GOVERSION)-$(cksum <"$0" | cut -d" " -f1)
@@ -14,13 +14,6 @@ if [ ! -s "$baseline" ]; then
   mkdir -p bin "$work/old"
   git archive -o "$work/old.tar" $released
   tar -xf "$work/old.tar" -C "$work/old"
-  # Exported fields use types of these internal packages. Callers cannot import them, so their move breaks no program.
-  for to in util/jsonfloat model/split; do
-    from=${to#*/}
-    mkdir -p "$work/old/internal/${to%/*}"
-    mv "$work/old/internal/$from" "$work/old/internal/$to"
-    grep -rl "/internal/$from\"" "$work/old" | xargs sed -i.bak "s#/internal/$from\"#/internal/$to\"#"
-  done
   (cd "$work/old" && "$work/apidiff" -m -w "$work/api" "$module")
   mv "$work/api" "$baseline"
 fi

@@ -49,8 +49,13 @@ func (m *mockCluster) publish(t *testing.T, topic, key string, payload []byte) {
 }
 
 func TestStoredRecordsDecodeWhole(t *testing.T) {
+	decodeWhole(t, slices.Concat(storedBy(t, "d50bb4f"), storedBy(t, "bab1f17")))
+	decodeWhole(t, storedBy(t, "26515f0"))
+}
+
+func decodeWhole(t *testing.T, messages []storedMessage) {
 	var loads history.History
-	for _, m := range slices.Concat(storedBy(t, "d50bb4f"), storedBy(t, "bab1f17")) {
+	for _, m := range messages {
 		var decoded any
 		switch m.Topic {
 		case topics.BundleData:
@@ -82,7 +87,7 @@ func TestStoredRecordsDecodeWhole(t *testing.T) {
 
 // The fixtures' brokers and bundles are gone, so a leader that understands the records removes them.
 func TestLeadsOnTopicsOfEarlierReleases(t *testing.T) {
-	for _, commit := range []string{"d50bb4f", "bab1f17"} {
+	for _, commit := range []string{"d50bb4f", "bab1f17", "26515f0"} {
 		synctest.Test(t, func(t *testing.T) {
 			m, stored := newMock(3, 3, 3), storedBy(t, commit)
 			for _, x := range stored {

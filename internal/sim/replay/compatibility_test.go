@@ -36,13 +36,23 @@ func TestVersion1StaysReadable(t *testing.T) {
 			}
 			near(t, "coverage", c.Coverage, want.coverage)
 			near(t, "mean imbalance", c.Recorded.MeanImbalance, want.imbalance)
-			expectInputs(t, dir, want.steps)
+			expectInputs(t, dir, want.steps, 1)
 		})
 	}
 }
 
+// Release 26515f0 recorded its demo, and its own replay gave these figures.
+func TestRecordingOf26515f0StaysReadable(t *testing.T) {
+	const dir = "testdata/26515f0"
+	if c := compare(t, dir, Options{}); c.Seconds != 15.083 || c.Bundles != 120 || c.Recorded.Brokers != 6 ||
+		c.Recorded.TopicsMoved != 52 || c.Recorded.BundlesMoved != 21 {
+		t.Errorf("comparison = %+v", c)
+	}
+	expectInputs(t, dir, 103, 0)
+}
+
 // A later engine may decide differently, but it must receive every recorded field.
-func expectInputs(t *testing.T, dir string, wantSteps int) {
+func expectInputs(t *testing.T, dir string, wantSteps, wantDrains int) {
 	t.Helper()
 	var inputs inputStream
 	steps, drains := 0, 0
@@ -64,8 +74,8 @@ func expectInputs(t *testing.T, dir string, wantSteps int) {
 			drains++
 		}
 	}
-	if steps != wantSteps || drains != 1 {
-		t.Errorf("%d steps with %d drains, want %d with 1", steps, drains, wantSteps)
+	if steps != wantSteps || drains != wantDrains {
+		t.Errorf("%d steps with %d drains, want %d with %d", steps, drains, wantSteps, wantDrains)
 	}
 	if v := verify(t, dir); v.Steps < 2 {
 		t.Errorf("verification = %+v", v)
