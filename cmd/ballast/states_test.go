@@ -245,7 +245,7 @@ func TestPlanOfManyBrokers(t *testing.T) {
 	var out strings.Builder
 	paper := terminal.NewPaper(&out, terminal.Width, false)
 	paper.Brokers(ids)
-	p := status.PlanOf(cy)
+	p := status.LoadOf(cy).Plan()
 	p.Advice = nil
 	terminal.Plan(paper, p, 1)
 	if err := paper.End(); err != nil {

@@ -27,9 +27,6 @@ type Plan struct {
 	Load *Load `json:"-"`
 }
 
-// PlanOf evaluates a cycle that has a snapshot.
-func PlanOf(cy *engine.Cycle) *Plan { return LoadOf(cy).Plan() }
-
 // Plan returns the evaluated cycle with its advice. The cycle must have a snapshot.
 func (l *Load) Plan() *Plan {
 	cy := l.cycle

@@ -15,7 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -45,17 +45,16 @@ func newCrowd(bundles int) *crowd {
 func (w *crowd) Look(_ context.Context, now time.Time) (*cluster.Look, error) {
 	set := settings.Defaults()
 	set.LoadManagerClassName = extensible.Class
-	in := source.Inputs{Now: now.UnixMilli(), Cluster: "crowd", Version: "4.2.4", Leader: w.brokers[0], Settings: set}
+	in := &balance.Snapshot{Now: now.UnixMilli(), Cluster: "crowd", Version: "4.2.4", Leader: w.brokers[0], Settings: set}
 	for _, id := range w.brokers {
 		in.Brokers = append(in.Brokers, balance.Broker{ID: id, Version: "4.2.4", LoadManager: extensible.Class,
 			PersistentTopics: true, NonPersistentTopics: true})
-		in.Load = append(in.Load, source.Heard[event.BrokerLoadData]{Key: id, Value: event.NewBrokerLoadData(),
-			At: now.UnixMilli()})
+		in.Load = append(in.Load, balance.BrokerLoad{Broker: id, Data: event.NewBrokerLoadData()})
 	}
 	for _, bundle := range w.bundles {
-		in.Owners = append(in.Owners, cluster.Ownership{Bundle: bundle, Owner: w.brokers[0], State: event.Owned})
+		in.Bundles = append(in.Bundles, balance.Bundle{Name: bundle, Owner: w.brokers[0], State: event.Owned})
 	}
-	return &cluster.Look{Snapshot: source.Assemble(in)}, nil
+	return &cluster.Look{Snapshot: loadtest.Assemble(in)}, nil
 }
 
 // everything moves each bundle and passes each over, with all that a reason may say, and remembers as much as may be.

@@ -15,7 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -36,13 +36,13 @@ func (s *shop) carries(broker string) (sum float64) {
 }
 
 func (s *shop) Look(_ context.Context, now time.Time) (*cluster.Look, error) {
-	in := source.Inputs{Now: now.UnixMilli(), Cluster: "shop", Version: "4.2.4", Leader: a, Settings: settings.Defaults()}
+	in := &balance.Snapshot{Now: now.UnixMilli(), Cluster: "shop", Version: "4.2.4", Leader: a, Settings: settings.Defaults()}
 	for _, id := range []string{a, b, c} {
 		d, top := event.NewBrokerLoadData(), event.NewTopBundlesLoadData()
 		d.MsgThroughputIn = s.carries(id) * 1e6
 		for bundle, at := range s.owner {
 			if at == id {
-				in.Owners = append(in.Owners, cluster.Ownership{Bundle: bundle, Owner: id, State: event.Owned})
+				in.Bundles = append(in.Bundles, balance.Bundle{Name: bundle, Owner: id, State: event.Owned})
 				top.TopBundlesLoadData = append(top.TopBundlesLoadData,
 					event.BundleLoad{BundleName: bundle,
 						Stats: event.NamespaceBundleStats{MsgThroughputIn: s.load[bundle] * 1e6, Topics: 4}})
@@ -50,10 +50,9 @@ func (s *shop) Look(_ context.Context, now time.Time) (*cluster.Look, error) {
 		}
 		in.Brokers = append(in.Brokers, balance.Broker{ID: id, Version: "4.2.4", LoadManager: extensible.Class,
 			PersistentTopics: true, NonPersistentTopics: true})
-		in.Load = append(in.Load, source.Heard[event.BrokerLoadData]{Key: id, Value: d, At: in.Now})
-		in.Top = append(in.Top, source.Heard[event.TopBundlesLoadData]{Key: id, Value: top, At: in.Now})
+		in.Load = append(in.Load, balance.BrokerLoad{Broker: id, Data: d, TopBundles: top.TopBundlesLoadData})
 	}
-	return &cluster.Look{Snapshot: source.Assemble(in)}, nil
+	return &cluster.Look{Snapshot: loadtest.Assemble(in)}, nil
 }
 
 // carryOut does what an engine begins, and what it begins then.

@@ -79,16 +79,9 @@ type Pause struct {
 	Until  int64  `json:"until,omitempty"` // Unix ms; 0 = until it is resumed
 }
 
-// Stop returns the state in which nothing is moved for balance, until p ends or Resume. Orders of an operator still
-// run.
+// Stop returns the state in which nothing is moved for balance, until p ends. Orders of an operator still run.
 func Stop(st State, p Pause) State {
 	st.Paused = &p
-	return st
-}
-
-// Resume ends a pause.
-func Resume(st State) State {
-	st.Paused = nil
 	return st
 }
 

@@ -120,7 +120,7 @@ func (w *world) run(d *datadriven.TestData) (string, error) {
 		w.state = Stop(w.state, p)
 		return "", nil
 	case "resume":
-		w.state = Resume(w.state)
+		w.state.Paused = nil
 		return "", nil
 	case "drain":
 		w.state = Drain(w.state, long(d.CmdArgs[0].Key), w.snap.Now)

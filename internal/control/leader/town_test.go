@@ -18,7 +18,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/control/mover"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -444,13 +444,16 @@ func (p *proc) Look(ctx context.Context, now time.Time) (*cluster.Look, error) {
 	if err != nil {
 		return nil, err
 	}
-	in := source.Inputs{Now: now.UnixMilli(), Cluster: "town", Version: "4.2.4", Leader: a, Brokers: brokers,
+	in := &balance.Snapshot{Now: now.UnixMilli(), Cluster: "town", Version: "4.2.4", Leader: a, Brokers: brokers,
 		Settings: p.set}
+	for _, bundle := range p.bundles() {
+		o := p.owned(bundle)
+		in.Bundles = append(in.Bundles, balance.Bundle{Name: bundle, Owner: o.Owner, OwnerSince: o.Since, Heading: o.To,
+			State: o.State})
+	}
 	for _, id := range p.brokers {
 		d, top := event.NewBrokerLoadData(), event.NewTopBundlesLoadData()
 		for _, bundle := range p.bundles() {
-			in.Owners = slices.DeleteFunc(in.Owners, func(o cluster.Ownership) bool { return o.Bundle == bundle })
-			in.Owners = append(in.Owners, p.owned(bundle))
 			if w := p.weights[bundle]; p.owners[bundle] == id {
 				d.MsgThroughputIn, d.MsgThroughputOut, d.BundleCount = d.MsgThroughputIn+w, d.MsgThroughputOut+w, d.BundleCount+1
 				top.TopBundlesLoadData = append(top.TopBundlesLoadData, event.BundleLoad{BundleName: bundle,
@@ -459,10 +462,9 @@ func (p *proc) Look(ctx context.Context, now time.Time) (*cluster.Look, error) {
 		}
 		d.MsgThroughputEMA = d.MsgThroughputIn + d.MsgThroughputOut
 		d.WeightedMaxEMA = d.MsgThroughputIn / 1e8
-		in.Load = append(in.Load, source.Heard[event.BrokerLoadData]{Key: id, Value: d, At: now.UnixMilli()})
-		in.Top = append(in.Top, source.Heard[event.TopBundlesLoadData]{Key: id, Value: top, At: now.UnixMilli()})
+		in.Load = append(in.Load, balance.BrokerLoad{Broker: id, Data: d, TopBundles: top.TopBundlesLoadData})
 	}
-	return &cluster.Look{Snapshot: source.Assemble(in)}, nil
+	return &cluster.Look{Snapshot: loadtest.Assemble(in)}, nil
 }
 
 func (t *town) bundles() []string {

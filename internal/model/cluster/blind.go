@@ -19,16 +19,3 @@ func (l *Look) CannotBalance() plan.Reason {
 	}
 	return plan.Reason{}
 }
-
-// BlindBrokers returns the ids of the brokers whose load is in doubt.
-func (l *Look) BlindBrokers() []string {
-	var ids []string
-	for _, why := range l.Blind {
-		for _, n := range why.Numbers {
-			if n.Name == "broker" {
-				ids = append(ids, n.Text)
-			}
-		}
-	}
-	return ids
-}

@@ -18,7 +18,7 @@ type Look struct {
 	Balanced *Balanced     // what the cluster's own balancer did since the last look; nil = nothing, or nobody watches it
 
 	// Blind lists the load data that is unreadable or contradictory. While it is not empty, the cluster must not be
-	// reported as balanced. See BlindBrokers and CannotBalance for its extent.
+	// reported as balanced. See CannotBalance for its extent.
 	Blind []plan.Reason
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -106,7 +107,7 @@ func TestCommandsWhileABrokerHangs(t *testing.T) {
 				}
 				p.observe(t, time.Minute)
 				look, err := p.views.Look(t.Context(), time.Now())
-				if must(t, err); !slices.Equal(look.BlindBrokers(), m.brokers[hanging:hanging+1]) ||
+				if must(t, err); !slices.Equal(loadtest.BlindBrokers(look.Blind), m.brokers[hanging:hanging+1]) ||
 					!look.CannotBalance().IsZero() {
 					t.Errorf("blind: %v, want only the hanging broker", look.Blind)
 				}

@@ -49,11 +49,8 @@ type Inputs struct {
 	Settings *settings.Settings
 }
 
-// Assemble makes the snapshot. It orders everything by name, so that the same inputs give the same snapshot, and counts
-// the age of load data from when it was heard: brokers' clocks may be off, so UpdatedAt becomes the time of hearing.
-func Assemble(in Inputs) *balance.Snapshot { return new(book).turn(in, true).Snapshot }
-
-// head is the snapshot but for its bundles.
+// head is the snapshot but for its bundles. It orders everything by name, so that the same inputs give the same
+// snapshot. Brokers' clocks may be off, so UpdatedAt becomes the time of hearing.
 func head(in Inputs) *balance.Snapshot {
 	snap := &balance.Snapshot{Now: in.Now, Cluster: in.Cluster, Version: in.Version, Leader: in.Leader,
 		Brokers: slices.Clone(in.Brokers), Policies: in.Policies, Settings: in.Settings}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/sim/simtest"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
@@ -110,8 +111,8 @@ func TestBlindness(t *testing.T) {
 				t.Error("blind before the fault has lasted")
 			}
 			l, _ := w.observe(t, 5*time.Minute)
-			if why := l.CannotBalance(); !slices.Equal(l.BlindBrokers(), tc.brokers) || why.IsZero() != (tc.cluster == "") ||
-				!strings.Contains(why.Text, tc.cluster) {
+			if why := l.CannotBalance(); !slices.Equal(loadtest.BlindBrokers(l.Blind), tc.brokers) ||
+				why.IsZero() != (tc.cluster == "") || !strings.Contains(why.Text, tc.cluster) {
 				t.Errorf("got %v, want brokers %v and %q", l.Blind, tc.brokers, tc.cluster)
 			}
 		})
