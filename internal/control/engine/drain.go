@@ -62,8 +62,9 @@ func (e *Engine) drain(p *planning) {
 		order := e.state.Drains[id]
 		by, reason := cmp.Or(order.By, "an operator"), cmp.Or(order.Reason, "no reason given")
 		doubts := e.told(p, id)
-		made := drain.Of(drain.Input{Snapshot: p.snap, Policies: p.policies, Broker: id, Doubtful: e.lastResorts(order, p.snap),
-			Others: order.Also, With: e.drained(), Failures: e.state.Guard.Failures, Points: e.o.Limits.DrainPoints})
+		made := drain.Of(drain.Input{Snapshot: p.snap, Policies: p.policies, Broker: id,
+			Others: order.Also, With: e.drained(), Doubtful: e.lastResorts(order, p.snap),
+			Failures: e.state.Guard.Failures, Points: e.o.Limits.DrainPoints})
 		owners := map[string]string{}
 		for i := range made.Decisions {
 			d := &made.Decisions[i]

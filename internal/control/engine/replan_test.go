@@ -36,7 +36,8 @@ func (s *shop) carries(broker string) (sum float64) {
 }
 
 func (s *shop) Look(_ context.Context, now time.Time) (*cluster.Look, error) {
-	in := &balance.Snapshot{Now: now.UnixMilli(), Cluster: "shop", Version: "4.2.4", Leader: a, Settings: settings.Defaults()}
+	in := &balance.Snapshot{Now: now.UnixMilli(), Cluster: "shop", Version: "4.2.4", Leader: a,
+		Settings: settings.Defaults()}
 	for _, id := range []string{a, b, c} {
 		d, top := event.NewBrokerLoadData(), event.NewTopBundlesLoadData()
 		d.MsgThroughputIn = s.carries(id) * 1e6
