@@ -74,6 +74,11 @@ type Broker struct {
 	Losses int
 	LostAt int64
 
+	// Sample is its latest traffic sample, or nil, and SampleHeard when that was heard (Unix ms by our clock). Only the
+	// load model reads it.
+	Sample      *load.TrafficSample
+	SampleHeard int64
+
 	Load        *event.BrokerLoadData        // load data as decided on; nil if none was heard
 	LoadHeard   int64                        // Unix ms by our clock when Load was heard
 	Estimated   bool                         // Load was filled in from metrics

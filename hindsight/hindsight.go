@@ -114,6 +114,9 @@ func (c *cycle) plan(trace *plan.Trace) []plan.Decision {
 	resumeSkew, resumeCounts := resume && st.Rebalancing, resume && st.Spreading
 	st.Open, st.Rebalancing, st.Spreading, st.Unfinished = 0, false, false, st.Unfinished && c.inFlight()
 	skewed, crowded := slices.Contains(c.skew.due, true), !quiet && c.countsSkewed()
+	if loadmodel.Surging(c.snap.History) { // a few seconds of counters justify only the relief of an overload
+		skewed, resumeSkew = false, false
+	}
 	if !skewed && !crowded && !resume && len(c.atRisk()) == 0 {
 		return nil
 	}

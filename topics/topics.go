@@ -40,6 +40,8 @@ const (
 
 	// whole load reports of Modular and Simple brokers, by broker id
 	LocalBrokerData = "non-persistent://pulsar/system/ballast-local-broker-data"
+	// load.TrafficSample of a broker that may be heading for overload, by broker id
+	TrafficSamples = "non-persistent://pulsar/system/ballast-traffic-samples"
 	// compacted: the history of each bundle, by bundle
 	BundleData = "persistent://pulsar/system/ballast-bundle-data"
 	// compacted: time averages of each broker, by broker id

@@ -8,7 +8,9 @@ type History struct {
 
 	// Bundles has the bundles that cost more or less CPU than their traffic explains, by name.
 	Bundles map[string]BundleHistory `json:"bundles,omitempty"`
-	// Revision changes with Bundles, with any broker's Background, and when a move begins or ends to test them.
+	// Surges has the bundles whose statistics a TrafficSample adjusts, by name.
+	Surges map[string]Surge `json:"surges,omitempty"`
+	// Revision changes with Bundles and Surges, with any broker's Background, and when a move begins or ends to test them.
 	Revision int64 `json:"revision,omitempty"`
 
 	// ProvisionalUntil is set while Bundles rests on its first readings, in which traffic may have been changing.
@@ -57,6 +59,8 @@ type BrokerHistory struct {
 	SettlingSince int64      `json:"settlingSince,omitempty"`
 	MovedAt       int64      `json:"movedAt,omitempty"`
 	Shed          [3]float64 `json:"shed,omitzero"`
+
+	SampledAt int64 `json:"sampledAt,omitempty"` // when its last TrafficSample was heard
 }
 
 // Consistency says whether a broker's reports agree with each other.
@@ -87,6 +91,7 @@ const (
 	CarriedOver                // from earlier statistics, because newer ones are missing or distorted by a move
 	Estimated                  // from its owner's totals
 	Rejected                   // its statistics are not credible; the traffic is carried over or estimated
+	Sampled                    // its statistics are adjusted by a TrafficSample
 )
 
 // Reading is the traffic that the load model accepts for a bundle.

@@ -20,6 +20,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/ui/alerts"
 	"github.com/ballast-lb/ballast/internal/ui/backend"
@@ -80,7 +81,7 @@ func (a *app) run(ctx context.Context) error {
 	}
 	registry := prometheus.NewRegistry()
 	s.metrics = leader.NewMetrics(registry, name)
-	s.Reported = reporter.NewMetrics(registry, name)
+	s.Reported, s.Sampled = reporter.NewMetrics(registry, name), sampler.NewMetrics(registry, name)
 	s.hub = dashboard.NewHub(dashboard.About{Cluster: name, LoadManager: migrate.OfClass(s.Class).String(),
 		Pulsar: s.Version, Target: s.Settings.Ballast.BallastTargetUtilization / 100,
 		Mode: mode, Instance: s.Instance, Interval: s.Settings.Ballast.BallastCycleInterval, Limits: s.Limits})

@@ -116,14 +116,27 @@ func (s *step) findSurplus() {
 				continue
 			}
 			if accounts == nil {
-				snap := *s.snap
-				snap.History = s.h
-				accounts, p = book(&snap, s.latest, ReadingsOf(&snap)), s.fitPrices()
+				accounts, p = s.accounts(), s.fitPrices()
 			}
-			modelled := fixedUsage(&p, s.averaged(i), b)[r] + p.Cost(accounts[i].clients.Plus(accounts[i].other))[r]
-			b.Surplus[r] = max(0, usage-modelled)
+			b.Surplus[r] = max(0, usage-s.modelled(&p, accounts, i)[r])
 		}
 	}
+}
+
+// accounts books the readings as they stand in this step.
+func (s *step) accounts() []account {
+	snap := *s.snap
+	snap.History = s.h
+	return book(&snap, s.latest, ReadingsOf(&snap))
+}
+
+// modelled is the usage that the averages predict for a broker.
+func (s *step) modelled(p *prices, accounts []account, broker int) Vector {
+	usage := fixedUsage(p, s.averaged(broker), &s.brokers[broker])
+	for r, cost := range p.Cost(accounts[broker].clients.Plus(accounts[broker].other)) {
+		usage[r] += cost
+	}
+	return usage
 }
 
 // decay is the weight that the past keeps.

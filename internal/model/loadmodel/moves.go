@@ -25,7 +25,7 @@ func (s *step) followMoves(p *prices) {
 	snap, moved := s.snap, make([]Traffic, len(s.brokers))
 	interval := usageInterval(snap.Settings)
 	move := func(was *balance.Bundle, owner string) {
-		t := readingOf(was, s.past).Traffic
+		t := adjustedReading(was, s.past).Traffic
 		t.CPU = s.past.Bundles[was.Name].CPU
 		if cost, ok := s.h.Bundles[was.Name]; ok {
 			cost.Moved = true

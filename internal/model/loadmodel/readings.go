@@ -25,7 +25,7 @@ type Readings struct {
 // ReadingsOf indexes the history of a snapshot. Without one, statistics count as they stand; see Reconciled.
 func ReadingsOf(snap *balance.Snapshot) Readings {
 	r, h := Readings{snap: snap}, snap.History
-	if h == nil || len(h.Readings)+len(h.Bundles) == 0 {
+	if h == nil || len(h.Readings)+len(h.Bundles)+len(h.Surges) == 0 {
 		return r
 	}
 	r.special = make([]bool, len(snap.Bundles))
@@ -38,6 +38,9 @@ func ReadingsOf(snap *balance.Snapshot) Readings {
 		mark(name)
 	}
 	for name := range h.Bundles {
+		mark(name)
+	}
+	for name := range h.Surges {
 		mark(name)
 	}
 	return r
@@ -57,9 +60,18 @@ func (r Readings) Of(bundle int) Reading {
 	if r.Plain(bundle) {
 		return plainReading(b, r.snap.Now)
 	}
-	x := readingOf(b, r.snap.History)
-	x.Traffic.CPU = r.snap.History.Bundles[b.Name].CPU
-	return x
+	return adjustedReading(b, r.snap.History)
+}
+
+// adjustedReading is readingOf with any surge, and with the bundle's own CPU.
+func adjustedReading(b *balance.Bundle, h *load.History) Reading {
+	r := readingOf(b, h)
+	surge, ok := h.Surges[b.Name]
+	if ok && !surge.Covered {
+		r.Traffic, r.Quality, r.At = trafficFrom(surge.Traffic), load.Sampled, surge.At
+	}
+	r.Traffic.CPU = h.Bundles[b.Name].CPU + surge.CPU
+	return r
 }
 
 // readingOf returns a bundle's accepted traffic. An entry of the history lapses when the bundle gets other statistics.

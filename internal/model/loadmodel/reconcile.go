@@ -96,6 +96,7 @@ func reconcile(before, snap *balance.Snapshot, weights *load.Weights, halfLife t
 	s.acceptBundles()
 	s.attribute(&p)
 	s.average(halfLife)
+	s.followSamples()
 	s.findSurplus()
 	h.Brokers = make(map[string]load.BrokerHistory, n)
 	for i, b := range s.brokers {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -40,6 +41,7 @@ var tailTopics = []tailTopic{
 	{"takeover", topics.Takeover, func(b []byte) error { return json.Unmarshal(b, new(leader.TakeOver)) }},
 	{"leader", topics.Leader, isJSON},
 	{"reports", topics.LocalBrokerData, func(b []byte) error { _, err := event.DecodeReport(b); return err }},
+	{"samples", topics.TrafficSamples, func(b []byte) error { _, err := sampler.Decode(b); return err }},
 	{"bundles", topics.BundleData, as[event.BundleData]},
 	{"averages", topics.BrokerAverages, as[event.TimeAverageBrokerData]},
 	{"reported", topics.Reported, isJSON},

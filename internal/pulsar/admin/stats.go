@@ -104,6 +104,7 @@ type topicAnswer struct {
 	Subscriptions    map[string]struct {
 		Consumers []struct{}
 	}
+	Replication map[string]struct{ MsgRateOut, MsgThroughputOut float64 } // by remote cluster
 }
 
 func (s *topicAnswer) stats(topic, bundle string) TopicStats {

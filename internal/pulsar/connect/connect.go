@@ -20,6 +20,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/pulsar"
@@ -46,6 +47,7 @@ type Cluster struct {
 	Outside  error             // why no broker can be asked, though the cluster's own address answers; nil = they can
 	Logger   *slog.Logger
 	Reported *reporter.Metrics // nil = none
+	Sampled  *sampler.Metrics  // nil = none
 
 	layers    []settings.Layer // of its settings
 	followers sync.Map         // source.View to *follower

@@ -14,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/util/configfile"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -42,8 +43,24 @@ func (c *Cluster) newFollower(o Following, reported bool) (*follower, error) {
 	f.process = source.Process{Continuous: o.Continuous, Standby: f.standby, BlindFraction: c.Limits.SilentFraction,
 		Tracker: loadmodel.NewTracker(own, capacities),
 		Clients: source.NewClientProbe(c.Admin.Counters, c.clientMetricsInterval(), c.Logger)}
+	if o.Continuous {
+		f.process.Sampler = c.sampler(sampler.Options{Cluster: c.Admin, Create: c.Admin.CreateTopic, Now: time.Now}, o.Keep)
+	}
 	f.derived, err = c.derived(capacities)
 	return f, err
+}
+
+// sampler returns nil if sampling is off. Only a process that governs with Hindsight takes samples; others read them.
+func (c *Cluster) sampler(o sampler.Options, governs bool) *sampler.Sampler {
+	if !c.Settings.Ballast.BallastSurgeSampling {
+		return nil
+	}
+	_, choice, err := c.Manager()
+	if !governs || err != nil || choice.Shedder != hindsight.Name || c.interval(choice) > sampler.LongestCycle {
+		o.Cluster = nil
+	}
+	o.Log, o.Metrics, o.Logger = c.Topics, c.Sampled, c.Logger
+	return sampler.New(o)
 }
 
 // standby reports whether this is a governing process that does not lead.
@@ -68,6 +85,9 @@ func (c *Cluster) clientMetricsInterval() time.Duration {
 // start feeds a follower's view until stop is called.
 func (c *Cluster) start(ctx context.Context, f *follower, views source.View,
 	feeds ...func(context.Context) error) (stop func(), err error) {
+	if f.process.Sampler != nil {
+		feeds = append(feeds, f.process.Sampler.Run)
+	}
 	end, err := c.Feed(ctx, views, feeds...)
 	if err != nil {
 		return nil, err

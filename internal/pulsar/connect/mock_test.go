@@ -151,6 +151,8 @@ func (m *mockCluster) document(kind string, broker int) any {
 		return object{"brokerId": m.brokers[1]}
 	case "load-report":
 		return m.report(broker)
+	case "mbeans":
+		return []object{{"metrics": object{"ProcessCpuTime": 1e9}}}
 	case "stats":
 		return object{"publishers": []object{{}}}
 	}

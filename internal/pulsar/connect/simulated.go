@@ -13,6 +13,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/mover"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -66,7 +67,10 @@ func Simulated(ctx context.Context, on SimulatedCluster, log topics.Log, version
 	if err != nil {
 		return Parts{}, err
 	}
-	f.process.Clients = nil
+	f.process.Clients, f.process.Sampler = nil, nil
+	if sampled, ok := on.(cluster.Sampled); ok {
+		f.process.Sampler = c.sampler(sampler.Options{Cluster: sampled, Now: on.Now, Inline: true}, mode == engine.Govern)
+	}
 	checked, checks := on.(interface {
 		Healthy(context.Context, string) error
 		Counters(context.Context, string) (cluster.Counters, error)

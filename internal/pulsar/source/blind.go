@@ -1,6 +1,7 @@
 package source
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"time"
@@ -35,7 +36,7 @@ type gaps struct {
 	passive bool
 }
 
-func (a *assessor) assess(look *cluster.Look, now time.Time, g gaps) {
+func (a *assessor) assess(ctx context.Context, look *cluster.Look, now time.Time, g gaps) {
 	snap := look.Snapshot
 	a.Clients.observe(snap, now, a.Standby())
 	if a.started.IsZero() && len(look.Frozen) == 0 {
@@ -43,7 +44,9 @@ func (a *assessor) assess(look *cluster.Look, now time.Time, g gaps) {
 	}
 	var mismatches []loadmodel.Mismatch
 	if !a.started.IsZero() { // the model calibrates on its first snapshot, which must be complete
+		a.Sampler.Observe(ctx, snap, !a.Standby())
 		a.Tracker.Observe(snap)
+		a.Sampler.Judged(snap)
 		mismatches = a.mismatches(snap, now, g)
 	}
 	before := a.since

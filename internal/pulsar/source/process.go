@@ -2,6 +2,7 @@ package source
 
 import (
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 )
 
 // Process describes the process that a view runs in. The zero value is a one-shot command.
@@ -15,6 +16,8 @@ type Process struct {
 	Tracker *loadmodel.Tracker
 	// Clients reads brokers' health and client impact. nil = they are not read.
 	Clients *ClientProbe
+	// Sampler adds traffic samples. nil = there are none.
+	Sampler *sampler.Sampler
 	// BlindFraction is the fraction of brokers without load data above which nothing moves. 0 = no limit.
 	BlindFraction float64
 }

@@ -91,7 +91,7 @@ func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, err
 	p.Policies, recent.Policies = v.metadata.policies, v.metadata.policies
 	v.warm = !standby && (v.warm || len(look.Frozen) == 0)
 	look.Snapshot, look.Balanced = p.Snapshot, v.balancer.cycle(now, cycleGap)
-	v.assessor.assess(look, now, gaps{unreadable: v.unreadable(now), passive: standby || !v.o.Estimate})
+	v.assessor.assess(ctx, look, now, gaps{unreadable: v.unreadable(now), passive: standby || !v.o.Estimate})
 	v.mu.Lock()
 	v.recent, v.snap = &recent, p.Snapshot
 	v.mu.Unlock()

@@ -63,7 +63,7 @@ func (v *Reported) Look(ctx context.Context, now time.Time) (*cluster.Look, erro
 		v.keep(ctx, now)
 	}
 	v.last, look.Snapshot = l.snap, l.snap
-	v.assessor.assess(look, now, gaps{})
+	v.assessor.assess(ctx, look, now, gaps{})
 	if len(look.Frozen) == 0 {
 		look.Balanced = v.moves.look(l.snap)
 	}

@@ -204,10 +204,13 @@ func TestSimulationDoesNotForeseeASurgeInTheFirstMinute(t *testing.T) {
 	}
 }
 
+var statisticsOnly = Options{Layers: []settings.Layer{
+	connect.Given(map[string]string{"ballastSurgeSampling": "false"}, "the test")}}
+
 // Brokers report a step from 30% to 96% at once. The simulated ones must do so at the same time, not in two parts.
 func TestSimulatedBrokersReportWhenTheRecordedOnesDid(t *testing.T) {
 	for _, reported := range []time.Duration{250 * time.Second, 270 * time.Second, 290 * time.Second} {
-		c := compare(t, synthesize(t, 7*time.Minute, surgeAt(reported)), Options{})
+		c := compare(t, synthesize(t, 7*time.Minute, surgeAt(reported)), statisticsOnly)
 		i := slices.IndexFunc(c.Simulated.Timeline, func(p Point) bool { return p.TopicsMoved > 0 })
 		if delay := time.Duration(i)*fineStep - reported; delay < 0 || delay > 2*fineStep {
 			t.Errorf("the first move comes %v after the report at %v", delay, reported)
@@ -228,7 +231,7 @@ func surgeAt(reported time.Duration) func(time.Duration) *recording.Sample {
 func TestCoarseStepAgreesWithFineStep(t *testing.T) {
 	for _, reported := range []time.Duration{250 * time.Second, 290 * time.Second} {
 		dir := synthesize(t, 8*time.Minute, surgeAt(reported))
-		fine, coarse := compare(t, dir, Options{}).Simulated, compare(t, dir, Options{coarse: true}).Simulated
+		fine, coarse := compare(t, dir, statisticsOnly).Simulated, compare(t, dir, Options{coarse: true}).Simulated
 		if coarse.OverloadMinutes != 1 || math.Abs(fine.OverloadMinutes-1) > 0.3 {
 			t.Errorf("overload is %v minutes at the coarse step and %v at the fine one; want one statistics period",
 				coarse.OverloadMinutes, fine.OverloadMinutes)

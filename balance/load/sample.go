@@ -1,0 +1,36 @@
+package load
+
+// TrafficSampleVersion is the version of TrafficSample that this release writes, and the highest that it reads.
+const TrafficSampleVersion = 1
+
+// TrafficSample is the recent traffic of a broker that may be heading for overload. It is the JSON payload on
+// topics.TrafficSamples, keyed by broker id. CPU is that of the broker's process, in percent of one core; 0 is unknown.
+type TrafficSample struct {
+	Version int   `json:"version"`
+	At      int64 `json:"at"` // Unix ms by the sampler's clock, at the end of the last window
+	// CPUBefore is the average before the first window, over about the time that the broker's own report covers.
+	CPUBefore float64        `json:"cpuBefore"`
+	Windows   []SampleWindow `json:"windows"` // consecutive, oldest first
+}
+
+// SampleWindow is the traffic between two readings of a broker's topic counters.
+type SampleWindow struct {
+	Millis int64   `json:"millis"`
+	CPU    float64 `json:"cpu"`
+	// Bundles has bytes/s in, bytes/s out and messages/s by bundle: the broker's statistics, plus what the counters show
+	// of a change.
+	Bundles map[string][3]float64 `json:"bundles"`
+}
+
+// Surge adjusts a bundle's statistics until they cover a sample that showed its broker overloaded. Times are Unix ms.
+type Surge struct {
+	Traffic [3]float64 `json:"traffic"` // as in BrokerHistory
+	Since   int64      `json:"since"`   // start of the sample
+	At      int64      `json:"at"`      // when it was heard
+	// Covered is set once the statistics have caught up. Only CPU applies then.
+	Covered bool `json:"covered,omitempty"`
+	// Cost is the CPU that Traffic takes, in percent of one core. CPU is what that adds to the model's own estimate,
+	// usually less than 0.
+	Cost float64 `json:"cost"`
+	CPU  float64 `json:"cpu,omitempty"`
+}

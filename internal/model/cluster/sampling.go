@@ -1,0 +1,33 @@
+package cluster
+
+import (
+	"context"
+	"time"
+)
+
+// Rates are bytes/s in, bytes/s out and messages/s in both directions, or the counters of the same three.
+type Rates = [3]float64
+
+// ActiveTopic is a topic or partition that had traffic or a producer at its broker's last statistics update.
+type ActiveTopic struct {
+	Topic, Bundle string
+	Rates         Rates
+	Replicated    Rates // the part of Rates that goes to other clusters, which counters leave out
+}
+
+// TopicCounters count a topic's traffic since it was loaded, over all subscriptions.
+type TopicCounters struct {
+	Totals    Rates
+	Producers int
+}
+
+// Sampled is a cluster whose brokers tell their live counters.
+type Sampled interface {
+	// ProcessCPU returns the CPU time that a broker's process has used.
+	ProcessCPU(ctx context.Context, broker string) (time.Duration, error)
+	// ActiveTopics lists a broker's topics. The response is large: call it rarely.
+	ActiveTopics(ctx context.Context, broker string) ([]ActiveTopic, error)
+	// TopicCounters returns nil if the broker does not own the topic, or it does not exist. The request loads a topic, so
+	// ask only about those with clients.
+	TopicCounters(ctx context.Context, broker, topic string) (*TopicCounters, error)
+}

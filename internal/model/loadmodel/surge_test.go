@@ -1,0 +1,97 @@
+package loadmodel_test
+
+import (
+	"math"
+	"testing"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+)
+
+// surgeRig has three brokers of 8 cores at 45%, each with one bundle of 90 MB/s.
+type surgeRig struct {
+	*loadtest.Cluster
+	tracker loadmodel.Tracker
+}
+
+func newSurgeRig() *surgeRig {
+	r := &surgeRig{Cluster: loadtest.New(8, 8, 8).Add("t/ns", 0, 90, 1).Add("t/ns", 1, 90, 1).Add("t/ns", 2, 90, 1)}
+	for i := range r.Bundles {
+		r.Bundles[i].MeasuredAt = r.Now
+	}
+	r.observe(0, 0)
+	return r
+}
+
+// observe lets time pass. With mb, it adds a sample of the first broker with one window of 5s for each value.
+func (r *surgeRig) observe(seconds int64, cpu float64, mb ...float64) *balance.Snapshot {
+	r.Now += 1000 * seconds
+	snap := r.Snapshot()
+	if len(mb) > 0 {
+		sample := &load.TrafficSample{Version: 1, CPUBefore: 360}
+		for _, x := range mb {
+			sample.Windows = append(sample.Windows, load.SampleWindow{Millis: 5000, CPU: cpu,
+				Bundles: map[string][3]float64{r.Bundles[0].Name: {x * 5e5, x * 5e5, x * 1000}}})
+		}
+		snap.Brokers[0].Sample, snap.Brokers[0].SampleHeard = sample, r.Now
+	}
+	r.tracker.Observe(snap)
+	return snap
+}
+
+func TestWhichSamplesCount(t *testing.T) {
+	for name, c := range map[string]struct {
+		cpu  float64
+		mb   []float64
+		want float64
+	}{
+		"a lasting overload":             {0, []float64{220, 220, 220}, 1.10},
+		"its quietest window":            {0, []float64{300, 200, 400}, 1.00},
+		"too short":                      {0, []float64{220, 220}, 0.45},
+		"a burst":                        {0, []float64{400, 400, 90}, 0.45},
+		"no overload":                    {0, []float64{160, 160, 160}, 0.45},
+		"less traffic":                   {0, []float64{10, 10, 10}, 0.45},
+		"nonsense":                       {0, []float64{220, math.Inf(1), -1}, 0.45},
+		"CPU grew less than traffic":     {720, []float64{400, 400, 400}, 0.90},
+		"CPU grew far less than traffic": {500, []float64{400, 400, 400}, 0.45},
+		"CPU grew more than traffic":     {790, []float64{100, 100, 100}, 0.45},
+		"CPU at its limit":               {800, []float64{400, 400, 400}, 0.45 + math.Sqrt(0.55*1.55)},
+	} {
+		snap := newSurgeRig().observe(20, c.cpu, c.mb...)
+		if got := loadmodel.Of(snap).Utilization(0); math.Abs(got-c.want) > 0.005 {
+			t.Errorf("%s: utilization is %.3f, want %.3f", name, got, c.want)
+		}
+	}
+}
+
+func TestASampleLastsUntilStatisticsCoverIt(t *testing.T) {
+	r := newSurgeRig()
+	expect := func(when string, snap *balance.Snapshot, mb float64, quality load.Quality) {
+		t.Helper()
+		if x := loadmodel.ReadingsOf(snap).Of(0); math.Abs(x.Traffic.Bytes()-mb*1e6) > 1 || x.Quality != quality {
+			t.Errorf("%s: %.0f MB/s of quality %d, want %.0f of %d", when, x.Traffic.Bytes()/1e6, x.Quality, mb, quality)
+		}
+	}
+	update := func(seconds int64, mb float64) *balance.Snapshot {
+		b := &r.Bundles[0]
+		b.Stats.MsgThroughputIn, b.Stats.MsgThroughputOut, b.MeasuredAt = mb*5e5, mb*5e5, r.Now+1000*seconds
+		b.Stats.MsgRateIn, b.Stats.MsgRateOut = mb*500, mb*500
+		return r.observe(seconds, 0)
+	}
+	expect("sampled", r.observe(40, 0, 220, 220, 220), 220, load.Sampled)
+	expect("corrected", r.observe(5, 0, 220, 220, 150), 150, load.Sampled)
+	expect("after an update that mixes in the time before", update(15, 130), 150, load.Sampled)
+
+	var command loadmodel.Tracker
+	command.Adopt(r.observe(5, 0).History)
+	snap := r.Snapshot()
+	command.Observe(snap)
+	expect("in a process that adopts the history", snap, 150, load.Sampled)
+
+	expect("after the next update", update(55, 100), 100, load.Measured)
+	if surges := r.observe(5, 0).History.Surges; surges != nil {
+		t.Errorf("left over: %+v", surges)
+	}
+}

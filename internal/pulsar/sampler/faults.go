@@ -1,0 +1,63 @@
+package sampler
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// The operations that sampling depends on, as metrics and the log name them.
+const (
+	readsCPU      = "cpu"
+	readsCounters = "counters"
+	readsList     = "topics"
+	usesTopic     = "publish"
+)
+
+// warnEvery is the least time between two warnings about an operation.
+const warnEvery = time.Hour
+
+// Metrics count the sampler's requests. A nil *Metrics counts nothing.
+type Metrics struct{ requests *prometheus.CounterVec }
+
+// NewMetrics registers the metrics.
+func NewMetrics(r prometheus.Registerer, clusterName string) *Metrics {
+	m := &Metrics{prometheus.NewCounterVec(prometheus.CounterOpts{Name: "ballast_sampling_requests_total",
+		Help:        "Requests made to detect surges, by operation (cpu, counters, topics, publish) and result (ok, failed).",
+		ConstLabels: prometheus.Labels{"cluster": clusterName}}, []string{"operation", "result"})}
+	r.MustRegister(m.requests)
+	return m
+}
+
+// faults reports what fails. It is safe for concurrent use.
+type faults struct {
+	logger  *slog.Logger
+	metrics *Metrics
+	now     func() time.Time
+
+	mu     sync.Mutex
+	warned map[string]time.Time
+}
+
+// note records the result of an operation. broker is "" for the topic as a whole.
+func (f *faults) note(ctx context.Context, operation, broker string, err error) {
+	if ctx.Err() != nil {
+		return
+	}
+	if f.metrics != nil {
+		f.metrics.requests.WithLabelValues(operation, map[bool]string{true: "ok", false: "failed"}[err == nil]).Inc()
+	}
+	if err == nil {
+		return
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if now := f.now(); now.Sub(f.warned[operation]) >= warnEvery {
+		f.warned[operation] = now
+		f.logger.Warn("surge sampling failed; until it recovers, a surge may show only in the next statistics",
+			"operation", operation, "broker", broker, "error", err)
+	}
+}

@@ -1,0 +1,163 @@
+// Package sampler detects surges between two updates of the brokers' statistics. The leader watches two cheap signals
+// of every broker, reads topic counters on one that may be heading for overload, and publishes the result on
+// topics.TrafficSamples. Every process takes samples from that topic alone, and the load model judges them.
+package sampler
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/util/fetch"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+// LongestCycle is the longest time between two observations at which sampling is faster than statistics.
+const LongestCycle = 15 * time.Second
+
+const (
+	// period is the least time between two rounds on a broker: a little under the default cycle interval.
+	period = 4 * time.Second
+	// watchRequests is how many requests a minute all signals take at most. On a larger cluster they are read less often.
+	watchRequests = 1200
+	// sampleWait is how long an observation waits for counters. A later sample counts in the next one.
+	sampleWait = 2 * time.Second
+)
+
+// Options configure a Sampler.
+type Options struct {
+	Log topics.Log
+	// Cluster is sampled while the process leads; nil = only read the samples of others.
+	Cluster cluster.Sampled
+	// Create makes the topic; nil = it needs no creation.
+	Create  func(ctx context.Context, topic string) error
+	Now     func() time.Time
+	Inline  bool // Observe does everything itself, as simulated time requires; nobody calls Run
+	Metrics *Metrics
+	Logger  *slog.Logger
+}
+
+// Sampler adds traffic samples to snapshots. A nil Sampler adds none. Observe and Judged are for one goroutine at a
+// time.
+type Sampler struct {
+	o       Options
+	samples *sampleTopic
+	faults  *faults
+	budget  *budget
+	reads   fetch.Group
+	brokers fetch.Map[*watch]
+	judged  *balance.Snapshot // the last one with a History
+}
+
+// New returns a sampler. Run connects it to the topic.
+func New(o Options) *Sampler {
+	f := &faults{logger: o.Logger, metrics: o.Metrics, now: o.Now, warned: map[string]time.Time{}}
+	return &Sampler{o: o, faults: f, samples: newSampleTopic(o, f), budget: new(budget),
+		reads: fetch.Group{Inline: o.Inline}}
+}
+
+// Run follows the topic until ctx ends, and then stops all reads. It reports failures in the log and retries.
+func (s *Sampler) Run(ctx context.Context) error {
+	defer s.reads.Close()
+	return s.samples.run(ctx)
+}
+
+// Observe runs a round if this process leads, and writes the latest samples into the snapshot's brokers.
+func (s *Sampler) Observe(ctx context.Context, snap *balance.Snapshot, leads bool) {
+	if s == nil {
+		return
+	}
+	if leads && s.judged != nil && s.samples.connected() {
+		s.round(ctx, snap)
+	} else {
+		s.brokers = nil
+	}
+	s.samples.read(ctx, snap)
+}
+
+// Judged tells the sampler of a snapshot that the load model has completed.
+func (s *Sampler) Judged(snap *balance.Snapshot) {
+	if s != nil {
+		s.judged = snap
+	}
+}
+
+// round starts a step on every broker that is due, and waits for those that are being sampled.
+func (s *Sampler) round(ctx context.Context, snap *balance.Snapshot) {
+	now, judged := s.o.Now(), s.judged
+	estimates := sync.OnceValue(func() map[string]estimate { return estimatesOf(judged) })
+	s.brokers.Keep(snap.BrokerIDs())
+	var sampling []fetch.Done
+	for i := range snap.Brokers {
+		b, slot := &snap.Brokers[i], s.brokers.Of(snap.Brokers[i].ID)
+		state := slot.State()
+		if !b.Stale.IsZero() || state.Running != nil {
+			continue
+		}
+		w := state.Value
+		if w == nil || w.startedAt != b.StartedAt {
+			w = &watch{Sampler: s, id: b.ID, startedAt: b.StartedAt}
+		}
+		urgent, pause := w.episode != nil, period
+		if !urgent {
+			pause = max(period, time.Minute*time.Duration(signals*len(snap.Brokers))/watchRequests-time.Second)
+		}
+		if now.Sub(state.Started) < pause {
+			continue
+		}
+		in := inputOf(snap, b, estimates)
+		done := slot.Refresh(&s.reads, now, 0, func(ctx context.Context) (*watch, error) {
+			w.step(ctx, in)
+			return w, nil
+		})
+		if urgent {
+			sampling = append(sampling, done)
+		}
+	}
+	if len(sampling) > 0 && !s.o.Inline {
+		fetch.Wait(ctx, sampleWait, sampling...)
+	}
+}
+
+// estimate is what the load model takes a broker to carry.
+type estimate struct {
+	fullness float64 // utilization over the overload threshold
+	traffic  loadmodel.Traffic
+}
+
+func estimatesOf(snap *balance.Snapshot) map[string]estimate {
+	m, all := loadmodel.Of(snap), map[string]estimate{}
+	for i := range snap.Brokers {
+		if m.Known(i) && m.Measured {
+			all[snap.Brokers[i].ID] = estimate{m.Utilization(i) / m.Limit, m.Traffic(i)}
+		}
+	}
+	return all
+}
+
+// input is what one step on a broker needs of the cluster. It shares nothing that an observation still changes.
+type input struct {
+	brokers   int
+	interval  time.Duration // of the statistics
+	surgeTime time.Duration
+	idle      bool
+	owns      func(bundle string) bool
+	estimate  func() estimate
+}
+
+func inputOf(snap *balance.Snapshot, b *balance.Broker, estimates func() map[string]estimate) input {
+	traffic, _ := loadmodel.Reported(b)
+	id, view := b.ID, *snap
+	return input{brokers: len(snap.Brokers), idle: traffic.Idle(),
+		interval:  time.Duration(loadmodel.Interval(snap.Settings)) * time.Millisecond,
+		surgeTime: time.Duration(loadmodel.SurgeTime(snap.Settings)) * time.Millisecond,
+		estimate:  func() estimate { return estimates()[id] },
+		owns: func(bundle string) bool {
+			i := view.BundleIndex(bundle)
+			return i >= 0 && view.Bundles[i].Owner == id && view.Bundles[i].Heading == ""
+		}}
+}

@@ -1,0 +1,279 @@
+package sampler_test
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+// rig is a cluster at 45% of its CPU whose statistics never change, with a leader and a standby.
+type rig struct {
+	*loadtest.Cluster
+	topics   map[string]*topic
+	of       map[string][]*topic // by broker
+	cpu      map[string]float64  // seconds
+	extraCPU float64             // cores, on the first broker
+	failure  error
+	requests map[string]int     // by broker
+	cost     map[string]float64 // CPU seconds of the requests, by broker
+
+	log             bytes.Buffer
+	leader, standby process
+}
+
+type topic struct {
+	cluster.ActiveTopic
+	factor    float64 // of its traffic
+	totals    cluster.Rates
+	producers int
+	reads     int
+}
+
+type process struct {
+	*sampler.Sampler
+	tracker loadmodel.Tracker
+	snap    *balance.Snapshot
+}
+
+func newRig(brokers, topicsPerBundle int) *rig {
+	cores := make([]float64, brokers)
+	for i := range cores {
+		cores[i] = 8
+	}
+	r := &rig{Cluster: loadtest.New(cores...), topics: map[string]*topic{}, of: map[string][]*topic{},
+		cpu: map[string]float64{}, requests: map[string]int{}, cost: map[string]float64{}}
+	for i := range 10 * brokers {
+		b := r.Add("t/ns", i/10, 9, int64(topicsPerBundle)).Bundles[i]
+		for k := range topicsPerBundle {
+			part := 1 / float64(topicsPerBundle)
+			x := &topic{factor: 1, producers: 1, ActiveTopic: cluster.ActiveTopic{Topic: fmt.Sprintf("%03d-%03d", i, k),
+				Bundle: b.Name, Rates: cluster.Rates{part * 4.5e6, part * 4.5e6, part * 9000}}}
+			r.topics[x.Topic], r.of[b.Owner] = x, append(r.of[b.Owner], x)
+		}
+	}
+	o := sampler.Options{Log: topics.NewMemory(topics.MemoryOptions{Now: r.now}), Cluster: r, Now: r.now, Inline: true,
+		Logger: slog.New(slog.NewTextHandler(&r.log, nil))}
+	r.leader.Sampler, r.standby.Sampler = sampler.New(o), sampler.New(o)
+	return r
+}
+
+func (r *rig) now() time.Time { return time.UnixMilli(r.Now) }
+
+func (r *rig) request(broker string, cost float64) error {
+	r.requests[broker]++
+	r.cost[broker] += cost
+	return r.failure
+}
+
+func (r *rig) ProcessCPU(_ context.Context, broker string) (time.Duration, error) {
+	return time.Duration(r.cpu[broker] * float64(time.Second)), r.request(broker, 0.019)
+}
+
+func (r *rig) ActiveTopics(_ context.Context, broker string) (active []cluster.ActiveTopic, err error) {
+	if err := r.request(broker, 0.05); err != nil {
+		return nil, err
+	}
+	for _, x := range r.of[broker] {
+		active = append(active, x.ActiveTopic)
+	}
+	return active, nil
+}
+
+func (r *rig) TopicCounters(_ context.Context, broker, name string) (*cluster.TopicCounters, error) {
+	x := r.topics[name]
+	if x.reads++; r.request(broker, 0.0025) != nil {
+		return nil, r.failure
+	}
+	return &cluster.TopicCounters{Totals: x.totals, Producers: x.producers}, nil
+}
+
+// run lets time pass, with an observation every 5s. It returns the highest utilization that the leader saw on the first
+// broker.
+func (r *rig) run(seconds int, everySecond func()) (peak float64) {
+	for range seconds {
+		if everySecond != nil {
+			everySecond()
+		}
+		r.Now += 1000
+		r.cpu[loadtest.ID(0)] += r.extraCPU
+		for broker, all := range r.of {
+			for _, x := range all {
+				for f := range x.totals {
+					x.totals[f] += x.factor * (x.Rates[f] - x.Replicated[f])
+				}
+				r.cpu[broker] += 0.04 * x.factor * (x.Rates[0] + x.Rates[1]) / 1e6
+			}
+		}
+		if r.Now%5000 != 0 {
+			continue
+		}
+		for _, p := range []*process{&r.leader, &r.standby} {
+			p.snap = r.Snapshot()
+			p.Observe(context.Background(), p.snap, p == &r.leader)
+			p.tracker.Observe(p.snap)
+			p.Judged(p.snap)
+		}
+		peak = max(peak, loadmodel.Of(r.leader.snap).Utilization(0))
+	}
+	return peak
+}
+
+func (r *rig) first() []*topic { return r.of[loadtest.ID(0)] }
+
+func scale(all []*topic, factor float64) {
+	for _, x := range all {
+		x.factor = factor
+	}
+}
+
+func TestSurgesReachTheModel(t *testing.T) {
+	const broad = 1.1 / 0.45
+	for _, c := range []struct {
+		name    string
+		topics  int // per bundle
+		prepare func(*rig)
+		surge   func(*rig)
+		seconds int
+	}{
+		{"all topics", 2, nil, func(r *rig) { scale(r.first(), broad) }, 20},
+		{"more topics than are read", 200, nil, func(r *rig) { scale(r.first(), broad) }, 20},
+		{"one topic, which is not watched", 2, nil, func(r *rig) { r.first()[7].factor = 1 + 20*(broad-1) }, 25},
+		{"replicated topics", 2, func(r *rig) {
+			for _, x := range r.first() {
+				x.Replicated = cluster.Rates{0, x.Rates[1] * 0.75, x.Rates[2] * 0.375}
+			}
+		}, func(r *rig) { scale(r.first(), broad) }, 20},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newRig(3, c.topics)
+			if c.prepare != nil {
+				c.prepare(r)
+			}
+			r.run(60, nil)
+			c.surge(r)
+			r.run(c.seconds, nil)
+			for name, p := range map[string]*process{"leader": &r.leader, "standby": &r.standby} {
+				m := loadmodel.Of(p.snap)
+				if u, bytes := m.Utilization(0), m.Traffic(0).Bytes(); math.Abs(u-1.1) > 0.02 || math.Abs(bytes-220e6) > 2e6 {
+					t.Errorf("the %s sees %.0f%% and %.0f MB/s, want 110%% and 220 MB/s", name, 100*u, bytes/1e6)
+				}
+			}
+		})
+	}
+}
+
+func TestHealthyBrokersAreNotAdjusted(t *testing.T) {
+	burst := func(every, length int, height float64) func(*rig, int) {
+		return func(r *rig, second int) {
+			if scale(r.first(), 0); second%every < length {
+				scale(r.first(), height)
+			}
+		}
+	}
+	for name, change := range map[string]func(r *rig, second int){
+		"10s of every 31s": burst(31, 10, 3.1),
+		"4s of every 10s":  burst(10, 4, 2.5),
+		"a flush a minute": burst(61, 1, 61),
+		"GC or JIT":        func(r *rig, second int) { r.extraCPU = 4 * float64(second/40%2) },
+		"a rise to 80%":    func(r *rig, _ int) { scale(r.first(), 0.8/0.45) },
+		"reloaded topics": func(r *rig, second int) {
+			if r.extraCPU = 4; second%7 == 0 {
+				for _, x := range r.first() {
+					x.totals = cluster.Rates{}
+				}
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r, second := newRig(3, 2), 0
+			r.run(60, nil)
+			if peak := r.run(1200, func() { change(r, second); second++ }); peak > 0.46 {
+				t.Errorf("the model saw %.0f%%, want the 45%% of the statistics", 100*peak)
+			}
+			r.extraCPU = 0
+			scale(r.first(), 1)
+			r.run(300, nil)
+			if scale(r.first(), 2.5); r.run(40, nil) < 1 {
+				t.Error("a surge afterwards was missed")
+			}
+		})
+	}
+}
+
+func TestBudget(t *testing.T) {
+	const minutes = 60
+	for _, brokers := range []int{3, 100} {
+		r, second := newRig(brokers, 6), 0
+		r.run(60*minutes, func() { // false alarms everywhere, all the time
+			if second++; second%31 == 0 || second%31 == 10 {
+				for _, all := range r.of {
+					scale(all, map[bool]float64{true: 3.1}[second%31 == 0])
+				}
+			}
+		})
+		requests := 0
+		for broker, n := range r.requests {
+			if requests += n; r.cost[broker] > 0.005*60*minutes {
+				t.Errorf("%s of %d brokers used %.2f%% of a core", broker, brokers, 100*r.cost[broker]/(60*minutes))
+			}
+		}
+		if requests > 1600*minutes {
+			t.Errorf("%d brokers got %d requests a minute", brokers, requests/minutes)
+		}
+	}
+}
+
+// A request for a topic's counters loads it.
+func TestTopicsThatMayBeUnloadedAreNotAsked(t *testing.T) {
+	r := newRig(3, 2)
+	r.run(30, nil)
+	busiest, moved := r.first()[0], r.first()[5]
+	r.Bundles[2].Owner = loadtest.ID(1)
+	busiest.factor, busiest.producers = 0, 0
+	before := busiest.reads
+	if r.run(25, nil); before == 0 || busiest.reads != before+1 {
+		t.Errorf("a topic was read %d times, and %d more after its clients left", before, busiest.reads-before)
+	}
+	if scale(r.first()[1:], 3); r.run(30, nil) < 0.85 || moved.reads != 0 {
+		t.Errorf("the surge was missed, or a topic that had moved was read %d times", moved.reads)
+	}
+}
+
+func TestFailureIsReportedOnce(t *testing.T) {
+	r := newRig(3, 2)
+	r.failure = errors.New("HTTP 500")
+	if scale(r.first(), 3); r.run(600, nil) > 0.46 {
+		t.Error("the statistics were adjusted")
+	}
+	if n := strings.Count(r.log.String(), "surge sampling failed"); n != 2 || r.requests[loadtest.ID(0)] > 22 {
+		t.Errorf("%d requests, and %d warnings instead of one each for CPU and topics:\n%s", r.requests[loadtest.ID(0)], n,
+			&r.log)
+	}
+}
+
+func TestDecode(t *testing.T) {
+	const v1 = `{"version":1,"at":7,"cpuBefore":23,"windows":[{"millis":5000,"cpu":33,"bundles":{"t/ns/b":[1,2,3]}}]}`
+	if s, err := sampler.Decode([]byte(v1)); err != nil || s.CPUBefore != 23 || s.Windows[0].CPU != 33 ||
+		s.Windows[0].Bundles["t/ns/b"] != [3]float64{1, 2, 3} {
+		t.Errorf("%+v, %v", s, err)
+	}
+	for payload, want := range map[string]string{`{"version":2}`: "upgrade", `{"windows":[{"millis":-1}]}`: "millis=-1",
+		`[]`: "decode", strings.Repeat(" ", 2<<20): "limit"} {
+		if _, err := sampler.Decode([]byte(payload)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%.30s: %v, want %q", payload, err, want)
+		}
+	}
+}

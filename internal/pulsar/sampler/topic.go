@@ -1,0 +1,189 @@
+package sampler
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/tableview"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+const (
+	sampleLife = time.Minute // in the table view
+	maxSamples = 10_000      // keys in the table view
+	maxPayload = 1 << 20     // bytes
+	// echoWait is how long an observation waits for its own samples to come back from the topic.
+	echoWait = 500 * time.Millisecond
+)
+
+// Decode reads a payload of topics.TrafficSamples. A newer version gives a *cluster.NewerFormatError.
+func Decode(payload []byte) (s load.TrafficSample, err error) {
+	if len(payload) > maxPayload {
+		return s, fmt.Errorf("a traffic sample has %d bytes; the limit is %d", len(payload), maxPayload)
+	}
+	if err := cluster.CheckFormat(topics.TrafficSamples, payload, load.TrafficSampleVersion); err != nil {
+		return s, err
+	}
+	if err := json.Unmarshal(payload, &s); err != nil {
+		return s, fmt.Errorf("decode a traffic sample: %w", err)
+	}
+	for _, w := range s.Windows {
+		if w.Millis <= 0 || w.Millis > time.Hour.Milliseconds() {
+			return s, fmt.Errorf("a window of a traffic sample has millis=%d; it must be positive and under an hour", w.Millis)
+		}
+	}
+	return s, nil
+}
+
+// sampleTopic is this process's connection to topics.TrafficSamples. It is safe for concurrent use.
+type sampleTopic struct {
+	o      Options
+	faults *faults
+	view   *tableview.View[load.TrafficSample]
+
+	mu        sync.Mutex
+	sub       topics.Subscription // nil = not connected
+	publisher topics.Publisher
+	reconnect context.CancelFunc
+	sent      map[string]int64 // TrafficSample.At by broker, since the last read
+}
+
+func newSampleTopic(o Options, f *faults) *sampleTopic {
+	return &sampleTopic{o: o, faults: f, sent: map[string]int64{}, reconnect: func() {},
+		view: tableview.New(tableview.Options[load.TrafficSample]{Decode: Decode, TTL: sampleLife, MaxKeys: maxSamples,
+			Now: o.Now, Logger: o.Logger})}
+}
+
+func (t *sampleTopic) run(ctx context.Context) error {
+	for {
+		connected, reconnect := context.WithCancel(ctx)
+		sub, err := t.open(connected, reconnect)
+		if err == nil {
+			err = t.view.Run(connected, sub)
+		}
+		if !errors.Is(err, topics.ErrNoTopic) { // no leader has sampled yet
+			t.faults.note(connected, usesTopic, "", err)
+		}
+		reconnect()
+		t.close()
+		if err := (cluster.SystemClock{}).Sleep(ctx, retry/2); err != nil {
+			return err
+		}
+	}
+}
+
+// open subscribes. Only a process that may sample creates the topic, and a publisher.
+func (t *sampleTopic) open(ctx context.Context, reconnect context.CancelFunc) (topics.Subscription, error) {
+	samples := t.o.Cluster != nil
+	if samples && t.o.Create != nil {
+		if err := t.o.Create(ctx, topics.TrafficSamples); err != nil {
+			return nil, err
+		}
+	}
+	sub, err := t.o.Log.Subscribe(ctx, topics.TrafficSamples, topics.SubscribeOptions{Existing: !samples})
+	if err != nil {
+		return nil, fmt.Errorf("subscribe to %s: %w", topics.TrafficSamples, err)
+	}
+	var publisher topics.Publisher
+	if samples {
+		publisher, err = t.o.Log.Publisher(ctx, topics.TrafficSamples, topics.PublishOptions{SendTimeout: period})
+		if err != nil {
+			return nil, errors.Join(fmt.Errorf("publish to %s: %w", topics.TrafficSamples, err), sub.Close())
+		}
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sub, t.publisher, t.reconnect = sub, publisher, reconnect
+	return sub, nil
+}
+
+func (t *sampleTopic) close() {
+	t.mu.Lock()
+	sub, publisher := t.sub, t.publisher
+	t.sub, t.publisher = nil, nil
+	t.mu.Unlock()
+	if sub != nil {
+		_ = sub.Close() // nothing is stored, so nothing can be lost
+	}
+	if publisher != nil {
+		_ = publisher.Close()
+	}
+}
+
+// connected reports whether samples can be published.
+func (t *sampleTopic) connected() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.publisher != nil
+}
+
+// publish sends a sample. After a failure it connects again, because a topic that is not persistent can be gone.
+func (t *sampleTopic) publish(ctx context.Context, broker string, s *load.TrafficSample) {
+	t.mu.Lock()
+	publisher, reconnect := t.publisher, t.reconnect
+	t.mu.Unlock()
+	if publisher == nil {
+		return
+	}
+	payload, err := json.Marshal(s)
+	if err == nil {
+		_, err = publisher.Publish(ctx, broker, payload)
+	}
+	if t.faults.note(ctx, usesTopic, broker, err); err != nil {
+		reconnect()
+		return
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.sent[broker] = s.At
+}
+
+// read writes the samples that the view holds into the snapshot's brokers.
+func (t *sampleTopic) read(ctx context.Context, snap *balance.Snapshot) {
+	if t.o.Inline {
+		t.catchUp(ctx)
+	} else {
+		t.awaitEchoes(ctx)
+	}
+	for e := range t.view.Snapshot().All() {
+		if i := snap.BrokerIndex(e.Key); i >= 0 {
+			snap.Brokers[i].Sample, snap.Brokers[i].SampleHeard = &e.Value, e.Received.UnixMilli()
+		}
+	}
+}
+
+func (t *sampleTopic) catchUp(ctx context.Context) {
+	var err error
+	if t.sub == nil {
+		_, err = t.open(ctx, func() {})
+	}
+	if err == nil {
+		err = topics.CatchUp(ctx, t.sub, t.view.Apply)
+	}
+	if t.view.Expire(); err != nil && !errors.Is(err, topics.ErrNoTopic) {
+		t.faults.note(ctx, usesTopic, "", err)
+	}
+}
+
+func (t *sampleTopic) awaitEchoes(ctx context.Context) {
+	t.mu.Lock()
+	sent := t.sent
+	t.sent = map[string]int64{}
+	t.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, echoWait)
+	defer cancel()
+	for broker, at := range sent {
+		for e, _ := t.view.Snapshot().Get(broker); e.Value.At < at; e, _ = t.view.Snapshot().Get(broker) {
+			if (cluster.SystemClock{}).Sleep(ctx, echoWait/100) != nil {
+				return
+			}
+		}
+	}
+}

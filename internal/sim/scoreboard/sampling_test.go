@@ -1,0 +1,57 @@
+package scoreboard
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/sim/drive"
+	"github.com/ballast-lb/ballast/internal/sim/scenario"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+)
+
+func TestSamplingRelievesSurgesSooner(t *testing.T) {
+	perSurge := func(kind simulate.Kind, layers ...settings.Layer) float64 {
+		run, err := drive.Shipped{Kind: kind, Layers: layers}.Run(t.Context(), surges(1))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var s Score
+		s.integrate(run.Samples)
+		return 60 * s.Overload / surgeCount
+	}
+	for _, kind := range []simulate.Kind{simulate.Extensible, simulate.Modular} {
+		off := settings.Layer{Origin: settings.OriginFlag, Entries: []settings.Entry{{Key: "ballastSurgeSampling",
+			Text: "false"}}}
+		if with, without := perSurge(kind), perSurge(kind, off); with > 30 || without < 50 {
+			t.Errorf("%v: a surge overloads a broker for %.0fs, and for %.0fs without sampling", kind, with, without)
+		}
+	}
+}
+
+// The first broker's producers send for 10s of every 31s, which takes it to 93%.
+func TestBurstsMoveNothing(t *testing.T) {
+	for _, interval := range []int64{60} {
+		s := town{seed: 1, sizes: alike(3), bundles: 30, load: 0.3, length: 30 * time.Minute,
+			change: func(bundles []simulate.Bundle, total float64) {
+				for i := range bundles {
+					bundles[i] = simulate.Bundle{Owner: simulate.BrokerID(i % 3), NumTopics: 2, Traffic: carrying(total / 30)}
+					if i%3 == 0 {
+						bundles[i].Shape = simulate.Square{Period: 31 * time.Second, Duty: 10.0 / 31, High: 3.1}
+					}
+				}
+			}}.scenario()
+		s.Config.Settings.StatsUpdateFrequencyInSecs, s.Config.Grid = interval, time.Second
+		if moves := movesOf(t, s); moves > 0 {
+			t.Errorf("with statistics every %ds, %d bundles moved", interval, moves)
+		}
+	}
+}
+
+func movesOf(t *testing.T, s scenario.Scenario) int {
+	run, err := drive.Shipped{}.Run(t.Context(), s)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return len(run.Cluster.Moves())
+}
