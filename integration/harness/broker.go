@@ -78,7 +78,7 @@ func (b *Broker) create(ctx context.Context) error {
 	}
 	what := request(c.network, b.Name, b.IP, env, brokerScript)
 	if c.options.Secure != nil {
-		files, err := c.options.Secure.files(b.IP)
+		files, err := c.options.Secure.files(b.IP, b.Name+"."+c.network.Name)
 		if err != nil {
 			return err
 		}

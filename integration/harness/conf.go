@@ -117,7 +117,8 @@ mkdir -p data/zookeeper
 PULSAR_MEM="-Xms32m -Xmx96m -XX:MaxDirectMemorySize=64m" bin/pulsar zookeeper &
 until [ "$(echo ruok | timeout 3 nc -w 1 127.0.0.1 2181 2>/dev/null)" = imok ]; do sleep 0.1; done
 bin/pulsar initialize-cluster-metadata --cluster ` + clusterName + ` --metadata-store zk:127.0.0.1:2181 \
-  --configuration-metadata-store zk:127.0.0.1:2181 --web-service-url "$WEB" --broker-service-url "$BINARY" || exit 1
+  --configuration-metadata-store zk:127.0.0.1:2181 --web-service-url "$WEB" --broker-service-url "$BINARY" \
+  --initial-num-transaction-coordinators 2 || exit 1
 exec bin/pulsar bookie
 `
 

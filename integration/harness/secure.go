@@ -117,7 +117,7 @@ func (s *Secure) file(t testing.TB, name string, b []byte) string {
 	return path
 }
 
-func (s *Secure) sign(name string, ip net.IP) (cert, key []byte, err error) {
+func (s *Secure) sign(name string, ip net.IP, hosts ...string) (cert, key []byte, err error) {
 	private, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, nil, err
@@ -127,7 +127,7 @@ func (s *Secure) sign(name string, ip net.IP) (cert, key []byte, err error) {
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}}
 	if ip != nil {
-		template.IPAddresses = []net.IP{ip}
+		template.IPAddresses, template.DNSNames = []net.IP{ip}, hosts
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, s.authority, &private.PublicKey, s.key)
 	if err != nil {
@@ -144,9 +144,10 @@ func encodePEM(kind string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
 }
 
-// files are what a broker needs in its container, by path.
-func (s *Secure) files(ip netip.Addr) (map[string][]byte, error) {
-	cert, key, err := s.sign(ip.String(), net.IP(ip.AsSlice()))
+// files are what a broker needs in its container, by path. Java clients verify the host name that the address
+// resolves to.
+func (s *Secure) files(ip netip.Addr, host string) (map[string][]byte, error) {
+	cert, key, err := s.sign(ip.String(), net.IP(ip.AsSlice()), host)
 	if err != nil {
 		return nil, fmt.Errorf("certificate of %v: %w", ip, err)
 	}

@@ -3,6 +3,7 @@ package traffic
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -22,6 +23,9 @@ type Options struct {
 	Size  int           // bytes of a message's payload; 0 = 512
 	Drain time.Duration // how long Stop waits for messages that are still missing; 0 = 1 minute
 	Log   *slog.Logger  // the client library's log; nil = none
+
+	Token string      // to authenticate with; "" = none
+	TLS   *tls.Config // for a pulsar+ssl:// URL
 }
 
 // Run is a load that is on.
@@ -55,7 +59,7 @@ func Start(t testing.TB, url string, layout Layout, options Options) *Run {
 		r.flows, streams = append(r.flows, f), append(streams, f.stream)
 	}
 	var err error
-	if r.generator, err = loadgen.Open(t.Context(), clientOptions(url, options.Log), streams); err != nil {
+	if r.generator, err = loadgen.Open(t.Context(), clientOptions(url, options), streams); err != nil {
 		t.Fatalf("starting traffic: %v", err)
 	}
 	t.Cleanup(r.generator.Close)
@@ -74,7 +78,7 @@ func Start(t testing.TB, url string, layout Layout, options Options) *Run {
 	return r
 }
 
-func clientOptions(url string, logger *slog.Logger) pulsar.ClientOptions {
+func clientOptions(url string, o Options) pulsar.ClientOptions {
 	options := pulsar.ClientOptions{
 		URL:               url,
 		ConnectionTimeout: 5 * time.Second,
@@ -83,8 +87,15 @@ func clientOptions(url string, logger *slog.Logger) pulsar.ClientOptions {
 		Logger:            log.DefaultNopLogger(),
 		MetricsRegisterer: prometheus.NewRegistry(),
 	}
-	if logger != nil {
-		options.Logger = log.NewLoggerWithSlog(logger)
+	if o.Log != nil {
+		options.Logger = log.NewLoggerWithSlog(o.Log)
+	}
+	if o.Token != "" {
+		options.Authentication = pulsar.NewAuthenticationToken(o.Token)
+	}
+	if o.TLS != nil { // with TLSValidateHostname, the library would expect the service URL's host on every broker
+		options.TLSConfig = o.TLS
+		options.ConnectionTimeout, options.KeepAliveInterval = 30*time.Second, 30*time.Second // first handshakes are slow
 	}
 	return options
 }
@@ -147,19 +158,27 @@ func (r *Run) AwaitCalm(t testing.TB) {
 // WarmUp is AwaitCalm for tests that only report pauses. It returns false if topics still stall after a minute.
 func (r *Run) WarmUp() bool {
 	for range 20 {
-		for _, f := range r.flows {
-			f.mu.Lock()
-			for _, y := range f.tallies {
-				y.gap = 0
-			}
-			f.mu.Unlock()
-		}
+		r.TakeStalls()
 		time.Sleep(3 * time.Second)
 		if r.Report().Sum().Stall < 500*time.Millisecond {
 			return true
 		}
 	}
 	return false
+}
+
+// TakeStalls returns the longest stall of each bundle's topics since the last call, and forgets them.
+func (r *Run) TakeStalls() map[string]time.Duration {
+	stalls := map[string]time.Duration{}
+	for _, f := range r.flows {
+		f.mu.Lock()
+		stalls[f.topic.Bundle] = max(stalls[f.topic.Bundle], reportAll(f.tallies).Stall)
+		for _, y := range f.tallies {
+			y.gap = 0
+		}
+		f.mu.Unlock()
+	}
+	return stalls
 }
 
 // SetLoad makes all topics send at a multiple of the layout's rates from now on; 0 stops them.
