@@ -27,11 +27,12 @@ const (
 )
 
 const (
-	surgeSize = 8000 // bytes of a message on NIC-limited brokers
+	surgeSize = 16_000 // bytes of a message on NIC-limited brokers
 	// surgeNIC is the NIC speed in bytes per second. A broker sends each message twice: to the bookie and the consumer.
 	surgeNIC = 2_500_000.0
-	// surgeCores is the quota of CPU-limited brokers.
-	surgeCores = 0.2
+	// surgeCores is the quota of CPU-limited brokers. Messages get cheaper as a broker gets busier, so with a larger
+	// quota a surge can still overload all three once it is spread over them.
+	surgeCores = 0.15
 	// surgeRest lets the brokers' one-minute averages forget what came before.
 	surgeRest = 65 * time.Second
 )
@@ -128,25 +129,34 @@ func startSurgeRig(t *testing.T, s surgeCase) *surgeRig {
 
 // calibrateCPU finds the two message rates, which depend on the machine, and then limits the brokers.
 func (r *surgeRig) calibrateCPU(t *testing.T) {
-	r.calmRate = r.surgeRate
+	r.calmRate, r.surgeRate = 200, 200
 	r.load.SetRates(r.rates(-1))
 	time.Sleep(20 * time.Second) // for the JIT
-	find := func(level, rate float64) float64 {
-		for range 6 {
-			r.calmRate = rate
-			r.load.SetRates(r.rates(-1))
-			time.Sleep(time.Second)
-			used := median(r.c.CPUOver(t, 6*time.Second)) / surgeCores
-			t.Logf("%.0f msg/s use %.0f%% of the quota", rate, 100*used)
-			// CPU grows more slowly than the rate.
-			if rate *= min(2, math.Pow(level/used, 1.3)); math.Abs(used/level-1) < 0.05 {
-				break
-			}
-		}
-		return rate
+	measure := func(surging int) []float64 {
+		r.load.SetRates(r.rates(surging))
+		time.Sleep(time.Second)
+		from := r.total(t)
+		time.Sleep(6 * time.Second)
+		return r.total(t).since(from)
 	}
-	r.surgeRate = find(surgeLevel, r.surgeRate)
-	r.calmRate = find(calmLevel, r.surgeRate/4)
+	r.calmRate = 50
+	for round := 0; ; round++ {
+		used := measure(0)
+		calm := (used[1] + used[2]) / 2
+		t.Logf("%.0f and %.0f msg/s use %s%% of the quota", r.surgeRate, r.calmRate, percents(used))
+		if math.Abs(used[0]-surgeLevel) < 0.07 && math.Abs(calm-calmLevel) < 0.05 {
+			break
+		}
+		if round == 12 {
+			t.Fatal("no message rate gives a steady CPU usage: run this test on an otherwise idle machine")
+		}
+		r.surgeRate *= min(2, math.Pow(surgeLevel/used[0], 1.2)) // CPU grows more slowly than the rate
+		r.calmRate *= min(2, math.Pow(calmLevel/calm, 1.2))
+	}
+	calm := r.calmRate
+	r.calmRate = (2*calm + r.surgeRate) / 3
+	harness.Figure(t, "CPU with a surge spread evenly, %", percents(measure(-1)))
+	r.calmRate = calm
 	for _, b := range r.c.Brokers() {
 		b.LimitCPU(t, surgeCores)
 	}

@@ -18,10 +18,14 @@ import (
 // the recorded ones.
 type calibration struct {
 	settings  *settings.Settings
-	history   *load.History
-	weight    loadmodel.Vector // 0 for a resource that does not count
+	before    *balance.Snapshot // the last one, with its History
+	weight    loadmodel.Vector  // 0 for a resource that does not count
 	brokers   map[string]*brokerAverage
 	published bool // some broker has published its real limits
+
+	seconds float64 // the weight of all samples
+	costs   bundleCosts
+	noise   cpuNoise
 
 	bytes                             float64 // the weight of the prices: busy times tell the most
 	perByteIn, perByteOut, perMessage loadmodel.Vector
@@ -31,11 +35,13 @@ type brokerAverage struct {
 	seconds               float64
 	capacity, utilization loadmodel.Vector
 	traffic               loadmodel.Traffic
+	bundleCPU             float64 // attributed to the bundles that it owned
 	backgroundCPU         float64 // the exceptional part, which balancing compensates
 }
 
 func newCalibration(s *settings.Settings) calibration {
-	return calibration{settings: s, brokers: map[string]*brokerAverage{}}
+	return calibration{settings: s, before: &balance.Snapshot{}, brokers: map[string]*brokerAverage{},
+		costs: bundleCosts{}, noise: cpuNoise{last: map[string]cpuReading{}}}
 }
 
 func usageOf(b *recording.Broker) event.SystemResourceUsage {
@@ -60,16 +66,25 @@ func (c *calibration) add(s *recording.Sample, seconds float64) {
 	for _, b := range s.Brokers {
 		if u, t := usageOf(&b), trafficOf(b.Traffic); b.Reporting {
 			if !b.Estimated && !c.published {
-				c.published, c.history, c.bytes = true, nil, 0 // the prices so far were in guessed units
+				c.published, c.before, c.bytes = true, &balance.Snapshot{}, 0 // the prices so far were in guessed units
+				clear(c.costs)
 			}
+			c.noise.add(&b)
 			snap.Brokers = append(snap.Brokers, balance.Broker{ID: b.ID, StartedAt: s.At, LoadHeard: s.At,
 				Estimated: b.Estimated,
 				Load: &event.BrokerLoadData{CPU: u.CPU, BandwidthIn: u.BandwidthIn, BandwidthOut: u.BandwidthOut,
 					MsgRateIn: t.MsgIn, MsgRateOut: t.MsgOut, MsgThroughputIn: t.BytesIn, MsgThroughputOut: t.BytesOut}})
 		}
 	}
-	c.history = loadmodel.Learn(c.history, snap.Index())
-	snap.History = c.history
+	if unexplained(c.before.History) {
+		snap.Bundles = bundlesOf(s)
+	} else {
+		c.before = &balance.Snapshot{History: c.before.History}
+	}
+	snap.History = loadmodel.Reconcile(c.before, snap.Index())
+	c.before, seconds = snap, seconds*c.trust(snap.History)
+	attributed := c.costs.add(snap, seconds, c.seconds)
+	c.seconds += seconds
 	scale, bytes := loadmodel.NewScale(snap), seconds
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
@@ -80,6 +95,7 @@ func (c *calibration) add(s *recording.Sample, seconds float64) {
 		blend(&a.utilization, utilizationOf(b.Load), part)
 		a.capacity, a.traffic = scale.Capacity[i], a.traffic.Times(1-part).Plus(traffic.Times(part))
 		a.backgroundCPU += part * (scale.Background[i] - a.backgroundCPU)
+		a.bundleCPU += part * (attributed[b.ID] - a.bundleCPU)
 		c.brokers[b.ID], bytes = a, bytes+seconds*traffic.Bytes()
 	}
 	if scale.Measured {
@@ -89,6 +105,27 @@ func (c *calibration) add(s *recording.Sample, seconds float64) {
 	blend(&c.perByteIn, scale.Cost(loadmodel.Traffic{BytesIn: 1}), bytes/c.bytes)
 	blend(&c.perByteOut, scale.Cost(loadmodel.Traffic{BytesOut: 1}), bytes/c.bytes)
 	blend(&c.perMessage, scale.Cost(loadmodel.Traffic{Messages: 1}), bytes/c.bytes)
+}
+
+// trust weighs a sample. The model needs some minutes to notice CPU that traffic does not explain, and then presumes a
+// cause until moves have tested it. What it believed meanwhile says little.
+func (c *calibration) trust(h *load.History) float64 {
+	const little, learning = 0.01, 10 * 60 // s
+	if len(h.Bundles) == 0 {
+		return 1
+	}
+	if len(c.costs) == 0 && c.seconds < learning {
+		c.seconds, c.bytes = little*little*c.seconds, little*little*c.bytes
+		for _, a := range c.brokers {
+			a.seconds *= little * little
+		}
+	}
+	for _, b := range h.Brokers {
+		if b.MovedAt != 0 {
+			return little
+		}
+	}
+	return 1
 }
 
 func utilizationOf(d *event.BrokerLoadData) (v loadmodel.Vector) {
@@ -145,6 +182,9 @@ func (c *calibration) broker(id string) simulate.Broker {
 	for r := range fixed {
 		if t := a.traffic; c.weight[r] > 0 {
 			cost := c.perByteIn[r]*t.BytesIn + c.perByteOut[r]*t.BytesOut + c.perMessage[r]*t.Messages
+			if r == loadmodel.CPU {
+				cost += a.bundleCPU
+			}
 			fixed[r] = max(0, a.utilization[r]*a.capacity[r]-cost)
 		}
 	}

@@ -49,12 +49,18 @@ func Compare(ctx context.Context, rec *recording.Recording, o Options) (*Compari
 		return nil, err
 	}
 	c.Source = rec.Notes()
+	var known evidence
+	if c.StepSeconds == fineStep.Seconds() { // a coarse step could not show any of it
+		if known, err = readEvidence(ctx, rec); err != nil {
+			return nil, err
+		}
+	}
 	samples, interval := rec.Samples(), c.To.Sub(c.From)/timelinePoints
 	defer samples.Close()
 	recorded := &tally{Result: &c.Recorded, interval: interval}
 	simulated := &tally{Result: &c.Simulated, interval: interval}
 	for i, part := range v.segments {
-		s := &simulation{Options: o, segment: part, index: i, recorded: recorded, simulated: simulated,
+		s := &simulation{Options: o, segment: part, index: i, evidence: known, recorded: recorded, simulated: simulated,
 			frames: frames{samples: samples, at: part.from, end: part.to, step: time.Duration(c.StepSeconds) * time.Second}}
 		s.Progress = func(seconds float64) { o.Progress(surveyShare + (1-surveyShare)*seconds/c.Seconds) }
 		if err := s.run(ctx); err != nil {

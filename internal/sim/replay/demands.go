@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -17,6 +19,8 @@ const (
 
 // Demands turns consecutive samples into the traffic that clients asked for. The zero value is ready.
 type Demands struct {
+	settings *settings.Settings // of the recorded brokers; nil = Pulsar's defaults
+
 	bundles []trackedBundle // parallel to the bundles of the latest sample
 	absent  map[string]trackedBundle
 	totals  brokerTotals
@@ -69,7 +73,7 @@ func (d *Demands) track(s *recording.Sample) (moves []move) {
 			t.topics = b.Topics
 		}
 	}
-	d.brokers, d.at = d.totals.filter(d.brokers[:0], s), s.At
+	d.brokers, d.at = d.totals.filter(d.brokers[:0], s, loadmodel.SettlingTime(d.settings)), s.At
 	return moves
 }
 
@@ -111,7 +115,7 @@ func (d *Demands) align(s *recording.Sample) {
 			t = trackedBundle{name: name, namespace: namespace}
 			if keys, err := event.ParseRange(text); err == nil {
 				t.keys = keys
-				t.inherit(earlier[namespace], s.At)
+				t.inherit(earlier[namespace], s.At+loadmodel.SettlingTime(d.settings))
 			}
 		}
 		delete(known, name)

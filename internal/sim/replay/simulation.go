@@ -13,17 +13,23 @@ import (
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
 	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/modular"
 )
 
 // warmUp lets the simulated brokers measure the traffic of the first sample before balancing starts.
 const warmUp = 3 * time.Minute
 
+// maxMoveTime keeps simulated requests, which vary by half, from timing out.
+const maxMoveTime = 20 * time.Second
+
 // simulation plays one segment as a scoreboard scenario. Its Progress takes the seconds compared so far.
 type simulation struct {
 	Options
 	*segment
+	evidence
 	index               int
 	frames              frames
+	next                func() (frame, error)
 	recorded, simulated *tally
 
 	frame      frame
@@ -34,12 +40,17 @@ type simulation struct {
 }
 
 func (s *simulation) run(ctx context.Context) (err error) {
-	s.frames.lead = int(s.phases.period / s.frames.step)
+	s.frames.lead, s.frames.demands.settings, s.next = s.phases.lead(s.frames.step), s.settings, s.frames.next
+	fine := s.frames.step == fineStep
+	if fine {
+		s.next = (&refiner{source: s.frames.next, at: s.from, period: int(s.phases.stats.period / fineStep),
+			sampled: s.sampled}).next
+	}
 	history, err := s.frames.history()
 	if err != nil {
 		return err
 	}
-	if s.frame, err = s.frames.next(); err != nil {
+	if s.frame, err = s.next(); err != nil {
 		return err
 	}
 	layers := s.layers()
@@ -49,12 +60,15 @@ func (s *simulation) run(ctx context.Context) (err error) {
 	}
 	s.placement.Config, s.background = config, s.model.backgroundCPU()
 	if s.Strategy.Own {
-		s.Strategy = scoreboard.Ballast(layers...)
+		if s.Strategy = scoreboard.Ballast(layers...); fine && s.polled { // at a coarse step, polling adds no delay
+			s.Strategy.Manager = modular.Name
+		}
 	}
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	start := scenario.Change{After: -warmUp, Do: func(c *simulate.Cluster) error {
 		s.cluster = c
+		s.model.costs.charge(history)
 		c.Feed(history)
 		c.Every(warmUp, s.frames.step, func() bool {
 			if err := s.advance(); err != nil {
@@ -107,15 +121,20 @@ func (s *simulation) config(overrides []settings.Layer) (simulate.Config, error)
 	if s.Brokers > 0 {
 		ids, policies = resize(ids, policies, s.Brokers)
 	}
+	timing, cost := simulate.DefaultTiming, s.model.cost()
+	timing.Admin = min(max(s.moveTime-timing.Close-timing.Load, timing.Admin), maxMoveTime)
+	if s.frames.step == fineStep {
+		cost.BacklogShows, cost.CPUNoise = true, s.model.noise.deviation()
+	}
 	return simulate.Config{Version: s.file.PulsarVersion, Seed: 1, Start: s.from - warmUp.Milliseconds(), Settings: set,
-		Brokers: s.specs(ids), Cost: s.model.cost(), Policies: policies, System: -1}, nil
+		Brokers: s.specs(ids), Cost: cost, Timing: timing, Policies: policies, System: -1}, nil
 }
 
 func (s *simulation) specs(ids []string) []simulate.Broker {
 	specs := make([]simulate.Broker, len(ids))
 	for i, id := range ids {
 		specs[i] = s.model.broker(id)
-		specs[i].StatsPhase = s.phases.of(id, s.frames.step)
+		specs[i].StatsPhase, specs[i].HostPhase = s.phases.of(id, s.frames.step)
 	}
 	return specs
 }
@@ -127,6 +146,7 @@ func (s *simulation) advance() (err error) {
 		return nil
 	}
 	brokers, demands := s.specs(s.frame.brokers), s.frame.demands
+	s.model.costs.charge(demands)
 	s.tallySimulatedMoves()
 	measure := simulate.Usage
 	if !s.model.measured() {
@@ -143,7 +163,7 @@ func (s *simulation) advance() (err error) {
 	recorded.Go(func() {
 		add(s.recorded, s.placement.SampleBalance(brokers, demands, measure, s.background))
 		s.tallyRecordedMoves(now + fineStep.Milliseconds() - 1) // those that the frame shows
-		s.frame, err = s.frames.next()
+		s.frame, err = s.next()
 	})
 	if s.Brokers == 0 {
 		s.cluster.SetRegistry(brokers)

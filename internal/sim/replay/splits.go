@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -17,8 +16,8 @@ func contains(outer, inner event.Range) bool {
 }
 
 // inherit gives a new bundle its share, by hash range, of the bundle that it was split from. Parts often move before a
-// broker has measured them. earlier are the bundles of its namespace, and now is in Unix ms.
-func (t *trackedBundle) inherit(earlier []trackedBundle, now int64) {
+// broker has measured them. earlier are the bundles of its namespace, and the share holds until a Unix ms.
+func (t *trackedBundle) inherit(earlier []trackedBundle, until int64) {
 	var parent *trackedBundle
 	for i := range earlier {
 		if x := &earlier[i]; contains(x.keys, t.keys) && (parent == nil || width(x.keys) < width(parent.keys)) {
@@ -34,7 +33,7 @@ func (t *trackedBundle) inherit(earlier []trackedBundle, now int64) {
 	}
 	t.owner, t.ownedAt, t.topics = parent.owner, parent.ownedAt, int32(math.Round(share*float64(parent.topics)))
 	if traffic != (simulate.Traffic{}) {
-		t.part = &partEstimate{traffic: traffic.Times(share), until: now + loadmodel.SettlingTime(nil)}
+		t.part = &partEstimate{traffic: traffic.Times(share), until: until}
 	}
 }
 

@@ -3,15 +3,12 @@ package replay
 import (
 	"math"
 
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 )
 
-const (
-	// settledMillis after a move, a broker's new totals cover only its current bundles.
-	settledMillis = 65_000
-	// staleDrift is the fraction of a broker's totals that its bundles can differ by without a correction.
-	staleDrift = 0.1
-)
+// staleDrift is the fraction of a broker's totals that its bundles can differ by without a correction.
+const staleDrift = 0.1
 
 // correctStale scales the bundles whose rates did not change with their broker's totals, so that they add up again.
 // Rates of unpublished and recently moved bundles can be minutes old, which would hide a surge. A correction lasts
@@ -24,7 +21,7 @@ func (d *Demands) correctStale(s *recording.Sample, previous []recording.Broker,
 	updated := map[string]*sums{}
 	for i, b := range d.brokers {
 		if i < len(previous) && previous[i].ID == b.ID && previous[i].Traffic != b.Traffic && b.Reporting &&
-			previousAt-d.movedAt[b.ID] >= settledMillis {
+			previousAt-d.movedAt[b.ID] > loadmodel.Interval(d.settings) { // the totals cover only its current bundles
 			updated[b.ID] = &sums{total: b.Traffic.Bytes()}
 		}
 	}

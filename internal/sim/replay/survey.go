@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
@@ -20,9 +21,11 @@ const maxGapMillis = 5 * 60_000
 type segment struct {
 	file     *recording.File // the first one
 	from, to int64           // Unix ms
+	settings *settings.Settings
 	policies recording.Policies
 	model    calibration
-	phases   statsPhases
+	phases   phases
+	polled   bool   // its brokers do not publish their load
 	moves    []move // by choice: those off a broker that was leaving are not included
 }
 
@@ -83,9 +86,10 @@ func (v *survey) segmentFor(file *recording.File, at int64) (*segment, error) {
 	if err != nil {
 		return nil, err
 	}
-	part := &segment{file: file, from: at, to: at, model: newCalibration(l.Settings),
-		phases: newStatsPhases(l.Settings.StatsUpdateFrequencyInSecs)}
-	v.segments, v.owners, v.calibratedAt = append(v.segments, part), Demands{}, 0
+	polled := file.LoadManager != "" && !reporter.PublishesItself(file.LoadManager)
+	part := &segment{file: file, from: at, to: at, settings: l.Settings, model: newCalibration(l.Settings),
+		polled: polled, phases: newPhases(l.Settings, polled)}
+	v.segments, v.owners, v.calibratedAt = append(v.segments, part), Demands{settings: l.Settings}, 0
 	return part, nil
 }
 

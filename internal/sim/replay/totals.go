@@ -5,9 +5,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
-// spikeMillis is how long after receiving a bundle a broker's totals can be a spike: two default statistics periods.
-const spikeMillis = 120_000
-
 // brokerTotals removes spikes from the traffic that brokers report. A topic loaded just before a statistics update
 // divides its clients' backlog by a few milliseconds, which can multiply the broker's totals.
 type brokerTotals map[string]brokerTotal
@@ -17,12 +14,12 @@ type brokerTotal struct {
 	receivedAt int64 // Unix ms when the broker last received a bundle
 }
 
-// filter appends the sample's brokers to out. After a broker has received a bundle, totals above twice the expected
-// ones are replaced by those.
-func (t brokerTotals) filter(out []recording.Broker, s *recording.Sample) []recording.Broker {
+// filter appends the sample's brokers to out. For settling ms after a broker has received a bundle, totals above twice
+// the expected ones are replaced by those.
+func (t brokerTotals) filter(out []recording.Broker, s *recording.Sample, settling int64) []recording.Broker {
 	for _, b := range s.Brokers {
 		x := t[b.ID]
-		if s.At-x.receivedAt <= spikeMillis && b.Traffic.Bytes() > 2*x.accepted.Bytes() {
+		if s.At-x.receivedAt <= settling && b.Traffic.Bytes() > 2*x.accepted.Bytes() {
 			if expected := x.expected(s, b.ID); b.Traffic.Bytes() > 2*expected.Bytes() {
 				b.Traffic = expected
 			}

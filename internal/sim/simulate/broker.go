@@ -174,8 +174,11 @@ func (b *broker) measureHost() {
 	if seconds <= 0 {
 		return
 	}
-	b.host = b.tellHost(b.resources((b.cpu-b.hostAs.cpu)/seconds, (b.in-b.hostAs.in)/seconds,
-		(b.out-b.hostAs.out)/seconds))
+	cpu := (b.cpu - b.hostAs.cpu) / seconds
+	if noise := b.c.cfg.Cost.CPUNoise; noise > 0 {
+		cpu = min(cpu*max(0, 1+float64(noise*b.c.luck.NormFloat64())), max(cpu, 100*b.Cores))
+	}
+	b.host = b.tellHost(b.resources(cpu, (b.in-b.hostAs.in)/seconds, (b.out-b.hostAs.out)/seconds))
 	b.hostAt, b.hostAs.cpu, b.hostAs.in, b.hostAs.out = b.c.now, b.cpu, b.in, b.out
 }
 

@@ -55,7 +55,7 @@ func (b *broker) register() {
 	b.periodically(report, 0, b.report)
 	b.periodically(time.Duration(c.settings.StatsUpdateFrequencyInSecs)*time.Second, b.StatsPhase, b.updateStats)
 	b.periodically(cmp.Or(c.cfg.Timing.Measure,
-		time.Duration(c.settings.LoadBalancerHostUsageCheckIntervalMinutes)*time.Minute), b.StatsPhase, b.measureHost)
+		time.Duration(c.settings.LoadBalancerHostUsageCheckIntervalMinutes)*time.Minute), b.HostPhase, b.measureHost)
 	b.periodically(time.Duration(c.settings.LoadBalancerSplitIntervalMinutes)*time.Minute, 0,
 		func() { c.balancer.split(b) })
 }

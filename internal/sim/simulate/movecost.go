@@ -14,7 +14,14 @@ type surcharge struct {
 // chargeMove makes the broker pay for loading a bundle's topics and for the traffic its clients catch up on.
 func (b *broker) chargeMove(x *bundle) {
 	k := b.c.cfg.Cost
-	cpu, _, _ := b.work(x.demand(b.c.Elapsed()))
+	demand := x.demand(b.c.Elapsed())
+	cpu, in, out := b.work(demand)
+	if seconds := k.MoveBacklog.Seconds(); k.BacklogShows {
+		x.counted.add(&demand, seconds)
+		x.total.add(&demand, seconds)
+		b.in += float64((in - b.Background.InKbit) * seconds)
+		b.out += float64((out - b.Background.OutKbit) * seconds)
+	}
 	total := float64(100*k.MoveCPUPerTopic.Seconds()*float64(len(x.topics))) +
 		float64((cpu-b.Background.CPU)*k.MoveBacklog.Seconds())
 	b.cpu += total

@@ -41,8 +41,9 @@ type Broker struct {
 	NICKbit    float64 // kbit/s, each direction; 0 or less = unknown and unlimited
 	Background Background
 
-	// StatsPhase is the time from Config.Start to one of its updates of statistics and host usage; 0 = random.
-	StatsPhase time.Duration
+	// StatsPhase and HostPhase are the time from Config.Start to one of its updates of statistics, and to one of its
+	// measurements of the host; 0 = random.
+	StatsPhase, HostPhase time.Duration
 }
 
 // Background is load that no move takes away: other processes on the broker's host.
@@ -129,6 +130,9 @@ type Cost struct {
 
 	MoveCPUPerTopic time.Duration // CPU time that a new owner needs to load a topic and accept its clients
 	MoveBacklog     time.Duration // traffic that clients catch up on after a move
+	BacklogShows    bool          // that traffic also shows in the new owner's statistics and network usage
+
+	CPUNoise float64 // standard deviation of the CPU that a broker reports, as a fraction of it
 }
 
 // DefaultCost is a small broker's: a core handles about 10,000 messages/s of 1 kB.

@@ -1,0 +1,87 @@
+package replay
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/sim/recording"
+)
+
+// evidence is what the steps of a recorded engine tell beyond the samples of the cluster. Only `run --record` has any.
+type evidence struct {
+	sampled  sampledTraffic
+	moveTime time.Duration // the median that one move added to its plan; 0 if there was none
+}
+
+// sampledTraffic is the windows of the traffic samples, by bundle and in order of time.
+type sampledTraffic map[string][]sampledRate
+
+type sampledRate struct {
+	from, to int64   // Unix ms
+	bytes    float64 // per second, in and out
+}
+
+// at returns a bundle's bytes/s in the frame that begins at a time, if a sample covers its middle.
+func (s sampledTraffic) at(bundle string, frame int64) (bytes float64, ok bool) {
+	rates, middle := s[bundle], frame+fineStep.Milliseconds()/2
+	i := sort.Search(len(rates), func(i int) bool { return rates[i].to > middle })
+	if i == len(rates) || rates[i].from > middle {
+		return 0, false
+	}
+	return rates[i].bytes, true
+}
+
+// readEvidence skips the rest of an engine whose inputs this build cannot decode; Verify reports those.
+func readEvidence(ctx context.Context, rec *recording.Recording) (evidence, error) {
+	e, steps := evidence{sampled: sampledTraffic{}}, rec.Steps()
+	defer steps.Close()
+	var inputs *inputStream
+	var moves moveTimes
+	for steps.Next() && ctx.Err() == nil {
+		step := steps.Step()
+		if step == nil {
+			inputs, moves.running = &inputStream{}, 0
+			continue
+		}
+		if inputs == nil {
+			continue
+		}
+		event, _, err := inputs.decode(step.Event, step.Input)
+		var decided struct{ Begin []string }
+		if cmp.Or(err, json.Unmarshal([]byte(step.Decisions), &decided)) != nil {
+			inputs = nil
+			continue
+		}
+		moves.add(steps.Time(), event, len(decided.Begin))
+	}
+	if slices.Sort(moves.took); len(moves.took) > 0 {
+		e.moveTime = moves.took[len(moves.took)/2]
+	}
+	return e, errors.Join(steps.Err(), ctx.Err())
+}
+
+// moveTimes measures moves as if they had run one after another, as simulated ones do.
+type moveTimes struct {
+	running int
+	since   time.Time // the end of the previous move, or the beginning of the first
+	took    []time.Duration
+}
+
+func (m *moveTimes) add(now time.Time, event engine.Event, begun int) {
+	if ended, ok := event.(engine.Ended); ok && m.running > 0 {
+		if ended.Outcome.Moved() {
+			m.took = append(m.took, now.Sub(m.since))
+		}
+		m.running, m.since = m.running-1, now
+	}
+	if m.running == 0 {
+		m.since = now
+	}
+	m.running += begun
+}
