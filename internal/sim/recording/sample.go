@@ -70,7 +70,7 @@ func SampleOf(snap *balance.Snapshot) *Sample {
 		s.Brokers = append(s.Brokers, brokerOf(&snap.Brokers[i]))
 	}
 	count := func(n int64) int32 { return int32(min(max(n, 0), math.MaxInt32)) }
-	readings := loadmodel.ReadingsOf(snap)
+	readings := loadmodel.ReadingsOf(withoutSurges(snap))
 	for i := range snap.Bundles {
 		b := &snap.Bundles[i]
 		if !event.IsOrdinary(b.Name) || b.State == event.Deleted {
@@ -86,6 +86,17 @@ func SampleOf(snap *balance.Snapshot) *Sample {
 	}
 	s.sort()
 	return s
+}
+
+// withoutSurges leaves out what traffic samples adjust. A reader takes every rate for the average of a past statistics
+// period; the traffic samples are in the engine's steps.
+func withoutSurges(snap *balance.Snapshot) *balance.Snapshot {
+	if snap.History == nil || len(snap.History.Surges) == 0 {
+		return snap
+	}
+	plain, history := *snap, *snap.History
+	plain.History, history.Surges = &history, nil
+	return &plain
 }
 
 // accepted returns statistics with the traffic and topics that the load model takes in their place.

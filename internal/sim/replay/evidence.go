@@ -5,10 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"slices"
+	"math"
 	"sort"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 )
@@ -16,7 +17,7 @@ import (
 // evidence is what the steps of a recorded engine tell beyond the samples of the cluster. Only `run --record` has any.
 type evidence struct {
 	sampled  sampledTraffic
-	moveTime time.Duration // the median that one move added to its plan; 0 if there was none
+	moveTime time.Duration // the mean that one move added to its plan; 0 if there was none
 }
 
 // sampledTraffic is the windows of the traffic samples, by bundle and in order of time.
@@ -25,6 +26,32 @@ type sampledTraffic map[string][]sampledRate
 type sampledRate struct {
 	from, to int64   // Unix ms
 	bytes    float64 // per second, in and out
+}
+
+// add takes the windows of a sample, which may be nil, that are not known yet. heard is Unix ms.
+func (s sampledTraffic) add(sample *load.TrafficSample, heard int64) {
+	if sample == nil {
+		return
+	}
+	from := heard
+	for _, w := range sample.Windows {
+		from -= w.Millis
+	}
+	for _, w := range sample.Windows {
+		for bundle, rates := range w.Bundles {
+			x, known := sampledRate{from, from + w.Millis, rates[0] + rates[1]}, s[bundle]
+			switch last := len(known) - 1; {
+			case last >= 0 && known[last].to > from+w.Millis/2, !(x.bytes >= 0 && x.bytes < math.MaxInt64):
+				continue
+			case last >= 0 && known[last].to > from-fineStep.Milliseconds():
+				x.from = known[last].to
+			default: // sampling began because the traffic had already risen
+				x.from -= fineStep.Milliseconds()
+			}
+			s[bundle] = append(known, x)
+		}
+		from += w.Millis
+	}
 }
 
 // at returns a bundle's bytes/s in the frame that begins at a time, if a sample covers its middle.
@@ -59,10 +86,13 @@ func readEvidence(ctx context.Context, rec *recording.Recording) (evidence, erro
 			continue
 		}
 		moves.add(steps.Time(), event, len(decided.Begin))
+		if snap := snapshotOf(event); snap != nil {
+			for i := range snap.Brokers {
+				e.sampled.add(snap.Brokers[i].Sample, snap.Brokers[i].SampleHeard)
+			}
+		}
 	}
-	if slices.Sort(moves.took); len(moves.took) > 0 {
-		e.moveTime = moves.took[len(moves.took)/2]
-	}
+	e.moveTime = moves.total / time.Duration(max(moves.count, 1))
 	return e, errors.Join(steps.Err(), ctx.Err())
 }
 
@@ -70,13 +100,14 @@ func readEvidence(ctx context.Context, rec *recording.Recording) (evidence, erro
 type moveTimes struct {
 	running int
 	since   time.Time // the end of the previous move, or the beginning of the first
-	took    []time.Duration
+	total   time.Duration
+	count   int
 }
 
 func (m *moveTimes) add(now time.Time, event engine.Event, begun int) {
 	if ended, ok := event.(engine.Ended); ok && m.running > 0 {
 		if ended.Outcome.Moved() {
-			m.took = append(m.took, now.Sub(m.since))
+			m.total, m.count = m.total+min(now.Sub(m.since), maxMoveTime), m.count+1
 		}
 		m.running, m.since = m.running-1, now
 	}

@@ -23,6 +23,7 @@ type frames struct {
 	at, end int64 // Unix ms: the next frame to read, and the last sample of the segment
 	step    time.Duration
 	lead    int // frames by which traffic is read ahead
+	early   int // frames that next has yet to return from before the segment
 	demands Demands
 	window  []frame
 	latest  frame // as read
@@ -43,9 +44,13 @@ func (f *frames) next() (frame, error) {
 		}
 		f.window = append(f.window, x)
 	}
-	now, later := f.window[0], f.window[f.lead].demands
+	now, later := f.window[0], f.window[f.lead-f.early].demands
 	ahead := later
-	f.window = slices.Delete(f.window, 0, 1)
+	if f.early > 0 {
+		now.demands, f.early = slices.Clone(now.demands), f.early-1
+	} else {
+		f.window = slices.Delete(f.window, 0, 1)
+	}
 	for i := range now.demands {
 		d := &now.demands[i]
 		for len(ahead) > 0 && ahead[0].Name != d.Name && ahead[0].Name < d.Name {

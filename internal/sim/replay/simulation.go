@@ -43,15 +43,18 @@ func (s *simulation) run(ctx context.Context) (err error) {
 	s.frames.lead, s.frames.demands.settings, s.next = s.phases.lead(s.frames.step), s.settings, s.frames.next
 	fine := s.frames.step == fineStep
 	if fine {
-		s.next = (&refiner{source: s.frames.next, at: s.from, period: int(s.phases.stats.period / fineStep),
-			sampled: s.sampled}).next
+		s.frames.early = s.frames.lead // the first period began before the segment
+		s.next = (&refiner{source: s.frames.next, at: s.from - int64(s.frames.early)*fineStep.Milliseconds(),
+			period: int(s.phases.stats.period / fineStep), sampled: s.sampled}).next
 	}
 	history, err := s.frames.history()
 	if err != nil {
 		return err
 	}
-	if s.frame, err = s.next(); err != nil {
-		return err
+	for range s.frames.early + 1 {
+		if s.frame, err = s.next(); err != nil {
+			return err
+		}
 	}
 	layers := s.layers()
 	config, err := s.config(layers)
