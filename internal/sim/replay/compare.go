@@ -43,7 +43,8 @@ type Options struct {
 // Compare simulates the recorded traffic under a strategy, starting from the recorded placement, and measures the
 // simulated and the recorded placement in the same way. The result is deterministic.
 func Compare(ctx context.Context, rec *recording.Recording, o Options) (*Comparison, error) {
-	v, err := takeSurvey(ctx, rec, o.since, cmp.Or(o.until, math.MaxInt64), func(done float64) { o.Progress(surveyShare * done) })
+	v, err := takeSurvey(ctx, rec, o.since, cmp.Or(o.until, math.MaxInt64),
+		func(done float64) { o.Progress(surveyShare * done) })
 	if err != nil {
 		return nil, err
 	}

@@ -99,12 +99,12 @@ func recordScenario(t *testing.T, x scenario.Scenario, kind simulate.Kind) (stri
 	return dir, truth
 }
 
-func expectPrediction(t *testing.T, dir string, truth outcome) {
+func expectPrediction(t *testing.T, dir string, truth outcome, o Options) {
 	t.Helper()
-	c := compare(t, dir, Options{})
-	if recorded, simulated := outcomeOf(c.Recorded), outcomeOf(c.Simulated); !recorded.within(truth, 0) ||
-		!simulated.within(truth, 2) {
-		t.Errorf("recorded %+.0f and simulated %+.0f, but %+.0f happened", recorded, simulated, truth)
+	c := compare(t, dir, o)
+	t.Logf("recorded %+.0f, simulated %+.0f, happened %+.0f", outcomeOf(c.Recorded), outcomeOf(c.Simulated), truth)
+	if !outcomeOf(c.Recorded).within(truth, 0) || !outcomeOf(c.Simulated).within(truth, 2) {
+		t.Error("the replay is more than 25% off")
 	}
 }
 
@@ -114,7 +114,30 @@ func TestReplayFindsWhatCostsCPU(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			dir, truth := recordScenario(t, threeBrokers(1, change), simulate.Modular)
-			expectPrediction(t, dir, truth)
+			expectPrediction(t, dir, truth, Options{})
 		})
+	}
+}
+
+// Each surge lasts less than a statistics period. Only the traffic samples show how high it was.
+func TestSamplesShowShortSurges(t *testing.T) {
+	t.Parallel()
+	x := threeBrokers(1, surges(50*time.Second))
+	x.Duration, x.Changes = 4*time.Minute, x.Changes[:2]
+	dir, truth := recordScenario(t, x, simulate.Extensible)
+	if expectPrediction(t, dir, truth, Options{}); truth.overload <= 2*fineStep.Seconds() || truth.topics == 0 {
+		t.Errorf("only %+v happened, which tests nothing", truth)
+	}
+}
+
+// This is TestSurgesAreRelieved on Pulsar 4.2.4, which measured the truth from the traffic sent. The machine was so
+// busy that an observation took up to 20s, so a simulated Ballast reacts sooner than the recorded one.
+func TestReplayReconstructsRealSurges(t *testing.T) {
+	afterThird := time.Date(2026, 12, 26, 3, 14, 40, 0, time.UTC)
+	c := compare(t, "testdata/surges-extensible",
+		Options{Strategy: scoreboard.NoBalancer(), until: afterThird.UnixMilli()})
+	got, truth := outcomeOf(c.Recorded), outcome{59 + 57 + 53, 8 + 10 + 10}
+	if math.Abs(got.overload/truth.overload-1) > 0.1 || got.topics != truth.topics {
+		t.Errorf("recorded %+.0f, but %+.0f happened", got, truth)
 	}
 }
