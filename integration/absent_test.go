@@ -49,9 +49,16 @@ func startListed(t *testing.T, c *harness.Cluster) (traffic.Topic, *traffic.Run,
 }
 
 // Consumers that cannot reconnect after a move are named in the log, by explain and in a metric, until they are back.
-func TestAbsentClientsAreReported(t *testing.T) {
+func TestAbsentClientsAreReported(t *testing.T) { onBothManagers(t, absentClientsAreReported) }
+
+func onBothManagers(t *testing.T, test func(*testing.T, *harness.Cluster)) {
 	full(t)
-	c := pool.Get(t, evenModular())
+	for _, options := range []harness.Options{evenModular(), evenExtensible()} {
+		t.Run(options.Manager.String(), func(t *testing.T) { test(t, pool.Get(t, options)) })
+	}
+}
+
+func absentClientsAreReported(t *testing.T, c *harness.Cluster) {
 	address := controlplane.FreeAddress(t)
 	running := start(t, c, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress="+address)
 	topic, _, _ := startListed(t, c)
@@ -91,7 +98,7 @@ func TestAbsentClientsAreReported(t *testing.T) {
 	}
 }
 
-// askedOwners asks the brokers of a Modular cluster.
+// askedOwners asks the brokers.
 type askedOwners struct{ *admin.Client }
 
 func (a askedOwners) Owner(ctx context.Context, bundle string, likely ...string) (cluster.Ownership, error) {
@@ -104,15 +111,18 @@ func (a askedOwners) Owner(ctx context.Context, bundle string, likely ...string)
 
 // A bundle returns from a broker that cannot create ledgers. The test uses the mover alone, since planners avoid a
 // broker whose health check fails.
-func TestAnUnservedBundleReturns(t *testing.T) {
-	full(t)
-	c := pool.Get(t, evenModular())
+func TestAnUnservedBundleReturns(t *testing.T) { onBothManagers(t, unservedBundleReturns) }
+
+func unservedBundleReturns(t *testing.T, c *harness.Cluster) {
 	topic, load, rest := startListed(t, c)
 	source, broken := c.Brokers()[0], c.AddBroker(t, map[string]string{"managedLedgerDefaultEnsembleSize": "3"})
-	out := mover.New(mover.Options{Cluster: rest, Owners: askedOwners{rest}, Hints: rest, Clock: cluster.SystemClock{},
-		Reported: true, Attempts: 3, Request: time.Minute, Verify: 15 * time.Second, Poll: 200 * time.Millisecond}).
-		Run(t.Context(), plan.Decision{Action: plan.Transfer, Bundle: topic.Bundle, Source: source.ID,
-			Destination: broken.ID})
+	options := mover.Options{Cluster: rest, Owners: askedOwners{rest}, Clock: cluster.SystemClock{}, Attempts: 3,
+		Request: time.Minute, Verify: 15 * time.Second, Poll: 200 * time.Millisecond}
+	if c.Manager() == harness.Modular {
+		options.Reported, options.Hints = true, rest
+	}
+	out := mover.New(options).Run(t.Context(), plan.Decision{Action: plan.Transfer, Bundle: topic.Bundle,
+		Source: source.ID, Destination: broken.ID})
 	t.Log(out.Why)
 	if out.Result != engine.Failed || out.Faulty != broken.ID || out.Owner != source.ID || out.Unserved {
 		t.Errorf("%+v", out)
