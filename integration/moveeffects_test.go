@@ -18,9 +18,13 @@ import (
 	"github.com/ballast-lb/ballast/integration/traffic"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/mover"
+	"github.com/ballast-lb/ballast/internal/ui/logtext"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
+
+// coordinator begins the topic names of the harness's two transaction coordinators.
+const coordinator = "persistent://pulsar/system/transaction_coordinator_assign-partition-"
 
 // Plans name transaction coordinators and exclusive producers, and balancing prefers bundles without the latter.
 func TestMoveEffects(t *testing.T) {
@@ -33,7 +37,7 @@ func moveEffects(t *testing.T, options harness.Options, coordinatorCode string) 
 	options.Brokers, options.Conf["transactionCoordinatorEnabled"] = 2, "true"
 	c := pool.Get(t, options)
 	refusesForeignNamespace(t, c)
-	source := brokerOf(t, c, "persistent://pulsar/system/transaction_coordinator_assign-partition-0")
+	source := brokerOf(t, c, coordinator+"0")
 	ns := c.CreateNamespace(t, 12)
 	c.Place(t, ns, source)
 	bundles := c.Bundles(t, ns)
@@ -108,12 +112,18 @@ func holdTopics(t *testing.T, c *harness.Cluster, bundles []string) {
 // drainsSystemLast drains the owner of Ballast's lock, and checks the summary and the order of the moves.
 func drainsSystemLast(t *testing.T, c *harness.Cluster, coordinatorCode string) {
 	begun := time.Now()
-	stdout, stderr, code := run(t, c, "drain", brokerOf(t, c, topics.Leader).ID, "--execute")
-	if t.Log(stdout); code != 0 || !strings.Contains(stdout, coordinatorCode) {
+	drained := brokerOf(t, c, topics.Leader)
+	coordinates := drained == brokerOf(t, c, coordinator+"0") || drained == brokerOf(t, c, coordinator+"1")
+	stdout, stderr, code := run(t, c, "drain", drained.ID, "--execute")
+	if t.Log(stdout); code != 0 || strings.Contains(stdout, coordinatorCode) != coordinates ||
+		strings.Count(stdout, "NAMESPACE_OF_A_BROKER") > 1 {
 		t.Errorf("the drain exited with %d: %s", code, tail(stderr))
 	}
 	system := false
 	for _, r := range decisions(t, c, begun) {
+		if r.Kind == engine.KindIntent || r.Kind == engine.KindOutcome || r.Kind == engine.KindPlan {
+			t.Log(time.UnixMilli(r.At).Sub(begun).Round(100*time.Millisecond), logtext.Line(r))
+		}
 		system = system || r.Kind == engine.KindIntent && event.IsSystem(r.Decision.Bundle)
 		if r.Kind == engine.KindOutcome && system && !event.IsSystem(r.Outcome.Decision.Bundle) {
 			t.Errorf("%s was still moving when pulsar/system began to", r.Outcome.Decision.Bundle)

@@ -171,7 +171,11 @@ func (s *Session) drain(ctx context.Context, d *Drain, out *Result) (ordered boo
 	case err != nil:
 		return true, err
 	}
-	out.LeftOut = append(out.LeftOut, s.elsewhere(ctx, id)...)
+	for _, l := range s.elsewhere(ctx, id) {
+		if !slices.ContainsFunc(out.LeftOut, func(known plan.LeftOut) bool { return known.Bundle == l.Bundle }) {
+			out.LeftOut = append(out.LeftOut, l)
+		}
+	}
 	if d.Hold > 0 {
 		s.Logger.Info(id+" is empty", "held for", d.Hold)
 		_ = cluster.SystemClock{}.Sleep(ctx, d.Hold) // stopped by the user, it has held for long enough
