@@ -231,7 +231,10 @@ func (a *audit) checkVerdicts(cy *engine.Cycle) {
 	}
 	for _, d := range cy.Drains {
 		for bundle, owner := range a.owner {
-			crashed := a.has(owner, 0, crash, flapping)
+			at := cy.Snapshot.BundleIndex(bundle)
+			// A crash frees bundles without a move. They stay free while no broker may take them.
+			crashed := a.has(owner, 0, crash, flapping) ||
+				a.troubled(owner) && at >= 0 && cy.Snapshot.Bundles[at].State == event.Free
 			if owner == d.Broker && d.Empty() && d.Stay == 0 && !crashed && a.now()-a.arrived[bundle] > unseen {
 				a.fail("%s is called empty, but owns %s", owner, bundle)
 			}
