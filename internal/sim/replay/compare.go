@@ -36,15 +36,14 @@ type Options struct {
 	Brokers  int                 // simulate this many brokers throughout; 0 = as recorded
 	Progress func(fraction float64)
 
-	coarse       bool  // use the coarse step even for a short recording
-	since, until int64 // compare only this part, in Unix ms; 0 = all
+	coarse bool  // use the coarse step even for a short recording
+	until  int64 // ignore what was recorded after this Unix ms; 0 = nothing
 }
 
 // Compare simulates the recorded traffic under a strategy, starting from the recorded placement, and measures the
 // simulated and the recorded placement in the same way. The result is deterministic.
 func Compare(ctx context.Context, rec *recording.Recording, o Options) (*Comparison, error) {
-	v, err := takeSurvey(ctx, rec, o.since, cmp.Or(o.until, math.MaxInt64),
-		func(done float64) { o.Progress(surveyShare * done) })
+	v, err := takeSurvey(ctx, rec, cmp.Or(o.until, math.MaxInt64), func(done float64) { o.Progress(surveyShare * done) })
 	if err != nil {
 		return nil, err
 	}

@@ -49,12 +49,11 @@ func usable(s *recording.Sample) bool {
 	return len(s.Bundles) > 0 && slices.ContainsFunc(s.Brokers, func(b recording.Broker) bool { return b.Reporting })
 }
 
-func takeSurvey(ctx context.Context, rec *recording.Recording, from, to int64,
-	progress func(float64)) (*survey, error) {
+func takeSurvey(ctx context.Context, rec *recording.Recording, until int64, progress func(float64)) (*survey, error) {
 	v, samples := &survey{}, rec.Samples()
 	defer samples.Close()
 	for samples.Next() && ctx.Err() == nil {
-		if s := samples.Sample(); usable(s) && from <= s.At && s.At <= to {
+		if s := samples.Sample(); usable(s) && s.At <= until {
 			part, err := v.segmentFor(samples.File(), s.At)
 			if err != nil {
 				return nil, err
