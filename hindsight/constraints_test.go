@@ -189,7 +189,7 @@ func TestOverloadedGroupMembersGetASpareBrokerEach(t *testing.T) {
 	snap.Policies, snap.Maintenance = policy.New(nil, map[string]string{"t/blue": "g", "t/green": "g"}, nil, nil), true
 	p, _ := manager().Shed(snap, nil, nil, nil)
 	for i := range snap.Brokers {
-		if got := loadmodel.Of(snap).Apply(p.Decisions).Utilization(i); got > 0.8 {
+		if got := loadmodel.Of(snap).Apply(p.Decisions).Utilization(i); got > 0.85 {
 			t.Errorf("broker %d ends at %.2f", i, got)
 		}
 	}

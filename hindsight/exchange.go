@@ -9,8 +9,7 @@ func (p *planner) exchange() (some bool) {
 			if !ok {
 				break
 			}
-			p.do(back)
-			p.do(out)
+			p.doTogether(out, back)
 			some = true
 		}
 	}

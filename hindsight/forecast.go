@@ -8,7 +8,6 @@ import (
 
 const (
 	baselineMinutes = 360 // the baseline is a plain mean up to this age, then an exponential one
-	leadMinutes     = 1   // a rising rate is extrapolated this far, because statistics are that old
 	maxAcceleration = 3   // times the previous rise: a single step is not a trend
 )
 
@@ -58,7 +57,8 @@ func (b *history) updateBaseline(before *history) {
 	b.baseline = minute{cost: mean}
 }
 
-// updateForecast extrapolates the bundles whose traffic has risen twice in a row. The others keep their latest rates.
+// updateForecast extrapolates by a minute the bundles whose traffic has risen three times in a row. A step raises two
+// averages, the one that it falls in and the next (surges). The other bundles keep their latest rates.
 func (b *history) updateForecast() {
 	last := len(b.minutes) - 1
 	b.forecast = minute{cost: b.latest().cost}
@@ -72,10 +72,9 @@ func (b *history) updateForecast() {
 			t-- // its broker has not reported in this minute yet
 		}
 		for f := i * figures; f < (i+1)*figures; f++ {
-			previous := b.minutes[t-1].cost[f]
-			if rise := min(rates[f]-previous, maxAcceleration*(previous-b.minutes[t-2].cost[f])); rise > 0 {
-				rates[f] += float32(leadMinutes * rise)
-			}
+			past := func(k int) float32 { return b.minutes[max(0, t-k)].cost[f] }
+			rise := min(past(1)-past(2), maxAcceleration*(past(2)-past(3)))
+			rates[f] += max(0, min(rates[f]-past(1), maxAcceleration*rise))
 		}
 	}
 	b.forecast.cost = rates

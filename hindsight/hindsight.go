@@ -41,6 +41,7 @@ func (s *Strategy) Shed(snap *balance.Snapshot, state balance.State, trace *plan
 		out.Triggers, out.Decisions = c.judge(), c.planMaintenance(trace)
 	} else {
 		c.skew = s.trigger(st, c.projection, snap.Now, c.since)
+		c.awaitCalm()
 		out.Triggers, out.Decisions = c.judge(), c.plan(trace)
 	}
 	out.Outcome = c.outcome(out.Decisions, out.Triggers)
@@ -125,6 +126,9 @@ func (c *cycle) plan(trace *plan.Trace) []plan.Decision {
 		c.rebalance(p, resumeSkew, quiet)
 	}
 	p.preventOverload(p.atRisk())
+	if slices.ContainsFunc(p.moves, c.relievesSurge) && !st.Rebalancing {
+		st.Surged = c.snap.Now
+	}
 	forLoad := len(p.moves)
 	if (crowded || resumeCounts) && !st.Rebalancing { // load comes first
 		p.spreadCounts(resumeCounts)
@@ -140,6 +144,33 @@ func (c *cycle) plan(trace *plan.Trace) []plan.Decision {
 		p.explainAntiAffinity(int32(c.top), trace)
 	}
 	return decisions
+}
+
+// relievesSurge reports whether a move prevents an overload by traffic well above the source's baseline.
+func (c *cycle) relievesSurge(m move) bool {
+	from := int(m.from)
+	return m.why == forOverload && c.latest().broker(from).Bytes() > surgeFactor*c.baseline.broker(from).Bytes()
+}
+
+// awaitCalm holds back a rebalance after a surge was relieved: it would fit the placement to traffic that passes
+// (surges). It also does so right after a finished rebalance, which it would only undo (case-A23).
+func (c *cycle) awaitCalm() {
+	st, wait := c.st, int64(0)
+	if st.Surged >= st.Changed {
+		wait = st.Surged + peakGap.Milliseconds() - c.snap.Now
+	}
+	if st.Planned > st.Changed && !st.Unfinished {
+		wait = max(wait, st.Planned+holdTime.Milliseconds()-c.snap.Now)
+	}
+	if wait <= 0 {
+		return
+	}
+	for i := range c.skew.brokers {
+		if x := &c.skew.brokers[i]; x.Wait != never && x.State != plan.Underloaded {
+			x.State, x.Wait, c.skew.due[i] = plan.Holding, max(x.Wait, wait), false
+		}
+	}
+	c.skew.lasting = false
 }
 
 // inFlight reports whether a bundle is being moved or split, or has no load data yet.

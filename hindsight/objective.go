@@ -16,18 +16,21 @@ import (
 // An outlook is traffic that the cluster should be ready for: the short-term forecast, or a peak of the last day.
 const (
 	riskMargin = 0.2  // risk starts this far below the overload threshold
-	riskPrice  = 3    // price of a move that reduces risk
+	maxPrice   = 0.15 // per topic, so that a broker with few topics is relieved too
+	riskPrice  = 4.7  // price of a move that reduces risk
 	skewPrice  = 0.02 // price of a move that reduces skew, times that skew
-	peakWeight = 0.1  // of a past peak, for each time it occurred; the forecast weighs 1
+	peakWeight = 0.04 // of a past peak, for each time it occurred; the forecast weighs 1
+	throttled  = 1.1  // the presumed demand on a saturated broker, over its traffic
 )
 
-// ramp is 0 up to riskMargin below the limit, rises quadratically to 1 at the limit, and continues linearly.
+// ramp is 0 up to riskMargin below the limit, and rises cubically to 1 at the limit. Beyond it the slope still grows,
+// so that leveling two overloaded brokers is a gain.
 func ramp(utilization, limit float64) float64 {
 	x := max(0, 1+(utilization-limit)/riskMargin)
 	if x > 1 {
-		return 2*x - 1
+		return x*x + x - 1
 	}
-	return x * x
+	return x * x * x
 }
 
 // outlook is one assumption about the traffic of every bundle.
@@ -48,6 +51,7 @@ func (a *projection) addOutlooks(peaks []peak, surges [][]surge) {
 		return o
 	}
 	a.outlooks = []outlook{from(&a.forecast, 1)}
+	a.unthrottle(&a.outlooks[0])
 	for k, bundles := range surges {
 		o := from(&a.baseline, min(1, peakWeight*float64(peaks[k].Times)))
 		o.surge = make(map[int32]loadmodel.Traffic, len(bundles))
@@ -60,6 +64,24 @@ func (a *projection) addOutlooks(peaks []peak, surges [][]surge) {
 			}
 		}
 		a.outlooks = append(a.outlooks, o)
+	}
+}
+
+// unthrottle raises the traffic of saturated brokers, which serve less than their clients ask for.
+func (a *projection) unthrottle(o *outlook) {
+	saturated := make([]bool, len(a.brokers))
+	for i := range saturated {
+		saturated[i] = a.scale.Saturated(i) && a.utilization(i, a.latest().broker(i)) > a.scale.Limit
+	}
+	if !slices.Contains(saturated, true) {
+		return
+	}
+	o.surge = map[int32]loadmodel.Traffic{}
+	for b, at := range a.owner {
+		if b := int32(b); at >= 0 && saturated[at] {
+			o.surge[b] = a.traffic(o.rates, b).Times(throttled)
+			o.brokers[at] = o.brokers[at].Plus(o.surge[b]).Minus(a.traffic(o.rates, b))
+		}
 	}
 }
 

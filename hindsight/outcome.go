@@ -2,6 +2,8 @@ package hindsight
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -65,8 +67,12 @@ func (c *cycle) outcome(decisions []plan.Decision, states []plan.Trigger) plan.R
 		if states[hot].State == plan.Confirming {
 			code = &outcome.Unconfirmed
 		}
-		return code.Because(plan.S("broker", c.brokers[hot]), plan.N("utilization", percent(highest)),
+		why := code.Because(plan.S("broker", c.brokers[hot]), plan.N("utilization", percent(highest)),
 			waitNumber(states[hot].Wait))
+		if code == &outcome.Overloaded {
+			why.Text += c.obstacle(hot)
+		}
+		return why
 	case c.top < 0:
 		return littleTraffic.Because(brokers, plan.N("rate", loadmodel.IdleMessages),
 			plan.N("throughput", loadmodel.IdleBytes))
@@ -76,8 +82,9 @@ func (c *cycle) outcome(decisions []plan.Decision, states []plan.Trigger) plan.R
 	limit := plan.N("limit", percent(top.Threshold))
 	switch {
 	case len(decisions) > 0:
-		return c.because(&moving, bundles, plan.N("topics", moved), brokers, broker, load,
-			plan.N("after", c.percentOfFair(c.top, 1+c.excess[c.top])))
+		at, before, after := c.effect(decisions)
+		return c.because(&moving, bundles, plan.N("topics", moved), brokers, plan.S("broker", c.brokers[at]),
+			plan.N("load", c.percentOfFair(at, before)), plan.N("after", c.percentOfFair(at, after)))
 	case c.stuck(states):
 		return c.because(&outcome.NoMoveHelps, broker, load)
 	case c.skew.waiting, c.st.stopping != "" && c.since < min(c.Rules.Quiet, shutdown):
@@ -93,6 +100,57 @@ func (c *cycle) outcome(decisions []plan.Decision, states []plan.Trigger) plan.R
 	}
 	wait := cmp.Or(max(0, top.Wait), c.st.holdTime(false, false).Milliseconds())
 	return c.because(&outcome.MayBeNoise, broker, load, limit, waitNumber(wait))
+}
+
+// effect returns the most loaded broker, and its share before and after a plan. A plan that prevents an overload is
+// described by the latest traffic, which the mean of recent minutes can contradict.
+func (c *cycle) effect(decisions []plan.Decision) (broker int, before, after float64) {
+	shares := c.shares(c.latest())
+	for i, share := range shares {
+		if share > before && c.active[i] {
+			broker, before = i, share
+		}
+	}
+	urgent := func(d plan.Decision) bool { return d.Why.Code == PreventsOverload.ID }
+	if before == 0 || !slices.ContainsFunc(decisions, urgent) {
+		return c.top, 1 + c.topExcess, 1 + c.excess[c.top]
+	}
+	now := c.latest().broker(broker)
+	then := now
+	for _, d := range decisions {
+		switch t := c.traffic(c.latest().cost, int32(c.snap.BundleIndex(d.Bundle))); c.brokers[broker] {
+		case d.Source:
+			then = then.Minus(t)
+		case d.Destination:
+			then = then.Plus(t)
+		}
+	}
+	return broker, before, before * c.scale.LoadAt(broker, then) / c.scale.LoadAt(broker, now)
+}
+
+// obstacle says what keeps a broker overloaded, as the end of a sentence, or returns "".
+func (c *cycle) obstacle(broker int) (text string) {
+	if c.scale.Saturated(broker) {
+		text = "; it is saturated, so its clients may be asking for more"
+	}
+	var total loadmodel.Traffic
+	sharing := c.sharing[c.pools.group[broker]]
+	for _, i := range sharing {
+		total = total.Plus(c.latest().broker(i))
+	}
+	if level := c.scale.Level(sharing, total) + c.overhead; level > c.scale.Limit {
+		return fmt.Sprintf("%s; perfectly balanced brokers would be at %.0f%%, so add a broker", text, percent(level))
+	}
+	largest, size := 0, 0.0
+	for _, b := range c.snap.Brokers[broker].Bundles {
+		if x := c.scale.LoadAt(broker, c.traffic(c.latest().cost, int32(b))); x > size {
+			largest, size = b, x
+		}
+	}
+	if size -= c.scale.LoadAt(broker, loadmodel.Traffic{}); size > riskMargin {
+		text += fmt.Sprintf("; %s alone takes %.0f%%", c.names[largest], percent(size))
+	}
+	return text
 }
 
 // waitNumber rounds a wait in ms up to whole seconds.

@@ -32,12 +32,32 @@ func (c *cycle) planMaintenance(trace *plan.Trace) []plan.Decision {
 }
 
 // preventOverload makes every move off the brokers that removes more risk than it costs. It waits for nothing.
-// A broker that claims a destination for an anti-affinity group lets the others have their turn before it claims more.
 func (p *planner) preventOverload(brokers []int32) {
+	p.shedRisk(brokers)
+	stuck := 0 // bounds the search in a large cluster that is full
+	for _, from := range brokers {
+		for stuck < receivers && p.utilization(int(from), p.outlooks[0].brokers[from]) > p.scale.Limit {
+			if !p.makeRoom(from, p.reliefPrice(from)) {
+				stuck++
+				break
+			}
+			p.shedRisk([]int32{from})
+		}
+	}
+}
+
+// reliefPrice is the risk that a move off a broker must remove per topic. A broker with many topics pays less for each,
+// so that no topic count makes its relief too expensive.
+func (p *planner) reliefPrice(from int32) float64 {
+	return min(maxPrice, riskPrice/max(p.topicsPerBroker[p.pools.group[from]], p.activeTopics[from]))
+}
+
+// shedRisk makes the single moves. A broker that claims a destination for an anti-affinity group lets the others have
+// their turn before it claims more.
+func (p *planner) shedRisk(brokers []int32) {
 	for turn := 0; turn < len(brokers); turn++ {
 		from, mayClaim := brokers[turn], true
-		// A broker with many topics pays less for each, so that no topic count makes its relief too expensive.
-		price := riskPrice / max(p.topicsPerBroker[p.pools.group[from]], p.activeTopics[from])
+		price := p.reliefPrice(from)
 		for p.risk[from] > 0 {
 			m, ok := p.bestRelief(from, price, mayClaim)
 			if t := p.outlooks[0].brokers[from]; !ok && p.burdened[from] && p.utilization(int(from), t) > p.scale.Limit {
@@ -59,7 +79,7 @@ func (p *planner) preventOverload(brokers []int32) {
 func (p *planner) reliefAmong(from int32, price float64, mayClaim, exclusive bool) (best move, ok bool) {
 	for _, b := range p.served[from] {
 		topics := float64(p.topics[b] + 1)
-		if p.risk[from]/topics <= price || p.exclusive[b] != exclusive {
+		if p.risk[from]/topics <= price || p.exclusive[b] != exclusive || b == p.pinned {
 			continue
 		}
 		removed := p.risk[from] - p.riskWith(from, none, b)

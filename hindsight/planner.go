@@ -18,6 +18,7 @@ type planner struct {
 	moves    []move
 
 	exclusive map[int32]bool // bundles with an exclusive producer
+	pinned    int32          // the bundle for which room is being made, or none
 
 	byLoad          []*btree.BTreeG[rankedBroker] // by pool, the least loaded first
 	topicsPerBroker []float64                     // by pool: mean of activeTopics
@@ -51,6 +52,7 @@ type move struct {
 	why              motive
 	less, more       float64 // the share that the source loses and the destination gains
 	utilization      float64 // that threatens the source, for forOverload and forPeak
+	group            string  // see plan.Decision
 }
 
 type rankedBroker struct {
@@ -62,7 +64,7 @@ func newPlanner(a *projection, snap *balance.Snapshot) *planner {
 	n, bundles := len(a.brokers), len(a.names)
 	p := &planner{projection: a, affinity: newAntiAffinity(snap, a.pools.antiAffinity, a.owner),
 		served: make([][]int32, n), turn: make([]int32, n), ranked: make([][]candidate, n),
-		activeTopics: make([]float64, n), exclusive: exclusiveBundles(snap),
+		activeTopics: make([]float64, n), exclusive: exclusiveBundles(snap), pinned: none,
 		series: make([]int32, bundles), onWay: make([]int32, bundles)}
 	p.findMovable(snap)
 	for _, members := range a.pools.members {
@@ -160,16 +162,22 @@ func (p *planner) seriesAt(place int32) []float64 {
 	return p.arena[(place-1)/blockSize][int(place-1)%blockSize*p.width():][:p.width()]
 }
 
-// do adds a move to the plan. A bundle that is passed on within the plan moves once, to its final broker.
-func (p *planner) do(m move) {
+// shift applies a move to the projection. It returns the share that the source loses and the destination gains.
+func (p *planner) shift(m move) (less, more float64) {
 	series := p.of(m.bundle, m.from)
-	m.less, m.more = -p.account(m.from, m.bundle, series, -1), p.account(m.to, m.bundle, series, 1)
+	less, more = -p.account(m.from, m.bundle, series, -1), p.account(m.to, m.bundle, series, 1)
 	at := slices.Index(p.served[m.from], m.bundle)
 	p.served[m.from] = slices.Delete(p.served[m.from], at, at+1)
 	if ranked := p.ranked[m.from]; len(ranked) > 0 {
 		p.ranked[m.from] = slices.Delete(ranked, at, at+1)
 	}
 	p.served[m.to], p.ranked[m.to] = append(p.served[m.to], m.bundle), p.ranked[m.to][:0]
+	return less, more
+}
+
+// do adds a move to the plan. A bundle that is passed on within the plan moves once, to its final broker.
+func (p *planner) do(m move) {
+	m.less, m.more = p.shift(m)
 	if k := p.onWay[m.bundle]; k > 0 {
 		first := &p.moves[k-1]
 		if first.to, first.more = m.to, m.more; first.why == forSwap {

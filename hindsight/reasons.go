@@ -119,7 +119,8 @@ func (p *planner) decisions(snap *balance.Snapshot, had []float64) []plan.Decisi
 		traffic := loadmodel.TrafficOf(&b.Stats)
 		out = append(out, plan.Decision{Action: plan.Transfer, Bundle: b.Name, Source: source, Destination: destination,
 			Label: "Success", PulsarReason: "Overloaded", Throughput: traffic.Bytes(),
-			MsgRate: traffic.Messages, Topics: b.Stats.Topics, Why: motiveCodes[m.why].Because(numbers...)})
+			MsgRate: traffic.Messages, Topics: b.Stats.Topics, Group: m.group,
+			Why: motiveCodes[m.why].Because(numbers...)})
 	}
 	return out
 }

@@ -25,6 +25,8 @@ type State struct {
 	// Planned is when bundles last had to move, Unix ms. Plans that relieve a saturated broker do not count: how much it
 	// is asked for shows only then.
 	Planned int64 `json:"planned,omitempty"`
+	// Surged is when a surge was last relieved, Unix ms.
+	Surged int64 `json:"surged,omitempty"`
 	// Lost are the brokers that went within the last hour.
 	Lost map[string]loss `json:"lost,omitempty"`
 	// Price is ignored.

@@ -35,6 +35,10 @@ type Decision struct {
 	MsgRate      float64  `json:"msgRate"`                // msg/s in + out that move with the bundle
 	Topics       int64    `json:"topics"`                 // topics that move with the bundle
 	Why          Reason   `json:"why"`
+
+	// Group marks moves that help only together: it is the bundle for which the others make room. That bundle moves
+	// last. If one move of a group is blocked, none starts; if one fails, the rest are skipped. "" = independent.
+	Group string `json:"group,omitempty"`
 }
 
 // LeftOut is a bundle or a broker that was looked at and passed over, with why.

@@ -32,6 +32,9 @@ func fit(v *guard.Verdict) {
 		if i < maxDecisions && (i == 0 || size <= maxDecided) {
 			continue
 		}
+		for d.Group != "" && i > 0 && v.Run[i-1].Group == d.Group {
+			i-- // a group is not cut
+		}
 		why := CycleFull.Because(plan.N("limit", maxDecisions), plan.N("bytes", maxDecided))
 		for _, d := range v.Run[i:] {
 			v.Refused = append(v.Refused, guard.Refusal{Decision: d, Why: why})

@@ -17,7 +17,7 @@ func (e *Engine) begin() {
 		return
 	}
 	for _, t := range slices.Clone(e.state.Queue) {
-		if why := e.halted(t); why != "" {
+		if why := e.halted(t); why != "" && e.queued(t) {
 			e.conclude(t, Outcome{Decision: t.Decision, Result: Skipped, Why: why})
 		}
 	}
@@ -43,7 +43,7 @@ func (e *Engine) begin() {
 // time. The light bundles of a drain are exempt.
 func (e *Engine) fits(t Task) bool {
 	d := t.Decision
-	if e.state.underWay(d.Bundle) {
+	if e.state.underWay(d.Bundle) || e.awaitsRoom(t) {
 		return false
 	}
 	if light(d) {
@@ -56,8 +56,29 @@ func (e *Engine) fits(t Task) bool {
 	if slices.ContainsFunc(e.state.Begun, busy) {
 		return false
 	}
-	smaller := func(o Task) bool { return o.Decision.Destination == d.Destination && o.Decision.Topics < d.Topics }
+	smaller := func(o Task) bool {
+		return o.Decision.Destination == d.Destination && o.Decision.Topics < d.Topics && !e.awaitsRoom(o)
+	}
 	return d.Destination == "" || e.taken[d.Destination] || !slices.ContainsFunc(e.state.Queue, smaller)
+}
+
+// grouped reports whether another task is of the same group.
+func (t Task) grouped(o Task) bool {
+	return t.Decision.Group != "" && o.Decision.Group == t.Decision.Group && o.Cycle == t.Cycle &&
+		o.Decision.Bundle != t.Decision.Bundle
+}
+
+// awaitsRoom reports whether moves that make room for a task's bundle have yet to end.
+func (e *Engine) awaitsRoom(t Task) bool {
+	return t.Decision.Group == t.Decision.Bundle &&
+		(slices.ContainsFunc(e.state.Queue, t.grouped) || slices.ContainsFunc(e.state.Begun, t.grouped))
+}
+
+// queued reports whether a task is still in the queue. It can have been skipped with its group.
+func (e *Engine) queued(t Task) bool {
+	return t.Decision.Group == "" || slices.ContainsFunc(e.state.Queue, func(o Task) bool {
+		return o.Cycle == t.Cycle && o.Decision.Bundle == t.Decision.Bundle
+	})
 }
 
 // The most traffic of a light bundle, in plus out.
@@ -92,7 +113,7 @@ func (e *Engine) checkInherited(look *cluster.Look) {
 		refused[r.Decision.Bundle] = r.Why
 	}
 	for _, t := range queue {
-		if why, ok := refused[t.Decision.Bundle]; ok && t.Cycle <= e.local.Inherited {
+		if why, ok := refused[t.Decision.Bundle]; ok && t.Cycle <= e.local.Inherited && e.queued(t) {
 			e.conclude(t, Outcome{Decision: t.Decision, Result: Skipped,
 				Why: fmt.Sprintf("no longer allowed after the failover: %s (%s)", why, why.Code)})
 		}
@@ -115,8 +136,22 @@ func (e *Engine) ended(x Ended) {
 	}
 }
 
-// conclude writes an outcome down. A cycle whose last one it is has ended.
+// conclude ends a task. If its bundle has not left, the rest of its group is skipped.
 func (e *Engine) conclude(t Task, out Outcome) {
+	e.logOutcome(t, out)
+	if t.Decision.Group == "" || out.Moved() || out.Result == Unknown {
+		return
+	}
+	for _, o := range slices.Clone(e.state.Queue) {
+		if t.grouped(o) {
+			e.logOutcome(o, Outcome{Decision: o.Decision, Result: Skipped,
+				Why: fmt.Sprintf("not started: it helps only if %s moves too", t.Decision.Bundle)})
+		}
+	}
+}
+
+// logOutcome writes an outcome down. A cycle whose last one it is has ended.
+func (e *Engine) logOutcome(t Task, out Outcome) {
 	e.emit(Record{Kind: KindOutcome, Cycle: t.Cycle, Of: t.Key, Outcome: &out})
 	e.last = e.now
 	if out.Result == Done {

@@ -50,7 +50,9 @@ func (r *Refusal) AboutBundle() bool { return r.Scope == ScopeBundle }
 // Check lets through the decisions of a plan that may run now, in their order. policies is nil for a cluster without
 // any.
 //
-// Moves in both directions between two brokers are a swap: as many of the first of them as may run, and together gain
+// The moves of a group (plan.Decision.Group) run all or not at all.
+//
+// Other moves in both directions between two brokers are a swap: as many of the first as may run, and together gain
 // something, are let through together; the others are judged alone.
 func Check(snap *balance.Snapshot, decisions []plan.Decision, policies *policy.View, st State, lim Limits) Verdict {
 	c := newCheck(snap, policies, st, lim)
@@ -58,9 +60,14 @@ func Check(snap *balance.Snapshot, decisions []plan.Decision, policies *policy.V
 	v := Verdict{Slowed: c.slowed(), AtOnce: st.Pace.AtOnce(lim)}
 	v.Run = slices.Grow(v.Run, len(decisions))
 	c.seen, c.owners = make(map[string]bool, len(decisions)), make(map[string]string, len(decisions))
-	swaps := swapsOf(decisions)
+	swaps, groups := swapsOf(decisions), groupsOf(decisions)
 	for i := range decisions {
 		d := &decisions[i]
+		if d.Group != "" {
+			c.judgeGroup(groups[d.Group], &v)
+			delete(groups, d.Group)
+			continue
+		}
 		if s := swaps[pairOf(d)]; s != nil && s.both() {
 			if !s.tried {
 				s.tried, s.runs = true, c.swap(decisions, s.moves)
@@ -93,7 +100,8 @@ type check struct {
 	frozen   plan.Reason // why nothing runs; zero = it may
 	stopped  plan.Reason // why nothing runs that no operator ordered; zero = it may
 
-	swapping   bool // a swap is judged as a whole
+	group      []plan.Decision // that is being judged as a whole
+	swapping   bool            // a swap is judged as a whole
 	total      int
 	topics     int64
 	throughput float64
@@ -219,7 +227,7 @@ type pair struct{ a, b string }
 
 func pairOf(d *plan.Decision) pair {
 	switch {
-	case d.Action != plan.Transfer || d.Destination == "" || d.Source == d.Destination || Ordered(*d):
+	case d.Action != plan.Transfer || d.Destination == "" || d.Source == d.Destination || Ordered(*d) || d.Group != "":
 		return pair{}
 	case d.Source < d.Destination:
 		return pair{d.Source, d.Destination}

@@ -1,6 +1,8 @@
 package guard
 
 import (
+	"slices"
+
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
@@ -16,9 +18,10 @@ func (c *check) urgent(d *plan.Decision) bool {
 	return c.relievesOverload(d)
 }
 
-// relievesOverload reports whether a move relieves a broker that is or will be overloaded.
+// relievesOverload reports whether a move, or its group, relieves a broker that is or will be overloaded.
 func (c *check) relievesOverload(d *plan.Decision) bool {
-	if outcome.ClassOf(d.Why) == outcome.Urgent {
+	declared := func(d plan.Decision) bool { return outcome.ClassOf(d.Why) == outcome.Urgent }
+	if declared(*d) || slices.ContainsFunc(c.group, declared) {
 		return true
 	}
 	m, from, to := c.model(), c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)

@@ -239,6 +239,9 @@ func (w *world) decision(line string) (plan.Decision, []string, error) {
 	if len(words) > 1 && words[0] == "->" {
 		d.Destination, words = long(words[1]), words[2:]
 	}
+	if len(words) > 1 && words[0] == "for" {
+		d.Group, words = longBundle(words[1]), words[2:]
+	}
 	if i := w.snap.Index().BundleIndex(d.Bundle); i >= 0 {
 		s := w.snap.Bundles[i].Stats
 		d.Throughput, d.MsgRate, d.Topics = s.MsgThroughputIn+s.MsgThroughputOut, s.MsgRateIn+s.MsgRateOut, s.Topics

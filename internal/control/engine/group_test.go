@@ -1,0 +1,46 @@
+package engine_test
+
+import (
+	"testing"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+)
+
+func TestGroupRunsWholeOrStops(t *testing.T) {
+	for name, tc := range map[string]struct {
+		first  engine.Result
+		budget int
+		begun  int
+	}{
+		"room is made":       {first: engine.Done, begun: 3},
+		"a move fails":       {first: engine.Failed, begun: 1},
+		"a move is skipped":  {first: engine.Skipped, begun: 1},
+		"the budget is less": {budget: 2},
+	} {
+		var group []plan.Decision
+		for _, bundle := range names[:3] {
+			d := transfer(bundle, a, b)
+			d.Group = names[0]
+			group = append(group, d)
+		}
+		r := newRig(t, script{plans: [][]plan.Decision{group}})
+		r.options.Limits.BundlesPerCycle = tc.budget
+		r.failover()
+		r.now = r.now.Add(r.options.Interval)
+		r.observe()
+		var begun []string
+		for len(r.begun) > 0 {
+			m := r.begun[0]
+			if begun = append(begun, m.Decision.Bundle); tc.first == engine.Done {
+				r.land()
+				continue
+			}
+			r.begun = r.begun[1:]
+			r.step(engine.Ended{Key: m.Key, Outcome: engine.Outcome{Decision: m.Decision, Result: tc.first}})
+		}
+		if len(begun) != tc.begun || tc.first == engine.Done && begun[2] != names[0] {
+			t.Errorf("%s: %v started, want %d with %s last", name, begun, tc.begun, names[0])
+		}
+	}
+}
