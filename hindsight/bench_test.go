@@ -17,7 +17,7 @@ func benchmarkCycle(b *testing.B, brokers int) {
 	w, m := randomTown(1, brokers, 100*brokers).at(0.4), manager()
 	look := func() *balance.Snapshot { // as a source delivers it
 		snap := w.look()
-		snap.History = loadmodel.Learn(nil, snap)
+		snap.History = loadmodel.Reconcile(nil, snap)
 		return snap
 	}
 	snap := look()

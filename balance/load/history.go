@@ -33,7 +33,8 @@ type BrokerHistory struct {
 	Limit   [3]float64 `json:"limit"`   // that Usage was reported against
 	Traffic [3]float64 `json:"traffic"` // bytes/s in, bytes/s out, messages/s
 
-	Estimated bool `json:"estimated,omitempty"` // Limit is a guess
+	Estimated bool  `json:"estimated,omitempty"` // Limit is a guess
+	Since     int64 `json:"since,omitempty"`     // when the averages began
 
 	// Attributed is the part of the CPU in Usage that History.Bundles accounts for.
 	Attributed float64 `json:"attributed,omitempty"`
@@ -61,6 +62,8 @@ type BrokerHistory struct {
 	Shed          [3]float64 `json:"shed,omitzero"`
 
 	SampledAt int64 `json:"sampledAt,omitempty"` // when its last TrafficSample was heard
+	// Capped is set if that sample ended at the broker's capacity, and no bundle has moved since.
+	Capped bool `json:"capped,omitempty"`
 }
 
 // Consistency says whether a broker's reports agree with each other.

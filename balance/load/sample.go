@@ -29,8 +29,8 @@ type Surge struct {
 	At      int64      `json:"at"`      // when it was heard
 	// Covered is set once the statistics have caught up. Only CPU applies then.
 	Covered bool `json:"covered,omitempty"`
-	// Cost is the CPU that Traffic takes, in percent of one core. CPU is what that adds to the model's own estimate,
-	// usually less than 0.
+	// Cost is the CPU that Traffic takes, in percent of one core. CPU is what that adds to the model's own estimate;
+	// it can be negative.
 	Cost float64 `json:"cost"`
 	CPU  float64 `json:"cpu,omitempty"`
 }

@@ -36,7 +36,7 @@ func (s *step) followLimits() {
 			}
 		}
 		if !b.Estimated {
-			b.Traffic = x.traffic.rates()
+			b.Traffic, b.Since = x.traffic.rates(), s.snap.Now
 		} else if b.Limit[CPU] > 0 {
 			factors[i] = x.limit[CPU] / b.Limit[CPU]
 			b.Attributed, b.Background = b.Attributed*factors[i], b.Background*factors[i]
@@ -78,10 +78,8 @@ func (s *step) average(halfLife time.Duration) {
 	}
 	var predicted, reported Vector
 	for i := range s.brokers {
+		s.completeFirstMeasurement(i)
 		for r := range reported {
-			if b := &s.brokers[i]; b.Usage[r] == 0 && !averageTraffic(*b).Idle() { // the broker had not measured it yet
-				b.Usage[r] = s.latest[i].usage[r]
-			}
 			predicted[r], reported[r] = predicted[r]+s.brokers[i].Usage[r], reported[r]+s.latest[i].usage[r]
 		}
 	}
@@ -100,6 +98,24 @@ func (s *step) average(halfLife time.Duration) {
 		b.Attributed += (1 - kept) * (s.attributed(i) - b.Attributed)
 	}
 	s.learnMessageWeight(elapsed)
+}
+
+// completeFirstMeasurement corrects averages that began with a measurement of the host which was missing, or covered
+// time before the traffic. NIC usage has no noise, so the next one can raise it at once.
+func (s *step) completeFirstMeasurement(broker int) {
+	b, x := &s.brokers[broker], &s.latest[broker]
+	was := averageTraffic(*b)
+	if was.Idle() {
+		return
+	}
+	early := s.snap.Now-b.Since <= usageInterval(s.snap.Settings)+reportDelay
+	for r, usage := range x.usage {
+		if same := usage * was.Bytes() / max(was.Bytes(), x.traffic.Bytes(), s.tallies[broker].sum); b.Usage[r] == 0 {
+			b.Usage[r] = usage
+		} else if early && r != CPU && same > (1+steady)*b.Usage[r] {
+			b.Usage[r] = same
+		}
+	}
 }
 
 // findSurplus keeps the averages from hiding an overload that a broker reports.

@@ -299,7 +299,7 @@ func TestReportedNICOverloadIsNotAveragedAway(t *testing.T) {
 	hot.BandwidthIn, hot.BandwidthOut = calm.BandwidthIn, calm.BandwidthOut
 	c.Now += 5000
 	snap := c.Snapshot()
-	snap.History = loadmodel.Learn(loadmodel.Learn(nil, lagging), snap)
+	snap.History = loadmodel.Reconcile(&balance.Snapshot{History: loadmodel.Reconcile(nil, lagging)}, snap)
 	if got := loadmodel.Of(snap).Utilization(0); math.Abs(got-0.92) > 0.01 {
 		t.Errorf("utilization is %.2f, but the broker reports 0.92", got)
 	}

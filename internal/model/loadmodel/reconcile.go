@@ -17,11 +17,6 @@ func Reconcile(before, snap *balance.Snapshot) *load.History {
 	return reconcile(before, snap, nil, defaultHalfLife)
 }
 
-// Learn is Reconcile for a caller that has kept only the history, which may be nil.
-func Learn(before *load.History, snap *balance.Snapshot) *load.History {
-	return Reconcile(&balance.Snapshot{History: before}, snap)
-}
-
 // Reconciled returns a snapshot that has a History: snap, or else a copy that is judged alone.
 func Reconciled(snap *balance.Snapshot) *balance.Snapshot {
 	if snap.History != nil {

@@ -138,7 +138,7 @@ func (s *Scale) Saturated(broker int) bool {
 			return true
 		}
 	}
-	return false
+	return s.snap.History.Brokers[s.snap.Brokers[broker].ID].Capped
 }
 
 // LoadAt returns a broker's load with the given client traffic, as a fraction of its capacity.

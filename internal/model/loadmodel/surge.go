@@ -19,6 +19,9 @@ func (s *step) followSamples() {
 	var heard []int
 	for i := range s.snap.Brokers {
 		b := &s.snap.Brokers[i]
+		if h := &s.brokers[i]; h.MovedAt > h.SampledAt || s.snap.Now-h.SampledAt > reportDelay {
+			h.Capped = false
+		}
 		if b.Sample != nil && b.SampleHeard > s.brokers[i].SampledAt && s.latest[i].ok {
 			s.brokers[i].SampledAt, heard = b.SampleHeard, append(heard, i)
 		}
@@ -36,7 +39,9 @@ func (s *step) followSamples() {
 	for _, i := range heard {
 		s.applySample(&p, i)
 	}
-	if !maps.EqualFunc(s.h.Surges, s.past.Surges, func(x, y load.Surge) bool { return x.At == y.At }) {
+	if !maps.EqualFunc(s.h.Surges, s.past.Surges, func(x, y load.Surge) bool {
+		return x.At == y.At && x.Covered == y.Covered
+	}) {
 		s.h.Revision = s.past.Revision + 1
 	}
 	if len(s.h.Surges) == 0 {
@@ -60,25 +65,31 @@ func (s *step) carrySurge(p *prices, name string, x load.Surge) (_ load.Surge, o
 		x.CPU = x.Cost - estimate - p.Cost(t)[CPU]
 		return x, true
 	}
-	x.CPU = x.Cost*max(1, ratio(r.Traffic.Bytes(), t.Bytes())) - estimate - p.Cost(r.Traffic)[CPU]
-	return x, x.CPU < -steady*x.Cost
+	cost, priced := x.Cost*ratio(r.Traffic.Bytes(), t.Bytes()), estimate+p.Cost(r.Traffic)[CPU]
+	x.CPU = clamp(priced, cost, max(cost, x.Cost)) - priced // less traffic costs less, but not proportionally
+	return x, math.Abs(x.CPU) > steady*x.Cost
 }
 
 // applySample adjusts a broker's bundles if its sample shows an overload, or corrects an earlier sample.
 func (s *step) applySample(p *prices, broker int) {
 	b := &s.snap.Brokers[broker]
-	rates, cpu, span := s.sustained(b.ID, b.Sample)
+	x := s.summarize(b.ID, b.Sample)
+	rates, span := x.rates, x.span
 	if span < SurgeTime(s.snap.Settings) || s.snap.Now-b.SampleHeard > reportDelay ||
 		s.brokers[broker].State == load.Contradictory {
 		return
 	}
-	// Each bundle's CPU grows with its traffic, as far as that of the whole process shows it.
+	// Each bundle's CPU grows with its traffic. The process shows by how much, but cannot have grown faster than the
+	// traffic: that would be GC, JIT or other work.
 	type change struct{ cost, rise float64 }
 	changes, rise, corrects := map[int]change{}, 0.0, false
+	var reported, sampled Traffic
 	for _, i := range b.Bundles {
 		x := &s.snap.Bundles[i]
 		if t, ok := rates[x.Name]; ok {
-			was, is := p.Cost(readingOf(x, s.h).Traffic)[CPU], p.Cost(t)[CPU]
+			statistics := readingOf(x, s.h).Traffic
+			reported, sampled = reported.Plus(statistics), sampled.Plus(t)
+			was, is := p.Cost(statistics)[CPU], p.Cost(t)[CPU]
 			cost := was + s.h.Bundles[x.Name].CPU
 			changes[i] = change{cost, (is - was) * max(ratio(cost, was), boolean(was == 0))}
 			earlier, adjusted := s.h.Surges[x.Name]
@@ -96,14 +107,18 @@ func (s *step) applySample(p *prices, broker int) {
 		}
 	}
 	adjust(1)
-	if used, ok := s.sampledCPU(broker, cpu); ok && rise > 0 {
-		part := clamp(1-(s.modelled(p, s.accounts(), broker)[CPU]-used)/rise, 0, 1)
+	if used, ok := s.sampledCPU(broker, x.cpu); ok && rise > 0 {
+		before := s.modelled(p, s.accounts(), broker)[CPU] - rise
+		most := max(before+rise, before*ratio(p.Cost(sampled)[CPU], p.Cost(reported)[CPU]))
+		part := (clamp(used, before, most) - before) / rise
 		if used >= (saturation-noiseCPU)*s.latest[broker].limit[CPU] { // it shows only the least that it needs
-			part = math.Sqrt(part)
+			part = max(part, math.Sqrt(part))
 		}
 		adjust(part)
 	}
-	if !corrects && s.utilization(p, broker) <= overloadLimit(s.snap) {
+	if u := s.utilization(p, broker); corrects || x.least*u > overloadLimit(s.snap) {
+		s.brokers[broker].Capped = math.Abs(u-1) <= 1-saturation
+	} else {
 		s.h.Surges = kept
 	}
 }
@@ -117,43 +132,51 @@ func (s *step) sampledCPU(broker int, cpu float64) (used float64, ok bool) {
 	return cpu + max(0, h.Usage[CPU]-before), cpu > 0 && before > 0
 }
 
-// sustained returns what a broker's bundles and process kept up throughout a sample of span ms: the mean, scaled down
-// to the quietest window. Bundles that moved meanwhile, or have no statistics, are left out.
-func (s *step) sustained(broker string, sample *load.TrafficSample) (rates map[string]Traffic, cpu float64,
-	span int64) {
+// summary is the median window of a sample.
+type summary struct {
+	rates map[string]Traffic // by bundle: its mean, scaled so that all add up to that window
+	cpu   float64            // of the process; 0 = unknown
+	least float64            // the traffic of the quietest window, as a fraction of the median
+	span  int64              // ms
+}
+
+// summarize leaves out the bundles that moved during the sample, or have no statistics.
+func (s *step) summarize(broker string, sample *load.TrafficSample) (x summary) {
 	if len(sample.Windows) < 2 {
-		return nil, 0, 0
+		return x
 	}
 	for _, w := range sample.Windows {
-		span += w.Millis
+		x.span += w.Millis
 	}
-	rates = map[string]Traffic{}
+	x.rates = map[string]Traffic{}
 	for name := range sample.Windows[0].Bundles {
 		i, everywhere := s.snap.BundleIndex(name), true
 		for _, w := range sample.Windows {
-			x, ok := w.Bundles[name]
-			everywhere = everywhere && ok && valid(x[0]) && valid(x[1]) && valid(x[2])
+			r, ok := w.Bundles[name]
+			everywhere = everywhere && ok && valid(r[0]) && valid(r[1]) && valid(r[2])
 		}
-		if everywhere && i >= 0 && s.snap.Bundles[i].Owner == broker && s.snap.Bundles[i].OwnerSince <= s.snap.Now-span &&
+		if everywhere && i >= 0 && s.snap.Bundles[i].Owner == broker && s.snap.Bundles[i].OwnerSince <= s.snap.Now-x.span &&
 			readingOf(&s.snap.Bundles[i], s.h).At != 0 {
-			rates[name] = Traffic{}
+			x.rates[name] = Traffic{}
 		}
 	}
 	var mean float64
-	least, cpu := math.Inf(1), math.Inf(1)
+	var totals, cpus []float64
 	for _, w := range sample.Windows {
 		var bytes float64 // whole numbers, so that the order of the map does not matter
-		weight := ratio(float64(w.Millis), float64(span))
-		for name, sum := range rates {
+		weight := ratio(float64(w.Millis), float64(x.span))
+		for name, sum := range x.rates {
 			t := trafficFrom(w.Bundles[name])
-			rates[name], bytes = sum.Plus(t.Times(weight)), bytes+math.Round(t.Bytes())
+			x.rates[name], bytes = sum.Plus(t.Times(weight)), bytes+math.Round(t.Bytes())
 		}
-		least, mean, cpu = min(least, bytes), mean+weight*bytes, min(cpu, w.CPU)
+		mean, totals, cpus = mean+weight*bytes, append(totals, bytes), append(cpus, w.CPU)
 	}
-	for name, t := range rates {
-		rates[name] = t.Times(ratio(least, mean))
+	middle := median(totals, 0)
+	for name, t := range x.rates {
+		x.rates[name] = t.Times(ratio(middle, mean))
 	}
-	return rates, cpu, span
+	x.cpu, x.least = median(cpus, 0), ratio(totals[0], middle)
+	return x
 }
 
 // utilization is the weighted usage that the model predicts for a broker, without any surplus.

@@ -48,7 +48,7 @@ func TestWhichSamplesCount(t *testing.T) {
 		want float64
 	}{
 		"a lasting overload":             {0, []float64{220, 220, 220}, 1.10},
-		"its quietest window":            {0, []float64{300, 200, 400}, 1.00},
+		"a dip and its catch-up":         {0, []float64{180, 260, 220}, 1.10},
 		"too short":                      {0, []float64{220, 220}, 0.45},
 		"a burst":                        {0, []float64{400, 400, 90}, 0.45},
 		"no overload":                    {0, []float64{160, 160, 160}, 0.45},
@@ -63,6 +63,50 @@ func TestWhichSamplesCount(t *testing.T) {
 		if got := loadmodel.Of(snap).Utilization(0); math.Abs(got-c.want) > 0.005 {
 			t.Errorf("%s: utilization is %.3f, want %.3f", name, got, c.want)
 		}
+	}
+}
+
+// On real brokers with a small quota, unbatched messages cost far more than the model's highest price.
+func TestSampledCPUCanExceedThePrice(t *testing.T) {
+	r := newSurgeRig()
+	r.tracker, r.Background = loadmodel.Tracker{}, []float64{356, 356, 356}
+	for i := range r.Bundles {
+		r.Bundles[i].Stats = loadtest.New(8).Add("t/ns", 0, 1, 1).Bundles[0].Stats
+	}
+	r.observe(0, 0)
+	if got := loadmodel.Of(r.observe(20, 720, 1.2, 1.2, 1.2)).Utilization(0); math.Abs(got-0.45) > 0.005 {
+		t.Errorf("with 20%% more traffic, utilization is %.3f, want 0.45", got)
+	}
+	if got := loadmodel.Of(r.observe(5, 720, 4, 4, 4)).Utilization(0); math.Abs(got-0.9) > 0.005 {
+		t.Errorf("with four times the traffic, utilization is %.3f, want 0.9", got)
+	}
+}
+
+func TestASampleAtCapacityIsALowerBound(t *testing.T) {
+	for mb, want := range map[float64]bool{180: false, 200: true, 220: false} {
+		if got := loadmodel.Of(newSurgeRig().observe(20, 0, mb, mb, mb)).Saturated(0); got != want {
+			t.Errorf("at %.0f%%, saturated is %v", mb/2, got)
+		}
+	}
+}
+
+// Captured from real brokers, whose first measurement began before the traffic: they reported 18% to 29% of their NICs,
+// and 47% a few seconds later. A surge to 110% then looked like one to 73%.
+func TestAPartialFirstMeasurementIsCorrected(t *testing.T) {
+	c := loadtest.New(80, 80, 80).Add("t/ns", 0, 90, 1).Add("t/ns", 1, 90, 1).Add("t/ns", 2, 90, 1)
+	c.NIC = []float64{8e5, 8e5, 8e5}
+	var tracker loadmodel.Tracker
+	snap := c.Snapshot()
+	for i, part := range []float64{0.4, 0.6, 0.5} {
+		snap.Brokers[i].Load.BandwidthIn.Usage *= part
+		snap.Brokers[i].Load.BandwidthOut.Usage *= part
+	}
+	tracker.Observe(snap)
+	c.Now += 5000
+	snap = c.Snapshot()
+	tracker.Observe(snap)
+	if got := loadmodel.Of(snap).Utilization(0); math.Abs(got-0.45) > 0.01 {
+		t.Errorf("utilization is %.2f, want 0.45", got)
 	}
 }
 
@@ -81,7 +125,7 @@ func TestASampleLastsUntilStatisticsCoverIt(t *testing.T) {
 		return r.observe(seconds, 0)
 	}
 	expect("sampled", r.observe(40, 0, 220, 220, 220), 220, load.Sampled)
-	expect("corrected", r.observe(5, 0, 220, 220, 150), 150, load.Sampled)
+	expect("corrected", r.observe(5, 0, 220, 150, 150), 150, load.Sampled)
 	expect("after an update that mixes in the time before", update(15, 130), 150, load.Sampled)
 
 	var command loadmodel.Tracker

@@ -21,7 +21,7 @@ var version1 = []struct {
 	seconds, coverage, imbalance float64
 	bundles, topicsMoved, steps  int
 }{
-	{"modular", 61.445, 1, 1.38, 28, 9, 333},
+	{"modular", 61.445, 1, 1.44, 28, 9, 333},
 	{"extensible", 52.02, 0.92, 1.33, 16, 12, 300}, // one broker's totals spike 50-fold after a move
 }
 
