@@ -33,6 +33,7 @@ type history struct {
 	owner    []int32 // index of a broker, -1 = none
 	brokers  []string
 	minutes  []minute // oldest first; only those that were watched
+	recent   []minute // the readings of the last minute, if they come faster; at is Unix ms
 	baseline minute   // long-term mean
 	forecast minute
 	age      int // finished minutes
@@ -176,7 +177,8 @@ func sameIDs(ids []string, snap *balance.Snapshot) bool {
 func (b *history) next(snap *balance.Snapshot, brokers []string, readings loadmodel.Readings) *history {
 	out := &history{names: b.names, measured: slices.Clone(b.measured), topics: slices.Clone(b.topics),
 		owner: slices.Clone(b.owner), brokers: brokers, minutes: slices.Clone(b.minutes), readings: readings,
-		clients: slices.Clone(b.clients), baseline: b.baseline, forecast: b.forecast, age: b.age, layout: b.layout}
+		clients: slices.Clone(b.clients), baseline: b.baseline, forecast: b.forecast, age: b.age, layout: b.layout,
+		recent: slices.Clone(b.recent)}
 	if len(snap.Bundles) > 0 {
 		out.first = &snap.Bundles[0]
 	}
@@ -230,6 +232,9 @@ func (b *history) aligned(snap *balance.Snapshot) *history {
 	}
 	for _, m := range b.minutes {
 		out.minutes = append(out.minutes, align(m))
+	}
+	for _, m := range b.recent {
+		out.recent = append(out.recent, align(m))
 	}
 	if len(b.minutes) > 0 {
 		out.baseline, out.forecast = align(b.baseline), align(b.forecast)

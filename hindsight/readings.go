@@ -23,6 +23,7 @@ func (b *history) read(before *history, snap *balance.Snapshot, sameBrokers bool
 		return nil, false, false
 	}
 	var rates []float32 // the latest minute's, copied at the first change
+	var sampled []int32 // bundles whose rates come from a traffic sample
 	var firsts []int32  // bundles whose earlier rates were only estimates
 	if len(b.minutes) == 0 {
 		rates = make([]float32, len(b.names)*figures)
@@ -51,12 +52,15 @@ func (b *history) read(before *history, snap *balance.Snapshot, sameBrokers bool
 		if b.topics[i], b.clients[i] = int32(min(r.Topics, maxCount)), int32(min(r.Clients, maxCount)); r.At > 0 {
 			fresh, b.measured[i] = fresh || r.At != b.measured[i], r.At
 		}
+		if r.Quality == load.Sampled {
+			sampled = append(sampled, int32(i))
+		}
 		f := ratesOf(r.Traffic)
 		if rates == nil {
-			if f == [figures]float32(b.latest().cost[i*figures:]) {
+			if f == [figures]float32(b.unsmoothed()[i*figures:]) {
 				continue
 			}
-			rates = slices.Clone(b.latest().cost)
+			rates = slices.Clone(b.unsmoothed())
 		}
 		if copy(rates[i*figures:], f[:]); !wasMeasured && len(b.minutes) > 0 {
 			firsts = append(firsts, int32(i))
@@ -65,7 +69,10 @@ func (b *history) read(before *history, snap *balance.Snapshot, sameBrokers bool
 	}
 	b.backfill(firsts, rates)
 	if fresh {
-		b.record(snap.Now/60_000, rates)
+		if rates == nil {
+			rates = b.unsmoothed()
+		}
+		b.record(snap.Now/60_000, b.smooth(rates, snap.Now, loadmodel.Interval(snap.Settings), sampled))
 	}
 	return moved, fresh, true
 }
@@ -83,11 +90,8 @@ func (b *history) note(bundle int32, r *loadmodel.Reading) {
 	}
 }
 
-// record stores the rates of a minute. nil rates are those of the latest one.
+// record stores the rates of a minute.
 func (b *history) record(at int64, rates []float32) {
-	if rates == nil {
-		rates = b.latest().cost
-	}
 	if n := len(b.minutes); n > 0 && b.minutes[n-1].at == at {
 		b.minutes = b.minutes[:n-1]
 	}
@@ -110,6 +114,9 @@ func (b *history) backfill(bundles []int32, rates []float32) {
 	}
 	for t := range b.minutes {
 		fill(&b.minutes[t])
+	}
+	for t := range b.recent {
+		fill(&b.recent[t])
 	}
 	fill(&b.baseline)
 	fill(&b.forecast)

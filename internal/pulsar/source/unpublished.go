@@ -16,7 +16,7 @@ import (
 // bundles. This file asks a broker for the rest, for as long as the log lacks it.
 
 const (
-	// askEvery is the usual time between two reads from one broker: its statistics change no more often.
+	// askEvery is the usual time between two reads from one broker. Topic statistics follow a shorter interval.
 	askEvery = time.Minute
 	// askShare bounds the cost on large brokers: the pause after a read is this many times its duration, up to askAtLeast.
 	askShare   = 200
@@ -107,6 +107,7 @@ func (v *Published) estimating(broker string) bool {
 // complete adds the traffic of unpublished bundles from the brokers' topic statistics.
 func (v *Published) complete(ctx context.Context, p *page, now time.Time) {
 	var responsive, wanted []string
+	every := min(askEvery, time.Duration(statsPass(v.o.Settings))*time.Millisecond)
 	for i := range p.Brokers {
 		b := &p.Brokers[i]
 		if b.LoadManager == "" {
@@ -114,7 +115,7 @@ func (v *Published) complete(ctx context.Context, p *page, now time.Time) {
 		}
 		responsive = append(responsive, b.ID)
 		updated := v.book.taken[b.ID] > v.booked[b.ID].UnixMilli() // a list follows every statistics update
-		if updated && p.truncated(b) || now.Sub(v.booked[b.ID]) >= askEvery && p.incomplete(b) {
+		if updated && p.truncated(b) || now.Sub(v.booked[b.ID]) >= every && p.incomplete(b) {
 			wanted = append(wanted, b.ID)
 		}
 	}
@@ -122,7 +123,7 @@ func (v *Published) complete(ctx context.Context, p *page, now time.Time) {
 		wanted = responsive // the figures of a bundle that has just moved are with its previous owner
 	}
 	v.statistics.Keep(responsive)
-	ask(ctx, v, &v.statistics, wanted, now, askEvery/2, // a shorter pause lets the reads fall in step with the lists
+	ask(ctx, v, &v.statistics, wanted, now, every/2, // a shorter pause lets the reads fall in step with the lists
 		"cannot read the traffic of the bundles that a broker does not publish", v.o.Cluster.BundleStats)
 	pass, before := statsPass(v.o.Settings), v.booked
 	v.booked = make(map[string]time.Time, len(responsive))

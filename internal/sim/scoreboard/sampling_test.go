@@ -29,23 +29,33 @@ func TestSamplingRelievesSurgesSooner(t *testing.T) {
 	}
 }
 
-// The first broker's producers send for 10s of every 31s, which takes it to 93%.
-func TestBurstsMoveNothing(t *testing.T) {
-	for _, interval := range []int64{60} {
+// The first broker's producers send for 10s of every 31s, which takes it to 93%. They begin after Ballast's first
+// minute, in which short statistics count as they stand.
+func TestBurstsAreNotChased(t *testing.T) {
+	for interval, most := range map[int64]int{60: 0, 15: 5, 10: 5} { // over 20 if each reading counted as it stands
 		s := town{seed: 1, sizes: alike(3), bundles: 30, load: 0.3, length: 30 * time.Minute,
 			change: func(bundles []simulate.Bundle, total float64) {
 				for i := range bundles {
 					bundles[i] = simulate.Bundle{Owner: simulate.BrokerID(i % 3), NumTopics: 2, Traffic: carrying(total / 30)}
 					if i%3 == 0 {
-						bundles[i].Shape = simulate.Square{Period: 31 * time.Second, Duty: 10.0 / 31, High: 3.1}
+						bundles[i].Shape = burstsAfter(settle + 2*time.Minute)
 					}
 				}
 			}}.scenario()
 		s.Config.Settings.StatsUpdateFrequencyInSecs, s.Config.Grid = interval, time.Second
-		if moves := movesOf(t, s); moves > 0 {
+		if moves := movesOf(t, s); moves > most {
 			t.Errorf("with statistics every %ds, %d bundles moved", interval, moves)
 		}
 	}
+}
+
+type burstsAfter time.Duration
+
+func (b burstsAfter) Factor(elapsed time.Duration) float64 {
+	if elapsed < time.Duration(b) {
+		return 1
+	}
+	return simulate.Square{Period: 31 * time.Second, Duty: 10.0 / 31, High: 3.1}.Factor(elapsed)
 }
 
 func movesOf(t *testing.T, s scenario.Scenario) int {
