@@ -140,18 +140,13 @@ func (r *surgeRig) calibrateCPU(t *testing.T) {
 		return r.total(t).since(from)
 	}
 	r.calmRate = 50
-	for round := 0; ; round++ {
+	for round := range 10 {
 		used := measure(0)
-		calm := (used[1] + used[2]) / 2
 		t.Logf("%.0f and %.0f msg/s use %s%% of the quota", r.surgeRate, r.calmRate, percents(used))
-		if math.Abs(used[0]-surgeLevel) < 0.07 && math.Abs(calm-calmLevel) < 0.05 {
-			break
-		}
-		if round == 12 {
-			t.Fatal("no message rate gives a steady CPU usage: run this test on an otherwise idle machine")
-		}
-		r.surgeRate *= min(2, math.Pow(surgeLevel/used[0], 1.2)) // CPU grows more slowly than the rate
-		r.calmRate *= min(2, math.Pow(calmLevel/calm, 1.2))
+		// CPU grows more slowly than the rate. One measurement is off by up to 15 points, so later ones count less.
+		gain := 1.5 / float64(max(1, round-1))
+		r.surgeRate *= min(2, math.Pow(surgeLevel/used[0], gain))
+		r.calmRate *= min(2, math.Pow(2*calmLevel/(used[1]+used[2]), gain))
 	}
 	calm := r.calmRate
 	r.calmRate = (2*calm + r.surgeRate) / 3

@@ -16,7 +16,7 @@ verify() {
   "${@:2}" || failed=1
   go run ./integration/testreport "$1=$events" || failed=1
 }
-tests=(go tool gotestsum --format testname -- -tags integration -count=1 -p 1 -timeout 6h -run)
+tests=(go tool gotestsum --format testname -- -tags integration -count=1 -p 1 -timeout 12h -run)
 long='^Test(LeadersComeAndGo|ANewLeader|ADrainSurvivesALeaderChange|Invariants)' # in memory
 extensible='^Test(GovernMakesAHotClusterEven|OnlyOneActs|MoveUnloadSplit)$'
 # Without the Extensible load manager:

@@ -70,7 +70,8 @@ func (c *Client) TopicCounters(ctx context.Context, broker, topic string) (*clus
 	err = c.readAt(ctx, "read the counters of "+topic, broker, webclient.Request{Path: path, Timeout: sampleTimeout,
 		Query:  url.Values{"subscriptionBacklogSize": {"false"}, "excludeConsumers": {"true"}},
 		SentOn: &elsewhere, Accept: webclient.JSON(&answer)})
-	if errors.Is(err, webclient.NotFound) || err == nil && elsewhere != (url.URL{}) {
+	moving := errors.Is(err, webclient.Precondition) // "Can't find owner for topic"
+	if moving || errors.Is(err, webclient.NotFound) || err == nil && elsewhere != (url.URL{}) {
 		return nil, nil
 	}
 	if err != nil {
