@@ -160,6 +160,7 @@ func (c *checker) configuration() {
 	c.differences()
 	c.leftovers()
 	c.connections()
+	c.surges()
 	c.fine(Configuration, "{count} settings are valid and consistent across brokers",
 		plan.N("count", len(settings.Keys())))
 }

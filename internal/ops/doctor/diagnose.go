@@ -93,6 +93,7 @@ type Facts struct {
 
 	Blind       []plan.Reason // why load data cannot be trusted
 	Overloads   []status.Overload
+	NoCPUTime   string               // why a broker's CPU time cannot be read for surge sampling
 	Overridden  []string             // broker ids in the capacity overrides file
 	Replicators map[string][]string  // by topic, the clusters it is being replicated to
 	Retention   map[string]Retention // by topic

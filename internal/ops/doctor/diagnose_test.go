@@ -43,6 +43,12 @@ func TestCheck(t *testing.T) {
 		text   string   // in one of the sentences
 	}{
 		{name: "healthy", change: func(*doctor.Facts) {}},
+		{name: "default statistics",
+			change: func(f *doctor.Facts) { f.Configs["a:8080"]["statsUpdateFrequencyInSecs"] = "60" },
+			want:   []string{"info STATISTICS_INTERVAL_LONG statsUpdateFrequencyInSecs"}, text: "every 60s"},
+		{name: "fast statistics", change: func(f *doctor.Facts) { f.Configs["a:8080"]["statsUpdateFrequencyInSecs"] = "15" }},
+		{name: "no CPU time", change: func(f *doctor.Facts) { f.NoCPUTime = "HTTP 500" },
+			want: []string{"info SURGE_SAMPLING_LIMITED ballastSurgeSampling"}, text: "HTTP 500"},
 		{name: "no brokers", change: func(f *doctor.Facts) { f.Brokers = nil }, want: []string{"error NO_BROKER"}},
 		{name: "a silent broker", change: func(f *doctor.Facts) { f.Silent = map[string]string{"b:8080": "refused"} },
 			want: []string{"error BROKER_SILENT b:8080"}, text: "is not responding: refused"},

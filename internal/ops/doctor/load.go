@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -14,6 +16,29 @@ var UnusedOverride = plan.Code{ID: "CAPACITY_OVERRIDE_UNUSED",
 // BrokerOverloaded is a broker above the overload threshold.
 var BrokerOverloaded = plan.Code{ID: "BROKER_ABOVE_THRESHOLD",
 	Template: "{resource} is at {utilization:%} (limit {limit:%})"}
+
+// How soon Ballast sees a surge.
+var (
+	SlowStatistics = plan.Code{ID: "STATISTICS_INTERVAL_LONG",
+		Template: "brokers update their statistics every {seconds}s; only surge sampling sees a change sooner"}
+	SamplingFails = plan.Code{ID: "SURGE_SAMPLING_LIMITED",
+		Template: "only a surge of a broker's busiest topic can be seen before its next statistics: {error}"}
+)
+
+// recommendedInterval is the statsUpdateFrequencyInSecs to advise. docs/benchmarks.md has its cost.
+const recommendedInterval = 15
+
+func (c *checker) surges() {
+	const key = "statsUpdateFrequencyInSecs"
+	if seconds, err := strconv.Atoi(c.effective(key)); err == nil && seconds > recommendedInterval {
+		c.add(Configuration, Info, key, SlowStatistics.Because(plan.N("seconds", seconds)), fmt.Sprintf(
+			"set it to %d with the next broker restart; with 2,000 topics that costs under 1%% of a core", recommendedInterval))
+	}
+	if c.NoCPUTime != "" {
+		c.add(Configuration, Info, "ballastSurgeSampling", SamplingFails.Because(plan.S("error", c.NoCPUTime)),
+			"allow GET /admin/v2/broker-stats/mbeans, and start brokers with the --add-opens options of bin/pulsar")
+	}
+}
 
 func (c *checker) load() {
 	for _, o := range c.Overloads {

@@ -43,6 +43,11 @@ func (e *examination) permissions(ctx context.Context) {
 			_, err := e.Admin.TopicStats(ctx, id)
 			return err
 		})
+		if e.Settings.Ballast.BallastSurgeSampling {
+			if _, err := e.Admin.ProcessCPU(ctx, id); err != nil {
+				e.facts.NoCPUTime = err.Error()
+			}
+		}
 		if only {
 			e.probe("read the load reports", observe, func() error {
 				_, err := e.Admin.LoadReport(ctx, id)

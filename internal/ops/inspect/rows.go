@@ -22,23 +22,22 @@ type History struct {
 	Brokers map[string]event.TimeAverageBrokerData
 }
 
-// ReadHistory reads the averages that are kept on topics.
+// ReadHistory reads the averages that are kept on topics, and the orders and load model in the decision log.
 func ReadHistory(ctx context.Context, log topics.Log) (h History, err error) {
 	if h.Bundles, err = readKept[event.BundleData](ctx, log, topics.BundleData); err != nil {
 		return h, err
 	}
-	h.Brokers, err = readKept[event.TimeAverageBrokerData](ctx, log, topics.BrokerAverages)
+	if h.Brokers, err = readKept[event.TimeAverageBrokerData](ctx, log, topics.BrokerAverages); err != nil {
+		return h, err
+	}
+	h.Orders, err = Orders(ctx, log)
 	return h, err
 }
 
-// ReadBrokerHistory reads also the orders and how many brokers there were lately, which takes the decision log and the
-// load history.
+// ReadBrokerHistory also reads from the load history how many brokers there were lately.
 func ReadBrokerHistory(ctx context.Context, log topics.Log) (History, error) {
 	h, err := ReadHistory(ctx, log)
 	if err != nil {
-		return h, err
-	}
-	if h.Orders, err = Orders(ctx, log); err != nil {
 		return h, err
 	}
 	h.Lately, err = Wanted(ctx, log)
@@ -82,7 +81,7 @@ func readKept[T any, P interface {
 func (p *Load) BrokerRows(h History) []loadreport.Broker {
 	out := make([]loadreport.Broker, 0, len(p.Brokers))
 	carried := map[string]*loadreport.Rates{}
-	for _, r := range p.BundleRows(History{}) {
+	for _, r := range p.BundleRows(History{Orders: h.Orders}) {
 		if r.Now != nil {
 			carried[r.Owner] = r.Now.Plus(carried[r.Owner])
 		}
@@ -197,9 +196,23 @@ func (p *Load) BundleRows(h History) []loadreport.Bundle {
 	}
 	out := make([]loadreport.Bundle, 0, len(order))
 	for _, name := range order {
+		h.applySurge(rows[name])
 		out = append(out, *rows[name])
 	}
 	return out
+}
+
+// applySurge shows the traffic that the leader has sampled, while a bundle's statistics lag behind it.
+func (h *History) applySurge(row *loadreport.Bundle) {
+	if h.Orders.Model == nil {
+		return
+	}
+	if x, ok := h.Orders.Model.Surges[row.Name]; ok && !x.Covered {
+		in, out, messages := x.Traffic[0], x.Traffic[1], x.Traffic[2]
+		inbound := in / max(in+out, 1)
+		row.Now = loadreport.Of(&event.NamespaceBundleStats{MsgThroughputIn: in, MsgThroughputOut: out,
+			MsgRateIn: inbound * messages, MsgRateOut: (1 - inbound) * messages})
+	}
 }
 
 // Missing says what is not known, for people.

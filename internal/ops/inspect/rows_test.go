@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -22,6 +23,19 @@ func TestFiguresOfABundleThatHasMoved(t *testing.T) {
 		rows := (&Load{Brokers: brokers}).BundleRows(History{})
 		if len(rows) != 1 || rows[0].Owner != "new:1" || *rows[0].Topics != 2 {
 			t.Errorf("%s first: %+v", brokers[0].ID, rows)
+		}
+	}
+}
+
+func TestBundlesShowTheLeadersSamples(t *testing.T) {
+	const bundle = "t/n/0x00000000_0xffffffff"
+	p := &Load{Brokers: []BrokerLoad{{Broker: migrate.Broker{ID: "a:1"},
+		stats: []event.NamedBundleStats{{Bundle: bundle, Stats: event.NamespaceBundleStats{MsgThroughputIn: 10}}}}}}
+	for covered, want := range map[bool]float64{false: 25, true: 10} {
+		var h History
+		h.Orders.Model = &load.History{Surges: map[string]load.Surge{bundle: {Traffic: [3]float64{25}, Covered: covered}}}
+		if got := float64(p.BundleRows(h)[0].Now.MsgThroughputIn); got != want {
+			t.Errorf("covered by statistics: %v; %v bytes/s, want %v", covered, got, want)
 		}
 	}
 }
