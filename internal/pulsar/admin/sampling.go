@@ -13,8 +13,12 @@ import (
 
 var _ cluster.Sampled = (*Client)(nil)
 
-// sampleTimeout limits the read of a live counter: a later answer would be of no use.
-const sampleTimeout = 4 * time.Second
+const (
+	// sampleTimeout limits the read of a topic's counters: a later answer would be of no use.
+	sampleTimeout = 4 * time.Second
+	// mbeansTimeout is longer, because a broker's first answer takes seconds on a small CPU quota.
+	mbeansTimeout = 15 * time.Second
+)
 
 // ProcessCPU implements cluster.Sampled. The response also holds the JVM's arguments, which can be secret, so nothing
 // else of it is decoded.
@@ -23,7 +27,7 @@ func (c *Client) ProcessCPU(ctx context.Context, broker string) (time.Duration, 
 		Metrics struct{ ProcessCPUTime time.Duration }
 	}
 	op := "read the CPU time of " + broker
-	if err := c.readAt(ctx, op, broker, webclient.Request{Path: "/admin/v2/broker-stats/mbeans", Timeout: sampleTimeout,
+	if err := c.readAt(ctx, op, broker, webclient.Request{Path: "/admin/v2/broker-stats/mbeans", Timeout: mbeansTimeout,
 		Accept: webclient.JSON(&beans)}); err != nil {
 		return 0, err
 	}
