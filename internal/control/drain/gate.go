@@ -35,7 +35,7 @@ var (
 	GateNoRoom  = plan.Code{ID: "GATE_NO_ROOM",
 		Template: "the other brokers lack the headroom to replace {next}: {text}"}
 	GateUnderstated = plan.Code{ID: "GATE_DEMAND_UNKNOWN",
-		Template: "the broker was saturated when last measured, so its clients may need more headroom than there is"}
+		Template: "the broker was saturated until its latest moves, so the headroom is unknown until its next reports"}
 	GateNoLeader  = plan.Code{ID: "GATE_NO_LEADER", Template: "the load manager has no leader"}
 	GateNotCaught = plan.Code{ID: "GATE_LOG_NOT_READ",
 		Template: "the service unit state channel has not been fully read"}

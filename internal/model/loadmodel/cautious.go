@@ -31,7 +31,7 @@ func (s *Scale) HostIsBusy(broker int) bool {
 func (s *Scale) Understated(broker int) bool {
 	h := s.snap.History.Brokers[s.snap.Brokers[broker].ID]
 	for r, weight := range s.Weight {
-		if s.Measured && weight > 0 && h.Limit[r] > 0 && h.Usage[r] >= saturation*h.Limit[r] {
+		if h.MovedAt != 0 && s.Measured && weight > 0 && h.Limit[r] > 0 && h.Usage[r] >= saturation*h.Limit[r] {
 			return true
 		}
 	}
