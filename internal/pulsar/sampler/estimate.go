@@ -75,6 +75,10 @@ func bundleRates(active []cluster.ActiveTopic, counted map[string]cluster.Rates)
 	}
 	bundles := map[string]cluster.Rates{}
 	for _, t := range active {
+		sum, listed := bundles[t.Bundle]
+		if !listed && len(bundles) == maxBundles {
+			continue // those of the busiest topics are kept, which are the same in every window
+		}
 		r, ok := counted[t.Topic]
 		for f := 0; f < len(r) && !ok; f++ {
 			r[f] = t.Rates[f] - t.Replicated[f]
@@ -86,20 +90,10 @@ func bundleRates(active []cluster.ActiveTopic, counted map[string]cluster.Rates)
 		if t.Rates[0] > 0 {
 			replication = r[0] / t.Rates[0]
 		}
-		sum := bundles[t.Bundle]
 		for f := range sum {
 			sum[f] += math.Round(r[f] + replication*t.Replicated[f])
 		}
 		bundles[t.Bundle] = sum
 	}
-	return busiestBundles(bundles, active)
-}
-
-// busiestBundles keeps the bundles of the busiest topics, which are the same in every window.
-func busiestBundles(bundles map[string]cluster.Rates, active []cluster.ActiveTopic) map[string]cluster.Rates {
-	kept := map[string]cluster.Rates{}
-	for i := 0; i < len(active) && len(kept) < maxBundles; i++ {
-		kept[active[i].Bundle] = bundles[active[i].Bundle]
-	}
-	return kept
+	return bundles
 }

@@ -141,7 +141,6 @@ func estimatesOf(snap *balance.Snapshot) map[string]estimate {
 
 // input is what one step on a broker needs of the cluster. It shares nothing that an observation still changes.
 type input struct {
-	brokers   int
 	interval  time.Duration // of the statistics
 	surgeTime time.Duration
 	idle      bool
@@ -152,7 +151,7 @@ type input struct {
 func inputOf(snap *balance.Snapshot, b *balance.Broker, estimates func() map[string]estimate) input {
 	traffic, _ := loadmodel.Reported(b)
 	id, view := b.ID, *snap
-	return input{brokers: len(snap.Brokers), idle: traffic.Idle(),
+	return input{idle: traffic.Idle(),
 		interval:  time.Duration(loadmodel.Interval(snap.Settings)) * time.Millisecond,
 		surgeTime: time.Duration(loadmodel.SurgeTime(snap.Settings)) * time.Millisecond,
 		estimate:  func() estimate { return estimates()[id] },
