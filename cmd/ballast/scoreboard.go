@@ -81,7 +81,7 @@ CSV export, the JSON of a Prometheus range query, or CSV with one topic per line
 	cmd.Flags().Float64Var(&o.traceUtilization, "trace-utilization", 45,
 		"mean broker utilization to scale the trace to, in percent")
 	cmd.Flags().Float64Var(&o.traceNoise, "trace-noise", 0,
-		"vary each bundle's traffic by up to this `percent`, anew every 10s")
+		"vary each bundle's traffic by up to this `percent`, at random every 10s")
 	cmd.Flags().DurationVar(&o.statsInterval, "stats-interval", 0,
 		"the brokers' statsUpdateFrequencyInSecs, such as 10s (default: 1m)")
 	cmd.MarkFlagsMutuallyExclusive("trace", "scenario")

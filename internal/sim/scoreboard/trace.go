@@ -17,7 +17,7 @@ type Trace struct {
 	Bytes    bool          // the file says that its values are bytes per second
 	Warnings []string      // what was skipped or filled in
 
-	// Noise makes each bundle's traffic vary uniformly by this fraction, up and down, drawn anew every 10s.
+	// Noise makes each bundle's traffic vary uniformly by this fraction, up and down, with a new value every 10s.
 	Noise float64
 }
 
