@@ -22,6 +22,8 @@ func (c *Client) Counters(ctx context.Context, broker string) (cluster.Counters,
 		case !(s.Value >= 0) || math.IsInf(s.Value, 1): // a broker without producers reports NaN
 		case s.Name == publishLatency && s.Labels["quantile"] == "0.99":
 			out.Latency = s.Value
+		case s.Name == publishLatency && s.Labels["quantile"] == "0.5":
+			out.Median = s.Value
 		case s.Name == connectionsCreated:
 			out.Connections = s.Value
 		}

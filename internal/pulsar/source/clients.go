@@ -25,6 +25,21 @@ type impact struct {
 	warned       bool
 }
 
+// publishLatency returns the latency that says whether a broker is slow. Topics that are being loaded or closed raise
+// the 99th percentile of a healthy broker severalfold, so around its moves only the median can raise the result.
+func (b *probed) publishLatency() float64 {
+	s := b.counters.State()
+	if !s.At.After(b.judged) {
+		return b.latency
+	}
+	latency := max(s.Value.Latency, 0)
+	if s.At.After(b.first) && s.At.Sub(b.moved) <= probeWindow && s.Value.Median > 0 {
+		latency = max(min(latency, b.latency), s.Value.Median)
+	}
+	b.latency, b.judged = latency, s.At
+	return latency
+}
+
 // Busy reports whether a client bundle had traffic in the last observation. Only then is a move worth a scrape.
 func (p *ClientProbe) Busy(bundle string) bool {
 	if p == nil {

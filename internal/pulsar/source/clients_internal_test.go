@@ -41,3 +41,42 @@ func TestClientProbeReadings(t *testing.T) {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
+
+// The first case is a real broker that received bundles in a drain.
+func TestMovesDoNotMakeABrokerSlow(t *testing.T) {
+	for name, c := range map[string]struct {
+		before, during cluster.Counters
+		want           float64
+	}{
+		"only the tail rises": {cluster.Counters{Latency: 60, Median: 4}, cluster.Counters{Latency: 830, Median: 5}, 60},
+		"it becomes slow":     {cluster.Counters{Latency: 60, Median: 4}, cluster.Counters{Latency: 900, Median: 700}, 700},
+		"it stays slow":       {cluster.Counters{Latency: 900, Median: 4}, cluster.Counters{Latency: 950, Median: 4}, 900},
+		"it recovers":         {cluster.Counters{Latency: 900, Median: 4}, cluster.Counters{Latency: 20, Median: 4}, 20},
+		"no median":           {cluster.Counters{Latency: 60}, cluster.Counters{Latency: 830}, 830},
+	} {
+		t.Run(name, func(t *testing.T) {
+			counters := c.before
+			p := NewClientProbe(func(context.Context, string) (cluster.Counters, error) { return counters, nil },
+				30*time.Second, slog.Default()).Inline()
+			snap := (&balance.Snapshot{Brokers: []balance.Broker{{ID: "a"}}, Bundles: []balance.Bundle{
+				{Name: "busy", Stats: event.NamespaceBundleStats{MsgThroughputIn: 1e6}}}}).Index()
+			now := time.Unix(1000, 0)
+			p.observe(snap, now, false)
+			p.Moving(now, "busy", "a")
+			p.observe(snap, now, false)
+			counters = c.during
+			for range 40 { // past the last scrape that covers the move
+				now = now.Add(5 * time.Second)
+				p.TakeReadings(snap, now)
+				p.observe(snap, now, false)
+			}
+			if got := snap.Brokers[0].PublishLatency; got != c.want {
+				t.Errorf("latency after the move = %v ms, want %v", got, c.want)
+			}
+			p.scrape("a", now, 0)
+			if p.observe(snap, now, false); snap.Brokers[0].PublishLatency != c.during.Latency {
+				t.Errorf("latency at rest = %v ms, want %v", snap.Brokers[0].PublishLatency, c.during.Latency)
+			}
+		})
+	}
+}

@@ -51,6 +51,8 @@ type probed struct {
 	startedAt int64
 	health    fetch.Value[string] // the error of the check; "" = passed
 	counters  fetch.Value[cluster.Counters]
+	latency   float64   // ms; see publishLatency
+	judged    time.Time // when the scrape behind it started
 	impact
 }
 
@@ -220,7 +222,7 @@ func (p *ClientProbe) record(snap *balance.Snapshot, now time.Time) {
 	for i := range snap.Brokers {
 		if b := p.brokers[snap.Brokers[i].ID]; b != nil {
 			snap.Brokers[i].Unhealthy = b.failure(now)
-			snap.Brokers[i].PublishLatency = max(b.counters.State().Value.Latency, 0)
+			snap.Brokers[i].PublishLatency = b.publishLatency()
 		}
 	}
 }
@@ -268,7 +270,7 @@ func (p *ClientProbe) followUp(snap *balance.Snapshot, now time.Time) {
 		}
 		if known := p.brokers[b.ID]; known != nil && !slow && b.PublishLatency > 0 &&
 			now.Sub(known.counters.State().Started) > latencyLife {
-			b.PublishLatency = 0
+			b.PublishLatency, known.latency = 0, 0
 			known.counters.Reset()
 		}
 	}
