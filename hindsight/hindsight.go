@@ -153,11 +153,12 @@ func (c *cycle) relievesSurge(m move) bool {
 }
 
 // awaitCalm holds back a rebalance after a surge was relieved: it would fit the placement to traffic that passes
-// (surges). It also does so right after a finished rebalance, which it would only undo (case-A23).
+// (surges), and a longer wait would let real imbalance stand (hourly-batch). It also holds one back right after a
+// finished rebalance, which it would only undo (case-A23).
 func (c *cycle) awaitCalm() {
 	st, wait := c.st, int64(0)
 	if st.Surged >= st.Changed {
-		wait = st.Surged + peakGap.Milliseconds() - c.snap.Now
+		wait = st.Surged + 4*holdTime.Milliseconds() - c.snap.Now
 	}
 	if st.Planned > st.Changed && !st.Unfinished {
 		wait = max(wait, st.Planned+holdTime.Milliseconds()-c.snap.Now)

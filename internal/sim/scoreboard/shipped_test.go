@@ -63,7 +63,7 @@ func TestShippedBallastDoesNotChase(t *testing.T) {
 		"hourly-batch": {150 * time.Minute, 270 * time.Minute},
 	} {
 		early, late := mustRun(t, Ballast(), named(name, c.settled)), mustRun(t, Ballast(), named(name, c.end))
-		if late.Topics > 1.03*early.Topics || late.Overload > early.Overload {
+		if late.Topics > early.Topics || late.Overload > early.Overload {
 			t.Errorf("%s: after %v %+v, after %v %+v", name, c.settled, early, c.end, late)
 		}
 	}
