@@ -61,6 +61,9 @@ type BrokerHistory struct {
 	MovedAt       int64      `json:"movedAt,omitempty"`
 	Shed          [3]float64 `json:"shed,omitzero"`
 
+	// Throttled is set while it is out of a resource, and then until its reports cover its moves.
+	Throttled bool `json:"throttled,omitempty"`
+
 	SampledAt int64 `json:"sampledAt,omitempty"` // when its last TrafficSample was heard
 	// Capped is set if that sample ended at the broker's capacity, and no bundle has moved since.
 	Capped bool `json:"capped,omitempty"`

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
@@ -35,7 +36,7 @@ var (
 	GateNoRoom  = plan.Code{ID: "GATE_NO_ROOM",
 		Template: "the other brokers lack the headroom to replace {next}: {text}"}
 	GateUnderstated = plan.Code{ID: "GATE_DEMAND_UNKNOWN",
-		Template: "the broker was saturated until its latest moves, so the headroom is unknown until its next reports"}
+		Template: "the broker was saturated when last measured, so its clients may need more headroom than there is"}
 	GateNoLeader  = plan.Code{ID: "GATE_NO_LEADER", Template: "the load manager has no leader"}
 	GateNotCaught = plan.Code{ID: "GATE_LOG_NOT_READ",
 		Template: "the service unit state channel has not been fully read"}
@@ -176,11 +177,12 @@ func (f *Facts) unhealthy() (out []plan.LeftOut) {
 	return out
 }
 
-// understated lists the brokers whose clients may want more than the load model knows.
+// understated lists the brokers whose clients may want more than the load model knows, unless their bundles have not
+// moved and are not about to.
 func (f *Facts) understated() (out []plan.LeftOut) {
 	scale := loadmodel.NewScale(f.Snapshot)
 	for i, id := range f.Snapshot.BrokerIDs() {
-		if scale.Understated(i) {
+		if scale.Understated(i) && (f.Next == "" || f.Next == id || scale.State[i] == load.Settling) {
 			out = append(out, plan.LeftOut{Broker: id, Why: GateUnderstated.Because()})
 		}
 	}

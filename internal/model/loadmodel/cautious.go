@@ -29,13 +29,7 @@ func (s *Scale) HostIsBusy(broker int) bool {
 // Understated reports whether a broker was out of a resource when its bundles, including those that have left since,
 // were measured. Its clients may then want more than any statistics show.
 func (s *Scale) Understated(broker int) bool {
-	h := s.snap.History.Brokers[s.snap.Brokers[broker].ID]
-	for r, weight := range s.Weight {
-		if h.MovedAt != 0 && s.Measured && weight > 0 && h.Limit[r] > 0 && h.Usage[r] >= saturation*h.Limit[r] {
-			return true
-		}
-	}
-	return false
+	return s.snap.History.Brokers[s.snap.Brokers[broker].ID].Throttled
 }
 
 // Unexplained returns the part of a broker's utilization that its traffic does not explain, as a fraction, without what

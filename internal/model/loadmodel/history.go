@@ -118,15 +118,16 @@ func (s *step) completeFirstMeasurement(broker int) {
 	}
 }
 
-// findSurplus keeps the averages from hiding an overload that a broker reports.
+// findSurplus keeps the averages from hiding an overload that a broker reports, and notes which brokers are throttled.
 func (s *step) findSurplus() {
 	weights, limit := weightsOf(s.snap, s.h.Weights), overloadLimit(s.snap)
 	var accounts []account
 	var p prices
 	for i := range s.brokers {
 		b, x := &s.brokers[i], &s.latest[i]
-		b.Surplus = Vector{}
+		b.Surplus, b.Throttled = Vector{}, b.Throttled && b.MovedAt != 0
 		for r, weight := range (Vector{weights.CPU, weights.BandwidthIn, weights.BandwidthOut}) {
+			b.Throttled = b.Throttled || weight > 0 && x.limit[r] > 0 && x.usage[r] >= saturation*x.limit[r]
 			usage := x.usage[r] - b.Shed[r]
 			if !x.ok || !(weight*usage > limit*x.limit[r]) {
 				continue

@@ -123,11 +123,15 @@ var AssumedToMove = plan.Code{ID: "USAGE_UNEXPLAINED",
 	Template: "{broker} uses {usage}% of its capacity beyond the usual cost of its traffic; " +
 		"the prediction assumes that such usage moves with the bundles"}
 
+// DemandUnknown qualifies a prediction that moves the bundles of a saturated broker.
+var DemandUnknown = plan.Code{ID: "DEMAND_UNKNOWN",
+	Template: "{broker} was saturated when last measured, so its clients may need more than the prediction assumes"}
+
 // noteworthy is the fraction of a broker's capacity from which a prediction mentions unexplained usage.
 const noteworthy = 0.05
 
-// Caveat names the broker with the most unexplained usage among the given ones, or among all if none is given. It is
-// the zero value if there is too little to matter.
+// Caveat names the broker with the most unexplained usage, or else a saturated one, among the given brokers or among
+// all if none is given. It is the zero value if there is too little to matter.
 func (m *Model) Caveat(brokers ...string) plan.Reason {
 	most, why := noteworthy, plan.Reason{}
 	for i, id := range m.snap.BrokerIDs() {
@@ -136,6 +140,8 @@ func (m *Model) Caveat(brokers ...string) plan.Reason {
 		}
 		if x := m.Unexplained(i); x > most+1e-9 {
 			most, why = x, AssumedToMove.Because(plan.S("broker", id), plan.N("usage", math.Round(100*x)))
+		} else if why.IsZero() && m.Understated(i) {
+			why = DemandUnknown.Because(plan.S("broker", id))
 		}
 	}
 	return why

@@ -71,7 +71,8 @@ func TestPredictionsOnRandomClusters(t *testing.T) {
 			}
 		}
 		why := drain.Gate(drain.Facts{Snapshot: snap, CaughtUp: true, Room: true, Next: snap.Leader})
-		if hot != len(p.Hot) || (hot > 0) != (len(why) > 0) {
+		unknown := hot == 0 && len(why) == 1 && why[0].Why.Code == drain.GateUnderstated.ID // the drain warns of that
+		if hot != len(p.Hot) || (hot > 0 || unknown && !p.Unexplained.IsZero()) != (len(why) > 0) {
 			t.Errorf("seed %d: the table has %d overloads, the drain %v, the gate %v", seed, hot, p.Hot, why)
 		}
 	}
