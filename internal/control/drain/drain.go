@@ -141,6 +141,10 @@ func (p *placer) departures(emptied []string, open []int, out *Plan) (leaving []
 	for i := range p.Snapshot.Bundles {
 		b := &p.Snapshot.Bundles[i]
 		if !slices.Contains(emptied, b.Owner) {
+			if b.Heading == p.Broker { // it will have to leave again
+				out.Waiting = append(out.Waiting, plan.LeftOut{Bundle: b.Name, Broker: p.Broker,
+					Why: OnWay.Because(plan.S("state", string(b.State)))})
+			}
 			continue
 		}
 		allowed, why := p.destinations(i, open)

@@ -171,7 +171,11 @@ func (p *page) incomplete(b *balance.Broker) bool {
 			return true
 		}
 		sum += x.Stats.MsgThroughputIn + x.Stats.MsgThroughputOut
-		unpublished = unpublished || x.MeasuredAt > x.OwnerSince && p.Now-x.MeasuredAt > x.MeasuredOver*5/4
+		since := x.MeasuredAt
+		if since <= x.OwnerSince { // its new owner measures it within one interval
+			since = x.OwnerSince + x.MeasuredOver
+		}
+		unpublished = unpublished || p.Now-since > x.MeasuredOver*5/4
 	}
 	total, ok := loadmodel.Reported(b)
 	return ok && unpublished && math.Abs(sum-total.Bytes()) > drift*total.Bytes()+loadmodel.IdleBytes

@@ -21,11 +21,14 @@ import (
 // TestInvariants runs the shipped engine in random worlds, and compares what it does and says with their truth. To
 // repeat one with its history: BALLAST_FULL=1 go test ./internal/sim/drive -run 'TestInvariants/^seed=7$'
 func TestInvariants(t *testing.T) {
-	seeds := uint64(40)
+	seeds, found := uint64(40), []uint64{122, 374, 500, 774} // each of these once found a fault
 	if os.Getenv("BALLAST_FULL") != "" {
 		seeds = 3000
 	}
-	for seed := range seeds {
+	for seed := range max(seeds, slices.Max(found)+1) {
+		if seed >= seeds && !slices.Contains(found, seed) {
+			continue
+		}
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			a := &audit{t: t, world: newWorld(seed), fixable: map[string]time.Duration{},
 				arrived: map[string]time.Duration{}}
