@@ -27,12 +27,11 @@ const (
 )
 
 const (
-	surgeSize = 16_000 // bytes of a message on NIC-limited brokers
+	surgeSize = 16_000 // bytes of a message
 	// surgeNIC is the NIC speed in bytes per second. A broker sends each message twice: to the bookie and the consumer.
 	surgeNIC = 2_500_000.0
-	// surgeCores is the quota of CPU-limited brokers. Messages get cheaper as a broker gets busier, so with a larger
-	// quota a surge can still overload all three once it is spread over them.
-	surgeCores = 0.15
+	// surgeCores is the quota of CPU-limited brokers. With half of it, an idle broker is already near calmLevel.
+	surgeCores = 0.3
 	// surgeRest lets the brokers' one-minute averages forget what came before.
 	surgeRest = 65 * time.Second
 )
@@ -112,11 +111,7 @@ func startSurgeRig(t *testing.T, s surgeCase) *surgeRig {
 	r := &surgeRig{surgeCase: s, c: c, bytes: make([]float64, len(c.Brokers())),
 		calmRate: calmLevel * surgeNIC / (2 * surgeSize), surgeRate: surgeLevel * surgeNIC / (2 * surgeSize)}
 	r.layout = traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), Rate: 3 * r.calmRate})
-	options := traffic.Options{Size: surgeSize, Log: r.owners.Log()}
-	if s.resource == "CPU" {
-		options.Size = 512
-	}
-	r.load = traffic.Start(t, c.ServiceURL(), r.layout, options)
+	r.load = traffic.Start(t, c.ServiceURL(), r.layout, traffic.Options{Size: surgeSize, Log: r.owners.Log()})
 	r.sent = r.load.Sent()
 	r.load.AwaitFlow(t)
 	r.checkOwners(t)
