@@ -70,7 +70,7 @@ func (s *step) fitPrices() prices { return fitPrices(s.averages(), s.h) }
 
 // average folds the latest reports into the averages. Those of a broker stand still until its reports cover its moves,
 // unless all brokers together use far more than they predict: the prices were then too low.
-func (s *step) average(halfLife time.Duration) {
+func (s *step) average(p *prices, halfLife time.Duration) {
 	elapsed := time.Duration(max(0, s.snap.Now-s.past.At)) * time.Millisecond
 	keep, held := decay(elapsed, halfLife), halfLife > 0
 	if was, is := meanTraffic(s.averages()).Bytes(), meanTraffic(s.latest).Bytes(); is > 2*was || was > 2*is {
@@ -88,7 +88,7 @@ func (s *step) average(halfLife time.Duration) {
 	}
 	for i := range s.brokers {
 		b, x, kept := &s.brokers[i], &s.latest[i], keep
-		if !x.ok || b.MovedAt != 0 && held {
+		if !x.ok || b.MovedAt != 0 && (held || halfLife > 0 && x.usageLags(p)) {
 			continue
 		}
 		if s.tested[i] {

@@ -90,7 +90,7 @@ func reconcile(before, snap *balance.Snapshot, weights *load.Weights, halfLife t
 	s.judgeBrokers()
 	s.acceptBundles()
 	s.attribute(&p)
-	s.average(halfLife)
+	s.average(&p, halfLife)
 	s.followSamples()
 	s.findSurplus()
 	h.Brokers = make(map[string]load.BrokerHistory, n)

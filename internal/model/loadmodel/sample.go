@@ -71,6 +71,16 @@ func (s *sample) inferBandwidth(nic float64) {
 	}
 }
 
+// usageLags reports whether every resource shows far less than the traffic costs, as just after bundles have arrived.
+func (s *sample) usageLags(p *prices) bool {
+	for r, cost := range p.Cost(s.traffic) {
+		if s.measured[r] && mismatchFactor*s.usage[r] >= cost {
+			return false
+		}
+	}
+	return true
+}
+
 // averaged returns a sample with the history's averages in place of the latest values, and without the CPU that is
 // attributed to bundles or to the host.
 func averaged(s sample, h *load.BrokerHistory) sample {

@@ -82,10 +82,11 @@ func (s *step) applySample(p *prices, broker int) {
 	// Each bundle's CPU grows with its traffic. The process shows by how much, but cannot have grown faster than the
 	// traffic: that would be GC, JIT or other work.
 	type change struct{ cost, rise float64 }
-	changes, rise, corrects := map[int]change{}, 0.0, false
+	changes, rise, corrects, grew := map[int]change{}, 0.0, false, false
 	var reported, sampled Traffic
 	for _, i := range b.Bundles {
 		x := &s.snap.Bundles[i]
+		grew = grew || x.OwnerSince > b.SampleHeard-span // the process has not shown what that bundle costs yet
 		if t, ok := rates[x.Name]; ok {
 			statistics := readingOf(x, s.h).Traffic
 			reported, sampled = reported.Plus(statistics), sampled.Plus(t)
@@ -107,7 +108,7 @@ func (s *step) applySample(p *prices, broker int) {
 		}
 	}
 	adjust(1)
-	if used, ok := s.sampledCPU(broker, x.cpu); ok && rise > 0 {
+	if used, ok := s.sampledCPU(broker, x.cpu); ok && rise > 0 && !grew {
 		before := s.modelled(p, s.accounts(), broker)[CPU] - rise
 		most := max(before+rise, before*ratio(p.Cost(sampled)[CPU], p.Cost(reported)[CPU]))
 		part := (clamp(used, before, most) - before) / rise

@@ -21,7 +21,7 @@ import (
 // TestInvariants runs the shipped engine in random worlds, and compares what it does and says with their truth. To
 // repeat one with its history: BALLAST_FULL=1 go test ./internal/sim/drive -run 'TestInvariants/^seed=7$'
 func TestInvariants(t *testing.T) {
-	seeds, found := uint64(40), []uint64{122, 374, 500, 774} // each of these once found a fault
+	seeds, found := uint64(40), []uint64{122, 374, 500, 774, 2006, 2806} // each of these found a fault
 	if os.Getenv("BALLAST_FULL") != "" {
 		seeds = 3000
 	}
