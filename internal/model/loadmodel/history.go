@@ -149,7 +149,7 @@ func (s *step) accounts() []account {
 
 // modelled is the usage that the averages predict for a broker.
 func (s *step) modelled(p *prices, accounts []account, broker int) Vector {
-	usage := fixedUsage(p, s.averaged(broker), &s.brokers[broker])
+	usage := fixedUsage(p, s.averaged(broker), s.latest[broker].traffic, &s.brokers[broker])
 	for r, cost := range p.Cost(accounts[broker].clients.Plus(accounts[broker].other)) {
 		usage[r] += cost
 	}

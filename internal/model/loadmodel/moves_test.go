@@ -25,3 +25,18 @@ func TestConstantMovesDoNotHideUsageForever(t *testing.T) {
 		}
 	}
 }
+
+// A real broker used as much CPU as two others with half its traffic, and was modelled at 0% once most of that had left.
+func TestADiscountLeavesWithTheTraffic(t *testing.T) {
+	c := loadtest.New(8, 8, 8).Add("t/a", 0, 30, 1).Add("t/a", 0, 90, 1).Add("t/a", 1, 60, 1).Add("t/a", 2, 60, 1)
+	c.Background[0] = -240
+	var tracker loadmodel.Tracker
+	tracker.Observe(c.Snapshot())
+	c.Now, c.Bundles[1].Owner = c.Now+5000, loadtest.ID(1)
+	snap := c.Snapshot()
+	snap.Brokers[0].Load.CPU.Usage = 240 // not measured again yet
+	tracker.Observe(snap)
+	if got := loadmodel.Of(snap).Utilization(0); got < 0.07 || got > 0.08 {
+		t.Errorf("utilization with a quarter of the traffic = %.3f, want a quarter of 0.3", got)
+	}
+}

@@ -89,11 +89,14 @@ func averaged(s sample, h *load.BrokerHistory) sample {
 	return s
 }
 
-// fixedUsage is the usage of a broker that no bundle accounts for, given its averaged sample.
-func fixedUsage(p *prices, average sample, h *load.BrokerHistory) (fixed Vector) {
+// fixedUsage is the usage of a broker that no bundle accounts for, given its averaged sample. It is negative if its
+// traffic is cheaper than the price, and that discount shrinks with the latest traffic.
+func fixedUsage(p *prices, average sample, latest Traffic, h *load.BrokerHistory) (fixed Vector) {
+	now := p.Cost(latest)
 	for r, cost := range p.Cost(average.traffic) {
 		if average.measured[r] {
 			fixed[r] = average.usage[r] - cost
+			fixed[r] = max(fixed[r], fixed[r]*min(1, ratio(now[r], cost)))
 		}
 	}
 	fixed[CPU] += min(h.Background, h.Usage[CPU]-h.Attributed)
