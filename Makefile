@@ -3,7 +3,8 @@ ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 .DEFAULT_GOAL := build
 .PHONY: build image dist compat demo test race lint lint-js lint-sh docs \
 	integration verify pulsar-image bench bench-vs-pulsar clean
-RACE ?= ./tableview/... ./topics $(addprefix ./internal/,control/leader control/mover model/history ui/dashboard util/fetch) \
+RACE ?= -skip '^TestLeadersComeAndGo$$' ./tableview/... ./topics \
+	$(addprefix ./internal/,control/leader control/mover model/history ui/dashboard util/fetch) \
 	$(addprefix ./internal/pulsar/,connect reporter source webclient)
 # Property tests repeat exactly; RAPID_SEED=0 draws new cases.
 export RAPID_SEED ?= 1

@@ -22,8 +22,8 @@ import (
 func TestProductionShape(t *testing.T) {
 	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular, harness.Simple} {
 		t.Run(manager.String(), func(t *testing.T) {
-			if manager == harness.Simple {
-				full(t)
+			if manager != harness.Modular {
+				full(t) // in CI, TestGovernMakesAHotClusterEven balances an Extensible cluster
 			}
 			w := startProduction(t, standard(manager))
 			time.Sleep(harness.Length(0, 2*time.Minute)) // until NIC usage covers a whole minute of the load
