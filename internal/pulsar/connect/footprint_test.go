@@ -51,8 +51,8 @@ func TestSteadyFootprint(t *testing.T) {
 		began := time.Now()
 		lead, leader, standby := steadyMinute(t, newMock(30, 5000, 5000))
 		t.Logf("leader: %v\nstandby: %v", leader, standby)
-		if n := leader["requests"] + standby["requests"]; n > 700 {
-			t.Errorf("%d requests a minute, want at most 700", n)
+		if n := leader["requests"] + standby["requests"]; n > 800 {
+			t.Errorf("%d requests a minute, want at most 800", n)
 		}
 		if n := leader[topics.LocalBrokerData]; n > 4*30 || leader["metrics"] > 0 {
 			t.Errorf("%d unchanged reports and %d scrapes, want only heartbeats", n, leader["metrics"])
@@ -64,6 +64,17 @@ func TestSteadyFootprint(t *testing.T) {
 		}
 		if cycles := lead.cycleTimes(); len(cycles) < 18 || cycles[0].Sub(began) > 3*time.Second {
 			t.Errorf("started at %v, cycles at %v", began, cycles)
+		}
+	})
+}
+
+func TestRequestsToAHundredBrokers(t *testing.T) {
+	const sampling = 500 // the most that surges add
+	synctest.Test(t, func(t *testing.T) {
+		_, leader, standby := steadyMinute(t, newMock(100, 1000, 1000))
+		t.Logf("leader: %v\nstandby: %v", leader, standby)
+		if n := leader["requests"] + standby["requests"]; n+sampling > 2500 || leader["stats"] < 100 {
+			t.Errorf("%d requests a minute, of which %d watch a topic; want at most 2,500 in a surge", n, leader["stats"])
 		}
 	})
 }

@@ -153,6 +153,15 @@ func (m *mockCluster) document(kind string, broker int) any {
 		return m.report(broker)
 	case "mbeans":
 		return []object{{"metrics": object{"ProcessCpuTime": 1e9}}}
+	case "topics":
+		all := object{}
+		for _, ns := range m.namespaces {
+			if ns.owner == broker {
+				all[ns.name] = object{wholeRange[1:]: object{"persistent": object{"persistent://" + ns.name + "/t": object{
+					"producerCount": 1, "msgRateIn": ns.rate, "msgThroughputIn": 1000 * ns.rate}}}}
+			}
+		}
+		return all
 	case "stats":
 		return object{"publishers": []object{{}}}
 	}
