@@ -35,10 +35,8 @@ type loss struct {
 	Times int   `json:"times"`
 }
 
-const (
-	lately   = time.Hour        // how long a loss is remembered
-	shutdown = 15 * time.Second // how long a broker that handed over its bundles may stay registered
-)
+// shutdown is how long a broker that handed over its bundles may stay registered.
+const shutdown = 15 * time.Second
 
 // rests says whether a broker comes and goes: it is given nothing until it has stayed for a while, twice as long after
 // each loss.
@@ -113,7 +111,7 @@ func (st *State) miss(snap *balance.Snapshot, before *history) {
 		return
 	}
 	st.Lost = maps.Clone(st.Lost)
-	maps.DeleteFunc(st.Lost, func(_ string, l loss) bool { return snap.Now-l.At > lately.Milliseconds() })
+	maps.DeleteFunc(st.Lost, func(_ string, l loss) bool { return snap.Now-l.At > placement.LossMemory.Milliseconds() })
 	for _, id := range before.brokers {
 		if snap.BrokerIndex(id) < 0 && !slices.Contains(snap.Drained, id) {
 			if st.Lost == nil {

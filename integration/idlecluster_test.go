@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -26,7 +27,8 @@ func TestIdleClusterFootprint(t *testing.T) {
 	cpuBefore, sentBefore := brokerCost(t, c)
 
 	args := []string{"run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress="}
-	begun := time.Now()
+	started := time.Now()
+	begun := started
 	leader := start(t, c, args...)
 	leader.says(t, "msg=cycle", 3*time.Minute)
 	harness.Figure(t, "first cycle after, s", seconds(time.Since(begun)))
@@ -42,22 +44,20 @@ func TestIdleClusterFootprint(t *testing.T) {
 		t.Errorf("%d moves on an idle cluster, the first: %+v", len(moves), moves[0])
 	}
 
-	// The brokers' JIT compilers settle with time, so the later sample needs a baseline of its own.
-	time.Sleep(5 * time.Minute)
-	cpu, _ = brokerCost(t, c)
-	if a, b := standby.stop(t), leader.stop(t); a != 0 || b != 0 {
-		t.Errorf("exit codes %d and %d", a, b)
+	if code := standby.stop(t); code != 0 {
+		t.Errorf("the standby's exit code is %d", code)
 	}
-	time.Sleep(15 * time.Second)
-	cpuAfter, _ := brokerCost(t, c)
-	harness.Figure(t, "later broker CPU without and with Ballast, % of a core", fmt.Sprintf("%.1f, %.1f", cpuAfter, cpu))
-
-	start(t, c, args...).says(t, "msg=cycle", 3*time.Minute)
-	time.Sleep(30 * time.Second)
 	begun = time.Now()
 	drained := command(t, c, 0, "drain", c.Brokers()[2].ID, "--execute")
 	harness.Figure(t, "bundles drained", len(drained.Outcomes))
 	harness.Figure(t, "drain, s", seconds(time.Since(begun)))
+	if code := leader.stop(t); code != 0 {
+		t.Errorf("the leader's exit code is %d", code)
+	}
+	usage := leader.cmd.ProcessState.SysUsage().(*syscall.Rusage)
+	harness.Figure(t, "the leader's peak memory, MiB", usage.Maxrss>>10)
+	harness.Figure(t, "the leader's mean CPU, % of a core",
+		round(100*float64(usage.Utime.Nano()+usage.Stime.Nano())/float64(time.Since(started))))
 }
 
 // startIdleCluster starts a Modular cluster with Pulsar's default reporting intervals. It is not pooled: deleting its
