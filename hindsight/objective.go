@@ -17,7 +17,7 @@ import (
 const (
 	riskMargin = 0.2  // risk starts this far below the overload threshold
 	maxPrice   = 0.15 // per topic, so that a broker with few topics is relieved too
-	riskPrice  = 4.7  // price of a move that reduces risk
+	riskPrice  = 4.9  // price of a move that reduces risk
 	skewPrice  = 0.02 // price of a move that reduces skew, times that skew
 	peakWeight = 0.04 // of a past peak, for each time it occurred; the forecast weighs 1
 	throttled  = 1.1  // the presumed demand on a saturated broker, over its traffic
@@ -67,22 +67,30 @@ func (a *projection) addOutlooks(peaks []peak, surges [][]surge) {
 	}
 }
 
-// unthrottle raises the traffic of saturated brokers, which serve less than their clients ask for.
+// unthrottle raises the traffic of saturated brokers, which serve less than their clients ask for. That is only a
+// presumption, so each one's measured utilization becomes the ceiling for the brokers that relieve it.
 func (a *projection) unthrottle(o *outlook) {
-	saturated := make([]bool, len(a.brokers))
-	for i := range saturated {
-		saturated[i] = a.scale.Saturated(i) && a.utilization(i, a.latest().broker(i)) > a.scale.Limit
+	for i := range a.brokers {
+		if u := a.utilization(i, a.latest().broker(i)); a.scale.Saturated(i) && u > a.scale.Limit {
+			if a.ceiling == nil {
+				a.ceiling, o.surge = make([]float64, len(a.brokers)), map[int32]loadmodel.Traffic{}
+			}
+			a.ceiling[i] = u
+		}
 	}
-	if !slices.Contains(saturated, true) {
-		return
-	}
-	o.surge = map[int32]loadmodel.Traffic{}
-	for b, at := range a.owner {
-		if b := int32(b); at >= 0 && saturated[at] {
+	for b := int32(0); a.ceiling != nil && int(b) < len(a.owner); b++ {
+		if at := a.owner[b]; at >= 0 && a.ceiling[at] > 0 {
 			o.surge[b] = a.traffic(o.rates, b).Times(throttled)
 			o.brokers[at] = o.brokers[at].Plus(o.surge[b]).Minus(a.traffic(o.rates, b))
 		}
 	}
+}
+
+// inherits reports whether a broker, with one more bundle or none, would only take over a saturated one's overload.
+func (a *projection) inherits(broker, gained, saturated int32) bool {
+	o := &a.outlooks[0]
+	return a.ceiling != nil && a.ceiling[saturated] > 0 &&
+		a.utilization(int(broker), o.brokers[broker].Plus(a.expected(o, gained))) >= a.ceiling[saturated]
 }
 
 // commonOverhead is the median utilization that is not load. Using each broker's own would turn the noise of CPU

@@ -87,7 +87,7 @@ func (p *planner) reliefAmong(from int32, price float64, mayClaim, exclusive boo
 			continue
 		}
 		for _, to := range p.destinations(from, b) {
-			if !mayClaim && p.affinity.claims(b, to) {
+			if !mayClaim && p.affinity.claims(b, to) || p.inherits(to, b, from) {
 				continue
 			}
 			if gain := (removed + p.risk[to] - p.riskWith(to, b, none)) / topics; gain > price*tie {

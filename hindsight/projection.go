@@ -33,14 +33,15 @@ type projection struct {
 	factors [][]float64         // per minute: scales that minute's traffic to total
 
 	// By broker.
-	size   [][]float64 // per resource in use: converts usage to shares
-	load   []float64   // per resource in use and minute
-	excess []float64   // mean load above the fair share
-	level  []float64   // mean load
-	noise  []float64   // standard error of level
-	risk   []float64
-	active []bool // it has enough traffic to be worth a move
-	closed []bool // it must not receive bundles
+	size    [][]float64 // per resource in use: converts usage to shares
+	load    []float64   // per resource in use and minute
+	excess  []float64   // mean load above the fair share
+	level   []float64   // mean load
+	noise   []float64   // standard error of level
+	risk    []float64
+	ceiling []float64 // see unthrottle; nil = no broker is saturated
+	active  []bool    // it has enough traffic to be worth a move
+	closed  []bool    // it must not receive bundles
 
 	burdened    []bool // by broker; see trackUnexplained
 	unexplained map[string]int64

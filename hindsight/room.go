@@ -43,7 +43,9 @@ func (p *planner) tryRoom(large move, price float64) (moves []move, gain float64
 		m.why = forSwap
 		moves = append(moves, m)
 	}
-	p.pinned = none
+	if p.pinned = none; slices.ContainsFunc(moves, func(m move) bool { return p.inherits(m.to, none, large.from) }) {
+		removed = 0
+	}
 	for _, m := range slices.Backward(moves) {
 		p.shift(move{bundle: m.bundle, from: m.to, to: m.from})
 	}

@@ -78,3 +78,11 @@ func TestLastingOverloadNamesItsCause(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOverloadIsNotHandedOn(t *testing.T) {
+	for _, others := range []float64{50, 56} {
+		if p, after := relief(loaded([]float64{50, 50}, []float64{others}, []float64{others})); len(p.Decisions) > 0 {
+			t.Errorf("beside brokers at %v%%, brokers end at %v: %s", others, after, p.Outcome)
+		}
+	}
+}
