@@ -57,8 +57,9 @@ func (b *history) updateBaseline(before *history) {
 	b.baseline = minute{cost: mean}
 }
 
-// updateForecast extrapolates by a minute the bundles whose traffic has risen three times in a row. A step raises two
-// averages, the one that it falls in and the next (surges). The other bundles keep their latest rates.
+// updateForecast extrapolates by a minute the bundles whose traffic has risen twice in a row. A step does that too, to
+// the average that it falls in and to the next, so three rises are needed after samples have shown one (surges). The
+// other bundles keep their latest rates.
 func (b *history) updateForecast() {
 	last := len(b.minutes) - 1
 	b.forecast = minute{cost: b.latest().cost}
@@ -73,7 +74,10 @@ func (b *history) updateForecast() {
 		}
 		for f := i * figures; f < (i+1)*figures; f++ {
 			past := func(k int) float32 { return b.minutes[max(0, t-k)].cost[f] }
-			rise := min(past(1)-past(2), maxAcceleration*(past(2)-past(3)))
+			rise := past(1) - past(2)
+			if b.surged >= b.minutes[max(0, t-2)].at {
+				rise = min(rise, maxAcceleration*(past(2)-past(3)))
+			}
 			rates[f] += max(0, min(rates[f]-past(1), maxAcceleration*rise))
 		}
 	}

@@ -36,8 +36,9 @@ type history struct {
 	recent   []minute // the readings of the last minute, if they come faster; at is Unix ms
 	baseline minute   // long-term mean
 	forecast minute
-	age      int // finished minutes
-	layout   int // changes whenever names does
+	age      int   // finished minutes
+	surged   int64 // the last minute in which samples adjusted traffic
+	layout   int   // changes whenever names does
 
 	topicSums, clientSums []float64 // by broker
 
@@ -92,6 +93,9 @@ func (b *history) fold(snap *balance.Snapshot, memory time.Duration) *history {
 		b = b.aligned(snap)
 		next = b.next(snap, brokers, readings)
 		moved, fresh, _ = next.read(b, snap, sameBrokers)
+	}
+	if next.surged = b.surged; loadmodel.Surging(snap.History) {
+		next.surged = snap.Now / 60_000
 	}
 	changed := fresh || !sameBrokers || len(moved) > 0 || b.filter == nil
 	if len(next.minutes) > 0 {
