@@ -29,6 +29,9 @@ func (c *Client) ProcessCPU(ctx context.Context, broker string) (time.Duration, 
 	op := "read the CPU time of " + broker
 	if err := c.readAt(ctx, op, broker, webclient.Request{Path: "/admin/v2/broker-stats/mbeans", Timeout: mbeansTimeout,
 		Accept: webclient.JSON(&beans)}); err != nil {
+		if failed := (*webclient.Error)(nil); errors.As(err, &failed) && failed.Status != 0 {
+			failed.Reason = "" // it quotes the response
+		}
 		return 0, err
 	}
 	for _, bean := range beans {

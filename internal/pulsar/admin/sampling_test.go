@@ -25,6 +25,12 @@ func TestProcessCPUKeepsJVMArgumentsSecret(t *testing.T) {
 		if got != want || (err == nil) != (want > 0) || err != nil && strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v, %v", body, got, err)
 		}
+		f = broker(t)
+		f.On("GET /admin/v2/broker-stats/mbeans", fake.Text(http.StatusForbidden, body))
+		_, err = newClient(t, webclient.Options{}, f.URL).ProcessCPU(t.Context(), strings.TrimPrefix(f.URL, "http://"))
+		if err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s with an error status: %v", body, err)
+		}
 	}
 }
 
