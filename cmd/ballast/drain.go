@@ -13,12 +13,8 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
-	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/control/leader"
-	"github.com/ballast-lb/ballast/internal/model/loadmodel"
-	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
-	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/ui/opstext"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -115,13 +111,10 @@ func (a *app) drainPlan(ctx context.Context, o operation, d operate.Drain) error
 		if err != nil {
 			return nil, nil, err
 		}
-		snap := guard.WithLosses(orders.Guard, l.Checked(ctx, l.Views, l.Look.Snapshot, source.Inquiry{Latency: true}))
+		snap := l.Vetted(ctx, orders)
 		p = drain.Of(drain.Input{Snapshot: snap, Policies: engine.PolicyView(snap), Broker: id, Others: others,
 			With: slices.Collect(maps.Keys(orders.Drains)), Points: l.Limits.DrainPoints})
-		if at := snap.BrokerIndex(id); at >= 0 && !snap.Brokers[at].Stale.IsZero() {
-			p.Waiting = append(p.Waiting, plan.LeftOut{Broker: id,
-				Why: drain.NotTold.Because(plan.S("broker", id), plan.S("error", snap.Brokers[at].Stale.Readable()))})
-		}
+		p.Waiting = append(p.Waiting, l.Doubt(snap, id)...)
 		for i := range p.Decisions {
 			p.Decisions[i].Why.Text += "; " + o.Why().String()
 		}
@@ -133,7 +126,7 @@ func (a *app) drainPlan(ctx context.Context, o operation, d operate.Drain) error
 			fmt.Fprintln(a.stdout)
 		}
 		l.Draining, l.Predicted = id, p.After
-		l.Warnings = slices.Concat(p.Advice(), placement.Assess(snap, loadmodel.NewScale(snap)).Faults())
+		l.Warnings = slices.Concat(p.Advice(), l.Warnings)
 		return p.Decisions, slices.Concat(p.Stay, p.Waiting), nil
 	})
 	switch {

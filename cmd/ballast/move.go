@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 )
 
@@ -26,6 +27,9 @@ owns it. Unlike an unload through the admin API, it respects isolation policies 
 			}
 			o.needs = func(broker string) bool { return broker == operate.BrokerID(to) }
 			return a.operate(cmd.Context(), o, func(l *operate.Live) ([]plan.Decision, []plan.LeftOut, error) {
+				if id := operate.BrokerID(to); !o.Execute && l.Look.Snapshot.BrokerIndex(id) >= 0 {
+					l.Vetted(cmd.Context(), engine.State{}, id)
+				}
 				return l.Move(cmd.Context(), args[0], "--to", to, o.Why())
 			})
 		},

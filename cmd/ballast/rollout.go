@@ -6,12 +6,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 	"github.com/ballast-lb/ballast/internal/ops/rollout"
@@ -173,7 +175,11 @@ func (a *app) gateOpens(ctx context.Context, q inspect.Question) error {
 	for _, l := range g.Why {
 		why = append(why, strings.TrimSpace(terminal.Subject(l)+" "+l.Why.Readable()))
 	}
-	return fmt.Errorf("a restart is still unsafe after %s: %s", units.Duration(q.Wait), opstext.SomeOf(why, 3))
+	text := opstext.SomeOf(why, 3)
+	if len(why) > 0 && slices.Contains([]string{drain.GateNoRoom.ID, drain.GateUnderstated.ID}, g.Why[0].Why.Code) {
+		text += ". If the earlier drains caused this, let ballast run rebalance first; --overload restarts anyway"
+	}
+	return fmt.Errorf("a restart is still unsafe after %s: %s", units.Duration(q.Wait), text)
 }
 
 // emptied drains a broker, after which some more are. What cannot leave it is an error, unless that is allowed.

@@ -65,7 +65,11 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			}
 			set := l.Settings.Settings
 			s.Target = l.Settings.Ballast.BallastTargetUtilization / 100
-			p := whatif.Of(l.Look.Snapshot, s, o.Manager, float64(set.LoadBalancerBrokerOverloadedThresholdPercentage)/100,
+			snap := l.Vetted(cmd.Context(), orders)
+			for _, fault := range l.Warnings {
+				l.Logger.Warn("the projection allows for a faulty broker", "code", fault.Why.Code, "why", fault.Why.String())
+			}
+			p := whatif.Of(snap, s, o.Manager, float64(set.LoadBalancerBrokerOverloadedThresholdPercentage)/100,
 				engine.HitsAsked(set), rand.New(rand.NewPCG(seed, seed)))
 			if output != "table" {
 				return a.encode(output, p)

@@ -151,7 +151,7 @@ func Gate(f Facts) []plan.LeftOut {
 				return out
 			}
 		}
-		return f.understated()
+		return f.Understated()
 	}
 	return out
 }
@@ -177,9 +177,9 @@ func (f *Facts) unhealthy() (out []plan.LeftOut) {
 	return out
 }
 
-// understated lists the brokers whose clients may want more than the load model knows, unless their bundles have not
+// Understated lists the brokers whose clients may want more than the load model knows, unless their bundles have not
 // moved and are not about to.
-func (f *Facts) understated() (out []plan.LeftOut) {
+func (f *Facts) Understated() (out []plan.LeftOut) {
 	scale := loadmodel.NewScale(f.Snapshot)
 	for i, id := range f.Snapshot.BrokerIDs() {
 		if scale.Understated(i) && (f.Next == "" || f.Next == id || scale.State[i] == load.Settling) {

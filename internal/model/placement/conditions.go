@@ -17,7 +17,7 @@ import (
 // Why a broker should receive no bundles.
 var (
 	FailsHealthCheck = plan.Code{ID: "BROKER_UNHEALTHY",
-		Template: "{broker} fails its health check and receives no bundles: {error}"}
+		Template: "{broker} is unhealthy and receives no bundles: {error}"}
 	AllFailHealthCheck = plan.Code{ID: "ALL_BROKERS_UNHEALTHY",
 		Template: "all {count} brokers fail their health check, so the cause is not one broker; check BookKeeper and " +
 			"the metadata store: {error}"}

@@ -26,9 +26,11 @@ func Restarts(ctx context.Context, c *connect.Cluster, brokers, drained []string
 	f := drain.Facts{Snapshot: look.Snapshot, Policies: engine.PolicyView(look.Snapshot), Drained: drained, Room: true}
 	var out []plan.LeftOut
 	for _, id := range brokers {
-		why := f.NoRoom(id)
+		f.Next = id
+		why := append(f.NoRoom(id), f.Understated()...)
 		out = append(out, why[:min(len(why), 1)]...)
 	}
+	f.Next = ""
 	if caveat := f.Caveat(nil); !caveat.IsZero() {
 		out = slices.Insert(out, 0, plan.LeftOut{Why: caveat})
 	}

@@ -9,11 +9,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
@@ -79,6 +82,30 @@ func Kept[T any](ctx context.Context, s *Session, unknown string,
 // Ordered are the operators' orders that hold, for an answer that changes nothing.
 func (s *Session) Ordered(ctx context.Context) (engine.State, error) {
 	return Kept(ctx, s, "cannot read pauses and drains: assuming there are none", inspect.Orders)
+}
+
+// Vetted returns the snapshot with the brokers' health, latency and losses, and adds their faults to the Warnings.
+// It asks the given brokers, or all.
+func (l *Live) Vetted(ctx context.Context, orders engine.State, brokers ...string) *balance.Snapshot {
+	snap := l.Checked(ctx, l.Views, l.Look.Snapshot, source.Inquiry{Brokers: brokers, Latency: true})
+	snap = guard.WithLosses(orders.Guard, snap)
+	l.Warnings = append(l.Warnings, placement.Assess(snap, loadmodel.NewScale(snap)).Faults()...)
+	return snap
+}
+
+// Doubt returns an entry if a snapshot from Vetted may lack bundles of a broker. A dry run cannot ask the broker: that
+// can hang one which is receiving bundles.
+func (l *Live) Doubt(snap *balance.Snapshot, id string) []plan.LeftOut {
+	var why string
+	switch at := snap.BrokerIndex(id); {
+	case at >= 0 && !snap.Brokers[at].Stale.IsZero():
+		why = snap.Brokers[at].Stale.Readable()
+	case at >= 0 && snap.Brokers[at].Unhealthy != "" && !l.Extensible():
+		why = "it is unhealthy, and its load report omits the bundles that it cannot load; --execute moves those too"
+	default:
+		return nil
+	}
+	return []plan.LeftOut{{Broker: id, Why: drain.NotTold.Because(plan.S("broker", id), plan.S("error", why))}}
 }
 
 // End ends following the cluster.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
 )
 
 func (m *mockCluster) owned(broker int) (n int) {
@@ -77,6 +78,25 @@ func TestOnlyAJoiningBrokerIsCheckedInABalancedCluster(t *testing.T) {
 		m.with(func() { m.brokers = all })
 		if time.Sleep(time.Minute); before != 0 || p.take()["health"] != 1 {
 			t.Errorf("%d health checks before a broker joined, and not exactly one afterwards", before)
+		}
+	})
+}
+
+func TestDryRunsSeeAFaultyBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMock(4, 8, 8)
+		m.faults = map[int]map[string]int{3: {"health": 500}}
+		p, err := m.connect(t.Context())
+		must(t, err)
+		l, err := operate.On(p.conn).Live(t.Context())
+		must(t, err)
+		defer l.End()
+		snap := l.Vetted(t.Context(), engine.State{})
+		if len(l.Warnings) != 1 || l.Warnings[0].Broker != m.brokers[3] {
+			t.Errorf("warnings: %v", l.Warnings)
+		}
+		if healthy, faulty := l.Doubt(snap, m.brokers[0]), l.Doubt(snap, m.brokers[3]); healthy != nil || faulty == nil {
+			t.Errorf("doubts about a healthy broker: %v; about the unhealthy one: %v", healthy, faulty)
 		}
 	})
 }
