@@ -68,14 +68,14 @@ func (a *projection) addOutlooks(peaks []peak, surges [][]surge) {
 }
 
 // unthrottle raises the traffic of saturated brokers, which serve less than their clients ask for. That is only a
-// presumption, so each one's measured utilization becomes the ceiling for the brokers that relieve it.
+// presumption, so each one's utilization without it becomes the ceiling for the brokers that relieve it.
 func (a *projection) unthrottle(o *outlook) {
 	for i := range a.brokers {
-		if u := a.utilization(i, a.latest().broker(i)); a.scale.Saturated(i) && u > a.scale.Limit {
+		if a.scale.Saturated(i) && a.utilization(i, a.latest().broker(i)) > a.scale.Limit {
 			if a.ceiling == nil {
 				a.ceiling, o.surge = make([]float64, len(a.brokers)), map[int32]loadmodel.Traffic{}
 			}
-			a.ceiling[i] = u
+			a.ceiling[i] = a.utilization(i, o.brokers[i])
 		}
 	}
 	for b := int32(0); a.ceiling != nil && int(b) < len(a.owner); b++ {
@@ -87,10 +87,21 @@ func (a *projection) unthrottle(o *outlook) {
 }
 
 // inherits reports whether a broker, with one more bundle or none, would only take over a saturated one's overload.
-func (a *projection) inherits(broker, gained, saturated int32) bool {
-	o := &a.outlooks[0]
-	return a.ceiling != nil && a.ceiling[saturated] > 0 &&
-		a.utilization(int(broker), o.brokers[broker].Plus(a.expected(o, gained))) >= a.ceiling[saturated]
+func (p *planner) inherits(broker, gained, saturated int32) bool {
+	if p.ceiling == nil || p.ceiling[saturated] == 0 {
+		return false
+	}
+	o := &p.outlooks[0]
+	t := o.brokers[broker]
+	if gained != none {
+		t = t.Plus(p.traffic(o.rates, gained))
+	}
+	for _, b := range p.served[broker] {
+		if presumed, ok := o.surge[b]; ok {
+			t = t.Plus(p.traffic(o.rates, b)).Minus(presumed)
+		}
+	}
+	return exact(p.utilization(int(broker), t)-p.ceiling[saturated]) >= 0
 }
 
 // commonOverhead is the median utilization that is not load. Using each broker's own would turn the noise of CPU
