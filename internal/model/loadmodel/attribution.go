@@ -122,7 +122,7 @@ func (s *step) residualIsDue(broker int, residual float64, priced bool) bool {
 		b.ResidualSince, b.ResidualBytes = now, bytes
 	}
 	b.Residual = residual
-	unwatched := s.first || overloaded && now-s.past.At > SettlingTime(s.snap.Settings) // it may have lasted for long
+	unwatched := s.first || overloaded && s.unwatched() // it may have lasted for long
 	return unwatched && (residual > 0 || s.anyOverloaded()) && !s.lagging() ||
 		s.tested[broker] && (known || overloaded && residual > 0) || now-b.ResidualSince >= residualHold(s.snap, overloaded)
 }

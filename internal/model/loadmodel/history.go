@@ -17,14 +17,15 @@ const (
 	saturation = 0.95
 )
 
-// followLimits starts the averages of new brokers, and of those whose limits have changed. An estimate shows only
-// utilization, so everything that was learned from it is converted to the new limits.
+// followLimits starts the averages of new brokers, of those whose limits have changed, and of all after a time without
+// observations. An estimate shows only utilization, so everything that was learned from it is converted to the new
+// limits.
 func (s *step) followLimits() {
 	factors := make([]float64, len(s.brokers))
 	for i := range s.brokers {
 		b, x := &s.brokers[i], &s.latest[i]
 		_, seen := s.past.Brokers[s.snap.Brokers[i].ID]
-		if factors[i] = 1; !x.ok || seen && b.Limit == x.limit {
+		if factors[i] = 1; !x.ok || seen && b.Limit == x.limit && !s.unwatched() {
 			continue
 		}
 		for r := range b.Usage {
@@ -41,7 +42,9 @@ func (s *step) followLimits() {
 			factors[i] = x.limit[CPU] / b.Limit[CPU]
 			b.Attributed, b.Background = b.Attributed*factors[i], b.Background*factors[i]
 		}
-		b.Limit = x.limit
+		if b.Limit = x.limit; s.unwatched() {
+			b.Attributed = 0 // its costly bundles may have left or been deleted long ago
+		}
 	}
 	for i := range s.brokers {
 		if s.latest[i].ok {
@@ -49,12 +52,19 @@ func (s *step) followLimits() {
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.h.Bundles)) {
-		if owner, cost := ownerOf(s.snap, name), s.h.Bundles[name]; owner >= 0 && factors[owner] != 1 {
+		owner, cost := ownerOf(s.snap, name), s.h.Bundles[name]
+		if owner >= 0 && factors[owner] != 1 {
 			cost.CPU *= factors[owner]
 			s.setBundle(name, cost)
 		}
+		if owner >= 0 && s.latest[owner].ok && s.unwatched() {
+			s.brokers[owner].Attributed += cost.CPU
+		}
 	}
 }
+
+// unwatched reports whether the previous observation is too old to say anything about the present load.
+func (s *step) unwatched() bool { return s.snap.Now-s.past.At > SettlingTime(s.snap.Settings) }
 
 func (s *step) averaged(broker int) sample { return averaged(s.latest[broker], &s.brokers[broker]) }
 

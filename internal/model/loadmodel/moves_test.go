@@ -4,6 +4,7 @@ import (
 	"math"
 	"testing"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 )
@@ -38,5 +39,25 @@ func TestADiscountLeavesWithTheTraffic(t *testing.T) {
 	tracker.Observe(snap)
 	if got := loadmodel.Of(snap).Utilization(0); got < 0.07 || got > 0.08 {
 		t.Errorf("utilization with a quarter of the traffic = %.3f, want a quarter of 0.3", got)
+	}
+}
+
+// Ballast was stopped for some minutes, and another workload with costly bundles has replaced the one that it knew.
+func TestOldAveragesDoNotPriceANewWorkload(t *testing.T) {
+	workload := func(namespace string, mb, excess float64) *balance.Snapshot {
+		c := loadtest.New(8, 8, 8)
+		for i := range 12 {
+			c.Add(namespace, i%3, mb/4, 1)
+		}
+		c.Background[0] = excess
+		return c.Snapshot()
+	}
+	before, snap := loadmodel.Reconciled(workload("t/old", 60, 480)), workload("t/new", 100, 320)
+	before.History.At -= 240_000
+	var tracker loadmodel.Tracker
+	tracker.Adopt(before.History)
+	tracker.Observe(snap)
+	if m := loadmodel.Of(snap); math.Abs(m.Traffic(0).CPU-320) > 10 || m.Traffic(1).CPU != 0 {
+		t.Errorf("CPU beyond traffic: %.0f and %.0f, want 320 and 0", m.Traffic(0).CPU, m.Traffic(1).CPU)
 	}
 }
