@@ -27,7 +27,7 @@ func TestConstantMovesDoNotHideUsageForever(t *testing.T) {
 	}
 }
 
-// A real broker used as much CPU as two others with half its traffic, and was modelled at 0% once most of that had left.
+// A real broker had twice the traffic of two others at the same CPU, and was modelled at 0% once most of that had left.
 func TestADiscountLeavesWithTheTraffic(t *testing.T) {
 	c := loadtest.New(8, 8, 8).Add("t/a", 0, 30, 1).Add("t/a", 0, 90, 1).Add("t/a", 1, 60, 1).Add("t/a", 2, 60, 1)
 	c.Background[0] = -240
