@@ -70,7 +70,7 @@ func (st *State) advise(a *projection, snap *balance.Snapshot, tolerance float64
 		owners = nil // no bundle can be too large
 	}
 	for i, at := range owners {
-		if at < 0 || a.excess[at] <= tolerance || len(told) == mostAdvice {
+		if at < 0 || a.excess[at] <= tolerance || len(told) == maxListed {
 			continue
 		}
 		if a.scale.LoadAt(int(at), a.traffic(a.latest().cost, int32(i))) < a.fair[a.pools.group[at]]/2 {
@@ -104,9 +104,6 @@ type confined struct {
 	load             float64 // as a part of what they would carry if all served everything
 }
 
-// tight is from which load on that is worth saying.
-const tight = 1.25
-
 func (a *projection) confined() (out []confined) {
 	if a.pools.groups < 2 {
 		return nil
@@ -131,12 +128,9 @@ func (a *projection) confined() (out []confined) {
 			continue
 		}
 		g := a.pools.group[first]
-		if load := exact(a.fair[g] / overall); load > tight && bundles[c] > 0 {
+		if load := exact(a.fair[g] / overall); load > advise.Even && bundles[c] > 0 {
 			out = append(out, confined{class.policy, bundles[c], len(a.pools.members[g]), load})
 		}
 	}
 	return out
 }
-
-// mostAdvice is how many pieces of advice are remembered.
-const mostAdvice = 20

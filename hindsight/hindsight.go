@@ -13,9 +13,6 @@ import (
 // balance.Placer; its states are *State.
 type Strategy struct{ Rules Rules }
 
-// resumeWithin is how long after its last progress a partly executed plan is continued without a new trigger.
-const resumeWithin = 2 * time.Minute
-
 // Shed implements balance.Shedder.
 func (s *Strategy) Shed(snap *balance.Snapshot, state balance.State, trace *plan.Trace) (plan.Plan, balance.State) {
 	st := stateOf(state)
@@ -111,7 +108,8 @@ type cycle struct {
 // plan runs the stages that have something to do.
 func (c *cycle) plan(trace *plan.Trace) []plan.Decision {
 	st, quiet := c.st, c.since < c.Rules.Quiet
-	resume := st.Open > 0 && (!quiet || st.Progress > st.Changed) && c.snap.Now-st.Progress < resumeWithin.Milliseconds()
+	resume := st.Open > 0 && (!quiet || st.Progress > st.Changed) && // a partly executed plan needs no new trigger
+		c.snap.Now-st.Progress < 2*loadmodel.UsageInterval(c.snap.Settings)
 	resumeSkew, resumeCounts := resume && st.Rebalancing, resume && st.Spreading
 	st.Open, st.Rebalancing, st.Spreading, st.Unfinished = 0, false, false, st.Unfinished && c.inFlight()
 	skewed, crowded := slices.Contains(c.skew.due, true), !quiet && c.countsSkewed()

@@ -30,7 +30,7 @@ func (c *cycle) judge() []plan.Trigger {
 		}
 		wait := c.scale.Pending(i)
 		if since, ok := c.unexplained[id]; ok && wait == 0 {
-			wait = max(0, since+unexplainedDelay.Milliseconds()-c.snap.Now)
+			wait = max(0, since+unexplainedDelay(c.snap)-c.snap.Now)
 		}
 		if x.State, x.Wait = plan.Overloaded, 0; wait > 0 && c.utilization(i, t) <= c.scale.Limit {
 			x.State, x.Wait = plan.Confirming, wait

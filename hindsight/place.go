@@ -6,6 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // counter is what placements on one snapshot share: the projection as it is with what was placed so far.
@@ -69,15 +70,12 @@ type placed struct {
 	at     int64
 }
 
-// unseen is how long, in ms, a placement may take to show in snapshots.
-const unseen = 30_000
-
 // recall enters what was placed and does not show yet: a burst of placements is faster than the news of it.
 func (c *counter) recall(st *State) {
 	for _, bundle := range slices.Sorted(maps.Keys(st.placed)) {
 		p := st.placed[bundle]
 		i, to := c.snap.BundleIndex(bundle), c.snap.BrokerIndex(p.broker)
-		if c.snap.Now-p.at > unseen || to < 0 || i >= 0 && c.snap.Bundles[i].Owner == p.broker {
+		if c.snap.Now-p.at > loadmodel.ReportDelay || to < 0 || i >= 0 && c.snap.Bundles[i].Owner == p.broker {
 			delete(st.placed, bundle)
 			continue
 		}

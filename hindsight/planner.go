@@ -208,10 +208,10 @@ func (p *planner) account(broker, bundle int32, series []float64, sign float64) 
 	return p.level[broker] - before
 }
 
-// told is how many brokers a trace names that no move is about: those with least, which could have taken most.
-const told = 30
+// maxListed bounds the advice of a plan, and the brokers that its trace names without a move.
+const maxListed = 30
 
-// others tells of the brokers that no move is about.
+// others names the least loaded brokers that no move involves: they could have taken most.
 func (p *planner) others(trace *plan.Trace) {
 	busy := make([]bool, len(p.brokers))
 	for _, m := range p.moves {
@@ -224,7 +224,7 @@ func (p *planner) others(trace *plan.Trace) {
 		}
 	}
 	slices.SortStableFunc(rest, func(i, j int) int { return cmp.Compare(p.level[i], p.level[j]) })
-	for _, i := range rest[:min(len(rest), told)] {
+	for _, i := range rest[:min(len(rest), maxListed)] {
 		trace.Skip("", p.brokers[i], "", trace.Because(TakesNone, plan.S("broker", p.brokers[i]),
 			plan.N("load", p.percentOfFair(i, p.level[i]))))
 	}

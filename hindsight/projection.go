@@ -58,7 +58,7 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 		noise: make([]float64, n), risk: make([]float64, n), active: make([]bool, n), size: make([][]float64, n)}
 	a.overhead = a.commonOverhead()
 	a.hedge(snap)
-	a.trackUnexplained(unexplained, snap.Now)
+	a.trackUnexplained(unexplained, snap)
 	a.counts = [...]counted{a.newCounted(forTopics, b.topics, b.topicSums, minTopicGap),
 		a.newCounted(forConnections, b.clients, b.clientSums, minConnectionGap)}
 	a.closeBrokers(snap, resting)

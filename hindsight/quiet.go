@@ -11,16 +11,13 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
-// patience is the skew above which the wait for further restarts gets shorter.
-const patience = 0.15
-
 // wait is how long a skew is tolerated after brokers joined or left. In a rolling restart it is the whole quiet time:
 // the empty broker is about to get the bundles of the next one, and filling it first would overload it.
 func (st *State) wait(quiet time.Duration, skew float64) time.Duration {
 	if len(st.lostWithin(st.Changed, 2*quiet)) > 1 {
 		return quiet
 	}
-	return time.Duration(float64(quiet) * min(1, patience/max(skew, patience)))
+	return time.Duration(float64(quiet) * placement.Patience(skew))
 }
 
 // restartOver reports whether a single broker left, once, and is back.

@@ -50,7 +50,6 @@ func Placers(managers []string) []balance.Entry[balance.NewPlacer] {
 // The constants of the rules.
 const (
 	goal       = 0.01 // of its part: where a broker that is relieved should end above it at most
-	sure       = 3    // times what noise may make of an excess has a broker to have more than is tolerated
 	idle       = 0.5  // of its part: a broker with less is filled
 	filled     = 0.9  // of its part: how far
 	worth      = 0.3  // an exchange spares at least this part of the excess

@@ -15,7 +15,7 @@ import (
 // Each special case names, in parentheses, the scoreboard scenario, trace or test that gets worse without it.
 const (
 	busyLoad = 0.45  // of the overload threshold: below this fair load, tolerances widen
-	sigmas   = 3     // volatilities added to the tolerance
+	sigmas   = 3     // standard deviations, of noise and of volatility, added to the tolerance
 	drift    = 0.015 // volatility beyond this counts twice in recent minutes: fast changes revert (noisy-day)
 
 	maxMargin = 0.9 // however volatile the traffic, baselines at about twice the fair share are fixed
@@ -81,7 +81,7 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 		if a.age < remembered { // the previous leader had a history to judge by (TestFailoverCausesNoMoves)
 			lasting = max(lasting, st.inherited[id])
 		}
-		allowance := sure*a.noise[i] + a.doubt(i)
+		allowance := sigmas*a.noise[i] + a.doubt(i)
 		skew, x := a.excess[i]-allowance, &t.brokers[i]
 		if *x = (plan.Trigger{State: plan.Balanced, Threshold: 1 + allowance + lasting, Wait: never}); !a.active[i] {
 			x.State = plan.Idle

@@ -1,18 +1,20 @@
 package hindsight
 
 import (
-	"time"
-
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
-// unexplainedDelay outlasts any offset between a broker's usage and traffic windows.
-const unexplainedDelay = 4 * time.Minute
+// unexplainedDelay, in ms, outlasts any offset between a broker's usage and traffic windows.
+func unexplainedDelay(snap *balance.Snapshot) int64 {
+	return 2 * (loadmodel.UsageInterval(snap.Settings) + loadmodel.Interval(snap.Settings))
+}
 
 // trackUnexplained finds the brokers that are overloaded by usage outside their bundles' statistics, such as offloading
 // or a protocol handler. Once that has lasted, their risk follows their own utilization and they receive nothing.
 // before is the previous cycle's result: since when, in Unix ms, by broker id.
-func (a *projection) trackUnexplained(before map[string]int64, now int64) {
+func (a *projection) trackUnexplained(before map[string]int64, snap *balance.Snapshot) {
 	a.burdened = make([]bool, len(a.brokers))
 	for i, id := range a.brokers {
 		t := a.latest().broker(i)
@@ -23,11 +25,11 @@ func (a *projection) trackUnexplained(before map[string]int64, now int64) {
 			continue
 		}
 		if !known {
-			since = now
+			since = snap.Now
 		}
 		if a.unexplained == nil {
 			a.unexplained = map[string]int64{}
 		}
-		a.unexplained[id], a.burdened[i] = since, now-since >= unexplainedDelay.Milliseconds()
+		a.unexplained[id], a.burdened[i] = since, snap.Now-since >= unexplainedDelay(snap)
 	}
 }

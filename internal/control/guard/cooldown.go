@@ -6,6 +6,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
 // Cooldowns.
@@ -59,10 +60,6 @@ func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
 	return plan.Reason{}, 0
 }
 
-// patient is by how much more than most others a broker may carry for its size, a fraction, for its bundles to rest
-// in full. With twice as much they rest half as long: who burns cannot wait for what came a moment ago.
-const patient = 0.15
-
 // shortestCooldown is the time, in ms, until a bundle's new owner has measured it for a whole interval.
 func (c *check) shortestCooldown() int64 { return 2 * loadmodel.Interval(c.snap.Settings) }
 
@@ -83,7 +80,7 @@ func (c *check) coolDown(broker string) int64 {
 		c.medianLoad = max(loads[(len(loads)-1)/2], 1e-12)
 	}
 	above := m.LoadAt(i, c.carried(i))/c.medianLoad - 1
-	rest := float64(c.lim.BundleCoolDown) * min(1, patient/max(above, patient))
+	rest := float64(c.lim.BundleCoolDown) * placement.Patience(above)
 	return min(max(int64(rest), c.shortestCooldown()), c.lim.BundleCoolDown)
 }
 

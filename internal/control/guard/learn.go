@@ -10,10 +10,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/drain"
 )
 
-// leastRest (ms) is what a shorter rest after failures counts as where they are remembered: a move may take as long to
-// fail again.
-const leastRest = 60_000
-
 // Learn returns the state after a decision was tried. Entries that no rule asks for any more are dropped. The state
 // that goes in is not changed.
 func Learn(st State, o Outcome, lim Limits) State {
@@ -61,7 +57,7 @@ func (st *State) forgetFailures(now int64, lim Limits) {
 	failed, failures := map[string]int64{}, map[string]int{}
 	for bundle, at := range st.Failed {
 		age := now - max(at, min(st.Pace.BackOffUntil, at+maxBackOff))
-		if n := st.Failures[bundle]; age < 2*max(lim.FailureCoolDown, leastRest) || n > 1 && age < maxPause {
+		if n := st.Failures[bundle]; age < 2*max(lim.FailureCoolDown, firstBackOff) || n > 1 && age < maxPause {
 			failed[bundle], failures[bundle] = at, n
 		}
 	}

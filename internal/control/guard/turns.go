@@ -23,8 +23,7 @@ var (
 )
 
 const (
-	maxHops      = 16     // moves that are remembered of a bundle
-	maxSwings    = 16     // rounds that are remembered of a broker
+	maxHistory   = 16     // moves that are remembered of a bundle, and rounds of a broker
 	maxTrails    = 10_000 // bundles that are remembered
 	minRestShare = 20     // a slowed rest is at least this part of the window
 )
@@ -144,7 +143,7 @@ func (st *State) follow(d plan.Decision, to string, now int64, lim Limits) {
 		trail = nil
 	}
 	trail = append(trail, Hop{At: now, From: d.Source, To: to})
-	trail = trail[max(0, len(trail)-maxHops):]
+	trail = trail[max(0, len(trail)-maxHistory):]
 	st.Trails = with(st.Trails, d.Bundle, trail)
 	st.rest(d.Bundle, returns(trail), now, lim)
 }
@@ -168,7 +167,7 @@ func (st *State) swing(id string, net float64, now int64, lim Limits) {
 	} else {
 		swings = append(swings, Swing{Round: round, At: now, Net: net})
 	}
-	swings = swings[max(0, len(swings)-maxSwings):]
+	swings = swings[max(0, len(swings)-maxHistory):]
 	st.Swings = with(st.Swings, id, swings)
 	// The round that goes on may still cancel out.
 	st.rest(id, reversals(swings), now, lim)

@@ -20,10 +20,11 @@ var (
 			"so at most {filled} of {brokers} brokers serve them; split the bundles that hold them"}
 )
 
-const (
-	perBroker = 4    // bundles per broker that an evenly spread namespace should have
-	evenWorst = 1.25 // most loaded to mean broker that passes for even
-)
+// perBroker is how many bundles per broker an evenly spread namespace should have.
+const perBroker = 4
+
+// Even is the highest ratio of a load to the mean that needs no advice.
+const Even = 1.25
 
 // namespace is what the snapshot holds of one namespace.
 type namespace struct {
@@ -72,7 +73,7 @@ func (ns *namespace) advice(snap *balance.Snapshot, brokers int, share float64, 
 	worst := math.Ceil(n/b) * b / n
 	needed = min(needed, int(snap.Settings.LoadBalancerNamespaceMaximumBundles))
 	var out []plan.LeftOut
-	if ns.bundles < needed && (ns.bundles < brokers || worst > evenWorst) {
+	if ns.bundles < needed && (ns.bundles < brokers || worst > Even) {
 		out = append(out, plan.LeftOut{Bundle: ns.name, Why: FewBundles.Because(plan.N("bundles", ns.bundles),
 			plan.N("brokers", brokers),
 			plan.N("worst", worst), plan.N("share", math.Round(1000*share)/10), plan.N("needed", needed))})

@@ -65,7 +65,7 @@ func (s *step) attribute(p *prices) {
 		return
 	}
 	if len(s.past.Bundles) == 0 {
-		s.h.ProvisionalUntil = s.snap.Now + Interval(s.snap.Settings) + reportDelay
+		s.h.ProvisionalUntil = s.snap.Now + Interval(s.snap.Settings) + ReportDelay
 	}
 	snap := *s.snap
 	snap.History = s.h
@@ -137,9 +137,9 @@ func (s *step) anyOverloaded() bool {
 // residualHold is how long a residual must last, in ms: beyond the next statistics, or several of them.
 func residualHold(snap *balance.Snapshot, overloaded bool) int64 {
 	if overloaded {
-		return usageInterval(snap.Settings) + reportDelay/2
+		return UsageInterval(snap.Settings) + ReportDelay/2
 	}
-	return patience * usageInterval(snap.Settings)
+	return patience * UsageInterval(snap.Settings)
 }
 
 // Pending returns the time, in ms, until the model accounts for an overload that a broker reports: until the reports
@@ -148,7 +148,7 @@ func (s *Scale) Pending(broker int) int64 {
 	until := int64(0)
 	switch b := s.snap.History.Brokers[s.snap.Brokers[broker].ID]; {
 	case b.MovedAt != 0:
-		until = b.MovedAt + 2*usageInterval(s.snap.Settings) + reportDelay
+		until = b.MovedAt + 2*UsageInterval(s.snap.Settings) + ReportDelay
 	case b.ResidualSince != 0:
 		until = b.ResidualSince + residualHold(s.snap, true)
 	default:

@@ -42,9 +42,7 @@ func (s *step) followLimits() {
 			factors[i] = x.limit[CPU] / b.Limit[CPU]
 			b.Attributed, b.Background = b.Attributed*factors[i], b.Background*factors[i]
 		}
-		if b.Limit = x.limit; s.unwatched() {
-			b.Attributed = 0 // its costly bundles may have left or been deleted long ago
-		}
+		b.Limit = x.limit
 	}
 	for i := range s.brokers {
 		if s.latest[i].ok {
@@ -57,8 +55,23 @@ func (s *step) followLimits() {
 			cost.CPU *= factors[owner]
 			s.setBundle(name, cost)
 		}
-		if owner >= 0 && s.latest[owner].ok && s.unwatched() {
-			s.brokers[owner].Attributed += cost.CPU
+	}
+	if s.unwatched() { // costly bundles may have left or been deleted long ago
+		s.restartAttributed()
+	}
+}
+
+// restartAttributed sets the brokers' averages of attributed CPU to the cost of the bundles that they own now.
+func (s *step) restartAttributed() {
+	sums := make([]float64, len(s.brokers))
+	for _, name := range slices.Sorted(maps.Keys(s.h.Bundles)) {
+		if owner := ownerOf(s.snap, name); owner >= 0 {
+			sums[owner] += s.h.Bundles[name].CPU
+		}
+	}
+	for i, sum := range sums {
+		if s.latest[i].ok {
+			s.brokers[i].Attributed = sum
 		}
 	}
 }
@@ -118,7 +131,7 @@ func (s *step) completeFirstMeasurement(broker int) {
 	if was.Idle() {
 		return
 	}
-	early := s.snap.Now-b.Since <= usageInterval(s.snap.Settings)+reportDelay
+	early := s.snap.Now-b.Since <= UsageInterval(s.snap.Settings)+ReportDelay
 	for r, usage := range x.usage {
 		if same := usage * was.Bytes() / max(was.Bytes(), x.traffic.Bytes(), s.tallies[broker].sum); b.Usage[r] == 0 {
 			b.Usage[r] = usage

@@ -23,7 +23,7 @@ const (
 // different sets of bundles, which says nothing about what either costs.
 func (s *step) followMoves(p *prices) {
 	snap, moved := s.snap, make([]Traffic, len(s.brokers))
-	interval := usageInterval(snap.Settings)
+	interval := UsageInterval(snap.Settings)
 	move := func(was *balance.Bundle, owner string) {
 		t := adjustedReading(was, s.past).Traffic
 		t.CPU = s.past.Bundles[was.Name].CPU
@@ -79,7 +79,7 @@ func (s *step) followMoves(p *prices) {
 	}
 	for i := range s.brokers {
 		b := &s.brokers[i]
-		overdue := b.MovedAt != 0 && snap.Now-b.SettlingSince >= patience*(2*interval+reportDelay)
+		overdue := b.MovedAt != 0 && snap.Now-b.SettlingSince >= patience*(2*interval+ReportDelay)
 		if s.tested[i] = overdue || s.tested[i] && !(waiting && s.inExperiment(i)); s.tested[i] || b.MovedAt == 0 {
 			b.SettlingSince, b.MovedAt, b.Shed = 0, 0, [3]float64{}
 		}

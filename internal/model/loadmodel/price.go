@@ -98,7 +98,7 @@ func plausibleCPU(t Traffic) float64 { return maxCPUPerByte*t.Bytes() + maxCPUPe
 // timesCounted returns how often brokers count each byte of their traffic. That is once, unless all busy ones agree on
 // more. It is less if their measurement began before the traffic did, which would otherwise hide the writes to bookies.
 func timesCounted(samples []sample) float64 {
-	const busy, agree, least = 0.05, 1.15, 0.1
+	const busy, least = 0.05, 0.1
 	var times []float64
 	for i := range samples {
 		if s := &samples[i]; s.ok && s.traffic.BytesIn*kbitPerByte > busy*s.limit[BandwidthIn]/maxInterfaces &&
@@ -107,9 +107,9 @@ func timesCounted(samples []sample) float64 {
 		}
 	}
 	switch x := median(times, 1); {
-	case len(times) < 2 || x < least || x >= agree*times[0]:
+	case len(times) < 2 || x < least || x >= (1+steady)*times[0]:
 		return 1
-	case x < 1/agree:
+	case x < 1/(1+steady):
 		return x
 	default:
 		return min(math.Round(x), maxInterfaces)

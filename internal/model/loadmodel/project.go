@@ -127,13 +127,10 @@ var AssumedToMove = plan.Code{ID: "USAGE_UNEXPLAINED",
 var DemandUnknown = plan.Code{ID: "DEMAND_UNKNOWN",
 	Template: "{broker} was saturated when last measured, so its clients may need more than the prediction assumes"}
 
-// noteworthy is the fraction of a broker's capacity from which a prediction mentions unexplained usage.
-const noteworthy = 0.05
-
 // Caveat names the broker with the most unexplained usage, or else a saturated one, among the given brokers or among
 // all if none is given. It is the zero value if there is too little to matter.
 func (m *Model) Caveat(brokers ...string) plan.Reason {
-	most, why := noteworthy, plan.Reason{}
+	most, why := noiseCPU, plan.Reason{}
 	for i, id := range m.snap.BrokerIDs() {
 		if !m.Known(i) || len(brokers) > 0 && !slices.Contains(brokers, id) {
 			continue

@@ -35,15 +35,15 @@ func Interval(set *settings.Settings) int64 {
 	return 1000 * set.StatsUpdateFrequencyInSecs
 }
 
-// reportDelay is the longest time, in ms, from a broker's measurement until a snapshot shows it.
-const reportDelay = 30_000
+// ReportDelay is the longest time, in ms, from a broker's measurement until a snapshot shows it.
+const ReportDelay = 30_000
 
 // SettlingTime is how long, in ms, a move or another change can distort bundle statistics and totals: the interval in
 // which it happens, the next one, and the report. set may be nil.
-func SettlingTime(set *settings.Settings) int64 { return 2*Interval(set) + reportDelay }
+func SettlingTime(set *settings.Settings) int64 { return 2*Interval(set) + ReportDelay }
 
-// usageInterval is the longer of the intervals of traffic and of CPU and NIC usage, in ms.
-func usageInterval(set *settings.Settings) int64 {
+// UsageInterval is the longer of the intervals of traffic and of CPU and NIC usage, in ms. set may be nil.
+func UsageInterval(set *settings.Settings) int64 {
 	if set == nil {
 		return Interval(nil)
 	}

@@ -12,14 +12,14 @@ import (
 // they have caught up, but only if it shows an overload that has outlasted a burst.
 
 // SurgeTime is how long, in ms, samples must show an overload before it counts. set may be nil.
-func SurgeTime(set *settings.Settings) int64 { return min(Interval(set), reportDelay/2) * 9 / 10 }
+func SurgeTime(set *settings.Settings) int64 { return min(Interval(set), ReportDelay/2) * 9 / 10 }
 
 // followSamples brings History.Surges up to date.
 func (s *step) followSamples() {
 	var heard []int
 	for i := range s.snap.Brokers {
 		b := &s.snap.Brokers[i]
-		if h := &s.brokers[i]; h.MovedAt > h.SampledAt || s.snap.Now-h.SampledAt > reportDelay {
+		if h := &s.brokers[i]; h.MovedAt > h.SampledAt || s.snap.Now-h.SampledAt > ReportDelay {
 			h.Capped = false
 		}
 		if b.Sample != nil && b.SampleHeard > s.brokers[i].SampledAt && s.latest[i].ok {
@@ -53,12 +53,12 @@ func (s *step) followSamples() {
 // only when the brokers have measured their usage after the moves.
 func (s *step) carrySurge(p *prices, name string, x load.Surge) (_ load.Surge, ok bool) {
 	i, set := s.snap.BundleIndex(name), s.snap.Settings
-	if i < 0 || s.snap.Now-x.At > 2*usageInterval(set)+SettlingTime(set) {
+	if i < 0 || s.snap.Now-x.At > 2*UsageInterval(set)+SettlingTime(set) {
 		return x, false
 	}
 	b, t := &s.snap.Bundles[i], trafficFrom(x.Traffic)
 	r := readingOf(b, s.h)
-	x.Covered = x.Covered || r.At-Interval(set)-reportDelay/2 >= x.Since ||
+	x.Covered = x.Covered || r.At-Interval(set)-ReportDelay/2 >= x.Since ||
 		r.At > x.At && r.Traffic.Bytes() >= t.Bytes()
 	estimate := s.h.Bundles[name].CPU
 	if !x.Covered {
@@ -75,7 +75,7 @@ func (s *step) applySample(p *prices, broker int) {
 	b := &s.snap.Brokers[broker]
 	x := s.summarize(b.ID, b.Sample)
 	rates, span := x.rates, x.span
-	if span < SurgeTime(s.snap.Settings) || s.snap.Now-b.SampleHeard > reportDelay ||
+	if span < SurgeTime(s.snap.Settings) || s.snap.Now-b.SampleHeard > ReportDelay ||
 		s.brokers[broker].State == load.Contradictory {
 		return
 	}

@@ -98,6 +98,13 @@ func Assess(snap *balance.Snapshot, scale *loadmodel.Scale, leaving ...string) C
 	return c
 }
 
+// Patience returns the fraction of a wait that applies to a broker with the given skew, its excess as a fraction of its
+// share. At twice the tolerable skew, it waits half as long.
+func Patience(skew float64) float64 {
+	const tolerable = 0.15
+	return tolerable / max(skew, tolerable)
+}
+
 // Probation returns how long a broker must stay after repeated losses before it receives bundles again.
 func Probation(losses int, unit time.Duration) time.Duration {
 	if losses < 2 {

@@ -28,14 +28,14 @@ var (
 	Unreadable = plan.Code{ID: "SPLIT_NO_STATISTICS", Template: "cannot choose a split boundary: {error}"}
 )
 
-// Durations in ms.
+// window is the time, in ms, in which brokers measure their load anew. An imbalance must outlast it before the first
+// split, and topic statistics are read once in it.
+func window(snap *balance.Snapshot) int64 { return loadmodel.UsageInterval(snap.Settings) }
+
+// Durations in windows.
 const (
-	lasting     = 60_000  // an imbalance must outlast a statistics window before the first split
-	maxGap      = 20_000  // for which the strategy may report something else without restarting that wait
-	followUp    = 180_000 // after a split, in which its parts must appear and further ones need not wait again
-	partTimeout = 30_000  // for which the move of a part is proposed
-	refresh     = 60_000  // between reads of topic statistics,
-	retry       = 300_000 // or this, if they showed that no split helps
+	followUp = 3 // after a split, in which its parts must appear and further ones need not wait again
+	retry    = 5 // between reads of topic statistics that showed that no split helps
 )
 
 // Planner holds the little state that splitting needs. None is stored: after a failover the strategy moves the parts
@@ -61,7 +61,7 @@ func (p *Planner) Observe(snap *balance.Snapshot, topics *Topics) *balance.Snaps
 	if p.Wanted = (Request{}); topics != nil {
 		p.Topics, p.ReadAt, p.Futile = topics, snap.Now, false
 	}
-	if snap.Now-p.ReadAt > retry+refresh {
+	if snap.Now-p.ReadAt > (retry+1)*window(snap) {
 		p.Topics = nil
 	}
 	p.Cuts = maps.Clone(p.Cuts)
@@ -109,7 +109,7 @@ func (p *Planner) Moves(snap *balance.Snapshot) (moves []plan.Decision) {
 	for _, parent := range slices.Sorted(maps.Keys(p.Cuts)) {
 		c := p.Cuts[parent]
 		i := snap.BundleIndex(c.Moves.Bundle)
-		if c.DoneAt == 0 || snap.Now-c.DoneAt > partTimeout || i < 0 || snap.Bundles[i].Owner != c.Source ||
+		if c.DoneAt == 0 || snap.Now-c.DoneAt > loadmodel.ReportDelay || i < 0 || snap.Bundles[i].Owner != c.Source ||
 			snap.BrokerIndex(c.Source) < 0 || snap.BrokerIndex(c.Destination) < 0 {
 			continue
 		}
@@ -125,12 +125,13 @@ func (p *Planner) Moves(snap *balance.Snapshot) (moves []plan.Decision) {
 // Splits plans splits in a cycle without moves. stuck says that the strategy found an imbalance worth fixing and no
 // move that helps. policies may be nil.
 func (p *Planner) Splits(snap *balance.Snapshot, policies *policy.View, stuck bool, trace *plan.Trace) []plan.Decision {
-	maps.DeleteFunc(p.Cuts, func(_ string, c Cut) bool { return c.DoneAt == 0 && snap.Now-c.PlannedAt > followUp })
-	if !p.due(snap.Now, stuck) && !(stuck && overloaded(snap)) {
+	w := window(snap)
+	maps.DeleteFunc(p.Cuts, func(_ string, c Cut) bool { return c.DoneAt == 0 && snap.Now-c.PlannedAt > followUp*w })
+	if !p.due(snap.Now, w, stuck) && !(stuck && overloaded(snap)) {
 		return nil
 	}
 	s := newSearch(snap, policies, trace)
-	if age := snap.Now - p.ReadAt; p.Topics == nil || age >= retry || age >= refresh && !p.Futile {
+	if age := snap.Now - p.ReadAt; p.Topics == nil || age >= retry*w || age >= w && !p.Futile {
 		p.Wanted = s.request()
 	}
 	if p.Topics == nil {
@@ -140,7 +141,7 @@ func (p *Planner) Splits(snap *balance.Snapshot, policies *policy.View, stuck bo
 		trace.Skip("", "", "", Unreadable.Because(plan.S("error", p.Topics.Error)))
 	}
 	cuts := s.cuts(p.Topics)
-	if p.Futile = len(cuts) == 0 && !s.incomplete; snap.Now-p.ReadAt > 2*refresh {
+	if p.Futile = len(cuts) == 0 && !s.incomplete; snap.Now-p.ReadAt > 2*w {
 		return nil // too old for a step that cannot be undone
 	}
 	var splits []plan.Decision
@@ -156,15 +157,15 @@ func (p *Planner) Splits(snap *balance.Snapshot, policies *policy.View, stuck bo
 // Interrupt restarts the wait for a lasting imbalance, after a cycle that planned moves or could not plan.
 func (p *Planner) Interrupt() { p.StuckSince = 0 }
 
-func (p *Planner) due(now int64, stuck bool) bool {
-	if !stuck && now-p.StuckAt > maxGap {
+func (p *Planner) due(now, window int64, stuck bool) bool {
+	if !stuck && now-p.StuckAt > loadmodel.ReportDelay { // the strategy may briefly report something else
 		p.Interrupt()
 	}
 	if stuck {
 		p.StuckSince, p.StuckAt = cmp.Or(p.StuckSince, now), now
 	}
 	// Follow-up splits do not extend their own window, or noise could keep them going.
-	return stuck && (p.Immediate || now-p.StuckSince >= lasting) || now-min(p.SplitAt, p.StuckAt) < followUp
+	return stuck && (p.Immediate || now-p.StuckSince >= window) || now-min(p.SplitAt, p.StuckAt) < followUp*window
 }
 
 // overloaded reports whether the most loaded broker is above the overload threshold and balance would end that. Its

@@ -17,8 +17,7 @@ const (
 	minGain      = 0.02 // of a fair share, by which a split must lower the busier of two brokers
 	minNeighbors = 0.15 // of a fair share: what the other topics beside a hot one must carry, short of an overload
 
-	maxSources    = 4 // brokers examined in a cycle
-	maxCandidates = 4 // bundles examined on each
+	maxExamined = 4 // brokers in a cycle, and bundles on each
 )
 
 // search plans the splits of one cycle.
@@ -61,7 +60,7 @@ func newSearch(snap *balance.Snapshot, policies *policy.View, trace *plan.Trace)
 		}
 	}
 	slices.SortFunc(s.sources, func(a, b int) int { return cmp.Or(cmp.Compare(m.Share(b), m.Share(a)), a-b) })
-	s.sources = s.sources[:min(len(s.sources), maxSources)]
+	s.sources = s.sources[:min(len(s.sources), maxExamined)]
 	return s
 }
 
@@ -69,7 +68,7 @@ func newSearch(snap *balance.Snapshot, policies *policy.View, trace *plan.Trace)
 func (s *search) candidates(broker int) (bundles []int) {
 	for _, i := range s.movable[broker] {
 		relief := s.load.Share(broker) - s.share(broker, s.load.Traffic(broker).Minus(s.load.Bundle(i)))
-		if b := &s.snap.Bundles[i]; b.Known && b.Stats.Topics > 1 && relief > 2*minGain && len(bundles) < maxCandidates {
+		if b := &s.snap.Bundles[i]; b.Known && b.Stats.Topics > 1 && relief > 2*minGain && len(bundles) < maxExamined {
 			bundles = append(bundles, i)
 		}
 	}
