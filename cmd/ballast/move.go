@@ -7,7 +7,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 )
 
@@ -28,7 +27,11 @@ owns it. Unlike an unload through the admin API, it respects isolation policies 
 			o.needs = func(broker string) bool { return broker == operate.BrokerID(to) }
 			return a.operate(cmd.Context(), o, func(l *operate.Live) ([]plan.Decision, []plan.LeftOut, error) {
 				if id := operate.BrokerID(to); !o.Execute && l.Look.Snapshot.BrokerIndex(id) >= 0 {
-					l.Vetted(cmd.Context(), engine.State{}, id)
+					orders, err := l.Ordered(cmd.Context())
+					if err != nil {
+						return nil, nil, err
+					}
+					l.Vetted(cmd.Context(), orders, id)
 				}
 				return l.Move(cmd.Context(), args[0], "--to", to, o.Why())
 			})
