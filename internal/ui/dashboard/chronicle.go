@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/status"
+	"github.com/ballast-lb/ballast/internal/ui/logtext"
 )
 
 // keptRecords is how many records of the decision log are kept for the pages; older ones are in the log.
@@ -35,6 +36,7 @@ type chronicle struct {
 	review  *engine.Review   // waits
 	begun   []engine.Record  // intents that have no outcome yet
 	absent  engine.Absences
+	costs   engine.Record // the newest checkpoint, reduced to its load model
 }
 
 func (c *chronicle) add(r engine.Record) {
@@ -44,6 +46,9 @@ func (c *chronicle) add(r engine.Record) {
 	if r.State != nil {
 		c.guard, c.drains, c.pause, c.review = r.State.Guard, r.State.Drains, r.State.Pause, r.State.Review
 		c.scaled, c.absent = r.State.Expected, r.State.Absent
+		if r.State.Model != nil {
+			c.costs = engine.Record{At: r.At, State: &engine.State{Model: r.State.Model}}
+		}
 		r.State = nil // nobody looks at the rest here
 	}
 	if r.Kind == engine.KindPlan && r.Epoch > c.epoch { // the record of its election has expired
@@ -126,6 +131,18 @@ func (c *chronicle) all() []engine.Record {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clip(c.records)
+}
+
+// explain is logtext.Explain. The records are kept without their checkpoints, so a bundle's cost is added here.
+func (c *chronicle) explain(f logtext.Filter) []string {
+	c.mu.Lock()
+	cost := logtext.Cost([]engine.Record{c.costs}, f.Bundle)
+	c.mu.Unlock()
+	lines := logtext.Explain(c.all(), f)
+	if cost != "" {
+		lines = slices.Insert(lines, 0, cost)
+	}
+	return lines
 }
 
 // standing is who leads, "" where nobody does, and which brokers are drained.

@@ -71,7 +71,7 @@ func (a *api) decisions() {
 			if err != nil {
 				return storyDocument{}, huma.Error422UnprocessableEntity(err.Error())
 			}
-			return storyDocument{in.What, logtext.Explain(a.hub.log.all(), f)}, nil
+			return storyDocument{in.What, a.hub.log.explain(f)}, nil
 		},
 	)
 	get(

@@ -8,8 +8,8 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 )
 
-// cost states the CPU that the newest checkpoint attributes to a bundle beyond its traffic, or returns "".
-func cost(records []engine.Record, bundle string) string {
+// Cost states the CPU that the newest checkpoint attributes to a bundle beyond its traffic, or returns "".
+func Cost(records []engine.Record, bundle string) string {
 	for _, r := range slices.Backward(records) {
 		if r.State == nil || r.State.Model == nil {
 			continue

@@ -35,7 +35,7 @@ func Explain(records []engine.Record, f Filter) []string {
 	t := &teller{}
 	switch {
 	case f.Bundle != "":
-		if line := cost(records, f.Bundle); line != "" {
+		if line := Cost(records, f.Bundle); line != "" {
 			t.lines = append(t.lines, line)
 		}
 		t.subject(records, f, f.Bundle)
