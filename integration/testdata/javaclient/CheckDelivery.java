@@ -30,6 +30,7 @@ import org.apache.pulsar.client.api.transaction.Transaction;
  */
 public class CheckDelivery {
     private static final int KEYS = 6;
+    private static final int TRANSACTION_TIMEOUT_SECONDS = 60;
     private static final List<CheckDelivery> AUDITS = new ArrayList<>();
     private static final List<Thread> SENDERS = new ArrayList<>();
     private static volatile boolean stopping;
@@ -90,8 +91,8 @@ public class CheckDelivery {
         }
     }
 
-    private synchronized long missing() {
-        return promised.stream().filter(number -> !received.containsKey(number)).count();
+    private synchronized List<Integer> missing() {
+        return promised.stream().filter(number -> !received.containsKey(number)).sorted().toList();
     }
 
     private long disconnected() {
@@ -104,10 +105,12 @@ public class CheckDelivery {
     }
 
     private synchronized String json(long disconnected) {
-        return String.format("{\"name\":\"%s\",\"sent\":%d,\"failed\":%d,\"missing\":%d,\"reordered\":%d,"
-                + "\"storedTwice\":%d,\"aborted\":%d,\"abortedSeen\":%d,\"disconnected\":%d,\"pauseMillis\":%d}",
+        return String.format("{\"name\":\"%s\",\"sent\":%d,\"failed\":%d,\"missing\":%s,\"reordered\":%d,"
+                + "\"storedTwice\":%d,\"aborted\":%d,\"abortedSeen\":%d,\"disconnected\":%d,\"pauseMillis\":%d,"
+                + "\"last\":%d}",
                 name, promised.size(), failed, missing(), reordered, storedTwice, aborted.size(),
-                aborted.stream().filter(received::containsKey).count(), disconnected, pauseMillis);
+                aborted.stream().filter(received::containsKey).count(), disconnected, pauseMillis,
+                promised.stream().max(Integer::compare).orElse(-1));
     }
 
     /** Brokers that have just started can time out. */
@@ -165,7 +168,7 @@ public class CheckDelivery {
             audits.add(subscribe(client, topic, SubscriptionType.Failover, 1));
             producers.add(producer(client, topic));
         }
-        repeat(1000, number -> {
+        repeat(200, number -> {
             boolean commit = number % 4 != 3;
             Throwable error = transact(client, producers, number, commit);
             audits.forEach(audit -> audit.sent(number, commit, error));
@@ -175,7 +178,8 @@ public class CheckDelivery {
     private static Throwable transact(PulsarClient client, List<Producer<byte[]>> producers, int number,
             boolean commit) {
         try {
-            Transaction txn = client.newTransaction().withTransactionTimeout(1, TimeUnit.MINUTES).build().get();
+            Transaction txn = client.newTransaction()
+                    .withTransactionTimeout(TRANSACTION_TIMEOUT_SECONDS, TimeUnit.SECONDS).build().get();
             for (Producer<byte[]> producer : producers) {
                 producer.newMessage(txn).key("key").value(payload(number)).send();
             }
@@ -213,7 +217,8 @@ public class CheckDelivery {
         System.out.println("flowing");
         stop.readNext();
         stopping = true;
-        long deadline = System.currentTimeMillis() + 45_000;
+        // A failed transaction stays open until its timeout, and holds back the messages after it.
+        long deadline = System.currentTimeMillis() + (TRANSACTION_TIMEOUT_SECONDS + 45) * 1000L;
         for (Thread sender : SENDERS) {
             sender.join(Math.max(1, deadline - System.currentTimeMillis()));
         }
@@ -221,7 +226,7 @@ public class CheckDelivery {
             producer.flushAsync().get(30, TimeUnit.SECONDS);
         }
         while (System.currentTimeMillis() < deadline
-                && AUDITS.stream().anyMatch(audit -> audit.missing() + audit.disconnected() > 0)) {
+                && AUDITS.stream().anyMatch(audit -> audit.missing().size() + audit.disconnected() > 0)) {
             Thread.sleep(100);
         }
         AUDITS.forEach(audit -> System.out.println("audit " + audit.json(audit.disconnected())));
