@@ -32,6 +32,9 @@ const (
 	surgeNIC = 2_500_000.0
 	// surgeCores is the quota of CPU-limited brokers. With half of it, an idle broker is already near calmLevel.
 	surgeCores = 0.3
+	// surgeGroup is how many messages a producer sends at once to CPU-limited brokers. Single messages at low rates
+	// cost so much more each that a surge, spread evenly, would overload all three brokers.
+	surgeGroup = 25
 	// surgeRest lets the brokers' one-minute averages forget what came before.
 	surgeRest = 65 * time.Second
 )
@@ -111,7 +114,11 @@ func startSurgeRig(t *testing.T, s surgeCase) *surgeRig {
 	r := &surgeRig{surgeCase: s, c: c, bytes: make([]float64, len(c.Brokers())),
 		calmRate: calmLevel * surgeNIC / (2 * surgeSize), surgeRate: surgeLevel * surgeNIC / (2 * surgeSize)}
 	r.layout = traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), Rate: 3 * r.calmRate})
-	r.load = traffic.Start(t, c.ServiceURL(), r.layout, traffic.Options{Size: surgeSize, Log: r.owners.Log()})
+	options := traffic.Options{Size: surgeSize, Log: r.owners.Log()}
+	if s.resource == "CPU" {
+		options.Size, options.Group = 512, surgeGroup
+	}
+	r.load = traffic.Start(t, c.ServiceURL(), r.layout, options)
 	r.sent = r.load.Sent()
 	r.load.AwaitFlow(t)
 	r.checkOwners(t)
@@ -124,7 +131,7 @@ func startSurgeRig(t *testing.T, s surgeCase) *surgeRig {
 
 // calibrateCPU finds the two message rates, which depend on the machine, and then limits the brokers.
 func (r *surgeRig) calibrateCPU(t *testing.T) {
-	r.calmRate, r.surgeRate = 200, 200
+	r.calmRate, r.surgeRate = 1500, 1500
 	r.load.SetRates(r.rates(-1))
 	time.Sleep(20 * time.Second) // for the JIT
 	measure := func(surging int) []float64 {
@@ -134,7 +141,7 @@ func (r *surgeRig) calibrateCPU(t *testing.T) {
 		time.Sleep(6 * time.Second)
 		return r.total(t).since(from)
 	}
-	r.calmRate = 50
+	r.calmRate = 500
 	for round := range 10 {
 		used := measure(0)
 		t.Logf("%.0f and %.0f msg/s use %s%% of the quota", r.surgeRate, r.calmRate, percents(used))

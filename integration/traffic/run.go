@@ -21,6 +21,7 @@ import (
 // Options of a run. The zero value will do.
 type Options struct {
 	Size  int           // bytes of a message's payload; 0 = 512
+	Group int           // messages that a producer sends back to back; 0 = 1
 	Drain time.Duration // how long Stop waits for messages that are still missing; 0 = 1 minute
 	Log   *slog.Logger  // the client library's log; nil = none
 
@@ -55,7 +56,8 @@ func Start(t testing.TB, url string, layout Layout, options Options) *Run {
 	for i, topic := range layout {
 		f := &flow{topic: topic}
 		f.stream = &loadgen.Stream{Topic: topic.Name, Subscriptions: max(topic.Subscriptions, 1),
-			Consumers: topic.Consumers, Batching: topic.Batching, Phase: float64(i) / float64(len(layout)), Observer: f}
+			Consumers: topic.Consumers, Batching: topic.Batching, Group: options.Group,
+			Phase: float64(i) / float64(len(layout)), Observer: f}
 		r.flows, streams = append(r.flows, f), append(streams, f.stream)
 	}
 	var err error

@@ -31,6 +31,7 @@ type Stream struct {
 	Subscriptions int
 	Consumers     int // per subscription; 0 = 1. With more than one, the subscription is shared
 	Batching      bool
+	Group         int     // messages that are sent back to back; 0 = 1
 	Phase         float64 // delays the first message by this fraction of an interval
 	Observer      Observer
 
@@ -143,7 +144,7 @@ func (g *Generator) Start() {
 func (s *Stream) pace(ctx context.Context, send func(ctx context.Context, seq int64, size int)) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	seq, due, last := int64(0), 1-s.Phase, time.Now() // due counts messages
+	seq, due, last := int64(0), 1-s.Phase, time.Now() // due counts groups
 	for {
 		select {
 		case <-ctx.Done():
@@ -152,11 +153,15 @@ func (s *Stream) pace(ctx context.Context, send func(ctx context.Context, seq in
 		}
 		now, sleep := time.Now(), maxSleep.Seconds()
 		if r := s.rate.Load(); r != nil && r.Messages > 0 {
-			due = min(due+r.Messages*now.Sub(last).Seconds(), 1+r.Messages*maxBacklog.Seconds())
-			for ; due >= 1 && ctx.Err() == nil; due, seq = due-1, seq+1 {
-				send(ctx, seq, r.Size)
+			rate := r.Messages / float64(max(s.Group, 1))
+			due = min(due+rate*now.Sub(last).Seconds(), 1+rate*maxBacklog.Seconds())
+			for ; due >= 1 && ctx.Err() == nil; due-- {
+				for range max(s.Group, 1) {
+					send(ctx, seq, r.Size)
+					seq++
+				}
 			}
-			sleep = min(sleep, (1-due)/r.Messages)
+			sleep = min(sleep, (1-due)/rate)
 		}
 		last = now
 		timer.Reset(max(time.Duration(sleep*float64(time.Second))+1, time.Millisecond))
