@@ -65,7 +65,8 @@ func (a *projection) explainCPU(snap *balance.Snapshot, broker int) (*plan.Code,
 
 // hedge makes an overloaded broker shed more than its presumed costs require, until its reports cover the moves. It
 // counts part of the presumed CPU as if it also stayed: it can be the host's, and on real brokers the last messages
-// are the cheapest (TestCPULimitedBrokerIsRelieved).
+// are the cheapest. The first ones are the dearest, so hedging more than half of its usage would overload the
+// destinations instead (TestCPULimitedBrokerIsRelieved).
 func (a *projection) hedge(snap *balance.Snapshot) {
 	const stays = 0.75
 	for i := 0; a.cpu != nil && i < len(a.brokers); i++ {
@@ -73,7 +74,7 @@ func (a *projection) hedge(snap *balance.Snapshot) {
 		top, _ := a.costliest(snap.Brokers[i].Bundles)
 		if top != none && h.Usage[loadmodel.CPU]*a.perUnit(i, loadmodel.CPU) > a.scale.Limit &&
 			!snap.History.Bundles[a.names[top]].Followed && a.cpu[top] < h.Attributed/2 {
-			a.scale.Background[i] += stays * h.Attributed
+			a.scale.Background[i] += stays * min(h.Attributed, h.Usage[loadmodel.CPU]/2)
 		}
 	}
 }

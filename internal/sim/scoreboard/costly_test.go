@@ -34,3 +34,26 @@ func TestUnexplainedCPUIsBalanced(t *testing.T) {
 		}
 	}
 }
+
+// On real brokers at 95%, 34% and 34%, moving three quarters of the unbatched producers left 55%, 85% and 85%.
+func TestLargeExcessIsNotHedgedInFull(t *testing.T) {
+	const each = 24
+	x := town{seed: 1, sizes: alike(3), bundles: 3 * each, load: 0.34, length: time.Minute}.scenario()
+	x.Settle = 7 * time.Minute
+	bundles, all := x.Config.Namespaces[0].Bundles, 0.0
+	for i := 0; i < len(bundles); i += 3 {
+		bundles[i].Traffic.CPU = 4 * (94.0 - 34) / each
+		all += bundles[i].Traffic.BytesIn
+	}
+	r, err := drive.Shipped{}.Run(t.Context(), x)
+	if err != nil {
+		t.Fatal(err)
+	}
+	moved := 0.0
+	for _, m := range r.Cluster.Moves() {
+		moved += m.Traffic.BytesIn / all
+	}
+	if moved < 0.5 || moved > 0.68 {
+		t.Errorf("%.2f of the broker's traffic moved, want up to two thirds", moved)
+	}
+}
