@@ -4,9 +4,13 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/topics"
 )
 
 func TestDecommissionFromTheCommandLine(t *testing.T) {
@@ -79,5 +83,26 @@ func TestDryRunDoesNotTakeASilentBrokerForEmpty(t *testing.T) {
 	out, stderr, code := ballast(t, environment, "drain", simulate.DemoBroker(2), "-o", "json")
 	if code == exitOK || !strings.Contains(out, "DRAIN_NOT_TOLD") {
 		t.Errorf("exit code %d: %s%s", code, out, stderr)
+	}
+}
+
+func TestDryRunOfAMoveWarnsOfAFlappingDestination(t *testing.T) {
+	t.Parallel()
+	c, environment := embeddedCluster(t, simulate.DemoCluster(1), simulate.EmbeddedOptions{SelfDriven: true})
+	now, flapping := time.Now().UnixMilli(), simulate.DemoBroker(3)
+	r := engine.Record{Version: engine.RecordVersion, At: now, Instance: "i", Epoch: 1, Seq: 1, Kind: engine.KindLeader,
+		Leader: &engine.Leadership{},
+		State:  &engine.State{Guard: guard.State{Lost: map[string]guard.Loss{flapping: {Times: 3, At: now}}}}}
+	pub, err := c.Log().Publisher(t.Context(), topics.Decisions, topics.PublishOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pub.Close()
+	if _, err := pub.Publish(t.Context(), r.Key(), mustJSON(r)); err != nil {
+		t.Fatal(err)
+	}
+	out, stderr, _ := ballast(t, environment, "move", "shop/orders/0x00000000_0x06666666", "--to", flapping, "-o", "json")
+	if !strings.Contains(out, "BROKER_FLAPPING") {
+		t.Errorf("no warning: %s%s", out, stderr)
 	}
 }
