@@ -113,6 +113,16 @@ func (c *cellReader) plain(digits string) (string, error) {
 	return strings.Replace(digits, ",", ".", 1), nil
 }
 
+var unitSuffix = regexp.MustCompile(`(?:^|[(\[])(\pL+ ?/ ?\pL+|[kKMGT]i?[bB]ps)[)\]]?$`)
+
+// unitIn returns the unit of a rate that a heading is or ends with, as in "orders (MB/s)", or "".
+func unitIn(heading string) string {
+	if m := unitSuffix.FindStringSubmatch(heading); m != nil && isValue("1 "+m[1]) {
+		return m[1]
+	}
+	return ""
+}
+
 func isValue(cell string) bool {
 	x, err := (&cellReader{dotIsDecimal: true}).value(cell)
 	return err == nil && !math.IsNaN(x)

@@ -1,6 +1,7 @@
 package scoreboard
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -13,6 +14,7 @@ const repeatedTimeAdvice = "export in UTC, with seconds, and with one line per t
 
 var (
 	timeName  = regexp.MustCompile(`(?i)^(time|date|date[ _]?time|time[ _]?stamp|ts)( ?\(.*\))?$`)
+	otherTime = regexp.MustCompile(`^Time \d+$`)
 	labelName = regexp.MustCompile(`(?i)^(topic|series|bundle|metric|name|field|legend)([ _]?name)?$`)
 )
 
@@ -36,16 +38,16 @@ func findTimeColumn(rows []row) (first, column int, ok bool) {
 
 // readColumns reads a file with a time column, and either a column per topic or a column of topic names.
 func (c *csvTrace) readColumns(rows []row, first, timeColumn int) error {
-	var header row
+	var header, units row
 	headerAt := first - 1
 	if first > 1 && timeName.MatchString(rows[first-2].cell(timeColumn)) &&
 		!timeName.MatchString(rows[first-1].cell(timeColumn)) {
-		headerAt-- // a line of units follows it
+		headerAt, units = headerAt-1, rows[first-1]
 	}
 	for i, r := range rows[:first] {
 		if i == headerAt && len(r.cells) > 1 {
 			header = r
-		} else {
+		} else if i != headerAt+1 || !slices.ContainsFunc(r.cells, func(cell string) bool { return unitIn(cell) != "" }) {
 			c.skip(r, "a title or header")
 		}
 	}
@@ -74,6 +76,9 @@ func (c *csvTrace) readColumns(rows []row, first, timeColumn int) error {
 	}
 	c.Step = axis.step
 	labels, values := c.classify(header, data, width, timeColumn)
+	if i := slices.IndexFunc(values, func(k int) bool { return otherTime.MatchString(header.cell(k)) }); i >= 0 {
+		return fmt.Errorf("column %d is a second time column: export the series joined by time", values[i]+1)
+	}
 	for _, r := range data {
 		for _, k := range values {
 			c.learn(r.cell(k))
@@ -92,8 +97,9 @@ func (c *csvTrace) readColumns(rows []row, first, timeColumn int) error {
 	}
 	for _, k := range values {
 		series, name := gaps(axis.points), header.cell(k)
+		unit := cmp.Or(unitIn(units.cell(k)), unitIn(name))
 		for i, r := range data {
-			if series[slots[i]], err = c.valueAt(r, k); err != nil {
+			if series[slots[i]], err = c.valueAt(r, k, unit); err != nil {
 				return err
 			}
 		}
@@ -141,6 +147,7 @@ func (c *csvTrace) readLong(header row, data []row, labels, values []int, points
 	}
 	var all traceBuilder // by all labels
 	var names []string
+	unit := unitIn(header.cell(values[0]))
 	for i, r := range data {
 		var parts []string
 		for _, k := range labels {
@@ -161,7 +168,7 @@ func (c *csvTrace) readLong(header row, data []row, labels, values []int, points
 			return fmt.Errorf("line %d: %.80q already has a value at this time: %s and topic", r.line, seriesName(key),
 				repeatedTimeAdvice)
 		}
-		if series[slots[i]], err = c.valueAt(r, values[0]); err != nil {
+		if series[slots[i]], err = c.valueAt(r, values[0], unit); err != nil {
 			return err
 		}
 	}

@@ -104,9 +104,13 @@ func (c *csvTrace) skip(r row, as string) {
 	c.warn("Line %d (%.40q) is skipped as %s.", r.line, strings.Join(r.cells, ","), as)
 }
 
-// valueAt reads a cell, counted from 0.
-func (c *csvTrace) valueAt(r row, column int) (float64, error) {
-	x, err := c.value(r.cell(column))
+// valueAt reads a cell, counted from 0. unit, from unitIn, applies unless the cell has its own.
+func (c *csvTrace) valueAt(r row, column int, unit string) (float64, error) {
+	cell := r.cell(column)
+	if unit != "" && strings.TrimRight(cell, "0123456789") != cell {
+		cell += " " + unit
+	}
+	x, err := c.value(cell)
 	if err != nil {
 		return 0, fmt.Errorf("line %d: column %d is %.40q: %w", r.line, column+1, r.cell(column), err)
 	}
@@ -196,8 +200,9 @@ func (c *csvTrace) readLine(r, longest row, lines map[string]int, timed bool) (s
 	if err != nil {
 		return nil, fmt.Errorf("line %d: %w", r.line, err)
 	}
+	unit := unitIn(r.cells[0])
 	for i := range series {
-		if series[i], err = c.valueAt(r, i+1); err != nil {
+		if series[i], err = c.valueAt(r, i+1, unit); err != nil {
 			return nil, err
 		}
 	}

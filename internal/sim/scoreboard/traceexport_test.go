@@ -26,6 +26,7 @@ func TestReadTraceAcceptsExports(t *testing.T) {
 		"zones": "Time,a,b\n2026-03-01T10:00:00Z,1200,5\n2026-03-01T11:01:01+01:00,1300,5\n" +
 			"2026-03-01 06:32:00 -0330,1400,7",
 		"remarks":    "Time,a,b,note\n-,msg/s,msg/s,-\n10:00,1200,5,ok\n10:01,1300,5,\n10:02,1400,7,peak",
+		"units line": "Time,a,b\n,msg/s,msg/min\n10:00,1200,300\n10:01,1300,300\n10:02,1400,7 msg/s",
 		"gaps":       "Time,a,b\n23:59,1200,\n00:00,null,5\n00:01,1400,7",
 		"transposed": "\"Field\",2026-03-01 10:00:00,2026-03-01 10:01:00,2026-03-01 10:02:00\na,1.2K,n/a,1400\nb,5,5,7",
 		"moved topic": `Time,"{instance=""x"", topic=""a""}","{instance=""y"", topic=""a""}",b` +
@@ -58,6 +59,29 @@ func TestTraceValuesWithUnits(t *testing.T) {
 	}
 }
 
+func TestHeadingsGiveUnits(t *testing.T) {
+	for text, want := range map[string]float64{
+		"Time,orders (MB/s)\n10:00,10\n10:01,10":         1e7,
+		"Time,orders (MB/s)\n10:00,10 kB/s\n10:01,10":    1e4,
+		"Time,topic,Value [kbps]\n10:00,a,8\n10:01,a,8":  1000,
+		"orders (msg/min),600,600":                       10,
+		"Time,shop/orders,b (m)\n10:00,10,1\n10:01,10,1": 10,
+	} {
+		got, err := ReadTrace(strings.NewReader(text))
+		if err != nil || got.Series[0][0] != want || got.Bytes != (want > 10) {
+			t.Errorf("%q: %+v, %v", text, got, err)
+		}
+	}
+}
+
+func TestTopicHasNoTrafficBeforeAndAfterItExists(t *testing.T) {
+	got, err := ReadTrace(strings.NewReader("Time,a,b\n10:00,5,\n10:05,5,\n10:10,5,7\n10:15,,7\n10:20,,"))
+	if diff := cmp.Diff([][]float64{{5, 5, 5, 0, 0}, {0, 0, 7, 7, 7}}, got.Series); err != nil || diff != "" ||
+		!strings.Contains(fmt.Sprint(got.Warnings), "outside that time: 2 of 2") {
+		t.Errorf("%v, %q (-want +got):\n%s", err, got.Warnings, diff)
+	}
+}
+
 func TestTraceWarnsOfWhatItSkipsOrFills(t *testing.T) {
 	for text, want := range map[string]string{
 		"orders,n/a,n/a,n/a\npay,5,6,7":                                  `"orders" is skipped: it has no values`,
@@ -66,6 +90,8 @@ func TestTraceWarnsOfWhatItSkipsOrFills(t *testing.T) {
 		"Time,a\n10:00,1\n10:01,1\n10:05,2":                              "3 of 6, up to 3 in a row",
 		"Time,a,Total\n10:00,1,1\n10:01,1,1":                             `Column 3 ("Total") is skipped`,
 		`{"warnings":["down"],"result":[{"values":[[0,"1"],[60,"1"]]}]}`: `The server warned: "down"`,
+		"Time,pulsar_msg_backlog\n10:00,1\n10:01,1":                      "is not a rate",
+		"Time,a,a\n1:00,1,2\n1:05,1,2\n1:10,1,\n1:15,1,":                 "several series at 2 times",
 	} {
 		got, err := ReadTrace(strings.NewReader(text))
 		if !strings.Contains(fmt.Sprint(got.Warnings), want) {
@@ -87,6 +113,7 @@ func TestReadTraceRefusesUnclearExports(t *testing.T) {
 		{"Time,a\n10:00,12 ms\n10:01,1", `line 2: column 2 is "12 ms"`},
 		{"Time,a\n10:00,12%\n10:01,1", `line 2: column 2 is "12%"`},
 		{"Time,a,a\n10:00,1,1\n10:01,1,1", `column 3: "a" has several series`},
+		{"Time 1,a,Time 2,b\n10:00,1,5,1\n10:01,1,6,1", "column 3 is a second time column"},
 		{"Time,topic,in,out\n10:00,a,1,1\n10:01,a,1,1", "2 columns have numbers"},
 		{"Time,a\n1970-01-02 00:00:00,1\n2026-03-01 10:00:00,1\n2026-03-01 10:00:01,1", "more than 100000 steps"},
 		{"Field,10:00,10:01\na,1,2,3", `line 2: "a" has 3 values, but line 1 has 2`},

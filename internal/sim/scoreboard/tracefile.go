@@ -22,6 +22,8 @@ const (
 	maxTracePoints = 100_000
 	maxTraceValues = 32_000_000 // after gaps are filled
 	maxWarnings    = 10
+	// maxLinger is how long a series can outlive its topic on a broker, or be missing at an end of the trace.
+	maxLinger = 5 * time.Minute
 )
 
 // ReadTrace reads a file of up to 64 MiB: the JSON answer to a Prometheus range query, or CSV with a line per topic, a
@@ -69,6 +71,7 @@ type traceBuilder struct {
 	Trace
 	index   map[string]int // by name
 	omitted int            // warnings
+	doubted string         // the metric of the latest warning about one
 }
 
 func (b *traceBuilder) warn(format string, args ...any) {
@@ -117,7 +120,19 @@ func (b *traceBuilder) add(name string, values []float64) error {
 		return fmt.Errorf("%.80q has several series at the same time: query one per topic, with sum by (topic), or "+
 			"with max by (topic) for replicas", name)
 	}
+	if both > b.linger() {
+		b.warn("%.80q has several series at %d times, and the highest is used. If they are from different clusters, "+
+			"query one.", name, both)
+	}
 	return err
+}
+
+// linger is maxLinger in points. It is unlimited in a trace without timestamps.
+func (b *traceBuilder) linger() int {
+	if b.Step == 0 {
+		return maxTracePoints
+	}
+	return max(1, int(maxLinger/b.Step))
 }
 
 var seriesLabel = regexp.MustCompile(`[{, ](topic|bundle|partition)="((?:[^"\\]|\\.)*)"`)
@@ -148,15 +163,21 @@ func (b *traceBuilder) noteMetric(series string) error {
 		return fmt.Errorf("%.80s is a counter: query pulsar_rate_in, or the counter's rate()", m[1])
 	case strings.Contains(m[1], "throughput"):
 		b.Bytes = true
+	case !strings.Contains(m[1], "rate") && m[1] != b.doubted:
+		b.doubted = m[1]
+		b.warn("%.80s is read as messages per second, but is not a rate: query pulsar_rate_in.", m[1])
 	}
 	return nil
 }
 
 // finish drops empty series and fills the gaps of the others.
 func (b *traceBuilder) finish() (Trace, error) {
-	names, all, filled, longest := b.Names, b.Series, 0, 0
+	names, all, filled, longest, partial := b.Names, b.Series, 0, 0, 0
 	b.Names, b.Series = nil, nil
 	for i, series := range all {
+		if zeroEnds(series, b.linger()) {
+			partial++
+		}
 		n, run := fillGaps(series)
 		if n == len(series) {
 			b.warn("%.80q is skipped: it has no values.", names[i])
@@ -170,11 +191,34 @@ func (b *traceBuilder) finish() (Trace, error) {
 	if b.omitted > 0 {
 		b.Warnings = append(b.Warnings, fmt.Sprintf("%s not shown.", units.Count(b.omitted, "more warning")))
 	}
+	if partial > 0 {
+		b.Warnings = append(b.Warnings, fmt.Sprintf("Series that begin late or end early have no traffic outside that "+
+			"time: %d of %d.", partial, len(b.Series)))
+	}
 	if filled > 0 {
 		b.Warnings = append(b.Warnings, fmt.Sprintf("Gaps are filled from neighboring values: %d of %d, up to %d in a row.",
 			filled, len(b.Series)*len(b.Series[0]), longest))
 	}
 	return b.Trace, nil
+}
+
+// zeroEnds replaces a gap of more than most points at either end with zeros, and reports whether it found one. The
+// topic did not exist then.
+func zeroEnds(series []float64, most int) (found bool) {
+	first, end := slices.IndexFunc(series, func(x float64) bool { return !math.IsNaN(x) }), len(series)
+	if first < 0 {
+		return false
+	}
+	for math.IsNaN(series[end-1]) {
+		end--
+	}
+	for _, gap := range [][]float64{series[:first], series[end:]} {
+		if len(gap) > most {
+			clear(gap)
+			found = true
+		}
+	}
+	return found
 }
 
 // fillGaps interpolates between values and extends the first and the last. It returns the number of gaps and their
