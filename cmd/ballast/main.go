@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -96,6 +97,9 @@ func run(ctx context.Context, args, environ []string, stdout, stderr io.Writer) 
 	case errors.As(err, &code):
 		return int(code)
 	}
-	fmt.Fprintln(stderr, "error:", err)
+	fmt.Fprintln(stderr, "error:", userInURL.ReplaceAllString(err.Error(), "://***@"))
 	return exitError
 }
+
+// userInURL matches the credentials of an address, which an error can quote when it was given in the wrong place.
+var userInURL = regexp.MustCompile(`://[^\s/:@]*:[^\s@]*@`)

@@ -140,10 +140,9 @@ func (a *app) importHistory(ctx context.Context, o *importOptions) (result promi
 	if err != nil {
 		return result, err
 	}
-	if p.Cluster.Name == "" {
-		known = given
+	if p.StatsPeriod = time.Duration(given.Settings.StatsUpdateFrequencyInSecs) * time.Second; p.Cluster.Name != "" {
+		p.Cluster.StatsPeriod = time.Duration(known.Settings.StatsUpdateFrequencyInSecs) * time.Second
 	}
-	p.StatsPeriod = time.Duration(known.Settings.StatsUpdateFrequencyInSecs) * time.Second
 	im, err := promimport.Prepare(ctx, server, p)
 	if err != nil {
 		return result, err

@@ -70,6 +70,8 @@ func TestImportRefusesBadArguments(t *testing.T) {
 		"replay DIR FROM":                     "name either",
 		"replay DIR --out DIR":                "add --from-prometheus",
 		"replay --from-prometheus=":           "not an HTTP address",
+		"replay http://me:secret@prometheus":  "not an address: import with --from-prometheus",
+		"record http://me:secret@prometheus":  `http://\*\*\*@prometheus`,
 		"replay FROM --verify":                "remove --from-prometheus",
 		"replay FROM --last week":             `--last is "week"`,
 		"replay FROM --last 1y":               "--last is 365d: it must be from 10s to 90d",

@@ -105,6 +105,16 @@ type brokers struct {
 	named map[string]*broker // by the id in the series
 }
 
+// lost counts the brokers that are left out with their traffic.
+func (s *brokers) lost() (n int) {
+	for _, b := range s.list {
+		if b.state == lost {
+			n++
+		}
+	}
+	return n
+}
+
 // get finds or adds the broker of an id in the series.
 func (s *brokers) get(name string) *broker {
 	if b := s.named[name]; b != nil {

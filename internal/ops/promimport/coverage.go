@@ -70,10 +70,11 @@ func (im *Import) notes() (n recording.Notes) {
 	warn := func(format string, args ...any) { n.Warnings = append(n.Warnings, fmt.Sprintf(format, args...)) }
 	points := func(count int) string { return units.Duration(time.Duration(count) * step) }
 
-	asked := int(im.o.Last/step) + 1
+	asked, present := int(im.o.Last/step)+1, c.fromBundles+c.fromTopics+c.silent
+	covered := min(c.samples+1, asked) * max(present, 1) / (max(present, 1) + c.lost)
 	assume("Imported from Prometheus at a step of %s (scrape interval: %s). The data covers %s of the %s until %s. "+
 		"Changes within one step are not visible.", units.Duration(step), units.Duration(im.source.scrape),
-		percent(min(c.samples+1, asked), asked), period(im.o.Last), timestamp(im.o.Until.UnixMilli()))
+		percent(covered, asked), period(im.o.Last), timestamp(im.o.Until.UnixMilli()))
 	if missing := millis(c.first) - millis(im.o.Until.Add(-im.o.Last).UnixMilli()); missing > im.o.Last/10+2*step {
 		warn("The server has no usable data before %s. Check its retention.", timestamp(c.first))
 	}
@@ -112,6 +113,13 @@ func (im *Import) notes() (n recording.Notes) {
 	if replicas := im.source.replicas; len(replicas) > 0 {
 		warn("Brokers have duplicate series that differ in %s, as from replicated servers. They are merged, not added. "+
 			"To read one replica, name it with --selector.", strings.Join(replicas[:min(len(replicas), 5)], ", "))
+	}
+	if im.source.jobs > 0 {
+		warn("The brokers belong to %d scrape jobs, and are treated as one cluster. If they are several, choose one "+
+			"with --selector job=NAME.", im.source.jobs)
+	}
+	if im.source.presence != presenceMetrics[0] {
+		warn("The server has no %s. Check that --selector and relabeling keep pulsar_lb_*_usage.", presenceMetrics[0])
 	}
 	if 4*c.contested > c.observed {
 		warn("%s of the bundles or topics had series on several brokers at once. If the server holds several clusters, "+

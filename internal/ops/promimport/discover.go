@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "github.com/prometheus/client_golang/api/prometheus/v1"
@@ -28,6 +27,7 @@ type source struct {
 	from, to int64    // Unix ms: no series exists outside
 	scrape   time.Duration
 	replicas []string // labels in which the series of one broker differ
+	jobs     int      // scrape jobs that have different brokers; 0 = one has all
 	brokers  []string // ids, at the end
 
 	cluster, version, loadManager string
@@ -99,13 +99,8 @@ func (s *source) chooseCluster(server *Server, found []series, preferred string)
 		if len(names) < 2 {
 			continue
 		}
-		var choices []string
-		for _, name := range names[:min(len(names), 10)] {
-			matcher := Selector{}.with(string(label), "=", name)[0]
-			choices = append(choices, "--selector '"+strings.ReplaceAll(matcher, "'", `\x27`)+"'")
-		}
 		return nil, server.fail("has series of %d Pulsar clusters: choose one with %s", len(names),
-			strings.Join(choices, " or "))
+			choices(label, "=", names))
 	}
 	s.cluster = clusterOf(found[0].labels)
 	return found, nil
@@ -139,8 +134,21 @@ func (s *source) inspect(ctx context.Context, server *Server, window time.Durati
 		return server.fail("has fewer than two samples of %s within %s: an import needs a shorter scrape interval, "+
 			"and data that is not downsampled", s.presence, units.Duration(maxStep))
 	}
+	var instances []string
+	for _, x := range brokers {
+		instances = append(instances, string(x.Metric["instance"]))
+		s.brokers = append(s.brokers, brokerID(model.LabelSet(x.Metric)))
+	}
+	slices.Sort(instances)
+	instances = slices.Compact(instances)
 	if s.presence == presenceMetrics[0] {
-		s.replicas = replicaLabels(brokers)
+		starts, err := raw(s.selector.withAny("instance", instances).of("process_start_time_seconds"))
+		if err != nil {
+			return err
+		}
+		if err := s.checkIdentities(server, brokers, starts); err != nil {
+			return err
+		}
 	}
 	versions, err := raw(s.selector.of("pulsar_version_info"))
 	if err != nil {
@@ -156,13 +164,7 @@ func (s *source) inspect(ctx context.Context, server *Server, window time.Durati
 	if s.loadManager = modular.Class; len(averages) > 0 {
 		s.loadManager = extensible.Class
 	}
-	var instances []string
-	for _, x := range brokers {
-		instances = append(instances, string(x.Metric["instance"]))
-		s.brokers = append(s.brokers, brokerID(model.LabelSet(x.Metric)))
-	}
-	slices.Sort(instances)
-	up, err := raw(Selector{}.withAny("instance", slices.Compact(instances)).of("up"))
+	up, err := raw(Selector{}.withAny("instance", instances).of("up"))
 	s.targets = commonLabels(up)
 	return err
 }
@@ -180,27 +182,6 @@ func scrapeInterval(matrix model.Matrix) time.Duration {
 	}
 	slices.Sort(intervals)
 	return max(intervals[len(intervals)/2].Round(time.Second), time.Second)
-}
-
-// replicaLabels returns the labels that tell simultaneous series of one broker apart.
-func replicaLabels(brokers model.Matrix) []string {
-	differing, firstOf := map[string]bool{}, map[string]*model.SampleStream{}
-	for _, x := range brokers {
-		id := brokerID(model.LabelSet(x.Metric))
-		switch y := firstOf[id]; {
-		case len(x.Values) == 0:
-		case y == nil:
-			firstOf[id] = x
-		case x.Values[0].Timestamp < y.Values[len(y.Values)-1].Timestamp &&
-			y.Values[0].Timestamp < x.Values[len(x.Values)-1].Timestamp:
-			for name := range model.LabelSet(x.Metric).Merge(model.LabelSet(y.Metric)) {
-				if x.Metric[name] != y.Metric[name] && model.LegacyValidation.IsValidLabelName(string(name)) {
-					differing[string(name)] = true
-				}
-			}
-		}
-	}
-	return slices.Sorted(maps.Keys(differing))
 }
 
 // commonLabels selects the targets of a job by what all the given ones share. It leaves out labels that change with a

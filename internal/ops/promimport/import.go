@@ -36,7 +36,7 @@ type Options struct {
 	Cluster     Cluster
 	Capacities  map[string]load.Capacity // override limits, by broker id or "*"
 	Bundles     int                      // of a namespace whose boundaries are unknown
-	StatsPeriod time.Duration            // the brokers' statsUpdateFrequencyInSecs
+	StatsPeriod time.Duration            // the brokers' statsUpdateFrequencyInSecs, unless Cluster has it
 }
 
 // Cluster is what the metrics do not say. The zero value means that nothing is known.
@@ -44,8 +44,9 @@ type Cluster struct {
 	Name   string
 	Sample recording.Sample // has the brokers' limits, the policies and bundle boundaries
 	// Bundles lists the bundles of a namespace, and none if it does not exist; nil = Sample is all there is.
-	Bundles func(ctx context.Context, namespace string) ([]string, error)
-	Problem string // why a cluster that was named is not used; without names
+	Bundles     func(ctx context.Context, namespace string) ([]string, error)
+	StatsPeriod time.Duration // its statsUpdateFrequencyInSecs
+	Problem     string        // why a cluster that was named is not used; without names
 }
 
 // Check validates the period and the step.
@@ -99,6 +100,7 @@ func Prepare(ctx context.Context, server *Server, o Options) (*Import, error) {
 	if o.Cluster.Name != "" && !im.describes(o.Cluster) {
 		im.o.Cluster = Cluster{Problem: "it is not the one in the series; check its address and --selector"}
 	}
+	im.o.StatsPeriod = cmp.Or(im.o.Cluster.StatsPeriod, o.StatsPeriod)
 	im.sampler = newSampler(&im.o, s.scrape, step)
 	return im, nil
 }

@@ -78,9 +78,13 @@ func TestGapIsNeverZeroLoad(t *testing.T) {
 	}
 	up, gap := constant(100), constant(100).Except(minute(10), minute(20))
 	t.Run("one broker", func(t *testing.T) {
-		r := mustImport(t, cluster(up, gap), halfHour())
-		r.expect(t, "0: "+steady, "10: b1 b2? t/one=b1:100 t/two=b2:100", "15: b1 t/one=b1:100", "20: "+steady)
-		r.says(t, "no data for 5m in total, and no other broker", "16% of the scrapes", "maxScrapeSize")
+		r := mustImport(t, cluster(up, up.Except(minute(5), minute(20))), halfHour())
+		r.expect(t, "0: "+steady, "5: b1 b2? t/one=b1:100 t/two=b2:100", "10: gap", "15: b1 t/one=b1:100", "20: gap",
+			"25: "+steady)
+		r.says(t, "no data for 5m in total, and no other broker", "24% of the scrapes", "maxScrapeSize", "covers 61%")
+		if c := r.compare(t); c.Segments != 3 {
+			t.Errorf("%d segments: a missing broker must not be simulated as a failure", c.Segments)
+		}
 	})
 	t.Run("all brokers", func(t *testing.T) {
 		r := mustImport(t, cluster(gap, gap), halfHour())
@@ -206,8 +210,8 @@ func TestLimitsComeFromTheClusterOrFromOverrides(t *testing.T) {
 	}
 	r.says(t, "median limits are assumed for 1 broker", "no series of 1 broker", "Limits of 2 brokers come from flags")
 
-	o.Cluster.Sample.Brokers = o.Cluster.Sample.Brokers[1:]
-	mustImport(t, s, o).says(t, "it is not the one in the series", "none is applied")
+	o.Cluster.Sample.Brokers, o.Cluster.StatsPeriod = o.Cluster.Sample.Brokers[1:], 5*time.Second
+	mustImport(t, s, o).says(t, "it is not the one in the series", "none is applied", "up to 1m late")
 }
 
 func TestOverloadIsFoundWithoutLimits(t *testing.T) {
@@ -231,6 +235,18 @@ func TestOverloadIsFoundWithoutLimits(t *testing.T) {
 		math.Abs(c.Recorded.PeakUtilization-0.95) > 0.02 || c.Simulated.OverloadMinutes > 6 {
 		t.Errorf("overload: %v recorded at %v, %v reported, %v simulated", c.Recorded.OverloadMinutes,
 			c.Recorded.PeakUtilization, c.ReportedOverloadMinutes, c.Simulated.OverloadMinutes)
+	}
+}
+
+func TestOverloadIsUnknownWithoutUsage(t *testing.T) {
+	s := &promtest.Server{Scrape: 60}
+	for i := range 2 {
+		s.Add("pulsar_topics_count", constant(5), at(i))
+		s.Bundle(at(i), fmt.Sprint("t/", i, whole), constant(1000))
+	}
+	r := mustImport(t, s, halfHour())
+	if r.says(t, "has no pulsar_lb_cpu_usage"); r.compare(t).UtilizationKnown {
+		t.Error("the utilization is said to be known")
 	}
 }
 

@@ -25,6 +25,7 @@ type sampler struct {
 	page      *page
 	targets   []*target // of the page, sorted
 	resumesAt int64     // Unix ms: after an outage, every broker has been scraped again by then
+	lost      int       // brokers in that state
 	previous  int       // bundles in the latest sample
 	placed    []placed  // scratch
 }
@@ -73,7 +74,11 @@ func (s *sampler) sample(i int) *recording.Sample {
 	current := s.observeBrokers(i, now)
 	s.observeFlows(i, now)
 	if current == 0 {
-		s.resumesAt = now + s.page.step + s.scrape
+		s.resumesAt = max(s.resumesAt, now+s.page.step+s.scrape)
+	}
+	// Replay would take a broker without data for one that failed. After an interruption it starts anew.
+	if lost := s.brokers.lost(); lost != s.lost {
+		s.lost, s.resumesAt = lost, max(s.resumesAt, s.coverage.last+s.delay+maxSilence+s.page.step)
 	}
 	if now < s.resumesAt {
 		return nil

@@ -2,6 +2,7 @@ package promimport
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -133,7 +134,13 @@ func (s *Server) authenticate(a Access, inURL *url.Userinfo) error {
 	}
 	for _, values := range s.header {
 		for _, value := range values {
-			s.secrets = append(s.secrets, value[strings.LastIndexByte(value, ' ')+1:])
+			_, credentials, _ := strings.Cut(value, " ") // the first word can be a scheme, such as Bearer
+			s.secrets = append(s.secrets, cmp.Or(credentials, value))
+			for part := range strings.FieldsSeq(strings.ReplaceAll(value, ";", " ")) {
+				if _, secret, ok := strings.Cut(part, "="); ok { // as in a cookie
+					s.secrets = append(s.secrets, secret)
+				}
+			}
 		}
 	}
 	return nil

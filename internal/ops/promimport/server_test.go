@@ -71,6 +71,10 @@ func TestFailuresNameCauseAndFix(t *testing.T) {
 	expectFailure(t, Access{URL: serve(t, answering(401, ""))},
 		"needs credentials (HTTP 401): add --prometheus-token-file")
 	expectFailure(t, Access{URL: strings.Replace(serve(t, tiny), "http:", "https:", 1)}, "does not use TLS")
+	for _, cookie := range []string{"session=" + secret + "; theme=dark", "theme=dark; session=" + secret} {
+		expectFailure(t, Access{URL: serve(t, answering(404, "bad session "+secret)), Headers: []string{"Cookie: " + cookie}},
+			"bad session ***")
+	}
 	closed := httptest.NewServer(nil)
 	closed.Close()
 	expectFailure(t, Access{URL: strings.Replace(closed.URL, "//", "//me:"+secret+"@", 1)}, "does not answer")

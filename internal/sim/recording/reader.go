@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -62,7 +63,9 @@ func Open(path string) (*Recording, error) {
 	if err == nil && info.IsDir() {
 		paths, err = avroFiles(path)
 	}
-	if err != nil {
+	if err != nil && strings.Contains(path, "://") {
+		return nil, errors.New("a recording is a file or directory, not an address: import with --from-prometheus URL")
+	} else if err != nil {
 		return nil, fmt.Errorf("open the recording: %w", err)
 	}
 	if len(paths) == 0 {

@@ -98,7 +98,7 @@ func (c *calibration) add(s *recording.Sample, seconds float64) {
 		a.bundleCPU += part * (attributed[b.ID] - a.bundleCPU)
 		c.brokers[b.ID], bytes = a, bytes+seconds*traffic.Bytes()
 	}
-	if scale.Measured {
+	if scale.Measured && c.reportedPeak(s) > 0 {
 		c.weight = scale.Weight
 	}
 	c.bytes += bytes

@@ -83,7 +83,8 @@ func describe(v *survey, o Options) (*Comparison, error) {
 	c := &Comparison{Cluster: first.file.Cluster, LoadManager: manager, Strategy: o.Strategy.Name,
 		From: time.UnixMilli(first.from).UTC(), To: time.UnixMilli(last.to).UTC(), StepSeconds: fineStep.Seconds(),
 		Segments: len(v.segments), Bundles: v.bundles, Coverage: 1, ReportedOverloadMinutes: v.reported.Overload,
-		Recorded: Result{Brokers: v.brokers}, Simulated: Result{Brokers: v.brokers}, Gaps: v.gaps}
+		ReportedPeak: v.reported.Peak,
+		Recorded:     Result{Brokers: v.brokers}, Simulated: Result{Brokers: v.brokers}, Gaps: v.gaps}
 	for _, part := range v.segments {
 		c.Seconds += part.length().Seconds()
 		c.UtilizationKnown = c.UtilizationKnown || part.model.measured()

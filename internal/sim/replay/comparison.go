@@ -25,6 +25,8 @@ type Comparison struct {
 	UtilizationKnown bool `json:"utilizationKnown"`
 	// ReportedOverloadMinutes follows from the brokers' own reports, without the load model.
 	ReportedOverloadMinutes float64 `json:"reportedOverloadMinutes"`
+	// ReportedPeak is the highest utilization in those reports, a fraction.
+	ReportedPeak float64 `json:"reportedPeak"`
 
 	Recorded  Result          `json:"recorded"`
 	Simulated Result          `json:"simulated"`

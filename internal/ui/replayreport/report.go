@@ -73,13 +73,13 @@ func warnings(c *replay.Comparison) (out []string) {
 		out = append(out, units.Percent(1-c.Coverage)+" of the traffic was not measured per bundle and is estimated.")
 	}
 	if !c.UtilizationKnown {
-		out = append(out, "The brokers report no CPU or network limit with a weight, so overload is unknown.")
+		out = append(out, "The brokers report no CPU or network usage with a weight, so overload is unknown.")
 	}
 	if a, b := c.ReportedOverloadMinutes, c.Recorded.OverloadMinutes; math.Abs(a-b) > max(2, max(a, b)/4) {
 		out = append(out, fmt.Sprintf("The brokers reported %s of overload, but their traffic explains %s. "+
 			"Load that does not follow traffic is simulated as a constant.", minutes(a), minutes(b)))
 	}
-	if c.Recorded.PeakUtilization >= 0.98 {
+	if c.ReportedPeak >= 0.98 {
 		out = append(out, "A recorded broker was saturated. Traffic that it could not serve is missing, which favors the "+
 			"recorded placement.")
 	}
@@ -106,7 +106,7 @@ func notes(c *replay.Comparison) []string {
 
 // scope says what was compared.
 func (r Report) scope() string {
-	return fmt.Sprintf("Cluster %q, %s from %s, %s. The recording covers %s of the traffic.", r.Cluster,
+	return fmt.Sprintf("Cluster %q, %s from %s, %s. %s of the recorded traffic is measured per bundle.", r.Cluster,
 		duration(r.Seconds), r.From.Format("2006-01-02 15:04 MST"), units.Count(r.Bundles, "bundle"),
 		units.Percent(r.Coverage))
 }

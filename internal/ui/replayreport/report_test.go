@@ -28,8 +28,8 @@ func TestDoubtsBecomeWarnings(t *testing.T) {
 		t.Errorf("warnings = %v", r.Warnings)
 	}
 	text := New(&replay.Comparison{Coverage: 0.6, Segments: 2, ReportedOverloadMinutes: 30,
-		Recorded: replay.Result{PeakUtilization: 1},
-		Gaps:     []recording.Gap{{File: "\x1b[2J.avro", Cause: "truncated"}}}).Text()
+		ReportedPeak: 1,
+		Gaps:         []recording.Gap{{File: "\x1b[2J.avro", Cause: "truncated"}}}).Text()
 	for _, want := range []string{"is short", "40% of the traffic was not", "overload is unknown", "reported 30m",
 		"1 interruption", "saturated", "\ufffd[2J.avro: truncated"} {
 		if !strings.Contains(text, want) {

@@ -1,0 +1,41 @@
+package promimport
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/ballast-lb/ballast/internal/ops/promimport/promtest"
+)
+
+func TestBrokersAreNotMixedUp(t *testing.T) {
+	for name, c := range map[string]struct {
+		broker  string
+		labels  promtest.Labels
+		started float64
+		want    string // in the error, or else in the notes
+	}{
+		"same name in another cluster": {"b1", promtest.Labels{"env": "test"}, 2,
+			`with a broker "b1": choose one with --selector 'env=`},
+		"shared instance":       {"b3", at(1), 1, `several brokers with the label instance="10.0.0.1:8080"`},
+		"two ports":             {"b1", promtest.Labels{"instance": "10.0.0.1:8443"}, 1, `--selector 'instance=~".*:8443"'`},
+		"two brokers on a host": {"b1", promtest.Labels{"instance": "10.0.0.1:8081"}, 2, "limits of 3 brokers"},
+		"two routes":            {"b1", promtest.Labels{"job": "other"}, 1, "duplicate series that differ in instance, job"},
+		"two jobs":              {"b3", promtest.Labels{"job": "other"}, 2, "belong to 2 scrape jobs"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s, other := twoBrokers(), at(3)
+			maps.Copy(other, c.labels)
+			s.Broker(other, c.broker, constant(20))
+			s.Add("process_start_time_seconds", constant(1), at(1))
+			s.Add("process_start_time_seconds", constant(c.started), other)
+			r, err := tryImport(t.Context(), t, Access{URL: serve(t, s)}, halfHour())
+			if err == nil {
+				r.says(t, c.want)
+			} else if !strings.Contains(fmt.Sprint(err), c.want) {
+				t.Errorf("error = %v, want %q", err, c.want)
+			}
+		})
+	}
+}
