@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,8 +27,8 @@ import (
 	"github.com/ballast-lb/ballast/topics/pulsar"
 )
 
-// 500 moves under Go and Java clients, over TLS with tokens, lose and reorder nothing. A client that stays away is
-// reported.
+// 500 moves under Go and Java clients, over TLS with tokens, lose and reorder nothing, except for the commits that a
+// Modular broker drops. A client that stays away is reported.
 func TestClientsSurviveManyMoves(t *testing.T) {
 	full(t)
 	for _, manager := range []harness.Manager{harness.Modular, harness.Extensible} {
@@ -249,6 +250,10 @@ func (r *moveRig) checkJava(t *testing.T) {
 		t.Fatal(err)
 	}
 	output := r.awaitJava(t, `audit {"name":"credit`) // the last one
+	lost, dropped := 0, 0                             // committed messages; commits and aborts that Pulsar dropped
+	for _, b := range r.c.Brokers() {
+		dropped += len(droppedEnd.FindAllString(b.Log(t.Context()), -1))
+	}
 	for line := range strings.Lines(output) {
 		text, found := strings.CutPrefix(line, "audit ")
 		if !found {
@@ -268,12 +273,20 @@ func (r *moveRig) checkJava(t *testing.T) {
 		harness.Figure(t, "Java, "+a.Name, strings.TrimSpace(text))
 		// A transaction that a move interrupts may fail, which its client is told.
 		transactional := strings.HasPrefix(a.Name, "debit") || strings.HasPrefix(a.Name, "credit")
+		if transactional {
+			lost, a.Missing = lost+len(a.Missing), nil
+		}
 		if a.Sent == 0 || len(a.Missing)+a.Reordered+a.StoredTwice+a.AbortedSeen+a.Disconnected > 0 ||
 			a.Failed > 0 && !transactional {
 			t.Errorf("Java: %s", text)
 		}
 	}
+	if harness.Figure(t, "committed messages that Pulsar lost", lost); lost > dropped {
+		t.Errorf("%d committed messages are missing, but Pulsar's known fault explains only %d", lost, dropped)
+	}
 }
+
+var droppedEnd = regexp.MustCompile(`endTxn error topic: .*\n.*BrokerMetadataException.*is being unloaded`)
 
 // checkGo accepts undelivered messages only on topics whose clients Ballast reported as absent.
 func (r *moveRig) checkGo(t *testing.T, reported map[string]bool) {

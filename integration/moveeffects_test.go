@@ -59,6 +59,12 @@ func moveEffects(t *testing.T, options harness.Options, coordinatorCode string) 
 		!strings.Contains(stdout, "EXCLUSIVE_PRODUCER_MOVES") {
 		t.Errorf("the rollout's plan:\n%s", stdout)
 	}
+	for _, args := range [][]string{{"doctor"}, {"drain", source.ID}} {
+		stdout, _, _ := run(t, c, args...)
+		if strings.Contains(stdout, "COMMITS_CAN_BE_LOST") != (options.Manager == harness.Modular) {
+			t.Errorf("only Modular loses commits, but %s says:\n%s", args[0], stdout)
+		}
+	}
 
 	begun := time.Now()
 	leader := start(t, c, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress=")

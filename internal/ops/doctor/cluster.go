@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
@@ -161,6 +162,11 @@ func (c *checker) configuration() {
 	c.leftovers()
 	c.connections()
 	c.surges()
+	if advise.LosesCommits(c.effective("transactionCoordinatorEnabled"),
+		strings.Contains(c.effective("loadManagerClassName"), "Extensible")) {
+		c.add(Configuration, Warning, "transactionCoordinatorEnabled", advise.CommitsCanBeLost.Because(),
+			"list namespaces with transactions in loadBalancerSheddingExcludedNamespaces, or migrate to Extensible")
+	}
 	c.fine(Configuration, "{count} settings are valid and consistent across brokers",
 		plan.N("count", len(settings.Keys())))
 }

@@ -47,6 +47,13 @@ func TestCheck(t *testing.T) {
 			change: func(f *doctor.Facts) { f.Configs["a:8080"]["statsUpdateFrequencyInSecs"] = "60" },
 			want:   []string{"info STATISTICS_INTERVAL_LONG statsUpdateFrequencyInSecs"}, text: "every 60s"},
 		{name: "fast statistics", change: func(f *doctor.Facts) { f.Configs["a:8080"]["statsUpdateFrequencyInSecs"] = "15" }},
+		{name: "transactions on Modular",
+			change: func(f *doctor.Facts) { f.Configs["a:8080"]["transactionCoordinatorEnabled"] = "true" },
+			want:   []string{"warning COMMITS_CAN_BE_LOST transactionCoordinatorEnabled"}, text: "can lose its messages"},
+		{name: "transactions on Extensible", change: func(f *doctor.Facts) {
+			f.Configs["a:8080"]["transactionCoordinatorEnabled"] = "true"
+			f.Configs["a:8080"]["loadManagerClassName"] = extensible
+		}},
 		{name: "no CPU time", change: func(f *doctor.Facts) { f.NoCPUTime = "HTTP 500" },
 			want: []string{"info SURGE_SAMPLING_LIMITED ballastSurgeSampling"}, text: "HTTP 500"},
 		{name: "no brokers", change: func(f *doctor.Facts) { f.Brokers = nil }, want: []string{"error NO_BROKER"}},

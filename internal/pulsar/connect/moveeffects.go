@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -95,9 +96,13 @@ func (c *Cluster) coordinators(ctx context.Context, fate func(bundle string) (mo
 	return out, err
 }
 
-// withProducers adds warnings about the exclusive producers in the brokers' bundles that move, and one for any failure.
+// withProducers adds warnings about the exclusive producers in the brokers' bundles that move, about transactional
+// ones, and one for any failure.
 func (c *Cluster) withProducers(ctx context.Context, out []plan.LeftOut, failure error, brokers []string,
 	moves func(bundle string) bool) []plan.LeftOut {
+	if len(brokers) > 0 && advise.LosesCommits(c.Runtime["transactionCoordinatorEnabled"], c.Extensible()) {
+		out = append(out, plan.LeftOut{Why: advise.CommitsCanBeLost.Because()})
+	}
 	for _, broker := range brokers {
 		topics, listErr := c.Admin.TopicStats(ctx, broker)
 		producers, err := c.Admin.ExclusiveProducers(ctx, broker, slices.DeleteFunc(topics, func(t admin.TopicStats) bool {
