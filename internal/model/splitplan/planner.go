@@ -28,7 +28,7 @@ var (
 	Unreadable = plan.Code{ID: "SPLIT_NO_STATISTICS", Template: "cannot choose a split boundary: {error}"}
 )
 
-// window is the time, in ms, in which brokers measure their load anew. An imbalance must outlast it before the first
+// window is the interval, in ms, at which brokers measure their load. An imbalance must outlast it before the first
 // split, and topic statistics are read once in it.
 func window(snap *balance.Snapshot) int64 { return loadmodel.UsageInterval(snap.Settings) }
 

@@ -76,7 +76,7 @@ func (s *sampler) sample(i int) *recording.Sample {
 	if current == 0 {
 		s.resumesAt = max(s.resumesAt, now+s.page.step+s.scrape)
 	}
-	// Replay would take a broker without data for one that failed. After an interruption it starts anew.
+	// Replay would take a broker without data for one that failed. An interruption restarts the simulation.
 	if lost := s.brokers.lost(); lost != s.lost {
 		s.lost, s.resumesAt = lost, max(s.resumesAt, s.coverage.last+s.delay+maxSilence+s.page.step)
 	}
