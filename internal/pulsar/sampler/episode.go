@@ -37,7 +37,7 @@ type reading struct {
 
 // begin chooses the topics and reads their counters for the first time.
 func (w *watch) begin(ctx context.Context, in input) {
-	e := &episode{estimate: in.estimate(), active: w.list(ctx, in), counted: map[string]reading{},
+	e := &episode{estimate: w.estimate(in), active: w.list(ctx, in), counted: map[string]reading{},
 		sample: load.TrafficSample{Version: load.TrafficSampleVersion, CPUBefore: w.cpu.before}}
 	for _, t := range choose(e.active) {
 		e.counted[t.Topic] = reading{}

@@ -127,14 +127,20 @@ func (s *Sampler) round(ctx context.Context, snap *balance.Snapshot) {
 type estimate struct {
 	fullness float64 // utilization over the overload threshold
 	traffic  loadmodel.Traffic
+	perCPU   float64 // the fullness that one percent of a core causes; 0 = unknown
 }
 
 func estimatesOf(snap *balance.Snapshot) map[string]estimate {
 	m, all := loadmodel.Of(snap), map[string]estimate{}
 	for i := range snap.Brokers {
-		if m.Known(i) && m.Measured {
-			all[snap.Brokers[i].ID] = estimate{m.Utilization(i) / m.Limit, m.Traffic(i)}
+		if !m.Known(i) || !m.Measured {
+			continue
 		}
+		e := estimate{fullness: m.Utilization(i) / m.Limit, traffic: m.Traffic(i)}
+		if !snap.Brokers[i].Estimated {
+			e.perCPU = m.Weight[loadmodel.CPU] / m.Capacity[i][loadmodel.CPU] / m.Limit
+		}
+		all[snap.Brokers[i].ID] = e
 	}
 	return all
 }

@@ -175,6 +175,17 @@ func TestSurgesReachTheModel(t *testing.T) {
 	}
 }
 
+// After moves the model can underrate a broker by half, so that no rise seems to matter.
+func TestAnUnderratedBrokerIsSampled(t *testing.T) {
+	r := newRig(3, 2)
+	r.extraCPU = 2.4 // 75% in all, where the reports say 45%
+	r.run(60, nil)
+	scale(r.first(), 1.6)
+	if r.run(15, nil); r.first()[5].reads == 0 {
+		t.Error("the broker's process is at 102%, and its topics are not read")
+	}
+}
+
 func TestHealthyBrokersAreNotAdjusted(t *testing.T) {
 	burst := func(every, length int, height float64) func(*rig, int) {
 		return func(r *rig, second int) {

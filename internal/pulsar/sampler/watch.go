@@ -81,13 +81,21 @@ func (w *watch) step(ctx context.Context, in input) {
 	w.readBusiest(ctx, in)
 	// A broker's CPU grows more slowly than its traffic: at worst with the square root.
 	growth := max(w.busiest.growth(0), math.Pow(w.cpu.growth(leastCPU), 2))
-	if w.raised++; growth == 0 || growth*in.estimate().fullness <= 1 {
+	if w.raised++; growth == 0 || growth*w.estimate(in).fullness <= 1 {
 		w.raised = 0
 		return
 	}
 	if w.budget.admit(&w.allowance, w.o.Now(), w.raised >= insistence) {
 		w.begin(ctx, in)
 	}
+}
+
+// estimate is the model's, but at least what the process has used: a linear model underrates a broker that has just
+// lost traffic.
+func (w *watch) estimate(in input) estimate {
+	e := in.estimate()
+	e.fullness = max(e.fullness, w.cpu.before*e.perCPU)
+	return e
 }
 
 func (w *watch) readCPU(ctx context.Context, in input) {
