@@ -75,6 +75,9 @@ func moveEffects(t *testing.T, options harness.Options, coordinatorCode string) 
 		}
 		return nil
 	})
+	if _, log := leader.text(); strings.Contains(log, "COMMITS_CAN_BE_LOST") != (options.Manager == harness.Modular) {
+		t.Errorf("only Modular loses commits, but the leader says:\n%s", log)
+	}
 	_, moves := outcomes(decisions(t, c, begun))
 	for _, m := range moves {
 		if t.Log(m.Decision.Bundle, m.Result, m.Why); m.Moved() && slices.Contains(held, m.Decision.Bundle) {

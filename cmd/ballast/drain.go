@@ -107,13 +107,9 @@ func (a *app) drainPlan(ctx context.Context, o operation, d operate.Drain) error
 				return nil, nil, err
 			}
 		}
-		orders, err := l.Ordered(ctx)
-		if err != nil {
-			return nil, nil, err
-		}
-		snap := l.Vetted(ctx, orders)
+		snap := l.Vetted(ctx, l.Orders)
 		p = drain.Of(drain.Input{Snapshot: snap, Policies: engine.PolicyView(snap), Broker: id, Others: others,
-			With: slices.Collect(maps.Keys(orders.Drains)), Points: l.Limits.DrainPoints})
+			With: slices.Collect(maps.Keys(l.Orders.Drains)), Points: l.Limits.DrainPoints})
 		p.Waiting = append(p.Waiting, l.Doubt(snap, id)...)
 		for i := range p.Decisions {
 			p.Decisions[i].Why.Text += "; " + o.Why().String()

@@ -27,11 +27,7 @@ owns it. Unlike an unload through the admin API, it respects isolation policies 
 			o.needs = func(broker string) bool { return broker == operate.BrokerID(to) }
 			return a.operate(cmd.Context(), o, func(l *operate.Live) ([]plan.Decision, []plan.LeftOut, error) {
 				if id := operate.BrokerID(to); !o.Execute && l.Look.Snapshot.BrokerIndex(id) >= 0 {
-					orders, err := l.Ordered(cmd.Context())
-					if err != nil {
-						return nil, nil, err
-					}
-					l.Vetted(cmd.Context(), orders, id)
+					l.Vetted(cmd.Context(), l.Orders, id)
 				}
 				return l.Move(cmd.Context(), args[0], "--to", to, o.Why())
 			})

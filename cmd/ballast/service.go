@@ -6,6 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
@@ -17,6 +18,10 @@ func (s *session) service(views source.View, mode engine.Mode) (*leader.Service,
 		return nil, err
 	}
 	s.Logger.Info("strategies", "manager", choice.Manager, "shedding", choice.Shedder, "placement", choice.Placer)
+	if mode == engine.Govern && s.LosesCommits() {
+		s.Logger.Warn("exclude namespaces with transactions in loadBalancerSheddingExcludedNamespaces",
+			"code", advise.CommitsCanBeLost.ID, "why", advise.CommitsCanBeLost.Because().Readable())
+	}
 	own := s.Settings.Ballast
 	service := s.Service(views, o)
 	service.Metrics = s.metrics

@@ -12,6 +12,8 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/balance/strategies"
+	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
@@ -162,8 +164,8 @@ func (c *checker) configuration() {
 	c.leftovers()
 	c.connections()
 	c.surges()
-	if advise.LosesCommits(c.effective("transactionCoordinatorEnabled"),
-		strings.Contains(c.effective("loadManagerClassName"), "Extensible")) {
+	manager, err := strategies.Running(c.effective("loadManagerClassName"))
+	if err == nil && advise.LosesCommits(c.effective("transactionCoordinatorEnabled"), manager == extensible.Name) {
 		c.add(Configuration, Warning, "transactionCoordinatorEnabled", advise.CommitsCanBeLost.Because(),
 			"list namespaces with transactions in loadBalancerSheddingExcludedNamespaces, or migrate to Extensible")
 	}

@@ -40,6 +40,7 @@ type Live struct {
 	Warnings  []plan.LeftOut     // what an order would do harm to
 	Predicted []drain.Prediction // by the dry run of a drain
 	Draining  string             // the broker whose drain is planned; "" = it is another operation
+	Orders    engine.State       // the pauses and drains that hold; Do reads them before it builds a plan
 	stop      func()
 }
 
@@ -150,15 +151,15 @@ func (l *Live) Do(ctx context.Context, o Order,
 	if err := l.trust(ctx, o.Wait); err != nil {
 		return nil, err
 	}
+	var err error
+	if l.Orders, err = l.Ordered(ctx); err != nil {
+		return nil, err
+	}
 	decisions, left, err := build(l)
 	if err != nil {
 		return nil, err
 	}
-	orders, err := l.Ordered(ctx)
-	if err != nil {
-		return nil, err
-	}
-	verdict := orders.CheckManual(l.Look.Snapshot, decisions)
+	verdict := l.Orders.CheckManual(l.Look.Snapshot, decisions)
 	out := &Result{Plan: verdict.Run, Refused: verdict.Refused, LeftOut: left, Predicted: l.Predicted}
 	if l.Draining != "" { // Modular load reports omit a bundle that holds only transaction coordinators
 		out.Advice = slices.Concat(l.Warnings, l.DrainEffects(ctx, l.Draining))

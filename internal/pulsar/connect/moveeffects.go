@@ -96,11 +96,16 @@ func (c *Cluster) coordinators(ctx context.Context, fate func(bundle string) (mo
 	return out, err
 }
 
-// withProducers adds warnings about the exclusive producers in the brokers' bundles that move, about transactional
-// ones, and one for any failure.
+// LosesCommits reports whether any unload in this cluster risks advise.CommitsCanBeLost.
+func (c *Cluster) LosesCommits() bool {
+	return advise.LosesCommits(c.Runtime["transactionCoordinatorEnabled"], c.Extensible())
+}
+
+// withProducers adds warnings about the transactional and exclusive producers in the brokers' bundles that move, and
+// one for any failure.
 func (c *Cluster) withProducers(ctx context.Context, out []plan.LeftOut, failure error, brokers []string,
 	moves func(bundle string) bool) []plan.LeftOut {
-	if len(brokers) > 0 && advise.LosesCommits(c.Runtime["transactionCoordinatorEnabled"], c.Extensible()) {
+	if len(brokers) > 0 && c.LosesCommits() {
 		out = append(out, plan.LeftOut{Why: advise.CommitsCanBeLost.Because()})
 	}
 	for _, broker := range brokers {
