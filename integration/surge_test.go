@@ -60,11 +60,11 @@ func (r *surgeRig) runSurges(t *testing.T, surges int) {
 	for i := 1; i < surges; i++ {
 		moments = append(moments, r.interval*time.Duration(i)/time.Duration(surges))
 	}
-	var overloads []float64
+	var overloads, reliefs []float64
 	for i := range surges {
 		broker, begun, moves := i%len(r.c.Brokers()), time.Now(), r.owners.Moves()
 		_, before := r.tick(t)
-		overload, peak, after := r.surge(t, broker)
+		overload, relief, peak, after := r.surge(t, broker)
 		length, during := time.Since(begun), r.owners.Moves()-moves
 
 		r.load.SetRates(r.rates(-1))
@@ -77,7 +77,7 @@ func (r *surgeRig) runSurges(t *testing.T, surges int) {
 			next, moments = next.Add(wait(moments[0])), moments[1:]
 		}
 		later := r.watch(t, next)
-		overloads = append(overloads, (overload + later).Seconds())
+		overloads, reliefs = append(overloads, (overload+later).Seconds()), append(reliefs, relief.Seconds())
 		harness.Figure(t, fmt.Sprintf("surge %d", i+1), fmt.Sprintf(
 			"%.0fs above 85%%, %d topics moved (%d after its end); broker %d from %s for %.0fs, at second %.0f of the "+
 				"interval; %s%% before, peak %.0f%%, %s%% at its end",
@@ -90,6 +90,7 @@ func (r *surgeRig) runSurges(t *testing.T, surges int) {
 	topics := float64(r.owners.Moves()-movedBefore) / float64(surges)
 	harness.Figure(t, "median above 85%, s", fmt.Sprintf("%.0f", median(overloads)))
 	harness.Figure(t, "longest above 85%, s", fmt.Sprintf("%.0f", slices.Max(overloads)))
+	harness.Figure(t, "of that, before the first relief, s", fmt.Sprintf("%.0f", reliefs))
 	harness.Figure(t, "mean topics moved per surge", fmt.Sprintf("%.1f", topics))
 	r.finish(t)
 	if r.balancer != "Ballast" {
@@ -108,18 +109,20 @@ func (r *surgeRig) runSurges(t *testing.T, surges int) {
 }
 
 // surge raises the topics that a broker owns now, and returns when the surge is due to end. overload is the time with
-// any broker above overloadLevel.
-func (r *surgeRig) surge(t *testing.T, broker int) (overload time.Duration, peak float64, used []float64) {
+// any broker above overloadLevel, and relief its part until bundles had moved and all brokers were below that level.
+func (r *surgeRig) surge(t *testing.T, broker int) (overload, relief time.Duration, peak float64, used []float64) {
 	r.load.SetRates(r.rates(broker))
-	begun := time.Now()
+	begun, moves := time.Now(), r.owners.Moves()
 	for last := begun; time.Since(last) < surgeHold && time.Since(begun) < surgeCap; {
 		var step time.Duration
 		step, used = r.tick(t)
 		if peak = max(peak, slices.Max(used)); slices.Max(used) > overloadLevel {
 			overload, last = overload+step, time.Now()
+		} else if relief == 0 && r.owners.Moves() > moves {
+			relief = overload
 		}
 	}
-	return overload, peak, used
+	return overload, cmp.Or(relief, overload), peak, used
 }
 
 // watch returns how long any broker was above overloadLevel before the deadline.

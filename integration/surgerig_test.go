@@ -102,6 +102,7 @@ type surgeRig struct {
 type surgeTotal struct {
 	at   time.Time
 	used []float64
+	read []time.Time // by broker: Docker's answers can be a second apart
 }
 
 // startSurgeRig returns with all brokers at calmLevel and no balancer.
@@ -125,7 +126,9 @@ func startSurgeRig(t *testing.T, s surgeCase) *surgeRig {
 	if s.resource == "CPU" {
 		r.calibrateCPU(t)
 	}
-	r.load.SetRates(r.rates(-1))
+	if r.load.SetRates(r.rates(-1)); s.resource == "CPU" {
+		time.Sleep(s.interval) // a report can be an interval old, and must not show the calibration
+	}
 	return r
 }
 
@@ -233,17 +236,17 @@ func (r *surgeRig) rates(surging int) []float64 {
 
 // total reads the cgroups' CPU time, or adds the messages sent since the last reading to their topics' owners.
 func (r *surgeRig) total(t *testing.T) surgeTotal {
-	used := make([]float64, len(r.bytes))
+	used, read := make([]float64, len(r.bytes)), make([]time.Time, len(r.bytes))
 	if r.resource == "CPU" {
 		var readers sync.WaitGroup
 		for i, b := range r.c.Brokers() {
 			readers.Go(func() {
 				cpu, _ := b.Usage(t)
-				used[i] = cpu.Seconds() / surgeCores
+				used[i], read[i] = cpu.Seconds()/surgeCores, time.Now()
 			})
 		}
 		readers.Wait()
-		return surgeTotal{time.Now(), used}
+		return surgeTotal{time.Now(), used, read}
 	}
 	sent := r.load.Sent()
 	for i, topic := range r.layout {
@@ -251,9 +254,9 @@ func (r *surgeRig) total(t *testing.T) surgeTotal {
 	}
 	r.sent = sent
 	for i := range used {
-		used[i] = r.bytes[i] / surgeNIC
+		used[i], read[i] = r.bytes[i]/surgeNIC, time.Now()
 	}
-	return surgeTotal{time.Now(), used}
+	return surgeTotal{time.Now(), used, read}
 }
 
 // tick waits for the next second. It returns the time since the last tick, and each broker's utilization over the last
@@ -279,7 +282,7 @@ func (r *surgeRig) tick(t *testing.T) (time.Duration, []float64) {
 func (s surgeTotal) since(earlier surgeTotal) []float64 {
 	mean := make([]float64, len(s.used))
 	for i := range mean {
-		mean[i] = (s.used[i] - earlier.used[i]) / s.at.Sub(earlier.at).Seconds()
+		mean[i] = (s.used[i] - earlier.used[i]) / s.read[i].Sub(earlier.read[i]).Seconds()
 	}
 	return mean
 }
