@@ -17,8 +17,10 @@ func TestCompatibility(t *testing.T) {
 	full(t)
 	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular, harness.Simple} {
 		t.Run(manager.String(), func(t *testing.T) {
-			h := hotStartOn(t, 1, harness.Options{Manager: manager, Conf: evenConf()})
-			leader, _ := h.govern(t, nil)
+			h := hotStartOn(t, 1, slowNICs(manager))
+			watch := watchSpread(t, h.c, h.meter.Namespace, h.layout)
+			leader, begun := h.govern(t, nil)
+			harness.Figure(t, "imbalance 1.25 after, s", seconds(awaitEven(t, watch, begun, 3*time.Minute)))
 			harness.Eventually(t, 3*time.Minute, "the cluster is balanced", func(context.Context) error {
 				if now := h.meter.MaxOverMean(t, 5*time.Second); !(now <= 1.1) {
 					return fmt.Errorf("imbalance is %.2f", now)
@@ -37,7 +39,7 @@ func TestCompatibility(t *testing.T) {
 // How long a standby with default settings takes to replace a leader that is killed or frozen.
 func TestFailoverTime(t *testing.T) {
 	full(t)
-	c := shared(t)
+	c := pool.Get(t, pulsarDefaults(harness.Extensible))
 	args := []string{"run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress="}
 	leader := start(t, c, args...)
 	leader.says(t, "took over", 2*time.Minute)

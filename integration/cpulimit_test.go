@@ -19,14 +19,6 @@ import (
 // cpuLimit is the quota of each broker, in cores.
 const cpuLimit = 0.25
 
-// pulsarDefaults undoes the harness's shorter intervals.
-func pulsarDefaults(manager harness.Manager) harness.Options {
-	return harness.Options{Manager: manager, Conf: map[string]string{
-		"statsUpdateFrequencyInSecs": "60", "statsUpdateInitialDelayInSecs": "60",
-		"loadBalancerReportUpdateMaxIntervalMinutes": "15",
-	}}
-}
-
 // limited is three brokers with a CPU quota, which serve equal message rates from one namespace.
 type limited struct {
 	c    *harness.Cluster

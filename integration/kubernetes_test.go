@@ -20,14 +20,14 @@ import (
 
 // Kubernetes restarts, evicts and scales the brokers with no Ballast command. Each is empty before SIGTERM.
 func TestKubernetesLifecycle(t *testing.T) {
-	t.Run("Extensible", func(t *testing.T) { kubernetesLifecycle(t, evenExtensible(), true) })
+	t.Run("Extensible", func(t *testing.T) { kubernetesLifecycle(t, slowNICs(harness.Extensible), true) })
 	t.Run("Baseline", func(t *testing.T) {
 		full(t)
-		kubernetesLifecycle(t, evenExtensible(), false)
+		kubernetesLifecycle(t, slowNICs(harness.Extensible), false)
 	})
 	t.Run("Modular", func(t *testing.T) {
 		full(t)
-		kubernetesLifecycle(t, evenModular(), true)
+		kubernetesLifecycle(t, slowNICs(harness.Modular), true)
 	})
 }
 

@@ -40,3 +40,30 @@ func shared(t *testing.T) *harness.Cluster {
 	t.Helper()
 	return pool.Get(t, harness.Options{})
 }
+
+// pulsarDefaults undoes the harness's shorter intervals.
+func pulsarDefaults(manager harness.Manager) harness.Options {
+	return harness.Options{Manager: manager, Conf: map[string]string{
+		"statsUpdateFrequencyInSecs": "60", "statsUpdateInitialDelayInSecs": "60",
+		"loadBalancerReportUpdateMaxIntervalMinutes": "15",
+	}}
+}
+
+// benchmarked is for a test with published figures: only its short form keeps the harness's intervals.
+func benchmarked(manager harness.Manager) harness.Options {
+	if harness.Full() {
+		return pulsarDefaults(manager)
+	}
+	return harness.Options{Manager: manager, Conf: map[string]string{}}
+}
+
+// slowNICs has the NICs of evenConf. In the long form, all other balancing settings are Pulsar's defaults.
+func slowNICs(manager harness.Manager) harness.Options {
+	if !harness.Full() {
+		return harness.Options{Manager: manager, Conf: evenConf()}
+	}
+	const speed = "loadBalancerOverrideBrokerNicSpeedGbps"
+	o := pulsarDefaults(manager)
+	o.Conf[speed] = evenConf()[speed]
+	return o
+}

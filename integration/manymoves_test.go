@@ -9,6 +9,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"regexp"
@@ -93,9 +94,11 @@ type moveRig struct {
 func startMoveRig(t *testing.T, manager harness.Manager) *moveRig {
 	t.Helper()
 	secure := harness.NewSecure(t)
-	c, err := harness.Start(t.Context(), harness.Options{Manager: manager, Brokers: 2, Secure: secure, HeapMiB: 512,
-		Conf: map[string]string{"transactionCoordinatorEnabled": "true", "brokerDeduplicationEnabled": "true",
-			"loadBalancerAutoBundleSplitEnabled": "false", "metadataStoreSessionTimeoutMillis": "30000"}})
+	o := pulsarDefaults(manager)
+	o.Brokers, o.Secure, o.HeapMiB = 2, secure, 512
+	maps.Copy(o.Conf, map[string]string{"transactionCoordinatorEnabled": "true", "brokerDeduplicationEnabled": "true",
+		"loadBalancerAutoBundleSplitEnabled": "false", "metadataStoreSessionTimeoutMillis": "30000"})
+	c, err := harness.Start(t.Context(), o)
 	if err != nil {
 		t.Fatal(err)
 	}

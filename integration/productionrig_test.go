@@ -22,8 +22,9 @@ import (
 // standard is the production-shaped cluster: Pulsar's default balancing settings, buffered metrics, and a first broker
 // with half the NIC speed of the others.
 func standard(manager harness.Manager) harness.Options {
-	return harness.Options{Manager: manager, NICs: []float64{0.04, 0.08, 0.08},
-		Conf: map[string]string{"metricsBufferResponse": "true"}}
+	o := benchmarked(manager)
+	o.NICs, o.Conf["metricsBufferResponse"] = []float64{0.04, 0.08, 0.08}, "true"
+	return o
 }
 
 const productionMessageSize = 8000 // bytes
