@@ -130,14 +130,9 @@ func TestSamplesShowShortSurges(t *testing.T) {
 	}
 }
 
-// This is TestSurgesAreRelieved on Pulsar 4.2.4, which measured the truth from the traffic sent. The machine was so
-// busy that an observation took up to 20s, so a simulated Ballast reacts sooner than the recorded one.
-func TestReplayReconstructsRealSurges(t *testing.T) {
-	afterThird := time.Date(2026, 12, 26, 3, 14, 40, 0, time.UTC)
-	c := compare(t, "testdata/surges-extensible",
-		Options{Strategy: scoreboard.NoBalancer(), until: afterThird.UnixMilli()})
-	got, truth := outcomeOf(c.Recorded), outcome{59 + 57 + 53, 8 + 10 + 10}
-	if math.Abs(got.overload/truth.overload-1) > 0.1 || got.topics != truth.topics {
-		t.Errorf("recorded %+.0f, but %+.0f happened", got, truth)
-	}
+// This is TestSurgesAreRelieved on Pulsar 4.2.4, which measured the truth from the traffic sent. It aims each surge at
+// the bundles that a broker really owns, so later surges miss a simulated broker that chose other bundles to shed.
+func TestReplayPredictsRealSurges(t *testing.T) {
+	afterThird := time.Date(2026, 12, 26, 13, 1, 15, 0, time.UTC)
+	expectPrediction(t, "testdata/surges-extensible", outcome{27 + 23 + 21, 3 * 8}, Options{until: afterThird.UnixMilli()})
 }
