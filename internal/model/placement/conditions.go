@@ -225,6 +225,11 @@ func (c Conditions) Reason(broker int) plan.Reason {
 	}
 }
 
+// IsFault reports whether a reason code is one of those that Faults returns.
+func IsFault(code string) bool {
+	return slices.Contains([]string{FailsHealthCheck.ID, AllFailHealthCheck.ID, flaps.ID, lacksMemory.ID, isSlow.ID}, code)
+}
+
 // Faults lists the conditions that an operator should look into. Missing load data is reported elsewhere.
 func (c Conditions) Faults() (faults []plan.LeftOut) {
 	if why := AllUnhealthy(c.snap); !why.IsZero() {

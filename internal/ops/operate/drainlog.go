@@ -126,7 +126,7 @@ func (d *drainLog) cycle(r engine.Record) (over bool, err error) {
 	return x.Empty(), nil
 }
 
-// warn reports each broker that the drain overloads, that is unhealthy or that has unexplained usage, once.
+// warn reports each broker that the drain overloads, that it avoids or that has unexplained usage, once.
 func (d *drainLog) warn(p *plan.Plan) {
 	if p == nil {
 		return
@@ -135,8 +135,8 @@ func (d *drainLog) warn(p *plan.Plan) {
 		known := slices.ContainsFunc(d.out.Advice, func(l plan.LeftOut) bool {
 			return l.Broker == hot.Broker && l.Why.Code == hot.Why.Code
 		})
-		warnings := []string{drain.Hot.ID, placement.FailsHealthCheck.ID, loadmodel.AssumedToMove.ID}
-		if slices.Contains(warnings, hot.Why.Code) && !known {
+		code := hot.Why.Code
+		if (code == drain.Hot.ID || code == loadmodel.AssumedToMove.ID || placement.IsFault(code)) && !known {
 			d.out.Advice = append(d.out.Advice, hot)
 			d.Logger.Warn(hot.Why.String(), "code", hot.Why.Code)
 		}
