@@ -8,6 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -52,7 +53,7 @@ func BenchmarkCheck(b *testing.B) {
 			snap.Policies = policy.New([]policy.Isolation{{Name: "p", Namespaces: []string{"t/n1"}, Primary: []string{"b1.*"},
 				AutoFailover: policy.AutoFailover{MinLimit: 1}}},
 				map[string]string{"t/n0": "g", "t/n10": "g"}, nil, nil)
-			snap.Index()
+			snap.History = loadmodel.Reconciled(snap.Index()).History // as every source does
 			for i := range min(len(decisions), 1000) {
 				d := decisions[i]
 				st = Learn(st, Outcome{Decision: d, Moved: true, Millis: 100, At: now - 1_800_000}, lim)
