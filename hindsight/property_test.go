@@ -33,7 +33,8 @@ func moves(p plan.Plan) (out []string) {
 	return out
 }
 
-// A plan makes the most loaded broker less loaded, two cycles are enough, and then nothing moves for a day.
+// A plan makes the most loaded broker less loaded, two cycles are enough, and then nothing moves for a day. A small
+// excess is first watched for four minutes.
 func TestSteadyLoad(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, m := drawTown(t), manager()
@@ -52,7 +53,7 @@ func TestSteadyLoad(t *testing.T) {
 				w.now += 30 * minute // a cycle now and then is enough
 			}
 		}
-		if last > 1 {
+		if acting > 2 || last > 5 {
 			t.Fatalf("%d cycles acted, the last was %d", acting, last)
 		}
 	})
@@ -89,7 +90,7 @@ func TestBadFigures(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w, m := drawTown(t), manager()
 		st := m.NewState()
-		for range 3 {
+		for range 6 {
 			_, st = w.cycle(m, st)
 		}
 		good := append([]float64(nil), w.bytes...)

@@ -290,10 +290,10 @@ func TestASmallExcessLasts(t *testing.T) {
 	for name, c := range map[string]struct {
 		cpu   float64 // percent of a core that the relieved broker used
 		after int     // minutes after which its last 5 % are relieved
-	}{"its figures said it all": {209, 20}, "it was asked for more than it could do": {399, 3}} {
+	}{"its figures said it all": {209, 20}, "it was asked for more than it could do": {399, 4}} {
 		w, m := evenTown(2, 60).at(0.5), manager()
 		w.owner[1] = 0 // 61 and 59
-		w.bytes[2] *= 4
+		w.bytes[2] *= 8
 		snap := w.look()
 		snap.Brokers[0].Load.CPU.Usage, snap.History = c.cpu, new(load.History) // no CPU is attributed
 		p, st := m.Shed(snap, m.NewState(), nil, nil)
@@ -317,5 +317,21 @@ func TestASmallExcessLasts(t *testing.T) {
 		if minutes != c.after {
 			t.Errorf("%s: relieved after %d minutes, want %d: %s", name, minutes, c.after, p.Outcome.Text)
 		}
+	}
+}
+
+// One reading cannot tell a small excess from bursts, so the tolerance is halved only after minutes of watching.
+func TestASmallExcessMustBeWatched(t *testing.T) {
+	w, m := evenTown(2, 60).at(0.5), manager()
+	for i := range 3 {
+		w.owner[2*i+1] = 0 // 63 and 57
+	}
+	minutes := 0
+	for p, st := m.Shed(w.look(), m.NewState(), nil, nil); len(p.Decisions) == 0 && minutes < 100; minutes++ {
+		w.now += minute
+		p, st = m.Shed(w.look(), st, nil, nil)
+	}
+	if minutes != 4 {
+		t.Errorf("relieved after %d minutes, want 4", minutes)
 	}
 }

@@ -70,7 +70,7 @@ type trigger struct {
 func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Duration) trigger {
 	t := trigger{brokers: make([]plan.Trigger, len(a.brokers)), due: make([]bool, len(a.brokers)),
 		tolerance: s.tolerance(a), volatility: st.volatility()}
-	if now-st.Planned >= calm.Milliseconds() { // TestASmallExcessLasts
+	if now-st.Planned >= calm.Milliseconds() && a.age >= stepMinutes { // TestASmallExcessLasts
 		t.tolerance = max(goal, t.tolerance/2)
 	}
 	latest, baseline, skewed := a.shares(a.latest()), a.shares(&a.baseline), map[string]int64{}
