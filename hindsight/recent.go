@@ -7,7 +7,8 @@ import (
 )
 
 // Statistics of a few seconds are noisier than those of a minute, and every swing would look like a reason to move. So
-// a minute's rates are the mean of its readings, or what a bundle has kept up for two readings if that is more.
+// a minute's rates are the mean of its readings, or what a bundle has kept up for two readings if that is a surge over
+// this minute or the one before (tweets with noise).
 
 // unsmoothed returns the rates of the latest readings.
 func (b *history) unsmoothed() []float32 {
@@ -45,8 +46,15 @@ func (b *history) smooth(rates []float32, now, interval int64, sampled []int32) 
 			}
 		}
 	}
-	for f := range least {
-		least[f] = max(least[f], float32(math.Round(mean[f])))
+	for f, kept := range least {
+		least[f] = float32(math.Round(mean[f]))
+		usual := least[f]
+		if n := len(b.minutes); n > 1 {
+			usual = min(usual, b.minutes[n-2].cost[f])
+		}
+		if kept > surgeFactor*usual {
+			least[f] = max(least[f], kept)
+		}
 	}
 	for _, i := range sampled {
 		copy(b.costs(least, int(i)), b.costs(rates, int(i)))
