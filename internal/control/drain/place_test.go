@@ -142,6 +142,19 @@ func TestDrainUsesUnfitBrokersOnlyAsALastResort(t *testing.T) {
 	}
 }
 
+func TestDrainUsesASlowBrokerBeforeItSaturatesAnother(t *testing.T) {
+	c := loadtest.New(8, 8, 8).Add("t/b", 1, 1, 10).Add("t/c", 2, 1, 10)
+	c.Cores[0] = 16
+	for range 7 {
+		c.Add("t/a", 0, 40, 1)
+	}
+	snap := c.Snapshot()
+	snap.Brokers[1].PublishLatency, snap.Brokers[2].PublishLatency = 5, 900
+	if got := received(snap, 0); got != [3]int{0, 4, 3} { // each bundle takes 20%
+		t.Errorf("received %v, want the healthy broker to take what fits, and the slow one the rest", got)
+	}
+}
+
 func TestIdleDrainOnABusyHostRunsInOneCycle(t *testing.T) {
 	c := loadtest.New(2, 2, 2).Add("pulsar/system", 0, 0.25, 9)
 	for i := range 1980 {

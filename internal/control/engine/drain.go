@@ -76,7 +76,8 @@ func (e *Engine) drain(p *planning) {
 			Stay: len(made.Stay), Stuck: e.stuck(made), Gone: p.Snapshot.BrokerIndex(id) < 0})
 		p.Plan.Decisions = append(p.Plan.Decisions, made.Decisions...)
 		for _, hot := range made.Advice() {
-			if !slices.ContainsFunc(p.Plan.Advice, func(l plan.LeftOut) bool { return l.Broker == hot.Broker }) {
+			same := func(l plan.LeftOut) bool { return l.Broker == hot.Broker && l.Why.Code == hot.Why.Code }
+			if !slices.ContainsFunc(p.Plan.Advice, same) {
 				p.Plan.Advice = append(p.Plan.Advice, hot)
 			}
 		}
