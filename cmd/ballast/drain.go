@@ -107,7 +107,7 @@ func (a *app) drainPlan(ctx context.Context, o operation, d operate.Drain) error
 				return nil, nil, err
 			}
 		}
-		snap := l.Vetted(ctx, l.Orders)
+		snap := l.Vetted(ctx)
 		p = drain.Of(drain.Input{Snapshot: snap, Policies: engine.PolicyView(snap), Broker: id, Others: others,
 			With: slices.Collect(maps.Keys(l.Orders.Drains)), Points: l.Limits.DrainPoints})
 		p.Waiting = append(p.Waiting, l.Doubt(snap, id)...)

@@ -27,7 +27,7 @@ owns it. Unlike an unload through the admin API, it respects isolation policies 
 			o.needs = func(broker string) bool { return broker == operate.BrokerID(to) }
 			return a.operate(cmd.Context(), o, func(l *operate.Live) ([]plan.Decision, []plan.LeftOut, error) {
 				if id := operate.BrokerID(to); !o.Execute && l.Look.Snapshot.BrokerIndex(id) >= 0 {
-					l.Vetted(cmd.Context(), l.Orders, id)
+					l.Vetted(cmd.Context(), id)
 				}
 				return l.Move(cmd.Context(), args[0], "--to", to, o.Why())
 			})

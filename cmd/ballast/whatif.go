@@ -54,18 +54,17 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			if err := whatif.Check(l.Look.Snapshot, s); err != nil {
 				return err
 			}
-			orders, err := l.Ordered(cmd.Context())
-			if err != nil {
+			if l.Orders, err = l.Ordered(cmd.Context()); err != nil {
 				return err
 			}
-			s.Drained = slices.Sorted(maps.Keys(orders.Drains))
+			s.Drained = slices.Sorted(maps.Keys(l.Orders.Drains))
 			o, choice, err := l.Engine(engine.Advise)
 			if err != nil {
 				return err
 			}
 			set := l.Settings.Settings
 			s.Target = l.Settings.Ballast.BallastTargetUtilization / 100
-			snap := l.Vetted(cmd.Context(), orders)
+			snap := l.Vetted(cmd.Context())
 			for _, fault := range l.Warnings {
 				l.Logger.Warn("the projection allows for a faulty broker", "code", fault.Why.Code, "why", fault.Why.String())
 			}

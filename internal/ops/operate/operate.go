@@ -87,9 +87,9 @@ func (s *Session) Ordered(ctx context.Context) (engine.State, error) {
 
 // Vetted returns the snapshot with the brokers' health, latency and losses, and adds their faults to the Warnings.
 // It asks the given brokers, or all.
-func (l *Live) Vetted(ctx context.Context, orders engine.State, brokers ...string) *balance.Snapshot {
+func (l *Live) Vetted(ctx context.Context, brokers ...string) *balance.Snapshot {
 	snap := l.Checked(ctx, l.Views, l.Look.Snapshot, source.Inquiry{Brokers: brokers, Latency: true})
-	snap = guard.WithLosses(orders.Guard, snap)
+	snap = guard.WithLosses(l.Orders.Guard, snap)
 	l.Warnings = append(l.Warnings, placement.Assess(snap, loadmodel.NewScale(snap)).Faults()...)
 	return snap
 }

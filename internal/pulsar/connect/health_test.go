@@ -91,7 +91,7 @@ func TestDryRunsSeeAFaultyBroker(t *testing.T) {
 		l, err := operate.On(p.conn).Live(t.Context())
 		must(t, err)
 		defer l.End()
-		snap := l.Vetted(t.Context(), engine.State{})
+		snap := l.Vetted(t.Context())
 		if len(l.Warnings) != 1 || l.Warnings[0].Broker != m.brokers[3] {
 			t.Errorf("warnings: %v", l.Warnings)
 		}
