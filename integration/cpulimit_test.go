@@ -5,6 +5,7 @@ package integration
 import (
 	"encoding/json"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -26,8 +27,9 @@ type limited struct {
 }
 
 // startLimited returns when the brokers have reported the workload for two minutes. change alters the topics of the
-// first broker. What a message costs depends on the machine, so all rates rise until that broker uses the target
-// fraction of its quota. With burn, another process then takes the rest.
+// first broker. What a message costs depends on the machine, so all rates are scaled until that broker needs the target
+// fraction of its quota. The quota applies only afterwards: a throttled broker hides how much more it needs. With burn,
+// another process takes the rest.
 func startLimited(t *testing.T, manager harness.Manager, change func(*traffic.Topic), target float64,
 	burn bool) limited {
 	t.Helper()
@@ -45,16 +47,20 @@ func startLimited(t *testing.T, manager harness.Manager, change func(*traffic.To
 	w := limited{c, traffic.Start(t, c.ServiceURL(), layout, traffic.Options{})}
 	w.load.AwaitFlow(t)
 	w.load.WarmUp()
+	factor, used := 3*target, 0.0
+	w.load.SetLoad(factor)
+	time.Sleep(30 * time.Second) // for the JIT
+	for hits, tries := 0, 0; hits < 2 && tries < 12; tries++ {
+		if used = w.utilization(t, 6*time.Second)[0]; math.Abs(used/target-1) < 0.08 {
+			hits++
+			continue
+		}
+		factor, hits = factor*min(1.5, max(0.7, math.Pow(target/used, 1.5))), 0 // cost is concave in the rate
+		w.load.SetLoad(factor)
+	}
+	harness.Figure(t, "CPU needed without a quota, %", percents([]float64{used}))
 	for _, b := range brokers {
 		b.LimitCPU(t, cpuLimit)
-	}
-	time.Sleep(10 * time.Second) // for the JIT
-	factor, used := 3*target, 0.0
-	for ; factor < 40; factor *= min(1.5, 1.15*target/used) {
-		w.load.SetLoad(factor)
-		if used = w.utilization(t, 8*time.Second)[0]; used >= target {
-			break
-		}
 	}
 	if harness.Figure(t, "msg/s of all producers", int(factor*layout.Rate())); burn {
 		brokers[0].BurnCPU(t, (1-used)*cpuLimit)
@@ -91,9 +97,9 @@ func TestCPULimitedBrokerIsRelieved(t *testing.T) {
 			change func(*traffic.Topic)
 			target float64
 		}{
-			{"unbatched", func(x *traffic.Topic) { x.Batching = false }, 0.95},
+			{"unbatched", func(x *traffic.Topic) { x.Batching = false }, 1.05},
 			{"process", func(*traffic.Topic) {}, 0.42},
-			{"subscriptions", func(x *traffic.Topic) { x.Subscriptions, x.Rate, x.Batching = 9, x.Rate/5, false }, 0.95},
+			{"subscriptions", func(x *traffic.Topic) { x.Subscriptions, x.Rate, x.Batching = 9, x.Rate/5, false }, 1.05},
 		} {
 			t.Run(manager.String()+"-"+cause.name, func(t *testing.T) {
 				burn := cause.name == "process"

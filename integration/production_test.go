@@ -30,7 +30,7 @@ func TestProductionShape(t *testing.T) {
 			before := w.owners(t)
 			harness.Figure(t, "imbalance before", round(w.imbalance(before)))
 			harness.Figure(t, "best imbalance", round(w.best()))
-			if cy, code := planned(t, w.c, "--wait", "2m"); code != 2 || len(cy.Verdict.Run) == 0 {
+			if cy, code := planned(t, w.c); code != 2 || len(cy.Verdict.Run) == 0 {
 				t.Errorf("plan exited with %d, want 2 and moves: %+v", code, cy)
 			}
 
