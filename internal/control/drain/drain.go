@@ -99,8 +99,8 @@ func Of(in Input) Plan {
 		stopping = in.With
 	}
 	rules := placement.New(snap, before.Scale, in.Policies, stopping...)
-	p := &placer{Input: in, load: before.Clone(), rules: rules, counts: rules.Counts, mixed: rules.Any(placement.Outdated),
-		slow: rules.Any(placement.Slow)}
+	p := &placer{Input: in, load: before.Clone(), rules: rules, counts: rules.Counts,
+		mixed: rules.Any(placement.Outdated) || rules.Any(placement.Slow)}
 	var open []int
 	for i, id := range snap.BrokerIDs() {
 		p.size = append(p.size, before.Size(i))

@@ -36,8 +36,7 @@ type placer struct {
 	load   *loadmodel.Model
 	rules  *placement.Rules
 	counts *shares.Count // of rules
-	mixed  bool          // some broker is outdated
-	slow   bool          // some broker is slow
+	mixed  bool          // some broker is outdated or slow
 	size   []float64     // by broker
 	limit  shares.Limit
 }
@@ -100,20 +99,15 @@ func (p *placer) best(d *departure, score func(broker int) float64) int {
 	return best
 }
 
-// objection ranks destinations that are a last resort; 0 is none. An older version is better than an overload, and
-// a slow broker is better than a saturated one.
+// objection ranks destinations that are a last resort; 0 is none. An older or slow broker is better than an overload.
 func (p *placer) objection(broker int, d *departure) int {
 	o := p.rules.Check(d.bundle, broker)
 	if o == placement.Closer { // see leastConflicts
 		o = placement.None
 	}
-	if (p.mixed || p.slow) && broker != d.to && !d.traffic.Idle() {
-		switch u := p.load.UtilizationWith(broker, d.traffic); {
-		case p.slow && o <= placement.Slow && u > 1:
-			return 2*int(placement.Slow) + 1
-		case p.mixed && o <= placement.Outdated && u > p.load.Limit:
-			return 2*int(placement.Outdated) + 1
-		}
+	if p.mixed && o <= placement.Slow && broker != d.to && !d.traffic.Idle() &&
+		p.load.UtilizationWith(broker, d.traffic) > p.load.Limit {
+		return 2*int(placement.Slow) + 1
 	}
 	return 2 * int(o)
 }

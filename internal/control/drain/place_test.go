@@ -142,7 +142,7 @@ func TestDrainUsesUnfitBrokersOnlyAsALastResort(t *testing.T) {
 	}
 }
 
-func TestDrainUsesASlowBrokerBeforeItSaturatesAnother(t *testing.T) {
+func TestDrainUsesASlowBrokerBeforeItOverloadsAnother(t *testing.T) {
 	c := loadtest.New(8, 8, 8).Add("t/b", 1, 1, 10).Add("t/c", 2, 1, 10)
 	c.Cores[0] = 16
 	for range 7 {
