@@ -38,8 +38,6 @@ var (
 const (
 	SlowLatency = 100 // ms
 	slowFactor  = 5
-	// slowWhenIdle (ms) replaces SlowLatency on a broker without traffic, where the percentile is one cold write.
-	slowWhenIdle = 500
 )
 
 const (
@@ -132,14 +130,8 @@ func AllUnhealthy(snap *balance.Snapshot) plan.Reason {
 
 // IsSlow reports whether a broker is known to be much slower than its peers.
 func IsSlow(snap *balance.Snapshot, broker int) bool {
-	b := &snap.Brokers[broker]
-	if !(b.PublishLatency > SlowLatency) {
-		return false
-	}
-	if t, _ := loadmodel.Reported(b); t.Idle() && b.PublishLatency <= slowWhenIdle {
-		return false
-	}
-	return b.PublishLatency > slowFactor*peerLatency(snap, broker)
+	latency := snap.Brokers[broker].PublishLatency
+	return latency > SlowLatency && latency > slowFactor*peerLatency(snap, broker)
 }
 
 // peerLatency returns the lower median of the other brokers' latencies in ms, or +Inf if none is known.

@@ -33,7 +33,6 @@ func isolate(minLimit int, primary, secondary string) change {
 func TestWhyABundleCannotGoToEachBroker(t *testing.T) {
 	unhealthy := func(b *balance.Broker) { b.Unhealthy = "500" }
 	slow := func(b *balance.Broker) { b.PublishLatency = 300 }
-	idle := func(b *balance.Broker) { b.Load = &event.BrokerLoadData{} }
 	full := func(b *balance.Broker) { b.Load.DirectMemory = event.ResourceUsage{Usage: 97, Limit: 100} }
 	weighted := func(s *balance.Snapshot) { s.Settings.LoadBalancerDirectMemoryResourceWeight = 1 }
 	upgraded := func(b *balance.Broker) { b.Version = "4.10.0" }
@@ -58,7 +57,6 @@ func TestWhyABundleCannotGoToEachBroker(t *testing.T) {
 		"all unhealthy":      {changes: []change{on(unhealthy, 0, 1, 2, 3)}},
 		"slow":               {changes: []change{on(slow, 2, 3)}, want: [3]string{"", "BROKER_SLOW", "BROKER_SLOW"}},
 		"all slow":           {changes: []change{on(slow, 0, 1, 2, 3)}},
-		"one cold write":     {changes: []change{on(slow, 3), on(idle, 3)}},
 		"memory":             {changes: []change{weighted, on(full, 1)}, want: [3]string{"BROKER_SHORT_OF_MEMORY"}},
 		"unweighted memory":  {changes: []change{on(full, 1)}},
 		"all short":          {changes: []change{weighted, on(full, 0, 1, 2, 3)}},

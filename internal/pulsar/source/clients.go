@@ -7,6 +7,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -16,6 +17,8 @@ const (
 	probeWindow = 2 * time.Minute
 	// probeShare bounds the cost: the pause after a scrape is at least this many times its duration.
 	probeShare = 40
+	// coldWrite is how long the first write to a topic can take on a healthy broker, in ms.
+	coldWrite = 2000
 )
 
 // impact follows publish latency and reconnects on a broker that took part in a move, for the guard.
@@ -27,7 +30,8 @@ type impact struct {
 
 // publishLatency returns the latency that says whether a broker is slow. Topics that are being loaded or closed raise
 // the 99th percentile of a healthy broker severalfold, so around its moves only the median can raise the result.
-func (b *probed) publishLatency() float64 {
+// On an idle broker the percentile is one cold write, which must not count when the broker has traffic again.
+func (b *probed) publishLatency(broker *balance.Broker) float64 {
 	s := b.counters.State()
 	if !s.At.After(b.judged) {
 		return b.latency
@@ -35,6 +39,9 @@ func (b *probed) publishLatency() float64 {
 	latency := max(s.Value.Latency, 0)
 	if s.At.After(b.first) && s.At.Sub(b.moved) <= probeWindow && s.Value.Median > 0 {
 		latency = max(min(latency, b.latency), s.Value.Median)
+	}
+	if t, known := loadmodel.Reported(broker); known && t.Idle() && latency <= coldWrite {
+		latency = min(latency, placement.SlowLatency)
 	}
 	b.latency, b.judged = latency, s.At
 	return latency

@@ -10,6 +10,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -78,5 +79,23 @@ func TestMovesDoNotMakeABrokerSlow(t *testing.T) {
 				t.Errorf("latency at rest = %v ms, want %v", snap.Brokers[0].PublishLatency, c.during.Latency)
 			}
 		})
+	}
+}
+
+// 594 ms is from a real, empty broker on a busy host. It went on to receive nothing for minutes.
+func TestAColdWriteDoesNotMakeABrokerSlow(t *testing.T) {
+	for measured, want := range map[float64]float64{594: placement.SlowLatency, 2500: 2500} {
+		p := NewClientProbe(func(context.Context, string) (cluster.Counters, error) {
+			return cluster.Counters{Latency: measured, Median: measured}, nil
+		}, 30*time.Second, slog.Default()).Inline()
+		snap := (&balance.Snapshot{Brokers: []balance.Broker{{ID: "a", Load: &event.BrokerLoadData{}}}}).Index()
+		now := time.Unix(1000, 0)
+		p.of(&snap.Brokers[0])
+		p.scrape("a", now, 0)
+		p.observe(snap, now, false)
+		snap.Brokers[0].Load.MsgThroughputIn = 1e6 // it receives its first bundle
+		if p.observe(snap, now.Add(time.Second), false); snap.Brokers[0].PublishLatency != want {
+			t.Errorf("%v ms while idle count as %v ms, want %v", measured, snap.Brokers[0].PublishLatency, want)
+		}
 	}
 }

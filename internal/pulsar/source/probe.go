@@ -222,7 +222,7 @@ func (p *ClientProbe) record(snap *balance.Snapshot, now time.Time) {
 	for i := range snap.Brokers {
 		if b := p.brokers[snap.Brokers[i].ID]; b != nil {
 			snap.Brokers[i].Unhealthy = b.failure(now)
-			snap.Brokers[i].PublishLatency = b.publishLatency()
+			snap.Brokers[i].PublishLatency = b.publishLatency(&snap.Brokers[i])
 		}
 	}
 }
