@@ -79,6 +79,13 @@ func (a *projection) hedge(snap *balance.Snapshot) {
 	}
 }
 
+// onTrial reports whether a broker was overloaded by CPU that is presumed to have left, and has not reported since.
+func (a *projection) onTrial(snap *balance.Snapshot, broker int) bool {
+	h, unit := snap.History.Brokers[a.brokers[broker]], a.perUnit(broker, loadmodel.CPU)
+	return h.MovedAt != 0 && h.Usage[loadmodel.CPU]*unit > a.scale.Limit &&
+		(h.Attributed-a.latest().broker(broker).CPU)*unit > riskMargin
+}
+
 // doubt is the share of a broker's load that may be misattributed. No plan aims at less skew than that.
 func (a *projection) doubt(broker int) float64 {
 	const uncertain = 0.05 // of the CPU that is attributed to its bundles

@@ -57,3 +57,28 @@ func TestLargeExcessIsNotHedgedInFull(t *testing.T) {
 		t.Errorf("%.2f of the broker's traffic moved, want up to two thirds", moved)
 	}
 }
+
+// A real broker with a busy host and little traffic shed all its bundles, and at once received 24 others.
+func TestABrokerReceivesNothingUntilItsReliefIsConfirmed(t *testing.T) {
+	for _, load := range []float64{0.001, 0.01, 0.2} {
+		x := town{seed: 1, sizes: alike(3), bundles: 36, load: load, background: 4 * (69 - 100*load),
+			length: 90 * time.Second}.scenario()
+		x.Settle = 7 * time.Minute
+		for i := range x.Config.Brokers {
+			x.Config.Brokers[i].Background.CPU += 4 * 30 // an idle broker on a small quota
+		}
+		r, err := drive.Shipped{}.Run(t.Context(), x)
+		if err != nil {
+			t.Fatal(err)
+		}
+		moves := r.Cluster.Moves()
+		if len(moves) == 0 {
+			t.Fatalf("at %v, nothing moved", load)
+		}
+		for _, m := range moves {
+			if m.To == moves[0].From {
+				t.Fatalf("at %v, %s moved to the overloaded broker; %d moves in all", load, m.Bundle, len(moves))
+			}
+		}
+	}
+}
