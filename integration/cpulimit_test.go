@@ -47,7 +47,8 @@ func startLimited(t *testing.T, manager harness.Manager, change func(*traffic.To
 	w := limited{c, traffic.Start(t, c.ServiceURL(), layout, traffic.Options{})}
 	w.load.AwaitFlow(t)
 	w.load.WarmUp()
-	factor, used := 3*target, 0.0
+	least := 3 * target // with less traffic, the idle broker and its JIT would meet the target alone
+	factor, used := least, 0.0
 	w.load.SetLoad(factor)
 	time.Sleep(30 * time.Second) // for the JIT
 	for hits, tries := 0, 0; hits < 2 && tries < 12; tries++ {
@@ -55,7 +56,7 @@ func startLimited(t *testing.T, manager harness.Manager, change func(*traffic.To
 			hits++
 			continue
 		}
-		factor, hits = factor*min(1.5, max(0.7, math.Pow(target/used, 1.5))), 0 // cost is concave in the rate
+		factor, hits = max(least, factor*min(1.5, max(0.7, math.Pow(target/used, 1.5)))), 0 // cost is concave
 		w.load.SetLoad(factor)
 	}
 	harness.Figure(t, "CPU needed without a quota, %", percents([]float64{used}))
