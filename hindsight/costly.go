@@ -79,11 +79,17 @@ func (a *projection) hedge(snap *balance.Snapshot) {
 	}
 }
 
-// onTrial reports whether a broker was overloaded by CPU that is presumed to have left, and has not reported since.
-func (a *projection) onTrial(snap *balance.Snapshot, broker int) bool {
-	h, unit := snap.History.Brokers[a.brokers[broker]], a.perUnit(broker, loadmodel.CPU)
-	return h.MovedAt != 0 && h.Usage[loadmodel.CPU]*unit > a.scale.Limit &&
-		(h.Attributed-a.latest().broker(broker).CPU)*unit > riskMargin
+// trial returns the time, in ms, until the reports show whether a broker that looks underloaded has really lost the
+// presumed CPU that overloaded it. It is 0 if there is no such broker.
+func (a *projection) trial(snap *balance.Snapshot) (wait int64) {
+	for i, id := range a.brokers {
+		h, unit := snap.History.Brokers[id], a.perUnit(i, loadmodel.CPU)
+		if h.MovedAt != 0 && a.level[i] < 1 && h.Usage[loadmodel.CPU]*unit > a.scale.Limit &&
+			(h.Attributed-a.latest().broker(i).CPU)*unit > riskMargin {
+			wait = max(wait, a.scale.Pending(i))
+		}
+	}
+	return wait
 }
 
 // doubt is the share of a broker's load that may be misattributed. No plan aims at less skew than that.

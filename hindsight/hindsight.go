@@ -38,6 +38,7 @@ func (s *Strategy) Shed(snap *balance.Snapshot, state balance.State, trace *plan
 		out.Triggers, out.Decisions = c.judge(), c.planMaintenance(trace)
 	} else {
 		c.skew = s.trigger(st, c.projection, snap.Now, c.since)
+		c.untested = c.trial(snap)
 		c.awaitCalm()
 		out.Triggers, out.Decisions = c.judge(), c.plan(trace)
 	}
@@ -99,6 +100,7 @@ type cycle struct {
 	st         *State
 	snap       *balance.Snapshot
 	since      time.Duration // since brokers joined or left
+	untested   int64         // see trial
 	skew       trigger
 	top        int     // the most loaded broker; -1 if all are idle
 	topExcess  float64 // before the plan
@@ -115,6 +117,9 @@ func (c *cycle) plan(trace *plan.Trace) []plan.Decision {
 	skewed, crowded := slices.Contains(c.skew.due, true), !quiet && c.countsSkewed()
 	if loadmodel.Surging(c.snap.History) { // a few seconds of counters justify only the relief of an overload
 		skewed, resumeSkew = false, false
+	}
+	if c.untested > 0 {
+		crowded, resumeSkew, resumeCounts = false, false, false
 	}
 	if !skewed && !crowded && !resume && len(c.atRisk()) == 0 {
 		return nil
@@ -152,11 +157,11 @@ func (c *cycle) relievesSurge(m move) bool {
 
 // awaitCalm holds back a rebalance after a surge was relieved: it would fit the placement to traffic that passes
 // (surges), and a longer wait would let real imbalance stand (hourly-batch). It also holds one back right after a
-// finished rebalance, which it would only undo (case-A23).
+// finished rebalance, which it would only undo (case-A23), and while a relief is on trial.
 func (c *cycle) awaitCalm() {
-	st, wait := c.st, int64(0)
+	st, wait := c.st, c.untested
 	if st.Surged >= st.Changed {
-		wait = st.Surged + 4*holdTime.Milliseconds() - c.snap.Now
+		wait = max(wait, st.Surged+4*holdTime.Milliseconds()-c.snap.Now)
 	}
 	if st.Planned > st.Changed && !st.Unfinished {
 		wait = max(wait, st.Planned+holdTime.Milliseconds()-c.snap.Now)
@@ -165,7 +170,7 @@ func (c *cycle) awaitCalm() {
 		return
 	}
 	for i := range c.skew.brokers {
-		if x := &c.skew.brokers[i]; x.Wait != never && x.State != plan.Underloaded {
+		if x := &c.skew.brokers[i]; x.Wait != never && (x.State != plan.Underloaded || c.untested > 0) {
 			x.State, x.Wait, c.skew.due[i] = plan.Holding, max(x.Wait, wait), false
 		}
 	}

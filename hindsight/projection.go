@@ -77,8 +77,8 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 	return a
 }
 
-// closeBrokers marks the brokers that rest, are burdened, suspect or on trial, present an obstacle to placement, or have
-// no room for an average bundle under the topic limit.
+// closeBrokers marks the brokers that rest, are burdened or suspect, present an obstacle to placement, or have no room
+// for an average bundle under the topic limit.
 func (a *projection) closeBrokers(snap *balance.Snapshot, resting map[string]bool) {
 	a.closed, a.maxTopics = make([]bool, len(a.brokers)), placement.TopicLimit(snap, a.topicSums)
 	conditions := placement.Assess(snap, a.scale)
@@ -87,8 +87,7 @@ func (a *projection) closeBrokers(snap *balance.Snapshot, resting map[string]boo
 		average += topics / float64(max(1, len(a.names)))
 	}
 	for i, id := range a.brokers {
-		a.closed[i] = resting[id] || a.burdened[i] || a.topicSums[i]+average > a.maxTopics || a.suspect(i) ||
-			a.onTrial(snap, i)
+		a.closed[i] = resting[id] || a.burdened[i] || a.topicSums[i]+average > a.maxTopics || a.suspect(i)
 		if o := conditions.Of(i); o != placement.None && o != placement.Silent { // pools leave out stale brokers
 			a.closed[i] = true
 		}

@@ -8,7 +8,7 @@ import (
 
 // Statistics of a few seconds are noisier than those of a minute, and every swing would look like a reason to move. So
 // a minute's rates are the mean of its readings, or what a bundle has kept up for two readings if that is a surge over
-// this minute or the one before (tweets with noise).
+// this minute or an earlier one (tweets with noise).
 
 // unsmoothed returns the rates of the latest readings.
 func (b *history) unsmoothed() []float32 {
