@@ -90,7 +90,7 @@ func (p *placer) assign(d *departure, to int) {
 func (p *placer) best(d *departure, score func(broker int) float64) int {
 	best, bestObjection, bestScore := -1, 0, 0.0
 	for _, b := range d.allowed {
-		objection, s := p.objection(b, d), score(b)
+		objection, s := p.objection(b, d, loadmodel.Traffic{}), score(b)
 		if best < 0 || cmp.Or(cmp.Compare(objection, bestObjection), cmp.Compare(s, bestScore),
 			cmp.Compare(p.crowding(b, d), p.crowding(best, d))) < 0 {
 			best, bestObjection, bestScore = b, objection, s
@@ -100,13 +100,14 @@ func (p *placer) best(d *departure, score func(broker int) float64) int {
 }
 
 // objection ranks destinations that are a last resort; 0 is none. An older or slow broker is better than an overload.
-func (p *placer) objection(broker int, d *departure) int {
+// returned is the traffic that the broker gives up in exchange.
+func (p *placer) objection(broker int, d *departure, returned loadmodel.Traffic) int {
 	o := p.rules.Check(d.bundle, broker)
 	if o == placement.Closer { // see leastConflicts
 		o = placement.None
 	}
 	if p.mixed && o <= placement.Slow && broker != d.to && !d.traffic.Idle() &&
-		p.load.UtilizationWith(broker, d.traffic) > p.load.Limit {
+		p.load.UtilizationAt(broker, p.load.AllTraffic(broker).Plus(d.traffic).Minus(returned)) > p.load.Limit {
 		return 2*int(placement.Slow) + 1
 	}
 	return 2 * int(o)
@@ -117,9 +118,9 @@ func (p *placer) crowding(broker int, d *departure) float64 {
 	return (p.counts.TopicsWith(broker, d.bundle) + p.counts.BundlesWith(broker, d.bundle)) / p.size[broker]
 }
 
-func (p *placer) accepts(broker int, d *departure) bool {
+func (p *placer) accepts(broker int, d *departure, returned loadmodel.Traffic) bool {
 	_, allowed := slices.BinarySearch(d.allowed, broker)
-	return allowed && p.objection(broker, d) <= p.objection(d.to, d)
+	return allowed && p.objection(broker, d, returned) <= p.objection(d.to, d, returned)
 }
 
 // improve lowers the most loaded destination by the best reassignment or exchange, and reports whether there was one.
@@ -133,7 +134,7 @@ func (p *placer) improve(busy []*departure) bool {
 	try := func(d, other *departure, broker int, returned loadmodel.Traffic) {
 		x := max(p.load.Pressure(top, p.load.Traffic(top).Plus(returned).Minus(d.traffic)),
 			p.load.Pressure(broker, p.load.Traffic(broker).Plus(d.traffic).Minus(returned)))
-		if x < peak && broker != top && p.accepts(broker, d) && (other == nil || p.accepts(top, other)) {
+		if x < peak && broker != top && p.accepts(broker, d, returned) && (other == nil || p.accepts(top, other, d.traffic)) {
 			out, back, to, peak = d, other, broker, x
 		}
 	}

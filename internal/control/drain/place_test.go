@@ -155,6 +155,18 @@ func TestDrainUsesASlowBrokerBeforeItOverloadsAnother(t *testing.T) {
 	}
 }
 
+func TestASlowSourceDoesNotPreventExchanges(t *testing.T) {
+	c := loadtest.New(16, 8, 8).Add("t/b", 1, 1, 1).Add("t/b", 2, 1, 1)
+	for _, size := range []float64{78, 78, 52, 52, 52} {
+		c.Add("t/a", 0, size, 1)
+	}
+	snap := c.Snapshot()
+	snap.Brokers[0].PublishLatency, snap.Brokers[1].PublishLatency, snap.Brokers[2].PublishLatency = 900, 5, 5
+	if p := drain.Of(drain.Input{Snapshot: snap, Broker: snap.Brokers[0].ID}); len(p.Decisions) != 5 || len(p.Hot) > 0 {
+		t.Errorf("%d moves, and %+v; both destinations can stay below 80%%", len(p.Decisions), p.Hot)
+	}
+}
+
 func TestIdleDrainOnABusyHostRunsInOneCycle(t *testing.T) {
 	c := loadtest.New(2, 2, 2).Add("pulsar/system", 0, 0.25, 9)
 	for i := range 1980 {
