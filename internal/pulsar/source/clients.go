@@ -40,8 +40,9 @@ func (b *probed) publishLatency(broker *balance.Broker) float64 {
 	if s.At.After(b.first) && s.At.Sub(b.moved) <= probeWindow && s.Value.Median > 0 {
 		latency = max(min(latency, b.latency), s.Value.Median)
 	}
-	if t, known := loadmodel.Reported(broker); known && t.Idle() && latency <= coldWrite {
-		latency = min(latency, placement.SlowLatency)
+	if t, known := loadmodel.Reported(broker); known && t.Idle() && latency > placement.SlowLatency &&
+		latency <= coldWrite {
+		latency = 0
 	}
 	b.latency, b.judged = latency, s.At
 	return latency

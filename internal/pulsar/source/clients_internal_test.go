@@ -10,7 +10,6 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -84,7 +83,7 @@ func TestMovesDoNotMakeABrokerSlow(t *testing.T) {
 
 // 594 ms is from a real, empty broker on a busy host. It went on to receive nothing for minutes.
 func TestAColdWriteDoesNotMakeABrokerSlow(t *testing.T) {
-	for measured, want := range map[float64]float64{594: placement.SlowLatency, 2500: 2500} {
+	for measured, want := range map[float64]float64{40: 40, 594: 0, 2500: 2500} {
 		p := NewClientProbe(func(context.Context, string) (cluster.Counters, error) {
 			return cluster.Counters{Latency: measured, Median: measured}, nil
 		}, 30*time.Second, slog.Default()).Inline()
