@@ -60,8 +60,8 @@ func TestLargeExcessIsNotHedgedInFull(t *testing.T) {
 
 // A real broker with a busy host and little traffic shed all its bundles, and at once received 24 others.
 func TestABrokerReceivesNothingUntilItsReliefIsConfirmed(t *testing.T) {
-	for _, load := range []float64{0.001, 0.01, 0.2} {
-		x := town{seed: 1, sizes: alike(3), bundles: 36, load: load, background: 4 * (69 - 100*load),
+	for _, load := range []float64{0.01, 0.05, 0.2} {
+		x := town{seed: 1, sizes: alike(8), bundles: 48, load: load, background: 4 * (69 - 100*load),
 			length: 90 * time.Second}.scenario()
 		x.Settle = 7 * time.Minute
 		for i := range x.Config.Brokers {
