@@ -72,22 +72,22 @@ func TestANewBrokerBesideMany(t *testing.T) {
 	}
 }
 
-// A broker has 15 % more than its part, and two thirds of a plan are carried out. The next plan goes on, though by now
+// A broker has 25 % more than its part, and two thirds of a plan are carried out. The next plan goes on, though by now
 // what is left would be tolerated.
 func TestAPlanGoesOn(t *testing.T) {
 	w, m := evenTown(2, 60), manager()
-	for i := range 9 {
+	for i := range 15 {
 		w.owner[2*i+1] = 0
 	}
 	p, st := m.Shed(w.look(), m.NewState(), nil, nil)
 	all := len(p.Decisions)
-	p.Decisions = p.Decisions[:6]
+	p.Decisions = p.Decisions[:10]
 	w.carryOut(p)
 	for _, d := range p.Decisions {
 		st = m.Record(st, d, w.now)
 	}
 	w.now += 10_000
-	if p, _ = m.Shed(w.look(), st, nil, nil); len(p.Decisions) == 0 || len(p.Decisions) != all-6 {
-		t.Errorf("%d of %d moves were made, %d follow: %s", 6, all, len(p.Decisions), p.Outcome.Text)
+	if p, _ = m.Shed(w.look(), st, nil, nil); len(p.Decisions) == 0 || len(p.Decisions) != all-10 {
+		t.Errorf("%d of %d moves were made, %d follow: %s", 10, all, len(p.Decisions), p.Outcome.Text)
 	}
 }

@@ -292,8 +292,10 @@ func TestASmallExcessLasts(t *testing.T) {
 		after int     // minutes after which its last 5 % are relieved
 	}{"its figures said it all": {209, 20}, "it was asked for more than it could do": {399, 4}} {
 		w, m := evenTown(2, 60).at(0.5), manager()
-		w.owner[1] = 0 // 61 and 59
-		w.bytes[2] *= 8
+		for i := range 10 {
+			w.owner[2*i+1] = 0 // 70 and 50
+		}
+		w.bytes[2] *= 4
 		snap := w.look()
 		snap.Brokers[0].Load.CPU.Usage, snap.History = c.cpu, new(load.History) // no CPU is attributed
 		p, st := m.Shed(snap, m.NewState(), nil, nil)
@@ -320,18 +322,20 @@ func TestASmallExcessLasts(t *testing.T) {
 	}
 }
 
-// One reading cannot tell a small excess from bursts, so the tolerance is halved only after minutes of watching.
+// One reading cannot tell a small excess from bursts, so a new leader watches it first.
 func TestASmallExcessMustBeWatched(t *testing.T) {
-	w, m := evenTown(2, 60).at(0.5), manager()
-	for i := range 3 {
-		w.owner[2*i+1] = 0 // 63 and 57
-	}
-	minutes := 0
-	for p, st := m.Shed(w.look(), m.NewState(), nil, nil); len(p.Decisions) == 0 && minutes < 100; minutes++ {
-		w.now += minute
-		p, st = m.Shed(w.look(), st, nil, nil)
-	}
-	if minutes != 4 {
-		t.Errorf("relieved after %d minutes, want 4", minutes)
+	for extra, want := range map[int]int{3: 4, 7: 2, 12: 0} { // bundles above 60: minutes
+		w, m := evenTown(2, 60).at(0.5), manager()
+		for i := range extra {
+			w.owner[2*i+1] = 0
+		}
+		minutes := 0
+		for p, st := m.Shed(w.look(), m.NewState(), nil, nil); len(p.Decisions) == 0 && minutes < 100; minutes++ {
+			w.now += minute
+			p, st = m.Shed(w.look(), st, nil, nil)
+		}
+		if minutes != want {
+			t.Errorf("%d extra bundles are moved after %d minutes, want %d", extra, minutes, want)
+		}
 	}
 }

@@ -94,6 +94,9 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 		case a.active[i] && (confirmed || skew > recent):
 			skewed[id] = cmp.Or(st.skewed[id], now)
 			explained := confirmed && baseline[i]-1 > (latest[i]-1)*2/3 // not a burst on top of it (late-crowd)
+			if st.Planned == 0 && a.age < stepMinutes && skew < lasting+t.tolerance { // TestASmallExcessMustBeWatched
+				explained = false
+			}
 			hold := st.holdTime(a.readsBacklog(i), explained)
 			if a.filter.from > 0 { // the skew began with the step (hot-topic)
 				skewed[id] = min(skewed[id], a.minutes[a.filter.from+1].at*60_000)
