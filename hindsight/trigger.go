@@ -93,7 +93,7 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 		switch {
 		case a.active[i] && (confirmed || skew > recent):
 			skewed[id] = cmp.Or(st.skewed[id], now)
-			explained := confirmed && baseline[i]-1 > (latest[i]-1)*2/3 // not a burst on top of it (late-crowd)
+			explained := confirmed && baseline[i]-1 > (latest[i]-1)*2/3               // not a burst on top of it (late-crowd)
 			if st.Planned == 0 && a.age < stepMinutes && skew < lasting+t.tolerance { // TestASmallExcessMustBeWatched
 				explained = false
 			}
