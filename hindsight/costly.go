@@ -63,6 +63,11 @@ func (a *projection) explainCPU(snap *balance.Snapshot, broker int) (*plan.Code,
 	return code, append(numbers(cpu+attributed), plan.N("bundles", count), plan.S("bundle", a.names[top]))
 }
 
+// reportsCPUOverload reports whether a broker's last reported CPU is above the threshold.
+func (a *projection) reportsCPUOverload(snap *balance.Snapshot, broker int) bool {
+	return snap.History.Brokers[a.brokers[broker]].Usage[loadmodel.CPU]*a.perUnit(broker, loadmodel.CPU) > a.scale.Limit
+}
+
 // hedge makes an overloaded broker shed more than its presumed costs require, until its reports cover the moves. It
 // counts part of the presumed CPU as if it also stayed: it can be the host's, and on real brokers the last messages
 // are the cheapest. The first ones are the dearest, so a destination should get no more suspects than the broker keeps.
@@ -73,8 +78,8 @@ func (a *projection) hedge(snap *balance.Snapshot) {
 	for i := 0; a.cpu != nil && i < len(a.brokers); i++ {
 		h := snap.History.Brokers[a.brokers[i]]
 		top, _ := a.costliest(snap.Brokers[i].Bundles)
-		if top != none && h.Usage[loadmodel.CPU]*a.perUnit(i, loadmodel.CPU) > a.scale.Limit &&
-			!snap.History.Bundles[a.names[top]].Followed && a.cpu[top] < h.Attributed/2 {
+		if top != none && a.reportsCPUOverload(snap, i) && !snap.History.Bundles[a.names[top]].Followed &&
+			a.cpu[top] < h.Attributed/2 {
 			traffic := a.latest().broker(i)
 			priced := a.scale.Cost(traffic)[loadmodel.CPU] - traffic.CPU
 			a.scale.Background[i] += min(stays*min(h.Attributed, h.Usage[loadmodel.CPU]/2), priced)
@@ -87,7 +92,7 @@ func (a *projection) hedge(snap *balance.Snapshot) {
 func (a *projection) trial(snap *balance.Snapshot) (wait int64) {
 	for i, id := range a.brokers {
 		h, unit := snap.History.Brokers[id], a.perUnit(i, loadmodel.CPU)
-		if h.MovedAt != 0 && a.level[i] < 1 && h.Usage[loadmodel.CPU]*unit > a.scale.Limit &&
+		if h.MovedAt != 0 && a.level[i] < 1 && a.reportsCPUOverload(snap, i) &&
 			(h.Attributed-a.latest().broker(i).CPU)*unit > riskMargin {
 			wait = max(wait, a.scale.Pending(i))
 		}
