@@ -71,8 +71,8 @@ func (a *projection) reportsCPUOverload(snap *balance.Snapshot, broker int) bool
 // hedge makes an overloaded broker shed more than its presumed costs require, until its reports cover the moves. It
 // counts part of the presumed CPU as if it also stayed: it can be the host's, and on real brokers the last messages
 // are the cheapest. The first ones are the dearest, so a destination should get no more suspects than the broker keeps.
-// The hedge is therefore at most half of its usage, and at most the price of its traffic, which its peers have too
-// (TestCPULimitedBrokerIsRelieved).
+// The hedge is therefore at most half of its usage, and at most the price of the traffic that it reported, which its
+// peers have too (TestCPULimitedBrokerIsRelieved).
 func (a *projection) hedge(snap *balance.Snapshot) {
 	const stays = 0.75
 	for i := 0; a.cpu != nil && i < len(a.brokers); i++ {
@@ -80,8 +80,7 @@ func (a *projection) hedge(snap *balance.Snapshot) {
 		top, _ := a.costliest(snap.Brokers[i].Bundles)
 		if top != none && a.reportsCPUOverload(snap, i) && !snap.History.Bundles[a.names[top]].Followed &&
 			a.cpu[top] < h.Attributed/2 {
-			traffic := a.latest().broker(i)
-			priced := a.scale.Cost(traffic)[loadmodel.CPU] - traffic.CPU
+			priced := a.scale.Cost(loadmodel.AverageTraffic(h))[loadmodel.CPU]
 			a.scale.Background[i] += min(stays*min(h.Attributed, h.Usage[loadmodel.CPU]/2), priced)
 		}
 	}

@@ -127,7 +127,7 @@ func (s *step) average(p *prices, halfLife time.Duration) {
 // time before the traffic. NIC usage has no noise, so the next one can raise it at once.
 func (s *step) completeFirstMeasurement(broker int) {
 	b, x := &s.brokers[broker], &s.latest[broker]
-	was := averageTraffic(*b)
+	was := AverageTraffic(*b)
 	if was.Idle() {
 		return
 	}

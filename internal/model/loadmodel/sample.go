@@ -84,7 +84,7 @@ func (s *sample) usageLags(p *prices) bool {
 // averaged returns a sample with the history's averages in place of the latest values, and without the CPU that is
 // attributed to bundles or to the host.
 func averaged(s sample, h *load.BrokerHistory) sample {
-	s.usage, s.traffic = h.Usage, averageTraffic(*h)
+	s.usage, s.traffic = h.Usage, AverageTraffic(*h)
 	s.usage[CPU] = max(0, s.usage[CPU]-h.Attributed-h.Background)
 	return s
 }
@@ -103,7 +103,8 @@ func fixedUsage(p *prices, average sample, latest Traffic, h *load.BrokerHistory
 	return fixed
 }
 
-func averageTraffic(h load.BrokerHistory) Traffic { return trafficFrom(h.Traffic) }
+// AverageTraffic is the traffic that a broker's averaged usage belongs to. It lags moves as that usage does.
+func AverageTraffic(h load.BrokerHistory) Traffic { return trafficFrom(h.Traffic) }
 
 func meanTraffic(samples []sample) Traffic {
 	sum, n := Traffic{}, 0.0

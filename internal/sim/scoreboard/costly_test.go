@@ -1,6 +1,7 @@
 package scoreboard
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -80,5 +81,29 @@ func TestABrokerReceivesNothingUntilItsReliefIsConfirmed(t *testing.T) {
 				t.Fatalf("at %v, %s moved to the overloaded broker; %d moves in all", load, m.Bundle, len(moves))
 			}
 		}
+	}
+}
+
+// The hedge holds while its moves run, although they take traffic from the broker.
+func TestAHedgedReliefIsNotUndone(t *testing.T) {
+	x := town{seed: 1, sizes: alike(3), bundles: 24, load: 0.44, length: 90 * time.Second}.scenario()
+	x.Settle = 7 * time.Minute
+	costly := make([]simulate.Bundle, 8)
+	for i := range costly {
+		costly[i] = simulate.Bundle{Owner: simulate.BrokerID(0), NumTopics: 2, Traffic: carrying(0.01 * full)}
+		costly[i].Traffic.CPU = 4 * 5.5
+	}
+	for i := range x.Config.Namespaces[0].Bundles {
+		b := &x.Config.Namespaces[0].Bundles[i]
+		b.NumTopics, b.Shares, b.Traffic = 2, nil, carrying(0.055*full)
+	}
+	x.Config.Namespaces = append(x.Config.Namespaces, simulate.Namespace{Name: "public/costly", Bundles: costly})
+	r, err := drive.Shipped{}.Run(t.Context(), x)
+	if err != nil {
+		t.Fatal(err)
+	}
+	moves := r.Cluster.Moves()
+	if len(moves) == 0 || slices.ContainsFunc(moves, func(m simulate.Move) bool { return m.To == moves[0].From }) {
+		t.Errorf("want moves off one broker and none back, got %+v", moves)
 	}
 }
