@@ -90,7 +90,7 @@ func (p *placer) assign(d *departure, to int) {
 func (p *placer) best(d *departure, score func(broker int) float64) int {
 	best, bestObjection, bestScore := -1, 0, 0.0
 	for _, b := range d.allowed {
-		objection, s := p.objection(b, d, loadmodel.Traffic{}), score(b)
+		objection, s := p.objection(b, d), score(b)
 		if best < 0 || cmp.Or(cmp.Compare(objection, bestObjection), cmp.Compare(s, bestScore),
 			cmp.Compare(p.crowding(b, d), p.crowding(best, d))) < 0 {
 			best, bestObjection, bestScore = b, objection, s
@@ -99,18 +99,25 @@ func (p *placer) best(d *departure, score func(broker int) float64) int {
 	return best
 }
 
-// objection ranks destinations that are a last resort; 0 is none. An older or slow broker is better than an overload.
-// returned is the traffic that the broker gives up in exchange.
-func (p *placer) objection(broker int, d *departure, returned loadmodel.Traffic) int {
-	o := p.rules.Check(d.bundle, broker)
-	if o == placement.Closer { // see leastConflicts
-		o = placement.None
+// obstacle is a broker's obstacle to a bundle, apart from those that leastConflicts has weighed.
+func (p *placer) obstacle(broker int, d *departure) placement.Obstacle {
+	if o := p.rules.Check(d.bundle, broker); o != placement.Closer {
+		return o
 	}
-	if p.mixed && o <= placement.Slow && broker != d.to && !d.traffic.Idle() &&
-		p.load.UtilizationAt(broker, p.load.AllTraffic(broker).Plus(d.traffic).Minus(returned)) > p.load.Limit {
+	return placement.None
+}
+
+// objection ranks destinations that are a last resort; 0 is none. An older or slow broker is better than an overload.
+func (p *placer) objection(broker int, d *departure) int {
+	o := p.obstacle(broker, d)
+	if p.mixed && o <= placement.Slow && broker != d.to && !d.traffic.Idle() && p.exceedsLimit(broker, d.traffic) {
 		return 2*int(placement.Slow) + 1
 	}
 	return 2 * int(o)
+}
+
+func (p *placer) exceedsLimit(broker int, more loadmodel.Traffic) bool {
+	return p.load.UtilizationAt(broker, p.load.AllTraffic(broker).Plus(more)) > p.load.Limit
 }
 
 // crowding is a broker's topic count with the bundle, for its size. Bundles count too, so that empty ones spread.
@@ -118,9 +125,10 @@ func (p *placer) crowding(broker int, d *departure) float64 {
 	return (p.counts.TopicsWith(broker, d.bundle) + p.counts.BundlesWith(broker, d.bundle)) / p.size[broker]
 }
 
-func (p *placer) accepts(broker int, d *departure, returned loadmodel.Traffic) bool {
+// accepts reports whether a broker's obstacle to a bundle is tolerated, or no worse than that of its destination.
+func (p *placer) accepts(broker int, d *departure, tolerated placement.Obstacle) bool {
 	_, allowed := slices.BinarySearch(d.allowed, broker)
-	return allowed && p.objection(broker, d, returned) <= p.objection(d.to, d, returned)
+	return allowed && p.obstacle(broker, d) <= max(p.obstacle(d.to, d), tolerated)
 }
 
 // improve lowers the most loaded destination by the best reassignment or exchange, and reports whether there was one.
@@ -130,11 +138,15 @@ func (p *placer) improve(busy []*departure) bool {
 	}
 	top := slices.MaxFunc(busy, func(a, b *departure) int { return cmp.Compare(p.pressure(a.to), p.pressure(b.to)) }).to
 	var out, back *departure
-	to, peak := -1, p.pressure(top)*0.999
+	to, peak, tolerated := -1, p.pressure(top)*0.999, placement.None
+	if p.mixed && p.exceedsLimit(top, loadmodel.Traffic{}) {
+		tolerated = placement.Slow
+	}
 	try := func(d, other *departure, broker int, returned loadmodel.Traffic) {
 		x := max(p.load.Pressure(top, p.load.Traffic(top).Plus(returned).Minus(d.traffic)),
 			p.load.Pressure(broker, p.load.Traffic(broker).Plus(d.traffic).Minus(returned)))
-		if x < peak && broker != top && p.accepts(broker, d, returned) && (other == nil || p.accepts(top, other, d.traffic)) {
+		if x < peak && broker != top && p.accepts(broker, d, tolerated) &&
+			(other == nil || p.accepts(top, other, tolerated)) {
 			out, back, to, peak = d, other, broker, x
 		}
 	}

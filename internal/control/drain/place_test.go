@@ -167,6 +167,26 @@ func TestASlowSourceDoesNotPreventExchanges(t *testing.T) {
 	}
 }
 
+func TestASlowBrokerDoesNotRaiseTheOverloadOfATightDrain(t *testing.T) {
+	peak := func(latency float64) (highest float64) {
+		c := loadtest.New(32, 8, 8, 8).Add("t/b", 1, 105, 10).Add("t/b", 2, 105, 10).Add("t/b", 3, 105, 10)
+		for _, size := range []float64{5, 5, 4, 4, 3, 3, 3} {
+			c.Add("t/a", 0, 9*size, 1)
+		}
+		snap := c.Snapshot()
+		for i, x := range []float64{5, 5, 5, latency} {
+			snap.Brokers[i].PublishLatency = x
+		}
+		for _, x := range drain.Of(drain.Input{Snapshot: snap, Broker: snap.Brokers[0].ID}).After {
+			highest = max(highest, x.After)
+		}
+		return highest
+	}
+	if healthy, slow := peak(5), peak(900); healthy <= 0.85 || slow > healthy+0.001 {
+		t.Errorf("the busiest destination ends at %.3f with a slow broker, and at %.3f without", slow, healthy)
+	}
+}
+
 func TestIdleDrainOnABusyHostRunsInOneCycle(t *testing.T) {
 	c := loadtest.New(2, 2, 2).Add("pulsar/system", 0, 0.25, 9)
 	for i := range 1980 {
