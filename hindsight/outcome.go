@@ -94,7 +94,7 @@ func (c *cycle) outcome(decisions []plan.Decision, states []plan.Trigger) plan.R
 		return c.because(&noDestination, broker, load, plan.N("brokers", len(c.pools.members[pool])-len(c.sharing[pool])))
 	case c.topExcess <= c.Rules.Tolerance:
 		return c.because(&outcome.Even, broker, brokers, load, limit)
-	case c.hasHeadroom():
+	case c.hasHeadroom() && top.Wait <= 0:
 		return c.because(&outcome.AmpleHeadroom, broker, load, limit,
 			plan.N("utilization", percent(c.scale.UtilizationAt(c.top, c.latest().broker(c.top)))))
 	}

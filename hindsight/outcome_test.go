@@ -6,6 +6,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
 func threeAt(mb float64) *loadtest.Cluster {
@@ -29,7 +30,7 @@ func TestTriggerSaysWhenItActs(t *testing.T) {
 				s.MsgThroughputIn, s.MsgThroughputOut = 1.35*s.MsgThroughputIn, 1.35*s.MsgThroughputOut
 				s.MsgRateIn, s.MsgRateOut = 1.35*s.MsgRateIn, 1.35*s.MsgRateOut
 			}
-		}, plan.Holding, "AMPLE_HEADROOM"},
+		}, plan.Holding, outcome.MayBeNoise.ID},
 		"CPU rises alone": {func(c *loadtest.Cluster) { c.Background[0] = 400 }, plan.Confirming, "OVERLOAD_UNCONFIRMED"},
 	} {
 		t.Run(name, func(t *testing.T) {

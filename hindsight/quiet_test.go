@@ -8,6 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -331,6 +332,9 @@ func TestASmallExcessMustBeWatched(t *testing.T) {
 		}
 		minutes := 0
 		for p, st := m.Shed(w.look(), m.NewState(), nil, nil); len(p.Decisions) == 0 && minutes < 100; minutes++ {
+			if want == 2 && p.Outcome.Code != outcome.MayBeNoise.ID {
+				t.Errorf("a rebalance is pending, but the outcome is %v", p.Outcome)
+			}
 			w.now += minute
 			p, st = m.Shed(w.look(), st, nil, nil)
 		}

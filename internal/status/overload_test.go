@@ -56,6 +56,9 @@ func TestOverloadLeadsWithItsRemedy(t *testing.T) {
 		{"NO_MOVE", "uneven", "is planned: below the threshold", true, false, func(cy *engine.Cycle) {
 			cy.Plan.Outcome = plan.Reason{Code: "ANY_STRATEGY", Text: "below the threshold"}
 		}},
+		{"NO_MOVE", "uneven", "is not above the limit yet", true, false, func(cy *engine.Cycle) {
+			cy.Plan.Outcome = plan.Reason{Code: "AMPLE_HEADROOM", Text: "no broker is near overload"}
+		}},
 		{"NO_MOVE", "uneven", "partition the topic", true, false, func(cy *engine.Cycle) {
 			cy.LeftOut = []plan.LeftOut{{Bundle: cy.Snapshot.Bundles[0].Name,
 				Why: plan.Reason{Code: "SPLIT_HOT_TOPIC", Text: "partition the topic"}}}

@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -173,6 +174,8 @@ func (l *Load) inaction(i int) plan.Reason {
 	why := cy.Plan.Outcome.Readable()
 	if why == "" || len(cy.Plan.Decisions) > 0 {
 		why = "see ballast plan --details"
+	} else if class := outcome.ClassOf(cy.Plan.Outcome); class == outcome.Balanced || class == outcome.Tolerated {
+		why = "the strategy's estimate, from the last minute's traffic, is not above the limit yet"
 	}
 	return noMove.Because(broker, plan.S("why", why))
 }

@@ -124,7 +124,7 @@ func TestCooldownNeverLeavesHalfASwap(t *testing.T) {
 func TestToleratedSkewIsCheckpointed(t *testing.T) {
 	stored, previous := 0, ""
 	_, err := drive.Shipped{Ended: func(cy *engine.Cycle) {
-		if code := cy.Plan.Outcome.Code; code == "AMPLE_HEADROOM" && code == previous && !cy.Unchanged {
+		if code := cy.Plan.Outcome.Code; code == "MAY_BE_CHANCE" && code == previous && !cy.Unchanged {
 			stored++
 		}
 		previous = cy.Plan.Outcome.Code
