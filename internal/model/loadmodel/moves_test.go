@@ -42,6 +42,31 @@ func TestADiscountLeavesWithTheTraffic(t *testing.T) {
 	}
 }
 
+// A real surge began just before a broker's reports covered its last move, and 110% was modelled as 61%.
+func TestASurgeOutlastsTheEndOfSettling(t *testing.T) {
+	for begins := 60; begins <= 130; begins += 10 { // seconds after the move
+		c := loadtest.New(8, 8, 8).Add("t/a", 0, 70, 1).Add("t/a", 1, 10, 1).Add("t/a", 1, 80, 1).Add("t/a", 2, 80, 1)
+		var tracker loadmodel.Tracker
+		tracker.Observe(c.Snapshot())
+		c.Bundles[1].Owner = loadtest.ID(0)
+		var snap *balance.Snapshot
+		for second := 0; second <= begins+10; second += 10 {
+			if c.Now += 10_000; second == begins {
+				c.Bundles[0].Stats = loadtest.New(8).Add("t/a", 0, 210, 1).Bundles[0].Stats
+			}
+			for i := range c.Bundles {
+				c.Bundles[i].MeasuredAt = c.Now
+			}
+			snap = c.Snapshot()
+			snap.Brokers[0].Load.CPU.Usage = 320 // measured once a minute
+			tracker.Observe(snap)
+		}
+		if got := loadmodel.Of(snap).Utilization(0); got < 0.9 {
+			t.Errorf("a surge to 1.1, %ds after a move, is modelled as %.2f", begins, got)
+		}
+	}
+}
+
 // Ballast was stopped for some minutes, and another workload with costly bundles has replaced the one that it knew.
 func TestOldAveragesDoNotPriceANewWorkload(t *testing.T) {
 	workload := func(namespace string, mb, excess float64) *balance.Snapshot {
