@@ -92,7 +92,8 @@ func (s *step) averages() []sample {
 func (s *step) fitPrices() prices { return fitPrices(s.averages(), s.h) }
 
 // average folds the latest reports into the averages. Those of a broker stand still until its reports cover its moves,
-// unless all brokers together use far more than they predict: the prices were then too low.
+// unless all brokers together use far more than they predict: the prices were then too low. Afterwards they restart,
+// but a discount is learned gradually, because a surge looks like one until usage is measured again.
 func (s *step) average(p *prices, halfLife time.Duration) {
 	elapsed := time.Duration(max(0, s.snap.Now-s.past.At)) * time.Millisecond
 	keep, held := decay(elapsed, halfLife), halfLife > 0
@@ -114,13 +115,26 @@ func (s *step) average(p *prices, halfLife time.Duration) {
 		if !x.ok || b.MovedAt != 0 && (held || halfLife > 0 && x.usageLags(p)) {
 			continue
 		}
-		if s.tested[i] {
+		if s.tested[i] && !s.looksCheap(p, i) {
 			kept = 0
 		}
 		b.Usage, b.Traffic = blend(b.Usage, x.usage, kept), blend(b.Traffic, x.traffic.rates(), kept)
 		b.Attributed += (1 - kept) * (s.attributed(i) - b.Attributed)
 	}
 	s.learnMessageWeight(elapsed)
+}
+
+// looksCheap reports whether a broker uses clearly less of any resource than its bundles cost.
+func (s *step) looksCheap(p *prices, broker int) bool {
+	x := &s.latest[broker]
+	costs := p.Cost(x.traffic)
+	costs[CPU] += s.attributed(broker)
+	for r, cost := range costs {
+		if x.measured[r] && (1+steady)*x.usage[r] < cost {
+			return true
+		}
+	}
+	return false
 }
 
 // completeFirstMeasurement corrects averages that began with a measurement of the host which was missing, or covered

@@ -20,8 +20,7 @@ const (
 )
 
 // followMoves finds the brokers whose reports do not cover their moves yet. Usage and traffic are then measured for
-// different sets of bundles, which says nothing about what either costs. The same holds if traffic rises meanwhile:
-// the averages would restart from a usage that predates it.
+// different sets of bundles, which says nothing about what either costs.
 func (s *step) followMoves(p *prices) {
 	snap, moved := s.snap, make([]Traffic, len(s.brokers))
 	interval := UsageInterval(snap.Settings)
@@ -44,16 +43,12 @@ func (s *step) followMoves(p *prices) {
 			moved[to] = moved[to].Plus(t)
 		}
 	}
-	kept, risen := 0, make([]float64, len(s.brokers))
+	kept := 0
 	for i := range snap.Bundles {
 		switch b, was := &snap.Bundles[i], s.earlier(i); {
 		case was != nil:
 			if kept++; was.Owner != b.Owner {
 				move(was, b.Owner)
-			} else if b.MeasuredAt != was.MeasuredAt && b.Known && was.Known && snap.Now-b.OwnerSince > 2*interval {
-				if at := snap.BrokerIndex(b.Owner); at >= 0 {
-					risen[at] += TrafficOf(&b.Stats).Bytes() - TrafficOf(&was.Stats).Bytes()
-				}
 			}
 		case len(s.before.Bundles) > 0 && b.OwnerSince > 0 && snap.Now-b.OwnerSince < interval: // from an unknown broker
 			move(&balance.Bundle{Stats: b.Stats, Known: b.Known}, b.Owner)
@@ -76,9 +71,7 @@ func (s *step) followMoves(p *prices) {
 		slices.Sort(s.tallies[i].costly)
 		// An adopted history can predate moves, which then show only as bundles that are no longer there.
 		missed := b.MovedAt == 0 && math.Abs(s.attributed(i)-b.Attributed) > notable*b.Limit[CPU]
-		rose := b.MovedAt != 0 && risen[i] > steady*s.latest[i].traffic.Bytes()+IdleBytes
-		if missed || rose || moved[i].CPU != 0 ||
-			moved[i].Bytes() > notable*AverageTraffic(*b).Bytes() && !moved[i].Idle() {
+		if missed || moved[i].CPU != 0 || moved[i].Bytes() > notable*AverageTraffic(*b).Bytes() && !moved[i].Idle() {
 			b.MovedAt, b.SettlingSince = snap.Now, cmp.Or(b.SettlingSince, snap.Now)
 		}
 		s.tested[i] = b.MovedAt != 0 && s.latest[i].ok && heard-b.MovedAt >= 2*interval && !lags(snap, &snap.Brokers[i])
