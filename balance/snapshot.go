@@ -43,6 +43,10 @@ type Snapshot struct {
 	// strategies ignore it.
 	Maintenance bool
 
+	// Preview says that no later snapshot follows, so a strategy should assume that the load lasts. Pulsar's strategies
+	// ignore it.
+	Preview bool
+
 	// History is what earlier snapshots showed of the brokers' load. If it is nil, this snapshot is judged alone.
 	History *load.History
 

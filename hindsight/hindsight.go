@@ -37,7 +37,7 @@ func (s *Strategy) Shed(snap *balance.Snapshot, state balance.State, trace *plan
 	if snap.Maintenance {
 		out.Triggers, out.Decisions = c.judge(), c.planMaintenance(trace)
 	} else {
-		c.skew = s.trigger(st, c.projection, snap.Now, c.since)
+		c.skew = s.trigger(st, c.projection, snap, c.since)
 		c.untested = c.trial(snap)
 		c.awaitCalm()
 		out.Triggers, out.Decisions = c.judge(), c.plan(trace)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
@@ -67,7 +68,8 @@ type trigger struct {
 }
 
 // trigger evaluates every broker. since is the time since brokers joined or left.
-func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Duration) trigger {
+func (s *Strategy) trigger(st *State, a *projection, snap *balance.Snapshot, since time.Duration) trigger {
+	now := snap.Now
 	t := trigger{brokers: make([]plan.Trigger, len(a.brokers)), due: make([]bool, len(a.brokers)),
 		tolerance: s.tolerance(a), volatility: st.volatility()}
 	if now-st.Planned >= calm.Milliseconds() && a.age >= stepMinutes { // TestASmallExcessLasts
@@ -75,6 +77,7 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 	}
 	latest, baseline, skewed := a.shares(a.latest()), a.shares(&a.baseline), map[string]int64{}
 	st.Tolerated = nil
+	glimpsed := st.Planned == 0 && a.age < stepMinutes && !snap.Preview // TestASmallExcessMustBeWatched
 	for i, id := range a.brokers {
 		lasting, recent := s.limits(&t, st, a, i)
 		looksLasting := a.active[i] && latest[i]-1 > lasting
@@ -93,10 +96,8 @@ func (s *Strategy) trigger(st *State, a *projection, now int64, since time.Durat
 		switch {
 		case a.active[i] && (confirmed || skew > recent):
 			skewed[id] = cmp.Or(st.skewed[id], now)
-			explained := confirmed && baseline[i]-1 > (latest[i]-1)*2/3               // not a burst on top of it (late-crowd)
-			if st.Planned == 0 && a.age < stepMinutes && skew < lasting+t.tolerance { // TestASmallExcessMustBeWatched
-				explained = false
-			}
+			explained := confirmed && baseline[i]-1 > (latest[i]-1)*2/3 && // not a burst on top of it (late-crowd)
+				!(glimpsed && skew < lasting+t.tolerance)
 			hold := st.holdTime(a.readsBacklog(i), explained)
 			if a.filter.from > 0 { // the skew began with the step (hot-topic)
 				skewed[id] = min(skewed[id], a.minutes[a.filter.from+1].at*60_000)

@@ -81,6 +81,10 @@ func (e *Engine) inMaintenance(snap *balance.Snapshot) *balance.Snapshot {
 // shed has a plan of the strategy. Its randomness follows from the seed and from how many plans there were before, so
 // that a leader that goes on with the log draws what the one before would have drawn.
 func (e *Engine) shed(snap *balance.Snapshot, st balance.State, trace *plan.Trace) (plan.Plan, balance.State) {
+	if e.local.Preview {
+		marked := *snap
+		marked.Preview, snap = true, &marked
+	}
 	return e.o.Manager.Shed(snap, st, rand.New(rand.NewPCG(e.state.Seed, uint64(e.state.Draws))), trace)
 }
 

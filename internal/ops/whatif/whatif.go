@@ -201,11 +201,11 @@ func (w world) members(snap *balance.Snapshot) []sizing.Broker {
 
 // plan is what the strategy plans once its condition has held for long enough.
 func (w world) plan(snap *balance.Snapshot, hits int) (plan.Plan, []plan.LeftOut) {
-	snap = snap.Undrained(w.drained)
-	state := w.m.NewState()
+	marked, state := *snap.Undrained(w.drained), w.m.NewState()
+	marked.Preview = true
 	for n := 0; ; n++ {
 		trace := new(plan.Trace)
-		p, next := w.m.Shed(snap, state, w.rnd, trace)
+		p, next := w.m.Shed(&marked, state, w.rnd, trace)
 		if len(p.Decisions) > 0 || n >= hits {
 			return p, trace.Entries
 		}
