@@ -123,8 +123,11 @@ func (s *step) residualIsDue(broker int, residual float64, priced bool) bool {
 	}
 	b.Residual = residual
 	unwatched := s.first || overloaded && s.unwatched() // it may have lasted for long
+	// One reading of a few seconds says little about the minute that the CPU was measured over.
+	aligned := Interval(s.snap.Settings) == UsageInterval(s.snap.Settings)
 	return unwatched && (residual > 0 || s.anyOverloaded()) && !s.lagging() ||
-		s.tested[broker] && (known || overloaded && residual > 0) || now-b.ResidualSince >= residualHold(s.snap, overloaded)
+		s.tested[broker] && (known || aligned && overloaded && residual > 0) ||
+		now-b.ResidualSince >= residualHold(s.snap, overloaded)
 }
 
 // anyOverloaded reports whether a broker's CPU is above the overload threshold. Only then is it urgent to know that

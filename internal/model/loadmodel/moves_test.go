@@ -86,3 +86,24 @@ func TestOldAveragesDoNotPriceANewWorkload(t *testing.T) {
 		t.Errorf("CPU beyond traffic: %.0f and %.0f, want 320 and 0", m.Traffic(0).CPU, m.Traffic(1).CPU)
 	}
 }
+
+// On noisy tweets, such false excesses spread until traffic had no price, and saturated brokers went unrelieved.
+func TestAShortLullIsNoExcess(t *testing.T) {
+	c := loadtest.New(8, 8, 8).Add("t/a", 0, 170, 1).Add("t/a", 1, 10, 1).Add("t/a", 1, 80, 1).Add("t/a", 2, 80, 1)
+	var tracker loadmodel.Tracker
+	for second := 0; second <= 200; second += 10 {
+		if c.Now += 10_000; second == 10 {
+			c.Bundles[1].Owner = loadtest.ID(0)
+		}
+		mb := 170.0
+		if second == 130 { // as the reports come to cover the move
+			mb = 150
+		}
+		c.Bundles[0].Stats, c.Background[0] = loadtest.New(8).Add("t/a", 0, mb, 1).Bundles[0].Stats, 4*(170-mb)
+		snap := c.Snapshot()
+		snap.Settings.StatsUpdateFrequencyInSecs = 10
+		if tracker.Observe(snap); len(snap.History.Bundles) > 0 {
+			t.Fatalf("after %ds, CPU is attributed: %v", second, snap.History.Bundles)
+		}
+	}
+}
