@@ -40,8 +40,8 @@ var (
 		Template: "{broker} reports {utilization}% utilization, more than its bundles explain; Ballast acts in " +
 			"{wait:ms} if its next reports agree"}
 	PreventsOverload = plan.Code{ID: "PREVENTS_OVERLOAD",
-		Template: "{source} is heading for {utilization}% utilization and is overloaded above {limit}%; {destination} " +
-			"has more headroom"}
+		Template: "{source} is heading for {utilization}% utilization, near or above the limit of {limit}%; " +
+			"{destination} has more headroom"}
 )
 
 var classes = map[string]Class{Even.ID: Balanced, MayBeNoise.ID: Tolerated, AmpleHeadroom.ID: Tolerated,

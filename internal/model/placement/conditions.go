@@ -26,9 +26,10 @@ var (
 		Template: "{broker} has left the cluster {times} times without a drain; it is avoided until it has stayed " +
 			"for {limit:ms}"}
 	lacksMemory = plan.Code{ID: "BROKER_SHORT_OF_MEMORY",
-		Template: "{broker} is avoided because its {memory} is at {usage}%; the limit is {limit}%"}
+		Template: "{broker} is a last resort because its {memory} is at {usage}%; the limit is {limit}%"}
 	isSlow = plan.Code{ID: "BROKER_SLOW",
-		Template: "{broker} is avoided because its p99 publish latency is {latency} ms, against {peers} ms on its peers"}
+		Template: "{broker} is a last resort because its p99 publish latency is {latency} ms, against {peers} ms on " +
+			"its peers"}
 	isOutdated = plan.Code{ID: "BROKER_OUTDATED",
 		Template: "{broker} runs {version}, a comparable broker runs a later version, and preferLaterVersions is set"}
 	leaves = plan.Code{ID: "BROKER_LEAVING", Template: "{broker} is being taken out of service"}

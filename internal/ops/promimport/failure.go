@@ -137,7 +137,7 @@ func (s *Server) explainTransport(err error) *failure {
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return s.fail("has a certificate that is not trusted (%s): name its CA with --prometheus-ca-file, and use "+
 			"a host name that the certificate has", cause)
-	case errors.Is(err, http.ErrSchemeMismatch):
+	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
 		return s.fail("does not use TLS: begin the address with http://")
 	case timeout != nil && timeout.Timeout() && (op == nil || op.Op != "dial") && s.answered.Load():
 		return s.tooLarge(cause)
