@@ -91,11 +91,12 @@ func overloads(c replay.Comparison) (edges []time.Time) {
 }
 
 // An import agrees with a recording that was made beside it. At full length a broker is overloaded until two of its
-// bundles move, and VictoriaMetrics is checked too if it is installed.
+// bundles move, and VictoriaMetrics is checked too if it is installed. The rate ends where it began: otherwise the
+// mean traffic of a few minutes would measure the import's timing, which is checked separately.
 func TestImportAgreesWithDirectRecording(t *testing.T) {
-	for source, options := range map[string]harness.Options{"bundle": evenModular(), "topic": evenExtensible()} {
-		t.Run(options.Manager.String(), func(t *testing.T) {
-			c, scrape := pool.Get(t, options), harness.Length(2*time.Second, 30*time.Second)
+	for source, manager := range map[string]harness.Manager{"bundle": harness.Modular, "topic": harness.Extensible} {
+		t.Run(manager.String(), func(t *testing.T) {
+			c, scrape := pool.Get(t, slowNICs(manager)), harness.Length(2*time.Second, 30*time.Second)
 			c.SetDynamic(t, "loadBalancerSheddingEnabled", "false")
 			c.SetDynamic(t, "exposeBundlesMetricsInPrometheus", fmt.Sprint(source == "bundle"))
 			servers := map[string]string{"prometheus": scraper(t, c, "prometheus", scrape)}
@@ -118,11 +119,13 @@ func TestImportAgreesWithDirectRecording(t *testing.T) {
 			if harness.Full() {
 				time.Sleep(30 * time.Second)
 				load.SetLoad(3)
-				time.Sleep(100 * time.Second)
+				time.Sleep(150 * time.Second)
 				c.Move(t, bundles[0], b[1])
 				c.Move(t, bundles[1], b[2])
+				time.Sleep(2 * time.Minute)
+				load.SetLoad(1)
 			}
-			time.Sleep(harness.Length(4*time.Second, 90*time.Second))
+			time.Sleep(harness.Length(4*time.Second, 2*time.Minute))
 			recorder.stop(t)
 			to := time.Now()
 
