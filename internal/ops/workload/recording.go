@@ -40,7 +40,11 @@ func moments(samples *recording.Reader) iter.Seq2[moment, error] {
 				continue
 			}
 			var err error
-			m.until += time.Duration(min(samples.Sample().At-last, 60_000)) * time.Millisecond
+			step := samples.Sample().At - last
+			if step > replay.MaxGapMillis {
+				step = time.Minute.Milliseconds()
+			}
+			m.until += time.Duration(step) * time.Millisecond
 			if m.demands, err = demands.Of(samples.Sample()); !yield(m, err) {
 				return
 			}

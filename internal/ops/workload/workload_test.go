@@ -121,6 +121,24 @@ func TestRecordedWorkloadKeepsRangesFanOutAndSizes(t *testing.T) {
 	}
 }
 
+func TestALongStepIsNoInterruption(t *testing.T) {
+	dir := t.TempDir()
+	out, err := recording.NewWriter(recording.Options{Dir: dir})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, minute := range []int64{0, 2, 7, 60} {
+		out.WriteSample(&recording.Sample{At: 1 + minute*60_000, Bundles: []recording.Bundle{
+			{Name: "a/b/0x00000000_0xffffffff", Owner: "x:1", Measured: true, Topics: 1,
+				Traffic: recording.TrafficOf(1, 1, 100, 100)}}})
+	}
+	if err := out.Close(); err != nil {
+		t.Fatal(err)
+	}
+	const seconds = (2 + 5 + 1) * 60
+	expect(t, dir, defaults, 1, 1, seconds, seconds, 100*seconds)
+}
+
 func FuzzWorkload(f *testing.F) {
 	seed, err := os.ReadFile("testdata/shop.yaml")
 	if err != nil {

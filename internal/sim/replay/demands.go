@@ -62,7 +62,7 @@ func (d *Demands) track(s *recording.Sample) (moves []move) {
 			continue
 		}
 		if b.Owner != t.owner {
-			if t.owner != "" && s.At-t.ownedAt <= maxGapMillis {
+			if t.owner != "" && s.At-t.ownedAt <= MaxGapMillis {
 				moves = append(moves, move{at: s.At, from: t.owner, topics: int(max(t.topics, b.Topics))})
 				d.totals[b.Owner] = brokerTotal{d.totals[b.Owner].accepted, s.At}
 				d.movedAt[t.owner], d.movedAt[b.Owner] = s.At, s.At
@@ -88,7 +88,7 @@ func (d *Demands) align(s *recording.Sample) {
 	}
 	known := make(map[string]trackedBundle, len(d.bundles))
 	for name, t := range d.absent {
-		if s.At-t.ownedAt <= maxGapMillis {
+		if s.At-t.ownedAt <= MaxGapMillis {
 			known[name] = t
 		}
 	}

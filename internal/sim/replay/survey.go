@@ -13,9 +13,9 @@ import (
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
-// maxGapMillis is the longest interruption that a simulation bridges. After a longer one it restarts from the recorded
+// MaxGapMillis is the longest interruption that a simulation bridges. After a longer one it restarts from the recorded
 // placement.
-const maxGapMillis = 5 * 60_000
+const MaxGapMillis = 5 * 60_000
 
 // segment is an uninterrupted part of a recording.
 type segment struct {
@@ -78,7 +78,7 @@ func (v *survey) segmentFor(file *recording.File, at int64) (*segment, error) {
 	if n := len(v.segments); n > 0 {
 		last := v.segments[n-1]
 		renamed := file.Anonymized && file.Process != last.file.Process // each process numbers names itself
-		if at-last.to <= maxGapMillis && !renamed {
+		if at-last.to <= MaxGapMillis && !renamed {
 			return last, nil
 		}
 	}
