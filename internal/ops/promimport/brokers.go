@@ -71,6 +71,19 @@ type limits struct {
 // percentOnly is the limit of a resource that is only known as a percentage. The load model infers the rest.
 const percentOnly = 100
 
+// unlisted returns the bytes per second that the broker's totals show beyond its bundles at the i-th point, or 0 if
+// that is within their usual difference.
+func (b *broker) unlisted(i int) float64 {
+	if b.state != reporting || b.target == nil {
+		return 0
+	}
+	total, listed := b.target.bytes[0].or0(i)+b.target.bytes[1].or0(i), b.traffic.bytes()
+	if listed == 0 || total <= 1.1*listed {
+		return 0
+	}
+	return total - listed
+}
+
 // record converts the i-th point of the broker's target.
 func (b *broker) record(i int) recording.Broker {
 	out := recording.Broker{ID: b.id}
@@ -79,8 +92,9 @@ func (b *broker) record(i int) recording.Broker {
 	}
 	t, l := b.traffic, b.limits
 	// Traffic that the broker's totals show beyond its bundles lowers the coverage.
-	if total := b.target.bytes[0].or0(i) + b.target.bytes[1].or0(i); t.bytes() > 0 && total > 1.1*t.bytes() {
-		t = rates{t[0] * total / t.bytes(), t[1] * total / t.bytes(), b.target.bytes[0].or0(i), b.target.bytes[1].or0(i)}
+	if missing := b.unlisted(i); missing > 0 {
+		t = t.times(1 + missing/t.bytes())
+		t[2], t[3] = b.target.bytes[0].or0(i), b.target.bytes[1].or0(i)
 	}
 	out.Reporting, out.Estimated, out.Traffic = true, l.estimated, recording.TrafficOf(t[0], t[1], t[2], t[3])
 	for r, u := range [resources]*recording.Usage{&out.CPU, &out.Memory, &out.DirectMemory, &out.BandwidthIn,

@@ -16,7 +16,7 @@ type coverage struct {
 	first, last int64 // Unix ms
 
 	fromBundles, fromTopics, silent, lost int // brokers in samples
-	observed, contested                   int // bundles or topics in samples
+	observed, contested, estimated        int // bundles or topics in samples
 	scrapes, failedScrapes                int
 }
 
@@ -102,6 +102,10 @@ func (im *Import) notes() (n recording.Notes) {
 		assume("Single brokers had no data for %s in total. Their bundles keep the last rates for up to %s.",
 			points(c.silent), units.Duration(millis(maxSilence)))
 	}
+	if c.estimated > 0 {
+		assume("%s of the rates of bundles or topics are missing, and are estimated from their broker's totals.",
+			percent(c.estimated, c.observed+c.estimated))
+	}
 	if c.lost > 0 {
 		warn("Brokers with traffic had no data for %s in total, and no other broker took their bundles. They are left "+
 			"out for that time, with their traffic.", points(c.lost))
@@ -131,14 +135,16 @@ func (im *Import) notes() (n recording.Notes) {
 // describeCluster says where limits, policies and settings came from.
 func (im *Import) describeCluster(assume, warn func(format string, args ...any)) {
 	cluster, all := &im.o.Cluster, im.sampler.brokers.list
-	others, guessed, given := 0, 0, 0
+	others, given, guessed := 0, 0, [resources]int{}
 	for _, b := range all {
 		l := b.limits
 		if !b.known {
 			others++
 		}
-		if l.estimated && (l.reported[cpu]+l.given[cpu] == 0 || l.reported[bandwidthIn]+l.given[bandwidthIn] == 0) {
-			guessed++
+		for r := range guessed {
+			if l.estimated && l.reported[r]+l.given[r] == 0 {
+				guessed[r]++
+			}
 		}
 		if l.given != [resources]float64{} {
 			given++
@@ -168,9 +174,25 @@ func (im *Import) describeCluster(assume, warn func(format string, args ...any))
 	if given > 0 {
 		assume("Limits of %s come from flags or ballastCapacityOverridesFile.", units.Count(given, "broker"))
 	}
-	if guessed > 0 {
-		assume("The CPU or network limits of %s are unknown, so equal sizes are assumed. If sizes differ, connect to "+
-			"the cluster or set ballastCapacityOverridesFile.", units.Count(guessed, "broker"))
+	if n := max(guessed[cpu], guessed[bandwidthIn]); n > 0 {
+		kind := "CPU or network"
+		if guessed[cpu] == 0 {
+			kind = "network"
+		} else if guessed[bandwidthIn] == 0 {
+			kind = "CPU"
+		}
+		assume("The %s limits of %s are unknown, and are assumed to be equal. If they differ, import again with the "+
+			"cluster's address or with ballastCapacityOverridesFile.", kind, units.Count(n, "broker"))
+	}
+	unmatched := 0
+	for id := range im.o.Capacities {
+		if id != "*" && !slices.ContainsFunc(all, func(b *broker) bool { return b.id == id }) {
+			unmatched++
+		}
+	}
+	if unmatched > 0 {
+		warn("ballastCapacityOverridesFile has %s without a broker in the series. A key is the broker label of %s, "+
+			"a colon and the scraped port.", units.Count(unmatched, "key"), presenceMetrics[0])
 	}
 }
 

@@ -69,6 +69,13 @@ func discover(ctx context.Context, server *Server, o *Options, from, to int64) (
 		}
 	}
 	s.from, s.to = max(from, g.at(first-1)), g.at(last)
+	if i, ok := mostNamesakes(found, last); ok { // a second cluster may be gone by the end
+		earlier := *s
+		earlier.to = g.at(i)
+		if err := earlier.inspect(ctx, server, millis(window)); err != nil {
+			return nil, err
+		}
+	}
 	return s, s.inspect(ctx, server, millis(window))
 }
 

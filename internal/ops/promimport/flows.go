@@ -18,6 +18,8 @@ func (r *rates) add(x rates) {
 	}
 }
 
+func (r rates) times(x float64) rates { return rates{r[0] * x, r[1] * x, r[2] * x, r[3] * x} }
+
 // flow follows one bundle or topic from broker to broker.
 type flow struct {
 	name, namespace string
@@ -141,6 +143,30 @@ func (f *flows) unsettled(x *flow, measured rates, now int64) bool {
 		x.first = measured
 	}
 	return measured == x.first && (measured == rates{} || x.rates.bytes() > 0 && measured.bytes() > 2*x.rates.bytes())
+}
+
+// estimate fills the gaps of flows whose series are missing at the i-th point while their broker's totals still show
+// their traffic. They share it as they did before. It returns how many it filled.
+func estimate(unseen []*flow, i int, now int64) (filled int) {
+	byOwner := map[*broker][]*flow{}
+	for _, x := range unseen {
+		byOwner[x.owner] = append(byOwner[x.owner], x)
+	}
+	for b, list := range byOwner {
+		missing, before := b.unlisted(i), 0.0
+		if missing == 0 {
+			continue
+		}
+		for _, x := range list {
+			before += x.rates.bytes()
+		}
+		for _, x := range list {
+			x.rates, x.seenAt = x.rates.times(missing/before), now
+			b.traffic.add(x.rates)
+		}
+		filled += len(list)
+	}
+	return filled
 }
 
 // holder returns the broker that has the flow now. A flow that no series shows keeps its last rates while its broker

@@ -65,6 +65,24 @@ func (s *source) checkIdentities(server *Server, brokers, starts model.Matrix) e
 	return nil
 }
 
+// mostNamesakes returns the point before last at which the most targets share a broker's name, if any do. A restart
+// does not count: its two targets do not both last from the point before to the one after.
+func mostNamesakes(found []series, last int) (point int, ok bool) {
+	most := 0
+	for i := 1; i < last; i++ {
+		targets, names := map[model.LabelValue]bool{}, map[string]bool{}
+		for _, x := range found {
+			if x.values.has(i-1) && x.values.has(i) && x.values.has(i+1) {
+				targets[x.labels["instance"]], names[brokerID(x.labels)] = true, true
+			}
+		}
+		if n := len(targets) - len(names); n > most {
+			point, most = i, n
+		}
+	}
+	return point, most > 0
+}
+
 func simultaneous(x, y *model.SampleStream) bool {
 	return len(x.Values) > 0 && len(y.Values) > 0 && x.Values[0].Timestamp < y.Values[len(y.Values)-1].Timestamp &&
 		y.Values[0].Timestamp < x.Values[len(x.Values)-1].Timestamp

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/ops/promimport/promtest"
 )
 
@@ -38,4 +39,36 @@ func TestBrokersAreNotMixedUp(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAClusterThatEndsEarlyIsNotMerged(t *testing.T) {
+	s, other, life := twoBrokers(), at(3), constant(2).Between(0, minute(15))
+	other["env"] = "test"
+	s.Broker(other, "b1", life)
+	s.Add("process_start_time_seconds", constant(1), at(1))
+	s.Add("process_start_time_seconds", life, other)
+	_, err := tryImport(t.Context(), t, Access{URL: serve(t, s)}, halfHour())
+	if !strings.Contains(fmt.Sprint(err), "choose one with --selector 'env=") {
+		t.Errorf("error = %v", err)
+	}
+}
+
+// With honored labels, a topic's series have Pulsar's namespace where the broker's have the pod's.
+func TestAKubernetesNamespaceSelectsTopics(t *testing.T) {
+	s := &promtest.Server{Scrape: 60}
+	for i, namespace := range []string{"prod", "test"} {
+		pod, topic := at(i+1), at(i+1)
+		pod["namespace"], topic["namespace"] = namespace, "t/one"
+		s.Broker(pod, "b1", constant(20))
+		s.Topic(topic, "persistent://t/one/a", constant(float64(100*(i+1))))
+	}
+	o := halfHour()
+	o.Selector, o.Bundles = Selector{`namespace="prod"`}, 1
+	mustImport(t, s, o).expect(t, "0: b1 t/one=b1:100")
+}
+
+func TestOverridesThatMatchNoBrokerAreReported(t *testing.T) {
+	o := halfHour()
+	o.Capacities = map[string]load.Capacity{"*": {CPU: 400}, "b1:8080": {CPU: 200}, "b9:8080": {CPU: 100}}
+	mustImport(t, twoBrokers(), o).says(t, "has 1 key without a broker", "The network limits of 2 brokers are unknown")
 }

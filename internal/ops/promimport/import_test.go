@@ -107,6 +107,19 @@ func TestGapIsNeverZeroLoad(t *testing.T) {
 		all := "t/one=b1:100 t/two=b2:100 t/x=b3:100"
 		mustImport(t, s, halfHour()).expect(t, "0: b1 b2 b3 "+all, "10: b1 b2 b3? "+all, "12: b1 b2 b3 "+all)
 	})
+	t.Run("some series of a broker", func(t *testing.T) {
+		s := twoBrokers()
+		total := func(at int64) float64 { return map[bool]float64{true: 400, false: 700}[at < minute(15)] }
+		s.Add("pulsar_broker_throughput_in", promtest.Value(total).Times(1000), at(1))
+		s.Add("pulsar_broker_throughput_out", promtest.Value(total).Times(2000), at(1))
+		for name, part := range map[string]float64{"t/x": 1.0 / 3, "t/y": 2.0 / 3} {
+			rate := promtest.Value(func(at int64) float64 { return part * (total(at) - 100) })
+			s.Bundle(at(1), name+whole, rate.Except(minute(5), minute(25)))
+		}
+		r, rest := mustImport(t, s, halfHour()), "b1 b2 t/one=b1:100 t/two=b2:100 "
+		r.expect(t, "0: "+rest+"t/x=b1:100 t/y=b1:200", "15: "+rest+"t/x=b1:200 t/y=b1:400")
+		r.says(t, "estimated from their broker's totals")
+	})
 	t.Run("short retention", func(t *testing.T) {
 		late := constant(100).Between(minute(20), forever)
 		mustImport(t, cluster(late, late), halfHour()).says(t, "no usable data before 2026-01-01 00:20 UTC")

@@ -148,7 +148,10 @@ func (s *source) fetch(ctx context.Context, server *Server, g grid) (p *page, er
 		}
 	}
 	if selector := s.selector; len(lacking) > 0 {
-		if slices.Sort(lacking); len(lacking) < len(p.targets) {
+		if s.presence == presenceMetrics[0] {
+			selector = selector.forTopics()
+		}
+		if slices.Sort(lacking); len(lacking) < len(p.targets) || !slices.Equal(selector, s.selector) {
 			selector = selector.withAny("instance", lacking)
 		}
 		p.topics, err = p.fetchRows(ctx, server, topicMetrics, selector.with("topic", "!=", ""))

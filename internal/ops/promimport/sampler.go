@@ -138,6 +138,7 @@ func (s *sampler) observeBrokers(i int, now int64) (current int) {
 
 // observeFlows follows bundles and topics, and then decides which silent brokers have left.
 func (s *sampler) observeFlows(i int, now int64) {
+	var unseen []*flow
 	for _, f := range []*flows{&s.bundles, &s.topics} {
 		for _, x := range f.list {
 			if f.observe(x, i, now) {
@@ -148,9 +149,12 @@ func (s *sampler) observeFlows(i int, now int64) {
 			}
 			if x.owner != nil && x.seenAt == x.owner.seenAt {
 				x.owner.traffic.add(x.rates)
+			} else if x.rates.bytes() > 0 && now-x.seenAt <= max(f.settle, s.page.step) {
+				unseen = append(unseen, x)
 			}
 		}
 	}
+	s.coverage.estimated += estimate(unseen, i, now)
 	for _, b := range s.brokers.list {
 		if b.target == nil {
 			b.miss(now, b.traffic.bytes())

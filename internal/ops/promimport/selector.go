@@ -49,6 +49,24 @@ func (s Selector) with(label, operator, value string) Selector {
 	return append(slices.Clip(s), label+operator+strconv.Quote(value))
 }
 
+// forTopics also admits Pulsar's namespaces, which alone contain a slash. A broker's series have the namespace of its
+// pod, but where labels are honored, a topic's have its own.
+func (s Selector) forTopics() (wider Selector) {
+	for _, matcher := range s {
+		m := matcherText.FindStringSubmatch(matcher)
+		pattern, _ := strconv.Unquote(m[3]) // it was quoted by with
+		switch m[1] + m[2] {
+		case "namespace=":
+			wider = wider.with(m[1], "=~", regexp.QuoteMeta(pattern)+"|.*/.*")
+		case "namespace=~":
+			wider = wider.with(m[1], "=~", pattern+"|.*/.*")
+		default:
+			wider = append(wider, matcher)
+		}
+	}
+	return wider
+}
+
 // withAny adds a matcher for any of the values, taken literally.
 func (s Selector) withAny(label string, values []string) Selector {
 	patterns := make([]string, len(values))
