@@ -153,7 +153,7 @@ func (w limited) relieve(t *testing.T, hostIsBusy bool) {
 }
 
 // What a drain predicts for CPU-limited brokers is hardly too low, and at most 10 points too high. The latter does not
-// hold in every run; see docs/benchmarks.md.
+// hold in every run, because a drain assumes that all unexplained CPU moves.
 func TestDrainPredictsCPU(t *testing.T) {
 	full(t)
 	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular} {
