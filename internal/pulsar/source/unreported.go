@@ -69,18 +69,18 @@ func (u *unreported) incomplete(found []string) error {
 // suspects are the busiest bundles of the other brokers, and all bundles that no broker reports.
 func suspects(snap *balance.Snapshot, broker string) (names []string) {
 	traffic := func(b *balance.Bundle) float64 { return loadmodel.TrafficOf(&b.Stats).Bytes() }
-	var busy, unclaimed []*balance.Bundle
+	var claimed, unclaimed []*balance.Bundle
 	for i := range snap.Bundles {
 		switch b := &snap.Bundles[i]; {
 		case b.Owner == broker || event.IsBrokerBound(b.Name):
 		case b.Owner == "":
 			unclaimed = append(unclaimed, b)
-		case traffic(b) > 0:
-			busy = append(busy, b)
+		default:
+			claimed = append(claimed, b)
 		}
 	}
-	slices.SortStableFunc(busy, func(a, b *balance.Bundle) int { return cmp.Compare(traffic(b), traffic(a)) })
-	for _, b := range slices.Concat(busy[:min(len(busy), ownersConfirmed)], unclaimed) {
+	slices.SortStableFunc(claimed, func(a, b *balance.Bundle) int { return cmp.Compare(traffic(b), traffic(a)) })
+	for _, b := range slices.Concat(claimed[:min(len(claimed), ownersConfirmed)], unclaimed) {
 		names = append(names, b.Name)
 	}
 	return names

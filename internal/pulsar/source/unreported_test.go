@@ -92,3 +92,13 @@ func TestFoundBundlesLeaveBeforeTheSearchEnds(t *testing.T) {
 		t.Error("the broker counts as empty while bundles are unchecked")
 	}
 }
+
+func TestDrainFindsAnIdleBundleThatItsFormerOwnerStillReports(t *testing.T) {
+	snap, draining := loadtest.New(8, 8).Add("t/n", 1, 0, 0).Snapshot(), loadtest.ID(0)
+	idle := snap.Bundles[0].Name
+	c := &actualOwners{owners: map[string]string{idle: draining}}
+	owned := source.Holdings{Cluster: c, Owners: c, Reported: true}.Track(draining)
+	if got, err := owned(t.Context(), snap); err != nil || !slices.Equal(got, []string{idle}) {
+		t.Errorf("owned = %v, %v; want %s", got, err, idle)
+	}
+}
