@@ -269,3 +269,16 @@ func TestStaleBundlesDoNotHideASurge(t *testing.T) {
 		near(t, "peak", r.PeakUtilization, 0.96)
 	}
 }
+
+func TestBundlesBetweenOwnersKeepTheirTraffic(t *testing.T) {
+	r := compare(t, synthesize(t, 8*time.Minute, func(at time.Duration) *recording.Sample {
+		bundles := spread(1)
+		for i := 0; i < 6 && at >= 4*time.Minute; i++ { // the broker's totals no longer include them
+			if bundles[i].Owner = ""; at >= 5*time.Minute {
+				bundles[i].Owner = brokerID(1)
+			}
+		}
+		return sampleOf(at, 3, bundles)
+	}), Options{Strategy: scoreboard.NoBalancer()}).Recorded
+	near(t, "overload", r.OverloadMinutes, 5)
+}
