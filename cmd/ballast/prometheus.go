@@ -41,7 +41,8 @@ func (o *importOptions) addFlags(cmd *cobra.Command) {
 		"import history from the Prometheus or VictoriaMetrics at this `URL`")
 	f.StringVar(&o.last, "last", "7d", "`period` to import, up to 90d")
 	f.StringVar(&o.until, "until", "", "end of the period, as an RFC 3339 `time` (default: now)")
-	f.DurationVar(&o.step, "step", 0, "time between imported samples (default: the scrape interval; 1m or more beyond 6h)")
+	f.DurationVar(&o.step, "step", 0,
+		"time between imported samples (default: half the scrape interval; 1m or more beyond 6h)")
 	f.StringArrayVar(&o.selectors, "selector", nil, "label `matchers` of the cluster's series, such as cluster=east")
 	f.StringVar(&o.access.TokenFile, "prometheus-token-file", "", "`file` with a bearer token for Prometheus")
 	f.StringVar(&o.access.User, "prometheus-user", "", "user `name` for basic authentication")

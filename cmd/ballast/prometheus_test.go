@@ -52,7 +52,7 @@ func TestImportReadsTheClusterOrARecordingOfIt(t *testing.T) {
 	_, environ := embeddedCluster(t, simulate.DemoCluster(1), simulate.EmbeddedOptions{SelfDriven: true})
 	args := []string{"record", "--from-prometheus", prometheusOf(t, "east"), "--last=10m", untilNoon}
 	recorded := t.TempDir()
-	const want = `^Imported 10m of 2 brokers in 11 samples.*no series of 4 brokers.*are the cluster's as of`
+	const want = `^Imported 10m of 2 brokers in 21 samples.*no series of 4 brokers.*are the cluster's as of`
 	expectRun(t, environ, 0, want, append(args, "--out", recorded)...)
 	expectRun(t, nil, 0, "are the cluster's as of", append(args, "--out", t.TempDir(), "--cluster-from", recorded)...)
 	other := httptest.NewServer(&promtest.Server{})

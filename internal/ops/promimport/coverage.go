@@ -73,8 +73,9 @@ func (im *Import) notes() (n recording.Notes) {
 	asked, present := int(im.o.Last/step)+1, c.fromBundles+c.fromTopics+c.silent
 	covered := min(c.samples+1, asked) * max(present, 1) / (max(present, 1) + c.lost)
 	assume("Imported from Prometheus at a step of %s (scrape interval: %s). The data covers %s of the %s until %s. "+
-		"Changes within one step are not visible.", units.Duration(step), units.Duration(im.source.scrape),
-		percent(covered, asked), period(im.o.Last), timestamp(im.o.Until.UnixMilli()))
+		"Changes within %s are not visible.", units.Duration(step), units.Duration(im.source.scrape),
+		percent(covered, asked), period(im.o.Last), timestamp(im.o.Until.UnixMilli()),
+		units.Duration(max(step, im.source.scrape)))
 	if missing := millis(c.first) - millis(im.o.Until.Add(-im.o.Last).UnixMilli()); missing > im.o.Last/10+2*step {
 		warn("The server has no usable data before %s. Check its retention.", timestamp(c.first))
 	}

@@ -72,7 +72,7 @@ func discover(ctx context.Context, server *Server, o *Options, from, to int64) (
 	if i, ok := mostNamesakes(found, last); ok { // a second cluster may be gone by the end
 		earlier := *s
 		earlier.to = g.at(i)
-		if err := earlier.inspect(ctx, server, millis(window)); err != nil {
+		if _, err := earlier.identify(ctx, server, millis(window)); err != nil {
 			return nil, err
 		}
 	}
@@ -122,18 +122,44 @@ func distinct(found []series, label model.LabelName) []string {
 	return slices.Sorted(maps.Keys(set))
 }
 
-// inspect reads the last raw samples, which lie within a window before the end.
-func (s *source) inspect(ctx context.Context, server *Server, window time.Duration) error {
-	raw := func(selector string) (model.Matrix, error) {
-		query := fmt.Sprintf("%s[%.0fs]", selector, (window + 2*maxStep).Seconds())
-		value, _, _, err := v1.NewAPI(server).Query(ctx, query, time.UnixMilli(s.to))
-		if _, ok := err.(*v1.Error); ok { // the others are the server's own
-			err = server.fail("gave a malformed answer (%s): %s", server.quote(err.Error()), pathAdvice)
-		}
-		matrix, _ := value.(model.Matrix)
-		return matrix, err
+// raw reads the last raw samples, which lie within a window before the end.
+func (s *source) raw(ctx context.Context, server *Server, selector string, window time.Duration) (model.Matrix, error) {
+	query := fmt.Sprintf("%s[%.0fs]", selector, (window + 2*maxStep).Seconds())
+	value, _, _, err := v1.NewAPI(server).Query(ctx, query, time.UnixMilli(s.to))
+	if _, ok := err.(*v1.Error); ok { // the others are the server's own
+		err = server.fail("gave a malformed answer (%s): %s", server.quote(err.Error()), pathAdvice)
 	}
-	brokers, err := raw(s.selector.of(s.presence))
+	matrix, _ := value.(model.Matrix)
+	return matrix, err
+}
+
+// identify returns the brokers' last samples. It fails if their series cannot be told apart.
+func (s *source) identify(ctx context.Context, server *Server, window time.Duration) (model.Matrix, error) {
+	brokers, err := s.raw(ctx, server, s.selector.of(s.presence), window)
+	if err != nil || len(brokers) == 0 || s.presence != presenceMetrics[0] {
+		return brokers, err
+	}
+	starts, err := s.raw(ctx, server, s.selector.atTargetsOf(brokers).of("process_start_time_seconds"), window)
+	if err != nil {
+		return nil, err
+	}
+	return brokers, s.checkIdentities(server, brokers, starts)
+}
+
+// atTargetsOf narrows the selector to the instances of some series.
+func (s Selector) atTargetsOf(matrix model.Matrix) Selector {
+	var instances []string
+	for _, x := range matrix {
+		instances = append(instances, string(x.Metric["instance"]))
+	}
+	slices.Sort(instances)
+	return s.withAny("instance", slices.Compact(instances))
+}
+
+// inspect describes the cluster at the end of the period.
+func (s *source) inspect(ctx context.Context, server *Server, window time.Duration) error {
+	raw := func(selector string) (model.Matrix, error) { return s.raw(ctx, server, selector, window) }
+	brokers, err := s.identify(ctx, server, window)
 	if err != nil {
 		return err
 	}
@@ -141,21 +167,8 @@ func (s *source) inspect(ctx context.Context, server *Server, window time.Durati
 		return server.fail("has fewer than two samples of %s within %s: an import needs a shorter scrape interval, "+
 			"and data that is not downsampled", s.presence, units.Duration(maxStep))
 	}
-	var instances []string
 	for _, x := range brokers {
-		instances = append(instances, string(x.Metric["instance"]))
 		s.brokers = append(s.brokers, brokerID(model.LabelSet(x.Metric)))
-	}
-	slices.Sort(instances)
-	instances = slices.Compact(instances)
-	if s.presence == presenceMetrics[0] {
-		starts, err := raw(s.selector.withAny("instance", instances).of("process_start_time_seconds"))
-		if err != nil {
-			return err
-		}
-		if err := s.checkIdentities(server, brokers, starts); err != nil {
-			return err
-		}
 	}
 	versions, err := raw(s.selector.of("pulsar_version_info"))
 	if err != nil {
@@ -171,7 +184,7 @@ func (s *source) inspect(ctx context.Context, server *Server, window time.Durati
 	if s.loadManager = modular.Class; len(averages) > 0 {
 		s.loadManager = extensible.Class
 	}
-	up, err := raw(Selector{}.withAny("instance", instances).of("up"))
+	up, err := raw(Selector{}.atTargetsOf(brokers).of("up"))
 	s.targets = commonLabels(up)
 	return err
 }

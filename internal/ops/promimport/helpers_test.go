@@ -33,9 +33,10 @@ func check(t testing.TB, err error) {
 	}
 }
 
-// halfHour imports the minutes 0 to 30.
+// halfHour imports the minutes 0 to 30, one sample each.
 func halfHour() Options {
-	return Options{Last: 30 * time.Minute, Until: time.Unix(minute(30), 0), Bundles: 4, StatsPeriod: time.Minute}
+	return Options{Last: 30 * time.Minute, Until: time.Unix(minute(30), 0), Step: time.Minute, Bundles: 4,
+		StatsPeriod: time.Minute}
 }
 
 // twoBrokers has the brokers b1 and b2, with the bundles t/one and t/two.
@@ -118,7 +119,7 @@ func (r imported) expect(t *testing.T, want ...string) {
 			words = append(words, fmt.Sprintf("%s=%s:%.0f", b.Name, b.Owner, b.Traffic.MsgIn))
 		}
 		text := strings.NewReplacer(":8080", "", whole, "", "000000", "", "0x", "").Replace(strings.Join(words, " "))
-		m := (s.At/1000-epoch)/60 + 1
+		m := ((s.At-recordingDelay.Milliseconds())/1000-epoch)/60 + 1
 		if m != previousMinute+1 {
 			got, previous = append(got, fmt.Sprintf("%d: gap", previousMinute+1)), ""
 		}

@@ -12,14 +12,15 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
+	"github.com/ballast-lb/ballast/internal/sim/replay"
 	"github.com/ballast-lb/ballast/internal/util/semver"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 const (
 	maxPeriod  = 90 * 24 * time.Hour
-	maxStep    = 5 * time.Minute // replay takes a longer one for an interruption
-	maxBundles = 1 << 16         // per namespace
+	maxStep    = replay.MaxGapMillis * time.Millisecond
+	maxBundles = 1 << 16 // per namespace
 
 	// A page has about pageValues values per metric, within these numbers of points.
 	pageValues                   = 2_000_000
@@ -31,7 +32,7 @@ type Options struct {
 	Selector Selector
 	Last     time.Duration // the length of the period
 	Until    time.Time     // its end
-	Step     time.Duration // 0 = the scrape interval, and at least 1m for a period above 6h
+	Step     time.Duration // 0 = half the scrape interval; for a period above 6h, all of it and at least 1m
 
 	Cluster     Cluster
 	Capacities  map[string]load.Capacity // override limits, by broker id or "*"
@@ -89,9 +90,10 @@ func Prepare(ctx context.Context, server *Server, o Options) (*Import, error) {
 	if err != nil {
 		return nil, err
 	}
-	step := cmp.Or(o.Step, s.scrape)
+	// A change is dated to within half a scrape interval plus half a step.
+	step := cmp.Or(o.Step, (s.scrape / 2).Round(time.Second))
 	if o.Step == 0 && o.Last > 6*time.Hour {
-		step = max(step, time.Minute) // brokers measure once a minute
+		step = max(s.scrape, time.Minute) // brokers measure once a minute
 	}
 	g := grid{step: step.Milliseconds()}
 	g.start = (s.from + g.step - 1) / g.step * g.step // caching frontends round to multiples of the step

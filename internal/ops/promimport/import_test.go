@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -309,9 +310,27 @@ func TestSelectorForms(t *testing.T) {
 
 func TestLongPeriodIsReadOnceAMinute(t *testing.T) {
 	s, o := twoBrokers(), halfHour()
-	s.Scrape, o.Last = 15, 7*time.Hour
+	s.Scrape, o.Last, o.Step = 15, 7*time.Hour, 0
 	r := mustImport(t, s, o)
 	if r.says(t, "step of 1m (scrape interval: 15s)"); r.Samples != 7*60+1 {
 		t.Errorf("%d samples", r.Samples)
+	}
+}
+
+// The second of the change and that of the scrape are both unknown to the import.
+func TestChangeIsDatedWithinThreeQuartersOfAScrapeInterval(t *testing.T) {
+	const scrape = 30
+	for _, offset := range []int64{0, 1, 14, 16, 29} {
+		for _, beforeScrape := range []int64{0, scrape - 1} {
+			s, o, change := twoBrokers(), halfHour(), minute(10)+offset-beforeScrape
+			s.Scrape, s.Offset, o.Step = scrape, offset, 0
+			s.Bundle(at(1), "t/x"+whole, constant(40).Between(change, forever))
+			samples := mustImport(t, s, o).samples(t)
+			i := slices.IndexFunc(samples, func(s recording.Sample) bool { return len(s.Bundles) == 3 })
+			off := time.UnixMilli(samples[i].At).Sub(time.Unix(change, 0).Add(recordingDelay))
+			if off.Abs() > 3*scrape*time.Second/4 {
+				t.Errorf("scrapes at second %d, a change %ds earlier: off by %v", offset, beforeScrape, off)
+			}
+		}
 	}
 }

@@ -202,13 +202,13 @@ func (t *target) busy(i int) bool { return t.bytes[0].or0(i)+t.bytes[1].or0(i) >
 // lacksBundles reports whether topic metrics are needed. A broker's bundle metrics trail its first traffic.
 func (t *target) lacksBundles(othersHave bool) bool {
 	const trailing = 2
-	points := 0
+	scrapes := map[float64]bool{}
 	for i, id := range t.brokers {
 		if id != "" && t.source[i] == nil && (t.busy(i) || !t.bytes[0].has(i)) {
-			points++
+			scrapes[t.scraped[i]] = true
 		}
 	}
-	return !othersHave || points > trailing
+	return !othersHave || len(scrapes) > trailing
 }
 
 // fetchRows reads a family of metrics, and makes it the source of the targets that have none yet.

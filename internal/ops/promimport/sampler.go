@@ -12,11 +12,14 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
+// recordingDelay is the time from a change on a broker until a direct recording shows it. Replay allows for it.
+const recordingDelay = 5 * time.Second
+
 // sampler turns consecutive pages into samples.
 type sampler struct {
 	o               *Options
 	scrape          int64 // ms
-	delay           int64 // mean ms from a change on a broker to the first point that shows it
+	delay           int64 // mean ms by which a point shows a change later than a direct recording
 	brokers         brokers
 	bundles, topics flows
 	spans           spans
@@ -38,7 +41,8 @@ type placed struct {
 
 func newSampler(o *Options, scrape, step time.Duration) *sampler {
 	settle := (2*o.StatsPeriod + max(scrape, step)/2).Milliseconds()
-	s := &sampler{o: o, scrape: scrape.Milliseconds(), delay: (scrape + step).Milliseconds() / 2,
+	delay := max((scrape+step)/2-recordingDelay, 0).Milliseconds()
+	s := &sampler{o: o, scrape: scrape.Milliseconds(), delay: delay,
 		brokers: brokers{o: o, named: map[string]*broker{}},
 		bundles: flows{settle: settle, byName: map[string]*flow{}},
 		topics:  flows{settle: settle, byName: map[string]*flow{}},

@@ -28,6 +28,7 @@ type series struct {
 // Server is an http.Handler. It must not change while it serves.
 type Server struct {
 	Scrape         int64 // seconds; scrapes happen at its multiples
+	Offset         int64 // or so many seconds later
 	NoStaleMarkers bool  // an ended series lingers for five minutes
 	MaxValues      int   // per answer; 0 = no limit
 
@@ -82,7 +83,7 @@ func (s *Server) find(metric, matchers string) (found []series, err error) {
 
 // evaluate applies a function to a series at a time. The result is NaN if there is none.
 func (s *Server) evaluate(function string, x series, at, window int64) float64 {
-	result, last := math.NaN(), at/s.Scrape*s.Scrape
+	result, last := math.NaN(), (at-s.Offset)/s.Scrape*s.Scrape+s.Offset
 	if window == 0 {
 		for t := last; t == last || s.NoStaleMarkers && t > at-lookback; t -= s.Scrape {
 			if v := x.value(t); !math.IsNaN(v) && function == "timestamp" {
