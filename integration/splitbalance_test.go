@@ -22,7 +22,7 @@ func TestFourBundlesAreSplitAndBalanced(t *testing.T) {
 	full(t)
 	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular} {
 		t.Run(manager.String(), func(t *testing.T) {
-			c := pool.Get(t, harness.Options{Manager: manager})
+			c := pool.Get(t, benchmarked(manager))
 			c.SetDynamic(t, "loadBalancerSheddingEnabled", "false")
 			c.SetDynamic(t, "loadBalancerAutoBundleSplitEnabled", "true")
 			ns := c.CreateNamespace(t, 4)
