@@ -282,3 +282,31 @@ func TestBundlesBetweenOwnersKeepTheirTraffic(t *testing.T) {
 	}), Options{Strategy: scoreboard.NoBalancer()}).Recorded
 	near(t, "overload", r.OverloadMinutes, 5)
 }
+
+func TestMovesOffABrokerThatHasReturnedAreNotCounted(t *testing.T) {
+	r := compare(t, synthesize(t, 4*time.Minute, func(at time.Duration) *recording.Sample {
+		bundles, brokers := spread(2), 2
+		for i := 1; i < len(bundles) && at >= time.Minute; i += 2 {
+			if bundles[i].Owner = ""; at >= 2*time.Minute {
+				bundles[i].Owner = brokerID(0)
+			}
+		}
+		if at == time.Minute {
+			brokers = 1
+		}
+		return sampleOf(at, brokers, bundles)
+	}), Options{Strategy: scoreboard.NoBalancer()}).Recorded
+	near(t, "topics moved", float64(r.TopicsMoved), 0)
+}
+
+func TestHandoverLastsTwoSamplesAtLeast(t *testing.T) {
+	var d Demands
+	for i, owner := range []string{brokerID(0), "", "", brokerID(1)} {
+		bundles := spread(1)
+		bundles[0].Owner = owner
+		demands, err := d.Of(sampleOf(time.Duration(i)*150*time.Second, 2, bundles))
+		if err != nil || len(demands) != len(bundles) {
+			t.Errorf("sample %d has %d demands, want %d: %v", i, len(demands), len(bundles), err)
+		}
+	}
+}

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// handoverMillis is how long the clients of a bundle are assumed to wait for a new owner.
+	// handoverMillis is how long the clients of a bundle are assumed to wait for a new owner, at least.
 	handoverMillis = 90_000
 	maxTopics      = 5_000_000
 )
@@ -27,6 +27,8 @@ type Demands struct {
 	brokers []recording.Broker // of the latest sample, without spikes
 	at      int64              // Unix ms of the latest sample
 	movedAt map[string]int64   // by broker: Unix ms when it last shed or received a bundle
+
+	handover int64 // ms: handoverMillis, or two steps between samples
 }
 
 type trackedBundle struct {
@@ -34,6 +36,7 @@ type trackedBundle struct {
 	keys            event.Range       // zero if the name has no valid range
 	owner           string            // the latest one
 	ownedAt         int64             // Unix ms when it last had one
+	orphaned        bool              // that owner has left the cluster since
 	topics          int32             // when it was last measured
 	traffic         recording.Traffic // as last recorded
 	scale           float64           // corrects stale traffic
@@ -50,8 +53,9 @@ type move struct {
 // track follows the owners of bundles and returns their changes.
 func (d *Demands) track(s *recording.Sample) (moves []move) {
 	if d.totals == nil {
-		d.totals, d.movedAt = brokerTotals{}, map[string]int64{}
+		d.totals, d.movedAt, d.at = brokerTotals{}, map[string]int64{}, s.At
 	}
+	d.handover = max(handoverMillis, 2*min(s.At-d.at, MaxGapMillis))
 	d.align(s)
 	for i := range s.Bundles {
 		b, t := &s.Bundles[i], &d.bundles[i]
@@ -59,22 +63,29 @@ func (d *Demands) track(s *recording.Sample) (moves []move) {
 			t.part = nil
 		}
 		if b.Owner == "" {
+			t.orphaned = t.orphaned || t.owner != "" && !hasBroker(s, t.owner)
 			continue
 		}
 		if b.Owner != t.owner {
 			if t.owner != "" && s.At-t.ownedAt <= MaxGapMillis {
-				moves = append(moves, move{at: s.At, from: t.owner, topics: int(max(t.topics, b.Topics))})
+				if !t.orphaned {
+					moves = append(moves, move{at: s.At, from: t.owner, topics: int(max(t.topics, b.Topics))})
+				}
 				d.totals[b.Owner] = brokerTotal{d.totals[b.Owner].accepted, s.At}
 				d.movedAt[t.owner], d.movedAt[b.Owner] = s.At, s.At
 			}
 			t.owner = b.Owner
 		}
-		if t.ownedAt = s.At; b.Measured {
+		if t.ownedAt, t.orphaned = s.At, false; b.Measured {
 			t.topics = b.Topics
 		}
 	}
 	d.brokers, d.at = d.totals.filter(d.brokers[:0], s, loadmodel.SettlingTime(d.settings)), s.At
 	return moves
+}
+
+func hasBroker(s *recording.Sample, id string) bool {
+	return slices.ContainsFunc(s.Brokers, func(b recording.Broker) bool { return b.ID == id })
 }
 
 // align rebuilds the list when bundles have appeared or disappeared. On Modular clusters a moving bundle does both.
@@ -128,7 +139,7 @@ func (d *Demands) align(s *recording.Sample) {
 func (d *Demands) active(i int, now int64) bool {
 	t := &d.bundles[i]
 	split := i > 0 && d.bundles[i-1].namespace == t.namespace && d.bundles[i-1].keys.Lower == t.keys.Lower
-	return t.keys.Upper > t.keys.Lower && t.owner != "" && now-t.ownedAt <= handoverMillis && !split
+	return t.keys.Upper > t.keys.Lower && t.owner != "" && now-t.ownedAt <= d.handover && !split
 }
 
 // Of returns the demand of each bundle with clients, sorted by name. The part of a broker's traffic that its measured

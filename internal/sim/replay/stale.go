@@ -16,7 +16,7 @@ const staleDrift = 0.1
 func (d *Demands) correctStale(s *recording.Sample, previous []recording.Broker, previousAt int64) {
 	type sums struct {
 		total, fresh, stale float64
-		unknown             bool // a bundle is unmeasured, or between owners: the totals may or may not include it
+		unmeasured          bool // estimate assigns the difference instead
 	}
 	updated := map[string]*sums{}
 	for i, b := range d.brokers {
@@ -34,8 +34,10 @@ func (d *Demands) correctStale(s *recording.Sample, previous []recording.Broker,
 		}
 		switch x := updated[t.owner]; {
 		case x == nil || !d.active(i, s.At):
-		case !b.Measured || b.Owner == "":
-			x.unknown = true
+		case b.Owner == "": // the totals may or may not include it
+			delete(updated, t.owner)
+		case !b.Measured:
+			x.unmeasured = true
 		case fresh:
 			x.fresh += b.Traffic.Bytes()
 		default:
@@ -45,7 +47,10 @@ func (d *Demands) correctStale(s *recording.Sample, previous []recording.Broker,
 	for _, t := range stale {
 		const maxScale = 10 // nearly idle bundles say nothing about where the traffic is
 		x := updated[t.owner]
-		if t.scale = 1; !x.unknown && x.stale > 0 && math.Abs(x.total-x.fresh-x.stale) > staleDrift*x.total {
+		if x == nil {
+			continue
+		}
+		if t.scale = 1; !x.unmeasured && x.stale > 0 && math.Abs(x.total-x.fresh-x.stale) > staleDrift*x.total {
 			t.scale = min(max((x.total-x.fresh)/x.stale, 1.0/maxScale), maxScale)
 		}
 	}

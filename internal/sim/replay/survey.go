@@ -102,12 +102,10 @@ func (v *survey) add(part *segment, s *recording.Sample) {
 	s = &recording.Sample{At: s.At, Brokers: v.owners.brokers, Bundles: s.Bundles}
 	part.phases.add(s.Brokers, part.length())
 	recent := len(part.moves)
-	for recent > 0 && s.At-part.moves[recent-1].at <= handoverMillis {
+	for recent > 0 && s.At-part.moves[recent-1].at <= v.owners.handover {
 		recent--
 	}
-	kept := slices.DeleteFunc(part.moves[recent:], func(m move) bool {
-		return !slices.ContainsFunc(s.Brokers, func(b recording.Broker) bool { return b.ID == m.from })
-	})
+	kept := slices.DeleteFunc(part.moves[recent:], func(m move) bool { return !hasBroker(s, m.from) })
 	part.moves = part.moves[:recent+len(kept)]
 
 	const minute = 60_000 // load data changes about this often; short recordings use every sample
