@@ -36,6 +36,8 @@ type broker struct {
 	started   float64 // Unix seconds; 0 = unknown
 	traffic   rates   // of its bundles
 	lastBytes float64 // per second, when it was last seen
+
+	unexplained float64 // bytes per second in its totals that no flow accounted for then
 }
 
 func (b *broker) silent() bool { return b != nil && b.state == silent }

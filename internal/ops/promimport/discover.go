@@ -69,7 +69,8 @@ func discover(ctx context.Context, server *Server, o *Options, from, to int64) (
 		}
 	}
 	s.from, s.to = max(from, g.at(first-1)), g.at(last)
-	if i, ok := mostNamesakes(found, last); ok { // a second cluster may be gone by the end
+	reach := int((maxStep.Milliseconds()-1)/window) + 1 // the longest scrape interval
+	if i, ok := mostNamesakes(found, last, reach); ok { // a second cluster may be gone by the end
 		earlier := *s
 		earlier.to = g.at(i)
 		if _, err := earlier.identify(ctx, server, millis(window)); err != nil {

@@ -31,6 +31,7 @@ type flow struct {
 	rates  rates
 	counts [3]float64 // topics, producers, consumers
 	seenAt int64      // Unix ms
+	filled bool       // its rates are estimated
 
 	rows    []*row    // of the current page
 	listed  []*broker // that had its series at the previous point
@@ -129,7 +130,7 @@ func (f *flows) observe(x *flow, i int, now int64) (contested bool) {
 			x.counts[k] = counts[i/countEvery]
 		}
 	}
-	x.owner, x.seenAt = owner, now
+	x.owner, x.seenAt, x.filled = owner, now, false
 	return len(listed) > 1
 }
 
@@ -153,20 +154,29 @@ func estimate(unseen []*flow, i int, now int64) (filled int) {
 		byOwner[x.owner] = append(byOwner[x.owner], x)
 	}
 	for b, list := range byOwner {
-		missing, before := b.unlisted(i), 0.0
-		if missing == 0 {
+		missing := b.unlisted(i) - b.unexplained
+		if before := throughput(list); missing < before/2 || missing > 2*before {
+			// Flows that have just vanished have left or ended, and the difference has another cause.
+			list = slices.DeleteFunc(list, func(x *flow) bool { return !x.filled })
+		}
+		if missing <= 0 {
 			continue
 		}
+		scale := missing / throughput(list)
 		for _, x := range list {
-			before += x.rates.bytes()
-		}
-		for _, x := range list {
-			x.rates, x.seenAt = x.rates.times(missing/before), now
+			x.rates, x.seenAt, x.filled = x.rates.times(scale), now, true
 			b.traffic.add(x.rates)
 		}
 		filled += len(list)
 	}
 	return filled
+}
+
+func throughput(list []*flow) (bytes float64) {
+	for _, x := range list {
+		bytes += x.rates.bytes()
+	}
+	return bytes
 }
 
 // holder returns the broker that has the flow now. A flow that no series shows keeps its last rates while its broker

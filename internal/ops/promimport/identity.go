@@ -65,18 +65,26 @@ func (s *source) checkIdentities(server *Server, brokers, starts model.Matrix) e
 	return nil
 }
 
-// mostNamesakes returns the point before last at which the most targets share a broker's name, if any do. A restart
-// does not count: its two targets do not both last from the point before to the one after.
-func mostNamesakes(found []series, last int) (point int, ok bool) {
+// mostNamesakes returns the latest point before last at which the most targets share a broker's name, if any do. A
+// restart does not count: its two targets do not both have samples within reach points before and after.
+func mostNamesakes(found []series, last, reach int) (point int, ok bool) {
+	sampled := func(x series, from, to int) bool {
+		for i := max(from, 0); i <= min(to, last); i++ {
+			if x.values.has(i) {
+				return true
+			}
+		}
+		return false
+	}
 	most := 0
 	for i := 1; i < last; i++ {
 		targets, names := map[model.LabelValue]bool{}, map[string]bool{}
 		for _, x := range found {
-			if x.values.has(i-1) && x.values.has(i) && x.values.has(i+1) {
+			if sampled(x, i-reach, i-1) && sampled(x, i+1, i+reach) {
 				targets[x.labels["instance"]], names[brokerID(x.labels)] = true, true
 			}
 		}
-		if n := len(targets) - len(names); n > most {
+		if n := len(targets) - len(names); n >= most {
 			point, most = i, n
 		}
 	}

@@ -42,14 +42,16 @@ func TestBrokersAreNotMixedUp(t *testing.T) {
 }
 
 func TestAClusterThatEndsEarlyIsNotMerged(t *testing.T) {
-	s, other, life := twoBrokers(), at(3), constant(2).Between(0, minute(15))
-	other["env"] = "test"
-	s.Broker(other, "b1", life)
-	s.Add("process_start_time_seconds", constant(1), at(1))
-	s.Add("process_start_time_seconds", life, other)
-	_, err := tryImport(t.Context(), t, Access{URL: serve(t, s)}, halfHour())
-	if !strings.Contains(fmt.Sprint(err), "choose one with --selector 'env=") {
-		t.Errorf("error = %v", err)
+	for _, scrape := range []int64{60, 120, 300} {
+		s, other, life := twoBrokers(), at(3), constant(2).Between(0, minute(15))
+		s.Scrape, other["env"] = scrape, "test"
+		s.Broker(other, "b1", life)
+		s.Add("process_start_time_seconds", constant(1), at(1))
+		s.Add("process_start_time_seconds", life, other)
+		_, err := tryImport(t.Context(), t, Access{URL: serve(t, s)}, halfHour())
+		if !strings.Contains(fmt.Sprint(err), "choose one with --selector 'env=") {
+			t.Errorf("scrapes every %ds: error = %v", scrape, err)
+		}
 	}
 }
 

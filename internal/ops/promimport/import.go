@@ -98,6 +98,10 @@ func Prepare(ctx context.Context, server *Server, o Options) (*Import, error) {
 	g := grid{step: step.Milliseconds()}
 	g.start = (s.from + g.step - 1) / g.step * g.step // caching frontends round to multiples of the step
 	g.n = int((s.to - g.start + g.step) / g.step)
+	if g.n < 2 {
+		return nil, server.fail("has fewer than two samples at a step of %s in the %s until %s: raise --last, or lower "+
+			"--step", units.Duration(step), period(o.Last), timestamp(o.Until.UnixMilli()))
+	}
 	im := &Import{server: server, o: o, source: s, grid: g}
 	if o.Cluster.Name != "" && !im.describes(o.Cluster) {
 		im.o.Cluster = Cluster{Problem: "it is not the one in the series; check its address and --selector"}

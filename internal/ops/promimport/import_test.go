@@ -334,3 +334,28 @@ func TestChangeIsDatedWithinThreeQuartersOfAScrapeInterval(t *testing.T) {
 		}
 	}
 }
+
+// The totals of b1 show 400 msg/s from the start or from minute 10, when its bundle t/x ends.
+func TestEndedBundleDoesNotTakeOtherTraffic(t *testing.T) {
+	for since, rate := range map[int64]float64{0: 250, minute(10): 10} {
+		s := twoBrokers()
+		x := constant(rate).Between(0, minute(10))
+		total := promtest.Value(func(at int64) float64 {
+			return map[bool]float64{true: 400, false: 100}[at >= since] + map[bool]float64{true: rate}[at < minute(10)]
+		})
+		s.Add("pulsar_broker_throughput_in", total.Times(1000), at(1))
+		s.Add("pulsar_broker_throughput_out", total.Times(2000), at(1))
+		s.Bundle(at(1), "t/x"+whole, x)
+		mustImport(t, s, halfHour()).expect(t, fmt.Sprintf("0: %s t/x=b1:%v", steady, rate),
+			fmt.Sprintf("10: %s t/x=:%v", steady, rate), "12: "+steady)
+	}
+}
+
+func TestPeriodOfOneSampleIsRefused(t *testing.T) {
+	o := halfHour()
+	o.Last, o.Step = 10*time.Second, 0
+	_, err := tryImport(t.Context(), t, Access{URL: serve(t, twoBrokers())}, o)
+	if !strings.Contains(fmt.Sprint(err), "raise --last") {
+		t.Errorf("error = %v", err)
+	}
+}

@@ -163,7 +163,7 @@ func (s *sampler) observeFlows(i int, now int64) {
 		if b.target == nil {
 			b.miss(now, b.traffic.bytes())
 		} else {
-			b.lastBytes = b.traffic.bytes()
+			b.lastBytes, b.unexplained = b.traffic.bytes(), b.unlisted(i)
 		}
 	}
 }
