@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -30,16 +31,18 @@ func TestModularDrainLeavesNoHints(t *testing.T) {
 				t.Fatal(err)
 			}
 			var millis []int64
+			unmoved := c.Bundles(t, ns)
 			for _, r := range drainOutcomes(t, c, drained) {
 				if !strings.HasPrefix(r.Decision.Bundle, ns+"/") {
 					continue
 				}
+				unmoved = slices.DeleteFunc(unmoved, func(b string) bool { return b == r.Decision.Bundle })
 				if millis = append(millis, r.Millis); r.Result != engine.Done || r.Owner != r.Decision.Destination {
 					t.Errorf("%s: %s, owned by %q: %s", r.Decision.Bundle, r.Result, r.Owner, r.Why)
 				}
 			}
 			if harness.Figure(t, "moves, ms", millis); len(millis) != 8 {
-				t.Errorf("%d of 8 bundles moved", len(millis))
+				t.Errorf("%d of 8 bundles moved, not %v", len(millis), unmoved)
 			}
 			if create {
 				requireNoHints(t, c, ns, drained)
