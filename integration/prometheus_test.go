@@ -91,8 +91,8 @@ func overloads(c replay.Comparison) (edges []time.Time) {
 }
 
 // An import agrees with a recording that was made beside it. At full length a broker is overloaded until two of its
-// bundles move, and VictoriaMetrics is checked too if it is installed. The rate ends where it began: otherwise the
-// mean traffic of a few minutes would measure the import's timing, which is checked separately.
+// bundles move, and VictoriaMetrics is checked too if it is installed. Timing is checked separately: the rate
+// ends where it began, and the run is so long that the error in dating its changes stays below 10% of the traffic.
 func TestImportAgreesWithDirectRecording(t *testing.T) {
 	for source, manager := range map[string]harness.Manager{"bundle": harness.Modular, "topic": harness.Extensible} {
 		t.Run(manager.String(), func(t *testing.T) {
@@ -122,7 +122,7 @@ func TestImportAgreesWithDirectRecording(t *testing.T) {
 				time.Sleep(150 * time.Second)
 				c.Move(t, bundles[0], b[1])
 				c.Move(t, bundles[1], b[2])
-				time.Sleep(2 * time.Minute)
+				time.Sleep(5 * time.Minute)
 				load.SetLoad(1)
 			}
 			time.Sleep(harness.Length(4*time.Second, 2*time.Minute))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -42,9 +43,8 @@ func TestShippedSettingsStopEarly(t *testing.T) {
 		limit), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	args := append(settings("ballastLoadSource=derived", "ballastLoadHalfLife=0s", "ballastCPUWeight=0",
-		"ballastMemoryWeight=0",
-		"ballastDirectMemoryWeight=0", "ballastCapacityOverridesFile="+capacities), "--wait", "150s")
+	args := slices.Concat(derived, settings("ballastMemoryWeight=0", "ballastDirectMemoryWeight=0",
+		"ballastCapacityOverridesFile="+capacities), []string{"--wait", "150s"})
 	var cy cycle
 	var code int
 	harness.Eventually(t, 5*time.Minute, "the brokers' figures are those of this load", func(context.Context) error {
@@ -62,7 +62,7 @@ func TestShippedSettingsStopEarly(t *testing.T) {
 		t.Errorf("exit code %d, frozen %v, %d decisions, outcome %v: want none, since the cluster counts as balanced", code,
 			cy.Frozen, len(cy.Plan.Decisions), cy.Plan.Outcome)
 	}
-	if !strings.Contains(cy.Plan.Outcome.Text, "<= target 0.25") {
+	if !strings.Contains(cy.Plan.Outcome.Text, "<= target 25%") {
 		t.Errorf("it does not say what it is compared with: %s", cy.Plan.Outcome.Text)
 	}
 	harness.Figure(t, "max/mean that the shipped settings leave alone", round(uneven))
