@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -45,10 +46,12 @@ func TestShippedSettingsStopEarly(t *testing.T) {
 	}
 	args := slices.Concat(derived, settings("ballastMemoryWeight=0", "ballastDirectMemoryWeight=0",
 		"ballastCapacityOverridesFile="+capacities), []string{"--wait", "150s"})
+	measured := regexp.MustCompile(`highest load [45]\d\b`) // brokers measure their NICs once a minute
 	var cy cycle
 	var code int
 	harness.Eventually(t, 5*time.Minute, "the brokers' figures are those of this load", func(context.Context) error {
-		if cy, code = planned(t, c, append(args, shippedStrategy...)...); cy.Plan.Outcome.Code != "BALANCED" {
+		cy, code = planned(t, c, append(args, shippedStrategy...)...)
+		if cy.Plan.Outcome.Code != "BALANCED" || !measured.MatchString(cy.Plan.Outcome.Text) {
 			return fmt.Errorf("plan says %s: %s", cy.Plan.Outcome.Code, cy.Plan.Outcome.Text)
 		}
 		return nil
