@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -27,8 +28,8 @@ type Demands struct {
 	brokers []recording.Broker // of the latest sample, without spikes
 	at      int64              // Unix ms of the latest sample
 	movedAt map[string]int64   // by broker: Unix ms when it last shed or received a bundle
-
-	handover int64 // ms: handoverMillis, or two steps between samples
+	goneAt  map[string]int64   // by broker: Unix ms of the latest sample without it
+	step    int64              // the least ms between two samples; 0 = unknown
 }
 
 type trackedBundle struct {
@@ -36,7 +37,6 @@ type trackedBundle struct {
 	keys            event.Range       // zero if the name has no valid range
 	owner           string            // the latest one
 	ownedAt         int64             // Unix ms when it last had one
-	orphaned        bool              // that owner has left the cluster since
 	topics          int32             // when it was last measured
 	traffic         recording.Traffic // as last recorded
 	scale           float64           // corrects stale traffic
@@ -53,9 +53,12 @@ type move struct {
 // track follows the owners of bundles and returns their changes.
 func (d *Demands) track(s *recording.Sample) (moves []move) {
 	if d.totals == nil {
-		d.totals, d.movedAt, d.at = brokerTotals{}, map[string]int64{}, s.At
+		d.totals, d.movedAt, d.goneAt, d.at = brokerTotals{}, map[string]int64{}, map[string]int64{}, s.At
 	}
-	d.handover = max(handoverMillis, 2*min(s.At-d.at, MaxGapMillis))
+	if gap := min(s.At-d.at, MaxGapMillis); gap > 0 {
+		d.step = min(gap, cmp.Or(d.step, gap))
+	}
+	d.noteAbsentBrokers(s)
 	d.align(s)
 	for i := range s.Bundles {
 		b, t := &s.Bundles[i], &d.bundles[i]
@@ -63,12 +66,11 @@ func (d *Demands) track(s *recording.Sample) (moves []move) {
 			t.part = nil
 		}
 		if b.Owner == "" {
-			t.orphaned = t.orphaned || t.owner != "" && !hasBroker(s, t.owner)
 			continue
 		}
 		if b.Owner != t.owner {
-			if t.owner != "" && s.At-t.ownedAt <= MaxGapMillis {
-				if !t.orphaned {
+			if t.owner != "" && d.remembers(t, s.At) {
+				if d.goneAt[t.owner] <= t.ownedAt {
 					moves = append(moves, move{at: s.At, from: t.owner, topics: int(max(t.topics, b.Topics))})
 				}
 				d.totals[b.Owner] = brokerTotal{d.totals[b.Owner].accepted, s.At}
@@ -76,7 +78,7 @@ func (d *Demands) track(s *recording.Sample) (moves []move) {
 			}
 			t.owner = b.Owner
 		}
-		if t.ownedAt, t.orphaned = s.At, false; b.Measured {
+		if t.ownedAt = s.At; b.Measured {
 			t.topics = b.Topics
 		}
 	}
@@ -84,8 +86,25 @@ func (d *Demands) track(s *recording.Sample) (moves []move) {
 	return moves
 }
 
-func hasBroker(s *recording.Sample, id string) bool {
-	return slices.ContainsFunc(s.Brokers, func(b recording.Broker) bool { return b.ID == id })
+// handover is how long a bundle can be between owners, in ms.
+func (d *Demands) handover() int64 { return max(handoverMillis, 2*d.step) }
+
+// remembers reports whether a bundle's next owner would still be a move from its latest one.
+func (d *Demands) remembers(t *trackedBundle, now int64) bool {
+	return now-t.ownedAt <= max(MaxGapMillis, d.handover())
+}
+
+func (d *Demands) noteAbsentBrokers(s *recording.Sample) {
+	present := make(map[string]bool, len(s.Brokers))
+	for i := range s.Brokers {
+		id := s.Brokers[i].ID
+		present[id], d.goneAt[id] = true, d.goneAt[id] // a key for every broker
+	}
+	for id := range d.goneAt {
+		if !present[id] {
+			d.goneAt[id] = s.At
+		}
+	}
 }
 
 // align rebuilds the list when bundles have appeared or disappeared. On Modular clusters a moving bundle does both.
@@ -99,7 +118,7 @@ func (d *Demands) align(s *recording.Sample) {
 	}
 	known := make(map[string]trackedBundle, len(d.bundles))
 	for name, t := range d.absent {
-		if s.At-t.ownedAt <= MaxGapMillis {
+		if d.remembers(&t, s.At) {
 			known[name] = t
 		}
 	}
@@ -139,7 +158,7 @@ func (d *Demands) align(s *recording.Sample) {
 func (d *Demands) active(i int, now int64) bool {
 	t := &d.bundles[i]
 	split := i > 0 && d.bundles[i-1].namespace == t.namespace && d.bundles[i-1].keys.Lower == t.keys.Lower
-	return t.keys.Upper > t.keys.Lower && t.owner != "" && now-t.ownedAt <= d.handover && !split
+	return t.keys.Upper > t.keys.Lower && t.owner != "" && now-t.ownedAt <= d.handover() && !split
 }
 
 // Of returns the demand of each bundle with clients, sorted by name. The part of a broker's traffic that its measured

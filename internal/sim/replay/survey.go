@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
@@ -42,6 +43,7 @@ type survey struct {
 
 	owners       Demands
 	calibratedAt int64 // Unix ms
+	lossAt       int64 // Unix ms when a broker last left
 }
 
 // usable reports whether a sample shows any load. The first samples of a process may not.
@@ -98,22 +100,28 @@ func (v *survey) add(part *segment, s *recording.Sample) {
 	v.reported.Accumulate(simulate.Sample{Peak: part.model.reportedPeak(s), Over: 1}, float64(s.At-part.to)/1000)
 	part.to, part.policies = s.At, s.Policies
 
+	if len(s.Brokers) < len(v.owners.brokers) {
+		v.lossAt = s.At
+	}
 	part.moves = append(part.moves, v.owners.track(s)...)
 	s = &recording.Sample{At: s.At, Brokers: v.owners.brokers, Bundles: s.Bundles}
 	part.phases.add(s.Brokers, part.length())
 	recent := len(part.moves)
-	for recent > 0 && s.At-part.moves[recent-1].at <= v.owners.handover {
+	for recent > 0 && s.At-part.moves[recent-1].at <= v.owners.handover() {
 		recent--
 	}
-	kept := slices.DeleteFunc(part.moves[recent:], func(m move) bool { return !hasBroker(s, m.from) })
+	kept := slices.DeleteFunc(part.moves[recent:], func(m move) bool { return v.owners.goneAt[m.from] == s.At })
 	part.moves = part.moves[:recent+len(kept)]
 
 	const minute = 60_000 // load data changes about this often; short recordings use every sample
 	if s.At-v.calibratedAt >= minute || s.At-part.from < 10*minute {
 		seconds := float64(min(s.At-max(v.calibratedAt, part.from-1), minute)) / 1000
 		v.calibratedAt = s.At
-		part.model.add(s, seconds)
 		v.addCoverage(s, seconds)
+		if s.At-v.lossAt <= loadmodel.SettlingTime(part.settings) {
+			seconds /= 100 // in a failover, traffic and usage are measured over different bundles
+		}
+		part.model.add(s, seconds)
 	}
 }
 
