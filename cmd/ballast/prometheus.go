@@ -52,8 +52,8 @@ func (o *importOptions) addFlags(cmd *cobra.Command) {
 		"extra `header`, such as 'X-Scope-OrgID: a' (repeatable)")
 	f.StringVar(&o.clusterFrom, "cluster-from", "",
 		"take limits, policies and bundle boundaries from this `recording` instead of the cluster")
-	f.Float64Var(&o.cores, "broker-cores", 0, "CPU cores of each broker (default: from the cluster)")
-	f.Float64Var(&o.nicGbps, "broker-nic-gbps", 0, "network speed of each broker in Gbit/s (default: from the cluster)")
+	f.Float64Var(&o.cores, "broker-cores", 0, "CPU cores of each broker (default: from the cluster or usage)")
+	f.Float64Var(&o.nicGbps, "broker-nic-gbps", 0, "Gbit/s of each broker's NIC (default: from the cluster or usage)")
 	f.IntVar(&o.bundles, "bundles", 4, "bundles of a namespace whose boundaries are unknown")
 	o.flags = f
 	cmd.Flags().AddFlagSet(f)
@@ -95,13 +95,7 @@ func (o *importOptions) parse(given *settings.Layered) (p promimport.Options, er
 	if p.Capacities, err = configfile.Capacities(given.Ballast.BallastCapacityOverridesFile); err != nil {
 		return p, err
 	}
-	if p.Capacities == nil {
-		p.Capacities = map[string]load.Capacity{}
-	}
-	all := p.Capacities["*"]
-	all.CPU = cmp.Or(100*o.cores, all.CPU)
-	all.BandwidthIn, all.BandwidthOut = cmp.Or(1e6*o.nicGbps, all.BandwidthIn), cmp.Or(1e6*o.nicGbps, all.BandwidthOut)
-	p.Capacities["*"] = all
+	p.Capacity = load.Capacity{CPU: 100 * o.cores, BandwidthIn: 1e6 * o.nicGbps, BandwidthOut: 1e6 * o.nicGbps}
 	return p, p.Check()
 }
 

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -26,9 +25,11 @@ const (
 )
 
 type broker struct {
-	id     string
-	limits limits
-	known  bool // its limits are its own
+	id      string
+	limits  limits
+	known   bool // its reported limits are its own, not the median broker's
+	gauges  [resources]gauge
+	cpuTime cpuTime
 
 	state     state
 	target    *target // nil without current data
@@ -37,7 +38,8 @@ type broker struct {
 	traffic   rates   // of its bundles
 	lastBytes float64 // per second, when it was last seen
 
-	unexplained float64 // bytes per second in its totals that no flow accounted for then
+	unexplained float64 // bytes per second in its totals that no flow accounted for, before any went missing
+	listedAt    int64   // Unix ms when its flows last accounted for its totals
 }
 
 func (b *broker) silent() bool { return b != nil && b.state == silent }
@@ -63,16 +65,6 @@ func (b *broker) miss(now int64, held float64) {
 	}
 }
 
-// limits are the sizes of a broker's resources, in the units of recording.Broker.
-type limits struct {
-	reported  [resources]float64 // that its percentages refer to; 0 = unknown
-	given     [resources]float64 // overrides; 0 = none
-	estimated bool
-}
-
-// percentOnly is the limit of a resource that is only known as a percentage. The load model infers the rest.
-const percentOnly = 100
-
 // unlisted returns the bytes per second that the broker's totals show beyond its bundles at the i-th point, or 0 if
 // that is within their usual difference.
 func (b *broker) unlisted(i int) float64 {
@@ -86,30 +78,35 @@ func (b *broker) unlisted(i int) float64 {
 	return total - listed
 }
 
+// totals include the traffic beyond the broker's bundles, which lowers the coverage.
+func (b *broker) totals(i int) rates {
+	t := b.traffic
+	if missing := b.unlisted(i); missing > 0 {
+		t = t.times(1 + missing/t.bytes())
+		t[2], t[3] = b.target.bytes[0].or0(i), b.target.bytes[1].or0(i)
+	}
+	return t
+}
+
 // record converts the i-th point of the broker's target.
 func (b *broker) record(i int) recording.Broker {
 	out := recording.Broker{ID: b.id}
 	if b.state != reporting {
 		return out
 	}
-	t, l := b.traffic, b.limits
-	// Traffic that the broker's totals show beyond its bundles lowers the coverage.
-	if missing := b.unlisted(i); missing > 0 {
-		t = t.times(1 + missing/t.bytes())
-		t[2], t[3] = b.target.bytes[0].or0(i), b.target.bytes[1].or0(i)
-	}
+	t, l := b.totals(i), &b.limits
 	out.Reporting, out.Estimated, out.Traffic = true, l.estimated, recording.TrafficOf(t[0], t[1], t[2], t[3])
 	for r, u := range [resources]*recording.Usage{&out.CPU, &out.Memory, &out.DirectMemory, &out.BandwidthIn,
 		&out.BandwidthOut} {
-		if !b.target.usage[r].has(i) || !l.estimated && l.reported[r]+l.given[r] == 0 {
+		if !b.target.usage[r].has(i) || !l.estimated && l.base(r) == 0 {
 			continue
 		}
-		usage := b.target.usage[r][i] / 100 * cmp.Or(l.reported[r], l.given[r], percentOnly)
+		usage := b.target.usage[r][i] / 100 * cmp.Or(l.base(r), percentOnly)
 		if r >= bandwidthIn && l.reported[r] == 0 && l.given[r] > 0 { // the percentage may refer to a virtual interface
 			usage = max(usage, t[2+r-bandwidthIn]*8/1000)
 		}
 		*u = recording.Usage{Usage: float32(min(usage, 1e15)),
-			Limit: float32(cmp.Or(l.given[r], l.reported[r], percentOnly))}
+			Limit: float32(cmp.Or(l.given[r], l.base(r), percentOnly))}
 	}
 	return out
 }
@@ -147,26 +144,11 @@ func (s *brokers) get(name string) *broker {
 		if !b.known {
 			today = s.o.Cluster.median()
 		}
-		b.limits = limitsOf(today, s.o.Capacities[id], s.o.Capacities["*"])
+		b.limits = limitsOf(today, s.o.overrides(id)...)
 		s.list = slices.Insert(s.list, i, b)
 	}
 	s.named[name] = s.list[i]
 	return s.list[i]
-}
-
-func limitsOf(b recording.Broker, overrides ...load.Capacity) (l limits) {
-	l.estimated = b.Estimated || !b.Reporting
-	for r, u := range [resources]recording.Usage{b.CPU, b.Memory, b.DirectMemory, b.BandwidthIn, b.BandwidthOut} {
-		if !b.Estimated || u.Limit != percentOnly {
-			l.reported[r] = float64(u.Limit)
-		}
-	}
-	for _, c := range overrides {
-		for r, limit := range [resources]float64{c.CPU, c.Memory, c.DirectMemory, c.BandwidthIn, c.BandwidthOut} {
-			l.given[r] = cmp.Or(l.given[r], limit)
-		}
-	}
-	return l
 }
 
 // find returns today's broker of an id in the series. That id has the scraped port, and possibly only a pod's name.

@@ -1,7 +1,9 @@
 package promimport
 
 import (
+	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,9 +17,9 @@ type coverage struct {
 	samples     int
 	first, last int64 // Unix ms
 
-	fromBundles, fromTopics, silent, lost int // brokers in samples
-	observed, contested, estimated        int // bundles or topics in samples
-	scrapes, failedScrapes                int
+	fromBundles, fromTopics, silent, lost, unlisted int // brokers in samples
+	observed, contested, estimated                  int // bundles or topics in samples
+	scrapes, failedScrapes                          int
 }
 
 func (c *coverage) addSample(at int64) {
@@ -107,6 +109,10 @@ func (im *Import) notes() (n recording.Notes) {
 		assume("%s of the rates of bundles or topics are missing, and are estimated from their broker's totals.",
 			percent(c.estimated, c.observed+c.estimated))
 	}
+	if c.unlisted > 0 {
+		warn("For %s in total, brokers had traffic that no bundle or topic series accounts for. It is not simulated: check "+
+			"that --selector and relabeling keep all series.", points(c.unlisted))
+	}
 	if c.lost > 0 {
 		warn("Brokers with traffic had no data for %s in total, and no other broker took their bundles. They are left "+
 			"out for that time, with their traffic.", points(c.lost))
@@ -136,21 +142,6 @@ func (im *Import) notes() (n recording.Notes) {
 // describeCluster says where limits, policies and settings came from.
 func (im *Import) describeCluster(assume, warn func(format string, args ...any)) {
 	cluster, all := &im.o.Cluster, im.sampler.brokers.list
-	others, given, guessed := 0, 0, [resources]int{}
-	for _, b := range all {
-		l := b.limits
-		if !b.known {
-			others++
-		}
-		for r := range guessed {
-			if l.estimated && l.reported[r]+l.given[r] == 0 {
-				guessed[r]++
-			}
-		}
-		if l.given != [resources]float64{} {
-			given++
-		}
-	}
 	switch {
 	case cluster.Problem != "":
 		warn("The cluster was not read: %s.", cluster.Problem)
@@ -161,9 +152,6 @@ func (im *Import) describeCluster(assume, warn func(format string, args ...any))
 	default:
 		assume("Broker limits, policies and settings are the cluster's as of %s, applied to the whole period.",
 			timestamp(cluster.Sample.At))
-		if others > 0 {
-			assume("The median limits are assumed for %s that the cluster no longer has.", units.Count(others, "broker"))
-		}
 		unseen := slices.DeleteFunc(slices.Clone(cluster.Sample.Brokers), func(today recording.Broker) bool {
 			return slices.ContainsFunc(all, func(b *broker) bool { return b.id == today.ID })
 		})
@@ -172,18 +160,8 @@ func (im *Import) describeCluster(assume, warn func(format string, args ...any))
 				"that they are scraped.", units.Count(len(unseen), "broker"))
 		}
 	}
-	if given > 0 {
-		assume("Limits of %s come from flags or ballastCapacityOverridesFile.", units.Count(given, "broker"))
-	}
-	if n := max(guessed[cpu], guessed[bandwidthIn]); n > 0 {
-		kind := "CPU or network"
-		if guessed[cpu] == 0 {
-			kind = "network"
-		} else if guessed[bandwidthIn] == 0 {
-			kind = "CPU"
-		}
-		assume("The %s limits of %s are unknown, and are assumed to be equal. If they differ, import again with the "+
-			"cluster's address or with ballastCapacityOverridesFile.", kind, units.Count(n, "broker"))
+	for _, r := range []int{cpu, bandwidthIn} {
+		describeLimits(all, r, assume, warn)
 	}
 	unmatched := 0
 	for id := range im.o.Capacities {
@@ -194,6 +172,61 @@ func (im *Import) describeCluster(assume, warn func(format string, args ...any))
 	if unmatched > 0 {
 		warn("ballastCapacityOverridesFile has %s without a broker in the series. A key is the broker label of %s, "+
 			"a colon and the scraped port.", units.Count(unmatched, "key"), presenceMetrics[0])
+	}
+}
+
+// describeLimits states the brokers' limits of the CPU or the network, and where they came from.
+func describeLimits(all []*broker, r int, assume, warn func(format string, args ...any)) {
+	const fix = "import again with the cluster's address, --cluster-from or ballastCapacityOverridesFile"
+	kind, unit, scale := "CPU", "cores", 100.0
+	if r != cpu {
+		kind, unit, scale = "Network", "Gbit/s", 1e6
+	}
+	var sizes, shown []float64
+	sources, inferred := map[string]int{}, false
+	for _, b := range all {
+		l, source := &b.limits, "from the cluster"
+		switch {
+		case l.given[r] > 0:
+			source = "from flags or ballastCapacityOverridesFile"
+		case l.inferred[r] > 0 && b.gauges[r].size() > 0:
+			source, inferred = "inferred from usage", true
+		case l.base(r) > 0 && (!b.known || l.reported[r] == 0):
+			source, inferred = "assumed to be the median", true
+		case l.base(r) == 0:
+			if l.estimated {
+				sources["unknown"]++
+			}
+			continue
+		}
+		sources[source]++
+		sizes = append(sizes, cmp.Or(l.given[r], l.base(r))/scale)
+		if size := b.gauges[r].size(); size > 0 && l.given[r] > 0 {
+			shown = append(shown, size/l.given[r])
+		}
+	}
+	if len(sizes) == 0 {
+		if n := sources["unknown"]; n > 0 {
+			assume("%s limits of %s are unknown, and are assumed to be equal. If they differ, %s.", kind,
+				units.Count(n, "broker"), fix)
+		}
+		return
+	}
+	span, parts := units.Digits(slices.Min(sizes)), []string{}
+	if most := units.Digits(slices.Max(sizes)); most != span {
+		span += " to " + most
+	}
+	for _, source := range slices.Sorted(maps.Keys(sources)) {
+		parts = append(parts, source+" for "+units.Count(sources[source], "broker"))
+	}
+	assume("%s limits are %s %s: %s.", kind, span, unit, strings.Join(parts, ", "))
+	switch {
+	case inferred && differ(slices.Min(sizes), slices.Max(sizes)):
+		warn("%s limits differ, and not all are the cluster's own figures. Other load on a host makes its broker look "+
+			"smaller. For exact limits, %s.", kind, fix)
+	case len(shown) > 0 && differ(slices.Min(shown), slices.Max(shown)):
+		warn("%s limits were given, but the brokers' usage shows other proportions. Give each broker its own entry in "+
+			"ballastCapacityOverridesFile, or omit the limits.", kind)
 	}
 }
 

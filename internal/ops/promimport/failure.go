@@ -35,6 +35,9 @@ var limitWords = regexp.MustCompile(`(?i)too many (samples|points|chunks)|exceed
 // busyWords match refusals that are about the number of queries.
 var busyWords = regexp.MustCompile(`(?i)concurren|outstanding|rate.limit`)
 
+// tlsWords match what Go's servers and nginx answer to plain HTTP on a TLS port.
+var tlsWords = regexp.MustCompile(`HTTP request (to an|was sent to) HTTPS`)
+
 const pathAdvice = "use the address that Grafana's data source has, such as http://prometheus:9090, " +
 	"http://vmsingle:8428 or http://vmselect:8481/select/0/prometheus"
 
@@ -72,6 +75,8 @@ func (s *Server) explain(response *http.Response, body []byte, err error) *failu
 		}
 		return s.fail("needs credentials (HTTP %d): add --prometheus-token-file, --prometheus-user with "+
 			"--prometheus-password-file, or --prometheus-header", code)
+	case code == http.StatusBadRequest && tlsWords.Match(body[:min(len(body), 8<<10)]):
+		return s.fail("expects TLS: use https://")
 	case code/100 == 3:
 		target := "another address"
 		if to, err := response.Location(); err == nil {

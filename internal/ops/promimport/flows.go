@@ -31,7 +31,9 @@ type flow struct {
 	rates  rates
 	counts [3]float64 // topics, producers, consumers
 	seenAt int64      // Unix ms
-	filled bool       // its rates are estimated
+
+	filled   bool    // its rates are estimated
+	measured float64 // bytes per second, before that
 
 	rows    []*row    // of the current page
 	listed  []*broker // that had its series at the previous point
@@ -130,7 +132,7 @@ func (f *flows) observe(x *flow, i int, now int64) (contested bool) {
 			x.counts[k] = counts[i/countEvery]
 		}
 	}
-	x.owner, x.seenAt, x.filled = owner, now, false
+	x.owner, x.seenAt, x.filled, x.measured = owner, now, false, x.rates.bytes()
 	return len(listed) > 1
 }
 
@@ -146,30 +148,26 @@ func (f *flows) unsettled(x *flow, measured rates, now int64) bool {
 	return measured == x.first && (measured == rates{} || x.rates.bytes() > 0 && measured.bytes() > 2*x.rates.bytes())
 }
 
-// estimate fills the gaps of flows whose series are missing at the i-th point while their broker's totals still show
-// their traffic. They share it as they did before. It returns how many it filled.
-func estimate(unseen []*flow, i int, now int64) (filled int) {
-	byOwner := map[*broker][]*flow{}
-	for _, x := range unseen {
-		byOwner[x.owner] = append(byOwner[x.owner], x)
+// estimate fills the gaps of a broker's flows that have no series while its totals still show the missing bytes per
+// second. They share them as they did before. It returns how many it filled.
+func estimate(list []*flow, missing float64, now int64) (filled int) {
+	const maxGrowth = 10
+	if missing < throughput(list)/2 { // those that have just vanished have left or ended
+		list = slices.DeleteFunc(slices.Clone(list), func(x *flow) bool { return !x.filled })
 	}
-	for b, list := range byOwner {
-		missing := b.unlisted(i) - b.unexplained
-		if before := throughput(list); missing < before/2 || missing > 2*before {
-			// Flows that have just vanished have left or ended, and the difference has another cause.
-			list = slices.DeleteFunc(list, func(x *flow) bool { return !x.filled })
-		}
-		if missing <= 0 {
-			continue
-		}
-		scale := missing / throughput(list)
-		for _, x := range list {
-			x.rates, x.seenAt, x.filled = x.rates.times(scale), now, true
-			b.traffic.add(x.rates)
-		}
-		filled += len(list)
+	measured := 0.0
+	for _, x := range list {
+		measured += x.measured
 	}
-	return filled
+	if missing <= 0 || missing > maxGrowth*measured { // the difference has another cause
+		return 0
+	}
+	scale := missing / throughput(list)
+	for _, x := range list {
+		x.rates, x.seenAt, x.filled = x.rates.times(scale), now, true
+		x.owner.traffic.add(x.rates)
+	}
+	return len(list)
 }
 
 func throughput(list []*flow) (bytes float64) {

@@ -72,5 +72,5 @@ func TestAKubernetesNamespaceSelectsTopics(t *testing.T) {
 func TestOverridesThatMatchNoBrokerAreReported(t *testing.T) {
 	o := halfHour()
 	o.Capacities = map[string]load.Capacity{"*": {CPU: 400}, "b1:8080": {CPU: 200}, "b9:8080": {CPU: 100}}
-	mustImport(t, twoBrokers(), o).says(t, "has 1 key without a broker", "The network limits of 2 brokers are unknown")
+	mustImport(t, twoBrokers(), o).says(t, "has 1 key without a broker", "Network limits of 2 brokers are unknown")
 }

@@ -36,6 +36,7 @@ type Options struct {
 
 	Cluster     Cluster
 	Capacities  map[string]load.Capacity // override limits, by broker id or "*"
+	Capacity    load.Capacity            // overrides the limits of all brokers, except where they have their own entry
 	Bundles     int                      // of a namespace whose boundaries are unknown
 	StatsPeriod time.Duration            // the brokers' statsUpdateFrequencyInSecs, unless Cluster has it
 }

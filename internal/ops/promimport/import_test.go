@@ -222,7 +222,7 @@ func TestLimitsComeFromTheClusterOrFromOverrides(t *testing.T) {
 		b[0].CPU != (recording.Usage{Usage: 160, Limit: 800}) || b[1].CPU != b[0].CPU {
 		t.Errorf("sample = %+v", got)
 	}
-	r.says(t, "median limits are assumed for 1 broker", "no series of 1 broker", "Limits of 2 brokers come from flags")
+	r.says(t, "8 cores: assumed to be the median for 1 broker", "no series of 1 broker", "2 Gbit/s: from flags")
 
 	o.Cluster.Sample.Brokers, o.Cluster.StatsPeriod = o.Cluster.Sample.Brokers[1:], 5*time.Second
 	mustImport(t, s, o).says(t, "it is not the one in the series", "none is applied", "up to 1m late")

@@ -37,13 +37,14 @@ type page struct {
 
 // target is a scraped address. Over time it can belong to several brokers, and a broker to several targets.
 type target struct {
-	instance string
-	brokers  []string // by point: the broker that was scraped here; "" = no current data
-	scraped  values   // Unix seconds
-	started  values   // Unix seconds
-	usage    [resources]values
-	bytes    [2]values // per second, in and out, by the broker's own totals
-	source   []*family // by point: where its traffic is read from; nil = nowhere
+	instance   string
+	brokers    []string // by point: the broker that was scraped here; "" = no current data
+	scraped    values   // Unix seconds
+	started    values   // Unix seconds
+	cpuSeconds values   // since the process started
+	usage      [resources]values
+	bytes      [2]values // per second, in and out, by the broker's own totals
+	source     []*family // by point: where its traffic is read from; nil = nowhere
 
 	broker *broker // at the point that is being sampled; nil = none
 }
@@ -188,6 +189,7 @@ func (s *source) fetchTargets(ctx context.Context, server *Server, p *page) erro
 		add(metric, func(t *target) *values { return &t.usage[r] })
 	}
 	add("process_start_time_seconds", func(t *target) *values { return &t.started })
+	add("process_cpu_seconds_total", func(t *target) *values { return &t.cpuSeconds })
 	add("pulsar_broker_throughput_in", func(t *target) *values { return &t.bytes[0] })
 	add("pulsar_broker_throughput_out", func(t *target) *values { return &t.bytes[1] })
 	if s.targets != nil {

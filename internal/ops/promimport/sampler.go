@@ -77,6 +77,7 @@ func (s *sampler) sample(i int) *recording.Sample {
 	now := s.page.at(i)
 	current := s.observeBrokers(i, now)
 	s.observeFlows(i, now)
+	s.brokers.infer()
 	if current == 0 {
 		s.resumesAt = max(s.resumesAt, now+s.page.step+s.scrape)
 	}
@@ -142,7 +143,7 @@ func (s *sampler) observeBrokers(i int, now int64) (current int) {
 
 // observeFlows follows bundles and topics, and then decides which silent brokers have left.
 func (s *sampler) observeFlows(i int, now int64) {
-	var unseen []*flow
+	unseen := map[*broker][]*flow{}
 	for _, f := range []*flows{&s.bundles, &s.topics} {
 		for _, x := range f.list {
 			if f.observe(x, i, now) {
@@ -154,17 +155,25 @@ func (s *sampler) observeFlows(i int, now int64) {
 			if x.owner != nil && x.seenAt == x.owner.seenAt {
 				x.owner.traffic.add(x.rates)
 			} else if x.rates.bytes() > 0 && now-x.seenAt <= max(f.settle, s.page.step) {
-				unseen = append(unseen, x)
+				unseen[x.owner] = append(unseen[x.owner], x)
 			}
 		}
 	}
-	s.coverage.estimated += estimate(unseen, i, now)
 	for _, b := range s.brokers.list {
 		if b.target == nil {
 			b.miss(now, b.traffic.bytes())
-		} else {
-			b.lastBytes, b.unexplained = b.traffic.bytes(), b.unlisted(i)
+			continue
 		}
+		s.coverage.estimated += estimate(unseen[b], b.unlisted(i)-b.unexplained, now)
+		if b.lastBytes = b.traffic.bytes(); len(unseen[b]) == 0 {
+			b.unexplained = b.unlisted(i)
+		}
+		if b.unlisted(i) == 0 || b.listedAt == 0 {
+			b.listedAt = now
+		} else if now-b.listedAt > max(s.bundles.settle, s.page.step) { // totals trail a move
+			s.coverage.unlisted++
+		}
+		b.measure(i, s.page.step)
 	}
 }
 

@@ -203,3 +203,12 @@ func TestParseFloatAgreesWithStrconv(t *testing.T) {
 		}
 	}
 }
+
+func TestPlainAddressOfATLSServerIsExplained(t *testing.T) {
+	server := httptest.NewTLSServer(twoBrokers())
+	defer server.Close()
+	_, err := tryImport(t.Context(), t, Access{URL: strings.Replace(server.URL, "https", "http", 1)}, halfHour())
+	if !strings.Contains(fmt.Sprint(err), "expects TLS: use https://") {
+		t.Errorf("error = %v", err)
+	}
+}

@@ -1,0 +1,119 @@
+package promimport
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/sim/recording"
+)
+
+const (
+	// percentOnly is the limit of a resource that is only known as a percentage. The load model infers the rest.
+	percentOnly = 100
+	// sizeTolerance is the factor within which an inferred size counts as the usual one.
+	sizeTolerance = 1.4
+)
+
+// limits are the sizes of a broker's resources, in the units of recording.Broker. 0 = unknown.
+type limits struct {
+	reported  [resources]float64 // that its percentages refer to, by the cluster
+	inferred  [resources]float64 // the same by the series, where the cluster has no figure for this broker
+	given     [resources]float64 // overrides
+	estimated bool
+}
+
+func limitsOf(b recording.Broker, overrides ...load.Capacity) (l limits) {
+	l.estimated = b.Estimated || !b.Reporting
+	for r, u := range [resources]recording.Usage{b.CPU, b.Memory, b.DirectMemory, b.BandwidthIn, b.BandwidthOut} {
+		if !b.Estimated || u.Limit != percentOnly {
+			l.reported[r] = float64(u.Limit)
+		}
+	}
+	for _, c := range overrides {
+		for r, limit := range [resources]float64{c.CPU, c.Memory, c.DirectMemory, c.BandwidthIn, c.BandwidthOut} {
+			l.given[r] = cmp.Or(l.given[r], limit)
+		}
+	}
+	return l
+}
+
+// overrides returns those of a broker, the strongest first. The entry "*" is only for brokers without their own.
+func (o *Options) overrides(id string) []load.Capacity {
+	if own, ok := o.Capacities[id]; ok {
+		return []load.Capacity{own, o.Capacity}
+	}
+	return []load.Capacity{o.Capacity, o.Capacities["*"]}
+}
+
+// base returns what the broker's percentage of a resource refers to, or 0 if that is unknown.
+func (l *limits) base(r int) float64 {
+	if l.given[r] > 0 {
+		return cmp.Or(l.reported[r], l.given[r])
+	}
+	return cmp.Or(l.inferred[r], l.reported[r])
+}
+
+// gauge finds the size of a resource from what a broker used, and the percentage that it reported for that.
+type gauge struct{ used, percent float64 } // sums over time
+
+func (g *gauge) add(used, percent, seconds float64) {
+	const least = 1 // percent: less may be mostly overhead
+	if percent >= least && used > 0 && seconds > 0 && !math.IsInf(used+percent, 0) {
+		g.used, g.percent = g.used+used*seconds, g.percent+percent*seconds
+	}
+}
+
+// size returns 0 if it is unknown.
+func (g gauge) size() float64 {
+	if g.percent == 0 {
+		return 0
+	}
+	return 100 * g.used / g.percent
+}
+
+// cpuTime is a reading of a process's CPU time.
+type cpuTime struct{ seconds, at float64 } // at is Unix seconds
+
+// measure takes in the i-th point of a broker's target. step is in ms.
+func (b *broker) measure(i int, step int64) {
+	t, before := b.target, b.cpuTime
+	if b.cpuTime = (cpuTime{t.cpuSeconds.or0(i), t.scraped[i]}); b.state != reporting {
+		return
+	}
+	if seconds := b.cpuTime.at - before.at; before.seconds > 0 {
+		b.gauges[cpu].add(100*(b.cpuTime.seconds-before.seconds)/seconds, t.usage[cpu].or0(i), seconds)
+	}
+	b.gauges[bandwidthIn].add(b.totals(i)[2]*8/1000, t.usage[bandwidthIn].or0(i), millis(step).Seconds())
+}
+
+// infer sizes the brokers that the cluster does not describe, from all points so far. One that is close to the usual
+// size, or has shown none, gets the usual size: that of the cluster's median broker, or else of the median gauge.
+func (s *brokers) infer() {
+	for _, r := range []int{cpu, bandwidthIn} {
+		var sizes []float64
+		for _, b := range s.list {
+			if size := b.gauges[r].size(); size > 0 {
+				sizes = append(sizes, size)
+			}
+		}
+		if len(sizes) == 0 {
+			continue
+		}
+		slices.Sort(sizes)
+		for _, b := range s.list {
+			l := &b.limits
+			if l.reported[r] > 0 && b.known || l.reported[r] == 0 && !l.estimated {
+				continue
+			}
+			l.inferred[r] = cmp.Or(l.reported[r], sizes[len(sizes)/2])
+			if size := b.gauges[r].size(); size > 0 && differ(size, l.inferred[r]) {
+				l.inferred[r] = size
+			}
+			l.inferred[bandwidthOut] = l.inferred[bandwidthIn]
+		}
+	}
+}
+
+func differ(a, b float64) bool { return max(a, b) > sizeTolerance*min(a, b) }
