@@ -137,9 +137,9 @@ func leftOut(cy cycle, ns, why string) bool {
 
 func testComingAndGoing(t *testing.T, c *harness.Cluster, ns string) {
 	begun := time.Now()
-	p := start(t, c, append([]string{"run", "--mode", "govern", "--take-over", everyCycle},
+	p := launch(t, nil, slices.Concat([]string{"run", "--mode", "govern", "--take-over", everyCycle}, everywhere(c),
 		settings("ballastHttpListenAddress=", "ballastLoadSource=derived",
-			"ballastLoadHalfLife=0s", "ballastCPUWeight=0", "ballastCycleInterval=2s")...)...)
+			"ballastLoadHalfLife=0s", "ballastCPUWeight=0", "ballastCycleInterval=2s"))...)
 	p.says(t, "took over", time.Minute)
 	added := c.AddBroker(t, nil)
 	harness.Eventually(t, 5*time.Minute, "the broker that was added receives load", func(context.Context) error {
@@ -153,20 +153,20 @@ func testComingAndGoing(t *testing.T, c *harness.Cluster, ns string) {
 	})
 	harness.Figure(t, "seconds until a broker that was added received load", int(time.Since(begun).Seconds()))
 
-	victim := c.Brokers()[2] // not the one that the program asks
 	mark := p.mark()
 	for _, bundle := range systemBundles(t, c) {
-		c.Move(t, bundle, victim)
+		c.Move(t, bundle, added)
 	}
 	p.goesOn(t, mark)
 
+	victim := brokerOf(t, c, topics.ServiceUnitState) // Pulsar's leader serves it, whoever owns its bundle
 	mark, killed := p.mark(), time.Now()
 	victim.Kill(t)
 	victim.AwaitGone(t)
 	frozen := p.goesOn(t, mark)
 	harness.Figure(t, "seconds from the kill of the broker with the system topics to the next plan",
 		int(time.Since(killed).Seconds()))
-	// The lock's topic is among them: the leader may have lost it before it could notice anything else.
+	// It may serve the lock's topic too: the leader may have lost it before it could notice anything else.
 	if _, stderr := p.text(); len(frozen) == 0 && !strings.Contains(stderr[mark:], `msg="standing by"`) {
 		t.Error("while the system topics had no owner no cycle was frozen, and the program did not stand by")
 	}

@@ -125,17 +125,22 @@ func drainsSystemLast(t *testing.T, c *harness.Cluster, coordinatorCode string) 
 	coordinates := drained == brokerOf(t, c, coordinator+"0") || drained == brokerOf(t, c, coordinator+"1")
 	stdout, stderr, code := run(t, c, "drain", drained.ID, "--execute")
 	if t.Log(stdout); code != 0 || strings.Contains(stdout, coordinatorCode) != coordinates ||
-		strings.Count(stdout, "NAMESPACE_OF_A_BROKER") > 1 {
+		strings.Count(stdout, "pulsar/"+drained.ID+"/0x") > 1 {
 		t.Errorf("the drain exited with %d: %s", code, tail(stderr))
 	}
-	system := false
+	system, tried := false, map[string]bool{} // a failed move is repeated after its backoff
 	for _, r := range decisions(t, c, begun) {
 		if r.Kind == engine.KindIntent || r.Kind == engine.KindOutcome || r.Kind == engine.KindPlan {
 			t.Log(time.UnixMilli(r.At).Sub(begun).Round(100*time.Millisecond), logtext.Line(r))
 		}
 		system = system || r.Kind == engine.KindIntent && event.IsSystem(r.Decision.Bundle)
-		if r.Kind == engine.KindOutcome && system && !event.IsSystem(r.Outcome.Decision.Bundle) {
-			t.Errorf("%s was still moving when pulsar/system began to", r.Outcome.Decision.Bundle)
+		if r.Kind != engine.KindOutcome || event.IsSystem(r.Outcome.Decision.Bundle) {
+			continue
+		}
+		if bundle := r.Outcome.Decision.Bundle; !system {
+			tried[bundle] = true
+		} else if !tried[bundle] {
+			t.Errorf("%s was still moving when pulsar/system began to", bundle)
 		}
 	}
 }
