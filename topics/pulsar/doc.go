@@ -11,6 +11,7 @@
 //   - It gives the places of messages that compaction took out of a batch as empty
 //     messages without a key: see persistent.take.
 //   - Its JSON schema rewrites the definition, which a broker would keep as a new version: see exactSchema.
+//   - It omits the schema's version from a message outside a batch: see publisher.versioned.
 //   - Waiting for an exclusive producer cannot be given up, and a producer that is closed while it reconnects comes up
 //     all the same: see Log.publisher and publisher.linger.
 package pulsar

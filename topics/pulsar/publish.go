@@ -57,6 +57,9 @@ func (l *Log) publisher(ctx context.Context, n topics.Name, o topics.PublishOpti
 	if n.String() == topics.LocalBrokerData { // a report names every bundle, and goes to every Ballast process
 		p.options.CompressionType = client.ZLib
 	}
+	if schema != nil && (n.String() == topics.BrokerLoadData || n.String() == topics.TopBundles) {
+		p.options.DisableBatching, p.options.BatchingMaxPublishDelay = false, never // Send flushes
+	}
 	if o.Exclusive {
 		// A connection of its own: closing it is the only way out of waiting for one's turn, and it gives the topic up at
 		// once when the broker does not answer.
@@ -124,6 +127,10 @@ func message(key string, payload []byte) *client.ProducerMessage {
 	return &client.ProducerMessage{Key: key, Payload: payload, DisableReplication: true}
 }
 
+// versioned reports whether events carry their schema's version, which Java's AUTO_CONSUME needs. The library writes it
+// only in a batch, and batches only what may be replicated. Brokers never replicate Pulsar's own load topics.
+func (p *publisher) versioned() bool { return !p.options.DisableBatching }
+
 // Publish sends one event and waits until it is accepted. After an error, also after ctx.Err(), the event may have been
 // accepted nevertheless. A broker that took the topic away from an exclusive publisher does not say so: the first error
 // of any kind means that the exclusiveness can no longer be relied on.
@@ -133,6 +140,7 @@ func (p *publisher) Publish(ctx context.Context, key string, payload []byte) (to
 		return topics.MessageID{}, err
 	}
 	msg := message(key, payload)
+	msg.DisableReplication = !p.versioned() || msg.Payload == nil // a tombstone stays outside a batch
 	id, err := producer.Send(ctx, msg)
 	if errors.Is(err, client.ErrProducerClosed) && p.own == nil {
 		// The library closes a producer whose topic was deleted. An exclusive one is not made again: that is a new turn.

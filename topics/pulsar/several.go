@@ -15,6 +15,12 @@ var _ topics.Several = (*publisher)(nil)
 // refuses because the producer was closed is sent again one by one, as Publish does.
 func (p *publisher) PublishAll(ctx context.Context, events []topics.Event) []error {
 	errs := make([]error, len(events))
+	if p.versioned() { // a tombstone would overtake a batch that waits
+		for i, e := range events {
+			_, errs[i] = p.Publish(ctx, e.Key, e.Payload)
+		}
+		return errs
+	}
 	producer, err := p.ready()
 	if err != nil {
 		for i := range errs {
