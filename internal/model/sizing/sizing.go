@@ -36,6 +36,7 @@ const (
 	searchFactor = 4 // times the count that perfectly divisible traffic would need
 
 	interval      = 30 * time.Second // between evaluations
+	surge         = 1.1              // times the traffic of the last evaluation, which does not wait
 	scaleInDelay  = 15 * time.Minute
 	scaleInMargin = 0.95 // of the target, which a smaller cluster must stay under
 )
@@ -109,7 +110,8 @@ func reporting(snap *balance.Snapshot) bool {
 // throughout the last 15 minutes. The zero value starts from the current count, so a restart never causes a scale-in.
 type Recommender struct {
 	last   Recommendation
-	at     int64 // Unix ms of the last evaluation
+	at     int64   // Unix ms of the last evaluation
+	bytes  float64 // per second of all brokers then
 	recent []evaluation
 }
 
@@ -123,8 +125,13 @@ func (r *Recommender) Next(snap *balance.Snapshot, target float64) (Recommendati
 	if !reporting(snap) {
 		return Recommendation{}, false
 	}
-	age := time.Duration(snap.Now-r.at) * time.Millisecond
-	if age >= 0 && age < interval && r.last.Current == len(snap.Brokers) && r.last.Target == target {
+	age, bytes := time.Duration(snap.Now-r.at)*time.Millisecond, 0.0
+	for i := range snap.Brokers {
+		t, _ := loadmodel.Reported(&snap.Brokers[i])
+		bytes += t.Bytes()
+	}
+	if age >= 0 && age < interval && r.last.Current == len(snap.Brokers) && r.last.Target == target &&
+		bytes <= surge*r.bytes {
 		return r.last, true
 	}
 	now, ok := Needed(snap, target)
@@ -144,6 +151,6 @@ func (r *Recommender) Next(snap *balance.Snapshot, target float64) (Recommendati
 			plan.N("minutes", scaleInDelay.Minutes())))
 		now.Brokers = held
 	}
-	r.last, r.at = now, snap.Now
+	r.last, r.at, r.bytes = now, snap.Now, bytes
 	return now, true
 }

@@ -114,6 +114,16 @@ func TestRecommendationRisesAtOnceAndFallsSlowly(t *testing.T) {
 	}
 }
 
+func TestRecommendationFollowsASurgeInTheNextCycle(t *testing.T) {
+	var r sizing.Recommender
+	r.Next(cluster(240, 1).Snapshot(), 0.7)
+	c := cluster(240, 4)
+	c.Now += 5000
+	if got, _ := r.Next(c.Snapshot(), 0.7); got.Brokers != 8 {
+		t.Errorf("%d brokers (%s), want 8", got.Brokers, got.Why)
+	}
+}
+
 func BenchmarkNeeded(b *testing.B) {
 	c := loadtest.New(slices.Repeat([]float64{8}, 1000)...)
 	for i := range 100_000 {
