@@ -263,7 +263,9 @@ func TestBrokerRestart(t *testing.T) {
 		for !c.ready(t, n) {
 			time.Sleep(500 * time.Millisecond)
 		}
-		receive(t, heard, 5)
+		for receive(t, heard, 5); !heard.Status().Connected; { // what came before the kill is delivered first
+			receive(t, heard, 1)
+		}
 	}
 	close(stop)
 	all := <-done

@@ -121,7 +121,11 @@ func (c cluster) compare(t *testing.T, got []topics.Message) {
 				continue // newer than what was received
 			}
 			key, null := c.entry(t, topics.ServiceUnitState, at)
-			if m, ok := byID[at]; !ok || m.Key != key || m.Tombstone() != null {
+			m, ok := byID[at]
+			if !ok { // brokers can publish the parts of a split in one batch, which has the key of its first message
+				m, ok = byID[topics.MessageID{Ledger: id, Entry: e}]
+			}
+			if !ok || m.Key != key || m.Tombstone() != null {
 				t.Errorf("entry %v has the key %s, tombstone %v; delivered %+v", at, key, null, m)
 			}
 			compared++
@@ -264,7 +268,7 @@ func TestUnreachable(t *testing.T) {
 			}
 			defer l.Close()
 			topic := testTopic("persistent")
-			if _, err := l.Subscribe(t.Context(), topic, topics.SubscribeOptions{}); err == nil ||
+			if _, err := l.Subscribe(t.Context(), topic, topics.SubscribeOptions{Existing: name == "admin"}); err == nil ||
 				!strings.Contains(err.Error(), "127.0.0.1:1") {
 				t.Errorf("subscribe: %v, want the address", err)
 			} else {

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -265,7 +266,9 @@ func TestRealLoad(t *testing.T) {
 	}
 	d, top, err := r.client.EstimateLoad(r.ctx(), owner)
 	must(t, err)
-	if d.CPU.Limit != 100 || d.CPU.Usage <= 0 || d.MaxResourceUsage <= 0 || d.WeightedMaxEMA <= 0 || d.UpdatedAt == 0 {
+	threads, err := strconv.ParseFloat(config["numExecutorThreadPoolSize"], 64)
+	must(t, err)
+	if d.CPU.Limit != 100*threads || min(d.CPU.Usage, d.MaxResourceUsage, d.WeightedMaxEMA) <= 0 || d.UpdatedAt == 0 {
 		t.Errorf("%+v, %d bundles", d, len(top))
 	}
 	topics, err := r.client.TopicStats(r.ctx(), owner) // renewed once a minute: the topic may not be there yet
