@@ -263,8 +263,9 @@ func TestBrokerRestart(t *testing.T) {
 		for !c.ready(t, n) {
 			time.Sleep(500 * time.Millisecond)
 		}
-		for receive(t, heard, 5); !heard.Status().Connected; { // what came before the kill is delivered first
-			receive(t, heard, 1)
+		receive(t, heard, 5)
+		for end := time.Now().Add(time.Minute); !heard.Status().Connected && time.Now().Before(end); {
+			receive(t, heard, 1) // what came before the kill is delivered first
 		}
 	}
 	close(stop)

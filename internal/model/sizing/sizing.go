@@ -110,8 +110,8 @@ func reporting(snap *balance.Snapshot) bool {
 // throughout the last 15 minutes. The zero value starts from the current count, so a restart never causes a scale-in.
 type Recommender struct {
 	last   Recommendation
-	at     int64   // Unix ms of the last evaluation
-	bytes  float64 // per second of all brokers then
+	at     int64             // Unix ms of the last evaluation
+	total  loadmodel.Traffic // of all brokers then
 	recent []evaluation
 }
 
@@ -125,13 +125,13 @@ func (r *Recommender) Next(snap *balance.Snapshot, target float64) (Recommendati
 	if !reporting(snap) {
 		return Recommendation{}, false
 	}
-	age, bytes := time.Duration(snap.Now-r.at)*time.Millisecond, 0.0
+	age, total := time.Duration(snap.Now-r.at)*time.Millisecond, loadmodel.Traffic{}
 	for i := range snap.Brokers {
 		t, _ := loadmodel.Reported(&snap.Brokers[i])
-		bytes += t.Bytes()
+		total = total.Plus(t)
 	}
 	if age >= 0 && age < interval && r.last.Current == len(snap.Brokers) && r.last.Target == target &&
-		bytes <= surge*r.bytes {
+		total.Bytes() <= surge*r.total.Bytes() && total.Messages <= surge*r.total.Messages {
 		return r.last, true
 	}
 	now, ok := Needed(snap, target)
@@ -151,6 +151,6 @@ func (r *Recommender) Next(snap *balance.Snapshot, target float64) (Recommendati
 			plan.N("minutes", scaleInDelay.Minutes())))
 		now.Brokers = held
 	}
-	r.last, r.at, r.bytes = now, snap.Now, bytes
+	r.last, r.at, r.total = now, snap.Now, total
 	return now, true
 }

@@ -202,7 +202,7 @@ func describeLimits(all []*broker, r int, assume, warn func(format string, args 
 		sources[source]++
 		sizes = append(sizes, cmp.Or(l.given[r], l.base(r))/scale)
 		if size := b.gauges[r].size(); size > 0 && l.given[r] > 0 {
-			shown = append(shown, size/l.given[r])
+			shown = append(shown, size/l.base(r))
 		}
 	}
 	if len(sizes) == 0 {

@@ -59,3 +59,11 @@ func TestMoveIsCountedAtEveryStep(t *testing.T) {
 		}
 	}
 }
+
+func TestGapJustAfterAMoveIsEstimated(t *testing.T) {
+	s := withTotals(550, 550, 300)
+	s.Bundle(at(1), "t/x"+whole, constant(200).Except(minute(11), minute(20)))
+	s.Bundle(at(1), "t/y"+whole, constant(250).Between(0, minute(10)))
+	s.Bundle(at(2), "t/y"+whole, constant(250).Between(minute(10), forever))
+	mustImport(t, s, halfHour()).expect(t, "0: "+steady+" t/x=b1:200 t/y=b1:250", "10: "+steady+" t/x=b1:200 t/y=b2:250")
+}

@@ -82,7 +82,8 @@ func (b *broker) measure(i int, step int64) {
 	if b.cpuTime = (cpuTime{t.cpuSeconds.or0(i), t.scraped[i]}); b.state != reporting {
 		return
 	}
-	if seconds := b.cpuTime.at - before.at; before.seconds > 0 {
+	// One percentage cannot stand for a long gap.
+	if seconds := b.cpuTime.at - before.at; before.seconds > 0 && seconds <= 2*maxStep.Seconds() {
 		b.gauges[cpu].add(100*(b.cpuTime.seconds-before.seconds)/seconds, t.usage[cpu].or0(i), seconds)
 	}
 	b.gauges[bandwidthIn].add(b.totals(i)[2]*8/1000, t.usage[bandwidthIn].or0(i), millis(step).Seconds())

@@ -76,3 +76,24 @@ func TestOverrideEntriesAreNotMerged(t *testing.T) {
 	o.Capacities = map[string]load.Capacity{"*": {CPU: 600, BandwidthIn: 6e4}, "b2:8080": {CPU: 400}}
 	mustImport(t, sized(4, 4), o).hasSizes(t, 6, 4)
 }
+
+func TestOverridesOfAVirtualNICAreNoContradiction(t *testing.T) {
+	o := halfHour()
+	o.Cluster.Name = "east"
+	o.Capacities = map[string]load.Capacity{"b1:8080": {BandwidthIn: 1e4}, "b2:8080": {BandwidthIn: 3e4}}
+	for id := range o.Capacities {
+		o.Cluster.Sample.Brokers = append(o.Cluster.Sample.Brokers, recording.Broker{ID: id, Reporting: true,
+			CPU: recording.Usage{Limit: 400}, BandwidthIn: recording.Usage{Limit: 4e4}})
+	}
+	mustImport(t, sized(4, 4), o).says(t, "Warnings: \n")
+}
+
+// b3 has four cores too, and is idle while it is not scraped.
+func TestScrapeGapDoesNotShrinkABroker(t *testing.T) {
+	s, scraped := sized(4, 4), constant(50).Except(minute(5), minute(22))
+	s.Broker(at(3), "b3", scraped)
+	s.Add("process_cpu_seconds_total", func(at int64) float64 {
+		return 0*scraped(at) + 2*float64(at-minute(-60)-min(max(at-minute(5), 0), 17*60))
+	}, at(3))
+	mustImport(t, s, halfHour()).says(t, "CPU limits are 4 cores: inferred from usage for 3 brokers")
+}

@@ -165,13 +165,16 @@ func (s *sampler) observeFlows(i int, now int64) {
 			continue
 		}
 		s.coverage.estimated += estimate(unseen[b], b.unlisted(i)-b.unexplained, now)
-		if b.lastBytes = b.traffic.bytes(); len(unseen[b]) == 0 {
-			b.unexplained = b.unlisted(i)
-		}
-		if b.unlisted(i) == 0 || b.listedAt == 0 {
+		unlisted, first := b.unlisted(i), b.listedAt == 0
+		if b.lastBytes = b.traffic.bytes(); unlisted == 0 || first {
 			b.listedAt = now
-		} else if now-b.listedAt > max(s.bundles.settle, s.page.step) { // totals trail a move
+		}
+		lasting := now-b.listedAt > max(s.bundles.settle, s.page.step) // totals trail a move
+		if lasting {
 			s.coverage.unlisted++
+		}
+		if unlisted < b.unexplained || (lasting || first) && len(unseen[b]) == 0 {
+			b.unexplained = unlisted
 		}
 		b.measure(i, s.page.step)
 	}

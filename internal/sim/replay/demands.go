@@ -30,6 +30,7 @@ type Demands struct {
 	movedAt map[string]int64   // by broker: Unix ms when it last shed or received a bundle
 	goneAt  map[string]int64   // by broker: Unix ms of the latest sample without it
 	step    int64              // the least ms between two samples; 0 = unknown
+	lossAt  int64              // Unix ms when a broker last left
 }
 
 type trackedBundle struct {
@@ -70,7 +71,7 @@ func (d *Demands) track(s *recording.Sample) (moves []move) {
 		}
 		if b.Owner != t.owner {
 			if t.owner != "" && d.remembers(t, s.At) {
-				if d.goneAt[t.owner] <= t.ownedAt {
+				if gone := d.goneAt[t.owner]; gone == 0 || gone < t.ownedAt {
 					moves = append(moves, move{at: s.At, from: t.owner, topics: int(max(t.topics, b.Topics))})
 				}
 				d.totals[b.Owner] = brokerTotal{d.totals[b.Owner].accepted, s.At}
@@ -104,6 +105,9 @@ func (d *Demands) noteAbsentBrokers(s *recording.Sample) {
 		if !present[id] {
 			d.goneAt[id] = s.At
 		}
+	}
+	if slices.ContainsFunc(d.brokers, func(b recording.Broker) bool { return !present[b.ID] }) {
+		d.lossAt = s.At
 	}
 }
 

@@ -43,7 +43,6 @@ type survey struct {
 
 	owners       Demands
 	calibratedAt int64 // Unix ms
-	lossAt       int64 // Unix ms when a broker last left
 }
 
 // usable reports whether a sample shows any load. The first samples of a process may not.
@@ -100,9 +99,6 @@ func (v *survey) add(part *segment, s *recording.Sample) {
 	v.reported.Accumulate(simulate.Sample{Peak: part.model.reportedPeak(s), Over: 1}, float64(s.At-part.to)/1000)
 	part.to, part.policies = s.At, s.Policies
 
-	if len(s.Brokers) < len(v.owners.brokers) {
-		v.lossAt = s.At
-	}
 	part.moves = append(part.moves, v.owners.track(s)...)
 	s = &recording.Sample{At: s.At, Brokers: v.owners.brokers, Bundles: s.Bundles}
 	part.phases.add(s.Brokers, part.length())
@@ -118,7 +114,7 @@ func (v *survey) add(part *segment, s *recording.Sample) {
 		seconds := float64(min(s.At-max(v.calibratedAt, part.from-1), minute)) / 1000
 		v.calibratedAt = s.At
 		v.addCoverage(s, seconds)
-		if s.At-v.lossAt <= loadmodel.SettlingTime(part.settings) {
+		if s.At-v.owners.lossAt <= loadmodel.SettlingTime(part.settings) {
 			seconds /= 100 // in a failover, traffic and usage are measured over different bundles
 		}
 		part.model.add(s, seconds)

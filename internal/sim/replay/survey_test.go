@@ -59,6 +59,7 @@ func TestFailoverDoesNotChangeEarlierUtilization(t *testing.T) {
 		bundles[2].Owner = brokerID(0)
 		s := sampleOf(at, 2, bundles)
 		s.Brokers[0].CPU = s.Brokers[1].CPU
+		s.Brokers = append(s.Brokers, recording.Broker{ID: brokerID(3)}) // the replacement
 		return s
 	})
 	if r.PeakUtilization < 0.89 || r.PeakUtilization > 0.91 {
