@@ -98,16 +98,17 @@ func (d *Demands) remembers(t *trackedBundle, now int64) bool {
 func (d *Demands) noteAbsentBrokers(s *recording.Sample) {
 	present := make(map[string]bool, len(s.Brokers))
 	for i := range s.Brokers {
-		id := s.Brokers[i].ID
-		present[id], d.goneAt[id] = true, d.goneAt[id] // a key for every broker
+		present[s.Brokers[i].ID] = true
+	}
+	for i := range d.brokers {
+		if id := d.brokers[i].ID; !present[id] {
+			d.goneAt[id], d.lossAt = s.At, s.At
+		}
 	}
 	for id := range d.goneAt {
 		if !present[id] {
 			d.goneAt[id] = s.At
 		}
-	}
-	if slices.ContainsFunc(d.brokers, func(b recording.Broker) bool { return !present[b.ID] }) {
-		d.lossAt = s.At
 	}
 }
 
