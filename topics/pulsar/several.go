@@ -14,13 +14,10 @@ var _ topics.Several = (*publisher)(nil)
 // PublishAll sends events one behind the other without waiting in between; the library keeps their order. What it
 // refuses because the producer was closed is sent again one by one, as Publish does.
 func (p *publisher) PublishAll(ctx context.Context, events []topics.Event) []error {
-	errs := make([]error, len(events))
-	if p.versioned() { // a tombstone would overtake a batch that waits
-		for i, e := range events {
-			_, errs[i] = p.Publish(ctx, e.Key, e.Payload)
-		}
-		return errs
+	if p.versioned() { // one by one, as a plain Publisher: a tombstone would overtake a batch that waits
+		return topics.PublishAll(ctx, struct{ topics.Publisher }{p}, events)
 	}
+	errs := make([]error, len(events))
 	producer, err := p.ready()
 	if err != nil {
 		for i := range errs {
