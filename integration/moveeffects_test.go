@@ -128,7 +128,7 @@ func drainsSystemLast(t *testing.T, c *harness.Cluster, coordinatorCode string) 
 		strings.Count(stdout, "pulsar/"+drained.ID+"/0x") > 1 {
 		t.Errorf("the drain exited with %d: %s", code, tail(stderr))
 	}
-	system, tried := false, map[string]bool{} // a failed move is repeated after its backoff
+	system, failed := false, map[string]bool{} // a failed move is repeated after its backoff
 	for _, r := range decisions(t, c, begun) {
 		if r.Kind == engine.KindIntent || r.Kind == engine.KindOutcome || r.Kind == engine.KindPlan {
 			t.Log(time.UnixMilli(r.At).Sub(begun).Round(100*time.Millisecond), logtext.Line(r))
@@ -138,8 +138,8 @@ func drainsSystemLast(t *testing.T, c *harness.Cluster, coordinatorCode string) 
 			continue
 		}
 		if bundle := r.Outcome.Decision.Bundle; !system {
-			tried[bundle] = true
-		} else if !tried[bundle] {
+			failed[bundle] = r.Outcome.Result == engine.Failed
+		} else if !failed[bundle] {
 			t.Errorf("%s was still moving when pulsar/system began to", bundle)
 		}
 	}
