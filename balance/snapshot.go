@@ -31,8 +31,13 @@ type Snapshot struct {
 	// refused to move them.
 	Stays map[string]bool
 
-	// Exclusive names a topic with an exclusive producer, by bundle, as far as those are known. A move can fence such a
-	// producer permanently. Pulsar's strategies ignore it.
+	// Costs is what moves are known to cost clients beyond a reconnect. Read it with CostsOf or CostLevels. Pulsar's
+	// strategies ignore it.
+	Costs MoveCosts
+
+	// Exclusive names a topic with an exclusive producer, by bundle, as far as those are known.
+	//
+	// Deprecated: Use Costs. An entry here still counts as a finding of kind CostExclusiveProducer.
 	Exclusive map[string]string
 
 	// Drained are brokers, by id, that Brokers lacks only because they are drained: for strategies they neither went nor

@@ -39,6 +39,9 @@ type Decision struct {
 	// Group marks moves that help only together: it is the bundle for which the others make room. That bundle moves
 	// last. If one move of a group is blocked, none starts; if one fails, the rest are skipped. "" = independent.
 	Group string `json:"group,omitempty"`
+
+	// Warnings are what the move is known to cost the bundle's clients beyond a reconnect. Strategies leave it empty.
+	Warnings []Reason `json:"warnings,omitempty"`
 }
 
 // LeftOut is a bundle or a broker that was looked at and passed over, with why.

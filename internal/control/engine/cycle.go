@@ -73,7 +73,7 @@ func (e *Engine) looked(x Looked) {
 		e.sawNothing(x)
 		return
 	}
-	e.unseen = 0
+	e.unseen, x.Look = 0, e.withCosts(x.Look)
 	if x.Yielded {
 		e.shedding = time.Time{}
 	} else if e.shedderIsOn(x.Config) {
@@ -190,11 +190,7 @@ func (e *Engine) cycle(x Looked) {
 	}
 	faults := placement.Assess(p.Snapshot, loadmodel.NewScale(p.Snapshot)).Faults()
 	p.Plan.Advice, p.LeftOut = append(faults, p.Plan.Advice...), append(p.LeftOut, p.trace.Entries...)
-	for i, d := range p.Plan.Decisions {
-		if topic := p.Snapshot.Exclusive[d.Bundle]; topic != "" && d.Action != plan.Split {
-			p.Plan.Decisions[i].Why.Text += "; the move can fence the exclusive producer of " + topic
-		}
-	}
+	warn(p.Snapshot, p.Plan.Decisions)
 	p.Verdict = e.check(p.seen, p.Plan.Decisions, p.policies)
 	for _, r := range p.around {
 		p.Plan.Decisions = append(p.Plan.Decisions, r.Decision)

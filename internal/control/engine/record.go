@@ -128,6 +128,9 @@ type Outcome struct {
 	Absent   []Absent `json:"absent,omitempty"`   // clients that had not reconnected at the end
 	Unserved bool     `json:"unserved,omitempty"` // the owner did not serve the bundle's topics at the end
 	Faulty   string   `json:"faulty,omitempty"`   // the broker that received the bundle and did not serve it
+
+	// Loads has an entry for each broker that received the bundle, in order. It is empty if no topic had clients.
+	Loads []Load `json:"loads,omitempty"`
 }
 
 // Moved says whether the bundle is no longer where it was, wherever it is now.

@@ -41,6 +41,9 @@ type State struct {
 
 	Absent Absences         `json:"absent,omitempty"`
 	Faults map[string]Fault `json:"faults,omitempty"` // by broker id
+
+	// Costs is the account of what moves cost clients: the findings of observations, and the load times of outcomes.
+	Costs balance.MoveCosts `json:"costs,omitempty"`
 }
 
 // guard returns the guard's memory together with the pause, the drains and the absent clients, which it does not hold.
@@ -70,7 +73,7 @@ func (s State) checkpoint() *State {
 	if sized(s.Guard) > maxGuard {
 		s.Guard = guard.State{Pace: s.Guard.Pace, Back: s.Guard.Back, More: s.Guard.More}
 	}
-	s.Guard = s.guard()
+	s.Guard, s.Costs = s.guard(), boundedCosts(s.Costs)
 	return &s
 }
 
@@ -181,6 +184,7 @@ func (s *State) settle(r *Record, lim guard.Limits) {
 	default:
 	}
 	s.noteFault(r.Outcome, r.At)
+	s.noteLoads(r.Outcome, r.At)
 	moved := r.Outcome.Moved()
 	if moved {
 		s.Moved = append(slices.Clip(s.Moved), Moved{Decision: d, At: r.At})

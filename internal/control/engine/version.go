@@ -58,8 +58,8 @@ func (s *State) applyV1(key string, r *Record, payload []byte, lim guard.Limits)
 	s.Drains = m.Orders.Drain
 }
 
-// restore replaces the state with a checkpoint. Earlier releases write checkpoints without drain owners and the
-// expected broker count, so these carry over from the records before it.
+// restore replaces the state with a checkpoint. Earlier releases write checkpoints without drain owners, the
+// expected broker count and move costs, so these carry over from the records before it.
 func (s *State) restore(checkpoint State) {
 	for id, order := range checkpoint.Drains {
 		known := s.Drains[id]
@@ -69,6 +69,9 @@ func (s *State) restore(checkpoint State) {
 		}
 	}
 	checkpoint.Expected = cmp.Or(checkpoint.Expected, s.Expected)
+	if checkpoint.Costs == nil {
+		checkpoint.Costs = s.Costs.Current(checkpoint.Planned)
+	}
 	*s = checkpoint
 	s.setGuard(s.Guard)
 }
