@@ -2,7 +2,7 @@
 ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 .DEFAULT_GOAL := build
 .PHONY: build image dist compat demo test race lint lint-js lint-sh docs \
-	integration verify pulsar-image bench bench-vs-pulsar clean
+	integration verify measure pulsar-image bench bench-vs-pulsar clean
 RACE ?= -skip '^TestLeadersComeAndGo$$' ./tableview/... ./topics \
 	$(addprefix ./internal/,control/leader control/mover model/history ui/dashboard util/fetch) \
 	$(addprefix ./internal/pulsar/,connect reporter source webclient)
@@ -32,7 +32,7 @@ test: lint ## lint, unit tests, and the program against an embedded cluster
 	cd $(ROOT) && GOTESTSUM_JSONFILE=$${GOTESTSUM_JSONFILE:+$$GOTESTSUM_JSONFILE-deploy} go tool gotestsum --format pkgname \
 		--raw-command -- go -C deploy/check test -json -count=1 ./... # what it reads is outside that module
 
-race: ## the tests of what runs at once, with race detection; `make verify` does so with all, which takes far longer to build
+race: ## the tests of what runs at once, with race detection; RACE=./... runs all, which takes far longer to build
 	cd $(ROOT) && go tool gotestsum --format pkgname --hide-summary skipped -- -vet=off -race $(RACE)
 
 lint: ## gofmt, the length of lines, go vet, staticcheck, unreachable functions
@@ -46,7 +46,7 @@ lint-js: ## ESLint and tsc on the dashboard's typed scripts; needs npm
 	$(ROOT)/deploy/ci/js/lint.sh
 
 lint-sh: ## ShellCheck on the shell scripts, except those that predate the check
-	cd $(ROOT) && shellcheck $$(git ls-files '*.sh' ':!deploy/image' ':!deploy/ci/verify.sh' ':!deploy/ci/with-docker.sh')
+	cd $(ROOT) && shellcheck $$(git ls-files '*.sh' ':!deploy/image' ':!deploy/ci/with-docker.sh')
 
 docs: ## regenerate the command, metric, setting, reason code and repair pages in docs/reference
 	cd $(ROOT) && go test ./cmd/ballast -run '^TestReferences$$' -rewrite
@@ -57,8 +57,11 @@ integration: ## the tests that need a real Pulsar, in containers; as root on Deb
 	cd $(ROOT) && deploy/ci/prepare.sh
 	cd $(ROOT) && deploy/ci/with-docker.sh go tool gotestsum --format testname -- -tags integration -count=1 -timeout 30m $(ARGS) ./integration
 
-verify: ## all tests at full length, for hours, into bin/verification.md; VERSION="5.0.1" RUN="TestView" verifies less
-	cd $(ROOT) && deploy/ci/with-docker.sh env VERSION='$(VERSION)' RUN='$(RUN)' deploy/ci/verify.sh
+# verify: what is right or wrong on any host, into bin/verification.md
+# measure: long and timed runs beside their targets, for hours, into bin/measurements.md
+verify measure: ## VERSION=5.0.1 runs on another Pulsar, and RUN=TestView selects tests
+	cd $(ROOT) && deploy/ci/prepare.sh
+	cd $(ROOT) && VERSION='$(VERSION)' RUN='$(value RUN)' deploy/ci/with-docker.sh go run ./integration/suite $@
 
 pulsar-image: ## the local image of Pulsar for the tests (VERSION=4.2.4, 4.0.7, 3.0.7 or 5.0.1)
 	cd $(ROOT) && deploy/ci/with-docker.sh deploy/image/build.sh $(or $(VERSION),4.2.4)

@@ -136,11 +136,8 @@ func (w limited) relieve(t *testing.T, hostIsBusy bool) {
 	}
 	harness.Figure(t, "first move done after, s", seconds(time.UnixMilli(records[first].At).Sub(begun)))
 	harness.Figure(t, "every broker below 85% from, s", seconds(overloadedUntil))
-	harness.Figure(t, "CPU after, %", percents(used))
+	harness.Target(t, "CPU after, %", percents(used), "below 85", slices.Max(used) < 0.85)
 	harness.Figure(t, "bundles moved", len(moves))
-	if slices.Max(used) >= 0.85 {
-		t.Errorf("CPU ends at %s%%", percents(used))
-	}
 	if !hostIsBusy && strings.Contains(log, "HOST_HAS_OTHER_WORK") {
 		t.Error("the host is blamed for what the bundles cost")
 	}
@@ -171,9 +168,12 @@ func TestDrainPredictsCPU(t *testing.T) {
 			harness.Figure(t, "CPU predicted, %", percents([]float64{plan.Predicted[0].After, plan.Predicted[1].After}))
 			harness.Figure(t, "CPU after, %", percents(used))
 			for i, x := range plan.Predicted {
-				if x.After < used[i]-0.05 || x.After > used[i]+0.1 {
-					t.Errorf("%+v, but it uses %.2f", x, used[i])
-				}
+				off := 100 * (x.After - used[i])
+				harness.Target(t, fmt.Sprintf("error for broker %d, points", i+2), fmt.Sprintf("%+.0f", off), "-5 to +10",
+					off >= -5 && off <= 10)
+			}
+			if err := w.load.Stop(t).Err(); err != nil {
+				t.Error(err)
 			}
 		})
 	}

@@ -1,5 +1,6 @@
 // Package integration holds the tests that run against a real Pulsar cluster in containers. They have the build tag
-// "integration"; `make integration` runs them, `make verify` runs them at full length on every supported version.
+// "integration"; `make integration` runs the short ones. integration/suite/groups.go assigns every test to
+// `make verify`, `make measure` or both.
 //
 // A test takes the shared cluster and gets it in its original state: every broker up, no dynamic configuration, no
 // namespace left by another test:
@@ -21,12 +22,14 @@
 //	map[string]string{"loadBalancerHistoryResourcePercentage": "0"}})
 //
 // Tests that use clusters are not parallel; a cluster that is not in use may stay up for later tests. Figures worth
-// keeping are recorded with harness.Figure; they end up in bin/verification.md. Environment:
+// keeping are recorded with harness.Figure; those that depend on the host are compared with harness.Target.
+// Environment:
 //
 //	BALLAST_PULSAR_VERSION  the version of the image built here: 4.2.4 (default) or 5.0.1
 //	BALLAST_PULSAR_IMAGE    another image instead, such as apachepulsar/pulsar:4.2.4
 //	BALLAST_BINARY          the program to test instead of building it, such as an earlier release
-//	BALLAST_FULL            not empty: full lengths (harness.Full)
+//	BALLAST_FULL            not empty: the tests that take minutes run too (harness.Full)
+//	BALLAST_MEASURE         not empty: long lengths and Pulsar's default intervals (harness.Measuring)
 //	BALLAST_LOGS            where the containers' logs go when a test fails (default:
 //	ballast-logs in the temporary directory)
 package integration

@@ -59,7 +59,7 @@ var derived = settings("ballastStrategy=Pulsar", "ballastLoadSource=derived", "b
 // balancer runs beside it, and TransferShedder on both sources of load: what they reach is a figure, not a requirement.
 func TestGovernMakesAHotClusterEven(t *testing.T) {
 	seeds := []uint64{1}
-	if harness.Full() {
+	if harness.Measuring() {
 		seeds = []uint64{1, 2, 3}
 	}
 	for _, options := range []harness.Options{evenExtensible(), evenModular()} {
@@ -145,7 +145,7 @@ func (h *hot) byDefault(t *testing.T) {
 	h.figure(t, "max/mean after", h.awaitEvenTraffic(t))
 	even := time.Now()
 	undisturbed := begun // by anybody but Ballast
-	if harness.Full() {
+	if harness.Measuring() {
 		undisturbed = h.thrown(t, watch)
 	}
 	if code := p.stop(t); code != 0 {
@@ -154,7 +154,7 @@ func (h *hot) byDefault(t *testing.T) {
 	if repeats := h.moves(t, begun, even, "no setting"); repeats > 0 {
 		t.Errorf("%d bundles moved twice", repeats)
 	}
-	if harness.Full() {
+	if harness.Measuring() {
 		h.moves(t, even, time.Now(), "after that")
 	}
 	h.mustBeVerified(t, undisturbed)

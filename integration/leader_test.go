@@ -92,7 +92,7 @@ func TestLeadersAreKilledAndFrozen(t *testing.T) {
 	args, rng := leaderArgs, rand.New(rand.NewPCG(7, 7))
 	var c *harness.Cluster
 	again, acting := func(engine.Record) {}, 0
-	if harness.Full() {
+	if harness.Measuring() {
 		rounds = slices.Concat(slices.Repeat([]harm{killed}, 8),
 			slices.Repeat([]harm{frozen, cutFromPulsar, cutFromAdmin}, 4))
 		rng.Shuffle(len(rounds), func(i, j int) { rounds[i], rounds[j] = rounds[j], rounds[i] })
@@ -186,15 +186,14 @@ func TestLeadersAreKilledAndFrozen(t *testing.T) {
 	for what, took := range worst {
 		harness.Figure(t, "longest time until the next leader, ms, "+what.String(), took.Milliseconds())
 	}
-	if worst[killed] > limit {
-		t.Errorf("after a kill the next leader took %v, want at most %v", worst[killed], limit)
-	}
+	harness.Target(t, "longest failover after a kill, s", seconds(worst[killed]), fmt.Sprint("at most ", limit),
+		worst[killed] <= limit)
 	for what, took := range worst {
 		if took > silence {
 			t.Errorf("after a leader was %v the next one took %v, want at most %v", what, took, silence)
 		}
 	}
-	if harness.Full() && acting < len(rounds)/2 {
+	if harness.Measuring() && acting < len(rounds)/2 {
 		t.Errorf("%d of %d leaders were acting when they were lost: too few to show anything", acting, len(rounds))
 	}
 	for _, p := range programs {

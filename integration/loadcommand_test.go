@@ -133,10 +133,8 @@ groups:
 	} {
 		predicted, measured := measure(first.Simulated), measure(actual)
 		harness.Figure(t, name+", Pulsar", round(measure(first.Recorded)))
-		harness.Figure(t, name+", Ballast predicted", round(predicted))
 		harness.Figure(t, name+", Ballast measured", round(measured))
-		if !(math.Abs(predicted/measured-1) <= 0.25) {
-			t.Errorf("%s: predicted %.1f, measured %.1f; want them within 25%%", name, predicted, measured)
-		}
+		harness.Target(t, name+", Ballast predicted", round(predicted), "within 25% of the measured value",
+			math.Abs(predicted/measured-1) <= 0.25)
 	}
 }

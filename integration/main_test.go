@@ -18,12 +18,12 @@ func TestMain(m *testing.M) {
 	os.Exit(pool.Run(m))
 }
 
-// full skips a test that takes minutes, unless the tests run at full length. What is left of them, on the clusters of
+// full skips a test that takes minutes, unless a long suite runs. What is left of the tests, on the clusters of
 // evenExtensible and evenModular, is `make integration`.
 func full(t *testing.T) {
 	t.Helper()
 	if !harness.Full() {
-		t.Skip("at full length only (make verify)")
+		t.Skip("takes minutes (make verify or make measure)")
 	}
 }
 
@@ -51,7 +51,7 @@ func pulsarDefaults(manager harness.Manager) harness.Options {
 
 // benchmarked is for a test with published figures: only its short form keeps the harness's intervals.
 func benchmarked(manager harness.Manager) harness.Options {
-	if harness.Full() {
+	if harness.Measuring() {
 		return pulsarDefaults(manager)
 	}
 	return harness.Options{Manager: manager, Conf: map[string]string{}}
@@ -59,7 +59,7 @@ func benchmarked(manager harness.Manager) harness.Options {
 
 // slowNICs has the NICs of evenConf. In the long form, all other balancing settings are Pulsar's defaults.
 func slowNICs(manager harness.Manager) harness.Options {
-	if !harness.Full() {
+	if !harness.Measuring() {
 		return harness.Options{Manager: manager, Conf: evenConf()}
 	}
 	const speed = "loadBalancerOverrideBrokerNicSpeedGbps"

@@ -64,7 +64,7 @@ func TestProductionShape(t *testing.T) {
 // bound is the highest imbalance within a margin of the best. A short run gets 5% more: it starts before the brokers
 // have measured their NICs, so Ballast cannot know yet what writes to the bookie cost.
 func (w *production) bound(margin float64) float64 {
-	if !harness.Full() {
+	if !harness.Measuring() {
 		margin += 0.05
 	}
 	return (1 + margin) * w.best()

@@ -100,7 +100,7 @@ func TestImportAgreesWithDirectRecording(t *testing.T) {
 			c.SetDynamic(t, "loadBalancerSheddingEnabled", "false")
 			c.SetDynamic(t, "exposeBundlesMetricsInPrometheus", fmt.Sprint(source == "bundle"))
 			servers := map[string]string{"prometheus": scraper(t, c, "prometheus", scrape)}
-			if _, err := exec.LookPath("victoria-metrics"); err == nil && harness.Full() {
+			if _, err := exec.LookPath("victoria-metrics"); err == nil && harness.Measuring() {
 				servers["victoria-metrics"] = scraper(t, c, "victoria-metrics", scrape)
 			}
 			ns, b := c.CreateNamespace(t, 6), c.Brokers()
@@ -116,7 +116,7 @@ func TestImportAgreesWithDirectRecording(t *testing.T) {
 			awaitSample(t, direct, "the recording has begun", func(*recordings.Sample, int64) bool { return true })
 			time.Sleep(harness.Length(3*time.Second, 20*time.Second)) // load reports and bundle metrics trail statistics
 			from := time.Now()
-			if harness.Full() {
+			if harness.Measuring() {
 				time.Sleep(30 * time.Second)
 				load.SetLoad(3)
 				time.Sleep(150 * time.Second)
@@ -146,7 +146,7 @@ func TestImportAgreesWithDirectRecording(t *testing.T) {
 				if !(worst <= 0.1) {
 					t.Errorf("%s: bytes/s = %v, recorded directly %v", name, got, want)
 				}
-				if report := replayed(t, dir); harness.Full() {
+				if report := replayed(t, dir); harness.Measuring() {
 					compareOverloads(t, name, report, wantReport, scrape)
 				}
 			}

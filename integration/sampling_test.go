@@ -140,7 +140,5 @@ func TestCostOfFasterData(t *testing.T) {
 		return err
 	})
 	watching := 100 * (360*cpu + 720*counters + 2*list).Hours()
-	if harness.Figure(t, "watching, % of a core", fmt.Sprintf("%.2f", watching)); watching > 0.5 {
-		t.Errorf("watching costs %.2f%% of a core, want at most 0.5%%", watching)
-	}
+	harness.Target(t, "watching, % of a core", fmt.Sprintf("%.2f", watching), "at most 0.5", watching <= 0.5)
 }

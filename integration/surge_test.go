@@ -88,23 +88,46 @@ func (r *surgeRig) runSurges(t *testing.T, surges int) {
 		}
 	}
 	topics := float64(r.owners.Moves()-movedBefore) / float64(surges)
-	harness.Figure(t, "median above 85%, s", fmt.Sprintf("%.0f", median(overloads)))
-	harness.Figure(t, "longest above 85%, s", fmt.Sprintf("%.0f", slices.Max(overloads)))
-	harness.Figure(t, "of that, before the first relief, s", fmt.Sprintf("%.0f", reliefs))
-	harness.Figure(t, "mean topics moved per surge", fmt.Sprintf("%.1f", topics))
-	r.finish(t)
-	if r.balancer != "Ballast" {
-		return
+	figure := func(name string, value, most float64) {
+		if r.balancer != "Ballast" {
+			harness.Figure(t, name, fmt.Sprintf("%.1f", value))
+			return
+		}
+		harness.Target(t, name, fmt.Sprintf("%.1f", value), fmt.Sprint("at most ", most), value <= most)
 	}
 	target := 30.0
 	if r.interval < time.Minute {
 		target = 20
 	}
-	if median(overloads) > target || slices.Max(overloads) > 45 {
-		t.Errorf("seconds above 85%%: %.0f, want a median of at most %.0f and none above 45", overloads, target)
-	}
-	if topics > 8 {
-		t.Errorf("%.1f topics moved per surge, want at most 8", topics)
+	figure("median above 85%, s", median(overloads), target)
+	figure("longest above 85%, s", slices.Max(overloads), 45)
+	harness.Figure(t, "of that, before the first relief, s", fmt.Sprintf("%.0f", reliefs))
+	figure("mean topics moved per surge", topics, 8)
+	r.finish(t)
+}
+
+// One surge of each resource is relieved, however long that takes on this host, and no message is lost.
+func TestOverloadIsRelieved(t *testing.T) {
+	full(t)
+	for _, s := range []surgeCase{
+		{harness.Modular, "NIC", time.Minute, "Ballast"}, {harness.Extensible, "CPU", time.Minute, "Ballast"},
+	} {
+		t.Run(s.String(), func(t *testing.T) {
+			r := startSurgeRig(t, s)
+			r.startBalancer(t)
+			r.watch(t, time.Now().Add(surgeRest))
+			moves := r.owners.Moves()
+			overload, _, peak, after := r.surge(t, 0)
+			harness.Figure(t, "above 85%, s", seconds(overload))
+			harness.Figure(t, "topics moved", r.owners.Moves()-moves)
+			if peak <= overloadLevel {
+				t.Errorf("the surge reached only %.0f%%, so it shows nothing", 100*peak)
+			}
+			if slices.Max(after) > overloadLevel || r.owners.Moves() == moves {
+				t.Errorf("the brokers end at %s%% after %d topics moved", percents(after), r.owners.Moves()-moves)
+			}
+			r.finish(t)
+		})
 	}
 }
 
@@ -181,9 +204,7 @@ func (r *surgeRig) runBursts(t *testing.T) {
 	play(length)
 	harness.Figure(t, "mean utilization, %", percents(r.total(t).since(from)))
 	harness.Figure(t, "peak utilization, %", percents([]float64{peak}))
-	harness.Figure(t, "topics moved", r.owners.Moves())
-	if _, moves := outcomes(decisions(t, r.c, begun)); len(moves) > 0 || r.owners.Moves() > 0 {
-		t.Errorf("%d topics moved on a healthy cluster: %+v", r.owners.Moves(), moves)
-	}
+	_, moves := outcomes(decisions(t, r.c, begun))
+	harness.Target(t, "topics moved", r.owners.Moves(), "0", len(moves) == 0 && r.owners.Moves() == 0)
 	r.finish(t)
 }

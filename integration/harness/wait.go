@@ -48,18 +48,32 @@ func Eventually(t testing.TB, limit time.Duration, what string, f func(context.C
 	}
 }
 
-// Full says whether the tests run at full length (make verify).
+// Full says whether the tests that take minutes run too (make verify and make measure).
 func Full() bool { return os.Getenv("BALLAST_FULL") != "" }
 
-// Length is the short length, or the full one in a run at full length.
-func Length(short, full time.Duration) time.Duration {
-	if Full() {
-		return full
+// Measuring says whether the tests run at their long lengths, on an otherwise idle machine (make measure).
+func Measuring() bool { return os.Getenv("BALLAST_MEASURE") != "" }
+
+// Length returns the long length while measuring, and the short one otherwise.
+func Length(short, long time.Duration) time.Duration {
+	if Measuring() {
+		return long
 	}
 	return short
 }
 
-// Figure logs a figure that a test measured. Those of a run at full length go into bin/verification.md. The name is a
+// Target logs a figure beside its target, such as "at most 30". A miss is reported but does not fail the test,
+// because the figure depends on the host.
+func Target(t testing.TB, name string, value any, target string, met bool) {
+	t.Helper()
+	verdict := "MISSED"
+	if met {
+		verdict = "met"
+	}
+	Figure(t, name, fmt.Sprintf("%v (target: %s; %s)", value, target, verdict))
+}
+
+// Figure logs a figure that a test measured, which `make verify` and `make measure` print and keep. The name is a
 // short phrase with its unit, such as "longest gap, ms".
 func Figure(t testing.TB, name string, value any) {
 	t.Helper()

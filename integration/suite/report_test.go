@@ -2,9 +2,6 @@ package main
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -52,7 +49,7 @@ func mergeStep(t *testing.T, d *verification, td *datadriven.TestData) string {
 	if run.date, err = time.Parse(precision, date); err != nil {
 		t.Fatal(err)
 	}
-	r, err := read(strings.NewReader(td.Input))
+	r, err := read(strings.NewReader(td.Input), func(*results, *test) {})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,73 +65,6 @@ func body(d *verification) string {
 		return "## " + tables
 	}
 	return "no version"
-}
-
-// Saved runs become the document; the time is that of the run, tests that the source lost are dropped.
-func TestMergeFiles(t *testing.T) {
-	dir := t.TempDir()
-	put := func(name, text string) string {
-		t.Helper()
-		path := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	git := func(args ...string) {
-		t.Helper()
-		args = append([]string{"-C", dir, "-c", "user.name=t", "-c", "user.email=t@example.org"}, args...)
-		if out, err := exec.Command("git", args...).CombinedOutput(); err != nil {
-			t.Fatalf("git %v: %v\n%s", args, err, out)
-		}
-	}
-	put("go.mod", "module example.org/ballast\n")
-	source := put("p/p_test.go", "package p\n\nfunc TestA() {}\n\nfunc TestB() {}\n")
-	one := put("one.json", `{"Time":"2026-11-30T02:40:31.5Z","Action":"pass","Package":"example.org/ballast/p","Test":"TestA","Elapsed":1}`)
-	two := put("two.json", `{"Time":"2026-12-01T02:40:31.5Z","Action":"fail","Package":"example.org/ballast/p","Test":"TestB","Elapsed":2}`)
-	path := filepath.Join(dir, "v")
-	runs := []string{"4.2.4=" + one, "5.0.1=" + two}
-	if err := update(dir, path, "m", runs); err == nil || !strings.Contains(err.Error(), "no checkout of git") {
-		t.Errorf("outside of git: %v", err)
-	}
-	git("init", "-q")
-	git("add", ".")
-	git("commit", "-q", "-m", "all")
-	document := func(runs ...string) string {
-		t.Helper()
-		if err := update(dir, path, "m", runs); err != nil {
-			t.Fatal(err)
-		}
-		text, err := os.ReadFile(path + ".md")
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(text)
-	}
-	text := document(runs...)
-	for _, want := range []string{
-		"## Pulsar 4.2.4\n\n1 passed, 0 failed. Ran on m.", "| p: A | passed | 1.0 |  | 2026-11-30 02:40 | ",
-		"## Pulsar 5.0.1\n\n0 passed, 1 failed. Ran on m.", "| p: B | **failed** | 2.0 |  | 2026-12-01 02:40 | ",
-	} {
-		if !strings.Contains(text, want) {
-			t.Errorf("the document has no %q:\n%s", want, text)
-		}
-	}
-	if err := os.WriteFile(source, []byte("package p\n\nfunc TestA() {}\n"), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if text := document(); strings.Contains(text, "5.0.1") || !strings.Contains(text, "p: A") {
-		t.Errorf("with TestB gone:\n%s", text)
-	}
-	for _, bad := range []string{"4.2.4", "=" + one, "4.2.4=", "4 2=" + one, "4.2.4=" + filepath.Join(dir, "none.json")} {
-		if err := update(dir, path, "m", []string{bad}); err == nil ||
-			!strings.Contains(err.Error(), strings.TrimPrefix(bad, "4.2.4=")) {
-			t.Errorf("%s: %v", bad, err)
-		}
-	}
 }
 
 func TestLongReasonIsCut(t *testing.T) {
@@ -153,7 +83,7 @@ func TestMergeSubtests(t *testing.T) {
 	var d verification
 	take := func(at string, lines ...string) {
 		t.Helper()
-		r, err := read(strings.NewReader(strings.Join(lines, "")))
+		r, err := read(strings.NewReader(strings.Join(lines, "")), func(*results, *test) {})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -12,11 +12,10 @@ const inMemory = "memory"
 // markdown shows every test with its figures, and the time and source that they are of.
 func (d *verification) markdown() string {
 	var b strings.Builder
-	b.WriteString(`# Verification
+	b.WriteString(`# Results of long tests
 
-Written by ` + "`make verify`" + `, from [verification.json](verification.json): the tests against real clusters at
-their full length, and those in memory that try every point or many thousand seeds. Each row is the latest run of its
-test on that version of Pulsar, with the commit that was tested.
+Each row is the latest run of its test on that version of Pulsar, with the commit that was tested. The JSON file beside
+this one has the same data.
 `)
 	for _, v := range d.Versions {
 		heading := "Pulsar " + v.Version

@@ -36,6 +36,16 @@ func (s *source) has(pkg, test string) bool {
 	return tests != nil && (test == "" || tests[test])
 }
 
+// matches says whether a package, given relative to the module, has a test whose name matches.
+func (s *source) matches(pkg string, name *regexp.Regexp) bool {
+	for test := range s.read(s.module + "/" + pkg) {
+		if strings.HasPrefix(test, "Test") && name.MatchString(test) {
+			return true
+		}
+	}
+	return false
+}
+
 func (s *source) read(pkg string) map[string]bool {
 	dir, inside := strings.CutPrefix(pkg+"/", s.module+"/")
 	if !inside {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -50,15 +51,18 @@ func (r *results) get(pkg, name string) *test {
 	return t
 }
 
-// read takes events in. Lines that are none, and the compiler's words, say nothing about a test. A test whose end is
-// never told has failed.
-func read(in io.Reader) (*results, error) {
+// read takes events in, and calls finished whenever a test or package has ended. Other lines are ignored, and the
+// compiler's go to standard error. A test whose end is never told has failed.
+func read(in io.Reader, finished func(*results, *test)) (*results, error) {
 	r := &results{index: map[[2]string]*test{}}
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, 16<<20)
 	for lines.Scan() {
 		var e event
 		if json.Unmarshal(lines.Bytes(), &e) != nil || e.Package == "" {
+			if e.Action == "build-output" {
+				fmt.Fprint(os.Stderr, e.Output)
+			}
 			continue
 		}
 		if r.began.IsZero() {
@@ -72,6 +76,7 @@ func read(in io.Reader) (*results, error) {
 			t.figures = append(t.figures, figure{strings.ReplaceAll(e.Key, "_", " "), e.Value})
 		case "pass", "fail", "skip":
 			t.outcome, t.elapsed = e.Action, e.Elapsed
+			finished(r, t)
 		}
 	}
 	if err := lines.Err(); err != nil {
@@ -80,6 +85,7 @@ func read(in io.Reader) (*results, error) {
 	for _, t := range r.tests {
 		if t.outcome == "" {
 			t.outcome = "fail"
+			finished(r, t)
 		}
 	}
 	return r, nil

@@ -50,6 +50,7 @@ type rowFigure struct {
 type run struct {
 	commit, machine string
 	date            time.Time
+	partial         bool // it selects subtests
 }
 
 // top is the test that a subtest belongs to.
@@ -82,7 +83,8 @@ func (d *verification) merge(version string, r *results, run run) error {
 		ran[key{row.Package, row.Test}] = true
 	}
 	v.Tests = slices.DeleteFunc(v.Tests, func(old row) bool {
-		return ran[key{old.Package, old.top()}] || ran[key{old.Package, old.Test}] || old.Test == "" && packages[old.Package]
+		return !run.partial && ran[key{old.Package, old.top()}] || ran[key{old.Package, old.Test}] ||
+			old.Test == "" && packages[old.Package]
 	})
 	v.Tests = append(v.Tests, rows...)
 	slices.SortStableFunc(v.Tests, func(a, b row) int {
@@ -121,11 +123,12 @@ func (d *verification) tidy(has func(pkg, test string) bool) {
 	d.Versions = slices.DeleteFunc(d.Versions, func(v *verified) bool { return len(v.Tests) == 0 })
 }
 
-// rows are the results that a document shows: every test, and packages that failed without a test to blame.
+// rows are the results that a document shows: every finished test, and packages that failed without a test to
+// blame.
 func (r *results) rows(run run) []row {
 	var rows []row
 	for _, t := range r.tests {
-		if t.name == "" && (t.outcome != "fail" || r.blamed(t.pkg)) {
+		if t.outcome == "" || t.name == "" && (t.outcome != "fail" || r.blamed(t.pkg)) {
 			continue
 		}
 		row := row{Package: t.pkg, Test: t.name, Result: t.outcome, Seconds: t.elapsed,

@@ -1,0 +1,75 @@
+// Command suite runs the long tests of `make verify` and `make measure`. It prints each result as its test finishes,
+// and keeps it in bin/verification.md or bin/measurements.md, so an interrupted run loses nothing.
+//
+//	suite verify|measure
+//
+// VERSION lists Pulsar versions to run on instead of the default ("memory" selects the tests that need none). RUN
+// selects any long tests, as `go test -run` does.
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/signal"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+)
+
+func main() {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if err := runSuite(ctx, os.Args[1:]); err != nil {
+		fmt.Fprintln(os.Stderr, "suite:", err)
+		os.Exit(1)
+	}
+}
+
+func runSuite(ctx context.Context, args []string) error {
+	suite, path, lanes, env := verify, "bin/verification", 2, []string{"BALLAST_FULL=1"}
+	switch strings.Join(args, " ") {
+	case "verify":
+	case "measure":
+		suite, path, lanes, env = measure, "bin/measurements", 1, append(env, "BALLAST_MEASURE=1")
+	default:
+		return fmt.Errorf("unknown suite %q: use verify or measure", strings.Join(args, " "))
+	}
+	groups, err := selected(suite, strings.Fields(os.Getenv("VERSION")), os.Getenv("RUN"), newSource(".").matches)
+	if err != nil {
+		return err
+	}
+	machine := fmt.Sprintf("%s %s/%s, %d processors", runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
+	k, err := newKeeper(".", path, machine, os.Stdout)
+	if err != nil {
+		return err
+	}
+	begun, took, errs := time.Now(), make([]time.Duration, len(groups)), make([]error, len(groups))
+	var running errgroup.Group
+	running.SetLimit(lanes)
+	for i, g := range groups {
+		alone := g.alone || slices.ContainsFunc(groups[max(0, i-1):i], func(g group) bool { return g.alone })
+		if alone {
+			_ = running.Wait() // errors are collected in errs
+		}
+		running.Go(func() error {
+			started := time.Now()
+			errs[i] = runGroup(ctx, g, env, k)
+			took[i] = time.Since(started)
+			return nil
+		})
+	}
+	_ = running.Wait()
+	fmt.Println()
+	for i, g := range groups {
+		fmt.Printf("%8v  %s (%s)\n", took[i].Round(time.Second), g.name, cmp.Or(g.version, defaultVersion))
+	}
+	fmt.Printf("%8v  in all; the results are in %s.md\n%s\n", time.Since(begun).Round(time.Second), path, k.counts())
+	return errors.Join(errs...)
+}

@@ -1,0 +1,49 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// runGroup runs a group's tests with additional environment variables, and hands their events to the keeper.
+func runGroup(ctx context.Context, g group, env []string, k *keeper) error {
+	version, packages := cmp.Or(g.version, defaultVersion), g.packages
+	if packages == nil {
+		packages = onClusters
+	}
+	args := []string{"test", "-json", "-tags", "integration", "-vet=off", "-count=1", "-p", "1", "-timeout", "24h",
+		"-run", g.run()}
+	for _, pkg := range packages {
+		args = append(args, "./"+pkg)
+	}
+	if slices.Equal(packages, onACluster) {
+		args = append([]string{"run", "./integration/cluster", "--", "go"}, args...)
+	}
+	cmd := exec.CommandContext(ctx, "go", args...)
+	cmd.Env = slices.Concat(os.Environ(), env, []string{"BALLAST_PULSAR_VERSION=" + version})
+	cmd.Stderr, cmd.WaitDelay = os.Stderr, time.Minute
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // `go test` does not pass a signal on to the tests
+	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGINT) }
+	events, err := cmd.StdoutPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	if err == nil {
+		err = k.keep(version, events, strings.Contains(g.run(), "/"))
+		_, drained := io.Copy(io.Discard, events)
+		err = errors.Join(err, drained, cmd.Wait())
+	}
+	if err != nil {
+		return fmt.Errorf("%s (%s): %w", g.name, version, err)
+	}
+	return nil
+}
