@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/topics"
@@ -124,6 +125,9 @@ type Outcome struct {
 	Attempts  int           `json:"attempts"`        // requests that were sent
 	Why       string        `json:"why,omitempty"`
 	Inherited bool          `json:"inherited,omitempty"` // found by the leader after the one that acted
+
+	// Costs are what the checks before the move found, in this bundle or in others. They enter State.Costs.
+	Costs []balance.MoveCost `json:"costs,omitempty"`
 
 	Absent   []Absent `json:"absent,omitempty"`   // clients that had not reconnected at the end
 	Unserved bool     `json:"unserved,omitempty"` // the owner did not serve the bundle's topics at the end

@@ -165,6 +165,7 @@ func (s *State) take(d *plan.Decision, cycle int64) (Task, bool) {
 // again.
 func (s *State) settle(r *Record, lim guard.Limits) {
 	d := r.Outcome.Decision
+	s.Costs, _ = s.Costs.With(r.Outcome.Costs...)
 	if r.Of == "" {
 		s.take(&d, r.Cycle)
 		return
