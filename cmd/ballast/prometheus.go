@@ -11,6 +11,7 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"golang.org/x/time/rate"
 
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/settings"
@@ -54,7 +55,7 @@ func (o *importOptions) addFlags(cmd *cobra.Command) {
 		"take limits, policies and bundle boundaries from this `recording` instead of the cluster")
 	f.Float64Var(&o.cores, "broker-cores", 0, "CPU cores of each broker (default: from the cluster or usage)")
 	f.Float64Var(&o.nicGbps, "broker-nic-gbps", 0, "Gbit/s of each broker's NIC (default: from the cluster or usage)")
-	f.IntVar(&o.bundles, "bundles", 4, "bundles of a namespace whose boundaries are unknown")
+	f.IntVar(&o.bundles, "bundles", 4, "bundles of a namespace whose boundaries are unknown; 32 on Pulsar 5")
 	o.flags = f
 	cmd.Flags().AddFlagSet(f)
 }
@@ -78,7 +79,7 @@ func (o *importOptions) parse(given *settings.Layered) (p promimport.Options, er
 	}
 	// VictoriaMetrics hides the last 30 seconds.
 	p = promimport.Options{Last: time.Duration(last), Until: time.Now().Add(-30 * time.Second), Step: o.step,
-		Bundles: o.bundles}
+		Bundles: o.bundles, DefaultBundles: !o.flags.Changed("bundles")}
 	if o.until != "" {
 		if p.Until, err = time.Parse(time.RFC3339, o.until); err != nil || p.Until.After(time.Now()) {
 			return p, fmt.Errorf("--until is %q: it must be a past time with a zone, such as 2026-03-01T18:00:00Z", o.until)
@@ -114,6 +115,10 @@ func (a *app) importHistory(ctx context.Context, o *importOptions) (result promi
 		return result, err
 	}
 	defer server.Close()
+	rarely := rate.Sometimes{Interval: 10 * time.Second} // queries run side by side, and fail together
+	server.Retrying = func(err error) {
+		rarely.Do(func() { connection.Logger.Warn("a query failed; retrying", "error", err) })
+	}
 
 	var start recording.Start
 	if o.clusterFrom != "" {

@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/common/model"
 
 	"github.com/ballast-lb/ballast/extensible"
+	"github.com/ballast-lb/ballast/internal/util/semver"
 	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/modular"
 )
@@ -37,14 +38,13 @@ type source struct {
 func discover(ctx context.Context, server *Server, o *Options, from, to int64) (*source, error) {
 	const windows = 200
 	window := max((to-from)/windows/1000*1000, time.Minute.Milliseconds())
-	g := grid{step: window, n: int((to-from-1)/window) + 1}
-	g.start = to - int64(g.n-1)*window
+	g := grid{start: roundUp(from+1, window), step: window}
+	g.n = int((roundUp(to, window)-g.start)/window) + 1
 	s := &source{selector: o.Selector}
 	var found []series
 	for _, s.presence = range presenceMetrics {
 		var err error
-		query := fmt.Sprintf("count_over_time(%s[%ds])", s.selector.of(s.presence), window/1000)
-		if found, err = server.queryRange(ctx, query, g); err != nil {
+		if found, err = s.countSamples(ctx, server, g, from, to); err != nil {
 			return nil, err
 		}
 		if len(found) > 0 {
@@ -68,7 +68,7 @@ func discover(ctx context.Context, server *Server, o *Options, from, to int64) (
 			}
 		}
 	}
-	s.from, s.to = max(from, g.at(first-1)), g.at(last)
+	s.from, s.to = max(from, g.at(first-1)), min(to, g.at(last))
 	reach := int((maxStep.Milliseconds()-1)/window) + 1 // the longest scrape interval
 	if i, ok := mostNamesakes(found, last, reach); ok { // a second cluster may be gone by the end
 		earlier := *s
@@ -78,6 +78,27 @@ func discover(ctx context.Context, server *Server, o *Options, from, to int64) (
 		}
 	}
 	return s, s.inspect(ctx, server, millis(window))
+}
+
+// countSamples counts the presence metric's samples in the window before each point of a grid. The first and the last
+// window are cut to the period, and so need queries of their own.
+func (s *source) countSamples(ctx context.Context, server *Server, g grid, from, to int64) ([]series, error) {
+	all := joined{n: g.n}
+	for i := 0; i < g.n; {
+		part, length := g.slice(i, g.n-1), g.step
+		if i == 0 || i == g.n-1 {
+			end := min(to, g.at(i)) / 1000 * 1000
+			part, length = grid{end, 1000, 1}, max(end-max(from, g.at(i-1)), 1)
+		}
+		query := fmt.Sprintf("count_over_time(%s[%ds])", s.selector.of(s.presence), roundUp(length, 1000)/1000)
+		found, err := server.queryRange(ctx, query, part)
+		if err != nil {
+			return nil, err
+		}
+		all.add(found, i)
+		i += part.n
+	}
+	return all.series, nil
 }
 
 func timestamp(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04 MST") }
@@ -176,7 +197,9 @@ func (s *source) inspect(ctx context.Context, server *Server, window time.Durati
 		return err
 	}
 	for _, x := range versions {
-		s.version = max(s.version, string(x.Metric["version"]))
+		if v := string(x.Metric["version"]); semver.Check(v) == nil && semver.Compare(v, s.version, false) > 0 {
+			s.version = v
+		}
 	}
 	averages, err := raw(s.selector.of("pulsar_lb_resource_usage"))
 	if err != nil {

@@ -23,7 +23,7 @@ type failure struct {
 	text       string
 	temporary  bool          // the same request may succeed later
 	retryAfter time.Duration // as the server asks
-	tooLarge   bool          // a shorter query may succeed
+	tooLarge   bool          // a shorter query may succeed; a timeout is both this and temporary
 }
 
 func (f *failure) Error() string { return f.text }
@@ -84,8 +84,9 @@ func (s *Server) explain(response *http.Response, body []byte, err error) *failu
 		}
 		return s.fail("redirects to %s: use the final address, or add credentials if that is a login page", target)
 	case code == http.StatusTooManyRequests || busyWords.MatchString(said):
-	case code == http.StatusGatewayTimeout || code == http.StatusRequestEntityTooLarge ||
-		code >= 400 && limitWords.MatchString(said):
+	case code == http.StatusGatewayTimeout || code >= 500 && limitWords.MatchString(said):
+		return s.timedOut(answer)
+	case code == http.StatusRequestEntityTooLarge || code >= 400 && limitWords.MatchString(said):
 		return s.tooLarge(answer)
 	case code >= 500:
 	case e.Status == "error" && !strings.Contains(said, "unsupported path"):
@@ -112,11 +113,14 @@ func plainSuccess(body []byte) bool {
 	return ok && !bytes.Contains(rest, []byte(`warnings"`)) && !bytes.Contains(rest, []byte(`isPartial"`))
 }
 
+// harmlessWarning matches remarks on the query, and what Thanos says about a range that no store covers.
+var harmlessWarning = regexp.MustCompile(`^PromQL |No StoreAPIs matched`)
+
 // explainPartial refuses an answer that lacks series: they would look like bundles without traffic.
 func (s *Server) explainPartial(e envelope) *failure {
 	cause := "a storage node did not answer"
 	for _, warning := range e.Warnings {
-		if !strings.HasPrefix(warning, "PromQL ") { // remarks on the query
+		if !harmlessWarning.MatchString(warning) {
 			cause, e.IsPartial = s.quote(warning), true
 		}
 	}
@@ -145,7 +149,7 @@ func (s *Server) explainTransport(err error) *failure {
 	case errors.Is(err, http.ErrSchemeMismatch), errors.As(err, new(tls.RecordHeaderError)):
 		return s.fail("does not use TLS: begin the address with http://")
 	case timeout != nil && timeout.Timeout() && (op == nil || op.Op != "dial") && s.answered.Load():
-		return s.tooLarge(cause)
+		return s.timedOut(cause)
 	}
 	f := s.fail("does not answer (%s): check the address, and any proxy or port forwarding", cause)
 	f.temporary = s.answered.Load()
@@ -155,6 +159,14 @@ func (s *Server) explainTransport(err error) *failure {
 func (s *Server) tooLarge(cause string) *failure {
 	f := s.fail("hit a query limit (%s): raise that limit, or narrow the series with --selector", cause)
 	f.tooLarge = true
+	return f
+}
+
+// timedOut is a failure that a large query can cause, but also a proxy whose backend is restarting.
+func (s *Server) timedOut(cause string) *failure {
+	f := s.fail("is failing or hit a query limit (%s): try again later, raise that limit, or narrow the series with "+
+		"--selector", cause)
+	f.tooLarge, f.temporary = true, true
 	return f
 }
 

@@ -128,8 +128,8 @@ func (f *flows) observe(x *flow, i int, now int64) (contested bool) {
 		x.rates, x.movedAt = measured, 0
 	}
 	for k, counts := range best.counts {
-		if counts.has(i / countEvery) {
-			x.counts[k] = counts[i/countEvery]
+		if at := (best.skipped + i) / countEvery; counts.has(at) {
+			x.counts[k] = counts[at]
 		}
 	}
 	x.owner, x.seenAt, x.filled, x.measured = owner, now, false, x.rates.bytes()

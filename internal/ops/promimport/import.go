@@ -22,6 +22,8 @@ const (
 	maxStep    = replay.MaxGapMillis * time.Millisecond
 	maxBundles = 1 << 16 // per namespace
 
+	pulsar5Bundles = 32 // of a new namespace
+
 	// A page has about pageValues values per metric, within these numbers of points.
 	pageValues                   = 2_000_000
 	minPagePoints, maxPagePoints = countEvery, 12 * countEvery
@@ -34,11 +36,13 @@ type Options struct {
 	Until    time.Time     // its end
 	Step     time.Duration // 0 = half the scrape interval; for a period above 6h, all of it and at least 1m
 
-	Cluster     Cluster
-	Capacities  map[string]load.Capacity // override limits, by broker id or "*"
-	Capacity    load.Capacity            // overrides the limits of all brokers, except where they have their own entry
-	Bundles     int                      // of a namespace whose boundaries are unknown
-	StatsPeriod time.Duration            // the brokers' statsUpdateFrequencyInSecs, unless Cluster has it
+	Cluster    Cluster
+	Capacities map[string]load.Capacity // override limits, by broker id or "*"
+	Capacity   load.Capacity            // overrides the limits of all brokers, except where they have their own entry
+	Bundles    int                      // of a namespace whose boundaries are unknown
+	// DefaultBundles says that the user did not choose Bundles, so Pulsar 5's own default replaces it on that version.
+	DefaultBundles bool
+	StatsPeriod    time.Duration // the brokers' statsUpdateFrequencyInSecs, unless Cluster has it
 }
 
 // Cluster is what the metrics do not say. The zero value means that nothing is known.
@@ -97,11 +101,14 @@ func Prepare(ctx context.Context, server *Server, o Options) (*Import, error) {
 		step = max(s.scrape, time.Minute) // brokers measure once a minute
 	}
 	g := grid{step: step.Milliseconds()}
-	g.start = (s.from + g.step - 1) / g.step * g.step // caching frontends round to multiples of the step
+	g.start = roundUp(s.from, g.step)
 	g.n = int((s.to - g.start + g.step) / g.step)
 	if g.n < 2 {
 		return nil, server.fail("has fewer than two samples at a step of %s in the %s until %s: raise --last, or lower "+
 			"--step", units.Duration(step), period(o.Last), timestamp(o.Until.UnixMilli()))
+	}
+	if o.DefaultBundles && semver.Major(s.version) >= 5 {
+		o.Bundles = pulsar5Bundles
 	}
 	im := &Import{server: server, o: o, source: s, grid: g}
 	if o.Cluster.Name != "" && !im.describes(o.Cluster) {
@@ -127,11 +134,8 @@ func (im *Import) UsesCluster() bool { return im.o.Cluster.Name != "" }
 
 // Start describes the cluster as far as the series do.
 func (im *Import) Start() recording.Start {
-	s := recording.Start{Cluster: cmp.Or(im.source.cluster, "unknown"), LoadManager: im.source.loadManager}
-	if semver.Check(im.source.version) == nil {
-		s.PulsarVersion = im.source.version
-	}
-	return s
+	return recording.Start{Cluster: cmp.Or(im.source.cluster, "unknown"), LoadManager: im.source.loadManager,
+		PulsarVersion: im.source.version}
 }
 
 // Run writes the recording. o.Start describes the cluster. After a failure or an interruption, the samples that Result

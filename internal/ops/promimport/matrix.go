@@ -1,10 +1,8 @@
 package promimport
 
 import (
-	"context"
 	"errors"
 	"math"
-	"net/http"
 	"strconv"
 	"time"
 
@@ -21,6 +19,10 @@ type grid struct {
 func (g grid) at(i int) int64 { return g.start + int64(i)*g.step }
 
 func (g grid) slice(from, to int) grid { return grid{g.at(from), g.step, min(to, g.n) - from} }
+
+// roundUp returns the first multiple of step that is not before a time. Query frontends round both ends of a range
+// down to multiples of its step, so every grid starts at one.
+func roundUp(at, step int64) int64 { return (at + step - 1) / step * step }
 
 // values has one value for each point of a grid, and NaN where there is none. nil has none at all.
 type values []float64
@@ -46,53 +48,6 @@ func (v values) or0(i int) float64 {
 type series struct {
 	labels model.LabelSet
 	values values
-}
-
-// queryRange evaluates a query on a grid. When it hits a limit of the server, this and all later queries are divided
-// into shorter ones.
-func (s *Server) queryRange(ctx context.Context, query string, g grid) (all []series, err error) {
-	index := map[model.Fingerprint]int{}
-	for from := 0; from < g.n; {
-		part := g.slice(from, from+int(s.maxPoints.Load()))
-		found, err := s.queryOnce(ctx, query, part)
-		if f, ok := errors.AsType[*failure](err); ok && f.tooLarge && part.n > 1 {
-			s.maxPoints.Store(min(s.maxPoints.Load(), int64(part.n/2)))
-			continue
-		}
-		if err != nil || part == g {
-			return found, err
-		}
-		for _, x := range found {
-			key := x.labels.Fingerprint()
-			if _, ok := index[key]; !ok {
-				index[key], all = len(all), append(all, series{x.labels, newValues(g.n)})
-			}
-			copy(all[index[key]].values[from:], x.values)
-		}
-		from += part.n
-	}
-	return all, nil
-}
-
-func (s *Server) queryOnce(ctx context.Context, query string, g grid) ([]series, error) {
-	seconds := func(ms int64) string { return strconv.FormatFloat(float64(ms)/1000, 'f', -1, 64) }
-	u := s.URL("/api/v1/query_range", nil)
-	q := u.Query()
-	q.Set("query", query)
-	q.Set("start", seconds(g.start))
-	q.Set("end", seconds(g.at(g.n-1)))
-	q.Set("step", seconds(g.step))
-	q.Set("nocache", "1") // VictoriaMetrics then keeps the grid, and its cache for dashboards
-	u.RawQuery = q.Encode()
-	_, body, err := s.Do(ctx, &http.Request{Method: http.MethodGet, URL: u, Header: http.Header{}})
-	if err != nil {
-		return nil, err
-	}
-	found, err := decodeMatrix(body, g)
-	if err != nil {
-		return nil, s.fail("gave a malformed answer (%s): check for a proxy that cuts answers", s.quote(err.Error()))
-	}
-	return found, nil
 }
 
 // decodeMatrix reads the answer to a range query. A week has over 100 million values, and the API client's own decoder

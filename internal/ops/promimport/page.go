@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"time"
@@ -12,7 +13,10 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-const parallelQueries = 3
+const (
+	parallelQueries   = 3
+	instancesPerQuery = 50 // keeps a URL within the 8 kB that proxies allow
+)
 
 // The order of usageMetrics.
 const (
@@ -57,6 +61,7 @@ type row struct {
 	rates       [4]values // messages in and out, bytes in and out
 	replication [4]values
 	counts      [3]values // topics, producers and consumers, at every countEvery-th point
+	skipped     int       // points before the page that the first of the counts covers
 }
 
 // countEvery saves a third of all values: counts change slowly and only weigh moves.
@@ -178,8 +183,9 @@ func (s *source) fetchTargets(ctx context.Context, server *Server, p *page) erro
 			}
 		}
 	})
+	selector := s.selector
 	add := func(metric string, field func(*target) *values) {
-		b.add(maxBy("instance", s.selector.of(metric)), p.grid, func(x series) {
+		b.add(maxBy("instance", selector.of(metric)), p.grid, func(x series) {
 			if t := p.targets[string(x.labels["instance"])]; t != nil {
 				*field(t) = x.values
 			}
@@ -188,12 +194,20 @@ func (s *source) fetchTargets(ctx context.Context, server *Server, p *page) erro
 	for r, metric := range usageMetrics {
 		add(metric, func(t *target) *values { return &t.usage[r] })
 	}
-	add("process_start_time_seconds", func(t *target) *values { return &t.started })
-	add("process_cpu_seconds_total", func(t *target) *values { return &t.cpuSeconds })
 	add("pulsar_broker_throughput_in", func(t *target) *values { return &t.bytes[0] })
 	add("pulsar_broker_throughput_out", func(t *target) *values { return &t.bytes[1] })
 	if s.targets != nil {
 		b.add(maxBy("instance", s.targets.of("up")), p.grid, func(x series) { p.up = append(p.up, x) })
+	}
+	if err := b.run(ctx); err != nil {
+		return err
+	}
+	// Most exporters have these metrics, so the queries name the brokers.
+	b = batch{server: server}
+	for instances := range slices.Chunk(slices.Sorted(maps.Keys(p.targets)), instancesPerQuery) {
+		selector = s.selector.withAny("instance", instances)
+		add("process_start_time_seconds", func(t *target) *values { return &t.started })
+		add("process_cpu_seconds_total", func(t *target) *values { return &t.cpuSeconds })
 	}
 	return b.run(ctx)
 }
@@ -243,12 +257,15 @@ func (p *page) fetchRows(ctx context.Context, server *Server, f *family, selecto
 		}
 	}
 	// Each point covers the time up to it, so that no short-lived series is missed.
-	sparse := grid{p.at(countEvery - 1), countEvery * p.step, (p.n-1)/countEvery + 1}
-	sparse.start = min(sparse.start, p.at(p.n-1))
+	sparse := grid{start: roundUp(p.start, countEvery*p.step), step: countEvery * p.step}
+	skipped := countEvery - 1 - int((sparse.start-p.start)/p.step)
+	sparse.n = (skipped+p.n-1)/countEvery + 1
 	for k, metric := range f.counts {
 		if metric != "" {
 			query := fmt.Sprintf("max_over_time(%s[%ds])", selector.of(metric), sparse.step/1000)
-			add(maxBy(f.by, query), sparse, func(r *row, v values) { r.counts[k] = merge(r.counts[k], v, greater) })
+			add(maxBy(f.by, query), sparse, func(r *row, v values) {
+				r.counts[k], r.skipped = merge(r.counts[k], v, greater), skipped
+			})
 		}
 	}
 	if err := b.run(ctx); err != nil {

@@ -27,6 +27,7 @@ const (
 	maxAnswerBytes = 512 << 20
 	maxRetries     = 6
 	maxRetryAfter  = 2 * time.Minute
+	maxRetryTime   = 15 * time.Minute // for one request
 )
 
 // Access says how to reach a Prometheus-compatible server. Errors name its fields by their flags.
@@ -42,12 +43,15 @@ type Access struct {
 // Server is an api.Client that authenticates, retries, and explains failures without revealing credentials.
 type Server struct {
 	api.Client
+	// Retrying, if set, is told the first failure of a request that is then repeated. It can be called concurrently.
+	Retrying func(error)
+
 	address    string // without credentials
 	header     http.Header
 	secrets    []string
 	firstRetry time.Duration
-	answered   atomic.Bool  // a request has succeeded, so the address is right
-	maxPoints  atomic.Int64 // per series and query; lowered when the server refuses a query
+	answered   atomic.Bool // a request has succeeded, so the address is right
+	size       querySize
 }
 
 // Open checks the address and reads the credentials. It sends no request.
@@ -58,7 +62,6 @@ func Open(a Access) (*Server, error) {
 		return nil, errors.New("--from-prometheus is not an HTTP address: it must be like http://prometheus:9090")
 	}
 	s := &Server{header: http.Header{}, firstRetry: 500 * time.Millisecond}
-	s.maxPoints.Store(10_000) // Prometheus allows 11,000
 	if err := s.authenticate(a, u.User); err != nil {
 		return nil, err
 	}
@@ -169,6 +172,11 @@ func withoutPath(err error) error {
 // Do sends a request, and repeats it with growing pauses while the failure is temporary. The error is a *failure
 // unless ctx has ended.
 func (s *Server) Do(ctx context.Context, r *http.Request) (*http.Response, []byte, error) {
+	return s.do(ctx, r, false)
+}
+
+// do does not repeat a divisible request that may be too large.
+func (s *Server) do(ctx context.Context, r *http.Request, divisible bool) (*http.Response, []byte, error) {
 	for name, values := range s.header {
 		r.Header[name] = values
 	}
@@ -190,8 +198,11 @@ func (s *Server) Do(ctx context.Context, r *http.Request) (*http.Response, []byt
 			s.answered.Store(true)
 			return response, body, nil
 		}
-		if !f.temporary || retries == maxRetries {
+		if !f.temporary || f.tooLarge && divisible || retries == maxRetries || pauses.GetElapsedTime() > maxRetryTime {
 			return response, nil, f
+		}
+		if retries == 0 && s.Retrying != nil {
+			s.Retrying(f)
 		}
 		select {
 		case <-time.After(max(pauses.NextBackOff(), min(f.retryAfter, maxRetryAfter))):

@@ -164,7 +164,7 @@ func TestInterruptedImportIsReadable(t *testing.T) {
 	defer cancel()
 	cluster := twoBrokers()
 	r, err := tryImport(ctx, t, Access{URL: serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if start, _ := strconv.ParseInt(r.FormValue("start"), 10, 64); start >= minute(10) {
+		if parameter(r, "start") >= minute(10) && parameter(r, "step") == 60 {
 			cancel()
 		}
 		cluster.ServeHTTP(w, r)
