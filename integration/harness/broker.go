@@ -76,16 +76,21 @@ func (b *Broker) create(ctx context.Context) error {
 	if heap := c.options.HeapMiB; heap > 0 {
 		env["PULSAR_MEM"] = fmt.Sprintf("-Xms%[1]dm -Xmx%[1]dm -XX:MaxDirectMemorySize=%[1]dm", heap)
 	}
-	what := request(c.network, b.Name, b.IP, env, brokerScript)
+	script, files := brokerScript, map[string][]byte{}
 	if c.options.Secure != nil {
-		files, err := c.options.Secure.files(b.IP, b.Name+"."+c.network.Name)
-		if err != nil {
+		var err error
+		if files, err = c.options.Secure.files(b.IP, b.Name+"."+c.network.Name); err != nil {
 			return err
 		}
-		for path, content := range files {
-			what = append(what, tc.WithFiles(tc.ContainerFile{Reader: bytes.NewReader(content), ContainerFilePath: path,
-				FileMode: 0o644}))
-		}
+	}
+	if c.plugin != nil {
+		script, env["PULSAR_PREFIX_topicFactoryClassName"] = pluginScript+script, "SlowTopics"
+		maps.Copy(files, c.plugin)
+	}
+	what := request(c.network, b.Name, b.IP, env, script)
+	for path, content := range files {
+		what = append(what, tc.WithFiles(tc.ContainerFile{Reader: bytes.NewReader(content), ContainerFilePath: path,
+			FileMode: 0o644}))
 	}
 	container, err := tc.Run(ctx, c.image, what...)
 	b.mu.Lock()

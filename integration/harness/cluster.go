@@ -1,7 +1,7 @@
 // Package harness runs a real Pulsar cluster in containers for tests: one container with ZooKeeper and a bookie, and
 // one per broker, each with an address and a network interface of its own, which the host reaches directly (on Linux).
-// Brokers can be killed, stopped, paused, cut off, started again and added; see
-// package integration for how a test looks.
+// Brokers can be killed, stopped, paused, cut off, starved of CPU, started again and added. The bookie and ZooKeeper
+// can be frozen, the bookie made read-only, and topic loads slowed. See package integration for how a test looks.
 //
 // Helpers that take a testing.TB fail the test when they cannot do their work. A
 // Cluster may be used by several goroutines.
@@ -33,6 +33,7 @@ type Options struct {
 
 	NICs    []float64 // Gbit/s that each of the first brokers reports as its NIC speed
 	HeapMiB int       // heap and direct memory of each broker; 0 = 256
+	Faults  bool      // prepares for ReadOnlyBookie and SlowLoads
 }
 
 func (o Options) withDefaults() Options {
@@ -45,7 +46,7 @@ func (o Options) withDefaults() Options {
 func (o Options) equal(p Options) bool {
 	o, p = o.withDefaults(), p.withDefaults()
 	return o.Manager == p.Manager && o.Brokers == p.Brokers && maps.Equal(o.Conf, p.Conf) && o.Secure == p.Secure &&
-		slices.Equal(o.NICs, p.NICs) && o.HeapMiB == p.HeapMiB
+		slices.Equal(o.NICs, p.NICs) && o.HeapMiB == p.HeapMiB && o.Faults == p.Faults
 }
 
 // The limits of waiting. They only bound what hangs; nothing is expected to take that long.
@@ -69,6 +70,7 @@ type Cluster struct {
 	subnet  netip.Prefix
 	meta    *tc.DockerContainer
 	metaIP  string
+	plugin  map[string][]byte // class files for the brokers, by path
 
 	mu         sync.Mutex
 	brokers    []*Broker
@@ -106,7 +108,14 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	metaIP := address(c.subnet, metaAddress)
 	c.metaIP = metaIP.String()
 	first := address(c.subnet, brokerAddress).String()
-	c.meta, err = tc.Run(ctx, c.image, request(c.network, "meta", metaIP, metaEnv(c.metaIP, first), metaScript)...)
+	env := metaEnv(c.metaIP, first)
+	if c.options.Faults {
+		maps.Copy(env, bookieAdminEnv)
+	}
+	c.meta, err = tc.Run(ctx, c.image, request(c.network, "meta", metaIP, env, metaScript)...)
+	if err == nil && c.options.Faults {
+		c.plugin, err = c.compilePlugin(ctx)
+	}
 	if err == nil { // a broker that finds no bookie exits, so it is not enough that the metadata is there
 		err = awaitUp(ctx, c.meta, c.bookieRegistered)
 	}

@@ -109,12 +109,25 @@ func brokerEnv(conf map[string]string) map[string]string {
 
 const brokerScript = `bin/apply-config-from-env.py conf/broker.conf && exec bin/pulsar broker`
 
+const (
+	zooKeeperPIDFile = "/tmp/zookeeper.pid"
+	bookieHTTPPort   = "8000"
+)
+
+// bookieAdminEnv enables the bookie's admin API.
+var bookieAdminEnv = map[string]string{
+	"httpServerEnabled":             "true",
+	"PULSAR_PREFIX_httpServerPort":  bookieHTTPPort,
+	"PULSAR_PREFIX_httpServerClass": "org.apache.bookkeeper.http.vertx.VertxHttpServer",
+}
+
 // metaScript runs ZooKeeper, writes the metadata of the cluster and becomes the bookie. WEB and BINARY in
 // its environment are the first broker's URLs. nc may hang in spite of -w when it comes just before ZooKeeper listens.
 const metaScript = `
 bin/apply-config-from-env.py conf/zookeeper.conf conf/bookkeeper.conf || exit 1
 mkdir -p data/zookeeper
 PULSAR_MEM="-Xms32m -Xmx96m -XX:MaxDirectMemorySize=64m" bin/pulsar zookeeper &
+echo $! >` + zooKeeperPIDFile + `
 until [ "$(echo ruok | timeout 3 nc -w 1 127.0.0.1 2181 2>/dev/null)" = imok ]; do sleep 0.1; done
 bin/pulsar initialize-cluster-metadata --cluster ` + clusterName + ` --metadata-store zk:127.0.0.1:2181 \
   --configuration-metadata-store zk:127.0.0.1:2181 --web-service-url "$WEB" --broker-service-url "$BINARY" \

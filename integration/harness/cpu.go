@@ -14,22 +14,27 @@ import (
 // with its next measurement of the host. It can use the quota even if the host is busy.
 func (b *Broker) LimitCPU(t testing.TB, cores float64) {
 	t.Helper()
-	const period, unlimited = 100_000, -1 // microseconds
-	const usualShares = 1024
-	set := func(ctx context.Context, quota, shares int64) error {
-		_, err := b.cluster.docker.ContainerUpdate(ctx, b.ContainerID(),
-			client.ContainerUpdateOptions{Resources: &container.Resources{CPUPeriod: period, CPUQuota: quota,
-				CPUShares: shares}})
-		return err
-	}
-	if err := set(t.Context(), int64(cores*period), 16*usualShares); err != nil {
+	if err := b.setQuota(t.Context(), cores); err != nil {
 		t.Fatalf("limiting the CPU of %s: %v", b.Name, err)
 	}
 	t.Cleanup(func() {
-		if err := set(context.Background(), unlimited, usualShares); err != nil {
+		if err := b.setQuota(context.Background(), 0); err != nil {
 			t.Errorf("removing the CPU limit of %s: %v", b.Name, err)
 		}
 	})
+}
+
+// setQuota limits the broker's container to so many cores; 0 removes the limit.
+func (b *Broker) setQuota(ctx context.Context, cores float64) error {
+	const period, unlimited = 100_000, -1 // microseconds
+	const usualShares = 1024
+	resources := container.Resources{CPUPeriod: period, CPUQuota: unlimited, CPUShares: usualShares}
+	if cores > 0 {
+		resources.CPUQuota, resources.CPUShares = int64(cores*period), 16*usualShares
+	}
+	_, err := b.cluster.docker.ContainerUpdate(ctx, b.ContainerID(),
+		client.ContainerUpdateOptions{Resources: &resources})
+	return err
 }
 
 // BurnCPU runs another process in the broker's container that uses a fraction of one core until the test ends.

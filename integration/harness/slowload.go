@@ -1,0 +1,88 @@
+package harness
+
+import (
+	"context"
+	_ "embed"
+	"fmt"
+	"io"
+	"net/http"
+	"testing"
+	"time"
+
+	tcexec "github.com/testcontainers/testcontainers-go/exec"
+)
+
+//go:embed testdata/SlowTopics.java
+var slowTopicsSource []byte
+
+// pluginScript precedes brokerScript. Pulsar's image reads the variable, and the image built here reads the file.
+const pluginScript = `export PULSAR_EXTRA_CLASSPATH=/plugin
+[ ! -f classpath ] || grep -q :/plugin classpath || sed -i 's|$|:/plugin|' classpath
+`
+
+// compilePlugin compiles SlowTopics against the image's own jars, and returns its class files by path. It returns nil
+// if the image's Java has no compiler.
+func (c *Cluster) compilePlugin(ctx context.Context) (map[string][]byte, error) {
+	if err := c.meta.CopyToContainer(ctx, slowTopicsSource, "/tmp/SlowTopics.java", 0o644); err != nil {
+		return nil, fmt.Errorf("copying the broker plugin: %w", err)
+	}
+	code, r, err := c.meta.Exec(ctx, []string{"sh", "-c", fmt.Sprintf(
+		`java --list-modules | grep -q jdk.compiler@ || exit %d
+		java %s -m jdk.compiler/com.sun.tools.javac.Main -proc:none -nowarn -d /tmp \
+			-cp "$(ls /pulsar/lib/*.jar | tr '\n' :)" /tmp/SlowTopics.java`, exitNoJDK, smallGC)}, tcexec.Multiplexed())
+	if err != nil {
+		return nil, fmt.Errorf("compiling the broker plugin: %w", err)
+	}
+	if code == exitNoJDK {
+		return nil, nil
+	}
+	if code != 0 {
+		out, _ := io.ReadAll(r) // the exit code is the error; the output only explains it
+		return nil, fmt.Errorf("compiling the broker plugin: exit code %d\n%s", code, out)
+	}
+	classes := map[string][]byte{}
+	for _, name := range []string{"SlowTopics.class", "SlowTopics$1.class"} {
+		file, err := c.meta.CopyFileFromContainer(ctx, "/tmp/"+name)
+		if err != nil {
+			return nil, fmt.Errorf("reading %s: %w", name, err)
+		}
+		classes["/plugin/"+name], err = io.ReadAll(file)
+		if file.Close(); err != nil {
+			return nil, fmt.Errorf("reading %s: %w", name, err)
+		}
+	}
+	return classes, nil
+}
+
+// CanSlowLoads reports whether the brokers have the plugin that SlowLoads needs.
+func (c *Cluster) CanSlowLoads() bool { return c.plugin != nil }
+
+// SlowLoads makes every topic of a namespace take d longer to load, on any broker, until undo is called or the test
+// ends. Loaded topics are unaffected. Pulsar gives up a load after a minute. It needs Options.Faults.
+func (c *Cluster) SlowLoads(t testing.TB, ns string, d time.Duration) (undo func()) {
+	t.Helper()
+	c.needFaults(t)
+	if !c.CanSlowLoads() {
+		t.Skip("slow topic loads need a broker plugin, and the image's Java has no compiler")
+	}
+	set := func(ctx context.Context, millis int64) error {
+		path, want := "/admin/v2/namespaces/"+ns, fmt.Sprint(millis)
+		return poll(ctx, registryLimit, func(ctx context.Context) error {
+			if err := c.Do(ctx, http.MethodPut, path+"/property/loadMillis/"+want, nil); err != nil {
+				return err
+			}
+			for _, b := range c.Live() { // this also fills the cache that the plugin reads
+				var properties map[string]string
+				if err := b.Get(ctx, path+"/properties", &properties); err != nil {
+					return err
+				}
+				if got := properties["loadMillis"]; got != want {
+					return fmt.Errorf("%s has loadMillis=%q", b.Name, got)
+				}
+			}
+			return nil
+		})
+	}
+	return c.inject(t, "slow topic loads in "+ns, func(ctx context.Context) error { return set(ctx, d.Milliseconds()) },
+		func(ctx context.Context) error { return set(ctx, 0) })
+}
