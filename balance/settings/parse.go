@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // setField parses text into the field of a key. On an error the field is unchanged and the error says what would be
@@ -116,9 +118,9 @@ func parseDouble(text string, k Key) (float64, error) {
 }
 
 func parseDuration(text string, k Key) (time.Duration, error) {
-	d, err := time.ParseDuration(text)
+	d, err := units.ParseDuration(text)
 	if err != nil {
-		return 0, fmt.Errorf("it must be a duration%s in ms, s, m or h, such as 30s or 5m", k.rangeText())
+		return 0, fmt.Errorf("it must be a duration%s in ms, s, m, h or d, such as 30s or 5m", k.rangeText())
 	}
 	least, most := bounds(k.Range, time.ParseDuration, math.MinInt64, math.MaxInt64)
 	if d < least || d > most {

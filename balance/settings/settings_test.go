@@ -192,7 +192,7 @@ func TestSetBadInput(t *testing.T) {
 	for _, c := range []struct{ key, text, want string }{
 		{"ballastMode", "obey", `ballastMode is "obey": it must be one of observe, advise, govern`},
 		{"ballastCycleInterval", "60",
-			`ballastCycleInterval is "60": it must be a duration of at least 1s in ms, s, m or h, such as 30s or 5m`},
+			`ballastCycleInterval is "60": it must be a duration of at least 1s in ms, s, m, h or d, such as 30s or 5m`},
 		{"ballastCycleInterval", "10ms", `ballastCycleInterval is "10ms": it must be a duration of at least 1s`},
 		{"ballastModes", "govern", `unknown key "ballastModes": did you mean ballastMode?`},
 		{"loadBalancerEnabled", "true", `key "loadBalancerEnabled" belongs elsewhere: it is a key of broker.conf`},

@@ -15,6 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/ui/logtext"
 	"github.com/ballast-lb/ballast/internal/ui/opstext"
+	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -80,7 +81,7 @@ func (o logOptions) check(now time.Time) (since int64, kinds []engine.Kind, err 
 	if o.since == "" {
 		return 0, kinds, nil
 	}
-	if age, err := time.ParseDuration(o.since); err == nil && age >= 0 {
+	if age, err := units.ParseDuration(o.since); err == nil && age >= 0 {
 		return now.Add(-age).UnixMilli(), kinds, nil
 	}
 	at, err := time.Parse(time.RFC3339, o.since)

@@ -109,6 +109,7 @@ bundles do a dry run unless you pass --execute. "ballast run --mode govern" bala
 	addCommands(root, a)
 	addHelp(root)
 	addDeprecatedFlags(root)
+	acceptDays(root)
 	a.complete(root)
 	return root
 }

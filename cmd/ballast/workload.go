@@ -102,10 +102,10 @@ func (a *app) playWorkload(ctx context.Context, path string, o workloadOptions) 
 func describeWorkload(w *workload.Workload) string {
 	const listed = 10
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s of traffic on %s with %s.\nPeak: %s msg/s, %s. Total: %s MB.\nTemporary namespaces:\n",
+	fmt.Fprintf(&b, "%s of traffic on %s with %s.\nPeak: %s msg/s, %s. Total: %s.\nTemporary namespaces:\n",
 		units.Duration(time.Duration(w.Seconds*float64(time.Second))), units.Count(w.Topics, "topic"),
 		units.Count(w.Consumers, "subscription"), units.Digits(w.PeakMessages), units.Rate(w.PeakBytes),
-		units.Digits(w.Bytes/1e6))
+		units.Bytes(w.Bytes))
 	for _, ns := range w.Namespaces[:min(listed, len(w.Namespaces))] {
 		fmt.Fprintf(&b, "  %s: %s, %s\n", ns.Name, units.Count(ns.Bundles, "bundle"), units.Count(ns.Topics, "topic"))
 	}

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // fields maps each key of a YAML mapping to the function that reads its value.
@@ -117,7 +119,7 @@ func number[T int | float64](target *T, least, most int) func(*yaml.Node) error 
 
 func duration(target *time.Duration, least time.Duration) func(*yaml.Node) error {
 	return func(n *yaml.Node) (err error) {
-		if *target, err = time.ParseDuration(n.Value); err != nil || *target < least || *target > maxDuration {
+		if *target, err = units.ParseDuration(n.Value); err != nil || *target < least || *target > maxDuration {
 			return fmt.Errorf("it must be a duration such as 90s or 1h30m, from %v to %.0fh", least, maxDuration.Hours())
 		}
 		return nil

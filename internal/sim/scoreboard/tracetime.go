@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // axis is a regular grid. Its times count from any origin.
@@ -130,7 +132,7 @@ func parseTime(cell string, dayFirst bool) (at time.Duration, ok bool) {
 		}
 		return unixTime(x), true
 	}
-	if d, err := time.ParseDuration(cell); err == nil && cell != "0" {
+	if d, err := units.ParseDuration(cell); err == nil && cell != "0" {
 		return d, d >= 0
 	}
 	parse := func(text string, layouts ...[]string) (time.Time, bool) {
