@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
@@ -83,12 +84,17 @@ func (a *app) explain(ctx context.Context, subject string, f logtext.Filter, out
 	for _, r := range all {
 		records = append(records, r.Record)
 	}
+	lines := logtext.Explain(records, f)
 	if !slices.ContainsFunc(records, f.Always().Match) {
 		if err := a.exists(ctx, s, f, records); err != nil {
 			return err
 		}
+		if f.Bundle != "" {
+			owner, err := s.Admin.OwnerOf(ctx, f.Bundle)
+			why := policy.Unmanaged(event.NamespaceOf(f.Bundle), s.Settings.Settings.LoadBalancerSheddingExcludedNamespaces)
+			lines = append(logtext.Unmoved(records, f.Bundle, owner, err, why), lines...)
+		}
 	}
-	lines := logtext.Explain(records, f)
 	if output != "table" {
 		return a.encode(output, explained{subject, lines})
 	}
