@@ -175,6 +175,10 @@ func (s *server) brokers(mux *http.ServeMux) {
 			return out, err
 		},
 	)
+	get("broker-stats/mbeans", func(ctx context.Context, _ *http.Request, id string) (any, error) {
+		used, err := s.e.ProcessCPU(ctx, id)
+		return []any{map[string]any{"metrics": map[string]any{"ProcessCpuTime": max(used, 1)}}}, err
+	})
 	get("broker-stats/load-report", func(ctx context.Context, _ *http.Request, id string) (any, error) {
 		report, err := s.e.LoadReport(ctx, id)
 		if report.Simple != nil {
