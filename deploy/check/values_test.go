@@ -46,7 +46,7 @@ func TestValuesBecomeSettings(t *testing.T) {
 }
 
 func TestImageTags(t *testing.T) {
-	for tag, want := range map[string]string{`2651500`: "2651500", `7`: "7", `1.5`: "1.5", `"1.10"`: "1.10",
+	for tag, want := range map[string]string{`2651500`: "2651500", `7`: "7", `"1.10"`: "1.10",
 		`"1234e56"`: "1234e56", `123456789012`: "123456789012", `v1`: "v1"} {
 		pod := as[appsv1.Deployment](t, render(t, "ballast", "images: {ballast: {tag: "+tag+"}}")).Spec.Template.Spec
 		if got := pod.Containers[0].Image; got != "ballast:"+want {
@@ -64,6 +64,8 @@ func TestBadValuesAreRejected(t *testing.T) {
 		`ballast: {autoDrain: {enabled: "false"}}`:                       "boolean",
 		`ballast: {configData: {nested: {a: b}}}`:                        "nested",
 		`images: {ballast: {tag: 1234e56}}`:                              "put the tag in quotes",
+		`images: {ballast: {tag: 1.10}}`:                                 "put the tag in quotes",
+		`images: {ballast: {tag: 1.0}}`:                                  "put the tag in quotes",
 		`ballast: {rollout: {maxReplicas: 0}}`:                           "maxReplicas",
 	} {
 		if _, err := templates(t, load(t), "ballast", values); err == nil || !strings.Contains(err.Error(), want) {

@@ -48,11 +48,12 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 http{{ if $https }}s{{ end }}
 {{- end }}
 
-{{/* The image tag. YAML turns an unquoted one into a number, which keeps at most 15 digits. */}}
+{{/* The image tag. YAML turns an unquoted one into a number, which keeps at most 15 digits and no trailing zeros after
+the point: 1.10 becomes 1.1, and 1.0 becomes 1. */}}
 {{- define "ballast.tag" -}}
 {{- $tag := .Values.images.ballast.tag | default .Chart.AppVersion }}
 {{- $text := include "ballast.text" (list $tag) }}
-{{- if and (kindIs "float64" $tag) (not (regexMatch "^[0-9.]{1,15}$" $text)) }}
+{{- if and (kindIs "float64" $tag) (or (eq $text "1") (not (regexMatch "^[0-9]{1,15}$" $text))) }}
 {{- fail (printf "images.ballast.tag was read as the number %s: put the tag in quotes" $text) }}
 {{- end }}
 {{- $text }}
