@@ -45,6 +45,8 @@ for platform in ${PLATFORMS:-linux/amd64 linux/arm64 darwin/amd64 darwin/arm64};
   cp -R "$stage/ballast" "$stage/$name/deploy/chart"
   cp -R deploy/kubernetes deploy/monitoring deploy/systemd "$stage/$name/deploy" # where the manual links to them
   rm -rf "$stage/$name"/docs/testdata "$stage/$name"/docs/*.go
+  mkdir "$stage/$name/docs/testdata"
+  cp -R docs/testdata/strategies "$stage/$name/docs/testdata"
   for file in $linked; do
     mkdir -p "$stage/$name/$(dirname "$file")"
     cp "$file" "$stage/$name/$file"
