@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
@@ -121,7 +122,8 @@ func (p *planner) quietBundle(c *counted, from, to int32) int32 {
 	background := p.scale.LoadAt(int(from), loadmodel.Traffic{})
 	for _, b := range p.served[from] {
 		n, t := float64(c.bundles[b]), p.traffic(p.forecast.cost, b)
-		if n <= largest || p.exclusive[b] || p.active[from] && p.scale.LoadAt(int(from), t)-background > n*quiet {
+		if n <= largest || p.costOf(b) > balance.CostOrdinary ||
+			p.active[from] && p.scale.LoadAt(int(from), t)-background > n*quiet {
 			continue
 		}
 		if p.noQuiet[from] = false; !p.keepsCounts(c, b, from, to) || !p.allows(b, from, to) {

@@ -1,27 +1,33 @@
 package hindsight
 
+import "github.com/ballast-lb/ballast/balance"
+
 // exchange relieves brokers that are due and that no single move helps: a bundle goes, a smaller one comes back. It
 // says whether there was one.
 func (p *planner) exchange() (some bool) {
 	for i := range p.brokers {
 		for p.due[i] && p.gives[i] && p.excess[i]-p.noise[i] > max(swapExcess, p.aim(i)) {
-			out, back, ok := p.swap(int32(i))
-			if !ok {
+			if !p.cheapestFirst(p.worthForBalance(int32(i)), func(upTo balance.CostLevel) bool {
+				out, back, ok := p.swap(int32(i), upTo)
+				if ok {
+					p.doTogether(out, back)
+				}
+				return ok
+			}) {
 				break
 			}
-			p.doTogether(out, back)
 			some = true
 		}
 	}
 	return some
 }
 
-// swap is the best exchange of a broker.
-func (p *planner) swap(from int32) (out, back move, ok bool) {
+// swap is the best exchange of a broker among the bundles up to a level of cost.
+func (p *planner) swap(from int32, upTo balance.CostLevel) (out, back move, ok bool) {
 	excess, score := p.excess[from], 0.0
 	for _, j := range p.destinations(from, none) {
 		for _, b := range p.served[from] {
-			if p.active[j] && !p.gives[j] || !p.allows(b, from, j) {
+			if p.active[j] && !p.gives[j] || p.costOf(b) > upTo || !p.allows(b, from, j) {
 				continue
 			}
 			big := p.of(b, from)
@@ -30,7 +36,7 @@ func (p *planner) swap(from int32) (out, back move, ok bool) {
 				continue
 			}
 			for _, s := range p.served[j] {
-				if !p.allows(s, j, from) || p.affinity.related(b, s) {
+				if p.costOf(s) > upTo || !p.allows(s, j, from) || p.affinity.related(b, s) {
 					continue
 				}
 				small := p.of(s, j)
@@ -74,13 +80,14 @@ func (p *planner) fill() {
 		if p.level[i] >= idle || p.closed[i] {
 			continue
 		}
-		for p.level[i] < filled && p.draw(int32(i)) {
+		draw := func(upTo balance.CostLevel) bool { return p.draw(int32(i), upTo) }
+		for p.level[i] < filled && p.cheapestFirst(balance.CostHigh, draw) {
 		}
 	}
 }
 
 // draw moves one bundle to a broker, from the fullest that has a fitting one. It has the most load for its topics.
-func (p *planner) draw(to int32) bool {
+func (p *planner) draw(to int32, upTo balance.CostLevel) bool {
 	tree := p.byLoad[p.pools.group[to]]
 	for k := range min(receivers, tree.Len()) {
 		r, _ := tree.GetAt(tree.Len() - 1 - k)
@@ -90,7 +97,7 @@ func (p *planner) draw(to int32) bool {
 		}
 		score, best := 0.0, int32(-1)
 		for _, b := range p.served[from] {
-			if !p.gives[from] || !p.allows(b, from, to) {
+			if !p.gives[from] || p.costOf(b) > upTo || !p.allows(b, from, to) {
 				continue
 			}
 			c := p.of(b, from)

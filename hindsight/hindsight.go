@@ -140,11 +140,13 @@ func (c *cycle) plan(trace *plan.Trace) []plan.Decision {
 	decisions := p.decisions(c.snap, had)
 	if st.Open = len(decisions); st.Open > 0 {
 		p.others(trace)
+		p.explainCosts(c.snap, none, trace)
 		if skewed || crowded {
 			st.Progress = c.snap.Now
 		}
 	} else if c.skew.lasting {
 		p.explainAntiAffinity(int32(c.top), trace)
+		p.explainCosts(c.snap, int32(c.top), trace)
 	}
 	return decisions
 }
@@ -186,7 +188,7 @@ func (c *cycle) rebalance(p *planner, resume, quiet bool) {
 		p.due = slices.Repeat([]bool{true}, len(c.brokers))
 	}
 	tolerance := c.tolerance(c.projection)
-	p.gives, p.slack = p.giving(quiet), c.skew.volatility/2
+	p.gives, p.slack, p.tolerance = p.giving(quiet), c.skew.volatility/2, tolerance
 	p.price = skewPrice * tolerance / max(c.Rules.Tolerance, goal)
 	p.relieve()
 	if (c.topExcess > finishing*tolerance || resume) && p.exchange() {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 )
 
@@ -75,11 +76,11 @@ func (p *planner) shedRisk(brokers []int32) {
 	}
 }
 
-// reliefAmong is bestRelief among the bundles with, or those without, an exclusive producer.
-func (p *planner) reliefAmong(from int32, price float64, mayClaim, exclusive bool) (best move, ok bool) {
+// reliefAmong is bestRelief among the bundles of one level of cost.
+func (p *planner) reliefAmong(from int32, price float64, mayClaim bool, level balance.CostLevel) (best move, ok bool) {
 	for _, b := range p.served[from] {
 		topics := float64(p.topics[b] + 1)
-		if p.risk[from]/topics <= price || p.exclusive[b] != exclusive || b == p.pinned {
+		if p.risk[from]/topics <= price || p.costOf(b) != level || b == p.pinned {
 			continue
 		}
 		removed := p.risk[from] - p.riskWith(from, none, b)

@@ -17,8 +17,8 @@ type planner struct {
 	affinity *antiAffinity
 	moves    []move
 
-	exclusive map[int32]bool // bundles with an exclusive producer
-	pinned    int32          // the bundle for which room is being made, or none
+	costs  map[int]balance.CostLevel // by bundle, where a move costs more than a reconnect
+	pinned int32                     // the bundle for which room is being made, or none
 
 	byLoad          []*btree.BTreeG[rankedBroker] // by pool, the least loaded first
 	topicsPerBroker []float64                     // by pool: mean of activeTopics
@@ -34,6 +34,7 @@ type planner struct {
 	due, gives []bool        // by broker: it triggered the stage; it may shed
 	ranked     [][]candidate // by broker: served, in the same order, once that is sorted
 	price      float64       // see skewPrice
+	tolerance  float64       // skew that triggers the stage
 	slack      float64       // skew too small to remove, given the volatility
 	leveling   bool          // the fair share is out of reach, so passing skew to a less loaded broker counts as a gain
 	queue      queue
@@ -64,7 +65,7 @@ func newPlanner(a *projection, snap *balance.Snapshot) *planner {
 	n, bundles := len(a.brokers), len(a.names)
 	p := &planner{projection: a, affinity: newAntiAffinity(snap, a.pools.antiAffinity, a.owner),
 		served: make([][]int32, n), turn: make([]int32, n), ranked: make([][]candidate, n),
-		activeTopics: make([]float64, n), exclusive: exclusiveBundles(snap), pinned: none,
+		activeTopics: make([]float64, n), costs: snap.CostLevels(), pinned: none,
 		series: make([]int32, bundles), onWay: make([]int32, bundles)}
 	p.findMovable(snap)
 	for _, members := range a.pools.members {

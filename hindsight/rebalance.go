@@ -4,6 +4,8 @@ import (
 	"container/heap"
 	"math"
 	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
 )
 
 // option is the best move of a broker, and what it was found from.
@@ -96,6 +98,7 @@ type candidate struct {
 	size           float64 // its load on its broker
 	bundle, topics int32
 	series         int32 // see planner.series
+	cost           balance.CostLevel
 }
 
 // order sorts a broker's bundles by load per topic, the highest first. Ties keep their order.
@@ -106,7 +109,7 @@ func (p *planner) order(broker int32) {
 	served := p.served[broker]
 	p.keys, p.list = p.keys[:0], p.list[:0]
 	for _, b := range served { // a loop of its own, so that the cache misses overlap
-		p.list = append(p.list, candidate{bundle: b, topics: p.charged(b), series: p.series[b]})
+		p.list = append(p.list, candidate{bundle: b, topics: p.charged(b), series: p.series[b], cost: p.costOf(b)})
 	}
 	for at := range p.list {
 		c, rank := &p.list[at], int64(math.MaxInt32)
@@ -125,9 +128,18 @@ func (p *planner) order(broker int32) {
 	p.ranked[broker] = ranked
 }
 
-// best is the best move away from a broker. Of bundles that spare as much for their topics it is the smallest one: what
-// a broker gives beyond what it has too much of fills others for nothing.
-func (p *planner) best(from int32) (option, bool) {
+// best is the best move away from a broker. It takes a costly bundle only if no ordinary one helps.
+func (p *planner) best(from int32) (found option, ok bool) {
+	p.cheapestFirst(p.worthForBalance(from), func(upTo balance.CostLevel) bool {
+		found, ok = p.bestAmong(from, upTo)
+		return ok
+	})
+	return found, ok
+}
+
+// bestAmong is best among the bundles up to a level of cost. Of those that spare as much for their topics it is the
+// smallest one: what a broker gives beyond what it has too much of fills others for nothing.
+func (p *planner) bestAmong(from int32, upTo balance.CostLevel) (option, bool) {
 	p.order(from)
 	excess, smallest := p.excess[from], 0.0
 	found, least := option{}, 0.0
@@ -142,7 +154,7 @@ func (p *planner) best(from int32) (option, bool) {
 		if size/topics*tie < max(found.score, least) {
 			break // a move spares no more than the bundle's load, and the others have less
 		}
-		if size < dust*p.level[from] || excess/topics*tie < max(found.score, least) {
+		if x.cost > upTo || size < dust*p.level[from] || excess/topics*tie < max(found.score, least) {
 			continue
 		}
 		c := p.seriesAt(x.series)

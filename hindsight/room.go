@@ -3,6 +3,8 @@ package hindsight
 import (
 	"cmp"
 	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
 )
 
 // makeRoom relieves an overloaded broker whose bundles fit nowhere: one goes anyway, and its destination passes smaller
@@ -36,7 +38,7 @@ func (p *planner) makeRoom(from int32, price float64) bool {
 func (p *planner) tryRoom(large move, price float64) (moves []move, gain float64) {
 	removed, topics := 0.0, 0.0
 	p.pinned = large.bundle
-	for m, ok := large, true; ok; m, ok = p.reliefAmong(large.to, price, true, false) {
+	for m, ok := large, true; ok; m, ok = p.reliefAmong(large.to, price, true, balance.CostOrdinary) {
 		before := p.risk[m.from] + p.risk[m.to]
 		p.shift(m)
 		removed, topics = removed+before-p.risk[m.from]-p.risk[m.to], topics+float64(p.charged(m.bundle)+1)

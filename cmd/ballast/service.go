@@ -26,7 +26,12 @@ func (s *session) service(views source.View, mode engine.Mode) (*leader.Service,
 	service := s.Service(views, o)
 	service.Metrics = s.metrics
 	overloads := overloadLog{}
-	service.Planned = func(cy *engine.Cycle) { s.logPlan(cy, overloads) }
+	planned := service.Planned
+	service.Planned = func(cy *engine.Cycle) {
+		if s.logPlan(cy, overloads); planned != nil {
+			planned(cy)
+		}
+	}
 	service.Ended, service.Unwatched = s.hub.Ended, s.hub.Unwatched
 	service.TakeOvers, service.TakeOver = s.TakeOvers(leader.Locked(s.Admin, service.Lock)), own.BallastTakeOver
 	service.Retention, service.Leave = engine.DefaultRetention, leaveTimeout
@@ -84,6 +89,9 @@ func (s *session) logPlan(cy *engine.Cycle, overloads overloadLog) {
 	for _, d := range cy.Plan.Decisions {
 		info("planned", "cycle", cy.N, "action", d.Action, "bundle", d.Bundle, "from", d.Source, "to", d.Destination,
 			"why", d.Why.Readable())
+	}
+	for _, l := range engine.Warnings(cy.Verdict.Run, nil) {
+		warn("client impact", "cycle", cy.N, "bundle", l.Bundle, "code", l.Why.Code, "why", l.Why.Readable())
 	}
 	for _, r := range cy.Verdict.Refused {
 		info("blocked", "cycle", cy.N, "bundle", r.Decision.Bundle, "code", r.Why.Code, "why", r.Why.Readable())

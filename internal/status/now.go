@@ -44,10 +44,11 @@ type Now struct {
 
 	Recommended *Recommended `json:"recommended,omitempty"`
 
-	Plan      []Group   `json:"plan,omitempty"`    // moves that are planned or in flight
-	Sources   []Source  `json:"sources,omitempty"` // their totals by source, which are exact when Plan is shortened
-	Splits    []Split   `json:"splits,omitempty"`  // splits that are planned or in flight
-	Takes     int64     `json:"takes,omitempty"`   // their estimated duration
+	Plan      []Group   `json:"plan,omitempty"`     // moves that are planned or in flight
+	Sources   []Source  `json:"sources,omitempty"`  // their totals by source, which are exact when Plan is shortened
+	Splits    []Split   `json:"splits,omitempty"`   // splits that are planned or in flight
+	Warnings  []Finding `json:"warnings,omitempty"` // what they cost their clients beyond a reconnect
+	Takes     int64     `json:"takes,omitempty"`    // their estimated duration
 	Pause     *Pause    `json:"pause,omitempty"`
 	Review    string    `json:"review,omitempty"`    // ID of the plan that is awaiting approval
 	Entries   []Entry   `json:"entries,omitempty"`   // recent decisions, newest first

@@ -86,6 +86,18 @@ func splits(decisions []plan.Decision, names brokername.Names) (out []Split) {
 	return out
 }
 
+// warnings returns the first warning of each kind among decisions, and counts the others.
+func warnings(decisions []plan.Decision, names brokername.Names) (out []Finding) {
+	for _, l := range engine.Warnings(decisions, nil) {
+		if i := slices.IndexFunc(out, func(f Finding) bool { return f.Code == l.Why.Code }); i >= 0 {
+			out[i].More++
+		} else {
+			out = append(out, Finding{Code: l.Why.Code, About: l.Bundle, Text: names.In(l.Why.Readable())})
+		}
+	}
+	return out
+}
+
 // Groups sums up moves by source and destination, highest traffic first. Splits are left out.
 func Groups(moves []plan.Decision, names brokername.Names) []Group {
 	at := map[[2]string]int{}

@@ -39,7 +39,7 @@ func (n *Now) Update(cy *engine.Cycle, l *Load) {
 	}
 	groups := Groups(l.pending, l.names)
 	n.Plan, n.Sources, n.Splits = largest(groups), sources(groups), splits(l.pending, l.names)
-	n.Overloaded = l.Overloads()
+	n.Overloaded, n.Warnings = l.Overloads(), warnings(l.pending, l.names)
 	n.State, n.Verdict, n.Detail = n.describe(cy, l, l.pending)
 	if n.State == "silent" && n.catchingUp(cy, l) {
 		n.State, n.Verdict = "waiting", "This standby is waiting for the brokers' next load reports."
@@ -132,8 +132,11 @@ func (n *Now) describe(cy *engine.Cycle, l *Load, pending []plan.Decision) (stat
 	case l.Balance == Unknown:
 		return "blind", l.Verdict(), "Run ballast doctor for details."
 	case cy.Mode == engine.Govern && len(pending) > 0:
-		return "moving", l.Verdict() + " " + units.Count(len(pending), "bundle") + " in flight.",
-			"Clients of moved topics reconnect once. No action is needed."
+		detail = "Clients of moved topics reconnect once. No action is needed."
+		if len(n.Warnings) > 0 {
+			detail = "Some moves cost their clients more than a reconnect: see the plan's warnings."
+		}
+		return "moving", l.Verdict() + " " + units.Count(len(pending), "bundle") + " in flight.", detail
 	case l.Balance == Imbalanced:
 		return "uneven", l.Verdict(), n.nextStep(cy, l, pending)
 	case l.Balance == Overloaded:

@@ -122,10 +122,15 @@ func Of(in Input) Plan {
 			out.Decisions = append(out.Decisions, p.decision(d))
 		}
 	}
-	// System bundles hold Ballast's own topics, and a failing bundle must not delay the rest.
+	// System bundles hold Ballast's own topics, and a failing bundle must not delay the rest. Costly bundles go late, so
+	// that a drain which is cancelled has cost its clients little.
+	costs := map[string]balance.CostLevel{}
+	for _, d := range out.Decisions {
+		costs[d.Bundle] = balance.LevelOf(snap.CostsOf(d.Bundle))
+	}
 	slices.SortStableFunc(out.Decisions, func(a, b plan.Decision) int {
 		return cmp.Or(compareBool(event.IsSystem(a.Bundle), event.IsSystem(b.Bundle)),
-			compareBool(in.Failures[a.Bundle] > 0, in.Failures[b.Bundle] > 0))
+			compareBool(in.Failures[a.Bundle] > 0, in.Failures[b.Bundle] > 0), cmp.Compare(costs[a.Bundle], costs[b.Bundle]))
 	})
 	slices.SortFunc(out.Waiting, func(a, b plan.LeftOut) int { return cmp.Compare(a.Bundle, b.Bundle) })
 	for _, i := range open {

@@ -11,8 +11,10 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
+// SlowLoad is the load time from which a bundle is costly to move.
+const SlowLoad = 15 * time.Second
+
 const (
-	slowLoad       = 15 * time.Second   // from this load time on, a bundle is expensive to move
 	slowLoadMemory = 7 * 24 * time.Hour // unless a later move shows that it has become fast
 	maxCosts       = 512 << 10          // bytes of the account in a checkpoint
 	maxWarnings    = 3                  // of each kind in one decision
@@ -40,19 +42,32 @@ func (e *Engine) withCosts(look *cluster.Look) *cluster.Look {
 	return &out
 }
 
-// noteLoads takes in the load times of an outcome at a time in Unix ms. A fast load shows that the earlier slow ones
-// were not the bundle's fault, or that their cause is gone.
-func (s *State) noteLoads(out *Outcome, at int64) {
+// CostsAfter returns the account after a record of the decision log.
+func CostsAfter(costs balance.MoveCosts, r *Record) balance.MoveCosts {
+	switch {
+	case r.State != nil && r.State.Costs != nil:
+		return r.State.Costs
+	case r.Outcome != nil:
+		costs, _ = costs.With(r.Outcome.Costs...)
+		return withLoads(costs, r.Outcome, r.At)
+	}
+	return costs
+}
+
+// withLoads adds the load times of an outcome at a time in Unix ms. A fast load shows that the earlier slow ones were
+// not the bundle's fault, or that their cause is gone.
+func withLoads(costs balance.MoveCosts, out *Outcome, at int64) balance.MoveCosts {
 	bundle := out.Decision.Bundle
 	for i, l := range out.Loads {
 		switch served := i == len(out.Loads)-1 && !out.Unserved; {
-		case l.Millis >= slowLoad.Milliseconds():
-			s.Costs, _ = s.Costs.With(balance.MoveCost{Kind: balance.CostSlowLoad, Scope: bundle, Broker: l.Broker,
+		case l.Millis >= SlowLoad.Milliseconds():
+			costs, _ = costs.With(balance.MoveCost{Kind: balance.CostSlowLoad, Scope: bundle, Broker: l.Broker,
 				Millis: l.Millis, At: at + int64(i), Until: at + slowLoadMemory.Milliseconds()})
 		case served:
-			s.Costs = withoutSlowLoads(s.Costs, bundle)
+			costs = withoutSlowLoads(costs, bundle)
 		}
 	}
+	return costs
 }
 
 // withoutSlowLoads forgets that a bundle was slow. What it inherited in a split still applies to the other parts.
@@ -84,18 +99,43 @@ func remainder(bundle, part string) (names []string) {
 	return names
 }
 
-// warn adds to each decision that disconnects clients what it is known to cost them.
-func warn(snap *balance.Snapshot, decisions []plan.Decision) {
+// Warn adds to each decision that disconnects clients what it is known to cost them.
+func Warn(snap *balance.Snapshot, decisions []plan.Decision) {
 	for i := range decisions {
 		d := &decisions[i]
 		if d.Warnings = nil; d.Action != plan.Split || d.UnloadAfter {
-			d.Warnings = Warnings(snap.CostsOf(d.Bundle))
+			d.Warnings = DescribeCosts(snap.CostsOf(d.Bundle))
 		}
 	}
 }
 
-// Warnings describes the costs of one bundle, which are ordered by age: a few of each kind, and the last load time.
-func Warnings(costs []balance.MoveCost) (warnings []plan.Reason) {
+// Warnings lists the warnings of decisions, except those that a reader has already been told. One about a namespace
+// appears once.
+func Warnings(decisions []plan.Decision, told []plan.LeftOut) (warnings []plan.LeftOut) {
+	wide := balance.MoveCost{Kind: balance.CostTransactions}.Reason().Code
+	type subject struct{ code, name string }
+	subjectOf := func(bundle string, why plan.Reason) subject {
+		if why.Code == wide {
+			return subject{why.Code, event.NamespaceOf(bundle)}
+		}
+		return subject{why.Code, bundle}
+	}
+	known := map[subject]bool{}
+	for _, l := range told {
+		known[subjectOf(l.Bundle, l.Why)] = true
+	}
+	for _, d := range decisions {
+		for _, why := range d.Warnings {
+			if s := subjectOf(d.Bundle, why); !known[s] {
+				warnings, known[s] = append(warnings, plan.LeftOut{Bundle: d.Bundle, Why: why}), why.Code == wide
+			}
+		}
+	}
+	return warnings
+}
+
+// DescribeCosts describes the costs of a bundle, which are ordered by age: a few of each kind, and the last load time.
+func DescribeCosts(costs []balance.MoveCost) (warnings []plan.Reason) {
 	listed := map[balance.CostKind]int{balance.CostSlowLoad: maxWarnings - 1}
 	for _, c := range costs {
 		why := c.Reason()
@@ -125,3 +165,7 @@ func boundedCosts(costs balance.MoveCosts) balance.MoveCosts {
 	}
 	return costs
 }
+
+var warn = Warn
+
+func (s *State) noteLoads(out *Outcome, at int64) { s.Costs = withLoads(s.Costs, out, at) }

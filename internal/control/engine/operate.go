@@ -162,7 +162,7 @@ func (e *Engine) move(k Command, x Looked) (string, error) {
 		args.Decisions[i].PulsarReason = plan.Admin
 	}
 	snap := x.Look.Snapshot
-	warn(snap, args.Decisions)
+	Warn(snap, args.Decisions)
 	v := e.holdBack(e.state.CheckManual(snap, args.Decisions))
 	if len(v.Run) == 0 {
 		if len(v.Refused) == 0 {

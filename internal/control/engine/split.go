@@ -56,6 +56,9 @@ func (e *Engine) split(p *planning) {
 		return
 	}
 	moves, splits := p.Plan.Decisions, slices.Clone(made.Decisions)
+	for i := range splits { // the parts of a costly bundle stay until the strategy has a reason to move one
+		splits[i].UnloadAfter = splits[i].UnloadAfter && len(snap.CostsOf(splits[i].Bundle)) == 0
+	}
 	p.Plan.Outcome = AndSplits.Because(plan.N("splits", len(splits)), plan.S("why", made.Outcome.String()),
 		plan.N("moves", len(moves)), plan.S("outcome", cmp.Or(p.Plan.Outcome.String(), "no details")))
 	p.Plan.Counts = append(slices.Clip(p.Plan.Counts), made.Counts...)

@@ -192,6 +192,7 @@ var rules = [...]struct {
 	{(*check).destination, ScopeCycle},
 	{(*check).policy, ScopeBundle},
 	{(*check).futile, ScopeBundle},
+	{(*check).slowToLoad, ScopeBundle},
 	{(*check).stop, ScopeCycle},
 	{unlessSplitForBalance((*check).bundleCooldown), ScopeBundle},
 	{(*check).brokerCooldown, ScopeCycle},

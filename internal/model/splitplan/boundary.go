@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
@@ -86,6 +87,7 @@ func (s *search) profile(bundle int, topics *Topics) (profile, bool) {
 func (s *search) bestOption(from int, profiles []profile) (best option) {
 	for _, p := range profiles {
 		to := s.destination(from, p.bundle)
+		costs := s.snap.CostsOf(s.snap.Bundles[p.bundle].Name)
 		var lower loadmodel.Traffic
 		for at := 1; at < len(p.topics) && to >= 0; at++ {
 			lower = lower.Plus(p.scaled(loadmodel.TrafficOf(&p.topics[at-1].Stats)))
@@ -93,13 +95,38 @@ func (s *search) bestOption(from int, profiles []profile) (best option) {
 				continue // no boundary lies strictly between them
 			}
 			for side, t := range [...]loadmodel.Traffic{lower, s.load.Bundle(p.bundle).Minus(lower)} {
-				if score := s.score(from, to, t); score > best.score+1e-9 {
-					best = option{profile: p, at: at, to: to, upper: side == 1, moving: t, score: score}
+				o := option{profile: p, at: at, to: to, upper: side == 1, moving: t, score: s.score(from, to, t)}
+				if o.score > best.score && s.costly(&o, costs) {
+					o.score /= costlyPrice
+				}
+				if o.score > best.score+1e-9 {
+					best = o
 				}
 			}
 		}
 	}
 	return best
+}
+
+// ranges returns the option's boundary, and the parts that move and stay.
+func (o *option) ranges() (boundary uint32, moves, stays split.Range) {
+	below, above := o.topics[o.at-1].Hash, o.topics[o.at].Hash
+	boundary = below + (above-below)/2
+	moves, stays = split.Range{Lower: o.keys.Lower, Upper: boundary}, split.Range{Lower: boundary, Upper: o.keys.Upper}
+	if o.upper {
+		return boundary, stays, moves
+	}
+	return boundary, moves, stays
+}
+
+// costly reports whether any cost of a bundle would move with an option's part.
+func (s *search) costly(o *option, costs []balance.MoveCost) bool {
+	if len(costs) == 0 {
+		return false
+	}
+	_, moves, _ := o.ranges()
+	part := s.snap.Bundles[o.bundle].Namespace + "/" + moves.String()
+	return slices.ContainsFunc(costs, func(c balance.MoveCost) bool { return c.Concerns(part) })
 }
 
 // score is the excess over fair shares that a move removes, less a charge on its size to keep it small.
@@ -114,14 +141,9 @@ func (s *search) score(from, to int, t loadmodel.Traffic) float64 {
 
 func (s *search) describe(from int, o option) Cut {
 	b := &s.snap.Bundles[o.bundle]
-	below, above := o.topics[o.at-1].Hash, o.topics[o.at].Hash
-	boundary := below + (above-below)/2
+	boundary, moves, stays := o.ranges()
 	c := Cut{Parent: b.Name, Source: b.Owner, Destination: s.snap.Brokers[o.to].ID, PlannedAt: s.snap.Now,
-		Moves: o.part(b.Namespace, split.Range{Lower: o.keys.Lower, Upper: boundary}),
-		Stays: o.part(b.Namespace, split.Range{Lower: boundary, Upper: o.keys.Upper})}
-	if o.upper {
-		c.Moves, c.Stays = c.Stays, c.Moves
-	}
+		Moves: o.part(b.Namespace, moves), Stays: o.part(b.Namespace, stays)}
 	whole := s.load.Bundle(o.bundle)
 	c.Decision = plan.Decision{Action: plan.Split, Bundle: b.Name, Source: b.Owner, Label: "Success",
 		PulsarReason: "Bandwidth", Boundaries: []string{split.FormatBound(boundary)},

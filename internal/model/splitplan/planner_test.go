@@ -159,3 +159,29 @@ func TestNoSplit(t *testing.T) {
 		}
 	}
 }
+
+func TestCostlyPartStays(t *testing.T) {
+	r := newRig()
+	r.snap = r.snap.WithCosts(balance.MoveCost{Kind: balance.CostAckHoles, Scope: "t/n/0x00000480_0x00001000"})
+	r.topics = []float64{28, 22, 20, 20, 10} // without the cost, the last two would move
+	splits := r.run(t, 70, true)
+	if len(splits) != 1 {
+		t.Fatalf("splits: %+v", splits)
+	}
+	if moves := r.Moves(r.split(splits[0].Boundaries[0])); len(moves) != 1 || moves[0].Bundle != r.listed[0] ||
+		moves[0].Topics != 1 {
+		t.Errorf("moves: %+v", moves)
+	}
+}
+
+func TestBundleThatWasSlowTwiceIsSplitOnlyInAnOverload(t *testing.T) {
+	for mb, want := range map[float64]int{100: 0, 196: 1} {
+		r := newRig()
+		r.snap = loadtest.New(8, 8).Add("t/n", 0, mb, 5).Add("t/other", 1, 40, 50).Snapshot().WithCosts(
+			balance.MoveCost{Kind: balance.CostSlowLoad, Scope: parent, Broker: "a"},
+			balance.MoveCost{Kind: balance.CostSlowLoad, Scope: parent, Broker: "b"})
+		if splits := r.run(t, 70, true); len(splits) != want {
+			t.Errorf("%v MB/s: splits %+v", mb, splits)
+		}
+	}
+}

@@ -17,6 +17,8 @@ const (
 	minGain      = 0.02 // of a fair share, by which a split must lower the busier of two brokers
 	minNeighbors = 0.15 // of a fair share: what the other topics beside a hot one must carry, short of an overload
 
+	costlyPrice = 10 // divides the score of a part whose move costs its clients more than a reconnect
+
 	maxExamined = 4 // brokers in a cycle, and bundles on each
 )
 
@@ -46,6 +48,9 @@ func newSearch(snap *balance.Snapshot, policies *policy.View, trace *plan.Trace)
 		b, owner := &snap.Bundles[i], m.Owner(i)
 		if owner < 0 || m.Share(owner) <= goal || m.Traffic(owner).Idle() || b.State != event.Owned && b.State != "" {
 			continue
+		}
+		if m.Utilization(owner) <= m.Limit && balance.LevelOf(snap.CostsOf(b.Name)) == balance.CostSevere {
+			continue // its parts could not move either
 		}
 		if policy.Unmanaged(b.Namespace, snap.Settings.LoadBalancerSheddingExcludedNamespaces).IsZero() {
 			s.movable[owner] = append(s.movable[owner], i)
@@ -136,12 +141,13 @@ func (s *search) atLimit(bundle int, topics *Topics) bool {
 	return true
 }
 
-// moveSuffices reports whether whole bundles would do nearly as well, once their cooldown has ended.
+// moveSuffices reports whether whole ordinary bundles would do nearly as well, once their cooldown has ended.
 func (s *search) moveSuffices(from int, o option) bool {
 	var moving loadmodel.Traffic
 	for _, i := range s.movable[from] {
 		more := moving.Plus(s.load.Bundle(i))
-		if s.gain(from, o.to, more) > s.gain(from, o.to, moving) && s.accepts(i, o.to) {
+		if s.gain(from, o.to, more) > s.gain(from, o.to, moving) && s.accepts(i, o.to) &&
+			len(s.snap.CostsOf(s.snap.Bundles[i].Name)) == 0 {
 			moving = more
 		}
 	}

@@ -26,8 +26,8 @@ type PlanOptions struct {
 	loadOnly bool // the moves are not shown
 }
 
-// exclusiveRounds is how often a dry run plans again after finding exclusive producers in the bundles that it chose.
-const exclusiveRounds = 3
+// costRounds is how often a dry run plans again after finding costs in the bundles that it chose.
+const costRounds = 4
 
 // Plan observes the cluster once and returns a dry run of one cycle. hits is the number of consecutive cycles that the
 // strategy needs before it acts.
@@ -59,10 +59,24 @@ func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cy
 		look.Snapshot = c.Checked(ctx, views, look.Snapshot, source.Inquiry{Latency: true})
 		cy, hits = engine.Preview(options, x, o.Orders)
 	}
-	for i := 0; i < exclusiveRounds && !o.loadOnly && c.MarkExclusive(ctx, look.Snapshot, cy.Verdict.Run); i++ {
-		cy, hits = engine.Preview(options, x, o.Orders)
-	}
-	if x.Topics = cy.TopicsWanted.Read(ctx, c.Admin); x.Topics != nil {
+	for round, search := 0, c.CostSearch(); ; round++ {
+		if x.Topics == nil {
+			if x.Topics = cy.TopicsWanted.Read(ctx, c.Admin); x.Topics != nil {
+				cy, hits = engine.Preview(options, x, o.Orders)
+			}
+		}
+		if o.loadOnly {
+			break
+		}
+		snap, added, incomplete := search(ctx, look.Snapshot, cy.Verdict.Run)
+		if !added || round == costRounds {
+			snap = snap.WithCosts(o.Orders.Costs.All()...)
+			engine.Warn(snap, cy.Plan.Decisions)
+			engine.Warn(snap, cy.Verdict.Run)
+			cy.Plan.Advice = append(cy.Plan.Advice, incomplete...)
+			break
+		}
+		look.Snapshot = snap
 		cy, hits = engine.Preview(options, x, o.Orders)
 	}
 	if registered := len(cy.Snapshot.Brokers); registered < o.Expected {

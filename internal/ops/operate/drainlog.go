@@ -126,10 +126,16 @@ func (d *drainLog) cycle(r engine.Record) (over bool, err error) {
 	return x.Empty(), nil
 }
 
-// warn reports each broker that the drain overloads, that it avoids or that has unexplained usage, once.
+// warn reports each broker that the drain overloads, that it avoids or that has unexplained usage, and what
+// its moves cost their clients, once.
 func (d *drainLog) warn(p *plan.Plan) {
 	if p == nil {
 		return
+	}
+	leaving := slices.DeleteFunc(slices.Clone(p.Decisions), func(x plan.Decision) bool { return x.Source != d.broker })
+	for _, l := range engine.Warnings(leaving, d.out.Advice) {
+		d.out.Advice = append(d.out.Advice, l)
+		d.Logger.Warn(l.Why.String(), "code", l.Why.Code, "bundle", l.Bundle)
 	}
 	for _, hot := range p.Advice {
 		known := slices.ContainsFunc(d.out.Advice, func(l plan.LeftOut) bool {

@@ -155,10 +155,13 @@ func (l *Live) Do(ctx context.Context, o Order,
 	if l.Orders, err = l.Ordered(ctx); err != nil {
 		return nil, err
 	}
+	look := *l.Look
+	look.Snapshot, l.Look = look.Snapshot.WithCosts(l.Orders.Costs.All()...), &look
 	decisions, left, err := build(l)
 	if err != nil {
 		return nil, err
 	}
+	engine.Warn(l.Look.Snapshot, decisions)
 	verdict := l.Orders.CheckManual(l.Look.Snapshot, decisions)
 	out := &Result{Plan: verdict.Run, Refused: verdict.Refused, LeftOut: left, Predicted: l.Predicted}
 	if l.Draining != "" { // Modular load reports omit a bundle that holds only transaction coordinators
@@ -166,6 +169,7 @@ func (l *Live) Do(ctx context.Context, o Order,
 	} else {
 		out.Advice = slices.Concat(l.Warnings, l.Effects(ctx, connect.Sources(out.Plan), staying(left)))
 	}
+	out.Advice = append(out.Advice, engine.Warnings(out.Plan, out.Advice)...)
 	if o.Execute && len(out.Plan) > 0 {
 		var refused []guard.Refusal
 		if refused, err = l.carryOut(ctx, o, out); !out.Executed {

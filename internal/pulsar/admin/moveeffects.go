@@ -1,29 +1,49 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 )
 
-// ExclusiveProducer is a producer that holds a topic alone. After an unload, any producer can take the topic first.
-type ExclusiveProducer struct {
-	Bundle, Topic, Name string
-	Waiting             int // producers that wait for the topic
+// ListedCosts returns the costs that a broker's topic list shows: the subscriptions with more acknowledgment holes than
+// the broker stores, the worst first, and then the non-persistent topics of each bundle that are delivering messages.
+func ListedCosts(topics []TopicStats, storedHoles int64) []balance.MoveCost {
+	var holes, volatile []balance.MoveCost
+	for _, t := range topics {
+		for _, name := range slices.Sorted(maps.Keys(t.Holes)) {
+			if t.Holes[name] > storedHoles {
+				holes = append(holes, balance.MoveCost{Kind: balance.CostAckHoles, Scope: t.Bundle, Topic: t.Topic,
+					Client: name, Count: t.Holes[name], Limit: storedHoles})
+			}
+		}
+		if !strings.HasPrefix(t.Topic, "non-persistent://") || t.Producers == 0 || t.Consumers == 0 {
+			continue
+		}
+		if len(volatile) == 0 || volatile[len(volatile)-1].Scope != t.Bundle {
+			volatile = append(volatile, balance.MoveCost{Kind: balance.CostNonPersistent, Scope: t.Bundle, Topic: t.Topic})
+		}
+		volatile[len(volatile)-1].Count++
+	}
+	slices.SortStableFunc(holes, func(a, b balance.MoveCost) int { return cmp.Compare(b.Count, a.Count) })
+	return append(holes, volatile...)
 }
 
 // ExclusiveProducers returns the exclusive producers among a broker's topics, in their order. Only a topic's own
 // statistics name the access mode, so this costs one request per topic that has exactly one producer. After an error
 // it returns those that it has found.
-func (c *Client) ExclusiveProducers(ctx context.Context, broker string, topics []TopicStats) ([]ExclusiveProducer,
+func (c *Client) ExclusiveProducers(ctx context.Context, broker string, topics []TopicStats) ([]balance.MoveCost,
 	error) {
-	found := make([]ExclusiveProducer, len(topics))
+	found := make([]balance.MoveCost, len(topics))
 	var reads errgroup.Group
 	reads.SetLimit(4)
 	for i, t := range topics {
@@ -35,13 +55,13 @@ func (c *Client) ExclusiveProducers(ctx context.Context, broker string, topics [
 		}
 	}
 	err := reads.Wait()
-	return slices.DeleteFunc(found, func(p ExclusiveProducer) bool { return p.Topic == "" }), err
+	return slices.DeleteFunc(found, func(p balance.MoveCost) bool { return p.Topic == "" }), err
 }
 
-func (c *Client) exclusiveProducer(ctx context.Context, broker string, t TopicStats) (ExclusiveProducer, error) {
+func (c *Client) exclusiveProducer(ctx context.Context, broker string, t TopicStats) (balance.MoveCost, error) {
 	var stats struct {
 		Publishers        []struct{ ProducerName, AccessMode string }
-		WaitingPublishers int
+		WaitingPublishers int64
 	}
 	p, err := topicPath(t.Topic)
 	if err == nil {
@@ -52,10 +72,11 @@ func (c *Client) exclusiveProducer(ctx context.Context, broker string, t TopicSt
 	}
 	for _, x := range stats.Publishers {
 		if strings.Contains(x.AccessMode, "Exclusive") { // also WaitForExclusive and ExclusiveWithFencing
-			return ExclusiveProducer{t.Bundle, t.Topic, x.ProducerName, stats.WaitingPublishers}, err
+			return balance.MoveCost{Kind: balance.CostExclusiveProducer, Scope: t.Bundle, Topic: t.Topic,
+				Client: x.ProducerName, Count: stats.WaitingPublishers}, err
 		}
 	}
-	return ExclusiveProducer{}, err
+	return balance.MoveCost{}, err
 }
 
 // coordinatorTopic has one partition per transaction coordinator, which runs on the partition's owner.

@@ -24,6 +24,9 @@ type TopicStats struct {
 	MsgThroughputOut float64
 	Producers        int32
 	Consumers        int32
+
+	// Holes counts the acknowledgment holes by subscription, where there are several.
+	Holes map[string]int64
 }
 
 // TopicStats are the statistics of all topics that a broker serves, ordered by bundle and name. Brokers renew them once
@@ -103,6 +106,7 @@ type topicAnswer struct {
 	ProducerCount    int32
 	Subscriptions    map[string]struct {
 		Consumers []struct{}
+		Holes     int64 `json:"totalNonContiguousDeletedMessagesRange"`
 	}
 	Replication map[string]struct{ MsgRateOut, MsgThroughputOut float64 } // by remote cluster
 }
@@ -112,8 +116,14 @@ func (s *topicAnswer) stats(topic, bundle string) TopicStats {
 		Topic: topic, Bundle: bundle, MsgRateIn: s.MsgRateIn, MsgThroughputIn: s.MsgThroughputIn,
 		MsgRateOut: s.MsgRateOut, MsgThroughputOut: s.MsgThroughputOut, Producers: s.ProducerCount,
 	}
-	for _, sub := range s.Subscriptions {
+	for name, sub := range s.Subscriptions {
 		out.Consumers += int32(len(sub.Consumers))
+		if sub.Holes > 1 { // Pulsar stores one whatever its limit
+			if out.Holes == nil {
+				out.Holes = map[string]int64{}
+			}
+			out.Holes[name] = sub.Holes
+		}
 	}
 	return out
 }

@@ -114,7 +114,7 @@ func (c *Cluster) attach(views source.View, s *leader.Service) *leader.Service {
 		}
 		s.Cluster, s.Mover = f.cache, confirmingMover{s.Mover, f}
 		if strings.HasSuffix(s.Engine.Strategy, "/"+hindsight.Name) {
-			c.findExclusive(s)
+			c.findCosts(s)
 		}
 	}
 	return s

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
@@ -23,17 +24,14 @@ var (
 	CoordinatorStays = plan.Code{ID: "TRANSACTION_COORDINATOR_STAYS",
 		Template: "transaction coordinators {ids} stay until the broker stops: commits can then hang " +
 			"for one client operation timeout (30s by default), with an unknown outcome"}
-	ExclusiveMoves = plan.Code{ID: "EXCLUSIVE_PRODUCER_MOVES",
-		Template: "{topic} has the exclusive producer {producer} ({waiting} waiting): " +
-			"another producer can take the topic during the move and fence it permanently"}
 	EffectsUnknown = plan.Code{ID: "MOVE_EFFECTS_UNKNOWN",
-		Template: "the check for exclusive producers and transaction coordinators is incomplete: {error}"}
+		Template: "the check of what the moves cost their clients is incomplete: {error}"}
 )
 
-// effectsLimit bounds how long the search for exclusive producers and coordinators delays a plan or a move.
+// effectsLimit bounds how long the search for costs and coordinators delays a plan or a move.
 const effectsLimit = 3 * time.Second
 
-// Effects returns warnings about the transaction coordinators and exclusive producers in the bundles that move, and the
+// Effects returns warnings about the transaction coordinators and the costs in the bundles that move, and about the
 // coordinators in those that stay on a drained broker. Both map bundles to their owners.
 func (c *Cluster) Effects(ctx context.Context, moving, staying map[string]string) (out []plan.LeftOut) {
 	ctx, cancel := context.WithTimeout(ctx, effectsLimit)
@@ -44,8 +42,18 @@ func (c *Cluster) Effects(ctx context.Context, moving, staying map[string]string
 			return moving[bundle] != "", staying[bundle] != "", nil
 		})
 	}
-	return c.withProducers(ctx, out, err, slices.Compact(slices.Sorted(maps.Values(moving))),
-		func(bundle string) bool { return moving[bundle] != "" })
+	byNamespace := map[string][]string{}
+	for _, bundle := range slices.Sorted(maps.Keys(moving)) {
+		byNamespace[event.NamespaceOf(bundle)] = append(byNamespace[event.NamespaceOf(bundle)], bundle)
+	}
+	return c.withCosts(ctx, out, err, slices.Compact(slices.Sorted(maps.Values(moving))),
+		func(cost balance.MoveCost) string {
+			bundles := byNamespace[event.NamespaceOf(cost.Scope)]
+			if i := slices.IndexFunc(bundles, cost.Concerns); i >= 0 { // statistics name a bundle for a while after its split
+				return bundles[i]
+			}
+			return ""
+		})
 }
 
 // DrainEffects is Effects for drains of some brokers that are not planned yet.
@@ -57,7 +65,7 @@ func (c *Cluster) DrainEffects(ctx context.Context, brokers ...string) []plan.Le
 		drained := slices.Contains(brokers, owner)
 		return drained && !c.Extensible(), drained, err
 	})
-	return c.withProducers(ctx, out, err, brokers, func(string) bool { return true })
+	return c.withCosts(ctx, out, err, brokers, func(cost balance.MoveCost) string { return cost.Scope })
 }
 
 // Sources maps the bundles of decisions to their owners. It omits splits that leave the clients connected.
@@ -101,27 +109,40 @@ func (c *Cluster) LosesCommits() bool {
 	return advise.LosesCommits(c.Runtime["transactionCoordinatorEnabled"], c.Extensible())
 }
 
-// withProducers adds warnings about the transactional and exclusive producers in the brokers' bundles that move, and
-// one for any failure.
-func (c *Cluster) withProducers(ctx context.Context, out []plan.LeftOut, failure error, brokers []string,
-	moves func(bundle string) bool) []plan.LeftOut {
+// withCosts adds warnings about what the moves of the brokers' bundles cost their clients, and one for any failure.
+// It reads all topic lists first, because the search for exclusive producers can use up the time. moves
+// returns the moving bundle that a cost concerns, or "".
+func (c *Cluster) withCosts(ctx context.Context, out []plan.LeftOut, failure error, brokers []string,
+	moves func(balance.MoveCost) string) []plan.LeftOut {
 	if len(brokers) > 0 && c.LosesCommits() {
 		out = append(out, plan.LeftOut{Why: advise.CommitsCanBeLost.Because()})
 	}
-	for _, broker := range brokers {
-		topics, listErr := c.Admin.TopicStats(ctx, broker)
-		producers, err := c.Admin.ExclusiveProducers(ctx, broker, slices.DeleteFunc(topics, func(t admin.TopicStats) bool {
-			return !moves(t.Bundle) || !event.IsOrdinary(t.Bundle) // Ballast's own locks are exclusive too
-		}))
-		for _, p := range producers {
-			out = append(out, plan.LeftOut{Bundle: p.Bundle, Why: ExclusiveMoves.Because(plan.S("topic", p.Topic),
-				plan.S("producer", p.Name), plan.N("waiting", p.Waiting))})
+	warn := func(costs []balance.MoveCost) {
+		for _, cost := range costs {
+			if bundle := moves(cost); bundle != "" {
+				out = append(out, plan.LeftOut{Bundle: bundle, Why: cost.Reason()})
+			}
 		}
-		failure = cmp.Or(failure, listErr, err)
 	}
-	if failure != nil {
-		first, _, _ := strings.Cut(failure.Error(), "\n")
-		out = append(out, plan.LeftOut{Why: EffectsUnknown.Because(plan.S("error", first))})
+	lists := make([]topicList, len(brokers))
+	for i, broker := range brokers {
+		lists[i] = c.listTopics(ctx, broker)
+		warn(lists[i].costs)
 	}
-	return out
+	for i, broker := range brokers {
+		producers, err := c.Admin.ExclusiveProducers(ctx, broker, slices.DeleteFunc(lists[i].topics,
+			func(t admin.TopicStats) bool { return moves(balance.MoveCost{Scope: t.Bundle, Topic: t.Topic}) == "" }))
+		warn(producers)
+		failure = cmp.Or(failure, lists[i].err, err)
+	}
+	return append(out, incomplete(failure)...)
+}
+
+// incomplete returns a warning if a search for costs has failed.
+func incomplete(failure error) []plan.LeftOut {
+	if failure == nil {
+		return nil
+	}
+	first, _, _ := strings.Cut(failure.Error(), "\n")
+	return []plan.LeftOut{{Why: EffectsUnknown.Because(plan.S("error", first))}}
 }

@@ -32,7 +32,8 @@ type Move struct {
 	Throughput  float64       `json:"throughput"`            // bytes/s
 	Topics      int64         `json:"topics"`
 	Why         plan.Reason   `json:"why"`
-	Held        *plan.Reason  `json:"held,omitempty"` // why it did not run
+	Warnings    []plan.Reason `json:"warnings,omitempty"` // what it costs its clients beyond a reconnect
+	Held        *plan.Reason  `json:"held,omitempty"`     // why it did not run
 	Result      engine.Result `json:"result,omitempty"`
 	Millis      int64         `json:"millis,omitempty"`
 	Owner       string        `json:"owner,omitempty"` // who got it, if that is another one
@@ -120,6 +121,7 @@ func decided(records []engine.Record, names terminal.Names, n int64) (Decided, b
 			Throughput:  math.Round(x.Throughput),
 			Topics:      x.Topics,
 			Why:         readable(x.Why),
+			Warnings:    x.Warnings,
 		}
 		if why, ok := held[x.Bundle]; ok {
 			m.Held = &why

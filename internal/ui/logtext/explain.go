@@ -39,6 +39,7 @@ func Explain(records []engine.Record, f Filter) []string {
 			t.lines = append(t.lines, line)
 		}
 		t.subject(records, f, f.Bundle)
+		t.lines = append(moveCosts(records, f.Bundle), t.lines...)
 	case f.Broker != "":
 		f.Broker = f.id(records)
 		t.subject(records, f, f.Broker)
@@ -129,7 +130,7 @@ func (t *teller) subject(records []engine.Record, f Filter, name string) {
 		case engine.KindOutcome:
 			why := ""
 			if !explained[r.Cycle] { // plans expire before outcomes
-				why = reason(r.Outcome.Decision.Why)
+				why = reason(r.Outcome.Decision.Why) + warnings(r.Outcome.Decision)
 			}
 			t.say(r.At, "%s: %s.%s", origin(r, r.Outcome.Decision), outcome(*r.Outcome), why)
 		default:
@@ -181,7 +182,7 @@ func (t *teller) inPlan(r engine.Record, f Filter) {
 			continue
 		}
 		t.say(r.At, "Cycle %d: %s planned to %s%s.%s", r.Cycle, planner(r.Plan, d), action(d), weight(d),
-			reason(d.Why))
+			reason(d.Why)+warnings(d))
 		if why, held := heldBack(r, d); held {
 			t.say(r.At, "Cycle %d: blocked: %s.", r.Cycle, why)
 		} else if r.Review != nil {
@@ -302,7 +303,8 @@ func (t *teller) decisions(r engine.Record) {
 		if why, held := heldBack(r, d); held {
 			fate = "blocked: " + why.String()
 		}
-		t.lines = append(t.lines, fmt.Sprintf("    %s%s.%s %s.", action(d), weight(d), reason(d.Why), fate))
+		t.lines = append(t.lines, fmt.Sprintf("    %s%s.%s %s.", action(d), weight(d), reason(d.Why)+warnings(d),
+			fate))
 	}
 	if r.DecisionsMore > 0 {
 		t.lines = append(t.lines, fmt.Sprintf("    and %s that the record does not list.",

@@ -124,6 +124,11 @@ func outcome(o engine.Outcome) string {
 	if o.Attempts > 1 { // a cluster that takes destinations for hints is asked again
 		text += fmt.Sprintf(" (%d unloads)", o.Attempts)
 	}
+	for _, l := range o.Loads {
+		if l.Millis >= engine.SlowLoad.Milliseconds() {
+			text += fmt.Sprintf(" (its topics were loading on %s for %ds)", l.Broker, (l.Millis+500)/1000)
+		}
+	}
 	if o.Moved() && len(o.Absent) > 0 {
 		text += ", but " + engine.DescribeAbsent(o.Absent)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -41,6 +42,11 @@ func Plan(w io.Writer, cy *status.Plan, hits int) {
 		Line(w, "Note", fmt.Sprintf("bundles with statistics account for %.0f%% of broker traffic",
 			100*share))
 	}
+	printFirst(w, n, "Warning", "further warning", engine.Warnings(cy.Verdict.Run, nil))
+	printFirst(w, n, "Avoided", "further costly bundle", slices.DeleteFunc(slices.Clone(cy.LeftOut),
+		func(l plan.LeftOut) bool {
+			return l.Why.Code != outcome.CostlyStays.ID && l.Why.Code != outcome.SlowStays.ID
+		}))
 	for i, x := range cy.Advice {
 		if i == 3 {
 			Line(w, "", units.Count(len(cy.Advice)-i, "further note")+": --details")
@@ -55,6 +61,17 @@ func Plan(w io.Writer, cy *status.Plan, hits int) {
 			label = "Error"
 		}
 		Line(w, label, n.In(about+x.Why.Readable()))
+	}
+}
+
+// printFirst prints the first entries about bundles, and counts the others.
+func printFirst(w io.Writer, n Names, label, other string, list []plan.LeftOut) {
+	const shown = 3
+	for _, x := range list[:min(len(list), shown)] {
+		Line(w, label, n.In(x.Bundle+": "+x.Why.Readable()))
+	}
+	if len(list) > shown {
+		Line(w, "", units.Count(len(list)-shown, other)+": --details")
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -33,6 +34,7 @@ func PlanDetails(w io.Writer, cy *status.Plan) {
 		fmt.Fprintln(w)
 		printDecisions(w, cy)
 	}
+	Reasons(w, "Warnings", engine.Warnings(cy.Verdict.Run, nil))
 	Reasons(w, "Skipped", cy.LeftOut)
 	Reasons(w, "Advice", cy.Advice)
 }

@@ -121,7 +121,13 @@ export function detail(d) {
                 el(
                   'tr',
                   {},
-                  el('td', {}, bundleLink(m.bundle), el('small', {}, upper(m.why.text || m.why.code))),
+                  el(
+                    'td',
+                    {},
+                    bundleLink(m.bundle),
+                    el('small', {}, upper(m.why.text || m.why.code)),
+                    m.warnings?.map(w => el('small.warn', {}, upper(w.text || w.code))),
+                  ),
                   el('td', {}, m.source && brokerLink(m.source)),
                   el(
                     'td',

@@ -210,16 +210,21 @@ export function moves(groups, sources = totals(groups)) {
 
 /**
  * Renders the planned moves and splits of a status document.
- * @param {{plan?: object[], sources?: object[], splits?: {bundle: string, broker: string, why: string}[]}} now
+ * @param {{plan?: object[], sources?: object[], splits?: {bundle: string, broker: string, why: string}[],
+ *   warnings?: {about: string, text: string, more?: number}[]}} now
  * @returns {HTMLElement[]}
  */
-export function planned({plan, sources, splits}) {
+export function planned({plan, sources, splits, warnings}) {
   if (!plan && !splits) return [el('p.dim', {}, 'No moves are planned.')]
   const items = splits?.map(s =>
     el('li', {}, el('strong', {}, 'Split ', bundleLink(s.bundle)), ' on ', name(s.broker),
       el('small', {}, upper(s.why))),
   )
-  return [plan && moves(plan, sources), items && el('ul.list', {}, items)].filter(Boolean)
+  const costs = warnings?.map(w =>
+    el('li', {}, el('strong', {}, 'Warning: ', bundleLink(w.about)), w.more ? ` and ${w.more} more` : '',
+      el('small.warn', {}, upper(w.text))),
+  )
+  return [plan && moves(plan, sources), ...[items, costs].map(x => x && el('ul.list', {}, x))].filter(Boolean)
 }
 
 // head is the head of a column; one of figures begins with a point.
