@@ -32,7 +32,8 @@ func newReplay(a *app) *cobra.Command {
 		Use:   "replay [DIR]",
 		Short: "Show what Ballast would have done with a recording, or verify its decisions",
 		Long: `Simulates the recorded traffic under Ballast and compares overload, imbalance and topics moved with what
-really happened. It needs no cluster. --strategy, --set and --brokers change what is simulated.
+the brokers reported. It lists the longest overloads, and what would have helped in each. It needs no cluster.
+--strategy, --set and --brokers change what is simulated.
 
 --from-prometheus first imports the recording, as "ballast record" does. --out keeps it.
 

@@ -30,9 +30,11 @@ type broker struct {
 	known   bool // its reported limits are its own, not the median broker's
 	gauges  [resources]gauge
 	cpuTime cpuTime
+	cpuUsed float64 // percent of one core since the scrape before; 0 = unknown
 
 	state     state
 	target    *target // nil without current data
+	usageOnly *target // has its current usage, but no series of its traffic
 	seenAt    int64   // Unix ms
 	started   float64 // Unix seconds; 0 = unknown
 	traffic   rates   // of its bundles
@@ -88,20 +90,27 @@ func (b *broker) totals(i int) rates {
 	return t
 }
 
-// record converts the i-th point of the broker's target.
+// record converts the i-th point of the broker's target. One without traffic series has its usage, but is not Reporting.
 func (b *broker) record(i int) recording.Broker {
-	out := recording.Broker{ID: b.id}
-	if b.state != reporting {
+	out, target, l := recording.Broker{ID: b.id}, b.usageOnly, &b.limits
+	var t rates
+	if b.state == reporting {
+		target, t = b.target, b.totals(i)
+		out.Reporting, out.Estimated, out.Traffic = true, l.estimated, recording.TrafficOf(t[0], t[1], t[2], t[3])
+	} else if target == nil {
 		return out
 	}
-	t, l := b.totals(i), &b.limits
-	out.Reporting, out.Estimated, out.Traffic = true, l.estimated, recording.TrafficOf(t[0], t[1], t[2], t[3])
 	for r, u := range [resources]*recording.Usage{&out.CPU, &out.Memory, &out.DirectMemory, &out.BandwidthIn,
 		&out.BandwidthOut} {
-		if !b.target.usage[r].has(i) || !l.estimated && l.base(r) == 0 {
+		percent, known := target.usage[r].or0(i), target.usage[r].has(i)
+		if r == cpu && target.unnamed[i] && !known {
+			percent = b.estimatedCPU()
+			known = percent > 0
+		}
+		if !known || !l.estimated && l.base(r) == 0 {
 			continue
 		}
-		usage := b.target.usage[r][i] / 100 * cmp.Or(l.base(r), percentOnly)
+		usage := percent / 100 * cmp.Or(l.base(r), percentOnly)
 		if r >= bandwidthIn && l.reported[r] == 0 && l.given[r] > 0 { // the percentage may refer to a virtual interface
 			usage = max(usage, t[2+r-bandwidthIn]*8/1000)
 		}

@@ -18,6 +18,7 @@ type coverage struct {
 	first, last int64 // Unix ms
 
 	fromBundles, fromTopics, silent, lost, unlisted int // brokers in samples
+	withoutCPU                                      int // likewise
 	observed, contested, estimated                  int // bundles or topics in samples
 	scrapes, failedScrapes                          int
 }
@@ -30,6 +31,9 @@ func (c *coverage) addSample(at int64) {
 }
 
 func (c *coverage) addBroker(b *broker, i int) {
+	if b.state == reporting && b.target.unnamed[i] {
+		c.withoutCPU++
+	}
 	switch {
 	case b.state == silent:
 		c.silent++
@@ -112,6 +116,11 @@ func (im *Import) notes() (n recording.Notes) {
 	if c.unlisted > 0 {
 		warn("For %s in total, brokers had traffic that no bundle or topic series accounts for. It is not simulated: check "+
 			"that --selector and relabeling keep all series.", points(c.unlisted))
+	}
+	if c.withoutCPU > 0 {
+		warn("For %s in total, brokers had traffic but no %s. Their CPU usage is estimated from "+
+			"process_cpu_seconds_total. Where that is missing too, their overload is not counted.", points(c.withoutCPU),
+			im.source.presence)
 	}
 	if c.lost > 0 {
 		warn("Brokers with traffic had no data for %s in total, and no other broker took their bundles. They are left "+

@@ -27,9 +27,10 @@ type source struct {
 	presence string   // one of presenceMetrics
 	from, to int64    // Unix ms: no series exists outside
 	scrape   time.Duration
-	replicas []string // labels in which the series of one broker differ
-	jobs     int      // scrape jobs that have different brokers; 0 = one has all
-	brokers  []string // ids, at the end
+	replicas []string          // labels in which the series of one broker differ
+	jobs     int               // scrape jobs that have different brokers; 0 = one has all
+	brokers  []string          // ids, at the end
+	names    map[string]string // a broker id of each instance
 
 	cluster, version, loadManager string
 }
@@ -61,7 +62,9 @@ func discover(ctx context.Context, server *Server, o *Options, from, to int64) (
 		return nil, err
 	}
 	first, last := g.n, 0
+	s.names = map[string]string{}
 	for _, x := range found {
+		s.names[string(x.labels["instance"])] = brokerID(x.labels)
 		for i := range g.n {
 			if x.values.has(i) {
 				first, last = min(first, i), max(last, i)

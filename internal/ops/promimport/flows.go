@@ -76,7 +76,7 @@ func (f *flows) load(rows []*row, now int64) (added []*flow) {
 
 func newFlow(r *row) *flow {
 	x := &flow{name: r.name}
-	if r.family == topicMetrics {
+	if r.family != bundleMetrics {
 		_, path, _ := strings.Cut(r.name, "://")
 		if parts := strings.SplitN(path, "/", 3); len(parts) == 3 {
 			x.namespace, x.hash = parts[0]+"/"+parts[1], event.TopicHash(r.name)

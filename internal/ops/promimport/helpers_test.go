@@ -95,6 +95,9 @@ func (r imported) samples(t testing.TB) (all []recording.Sample) {
 	samples := r.open(t).Samples()
 	for samples.Next() {
 		s := *samples.Sample()
+		if len(s.Bundles) == 0 { // not simulated
+			continue
+		}
 		s.Brokers, s.Bundles = slices.Clone(s.Brokers), slices.Clone(s.Bundles)
 		all = append(all, s)
 	}

@@ -21,6 +21,7 @@ const (
 	maxPeriod  = 90 * 24 * time.Hour
 	maxStep    = replay.MaxGapMillis * time.Millisecond
 	maxBundles = 1 << 16 // per namespace
+	maxEarly   = 1000    // samples
 
 	pulsar5Bundles = 32 // of a new namespace
 
@@ -76,6 +77,7 @@ type Import struct {
 	source  *source
 	grid    grid
 	sampler *sampler
+	early   []*recording.Sample // not written yet, because none has had bundles
 }
 
 // Result describes what was written.
@@ -208,12 +210,20 @@ func (im *Import) write(ctx context.Context, p *page, w *recording.Writer) error
 		return err
 	}
 	const flushBundles = 20_000 // each flush sets up a compressor
-	queued := 0
+	queued, first := 0, p.start == im.grid.start
 	for i := range p.n {
 		if s := im.sampler.sample(i); s != nil {
+			im.early = append(im.early, s)
+		}
+		if im.sampler.coverage.samples == 0 { // an import that fails for lack of traffic leaves no recording
+			im.early = im.early[max(0, len(im.early)-maxEarly):]
+			continue
+		}
+		for _, s := range im.early {
 			w.WriteSample(s)
 			queued += len(s.Bundles)
 		}
+		im.early = nil
 		if queued >= flushBundles || i == p.n-1 {
 			if err := w.Flush(); err != nil {
 				return fmt.Errorf("write the recording: %w", err)
@@ -221,5 +231,10 @@ func (im *Import) write(ctx context.Context, p *page, w *recording.Writer) error
 			queued = 0
 		}
 	}
+	topics := &im.sampler.largest
+	if err := w.WriteLargestTopics(topics.changes, first); err != nil {
+		return fmt.Errorf("write the recording: %w", err)
+	}
+	topics.changes = topics.changes[:0]
 	return nil
 }

@@ -84,7 +84,12 @@ func (b *broker) measure(i int, step int64) {
 	}
 	// One percentage cannot stand for a long gap.
 	if seconds := b.cpuTime.at - before.at; before.seconds > 0 && seconds <= 2*maxStep.Seconds() {
-		b.gauges[cpu].add(100*(b.cpuTime.seconds-before.seconds)/seconds, t.usage[cpu].or0(i), seconds)
+		used := 100 * (b.cpuTime.seconds - before.seconds) / seconds
+		if b.gauges[cpu].add(used, t.usage[cpu].or0(i), seconds); seconds > 0 {
+			b.cpuUsed = used
+		}
+	} else {
+		b.cpuUsed = 0
 	}
 	b.gauges[bandwidthIn].add(b.totals(i)[2]*8/1000, t.usage[bandwidthIn].or0(i), millis(step).Seconds())
 }
@@ -118,3 +123,11 @@ func (s *brokers) infer() {
 }
 
 func differ(a, b float64) bool { return max(a, b) > sizeTolerance*min(a, b) }
+
+// estimatedCPU returns the percentage that the broker's CPU time corresponds to, or 0 if that is unknown.
+func (b *broker) estimatedCPU() float64 {
+	if size := cmp.Or(b.gauges[cpu].size(), b.limits.base(cpu)); size > 0 && b.cpuUsed > 0 {
+		return min(100*b.cpuUsed/size, 100)
+	}
+	return 0
+}

@@ -36,6 +36,7 @@ type page struct {
 	grid
 	targets         map[string]*target // by instance
 	bundles, topics []*row
+	details         []*row // topics of some of the bundles
 	up              []series
 }
 
@@ -43,6 +44,7 @@ type page struct {
 type target struct {
 	instance   string
 	brokers    []string // by point: the broker that was scraped here; "" = no current data
+	unnamed    []bool   // by point: the scrape lacks the presence metric, so only traffic proves that it is the broker's
 	scraped    values   // Unix seconds
 	started    values   // Unix seconds
 	cpuSeconds values   // since the process started
@@ -162,27 +164,66 @@ func (s *source) fetch(ctx context.Context, server *Server, g grid) (p *page, er
 		}
 		p.topics, err = p.fetchRows(ctx, server, topicMetrics, selector.with("topic", "!=", ""))
 	}
+	if err == nil {
+		s.fetchDetails(ctx, server, p)
+	}
 	return p, err
 }
 
-func (s *source) fetchTargets(ctx context.Context, server *Server, p *page) error {
+func (p *page) target(instance string) *target {
+	if p.targets[instance] == nil {
+		p.targets[instance] = &target{instance: instance, brokers: make([]string, p.n), unnamed: make([]bool, p.n),
+			scraped: make(values, p.n), source: make([]*family, p.n)}
+	}
+	return p.targets[instance]
+}
+
+// fetchScrapes finds which broker was scraped at each target and point. Where only the presence metric is missing,
+// other metrics show the scrape.
+func (s *source) fetchScrapes(ctx context.Context, server *Server, p *page) error {
 	// Without staleness markers, a server repeats the last sample for five minutes.
 	maxAge, b := max(2*s.scrape, 75*time.Second), batch{server: server}
+	current := func(i int, at float64) bool { return float64(p.at(i))/1000-at <= maxAge.Seconds() }
 	query := "timestamp(" + s.selector.of(s.presence) + ")"
 	b.add(maxBy("instance,broker,kubernetes_pod_name,pod", query), p.grid, func(x series) {
-		instance, id := string(x.labels["instance"]), brokerID(x.labels)
-		t := p.targets[instance]
-		if t == nil {
-			t = &target{instance: instance, brokers: make([]string, p.n), scraped: make(values, p.n),
-				source: make([]*family, p.n)}
-			p.targets[instance] = t
-		}
+		t, id := p.target(string(x.labels["instance"])), brokerID(x.labels)
 		for i, at := range x.values {
-			if at > t.scraped[i] && float64(p.at(i))/1000-at <= maxAge.Seconds() {
+			if at > t.scraped[i] && current(i, at) {
 				t.brokers[i], t.scraped[i] = id, at
 			}
 		}
 	})
+	if err := b.run(ctx); err != nil {
+		return err
+	}
+	gaps := slices.DeleteFunc(slices.Sorted(maps.Keys(s.names)), func(instance string) bool {
+		return p.targets[instance] != nil && !slices.Contains(p.targets[instance].brokers, "")
+	})
+	b = batch{server: server}
+	for instances := range slices.Chunk(gaps, instancesPerQuery) {
+		for _, metric := range []string{"pulsar_broker_throughput_in", "process_cpu_seconds_total"} {
+			query := "timestamp(" + s.selector.withAny("instance", instances).of(metric) + ")"
+			b.add(maxBy("instance", query), p.grid, func(x series) {
+				t := p.target(string(x.labels["instance"]))
+				for i, at := range x.values {
+					if t.brokers[i] == "" && current(i, at) {
+						t.brokers[i], t.unnamed[i], t.scraped[i] = cmp.Or(t.nameNear(i), s.names[t.instance]), true, at
+					}
+				}
+			})
+		}
+	}
+	return b.run(ctx)
+}
+
+// nameNear returns the broker of the point before the i-th, or else the next one in the page, or "".
+func (t *target) nameNear(i int) string { return cmp.Or(t.brokers[max(i-1, 0):]...) }
+
+func (s *source) fetchTargets(ctx context.Context, server *Server, p *page) error {
+	if err := s.fetchScrapes(ctx, server, p); err != nil {
+		return err
+	}
+	b := batch{server: server}
 	selector := s.selector
 	add := func(metric string, field func(*target) *values) {
 		b.add(maxBy("instance", selector.of(metric)), p.grid, func(x series) {
@@ -273,7 +314,7 @@ func (p *page) fetchRows(ctx context.Context, server *Server, f *family, selecto
 	}
 	for _, r := range rows {
 		for i, source := range r.target.source {
-			if source == nil && r.has(i) {
+			if source == nil && r.has(i) && f != detailMetrics {
 				r.target.source[i] = f
 			}
 		}

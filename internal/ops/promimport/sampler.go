@@ -23,6 +23,7 @@ type sampler struct {
 	brokers         brokers
 	bundles, topics flows
 	spans           spans
+	largest         largestTopics
 	coverage        coverage
 
 	page      *page
@@ -58,7 +59,11 @@ func newSampler(o *Options, scrape, step time.Duration) *sampler {
 
 // load starts on the next page.
 func (s *sampler) load(ctx context.Context, p *page) error {
+	if s.page == nil {
+		s.resumesAt = s.allScraped(p)
+	}
 	s.page = p
+	s.largest.load(p)
 	s.targets = slices.SortedFunc(maps.Values(p.targets), func(a, b *target) int {
 		return cmp.Compare(a.instance, b.instance)
 	})
@@ -72,7 +77,31 @@ func (s *sampler) load(ctx context.Context, p *page) error {
 	return s.spans.assign(ctx, s.topics.list)
 }
 
-// sample returns the cluster at the i-th point of the page, or nil if nothing is known.
+// allScraped returns the Unix ms of the point in the first page by which the brokers of its first minutes have all been
+// scraped. An earlier sample would show a smaller cluster.
+func (s *sampler) allScraped(p *page) int64 {
+	points := int(max(min(maxSilence, s.o.Last.Milliseconds()/4), s.scrape+p.step) / p.step)
+	if p.at(p.n-1) < p.start+s.scrape && s.o.Last > millis(2*s.scrape) {
+		return p.start + s.scrape // the page is too short to tell
+	}
+	seen, last := map[string]bool{"": true}, 0
+	for i := range min(points+1, p.n) {
+		for _, t := range p.targets {
+			if !seen[t.brokers[i]] {
+				seen[t.brokers[i]], last = true, i
+			}
+		}
+	}
+	return p.at(last)
+}
+
+// interrupt makes replay restart its simulation from the recorded placement.
+func (s *sampler) interrupt() {
+	s.resumesAt = max(s.resumesAt, s.coverage.last+s.delay+maxSilence+s.page.step)
+}
+
+// sample returns the cluster at the i-th point of the page, or nil if nothing is known. While the picture is
+// incomplete, a sample has only the brokers' reports.
 func (s *sampler) sample(i int) *recording.Sample {
 	now := s.page.at(i)
 	current := s.observeBrokers(i, now)
@@ -83,15 +112,26 @@ func (s *sampler) sample(i int) *recording.Sample {
 	}
 	// Replay would take a broker without data for one that failed. An interruption restarts the simulation.
 	if lost := s.brokers.lost(); lost != s.lost {
-		s.lost, s.resumesAt = lost, max(s.resumesAt, s.coverage.last+s.delay+maxSilence+s.page.step)
+		s.lost = lost
+		s.interrupt()
 	}
-	if now < s.resumesAt {
+	if current == 0 {
 		return nil
 	}
-	out := &recording.Sample{At: now - s.delay, Policies: s.o.Cluster.Sample.Policies,
-		Bundles: make([]recording.Bundle, 0, s.previous)}
+	out := &recording.Sample{At: now - s.delay, Policies: s.o.Cluster.Sample.Policies}
+	for _, b := range s.brokers.list {
+		if x := b.record(i); b.state == reporting || b.state == silent || x.CPU.Limit > 0 {
+			out.Brokers = append(out.Brokers, x)
+		}
+	}
+	if now < s.resumesAt {
+		return out
+	}
+	out.Bundles = make([]recording.Bundle, 0, s.previous)
+	bundles := s.place(now)
+	s.largest.observe(bundles, i, out.At)
 	count := func(x float64) int32 { return int32(min(x, math.MaxInt32)) }
-	for _, x := range s.place(now) {
+	for _, x := range bundles {
 		b := recording.Bundle{Name: x.name, Measured: true, Topics: count(x.counts[0]), Producers: count(x.counts[1]),
 			Consumers: count(x.counts[2]), Traffic: recording.TrafficOf(x.rates[0], x.rates[1], x.rates[2], x.rates[3])}
 		if x.owner != nil {
@@ -100,12 +140,9 @@ func (s *sampler) sample(i int) *recording.Sample {
 		out.Bundles = append(out.Bundles, b)
 	}
 	if s.previous = len(out.Bundles); s.previous == 0 {
-		return nil
+		return out
 	}
 	for _, b := range s.brokers.list {
-		if b.state == reporting || b.state == silent {
-			out.Brokers = append(out.Brokers, b.record(i))
-		}
 		s.coverage.addBroker(b, i)
 	}
 	s.coverage.addSample(out.At)
@@ -115,13 +152,15 @@ func (s *sampler) sample(i int) *recording.Sample {
 // observeBrokers gives each broker the target that was scraped last, and returns how many have one.
 func (s *sampler) observeBrokers(i int, now int64) (current int) {
 	for _, b := range s.brokers.list {
-		b.target, b.traffic = nil, rates{}
+		b.target, b.usageOnly, b.traffic = nil, nil, rates{}
 	}
 	for _, t := range s.targets {
-		if t.broker = nil; t.brokers[i] == "" || t.source[i] == nil && t.busy(i) {
-			continue // traffic without series is a gap too
+		if t.broker = nil; t.brokers[i] == "" || t.source[i] == nil && t.unnamed[i] {
+			continue
 		}
 		switch b := s.brokers.get(t.brokers[i]); {
+		case t.source[i] == nil && t.busy(i): // traffic without series is a gap too
+			b.usageOnly = t
 		case b.target == nil:
 			b.target = t
 		case cmp.Or(cmp.Compare(t.started.or0(i), b.target.started.or0(i)),
@@ -131,6 +170,11 @@ func (s *sampler) observeBrokers(i int, now int64) (current int) {
 	}
 	for _, b := range s.brokers.list {
 		if b.target != nil {
+			const starting = 600 // s that a new process can take to show its first bundles
+			if started := b.target.started.or0(i); b.seenAt == 0 && s.coverage.samples > 0 && b.target.source[i] != nil &&
+				started > 0 && float64(now)/1000-started > starting {
+				s.interrupt() // it has been there all along
+			}
 			b.target.broker = b
 			b.see(i, now)
 			current++

@@ -35,12 +35,15 @@ func moments(samples *recording.Reader) iter.Seq2[moment, error] {
 		defer samples.Close()
 		var demands replay.Demands
 		var m moment
-		for last := int64(0); samples.Next(); last = samples.Sample().At {
-			if last == 0 {
+		for last := int64(0); samples.Next(); {
+			if len(samples.Sample().Bundles) == 0 { // a gap in an import
+				continue
+			}
+			first, step := last == 0, samples.Sample().At-last
+			if last = samples.Sample().At; first {
 				continue
 			}
 			var err error
-			step := samples.Sample().At - last
 			if step > replay.MaxGapMillis {
 				step = time.Minute.Milliseconds()
 			}

@@ -26,6 +26,7 @@ type calibration struct {
 	seconds float64 // the weight of all samples
 	costs   bundleCosts
 	noise   cpuNoise
+	steady  steadyReadings
 
 	bytes                             float64 // the weight of the prices: busy times tell the most
 	perByteIn, perByteOut, perMessage loadmodel.Vector
@@ -35,8 +36,9 @@ type brokerAverage struct {
 	seconds               float64
 	capacity, utilization loadmodel.Vector
 	traffic               loadmodel.Traffic
-	bundleCPU             float64 // attributed to the bundles that it owned
-	backgroundCPU         float64 // the exceptional part, which balancing compensates
+	bundleCPU             float64          // attributed to the bundles that it owned
+	backgroundCPU         float64          // the exceptional part, which balancing compensates
+	fixed                 loadmodel.Vector // usage without traffic; set by finish
 }
 
 func newCalibration(s *settings.Settings) calibration {
@@ -76,6 +78,7 @@ func (c *calibration) add(s *recording.Sample, seconds float64) {
 					MsgRateIn: t.MsgIn, MsgRateOut: t.MsgOut, MsgThroughputIn: t.BytesIn, MsgThroughputOut: t.BytesOut}})
 		}
 	}
+	liftSaturated(snap.Brokers)
 	if unexplained(c.before.History) {
 		snap.Bundles = bundlesOf(s)
 	} else {
@@ -101,6 +104,7 @@ func (c *calibration) add(s *recording.Sample, seconds float64) {
 	if scale.Measured && c.reportedPeak(s) > 0 {
 		c.weight = scale.Weight
 	}
+	c.steady.add(snap)
 	c.bytes += bytes
 	blend(&c.perByteIn, scale.Cost(loadmodel.Traffic{BytesIn: 1}), bytes/c.bytes)
 	blend(&c.perByteOut, scale.Cost(loadmodel.Traffic{BytesOut: 1}), bytes/c.bytes)
@@ -178,16 +182,7 @@ func (c *calibration) broker(id string) simulate.Broker {
 		median.ID = id
 		return median
 	}
-	var fixed loadmodel.Vector
-	for r := range fixed {
-		if t := a.traffic; c.weight[r] > 0 {
-			cost := c.perByteIn[r]*t.BytesIn + c.perByteOut[r]*t.BytesOut + c.perMessage[r]*t.Messages
-			if r == loadmodel.CPU {
-				cost += a.bundleCPU
-			}
-			fixed[r] = max(0, a.utilization[r]*a.capacity[r]-cost)
-		}
-	}
+	fixed := a.fixed
 	b := simulate.Broker{ID: id, Cores: a.capacity[loadmodel.CPU] / 100, Background: simulate.Background{
 		CPU: fixed[loadmodel.CPU], InKbit: c.nicScale() * fixed[loadmodel.BandwidthIn],
 		OutKbit: c.nicScale() * fixed[loadmodel.BandwidthOut]}}

@@ -40,8 +40,8 @@ type Options struct {
 	until  int64 // ignore what was recorded after this Unix ms; 0 = nothing
 }
 
-// Compare simulates the recorded traffic under a strategy, starting from the recorded placement, and measures the
-// simulated and the recorded placement in the same way. The result is deterministic.
+// Compare simulates the recorded traffic under a strategy, starting from the recorded placement. It compares what the
+// brokers reported with what they would have reported. The result is deterministic.
 func Compare(ctx context.Context, rec *recording.Recording, o Options) (*Comparison, error) {
 	v, err := takeSurvey(ctx, rec, cmp.Or(o.until, math.MaxInt64), func(done float64) { o.Progress(surveyShare * done) })
 	if err != nil {
@@ -57,34 +57,40 @@ func Compare(ctx context.Context, rec *recording.Recording, o Options) (*Compari
 		if known, err = readEvidence(ctx, rec); err != nil {
 			return nil, err
 		}
+		c.TrafficSampled = len(known.sampled) > 0
 	}
-	samples, interval := rec.Samples(), c.To.Sub(c.From)/timelinePoints
+	samples, topics, m := rec.Samples(), rec.LargestTopics(), newMeter(c, v)
 	defer samples.Close()
-	recorded := &tally{Result: &c.Recorded, interval: interval}
-	simulated := &tally{Result: &c.Simulated, interval: interval}
+	defer topics.Close()
 	for i, part := range v.segments {
-		s := &simulation{Options: o, segment: part, index: i, evidence: known, recorded: recorded, simulated: simulated,
-			frames: frames{samples: samples, at: part.from, end: part.to, step: time.Duration(c.StepSeconds) * time.Second}}
+		s := &simulation{Options: o, segment: part, index: i, evidence: known, meter: m,
+			frames: frames{samples: samples, topics: topics, meter: m, at: part.from, end: part.to,
+				step: time.Duration(c.StepSeconds) * time.Second}}
 		s.Progress = func(seconds float64) { o.Progress(surveyShare + (1-surveyShare)*seconds/c.Seconds) }
 		if err := s.run(ctx); err != nil {
 			return nil, fmt.Errorf("simulate the recording: %w", err)
 		}
 	}
+	for samples.Sample().At < v.to && samples.Next() {
+		m.hear(samples.Sample())
+		m.measure(v.to, nil)
+	}
+	m.finish()
+	c.Gaps = append(c.Gaps, topics.Gaps()...)
 	return c, nil
 }
 
 // describe fills in what is known before the simulation.
 func describe(v *survey, o Options) (*Comparison, error) {
-	first, last := v.segments[0], v.segments[len(v.segments)-1]
+	first := v.segments[0]
 	manager, err := strategies.Running(first.file.LoadManager)
 	if err != nil {
 		return nil, err
 	}
 	c := &Comparison{Cluster: first.file.Cluster, LoadManager: manager, Strategy: o.Strategy.Name,
-		From: time.UnixMilli(first.from).UTC(), To: time.UnixMilli(last.to).UTC(), StepSeconds: fineStep.Seconds(),
-		Segments: len(v.segments), Bundles: v.bundles, Coverage: 1, ReportedOverloadMinutes: v.reported.Overload,
-		ReportedPeak: v.reported.Peak,
-		Recorded:     Result{Brokers: v.brokers}, Simulated: Result{Brokers: v.brokers}, Gaps: v.gaps}
+		From: time.UnixMilli(v.from).UTC(), To: time.UnixMilli(v.to).UTC(), StepSeconds: fineStep.Seconds(),
+		Segments: len(v.segments), Bundles: v.bundles, Coverage: 1,
+		Recorded: Result{Brokers: v.brokers}, Simulated: Result{Brokers: v.brokers}, Gaps: v.gaps}
 	for _, part := range v.segments {
 		c.Seconds += part.length().Seconds()
 		c.UtilizationKnown = c.UtilizationKnown || part.model.measured()

@@ -51,8 +51,8 @@ func TestCompareHotStart(t *testing.T) {
 	near(t, "coverage", c.Coverage, 1)
 	near(t, "simulated topics", float64(c.Simulated.TopicsMoved), 40)
 	near(t, "simulated final imbalance", final(c.Simulated).Imbalance, 1)
-	if c.Simulated.OverloadMinutes > 0.5 {
-		t.Errorf("Ballast leaves %v minutes of overload", c.Simulated.OverloadMinutes)
+	if s := c.Simulated; s.MomentaryOverloadMinutes > 0.5 || s.OverloadMinutes > 1 { // a report stands for a minute
+		t.Errorf("Ballast leaves %v minutes of overload, reported as %v", s.MomentaryOverloadMinutes, s.OverloadMinutes)
 	}
 	if !reflect.DeepEqual(c, compare(t, dir, Options{})) {
 		t.Error("a second comparison differs")
@@ -265,7 +265,7 @@ func TestStaleBundlesDoNotHideASurge(t *testing.T) {
 	})
 	for _, coarse := range []bool{false, true} {
 		r := compare(t, dir, Options{Strategy: scoreboard.NoBalancer(), coarse: coarse}).Recorded
-		near(t, "overload", r.OverloadMinutes, 5)
+		near(t, "overload", r.MomentaryOverloadMinutes, 5)
 		near(t, "peak", r.PeakUtilization, 0.96)
 	}
 }
@@ -280,7 +280,7 @@ func TestBundlesBetweenOwnersKeepTheirTraffic(t *testing.T) {
 		}
 		return sampleOf(at, 3, bundles)
 	}), Options{Strategy: scoreboard.NoBalancer()}).Recorded
-	near(t, "overload", r.OverloadMinutes, 5)
+	near(t, "overload", r.MomentaryOverloadMinutes, 5)
 }
 
 func TestMovesOffABrokerThatHasReturnedAreNotCounted(t *testing.T) {

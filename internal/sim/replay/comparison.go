@@ -23,10 +23,24 @@ type Comparison struct {
 	Coverage float64 `json:"coverage"`
 	// UtilizationKnown is false if brokers report no resource with a weight. Overload is then meaningless.
 	UtilizationKnown bool `json:"utilizationKnown"`
-	// ReportedOverloadMinutes follows from the brokers' own reports, without the load model.
+	// TrafficSampled means that the recording has Ballast's samples of surges, which show more than brokers report.
+	TrafficSampled bool `json:"trafficSampled"`
+	// ReportedOverloadMinutes equals Recorded.OverloadMinutes.
 	ReportedOverloadMinutes float64 `json:"reportedOverloadMinutes"`
-	// ReportedPeak is the highest utilization in those reports, a fraction.
+	// ReportedPeak equals Recorded.PeakUtilization.
 	ReportedPeak float64 `json:"reportedPeak"`
+
+	// Expected is what a real run of the simulated strategy is likely to give.
+	Expected Expected `json:"expected"`
+	// OverloadByRemedy divides the recorded minutes of overload by what would have ended them.
+	OverloadByRemedy map[Remedy]float64 `json:"overloadMinutesByRemedy,omitempty"`
+	// UnexplainedMinutes is the recorded overload that traffic does not explain, unless no placement could end it.
+	UnexplainedMinutes float64 `json:"unexplainedOverloadMinutes"`
+	// UnknownTopicsMinutes is the recorded overload that only a split could end, of a bundle whose topics are unknown.
+	UnknownTopicsMinutes float64 `json:"unknownTopicsOverloadMinutes"`
+	// Episodes are the longest of EpisodeCount recorded overloads, the longest first.
+	Episodes     []Episode `json:"episodes,omitempty"`
+	EpisodeCount int       `json:"episodeCount"`
 
 	Recorded  Result          `json:"recorded"`
 	Simulated Result          `json:"simulated"`
@@ -35,7 +49,8 @@ type Comparison struct {
 	Source recording.Notes `json:"-"`
 }
 
-// Result is how one placement of the recorded traffic performed, by the scoreboard's measures.
+// Result is how one placement of the recorded traffic performed. Utilization and overload are what the brokers
+// reported, or would have reported; the other measures are the scoreboard's.
 type Result struct {
 	Brokers         int     `json:"brokers"`
 	OverloadMinutes float64 `json:"overloadMinutes"` // with a broker above scoreboard.Overloaded
@@ -44,7 +59,9 @@ type Result struct {
 	ExcessSeconds   float64 `json:"excessSeconds"`   // highest load over the best possible, minus 1, integrated
 	TopicsMoved     int     `json:"topicsMoved"`
 	BundlesMoved    int     `json:"bundlesMoved"`
-	Timeline        []Point `json:"timeline"`
+	// MomentaryOverloadMinutes is estimated from traffic. It includes surges that the brokers' averages hide.
+	MomentaryOverloadMinutes float64 `json:"momentaryOverloadMinutes"`
+	Timeline                 []Point `json:"timeline"`
 }
 
 // Point is the worst moment of one interval of a timeline.
@@ -65,18 +82,42 @@ type tally struct {
 	interval time.Duration // between points
 	score    scoreboard.Score
 	seconds  float64
+	filled   int     // points that have their first reported utilization
+	latest   float64 // reported utilization
 }
 
+// add takes in a frame.
 func (t *tally) add(segment int, at time.Time, x simulate.Sample, seconds float64) {
 	t.score.Accumulate(x, seconds)
-	t.OverloadMinutes, t.PeakUtilization, t.ExcessSeconds = t.score.Overload, t.score.Peak, t.score.Excess
+	t.MomentaryOverloadMinutes, t.ExcessSeconds = t.score.Overload, t.score.Excess
 	t.seconds += seconds
 	t.MeanImbalance += (x.MaxMean - t.MeanImbalance) * seconds / t.seconds
+	p := t.extend(segment, at)
+	p.Imbalance = max(p.Imbalance, x.MaxMean)
+}
+
+// extend returns the last point of the timeline, which it first extends to a time.
+func (t *tally) extend(segment int, at time.Time) *Point {
 	if n := len(t.Timeline); n == 0 || t.Timeline[n-1].Segment != segment || at.Sub(t.Timeline[n-1].At) >= t.interval {
 		t.Timeline = append(t.Timeline, Point{At: at, Segment: segment, TopicsMoved: t.TopicsMoved})
 	}
-	p := &t.Timeline[len(t.Timeline)-1]
-	p.Utilization, p.Imbalance = max(p.Utilization, x.Peak), max(p.Imbalance, x.MaxMean)
+	return &t.Timeline[len(t.Timeline)-1]
+}
+
+// addReport takes in the highest utilization that brokers reported. The timeline must reach to its time.
+func (t *tally) addReport(r *report, peak float64) {
+	if t.PeakUtilization = max(t.PeakUtilization, peak); peak > scoreboard.Overloaded {
+		t.OverloadMinutes += r.seconds / 60
+	}
+	for ; t.filled < len(t.Timeline) && t.Timeline[t.filled].At.UnixMilli() <= r.at; t.filled++ {
+		if p := &t.Timeline[t.filled]; p.At.UnixMilli() < r.at {
+			p.Utilization = t.latest
+		}
+	}
+	if t.latest = peak; t.filled > 0 {
+		p := &t.Timeline[t.filled-1]
+		p.Utilization = max(p.Utilization, peak)
+	}
 }
 
 func (t *tally) addMove(topics int) {

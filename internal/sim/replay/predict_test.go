@@ -18,7 +18,9 @@ import (
 // outcome is seconds of overload and topics moved.
 type outcome struct{ overload, topics float64 }
 
-func outcomeOf(r Result) outcome { return outcome{60 * r.OverloadMinutes, float64(r.TopicsMoved)} }
+func outcomeOf(r Result) outcome {
+	return outcome{60 * r.MomentaryOverloadMinutes, float64(r.TopicsMoved)}
+}
 
 // within reports whether a prediction is within 25%, or within the resolution of a replay.
 func (o outcome) within(truth outcome, topicsInBundle float64) bool {

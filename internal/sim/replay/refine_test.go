@@ -42,6 +42,6 @@ func TestSurgeThatBeginsWithinAPeriodCountsWhole(t *testing.T) {
 		return sampleOf(at, 3, bundles)
 	}), Options{Strategy: scoreboard.NoBalancer()})
 	near(t, "reported overload", c.ReportedOverloadMinutes, 2)
-	near(t, "recorded overload", c.Recorded.OverloadMinutes, 3)
-	near(t, "simulated overload", c.Simulated.OverloadMinutes, 3)
+	near(t, "recorded overload", c.Recorded.MomentaryOverloadMinutes, 3)
+	near(t, "simulated overload", c.Simulated.MomentaryOverloadMinutes, 3)
 }

@@ -27,10 +27,11 @@ type simulation struct {
 	Options
 	*segment
 	evidence
-	index               int
-	frames              frames
-	next                func() (frame, error)
-	recorded, simulated *tally
+	index   int
+	frames  frames
+	next    func() (frame, error)
+	meter   *meter
+	anchors *anchors
 
 	frame      frame
 	cluster    *simulate.Cluster
@@ -62,6 +63,9 @@ func (s *simulation) run(ctx context.Context) (err error) {
 		return err
 	}
 	s.placement.Config, s.background = config, s.model.backgroundCPU()
+	s.model.costs.charge(history.demands)
+	s.anchors = newAnchors(s, config)
+	s.meter.begin(s.index, s.anchors, history)
 	if s.Strategy.Own {
 		if s.Strategy = scoreboard.Ballast(layers...); fine && s.polled { // at a coarse step, polling adds no delay
 			s.Strategy.Manager = modular.Name
@@ -71,8 +75,8 @@ func (s *simulation) run(ctx context.Context) (err error) {
 	defer fail(nil)
 	start := scenario.Change{After: -warmUp, Do: func(c *simulate.Cluster) error {
 		s.cluster = c
-		s.model.costs.charge(history)
-		c.Feed(history)
+		c.SetBackgrounds(s.specs(s.frame.brokers))
+		c.Feed(history.demands)
 		c.Every(warmUp, s.frames.step, func() bool {
 			if err := s.advance(); err != nil {
 				fail(err)
@@ -86,6 +90,7 @@ func (s *simulation) run(ctx context.Context) (err error) {
 	if err = cmp.Or(context.Cause(ctx), err); err == nil {
 		s.tallyRecordedMoves(s.to)
 		s.tallySimulatedMoves()
+		s.meter.measure(s.to, s.anchors)
 	}
 	return err
 }
@@ -137,6 +142,9 @@ func (s *simulation) specs(ids []string) []simulate.Broker {
 	specs := make([]simulate.Broker, len(ids))
 	for i, id := range ids {
 		specs[i] = s.model.broker(id)
+		if s.anchors != nil {
+			specs[i].Background = s.anchors.background(id)
+		}
 		specs[i].StatsPhase, specs[i].HostPhase = s.phases.of(id, s.frames.step)
 	}
 	return specs
@@ -148,8 +156,10 @@ func (s *simulation) advance() (err error) {
 	if now >= s.to {
 		return nil
 	}
+	s.meter.measure(now-s.anchors.lag(), s.anchors)
 	brokers, demands := s.specs(s.frame.brokers), s.frame.demands
 	s.model.costs.charge(demands)
+	m := s.anchors.add(now, s.frame)
 	s.tallySimulatedMoves()
 	measure := simulate.Usage
 	if !s.model.measured() {
@@ -164,22 +174,26 @@ func (s *simulation) advance() (err error) {
 	}
 	var recorded sync.WaitGroup // the two sides share only what they read
 	recorded.Go(func() {
-		add(s.recorded, s.placement.SampleBalance(brokers, demands, measure, s.background))
+		add(&s.meter.recorded, s.placement.SampleBalance(brokers, demands, measure, s.background))
 		s.tallyRecordedMoves(now + fineStep.Milliseconds() - 1) // those that the frame shows
 		s.frame, err = s.next()
 	})
 	if s.Brokers == 0 {
 		s.cluster.SetRegistry(brokers)
 	}
+	s.cluster.SetBackgrounds(brokers)
 	s.cluster.Feed(demands)
-	sample := func() { add(s.simulated, s.cluster.SampleBalance(measure, s.background)) }
+	sample := func() {
+		add(&s.meter.simulated, s.cluster.SampleBalance(measure, s.background))
+		m.simulated = s.cluster.Demands()
+	}
 	if s.frames.step == coarseStep { // a cycle starts now, and moves that take seconds must not cost a whole step
 		s.cluster.After(time.Duration(seconds/2*float64(time.Second)), sample)
 	} else {
 		sample()
 	}
 	recorded.Wait()
-	s.Progress(s.recorded.seconds)
+	s.Progress(s.meter.recorded.seconds)
 	return err
 }
 
@@ -194,14 +208,14 @@ func (f frame) idle() bool {
 
 func (s *simulation) tallyRecordedMoves(until int64) {
 	for ; len(s.moves) > 0 && s.moves[0].at <= until; s.moves = s.moves[1:] {
-		s.recorded.addMove(s.moves[0].topics)
+		s.meter.recorded.addMove(s.moves[0].topics)
 	}
 }
 
 func (s *simulation) tallySimulatedMoves() {
 	for _, m := range s.cluster.Moves()[s.tallied:] {
 		if s.tallied++; m.Cause == simulate.Shed || m.Cause == simulate.Asked {
-			s.simulated.addMove(m.Topics)
+			s.meter.simulated.addMove(m.Topics)
 		}
 	}
 }

@@ -1,6 +1,7 @@
 package replay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -10,8 +11,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
-	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
-	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
 // MaxGapMillis is the longest interruption that a simulation bridges. After a longer one it restarts from the recorded
@@ -35,8 +34,9 @@ func (s *segment) length() time.Duration { return time.Duration(s.to-s.from) * t
 // survey is what a first pass over a recording finds.
 type survey struct {
 	segments         []*segment
-	brokers, bundles int // the most at one time
-	reported         scoreboard.Score
+	brokers, bundles int     // the most at one time
+	from, to         int64   // Unix ms of the first and last sample with load data, even outside the segments
+	step             int64   // the least ms between two of those
 	measuredBytes    float64 // traffic of measured bundles
 	totalBytes       float64 // traffic by the brokers' totals
 	gaps             []recording.Gap
@@ -46,15 +46,24 @@ type survey struct {
 }
 
 // usable reports whether a sample shows any load. The first samples of a process may not.
-func usable(s *recording.Sample) bool {
-	return len(s.Bundles) > 0 && slices.ContainsFunc(s.Brokers, func(b recording.Broker) bool { return b.Reporting })
+func usable(s *recording.Sample) bool { return len(s.Bundles) > 0 && reporting(s) }
+
+func reporting(s *recording.Sample) bool {
+	return slices.ContainsFunc(s.Brokers, func(b recording.Broker) bool { return b.Reporting })
 }
 
 func takeSurvey(ctx context.Context, rec *recording.Recording, until int64, progress func(float64)) (*survey, error) {
 	v, samples := &survey{}, rec.Samples()
 	defer samples.Close()
 	for samples.Next() && ctx.Err() == nil {
-		if s := samples.Sample(); usable(s) && s.At <= until {
+		s := samples.Sample()
+		if s.At > until || !reporting(s) {
+			continue
+		}
+		if v.to != 0 {
+			v.step = min(s.At-v.to, cmp.Or(v.step, MaxGapMillis))
+		}
+		if v.from, v.to = cmp.Or(v.from, s.At), s.At; usable(s) {
 			part, err := v.segmentFor(samples.File(), s.At)
 			if err != nil {
 				return nil, err
@@ -72,6 +81,7 @@ func takeSurvey(ctx context.Context, rec *recording.Recording, until int64, prog
 		return nil, withGaps(errors.New("the recording has fewer than two samples with bundles and load data; "+
 			"record a cluster with traffic for a few minutes"), v.gaps)
 	}
+	v.segments[len(v.segments)-1].model.finish()
 	return v, nil
 }
 
@@ -82,6 +92,7 @@ func (v *survey) segmentFor(file *recording.File, at int64) (*segment, error) {
 		if at-last.to <= MaxGapMillis && !renamed {
 			return last, nil
 		}
+		last.model.finish()
 	}
 	l, err := settings.Resolve(file.PulsarVersion, file.Layers()...)
 	if err != nil {
@@ -96,7 +107,6 @@ func (v *survey) segmentFor(file *recording.File, at int64) (*segment, error) {
 
 func (v *survey) add(part *segment, s *recording.Sample) {
 	v.brokers, v.bundles = max(v.brokers, len(s.Brokers)), max(v.bundles, len(s.Bundles))
-	v.reported.Accumulate(simulate.Sample{Peak: part.model.reportedPeak(s), Over: 1}, float64(s.At-part.to)/1000)
 	part.to, part.policies = s.At, s.Policies
 
 	part.moves = append(part.moves, v.owners.track(s)...)

@@ -13,9 +13,10 @@ type Demand struct {
 	Range     event.Range
 	Owner     string
 	Traffic   Traffic
-	Topics    int // assumed to be equally busy and evenly spread over the range
-	Producers int // of all topics together
-	Consumers int // likewise
+	Topics    int    // apart from Largest, assumed to be equally busy and evenly spread over the range
+	Largest   *Topic // the busiest of them, with its fraction of the traffic; nil = unknown
+	Producers int    // of all topics together
+	Consumers int    // likewise
 }
 
 // Feed replaces the traffic of all bundles. Where the two clusters have split a namespace differently, traffic follows
@@ -72,14 +73,21 @@ func (b *bundle) absorb(d *Demand) {
 	if d.Topics == 0 {
 		return
 	}
-	before, spacing := len(b.topics), (d.Range.Upper-d.Range.Lower)/uint32(d.Topics)
-	share := (1 + d.Traffic.Throughput()) / float64(d.Topics)
-	for i := range uint32(d.Topics) {
+	equal, rest, bytes := d.Topics, 1.0, 1+d.Traffic.Throughput()
+	if t := d.Largest; t != nil && t.Share*float64(equal) > 1.5 { // among similar topics, the largest keeps changing
+		if equal, rest = equal-1, 1-t.Share; b.keys.Contains(t.Hash) {
+			b.topics = append(b.topics, Topic{Hash: t.Hash, Share: t.Share * bytes})
+			b.traffic.add(&d.Traffic, t.Share)
+		}
+	}
+	before, spacing := len(b.topics), (d.Range.Upper-d.Range.Lower)/uint32(equal)
+	share := rest * bytes / float64(equal)
+	for i := range uint32(equal) {
 		if hash := d.Range.Lower + i*spacing + spacing/2; b.keys.Contains(hash) {
 			b.topics = append(b.topics, Topic{Hash: hash, Share: share})
 		}
 	}
-	b.traffic.add(&d.Traffic, float64(len(b.topics)-before)/float64(d.Topics))
+	b.traffic.add(&d.Traffic, rest*float64(len(b.topics)-before)/float64(equal))
 	b.producers, b.consumers = (d.Producers+d.Topics/2)/d.Topics, (d.Consumers+d.Topics/2)/d.Topics
 }
 
@@ -119,6 +127,27 @@ func (c *Cluster) SetRegistry(brokers []Broker) {
 	if c.leader == nil {
 		c.elect()
 	}
+}
+
+// SetBackgrounds gives the brokers that exist the background load of their specs.
+func (c *Cluster) SetBackgrounds(brokers []Broker) {
+	for _, spec := range brokers {
+		if b := c.brokerByID[spec.ID]; b != nil && b.Background != spec.Background {
+			b.count()
+			b.Background = spec.Background
+		}
+	}
+}
+
+// Demands returns the traffic that clients ask of each running broker.
+func (c *Cluster) Demands() map[string]Traffic {
+	all := make(map[string]Traffic, len(c.brokers))
+	for _, b := range c.brokers {
+		if b.registered && b.alive() {
+			all[b.ID] = b.demand(c.Elapsed())
+		}
+	}
+	return all
 }
 
 // SampleBalance is Sample with only the given background CPU, by broker id, in the loads and their ratios. The overhead

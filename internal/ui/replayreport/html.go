@@ -33,7 +33,8 @@ func (r Report) HTML() ([]byte, error) {
 			func(p replay.Point) float64 { return float64(p.TopicsMoved) }))
 	var out bytes.Buffer
 	err := template.Must(template.New("report").Parse(page)).Execute(&out,
-		map[string]any{"Report": r, "Scope": r.scope(), "Rows": r.rows(), "Plots": plots, "Times": r.timeTicks()})
+		map[string]any{"Report": r, "Scope": r.scope(), "Rows": r.rows(), "Plots": plots, "Times": r.timeTicks(),
+			"Remedies": capitalized(r.remedies()), "Episodes": r.episodes()})
 	return out.Bytes(), err
 }
 

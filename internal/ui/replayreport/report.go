@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/sim/replay"
@@ -37,34 +38,35 @@ func duration(seconds float64) string {
 
 func minutes(m float64) string { return duration(60 * m) }
 func ratio(x float64) string   { return fmt.Sprintf("%.2fx", x) }
+func whole(x float64) string   { return strconv.Itoa(int(x)) }
 
-func verdict(c *replay.Comparison) string {
-	was, is, who := c.Recorded, c.Simulated, c.Strategy
-	if who == scoreboard.NoBalancer().Name {
-		who = "no balancing"
+// span prints a range, or one value if its ends look the same.
+func span(r replay.Range, format func(float64) string) string {
+	if low, high := format(r.Low), format(r.High); low != high {
+		return low + " to " + high
 	}
-	if is.Brokers != was.Brokers {
-		who += " on " + units.Count(is.Brokers, "broker")
-	}
-	effect := change("mean imbalance", was.MeanImbalance, is.MeanImbalance, ratio)
-	if was.OverloadMinutes+is.OverloadMinutes > 0 {
-		effect = change("overload", was.OverloadMinutes, is.OverloadMinutes, minutes)
-	}
-	return fmt.Sprintf("In simulation, %s %s and moves %s (recorded: %d).", who, effect,
-		units.Count(is.TopicsMoved, "topic"), was.TopicsMoved)
+	return format(r.Low)
 }
 
-func change(what string, was, is float64, format func(float64) string) string {
-	verb := "cuts"
-	if format(was) == format(is) {
-		return fmt.Sprintf("leaves %s at %s", what, format(is))
-	} else if is > was {
-		verb = "raises"
-	}
-	return fmt.Sprintf("%s %s from %s to %s", verb, what, format(was), format(is))
+// capitalized takes ASCII text.
+func capitalized(text string) string {
+	n := min(len(text), 1)
+	return strings.ToUpper(text[:n]) + text[n:]
 }
 
 func warnings(c *replay.Comparison) (out []string) {
+	if c.UnknownTopicsMinutes > 0 {
+		out = append(out, "For "+minutes(c.UnknownTopicsMinutes)+", the load fit on the brokers only if a bundle was split. "+
+			"The simulation assumes that its topics are equally busy. If one topic has most of its traffic, that topic needs "+
+			"more partitions, and no balancer can help. An import from Prometheus with topic metrics tells which applies.")
+	}
+	if c.UnexplainedMinutes > 0 {
+		out = append(out, "Traffic does not explain "+minutes(c.UnexplainedMinutes)+" of the overload. Moves relieve a "+
+			"broker whose host is busy with other work, but a bundle that is unusually costly takes its load along.")
+	}
+	if m := c.OverloadByRemedy[replay.Unknown]; m > 0 {
+		out = append(out, "The traffic is unknown for "+minutes(m)+" of the overload, which counts in both columns.")
+	}
 	out = append(out, c.Source.Warnings...)
 	if c.Seconds < time.Hour.Seconds() {
 		out = append(out, "The recording is short. Record at least a day to include the daily peak.")
@@ -75,13 +77,9 @@ func warnings(c *replay.Comparison) (out []string) {
 	if !c.UtilizationKnown {
 		out = append(out, "The brokers report no CPU or network usage with a weight, so overload is unknown.")
 	}
-	if a, b := c.ReportedOverloadMinutes, c.Recorded.OverloadMinutes; math.Abs(a-b) > max(2, max(a, b)/4) {
-		out = append(out, fmt.Sprintf("The brokers reported %s of overload, but their traffic explains %s. "+
-			"Load that does not follow traffic is simulated as a constant.", minutes(a), minutes(b)))
-	}
 	if c.ReportedPeak >= 0.98 {
-		out = append(out, "A recorded broker was saturated. Traffic that it could not serve is missing, which favors the "+
-			"recorded placement.")
+		out = append(out, "A broker was saturated. Traffic that it could not serve is not in the data, so the real demand "+
+			"may have been higher.")
 	}
 	if c.Segments > 1 {
 		out = append(out, fmt.Sprintf("The recording has %s, %s in total. After each, the simulation restarts from "+
@@ -95,11 +93,19 @@ func warnings(c *replay.Comparison) (out []string) {
 }
 
 func notes(c *replay.Comparison) []string {
-	out := []string{fmt.Sprintf("Both columns apply the same load model to the recorded traffic every %s: one with the "+
-		"recorded owners, one with simulated owners. Moves off a broker that left are not counted.", duration(c.StepSeconds))}
+	out := []string{fmt.Sprintf("Recorded overload and utilization are what the brokers reported. The simulation adjusts "+
+		"those readings by the traffic that it places differently, in steps of %s. Imbalance is calculated from traffic. "+
+		"Moves off a broker that left are not counted.", duration(c.StepSeconds)),
+		"The ranges cover the prediction error that was measured on real brokers."}
+	if was := c.Recorded; c.UtilizationKnown && c.TrafficSampled && was.MomentaryOverloadMinutes > was.OverloadMinutes+0.5 {
+		out = append(out, fmt.Sprintf("Brokers report averages, which hide short surges. Ballast's traffic samples "+
+			"indicate %s of momentary overload as recorded, and %s in simulation.", minutes(was.MomentaryOverloadMinutes),
+			minutes(c.Simulated.MomentaryOverloadMinutes)))
+	}
 	if c.LoadManager != "extensible" && c.Strategy == replay.BallastStrategy {
-		out = append(out, "The simulated brokers run the Extensible load manager, which always honors the destination "+
-			"of a move. The recorded ones do not.")
+		out = append(out, fmt.Sprintf("The simulation assumes that every bundle arrives at the broker that Ballast chose, "+
+			"as it does with the Extensible load manager. This cluster runs the %s load manager, where a bundle can land on "+
+			"another broker and has to be moved again.", capitalized(c.LoadManager)))
 	}
 	return out
 }
@@ -118,14 +124,13 @@ func (r Report) rows() (rows []row) {
 	if r.UtilizationKnown {
 		rows = []row{
 			{"Overload (a broker above " + units.Percent(scoreboard.Overloaded) + ")",
-				minutes(was.OverloadMinutes), minutes(is.OverloadMinutes)},
-			{"Overload as brokers reported it", minutes(r.ReportedOverloadMinutes), "-"},
+				minutes(was.OverloadMinutes), span(r.Expected.OverloadMinutes, minutes)},
 			{"Peak utilization", units.Percent(was.PeakUtilization), units.Percent(is.PeakUtilization)},
 		}
 	}
 	return append(rows,
 		row{"Mean imbalance", ratio(was.MeanImbalance), ratio(is.MeanImbalance)},
-		row{"Topics moved", strconv.Itoa(was.TopicsMoved), strconv.Itoa(is.TopicsMoved)},
+		row{"Topics moved", strconv.Itoa(was.TopicsMoved), span(r.Expected.TopicsMoved, whole)},
 		row{"Bundles moved", strconv.Itoa(was.BundlesMoved), strconv.Itoa(is.BundlesMoved)},
 		row{"Brokers", strconv.Itoa(was.Brokers), strconv.Itoa(is.Brokers)})
 }

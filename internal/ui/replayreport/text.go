@@ -13,14 +13,24 @@ import (
 // Text is the report for a terminal, the verdict first.
 func (r Report) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s\n%s\n\n", r.Verdict, r.scope())
-	for _, x := range append([]row{{"MEASURE", "RECORDED", "SIMULATED"}}, r.rows()...) {
-		fmt.Fprintf(&b, "%-31s %10s %10s\n", x.Measure, x.Recorded, x.Simulated)
-	}
-	b.WriteString("\n")
+	fmt.Fprintf(&b, "%s\n%s\n", r.Verdict, r.scope())
 	for _, warning := range r.Warnings {
 		fmt.Fprintln(&b, "Warning:", warning)
 	}
+	b.WriteString("\n")
+	for _, x := range append([]row{{"MEASURE", "RECORDED", "SIMULATED"}}, r.rows()...) {
+		fmt.Fprintf(&b, "%-29s %10s %18s\n", x.Measure, x.Recorded, x.Simulated)
+	}
+	if len(r.Episodes) > 0 {
+		fmt.Fprintf(&b, "\nWhat would have helped: %s\n", r.remedies())
+	}
+	for _, e := range r.episodes() {
+		fmt.Fprintf(&b, "\n%s: %s\n  Remedy: %s. %s\n", e.When, e.What, strings.ToLower(e.Label), e.Advice)
+		for _, cause := range e.Causes {
+			fmt.Fprintf(&b, "  %s\n", cause)
+		}
+	}
+	b.WriteString("\n")
 	for _, assumption := range r.Assumptions {
 		fmt.Fprintln(&b, assumption)
 	}
@@ -32,6 +42,10 @@ func (r Report) Text() string {
 func Verification(v *replay.Verification, program string) string {
 	var b strings.Builder
 	if d := v.Difference; d != nil {
+		if d.Program != program {
+			fmt.Fprintf(&b, "Ballast %s made this recording, and this is %s. Another version can decide differently, so "+
+				"verify it with %[1]s.\n", name(d.Program), program)
+		}
 		fmt.Fprintf(&b, "Different: step %d (%s at %s) in %s.\n%s\n"+
 			"\"want\" was recorded by Ballast %s, \"got\" was replayed by %s. -o json shows both decisions in full.\n",
 			v.Steps, d.Event, d.At.Format(time.RFC3339), d.File, d.Summary, d.Program, program)
@@ -57,3 +71,6 @@ func printable(text string) string {
 		return r
 	}, text)
 }
+
+// name keeps a name from the cluster on one line.
+func name(text string) string { return strings.ReplaceAll(printable(text), "\n", "\ufffd") }

@@ -1,0 +1,50 @@
+package replay
+
+import "math"
+
+// Real runs divided by their predictions, at least and at most. docs/benchmarks.md has the measurements.
+const (
+	leastOverload, mostOverload = 0.7, 1.4
+	leastTopics, mostTopics     = 0.95, 1.9
+)
+
+// Range is an inclusive interval.
+type Range struct {
+	Low  float64 `json:"low"`
+	High float64 `json:"high"`
+}
+
+// Expected widens the simulated figures by the error that was measured on real brokers, and by what is unknown.
+type Expected struct {
+	OverloadMinutes Range `json:"overloadMinutes"`
+	TopicsMoved     Range `json:"topicsMoved"`
+}
+
+// expect takes the simulated minutes of overload that no placement avoids, and the recorded ones that the simulation
+// may have ended wrongly.
+func expect(c *Comparison, certain, doubtful float64) Expected {
+	topics := float64(c.Simulated.TopicsMoved)
+	e := Expected{TopicsMoved: Range{math.Ceil(leastTopics * topics), math.Floor(mostTopics * topics)}}
+	recorded, simulated := c.Recorded.OverloadMinutes, c.Simulated.OverloadMinutes
+	if recorded+simulated == 0 {
+		return e
+	}
+	avoidable := max(0, simulated-certain)
+	low, high := leastOverload*avoidable, mostOverload*avoidable
+	if lacking := 1 - (high - low); lacking > 0 { // brokers measure once a minute
+		low = max(0, low-lacking/2)
+		high = low + 1
+	}
+	low, high = certain+low, certain+high
+	if c.Unexplained() {
+		doubtful = recorded
+	}
+	e.OverloadMinutes = Range{low, min(max(high, min(high+doubtful, recorded)), c.To.Sub(c.From).Minutes())}
+	e.OverloadMinutes.High = max(e.OverloadMinutes.High, low)
+	return e
+}
+
+// Unexplained reports whether traffic explains so little of the recorded overload that no saving can be claimed.
+func (c *Comparison) Unexplained() bool {
+	return c.UnexplainedMinutes > 0 && 2*(c.UnexplainedMinutes+c.OverloadByRemedy[Unknown]) >= c.Recorded.OverloadMinutes
+}
