@@ -90,7 +90,7 @@ func (b *broker) totals(i int) rates {
 	return t
 }
 
-// record converts the i-th point of the broker's target. One without traffic series has its usage, but is not Reporting.
+// record converts the i-th point of the broker's target. Without traffic series, it has only its usage.
 func (b *broker) record(i int) recording.Broker {
 	out, target, l := recording.Broker{ID: b.id}, b.usageOnly, &b.limits
 	var t rates
@@ -103,7 +103,7 @@ func (b *broker) record(i int) recording.Broker {
 	for r, u := range [resources]*recording.Usage{&out.CPU, &out.Memory, &out.DirectMemory, &out.BandwidthIn,
 		&out.BandwidthOut} {
 		percent, known := target.usage[r].or0(i), target.usage[r].has(i)
-		if r == cpu && target.unnamed[i] && !known {
+		if r == cpu && target.unnamed[i] {
 			percent = b.estimatedCPU()
 			known = percent > 0
 		}

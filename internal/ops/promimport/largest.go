@@ -101,7 +101,9 @@ func (l *largestTopics) load(p *page) {
 		l.rows[x.namespace] = append(l.rows[x.namespace], hashedRow{x.hash, r})
 	}
 	for _, rows := range l.rows {
-		slices.SortFunc(rows, func(a, b hashedRow) int { return cmp.Or(cmp.Compare(a.hash, b.hash), cmp.Compare(a.name, b.name)) })
+		slices.SortFunc(rows, func(a, b hashedRow) int {
+			return cmp.Or(cmp.Compare(a.hash, b.hash), cmp.Compare(a.name, b.name))
+		})
 	}
 }
 
@@ -160,7 +162,8 @@ func (l *largestTopics) largest(x placed, i int, previous recording.LargestTopic
 	if total.bytes() < x.rates.bytes()/2 && target.source[i] == bundleMetrics { // series of its topics are missing
 		return recording.LargestTopic{}
 	}
-	best, messages, previousShare := recording.LargestTopic{Bundle: x.name}, target.usage[cpu].or0(i) > target.network(i), 0.0
+	best, previousShare := recording.LargestTopic{Bundle: x.name}, 0.0
+	messages := target.usage[cpu].or0(i) > target.network(i)
 	for _, r := range rows {
 		if r.target != target {
 			continue

@@ -85,7 +85,10 @@ func (b *broker) measure(i int, step int64) {
 	// One percentage cannot stand for a long gap.
 	if seconds := b.cpuTime.at - before.at; before.seconds > 0 && seconds <= 2*maxStep.Seconds() {
 		used := 100 * (b.cpuTime.seconds - before.seconds) / seconds
-		if b.gauges[cpu].add(used, t.usage[cpu].or0(i), seconds); seconds > 0 {
+		if !t.unnamed[i] {
+			b.gauges[cpu].add(used, t.usage[cpu].or0(i), seconds)
+		}
+		if seconds > 0 {
 			b.cpuUsed = used
 		}
 	} else {

@@ -206,7 +206,7 @@ func (s *source) fetchScrapes(ctx context.Context, server *Server, p *page) erro
 			b.add(maxBy("instance", query), p.grid, func(x series) {
 				t := p.target(string(x.labels["instance"]))
 				for i, at := range x.values {
-					if t.brokers[i] == "" && current(i, at) {
+					if at > t.scraped[i]+s.scrape.Seconds()/2 && current(i, at) { // the presence metric can linger
 						t.brokers[i], t.unnamed[i], t.scraped[i] = cmp.Or(t.nameNear(i), s.names[t.instance]), true, at
 					}
 				}

@@ -260,7 +260,8 @@ func TestEpisodesSayWhatWouldHaveHelped(t *testing.T) {
 		h.topicMetrics, h.bundleMetrics = topics, bundles
 		return h
 	}
-	const hotTopic = "Ballast would not have helped. Brokers reported 15m of overload, because persistent://t/n8/topic-16 needs"
+	const hotTopic = "Ballast would not have helped. Brokers reported 15m of overload, because " +
+		"persistent://t/n8/topic-16 needs"
 	for name, c := range map[string]struct {
 		history        *history
 		remedy         replay.Remedy
@@ -274,7 +275,8 @@ func TestEpisodesSayWhatWouldHaveHelped(t *testing.T) {
 		"hot topic, both metrics": {with(calm().raise(16, 1, 90), true, true), replay.Partitions, hotTopic,
 			"topic-16 from"},
 		"hot topic, bundle metrics": {with(calm().raise(16, 1, 90), false, true), replay.Split,
-			"Brokers reported 15m of overload. Ballast would have helped only if", "assumes that its topics are equally busy"},
+			"Brokers reported 15m of overload. Ballast would have helped only if",
+			"assumes that its topics are equally busy"},
 		"brokers": {calm().raise(0, 16, 48).raise(16, 16, 48).raise(32, 16, 48).raise(48, 16, 48), replay.Brokers,
 			"Ballast would not have helped. Brokers reported 15m of overload, because the cluster needs more brokers",
 			"at least 1 more broker"},
@@ -299,10 +301,12 @@ func TestGapInTheCPUSeriesKeepsTheTraffic(t *testing.T) {
 	o := h.options(minute(5), minute(35))
 	want := mustImport(t, h.server(), o).compare(t).Recorded
 	h.cpuGap = [2]int64{minute(10), minute(33)}
-	r := mustImport(t, h.server(), o)
+	s := h.server()
+	s.NoStaleMarkers = true
+	r := mustImport(t, s, o)
 	r.says(t, "For 23m in total, brokers had traffic but no pulsar_lb_cpu_usage")
 	if c := r.compare(t); c.Segments != 1 || math.Abs(c.Recorded.MeanImbalance-want.MeanImbalance) > 0.02 ||
-		c.Recorded.OverloadMinutes != want.OverloadMinutes {
+		c.Recorded.OverloadMinutes != want.OverloadMinutes || c.ReportedPeak > want.PeakUtilization+0.02 {
 		t.Errorf("%d segments, imbalance %.2f and %v minutes of overload; want %.2f and %v", c.Segments,
 			c.Recorded.MeanImbalance, c.Recorded.OverloadMinutes, want.MeanImbalance, want.OverloadMinutes)
 	}

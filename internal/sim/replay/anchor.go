@@ -146,7 +146,9 @@ type average struct {
 // average covers the period that ends at a Unix ms, or the nearest frame.
 func (a *anchors) average(b *anchor, end int64) (x average) {
 	after := func(at int64) int {
-		i, _ := slices.BinarySearchFunc(a.moments, at, func(m *moment, at int64) int { return cmp.Compare(m.at+a.step/2, at) })
+		i, _ := slices.BinarySearchFunc(a.moments, at, func(m *moment, at int64) int {
+			return cmp.Compare(m.at+a.step/2, at)
+		})
 		return i
 	}
 	last := max(after(end), 1)

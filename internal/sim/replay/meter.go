@@ -48,7 +48,8 @@ func newMeter(c *Comparison, v *survey) *meter {
 	}
 	c.OverloadByRemedy = map[Remedy]float64{}
 	return &meter{c: c, longest: longest, episodes: episodes{open: map[string]*openEpisode{}},
-		recorded: tally{Result: &c.Recorded, interval: interval}, simulated: tally{Result: &c.Simulated, interval: interval}}
+		recorded:  tally{Result: &c.Recorded, interval: interval},
+		simulated: tally{Result: &c.Simulated, interval: interval}}
 }
 
 // hear queues a sample's report.

@@ -56,9 +56,10 @@ func capitalized(text string) string {
 
 func warnings(c *replay.Comparison) (out []string) {
 	if c.UnknownTopicsMinutes > 0 {
-		out = append(out, "For "+minutes(c.UnknownTopicsMinutes)+", the load fit on the brokers only if a bundle was split. "+
-			"The simulation assumes that its topics are equally busy. If one topic has most of its traffic, that topic needs "+
-			"more partitions, and no balancer can help. An import from Prometheus with topic metrics tells which applies.")
+		out = append(out, "For "+minutes(c.UnknownTopicsMinutes)+", the load fit on the brokers only if a "+
+			"bundle was split. The simulation assumes that its topics are equally busy. If one topic has most of its "+
+			"traffic, that topic needs more partitions, and no balancer can help. An import from Prometheus with topic "+
+			"metrics tells which applies.")
 	}
 	if c.UnexplainedMinutes > 0 {
 		out = append(out, "Traffic does not explain "+minutes(c.UnexplainedMinutes)+" of the overload. Moves relieve a "+
@@ -97,15 +98,16 @@ func notes(c *replay.Comparison) []string {
 		"those readings by the traffic that it places differently, in steps of %s. Imbalance is calculated from traffic. "+
 		"Moves off a broker that left are not counted.", duration(c.StepSeconds)),
 		"The ranges cover the prediction error that was measured on real brokers."}
-	if was := c.Recorded; c.UtilizationKnown && c.TrafficSampled && was.MomentaryOverloadMinutes > was.OverloadMinutes+0.5 {
+	if was := c.Recorded; c.UtilizationKnown && c.TrafficSampled &&
+		was.MomentaryOverloadMinutes > was.OverloadMinutes+0.5 {
 		out = append(out, fmt.Sprintf("Brokers report averages, which hide short surges. Ballast's traffic samples "+
 			"indicate %s of momentary overload as recorded, and %s in simulation.", minutes(was.MomentaryOverloadMinutes),
 			minutes(c.Simulated.MomentaryOverloadMinutes)))
 	}
 	if c.LoadManager != "extensible" && c.Strategy == replay.BallastStrategy {
-		out = append(out, fmt.Sprintf("The simulation assumes that every bundle arrives at the broker that Ballast chose, "+
-			"as it does with the Extensible load manager. This cluster runs the %s load manager, where a bundle can land on "+
-			"another broker and has to be moved again.", capitalized(c.LoadManager)))
+		out = append(out, fmt.Sprintf("The simulation assumes that every bundle arrives at the broker that Ballast "+
+			"chose, as it does with the Extensible load manager. This cluster runs the %s load manager, where a bundle "+
+			"can land on another broker and has to be moved again.", capitalized(c.LoadManager)))
 	}
 	return out
 }

@@ -17,7 +17,8 @@ func TestVerdictStatesGainsAndLosses(t *testing.T) {
 	}
 	hour := result{OverloadMinutes: 60}
 	for want, c := range map[string]replay.Comparison{
-		"In simulation, Ballast cuts overload from 1h30m to between 2m and 4m, and moves 7 to 13 topics (recorded: 40).": {
+		"In simulation, Ballast cuts overload from 1h30m to between 2m and 4m, and moves 7 to 13 topics " +
+			"(recorded: 40).": {
 			Recorded: result{OverloadMinutes: 90, TopicsMoved: 40}, Expected: overload(2, 4)},
 		"In simulation, Ballast on 2 brokers raises overload from 0s to between 4m and 7m": {
 			Recorded: result{Brokers: 3}, Simulated: result{Brokers: 2}, Expected: overload(4, 7)},
@@ -41,7 +42,8 @@ func TestVerdictStatesGainsAndLosses(t *testing.T) {
 func TestNamesStayText(t *testing.T) {
 	const markup = "<img src=x>\x1b[2J\nWarning: forged"
 	r := New(&replay.Comparison{Strategy: replay.BallastStrategy, UtilizationKnown: true, To: time.Unix(3600, 0),
-		From: time.Unix(0, 0), Recorded: replay.Result{OverloadMinutes: 9}, Simulated: replay.Result{OverloadMinutes: 9},
+		From: time.Unix(0, 0), Recorded: replay.Result{OverloadMinutes: 9},
+		Simulated:        replay.Result{OverloadMinutes: 9},
 		Expected:         replay.Expected{OverloadMinutes: replay.Range{Low: 9, High: 10}},
 		OverloadByRemedy: map[replay.Remedy]float64{replay.Partitions: 9},
 		Episodes: []replay.Episode{{Broker: markup, Topic: markup, Remedy: replay.Partitions,
@@ -57,7 +59,8 @@ func TestNamesStayText(t *testing.T) {
 
 func TestVerificationNamesAnotherVersionFirst(t *testing.T) {
 	v := &replay.Verification{Difference: &replay.Difference{Program: "1.0.0"}}
-	if text := Verification(v, "1.1.0"); !strings.HasPrefix(text, "Ballast 1.0.0 made this recording, and this is 1.1.0.") {
+	if text := Verification(v, "1.1.0"); !strings.HasPrefix(text,
+		"Ballast 1.0.0 made this recording, and this is 1.1.0.") {
 		t.Error(text)
 	}
 	if text := Verification(v, "1.0.0"); !strings.HasPrefix(text, "Different: ") {

@@ -38,6 +38,8 @@ func verdict(c *replay.Comparison) string {
 		return simulation(imbalance)
 	case expected.Low > was.OverloadMinutes/notable:
 		return simulation("raises overload from " + recorded + " to " + between)
+	case was.OverloadMinutes == 0 && was.PeakUtilization > scoreboard.Overloaded: // only in a first sample
+		return simulation(imbalance)
 	case was.OverloadMinutes == 0:
 		return fmt.Sprintf("No broker reported overload; the peak was %s. %s", units.Percent(was.PeakUtilization),
 			simulation(imbalance))
@@ -58,7 +60,8 @@ func noSaving(c *replay.Comparison, who string) string {
 		return reported + ", but the recorded traffic does not explain it. The simulation cannot tell whether " + who +
 			" would have helped."
 	case 2*c.UnknownTopicsMinutes >= was:
-		return reported + ". " + who + " would have helped only if the busiest bundle can be split, not if it is one hot topic."
+		return reported + ". " + who + " would have helped only if the busiest bundle can be split, " +
+			"not if it is one hot topic."
 	case reason != "" && (remains || c.Expected.OverloadMinutes.Low > notable*was):
 		return fmt.Sprintf("%s would not have helped. %s, %s.", who, reported, reason)
 	case remains:
