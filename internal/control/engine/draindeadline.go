@@ -13,8 +13,8 @@ import (
 const PodOwner = "pod/"
 
 // hasDeadline reports whether a decision empties a broker that stops soon either way. No backoff applies to it.
-func (e *Engine) hasDeadline(d plan.Decision) bool {
-	return guard.ForADrain(d) && strings.HasPrefix(e.state.Drains[d.Source].Owner, PodOwner)
+func (s *State) hasDeadline(d plan.Decision) bool {
+	return guard.ForADrain(d) && strings.HasPrefix(s.Drains[d.Source].Owner, PodOwner)
 }
 
 // lastResorts returns the brokers on probation if a drain has a deadline: when its broker stops, Pulsar would assign
@@ -30,7 +30,7 @@ func (e *Engine) lastResorts(order DrainOrder, snap *balance.Snapshot) []string 
 // deadline.
 func (e *Engine) checkWithDeadlines(snap *balance.Snapshot, ds []plan.Decision, st guard.State,
 	check func(*balance.Snapshot, []plan.Decision, guard.State) guard.Verdict) guard.Verdict {
-	urgent := slices.DeleteFunc(slices.Clone(ds), func(d plan.Decision) bool { return !e.hasDeadline(d) })
+	urgent := slices.DeleteFunc(slices.Clone(ds), func(d plan.Decision) bool { return !e.state.hasDeadline(d) })
 	probation := e.onProbation(snap)
 	lastResort := func(d plan.Decision) bool { return slices.Contains(probation, d.Destination) }
 	if len(urgent) == 0 ||
@@ -38,7 +38,7 @@ func (e *Engine) checkWithDeadlines(snap *balance.Snapshot, ds []plan.Decision, 
 		return check(snap, ds, st)
 	}
 	v := check(e.withoutProbation(snap), urgent, guard.EndBackOff(st))
-	others := check(snap, slices.DeleteFunc(slices.Clone(ds), e.hasDeadline), st)
+	others := check(snap, slices.DeleteFunc(slices.Clone(ds), e.state.hasDeadline), st)
 	v.Run, v.Refused = append(v.Run, others.Run...), append(v.Refused, others.Refused...)
 	return v
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
 // begin begins the decisions of the queue that there is room for: as many at once as the guard's pace allows, and
@@ -91,6 +92,12 @@ const (
 func light(d plan.Decision) bool {
 	return guard.AuthorityOf(d) == guard.ByDrain && d.MsgRate <= lightMessages && d.Throughput <= lightBytes
 }
+
+// relieves reports whether the strategy declared a decision to be against overload.
+func relieves(d plan.Decision) bool { return outcome.ClassOf(d.Why) == outcome.Urgent }
+
+// optional reports whether a decision serves balance alone.
+func optional(d plan.Decision) bool { return !guard.Ordered(d) && !relieves(d) }
 
 // checkInherited drops the queued moves of earlier leaders that are no longer allowed. The mover checks ownership and
 // the registry again, but not the policies.
@@ -185,7 +192,12 @@ func (e *Engine) halted(t Task) string {
 	if why := e.revoked(t.Decision); why != "" {
 		return why
 	}
-	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); why.Code != "" && !e.hasDeadline(t.Decision) {
+	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); why.Code != "" &&
+		!e.state.hasDeadline(t.Decision) {
+		return why.Code + ": " + why.Text
+	}
+	if why := guard.DefersBalancing(e.state.Guard, e.now.UnixMilli()); !why.IsZero() && optional(t.Decision) &&
+		t.Made < e.state.Guard.Pace.At { // the guard has judged later ones
 		return why.Code + ": " + why.Text
 	}
 	for _, id := range e.drained() {

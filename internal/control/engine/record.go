@@ -133,8 +133,11 @@ type Outcome struct {
 	Unserved bool     `json:"unserved,omitempty"` // the owner did not serve the bundle's topics at the end
 	Faulty   string   `json:"faulty,omitempty"`   // the broker that received the bundle and did not serve it
 
-	// Loads has an entry for each broker that received the bundle, in order. It is empty if no topic had clients.
+	// Loads has an entry for each broker that loaded the bundle or was loading it, in order. It is empty if no topic had
+	// clients.
 	Loads []Load `json:"loads,omitempty"`
+	// UnservedMillis is the time from the unload request until the topics were served, or the mover gave up.
+	UnservedMillis int64 `json:"unservedMillis,omitempty"`
 }
 
 // Moved says whether the bundle is no longer where it was, wherever it is now.

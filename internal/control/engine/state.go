@@ -191,8 +191,12 @@ func (s *State) settle(r *Record, lim guard.Limits) {
 		s.Moved = append(slices.Clip(s.Moved), Moved{Decision: d, At: r.At})
 		s.Moved = s.Moved[max(0, len(s.Moved)-maxDecisions):] // where no strategy plans nobody ever asks for them
 	}
+	unserved := r.Outcome.UnservedMillis
+	if s.hasDeadline(d) {
+		unserved = 0 // its broker stops before a long cooldown ends
+	}
 	s.setGuard(guard.Learn(s.guard(), guard.Outcome{Decision: d, Moved: moved, Owner: r.Outcome.Owner,
-		Millis: r.Outcome.Millis, At: r.At, Absent: len(r.Outcome.Absent) > 0}, lim))
+		Millis: r.Outcome.Millis, At: r.At, Unserved: unserved, Absent: len(r.Outcome.Absent) > 0}, lim))
 }
 
 // obey takes in what an operator ordered, where that is no record of its own.

@@ -22,16 +22,23 @@ var (
 // twice as long after each further failure.
 const failedRests = 10_000
 
+// recoveryFactor is how many times as long as a failed move left a bundle unserved its clients get to catch up, before
+// a strategy moves it again. A drain or an operator waits only as long as the bundle was unserved.
+const recoveryFactor = 4
+
 // bundleCooldown blocks a bundle that has just moved or failed to.
 func (c *check) bundleCooldown(d *plan.Decision) (plan.Reason, bool) {
 	why, _ := c.bundleRests(d)
 	return why, !none(why)
 }
 
-// brokerCooldown blocks the brokers of a recent move.
+// brokerCooldown blocks the brokers of a recent move. After several slow moves it blocks all moves for balance.
 func (c *check) brokerCooldown(d *plan.Decision) (plan.Reason, bool) {
 	if Ordered(*d) {
 		return pass()
+	}
+	if why := DefersBalancing(c.st, c.snap.Now); !none(why) && !c.relievesOverload(d) {
+		return why, true
 	}
 	for _, id := range [...]string{d.Source, d.Destination} {
 		if at, ok := c.st.Brokers[id]; ok && c.snap.Now-at < c.lim.BrokerCoolDown {
@@ -44,7 +51,11 @@ func (c *check) brokerCooldown(d *plan.Decision) (plan.Reason, bool) {
 
 // bundleRests is why a bundle rests, and until when (Unix ms).
 func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
-	limit := min(c.lim.FailureCoolDown, longer(failedRests, c.st.Failures[d.Bundle]-1))
+	recovery := c.st.Unserved[d.Bundle]
+	if !Ordered(*d) {
+		recovery *= recoveryFactor
+	}
+	limit := min(c.lim.FailureCoolDown, max(recovery, longer(failedRests, c.st.Failures[d.Bundle]-1)))
 	if at, ok := c.st.Failed[d.Bundle]; ok && c.snap.Now-at < limit {
 		return FailedRecently.Because(plan.N("age", c.snap.Now-at), plan.N("limit", limit)), at + limit
 	}

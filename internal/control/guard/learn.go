@@ -29,6 +29,9 @@ func Learn(st State, o Outcome, lim Limits) State {
 		delete(st.Failed, d.Bundle)
 		delete(st.Failures, d.Bundle)
 	}
+	if delete(st.Unserved, d.Bundle); missed && o.Unserved > 0 {
+		st.Unserved = with(st.Unserved, d.Bundle, o.Unserved)
+	}
 	if !o.Moved {
 		return st
 	}
@@ -61,7 +64,8 @@ func (st *State) forgetFailures(now int64, lim Limits) {
 			failed[bundle], failures[bundle] = at, n
 		}
 	}
-	st.Failed, st.Failures = failed, failures
+	st.Failed, st.Failures, st.Unserved = failed, failures, maps.Clone(st.Unserved)
+	maps.DeleteFunc(st.Unserved, func(bundle string, _ int64) bool { return failures[bundle] == 0 })
 }
 
 // ForADrain says whether a bundle left a broker because that is drained. It need not rest, and that it comes back

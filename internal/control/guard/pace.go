@@ -19,6 +19,8 @@ type Pace struct {
 	BackOffUntil int64   `json:"heldUntil,omitempty"` // Unix ms until which nothing moves
 	Why          string  `json:"why,omitempty"`       // the last bad end
 	At           int64   `json:"at,omitempty"`        // and when, Unix ms
+	Slow         int     `json:"slow,omitempty"`      // slow moves in a row at a width of 1
+	SlowUntil    int64   `json:"slowUntil,omitempty"` // Unix ms until which nothing moves for balance alone
 }
 
 const (
@@ -42,7 +44,7 @@ func (p Pace) good(lim Limits) Pace {
 	if p.At > 0 {
 		more = 1 / w
 	}
-	p.Width, p.Strikes = math.Min(w+more, math.Max(1, float64(lim.MovesAtOnce))), 0
+	p.Width, p.Strikes, p.Slow = math.Min(w+more, math.Max(1, float64(lim.MovesAtOnce))), 0, 0
 	return p
 }
 
@@ -76,6 +78,22 @@ func (p Pace) bad(why string, begun, now int64) Pace {
 	return p
 }
 
+// slow takes in a move that succeeded slowly. It is like bad, but its backoff applies only to moves for balance.
+func (p Pace) slow(why string, begun, now int64) Pace {
+	q := Pace{Width: p.Width, At: p.At, Why: p.Why, Strikes: p.Slow, BackOffUntil: p.SlowUntil}.bad(why, begun, now)
+	p.Width, p.At, p.Why, p.Slow, p.SlowUntil, p.Strikes = q.Width, q.At, q.Why, q.Strikes, q.BackOffUntil, 0
+	return p
+}
+
+// DefersBalancing is why nothing moves for balance alone at a time (Unix ms) after slow moves; else the zero Reason.
+func DefersBalancing(st State, now int64) plan.Reason {
+	if now >= st.Pace.SlowUntil {
+		return plan.Reason{}
+	}
+	return BackingOff.Because(plan.S("until", moment(st.Pace.SlowUntil)),
+		plan.S("why", st.Pace.Why+"; drains and the relief of overload continue"))
+}
+
 // BacksOff is why nothing moves at a time (Unix ms) after moves that ended badly; the zero Reason if it may.
 func BacksOff(st State, now int64, lim Limits) plan.Reason {
 	until := st.Pace.BackOffUntil
@@ -90,7 +108,7 @@ func BacksOff(st State, now int64, lim Limits) plan.Reason {
 
 // EndBackOff ends that, and forgets what led to it.
 func EndBackOff(st State) State {
-	st.Pace.BackOffUntil, st.Pace.Strikes = 0, 0
+	st.Pace.BackOffUntil, st.Pace.Strikes, st.Pace.SlowUntil, st.Pace.Slow = 0, 0, 0, 0
 	return st
 }
 
@@ -101,6 +119,7 @@ type Outcome struct {
 	Owner    string // who has it now; "" = the decision's destination
 	Millis   int64  // from the request to the end; 0 = not known
 	At       int64  // Unix ms of the end
+	Unserved int64  // ms for which the bundle was not served
 	Absent   bool   // some clients did not reconnect
 }
 
@@ -110,7 +129,7 @@ func (o *Outcome) pace(p Pace, lim Limits) Pace {
 	case !o.Moved:
 		return p.bad("the move of "+o.Decision.Bundle+" failed", o.At-o.Millis, o.At)
 	case lim.SlowMove > 0 && o.Millis > lim.SlowMove:
-		return p.bad(fmt.Sprintf("the move of %s took %d ms, more than %d", o.Decision.Bundle, o.Millis, lim.SlowMove),
+		return p.slow(fmt.Sprintf("the move of %s took %d ms, more than %d", o.Decision.Bundle, o.Millis, lim.SlowMove),
 			o.At-o.Millis, o.At)
 	case o.Absent && !ForADrain(o.Decision): // a drain may have a deadline, and its clients must reconnect either way
 		// It is no strike: clients can also leave by themselves, and a backoff would stop drains and relief.

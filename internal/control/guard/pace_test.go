@@ -3,6 +3,7 @@ package guard
 import (
 	"testing"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 )
 
@@ -74,5 +75,39 @@ func TestStoredBackoffIsCapped(t *testing.T) {
 	st, lim := State{Pace: Pace{At: now, BackOffUntil: now + maxPause}}, Limits{MovesAtOnce: 4}
 	if none(BacksOff(st, now+7*60_000, lim)) || !none(BacksOff(st, now+8*60_000, lim)) {
 		t.Error("a stored backoff of a day must end after 8m")
+	}
+}
+
+func TestSlowMovesDeferOnlyBalancing(t *testing.T) {
+	lim, st, at := Limits{MovesAtOnce: 4, SlowMove: 20_000}, State{}, now
+	for _, bundle := range []string{"t/n/1", "t/n/2", "t/n/3"} {
+		if why := DefersBalancing(st, at); !none(why) {
+			t.Fatalf("before the move of %s: %s", bundle, why)
+		}
+		at += 45_000
+		st = Learn(st, Outcome{Decision: plan.Decision{Bundle: bundle}, Moved: true, Millis: 45_000, At: at}, lim)
+	}
+	if why := BacksOff(st, at, lim); !none(why) {
+		t.Errorf("slow moves stop drains and relief: %s", why)
+	}
+	if none(DefersBalancing(st, at+59_000)) || !none(DefersBalancing(st, at+60_000)) ||
+		!none(DefersBalancing(EndBackOff(st), at)) {
+		t.Errorf("balancing must be deferred for 1m, or until a resume: %+v", st.Pace)
+	}
+}
+
+func TestRetryCooldownGrowsWithOutage(t *testing.T) {
+	lim := Limits{FailureCoolDown: 600_000}
+	for _, tc := range []struct{ unserved, automatic, ordered int64 }{
+		{0, 10_000, 10_000}, {2000, 10_000, 10_000}, {75_000, 300_000, 75_000}, {400_000, 600_000, 400_000},
+	} {
+		d := transfer(first, b2)
+		c := check{snap: &balance.Snapshot{Now: now}, lim: lim,
+			st: Learn(State{}, Outcome{Decision: d, At: now, Unserved: tc.unserved}, lim)}
+		_, automatic := c.bundleRests(&d)
+		d.PulsarReason = plan.Admin
+		if _, ordered := c.bundleRests(&d); automatic-now != tc.automatic || ordered-now != tc.ordered {
+			t.Errorf("%+v: the cooldowns are %d and %d ms", tc, automatic-now, ordered-now)
+		}
 	}
 }

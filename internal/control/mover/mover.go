@@ -30,6 +30,10 @@ type Options struct {
 	Request  time.Duration // limit of one request
 	Verify   time.Duration // from the request until the new owner must be seen
 	Poll     time.Duration // between two looks at the owner
+	// LoadTimeout is the brokers' topicLoadTimeoutSeconds; 0 = Pulsar's default.
+	LoadTimeout time.Duration
+	// Healthy runs a broker's health check; nil = every broker counts as healthy.
+	Healthy func(ctx context.Context, broker string) error
 }
 
 // Mover carries decisions out. Several may be under way at once.
@@ -41,6 +45,7 @@ type Mover struct {
 
 	mu       sync.Mutex
 	brokers  map[string]*broker // by id
+	slow     map[string]load    // by bundle; see noteLoad
 	leader   string             // of the load manager
 	leaderAt time.Time
 }
@@ -50,7 +55,10 @@ func New(o Options) *Mover {
 	if !o.Reported || o.Attempts < 1 {
 		o.Attempts = 1
 	}
-	return &Mover{o: o, brokers: map[string]*broker{}}
+	if o.LoadTimeout <= 0 {
+		o.LoadTimeout = defaultLoadTimeout
+	}
+	return &Mover{o: o, brokers: map[string]*broker{}, slow: map[string]load{}}
 }
 
 // Run carries one decision out. When ctx ends nothing further is asked, and what is under way is followed for a bounded
@@ -198,7 +206,7 @@ func (m *Mover) again(ctx context.Context, d plan.Decision, out engine.Outcome) 
 		return out.Owner == d.Source
 	}
 	brokers, err := m.o.Cluster.BrokerIDs(ctx)
-	return err == nil && slices.Contains(brokers, d.Destination)
+	return err == nil && slices.Contains(brokers, d.Destination) && m.healthy(ctx, d.Destination)
 }
 
 // releaseLimit is how long an idle bundle that was released is offered to its destination. No client waits for it.

@@ -3,7 +3,6 @@ package mover
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -27,24 +26,32 @@ func (m *Mover) verify(ctx context.Context, d plan.Decision, out engine.Outcome,
 	if len(want) == 0 || !out.Moved() {
 		return out
 	}
-	counts, why := m.awaitClients(ctx, out.Owner, want, requested)
-	if why != "" {
-		out.Result, out.Unserved, out.Why = engine.Failed, true, join(out.Why, why)
+	counts, l, why := m.awaitClients(ctx, d.Bundle, out.Owner, want, requested)
+	if out.Loads = l.entries(out.Owner); why != "" {
+		out.Result, out.Why = engine.Failed, join(out.Why, why)
 	}
-	if why != "" && canReturn && out.Owner != "" && ctx.Err() == nil {
+	switch {
+	case why == "" || !canReturn || out.Owner == "" || ctx.Err() != nil:
+	case !m.anotherIsHealthy(ctx, out.Owner, d.Source):
+		out.Why = join(out.Why, "it stays there because no other broker passed its health check: check BookKeeper "+
+			"and the metadata store")
+	default:
 		out.Faulty = out.Owner
 		back := m.transfer(ctx, m.wayBack(ctx, d, out.Owner), m.newClaim(d.Bundle, want), false)
 		out.Attempts += back.Attempts
-		if back.Moved() {
-			out.Owner, out.Why = back.Owner, join(out.Why, "it went to "+cmp.Or(back.Owner, "no broker")+" instead")
-			if counts, why = m.awaitClients(ctx, back.Owner, want, requested); why != "" {
-				out.Faulty = "" // the cause is not one broker
-			}
-			out.Unserved, out.Why = why != "", join(out.Why, why)
-		} else {
+		if !back.Moved() {
 			out.Why = join(out.Why, "it could not be moved back: "+back.Why)
+			break
 		}
+		out.Owner, out.Why = back.Owner, join(out.Why, "it went to "+cmp.Or(back.Owner, "no broker")+" instead")
+		wasLoading := l.loading
+		counts, l, why = m.awaitClients(ctx, d.Bundle, back.Owner, want, requested)
+		if why != "" || wasLoading && l.took > m.o.LoadTimeout {
+			out.Faulty = "" // the cause is not one broker
+		}
+		out.Why, out.Loads = join(out.Why, why), append(out.Loads, l.entries(back.Owner)...)
 	}
+	out.Unserved, out.UnservedMillis = why != "", l.ended.Sub(requested).Milliseconds()
 	if out.Absent = absent(counts); len(out.Absent) > 0 {
 		out.Why = join(out.Why, engine.DescribeAbsent(out.Absent))
 	}
@@ -62,44 +69,31 @@ func (m *Mover) wayBack(ctx context.Context, d plan.Decision, from string) plan.
 
 // awaitClients counts until the wanted clients are connected or time is up. If the bundle is not served, it says why.
 // A broker that has just started owns bundles seconds before it serves them.
-func (m *Mover) awaitClients(ctx context.Context, owner string, want []cluster.TopicClients,
-	requested time.Time) (counts []count, why string) {
+func (m *Mover) awaitClients(ctx context.Context, bundle, owner string, want []cluster.TopicClients,
+	requested time.Time) (counts []count, l load, why string) {
 	going, end := graceContext(ctx, m.o.Clock)
 	defer end()
 	g := grace{ctx: ctx, clock: m.o.Clock, deadline: m.o.Clock.Now().Add(m.o.Verify)}
-	ask := func(counts []count, chosen func(*count) bool) {
-		limited, cancel := context.WithTimeout(going, max(g.deadline.Sub(m.o.Clock.Now()), countLimit))
-		defer cancel()
-		m.count(limited, owner, counts, chosen)
-	}
 	counts = newCounts(want)
-	// A few topics are enough to tell whether the broker serves the bundle.
-	probes := counts[:min(len(counts), countWidth)]
-	for pause := firstPause; ; pause = min(2*pause, maxPause) {
-		ask(probes, func(*count) bool { return true })
-		err := unserved(probes)
-		if err == nil {
-			break
+	if l = m.awaitLoad(going, &g, bundle, owner, counts); l.err != nil {
+		for i := range counts {
+			counts[i].err = l.err
 		}
-		if g.over() || g.sleep(pause) != nil {
-			for i := range counts {
-				counts[i].err = err
-			}
-			return counts, g.why(fmt.Sprintf("%s does not serve its topics: %v", cmp.Or(owner, "the new owner"), err))
-		}
+		return counts, l, g.why(l.why(owner))
 	}
 	now := m.o.Clock.Now()
 	if until := now.Add(min(max(now.Sub(requested), minReconnect), maxReconnect)); !g.stopped {
 		g.deadline = until
 	}
-	ask(counts[len(probes):], func(*count) bool { return true })
 	for pause := firstPause; some(counts, incomplete); pause = min(2*pause, maxPause) {
 		if g.over() || g.sleep(pause) != nil {
 			break
 		}
-		ask(counts, incomplete)
+		limited, cancel := context.WithTimeout(going, max(g.deadline.Sub(m.o.Clock.Now()), countLimit))
+		m.count(limited, owner, counts, incomplete)
+		cancel()
 	}
-	return counts, ""
+	return counts, l, ""
 }
 
 func join(why, more string) string {

@@ -30,11 +30,9 @@ const (
 	hintLimit = 2 * time.Second
 )
 
-// prepare has the destination learn what it must know of a bundle's namespace, before clients wait for it: a broker
-// that has just started takes a second for that.
+// prepare has the destination read the policies of a bundle's namespace before clients wait for that.
 func (m *Mover) prepare(ctx context.Context, d plan.Decision) {
-	topic := TopicIn("persistent", d.Bundle)
-	if d.Destination == "" || topic == "" {
+	if d.Destination == "" {
 		return
 	}
 	b, namespace := m.broker(d.Destination), event.NamespaceOf(d.Bundle)
@@ -47,7 +45,7 @@ func (m *Mover) prepare(ctx context.Context, d plan.Decision) {
 	p.once.Do(func() {
 		limited, cancel := context.WithTimeout(ctx, liveLimit)
 		defer cancel()
-		_ = m.o.Cluster.Prepare(limited, d.Destination, topic) // the move goes on either way
+		_ = m.o.Cluster.Prepare(limited, d.Destination, namespace) // the move goes on either way
 	})
 }
 

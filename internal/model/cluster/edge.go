@@ -46,9 +46,8 @@ type Cluster interface {
 	// Clients counts a topic's clients now, at a broker or with "" at its owner, which loads the topic if it has to. An
 	// error means that the topic is not served. Nil means that it does not exist or cannot be counted.
 	Clients(ctx context.Context, broker, topic string) (*TopicClients, error)
-	// Prepare has a broker read the topic policies of a topic's namespace, whether it owns anything there or not. Without
-	// that the first client of the namespace waits a second for it on a broker that has just started.
-	Prepare(ctx context.Context, broker, topic string) error
+	// Prepare has a broker cache the policies of a namespace, whether it owns anything there or not.
+	Prepare(ctx context.Context, broker, namespace string) error
 	// Lookup is the web address (http://host:port) of the broker that serves a topic. If nobody owns its bundle the
 	// broker taker gets it or, where that is "", one that the cluster chooses.
 	Lookup(ctx context.Context, topic, taker string) (string, error)

@@ -34,6 +34,16 @@ func TestClients(t *testing.T) {
 	}
 }
 
+// A request for a topic's backlog, which would also preload topic policies, can block a broker's metadata thread.
+func TestPrepareReadsOnlyNamespacePolicies(t *testing.T) {
+	f := broker(t)
+	f.On("GET /admin/v2/namespaces/t/ns", fake.Text(http.StatusOK, `{}`))
+	err := newClient(t, webclient.Options{}, f.URL).Prepare(t.Context(), strings.TrimPrefix(f.URL, "http://"), "t/ns")
+	if asked := strings.Join(f.Requests(), "\n"); err != nil || strings.Contains(asked, "persistent") {
+		t.Errorf("%v after the requests\n%s", err, asked)
+	}
+}
+
 func TestBundleOfAScalableTopic(t *testing.T) {
 	f := broker(t)
 	f.On("GET /admin/v2/namespaces/t/ns/bundles",

@@ -28,7 +28,7 @@ func TestRealUnload(t *testing.T) {
 	}
 	for range 3 {
 		to := r.other(owner)
-		must(t, r.client.Prepare(r.ctx(), to, "persistent://"+ns+"/nobody")) // though others own the namespace's bundles
+		must(t, r.client.Prepare(r.ctx(), to, ns)) // though others own the namespace's bundles
 		for n := 0; n < attempts && owner != to; n++ {
 			must(t, r.client.Unload(r.ctx(), bundle, to))
 			r.lookup("persistent://" + ns + "/topic")

@@ -112,15 +112,13 @@ func (c *Client) UseHint(ctx context.Context, leader, topic string) (free bool, 
 	return to.Host != "", err
 }
 
-// Prepare has a broker read the topic policies of a topic's namespace: it needs them to estimate the backlog of a topic
-// that is not loaded, which it does for topics of other brokers, too, and for those that do not exist.
-func (c *Client) Prepare(ctx context.Context, broker, topic string) error {
-	op := "prepare " + broker + " for " + topic
-	p, err := topicPath(topic)
-	if err != nil {
-		return webclient.Refuse(op, err)
-	}
-	return c.readAt(ctx, op, broker, webclient.Request{Path: "/admin/v2" + p + "/backlog"})
+// Prepare has a broker read a namespace's policies and local policies into its cache, which blocks none of its threads.
+//
+// Topic policies cannot be preloaded safely. The only request that reads them on a broker that does not own the topic
+// is GET .../backlog, which can block the only metadata thread of a 3.0 or 4.0 broker for a minute
+// (PersistentTopicsBase.internalGetBacklogAsync).
+func (c *Client) Prepare(ctx context.Context, broker, namespace string) error {
+	return c.readAt(ctx, "prepare "+broker+" for "+namespace, broker, webclient.Request{Path: namespacePath(namespace)})
 }
 
 // Publishers is how many producers are connected to a topic; 0 when the topic does not exist.

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"strconv"
 	"time"
 	_ "time/tzdata" // maintenance windows name time zones, also where the system has no table of them
 
@@ -72,7 +73,10 @@ func (c *Cluster) moverOptions(on cluster.Cluster, views source.View) mover.Opti
 	own := c.Settings.Ballast
 	o := mover.Options{Cluster: on, Owners: views, Clock: cluster.SystemClock{}, Reported: !c.Extensible(),
 		Attempts: int(own.BallastUnloadAttempts), Request: own.BallastUnloadTimeout, Verify: own.BallastVerifyTimeout,
-		Poll: 50 * time.Millisecond}
+		Poll: 50 * time.Millisecond, Healthy: c.healthy}
+	if seconds, err := strconv.ParseInt(c.Runtime["topicLoadTimeoutSeconds"], 10, 32); err == nil {
+		o.LoadTimeout = time.Duration(seconds) * time.Second
+	}
 	if o.Reported {
 		o.Poll = 200 * time.Millisecond // the brokers are asked who owns a bundle
 	}

@@ -84,7 +84,9 @@ func Simulated(ctx context.Context, on SimulatedCluster, log topics.Log, version
 		return Parts{}, err
 	}
 	p.Mover = c.moverOptions(on, p.Source)
-	p.Mover.Clock, p.Mover.Hints = on, nil
+	if p.Mover.Clock, p.Mover.Hints, p.Mover.Healthy = on, nil, nil; checks {
+		p.Mover.Healthy = checked.Healthy
+	}
 	p.Attach = func(s *leader.Service) {
 		s.Owned = source.Holdings{Cluster: on, Owners: p.Source, Reported: !c.Extensible()}.Track
 		if checks {
