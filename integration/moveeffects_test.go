@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -26,7 +27,7 @@ import (
 // coordinator begins the topic names of the harness's two transaction coordinators.
 const coordinator = "persistent://pulsar/system/transaction_coordinator_assign-partition-"
 
-// Plans name transaction coordinators and exclusive producers, and balancing prefers bundles without the latter.
+// Plans name transaction coordinators and what moves cost clients, and balancing prefers bundles without such costs.
 func TestMoveEffects(t *testing.T) {
 	full(t)
 	t.Run("Modular", func(t *testing.T) { moveEffects(t, evenModular(), "TRANSACTION_COORDINATOR_MOVES") })
@@ -35,6 +36,8 @@ func TestMoveEffects(t *testing.T) {
 
 func moveEffects(t *testing.T, options harness.Options, coordinatorCode string) {
 	options.Brokers, options.Conf["transactionCoordinatorEnabled"] = 2, "true"
+	options.Conf["managedLedgerMaxUnackedRangesToPersist"] = strconv.Itoa(storedHoles)
+	options.Conf["loadBalancerSheddingEnabled"] = "false" // on a slow host, Pulsar would balance before Ballast starts
 	c := pool.Get(t, options)
 	refusesForeignNamespace(t, c)
 	source := brokerOf(t, c, coordinator+"0")
@@ -46,10 +49,13 @@ func moveEffects(t *testing.T, options harness.Options, coordinatorCode string) 
 	load.AwaitFlow(t)
 	held := []string{bundles[0], bundles[1], bundles[6], bundles[11]}
 	holdTopics(t, c, held)
+	holes := leaveHoles(t, c, bundles[3])
+	useNonPersistent(t, c, bundles[0])
 
 	harness.Eventually(t, 2*time.Minute, "the drain's plan names them", func(context.Context) error {
 		stdout, stderr, _ := run(t, c, "drain", source.ID)
-		if strings.Count(stdout, "EXCLUSIVE_PRODUCER_MOVES") != len(held) || !strings.Contains(stdout, coordinatorCode) {
+		if strings.Count(stdout, "EXCLUSIVE_PRODUCER_MOVES") != len(held) || !strings.Contains(stdout, coordinatorCode) ||
+			!strings.Contains(stdout, holes.warning) || strings.Count(stdout, "NON_PERSISTENT_TOPIC_MOVES") != 1 {
 			return fmt.Errorf("%s%s", stdout, tail(stderr))
 		}
 		t.Log(stdout)
@@ -80,10 +86,15 @@ func moveEffects(t *testing.T, options harness.Options, coordinatorCode string) 
 	}
 	_, moves := outcomes(decisions(t, c, begun))
 	for _, m := range moves {
-		if t.Log(m.Decision.Bundle, m.Result, m.Why); m.Moved() && slices.Contains(held, m.Decision.Bundle) {
-			t.Errorf("balancing moved %s, which has an exclusive producer", m.Decision.Bundle)
+		if t.Log(m.Decision.Bundle, m.Result, m.Why); m.Moved() &&
+			slices.Contains(append(held, bundles[3]), m.Decision.Bundle) {
+			t.Errorf("balancing moved %s, which is costly to move", m.Decision.Bundle)
 		}
 	}
+	if stdout, _, _ := run(t, c, "explain", bundles[3]); !strings.Contains(stdout, "Cost of a move: "+holes.warning) {
+		t.Errorf("explain does not name the subscription:\n%s", stdout)
+	}
+	holes.expectRedelivery(t, c)
 
 	drainsSystemLast(t, c, coordinatorCode)
 	if code, left := leader.stop(t), conf(t, c); code != 0 || len(left) > 0 {
@@ -103,17 +114,90 @@ func brokerOf(t *testing.T, c *harness.Cluster, topic string) *harness.Broker {
 
 // holdTopics connects an exclusive producer in each bundle until the test ends.
 func holdTopics(t *testing.T, c *harness.Cluster, bundles []string) {
-	pulsar, err := client.NewClient(client.ClientOptions{URL: c.ServiceURL(), Logger: log.DefaultNopLogger()})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(pulsar.Close)
+	pulsar := costlyClient(t, c)
 	modes := []client.ProducerAccessMode{client.ProducerAccessModeExclusive, client.ProducerAccessModeWaitForExclusive}
 	for i, bundle := range bundles {
 		_, err := pulsar.CreateProducer(client.ProducerOptions{Topic: mover.TopicIn("persistent", bundle),
 			ProducerAccessMode: modes[i%len(modes)]})
 		if err != nil {
 			t.Fatal(err)
+		}
+	}
+}
+
+// costlyClient returns a client that is closed when the test ends.
+func costlyClient(t *testing.T, c *harness.Cluster) client.Client {
+	pulsar, err := client.NewClient(client.ClientOptions{URL: c.ServiceURL(), Logger: log.DefaultNopLogger()})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(pulsar.Close)
+	return pulsar
+}
+
+// attachClients connects a consumer and a producer to a topic.
+func attachClients(t *testing.T, c *harness.Cluster, topic string) (client.Producer, client.Consumer) {
+	pulsar := costlyClient(t, c)
+	consumer, err := pulsar.Subscribe(client.ConsumerOptions{Topic: topic, SubscriptionName: "jobs", Type: client.Shared,
+		AckWithResponse: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	producer, err := pulsar.CreateProducer(client.ProducerOptions{Topic: topic, DisableBatching: true})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return producer, consumer
+}
+
+// useNonPersistent keeps a non-persistent topic of a bundle in use until the test ends.
+func useNonPersistent(t *testing.T, c *harness.Cluster, bundle string) {
+	attachClients(t, c, mover.TopicIn("non-persistent", bundle))
+}
+
+// The brokers store storedHoles of a subscription's leftHoles.
+const storedHoles, leftHoles = 20, 100
+
+// holeySubscription has received twice leftHoles messages, and acknowledged every second one.
+type holeySubscription struct {
+	bundle, warning string
+	consumer        client.Consumer
+}
+
+func leaveHoles(t *testing.T, c *harness.Cluster, bundle string) holeySubscription {
+	topic := mover.TopicIn("persistent", bundle)
+	producer, consumer := attachClients(t, c, topic)
+	for i := range 2 * leftHoles {
+		producer.SendAsync(t.Context(), &client.ProducerMessage{Payload: []byte{byte(i % 2)}},
+			func(client.MessageID, *client.ProducerMessage, error) {}) // a failure shows as a missing message
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for range 2 * leftHoles {
+		m, err := consumer.Receive(ctx)
+		if err == nil && m.Payload()[0] == 1 {
+			err = consumer.Ack(m)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return holeySubscription{bundle: bundle, consumer: consumer, warning: fmt.Sprintf(
+		"subscription jobs of %s has %d acknowledgment holes, and Pulsar stores %d", topic, leftHoles, storedHoles)}
+}
+
+// expectRedelivery confirms the warning: after an unload, an acknowledged message arrives again.
+func (s holeySubscription) expectRedelivery(t *testing.T, c *harness.Cluster) {
+	if stdout, stderr, _ := run(t, c, "unload", s.bundle, "--execute"); !strings.Contains(stdout, s.warning) {
+		t.Errorf("the unload does not warn:\n%s%s", stdout, tail(stderr))
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for {
+		if m, err := s.consumer.Receive(ctx); err != nil {
+			t.Fatalf("no acknowledged message was redelivered: %v", err)
+		} else if m.Payload()[0] == 1 {
+			return
 		}
 	}
 }

@@ -166,6 +166,5 @@ func boundedCosts(costs balance.MoveCosts) balance.MoveCosts {
 	return costs
 }
 
+// warn is Warn for the engine's own cycles.
 var warn = Warn
-
-func (s *State) noteLoads(out *Outcome, at int64) { s.Costs = withLoads(s.Costs, out, at) }

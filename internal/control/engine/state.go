@@ -165,7 +165,7 @@ func (s *State) take(d *plan.Decision, cycle int64) (Task, bool) {
 // again.
 func (s *State) settle(r *Record, lim guard.Limits) {
 	d := r.Outcome.Decision
-	s.Costs, _ = s.Costs.With(r.Outcome.Costs...)
+	s.Costs = CostsAfter(s.Costs, r)
 	if r.Of == "" {
 		s.take(&d, r.Cycle)
 		return
@@ -185,7 +185,6 @@ func (s *State) settle(r *Record, lim guard.Limits) {
 	default:
 	}
 	s.noteFault(r.Outcome, r.At)
-	s.noteLoads(r.Outcome, r.At)
 	moved := r.Outcome.Moved()
 	if moved {
 		s.Moved = append(slices.Clip(s.Moved), Moved{Decision: d, At: r.At})
