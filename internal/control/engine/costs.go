@@ -165,6 +165,3 @@ func boundedCosts(costs balance.MoveCosts) balance.MoveCosts {
 	}
 	return costs
 }
-
-// warn is Warn for the engine's own cycles.
-var warn = Warn

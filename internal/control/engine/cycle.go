@@ -190,7 +190,7 @@ func (e *Engine) cycle(x Looked) {
 	}
 	faults := placement.Assess(p.Snapshot, loadmodel.NewScale(p.Snapshot)).Faults()
 	p.Plan.Advice, p.LeftOut = append(faults, p.Plan.Advice...), append(p.LeftOut, p.trace.Entries...)
-	warn(p.Snapshot, p.Plan.Decisions)
+	Warn(p.Snapshot, p.Plan.Decisions)
 	p.Verdict = e.check(p.seen, p.Plan.Decisions, p.policies)
 	for _, r := range p.around {
 		p.Plan.Decisions = append(p.Plan.Decisions, r.Decision)
