@@ -28,7 +28,9 @@ func TestRecordedDemoVerifiesAndReplays(t *testing.T) {
 	dir, shared := t.TempDir(), t.TempDir()
 	expectRun(t, nil, 0, "", "demo", "--listen", "127.0.0.1:0", "--record", dir)
 	expectRun(t, nil, 0, `^Identical: .* \d\d+ moves\.\n$`, "replay", dir, "--verify")
-	expectRun(t, nil, 0, `^In simulation, Ballast .* (9\d|100)% of the recorded`, "replay", dir)
+	// Ballast balanced the recorded cluster too, so the headline depends on how soon it did.
+	expectRun(t, nil, 0, `^[^\n]*(In simulation, Ballast|Ballast would not have helped).* (9\d|100)% of the recorded`,
+		"replay", dir)
 	expectRun(t, nil, 0, `"strategy": "Avg\+Avg".*"simulated": \{\s+"brokers": 4`,
 		"replay", dir, "--strategy", "AvgShedder", "--brokers", "4", "-o", "json")
 	expectRun(t, nil, 0, "anonymized copy", "record", "--from", dir, "--out", shared, "--anonymize")
