@@ -76,7 +76,6 @@ func TestCostLevels(t *testing.T) {
 	if diff := cmp.Diff(want, snap.CostLevels()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	//lint:ignore SA1019 strategies written for earlier releases read it
 	if got := snap.Exclusive[held]; got != "persistent://t/held/lock" || len(snap.CostsOf(held)) != 1 {
 		t.Errorf("Exclusive names %q, and the costs are %+v", got, snap.CostsOf(held))
 	}
