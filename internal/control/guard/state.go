@@ -14,7 +14,7 @@ type State struct {
 	Brokers map[string]int64 `json:"brokers,omitempty"` // broker id -> Unix ms when it last gave or took a bundle
 
 	Failures map[string]int      `json:"failures,omitempty"` // bundle -> moves that failed in a row
-	Unserved map[string]int64    `json:"unserved,omitempty"` // bundle -> ms for which its last failed move left it unserved
+	Unserved map[string]int64    `json:"unserved,omitempty"` // bundle -> ms unserved after its last failed move
 	Round    int64               `json:"round,omitempty"`    // Unix ms of the look that was last observed
 	Seen     map[string]Sighting `json:"seen,omitempty"`     // broker id -> since when it is there
 	Lost     map[string]Loss     `json:"lost,omitempty"`     // broker id -> its losses in the last hour
