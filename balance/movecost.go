@@ -16,6 +16,8 @@ type CostKind string
 const (
 	// CostTransactions: the namespace produces or acknowledges in transactions. Topic is an example, if one is known.
 	CostTransactions CostKind = "transactions"
+	// CostUnchecked: the check whether the namespace uses transactions has failed.
+	CostUnchecked CostKind = "unchecked"
 	// CostExclusiveProducer: the producer Client holds Topic alone, and Count producers are waiting for it.
 	CostExclusiveProducer CostKind = "exclusiveProducer"
 	// CostAckHoles: the subscription Client of Topic has Count acknowledgment holes, and its broker stores only Limit.

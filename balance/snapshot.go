@@ -31,6 +31,10 @@ type Snapshot struct {
 	// refused to move them.
 	Stays map[string]bool
 
+	// Pinned says, by namespace, why no automatic move or split may unload its bundles: that could lose commits. For a
+	// strategy that plans moves, those bundles are in Stays too.
+	Pinned map[string]plan.Reason
+
 	// Costs is what moves are known to cost clients beyond a reconnect. Read it with CostsOf or CostLevels. Pulsar's
 	// strategies ignore it.
 	Costs MoveCosts

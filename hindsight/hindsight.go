@@ -7,6 +7,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // Strategy plans which bundles leave which brokers, and places those that nobody serves. It is a balance.Shedder and a
@@ -180,7 +181,14 @@ func (c *cycle) awaitCalm() {
 }
 
 // inFlight reports whether a bundle is being moved or split, or has no load data yet.
-func (c *cycle) inFlight() bool { return len(c.snap.Stays) > 0 || slices.Contains(c.measured, later) }
+func (c *cycle) inFlight() bool {
+	for bundle := range c.snap.Stays {
+		if _, pinned := c.snap.Pinned[event.NamespaceOf(bundle)]; !pinned {
+			return true
+		}
+	}
+	return slices.Contains(c.measured, later)
+}
 
 // rebalance removes the skew of the pools that are due, well enough not to be due again soon.
 func (c *cycle) rebalance(p *planner, resume, quiet bool) {

@@ -12,7 +12,6 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,14 +21,17 @@ import (
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/access"
+	"github.com/ballast-lb/ballast/topics/event"
 	"github.com/ballast-lb/ballast/topics/pulsar"
 )
 
 // 500 moves under Go and Java clients, over TLS with tokens, lose and reorder nothing, except for the commits that a
-// Modular broker drops. A client that stays away is reported.
+// Modular broker drops in these manual moves. The leader there keeps balancing, and must not move the namespace itself.
+// A client that stays away is reported.
 func TestClientsSurviveManyMoves(t *testing.T) {
 	full(t)
 	for _, manager := range []harness.Manager{harness.Modular, harness.Extensible} {
@@ -137,7 +139,7 @@ func startMoveRig(t *testing.T, manager harness.Manager) *moveRig {
 	}
 	t.Cleanup(func() { r.records.Close() })
 	t.Logf("%s: the leader is running", time.Now().Format(time.TimeOnly))
-	r.post(t, engine.CommandPause, nil) // so that every move is the test's
+	r.post(t, engine.CommandPause, nil) // so that every move is the test's, until transactions protect the namespace
 	r.java = c.RunJavaWith(t, map[string][]byte{"ca.pem": ca, "token": []byte(secure.Token("app"))},
 		"testdata/javaclient/CheckDelivery.java", service, r.ns, r.stopTopic)
 	layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, r.ns), TopicsPerBundle: 1, Rate: 48})
@@ -150,9 +152,12 @@ func startMoveRig(t *testing.T, manager harness.Manager) *moveRig {
 		traffic.Options{Size: 64, Drain: 20 * time.Second, Token: secure.Token("app"),
 			TLS: &tls.Config{RootCAs: roots}})
 	r.load.AwaitFlow(t)
-	r.awaitJava(t, "flowing")
+	awaitJava(t, r.java, "flowing")
 	time.Sleep(15 * time.Second) // one statistics interval
 	r.load.TakeStalls()
+	if manager == harness.Modular {
+		r.post(t, engine.CommandResume, nil)
+	}
 	return r
 }
 
@@ -215,6 +220,10 @@ func (r *moveRig) rotate(t *testing.T) (round []engine.Outcome) {
 			return nil
 		case record.Kind == engine.KindPlan && record.Plan.Strategy == engine.OperatorStrategy:
 			left = len(record.Verdict.Run)
+		case record.Kind == engine.KindOutcome && !guard.Ordered(record.Outcome.Decision):
+			if out := record.Outcome; out.Attempts > 0 && event.NamespaceOf(out.Decision.Bundle) == r.ns {
+				t.Errorf("an automatic move unloaded %s, whose namespace uses transactions", out.Decision.Bundle)
+			}
 		case record.Kind == engine.KindOutcome && record.Outcome.Result == engine.Skipped:
 			t.Logf("skipped: %s", record.Outcome.Why)
 			left--
@@ -223,23 +232,6 @@ func (r *moveRig) rotate(t *testing.T) (round []engine.Outcome) {
 		}
 	}
 	return round
-}
-
-// awaitJava returns the Java program's output once it contains a text.
-func (r *moveRig) awaitJava(t *testing.T, text string) (output string) {
-	t.Helper()
-	harness.Eventually(t, 6*time.Minute, "the Java client says "+text, func(ctx context.Context) error {
-		time.Sleep(3 * time.Second) // the log is long
-		_, ended, err := r.java.Ended(ctx)
-		switch output = r.java.Output(ctx); {
-		case strings.Contains(output, text):
-			return nil
-		case ended:
-			t.Fatalf("the Java client exited:\n%s", tail(output))
-		}
-		return errors.Join(err, fmt.Errorf("it said: %s", tail(output)))
-	})
-	return output
 }
 
 func (r *moveRig) checkJava(t *testing.T) {
@@ -252,10 +244,10 @@ func (r *moveRig) checkJava(t *testing.T) {
 	if _, err := stop.Publish(t.Context(), "stop", []byte("stop")); err != nil {
 		t.Fatal(err)
 	}
-	output := r.awaitJava(t, `audit {"name":"credit`) // the last one
-	lost, dropped := 0, 0                             // committed messages; commits and aborts that Pulsar dropped
-	for _, b := range r.c.Brokers() {
-		dropped += len(droppedEnd.FindAllString(b.Log(t.Context()), -1))
+	output := awaitJava(t, r.java, `audit {"name":"credit`) // the last one
+	lost, dropped := 0, 0                                   // committed messages; commits and aborts that Pulsar dropped
+	for _, n := range droppedEnds(t, r.c, func(string) bool { return true }) {
+		dropped += n
 	}
 	for line := range strings.Lines(output) {
 		text, found := strings.CutPrefix(line, "audit ")
@@ -285,11 +277,9 @@ func (r *moveRig) checkJava(t *testing.T) {
 		}
 	}
 	if harness.Figure(t, "committed messages that Pulsar lost", lost); lost > dropped {
-		t.Errorf("%d committed messages are missing, but Pulsar's known fault explains only %d", lost, dropped)
+		t.Errorf("%d committed messages are missing, but Pulsar's fault in manual moves explains only %d", lost, dropped)
 	}
 }
-
-var droppedEnd = regexp.MustCompile(`endTxn error topic: .*\n.*BrokerMetadataException.*is being unloaded`)
 
 // checkGo accepts undelivered messages only on topics whose clients Ballast reported as absent.
 func (r *moveRig) checkGo(t *testing.T, reported map[string]bool) {

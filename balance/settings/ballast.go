@@ -74,6 +74,8 @@ type Ballast struct {
 	BallastMaxReconnectRate         float64       `key:"ballastMaxReconnectRate" type:"double" default:"50" unit:"connections/s" range:"0.." group:"Limits" doc:"moves slow down when a broker's rate of new connections exceeds both this and twice its baseline; 0 = off"`
 	BallastMaintenanceWindows       []string      `key:"ballastMaintenanceWindows" type:"list" default:"" group:"Limits" doc:"times when rebalancing is allowed, such as Mon-Fri 22:00-06:00 Europe/Berlin; the prefix not excludes a window; empty = always"`
 
+	BallastProtectTransactions string `key:"ballastProtectTransactions" type:"string" default:"detected" group:"Limits" doc:"Modular and Simple clusters with transactions, where an unload can lose commits: the namespaces that no automatic move or split unloads; detected: those found to use transactions; all: every one; all-except:tenant/ns,tenant/*: all but those declared free of transactions; off: none"`
+
 	BallastClientMetricsInterval time.Duration `key:"ballastClientMetricsInterval" type:"duration" default:"30s" range:"0s.." group:"Limits" doc:"minimum time between two scrapes of /metrics of one broker: before it receives busy bundles, to avoid slow destinations, and for two minutes after a move, for ballastMaxPublishLatency and ballastMaxReconnectRate; 0s = never scrape, which disables that check and both limits"`
 
 	// Balance: the strategy Hindsight.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -19,6 +20,7 @@ func checkBallast(b *Ballast) []Problem {
 	c.running()
 	c.reporting()
 	c.load()
+	c.protection()
 	return c.problems
 }
 
@@ -154,6 +156,17 @@ func (c *ballastChecker) running() {
 		c.report(err != nil, Error, "MAINTENANCE_WINDOW", []string{"ballastMaintenanceWindows"},
 			"ballastMaintenanceWindows: %v", err)
 	}
+}
+
+const namespacePattern = `\s*[-=:.\w]+/([-=:.\w]+|\*)\s*`
+
+var protectionPattern = regexp.MustCompile(
+	`^(detected|off|all|all-except:` + namespacePattern + `(,` + namespacePattern + `)*)$`)
+
+func (c *ballastChecker) protection() {
+	c.report(!protectionPattern.MatchString(c.BallastProtectTransactions), Error, "PROTECT_TRANSACTIONS",
+		[]string{"ballastProtectTransactions"}, "ballastProtectTransactions is %q: it must be detected, all, off, or "+
+			"all-except: followed by namespaces, as in all-except:public/logs,metrics/*", c.BallastProtectTransactions)
 }
 
 func (c *ballastChecker) reporting() {

@@ -19,7 +19,11 @@ func (s *session) service(views source.View, mode engine.Mode) (*leader.Service,
 	}
 	s.Logger.Info("strategies", "manager", choice.Manager, "shedding", choice.Shedder, "placement", choice.Placer)
 	if mode == engine.Govern && s.LosesCommits() {
-		s.Logger.Warn("exclude namespaces with transactions in loadBalancerSheddingExcludedNamespaces",
+		what := "namespaces with transactions are pinned, but drains, manual moves and Pulsar's shedder still unload them"
+		if !s.Protection().Detected {
+			what = "automatic moves can unload namespaces with transactions, because ballastProtectTransactions is off"
+		}
+		s.Logger.Warn(what,
 			"code", advise.CommitsCanBeLost.ID, "why", advise.CommitsCanBeLost.Because().Readable())
 	}
 	own := s.Settings.Ballast

@@ -68,6 +68,14 @@ groups:
             {{ with printf "ballast_overloaded_broker_utilization{cluster=%q,broker=%q}" $labels.cluster $labels.broker
             | query }}{{ . | first | label "resource" }}: {{ . | first | label "code" }}. {{ end }}ballast plan
             shows what Ballast is doing, or why it cannot help.
+      - alert: BallastOverloadPinned
+        expr: max by (cluster, broker) (ballast_overloaded_broker_utilization{code="OVERLOAD_PINNED"})
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.broker }} stays overloaded because its bundles use transactions"
+          description: >-
+            Moving them can lose commits, so Ballast leaves them. Run ballast plan, then see docs/transactions.md.
       - alert: PulsarBrokerFull
         expr: max by (cluster, broker) (ballast_lb_resource_usage{feature="max"}) > 0.9
         for: 10m

@@ -148,6 +148,23 @@ tests:
               summary: b1 is overloaded at 88% utilization
               description: 'CPU: OVERLOAD_PAUSED. ballast plan shows what Ballast is doing, or why it cannot help.'
       - {alertname: PulsarBrokerOverloaded, eval_time: 6m}
+  - name: transactions keep a broker overloaded
+    interval: 1m
+    input_series:
+      - series: 'ballast_overloaded_broker_utilization{cluster="a",broker="b1",resource="CPU",code="OVERLOAD_PINNED"}'
+        values: '0.88x4'
+      - series: 'ballast_overloaded_broker_utilization{cluster="a",broker="b2",resource="CPU",code="OVERLOAD_MOVING"}'
+        values: '0.88x4'
+    alert_rule_test:
+      - {alertname: BallastOverloadPinned, eval_time: 1m}
+      - alertname: BallastOverloadPinned
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a, broker: b1}
+            exp_annotations:
+              summary: b1 stays overloaded because its bundles use transactions
+              description: >-
+                Moving them can lose commits, so Ballast leaves them. Run ballast plan, then see docs/transactions.md.
   - name: a plan awaits approval
     interval: 1m
     input_series:

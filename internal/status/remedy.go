@@ -118,7 +118,7 @@ func (l *Load) action(b *Broker, moves, splits int) plan.Reason {
 var memoryWeights = map[event.Resource]string{event.Memory: "loadBalancerMemoryResourceWeight",
 	event.DirectMemory: "loadBalancerDirectMemoryResourceWeight"}
 
-// obstacle returns why no placement of bundles would relieve a broker, or the zero reason.
+// obstacle returns why no allowed placement of bundles would relieve a broker, or the zero reason.
 func (l *Load) obstacle(i int) plan.Reason {
 	m, broker := l.model, plan.S("broker", l.Brokers[i].Name)
 	if r := m.Bottleneck(i); memoryWeights[r] != "" {
@@ -127,7 +127,10 @@ func (l *Load) obstacle(i int) plan.Reason {
 	if l.Brokers[i].Bundles == 0 || m.UtilizationAt(i, loadmodel.Traffic{}) > m.Limit && l.hasRoom() {
 		return hostLoad.Because(broker)
 	}
-	return l.fullness()
+	if why := l.fullness(); !why.IsZero() {
+		return why
+	}
+	return l.pinned(i)
 }
 
 // hasRoom reports whether some serving broker is below the overload threshold.

@@ -14,7 +14,8 @@ var SystemLast = plan.Code{ID: "DRAIN_SYSTEM_LAST",
 	Template: "it can hold Ballast's own topics, so it moves after the clients' bundles"}
 
 // awaitMoves makes the planned drains wait: for the outcome of every move that they have started, and with the bundles
-// of pulsar/system until the clients' bundles have moved. A bundle that has failed to move delays no other.
+// of pulsar/system until the clients' bundles have moved, except that coordinators precede transactional bundles. A
+// bundle that has failed to move delays no other.
 func (e *Engine) awaitMoves(p *planning) {
 	wait := func(d plan.Decision, why plan.Reason, planned int) {
 		if i := slices.IndexFunc(p.Drains, func(x Drained) bool { return x.Broker == d.Source }); i >= 0 {
@@ -33,8 +34,13 @@ func (e *Engine) awaitMoves(p *planning) {
 			wait(d, drain.OnWay.Because(plan.S("state", "moving")), 0)
 		}
 	}
+	afterCoordinators := e.awaitsCoordinators(p)
 	p.Plan.Decisions = slices.DeleteFunc(p.Plan.Decisions, func(d plan.Decision) bool {
-		held := clients && event.IsSystem(d.Bundle) && guard.ForADrain(d)
+		if afterCoordinators(d) {
+			wait(d, CoordinatorsFirst.Because(), 1)
+			return true
+		}
+		held := clients && event.IsSystem(d.Bundle) && guard.ForADrain(d) && !e.movesCoordinator(d)
 		if held {
 			wait(d, SystemLast.Because(), 1)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
@@ -37,6 +38,8 @@ type Options struct {
 	// Reported: who owns what follows from load reports, which may be old or missing. What a broker says itself counts
 	// more.
 	Reported bool
+	// Protection says which namespaces are pinned if the brokers have transactions enabled.
+	Protection advise.Protection
 	// TakeOver means that the process disables built-in shedding, and so can fall back to it.
 	TakeOver bool
 	// Heartbeat is the time between two records of unchanged cycles; 0 = the constant Heartbeat.
@@ -231,7 +234,7 @@ func (e *Engine) Step(now time.Time, event Event) Effects {
 	case Elected:
 		e.elected(x)
 	case Looked:
-		x.Look = e.withFaults(x.Look)
+		x.Look = e.withPins(e.withFaults(x.Look), x.Config)
 		e.looked(x)
 	case Asked:
 		e.asked(x)

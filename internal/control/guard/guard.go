@@ -187,6 +187,7 @@ var rules = [...]struct {
 	scope   Scope
 }{
 	{(*check).namespace, ScopeBundle},
+	{(*check).pinned, ScopeBundle},
 	{(*check).bundle, ScopeCycle},
 	{(*check).brokers, ScopeCycle},
 	{(*check).destination, ScopeCycle},

@@ -92,7 +92,7 @@ func (m *Mover) run(ctx context.Context, d plan.Decision, topics []cluster.Topic
 	before := m.countSettled(ctx, d.Source, topics)
 	want, connected := expected(d.Bundle, before)
 	requested := m.o.Clock.Now()
-	out := m.transfer(ctx, d, m.newClaim(d.Bundle, topics), idle)
+	out := m.transferTransactional(ctx, d, m.newClaim(d.Bundle, topics), idle)
 	if out = m.verify(ctx, d, out, want, requested, !refuses(before)); out.Owner != "" && len(connected) > 0 {
 		m.arrive(d, out.Owner, connected)
 	}
@@ -180,7 +180,7 @@ func (m *Mover) unload(ctx context.Context, d plan.Decision, c *claim, idle bool
 		if !idle {
 			defer m.take(ctx, d, *c)()
 		}
-		return m.o.Cluster.Unload(ctx, d.Bundle, d.Destination)
+		return m.o.Cluster.Unload(ctx, d.Bundle, m.hint(d))
 	})
 	if nothing != nil {
 		return *nothing

@@ -1,15 +1,80 @@
 package advise
 
-import "github.com/ballast-lb/ballast/balance/plan"
+import (
+	"slices"
+	"strings"
 
-// CommitsCanBeLost describes a fault of Pulsar 4.2.4. Except with the Extensible load manager, a lookup in a bundle
-// that is being unloaded fails with a metadata error. TransactionBufferHandlerImpl takes that for a deleted topic and
-// reports the commit as done. The topic's next owner then aborts the transaction.
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+)
+
+// CommitsCanBeLost describes a fault of Pulsar 3.0 to 5.0. Except with the Extensible load manager, a coordinator's
+// lookup can fail with a metadata error during an unload: on the source, in a race for the free bundle, or through a
+// hint that names a departed broker. TransactionBufferHandlerImpl takes that for a deleted topic and reports the commit
+// as done. The topic's next owner then aborts the transaction.
 var CommitsCanBeLost = plan.Code{ID: "COMMITS_CAN_BE_LOST",
-	Template: "a transaction that commits while one of its topics is being unloaded can lose its messages there: " +
-		"with this load manager, Pulsar takes the failed lookup for a deleted topic"}
+	Template: "a transaction that commits while one of its topics is being unloaded can lose its messages and " +
+		"acknowledgments there: with this load manager, Pulsar takes the failed lookup for a deleted topic"}
 
-// LosesCommits reports whether CommitsCanBeLost applies, given the brokers' transactionCoordinatorEnabled.
+// Why a namespace is pinned.
+var (
+	usesTransactions = plan.Code{ID: "PINNED_TRANSACTIONS",
+		Template: "{namespace} uses transactions, and an unload can lose commits with this load manager"}
+	notDeclared = plan.Code{ID: "PINNED_NOT_DECLARED",
+		Template: "ballastProtectTransactions does not declare {namespace} free of transactions"}
+	notChecked = plan.Code{ID: "PINNED_NOT_CHECKED",
+		Template: "{namespace} could not be checked for transactions; ballast log --kind outcome shows the error"}
+)
+
+// TransactionsKey is the broker setting that enables transactions.
+const TransactionsKey = "transactionCoordinatorEnabled"
+
+// LosesCommits reports whether CommitsCanBeLost applies, given the brokers' value of TransactionsKey.
 func LosesCommits(transactions string, extensible bool) bool {
 	return transactions == "true" && !extensible
 }
+
+// Protection decides which namespaces are pinned: no automatic move or split unloads them. The zero value pins none.
+type Protection struct {
+	Detected bool     // those that use transactions, or could not be checked
+	All      bool     // also every other one, except for Free
+	Free     []string // tenant/namespace or tenant/*
+}
+
+// ProtectionOf interprets a valid value of ballastProtectTransactions.
+func ProtectionOf(setting string) Protection {
+	mode, list, _ := strings.Cut(setting, ":")
+	return Protection{Detected: mode != "off", All: strings.HasPrefix(mode, "all"),
+		Free: strings.Fields(strings.ReplaceAll(list, ",", " "))}
+}
+
+// Declared reports whether the operator has declared a namespace free of transactions.
+func (p Protection) Declared(namespace string) bool {
+	tenant, _, _ := strings.Cut(namespace, "/")
+	return slices.Contains(p.Free, namespace) || slices.Contains(p.Free, tenant+"/*")
+}
+
+// Pins returns why a namespace is pinned, or the zero reason. Evidence of transactions overrides a declaration.
+func (p Protection) Pins(costs balance.MoveCosts, namespace string) plan.Reason {
+	unchecked := func(c balance.MoveCost) bool { return c.Kind == balance.CostUnchecked }
+	switch name := plan.S("namespace", namespace); {
+	case !p.Detected:
+	case costs.Transactional(namespace):
+		return usesTransactions.Because(name)
+	case p.Declared(namespace):
+	case p.All:
+		return notDeclared.Because(name)
+	case slices.ContainsFunc(costs[namespace], unchecked):
+		return notChecked.Because(name)
+	}
+	return plan.Reason{}
+}
+
+// RisksCommits reports whether a decision carries the warning that its bundle takes part in transactions, or may.
+func RisksCommits(d plan.Decision) bool {
+	return slices.ContainsFunc(d.Warnings, func(why plan.Reason) bool {
+		return why.Code == CommitsCanBeLost.ID || why.Code == transactionsMove
+	})
+}
+
+var transactionsMove = balance.MoveCost{Kind: balance.CostTransactions}.Reason().Code

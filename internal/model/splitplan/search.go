@@ -46,6 +46,9 @@ func newSearch(snap *balance.Snapshot, policies *policy.View, trace *plan.Trace)
 	}
 	for i := range snap.Bundles {
 		b, owner := &snap.Bundles[i], m.Owner(i)
+		if _, pinned := snap.Pinned[b.Namespace]; pinned {
+			continue
+		}
 		if owner < 0 || m.Share(owner) <= goal || m.Traffic(owner).Idle() || b.State != event.Owned && b.State != "" {
 			continue
 		}

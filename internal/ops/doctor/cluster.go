@@ -167,7 +167,8 @@ func (c *checker) configuration() {
 	manager, err := strategies.Running(c.effective("loadManagerClassName"))
 	if err == nil && advise.LosesCommits(c.effective("transactionCoordinatorEnabled"), manager == extensible.Name) {
 		c.add(Configuration, Warning, "transactionCoordinatorEnabled", advise.CommitsCanBeLost.Because(),
-			"list namespaces with transactions in loadBalancerSheddingExcludedNamespaces, or migrate to Extensible")
+			"migrate to Extensible; until then, let Ballast balance with ballastProtectTransactions on, and list such "+
+				"namespaces in loadBalancerSheddingExcludedNamespaces for when Pulsar's shedder runs")
 	}
 	c.fine(Configuration, "{count} settings are valid and consistent across brokers",
 		plan.N("count", len(settings.Keys())))

@@ -59,6 +59,7 @@ func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cy
 		look.Snapshot = c.Checked(ctx, views, look.Snapshot, source.Inquiry{Latency: true})
 		cy, hits = engine.Preview(options, x, o.Orders)
 	}
+	transactions := c.TransactionSearch()
 	for round, search := 0, c.CostSearch(); ; round++ {
 		if x.Topics == nil {
 			if x.Topics = cy.TopicsWanted.Read(ctx, c.Admin); x.Topics != nil {
@@ -69,7 +70,8 @@ func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cy
 			break
 		}
 		snap, added, incomplete := search(ctx, look.Snapshot, cy.Verdict.Run)
-		if !added || round == costRounds {
+		snap, pinned := transactions(ctx, snap, cy.Verdict.Run)
+		if !added && !pinned || round == costRounds {
 			snap = snap.WithCosts(o.Orders.Costs.All()...)
 			engine.Warn(snap, cy.Plan.Decisions)
 			engine.Warn(snap, cy.Verdict.Run)

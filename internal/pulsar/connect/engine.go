@@ -42,7 +42,7 @@ func (c *Cluster) Engine(mode engine.Mode) (engine.Options, strategies.Choice, e
 // Obeying is what an engine is made of that plans nothing by itself: it carries out what operators order.
 func (c *Cluster) Obeying(mode engine.Mode) engine.Options {
 	return engine.Options{Instance: c.Instance, Mode: mode, Limits: c.Limits, Interval: 5 * time.Second,
-		PlanLife: planLife, Reported: !c.Extensible()}
+		PlanLife: planLife, Reported: !c.Extensible(), Protection: c.Protection()}
 }
 
 // Service runs an engine on the cluster that it sees through views.

@@ -116,6 +116,7 @@ func (c *Cluster) attach(views source.View, s *leader.Service) *leader.Service {
 		if strings.HasSuffix(s.Engine.Strategy, "/"+hindsight.Name) {
 			c.findCosts(s)
 		}
+		c.protectCommits(s, f.cache)
 	}
 	return s
 }

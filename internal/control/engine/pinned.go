@@ -1,0 +1,53 @@
+package engine
+
+import (
+	"maps"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/advise"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// withPins returns an observation whose snapshot names the pinned namespaces. An unreadable configuration counts as
+// one that enables transactions.
+func (e *Engine) withPins(look *cluster.Look, config map[string]string) *cluster.Look {
+	p := e.o.Protection
+	if look == nil || look.Snapshot == nil || !p.Detected || config != nil && config[advise.TransactionsKey] != "true" {
+		return look
+	}
+	out, snap := *look, *look.Snapshot
+	costs, _ := e.state.Costs.Current(snap.Now).With(snap.Costs.Current(snap.Now).All()...)
+	if !p.All && len(costs) == 0 {
+		return look
+	}
+	snap.Pinned = map[string]plan.Reason{}
+	seen := map[string]bool{}
+	for i := range snap.Bundles {
+		if b := &snap.Bundles[i]; !seen[b.Namespace] {
+			seen[b.Namespace] = true
+			if why := p.Pins(costs, b.Namespace); !why.IsZero() && event.IsOrdinary(b.Name) {
+				snap.Pinned[b.Namespace] = why
+			}
+		}
+	}
+	out.Snapshot = &snap
+	return &out
+}
+
+// leavingPinned adds the pinned bundles to those that strategies leave in place, so that they plan for the neighbors.
+func leavingPinned(snap *balance.Snapshot) *balance.Snapshot {
+	if len(snap.Pinned) == 0 {
+		return snap
+	}
+	out := *snap
+	out.Stays = map[string]bool{}
+	maps.Copy(out.Stays, snap.Stays)
+	for i := range snap.Bundles {
+		if _, pinned := snap.Pinned[snap.Bundles[i].Namespace]; pinned {
+			out.Stays[snap.Bundles[i].Name] = true
+		}
+	}
+	return &out
+}

@@ -1,0 +1,51 @@
+package mover
+
+import (
+	"context"
+	"strings"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/advise"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// sparesCommits reports whether a move must be made without a hint. A hint that stays on the leader fails a
+// coordinator's lookup once its broker has left, and Pulsar takes that for a finished commit.
+func (m *Mover) sparesCommits(d plan.Decision) bool {
+	return m.o.Hints != nil && event.IsOrdinary(d.Bundle) && advise.RisksCommits(d)
+}
+
+// hint is the destination that an unload names.
+func (m *Mover) hint(d plan.Decision) string {
+	if m.sparesCommits(d) {
+		return ""
+	}
+	return d.Destination
+}
+
+// transferTransactional drains a bundle that takes part in transactions. It first lets the leader choose the owner:
+// all lookups then get the same answer, so no coordinator loses a race for the bundle. The leader does not know of the
+// drain. If it returns the bundle to the source it would do so again, and the planned destination has to take it.
+func (m *Mover) transferTransactional(ctx context.Context, d plan.Decision, c *claim, idle bool) engine.Outcome {
+	c.racing = m.sparesCommits(d) // there is no hint to use up
+	if !c.racing || guard.AuthorityOf(d) != guard.ByDrain || d.Destination == "" {
+		return m.transfer(ctx, d, c, idle)
+	}
+	anywhere := d
+	anywhere.Destination = ""
+	first := m.unload(ctx, anywhere, c, false)
+	if first.Result != engine.Failed || first.Owner != d.Source || m.o.Clock.Sleep(ctx, restBefore) != nil {
+		return first
+	}
+	out := m.transfer(ctx, d, c, false)
+	if out.Attempts == 0 || out.Result == engine.Refused {
+		first.Why += "; asking again: " + out.Why
+		return first
+	}
+	out.Attempts += first.Attempts
+	out.Why = strings.TrimSuffix("Pulsar first returned it to the source, so it was sent to a chosen broker, "+
+		"which is more likely to lose a commit; "+out.Why, "; ")
+	return out
+}

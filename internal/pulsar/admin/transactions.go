@@ -1,0 +1,186 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+)
+
+const transactionsPath = "/admin/v3/transactions"
+
+// Coordinator is a transaction coordinator that is loaded.
+type Coordinator struct {
+	ID     int
+	Bundle string
+	Broker string
+	Used   bool // it has begun a transaction, now or under an earlier owner
+	Open   int  // transactions
+}
+
+// Coordinators returns the loaded transaction coordinators, in order of their bundles. It asks only the owners, because
+// the request would assign a free bundle.
+func (c *Client) Coordinators(ctx context.Context) (loaded []Coordinator, err error) {
+	byBundle, err := c.TransactionCoordinators(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, bundle := range slices.Sorted(maps.Keys(byBundle)) {
+		owner, err := c.OwnerOf(ctx, bundle)
+		if err != nil {
+			return loaded, err
+		}
+		if owner == "" {
+			continue
+		}
+		for _, id := range byBundle[bundle] {
+			var stats struct {
+				LeastSigBits   *int64 // the newest transaction's number; -1 before the first
+				OngoingTxnSize int
+			}
+			err := c.readPaced(ctx, "state of transaction coordinator "+strconv.Itoa(id), owner, webclient.Request{
+				Path: transactionsPath + "/coordinatorStats", Query: ofCoordinator(id), Accept: func(r io.Reader) error {
+					err := webclient.JSON(&stats)(r)
+					return answered(err, stats.LeastSigBits != nil)
+				}})
+			switch {
+			case errors.Is(err, webclient.NotFound): // no client has connected to it
+			case err != nil:
+				return loaded, err
+			default:
+				loaded = append(loaded, Coordinator{ID: id, Bundle: bundle, Broker: owner, Open: stats.OngoingTxnSize,
+					Used: *stats.LeastSigBits >= 0 || stats.OngoingTxnSize > 0})
+			}
+		}
+	}
+	return loaded, nil
+}
+
+func ofCoordinator(id int) url.Values { return url.Values{"coordinatorId": {strconv.Itoa(id)}} }
+
+// readPaced is readAt within the rate limit of bulk requests.
+func (c *Client) readPaced(ctx context.Context, op, broker string, r webclient.Request) error {
+	if err := c.pace(ctx, broker); err != nil {
+		return webclient.Failure(ctx, op, err)
+	}
+	return c.readAt(ctx, op, broker, r)
+}
+
+// TopicsInOpenTransactions returns the topics on which a coordinator's open transactions have produced or acknowledged.
+// The broker sends one request of its own for each transaction and topic.
+func (c *Client) TopicsInOpenTransactions(ctx context.Context, of Coordinator) (topics []string, err error) {
+	var open map[string]struct{ ProducedPartitions, AckedPartitions map[string]struct{} }
+	err = c.readPaced(ctx, "open transactions of coordinator "+strconv.Itoa(of.ID), of.Broker, webclient.Request{
+		Path: transactionsPath + "/slowTransactions/0", Query: ofCoordinator(of.ID), Accept: webclient.JSON(&open)})
+	for _, txn := range open {
+		topics = slices.AppendSeq(slices.AppendSeq(topics, maps.Keys(txn.ProducedPartitions)), maps.Keys(txn.AckedPartitions))
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics), err
+}
+
+// LoadedTopic is a topic in a broker's statistics.
+type LoadedTopic struct {
+	Topic, Bundle string
+	Subscriptions []string
+	Clients       bool // a producer or a consumer was connected
+}
+
+// LoadedTopics returns the topics that a broker served when it last renewed its statistics.
+func (c *Client) LoadedTopics(ctx context.Context, broker string) (topics []LoadedTopic, err error) {
+	err = c.readTopics(ctx, broker, func(r io.Reader) error {
+		topics = nil
+		return eachTopic(r, func(topic, bundle string, s *topicAnswer) {
+			stats := s.stats(topic, bundle)
+			topics = append(topics, LoadedTopic{Topic: topic, Bundle: bundle, Clients: stats.Producers+stats.Consumers > 0,
+				Subscriptions: slices.Sorted(maps.Keys(s.Subscriptions))})
+		})
+	})
+	return topics, err
+}
+
+// UsesTransactions reports whether a transaction has ever produced to a topic, or acknowledged on one of its
+// subscriptions. It costs one request, and one per subscription. A topic that is no longer loaded is not loaded for
+// it, and counts as unused. After an error the answer is unknown.
+func (c *Client) UsesTransactions(ctx context.Context, broker string, t LoadedTopic) (bool, error) {
+	p, err := topicPath(t.Topic)
+	name, persistent := strings.CutPrefix(p, "/persistent")
+	if err != nil || !persistent || strings.HasPrefix(name[strings.LastIndexByte(name, '/'):], "/__") {
+		return false, err // non-persistent and system topics take no part in transactions
+	}
+	state := func(what, suffix string) (string, error) {
+		var stats struct{ State string }
+		err := c.readPaced(ctx, "check "+t.Topic+" for transactions", broker,
+			webclient.Get(transactionsPath+"/"+what+name+suffix, webclient.JSON(&stats)))
+		return stats.State, err
+	}
+	// A buffer gets its first snapshot with its first transaction. Unlike the counters, that survives an unload.
+	switch buffer, err := state("transactionBufferStats", ""); {
+	case notLoaded(err):
+		return false, nil
+	case buffer == "Ready" || buffer == "FirstSnapshotting":
+		return true, nil
+	case buffer == "NoSnapshot":
+	case buffer != "":
+		return false, fmt.Errorf("the transaction buffer of %s is in state %s", t.Topic, webclient.OneLine(buffer))
+	case !t.Clients: // its statistics could load it
+		return false, err
+	default:
+		if stats, err := c.transactionStats(ctx, broker, t.Topic); err != nil || stats.used() {
+			return stats.used(), err
+		}
+	}
+	for _, subscription := range t.Subscriptions {
+		if strings.HasPrefix(subscription, "__") {
+			continue
+		}
+		switch pending, err := state("pendingAckStats", webclient.Path(subscription)); {
+		case errors.Is(err, webclient.NotFound), err == nil && (pending == "None" || pending == ""):
+		case err == nil:
+			return true, nil
+		case !errors.Is(err, webclient.Server):
+			return false, err
+		default: // Pulsar answers 500 for a subscription that is gone, such as a reader's
+			stats, statsErr := c.transactionStats(ctx, broker, t.Topic)
+			if _, exists := stats.Subscriptions[subscription]; exists || statsErr != nil {
+				return false, err
+			}
+		}
+	}
+	return false, nil
+}
+
+// notLoaded recognizes the transaction API's answer for a topic that the broker has not loaded.
+func notLoaded(err error) bool {
+	var e *webclient.Error
+	return errors.As(err, &e) && e.Kind == webclient.NotFound && strings.HasPrefix(e.Reason, "Topic not found")
+}
+
+// transactionStats are the parts of a topic's statistics that concern transactions. They count from its last load.
+type transactionStats struct {
+	OngoingTxnCount, CommittedTxnCount, AbortedTxnCount int64
+	Subscriptions                                       map[string]struct{}
+}
+
+func (s transactionStats) used() bool {
+	return s.OngoingTxnCount+s.CommittedTxnCount+s.AbortedTxnCount > 0
+}
+
+func (c *Client) transactionStats(ctx context.Context, broker, topic string) (stats transactionStats, err error) {
+	p, err := statsPath(topic)
+	if err == nil {
+		err = c.readPaced(ctx, "statistics of "+topic, broker, webclient.Request{Path: p, Accept: webclient.JSON(&stats),
+			Query: url.Values{"subscriptionBacklogSize": {"false"}}}) // it would take a ledger lock
+	}
+	if errors.Is(err, webclient.NotFound) {
+		err = nil // it was deleted
+	}
+	return stats, err
+}

@@ -1,0 +1,100 @@
+package admin_test
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient/fake"
+)
+
+// captured answers as a broker of Pulsar 4.2.4 did.
+func captured(t *testing.T, status int, name string) http.HandlerFunc {
+	return fake.Text(status, sample(t, "transactions/"+name+".json"))
+}
+
+func TestUsesTransactions(t *testing.T) {
+	unused, gone := captured(t, 200, "buffer-unused"), captured(t, 500, "pending-gone")
+	denied := fake.Reason(http.StatusForbidden, "forbidden")
+	for _, tc := range []struct {
+		name, topic, subscription string
+		idle                      bool
+		buffer, pending, stats    http.HandlerFunc // nil = it must not be asked
+		used, fails               bool
+	}{
+		{name: "produces", buffer: captured(t, 200, "buffer-used"), used: true},
+		{name: "only acknowledges", buffer: unused, pending: captured(t, 200, "pending-used"), used: true},
+		{name: "neither", buffer: unused, pending: captured(t, 200, "pending-unused")},
+		{name: "no longer loaded", buffer: captured(t, 404, "buffer-not-loaded")},
+		{name: "a reader has left", subscription: "reader", buffer: unused, pending: gone,
+			stats: captured(t, 200, "stats-unused")},
+		{name: "a subscription cannot be read", buffer: unused, pending: gone, stats: captured(t, 200, "stats-unused"),
+			fails: true},
+		{name: "only the counters can be read", buffer: denied, stats: captured(t, 200, "stats-used"), used: true},
+		{name: "nothing can be read", buffer: denied, stats: denied, fails: true},
+		{name: "the counters could load it", idle: true, buffer: denied, fails: true},
+		{name: "recovering", buffer: fake.Text(200, `{"state":"Initializing"}`), fails: true},
+		{name: "system topic", topic: "persistent://t/ns/__change_events"},
+		{name: "non-persistent", topic: "non-persistent://t/ns/a"},
+	} {
+		t.Run(tc.name, func(t *testing.T) {
+			topic := admin.LoadedTopic{Topic: "persistent://t/ns/a", Subscriptions: []string{"pipeline"}, Clients: !tc.idle}
+			if tc.topic != "" {
+				topic.Topic = tc.topic
+			}
+			if tc.subscription != "" {
+				topic.Subscriptions = []string{tc.subscription}
+			}
+			f := broker(t)
+			for path, h := range map[string]http.HandlerFunc{"v3/transactions/transactionBufferStats/t/ns/a": tc.buffer,
+				"v3/transactions/pendingAckStats/t/ns/a/" + topic.Subscriptions[0]: tc.pending,
+				"v2/persistent/t/ns/a/stats":                                       tc.stats} {
+				if h == nil {
+					h = func(http.ResponseWriter, *http.Request) { t.Errorf("%s was requested", path) }
+				}
+				f.On("GET /admin/"+path, h)
+			}
+			used, err := newClient(t, webclient.Options{}, f.URL).UsesTransactions(t.Context(), f.ID(), topic)
+			if used != tc.used || (err != nil) != tc.fails {
+				t.Errorf("got %v, %v", used, err)
+			}
+		})
+	}
+}
+
+func TestCoordinatorsAreAskedOnlyAtTheirOwners(t *testing.T) {
+	const owned, free = "0x00000000_0x80000000", "0x80000000_0xffffffff"
+	f := broker(t)
+	f.On("GET /admin/v2/persistent/pulsar/system/transaction_coordinator_assign/partitions",
+		fake.Text(200, `{"partitions":3}`))
+	for id, bundle := range map[string]string{"0": owned, "1": owned, "2": free} {
+		f.On("GET /lookup/v2/topic/persistent/pulsar/system/transaction_coordinator_assign-partition-"+id+"/bundle",
+			fake.Text(200, bundle))
+	}
+	f.On("GET /admin/v2/namespaces/pulsar/system/"+owned+"/topicHashPositions", fake.Text(200, `{}`))
+	f.On("GET /admin/v2/namespaces/pulsar/system/"+free+"/topicHashPositions", fake.Reason(412, "no owner"))
+	f.On("GET /admin/v3/transactions/coordinatorStats", func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Query().Get("coordinatorId") {
+		case "0":
+			captured(t, 200, "coordinator")(w, r)
+		case "1":
+			captured(t, 404, "coordinator-not-loaded")(w, r)
+		default:
+			t.Error("the request assigned a free bundle")
+		}
+	})
+	f.On("GET /admin/v3/transactions/slowTransactions/0", captured(t, 200, "open"))
+	client := newClient(t, webclient.Options{}, f.URL)
+	loaded, err := client.Coordinators(t.Context())
+	want := admin.Coordinator{Bundle: "pulsar/system/" + owned, Broker: f.ID(), Used: true, Open: 4}
+	if err != nil || !slices.Equal(loaded, []admin.Coordinator{want}) {
+		t.Fatalf("got %+v, %v", loaded, err)
+	}
+	topics, err := client.TopicsInOpenTransactions(t.Context(), want)
+	if list := strings.Join(topics, " "); err != nil || !strings.Contains(list, "/0-in persistent://test/orders/0-out") {
+		t.Errorf("got %s, %v", list, err)
+	}
+}
