@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -57,7 +58,7 @@ func (h Holdings) owned(ctx context.Context, snap *balance.Snapshot, broker stri
 	}
 	var owned, found []string
 	if snap.BrokerIndex(broker) >= 0 {
-		found = recent.search(limited, h.Cluster, snap, broker)
+		found = recent.search(limited, h.Cluster, snap, broker, !anyMovable(snap, broker, candidates))
 	}
 	candidates = slices.Concat(found, slices.DeleteFunc(candidates, func(b string) bool {
 		return slices.Contains(found, b)
@@ -74,18 +75,32 @@ func (h Holdings) owned(ctx context.Context, snap *balance.Snapshot, broker stri
 		}
 		owned = append(owned, bundle)
 	}
-	if recent.serving && !anyMovable(snap, owned) && snap.BrokerIndex(broker) >= 0 {
-		// Bundles can also arrive during the drain. This search gets one observation, so it cannot hold up a restart.
-		owned = append(owned, new(unreported).search(limited, h.Cluster, snap, broker)...)
+	if (recent.serving || recent.partial) && !anyMovable(snap, broker, owned) && snap.BrokerIndex(broker) >= 0 {
+		// Bundles can also arrive during the drain, so the broker is empty only after a complete search from now on.
+		*recent = unreported{}
+		found = recent.search(limited, h.Cluster, snap, broker, true)
+		owned = append(owned, found...)
 	}
-	if recent.serving = anyMovable(snap, owned); anyMovable(snap, found) && recent.serving {
+	if recent.serving = anyMovable(snap, broker, owned); anyMovable(snap, broker, found) && recent.serving {
 		return owned, ctx.Err() // with an error, the found bundles would stay until the search ends
 	}
 	return owned, cmp.Or(ctx.Err(), recent.incomplete(found))
 }
 
-func anyMovable(snap *balance.Snapshot, bundles []string) bool {
-	return slices.ContainsFunc(bundles, func(b string) bool { return snap.Bound(b).IsZero() })
+// anyMovable reports whether one of a draining broker's bundles can leave it.
+func anyMovable(snap *balance.Snapshot, broker string, bundles []string) bool {
+	var policies *policy.View
+	if snap.Policies != nil && len(bundles) > 0 {
+		policies = snap.Policies.Over(snap.PolicyBrokers()).Without(broker)
+	}
+	return slices.ContainsFunc(bundles, func(b string) bool {
+		if i := snap.BundleIndex(b); policies != nil && i >= 0 {
+			if v := policies.Allowed(snap.Bundles[i].Namespace, !snap.Bundles[i].NonPersistent); !v.Others(broker) {
+				return false
+			}
+		}
+		return snap.Bound(b).IsZero()
+	})
 }
 
 // candidates are a broker's bundles by the snapshot and, if its reports are stale, by its topic statistics.

@@ -20,15 +20,22 @@ const reportDelay = 30_000
 // unreported searches for bundles that a draining broker acquired after its last statistics update. Its load report
 // lacks them, so the broker would look empty while it serves clients.
 type unreported struct {
-	until   int64    // Unix ms from which the reports cover the time before the drain; 0 = the search has not started
+	until   int64    // Unix ms from which the reports cover the time before the search; 0 = the search has not started
 	pending []string // bundles whose owner is still to be checked
+	partial bool     // the search leaves out bundles
 	serving bool     // the last listing had bundles that must leave
 }
 
-// search continues until ctx ends, and returns the bundles that it finds on the broker.
-func (u *unreported) search(ctx context.Context, c cluster.Cluster, snap *balance.Snapshot, broker string) []string {
+// search continues until ctx ends, and returns the bundles that it finds on the broker. A new search covers all
+// bundles if complete is set, and otherwise only the likeliest, which lets them leave early.
+func (u *unreported) search(ctx context.Context, c cluster.Cluster, snap *balance.Snapshot, broker string,
+	complete bool) []string {
 	if u.until == 0 {
-		u.until, u.pending = snap.Now+statsPass(snap.Settings)+reportDelay, suspects(snap, broker)
+		likely, others := suspects(snap, broker)
+		if u.until, u.pending = snap.Now+statsPass(snap.Settings)+reportDelay, likely; complete {
+			u.pending = append(likely, others...)
+		}
+		u.partial = !complete && len(others) > 0
 	}
 	if snap.Now >= u.until {
 		u.pending = nil
@@ -66,8 +73,9 @@ func (u *unreported) incomplete(found []string) error {
 	return nil
 }
 
-// suspects are the busiest bundles of the other brokers, and all bundles that no broker reports.
-func suspects(snap *balance.Snapshot, broker string) (names []string) {
+// suspects returns the bundles that a broker may own without reporting them. The likely ones are the busiest of the
+// other brokers, and those that no broker reports.
+func suspects(snap *balance.Snapshot, broker string) (likely, others []string) {
 	traffic := func(b *balance.Bundle) float64 { return loadmodel.TrafficOf(&b.Stats).Bytes() }
 	var claimed, unclaimed []*balance.Bundle
 	for i := range snap.Bundles {
@@ -80,8 +88,12 @@ func suspects(snap *balance.Snapshot, broker string) (names []string) {
 		}
 	}
 	slices.SortStableFunc(claimed, func(a, b *balance.Bundle) int { return cmp.Compare(traffic(b), traffic(a)) })
-	for _, b := range slices.Concat(claimed[:min(len(claimed), ownersConfirmed)], unclaimed) {
-		names = append(names, b.Name)
+	busiest := min(len(claimed), ownersConfirmed)
+	for _, b := range slices.Concat(claimed[:busiest], unclaimed) {
+		likely = append(likely, b.Name)
 	}
-	return names
+	for _, b := range claimed[busiest:] {
+		others = append(others, b.Name)
+	}
+	return likely, others
 }

@@ -102,3 +102,40 @@ func TestDrainFindsAnIdleBundleThatItsFormerOwnerStillReports(t *testing.T) {
 		t.Errorf("owned = %v, %v; want %s", got, err, idle)
 	}
 }
+
+func TestDrainChecksEveryBundleBeforeItIsEmpty(t *testing.T) {
+	for _, reported := range []bool{false, true} {
+		town, draining := loadtest.New(8, 8), loadtest.ID(0)
+		for i := range 600 {
+			town.Add("t/n", 1, float64(600-i), 1)
+		}
+		quietest, c := town.Bundles[599].Name, new(actualOwners)
+		if c.owners = map[string]string{quietest: draining}; reported {
+			town.Add("t/n", 0, 1, 1) // it has already left
+		}
+		owned := source.Holdings{Cluster: c, Owners: c, Reported: true}.Track(draining)
+		if got, err := owned(t.Context(), town.Snapshot()); err != nil || !slices.Equal(got, []string{quietest}) {
+			t.Errorf("with a reported bundle %t: owned = %v, %v; want %s", reported, got, err, quietest)
+		}
+	}
+}
+
+func TestDrainIsNotEmptyWhileItsLastSearchIsIncomplete(t *testing.T) {
+	snap, draining := laggingReports(), loadtest.ID(0)
+	first, late := snap.Bundles[0].Name, snap.Bundles[1].Name
+	c := &actualOwners{owners: map[string]string{first: draining}}
+	owned := source.Holdings{Cluster: c, Owners: c, Reported: true}.Track(draining)
+	if got, err := owned(t.Context(), snap); err != nil || len(got) != 1 {
+		t.Fatalf("owned = %v, %v", got, err)
+	}
+	c.owners[first], c.err = loadtest.ID(1), context.DeadlineExceeded
+	for range 2 {
+		if _, err := owned(t.Context(), snap); err == nil {
+			t.Fatal("the broker counts as empty while bundles are unchecked")
+		}
+	}
+	c.owners[late], c.err = draining, nil
+	if got, err := owned(t.Context(), snap); err != nil || !slices.Equal(got, []string{late}) {
+		t.Errorf("owned = %v, %v; want %s", got, err, late)
+	}
+}
