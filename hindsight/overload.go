@@ -45,6 +45,7 @@ func (p *planner) preventOverload(brokers []int32) {
 			p.shedRisk([]int32{from})
 		}
 	}
+	p.useLastResorts(brokers)
 }
 
 // reliefPrice is the risk that a move off a broker must remove per topic. A broker with many topics pays less for each,

@@ -43,13 +43,15 @@ type projection struct {
 	active  []bool    // it has enough traffic to be worth a move
 	closed  []bool    // it must not receive bundles
 
+	lastResorts []int // the brokers that are closed only because they flap
+
 	burdened    []bool // by broker; see trackUnexplained
 	unexplained map[string]int64
 
 	raw []float64 // scratch, by minute
 }
 
-// newProjection needs at least one broker and one minute of history. resting brokers receive nothing.
+// newProjection needs at least one broker and one minute of history. See State.resting for resting.
 func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[string]bool,
 	unexplained map[string]int64) *projection {
 	n := len(b.brokers)
@@ -87,9 +89,12 @@ func (a *projection) closeBrokers(snap *balance.Snapshot, resting map[string]boo
 		average += topics / float64(max(1, len(a.names)))
 	}
 	for i, id := range a.brokers {
-		a.closed[i] = resting[id] || a.burdened[i] || a.topicSums[i]+average > a.maxTopics || a.suspect(i)
-		if o := conditions.Of(i); o != placement.None && o != placement.Silent { // pools leave out stale brokers
-			a.closed[i] = true
+		o := conditions.Of(i)
+		flaps, rests := resting[id]
+		unfit := a.burdened[i] || a.topicSums[i]+average > a.maxTopics || a.suspect(i)
+		a.closed[i] = rests || unfit || o != placement.None && o != placement.Silent // pools leave out stale brokers
+		if !unfit && (flaps || !rests) && (flaps && o == placement.None || conditions.OnlyFlaps(i)) {
+			a.lastResorts = append(a.lastResorts, i)
 		}
 	}
 }

@@ -42,7 +42,8 @@ func (st *State) rests(id string, now int64, quiet time.Duration) bool {
 	return l.Times > 1 && now-l.At < placement.Probation(l.Times, quiet).Milliseconds()
 }
 
-// resting are the brokers that come and go; none where most do, as somebody must serve.
+// resting has the brokers that come and go (true) and one that is stopping (false); none where that is most of them, as
+// somebody must serve.
 func (st *State) resting(snap *balance.Snapshot, quiet time.Duration) map[string]bool {
 	out := map[string]bool{}
 	for id := range st.Lost {
@@ -51,7 +52,7 @@ func (st *State) resting(snap *balance.Snapshot, quiet time.Duration) map[string
 		}
 	}
 	if st.stopping != "" && snap.Now-st.Changed < min(quiet, shutdown).Milliseconds() {
-		out[st.stopping] = true
+		out[st.stopping] = false
 	}
 	if 2*len(out) > len(snap.Brokers) {
 		return nil

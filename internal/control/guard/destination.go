@@ -14,7 +14,7 @@ var SlowDestination = plan.Code{ID: "GUARD_SLOW_DESTINATION",
 	Template: "destination {destination} is much slower than its peers: its publish latency is {latency} ms"}
 
 // destination blocks every move to an unhealthy broker, and balancing moves to one in any other bad condition. A drain
-// avoids the latter itself while it has a choice.
+// avoids the latter itself while it has a choice. Overload outranks flapping.
 func (c *check) destination(d *plan.Decision) (plan.Reason, bool) {
 	to := c.snap.BrokerIndex(d.Destination)
 	if to < 0 {
@@ -26,6 +26,8 @@ func (c *check) destination(d *plan.Decision) (plan.Reason, bool) {
 	}
 	switch o := c.conditions.Of(to); {
 	case o == placement.None, o == placement.Silent, Ordered(*d) && !o.Bars(): // see brokers for missing load data
+		return pass()
+	case c.conditions.OnlyFlaps(to) && c.relievesOverload(d):
 		return pass()
 	case o == placement.Slow:
 		return SlowDestination.Because(plan.S("destination", d.Destination),

@@ -42,3 +42,20 @@ func TestOperatorsCannotMoveToAnUnhealthyBroker(t *testing.T) {
 		t.Errorf("got %+v", v)
 	}
 }
+
+func TestOverloadOutranksFlapping(t *testing.T) {
+	for name, tc := range map[string]struct {
+		mb      float64 // on the source
+		latency float64 // of the destination, ms
+		runs    bool
+	}{"overloaded": {95, 5, true}, "not overloaded": {60, 5, false}, "slow as well": {95, 900, false}} {
+		snap := loadtest.New(8, 8, 8).Add("t/n", 0, tc.mb, 1).Add("t/n", 0, tc.mb, 1).Snapshot()
+		to := &snap.Brokers[2]
+		to.Losses, to.LostAt, to.PublishLatency, snap.Brokers[0].PublishLatency = 2, snap.Now, tc.latency, 5
+		move := plan.Decision{Action: plan.Transfer, Bundle: snap.Bundles[0].Name, Source: loadtest.ID(0),
+			Destination: to.ID}
+		if v := guard.Check(snap, []plan.Decision{move}, nil, guard.State{}, guard.Limits{}); (v.Run != nil) != tc.runs {
+			t.Errorf("%s: %+v", name, v)
+		}
+	}
+}

@@ -37,6 +37,15 @@ const (
 // Bars reports whether the obstacle rules out even a bundle that has to move.
 func (o Obstacle) Bars() bool { return o >= Unhealthy }
 
+// OnlyFlaps reports whether a flapping broker is otherwise fit. It can then receive bundles to end an overload.
+func (c Conditions) OnlyFlaps(broker int) bool {
+	if c.Of(broker) != Flapping {
+		return false
+	}
+	memory, _ := c.scale.Memory(broker)
+	return memory <= c.scale.Limit && !IsSlow(c.snap, broker) && c.snap.Brokers[broker].Unhealthy == ""
+}
+
 var (
 	tooManyTopics = plan.Code{ID: "BROKER_AT_TOPIC_LIMIT",
 		Template: "{broker} would have {topics} topics; loadBalancerBrokerMaxTopics is {limit}"}
