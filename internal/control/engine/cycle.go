@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 	"time"
 
@@ -44,6 +45,8 @@ type Cycle struct {
 	// Unchanged means that the cycle starts nothing and repeats a recent one, so it is not worth logging.
 	Unchanged bool              `json:"-"`
 	Snapshot  *balance.Snapshot `json:"-"`
+	// Interim means that moves of an earlier cycle were queued when this one began.
+	Interim bool `json:"-"`
 
 	// TopicsWanted is set by Preview: with these statistics in Looked.Topics, a second preview can plan splits.
 	TopicsWanted splitplan.Request `json:"-"`
@@ -92,9 +95,10 @@ func (e *Engine) looked(x Looked) {
 		}
 		e.judge(k, x)
 	}
-	if e.cycleDue() && !x.Began.Before(e.last) {
+	if e.cycleDue() && (len(e.state.Queue) > 0 || !x.Began.Before(e.last)) {
 		e.cycle(x)
 	}
+	e.local.Ended = nil
 }
 
 // shedderIsOn says whether the cluster's own shedder was on for a whole interval. Once is not enough to believe it:
@@ -155,6 +159,7 @@ type planning struct {
 	snap     *balance.Snapshot // by which the next planner plans: so is what was planned before
 	trace    *plan.Trace
 	around   []guard.Refusal // what the strategy's plan was made around
+	late     []plan.Decision // see lateOutcomes
 }
 
 // cycle plans, and lines up what the guard lets through.
@@ -164,6 +169,9 @@ func (e *Engine) cycle(x Looked) {
 		Cycle: &Cycle{N: e.state.Cycle + 1, At: look.Snapshot.Now,
 			Missing: look.Missing, Frozen: look.Frozen, Blind: look.Blind, Harm: look.Clients, Snapshot: look.Snapshot}}
 	p.Plan = plan.Plan{At: p.At, Decisions: []plan.Decision{}}
+	if p.Interim = len(e.state.Queue) > 0; p.Interim {
+		p.late = e.lateOutcomes(x.Began)
+	}
 	e.model = cmp.Or(look.Snapshot.History, e.model)
 	e.observe(p, look)
 	e.trackBlindness(p.Cycle, !look.CannotBalance().IsZero())
@@ -175,15 +183,19 @@ func (e *Engine) cycle(x Looked) {
 	}
 	e.state.setGuard(guard.Observe(e.state.guard(), p.Snapshot, p.Harm, e.o.Limits))
 	p.Snapshot = guard.WithLosses(e.state.Guard, p.Snapshot)
-	p.seen = e.projected(p.Snapshot)
+	p.seen = withMoves(e.projected(p.Snapshot), p.late)
 	p.snap = p.seen
+	e.trackOverload(p)
 	e.reviewed(p)
 	e.drain(p)
+	e.deferDrains(p)
 	switch blind := look.CannotBalance(); {
 	case !blind.IsZero():
 		p.Plan.Outcome = blind
 	case x.Yielded:
 		p.Plan.Outcome = Resuming.Because()
+	case p.Interim:
+		e.relieve(p)
 	default:
 		e.rebalance(p)
 		e.split(p)
@@ -233,12 +245,22 @@ func (e *Engine) holdBack(v guard.Verdict) guard.Verdict {
 
 // projected is the snapshot with every bundle that is on its way where it goes. Strategies leave it there.
 func (e *Engine) projected(snap *balance.Snapshot) *balance.Snapshot {
-	if len(e.state.Begun) == 0 {
+	var flying []plan.Decision
+	for _, t := range e.state.Begun {
+		flying = append(flying, t.Decision)
+	}
+	return withMoves(snap, flying)
+}
+
+// withMoves is the snapshot with the bundles of some decisions at their destinations, where they stay.
+func withMoves(snap *balance.Snapshot, ds []plan.Decision) *balance.Snapshot {
+	if len(ds) == 0 {
 		return snap
 	}
 	owners, stays := map[string]string{}, map[string]bool{}
-	for _, t := range e.state.Begun {
-		if d := t.Decision; snap.BundleIndex(d.Bundle) >= 0 {
+	maps.Copy(stays, snap.Stays)
+	for _, d := range ds {
+		if snap.BundleIndex(d.Bundle) >= 0 {
 			stays[d.Bundle] = true
 			if d.Destination != "" {
 				owners[d.Bundle] = d.Destination
@@ -258,9 +280,12 @@ func (e *Engine) finish(cy *Cycle) {
 	cy.N, cy.Mode, cy.Pause = e.state.Cycle+1, e.o.Mode, e.state.Pause
 	before := len(e.state.Queue)
 	e.record(cy)
-	e.due = e.now.Add(e.o.Interval)
-	if cy.Plan.Outcome.Code == PlannedWork.ID && len(e.state.Drains) == 0 {
+	switch {
+	case cy.Interim: // the next full cycle follows the last move
+	case cy.Plan.Outcome.Code == PlannedWork.ID && len(e.state.Drains) == 0:
 		e.due = e.now.Add(min(e.o.Interval, awaited))
+	default:
+		e.due = e.now.Add(e.o.Interval)
 	}
 	e.out.Planned = append(e.out.Planned, cy)
 	if left := len(e.state.Queue) - before; left > 0 {

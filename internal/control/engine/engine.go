@@ -201,6 +201,9 @@ type Local struct {
 	Counted  time.Time `json:"counted,omitzero"`   // when that last began
 
 	Splits splitplan.Planner `json:"splits,omitzero"`
+
+	Overloaded []string `json:"overloaded,omitempty"` // broker ids in the latest cycle
+	Ended      []Moved  `json:"ended,omitempty"`      // see lateOutcomes
 }
 
 // Options returns the engine's options.
@@ -292,16 +295,20 @@ func (e *Engine) schedule() {
 	}
 	if len(e.state.Queue) > 0 {
 		sooner(e.pace)
+		sooner(e.interimAt())
 	}
 	if p := e.state.Pause; p != nil && p.Until > 0 {
 		sooner(time.UnixMilli(p.Until))
 	}
 }
 
-// cycleDue says whether it is time for the next cycle. It waits until the decisions of the one before have begun, and
-// for one interval at most until they have ended: what is under way then is taken for done.
+// cycleDue says whether it is time for the next cycle. While moves are queued, that is an interim one. Otherwise it
+// waits for one interval at most until the moves have ended: what is under way then is taken for done.
 func (e *Engine) cycleDue() bool {
-	if e.now.Before(e.due) || len(e.state.Queue) > 0 || e.o.Manager == nil && len(e.state.Drains) == 0 {
+	switch {
+	case len(e.state.Queue) > 0:
+		return e.o.Manager != nil && !e.now.Before(e.interimAt())
+	case e.now.Before(e.due) || e.o.Manager == nil && len(e.state.Drains) == 0:
 		return false
 	}
 	for _, t := range e.state.Begun {

@@ -8,7 +8,6 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
 // begin begins the decisions of the queue that there is room for: as many at once as the guard's pace allows, and
@@ -26,8 +25,8 @@ func (e *Engine) begin() {
 		return
 	}
 	width := max(e.state.Guard.Pace.AtOnce(e.o.Limits), 1)
-	for len(e.state.Begun) < width && !e.now.Before(e.pace) {
-		i := slices.IndexFunc(e.state.Queue, e.fits)
+	for !e.now.Before(e.pace) {
+		i := e.next(width)
 		if i < 0 {
 			return
 		}
@@ -37,6 +36,24 @@ func (e *Engine) begin() {
 		e.out.Begin = append(e.out.Begin, Move{Key: key, Decision: t.Decision})
 		e.pace = e.now.Add(time.Duration(e.o.Limits.Pause(t.Decision)) * time.Millisecond)
 	}
+}
+
+// next returns the index of the queued task that begins next, or -1. Relief goes first, except before a drain with a
+// deadline. While concurrency is reduced, it has one more slot, so that it need not wait for a slow move.
+func (e *Engine) next(width int) int {
+	first := func(chosen func(Task) bool) int {
+		return slices.IndexFunc(e.state.Queue, func(t Task) bool { return chosen(t) && e.fits(t) })
+	}
+	if flying := len(e.state.Begun); flying >= width {
+		if flying > width || flying >= e.o.Limits.MovesAtOnce || slices.ContainsFunc(e.state.Begun, e.urgent) {
+			return -1
+		}
+		return first(e.urgent)
+	}
+	if i := first(func(t Task) bool { return e.state.hasDeadline(t.Decision) || e.urgent(t) }); i >= 0 {
+		return i
+	}
+	return slices.IndexFunc(e.state.Queue, e.fits)
 }
 
 // fits says whether a decision may be begun beside those that are under way. A broker gives one bundle at a time, and
@@ -58,7 +75,8 @@ func (e *Engine) fits(t Task) bool {
 		return false
 	}
 	smaller := func(o Task) bool {
-		return o.Decision.Destination == d.Destination && o.Decision.Topics < d.Topics && !e.awaitsRoom(o)
+		return o.Decision.Destination == d.Destination && o.Decision.Topics < d.Topics && !e.awaitsRoom(o) &&
+			(e.urgent(o) || !e.urgent(t))
 	}
 	return d.Destination == "" || e.taken[d.Destination] || !slices.ContainsFunc(e.state.Queue, smaller)
 }
@@ -92,12 +110,6 @@ const (
 func light(d plan.Decision) bool {
 	return guard.AuthorityOf(d) == guard.ByDrain && d.MsgRate <= lightMessages && d.Throughput <= lightBytes
 }
-
-// relieves reports whether the strategy declared a decision to be against overload.
-func relieves(d plan.Decision) bool { return outcome.ClassOf(d.Why) == outcome.Urgent }
-
-// optional reports whether a decision serves balance alone.
-func optional(d plan.Decision) bool { return !guard.Ordered(d) && !relieves(d) }
 
 // checkInherited drops the queued moves of earlier leaders that are no longer allowed. The mover checks ownership and
 // the registry again, but not the policies.
@@ -161,6 +173,7 @@ func (e *Engine) conclude(t Task, out Outcome) {
 func (e *Engine) logOutcome(t Task, out Outcome) {
 	e.emit(Record{Kind: KindOutcome, Cycle: t.Cycle, Of: t.Key, Outcome: &out})
 	e.last = e.now
+	e.noteEnded(out)
 	if out.Result == Done {
 		e.taken[out.Owner] = true
 	}
@@ -196,7 +209,7 @@ func (e *Engine) halted(t Task) string {
 		!e.state.hasDeadline(t.Decision) {
 		return why.Code + ": " + why.Text
 	}
-	if why := guard.DefersBalancing(e.state.Guard, e.now.UnixMilli()); !why.IsZero() && optional(t.Decision) &&
+	if why := guard.DefersBalancing(e.state.Guard, e.now.UnixMilli()); !why.IsZero() && e.optional(t) &&
 		t.Made < e.state.Guard.Pace.At { // the guard has judged later ones
 		return why.Code + ": " + why.Text
 	}

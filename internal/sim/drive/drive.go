@@ -91,7 +91,9 @@ func (o Shipped) Run(ctx context.Context, s scenario.Scenario) (_ *scenario.Run,
 		Retention: engine.Retention{Records: 100}, Pause: time.Second, Leave: time.Minute, Clock: c,
 		Logger: slog.New(slog.DiscardHandler), Stepped: o.Stepped}
 	service.Ended = func(cy *engine.Cycle) {
-		c.nextCycle = time.UnixMilli(cy.At).Add(parts.Engine.Interval)
+		if !cy.Interim { // else queued moves are waiting
+			c.nextCycle = time.UnixMilli(cy.At).Add(parts.Engine.Interval)
+		}
 		if o.Ended != nil {
 			o.Ended(cy)
 		}

@@ -76,6 +76,10 @@ func (h *Hub) Planned(cy *engine.Cycle) { h.update(cy, false, h.about.Instance) 
 
 // Ended takes in a cycle that has ended.
 func (h *Hub) Ended(cy *engine.Cycle) {
+	if last := h.Last(); last != nil && last.Interim && cy.At < last.At {
+		h.replace(h.recent) // later cycles have observed the cluster while its moves ran
+		return
+	}
 	// Who governs writes a log, and Run reads that. Where nobody does, what this process would do is all there is.
 	if leader, _ := h.log.standing(); cy.Mode != engine.Govern && leader == "" {
 		h.log.add(recordOf(cy, h.about.Instance))

@@ -1,0 +1,161 @@
+package engine
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
+)
+
+// An interim cycle runs while moves are queued. It observes like any other, but plans only what cannot wait for the
+// queue: a new drain, and the relief of an overload that the queue does not end.
+
+// InProgress is the outcome of an interim cycle that has nothing to add.
+var InProgress = plan.Code{ID: "PLAN_IN_PROGRESS",
+	Template: "an earlier plan is running: {queued} moves are queued and {flying} in flight"}
+
+// interimAt is when the next interim cycle is due.
+func (e *Engine) interimAt() time.Time {
+	if last := time.UnixMilli(e.state.Planned); !last.After(e.now) { // else another leader's clock was ahead
+		return last.Add(e.o.Interval)
+	}
+	return e.now
+}
+
+// lateOutcomes returns the moves that have ended since an observation began, and which it may not show. Their
+// destination is their actual owner. Only an interim cycle uses such an observation, since it cannot wait for a pause.
+func (e *Engine) lateOutcomes(began time.Time) (late []plan.Decision) {
+	for _, m := range e.local.Ended {
+		if m.At >= began.UnixMilli() {
+			late = append(late, m.Decision)
+		}
+	}
+	return late
+}
+
+// noteEnded remembers an outcome for the observation that is in progress.
+func (e *Engine) noteEnded(out Outcome) {
+	if d := out.Decision; e.looking && out.Result != Skipped {
+		d.Destination = out.Owner
+		e.local.Ended = append(slices.Clip(e.local.Ended), Moved{Decision: d, At: e.now.UnixMilli()})
+	}
+}
+
+// trackOverload notes which brokers are overloaded. Queued moves to one that has just become so were planned without
+// knowing that, and are dropped unless an operator ordered them or their broker stops soon.
+func (e *Engine) trackOverload(p *planning) {
+	before := e.local.Overloaded
+	if e.local.Overloaded = nil; e.o.Mode != Govern || e.o.Manager == nil {
+		return
+	}
+	m := loadmodel.Of(p.seen)
+	for i, id := range p.seen.BrokerIDs() {
+		if _, drained := e.state.Drains[id]; !drained && m.Known(i) && m.Utilization(i) > m.Limit {
+			e.local.Overloaded = append(e.local.Overloaded, id)
+		}
+	}
+	for _, t := range e.state.Queue {
+		d := t.Decision
+		if slices.Contains(e.local.Overloaded, d.Destination) && !slices.Contains(before, d.Destination) &&
+			guard.AuthorityOf(d) != guard.ByOperator && !e.state.hasDeadline(d) && !e.urgent(t) && e.queued(t) {
+			e.conclude(t, Outcome{Decision: d, Result: Skipped,
+				Why: fmt.Sprintf("not started: %s has become overloaded", d.Destination)})
+		}
+	}
+}
+
+// relieves reports whether the strategy declared a decision to be against overload.
+func relieves(d plan.Decision) bool { return outcome.ClassOf(d.Why) == outcome.Urgent }
+
+// urgent reports whether a strategy's task, or its group, relieves a broker that is or will be overloaded.
+func (e *Engine) urgent(t Task) bool {
+	helps := func(d plan.Decision) bool {
+		return relieves(d) || d.Action != plan.Split && slices.Contains(e.local.Overloaded, d.Source)
+	}
+	partner := func(o Task) bool { return t.grouped(o) && helps(o.Decision) }
+	return !guard.Ordered(t.Decision) && (helps(t.Decision) || t.Decision.Group != "" &&
+		(slices.ContainsFunc(e.state.Queue, partner) || slices.ContainsFunc(e.state.Begun, partner)))
+}
+
+// optional reports whether a task serves balance alone.
+func (e *Engine) optional(t Task) bool { return !guard.Ordered(t.Decision) && !e.urgent(t) }
+
+// replaceable reports whether a queued task gives way to relief or a drain. One that an operator approved does not.
+func (e *Engine) replaceable(t Task) bool { return e.optional(t) && !e.o.Review }
+
+// dropReplaceable skips the queued moves for balance, which were planned for other loads.
+func (e *Engine) dropReplaceable(cause string) {
+	for _, t := range slices.DeleteFunc(slices.Clone(e.state.Queue), func(t Task) bool { return !e.replaceable(t) }) {
+		if e.queued(t) {
+			e.conclude(t, Outcome{Decision: t.Decision, Result: Skipped, Why: "not started: " + cause + " takes priority"})
+		}
+	}
+}
+
+// deferDrains leaves the planned moves of a drain for later while it has some in the queue, so that its budgets and its
+// order hold. A drain is not empty by an observation that may predate one of its moves. A drain that can begin
+// replaces the queued moves for balance.
+func (e *Engine) deferDrains(p *planning) {
+	for i := range p.Drains {
+		x := &p.Drains[i]
+		from := func(d plan.Decision) bool { return d.Source == x.Broker }
+		late := slices.ContainsFunc(p.late, from)
+		queued := slices.ContainsFunc(e.state.Queue, func(t Task) bool { return from(t.Decision) && !e.replaceable(t) })
+		if late || queued {
+			p.Plan.Decisions = slices.DeleteFunc(p.Plan.Decisions, from)
+			if x.Empty() {
+				x.Wait = 1
+			}
+		}
+	}
+	if p.Interim && len(p.Plan.Decisions) > 0 && len(e.check(p.seen, p.Plan.Decisions, p.policies).Run) > 0 {
+		e.dropReplaceable("a drain")
+	}
+}
+
+// relieve plans an interim cycle. If a broker is overloaded and stays so after the queued moves that must run, the
+// strategy plans its relief, which replaces the others.
+func (e *Engine) relieve(p *planning) {
+	p.Plan.Outcome = InProgress.Because(plan.N("queued", len(e.state.Queue)), plan.N("flying", len(e.state.Begun)))
+	if len(e.local.Overloaded) == 0 || e.state.Fallback || p.Review != nil {
+		return
+	}
+	kept := slices.Clone(p.Plan.Decisions)
+	for _, t := range e.state.Queue {
+		if !e.replaceable(t) {
+			kept = append(kept, t.Decision)
+		}
+	}
+	snap := withMoves(p.seen, kept)
+	m := loadmodel.Of(snap)
+	if !slices.ContainsFunc(e.local.Overloaded, func(id string) bool {
+		return m.Utilization(snap.BrokerIndex(id)) > m.Limit
+	}) {
+		return
+	}
+	p.seen = withMoves(p.seen, kept[len(p.Plan.Decisions):]) // the guard has yet to judge this cycle's drains
+	made := e.planRelief(p, snap)
+	p.Plan.Advice = append(p.Plan.Advice, made.Advice...)
+	run := e.check(p.seen, made.Decisions, p.policies).Run
+	if !slices.ContainsFunc(run, func(d plan.Decision) bool { return e.urgent(Task{Decision: d}) }) {
+		if class := outcome.ClassOf(made.Outcome); class == outcome.Urgent || class == outcome.Blocked {
+			p.Plan.Outcome = made.Outcome
+		}
+		return
+	}
+	made.Decisions, made.Advice = append(p.Plan.Decisions, made.Decisions...), p.Plan.Advice
+	p.Plan = made
+	e.dropReplaceable("the relief of an overloaded broker")
+}
+
+// planRelief has the strategy plan as during maintenance, when it only relieves overload.
+func (e *Engine) planRelief(p *planning, snap *balance.Snapshot) plan.Plan {
+	memory := e.remembered()
+	e.state.Draws++
+	return e.planAround(p, e.inMaintenance(snap.Undrained(e.drained())), memory)
+}
