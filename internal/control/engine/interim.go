@@ -97,7 +97,7 @@ func (e *Engine) dropReplaceable(cause string) {
 	}
 }
 
-// deferDrains leaves the planned moves of a drain for later while it has some in the queue, so that its budgets and its
+// deferDrains leaves the planned moves of a drain for later while any drain has some in the queue, so that budgets and
 // order hold. A drain is not empty by an observation that may predate one of its moves. A drain that can begin
 // replaces the queued moves for balance.
 func (e *Engine) deferDrains(p *planning) {
@@ -105,7 +105,9 @@ func (e *Engine) deferDrains(p *planning) {
 		x := &p.Drains[i]
 		from := func(d plan.Decision) bool { return d.Source == x.Broker }
 		late := slices.ContainsFunc(p.late, from)
-		queued := slices.ContainsFunc(e.state.Queue, func(t Task) bool { return from(t.Decision) && !e.replaceable(t) })
+		queued := slices.ContainsFunc(e.state.Queue, func(t Task) bool {
+			return guard.ForADrain(t.Decision) || from(t.Decision) && !e.replaceable(t)
+		})
 		if late || queued {
 			p.Plan.Decisions = slices.DeleteFunc(p.Plan.Decisions, from)
 			if x.Empty() {
