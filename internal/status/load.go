@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
@@ -110,6 +111,8 @@ func (l *Load) classify(cy *engine.Cycle) Balance {
 	acting := len(cy.Plan.Decisions) > len(cy.Outcomes) && len(cy.Drains) == 0
 	switch {
 	case l.Blind != "", len(cy.Frozen) > 0, !slices.ContainsFunc(l.Brokers, func(b Broker) bool { return b.Known }):
+		return Unknown
+	case cy.Plan.Outcome.Code == cluster.BlindBroker.ID: // the load data may lack the busiest broker
 		return Unknown
 	case l.Overloaded() && (l.Imbalance >= imbalancedFrom || l.avoidableOverload()):
 		return Imbalanced

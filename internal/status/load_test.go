@@ -138,3 +138,12 @@ func TestRecommendationNeedsTrustworthyData(t *testing.T) {
 		t.Errorf("got %+v while blind, want none", r)
 	}
 }
+
+func TestBalanceIsUnknownWithoutTheBusiestBroker(t *testing.T) {
+	calm := host{in: 20, out: 20, nic: 100}
+	cy := &engine.Cycle{Snapshot: snapshotOf(calm, calm, calm)}
+	cy.Plan.Outcome.Code = "BLIND_BROKER"
+	if got := LoadOf(cy).Balance; got != Unknown {
+		t.Errorf("got %v", got)
+	}
+}

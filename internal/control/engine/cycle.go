@@ -137,7 +137,7 @@ func (e *Engine) sawNothing(x Looked) {
 	why := NoLook.Because(plan.S("error", x.Err.Error()))
 	cy := &Cycle{At: at, Plan: plan.Plan{At: at, Outcome: why},
 		Blind: []plan.Reason{cluster.BlindCluster.Because(plan.S("why", why.String()))}}
-	e.trackBlindness(cy, true)
+	e.trackBlindness(cy, nil)
 	e.finish(cy)
 	e.local.Recheck = e.due
 	if e.unseen++; e.unseen == 1 {
@@ -174,13 +174,14 @@ func (e *Engine) cycle(x Looked) {
 	}
 	e.model = cmp.Or(look.Snapshot.History, e.model)
 	e.observe(p, look)
-	e.trackBlindness(p.Cycle, !look.CannotBalance().IsZero())
+	e.trackBlindness(p.Cycle, look)
 	p.Snapshot = e.local.Splits.Observe(p.Snapshot, x.Topics)
 	if len(p.Frozen) > 0 {
 		p.Plan.Outcome = p.Frozen[0]
 		e.finish(p.Cycle)
 		return
 	}
+	p.Snapshot = guard.WithStarts(e.state.Guard, p.Snapshot)
 	e.state.setGuard(guard.Observe(e.state.guard(), p.Snapshot, p.Harm, e.o.Limits))
 	p.Snapshot = guard.WithLosses(e.state.Guard, p.Snapshot)
 	p.seen = withMoves(e.projected(p.Snapshot), p.late)
@@ -192,6 +193,8 @@ func (e *Engine) cycle(x Looked) {
 	switch blind := look.CannotBalance(); {
 	case !blind.IsZero():
 		p.Plan.Outcome = blind
+	case !look.Partial.IsZero():
+		e.planPartial(p)
 	case x.Yielded:
 		p.Plan.Outcome = Resuming.Because()
 	case p.Interim:

@@ -5,10 +5,16 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
-// fallbackAfter is how long the cluster may go without balancing before its own shedding setting is restored.
-const fallbackAfter = 10 * time.Minute
+const (
+	// fallbackAfter is how long the cluster may go without balancing before its own shedding setting is restored.
+	fallbackAfter = 10 * time.Minute
+	// unrelievedLimit is the same while a broker that may be overloaded is unreadable. A frozen broker loses its metadata
+	// session sooner. With the time that it takes to notice the silence, it stays under two minutes.
+	unrelievedLimit = 70 * time.Second
+)
 
 var (
 	// FallingBack is added to Cycle.Blind while Pulsar is to balance the cluster.
@@ -20,9 +26,14 @@ var (
 )
 
 // trackBlindness updates how long the cluster could not be balanced, and decides on the fallback. The time carries over
-// to the next leader, because a leader that cannot observe the cluster steps down.
-func (e *Engine) trackBlindness(cy *Cycle, blind bool) {
+// to the next leader, because a leader that cannot observe the cluster steps down. look is nil if the observation
+// failed.
+func (e *Engine) trackBlindness(cy *Cycle, look *cluster.Look) {
 	s, now := &e.state, e.now.UnixMilli()
+	blind, limit := look == nil || !look.CannotBalance().IsZero(), fallbackAfter
+	if look != nil && look.Unrelieved {
+		blind, limit = true, unrelievedLimit
+	}
 	unattended := !s.Fallback && now-s.Planned > (fallbackAfter+e.o.Interval).Milliseconds()
 	switch {
 	case !blind && (len(cy.Frozen) == 0 || unattended):
@@ -30,8 +41,25 @@ func (e *Engine) trackBlindness(cy *Cycle, blind bool) {
 	case blind && (s.BlindSince == 0 || unattended):
 		s.BlindSince = now
 	}
-	s.Fallback = e.o.TakeOver && s.Pause == nil && s.BlindSince > 0 && now-s.BlindSince >= fallbackAfter.Milliseconds()
-	if s.Fallback {
-		cy.Blind = append(slices.Clip(cy.Blind), FallingBack.Because(plan.S("since", clockTime(s.BlindSince))))
+	s.Fallback = e.o.TakeOver && s.Pause == nil && s.BlindSince > 0 &&
+		(s.Fallback || now-s.BlindSince >= limit.Milliseconds())
+	if !s.Fallback {
+		return
 	}
+	if len(cy.Blind) == 0 && look != nil && look.Unrelieved {
+		cy.Blind = []plan.Reason{look.Partial}
+	}
+	cy.Blind = append(slices.Clip(cy.Blind), FallingBack.Because(plan.S("since", clockTime(s.BlindSince))))
+}
+
+// planPartial plans on load data that may lack the busiest broker. The others may look imbalanced only beside each
+// other, and will receive its bundles, so nothing but their own overload justifies a move or a split.
+func (e *Engine) planPartial(p *planning) {
+	p.Plan.Outcome = p.looked.Look.Partial
+	if e.state.Fallback || p.looked.Yielded || !e.overloadedInMaintenance(p) {
+		e.local.Splits.Interrupt()
+		return
+	}
+	p.snap = e.inMaintenance(p.snap)
+	e.rebalance(p)
 }

@@ -51,3 +51,30 @@ func TestFallbackTiming(t *testing.T) {
 	r.change = nil
 	after(5*time.Second, false)
 }
+
+func unreadableBroker(alive bool) func(*cluster.Look) {
+	return func(l *cluster.Look) {
+		l.Partial, l.Unrelieved = cluster.BlindBroker.Because(plan.S("broker", c), plan.S("why", "no answer")), alive
+	}
+}
+
+func TestUnreadableBrokerIsHandedBackToPulsar(t *testing.T) {
+	for _, alive := range []bool{true, false} {
+		r := newRig(t, script{[][]plan.Decision{{transfer(names[0], a, b)}, nil}})
+		r.change = unreadableBroker(alive)
+		if r.run(time.Minute); r.replay.State.Fallback {
+			t.Errorf("alive %t: fallback before a frozen broker's session would have expired", alive)
+		}
+		r.failover()
+		if r.run(25 * time.Second); r.replay.State.Fallback != alive {
+			t.Errorf("alive %t: fallback is %t after 85s", alive, !alive)
+		}
+		if r.cycle.Plan.Outcome.Code != cluster.BlindBroker.ID || r.shop.carries(b) > 0 {
+			t.Errorf("alive %t: %v, %v MB/s moved without the busiest broker", alive, r.cycle.Plan.Outcome, r.shop.carries(b))
+		}
+		r.change = nil
+		if r.run(time.Minute); r.replay.State.Fallback || r.shop.carries(b) == 0 {
+			t.Errorf("alive %t: balancing has not resumed: %v", alive, r.cycle.Plan.Outcome)
+		}
+	}
+}

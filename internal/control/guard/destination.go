@@ -52,7 +52,8 @@ func (st *State) noteLosses(snap *balance.Snapshot) {
 		_, drained := st.Draining[id]
 		back, undrained := st.Back[id]
 		// An undrain can arrive before the cycle that sees the restart.
-		if (at < 0 || restarted) && !drained && !(undrained && back >= st.Round) {
+		planned := drained || undrained && (back >= st.Round || restarted && snap.Brokers[at].StartedAt <= back)
+		if (at < 0 || restarted) && !planned {
 			st.Lost = with(st.Lost, id, Loss{st.Lost[id].Times + 1, snap.Now})
 		}
 	}

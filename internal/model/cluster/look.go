@@ -20,6 +20,12 @@ type Look struct {
 	// Blind lists the load data that is unreadable or contradictory. While it is not empty, the cluster must not be
 	// reported as balanced. See CannotBalance for its extent.
 	Blind []plan.Reason
+	// Partial is why the load data may lack the busiest broker, or the zero reason. The other brokers' overload can be
+	// relieved, but nothing is known of the balance.
+	Partial plan.Reason
+	// Unrelieved means that this broker is alive and may be overloaded. Pulsar's shedder could relieve it, because that
+	// does not need the admin API for load data.
+	Unrelieved bool
 }
 
 // Balanced is one cycle of the cluster's own balancer.

@@ -13,6 +13,7 @@ type ActiveTopic struct {
 	Topic, Bundle string
 	Rates         Rates
 	Replicated    Rates // the part of Rates that goes to other clusters, which counters leave out
+	Clients       int   // producers and consumers
 }
 
 // TopicCounters count a topic's traffic since it was loaded, over all subscriptions.
@@ -27,7 +28,7 @@ type Sampled interface {
 	ProcessCPU(ctx context.Context, broker string) (time.Duration, error)
 	// ActiveTopics lists a broker's topics. The response is large: call it rarely.
 	ActiveTopics(ctx context.Context, broker string) ([]ActiveTopic, error)
-	// TopicCounters returns nil if the broker does not own the topic, or it does not exist. The request loads a topic, so
-	// ask only about those with clients.
+	// TopicCounters returns nil if the broker does not own the topic, it does not exist, or it has no counters. The
+	// request loads a topic, so ask only about those with clients.
 	TopicCounters(ctx context.Context, broker, topic string) (*TopicCounters, error)
 }

@@ -14,6 +14,10 @@ import (
 var LoadMismatch = plan.Code{ID: "LOAD_MISMATCH",
 	Template: "{broker} reports {reported} bytes/s, but its bundles add up to {bundles} bytes/s"}
 
+// BadFigure is the code of a broker that is stale because its load report has negative or non-numeric traffic. The
+// report is refused whole, so its bundles' statistics never show that.
+const BadFigure = "REPORT_BAD_FIGURE"
+
 const (
 	mismatchFactor = 1.5    // between the larger and the smaller figure
 	sameWindow     = 10_000 // ms within which two figures count as measured together
@@ -35,7 +39,7 @@ func (s *step) judgeBrokers() {
 	moved := s.tally()
 	for i := range s.brokers {
 		b, t := &s.brokers[i], &s.tallies[i]
-		if t.invalid > t.valid {
+		if t.invalid > t.valid || s.snap.Brokers[i].Stale.Code == BadFigure {
 			b.InvalidAt = now
 		} else if now-b.InvalidAt >= patience*settling {
 			b.InvalidAt = 0

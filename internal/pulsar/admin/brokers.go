@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,7 +99,7 @@ func (c *Client) address(ctx context.Context, broker string) (*url.URL, error) {
 }
 
 // Brokers are the registered brokers ordered by id. Version, load manager and topic flags are filled in where the
-// broker answers; Answers tells why one did not. StartedAt is not told by the web service and stays 0.
+// broker answers; Answers tells why one did not. StartedAt stays 0: only a Cache reads it.
 func (c *Client) Brokers(ctx context.Context) ([]balance.Broker, error) {
 	brokers, _, err := c.Answers(ctx)
 	return brokers, err
@@ -159,6 +160,7 @@ func (c *Client) BrokerIDs(ctx context.Context) ([]string, error) {
 		for _, id := range c.others {
 			if _, registered := slices.BinarySearch(ids, id); !registered {
 				delete(c.answered, id)
+				delete(c.contacts, id)
 				delete(c.limiters, id)
 			}
 		}
@@ -168,27 +170,15 @@ func (c *Client) BrokerIDs(ctx context.Context) ([]string, error) {
 	return slices.Clone(ids), err
 }
 
-// recentBrokerIDs returns the registered brokers as of at most a second ago, the unresponsive ones last.
+// recentBrokerIDs returns the registered brokers as of at most a second ago.
 func (c *Client) recentBrokerIDs(ctx context.Context) ([]string, error) {
 	c.mu.Lock()
-	old := time.Since(c.listed) > time.Second
+	ids, old := slices.Clone(c.others), time.Since(c.listed) > time.Second
 	c.mu.Unlock()
 	if old {
-		if _, err := c.BrokerIDs(ctx); err != nil {
-			return nil, err
-		}
+		return c.BrokerIDs(ctx)
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	var responsive, silent []string
-	for _, id := range c.others {
-		if c.silent[id] {
-			silent = append(silent, id)
-		} else {
-			responsive = append(responsive, id)
-		}
-	}
-	return append(responsive, silent...), nil
+	return ids, nil
 }
 
 // WithTLSPorts returns the address overrides (host:port to host:port) plus, for each broker that they name by its id,
@@ -260,15 +250,19 @@ func (c *Client) each(n int, f func(int)) {
 	_ = g.Wait() // no call returns an error
 }
 
-// fill asks a broker for what it says about itself.
+// fill asks a broker for what it says about itself. Both requests run at once, because a busy broker delays each.
 func (c *Client) fill(ctx context.Context, b *balance.Broker) error {
-	version, err := c.Version(ctx, b.ID)
-	if err != nil {
+	var config map[string]string
+	var configured errgroup.Group
+	configured.Go(func() (err error) {
+		config, err = c.RuntimeConfigOf(ctx, b.ID)
 		return err
+	})
+	version, err := c.Version(ctx, b.ID)
+	if err == nil {
+		b.Version = version
 	}
-	b.Version = version
-	config, err := c.RuntimeConfigOf(ctx, b.ID)
-	if err != nil {
+	if err := cmp.Or(err, configured.Wait()); err != nil {
 		return err
 	}
 	b.LoadManager = config["loadManagerClassName"]
@@ -298,7 +292,11 @@ func (c *Client) Version(ctx context.Context, broker string) (string, error) {
 	if err := c.pace(ctx, broker); err != nil {
 		return "", webclient.Failure(ctx, "version of "+broker, err)
 	}
+	sent := time.Now()
 	err := c.readAt(ctx, "version of "+broker, broker, ask)
+	if err == nil {
+		c.noteContact(broker, func(k *contact) { k.delay = time.Since(sent) })
+	}
 	return text, err
 }
 

@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,12 +13,15 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 )
 
 // CacheOptions say what a Cache reads and how long its callers wait.
 type CacheOptions struct {
-	// Continuous callers ask again within seconds, so they wait only briefly for missing data. Others wait for all of it.
+	// Continuous callers ask again within seconds, so they wait only briefly for missing data. Others wait for all of it,
+	// except that of a broker that hangs.
 	Continuous bool
 	// Bundles makes the cache read each namespace's bundle list as well as its anti-affinity group.
 	Bundles bool
@@ -43,6 +48,7 @@ type Cache struct {
 
 	mu         sync.Mutex
 	described  fetch.Map[description]
+	runs       map[string]*run
 	class      string    // loadManagerClassName in the last runtime configuration
 	classAt    time.Time // when it changed
 	versions   []string  // of the registered brokers
@@ -64,9 +70,11 @@ type description struct {
 const (
 	// A continuous caller waits startWait for the data of its first call, and briefWait for later additions.
 	startWait, briefWait = 2500 * time.Millisecond, 500 * time.Millisecond
+	// oneShotWait is how long any other caller waits for the brokers' first descriptions.
+	oneShotWait = 10 * time.Second
 
 	pingAge        = 7 * time.Second  // a broker that has answered no request for this long is pinged
-	pingTimeout    = 5 * time.Second  // of a ping or a description
+	pingTimeout    = 5 * time.Second  // a broker that was prompt counts as unresponsive after this time
 	descriptionAge = 10 * time.Minute // descriptions change on restarts, which the registry or a ping shows sooner
 	// classSpread is how long brokers take to adopt a dynamic change of their load manager.
 	classSpread = 15 * time.Second
@@ -129,15 +137,20 @@ func (c *Cache) Brokers(ctx context.Context) ([]balance.Broker, error) {
 	for i, id := range ids {
 		reads[i] = c.refreshBroker(id, values[i], standby, switching)
 	}
-	c.awaitBrokers(ctx, ids, reads, c.patience(first))
+	limit := pingTimeout
+	if first {
+		limit = oneShotWait
+	}
+	c.awaitBrokers(ctx, ids, reads, min(limit, c.patience(first)))
 	brokers, versions := make([]balance.Broker, len(ids)), make([]string, len(ids))
 	for i, id := range ids {
 		s := values[i].State()
-		if s.Err == nil {
+		if c.responds(ctx, id, &s) {
 			brokers[i] = s.Value.Broker
 		}
 		brokers[i].ID, versions[i] = id, s.Value.Version
 	}
+	c.addStartTimes(ctx, brokers, first, standby)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !slices.Equal(c.versions, versions) {
@@ -172,7 +185,7 @@ func (c *Cache) awaitBrokers(ctx context.Context, ids []string, reads []fetch.Do
 	}
 	const poll = 10 * time.Millisecond
 	began := time.Now()
-	for !fetch.Wait(ctx, poll, reads...) && ctx.Err() == nil {
+	for !fetch.Wait(ctx, poll, reads...) && ctx.Err() == nil && time.Since(began) < limit {
 		running, needed := 0, false
 		for i, read := range reads {
 			if read.Running() {
@@ -180,7 +193,7 @@ func (c *Cache) awaitBrokers(ctx context.Context, ids []string, reads []fetch.Do
 			}
 		}
 		if !needed && 2*running < len(reads) {
-			fetch.Wait(ctx, max(briefWait, time.Since(began)), reads...)
+			fetch.Wait(ctx, min(max(briefWait, time.Since(began)), limit-time.Since(began)), reads...)
 			return
 		}
 	}
@@ -191,11 +204,11 @@ func (c *Cache) refreshBroker(id string, v *fetch.Value[description], standby, s
 	s := v.State()
 	known := s.Err == nil && !s.At.IsZero()
 	current := known && !switching && time.Since(s.Value.read) < descriptionAge
-	if known && standby || current && c.answeredWithin(id, pingAge) {
+	if known && standby || current && c.answeredWithin(id, pingAge) && c.Contact(id).Delay < cluster.Lagging {
 		return nil
 	}
 	done := v.Refresh(&c.reads, time.Now(), 0, func(ctx context.Context) (description, error) {
-		limited, cancel := context.WithTimeout(ctx, pingTimeout)
+		limited, cancel := context.WithTimeout(webclient.WithReadTimeout(ctx, cluster.SlowLimit), cluster.SlowLimit)
 		defer cancel()
 		d, err := c.describe(limited, id, s.Value, current)
 		if ctx.Err() == nil {
@@ -203,10 +216,34 @@ func (c *Cache) refreshBroker(id string, v *fetch.Value[description], standby, s
 		}
 		return d, err
 	})
-	if s.Err != nil && s.Took >= pingTimeout { // it hangs
+	if s.Took >= pingTimeout && (s.Err != nil || !c.o.Continuous) { // it hangs, or is slow
 		return nil
 	}
 	return done
+}
+
+// allowance is how long a broker may take to answer before it counts as unresponsive. It grows with the broker's delay,
+// so a frozen broker is noticed soon and a slow one stays visible.
+func (c *Cache) allowance(id string) time.Duration {
+	return min(max(pingTimeout, 2*c.Contact(id).Delay), cluster.SlowLimit)
+}
+
+// errOverdue is why a broker counts as unresponsive while its answer is still awaited.
+var errOverdue = errors.New("its admin API has not answered in time")
+
+// responds reports whether a broker's description is confirmed, and notes whether it hangs.
+func (c *Cache) responds(ctx context.Context, id string, s *fetch.State[description]) bool {
+	var overdue error
+	if s.Err == nil && s.Running != nil && time.Since(s.Started) >= c.allowance(id) {
+		overdue = errOverdue
+		c.logSilence(ctx, id, overdue)
+	}
+	c.noteContact(id, func(k *contact) {
+		if k.hangs = overdue != nil || !s.Finished() || hangs(s.Err); s.Err != nil && !k.hangs {
+			k.delay = 0
+		}
+	})
+	return cmp.Or(s.Err, overdue) == nil && s.Finished()
 }
 
 // describe asks a broker about itself. While the last description is current, an unchanged version confirms it.
@@ -226,7 +263,7 @@ func (c *Cache) ConfirmBroker(ctx context.Context, id string) error {
 	if c.answeredWithin(id, time.Second) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, pingTimeout)
+	ctx, cancel := context.WithTimeout(ctx, c.allowance(id))
 	defer cancel()
 	if _, err := c.Version(ctx, id); err != nil {
 		return fmt.Errorf("broker %s does not answer: %w", id, err)

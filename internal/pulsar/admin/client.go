@@ -4,10 +4,13 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"iter"
+	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -30,6 +33,7 @@ type Client struct {
 
 	listed   time.Time                // when others was read
 	answered map[string]time.Time     // by broker id: when its last request ended, if that succeeded
+	contacts map[string]contact       // by broker id
 	limiters map[string]*rate.Limiter // of bulk requests, by broker id; "" = the cluster's address
 	bulk     rate.Limit               // of each limiter
 }
@@ -49,7 +53,8 @@ const (
 // New makes a client. Besides the given addresses it asks some of the registered brokers.
 func New(o webclient.Options) (*Client, error) {
 	c := &Client{bulk: bulkRate, brokers: map[string]*url.URL{}, silent: map[string]bool{},
-		ids: map[string]string{}, answered: map[string]time.Time{}, limiters: map[string]*rate.Limiter{}}
+		ids: map[string]string{}, answered: map[string]time.Time{}, limiters: map[string]*rate.Limiter{},
+		contacts: map[string]contact{}}
 	o.Others = c.registered
 	var err error
 	if c.Client, err = webclient.New(o); err != nil {
@@ -82,7 +87,12 @@ func (c *Client) readAt(ctx context.Context, op, broker string, r webclient.Requ
 	if err != nil {
 		return err
 	}
+	sent := time.Now()
+	r.Header = cmp.Or(r.Header, new(http.Header))
 	err = c.ReadAt(ctx, op, at, r)
+	if strings.HasPrefix(r.Path, "/admin/v2/broker") { // other requests can be redirected to another broker's clock
+		c.noteContact(broker, func(k *contact) { k.readClock(*r.Header, sent, time.Now()) })
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if delete(c.answered, broker); err == nil {

@@ -129,7 +129,7 @@ func (c *Client) OwnerOf(ctx context.Context, bundle string, likely ...string) (
 	}
 	whom := slices.DeleteFunc(slices.Clone(likely), func(id string) bool { return !slices.Contains(ids, id) })
 	slices.Reverse(whom)
-	for _, id := range append(whom, ids...) {
+	for _, id := range c.promptFirst(append(whom, ids...)) {
 		var at *url.URL
 		if at, err = c.address(ctx, id); err != nil {
 			return "", err

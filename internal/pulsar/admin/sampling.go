@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"net/url"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -20,26 +21,45 @@ const (
 	mbeansTimeout = 15 * time.Second
 )
 
-// ProcessCPU implements cluster.Sampled. The response also holds the JVM's arguments, which can be secret, so nothing
-// else of it is decoded.
-func (c *Client) ProcessCPU(ctx context.Context, broker string) (time.Duration, error) {
+// jvm is what broker-stats/mbeans says about a broker's process. Zero is unknown.
+type jvm struct {
+	ProcessCPUTime time.Duration
+	Uptime         int64 // ms
+}
+
+// readJVM decodes nothing else of the response, because it also holds the JVM's arguments, which can be secret.
+func (c *Client) readJVM(ctx context.Context, op, broker string) (out jvm, err error) {
 	var beans []struct {
-		Metrics struct{ ProcessCPUTime time.Duration }
+		Dimensions struct{ MBean string }
+		Metrics    struct {
+			ProcessCPUTime time.Duration
+			Uptime         any // other beans use the name too
+		}
 	}
-	op := "read the CPU time of " + broker
 	if err := c.readAt(ctx, op, broker, webclient.Request{Path: "/admin/v2/broker-stats/mbeans", Timeout: mbeansTimeout,
 		Accept: webclient.JSON(&beans)}); err != nil {
 		if failed := (*webclient.Error)(nil); errors.As(err, &failed) && failed.Status != 0 {
 			failed.Reason = "" // it quotes the response
 		}
-		return 0, err
+		return out, err
 	}
 	for _, bean := range beans {
-		if bean.Metrics.ProcessCPUTime > 0 {
-			return bean.Metrics.ProcessCPUTime, nil
+		out.ProcessCPUTime = max(out.ProcessCPUTime, bean.Metrics.ProcessCPUTime)
+		if ms, ok := bean.Metrics.Uptime.(float64); ok && bean.Dimensions.MBean == "java.lang:type=Runtime" {
+			out.Uptime = int64(ms)
 		}
 	}
-	return 0, errors.New(op + ": broker-stats/mbeans has no ProcessCpuTime")
+	return out, nil
+}
+
+// ProcessCPU implements cluster.Sampled.
+func (c *Client) ProcessCPU(ctx context.Context, broker string) (time.Duration, error) {
+	op := "read the CPU time of " + broker
+	jvm, err := c.readJVM(ctx, op, broker)
+	if err == nil && jvm.ProcessCPUTime <= 0 {
+		err = errors.New(op + ": broker-stats/mbeans has no ProcessCpuTime")
+	}
+	return jvm.ProcessCPUTime, err
 }
 
 // ActiveTopics implements cluster.Sampled.
@@ -52,7 +72,8 @@ func (c *Client) ActiveTopics(ctx context.Context, broker string) (active []clus
 				t.Replicated[1] += to.MsgThroughputOut
 				t.Replicated[2] += to.MsgRateOut
 			}
-			if s.ProducerCount > 0 || t.Rates[2] > 0 && s.stats(topic, bundle).Consumers+int32(len(s.Replication)) > 0 {
+			t.Clients = int(s.ProducerCount + s.stats(topic, bundle).Consumers)
+			if s.ProducerCount > 0 || t.Rates[2] > 0 && t.Clients+len(s.Replication) > 0 {
 				active = append(active, t)
 			}
 		})
@@ -70,7 +91,7 @@ func (c *Client) TopicCounters(ctx context.Context, broker, topic string) (*clus
 		return nil, nil // it has no statistics to ask for
 	}
 	var answer struct {
-		BytesInCounter, BytesOutCounter, MsgInCounter, MsgOutCounter float64
+		BytesInCounter, BytesOutCounter, MsgInCounter, MsgOutCounter *float64
 		Publishers, Producers                                        []struct{} // the latter of a segment
 	}
 	var elsewhere url.URL
@@ -84,6 +105,10 @@ func (c *Client) TopicCounters(ctx context.Context, broker, topic string) (*clus
 	if err != nil {
 		return nil, err
 	}
+	totals := []*float64{answer.BytesInCounter, answer.BytesOutCounter, answer.MsgInCounter, answer.MsgOutCounter}
+	if slices.Contains(totals, nil) {
+		return nil, nil // as for a segment of a scalable topic; zeros would make it look idle
+	}
 	return &cluster.TopicCounters{Producers: len(answer.Publishers) + len(answer.Producers),
-		Totals: cluster.Rates{answer.BytesInCounter, answer.BytesOutCounter, answer.MsgInCounter + answer.MsgOutCounter}}, nil
+		Totals: cluster.Rates{*totals[0], *totals[1], *totals[2] + *totals[3]}}, nil
 }

@@ -39,6 +39,7 @@ func TestTopicCounters(t *testing.T) {
 	const path = "GET /admin/v2/persistent/t/ns/"
 	f.On(path+"a/stats", fake.Text(http.StatusOK,
 		`{"bytesInCounter":10,"bytesOutCounter":30,"msgInCounter":1,"msgOutCounter":3,"publishers":[{}]}`))
+	f.On(path+"uncounted/stats", fake.Text(http.StatusOK, `{"msgRateIn":5,"producers":[{}]}`))
 	f.On(path+"deleted/stats", fake.Text(http.StatusNotFound, `{"reason":"not found"}`))
 	f.On(path+"moving/stats", fake.Text(http.StatusPreconditionFailed, `{"reason":"Can't find owner for topic"}`))
 	f.On(path+"broken/stats", fake.Text(http.StatusInternalServerError, `{"reason":"ledger"}`))
@@ -47,7 +48,7 @@ func TestTopicCounters(t *testing.T) {
 	if got, err := client.TopicCounters(t.Context(), id, "persistent://t/ns/a"); err != nil || *got != want {
 		t.Errorf("%+v, %v", got, err)
 	}
-	for name, fails := range map[string]bool{"deleted": false, "moving": false, "broken": true} {
+	for name, fails := range map[string]bool{"uncounted": false, "deleted": false, "moving": false, "broken": true} {
 		if got, err := client.TopicCounters(t.Context(), id, "persistent://t/ns/"+name); got != nil || (err != nil) != fails {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}

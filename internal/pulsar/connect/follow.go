@@ -164,9 +164,11 @@ func (c *Cluster) reporter(log topics.Log, f *follower) *reporter.Reporter {
 	own := c.Settings.Ballast
 	o := reporter.Options{Cluster: unpublished{f.cache}, Log: log, Settings: c.Settings.Settings, Version: c.Version,
 		Clock: cluster.SystemClock{}, Interval: reporter.Interval(own, c.Settings.Settings), Logger: c.Logger,
-		Metrics: c.Reported}
+		Metrics: c.Reported, Patience: cluster.SlowLimit}
 	if f.Continuous {
 		o.Reuse = reporter.Reuse(own, c.Settings.Settings)
+	} else {
+		o.Timeout = 10 * time.Second // no later observation would include a slow broker
 	}
 	if f.Publish {
 		o.Cluster, o.Lock, o.Heartbeat = f.cache, c.lockOn(topics.Reporter), heartbeatRounds*o.Interval-o.Interval/2

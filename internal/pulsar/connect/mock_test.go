@@ -47,6 +47,8 @@ type mockNamespace struct {
 type mockCluster struct {
 	log     *topics.Memory
 	latency time.Duration
+	// around, if set, handles each request; next asks the mock.
+	around func(r *http.Request, next http.RoundTripper) (*http.Response, error)
 
 	mu         sync.Mutex
 	version    string
@@ -251,7 +253,18 @@ func (p *process) logged() string {
 	return p.output.String()
 }
 
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
 func (p *process) RoundTrip(r *http.Request) (*http.Response, error) {
+	if around := p.cluster.around; around != nil {
+		return around(r, roundTripper(p.roundTrip))
+	}
+	return p.roundTrip(r)
+}
+
+func (p *process) roundTrip(r *http.Request) (*http.Response, error) {
 	p.count("requests", path.Base(r.URL.Path))
 	var hangs bool
 	p.cluster.with(func() {

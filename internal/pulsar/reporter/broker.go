@@ -69,6 +69,7 @@ func (b *Broker) Load() (event.BrokerLoadData, bool) {
 type Reading struct {
 	Report     event.BrokerReport
 	Now        int64                                // Unix ms by our clock
+	Ahead      int64                                // ms by which the broker's clock is ahead of ours
 	Registered func(id string) bool                 // whether an id is another broker's; nil = not known
 	HasPolicy  func(namespace string) (bool, error) // whether a namespace has a policy; nil = none has
 }

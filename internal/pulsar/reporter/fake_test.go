@@ -11,6 +11,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics"
@@ -46,6 +47,8 @@ func (f *fake) do(change func()) {
 	defer f.mu.Unlock()
 	change()
 }
+
+func (f *fake) Contact(string) cluster.Contact { return cluster.Contact{} }
 
 func (f *fake) Now() time.Time {
 	f.mu.Lock()

@@ -50,24 +50,24 @@ func hostPort(address string) string {
 	return u.Host
 }
 
-// age judges the lastUpdate of a report. Brokers' clocks may be off, so that it counts by how it moves; only for the
-// very first report it is compared with our clock.
+// age judges the lastUpdate of a report by how it advances. A first report has nothing to advance from, so its age is
+// measured, on the broker's own clock.
 func (b *Broker) age(in *Reading, r *Rules) (plan.Reason, bool) {
 	update, now, before := in.Report.UpdatedAt(), in.Now, b.update
 	limit := r.advanceLimit(in.Report.Kind())
 	trust := func() { b.update, b.newest, b.advanced, b.doubt = update, update, now, nil }
 	doubt := func(why plan.Reason) { b.update, b.doubt = update, &why }
-	first := max(limit, r.advanceLimit(event.ModularReport)) // of the age by our clock, when nothing else tells it
+	age, first := now+in.Ahead-update, max(limit, r.advanceLimit(event.ModularReport))
 	switch {
 	case update == 0 || r.Unwritten && in.Report.Kind() == event.ModularReport:
 		trust()
 	case before == 0:
 		trust()
-		if now-update > first {
-			doubt(Old.Because(plan.N("seconds", (now-update)/1000), plan.N("limit", first/1000), plan.N("lastUpdate", update)))
+		if age > first {
+			doubt(Old.Because(plan.N("seconds", age/1000), plan.N("limit", first/1000), plan.N("lastUpdate", update)))
 		}
-	case update > before && b.doubt != nil && update < b.newest && now-update > first:
-		b.update = update // yesterday goes on; a clock that was set right would be near ours
+	case update > before && b.doubt != nil && update < b.newest && age > first:
+		b.update = update // yesterday goes on; a clock that was set right would give a recent one
 	case update > before:
 		trust()
 	case update < before-r.MinInterval: // a clock that was set back a little makes no old report

@@ -22,6 +22,8 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/util/fetch"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -34,6 +36,8 @@ type Cluster interface {
 	LoadManagerOf(ctx context.Context, broker string) (string, error)
 	// LoadReport is the load report of a Modular or Simple broker.
 	LoadReport(ctx context.Context, broker string) (event.BrokerReport, error)
+	// Contact is what the requests to a broker have shown, such as the error of its clock.
+	Contact(broker string) cluster.Contact
 	// RuntimeConfig is the effective configuration of a broker.
 	RuntimeConfig(ctx context.Context) (map[string]string, error)
 	// Policies are the isolation policies and anti-affinity groups.
@@ -70,6 +74,7 @@ type Options struct {
 	Reuse      time.Duration // a good report stands in for new readings for this long; 0 = read in every round
 	Active     func() bool   // whether this process may report; nil = always
 	Timeout    time.Duration // of one reading and of one sending; 0 = 5 s
+	Patience   time.Duration // of a reading that continues beyond its round, in Run; 0 = a round ends its readings
 	Concurrent int           // brokers that are read at once; 0 = 16
 	Standby    time.Duration // between two tries after an error; 0 = 2 s
 	Leave      time.Duration // limit of taking everything back at the end; 0 = 10 s
@@ -126,6 +131,7 @@ type Reporter struct {
 	found    map[string][]string // what it said, until the registry tells who of them is gone
 	sinks    sinks
 	policies policies
+	reads    fetch.Group
 
 	mu    sync.Mutex
 	stale map[string]plan.Reason
@@ -139,6 +145,9 @@ type member struct {
 
 	last   event.BrokerReport // the last one read
 	lastAt time.Time          // when that was
+
+	classifying request[string]
+	reading     request[event.BrokerReport]
 }
 
 // New makes a reporter. It does nothing until Run or Poll.

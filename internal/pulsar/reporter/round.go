@@ -123,13 +123,15 @@ func (p *round) broker(ctx context.Context, m *member) {
 	}
 	report, err := p.read(ctx, m)
 	switch {
-	case ctx.Err() != nil:
+	case ctx.Err() != nil, errors.Is(err, errPending):
 		return
 	case err != nil:
 		if !errors.Is(err, context.DeadlineExceeded) && p.classify(ctx, m) && PublishesItself(m.class) {
 			return
 		}
-		p.r.o.Metrics.read("failed")
+		if !inFlight(err) {
+			p.r.o.Metrics.read("failed")
+		}
 		p.fail(ctx, m, err)
 		return
 	}
@@ -141,31 +143,36 @@ func (p *round) broker(ctx context.Context, m *member) {
 	p.hear(ctx, m, report)
 }
 
-// read returns a broker's report. A reused one still advances the averages, which take one step per round.
+// read returns a broker's report. A reused one still advances the averages, which take one step per round. The last
+// good report also stands in for as long as the broker usually takes to answer.
 func (p *round) read(ctx context.Context, m *member) (event.BrokerReport, error) {
 	if age := p.now.Sub(m.lastAt); m.stale == nil && age >= 0 && age < p.r.o.Reuse {
 		return m.last, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, p.r.o.Timeout)
-	defer cancel()
-	report, err := p.r.o.Cluster.LoadReport(ctx, m.ID)
-	if err == nil {
+	report, err := m.reading.result(ctx, p, func(ctx context.Context) (event.BrokerReport, error) {
+		return p.r.o.Cluster.LoadReport(ctx, m.ID)
+	})
+	switch {
+	case err == nil:
 		m.last, m.lastAt = report, p.now
+	case inFlight(err) && m.stale == nil && p.millis()-m.heard <= p.r.rules.Grace &&
+		p.now.Sub(m.lastAt) <= p.r.o.Reuse+p.r.o.Interval+2*p.r.o.Cluster.Contact(m.ID).Delay:
+		return m.last, nil
 	}
 	return report, err
 }
 
 // classify asks which load manager a broker runs. False: it did not say.
 func (p *round) classify(ctx context.Context, m *member) bool {
-	limited, cancel := context.WithTimeout(ctx, p.r.o.Timeout)
-	defer cancel()
-	class, err := p.r.o.Cluster.LoadManagerOf(limited, m.ID)
+	class, err := m.classifying.result(ctx, p, func(ctx context.Context) (string, error) {
+		return p.r.o.Cluster.LoadManagerOf(ctx, m.ID)
+	})
 	if err == nil {
 		m.class, m.classAt = class, p.now
 		p.note(m)
 		return true
 	}
-	if ctx.Err() == nil && m.class == "" {
+	if ctx.Err() == nil && m.class == "" && !errors.Is(err, errPending) {
 		p.send(ctx, m.Broker, m.Fail(p.millis(), &p.r.rules, func(int64) plan.Reason {
 			return ManagerUnknown.Because(plan.S("error", err.Error()))
 		}))
@@ -196,7 +203,7 @@ func (p *round) beside() *member {
 func (p *round) hear(ctx context.Context, m *member, report event.BrokerReport) {
 	r := p.r
 	events, err := m.Hear(Reading{
-		Report: report, Now: p.millis(),
+		Report: report, Now: p.millis(), Ahead: r.o.Cluster.Contact(m.ID).Ahead.Milliseconds(),
 		Registered: func(id string) bool { return id != m.ID && r.brokers[id] != nil },
 		HasPolicy:  func(ns string) (bool, error) { return r.policies.has(ctx, p.now, ns) },
 	}, &r.rules)

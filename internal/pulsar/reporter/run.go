@@ -21,6 +21,7 @@ var digits = regexp.MustCompile(`\d+`)
 func (r *Reporter) Run(ctx context.Context) error {
 	r.policies.background = true
 	defer r.policies.work.Wait()
+	defer r.reads.Close()
 	var before string
 	for stood := 1; ; stood++ { // times in a row that it could not report for the same reason
 		err := r.hold(ctx)

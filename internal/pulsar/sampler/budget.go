@@ -3,17 +3,26 @@ package sampler
 import (
 	"sync"
 	"time"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 // Sampling is paid in reads of a topic's counters, each of which takes a broker about 2.5 ms of CPU.
 const (
 	cpuCost, listCost = 8, 20
 
+	// clientsPerRead is how many clients of a topic cost as much again, by estimate: its statistics list all producers,
+	// and on Pulsar 3.0 all consumers.
+	clientsPerRead = 100
+
 	brokerBurst, brokerPerMinute   = 1000, 30
 	clusterBurst, clusterPerMinute = 1000, 500
 	// deposit is held back for an episode that has just begun, so that few run at once.
 	deposit = 4 * maxTopics
 )
+
+// readCost is what one read of a topic's counters costs.
+func readCost(t cluster.ActiveTopic) int { return 1 + t.Clients/clientsPerRead }
 
 // bucket is an allowance that refills with time. The zero value is full.
 type bucket struct {

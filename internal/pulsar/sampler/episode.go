@@ -76,7 +76,11 @@ func (w *watch) count(ctx context.Context, in input) map[string]cluster.Rates {
 		_, ok := e.counted[t.Topic]
 		return !ok
 	})
-	w.budget.charge(&w.allowance, len(asked)+cpuCost)
+	cost := cpuCost
+	for _, t := range asked {
+		cost += readCost(t)
+	}
+	w.budget.charge(&w.allowance, cost)
 	w.readCPU(ctx, in)
 	answers, times := make([]*cluster.TopicCounters, len(asked)), make([]time.Time, len(asked))
 	var g errgroup.Group

@@ -24,6 +24,9 @@ func sampled(t cluster.ActiveTopic, in input) bool {
 	return event.IsOrdinary(t.Bundle) && in.owns(t.Bundle)
 }
 
+// hasCounters is false for a segment of a scalable topic (Pulsar 5), whose statistics have only periodic rates.
+func hasCounters(t cluster.ActiveTopic) bool { return !strings.HasPrefix(t.Topic, "segment://") }
+
 // byTraffic sorts topics, busiest first.
 func byTraffic(active []cluster.ActiveTopic) []cluster.ActiveTopic {
 	slices.SortFunc(active, func(a, b cluster.ActiveTopic) int {
@@ -35,6 +38,7 @@ func byTraffic(active []cluster.ActiveTopic) []cluster.ActiveTopic {
 // choose picks the topics to read from a sorted list: half are the busiest, and the others stand for equal parts of the
 // remaining traffic.
 func choose(active []cluster.ActiveTopic) []cluster.ActiveTopic {
+	active = slices.DeleteFunc(slices.Clone(active), func(t cluster.ActiveTopic) bool { return !hasCounters(t) })
 	if len(active) <= maxTopics {
 		return active
 	}

@@ -288,3 +288,22 @@ func TestDecode(t *testing.T) {
 		}
 	}
 }
+
+// Segments have no counters, and the statistics of a topic with thousands of clients are expensive.
+func TestUnsuitableTopicsAreNotWatched(t *testing.T) {
+	r := newRig(3, 1)
+	segments, crowded := r.first()[:3], r.first()[3]
+	for _, x := range segments {
+		x.Topic = "segment://t/ns/" + x.Topic
+		x.Rates[0]++ // the busiest
+		r.topics[x.Topic] = x
+	}
+	crowded.Clients = 5000
+	if r.run(60, nil); crowded.reads > 0 || r.first()[4].reads == 0 {
+		t.Errorf("%d reads of the crowded topic, %d of the next", crowded.reads, r.first()[4].reads)
+	}
+	scale(r.first(), 1.1/0.45)
+	if peak := r.run(25, nil); math.Abs(peak-1.1) > 0.02 || segments[0].reads+segments[1].reads+segments[2].reads > 0 {
+		t.Errorf("the model saw %.0f%%, want 110%% without a read of a segment", 100*peak)
+	}
+}

@@ -34,7 +34,8 @@ type watch struct {
 	cpu, busiest signal
 	topic        *cluster.ActiveTopic // the busiest; nil = none
 	listed       time.Time
-	raised       int // rounds in a row in which a signal predicted overload
+	unwatchable  bool // the last list had topics, but none that can be watched
+	raised       int  // rounds in a row in which a signal predicted overload
 	allowance    bucket
 	episode      *episode // nil = not being sampled
 }
@@ -115,7 +116,7 @@ func (w *watch) readBusiest(ctx context.Context, in input) {
 	if w.topic != nil && (in.idle || age >= relist || !in.owns(w.topic.Bundle)) {
 		w.topic, w.busiest = nil, signal{}
 	}
-	if w.topic == nil && !in.idle && age >= max(in.interval, retry) {
+	if w.topic == nil && !in.idle && age >= max(in.interval, retry) && (!w.unwatchable || age >= relist) {
 		w.list(ctx, in)
 	}
 	if w.topic == nil {
@@ -134,13 +135,15 @@ func alive(c *cluster.TopicCounters, before float64) bool {
 	return c != nil && (c.Producers > 0 || bytes(c.Totals) != before)
 }
 
-// list returns the broker's client topics, busiest first, and watches that one from now on.
+// list returns the broker's client topics, busiest first. It watches the busiest whose counters are cheap to read,
+// because that read recurs in every round.
 func (w *watch) list(ctx context.Context, in input) []cluster.ActiveTopic {
 	active, err := w.o.Cluster.ActiveTopics(ctx, w.id)
 	w.faults.note(ctx, readsList, w.id, err)
 	active = byTraffic(slices.DeleteFunc(active, func(t cluster.ActiveTopic) bool { return !sampled(t, in) }))
-	if w.listed = w.o.Now(); len(active) > 0 && w.topic == nil {
-		busiest := active[0]
+	i := slices.IndexFunc(active, func(t cluster.ActiveTopic) bool { return hasCounters(t) && readCost(t) == 1 })
+	if w.listed, w.unwatchable = w.o.Now(), i < 0 && len(active) > 0; i >= 0 && w.topic == nil {
+		busiest := active[i]
 		w.topic, w.busiest = &busiest, signal{before: bytes(busiest.Rates) - bytes(busiest.Replicated)}
 	}
 	return active

@@ -24,6 +24,8 @@ const (
 // assessor completes observations: it feeds the load model and determines Look.Blind.
 type assessor struct {
 	Process
+	cluster cluster.Cluster
+	usage   map[string]float64   // each broker's last known utilization
 	started time.Time            // of the first observation that was not frozen
 	lagging bool                 // statistics lagged ownership soon after that
 	since   map[string]time.Time // when each current fault began, by broker id; "" = of the cluster
@@ -39,6 +41,8 @@ type gaps struct {
 func (a *assessor) assess(ctx context.Context, look *cluster.Look, now time.Time, g gaps) {
 	snap := look.Snapshot
 	a.Clients.observe(snap, now, a.Standby())
+	a.markSlow(snap)
+	a.weighUnknown(look)
 	if a.started.IsZero() && len(look.Frozen) == 0 {
 		a.started = now
 	}

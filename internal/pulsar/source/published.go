@@ -94,7 +94,7 @@ func NewPublished(o PublishedOptions) *Published {
 		o.DecodeTop = event.Decode[event.TopBundlesLoadData]
 	}
 	o.Process = o.Process.withDefaults()
-	v := &Published{o: o, assessor: assessor{Process: o.Process}, looking: make(chan struct{}, 1),
+	v := &Published{o: o, assessor: assessor{Process: o.Process, cluster: o.Cluster}, looking: make(chan struct{}, 1),
 		reads: fetch.Group{Inline: o.Stepwise}}
 	v.load = tableview.New(tableview.Options[event.BrokerLoadData]{Decode: event.Decode[event.BrokerLoadData],
 		Keep: replayed, MaxKeys: maxBrokers, Logger: o.Logger})

@@ -63,9 +63,13 @@ type Reported struct {
 	loads    map[string]*foldedLoad
 	verified map[string]evidence // bundles whose owner the cluster told
 	asked    map[string]struct{} // bundles whose owner was asked for since the last look
+	freed    map[string]struct{} // those of them that had none
 
 	looking   chan struct{}        // one look at a time; guards what follows
 	since     map[string]time.Time // registered brokers: when they were seen first
+	starts    map[string]start     // of registered Modular brokers
+	disputed  map[string]struct{}  // bundles whose owner the next look asks for
+	gaps      map[string]int64     // by broker: when its report last turned out to have left out a bundle, Unix ms
 	stale     staleLog
 	sampled   modular.Table[int64]
 	counted   map[string]time.Time // when the report was heard that was last taken into the histories
@@ -102,10 +106,10 @@ func NewReported(o ReportedOptions) *Reported {
 	}
 	o.Process = o.Process.withDefaults()
 	v := &Reported{o: o, due: make(chan time.Time, 1),
-		assessor: assessor{Process: o.Process}, looking: make(chan struct{}, 1),
-		loads: map[string]*foldedLoad{}, since: map[string]time.Time{},
+		assessor: assessor{Process: o.Process, cluster: o.Cluster}, looking: make(chan struct{}, 1),
+		loads: map[string]*foldedLoad{}, since: map[string]time.Time{}, gaps: map[string]int64{},
 		counted: map[string]time.Time{}, averages: map[string]event.TimeAverageBrokerData{}, verified: map[string]evidence{},
-		asked: map[string]struct{}{}}
+		asked: map[string]struct{}{}, freed: map[string]struct{}{}}
 	v.view = tableview.New(tableview.Options[report]{Decode: decodeReport, Logger: o.Logger})
 	if o.Balancer {
 		v.moves = new(lookMoves)
@@ -232,11 +236,16 @@ func (v *Reported) Owner(ctx context.Context, bundle string, likely ...string) (
 	v.asked[bundle] = struct{}{}
 	v.mu.Unlock()
 	owner, err := v.o.Cluster.OwnerOf(ctx, bundle, likely...)
-	if err != nil || owner == "" {
+	if err != nil {
 		return cluster.Ownership{Bundle: bundle, State: event.Free}, err
 	}
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	if owner == "" {
+		delete(v.verified, bundle)
+		v.freed[bundle] = struct{}{}
+		return cluster.Ownership{Bundle: bundle, State: event.Free}, nil
+	}
 	v.verified[bundle] = evidence{owner, v.o.Now()}
 	return cluster.Ownership{Bundle: bundle, Owner: owner, State: event.Owned}, nil
 }

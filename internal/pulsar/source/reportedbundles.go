@@ -54,34 +54,34 @@ func (l *reportedLook) namespaces(yield func(string) bool) {
 }
 
 // addBundles fills in every bundle: those of the reports with their owners, then those that nobody serves. Where two
-// brokers report one bundle, because it has just moved, the later claim counts; where the cluster told an owner after
-// that owner's last report, that counts.
+// brokers report one bundle, because it has just moved, the later claim counts. An owner that the cluster has named
+// outranks both.
 func (l *reportedLook) addBundles() {
 	snap := l.snap
+	maps.DeleteFunc(l.gaps, func(id string, _ int64) bool { return snap.BrokerIndex(id) < 0 })
 	claims := map[string]claim{}
-	heard := map[string]time.Time{}
+	contested := map[string]bool{} // reported by another broker than the one that the cluster named
 	for i := range snap.Brokers {
 		e, ok := l.reports.Get(snap.Brokers[i].ID)
 		if !ok {
 			continue
 		}
-		heard[e.Key] = e.Received
 		for k := range e.Value.stats() {
 			s := &e.Value.stats()[k]
 			if l.bundles.replaced(s.Bundle) {
 				continue // brokers' statistics go on naming a bundle that was split, for a minute by default
 			}
+			if told, ok := l.verified[s.Bundle]; ok && told.owner != e.Key {
+				contested[s.Bundle] = true
+			}
 			since := l.loads[e.Key].bundles[s.Bundle]
 			if c, again := claims[s.Bundle]; !again || since.After(c.since) {
-				claims[s.Bundle] = claim{e.Key, e.Received, s.Stats, true, since}
+				claims[s.Bundle] = claim{owner: e.Key, heard: e.Received, stats: s.Stats, known: true, since: since}
 			}
 		}
 	}
-	pass := time.Duration(statsPass(snap.Settings)) * time.Millisecond
 	for bundle, told := range l.verified {
-		at, ok := heard[told.owner]
-		known := at.Sub(told.at) >= 2*pass // its own report tells by now: brokers count their bundles once in a pass
-		if !ok || known || l.bundles.replaced(bundle) {
+		if l.bundles.replaced(bundle) || !l.outranks(bundle, told, contested[bundle]) {
 			l.disregard(bundle, told)
 			continue
 		}
@@ -100,21 +100,21 @@ func (l *reportedLook) addBundles() {
 	for name, c := range claims {
 		b := balance.Bundle{Name: name, Namespace: event.NamespaceOf(name), Owner: c.owner, State: event.Init, Stats: c.stats,
 			Known: c.known}
-		if c.owner != "" {
-			b.State = event.Owned
-		}
 		if c.known {
 			b.MeasuredAt, b.MeasuredOver = c.heard.UnixMilli(), statsPass(snap.Settings)
 		}
-		l.goOn(&b)
+		if l.goOn(&b, c.since); b.Owner != "" {
+			b.State = event.Owned
+		}
 		snap.Bundles = append(snap.Bundles, b)
 	}
 	slices.SortFunc(snap.Bundles, func(a, b balance.Bundle) int { return strings.Compare(a.Name, b.Name) })
 	snap.Index()
 }
 
-// goOn keeps what was known of a bundle before, where the report tells nothing better: see measured.better.
-func (l *reportedLook) goOn(b *balance.Bundle) {
+// goOn keeps what was known of a bundle before, where the report tells nothing better: see measured.better. listed is
+// since when the report has listed it.
+func (l *reportedLook) goOn(b *balance.Bundle, listed time.Time) {
 	at := -1
 	if l.last != nil {
 		at = l.last.BundleIndex(b.Name)
@@ -123,6 +123,10 @@ func (l *reportedLook) goOn(b *balance.Bundle) {
 		return
 	}
 	before := l.last.Bundles[at]
+	l.noteGap(&before, b.Owner, listed)
+	if _, free := l.freed[b.Name]; b.Owner == "" && !free {
+		b.Owner = l.lastOwner(&before)
+	}
 	if b.OwnerSince = before.OwnerSince; b.Owner != before.Owner {
 		b.OwnerSince = l.snap.Now
 	}

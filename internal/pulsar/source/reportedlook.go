@@ -40,7 +40,9 @@ func (v *Reported) Look(ctx context.Context, now time.Time) (*cluster.Look, erro
 		l.warmUp(ctx, standby)
 		now = l.now
 	}
+	l.settleDisputes(ctx)
 	l.heard()
+	l.addStartTimes()
 	if err := v.metadata.refresh(ctx, v.o.Cluster, now, l.namespaces); err != nil {
 		return nil, err
 	}
@@ -79,6 +81,7 @@ type reportedLook struct {
 	loads    map[string]foldedLoad
 	verified map[string]evidence
 	asked    map[string]struct{}
+	freed    map[string]struct{}
 }
 
 // heard takes what was heard until now.
@@ -92,6 +95,7 @@ func (l *reportedLook) heard() {
 	}
 	l.verified = maps.Clone(l.Reported.verified)
 	l.asked, l.Reported.asked = l.Reported.asked, map[string]struct{}{}
+	l.freed, l.Reported.freed = l.Reported.freed, map[string]struct{}{}
 }
 
 // registry begins the snapshot with who is there.
@@ -111,7 +115,7 @@ func (l *reportedLook) registry(ctx context.Context) error {
 	if snap.Leader, err = v.o.Cluster.Leader(ctx); err != nil {
 		return fmt.Errorf("find the leader: %w", err)
 	}
-	l.snap = snap
+	l.snap = snap.Index()
 	return nil
 }
 

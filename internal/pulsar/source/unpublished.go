@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -50,7 +52,7 @@ func ask[T any](ctx context.Context, v *Published, values *fetch.Map[T], brokers
 			pause = min(max(askEvery/6, probeShare*last.Took), askAtLeast)
 		}
 		reads[i] = values.Of(id).Refresh(&v.reads, now, pause, func(ctx context.Context) (T, error) {
-			value, err := read(ctx, id)
+			value, err := read(webclient.WithReadTimeout(ctx, cluster.SlowLimit), id)
 			if err != nil && last.Err == nil && ctx.Err() == nil {
 				v.o.Logger.Warn(failure, "broker", id, "error", err)
 			}

@@ -113,9 +113,18 @@ func (c *Client) Write(ctx context.Context, op string, r Request) error {
 	return err
 }
 
+type readTimeoutKey struct{}
+
+// WithReadTimeout raises Options.ReadTimeout for the calls of ReadAt under the returned context. It is for background
+// reads, which nobody waits for.
+func WithReadTimeout(ctx context.Context, d time.Duration) context.Context {
+	return context.WithValue(ctx, readTimeoutKey{}, d)
+}
+
 // ReadAt sends a request that changes nothing to one address, once.
 func (c *Client) ReadAt(ctx context.Context, op string, at *url.URL, r Request) error {
-	if failed := c.once(ctx, op, true, cmp.Or(r.Timeout, c.Options.ReadTimeout), at, r); failed != nil {
+	raised, _ := ctx.Value(readTimeoutKey{}).(time.Duration)
+	if failed := c.once(ctx, op, true, cmp.Or(r.Timeout, max(raised, c.Options.ReadTimeout)), at, r); failed != nil {
 		return failed
 	}
 	return nil

@@ -74,12 +74,14 @@ func Answer(all []Comparison) string {
 		return ""
 	}
 	var own, best Score
+	var modular modularSummary
 	var excess, topics, sharpExcess, sharpTopics []float64
 	var worse, beaten []string
 	ratio := func(x, y float64) float64 { return (x + 1) / (y + 1) }
 	for _, c := range all {
 		own.add(c.Own, 1)
 		best.add(c.Best, 1)
+		modular.add(c)
 		excess = append(excess, ratio(c.Own.Excess, c.Evenest.Excess))
 		topics = append(topics, ratio(c.Own.Topics, c.Evenest.Topics))
 		sharpExcess = append(sharpExcess, ratio(c.Own.Excess, c.Sharpest.Excess))
@@ -103,7 +105,43 @@ Against the pair with the least excess load:
 - Medians: %.2fx the excess load, %.2fx the topics moved (%.2fx and %.2fx including the aggressive tunings).
 - Scenarios where Ballast leaves more excess load: %s.
 `, len(all), own.Overload, best.Overload, own.Topics, best.Topics, own.Saturated, best.Saturated, own.Unavoidable,
-		list(beaten), median(excess), median(topics), median(sharpExcess), median(sharpTopics), list(worse))
+		list(beaten), median(excess), median(topics), median(sharpExcess), median(sharpTopics), list(worse)) +
+		modular.text()
+}
+
+// modularSummary compares Ballast on Modular with itself on Extensible, over the scenarios that ran on both.
+type modularSummary struct {
+	scenarios           int
+	modular, extensible Score
+	costlier            []string
+}
+
+// modularLimit is the ratio of topics moved above which a scenario is named.
+const modularLimit = 1.5
+
+func (s *modularSummary) add(c Comparison) {
+	if c.Modular.Strategy == "" {
+		return
+	}
+	s.scenarios++
+	s.modular.add(c.Modular, 1)
+	s.extensible.add(c.Own, 1)
+	if c.Modular.Topics > modularLimit*c.Own.Topics {
+		s.costlier = append(s.costlier, fmt.Sprintf("%s (%.0f against %.0f)", c.Own.Scenario, c.Modular.Topics, c.Own.Topics))
+	}
+}
+
+func (s *modularSummary) text() string {
+	if s.scenarios == 0 {
+		return ""
+	}
+	return fmt.Sprintf(`
+The figures above are for Extensible clusters. Ballast on Modular against Ballast on Extensible (%d scenarios):
+
+- Overload: %.0f minutes against %.0f. Topics moved: %.0f against %.0f.
+- Scenarios where it moves over %.1fx the topics on Modular: %s.
+`, s.scenarios, s.modular.Overload, s.extensible.Overload, s.modular.Topics, s.extensible.Topics, modularLimit,
+		cmp.Or(strings.Join(s.costlier, ", "), "none"))
 }
 
 func median(values []float64) float64 {

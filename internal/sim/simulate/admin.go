@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -56,6 +57,17 @@ func (e *Embedded) Brokers(ctx context.Context) (out []balance.Broker, err error
 		return nil
 	})
 	return out, err
+}
+
+// Contact is what requests to a broker would show: the error of its clock, and that a frozen one hangs.
+func (e *Embedded) Contact(id string) cluster.Contact {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	b := e.c.brokerByID[id]
+	if b == nil {
+		return cluster.Contact{}
+	}
+	return cluster.Contact{Ahead: b.skew, Hangs: b.up && b.frozen}
 }
 
 // Leader is the leader's broker id, "" if there is none.
