@@ -34,6 +34,7 @@ type Ballast struct {
 	BallastSplit         string        `key:"ballastSplit" type:"string" default:"balance" oneof:"balance|auto|on|off" group:"Running" doc:"balance: split a bundle when no move can fix a lasting imbalance, if the cluster has loadBalancerAutoBundleSplitEnabled=true; on: also if it has not, and then enforce loadBalancerNamespaceBundleMax... too; auto: like on for Modular and Simple, like balance for Extensible; off: never split"`
 	BallastCycleInterval time.Duration `key:"ballastCycleInterval" type:"duration" default:"5s" range:"1s.." group:"Running" doc:"interval between cycles; defaults to 1m with Pulsar's strategies, which count cycles"`
 	BallastSurgeSampling bool          `key:"ballastSurgeSampling" type:"boolean" default:"true" group:"Running" doc:"govern, with Hindsight and cycles of at most 15s: watch each broker's CPU time and busiest topic, and read topic counters on one that may be heading for overload; false = wait for the brokers' statistics"`
+	BallastHealthChecks  bool          `key:"ballastHealthChecks" type:"boolean" default:"true" group:"Running" doc:"run the brokers' health checks: a broker that fails receives no bundles, and if most fail, moves and restarts stop; disable only if the check itself is broken"`
 	BallastRepairs       []string      `key:"ballastRepairs" type:"list" default:"" group:"Running" doc:"optional fixes to Pulsar's strategies, by name"`
 
 	// Reporting: what brokers do not publish themselves.

@@ -27,7 +27,7 @@ An Extensible broker with steady load publishes it only every loadBalancerReport
 Ballast estimates its load from its metrics. With --estimate=false it waits up to --wait instead.
 
 Exit code: 0 if there is nothing to do; 2 if moves or splits are planned, or fewer brokers are registered than
-expected; 1 if a broker is not reporting, load data cannot be trusted, or on error.`,
+expected; 1 if a broker is not reporting, load data cannot be trusted, in an outage, or on error.`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if estimate && !cmd.Flags().Changed("wait") {
@@ -84,7 +84,7 @@ func (a *app) plan(ctx context.Context, o inspect.PlanOptions, output string, de
 	switch {
 	case err != nil:
 		return err
-	case p.Balance == status.Unknown, p.Load.Silent != "":
+	case p.Balance == status.Unknown, p.Load.Silent != "", !p.Load.Outage().IsZero():
 		return exitCode(exitError)
 	case len(cy.Verdict.Run) > 0, len(cy.Snapshot.Brokers) < o.Expected:
 		return exitCode(exitPlanned)

@@ -23,8 +23,9 @@ func newRestartGate(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restart-gate",
 		Short: "Check whether it is safe to restart a broker",
-		Long: `A restart is safe once these conditions have held for --calm: every broker is registered, ready and reporting;
-no bundle is in flight; the service unit state channel has no anomaly; and the other brokers have enough headroom.
+		Long: `A restart is safe once these conditions have held for --calm: every broker is registered, ready, healthy and
+reporting; no bundle is in flight; the service unit state channel has no anomaly; and the other brokers have enough
+headroom. It is never safe while storage or metadata is failing, or while one of these conditions cannot be checked.
 
 A broker that is down is missing from the registry, so the gate needs the expected count. It uses the count that a
 Ballast leader has recorded, or --brokers.
@@ -86,6 +87,30 @@ func (a *app) judgeGate(ctx context.Context, q inspect.Question) (*drain.Opening
 		return nil, err
 	}
 	defer s.Close()
+	if q.Wait > 0 {
+		return s.judgeGate(ctx, q)
+	}
+	// In an outage, reading topics takes until their timeouts. The health checks answer sooner.
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	closed := make(chan *drain.Opening, 1)
+	go func() {
+		g := inspect.ClosedByOutage(ctx, s.Cluster, q.Want)
+		if closed <- g; g != nil {
+			cancel()
+		}
+	}()
+	g, err := s.judgeGate(ctx, q)
+	if err == nil { // otherwise an outage may explain the error
+		cancel()
+	}
+	if outage := <-closed; outage != nil {
+		return outage, nil
+	}
+	return g, err
+}
+
+func (s *session) judgeGate(ctx context.Context, q inspect.Question) (*drain.Opening, error) {
 	l, err := s.Live(ctx)
 	if err != nil {
 		return nil, err

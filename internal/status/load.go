@@ -45,6 +45,8 @@ var tolerances = map[string]string{
 	"AMPLE_HEADROOM": "headroom is ample",
 	"MAY_BE_CHANCE":  "this may be noise",
 	"EVEN":           "it is within tolerance over time",
+
+	engine.CatchingUp.ID: "clients are catching up after an outage",
 }
 
 // Load is the load model's view of one cycle. Every display takes its numbers and its verdict from here.
@@ -177,8 +179,11 @@ func (l *Load) brokers() []Broker {
 	return out
 }
 
-// Verdict states the balance in one sentence. Overload comes before everything else.
+// Verdict states the balance in one sentence. Only an outage comes before overload.
 func (l *Load) Verdict() string {
+	if !l.Outage().IsZero() {
+		return l.outageVerdict()
+	}
 	if l.Overloaded() && l.Balance != Unknown {
 		return l.overloadVerdict()
 	}

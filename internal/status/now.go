@@ -14,7 +14,7 @@ type Now struct {
 	Pulsar      string `json:"pulsar,omitempty"`      // version
 	Mode        string `json:"mode"`                  // observe, advise or govern
 
-	// State is waiting, frozen, paused, review, silent, blind, moving, uneven, overloaded, tolerated or even.
+	// State is waiting, outage, frozen, paused, review, silent, blind, moving, uneven, overloaded, tolerated or even.
 	State   string  `json:"state"`
 	Balance Balance `json:"balance,omitempty"`
 	Verdict string  `json:"verdict"`

@@ -61,6 +61,8 @@ func (l *Load) remedy(i int) plan.Reason {
 	obstacle := l.obstacle(i)
 	refused := slices.IndexFunc(cy.Verdict.Refused, func(r guard.Refusal) bool { return r.Decision.Source == b.Name })
 	switch {
+	case !l.Outage().IsZero() && moves == 0:
+		return noMove.Because(broker, plan.S("why", "moves are stopped until the outage ends ("+l.Outage().Code+")"))
 	case cy.Mode == engine.Govern && !l.Led:
 		return leaderless.Because()
 	case len(cy.Frozen) > 0:

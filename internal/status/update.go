@@ -52,6 +52,9 @@ func (n *Now) Update(cy *engine.Cycle, l *Load) {
 // addUrgent puts first what no other state may hide: overload, a missing broker and a missing leader.
 func (n *Now) addUrgent(cy *engine.Cycle, l *Load) {
 	var urgent []string
+	if n.State == "outage" { // it explains the rest, so it comes first
+		urgent, n.Verdict = []string{l.outageVerdict()}, ""
+	}
 	if l.Overloaded() {
 		urgent = append(urgent, l.overloadVerdict())
 		n.Verdict = strings.TrimSpace(strings.Replace(n.Verdict, l.overloadVerdict(), "", 1))
@@ -71,7 +74,7 @@ func (n *Now) addUrgent(cy *engine.Cycle, l *Load) {
 		if n.State == "even" || n.State == "tolerated" {
 			n.State = "waiting"
 		}
-		if !l.Overloaded() {
+		if !l.Overloaded() && n.State != "outage" {
 			n.Detail = "Nothing moves until an instance is elected. If this lasts, check the instances' logs."
 		}
 	}
@@ -119,6 +122,8 @@ func (n *Now) setBrokers(l *Load) {
 // describe picks the state that matters most to an operator.
 func (n *Now) describe(cy *engine.Cycle, l *Load, pending []plan.Decision) (state, verdict, detail string) {
 	switch {
+	case !l.Outage().IsZero():
+		return "outage", l.Verdict(), "Do not restart brokers. Balancing resumes by itself when the outage ends."
 	case len(cy.Frozen) > 0:
 		return "frozen", "Cannot plan: " + l.names.In(cy.Frozen[0].Readable()) + ".", ""
 	case n.Pause != nil:

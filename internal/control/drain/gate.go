@@ -40,6 +40,7 @@ var (
 	GateNoLeader  = plan.Code{ID: "GATE_NO_LEADER", Template: "the load manager has no leader"}
 	GateNotCaught = plan.Code{ID: "GATE_LOG_NOT_READ",
 		Template: "the service unit state channel has not been fully read"}
+	GateUnread = plan.Code{ID: "GATE_UNREADABLE", Template: "cannot read {what}: {error}"}
 )
 
 // Opening says whether the next broker may be restarted.
@@ -83,7 +84,8 @@ type Facts struct {
 	Missing  []string          // brokers of which no load was heard yet, and none can be read from their metrics
 	// why nothing may be decided from the snapshot, besides what the fields above and CaughtUp say
 	Frozen    []plan.Reason
-	Want      int // brokers that must be registered; 0 = at least two
+	Unread    map[string]string // input of the gate -> why it could not be read
+	Want      int               // brokers that must be registered; 0 = at least two
 	Owners    *ownership.Snapshot
 	CaughtUp  bool
 	Anomalies []ownercheck.Anomaly
@@ -128,6 +130,12 @@ func Gate(f Facts) []plan.LeftOut {
 	for _, why := range f.Frozen {
 		add("", "", GateUnclear.Because(plan.S("code", why.Code), plan.S("text", why.String())))
 	}
+	for _, what := range slices.Sorted(maps.Keys(f.Unread)) {
+		add("", "", GateUnread.Because(plan.S("what", what), plan.S("error", f.Unread[what])))
+	}
+	if why := f.Snapshot.Policies.Definition().Unread[""]; f.Room && why != "" { // no bundle could be placed
+		add("", "", GateUnread.Because(plan.S("what", "the policies"), plan.S("error", why)))
+	}
 	if f.Snapshot.Leader == "" {
 		add("", "", GateNoLeader.Because())
 	}
@@ -156,14 +164,11 @@ func Gate(f Facts) []plan.LeftOut {
 	return out
 }
 
-// unhealthy lists the brokers that fail their health check, unless one of them is to be restarted. If all fail
-// while clients have traffic, the check itself is at fault.
+// unhealthy returns the outage, or lists the brokers that fail their health check unless one of them is to be
+// restarted. Traffic does not disprove an outage: statistics lag, and topics that are loaded can outlast one.
 func (f *Facts) unhealthy() (out []plan.LeftOut) {
-	if why := placement.AllUnhealthy(f.Snapshot); !why.IsZero() {
-		if loadmodel.Of(f.Snapshot).Idle() {
-			return []plan.LeftOut{{Why: why}}
-		}
-		return nil
+	if why := placement.Outage(f.Snapshot); !why.IsZero() {
+		return []plan.LeftOut{{Why: why}}
 	}
 	if next := f.Snapshot.BrokerIndex(f.Next); next >= 0 && f.Snapshot.Brokers[next].Unhealthy != "" {
 		return nil

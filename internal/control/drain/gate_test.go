@@ -61,3 +61,19 @@ func TestGateCountsUsageBeyondTraffic(t *testing.T) {
 		}
 	}
 }
+
+func TestGateClosesInAnOutageDespiteTraffic(t *testing.T) {
+	for failing, want := range map[int]string{4: "ALL_BROKERS_UNHEALTHY", 3: "MOST_BROKERS_UNHEALTHY"} {
+		for _, next := range []string{"", loadtest.ID(0)} {
+			snap := loadtest.New(8, 8, 8, 8).Add("t/a", 0, 10, 1).Add("t/a", 1, 10, 1).Snapshot()
+			snap.Leader = loadtest.ID(0)
+			for i := range failing {
+				snap.Brokers[i].Unhealthy = "HTTP 500"
+			}
+			if why := drain.Gate(drain.Facts{Snapshot: snap, CaughtUp: true, Next: next}); len(why) != 1 ||
+				why[0].Why.Code != want {
+				t.Errorf("%d brokers fail, next %q: %+v", failing, next, why)
+			}
+		}
+	}
+}

@@ -191,14 +191,18 @@ func (e *Engine) cycle(x Looked) {
 	e.drain(p)
 	e.deferDrains(p)
 	switch blind := look.CannotBalance(); {
+	case !e.local.Hold.Why.IsZero() && !(e.local.Hold.Trial && (x.Yielded || !blind.IsZero())):
+		e.planInOutage(p)
 	case !blind.IsZero():
 		p.Plan.Outcome = blind
+	case p.Interim && !x.Yielded:
+		e.relieve(p)
 	case !look.Partial.IsZero():
 		e.planPartial(p)
 	case x.Yielded:
 		p.Plan.Outcome = Resuming.Because()
-	case p.Interim:
-		e.relieve(p)
+	case e.state.Outage.CatchingUp:
+		e.planCatchUp(p)
 	default:
 		e.rebalance(p)
 		e.split(p)
@@ -206,7 +210,7 @@ func (e *Engine) cycle(x Looked) {
 	faults := placement.Assess(p.Snapshot, loadmodel.NewScale(p.Snapshot)).Faults()
 	p.Plan.Advice, p.LeftOut = append(faults, p.Plan.Advice...), append(p.LeftOut, p.trace.Entries...)
 	Warn(p.Snapshot, p.Plan.Decisions)
-	p.Verdict = e.check(p.seen, p.Plan.Decisions, p.policies)
+	p.Verdict = e.holdStill(p.seen, e.check(p.seen, p.Plan.Decisions, p.policies))
 	for _, r := range p.around {
 		p.Plan.Decisions = append(p.Plan.Decisions, r.Decision)
 		p.Verdict.Refused = append(p.Verdict.Refused, r)

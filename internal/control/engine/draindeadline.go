@@ -12,15 +12,18 @@ import (
 // PodOwner begins the Owner of a drain whose pod is terminating. It is stored, so it must not change.
 const PodOwner = "pod/"
 
+// terminating reports whether the drain's pod stops soon either way.
+func (o DrainOrder) terminating() bool { return strings.HasPrefix(o.Owner, PodOwner) }
+
 // hasDeadline reports whether a decision empties a broker that stops soon either way. No backoff applies to it.
 func (s *State) hasDeadline(d plan.Decision) bool {
-	return guard.ForADrain(d) && strings.HasPrefix(s.Drains[d.Source].Owner, PodOwner)
+	return guard.ForADrain(d) && s.Drains[d.Source].terminating()
 }
 
 // lastResorts returns the brokers on probation if a drain has a deadline: when its broker stops, Pulsar would assign
 // the bundles to them anyway.
 func (e *Engine) lastResorts(order DrainOrder, snap *balance.Snapshot) []string {
-	if !strings.HasPrefix(order.Owner, PodOwner) {
+	if !order.terminating() {
 		return nil
 	}
 	return e.onProbation(snap)

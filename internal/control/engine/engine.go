@@ -201,6 +201,7 @@ type Local struct {
 	Counted  time.Time `json:"counted,omitzero"`   // when that last began
 
 	Splits splitplan.Planner `json:"splits,omitzero"`
+	Hold   Hold              `json:"hold,omitzero"`
 
 	Overloaded []string `json:"overloaded,omitempty"` // broker ids in the latest cycle
 	Ended      []Moved  `json:"ended,omitempty"`      // see lateOutcomes
@@ -237,7 +238,7 @@ func (e *Engine) Step(now time.Time, event Event) Effects {
 	case Elected:
 		e.elected(x)
 	case Looked:
-		x.Look = e.withPins(e.withFaults(x.Look), x.Config)
+		x.Look = e.withPins(e.withFaults(e.withOutage(x.Look)), x.Config)
 		e.looked(x)
 	case Asked:
 		e.asked(x)

@@ -23,7 +23,7 @@ func (s *State) Orders(now int64) State {
 		Guard: guard.State{Draining: s.guard().Draining, Back: s.Guard.Back, More: s.Guard.More, Lost: s.Guard.Lost}}
 	if now-s.Planned < atWork.Milliseconds() {
 		out.Strategy, out.Memory, out.TooLarge, out.Moved = s.Strategy, s.Memory, s.TooLarge, s.Moved
-		out.Model = s.Model
+		out.Model, out.Outage = s.Model, s.Outage
 	}
 	if p := s.Pause; p != nil && (p.Until == 0 || now < p.Until) {
 		out.Pause = p

@@ -205,6 +205,9 @@ func (e *Engine) halted(t Task) string {
 	if why := e.revoked(t.Decision); why != "" {
 		return why
 	}
+	if why := e.stoppedByOutage(t.Decision); !why.IsZero() {
+		return why.Code + ": " + why.Text
+	}
 	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); why.Code != "" &&
 		!e.state.hasDeadline(t.Decision) {
 		return why.Code + ": " + why.Text

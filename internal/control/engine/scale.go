@@ -121,5 +121,8 @@ func (e *Engine) maintenance(snap *balance.Snapshot, progress []Drained) []strin
 			away[i] = d.phrase()
 		}
 	}
+	if e.state.Outage.CatchingUp {
+		away = append(away, "clients are catching up after an outage")
+	}
 	return away
 }

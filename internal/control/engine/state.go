@@ -41,6 +41,7 @@ type State struct {
 
 	Absent Absences         `json:"absent,omitempty"`
 	Faults map[string]Fault `json:"faults,omitempty"` // by broker id
+	Outage Outage           `json:"outage,omitzero"`
 
 	// Costs is the account of what moves cost clients: the findings of observations, and the load times of outcomes.
 	Costs balance.MoveCosts `json:"costs,omitempty"`
@@ -185,6 +186,7 @@ func (s *State) settle(r *Record, lim guard.Limits) {
 	default:
 	}
 	s.noteFault(r.Outcome, r.At)
+	s.Outage.noteTrial(r.Outcome)
 	moved := r.Outcome.Moved()
 	if moved {
 		s.Moved = append(slices.Clip(s.Moved), Moved{Decision: d, At: r.At})

@@ -33,6 +33,9 @@ type follower struct {
 	inbox     []command        // what stands on the topic of commands
 	listened  time.Time        // when the topics were last read; zero = never
 	newer     map[string]error // lock records and commands of a newer version, by topic and key
+
+	holder string    // the instance that confirmed the lock last,
+	heard  time.Time // and when
 }
 
 // command is one that an operator asked for.
@@ -198,6 +201,9 @@ func (e *follower) led(m topics.Message) {
 		return
 	}
 	e.epoch = max(e.epoch, r.Epoch)
+	if e.holder, e.heard = r.Instance, m.Received; e.leader == nil { // it is read from the topic's history
+		e.heard = time.UnixMilli(r.At)
+	}
 }
 
 func (e *follower) decided(m topics.Message) { e.replay.Apply(m.Key, m.Payload) }

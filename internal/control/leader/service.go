@@ -45,7 +45,7 @@ type Service struct {
 	Retention engine.Retention // of the decision log; the zero value keeps everything
 	// between two tries to get the lock; 0 = stand in line for it, which asks nothing of the cluster
 	Pause time.Duration
-	Leave time.Duration // limit of putting the cluster's settings back when leaving, and of Leaving after that
+	Leave time.Duration // limit of each step of leaving: taking the lock, restoring the settings, and Leaving
 	// Leaving is called when the run ends and no other process acts yet, once the settings are back; nil = nothing is left
 	// to do.
 	Leaving func(ctx context.Context) error
@@ -85,9 +85,6 @@ const (
 	// unfitPauses is how many pauses between two tries a process waits that could not lead any more, so that another one
 	// gets its turn.
 	unfitPauses = 10
-	// handover is how long a process that leaves gives another one to take the lead, before it puts the cluster's settings
-	// back.
-	handover = 2 * time.Second
 	// unwatchedFor is how long nobody may balance before that is an alarm: a process that leaves puts the settings back by
 	// then.
 	unwatchedFor = 10 * time.Second
@@ -251,54 +248,6 @@ func (s *Service) begin(ctx context.Context, fallback bool) error {
 			"add --take-over to disable it while Ballast runs", engine.ErrBuiltInShedding)
 	}
 	return nil
-}
-
-// leave ends the run for the reason err. Where another process takes the lead at once the cluster's settings stay as
-// they are, or the built-in shedder would be switched on and off again; otherwise everything is put back, whatever
-// ended the run. Who has lost the lock meanwhile takes it again for that.
-func (s *Service) leave(ctx context.Context, err error) error {
-	stopped := context.WithoutCancel(ctx)
-	s.warn("write the decision log", s.left(stopped,
-		engine.Left{What: engine.Stops, Why: stopWhy(ctx, err), Failed: !errors.Is(err, context.Canceled)}))
-	if !s.owes {
-		return err
-	}
-	s.warn("release the lock", s.Lock.Release())
-	if s.TakeOver {
-		if late := s.Clock.Sleep(stopped, handover); late != nil {
-			return errors.Join(err, late)
-		}
-	}
-	const later = "cannot restore the cluster's settings; run ballast release"
-	settings, cancel := context.WithTimeout(stopped, s.Leave)
-	defer cancel()
-	switch taken := s.Lock.Acquire(settings, false); {
-	case errors.Is(taken, topics.ErrFenced):
-		s.Logger.Info("built-in shedding stays disabled for the next leader")
-		return err
-	case taken != nil:
-		return instead(ctx, err, fmt.Errorf("%s: %w", later, taken))
-	}
-	restored, failed := s.TakeOvers.Undo(settings)
-	s.report("restored", restored)
-	if s.Leaving != nil {
-		rest, cancel := context.WithTimeout(stopped, s.Leave)
-		defer cancel()
-		s.warn("the handover to the next process is incomplete", s.Leaving(rest))
-	}
-	if failed != nil {
-		return instead(ctx, err, fmt.Errorf("%s: %w", later, failed))
-	}
-	s.owes = false
-	return err
-}
-
-// instead is what went wrong while leaving, with why the run ended unless that was only that it was told to.
-func instead(ctx context.Context, err, left error) error {
-	if ctx.Err() != nil {
-		return left
-	}
-	return errors.Join(err, left)
 }
 
 // left writes down that this process leads no longer, if it did.

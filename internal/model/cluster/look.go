@@ -16,6 +16,7 @@ type Look struct {
 	Frozen   []plan.Reason // why nothing may be decided from it; empty = it may be acted on
 	Clients  *Harm         // what the brokers' clients see; nil = that is not known
 	Balanced *Balanced     // what the cluster's own balancer did since the last look; nil = nothing, or nobody watches it
+	Health   Health        // set only for a leader
 
 	// Blind lists the load data that is unreadable or contradictory. While it is not empty, the cluster must not be
 	// reported as balanced. See CannotBalance for its extent.

@@ -18,9 +18,6 @@ import (
 var (
 	FailsHealthCheck = plan.Code{ID: "BROKER_UNHEALTHY",
 		Template: "{broker} is unhealthy and receives no bundles: {error}"}
-	AllFailHealthCheck = plan.Code{ID: "ALL_BROKERS_UNHEALTHY",
-		Template: "all {count} brokers fail their health check, so the cause is not one broker; check BookKeeper and " +
-			"the metadata store: {error}"}
 	notReporting = plan.Code{ID: "BROKER_NOT_REPORTING", Template: "{broker} has no usable load report"}
 	flaps        = plan.Code{ID: "BROKER_FLAPPING",
 		Template: "{broker} has left the cluster {times} times without a drain; it is avoided until it has stayed " +
@@ -50,16 +47,18 @@ const (
 )
 
 // Conditions are the obstacles that brokers present to any bundle. A fault that all brokers share is no obstacle,
-// because its cause is not one broker and somebody must serve.
+// because its cause is not one broker and somebody must serve. An Outage is the exception.
 type Conditions struct {
 	snap  *balance.Snapshot
 	scale *loadmodel.Scale
 	of    []Obstacle
+
+	outage plan.Reason
 }
 
 // Assess judges every broker of a snapshot. It reads no bundles. The leaving brokers make no other one outdated.
 func Assess(snap *balance.Snapshot, scale *loadmodel.Scale, leaving ...string) Conditions {
-	c := Conditions{snap, scale, make([]Obstacle, len(snap.Brokers))}
+	c := Conditions{snap, scale, make([]Obstacle, len(snap.Brokers)), Outage(snap)}
 	reporting := 0
 	for i := range c.of {
 		if scale.Known(i) {
@@ -81,7 +80,8 @@ func Assess(snap *balance.Snapshot, scale *loadmodel.Scale, leaving ...string) C
 			}
 		}
 	}
-	if AllUnhealthy(snap).IsZero() {
+	passes := func(b balance.Broker) bool { return b.Unhealthy == "" && b.Stale.IsZero() }
+	if !c.outage.IsZero() || reporting < 2 || slices.ContainsFunc(snap.Brokers, passes) {
 		mark(Unhealthy, len(c.of), func(i int) bool { return snap.Brokers[i].Unhealthy != "" })
 	}
 	mark(Flapping, len(c.of)/2, func(i int) bool { // more than half is a repeated rolling restart
@@ -110,23 +110,6 @@ func Probation(losses int, unit time.Duration) time.Duration {
 		return 0
 	}
 	return min(unit<<min(losses, 8), maxProbation)
-}
-
-// AllUnhealthy returns a reason if every broker that responds fails its health check, and there are several.
-func AllUnhealthy(snap *balance.Snapshot) plan.Reason {
-	count, failure := 0, ""
-	for i := range snap.Brokers {
-		switch b := &snap.Brokers[i]; {
-		case b.Unhealthy != "":
-			count, failure = count+1, b.Unhealthy
-		case b.Stale.IsZero():
-			return plan.Reason{}
-		}
-	}
-	if count < 2 {
-		return plan.Reason{}
-	}
-	return AllFailHealthCheck.Because(plan.N("count", count), plan.S("error", failure))
 }
 
 // IsSlow reports whether a broker is known to be much slower than its peers.
@@ -195,6 +178,9 @@ func (c Conditions) Reason(broker int) plan.Reason {
 	id := plan.S("broker", b.ID)
 	switch c.of[broker] {
 	case Unhealthy:
+		if c.outage.Code == AllFailHealthCheck.ID {
+			return c.outage
+		}
 		return FailsHealthCheck.Because(id, plan.S("error", b.Unhealthy))
 	case Silent:
 		return notReporting.Because(id)
@@ -220,16 +206,16 @@ func (c Conditions) Reason(broker int) plan.Reason {
 
 // IsFault reports whether a reason code is one of those that Faults returns.
 func IsFault(code string) bool {
-	return slices.Contains([]string{FailsHealthCheck.ID, AllFailHealthCheck.ID, flaps.ID, lacksMemory.ID, isSlow.ID}, code)
+	return IsOutage(code) || slices.Contains([]string{FailsHealthCheck.ID, flaps.ID, lacksMemory.ID, isSlow.ID}, code)
 }
 
 // Faults lists the conditions that an operator should look into. Missing load data is reported elsewhere.
 func (c Conditions) Faults() (faults []plan.LeftOut) {
-	if why := AllUnhealthy(c.snap); !why.IsZero() {
-		faults = append(faults, plan.LeftOut{Why: why})
+	if !c.outage.IsZero() {
+		faults = append(faults, plan.LeftOut{Why: c.outage})
 	}
 	for i, o := range c.of {
-		if o > Outdated && o != Silent {
+		if o > Outdated && o != Silent && !IsOutage(c.Reason(i).Code) {
 			faults = append(faults, plan.LeftOut{Broker: c.snap.Brokers[i].ID, Why: c.Reason(i)})
 		}
 	}

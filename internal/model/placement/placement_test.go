@@ -46,7 +46,7 @@ func TestWhyABundleCannotGoToEachBroker(t *testing.T) {
 		s.Policies = policy.New(nil, map[string]string{"t/a": "g", "t/c": "G"},
 			[]policy.Domain{{Name: "z", Brokers: []string{loadtest.ID(2), loadtest.ID(3)}}}, nil)
 	}
-	const meets = "ANTI_AFFINITY_CONFLICT"
+	const meets, outage = "ANTI_AFFINITY_CONFLICT", "ALL_BROKERS_UNHEALTHY"
 	const waits, unlisted, old = "POLICY_SECONDARY_WAITS", "POLICY_NOT_LISTED", "BROKER_OUTDATED"
 	for name, c := range map[string]struct {
 		changes []change
@@ -54,7 +54,7 @@ func TestWhyABundleCannotGoToEachBroker(t *testing.T) {
 		want    [3]string // for brokers 1 to 3
 	}{
 		"unhealthy":          {changes: []change{on(unhealthy, 3)}, want: [3]string{2: "BROKER_UNHEALTHY"}},
-		"all unhealthy":      {changes: []change{on(unhealthy, 0, 1, 2, 3)}},
+		"all unhealthy":      {changes: []change{on(unhealthy, 0, 1, 2, 3)}, want: [3]string{outage, outage, outage}},
 		"slow":               {changes: []change{on(slow, 2, 3)}, want: [3]string{"", "BROKER_SLOW", "BROKER_SLOW"}},
 		"all slow":           {changes: []change{on(slow, 0, 1, 2, 3)}},
 		"memory":             {changes: []change{weighted, on(full, 1)}, want: [3]string{"BROKER_SHORT_OF_MEMORY"}},

@@ -87,8 +87,10 @@ func (c *checker) brokers() {
 	snap := (&balance.Snapshot{Brokers: c.Brokers}).Index()
 	for _, fault := range placement.Assess(snap, loadmodel.NewScale(snap)).Faults() {
 		severity, advice := Warning, "check the broker's log and resources; it receives bundles only as a last resort"
-		if code := fault.Why.Code; code == placement.FailsHealthCheck.ID || code == placement.AllFailHealthCheck.ID {
+		if code := fault.Why.Code; code == placement.FailsHealthCheck.ID {
 			severity, advice = Error, "check the log and the connections to the bookies; drain a broker that stays unhealthy"
+		} else if placement.IsOutage(code) {
+			severity, advice = Error, "restore BookKeeper or the metadata store; do not restart or drain brokers meanwhile"
 		}
 		if c.Silent[fault.Broker] == "" {
 			c.add(Brokers, severity, fault.Broker, fault.Why, advice)

@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/history"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/topics"
@@ -89,22 +91,35 @@ func wanted(ctx context.Context, log topics.Log, orders engine.State) (int, erro
 	return h.Most(time.Now().Add(-drain.Lately).UnixMilli()), err
 }
 
-// Judge looks until everything was well for as long as it must be, or something is not when the wait is over.
+// logWait is how long the gate waits for the decision log, unless its caller waits longer.
+const logWait = 15 * time.Second
+
+// readLog fills in what a question leaves to the decision log, and returns the orders that lower the expected count.
+func (k *Gatekeeper) readLog(ctx context.Context, q *Question, limit time.Duration) (counted engine.State, err error) {
+	ctx, cancel := context.WithTimeout(ctx, max(limit, logWait))
+	defer cancel()
+	orders, err := Orders(ctx, k.c.Topics)
+	if err != nil {
+		return counted, err
+	}
+	if q.Want == 0 {
+		want, err := wanted(ctx, k.c.Topics, orders)
+		if err != nil {
+			return counted, err
+		}
+		q.Want, counted = want, orders
+	}
+	q.Orders = &orders
+	return counted, nil
+}
+
+// Judge observes the cluster until all conditions have held for q.Calm, or one does not when the wait is over. An
+// input that cannot be read closes the gate; only a failed observation and a denied read are errors.
 func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, error), q Question) (*drain.Opening,
 	error) {
 	var orders engine.State
-	if q.Want == 0 {
-		var err error
-		if orders, err = Orders(ctx, k.c.Topics); err != nil {
-			return nil, err
-		}
-		if q.Want, err = wanted(ctx, k.c.Topics, orders); err != nil {
-			return nil, err
-		}
-		q.Orders = &orders
-	}
 	clock := cluster.SystemClock{}
-	end := clock.Now().Add(q.Wait)
+	end, unread := clock.Now().Add(q.Wait), q.Want == 0 || q.Orders == nil && !q.Full
 	var well time.Time
 	for {
 		seen, err := look()
@@ -112,13 +127,18 @@ func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, erro
 			return nil, err
 		}
 		f := k.facts(ctx, seen)
-		f.Want, f.Next = q.Want+orders.Leaving(f.Snapshot.BrokerIDs()), q.Next
-		if q.Orders == nil && !q.Full && len(drain.Gate(f)) == 0 { // not earlier: the log's broker may be restarting
-			read, err := Orders(ctx, k.c.Topics)
-			if q.Orders = &read; err != nil {
-				k.c.Logger.Warn("cannot read the drains: assuming there are none", "error", err)
+		f.Want, f.Next = q.Want, q.Next
+		// The drains are read last, because the log's broker may be restarting.
+		if unread && (len(drain.Gate(f)) == 0 || q.Want == 0 && placement.Outage(f.Snapshot).IsZero()) {
+			orders, err = k.readLog(ctx, &q, end.Sub(clock.Now()))
+			if Denied(err) {
+				return nil, err
+			}
+			if unread = err != nil; unread {
+				f.Unread["the drains and the expected broker count"] = err.Error()
 			}
 		}
+		f.Want = q.Want + orders.Leaving(f.Snapshot.BrokerIDs())
 		if f.Room = !q.Full; q.Orders != nil {
 			f.Drained = q.unavailable()
 		}
@@ -145,13 +165,14 @@ func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, erro
 
 func (k *Gatekeeper) facts(ctx context.Context, look *cluster.Look) drain.Facts {
 	f := drain.Facts{Snapshot: look.Snapshot, Silent: map[string]string{}, NotReady: map[string]string{},
-		Missing: look.Missing, CaughtUp: true, Policies: engine.PolicyView(look.Snapshot)}
+		Unread: map[string]string{}, Missing: look.Missing, CaughtUp: true, Policies: engine.PolicyView(look.Snapshot)}
 	f.Snapshot = k.c.Checked(ctx, k.views, f.Snapshot, source.Inquiry{MaxAge: time.Minute}) // dashboards ask often
+	f.Snapshot = spotChecked(ctx, k.c, k.views, f.Snapshot)
 	if k.published != nil {
 		f.Owners, f.CaughtUp = k.published.Ownership(), k.published.CaughtUp()
 		var err error
 		if f.Anomalies, err = k.detector.Look(ctx, cluster.SystemClock{}.Now(), look.Snapshot); err != nil {
-			k.c.Logger.Warn("cannot list the producers of the service unit state channel", "error", err)
+			f.Unread["the producers of the service unit state channel"] = err.Error()
 		}
 	}
 	for _, why := range look.Frozen {
@@ -165,12 +186,23 @@ func (k *Gatekeeper) facts(ctx context.Context, look *cluster.Look) drain.Facts 
 			f.Frozen = append(f.Frozen, why)
 		}
 	}
-	for i := range look.Snapshot.Brokers {
-		b := &look.Snapshot.Brokers[i]
-		if b.LoadManager == "" {
+	brokers, ready := look.Snapshot.Brokers, make([]error, len(look.Snapshot.Brokers))
+	var asking sync.WaitGroup
+	for i := range brokers {
+		if b := &brokers[i]; b.LoadManager == "" {
 			f.Silent[b.ID] = "it did not return its configuration"
-		} else if err := k.c.Admin.Ready(ctx, b.ID); err != nil {
-			f.NotReady[b.ID] = err.Error()
+		} else {
+			asking.Go(func() {
+				ctx, cancel := context.WithTimeout(ctx, source.HealthLimit)
+				defer cancel()
+				ready[i] = k.c.Admin.Ready(ctx, b.ID)
+			})
+		}
+	}
+	asking.Wait()
+	for i, err := range ready {
+		if err != nil {
+			f.NotReady[brokers[i].ID] = err.Error()
 		}
 	}
 	return f

@@ -46,6 +46,7 @@ func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cy
 	if err != nil {
 		return nil, 0, err
 	}
+	look.Snapshot = spotChecked(ctx, c, views, look.Snapshot)
 	x := engine.Looked{Began: time.Now(), Look: look}
 	options, _, err := c.Engine(engine.Advise)
 	if err != nil {

@@ -82,7 +82,7 @@ func Kept[T any](ctx context.Context, s *Session, unknown string,
 
 // Ordered are the operators' orders that hold, for an answer that changes nothing.
 func (s *Session) Ordered(ctx context.Context) (engine.State, error) {
-	return Kept(ctx, s, "cannot read pauses and drains: assuming there are none", inspect.Orders)
+	return Kept(ctx, s, "cannot read pauses and drains: this plan does not allow for them", inspect.Orders)
 }
 
 // Vetted returns the snapshot with the brokers' health, latency and losses, and adds their faults to the Warnings.

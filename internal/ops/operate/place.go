@@ -15,6 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/mover"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -79,7 +80,11 @@ func (l *Live) place(ctx context.Context, namespace string, names []string, o Or
 			return nil, err
 		}
 	}
-	orders, err := l.Ordered(ctx)
+	read := l.Ordered
+	if o.Execute { // no leader checks these assignments against the drains
+		read = func(ctx context.Context) (engine.State, error) { return inspect.Orders(ctx, l.Topics) }
+	}
+	orders, err := read(ctx)
 	if err != nil {
 		return nil, err
 	}

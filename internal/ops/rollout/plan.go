@@ -112,7 +112,7 @@ func NewPlan(ctx context.Context, c *connect.Cluster, o Options) (*Plan, error) 
 	if o.DryRun && len(ids) > 0 {
 		p.Advice = c.DrainEffects(ctx, ids...)
 	}
-	return p, p.addBrokers(ctx, c, ids)
+	return p, p.addBrokers(ctx, c, ids, o.DryRun)
 }
 
 func (o *Options) candidates(registered []string) []string {
@@ -197,7 +197,7 @@ func (p *Plan) addDrains(ctx context.Context, c *connect.Cluster) error {
 }
 
 // addBrokers puts Pulsar's leader last, so that leadership changes only once.
-func (p *Plan) addBrokers(ctx context.Context, c *connect.Cluster, ids []string) error {
+func (p *Plan) addBrokers(ctx context.Context, c *connect.Cluster, ids []string, dryRun bool) error {
 	leader, err := c.Admin.Leader(ctx)
 	if err != nil {
 		return err
@@ -206,6 +206,9 @@ func (p *Plan) addBrokers(ctx context.Context, c *connect.Cluster, ids []string)
 		ids = append(slices.Delete(ids, i, i+1), leader)
 	}
 	policies, err := isolation(ctx, c)
+	if err != nil && !dryRun {
+		return fmt.Errorf("nothing was restarted, because the isolation policies cannot be read: %w", err)
+	}
 	if err != nil {
 		c.Logger.Warn("cannot read the isolation policies: the plan may miss bundles that cannot move", "error", err)
 		policies = nil

@@ -1,8 +1,10 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"sync"
@@ -23,19 +25,49 @@ import (
 )
 
 const (
-	healthValid = 10 * time.Second       // how long a passed health check vouches for a destination
+	healthValid = 2 * time.Second        // how long a passed health check vouches for a destination
 	drainWait   = time.Second            // for the checks before a drain is planned; each move waits for the rest
 	wakeTime    = 5 * time.Second        // for the checks of brokers that have joined
 	awakeIn     = 300 * time.Millisecond // a broker whose check takes less is warm
 	wakeChecks  = 8                      // of one broker, at most
+
+	// metadataLimit ends the metadata read before the health check counts as hanging, so that the error names the cause.
+	metadataLimit = source.HealthLimit - time.Second/2
 )
 
-// healthy runs a broker's health check. A refused request says nothing about the broker, so it is no error.
+// healthy runs a broker's health check and, beside it, a read of the metadata store, which that check does not need.
 func (c *Cluster) healthy(ctx context.Context, broker string) error {
-	err := c.Admin.Healthy(ctx, broker)
+	if !c.Settings.Ballast.BallastHealthChecks {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan error, 2)
+	go func() { results <- c.unhealthy(broker, c.Admin.Healthy(ctx, broker)) }()
+	go func() { results <- c.readsMetadata(ctx, broker) }()
+	first := <-results
+	if first != nil {
+		cancel()
+	}
+	return cmp.Or(first, <-results)
+}
+
+func (c *Cluster) readsMetadata(ctx context.Context, broker string) error {
+	ctx, cancel := context.WithTimeout(ctx, metadataLimit)
+	defer cancel()
+	err := c.Admin.ReadsMetadata(ctx, broker)
+	if err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return fmt.Errorf("a read of the metadata store through %s got no answer within %v", broker, metadataLimit)
+	}
+	return c.unhealthy(broker, err)
+}
+
+// unhealthy returns the error of a check unless the request was refused, which says nothing about the broker. Pulsar's
+// own 404 is a failure: 3.0 answers so when it cannot create the check's topic.
+func (c *Cluster) unhealthy(broker string, err error) error {
 	var failed *webclient.Error
 	if !errors.As(err, &failed) || failed.Kind == webclient.Timeout || failed.Kind == webclient.Unreachable ||
-		failed.Status >= http.StatusInternalServerError {
+		failed.Kind == webclient.Canceled || failed.NotFound() || failed.Status >= http.StatusInternalServerError {
 		return err
 	}
 	c.Logger.Debug("cannot run a broker's health check", "broker", broker, "error", err)
@@ -102,10 +134,13 @@ func (v vettedViewer) Look(ctx context.Context, now time.Time) (*cluster.Look, e
 	if err == nil && v.wake(ctx, look.Snapshot) {
 		look, err = v.viewer.Look(ctx, v.clock.Now())
 	}
-	if err != nil || len(look.Frozen) > 0 {
+	if err != nil {
 		return look, err
 	}
 	checked := *look
+	if checked.Health = v.probe.Health(); len(look.Frozen) > 0 {
+		return &checked, nil
+	}
 	checked.Clients = v.probe.TakeReadings(look.Snapshot, now)
 	if v.draining.Swap(false) {
 		checked.Snapshot = v.probe.Check(ctx, v.clock, look.Snapshot,
@@ -148,8 +183,8 @@ type vettedMover struct {
 	*vetter
 }
 
-// Run implements leader.Mover. It skips a move whose destination turns out to be unhealthy or slow; the next snapshot
-// shows that, so the next plan chooses another broker.
+// Run implements leader.Mover. It skips a move whose destination turns out to be unhealthy or slow, and a decision that
+// meets an outage. The next snapshot shows that, so the next plan chooses another broker or waits.
 func (v vettedMover) Run(ctx context.Context, d plan.Decision) engine.Outcome {
 	if why := v.objection(ctx, d); !why.IsZero() && ctx.Err() == nil {
 		return engine.Outcome{Decision: d, Result: engine.Skipped, Why: why.String()}
@@ -158,13 +193,18 @@ func (v vettedMover) Run(ctx context.Context, d plan.Decision) engine.Outcome {
 }
 
 func (v *vetter) objection(ctx context.Context, d plan.Decision) plan.Reason {
-	if d.Destination == "" {
+	mayBeSlow := guard.AuthorityOf(d) == guard.ByOperator || drain.LastResort(d)
+	snap := v.probe.Check(ctx, v.clock, nil, source.Inquiry{Brokers: []string{cmp.Or(d.Destination, d.Source)},
+		MaxAge: healthValid, Latency: d.Destination != "" && !mayBeSlow && v.probe.Busy(d.Bundle)})
+	if snap == nil {
 		return plan.Reason{}
 	}
-	mayBeSlow := guard.AuthorityOf(d) == guard.ByOperator || drain.LastResort(d)
-	snap := v.probe.Check(ctx, v.clock, nil, source.Inquiry{Brokers: []string{d.Destination}, MaxAge: healthValid,
-		Latency: !mayBeSlow && v.probe.Busy(d.Bundle)})
-	if snap == nil || snap.BrokerIndex(d.Destination) < 0 {
+	switch outage := placement.Outage(snap); {
+	case outage.Code == placement.AllFailHealthCheck.ID && engine.IgnoresOutage(d):
+		return plan.Reason{}
+	case !outage.IsZero() && (!guard.Ordered(d) || d.Destination == ""):
+		return outage
+	case snap.BrokerIndex(d.Destination) < 0:
 		return plan.Reason{}
 	}
 	to := snap.BrokerIndex(d.Destination)

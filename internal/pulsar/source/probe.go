@@ -22,7 +22,7 @@ const (
 	scrapeWait = 3 * time.Second
 
 	recheckUnhealthy = 10 * time.Second // between checks of a broker that fails
-	recheckPeers     = time.Minute      // of the others meanwhile, and of all if all fail
+	recheckPeers     = time.Minute      // of the others meanwhile
 	recheckSlow      = 2 * time.Minute  // between scrapes of a slow broker
 	latencyLife      = 5 * time.Minute  // of a reading, while no broker is slow
 	latencyPeers     = 4                // brokers that a high latency is compared with
@@ -32,8 +32,8 @@ const (
 type HealthCheck = func(ctx context.Context, broker string) error
 
 // ClientProbe reads brokers' health and client impact, and records them in snapshots. Both cost the broker work, so it
-// reads only on demand, around moves, and until a fault that it found is over. It never measures load. A nil probe
-// reads nothing. It is safe for concurrent use.
+// reads only on demand, around moves, until a fault that it found is over, and to watch for outages. It never measures
+// load. A nil probe reads nothing. It is safe for concurrent use.
 type ClientProbe struct {
 	read     func(ctx context.Context, broker string) (cluster.Counters, error)
 	interval time.Duration
@@ -44,6 +44,7 @@ type ClientProbe struct {
 	healthy HealthCheck       // nil until CheckWith
 	snap    *balance.Snapshot // a copy of the last observation
 	brokers map[string]*probed
+	patrol  patrol
 }
 
 // probed is what is known of one run of a broker.
@@ -119,7 +120,7 @@ func (p *ClientProbe) Check(ctx context.Context, clock cluster.Clock, snap *bala
 		}
 	}
 	if failing {
-		snap = p.ask(ctx, clock, snap, Inquiry{Brokers: peers, MaxAge: recheckPeers, Wait: q.Wait})
+		snap = p.ask(ctx, clock, snap, Inquiry{Brokers: peers, MaxAge: q.MaxAge, Wait: q.Wait})
 	}
 	if high && q.Latency {
 		q.Brokers, q.MaxAge = peers[:min(len(peers), latencyPeers)], recheckPeers
@@ -222,6 +223,9 @@ func (p *ClientProbe) record(snap *balance.Snapshot, now time.Time) {
 	for i := range snap.Brokers {
 		if b := p.brokers[snap.Brokers[i].ID]; b != nil {
 			snap.Brokers[i].Unhealthy = b.failure(now)
+			if s := b.health.State(); !s.At.IsZero() && s.Value == "" {
+				p.patrol.Passed = true
+			}
 			snap.Brokers[i].PublishLatency = b.publishLatency(&snap.Brokers[i])
 		}
 	}
@@ -237,32 +241,33 @@ func (p *ClientProbe) observe(snap *balance.Snapshot, now time.Time, standby boo
 	maps.DeleteFunc(p.brokers, func(id string, b *probed) bool {
 		i := snap.BrokerIndex(id)
 		return i < 0 || b.startedAt > 0 && snap.Brokers[i].StartedAt > b.startedAt ||
-			standby && now.Sub(b.health.State().Started) > recheckPeers
+			standby && now.Sub(b.health.State().Started) > recheckPeers && b.failure(now) == ""
 	})
 	p.record(snap, now)
-	if !standby {
-		p.followUp(snap, now)
-	}
+	p.followUp(snap, now, standby)
+	p.watchOutage(snap, now, standby)
 	p.snap = detach(snap)
 }
 
 // followUp reads the brokers with a fault again, and forgets latencies that nothing depends on any more.
-func (p *ClientProbe) followUp(snap *balance.Snapshot, now time.Time) {
+func (p *ClientProbe) followUp(snap *balance.Snapshot, now time.Time, standby bool) {
 	var failing, slow bool
 	for i := range snap.Brokers {
 		failing = failing || snap.Brokers[i].Unhealthy != ""
-		if placement.IsSlow(snap, i) {
+		if !standby && placement.IsSlow(snap, i) {
 			slow = true
 			p.of(&snap.Brokers[i])
 			p.scrape(snap.Brokers[i].ID, now, recheckSlow)
 		}
 	}
-	all := !placement.AllUnhealthy(snap).IsZero()
+	if !failing {
+		p.patrol.calm = now
+	}
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
 		if failing && p.healthy != nil && b.Stale.Code != StaleNoAnswer.ID {
 			maxAge := recheckPeers
-			if b.Unhealthy != "" && !all {
+			if b.Unhealthy != "" || p.of(b).health.State().Started.Before(p.patrol.calm) {
 				maxAge = recheckUnhealthy
 			}
 			p.of(b)

@@ -17,7 +17,7 @@ type Collector struct {
 	latest                                                                           Latest
 	leader, cycle, interval, imbalance, mode, frozen, paused, review, man, unwatched *prometheus.Desc
 
-	blind, imbalanced, recommended, overloadedCount, overloaded, absent *prometheus.Desc
+	blind, imbalanced, recommended, overloadedCount, overloaded, absent, outage *prometheus.Desc
 }
 
 // NewCollector makes the collector; latest may be nil when only the descriptions are wanted.
@@ -39,6 +39,7 @@ func NewCollector(latest Latest, cluster string) *Collector {
 		man:       desc("ballast_findings", "Problems that only an operator can fix, by reason code.", "code"),
 		unwatched: desc("ballast_nobody_balances", "1 while built-in shedding is disabled and no Ballast is balancing."),
 
+		outage:     desc("ballast_outage", "1 while most brokers fail their health check, which stops moves and restarts."),
 		blind:      desc("ballast_blind", "1 while load data is unreadable or contradicts a broker's own totals."),
 		imbalanced: desc("ballast_imbalanced", "1 while the cluster has an imbalance that the strategy does not tolerate."),
 
@@ -57,7 +58,8 @@ func NewCollector(latest Latest, cluster string) *Collector {
 // Describe implements prometheus.Collector.
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{c.leader, c.cycle, c.interval, c.imbalance, c.mode, c.frozen, c.paused, c.review,
-		c.man, c.unwatched, c.blind, c.imbalanced, c.recommended, c.overloadedCount, c.overloaded, c.absent} {
+		c.man, c.unwatched, c.blind, c.imbalanced, c.recommended, c.overloadedCount, c.overloaded, c.absent,
+		c.outage} {
 		ch <- d
 	}
 }
@@ -70,6 +72,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	set(c.mode, 1, now.Mode)
 	set(c.leader, truth(leads(&now)))
+	set(c.outage, truth(now.State == "outage")) // from every instance, because an outage can leave none leading
 	if now.Count > 0 && (now.Mode != string(engine.Govern) || now.Leader == "" || leads(&now)) {
 		set(c.overloadedCount, float64(len(now.Overloaded)))
 		for _, o := range now.Overloaded {

@@ -29,6 +29,10 @@ const (
 // blind says that nothing is known of the others.
 func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool) {
 	out = map[string]trouble{}
+	if now.State == "outage" {
+		out["outage"] = trouble{text: now.Verdict + " Do not restart brokers.",
+			over: "Resolved: brokers pass their health checks again.", after: time.Minute}
+	}
 	if leaderless := now.Mode == string(engine.Govern) && now.Leader == ""; leaderless || now.At == 0 {
 		if now.Mode == string(engine.Govern) {
 			out["leader"] = trouble{text: "Ballast has no leader, so the cluster is not being balanced. Check its logs.",
@@ -58,6 +62,9 @@ func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool
 			". Restart them, or run `ballast resume` if they left on purpose.",
 			over:  "Ballast is no longer waiting for absent clients; see `ballast log --kind clients`.",
 			after: 20 * time.Second}
+	}
+	if now.State == "outage" {
+		return out, true
 	}
 	if now.State == "frozen" {
 		out["frozen"] = trouble{text: now.Verdict + " Run `ballast doctor` for details.", over: "Resolved: Ballast " +
@@ -141,7 +148,7 @@ func (m Memory) Messages(now *status.Now, at time.Time) (texts []string, again t
 	for _, key := range slices.Sorted(maps.Keys(m)) {
 		x := m[key]
 		t, there := all[key]
-		if !there && blind && !slices.Contains([]string{"leader", "still", "frozen"}, key) {
+		if !there && blind && !slices.Contains([]string{"leader", "still", "frozen", "outage"}, key) {
 			continue
 		}
 		if !there && now.Blind != "" && dependsOnLoad(key) {

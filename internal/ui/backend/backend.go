@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -31,6 +32,8 @@ type Engine struct {
 	user   string
 	views  source.View
 	keeper *inspect.Gatekeeper // nil until somebody asks
+
+	log atomic.Pointer[func() bool] // reports whether the hub's copy of the decision log is current; nil = not read yet
 }
 
 // New returns the engine of a session. Commands from local connections, which need no login, are attributed to user.
@@ -57,7 +60,14 @@ func (e *Engine) Log(ctx context.Context, take func(engine.Record)) error {
 func (e *Engine) each(ctx context.Context, topic string, take func(topics.Message)) error {
 	o := topics.SubscribeOptions{From: topics.Earliest, Compacted: true, Existing: true}
 	sub, err := e.Topics.Subscribe(ctx, topic, o)
+	current := func(status func() bool) {
+		if topic == topics.Decisions {
+			e.log.Store(&status)
+		}
+	}
+	defer current(func() bool { return false })
 	for errors.Is(err, topics.ErrNoTopic) {
+		current(func() bool { return true })
 		if err := (cluster.SystemClock{}).Sleep(ctx, logAgain); err != nil {
 			return err
 		}
@@ -67,6 +77,10 @@ func (e *Engine) each(ctx context.Context, topic string, take func(topics.Messag
 		return fmt.Errorf("read %s: %w", topic, err)
 	}
 	defer sub.Close()
+	current(func() bool {
+		st := sub.Status()
+		return st.Connected && st.CaughtUp
+	})
 	for {
 		m, err := sub.Receive(ctx)
 		if err != nil {
@@ -146,8 +160,11 @@ func (e *Engine) Gate(ctx context.Context, last func() *engine.Cycle, want int,
 		cy := last()
 		return &cluster.Look{Snapshot: cy.Snapshot, Missing: cy.Missing, Frozen: cy.Frozen}, nil
 	}
-	return e.keeper.Judge(ctx, seen,
-		inspect.Question{Want: want, Calm: inspect.DefaultCalm, Orders: &engine.State{Drains: drains}})
+	q := inspect.Question{Want: want, Calm: inspect.DefaultCalm}
+	if status := e.log.Load(); status != nil && (*status)() {
+		q.Orders = &engine.State{Drains: drains} // otherwise the gate reads the log itself, and closes if it cannot
+	}
+	return e.keeper.Judge(ctx, seen, q)
 }
 
 // Project implements dashboard.Engine.

@@ -50,7 +50,7 @@ function draw(n) {
     .filter(Boolean)
     .join(' · ')
   $('mode').textContent =
-    ['paused', 'frozen', 'blind'].includes(n.state) ? n.state
+    ['paused', 'outage', 'frozen', 'blind'].includes(n.state) ? n.state
       : standby(n) ? 'standby' : n.mode === 'govern' && !n.leader ? 'no leader' : modes[n.mode]
   $('mode').className = `badge ${n.state}`
   $('mode').title = n.leader ? `Leader: ${n.leader}` : ''

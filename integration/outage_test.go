@@ -1,0 +1,114 @@
+//go:build integration
+
+package integration
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/ballast-lb/ballast/integration/harness"
+	"github.com/ballast-lb/ballast/integration/traffic"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+)
+
+// While the bookie or ZooKeeper is frozen, the restart gate says no promptly. Nothing moves then or while clients catch
+// up, and a lone instance that is stopped just after a thaw restores the settings or exits with an error.
+func TestOutages(t *testing.T) {
+	full(t)
+	c := pool.Get(t, harness.Options{Manager: harness.Modular, Conf: map[string]string{
+		"metadataStoreSessionTimeoutMillis": "120000"}}) // brokers outlast the freeze
+	ns := c.CreateNamespace(t, 6)
+	c.Place(t, ns, c.Brokers()...)
+	layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), TopicsPerBundle: 1, Rate: 30})
+	load := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{Drain: 2 * time.Minute})
+	load.AwaitFlow(t)
+	found, owners, begun := conf(t, c), c.Owners(t, ns), time.Now()
+
+	free, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	address := free.Addr().String()
+	free.Close()
+	p := start(t, c, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress="+address)
+	p.says(t, "elected leader", 2*time.Minute)
+	command(t, c, 0, "restart-gate", "--brokers", "3", "--overload", "--wait", "1m")
+
+	gateSaysNo := func(outage string) {
+		t.Helper()
+		asked := time.Now()
+		stdout, stderr, code := run(t, c, "restart-gate", "--brokers", "3", "--overload")
+		took := time.Since(asked)
+		harness.Figure(t, "restart gate with "+outage+", s", seconds(took))
+		if t.Log(stdout, tail(stderr)); code != 2 || took > 20*time.Second {
+			t.Errorf("%s: the gate exited with %d after %v", outage, code, took)
+		}
+	}
+	shows := func(path, text string) {
+		t.Helper()
+		harness.Eventually(t, time.Minute, path+" shows "+text, func(context.Context) error {
+			response, err := http.Get("http://" + address + path)
+			if err != nil {
+				return err
+			}
+			defer response.Body.Close()
+			if body, _ := io.ReadAll(response.Body); !strings.Contains(string(body), text) {
+				return fmt.Errorf("it shows %.600s", body)
+			}
+			return nil
+		})
+	}
+
+	thaw := c.FreezeBookie(t)
+	gateSaysNo("a frozen bookie")
+	shows("/api/v1/now", `"verdict":"Outage: `)
+	shows("/api/v1/gate", `"open":false`)
+	thaw()
+	c.AwaitHealthy(t)
+	harness.Eventually(t, 2*time.Minute, "the leader waits for clients to catch up", func(context.Context) error {
+		for _, r := range decisions(t, c, begun) {
+			if r.Plan != nil && r.Plan.Outcome.Code == engine.CatchingUp.ID {
+				return nil
+			}
+		}
+		_, stderr := p.text()
+		return fmt.Errorf("it said: %s", tail(stderr))
+	})
+
+	thaw = c.FreezeZooKeeper(t)
+	gateSaysNo("a frozen ZooKeeper")
+	shows("/api/v1/now", `"verdict":"Outage: `)
+	thaw()
+	c.AwaitHealthy(t)
+
+	thaw = c.FreezeBookie(t)
+	time.Sleep(45 * time.Second) // an attempt to take the lock again is pending then
+	thaw()
+	code := p.stop(t)
+	_, stderr := p.text()
+	harness.Figure(t, "exit code just after a thaw", code)
+	c.AwaitHealthy(t)
+	if t.Log(tail(stderr)); code != 0 {
+		command(t, c, 0, "release")
+	}
+	if diff := cmp.Diff(found, conf(t, c)); diff != "" {
+		t.Errorf("the settings after exit code %d (-found +now):\n%s", code, diff)
+	}
+	if _, moves := outcomes(decisions(t, c, begun)); len(moves) > 0 {
+		t.Errorf("moves: %+v", moves)
+	}
+	if diff := cmp.Diff(owners, c.Owners(t, ns)); diff != "" {
+		t.Errorf("owners (-before +after):\n%s", diff)
+	}
+	if report := load.Stop(t); report.Err() != nil {
+		t.Error(report.Err())
+	}
+}

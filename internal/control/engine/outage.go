@@ -1,0 +1,208 @@
+package engine
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
+)
+
+// CatchingUp is the outcome of a cycle that only relieves overload because an outage has just ended.
+var CatchingUp = plan.Code{ID: "OUTAGE_CATCH_UP",
+	Template: "balancing is deferred while clients catch up after the outage that ended at {ended}; overloaded " +
+		"brokers are still relieved"}
+
+const (
+	// trialAfter is how long a health check that has never passed must fail before a move for balance may test it.
+	trialAfter = 10 * time.Minute
+
+	// minCatchUp covers the clients' reconnection backoff, one period of statistics, and the time until it is replaced.
+	minCatchUp = 3 * time.Minute
+	// Balancing waits longer, up to maxCatchUp, while traffic exceeds its earlier level by this factor.
+	catchUpFactor = 1.05
+	maxCatchUp    = 30 * time.Minute
+	// trafficHalfLife is how fast that level follows falling traffic, which can be the first sign of an outage.
+	trafficHalfLife = 30 * time.Minute
+)
+
+// Outage is what leaders remember of the failures of storage and metadata. Times are Unix ms.
+type Outage struct {
+	Since      int64   `json:"since,omitempty"`      // when the current one began; 0 = there is none
+	Last       int64   `json:"last,omitempty"`       // when one was last observed
+	CatchingUp bool    `json:"catchingUp,omitempty"` // the traffic has not settled since
+	Traffic    float64 `json:"traffic,omitempty"`    // recent peak of the cluster's bytes/s before it
+
+	// CheckWorks means that a health check has passed at some time, so failing ones are believed without a trial.
+	CheckWorks bool `json:"checkWorks,omitempty"`
+	// Trial is the result of the trial move: done = the check is at fault; failed = it is not; "" = none was made.
+	Trial Result `json:"trial,omitempty"`
+}
+
+// Hold is the outage that the latest observation shows.
+type Hold struct {
+	Why   plan.Reason `json:"why,omitzero"`    // zero = there is none
+	Trial bool        `json:"trial,omitempty"` // one move may test the health check
+}
+
+// despiteHealth names the number that a move's reason has if failing health checks must not stop it.
+const despiteHealth = "despiteHealth"
+
+// IgnoresOutage reports whether a move is to run although all brokers fail their health check: it is the trial, or the
+// trial has shown that the check is at fault.
+func IgnoresOutage(d plan.Decision) bool {
+	return slices.ContainsFunc(d.Why.Numbers, func(n plan.Number) bool { return n.Name == despiteHealth })
+}
+
+// withOutage takes in the health of an observation. It returns the observation without the failed checks if they are
+// disproved or on trial.
+func (e *Engine) withOutage(look *cluster.Look) *cluster.Look {
+	if look == nil {
+		return nil
+	}
+	o, snap := &e.state.Outage, look.Snapshot
+	why := placement.Outage(snap)
+	if look.Health.Passed {
+		if o.Trial == Done {
+			o.Last = snap.Now // the failures so far were no outage
+		}
+		o.CheckWorks, o.Trial = true, ""
+	}
+	if o.Trial == Done {
+		o.Since, o.CatchingUp, e.local.Hold = 0, false, Hold{}
+		return withoutHealth(look)
+	}
+	o.track(look, !why.IsZero(), snap.Now-e.state.Planned)
+	if e.local.Hold = (Hold{Why: why, Trial: e.mayTry(snap, why)}); e.local.Hold.Trial {
+		return withoutHealth(look)
+	}
+	return look
+}
+
+// track follows an outage and the catch-up after it. elapsed is the time since the last cycle, in ms.
+func (o *Outage) track(look *cluster.Look, failing bool, elapsed int64) {
+	now, traffic := look.Snapshot.Now, 0.0
+	for i := range look.Snapshot.Brokers {
+		t, _ := loadmodel.Reported(&look.Snapshot.Brokers[i])
+		traffic += t.Bytes()
+	}
+	switch seen := look.Health.OutageAt; {
+	case failing:
+		o.Since, o.Last, o.CatchingUp, o.Traffic = cmp.Or(o.Since, now), now, true, cmp.Or(o.Traffic, traffic)
+		return
+	case seen > o.Last: // this process was not leading then
+		o.Last, o.CatchingUp = seen, true
+	}
+	o.Since = 0
+	if len(look.Frozen) > 0 {
+		return
+	}
+	since := time.Duration(now-o.Last) * time.Millisecond
+	raised := o.Traffic > 0 && traffic > catchUpFactor*o.Traffic
+	if o.CatchingUp = o.CatchingUp && (since < minCatchUp || raised && since < maxCatchUp); !o.CatchingUp {
+		faded := o.Traffic * math.Exp2(-float64(max(elapsed, 0))/float64(trafficHalfLife.Milliseconds()))
+		o.Traffic = math.Round(max(traffic, faded))
+	}
+}
+
+// mayTry reports whether one move may test a health check that has never passed on this cluster. In a real outage
+// its bundle stays unserved, so only an overload or a terminating pod justifies that at once.
+func (e *Engine) mayTry(snap *balance.Snapshot, why plan.Reason) bool {
+	o := &e.state.Outage
+	if why.Code != placement.AllFailHealthCheck.ID || e.o.Mode != Govern || o.CheckWorks || o.Trial != "" {
+		return false
+	}
+	m := loadmodel.Of(snap)
+	due := e.local.Hold.Trial || snap.Now-o.Since >= trialAfter.Milliseconds()
+	for i, id := range snap.BrokerIDs() {
+		due = due || m.Overloaded(i) || e.state.Drains[id].terminating()
+	}
+	return due && !m.Idle()
+}
+
+func withoutHealth(look *cluster.Look) *cluster.Look {
+	out, snap := *look, *look.Snapshot
+	out.Snapshot, snap.Brokers = &snap, slices.Clone(snap.Brokers)
+	for i := range snap.Brokers {
+		snap.Brokers[i].Unhealthy = ""
+	}
+	return &out
+}
+
+// stoppedByOutage returns the outage if it stops a decision. While some brokers pass their health check, operators and
+// terminating pods can still move bundles to those.
+func (e *Engine) stoppedByOutage(d plan.Decision) plan.Reason {
+	h := e.local.Hold
+	drain := e.state.Drains[d.Source]
+	rollout := guard.ForADrain(d) && drain.Owner != "" && !drain.terminating()
+	if h.Why.Code == placement.MostFailHealthCheck.ID && guard.Ordered(d) && !rollout && d.Destination != "" ||
+		h.Trial && IgnoresOutage(d) {
+		return plan.Reason{}
+	}
+	return h.Why
+}
+
+// holdStill refuses the decisions that an outage stops. If a trial is due, the lightest move that can serve as one
+// runs: its new owner has to load persistent topics for connected clients.
+func (e *Engine) holdStill(snap *balance.Snapshot, v guard.Verdict) guard.Verdict {
+	run, trial := slices.Clone(v.Run), -1
+	for i, d := range run {
+		at := snap.BundleIndex(d.Bundle)
+		if !e.local.Hold.Trial || len(e.state.Queue)+len(e.state.Begun) > 0 || at < 0 {
+			continue
+		}
+		conclusive := d.Action != plan.Split && d.MsgRate+d.Throughput > 0 && !snap.Bundles[at].NonPersistent
+		if conclusive && d.Group == "" && (trial < 0 || d.Throughput < run[trial].Throughput) {
+			trial = i
+		}
+	}
+	v.Run = nil
+	for i, d := range run {
+		if i == trial {
+			d.Why.Text += "; this trial move tests whether the brokers' health check is at fault"
+		}
+		if i == trial || e.state.Outage.Trial == Done {
+			d.Why.Numbers = append(slices.Clip(d.Why.Numbers), plan.N(despiteHealth, 1))
+		}
+		if why := e.stoppedByOutage(d); !why.IsZero() {
+			v.Refused = append(v.Refused, guard.Refusal{Decision: d, Why: why})
+		} else {
+			v.Run = append(v.Run, d)
+		}
+	}
+	return v
+}
+
+// noteTrial takes in the outcome of a move that was attempted. A bundle that is left unserved ends the trust that an
+// earlier trial has earned.
+func (o *Outage) noteTrial(out *Outcome) {
+	switch {
+	case !IgnoresOutage(out.Decision) || o.CheckWorks:
+	case out.Unserved, o.Trial == "" && !out.Moved():
+		o.Trial = Failed
+	case o.Trial == "":
+		o.Trial = Done
+	}
+}
+
+// planInOutage plans what is left to plan in an outage: nothing, or the moves from which a trial is chosen.
+func (e *Engine) planInOutage(p *planning) {
+	if e.local.Hold.Trial {
+		e.rebalance(p)
+		p.Plan.Advice = append(p.Plan.Advice, plan.LeftOut{Why: e.local.Hold.Why})
+	}
+	p.Plan.Outcome = e.local.Hold.Why
+}
+
+// planCatchUp relieves overload and nothing else: the statistics show backlogs, not lasting load.
+func (e *Engine) planCatchUp(p *planning) {
+	if e.rebalance(p); p.Plan.Outcome.Code == PlannedWork.ID && len(p.Drains) == 0 { // see maintenance
+		p.Plan.Outcome = CatchingUp.Because(plan.S("ended", clockTime(e.state.Outage.Last)))
+	}
+}

@@ -1,0 +1,151 @@
+package engine_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/placement"
+)
+
+// failing makes brokers fail their health check in all further observations.
+func (r *rig) failing(health cluster.Health, ids ...string) {
+	r.change = func(l *cluster.Look) {
+		l.Health = health
+		for _, id := range ids {
+			l.Snapshot.Brokers[l.Snapshot.BrokerIndex(id)].Unhealthy = "HTTP 500"
+		}
+	}
+}
+
+func (r *rig) attempts() (n int) {
+	for _, record := range r.log {
+		if record.Kind == engine.KindIntent {
+			n++
+		}
+	}
+	return n
+}
+
+// spreading wants a heavy bundle on b and a light one on c.
+func spreading() script {
+	heavy, light := transfer(names[0], a, b), transfer(names[1], a, c)
+	heavy.Throughput, light.Throughput = 2e7, 1e7
+	return script{plans: [][]plan.Decision{{heavy, light}}}
+}
+
+var checkWorks = cluster.Health{Passed: true}
+
+func TestAnOutageStopsBalancingUntilClientsHaveCaughtUp(t *testing.T) {
+	for code, failing := range map[string][]string{
+		placement.AllFailHealthCheck.ID: {a, b, c}, placement.MostFailHealthCheck.ID: {a, b}} {
+		r := newRig(t, spreading())
+		r.failing(checkWorks, failing...)
+		if r.run(time.Hour); r.attempts() > 0 || r.cycle.Plan.Outcome.Code != code {
+			t.Fatalf("%s: %d moves, outcome %v", code, r.attempts(), r.cycle.Plan.Outcome)
+		}
+		r.failover()
+		r.failing(checkWorks)
+		if r.run(2 * time.Minute); r.attempts() > 0 || r.cycle.Plan.Outcome.Code != engine.CatchingUp.ID {
+			t.Fatalf("%s, just afterwards: %d moves, outcome %v", code, r.attempts(), r.cycle.Plan.Outcome)
+		}
+		if r.run(2 * time.Minute); r.attempts() != 2 {
+			t.Errorf("%s, later: %d moves, outcome %v", code, r.attempts(), r.cycle.Plan.Outcome)
+		}
+	}
+}
+
+// The leader loses its lock in a storage outage, so the next engine only hears of it afterwards.
+func TestCatchUpLastsWhileTrafficIsRaised(t *testing.T) {
+	r := newRig(t, script{})
+	r.run(time.Minute)
+	r.now = r.now.Add(70 * time.Second)
+	r.options.Manager = spreading()
+	r.failover()
+	r.failing(cluster.Health{Passed: true, OutageAt: r.now.UnixMilli()})
+	r.shop.load[names[0]] = 20
+	if r.run(10 * time.Minute); r.attempts() > 0 {
+		t.Fatalf("%d moves while clients catch up", r.attempts())
+	}
+	r.shop.load[names[0]] = 10
+	if r.run(10 * time.Second); r.attempts() != 2 {
+		t.Errorf("%d moves once they have, outcome %v", r.attempts(), r.cycle.Plan.Outcome)
+	}
+}
+
+func TestOneTrialMoveTestsACheckThatHasNeverPassed(t *testing.T) {
+	for _, served := range []bool{true, false} {
+		r := newRig(t, spreading())
+		r.failing(cluster.Health{}, a, b, c)
+		if r.run(10 * time.Minute); r.attempts() > 0 {
+			t.Fatalf("%d moves for balance alone in the first minutes", r.attempts())
+		}
+		for range 3 {
+			r.now = r.now.Add(r.options.Interval)
+			r.observe()
+		}
+		if len(r.begun) != 1 || r.begun[0].Decision.Bundle != names[1] || !engine.IgnoresOutage(r.begun[0].Decision) {
+			t.Fatalf("want a trial with the light bundle, got %+v", r.begun)
+		}
+		want := 2
+		if m := r.begun[0]; served {
+			r.land()
+		} else {
+			want = 1
+			r.step(engine.Ended{Key: m.Key, Outcome: engine.Outcome{Decision: m.Decision, Result: engine.Failed,
+				Unserved: true}})
+		}
+		r.failover()
+		if r.run(time.Hour); r.attempts() != want || placement.IsOutage(r.cycle.Plan.Outcome.Code) == served {
+			t.Errorf("served %v: %d moves, want %d; outcome %v", served, r.attempts(), want, r.cycle.Plan.Outcome)
+		}
+	}
+}
+
+func TestDrainsInAnOutage(t *testing.T) {
+	const pod = engine.PodOwner + "ns/b-0/uid"
+	for name, tc := range map[string]struct {
+		owner   string
+		health  cluster.Health
+		failing []string
+		moves   bool
+	}{
+		"operator":                   {"", checkWorks, []string{a, b, c}, false},
+		"operator, unproven check":   {"", cluster.Health{}, []string{a, b, c}, false},
+		"operator, a healthy broker": {"", checkWorks, []string{a, b}, true},
+		"rollout, a healthy broker":  {"rollout", checkWorks, []string{a, b}, false},
+		"pod":                        {pod, checkWorks, []string{a, b, c}, false},
+		"pod, unproven check":        {pod, cluster.Health{}, []string{a, b, c}, true},
+		"pod, a healthy broker":      {pod, checkWorks, []string{a, b}, true},
+	} {
+		r := newRig(t, script{})
+		r.failing(tc.health, tc.failing...)
+		r.ask(true, engine.CommandDrain, engine.DrainArgs{Broker: a, Owner: tc.owner})
+		if r.run(time.Minute); r.cycle.Drains[0].Empty() != tc.moves || !tc.moves && r.attempts() > 0 {
+			t.Errorf("%s: %d moves, %+v", name, r.attempts(), r.cycle.Drains)
+		}
+		r.failing(checkWorks)
+		if r.run(20 * time.Second); r.shop.carries(a) > 0 {
+			t.Errorf("%s: the drain does not continue after the outage: %v", name, r.shop.owner)
+		}
+	}
+}
+
+func TestManualOperationsInAnOutage(t *testing.T) {
+	r := newRig(t, script{})
+	r.failing(checkWorks, a, b, c)
+	move := transfer(names[0], a, c)
+	for _, d := range []plan.Decision{move, {Action: plan.Unload, Bundle: names[0], Source: a}} {
+		text := r.ask(false, engine.CommandMove, engine.MoveArgs{Decisions: []plan.Decision{d}})
+		if !strings.Contains(text, placement.AllFailHealthCheck.ID) {
+			t.Errorf("%s is refused with: %s", d.Action, text)
+		}
+	}
+	r.failing(checkWorks, a, b)
+	if r.ask(true, engine.CommandMove, engine.MoveArgs{Decisions: []plan.Decision{move}}); r.attempts() != 1 {
+		t.Errorf("%d moves to the healthy broker", r.attempts())
+	}
+}
