@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/loadgen"
 )
@@ -34,6 +35,7 @@ func (r *Run) Sent() []int64 {
 type Owners struct {
 	mu     sync.Mutex
 	owners map[string]netip.Addr
+	since  map[string]time.Time
 	moves  int
 }
 
@@ -47,6 +49,13 @@ func (o *Owners) Of(topic string) netip.Addr {
 	return o.owners[topic]
 }
 
+// Since returns when the topic's producer last connected.
+func (o *Owners) Since(topic string) time.Time {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return o.since[topic]
+}
+
 // Moves counts how often a topic has changed its broker.
 func (o *Owners) Moves() int {
 	o.mu.Lock()
@@ -58,12 +67,12 @@ func (o *Owners) connected(topic string, broker netip.Addr) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.owners == nil {
-		o.owners = map[string]netip.Addr{}
+		o.owners, o.since = map[string]netip.Addr{}, map[string]time.Time{}
 	}
 	if was, ok := o.owners[topic]; ok && was != broker {
 		o.moves++
 	}
-	o.owners[topic] = broker
+	o.owners[topic], o.since[topic] = broker, time.Now()
 }
 
 type ownerLog struct {

@@ -31,6 +31,7 @@ type Options struct {
 
 // Run is a load that is on.
 type Run struct {
+	url       string
 	options   Options
 	generator *loadgen.Generator
 	flows     []*flow
@@ -51,7 +52,7 @@ type flow struct {
 func Start(t testing.TB, url string, layout Layout, options Options) *Run {
 	t.Helper()
 	options.Size, options.Drain = cmp.Or(options.Size, 512), cmp.Or(options.Drain, time.Minute)
-	r := &Run{options: options}
+	r := &Run{url: url, options: options}
 	var streams []*loadgen.Stream
 	for i, topic := range layout {
 		f := &flow{topic: topic}
@@ -183,6 +184,17 @@ func (r *Run) TakeStalls() map[string]time.Duration {
 	return stalls
 }
 
+// ForgetDowntime makes Downtime count from now on.
+func (r *Run) ForgetDowntime() {
+	for _, f := range r.flows {
+		f.mu.Lock()
+		for _, y := range f.tallies {
+			y.downtime = 0
+		}
+		f.mu.Unlock()
+	}
+}
+
 // SetLoad makes all topics send at a multiple of the layout's rates from now on; 0 stops them.
 func (r *Run) SetLoad(factor float64) {
 	for _, f := range r.flows {
@@ -202,9 +214,17 @@ func (r *Run) Report() Report {
 }
 
 // Stop ends the load, waits until everything that was acknowledged has arrived or the drain time is over, and reports.
+// It reads the backlogs of the subscriptions that still miss messages, to tell lost messages from undelivered ones.
 func (r *Run) Stop(t testing.TB) Report {
 	t.Helper()
-	duration := time.Since(r.begun)
+	stopped := time.Now()
+	for _, f := range r.flows {
+		f.mu.Lock()
+		for _, y := range f.tallies {
+			y.end = stopped
+		}
+		f.mu.Unlock()
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), r.options.Drain)
 	defer cancel()
 	for i, err := range r.generator.Flush(ctx) {
@@ -217,9 +237,18 @@ func (r *Run) Stop(t testing.TB) Report {
 	for ctx.Err() == nil && !r.complete() {
 		time.Sleep(20 * time.Millisecond)
 	}
-	report := r.Report()
-	report.Duration = duration
+	report := Report{Duration: stopped.Sub(r.begun)}
+	missing := make([][][]int64, len(r.flows)) // by topic and subscription
+	for i, f := range r.flows {
+		f.mu.Lock()
+		report.Topics = append(report.Topics, reportAll(f.tallies))
+		for _, y := range f.tallies {
+			missing[i] = append(missing[i], y.missing())
+		}
+		f.mu.Unlock()
+	}
 	r.generator.Close()
+	r.audit(t.Context(), &report, missing)
 	return report
 }
 

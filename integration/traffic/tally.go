@@ -1,6 +1,7 @@
 package traffic
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -26,6 +27,30 @@ type tally struct {
 	gap       time.Duration
 	gapAt     time.Time // when the longest gap ended
 	slowest   time.Duration
+	downtime  time.Duration // the sum of the stalls that have ended
+	end       time.Time     // when the producer stopped; zero before that
+}
+
+// minDowntime is the shortest stall that counts as downtime. Shorter ones are a busy host's jitter.
+const minDowntime = time.Second
+
+// stall is a gap between two messages less the interval that the topic's rate makes natural.
+func (y *tally) stall(gap time.Duration) time.Duration {
+	if y.topic.Rate <= 0 {
+		return 0
+	}
+	return max(0, gap-time.Duration(min(float64(time.Second)/y.topic.Rate, math.MaxInt64/2)))
+}
+
+// down is the downtime from the last message until a time, or until the producer stopped.
+func (y *tally) down(until time.Time) time.Duration {
+	if !y.end.IsZero() && y.end.Before(until) {
+		until = y.end
+	}
+	if stall := y.stall(until.Sub(y.last)); stall >= minDowntime {
+		return stall
+	}
+	return 0
 }
 
 func newTally(t Topic, begin time.Time) *tally { return &tally{topic: t, highest: -1, last: begin} }
@@ -62,6 +87,7 @@ func (y *tally) receive(seq int64, at time.Time) {
 	if at.Sub(y.last) > y.gap {
 		y.gap, y.gapAt = at.Sub(y.last), at
 	}
+	y.downtime += y.down(at)
 	y.last = at
 	if marked(y.seen, seq) {
 		y.doubled++
@@ -94,10 +120,9 @@ func (y *tally) report() TopicReport {
 	r := TopicReport{Topic: y.topic, Sent: y.sent, Failed: y.failed, FirstFailure: y.firstFail, Received: y.received,
 		Duplicates: y.doubled,
 		OutOfOrder: y.disorder, Misplaced: slices.Clone(y.misplaced), Missing: y.missing(), LongestGap: y.gap,
-		GapEnd: y.gapAt, SlowestAck: y.slowest}
-	if y.topic.Rate > 0 {
-		interval := time.Duration(min(float64(time.Second)/y.topic.Rate, math.MaxInt64/2))
-		r.Stall = max(0, y.gap-interval)
+		GapEnd: y.gapAt, SlowestAck: y.slowest, Stall: y.stall(y.gap), Downtime: y.downtime}
+	if !y.end.IsZero() {
+		r.Downtime += y.down(y.end)
 	}
 	return r
 }
@@ -112,6 +137,7 @@ func reportAll(tallies []*tally) TopicReport {
 		r.OutOfOrder += other.OutOfOrder
 		r.Misplaced = append(r.Misplaced, other.Misplaced...)
 		r.Missing = append(r.Missing, other.Missing...)
+		r.Downtime = max(r.Downtime, other.Downtime)
 		if other.LongestGap > r.LongestGap {
 			r.LongestGap, r.GapEnd, r.Stall = other.LongestGap, other.GapEnd, other.Stall
 		}
@@ -134,7 +160,17 @@ type TopicReport struct {
 	GapEnd       time.Time
 	Stall        time.Duration // the longest gap less the interval that the topic's rate makes natural
 	SlowestAck   time.Duration // the longest wait of a producer: what of a stall is not the consumer's side
+	Downtime     time.Duration // the sum of the stalls of a second or more, including one that lasts until Stop
+
+	// Stop sets these.
+	Undelivered  int   // how many of Missing the subscription still holds
+	Unchecked    int   // how many of Missing may be either lost or undelivered
+	AuditFailure error // why they could not be checked
 }
+
+// Lost counts the acknowledged messages that neither arrived nor remain in the backlog. Before Stop, it includes those
+// in flight.
+func (t TopicReport) Lost() int { return max(0, len(t.Missing)-t.Undelivered-t.Unchecked) }
 
 // Report is what happened to the messages of a run.
 type Report struct {
@@ -142,7 +178,7 @@ type Report struct {
 	Duration time.Duration // from the start of the producers to their end
 }
 
-// Sum adds the counts of all topics up; the times are the longest of any topic.
+// Sum adds up the counts and the downtime of all topics; the other times are the longest of any topic.
 func (r Report) Sum() TopicReport {
 	var sum TopicReport
 	for _, t := range r.Topics {
@@ -153,6 +189,10 @@ func (r Report) Sum() TopicReport {
 		sum.Duplicates += t.Duplicates
 		sum.OutOfOrder += t.OutOfOrder
 		sum.Missing = append(sum.Missing, t.Missing...)
+		sum.Undelivered += t.Undelivered
+		sum.Unchecked += t.Unchecked
+		sum.AuditFailure = cmp.Or(sum.AuditFailure, t.AuditFailure)
+		sum.Downtime += t.Downtime
 		if sum.FirstFailure == nil {
 			sum.FirstFailure = t.FirstFailure
 		}
@@ -170,9 +210,17 @@ func (r Report) Sum() TopicReport {
 func (r Report) Err() error {
 	var errs []error
 	for _, t := range r.Topics {
-		if len(t.Missing) > 0 {
-			errs = append(errs, fmt.Errorf("%s: %d of %d messages lost, the first is number %d", t.Topic.Name, len(t.Missing),
-				t.Sent, t.Missing[0]))
+		if t.Lost() > 0 {
+			errs = append(errs, fmt.Errorf("%s: %d of %d messages lost, the first missing is number %d",
+				t.Topic.Name, t.Lost(), t.Sent, t.Missing[0]))
+		}
+		if len(t.Missing) > 0 && t.Undelivered > 0 {
+			errs = append(errs, fmt.Errorf("%s: %d messages undelivered, but still in the backlog", t.Topic.Name,
+				t.Undelivered))
+		}
+		if len(t.Missing) > 0 && t.Unchecked > 0 {
+			errs = append(errs, fmt.Errorf("%s: %d messages lost or undelivered; checking the backlog: %w", t.Topic.Name,
+				t.Unchecked, t.AuditFailure))
 		}
 		if t.OutOfOrder > 0 {
 			errs = append(errs, fmt.Errorf("%s: %d messages out of order, first number %d", t.Topic.Name, t.OutOfOrder,
@@ -194,8 +242,11 @@ func (r Report) String() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d topics, %v: sent %d, received %d, lost %d, failed %d, out of order %d, "+
 		"duplicates %d, slowest send %v",
-		len(r.Topics), r.Duration.Round(time.Second), s.Sent, s.Received, len(s.Missing), s.Failed, s.OutOfOrder,
+		len(r.Topics), r.Duration.Round(time.Second), s.Sent, s.Received, s.Lost(), s.Failed, s.OutOfOrder,
 		s.Duplicates, s.SlowestAck.Round(time.Millisecond))
+	if s.Undelivered+s.Unchecked > 0 {
+		fmt.Fprintf(&b, ", undelivered %d, unchecked %d", s.Undelivered, s.Unchecked)
+	}
 	if s.Stall > 0 {
 		fmt.Fprintf(&b, ", longest stall %v on %s", s.Stall.Round(time.Millisecond), s.Topic.Name)
 	}

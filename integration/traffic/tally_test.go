@@ -27,7 +27,8 @@ func TestTally(t *testing.T) {
 		"all well":                     {"s0 a0 r0 s1 a1 r1", want{Received: 2, Gap: 3 * time.Second}, ""},
 		"received before acknowledged": {"s0 r0 a0", want{Received: 1, Gap: 2 * time.Second}, ""},
 		"lost in the middle": {"s0 a0 s1 a1 s2 a2 r0 r2",
-			want{Received: 2, Missing: []int64{1}, Gap: 7 * time.Second}, "1 of 3 messages lost, the first is number 1"},
+			want{Received: 2, Missing: []int64{1}, Gap: 7 * time.Second},
+			"1 of 3 messages lost, the first missing is number 1"},
 		"lost at the end": {"s0 a0 r0 s1 a1", want{Received: 1, Missing: []int64{1}, Gap: 3 * time.Second},
 			"lost"},
 		"sent but never acknowledged": {"s0 a0 r0 s1", want{Received: 1, Gap: 3 * time.Second}, ""},
@@ -111,4 +112,59 @@ func TestLossOnOneSharedSubscriptionIsReported(t *testing.T) {
 	if r := reportAll([]*tally{complete, lossy}); len(r.Missing) != 1 || r.Missing[0] != 1 || r.OutOfOrder != 0 {
 		t.Errorf("missing %v, %d out of order; want message 1 missing and no ordering fault", r.Missing, r.OutOfOrder)
 	}
+}
+
+func TestMissingMessagesAreLostOrUndelivered(t *testing.T) {
+	unreadable := errors.New("no broker")
+	for name, c := range map[string]struct {
+		held                         []bool
+		late                         bool // message 3 arrives while the consumers close
+		err                          error
+		lost, undelivered, unchecked int
+		says                         string
+	}{
+		"in the backlog":     {held: []bool{1: true, 2: true, 3: true}, undelivered: 3, says: "3 messages undelivered"},
+		"nowhere":            {lost: 3, says: "3 of 4 messages lost"},
+		"some of each":       {held: []bool{2: true}, late: true, lost: 1, undelivered: 2, says: "1 of 4 messages lost"},
+		"unreadable backlog": {held: []bool{1: true}, err: unreadable, undelivered: 1, unchecked: 2, says: "no broker"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			y := newTally(Topic{Name: "t"}, epoch)
+			for y.sent = 0; y.sent < 4; y.sent++ {
+				y.ack(y.sent, 0, nil)
+			}
+			y.receive(0, epoch)
+			r := y.report()
+			if c.late {
+				y.receive(3, epoch)
+			}
+			y.classify(&r, r.Missing, c.held, c.err)
+			report := Report{Topics: []TopicReport{r}}
+			if s := report.Sum(); s.Lost() != c.lost || s.Undelivered != c.undelivered || s.Unchecked != c.unchecked {
+				t.Errorf("%v; want %d lost, %d undelivered, %d unchecked", report, c.lost, c.undelivered, c.unchecked)
+			}
+			if err := report.Err(); err == nil || !strings.Contains(err.Error(), c.says) {
+				t.Errorf("error %v, want %q", err, c.says)
+			}
+		})
+	}
+}
+
+func TestDowntimeAddsUpStallsUntilTheProducerStops(t *testing.T) {
+	at := func(seconds float64) time.Time { return epoch.Add(time.Duration(seconds * float64(time.Second))) }
+	y := newTally(Topic{Rate: 1}, epoch)
+	for seq, seconds := range []float64{1, 2.5, 13.5, 14.5, 20.5} { // jitter, then stalls of 10s and 5s
+		y.receive(int64(seq), at(seconds))
+	}
+	want := func(d time.Duration) {
+		t.Helper()
+		if got := y.report().Downtime; got != d {
+			t.Errorf("downtime %v, want %v", got, d)
+		}
+	}
+	want(15 * time.Second)
+	y.end = at(51.5) // the consumer has been stranded for 30s
+	want(45 * time.Second)
+	y.receive(5, at(90))
+	want(45 * time.Second)
 }
