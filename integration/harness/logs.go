@@ -36,14 +36,19 @@ func (c *Cluster) containerLog(ctx context.Context, container *tc.DockerContaine
 	return string(log)
 }
 
-// dumpLogs writes the logs of all containers to files. It prints none of them: what the test said stays the last word.
-func (c *Cluster) dumpLogs(ctx context.Context, t testing.TB) {
+// LogDir creates and returns the directory for a test's logs.
+func LogDir(t testing.TB) string {
 	dir := filepath.Join(cmp.Or(os.Getenv("BALLAST_LOGS"), filepath.Join(os.TempDir(), "ballast-logs")),
 		filepath.FromSlash(t.Name()))
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		t.Logf("no logs kept: %v", err)
-		return
 	}
+	return dir
+}
+
+// dumpLogs writes the logs of all containers to files. It prints none of them: what the test said stays the last word.
+func (c *Cluster) dumpLogs(ctx context.Context, t testing.TB) {
+	dir := LogDir(t)
 	t.Logf("logs of the cluster: %s", dir)
 	keep := func(name, log string) {
 		if err := os.WriteFile(filepath.Join(dir, name+".log"), []byte(log), 0o644); err != nil {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"regexp"
 	"testing"
 	"time"
 
@@ -85,4 +86,21 @@ func (c *Cluster) SlowLoads(t testing.TB, ns string, d time.Duration) (undo func
 	}
 	return c.inject(t, "slow topic loads in "+ns, func(ctx context.Context) error { return set(ctx, d.Milliseconds()) },
 		func(ctx context.Context) error { return set(ctx, 0) })
+}
+
+var slowLoadLine = regexp.MustCompile(`(?m)^slow load of (\S+)`)
+
+// SlowlyLoaded returns, by topic, how many brokers have begun to load it under SlowLoads.
+func (c *Cluster) SlowlyLoaded(ctx context.Context) map[string]int {
+	brokers := map[string]int{}
+	for _, b := range c.Brokers() {
+		seen := map[string]bool{} // a broker loads a topic again after a timeout
+		for _, match := range slowLoadLine.FindAllStringSubmatch(b.log(ctx), -1) {
+			if topic := match[1]; !seen[topic] {
+				seen[topic] = true
+				brokers[topic]++
+			}
+		}
+	}
+	return brokers
 }

@@ -58,6 +58,14 @@ func (c *Cluster) RunTool(t testing.TB, files map[string][]byte, script string) 
 // Output is what the program wrote so far, to standard output and standard error.
 func (t *Tool) Output(ctx context.Context) string { return t.cluster.containerLog(ctx, t.container) }
 
+// Touch creates an empty file in /tool, as a signal to the program.
+func (t *Tool) Touch(tb testing.TB, name string) {
+	tb.Helper()
+	if err := t.container.CopyToContainer(tb.Context(), nil, "/tool/"+name, 0o644); err != nil {
+		tb.Fatalf("creating /tool/%s: %v", name, err)
+	}
+}
+
 // Ended says whether the program has come to its end, and with which exit code.
 func (t *Tool) Ended(ctx context.Context) (code int, ended bool, err error) {
 	state, err := t.container.State(ctx)

@@ -20,6 +20,7 @@ public class SlowTopics implements TopicFactory {
         if (millis == 0 || type != PersistentTopic.class) {
             return null; // the broker creates its usual topic
         }
+        System.out.println("slow load of " + name);
         return type.cast(new PersistentTopic(name, ledger, broker) {
             @Override
             public CompletableFuture<Void> initialize() {

@@ -1,0 +1,268 @@
+//go:build integration
+
+package integration
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"net/netip"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/integration/harness"
+	"github.com/ballast-lb/ballast/integration/schedule"
+	"github.com/ballast-lb/ballast/integration/traffic"
+)
+
+const (
+	faultBrokers = 3
+	faultBundles = 18
+	// faultLevel is each broker's NIC utilization between surges. One broker can carry it all while a second is down and
+	// the third is drained.
+	faultLevel = 0.25
+	// fullRate is the number of messages per second that fills a NIC.
+	fullRate = surgeNIC / (2 * surgeSize)
+
+	sheddingEnabled = "loadBalancerSheddingEnabled"
+)
+
+// faultRig is a new cluster with Go and Java clients on one namespace, under Ballast or Pulsar's shedder.
+type faultRig struct {
+	c       *harness.Cluster
+	ballast bool
+	ns      string
+	layout  traffic.Layout
+	load    *traffic.Run
+	owners  traffic.Owners
+	java    *harness.Tool
+
+	instances []*program   // of Ballast: the leader and the standby, in any order
+	overload  atomic.Int64 // nanoseconds so far with any broker above overloadLevel
+}
+
+// faultCost is what a schedule cost the clients.
+type faultCost struct {
+	downtime float64 // mean seconds per topic, of both clients
+	overload float64 // seconds
+	moved    int     // topics of the Go client
+}
+
+// startFaultRig returns when the cluster is balanced, the clients run, and the balancer is ready.
+func startFaultRig(t *testing.T, o harness.Options, ballast bool) *faultRig {
+	t.Helper()
+	o.Brokers, o.Faults = faultBrokers, true
+	o.Conf["loadBalancerOverrideBrokerNicSpeedGbps"] = fmt.Sprint(8 * surgeNIC / 1e9)
+	o.Conf["loadBalancerAutoBundleSplitEnabled"] = "false" // the layout names the bundles
+	o.Conf["metadataStoreSessionTimeoutMillis"] = "30000"  // Pulsar's default
+	if !ballast {
+		maps.Copy(o.Conf, tunedShedders[o.Manager])
+	}
+	r := &faultRig{c: harness.Fresh(t, o), ballast: ballast}
+	r.c.SetDynamic(t, sheddingEnabled, "false")
+	r.ns = r.c.CreateNamespace(t, faultBundles)
+	r.c.Place(t, r.ns, r.c.Brokers()...)
+	bundles := r.c.Bundles(t, r.ns)
+	r.layout = traffic.MustLayout(t, traffic.Shape{Bundles: bundles, Rate: faultBrokers * faultLevel * fullRate})
+	args := []string{r.c.ServiceURL()}
+	for i, topic := range traffic.MustLayout(t, traffic.Shape{Bundles: bundles, TopicsPerBundle: 3}) {
+		if i%3 == 2 { // the Go client has the first two topics of each bundle
+			args = append(args, topic.Name)
+		}
+	}
+	r.java = r.c.RunJava(t, "testdata/javaclient/AuditFaults.java", args...)
+	r.load = traffic.Start(t, r.c.ServiceURL(), r.layout,
+		traffic.Options{Size: surgeSize, Log: r.owners.Log(), Drain: 90 * time.Second})
+	r.load.AwaitFlow(t)
+	r.awaitJava(t, "flowing", 1)
+	time.Sleep(harness.Length(0, surgeRest))
+	r.c.SetDynamic(t, sheddingEnabled, "true")
+	if ballast {
+		r.instances = append(r.instances, r.startInstance(t))
+		r.instances[0].says(t, "took over", 2*time.Minute)
+		r.instances = append(r.instances, r.startInstance(t))
+		r.requireOpenGate(t)
+	}
+	time.Sleep(harness.Length(0, surgeRest))
+	return r
+}
+
+// startInstance starts Ballast with its default settings. Its log is kept with the cluster's.
+func (r *faultRig) startInstance(t *testing.T) *program {
+	t.Helper()
+	p := launch(t, nil, slices.Concat([]string{"run", "--mode", "govern", "--take-over"}, everywhere(r.c),
+		settings("ballastHttpListenAddress="))...)
+	t.Cleanup(func() {
+		_, log := p.text()
+		path := filepath.Join(harness.LogDir(t), fmt.Sprintf("ballast-%d.log", p.cmd.Process.Pid))
+		if err := os.WriteFile(path, []byte(log), 0o644); err != nil {
+			t.Logf("Ballast's log was not kept: %v", err)
+		}
+	})
+	return p
+}
+
+// awaitJava waits for so many lines of the Java client with a prefix, and returns the rest of each.
+func (r *faultRig) awaitJava(t *testing.T, prefix string, n int) (lines []string) {
+	t.Helper()
+	harness.Eventually(t, 6*time.Minute, "the Java client prints "+prefix, func(ctx context.Context) error {
+		_, ended, _ := r.java.Ended(ctx) // after an error, the next attempt asks again
+		said := r.java.Output(ctx)
+		lines = nil
+		for line := range strings.Lines(said) {
+			if rest, ok := strings.CutPrefix(line, prefix); ok {
+				lines = append(lines, rest)
+			}
+		}
+		if len(lines) >= n {
+			return nil
+		}
+		if ended {
+			t.Fatalf("the Java client has exited:\n%s", tail(said))
+		}
+		return fmt.Errorf("it printed:\n%s", tail(said))
+	})
+	return lines
+}
+
+// play runs a schedule, audits the messages and records the figures.
+func (r *faultRig) play(t *testing.T, s schedule.Schedule) *faultCost {
+	r.load.ForgetDowntime()
+	r.java.Touch(t, "begin")
+	begun, moved := time.Now(), r.owners.Moves()
+	stopMeter := background(t, r.meterOverload)
+	for i, e := range s {
+		if e.Fault == schedule.SlowLoads && !r.c.CanSlowLoads() {
+			harness.Figure(t, fmt.Sprintf("episode %d", i+1), "skipped: slow topic loads need an image with a Java compiler")
+			continue
+		}
+		t.Logf("%s: %v", time.Now().Format(time.TimeOnly), e)
+		overload, moves, downtime := r.overload.Load(), r.owners.Moves(), r.load.Report().Sum().Downtime
+		r.episode(t, e)
+		harness.Figure(t, fmt.Sprintf("episode %d", i+1), fmt.Sprintf(
+			"%s with a %s: %.0fs of overload, %d topics moved, %.0fs of downtime per topic ended", e.Fault, e.Stress,
+			time.Duration(r.overload.Load()-overload).Seconds(), r.owners.Moves()-moves,
+			(r.load.Report().Sum().Downtime-downtime).Seconds()/float64(len(r.layout))))
+	}
+	stopMeter()
+	cost := &faultCost{overload: time.Duration(r.overload.Load()).Seconds(), moved: r.owners.Moves() - moved}
+	harness.Figure(t, "length, s", int(time.Since(begun).Seconds()))
+	harness.Figure(t, "overload, s", int(cost.overload))
+	harness.Figure(t, "topics moved", cost.moved)
+	cost.downtime = r.audit(t)
+	if r.ballast {
+		r.requireOpenGate(t)
+		r.stopInstances(t)
+	}
+	return cost
+}
+
+// background runs f until the returned function is called or the test ends.
+func background(t *testing.T, f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { f(ctx) })
+	stop = func() {
+		cancel()
+		running.Wait()
+	}
+	t.Cleanup(stop)
+	return stop
+}
+
+// sleepFor waits for d, and reports whether ctx is still live.
+func sleepFor(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}
+
+// meterOverload measures overload from the messages sent and the brokers that their producers are connected to.
+func (r *faultRig) meterOverload(ctx context.Context) {
+	sent, last := r.load.Sent(), time.Now()
+	for sleepFor(ctx, 2*time.Second) {
+		before, step := sent, time.Since(last)
+		sent, last = r.load.Sent(), time.Now()
+		used := map[netip.Addr]float64{}
+		for i, topic := range r.layout {
+			used[r.owners.Of(topic.Name)] += float64(sent[i]-before[i]) / step.Seconds() / fullRate
+		}
+		if slices.Max(slices.Collect(maps.Values(used))) > overloadLevel {
+			r.overload.Add(int64(step))
+		}
+	}
+}
+
+// topicsOn returns the Go client's topics whose producers last connected to a broker.
+func (r *faultRig) topicsOn(b *harness.Broker) traffic.Layout {
+	return slices.DeleteFunc(slices.Clone(r.layout), func(x traffic.Topic) bool { return r.owners.Of(x.Name) != b.IP })
+}
+
+// audit stops the clients and returns the mean seconds of downtime per topic. Under Ballast, a loss fails the test.
+// Undelivered messages do not, because a client can fail to reconnect after any of these faults.
+func (r *faultRig) audit(t *testing.T) float64 {
+	t.Helper()
+	complain := t.Logf
+	if r.ballast {
+		complain = t.Errorf
+	}
+	r.java.Touch(t, "stop")
+	report := r.load.Stop(t)
+	t.Log(report)
+	sum := report.Sum()
+	if sum.Lost()+sum.Unchecked > 0 {
+		complain("the Go client's audit: %v", report.Err())
+	}
+	harness.Figure(t, "Go client", fmt.Sprintf("%d received, %d lost, %d undelivered, %d out of order, %d sends failed, "+
+		"%.0fs of downtime per topic", sum.Received, sum.Lost(), sum.Undelivered, sum.OutOfOrder, sum.Failed,
+		sum.Downtime.Seconds()/float64(len(r.layout))))
+
+	var acknowledged, failed, lost, undelivered, millis int
+	for _, line := range r.awaitJava(t, "audit ", faultBundles) {
+		var a struct{ Acknowledged, Failed, Lost, Undelivered, DowntimeMillis int }
+		if err := json.Unmarshal([]byte(line), &a); err != nil {
+			t.Fatalf("the Java client's audit %q: %v", line, err)
+		}
+		if a.Lost > 0 || a.Acknowledged == 0 {
+			complain("the Java client's audit: %s", line)
+		}
+		acknowledged, failed, lost = acknowledged+a.Acknowledged, failed+a.Failed, lost+a.Lost
+		undelivered, millis = undelivered+a.Undelivered, millis+a.DowntimeMillis
+	}
+	harness.Figure(t, "Java client", fmt.Sprintf("%d acknowledged, %d lost, %d undelivered, %d sends failed, "+
+		"%ds of downtime per topic", acknowledged, lost, undelivered, failed, millis/1000/faultBundles))
+	return (sum.Downtime.Seconds() + float64(millis)/1000) / float64(len(r.layout)+faultBundles)
+}
+
+// stopInstances checks that both instances have survived, and that they do not leave the cluster without a shedder.
+func (r *faultRig) stopInstances(t *testing.T) {
+	t.Helper()
+	for _, p := range r.instances {
+		select {
+		case <-p.done:
+			t.Errorf("an instance of Ballast exited during the schedule: %v", p.err)
+		default:
+		}
+	}
+	for _, p := range r.instances {
+		if code := p.stop(t); code != 0 {
+			t.Errorf("an instance of Ballast exited with %d on a healthy cluster", code)
+		}
+	}
+	harness.Eventually(t, 30*time.Second, "Pulsar's shedder is restored", func(ctx context.Context) error {
+		conf, err := r.c.DynamicConfig(ctx)
+		if err == nil && conf[sheddingEnabled] == "false" {
+			err = fmt.Errorf("%s is false", sheddingEnabled)
+		}
+		return err
+	})
+}
