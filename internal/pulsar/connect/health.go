@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,12 +63,16 @@ func (c *Cluster) readsMetadata(ctx context.Context, broker string) error {
 	return c.unhealthy(broker, err)
 }
 
-// unhealthy returns the error of a check unless the request was refused, which says nothing about the broker. Pulsar's
-// own 404 is a failure: 3.0 answers so when it cannot create the check's topic.
+// topicNotCreated is part of the 404 answer of Pulsar 3.0 when it cannot create the health check's topic. Any other
+// 404 means that the route is missing, for example behind a proxy.
+const topicNotCreated = "not found after create"
+
+// unhealthy returns the error of a check unless the request was refused, which says nothing about the broker.
 func (c *Cluster) unhealthy(broker string, err error) error {
 	var failed *webclient.Error
 	if !errors.As(err, &failed) || failed.Kind == webclient.Timeout || failed.Kind == webclient.Unreachable ||
-		failed.Kind == webclient.Canceled || failed.NotFound() || failed.Status >= http.StatusInternalServerError {
+		failed.Kind == webclient.Canceled || failed.Status >= http.StatusInternalServerError ||
+		failed.NotFound() && strings.Contains(failed.Error(), topicNotCreated) {
 		return err
 	}
 	c.Logger.Debug("cannot run a broker's health check", "broker", broker, "error", err)

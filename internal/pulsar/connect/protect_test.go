@@ -86,10 +86,6 @@ func (m *transactional) answer(r *http.Request) (status int, body any) {
 	return 0, nil
 }
 
-type roundTripper func(*http.Request) (*http.Response, error)
-
-func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
-
 // start runs a governing process until the returned function is called.
 func (m *transactional) start(t *testing.T, given map[string]string) (*process, func()) {
 	p := &process{Log: m.log, cluster: m.mockCluster, counts: map[string]int{}}
