@@ -61,7 +61,7 @@ integration: ## the tests that need a real Pulsar, in containers; as root on Deb
 # measure: long and timed runs beside their targets, for hours, into bin/measurements.md
 verify measure: ## VERSION=5.0.1 runs on another Pulsar, and RUN=TestView selects tests
 	cd $(ROOT) && deploy/ci/prepare.sh
-	cd $(ROOT) && VERSION='$(VERSION)' RUN='$(value RUN)' deploy/ci/with-docker.sh go run ./integration/suite $@
+	cd $(ROOT) && VERSION='$(VERSION)' RUN='$(value RUN)' deploy/ci/with-docker.sh go run ./integration/testreport $@
 
 pulsar-image: ## the local image of Pulsar for the tests (VERSION=4.2.4, 4.0.7, 3.0.7 or 5.0.1)
 	cd $(ROOT) && deploy/ci/with-docker.sh deploy/image/build.sh $(or $(VERSION),4.2.4)

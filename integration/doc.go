@@ -1,5 +1,5 @@
 // Package integration holds the tests that run against a real Pulsar cluster in containers. They have the build tag
-// "integration"; `make integration` runs the short ones. integration/suite/groups.go assigns every test to
+// "integration"; `make integration` runs the short ones. integration/testreport/groups.go assigns every test to
 // `make verify`, `make measure` or both.
 //
 // A test takes the shared cluster and gets it in its original state: every broker up, no dynamic configuration, no

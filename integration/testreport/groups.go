@@ -49,7 +49,7 @@ var verify = []group{
 		KubernetesRolloutCommand KubernetesAPI KubernetesChartAuthentication KubernetesGuide Access`},
 	{name: "Kills and restarts", tests: `BrokerLeavesAndReturns BrokerAdded ClusterIsRestored DrainAndRestart
 		FaultsWhileGoverning LeadersAreKilledAndFrozen RecordedDecisionsVerify`},
-	{name: "Faults", tests: `FaultInjection`},
+	{name: "Faults", tests: `FaultInjection AuditTellsLostFromUndelivered Outages FaultSchedule`},
 	{name: "Changes of the load manager", tests: `ManagerSwitch ManagerChange MoveEffects`},
 	{name: "Admin client and log", packages: onACluster},
 	{name: "Pulsar 3.0", version: "3.0.7", tests: `Compatibility/Modular`},
@@ -68,7 +68,8 @@ var measure = []group{
 	{name: "Imbalance", tests: `ProductionShape ProductionShapeUnderPulsar ShippedSettingsStopEarly
 		ShippedSettingsNeverGetEven GovernMakesAHotClusterEven Compatibility FourBundlesAreSplitAndBalanced`},
 	{name: "Predictions", tests: `ReplayPredictsARealRun WhatifBesideReality ImportAgreesWithDirectRecording`},
-	{name: "Many moves", tests: `ClientsSurviveManyMoves`},
+	{name: "Many moves", tests: `ClientsSurviveManyMoves CommitsAreProtected UnloadProceduresLoseCommits`},
+	{name: "Faults", tests: `FaultScheduleBesidePulsar`},
 	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle`},
 	{name: "Failover", tests: `FailoverTime LeadersAreKilledAndFrozen BlindLeaderRestoresPulsarsShedder Soak`},
 	{name: "Load reports", tests: `ViewIsWhatBrokersPublish ViewOfRareReports Reporter ReporterWithBrokenReports
@@ -136,7 +137,7 @@ func matching(pattern string, matches func(pkg string, name *regexp.Regexp) bool
 		return !slices.ContainsFunc(g.packages, func(pkg string) bool { return matches(pkg, name) })
 	})
 	if len(groups) == 0 {
-		return nil, fmt.Errorf("RUN %q matches no long test: integration/suite/groups.go lists them", pattern)
+		return nil, fmt.Errorf("RUN %q matches no long test: integration/testreport/groups.go lists them", pattern)
 	}
 	return groups, nil
 }

@@ -1,17 +1,20 @@
-// Command suite runs the long tests of `make verify` and `make measure`. It prints each result as its test finishes,
-// and keeps it in bin/verification.md or bin/measurements.md, so an interrupted run loses nothing.
+// Command testreport runs the long tests of `make verify` and `make measure`. It prints each result as its test
+// finishes, and keeps it in bin/verification.md or bin/measurements.md, so an interrupted run loses nothing.
 //
-//	suite verify|measure
+//	testreport verify|measure     runs a suite
+//	testreport [VERSION=FILE...]  adds saved events of `go test -json` to bin/verification.md, and writes it anew
 //
 // VERSION lists Pulsar versions to run on instead of the default ("memory" selects the tests that need none). RUN
 // selects any long tests, as `go test -run` does.
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"runtime"
@@ -27,7 +30,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := runSuite(ctx, os.Args[1:]); err != nil {
-		fmt.Fprintln(os.Stderr, "suite:", err)
+		fmt.Fprintln(os.Stderr, "testreport:", err)
 		os.Exit(1)
 	}
 }
@@ -39,14 +42,13 @@ func runSuite(ctx context.Context, args []string) error {
 	case "measure":
 		suite, path, lanes, env = measure, "bin/measurements", 1, append(env, "BALLAST_MEASURE=1")
 	default:
-		return fmt.Errorf("unknown suite %q: use verify or measure", strings.Join(args, " "))
+		return keepSaved(".", path, args)
 	}
 	groups, err := selected(suite, strings.Fields(os.Getenv("VERSION")), os.Getenv("RUN"), newSource(".").matches)
 	if err != nil {
 		return err
 	}
-	machine := fmt.Sprintf("%s %s/%s, %d processors", runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
-	k, err := newKeeper(".", path, machine, os.Stdout)
+	k, err := newKeeper(".", path, machine(), os.Stdout)
 	if err != nil {
 		return err
 	}
@@ -72,4 +74,30 @@ func runSuite(ctx context.Context, args []string) error {
 	}
 	fmt.Printf("%8v  in all; the results are in %s.md\n%s\n", time.Since(begun).Round(time.Second), path, k.counts())
 	return errors.Join(errs...)
+}
+
+func machine() string {
+	return fmt.Sprintf("%s %s/%s, %d processors", runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU())
+}
+
+// keepSaved adds files of events, each given as VERSION=FILE, to the document of a source tree.
+func keepSaved(root, path string, runs []string) error {
+	k, err := newKeeper(root, path, machine(), io.Discard)
+	if err != nil {
+		return err
+	}
+	for _, arg := range runs {
+		version, file, _ := strings.Cut(arg, "=")
+		if file == "" {
+			return fmt.Errorf("unknown argument %q: use verify, measure or VERSION=FILE, like 4.2.4=events.json", arg)
+		}
+		events, err := os.ReadFile(file)
+		if err == nil {
+			err = k.keep(version, bytes.NewReader(events), false)
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", arg, err)
+		}
+	}
+	return k.document.write(path)
 }

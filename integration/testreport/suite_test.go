@@ -41,7 +41,7 @@ func TestSelection(t *testing.T) {
 		{"5.0.1 memory", "", "a 5.0.1 ^TestA$|^TestB$/^(x|y)$; m memory M; "},
 		{"", "TestB/(x|Log)", "Clusters  TestB/(x|Log); "},
 		{"4.0.7", "TestB/x|Log", "Clusters 4.0.7 TestB/x|Log; Admin client and log 4.0.7 TestB/x|Log; "},
-		{"", "Nothing", `RUN "Nothing" matches no long test: integration/suite/groups.go lists them`},
+		{"", "Nothing", `RUN "Nothing" matches no long test: integration/testreport/groups.go lists them`},
 		{"memory", "TestB", `no selected test runs on VERSION "memory": leave it out`},
 		{"4/2", "", `VERSION "4/2" is not valid: use a version like 4.2.4, or memory`},
 		{"", "(", "RUN \"(\" is not a pattern as for `go test -run`: error parsing regexp: missing closing ): `(`"},
@@ -106,5 +106,24 @@ Targets missed: 1
 	}
 	if err := k.keep("4.2.4", event("pass", "", ""), false); err == nil {
 		t.Error("a run without a test is accepted")
+	}
+}
+
+func TestSavedEventsAreAdded(t *testing.T) {
+	dir := t.TempDir()
+	path, file := filepath.Join(dir, "verification"), filepath.Join(dir, "events.json")
+	events := `{"Action":"run","Package":"p","Test":"TestA"}` + "\n" + `{"Action":"pass","Package":"p","Test":"TestA"}`
+	if err := os.WriteFile(file, []byte(events+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if checkedOut("../..") == "" {
+		t.Skip("results name a commit, and this is not a git checkout")
+	}
+	err := keepSaved("../..", path, []string{"4.2.4=" + file})
+	if text, _ := os.ReadFile(path + ".md"); err != nil || !strings.Contains(string(text), "| p: A | passed |") {
+		t.Errorf("%v\n%s", err, text)
+	}
+	if err := keepSaved("../..", path, []string{"verfy"}); err == nil || !strings.Contains(err.Error(), "use verify") {
+		t.Errorf("a misspelled suite: %v", err)
 	}
 }
