@@ -91,6 +91,10 @@ type Broker struct {
 	// load model reads it.
 	Sample      *load.TrafficSample
 	SampleHeard int64
+	// CPU is the latest readings of its process, or nil, and CPUHeard when they were heard (Unix ms by our clock). Only
+	// the load model reads them.
+	CPU      *load.CPUReadings
+	CPUHeard int64
 
 	Load        *event.BrokerLoadData        // load data as decided on; nil if none was heard
 	LoadHeard   int64                        // Unix ms by our clock when Load was heard

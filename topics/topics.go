@@ -42,6 +42,8 @@ const (
 	LocalBrokerData = "non-persistent://pulsar/system/ballast-local-broker-data"
 	// load.TrafficSample of a broker that may be heading for overload, by broker id
 	TrafficSamples = "non-persistent://pulsar/system/ballast-traffic-samples"
+	// load.CPUReadings of each broker's process, by broker id
+	CPUReadings = "non-persistent://pulsar/system/ballast-cpu-readings"
 	// compacted: the history of each bundle, by bundle
 	BundleData = "persistent://pulsar/system/ballast-bundle-data"
 	// compacted: time averages of each broker, by broker id

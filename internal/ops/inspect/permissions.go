@@ -106,8 +106,8 @@ func topicUses(own *settings.Ballast, onReports bool) (out []topicUse) {
 	}
 	use(engine.Govern, false, topics.Decisions, topics.Takeover, topics.Commands)
 	if own.BallastSurgeSampling {
-		use(engine.Govern, false, topics.TrafficSamples)
-		use(engine.Govern, true, topics.TrafficSamples)
+		use(engine.Govern, false, topics.TrafficSamples, topics.CPUReadings)
+		use(engine.Govern, true, topics.TrafficSamples, topics.CPUReadings)
 	}
 	use(engine.Observe, false, topics.History)
 	use(engine.Govern, true, topics.Decisions, topics.Takeover, topics.History)

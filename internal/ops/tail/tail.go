@@ -42,6 +42,7 @@ var tailTopics = []tailTopic{
 	{"leader", topics.Leader, isJSON},
 	{"reports", topics.LocalBrokerData, func(b []byte) error { _, err := event.DecodeReport(b); return err }},
 	{"samples", topics.TrafficSamples, func(b []byte) error { _, err := sampler.Decode(b); return err }},
+	{"cpu", topics.CPUReadings, func(b []byte) error { _, err := sampler.DecodeCPU(b); return err }},
 	{"bundles", topics.BundleData, as[event.BundleData]},
 	{"averages", topics.BrokerAverages, as[event.TimeAverageBrokerData]},
 	{"reported", topics.Reported, isJSON},

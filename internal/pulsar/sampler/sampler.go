@@ -1,6 +1,7 @@
 // Package sampler detects surges between two updates of the brokers' statistics. The leader watches two cheap signals
 // of every broker, reads topic counters on one that may be heading for overload, and publishes the result on
-// topics.TrafficSamples. Every process takes samples from that topic alone, and the load model judges them.
+// topics.TrafficSamples. One signal is the CPU time of the broker's process, which it publishes on topics.CPUReadings.
+// Every process takes both from those topics alone, and the load model judges them.
 package sampler
 
 import (
@@ -9,7 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
@@ -44,29 +48,34 @@ type Options struct {
 // Sampler adds traffic samples to snapshots. A nil Sampler adds none. Observe and Judged are for one goroutine at a
 // time.
 type Sampler struct {
-	o       Options
-	samples *sampleTopic
-	faults  *faults
-	budget  *budget
-	reads   fetch.Group
-	brokers fetch.Map[*watch]
-	judged  *balance.Snapshot // the last one with a History
+	o        Options
+	samples  *feed[load.TrafficSample]
+	readings *feed[load.CPUReadings]
+	faults   *faults
+	budget   *budget
+	reads    fetch.Group
+	brokers  fetch.Map[*watch]
+	judged   *balance.Snapshot // the last one with a History
 }
 
-// New returns a sampler. Run connects it to the topic.
+// New returns a sampler. Run connects it to the topics.
 func New(o Options) *Sampler {
 	f := &faults{logger: o.Logger, metrics: o.Metrics, now: o.Now, warned: map[string]time.Time{}}
-	return &Sampler{o: o, faults: f, samples: newSampleTopic(o, f), budget: new(budget),
-		reads: fetch.Group{Inline: o.Inline}}
+	return &Sampler{o: o, faults: f, budget: new(budget), reads: fetch.Group{Inline: o.Inline},
+		samples:  newFeed(o, f, topics.TrafficSamples, Decode, func(x *load.TrafficSample) int64 { return x.At }),
+		readings: newFeed(o, f, topics.CPUReadings, DecodeCPU, func(x *load.CPUReadings) int64 { return x.At })}
 }
 
-// Run follows the topic until ctx ends, and then stops all reads. It reports failures in the log and retries.
+// Run follows the topics until ctx ends, and then stops all reads. It reports failures in the log and retries.
 func (s *Sampler) Run(ctx context.Context) error {
 	defer s.reads.Close()
-	return s.samples.run(ctx)
+	var g errgroup.Group
+	g.Go(func() error { return s.samples.run(ctx) })
+	g.Go(func() error { return s.readings.run(ctx) })
+	return g.Wait()
 }
 
-// Observe runs a round if this process leads, and writes the latest samples into the snapshot's brokers.
+// Observe runs a round if this process leads, and writes the latest samples and readings into the snapshot's brokers.
 func (s *Sampler) Observe(ctx context.Context, snap *balance.Snapshot, leads bool) {
 	if s == nil {
 		return
@@ -76,7 +85,8 @@ func (s *Sampler) Observe(ctx context.Context, snap *balance.Snapshot, leads boo
 	} else {
 		s.brokers = nil
 	}
-	s.samples.read(ctx, snap)
+	s.samples.read(ctx, snap, func(b *balance.Broker, x *load.TrafficSample, at int64) { b.Sample, b.SampleHeard = x, at })
+	s.readings.read(ctx, snap, func(b *balance.Broker, x *load.CPUReadings, at int64) { b.CPU, b.CPUHeard = x, at })
 }
 
 // Judged tells the sampler of a snapshot that the load model has completed.

@@ -307,3 +307,39 @@ func TestUnsuitableTopicsAreNotWatched(t *testing.T) {
 		t.Errorf("the model saw %.0f%%, want 110%% without a read of a segment", 100*peak)
 	}
 }
+
+func TestCPUReadingsReachEveryProcess(t *testing.T) {
+	r := newRig(3, 2)
+	r.run(600, nil)
+	r.extraCPU = 0.5
+	r.run(20, nil)
+	for name, p := range map[string]*process{"leader": &r.leader, "standby": &r.standby} {
+		b, span := p.snap.Brokers[0], int64(0)
+		if b.CPU == nil || r.Now-b.CPUHeard > 10_000 {
+			t.Fatalf("the %s has the readings %+v, heard %d ms ago", name, b.CPU, r.Now-b.CPUHeard)
+		}
+		for _, w := range b.CPU.Windows {
+			span += w.Millis
+		}
+		if w := b.CPU.Windows; w[0].CPU != 360 || w[len(w)-1].CPU != 410 || span < 120_000 || span > 130_000 {
+			t.Errorf("the %s has %+v, want two minutes that go from 360 to 410", name, w)
+		}
+	}
+	r.cpu[loadtest.ID(0)] = 0 // a restart
+	if r.run(20, nil); len(r.standby.snap.Brokers[0].CPU.Windows) > 2 {
+		t.Errorf("windows from before a restart remain: %+v", r.standby.snap.Brokers[0].CPU)
+	}
+}
+
+func TestDecodeCPU(t *testing.T) {
+	r, err := sampler.DecodeCPU([]byte(`{"version":1,"at":7,"windows":[{"millis":5000,"cpu":33}]}`))
+	if err != nil || r.At != 7 || r.Windows[0].CPU != 33 || r.Windows[0].Millis != 5000 {
+		t.Errorf("%+v, %v", r, err)
+	}
+	for payload, want := range map[string]string{`{"version":2}`: "upgrade", `{"windows":[{"millis":0}]}`: "millis=0",
+		`{"windows":[{"millis":1,"cpu":-3}]}`: "cpu=-3", `[]`: "decode"} {
+		if _, err := sampler.DecodeCPU([]byte(payload)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %q", payload, err, want)
+		}
+	}
+}

@@ -25,14 +25,8 @@ const (
 
 // Decode reads a payload of topics.TrafficSamples. A newer version gives a *cluster.NewerFormatError.
 func Decode(payload []byte) (s load.TrafficSample, err error) {
-	if len(payload) > maxPayload {
-		return s, fmt.Errorf("a traffic sample has %d bytes; the limit is %d", len(payload), maxPayload)
-	}
-	if err := cluster.CheckFormat(topics.TrafficSamples, payload, load.TrafficSampleVersion); err != nil {
+	if err := decode(topics.TrafficSamples, "traffic sample", payload, load.TrafficSampleVersion, &s); err != nil {
 		return s, err
-	}
-	if err := json.Unmarshal(payload, &s); err != nil {
-		return s, fmt.Errorf("decode a traffic sample: %w", err)
 	}
 	for _, w := range s.Windows {
 		if w.Millis <= 0 || w.Millis > time.Hour.Milliseconds() {
@@ -42,26 +36,42 @@ func Decode(payload []byte) (s load.TrafficSample, err error) {
 	return s, nil
 }
 
-// sampleTopic is this process's connection to topics.TrafficSamples. It is safe for concurrent use.
-type sampleTopic struct {
+func decode(topic, what string, payload []byte, version int, into any) error {
+	if len(payload) > maxPayload {
+		return fmt.Errorf("a %s has %d bytes; the limit is %d", what, len(payload), maxPayload)
+	}
+	if err := cluster.CheckFormat(topic, payload, version); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(payload, into); err != nil {
+		return fmt.Errorf("decode a %s: %w", what, err)
+	}
+	return nil
+}
+
+// feed is this process's connection to a topic of events by broker. It is safe for concurrent use.
+type feed[T any] struct {
 	o      Options
 	faults *faults
-	view   *tableview.View[load.TrafficSample]
+	topic  string
+	timeOf func(*T) int64 // when the sampler made an event
+	view   *tableview.View[T]
 
 	mu        sync.Mutex
 	sub       topics.Subscription // nil = not connected
 	publisher topics.Publisher
 	reconnect context.CancelFunc
-	sent      map[string]int64 // TrafficSample.At by broker, since the last read
+	sent      map[string]int64 // the time of the latest event by broker, since the last read
 }
 
-func newSampleTopic(o Options, f *faults) *sampleTopic {
-	return &sampleTopic{o: o, faults: f, sent: map[string]int64{}, reconnect: func() {},
-		view: tableview.New(tableview.Options[load.TrafficSample]{Decode: Decode, TTL: sampleLife, MaxKeys: maxSamples,
-			Now: o.Now, Logger: o.Logger})}
+func newFeed[T any](o Options, f *faults, topic string, decode func([]byte) (T, error),
+	timeOf func(*T) int64) *feed[T] {
+	return &feed[T]{o: o, faults: f, topic: topic, timeOf: timeOf, sent: map[string]int64{}, reconnect: func() {},
+		view: tableview.New(tableview.Options[T]{Decode: decode, TTL: sampleLife, MaxKeys: maxSamples, Now: o.Now,
+			Logger: o.Logger})}
 }
 
-func (t *sampleTopic) run(ctx context.Context) error {
+func (t *feed[T]) run(ctx context.Context) error {
 	for {
 		connected, reconnect := context.WithCancel(ctx)
 		sub, err := t.open(connected, reconnect)
@@ -80,22 +90,22 @@ func (t *sampleTopic) run(ctx context.Context) error {
 }
 
 // open subscribes. Only a process that may sample creates the topic, and a publisher.
-func (t *sampleTopic) open(ctx context.Context, reconnect context.CancelFunc) (topics.Subscription, error) {
+func (t *feed[T]) open(ctx context.Context, reconnect context.CancelFunc) (topics.Subscription, error) {
 	samples := t.o.Cluster != nil
 	if samples && t.o.Create != nil {
-		if err := t.o.Create(ctx, topics.TrafficSamples); err != nil {
+		if err := t.o.Create(ctx, t.topic); err != nil {
 			return nil, err
 		}
 	}
-	sub, err := t.o.Log.Subscribe(ctx, topics.TrafficSamples, topics.SubscribeOptions{Existing: !samples})
+	sub, err := t.o.Log.Subscribe(ctx, t.topic, topics.SubscribeOptions{Existing: !samples})
 	if err != nil {
-		return nil, fmt.Errorf("subscribe to %s: %w", topics.TrafficSamples, err)
+		return nil, fmt.Errorf("subscribe to %s: %w", t.topic, err)
 	}
 	var publisher topics.Publisher
 	if samples {
-		publisher, err = t.o.Log.Publisher(ctx, topics.TrafficSamples, topics.PublishOptions{SendTimeout: period})
+		publisher, err = t.o.Log.Publisher(ctx, t.topic, topics.PublishOptions{SendTimeout: period})
 		if err != nil {
-			return nil, errors.Join(fmt.Errorf("publish to %s: %w", topics.TrafficSamples, err), sub.Close())
+			return nil, errors.Join(fmt.Errorf("publish to %s: %w", t.topic, err), sub.Close())
 		}
 	}
 	t.mu.Lock()
@@ -104,7 +114,7 @@ func (t *sampleTopic) open(ctx context.Context, reconnect context.CancelFunc) (t
 	return sub, nil
 }
 
-func (t *sampleTopic) close() {
+func (t *feed[T]) close() {
 	t.mu.Lock()
 	sub, publisher := t.sub, t.publisher
 	t.sub, t.publisher = nil, nil
@@ -117,15 +127,15 @@ func (t *sampleTopic) close() {
 	}
 }
 
-// connected reports whether samples can be published.
-func (t *sampleTopic) connected() bool {
+// connected reports whether events can be published.
+func (t *feed[T]) connected() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.publisher != nil
 }
 
-// publish sends a sample. After a failure it connects again, because a topic that is not persistent can be gone.
-func (t *sampleTopic) publish(ctx context.Context, broker string, s *load.TrafficSample) {
+// publish sends an event. After a failure it connects again, because a topic that is not persistent can be gone.
+func (t *feed[T]) publish(ctx context.Context, broker string, s *T) {
 	t.mu.Lock()
 	publisher, reconnect := t.publisher, t.reconnect
 	t.mu.Unlock()
@@ -142,11 +152,11 @@ func (t *sampleTopic) publish(ctx context.Context, broker string, s *load.Traffi
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.sent[broker] = s.At
+	t.sent[broker] = t.timeOf(s)
 }
 
-// read writes the samples that the view holds into the snapshot's brokers.
-func (t *sampleTopic) read(ctx context.Context, snap *balance.Snapshot) {
+// read calls set for every broker of the snapshot that has an event, with the Unix ms when that was heard.
+func (t *feed[T]) read(ctx context.Context, snap *balance.Snapshot, set func(b *balance.Broker, x *T, heard int64)) {
 	if t.o.Inline {
 		t.catchUp(ctx)
 	} else {
@@ -154,12 +164,12 @@ func (t *sampleTopic) read(ctx context.Context, snap *balance.Snapshot) {
 	}
 	for e := range t.view.Snapshot().All() {
 		if i := snap.BrokerIndex(e.Key); i >= 0 {
-			snap.Brokers[i].Sample, snap.Brokers[i].SampleHeard = &e.Value, e.Received.UnixMilli()
+			set(&snap.Brokers[i], &e.Value, e.Received.UnixMilli())
 		}
 	}
 }
 
-func (t *sampleTopic) catchUp(ctx context.Context) {
+func (t *feed[T]) catchUp(ctx context.Context) {
 	var err error
 	if t.sub == nil {
 		_, err = t.open(ctx, func() {})
@@ -172,7 +182,7 @@ func (t *sampleTopic) catchUp(ctx context.Context) {
 	}
 }
 
-func (t *sampleTopic) awaitEchoes(ctx context.Context) {
+func (t *feed[T]) awaitEchoes(ctx context.Context) {
 	t.mu.Lock()
 	sent := t.sent
 	t.sent = map[string]int64{}
@@ -180,7 +190,7 @@ func (t *sampleTopic) awaitEchoes(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, echoWait)
 	defer cancel()
 	for broker, at := range sent {
-		for e, _ := t.view.Snapshot().Get(broker); e.Value.At < at; e, _ = t.view.Snapshot().Get(broker) {
+		for e, _ := t.view.Snapshot().Get(broker); t.timeOf(&e.Value) < at; e, _ = t.view.Snapshot().Get(broker) {
 			if (cluster.SystemClock{}).Sleep(ctx, echoWait/100) != nil {
 				return
 			}

@@ -32,6 +32,7 @@ type watch struct {
 	startedAt int64
 
 	cpu, busiest signal
+	series       cpuSeries
 	topic        *cluster.ActiveTopic // the busiest; nil = none
 	listed       time.Time
 	unwatchable  bool // the last list had topics, but none that can be watched
@@ -109,6 +110,9 @@ func (w *watch) readCPU(ctx context.Context, in input) {
 		return
 	}
 	w.cpu.read(100*used.Seconds(), w.o.Now(), in)
+	if x := w.series.add(used, w.cpu.at); x != nil {
+		w.readings.publish(ctx, w.id, x)
+	}
 }
 
 func (w *watch) readBusiest(ctx context.Context, in input) {
