@@ -44,6 +44,10 @@ type Snapshot struct {
 	// Deprecated: Use Costs. An entry here still counts as a finding of kind CostExclusiveProducer.
 	Exclusive map[string]string
 
+	// Partitioned lists the busiest partitioned topics, ordered by name, as far as they are known. Pulsar's strategies
+	// ignore it.
+	Partitioned []PartitionedTopic
+
 	// Drained are brokers, by id, that Brokers lacks only because they are drained: for strategies they neither went nor
 	// came.
 	Drained []string
@@ -72,6 +76,9 @@ type Broker struct {
 	PersistentTopics    bool
 	NonPersistentTopics bool
 	StartedAt           int64 // Unix ms
+
+	// Zone names the brokers that can fail together with it, such as an availability zone or a rack; "" = unknown.
+	Zone string
 
 	// Stale is why nothing is known of its load now although it is registered: its report is too old, missing or unusable.
 	// It is no destination then, and what it serves is not lost. Load, Local and Report are nil. The zero value: it is
@@ -103,6 +110,13 @@ type Broker struct {
 	Report      *event.LoadReport            // Simple: its load report
 	TimeAverage *event.TimeAverageBrokerData // Modular: sums of its bundles' averages
 	Bundles     []int                        // indexes into Snapshot.Bundles of what it serves, in the order of its report
+}
+
+// PartitionedTopic is a topic with several partitions. The hash of each partition's name decides its bundle.
+type PartitionedTopic struct {
+	Name       string // persistent://tenant/namespace/name, without "-partition-N"
+	Namespace  string // tenant/namespace
+	Partitions int
 }
 
 // BrokerLoad is one entry of the broker-load-data view.

@@ -85,6 +85,8 @@ type Ballast struct {
 	BallastBalanceMemory    time.Duration `key:"ballastBalanceMemory" type:"duration" default:"3m" range:"0s.." group:"Balance" doc:"Hindsight: half-life of a bundle's load history; 0s = all samples have equal weight"`
 	BallastBalanceQuiet     time.Duration `key:"ballastBalanceQuiet" type:"duration" default:"4m" range:"0s.." group:"Balance" doc:"Hindsight: delay after a broker leaves or restarts, shortened under overload; 0s = no delay"`
 
+	BallastSpread string `key:"ballastSpread" type:"string" default:"prefer" oneof:"off|prefer|move" group:"Balance" doc:"spreading of namespaces and partitioned topics over brokers and zones; prefer: moves that Hindsight or a drain makes anyway spread them; move: Hindsight also moves bundles only to spread them; off: load alone decides"`
+
 	// Load.
 
 	BallastLoadSource            string        `key:"ballastLoadSource" type:"string" default:"published" oneof:"published|derived" group:"Load" doc:"averages that Pulsar's strategies use: published takes the brokers' own, derived computes them from raw usage; Hindsight always uses raw usage"`
@@ -95,7 +97,9 @@ type Ballast struct {
 	BallastBandwidthInWeight     float64       `key:"ballastBandwidthInWeight" type:"double" default:"1.0" range:"0.." group:"Load" doc:"derived load: weight of inbound bandwidth usage"`
 	BallastBandwidthOutWeight    float64       `key:"ballastBandwidthOutWeight" type:"double" default:"1.0" range:"0.." group:"Load" doc:"derived load: weight of outbound bandwidth usage"`
 	BallastTargetUtilization     float64       `key:"ballastTargetUtilization" type:"double" default:"70" unit:"percent" range:"1..100" group:"Load" doc:"utilization that the recommended broker count stays under with one broker lost"`
-	BallastCapacityOverridesFile string        `key:"ballastCapacityOverridesFile" type:"string" default:"" group:"Load" doc:"JSON or YAML file with per-broker capacities that override the reported ones"`
+	BallastCapacityOverridesFile string        `key:"ballastCapacityOverridesFile" type:"string" default:"" group:"Load" doc:"JSON or YAML file with per-broker capacities that override the reported ones, and with zones"`
+
+	BallastSurviveZoneLoss bool `key:"ballastSurviveZoneLoss" type:"boolean" default:"false" group:"Load" doc:"the recommended broker count also stays under ballastTargetUtilization with any one zone lost"`
 
 	// Kubernetes.
 
