@@ -50,6 +50,7 @@ var verify = []group{
 	{name: "Kills and restarts", tests: `BrokerLeavesAndReturns BrokerAdded ClusterIsRestored DrainAndRestart
 		FaultsWhileGoverning LeadersAreKilledAndFrozen RecordedDecisionsVerify`},
 	{name: "Faults", tests: `FaultInjection AuditTellsLostFromUndelivered Outages FaultSchedule`},
+	{name: "Upgrade", tests: `UpgradeAndRollBack`},
 	{name: "Changes of the load manager", tests: `ManagerSwitch ManagerChange MoveEffects`},
 	{name: "Admin client and log", packages: onACluster},
 	{name: "Pulsar 3.0", version: "3.0.7", tests: `Compatibility/Modular`},
