@@ -133,7 +133,7 @@ func TestUnreadyPodsDoNotBlockNodeDrains(t *testing.T) {
 
 // helm upgrade --reuse-values renders new templates with the old chart's defaults.
 func TestUpgradeReusingReleasedValues(t *testing.T) {
-	for _, release := range []string{"bab1f17", "26515f0"} {
+	for _, release := range []string{"bab1f17", "26515f0", "e9ddb15a"} {
 		t.Run(release, func(t *testing.T) { rendersWithDefaults(t, "testdata/values-"+release+".yaml") })
 	}
 }

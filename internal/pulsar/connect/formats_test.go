@@ -51,6 +51,7 @@ func (m *mockCluster) publish(t *testing.T, topic, key string, payload []byte) {
 func TestStoredRecordsDecodeWhole(t *testing.T) {
 	decodeWhole(t, slices.Concat(storedBy(t, "d50bb4f"), storedBy(t, "bab1f17")))
 	decodeWhole(t, storedBy(t, "26515f0"))
+	decodeWhole(t, storedBy(t, "e9ddb15a"))
 }
 
 func decodeWhole(t *testing.T, messages []storedMessage) {
@@ -87,7 +88,7 @@ func decodeWhole(t *testing.T, messages []storedMessage) {
 
 // The fixtures' brokers and bundles are gone, so a leader that understands the records removes them.
 func TestLeadsOnTopicsOfEarlierReleases(t *testing.T) {
-	for _, commit := range []string{"d50bb4f", "bab1f17", "26515f0"} {
+	for _, commit := range []string{"d50bb4f", "bab1f17", "26515f0", "e9ddb15a"} {
 		synctest.Test(t, func(t *testing.T) {
 			m, stored := newMock(3, 3, 3), storedBy(t, commit)
 			for _, x := range stored {

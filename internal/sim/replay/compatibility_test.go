@@ -51,6 +51,16 @@ func TestRecordingOf26515f0StaysReadable(t *testing.T) {
 	expectInputs(t, dir, 103, 0)
 }
 
+// Release 1.0.0 recorded this on real CPU-limited brokers, and its own replay gave these figures.
+func TestRecordingOfE9ddb15aStaysReadable(t *testing.T) {
+	const dir = "testdata/e9ddb15a"
+	if c := compare(t, dir, Options{}); c.Seconds != 414.04 || c.Bundles != 29 || c.Recorded.Brokers != 3 ||
+		c.Recorded.TopicsMoved != 10 || c.Recorded.BundlesMoved != 8 {
+		t.Errorf("comparison = %+v", c)
+	}
+	expectInputs(t, dir, 1737, 0)
+}
+
 // A later engine may decide differently, but it must receive every recorded field.
 func expectInputs(t *testing.T, dir string, wantSteps, wantDrains int) {
 	t.Helper()
