@@ -20,9 +20,6 @@ var CatchingUp = plan.Code{ID: "OUTAGE_CATCH_UP",
 		"brokers are still relieved"}
 
 const (
-	// trialAfter is how long a health check that has never passed must fail before a move for balance may test it.
-	trialAfter = 10 * time.Minute
-
 	// minCatchUp covers the clients' reconnection backoff, one period of statistics, and the time until it is replaced.
 	minCatchUp = 3 * time.Minute
 	// Balancing waits longer, up to maxCatchUp, while traffic exceeds its earlier level by this factor.
@@ -96,6 +93,8 @@ func (o *Outage) track(look *cluster.Look, failing bool, elapsed int64) {
 	case failing:
 		o.Since, o.Last, o.CatchingUp, o.Traffic = cmp.Or(o.Since, now), now, true, cmp.Or(o.Traffic, traffic)
 		return
+	case o.Since != 0: // an earlier leader's checkpoint can be minutes old
+		o.Last = now
 	case seen > o.Last: // this process was not leading then
 		o.Last, o.CatchingUp = seen, true
 	}
@@ -112,14 +111,13 @@ func (o *Outage) track(look *cluster.Look, failing bool, elapsed int64) {
 }
 
 // mayTry reports whether one move may test a health check that has never passed on this cluster. In a real outage
-// its bundle stays unserved, so only an overload or a terminating pod justifies that at once.
+// its bundle stays unserved, so only an overload or a terminating pod justifies that.
 func (e *Engine) mayTry(snap *balance.Snapshot, why plan.Reason) bool {
 	o := &e.state.Outage
 	if why.Code != placement.AllFailHealthCheck.ID || e.o.Mode != Govern || o.CheckWorks || o.Trial != "" {
 		return false
 	}
-	m := loadmodel.Of(snap)
-	due := e.local.Hold.Trial || snap.Now-o.Since >= trialAfter.Milliseconds()
+	m, due := loadmodel.Of(snap), e.local.Hold.Trial
 	for i, id := range snap.BrokerIDs() {
 		due = due || m.Overloaded(i) || e.state.Drains[id].terminating()
 	}

@@ -80,9 +80,10 @@ func TestOneTrialMoveTestsACheckThatHasNeverPassed(t *testing.T) {
 	for _, served := range []bool{true, false} {
 		r := newRig(t, spreading())
 		r.failing(cluster.Health{}, a, b, c)
-		if r.run(10 * time.Minute); r.attempts() > 0 {
-			t.Fatalf("%d moves for balance alone in the first minutes", r.attempts())
+		if r.run(time.Hour); r.attempts() > 0 {
+			t.Fatalf("%d moves for balance alone", r.attempts())
 		}
+		r.shop.load[names[0]] = 1200 // 98% of the NIC
 		for range 3 {
 			r.now = r.now.Add(r.options.Interval)
 			r.observe()

@@ -41,6 +41,7 @@ func (s *shop) Look(_ context.Context, now time.Time) (*cluster.Look, error) {
 	for _, id := range []string{a, b, c} {
 		d, top := event.NewBrokerLoadData(), event.NewTopBundlesLoadData()
 		d.MsgThroughputIn = s.carries(id) * 1e6
+		d.BandwidthIn = event.ResourceUsage{Usage: s.carries(id) * 8000, Limit: 1e7} // kbit/s
 		for bundle, at := range s.owner {
 			if at == id {
 				in.Bundles = append(in.Bundles, balance.Bundle{Name: bundle, Owner: id, State: event.Owned})
