@@ -10,6 +10,9 @@ import (
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 )
 
+// patrols is the number of health checks in a minute that watch for an outage, whatever the size of the cluster.
+const patrols = 2
+
 func (m *mockCluster) owned(broker int) (n int) {
 	m.with(func() {
 		for _, ns := range m.namespaces {
@@ -46,8 +49,8 @@ func TestFaultyBrokersReceiveNothingUntilTheyRecover(t *testing.T) {
 					t.Errorf("%s: it owns %d bundles after it has recovered", name, m.owned(3))
 				}
 				p.take()
-				if time.Sleep(5 * time.Minute); p.take()["health"] > 0 {
-					t.Errorf("%s: health checks continue", name)
+				if time.Sleep(5 * time.Minute); p.take()["health"] != 5*patrols {
+					t.Errorf("%s: health checks continue beyond those that watch for an outage", name)
 				}
 			})
 		}
@@ -67,7 +70,7 @@ func TestAFaultOfAllBrokersStopsNothing(t *testing.T) {
 	}
 }
 
-func TestOnlyAJoiningBrokerIsCheckedInABalancedCluster(t *testing.T) {
+func TestOnlyAJoiningBrokerGetsAnExtraCheckInABalancedCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMock(4, 3, 3)
 		all := slices.Clone(m.brokers)
@@ -76,8 +79,9 @@ func TestOnlyAJoiningBrokerIsCheckedInABalancedCluster(t *testing.T) {
 		time.Sleep(time.Minute)
 		before := p.take()["health"]
 		m.with(func() { m.brokers = all })
-		if time.Sleep(time.Minute); before != 0 || p.take()["health"] != 1 {
-			t.Errorf("%d health checks before a broker joined, and not exactly one afterwards", before)
+		time.Sleep(time.Minute)
+		if after := p.take()["health"]; before != patrols || after != patrols+1 {
+			t.Errorf("%d health checks in the minute before a broker joined, and %d in the next", before, after)
 		}
 	})
 }

@@ -147,7 +147,7 @@ func (m *mockCluster) document(kind string, broker int) any {
 		return m.brokers
 	case "version":
 		return m.version
-	case "health":
+	case "health", "ready":
 		return "ok"
 	case "leaderBroker":
 		return object{"brokerId": m.brokers[1]}
@@ -264,15 +264,21 @@ func (p *process) RoundTrip(r *http.Request) (*http.Response, error) {
 	return p.roundTrip(r)
 }
 
+// holds reports whether a fault keeps a request waiting. A broker answers it when the fault ends.
+func (m *mockCluster) holds(r *http.Request) (held bool) {
+	m.with(func() { held = m.faults[slices.Index(m.brokers, r.URL.Host)][path.Base(r.URL.Path)] < 0 })
+	return held
+}
+
 func (p *process) roundTrip(r *http.Request) (*http.Response, error) {
 	p.count("requests", path.Base(r.URL.Path))
-	var hangs bool
-	p.cluster.with(func() {
-		m := p.cluster
-		hangs = m.hanging == r.URL.Host || m.faults[slices.Index(m.brokers, r.URL.Host)][path.Base(r.URL.Path)] < 0
-	})
-	if hangs {
+	m := p.cluster
+	var frozen bool
+	if m.with(func() { frozen = m.hanging == r.URL.Host }); frozen {
 		<-r.Context().Done()
+	}
+	for m.holds(r) && r.Context().Err() == nil {
+		time.Sleep(100 * time.Millisecond)
 	}
 	if time.Sleep(p.cluster.latency); r.Context().Err() != nil {
 		return nil, r.Context().Err()

@@ -42,6 +42,7 @@ func TestCatchUpIsNoImbalanceButOverloadIsRelieved(t *testing.T) {
 				p := m.govern(t, "leader")
 				time.Sleep(2 * time.Minute)
 				m.failHealth(status)
+				time.Sleep(45 * time.Second)
 				m.multiplyTraffic(0, factor)
 				if time.Sleep(70 * time.Second); p.take()["unload"] > 0 {
 					t.Fatalf("status %d, %vx: bundles moved in the outage", status, factor)
@@ -50,8 +51,14 @@ func TestCatchUpIsNoImbalanceButOverloadIsRelieved(t *testing.T) {
 				if time.Sleep(25 * time.Second); (p.take()["unload"] > 0) != moves {
 					t.Fatalf("status %d, %vx: want moves %v, imbalance %.2f", status, factor, moves, m.imbalance())
 				}
-				if time.Sleep(5 * time.Minute); !moves && p.take()["unload"] > 0 {
+				if moves {
+					return
+				}
+				if time.Sleep(10 * time.Minute); p.take()["unload"] > 0 {
 					t.Errorf("status %d: bundles moved while clients were catching up", status)
+				}
+				if time.Sleep(25 * time.Minute); m.imbalance() > 1.2 {
+					t.Errorf("status %d: traffic that lasts is not balanced: %.2f", status, m.imbalance())
 				}
 			})
 		}
@@ -95,7 +102,7 @@ func TestGateAnswersNoPromptly(t *testing.T) {
 					func() (*cluster.Look, error) { return l.Look, nil }, inspect.Question{Want: brokers})
 				must(t, err)
 				if g.Open != (tc.want == "") || !g.Open && g.Why[0].Why.Code != tc.want || time.Since(begun) > 16*time.Second {
-					t.Errorf("%s, --brokers %d: %+v after %v", name, brokers, g, time.Since(begun))
+					t.Errorf("%s, --brokers %d: %v %v after %v", name, brokers, g, g.Why, time.Since(begun))
 				}
 				early := inspect.ClosedByOutage(t.Context(), p.conn, brokers)
 				if (early != nil) != strings.HasSuffix(tc.want, "UNHEALTHY") {

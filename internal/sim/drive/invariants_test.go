@@ -150,7 +150,8 @@ func (a *audit) meets(bundle, broker string, owners map[string]string) bool {
 	return false
 }
 
-// checkPlan: no allowed move targets a draining or flapping broker, or breaks a policy.
+// checkPlan: no allowed move targets a draining broker or breaks a policy. Only a drain or a last resort targets a
+// flapping broker.
 func (a *audit) checkPlan(cy *engine.Cycle) {
 	owners, open := map[string]string{}, serving(cy)
 	for _, b := range cy.Snapshot.Bundles {
@@ -162,8 +163,10 @@ func (a *audit) checkPlan(cy *engine.Cycle) {
 				!slices.ContainsFunc(a.commands, func(k drive.Command) bool { return drains(k, f.broker) })
 		})
 		switch {
-		case !slices.Contains(open, d.Destination), flaps && !guard.ForADrain(d):
+		case !slices.Contains(open, d.Destination):
 			a.fail("%s is planned for the ineligible %q", d.Bundle, d.Destination)
+		case flaps && !guard.ForADrain(d) && a.notLastResort(cy, d, owners) != "":
+			a.fail("%s is planned for the flapping %s, but %s", d.Bundle, d.Destination, a.notLastResort(cy, d, owners))
 		case !a.permits(d.Bundle, d.Destination, open):
 			a.fail("%s on %s breaks the isolation policy", d.Bundle, d.Destination)
 		case !guard.ForADrain(d) && a.meets(d.Bundle, d.Destination, owners) && !a.meets(d.Bundle, d.Source, owners):
@@ -173,15 +176,35 @@ func (a *audit) checkPlan(cy *engine.Cycle) {
 	}
 }
 
+// notLastResort says why a move is not a last resort against overload, or returns "". Its source must be overloaded,
+// the moves before it must not have ended that, and no broker without a fault may clearly have headroom for its bundle.
+func (a *audit) notLastResort(cy *engine.Cycle, d plan.Decision, planned map[string]string) string {
+	const threshold, headroom, ended = 0.85, 0.75, 0.75
+	now, then, open := a.utilization(a.owner), a.utilization(planned), serving(cy)
+	reported, _ := cy.Snapshot.Brokers[cy.Snapshot.BrokerIndex(d.Source)].Resources()
+	if now[d.Source] <= threshold && reported.CPU.Usage <= threshold*reported.CPU.Limit || then[d.Source] < ended {
+		return fmt.Sprintf("%s is not overloaded: %v, and after the earlier moves %v", d.Source, now, then)
+	}
+	for _, to := range open {
+		if to != d.Source && !a.troubled(to) && a.permits(d.Bundle, to, open) && !a.meets(d.Bundle, to, planned) &&
+			max(now[to], then[to])+a.demand(d.Bundle)/a.cores[to] < headroom {
+			return fmt.Sprintf("%s has headroom: %v", to, then)
+		}
+	}
+	return ""
+}
+
 func drains(k drive.Command, broker string) bool {
 	return string(k.Args) == string(engine.With(k.Command, engine.DrainArgs{Broker: broker}).Args)
 }
 
-// utilization is each broker's true CPU demand, as a fraction.
-func (a *audit) utilization() map[string]float64 {
+// utilization is each broker's true CPU demand with the given owners, as a fraction.
+func (a *audit) utilization(owners map[string]string) map[string]float64 {
 	out := map[string]float64{}
-	for _, bundle := range slices.Sorted(maps.Keys(a.owner)) {
-		out[a.owner[bundle]] += a.demand(bundle) / a.cores[a.owner[bundle]]
+	for _, bundle := range slices.Sorted(maps.Keys(owners)) {
+		if owner := owners[bundle]; owner != "" {
+			out[owner] += a.demand(bundle) / a.cores[owner]
+		}
 	}
 	return out
 }
@@ -190,7 +213,7 @@ func (a *audit) utilization() map[string]float64 {
 // minutes. A pause, a backoff and missing data stop the clock.
 func (a *audit) checkOverload(cy *engine.Cycle) {
 	const overloaded, relieved = 0.9, 0.8
-	used, open := a.utilization(), serving(cy)
+	used, open := a.utilization(a.owner), serving(cy)
 	stopped := cy.Pause != nil || len(cy.Frozen)+len(cy.Blind) > 0 ||
 		slices.ContainsFunc(cy.Verdict.Slowed, func(l plan.LeftOut) bool { return l.Broker+l.Bundle == "" })
 	fixable := map[string]time.Duration{}
@@ -251,7 +274,7 @@ func (a *audit) checkVerdicts(cy *engine.Cycle) {
 	drained := slices.DeleteFunc(cy.Snapshot.BrokerIDs(), func(id string) bool { return slices.Contains(open, id) })
 	for _, next := range open {
 		rest := slices.DeleteFunc(slices.Clone(open), func(id string) bool { return id == next })
-		used, free, moving := a.utilization(), 0.0, 0.0
+		used, free, moving := a.utilization(a.owner), 0.0, 0.0
 		for _, id := range rest {
 			free += max(0, 0.95-used[id]) * a.cores[id]
 		}
