@@ -81,17 +81,18 @@ func TestPlaceRefusesAnotherClustersNamespace(t *testing.T) {
 	}
 }
 
-func TestOwnershipInTheMetadataStoreIsNamed(t *testing.T) {
+func TestCommandsReadOwnershipInTheMetadataStore(t *testing.T) {
 	t.Parallel()
 	config := simulate.DemoCluster(1)
 	config.Settings.LoadManagerServiceUnitStateTableViewClassName =
 		"org.apache.pulsar.broker.loadbalance.extensions.channel.ServiceUnitStateMetadataStoreTableViewImpl"
 	_, environ := embeddedCluster(t, config, simulate.EmbeddedOptions{SelfDriven: true})
-	for _, command := range []string{"brokers", "bundles", "report " + simulate.DemoBroker(1), "doctor"} {
-		stdout, stderr, code := ballast(t, environ, strings.Fields(command)...)
-		if out := stdout + stderr; code != exitError || !strings.Contains(out, "ownership in its metadata store") ||
-			strings.Contains(out, "connectivity") {
-			t.Errorf("%s: exit code %d: %s", command, code, out)
+	id := simulate.DemoBroker(1)
+	for command, want := range map[string]string{"bundles --broker " + id: "shop/", "drain " + id: "would leave",
+		"restart-gate --calm 0s --overload": "It is safe", "doctor": "ownership is in the metadata store"} {
+		if stdout, stderr, code := ballast(t, environ, strings.Fields(command)...); code == exitError ||
+			!strings.Contains(stdout, want) {
+			t.Errorf("%s: exit code %d, want %q: %s%s", command, code, want, stdout, stderr)
 		}
 	}
 }

@@ -52,10 +52,11 @@ var verify = []group{
 	{name: "Faults", tests: `FaultInjection AuditTellsLostFromUndelivered Outages FaultSchedule`},
 	{name: "Upgrade", tests: `UpgradeAndRollBack`},
 	{name: "Changes of the load manager", tests: `ManagerSwitch ManagerChange MoveEffects`},
+	{name: "Ownership in the metadata store", tests: `OwnershipInTheMetadataStore`},
 	{name: "Admin client and log", packages: onACluster},
 	{name: "Pulsar 3.0", version: "3.0.7", tests: `Compatibility/Modular`},
 	{name: "Pulsar 4.0", version: "4.0.7", tests: `Compatibility/Extensible`},
-	{name: "Pulsar 5.0", version: "5.0.1", tests: `Compatibility/^(Extensible|Modular)$`},
+	{name: "Pulsar 5.0", version: "5.0.1", tests: `Pulsar5AsShipped Compatibility/^(Extensible|Modular)$`},
 	{name: "In memory", version: inMemory, packages: onNothing,
 		pattern: `^Test(LeadersComeAndGo|ANewLeader|ADrainSurvivesALeaderChange|Invariants)`},
 	{name: "Relief", tests: `OverloadIsRelieved`, alone: true},
@@ -64,6 +65,7 @@ var verify = []group{
 // measure holds the long and timed runs, one cluster at a time.
 var measure = []group{
 	{name: "Surges", tests: `SurgesAreRelieved BurstsMoveNothing`},
+	{name: "Surges on Pulsar 5", version: "5.0.1", tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|default)$`},
 	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU`},
 	{name: "CPU recordings", tests: `RecordCPURuns`},
 	{name: "Cost to brokers", tests: `CostOfFasterData IdleClusterFootprint`},

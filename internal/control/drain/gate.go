@@ -16,6 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/ownercheck"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/tableview/ownership"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // Why the next broker may not be restarted yet.
@@ -148,6 +149,9 @@ func Gate(f Facts) []plan.LeftOut {
 				plan.S("state", string(r.State()))))
 			break
 		}
+	} else if moving := inFlight(f.Snapshot); len(moving) > 0 {
+		add(moving[0], "", GateInFlight.Because(plan.N("count", len(moving)), plan.S("bundle", moving[0]),
+			plan.S("state", string(event.Assigning))))
 	}
 	for _, a := range f.Anomalies {
 		add(a.Bundle, cmp.Or(a.Broker, a.Producer), GateAnomaly.Because(plan.S("code", a.Why.Code),
@@ -162,6 +166,16 @@ func Gate(f Facts) []plan.LeftOut {
 		return f.Understated()
 	}
 	return out
+}
+
+// inFlight lists the bundles that are waiting for an owner, on a cluster without a service unit state channel.
+func inFlight(snap *balance.Snapshot) (bundles []string) {
+	for i := range snap.Bundles {
+		if b := &snap.Bundles[i]; b.State == event.Assigning {
+			bundles = append(bundles, b.Name)
+		}
+	}
+	return bundles
 }
 
 // unhealthy returns the outage, or lists the brokers that fail their health check unless one of them is to be

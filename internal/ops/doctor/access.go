@@ -123,6 +123,9 @@ func (c *checker) ownership() {
 		c.fine(Ownership, "{manager} has no service unit state channel", plan.S("manager", short(c.NoLog)))
 		return
 	}
+	if c.InStore {
+		c.fine(Ownership, "ownership is in the metadata store, so stuck bundles and foreign records are not checked")
+	}
 	if c.Watched > 0 {
 		c.fine(Ownership, "no anomalies in the ownership records of {count} bundles (watched for {seconds} s)",
 			plan.N("count", c.Bundles), plan.N("seconds", c.Watched/1000))

@@ -87,6 +87,7 @@ type Facts struct {
 	Watched    int64  // ms that the ownership log was watched
 	Bundles    int    // that it has records of
 	NoLog      string // the load manager that keeps no ownership log; "" = there is one
+	InStore    bool   // Extensible brokers keep ownership in the metadata store
 	Mode       string
 	Kubernetes *KubernetesFacts
 	Unchecked  []Unchecked
@@ -102,7 +103,6 @@ type Facts struct {
 // Unchecked is something that could not be found out.
 type Unchecked struct {
 	Area, About, Error string
-	Advice             string // "" = check connectivity
 }
 
 // Probe is a permission and whether the credentials have it.
@@ -148,7 +148,7 @@ func Check(f Facts) []Finding {
 	}
 	for _, u := range f.Unchecked {
 		c.add(u.Area, Error, u.About, NotChecked.Because(plan.S("error", u.Error)),
-			cmp.Or(u.Advice, "check connectivity and permissions, then run doctor again"))
+			"check connectivity and permissions, then run doctor again")
 	}
 	rank := map[Severity]int{Error: 0, Warning: 1, Info: 2, OK: 3}
 	slices.SortStableFunc(c.out, func(a, b Finding) int {

@@ -42,12 +42,7 @@ func Doctor(ctx context.Context, c *connect.Cluster, o DoctorOptions) (doctor.Fa
 }
 
 func (e *examination) unchecked(area, about string, err error) {
-	u := doctor.Unchecked{Area: area, About: about, Error: err.Error()}
-	if errors.Is(err, connect.ErrOwnershipInStore) {
-		u.Advice = "keep Pulsar's own balancing, or migrate ownership to the system topic with " +
-			"loadBalancerServiceUnitTableViewSyncer"
-	}
-	e.facts.Unchecked = append(e.facts.Unchecked, u)
+	e.facts.Unchecked = append(e.facts.Unchecked, doctor.Unchecked{Area: area, About: about, Error: err.Error()})
 }
 
 func (e *examination) all(ctx context.Context) {

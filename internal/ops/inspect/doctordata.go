@@ -38,7 +38,8 @@ func (e *examination) load(ctx context.Context) error {
 	}
 	e.checkBrokers(ctx, cy.Snapshot)
 	e.facts.Blind = slices.Clone(cy.Blind)
-	if len(cy.Blind) == 0 && !e.Extensible() { // on Extensible clusters the ownership check reports these
+	channel := e.Extensible() && !source.InMetadataStore(e.Settings.Settings)
+	if len(cy.Blind) == 0 && !channel { // otherwise the ownership check reports these
 		e.facts.Blind = slices.Clone(cy.Frozen)
 	}
 	load := status.LoadOf(cy)
@@ -103,7 +104,10 @@ func (e *examination) replicators(ctx context.Context) {
 	}
 	names := []string{topics.Decisions, topics.Commands, topics.Leader}
 	if e.Extensible() { // elsewhere Ballast writes the load topics, with replication disabled
-		names = append(names, topics.ServiceUnitState, topics.BrokerLoadData, topics.TopBundles)
+		if !source.InMetadataStore(e.Settings.Settings) {
+			names = append(names, topics.ServiceUnitState)
+		}
+		names = append(names, topics.BrokerLoadData, topics.TopBundles)
 	}
 	e.facts.Replicators = map[string][]string{}
 	for _, topic := range names {

@@ -28,7 +28,8 @@ type Gatekeeper struct {
 // NewGatekeeper makes one that sees the cluster through views.
 func NewGatekeeper(c *connect.Cluster, views source.View) *Gatekeeper {
 	k := &Gatekeeper{c: c, views: views}
-	if k.published, _ = views.(*source.Published); k.published != nil {
+	if published, ok := views.(*source.Published); ok && published.HasChannel() {
+		k.published = published
 		limits := source.WatchLimits(c.Settings.Settings)
 		limits.Gone = 1 // an owner that is not registered is reason enough at once
 		k.detector = source.NewDetector(k.published, limits, TopicFacts(c))

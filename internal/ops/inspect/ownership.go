@@ -20,6 +20,9 @@ func (e *examination) ownership(ctx context.Context, o DoctorOptions) error {
 		e.facts.NoLog = e.Settings.Settings.LoadManagerClassName
 		return nil
 	}
+	if e.facts.InStore = source.InMetadataStore(e.Settings.Settings); e.facts.InStore {
+		return nil
+	}
 	followed, stop, err := e.Follow(ctx, connect.Following{})
 	if err != nil {
 		e.unchecked(doctor.Ownership, "", err)

@@ -209,7 +209,8 @@ func TestOwners(t *testing.T) {
 	f.On("GET /admin/v2/brokers/local/b1:1/ownedNamespaces", fake.Text(200,
 		`{"t/b/0x00000000_0xffffffff":`+status+`,"t/a/0x00000000_0xffffffff":`+status+`}`))
 	f.On("GET /admin/v2/brokers/local/b2:1/ownedNamespaces", fake.Text(200, `{}`))
-	client := newClient(t, webclient.Options{Retries: -1}, f.URL)
+	client := newClient(t, webclient.Options{Retries: -1,
+		Addresses: map[string]string{"b1:1": strings.TrimPrefix(f.URL, "http://")}}, f.URL)
 	got, err := client.Owned(t.Context(), "b1:1")
 	if diff := cmp.Diff([]string{"t/a/0x00000000_0xffffffff", "t/b/0x00000000_0xffffffff"}, got); diff != "" ||
 		err != nil {

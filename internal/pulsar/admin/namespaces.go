@@ -104,7 +104,7 @@ func (c *Client) Owned(ctx context.Context, broker string) (bundles []string, er
 		return nil, err
 	}
 	var owned map[string]struct{}
-	err = c.Read(ctx, "list the bundles that "+broker+" owns",
+	err = c.readAt(ctx, "list the bundles that "+broker+" owns", broker,
 		webclient.Get("/admin/v2/brokers"+webclient.Path(name, broker, "ownedNamespaces"), webclient.NotNull(&owned)))
 	if err != nil {
 		return nil, err

@@ -77,7 +77,7 @@ func (c *Cluster) moverOptions(on cluster.Cluster, views source.View) mover.Opti
 	if seconds, err := strconv.ParseInt(c.Runtime["topicLoadTimeoutSeconds"], 10, 32); err == nil {
 		o.LoadTimeout = time.Duration(seconds) * time.Second
 	}
-	if o.Reported {
+	if o.Reported || source.InMetadataStore(c.Settings.Settings) {
 		o.Poll = 200 * time.Millisecond // the brokers are asked who owns a bundle
 	}
 	if running, err := strategies.Running(c.Class); err == nil && running == modular.Name {

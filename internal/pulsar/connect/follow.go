@@ -67,9 +67,6 @@ func (c *Cluster) Follow(ctx context.Context, o Following) (views source.View, s
 
 // FollowPublished follows the topics of the Extensible load manager, whichever one the cluster is configured with.
 func (c *Cluster) FollowPublished(ctx context.Context, o Following) (views *source.Published, stop func(), err error) {
-	if err := c.ownershipOnTopic(); err != nil {
-		return nil, nil, err
-	}
 	f, err := c.newFollower(o, false)
 	if err != nil {
 		return nil, nil, err
@@ -177,19 +174,6 @@ func (c *Cluster) reporter(log topics.Log, f *follower) *reporter.Reporter {
 		o.Active = func() bool { return !f.standby() && f.compatible.Load() }
 	}
 	return reporter.New(o)
-}
-
-// ErrOwnershipInStore is wrapped by the error about an Extensible cluster that has no ownership topic.
-var ErrOwnershipInStore = errors.New("this cluster keeps ownership in its metadata store")
-
-// ownershipOnTopic returns an error if an Extensible cluster keeps ownership where Ballast cannot read it.
-func (c *Cluster) ownershipOnTopic() error {
-	const read = "ServiceUnitStateTableViewImpl"
-	if store := c.Settings.Settings.LoadManagerServiceUnitStateTableViewClassName; !strings.HasSuffix(store, read) {
-		return fmt.Errorf("%w (loadManagerServiceUnitStateTableViewClassName is %s); "+
-			"this version reads it from the system topic, %s", ErrOwnershipInStore, store, read)
-	}
-	return nil
 }
 
 // publishedOptions configure the view of a cluster whose brokers publish their load and their ownership.

@@ -100,7 +100,7 @@ func Simulated(ctx context.Context, on SimulatedCluster, log topics.Log, version
 func (c *Cluster) steppedView(on SimulatedCluster, f *follower) (SteppedView, error) {
 	if c.Extensible() {
 		o := c.publishedOptions(f)
-		o.Cluster, o.Stepwise, o.DecodeTop = on, true, on.PackTopBundles()
+		o.Cluster, o.Stepwise, o.DecodeTop, o.Now = on, true, on.PackTopBundles(), on.Now
 		return source.NewPublished(o), nil
 	}
 	own, set := c.Settings.Ballast, c.Settings.Settings

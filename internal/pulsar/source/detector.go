@@ -99,8 +99,11 @@ func (v *Published) ownershipStatus() topics.Status {
 	return topics.Status{}
 }
 
-// CaughtUp says whether the ownership topic is followed and was read to its end.
+// CaughtUp says whether the ownership topic is followed and was read to its end, or there is none.
 func (v *Published) CaughtUp() bool {
+	if !v.HasChannel() {
+		return true
+	}
 	st := v.ownershipStatus()
 	return st.Connected && st.CaughtUp
 }

@@ -50,7 +50,11 @@ func (h Holdings) owned(ctx context.Context, snap *balance.Snapshot, broker stri
 	limited, cancel := context.WithTimeout(ctx, ownedTimeout)
 	defer cancel()
 	if !h.Reported {
-		return h.Cluster.Owned(limited, broker)
+		listed, err := h.Cluster.Owned(limited, broker)
+		if v, ok := h.Owners.(*Published); ok && err == nil {
+			return v.stillOwned(broker, listed)
+		}
+		return listed, err
 	}
 	candidates, err := h.candidates(ctx, snap, broker, stale)
 	if err != nil {

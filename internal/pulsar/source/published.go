@@ -50,6 +50,7 @@ type PublishedOptions struct {
 	Balancer bool               // tell what the cluster's own balancer does
 	Process  Process
 	Logger   *slog.Logger
+	Now      func() time.Time // nil = time.Now
 
 	DecodeTop func([]byte) (event.TopBundlesLoadData, error) // nil = Pulsar's JSON
 }
@@ -62,6 +63,8 @@ type Published struct {
 	owners *owners
 	feeds  []*feed
 	owning *feed // one of feeds: that of the ownership topic
+	// listing takes the place of owning where ownership is in the metadata store; nil elsewhere.
+	listing *listing
 
 	mu     sync.Mutex        // guards o.Derived and recent
 	recent *Inputs           // of the last look
@@ -93,6 +96,9 @@ func NewPublished(o PublishedOptions) *Published {
 	if o.DecodeTop == nil {
 		o.DecodeTop = event.Decode[event.TopBundlesLoadData]
 	}
+	if o.Now == nil {
+		o.Now = time.Now
+	}
 	o.Process = o.Process.withDefaults()
 	v := &Published{o: o, assessor: assessor{Process: o.Process, cluster: o.Cluster}, looking: make(chan struct{}, 1),
 		reads: fetch.Group{Inline: o.Stepwise}}
@@ -105,12 +111,13 @@ func NewPublished(o PublishedOptions) *Published {
 	v.load.Listen(v.refused)
 	v.load.Listen(v.withdrawnLoad.listen)
 	v.top.Listen(v.withdrawnTop.listen)
-	v.owning = &feed{topic: topics.ServiceUnitState, fold: v.owners}
-	v.feeds = []*feed{
-		{topic: topics.BrokerLoadData, fold: v.load},
-		{topic: topics.TopBundles, fold: v.top},
-		v.owning,
+	v.feeds = []*feed{{topic: topics.BrokerLoadData, fold: v.load}, {topic: topics.TopBundles, fold: v.top}}
+	if InMetadataStore(o.Settings) {
+		v.listing = newListing(&o)
+		return v
 	}
+	v.owning = &feed{topic: topics.ServiceUnitState, fold: v.owners}
+	v.feeds = append(v.feeds, v.owning)
 	if o.Balancer {
 		v.watch()
 	}
@@ -148,7 +155,7 @@ func (v *Published) Watch(f func(OwnershipEvent)) { v.owners.watch(f) }
 // Ownership is who owns what now. It never changes.
 func (v *Published) Ownership() *ownership.Snapshot { return v.owners.snapshot() }
 
-// Open subscribes to the three topics. It creates none: a topic that is missing means that the cluster does not run the
+// Open subscribes to the topics. It creates none: a topic that is missing means that the cluster does not run the
 // Extensible load manager.
 func (v *Published) Open(ctx context.Context) error {
 	for _, f := range v.feeds {
@@ -209,8 +216,11 @@ func (v *Published) CatchUp(ctx context.Context) error {
 	return nil
 }
 
-// Owner is who owns a bundle by the ownership log.
-func (v *Published) Owner(ctx context.Context, bundle string, _ ...string) (cluster.Ownership, error) {
+// Owner is who owns a bundle by the ownership log or, without one, by the brokers.
+func (v *Published) Owner(ctx context.Context, bundle string, likely ...string) (cluster.Ownership, error) {
+	if !v.HasChannel() {
+		return v.listing.Owner(ctx, bundle, likely...)
+	}
 	if v.o.Stepwise {
 		if err := v.CatchUp(ctx); err != nil {
 			return cluster.Ownership{}, err

@@ -59,10 +59,13 @@ func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, err
 	if in.Leader, err = v.o.Cluster.Leader(ctx); err != nil {
 		return nil, fmt.Errorf("find the leader: %w", err)
 	}
-	if err := v.reread(ctx); err != nil {
-		v.o.Logger.Warn("cannot reread the service unit state channel", "error", err)
+	look := new(cluster.Look)
+	if v.HasChannel() {
+		if err := v.reread(ctx); err != nil {
+			v.o.Logger.Warn("cannot reread the service unit state channel", "error", err)
+		}
+		look.Frozen = v.trouble(now)
 	}
-	look := &cluster.Look{Frozen: v.trouble(now)}
 	standby := v.o.Process.Standby()
 	if look.Missing = v.reported(&in, now, false); v.o.Estimate && !standby {
 		look.Missing = v.estimate(ctx, &in, now, look.Missing)
@@ -72,6 +75,12 @@ func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, err
 	}
 	recent := in
 	doubts(&in, look.Missing, v.o.Silence)
+	var anew bool
+	if v.HasChannel() {
+		in.Owners, anew = v.owners.changes()
+	} else {
+		anew = v.listOwners(ctx, &in, look, now)
+	}
 	v.stale.look(in.Brokers, now, steady(v.o.Settings), v.o.Logger)
 	for i := range in.Brokers {
 		if b := &in.Brokers[i]; b.LoadManager != "" && b.LoadManager != extensible.Class {
@@ -79,10 +88,8 @@ func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, err
 			break
 		}
 	}
-	var anew bool
-	in.Owners, anew = v.owners.changes()
 	p := v.book.turn(in, anew)
-	if v.owning.subscription().Status().CaughtUp && !standby {
+	if !standby && (!v.HasChannel() || v.ownershipStatus().CaughtUp) {
 		v.complete(ctx, p, now)
 	}
 	if err := v.metadata.refresh(ctx, v.o.Cluster, now, p.namespaces); err != nil {

@@ -38,12 +38,6 @@ const (
 // a read that fails.
 func ask[T any](ctx context.Context, v *Published, values *fetch.Map[T], brokers []string, now time.Time,
 	minPause time.Duration, failure string, read func(ctx context.Context, broker string) (T, error)) {
-	wait := laterWait
-	if !v.o.Process.Continuous {
-		wait = oneShotWait
-	} else if !v.warm {
-		wait = firstWait
-	}
 	reads := make([]fetch.Done, len(brokers))
 	for i, id := range brokers {
 		last := values.Of(id).State()
@@ -59,7 +53,18 @@ func ask[T any](ctx context.Context, v *Published, values *fetch.Map[T], brokers
 			return value, err
 		})
 	}
-	fetch.Wait(ctx, wait, reads...)
+	fetch.Wait(ctx, v.patience(), reads...)
+}
+
+// patience is how long an observation waits for the brokers' answers.
+func (v *Published) patience() time.Duration {
+	switch {
+	case !v.o.Process.Continuous:
+		return oneShotWait
+	case !v.warm:
+		return firstWait
+	}
+	return laterWait
 }
 
 // estimate is a broker's load according to its metrics.

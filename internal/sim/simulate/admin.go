@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -200,6 +201,10 @@ func (e *Embedded) Owned(ctx context.Context, id string) (out []string, err erro
 			if d.State == event.Owned && d.DstBroker == b.ID || d.State == event.Splitting && d.SourceBroker == b.ID {
 				out = append(out, name)
 			}
+		}
+		if strings.Contains(c.settings.LoadManagerServiceUnitStateTableViewClassName, "MetadataStore") {
+			out = append(out, "pulsar/"+b.ID+"/0x00000000_0xffffffff") // an empty list would mean that it is starting
+			slices.Sort(out)
 		}
 		return nil
 	})
