@@ -155,8 +155,8 @@ func TestReasonsUseTheLoadModelsFairShare(t *testing.T) {
 	snap := w.look()
 	snap.Settings.LoadBalancerBrokerMaxTopics = 100
 	p, _ := manager().Shed(snap, nil, nil, nil)
-	if share := loadmodel.Of(snap).Share(0); share != 3 || !strings.Contains(p.Outcome.Text, "from 300% to 150%") ||
-		!strings.Contains(p.Decisions[0].Why.Text, "had 300%") {
+	if share := loadmodel.Of(snap).Share(0); share != 3 || !strings.Contains(p.Outcome.Text, "from 3.00x to 1.50x") ||
+		!strings.Contains(p.Decisions[0].Why.Text, "had 3.00x") {
 		t.Errorf("the share is %v, but the plan says %q and %q", share, p.Outcome, p.Decisions[0].Why)
 	}
 }

@@ -130,6 +130,9 @@ func (p *planner) quietBundle(c *counted, from, to int32) int32 {
 			continue
 		}
 		fits := p.above(int(to), p.of(b, from), 1) <= max(2*goal, p.excess[to]+goal/100)
+		if n *= max(p.spreadWorth(b, from, to), gatheringWorth); n <= largest {
+			continue
+		}
 		if p.outlooks[0].brokers[to].Plus(t).Idle() || fits && p.addedRisk(from, to, b, none) < goal {
 			best, largest = b, n
 		}

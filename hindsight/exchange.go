@@ -53,6 +53,9 @@ func (p *planner) swap(from int32, upTo balance.CostLevel) (out, back move, ok b
 				gain := (spared - max(0, after-p.excess[j]) - p.addedRisk(from, j, b, s)) /
 					float64(p.charged(b)+p.charged(s)+2)
 				if gain > score*tie {
+					gain *= p.spreadWorth(b, from, j) * p.spreadWorth(s, from, from)
+				}
+				if gain > score*tie {
 					score, ok = gain, true
 					out = move{bundle: b, from: from, to: j}
 					back = move{bundle: s, from: j, to: from, why: forSwap}
@@ -105,7 +108,11 @@ func (p *planner) draw(to int32, upTo balance.CostLevel) bool {
 			if size < dust*p.level[from] || size > filled+goal-p.level[to] || p.level[from]-p.average(int(from), c) < filled {
 				continue
 			}
-			if x := (size - p.addedRisk(from, to, b, none)) / float64(p.charged(b)+1); x > score*tie {
+			x := (size - p.addedRisk(from, to, b, none)) / float64(p.charged(b)+1)
+			if x > score*tie {
+				x *= max(p.spreadWorth(b, from, to), gatheringWorth) // an idle broker is filled in any case
+			}
+			if x > score*tie {
 				score, best = x, b
 			}
 		}

@@ -31,6 +31,9 @@ func (s *Strategy) Shed(snap *balance.Snapshot, state balance.State, trace *plan
 	}
 	if st.Changed != 0 {
 		c.since = time.Duration(snap.Now-st.Changed) * time.Millisecond
+		if st.zoneBack && c.since >= zoneWait {
+			c.since = max(c.since, s.Rules.Quiet)
+		}
 	}
 	if c.top = c.mostLoaded(); c.top >= 0 {
 		c.topExcess = c.excess[c.top]
@@ -122,10 +125,10 @@ func (c *cycle) plan(trace *plan.Trace) []plan.Decision {
 	if c.untested > 0 {
 		crowded, resumeSkew, resumeCounts = false, false, false
 	}
-	if !skewed && !crowded && !resume && len(c.atRisk()) == 0 {
+	if !skewed && !crowded && !resume && len(c.atRisk()) == 0 && !c.mayDisperse() {
 		return nil
 	}
-	had, p := slices.Clone(c.level), newPlanner(c.projection, c.snap)
+	had, p := slices.Clone(c.level), c.planner()
 	if c.top >= 0 && (skewed || resumeSkew) {
 		c.rebalance(p, resumeSkew, quiet)
 	}
@@ -138,6 +141,9 @@ func (c *cycle) plan(trace *plan.Trace) []plan.Decision {
 		p.spreadCounts(resumeCounts)
 	}
 	st.Spreading, c.countsOnly = len(p.moves) > forLoad, forLoad == 0
+	if len(p.moves) == 0 && c.mayDisperse() {
+		p.disperse(c.tolerance(c.projection))
+	}
 	decisions := p.decisions(c.snap, had)
 	if st.Open = len(decisions); st.Open > 0 {
 		p.others(trace)

@@ -60,6 +60,8 @@ func (c *cycle) outcome(decisions []plan.Decision, states []plan.Trigger) plan.R
 	brokers, bundles := plan.N("brokers", len(c.brokers)), plan.N("bundles", len(decisions))
 	hot, highest := c.mostOverloaded(states)
 	switch {
+	case len(decisions) > 0 && c.countsOnly && !c.st.Spreading:
+		return dispersing.Because(bundles, plan.N("topics", moved))
 	case len(decisions) > 0 && c.countsOnly:
 		return spreading.Because(bundles, plan.N("topics", moved))
 	case len(decisions) == 0 && hot >= 0 && !c.stuck(states) && !c.lacksDestination():

@@ -24,7 +24,7 @@ func (c *cycle) planMaintenance(trace *plan.Trace) []plan.Decision {
 	for i := range c.brokers {
 		c.skew.due = append(c.skew.due, c.utilization(i, c.latest().broker(i)) > c.scale.Limit)
 	}
-	had, p := slices.Clone(c.level), newPlanner(c.projection, c.snap)
+	had, p := slices.Clone(c.level), c.planner()
 	p.preventOverload(slices.DeleteFunc(c.atRisk(), func(i int32) bool { return !c.skew.due[i] }))
 	if len(p.moves) == 0 && c.top >= 0 && c.skew.due[c.top] {
 		p.explainAntiAffinity(int32(c.top), trace)
@@ -68,7 +68,7 @@ func (p *planner) shedRisk(brokers []int32) {
 			if !ok {
 				break
 			}
-			if p.affinity.claims(m.bundle, m.to) {
+			if m = p.apart(m); p.affinity.claims(m.bundle, m.to) {
 				brokers, mayClaim = append(brokers, from), false
 			}
 			m.utilization, m.why = p.threat(from)

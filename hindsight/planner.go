@@ -9,6 +9,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
 // planner holds what the stages share: which bundles can go where, and the moves so far.
@@ -39,6 +40,9 @@ type planner struct {
 	leveling   bool          // the fair share is out of reach, so passing skew to a less loaded broker counts as a gain
 	queue      queue
 
+	spread    *placement.Spread // nil = ballastSpread is off
+	keptApart float64           // skew below which no move concentrates a namespace or topic
+
 	noQuiet []bool // by broker: the count stage found no quiet bundle on it
 
 	scratch    []float64
@@ -54,6 +58,8 @@ type move struct {
 	less, more       float64 // the share that the source loses and the destination gains
 	utilization      float64 // that threatens the source, for forOverload and forPeak
 	group            string  // see plan.Decision
+
+	concentration *placement.Concentration // that it eases, for forSpread
 }
 
 type rankedBroker struct {
@@ -167,6 +173,7 @@ func (p *planner) seriesAt(place int32) []float64 {
 func (p *planner) shift(m move) (less, more float64) {
 	series := p.of(m.bundle, m.from)
 	less, more = -p.account(m.from, m.bundle, series, -1), p.account(m.to, m.bundle, series, 1)
+	p.spread.Move(int(m.bundle), int(m.to))
 	at := slices.Index(p.served[m.from], m.bundle)
 	p.served[m.from] = slices.Delete(p.served[m.from], at, at+1)
 	if ranked := p.ranked[m.from]; len(ranked) > 0 {

@@ -14,6 +14,9 @@ import (
 // wait is how long a skew is tolerated after brokers joined or left. In a rolling restart it is the whole quiet time:
 // the empty broker is about to get the bundles of the next one, and filling it first would overload it.
 func (st *State) wait(quiet time.Duration, skew float64) time.Duration {
+	if st.zoneBack {
+		return min(quiet, zoneWait)
+	}
 	if len(st.lostWithin(st.Changed, 2*quiet)) > 1 {
 		return quiet
 	}
@@ -28,8 +31,10 @@ func (st *State) restartOver(snap *balance.Snapshot, quiet time.Duration) bool {
 
 // loss is how often a broker went of late, and when last (Unix ms).
 type loss struct {
-	At    int64 `json:"at"`
-	Times int   `json:"times"`
+	At    int64  `json:"at"`
+	Times int    `json:"times"`
+	Zone  string `json:"zone,omitempty"`
+	Last  bool   `json:"last,omitempty"` // no broker of its zone remained
 }
 
 // shutdown is how long a broker that handed over its bundles may stay registered.
@@ -81,6 +86,7 @@ func (st *State) meet(snap *balance.Snapshot, before *history, quiet time.Durati
 		st.Changed, st.stopping = snap.Now, id
 	}
 	st.moved = nil
+	st.noteZones(snap, before, quiet)
 }
 
 // fingerprint is additive over disjoint sets of broker ids.

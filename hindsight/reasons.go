@@ -3,6 +3,7 @@ package hindsight
 import (
 	"math"
 	"slices"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -14,19 +15,19 @@ import (
 var (
 	moving = plan.Code{ID: "EVENS_OUT",
 		Template: "moving {bundles} bundles with {topics} topics: the most loaded of {brokers} brokers, {broker}, goes " +
-			"from {load}% to {after}% of its fair share"}
+			"from {load:x} to {after:x} its fair share"}
 	spreading = plan.Code{ID: "SPREADS_COUNTS",
 		Template: "moving {bundles} quiet bundles with {topics} topics to balance topic and connection counts"}
 	noDestination = plan.Code{ID: "BROKERS_CANNOT_RECEIVE",
-		Template: "{broker} is at {load}% of its fair share, but the less loaded brokers ({brokers}) cannot receive: " +
-			"they are unhealthy, slow, restarting repeatedly, short of memory, outdated, at loadBalancerBrokerMaxTopics, " +
-			"misreporting load or busy with other work"}
+		Template: "{broker} is at {load:x} its fair share (mean over {period:ms}), but the less loaded brokers " +
+			"({brokers}) cannot receive: they are unhealthy, slow, restarting repeatedly, short of memory, outdated, at " +
+			"loadBalancerBrokerMaxTopics, misreporting load or busy with other work"}
 	justChanged = plan.Code{ID: "QUIET",
 		Template: "waiting {quiet}s for further restarts: a broker joined or left {ago}s ago, and {broker} is the most " +
-			"loaded at {load}% of its fair share"}
+			"loaded at {load:x} its fair share (mean over {period:ms})"}
 	// TakesNone names a broker that the plan leaves unchanged, with its load.
 	TakesNone = plan.Code{ID: "TAKES_NO_BUNDLE",
-		Template: "{broker} is at {load}% of its fair share and is not part of any move"}
+		Template: "{broker} is at {load:x} its fair share and is not part of any move"}
 	littleTraffic = plan.Code{ID: "LITTLE_TRAFFIC",
 		Template: "too little traffic to balance: none of {brokers} brokers handles {rate} messages/s or " +
 			"{throughput} bytes/s"}
@@ -40,16 +41,16 @@ var (
 var (
 	// Relieves is a move that reduces skew. had is the source's load before the whole plan.
 	Relieves = plan.Code{ID: "RELIEVES",
-		Template: "{source} had {had}% of its fair share when this was planned; this move takes it from {load}% to " +
-			"{after}%, {destination} from {other}% to {otherAfter}%"}
+		Template: "{source} had {had:x} its fair share when this was planned; it goes from {load:x} to " +
+			"{after:x}, {destination} from {other:x} to {otherAfter:x}"}
 	// PreventsOverload is a move off a broker that is overloaded or about to be. The guard treats it as urgent.
 	PreventsOverload = outcome.PreventsOverload
 	preparesForPeak  = plan.Code{ID: "PREPARES_FOR_PEAK",
 		Template: "{source} would reach {utilization}% utilization if a peak of the last day recurred; {destination} " +
 			"would have more headroom"}
 	makesRoom = plan.Code{ID: "MAKES_ROOM",
-		Template: "makes room on {source} for a larger bundle: {source} goes from {load}% to {after}%, {destination} " +
-			"from {other}% to {otherAfter}%"}
+		Template: "makes room on {source} for a larger bundle: {source} goes from {load:x} to {after:x}, {destination} " +
+			"from {other:x} to {otherAfter:x}"}
 	spreadsTopics = plan.Code{ID: "SPREADS_TOPICS",
 		Template: "{source} served {count} topics and {destination} {otherCount} when this was planned"}
 	spreadsConnections = plan.Code{ID: "SPREADS_CONNECTIONS",
@@ -66,14 +67,18 @@ const (
 	forPeak
 	forTopics
 	forConnections
+	forSpread
 )
 
 var motiveCodes = [...]*plan.Code{forSkew: &Relieves, forSwap: &makesRoom, forOverload: &PreventsOverload,
-	forPeak: &preparesForPeak, forTopics: &spreadsTopics, forConnections: &spreadsConnections}
+	forPeak: &preparesForPeak, forTopics: &spreadsTopics, forConnections: &spreadsConnections,
+	forSpread: &easesConcentration}
 
-// because makes a reason that mentions fair shares.
+// because makes a reason that mentions fair shares, which are means over the minutes that have weight.
 func (a *projection) because(code *plan.Code, numbers ...plan.Number) plan.Reason {
-	why := code.Because(numbers...)
+	period := time.Duration(a.latest().at-a.minutes[a.filter.from].at+1) * time.Minute
+	why := code.Because(append(numbers, plan.N("period", period.Milliseconds()))...)
+	why.Numbers = why.Numbers[:len(numbers)] // only for the text: a replay compares the numbers across releases
 	if a.pools.groups > 1 && slices.ContainsFunc(a.pools.classes, func(c class) bool { return c.policy != "" }) {
 		why.Text += "; fair shares are counted within isolation policies"
 	}
@@ -115,6 +120,8 @@ func (p *planner) decisions(snap *balance.Snapshot, had []float64) []plan.Decisi
 			numbers = append(numbers, plan.N("count", p.topicSums[m.from]), plan.N("otherCount", p.topicSums[m.to]))
 		case forConnections:
 			numbers = append(numbers, plan.N("count", p.clientSums[m.from]), plan.N("otherCount", p.clientSums[m.to]))
+		case forSpread:
+			numbers = append(numbers, plan.S("concentration", m.concentration.Text))
 		}
 		traffic := loadmodel.TrafficOf(&b.Stats)
 		out = append(out, plan.Decision{Action: plan.Transfer, Bundle: b.Name, Source: source, Destination: destination,

@@ -71,7 +71,7 @@ func (p *planner) relieve() {
 		for len(p.queue) > 0 {
 			o := p.queue[0]
 			if o.turns == [2]int32{p.turn[o.from], p.turn[o.to]} {
-				p.do(o.move)
+				p.do(p.apart(o.move))
 				some = true
 			}
 			if p.excess[o.from] > p.aim(int(o.from)) {
@@ -162,9 +162,11 @@ func (p *planner) bestAmong(from int32, upTo balance.CostLevel) (option, bool) {
 		if spared <= 0 || !better(spared/topics, size) {
 			continue
 		}
-		if to, added, ok := p.receiver(from, b, c); ok && spared > added && better((spared-added)/topics, size) {
-			found = option{move: move{bundle: b, from: from, to: to}, score: (spared - added) / topics}
-			smallest = size
+		if to, added, ok := p.receiver(from, b, c, false); ok && spared > added && better((spared-added)/topics, size) {
+			o := option{move: move{bundle: b, from: from, to: to}, score: (spared - added) / topics}
+			if o = p.ungathered(o, spared, topics, least); better(o.score, size) {
+				found, smallest = o, size
+			}
 		}
 	}
 	if found.score > 0 && p.affinity.claims(found.bundle, found.to) {
@@ -174,13 +176,17 @@ func (p *planner) bestAmong(from int32, upTo balance.CostLevel) (option, bool) {
 	return found, found.score > 0
 }
 
-// receiver returns the destination on which a bundle adds the least skew and risk, and how much that is.
-func (p *planner) receiver(from, bundle int32, series []float64) (to int32, added float64, ok bool) {
+// receiver returns the destination on which a bundle adds the least skew and risk, and how much that is. With apart
+// it leaves out those where the bundle would concentrate a namespace or topic.
+func (p *planner) receiver(from, bundle int32, series []float64, apart bool) (to int32, added float64, ok bool) {
 	least, ceiling := 0.0, passedOn*p.excess[from]
 	if p.leveling {
 		ceiling = p.excess[from] - max(goal, p.average(int(from), series)/2)
 	}
 	p.eachDestination(from, bundle, func(j int32) bool {
+		if apart && p.spread.Gathering(int(bundle), int(j)) > 0 {
+			return true
+		}
 		after := p.above(int(j), series, 1)
 		if after > max(p.aim(int(j)), ceiling) {
 			return true // two brokers could pass the bundle back and forth

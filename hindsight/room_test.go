@@ -47,7 +47,7 @@ func TestRoomIsMadeForALargeBundle(t *testing.T) {
 			t.Errorf("%+v does not make room for %+v", d, large)
 		}
 	}
-	if large.Group != large.Bundle || !strings.Contains(p.Outcome.Text, "b-0:8080, goes from 124% to ") {
+	if large.Group != large.Bundle || !strings.Contains(p.Outcome.Text, "b-0:8080, goes from 1.24x to ") {
 		t.Errorf("%+v: %s", large, p.Outcome)
 	}
 }

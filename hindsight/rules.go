@@ -18,12 +18,13 @@ type Rules struct {
 	Tolerance float64
 	Memory    time.Duration // after this time what a bundle cost counts half
 	Quiet     time.Duration // how long only the badly overloaded are relieved after brokers came or went
+	Spread    Spread        // of namespaces and partitioned topics
 }
 
 // RulesOf are those that the settings give.
 func RulesOf(own *settings.Ballast) Rules {
 	return Rules{Tolerance: own.BallastBalanceTolerance / 100, Memory: own.BallastBalanceMemory,
-		Quiet: own.BallastBalanceQuiet}
+		Quiet: own.BallastBalanceQuiet, Spread: spreads[own.BallastSpread]}
 }
 
 // DefaultRules are those of settings that say nothing else.

@@ -66,6 +66,8 @@ type State struct {
 	surges     [][]surge          // Peaks, decoded for history
 	skewed     map[string]int64   // by broker id: since when it is above the tolerance, Unix ms
 	stopping   string             // the broker that was handing over its bundles at Changed
+	zones      []string           // of the brokers of history
+	zoneBack   bool               // see zoneReturned
 }
 
 // pricing and beside keep the shape of the deprecated State.Price.

@@ -95,6 +95,9 @@ func (n *Number) writeAs(unit string, text *strings.Builder) {
 		percent := Number{Value: math.Round(n.Value*1e4) / 100}
 		percent.writeTo(text)
 		text.WriteByte('%')
+	case unit == "x" && ordinary: // a percentage, as a multiple
+		text.WriteString(strconv.FormatFloat(n.Value/100, 'f', 2, 64))
+		text.WriteByte('x')
 	case unit == "ms" && ordinary:
 		text.WriteString(units.Duration(time.Duration(n.Value) * time.Millisecond))
 	default:

@@ -22,9 +22,9 @@ func TestDisplaysAgreeWithTheStrategy(t *testing.T) {
 		moves   bool
 	}{
 		"fan-out": {node{Bundles: 10, NIC: 5e6, FanOut: 9}, node{Bundles: 10, NIC: 5e6},
-			"Imbalanced: b1 is at 1.80x its fair share.", true},
+			"Imbalanced: b1 is at 1.80x its fair share now.", true},
 		"equal traffic on unequal NICs": {node{Bundles: 10, NIC: 5e5}, node{Bundles: 10, NIC: 20e5},
-			"Imbalanced: b1 is at 2.50x its fair share.", true},
+			"Imbalanced: b1 is at 2.50x its fair share now.", true},
 		"traffic in proportion to NICs": {node{Bundles: 4, NIC: 2.5e5}, node{Bundles: 16, NIC: 1e6},
 			"Balanced: the most loaded broker is at 1.00x its fair share.", false},
 		"only system traffic": {node{System: true}, node{}, "Idle: almost no client traffic.", false},

@@ -208,7 +208,7 @@ func TestOperatorInABrowser(t *testing.T) {
 	s.reads("It is safe to restart a broker")
 	s.reads("Utilization history")
 	s.reads("Estimated duration")
-	s.reads("% of its fair share") // the log has the plan
+	s.reads("x its fair share") // the log has the plan
 	s.picture("now")
 	s.button("Approve the plan")
 	s.reads("bundles moved with")
@@ -223,7 +223,7 @@ func TestOperatorInABrowser(t *testing.T) {
 
 	s.click(`//a[contains(., "bundles moved with")]`)
 	bundle := s.text(`.detail .wide tbody tr td:first-child a`)
-	s.reads("of its fair share when this was planned")
+	s.reads("its fair share when this was planned")
 	s.picture("decision")
 	get(s, "catch what is saved",
 		chromedp.Evaluate[string](`URL.createObjectURL = file => (file.text().then(t => { window.saved = t }), "#/decisions")`+

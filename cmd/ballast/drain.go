@@ -107,9 +107,9 @@ func (a *app) drainPlan(ctx context.Context, o operation, d operate.Drain) error
 				return nil, nil, err
 			}
 		}
-		snap := l.Vetted(ctx)
+		snap := l.WithPartitions(ctx, l.Vetted(ctx))
 		p = drain.Of(drain.Input{Snapshot: snap, Policies: engine.PolicyView(snap), Broker: id, Others: others,
-			With: slices.Collect(maps.Keys(l.Orders.Drains)), Points: l.Limits.DrainPoints})
+			With: slices.Collect(maps.Keys(l.Orders.Drains)), Points: l.Limits.DrainPoints, NoSpread: l.Limits.NoSpread})
 		p.Waiting = append(p.Waiting, l.Doubt(snap, id)...)
 		for i := range p.Decisions {
 			p.Decisions[i].Why.Text += "; " + o.Why().String()

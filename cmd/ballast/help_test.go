@@ -53,7 +53,7 @@ func TestPeopleCanReadIt(t *testing.T) {
 	flags := many(30).serve(t)
 	for _, x := range []struct{ args, first string }{
 		{"plan", `^Imbalanced: `},
-		{"brokers", `^Imbalanced: pulsar-broker-00 is at 3\.\d\dx its fair share\.$`},
+		{"brokers", `^Imbalanced: pulsar-broker-00 is at 3\.\d\dx its fair share now\.$`},
 		{"bundles", `^BUNDLE `},
 		{"bundles --broker pulsar-broker-03", `^BUNDLE `},
 		{"doctor", `^\d errors?, |^0 errors, |^Nothing is wrong`},

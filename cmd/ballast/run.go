@@ -16,6 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
@@ -83,7 +84,7 @@ func (a *app) run(ctx context.Context) error {
 	s.metrics = leader.NewMetrics(registry, name)
 	s.Reported, s.Sampled = reporter.NewMetrics(registry, name), sampler.NewMetrics(registry, name)
 	s.hub = dashboard.NewHub(dashboard.About{Cluster: name, LoadManager: migrate.OfClass(s.Class).String(),
-		Pulsar: s.Version, Target: s.Settings.Ballast.BallastTargetUtilization / 100,
+		Pulsar: s.Version, Goal: sizing.GoalOf(s.Settings.Ballast),
 		Mode: mode, Instance: s.Instance, Interval: s.Settings.Ballast.BallastCycleInterval, Limits: s.Limits})
 	views, stop, err := s.Follow(ctx, connect.Following{
 		Publish: reporter.Wanted(s.Settings.Ballast.BallastReport, string(mode)), Keep: mode == engine.Govern,

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/ui/opstext"
 )
@@ -21,15 +22,19 @@ func newWhatif(a *app) *cobra.Command {
 	var seed uint64
 	cmd := &cobra.Command{
 		Use:   "whatif",
-		Short: "Project the effect of losing or adding brokers, or of more traffic",
-		Long: `Projects the cluster with brokers lost, empty brokers added, or traffic multiplied. It shows each broker's
-utilization, the headroom, the effect of losing one more broker, the recommended broker count and the moves that would
-follow. Without flags it shows the current headroom.
+		Short: "Project the effect of losing brokers or a zone, adding brokers, or more traffic",
+		Long: `Projects the cluster with brokers or zones lost, empty brokers added, or traffic multiplied. It shows each
+broker's utilization, the headroom, the effect of losing one more broker or zone, the recommended broker count and the
+moves that would follow. It also lists the namespaces and partitioned topics that are concentrated on one broker or in
+one zone. Without flags it shows the current headroom.
 
 The command is read-only. Exit code: 0, or 1 for an error.`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := flagGiven(cmd, "lose", aBroker); err != nil {
+				return err
+			}
+			if err := flagGiven(cmd, "lose-zone", "a zone, as ballast brokers shows it"); err != nil {
 				return err
 			}
 			if s.Traffic, err = parseFactor(traffic); err != nil {
@@ -63,8 +68,8 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 				return err
 			}
 			set := l.Settings.Settings
-			s.Target = l.Settings.Ballast.BallastTargetUtilization / 100
-			snap := l.Vetted(cmd.Context())
+			s.Goal = sizing.GoalOf(l.Settings.Ballast)
+			snap := l.WithPartitions(cmd.Context(), l.Vetted(cmd.Context()))
 			for _, fault := range l.Warnings {
 				l.Logger.Warn("the projection allows for a faulty broker", "code", fault.Why.Code, "why", fault.Why.String())
 			}
@@ -78,6 +83,7 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 		},
 	}
 	cmd.Flags().StringSliceVar(&s.Lose, "lose", nil, "broker to remove, as host:port; repeatable")
+	cmd.Flags().StringSliceVar(&s.LoseZones, "lose-zone", nil, "zone whose brokers to remove; repeatable")
 	cmd.Flags().IntVar(&s.Add, "add", 0, fmt.Sprintf("number of empty brokers to add, at most %d", whatif.MaxAdd))
 	cmd.Flags().StringVar(&traffic, "traffic", "x1", "traffic multiplier, such as x1.5")
 	cmd.Flags().Uint64Var(&seed, "seed", 1, "random seed for placement")

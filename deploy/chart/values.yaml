@@ -6,7 +6,7 @@ pulsar:
   release: pulsar
   webServiceUrl: "" # http://BROKER:8080
   serviceUrl: "" # pulsar://BROKER:6650
-  # All broker StatefulSets, as name or namespace/name. Used by ballast.autoDrain and ballast.rollout.
+  # All broker StatefulSets, as name or namespace/name. Used by ballast.autoDrain, rollout and zones.
   statefulSets: []
 
 images:
@@ -87,7 +87,7 @@ ballast:
     interval: 15s
     labels: {}
     tlsConfig: {} # used when configData has ballastHttpCertFile
-  # Without autoDrain or rollout, the service account has no permissions and its token is not mounted.
+  # Without autoDrain, rollout or zones, the service account has no permissions and its token is not mounted.
   # Drain a broker whenever Kubernetes terminates its pod. Needs govern mode and the brokers' preStop hook
   # (docs/kubernetes.md). Grants read access only.
   autoDrain:
@@ -97,3 +97,7 @@ ballast:
     enabled: false
     maxReplicas: 128 # eviction is granted by pod name, for ordinals below this
     statefulSet: "" # deprecated: use pulsar.statefulSets
+  # Take the brokers' zones from the label topology.kubernetes.io/zone (docs/zones.md). Grants read access only.
+  zones:
+    enabled: false
+    listNodes: true # adds a ClusterRole; not needed where Kubernetes copies the label to pods

@@ -81,6 +81,7 @@ func parse(t *testing.T, files map[string]string) objects {
 			into := map[string]any{"ConfigMap": &corev1.ConfigMap{}, "Deployment": &appsv1.Deployment{},
 				"Service": &corev1.Service{}, "PodDisruptionBudget": &policyv1.PodDisruptionBudget{},
 				"ServiceAccount": &corev1.ServiceAccount{}, "Role": &rbacv1.Role{}, "RoleBinding": &rbacv1.RoleBinding{},
+				"ClusterRole": &rbacv1.ClusterRole{}, "ClusterRoleBinding": &rbacv1.ClusterRoleBinding{},
 				"ServiceMonitor": &map[string]any{}}[head.Kind]
 			if into == nil {
 				t.Fatalf("%s: an object of kind %q", name, head.Kind)

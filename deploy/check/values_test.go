@@ -125,6 +125,24 @@ func TestOnlyBrokerPodsCanBeEvicted(t *testing.T) {
 	}
 }
 
+func TestOnlyZonesNeedAClusterRole(t *testing.T) {
+	for feature, want := range map[string]string{
+		`rollout: {enabled: true}`:                 "",
+		`zones: {enabled: true, listNodes: false}`: "",
+		`zones: {enabled: true}`:                   "[list] [nodes]",
+	} {
+		o, granted := render(t, "ballast", `{ballast: {`+feature+`}}`), ""
+		if o["ClusterRole"] != "" {
+			for _, rule := range as[rbacv1.ClusterRole](t, o).Rules {
+				granted += fmt.Sprint(rule.Verbs, rule.Resources)
+			}
+		}
+		if granted != want || settingsOf(t, o)["ballastKubeStatefulSets"] == "" {
+			t.Errorf("%s grants %q, want %q; the settings are %v", feature, granted, want, settingsOf(t, o))
+		}
+	}
+}
+
 func TestUnreadyPodsDoNotBlockNodeDrains(t *testing.T) {
 	if budget := render(t, "ballast", "")["PodDisruptionBudget"]; !strings.Contains(budget, "AlwaysAllow") {
 		t.Errorf("the budget is\n%s", budget)

@@ -83,6 +83,14 @@ groups:
         annotations:
           summary: "{{ $labels.broker }} is at {{ $value | humanizePercentage }} utilization"
           description: "Run ballast plan, then follow docs/troubleshooting.md."
+      # The worst zone can change while the alert is pending, so it is no label.
+      - alert: PulsarZoneLossDoesNotFit
+        expr: min by (cluster) (ballast_zone_loss_fits) == 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }} would not survive the loss of a zone"
+          description: "ballast whatif names the zone, and the broker count that would cover its loss."
       - alert: BallastPlanWaits
         expr: max by (cluster) (ballast_review_waiting) == 1
         for: 10m

@@ -272,3 +272,18 @@ tests:
             exp_annotations:
               summary: Broker pods of b stop without being drained
               description: A preStop hook is missing or did not complete. Run ballast doctor; see FailedPreStopHook events.
+  - name: a zone loss does not fit, whichever zone is the worst
+    interval: 1m
+    input_series:
+      - {series: 'ballast_zone_loss_fits{cluster="a",zone="x"}', values: '0x14 stale'}
+      - {series: 'ballast_zone_loss_fits{cluster="a",zone="y"}', values: '_x15 0x20'}
+      - {series: 'ballast_zone_loss_fits{cluster="b",zone="x"}', values: '1x35'}
+    alert_rule_test:
+      - {alertname: PulsarZoneLossDoesNotFit, eval_time: 29m}
+      - alertname: PulsarZoneLossDoesNotFit
+        eval_time: 31m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster: a}
+            exp_annotations:
+              summary: a would not survive the loss of a zone
+              description: ballast whatif names the zone, and the broker count that would cover its loss.

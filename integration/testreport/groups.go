@@ -38,7 +38,7 @@ var verify = []group{
 		MoveOnModular LiveCounters LoopSplitsOnModular UnhealthyBrokerReceivesNothing GovernOnModular
 		GovernMakesAHotClusterEven/^Modular AbsentClientsAreReported/Modular AnUnservedBundleReturns/Modular
 		ImportAgreesWithDirectRecording/Modular StandbyDashboard/Modular OverloadDuringMaintenance/Modular
-		RestartOnModular`},
+		RestartOnModular ZonesFromFailureDomains`},
 	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics WrongAddressOfACluster TrafficSurvivesMoves
 		ClusterComesUp/Extensible BundlesArePlaced/Extensible DoctorSeesWhatIsWrong AdviseAndObserveChangeNothing
 		ClientsAreWatched ReportOfAnExtensibleBroker OperatorsReachTheLeader`},
@@ -46,7 +46,7 @@ var verify = []group{
 		InspectingAModularCluster MonitorBesideTheReference/Modular ReportTopicSurvivesAnUnload
 		RecordIsCompleteAndReadOnly GovernOnSimple`},
 	{name: "Kubernetes and TLS", tests: `KubernetesLifecycle/^(Extensible|Modular)$ KubernetesFailoverDuringScaleIn
-		KubernetesRolloutCommand KubernetesAPI KubernetesChartAuthentication KubernetesGuide Access`},
+		KubernetesRolloutCommand KubernetesAPI KubernetesZones KubernetesChartAuthentication KubernetesGuide Access`},
 	{name: "Kills and restarts", tests: `BrokerLeavesAndReturns BrokerAdded ClusterIsRestored DrainAndRestart
 		FaultsWhileGoverning LeadersAreKilledAndFrozen RecordedDecisionsVerify`},
 	{name: "Faults", tests: `FaultInjection AuditTellsLostFromUndelivered Outages FaultSchedule`},

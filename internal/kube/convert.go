@@ -41,6 +41,7 @@ func newPod(p *corev1.Pod) Pod {
 		Ref: Ref{p.Namespace, p.Name}, UID: string(p.UID), Service: p.Spec.Subdomain,
 		Revision: p.Labels[appsv1.StatefulSetRevisionLabel], Terminating: p.DeletionTimestamp != nil,
 		Shutdown: newShutdown(&p.Spec), NoCPULimit: lacksCPULimit(p),
+		Node: p.Spec.NodeName, Zone: p.Labels[corev1.LabelTopologyZone],
 	}
 	pod.Ready = !pod.Terminating && slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
 		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue

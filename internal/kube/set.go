@@ -55,6 +55,8 @@ type Pod struct {
 	UID         string
 	Service     string
 	IPs         []netip.Addr
+	Node        string // "" until it is scheduled
+	Zone        string // its own topology.kubernetes.io/zone, which newer clusters copy from the node
 	Revision    string
 	Ready       bool // false while terminating
 	Terminating bool

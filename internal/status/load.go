@@ -159,7 +159,7 @@ func (l *Load) brokers() []Broker {
 	out := make([]Broker, len(l.snap.Brokers))
 	for i := range out {
 		b := &l.snap.Brokers[i]
-		out[i] = Broker{Name: b.ID, Known: m.Known(i), Share: m.Share(i),
+		out[i] = Broker{Name: b.ID, Zone: b.Zone, Known: m.Known(i), Share: m.Share(i),
 			Load: math.Round(m.Traffic(i).Bytes()), After: math.Round(after.Traffic(i).Bytes()),
 			Messages: m.Traffic(i).Messages}
 		if out[i].Measured = m.Known(i) && m.Measured; out[i].Measured {
@@ -187,13 +187,13 @@ func (l *Load) Verdict() string {
 	if l.Overloaded() && l.Balance != Unknown {
 		return l.overloadVerdict()
 	}
-	share := fmt.Sprintf("%s is at %.2fx its fair share", l.names.Short(l.Busiest), l.Imbalance)
+	share := fmt.Sprintf("%s is at %.2fx its fair share now", l.names.Short(l.Busiest), l.Imbalance)
 	switch l.Balance {
 	case Idle:
 		return "Idle: almost no client traffic."
 	case Balanced:
 		if l.Imbalance >= visibleFrom {
-			return fmt.Sprintf("Balanced: the most loaded broker is at %.2fx its fair share (imbalanced from %.2fx).",
+			return fmt.Sprintf("Balanced: the most loaded broker is at %.2fx its fair share now (imbalanced from %.2fx).",
 				l.Imbalance, imbalancedFrom)
 		}
 		return fmt.Sprintf("Balanced: the most loaded broker is at %.2fx its fair share.", l.Imbalance)
@@ -224,10 +224,13 @@ func (l *Load) Utilization() (highest, mean float64, brokers int) {
 var resourceNames = map[event.Resource]string{event.CPU: "CPU", event.Memory: "heap",
 	event.DirectMemory: "direct memory", event.BandwidthIn: "network in", event.BandwidthOut: "network out"}
 
-// Annotate adds the load model's values to the rows of the brokers it has data for.
+// Annotate adds zones to the rows, and the load model's values for the brokers it has data for.
 func (l *Load) Annotate(rows []loadreport.Broker) {
 	for k := range rows {
 		i := l.snap.BrokerIndex(rows[k].ID)
+		if i >= 0 {
+			rows[k].Zone = l.Brokers[i].Zone
+		}
 		if i < 0 || !l.Brokers[i].Known {
 			continue
 		}

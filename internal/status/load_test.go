@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -60,17 +61,17 @@ func TestVerdict(t *testing.T) {
 		"fan-out": {[]host{plain, {in: 10, out: 90, nic: 100}}, engine.Cycle{},
 			"uneven", 1.8, "Overloaded: b2 has network out at 90% (limit 85%)."},
 		"equal traffic on unequal NICs": {[]host{plain, {in: 10, out: 10, nic: 20}}, engine.Cycle{},
-			"uneven", 3, "Imbalanced: b2 is at 3.00x its fair share."},
+			"uneven", 3, "Imbalanced: b2 is at 3.00x its fair share now."},
 		"traffic in proportion to NICs": {[]host{plain, {in: 100, out: 100, nic: 1000}}, engine.Cycle{},
 			"even", 1, balanced},
 		"only system traffic": {[]host{{in: 0.2, out: 0.4, nic: 100, namespace: "pulsar/system"}, empty}, engine.Cycle{},
 			"even", 0, "Idle: almost no client traffic."},
 		"no resource is measured": {[]host{{in: 3}, {in: 1}}, engine.Cycle{},
-			"uneven", 1.5, "Imbalanced: b1 is at 1.50x its fair share."},
+			"uneven", 1.5, "Imbalanced: b1 is at 1.50x its fair share now."},
 		"a drained broker": {[]host{plain, plain, empty}, engine.Cycle{Drains: []engine.Drained{{Broker: "b3:8080"}}},
 			"even", 1, balanced},
 		"ample headroom": {[]host{plain, empty}, outcome("AMPLE_HEADROOM"),
-			"tolerated", 2, "No action needed: b1 is at 2.00x its fair share, but headroom is ample."},
+			"tolerated", 2, "No action needed: b1 is at 2.00x its fair share now, but headroom is ample."},
 		"overloaded beside an empty broker": {[]host{{in: 90, nic: 100}, empty}, outcome("EVEN"),
 			"uneven", 2, "Overloaded: b1 has network in at 90% (limit 85%)."},
 		"overloaded by traffic outside the bundles": {[]host{plain, plain, {in: 10, out: 10, unlisted: 86, nic: 100}},
@@ -130,11 +131,12 @@ func TestRecommendationNeedsTrustworthyData(t *testing.T) {
 	busy := host{in: 60, out: 60, nic: 100}
 	cy := &engine.Cycle{Snapshot: snapshotOf(busy, busy, busy)}
 	var s Sizer
-	if r := s.Next(LoadOf(cy), 0.7); r == nil || r.Brokers != 4 || !strings.Contains(r.Reason, "70%") {
+	goal := sizing.Goal{Target: 0.7}
+	if r := s.Next(LoadOf(cy), goal); r == nil || r.Brokers != 4 || !strings.Contains(r.Reason, "70%") {
 		t.Errorf("got %+v, want 4 brokers for a target of 70%%", r)
 	}
 	cy.Blind = []plan.Reason{{Code: "BLIND_BROKER", Text: "totals differ"}}
-	if r := s.Next(LoadOf(cy), 0.7); r != nil {
+	if r := s.Next(LoadOf(cy), goal); r != nil {
 		t.Errorf("got %+v while blind, want none", r)
 	}
 }

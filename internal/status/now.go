@@ -43,6 +43,7 @@ type Now struct {
 	Room    *Room     `json:"room,omitempty"`
 
 	Recommended *Recommended `json:"recommended,omitempty"`
+	Exposure
 
 	Plan      []Group   `json:"plan,omitempty"`     // moves that are planned or in flight
 	Sources   []Source  `json:"sources,omitempty"`  // their totals by source, which are exact when Plan is shortened
@@ -70,6 +71,7 @@ func Still(interval time.Duration) time.Duration { return 5*time.Minute + 2*inte
 // Broker is the load of one broker.
 type Broker struct {
 	Name    string  `json:"name"`
+	Zone    string  `json:"zone,omitempty"`
 	Load    float64 `json:"load"`  // client bytes/s, in and out
 	After   float64 `json:"after"` // Load after the pending moves
 	Bundles int     `json:"bundles"`

@@ -12,15 +12,15 @@ type Sizer struct {
 	recommender sizing.Recommender
 }
 
-// Next returns the recommendation for a target utilization (a fraction). It is nil unless the load data is
-// trustworthy, so that an autoscaler never acts on partial data.
-func (s *Sizer) Next(l *Load, target float64) *Recommended {
-	if l.Balance == Unknown || target <= 0 {
+// Next returns the recommendation for a goal. It is nil unless the load data is trustworthy, so that an
+// autoscaler never acts on partial data.
+func (s *Sizer) Next(l *Load, goal sizing.Goal) *Recommended {
+	if l.Balance == Unknown || goal.Target <= 0 {
 		return nil
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r, ok := s.recommender.Next(l.snap, target)
+	r, ok := s.recommender.Next(l.snap, goal)
 	if !ok {
 		return nil
 	}

@@ -30,7 +30,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{/* Comma-separated namespace/name of the broker StatefulSets; empty when Ballast needs no Kubernetes access. */}}
 {{- define "ballast.statefulSets" -}}
 {{- $b := .Values.ballast }}
-{{- if or $b.rollout.enabled (dig "autoDrain" "enabled" false $b) }}
+{{- if or $b.rollout.enabled (dig "autoDrain" "enabled" false $b) (dig "zones" "enabled" false $b) }}
 {{- $single := $b.rollout.statefulSet | default (include "ballast.broker" .) }}
 {{- range $i, $set := get .Values.pulsar "statefulSets" | default (list $single) }}
 {{- if $i }},{{ end }}{{ if not (contains "/" $set) }}{{ $.Release.Namespace }}/{{ end }}{{ $set }}

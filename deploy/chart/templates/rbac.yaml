@@ -53,3 +53,30 @@ subjects:
     name: {{ include "ballast.name" $ }}
     namespace: {{ $.Release.Namespace | quote }}
 {{- end }}
+{{- if and (dig "zones" "enabled" false $b) (dig "zones" "listNodes" true $b) }}
+{{- $name := printf "%s-%s-zones" .Release.Namespace (include "ballast.name" .) }}
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ $name | quote }}
+  labels: {{- include "ballast.labels" . | nindent 4 }}
+rules:
+  - apiGroups: [""]
+    resources: [nodes]
+    verbs: [list]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRoleBinding
+metadata:
+  name: {{ $name | quote }}
+  labels: {{- include "ballast.labels" . | nindent 4 }}
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: ClusterRole
+  name: {{ $name | quote }}
+subjects:
+  - kind: ServiceAccount
+    name: {{ include "ballast.name" . }}
+    namespace: {{ .Release.Namespace | quote }}
+{{- end }}

@@ -42,7 +42,8 @@ type Input struct {
 	Remains  bool              // Broker keeps serving, so its secondaries do not take over
 	Failures map[string]int    // by bundle, how often in a row its move failed: such a one comes last
 	// fraction of all topics above an equal share from which some load balance is traded for spreading them; 0 = never
-	Points float64
+	Points   float64
+	NoSpread bool // ballastSpread is off
 }
 
 // Plan is what leaves the broker, heaviest first, and what stays and why.
@@ -84,7 +85,7 @@ func Waits(l plan.LeftOut) bool {
 
 // Of plans the drain of a broker, busiest bundle first. Isolation policies apply as if the emptied brokers had stopped,
 // and unhealthy brokers receive nothing. It then keeps anti-affinity groups apart, takes the mildest placement
-// obstacle, minimizes the highest load, and spreads topics.
+// obstacle, minimizes the highest load, and spreads topics, namespaces and partitions.
 func Of(in Input) Plan {
 	snap := in.Snapshot
 	out := Plan{Decisions: []plan.Decision{}}
@@ -116,7 +117,9 @@ func Of(in Input) Plan {
 		return cmp.Or(cmp.Compare(weight(b), weight(a)), cmp.Compare(b.traffic.Bytes(), a.traffic.Bytes()),
 			cmp.Compare(snap.Bundles[a.bundle].Name, snap.Bundles[b.bundle].Name))
 	})
-	p.place(leaving)
+	if p.place(leaving); !in.NoSpread && len(leaving) > 0 {
+		p.spreadFamilies(leaving, emptied)
+	}
 	for _, d := range leaving {
 		if snap.Bundles[d.bundle].Owner == in.Broker {
 			out.Decisions = append(out.Decisions, p.decision(d))

@@ -38,6 +38,7 @@ type placer struct {
 	counts *shares.Count // of rules
 	mixed  bool          // some broker is outdated or slow
 	size   []float64     // by broker
+	packed []float64     // by broker: its pressure in the best packing
 	limit  shares.Limit
 }
 
@@ -60,6 +61,9 @@ func (p *placer) place(all []*departure) {
 		if !p.improve(busy[:min(len(busy), maxExchanged)]) {
 			break
 		}
+	}
+	for b := range p.size {
+		p.packed = append(p.packed, p.pressure(b))
 	}
 	p.spreadTopics(all)
 }
@@ -172,10 +176,6 @@ func (p *placer) improve(busy []*departure) bool {
 
 // spreadTopics sends each bundle, largest first, to the broker with the fewest topics whose load allows it.
 func (p *placer) spreadTopics(all []*departure) {
-	packed := make([]float64, len(p.size))
-	for b := range packed {
-		packed[b] = p.pressure(b)
-	}
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, func(a, b *departure) int {
 		return cmp.Or(compareBool(a.to >= 0, b.to >= 0), // idle bundles first: they cost no load
@@ -186,10 +186,12 @@ func (p *placer) spreadTopics(all []*departure) {
 		if _, crowded := p.counts.Has(d.to, p.limit); crowded {
 			slack = wideLoadSlack
 		}
-		d.allowed = slices.DeleteFunc(slices.Clone(d.allowed), func(b int) bool {
+		allowed := d.allowed
+		d.allowed = slices.DeleteFunc(slices.Clone(allowed), func(b int) bool {
 			return d.to >= 0 && b != d.to && !p.load.Traffic(b).Plus(d.traffic).Idle() &&
-				p.pressureWith(b, d.traffic) > packed[b]*(1+slack)
+				p.pressureWith(b, d.traffic) > p.packed[b]*(1+slack)
 		})
 		p.assign(d, p.best(d, func(b int) float64 { return p.crowding(b, d) }))
+		d.allowed = allowed
 	}
 }

@@ -64,7 +64,7 @@ func (e *Engine) drain(p *planning) {
 		doubts := e.told(p, id)
 		made := drain.Of(drain.Input{Snapshot: p.snap, Policies: p.policies, Broker: id,
 			Others: order.Also, With: e.drained(), Doubtful: e.lastResorts(order, p.snap),
-			Failures: e.state.Guard.Failures, Points: e.o.Limits.DrainPoints})
+			Failures: e.state.Guard.Failures, Points: e.o.Limits.DrainPoints, NoSpread: e.o.Limits.NoSpread})
 		owners := map[string]string{}
 		for i := range made.Decisions {
 			d := &made.Decisions[i]

@@ -24,16 +24,17 @@ const (
 // The reasons. Loads are percentages of a broker's fair share.
 var (
 	Even = plan.Code{ID: "EVEN",
-		Template: "balanced: {broker} is the most loaded of {brokers} brokers at {load}% of its fair share, and up to " +
-			"{limit}% is tolerated"}
+		Template: "balanced: {broker} is the most loaded of {brokers} brokers at {load:x} its fair share " +
+			"(mean over {period:ms}), and up to {limit:x} is tolerated"}
 	MayBeNoise = plan.Code{ID: "MAY_BE_CHANCE",
-		Template: "no move is worth its cost yet: {broker} is at {load}% of its fair share, which may be temporary; it " +
-			"is rebalanced if it stays above {limit}% for {wait:ms}"}
+		Template: "no move is worth its cost yet: {broker} is at {load:x} its fair share (mean over {period:ms}), " +
+			"which may be temporary; it is rebalanced if that stays above {limit:x} for {wait:ms}"}
 	AmpleHeadroom = plan.Code{ID: "AMPLE_HEADROOM",
-		Template: "no broker is near overload: {broker} is at {load}% of its fair share but {utilization}% utilization, " +
-			"and only a large, lasting imbalance is worth disconnecting clients"}
+		Template: "no broker is near overload: {broker} is at {load:x} its fair share (mean over {period:ms}) but " +
+			"{utilization}% utilization, and only a large, lasting imbalance is worth disconnecting clients"}
 	NoMoveHelps = plan.Code{ID: "NO_MOVE_HELPS",
-		Template: "{broker} is at {load}% of its fair share, but no allowed move would improve that"}
+		Template: "{broker} is at {load:x} its fair share (mean over {period:ms}), but no allowed move would " +
+			"improve that"}
 	Overloaded = plan.Code{ID: "STAYS_OVERLOADED",
 		Template: "{broker} is at {utilization}% utilization, and no allowed move would relieve it by enough"}
 	Unconfirmed = plan.Code{ID: "OVERLOAD_UNCONFIRMED",

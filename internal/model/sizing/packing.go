@@ -36,6 +36,7 @@ type packing struct {
 
 	brokers  []policy.Broker     // in order of joining, future ones included
 	machines []loadmodel.Machine // likewise
+	zones    placement.Zones     // likewise; a broker without a zone counts in the smallest
 	typical  loadmodel.Machine
 	classes  []*class
 
@@ -45,9 +46,10 @@ type packing struct {
 
 // class is the bundles that policies treat alike.
 type class struct {
-	like   *balance.Bundle // one of them
-	pinned bool            // policies name only one broker for them, at any count
-	items  []item          // largest first
+	like    *balance.Bundle // one of them
+	bundles int
+	pinned  bool   // policies name only one broker for them, at any count
+	items   []item // largest first
 }
 
 // item is a bundle, or the sum of those on a broker.
@@ -83,10 +85,14 @@ func (p *packing) addBrokers(snap *balance.Snapshot) {
 	p.brokers = slices.SortedFunc(slices.Values(snap.PolicyBrokers()), func(a, b policy.Broker) int {
 		return brokername.Compare(a.ID, b.ID)
 	})
+	p.zones = placement.ZonesOf(snap.Brokers)
 	for _, b := range p.brokers {
-		p.machines = append(p.machines, p.load.Machine(snap.BrokerIndex(b.ID)))
+		at := snap.BrokerIndex(b.ID)
+		if p.machines = append(p.machines, p.load.Machine(at)); snap.Brokers[at].Zone == "" {
+			p.zones.Join(b.ID)
+		}
 	}
-	next := p.brokers[len(p.brokers)-1]
+	next := Template(p.brokers)
 	prefix, number, suffix := "new-", 0, ":8080"
 	if m := ordinal.FindStringSubmatch(next.ID); m != nil {
 		number, _ = strconv.Atoi(m[2]) // at most nine digits
@@ -98,9 +104,24 @@ func (p *packing) addBrokers(snap *balance.Snapshot) {
 	}
 	for len(p.brokers) < min(searchFactor*(enough+1), maxBrokers) {
 		number++
-		next.ID = prefix + strconv.Itoa(number) + suffix
-		p.brokers, p.machines = append(p.brokers, next), append(p.machines, p.typical)
+		if next.ID = prefix + strconv.Itoa(number) + suffix; snap.BrokerIndex(next.ID) < 0 {
+			p.brokers, p.machines = append(p.brokers, next), append(p.machines, p.typical)
+			p.zones.Join(next.ID)
+		}
 	}
+}
+
+// Template returns what a broker that joins is assumed to be like: it serves every kind of topic that some broker
+// serves, and has the id of the last one that serves persistent topics.
+func Template(brokers []policy.Broker) (next policy.Broker) {
+	for _, b := range brokers {
+		if b.PersistentTopics || !next.PersistentTopics {
+			next.ID = b.ID
+		}
+		next.PersistentTopics = next.PersistentTopics || b.PersistentTopics
+		next.NonPersistentTopics = next.NonPersistentTopics || b.NonPersistentTopics
+	}
+	return next
 }
 
 // classify groups the client bundles by policy. It returns false if a policy cannot be read.
@@ -146,6 +167,7 @@ func (p *packing) add(c *class, name string, t loadmodel.Traffic, topics float64
 	}
 	x := item{traffic: t.Times(1 / float64(parts)), topics: topics / float64(parts)}
 	x.load = p.typical.Usage(x.traffic) - p.typical.Usage(loadmodel.Traffic{})
+	c.bundles++
 	for range parts {
 		c.items = append(c.items, x)
 	}
@@ -165,7 +187,7 @@ func allowed(view *policy.View, classes ...*class) (brokers [][]int) {
 func (p *packing) overflow(n int) int {
 	view := p.policies.Over(p.brokers[:n])
 	healthy := allowed(view, p.classes...)
-	sum := p.pack(n, healthy) // can be the worst case: one primary may fail over to several secondaries
+	_, sum := p.pack(n, healthy) // can be the worst case: one primary may fail over to several secondaries
 	for k, c := range p.classes {
 		if len(healthy[k]) == 0 || c.pinned {
 			continue
@@ -173,14 +195,15 @@ func (p *packing) overflow(n int) int {
 		lost := slices.MaxFunc(healthy[k], func(a, b int) int {
 			return cmp.Compare(p.machines[a].Room(p.mix, p.target), p.machines[b].Room(p.mix, p.target))
 		})
-		sum += p.pack(n, allowed(view.Without(p.brokers[lost].ID), p.classes...))
+		_, left := p.pack(n, allowed(view.Without(p.brokers[lost].ID), p.classes...))
+		sum += left
 	}
 	return sum
 }
 
-// pack places the bundles first fit, the most restricted class and the largest bundle first, and returns how many are
-// left over.
-func (p *packing) pack(n int, allowed [][]int) (left int) {
+// pack places the bundles first fit, the most restricted class and the largest bundle first. It returns what each
+// broker gets, and how many are left over.
+func (p *packing) pack(n int, allowed [][]int) (placed []item, left int) {
 	placed, order := make([]item, n), make([]int, len(allowed))
 	for k := range order {
 		order[k] = k
@@ -205,7 +228,7 @@ func (p *packing) pack(n int, allowed [][]int) (left int) {
 			}
 		}
 	}
-	return left
+	return placed, left
 }
 
 // fits lets an oversized topic have an empty broker to itself.

@@ -3,6 +3,7 @@ package sizing
 
 import (
 	"cmp"
+	"fmt"
 	"math"
 	"slices"
 	"sort"
@@ -10,13 +11,21 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // The reasons for a count.
 var (
 	Fits = plan.Code{ID: "SIZE_FITS",
 		Template: "{brokers} brokers are the fewest that stay under {target}% utilization with one of them lost"}
+	FitsZone = plan.Code{ID: "SIZE_FITS_ZONE_LOSS",
+		Template: "{brokers} brokers are the fewest that stay under {target}% utilization with any one zone lost"}
+	ZoneUncovered = plan.Code{ID: "SIZE_ZONE_LOSS_NOT_COVERED",
+		Template: "that count does not cover the loss of a zone: without zone {zone}, {effect}; {remedy}"}
+	ZonesUnknown = plan.Code{ID: "SIZE_ZONES_UNKNOWN",
+		Template: "ballastSurviveZoneLoss is set, but {why}, so no scale-in is recommended"}
 	LargeBundle = plan.Code{ID: "SIZE_LARGE_BUNDLE",
 		Template: "{bundle} alone exceeds {target}% of a broker and should be split; " +
 			"{brokers} brokers carry the load with one lost"}
@@ -50,53 +59,110 @@ type Recommendation struct {
 
 	// Memory is set if a broker's memory is above the target. Why ends with its text.
 	Memory plan.Reason `json:"memory,omitzero"`
+	// Zone is set if the cluster has zones and the count does not cover the loss of one, or if the goal asks for that and
+	// zones are missing. Why ends with its text.
+	Zone plan.Reason `json:"zone,omitzero"`
 	// Unexplained says how much usage is assumed to move with the bundles, if that is enough to matter.
 	Unexplained plan.Reason `json:"unexplained,omitzero"`
 }
 
 func (r *Recommendation) because(why plan.Reason) {
-	if r.Why = why; !r.Memory.IsZero() {
-		r.Why.Text += "; " + r.Memory.Text
+	r.Why = why
+	for _, note := range []plan.Reason{r.Memory, r.Zone} {
+		if !note.IsZero() {
+			r.Why.Text += "; " + note.Text
+		}
 	}
 }
 
-// Needed returns the fewest brokers whose utilization stays under target, a fraction, with one of them lost. It assumes
-// that brokers leave and join like the pods of a StatefulSet, at the highest ordinal. It returns false if a broker's
-// load or a policy is unknown.
-func Needed(snap *balance.Snapshot, target float64) (Recommendation, bool) {
-	return NeededFor(snap, 1, target)
+// Goal is what a recommended count must achieve.
+type Goal struct {
+	Target float64 // utilization that no broker exceeds with one broker lost, a fraction; 0 = recommend nothing
+	Zones  bool    // the same holds with any one zone lost
 }
 
-// NeededFor is Needed for a positive multiple of the client traffic.
-func NeededFor(snap *balance.Snapshot, factor, target float64) (Recommendation, bool) {
+// GoalOf returns the goal that the settings give.
+func GoalOf(own *settings.Ballast) Goal {
+	return Goal{Target: own.BallastTargetUtilization / 100, Zones: own.BallastSurviveZoneLoss}
+}
+
+// Needed returns the fewest brokers that meet a goal with a positive multiple of the client traffic. It assumes that
+// brokers leave and join like the pods of a StatefulSet, at the highest ordinal, and join the smallest zone. It returns
+// false if a broker's load or a policy is unknown.
+func Needed(snap *balance.Snapshot, factor float64, goal Goal) (Recommendation, bool) {
 	if !reporting(snap) {
 		return Recommendation{}, false
 	}
-	p, ok := newPacking(snap, factor, target)
+	p, ok := newPacking(snap, factor, goal.Target)
 	if !ok {
 		return Recommendation{}, false
 	}
-	r := Recommendation{Current: len(snap.Brokers), Target: target, Unexplained: p.model.Caveat()}
-	low, high, code := max(minBrokers, min(p.largestGroup, r.Current)), len(p.brokers), Fits
+	r := Recommendation{Current: len(snap.Brokers), Target: goal.Target, Unexplained: p.model.Caveat()}
+	low, code := max(minBrokers, min(p.largestGroup, r.Current)), Fits
 	fullest := slices.MaxFunc(p.machines[:r.Current], func(a, b loadmodel.Machine) int {
 		return cmp.Compare(a.Memory(), b.Memory())
 	})
-	if fullest.Memory() > target {
+	if fullest.Memory() > goal.Target {
 		low = max(low, r.Current)
 		r.Memory = HighMemory.Because(plan.N("usage", math.Round(100*fullest.Memory())),
 			plan.S("broker", snap.Brokers[fullest.Like].ID))
 	}
-	unavoidable := p.overflow(high)
-	if unavoidable > 0 {
-		low, code = max(low, r.Current), Unreachable
+	if r.Zone = p.missingZones(snap, goal); !r.Zone.IsZero() {
+		low = max(low, r.Current)
 	}
-	r.Brokers = low + sort.Search(high-low, func(n int) bool { return p.overflow(low+n) <= unavoidable })
-	numbers := []plan.Number{plan.N("brokers", r.Brokers), plan.N("target", math.Round(100*target))}
-	if p.oversized != "" && unavoidable == 0 {
+	var reached bool
+	if r.Brokers, reached = p.fewest(low, r.Current, p.overflow); len(p.zones) > 1 {
+		switch covering, covered := p.fewest(r.Brokers, r.Current, p.zoneOverflow); {
+		case goal.Zones:
+			r.Brokers, reached, code = covering, reached && covered, FitsZone
+		case covering > r.Brokers || !covered:
+			r.Zone = p.uncovered(r.Brokers, covering, covered)
+		}
+	}
+	numbers := []plan.Number{plan.N("brokers", r.Brokers), plan.N("target", math.Round(100*goal.Target))}
+	if !reached {
+		code = Unreachable
+	} else if p.oversized != "" {
 		code, numbers = LargeBundle, append(numbers, plan.S("bundle", p.oversized))
 	}
 	r.because(code.Because(numbers...))
 	return r, true
+}
+
+// fewest returns the smallest count from low on that has no overflow. If there is none, it returns false and the count
+// from the current one on beyond which more brokers would not help.
+func (p *packing) fewest(low, current int, overflow func(brokers int) int) (brokers int, reached bool) {
+	high := len(p.brokers)
+	unavoidable := overflow(high)
+	if unavoidable > 0 {
+		low = max(low, current)
+	}
+	return low + sort.Search(high-low, func(n int) bool { return overflow(low+n) <= unavoidable }), unavoidable == 0
+}
+
+// missingZones says why a goal that covers the loss of a zone cannot be judged with certainty.
+func (p *packing) missingZones(snap *balance.Snapshot, goal Goal) plan.Reason {
+	switch n := zoneless(snap); {
+	case goal.Zones && n > 0:
+		return ZonesUnknown.Because(plan.S("why", "the zone of "+units.Count(n, "broker")+" is unknown"))
+	case goal.Zones && len(p.zones) < 2:
+		return ZonesUnknown.Because(plan.S("why", "all brokers are in one zone"))
+	}
+	return plan.Reason{}
+}
+
+// uncovered says what the worst zone loss does to n brokers, and which count would cover it.
+func (p *packing) uncovered(n, covering int, covered bool) plan.Reason {
+	loss := p.zoneLosses(n, p.zones)[0]
+	effect := "a broker would be at " + units.Percent(loss.Utilization)
+	if loss.Stuck > 0 {
+		effect = units.Count(loss.Stuck, "bundle") + " would have no broker"
+	}
+	remedy := "no count covers it"
+	if covered {
+		remedy = fmt.Sprintf("ballastSurviveZoneLoss=true would recommend %d", covering)
+	}
+	return ZoneUncovered.Because(plan.S("zone", loss.Zone), plan.S("effect", effect), plan.S("remedy", remedy))
 }
 
 func reporting(snap *balance.Snapshot) bool {
@@ -110,6 +176,7 @@ func reporting(snap *balance.Snapshot) bool {
 // throughout the last 15 minutes. The zero value starts from the current count, so a restart never causes a scale-in.
 type Recommender struct {
 	last   Recommendation
+	goal   Goal
 	at     int64             // Unix ms of the last evaluation
 	total  loadmodel.Traffic // of all brokers then
 	recent []evaluation
@@ -121,7 +188,7 @@ type evaluation struct {
 }
 
 // Next returns the recommendation for a snapshot, which may be nil, and false if data is missing.
-func (r *Recommender) Next(snap *balance.Snapshot, target float64) (Recommendation, bool) {
+func (r *Recommender) Next(snap *balance.Snapshot, goal Goal) (Recommendation, bool) {
 	if !reporting(snap) {
 		return Recommendation{}, false
 	}
@@ -130,27 +197,30 @@ func (r *Recommender) Next(snap *balance.Snapshot, target float64) (Recommendati
 		t, _ := loadmodel.Reported(&snap.Brokers[i])
 		total = total.Plus(t)
 	}
-	if age >= 0 && age < interval && r.last.Current == len(snap.Brokers) && r.last.Target == target &&
+	if age >= 0 && age < interval && r.last.Current == len(snap.Brokers) && r.goal == goal &&
 		total.Bytes() <= surge*r.total.Bytes() && total.Messages <= surge*r.total.Messages {
 		return r.last, true
 	}
-	now, ok := Needed(snap, target)
+	now, ok := Needed(snap, 1, goal)
 	if !ok {
 		return now, false
 	}
 	if r.recent == nil || age < 0 || age > scaleInDelay/2 { // too little of the last 15 minutes was observed
 		r.last.Brokers, r.recent = now.Current, []evaluation{{snap.Now, now.Current}}
 	}
-	withMargin, _ := Needed(snap, scaleInMargin*target)
+	withMargin, _ := Needed(snap, 1, Goal{scaleInMargin * goal.Target, goal.Zones})
 	r.recent = append(slices.DeleteFunc(r.recent, func(e evaluation) bool {
 		return snap.Now-e.at >= scaleInDelay.Milliseconds()
 	}), evaluation{snap.Now, withMargin.Brokers})
 	peak := slices.MaxFunc(r.recent, func(a, b evaluation) int { return a.brokers - b.brokers }).brokers
 	if held := min(r.last.Brokers, peak); held > now.Brokers {
+		if now.Zone.Code == ZoneUncovered.ID { // it is about the lower count
+			now.Zone = plan.Reason{}
+		}
 		now.because(Holding.Because(plan.N("needed", now.Brokers), plan.N("brokers", held),
 			plan.N("minutes", scaleInDelay.Minutes())))
 		now.Brokers = held
 	}
-	r.last, r.at, r.total = now, snap.Now, total
+	r.last, r.goal, r.at, r.total = now, goal, snap.Now, total
 	return now, true
 }

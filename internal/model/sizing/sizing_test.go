@@ -11,6 +11,8 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
+var goal = sizing.Goal{Target: 0.7}
+
 // cluster has six brokers that each reach 70% at 140 MB/s.
 func cluster(bundles int, mb float64) *loadtest.Cluster {
 	c := loadtest.New(8, 8, 8, 8, 8, 8)
@@ -69,6 +71,8 @@ func TestNeeded(t *testing.T) {
 		{"anti-affinity", cluster(6, 1).Add("t/a", 1, 1, 1).Add("t/b", 2, 1, 1), func(s *balance.Snapshot) {
 			s.Policies = policy.New(nil, map[string]string{"t/n": "g", "t/a": "g", "t/b": "g"}, nil, nil)
 		}, 3, "SIZE_FITS"},
+		{"the last broker serves no persistent topics", cluster(5, 1).Add("t/n", 0, 600, 30),
+			func(s *balance.Snapshot) { s.Brokers[5].PersistentTopics = false }, 7, "SIZE_LARGE_BUNDLE"},
 		{"a broker is not reporting", cluster(60, 1), func(s *balance.Snapshot) { s.Brokers[2].Load = nil }, 0, ""},
 		{"bundles miss traffic", cluster(60, 1),
 			func(s *balance.Snapshot) { s.Brokers[2].Load.MsgThroughputOut *= 9 }, 0, ""},
@@ -79,7 +83,8 @@ func TestNeeded(t *testing.T) {
 		if tc.change != nil {
 			tc.change(snap)
 		}
-		if r, ok := sizing.Needed(snap, 0.7); r.Brokers != tc.want || r.Why.Code != tc.code || ok != (tc.want > 0) {
+		if r, ok := sizing.Needed(snap, 1, goal); r.Brokers != tc.want || r.Why.Code != tc.code ||
+			ok != (tc.want > 0) {
 			t.Errorf("%s: %d brokers (%s), want %d (%s)", tc.name, r.Brokers, r.Why, tc.want, tc.code)
 		}
 	}
@@ -104,22 +109,22 @@ func TestRecommendationRisesAtOnceAndFallsSlowly(t *testing.T) {
 		for range phase.minutes {
 			c := cluster(240, phase.mb/240)
 			c.Now, elapsed = c.Now+elapsed, elapsed+60_000
-			if got, _ := r.Next(c.Snapshot(), 0.7); got.Brokers != phase.want {
+			if got, _ := r.Next(c.Snapshot(), goal); got.Brokers != phase.want {
 				t.Fatalf("%s: %d brokers (%s), want %d", phase.name, got.Brokers, got.Why, phase.want)
 			}
 		}
 	}
-	if _, ok := r.Next(nil, 0.7); ok {
+	if _, ok := r.Next(nil, goal); ok {
 		t.Error("a recommendation without data")
 	}
 }
 
 func TestRecommendationFollowsASurgeInTheNextCycle(t *testing.T) {
 	var r sizing.Recommender
-	r.Next(cluster(240, 1).Snapshot(), 0.7)
+	r.Next(cluster(240, 1).Snapshot(), goal)
 	c := cluster(240, 4)
 	c.Now += 5000
-	if got, _ := r.Next(c.Snapshot(), 0.7); got.Brokers != 8 {
+	if got, _ := r.Next(c.Snapshot(), goal); got.Brokers != 8 {
 		t.Errorf("%d brokers (%s), want 8", got.Brokers, got.Why)
 	}
 }
@@ -131,6 +136,6 @@ func BenchmarkNeeded(b *testing.B) {
 	}
 	snap := c.Snapshot()
 	for b.Loop() {
-		sizing.Needed(snap, 0.7)
+		sizing.Needed(snap, 1, goal)
 	}
 }

@@ -94,6 +94,7 @@ type Facts struct {
 
 	Blind       []plan.Reason // why load data cannot be trusted
 	Overloads   []status.Overload
+	Zones       *ZoneFacts
 	NoCPUTime   string               // why a broker's CPU time cannot be read for surge sampling
 	Overridden  []string             // broker ids in the capacity overrides file
 	Replicators map[string][]string  // by topic, the clusters it is being replicated to
@@ -142,8 +143,8 @@ type Clock struct {
 // Check judges the facts: the findings of each area, the worst first, or that it is fine.
 func Check(f Facts) []Finding {
 	c := &checker{Facts: f}
-	for _, area := range []func(){c.brokers, c.versions, c.configuration, c.permissions, c.replication, c.takeOver,
-		c.load, c.storage, c.schemas, c.clocks, c.ownership, c.kubernetes} {
+	for _, area := range []func(){c.brokers, c.versions, c.zones, c.configuration, c.permissions, c.replication,
+		c.takeOver, c.load, c.storage, c.schemas, c.clocks, c.ownership, c.kubernetes} {
 		area()
 	}
 	for _, u := range f.Unchecked {

@@ -67,6 +67,7 @@ func (e *examination) all(ctx context.Context) {
 		if err := e.load(ctx); err != nil {
 			e.unchecked(doctor.Load, "", err)
 		}
+		e.zones(ctx)
 	}
 }
 

@@ -57,7 +57,7 @@ func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cy
 	}
 	cy, hits = engine.Preview(options, x, o.Orders)
 	if !o.loadOnly && len(cy.Verdict.Run)+len(cy.TopicsWanted.Brokers) > 0 { // a leader would check destinations now
-		look.Snapshot = c.Checked(ctx, views, look.Snapshot, source.Inquiry{Latency: true})
+		look.Snapshot = c.WithPartitions(ctx, c.Checked(ctx, views, look.Snapshot, source.Inquiry{Latency: true}))
 		cy, hits = engine.Preview(options, x, o.Orders)
 	}
 	transactions := c.TransactionSearch()

@@ -35,7 +35,7 @@ func (l *Live) apart(ctx context.Context, o Order, out *Result) error {
 		l.Look.Snapshot = l.Look.Snapshot.WithOwners(parts) // reports may not name them yet
 		snap := l.Look.Snapshot
 		made := drain.Of(drain.Input{Snapshot: snap, Policies: engine.PolicyView(snap), Broker: source,
-			Remains: true, Points: l.Limits.DrainPoints})
+			Remains: true, Points: l.Limits.DrainPoints, NoSpread: l.Limits.NoSpread})
 		other := func(bundle string) bool { return parts[bundle] == "" }
 		ds := slices.DeleteFunc(made.Decisions, func(d plan.Decision) bool { return other(d.Bundle) })
 		for i := range ds {

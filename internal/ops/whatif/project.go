@@ -9,6 +9,8 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/placement"
+	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -143,14 +145,19 @@ func (w world) report(snap *balance.Snapshot) *balance.Snapshot {
 }
 
 // add adds empty brokers that are like the median one, and have run for as long: a strategy that waits after brokers
-// join would plan nothing.
-func (w world) add(snap *balance.Snapshot, n int) *balance.Snapshot {
+// join would plan nothing. They join the smallest zones that the scenario does not lose.
+func (w world) add(snap *balance.Snapshot, s Scenario) *balance.Snapshot {
+	n, like := s.Add, sizing.Template(snap.PolicyBrokers())
+	zones := placement.ZonesOf(slices.DeleteFunc(slices.Clone(snap.Brokers), func(b balance.Broker) bool {
+		return slices.Contains(s.Lose, b.ID)
+	}))
 	for i := range n {
 		id := fmt.Sprintf("new-%d:8080", i+1)
 		b := balance.Broker{ID: id, Version: snap.Version, PersistentTopics: true, NonPersistentTopics: true}
 		if len(snap.Brokers) > 0 {
 			b = snap.Brokers[w.fresh.Like]
-			b.ID, b.Bundles = id, nil
+			b.ID, b.Bundles, b.Zone = id, nil, zones.Join(id)
+			b.PersistentTopics, b.NonPersistentTopics = like.PersistentTopics, like.NonPersistentTopics
 		}
 		snap.Brokers = append(snap.Brokers, b)
 		d := event.BrokerLoadData{UpdatedAt: snap.Now, ReportedAt: snap.Now}

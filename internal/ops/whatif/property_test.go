@@ -49,7 +49,7 @@ func TestPredictionsOnRandomClusters(t *testing.T) {
 	for seed := range uint64(300) {
 		snap := randomSnapshot(rand.New(rand.NewPCG(seed, 0)), [...]float64{0, 1, 0.5}[seed%3])
 		project := func(traffic float64) whatif.Projection {
-			return whatif.Of(snap, whatif.Scenario{Traffic: traffic, Target: 0.7, Brief: true}, manager(), 0.85, 0, rnd())
+			return whatif.Of(snap, whatif.Scenario{Traffic: traffic, Goal: goal, Brief: true}, manager(), 0.85, 0, rnd())
 		}
 		now, grown, shown := project(1), project(1.01), status.LoadOf(&engine.Cycle{Snapshot: snap})
 		for i, b := range now.After {

@@ -11,23 +11,26 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // Scenario is what is assumed. The zero value is the cluster as it is.
 type Scenario struct {
-	Lose    []string // broker ids
-	Add     int      // brokers like the present ones, empty
-	Traffic float64  // factor; 0 = 1
-	Drained []string // brokers that nothing is placed on or moved to, in order
-	Target  float64  // utilization that the recommended broker count aims at, a fraction; 0 = recommend none
-	Brief   bool     // leaves Losses out, which take as long as a projection for each broker
+	Lose      []string    // broker ids
+	LoseZones []string    // zones whose brokers are all lost
+	Add       int         // brokers like the present ones, empty
+	Traffic   float64     // factor; 0 = 1
+	Drained   []string    // brokers that nothing is placed on or moved to, in order
+	Goal      sizing.Goal // of the recommended broker count; zero = recommend none
+	Brief     bool        // leaves out Losses and ZoneLosses, which take as long as a projection for each broker or zone
 }
 
 // Broker is what a broker has, before and after.
 type Broker struct {
 	ID         string  `json:"broker"`
+	Zone       string  `json:"zone,omitempty"`
 	New        bool    `json:"new,omitempty"`
 	Lost       bool    `json:"lost,omitempty"`
 	Silent     bool    `json:"silent,omitempty"`  // registered, and nothing is known of its load: it counts in no average
@@ -82,6 +85,10 @@ type Projection struct {
 	Unexplained plan.Reason `json:"unexplained,omitzero"`
 	// Recommended is the broker count for the assumed traffic; nil if data is missing.
 	Recommended *sizing.Recommendation `json:"recommended,omitempty"`
+	// ZoneLosses has the loss of each zone that is left, the worst first. Brokers without a zone survive.
+	ZoneLosses []ZoneLoss `json:"zoneLosses,omitempty"`
+	// Concentrations are the worst ones in the cluster as it is.
+	Concentrations []placement.Concentration `json:"concentrations,omitempty"`
 }
 
 // Nowhere is why a bundle of a lost broker has no new owner.
@@ -100,6 +107,10 @@ func Check(snap *balance.Snapshot, s Scenario) error {
 			return fmt.Errorf("broker %q is lost twice", id)
 		}
 	}
+	if err := checkZones(snap, s.LoseZones); err != nil {
+		return err
+	}
+	s.Lose = s.lost(snap)
 	switch {
 	case s.Add < 0 || s.Add > MaxAdd:
 		return fmt.Errorf("%d brokers are added: it must be from 0 to %d", s.Add, MaxAdd)
@@ -118,17 +129,18 @@ func Check(snap *balance.Snapshot, s Scenario) error {
 // Utilization follows the cautious load model. Bundles of lost brokers are placed by the configured strategy on the
 // loads from before the loss, as brokers do.
 func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hits int, rnd balance.Rand) Projection {
-	snap = loadmodel.Reconciled(snap)
+	snap, s.Lose = loadmodel.Reconciled(snap), s.lost(snap)
 	model := loadmodel.Of(snap)
 	w := world{m: m, rnd: rnd, drained: s.Drained, base: snap, model: model, load: model.Project(1)}
-	p := Projection{Before: w.brokers(snap), Now: w.headroom(snap, limit), Unexplained: model.Caveat()}
+	p := Projection{Before: w.brokers(snap), Now: w.headroom(snap, limit), Unexplained: model.Caveat(),
+		Concentrations: placement.WorstConcentrations(snap, model)}
 	factor := cmp.Or(s.Traffic, 1)
-	if r, ok := sizing.NeededFor(snap, factor, s.Target); ok {
+	if r, ok := sizing.Needed(snap, factor, s.Goal); ok {
 		p.Recommended = &r
 	}
 	w.load = model.Project(factor)
 	w.fresh = w.load.NewMachine()
-	next := w.add(w.scale(clone(snap), factor), s.Add)
+	next := w.add(w.scale(clone(snap), factor), s)
 	if factor != 1 || s.Add > 0 {
 		w.report(next)
 	}
@@ -155,7 +167,7 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 		next = w.report(rebalanced)
 	}
 	if !s.Brief {
-		p.Losses = w.losses(next, limit)
+		p.Losses, p.ZoneLosses = w.losses(next, limit), w.zoneLosses(next, limit)
 	}
 	return p
 }
@@ -244,8 +256,8 @@ func (w world) brokers(snap *balance.Snapshot) []Broker {
 	out := make([]Broker, len(snap.Brokers))
 	for i, x := range w.members(snap) {
 		id := snap.Brokers[i].ID
-		out[i] = Broker{ID: id, Silent: !w.model.Known(x.Like), Drained: slices.Contains(w.drained, id),
-			Throughput: x.Traffic.Bytes(), MsgRate: x.Traffic.Messages}
+		out[i] = Broker{ID: id, Zone: snap.Brokers[i].Zone, Silent: !w.model.Known(x.Like),
+			Drained: slices.Contains(w.drained, id), Throughput: x.Traffic.Bytes(), MsgRate: x.Traffic.Messages}
 		if !out[i].Silent {
 			out[i].Usage = x.Utilization(x.Traffic)
 		}

@@ -14,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -29,6 +30,8 @@ func live(t *testing.T, seed uint64) *balance.Snapshot {
 	c.Run(5 * time.Minute)
 	return c.Snapshot()
 }
+
+var goal = sizing.Goal{Target: 0.7}
 
 func rnd() *rand.Rand { return rand.New(rand.NewPCG(1, 1)) }
 
@@ -206,7 +209,7 @@ func TestBackgroundCPUNeitherGrowsNorMoves(t *testing.T) {
 	busy := snap.History.Brokers[loadtest.ID(0)]
 	busy.Background, busy.BackgroundSince, busy.Attributed = 320, c.Now, 0 // as moves have shown
 	snap.History.Brokers[loadtest.ID(0)], snap.History.Bundles = busy, nil
-	grown := whatif.Of(snap, whatif.Scenario{Traffic: 2, Target: 0.7}, manager(), 0.85, 0, rnd())
+	grown := whatif.Of(snap, whatif.Scenario{Traffic: 2, Goal: goal}, manager(), 0.85, 0, rnd())
 	if math.Abs(grown.After[0].Usage-0.8) > 1e-6 || grown.Recommended == nil || grown.Recommended.Brokers != 4 {
 		t.Errorf("with twice the traffic: %+v, %+v; want 80%% and 4 brokers", grown.After[0], grown.Recommended)
 	}
@@ -291,7 +294,7 @@ func TestUnexplainedCPUMovesWithTheBundles(t *testing.T) {
 		c.Add("t/n", i%6, 0.04, 15)
 		c.Background[i%6] = 390
 	}
-	s := whatif.Scenario{Lose: []string{loadtest.ID(0), loadtest.ID(1), loadtest.ID(2)}, Target: 0.7, Brief: true}
+	s := whatif.Scenario{Lose: []string{loadtest.ID(0), loadtest.ID(1), loadtest.ID(2)}, Goal: goal, Brief: true}
 	p := whatif.Of(c.Snapshot(), s, hindsight.New(manager(), hindsight.DefaultRules()), 0.85, 0, rnd())
 	if math.Abs(p.Then.Average-0.98) > 0.03 || p.Recommended.Brokers != 6 || p.Unexplained.Code != "USAGE_UNEXPLAINED" {
 		t.Errorf("%+v, %+v, %v; want 98%% on three brokers, six recommended, and a caveat", p.Then, p.Recommended,

@@ -47,7 +47,7 @@ func (c *Cache) readRules(ctx context.Context) (rules clusterRules, err error) {
 		return rules, err
 	}
 	if rules.domains, err = c.FailureDomains(ctx, name); err != nil {
-		rules.domainsErr = err.Error()
+		rules.domains, rules.domainsErr = c.rules.State().Value.domains, err.Error() // the brokers keep their zones
 	}
 	return rules, nil
 }

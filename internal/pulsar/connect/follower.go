@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/hindsight"
@@ -17,6 +18,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/util/configfile"
+	"github.com/ballast-lb/ballast/internal/util/fetch"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -26,6 +28,9 @@ type follower struct {
 	cache      *admin.Cache
 	process    source.Process
 	derived    *load.Derived
+	zones      zoneFinder
+	partitions *partitionFinder            // nil = none are read
+	reads      fetch.Group                 // of annotate
 	lock       atomic.Pointer[leader.Lock] // of the first Service on the view
 	compatible atomic.Bool                 // the stored formats passed the check of the last election
 }
@@ -33,21 +38,37 @@ type follower struct {
 // newFollower starts nothing. reported: the cluster's ownership is on no topic, so its bundles must be listed.
 func (c *Cluster) newFollower(o Following, reported bool) (*follower, error) {
 	own := c.Settings.Ballast
-	capacities, err := configfile.Capacities(own.BallastCapacityOverridesFile)
+	overrides, err := configfile.ReadOverrides(own.BallastCapacityOverridesFile)
 	if err != nil {
 		return nil, err
 	}
-	f := &follower{Following: o}
+	f := &follower{Following: o, zones: zoneFinder{overrides: overrides.Zones, logger: c.Logger}}
+	if len(own.BallastKubeStatefulSets) > 0 && c.Admin != nil {
+		f.zones.readNodes = func(ctx context.Context, brokers []string) (map[string]string, error) {
+			return NodeZones(ctx, own, brokers)
+		}
+	}
+	if o.Continuous && !c.Limits.NoSpread && c.Admin != nil {
+		f.partitions = &partitionFinder{read: c.partitioned}
+	}
 	f.cache = admin.NewCache(c.Admin, admin.CacheOptions{Continuous: o.Continuous, Bundles: reported,
 		Unserved: o.Unserved, Standby: f.standby, Needs: o.Needs})
 	f.process = source.Process{Continuous: o.Continuous, Standby: f.standby, BlindFraction: c.Limits.SilentFraction,
-		Tracker: loadmodel.NewTracker(own, capacities),
+		Tracker: loadmodel.NewTracker(own, overrides.Capacities), Annotate: f.annotate,
 		Clients: source.NewClientProbe(c.Admin.Counters, c.clientMetricsInterval(), c.Logger)}
 	if o.Continuous {
 		f.process.Sampler = c.sampler(sampler.Options{Cluster: c.Admin, Create: c.Admin.CreateTopic, Now: time.Now}, o.Keep)
 	}
-	f.derived, err = c.derived(capacities)
+	f.derived, err = c.derived(overrides.Capacities)
 	return f, err
+}
+
+// annotate implements source.Process.Annotate.
+func (f *follower) annotate(ctx context.Context, snap *balance.Snapshot) {
+	f.zones.assign(ctx, &f.reads, snap)
+	if f.partitions != nil && !f.standby() {
+		f.partitions.assign(&f.reads, snap)
+	}
 }
 
 // sampler returns nil if sampling is off. Only a process that governs with Hindsight takes samples; others read them.
@@ -97,6 +118,7 @@ func (c *Cluster) start(ctx context.Context, f *follower, views source.View,
 		c.followers.Delete(views)
 		end()
 		f.process.Clients.Close()
+		f.reads.Close()
 		f.cache.Stop()
 	}, nil
 }

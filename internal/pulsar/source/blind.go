@@ -40,6 +40,9 @@ type gaps struct {
 
 func (a *assessor) assess(ctx context.Context, look *cluster.Look, now time.Time, g gaps) {
 	snap := look.Snapshot
+	if a.Annotate != nil {
+		a.Annotate(ctx, snap)
+	}
 	a.Clients.observe(snap, now, a.Standby())
 	a.markSlow(snap)
 	a.weighUnknown(look)

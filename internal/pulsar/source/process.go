@@ -1,6 +1,9 @@
 package source
 
 import (
+	"context"
+
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 )
@@ -18,6 +21,8 @@ type Process struct {
 	Clients *ClientProbe
 	// Sampler adds traffic samples. nil = there are none.
 	Sampler *sampler.Sampler
+	// Annotate adds what load data does not tell, such as zones, to a snapshot before it is shared. nil = nothing.
+	Annotate func(context.Context, *balance.Snapshot)
 	// BlindFraction is the fraction of brokers without load data above which nothing moves. 0 = no limit.
 	BlindFraction float64
 }

@@ -151,7 +151,7 @@ func followRecommendation(t testing.TB, seed uint64, noise float64) autoscaledDa
 		s.Changes = append(s.Changes, scenario.Change{After: at, What: "autoscaler", Do: scale})
 	}
 	run, err := drive.Shipped{Ended: func(cy *engine.Cycle) {
-		if r, ok := recommender.Next(cy.Snapshot, settings.DefaultBallast().BallastTargetUtilization/100); ok {
+		if r, ok := recommender.Next(cy.Snapshot, sizing.GoalOf(settings.DefaultBallast())); ok {
 			wanted = r.Brokers
 		}
 	}}.Run(t.Context(), s)

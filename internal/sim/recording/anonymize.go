@@ -87,7 +87,11 @@ func (a anonymizer) sample(s *Sample) *Sample {
 
 func (a anonymizer) groups(kind string, groups []Group, rename func(string) string) (out []Group) {
 	for _, g := range groups {
-		out = append(out, Group{Name: a.alias(kind, g.Name), Members: renameAll(g.Members, rename)})
+		name := a.alias(kind, g.Name)
+		if kind == "domain" && strings.HasPrefix(g.Name, zonePrefix) {
+			name = zonePrefix + name
+		}
+		out = append(out, Group{Name: name, Members: renameAll(g.Members, rename)})
 	}
 	return out
 }

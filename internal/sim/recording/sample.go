@@ -65,7 +65,7 @@ func bundleName(b *Bundle) string { return b.Name }
 
 // SampleOf extracts a sample from a snapshot.
 func SampleOf(snap *balance.Snapshot) *Sample {
-	s := &Sample{At: snap.Now, Policies: policiesOf(snap.Policies), Bundles: make([]Bundle, 0, len(snap.Bundles))}
+	s := &Sample{At: snap.Now, Policies: policiesOf(snap), Bundles: make([]Bundle, 0, len(snap.Bundles))}
 	for i := range snap.Brokers {
 		s.Brokers = append(s.Brokers, brokerOf(&snap.Brokers[i]))
 	}

@@ -129,6 +129,11 @@ func Scenarios() []Scenario {
 	out = append(out, Scenario{Name: "surges", make: surges,
 		Shows: "3 brokers at 45% of their NIC; six times, the topics of one take it to 110% for 4 minutes"})
 
+	out = append(out, Scenario{Name: "namespace-surges", make: namespaceSurges,
+		Shows: "3 brokers join 6 in three zones; then three namespaces in turn have 2.5x the traffic for 8 minutes"})
+	add("zone-lost", "one of three zones is lost with its 3 brokers, and back 5 minutes later",
+		town{sizes: alike(9), zones: 3, bundles: 144, load: 0.45, skew: 0.6, shape: flicker, after: zoneOutage(9, 3)})
+
 	bad := town{sizes: alike(6), bundles: 96, load: 0.4, skew: 0.6, owner: leaning(6), shape: flicker, settle: 10 * minute}
 	figures := func(f simulate.FigureFaults, brokers int) []scenario.Change {
 		var all []scenario.Change

@@ -23,6 +23,7 @@ const message = 1000
 type town struct {
 	seed    uint64
 	sizes   []float64 // of the brokers
+	zones   int       // that the brokers are in, in turn; 0 = none
 	bundles int
 	load    float64                                        // of the cluster, as a fraction of what it can bear
 	skew    float64                                        // exponent of Zipf's law by which topics share the traffic
@@ -95,7 +96,7 @@ func (t town) scenario() scenario.Scenario {
 	set := settings.Defaults()
 	return scenario.Scenario{
 		Config: simulate.Config{Name: "scoreboard", Seed: t.seed, System: -1, Settings: set, Cost: cost,
-			Grid: 10 * time.Second, Brokers: brokers,
+			Grid: 10 * time.Second, Brokers: brokers, Policies: inZones(len(brokers), t.zones),
 			Namespaces: []simulate.Namespace{{Name: "public/town", Bundles: bundles}}},
 		Settle: cmp.Or(t.settle, settle), Duration: cmp.Or(t.length, time.Hour), Every: cmp.Or(t.samples, 10*time.Second),
 		Changes: t.after, Measure: simulate.Usage,

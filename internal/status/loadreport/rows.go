@@ -95,6 +95,7 @@ func percent(r event.ResourceUsage) *jsonfloat.Float {
 // Broker is what is known of a broker now. What is not known is nil.
 type Broker struct {
 	ID            string           `json:"broker"`
+	Zone          string           `json:"zone,omitempty"`
 	Leads         bool             `json:"leads"`
 	Drained       bool             `json:"drained,omitempty"` // it gets no bundles until ballast undrain
 	Version       string           `json:"version,omitempty"`

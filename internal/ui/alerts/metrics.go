@@ -18,6 +18,8 @@ type Collector struct {
 	leader, cycle, interval, imbalance, mode, frozen, paused, review, man, unwatched *prometheus.Desc
 
 	blind, imbalanced, recommended, overloadedCount, overloaded, absent, outage *prometheus.Desc
+
+	zoneLoss, zoneLossFits *prometheus.Desc
 }
 
 // NewCollector makes the collector; latest may be nil when only the descriptions are wanted.
@@ -51,7 +53,13 @@ func NewCollector(latest Latest, cluster string) *Collector {
 		absent: desc("ballast_absent_clients", "Clients that have not reconnected after a move. Producers have no "+
 			"subscription. Without any, there is one series with empty labels.", "topic", "subscription"),
 		recommended: desc("ballast_recommended_brokers",
-			"Fewest brokers that stay under the target utilization with one lost. Absent without load data."),
+			"Fewest brokers that stay under the target utilization with one lost, or with a zone lost if "+
+				"ballastSurviveZoneLoss is set. Absent without load data."),
+
+		zoneLoss: desc("ballast_zone_loss_utilization", "Highest utilization, as a fraction, after the worst loss of one "+
+			"zone and a rebalance. Absent with fewer than two zones or without load data.", "zone"),
+		zoneLossFits: desc("ballast_zone_loss_fits", "1 while the loss of any one zone leaves every bundle a broker and no "+
+			"broker overloaded. The zone is the worst one. Absent with fewer than two zones or without load data.", "zone"),
 	}
 }
 
@@ -59,7 +67,7 @@ func NewCollector(latest Latest, cluster string) *Collector {
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{c.leader, c.cycle, c.interval, c.imbalance, c.mode, c.frozen, c.paused, c.review,
 		c.man, c.unwatched, c.blind, c.imbalanced, c.recommended, c.overloadedCount, c.overloaded, c.absent,
-		c.outage} {
+		c.outage, c.zoneLoss, c.zoneLossFits} {
 		ch <- d
 	}
 }
@@ -91,6 +99,10 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	set(c.imbalanced, truth(now.Balance == status.Imbalanced))
 	if now.Recommended != nil {
 		set(c.recommended, float64(now.Recommended.Brokers))
+	}
+	if z := now.ZoneLoss; z != nil {
+		set(c.zoneLoss, z.Utilization, z.Zone)
+		set(c.zoneLossFits, truth(z.Fits), z.Zone)
 	}
 	set(c.frozen, truth(now.State == "frozen"))
 	set(c.paused, truth(now.Pause != nil))

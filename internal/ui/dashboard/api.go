@@ -350,7 +350,7 @@ func (a *api) project(ctx context.Context, in *assumed) (out projection, err err
 	}
 	_, drains := a.hub.log.standing()
 	s := whatif.Scenario{Lose: in.Body.Lose, Add: in.Body.Add, Traffic: in.Body.Traffic, Brief: true,
-		Drained: slices.Sorted(maps.Keys(drains)), Target: a.hub.about.Target}
+		Drained: slices.Sorted(maps.Keys(drains)), Goal: a.hub.about.Goal}
 	if err := whatif.Check(snap, s); err != nil {
 		return out, huma.Error422UnprocessableEntity(err.Error())
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/history"
+	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
@@ -18,10 +19,11 @@ import (
 // Hub holds the newest document and tells everybody who waits for the next one. Its methods may be called by several
 // goroutines.
 type Hub struct {
-	about About
-	log   chronicle
-	past  past
-	sizer status.Sizer
+	about     About
+	log       chronicle
+	past      past
+	sizer     status.Sizer
+	exposures status.Exposures
 
 	mu      sync.Mutex
 	now     status.Now
@@ -41,7 +43,7 @@ type About struct {
 	Instance    string        // of this process in the decision log
 	Interval    time.Duration // between two cycles
 	Limits      guard.Limits  // of the moves
-	Target      float64       // utilization, as a fraction, for the recommended broker count
+	Goal        sizing.Goal   // of the recommended broker count
 }
 
 // NewHub makes the hub of one process.
@@ -213,7 +215,7 @@ func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
 		leader = by
 	}
 	load, takes := h.load(cy, leader), h.takes(status.Pending(cy))
-	recommended := h.sizer.Next(load, h.about.Target)
+	recommended, exposure := h.sizer.Next(load, h.about.Goal), h.exposures.Next(load)
 	var findings []status.Finding
 	if ended && cy.Snapshot != nil {
 		findings = status.Findings(cy)
@@ -238,7 +240,7 @@ func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
 		if ended {
 			n.Findings = findings
 		}
-		n.Leader, n.Takes, n.Recommended = leader, takes, recommended
+		n.Leader, n.Takes, n.Recommended, n.Exposure = leader, takes, recommended, exposure
 		n.Update(cy, load)
 		h.recent(n)
 	})

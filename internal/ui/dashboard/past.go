@@ -1,6 +1,7 @@
 package dashboard
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/history"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/status"
 )
 
@@ -151,7 +153,7 @@ type Mark struct {
 type loadsDocument struct {
 	history.Grid
 	Marks   []Mark   `json:"marks"`
-	Domains []string `json:"domains,omitempty"` // failure domain of each broker, where there are any
+	Domains []string `json:"domains,omitempty"` // zone or else failure domain of each broker, where there are any
 }
 
 // loads are those of all brokers, or of the bundles that one broker had.
@@ -167,12 +169,26 @@ func (h *Hub) loads(measure, broker string, from, until int64) loadsDocument {
 	g := h.past.load.Grid(measure, from, until)
 	h.past.mu.Unlock()
 	d := loadsDocument{Grid: g, Marks: marks(h.log.all(), "", from, until)}
-	if cy := h.Last(); cy != nil && len(cy.Snapshot.Policies.Domains()) > 0 {
-		for _, id := range g.Rows {
-			d.Domains = append(d.Domains, cy.Snapshot.Policies.Domain(id))
-		}
+	if cy := h.Last(); cy != nil {
+		d.Domains = zonesOf(cy.Snapshot, g.Rows)
 	}
 	return d
+}
+
+// zonesOf returns the zones of some brokers, or nil for a cluster without any. A broker that has left is still in its
+// failure domain.
+func zonesOf(snap *balance.Snapshot, ids []string) (zones []string) {
+	if len(snap.Policies.Domains())+len(placement.ZonesOf(snap.Brokers)) == 0 {
+		return nil
+	}
+	for _, id := range ids {
+		zone := snap.Policies.Domain(id)
+		if i := snap.BrokerIndex(id); i >= 0 {
+			zone = cmp.Or(snap.Brokers[i].Zone, zone)
+		}
+		zones = append(zones, zone)
+	}
+	return zones
 }
 
 // bundlesOf is the load history of the bundles that a broker had: all of the present, and the heaviest of each minute.

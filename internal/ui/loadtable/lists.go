@@ -13,7 +13,8 @@ import (
 // WriteBrokers writes brokers as a table. A cell is blank where a figure is not known.
 func WriteBrokers(w io.Writer, list []loadreport.Broker) error {
 	t := tabwriter.NewWriter(w, 0, 8, 2, ' ', 0)
-	fmt.Fprintln(t, "BROKER\tLEADER\tMANAGER\tCPU %\tMEMORY %\tDIRECT %\tBW IN %\tBW OUT %\tMAX "+
+	header, zone := zoneColumn(list)
+	fmt.Fprintln(t, "BROKER"+header+"\tLEADER\tMANAGER\tCPU %\tMEMORY %\tDIRECT %\tBW IN %\tBW OUT %\tMAX "+
 		"%\tBUNDLES\tTOPICS\tMSG/S IN\tMSG/S OUT\tKB/S IN\tKB/S OUT\t"+
 		"SHORT MSG/S\tSHORT KB/S\tLONG MSG/S\tLONG KB/S\tAGE")
 	for i := range list {
@@ -25,7 +26,7 @@ func WriteBrokers(w io.Writer, list []loadreport.Broker) error {
 		if u == nil {
 			u = new(loadreport.Usage)
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", b.ID, leads, b.Manager,
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", b.ID+zone(b), leads, b.Manager,
 			decimal(u.CPU), decimal(u.Memory), decimal(u.DirectMemory), decimal(u.BandwidthIn), decimal(u.BandwidthOut),
 			decimal(u.Max),
 			count(b.Bundles), count(b.Topics), four(b.Now), two(b.Short), two(b.Long), age(b))

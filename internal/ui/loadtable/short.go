@@ -18,7 +18,8 @@ func ShortBrokers(w io.Writer, list []loadreport.Broker, verdict string) error {
 	list = slices.Clone(list)
 	slices.SortStableFunc(list, func(a, b loadreport.Broker) int { return terminal.Natural(a.ID, b.ID) })
 	t := terminal.NewTable(w)
-	fmt.Fprintln(t, "BROKER\tUTIL\tRESOURCE\tTRAFFIC\tMESSAGES\tBUNDLES\tTOPICS\tREPORTED\t")
+	header, zone := zoneColumn(list)
+	fmt.Fprintln(t, "BROKER"+header+"\tUTIL\tRESOURCE\tTRAFFIC\tMESSAGES\tBUNDLES\tTOPICS\tREPORTED\t")
 	for i := range list {
 		b := &list[i]
 		utilization, throughput, rate, reported := "-", traffic(b.Now), messagesOf(b.Now), cmp.Or(age(b), "-")
@@ -31,10 +32,18 @@ func ShortBrokers(w io.Writer, list []loadreport.Broker, verdict string) error {
 		if b.Age != nil && !b.Estimated {
 			reported += " ago"
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", b.ID, utilization, b.Bottleneck, throughput, rate,
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", b.ID+zone(b), utilization, b.Bottleneck, throughput, rate,
 			cmp.Or(count(b.Bundles), "-"), cmp.Or(count(b.Topics), "-"), reported, role(b))
 	}
 	return t.Flush()
+}
+
+// zoneColumn returns the header and the cells of the zone column, each after a tab. Without zones they are empty.
+func zoneColumn(list []loadreport.Broker) (header string, cell func(*loadreport.Broker) string) {
+	if !slices.ContainsFunc(list, func(b loadreport.Broker) bool { return b.Zone != "" }) {
+		return "", func(*loadreport.Broker) string { return "" }
+	}
+	return "\tZONE", func(b *loadreport.Broker) string { return "\t" + cmp.Or(b.Zone, "-") }
 }
 
 func role(b *loadreport.Broker) string {

@@ -32,8 +32,18 @@ func Whatif(w io.Writer, p whatif.Projection, placer string) {
 	if len(p.Losses) > 0 {
 		terminal.Line(w, "Failure", losses(p.Losses))
 	}
+	if text := zoneLoss(p); text != "" {
+		terminal.Line(w, "Zones", text)
+	}
 	if r := p.Recommended; r != nil {
 		terminal.Line(w, "Size", r.Why.String())
+	}
+	for i, c := range p.Concentrations {
+		if i == 0 {
+			terminal.Line(w, "Spread", c.Text)
+		} else {
+			terminal.Line(w, "", c.Text)
+		}
 	}
 	terminal.Line(w, "Then", p.Plan.Strategy+": "+terminal.Outcome(p.Plan))
 	terminal.Moves(w, terminal.NamesOf(p.Snapshot), p.Plan.Decisions, 6)
@@ -105,6 +115,43 @@ func losses(all []whatif.Loss) string {
 		return fmt.Sprintf("%d of %s are critical: %s", bad, units.Count(len(all), "broker"), at)
 	}
 	return "tolerates the loss of one more broker; at worst, " + at
+}
+
+// zoneLoss says what the loss of one more zone would do, at worst. It is empty for a cluster without zones.
+func zoneLoss(p whatif.Projection) (text string) {
+	zoneless := 0
+	for _, b := range p.After {
+		if b.Zone == "" {
+			zoneless++
+		}
+	}
+	if zoneless == len(p.After) {
+		return ""
+	}
+	if len(p.ZoneLosses) == 0 {
+		return "the effect of losing a zone is unknown while a broker is not reporting"
+	}
+	worst := p.ZoneLosses[0]
+	without := fmt.Sprintf("without zone %s (%s), ", worst.Zone, units.Count(worst.Brokers, "broker"))
+	at := fmt.Sprintf("%s%s would be at %s", without, worst.On, units.Percent(worst.Highest))
+	if worst.Rebalanced < worst.Highest-0.01 {
+		at += ", and the most loaded broker at " + units.Percent(worst.Rebalanced) + " once rebalanced"
+	}
+	switch {
+	case worst.Stuck > 0:
+		text = "does not survive the loss of a zone: " + without + units.Count(worst.Stuck, "bundle") +
+			" would have no broker"
+	case !worst.OK:
+		text = "does not survive the loss of a zone: " + at
+	case worst.Highest > p.Then.Limit:
+		text = "survives the loss of a zone only after rebalancing: " + at
+	default:
+		text = "survives the loss of any one zone; at worst, " + at
+	}
+	if zoneless > 0 {
+		text += "; this assumes the survival of " + units.Count(zoneless, "broker") + " without a zone"
+	}
+	return text
 }
 
 // shownBrokers is how many brokers a projection shows.

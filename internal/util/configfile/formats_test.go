@@ -180,6 +180,33 @@ func TestCapacities(t *testing.T) {
 	}
 }
 
+func TestZoneOverrides(t *testing.T) {
+	want := Overrides{Zones: map[string]string{"b1:8080": "01", "b2:8080": "no", "b3:8080": "eu west"},
+		Capacities: map[string]load.Capacity{"*": {CPU: 400}, "b2:8080": {CPU: 200}}}
+	for name, text := range map[string]string{
+		"x.json": `{"*": {"cpu": 400}, "b1:8080": {"zone": "01"}, "b2:8080": {"Zone": "no", "cpu": 200},
+			"b3:8080": {"zone": " eu west "}, "b4:8080": {"zone": null}}`,
+		"x.yaml": "'*': {cpu: 400}\nb1:8080: {zone: 01}\nb2:8080:\n  zone: no\n  cpu: 200\nb3:8080:\n  zone: eu west\n" +
+			"b4:8080:\n  zone:\n",
+	} {
+		if got, err := ReadOverrides(write(t, name, text)); !cmp.Equal(got, want) {
+			t.Errorf("%s: %v, %v", name, got, err)
+		}
+	}
+	for text, want := range map[string]string{
+		`{"*": {"zone": "a"}}`:                "cannot be a default",
+		`{"b:1": {"zone": "a", "ZONE": "b"}}`: "occurs twice",
+		`{"b:1": {"zone": ["a"]}}`:            "one name",
+		`{"b:1": {"zone": "a\u200b"}}`:        "invisible",
+		`{"b:1": {"zone": "a\u001b[2J"}}`:     "invisible",
+		`{"b:1": {"rack": "a"}}`:              "or zone",
+	} {
+		if _, err := ReadOverrides(write(t, "x.json", text)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: %v, want %s", text, err, want)
+		}
+	}
+}
+
 func FuzzErrorsNameTheFile(f *testing.F) {
 	for _, c := range variations {
 		f.Add(c.text[:min(len(c.text), 200)])
@@ -193,8 +220,8 @@ func FuzzErrorsNameTheFile(f *testing.F) {
 			if err != nil && !strings.Contains(err.Error(), name) {
 				t.Errorf("%s: %v", name, err)
 			}
-			capacities, _ := parseCapacities(name, text)
-			for id, c := range capacities {
+			overrides, _ := parseOverrides(name, text)
+			for id, c := range overrides.Capacities {
 				if !(min(c.CPU, c.Memory, c.DirectMemory, c.BandwidthIn, c.BandwidthOut) >= 0) {
 					t.Errorf("%s: %+v", id, c)
 				}

@@ -26,8 +26,9 @@ export const title = 'Brokers'
 // known is a count, or a dash: zero says nothing about a broker that is not reporting.
 const known = (b, n) => (n == null || (b.error && !n) ? '-' : n)
 
-const columns = [
+const allColumns = [
   ['broker', 'Broker', b => brokerLink(b.broker), null],
+  ['zone', 'Zone', b => (b.zone ? name(b.zone) : '-'), null],
   ['usage', 'Utilization', b => (b.utilization == null ? '-' : percent(b.utilization)), b => b.utilization ?? -1],
   ['traffic', 'Traffic', b => (b.error ? '-' : rate(traffic(b))), traffic],
   ['messages', 'Messages/s', b => (b.rates && !b.error ? number(messages(b)) : '-'), b => (b.rates ? messages(b) : -1)],
@@ -79,24 +80,26 @@ function all(view, at, frame) {
   let by = at.query.get('sort') || 'broker',
     cycle,
     last,
+    columns = [],
     shown = []
   const total = el('p', {role: 'status'})
   const table = rows(
     'Brokers',
     i =>
       shown[i] && [
-        columns.map(([key, , cell]) => el(key === 'broker' ? 'td' : 'td.n', {}, cell(shown[i]))),
+        columns.map(([, , cell, figure]) => el(figure ? 'td.n' : 'td', {}, cell(shown[i]))),
         el('td', {}, state(shown[i], last.drains)),
       ],
   )
   view.append(el('h1', {}, 'Brokers'), gate(), restart(frame), total, table.box)
 
   function draw() {
+    columns = allColumns.filter(([key]) => key !== 'zone' || last.brokers.some(b => b.zone))
     table.head.replaceChildren(
-      ...columns.map(([key, label]) =>
+      ...columns.map(([key, label, , figure]) =>
         el(
-          key === 'broker' ? 'th' : 'th.n',
-          {scope: 'col', 'aria-sort': key === by ? (key === 'broker' ? 'ascending' : 'descending') : null},
+          figure ? 'th.n' : 'th',
+          {scope: 'col', 'aria-sort': key === by ? (figure ? 'descending' : 'ascending') : null},
           el(
             'button',
             {
@@ -115,6 +118,7 @@ function all(view, at, frame) {
     )
     const figure = columns.find(c => c[0] === by)?.[3]
     shown = figure ? last.brokers.toSorted((a, b) => figure(b) - figure(a)) : last.brokers
+    if (by === 'zone') shown = shown.toSorted((a, b) => (a.zone || '').localeCompare(b.zone || ''))
     const missing = (frame.latest().missing || []).map(m =>
       ({broker: m.broker, absent: 'missing', error: `left at ${clock(m.since)}`}))
     const counts = [[missing, 'missing'], [shown.filter(b => b.error), 'not reporting'],
@@ -193,6 +197,7 @@ function one(view, id, {command}) {
             : b.error ? `${upper(b.error)}.`
             : `${b.utilization == null ? 'Utilization unknown' : `Utilization ${percent(b.utilization)}`}, ` +
               `${rate(traffic(b))}, ${count(b.bundles ?? 0, 'bundle')} with ${count(b.topics ?? 0, 'topic')}.`
+          if (b?.zone) facts.append(' Zone: ', name(b.zone), '.')
           if (over) facts.append(el('br'), el('strong.warn', {}, over.text), ` ${upper(over.remedy.text)}.`)
           const order = d.drains?.[id]
           if (drained !== (order?.since ?? 0)) {

@@ -68,7 +68,7 @@ const compared = brokers =>
   el(
     'details',
     {open: brokers.length <= 12},
-    el('summary', {}, `${count(brokers.length, 'broker')} compared, by load as a percentage of fair share`),
+    el('summary', {}, `${count(brokers.length, 'broker')} compared, by load relative to fair share`),
     el(
       'table.compared',
       {},
@@ -81,8 +81,8 @@ const compared = brokers =>
             'tr',
             {},
             el('td', {}, brokerLink(b.broker)),
-            el('td.n', {}, `${b.before}%`),
-            el('td.n', {}, `${b.after}%`),
+            el('td.n', {}, `${(b.before / 100).toFixed(2)}x`),
+            el('td.n', {}, `${(b.after / 100).toFixed(2)}x`),
             el(
               'td',
               {},

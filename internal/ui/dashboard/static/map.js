@@ -78,7 +78,7 @@ export function open(view, at) {
       choose(
         'Sort by',
         'sort',
-        {load: 'current load', name: 'name', ...(!broker && {domain: 'failure domain'})},
+        {load: 'current load', name: 'name', ...(!broker && {domain: 'zone'})},
         by,
         v => {
           by = v
@@ -115,7 +115,7 @@ export function open(view, at) {
     if (canvas.isConnected) draw()
   }
 
-  const domain = row => (by === 'domain' && g.domains ? ` in ${g.domains[row]}` : '')
+  const domain = row => (by === 'domain' && g.domains?.[row] ? ` in ${g.domains[row]}` : '')
 
   function draw() {
     if (!g) return
@@ -135,7 +135,7 @@ export function open(view, at) {
           ? `${count(rows.length, 'bundle')}: those it owns now, ` +
             `and its share of the cluster's busiest in the last hour.`
           : `${count(rows.length, 'broker')}; hover over one to see its load, double-click to see its bundles.` +
-            `${by === 'domain' && !g.domains ? ' The cluster has no failure domains.' : ''}`
+            `${by === 'domain' && !g.domains ? ' The cluster has no zones.' : ''}`
         : broker
           ? 'This broker owned none of the busiest bundles in this period. Bundle history covers one hour.'
           : measure === 'latency'

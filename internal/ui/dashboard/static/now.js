@@ -9,6 +9,33 @@ export const title = 'Overview'
 const card = (what, value, note) =>
   el('div.card', {}, el('small', {}, what), el('strong', {}, value), el('small', {}, note))
 
+/**
+ * zoneCard shows the worst loss of one zone.
+ * @param {{zone: string, utilization: number, stuck?: number, fits: boolean}} loss
+ * @param {number} [limit] the overload threshold, a fraction
+ * @returns {HTMLElement}
+ */
+function zoneCard({zone, utilization, stuck, fits}, limit) {
+  const effect = stuck
+    ? `${count(stuck, 'bundle')} would have no broker`
+    : `the highest utilization would be ${percent(utilization)} when balanced`
+  return card('Loss of a zone', fits ? 'fits' : el('span.warn', {}, 'does not fit'),
+    ['without ', name(zone), `, ${effect}`, limit && !stuck ? `; limit ${percent(limit)}` : ''])
+}
+
+/**
+ * concentrations lists the namespaces and partitioned topics that one failure would mostly interrupt.
+ * @param {{text: string}[]} [worst]
+ * @returns {HTMLElement[]}
+ */
+const concentrations = worst =>
+  worst
+    ? [
+        el('h2', {}, 'Concentrations ', el('small', {}, 'one failure would interrupt most of each')),
+        el('ul.list', {}, worst.map(c => el('li', {}, c.text))),
+      ]
+    : []
+
 // line is one decision; its moves are a click away.
 export function line(e) {
   const when = el('time', {}, e.times > 1 ? `${clock(e.from)} to ${clock(e.to)}` : clock(e.to))
@@ -23,7 +50,8 @@ export function line(e) {
 
 export function open(view, at, {command}) {
   const parts = Object.fromEntries(
-    ['verdict', 'detail', 'act', 'cards', 'findings', 'stage', 'brokers', 'plan', 'decisions'].map(k => [k, el('div')]),
+    ['verdict', 'detail', 'act', 'cards', 'findings', 'stage', 'brokers', 'plan', 'spread', 'decisions']
+      .map(k => [k, el('div')]),
   )
   parts.verdict = el('h1', {'aria-live': 'polite'})
   parts.detail = el('p.dim')
@@ -36,6 +64,7 @@ export function open(view, at, {command}) {
     parts.findings,
     parts.stage,
     el('div.columns', {}, el('div', {}, parts.brokers, past.element), parts.plan),
+    parts.spread,
     parts.decisions,
   )
   parts.cards.className = 'cards'
@@ -83,11 +112,11 @@ export function open(view, at, {command}) {
     parts.cards.replaceChildren(
       ...(hot
         ? [
-            card('Imbalance', n.maxMean ? `${n.maxMean.toFixed(2)}x` : '-',
+            card('Imbalance now', n.maxMean ? `${n.maxMean.toFixed(2)}x` : '-',
               n.maxMean ? ['load of ', name(busiest.name, busiest.id), ' over its fair share'] : 'idle or unknown'),
             hot.usage
               ? card('Highest utilization', percent(hot.usage),
-                [name(hot.name, hot.id), n.limit && `; overloaded above ${percent(n.limit)}`])
+                [name(hot.name, hot.id), n.limit && `; limit ${percent(n.limit)}`])
               : card('Highest utilization', 'unknown', 'no broker reports resource usage'),
             card(
               'Moved in 24 hours',
@@ -104,6 +133,7 @@ export function open(view, at, {command}) {
                     : 'cannot tolerate a broker failure',
                 )
               : card('Headroom', 'unknown', 'needs traffic and utilization data'),
+            n.zoneLoss ? zoneCard(n.zoneLoss, n.limit) : '',
             n.recommended
               ? card('Brokers needed', `${n.recommended.needed || n.recommended.brokers} (${n.count} running)`,
                 n.recommended.reason)
@@ -153,6 +183,7 @@ export function open(view, at, {command}) {
       el('h2', {}, n.state === 'moving' ? 'In flight' : 'Plan'),
       ...planned(n),
     )
+    parts.spread.replaceChildren(...concentrations(n.concentrations))
     parts.decisions.replaceChildren(
       el('h2', {}, 'Decisions ', el('small', {}, el('a', {href: link('decisions')}, 'all'))),
       n.entries ? el('ul.list', {}, n.entries.map(line)) : el('p.dim', {}, 'None yet.'),

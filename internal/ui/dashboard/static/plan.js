@@ -47,7 +47,7 @@ export function open(view, at, {command}) {
     {oninput: () => later(), onsubmit: e => e.preventDefault()},
     range('traffic', 'Traffic', 0.5, 3, 0.1, q.get('traffic') || 1, x => `${x}x`),
     range('add', 'Added brokers', 0, 20, 1, q.get('add') || 0, x => x),
-    el('label', {}, el('span', {}, 'Lost brokers ', el('small', {}, 'Ctrl-click to select several')), lose),
+    el('label', {}, el('span', {}, 'Lost brokers or zones ', el('small', {}, 'Ctrl-click to select several')), lose),
     el(
       'label',
       {},
@@ -73,6 +73,9 @@ export function open(view, at, {command}) {
     review,
     brokers = ''
 
+  /** @returns {string[]} the ids of the brokers that are lost, alone or with their zone */
+  const selected = () => [...new Set([...lose.selectedOptions].flatMap(o => o.value.split(',')))]
+
   function later() {
     clearTimeout(timer)
     timer = setTimeout(project, 60)
@@ -85,7 +88,7 @@ export function open(view, at, {command}) {
       set[key.trim()] = value.join('=').trim()
     }
     const keys = Object.entries(set),
-      lost = [...lose.selectedOptions].map(o => o.value)
+      lost = selected()
     change({
       traffic: +form.elements.traffic.value === 1 ? '' : form.elements.traffic.value,
       add: +form.elements.add.value || '',
@@ -190,9 +193,14 @@ export function open(view, at, {command}) {
         d => {
           const ids = d.brokers.map(b => b.broker)
           if (ids.join() === brokers) return
-          const chosen = brokers ? [...lose.selectedOptions].map(o => o.value) : (q.get('lose') || '').split(',')
+          const chosen = brokers ? selected() : (q.get('lose') || '').split(',')
           brokers = ids.join()
-          lose.replaceChildren(...ids.map(id => el('option', {value: id, selected: chosen.includes(id)}, short(id))))
+          const zones = [...Map.groupBy(d.brokers.filter(b => b.zone), b => b.zone)].map(([zone, members]) =>
+            el('option', {value: members.map(b => b.broker).join()}, `zone ${zone}`))
+          lose.replaceChildren(
+            ...zones,
+            ...ids.map(id => el('option', {value: id, selected: chosen.includes(id)}, short(id))),
+          )
           project()
         },
         err => would.replaceChildren(el('p.warn', {}, err.message)),

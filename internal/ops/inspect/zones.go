@@ -1,0 +1,37 @@
+package inspect
+
+import (
+	"context"
+
+	"github.com/ballast-lb/ballast/internal/ops/doctor"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/util/configfile"
+)
+
+// zones reads every source of zones. If the overrides file or the failure domains cannot be read, other checks say so,
+// and a broker's zone is not reported as missing.
+func (e *examination) zones(ctx context.Context) {
+	own := e.Settings.Ballast
+	overrides, err := configfile.ReadOverrides(own.BallastCapacityOverridesFile)
+	if err != nil {
+		return
+	}
+	z := &doctor.ZoneFacts{Needed: own.BallastSurviveZoneLoss}
+	z.Overrides = overrides.Zones
+	if z.Domains, err = e.Admin.FailureDomains(ctx, e.facts.Cluster); err != nil {
+		return
+	}
+	var ids []string
+	for _, b := range e.facts.Brokers {
+		ids = append(ids, b.ID)
+	}
+	if z.Nodes, err = connect.NodeZones(ctx, own, ids); err != nil && e.facts.Kubernetes != nil {
+		z.NodesError = err.Error()
+	}
+	for id := range overrides.Zones {
+		if _, listed := overrides.Capacities[id]; !listed {
+			e.facts.Overridden = append(e.facts.Overridden, id)
+		}
+	}
+	e.facts.Zones = z
+}
