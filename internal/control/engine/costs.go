@@ -28,17 +28,15 @@ type Load struct {
 
 // withCosts takes the findings of an observation into the account, and returns the observation with the whole account.
 func (e *Engine) withCosts(look *cluster.Look) *cluster.Look {
-	snap := look.Snapshot
-	if len(e.state.Costs)+len(snap.Costs) == 0 {
+	if look == nil || len(e.state.Costs)+len(look.Snapshot.Costs) == 0 {
 		return look
 	}
+	out, snap := *look, *look.Snapshot
 	costs, added := e.state.Costs.Current(snap.Now).With(snap.Costs.Current(snap.Now).All()...)
 	if e.state.Costs = costs; added {
 		e.local.Recorded.Status = "" // the next cycle writes a checkpoint
 	}
-	out, bare := *look, *snap
-	bare.Costs = nil
-	out.Snapshot = bare.WithCosts(costs.All()...)
+	out.Snapshot, snap.Costs = &snap, costs
 	return &out
 }
 
@@ -109,6 +107,19 @@ func Warn(snap *balance.Snapshot, decisions []plan.Decision) {
 	}
 }
 
+// LastLoad returns how long the bundle of a decision took to load last time, if that was slow, and otherwise 0.
+func LastLoad(d plan.Decision) time.Duration {
+	slow := balance.MoveCost{Kind: balance.CostSlowLoad}.Reason().Code
+	for _, why := range d.Warnings {
+		for _, n := range why.Numbers {
+			if why.Code == slow && n.Name == "unserved" {
+				return time.Duration(n.Value) * time.Millisecond
+			}
+		}
+	}
+	return 0
+}
+
 // Warnings lists the warnings of decisions, except those that a reader has already been told. One about a namespace
 // appears once.
 func Warnings(decisions []plan.Decision, told []plan.LeftOut) (warnings []plan.LeftOut) {
@@ -151,7 +162,8 @@ func DescribeCosts(costs []balance.MoveCost) (warnings []plan.Reason) {
 // boundedCosts returns as much of an account as a checkpoint has room for. It keeps transactions first and load times
 // second, because the other findings are checked again before a move.
 func boundedCosts(costs balance.MoveCosts) balance.MoveCosts {
-	if len(costs) == 0 || sized(costs) <= maxCosts {
+	size := sized(costs)
+	if size <= maxCosts {
 		return costs
 	}
 	rank := map[balance.CostKind]int{balance.CostTransactions: 2, balance.CostSlowLoad: 1}
@@ -159,8 +171,8 @@ func boundedCosts(costs balance.MoveCosts) balance.MoveCosts {
 	slices.SortStableFunc(all, func(a, b balance.MoveCost) int {
 		return cmp.Or(cmp.Compare(rank[b.Kind], rank[a.Kind]), cmp.Compare(b.At, a.At))
 	})
-	for sized(costs) > maxCosts {
-		all = all[:len(all)*maxCosts/sized(costs)*9/10]
+	for ; size > maxCosts; size = sized(costs) {
+		all = all[:len(all)*maxCosts/size*9/10]
 		costs, _ = balance.MoveCosts(nil).With(all...)
 	}
 	return costs

@@ -76,7 +76,7 @@ func (e *Engine) looked(x Looked) {
 		e.sawNothing(x)
 		return
 	}
-	e.unseen, x.Look = 0, e.withCosts(x.Look)
+	e.unseen = 0
 	if x.Yielded {
 		e.shedding = time.Time{}
 	} else if e.shedderIsOn(x.Config) {
@@ -210,7 +210,7 @@ func (e *Engine) cycle(x Looked) {
 	faults := placement.Assess(p.Snapshot, loadmodel.NewScale(p.Snapshot)).Faults()
 	p.Plan.Advice, p.LeftOut = append(faults, p.Plan.Advice...), append(p.LeftOut, p.trace.Entries...)
 	Warn(p.Snapshot, p.Plan.Decisions)
-	p.Verdict = e.holdStill(p.seen, e.check(p.seen, p.Plan.Decisions, p.policies))
+	p.Verdict = e.holdStill(e.check(p.seen, p.Plan.Decisions, p.policies))
 	for _, r := range p.around {
 		p.Plan.Decisions = append(p.Plan.Decisions, r.Decision)
 		p.Verdict.Refused = append(p.Verdict.Refused, r)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
 const (
@@ -31,7 +32,9 @@ var (
 func (e *Engine) trackBlindness(cy *Cycle, look *cluster.Look) {
 	s, now := &e.state, e.now.UnixMilli()
 	blind, limit := look == nil || !look.CannotBalance().IsZero(), fallbackAfter
-	if look != nil && look.Unrelieved {
+	// While no topic can be loaded, Pulsar's shedder relieves nobody, and brokers that hang are to be expected.
+	outage := e.local.Hold.Why.Code == placement.AllFailHealthCheck.ID && s.Outage.CheckWorks
+	if look != nil && look.Unrelieved && !outage {
 		blind, limit = true, unrelievedLimit
 	}
 	unattended := !s.Fallback && now-s.Planned > (fallbackAfter+e.o.Interval).Milliseconds()

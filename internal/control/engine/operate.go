@@ -163,7 +163,7 @@ func (e *Engine) move(k Command, x Looked) (string, error) {
 	}
 	snap := x.Look.Snapshot
 	Warn(snap, args.Decisions)
-	v := e.holdStill(snap, e.holdBack(e.state.CheckManual(snap, args.Decisions)))
+	v := e.holdStill(e.holdBack(e.state.CheckManual(snap, args.Decisions)))
 	if len(v.Run) == 0 {
 		if len(v.Refused) == 0 {
 			return "", errors.New("the command names no bundle")

@@ -75,15 +75,15 @@ func (e *Engine) withOutage(look *cluster.Look) *cluster.Look {
 		o.Since, o.CatchingUp, e.local.Hold = 0, false, Hold{}
 		return withoutHealth(look)
 	}
-	o.track(look, !why.IsZero(), snap.Now-e.state.Planned)
+	o.track(look, !why.IsZero(), e.state.Planned)
 	if e.local.Hold = (Hold{Why: why, Trial: e.mayTry(snap, why)}); e.local.Hold.Trial {
 		return withoutHealth(look)
 	}
 	return look
 }
 
-// track follows an outage and the catch-up after it. elapsed is the time since the last cycle, in ms.
-func (o *Outage) track(look *cluster.Look, failing bool, elapsed int64) {
+// track follows an outage and the catch-up after it. planned is the time of the last cycle, in Unix ms.
+func (o *Outage) track(look *cluster.Look, failing bool, planned int64) {
 	now, traffic := look.Snapshot.Now, 0.0
 	for i := range look.Snapshot.Brokers {
 		t, _ := loadmodel.Reported(&look.Snapshot.Brokers[i])
@@ -94,7 +94,7 @@ func (o *Outage) track(look *cluster.Look, failing bool, elapsed int64) {
 		o.Since, o.Last, o.CatchingUp, o.Traffic = cmp.Or(o.Since, now), now, true, cmp.Or(o.Traffic, traffic)
 		return
 	case o.Since != 0: // an earlier leader's checkpoint can be minutes old
-		o.Last = now
+		o.Last = max(o.Last, planned, seen)
 	case seen > o.Last: // this process was not leading then
 		o.Last, o.CatchingUp = seen, true
 	}
@@ -105,7 +105,7 @@ func (o *Outage) track(look *cluster.Look, failing bool, elapsed int64) {
 	since := time.Duration(now-o.Last) * time.Millisecond
 	raised := o.Traffic > 0 && traffic > catchUpFactor*o.Traffic
 	if o.CatchingUp = o.CatchingUp && (since < minCatchUp || raised && since < maxCatchUp); !o.CatchingUp {
-		faded := o.Traffic * math.Exp2(-float64(max(elapsed, 0))/float64(trafficHalfLife.Milliseconds()))
+		faded := o.Traffic * math.Exp2(-float64(max(now-planned, 0))/float64(trafficHalfLife.Milliseconds()))
 		o.Traffic = math.Round(max(traffic, faded))
 	}
 }
@@ -147,16 +147,13 @@ func (e *Engine) stoppedByOutage(d plan.Decision) plan.Reason {
 }
 
 // holdStill refuses the decisions that an outage stops. If a trial is due, the lightest move that can serve as one
-// runs: its new owner has to load persistent topics for connected clients.
-func (e *Engine) holdStill(snap *balance.Snapshot, v guard.Verdict) guard.Verdict {
-	run, trial := slices.Clone(v.Run), -1
+// runs: its new owner has to load topics for connected clients, which are not known to suffer more than a reconnect.
+func (e *Engine) holdStill(v guard.Verdict) guard.Verdict {
+	run, trial := v.Run, -1
+	due := e.local.Hold.Trial && len(e.state.Queue)+len(e.state.Begun) == 0
 	for i, d := range run {
-		at := snap.BundleIndex(d.Bundle)
-		if !e.local.Hold.Trial || len(e.state.Queue)+len(e.state.Begun) > 0 || at < 0 {
-			continue
-		}
-		conclusive := d.Action != plan.Split && d.MsgRate+d.Throughput > 0 && !snap.Bundles[at].NonPersistent
-		if conclusive && d.Group == "" && (trial < 0 || d.Throughput < run[trial].Throughput) {
+		suitable := d.Action != plan.Split && d.MsgRate+d.Throughput > 0 && len(d.Warnings) == 0 && d.Group == ""
+		if due && suitable && (trial < 0 || d.Throughput < run[trial].Throughput) {
 			trial = i
 		}
 	}
@@ -177,12 +174,12 @@ func (e *Engine) holdStill(snap *balance.Snapshot, v guard.Verdict) guard.Verdic
 	return v
 }
 
-// noteTrial takes in the outcome of a move that was attempted. A bundle that is left unserved ends the trust that an
-// earlier trial has earned.
+// noteTrial takes in the outcome of a move that was attempted. A trial succeeds only if topics were seen to load. A
+// bundle that is left unserved ends the trust that an earlier trial has earned.
 func (o *Outage) noteTrial(out *Outcome) {
 	switch {
 	case !IgnoresOutage(out.Decision) || o.CheckWorks:
-	case out.Unserved, o.Trial == "" && !out.Moved():
+	case out.Unserved, o.Trial == "" && (!out.Moved() || len(out.Loads) == 0):
 		o.Trial = Failed
 	case o.Trial == "":
 		o.Trial = Done

@@ -77,7 +77,11 @@ func TestCatchUpLastsWhileTrafficIsRaised(t *testing.T) {
 }
 
 func TestOneTrialMoveTestsACheckThatHasNeverPassed(t *testing.T) {
-	for _, served := range []bool{true, false} {
+	for name, out := range map[string]engine.Outcome{
+		"served":     {Result: engine.Done, Loads: []engine.Load{{Broker: c, Millis: 100}}},
+		"unserved":   {Result: engine.Failed, Unserved: true},
+		"unverified": {Result: engine.Done},
+	} {
 		r := newRig(t, spreading())
 		r.failing(cluster.Health{}, a, b, c)
 		if r.run(time.Hour); r.attempts() > 0 {
@@ -91,18 +95,33 @@ func TestOneTrialMoveTestsACheckThatHasNeverPassed(t *testing.T) {
 		if len(r.begun) != 1 || r.begun[0].Decision.Bundle != names[1] || !engine.IgnoresOutage(r.begun[0].Decision) {
 			t.Fatalf("want a trial with the light bundle, got %+v", r.begun)
 		}
-		want := 2
-		if m := r.begun[0]; served {
-			r.land()
-		} else {
-			want = 1
-			r.step(engine.Ended{Key: m.Key, Outcome: engine.Outcome{Decision: m.Decision, Result: engine.Failed,
-				Unserved: true}})
+		m, served, want := r.begun[0], name == "served", 1
+		if out.Decision = m.Decision; served {
+			r.shop.owner[m.Decision.Bundle], want = c, 2
 		}
+		r.step(engine.Ended{Key: m.Key, Outcome: out})
 		r.failover()
 		if r.run(time.Hour); r.attempts() != want || placement.IsOutage(r.cycle.Plan.Outcome.Code) == served {
-			t.Errorf("served %v: %d moves, want %d; outcome %v", served, r.attempts(), want, r.cycle.Plan.Outcome)
+			t.Errorf("%s: %d moves, want %d; outcome %v", name, r.attempts(), want, r.cycle.Plan.Outcome)
 		}
+	}
+}
+
+// Pulsar's shedder would unload bundles into the outage, and it ignores pins.
+func TestBrokersThatHangInAnOutageCauseNoFallback(t *testing.T) {
+	r := newRig(t, script{})
+	r.failing(checkWorks, a, b, c)
+	outage, hanging := r.change, unreadableBroker(true)
+	r.change = func(l *cluster.Look) { outage(l); hanging(l) }
+	if r.run(5 * time.Minute); r.replay.State.Fallback {
+		t.Fatal("fallback during the outage")
+	}
+	r.change = hanging
+	if r.run(time.Minute); r.replay.State.Fallback {
+		t.Fatal("fallback before the broker has had time to recover")
+	}
+	if r.run(20 * time.Second); !r.replay.State.Fallback {
+		t.Error("no fallback for a broker that still hangs")
 	}
 }
 

@@ -14,20 +14,17 @@ import (
 // one that enables transactions.
 func (e *Engine) withPins(look *cluster.Look, config map[string]string) *cluster.Look {
 	p := e.o.Protection
-	if look == nil || look.Snapshot == nil || !p.Detected || config != nil && config[advise.TransactionsKey] != "true" {
+	if look == nil || !p.Detected || config != nil && config[advise.TransactionsKey] != "true" ||
+		!p.All && len(look.Snapshot.Costs) == 0 {
 		return look
 	}
 	out, snap := *look, *look.Snapshot
-	costs, _ := e.state.Costs.Current(snap.Now).With(snap.Costs.Current(snap.Now).All()...)
-	if !p.All && len(costs) == 0 {
-		return look
-	}
 	snap.Pinned = map[string]plan.Reason{}
 	seen := map[string]bool{}
 	for i := range snap.Bundles {
 		if b := &snap.Bundles[i]; !seen[b.Namespace] {
 			seen[b.Namespace] = true
-			if why := p.Pins(costs, b.Namespace); !why.IsZero() && event.IsOrdinary(b.Name) {
+			if why := p.Pins(snap.Costs, b.Namespace); !why.IsZero() && event.IsOrdinary(b.Name) {
 				snap.Pinned[b.Namespace] = why
 			}
 		}

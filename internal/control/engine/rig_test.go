@@ -84,7 +84,8 @@ func (r *rig) land() {
 	m := r.begun[0]
 	r.begun, r.shop.owner[m.Decision.Bundle] = r.begun[1:], m.Decision.Destination
 	r.step(engine.Ended{Key: m.Key,
-		Outcome: engine.Outcome{Decision: m.Decision, Result: engine.Done, Owner: m.Decision.Destination}})
+		Outcome: engine.Outcome{Decision: m.Decision, Result: engine.Done, Owner: m.Decision.Destination,
+			Loads: []engine.Load{{Broker: m.Decision.Destination}}}})
 }
 
 // run runs cycles for a time, and completes their moves.

@@ -3,7 +3,6 @@ package mover
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -19,8 +18,7 @@ const (
 	// loadTimeoutReason is a broker's answer after topicLoadTimeoutSeconds. The loading goes on in the background.
 	loadTimeoutReason  = "Failed to load topic within timeout"
 	defaultLoadTimeout = time.Minute      // of topicLoadTimeoutSeconds
-	longestLoad        = 10 * time.Minute // bounds the extra time that earlier slow loads earn a bundle
-	slowMemory         = 24 * time.Hour   // how long they are remembered
+	longestLoad        = 10 * time.Minute // bounds the extra time that an earlier slow load earns a bundle
 
 	healthLimit = 10 * time.Second // of a health check
 	witnesses   = 4                // brokers whose failed health checks show that the cause is not one broker
@@ -35,10 +33,11 @@ type load struct {
 }
 
 // awaitLoad waits until a broker has loaded the counted topics. A broker that refuses them gets until the grace's
-// deadline. One that is loading gets until loadLimit, unless it fails its health check while others pass theirs.
-func (m *Mover) awaitLoad(going context.Context, g *grace, bundle, owner string, counts []count) load {
+// deadline. One that is loading gets two of Pulsar's attempts, or twice as long as the bundle's last load, unless it
+// fails its health check while others pass theirs.
+func (m *Mover) awaitLoad(going context.Context, g *grace, last time.Duration, owner string, counts []count) load {
 	accepted, held := m.o.Clock.Now(), min(heldAfter, m.o.LoadTimeout/2)
-	limit := accepted.Add(m.loadLimit(bundle))
+	limit := accepted.Add(max(2*m.o.LoadTimeout+heldAfter, min(2*last, longestLoad)))
 	probes := counts[:min(len(counts), countWidth)] // a few topics show whether the broker serves any
 	for pause := firstPause; ; pause = min(2*pause, maxPause) {
 		asked := m.o.Clock.Now()
@@ -65,29 +64,8 @@ func (m *Mover) awaitLoad(going context.Context, g *grace, bundle, owner string,
 			}
 		}
 		if l.err == nil && !l.loading || g.over() || g.sleep(pause) != nil {
-			m.noteLoad(bundle, l)
 			return l
 		}
-	}
-}
-
-// loadLimit is how long a healthy broker can take to load a bundle: two of Pulsar's attempts, or twice as long as the
-// bundle has taken before.
-func (m *Mover) loadLimit(bundle string) time.Duration {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return max(2*m.o.LoadTimeout+heldAfter, min(2*m.slow[bundle].took, longestLoad))
-}
-
-// noteLoad remembers a bundle's last load if that was slow.
-func (m *Mover) noteLoad(bundle string, l load) {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	maps.DeleteFunc(m.slow, func(name string, old load) bool {
-		return name == bundle || l.ended.Sub(old.ended) > slowMemory
-	})
-	if l.took > m.o.LoadTimeout {
-		m.slow[bundle] = l
 	}
 }
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/mover"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -20,6 +22,14 @@ type loading struct {
 	only      string                   // the topic that is slow; "" = all
 	timeout   time.Duration            // topicLoadTimeoutSeconds
 	unhealthy []string
+	listing   time.Duration // how long a broker takes to list its topics
+}
+
+func (w *loading) LiveTopics(ctx context.Context, broker string) ([]cluster.TopicClients, error) {
+	if err := (cluster.SystemClock{}).Sleep(ctx, w.listing); err != nil {
+		return nil, err
+	}
+	return w.busy.LiveTopics(ctx, broker)
 }
 
 func everywhere(d time.Duration) map[string]time.Duration {
@@ -85,6 +95,12 @@ func TestSlowLoadIsMovedOnce(t *testing.T) {
 			}
 		})
 	}
+	bubble(t, "a source that answers slowly", func(t *testing.T, base *busy) {
+		w := &loading{busy: base, takes: everywhere(45 * time.Second), listing: 12 * time.Second}
+		if out := w.mover().Run(t.Context(), transfer(lower, a, b)); out.Result != engine.Done || loaded(out, b) != 45_000 {
+			t.Errorf("%+v", out)
+		}
+	})
 	bubble(t, "one topic of many", func(t *testing.T, base *busy) {
 		w := &loading{busy: base, takes: everywhere(45 * time.Second), only: "persistent://" + ns + "/t9"}
 		for i := range 20 {
@@ -115,12 +131,14 @@ func TestLoadThatDoesNotEnd(t *testing.T) {
 	})
 	bubble(t, "a bundle that is slow on two brokers is awaited next time", func(t *testing.T, base *busy) {
 		w := &loading{busy: base, takes: everywhere(200 * time.Second)}
-		m := w.mover()
-		if out := m.Run(t.Context(), transfer(lower, a, b)); out.Result != engine.Failed || out.Faulty != "" ||
-			out.Unserved || loaded(out, b)/1000 != 130 || loaded(out, a)/1000 != 200 {
+		out := w.mover().Run(t.Context(), transfer(lower, a, b))
+		if out.Result != engine.Failed || out.Faulty != "" || out.Unserved || loaded(out, b)/1000 != 130 ||
+			loaded(out, a)/1000 != 200 {
 			t.Errorf("%+v", out)
 		}
-		if out := m.Run(t.Context(), transfer(lower, a, b)); out.Result != engine.Done || out.Attempts != 1 {
+		next := []plan.Decision{transfer(lower, a, b)} // as the next leader plans it
+		engine.Warn(&balance.Snapshot{Costs: engine.CostsAfter(nil, &engine.Record{Outcome: &out})}, next)
+		if out := w.mover().Run(t.Context(), next[0]); out.Result != engine.Done || out.Attempts != 1 {
 			t.Errorf("the second move: %+v", out)
 		}
 	})

@@ -45,7 +45,6 @@ type Mover struct {
 
 	mu       sync.Mutex
 	brokers  map[string]*broker // by id
-	slow     map[string]load    // by bundle; see noteLoad
 	leader   string             // of the load manager
 	leaderAt time.Time
 }
@@ -58,7 +57,7 @@ func New(o Options) *Mover {
 	if o.LoadTimeout <= 0 {
 		o.LoadTimeout = defaultLoadTimeout
 	}
-	return &Mover{o: o, brokers: map[string]*broker{}, slow: map[string]load{}}
+	return &Mover{o: o, brokers: map[string]*broker{}}
 }
 
 // Run carries one decision out. When ctx ends nothing further is asked, and what is under way is followed for a bounded

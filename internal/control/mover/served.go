@@ -26,7 +26,8 @@ func (m *Mover) verify(ctx context.Context, d plan.Decision, out engine.Outcome,
 	if len(want) == 0 || !out.Moved() {
 		return out
 	}
-	counts, l, why := m.awaitClients(ctx, d.Bundle, out.Owner, want, requested)
+	last := engine.LastLoad(d)
+	counts, l, why := m.awaitClients(ctx, last, out.Owner, want, requested)
 	if out.Loads = l.entries(out.Owner); why != "" {
 		out.Result, out.Why = engine.Failed, join(out.Why, why)
 	}
@@ -45,7 +46,7 @@ func (m *Mover) verify(ctx context.Context, d plan.Decision, out engine.Outcome,
 		}
 		out.Owner, out.Why = back.Owner, join(out.Why, "it went to "+cmp.Or(back.Owner, "no broker")+" instead")
 		wasLoading := l.loading
-		counts, l, why = m.awaitClients(ctx, d.Bundle, back.Owner, want, requested)
+		counts, l, why = m.awaitClients(ctx, max(last, l.took), back.Owner, want, requested)
 		if why != "" || wasLoading && l.took > m.o.LoadTimeout {
 			out.Faulty = "" // the cause is not one broker
 		}
@@ -68,14 +69,14 @@ func (m *Mover) wayBack(ctx context.Context, d plan.Decision, from string) plan.
 }
 
 // awaitClients counts until the wanted clients are connected or time is up. If the bundle is not served, it says why.
-// A broker that has just started owns bundles seconds before it serves them.
-func (m *Mover) awaitClients(ctx context.Context, bundle, owner string, want []cluster.TopicClients,
+// A broker that has just started owns bundles seconds before it serves them. last is the bundle's last load time.
+func (m *Mover) awaitClients(ctx context.Context, last time.Duration, owner string, want []cluster.TopicClients,
 	requested time.Time) (counts []count, l load, why string) {
 	going, end := graceContext(ctx, m.o.Clock)
 	defer end()
 	g := grace{ctx: ctx, clock: m.o.Clock, deadline: m.o.Clock.Now().Add(m.o.Verify)}
 	counts = newCounts(want)
-	if l = m.awaitLoad(going, &g, bundle, owner, counts); l.err != nil {
+	if l = m.awaitLoad(going, &g, last, owner, counts); l.err != nil {
 		for i := range counts {
 			counts[i].err = l.err
 		}

@@ -26,6 +26,8 @@ const (
 	preparedAge = 10 * time.Second
 	takeEvery   = 20 * time.Millisecond // between two lookups while a bundle is being unloaded
 	leaderAge   = 5 * time.Second       // how long the load manager's leader is remembered
+	// prepareLimit is how long a move waits for its destination to read the policies.
+	prepareLimit = 5 * time.Second
 	// hintLimit is how long a free bundle waits for a leader whose lookups fail.
 	hintLimit = 2 * time.Second
 )
@@ -43,7 +45,7 @@ func (m *Mover) prepare(ctx context.Context, d plan.Decision) {
 	b.prepared[namespace], p.at = p, now
 	b.mu.Unlock()
 	p.once.Do(func() {
-		limited, cancel := context.WithTimeout(ctx, liveLimit)
+		limited, cancel := context.WithTimeout(ctx, prepareLimit)
 		defer cancel()
 		_ = m.o.Cluster.Prepare(limited, d.Destination, namespace) // the move goes on either way
 	})

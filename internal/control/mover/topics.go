@@ -17,7 +17,7 @@ import (
 const (
 	liveAge   = time.Minute      // brokers renew their topic statistics this often
 	liveRetry = 10 * time.Second // how soon they are read again for a busy bundle that they lack
-	liveLimit = 5 * time.Second  // timeout of that request
+	liveLimit = 15 * time.Second // timeout of that request; a move off a slower broker is not verified
 	// arrivalAge is when the statistics that were read last must include a bundle that arrived.
 	arrivalAge = 2*liveAge + liveRetry
 	// maxTopics is how many topics of a bundle are checked: those with the most clients.
