@@ -2,9 +2,12 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"math"
+	"net/http"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 )
 
 const (
@@ -29,4 +32,20 @@ func (c *Client) Counters(ctx context.Context, broker string) (cluster.Counters,
 		}
 	}
 	return out, err
+}
+
+// LoadedNamespaces returns the namespaces of which a broker has topics loaded. Unlike its statistics, its metrics show
+// that at once. A broker that denies them has none. It costs as much as Counters.
+func (c *Client) LoadedNamespaces(ctx context.Context, broker string) (namespaces []string, err error) {
+	samples, err := c.Metrics(ctx, broker, "pulsar_topics_count{")
+	var failed *webclient.Error
+	if errors.As(err, &failed) && failed.Status != 0 && failed.Status < http.StatusTooManyRequests {
+		return nil, nil
+	}
+	for _, s := range samples {
+		if name := s.Labels["namespace"]; name != "" && s.Value > 0 {
+			namespaces = append(namespaces, name)
+		}
+	}
+	return namespaces, err
 }

@@ -135,7 +135,7 @@ func (c *Client) OwnerOf(ctx context.Context, bundle string, likely ...string) (
 			return "", err
 		}
 		var to url.URL
-		err = c.ReadAt(ctx, op, at, webclient.Request{Timeout: webclient.Patience, SentOn: &to,
+		err = c.ReadAt(ctx, op, at, webclient.Request{Timeout: webclient.Patience + 2*c.Contact(id).Delay, SentOn: &to,
 			Path: namespacePath(b.Namespace) + webclient.Path(b.Range.String()) + "/topicHashPositions"})
 		var e *webclient.Error
 		switch {

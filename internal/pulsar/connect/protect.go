@@ -15,6 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/advise"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -40,8 +41,38 @@ func (c *Cluster) Protection() advise.Protection {
 func (c *Cluster) protectCommits(s *leader.Service, cache *admin.Cache) {
 	if s.Engine.Protection.Detected {
 		p := c.newCommitProtector(s.Mover)
-		s.Mover, s.Cluster = p, configWatch{cache, p}
+		if s.Mover, s.Cluster = p, (configWatch{cache, p}); s.Engine.Mode == engine.Advise {
+			p.advise(s)
+		}
 	}
+}
+
+// advise makes a Service that starts no move check the moves of each plan before its next observation.
+func (p *commitProtector) advise(s *leader.Service) {
+	v, planned := &advisedViewer{Viewer: s.Viewer, search: p.search()}, s.Planned
+	s.Viewer, s.Planned = v, func(cy *engine.Cycle) {
+		if v.cycle.Store(cy); planned != nil {
+			planned(cy)
+		}
+	}
+}
+
+type advisedViewer struct {
+	cluster.Viewer
+	search transactionSearch
+	cycle  atomic.Pointer[engine.Cycle] // the latest one, until its moves are checked
+}
+
+// Look implements cluster.Viewer. The engine keeps the findings.
+func (v *advisedViewer) Look(ctx context.Context, now time.Time) (*cluster.Look, error) {
+	look, err := v.Viewer.Look(ctx, now)
+	cy := v.cycle.Swap(nil)
+	if err != nil || cy == nil {
+		return look, err
+	}
+	checked := *look
+	checked.Snapshot, _ = v.search(ctx, look.Snapshot, cy.Verdict.Run)
+	return &checked, nil
 }
 
 // configWatch notices in the leader's own reads that transactions were enabled while Ballast runs.
@@ -57,25 +88,34 @@ func (w configWatch) RuntimeConfig(ctx context.Context) (map[string]string, erro
 	return config, err
 }
 
-// TransactionSearch returns a function for the rounds of one dry run. It adds to a snapshot what a leader would learn
-// about transactions by starting some decisions, and reports whether there was anything.
-func (c *Cluster) TransactionSearch() func(context.Context, *balance.Snapshot, []plan.Decision) (*balance.Snapshot,
-	bool) {
-	p, checked := c.newCommitProtector(nil), map[string]bool{}
+// transactionSearch adds to a snapshot what a leader would learn about transactions by starting some decisions, and
+// reports whether there was anything. It is for one goroutine at a time.
+type transactionSearch = func(context.Context, *balance.Snapshot, []plan.Decision) (*balance.Snapshot, bool)
+
+// TransactionSearch returns a search for the rounds of one dry run.
+func (c *Cluster) TransactionSearch() transactionSearch { return c.newCommitProtector(nil).search() }
+
+// search returns a search that checks a bundle again after surveyEvery, or as soon as a failed check no longer pins it.
+func (p *commitProtector) search() transactionSearch {
+	checked := map[string]time.Time{}
 	return func(ctx context.Context, before *balance.Snapshot, decisions []plan.Decision) (*balance.Snapshot, bool) {
 		ctx, cancel := context.WithTimeout(ctx, effectsLimit)
 		defer cancel()
-		snap := before
+		maps.DeleteFunc(checked, func(_ string, at time.Time) bool { return time.Since(at) > surveyEvery })
+		snap, first := before, true
 		for _, d := range decisions {
-			if !p.enabled.Load() || !guard.Pinnable(d) || checked[d.Bundle] ||
+			if !p.enabled.Load() || !guard.Pinnable(d) || !checked[d.Bundle].IsZero() ||
 				snap.Costs.Transactional(event.NamespaceOf(d.Bundle)) {
 				continue
 			}
-			costs, _ := p.checkAutomatic(ctx, d)
+			costs, why := p.checkAutomatic(ctx, d)
+			if why == "" || first && ctx.Err() != nil { // a check that takes too long by itself is not repeated either
+				checked[d.Bundle] = time.Now()
+			}
 			if ctx.Err() != nil {
 				break // a dry run does not wait for a long plan's checks
 			}
-			snap, checked[d.Bundle] = snap.WithCosts(costs...), true
+			snap, first = snap.WithCosts(costs...), false
 		}
 		return snap, snap != before
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 const system = "pulsar/system"
@@ -25,13 +26,16 @@ const system = "pulsar/system"
 type transactional struct {
 	*mockCluster
 	enabled, used bool
-	unreadable    bool     // the transaction API fails
-	checks        int      // requests to it
-	unloads       []string // namespaces, with "+" for a hint
+	mode          engine.Mode
+	last          *engine.Cycle
+	delay         time.Duration // of the first broker's answers
+	unreadable    bool          // the transaction API fails
+	checks        int           // requests to it
+	unloads       []string      // namespaces, with "+" for a hint
 }
 
 func newTransactional() *transactional {
-	m := &transactional{mockCluster: newMock(3, 12, 12), enabled: true, used: true}
+	m := &transactional{mockCluster: newMock(3, 12, 12), enabled: true, used: true, mode: engine.Govern}
 	for i, ns := range m.namespaces {
 		ns.owner, ns.rate = 0, float64(9000-2000*(i%2))
 	}
@@ -90,6 +94,9 @@ func (m *transactional) answer(r *http.Request) (status int, body any) {
 func (m *transactional) start(t *testing.T, given map[string]string) (*process, func()) {
 	p := &process{Log: m.log, cluster: m.mockCluster, counts: map[string]int{}}
 	transport := roundTripper(func(r *http.Request) (*http.Response, error) {
+		if r.URL.Host == m.brokers[0] && pause(r, m.delay) != nil {
+			return nil, r.Context().Err()
+		}
 		status, body := m.answer(r)
 		if body == nil {
 			return p.RoundTrip(r)
@@ -110,11 +117,14 @@ func (m *transactional) start(t *testing.T, given map[string]string) (*process, 
 			connect.Given(given, "test")},
 		Embedded: func(string) (http.RoundTripper, topics.Log) { return transport, p }})
 	must(t, err)
-	views, unfollow, err := p.conn.Follow(t.Context(), connect.Following{Publish: true, Keep: true, Continuous: true})
+	views, unfollow, err := p.conn.Follow(t.Context(),
+		connect.Following{Publish: true, Keep: m.mode == engine.Govern, Continuous: true})
 	must(t, err)
-	options, _, err := p.conn.Engine(engine.Govern)
+	options, _, err := p.conn.Engine(m.mode)
 	must(t, err)
-	end := connect.Background(t.Context(), p.conn.Service(views, options).Run)
+	service := p.conn.Service(views, options)
+	service.Ended = func(cy *engine.Cycle) { m.last = cy }
+	end := connect.Background(t.Context(), service.Run)
 	return p, func() {
 		_ = end() // its error is the cancellation
 		unfollow()
@@ -145,6 +155,7 @@ func TestAutomaticMovesSkipTransactions(t *testing.T) {
 	}{
 		{name: "by default", odd: true, asks: true},
 		{name: "under Pulsar's strategy", given: map[string]string{"ballastStrategy": "Pulsar"}, odd: true, asks: true},
+		{name: "on a slow broker", change: func(m *transactional) { m.delay = 6 * time.Second }, odd: true, asks: true},
 		{name: "off", given: map[string]string{key: "off"}, even: true, odd: true},
 		{name: "all", given: map[string]string{key: "all"}},
 		{name: "a wrong declaration", given: map[string]string{key: "all-except:team0/*, team1/ns-0001"}, odd: true,
@@ -170,6 +181,20 @@ func TestAutomaticMovesSkipTransactions(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAdviceSkipsTransactions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newTransactional()
+		m.mode = engine.Advise
+		m.run(t, 5*time.Minute, nil)
+		for _, d := range m.last.Verdict.Run {
+			m.unloads = append(m.unloads, event.NamespaceOf(d.Bundle))
+		}
+		if m.moved() != [2]int{0, 6} || m.checks > 3*len(m.namespaces) {
+			t.Errorf("advised to move %v after %d requests about transactions", m.unloads, m.checks)
+		}
+	})
 }
 
 func TestTransactionsAreRememberedAcrossFailover(t *testing.T) {

@@ -84,6 +84,25 @@ func TestSlowBrokerIsRelieved(t *testing.T) {
 	}
 }
 
+func TestOverloadIsRelievedWhenEveryBrokerIsSlow(t *testing.T) {
+	for _, delay := range []time.Duration{3 * time.Second, 6 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			m := saturated()
+			m.around = func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+				// Topics are created under a mutex, which would stop synthetic time.
+				if !strings.Contains(r.URL.Path, "persistent/pulsar/system") && pause(r, delay) != nil {
+					return nil, r.Context().Err()
+				}
+				return next.RoundTrip(r)
+			}
+			m.govern(t, "leader")
+			if time.Sleep(5 * time.Minute); m.imbalance() > 2 {
+				t.Errorf("with answers after %v, the imbalance is still %.2f", delay, m.imbalance())
+			}
+		})
+	}
+}
+
 func TestOnlyALiveBrokerIsUnrelieved(t *testing.T) {
 	for name, tc := range map[string]struct {
 		fault       func(*http.Request) error

@@ -12,13 +12,19 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
 const (
-	// checkLimit bounds the check before one move, well within the leader's lease.
+	// checkLimit bounds the check before one move.
 	checkLimit = 10 * time.Second
+	// checkRounds is how many answers of a slow broker the check before an automatic move waits for beyond that: one
+	// with its topics, and those about a few of them. With fewer, a saturated broker could never be relieved.
+	checkRounds = 5
 	// shortcutLimit is the part of it that the coordinators get. Without their answer, the topics are checked.
 	shortcutLimit = 3 * time.Second
 	// unusedAge is how long it is believed that no coordinator has begun a transaction.
@@ -65,7 +71,11 @@ func newTransactionDetector(client *admin.Client) *transactionDetector {
 // check returns the namespaces that it found to use transactions, which can include others than the decision's. After
 // an error, nothing is known about the decision's own.
 func (t *transactionDetector) check(ctx context.Context, d plan.Decision) (found []balance.MoveCost, err error) {
-	ctx, cancel := context.WithTimeout(ctx, checkLimit)
+	limit := checkLimit
+	if delay := t.admin.Contact(d.Source).Delay; guard.Pinnable(d) && delay >= cluster.Lagging {
+		ctx, limit = webclient.WithReadTimeout(ctx, cluster.SlowLimit), limit+checkRounds*delay
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	topics, unused := t.survey(ctx)
 	own := func(topic string) bool {
@@ -123,7 +133,9 @@ func (t *transactionDetector) search(ctx context.Context, d plan.Decision) (topi
 	if topic, err = t.firstUsed(ctx, d.Source, inside); topic != "" || err != nil {
 		return topic, err
 	}
-	topic, _ = t.firstUsed(ctx, d.Source, neighbors) // this unload cannot harm their commits
+	if t.admin.Contact(d.Source).Delay < cluster.Lagging {
+		topic, _ = t.firstUsed(ctx, d.Source, neighbors) // this unload cannot harm their commits
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, x := range slices.Concat(inside, neighbors) {

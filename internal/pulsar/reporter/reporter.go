@@ -122,6 +122,7 @@ func (o Options) withDefaults() Options {
 // any.
 type Reporter struct {
 	o        Options
+	listing  request[[]string] // of the registered brokers
 	rules    Rules
 	known    bool // the rules know whether brokers store reports
 	brokers  map[string]*member

@@ -54,9 +54,10 @@ const takingBack = time.Minute
 // registry takes over who is registered, and takes back what was published of those that are no more.
 func (p *round) registry(ctx context.Context) {
 	r := p.r
-	limited, cancel := context.WithTimeout(ctx, r.o.Timeout)
-	ids, err := r.o.Cluster.BrokerIDs(limited)
-	cancel()
+	ids, err := r.listing.result(ctx, p, r.o.Cluster.BrokerIDs)
+	if inFlight(err) { // every broker can be slow, and then so is the one that lists them
+		return
+	}
 	if err != nil { // those that are known go on
 		p.why(NoRegistry.Because(plan.S("error", err.Error())))
 		p.failed(err)

@@ -35,9 +35,9 @@ type shared struct {
 	retired bool
 }
 
-// send publishes one event.
+// send publishes one event. Its topic may have to be created first, through a broker as slow as the event's.
 func (s *sinks) send(ctx context.Context, e Event) error {
-	ctx, cancel := context.WithTimeout(ctx, s.o.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, s.o.Timeout+2*s.o.Cluster.Contact(e.Key).Delay)
 	defer cancel()
 	var payload []byte
 	if e.Value != nil {

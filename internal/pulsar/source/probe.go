@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -222,7 +223,9 @@ func (b *probed) failure(now time.Time) string {
 func (p *ClientProbe) record(snap *balance.Snapshot, now time.Time) {
 	for i := range snap.Brokers {
 		if b := p.brokers[snap.Brokers[i].ID]; b != nil {
-			snap.Brokers[i].Unhealthy = b.failure(now)
+			if why := b.failure(now); why != "" || !strings.HasPrefix(snap.Brokers[i].Unhealthy, placement.SlowAdminAPI) {
+				snap.Brokers[i].Unhealthy = why // a check that passes does not make a slow broker fit
+			}
 			if s := b.health.State(); !s.At.IsZero() && s.Value == "" {
 				p.patrol.Passed = true
 			}

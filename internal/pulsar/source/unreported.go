@@ -3,6 +3,7 @@ package source
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -23,6 +24,7 @@ type unreported struct {
 	until   int64    // Unix ms from which the reports cover the time before the search; 0 = the search has not started
 	pending []string // bundles whose owner is still to be checked
 	partial bool     // the search leaves out bundles
+	unknown bool     // namespaces that the snapshot lacks are still to be looked for
 	serving bool     // the last listing had bundles that must leave
 }
 
@@ -35,11 +37,24 @@ func (u *unreported) search(ctx context.Context, c cluster.Cluster, snap *balanc
 		if u.until, u.pending = snap.Now+statsPass(snap.Settings)+reportDelay, likely; complete {
 			u.pending = append(likely, others...)
 		}
-		u.partial = !complete && len(others) > 0
+		u.partial, u.unknown = !complete, complete
 	}
 	if snap.Now >= u.until {
-		u.pending = nil
+		u.pending, u.unknown = nil, false
 	}
+	found := u.check(ctx, c, broker)
+	if u.unknown && len(u.pending) == len(found) {
+		more, err := unknownBundles(ctx, c, snap, broker)
+		if u.unknown = err != nil; len(more) > 0 {
+			u.pending = append(u.pending, more...)
+			return u.check(ctx, c, broker)
+		}
+	}
+	return found
+}
+
+// check asks for the owners of the pending bundles, and returns those that the broker owns.
+func (u *unreported) check(ctx context.Context, c cluster.Cluster, broker string) []string {
 	owners, errs := make([]string, len(u.pending)), make([]error, len(u.pending))
 	var g errgroup.Group
 	g.SetLimit(atOnce(false))
@@ -70,7 +85,38 @@ func (u *unreported) incomplete(found []string) error {
 	if left := len(u.pending) - len(found); left > 0 {
 		return fmt.Errorf("its load report may lack recent arrivals; bundles still to be checked: %d", left)
 	}
+	if u.unknown {
+		return errors.New("its load report may lack recent arrivals, and its metrics have not been read yet")
+	}
 	return nil
+}
+
+// unknownBundles returns the bundles of the namespaces that a broker serves and the snapshot lacks. On a large cluster,
+// a snapshot has only the namespaces that were reported, and listing all others would take thousands of requests.
+func unknownBundles(ctx context.Context, c cluster.Cluster, snap *balance.Snapshot, broker string) ([]string, error) {
+	live, ok := c.(interface {
+		LoadedNamespaces(ctx context.Context, broker string) ([]string, error)
+	})
+	if !ok {
+		return nil, nil
+	}
+	namespaces, err := live.LoadedNamespaces(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	var bundles []string
+	for _, name := range namespaces {
+		known := func(b balance.Bundle) bool { return b.Namespace == name }
+		if event.IsBrokerBound(name) || slices.ContainsFunc(snap.Bundles, known) {
+			continue
+		}
+		list, err := c.Bundles(ctx, name)
+		if err != nil && !isNotFound(err) {
+			return nil, err
+		}
+		bundles = append(bundles, list...)
+	}
+	return bundles, nil
 }
 
 // suspects returns the bundles that a broker may own without reporting them. The likely ones are the busiest of the
