@@ -36,6 +36,7 @@ type Shipped struct {
 
 	// Wrap lets a caller change the cluster's answers; may be nil.
 	Wrap    func(*simulate.Embedded) connect.SimulatedCluster
+	Attach  func(*leader.Service)                                         // can change the leader; may be nil
 	Stepped func(*engine.Engine, time.Time, engine.Event, engine.Effects) // as in leader.Service
 }
 
@@ -98,7 +99,9 @@ func (o Shipped) Run(ctx context.Context, s scenario.Scenario) (_ *scenario.Run,
 			o.Ended(cy)
 		}
 	}
-	parts.Attach(service)
+	if parts.Attach(service); o.Attach != nil {
+		o.Attach(service)
+	}
 	if err := service.Run(running); err != nil && !errors.Is(err, context.Canceled) {
 		return run, err
 	}

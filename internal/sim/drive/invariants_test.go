@@ -29,25 +29,27 @@ func TestInvariants(t *testing.T) {
 		if seed >= seeds && !slices.Contains(found, seed) {
 			continue
 		}
-		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			a := &audit{t: t, world: newWorld(seed), fixable: map[string]time.Duration{},
-				arrived: map[string]time.Duration{}}
-			_, err := drive.Shipped{Kind: a.kind, Commands: a.commands, Stepped: a.step,
-				Wrap: func(e *simulate.Embedded) connect.SimulatedCluster {
-					a.Embedded = e
-					return a.world
-				}}.Run(t.Context(), a.scenario)
-			if err != nil || a.cycles < 10 && !t.Failed() {
-				t.Errorf("%d cycles: %v", a.cycles, err)
-			}
-			if t.Failed() {
-				t.Logf("%v, cores %v, primaries %v (at least %d), secondaries %v, grouped %v, faults %v, %s x%.1f at %v",
-					a.kind, a.cores, a.primaries, a.minLimit, a.secondaries, a.grouped, a.faults, a.surging, a.surge, a.surgeAt)
-				for _, line := range slices.Compact(a.history) {
-					t.Log(line)
-				}
-			}
-		})
+		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) { runAudit(t, newWorld(seed)) })
+	}
+}
+
+// runAudit runs Ballast in a world, and logs its history if an invariant does not hold.
+func runAudit(t *testing.T, w *world) {
+	a := &audit{t: t, world: w, fixable: map[string]time.Duration{}, arrived: map[string]time.Duration{}}
+	_, err := drive.Shipped{Kind: a.kind, Commands: a.commands, Stepped: a.step, Attach: w.attach,
+		Wrap: func(e *simulate.Embedded) connect.SimulatedCluster {
+			a.Embedded = e
+			return a.world
+		}}.Run(t.Context(), a.scenario)
+	if err != nil || a.cycles < 10 && !t.Failed() {
+		t.Errorf("%d cycles: %v", a.cycles, err)
+	}
+	if a.checkFaultsWereMet(); t.Failed() {
+		t.Logf("%v, cores %v, primaries %v (at least %d), secondaries %v, grouped %v, faults %v, %s x%.1f at %v",
+			a.kind, a.cores, a.primaries, a.minLimit, a.secondaries, a.grouped, a.faults, a.surging, a.surge, a.surgeAt)
+		for _, line := range slices.Compact(a.history) {
+			t.Log(line)
+		}
 	}
 }
 
@@ -60,6 +62,10 @@ type audit struct {
 	owner   map[string]string        // the truth, by bundle
 	arrived map[string]time.Duration // by bundle: when that last changed
 	fixable map[string]time.Duration // by broker: since when one move would end its overload
+
+	elections int
+	state     engine.State // after the latest step
+	inOutage  int          // cycles so far
 }
 
 func (a *audit) fail(format string, args ...any) {
@@ -69,13 +75,15 @@ func (a *audit) fail(format string, args ...any) {
 	}
 }
 
-func (a *audit) step(_ *engine.Engine, _ time.Time, e engine.Event, out engine.Effects) {
+func (a *audit) step(leader *engine.Engine, _ time.Time, e engine.Event, out engine.Effects) {
+	a.checkFailover(leader, e)
 	ended, isOutcome := e.(engine.Ended)
 	if a.t.Failed() || !isOutcome && len(out.Planned) == 0 {
 		return
 	}
 	if isOutcome {
 		a.checkOutcome(ended.Outcome)
+		a.checkDegradedOutcome(ended.Outcome)
 		a.arrived[ended.Outcome.Decision.Bundle] = a.now() // the truth changes only once the new owner serves it
 	}
 	owners, err := a.owners(a.t.Context())
@@ -94,6 +102,7 @@ func (a *audit) step(_ *engine.Engine, _ time.Time, e engine.Event, out engine.E
 			a.checkPlan(cy)
 			a.checkOverload(cy)
 			a.checkVerdicts(cy)
+			a.checkOutage(cy)
 		}
 	}
 }
@@ -118,9 +127,11 @@ func (a *audit) checkOutcome(o engine.Outcome) {
 	}
 }
 
-// troubled reports whether a broker has had a fault so far.
-func (a *audit) troubled(broker string) bool {
-	return slices.ContainsFunc(a.faults, func(f fault) bool { return f.broker == broker && f.from <= a.now() })
+// troubled reports whether a broker has had a fault so far, other than the excepted ones.
+func (a *audit) troubled(broker string, except ...faultKind) bool {
+	return slices.ContainsFunc(a.faults, func(f fault) bool {
+		return f.broker == broker && f.from <= a.now() && !slices.Contains(except, f.kind)
+	})
 }
 
 // serving are the registered brokers without a drain.
@@ -201,6 +212,11 @@ func drains(k drive.Command, broker string) bool {
 // utilization is each broker's true CPU demand with the given owners, as a fraction.
 func (a *audit) utilization(owners map[string]string) map[string]float64 {
 	out := map[string]float64{}
+	for id := range a.cores {
+		if a.has(id, 0, starved) {
+			out[id] = stolenCPU
+		}
+	}
 	for _, bundle := range slices.Sorted(maps.Keys(owners)) {
 		if owner := owners[bundle]; owner != "" {
 			out[owner] += a.demand(bundle) / a.cores[owner]
@@ -210,16 +226,16 @@ func (a *audit) utilization(owners map[string]string) map[string]float64 {
 }
 
 // checkOverload: once a broker reports an overload that one allowed move would clearly end, that lasts under two
-// minutes. A pause, a backoff and missing data stop the clock.
+// minutes. A pause, a backoff, an outage and missing data stop the clock.
 func (a *audit) checkOverload(cy *engine.Cycle) {
 	const overloaded, relieved = 0.9, 0.8
 	used, open := a.utilization(a.owner), serving(cy)
-	stopped := cy.Pause != nil || len(cy.Frozen)+len(cy.Blind) > 0 ||
+	stopped := cy.Pause != nil || len(cy.Frozen)+len(cy.Blind) > 0 || a.has(everywhere, 0, outages...) ||
 		slices.ContainsFunc(cy.Verdict.Slowed, func(l plan.LeftOut) bool { return l.Broker+l.Bundle == "" })
 	fixable := map[string]time.Duration{}
 	for _, bundle := range slices.Sorted(maps.Keys(a.owner)) {
 		from := a.owner[bundle]
-		if stopped || used[from] < overloaded || !slices.Contains(open, from) || a.troubled(from) ||
+		if stopped || used[from] < overloaded || !slices.Contains(open, from) || a.troubled(from, starved) ||
 			used[from]-a.demand(bundle)/a.cores[from] > relieved {
 			continue
 		}

@@ -47,6 +47,7 @@ type world struct {
 	kind     simulate.Kind
 	commands []drive.Command
 	faults   []fault
+	clock    cluster.Clock // the leader's, which also feeds its source
 
 	primaries, secondaries []string
 	minLimit               int
@@ -89,30 +90,31 @@ func newWorld(seed uint64) *world {
 	w.addBundles(rnd, shared, total*between(0.2, 0.6))
 
 	w.surging, w.surgeAt, w.surge = namespaces[rnd.IntN(len(namespaces))], minutes(1, 5), between(1, 2.5)
-	w.change(w.surgeAt, func(c *simulate.Cluster) error { return c.Scale(w.surging, w.surge) })
+	w.change(w.surgeAt, func(c *simulate.Cluster) error { return c.Scale(w.surging, w.surge) }) // see degrade
 	for _, i := range rnd.Perm(len(ids))[:rnd.IntN(len(ids)/2+1)] {
 		from := minutes(-0.5, 4)
 		kind := []faultKind{broken, unserved, slow, crash, flapping}[rnd.IntN(5)]
 		w.addFault(fault{kind, ids[i], from, from + minutes(2, 9)})
 	}
-	send := func(after time.Duration, what string, args engine.DrainArgs) {
-		k := engine.NewCommand(what, "test", time.Time{}, time.Minute)
-		if args.Broker != "" {
-			k = engine.With(k, args)
-		}
-		w.commands = append(w.commands, drive.Command{After: after, Command: k})
-	}
 	for range rnd.IntN(3) {
 		at, args := minutes(0, 7), engine.DrainArgs{Broker: ids[rnd.IntN(len(ids))]}
-		send(at, engine.CommandDrain, args)
-		send(at+minutes(0.5, 6), engine.CommandUndrain, args)
+		w.send(at, engine.CommandDrain, args)
+		w.send(at+minutes(0.5, 6), engine.CommandUndrain, args)
 	}
 	if at := minutes(0, 7); rnd.IntN(4) == 0 {
-		send(at, engine.CommandPause, engine.DrainArgs{})
-		send(at+minutes(0.5, 3), engine.CommandResume, engine.DrainArgs{})
+		w.send(at, engine.CommandPause, engine.DrainArgs{})
+		w.send(at+minutes(0.5, 3), engine.CommandResume, engine.DrainArgs{})
 	}
-	slices.SortStableFunc(w.commands, func(a, b drive.Command) int { return cmp.Compare(a.After, b.After) })
 	return w
+}
+
+func (w *world) send(after time.Duration, what string, args engine.DrainArgs) {
+	k := engine.NewCommand(what, "test", time.Time{}, time.Minute)
+	if args.Broker != "" {
+		k = engine.With(k, args)
+	}
+	w.commands = append(w.commands, drive.Command{After: after, Command: k})
+	slices.SortStableFunc(w.commands, func(a, b drive.Command) int { return cmp.Compare(a.After, b.After) })
 }
 
 // addPolicies returns the brokers that namespaces without an isolation policy share.
@@ -209,7 +211,7 @@ func (w *world) owners(ctx context.Context) (map[string]string, error) {
 }
 
 func (w *world) Healthy(_ context.Context, broker string) error {
-	if w.has(broker, 0, broken) {
+	if w.has(broker, 0, broken) || w.has(everywhere, 0, outages...) {
 		return errors.New("no bookie")
 	}
 	return nil
@@ -236,8 +238,12 @@ func (w *world) LiveTopics(ctx context.Context, broker string) (topics []cluster
 
 func (w *world) Clients(ctx context.Context, broker, topic string) (*cluster.TopicClients, error) {
 	owners, err := w.owners(ctx)
-	if w.has(cmp.Or(broker, owners[strings.TrimPrefix(topic, "persistent://")]), 0, broken, unserved) {
+	bundle := strings.TrimPrefix(topic, "persistent://")
+	if w.has(cmp.Or(broker, owners[bundle]), 0, broken, unserved) {
 		return nil, errors.New("cannot load the topic")
 	}
-	return &cluster.TopicClients{Topic: topic, Producers: 1}, err
+	if err := cmp.Or(err, w.load(ctx, bundle)); err != nil {
+		return nil, err
+	}
+	return &cluster.TopicClients{Topic: topic, Producers: 1}, nil
 }

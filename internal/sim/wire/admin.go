@@ -15,6 +15,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
@@ -177,7 +178,13 @@ func (s *server) brokers(mux *http.ServeMux) {
 	)
 	get("broker-stats/mbeans", func(ctx context.Context, _ *http.Request, id string) (any, error) {
 		used, err := s.e.ProcessCPU(ctx, id)
-		return []any{map[string]any{"metrics": map[string]any{"ProcessCpuTime": max(used, 1)}}}, err
+		beans := []any{map[string]any{"metrics": map[string]any{"ProcessCpuTime": max(used, 1)}}}
+		brokers, _ := s.e.Brokers(ctx) // ProcessCPU fails alike
+		if i := slices.IndexFunc(brokers, func(b balance.Broker) bool { return b.ID == id }); i >= 0 {
+			beans = append(beans, map[string]any{"dimensions": map[string]any{"MBean": "java.lang:type=Runtime"},
+				"metrics": map[string]any{"Uptime": max(s.e.Now().UnixMilli()-brokers[i].StartedAt, 1)}})
+		}
+		return beans, err
 	})
 	get("broker-stats/load-report", func(ctx context.Context, _ *http.Request, id string) (any, error) {
 		report, err := s.e.LoadReport(ctx, id)
