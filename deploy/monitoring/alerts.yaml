@@ -28,6 +28,13 @@ groups:
         annotations:
           summary: "Load shedding is disabled and Ballast is not balancing {{ $labels.cluster }}"
           description: "Run ballast release to restore shedding, or start ballast run --mode govern."
+      - alert: PulsarOutage
+        expr: max by (cluster) (ballast_outage) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Most brokers of {{ $labels.cluster }} fail their health check"
+          description: "Check BookKeeper and the metadata store, and do not restart brokers. Moves are stopped."
       - alert: BallastStandsStill
         expr: >-
           time() - max by (cluster) (ballast_last_cycle_timestamp_seconds)

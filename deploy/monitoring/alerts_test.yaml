@@ -165,6 +165,22 @@ tests:
               summary: b1 stays overloaded because its bundles use transactions
               description: >-
                 Moving them can lose commits, so Ballast leaves them. Run ballast plan, then see docs/transactions.md.
+  - name: one instance sees an outage
+    interval: 1m
+    input_series:
+      - {series: 'ballast_outage{cluster="a",instance="1"}', values: '0 1 1 1 0'}
+      - {series: 'ballast_outage{cluster="a",instance="2"}', values: '0x4'}
+      - {series: 'ballast_outage{cluster="b",instance="1"}', values: '0x4'}
+    alert_rule_test:
+      - {alertname: PulsarOutage, eval_time: 1m}
+      - alertname: PulsarOutage
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a}
+            exp_annotations:
+              summary: Most brokers of a fail their health check
+              description: Check BookKeeper and the metadata store, and do not restart brokers. Moves are stopped.
+      - {alertname: PulsarOutage, eval_time: 4m}
   - name: a plan awaits approval
     interval: 1m
     input_series:

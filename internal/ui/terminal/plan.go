@@ -47,9 +47,12 @@ func Plan(w io.Writer, cy *status.Plan, hits int) {
 		func(l plan.LeftOut) bool {
 			return l.Why.Code != outcome.CostlyStays.ID && l.Why.Code != outcome.SlowStays.ID
 		}))
-	for i, x := range cy.Advice {
+	advice := slices.DeleteFunc(slices.Clone(cy.Advice), func(l plan.LeftOut) bool {
+		return l.Why.Code == cy.Load.Outage().Code // the verdict has said it
+	})
+	for i, x := range advice {
 		if i == 3 {
-			Line(w, "", units.Count(len(cy.Advice)-i, "further note")+": --details")
+			Line(w, "", units.Count(len(advice)-i, "further note")+": --details")
 			break
 		}
 		about := ""
@@ -136,8 +139,8 @@ func proposal(cy *status.Plan) string {
 // mainReason returns why the most utilized source sheds load, or why nothing is planned.
 func mainReason(cy *status.Plan) string {
 	if len(cy.Plan.Decisions) == 0 {
-		if cy.Balance == status.Unknown || len(cy.Overloaded) > 0 {
-			return "" // the strategy judged incomplete data, or the remedy has given the reason
+		if cy.Balance == status.Unknown || len(cy.Overloaded) > 0 || !cy.Load.Outage().IsZero() {
+			return "" // the strategy judged incomplete data, or the verdict has given the reason
 		}
 		return cy.Plan.Outcome.Readable()
 	}
