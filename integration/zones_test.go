@@ -72,25 +72,15 @@ func TestKubernetesZones(t *testing.T) {
 	k.Start = func(ordinal int) string { return fmt.Sprint("192.0.2.", ordinal+1) }
 	k.Run(t, "kubectl", "scale", brokerSet, "--replicas=3")
 	k.Settle(t)
-	create := func(name, format string, args ...any) {
-		k.Run(t, "kubectl", "create", "--validate=false", "-f", k.Write(t, name+".json", fmt.Sprintf(format, args...)))
-	}
-	for i, zone := range []string{"east", "west", ""} {
-		node := fmt.Sprint("node-", i)
-		create(node, `{"apiVersion": "v1", "kind": "Node", "metadata": {"name": %q}}`, node)
-		create(node, `{"apiVersion": "v1", "kind": "Binding", "metadata": {"name": "pulsar-broker-%d"},
-			"target": {"kind": "Node", "name": %q}}`, i, node)
-		if zone != "" { // after the binding, so that Kubernetes does not copy it to the pod
-			k.Run(t, "kubectl", "label", "node", node, "topology.kubernetes.io/zone="+zone)
-		}
-	}
+	k.Run(t, "kubectl", "create", "--validate=false", "-f", k.Write(t, "node.json", `{"apiVersion": "v1", "kind": "Node",
+		"metadata": {"name": "node", "labels": {"topology.kubernetes.io/zone": "east"}}}`)) // every pod runs on it
 	k.Run(t, "kubectl", "label", "pod", "pulsar-broker-1", "topology.kubernetes.io/zone=west")
 	client, err := kube.Connect(kube.Options{Kubeconfig: k.KubeconfigOf(t, "ballast")})
 	if err != nil {
 		t.Fatal(err)
 	}
 	refs := []kube.Ref{{Namespace: "pulsar", Name: "pulsar-broker"}}
-	brokers := []string{"192.0.2.1:8080", "pulsar-broker-1.pulsar-broker-headless.pulsar.svc:8080", "192.0.2.3:8080"}
+	brokers := []string{"192.0.2.1:8080", "pulsar-broker-1.pulsar-broker-headless.pulsar.svc:8080", "192.0.2.99:8080"}
 	zones, err := client.Zones(t.Context(), refs, brokers)
 	if !errors.Is(err, kube.ErrNodesForbidden) || !maps.Equal(zones, map[string]string{brokers[1]: "west"}) {
 		t.Errorf("without the permission: %v, %v", zones, err)
