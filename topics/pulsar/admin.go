@@ -99,3 +99,21 @@ func (a admin) consumers(ctx context.Context, n topics.Name, subscription string
 	}
 	return len(answer.Subscriptions[subscription].Consumers), err
 }
+
+// holder identifies the connection of a topic's first producer. It is "" if the topic has none.
+func (a admin) holder(ctx context.Context, n topics.Name) (string, error) {
+	var answer struct {
+		Publishers []struct{ ProducerName, Address string }
+	}
+	err := a.stats(ctx, "producers of "+n.String(), n, webclient.JSON(&answer))
+	if err != nil || len(answer.Publishers) == 0 {
+		return "", err
+	}
+	return answer.Publishers[0].ProducerName + "@" + answer.Publishers[0].Address, nil
+}
+
+// unload closes a topic. Its broker loads it again for the next client.
+func (a admin) unload(ctx context.Context, n topics.Name) error {
+	return a.Write(ctx, "unload "+n.String(), webclient.Request{Method: http.MethodPut, Path: topicPath(n) + "/unload",
+		Timeout: a.Options.ReadTimeout})
+}

@@ -36,6 +36,9 @@ func (l *Log) Publisher(ctx context.Context, topic string, o topics.PublishOptio
 	}
 	ctx, done := l.within(ctx)
 	p, err := l.publisher(ctx, n, o)
+	for errors.Is(err, errLineMoved) {
+		p, err = l.publisher(ctx, n, o)
+	}
 	return p, done(err)
 }
 
@@ -60,7 +63,9 @@ func (l *Log) publisher(ctx context.Context, n topics.Name, o topics.PublishOpti
 	if schema != nil && (n.String() == topics.BrokerLoadData || n.String() == topics.TopBundles) {
 		p.options.DisableBatching, p.options.BatchingMaxPublishDelay = false, never // Send flushes
 	}
+	create := p.create
 	if o.Exclusive {
+		create = p.createExclusive
 		// A connection of its own: closing it is the only way out of waiting for one's turn, and it gives the topic up at
 		// once when the broker does not answer.
 		p.revived = make(chan struct{}, 1)
@@ -72,7 +77,7 @@ func (l *Log) publisher(ctx context.Context, n topics.Name, o topics.PublishOpti
 			p.options.ProducerAccessMode = client.ProducerAccessModeWaitForExclusive
 		}
 	}
-	if p.producer, err = p.create(ctx); err != nil {
+	if p.producer, err = create(ctx); err != nil {
 		p.hangUp()
 		return nil, p.explain(err)
 	}
