@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -36,6 +37,10 @@ type follower struct {
 
 	holder string    // the instance that confirmed the lock last,
 	heard  time.Time // and when
+
+	// Other goroutines can read these.
+	beat   atomic.Int64 // Unix ms when a leader last showed that it is running, beyond being elected
+	paused atomic.Bool
 }
 
 // command is one that an operator asked for.
@@ -123,6 +128,7 @@ func (e *follower) follow(ctx context.Context) error {
 	err := e.takeIn(ctx)
 	switch {
 	case err == nil:
+		e.paused.Store(e.replay.State.Pause != nil)
 		return cmp.Or(e.outdated(), e.deposed())
 	case ctx.Err() == nil:
 		return errors.Join(err, e.close()) // the next call begins anew
@@ -199,6 +205,9 @@ func (e *follower) led(m topics.Message) {
 	if e.noteVersion(topics.Leader, m.Key, err); err != nil {
 		e.logger.Warn("record of the leader skipped", "id", m.ID.String(), "error", err)
 		return
+	}
+	if e.leader != nil && r.Epoch > 0 && r.Epoch == e.epoch {
+		e.beat.Store(e.clock.Now().UnixMilli())
 	}
 	e.epoch = max(e.epoch, r.Epoch)
 	if e.holder, e.heard = r.Instance, m.Received; e.leader == nil { // it is read from the topic's history

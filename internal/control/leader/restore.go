@@ -72,7 +72,8 @@ func (t *TakeOvers) Undo(ctx context.Context) ([]Restored, error) {
 
 // wrote reports whether a key's dynamic value is Ballast's own.
 func (r *TakeOver) wrote(key string, value *string) bool {
-	return equal(value, ptr(r.Set[key])) || slices.Contains(r.Restoring, key) && equal(value, ptr(r.Effective[key]))
+	return equal(value, ptr(r.Set[key])) || equal(value, ptr(handedBack)) ||
+		slices.Contains(r.Restoring, key) && equal(value, ptr(r.Effective[key]))
 }
 
 // original returns the value that brokers ran with before the take-over, or "" if it is unknown or the same as

@@ -58,6 +58,9 @@ type Service struct {
 	// Compatible checks the formats of further topics after an election, before anything is changed; may be nil. A
 	// *cluster.NewerFormatError ends the run.
 	Compatible func(ctx context.Context) error
+	// OutageAt returns when an outage of storage or metadata was last seen, in Unix ms. It is called from another
+	// goroutine. nil = shedding is not handed back while nobody leads.
+	OutageAt func() int64
 
 	mailbox  mailbox
 	follower *follower
@@ -103,6 +106,9 @@ func (s *Service) Run(ctx context.Context) error {
 		s.warn("release the lock", s.Lock.Release())
 		s.warn("close the decision log", errors.Join(s.follower.close(), s.journal.close()))
 	}()
+	if s.Engine.TakeOver && s.OutageAt != nil {
+		defer cluster.Meanwhile(ctx, s.Clock, askLimit, s.watchLeaderless)()
+	}
 	for {
 		err := s.govern(ctx)
 		if engine.IsNewer(err) {
@@ -167,6 +173,9 @@ func (s *Service) govern(ctx context.Context) error {
 	err = d.run(ctx, elected)
 	if s.Engine.TakeOver && errors.Is(err, engine.ErrBuiltInShedding) {
 		overridden, failed := s.TakeOvers.recordOverride(ctx)
+		if errors.Is(failed, errHandedBack) {
+			return stepDown(ctx, failed) // the next election takes over again
+		}
 		if overridden {
 			err = errOverridden
 		}

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -39,6 +40,8 @@ const sheddingKey = "loadBalancerSheddingEnabled"
 var errOverridden = fmt.Errorf("%w: an operator enabled it while Ballast was balancing, so Ballast leaves it on; "+
 	`run "ballast release" to allow --take-over again`, engine.ErrBuiltInShedding)
 
+var errHandedBack = errors.New("another instance could not hear this leader, and has enabled Pulsar's shedder")
+
 // takeOverVersion is the version of the schema of a TakeOver.
 const takeOverVersion = 1
 
@@ -64,6 +67,7 @@ type TakeOvers struct {
 	cluster  cluster.Cluster
 	instance string
 	now      func() time.Time
+	applied  atomic.Pointer[TakeOver] // the last take-over of this process
 }
 
 // NewTakeOvers makes the keeper of take-overs of one instance.
@@ -156,6 +160,7 @@ func (t *TakeOvers) apply(ctx context.Context, fallback bool) (*TakeOver, error)
 	if err := t.publish(ctx, record); err != nil {
 		return nil, err
 	}
+	t.applied.Store(record)
 	for _, key := range slices.Sorted(maps.Keys(record.Set)) {
 		if equal(lookup(dynamic, key), ptr(record.Set[key])) {
 			continue
@@ -195,6 +200,9 @@ func (t *TakeOvers) recordOverride(ctx context.Context) (bool, error) {
 	dynamic, err := t.cluster.DynamicConfig(ctx)
 	if err != nil || !engine.BuiltInShedding(dynamic) {
 		return false, err
+	}
+	if dynamic[sheddingKey] == handedBack {
+		return false, errHandedBack
 	}
 	record.Overridden = true
 	return true, t.publish(ctx, record)

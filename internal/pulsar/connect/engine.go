@@ -54,6 +54,7 @@ func (c *Cluster) Service(views source.View, o engine.Options) *leader.Service {
 	service.Compatible = c.compatible
 	if probe := c.probe(views); probe != nil && o.Mode == engine.Govern {
 		vet(service, probe, c.healthy, service.Clock)
+		service.OutageAt = func() int64 { return probe.Health().OutageAt }
 	}
 	return c.attach(views, service)
 }

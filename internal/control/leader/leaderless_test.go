@@ -1,0 +1,120 @@
+package leader_test
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/sim/simtest"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+// unwritable is a log whose topics refuse every write while broken is set.
+type unwritable struct {
+	topics.Log
+	broken *atomic.Bool
+}
+
+func (l unwritable) Publisher(ctx context.Context, topic string, o topics.PublishOptions) (topics.Publisher, error) {
+	p, err := l.Log.Publisher(ctx, topic, o)
+	return unwritablePublisher{p, l.broken}, err
+}
+
+type unwritablePublisher struct {
+	topics.Publisher
+	broken *atomic.Bool
+}
+
+func (p unwritablePublisher) Publish(ctx context.Context, key string, payload []byte) (topics.MessageID, error) {
+	if p.broken.Load() {
+		return topics.MessageID{}, errors.New("message send timeout")
+	}
+	return p.Publisher.Publish(ctx, key, payload)
+}
+
+// governInRealTime runs a leader until the test ends, and checks that it then leaves the settings as it found them.
+func governInRealTime(t *testing.T, w *world, broken *atomic.Bool, outage bool) {
+	t.Helper()
+	s, log, found := w.service, unwritable{w.Log(), broken}, dynamic(t, w.Embedded)[shedding]
+	s.Clock, s.Log, s.Lock = cluster.SystemClock{}, log, leader.NewLock(log, topics.Leader, "one", time.Second, time.Now)
+	s.TakeOvers = leader.NewTakeOvers(log, leader.Locked(w.Embedded, s.Lock), "one", time.Now)
+	s.OutageAt = func() int64 {
+		if outage && broken.Load() {
+			return time.Now().UnixMilli()
+		}
+		return 0
+	}
+	done := make(chan error, 1)
+	go func() { done <- s.Run(t.Context()) }()
+	t.Cleanup(func() {
+		if err := <-done; !errors.Is(err, context.Canceled) {
+			t.Errorf("the run ended with %v", err)
+		}
+		if left, err := w.DynamicConfig(context.Background()); err != nil || left[shedding] != found {
+			t.Errorf("the run left %v, error %v; it found %s=%q", left, err, shedding, found)
+		}
+	})
+	time.Sleep(3 * time.Minute)
+}
+
+func TestSheddingIsHandedBackWhileNobodyCanLead(t *testing.T) {
+	for name, tc := range map[string]struct{ outage, paused, wasOff, want bool }{
+		"the owner of the topics is overloaded": {want: true},
+		"storage is failing":                    {outage: true},
+		"balancing is paused":                   {paused: true},
+		"the operator had disabled shedding":    {wasOff: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
+				if tc.wasOff {
+					if err := w.SetDynamicConfig(t.Context(), shedding, "false"); err != nil {
+						t.Fatal(err)
+					}
+				}
+				var broken atomic.Bool
+				governInRealTime(t, w, &broken, tc.outage)
+				if tc.paused {
+					pause := engine.NewCommand(engine.CommandPause, "operator", time.Now(), time.Minute)
+					if _, err := w.service.Submit(t.Context(), pause); err != nil {
+						t.Fatal(err)
+					}
+				}
+				after := func(d time.Duration, want bool) {
+					t.Helper()
+					time.Sleep(d)
+					if got := dynamic(t, w.Embedded)[shedding]; strings.EqualFold(got, "true") != want {
+						t.Errorf("%s is %q after another %v", shedding, got, d)
+					}
+				}
+				after(10*time.Second, false)
+				broken.Store(true)
+				after(time.Minute, false)
+				after(30*time.Second, tc.want)
+				broken.Store(false)
+				after(2*time.Minute, false)
+			})
+		})
+	}
+}
+
+// A standby that is cut off from the topics hands shedding back beside a working leader.
+func TestALeaderDoesNotTakeAHandBackForAnOverride(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
+		governInRealTime(t, w, new(atomic.Bool), false)
+		if err := w.SetDynamicConfig(t.Context(), shedding, "tRUE"); err != nil {
+			t.Fatal(err)
+		}
+		if time.Sleep(5 * time.Minute); dynamic(t, w.Embedded)[shedding] != "false" {
+			t.Errorf("the settings are %v", dynamic(t, w.Embedded))
+		}
+	})
+}
