@@ -55,7 +55,7 @@ var verify = []group{
 	{name: "Ownership in the metadata store", tests: `OwnershipInTheMetadataStore`},
 	{name: "Admin client and log", packages: onACluster},
 	{name: "Pulsar 3.0", version: "3.0.7", tests: `Compatibility/Modular`},
-	{name: "Pulsar 4.0", version: "4.0.7", tests: `Compatibility/Extensible`},
+	{name: "Pulsar 4.0", version: "4.0.7", tests: `Compatibility/Extensible MoveKeepsAColdDestinationResponsive`},
 	{name: "Pulsar 5.0", version: "5.0.1", tests: `Pulsar5AsShipped Compatibility/^(Extensible|Modular)$`},
 	{name: "In memory", version: inMemory, packages: onNothing,
 		pattern: `^Test(LeadersComeAndGo|ANewLeader|ADrainSurvivesALeaderChange|Invariants)`},
