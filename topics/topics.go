@@ -17,8 +17,9 @@ const (
 )
 
 // Ballast's own topics. They live in Pulsar's system namespace, whose bundles are never managed. Brokers compact every
-// topic there within a minute, whatever the policies say, and then delete its history: what must be found again needs a
-// key of its own, and is found by a Compacted subscription only.
+// topic there once it has grown by the compaction threshold, or within a minute if there is none, and then delete its
+// history: what must be found again needs a key of its own, and is found by a Compacted subscription only. Until then
+// such a subscription also delivers superseded messages and tombstones.
 //
 // Their names decide in which bundles they are. None that an Extensible cluster uses may be in that of
 // ServiceUnitState: asked for while the brokers' leader changed, it made a broker wait for itself, and its clients for

@@ -149,3 +149,22 @@ func TestRestoreFromRecordWithoutEffectiveValues(t *testing.T) {
 		}
 	}
 }
+
+// A topic below its compaction threshold keeps superseded records.
+func TestOnlyTheLatestTakeOverCounts(t *testing.T) {
+	const record = `{"version":1,"found":{"` + shedding + `":"true"},"set":{"` + shedding + `":"false"}}`
+	for want, payloads := range map[string][]string{"true": {`{"version":3}`, `[`, record}, "false": {record, ""}} {
+		c, takeOvers, log := newOldBrokers(t)
+		c.dynamic[shedding] = "false"
+		pub, err := log.Publisher(t.Context(), topics.Takeover, topics.PublishOptions{})
+		for i := 0; i < len(payloads) && err == nil; i++ {
+			_, err = pub.Publish(t.Context(), "town", []byte(payloads[i]))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := takeOvers.Undo(t.Context()); errors.Join(err, pub.Close()) != nil || c.dynamic[shedding] != want {
+			t.Errorf("after %q: error %v, dynamic %v", payloads, err, c.dynamic)
+		}
+	}
+}

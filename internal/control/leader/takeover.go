@@ -104,21 +104,23 @@ func (t *TakeOvers) latest(ctx context.Context) (*TakeOver, error) {
 	defer sub.Close()
 	ctx, cancel := context.WithTimeout(ctx, takeOverLimit)
 	defer cancel()
-	var found *TakeOver
+	var latest topics.Message // earlier ones do not count, however long compaction leaves them there
 	err = topics.Drain(ctx, sub, func(m topics.Message) error {
-		if m.Key != name || m.Tombstone() {
-			return nil
+		if m.Key == name {
+			latest = m
 		}
-		record := new(TakeOver)
-		err := engine.DecodeVersioned(topics.Takeover, m.Payload, record, &record.Version, takeOverVersion)
-		if err != nil {
-			return fmt.Errorf("message %v: %w", m.ID, err)
-		}
-		found = record
 		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", topics.Takeover, err)
+	}
+	if latest.Tombstone() {
+		return nil, nil
+	}
+	found := new(TakeOver)
+	err = engine.DecodeVersioned(topics.Takeover, latest.Payload, found, &found.Version, takeOverVersion)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: message %v: %w", topics.Takeover, latest.ID, err)
 	}
 	return found, nil
 }

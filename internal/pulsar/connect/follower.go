@@ -109,6 +109,9 @@ func (c *Cluster) start(ctx context.Context, f *follower, views source.View,
 	if f.process.Sampler != nil {
 		feeds = append(feeds, f.process.Sampler.Run)
 	}
+	if f.Keep {
+		feeds = append(feeds, c.spaceCompactions)
+	}
 	end, err := c.Feed(ctx, views, feeds...)
 	if err != nil {
 		return nil, err
