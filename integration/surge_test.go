@@ -30,10 +30,7 @@ const (
 // keeps Ballast's log and recording.
 func TestSurgesAreRelieved(t *testing.T) {
 	full(t)
-	surges, err := strconv.Atoi(cmp.Or(os.Getenv("BALLAST_SURGES"), "6"))
-	if err != nil || surges < 1 {
-		t.Fatalf("BALLAST_SURGES is %q: set it to a whole number above 0", os.Getenv("BALLAST_SURGES"))
-	}
+	surges := surgeCount(t)
 	balancers := []string{"Ballast"}
 	if strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
 		balancers = append(balancers, "default", "tuned")
@@ -47,6 +44,47 @@ func TestSurgesAreRelieved(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func surgeCount(t *testing.T) int {
+	surges, err := strconv.Atoi(cmp.Or(os.Getenv("BALLAST_SURGES"), "6"))
+	if err != nil || surges < 1 {
+		t.Fatalf("BALLAST_SURGES is %q: set it to a whole number above 0", os.Getenv("BALLAST_SURGES"))
+	}
+	return surges
+}
+
+// The five quietest topics of one broker after another take it from 45% to 110% of its NIC, as a new tenant or a
+// backfill would. Its busiest topic does not change.
+func TestQuietSurgesAreRelieved(t *testing.T) {
+	full(t)
+	surges := surgeCount(t)
+	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular} {
+		t.Run(manager.String(), func(t *testing.T) {
+			r := startSurgeRig(t, surgeCase{manager, "NIC", time.Minute, "Ballast"})
+			r.quiet = 5
+			r.load.SetRates(r.rates(-1))
+			r.startBalancer(t)
+			rest := 110 * time.Second // for the first statistics, and a first reading of every topic
+			var overloads []float64
+			for i := range surges {
+				r.watch(t, time.Now().Add(rest))
+				begun, moves := time.Now(), r.owners.Moves()
+				overload, _, peak, after := r.surge(t, i%len(r.c.Brokers()))
+				r.load.SetRates(r.rates(-1))
+				overloads, rest = append(overloads, overload.Seconds()), surgeRest
+				harness.Figure(t, fmt.Sprintf("surge %d", i+1), fmt.Sprintf(
+					"%.0fs above 85%%, %d topics moved; from %s, peak %.0f%%, %s%% at its end",
+					overloads[i], r.owners.Moves()-moves, begun.Format(time.TimeOnly), 100*peak, percents(after)))
+				if peak <= overloadLevel {
+					t.Errorf("surge %d overloaded no broker, so it measures nothing", i+1)
+				}
+			}
+			longest := slices.Max(overloads)
+			harness.Target(t, "longest above 85%, s", fmt.Sprintf("%.1f", longest), "at most 45", longest <= 45)
+			r.finish(t)
+		})
 	}
 }
 

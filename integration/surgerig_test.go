@@ -92,6 +92,7 @@ type surgeRig struct {
 	owners traffic.Owners
 
 	calmRate, surgeRate float64 // messages per second that bring one broker to calmLevel and surgeLevel
+	quiet               int     // if not 0, topics differ in rate, and only so many of a broker's quietest surge
 
 	sent     []int64      // by topic, at the last reading
 	bytes    []float64    // sent by each broker until then
@@ -220,15 +221,21 @@ func (r *surgeRig) checkOwners(t *testing.T) {
 // rates returns the topics' rates that, under the present owners, put one broker (or -1) at surgeLevel and the others
 // at calmLevel.
 func (r *surgeRig) rates(surging int) []float64 {
-	owners, count := make([]int, len(r.layout)), map[int]float64{}
+	weight := func(topic int) float64 { return 1 + float64(min(r.quiet, 1)*topic)/8 } // the first are the quietest
+	owned := map[int][]int{}
 	for i, topic := range r.layout {
-		owners[i] = r.owner(topic)
-		count[owners[i]]++
+		owned[r.owner(topic)] = append(owned[r.owner(topic)], i)
 	}
 	rates := make([]float64, len(r.layout))
-	for i, owner := range owners {
-		if rates[i] = r.calmRate / count[owner]; owner == surging {
-			rates[i] = r.surgeRate / count[owner]
+	for owner, topics := range owned {
+		total, raised := 0.0, min(cmp.Or(r.quiet, len(topics)), len(topics))
+		for _, i := range topics {
+			total += weight(i)
+		}
+		for k, i := range topics {
+			if rates[i] = r.calmRate * weight(i) / total; owner == surging && k < raised {
+				rates[i] += (r.surgeRate - r.calmRate) / float64(raised)
+			}
 		}
 	}
 	return rates

@@ -3,8 +3,6 @@ package sampler
 import (
 	"sync"
 	"time"
-
-	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 // Sampling is paid in reads of a topic's counters, each of which takes a broker about 2.5 ms of CPU.
@@ -15,14 +13,17 @@ const (
 	// and on Pulsar 3.0 all consumers.
 	clientsPerRead = 100
 
-	brokerBurst, brokerPerMinute   = 1000, 30
-	clusterBurst, clusterPerMinute = 1000, 500
-	// deposit is held back for an episode that has just begun, so that few run at once.
-	deposit = 4 * maxTopics
+	// Each broker and the whole cluster have an allowance of the same size, which refills at different rates.
+	allowance, brokerPerMinute, clusterPerMinute = 1000, 30, 500
 )
 
-// readCost is what one read of a topic's counters costs.
-func readCost(t cluster.ActiveTopic) int { return 1 + t.Clients/clientsPerRead }
+// readCost is what one read of the counters of some topics costs.
+func readCost(topics ...*topic) (reads int) {
+	for _, t := range topics {
+		reads += 1 + t.Clients/clientsPerRead
+	}
+	return reads
+}
 
 // bucket is an allowance that refills with time. The zero value is full.
 type bucket struct {
@@ -36,29 +37,26 @@ func (b *bucket) refill(now time.Time, perMinute float64) {
 
 // budget limits sampling per broker and in the whole cluster. It is safe for concurrent use.
 type budget struct {
-	mu       sync.Mutex
-	cluster  bucket
-	deposits bucket
+	mu      sync.Mutex
+	cluster bucket
 }
 
-// admit reports whether an episode may begin. The second half of each allowance is kept for lasting signals, so that
-// recurring bursts cannot use it up. An episode that has begun runs to its end.
-func (b *budget) admit(broker *bucket, now time.Time, lasting bool) bool {
+// admit reports whether an episode may begin, and charges its first reads at once, so that few begin together. The
+// second half of each allowance is kept for signals that have outlasted a burst, so that recurring bursts cannot use it
+// up. An episode that has begun runs to its end.
+func (b *budget) admit(broker *bucket, now time.Time, reads int, lasting bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	broker.refill(now, brokerPerMinute)
 	b.cluster.refill(now, clusterPerMinute)
-	b.deposits.refill(now, deposit*float64(time.Minute/period))
-	part := 0.5
-	if lasting {
-		part = 1
-	}
-	if broker.spent >= part*brokerBurst || b.cluster.spent+b.deposits.spent >= part*clusterBurst {
+	if spent := max(broker.spent, b.cluster.spent); spent >= allowance || !lasting && !ample(spent) {
 		return false
 	}
-	b.deposits.spent += deposit
+	broker.spent, b.cluster.spent = broker.spent+float64(reads), b.cluster.spent+float64(reads)
 	return true
 }
+
+// ample reports whether the first half of an allowance is not spent yet.
+func ample(spent float64) bool { return spent < allowance/2 }
 
 func (b *budget) charge(broker *bucket, reads int) {
 	b.mu.Lock()

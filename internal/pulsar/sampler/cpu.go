@@ -1,9 +1,9 @@
 package sampler
 
 import (
+	"context"
 	"fmt"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/load"
@@ -24,30 +24,29 @@ func DecodeCPU(payload []byte) (r load.CPUReadings, err error) {
 	return r, nil
 }
 
-// cpuSeries turns the readings of a process's CPU time into windows. The zero value has none.
-type cpuSeries struct {
-	at      time.Time
-	used    time.Duration
-	windows []load.CPUWindow
-}
-
-// add takes in a reading, and returns the event to publish, or nil if the reading does not complete a window. An event
-// covers the minute of the broker's last report, however old that report is when it is read.
-func (c *cpuSeries) add(used time.Duration, at time.Time) *load.CPUReadings {
-	elapsed := at.Sub(c.at)
-	if used < c.used || elapsed < 0 || elapsed > 2*sampleLife { // the first reading, a restart, or a gap
-		*c = cpuSeries{at: at, used: used}
-		return nil
+// readCPU reads the process's CPU time and publishes its latest windows. They cover the minute of the broker's last
+// report, however old that report is when it is read.
+func (w *watch) readCPU(ctx context.Context, in input) {
+	if w.o.Now().Before(w.cpuDue) {
+		return
 	}
-	if elapsed < period/2 { // the time that the request takes would distort so short a window
-		return nil
+	used, err := w.o.Cluster.ProcessCPU(ctx, w.id)
+	if w.faults.note(ctx, readsCPU, w.id, err); err != nil {
+		w.cpu, w.cpuDue = signal{}, w.o.Now().Add(retry)
+		return
 	}
-	cpu := math.Round(1e4*(used-c.used).Seconds()/elapsed.Seconds()) / 100
-	c.at, c.used, c.windows = at, used, append(c.windows, load.CPUWindow{Millis: elapsed.Milliseconds(), CPU: cpu})
-	first := len(c.windows)
+	w.cpuDue = w.o.Now().Add(period / 2) // the time that a request takes would distort a shorter window
+	if w.cpu.read(100*used.Seconds(), w.o.Now(), in); w.cpu.rate == 0 || w.cpu.seconds > 2*sampleLife.Seconds() {
+		w.windows = nil // the first reading, a restart, or a gap
+		return
+	}
+	w.windows = append(w.windows, load.CPUWindow{Millis: int64(math.Round(1000 * w.cpu.seconds)),
+		CPU: math.Round(100*w.cpu.rate) / 100})
+	first := len(w.windows)
 	for kept := int64(0); first > 0 && kept < 2*sampleLife.Milliseconds(); first-- {
-		kept += c.windows[first-1].Millis
+		kept += w.windows[first-1].Millis
 	}
-	c.windows = slices.Clone(c.windows[first:])
-	return &load.CPUReadings{Version: load.CPUReadingsVersion, At: at.UnixMilli(), Windows: c.windows}
+	w.windows = w.windows[first:]
+	w.readings.publish(ctx, w.id,
+		&load.CPUReadings{Version: load.CPUReadingsVersion, At: w.cpu.at.UnixMilli(), Windows: w.windows})
 }

@@ -1,7 +1,6 @@
-// Package sampler detects surges between two updates of the brokers' statistics. The leader watches two cheap signals
-// of every broker, reads topic counters on one that may be heading for overload, and publishes the result on
-// topics.TrafficSamples. One signal is the CPU time of the broker's process, which it publishes on topics.CPUReadings.
-// Every process takes both from those topics alone, and the load model judges them.
+// Package sampler detects surges between two updates of the brokers' statistics. The leader watches the CPU time and a
+// few topics of every broker, reads more topics on one that may be heading for overload, and publishes the results on
+// topics.CPUReadings and topics.TrafficSamples. Every process takes both from there alone; the load model judges them.
 package sampler
 
 import (
@@ -18,6 +17,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // LongestCycle is the longest time between two observations at which sampling is faster than statistics.
@@ -62,8 +62,7 @@ type Sampler struct {
 func New(o Options) *Sampler {
 	f := &faults{logger: o.Logger, metrics: o.Metrics, now: o.Now, warned: map[string]time.Time{}}
 	return &Sampler{o: o, faults: f, budget: new(budget), reads: fetch.Group{Inline: o.Inline},
-		samples:  newFeed(o, f, topics.TrafficSamples, Decode, func(x *load.TrafficSample) int64 { return x.At }),
-		readings: newFeed(o, f, topics.CPUReadings, DecodeCPU, func(x *load.CPUReadings) int64 { return x.At })}
+		samples: newFeed(o, f, topics.TrafficSamples, Decode), readings: newFeed(o, f, topics.CPUReadings, DecodeCPU)}
 }
 
 // Run follows the topics until ctx ends, and then stops all reads. It reports failures in the log and retries.
@@ -96,10 +95,13 @@ func (s *Sampler) Judged(snap *balance.Snapshot) {
 	}
 }
 
-// round starts a step on every broker that is due, and waits for those that are being sampled.
+// round starts a step on every broker that is due, and waits for those that are being sampled or settling.
 func (s *Sampler) round(ctx context.Context, snap *balance.Snapshot) {
 	now, judged := s.o.Now(), s.judged
 	estimates := sync.OnceValue(func() map[string]estimate { return estimatesOf(judged) })
+	pause := func(reads int) time.Duration { // between two steps with so many reads, within watchRequests
+		return time.Minute*time.Duration(reads*len(snap.Brokers))/watchRequests - time.Second
+	}
 	s.brokers.Keep(snap.BrokerIDs())
 	var sampling []fetch.Done
 	for i := range snap.Brokers {
@@ -112,14 +114,16 @@ func (s *Sampler) round(ctx context.Context, snap *balance.Snapshot) {
 		if w == nil || w.startedAt != b.StartedAt {
 			w = &watch{Sampler: s, id: b.ID, startedAt: b.StartedAt}
 		}
-		urgent, pause := w.episode != nil, period
-		if !urgent {
-			pause = max(period, time.Minute*time.Duration(signals*len(snap.Brokers))/watchRequests-time.Second)
+		if len(b.Bundles) != w.bundles {
+			w.bundles, w.movedAt = len(b.Bundles), now
 		}
-		if now.Sub(state.Started) < pause {
+		if w.episode == nil && now.Sub(state.Started) < pause(signals) || now.Sub(state.Started) < period {
 			continue
 		}
 		in := inputOf(snap, b, estimates)
+		in.rotates = pause(signals+rotation) <= period
+		in.settling = now.Sub(w.movedAt).Milliseconds() < loadmodel.ReportDelay
+		urgent := w.episode != nil || in.settling
 		done := slot.Refresh(&s.reads, now, 0, func(ctx context.Context) (*watch, error) {
 			w.step(ctx, in)
 			return w, nil
@@ -159,20 +163,23 @@ func estimatesOf(snap *balance.Snapshot) map[string]estimate {
 type input struct {
 	interval  time.Duration // of the statistics
 	surgeTime time.Duration
+	reported  float64 // bytes/s
 	idle      bool
-	owns      func(bundle string) bool
+	rotates   bool              // the cluster is small enough for the rotation
+	settling  bool              // it has just gained or lost a bundle, so the next move is waiting for its CPU readings
+	excludes  func(*topic) bool // it is a system topic, or is no longer on the broker
 	estimate  func() estimate
 }
 
 func inputOf(snap *balance.Snapshot, b *balance.Broker, estimates func() map[string]estimate) input {
 	traffic, _ := loadmodel.Reported(b)
 	id, view := b.ID, *snap
-	return input{idle: traffic.Idle(),
+	return input{reported: traffic.Bytes(), idle: traffic.Idle(),
 		interval:  time.Duration(loadmodel.Interval(snap.Settings)) * time.Millisecond,
 		surgeTime: time.Duration(loadmodel.SurgeTime(snap.Settings)) * time.Millisecond,
 		estimate:  func() estimate { return estimates()[id] },
-		owns: func(bundle string) bool {
-			i := view.BundleIndex(bundle)
-			return i >= 0 && view.Bundles[i].Owner == id && view.Bundles[i].Heading == ""
+		excludes: func(t *topic) bool {
+			i := view.BundleIndex(t.Bundle)
+			return i < 0 || view.Bundles[i].Owner != id || view.Bundles[i].Heading != "" || !event.IsOrdinary(t.Bundle)
 		}}
 }

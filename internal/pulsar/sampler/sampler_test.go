@@ -26,6 +26,8 @@ type rig struct {
 	of       map[string][]*topic // by broker
 	cpu      map[string]float64  // seconds
 	extraCPU float64             // cores, on the first broker
+	free     float64             // the part of a surge that costs no CPU
+	reports  float64             // if not 0, a factor of the traffic that the first broker reports
 	failure  error
 	requests map[string]int     // by broker
 	cost     map[string]float64 // CPU seconds of the requests, by broker
@@ -37,6 +39,7 @@ type rig struct {
 type topic struct {
 	cluster.ActiveTopic
 	factor    float64 // of its traffic
+	hidden    float64 // bytes/s in each direction that its statistics lack
 	totals    cluster.Rates
 	producers int
 	reads     int
@@ -114,7 +117,8 @@ func (r *rig) run(seconds int, everySecond func()) (peak float64) {
 				for f := range x.totals {
 					x.totals[f] += x.factor * (x.Rates[f] - x.Replicated[f])
 				}
-				r.cpu[broker] += 0.04 * x.factor * (x.Rates[0] + x.Rates[1]) / 1e6
+				x.totals[0], x.totals[1] = x.totals[0]+x.hidden, x.totals[1]+x.hidden
+				r.cpu[broker] += 0.04 * (x.factor - r.free*(x.factor-1)) * (x.Rates[0] + x.Rates[1]) / 1e6
 			}
 		}
 		if r.Now%5000 != 0 {
@@ -122,6 +126,11 @@ func (r *rig) run(seconds int, everySecond func()) (peak float64) {
 		}
 		for _, p := range []*process{&r.leader, &r.standby} {
 			p.snap = r.Snapshot()
+			if r.reports > 0 {
+				l := *p.snap.Brokers[0].Load
+				l.MsgThroughputIn, l.MsgThroughputOut = r.reports*l.MsgThroughputIn, r.reports*l.MsgThroughputOut
+				p.snap.Brokers[0].Load = &l
+			}
 			p.Observe(context.Background(), p.snap, p == &r.leader)
 			p.tracker.Observe(p.snap)
 			p.Judged(p.snap)
@@ -181,7 +190,7 @@ func TestAnUnderratedBrokerIsSampled(t *testing.T) {
 	r.extraCPU = 2.4 // 75% in all, where the reports say 45%
 	r.run(60, nil)
 	scale(r.first(), 1.6)
-	if r.run(15, nil); r.first()[5].reads == 0 {
+	if r.run(15, nil); r.leader.snap.Brokers[0].Sample == nil {
 		t.Error("the broker's process is at 102%, and its topics are not read")
 	}
 }
@@ -255,6 +264,7 @@ func TestTopicsThatMayBeUnloadedAreNotAsked(t *testing.T) {
 	r.Bundles[2].Owner = loadtest.ID(1)
 	busiest.factor, busiest.producers = 0, 0
 	before := busiest.reads
+	moved.reads = 0
 	if r.run(25, nil); before == 0 || busiest.reads != before+1 {
 		t.Errorf("a topic was read %d times, and %d more after its clients left", before, busiest.reads-before)
 	}
@@ -340,6 +350,83 @@ func TestDecodeCPU(t *testing.T) {
 		`{"windows":[{"millis":1,"cpu":-3}]}`: "cpu=-3", `[]`: "decode"} {
 		if _, err := sampler.DecodeCPU([]byte(payload)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", payload, err, want)
+		}
+	}
+}
+
+// seen is the traffic of the first broker in its latest sample, in MB/s.
+func (r *rig) seen() (sum float64) {
+	if s := r.standby.snap.Brokers[0].Sample; s != nil {
+		for _, b := range s.Windows[len(s.Windows)-1].Bundles {
+			sum += (b[0] + b[1]) / 1e6
+		}
+	}
+	return sum
+}
+
+// The surges cost no CPU and leave out the busiest topic, so only the rotation can see them.
+func TestSurgesOfQuietTopicsAreSampled(t *testing.T) {
+	for _, c := range []struct{ surging, within int }{{5, 25}, {12, 20}, {1, 60}} {
+		for wait := 60; wait < 115; wait += 2 { // every phase of the rotation
+			r := newRig(3, 2)
+			r.free = 1
+			quiet := r.first()[20-c.surging:]
+			for _, x := range quiet {
+				x.Rates = cluster.Rates{}
+			}
+			r.run(wait, nil)
+			for _, x := range quiet {
+				x.hidden = 0.5 * (130 + 4.5*float64(c.surging)) * 1e6 / float64(c.surging)
+			}
+			if r.run(c.within, nil); r.seen() < 200 {
+				t.Errorf("%ds after %d topics surged at %ds, the sample has %.0f of 220 MB/s", c.within, c.surging, wait, r.seen())
+			}
+		}
+	}
+}
+
+// A broker has too many topics for the rotation, or a new one. Its statistics include only 15s of the surge.
+func TestARiseInTheStatisticsLeadsToTheTopic(t *testing.T) {
+	for _, brokers := range []int{3, 30} {
+		r := newRig(brokers, 50)
+		r.first()[0].Rates = cluster.Rates{20e6, 20e6, 40_000} // it remains the busiest
+		r.free = 1
+		r.run(60, nil)
+		x := &topic{factor: 4, producers: 1, ActiveTopic: cluster.ActiveTopic{Topic: "new", Bundle: r.Bundles[3].Name,
+			Rates: cluster.Rates{16e6, 16e6, 100}}}
+		r.topics[x.Topic], r.of[loadtest.ID(0)] = x, append(r.first(), x)
+		r.reports = 1 + 32.0/90
+		if r.run(15, nil); r.seen() < 250 {
+			t.Errorf("of %d brokers, the first has %.0f of 258 MB/s in its sample", brokers, r.seen())
+		}
+	}
+}
+
+func TestABurstThatIsOverStartsNoEpisode(t *testing.T) {
+	r := newRig(3, 2)
+	r.free = 1
+	r.run(120, nil)
+	for _, x := range r.first()[1:] {
+		x.totals[0] += 500e6
+	}
+	if r.run(55, nil); r.leader.snap.Brokers[0].Sample != nil {
+		t.Errorf("the broker was sampled: %+v", r.leader.snap.Brokers[0].Sample)
+	}
+}
+
+func TestCPUIsReadInEveryRoundAfterAMove(t *testing.T) {
+	r := newRig(3, 2)
+	r.run(60, nil)
+	r.Bundles[2].Owner = loadtest.ID(1)
+	for _, c := range []struct {
+		seconds int
+		want    [3]int64
+	}{{20, [3]int64{5000, 5000, 10_000}}, {40, [3]int64{10_000, 10_000, 10_000}}} {
+		r.run(c.seconds, nil)
+		for i, b := range r.leader.snap.Brokers {
+			if last := b.CPU.Windows[len(b.CPU.Windows)-1]; last.Millis != c.want[i] {
+				t.Errorf("%s was last read after %d ms, want %d", b.ID, last.Millis, c.want[i])
+			}
 		}
 	}
 }

@@ -54,19 +54,17 @@ type feed[T any] struct {
 	o      Options
 	faults *faults
 	topic  string
-	timeOf func(*T) int64 // when the sampler made an event
 	view   *tableview.View[T]
 
 	mu        sync.Mutex
 	sub       topics.Subscription // nil = not connected
 	publisher topics.Publisher
 	reconnect context.CancelFunc
-	sent      map[string]int64 // the time of the latest event by broker, since the last read
+	sent      map[string]time.Time // when the latest event was sent, by broker, since the last read
 }
 
-func newFeed[T any](o Options, f *faults, topic string, decode func([]byte) (T, error),
-	timeOf func(*T) int64) *feed[T] {
-	return &feed[T]{o: o, faults: f, topic: topic, timeOf: timeOf, sent: map[string]int64{}, reconnect: func() {},
+func newFeed[T any](o Options, f *faults, topic string, decode func([]byte) (T, error)) *feed[T] {
+	return &feed[T]{o: o, faults: f, topic: topic, sent: map[string]time.Time{}, reconnect: func() {},
 		view: tableview.New(tableview.Options[T]{Decode: decode, TTL: sampleLife, MaxKeys: maxSamples, Now: o.Now,
 			Logger: o.Logger})}
 }
@@ -137,7 +135,7 @@ func (t *feed[T]) connected() bool {
 // publish sends an event. After a failure it connects again, because a topic that is not persistent can be gone.
 func (t *feed[T]) publish(ctx context.Context, broker string, s *T) {
 	t.mu.Lock()
-	publisher, reconnect := t.publisher, t.reconnect
+	publisher, reconnect, begun := t.publisher, t.reconnect, t.o.Now()
 	t.mu.Unlock()
 	if publisher == nil {
 		return
@@ -152,7 +150,7 @@ func (t *feed[T]) publish(ctx context.Context, broker string, s *T) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.sent[broker] = t.timeOf(s)
+	t.sent[broker] = begun
 }
 
 // read calls set for every broker of the snapshot that has an event, with the Unix ms when that was heard.
@@ -185,12 +183,12 @@ func (t *feed[T]) catchUp(ctx context.Context) {
 func (t *feed[T]) awaitEchoes(ctx context.Context) {
 	t.mu.Lock()
 	sent := t.sent
-	t.sent = map[string]int64{}
+	t.sent = map[string]time.Time{}
 	t.mu.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, echoWait)
 	defer cancel()
 	for broker, at := range sent {
-		for e, _ := t.view.Snapshot().Get(broker); t.timeOf(&e.Value) < at; e, _ = t.view.Snapshot().Get(broker) {
+		for e, _ := t.view.Snapshot().Get(broker); e.Received.Before(at); e, _ = t.view.Snapshot().Get(broker) {
 			if (cluster.SystemClock{}).Sleep(ctx, echoWait/100) != nil {
 				return
 			}

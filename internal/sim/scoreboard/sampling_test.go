@@ -29,6 +29,24 @@ func TestSamplingRelievesSurgesSooner(t *testing.T) {
 	}
 }
 
+// Five bundles of one or two topics surge, and their bytes cost no CPU, so that only their counters can show it.
+func TestSurgesOfQuietTopicsAreRelieved(t *testing.T) {
+	for _, kind := range []simulate.Kind{simulate.Extensible, simulate.Modular} {
+		s := surgesOf(1, func(owned []string) []string { return owned[:5] })
+		s.Config.Cost.CPUPerMB, s.Config.Cost.CPUPerMsg = 0, 0
+		run, err := drive.Shipped{Kind: kind}.Run(t.Context(), s)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var score Score
+		score.integrate(run.Samples)
+		seconds := 60 * score.Overload / surgeCount
+		if t.Logf("%v: %.0fs of overload per surge", kind, seconds); seconds > 45 {
+			t.Errorf("%v: want at most 45s", kind)
+		}
+	}
+}
+
 // The first broker's producers send for 10s of every 31s, which takes it to 93%. They begin after Ballast's first
 // minute, in which short statistics count as they stand.
 func TestBurstsAreNotChased(t *testing.T) {

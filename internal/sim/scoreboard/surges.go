@@ -1,6 +1,7 @@
 package scoreboard
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -18,6 +19,11 @@ const (
 // surges is 64 equal topics in 32 bundles, on three brokers at 45% of their NICs. One broker after another is taken to
 // 110% by the bundles that it owns at that moment. They keep that traffic for surgeLength, wherever they move.
 func surges(seed uint64) scenario.Scenario {
+	return surgesOf(seed, func(owned []string) []string { return owned })
+}
+
+// surgesOf is like surges, but raises only the bundles that pick selects from those of the broker, quietest first.
+func surgesOf(seed uint64, pick func(owned []string) []string) scenario.Scenario {
 	const brokers, topics, usual, peak = 3, 64, 0.45, 1.1
 	s := town{seed: seed, sizes: alike(brokers), bundles: 32, load: usual, length: surgeCount*surgeEvery + settle,
 		samples: 2 * time.Second, change: func(bundles []simulate.Bundle, total float64) {
@@ -48,12 +54,22 @@ func surges(seed uint64) scenario.Scenario {
 			return err
 		}
 		raise := func(c *simulate.Cluster) error {
+			topicsOf := map[string]int64{} // topics are equal, so they measure a bundle's traffic
 			for _, b := range c.Snapshot().Bundles {
 				if b.Owner == simulate.BrokerID(k%brokers) {
-					raised = append(raised, b.Name)
+					raised, topicsOf[b.Name] = append(raised, b.Name), max(b.Stats.Topics, 1)
 				}
 			}
-			factor = peak * full / c.Sample(simulate.Throughput).Loads[k%brokers]
+			traffic := func() (sum float64) {
+				for _, name := range raised {
+					sum += float64(topicsOf[name])
+				}
+				return sum
+			}
+			slices.SortStableFunc(raised, func(a, b string) int { return cmp.Compare(topicsOf[a], topicsOf[b]) })
+			all := traffic()
+			raised = pick(raised)
+			factor = 1 + (peak*full/c.Sample(simulate.Throughput).Loads[k%brokers]-1)*all/traffic()
 			return scale(c, factor)
 		}
 		at := settle + time.Duration(k)*surgeEvery
