@@ -95,9 +95,15 @@ func (n *Number) writeAs(unit string, text *strings.Builder) {
 		percent := Number{Value: math.Round(n.Value*1e4) / 100}
 		percent.writeTo(text)
 		text.WriteByte('%')
-	case unit == "x" && ordinary: // a percentage, as a multiple
-		text.WriteString(strconv.FormatFloat(n.Value/100, 'f', 2, 64))
-		text.WriteByte('x')
+	case unit == "x" && ordinary: // a percentage, as a multiple; formatting it as a float would slow a large plan
+		var digits [32]byte
+		hundredths := int64(math.Round(n.Value))
+		if hundredths < 0 {
+			text.WriteByte('-')
+			hundredths = -hundredths
+		}
+		text.Write(append(strconv.AppendInt(digits[:0], hundredths/100, 10),
+			'.', '0'+byte(hundredths/10%10), '0'+byte(hundredths%10), 'x'))
 	case unit == "ms" && ordinary:
 		text.WriteString(units.Duration(time.Duration(n.Value) * time.Millisecond))
 	default:

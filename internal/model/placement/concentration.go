@@ -43,15 +43,17 @@ func WorstConcentrations(snap *balance.Snapshot, m *loadmodel.Model) []Concentra
 // explains.
 func (s *Spread) Concentrations() (out []Concentration) {
 	found := map[holding]*Concentration{}
-	for h, share := range s.held {
-		if float64(share) > s.sites[h.site].limit()+material {
-			found[h] = &Concentration{holding: h, Share: math.Round(1e4*float64(share)) / 1e4}
+	for f := range s.held {
+		for _, x := range s.held[f].slots {
+			if h := (holding{int32(f), x.key - 1}); x.key != 0 && float64(x.share) > s.sites[h.site].limit()+material {
+				found[h] = &Concentration{holding: h, Share: math.Round(1e4*float64(x.share)) / 1e4}
+			}
 		}
 	}
 	for i := 0; len(found) > 0 && i < len(s.bundles); i++ {
 		for _, site := range s.sitesOf(s.bundles[i].owner) {
 			s.count(found[holding{s.bundles[i].family, site}], i, s.bundles[i].share)
-			for _, p := range s.topics[int32(i)] {
+			for _, p := range s.topics[s.bundles[i].topics] {
 				s.count(found[holding{p.family, site}], i, p.share)
 			}
 		}
@@ -103,7 +105,7 @@ func (s *Spread) describe(c Concentration) Concentration {
 func (s *Spread) Includes(c *Concentration, bundle int) bool { return s.shareOf(c, bundle) > 0 }
 
 func (s *Spread) shareOf(c *Concentration, bundle int) float32 {
-	for _, p := range append([]part{s.bundles[bundle].part}, s.topics[int32(bundle)]...) {
+	for _, p := range append([]part{s.bundles[bundle].part}, s.topics[s.bundles[bundle].topics]...) {
 		if p.family == c.family {
 			return p.share
 		}
@@ -119,7 +121,7 @@ func (s *Spread) Eases(c *Concentration, bundle, to int) bool {
 		level = 1
 	}
 	from, site, share := s.sitesOf(m.owner)[level], s.sitesOf(int32(to))[level], s.shareOf(c, bundle)
-	held := float64(s.held[c.holding])
+	held := float64(s.held[c.family].of(c.site))
 	return from == c.site && site >= 0 && site != from && held > s.sites[from].limit()+1e-4 &&
-		float64(s.held[holding{c.family, site}]+share) < held-material && s.Gathering(bundle, to) == 0
+		float64(s.held[c.family].of(site)+share) < held-material && s.Gathering(bundle, to) == 0
 }

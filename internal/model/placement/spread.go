@@ -27,10 +27,10 @@ const (
 type Spread struct {
 	snap     *balance.Snapshot
 	families []family
-	bundles  []member         // by bundle
-	topics   map[int32][]part // by bundle: its partitioned topics
-	sites    []place          // the brokers, then the zones
-	held     map[holding]float32
+	bundles  []member   // by bundle
+	topics   [][]part   // the partitioned topics of a bundle; the first entry is empty
+	sites    []place    // the brokers, then the zones
+	held     []holdings // by family
 }
 
 type family struct {
@@ -48,7 +48,8 @@ type part struct {
 // member is a bundle's owner, or -1, and its part of its namespace.
 type member struct {
 	part
-	owner int32
+	owner  int32
+	topics int32 // index into Spread.topics
 }
 
 // place is a broker or a zone.
@@ -67,7 +68,7 @@ type holding struct{ family, site int32 }
 // brokers have no fair share.
 func NewSpread(snap *balance.Snapshot, scale *loadmodel.Scale, of func(bundle int) (owner int, t loadmodel.Traffic),
 	leaving ...string) *Spread {
-	s := &Spread{snap: snap, bundles: make([]member, len(snap.Bundles)), topics: map[int32][]part{}}
+	s := &Spread{snap: snap, bundles: make([]member, len(snap.Bundles)), topics: make([][]part, 1)}
 	var total loadmodel.Traffic
 	namespaces, at := map[string]int32{}, int32(-1)
 	for i := range snap.Bundles {
@@ -75,14 +76,17 @@ func NewSpread(snap *balance.Snapshot, scale *loadmodel.Scale, of func(bundle in
 			at = s.namespace(namespaces, name)
 		}
 		owner, t := of(i)
-		if s.bundles[i] = (member{part{family: -1}, int32(owner)}); at >= 0 && owner >= 0 {
+		if s.bundles[i] = (member{part: part{family: -1}, owner: int32(owner)}); at >= 0 && owner >= 0 {
 			f, bytes := &s.families[at], max(t.Bytes(), 0)+1 // an idle namespace is measured by bundles
 			s.bundles[i].part, f.bytes, f.parts, total = part{at, float32(bytes)}, f.bytes+bytes, f.parts+1, total.Plus(t)
 		}
 	}
 	s.addTopics(namespaces)
 	s.addSites(scale, total, leaving)
-	s.held = make(map[holding]float32, len(s.bundles))
+	s.held = make([]holdings, len(s.families))
+	for f := range s.held {
+		s.held[f].reserve(min(s.families[f].parts+len(s.sites)-len(snap.Brokers), 2*s.families[f].parts, len(s.sites)))
+	}
 	for i := range s.bundles {
 		if m := &s.bundles[i]; m.family >= 0 {
 			f := &s.families[m.family]
@@ -140,12 +144,17 @@ func (s *Spread) addTopics(namespaces map[string]int32) {
 			if k < 0 || !list[k].Contains(hash) {
 				continue
 			}
-			bundle, parts := list[k].bundle, s.topics[list[k].bundle]
+			bundle := list[k].bundle
+			m := &s.bundles[bundle]
+			if m.topics == 0 {
+				m.topics, s.topics = int32(len(s.topics)), append(s.topics, nil)
+			}
+			parts := s.topics[m.topics]
 			if len(parts) == 0 || parts[len(parts)-1].family != id {
 				parts = append(parts, part{family: id})
 			}
 			parts[len(parts)-1].share += 1 / float32(t.Partitions)
-			s.topics[bundle] = parts
+			s.topics[m.topics] = parts
 			f.bytes += float64(s.bundles[bundle].share) / float64(max(1, s.snap.Bundles[bundle].Stats.Topics))
 		}
 		s.families = append(s.families, f)
@@ -208,15 +217,15 @@ func (s *Spread) sitesOf(broker int32) [2]int32 {
 // book adds a bundle to its owner's holdings (sign 1) or removes it (sign -1).
 func (s *Spread) book(bundle int32, sign float32) {
 	m := s.bundles[bundle]
-	for _, site := range s.sitesOf(m.owner) {
+	for level, site := range s.sitesOf(m.owner) {
 		if site < 0 {
 			continue
 		}
 		if m.family >= 0 {
-			s.held[holding{m.family, site}] += sign * m.share
+			s.held[m.family].add(level, site, sign*m.share)
 		}
-		for _, p := range s.topics[bundle] {
-			s.held[holding{p.family, site}] += sign * p.share
+		for _, p := range s.topics[m.topics] {
+			s.held[p.family].add(level, site, sign*p.share)
 		}
 	}
 }
@@ -241,11 +250,11 @@ func (s *Spread) crowding(bundle, broker int) (namespace, topics float64) {
 	if s == nil {
 		return 0, 0
 	}
-	m, parts := s.bundles[bundle], s.topics[int32(bundle)]
+	m, parts := s.bundles[bundle], s.topics[s.bundles[bundle].topics]
 	own := s.sitesOf(m.owner)
 	for level, site := range s.sitesOf(int32(broker)) {
 		others := func(p part) float64 {
-			held := s.held[holding{p.family, site}]
+			held := s.held[p.family].of(site)
 			if site == own[level] {
 				held -= p.share
 			}
@@ -269,7 +278,7 @@ func (s *Spread) Gain(bundle, to int) float64 {
 	if s == nil {
 		return 0
 	}
-	m, parts, share := s.bundles[bundle], s.topics[int32(bundle)], 0.0
+	m, parts, share := s.bundles[bundle], s.topics[s.bundles[bundle].topics], 0.0
 	for _, p := range parts {
 		share += float64(p.share) / float64(len(parts))
 	}
@@ -284,7 +293,7 @@ func (s *Spread) Gathering(bundle, to int) float64 {
 	if s == nil {
 		return 0
 	}
-	m, parts, count := s.bundles[bundle], s.topics[int32(bundle)], 0.0
+	m, parts, count := s.bundles[bundle], s.topics[s.bundles[bundle].topics], 0.0
 	if m.family >= 0 && s.gathers(m.part, m.owner, int32(to)) {
 		return 1
 	}
@@ -300,11 +309,11 @@ func (s *Spread) gathers(p part, from, to int32) bool {
 	const rounding = 1e-4
 	own := s.sitesOf(from)
 	for level, site := range s.sitesOf(to) {
-		if site < 0 || site == own[level] {
+		if site < 0 || site == own[level] || s.held[p.family].most[level]+p.share <= concentrated {
 			continue
 		}
-		after := float64(s.held[holding{p.family, site}] + p.share)
-		if after > s.sites[site].limit()+rounding && after > float64(s.held[holding{p.family, own[level]}])+material {
+		after := float64(s.held[p.family].of(site) + p.share)
+		if after > s.sites[site].limit()+rounding && after > float64(s.held[p.family].of(own[level]))+material {
 			return true
 		}
 	}
