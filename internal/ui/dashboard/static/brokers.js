@@ -95,6 +95,7 @@ function all(view, at, frame) {
 
   function draw() {
     columns = allColumns.filter(([key]) => key !== 'zone' || last.brokers.some(b => b.zone))
+    table.box.classList.toggle('zoned', columns.length === allColumns.length)
     table.head.replaceChildren(
       ...columns.map(([key, label, , figure]) =>
         el(
