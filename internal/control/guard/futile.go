@@ -43,7 +43,14 @@ func (c *check) closer(d *plan.Decision) (plan.Reason, bool) {
 	g := c.grouped()
 	defer c.lift(d)()
 	hereDomain, here := g.Weight(m, from)
-	switch thereDomain, there := g.Weight(m, to); {
+	thereDomain, there := g.Weight(m, to)
+	if thereDomain <= hereDomain && there <= here && c.lim.StrategyDamps && !Ordered(*d) {
+		// Hindsight also keeps a bundle from meeting more namespaces than it leaves, but may have counted on a move that
+		// was refused.
+		leaves, meets := g.Conflicts(m, from), g.Conflicts(m, to)
+		hereDomain, here, thereDomain, there = leaves.Domain, leaves.Broker, meets.Domain, meets.Broker
+	}
+	switch {
 	case thereDomain > hereDomain:
 		return CloserDomain.Because(plan.S("from", g.Domain(from)), plan.S("to", g.Domain(to)), plan.S("group", m.Group),
 			plan.N("here", hereDomain), plan.N("there", thereDomain)), true
