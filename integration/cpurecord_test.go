@@ -23,7 +23,7 @@ const (
 	recordedStep = 30 * time.Second // after each set of moves
 )
 
-// Records the test data of the offline check of the CPU estimate (internal/sim/replay/testdata/cpu), in 19 minutes.
+// Records CPU-limited runs beside the kernel's figures, to check CPU estimates against. It takes 19 minutes.
 // Ballast leads but is paused, and the test moves bundles off the first broker. BALLAST_CPU_DIR keeps the results.
 func TestRecordCPURuns(t *testing.T) {
 	full(t)

@@ -22,7 +22,7 @@ var (
 	SlowStatistics = plan.Code{ID: "STATISTICS_INTERVAL_LONG",
 		Template: "brokers update their statistics every {seconds}s; only surge sampling sees a change sooner"}
 	SamplingFails = plan.Code{ID: "SURGE_SAMPLING_LIMITED",
-		Template: "only a surge of a broker's busiest topic can be seen before its next statistics: {error}"}
+		Template: "only a surge of a broker's watched topics can be seen before its next statistics: {error}"}
 )
 
 // recommendedInterval is the statsUpdateFrequencyInSecs to advise. docs/benchmarks.md has its cost.

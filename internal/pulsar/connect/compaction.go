@@ -12,9 +12,8 @@ import (
 const compactionThreshold = 1 << 20
 
 // spaceCompactions sets compactionThreshold on the system namespace, unless the operator has chosen a threshold.
-// Without one, brokers rewrite every topic there that has a new message, each minute, and the first compaction starts
-// the 1ms timer of the broker's internal client, which never stops (Pulsar: PersistentTopic.checkCompaction,
-// PulsarService.brokerClientSharedTimer). A topic policy would be narrower, but writing it starts that timer too.
+// Without one, brokers rewrite every topic there that has a new message, each minute (Pulsar:
+// PersistentTopic.checkCompaction). A topic policy would be narrower, but clusters can disable those.
 //
 // A failure costs the brokers only CPU, so it is logged and the result is always nil.
 func (c *Cluster) spaceCompactions(ctx context.Context) error {

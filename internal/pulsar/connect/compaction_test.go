@@ -63,38 +63,3 @@ func TestCompactionThreshold(t *testing.T) {
 		})
 	}
 }
-
-// A health check starts a timer on its broker, so an unused cluster gets none. An outage stops all traffic too.
-func TestPatrolBeginsWithTheFirstClient(t *testing.T) {
-	for name, change := range map[string]func(*mockCluster){
-		"traffic":           func(m *mockCluster) { m.namespaces[0].rate = 5 },
-		"missing load data": func(m *mockCluster) { m.failing = "load-report" },
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			m := newMock(3, 9, 9)
-			unused := func() {
-				for broker := range m.brokers {
-					m.multiplyTraffic(broker, 0)
-				}
-				m.with(func() { m.failing = "" })
-			}
-			unused()
-			leader := m.govern(t, "leader")
-			time.Sleep(time.Second)
-			standby := m.govern(t, "standby")
-			if standby.observe(t, 3*time.Minute); leader.take()["health"]+standby.take()["health"] > 0 {
-				t.Error("an unused cluster was checked")
-			}
-			m.with(func() { change(m) })
-			if time.Sleep(2 * time.Minute); leader.take()["health"] == 0 {
-				t.Errorf("no check after %s", name)
-			}
-			unused()
-			time.Sleep(2 * time.Minute)
-			leader.take()
-			if time.Sleep(time.Minute); leader.take()["health"] == 0 {
-				t.Errorf("the checks that %s began have ended", name)
-			}
-		})
-	}
-}

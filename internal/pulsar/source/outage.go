@@ -6,9 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
-	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // patrolEvery is the time between two health checks of a cluster without a known fault. Each goes to another broker.
@@ -21,7 +19,6 @@ type patrol struct {
 	calm    time.Time // of the last observation without a failing check; a check from before says nothing of a new fault
 	turn    int       // counts the checks
 	leading bool      // in the last observation
-	began   time.Time // of the first observation
 }
 
 // Health returns what the checks have shown so far.
@@ -46,9 +43,6 @@ func (p *ClientProbe) watchOutage(snap *balance.Snapshot, now time.Time, standby
 	if p.healthy == nil || len(brokers) == 0 || now.Before(w.due) && !deposed {
 		return
 	}
-	if w.turn == 0 && !deposed && w.canWait(snap, now) {
-		return
-	}
 	if !deposed {
 		brokers = brokers[w.turn%len(brokers):][:1]
 	}
@@ -57,21 +51,4 @@ func (p *ClientProbe) watchOutage(snap *balance.Snapshot, now time.Time, standby
 		p.of(&brokers[i])
 		p.check(brokers[i].ID, now, recheckUnhealthy, p.healthy)
 	}
-}
-
-// canWait reports whether the first check can be left out because no client has produced or consumed yet. A broker's
-// first health check starts the 1ms timer of its internal client, which never stops. Missing load data can be the sign
-// of an outage, so it is awaited for only one period.
-func (w *patrol) canWait(snap *balance.Snapshot, now time.Time) bool {
-	if w.began.IsZero() {
-		w.began = now
-	}
-	inUse := slices.ContainsFunc(snap.Bundles, func(b balance.Bundle) bool {
-		return (b.Stats.ProducerCount > 0 || b.Stats.MsgRateIn+b.Stats.MsgRateOut > 0) && event.IsOrdinary(b.Name)
-	})
-	unknown := slices.ContainsFunc(snap.Brokers, func(b balance.Broker) bool {
-		_, reported := loadmodel.Reported(&b)
-		return !reported || !b.Stale.IsZero()
-	})
-	return !inUse && (!unknown || now.Sub(w.began) < patrolEvery)
 }
