@@ -1,4 +1,5 @@
 # Prometheus alert rules; see docs/monitoring.md. Test them with: promtool test rules alerts_test.yaml
+# Each runbook annotation is a path in the source tree and the release archive, or under /usr/share/doc/ballast.
 groups:
   - name: ballast
     rules:
@@ -11,6 +12,7 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
+          runbook: docs/runbooks.md#ballastdown
           summary: "No Ballast instance is running{{ with $labels.cluster }} for {{ . }}{{ end }}"
           description: "Pulsar's load shedding may still be disabled. Start Ballast, or run ballast release."
       - alert: BallastHasNoLeader
@@ -19,6 +21,7 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
+          runbook: docs/runbooks.md#ballasthasnoleader
           summary: "Ballast has no leader on {{ $labels.cluster }}"
           description: "Instances are running in govern mode, but none holds the lock. Check their logs."
       - alert: BallastNobodyBalances
@@ -26,6 +29,7 @@ groups:
         for: 3m
         labels: {severity: critical}
         annotations:
+          runbook: docs/runbooks.md#ballastnobodybalances
           summary: "Load shedding is disabled and Ballast is not balancing {{ $labels.cluster }}"
           description: "Run ballast release to restore shedding, or start ballast run --mode govern."
       - alert: PulsarOutage
@@ -33,6 +37,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
+          runbook: docs/runbooks.md#pulsaroutage
           summary: "Most brokers of {{ $labels.cluster }} fail their health check"
           description: "Check BookKeeper and the metadata store, and do not restart brokers. Moves are stopped."
       - alert: BallastStandsStill
@@ -42,6 +47,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#ballaststandsstill
           summary: "Ballast has not completed a cycle on {{ $labels.cluster }} for 5 minutes"
           description: "Check the leader's log and run ballast doctor."
       - alert: BallastCannotDecide
@@ -49,6 +55,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#ballastcannotdecide
           summary: "Balancing on {{ $labels.cluster }} is blocked by missing data"
           description: "ballast plan names the missing broker or topic."
       - alert: BallastBlind
@@ -56,6 +63,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#ballastblind
           summary: "Load data on {{ $labels.cluster }} is unreadable or inconsistent"
           description: "Run ballast doctor. After 10 minutes Ballast restores Pulsar's own shedding setting."
       - alert: PulsarUneven
@@ -63,6 +71,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#pulsaruneven
           summary: "A broker of {{ $labels.cluster }} carries {{ $value | humanize }}x its fair share"
           description: "ballast plan shows the planned moves and what blocks them."
       # It fires at once, and ends two minutes after the overload so that it does not flap.
@@ -70,6 +79,7 @@ groups:
         expr: max by (cluster, broker) (max_over_time(ballast_overloaded_broker_utilization[2m]))
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#pulsarbrokeroverloaded
           summary: "{{ $labels.broker }} is overloaded at {{ $value | humanizePercentage }} utilization"
           description: >-
             {{ with printf "ballast_overloaded_broker_utilization{cluster=%q,broker=%q}" $labels.cluster $labels.broker
@@ -80,6 +90,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#ballastoverloadpinned
           summary: "{{ $labels.broker }} stays overloaded because its bundles use transactions"
           description: >-
             Moving them can lose commits, so Ballast leaves them. Run ballast plan, then see docs/transactions.md.
@@ -88,6 +99,7 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
+          runbook: docs/runbooks.md#pulsarbrokerfull
           summary: "{{ $labels.broker }} is at {{ $value | humanizePercentage }} utilization"
           description: "Run ballast plan, then follow docs/troubleshooting.md."
       # The worst zone can change while the alert is pending, so it is no label.
@@ -96,6 +108,7 @@ groups:
         for: 30m
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#pulsarzonelossdoesnotfit
           summary: "{{ $labels.cluster }} would not survive the loss of a zone"
           description: "ballast whatif names the zone, and the broker count that would cover its loss."
       - alert: BallastPlanWaits
@@ -103,6 +116,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#ballastplanwaits
           summary: "A plan for {{ $labels.cluster }} is awaiting approval"
           description: "Review it with ballast log --kind plan, then run ballast approve or ballast discard."
       - alert: BallastPausedForLong
@@ -110,12 +124,14 @@ groups:
         for: 24h
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#ballastpausedforlong
           summary: "Ballast has been paused on {{ $labels.cluster }} for a day"
           description: "Run ballast resume."
       - alert: BallastMovesFail
         expr: sum by (cluster) (increase(ballast_actions_total{result!~"done|elsewhere|skipped"}[15m])) > 5
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#ballastmovesfail
           summary: "Moves on {{ $labels.cluster }} are failing"
           description: "ballast log --kind outcome --since 15m shows the errors."
       - alert: BallastClientsAbsent
@@ -123,6 +139,7 @@ groups:
         for: 20s
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#ballastclientsabsent
           summary: >-
             {{ $value }} {{ with $labels.subscription }}consumers of {{ . }}{{ else }}producers{{ end }}
             did not reconnect to {{ $labels.topic }} after a move
@@ -132,6 +149,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#ballastrecordingfailing
           summary: "Ballast cannot write its recording of {{ $labels.cluster }}"
           description: "Balancing continues. Check free space and permissions of the --record directory."
       - alert: BallastKubernetesWatchFailing
@@ -139,6 +157,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#ballastkuberneteswatchfailing
           summary: "Ballast cannot watch the broker pods of {{ $labels.cluster }}"
           description: "Balancing continues, but terminating brokers are not drained. Run ballast doctor."
       - alert: BallastPreStopHookFailing
@@ -150,5 +169,6 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
+          runbook: docs/runbooks.md#ballastprestophookfailing
           summary: "Broker pods of {{ $labels.cluster }} stop without being drained"
           description: "A preStop hook is missing or did not complete. Run ballast doctor; see FailedPreStopHook events."

@@ -13,6 +13,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastdown
               summary: No Ballast instance is running
               description: Pulsar's load shedding may still be disabled. Start Ballast, or run ballast release.
   - name: one cluster of two loses its instances
@@ -27,6 +28,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastdown
               summary: No Ballast instance is running for a
               description: Pulsar's load shedding may still be disabled. Start Ballast, or run ballast release.
   - name: only govern mode needs a leader
@@ -43,6 +45,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#ballasthasnoleader
               summary: Ballast has no leader on a
               description: Instances are running in govern mode, but none holds the lock. Check their logs.
   - name: shedding is left disabled
@@ -57,6 +60,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastnobodybalances
               summary: Load shedding is disabled and Ballast is not balancing a
               description: Run ballast release to restore shedding, or start ballast run --mode govern.
   - name: cycles stop
@@ -73,6 +77,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#ballaststandsstill
               summary: Ballast has not completed a cycle on a for 5 minutes
               description: Check the leader's log and run ballast doctor.
   - name: data is missing
@@ -87,6 +92,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastcannotdecide
               summary: Balancing on a is blocked by missing data
               description: ballast plan names the missing broker or topic.
   - name: load data is inconsistent
@@ -101,6 +107,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastblind
               summary: Load data on a is unreadable or inconsistent
               description: Run ballast doctor. After 10 minutes Ballast restores Pulsar's own shedding setting.
   - name: a tolerated imbalance does not fire
@@ -117,6 +124,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#pulsaruneven
               summary: A broker of a carries 2x its fair share
               description: ballast plan shows the planned moves and what blocks them.
   - name: a broker is overloaded
@@ -131,6 +139,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: a, broker: b1}
             exp_annotations:
+              runbook: docs/runbooks.md#pulsarbrokerfull
               summary: b1 is at 95% utilization
               description: Run ballast plan, then follow docs/troubleshooting.md.
   - name: overload is reported at once, with its remedy
@@ -145,6 +154,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a, broker: b1}
             exp_annotations:
+              runbook: docs/runbooks.md#pulsarbrokeroverloaded
               summary: b1 is overloaded at 88% utilization
               description: 'CPU: OVERLOAD_PAUSED. ballast plan shows what Ballast is doing, or why it cannot help.'
       - {alertname: PulsarBrokerOverloaded, eval_time: 6m}
@@ -162,6 +172,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a, broker: b1}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastoverloadpinned
               summary: b1 stays overloaded because its bundles use transactions
               description: >-
                 Moving them can lose commits, so Ballast leaves them. Run ballast plan, then see docs/transactions.md.
@@ -178,6 +189,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#pulsaroutage
               summary: Most brokers of a fail their health check
               description: Check BookKeeper and the metadata store, and do not restart brokers. Moves are stopped.
       - {alertname: PulsarOutage, eval_time: 4m}
@@ -193,6 +205,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastplanwaits
               summary: A plan for a is awaiting approval
               description: Review it with ballast log --kind plan, then run ballast approve or ballast discard.
   - name: a pause is forgotten
@@ -207,6 +220,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastpausedforlong
               summary: Ballast has been paused on a for a day
               description: Run ballast resume.
   - name: a single burst of failures
@@ -221,6 +235,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastmovesfail
               summary: Moves on a are failing
               description: ballast log --kind outcome --since 15m shows the errors.
   - name: the disk is full
@@ -235,6 +250,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastrecordingfailing
               summary: Ballast cannot write its recording of a
               description: Balancing continues. Check free space and permissions of the --record directory.
   - name: consumers stay away after a move
@@ -249,6 +265,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a, topic: "persistent://t/ns/x", subscription: audit}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastclientsabsent
               summary: 6 consumers of audit did not reconnect to persistent://t/ns/x after a move
               description: Restart them, or run ballast resume if they left on purpose.
   - name: the API server is down
@@ -263,6 +280,7 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastkuberneteswatchfailing
               summary: Ballast cannot watch the broker pods of a
               description: Balancing continues, but terminating brokers are not drained. Run ballast doctor.
   - name: a hook is missing in a, never completes in b, and completes through the standby in c
@@ -282,10 +300,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastprestophookfailing
               summary: Broker pods of a stop without being drained
               description: A preStop hook is missing or did not complete. Run ballast doctor; see FailedPreStopHook events.
           - exp_labels: {severity: warning, cluster: b}
             exp_annotations:
+              runbook: docs/runbooks.md#ballastprestophookfailing
               summary: Broker pods of b stop without being drained
               description: A preStop hook is missing or did not complete. Run ballast doctor; see FailedPreStopHook events.
   - name: a zone loss does not fit, whichever zone is the worst
@@ -301,5 +321,6 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, cluster: a}
             exp_annotations:
+              runbook: docs/runbooks.md#pulsarzonelossdoesnotfit
               summary: a would not survive the loss of a zone
               description: ballast whatif names the zone, and the broker count that would cover its loss.
