@@ -8,6 +8,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/kube"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/wire"
@@ -55,6 +56,7 @@ func (a *app) options() (o connect.Options, given *settings.Layered, err error) 
 		return o, nil, err
 	}
 	o.Logger = a.logger(given.Ballast)
+	o.NodeZones = kube.NodeZones
 	o.Embedded = func(address string) (http.RoundTripper, topics.Log) {
 		return wire.Transport(address), wire.Open("http://" + address)
 	}

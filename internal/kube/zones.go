@@ -4,16 +4,28 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"io/fs"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/ballast-lb/ballast/balance/settings"
 )
 
 // ErrNodesForbidden is returned by Zones without the permission to list nodes, which is optional.
-var ErrNodesForbidden = errors.New("the Kubernetes credentials may not list nodes")
+var ErrNodesForbidden = fmt.Errorf("the Kubernetes credentials may not list nodes: %w", fs.ErrPermission)
+
+// NodeZones returns the brokers' zones as Kubernetes has them, by broker id. Without configured StatefulSets there are
+// none. See Client.Zones for the errors.
+func NodeZones(ctx context.Context, own *settings.Ballast, brokers []string) (map[string]string, error) {
+	client, refs, err := FromSettings(own)
+	if client == nil {
+		return nil, err
+	}
+	return client.Zones(ctx, refs, brokers)
+}
 
 // Zones returns the topology.kubernetes.io/zone of the brokers that have one, by broker id. It reads the nodes only if
 // Kubernetes has not copied that label to every pod. With ErrNodesForbidden it still returns the pods' own zones.

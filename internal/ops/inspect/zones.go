@@ -3,8 +3,8 @@ package inspect
 import (
 	"context"
 
+	"github.com/ballast-lb/ballast/internal/kube"
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
-	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/util/configfile"
 )
 
@@ -25,7 +25,7 @@ func (e *examination) zones(ctx context.Context) {
 	for _, b := range e.facts.Brokers {
 		ids = append(ids, b.ID)
 	}
-	if z.Nodes, err = connect.NodeZones(ctx, own, ids); err != nil && e.facts.Kubernetes != nil {
+	if z.Nodes, err = kube.NodeZones(ctx, own, ids); err != nil && e.facts.Kubernetes != nil {
 		z.NodesError = err.Error()
 	}
 	for id := range overrides.Zones {

@@ -32,7 +32,12 @@ type Options struct {
 	Logger *slog.Logger
 	// Embedded reaches a simulated cluster at simulated://HOST:PORT; nil = there are only real ones
 	Embedded func(address string) (http.RoundTripper, topics.Log)
+	// NodeZones reads the brokers' zones from Kubernetes; nil = it is not asked.
+	NodeZones NodeZones
 }
+
+// NodeZones returns zones by broker id. After an error that is fs.ErrPermission, they are valid but can be incomplete.
+type NodeZones func(ctx context.Context, own *settings.Ballast, brokers []string) (map[string]string, error)
 
 // Cluster is a connection to a cluster: its admin REST, its topics and the settings as it has them.
 type Cluster struct {
@@ -51,6 +56,8 @@ type Cluster struct {
 
 	layers    []settings.Layer // of its settings
 	followers sync.Map         // source.View to *follower
+
+	nodeZones NodeZones
 }
 
 // To connects to a cluster on which something can be planned.
@@ -70,7 +77,7 @@ func To(ctx context.Context, o Options) (*Cluster, error) {
 // Reach asks a cluster for its version and runtime configuration, and lays the given settings over them. It takes a
 // cluster none of whose brokers can be asked, too.
 func Reach(ctx context.Context, o Options) (*Cluster, error) {
-	c := &Cluster{Logger: o.Logger, Instance: instance()}
+	c := &Cluster{Logger: o.Logger, Instance: instance(), nodeZones: o.NodeZones}
 	if err := c.open(ctx, o); err != nil {
 		c.Close()
 		return nil, err

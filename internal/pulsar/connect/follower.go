@@ -43,9 +43,9 @@ func (c *Cluster) newFollower(o Following, reported bool) (*follower, error) {
 		return nil, err
 	}
 	f := &follower{Following: o, zones: zoneFinder{overrides: overrides.Zones, logger: c.Logger}}
-	if len(own.BallastKubeStatefulSets) > 0 && c.Admin != nil {
+	if len(own.BallastKubeStatefulSets) > 0 && c.nodeZones != nil {
 		f.zones.readNodes = func(ctx context.Context, brokers []string) (map[string]string, error) {
-			return NodeZones(ctx, own, brokers)
+			return c.nodeZones(ctx, own, brokers)
 		}
 	}
 	if o.Continuous && !c.Limits.NoSpread && c.Admin != nil {

@@ -3,29 +3,18 @@ package connect
 import (
 	"context"
 	"errors"
+	"io/fs"
 	"log/slog"
 	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/settings"
-	"github.com/ballast-lb/ballast/internal/kube"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 )
 
 // How long the zones from Kubernetes are reused: while the brokers stay the same, and after a change or a failure.
 const nodeZonesAge, nodeZonesRetry = 5 * time.Minute, 10 * time.Second
-
-// NodeZones returns the brokers' zones as Kubernetes has them, by broker id. Without configured StatefulSets there are
-// none. See kube.Client.Zones for the errors.
-func NodeZones(ctx context.Context, own *settings.Ballast, brokers []string) (map[string]string, error) {
-	client, refs, err := kube.FromSettings(own)
-	if client == nil {
-		return nil, err
-	}
-	return client.Zones(ctx, refs, brokers)
-}
 
 // zoneFinder gives the brokers of every observation their zones.
 type zoneFinder struct {
@@ -53,7 +42,7 @@ func (z *zoneFinder) refresh(ctx context.Context, reads *fetch.Group, now time.T
 	}
 	done := z.nodes.Refresh(reads, now, age, func(ctx context.Context) (map[string]string, error) {
 		zones, err := z.readNodes(ctx, brokers)
-		if errors.Is(err, kube.ErrNodesForbidden) {
+		if errors.Is(err, fs.ErrPermission) {
 			return zones, nil
 		}
 		if err != nil && before.Err == nil && ctx.Err() == nil {

@@ -4,12 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"testing"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/internal/kube"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 )
@@ -32,7 +32,7 @@ func TestNodeZonesAreReusedAndSurviveFailures(t *testing.T) {
 		{"the same brokers", time.Minute, 2, "y", "x", nil},
 		{"a broker has left", 2 * time.Minute, 1, "y", "y", nil},
 		{"Kubernetes is down", 10 * time.Minute, 1, "", "y", errors.New("refused")},
-		{"only the pod has a label", 11 * time.Minute, 1, "z", "z", kube.ErrNodesForbidden},
+		{"only the pod has a label", 11 * time.Minute, 1, "z", "z", fs.ErrPermission},
 	} {
 		zone, failure = step.zone, step.err
 		snap := &balance.Snapshot{Now: step.at.Milliseconds(), Brokers: []balance.Broker{{ID: "a:1"}, {ID: "b:1"}}}
