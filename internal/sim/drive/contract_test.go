@@ -51,8 +51,6 @@ var exceptions = map[string]exception{
 	"Snapshot.Costs":       except("only bundles that are about to move are searched; see connect's tests", allKinds...),
 	"Snapshot.Exclusive":   except("it repeats a part of Costs", allKinds...),
 	"Bundle.NonPersistent": except("brokers do not tell which kinds of topics were looked up", allKinds...),
-	"Snapshot.Partitioned": except("the simulator has no partitioned topics; see connect's tests", allKinds...),
-	"Broker.Zone":          except("the scenario has no zones; see connect's and the integration tests", allKinds...),
 
 	"Broker.Local":         except(ofOtherStrategies, simulate.Extensible),
 	"Broker.Report":        except(ofOtherStrategies, simulate.Extensible),
