@@ -2,6 +2,7 @@ package check
 
 import (
 	"bufio"
+	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
@@ -26,7 +27,16 @@ func scrape(t *testing.T) []labels.Labels {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	demo := exec.CommandContext(t.Context(), program, "demo", "--stay", "--listen", "127.0.0.1:0")
+	var zones []byte // some metrics exist only for a cluster with zones
+	for i := range 6 {
+		zones = fmt.Appendf(zones, "pulsar-broker-%d:8080: {zone: z%d}\n", i, i%3)
+	}
+	overrides := filepath.Join(t.TempDir(), "zones.yaml")
+	if err := os.WriteFile(overrides, zones, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	demo := exec.CommandContext(t.Context(), program, "demo", "--stay", "--listen", "127.0.0.1:0",
+		"--set", "ballastCapacityOverridesFile="+overrides)
 	out, err := demo.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
