@@ -32,8 +32,10 @@ test: lint ## lint, unit tests, and the program against an embedded cluster
 	cd $(ROOT) && GOTESTSUM_JSONFILE=$${GOTESTSUM_JSONFILE:+$$GOTESTSUM_JSONFILE-deploy} go tool gotestsum --format pkgname \
 		--raw-command -- go -C deploy/check test -json -count=1 ./... # what it reads is outside that module
 
+# One thread per package: Go 1.26 shares one race context among the timers of a synctest bubble, and the detector
+# crashes when two threads use it at once. Races are found by their ordering, so one thread is enough.
 race: ## the tests of what runs at once, with race detection; RACE=./... runs all, which takes far longer to build
-	cd $(ROOT) && go tool gotestsum --format pkgname --hide-summary skipped -- -vet=off -race $(RACE)
+	cd $(ROOT) && go tool gotestsum --format pkgname --hide-summary skipped -- -vet=off -race -cpu 1 -parallel 8 $(RACE)
 
 lint: ## gofmt, the length of lines, go vet, staticcheck, unreachable functions
 	cd $(ROOT) && files=$$(gofmt -l .) && if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
