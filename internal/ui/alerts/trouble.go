@@ -89,6 +89,11 @@ func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool
 			"Run `ballast plan` to see what blocks rebalancing.", now.MaxMean),
 			over: "Resolved: the imbalance no longer needs attention.", after: 30 * time.Minute}
 	}
+	if z := now.ZoneLoss; z != nil && !z.Fits {
+		out["zone"] = trouble{text: fmt.Sprintf("For 30m, the cluster would not have survived the loss of a zone; the worst "+
+			"is %q. Run `ballast whatif` to see how many brokers would cover it.", z.Zone),
+			over: "Resolved: the loss of a zone no longer needs attention.", after: 30 * time.Minute}
+	}
 	if now.Failed > failedFrom {
 		out["failed"] = trouble{text: fmt.Sprintf("%d moves failed in 15m. See `ballast log --kind "+
 			"outcome --since 15m`.", now.Failed), over: "Resolved: moves are no longer failing."}
@@ -110,7 +115,7 @@ func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool
 
 // dependsOnLoad reports whether only trustworthy load data can resolve an alert.
 func dependsOnLoad(key string) bool {
-	return key == "uneven" || strings.HasPrefix(key, "full ") || strings.HasPrefix(key, "finding ") ||
+	return key == "uneven" || key == "zone" || strings.HasPrefix(key, "full ") || strings.HasPrefix(key, "finding ") ||
 		strings.HasPrefix(key, "overload ")
 }
 
