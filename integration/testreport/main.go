@@ -2,7 +2,7 @@
 // finishes, and keeps it in bin/verification.md or bin/measurements.md, so an interrupted run loses nothing.
 //
 //	testreport verify|measure     runs a suite
-//	testreport [VERSION=FILE...]  adds saved events of `go test -json` to bin/verification.md, and writes it anew
+//	testreport [VERSION=FILE...]  adds saved events of `go test -json` to bin/verification.md, and rewrites it
 //
 // VERSION lists Pulsar versions to run on instead of the default ("memory" selects the tests that need none). RUN
 // selects any long tests, as `go test -run` does.

@@ -8,7 +8,7 @@ import (
 )
 
 // WithStarts returns the snapshot with the remembered start time of each broker that has not restarted. Observe takes
-// any change for a restart, but each leader estimates the time anew, and it is unknown while a broker does not answer.
+// any change for a restart, but each leader makes its own estimate, and it is unknown while a broker does not answer.
 // The snapshot itself is not changed.
 func WithStarts(st State, snap *balance.Snapshot) *balance.Snapshot {
 	out := *snap
