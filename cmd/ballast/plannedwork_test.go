@@ -21,6 +21,8 @@ func TestPlannedWorkUsage(t *testing.T) {
 		{[]string{"move", bundle}, "--to is missing"},
 		{[]string{"drain", "b:8080", "--hold", "-1s"}, "must not be negative"},
 		{[]string{"restart-gate", "--brokers", "-1"}, "must not be negative"},
+		{[]string{"rollout", "restart", "--batch", "-1"}, "--batch is -1: it must"},
+		{[]string{"rollout", "restart", "--batch", "zone"}, "--batch"},
 		{[]string{"whatif", "--traffic", "0"}, "it must be a factor above 0"},
 		{[]string{"whatif", "--traffic", "x"}, "as x1.5"},
 		{[]string{"unload", bundle, "-o", "xml"}, "--output is \"xml\""},

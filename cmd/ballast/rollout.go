@@ -8,11 +8,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
@@ -25,7 +27,7 @@ import (
 func newRollout(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rollout",
-		Short: "Drain and restart brokers one at a time",
+		Short: "Drain and restart brokers, one at a time or in batches",
 		Args:  commandsOnly,
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
@@ -52,6 +54,8 @@ func newRolloutRestart(a *app) *cobra.Command {
 waits until it serves again, and undrains it. Pulsar's leader goes last. The rollout stops at the first failure and
 prints the command to resume.
 
+With --batch, it restarts one broker first and then several of one zone at once, as many as the others can replace.
+
 On Kubernetes, it evicts the pods that are not at their StatefulSet's latest revision, respecting disruption budgets.
 Set updateStrategy to OnDelete, change the image or settings, then run it. Elsewhere, pass --restart-with. That command
 must not prompt for input, and must return only after the old process has exited.
@@ -67,6 +71,7 @@ Without --execute, this is a dry run. Exit code: 0 done or nothing to do; 2 ther
 	f := cmd.Flags()
 	f.BoolVar(&o.execute, "execute", false, "restart the brokers instead of showing the plan")
 	f.BoolVar(&o.All, "all", false, "also restart pods that are up to date")
+	f.IntVar(&o.Batch, "batch", 1, "maximum number of brokers of one zone to restart at once; 0 = no limit")
 	f.BoolVar(&o.unserved, "allow-unserved", false,
 		"restart a broker even if isolation policies let no other one serve its bundles")
 	f.StringVar(&o.Command, "restart-with", "", "shell command that restarts {host} or {broker}")
@@ -94,6 +99,9 @@ func (o *rolloutOptions) check() error {
 	if o.Kube.Kubeconfig+o.Kube.Context != "" && o.Kube.Proxy+o.Command != "" {
 		return errors.New("--kubeconfig and --kube-context cannot be combined with --kube-api or --restart-with")
 	}
+	if o.Batch < 0 {
+		return fmt.Errorf("--batch is %d: it must be a number of brokers, or 0 for no limit", o.Batch)
+	}
 	if o.Limit < time.Second {
 		return fmt.Errorf("--limit is %v: it must be at least 1s", o.Limit)
 	}
@@ -105,13 +113,16 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 	if err != nil {
 		return err
 	}
+	defer s.Close()
 	p, err := rollout.NewPlan(ctx, s.Cluster, o.Options)
-	if err == nil && !o.execute && !o.gate.Full && len(p.Brokers) > 0 {
-		p.CheckHeadroom(ctx, s.Cluster)
-	}
-	s.Close()
 	if err != nil {
+		if why := inspect.Outage(ctx, s.Cluster); !why.IsZero() {
+			return fmt.Errorf("nothing was restarted (%s): %s: %w", why.Code, why.Readable(), err)
+		}
 		return err
+	}
+	if !o.execute && !o.gate.Full && len(p.Brokers) > 0 {
+		p.CheckHeadroom(ctx, s.Cluster)
 	}
 	if len(p.Skipped) > 0 {
 		s.Logger.Warn("skipping brokers outside the selected StatefulSets: " + opstext.SomeOf(p.Skipped, 3))
@@ -126,7 +137,7 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 	case len(p.Obstacles()) > 0 && !o.unserved:
 		return errors.New("nothing was restarted: " + p.Obstacles()[0])
 	default:
-		return a.rollout(ctx, p, o, flags)
+		return a.rollout(ctx, s, p, o, flags)
 	}
 	if err == nil && !p.Done() {
 		return exitCode(exitPlanned)
@@ -134,25 +145,43 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 	return err
 }
 
-// rollout executes a plan. Each step opens its own connection, because the previous one may have been restarted.
-func (a *app) rollout(ctx context.Context, p *rollout.Plan, o rolloutOptions, flags *pflag.FlagSet) error {
+// rollout executes a plan. Each step opens its own connection, because the previous one may have been restarted. Only
+// the health checks use that of the plan.
+func (a *app) rollout(ctx context.Context, planned *session, p *rollout.Plan, o rolloutOptions,
+	flags *pflag.FlagSet) error {
+	var printing sync.Mutex
 	emptied := "" // a broker between its drain and its restart, which need not be healthy
-	r := rollout.Rollout{
+	var r *rollout.Rollout
+	r = &rollout.Rollout{
 		Plan: p, Now: time.Now,
+		Outage: func(ctx context.Context) plan.Reason { return inspect.Outage(ctx, planned.Cluster) },
 		Gate: func(ctx context.Context, next string) error {
-			q := o.gate
+			q, begun := o.gate, time.Now()
+			q.Waiting = func(cause plan.LeftOut) { r.Waiting(time.Since(begun), cause) }
 			q.Want, q.Next, q.Full, q.Wait = p.Want, cmp.Or(next, emptied), q.Full || next == "", o.Limit
 			emptied = ""
 			return a.gateOpens(ctx, q)
 		},
-		Drain: func(ctx context.Context, id string, remaining int) error {
-			emptied = id
-			return a.emptied(ctx, id, remaining, o)
+		Batch: func(ctx context.Context, left []string) ([]string, error) {
+			s, err := a.connect(ctx)
+			if err != nil {
+				return nil, err
+			}
+			defer s.Close()
+			return p.Grow(ctx, s.Cluster, left)
+		},
+		Drain: func(ctx context.Context, batch, restarted []string, remaining int) error {
+			emptied = batch[0]
+			return a.quietly(func(q *app) error { return q.emptied(ctx, batch, restarted, remaining, o) })
 		},
 		Undrain: func(ctx context.Context, id string) error {
 			return a.quietly(func(q *app) error { return q.undrain(ctx, o.drain(id)) })
 		},
-		Say: func(format string, args ...any) { fmt.Fprintf(a.stdout, format+"\n", args...) },
+		Say: func(format string, args ...any) {
+			printing.Lock()
+			defer printing.Unlock()
+			fmt.Fprintf(a.stdout, format+"\n", args...)
+		},
 	}
 	err := r.Run(ctx)
 	var stopped *rollout.Stopped
@@ -182,17 +211,28 @@ func (a *app) gateOpens(ctx context.Context, q inspect.Question) error {
 	return fmt.Errorf("a restart is still unsafe after %s: %s", units.Duration(q.Wait), text)
 }
 
-// emptied drains a broker, after which some more are. What cannot leave it is an error, unless that is allowed.
-func (a *app) emptied(ctx context.Context, id string, more int, o rolloutOptions) error {
-	d := o.drain(id)
-	d.Follow, d.More, d.Stands = o.Limit, more, true
-	return a.quietly(func(q *app) error {
-		err := q.drain(ctx, d, "table")
-		if stranded := exitCode(0); o.unserved && errors.As(err, &stranded) {
-			return nil
-		}
+// emptied drains a batch, after which some more brokers are. What cannot leave it is an error, unless that is allowed.
+func (a *app) emptied(ctx context.Context, batch, restarted []string, more int, o rolloutOptions) error {
+	s, err := a.connect(ctx)
+	if err != nil {
 		return err
-	})
+	}
+	defer s.Close()
+	drains := make([]operate.Drain, len(batch))
+	for i, id := range batch {
+		d := o.drain(id)
+		d.Follow, d.More, d.Stands, d.Prefer = o.Limit, more, true, restarted
+		d.Also, d.Progress = slices.Delete(slices.Clone(batch), i, i+1), func(operate.DrainProgress) {}
+		drains[i] = d
+	}
+	results, err := s.DrainTogether(ctx, drains...)
+	for i, out := range results {
+		if err == nil && !o.unserved && slices.ContainsFunc(out.LeftOut, operate.Nowhere) {
+			opstext.Drained(a.stdout, batch[i], out, true, a.wide)
+			return exitCode(exitError)
+		}
+	}
+	return err
 }
 
 // drain is the order to drain a broker, or to end that.

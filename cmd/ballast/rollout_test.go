@@ -173,3 +173,30 @@ func obey(ctx context.Context, e *simulate.Embedded, path string, restarted *[]s
 	}
 	return nil
 }
+
+// The restart command does nothing here, so the brokers of the last batch are left empty.
+func TestRolloutInBatches(t *testing.T) {
+	t.Parallel()
+	config := simulate.DemoCluster(1)
+	config.Namespaces = []simulate.Namespace{{Name: "public/default"}}
+	for i := range 6 {
+		config.Namespaces[0].Bundles = append(config.Namespaces[0].Bundles,
+			simulate.Bundle{NumTopics: 1, Traffic: simulate.Messages(1000, 1000), Owner: simulate.DemoBroker(i)})
+	}
+	e, environ := embeddedCluster(t, config, simulate.EmbeddedOptions{SelfDriven: true})
+	args := []string{"rollout", "restart", "--batch", "2", "--limit", "1m", "--calm", "0s",
+		"--restart-with", "true {host}", simulate.DemoBroker(1), simulate.DemoBroker(2)}
+	if stdout, stderr, code := ballast(t, environ, args...); code != exitPlanned ||
+		!strings.HasPrefix(stdout, "2 brokers would be restarted in 1 batch") {
+		t.Fatalf("the plan: exit code %d: %s%s", code, stdout, stderr)
+	}
+	stdout, stderr, code := ballast(t, environ, append(args, "--execute")...)
+	if code != exitOK || !strings.HasPrefix(stdout, "2 of 2: ") {
+		t.Fatalf("exit code %d: %s%s", code, stdout, stderr)
+	}
+	for _, id := range args[len(args)-2:] {
+		if owned, err := e.Owned(t.Context(), id); err != nil || slices.ContainsFunc(owned, event.IsOrdinary) {
+			t.Errorf("%s has %v: %v", id, owned, err)
+		}
+	}
+}

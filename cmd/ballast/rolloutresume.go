@@ -14,8 +14,8 @@ import (
 // resumeAdvice returns commands that can be pasted into a shell after a rollout has stopped.
 func resumeAdvice(s *rollout.Stopped, flags, global *pflag.FlagSet) string {
 	var out strings.Builder
-	if s.Restarting != "" {
-		fmt.Fprintf(&out, "\nThe restart of %s did not finish: check that it is running.", s.Restarting)
+	for _, id := range s.Restarting {
+		fmt.Fprintf(&out, "\nThe restart of %s did not finish: check that it is running.", id)
 	}
 	for _, id := range s.Drained {
 		fmt.Fprintf(&out, "\n%s is still drained. To undo that: ballast undrain %s%s", id, rollout.Quote(id),

@@ -37,6 +37,7 @@ type Input struct {
 	Policies *policy.View      // nil = the cluster has none
 	Broker   string            // that is drained
 	Others   []string          // brokers that receive nothing
+	Prefer   []string          // brokers that will not be drained soon: they receive as much as is safe
 	With     []string          // brokers emptied at the same time: they receive nothing, and their bundles need room
 	Doubtful []string          // unhealthy brokers that receive what no healthy one can take
 	Remains  bool              // Broker keeps serving, so its secondaries do not take over
@@ -57,6 +58,8 @@ type Plan struct {
 
 	// Unexplained says how much of the broker's usage is assumed to leave with its bundles, if that is enough to matter.
 	Unexplained plan.Reason `json:"unexplained,omitzero"`
+
+	homeless int // bundles of all emptied brokers that no broker may take, or only one without room for them
 }
 
 // Prediction is a broker's utilization before and after a drain, as fractions.
@@ -121,6 +124,9 @@ func Of(in Input) Plan {
 		p.spreadFamilies(leaving, emptied)
 	}
 	for _, d := range leaving {
+		if rules.Check(d.bundle, d.to) >= placement.Full {
+			out.homeless++
+		}
 		if snap.Bundles[d.bundle].Owner == in.Broker {
 			out.Decisions = append(out.Decisions, p.decision(d))
 		}
@@ -157,6 +163,9 @@ func (p *placer) departures(emptied []string, open []int, out *Plan) (leaving []
 			continue
 		}
 		allowed, why := p.destinations(i, open)
+		if why.Code == Nowhere.ID {
+			out.homeless++
+		}
 		switch left := (plan.LeftOut{Bundle: b.Name, Broker: b.Owner, Why: why}); {
 		case why.IsZero():
 			leaving = append(leaving, &departure{bundle: i, traffic: p.load.Bundle(i), allowed: allowed, to: -1})

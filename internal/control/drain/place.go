@@ -45,8 +45,10 @@ type placer struct {
 // place assigns every departure, given busiest first. Load decides; topic counts use the freedom that is left.
 func (p *placer) place(all []*departure) {
 	var busy []*departure
+	preferred := p.preference()
 	for _, d := range all {
 		d.allowed = p.leastConflicts(d)
+		d.allowed = preferred(d)
 		if d.traffic != (loadmodel.Traffic{}) {
 			busy = append(busy, d)
 			p.assign(d, p.best(d, func(b int) float64 { return p.pressureWith(b, d.traffic) }))

@@ -49,6 +49,8 @@ type Command struct {
 type DrainArgs struct {
 	Broker string   `json:"broker"`
 	Also   []string `json:"also,omitempty"` // other brokers that receive nothing of it
+	// Prefer lists brokers that will not be drained soon, such as those that a rollout has restarted.
+	Prefer []string `json:"prefer,omitempty"`
 	// brokers that are drained after it: until then the rest of the cluster stays as it is
 	More int `json:"more,omitempty"`
 	// Owner identifies the automation that sends the command, for example a pod UID; "" is an operator. An owner never

@@ -20,6 +20,8 @@ type DrainOrder struct {
 
 	Owner        string `json:"owner,omitempty"`        // see DrainArgs; "" = an operator
 	Decommission bool   `json:"decommission,omitempty"` // the broker will not return
+
+	Prefer []string `json:"prefer,omitempty"` // see DrainArgs
 }
 
 // Drained is how far a drain is.
@@ -62,7 +64,7 @@ func (e *Engine) drain(p *planning) {
 		order := e.state.Drains[id]
 		by, reason := cmp.Or(order.By, "an operator"), cmp.Or(order.Reason, "no reason given")
 		doubts := e.told(p, id)
-		made := drain.Of(drain.Input{Snapshot: p.snap, Policies: p.policies, Broker: id,
+		made := drain.Of(drain.Input{Snapshot: p.snap, Policies: p.policies, Broker: id, Prefer: order.Prefer,
 			Others: order.Also, With: e.drained(), Doubtful: e.lastResorts(order, p.snap),
 			Failures: e.state.Guard.Failures, Points: e.o.Limits.DrainPoints, NoSpread: e.o.Limits.NoSpread})
 		owners := map[string]string{}

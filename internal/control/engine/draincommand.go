@@ -96,7 +96,7 @@ func (e *Engine) undrain(k Command) (Answer, error) {
 // applyDrain applies an accepted drain command at a time in Unix ms.
 func (s *State) applyDrain(k *Command, args DrainArgs, at int64) {
 	order := DrainOrder{Since: at, By: k.By, Reason: k.Reason, Also: args.Also, Owner: args.Owner,
-		Decommission: args.Decommission}
+		Decommission: args.Decommission, Prefer: args.Prefer}
 	if before, draining := s.Drains[args.Broker]; draining {
 		if args.Owner != "" && before.Owner == "" {
 			return

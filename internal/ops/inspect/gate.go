@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -46,6 +47,8 @@ type Question struct {
 	Calm time.Duration // for how long everything must be well
 
 	Orders *engine.State // its drains are used; nil = read them from the decision log
+	// Waiting is called with the first obstacle each time the gate is found closed and there is time left; may be nil.
+	Waiting func(plan.LeftOut)
 }
 
 // unavailable lists the drained brokers that will take no load. Without a next broker, the question may be whether a
@@ -151,6 +154,9 @@ func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, erro
 			well = time.Time{}
 			if !now.Before(end) {
 				return g, nil
+			}
+			if q.Waiting != nil {
+				q.Waiting(g.Why[0])
 			}
 		case well.IsZero():
 			well = now

@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"context"
+	"math/rand/v2"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -18,15 +19,33 @@ func ClosedByOutage(ctx context.Context, c *connect.Cluster, want int) *drain.Op
 	if err != nil {
 		return nil // the gate reads them too, and reports this
 	}
-	snap := &balance.Snapshot{Settings: c.Settings.Settings}
-	for _, id := range ids {
-		snap.Brokers = append(snap.Brokers, balance.Broker{ID: id})
-	}
-	why := placement.Outage(c.Checked(ctx, nil, snap.Index(), source.Inquiry{}))
-	if why.Code != placement.AllFailHealthCheck.ID || ctx.Err() != nil { // anything less depends on the brokers' load
+	why := outage(ctx, c, ids, ids)
+	if why.Code != placement.AllFailHealthCheck.ID { // anything less depends on the brokers' load
 		return nil
 	}
 	return &drain.Opening{Brokers: len(ids), Want: want, Why: []plan.LeftOut{{Why: why}}}
+}
+
+// Outage returns the outage that the brokers' health checks show, or the zero reason. It reads no topic, and checks
+// only one broker, chosen at random, unless that one fails.
+func Outage(ctx context.Context, c *connect.Cluster) plan.Reason {
+	ids, err := c.Admin.BrokerIDs(ctx)
+	if err != nil || len(ids) == 0 {
+		return plan.Reason{}
+	}
+	return outage(ctx, c, ids, []string{ids[rand.N(len(ids))]})
+}
+
+// outage checks some of the registered brokers, and the others if one of those fails.
+func outage(ctx context.Context, c *connect.Cluster, registered, first []string) plan.Reason {
+	snap := &balance.Snapshot{Settings: c.Settings.Settings}
+	for _, id := range registered {
+		snap.Brokers = append(snap.Brokers, balance.Broker{ID: id})
+	}
+	if snap = c.Checked(ctx, nil, snap.Index(), source.Inquiry{Brokers: first}); ctx.Err() != nil {
+		return plan.Reason{}
+	}
+	return placement.Outage(snap)
 }
 
 // spotChecked returns a copy of a snapshot with a fresh health check of one broker that responds, and of the others if

@@ -8,11 +8,11 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
 )
 
-// Restarts predicts from the present load which of the brokers the gate would find no room to replace, and says what
-// that assumes. The drained brokers take no load.
-func Restarts(ctx context.Context, c *connect.Cluster, brokers, drained []string) ([]plan.LeftOut, error) {
+// RestartFacts observes the load that decides whether brokers can be replaced. The drained brokers take no load.
+func RestartFacts(ctx context.Context, c *connect.Cluster, drained []string) (*drain.Facts, error) {
 	views, stop, err := c.Follow(ctx, connect.Following{Estimate: true})
 	if err != nil {
 		return nil, err
@@ -23,7 +23,12 @@ func Restarts(ctx context.Context, c *connect.Cluster, brokers, drained []string
 	if err != nil {
 		return nil, err
 	}
-	f := drain.Facts{Snapshot: look.Snapshot, Policies: engine.PolicyView(look.Snapshot), Drained: drained, Room: true}
+	snap := c.Checked(ctx, views, look.Snapshot, source.Inquiry{})
+	return &drain.Facts{Snapshot: snap, Policies: engine.PolicyView(snap), Drained: drained, Room: true}, nil
+}
+
+// Restarts predicts which of the brokers the gate would find no room to replace, and says what that assumes.
+func Restarts(f drain.Facts, brokers []string) []plan.LeftOut {
 	var out []plan.LeftOut
 	for _, id := range brokers {
 		f.Next = id
@@ -34,5 +39,5 @@ func Restarts(ctx context.Context, c *connect.Cluster, brokers, drained []string
 	if caveat := f.Caveat(nil); !caveat.IsZero() {
 		out = slices.Insert(out, 0, plan.LeftOut{Why: caveat})
 	}
-	return out, nil
+	return out
 }

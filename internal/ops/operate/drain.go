@@ -9,6 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -25,6 +27,7 @@ import (
 type Drain struct {
 	Broker     string
 	Also       []string // other brokers that are drained: nothing is moved to them
+	Prefer     []string // see engine.DrainArgs
 	More       int      // brokers that are drained after this one
 	By, Reason string
 	Wait       time.Duration // for the leader's answer
@@ -62,7 +65,8 @@ func (d *Drain) Tell(ctx context.Context, s *Session) (engine.Record, error) {
 
 // tell gives the leader a command about the drain.
 func (d *Drain) tell(ctx context.Context, s *Session, what string) (engine.Record, error) {
-	args := engine.DrainArgs{Broker: BrokerID(d.Broker), More: d.More, Owner: d.Owner, Decommission: d.Decommission}
+	args := engine.DrainArgs{Broker: BrokerID(d.Broker), More: d.More, Owner: d.Owner, Decommission: d.Decommission,
+		Prefer: d.Prefer}
 	for _, id := range d.Also {
 		args.Also = append(args.Also, BrokerID(id))
 	}
@@ -105,32 +109,49 @@ func (s *Session) ExpectBrokers(ctx context.Context, count int, o Order) (text s
 // Where this process has to lead for it, the drain ends with it, unless it stands. There is a result beside an error,
 // too.
 func (s *Session) Drain(ctx context.Context, d Drain) (*Result, error) {
-	out := &Result{Executed: true, Plan: []plan.Decision{}}
+	out, err := s.DrainTogether(ctx, d)
+	return out[0], err
+}
+
+// DrainTogether is Drain for several brokers at once. It stops following them at the first error.
+func (s *Session) DrainTogether(ctx context.Context, drains ...Drain) ([]*Result, error) {
+	out := make([]*Result, len(drains))
+	for i := range out {
+		out[i] = &Result{Executed: true, Plan: []plan.Decision{}}
+	}
 	return out, s.led(ctx, nil, func(ctx context.Context, alone bool) error {
-		if config, err := s.Admin.RuntimeConfig(ctx); alone && err == nil && engine.BuiltInShedding(config) {
-			s.Logger.Warn("built-in shedding is enabled: it can move bundles to the draining broker", "broker",
-				d.Broker)
+		g, ctx := errgroup.WithContext(ctx)
+		for i, d := range drains {
+			g.Go(func() error { return s.drainLed(ctx, alone, d, out[i]) })
 		}
-		ordered, err := s.drain(ctx, &d, out)
-		id := BrokerID(d.Broker)
-		switch {
-		case !ordered:
-			return err
-		case !alone:
-			return interrupted(ctx, err, false, "%s is not empty yet; the leader continues the drain until "+
-				"ballast undrain %[1]s", id)
-		case d.Stands || d.Decommission:
-			return interrupted(ctx, err, false, "%s is not empty; the next leader continues the drain until "+
-				"ballast undrain %[1]s", id)
-		}
-		d.Reason = "the command that drained it has ended"
-		r, failed := d.tell(context.WithoutCancel(ctx), s, engine.CommandUndrain)
-		if failed != nil && r.Answer == nil { // a refusal means that the drain never started
-			err = errors.Join(err, failed)
-			return interrupted(ctx, err, false, "%s is not empty, and may stay drained until ballast undrain %[1]s", id)
-		}
-		return interrupted(ctx, err, false, "%s is not empty; the drain has ended, so it can receive bundles again", id)
+		return g.Wait()
 	})
+}
+
+// drainLed is one drain under a leader. alone means that this process is the leader.
+func (s *Session) drainLed(ctx context.Context, alone bool, d Drain, out *Result) error {
+	if config, err := s.Admin.RuntimeConfig(ctx); alone && err == nil && engine.BuiltInShedding(config) {
+		s.Logger.Warn("built-in shedding is enabled: it can move bundles to the draining broker", "broker", d.Broker)
+	}
+	ordered, err := s.drain(ctx, &d, out)
+	id := BrokerID(d.Broker)
+	switch {
+	case !ordered:
+		return err
+	case !alone:
+		return interrupted(ctx, err, false, "%s is not empty yet; the leader continues the drain until "+
+			"ballast undrain %[1]s", id)
+	case d.Stands || d.Decommission:
+		return interrupted(ctx, err, false, "%s is not empty; the next leader continues the drain until "+
+			"ballast undrain %[1]s", id)
+	}
+	d.Reason = "the command that drained it has ended"
+	r, failed := d.tell(context.WithoutCancel(ctx), s, engine.CommandUndrain)
+	if failed != nil && r.Answer == nil { // a refusal means that the drain never started
+		err = errors.Join(err, failed)
+		return interrupted(ctx, err, false, "%s is not empty, and may stay drained until ballast undrain %[1]s", id)
+	}
+	return interrupted(ctx, err, false, "%s is not empty; the drain has ended, so it can receive bundles again", id)
 }
 
 // drain gives the leader the order, and follows it. ordered says whether the leader may have taken it.

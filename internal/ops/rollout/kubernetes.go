@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/cenkalti/backoff/v4"
@@ -24,6 +25,8 @@ type statefulSets struct {
 	api   podAPI
 	refs  []kube.Ref
 	limit time.Duration // of each wait
+
+	failed atomic.Bool // a restart has failed, so the rest of its batch is not evicted
 }
 
 // current reads the sets once their controller has seen the latest spec. Until then outdated pods look up to date.
@@ -58,7 +61,8 @@ func (s *statefulSets) Ready(ctx context.Context, next string) error {
 }
 
 // Restart evicts the broker's pod as soon as the disruption budget allows, and waits until it is gone.
-func (s *statefulSets) Restart(ctx context.Context, broker string) error {
+func (s *statefulSets) Restart(ctx context.Context, broker string) (err error) {
+	defer func() { s.failed.CompareAndSwap(false, err != nil) }()
 	sets, err := s.api.Read(ctx, s.refs)
 	if err != nil {
 		return err
@@ -67,7 +71,12 @@ func (s *statefulSets) Restart(ctx context.Context, broker string) error {
 	if old == nil {
 		return fmt.Errorf("broker %s no longer has a pod in %v", broker, s.refs)
 	}
-	err = retry(ctx, s.limit, func() error { return retryIfBlocked(s.api.Evict(ctx, old)) })
+	err = retry(ctx, s.limit, func() error {
+		if s.failed.Load() {
+			return backoff.Permanent(fmt.Errorf("pod %s was not evicted, because another restart failed", old.Ref))
+		}
+		return retryIfBlocked(s.api.Evict(ctx, old))
+	})
 	if err != nil {
 		return err
 	}

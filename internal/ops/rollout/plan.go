@@ -33,15 +33,17 @@ type Options struct {
 	Kube         kube.Options
 	StatefulSets []string      // empty = those configured, else the owners of the brokers' pods
 	Limit        time.Duration // of each wait
+	Batch        int           // most brokers that restart together; 0 = no limit
 	DryRun       bool          // fill Plan.Advice; otherwise each drain warns for itself
 }
 
 // Plan is what a rollout would do.
 type Plan struct {
-	Brokers []Broker `json:"brokers"` // in restart order
-	Current int      `json:"current"` // brokers that need no restart
-	There   int      `json:"there"`   // brokers that are registered
-	Want    int      `json:"want"`    // brokers that must be registered before each restart
+	Brokers []Broker `json:"brokers"`           // in restart order
+	Current int      `json:"current"`           // brokers that need no restart
+	There   int      `json:"there"`             // brokers that are registered
+	Want    int      `json:"want"`              // brokers that must be registered before each restart
+	Batched bool     `json:"batched,omitempty"` // several brokers of a zone may restart together
 
 	Skipped     []string `json:"skipped,omitempty"`     // brokers outside the selected StatefulSets
 	Unfinished  []string `json:"unfinished,omitempty"`  // brokers that an earlier rollout left drained
@@ -53,6 +55,9 @@ type Plan struct {
 	Headroom []plan.LeftOut `json:"headroom,omitempty"`
 
 	Restarter Restarter `json:"-"` // nil = see ErrNoRestarter
+
+	limit  int      // Options.Batch
+	others []string // registered brokers that are not restarted
 }
 
 // Broker is one restart in a Plan.
@@ -60,6 +65,8 @@ type Broker struct {
 	ID      string `json:"broker"`
 	Bundles int    `json:"bundles"` // that the drain moves
 	Leads   bool   `json:"leads,omitempty"`
+	Zone    string `json:"zone,omitempty"`  // in a batched plan
+	Batch   int    `json:"batch,omitempty"` // likewise: its batch at the present load, from 1
 
 	Failover   int      `json:"failover,omitempty"`           // of Bundles, those that an isolation policy's secondaries can take over
 	Stranded   int      `json:"stranded,omitempty"`           // bundles that no other broker may serve
@@ -71,14 +78,12 @@ func (p *Plan) Done() bool { return len(p.Brokers)+len(p.Unfinished)+len(p.Unava
 
 // CheckHeadroom sets Headroom. Unreadable load is only logged: the rollout asks the gate before each restart.
 func (p *Plan) CheckHeadroom(ctx context.Context, c *connect.Cluster) {
-	var ids []string
-	for _, b := range p.Brokers {
-		ids = append(ids, b.ID)
-	}
-	var err error
-	if p.Headroom, err = inspect.Restarts(ctx, c, ids, p.KeepDrained); err != nil {
+	f, err := inspect.RestartFacts(ctx, c, p.KeepDrained)
+	if err != nil {
 		c.Logger.Warn("cannot check the headroom for the restarts", "error", err)
+		return
 	}
+	p.Headroom = inspect.Restarts(*f, p.ids())
 }
 
 // NewPlan finds the brokers to restart. It changes nothing.
@@ -92,7 +97,7 @@ func NewPlan(ctx context.Context, c *connect.Cluster, o Options) (*Plan, error) 
 			return nil, inspect.NotRegistered("BROKER", id, registered)
 		}
 	}
-	p := &Plan{There: len(registered), Want: o.Want, Brokers: []Broker{}}
+	p := &Plan{There: len(registered), Want: o.Want, Brokers: []Broker{}, Batched: o.Batch != 1, limit: o.Batch}
 	ids := o.candidates(registered)
 	if o.Command != "" {
 		p.Restarter = Command{Line: o.Command, Limit: o.Limit}
@@ -112,7 +117,16 @@ func NewPlan(ctx context.Context, c *connect.Cluster, o Options) (*Plan, error) 
 	if o.DryRun && len(ids) > 0 {
 		p.Advice = c.DrainEffects(ctx, ids...)
 	}
-	return p, p.addBrokers(ctx, c, ids, o.DryRun)
+	p.others = without(registered, ids...)
+	if err := p.addBrokers(ctx, c, ids, o.DryRun); err != nil || !p.Batched || len(ids) == 0 {
+		return p, err
+	}
+	f, err := inspect.RestartFacts(ctx, c, p.KeepDrained)
+	if err != nil {
+		return nil, fmt.Errorf("read the zones and the load for --batch: %w", err)
+	}
+	p.arrange(f)
+	return p, nil
 }
 
 func (o *Options) candidates(registered []string) []string {

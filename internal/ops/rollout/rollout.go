@@ -1,12 +1,16 @@
-// Package rollout drains and restarts brokers one at a time.
+// Package rollout drains and restarts brokers, one at a time or in batches.
 package rollout
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
+	"sync"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -14,7 +18,7 @@ import (
 type Restarter interface {
 	// Ready waits until the platform considers all brokers healthy and, unless next is "", would restart that broker.
 	Ready(ctx context.Context, next string) error
-	// Restart returns after the broker's old process has exited.
+	// Restart returns after the broker's old process has exited. It is called concurrently for the brokers of a batch.
 	Restart(ctx context.Context, broker string) error
 }
 
@@ -23,11 +27,19 @@ type Rollout struct {
 	*Plan
 	// Gate waits until all brokers are serving, no move is in flight and, unless next is "", the others have headroom
 	// for that broker's load.
-	Gate    func(ctx context.Context, next string) error
-	Drain   func(ctx context.Context, broker string, remaining int) error
+	Gate func(ctx context.Context, next string) error
+	// Batch returns the brokers that can restart with the first of those that are left, including it.
+	Batch func(ctx context.Context, left []string) ([]string, error)
+	// Drain empties brokers together, preferably onto those that have restarted. remaining more follow.
+	Drain   func(ctx context.Context, brokers, restarted []string, remaining int) error
 	Undrain func(ctx context.Context, broker string) error
-	Now     func() time.Time
-	Say     func(format string, args ...any)
+	// Outage returns the failure of storage or metadata that the cluster shows now, or the zero reason. It may be nil.
+	Outage func(ctx context.Context) plan.Reason
+	Now    func() time.Time
+	Say    func(format string, args ...any) // must be safe for concurrent use
+
+	mu   sync.Mutex
+	said map[string]time.Time // by reason code: when Waiting last printed it
 }
 
 // Stopped is the error of a rollout that did not finish.
@@ -37,7 +49,7 @@ type Stopped struct {
 	Drained []string // brokers that the rollout left drained
 	Err     error
 
-	Restarting string // the broker whose restart began and did not finish
+	Restarting []string // the brokers whose restart began and did not finish
 }
 
 func (s *Stopped) Error() string {
@@ -48,19 +60,22 @@ func (s *Stopped) Unwrap() error { return s.Err }
 
 // Run finishes an earlier rollout's work and restarts the brokers. It stops at the first failure with a *Stopped.
 func (r *Rollout) Run(ctx context.Context) error {
-	at := &Stopped{Drained: slices.Clone(r.Unfinished)}
-	for _, b := range r.Brokers {
-		at.Left = append(at.Left, b.ID)
-	}
+	defer r.watchOutages(ctx)()
+	at := &Stopped{Left: r.ids(), Drained: slices.Clone(r.Unfinished)}
 	if at.Err = r.resume(ctx, at); at.Err != nil {
 		return at
 	}
-	for i, b := range r.Brokers {
+	for len(at.Left) > 0 {
 		started := r.Now()
-		if at.Err = r.restart(ctx, b.ID, at); at.Err != nil {
+		var batch []string
+		if batch, at.Err = r.next(ctx, at); at.Err != nil {
 			return at
 		}
-		r.Say("%d of %d: %s restarted in %s", i+1, len(r.Brokers), b.ID, units.Duration(r.Now().Sub(started)))
+		if at.Err = r.restart(ctx, batch, at); at.Err != nil {
+			return at
+		}
+		r.Say("%d of %d: %s restarted in %s", len(r.Brokers)-len(at.Left), len(r.Brokers), strings.Join(batch, ", "),
+			units.Duration(r.Now().Sub(started)))
 	}
 	return nil
 }
@@ -74,10 +89,18 @@ func (r *Rollout) resume(ctx context.Context, at *Stopped) error {
 	if err := r.await(ctx, ""); err != nil {
 		return err
 	}
-	for _, id := range r.Unfinished {
-		if len(at.Left) > 0 && at.Left[0] == id {
-			continue // it is restarted next, so it stays empty
+	var soon []string // they are restarted next, so they stay empty
+	for i, b := range r.Brokers {
+		if i == 0 || r.Batched && b.Batch == r.Brokers[0].Batch {
+			soon = append(soon, b.ID)
 		}
+	}
+	return r.release(ctx, at, soon)
+}
+
+// release ends the drains that an earlier rollout left, except those of some brokers.
+func (r *Rollout) release(ctx context.Context, at *Stopped, except []string) error {
+	for _, id := range without(at.Drained, except...) {
 		if err := r.undrain(ctx, id, at); err != nil {
 			return err
 		}
@@ -86,29 +109,73 @@ func (r *Rollout) resume(ctx context.Context, at *Stopped) error {
 	return nil
 }
 
-func (r *Rollout) restart(ctx context.Context, id string, at *Stopped) error {
-	at.Step = "waiting to drain " + id
-	if err := r.await(ctx, id); err != nil {
+// next waits until the next broker can be drained, and returns its batch.
+func (r *Rollout) next(ctx context.Context, at *Stopped) ([]string, error) {
+	first := at.Left[0]
+	at.Step = "waiting to drain " + first
+	if err := r.await(ctx, first); err != nil || r.alone(at.Left) {
+		return []string{first}, err
+	}
+	batch, err := r.Batch(ctx, at.Left)
+	if err != nil { // the gate has allowed this one
+		r.Say("Restarting %s alone, because the load cannot be read: %v", first, err)
+		return []string{first}, ctx.Err()
+	}
+	for _, id := range batch[1:] {
+		at.Step = "waiting to drain " + id
+		if err := r.Restarter.Ready(ctx, id); err != nil {
+			return nil, err
+		}
+	}
+	return batch, nil
+}
+
+func (r *Rollout) restart(ctx context.Context, batch []string, at *Stopped) error {
+	if err := r.release(ctx, at, batch); err != nil {
 		return err
 	}
-	at.Step, at.Drained = "draining "+id, []string{id}
-	if err := r.Drain(ctx, id, len(at.Left)-1); err != nil {
+	names := strings.Join(batch, ", ")
+	at.Step, at.Drained = "draining "+names, batch
+	if err := r.Drain(ctx, batch, r.restarted(at.Left), len(at.Left)-len(batch)); err != nil {
 		return err
 	}
-	at.Step = "waiting to restart " + id // another broker may have failed during the drain
+	at.Step = "waiting to restart " + names // another broker may have failed during the drain
 	if err := r.await(ctx, ""); err != nil {
 		return err
 	}
-	at.Step = "restarting " + id
-	if err := r.Restarter.Restart(ctx, id); err != nil {
-		at.Restarting = id
+	at.Step = "restarting " + names
+	if err := r.restartAll(ctx, batch, at); err != nil {
 		return err
 	}
-	at.Step, at.Left = "waiting for "+id+" to serve", at.Left[1:]
+	at.Step = "waiting for " + names + " to serve"
 	if err := r.await(ctx, ""); err != nil {
 		return err
 	}
-	return r.undrain(ctx, id, at)
+	for _, id := range batch {
+		if err := r.undrain(ctx, id, at); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restartAll restarts drained brokers at once. A failure does not cancel the others: a restart that is interrupted can
+// leave its broker down. Kubernetes admits their evictions only as far as disruption budgets allow.
+func (r *Rollout) restartAll(ctx context.Context, batch []string, at *Stopped) error {
+	errs := make([]error, len(batch))
+	var restarts sync.WaitGroup
+	for i, id := range batch {
+		restarts.Go(func() { errs[i] = r.Restarter.Restart(ctx, id) })
+	}
+	restarts.Wait()
+	for i, id := range batch {
+		if errs[i] != nil {
+			at.Restarting = append(at.Restarting, id)
+		} else {
+			at.Left = without(at.Left, id)
+		}
+	}
+	return errors.Join(errs...)
 }
 
 func (r *Rollout) await(ctx context.Context, next string) error {
@@ -125,6 +192,6 @@ func (r *Rollout) undrain(ctx context.Context, id string, at *Stopped) error {
 	} else if err := r.Undrain(ctx, id); err != nil {
 		return err
 	}
-	at.Drained = slices.DeleteFunc(at.Drained, func(other string) bool { return other == id })
+	at.Drained = without(at.Drained, id)
 	return nil
 }

@@ -7,17 +7,21 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
 
 // fake notes what is done, and fails at one step.
 type fake struct {
+	mu    sync.Mutex
 	done  []string
 	fails string
 }
 
 func (f *fake) do(what string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	f.done = append(f.done, what)
 	if what == f.fails {
 		return errors.New("no")
@@ -38,7 +42,7 @@ func (f *fake) rollout() *Rollout {
 			gates++
 			return f.do(strings.TrimSpace(fmt.Sprintf("gate %d %s", gates, next)))
 		},
-		Drain:   func(_ context.Context, id string, _ int) error { return f.do("drain " + id) },
+		Drain:   func(_ context.Context, ids, _ []string, _ int) error { return f.do("drain " + strings.Join(ids, "+")) },
 		Undrain: func(_ context.Context, id string) error { return f.do("undrain " + id) },
 		Say:     func(string, ...any) {},
 	}

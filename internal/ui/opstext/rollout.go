@@ -54,15 +54,24 @@ func Rollout(w io.Writer, p *rollout.Plan, command string) {
 }
 
 func printRestarts(w io.Writer, p *rollout.Plan, command string) {
-	fmt.Fprintf(w, "%s would be restarted, one at a time.\n\n", units.Count(len(p.Brokers), "broker"))
-	t := terminal.NewTable(w)
-	fmt.Fprintln(t, "\tBROKER\tBUNDLES TO MOVE\t")
+	brokers, t := units.Count(len(p.Brokers), "broker"), terminal.NewTable(w)
+	if p.Batched {
+		fmt.Fprintf(w, "%s would be restarted in %s at the present load.\n\n", brokers,
+			batches(p.Brokers[len(p.Brokers)-1].Batch))
+		fmt.Fprintln(t, "BATCH\tZONE\tBROKER\tBUNDLES TO MOVE\t")
+	} else {
+		fmt.Fprintf(w, "%s would be restarted, one at a time.\n\n", brokers)
+		fmt.Fprintln(t, "\tBROKER\tBUNDLES TO MOVE\t")
+	}
 	for i, b := range p.Brokers {
-		note := ""
-		if b.Leads {
+		step, note := fmt.Sprint(i+1), ""
+		if p.Batched {
+			step = fmt.Sprintf("%d\t%s", b.Batch, dash(b.Zone))
+		}
+		if b.Leads && i == len(p.Brokers)-1 {
 			note = "Pulsar's leader goes last"
 		}
-		fmt.Fprintf(t, "%d\t%s\t%d\t%s\n", i+1, b.ID, b.Bundles, note)
+		fmt.Fprintf(t, "%s\t%s\t%d\t%s\n", step, b.ID, b.Bundles, note)
 	}
 	t.Flush()
 	fmt.Fprintln(w)
@@ -74,4 +83,11 @@ func printRestarts(w io.Writer, p *rollout.Plan, command string) {
 	}
 	terminal.Line(w, "Steps",
 		fmt.Sprintf("wait for all %d brokers; drain; %s; wait until it serves; undrain", p.Want, how))
+}
+
+func batches(n int) string {
+	if n == 1 {
+		return "1 batch"
+	}
+	return fmt.Sprint(n, " batches")
 }

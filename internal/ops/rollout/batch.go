@@ -1,0 +1,86 @@
+package rollout
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+)
+
+// maxPreferred bounds the list of restarted brokers, which the decision log stores with each drain.
+const maxPreferred = 64
+
+// restarted returns the brokers that need no restart any more, given those that do. Of too many it keeps those that
+// restarted last, which are the emptiest.
+func (p *Plan) restarted(left []string) []string {
+	ids := slices.Clone(p.others)
+	for _, b := range p.Brokers {
+		if !slices.Contains(left, b.ID) {
+			ids = append(ids, b.ID)
+		}
+	}
+	return ids[max(0, len(ids)-maxPreferred):]
+}
+
+// alone reports whether the next broker restarts by itself. The first one does: a faulty update then costs one broker,
+// and the bundles that have to move twice are those of one broker.
+func (p *Plan) alone(left []string) bool {
+	return !p.Batched || len(left) == 1 || len(p.restarted(left)) == 0
+}
+
+// Grow returns the batch that begins with the first of the brokers that are left, at the present load.
+func (p *Plan) Grow(ctx context.Context, c *connect.Cluster, left []string) ([]string, error) {
+	f, err := inspect.RestartFacts(ctx, c, p.KeepDrained)
+	if err != nil {
+		return nil, err
+	}
+	return f.Batch(left, p.limit), nil
+}
+
+// arrange orders the brokers by zone, and predicts the batches. The zone of an unfinished rollout goes first, and that
+// of Pulsar's leader last.
+func (p *Plan) arrange(f *drain.Facts) {
+	rank := map[string]int{}
+	for i := range p.Brokers {
+		b := &p.Brokers[i]
+		if at := f.Snapshot.BrokerIndex(b.ID); at >= 0 {
+			b.Zone = f.Snapshot.Brokers[at].Zone
+		}
+		if slices.Contains(p.Unfinished, b.ID) {
+			rank[b.Zone] = -1
+		} else if b.Leads {
+			rank[b.Zone] = cmp.Or(rank[b.Zone], 1)
+		}
+	}
+	slices.SortStableFunc(p.Brokers, func(a, b Broker) int {
+		return cmp.Or(cmp.Compare(rank[a.Zone], rank[b.Zone]), cmp.Compare(a.Zone, b.Zone))
+	})
+	for left, n := p.ids(), 1; len(left) > 0; n++ {
+		batch := left[:1]
+		if !p.alone(left) {
+			batch = f.Batch(left, p.limit)
+		}
+		for i := range p.Brokers {
+			if slices.Contains(batch, p.Brokers[i].ID) {
+				p.Brokers[i].Batch = n
+			}
+		}
+		left = without(left, batch...)
+	}
+	slices.SortStableFunc(p.Brokers, func(a, b Broker) int { return cmp.Compare(a.Batch, b.Batch) })
+}
+
+func (p *Plan) ids() (ids []string) {
+	for _, b := range p.Brokers {
+		ids = append(ids, b.ID)
+	}
+	return ids
+}
+
+// without returns a copy of a list without some brokers.
+func without(ids []string, some ...string) []string {
+	return slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return slices.Contains(some, id) })
+}
