@@ -32,6 +32,7 @@ type packing struct {
 	policies  *policy.Set
 	target    float64
 	maxTopics float64
+	strict    bool              // no broker exceeds the target, even for one oversized topic
 	mix       loadmodel.Traffic // of all clients
 
 	brokers  []policy.Broker     // in order of joining, future ones included
@@ -231,11 +232,12 @@ func (p *packing) pack(n int, allowed [][]int) (placed []item, left int) {
 	return placed, left
 }
 
-// fits lets an oversized topic have an empty broker to itself.
+// fits lets an oversized topic have an empty broker to itself, unless the packing is strict.
 func (p *packing) fits(m *loadmodel.Machine, sum, x item) bool {
 	under := func(m *loadmodel.Machine, t loadmodel.Traffic) bool { return m.Usage(t) <= p.target+1e-9 }
 	if sum == (item{}) {
-		return under(m, x.traffic) || x.load > p.target/2 && under(m, sum.traffic) && !under(&p.typical, x.traffic)
+		return under(m, x.traffic) ||
+			!p.strict && x.load > p.target/2 && under(m, sum.traffic) && !under(&p.typical, x.traffic)
 	}
 	return sum.topics+x.topics <= p.maxTopics && under(m, sum.traffic.Plus(x.traffic))
 }

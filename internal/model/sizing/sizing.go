@@ -112,10 +112,14 @@ func Needed(snap *balance.Snapshot, factor float64, goal Goal) (Recommendation, 
 	}
 	var reached bool
 	if r.Brokers, reached = p.fewest(low, r.Current, p.overflow); len(p.zones) > 1 {
-		switch covering, covered := p.fewest(r.Brokers, r.Current, p.zoneOverflow); {
-		case goal.Zones:
+		covering, covered := p.fewest(r.Brokers, r.Current, p.zoneOverflow)
+		if goal.Zones {
 			r.Brokers, reached, code = covering, reached && covered, FitsZone
-		case covering > r.Brokers || !covered:
+		}
+		if covered = covered && !p.strands(covering); r.Zone.IsZero() && (covering > r.Brokers || !covered) {
+			if zoneless(snap) > 0 { // the setting would prevent a scale-in
+				covering = max(covering, r.Current)
+			}
 			r.Zone = p.uncovered(r.Brokers, covering, covered)
 		}
 	}

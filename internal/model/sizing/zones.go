@@ -65,7 +65,7 @@ func (p *packing) without(view *policy.View, z placement.Zone) [][]int {
 func (p *packing) lowestPeak(n int, allowed [][]int) float64 {
 	const step = 0.005
 	trial, stuck := *p, 0
-	trial.maxTopics = math.Inf(1)
+	trial.maxTopics, trial.strict = math.Inf(1), true
 	for k, c := range p.classes {
 		if len(allowed[k]) == 0 {
 			stuck += len(c.items)
@@ -107,6 +107,14 @@ func (p *packing) zoneOverflow(n int) (sum int) {
 		sum += left
 	}
 	return sum
+}
+
+// strands reports whether the loss of some zone leaves a class without any of the first n brokers.
+func (p *packing) strands(n int) bool {
+	view := p.policies.Over(p.brokers[:n])
+	return slices.ContainsFunc(p.zones, func(z placement.Zone) bool {
+		return slices.ContainsFunc(p.without(view, z), func(brokers []int) bool { return len(brokers) == 0 })
+	})
 }
 
 // zoneless counts the brokers without a zone.

@@ -49,6 +49,12 @@ func TestNeededWithZones(t *testing.T) {
 		"one zone":                     {zoned("aaaaaa", 10), true, 6, "all brokers are in one zone"},
 		"a pool in one zone":           {isolated(zoned("abcabc", 5), "b-[03]"), true, 6, "would not help"},
 		"the same by default":          {isolated(zoned("abcabc", 5), "b-[03]"), false, 4, "no count covers it"},
+		"the zone of that pool": {isolated(zoned("abcabc", 5), "b-[03]"), true, 6,
+			"without zone a, 60 bundles would have no broker"},
+		"a pinned namespace": {isolated(zoned("abcabc", 5), "b-0"), true, 2,
+			"without zone a, 60 bundles would have no broker; no count covers it"},
+		"pinned by default":            {isolated(zoned("abcabc", 5), "b-0"), false, 2, "no count covers it"},
+		"the setting would not shrink": {zoned("abcabcab-", 25), false, 5, "would recommend 9"},
 	} {
 		r, _ := sizing.Needed(tc.snap, 1, sizing.Goal{Target: 0.7, Zones: tc.zones})
 		if r.Brokers != tc.want || !strings.Contains(r.Why.Text, tc.says) {
@@ -83,5 +89,21 @@ func TestZoneLosses(t *testing.T) {
 	}
 	if got := sizing.ZoneLosses(zoned("aa--", 45), nil); got != nil {
 		t.Errorf("one zone: %+v", got)
+	}
+}
+
+// The large bundle fills 120% of a small broker, and 30% of the large one that survives.
+func TestZoneLossGivesALargeBundleALargeBroker(t *testing.T) {
+	c := loadtest.New(16, 4, 8, 8, 16).Add("t/large", 0, 120, 1)
+	for i := range 10 {
+		c.Add("t/n", i%5, 4, 1)
+	}
+	snap := c.Snapshot()
+	for i, zone := range "abbcc" {
+		snap.Brokers[i].Zone = string(zone)
+	}
+	losses := sizing.ZoneLosses(snap, nil)
+	if len(losses) != 3 || !losses[0].Fits || math.Abs(losses[0].Utilization-0.3) > 0.01 {
+		t.Errorf("%+v, want three losses at 30%%", losses)
 	}
 }
