@@ -2,6 +2,9 @@ package placement
 
 import (
 	"slices"
+	"strconv"
+	"strings"
+	"unicode"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/policy"
@@ -25,14 +28,25 @@ func (s ZoneSources) Claims() map[string][]ZoneClaim {
 		claims[id] = append(claims[id], ZoneClaim{zone, "ballastCapacityOverridesFile"})
 	}
 	for _, d := range slices.Backward(s.Domains) { // as in Pulsar, the later of two domains counts
+		name := printable(d.Name)
 		for _, id := range d.Brokers {
-			claims[id] = append(claims[id], ZoneClaim{d.Name, "Pulsar's failure domains"})
+			claims[id] = append(claims[id], ZoneClaim{name, "Pulsar's failure domains"})
 		}
 	}
 	for id, zone := range s.Nodes {
 		claims[id] = append(claims[id], ZoneClaim{zone, "Kubernetes"})
 	}
 	return claims
+}
+
+// printable escapes a name that has control characters, which would break tables and reach terminals. The other sources
+// reject such names.
+func printable(name string) string {
+	if !strings.ContainsFunc(name, func(r rune) bool { return !unicode.IsPrint(r) }) {
+		return name
+	}
+	quoted := strconv.Quote(name)
+	return quoted[1 : len(quoted)-1]
 }
 
 // Assign sets the zone of each broker that a source names.

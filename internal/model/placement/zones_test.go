@@ -23,6 +23,16 @@ func TestZoneSourcesInOrderOfPrecedence(t *testing.T) {
 	}
 }
 
+func TestZoneNamesHaveNoControlCharacters(t *testing.T) {
+	for name, want := range map[string]string{"a\n\x1b[31m\tb": `a\n\x1b[31m\tb`, `Zürich "1"`: `Zürich "1"`} {
+		brokers := []balance.Broker{{ID: "a"}}
+		placement.ZoneSources{Domains: []policy.Domain{{Name: name, Brokers: []string{"a"}}}}.Assign(brokers)
+		if brokers[0].Zone != want {
+			t.Errorf("the zone is %q, want %q", brokers[0].Zone, want)
+		}
+	}
+}
+
 func TestConcentrations(t *testing.T) {
 	c := loadtest.New(8, 8, 8, 8, 8, 8)
 	for i := range 6 {
