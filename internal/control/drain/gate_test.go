@@ -8,6 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // Brokers 0 and 1 form a pool. The busiest broker is outside it, and easy to replace.
@@ -74,6 +75,22 @@ func TestGateClosesInAnOutageDespiteTraffic(t *testing.T) {
 				why[0].Why.Code != want {
 				t.Errorf("%d brokers fail, next %q: %+v", failing, next, why)
 			}
+		}
+	}
+}
+
+// With ownership in the metadata store, only the snapshot tells which bundles are in flight.
+func TestGateWaitsForBundlesInFlightWithoutAChannel(t *testing.T) {
+	for state, open := range map[event.ServiceUnitState]bool{event.Assigning: false, event.Free: true} {
+		snap := loadtest.New(8, 8, 8).Add("t/a", 0, 10, 1).Add("t/a", 1, 10, 1).Add("t/a", 2, 10, 1).Snapshot()
+		snap.Leader = loadtest.ID(0)
+		for i := 1; i < 3; i++ {
+			snap.Bundles[i].State, snap.Bundles[i].Owner, snap.Brokers[i].Bundles = state, "", nil
+		}
+		why := drain.Gate(drain.Facts{Snapshot: snap, CaughtUp: true})
+		if open != (len(why) == 0) || !open && (why[0].Why.Code != drain.GateInFlight.ID ||
+			!strings.Contains(why[0].Why.Text, "2 bundles are in flight, including "+snap.Bundles[1].Name)) {
+			t.Errorf("%s: %+v", state, why)
 		}
 	}
 }

@@ -26,9 +26,16 @@ type exception struct {
 }
 
 var (
-	allKinds  = []simulate.Kind{simulate.Extensible, simulate.Modular, simulate.Simple}
-	kindNames = map[simulate.Kind]string{simulate.Extensible: "Extensible", simulate.Modular: "Modular",
-		simulate.Simple: "Simple"}
+	allKinds = []simulate.Kind{simulate.Extensible, simulate.Modular, simulate.Simple}
+	sources  = map[string]struct {
+		kind      simulate.Kind
+		tableView string // "" = the default
+	}{
+		"Extensible":    {kind: simulate.Extensible},
+		"MetadataStore": {simulate.Extensible, "ServiceUnitStateMetadataStoreTableViewImpl"},
+		"Modular":       {kind: simulate.Modular},
+		"Simple":        {kind: simulate.Simple},
+	}
 
 	byEngine = exception{allKinds, "the engine derives it after the observation"}
 )
@@ -58,24 +65,32 @@ var exceptions = map[string]exception{
 	"Bundle.Data":          except(ofOtherStrategies, simulate.Extensible),
 	"Broker.Estimated":     except("load reports are read on demand", simulate.Modular, simulate.Simple),
 	"BrokerLoad.Estimated": except("load reports are read on demand", simulate.Modular, simulate.Simple),
-	"Bundle.Heading":       except("only the service unit state channel shows it", simulate.Modular, simulate.Simple),
+	"Bundle.Heading":       except("only Extensible names the destination of a move", simulate.Modular, simulate.Simple),
 }
 
 // TestSnapshotContract observes one scenario twice: through the admin client and the sources that `ballast run` uses,
 // and through the simulator's shortcuts. Every snapshot field must be filled by the former or be an exception.
 func TestSnapshotContract(t *testing.T) {
-	for _, kind := range allKinds {
-		t.Run(kindNames[kind], func(t *testing.T) {
+	for name, source := range sources {
+		kind := source.kind
+		build := func() scenario.Scenario {
+			s := contractScenario(kind)
+			if source.tableView != "" {
+				s.Config.Settings.LoadManagerServiceUnitStateTableViewClassName = source.tableView
+			}
+			return s
+		}
+		t.Run(name, func(t *testing.T) {
 			real, simulated := filled{}, filled{}
 			synctest.Test(t, func(t *testing.T) {
-				s := contractScenario(kind)
+				s := build()
 				stop := govern(t, runLive(t, s), "leader", real.step)
 				time.Sleep(s.Duration)
 				must(t, stop())
 			})
 			_, err := drive.Shipped{Kind: kind, Stepped: simulated.step,
 				Wrap: func(e *simulate.Embedded) connect.SimulatedCluster { return checked{e} },
-			}.Run(t.Context(), contractScenario(kind))
+			}.Run(t.Context(), build())
 			if err != nil {
 				t.Fatal(err)
 			}

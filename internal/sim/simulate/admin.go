@@ -174,12 +174,17 @@ func (e *Embedded) Bundles(ctx context.Context, namespace string) (out []string,
 	return out, err
 }
 
-// OwnerOf is the broker that serves a bundle, "" if none does.
+func (c *Cluster) inMetadataStore() bool {
+	return strings.Contains(c.settings.LoadManagerServiceUnitStateTableViewClassName, "MetadataStore")
+}
+
+// OwnerOf is the broker that serves a bundle, "" if none does. With ownership in the metadata store, it names the
+// destination of a move before that broker lists the bundle, as Pulsar does.
 func (e *Embedded) OwnerOf(ctx context.Context, bundle string, _ ...string) (owner string, err error) {
 	err = e.ask(ctx, func(c *Cluster) error {
 		switch d := c.records[bundle]; {
 		case d == nil:
-		case d.State == event.Owned:
+		case d.State == event.Owned, c.inMetadataStore() && (d.State == event.Releasing || d.State == event.Assigning):
 			owner = d.DstBroker
 		case d.State == event.Splitting:
 			owner = d.SourceBroker
@@ -202,7 +207,7 @@ func (e *Embedded) Owned(ctx context.Context, id string) (out []string, err erro
 				out = append(out, name)
 			}
 		}
-		if strings.Contains(c.settings.LoadManagerServiceUnitStateTableViewClassName, "MetadataStore") {
+		if c.inMetadataStore() {
 			out = append(out, "pulsar/"+b.ID+"/0x00000000_0xffffffff") // an empty list would mean that it is starting
 			slices.Sort(out)
 		}
