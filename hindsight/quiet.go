@@ -17,6 +17,9 @@ func (st *State) wait(quiet time.Duration, skew float64) time.Duration {
 	if st.zoneBack {
 		return min(quiet, zoneWait)
 	}
+	if st.returned > 0 {
+		return min(quiet, stragglerWait)
+	}
 	if len(st.lostWithin(st.Changed, 2*quiet)) > 1 {
 		return quiet
 	}

@@ -141,6 +141,30 @@ func TestMovingOnlyToSpreadIsOptIn(t *testing.T) {
 	}
 }
 
+// zonedTown has nine brokers in three zones. Each call plans one cycle without some of them, 10s after the last.
+func zonedTown() (cycle func(absent []int) plan.Plan) {
+	w, m := evenTown(9, 24), manager()
+	st := m.NewState()
+	return func(absent []int) (p plan.Plan) {
+		for i, at := range w.owner {
+			for k := i / 9; slices.Contains(absent, at); k++ {
+				at = k * 7 % 9
+			}
+			w.owner[i] = at
+		}
+		snap := w.look()
+		for i := range snap.Brokers {
+			snap.Brokers[i].Zone = fmt.Sprint(i % 3)
+		}
+		for _, i := range slices.Backward(absent) {
+			snap.Brokers = slices.Delete(snap.Brokers, i, i+1)
+		}
+		p, st = m.Shed(snap.Index(), st, nil, nil)
+		w.now += 10_000
+		return p
+	}
+}
+
 func TestAReturningZoneIsFilledPromptly(t *testing.T) {
 	for name, tc := range map[string]struct {
 		absences [][]int // one after the other
@@ -152,26 +176,7 @@ func TestAReturningZoneIsFilledPromptly(t *testing.T) {
 		"brokers of different zones":  {[][]int{{0, 1, 2}}, 240},
 		"two of three brokers in one": {[][]int{{0, 3}}, 240},
 	} {
-		w, m := evenTown(9, 24), manager()
-		st := m.NewState()
-		cycle := func(absent []int) (p plan.Plan) {
-			for i, at := range w.owner {
-				for k := i / 9; slices.Contains(absent, at); k++ {
-					at = k * 7 % 9
-				}
-				w.owner[i] = at
-			}
-			snap := w.look()
-			for i := range snap.Brokers {
-				snap.Brokers[i].Zone = fmt.Sprint(i % 3)
-			}
-			for _, i := range slices.Backward(absent) {
-				snap.Brokers = slices.Delete(snap.Brokers, i, i+1)
-			}
-			p, st = m.Shed(snap.Index(), st, nil, nil)
-			w.now += 10_000
-			return p
-		}
+		cycle := zonedTown()
 		cycle(nil)
 		for _, absent := range tc.absences {
 			cycle(nil)
@@ -179,6 +184,32 @@ func TestAReturningZoneIsFilledPromptly(t *testing.T) {
 		}
 		waited := 0
 		for ; waited < 600 && len(cycle(nil).Decisions) == 0; waited += 10 {
+		}
+		if waited != tc.seconds {
+			t.Errorf("%s: the first plan came after %ds, want %ds", name, waited, tc.seconds)
+		}
+	}
+}
+
+// A broker that is filled before the rest of its zone has joined gets too much, and its bundles then have a cooldown.
+func TestAReturningZoneIsFilledTogether(t *testing.T) {
+	for name, tc := range map[string]struct {
+		minutes int     // of the outage
+		absent  [][]int // afterwards, for 40s each; the last entry lasts
+		seconds int
+	}{
+		"one by one":            {1, [][]int{{3, 6}, {6}, nil}, 80 + 20},
+		"after a long outage":   {9, [][]int{{3, 6}, {6}, nil}, 80 + 20},
+		"one broker stays away": {9, [][]int{{3, 6}, {6}}, 40 + 60},
+	} {
+		cycle := zonedTown()
+		cycle(nil)
+		for range 6 * tc.minutes {
+			cycle([]int{0, 3, 6})
+		}
+		waited := 0
+		for waited < 600 && len(cycle(tc.absent[min(waited/40, len(tc.absent)-1)]).Decisions) == 0 {
+			waited += 10
 		}
 		if waited != tc.seconds {
 			t.Errorf("%s: the first plan came after %ds, want %ds", name, waited, tc.seconds)

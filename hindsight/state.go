@@ -67,7 +67,8 @@ type State struct {
 	skewed     map[string]int64   // by broker id: since when it is above the tolerance, Unix ms
 	stopping   string             // the broker that was handing over its bundles at Changed
 	zones      []string           // of the brokers of history
-	zoneBack   bool               // see zoneReturned
+	returned   int                // brokers of zoneOutage that are back
+	zoneBack   bool               // and no more are awaited
 }
 
 // pricing and beside keep the shape of the deprecated State.Price.
