@@ -42,16 +42,7 @@ func startTransactional(t *testing.T, o harness.Options) *harness.Cluster {
 		"loadBalancerAutoBundleSplitEnabled": "false", "metadataStoreSessionTimeoutMillis": "60000"}
 	maps.Copy(conf, o.Conf)
 	o.Conf, o.HeapMiB = conf, 384
-	c, err := harness.Start(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
-	return c
+	return harness.Fresh(t, o)
 }
 
 // placeCoordinators moves all transaction coordinators to one broker.
