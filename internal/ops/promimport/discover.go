@@ -164,21 +164,28 @@ func (s *source) identify(ctx context.Context, server *Server, window time.Durat
 	if err != nil || len(brokers) == 0 || s.presence != presenceMetrics[0] {
 		return brokers, err
 	}
-	starts, err := s.raw(ctx, server, s.selector.atTargetsOf(brokers).of("process_start_time_seconds"), window)
+	starts, err := s.rawAt(ctx, server, brokers, s.selector, "process_start_time_seconds", window)
 	if err != nil {
 		return nil, err
 	}
 	return brokers, s.checkIdentities(server, brokers, starts)
 }
 
-// atTargetsOf narrows the selector to the instances of some series.
-func (s Selector) atTargetsOf(matrix model.Matrix) Selector {
+// rawAt is raw for a metric that most exporters have. It reads only the instances of the brokers' series.
+func (s *source) rawAt(ctx context.Context, server *Server, brokers model.Matrix, selector Selector, metric string,
+	window time.Duration) (all model.Matrix, err error) {
 	var instances []string
-	for _, x := range matrix {
+	for _, x := range brokers {
 		instances = append(instances, string(x.Metric["instance"]))
 	}
-	slices.Sort(instances)
-	return s.withAny("instance", slices.Compact(instances))
+	for _, part := range selector.atInstances(instances) {
+		found, err := s.raw(ctx, server, part.of(metric), window)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, found...)
+	}
+	return all, nil
 }
 
 // inspect describes the cluster at the end of the period.
@@ -211,7 +218,11 @@ func (s *source) inspect(ctx context.Context, server *Server, window time.Durati
 	if s.loadManager = modular.Class; len(averages) > 0 {
 		s.loadManager = extensible.Class
 	}
-	up, err := raw(Selector{}.atTargetsOf(brokers).of("up"))
+	// Another cluster's pods can have the same addresses, but the selector can name labels that up does not have.
+	up, err := s.rawAt(ctx, server, brokers, s.selector, "up", window)
+	if err == nil && len(up) == 0 && len(s.selector) > 0 {
+		up, err = s.rawAt(ctx, server, brokers, nil, "up", window)
+	}
 	s.targets = commonLabels(up)
 	return err
 }

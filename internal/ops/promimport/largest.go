@@ -41,7 +41,7 @@ func (t *target) network(i int) float64 {
 // fetchDetails reads the topics of the bundles that dominate an overloaded broker. The import can do without them, and
 // the report then says that they are unknown.
 func (s *source) fetchDetails(ctx context.Context, server *Server, p *page) {
-	const dominant, most = 0.25, instancesPerQuery / 2
+	const dominant, most = 0.25, 25 // of a broker's traffic; namespaces in a query
 	rows := map[*target][]*row{}
 	for _, r := range p.bundles {
 		rows[r.target] = append(rows[r.target], r)
@@ -71,13 +71,11 @@ func (s *source) fetchDetails(ctx context.Context, server *Server, p *page) {
 	}
 	for some := range slices.Chunk(slices.Sorted(maps.Keys(namespaces)), most) {
 		selector := s.selector.forTopics().with("topic", "=~", "[a-z-]+://("+strings.Join(some, "|")+")/.*")
-		for owners := range slices.Chunk(slices.Sorted(maps.Keys(instances)), most) {
-			found, err := p.fetchRows(ctx, server, detailMetrics, selector.withAny("instance", owners))
-			if err != nil {
-				return
-			}
-			p.details = append(p.details, found...)
+		found, err := p.fetchRows(ctx, server, detailMetrics, selector.atInstances(slices.Collect(maps.Keys(instances)))...)
+		if err != nil {
+			return
 		}
+		p.details = append(p.details, found...)
 	}
 }
 

@@ -13,10 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-const (
-	parallelQueries   = 3
-	instancesPerQuery = 50 // keeps a URL within the 8 kB that proxies allow
-)
+const parallelQueries = 3
 
 // The order of usageMetrics.
 const (
@@ -159,10 +156,11 @@ func (s *source) fetch(ctx context.Context, server *Server, g grid) (p *page, er
 		if s.presence == presenceMetrics[0] {
 			selector = selector.forTopics()
 		}
-		if slices.Sort(lacking); len(lacking) < len(p.targets) || !slices.Equal(selector, s.selector) {
-			selector = selector.withAny("instance", lacking)
+		parts := []Selector{selector.with("topic", "!=", "")}
+		if len(lacking) < len(p.targets) || !slices.Equal(selector, s.selector) {
+			parts = parts[0].atInstances(lacking)
 		}
-		p.topics, err = p.fetchRows(ctx, server, topicMetrics, selector.with("topic", "!=", ""))
+		p.topics, err = p.fetchRows(ctx, server, topicMetrics, parts...)
 	}
 	if err == nil {
 		s.fetchDetails(ctx, server, p)
@@ -200,9 +198,9 @@ func (s *source) fetchScrapes(ctx context.Context, server *Server, p *page) erro
 		return p.targets[instance] != nil && !slices.Contains(p.targets[instance].brokers, "")
 	})
 	b = batch{server: server}
-	for instances := range slices.Chunk(gaps, instancesPerQuery) {
+	for _, part := range s.selector.atInstances(gaps) {
 		for _, metric := range []string{"pulsar_broker_throughput_in", "process_cpu_seconds_total"} {
-			query := "timestamp(" + s.selector.withAny("instance", instances).of(metric) + ")"
+			query := "timestamp(" + part.of(metric) + ")"
 			b.add(maxBy("instance", query), p.grid, func(x series) {
 				t := p.target(string(x.labels["instance"]))
 				for i, at := range x.values {
@@ -224,8 +222,7 @@ func (s *source) fetchTargets(ctx context.Context, server *Server, p *page) erro
 		return err
 	}
 	b := batch{server: server}
-	selector := s.selector
-	add := func(metric string, field func(*target) *values) {
+	add := func(selector Selector, metric string, field func(*target) *values) {
 		b.add(maxBy("instance", selector.of(metric)), p.grid, func(x series) {
 			if t := p.targets[string(x.labels["instance"])]; t != nil {
 				*field(t) = x.values
@@ -233,10 +230,10 @@ func (s *source) fetchTargets(ctx context.Context, server *Server, p *page) erro
 		})
 	}
 	for r, metric := range usageMetrics {
-		add(metric, func(t *target) *values { return &t.usage[r] })
+		add(s.selector, metric, func(t *target) *values { return &t.usage[r] })
 	}
-	add("pulsar_broker_throughput_in", func(t *target) *values { return &t.bytes[0] })
-	add("pulsar_broker_throughput_out", func(t *target) *values { return &t.bytes[1] })
+	add(s.selector, "pulsar_broker_throughput_in", func(t *target) *values { return &t.bytes[0] })
+	add(s.selector, "pulsar_broker_throughput_out", func(t *target) *values { return &t.bytes[1] })
 	if s.targets != nil {
 		b.add(maxBy("instance", s.targets.of("up")), p.grid, func(x series) { p.up = append(p.up, x) })
 	}
@@ -245,10 +242,9 @@ func (s *source) fetchTargets(ctx context.Context, server *Server, p *page) erro
 	}
 	// Most exporters have these metrics, so the queries name the brokers.
 	b = batch{server: server}
-	for instances := range slices.Chunk(slices.Sorted(maps.Keys(p.targets)), instancesPerQuery) {
-		selector = s.selector.withAny("instance", instances)
-		add("process_start_time_seconds", func(t *target) *values { return &t.started })
-		add("process_cpu_seconds_total", func(t *target) *values { return &t.cpuSeconds })
+	for _, part := range s.selector.atInstances(slices.Collect(maps.Keys(p.targets))) {
+		add(part, "process_start_time_seconds", func(t *target) *values { return &t.started })
+		add(part, "process_cpu_seconds_total", func(t *target) *values { return &t.cpuSeconds })
 	}
 	return b.run(ctx)
 }
@@ -269,7 +265,7 @@ func (t *target) lacksBundles(othersHave bool) bool {
 }
 
 // fetchRows reads a family of metrics, and makes it the source of the targets that have none yet.
-func (p *page) fetchRows(ctx context.Context, server *Server, f *family, selector Selector) (rows []*row, err error) {
+func (p *page) fetchRows(ctx context.Context, server *Server, f *family, parts ...Selector) (rows []*row, err error) {
 	type key struct{ instance, name string }
 	index, b := map[key]*row{}, batch{server: server}
 	add := func(query string, g grid, use func(*row, values)) {
@@ -287,27 +283,8 @@ func (p *page) fetchRows(ctx context.Context, server *Server, f *family, selecto
 			}
 		})
 	}
-	for k, metric := range f.rates {
-		add(maxBy(f.by, selector.of(metric)), p.grid, func(r *row, v values) { r.rates[k] = merge(r.rates[k], v, greater) })
-	}
-	for k, metric := range f.replication {
-		if metric != "" {
-			add(maxBy(f.by+",remote_cluster", selector.of(metric)), p.grid, func(r *row, v values) {
-				r.replication[k] = merge(r.replication[k], v, sum)
-			})
-		}
-	}
-	// Each point covers the time up to it, so that no short-lived series is missed.
-	sparse := grid{start: roundUp(p.start, countEvery*p.step), step: countEvery * p.step}
-	skipped := countEvery - 1 - int((sparse.start-p.start)/p.step)
-	sparse.n = (skipped+p.n-1)/countEvery + 1
-	for k, metric := range f.counts {
-		if metric != "" {
-			query := fmt.Sprintf("max_over_time(%s[%ds])", selector.of(metric), sparse.step/1000)
-			add(maxBy(f.by, query), sparse, func(r *row, v values) {
-				r.counts[k], r.skipped = merge(r.counts[k], v, greater), skipped
-			})
-		}
+	for _, selector := range parts {
+		f.queries(selector, p.grid, add)
 	}
 	if err := b.run(ctx); err != nil {
 		return nil, err
@@ -320,6 +297,32 @@ func (p *page) fetchRows(ctx context.Context, server *Server, f *family, selecto
 		}
 	}
 	return rows, nil
+}
+
+// queries calls add with each query of the family, its grid, and a function that stores a series in its row.
+func (f *family) queries(selector Selector, g grid, add func(query string, g grid, use func(*row, values))) {
+	for k, metric := range f.rates {
+		add(maxBy(f.by, selector.of(metric)), g, func(r *row, v values) { r.rates[k] = merge(r.rates[k], v, greater) })
+	}
+	for k, metric := range f.replication {
+		if metric != "" {
+			add(maxBy(f.by+",remote_cluster", selector.of(metric)), g, func(r *row, v values) {
+				r.replication[k] = merge(r.replication[k], v, sum)
+			})
+		}
+	}
+	// Each point covers the time up to it, so that no short-lived series is missed.
+	sparse := grid{start: roundUp(g.start, countEvery*g.step), step: countEvery * g.step}
+	skipped := countEvery - 1 - int((sparse.start-g.start)/g.step)
+	sparse.n = (skipped+g.n-1)/countEvery + 1
+	for k, metric := range f.counts {
+		if metric != "" {
+			query := fmt.Sprintf("max_over_time(%s[%ds])", selector.of(metric), sparse.step/1000)
+			add(maxBy(f.by, query), sparse, func(r *row, v values) {
+				r.counts[k], r.skipped = merge(r.counts[k], v, greater), skipped
+			})
+		}
+	}
 }
 
 func greater(a, b float64) float64 { return max(a, b) }

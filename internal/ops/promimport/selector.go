@@ -67,13 +67,18 @@ func (s Selector) forTopics() (wider Selector) {
 	return wider
 }
 
-// withAny adds a matcher for any of the values, taken literally.
-func (s Selector) withAny(label string, values []string) Selector {
-	patterns := make([]string, len(values))
-	for i, value := range values {
-		patterns[i] = regexp.QuoteMeta(value)
+// atInstances narrows the selector to some instances, in as many parts as it takes to keep a query's URL within the
+// 8 kB that proxies allow.
+func (s Selector) atInstances(instances []string) (parts []Selector) {
+	const most = 50
+	var patterns []string
+	for _, instance := range slices.Compact(slices.Sorted(slices.Values(instances))) {
+		patterns = append(patterns, regexp.QuoteMeta(instance))
 	}
-	return s.with(label, "=~", strings.Join(patterns, "|"))
+	for some := range slices.Chunk(patterns, most) {
+		parts = append(parts, s.with("instance", "=~", strings.Join(some, "|")))
+	}
+	return parts
 }
 
 // of returns the PromQL selector of a metric.

@@ -130,6 +130,38 @@ func TestProcessMetricsAreReadOnlyForBrokers(t *testing.T) {
 	}
 }
 
+func TestQueriesOfManyBrokersFitAProxysURLLimit(t *testing.T) {
+	s := twoBrokers()
+	for i := 3; i <= 120; i++ { // only these lack bundle metrics
+		target := at(i)
+		target["instance"] = fmt.Sprintf("pulsar-broker-%d.pulsar-broker.pulsar.svc.cluster.local:8080", i)
+		s.Broker(target, fmt.Sprint("b", i), constant(20))
+		s.Topic(target, fmt.Sprintf("persistent://t/n%d/x", i), constant(100))
+	}
+	o := halfHour()
+	o.Last = 4 * time.Minute
+	r := mustImport(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if len(r.RequestURI) > 8000 {
+			w.WriteHeader(http.StatusRequestURITooLong)
+			return
+		}
+		s.ServeHTTP(w, r)
+	}), o)
+	if bundles := len(r.samples(t)[0].Bundles); r.Brokers != 120 || bundles < 120 {
+		t.Errorf("%d brokers with %d bundles, want 120 with one each", r.Brokers, bundles)
+	}
+}
+
+func TestAnotherClusterAtTheSameAddressesDoesNotHideFailedScrapes(t *testing.T) {
+	s, o := twoBrokers(), halfHour()
+	s.Broker(at(3), "b3", constant(20).Except(minute(10), minute(15)))
+	west := at(3)
+	west["cluster"] = "west"
+	s.Broker(west, "w3", constant(20))
+	o.Selector = Selector{`cluster="east"`}
+	mustImport(t, s, o).says(t, "of the scrapes in the brokers' job failed")
+}
+
 func TestRangeWithoutAThanosStoreIsEmpty(t *testing.T) {
 	expectFailure(t, Access{URL: serve(t, answering(200, `{"status":"success","data":{"resultType":"matrix",`+
 		`"result":[]},"warnings":["No StoreAPIs matched for this query"]}`))}, "no series of Pulsar brokers")
