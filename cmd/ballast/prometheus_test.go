@@ -35,7 +35,7 @@ func TestReplayImportsFromPrometheus(t *testing.T) {
 	address, dir := prometheusOf(t, "<b>east</b>"), t.TempDir()
 	page, kept, shared := filepath.Join(dir, "report.html"), filepath.Join(dir, "kept"), filepath.Join(dir, "shared")
 	expectRun(t, nil, 0,
-		`^In simulation, Ballast cuts overload from 30m to between \d+[ms].*CPU limits are 4 cores: from flags`,
+		`^In simulation, Ballast cuts overload from 30m to (between )?\d+[ms].*CPU limits are 4 cores: from flags`,
 		"replay", "--from-prometheus", address, "--last", "30m", untilNoon, "--html", page,
 		"--broker-cores", "4", "--out", kept)
 	html, err := os.ReadFile(page)

@@ -39,6 +39,7 @@ type broker struct {
 	started   float64 // Unix seconds; 0 = unknown
 	traffic   rates   // of its bundles
 	lastBytes float64 // per second, when it was last seen
+	lastUsage float64 // percent of its CPU or network, likewise
 
 	unexplained float64 // bytes per second in its totals that no flow accounted for, before any went missing
 	listedAt    int64   // Unix ms when its flows last accounted for its totals
@@ -53,7 +54,7 @@ func (b *broker) see(i int, now int64) {
 	if (before == reporting || before == silent) && min(started, b.started) > 0 && math.Abs(started-b.started) > 1 {
 		b.state = restarted
 	}
-	b.seenAt, b.started = now, started
+	b.seenAt, b.started, b.lastUsage = now, started, max(b.target.usage[cpu].or0(i), b.target.network(i))
 }
 
 // miss takes in a point without data. held is the throughput of its bundles that no other broker has taken.

@@ -12,13 +12,16 @@ import (
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
+// busyPercent is the usage from which a broker may have been overloaded by the next scrape.
+const busyPercent = 75
+
 // coverage counts what the samples are made of.
 type coverage struct {
 	samples     int
 	first, last int64 // Unix ms
 
 	fromBundles, fromTopics, silent, lost, unlisted int // brokers in samples
-	withoutCPU                                      int // likewise
+	withoutCPU, silentWhenBusy                      int // likewise
 	observed, contested, estimated                  int // bundles or topics in samples
 	scrapes, failedScrapes                          int
 }
@@ -33,6 +36,9 @@ func (c *coverage) addSample(at int64) {
 func (c *coverage) addBroker(b *broker, i int) {
 	if b.state == reporting && b.target.unnamed[i] {
 		c.withoutCPU++
+	}
+	if (b.state == silent || b.state == lost) && b.lastUsage >= busyPercent {
+		c.silentWhenBusy++
 	}
 	switch {
 	case b.state == silent:
@@ -116,6 +122,10 @@ func (im *Import) notes() (n recording.Notes) {
 	if c.unlisted > 0 {
 		warn("For %s in total, brokers had traffic that no bundle or topic series accounts for. It is not simulated: check "+
 			"that --selector and relabeling keep all series.", points(c.unlisted))
+	}
+	if c.silentWhenBusy > 0 {
+		warn("Overload may be missing from this report. For at least %s in total, brokers had no data after reporting "+
+			"%d%% or more, and an overloaded broker can be too slow to be scraped.", points(c.silentWhenBusy), busyPercent)
 	}
 	if c.withoutCPU > 0 {
 		warn("For %s in total, brokers had traffic but no %s. Their CPU usage is estimated from "+

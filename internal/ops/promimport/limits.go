@@ -56,21 +56,44 @@ func (l *limits) base(r int) float64 {
 }
 
 // gauge finds the size of a resource from what a broker used, and the percentage that it reported for that.
-type gauge struct{ used, percent float64 } // sums over time
+// The percentage includes other work on the host, which makes the resource look smaller for as long as it lasts.
+type gauge struct {
+	all, steady   usageSum // steady covers the latest points that resemble the first of them
+	used, percent float64  // at that first point
+	largest       float64  // the size that any few minutes of steady usage have shown
+}
+
+// usageSum has sums over time.
+type usageSum struct{ used, percent, seconds float64 }
+
+func (s *usageSum) add(used, percent, seconds float64) {
+	s.used, s.percent, s.seconds = s.used+used*seconds, s.percent+percent*seconds, s.seconds+seconds
+}
+
+func (s usageSum) size() float64 { return 100 * s.used / cmp.Or(s.percent, 1) }
 
 func (g *gauge) add(used, percent, seconds float64) {
-	const least = 1 // percent: less may be mostly overhead
-	if percent >= least && used > 0 && seconds > 0 && !math.IsInf(used+percent, 0) {
-		g.used, g.percent = g.used+used*seconds, g.percent+percent*seconds
+	const least, busy = 1, 10 // percent: less may be mostly overhead, and is too little to judge a few minutes by
+	const change, enough = 0.15, 4 * 60
+	if !(percent >= least && used > 0 && seconds > 0) || math.IsInf(used+percent, 0) {
+		return
+	}
+	g.all.add(used, percent, seconds)
+	// The two values average different minutes, so they agree only while neither changes.
+	if math.Abs(used-g.used) > change*g.used || math.Abs(percent-g.percent) > change*g.percent || percent < busy {
+		g.steady, g.used, g.percent = usageSum{}, used, percent
+	} else if g.steady.add(used, percent, seconds); g.steady.seconds >= enough {
+		g.steady, g.largest = usageSum{}, max(g.largest, g.steady.size())
 	}
 }
 
 // size returns 0 if it is unknown.
 func (g gauge) size() float64 {
-	if g.percent == 0 {
-		return 0
+	const noise = 1.2
+	if g.largest > noise*g.all.size() {
+		return g.largest
 	}
-	return 100 * g.used / g.percent
+	return g.all.size()
 }
 
 // cpuTime is a reading of a process's CPU time.
@@ -79,6 +102,9 @@ type cpuTime struct{ seconds, at float64 } // at is Unix seconds
 // measure takes in the i-th point of a broker's target. step is in ms.
 func (b *broker) measure(i int, step int64) {
 	t, before := b.target, b.cpuTime
+	if t.cpuSeconds.has(i) && t.cpuSeconds[i] < before.seconds { // the new process may have less of each resource
+		b.gauges[cpu].largest, b.gauges[bandwidthIn].largest = 0, 0
+	}
 	if b.cpuTime = (cpuTime{t.cpuSeconds.or0(i), t.scraped[i]}); b.state != reporting {
 		return
 	}

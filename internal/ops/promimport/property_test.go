@@ -25,6 +25,7 @@ type history struct {
 	rates         []float64 // msg/s by topic; 100 use 1% of a core
 	surge         []float64 // added to them
 	from, until   int64     // of the surge
+	otherWork     float64   // percent of broker 1 that its host uses during the surge
 	gaps          [][2]int64
 	cpuGap        [2]int64 // of broker 0
 	restart       int64    // when the last broker leaves for three minutes, and returns empty; 0 = never
@@ -68,8 +69,16 @@ func (h *history) messages(b int, at int64) (sum float64) {
 	return sum + h.scraped(b, at)
 }
 
-func (h *history) cpu(b int, at int64) float64 {
+// process is the percentage of its CPU that the broker itself uses.
+func (h *history) process(b int, at int64) float64 {
 	return min(100, h.idle+h.messages(b, at)/100/h.cores[b])
+}
+
+func (h *history) cpu(b int, at int64) float64 {
+	if b == 1 && at >= h.from && at < h.until {
+		return min(100, h.process(b, at)+h.otherWork)
+	}
+	return h.process(b, at)
 }
 
 func (h *history) server() *promtest.Server {
@@ -80,7 +89,7 @@ func (h *history) server() *promtest.Server {
 		used := map[int64]float64{epoch - h.scrape: 1e4}
 		for at := int64(epoch); at <= minute(60); at += h.scrape {
 			if used[at] = used[at-h.scrape]; !math.IsNaN(cpu(at)) {
-				used[at] += float64(h.scrape) * cores * cpu(at) / 100
+				used[at] += float64(h.scrape) * cores * h.process(b, at) / 100
 			} else {
 				used[at] += float64(h.scrape) * cores * 0.4
 			}
@@ -267,7 +276,7 @@ func TestEpisodesSayWhatWouldHaveHelped(t *testing.T) {
 		remedy         replay.Remedy
 		verdict, cause string
 	}{
-		"moves": {calm().raise(16, 4, 50), replay.Moves, "In simulation, Ballast cuts overload from 15m to between",
+		"moves": {calm().raise(16, 4, 50), replay.Moves, "In simulation, Ballast cuts overload from 15m to 1m or less",
 			"t/n8 from 5% to 30%"},
 		"split": {calmHistory(4, 22, 4, 4, 4, 4).raise(16, 2, 90), replay.Split, "In simulation, Ballast cuts overload",
 			"The bundle t/n8" + whole},
@@ -279,7 +288,7 @@ func TestEpisodesSayWhatWouldHaveHelped(t *testing.T) {
 			"assumes that its topics are equally busy"},
 		"brokers": {calm().raise(0, 16, 48).raise(16, 16, 48).raise(32, 16, 48).raise(48, 16, 48), replay.Brokers,
 			"Ballast would not have helped. Brokers reported 15m of overload, because the cluster needs more brokers",
-			"at least 1 more broker"},
+			"The overload also reached 3 other brokers"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -288,11 +297,42 @@ func TestEpisodesSayWhatWouldHaveHelped(t *testing.T) {
 				t.Fatalf("want %q and %q:\n%s", c.verdict, c.cause, r.Text())
 			}
 			e := r.Episodes[0]
+			if r.EpisodeCount != 1 || e.Contributors[0].Utilization > e.PeakUtilization+1e-9 ||
+				r.Simulated.PeakUtilization > 1 || c.remedy == replay.Brokers && e.BrokersToAdd != 1 {
+				t.Errorf("want one episode, and no CPU above 100%%:\n%s", r.Text())
+			}
 			if e.Remedy != c.remedy || e.Resource != "cpu" || e.From.Sub(time.Unix(minute(15), 0)).Abs() > time.Minute ||
 				e.Broker != "b1:8080" && c.remedy != replay.Brokers {
 				t.Errorf("episode = %+v", e)
 			}
 		})
+	}
+}
+
+// The broker's size is inferred from its process's CPU time, which the other work must not shrink.
+func TestOtherWorkOnTheHostIsNotBlamedOnTraffic(t *testing.T) {
+	// Other work that is there from the start also raises the price of traffic, so less of it is found.
+	for minutes, found := range map[[2]int64]float64{{8, 40}: 0.37, {0, 24}: 0.2} {
+		h := calmHistory(4, 50, 4, 4, 4)
+		h.otherWork, h.from, h.until = 42, minute(minutes[0]), minute(minutes[1])
+		imported := mustImport(t, h.server(), h.options(minute(1), minute(32)))
+		imported.says(t, "CPU limits are 4 cores")
+		r := replayreport.New(imported.compare(t))
+		if len(r.Episodes) != 1 || r.Episodes[0].Remedy != replay.Host || r.Episodes[0].Unexplained < found ||
+			r.Episodes[0].Unexplained > 0.45 || strings.Contains(r.Verdict, "cuts overload") {
+			t.Errorf("other work in the minutes %v:\n%s", minutes, r.Text())
+		}
+	}
+}
+
+func TestBusyBrokerThatFailsItsScrapesMayHideOverload(t *testing.T) {
+	for percent, warned := range map[float64]bool{50: false, 80: true} {
+		h := calmHistory(4, percent, 4, 4)
+		h.gaps[1] = [2]int64{minute(4), minute(8)}
+		notes := mustImport(t, h.server(), h.options(minute(1), minute(10))).Notes
+		if strings.Contains(fmt.Sprint(notes.Warnings), "Overload may be missing") != warned {
+			t.Errorf("at %v%%, warnings = %q", percent, notes.Warnings)
+		}
 	}
 }
 

@@ -250,9 +250,12 @@ func (a *anchors) simulatedPeak(r *report, recorded float64) (peak float64) {
 		x, listed := readings[id]
 		x.broker = id
 		b := a.update(x, r.at)
-		u, _ := highest(b.simulated, a.weight)
+		u, resource := highest(b.simulated, a.weight)
 		if demand, _ := highest(b.demand, a.weight); !b.saturated && (listed || !a.resized) {
 			u -= max(0, demand-recorded) // overload that no broker reported is on neither side
+		}
+		if resource == loadmodel.CPU && !a.resized { // a broker cannot report more CPU than it has
+			u = min(u, max(recorded, a.weight[resource]))
 		}
 		peak, saturated = max(peak, u), saturated || b.saturated
 	}

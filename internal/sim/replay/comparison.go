@@ -41,6 +41,8 @@ type Comparison struct {
 	// Episodes are the longest of EpisodeCount recorded overloads, the longest first.
 	Episodes     []Episode `json:"episodes,omitempty"`
 	EpisodeCount int       `json:"episodeCount"`
+	// BusiestBrokers are up to ten, by their recorded overload and then by their peak.
+	BusiestBrokers []BrokerUsage `json:"busiestBrokers,omitempty"`
 
 	Recorded  Result          `json:"recorded"`
 	Simulated Result          `json:"simulated"`

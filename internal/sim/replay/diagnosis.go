@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
@@ -34,6 +35,7 @@ type finding struct {
 	remedy        Remedy
 	least         float64         // utilization that no placement avoids; 0 unless that is overload
 	unexplained   float64         // utilization that traffic does not account for; 0 if it is within mostResidual
+	excess        float64         // the same, with the part that is always there and that other brokers do not have
 	subject       simulate.Demand // the bundle to split, or that of the topic to partition
 	topicsUnknown bool            // the subject may be one topic
 	brokersToAdd  int
@@ -64,6 +66,12 @@ func (a *anchors) examine(b *anchor, r int) *finding {
 	if w*b.residual[r] > mostResidual {
 		f.unexplained = w * b.residual[r]
 	}
+	// The load model presumes that CPU which is always high comes from costly bundles, and so would move with them.
+	host := f.unexplained + w*max(0, b.fixed[r]-a.usualFixed(b, r))
+	presumed := w * b.fractions(loadmodel.Vector{loadmodel.CPU: b.moment.recorded[b.id].CPU})[r]
+	if host+presumed > mostResidual {
+		f.excess = host + presumed
+	}
 	fixed, scale := w*b.fixed[r]+f.unexplained, 1.0
 	if cost := a.work(b.moment.recorded[b.id])[r]; cost > 0 && f.unexplained == 0 {
 		scale = max(0, b.demand[r]-b.fixed[r]) * b.capacity[r] / cost
@@ -85,10 +93,24 @@ func (a *anchors) examine(b *anchor, r int) *finding {
 	} else {
 		a.place(f, b, r, scale)
 	}
+	if f.remedy == Moves && host > mostResidual && w*b.demand[r]-host <= scoreboard.Overloaded {
+		f.remedy = Host // moves would only make room for that load
+	}
 	if a.resized && f.remedy != Partitions {
 		f.least = 0
 	}
 	return f
+}
+
+// usualFixed is the median utilization without traffic of the brokers that ran beside one.
+func (a *anchors) usualFixed(b *anchor, r int) float64 {
+	all := []float64{b.fixed[r]}
+	for _, id := range b.moment.brokers {
+		if id != b.id {
+			all = append(all, a.broker(id).fixed[r])
+		}
+	}
+	return quantile(all, 0.49)
 }
 
 // place tests whether the load fits on the brokers that may own it: first as topics, then as bundles.

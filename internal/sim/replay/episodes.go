@@ -3,6 +3,7 @@ package replay
 import (
 	"cmp"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -33,6 +34,8 @@ type Episode struct {
 	// TopicsUnknown means that Bundle's traffic may come from one topic, which a split would not divide.
 	TopicsUnknown bool `json:"topicsUnknown,omitempty"`
 	BrokersToAdd  int  `json:"brokersToAdd,omitempty"` // at least, of the mean size
+	// OtherBrokers were overloaded at the same time, if the remedy is Brokers. They have no episodes of their own.
+	OtherBrokers []string `json:"otherBrokers,omitempty"`
 	// Unexplained is the utilization that traffic does not account for, if that is much.
 	Unexplained float64 `json:"unexplainedUtilization,omitempty"`
 
@@ -89,10 +92,20 @@ func (e *episodes) add(r *report, broker string, utilization float64, resource i
 	if t.finding == nil || utilization > t.peak && (f.earlier != nil || t.finding.earlier == nil) {
 		t.peak, t.finding = utilization, f
 	}
-	for id, other := range e.open {
-		if r.at-other.To.UnixMilli() > episodePause {
-			e.close(id)
+	e.closeBefore(r.at - episodePause)
+}
+
+// closeBefore closes the episodes that ended before a Unix ms. Their order decides which ones are merged.
+func (e *episodes) closeBefore(end int64) {
+	var ended []string
+	for id, x := range e.open {
+		if x.To.UnixMilli() < end {
+			ended = append(ended, id)
 		}
+	}
+	slices.Sort(ended)
+	for _, id := range ended {
+		e.close(id)
 	}
 }
 
@@ -102,20 +115,40 @@ func (e *episodes) close(broker string) {
 		return
 	}
 	e.count++
-	rank, _ := slices.BinarySearchFunc(e.longest, x.Episode, func(a, b Episode) int {
-		return cmp.Or(cmp.Compare(b.OverloadMinutes, a.OverloadMinutes), cmp.Compare(b.PeakUtilization, a.PeakUtilization),
-			a.From.Compare(b.From), cmp.Compare(a.Broker, b.Broker))
+	closed := x.explained()
+	// A lack of brokers overloads them all, which would fill the list with one event.
+	e.longest = slices.DeleteFunc(e.longest, func(other Episode) bool {
+		same := closed.Remedy == Brokers && other.Remedy == Brokers && closed.From.Before(other.To) &&
+			other.From.Before(closed.To)
+		if same {
+			closed, e.count = merged(closed, other), e.count-1
+		}
+		return same
 	})
-	if rank < maxEpisodes {
-		e.longest = slices.Insert(e.longest, rank, x.explained())
-		e.longest = e.longest[:min(len(e.longest), maxEpisodes)]
+	rank, _ := slices.BinarySearchFunc(e.longest, closed, worstFirst)
+	e.longest = slices.Insert(e.longest, rank, closed)
+	e.longest = e.longest[:min(len(e.longest), maxEpisodes)]
+}
+
+func worstFirst(a, b Episode) int {
+	return cmp.Or(cmp.Compare(b.OverloadMinutes, a.OverloadMinutes), cmp.Compare(b.PeakUtilization, a.PeakUtilization),
+		a.From.Compare(b.From), cmp.Compare(a.Broker, b.Broker))
+}
+
+// merged returns the worse of two episodes, with the brokers of both.
+func merged(a, b Episode) Episode {
+	if worstFirst(a, b) > 0 {
+		a, b = b, a
 	}
+	others := slices.Concat(a.OtherBrokers, b.OtherBrokers, []string{b.Broker})
+	slices.Sort(others)
+	a.OtherBrokers = slices.DeleteFunc(slices.Compact(others), func(id string) bool { return id == a.Broker })
+	a.BrokersToAdd = max(a.BrokersToAdd, b.BrokersToAdd)
+	return a
 }
 
 func (e *episodes) finish() (longest []Episode, count int) {
-	for broker := range e.open {
-		e.close(broker)
-	}
+	e.closeBefore(math.MaxInt64)
 	return e.longest, e.count
 }
 
@@ -128,7 +161,12 @@ func (x *openEpisode) explained() Episode {
 	}
 	e, f := x.Episode, most.finding
 	e.Remedy, e.Bundle, e.TopicsUnknown, e.BrokersToAdd = f.remedy, f.subject.Name, f.topicsUnknown, f.brokersToAdd
-	e.Unexplained, e.Contributors = f.unexplained, f.contributors()
+	e.Unexplained, e.Contributors = f.excess, f.contributors()
+	for i := range e.Contributors { // the demand on a saturated broker is an extrapolation
+		c := &e.Contributors[i]
+		excess := max(0, c.Utilization-e.PeakUtilization)
+		c.Utilization, c.Growth = c.Utilization-excess, max(0, c.Growth-excess)
+	}
 	if t := f.subject.Largest; t != nil {
 		e.Topic = t.Name
 	}

@@ -4,8 +4,8 @@ import "math"
 
 // Real runs divided by their predictions, at least and at most. docs/benchmarks.md has the measurements.
 const (
-	leastOverload, mostOverload = 0.7, 1.4
-	leastTopics, mostTopics     = 0.95, 1.9
+	LeastOverload, MostOverload = 0.7, 1.4
+	LeastTopics, MostTopics     = 0.95, 1.9
 )
 
 // Range is an inclusive interval.
@@ -24,13 +24,13 @@ type Expected struct {
 // may have ended wrongly.
 func expect(c *Comparison, certain, doubtful float64) Expected {
 	topics := float64(c.Simulated.TopicsMoved)
-	e := Expected{TopicsMoved: Range{math.Ceil(leastTopics * topics), math.Floor(mostTopics * topics)}}
+	e := Expected{TopicsMoved: Range{math.Ceil(LeastTopics * topics), math.Floor(MostTopics * topics)}}
 	recorded, simulated := c.Recorded.OverloadMinutes, c.Simulated.OverloadMinutes
 	if recorded+simulated == 0 {
 		return e
 	}
 	avoidable := max(0, simulated-certain)
-	low, high := leastOverload*avoidable, mostOverload*avoidable
+	low, high := LeastOverload*avoidable, MostOverload*avoidable
 	if lacking := 1 - (high - low); lacking > 0 { // brokers measure once a minute
 		low = max(0, low-lacking/2)
 		high = low + 1

@@ -30,6 +30,7 @@ type meter struct {
 	c                   *Comparison
 	recorded, simulated tally
 	episodes            episodes
+	usages              usages
 
 	queue   []report
 	heardAt int64 // Unix ms
@@ -47,7 +48,7 @@ func newMeter(c *Comparison, v *survey) *meter {
 		longest = max(longest, time.Minute.Milliseconds())
 	}
 	c.OverloadByRemedy = map[Remedy]float64{}
-	return &meter{c: c, longest: longest, episodes: episodes{open: map[string]*openEpisode{}},
+	return &meter{c: c, longest: longest, episodes: episodes{open: map[string]*openEpisode{}}, usages: usages{},
 		recorded:  tally{Result: &c.Recorded, interval: interval},
 		simulated: tally{Result: &c.Simulated, interval: interval}}
 }
@@ -99,15 +100,17 @@ func (m *meter) measure(until int64, a *anchors) {
 func (m *meter) add(r *report, a *anchors) {
 	recorded := 0.0
 	for _, x := range r.readings {
-		u, _ := highest(x.usage, m.weight)
-		recorded = max(recorded, u)
+		if u, resource := highest(x.usage, m.weight); u > 0 {
+			m.usages.add(r, x.broker, u, resource)
+			recorded = max(recorded, u)
+		}
 	}
 	simulated := recorded
 	if a != nil && a.model.measured() {
 		simulated = a.simulatedPeak(r, recorded)
 	}
 	var hardest *finding
-	unexplained, unknownTopics := false, false
+	unavoidable, unexplained, unknownTopics := false, false, false
 	for _, x := range r.readings {
 		if u, resource := highest(x.usage, m.weight); u > scoreboard.Overloaded {
 			f := a.diagnose(x, r)
@@ -115,14 +118,14 @@ func (m *meter) add(r *report, a *anchors) {
 			if hardest == nil || slices.Index(remedies, f.remedy) > slices.Index(remedies, hardest.remedy) {
 				hardest = f
 			}
-			simulated = max(simulated, min(f.least, u))
+			simulated, unavoidable = max(simulated, min(f.least, u)), unavoidable || f.least > 0
 			unexplained, unknownTopics = unexplained || f.unexplained > 0, unknownTopics || f.topicsUnknown
 		}
 	}
 	if minutes := r.seconds / 60; hardest != nil && minutes > 0 {
 		m.c.OverloadByRemedy[hardest.remedy] += minutes
 		switch {
-		case hardest.least > 0:
+		case unavoidable:
 			m.certain += minutes
 		case unexplained:
 			m.c.UnexplainedMinutes += minutes
@@ -141,5 +144,6 @@ func (m *meter) finish() {
 	c := m.c
 	c.ReportedOverloadMinutes, c.ReportedPeak = c.Recorded.OverloadMinutes, c.Recorded.PeakUtilization
 	c.Episodes, c.EpisodeCount = m.episodes.finish()
+	c.BusiestBrokers = m.usages.busiest()
 	c.Expected = expect(c, m.certain, m.doubtful)
 }

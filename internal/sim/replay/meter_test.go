@@ -17,6 +17,10 @@ func TestRecordedOverloadIsWhatRealBrokersReported(t *testing.T) {
 	if was := c.Recorded; math.Round(60*was.OverloadMinutes) != 183 || math.Round(100*was.PeakUtilization) != 94 {
 		t.Errorf("recorded %v minutes at %v, want 3m3s at 94%%", was.OverloadMinutes, was.PeakUtilization)
 	}
+	if b := c.BusiestBrokers; len(b) != 3 || b[1].Broker != "10.61.0.1:18081" || b[1].Resource != "cpu" ||
+		b[1].PeakUtilization != c.Recorded.PeakUtilization || math.Round(60*b[1].OverloadMinutes) != 116 {
+		t.Errorf("busiest brokers = %+v", b)
+	}
 	if r := c.Expected.OverloadMinutes; r.Low > 3.05 || r.High < 3.05 {
 		t.Errorf("Ballast was running, but the expected overload is %v", r)
 	}
@@ -53,6 +57,17 @@ func TestNoSavingIsClaimedForLoadThatTrafficDoesNotExplain(t *testing.T) {
 	near(t, "unexplained utilization", c.Episodes[0].Unexplained, 0.6)
 	if !c.Unexplained() || c.Expected.OverloadMinutes.High < c.Recorded.OverloadMinutes-1e-6 {
 		t.Errorf("%v minutes unexplained, %v expected", c.UnexplainedMinutes, c.Expected.OverloadMinutes)
+	}
+}
+
+func TestCPUThatIsAlwaysTooHighIsPointedOut(t *testing.T) {
+	c := compare(t, synthesize(t, 8*time.Minute, func(at time.Duration) *recording.Sample {
+		s := sampleOf(at, 3, spread(3))
+		s.Brokers[1].CPU.Usage += 120
+		return s
+	}), Options{Strategy: scoreboard.NoBalancer()})
+	if len(c.Episodes) != 1 || c.Episodes[0].Unexplained < 0.3 {
+		t.Errorf("episodes = %+v", c.Episodes)
 	}
 }
 

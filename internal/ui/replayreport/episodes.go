@@ -6,14 +6,18 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ballast-lb/ballast/internal/sim/replay"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
+// Layouts of a time.
+const day, clock = "2006-01-02 ", "15:04"
+
 var (
 	remedyLabels = map[replay.Remedy]string{replay.Moves: "moving bundles", replay.Split: "splitting a bundle",
-		replay.Partitions: "more partitions", replay.Brokers: "more brokers", replay.Host: "less load on the host",
+		replay.Partitions: "more partitions", replay.Brokers: "more brokers", replay.Host: "less background load",
 		replay.Unknown: "unknown"}
 	resourceLabels = map[string]string{"cpu": "CPU", "bandwidthIn": "inbound bandwidth",
 		"bandwidthOut": "outbound bandwidth"}
@@ -41,17 +45,20 @@ type episode struct {
 }
 
 func (r Report) episodes() (all []episode) {
-	const day, clock = "2006-01-02 ", "15:04"
 	for _, e := range r.Episodes {
-		when := e.From.Format(day + clock)
-		if e.To.Format(day) != e.From.Format(day) {
-			when += " to " + e.To.Format(day+clock)
-		} else if e.To.Format(clock) != e.From.Format(clock) {
-			when += " to " + e.To.Format(clock)
+		from, to := e.From.Round(time.Minute), e.To.Round(time.Minute)
+		when := from.Format(day + clock)
+		if to.Format(day) != from.Format(day) {
+			when += " to " + to.Format(day+clock)
+		} else if !to.Equal(from) {
+			when += " to " + to.Format(clock)
 		}
 		x := episode{When: when + " UTC", Label: capitalized(remedyLabels[e.Remedy]), Advice: advice(e),
-			What: fmt.Sprintf("%s was overloaded for %s, at up to %s of its %s.", name(e.Broker),
+			What: fmt.Sprintf("%s was overloaded for %s, at up to %s of its %s.", r.broker(e.Broker),
 				minutes(e.OverloadMinutes), units.Percent(e.PeakUtilization), resourceLabels[e.Resource])}
+		if n := len(e.OtherBrokers); n > 0 {
+			x.What += " The overload also reached " + units.Count(n, "other broker") + "."
+		}
 		var parts []string
 		for _, c := range e.Contributors {
 			parts = append(parts, contribution(c, !e.Baseline.IsZero()))
@@ -59,11 +66,12 @@ func (r Report) episodes() (all []episode) {
 		if list := strings.Join(parts, "; "); list != "" && e.Baseline.IsZero() {
 			x.Causes = append(x.Causes, "Its largest loads: "+list+".")
 		} else if list != "" {
-			x.Causes = append(x.Causes, "Growth since "+e.Baseline.Format(clock)+": "+list+".")
+			x.Causes = append(x.Causes, "Growth since "+e.Baseline.Round(time.Minute).Format(clock)+": "+list+".")
 		}
 		if e.Unexplained > 0 {
-			x.Causes = append(x.Causes, "Traffic does not explain "+units.Percent(e.Unexplained)+" of the broker's "+
-				resourceLabels[e.Resource]+". Look for other work on its host, or clients that stopped batching.")
+			x.Causes = append(x.Causes, "Traffic does not explain about "+units.Percent(e.Unexplained)+
+				" of the broker's "+resourceLabels[e.Resource]+". Look for other work on its host, or for clients that do "+
+				"not batch.")
 		}
 		all = append(all, x)
 	}
@@ -94,7 +102,8 @@ func advice(e replay.Episode) string {
 	case replay.Moves:
 		return "Other brokers had enough headroom for some of its bundles."
 	case replay.Split:
-		text := "The bundle " + name(e.Bundle) + " was too large to place whole."
+		text := "The bundle " + name(e.Bundle) + " was too large to place whole. Its parts would have fit if other " +
+			"bundles had made room."
 		if e.TopicsUnknown {
 			text += " Its topics are unknown: if one has most of the traffic, that topic needs more partitions instead."
 		}
@@ -105,7 +114,8 @@ func advice(e replay.Episode) string {
 		return "Even perfectly balanced, the brokers that may own this traffic were overloaded. It takes at least " +
 			units.Count(e.BrokersToAdd, "more broker") + "."
 	case replay.Host:
-		return "The broker would have been overloaded without any bundle."
+		return "The overload came from load that the broker's traffic does not explain. Moving bundles away can make " +
+			"room for that load, but does not remove it."
 	default:
 		return "The data does not have the broker's traffic at that time."
 	}

@@ -2,6 +2,7 @@ package replayreport
 
 import (
 	"bytes"
+	"cmp"
 	_ "embed"
 	"fmt"
 	"html/template"
@@ -34,7 +35,7 @@ func (r Report) HTML() ([]byte, error) {
 	var out bytes.Buffer
 	err := template.Must(template.New("report").Parse(page)).Execute(&out,
 		map[string]any{"Report": r, "Scope": r.scope(), "Rows": r.rows(), "Plots": plots, "Times": r.timeTicks(),
-			"Remedies": capitalized(r.remedies()), "Episodes": r.episodes()})
+			"Remedies": capitalized(r.remedies()), "Episodes": r.episodes(), "Brokers": r.brokerRows()})
 	return out.Bytes(), err
 }
 
@@ -98,15 +99,24 @@ func (r Report) path(points []replay.Point, y func(replay.Point) float64) string
 	return b.String() + "H100"
 }
 
+// timeTicks are at round times. Midnight is labeled with its date.
 func (r Report) timeTicks() (ticks []tick) {
-	span, layout := r.To.Sub(r.From), "15:04"
-	if span >= 24*time.Hour {
-		layout = "Jan 2 15:04"
-	} else if span < 10*time.Minute {
-		layout = time.TimeOnly
+	const most, daily = 8, 24 * time.Hour
+	span, step := r.To.Sub(r.From), time.Duration(0)
+	for _, seconds := range []time.Duration{5, 15, 30, 60, 120, 300, 600, 1800, 3600, 3 * 3600, 6 * 3600, 12 * 3600} {
+		if step == 0 && span < most*seconds*time.Second {
+			step = seconds * time.Second
+		}
 	}
-	for i := range 5 {
-		ticks = append(ticks, tick{25 * float64(i), r.From.Add(span / 4 * time.Duration(i)).Format(layout)})
+	step = cmp.Or(step, (span/most/daily+1)*daily)
+	for at := r.From.Add(step - 1).Truncate(step); span > 0 && !at.After(r.To); at = at.Add(step) {
+		layout := clock
+		if step < time.Minute {
+			layout = time.TimeOnly
+		} else if at.Truncate(daily).Equal(at) {
+			layout = "Jan 2"
+		}
+		ticks = append(ticks, tick{100 * at.Sub(r.From).Seconds() / span.Seconds(), at.Format(layout)})
 	}
 	return ticks
 }

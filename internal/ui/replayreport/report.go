@@ -40,6 +40,17 @@ func minutes(m float64) string { return duration(60 * m) }
 func ratio(x float64) string   { return fmt.Sprintf("%.2fx", x) }
 func whole(x float64) string   { return strconv.Itoa(int(x)) }
 
+// roughMinutes leaves out digits that a prediction does not have.
+func roughMinutes(m float64) string {
+	unit := 1.0 // s
+	if m >= 10 {
+		unit = 60
+	} else if m >= 2 {
+		unit = 10
+	}
+	return duration(unit * math.Round(60*m/unit))
+}
+
 // span prints a range, or one value if its ends look the same.
 func span(r replay.Range, format func(float64) string) string {
 	if low, high := format(r.Low), format(r.High); low != high {
@@ -84,7 +95,7 @@ func warnings(c *replay.Comparison) (out []string) {
 	}
 	if c.Segments > 1 {
 		out = append(out, fmt.Sprintf("The recording has %s, %s in total. After each, the simulation restarts from "+
-			"the recorded placement.", units.Count(c.Segments-1, "interruption"),
+			"the recorded placement, so it can count the same moves again.", units.Count(c.Segments-1, "interruption"),
 			duration(c.To.Sub(c.From).Seconds()-c.Seconds)))
 	}
 	for _, gap := range c.Gaps {
@@ -97,7 +108,10 @@ func notes(c *replay.Comparison) []string {
 	out := []string{fmt.Sprintf("Recorded overload and utilization are what the brokers reported. The simulation adjusts "+
 		"those readings by the traffic that it places differently, in steps of %s. Imbalance is calculated from traffic. "+
 		"Moves off a broker that left are not counted.", duration(c.StepSeconds)),
-		"The ranges cover the prediction error that was measured on real brokers."}
+		fmt.Sprintf("The ranges come from predictions that were checked on three real brokers (Benchmarks in the "+
+			"manual). Real overload was %v to %v times the simulated figure, and topics moved were %v to %v times. The "+
+			"range of overload is at least a minute wide, and wider where a warning says that its cause is uncertain.",
+			replay.LeastOverload, replay.MostOverload, replay.LeastTopics, replay.MostTopics)}
 	if was := c.Recorded; c.UtilizationKnown && c.TrafficSampled &&
 		was.MomentaryOverloadMinutes > was.OverloadMinutes+0.5 {
 		out = append(out, fmt.Sprintf("Brokers report averages, which hide short surges. Ballast's traffic samples "+
@@ -115,8 +129,8 @@ func notes(c *replay.Comparison) []string {
 // scope says what was compared.
 func (r Report) scope() string {
 	return fmt.Sprintf("Cluster %q, %s from %s, %s. %s of the recorded traffic is measured per bundle.", r.Cluster,
-		duration(r.Seconds), r.From.Format("2006-01-02 15:04 MST"), units.Count(r.Bundles, "bundle"),
-		units.Percent(r.Coverage))
+		duration(r.Seconds), r.From.Round(time.Minute).Format(day+clock+" MST"),
+		units.Count(r.Bundles, "bundle"), units.Percent(r.Coverage))
 }
 
 type row struct{ Measure, Recorded, Simulated string }
@@ -126,7 +140,7 @@ func (r Report) rows() (rows []row) {
 	if r.UtilizationKnown {
 		rows = []row{
 			{"Overload (a broker above " + units.Percent(scoreboard.Overloaded) + ")",
-				minutes(was.OverloadMinutes), span(r.Expected.OverloadMinutes, minutes)},
+				minutes(was.OverloadMinutes), span(r.Expected.OverloadMinutes, roughMinutes)},
 			{"Peak utilization", units.Percent(was.PeakUtilization), units.Percent(is.PeakUtilization)},
 		}
 	}

@@ -30,6 +30,12 @@ func TestVerdictStatesGainsAndLosses(t *testing.T) {
 			Recorded: hour, Simulated: result{OverloadMinutes: 50}, Expected: overload(35, 70)},
 		"Ballast would not have helped. Brokers reported 1h of overload, and 1h remains in simulation.": {
 			Recorded: hour, Simulated: hour, Expected: overload(42, 84)},
+		"1h of overload that needed a bundle to be split, and 1h remains": {Recorded: hour, Simulated: hour,
+			Expected: overload(42, 84), OverloadByRemedy: map[replay.Remedy]float64{replay.Split: 60}},
+		"from 1h to 1m or less, and moves": {Recorded: hour, Expected: overload(0, 1)},
+		"to between 9m20s and 19m, and moves 7 to 13 topics (recorded: 0). Of the recorded overload, 8m needed more " +
+			"partitions.": {Recorded: hour, Expected: overload(9.3, 18.6),
+			OverloadByRemedy: map[replay.Remedy]float64{replay.Moves: 52, replay.Partitions: 8}},
 		"cannot tell whether Ballast would have helped": {Recorded: hour, UnexplainedMinutes: 40, Expected: overload(1, 60)},
 	} {
 		c.Strategy, c.UtilizationKnown = replay.BallastStrategy, true
@@ -40,20 +46,48 @@ func TestVerdictStatesGainsAndLosses(t *testing.T) {
 }
 
 func TestNamesStayText(t *testing.T) {
-	const markup = "<img src=x>\x1b[2J\nWarning: forged"
+	const markup = "<img src=x>\x1b[2J\u202e\nWarning: forged"
 	r := New(&replay.Comparison{Strategy: replay.BallastStrategy, UtilizationKnown: true, To: time.Unix(3600, 0),
 		From: time.Unix(0, 0), Recorded: replay.Result{OverloadMinutes: 9},
 		Simulated:        replay.Result{OverloadMinutes: 9},
 		Expected:         replay.Expected{OverloadMinutes: replay.Range{Low: 9, High: 10}},
 		OverloadByRemedy: map[replay.Remedy]float64{replay.Partitions: 9},
+		BusiestBrokers:   []replay.BrokerUsage{{Broker: markup}},
+		Source:           recording.Notes{Warnings: []string{markup}, Assumptions: []string{markup}},
 		Episodes: []replay.Episode{{Broker: markup, Topic: markup, Remedy: replay.Partitions,
 			Contributors: []replay.Contributor{{Namespace: markup}}}}})
 	page, err := r.HTML()
-	if err != nil || strings.Contains(string(page), "<img") || strings.Count(string(page), "&lt;img") != 4 {
+	if err != nil || strings.Contains(string(page), "<img") || strings.Count(string(page), "&lt;img") != 7 {
 		t.Errorf("error %v, page:\n%s", err, page)
 	}
-	if text := r.Text(); strings.Contains(text, "\x1b") || strings.Contains(text, "\nWarning: forged") {
+	if text := r.Text(); strings.ContainsAny(text, "\x1b\u202e") || strings.Contains(text, "\nWarning: forged") {
 		t.Errorf("text:\n%q", text)
+	}
+}
+
+func TestBrokersAreNamedWithoutTheirSharedDomain(t *testing.T) {
+	text := New(&replay.Comparison{Episodes: []replay.Episode{{Broker: "b-2.pulsar.svc:8080"}},
+		BusiestBrokers: []replay.BrokerUsage{{Broker: "b-1.pulsar.svc:8080"}, {Broker: "b-2.pulsar.svc:8080"}}}).Text()
+	if strings.Contains(text, "svc") || !strings.Contains(text, ": b-2 was overloaded") ||
+		!strings.Contains(text, "\nb-1 ") {
+		t.Error(text)
+	}
+}
+
+func TestTimeTicksAreRound(t *testing.T) {
+	from := time.Date(2026, 3, 1, 22, 44, 20, 0, time.UTC)
+	for span, want := range map[time.Duration]string{
+		100 * time.Second:  "22:44:30 22:44:45 22:45:00 22:45:15 22:45:30 22:45:45 22:46:00",
+		150 * time.Minute:  "23:00 23:30 Mar 2 00:30 01:00",
+		7 * 24 * time.Hour: "Mar 2 Mar 3 Mar 4 Mar 5 Mar 6 Mar 7 Mar 8",
+	} {
+		var labels []string
+		for _, x := range New(&replay.Comparison{From: from, To: from.Add(span)}).timeTicks() {
+			labels = append(labels, x.Label)
+		}
+		if got := strings.Join(labels, " "); got != want {
+			t.Errorf("%v has the ticks %s, want %s", span, got, want)
+		}
 	}
 }
 

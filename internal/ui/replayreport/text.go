@@ -3,6 +3,7 @@ package replayreport
 import (
 	"fmt"
 	"strings"
+	"text/tabwriter"
 	"time"
 	"unicode"
 
@@ -15,7 +16,7 @@ func (r Report) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s\n%s\n", r.Verdict, r.scope())
 	for _, warning := range r.Warnings {
-		fmt.Fprintln(&b, "Warning:", warning)
+		fmt.Fprintln(&b, "Warning:", name(warning))
 	}
 	b.WriteString("\n")
 	for _, x := range append([]row{{"MEASURE", "RECORDED", "SIMULATED"}}, r.rows()...) {
@@ -30,9 +31,17 @@ func (r Report) Text() string {
 			fmt.Fprintf(&b, "  %s\n", cause)
 		}
 	}
+	if rows := r.brokerRows(); len(rows) > 0 {
+		table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+		fmt.Fprintln(table, "\nBUSIEST BROKERS\tMEAN\tPEAK\tRESOURCE\tPEAK AT (UTC)\tOVERLOAD")
+		for _, x := range rows {
+			fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\n", x.Name, x.Mean, x.Peak, x.Resource, x.When, x.Overload)
+		}
+		_ = table.Flush() // a strings.Builder does not fail
+	}
 	b.WriteString("\n")
 	for _, assumption := range r.Assumptions {
-		fmt.Fprintln(&b, assumption)
+		fmt.Fprintln(&b, name(assumption))
 	}
 	fmt.Fprintln(&b, strings.Join(r.Notes, "\n"))
 	return printable(b.String())
@@ -62,14 +71,24 @@ func Verification(v *replay.Verification, program string) string {
 	return printable(b.String())
 }
 
-// printable keeps names from a shared recording from sending escape sequences to the terminal.
+// printable keeps names from a shared recording from sending escape sequences to the terminal, and from reversing the
+// text that follows them.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
-		if r != '\n' && unicode.IsControl(r) {
+		if r != '\n' && unicode.In(r, unicode.Cc, unicode.Bidi_Control, unicode.Zl, unicode.Zp) {
 			return unicode.ReplacementChar
 		}
 		return r
 	}, text)
+}
+
+// abridged shortens a long name in the middle.
+func abridged(text string) string {
+	const head, tail = 50, 29
+	if runes := []rune(text); len(runes) > head+1+tail {
+		return string(runes[:head]) + "…" + string(runes[len(runes)-tail:])
+	}
+	return text
 }
 
 // name keeps a name from the cluster on one line.

@@ -2,6 +2,7 @@ package replayreport
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/ballast-lb/ballast/internal/sim/replay"
 	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
@@ -29,8 +30,10 @@ func verdict(c *replay.Comparison) string {
 		return fmt.Sprintf("In simulation, %s %s and moves %s (recorded: %d).", who, effect, moved, was.TopicsMoved)
 	}
 	imbalance := change("mean imbalance", was.MeanImbalance, is.MeanImbalance, ratio)
-	recorded, between := minutes(was.OverloadMinutes), minutes(expected.Low)
-	if high := minutes(expected.High); high != between {
+	recorded, between := minutes(was.OverloadMinutes), roughMinutes(expected.Low)
+	if high := roughMinutes(expected.High); high != between && expected.Low == 0 {
+		between = high + " or less,"
+	} else if high != between {
 		between = "between " + between + " and " + high + ","
 	}
 	switch {
@@ -44,11 +47,25 @@ func verdict(c *replay.Comparison) string {
 		return fmt.Sprintf("No broker reported overload; the peak was %s. %s", units.Percent(was.PeakUtilization),
 			simulation(imbalance))
 	case expected.High <= notable*was.OverloadMinutes:
-		return simulation("cuts overload from " + recorded + " to " + between)
+		return simulation("cuts overload from "+recorded+" to "+between) + remainder(c)
 	case none:
 		return simulation(change("overload", was.OverloadMinutes, is.OverloadMinutes, minutes))
 	}
 	return noSaving(c, who)
+}
+
+// remainder returns a sentence on the recorded overload that no balancer could have ended, or "".
+func remainder(c *replay.Comparison) string {
+	var parts []string
+	for _, r := range []replay.Remedy{replay.Partitions, replay.Brokers} {
+		if m := c.OverloadByRemedy[r]; m >= max(1, c.Simulated.OverloadMinutes/4) {
+			parts = append(parts, minutes(m)+" needed "+remedyLabels[r])
+		}
+	}
+	if len(parts) == 0 || c.Simulated.Brokers != c.Recorded.Brokers {
+		return ""
+	}
+	return " Of the recorded overload, " + strings.Join(parts, " and ") + "."
 }
 
 // noSaving says why no saving is claimed for the recorded overload.
@@ -64,12 +81,15 @@ func noSaving(c *replay.Comparison, who string) string {
 			"not if it is one hot topic."
 	case reason != "" && (remains || c.Expected.OverloadMinutes.Low > notable*was):
 		return fmt.Sprintf("%s would not have helped. %s, %s.", who, reported, reason)
+	case remains && 2*c.OverloadByRemedy[replay.Split] >= was:
+		return fmt.Sprintf("%s would not have helped. %s that needed a bundle to be split, and %s remains in simulation.",
+			who, reported, minutes(c.Simulated.OverloadMinutes))
 	case remains:
 		return fmt.Sprintf("%s would not have helped. %s, and %s remains in simulation.", who, reported,
 			minutes(c.Simulated.OverloadMinutes))
 	}
 	return fmt.Sprintf("%s may not have helped. %s, and the simulation predicts %s.", who, reported,
-		span(c.Expected.OverloadMinutes, minutes))
+		span(c.Expected.OverloadMinutes, roughMinutes))
 }
 
 // mainReason names the cause of most of the overload if no balancer can remove it, or returns "".
@@ -79,7 +99,7 @@ func mainReason(c *replay.Comparison) string {
 	case most(replay.Partitions):
 		for _, e := range c.Episodes {
 			if e.Remedy == replay.Partitions {
-				return "because " + topicOf(e) + " needs more partitions"
+				return "because " + abridged(topicOf(e)) + " needs more partitions"
 			}
 		}
 		return "because a topic needs more partitions"
