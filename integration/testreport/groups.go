@@ -71,7 +71,8 @@ var measure = []group{
 	{name: "Cost to brokers", tests: `CostOfFasterData IdleClusterFootprint`},
 	{name: "Imbalance", tests: `ProductionShape ProductionShapeUnderPulsar ShippedSettingsStopEarly
 		ShippedSettingsNeverGetEven GovernMakesAHotClusterEven Compatibility FourBundlesAreSplitAndBalanced`},
-	{name: "Predictions", tests: `ReplayPredictsARealRun WhatifBesideReality ImportAgreesWithDirectRecording`},
+	{name: "Predictions", tests: `ReplayPredictsARealRun WhatifBesideReality ImportAgreesWithDirectRecording
+		ImportedReportPredictsBallast`},
 	{name: "Many moves", tests: `ClientsSurviveManyMoves CommitsAreProtected UnloadProceduresLoseCommits`},
 	{name: "Faults", tests: `FaultScheduleBesidePulsar`},
 	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle`},

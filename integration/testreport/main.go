@@ -5,7 +5,8 @@
 //	testreport [VERSION=FILE...]  adds saved events of `go test -json` to bin/verification.md, and rewrites it
 //
 // VERSION lists Pulsar versions to run on instead of the default ("memory" selects the tests that need none). RUN
-// selects any long tests, as `go test -run` does.
+// selects any long tests, as `go test -run` does. The recordings and plots of measured surges go to bin/surges, or to
+// BALLAST_SURGE_DIR.
 package main
 
 import (
@@ -17,6 +18,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -40,7 +42,12 @@ func runSuite(ctx context.Context, args []string) error {
 	switch strings.Join(args, " ") {
 	case "verify":
 	case "measure":
-		suite, path, lanes, env = measure, "bin/measurements", 1, append(env, "BALLAST_MEASURE=1")
+		kept, err := filepath.Abs(cmp.Or(os.Getenv("BALLAST_SURGE_DIR"), "bin/surges"))
+		if err != nil {
+			return err
+		}
+		suite, path, lanes = measure, "bin/measurements", 1
+		env = append(env, "BALLAST_MEASURE=1", "BALLAST_SURGE_DIR="+kept)
 	default:
 		return keepSaved(".", path, args)
 	}
