@@ -1,6 +1,10 @@
 package replay
 
-import "math"
+import (
+	"math"
+
+	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
+)
 
 // Real runs divided by their predictions, at least and at most. docs/benchmarks.md has the measurements.
 const (
@@ -27,6 +31,10 @@ func expect(c *Comparison, certain, doubtful float64) Expected {
 	e := Expected{TopicsMoved: Range{math.Ceil(LeastTopics * topics), math.Floor(MostTopics * topics)}}
 	recorded, simulated := c.Recorded.OverloadMinutes, c.Simulated.OverloadMinutes
 	if recorded+simulated == 0 {
+		return e
+	}
+	if c.Strategy == scoreboard.NoBalancer().Name && c.Recorded.BundlesMoved == 0 && simulated == recorded {
+		e.OverloadMinutes = Range{recorded, recorded} // the recorded placement is measured, not predicted
 		return e
 	}
 	avoidable := max(0, simulated-certain)

@@ -51,8 +51,9 @@ func TestNoSavingIsClaimedForLoadThatTrafficDoesNotExplain(t *testing.T) {
 		}
 		return s
 	})
-	near(t, "overload with the recorded owners",
-		compare(t, dir, Options{Strategy: scoreboard.NoBalancer()}).Simulated.OverloadMinutes, 8)
+	kept := compare(t, dir, Options{Strategy: scoreboard.NoBalancer()})
+	near(t, "overload with the recorded owners", kept.Simulated.OverloadMinutes, 8)
+	near(t, "the least that is expected with them", kept.Expected.OverloadMinutes.Low, 8)
 	c := compare(t, dir, Options{})
 	near(t, "unexplained utilization", c.Episodes[0].Unexplained, 0.6)
 	if !c.Unexplained() || c.Expected.OverloadMinutes.High < c.Recorded.OverloadMinutes-1e-6 {

@@ -102,12 +102,11 @@ func advice(e replay.Episode) string {
 	case replay.Moves:
 		return "Other brokers had enough headroom for some of its bundles."
 	case replay.Split:
-		text := "The bundle " + name(e.Bundle) + " was too large to place whole. Its parts would have fit if other " +
-			"bundles had made room."
+		text := "The bundle " + name(e.Bundle) + " was too large to place whole."
 		if e.TopicsUnknown {
-			text += " Its topics are unknown: if one has most of the traffic, that topic needs more partitions instead."
+			return text + " Its topics are unknown: if one has most of the traffic, that topic needs more partitions instead."
 		}
-		return text
+		return text + " Its parts would have fit, though other bundles may have had to make room."
 	case replay.Partitions:
 		return "No broker had enough headroom for " + topicOf(e) + ", and a topic cannot be split between brokers."
 	case replay.Brokers:

@@ -25,7 +25,7 @@ func (r Report) HTML() ([]byte, error) {
 	if r.UtilizationKnown {
 		p := r.plot("Utilization of the most loaded broker", 0, 1, units.Percent,
 			func(p replay.Point) float64 { return p.Utilization })
-		p.Limit = &tick{p.y(scoreboard.Overloaded), "overload"}
+		p.Limit = &tick{p.y(scoreboard.Overloaded), "Overload, " + units.Percent(scoreboard.Overloaded)}
 		plots = append(plots, p)
 	}
 	plots = append(plots,

@@ -81,7 +81,7 @@ func warnings(c *replay.Comparison) (out []string) {
 	}
 	out = append(out, c.Source.Warnings...)
 	if c.Seconds < time.Hour.Seconds() {
-		out = append(out, "The recording is short. Record at least a day to include the daily peak.")
+		out = append(out, "The period is short. Use at least a day, so that it includes the daily peak.")
 	}
 	if c.Coverage < 0.9 {
 		out = append(out, units.Percent(1-c.Coverage)+" of the traffic was not measured per bundle and is estimated.")
@@ -128,9 +128,13 @@ func notes(c *replay.Comparison) []string {
 
 // scope says what was compared.
 func (r Report) scope() string {
+	length := duration(r.Seconds)
+	if days := r.Seconds / (24 * 3600); days >= 2 {
+		length = fmt.Sprint(math.Round(10*days)/10, " days")
+	}
 	return fmt.Sprintf("Cluster %q, %s from %s, %s. %s of the recorded traffic is measured per bundle.", r.Cluster,
-		duration(r.Seconds), r.From.Round(time.Minute).Format(day+clock+" MST"),
-		units.Count(r.Bundles, "bundle"), units.Percent(r.Coverage))
+		length, r.From.Round(time.Minute).Format(day+clock+" MST"), units.Count(r.Bundles, "bundle"),
+		units.Percent(r.Coverage))
 }
 
 type row struct{ Measure, Recorded, Simulated string }

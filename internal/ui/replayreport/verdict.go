@@ -26,6 +26,8 @@ func verdict(c *replay.Comparison) string {
 		moved := units.Count(is.TopicsMoved, "topic")
 		if r := c.Expected.TopicsMoved; r.High > r.Low {
 			moved = span(r, whole) + " topics"
+		} else if is.TopicsMoved == 0 {
+			moved = "no topics"
 		}
 		return fmt.Sprintf("In simulation, %s %s and moves %s (recorded: %d).", who, effect, moved, was.TopicsMoved)
 	}
@@ -54,14 +56,17 @@ func verdict(c *replay.Comparison) string {
 	return noSaving(c, who)
 }
 
-// remainder returns a sentence on the recorded overload that no balancer could have ended, or "".
+// remainder returns a sentence on the recorded overload that may be beyond any balancer, or "".
 func remainder(c *replay.Comparison) string {
 	var parts []string
-	for _, r := range []replay.Remedy{replay.Partitions, replay.Brokers} {
-		if m := c.OverloadByRemedy[r]; m >= max(1, c.Simulated.OverloadMinutes/4) {
-			parts = append(parts, minutes(m)+" needed "+remedyLabels[r])
+	add := func(m float64, need string) {
+		if m >= max(1, c.Expected.OverloadMinutes.High/5) {
+			parts = append(parts, minutes(m)+" "+need)
 		}
 	}
+	add(c.OverloadByRemedy[replay.Partitions], "needed more partitions")
+	add(c.OverloadByRemedy[replay.Brokers], "needed more brokers")
+	add(c.UnknownTopicsMinutes, "may have come from one hot topic")
 	if len(parts) == 0 || c.Simulated.Brokers != c.Recorded.Brokers {
 		return ""
 	}
