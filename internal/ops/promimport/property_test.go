@@ -206,7 +206,11 @@ func (h *history) options(from, until int64) Options {
 }
 
 func TestReportOfRandomHistories(t *testing.T) {
+	seeds := map[uint64]bool{62: true} // a hot topic soon after the sizes of unequal brokers were inferred
 	for seed := range *histories {
+		seeds[seed] = true
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			h, hot := randomHistory(seed)

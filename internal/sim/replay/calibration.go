@@ -21,7 +21,9 @@ type calibration struct {
 	before    *balance.Snapshot // the last one, with its History
 	weight    loadmodel.Vector  // 0 for a resource that does not count
 	brokers   map[string]*brokerAverage
-	published bool // some broker has published its real limits
+	published bool               // some broker has published its real limits
+	from      int64              // Unix ms of the first sample
+	cpuLimits map[string]float32 // by broker: the latest guess
 
 	seconds float64 // the weight of all samples
 	costs   bundleCosts
@@ -43,7 +45,7 @@ type brokerAverage struct {
 
 func newCalibration(s *settings.Settings) calibration {
 	return calibration{settings: s, before: &balance.Snapshot{}, brokers: map[string]*brokerAverage{},
-		costs: bundleCosts{}, noise: cpuNoise{last: map[string]cpuReading{}}}
+		cpuLimits: map[string]float32{}, costs: bundleCosts{}, noise: cpuNoise{last: map[string]cpuReading{}}}
 }
 
 func usageOf(b *recording.Broker) event.SystemResourceUsage {
@@ -67,9 +69,13 @@ func (c *calibration) add(s *recording.Sample, seconds float64) {
 	snap := &balance.Snapshot{Now: s.At, Settings: c.settings}
 	for _, b := range s.Brokers {
 		if u, t := usageOf(&b), trafficOf(b.Traffic); b.Reporting {
-			if !b.Estimated && !c.published {
-				c.published, c.before, c.bytes = true, &balance.Snapshot{}, 0 // the prices so far were in guessed units
+			if c.resized(&b, s.At) || !b.Estimated && !c.published {
+				c.published = c.published || !b.Estimated
+				c.before, c.bytes = &balance.Snapshot{}, 0 // the prices so far were in guessed units
 				clear(c.costs)
+				for _, a := range c.brokers {
+					a.bundleCPU, a.backgroundCPU = 0, 0
+				}
 			}
 			c.noise.add(&b)
 			snap.Brokers = append(snap.Brokers, balance.Broker{ID: b.ID, StartedAt: s.At, LoadHeard: s.At,
@@ -109,6 +115,18 @@ func (c *calibration) add(s *recording.Sample, seconds float64) {
 	blend(&c.perByteIn, scale.Cost(loadmodel.Traffic{BytesIn: 1}), bytes/c.bytes)
 	blend(&c.perByteOut, scale.Cost(loadmodel.Traffic{BytesOut: 1}), bytes/c.bytes)
 	blend(&c.perMessage, scale.Cost(loadmodel.Traffic{Messages: 1}), bytes/c.bytes)
+}
+
+// resized reports whether a broker's guessed size has just been corrected. An import finds the sizes in its first few
+// samples, and until then unequal brokers seem to have traffic of unequal cost.
+func (c *calibration) resized(b *recording.Broker, at int64) bool {
+	const change, early = 1.25, 10 * 60_000
+	before, now := c.cpuLimits[b.ID], b.CPU.Limit
+	if c.from = cmp.Or(c.from, at); !b.Estimated || now == 0 || at-c.from > early {
+		return false
+	}
+	c.cpuLimits[b.ID] = now
+	return before > 0 && max(before, now) > change*min(before, now)
 }
 
 // trust weighs a sample. The model needs some minutes to notice CPU that traffic does not explain, and then presumes a
