@@ -129,8 +129,8 @@ func (im *Import) notes() (n recording.Notes) {
 	}
 	if c.withoutCPU > 0 {
 		warn("For %s in total, brokers had traffic but no %s. Their CPU usage is estimated from "+
-			"process_cpu_seconds_total. Where that is missing too, their overload is not counted.", points(c.withoutCPU),
-			im.source.presence)
+			"process_cpu_seconds_total. Where that or their size is unknown, their overload is not counted.",
+			points(c.withoutCPU), im.source.presence)
 	}
 	if c.lost > 0 {
 		warn("Brokers with traffic had no data for %s in total, and no other broker took their bundles. They are left "+

@@ -21,6 +21,7 @@ type limits struct {
 	reported  [resources]float64 // that its percentages refer to, by the cluster
 	inferred  [resources]float64 // the same by the series, where the cluster has no figure for this broker
 	given     [resources]float64 // overrides
+	varies    [resources]bool    // the brokers' inferred sizes differ, so the usual one is a poor guess
 	estimated bool
 }
 
@@ -99,8 +100,8 @@ func (g gauge) size() float64 {
 // cpuTime is a reading of a process's CPU time.
 type cpuTime struct{ seconds, at float64 } // at is Unix seconds
 
-// measure takes in the i-th point of a broker's target. step is in ms.
-func (b *broker) measure(i int, step int64) {
+// measure takes in the i-th point of a broker's target. step and scrape are in ms.
+func (b *broker) measure(i int, step, scrape int64) {
 	t, before := b.target, b.cpuTime
 	if t.cpuSeconds.has(i) && t.cpuSeconds[i] < before.seconds { // the new process may have less of each resource
 		b.gauges[cpu].largest, b.gauges[bandwidthIn].largest = 0, 0
@@ -108,10 +109,9 @@ func (b *broker) measure(i int, step int64) {
 	if b.cpuTime = (cpuTime{t.cpuSeconds.or0(i), t.scraped[i]}); b.state != reporting {
 		return
 	}
-	// One percentage cannot stand for a long gap.
 	if seconds := b.cpuTime.at - before.at; before.seconds > 0 && seconds <= 2*maxStep.Seconds() {
 		used := 100 * (b.cpuTime.seconds - before.seconds) / seconds
-		if !t.unnamed[i] {
+		if !t.unnamed[i] && seconds <= 2.5*millis(max(step, scrape)).Seconds() { // one percentage cannot stand for a gap
 			b.gauges[cpu].add(used, t.usage[cpu].or0(i), seconds)
 		}
 		if seconds > 0 {
@@ -147,6 +147,7 @@ func (s *brokers) infer() {
 				l.inferred[r] = size
 			}
 			l.inferred[bandwidthOut] = l.inferred[bandwidthIn]
+			l.varies[r] = differ(sizes[0], sizes[len(sizes)-1])
 		}
 	}
 }
@@ -155,7 +156,11 @@ func differ(a, b float64) bool { return max(a, b) > sizeTolerance*min(a, b) }
 
 // estimatedCPU returns the percentage that the broker's CPU time corresponds to, or 0 if that is unknown.
 func (b *broker) estimatedCPU() float64 {
-	if size := cmp.Or(b.gauges[cpu].size(), b.limits.base(cpu)); size > 0 && b.cpuUsed > 0 {
+	size := b.gauges[cpu].size()
+	if size == 0 && (!b.limits.varies[cpu] || b.limits.given[cpu] > 0) {
+		size = b.limits.base(cpu)
+	}
+	if size > 0 && b.cpuUsed > 0 {
 		return min(100*b.cpuUsed/size, 100)
 	}
 	return 0

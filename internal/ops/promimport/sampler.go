@@ -220,7 +220,7 @@ func (s *sampler) observeFlows(i int, now int64) {
 		if unlisted < b.unexplained || (lasting || first) && len(unseen[b]) == 0 {
 			b.unexplained = unlisted
 		}
-		b.measure(i, s.page.step)
+		b.measure(i, s.page.step, s.scrape)
 	}
 }
 
