@@ -40,23 +40,15 @@ func (c *check) closer(d *plan.Decision) (plan.Reason, bool) {
 	if m.Group == "" || from < 0 || to < 0 {
 		return pass()
 	}
+	// Hindsight plans by the strict rule, but may have counted on a move that was refused.
 	g := c.grouped()
-	defer c.lift(d)()
-	hereDomain, here := g.Weight(m, from)
-	thereDomain, there := g.Weight(m, to)
-	if thereDomain <= hereDomain && there <= here && c.lim.StrategyDamps && !Ordered(*d) {
-		// Hindsight also keeps a bundle from meeting more namespaces than it leaves, but may have counted on a move that
-		// was refused.
-		leaves, meets := g.Conflicts(m, from), g.Conflicts(m, to)
-		hereDomain, here, thereDomain, there = leaves.Domain, leaves.Broker, meets.Domain, meets.Broker
-	}
-	switch {
-	case thereDomain > hereDomain:
+	switch x, crowds := g.Crowds(m, from, to, c.lim.StrategyDamps && !Ordered(*d)); {
+	case crowds && x.Domain:
 		return CloserDomain.Because(plan.S("from", g.Domain(from)), plan.S("to", g.Domain(to)), plan.S("group", m.Group),
-			plan.N("here", hereDomain), plan.N("there", thereDomain)), true
-	case there > here:
+			plan.N("here", x.Here), plan.N("there", x.There)), true
+	case crowds:
 		return Closer.Because(plan.S("source", d.Source), plan.S("destination", d.Destination), plan.S("group", m.Group),
-			plan.N("here", here), plan.N("there", there)), true
+			plan.N("here", x.Here), plan.N("there", x.There)), true
 	}
 	return pass()
 }

@@ -111,16 +111,38 @@ func (g *Groups) others(m Member, at site) int {
 	return g.groups[presence{m.Group, at}].namespaces - min(g.bundles[presence{m.Namespace, at}], 1)
 }
 
-// Allows reports whether a move keeps the group apart, on brokers and in failure domains: the bundle meets no more
-// namespaces of its group than it leaves, and Pulsar's own count is no higher where it goes.
-func (g *Groups) Allows(m Member, from, to int) bool {
-	own := 1
+// Crowding is how a move would bring an anti-affinity group closer together: There exceeds Here.
+type Crowding struct {
+	Domain      bool // the counts are of failure domains, not of brokers
+	Here, There int  // without the bundle itself: at the source, and at the destination
+}
+
+// Crowds returns how a move would bring the bundle's group closer together, and whether it would. By Pulsar's rule,
+// Pulsar's own count must be no higher where the bundle goes. If strict, the bundle must also meet no more namespaces
+// of its group than it leaves.
+func (g *Groups) Crowds(m Member, from, to int, strict bool) (Crowding, bool) {
+	own := min(g.Bundles(m, from), 1)
 	if g.modular && g.Bundles(m, from) > 1 {
 		own = 0
 	}
-	apart := func(here, there site) bool {
-		return here == there || g.others(m, there) <= g.others(m, here) &&
-			g.groups[presence{m.Group, there}].weight <= g.groups[presence{m.Group, here}].weight-own
+	sites := [...][2]site{{{-1, g.Domain(from)}, {-1, g.Domain(to)}}, {{broker: from}, {broker: to}}}
+	for _, s := range sites {
+		c := Crowding{s[0].broker < 0, g.groups[presence{m.Group, s[0]}].weight - own,
+			g.groups[presence{m.Group, s[1]}].weight}
+		if s[0] != s[1] && c.There > c.Here {
+			return c, true
+		}
 	}
-	return apart(site{broker: from}, site{broker: to}) && apart(site{-1, g.Domain(from)}, site{-1, g.Domain(to)})
+	for _, s := range sites {
+		if c := (Crowding{s[0].broker < 0, g.others(m, s[0]), g.others(m, s[1])}); strict && c.There > c.Here {
+			return c, true
+		}
+	}
+	return Crowding{}, false
+}
+
+// Allows reports whether a move keeps the group apart by the strict rule of Crowds.
+func (g *Groups) Allows(m Member, from, to int) bool {
+	_, crowds := g.Crowds(m, from, to, true)
+	return !crowds
 }
