@@ -72,6 +72,7 @@ func (st *State) resting(snap *balance.Snapshot, quiet time.Duration) map[string
 func (st *State) meet(snap *balance.Snapshot, before *history, quiet time.Duration) {
 	undrained := 1 + fingerprint(snap.BrokerIDs())
 	all := undrained + fingerprint(snap.Drained)
+	changed, fewer := st.Changed, len(snap.Drained) > 0 && len(snap.Brokers) < st.Count
 	// If only drained brokers left, it is a scale-in. A new leader must see that too: the scale-in often elects it.
 	if st.Brokers != 0 && st.Brokers != all && st.Undrained != undrained {
 		st.miss(snap, before)
@@ -80,6 +81,7 @@ func (st *State) meet(snap *balance.Snapshot, before *history, quiet time.Durati
 		if st.stopping = ""; assumedLoss || len(st.lostWithin(snap.Now, 2*quiet)) > 0 { // otherwise it is a scale-out
 			st.Changed = snap.Now
 		}
+		fewer = fewer && !assumedLoss && len(st.lostWithin(snap.Now, 0)) == 0
 	}
 	st.Count = len(snap.Brokers)
 	if st.Brokers, st.Undrained = all, 0; len(snap.Drained) > 0 {
@@ -88,8 +90,9 @@ func (st *State) meet(snap *balance.Snapshot, before *history, quiet time.Durati
 	if id := st.history.leaving(before, st.moved); id != "" {
 		st.Changed, st.stopping = snap.Now, id
 	}
-	st.moved = nil
 	st.noteZones(snap, before, quiet)
+	st.noteScaleIn(snap, fewer, st.Changed != changed, quiet)
+	st.moved = nil
 }
 
 // fingerprint is additive over disjoint sets of broker ids.

@@ -22,6 +22,8 @@ type State struct {
 	Count int `json:"count,omitempty"`
 	// Changed is when brokers came or went last, Unix ms; 0 = not since the state was new.
 	Changed int64 `json:"changed,omitempty"`
+	// ScaledIn means that the change at Changed was a scale-in.
+	ScaledIn bool `json:"scaledIn,omitempty"`
 	// Planned is when bundles last had to move, Unix ms. Plans that relieve a saturated broker do not count: how much it
 	// is asked for shows only then.
 	Planned int64 `json:"planned,omitempty"`
@@ -57,6 +59,7 @@ type State struct {
 
 	history    *history
 	moved      []string // bundles that Ballast moved since the last plan
+	unplaced   int      // bundles that the leaving brokers still had in the last cycle
 	pools      *pools
 	counter    *counter
 	placed     map[string]placed  // by bundle

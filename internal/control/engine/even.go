@@ -29,7 +29,7 @@ func (e *Engine) even(p *planning) {
 	if p.Review != nil {
 		return
 	}
-	snap := p.snap.Undrained(e.drained())
+	snap := p.snap.Undrained(e.leaving(p.snap))
 	if away := e.maintenance(p.Snapshot, p.Drains); len(away) > 0 {
 		p.Plan.Outcome = PlannedWork.Because(plan.S("brokers", strings.Join(away, ", ")))
 		if !e.overloadedInMaintenance(p) {

@@ -7,11 +7,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // Expected is the broker count after a planned change of the cluster's size. It replaces the count from the load
@@ -101,6 +103,25 @@ func (e *Engine) trackRegistry(ids []string) {
 		a.Expected = e.state.ExpectedBrokers(now)
 		e.answer(k, a, err)
 	}
+}
+
+// leaving returns the brokers that balancing leaves out, in order: the drained ones, and those that a recent
+// decommission names as the next to go. Those would otherwise be filled, because the drain gives them nothing. One that
+// is overloaded stays in, so that it is relieved.
+func (e *Engine) leaving(snap *balance.Snapshot) []string {
+	ids, model := e.drained(), sync.OnceValue(func() *loadmodel.Model { return loadmodel.Of(snap) })
+	for _, order := range e.state.Drains {
+		if !order.Decommission || snap.Now-order.Since > drain.Lately.Milliseconds() {
+			continue
+		}
+		for _, id := range order.Also {
+			if i := snap.BrokerIndex(id); i >= 0 && !slices.Contains(ids, id) && !model().Overloaded(i) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	slices.Sort(ids)
+	return ids
 }
 
 // maintenance lists the brokers that balancing is waiting for. It does not wait for a broker that will not return.

@@ -59,7 +59,8 @@ func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
 	if at, ok := c.st.Failed[d.Bundle]; ok && c.snap.Now-at < limit {
 		return FailedRecently.Because(plan.N("age", c.snap.Now-at), plan.N("limit", limit)), at + limit
 	}
-	if at, ok := c.st.Moved[d.Bundle]; ok && c.snap.Now-at < c.lim.BundleCoolDown && !Ordered(*d) && !c.undone(d) {
+	if at, ok := c.st.Moved[d.Bundle]; ok && c.snap.Now-at < c.lim.BundleCoolDown && !Ordered(*d) && !c.undone(d) &&
+		!c.passesOn(d) {
 		limit := c.coolDown(d.Source)
 		if c.urgent(d) {
 			limit = min(limit, c.shortestCooldown())

@@ -51,6 +51,20 @@ func (c *check) newcomer(d *plan.Decision) (plan.Reason, bool) {
 	return pass()
 }
 
+// passesOn reports whether a move passes a bundle from the new broker that has just received it to another new one with
+// clearly less load. When brokers join one after the other, the first gets too much, and all of it is in cooldown
+// (TestAStaggeredScaleOutEndsBalanced). A bundle is passed on only once.
+func (c *check) passesOn(d *plan.Decision) bool {
+	const clearlyLess = 0.8
+	trail := c.st.Trails[d.Bundle]
+	isNew := func(id string) bool { _, is := c.isNew(id); return is }
+	if len(trail) == 0 || !isNew(d.Source) || !isNew(d.Destination) || isNew(trail[len(trail)-1].From) {
+		return false
+	}
+	m, from, to := c.model(), c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)
+	return m.LoadAt(to, m.Traffic(to)) < clearlyLess*m.LoadAt(from, m.Traffic(from))
+}
+
 // isNew says whether a broker has come within the time in which it is new, and later than the others; not from planned
 // work. age is in ms.
 func (c *check) isNew(id string) (age int64, is bool) {
