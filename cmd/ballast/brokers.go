@@ -28,6 +28,9 @@ func newBrokers(a *app) *cobra.Command {
 		Long: `Lists each broker's utilization, traffic, bundles and role. With -o wide it adds every resource and the
 short- and long-term averages that a running Ballast stores. Unknown values are blank.
 
+The default table counts the bundles that a broker owns for clients, as whatif does. -o wide counts those that it has
+statistics of, which includes its heartbeat and system bundles.
+
 Exit code: 0 on success, even if some brokers do not respond; 1 on error. To detect a dead broker in a script, use
 plan or doctor, which exit with 1.`,
 		Args:    cobra.NoArgs,
@@ -113,13 +116,14 @@ func (a *app) lookOnce(ctx context.Context, wait time.Duration,
 		return nil, inspect.History{}, err
 	}
 	defer s.Close()
+	h, err := s.kept(ctx, read)
+	if err != nil {
+		return nil, h, err
+	}
 	w := inspect.NewWatcher(s.Cluster)
 	defer w.Close()
+	w.Reports = h.Orders.Reports
 	p, err := w.Look(ctx, "", wait)
-	if err != nil {
-		return nil, inspect.History{}, err
-	}
-	h, err := s.kept(ctx, read)
 	return p, h, err
 }
 

@@ -153,6 +153,9 @@ func (a *app) drain(ctx context.Context, d operate.Drain, output string) error {
 		err = errors.Join(err, a.encode(output, out))
 	case err == nil || len(out.Outcomes) > 0:
 		opstext.Drained(a.stdout, id, out, err == nil || errors.Is(err, operate.ErrUnserved), a.wide)
+		if err == nil && d.Decommission {
+			fmt.Fprintln(a.stdout, "A running leader next rebalances the remaining brokers, if they need it.")
+		}
 	}
 	if err == nil && slices.ContainsFunc(out.LeftOut, operate.Nowhere) {
 		return exitCode(exitError)

@@ -55,7 +55,7 @@ func (a *app) operate(ctx context.Context, o operation,
 	if o.output != "table" {
 		err = errors.Join(err, a.encode(o.output, out))
 	} else {
-		opstext.Operation(a.stdout, out)
+		opstext.Operation(a.stdout, out, a.wide || l.Draining == "")
 	}
 	switch failed := slices.ContainsFunc(out.Outcomes, func(x engine.Outcome) bool { return x.Result != engine.Done }); {
 	case err != nil:

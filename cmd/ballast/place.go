@@ -42,7 +42,7 @@ func (a *app) place(ctx context.Context, namespace string, o operation) error {
 	}
 	if o.output == "table" {
 		opstext.Operation(a.stdout,
-			&operate.Result{Plan: cy.Plan.Decisions, LeftOut: cy.LeftOut, Executed: o.Execute, Outcomes: cy.Outcomes})
+			&operate.Result{Plan: cy.Plan.Decisions, LeftOut: cy.LeftOut, Executed: o.Execute, Outcomes: cy.Outcomes}, true)
 	} else {
 		err = errors.Join(err, a.encode(o.output, cy))
 	}

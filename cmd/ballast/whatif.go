@@ -43,11 +43,15 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			return checkOutput(output)
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			l, end, err := a.live(cmd.Context(), nil)
+			session, err := a.connect(cmd.Context())
 			if err != nil {
 				return a.standalone(err, output)
 			}
-			defer end()
+			defer session.Close()
+			l, cy, err := session.Present(cmd.Context())
+			if err != nil {
+				return err
+			}
 			for _, why := range l.Look.Frozen {
 				l.Logger.Warn("the projection may be inaccurate", "code", why.Code, "why", why.String())
 			}
@@ -59,8 +63,8 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			if err := whatif.Check(l.Look.Snapshot, s); err != nil {
 				return err
 			}
-			if l.Orders, err = l.Ordered(cmd.Context()); err != nil {
-				return err
+			if l.Orders.Strategy != "" { // a leader is running
+				s.Present = &whatif.Planned{Plan: cy.Plan, LeftOut: cy.LeftOut}
 			}
 			s.Drained = slices.Sorted(maps.Keys(l.Orders.Drains))
 			o, choice, err := l.Engine(engine.Advise)

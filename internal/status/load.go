@@ -235,7 +235,12 @@ func (l *Load) Annotate(rows []loadreport.Broker) {
 			continue
 		}
 		b, row := l.Brokers[i], &rows[k]
-		row.Traffic, row.Messages, row.Share = &b.Load, &b.Messages, b.Share
+		row.Traffic, row.Messages, row.Share, row.Owned = &b.Load, &b.Messages, b.Share, new(int64)
+		for _, owned := range l.snap.Brokers[i].Bundles {
+			if event.IsOrdinary(l.snap.Bundles[owned].Name) {
+				*row.Owned++
+			}
+		}
 		if b.Measured {
 			row.Utilization, row.Bottleneck, row.Overloaded = &b.Usage, resourceNames[l.model.Bottleneck(i)], b.Overloaded
 		}

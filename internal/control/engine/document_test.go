@@ -31,7 +31,7 @@ func TestTheDecisionLogIsDocumented(t *testing.T) {
 	for _, v := range []any{engine.Record{}, engine.Leadership{}, engine.Outcome{}, engine.Pause{}, engine.Review{},
 		engine.Command{},
 		engine.Answer{}, engine.Drained{},
-		engine.State{}, engine.Task{}, engine.Moved{}, engine.DrainOrder{}} {
+		engine.State{}, engine.Report{}, engine.Task{}, engine.Moved{}, engine.DrainOrder{}} {
 		typ := reflect.TypeOf(v)
 		var fields []string
 		for i := range typ.NumField() {

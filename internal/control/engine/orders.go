@@ -25,6 +25,9 @@ func (s *State) Orders(now int64) State {
 		out.Strategy, out.Memory, out.TooLarge, out.Moved = s.Strategy, s.Memory, s.TooLarge, s.Moved
 		out.Model, out.Outage = s.Model, s.Outage
 	}
+	if now-s.Planned < reportsLife.Milliseconds() {
+		out.Reports = s.Reports
+	}
 	if p := s.Pause; p != nil && (p.Until == 0 || now < p.Until) {
 		out.Pause = p
 	}

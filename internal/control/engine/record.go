@@ -60,6 +60,7 @@ type Record struct {
 	Harm          *guard.Harm    `json:"harm,omitempty"`          // what clients see of the brokers
 	LeftOut       []plan.LeftOut `json:"leftOut,omitempty"`       // what was looked at and passed over
 	LeftOutMore   int            `json:"leftOutMore,omitempty"`   // how many more there were
+	Reports       []Report       `json:"reports,omitempty"`       // of a heartbeat; a checkpoint has them in its State
 
 	Decision *plan.Decision `json:"decision,omitempty"` // of an intent
 	// ms from At after which the request of an intent is not sent any more

@@ -36,7 +36,7 @@ func (e *Engine) record(cy *Cycle) {
 		r.Verdict = &cy.Verdict
 	}
 	cy.Unchanged = !e.isNews(cy)
-	r.Unchanged = cy.Unchanged
+	r.Unchanged, r.Reports = cy.Unchanged, reportsOf(cy.Snapshot)
 	last, now := &e.local.Recorded, e.now.UnixMilli()
 	// Pulsar's strategies run once a minute and count cycles, so the next leader needs each of their states.
 	slow := e.o.Interval >= e.o.Heartbeat
@@ -59,7 +59,8 @@ func (e *Engine) emitCheckpoint(r Record) {
 	e.keep()
 	e.keepModel()
 	e.emit(r)
-	e.out.Store[len(e.out.Store)-1].State = e.state.checkpoint()
+	stored := &e.out.Store[len(e.out.Store)-1]
+	stored.State, stored.Reports = e.state.checkpoint(), nil
 	e.local.Recorded.Checkpoint = e.now.UnixMilli()
 }
 

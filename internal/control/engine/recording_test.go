@@ -21,7 +21,7 @@ func TestUnchangedCyclesWriteOnlyHeartbeats(t *testing.T) {
 		for _, x := range r.log {
 			if x.State != nil {
 				checkpoints++
-			} else if size := len(encode(t, x)); size > 400 || !x.Unchanged {
+			} else if size := len(encode(t, x)); size > 400+200*len(x.Reports) || !x.Unchanged {
 				t.Errorf("%s: a heartbeat has %d bytes: %+v", name, size, x)
 			}
 		}

@@ -24,6 +24,8 @@ type State struct {
 
 	// Model is what the load model had learned at the newest checkpoint. One-shot commands and the next leader adopt it.
 	Model *load.History `json:"model,omitempty"`
+	// Reports are the brokers' load at the newest cycle record, for one-shot commands.
+	Reports []Report `json:"reports,omitempty"`
 
 	Guard guard.State `json:"guard"`
 	Seed  uint64      `json:"seed,string"`     // of the randomness of every plan, together with Draws
@@ -105,7 +107,9 @@ func (s *State) apply(key string, r *Record, lim guard.Limits) {
 	s.Cycle, s.Absent = max(s.Cycle, r.Cycle), s.Absent.After(r)
 	switch r.Kind {
 	case KindPlan:
-		s.Planned = r.At
+		if s.Planned = r.At; r.Plan.Strategy != OperatorStrategy {
+			s.Reports = r.Reports
+		}
 		if r.Review != nil {
 			s.Review = r.Review
 		}

@@ -53,6 +53,8 @@ type Load struct {
 // Watcher looks at the brokers' load. It asks each broker for its load report; where one is Extensible it follows the
 // topics that such brokers publish on.
 type Watcher struct {
+	Reports []engine.Report // see connect.Following; set them before the first Look
+
 	c     *connect.Cluster
 	views *source.Published // nil until an Extensible broker was seen
 	stop  func()
@@ -75,7 +77,7 @@ func (w *Watcher) follow(ctx context.Context) error {
 	if w.views != nil {
 		return nil
 	}
-	views, stop, err := w.c.FollowPublished(ctx, connect.Following{})
+	views, stop, err := w.c.FollowPublished(ctx, connect.Following{Reports: w.Reports})
 	if err == nil {
 		w.views, w.stop = views, stop
 	}

@@ -32,7 +32,7 @@ const costRounds = 4
 // Plan observes the cluster once and returns a dry run of one cycle. hits is the number of consecutive cycles that the
 // strategy needs before it acts.
 func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cycle, hits int, err error) {
-	views, stop, err := c.Follow(ctx, connect.Following{Estimate: o.Estimate})
+	views, stop, err := c.Follow(ctx, connect.Following{Estimate: o.Estimate, Reports: o.Orders.Reports})
 	if err != nil {
 		return nil, 0, err
 	}
@@ -98,14 +98,20 @@ func allReported(l *cluster.Look) bool {
 // reportsWait is how long load reports and the ownership topic may take to be read.
 const reportsWait = 20 * time.Second
 
+// Present returns the cycle from which Brokers takes its evaluation. The costs of its moves are not looked up.
+func Present(ctx context.Context, c *connect.Cluster, o PlanOptions) (*engine.Cycle, error) {
+	o.loadOnly = true
+	cy, _, err := Plan(ctx, c, o)
+	return cy, err
+}
+
 // Brokers returns the brokers' raw reports and the same evaluation of their load as Plan. If planning fails, the
 // reports are still returned and the balance is unknown.
 func Brokers(ctx context.Context, c *connect.Cluster, o PlanOptions) (*Load, *status.Load, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	o.loadOnly = true
 	planned := sync.OnceValue(func() *engine.Cycle {
-		cy, _, err := Plan(ctx, c, o)
+		cy, err := Present(ctx, c, o)
 		if err != nil {
 			return &engine.Cycle{Blind: []plan.Reason{engine.NoLook.Because(plan.S("error", err.Error()))}}
 		}

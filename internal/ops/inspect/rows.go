@@ -6,6 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
@@ -23,24 +25,34 @@ type History struct {
 }
 
 // ReadHistory reads the averages that are kept on topics, and the orders and load model in the decision log.
-func ReadHistory(ctx context.Context, log topics.Log) (h History, err error) {
-	if h.Bundles, err = readKept[event.BundleData](ctx, log, topics.BundleData); err != nil {
-		return h, err
-	}
-	if h.Brokers, err = readKept[event.TimeAverageBrokerData](ctx, log, topics.BrokerAverages); err != nil {
-		return h, err
-	}
-	h.Orders, err = Orders(ctx, log)
-	return h, err
+func ReadHistory(ctx context.Context, log topics.Log) (History, error) {
+	return readHistory(ctx, log, false)
 }
 
 // ReadBrokerHistory also reads from the load history how many brokers there were lately.
 func ReadBrokerHistory(ctx context.Context, log topics.Log) (History, error) {
-	h, err := ReadHistory(ctx, log)
-	if err != nil {
-		return h, err
-	}
-	h.Lately, err = Wanted(ctx, log)
+	return readHistory(ctx, log, true)
+}
+
+// readHistory reads the topics concurrently. Beside an error, it returns what the others hold.
+func readHistory(ctx context.Context, log topics.Log, lately bool) (History, error) {
+	var h History
+	var g errgroup.Group
+	g.Go(func() (err error) {
+		h.Bundles, err = readKept[event.BundleData](ctx, log, topics.BundleData)
+		return err
+	})
+	g.Go(func() (err error) {
+		h.Brokers, err = readKept[event.TimeAverageBrokerData](ctx, log, topics.BrokerAverages)
+		return err
+	})
+	g.Go(func() (err error) {
+		if h.Orders, err = Orders(ctx, log); err == nil && lately {
+			h.Lately, err = wanted(ctx, log, h.Orders)
+		}
+		return err
+	})
+	err := g.Wait()
 	return h, err
 }
 

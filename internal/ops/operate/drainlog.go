@@ -70,6 +70,8 @@ func (d *drainLog) follow(ctx context.Context, sub topics.Subscription) error {
 			if len(x.Absent) > 0 {
 				d.Logger.Warn(engine.DescribeAbsent(x.Absent), "bundle", x.Decision.Bundle)
 			}
+		case r.Kind == engine.KindOutcome && r.Outcome.Moved() && r.Outcome.Decision.Action != plan.Split:
+			d.out.Meanwhile = append(d.out.Meanwhile, r.Outcome.Decision)
 		case r.Kind == engine.KindPlan:
 			if over, err := d.cycle(r); over || err != nil {
 				return cmp.Or(err, d.unserved())
@@ -109,9 +111,13 @@ func (d *drainLog) cycle(r engine.Record) (over bool, err error) {
 	if at < 0 || r.Unchanged {
 		return false, nil
 	}
+	listed := map[string]bool{} // the strategy lists the bundles that it must not move, too
 	d.out.LeftOut = slices.DeleteFunc(r.LeftOut, func(l plan.LeftOut) bool {
-		return l.Broker != d.broker ||
-			l.Why.Code == engine.DrainStands.ID
+		if l.Broker != d.broker || l.Why.Code == engine.DrainStands.ID || listed[l.Bundle+l.Why.Code] {
+			return true
+		}
+		listed[l.Bundle+l.Why.Code] = true
+		return false
 	})
 	d.warn(r.Plan)
 	x := r.Drains[at]

@@ -89,3 +89,40 @@ func TestADrainThatLeavesABundleUnservedFails(t *testing.T) {
 		}
 	}
 }
+
+func TestADrainListsWhatStaysOnceAndCountsOtherMoves(t *testing.T) {
+	const id = "a:8080"
+	log := topics.NewMemory(topics.MemoryOptions{})
+	sub, err := log.Subscribe(t.Context(), topics.Decisions, topics.SubscribeOptions{From: topics.Latest})
+	if err != nil {
+		t.Fatal(err)
+	}
+	pub, err := log.Publisher(t.Context(), topics.Decisions, topics.PublishOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	stays := plan.LeftOut{Bundle: "pulsar/system/0x00000000_0xffffffff", Broker: id, Why: plan.Reason{Code: "X"}}
+	other := func(result engine.Result, action plan.Action) engine.Record {
+		return engine.Record{Kind: engine.KindOutcome,
+			Outcome: &engine.Outcome{Result: result, Decision: plan.Decision{Action: action, Source: "b:8080"}}}
+	}
+	for i, r := range []engine.Record{
+		{Kind: engine.KindCommand, Command: &engine.Command{ID: "1"}, Answer: &engine.Answer{Done: true}},
+		other(engine.Done, plan.Transfer), other(engine.Skipped, plan.Transfer), other(engine.Done, plan.Split),
+		{Kind: engine.KindPlan, Plan: &plan.Plan{}, Drains: []engine.Drained{{Broker: id}},
+			LeftOut: []plan.LeftOut{stays, stays}},
+	} {
+		r.Version, r.Epoch, r.Seq = engine.RecordVersion, 1, int64(i+1)
+		payload, err := json.Marshal(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := pub.Publish(t.Context(), r.Key(), payload); err != nil {
+			t.Fatal(err)
+		}
+	}
+	d := &drainLog{Cluster: new(connect.Cluster), broker: id, command: "1", out: new(Result)}
+	if err := d.follow(t.Context(), sub); err != nil || len(d.out.LeftOut) != 1 || len(d.out.Meanwhile) != 1 {
+		t.Errorf("the result is %+v: %v", d.out, err)
+	}
+}

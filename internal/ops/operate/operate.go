@@ -68,6 +68,20 @@ func (s *Session) LiveFor(ctx context.Context, needs func(broker string) bool) (
 	return l, nil
 }
 
+// Present observes the cluster once, from the view of a running leader if there is one, and returns the dry run of a
+// cycle. The result follows nothing: it is for an answer that changes nothing, and needs no End.
+func (s *Session) Present(ctx context.Context) (*Live, *engine.Cycle, error) {
+	orders, err := s.Ordered(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	cy, err := inspect.Present(ctx, s.Cluster, inspect.PlanOptions{Estimate: true, Orders: orders})
+	if err != nil {
+		return nil, nil, err
+	}
+	return &Live{Session: s, Orders: orders, Look: &cluster.Look{Snapshot: cy.Snapshot, Frozen: cy.Frozen}}, cy, nil
+}
+
 // Kept reads what Ballast keeps on topics, for an answer that changes nothing: where it cannot be read, as the broker
 // is dead that has it, the answer goes on without it, and unknown is logged.
 func Kept[T any](ctx context.Context, s *Session, unknown string,
@@ -142,6 +156,7 @@ type Result struct {
 	Millis   int64            `json:"millis,omitempty"` // how long a drain was followed
 
 	Predicted []drain.Prediction `json:"predicted,omitempty"` // by the dry run of a drain
+	Meanwhile []plan.Decision    `json:"meanwhile,omitempty"` // the leader's other moves while a drain was followed
 }
 
 // Do plans with build, checks the plan as the guard does, and has it carried out where the order says so. There is a

@@ -25,6 +25,16 @@ type Scenario struct {
 	Drained   []string    // brokers that nothing is placed on or moved to, in order
 	Goal      sizing.Goal // of the recommended broker count; zero = recommend none
 	Brief     bool        // leaves out Losses and ZoneLosses, which take as long as a projection for each broker or zone
+
+	// Present is what a leader plans for the cluster as it is; nil if none is running. It stands if the scenario changes
+	// nothing, because a strategy without the leader's memory would move bundles that the leader leaves alone.
+	Present *Planned
+}
+
+// Planned is a plan, and what it has passed over.
+type Planned struct {
+	Plan    plan.Plan
+	LeftOut []plan.LeftOut
 }
 
 // Broker is what a broker has, before and after.
@@ -155,7 +165,13 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 		p.Before[i].Lost = slices.Contains(s.Lose, p.Before[i].ID)
 	}
 	p.Then = w.headroom(next, limit)
-	p.Plan, p.LeftOut = w.plan(next, hits)
+	if s.Present != nil && factor == 1 && s.Add == 0 && len(s.Lose) == 0 {
+		p.Plan, p.LeftOut = s.Present.Plan, s.Present.LeftOut
+		p.Plan.Decisions = slices.DeleteFunc(slices.Clone(p.Plan.Decisions),
+			func(d plan.Decision) bool { return d.Action == plan.Split })
+	} else {
+		p.Plan, p.LeftOut = w.plan(next, hits)
+	}
 	p.Snapshot = next
 	rebalanced := w.transfer(next, p.Plan.Decisions)
 	top, _ := busiest(w.brokers(rebalanced))

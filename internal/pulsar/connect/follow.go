@@ -17,12 +17,14 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/strategies"
 	"github.com/ballast-lb/ballast/extensible"
+	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // Following says how a cluster is followed. What its brokers do not publish is read into a log in memory, unless it is
@@ -38,6 +40,8 @@ type Following struct {
 	Unserved bool
 	// Needs reports whether an observation must wait for a slow broker; nil = for all.
 	Needs func(broker string) bool
+	// Reports are those of a running leader. A command that only displays the load need not wait for newer ones.
+	Reports []engine.Report
 }
 
 // Follow feeds views of the cluster until stop is called.
@@ -183,7 +187,25 @@ func (c *Cluster) publishedOptions(f *follower) source.PublishedOptions {
 		Cluster: f.cache, Log: c.Topics, Settings: set, Version: c.Version,
 		Estimate: f.Estimate, Balancer: f.Balancer, Process: f.process, Derived: f.derived, Logger: c.Logger,
 		Silence: 2 * time.Duration(max(set.LoadBalancerReportUpdateMaxIntervalMinutes, 1)) * time.Minute,
+		Relayed: c.relayed(f.Reports),
 	}
+}
+
+// relayed converts a leader's reports. Pulsar's strategies get none: they also need each broker's list of top bundles,
+// which only the broker or an estimate provides.
+func (c *Cluster) relayed(reports []engine.Report) map[string]source.Heard[event.BrokerLoadData] {
+	if len(reports) == 0 {
+		return nil
+	}
+	if _, choice, err := c.Manager(); err != nil || choice.Shedder != hindsight.Name {
+		return nil
+	}
+	all := make(map[string]source.Heard[event.BrokerLoadData], len(reports))
+	for _, r := range reports {
+		all[r.Broker] = source.Heard[event.BrokerLoadData]{Key: r.Broker, Value: r.Load(), At: r.Heard,
+			Estimated: r.Estimated}
+	}
+	return all
 }
 
 // reports returns the view of a cluster whose brokers only report. The leader keeps the history.

@@ -48,9 +48,11 @@ type PublishedOptions struct {
 	Silence  time.Duration      // a load topic silent for longer is subscribed again, and older load data is not acted on
 	Derived  *load.Derived      // decide on averages of our own; nil = on those that the brokers publish
 	Balancer bool               // tell what the cluster's own balancer does
-	Process  Process
-	Logger   *slog.Logger
-	Now      func() time.Time // nil = time.Now
+	// Relayed is what the leader knows of the brokers' load, by id. It is used until a broker itself is heard.
+	Relayed map[string]Heard[event.BrokerLoadData]
+	Process Process
+	Logger  *slog.Logger
+	Now     func() time.Time // nil = time.Now
 
 	DecodeTop func([]byte) (event.TopBundlesLoadData, error) // nil = Pulsar's JSON
 }

@@ -167,6 +167,10 @@ func (v *Published) reported(in *Inputs, now time.Time, top bool) (missing []str
 			d, ok = v.o.Derived.At(id, &e.Value, now.UnixMilli())
 			v.mu.Unlock()
 		}
+		if relayed, known := v.o.Relayed[id]; !ok && known && (v.o.Estimate || !relayed.Estimated) {
+			in.Load = append(in.Load, relayed)
+			continue
+		}
 		if !ok {
 			missing = append(missing, id)
 			continue

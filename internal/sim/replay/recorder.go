@@ -135,7 +135,7 @@ func encodeDecisions(out engine.Effects) (string, error) {
 		d.Cycles = append(d.Cycles, cycle.Plan.Outcome)
 	}
 	for _, record := range out.Store {
-		record.State = nil
+		record.State, record.Reports = nil, nil
 		d.Records = append(d.Records, record)
 	}
 	for _, move := range out.Begin {

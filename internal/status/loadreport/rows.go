@@ -121,6 +121,9 @@ type Broker struct {
 	Share       float64  `json:"share,omitempty"`       // load relative to fair share
 	Traffic     *float64 `json:"traffic,omitempty"`     // client bytes/s, in and out
 	Messages    *float64 `json:"messages,omitempty"`    // client messages/s, in and out
+	// Owned counts the bundles that it owns, without heartbeat, SLA and system bundles. Bundles counts those that it has
+	// statistics of.
+	Owned *int64 `json:"ownedBundles,omitempty"`
 }
 
 // Bundle is what is known of a bundle now. What is not known is nil.

@@ -33,7 +33,7 @@ func ShortBrokers(w io.Writer, list []loadreport.Broker, verdict string) error {
 			reported += " ago"
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", b.ID+zone(b), utilization, b.Bottleneck, throughput, rate,
-			cmp.Or(count(b.Bundles), "-"), cmp.Or(count(b.Topics), "-"), reported, role(b))
+			cmp.Or(count(b.Owned), count(b.Bundles), "-"), cmp.Or(count(b.Topics), "-"), reported, role(b))
 	}
 	return t.Flush()
 }

@@ -9,14 +9,17 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/units"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // Drained prints the result of a drain: the moves that did not go as planned (every move with all), the bundles
-// that stay, and a summary. finished means that the drain was followed to its end.
+// that stay, and a summary. It does not repeat the advice, which the drain has logged as it arose. finished means that
+// the drain was followed to its end.
 func Drained(w io.Writer, broker string, out *operate.Result, finished, all bool) {
 	listed := operate.Result{Executed: true}
 	var moved []plan.Decision
@@ -31,10 +34,9 @@ func Drained(w io.Writer, broker string, out *operate.Result, finished, all bool
 		}
 	}
 	if len(listed.Plan) > 0 {
-		Operation(w, &listed)
+		Operation(w, &listed, all)
 	}
-	terminal.Reasons(w, "Skipped", out.LeftOut)
-	terminal.Reasons(w, "Advice", out.Advice)
+	terminal.Reasons(w, "Skipped", skipped(out.LeftOut, all))
 	if len(received) > 0 {
 		fmt.Fprintln(w)
 		t := terminal.NewTable(w)
@@ -53,4 +55,16 @@ func Drained(w io.Writer, broker string, out *operate.Result, finished, all bool
 	}
 	fmt.Fprintf(w, "\n%s %s: moved %s (%s) in %s.\n", broker, state, units.Count(len(moved), "bundle"),
 		terminal.Total(moved), units.Duration(time.Duration(out.Millis)*time.Millisecond))
+	if len(out.Meanwhile) > 0 {
+		fmt.Fprintf(w, "Meanwhile the leader moved %s (%s); see ballast log.\n",
+			units.Count(len(out.Meanwhile), "other bundle"), terminal.Total(out.Meanwhile))
+	}
+}
+
+// skipped returns the entries worth showing. Unless all is set, it omits the heartbeat, SLA and system bundles that
+// every drain leaves on its broker.
+func skipped(list []plan.LeftOut, all bool) []plan.LeftOut {
+	return slices.DeleteFunc(slices.Clone(list), func(l plan.LeftOut) bool {
+		return !all && l.Bundle != "" && l.Why.Code == policy.Unmanaged(event.NamespaceOf(l.Bundle), nil).Code
+	})
 }

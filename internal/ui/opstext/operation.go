@@ -17,8 +17,8 @@ import (
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
-// Operation prints the plan or the outcomes of a manual operation.
-func Operation(w io.Writer, o *operate.Result) {
+// Operation prints the plan or the outcomes of a manual operation. all includes the bundles that never move.
+func Operation(w io.Writer, o *operate.Result, all bool) {
 	t := terminal.NewTable(w)
 	planned, result := o.Plan, ""
 	if o.Executed || len(o.Refused) > 0 {
@@ -71,6 +71,6 @@ func Operation(w io.Writer, o *operate.Result) {
 	default:
 		fmt.Fprintln(w, "Nothing to do.")
 	}
-	terminal.Reasons(w, "Skipped", o.LeftOut)
+	terminal.Reasons(w, "Skipped", skipped(o.LeftOut, all))
 	terminal.Reasons(w, "Advice", o.Advice)
 }

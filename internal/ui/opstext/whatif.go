@@ -6,6 +6,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
@@ -45,7 +46,7 @@ func Whatif(w io.Writer, p whatif.Projection, placer string) {
 			terminal.Line(w, "", c.Text)
 		}
 	}
-	terminal.Line(w, "Then", p.Plan.Strategy+": "+terminal.Outcome(p.Plan))
+	terminal.Line(w, "Then", strings.TrimPrefix(p.Plan.Strategy+": "+terminal.Outcome(p.Plan), ": "))
 	terminal.Moves(w, terminal.NamesOf(p.Snapshot), p.Plan.Decisions, 6)
 	terminal.Reasons(w, "Bundles that no broker can take", p.Nowhere)
 }

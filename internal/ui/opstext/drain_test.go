@@ -1,0 +1,33 @@
+package opstext_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
+)
+
+func TestASuccessfulDrainPrintsOnlyWhatMoved(t *testing.T) {
+	result := &operate.Result{Millis: 2000, Advice: []plan.LeftOut{{Why: plan.Reason{Code: loadmodel.AssumedToMove.ID}}},
+		Outcomes:  []engine.Outcome{{Result: engine.Done, Owner: "b:80", Decision: plan.Decision{Topics: 14}}},
+		Meanwhile: []plan.Decision{{Topics: 8}, {Topics: 10}}}
+	for _, namespace := range []string{"pulsar/a:80", "pulsar/system"} {
+		result.LeftOut = append(result.LeftOut,
+			plan.LeftOut{Bundle: namespace + "/0x00000000_0xffffffff", Why: policy.Unmanaged(namespace, nil)})
+	}
+	var short, wide strings.Builder
+	opstext.Drained(&short, "a:80", result, true, false)
+	opstext.Drained(&wide, "a:80", result, true, true)
+	if got := short.String(); !strings.HasPrefix(got, "\nDESTINATION") ||
+		!strings.Contains(got, "moved 1 bundle (14 topics") || !strings.Contains(got, "moved 2 other bundles (18 topics") {
+		t.Errorf("the summary is:\n%s", got)
+	}
+	if got := wide.String(); strings.Count(got, "/0x00000000_0xffffffff") != 2 {
+		t.Errorf("-o wide lacks the bundles that stay:\n%s", got)
+	}
+}
