@@ -153,6 +153,18 @@ func TestInterruptionRestartsTheSimulation(t *testing.T) {
 	near(t, "simulated overload", c.Simulated.OverloadMinutes, 1)
 }
 
+func TestRecordingMayEndOneSampleAfterAnInterruption(t *testing.T) {
+	c := compare(t, synthesize(t, 10*time.Minute, func(at time.Duration) *recording.Sample {
+		if at > time.Minute && at < 10*time.Minute {
+			return nil
+		}
+		return hotStart(at)
+	}), Options{Strategy: scoreboard.NoBalancer()})
+	if c.Segments != 1 || c.Seconds != 60 || c.To.Sub(c.From) != 10*time.Minute {
+		t.Errorf("%d segments, %v s, from %v to %v", c.Segments, c.Seconds, c.From, c.To)
+	}
+}
+
 func TestSimulationRespectsRecordedIsolation(t *testing.T) {
 	c := compare(t, synthesize(t, 3*time.Minute, func(at time.Duration) *recording.Sample {
 		s := hotStart(at)

@@ -75,13 +75,14 @@ func takeSurvey(ctx context.Context, rec *recording.Recording, until int64, prog
 	if err := errors.Join(samples.Err(), ctx.Err()); err != nil {
 		return nil, err
 	}
-	v.gaps, v.owners = samples.Gaps(), Demands{}
+	if v.gaps, v.owners = samples.Gaps(), (Demands{}); len(v.segments) > 0 {
+		v.segments[len(v.segments)-1].model.finish()
+	}
 	v.segments = slices.DeleteFunc(v.segments, func(s *segment) bool { return s.length() == 0 })
 	if len(v.segments) == 0 {
 		return nil, withGaps(errors.New("the recording has fewer than two samples with bundles and load data; "+
 			"record a cluster with traffic for a few minutes"), v.gaps)
 	}
-	v.segments[len(v.segments)-1].model.finish()
 	return v, nil
 }
 
