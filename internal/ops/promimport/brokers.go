@@ -25,12 +25,13 @@ const (
 )
 
 type broker struct {
-	id      string
-	limits  limits
-	known   bool // its reported limits are its own, not the median broker's
-	gauges  [resources]gauge
-	cpuTime cpuTime
-	cpuUsed float64 // percent of one core since the scrape before; 0 = unknown
+	id       string
+	limits   limits
+	known    bool // its reported limits are its own, not the median broker's
+	gauges   [resources]gauge
+	cpuTime  cpuTime
+	finalCPU float64 // its size at the end of the period, for a gap before its first reading; 0 = unknown
+	cpuUsed  float64 // percent of one core since the scrape before; 0 = unknown
 
 	state     state
 	target    *target // nil without current data
@@ -123,9 +124,10 @@ func (b *broker) record(i int) recording.Broker {
 
 // brokers are all brokers that the series have shown.
 type brokers struct {
-	o     *Options
-	list  []*broker          // sorted by id
-	named map[string]*broker // by the id in the series
+	o        *Options
+	list     []*broker          // sorted by id
+	named    map[string]*broker // by the id in the series
+	finalCPU map[string]float64 // likewise
 }
 
 // lost counts the brokers that are left out with their traffic.
@@ -150,7 +152,7 @@ func (s *brokers) get(name string) *broker {
 	}
 	i, found := slices.BinarySearchFunc(s.list, id, func(b *broker, id string) int { return cmp.Compare(b.id, id) })
 	if !found {
-		b := &broker{id: id, known: known && today.Reporting}
+		b := &broker{id: id, known: known && today.Reporting, finalCPU: s.finalCPU[name]}
 		if !b.known {
 			today = s.o.Cluster.median()
 		}

@@ -27,10 +27,11 @@ type source struct {
 	presence string   // one of presenceMetrics
 	from, to int64    // Unix ms: no series exists outside
 	scrape   time.Duration
-	replicas []string          // labels in which the series of one broker differ
-	jobs     int               // scrape jobs that have different brokers; 0 = one has all
-	brokers  []string          // ids, at the end
-	names    map[string]string // a broker id of each instance
+	replicas []string           // labels in which the series of one broker differ
+	jobs     int                // scrape jobs that have different brokers; 0 = one has all
+	brokers  []string           // ids, at the end
+	names    map[string]string  // a broker id of each instance
+	cpuSizes map[string]float64 // percent of a core by broker id, at the end
 
 	cluster, version, loadManager string
 }
@@ -201,6 +202,13 @@ func (s *source) inspect(ctx context.Context, server *Server, window time.Durati
 	}
 	for _, x := range brokers {
 		s.brokers = append(s.brokers, brokerID(model.LabelSet(x.Metric)))
+	}
+	if s.presence == usageMetrics[cpu] {
+		times, err := s.rawAt(ctx, server, brokers, s.selector, "process_cpu_seconds_total", window)
+		if err != nil {
+			return err
+		}
+		s.cpuSizes = cpuSizes(brokers, times)
 	}
 	versions, err := raw(s.selector.of("pulsar_version_info"))
 	if err != nil {

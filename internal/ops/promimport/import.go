@@ -118,6 +118,7 @@ func Prepare(ctx context.Context, server *Server, o Options) (*Import, error) {
 	}
 	im.o.StatsPeriod = cmp.Or(im.o.Cluster.StatsPeriod, o.StatsPeriod)
 	im.sampler = newSampler(&im.o, s.scrape, step)
+	im.sampler.brokers.finalCPU = s.cpuSizes
 	return im, nil
 }
 

@@ -5,6 +5,8 @@ import (
 	"math"
 	"slices"
 
+	"github.com/prometheus/common/model"
+
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 )
@@ -21,7 +23,6 @@ type limits struct {
 	reported  [resources]float64 // that its percentages refer to, by the cluster
 	inferred  [resources]float64 // the same by the series, where the cluster has no figure for this broker
 	given     [resources]float64 // overrides
-	varies    [resources]bool    // the brokers' inferred sizes differ, so the usual one is a poor guess
 	estimated bool
 }
 
@@ -147,17 +148,38 @@ func (s *brokers) infer() {
 				l.inferred[r] = size
 			}
 			l.inferred[bandwidthOut] = l.inferred[bandwidthIn]
-			l.varies[r] = differ(sizes[0], sizes[len(sizes)-1])
 		}
 	}
 }
 
 func differ(a, b float64) bool { return max(a, b) > sizeTolerance*min(a, b) }
 
+// cpuSizes returns the size of each broker's CPU, by the id in the series, from raw samples of its percentage and of
+// its process's CPU time.
+func cpuSizes(percentages, times model.Matrix) map[string]float64 {
+	sizes, byInstance := map[string]float64{}, map[model.LabelValue][]model.SamplePair{}
+	for _, x := range times {
+		byInstance[x.Metric["instance"]] = x.Values
+	}
+	for _, x := range percentages {
+		var g gauge
+		for _, percent := range x.Values {
+			t := byInstance[x.Metric["instance"]]
+			if i := slices.IndexFunc(t, func(p model.SamplePair) bool { return p.Timestamp == percent.Timestamp }); i > 0 {
+				seconds := t[i].Timestamp.Sub(t[i-1].Timestamp).Seconds()
+				g.add(100*float64(t[i].Value-t[i-1].Value)/seconds, float64(percent.Value), seconds)
+			}
+		}
+		id := brokerID(model.LabelSet(x.Metric))
+		sizes[id] = cmp.Or(g.size(), sizes[id])
+	}
+	return sizes
+}
+
 // estimatedCPU returns the percentage that the broker's CPU time corresponds to, or 0 if that is unknown.
 func (b *broker) estimatedCPU() float64 {
-	size := b.gauges[cpu].size()
-	if size == 0 && (!b.limits.varies[cpu] || b.limits.given[cpu] > 0) {
+	size := cmp.Or(b.gauges[cpu].size(), b.finalCPU)
+	if size == 0 && (b.known || b.limits.given[cpu] > 0) { // the median broker's size could invent overload
 		size = b.limits.base(cpu)
 	}
 	if size > 0 && b.cpuUsed > 0 {

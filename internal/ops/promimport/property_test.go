@@ -207,7 +207,7 @@ func (h *history) options(from, until int64) Options {
 
 func TestReportOfRandomHistories(t *testing.T) {
 	// These have unequal brokers, whose sizes are inferred just before a hot topic, after a CPU gap and across an outage.
-	seeds := map[uint64]bool{62: true, 168: true, 179: true}
+	seeds := map[uint64]bool{62: true, 179: true, 413: true}
 	for seed := range *histories {
 		seeds[seed] = true
 	}
