@@ -113,16 +113,17 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 	if err != nil {
 		return err
 	}
-	defer s.Close()
 	p, err := rollout.NewPlan(ctx, s.Cluster, o.Options)
 	if err != nil {
 		if why := inspect.Outage(ctx, s.Cluster); !why.IsZero() {
-			return fmt.Errorf("nothing was restarted (%s): %s: %w", why.Code, why.Readable(), err)
+			err = fmt.Errorf("nothing was restarted (%s): %s: %w", why.Code, why.Readable(), err)
 		}
-		return err
-	}
-	if !o.execute && !o.gate.Full && len(p.Brokers) > 0 {
+	} else if !o.execute && !o.gate.Full && len(p.Brokers) > 0 {
 		p.CheckHeadroom(ctx, s.Cluster)
+	}
+	s.Close()
+	if err != nil {
+		return err
 	}
 	if len(p.Skipped) > 0 {
 		s.Logger.Warn("skipping brokers outside the selected StatefulSets: " + opstext.SomeOf(p.Skipped, 3))
@@ -137,7 +138,7 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 	case len(p.Obstacles()) > 0 && !o.unserved:
 		return errors.New("nothing was restarted: " + p.Obstacles()[0])
 	default:
-		return a.rollout(ctx, s, p, o, flags)
+		return a.rollout(ctx, p, o, flags)
 	}
 	if err == nil && !p.Done() {
 		return exitCode(exitPlanned)
@@ -145,16 +146,25 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 	return err
 }
 
-// rollout executes a plan. Each step opens its own connection, because the previous one may have been restarted. Only
-// the health checks use that of the plan.
-func (a *app) rollout(ctx context.Context, planned *session, p *rollout.Plan, o rolloutOptions,
-	flags *pflag.FlagSet) error {
+// rollout executes a plan. The drains share one session, so that each knows what the earlier ones have moved. The other
+// steps open their own, so that they judge the cluster afresh.
+func (a *app) rollout(ctx context.Context, p *rollout.Plan, o rolloutOptions, flags *pflag.FlagSet) error {
+	var shared *session
+	err := a.quietly(func(q *app) (err error) {
+		shared, err = q.connect(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	defer shared.Close()
+	defer shared.KeepView()()
 	var printing sync.Mutex
 	emptied := "" // a broker between its drain and its restart, which need not be healthy
 	var r *rollout.Rollout
 	r = &rollout.Rollout{
 		Plan: p, Now: time.Now,
-		Outage: func(ctx context.Context) plan.Reason { return inspect.Outage(ctx, planned.Cluster) },
+		Outage: func(ctx context.Context) plan.Reason { return inspect.Outage(ctx, shared.Cluster) },
 		Gate: func(ctx context.Context, next string) error {
 			q, begun := o.gate, time.Now()
 			q.Waiting = func(cause plan.LeftOut) { r.Waiting(time.Since(begun), cause) }
@@ -172,7 +182,7 @@ func (a *app) rollout(ctx context.Context, planned *session, p *rollout.Plan, o 
 		},
 		Drain: func(ctx context.Context, batch, restarted []string, remaining int) error {
 			emptied = batch[0]
-			return a.quietly(func(q *app) error { return q.emptied(ctx, batch, restarted, remaining, o) })
+			return a.quietly(func(q *app) error { return q.emptied(ctx, shared, batch, restarted, remaining, o) })
 		},
 		Undrain: func(ctx context.Context, id string) error {
 			return a.quietly(func(q *app) error { return q.undrain(ctx, o.drain(id)) })
@@ -183,7 +193,7 @@ func (a *app) rollout(ctx context.Context, planned *session, p *rollout.Plan, o 
 			fmt.Fprintf(a.stdout, format+"\n", args...)
 		},
 	}
-	err := r.Run(ctx)
+	err = r.Run(ctx)
 	var stopped *rollout.Stopped
 	if errors.As(err, &stopped) {
 		if ctx.Err() != nil {
@@ -212,12 +222,7 @@ func (a *app) gateOpens(ctx context.Context, q inspect.Question) error {
 }
 
 // emptied drains a batch, after which some more brokers are. What cannot leave it is an error, unless that is allowed.
-func (a *app) emptied(ctx context.Context, batch, restarted []string, more int, o rolloutOptions) error {
-	s, err := a.connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer s.Close()
+func (a *app) emptied(ctx context.Context, s *session, batch, restarted []string, more int, o rolloutOptions) error {
 	drains := make([]operate.Drain, len(batch))
 	for i, id := range batch {
 		d := o.drain(id)

@@ -35,12 +35,17 @@ func (s *Session) led(ctx context.Context, views source.View, do func(ctx contex
 	}
 	defer func() { <-s.alone }()
 	if views == nil {
-		l, err := s.Live(ctx)
-		if err != nil {
-			return err
+		l := s.kept
+		if l == nil {
+			if l, err = s.Live(ctx); err != nil {
+				return err
+			}
 		}
-		defer l.End()
-		views = l.Views
+		if views = l.Views; s.keeps {
+			s.kept = l
+		} else {
+			defer l.End()
+		}
 	}
 	service := s.Service(views, s.Obeying(engine.Govern))
 	leading, stop := context.WithCancel(context.WithoutCancel(ctx)) // what is under way is followed until it has ended

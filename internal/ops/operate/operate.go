@@ -27,6 +27,22 @@ import (
 type Session struct {
 	*connect.Cluster
 	alone chan struct{} // holds one while this process leads for an order
+
+	keeps bool  // see KeepView
+	kept  *Live // guarded by alone; nil until this process has had to lead
+}
+
+// KeepView makes the session keep its view of the cluster from one order to the next, until end is called. Without a
+// leader, only that view knows where bundles have just moved and what they carry: their new owners report them up to a
+// minute late, and their old owners forget them when they restart.
+func (s *Session) KeepView() (end func()) {
+	s.keeps = true
+	return func() {
+		if s.kept != nil {
+			s.kept.End()
+		}
+		s.keeps, s.kept = false, nil
+	}
 }
 
 // On gives orders to a cluster.

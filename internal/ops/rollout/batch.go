@@ -37,12 +37,19 @@ func (p *Plan) Grow(ctx context.Context, c *connect.Cluster, left []string) ([]s
 	if err != nil {
 		return nil, err
 	}
-	return f.Batch(left, p.limit), nil
+	return p.batch(f, left), nil
+}
+
+// batch returns the batch that fits both the present load and that at the start. The present load lacks the bundles
+// that have just left a restarted broker, until their new owners report them.
+func (p *Plan) batch(now *drain.Facts, left []string) []string {
+	return now.Batch(p.start.Batch(left, p.limit), p.limit)
 }
 
 // arrange orders the brokers by zone, and predicts the batches. The zone of an unfinished rollout goes first, and that
 // of Pulsar's leader last.
 func (p *Plan) arrange(f *drain.Facts) {
+	p.start = f
 	rank := map[string]int{}
 	for i := range p.Brokers {
 		b := &p.Brokers[i]

@@ -127,6 +127,26 @@ func TestArrangeByZone(t *testing.T) {
 	}
 }
 
+// At 60%, six brokers can replace one of them, but not two.
+func TestABatchFitsTheLoadAtTheStartAndNow(t *testing.T) {
+	at := func(percent float64) *drain.Facts {
+		c := loadtest.New(8, 8, 8, 8, 8, 8)
+		for i := range 60 {
+			c.Add("t/n", i%6, percent/5, 1)
+		}
+		return &drain.Facts{Snapshot: c.Snapshot()}
+	}
+	for _, tc := range []struct {
+		start, now float64
+		want       int
+	}{{30, 30, 3}, {60, 30, 1}, {30, 60, 1}} {
+		p := Plan{start: at(tc.start)}
+		if got := p.batch(at(tc.now), p.start.Snapshot.BrokerIDs()); len(got) != tc.want {
+			t.Errorf("%+v: the batch is %v", tc, got)
+		}
+	}
+}
+
 // budgetOfOne lets one pod be away at a time, for 10s.
 type budgetOfOne struct {
 	mu      sync.Mutex

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/kube"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
@@ -56,8 +57,9 @@ type Plan struct {
 
 	Restarter Restarter `json:"-"` // nil = see ErrNoRestarter
 
-	limit  int      // Options.Batch
-	others []string // registered brokers that are not restarted
+	limit  int          // Options.Batch
+	others []string     // registered brokers that are not restarted
+	start  *drain.Facts // the load before a batched rollout
 }
 
 // Broker is one restart in a Plan.
