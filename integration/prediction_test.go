@@ -26,7 +26,7 @@ const (
 
 // The same surge runs twice, from the same placement and at the same second of the statistics interval: under Pulsar's
 // shedder, and then under Ballast. The report that is imported from Prometheus for the first run must predict the
-// second. A subtest takes 14 to 16 minutes.
+// second. A subtest takes 16 minutes or more.
 //
 // BALLAST_SURGE_DIR keeps both imports with their reports, and a plot of both runs with its data.
 func TestImportedReportPredictsBallast(t *testing.T) {

@@ -39,7 +39,10 @@ func expect(c *Comparison, certain, doubtful float64) Expected {
 	}
 	avoidable := max(0, simulated-certain)
 	low, high := LeastOverload*avoidable, MostOverload*avoidable
-	if lacking := 1 - (high - low); lacking > 0 { // brokers measure once a minute
+	const oneReading = 1.25      // minutes: brokers measure once a minute, and samples round that
+	if avoidable <= oneReading { // a few seconds decide whether a brief surge takes the average above the threshold
+		low, high = 0, 1
+	} else if lacking := 1 - (high - low); lacking > 0 {
 		low = max(0, low-lacking/2)
 		high = low + 1
 	}

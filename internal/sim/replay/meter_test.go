@@ -87,7 +87,8 @@ func TestIsolationPoolThatIsFullNeedsMoreBrokers(t *testing.T) {
 // The pairs are real and predicted figures of runs on real brokers, from docs/benchmarks.md.
 func TestRangesCoverTheMeasuredErrors(t *testing.T) {
 	for _, x := range [][2]outcome{{{136, 48}, {130, 50}}, {{113, 48}, {130, 40}}, {{177, 78}, {245, 42}},
-		{{144, 46}, {105, 30}}, {{127, 56}, {105, 30}}, {{203, 92}, {220, 52}}, {{105, 33}, {85, 30}}} {
+		{{144, 46}, {105, 30}}, {{127, 56}, {105, 30}}, {{203, 92}, {220, 52}}, {{105, 33}, {85, 30}},
+		{{0, 8}, {64, 8}}} {
 		e := expect(&Comparison{To: time.Time{}.Add(time.Hour),
 			Simulated: Result{OverloadMinutes: x[1].overload / 60, TopicsMoved: int(x[1].topics)}}, 0, 0)
 		for value, r := range map[float64]Range{x[0].overload / 60: e.OverloadMinutes, x[0].topics: e.TopicsMoved} {

@@ -110,7 +110,8 @@ func notes(c *replay.Comparison) []string {
 		"Moves off a broker that left are not counted.", duration(c.StepSeconds)),
 		fmt.Sprintf("The ranges come from predictions that were checked on three real brokers (Benchmarks in the "+
 			"manual). Real overload was %v to %v times the simulated figure, and topics moved were %v to %v times. The "+
-			"range of overload is at least a minute wide, and wider where a warning says that its cause is uncertain.",
+			"range of overload is at least a minute wide, starts at zero for a single overloaded reading, and is wider "+
+			"where a warning says that the cause is uncertain.",
 			replay.LeastOverload, replay.MostOverload, replay.LeastTopics, replay.MostTopics)}
 	if was := c.Recorded; c.UtilizationKnown && c.TrafficSampled &&
 		was.MomentaryOverloadMinutes > was.OverloadMinutes+0.5 {
