@@ -29,6 +29,7 @@ type broker struct {
 	wanted   []Traffic // of each, kept for its memory only
 	counted  int64     // Unix ms up to which the counters below are right
 	cpu      float64   // percent of a core x seconds
+	hostCPU  float64   // the part of cpu that is not its process's
 	in, out  float64   // kbit
 	bytes    float64   // in and out
 
@@ -82,7 +83,12 @@ func (b *broker) countUntil(end int64) {
 		x.total.add(&b.wanted[i], share*seconds)
 	}
 	cpu, in, out := b.work(demand.Times(share))
+	if jitter := b.c.cfg.Cost.CPUJitter; jitter > 0 {
+		own := (cpu - b.Background.CPU) * max(0, 1+float64(jitter*math.Sqrt(10/seconds)*b.c.luck.NormFloat64()))
+		cpu = min(b.Background.CPU+own, max(cpu, 100*b.Cores))
+	}
 	b.cpu += float64(cpu * seconds)
+	b.hostCPU += float64(b.Background.CPU * seconds)
 	b.in += float64(in * seconds)
 	b.out += float64(out * seconds)
 	b.bytes += float64(demand.Throughput() * share * seconds)
@@ -105,7 +111,11 @@ func (b *broker) demand(elapsed time.Duration) Traffic {
 // work is what traffic costs: percent of a core, kbit/s in and out, background included.
 func (b *broker) work(t Traffic) (cpu, in, out float64) {
 	k := b.c.cfg.Cost
-	cpu = b.Background.CPU + t.CPU + float64(k.CPUPerMsg*(t.MsgIn+t.MsgOut)) + float64(k.CPUPerMB*t.Throughput()/1e6)
+	cpu = t.CPU + float64(k.CPUPerMsg*(t.MsgIn+t.MsgOut)) + float64(k.CPUPerMB*t.Throughput()/1e6)
+	if all := 100 * b.Cores; k.CPUCurve > 0 && cpu > 0 && all > 0 {
+		cpu = float64(all * math.Pow(cpu/all, k.CPUCurve))
+	}
+	cpu += b.Background.CPU
 	in = b.Background.InKbit + t.BytesIn*8/1000
 	out = b.Background.OutKbit + (t.BytesOut+float64(k.Replicas*t.BytesIn))*8/1000
 	return cpu, in, out
@@ -120,7 +130,9 @@ func (b *broker) handled(demand Traffic) float64 {
 			part = min(part, max(0, (most-background)/(use-background)))
 		}
 	}
-	limit(cpu, b.Background.CPU, 100*b.Cores)
+	if limit(cpu, b.Background.CPU, 100*b.Cores); b.c.cfg.Cost.CPUCurve > 0 {
+		part = math.Pow(part, 1/b.c.cfg.Cost.CPUCurve)
+	}
 	limit(in, b.Background.InKbit, b.NICKbit)
 	limit(out, b.Background.OutKbit, b.NICKbit)
 	return part

@@ -45,7 +45,7 @@ func (b *broker) register() {
 	c := b.c
 	b.up, b.frozen, b.registered, b.startedAt = true, false, true, c.now
 	b.session++
-	b.counted, b.cpu, b.in, b.out, b.bytes = c.now, 0, 0, 0, 0
+	b.counted, b.cpu, b.hostCPU, b.in, b.out, b.bytes = c.now, 0, 0, 0, 0, 0
 	b.hostAt, b.statsAt, b.hostAs = c.now, c.now, struct{ cpu, in, out float64 }{}
 	b.host = b.resources(0, 0, 0)
 	b.stats, b.totals = nil, load.Totals{}

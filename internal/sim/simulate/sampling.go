@@ -17,7 +17,7 @@ func (e *Embedded) ProcessCPU(ctx context.Context, id string) (used time.Duratio
 		b, err := c.answering(id)
 		if err == nil {
 			b.count()
-			used = time.Duration(b.cpu / 100 * float64(time.Second))
+			used = time.Duration((b.cpu - b.hostCPU) / 100 * float64(time.Second))
 		}
 		return err
 	})

@@ -133,7 +133,16 @@ type Cost struct {
 	BacklogShows    bool          // that traffic also shows in the new owner's statistics and network usage
 
 	CPUNoise float64 // standard deviation of the CPU that a broker reports, as a fraction of it
+
+	// CPUCurve makes CPU concave: traffic that is priced at a fraction x of a broker uses x^CPUCurve of it. 0 = linear.
+	CPUCurve float64
+	// CPUJitter is the standard deviation of the CPU that a broker uses in ten seconds, as a fraction of it.
+	CPUJitter float64
 }
+
+// The CPU of real brokers in the recordings of internal/sim/replay/testdata/cpu. Four times the traffic takes their
+// surge from 45% to 110%, and the jitter is the median of seven brokers with steady traffic (0.04 to 0.10).
+const RealCPUCurve, RealCPUJitter = 0.64, 0.06
 
 // DefaultCost is a small broker's: a core handles about 10,000 messages/s of 1 kB.
 var DefaultCost = Cost{CPUPerMsg: 0.008, CPUPerMB: 2, Replicas: 1, HeapPerMB: 1.5, HeapIdle: 1, HeapFloor: 0.2,
