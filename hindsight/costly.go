@@ -1,8 +1,6 @@
 package hindsight
 
 import (
-	"cmp"
-	"math"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -63,63 +61,25 @@ func (a *projection) explainCPU(snap *balance.Snapshot, broker int) (*plan.Code,
 	return code, append(numbers(cpu+attributed), plan.N("bundles", count), plan.S("bundle", a.names[top]))
 }
 
-// reportsCPUOverload reports whether a broker's last reported CPU is above the threshold.
-func (a *projection) reportsCPUOverload(snap *balance.Snapshot, broker int) bool {
-	return snap.History.Brokers[a.brokers[broker]].Usage[loadmodel.CPU]*a.perUnit(broker, loadmodel.CPU) > a.scale.Limit
+// withinStep reports whether a move stays within what can be moved before the brokers' CPU is measured again.
+func (p *planner) withinStep(bundle, from, to int32) bool {
+	return p.cpu == nil ||
+		p.scale.WithinStep(int(from), int(to), p.carried[from], p.carried[to], p.traffic(p.latest().cost, bundle))
 }
 
-// hedge makes an overloaded broker shed more than its presumed costs require, until its reports cover the moves. It
-// counts part of the presumed CPU as if it also stayed: it can be the host's, and on real brokers the last messages
-// are the cheapest. The first ones are the dearest, so a destination should get no more suspects than the broker keeps.
-// The hedge is therefore at most half of its usage, and at most the price of the traffic that it reported, which its
-// peers have too (TestCPULimitedBrokerIsRelieved).
-func (a *projection) hedge(snap *balance.Snapshot) {
-	const stays = 0.75
-	for i := 0; a.cpu != nil && i < len(a.brokers); i++ {
-		h := snap.History.Brokers[a.brokers[i]]
-		top, _ := a.costliest(snap.Brokers[i].Bundles)
-		if top != none && a.reportsCPUOverload(snap, i) && !snap.History.Bundles[a.names[top]].Followed &&
-			a.cpu[top] < h.Attributed/2 {
-			priced := a.scale.Cost(loadmodel.AverageTraffic(h))[loadmodel.CPU]
-			a.scale.Background[i] += min(stays*min(h.Attributed, h.Usage[loadmodel.CPU]/2), priced)
+// awaitReadings leaves the brokers whose CPU costs are provisional out of a rebalance.
+func (c *cycle) awaitReadings() {
+	for i := range c.skew.brokers {
+		if x, wait := &c.skew.brokers[i], c.scale.Provisional(i); wait > 0 && x.Wait != never {
+			x.State, x.Wait, c.skew.due[i] = plan.Holding, max(x.Wait, wait), false
+			c.skew.lasting = c.skew.lasting && i != c.top
 		}
 	}
 }
 
-// trial returns the time, in ms, until the reports show whether a broker that looks underloaded has really lost the
-// presumed CPU that overloaded it. It is 0 if there is no such broker.
-func (a *projection) trial(snap *balance.Snapshot) (wait int64) {
-	for i, id := range a.brokers {
-		h, unit := snap.History.Brokers[id], a.perUnit(i, loadmodel.CPU)
-		if h.MovedAt != 0 && a.level[i] < 1 && a.reportsCPUOverload(snap, i) &&
-			(h.Attributed-a.latest().broker(i).CPU)*unit > riskMargin {
-			wait = max(wait, a.scale.Pending(i))
-		}
-	}
-	return wait
-}
-
-// doubt is the share of a broker's load that may be misattributed. No plan aims at less skew than that.
-func (a *projection) doubt(broker int) float64 {
-	const uncertain = 0.05 // of the CPU that is attributed to its bundles
-	if a.cpu == nil {
-		return 0
-	}
-	cpu := math.Abs(a.latest().broker(broker).CPU)
-	return uncertain * cpu * a.perUnit(broker, loadmodel.CPU) / cmp.Or(a.fair[a.pools.group[broker]], 1)
-}
-
-// keepPrimeSuspects leaves a bundle in place if it is presumed to cause most of its broker's unexplained CPU and the
-// other bundles can bring the broker down to its fair share. It may cause all of it, and overload its destination.
-func (p *planner) keepPrimeSuspects(snap *balance.Snapshot) {
-	for at := 0; p.cpu != nil && at < len(p.brokers); at++ {
-		top, _ := p.costliest(snap.Brokers[at].Bundles)
-		all := p.latest().broker(at).CPU
-		if top == none || snap.History.Bundles[p.names[top]].Followed || p.cpu[top] < all/2 {
-			continue
-		}
-		if p.scale.LoadAt(at, p.traffic(p.latest().cost, top)) < p.fair[p.pools.group[at]] {
-			p.served[at] = slices.DeleteFunc(p.served[at], func(b int32) bool { return b == top })
-		}
-	}
+// spreadingFails reports whether an overloaded broker whose CPU is uncertain has a peer that is not overloaded.
+func (c *cycle) spreadingFails(broker int) bool {
+	return c.scale.Uncertain(broker) && slices.ContainsFunc(c.sharing[c.pools.group[broker]], func(i int) bool {
+		return !c.closed[i] && c.scale.UtilizationAt(i, c.latest().broker(i)) <= c.scale.Limit
+	})
 }

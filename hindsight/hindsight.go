@@ -42,7 +42,7 @@ func (s *Strategy) Shed(snap *balance.Snapshot, state balance.State, trace *plan
 		out.Triggers, out.Decisions = c.judge(), c.planMaintenance(trace)
 	} else {
 		c.skew = s.trigger(st, c.projection, snap, c.since)
-		c.untested = c.trial(snap)
+		c.awaitReadings()
 		c.awaitCalm()
 		out.Triggers, out.Decisions = c.judge(), c.plan(trace)
 	}
@@ -104,7 +104,6 @@ type cycle struct {
 	st         *State
 	snap       *balance.Snapshot
 	since      time.Duration // since brokers joined or left
-	untested   int64         // see trial
 	skew       trigger
 	top        int     // the most loaded broker; -1 if all are idle
 	topExcess  float64 // before the plan
@@ -121,9 +120,6 @@ func (c *cycle) plan(trace *plan.Trace) []plan.Decision {
 	skewed, crowded := slices.Contains(c.skew.due, true), !quiet && c.countsSkewed()
 	if loadmodel.Surging(c.snap.History) { // a few seconds of counters justify only the relief of an overload
 		skewed, resumeSkew = false, false
-	}
-	if c.untested > 0 {
-		crowded, resumeSkew, resumeCounts = false, false, false
 	}
 	if !skewed && !crowded && !resume && len(c.atRisk()) == 0 && !c.mayDisperse() {
 		return nil
@@ -166,9 +162,9 @@ func (c *cycle) relievesSurge(m move) bool {
 
 // awaitCalm holds back a rebalance after a surge was relieved: it would fit the placement to traffic that passes
 // (surges), and a longer wait would let real imbalance stand (hourly-batch). It also holds one back right after a
-// finished rebalance, which it would only undo (case-A23), and while a relief is on trial.
+// finished rebalance, which it would only undo (case-A23).
 func (c *cycle) awaitCalm() {
-	st, wait := c.st, c.untested
+	st, wait := c.st, int64(0)
 	if st.Surged >= st.Changed {
 		wait = max(wait, st.Surged+4*holdTime.Milliseconds()-c.snap.Now)
 	}
@@ -179,7 +175,7 @@ func (c *cycle) awaitCalm() {
 		return
 	}
 	for i := range c.skew.brokers {
-		if x := &c.skew.brokers[i]; x.Wait != never && (x.State != plan.Underloaded || c.untested > 0) {
+		if x := &c.skew.brokers[i]; x.Wait != never && x.State != plan.Underloaded {
 			x.State, x.Wait, c.skew.due[i] = plan.Holding, max(x.Wait, wait), false
 		}
 	}
@@ -204,6 +200,13 @@ func (c *cycle) rebalance(p *planner, resume, quiet bool) {
 	tolerance := c.tolerance(c.projection)
 	p.gives, p.slack, p.tolerance = p.giving(quiet), c.skew.volatility/2, tolerance
 	p.price = skewPrice * tolerance / max(c.Rules.Tolerance, goal)
+	closed := slices.Clone(p.closed)
+	defer copy(p.closed, closed)
+	for i := range p.brokers {
+		if c.scale.Provisional(i) > 0 {
+			p.gives[i], p.closed[i] = false, true
+		}
+	}
 	p.relieve()
 	if (c.topExcess > finishing*tolerance || resume) && p.exchange() {
 		p.relieve()

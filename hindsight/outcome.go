@@ -32,7 +32,7 @@ func (c *cycle) judge() []plan.Trigger {
 		if since, ok := c.unexplained[id]; ok && wait == 0 {
 			wait = max(0, since+unexplainedDelay(c.snap)-c.snap.Now)
 		}
-		if x.State, x.Wait = plan.Overloaded, 0; wait > 0 && c.utilization(i, t) <= c.scale.Limit {
+		if x.State, x.Wait = plan.Overloaded, 0; wait > 0 && c.utilization(i, t) <= c.scale.Limit || c.scale.Stepping(i) {
 			x.State, x.Wait = plan.Confirming, wait
 		}
 	}
@@ -142,6 +142,10 @@ func (c *cycle) obstacle(broker int) (text string) {
 	}
 	if level := c.scale.Level(sharing, total) + c.overhead; level > c.scale.Limit {
 		return fmt.Sprintf("%s; perfectly balanced brokers would be at %.0f%%, so add a broker", text, percent(level))
+	}
+	if c.spreadingFails(broker) {
+		text += "; spreading its bundles further would cost the other brokers more CPU than it frees or than they have " +
+			"left, so batch its producers or add a broker"
 	}
 	largest, size := 0, 0.0
 	for _, b := range c.snap.Brokers[broker].Bundles {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
@@ -17,6 +18,7 @@ type planner struct {
 	*projection
 	affinity *antiAffinity
 	moves    []move
+	carried  []loadmodel.Traffic // by broker: the latest traffic, with the moves
 
 	costs  map[int]balance.CostLevel // by bundle, where a move costs more than a reconnect
 	pinned int32                     // the bundle for which room is being made, or none
@@ -73,6 +75,9 @@ func newPlanner(a *projection, snap *balance.Snapshot) *planner {
 		served: make([][]int32, n), turn: make([]int32, n), ranked: make([][]candidate, n),
 		activeTopics: make([]float64, n), costs: snap.CostLevels(), pinned: none,
 		series: make([]int32, bundles), onWay: make([]int32, bundles)}
+	for i := range n {
+		p.carried = append(p.carried, a.latest().broker(i))
+	}
 	p.findMovable(snap)
 	for _, members := range a.pools.members {
 		tree, topics := btree.NewBTreeGOptions(func(x, y rankedBroker) bool {
@@ -113,7 +118,6 @@ func (p *planner) findMovable(snap *balance.Snapshot) {
 			p.served[at] = append(p.served[at], int32(i))
 		}
 	}
-	p.keepPrimeSuspects(snap)
 	if !slices.IsSorted(p.names) { // ties go to the first bundle, whatever the order of the snapshot
 		for _, list := range p.served {
 			slices.SortFunc(list, func(x, y int32) int { return strings.Compare(p.names[x], p.names[y]) })
@@ -121,10 +125,12 @@ func (p *planner) findMovable(snap *balance.Snapshot) {
 	}
 }
 
-// allows reports whether a move respects isolation, anti-affinity and the topic limit, and avoids closed brokers.
+// allows reports whether a move respects isolation, anti-affinity, the topic limit and the size of a step, and avoids
+// closed brokers.
 func (p *planner) allows(bundle, from, to int32) bool {
 	return from != to && !p.closed[to] && p.pools.classes[p.pools.of[bundle]].allowed[to] &&
-		p.counts[0].brokers[to]+float64(p.topics[bundle]) <= p.maxTopics && p.affinity.allows(bundle, from, to)
+		p.counts[0].brokers[to]+float64(p.topics[bundle]) <= p.maxTopics && p.affinity.allows(bundle, from, to) &&
+		p.withinStep(bundle, from, to)
 }
 
 // eachDestination visits the least loaded brokers that can take a bundle, while visit returns true. With the bundle
@@ -210,6 +216,7 @@ func (p *planner) account(broker, bundle int32, series []float64, sign float64) 
 	for k := range p.counts {
 		p.counts[k].brokers[broker] += sign * float64(p.counts[k].bundles[bundle])
 	}
+	p.carried[broker] = p.carried[broker].Plus(p.traffic(p.latest().cost, bundle).Times(sign))
 	p.affinity.add(bundle, broker, int(sign))
 	p.risk[broker] = p.riskWith(broker, none, none)
 	p.turn[broker]++

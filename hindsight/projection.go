@@ -19,7 +19,8 @@ type projection struct {
 
 	use       []int     // the resources that can be a bottleneck
 	weights   []float64 // of the minutes in an average
-	overhead  float64   // see commonOverhead
+	overhead  float64   // see findOverhead
+	overheads []float64 // by broker
 	maxTopics float64   // per broker
 	outlooks  []outlook
 	counts    [2]counted // topics, connections
@@ -58,8 +59,7 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 	a := &projection{history: b, scale: loadmodel.NewScale(snap), pools: k, weights: b.filter.average,
 		raw: make([]float64, len(b.minutes)), excess: make([]float64, n), level: make([]float64, n),
 		noise: make([]float64, n), risk: make([]float64, n), active: make([]bool, n), size: make([][]float64, n)}
-	a.overhead = a.commonOverhead()
-	a.hedge(snap)
+	a.findOverhead()
 	a.trackUnexplained(unexplained, snap)
 	a.counts = [...]counted{a.newCounted(forTopics, b.topics, b.topicSums, minTopicGap),
 		a.newCounted(forConnections, b.clients, b.clientSums, minConnectionGap)}
@@ -190,6 +190,7 @@ func (a *projection) project() {
 	for i, pool := range a.pools.group {
 		a.size[i], sizes = sizes[:len(a.use)], sizes[len(a.use):]
 		background := loadmodel.Vector{loadmodel.CPU: a.scale.Background[i]}
+		a.noise[i] = a.scale.Noise(i) / cmp.Or(a.fair[pool], 1)
 		for u, r := range a.use {
 			if a.fair[pool] > 0 {
 				a.size[i][u] = a.perUnit(i, r) / a.fair[pool]

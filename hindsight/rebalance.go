@@ -52,7 +52,7 @@ func (p *planner) giving(quiet bool) []bool {
 
 // aim is how much above its part a broker may end.
 func (p *planner) aim(broker int) float64 {
-	return goal + max(p.noise[broker], p.slack, p.doubt(broker))
+	return goal + max(p.noise[broker], p.slack)
 }
 
 // relieve moves bundles from the brokers that have more than their part, the best move of all first.

@@ -84,7 +84,7 @@ func (s *Strategy) trigger(st *State, a *projection, snap *balance.Snapshot, sin
 		if a.age < remembered { // the previous leader had a history to judge by (TestFailoverCausesNoMoves)
 			lasting = max(lasting, st.inherited[id])
 		}
-		allowance := sigmas*a.noise[i] + a.doubt(i)
+		allowance := sigmas * a.noise[i]
 		skew, x := a.excess[i]-allowance, &t.brokers[i]
 		if *x = (plan.Trigger{State: plan.Balanced, Threshold: 1 + allowance + lasting, Wait: never}); !a.active[i] {
 			x.State = plan.Idle

@@ -13,7 +13,9 @@ type History struct {
 	// Revision changes with Bundles and Surges, with any broker's Background, and when a move begins or ends to test them.
 	Revision int64 `json:"revision,omitempty"`
 
-	// ProvisionalUntil is set while Bundles rests on its first readings, in which traffic may have been changing.
+	// ProvisionalUntil is no longer set.
+	//
+	// Deprecated: See CPUHistory.ProvisionalUntil.
 	ProvisionalUntil int64 `json:"provisionalUntil,omitempty"`
 
 	// Readings has the bundles whose statistics were not accepted as they stand, by name. It is not stored.
@@ -36,10 +38,13 @@ type BrokerHistory struct {
 	Estimated bool  `json:"estimated,omitempty"` // Limit is a guess
 	Since     int64 `json:"since,omitempty"`     // when the averages began
 
+	// CPU is what the readings of its process show.
+	CPU CPUHistory `json:"cpu,omitzero"`
+
 	// Attributed is the part of the CPU in Usage that History.Bundles accounts for.
 	Attributed float64 `json:"attributed,omitempty"`
-	// Background is the part that is assumed to stay on the host. BackgroundSince is when it had outlasted every bundle
-	// under suspicion, or 0.
+	// Background is the part that is assumed to stay on the host. BackgroundSince is since when it is known to be other
+	// work than the broker's, or 0.
 	Background      float64 `json:"background,omitempty"`
 	BackgroundSince int64   `json:"backgroundSince,omitempty"`
 	// Residual is CPU usage that none of these has explained since ResidualSince, at a steady ResidualBytes
@@ -69,6 +74,29 @@ type BrokerHistory struct {
 	Capped bool `json:"capped,omitempty"`
 }
 
+// CPUHistory is a broker's measured CPU, and the point from which the effect of moves is predicted.
+type CPUHistory struct {
+	// Used is the CPU of its process plus Host, as measured until At. At is 0 if there are no usable readings.
+	Used float64 `json:"used,omitempty"`
+	At   int64   `json:"at,omitempty"`
+	// SurgedAt is the start of the last TrafficSample that showed an overload. Earlier readings do not count.
+	SurgedAt int64 `json:"surgedAt,omitempty"`
+	// Host is what its reports show beyond its process. Unit converts readings to the scale of its reports; it is 1
+	// unless its limit is a guess.
+	Host float64 `json:"host,omitempty"`
+	Unit float64 `json:"unit,omitempty"`
+
+	// AnchoredAt is when readings last covered its moves, or 0. Base is what its bundles cost at the last measurement
+	// that did, be it a reading or a report, and Fixed is the rest of that reading. Fixed can be negative.
+	AnchoredAt int64   `json:"anchoredAt,omitempty"`
+	Base       float64 `json:"base,omitempty"`
+	Fixed      float64 `json:"fixed,omitempty"`
+	// Uncertain is set if History.Bundles had any of those bundles, or has any that came since.
+	Uncertain bool `json:"uncertain,omitempty"`
+	// ProvisionalUntil is how long their costs follow every reading, after an overload or a first attribution.
+	ProvisionalUntil int64 `json:"provisionalUntil,omitempty"`
+}
+
 // Consistency says whether a broker's reports agree with each other.
 type Consistency string
 
@@ -84,7 +112,7 @@ type BundleHistory struct {
 	CPU float64 `json:"cpu"` // negative if the bundle is cheaper than most
 	// Followed is set once the CPU has moved with the bundle. Until then it is a presumption.
 	Followed bool `json:"followed,omitempty"`
-	// Moved is set from a move until the new owner's reports cover it.
+	// Moved is set from a move until a measurement of the new owner covers it.
 	Moved bool `json:"moved,omitempty"`
 }
 

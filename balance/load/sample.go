@@ -27,10 +27,14 @@ type Surge struct {
 	Traffic [3]float64 `json:"traffic"` // as in BrokerHistory
 	Since   int64      `json:"since"`   // start of the sample
 	At      int64      `json:"at"`      // when it was heard
-	// Covered is set once the statistics have caught up. Only CPU applies then.
+	// Covered is no longer set.
+	//
+	// Deprecated: A surge is removed once the statistics have caught up.
 	Covered bool `json:"covered,omitempty"`
-	// Cost is the CPU that Traffic takes, in percent of one core. CPU is what that adds to the model's own estimate;
-	// it can be negative.
+	// Cost is the CPU that Traffic takes, in percent of one core.
 	Cost float64 `json:"cost"`
-	CPU  float64 `json:"cpu,omitempty"`
+	// CPU is no longer set.
+	//
+	// Deprecated: History.Bundles has the CPU beyond the price of a bundle's traffic.
+	CPU float64 `json:"cpu,omitempty"`
 }

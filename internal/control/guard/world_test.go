@@ -142,6 +142,7 @@ func (w *world) history() *load.History {
 	h.Readings, h.Bundles = nil, nil
 	for id, b := range h.Brokers {
 		b.Background, b.Attributed, b.Surplus = max(0, b.Background+b.Attributed), 0, [3]float64{}
+		b.CPU.Uncertain = false
 		h.Brokers[id] = b
 	}
 	return h

@@ -17,6 +17,7 @@ type account struct {
 	unknown       int   // client bundles without a reading
 	unknownSystem bool  // it owns a system bundle without one
 	excluded      bool
+	changed       bool // a move was applied to it
 }
 
 // systemAllowance is the most traffic attributed to unmeasured system topics on one broker.

@@ -10,29 +10,23 @@ import (
 )
 
 // Brokers work per entry and per wake-up, but report messages and bytes, so equal traffic can cost several times as
-// much CPU in one bundle as in another. The CPU that prices do not explain is presumed to belong to the broker's
-// bundles. Every move tests that presumption: once the reports cover the move, each suspect's part is scaled until the
-// parts on each broker add up again. Bundles that brought nothing along drop out. What stayed behind is then expected
-// to stay with further moves too, and it is the host's when no suspect is left.
+// much CPU in one bundle as in another. A broker's residual is its measured CPU less what the model accounts for. One
+// that lasts is divided among its bundles, or after a move among those that came.
 const (
 	// In fractions of a broker's CPU.
-	excessMin = 0.12 // a new excess is at least this large,
-	busyCPU   = 0.4  // on a broker that uses this much, or is expected to
+	excessMin = 0.12 // a residual of this size matters on a busy broker that is not overloaded
 	noiseCPU  = 0.04 // smaller differences are ignored
 
 	// steady is the fraction by which traffic can change before the offset between the measurements of CPU and traffic
 	// can explain a residual.
 	steady = 0.15
-	// conclusive is the fraction of an excess that must fail to follow moves before the rest is expected to stay.
-	conclusive = 0.25
-	// reserve is the fraction of its part that a remaining suspect then keeps, and of its price that any bundle costs.
-	reserve = 0.1
 	// acquitted scales the suspicion of a bundle whose namespace costs nothing extra on another broker.
 	acquitted = 0.02
+	// Once the fraction conclusive of an excess has failed to follow moves, the fraction stays of the rest is expected to
+	// stay too: it belongs to few of the bundles, or to none.
+	conclusive, stays = 0.25, 0.9
 	// warmUp is the time after its start, in ms, in which a broker's own JIT can look like other work on its host.
 	warmUp = 600_000
-	// leastShare bounds how many bundles of a broker are tracked.
-	leastShare = 0.0002
 )
 
 // attributed is the CPU of the costly bundles that a broker owns now.
@@ -43,201 +37,241 @@ func (s *step) attributed(broker int) (sum float64) {
 	return sum
 }
 
-// attribute assigns the CPU that the prices and the earlier attribution leave unexplained.
-func (s *step) attribute(p *prices) {
-	residuals, others := make([]float64, len(s.brokers)), make([]float64, 0, len(s.brokers))
-	for i := range s.brokers {
-		if x := s.averaged(i); x.ok && x.measured[CPU] {
-			others = append(others, x.usage[CPU]-p.Cost(x.traffic)[CPU])
-		}
+// known reports whether any CPU is attributed to a broker or its bundles.
+func (s *step) known(broker int) bool {
+	return len(s.tallies[broker].costly) > 0 || s.brokers[broker].Background > 0
+}
+
+// used is a broker's CPU as it was last measured.
+func (s *step) used(broker int) float64 {
+	if c := &s.brokers[broker].CPU; c.At != 0 {
+		return c.Used
 	}
-	overhead := max(0, median(others, 0)) // what every broker uses beyond its traffic
-	var due []int
-	vanished := 0.0 // from the destinations of an experiment
+	return s.latest[broker].usage[CPU]
+}
+
+// overloadsCPU reports whether a usage of CPU is above a broker's overload threshold.
+func (s *step) overloadsCPU(broker int, cpu float64) bool {
+	return weightsOf(s.snap, s.h.Weights).CPU*cpu > overloadLimit(s.snap)*s.latest[broker].limit[CPU]
+}
+
+// measurable reports whether a broker's measured CPU belongs to the bundles that it owns now.
+func (s *step) measurable(broker int) bool {
+	b, x := &s.brokers[broker], &s.latest[broker]
+	if b.CPU.At != 0 {
+		return s.anchored[broker] && b.State != load.Contradictory
+	}
+	return x.ok && x.measured[CPU] && !x.unitless && b.State == load.Consistent
+}
+
+// attribute assigns the residuals that are due. What most brokers share, such as a rise on their common host, is no
+// part of a residual.
+func (s *step) attribute(p *prices) {
+	residuals, overload := make([]float64, len(s.brokers)), false
+	for i := range s.brokers {
+		s.retract(i)
+	}
+	var shared, hosts []float64
+	ratios := slices.Repeat([]float64{1}, len(s.brokers)) // of cost to readings
 	for i := range s.brokers {
 		b, x := &s.brokers[i], &s.latest[i]
-		residuals[i] = x.usage[CPU] - overhead - p.Cost(x.traffic)[CPU] - s.attributed(i) - b.Background
-		if s.residualIsDue(i, residuals[i], p.cpuExplained) {
-			due, vanished = append(due, i), vanished+boolean(s.tested[i])*clamp(-residuals[i], 0, s.attributed(i))
+		traffic := x.traffic.Plus(Traffic{CPU: s.attributed(i)}) // a report has the traffic that its CPU belongs to
+		if s.anchored[i] {
+			traffic = s.accounts()[i].clients.Plus(s.accounts()[i].other)
+			ratios[i] = ratio(p.Cost(traffic)[CPU], s.used(i))
+		}
+		residuals[i], overload = s.used(i)-p.Cost(traffic)[CPU]-b.Background, overload || s.overloadsCPU(i, s.used(i))
+		if earlier := s.averaged(i); s.anchored[i] && b.MovedAt == 0 && !s.known(i) {
+			shared, hosts = append(shared, residuals[i]), append(hosts, b.CPU.Host)
+		} else if x.ok && x.measured[CPU] {
+			shared, hosts = append(shared, earlier.usage[CPU]-p.Cost(earlier.traffic)[CPU]), append(hosts, b.CPU.Host)
+		}
+	}
+	overhead, usualHost := max(0, median(shared, 0)), median(hosts, 0)
+	overpriced := median(ratios, 1)
+	var due []int
+	host := func(i int) float64 { return max(0, s.brokers[i].CPU.Host-usualHost) * boolean(s.anchored[i]) }
+	vanished := 0.0 // from the destinations of the last moves
+	for i, x := range s.latest {
+		if residuals[i] -= overhead; !s.anchored[i] && x.usage[CPU] >= saturation*x.limit[CPU] {
+			residuals[i] = max(0, residuals[i]) // the report is only a lower bound, and no reading would correct it soon
+		} else if residuals[i] < 0 && overpriced > 1+steady { // a price that is too high for most makes no bundle cheap
+			residuals[i] = min(0, s.used(i)-(s.used(i)-residuals[i])/overpriced)
+		}
+		if s.residualIsDue(i, residuals[i], host(i), p.cpuExplained, overload) {
+			due, vanished = append(due, i), vanished+boolean(s.confirmed[i])*max(0, min(-residuals[i], s.attributed(i)))
 		}
 	}
 	if len(due) == 0 {
 		return
 	}
-	if len(s.past.Bundles) == 0 {
-		s.h.ProvisionalUntil = s.snap.Now + Interval(s.snap.Settings) + ReportDelay
-	}
-	snap := *s.snap
-	snap.History = s.h
-	readings, cheap := ReadingsOf(&snap), map[string]bool{}
-	owned := make([][]int, len(s.brokers))
-	for i := range snap.Bundles {
-		b, owner := &snap.Bundles[i], snap.BrokerIndex(snap.Bundles[i].Owner)
-		if owner < 0 || !event.IsOrdinary(b.Name) {
-			continue
-		}
-		owned[owner] = append(owned[owner], i)
-		if t := readings.Of(i).Traffic; t.CPU <= 0 && t.Bytes() > 0 && s.brokers[owner].State == load.Consistent &&
-			residuals[owner] < noiseCPU*s.latest[owner].limit[CPU] {
-			cheap[b.Namespace] = true
-		}
-	}
+	suspects := s.suspects(p, residuals)
 	for _, i := range due {
-		suspects := make([]suspect, len(owned[i]))
-		for k, bundle := range owned[i] {
-			b, r := &snap.Bundles[bundle], readings.Of(bundle)
-			r.Traffic.CPU = 0
-			x := suspect{name: b.Name, BundleHistory: s.h.Bundles[b.Name], priced: p.Cost(r.Traffic)[CPU]}
-			if x.suspicion = x.priced; residuals[i] > 0 {
-				x.suspicion = plausibleCPU(r.Traffic) + maxCPUPerClient*float64(r.Clients)
-				if cheap[b.Namespace] {
-					x.suspicion *= acquitted
-				}
-			}
-			suspects[k] = x
-		}
-		s.distribute(i, suspects, residuals[i], vanished)
+		s.distribute(i, suspects[i], residuals[i], host(i))
+		s.keepBack(i, suspects[i], min(residuals[i], vanished)*boolean(s.confirmed[i]))
+		s.settle(i, suspects[i], host(i))
 	}
+	s.booked = nil
 }
 
-// residualIsDue reports whether a broker's unexplained CPU must be attributed now. A new one has to outlast the offset
-// between the measurements of CPU and traffic, and more than that unless the broker is overloaded.
-func (s *step) residualIsDue(broker int, residual float64, priced bool) bool {
+// residualIsDue reports whether a broker's residual must be attributed now. A new one has to outlast the offset between
+// the measurements of CPU and traffic, and more than that unless the broker is overloaded.
+func (s *step) residualIsDue(broker int, residual, host float64, priced, overload bool) bool {
 	b, x, now := &s.brokers[broker], &s.latest[broker], s.snap.Now
-	limit, expected := x.limit[CPU], x.usage[CPU]-residual
-	weight := weightsOf(s.snap, s.h.Weights).CPU
-	overloaded := weight*max(x.usage[CPU], expected) > overloadLimit(s.snap)*limit
-	known := len(s.tallies[broker].costly) > 0 || b.Background > 0
-	usable := x.ok && x.measured[CPU] && !x.unitless && weight > 0 && b.State == load.Consistent
-	if residual < 0 && x.usage[CPU] >= saturation*limit {
-		residual = 0 // the reading is only a lower bound
-	}
-	size := math.Abs(residual) / limit
-	if !usable || size <= noiseCPU ||
-		!known && !overloaded && (!priced || size <= excessMin || max(x.usage[CPU], expected) <= busyCPU*limit) {
+	size, highest := math.Abs(residual)/x.limit[CPU], s.used(broker)-min(0, residual)
+	overloaded, busy := s.overloadsCPU(broker, highest), s.overloadsCPU(broker, 2*highest)
+	usable := s.measurable(broker) && weightsOf(s.snap, s.h.Weights).CPU > 0
+	known, anchored := s.known(broker), s.anchored[broker]
+	correction := usable && known && (s.confirmed[broker] || s.tested[broker])
+	if !usable || size <= noiseCPU || !known && !overloaded && !(priced && busy && size > excessMin) {
 		b.Residual, b.ResidualBytes, b.ResidualSince = 0, 0, 0
-		return usable && known && s.tested[broker]
+		return correction || usable && known && host-b.Background > noiseCPU*x.limit[CPU]
 	}
 	if bytes := x.traffic.Bytes(); b.Residual*residual <= 0 || math.Abs(bytes-b.ResidualBytes) > steady*bytes+IdleBytes {
 		b.ResidualSince, b.ResidualBytes = now, bytes
 	}
 	b.Residual = residual
-	unwatched := s.first || overloaded && s.unwatched() // it may have lasted for long
-	// One reading of a few seconds says little about the minute that the CPU was measured over.
-	aligned := Interval(s.snap.Settings) == UsageInterval(s.snap.Settings)
-	return unwatched && (residual > 0 || s.anyOverloaded()) && !s.lagging() ||
-		s.tested[broker] && (known || aligned && overloaded && residual > 0) ||
-		now-b.ResidualSince >= residualHold(s.snap, overloaded)
-}
-
-// anyOverloaded reports whether a broker's CPU is above the overload threshold. Only then is it urgent to know that
-// another one's bundles are cheap.
-func (s *step) anyOverloaded() bool {
-	weight, limit := weightsOf(s.snap, s.h.Weights).CPU, overloadLimit(s.snap)
-	return slices.ContainsFunc(s.latest, func(x sample) bool { return weight*x.usage[CPU] > limit*x.limit[CPU] })
-}
-
-// residualHold is how long a residual must last, in ms: beyond the next statistics, or several of them.
-func residualHold(snap *balance.Snapshot, overloaded bool) int64 {
-	if overloaded {
-		return UsageInterval(snap.Settings) + ReportDelay/2
+	unwatched := (s.first || overloaded && s.unwatched()) && (residual > 0 || overload) && !s.lagging() // it may be old
+	refuted := anchored && residual > 0 && size > excessMin && s.attributed(broker) < 0                 // it hides load
+	begins := correction || unwatched || refuted ||
+		anchored && overloaded && (s.sampled[broker] || s.confirmed[broker] || residual < 0)
+	follows := now < b.CPU.ProvisionalUntil && (anchored || residual*s.attributed(broker) < 0)
+	due := begins || follows || now-b.ResidualSince >= residualHold(s.snap, b, overloaded)
+	if begins || due && overloaded {
+		b.CPU.ProvisionalUntil = now + Interval(s.snap.Settings) + ReportDelay
 	}
-	return patience * UsageInterval(snap.Settings)
+	return due
 }
 
-// Pending returns the time, in ms, until the model accounts for an overload that a broker reports: until the reports
-// cover its moves, or until its unexplained CPU is attributed. It is 0 if the model is waiting for neither.
-func (s *Scale) Pending(broker int) int64 {
-	until := int64(0)
-	switch b := s.snap.History.Brokers[s.snap.Brokers[broker].ID]; {
-	case b.MovedAt != 0:
-		until = b.MovedAt + 2*UsageInterval(s.snap.Settings) + ReportDelay
-	case b.ResidualSince != 0:
-		until = b.ResidualSince + residualHold(s.snap, true)
-	default:
-		return 0
-	}
-	return max(until-s.snap.Now, 1)
-}
-
-// retract forgets a provisional attribution if the next statistics show that the traffic was not steady.
-func (s *step) retract() {
-	if s.snap.Now >= s.h.ProvisionalUntil {
-		s.h.ProvisionalUntil = 0
-		return
-	}
-	var was, is float64
-	for i := range s.snap.Bundles {
-		b, before := &s.snap.Bundles[i], s.earlier(i)
-		if _, costly := s.h.Bundles[b.Name]; costly && before != nil && before.Known && b.MeasuredAt != before.MeasuredAt {
-			was, is = was+TrafficOf(&before.Stats).Bytes(), is+TrafficOf(&b.Stats).Bytes()
+// retract forgets a broker's provisional costs if new statistics show that its traffic was changing.
+func (s *step) retract(broker int) {
+	b, was, is := &s.brokers[broker], 0.0, 0.0
+	for _, i := range s.tallies[broker].costly {
+		if before := s.earlier(i); before != nil && s.snap.Now < b.CPU.ProvisionalUntil {
+			was += adjustedReading(before, s.past).Traffic.Bytes()
+			is += adjustedReading(&s.snap.Bundles[i], s.h).Traffic.Bytes()
 		}
 	}
 	if math.Abs(is-was) <= 2*steady*was+IdleBytes {
 		return
 	}
-	s.h.Bundles, s.ownsBundles, s.h.ProvisionalUntil, s.h.Revision = nil, false, 0, s.past.Revision+1
-	for i := range s.brokers {
-		b := &s.brokers[i]
-		b.Usage[CPU], b.Attributed, b.Background = max(0, b.Usage[CPU]-b.Attributed-b.Background), 0, 0
+	for _, i := range s.tallies[broker].costly {
+		s.setBundle(s.snap.Bundles[i].Name, load.BundleHistory{})
 	}
+	host := min(b.Background, b.CPU.Host)
+	b.Usage[CPU], b.Attributed, b.Background = max(0, b.Usage[CPU]-b.Attributed-b.Background+host), 0, host
+	s.tallies[broker].costly, b.CPU.ProvisionalUntil, s.booked = nil, 0, nil
 }
 
-// suspect is a bundle that can have caused a broker's residual.
+// residualHold is how long a residual must last, in ms: beyond a burst, the next statistics, or several.
+func residualHold(snap *balance.Snapshot, b *load.BrokerHistory, overloaded bool) int64 {
+	switch {
+	case !overloaded:
+		return patience * UsageInterval(snap.Settings)
+	case b.CPU.At != 0 && b.CPU.Host == 0:
+		return 3 * ReportDelay / 2
+	}
+	return UsageInterval(snap.Settings) + ReportDelay/2
+}
+
+// suspect is a bundle as a possible cause of a residual.
 type suspect struct {
 	load.BundleHistory
-	name      string
+	bundle    int
 	priced    float64 // CPU of its traffic
 	suspicion float64 // relative to the others
 }
 
-// distribute divides a residual among a broker's bundles and its host. After a move it is a correction, in proportion
-// to what each was assumed to cost. Otherwise it can be a new excess, for which every bundle is a suspect. vanished is
-// the CPU that did not arrive with the bundles of an experiment.
-func (s *step) distribute(broker int, suspects []suspect, residual, vanished float64) {
-	b, noise := &s.brokers[broker], noiseCPU*s.latest[broker].limit[CPU]
-	assumed, suspicion := b.Background, 0.0
-	for k := range suspects {
-		assumed, suspicion = assumed+math.Abs(suspects[k].CPU), suspicion+suspects[k].suspicion
-	}
-	fresh, stays := math.Abs(residual), 0.0
-	if s.tested[broker] && assumed > 0 || residual < 0 && s.attributed(broker)+b.Background >= -residual-noise {
-		fresh = 0
-	}
-	if s.tested[broker] && residual > 0 {
-		stays = (1 - reserve) * min(1, ratio(min(residual, vanished), conclusive*(b.Attributed+b.Background)))
-	}
-	host := b.Background + residual*ratio(b.Background+fresh*boolean(suspicion == 0), assumed+fresh)
-	total := 0.0
-	for k := range suspects {
-		x := &suspects[k]
-		weight := math.Abs(x.CPU) + fresh*ratio(x.suspicion, suspicion)
-		x.CPU = max(x.CPU+residual*ratio(weight, assumed+fresh), -(1-reserve)*x.priced)
-		if x.CPU > 0 && !x.Moved && !x.Followed {
-			part := stays
-			if x.priced+x.CPU+host > overloadLimit(s.snap)*s.latest[broker].limit[CPU] {
-				part = 1 - reserve // no broker could take the bundle, so no move would ever test the presumption
-			}
-			x.CPU, host = (1-part)*x.CPU, host+part*x.CPU
+// suspects lists the client bundles by owner.
+func (s *step) suspects(p *prices, residuals []float64) [][]suspect {
+	all, readings, cheap := make([][]suspect, len(s.brokers)), s.readings(), map[string]bool{}
+	for i := range s.snap.Bundles {
+		b := &s.snap.Bundles[i]
+		if owner := s.snap.BrokerIndex(b.Owner); owner >= 0 && event.IsOrdinary(b.Name) {
+			r := readings.Of(i)
+			priced := p.Cost(r.Traffic)[CPU] - r.Traffic.CPU
+			suspicion := priced + maxCPUPerClient*float64(r.Clients)
+			all[owner] = append(all[owner], suspect{s.h.Bundles[b.Name], i, priced, suspicion})
+			cheap[b.Namespace] = cheap[b.Namespace] || r.Traffic.CPU <= 0 && r.Traffic.Bytes() > 0 && s.measurable(owner) &&
+				residuals[owner] < noiseCPU*s.latest[owner].limit[CPU]
 		}
+	}
+	for _, owned := range all {
+		for k, x := range owned {
+			if cheap[s.snap.Bundles[x.bundle].Namespace] {
+				owned[k].suspicion *= acquitted
+			}
+		}
+	}
+	return all
+}
+
+// distribute divides a residual among a broker's bundles, or among those that have just come. It first undoes what was
+// attributed in the other direction. The background is corrected like a bundle, but is at least the host's work.
+func (s *step) distribute(broker int, suspects []suspect, residual, host float64) {
+	b := &s.brokers[broker]
+	arrivals := s.confirmed[broker] && slices.ContainsFunc(suspects, func(x suspect) bool { return x.Moved })
+	share := ratio(b.Background, b.Background+max(0, s.attributed(broker))) * boolean(residual < 0 || s.confirmed[broker])
+	background := max(host, b.Background+share*residual)
+	residual += b.Background - background
+	sign := math.Copysign(1, residual)
+	spread := func(most float64, weight func(x *suspect) float64) {
+		weights, total := make([]float64, len(suspects)), 0.0
+		for k := range suspects {
+			weights[k] = max(0, weight(&suspects[k])) * boolean(suspects[k].Moved || !arrivals)
+			total += weights[k]
+		}
+		part := sign * min(most, ratio(math.Abs(residual), total))
+		for k, w := range weights {
+			suspects[k].CPU += part * w
+		}
+		residual -= part * total
+	}
+	spread(1, func(x *suspect) float64 { return -sign * x.CPU })
+	if sign < 0 {
+		spread(1, func(x *suspect) float64 { return x.priced + x.CPU })
+	} else {
+		spread(math.Inf(1), func(x *suspect) float64 { return x.suspicion + max(0, x.CPU) })
+	}
+	b.Background = max(host, background+residual)
+}
+
+// keepBack turns the CPU of a broker's suspects into background, as far as some has stayed that was expected to leave.
+// It also does so if no broker could take a bundle, because no move would ever test that one.
+func (s *step) keepBack(broker int, suspects []suspect, stayed float64) {
+	b := &s.brokers[broker]
+	evidence := clamp(ratio(stayed, conclusive*(b.Attributed+b.Background)), 0, 1)
+	for k := range suspects {
+		if x := &suspects[k]; x.CPU > 0 && !x.Moved && !x.Followed {
+			part := stays * max(evidence, boolean(s.overloadsCPU(broker, x.priced+x.CPU+b.Background)))
+			x.CPU, b.Background = (1-part)*x.CPU, b.Background+part*x.CPU
+		}
+	}
+}
+
+// settle records the result of distribute, without what has become too small to matter.
+func (s *step) settle(broker int, suspects []suspect, host float64) {
+	b, limit, total := &s.brokers[broker], s.latest[broker].limit[CPU], 0.0
+	for _, x := range suspects {
 		total += math.Abs(x.CPU)
 	}
-	total += max(0, host)
 	tracked := &s.tallies[broker].costly
 	*tracked = (*tracked)[:0]
 	for _, x := range suspects {
-		if total < noise || math.Abs(x.CPU) < leastShare*total {
-			x.CPU = 0
-		} else {
-			*tracked = append(*tracked, s.snap.BundleIndex(x.name))
+		if x.CPU *= boolean(total+b.Background-host >= noiseCPU*limit && significant(math.Abs(x.CPU)) > 0); x.CPU != 0 {
+			*tracked = append(*tracked, x.bundle)
 		}
-		s.setBundle(x.name, load.BundleHistory{CPU: x.CPU, Followed: x.Followed || x.Moved})
+		s.setBundle(s.snap.Bundles[x.bundle].Name, load.BundleHistory{CPU: x.CPU, Followed: x.Followed || x.Moved})
 	}
-	slices.Sort(*tracked)
-	if b.Background = max(0, host) * boolean(total >= noise); b.Background == 0 || len(*tracked) > 0 {
+	busyHost := host >= excessMin*limit && (b.MovedAt == 0 || b.BackgroundSince != 0)
+	if !s.anchored[broker] { // the CPU has outlasted every suspect, and the averages must restart from this report
+		busyHost = len(*tracked) == 0 && !s.first && s.snap.Now-s.snap.Brokers[broker].StartedAt > warmUp
+		s.tested[broker] = true
+	}
+	if b.Background *= boolean(b.Background >= noiseCPU*limit); b.Background == 0 || !busyHost {
 		b.BackgroundSince = 0
-	} else if b.BackgroundSince == 0 && !s.first && s.snap.Now-s.snap.Brokers[broker].StartedAt > warmUp {
+	} else if b.BackgroundSince == 0 {
 		b.BackgroundSince = s.snap.Now
 	}
-	b.Residual, b.ResidualSince, s.h.Revision, s.tested[broker] = 0, 0, s.past.Revision+1, true
+	b.Residual, b.ResidualSince, s.h.Revision = 0, 0, s.past.Revision+1
 }

@@ -21,7 +21,7 @@ func (m *Model) loose(broker int) float64 {
 	return max(0, m.Fixed[broker][CPU]-stays)
 }
 
-// HostIsBusy reports whether moves have shown that a broker's background CPU belongs to its host.
+// HostIsBusy reports whether a broker's background CPU is known to belong to its host.
 func (s *Scale) HostIsBusy(broker int) bool {
 	return s.snap.History.Brokers[s.snap.Brokers[broker].ID].BackgroundSince != 0 && s.Background[broker] > 0
 }
@@ -39,7 +39,8 @@ func (m *Model) Unexplained(broker int) float64 {
 }
 
 // Cautious returns a model for predictions that must not be too low: all unexplained CPU moves with the bundles, in
-// proportion to their load and clients, and no bundle is presumed cheap. Before any move, utilizations are as in m.
+// proportion to their load and clients, and only readings show a bundle to be cheap. Before any move, utilizations are
+// as in m.
 func (m *Model) Cautious() *Model {
 	out := m.Clone()
 	if m.extra != nil {
@@ -47,6 +48,7 @@ func (m *Model) Cautious() *Model {
 	}
 	scale := *m.Scale
 	scale.Fixed, scale.Background = slices.Clone(m.Fixed), slices.Clone(m.Background)
+	scale.cpu = slices.Clone(m.cpu)
 	out.Scale, out.extra, out.pools = &scale, make([]float64, len(m.snap.Bundles)), nil
 	weights := make([]float64, len(m.accounts))
 	for i := range out.extra {
@@ -61,7 +63,8 @@ func (m *Model) Cautious() *Model {
 		if weight > 0 {
 			owner := m.snap.BrokerIndex(m.snap.Bundles[i].Owner)
 			out.extra[i] = m.loose(owner) * weight / weights[owner]
-			if cost := m.snap.History.Bundles[m.snap.Bundles[i].Name]; cost.CPU < 0 && !cost.Followed {
+			cost := m.snap.History.Bundles[m.snap.Bundles[i].Name]
+			if cost.CPU < 0 && !cost.Followed && m.cpu[owner].At == 0 {
 				out.extra[i], scale.Fixed[owner][CPU] = out.extra[i]-cost.CPU, scale.Fixed[owner][CPU]+cost.CPU
 			}
 			if now := m.Owner(i); now >= 0 {
@@ -70,7 +73,7 @@ func (m *Model) Cautious() *Model {
 		}
 	}
 	for i, weight := range weights {
-		if weight > 0 {
+		if scale.cpu[i].Uncertain = false; weight > 0 {
 			scale.Fixed[i][CPU] -= m.loose(i)
 			scale.Background[i] *= boolean(m.HostIsBusy(i))
 		}

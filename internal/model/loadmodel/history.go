@@ -42,7 +42,8 @@ func (s *step) followLimits() {
 			factors[i] = x.limit[CPU] / b.Limit[CPU]
 			b.Attributed, b.Background = b.Attributed*factors[i], b.Background*factors[i]
 		}
-		b.Limit = x.limit
+		b.Limit, b.CPU = x.limit, load.CPUHistory{Base: b.CPU.Base * factors[i], Uncertain: b.CPU.Uncertain,
+			ProvisionalUntil: b.CPU.ProvisionalUntil}
 	}
 	for i := range s.brokers {
 		if s.latest[i].ok {
@@ -158,8 +159,7 @@ func (s *step) completeFirstMeasurement(broker int) {
 // findSurplus keeps the averages from hiding an overload that a broker reports, and notes which brokers are throttled.
 func (s *step) findSurplus() {
 	weights, limit := weightsOf(s.snap, s.h.Weights), overloadLimit(s.snap)
-	var accounts []account
-	var p prices
+	p := s.fitPrices()
 	for i := range s.brokers {
 		b, x := &s.brokers[i], &s.latest[i]
 		b.Surplus, b.Throttled = Vector{}, b.Throttled && b.MovedAt != 0
@@ -169,25 +169,32 @@ func (s *step) findSurplus() {
 			if !x.ok || !(weight*usage > limit*x.limit[r]) {
 				continue
 			}
-			if accounts == nil {
-				accounts, p = s.accounts(), s.fitPrices()
-			}
-			b.Surplus[r] = max(0, usage-s.modelled(&p, accounts, i)[r])
+			b.Surplus[r] = max(0, usage-s.modelled(&p, i)[r])
 		}
 	}
 }
 
-// accounts books the readings as they stand in this step.
-func (s *step) accounts() []account {
+// readings are those of the history as it stands in this step.
+func (s *step) readings() Readings {
 	snap := *s.snap
 	snap.History = s.h
-	return book(&snap, s.latest, ReadingsOf(&snap))
+	return ReadingsOf(&snap)
+}
+
+// accounts books the readings. Whatever changes one must reset s.booked.
+func (s *step) accounts() []account {
+	if s.booked == nil {
+		r := s.readings()
+		s.booked = book(r.snap, s.latest, r)
+	}
+	return s.booked
 }
 
 // modelled is the usage that the averages predict for a broker.
-func (s *step) modelled(p *prices, accounts []account, broker int) Vector {
+func (s *step) modelled(p *prices, broker int) Vector {
+	a := &s.accounts()[broker]
 	usage := fixedUsage(p, s.averaged(broker), s.latest[broker].traffic, &s.brokers[broker])
-	for r, cost := range p.Cost(accounts[broker].clients.Plus(accounts[broker].other)) {
+	for r, cost := range p.Cost(a.clients.Plus(a.other)) {
 		usage[r] += cost
 	}
 	return usage

@@ -83,15 +83,6 @@ func (m *Model) Pressure(broker int, clients Traffic) float64 {
 	return x
 }
 
-// Bottleneck returns the resource that determines a broker's utilization.
-func (m *Model) Bottleneck(broker int) event.Resource {
-	x, r := m.peak(broker, m.Fixed[broker], m.AllTraffic(broker))
-	if memory, kind := m.memoryOf(broker); memory > x {
-		return kind
-	}
-	return [Resources]event.Resource{event.CPU, event.BandwidthIn, event.BandwidthOut}[r]
-}
-
 // Owner returns the broker that a bundle is booked on, or -1.
 func (m *Model) Owner(bundle int) int {
 	if to, ok := m.moved[bundle]; ok {
@@ -107,7 +98,7 @@ func (m *Model) Move(bundle, to int) {
 	}
 	t, from := m.Bundle(bundle), m.Owner(bundle)
 	booked := func(broker int) *Traffic {
-		if event.IsOrdinary(m.snap.Bundles[bundle].Name) {
+		if m.accounts[broker].changed = true; event.IsOrdinary(m.snap.Bundles[bundle].Name) {
 			return &m.accounts[broker].clients
 		}
 		return &m.accounts[broker].other

@@ -59,10 +59,9 @@ func (s *step) followMoves(p *prices) {
 			move(was, "")
 		}
 	}
-	for name, cost := range s.h.Bundles {
+	for name := range s.h.Bundles {
 		if owner := ownerOf(snap, name); owner >= 0 {
 			s.tallies[owner].costly = append(s.tallies[owner].costly, snap.BundleIndex(name))
-			moved[owner].CPU += boolean(cost.Moved && s.brokers[owner].MovedAt == 0)
 		}
 	}
 	waiting := false // for a broker that is part of an experiment
@@ -70,7 +69,7 @@ func (s *step) followMoves(p *prices) {
 		b, heard := &s.brokers[i], cmp.Or(snap.Brokers[i].LoadHeard, snap.Now)
 		slices.Sort(s.tallies[i].costly)
 		// An adopted history can predate moves, which then show only as bundles that are no longer there.
-		missed := b.MovedAt == 0 && math.Abs(s.attributed(i)-b.Attributed) > notable*b.Limit[CPU]
+		missed := b.MovedAt == 0 && b.CPU.At == 0 && math.Abs(s.attributed(i)-b.Attributed) > notable*b.Limit[CPU]
 		if missed || moved[i].CPU != 0 || moved[i].Bytes() > notable*AverageTraffic(*b).Bytes() && !moved[i].Idle() {
 			b.MovedAt, b.SettlingSince = snap.Now, cmp.Or(b.SettlingSince, snap.Now)
 		}
@@ -86,11 +85,11 @@ func (s *step) followMoves(p *prices) {
 	}
 }
 
-// inExperiment reports whether a broker is settling with attributed CPU. Such brokers are evaluated together, because
-// what one lacks explains what another has.
+// inExperiment reports whether a broker is settling with attributed CPU, and has no readings. Such brokers are
+// evaluated together, because what one lacks explains what another has.
 func (s *step) inExperiment(broker int) bool {
 	b := &s.brokers[broker]
-	return b.MovedAt != 0 && (len(s.tallies[broker].costly) > 0 || b.Attributed != 0)
+	return b.MovedAt != 0 && b.CPU.At == 0 && (len(s.tallies[broker].costly) > 0 || b.Attributed != 0)
 }
 
 func boolean(b bool) float64 {

@@ -109,7 +109,7 @@ func (x *Machine) Report(clients Traffic, d *event.BrokerLoadData, h load.Broker
 			*u = event.ResourceUsage{Usage: h.Usage[r], Limit: h.Limit[r]}
 		}
 	}
-	h.Traffic, h.Attributed, h.Surplus = t.rates(), t.CPU, Vector{}
+	h.Traffic, h.Attributed, h.Surplus, h.CPU = t.rates(), t.CPU, Vector{}, load.CPUHistory{}
 	d.MsgThroughputIn, d.MsgThroughputOut, d.MsgThroughputEMA = t.BytesIn, t.BytesOut, t.Bytes()
 	d.MsgRateIn = t.Messages * ratio(t.BytesIn, t.Bytes())
 	d.MsgRateOut = t.Messages - d.MsgRateIn

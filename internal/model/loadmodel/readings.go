@@ -66,11 +66,10 @@ func (r Readings) Of(bundle int) Reading {
 // adjustedReading is readingOf with any surge, and with the bundle's own CPU.
 func adjustedReading(b *balance.Bundle, h *load.History) Reading {
 	r := readingOf(b, h)
-	surge, ok := h.Surges[b.Name]
-	if ok && !surge.Covered {
+	if surge, ok := h.Surges[b.Name]; ok {
 		r.Traffic, r.Quality, r.At = trafficFrom(surge.Traffic), load.Sampled, surge.At
 	}
-	r.Traffic.CPU = h.Bundles[b.Name].CPU + surge.CPU
+	r.Traffic.CPU = h.Bundles[b.Name].CPU
 	return r
 }
 

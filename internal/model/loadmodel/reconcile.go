@@ -63,7 +63,12 @@ type step struct {
 	latest  []sample
 	brokers []load.BrokerHistory
 	tallies []tally
-	tested  []bool // its reports have just come to cover its moves
+	booked  []account // see accounts
+
+	tested    []bool // its reports have just come to cover its moves
+	confirmed []bool // a measurement of its CPU has, which is a report if there are no readings
+	anchored  []bool // readings of its process cover its moves
+	sampled   []bool // a traffic sample has just adjusted its bundles
 }
 
 func reconcile(before, snap *balance.Snapshot, weights *load.Weights, halfLife time.Duration) *load.History {
@@ -72,7 +77,8 @@ func reconcile(before, snap *balance.Snapshot, weights *load.Weights, halfLife t
 	}
 	n := len(snap.Brokers)
 	s := &step{snap: snap, before: before, past: before.History, latest: samplesOf(snap),
-		brokers: make([]load.BrokerHistory, n), tallies: make([]tally, n), tested: make([]bool, n)}
+		brokers: make([]load.BrokerHistory, n), tallies: make([]tally, n), tested: make([]bool, n),
+		confirmed: make([]bool, n), anchored: make([]bool, n), sampled: make([]bool, n)}
 	if s.first = s.past == nil || len(s.past.Brokers) == 0; s.first {
 		s.past = &load.History{At: snap.Now - time.Minute.Milliseconds()}
 	}
@@ -84,14 +90,15 @@ func reconcile(before, snap *balance.Snapshot, weights *load.Weights, halfLife t
 	}
 	s.followLimits()
 	s.followSplits()
-	s.retract()
 	p := s.fitPrices()
 	s.followMoves(&p)
 	s.judgeBrokers()
 	s.acceptBundles()
+	s.measure()
+	s.followSamples(&p)
 	s.attribute(&p)
 	s.average(&p, halfLife)
-	s.followSamples()
+	s.anchor()
 	s.findSurplus()
 	h.Brokers = make(map[string]load.BrokerHistory, n)
 	for i, b := range s.brokers {

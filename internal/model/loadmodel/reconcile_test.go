@@ -19,9 +19,10 @@ import (
 // A dialogue has three brokers of 8 cores. Bundles 0 to 3 start on the first, 4 to 7 on the second and 8 to 11 on the
 // third. Each carries 20 MB/s, which is 10% of a broker. Its commands are:
 //
-//	start [interval=SECONDS]    begins again
-//	after SECONDS               observes the cluster later, with the input's changes, and prints what is not ordinary
-//	failover                    hands the history to a new tracker
+//	start [interval=SECONDS] [readings]    begins again; readings show each change from the next command on
+//	after SECONDS                          observes later, with the input's changes, and prints what is not ordinary
+//	failover                               hands the history to a new tracker
+//	command                                does so for a process that hears no readings
 //
 // Changes that last are "move BUNDLE BROKER", "split BUNDLE", "traffic BUNDLE MB", "cost BUNDLE PERCENT" and
 // "host BROKER PERCENT". Faults of one observation are "says BUNDLE MB|NaN|nothing|blank" and "stale", which repeats
@@ -33,13 +34,13 @@ func TestReconcile(t *testing.T) {
 			switch d.Cmd {
 			case "start":
 				w = &dialogue{Cluster: loadtest.New(8, 8, 8), tracker: new(loadmodel.Tracker), interval: 60,
-					cost: map[int]float64{}}
+					cost: map[int]float64{}, readings: d.HasArg("readings")}
 				d.MaybeScanArgs(t, "interval", &w.interval)
 				for i := range 12 {
 					w.Add("t/n", i/4, 20, 2)
 				}
-			case "failover":
-				w.tracker = new(loadmodel.Tracker)
+			case "failover", "command":
+				w.tracker, w.readings = new(loadmodel.Tracker), w.readings && d.Cmd == "failover"
 				w.tracker.Adopt(w.last.History)
 			default:
 				w.Now += 1000 * int64(number(t, d.CmdArgs[0].Key))
@@ -55,6 +56,22 @@ type dialogue struct {
 	interval int
 	cost     map[int]float64 // by bundle, percent of a broker
 	last     *balance.Snapshot
+
+	readings bool
+	windows  [3][]load.CPUWindow // by broker
+	process  [3]float64          // its CPU since the last observation
+}
+
+// read adds the windows of 5s since the last observation.
+func (w *dialogue) read(snap *balance.Snapshot) {
+	for i := range snap.Brokers {
+		b := &snap.Brokers[i]
+		for at := w.Now; w.last != nil && at > w.last.Now; at -= 5000 {
+			w.windows[i] = append(w.windows[i], load.CPUWindow{Millis: 5000, CPU: w.process[i]})
+		}
+		b.CPU, b.CPUHeard = &load.CPUReadings{Version: 1, Windows: w.windows[i][max(0, len(w.windows[i])-24):]}, w.Now
+		w.process[i] = b.Load.CPU.Usage - w.Background[i]
+	}
 }
 
 func number(t *testing.T, text string) float64 {
@@ -101,6 +118,9 @@ func (w *dialogue) observe(t *testing.T, input string) string {
 		snap.Bundles[i].MeasuredAt = w.Now
 		snap.Brokers[snap.BrokerIndex(snap.Bundles[i].Owner)].Load.CPU.Usage += 8 * w.cost[i]
 	}
+	if w.readings {
+		w.read(snap)
+	}
 	for line := range strings.Lines(input) {
 		switch words := strings.Fields(line); {
 		case words[0] == "stale":
@@ -125,6 +145,9 @@ func describe(snap *balance.Snapshot) string {
 	m, readings := loadmodel.Of(snap), loadmodel.ReadingsOf(snap)
 	for i := range snap.Brokers {
 		fmt.Fprintf(&out, "broker %d: %.0f%%", i, 100*m.Utilization(i))
+		if o := m.Observed(i); o.Source == loadmodel.FromProcess {
+			fmt.Fprintf(&out, " (measured: %.0f%%)", 100*o.Utilization)
+		}
 		if state := m.State[i]; state != load.Consistent {
 			fmt.Fprintf(&out, " %s", state)
 		}

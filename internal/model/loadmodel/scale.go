@@ -35,6 +35,7 @@ type Scale struct {
 
 	snap    *balance.Snapshot
 	latest  []sample
+	cpu     []load.CPUHistory
 	weights load.Weights
 	memory  []float64 // weighted utilization of heap or direct memory, which no move changes
 }
@@ -45,7 +46,7 @@ func NewScale(snap *balance.Snapshot) *Scale {
 	h, n := snap.History, len(snap.Brokers)
 	s := &Scale{snap: snap, latest: samplesOf(snap), weights: weightsOf(snap, h.Weights), Limit: overloadLimit(snap),
 		Capacity: make([]Vector, n), Fixed: make([]Vector, n), Background: make([]float64, n), memory: make([]float64, n),
-		State: make([]load.Consistency, n)}
+		State: make([]load.Consistency, n), cpu: make([]load.CPUHistory, n)}
 	average, pasts := make([]sample, n), make([]load.BrokerHistory, n)
 	for i := range average {
 		past, seen := h.Brokers[snap.Brokers[i].ID]
@@ -60,6 +61,12 @@ func NewScale(snap *balance.Snapshot) *Scale {
 			pasts[i].Background, pasts[i].State
 		for r, surplus := range pasts[i].Surplus {
 			s.Fixed[i][r] += surplus
+		}
+		if s.cpu[i] = pasts[i].CPU; s.cpu[i].At != 0 {
+			s.latest[i].usage[CPU] = s.cpu[i].Used
+		}
+		if s.cpu[i].AnchoredAt != 0 {
+			s.Fixed[i][CPU] = s.cpu[i].Fixed
 		}
 		s.memory[i], _ = s.memoryOf(i)
 	}
@@ -145,12 +152,6 @@ func (s *Scale) Saturated(broker int) bool {
 func (s *Scale) LoadAt(broker int, t Traffic) float64 {
 	x, _ := s.peak(broker, Vector{CPU: s.Background[broker]}, t)
 	return x
-}
-
-// UtilizationAt returns a broker's utilization with the given traffic, as a fraction. It can exceed 1.
-func (s *Scale) UtilizationAt(broker int, t Traffic) float64 {
-	x, _ := s.peak(broker, s.Fixed[broker], t)
-	return max(x, s.memory[broker])
 }
 
 // peak is the weighted maximum over the resources.

@@ -2,6 +2,7 @@ package loadmodel_test
 
 import (
 	"math"
+	"slices"
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -25,7 +26,8 @@ func newSurgeRig() *surgeRig {
 	return r
 }
 
-// observe lets time pass. With mb, it adds a sample of the first broker with one window of 5s for each value.
+// observe lets time pass. With mb, it adds a sample of the first broker with one window of 5s for each value. With cpu,
+// it also adds readings of that broker's process, which has used so much since the sample began.
 func (r *surgeRig) observe(seconds int64, cpu float64, mb ...float64) *balance.Snapshot {
 	r.Now += 1000 * seconds
 	snap := r.Snapshot()
@@ -36,6 +38,11 @@ func (r *surgeRig) observe(seconds int64, cpu float64, mb ...float64) *balance.S
 				Bundles: map[string][3]float64{r.Bundles[0].Name: {x * 5e5, x * 5e5, x * 1000}}})
 		}
 		snap.Brokers[0].Sample, snap.Brokers[0].SampleHeard = sample, r.Now
+	}
+	if b := &snap.Brokers[0]; cpu > 0 {
+		b.CPU, b.CPUHeard = &load.CPUReadings{Version: 1, Windows: slices.Concat(
+			slices.Repeat([]load.CPUWindow{{Millis: 10_000, CPU: 360}}, 10),
+			slices.Repeat([]load.CPUWindow{{Millis: 5000, CPU: cpu}}, len(mb)))}, r.Now
 	}
 	r.tracker.Observe(snap)
 	return snap
@@ -57,10 +64,13 @@ func TestWhichSamplesCount(t *testing.T) {
 		"CPU grew less than traffic":     {720, []float64{400, 400, 400}, 0.90},
 		"CPU grew far less than traffic": {500, []float64{400, 400, 400}, 0.45},
 		"CPU grew more than traffic":     {790, []float64{100, 100, 100}, 0.45},
-		"CPU at its limit":               {800, []float64{400, 400, 400}, 0.45 + math.Sqrt(0.55*1.55)},
+		"CPU at its limit":               {800, []float64{400, 400, 400}, 1},
 	} {
-		snap := newSurgeRig().observe(20, c.cpu, c.mb...)
-		if got := loadmodel.Of(snap).Utilization(0); math.Abs(got-c.want) > 0.005 {
+		m := loadmodel.Of(newSurgeRig().observe(20, c.cpu, c.mb...))
+		if got := m.Load(0); math.Abs(got-c.want) > 0.005 {
+			t.Errorf("%s: load is %.3f, want %.3f", name, got, c.want)
+		}
+		if got := m.Utilization(0); (c.cpu == 0 || c.want > m.Limit) && math.Abs(got-c.want) > 0.005 {
 			t.Errorf("%s: utilization is %.3f, want %.3f", name, got, c.want)
 		}
 	}
@@ -74,11 +84,12 @@ func TestSampledCPUCanExceedThePrice(t *testing.T) {
 		r.Bundles[i].Stats = loadtest.New(8).Add("t/ns", 0, 1, 1).Bundles[0].Stats
 	}
 	r.observe(0, 0)
-	if got := loadmodel.Of(r.observe(20, 720, 1.2, 1.2, 1.2)).Utilization(0); math.Abs(got-0.45) > 0.005 {
-		t.Errorf("with 20%% more traffic, utilization is %.3f, want 0.45", got)
+	if h := r.observe(20, 720, 1.2, 1.2, 1.2).History; len(h.Surges)+len(h.Bundles) > 0 {
+		t.Errorf("20%% more traffic is taken for the cause of twice the CPU: %+v, %+v", h.Surges, h.Bundles)
 	}
-	if got := loadmodel.Of(r.observe(5, 720, 4, 4, 4)).Utilization(0); math.Abs(got-0.9) > 0.005 {
-		t.Errorf("with four times the traffic, utilization is %.3f, want 0.9", got)
+	if m := loadmodel.Of(r.observe(5, 720, 4, 4, 4)); math.Abs(m.Utilization(0)-0.9) > 0.005 || m.Load(0) < 0.4 {
+		t.Errorf("with four times the traffic, utilization is %.3f and load %.3f, want 0.9 and the rise",
+			m.Utilization(0), m.Load(0))
 	}
 }
 
@@ -138,4 +149,15 @@ func TestASampleLastsUntilStatisticsCoverIt(t *testing.T) {
 	if surges := r.observe(5, 0).History.Surges; surges != nil {
 		t.Errorf("left over: %+v", surges)
 	}
+}
+
+// A move just before the sample left the surge priced at twice a broker, and every destination looked full.
+func TestANewSurgeIsMeasuredDespiteAMove(t *testing.T) {
+	r := newSurgeRig()
+	r.Add("t/ns", 0, 5, 1).Bundles[3].MeasuredAt = r.Now
+	r.observe(10, 360)
+	r.Bundles[3].Owner = loadtest.ID(1)
+	m := loadmodel.Of(r.observe(20, 760, 400, 400, 400))
+	near(t, "utilization", m.Utilization(0), 0.95)
+	near(t, "load", m.Load(0), 0.95)
 }

@@ -26,7 +26,7 @@ type episode struct {
 
 // begin lists the topics, and reads the counters that this step has not read yet.
 func (w *watch) begin(ctx context.Context, in input) {
-	w.episode = &episode{estimate: w.estimate(in), active: w.list(ctx, in),
+	w.episode = &episode{estimate: in.estimate(), active: w.list(ctx, in),
 		sample: load.TrafficSample{Version: load.TrafficSampleVersion, CPUBefore: w.cpu.before}}
 	if w.measure(ctx, in); len(w.chosen) == 0 {
 		w.episode = nil

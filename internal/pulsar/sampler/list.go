@@ -44,7 +44,7 @@ func (w *watch) listIsOutdated(in input) bool {
 	age := w.at.Sub(w.listed)
 	w.lowest = min(w.lowest, in.reported)
 	return !in.idle && (age >= relist || w.lost && age >= max(in.interval, retry) ||
-		w.overloads(in, math.Pow(in.reported/max(w.lowest, 1), 2)))
+		in.overloads(math.Pow(in.reported/max(w.lowest, 1), 2)))
 }
 
 // list returns the broker's topics, busiest first. Of those whose counters are cheap to read, it watches the one that

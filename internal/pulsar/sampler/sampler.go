@@ -139,22 +139,16 @@ func (s *Sampler) round(ctx context.Context, snap *balance.Snapshot) {
 
 // estimate is what the load model takes a broker to carry.
 type estimate struct {
-	fullness float64 // utilization over the overload threshold
+	fullness float64 // utilization over the overload threshold, but at least that of its traffic
 	traffic  loadmodel.Traffic
-	perCPU   float64 // the fullness that one percent of a core causes; 0 = unknown
 }
 
 func estimatesOf(snap *balance.Snapshot) map[string]estimate {
 	m, all := loadmodel.Of(snap), map[string]estimate{}
 	for i := range snap.Brokers {
-		if !m.Known(i) || !m.Measured {
-			continue
+		if m.Known(i) && m.Measured {
+			all[snap.Brokers[i].ID] = estimate{fullness: max(m.Utilization(i), m.Load(i)) / m.Limit, traffic: m.Traffic(i)}
 		}
-		e := estimate{fullness: m.Utilization(i) / m.Limit, traffic: m.Traffic(i)}
-		if !snap.Brokers[i].Estimated {
-			e.perCPU = m.Weight[loadmodel.CPU] / m.Capacity[i][loadmodel.CPU] / m.Limit
-		}
-		all[snap.Brokers[i].ID] = e
 	}
 	return all
 }

@@ -103,8 +103,8 @@ func (r *rig) TopicCounters(_ context.Context, broker, name string) (*cluster.To
 	return &cluster.TopicCounters{Totals: x.totals, Producers: x.producers}, nil
 }
 
-// run lets time pass, with an observation every 5s. It returns the highest utilization that the leader saw on the first
-// broker.
+// run lets time pass, with an observation every 5s. It returns the highest traffic that the leader accepted for the
+// first broker, as a fraction of what fills it.
 func (r *rig) run(seconds int, everySecond func()) (peak float64) {
 	for range seconds {
 		if everySecond != nil {
@@ -135,7 +135,7 @@ func (r *rig) run(seconds int, everySecond func()) (peak float64) {
 			p.tracker.Observe(p.snap)
 			p.Judged(p.snap)
 		}
-		peak = max(peak, loadmodel.Of(r.leader.snap).Utilization(0))
+		peak = max(peak, loadmodel.Of(r.leader.snap).Traffic(0).Bytes()/200e6)
 	}
 	return peak
 }
@@ -220,7 +220,13 @@ func TestHealthyBrokersAreNotAdjusted(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			r, second := newRig(3, 2), 0
 			r.run(60, nil)
-			if peak := r.run(1200, func() { change(r, second); second++ }); peak > 0.46 {
+			lasting := name == "a rise to 80%" || name == "reloaded topics" // CPU that the statistics never explain
+			if peak := r.run(1200, func() {
+				change(r, second)
+				if second++; !lasting && len(r.leader.snap.History.Bundles) > 0 {
+					t.Fatalf("after %ds, CPU is attributed: %v", second, r.leader.snap.History.Bundles)
+				}
+			}); peak > 0.46 {
 				t.Errorf("the model saw %.0f%%, want the 45%% of the statistics", 100*peak)
 			}
 			r.extraCPU = 0

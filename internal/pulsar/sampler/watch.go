@@ -90,7 +90,7 @@ func (w *watch) step(ctx context.Context, in input) {
 		w.list(ctx, in)
 	}
 	// A broker's CPU grows more slowly than its traffic: at worst with the square root.
-	if surges := w.readTopics(ctx, in, round); !surges && !w.overloads(in, math.Pow(w.cpu.growth(leastCPU), 2)) {
+	if surges := w.readTopics(ctx, in, round); !surges && !in.overloads(math.Pow(w.cpu.growth(leastCPU), 2)) {
 		w.calmAt = w.at
 	} else if lasting := w.at.Sub(w.calmAt) > period+in.surgeTime; w.budget.admit(&w.allowance, w.at,
 		listCost+cpuCost+readCost(w.chosen...), lasting) {
@@ -99,16 +99,8 @@ func (w *watch) step(ctx context.Context, in input) {
 }
 
 // overloads reports whether the broker would be overloaded after its traffic had grown by a factor.
-func (w *watch) overloads(in input, growth float64) bool {
-	return growth >= rise && growth*w.estimate(in).fullness > 1
-}
-
-// estimate is the model's, but at least what the process has used: a linear model underrates a broker that has just
-// lost traffic.
-func (w *watch) estimate(in input) estimate {
-	e := in.estimate()
-	e.fullness = max(e.fullness, w.cpu.before*e.perCPU)
-	return e
+func (in input) overloads(growth float64) bool {
+	return growth >= rise && growth*in.estimate().fullness > 1
 }
 
 // readTopics reads the busiest topic and those whose turn it is, and reports whether they predict overload.
@@ -135,8 +127,8 @@ func (w *watch) readTopics(ctx context.Context, in input, round time.Duration) b
 		}
 	}
 	repeated := w.suspect
-	if w.suspect = excess > 0 && w.overloads(in, 1+excess/max(in.estimate().traffic.Bytes(), 1)); !w.suspect {
+	if w.suspect = excess > 0 && in.overloads(1+excess/max(in.estimate().traffic.Bytes(), 1)); !w.suspect {
 		w.turn++
 	}
-	return w.suspect && repeated || w.overloads(in, busiest.growth(0))
+	return w.suspect && repeated || in.overloads(busiest.growth(0))
 }

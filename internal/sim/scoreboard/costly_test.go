@@ -37,7 +37,7 @@ func TestUnexplainedCPUIsBalanced(t *testing.T) {
 }
 
 // On real brokers at 95%, 34% and 34%, moving three quarters of the unbatched producers left 55%, 85% and 85%.
-func TestLargeExcessIsNotHedgedInFull(t *testing.T) {
+func TestLargeExcessIsNotMovedInFull(t *testing.T) {
 	const each = 24
 	x := town{seed: 1, sizes: alike(3), bundles: 3 * each, load: 0.34, length: time.Minute}.scenario()
 	x.Settle = 7 * time.Minute
@@ -54,8 +54,8 @@ func TestLargeExcessIsNotHedgedInFull(t *testing.T) {
 	for _, m := range r.Cluster.Moves() {
 		moved += m.Traffic.BytesIn / all
 	}
-	if moved < 0.5 || moved > 0.68 {
-		t.Errorf("%.2f of the broker's traffic moved, want up to two thirds", moved)
+	if end := r.Samples[len(r.Samples)-1].Peak; end > 0.65 || moved > 0.5 {
+		t.Errorf("%.2f of the broker's traffic moved and the peak is %.2f, want at most 0.5 and 0.65", moved, end)
 	}
 }
 
@@ -84,8 +84,8 @@ func TestABrokerReceivesNothingUntilItsReliefIsConfirmed(t *testing.T) {
 	}
 }
 
-// The hedge holds while its moves run, although they take traffic from the broker.
-func TestAHedgedReliefIsNotUndone(t *testing.T) {
+// A relief holds while its moves run, although they take traffic from the broker.
+func TestAReliefIsNotUndone(t *testing.T) {
 	x := town{seed: 1, sizes: alike(3), bundles: 24, load: 0.44, length: 90 * time.Second}.scenario()
 	x.Settle = 7 * time.Minute
 	costly := make([]simulate.Bundle, 8)

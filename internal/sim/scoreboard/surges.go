@@ -19,12 +19,24 @@ const (
 // surges is 64 equal topics in 32 bundles, on three brokers at 45% of their NICs. One broker after another is taken to
 // 110% by the bundles that it owns at that moment. They keep that traffic for surgeLength, wherever they move.
 func surges(seed uint64) scenario.Scenario {
-	return surgesOf(seed, func(owned []string) []string { return owned })
+	return surgesOf(seed, everyBundle)
 }
+
+func everyBundle(owned []string) []string { return owned }
 
 // surgesOf is like surges, but raises only the bundles that pick selects from those of the broker, quietest first.
 func surgesOf(seed uint64, pick func(owned []string) []string) scenario.Scenario {
-	const brokers, topics, usual, peak = 3, 64, 0.45, 1.1
+	s := surgesBetween(seed, 0.45, 1.1, pick)
+	s.Config.Cost.CPUPerMB = cost.CPUPerMB / 4
+	for i := range s.Config.Brokers {
+		s.Config.Brokers[i].NICKbit = full / 2 * 8 / 1000
+	}
+	return s
+}
+
+// surgesBetween takes the traffic of one broker after another from a usual fraction of full to a peak.
+func surgesBetween(seed uint64, usual, peak float64, pick func(owned []string) []string) scenario.Scenario {
+	const brokers, topics = 3, 64
 	s := town{seed: seed, sizes: alike(brokers), bundles: 32, load: usual, length: surgeCount*surgeEvery + settle,
 		samples: 2 * time.Second, change: func(bundles []simulate.Bundle, total float64) {
 			rnd, counts := simulate.NewRand(seed, 12), slices.Repeat([]int{1}, len(bundles))
@@ -40,10 +52,7 @@ func surgesOf(seed uint64, pick func(owned []string) []string) scenario.Scenario
 					Traffic: carrying(total * float64(n) / topics)}
 			}
 		}}.scenario()
-	s.Config.Settings.LoadBalancerAutoBundleSplitEnabled, s.Config.Cost.CPUPerMB = false, cost.CPUPerMB/4
-	for i := range s.Config.Brokers {
-		s.Config.Brokers[i].NICKbit = full / 2 * 8 / 1000
-	}
+	s.Config.Settings.LoadBalancerAutoBundleSplitEnabled = false
 	for k := range surgeCount {
 		var raised []string
 		var factor float64

@@ -1,0 +1,117 @@
+package loadmodel
+
+import (
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+)
+
+// A broker's CPU is the mean of the latest readings of its process, plus the other work on its host, which only its
+// reports show. Without readings, the reports stand in for both.
+
+// averagedOver is the time, in ms, that readings are averaged over, unless a move or a surge is more recent.
+const averagedOver = 25_000
+
+// measure takes in the readings. Once two of them cover a broker's moves, they become the anchor of its estimate.
+func (s *step) measure() {
+	old := func(at int64) bool { return s.snap.Now-at > 2*ReportDelay }
+	for i := range s.brokers {
+		b, x, broker := &s.brokers[i], &s.latest[i], &s.snap.Brokers[i]
+		process, clean := processCPU(broker, max(b.MovedAt, b.CPU.SurgedAt))
+		if process < 0 || old(broker.CPUHeard) || !x.measured[CPU] || x.unitless || !s.calibrate(i, process) {
+			// An earlier reading, such as the leader's in a command, is better than reports that predate a move.
+			if s.confirmed[i] = s.tested[i]; old(b.CPU.At) && (b.MovedAt == 0 || unconfirmed(b)) {
+				b.CPU.At, b.CPU.AnchoredAt = 0, 0
+			}
+			continue
+		}
+		b.CPU.Used, b.CPU.At = b.CPU.Unit*process+b.CPU.Host, broker.CPUHeard
+		overdue := b.CPU.AnchoredAt != 0 && old(b.CPU.AnchoredAt) // moves can go on for long
+		if overdue || !unconfirmed(b) || clean >= min(2, len(broker.CPU.Windows)) {
+			s.confirmed[i], s.anchored[i], b.CPU.AnchoredAt = unconfirmed(b), true, s.snap.Now
+		}
+	}
+}
+
+// unconfirmed reports whether a broker's CPU has not been measured since bundles last came or went.
+func unconfirmed(b *load.BrokerHistory) bool { return b.MovedAt != 0 && b.CPU.AnchoredAt <= b.MovedAt }
+
+// processCPU returns the mean of a broker's latest readings, and how many of them began after a time. It leaves out the
+// earlier ones unless there are no others. The mean is negative if there are no valid readings.
+func processCPU(b *balance.Broker, since int64) (mean float64, clean int) {
+	invalid := func(w load.CPUWindow) bool { return !valid(w.CPU) || w.Millis <= 0 }
+	counting := func(w load.CPUWindow) bool { return w.CPU > 0 } // a running JVM always uses some
+	if b.CPU == nil || slices.ContainsFunc(b.CPU.Windows, invalid) || !slices.ContainsFunc(b.CPU.Windows, counting) {
+		return -1, 0
+	}
+	span := int64(0)
+	for _, w := range slices.Backward(b.CPU.Windows) {
+		after := b.CPUHeard-span-w.Millis*3/4 >= since // an observation shows a move some seconds late
+		if span >= averagedOver || clean > 0 && !after {
+			break
+		}
+		span, clean = span+w.Millis, clean+int(boolean(after))
+		mean += (w.CPU - mean) * float64(w.Millis) / float64(span)
+	}
+	return mean, clean
+}
+
+// calibrate compares a broker's report with its process, and reports whether its readings can be used. The report
+// averages an unknown minute, so it changes the host's work only as far as no minute of the readings explains it.
+func (s *step) calibrate(broker int, process float64) bool {
+	b, x := &s.brokers[broker], &s.latest[broker]
+	c, reported := &b.CPU, x.usage[CPU]
+	minutes, span := minutesOf(s.snap.Brokers[broker].CPU.Windows)
+	if b.MovedAt != 0 { // the readings may have begun after the move
+		minutes = append(minutes, process*AverageTraffic(*b).Bytes()/max(s.accounts()[broker].measured.Bytes(), 1))
+	}
+	low, high := slices.Min(minutes), slices.Max(minutes)
+	switch {
+	case !b.Estimated:
+		host, overloaded := clamp(c.Host, reported-high, reported-low), s.overloadsCPU(broker, reported)
+		if host < 0 || !overloaded && host < excessMin*x.limit[CPU] { // brokers repeat a report until it is that far off
+			host = 0
+		}
+		if !overloaded && span < 2*Interval(nil) || c.At != 0 && b.MovedAt != 0 { // it can predate the readings or a move
+			if host > c.Host && c.At == 0 {
+				return false
+			}
+			host = min(host, c.Host)
+		}
+		c.Host, c.Unit = host, 1
+	case reported > c.Host && significant(low) > 0 && (c.Unit > 0 || b.MovedAt == 0): // its limit is a guess
+		c.Unit = clamp(c.Unit, (reported-c.Host)/high, (reported-c.Host)/low)
+	}
+	return x.ok && c.Unit > 0
+}
+
+// minutesOf returns the mean CPU of every full minute in the windows, or of all if they are shorter, and their
+// length in ms.
+func minutesOf(windows []load.CPUWindow) (means []float64, total int64) {
+	for first := range windows {
+		total += windows[first].Millis
+		sum, span := 0.0, int64(0)
+		for k := first; k < len(windows) && span < Interval(nil); k++ {
+			sum, span = sum+windows[k].CPU*float64(windows[k].Millis), span+windows[k].Millis
+		}
+		if first == 0 || span >= Interval(nil) {
+			means = append(means, sum/float64(span))
+		}
+	}
+	return means, total
+}
+
+// anchor notes what the bundles of each broker cost when it was measured. Later moves are predicted from there.
+func (s *step) anchor() {
+	p, accounts := s.fitPrices(), s.accounts()
+	for i := range s.brokers {
+		b, a := &s.brokers[i], &accounts[i]
+		if s.anchored[i] || !unconfirmed(b) {
+			b.CPU.Base, b.CPU.Uncertain = max(0, p.Cost(a.clients)[CPU]), false
+		}
+		if b.CPU.Uncertain = b.CPU.Uncertain || len(s.tallies[i].costly) > 0; s.anchored[i] {
+			b.CPU.Fixed = b.CPU.Used - b.CPU.Base - p.Cost(a.other)[CPU]
+		}
+	}
+}

@@ -1,0 +1,124 @@
+package loadmodel
+
+import "math"
+
+// A busier broker handles more messages with each wake-up, so its CPU grows with about the square root of its traffic.
+// In the surge of internal/sim/replay/testdata/cpu, the exponent is 0.43 by regression and 0.64 between the extremes.
+
+// stepShare is the fraction of its bundles' CPU that a broker may shed before it is measured again.
+const stepShare = 0.4
+
+// Estimate is the range of a broker's utilization, as fractions that can exceed 1.
+type Estimate struct{ Low, Expected, High float64 }
+
+// Estimate returns a broker's utilization with the given traffic: what was last measured, plus the predicted change.
+// Network usage follows traffic exactly. A source's CPU can fall by less than its bundles cost, and a destination's can
+// rise by half or twice as much.
+func (s *Scale) Estimate(broker int, t Traffic) Estimate {
+	at := func(beyond float64) float64 {
+		fixed := s.Fixed[broker]
+		fixed[CPU] += beyond
+		x, _ := s.peak(broker, fixed, t)
+		return max(x, s.memory[broker])
+	}
+	change := s.change(broker, t)
+	if change < 0 {
+		return Estimate{at(0), at(s.lingering(broker, t)), at(-change)}
+	}
+	return Estimate{at(-change / 2), at(0), at(change)}
+}
+
+// UtilizationAt returns the expected value of Estimate.
+func (s *Scale) UtilizationAt(broker int, t Traffic) float64 { return s.Estimate(broker, t).Expected }
+
+// ExpectedLoad is LoadAt with the CPU that Estimate expects to stay when bundles leave. Attributed CPU never takes it
+// far above the readings, as it would while the statistics still have a surge that has ended.
+func (s *Scale) ExpectedLoad(broker int, t Traffic) float64 {
+	base := s.Background[broker]
+	if c := &s.cpu[broker]; c.AnchoredAt != 0 && c.Uncertain {
+		base = min(base, c.Fixed+noiseCPU*s.Capacity[broker][CPU])
+	}
+	x, _ := s.peak(broker, Vector{CPU: base + s.lingering(broker, t)}, t)
+	return x
+}
+
+// change is how much more CPU the traffic costs than that which the broker was last measured with.
+func (s *Scale) change(broker int, t Traffic) float64 { return s.Cost(t)[CPU] - s.cpu[broker].Base }
+
+// lingering is the CPU that a broker keeps of the bundles it sheds. That is none if its traffic explains its CPU.
+func (s *Scale) lingering(broker int, t Traffic) float64 {
+	if c := &s.cpu[broker]; c.Uncertain {
+		if left := ratio(s.Cost(t)[CPU], c.Base); left > 0 && left < 1 {
+			return c.Base * (math.Sqrt(left) - left)
+		}
+	}
+	return 0
+}
+
+// WithinStep reports whether traffic can move before its brokers are measured again. source and destination are their
+// traffic with all earlier moves. The limit applies only to CPU that traffic does not explain: the source sheds a part
+// of it, and the destination stays below the overload threshold at its high estimate. The expected one is enough for
+// a bundle that costs less than its traffic, and for the first one on an ordinary destination, which can be large.
+func (s *Scale) WithinStep(from, to int, source, destination, moving Traffic) bool {
+	if !s.cpu[from].Uncertain && !s.cpu[to].Uncertain {
+		return true
+	}
+	if _, bottleneck := s.peak(from, s.Fixed[from], source); bottleneck != CPU {
+		return true
+	}
+	noise := func(broker int) float64 { return noiseCPU * s.Capacity[broker][CPU] }
+	shed, received := -s.change(from, source), s.change(to, destination)
+	switch {
+	case s.cpu[to].Uncertain && received < -noise(to): // its own relief is not confirmed yet
+		return false
+	case !s.cpu[from].Uncertain:
+		return true
+	case shed > noise(from) && shed+s.Cost(moving)[CPU] > stepShare*s.cpu[from].Base:
+		return false
+	}
+	e := s.Estimate(to, destination.Plus(moving))
+	return e.High <= s.Limit || e.Expected <= s.Limit && (moving.CPU < 0 || !s.cpu[to].Uncertain && received <= noise(to))
+}
+
+// Uncertain reports whether a broker's bundles cost more or less CPU than their traffic explains.
+func (s *Scale) Uncertain(broker int) bool { return s.cpu[broker].Uncertain }
+
+// Noise returns the standard error that readings cause in the load of such a broker, as a fraction of its capacity.
+func (s *Scale) Noise(broker int) float64 {
+	return boolean(s.Uncertain(broker) && s.cpu[broker].At != 0) * s.Weight[CPU] * noiseCPU / 4
+}
+
+// Pending returns the time, in ms, until the model accounts for a broker's overload: until measurements cover its
+// moves, or until its unexplained CPU is attributed. It is 0 if the model is waiting for neither.
+func (s *Scale) Pending(broker int) int64 {
+	until := int64(0)
+	switch b := s.snap.History.Brokers[s.snap.Brokers[broker].ID]; {
+	case unconfirmed(&b) && b.CPU.At != 0:
+		until = b.MovedAt + ReportDelay/2
+	case b.ResidualSince != 0:
+		until = b.ResidualSince + residualHold(s.snap, &b, true)
+	case unconfirmed(&b):
+		until = b.MovedAt + 2*UsageInterval(s.snap.Settings) + ReportDelay
+	default:
+		return 0
+	}
+	return max(until-s.snap.Now, 1)
+}
+
+// Stepping reports whether a broker whose CPU is uncertain has moves that no measurement covers yet.
+func (s *Scale) Stepping(broker int) bool {
+	b := s.snap.History.Brokers[s.snap.Brokers[broker].ID]
+	return b.CPU.Uncertain && unconfirmed(&b)
+}
+
+// Provisional returns the time, in ms, for which the cost of a broker's bundles rests on too few measurements to
+// rebalance by, or 0.
+func (s *Scale) Provisional(broker int) int64 {
+	if s.Stepping(broker) {
+		return s.Pending(broker)
+	}
+	if c := &s.cpu[broker]; c.Uncertain && c.At != 0 {
+		return max(0, c.ProvisionalUntil-s.snap.Now)
+	}
+	return 0
+}

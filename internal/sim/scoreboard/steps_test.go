@@ -1,0 +1,94 @@
+package scoreboard
+
+import (
+	"math"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/sim/drive"
+	"github.com/ballast-lb/ballast/internal/sim/scenario"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+)
+
+// withRealCPU makes the brokers' CPU concave and noisy.
+func withRealCPU(x scenario.Scenario) scenario.Scenario {
+	x.Config.Cost.CPUCurve, x.Config.Cost.CPUJitter = simulate.RealCPUCurve, simulate.RealCPUJitter
+	return x
+}
+
+// trafficFor is the fraction of full at which such a broker has a utilization.
+func trafficFor(utilization float64) float64 { return math.Pow(utilization, 1/simulate.RealCPUCurve) }
+
+// Six surges to 110% of a broker's CPU. A sample needs 22s of each.
+func TestCPUSurgesAreRelievedInSteps(t *testing.T) {
+	for _, c := range []struct{ usual, seconds, topics float64 }{{0.45, 35, 16}, {0.57, 90, 16}} {
+		r, err := drive.Shipped{}.Run(t.Context(), withRealCPU(surgesBetween(1, trafficFor(c.usual), trafficFor(1.1),
+			everyBundle)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		seconds, topics := 0.0, 0.0
+		for _, s := range r.Samples {
+			if s.Peak > Overloaded {
+				seconds += 2.0 / surgeCount
+			}
+		}
+		for _, m := range r.Cluster.Moves() {
+			topics += float64(m.Topics) / surgeCount
+		}
+		if t.Logf("from %v: %.0fs of overload and %.1f topics per surge", c.usual, seconds, topics); seconds > c.seconds ||
+			topics > c.topics {
+			t.Errorf("want at most %vs and %v topics", c.seconds, c.topics)
+		}
+	}
+}
+
+// The first broker's workload would overload the others too, so most of it stays, and Ballast says why.
+func TestSpreadingStopsBeforeItOverloadsOthers(t *testing.T) {
+	x := withRealCPU(town{seed: 1, sizes: alike(3), bundles: 36, load: trafficFor(0.6), length: 10 * time.Minute,
+		change: func(bundles []simulate.Bundle, total float64) {
+			for i := range bundles {
+				bundles[i].Traffic = carrying(total / 36)
+				if i%3 == 0 {
+					bundles[i].Traffic.CPU = 4 * 150 / 12
+				}
+			}
+		}}.scenario())
+	said := false
+	r, err := drive.Shipped{Ended: func(cy *engine.Cycle) {
+		said = said || strings.Contains(cy.Plan.Outcome.Text, "spreading its bundles further would cost")
+	}}.Run(t.Context(), x)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if end := r.Samples[len(r.Samples)-1].Loads; !said || max(end[1], end[2]) > Overloaded {
+		t.Errorf("the brokers end at %.2f after %d moves; explained: %v", end, len(r.Cluster.Moves()), said)
+	}
+}
+
+// The hosts slow down together, as when they share a machine.
+func TestASharedRiseMovesNothing(t *testing.T) {
+	x := withRealCPU(town{seed: 1, sizes: alike(3), bundles: 36, load: trafficFor(0.6), length: 10 * time.Minute,
+		change: func(bundles []simulate.Bundle, total float64) {
+			for i := range bundles {
+				bundles[i].Traffic = carrying(total / 36)
+			}
+		}, after: []scenario.Change{{After: 3 * time.Minute, What: "slow hosts", Do: func(c *simulate.Cluster) error {
+			var all []simulate.Broker
+			for i := range 3 {
+				all = append(all, machine(i, 1))
+				all[i].Background.CPU = 4 * 28
+			}
+			c.SetBackgrounds(all)
+			return nil
+		}}}}.scenario())
+	r, err := drive.Shipped{}.Run(t.Context(), x)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if end := r.Samples[len(r.Samples)-1].Peak; end < Overloaded || len(r.Cluster.Moves()) > 0 {
+		t.Errorf("the peak is %.2f after %d moves, want an overload and none", end, len(r.Cluster.Moves()))
+	}
+}
