@@ -18,7 +18,8 @@ func (told overloadLog) log(logger *slog.Logger, now *status.Now, repeat bool) {
 	for _, o := range now.Overloaded {
 		if repeat || told[o.Broker] != o.Remedy.Code {
 			logger.Warn("broker overloaded", "broker", o.Broker, "resource", o.Resource, "utilization",
-				units.Percent(o.Utilization), "limit", units.Percent(o.Limit), "code", o.Remedy.Code, "remedy", o.Remedy.Text)
+				units.Percent(o.Utilization), "source", o.Source, "limit", units.Percent(o.Limit),
+				"code", o.Remedy.Code, "remedy", o.Remedy.Text)
 		}
 		told[o.Broker] = o.Remedy.Code
 	}

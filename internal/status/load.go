@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -163,12 +164,14 @@ func (l *Load) brokers() []Broker {
 			Load: math.Round(m.Traffic(i).Bytes()), After: math.Round(after.Traffic(i).Bytes()),
 			Messages: m.Traffic(i).Messages}
 		if out[i].Measured = m.Known(i) && m.Measured; out[i].Measured {
-			out[i].Usage, out[i].UsageAfter = m.Utilization(i), after.Utilization(i)
+			o := m.Observed(i)
+			out[i].Usage, out[i].Source, out[i].MeasuredAt = o.Utilization, string(o.Source), o.At
+			out[i].UsageAfter = after.Utilization(i)
 		}
 		if !b.Stale.IsZero() {
 			out[i].Trouble = b.Stale.Readable()
 		}
-		out[i].Overloaded = out[i].Measured && out[i].Trouble == "" && m.Overloaded(i)
+		out[i].Overloaded = out[i].Measured && out[i].Trouble == "" && out[i].Usage > m.Limit
 		out[i].Draining = slices.ContainsFunc(l.cycle.Drains, func(d engine.Drained) bool { return d.Broker == b.ID })
 	}
 	for i := range l.snap.Bundles {
@@ -243,8 +246,25 @@ func (l *Load) Annotate(rows []loadreport.Broker) {
 		}
 		if b.Measured {
 			row.Utilization, row.Bottleneck, row.Overloaded = &b.Usage, resourceNames[l.model.Bottleneck(i)], b.Overloaded
+			row.Source, row.SourceAge = b.Source, l.age(i).Milliseconds()
 		}
 	}
+}
+
+// age is how old the measurement behind a broker's utilization was in the cycle.
+func (l *Load) age(broker int) time.Duration {
+	return time.Duration(max(0, l.snap.Now-l.Brokers[broker].MeasuredAt)) * time.Millisecond
+}
+
+// Origin qualifies a utilization that is not simply what the broker reported: "measured 4s ago", "predicted" or "".
+func Origin(source string, age time.Duration) string {
+	switch loadmodel.Source(source) {
+	case loadmodel.FromProcess:
+		return "measured " + age.Round(time.Second).String() + " ago"
+	case loadmodel.Predicted:
+		return "predicted"
+	}
+	return ""
 }
 
 func (l *Load) blindness(cy *engine.Cycle) string {

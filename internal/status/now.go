@@ -79,7 +79,12 @@ type Broker struct {
 	Share   float64 `json:"share,omitempty"`   // load relative to fair share; 0 if draining or unknown
 	Trouble string  `json:"trouble,omitempty"` // why its load data is stale
 
-	UsageAfter float64 `json:"usageAfter,omitempty"` // Usage after the pending moves
+	// Source says where Usage comes from: process, report or prediction. MeasuredAt is the Unix ms of that CPU reading,
+	// or else of the load report.
+	Source     string `json:"source,omitempty"`
+	MeasuredAt int64  `json:"measuredAt,omitempty"`
+
+	UsageAfter float64 `json:"usageAfter,omitempty"` // predicted, with the completed and pending moves
 	Overloaded bool    `json:"overloaded,omitempty"` // above the overload threshold
 	Draining   bool    `json:"draining,omitempty"`   // it has an active drain
 

@@ -19,6 +19,9 @@ type Overload struct {
 	Resource    string  `json:"resource"`    // the one that determines the utilization
 	Text        string  `json:"text"`        // states the overload in one sentence
 
+	Source     string `json:"source,omitempty"` // see Broker
+	MeasuredAt int64  `json:"measuredAt,omitempty"`
+
 	Remedy  plan.Reason `json:"remedy"`  // what Ballast is doing, or why it cannot help
 	Handled bool        `json:"handled"` // Ballast is relieving the broker, so no operator is needed yet
 }
@@ -33,9 +36,10 @@ func (l *Load) Overloads() (out []Overload) {
 		why := l.remedy(i)
 		why.Text = strings.ReplaceAll(l.names.In(why.Readable()), b.Name, l.names.Short(b.Name))
 		out = append(out, Overload{Broker: b.Name, Utilization: b.Usage, Limit: l.model.Limit,
-			Resource: resourceNames[l.model.Bottleneck(i)], Remedy: why,
-			Text:    fmt.Sprintf("%s is overloaded: %s (limit %s).", l.names.Short(b.Name), l.usage(i), l.limit()),
-			Handled: slices.Contains([]string{relieving.ID, splitting.ID, leftToLeader.ID, emptying.ID}, why.Code)})
+			Resource: resourceNames[l.model.Bottleneck(i)], Remedy: why, Source: b.Source, MeasuredAt: b.MeasuredAt,
+			Text: fmt.Sprintf("%s is overloaded: %s (limit %s).", l.names.Short(b.Name), l.usage(i), l.limit()),
+			Handled: slices.Contains([]string{relieving.ID, measuring.ID, splitting.ID, leftToLeader.ID, emptying.ID},
+				why.Code)})
 	}
 	return out
 }
@@ -74,6 +78,9 @@ func (l *Load) usage(broker int) string {
 	usage := units.Percent(l.Brokers[broker].Usage)
 	if usage == l.limit() {
 		usage = "just over " + usage
+	}
+	if origin := Origin(l.Brokers[broker].Source, l.age(broker)); origin != "" {
+		usage += ", " + origin
 	}
 	return resourceNames[l.model.Bottleneck(broker)] + " at " + usage
 }

@@ -2,13 +2,16 @@ package status
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -130,5 +133,36 @@ func TestSourceTotalsSurviveAShortenedPlan(t *testing.T) {
 		n.Sources[2] != (Source{From: "s2", Bundles: 20, Topics: 40, Load: 20}) ||
 		n.Sources[maxGroups-1] != (Source{Bundles: 14, Topics: 28, Load: 14}) {
 		t.Errorf("%d groups, sources %+v", len(n.Plan), n.Sources)
+	}
+}
+
+// An overload ends when a reading shows that, and not when the moves that should end it are done.
+func TestOverloadShowsItsMeasurement(t *testing.T) {
+	c := loadtest.New(8, 8, 8).Add("t/n", 0, 120, 1).Add("t/n", 0, 60, 1).Add("t/n", 1, 60, 1).Add("t/n", 2, 60, 1)
+	for _, x := range []struct {
+		readings bool
+		source   string
+		usage    float64
+		want     string
+	}{
+		{true, "process", 0.9, "b-0 is overloaded: CPU at 90%, measured 4s ago (limit 85%). " +
+			"The last moves should bring b-0 to 60%; Ballast is waiting for CPU readings that cover them."},
+		{false, "prediction", 0.6, ""},
+	} {
+		cy := &engine.Cycle{Mode: engine.Govern, Snapshot: c.Snapshot()}
+		if b := &cy.Snapshot.Brokers[0]; x.readings {
+			b.CPU, b.CPUHeard = &load.CPUReadings{Windows: []load.CPUWindow{{Millis: 10_000, CPU: 720}}}, c.Now-4000
+		}
+		cy.Outcomes = []engine.Outcome{{Decision: transfer(cy, 1, loadtest.ID(1)), Result: engine.Done,
+			Owner: loadtest.ID(1)}}
+		l, got := LoadOf(cy), ""
+		for _, o := range l.Overloads() {
+			if got += o.Text + " " + o.Sentence(); !o.Handled {
+				t.Errorf("%s needs an operator", o.Remedy.Code)
+			}
+		}
+		if b := l.Brokers[0]; got != x.want || b.Source != x.source || math.Abs(b.Usage-x.usage) > 0.005 {
+			t.Errorf("got %q and %+v, want %+v", got, b, x)
+		}
 	}
 }

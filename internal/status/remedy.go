@@ -18,6 +18,8 @@ import (
 var (
 	relieving = plan.Code{ID: "OVERLOAD_MOVING",
 		Template: "Ballast is moving {bundles} off {broker}, which should bring it to {after:%}"}
+	measuring = plan.Code{ID: "OVERLOAD_MEASURING",
+		Template: "the last moves should bring {broker} to {after:%}; Ballast is waiting for CPU readings that cover them"}
 	splitting = plan.Code{ID: "OVERLOAD_SPLITTING",
 		Template: "Ballast is splitting {bundles} on {broker} so that a part can move"}
 	emptying     = plan.Code{ID: "OVERLOAD_DRAINING", Template: "Ballast is draining {broker}"}
@@ -69,6 +71,9 @@ func (l *Load) remedy(i int) plan.Reason {
 		return noData.Because(plan.S("why", cy.Frozen[0].Readable()))
 	case b.Draining && moves > 0 && l.Led:
 		return emptying.Because(broker)
+	case moves == 0 && b.Source == string(loadmodel.FromProcess) &&
+		(!l.model.Overloaded(i) || l.model.Stepping(i) && b.UsageAfter < b.Usage):
+		return measuring.Because(broker, plan.N("after", b.UsageAfter))
 	case !obstacle.IsZero() && (moves == 0 || b.UsageAfter > l.model.Limit):
 		return obstacle
 	case cy.Pause != nil:

@@ -124,6 +124,11 @@ type Broker struct {
 	// Owned counts the bundles that it owns, without heartbeat, SLA and system bundles. Bundles counts those that it has
 	// statistics of.
 	Owned *int64 `json:"ownedBundles,omitempty"`
+
+	// Source says where Utilization comes from: process, report or prediction. SourceAge is the age of that CPU reading,
+	// or else of the load report.
+	Source    string `json:"utilizationSource,omitempty"`
+	SourceAge int64  `json:"utilizationAgeMillis,omitempty"`
 }
 
 // Bundle is what is known of a bundle now. What is not known is nil.

@@ -19,7 +19,7 @@ type Collector struct {
 
 	blind, imbalanced, recommended, overloadedCount, overloaded, absent, outage *prometheus.Desc
 
-	zoneLoss, zoneLossFits *prometheus.Desc
+	zoneLoss, zoneLossFits, overloadAge *prometheus.Desc
 }
 
 // NewCollector makes the collector; latest may be nil when only the descriptions are wanted.
@@ -50,6 +50,9 @@ func NewCollector(latest Latest, cluster string) *Collector {
 			"Utilization of each overloaded broker, as a fraction. "+
 				"The code says what Ballast does or why it cannot help.",
 			"broker", "resource", "code"),
+		overloadAge: desc("ballast_overloaded_broker_measurement_age_seconds",
+			"Age of the measurement behind an overloaded broker's utilization. The source is process for CPU readings, "+
+				"report for its load report, or prediction if that does not cover its moves yet.", "broker", "source"),
 		absent: desc("ballast_absent_clients", "Clients that have not reconnected after a move. Producers have no "+
 			"subscription. Without any, there is one series with empty labels.", "topic", "subscription"),
 		recommended: desc("ballast_recommended_brokers",
@@ -67,7 +70,7 @@ func NewCollector(latest Latest, cluster string) *Collector {
 func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{c.leader, c.cycle, c.interval, c.imbalance, c.mode, c.frozen, c.paused, c.review,
 		c.man, c.unwatched, c.blind, c.imbalanced, c.recommended, c.overloadedCount, c.overloaded, c.absent,
-		c.outage, c.zoneLoss, c.zoneLossFits} {
+		c.outage, c.zoneLoss, c.zoneLossFits, c.overloadAge} {
 		ch <- d
 	}
 }
@@ -85,6 +88,7 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 		set(c.overloadedCount, float64(len(now.Overloaded)))
 		for _, o := range now.Overloaded {
 			set(c.overloaded, o.Utilization, o.Broker, o.Resource, o.Remedy.Code)
+			set(c.overloadAge, float64(max(0, now.At-o.MeasuredAt))/1000, o.Broker, o.Source)
 		}
 	}
 	if now.At == 0 || now.Mode == string(engine.Govern) && !leads(&now) {

@@ -43,8 +43,9 @@ func TestOverloadIsAnnouncedAtOnce(t *testing.T) {
 func TestOverloadIsReportedWithoutALeader(t *testing.T) {
 	at := time.Unix(1e9, 0)
 	now := status.Now{Mode: "govern", Instance: "a", At: at.UnixMilli(), Count: 3,
-		Overloaded: []status.Overload{{Broker: "b1", Text: "b1 is overloaded."}}}
-	if g := gauges(t, now); g["ballast_overloaded_brokers"] != 1 || g["ballast_leader"] != 0 {
+		Overloaded: []status.Overload{{Broker: "b1", Text: "b1 is overloaded.", MeasuredAt: at.UnixMilli() - 4000}}}
+	if g := gauges(t, now); g["ballast_overloaded_brokers"] != 1 || g["ballast_leader"] != 0 ||
+		g["ballast_overloaded_broker_measurement_age_seconds"] != 4 {
 		t.Errorf("metrics %v", g)
 	}
 	m := Memory{}

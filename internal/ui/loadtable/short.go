@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
@@ -24,7 +25,7 @@ func ShortBrokers(w io.Writer, list []loadreport.Broker, verdict string) error {
 		b := &list[i]
 		utilization, throughput, rate, reported := "-", traffic(b.Now), messagesOf(b.Now), cmp.Or(age(b), "-")
 		if b.Utilization != nil {
-			utilization = units.Percent(*b.Utilization)
+			utilization = terminal.Utilization(*b.Utilization, b.Source, time.Duration(b.SourceAge)*time.Millisecond)
 		}
 		if b.Traffic != nil {
 			throughput, rate = units.Rate(*b.Traffic), units.Digits(*b.Messages)+"/s"

@@ -39,6 +39,14 @@ func PlanDetails(w io.Writer, cy *status.Plan) {
 	Reasons(w, "Advice", cy.Advice)
 }
 
+// Utilization formats a fraction for a table, with its status.Origin.
+func Utilization(fraction float64, source string, age time.Duration) string {
+	if origin := status.Origin(source, age); origin != "" {
+		return units.Percent(fraction) + " (" + origin + ")"
+	}
+	return units.Percent(fraction)
+}
+
 func printLoads(w io.Writer, cy *status.Plan) {
 	t := NewTable(w)
 	fmt.Fprintln(t, "BROKER\tUTILIZATION\tSHARE\tMB/S\tMSG/S\tBUNDLES\tREPORTED")
@@ -51,7 +59,7 @@ func printLoads(w io.Writer, cy *status.Plan) {
 		}
 		utilization, reported := "-", "estimated"
 		if b.Measured {
-			utilization = units.Percent(b.Usage)
+			utilization = Utilization(b.Usage, b.Source, time.Duration(max(0, cy.At-b.MeasuredAt))*time.Millisecond)
 		}
 		if raw := &cy.Snapshot.Brokers[cy.Snapshot.BrokerIndex(b.Name)]; !raw.Estimated {
 			reported = fmt.Sprintf("%ds ago", max(0, cy.At-raw.LoadHeard)/1000)

@@ -10,6 +10,7 @@ import {
   messages,
   name,
   number,
+  origin,
   percent,
   query,
   rate,
@@ -26,10 +27,13 @@ export const title = 'Brokers'
 // known is a count, or a dash: zero says nothing about a broker that is not reporting.
 const known = (b, n) => (n == null || (b.error && !n) ? '-' : n)
 
+/** @param {{utilization?: number, utilizationSource?: string, utilizationAgeMillis?: number}} b */
+const utilization = b => `${percent(b.utilization)} (${origin(b.utilizationSource, b.utilizationAgeMillis)})`
+
 const allColumns = [
   ['broker', 'Broker', b => brokerLink(b.broker), null],
   ['zone', 'Zone', b => (b.zone ? name(b.zone) : '-'), null],
-  ['usage', 'Utilization', b => (b.utilization == null ? '-' : percent(b.utilization)), b => b.utilization ?? -1],
+  ['usage', 'Utilization', b => (b.utilization == null ? '-' : utilization(b)), b => b.utilization ?? -1],
   ['traffic', 'Traffic', b => (b.error ? '-' : rate(traffic(b))), traffic],
   ['messages', 'Messages/s', b => (b.rates && !b.error ? number(messages(b)) : '-'), b => (b.rates ? messages(b) : -1)],
   ['bundles', 'Bundles', b => known(b, b.bundles), b => b.bundles ?? -1],
@@ -196,7 +200,7 @@ function one(view, id, {command}) {
             ? left ? `This broker left the cluster at ${clock(left.since)}.`
               : 'This broker is not registered. It is down, or the name is wrong.'
             : b.error ? `${upper(b.error)}.`
-            : `${b.utilization == null ? 'Utilization unknown' : `Utilization ${percent(b.utilization)}`}, ` +
+            : `${b.utilization == null ? 'Utilization unknown' : `Utilization ${utilization(b)}`}, ` +
               `${rate(traffic(b))}, ${count(b.bundles ?? 0, 'bundle')} with ${count(b.topics ?? 0, 'topic')}.`
           if (b?.zone) facts.append(' Zone: ', name(b.zone), '.')
           if (over) facts.append(el('br'), el('strong.warn', {}, over.text), ` ${upper(over.remedy.text)}.`)

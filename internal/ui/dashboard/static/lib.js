@@ -141,6 +141,16 @@ export function ramp(part) {
 }
 export const shade = part => `rgb(${ramp(0.15 + 0.85 * Math.min(1, part)).join(' ')})`
 
+/**
+ * Says where a utilization comes from, and how old it is.
+ * @param {string | undefined} source process, report or prediction
+ * @param {number} [age] of the measurement, in ms
+ */
+export function origin(source, age = 0) {
+  const ago = `${Math.round(Math.max(0, age) / 1000)}s ago`
+  return {process: `measured ${ago}`, report: `reported ${ago}`, prediction: 'predicted'}[source] ?? ''
+}
+
 // bars shows one bar per broker: its utilization against the limit or, without a limit, its traffic. A mark shows
 // where a plan takes it. Only overloaded brokers are highlighted.
 export function bars(brokers, limit) {

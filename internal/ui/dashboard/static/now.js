@@ -1,5 +1,5 @@
 // Now: is the cluster even, who is hot, what is done about it.
-import {bars, clock, count, el, link, name, percent, planned, rate, short, takes, upper} from './lib.js'
+import {bars, clock, count, el, link, name, origin, percent, planned, rate, short, takes, upper} from './lib.js'
 import {send} from './send.js'
 import {gate} from './gate.js'
 import {strip} from './heat.js'
@@ -116,7 +116,8 @@ export function open(view, at, {command}) {
               n.maxMean ? ['load of ', name(busiest.name, busiest.id), ' over its fair share'] : 'idle or unknown'),
             hot.usage
               ? card('Highest utilization', percent(hot.usage),
-                [name(hot.name, hot.id), n.limit && `; limit ${percent(n.limit)}`])
+                [name(hot.name, hot.id), hot.source && `, ${origin(hot.source, n.at - hot.measuredAt)}`,
+                  n.limit && `; limit ${percent(n.limit)}`])
               : card('Highest utilization', 'unknown', 'no broker reports resource usage'),
             card(
               'Moved in 24 hours',
