@@ -3,14 +3,18 @@
 package integration
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/integration/controlplane"
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
 	"github.com/ballast-lb/ballast/internal/control/drain"
@@ -26,7 +30,7 @@ type limited struct {
 	load *traffic.Run
 }
 
-// startLimited returns when the brokers have reported the workload for two minutes. change alters the topics of the
+// startLimited returns when the brokers have reported the workload under their quota. change alters the topics of the
 // first broker. What a message costs depends on the machine, so all rates are scaled until that broker needs the target
 // fraction of its quota. The quota applies only afterwards: a throttled broker hides how much more it needs. With burn,
 // another process takes the rest.
@@ -66,7 +70,7 @@ func startLimited(t *testing.T, manager harness.Manager, change func(*traffic.To
 	if harness.Figure(t, "msg/s of all producers", int(factor*layout.Rate())); burn {
 		brokers[0].BurnCPU(t, (1-used)*cpuLimit)
 	}
-	time.Sleep(85 * time.Second)
+	time.Sleep(45 * time.Second)
 	harness.Figure(t, "CPU before, %", percents(w.utilization(t, 30*time.Second)))
 	return w
 }
@@ -111,9 +115,11 @@ func TestCPULimitedBrokerIsRelieved(t *testing.T) {
 }
 
 func (w limited) relieve(t *testing.T, hostIsBusy bool) {
-	const window, length = 12 * time.Second, 130 * time.Second
-	begun := time.Now()
-	leader := start(t, w.c, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress=")
+	const window, length = 10 * time.Second, 120 * time.Second
+	begun, address := time.Now(), controlplane.FreeAddress(t)
+	leader := start(t, w.c, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress="+address,
+		"--record", filepath.Join(cmp.Or(os.Getenv("BALLAST_CPU_DIR"), t.ArtifactDir()), t.Name()))
+	reportCPU := watchCPU(t, w.c, cpuLimit, address)
 	var overloadedUntil time.Duration
 	var used []float64
 	for time.Since(begun) < length {
@@ -122,6 +128,7 @@ func (w limited) relieve(t *testing.T, hostIsBusy bool) {
 			overloadedUntil = time.Since(begun)
 		}
 	}
+	reportCPU()
 	records := decisions(t, w.c, begun)
 	_, moves := outcomes(records)
 	first := slices.IndexFunc(records, func(r engine.Record) bool { return r.Kind == engine.KindOutcome })
@@ -135,8 +142,10 @@ func (w limited) relieve(t *testing.T, hostIsBusy bool) {
 		}
 	}
 	harness.Figure(t, "first move done after, s", seconds(time.UnixMilli(records[first].At).Sub(begun)))
-	harness.Figure(t, "every broker below 85% from, s", seconds(overloadedUntil))
-	harness.Target(t, "CPU after, %", percents(used), "below 85", slices.Max(used) < 0.85)
+	harness.Target(t, "every broker below 85% from, s", seconds(overloadedUntil),
+		"at most 90, where a manual placement achieves that", overloadedUntil <= 90*time.Second)
+	harness.Target(t, "CPU of the healthy brokers after, %", percents(used[1:]), "below 85", slices.Max(used[1:]) < 0.85)
+	harness.Figure(t, "CPU of the relieved broker after, %", percents(used[:1]))
 	harness.Figure(t, "bundles moved", len(moves))
 	if !hostIsBusy && strings.Contains(log, "HOST_HAS_OTHER_WORK") {
 		t.Error("the host is blamed for what the bundles cost")
@@ -149,14 +158,14 @@ func (w limited) relieve(t *testing.T, hostIsBusy bool) {
 	}
 }
 
-// What a drain predicts for CPU-limited brokers is hardly too low, and at most 10 points too high. The latter does not
-// hold in every run, because a drain assumes that all unexplained CPU moves.
+// What a drain predicts for CPU-limited brokers is hardly too low, and at most 10 points too high.
 func TestDrainPredictsCPU(t *testing.T) {
 	full(t)
 	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular} {
 		t.Run(manager.String(), func(t *testing.T) {
 			w := startLimited(t, manager, func(x *traffic.Topic) { x.Batching = false }, 0.6, false)
 			drained := w.c.Brokers()[0].ID
+			defer watchCPU(t, w.c, cpuLimit, "")()
 			stdout, stderr, _ := run(t, w.c, "drain", drained, "-o", "json")
 			var plan struct{ Predicted []drain.Prediction }
 			if err := json.Unmarshal([]byte(stdout), &plan); err != nil || len(plan.Predicted) != 2 {

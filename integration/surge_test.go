@@ -30,7 +30,6 @@ const (
 // keeps Ballast's log and recording.
 func TestSurgesAreRelieved(t *testing.T) {
 	full(t)
-	surges := surgeCount(t)
 	balancers := []string{"Ballast"}
 	if strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
 		balancers = append(balancers, "default", "tuned")
@@ -40,9 +39,25 @@ func TestSurgesAreRelieved(t *testing.T) {
 			for _, interval := range []time.Duration{time.Minute, 10 * time.Second} {
 				for _, balancer := range balancers {
 					s := surgeCase{manager, resource, interval, balancer}
-					t.Run(s.String(), func(t *testing.T) { startSurgeRig(t, s).runSurges(t, surges) })
+					t.Run(s.String(), func(t *testing.T) { startSurgeRig(t, s).runSurges(t) })
 				}
 			}
+		}
+	}
+}
+
+// The CPU surges beside Pulsar's tuned shedder, from 45% and from 57%. Ballast's from 45% are in TestSurgesAreRelieved.
+func TestCPUSurgesBesidePulsar(t *testing.T) {
+	full(t)
+	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular} {
+		tuned := surgeCase{manager, "CPU", time.Minute, "tuned"}
+		t.Run(tuned.String()+"-from-45", func(t *testing.T) { startSurgeRig(t, tuned).runSurges(t) })
+		for _, s := range []surgeCase{tuned, {manager, "CPU", time.Minute, "Ballast"}} {
+			t.Run(s.String()+"-from-57", func(t *testing.T) {
+				r := startSurgeRig(t, s)
+				r.tighten(t)
+				r.runSurges(t)
+			})
 		}
 	}
 }
@@ -88,7 +103,8 @@ func TestQuietSurgesAreRelieved(t *testing.T) {
 	}
 }
 
-func (r *surgeRig) runSurges(t *testing.T, surges int) {
+func (r *surgeRig) runSurges(t *testing.T) {
+	surges := surgeCount(t)
 	time.Sleep(surgeRest)
 	r.startBalancer(t)
 	r.watch(t, time.Now().Add(surgeRest))
@@ -98,7 +114,7 @@ func (r *surgeRig) runSurges(t *testing.T, surges int) {
 	for i := 1; i < surges; i++ {
 		moments = append(moments, r.interval*time.Duration(i)/time.Duration(surges))
 	}
-	var overloads, reliefs []float64
+	var overloads, reliefs, moved []float64
 	for i := range surges {
 		broker, begun, moves := i%len(r.c.Brokers()), time.Now(), r.owners.Moves()
 		_, before := r.tick(t)
@@ -116,6 +132,7 @@ func (r *surgeRig) runSurges(t *testing.T, surges int) {
 		}
 		later := r.watch(t, next)
 		overloads, reliefs = append(overloads, (overload+later).Seconds()), append(reliefs, relief.Seconds())
+		moved = append(moved, float64(r.owners.Moves()-moves))
 		harness.Figure(t, fmt.Sprintf("surge %d", i+1), fmt.Sprintf(
 			"%.0fs above 85%%, %d topics moved (%d after its end); broker %d from %s for %.0fs, at second %.0f of the "+
 				"interval; %s%% before, peak %.0f%%, %s%% at its end",
@@ -133,14 +150,26 @@ func (r *surgeRig) runSurges(t *testing.T, surges int) {
 		}
 		harness.Target(t, name, fmt.Sprintf("%.1f", value), fmt.Sprint("at most ", most), value <= most)
 	}
-	target := 30.0
-	if r.interval < time.Minute {
-		target = 20
+	middle, longest := "median above 85%, s", "longest above 85%, s"
+	switch {
+	case r.tight:
+		harness.Figure(t, middle, fmt.Sprintf("%.1f", median(overloads)))
+		figure(longest, slices.Max(overloads), 90)
+		harness.Figure(t, "mean topics moved per surge", fmt.Sprintf("%.1f", topics))
+	case r.resource == "CPU":
+		figure(middle, median(overloads), 25)
+		figure(longest, slices.Max(overloads), 45)
+		figure("most topics moved in a surge", slices.Max(moved), 10)
+	default:
+		target := 30.0
+		if r.interval < time.Minute {
+			target = 20
+		}
+		figure(middle, median(overloads), target)
+		figure(longest, slices.Max(overloads), 45)
+		figure("mean topics moved per surge", topics, 8)
 	}
-	figure("median above 85%, s", median(overloads), target)
-	figure("longest above 85%, s", slices.Max(overloads), 45)
 	harness.Figure(t, "of that, before the first relief, s", fmt.Sprintf("%.0f", reliefs))
-	figure("mean topics moved per surge", topics, 8)
 	r.finish(t)
 }
 
@@ -152,6 +181,9 @@ func TestOverloadIsRelieved(t *testing.T) {
 	} {
 		t.Run(s.String(), func(t *testing.T) {
 			r := startSurgeRig(t, s)
+			if s.resource == "CPU" {
+				time.Sleep(s.interval) // a report can be an interval old, and must not show the calibration
+			}
 			r.startBalancer(t)
 			r.watch(t, time.Now().Add(surgeRest))
 			moves := r.owners.Moves()

@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/integration/controlplane"
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
 )
@@ -22,6 +23,7 @@ import (
 // Utilization of the limiting resource.
 const (
 	calmLevel     = 0.45
+	tightLevel    = 0.57 // of calm brokers in a cluster that has little headroom for a surge
 	overloadLevel = 0.85
 	surgeLevel    = 1.10
 )
@@ -93,6 +95,8 @@ type surgeRig struct {
 
 	calmRate, surgeRate float64 // messages per second that bring one broker to calmLevel and surgeLevel
 	quiet               int     // if not 0, topics differ in rate, and only so many of a broker's quietest surge
+	tight               bool    // calmRate is that of tightLevel instead
+	reportCPU           func()  // see watchCPU; nil = the CPU is not watched
 
 	sent     []int64      // by topic, at the last reading
 	bytes    []float64    // sent by each broker until then
@@ -127,10 +131,19 @@ func startSurgeRig(t *testing.T, s surgeCase) *surgeRig {
 	if s.resource == "CPU" {
 		r.calibrateCPU(t)
 	}
-	if r.load.SetRates(r.rates(-1)); s.resource == "CPU" {
-		time.Sleep(s.interval) // a report can be an interval old, and must not show the calibration
-	}
+	r.load.SetRates(r.rates(-1))
 	return r
+}
+
+// tighten raises CPU-limited brokers from calmLevel to tightLevel.
+func (r *surgeRig) tighten(t *testing.T) {
+	for range 4 {
+		from := r.total(t)
+		time.Sleep(8 * time.Second)
+		r.calmRate *= math.Pow(tightLevel/median(r.total(t).since(from)), 1.3)
+		r.load.SetRates(r.rates(-1))
+	}
+	r.tight = true
 }
 
 // calibrateCPU finds the two message rates, which depend on the machine, and then limits the brokers.
@@ -166,6 +179,13 @@ func (r *surgeRig) calibrateCPU(t *testing.T) {
 // startBalancer enables Pulsar's shedder, or starts Ballast with default settings until the test ends.
 func (r *surgeRig) startBalancer(t *testing.T) {
 	t.Helper()
+	address := ""
+	if r.balancer == "Ballast" {
+		address = controlplane.FreeAddress(t)
+	}
+	if r.resource == "CPU" {
+		r.reportCPU = watchCPU(t, r.c, surgeCores, address)
+	}
 	if r.balancer != "Ballast" {
 		r.c.SetDynamic(t, "loadBalancerSheddingEnabled", "true")
 		return
@@ -177,7 +197,7 @@ func (r *surgeRig) startBalancer(t *testing.T) {
 	}
 	t.Logf("Ballast's log and recording: %s", dir)
 	leader := start(t, r.c, "run", "--mode", "govern", "--take-over", "--record", filepath.Join(dir, "recording"),
-		"--set", "ballastHttpListenAddress=")
+		"--set", "ballastHttpListenAddress="+address)
 	keepLog := func() {
 		_, log := leader.text()
 		if err := os.WriteFile(filepath.Join(dir, "ballast.log"), []byte(log), 0o644); err != nil {
@@ -297,6 +317,9 @@ func (s surgeTotal) since(earlier surgeTotal) []float64 {
 // finish checks that the owners were followed correctly and that no message was lost.
 func (r *surgeRig) finish(t *testing.T) {
 	t.Helper()
+	if r.reportCPU != nil {
+		r.reportCPU()
+	}
 	if r.balancer == "Ballast" { // Pulsar's shedder may still be moving bundles
 		r.checkOwners(t)
 	}

@@ -66,7 +66,7 @@ var verify = []group{
 var measure = []group{
 	{name: "Surges", tests: `SurgesAreRelieved QuietSurgesAreRelieved BurstsMoveNothing`},
 	{name: "Surges on Pulsar 5", version: "5.0.1", tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|default)$`},
-	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU`},
+	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU CPUSurgesBesidePulsar`},
 	{name: "CPU recordings", tests: `RecordCPURuns`},
 	{name: "Cost to brokers", tests: `CostOfFasterData IdleClusterFootprint`},
 	{name: "Imbalance", tests: `ProductionShape ProductionShapeUnderPulsar ShippedSettingsStopEarly
