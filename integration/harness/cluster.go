@@ -21,6 +21,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/moby/moby/api/types/container"
+	"github.com/moby/moby/client"
 	tc "github.com/testcontainers/testcontainers-go"
 )
 
@@ -53,6 +55,11 @@ func (o Options) equal(p Options) bool {
 const (
 	startLimit    = 10 * time.Minute // of a container, on a machine that is busy
 	registryLimit = 2 * time.Minute  // of the registry to follow what happened to a broker
+)
+
+const (
+	manyBrokers = 7    // from this count on, the bookie and ZooKeeper get more memory and a larger share of the CPU
+	usualShares = 1024 // of a container
 )
 
 // Addresses within the cluster's subnet; .1 is the host.
@@ -112,7 +119,18 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	if c.options.Faults {
 		maps.Copy(env, bookieAdminEnv)
 	}
+	// Many brokers that start or catch up together starve the bookie and ZooKeeper. The bookie then queues writes until
+	// it runs out of direct memory, and exits.
+	large := c.options.Brokers >= manyBrokers
+	if large {
+		env["BOOKIE_MEM"] = "-Xms32m -Xmx512m -XX:MaxDirectMemorySize=2g"
+		env["PULSAR_MEM"] = env["BOOKIE_MEM"]
+	}
 	c.meta, err = tc.Run(ctx, c.image, request(c.network, "meta", metaIP, env, metaScript)...)
+	if err == nil && large {
+		_, err = c.docker.ContainerUpdate(ctx, c.meta.GetContainerID(),
+			client.ContainerUpdateOptions{Resources: &container.Resources{CPUShares: 16 * usualShares}})
+	}
 	if err == nil && c.options.Faults {
 		c.plugin, err = c.compilePlugin(ctx)
 	}

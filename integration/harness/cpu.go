@@ -27,7 +27,6 @@ func (b *Broker) LimitCPU(t testing.TB, cores float64) {
 // setQuota limits the broker's container to so many cores; 0 removes the limit.
 func (b *Broker) setQuota(ctx context.Context, cores float64) error {
 	const period, unlimited = 100_000, -1 // microseconds
-	const usualShares = 1024
 	resources := container.Resources{CPUPeriod: period, CPUQuota: unlimited, CPUShares: usualShares}
 	if cores > 0 {
 		resources.CPUQuota, resources.CPUShares = int64(cores*period), 16*usualShares
