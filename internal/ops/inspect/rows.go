@@ -219,6 +219,7 @@ func (h *History) applySurge(row *loadreport.Bundle) {
 	if h.Orders.Model == nil {
 		return
 	}
+	//lint:ignore SA1019 a 1.0.0 leader sets Covered
 	if x, ok := h.Orders.Model.Surges[row.Name]; ok && !x.Covered {
 		in, out, messages := x.Traffic[0], x.Traffic[1], x.Traffic[2]
 		inbound := in / max(in+out, 1)
