@@ -48,7 +48,7 @@ func (m *Model) Cautious() *Model {
 	}
 	scale := *m.Scale
 	scale.Fixed, scale.Background = slices.Clone(m.Fixed), slices.Clone(m.Background)
-	scale.cpu = slices.Clone(m.cpu)
+	scale.cpu, scale.cautious = slices.Clone(m.cpu), true
 	out.Scale, out.extra, out.pools = &scale, make([]float64, len(m.snap.Bundles)), nil
 	weights := make([]float64, len(m.accounts))
 	for i := range out.extra {

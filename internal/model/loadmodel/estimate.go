@@ -15,42 +15,51 @@ type Estimate struct{ Low, Expected, High float64 }
 // Network usage follows traffic exactly. A source's CPU can fall by less than its bundles cost, and a destination's can
 // rise by half or twice as much.
 func (s *Scale) Estimate(broker int, t Traffic) Estimate {
-	at := func(beyond float64) float64 {
-		fixed := s.Fixed[broker]
-		fixed[CPU] += beyond
-		x, _ := s.peak(broker, fixed, t)
-		return max(x, s.memory[broker])
-	}
-	change := s.change(broker, t)
-	if change < 0 {
-		return Estimate{at(0), at(s.lingering(broker, t)), at(-change)}
-	}
-	return Estimate{at(-change / 2), at(0), at(change)}
+	change, bend := s.change(broker, t), s.bend(broker, t)
+	return Estimate{s.beyond(broker, t, min(0, -change/2, bend)), s.beyond(broker, t, bend),
+		s.beyond(broker, t, math.Abs(change))}
 }
 
 // UtilizationAt returns the expected value of Estimate.
-func (s *Scale) UtilizationAt(broker int, t Traffic) float64 { return s.Estimate(broker, t).Expected }
+func (s *Scale) UtilizationAt(broker int, t Traffic) float64 {
+	return s.beyond(broker, t, s.bend(broker, t))
+}
 
-// ExpectedLoad is LoadAt with the CPU that Estimate expects to stay when bundles leave. Attributed CPU never takes it
-// far above the readings, as it would while the statistics still have a surge that has ended.
+// beyond returns a broker's utilization if it used so much more CPU than the traffic costs.
+func (s *Scale) beyond(broker int, t Traffic, cpu float64) float64 {
+	fixed := s.Fixed[broker]
+	fixed[CPU] += cpu
+	x, _ := s.peak(broker, fixed, t)
+	return max(x, s.memory[broker])
+}
+
+// ExpectedLoad is LoadAt on the curve that Estimate expects. Attributed CPU never takes it far above the readings, as
+// it would while the statistics still have a surge that has ended.
 func (s *Scale) ExpectedLoad(broker int, t Traffic) float64 {
 	base := s.Background[broker]
 	if c := &s.cpu[broker]; c.AnchoredAt != 0 && c.Uncertain {
 		base = min(base, c.Fixed+noiseCPU*s.Capacity[broker][CPU])
 	}
-	x, _ := s.peak(broker, Vector{CPU: base + s.lingering(broker, t)}, t)
+	x, _ := s.peak(broker, Vector{CPU: base + s.bend(broker, t)}, t)
 	return x
 }
 
 // change is how much more CPU the traffic costs than that which the broker was last measured with.
 func (s *Scale) change(broker int, t Traffic) float64 { return s.Cost(t)[CPU] - s.cpu[broker].Base }
 
-// lingering is the CPU that a broker keeps of the bundles it sheds. That is none if its traffic explains its CPU.
-func (s *Scale) lingering(broker int, t Traffic) float64 {
-	if c := &s.cpu[broker]; c.Uncertain {
-		if left := ratio(s.Cost(t)[CPU], c.Base); left > 0 && left < 1 {
-			return c.Base * (math.Sqrt(left) - left)
-		}
+// bend is how far the curve takes a broker's CPU from the cost of its bundles. A source keeps a part of what it sheds.
+// A destination pays less for bundles that were costed near the overload threshold. If traffic explains the broker's
+// CPU, there is no bend.
+func (s *Scale) bend(broker int, t Traffic) float64 {
+	c := &s.cpu[broker]
+	if !c.Uncertain {
+		return 0
+	}
+	switch cost := s.Cost(t)[CPU]; {
+	case cost > 0 && cost < c.Base:
+		return math.Sqrt(c.Base*cost) - cost
+	case cost > c.Base && !s.cautious:
+		return min(0, math.Sqrt(c.Base*c.Base+(cost-c.Base)*s.Limit*s.Capacity[broker][CPU])-cost)
 	}
 	return 0
 }

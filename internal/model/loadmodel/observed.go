@@ -24,7 +24,7 @@ const (
 func (m *Model) Observed(broker int) Observation {
 	b, c, t := &m.snap.Brokers[broker], &m.cpu[broker], m.AllTraffic(broker)
 	fixed := m.Fixed[broker]
-	if fixed[CPU] += m.lingering(broker, t); c.At != 0 {
+	if fixed[CPU] += m.bend(broker, t); c.At != 0 {
 		fixed[CPU] = c.Used - m.Cost(t)[CPU]
 	}
 	x, r := m.peak(broker, fixed, t)

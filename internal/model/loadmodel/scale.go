@@ -37,7 +37,9 @@ type Scale struct {
 	latest  []sample
 	cpu     []load.CPUHistory
 	weights load.Weights
-	memory  []float64 // weighted utilization of heap or direct memory, which no move changes
+
+	cautious bool      // see Model.Cautious
+	memory   []float64 // weighted utilization of heap or direct memory, which no move changes
 }
 
 // NewScale calibrates the model from the brokers' reports and the snapshot's history.

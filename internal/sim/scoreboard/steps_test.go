@@ -45,6 +45,26 @@ func TestCPUSurgesAreRelievedInSteps(t *testing.T) {
 	}
 }
 
+// The cluster has room for the surge only if every broker ends near 80%. A destination's CPU rises by less than the
+// bundles cost on their source, so the later steps must not look too expensive.
+func TestRelievingATightCPUSurgeDoesNotStall(t *testing.T) {
+	for seed := range uint64(3) {
+		r, err := drive.Shipped{}.Run(t.Context(), withRealCPU(surgesBetween(seed+1, trafficFor(0.57), trafficFor(1.1),
+			everyBundle)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		seconds := 0
+		for _, s := range r.Samples {
+			if s.Peak <= Overloaded {
+				seconds = 0
+			} else if seconds += 2; seconds > 45 {
+				t.Fatalf("seed %d: a broker stays overloaded for more than 45s; the loads are %.2f", seed+1, s.Loads)
+			}
+		}
+	}
+}
+
 // The first broker's workload would overload the others too, so most of it stays, and Ballast says why.
 func TestSpreadingStopsBeforeItOverloadsOthers(t *testing.T) {
 	x := withRealCPU(town{seed: 1, sizes: alike(3), bundles: 36, load: trafficFor(0.6), length: 10 * time.Minute,
