@@ -63,6 +63,7 @@ must not prompt for input, and must return only after the old process has exited
 Without --execute, this is a dry run. Exit code: 0 done or nothing to do; 2 there is a plan; 1 the rollout stopped.`,
 		PreRunE: func(*cobra.Command, []string) error { return o.check() },
 		RunE: func(cmd *cobra.Command, args []string) error {
+			a.looks = true // each step connects anew, and would log that
 			o.Brokers, o.Want, o.DryRun = args, o.gate.Want, !o.execute
 			o.StatefulSets = strings.Fields(strings.ReplaceAll(o.sets, ",", " "))
 			return a.rolloutRestart(cmd.Context(), o, cmd.Flags())

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"time"
 )
 
 // Log writes what a command says on its way as sentences for people, "warning: ..." where something is wrong. A program
@@ -16,11 +17,15 @@ type Log struct {
 	least slog.Leveler
 	mu    *sync.Mutex
 	attrs []slog.Attr
+	said  map[string]time.Time // when each warning was last written; guarded by mu
 }
+
+// repeatAfter is how long a warning is not written again. The drains of a batch give the same ones together.
+const repeatAfter = 5 * time.Second
 
 // NewLog makes a handler that leaves out what is below a level.
 func NewLog(w io.Writer, least slog.Leveler) *Log {
-	return &Log{out: w, least: least, mu: new(sync.Mutex)}
+	return &Log{out: w, least: least, mu: new(sync.Mutex), said: map[string]time.Time{}}
 }
 
 // Enabled implements slog.Handler.
@@ -64,6 +69,12 @@ func (l *Log) Handle(_ context.Context, r slog.Record) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if r.Level >= slog.LevelWarn {
+		if at, ok := l.said[text]; ok && r.Time.Sub(at) < repeatAfter {
+			return nil
+		}
+		l.said[text] = r.Time
+	}
 	_, err := fmt.Fprintln(l.out, strings.Map(harmless, text))
 	return err
 }

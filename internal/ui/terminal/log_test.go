@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestLog(t *testing.T) {
@@ -19,5 +20,22 @@ func TestLog(t *testing.T) {
 		"warning: messages were lost (topic t): closed\n"
 	if out.String() != want {
 		t.Errorf("got\n%s\nwant\n%s", &out, want)
+	}
+}
+
+func TestAWarningIsNotRepeatedAtOnce(t *testing.T) {
+	var out strings.Builder
+	log, start := NewLog(&out, slog.LevelInfo), time.Unix(1000, 0)
+	for _, r := range []struct {
+		seconds time.Duration
+		text    string
+	}{{0, "a"}, {0, "b"}, {1, "a"}, {1, "b"}, {60, "a"}} {
+		if err := log.Handle(t.Context(), slog.NewRecord(start.Add(r.seconds*time.Second), slog.LevelWarn, r.text,
+			0)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if want := "warning: a\nwarning: b\nwarning: a\n"; out.String() != want {
+		t.Errorf("got %q, want %q", out.String(), want)
 	}
 }
