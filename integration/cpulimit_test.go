@@ -37,7 +37,7 @@ type limited struct {
 func startLimited(t *testing.T, manager harness.Manager, change func(*traffic.Topic), target float64,
 	burn bool) limited {
 	t.Helper()
-	c := pool.Get(t, pulsarDefaults(manager))
+	c := harness.Fresh(t, pulsarDefaults(manager))
 	c.SetDynamic(t, "loadBalancerSheddingEnabled", "false")
 	ns, brokers := c.CreateNamespace(t, 36), c.Brokers()
 	c.Place(t, ns, brokers...)

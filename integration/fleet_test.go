@@ -14,7 +14,7 @@ import (
 )
 
 // Nine brokers in three zones are scaled in to six and out again, lose a zone and get it back, and are restarted in
-// batches and then one at a time. No message is lost. A subtest takes about 20 minutes.
+// batches and then one at a time. No message is lost. A subtest takes about 50 minutes.
 func TestFleet(t *testing.T) {
 	full(t)
 	for _, manager := range []harness.Manager{harness.Modular, harness.Extensible} {

@@ -44,7 +44,7 @@ func startFleet(t *testing.T, manager harness.Manager) *fleet {
 	f, o := &fleet{begun: time.Now()}, benchmarked(manager)
 	o.Brokers, o.HeapMiB = fleetBrokers, 300
 	o.Conf["loadBalancerOverrideBrokerNicSpeedGbps"] = fmt.Sprint(8 * fleetNIC / 1e9)
-	o.Conf["metadataStoreSessionTimeoutMillis"] = "15000" // brokers that start together starve the others
+	o.Conf["metadataStoreSessionTimeoutMillis"] = "30000" // Pulsar's default: starting brokers starve the host
 	f.c = harness.Fresh(t, o)
 	f.logf(t, "the brokers are up")
 	f.assignZones(t)

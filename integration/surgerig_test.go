@@ -113,7 +113,7 @@ type surgeTotal struct {
 // startSurgeRig returns with all brokers at calmLevel and no balancer.
 func startSurgeRig(t *testing.T, s surgeCase) *surgeRig {
 	t.Helper()
-	c := pool.Get(t, s.options())
+	c := harness.Fresh(t, s.options())
 	c.SetDynamic(t, "loadBalancerSheddingEnabled", "false")
 	ns := c.CreateNamespace(t, 32)
 	c.Place(t, ns, c.Brokers()...)
