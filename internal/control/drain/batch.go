@@ -42,7 +42,7 @@ func (f *Facts) Batch(candidates []string, limit int) []string {
 	for trial := 0; trial < maxBatchTrials && len(peers) > 0 && len(batch) < most; trial++ {
 		step = min(step, len(peers), most-len(batch))
 		switch p := drain(slices.Concat(batch[1:], peers[:step])); {
-		case len(p.Hot) == 0 && p.homeless <= alone.homeless:
+		case len(p.Hot) == 0 && p.unread == 0 && p.homeless <= alone.homeless:
 			batch, peers = append(batch, peers[:step]...), peers[step:]
 		case step > 1:
 			step /= 2

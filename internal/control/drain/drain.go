@@ -60,6 +60,7 @@ type Plan struct {
 	Unexplained plan.Reason `json:"unexplained,omitzero"`
 
 	homeless int // bundles of all emptied brokers that no broker may take, or only one without room for them
+	unread   int // those whose policies cannot be read: their load is in no prediction
 }
 
 // Prediction is a broker's utilization before and after a drain, as fractions.
@@ -163,8 +164,11 @@ func (p *placer) departures(emptied []string, open []int, out *Plan) (leaving []
 			continue
 		}
 		allowed, why := p.destinations(i, open)
-		if why.Code == Nowhere.ID {
+		switch why.Code {
+		case Nowhere.ID:
 			out.homeless++
+		case policy.Frozen.ID:
+			out.unread++
 		}
 		switch left := (plan.LeftOut{Bundle: b.Name, Broker: b.Owner, Why: why}); {
 		case why.IsZero():
