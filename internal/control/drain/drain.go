@@ -90,7 +90,32 @@ func Waits(l plan.LeftOut) bool {
 // Of plans the drain of a broker, busiest bundle first. Isolation policies apply as if the emptied brokers had stopped,
 // and unhealthy brokers receive nothing. It then keeps anti-affinity groups apart, takes the mildest placement
 // obstacle, minimizes the highest load, and spreads topics, namespaces and partitions.
+//
+// Preferred brokers are filled first, which can take the room that a later bundle needs. The preference is dropped if
+// that makes the drain less safe, because the restart gate and Batch judge the drain without it.
 func Of(in Input) Plan {
+	p := planOf(in)
+	if len(in.Prefer) == 0 || len(p.Hot)+p.homeless == 0 {
+		return p
+	}
+	in.Prefer = nil
+	if plain := planOf(in); cmp.Or(cmp.Compare(plain.homeless, p.homeless), cmp.Compare(plain.peak(), p.peak())) < 0 {
+		return plain
+	}
+	return p
+}
+
+// peak is the highest utilization of a broker that the drain overloads; 0 if there is none.
+func (p Plan) peak() (highest float64) {
+	for _, b := range p.After {
+		if slices.ContainsFunc(p.Hot, func(l plan.LeftOut) bool { return l.Broker == b.Broker }) {
+			highest = max(highest, b.After)
+		}
+	}
+	return highest
+}
+
+func planOf(in Input) Plan {
 	snap := in.Snapshot
 	out := Plan{Decisions: []plan.Decision{}}
 	at := snap.BrokerIndex(in.Broker)
