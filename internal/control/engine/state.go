@@ -107,9 +107,7 @@ func (s *State) apply(key string, r *Record, lim guard.Limits) {
 	s.Cycle, s.Absent = max(s.Cycle, r.Cycle), s.Absent.After(r)
 	switch r.Kind {
 	case KindPlan:
-		if s.Planned = r.At; r.Plan.Strategy != OperatorStrategy {
-			s.Reports = r.Reports
-		}
+		s.Planned, s.Reports = r.At, r.Reports // together: Planned says how long the reports are used
 		if r.Review != nil {
 			s.Review = r.Review
 		}
