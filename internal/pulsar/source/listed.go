@@ -167,7 +167,12 @@ func (o *listedOwners) doubtful(claims map[string][]string, lists map[string]own
 		switch {
 		case len(brokers) == 1 && brokers[0] == v.owner && !predates(v.owner), v.owner != "" && !registered:
 			delete(o.verdicts, bundle)
-		case predates(v.owner), slices.ContainsFunc(brokers, predates), v.owner == "" && len(brokers) == 0:
+		case v.owner == "" && len(brokers) == 0:
+		case predates(v.owner), slices.ContainsFunc(brokers, predates):
+			// A list that cannot be read predates every verdict, and must not keep one in force while others change.
+			if o.now().Sub(v.at) > verdictLife && !slices.Equal(brokers, []string{v.owner}) {
+				bundles = append(bundles, bundle)
+			}
 		case !v.asked || v.claims != strings.Join(brokers, " ") || v.owner != "" && !v.serves:
 			delete(o.verdicts, bundle)
 			bundles = append(bundles, bundle)
