@@ -4,11 +4,16 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
 // maxBatchTrials bounds the drains that are simulated to choose one batch.
 const maxBatchTrials = 32
+
+// batchFill is the fraction of the overload threshold up to which a batch may fill another broker. The leader plans the
+// drains of a batch one by one, which ends a little less evenly than the joint plan that is checked here.
+const batchFill = 0.95
 
 // Batch returns the brokers that can restart together: the first candidate, and those of its zone that the other
 // brokers can replace as well. It has at most limit brokers (0 = no limit) and leaves at least half of the cluster
@@ -37,12 +42,14 @@ func (f *Facts) Batch(candidates []string, limit int) []string {
 		return Of(Input{Snapshot: snap, Policies: f.Policies, Broker: batch[0], With: slices.Concat(f.Drained, with),
 			NoSpread: true})
 	}
+	highest := batchFill * loadmodel.NewScale(snap).Limit
+	tight := func(b Prediction) bool { return b.After > max(b.Now, highest) }
 	// The step is halved while its brokers do not fit, so that a large zone takes few trials.
 	alone, step := drain(nil), most
 	for trial := 0; trial < maxBatchTrials && len(peers) > 0 && len(batch) < most; trial++ {
 		step = min(step, len(peers), most-len(batch))
 		switch p := drain(slices.Concat(batch[1:], peers[:step])); {
-		case len(p.Hot) == 0 && p.unread == 0 && p.homeless <= alone.homeless:
+		case !slices.ContainsFunc(p.After, tight) && len(p.Hot) == 0 && p.unread == 0 && p.homeless <= alone.homeless:
 			batch, peers = append(batch, peers[:step]...), peers[step:]
 		case step > 1:
 			step /= 2
