@@ -3,9 +3,14 @@ package rollout
 import (
 	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"maps"
 	"slices"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/kube"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 )
@@ -33,11 +38,51 @@ func (p *Plan) alone(left []string) bool {
 
 // Grow returns the batch that begins with the first of the brokers that are left, at the present load.
 func (p *Plan) Grow(ctx context.Context, c *connect.Cluster, left []string) ([]string, error) {
-	f, err := inspect.RestartFacts(ctx, c, p.KeepDrained)
+	f, err := p.facts(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	return p.batch(f, left), nil
+}
+
+// facts reads the present load, drains and zones. A source of zones that cannot be read is an error, because all
+// brokers would seem to share one zone.
+func (p *Plan) facts(ctx context.Context, c *connect.Cluster) (*drain.Facts, error) {
+	name, err := c.Admin.Name(ctx)
+	if err == nil {
+		_, err = c.Admin.FailureDomains(ctx, name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the failure domains: %w", err)
+	}
+	orders, err := inspect.Orders(ctx, c.Topics)
+	if err != nil {
+		return nil, err
+	}
+	drained := slices.DeleteFunc(slices.Sorted(maps.Keys(orders.Drains)), func(id string) bool {
+		return orders.Drains[id].Owner == Owner
+	})
+	f, err := inspect.RestartFacts(ctx, c, drained)
+	if err != nil || p.podZones == nil {
+		return f, err
+	}
+	zones, err := p.podZones(ctx, f.Snapshot.BrokerIDs())
+	if errors.Is(err, kube.ErrNodesForbidden) {
+		c.Logger.Warn("a batch can span zones unless the pods' labels or Pulsar's failure domains name them", "why", err)
+	} else if err != nil {
+		return nil, err
+	}
+	return withBrokers(f, func(b *balance.Broker) { b.Zone = cmp.Or(b.Zone, zones[b.ID]) }), nil
+}
+
+// withBrokers returns a copy of the facts in which each broker has been changed.
+func withBrokers(f *drain.Facts, change func(*balance.Broker)) *drain.Facts {
+	out, snap := *f, *f.Snapshot
+	out.Snapshot, snap.Brokers = &snap, slices.Clone(snap.Brokers)
+	for i := range snap.Brokers {
+		change(&snap.Brokers[i])
+	}
+	return &out
 }
 
 // batch returns the batch that fits both the present load and that at the start. The present load lacks the bundles
@@ -49,7 +94,7 @@ func (p *Plan) batch(now *drain.Facts, left []string) []string {
 // arrange orders the brokers by zone, and predicts the batches. The zone of an unfinished rollout goes first, and that
 // of Pulsar's leader last.
 func (p *Plan) arrange(f *drain.Facts) {
-	p.start = f
+	p.start = withBrokers(f, func(b *balance.Broker) { b.Unhealthy = "" }) // only the present health counts
 	rank := map[string]int{}
 	for i := range p.Brokers {
 		b := &p.Brokers[i]

@@ -26,7 +26,8 @@ type statefulSets struct {
 	refs  []kube.Ref
 	limit time.Duration // of each wait
 
-	failed atomic.Bool // a restart has failed, so the rest of its batch is not evicted
+	failed  atomic.Bool  // a restart has failed, so the rest of its batch is not evicted
+	evicted atomic.Int64 // how many pods were
 }
 
 // current reads the sets once their controller has seen the latest spec. Until then outdated pods look up to date.
@@ -71,13 +72,7 @@ func (s *statefulSets) Restart(ctx context.Context, broker string) (err error) {
 	if old == nil {
 		return fmt.Errorf("broker %s no longer has a pod in %v", broker, s.refs)
 	}
-	err = retry(ctx, s.limit, func() error {
-		if s.failed.Load() {
-			return backoff.Permanent(fmt.Errorf("pod %s was not evicted, because another restart failed", old.Ref))
-		}
-		return retryIfBlocked(s.api.Evict(ctx, old))
-	})
-	if err != nil {
+	if err := s.evict(ctx, old); err != nil {
 		return err
 	}
 	return retry(ctx, s.limit, func() error {
@@ -91,6 +86,27 @@ func (s *statefulSets) Restart(ctx context.Context, broker string) (err error) {
 		return nil
 	})
 }
+
+// evict waits for the disruption budget. The wait begins again when another pod of the batch has used the budget.
+func (s *statefulSets) evict(ctx context.Context, pod *kube.Pod) error {
+	for {
+		before := s.evicted.Load()
+		err := retry(ctx, s.limit, func() error {
+			if s.failed.Load() {
+				return backoff.Permanent(fmt.Errorf("pod %s %w, because another restart failed", pod.Ref, errNotEvicted))
+			}
+			return retryIfBlocked(s.api.Evict(ctx, pod))
+		})
+		if err == nil {
+			s.evicted.Add(1)
+		}
+		if !errors.Is(err, kube.ErrEvictionBlocked) || s.evicted.Load() == before {
+			return err
+		}
+	}
+}
+
+var errNotEvicted = errors.New("was not evicted")
 
 func retryIfBlocked(err error) error {
 	if errors.Is(err, kube.ErrEvictionBlocked) {

@@ -60,6 +60,8 @@ type Plan struct {
 	limit  int          // Options.Batch
 	others []string     // registered brokers that are not restarted
 	start  *drain.Facts // the load before a batched rollout
+
+	podZones func(ctx context.Context, brokers []string) (map[string]string, error) // nil without Kubernetes
 }
 
 // Broker is one restart in a Plan.
@@ -123,7 +125,7 @@ func NewPlan(ctx context.Context, c *connect.Cluster, o Options) (*Plan, error) 
 	if err := p.addBrokers(ctx, c, ids, o.DryRun); err != nil || !p.Batched || len(ids) == 0 {
 		return p, err
 	}
-	f, err := inspect.RestartFacts(ctx, c, p.KeepDrained)
+	f, err := p.facts(ctx, c)
 	if err != nil {
 		return nil, fmt.Errorf("read the zones and the load for --batch: %w", err)
 	}
@@ -160,6 +162,9 @@ func (p *Plan) useKubernetes(ctx context.Context, c *connect.Cluster, o Options,
 	}
 	if err != nil {
 		return nil, err
+	}
+	p.podZones = func(ctx context.Context, brokers []string) (map[string]string, error) {
+		return client.Zones(ctx, refs, brokers)
 	}
 	return p.selectPods(ctx, &statefulSets{api: client, refs: refs, limit: o.Limit}, o, registered)
 }

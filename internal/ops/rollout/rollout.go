@@ -118,7 +118,7 @@ func (r *Rollout) next(ctx context.Context, at *Stopped) ([]string, error) {
 	}
 	batch, err := r.Batch(ctx, at.Left)
 	if err != nil { // the gate has allowed this one
-		r.Say("Restarting %s alone, because the load cannot be read: %v", first, err)
+		r.Say("Restarting %s alone, because the load or the zones cannot be read: %v", first, err)
 		return []string{first}, ctx.Err()
 	}
 	for _, id := range batch[1:] {
@@ -169,10 +169,11 @@ func (r *Rollout) restartAll(ctx context.Context, batch []string, at *Stopped) e
 	}
 	restarts.Wait()
 	for i, id := range batch {
-		if errs[i] != nil {
-			at.Restarting = append(at.Restarting, id)
-		} else {
+		switch err := errs[i]; {
+		case err == nil:
 			at.Left = without(at.Left, id)
+		case !errors.Is(err, errNotEvicted):
+			at.Restarting = append(at.Restarting, id)
 		}
 	}
 	return errors.Join(errs...)
