@@ -120,6 +120,9 @@ func (s *State) applyUndrain(args DrainArgs, at int64) {
 	if args.Decommission || s.Drains[args.Broker].Decommission {
 		s.Guard.Back = without(s.Guard.Back, args.Broker)
 	}
+	if args.Decommission { // it has left as planned, which the guard must not count as a crash
+		s.Guard.Seen = without(s.Guard.Seen, args.Broker)
+	}
 	s.Drains = without(s.Drains, args.Broker)
 }
 

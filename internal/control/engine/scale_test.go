@@ -50,6 +50,9 @@ func TestDecommission(t *testing.T) {
 	if drains := r.replay.State.Drains; len(drains) > 0 {
 		t.Errorf("drains after the broker left: %v", drains)
 	}
+	if lost := r.replay.State.Guard.Lost; len(lost) > 0 {
+		t.Errorf("the scale-in counts as a crash: %v", lost)
+	}
 	r.change = nil // scale out again
 	r.expects(3)
 	r.now = r.now.Add(2 * time.Hour)
