@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -92,7 +93,7 @@ func (p *Plan) batch(now *drain.Facts, left []string) []string {
 }
 
 // arrange orders the brokers by zone, and predicts the batches. The zone of an unfinished rollout goes first, and that
-// of Pulsar's leader last.
+// of Pulsar's leader last. The topics of a broker that restarts before any other move twice, so it has the fewest.
 func (p *Plan) arrange(f *drain.Facts) {
 	p.start = withBrokers(f, func(b *balance.Broker) { b.Unhealthy = "" }) // only the present health counts
 	rank := map[string]int{}
@@ -107,9 +108,18 @@ func (p *Plan) arrange(f *drain.Facts) {
 			rank[b.Zone] = cmp.Or(rank[b.Zone], 1)
 		}
 	}
-	slices.SortStableFunc(p.Brokers, func(a, b Broker) int {
+	byZone := func(a, b Broker) int {
 		return cmp.Or(cmp.Compare(rank[a.Zone], rank[b.Zone]), cmp.Compare(a.Zone, b.Zone))
-	})
+	}
+	slices.SortStableFunc(p.Brokers, byZone)
+	if len(p.Brokers) > 0 && len(p.others)+len(p.Unfinished) == 0 {
+		first := slices.MinFunc(p.Brokers, func(a, b Broker) int {
+			return cmp.Or(cmp.Compare(rank[a.Zone], rank[b.Zone]), cmp.Compare(weight(f.Snapshot, a), weight(f.Snapshot, b)))
+		})
+		rank[first.Zone] = -1
+		p.Brokers = slices.Insert(slices.DeleteFunc(p.Brokers, func(b Broker) bool { return b.ID == first.ID }), 0, first)
+		slices.SortStableFunc(p.Brokers, byZone)
+	}
 	for left, n := p.ids(), 1; len(left) > 0; n++ {
 		batch := left[:1]
 		if !p.alone(left) {
@@ -123,6 +133,18 @@ func (p *Plan) arrange(f *drain.Facts) {
 		left = without(left, batch...)
 	}
 	slices.SortStableFunc(p.Brokers, func(a, b Broker) int { return cmp.Compare(a.Batch, b.Batch) })
+}
+
+// weight is the number of a broker's topics. Pulsar's leader outweighs any other broker.
+func weight(snap *balance.Snapshot, b Broker) (topics int64) {
+	at := snap.BrokerIndex(b.ID)
+	if at < 0 || b.Leads {
+		return math.MaxInt64
+	}
+	for _, i := range snap.Brokers[at].Bundles {
+		topics += snap.Bundles[i].Stats.Topics
+	}
+	return topics
 }
 
 func (p *Plan) ids() (ids []string) {
