@@ -160,12 +160,19 @@ func (v *Published) Ownership() *ownership.Snapshot { return v.owners.snapshot()
 // Open subscribes to the topics. It creates none: a topic that is missing means that the cluster does not run the
 // Extensible load manager.
 func (v *Published) Open(ctx context.Context) error {
+	var all errgroup.Group
+	all.SetLimit(atOnce(v.o.Stepwise))
 	for _, f := range v.feeds {
-		sub, err := v.subscribe(ctx, f.topic)
-		if err != nil {
-			return errors.Join(err, v.Close())
-		}
-		f.replace(sub)
+		all.Go(func() error {
+			sub, err := v.subscribe(ctx, f.topic)
+			if err == nil {
+				f.replace(sub)
+			}
+			return err
+		})
+	}
+	if err := all.Wait(); err != nil {
+		return errors.Join(err, v.Close())
 	}
 	return nil
 }
