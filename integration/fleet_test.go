@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/integration/harness"
+	"github.com/ballast-lb/ballast/internal/ops/whatif"
 )
 
 // Nine brokers in three zones are scaled in to six and out again, lose a zone and get it back, and are restarted in
@@ -75,7 +76,7 @@ func (f *fleet) rejoin(t *testing.T, event string, brokers []*harness.Broker) {
 // loseZone kills the brokers of one zone, compares the result with whatif's prediction, and starts them again.
 func (f *fleet) loseZone(t *testing.T) {
 	zone := fleetZones[len(fleetZones)-1]
-	var predicted struct{ Then struct{ Highest float64 } }
+	var predicted whatif.Projection
 	if code := into(t, f.c, &predicted, "whatif", "--lose-zone", zone); code != 0 {
 		t.Fatalf("whatif: exit code %d", code)
 	}
@@ -88,6 +89,9 @@ func (f *fleet) loseZone(t *testing.T) {
 	highest := slices.Max(f.utilizations(t, 10*time.Second))
 	harness.Figure(t, "highest utilization without a zone, %", fmt.Sprintf("%.0f; predicted %.0f", 100*highest,
 		100*predicted.Then.Highest))
+	if r := predicted.Placements; r != nil {
+		harness.Figure(t, "predicted range, %", fmt.Sprintf("%.0f to %.0f", 100*r.Low, 100*r.High))
+	}
 	off := 100 * math.Abs(highest-predicted.Then.Highest)
 	harness.Target(t, "error of whatif, points", fmt.Sprintf("%.1f", off), "at most 10", off <= 10)
 	f.rejoin(t, "the zone's return", lost)

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
@@ -57,5 +58,16 @@ func TestCommandsAnswerFromTheLeadersView(t *testing.T) {
 	}
 	if p := projection.Plan; p.Outcome.Code != engine.PlannedWork.ID || len(p.Decisions) > 0 {
 		t.Errorf("the leader waits for a restarting broker, but whatif ends with %v", p.Outcome)
+	}
+
+	// A dry run would move bundles, but the leader has watched for longer and leaves them.
+	state.Drains = nil
+	r.Seq, r.Kind, r.Leader = 2, engine.KindPlan, nil
+	r.Plan = &plan.Plan{Strategy: "any", Decisions: []plan.Decision{}, Outcome: plan.Reason{Code: "X", Text: "balanced"}}
+	if _, err := pub.Publish(t.Context(), r.Key(), mustJSON(r)); err != nil {
+		t.Fatal(err)
+	}
+	if read(&projection, "whatif"); projection.Plan.Outcome.Code != "X" || len(projection.Plan.Decisions) > 0 {
+		t.Errorf("the leader moves nothing, but whatif ends with %v", projection.Plan.Outcome)
 	}
 }

@@ -63,13 +63,20 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			if err := whatif.Check(l.Look.Snapshot, s); err != nil {
 				return err
 			}
-			if l.Orders.Strategy != "" { // a leader is running
+			if l.Orders.Resting != nil { // the leader judges by a longer history than a dry run has
+				s.Present = &whatif.Planned{Plan: *l.Orders.Resting}
+			} else if l.Orders.Strategy != "" { // a leader is running
 				s.Present = &whatif.Planned{Plan: cy.Plan, LeftOut: cy.LeftOut}
 			}
 			s.Drained = slices.Sorted(maps.Keys(l.Orders.Drains))
 			o, choice, err := l.Engine(engine.Advise)
 			if err != nil {
 				return err
+			}
+			if placer, name, err := l.Placer(l.Settings); err != nil { // a custom class, say
+				l.Logger.Warn("lost bundles are placed by "+choice.Placer+" instead", "why", err)
+			} else {
+				s.Placer, choice.Placer = placer, name
 			}
 			set := l.Settings.Settings
 			s.Goal = sizing.GoalOf(l.Settings.Ballast)

@@ -35,8 +35,9 @@ func TestTheDecisionLogIsDocumented(t *testing.T) {
 		typ := reflect.TypeOf(v)
 		var fields []string
 		for i := range typ.NumField() {
-			name, _, _ := strings.Cut(typ.Field(i).Tag.Get("json"), ",")
-			fields = append(fields, name)
+			if name, _, _ := strings.Cut(typ.Field(i).Tag.Get("json"), ","); name != "-" { // that is not stored
+				fields = append(fields, name)
+			}
 		}
 		if diff := cmp.Diff(fields, sections[typ.Name()]); diff != "" {
 			t.Errorf("%s (-code +document):\n%s", typ.Name(), diff)

@@ -26,7 +26,7 @@ func (s *State) Orders(now int64) State {
 		out.Model, out.Outage = s.Model, s.Outage
 	}
 	if now-s.Planned < reportsLife.Milliseconds() {
-		out.Reports = s.Reports
+		out.Reports, out.Resting = s.Reports, s.Resting
 	}
 	if p := s.Pause; p != nil && (p.Until == 0 || now < p.Until) {
 		out.Pause = p

@@ -81,6 +81,11 @@ func (p *Replay) Apply(key string, payload []byte) {
 	default:
 		p.State.apply(key, &r, p.limits)
 	}
+	if r.Kind == KindPlan {
+		if p.State.Resting = nil; r.Plan != nil && len(r.Plan.Decisions)+r.DecisionsMore == 0 && len(r.Frozen) == 0 {
+			p.State.Resting = r.Plan
+		}
+	}
 }
 
 // Err wraps cluster.NewerFormatError if the log holds a record of a newer version. State is incomplete then.

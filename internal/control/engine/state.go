@@ -26,6 +26,8 @@ type State struct {
 	Model *load.History `json:"model,omitempty"`
 	// Reports are the brokers' load at the newest cycle record, for one-shot commands.
 	Reports []Report `json:"reports,omitempty"`
+	// Resting is the plan of that record if it moves nothing, else nil. Only a reader of the log has it.
+	Resting *plan.Plan `json:"-"`
 
 	Guard guard.State `json:"guard"`
 	Seed  uint64      `json:"seed,string"`     // of the randomness of every plan, together with Draws

@@ -26,6 +26,9 @@ type Scenario struct {
 	Goal      sizing.Goal // of the recommended broker count; zero = recommend none
 	Brief     bool        // leaves out Losses and ZoneLosses, which take as long as a projection for each broker or zone
 
+	// Placer places the bundles of Lose and of lost zones, as the brokers would; nil = the load manager that plans.
+	Placer balance.Manager
+
 	// Present is what a leader plans for the cluster as it is; nil if none is running. It stands if the scenario changes
 	// nothing, because a strategy without the leader's memory would move bundles that the leader leaves alone.
 	Present *Planned
@@ -87,6 +90,8 @@ type Projection struct {
 	LeftOut  []plan.LeftOut    `json:"leftOut,omitempty"`
 	Snapshot *balance.Snapshot `json:"-"`
 
+	// Placements is set if the outcome depends on Pulsar's random placement of the lost bundles. After is the median.
+	Placements *Placements `json:"placements,omitempty"`
 	// Rebalanced is the highest utilization after the transfers of Plan, a fraction.
 	Rebalanced float64 `json:"rebalanced"`
 	// Splits is set if whole bundles leave a broker above the limit and splitting them would help.
@@ -136,12 +141,13 @@ func Check(snap *balance.Snapshot, s Scenario) error {
 // usage that no broker should exceed (a fraction); rnd is the randomness of placement. hits is how often in a row a
 // strategy must see its condition before it acts.
 //
-// Utilization follows the cautious load model. Bundles of lost brokers are placed by the configured strategy on the
-// loads from before the loss, as brokers do.
+// Utilization follows the cautious load model. Bundles of lost brokers are placed by Scenario.Placer on the
+// loads from before the loss, as brokers do. That can be random, so the median of several trials is shown.
 func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hits int, rnd balance.Rand) Projection {
 	snap, s.Lose = loadmodel.Reconciled(snap), s.lost(snap)
 	model := loadmodel.Of(snap)
-	w := world{m: m, rnd: rnd, drained: s.Drained, base: snap, model: model, load: model.Project(1)}
+	w := world{m: m, placer: cmp.Or(s.Placer, m), rnd: rnd, drained: s.Drained, base: snap, model: model,
+		load: model.Project(1)}
 	p := Projection{Before: w.brokers(snap), Now: w.headroom(snap, limit), Unexplained: model.Caveat(),
 		Concentrations: placement.WorstConcentrations(snap, model)}
 	factor := cmp.Or(s.Traffic, 1)
@@ -154,8 +160,9 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 	if factor != 1 || s.Add > 0 {
 		w.report(next)
 	}
-	if next, p.Moved, p.Nowhere = w.lose(next, s.Lose); len(s.Lose) > 0 {
-		w.report(next)
+	if len(s.Lose) > 0 {
+		x := w.loseTypically(next, s.Lose)
+		next, p.Moved, p.Nowhere, p.Placements = w.report(x.Snapshot), x.moved, x.nowhere, x.spread
 	}
 	p.After = w.brokers(next)
 	for i := range p.After {
@@ -179,7 +186,7 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 	if p.Rebalanced > limit && snap.Settings != nil {
 		p.Splits = w.splits(w.report(clone(rebalanced)), limit)
 	}
-	if s.Add > 0 { // new brokers do not stay empty until the next failure
+	if s.Add+len(s.Lose) > 0 { // a rebalance comes before the next failure
 		next = w.report(rebalanced)
 	}
 	if !s.Brief {
@@ -190,6 +197,7 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 
 type world struct {
 	m       balance.Manager
+	placer  balance.Manager // see Scenario.Placer
 	rnd     balance.Rand
 	drained []string
 

@@ -69,9 +69,9 @@ func (w world) zoneLosses(snap *balance.Snapshot, limit float64) (out []ZoneLoss
 			}
 			return []ZoneLoss{l}
 		}
-		next, moved, nowhere := w.lose(clone(snap), z.Brokers)
-		top, mean := busiest(w.brokers(next))
-		l.Bundles, l.Stuck, l.Average = moved+len(nowhere), len(nowhere), mean
+		x := w.loseTypically(snap, z.Brokers)
+		top, mean := busiest(w.brokers(x.Snapshot))
+		l.Bundles, l.Stuck, l.Average = x.moved+len(x.nowhere), len(x.nowhere), mean
 		l.Highest, l.On, l.Rebalanced = top.Usage, top.ID, top.Usage
 		if i := slices.IndexFunc(balanced, func(b sizing.ZoneLoss) bool { return b.Zone == z.Name }); i >= 0 {
 			l.Rebalanced = min(l.Highest, balanced[i].Utilization)

@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/balance/strategies"
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/hindsight"
@@ -274,6 +276,18 @@ func (c *Cluster) derived(capacities map[string]load.Capacity) (*load.Derived, e
 // Manager is the load manager that the settings name.
 func (c *Cluster) Manager() (balance.Manager, strategies.Choice, error) {
 	return strategies.For(c.Settings, c.Class)
+}
+
+// Placer returns the load manager with which the brokers themselves place unowned bundles under some settings, and the
+// name of its placement strategy.
+func (c *Cluster) Placer(l *settings.Layered) (balance.Manager, string, error) {
+	theirs, own := *l, *l.Ballast
+	theirs.Ballast, own.BallastStrategy = &own, "Pulsar"
+	m, choice, err := strategies.For(&theirs, c.Class)
+	if err != nil {
+		return nil, "", fmt.Errorf("the cluster's placement strategy: %w", err)
+	}
+	return c.Planner(m), cmp.Or(choice.Placer, choice.Manager), nil
 }
 
 // Extensible says whether the cluster runs the Extensible load manager. Others' brokers publish neither their load nor

@@ -183,6 +183,7 @@ func (e *Engine) Project(snap *balance.Snapshot, s whatif.Scenario,
 	if err != nil {
 		return p, err
 	}
+	s.Placer, _, _ = e.Placer(layered) // without one, as for a custom class, the manager places
 	limit := float64(layered.Settings.LoadBalancerBrokerOverloadedThresholdPercentage) / 100
 	return whatif.Of(snap, s, e.Planner(manager), limit, engine.HitsAsked(layered.Settings),
 		rand.New(rand.NewPCG(1, 1))), nil

@@ -21,6 +21,10 @@ func Whatif(w io.Writer, p whatif.Projection, placer string) {
 	if p.Moved > 0 {
 		terminal.Line(w, "Moves", fmt.Sprintf("%s another owner, placed by %s", gets(p.Moved), placer))
 	}
+	if r := p.Placements; r != nil {
+		terminal.Line(w, "Range", fmt.Sprintf("placement is random: in %d trials, the most loaded broker was at %s to %s",
+			r.Trials, units.Percent(r.Low), units.Percent(r.High)))
+	}
 	if s := p.Splits; s != nil {
 		terminal.Line(w, "Splits", fmt.Sprintf("splitting %s would leave %s, if the topics in each carry equal traffic "+
 			"and ballastSplit allows it; the other figures are without splits", units.Count(s.Bundles, "bundle"),
