@@ -118,8 +118,9 @@ func (c *cycle) plan(trace *plan.Trace) []plan.Decision {
 	resumeSkew, resumeCounts := resume && st.Rebalancing, resume && st.Spreading
 	st.Open, st.Rebalancing, st.Spreading, st.Unfinished = 0, false, false, st.Unfinished && c.inFlight()
 	skewed, crowded := slices.Contains(c.skew.due, true), !quiet && c.countsSkewed()
-	if loadmodel.Surging(c.snap.History) { // a few seconds of counters justify only the relief of an overload
-		skewed, resumeSkew = false, false
+	// A few seconds of counters justify only the relief of an overload, and filling a zone whose loss caused them.
+	if loadmodel.Surging(c.snap.History) && !(st.zoneBack && c.snap.Now-st.Changed < c.Rules.Quiet.Milliseconds()) {
+		skewed, resumeSkew, c.skew.lasting = false, false, false
 	}
 	if !skewed && !crowded && !resume && len(c.atRisk()) == 0 && !c.mayDisperse() {
 		return nil

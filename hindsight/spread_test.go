@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
@@ -142,7 +143,7 @@ func TestMovingOnlyToSpreadIsOptIn(t *testing.T) {
 }
 
 // zonedTown has nine brokers in three zones. Each call plans one cycle without some of them, 10s after the last.
-func zonedTown() (cycle func(absent []int) plan.Plan) {
+func zonedTown(changes ...func(*balance.Snapshot)) (cycle func(absent []int) plan.Plan) {
 	w, m := evenTown(9, 24), manager()
 	st := m.NewState()
 	return func(absent []int) (p plan.Plan) {
@@ -159,7 +160,11 @@ func zonedTown() (cycle func(absent []int) plan.Plan) {
 		for _, i := range slices.Backward(absent) {
 			snap.Brokers = slices.Delete(snap.Brokers, i, i+1)
 		}
-		p, st = m.Shed(snap.Index(), st, nil, nil)
+		snap = snap.Index()
+		for _, change := range changes {
+			change(snap)
+		}
+		p, st = m.Shed(snap, st, nil, nil)
 		w.now += 10_000
 		return p
 	}
@@ -187,6 +192,32 @@ func TestAReturningZoneIsFilledPromptly(t *testing.T) {
 		}
 		if waited != tc.seconds {
 			t.Errorf("%s: the first plan came after %ds, want %ds", name, waited, tc.seconds)
+		}
+	}
+}
+
+// Clients catch up after an outage, which samples take for a surge. That delays any other rebalance, but is no reason to
+// say that no move would help, which would split bundles.
+func TestASurgeDelaysARebalanceButNotAReturningZone(t *testing.T) {
+	surging := func(snap *balance.Snapshot) {
+		b := &snap.Bundles[1]
+		snap.History = loadmodel.Reconcile(nil, snap)
+		snap.History.Surges = map[string]load.Surge{b.Name: {At: snap.Now,
+			Traffic: [3]float64{b.Stats.MsgThroughputIn, b.Stats.MsgThroughputOut, b.Stats.MsgRateIn + b.Stats.MsgRateOut}}}
+	}
+	for want, absent := range map[int][]int{20: {0, 3, 6}, 600: {0, 3}} {
+		cycle, waited := zonedTown(surging), 0
+		cycle(nil)
+		cycle(absent)
+		for ; waited < 600; waited += 10 {
+			if p := cycle(nil); len(p.Decisions) > 0 {
+				break
+			} else if p.Outcome.Code == "NO_MOVE_HELPS" {
+				t.Fatalf("%v: after %ds, the outcome is %v", absent, waited, p.Outcome)
+			}
+		}
+		if waited != want {
+			t.Errorf("%v: waited for %ds, want %ds", absent, waited, want)
 		}
 	}
 }
