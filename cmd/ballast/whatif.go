@@ -63,8 +63,8 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			if err := whatif.Check(l.Look.Snapshot, s); err != nil {
 				return err
 			}
-			if l.Orders.Resting != nil { // the leader judges by a longer history than a dry run has
-				s.Present = &whatif.Planned{Plan: *l.Orders.Resting}
+			if resting := l.Orders.Resting(); resting != nil { // the leader judges by a longer history than a dry run has
+				s.Present = &whatif.Planned{Plan: *resting}
 			} else if l.Orders.Strategy != "" { // a leader is running
 				s.Present = &whatif.Planned{Plan: cy.Plan, LeftOut: cy.LeftOut}
 			}

@@ -35,7 +35,7 @@ func TestTheDecisionLogIsDocumented(t *testing.T) {
 		typ := reflect.TypeOf(v)
 		var fields []string
 		for i := range typ.NumField() {
-			if name, _, _ := strings.Cut(typ.Field(i).Tag.Get("json"), ","); name != "-" { // that is not stored
+			if name, _, _ := strings.Cut(typ.Field(i).Tag.Get("json"), ","); typ.Field(i).IsExported() {
 				fields = append(fields, name)
 			}
 		}

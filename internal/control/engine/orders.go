@@ -26,13 +26,16 @@ func (s *State) Orders(now int64) State {
 		out.Model, out.Outage = s.Model, s.Outage
 	}
 	if now-s.Planned < reportsLife.Milliseconds() {
-		out.Reports, out.Resting = s.Reports, s.Resting
+		out.Reports, out.resting = s.Reports, s.resting
 	}
 	if p := s.Pause; p != nil && (p.Until == 0 || now < p.Until) {
 		out.Pause = p
 	}
 	return out
 }
+
+// Resting returns the plan of the newest cycle record if it moves nothing, else nil. Only a reader of the log knows it.
+func (s *State) Resting() *plan.Plan { return s.resting }
 
 // Standing are the orders in force: the pause, and each broker that is drained.
 func (s *State) Standing() (out []plan.LeftOut) {

@@ -82,8 +82,8 @@ func (p *Replay) Apply(key string, payload []byte) {
 		p.State.apply(key, &r, p.limits)
 	}
 	if r.Kind == KindPlan {
-		if p.State.Resting = nil; r.Plan != nil && len(r.Plan.Decisions)+r.DecisionsMore == 0 && len(r.Frozen) == 0 {
-			p.State.Resting = r.Plan
+		if p.State.resting = nil; r.Plan != nil && len(r.Plan.Decisions)+r.DecisionsMore == 0 && len(r.Frozen) == 0 {
+			p.State.resting = r.Plan
 		}
 	}
 }

@@ -25,9 +25,8 @@ type State struct {
 	// Model is what the load model had learned at the newest checkpoint. One-shot commands and the next leader adopt it.
 	Model *load.History `json:"model,omitempty"`
 	// Reports are the brokers' load at the newest cycle record, for one-shot commands.
-	Reports []Report `json:"reports,omitempty"`
-	// Resting is the plan of that record if it moves nothing, else nil. Only a reader of the log has it.
-	Resting *plan.Plan `json:"-"`
+	Reports []Report   `json:"reports,omitempty"`
+	resting *plan.Plan // see Resting
 
 	Guard guard.State `json:"guard"`
 	Seed  uint64      `json:"seed,string"`     // of the randomness of every plan, together with Draws
