@@ -196,8 +196,8 @@ func TestAReturningZoneIsFilledPromptly(t *testing.T) {
 	}
 }
 
-// Clients catch up after an outage, which samples take for a surge. That delays any other rebalance, but is no reason to
-// say that no move would help, which would split bundles.
+// Clients catch up after an outage, which samples take for a surge. That delays any other rebalance, but is no reason
+// to say that no move would help, which would split bundles.
 func TestASurgeDelaysARebalanceButNotAReturningZone(t *testing.T) {
 	surging := func(snap *balance.Snapshot) {
 		b := &snap.Bundles[1]
