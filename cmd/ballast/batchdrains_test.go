@@ -9,7 +9,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/rollout"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
-	"github.com/ballast-lb/ballast/topics"
 )
 
 // An operator drains two of six brokers during a rollout. The next batch must not count on them.
@@ -35,14 +34,7 @@ func TestABatchAllowsForDrainsThatBeganDuringTheRollout(t *testing.T) {
 	r := engine.Record{Version: engine.RecordVersion, At: now, Instance: "i", Epoch: 1, Seq: 1, Kind: engine.KindLeader,
 		Leader: &engine.Leadership{}, State: &engine.State{Drains: map[string]engine.DrainOrder{
 			simulate.DemoBroker(4): {Since: now}, simulate.DemoBroker(5): {Since: now}}}}
-	pub, err := c.Log().Publisher(t.Context(), topics.Decisions, topics.PublishOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer pub.Close()
-	if _, err := pub.Publish(t.Context(), r.Key(), mustJSON(r)); err != nil {
-		t.Fatal(err)
-	}
+	publishRecord(t, c, r)
 	want, err := newPlan().Grow(t.Context(), s.Cluster, left)
 	if err != nil {
 		t.Fatal(err)

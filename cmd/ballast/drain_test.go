@@ -10,7 +10,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
-	"github.com/ballast-lb/ballast/topics"
 )
 
 func TestDecommissionFromTheCommandLine(t *testing.T) {
@@ -93,14 +92,7 @@ func TestDryRunOfAMoveWarnsOfAFlappingDestination(t *testing.T) {
 	r := engine.Record{Version: engine.RecordVersion, At: now, Instance: "i", Epoch: 1, Seq: 1, Kind: engine.KindLeader,
 		Leader: &engine.Leadership{},
 		State:  &engine.State{Guard: guard.State{Lost: map[string]guard.Loss{flapping: {Times: 3, At: now}}}}}
-	pub, err := c.Log().Publisher(t.Context(), topics.Decisions, topics.PublishOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer pub.Close()
-	if _, err := pub.Publish(t.Context(), r.Key(), mustJSON(r)); err != nil {
-		t.Fatal(err)
-	}
+	publishRecord(t, c, r)
 	out, stderr, _ := ballast(t, environment, "move", "shop/orders/0x00000000_0x06666666", "--to", flapping, "-o", "json")
 	if !strings.Contains(out, "BROKER_FLAPPING") {
 		t.Errorf("no warning: %s%s", out, stderr)

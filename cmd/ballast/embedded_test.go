@@ -11,8 +11,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/sim/wire"
+	"github.com/ballast-lb/ballast/topics"
 )
 
 // program makes the program run as a process of its own, with an environment beside that of the test. It is the test's
@@ -96,6 +98,19 @@ func embeddedCluster(t *testing.T, config simulate.Config, o simulate.EmbeddedOp
 		t.Fatal(err)
 	}
 	return e, []string{"BALLAST_SERVICE_URL=simulated://" + server.Listener.Addr().String()}
+}
+
+// publishRecord appends a record to the decision log, as a leader would.
+func publishRecord(t *testing.T, c *simulate.Embedded, r engine.Record) {
+	t.Helper()
+	pub, err := c.Log().Publisher(t.Context(), topics.Decisions, topics.PublishOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pub.Close()
+	if _, err := pub.Publish(t.Context(), r.Key(), mustJSON(r)); err != nil {
+		t.Fatal(err)
+	}
 }
 
 // Whoever types the line that the demonstration prints works on its cluster from a second terminal.

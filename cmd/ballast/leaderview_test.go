@@ -9,7 +9,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
-	"github.com/ballast-lb/ballast/topics"
 )
 
 // Beside a leader, brokers and whatif estimate nothing, count the same bundles, and plan what the leader would.
@@ -39,14 +38,7 @@ func TestCommandsAnswerFromTheLeadersView(t *testing.T) {
 	}
 	r := engine.Record{Version: engine.RecordVersion, At: now, Instance: "i", Epoch: 1, Seq: 1, Kind: engine.KindLeader,
 		Leader: &engine.Leadership{}, State: state}
-	pub, err := c.Log().Publisher(t.Context(), topics.Decisions, topics.PublishOptions{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer pub.Close()
-	if _, err := pub.Publish(t.Context(), r.Key(), mustJSON(r)); err != nil {
-		t.Fatal(err)
-	}
+	publishRecord(t, c, r)
 	brokers = brokersDocument{}
 	read(&brokers, "brokers")
 	read(&projection, "whatif")
@@ -64,9 +56,7 @@ func TestCommandsAnswerFromTheLeadersView(t *testing.T) {
 	state.Drains = nil
 	r.Seq, r.Kind, r.Leader = 2, engine.KindPlan, nil
 	r.Plan = &plan.Plan{Strategy: "any", Decisions: []plan.Decision{}, Outcome: plan.Reason{Code: "X", Text: "balanced"}}
-	if _, err := pub.Publish(t.Context(), r.Key(), mustJSON(r)); err != nil {
-		t.Fatal(err)
-	}
+	publishRecord(t, c, r)
 	if read(&projection, "whatif"); projection.Plan.Outcome.Code != "X" || len(projection.Plan.Decisions) > 0 {
 		t.Errorf("the leader moves nothing, but whatif ends with %v", projection.Plan.Outcome)
 	}
