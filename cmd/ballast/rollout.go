@@ -63,7 +63,7 @@ must not prompt for input, and must return only after the old process has exited
 Without --execute, this is a dry run. Exit code: 0 done or nothing to do; 2 there is a plan; 1 the rollout stopped.`,
 		PreRunE: func(*cobra.Command, []string) error { return o.check() },
 		RunE: func(cmd *cobra.Command, args []string) error {
-			a.looks = true // each step connects anew, and would log that
+			a.looks = true // omits the info log of each step's new connection
 			o.Brokers, o.Want, o.DryRun = args, o.gate.Want, !o.execute
 			o.StatefulSets = strings.Fields(strings.ReplaceAll(o.sets, ",", " "))
 			return a.rolloutRestart(cmd.Context(), o, cmd.Flags())
@@ -250,7 +250,7 @@ func (o *rolloutOptions) drain(id string) operate.Drain {
 func (a *app) quietly(do func(*app) error) error {
 	var out bytes.Buffer
 	q := *a
-	q.stdout, q.paper, q.looks = &out, nil, true
+	q.stdout, q.paper = &out, nil
 	err := do(&q)
 	if code := exitCode(0); errors.As(err, &code) {
 		return fmt.Errorf("the operation failed:\n%s", bytes.TrimSpace(out.Bytes()))
