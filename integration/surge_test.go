@@ -24,7 +24,7 @@ const (
 
 // One broker after another goes from 45% to 110% of its NIC or CPU, each time at another moment of the statistics
 // interval. A subtest, such as Extensible-NIC-60s-Ballast, takes about 15 minutes. Those of Pulsar's shedders (default,
-// tuned) are baselines that take twice as long, and run only if -run selects subtests.
+// scaled, tuned) are baselines that take twice as long, and run only if -run selects subtests.
 //
 // BALLAST_SURGES sets the number of surges (6), BALLAST_BINARY the program, and BALLAST_SURGE_DIR a directory that
 // keeps Ballast's log and recording.
@@ -32,7 +32,7 @@ func TestSurgesAreRelieved(t *testing.T) {
 	full(t)
 	balancers := []string{"Ballast"}
 	if strings.Contains(flag.Lookup("test.run").Value.String(), "/") {
-		balancers = append(balancers, "default", "tuned")
+		balancers = append(balancers, "default", "scaled", "tuned")
 	}
 	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular} {
 		for _, resource := range []string{"NIC", "CPU"} {

@@ -46,7 +46,7 @@ type surgeCase struct {
 	manager  harness.Manager
 	resource string        // NIC or CPU
 	interval time.Duration // of the brokers' statistics
-	balancer string        // Ballast, or Pulsar's shedder: default or tuned
+	balancer string        // Ballast, or Pulsar's shedder: default, scaled or tuned
 }
 
 func (s surgeCase) String() string {
@@ -59,8 +59,11 @@ func (s surgeCase) options() harness.Options {
 	if s.resource == "NIC" {
 		o.Conf["loadBalancerOverrideBrokerNicSpeedGbps"] = fmt.Sprint(8 * surgeNIC / 1e9)
 	}
-	if s.balancer == "tuned" {
+	switch s.balancer {
+	case "tuned":
 		maps.Copy(o.Conf, tunedShedders[s.manager])
+	case "scaled": // the defaults, but Modular's shedders unload as little traffic as these small brokers have
+		o.Conf["minUnloadMessageThroughput"], o.Conf["loadBalancerBundleUnloadMinThroughputThreshold"] = "10000", "0"
 	}
 	return o
 }

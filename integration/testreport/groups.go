@@ -65,7 +65,7 @@ var verify = []group{
 // measure holds the long and timed runs, one cluster at a time.
 var measure = []group{
 	{name: "Surges", tests: `SurgesAreRelieved QuietSurgesAreRelieved BurstsMoveNothing`},
-	{name: "Surges on Pulsar 5", version: "5.0.1", tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|default)$`},
+	{name: "Surges on Pulsar 5", version: "5.0.1", tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|scaled)$`},
 	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU CPUSurgesBesidePulsar`},
 	{name: "CPU recordings", tests: `RecordCPURuns`},
 	{name: "Cost to brokers", tests: `CostOfFasterData IdleClusterFootprint`},
