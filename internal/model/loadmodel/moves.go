@@ -64,7 +64,6 @@ func (s *step) followMoves(p *prices) {
 			s.tallies[owner].costly = append(s.tallies[owner].costly, snap.BundleIndex(name))
 		}
 	}
-	waiting := false // for a broker that is part of an experiment
 	for i := range s.brokers {
 		b, heard := &s.brokers[i], cmp.Or(snap.Brokers[i].LoadHeard, snap.Now)
 		slices.Sort(s.tallies[i].costly)
@@ -73,23 +72,12 @@ func (s *step) followMoves(p *prices) {
 		if missed || moved[i].CPU != 0 || moved[i].Bytes() > notable*AverageTraffic(*b).Bytes() && !moved[i].Idle() {
 			b.MovedAt, b.SettlingSince = snap.Now, cmp.Or(b.SettlingSince, snap.Now)
 		}
-		s.tested[i] = b.MovedAt != 0 && s.latest[i].ok && heard-b.MovedAt >= 2*interval && !lags(snap, &snap.Brokers[i])
-		waiting = waiting || s.inExperiment(i) && s.latest[i].ok && !s.tested[i]
-	}
-	for i := range s.brokers {
-		b := &s.brokers[i]
-		overdue := b.MovedAt != 0 && snap.Now-b.SettlingSince >= patience*(2*interval+ReportDelay)
-		if s.tested[i] = overdue || s.tested[i] && !(waiting && s.inExperiment(i)); s.tested[i] || b.MovedAt == 0 {
+		covered := s.latest[i].ok && heard-b.MovedAt >= 2*interval && !lags(snap, &snap.Brokers[i])
+		overdue := snap.Now-b.SettlingSince >= patience*(2*interval+ReportDelay)
+		if s.tested[i] = b.MovedAt != 0 && (covered || overdue); s.tested[i] || b.MovedAt == 0 {
 			b.SettlingSince, b.MovedAt, b.Shed = 0, 0, [3]float64{}
 		}
 	}
-}
-
-// inExperiment reports whether a broker is settling with attributed CPU, and has no readings. Such brokers are
-// evaluated together, because what one lacks explains what another has.
-func (s *step) inExperiment(broker int) bool {
-	b := &s.brokers[broker]
-	return b.MovedAt != 0 && b.CPU.At == 0 && (len(s.tallies[broker].costly) > 0 || b.Attributed != 0)
 }
 
 func boolean(b bool) float64 {
