@@ -107,7 +107,7 @@ func (r *surgeRig) runSurges(t *testing.T) {
 	surges := surgeCount(t)
 	time.Sleep(surgeRest)
 	r.startBalancer(t)
-	r.watch(t, time.Now().Add(surgeRest))
+	r.rest(t, time.Now().Add(surgeRest))
 	harness.Figure(t, "topics moved before the first surge", r.owners.Moves())
 	origin, movedBefore := time.Now(), r.owners.Moves()
 	var moments []time.Duration // of the interval, not used yet
@@ -130,7 +130,7 @@ func (r *surgeRig) runSurges(t *testing.T) {
 			slices.SortFunc(moments, func(a, b time.Duration) int { return cmp.Compare(wait(a), wait(b)) })
 			next, moments = next.Add(wait(moments[0])), moments[1:]
 		}
-		later := r.watch(t, next)
+		later := r.rest(t, next)
 		overloads, reliefs = append(overloads, (overload+later).Seconds()), append(reliefs, relief.Seconds())
 		moved = append(moved, float64(r.owners.Moves()-moves))
 		harness.Figure(t, fmt.Sprintf("surge %d", i+1), fmt.Sprintf(

@@ -140,13 +140,38 @@ func startSurgeRig(t *testing.T, s surgeCase) *surgeRig {
 
 // tighten raises CPU-limited brokers from calmLevel to tightLevel.
 func (r *surgeRig) tighten(t *testing.T) {
+	r.tight = true
 	for range 4 {
 		from := r.total(t)
 		time.Sleep(8 * time.Second)
-		r.calmRate *= math.Pow(tightLevel/median(r.total(t).since(from)), 1.3)
+		r.calmRate *= r.correction(t, from)
 		r.load.SetRates(r.rates(-1))
 	}
-	r.tight = true
+}
+
+// correction is the factor on the traffic since a reading that would bring calm brokers to their level of CPU.
+func (r *surgeRig) correction(t *testing.T, from surgeTotal) float64 {
+	level := calmLevel
+	if r.tight {
+		level = tightLevel
+	}
+	return math.Pow(level/median(r.total(t).since(from)), 1.3)
+}
+
+// rest is watch between two surges. The host's speed can halve within minutes, so it scales all CPU-limited traffic
+// to keep the next surge at its stated levels.
+func (r *surgeRig) rest(t *testing.T, deadline time.Time) (overload time.Duration) {
+	const round = 12 * time.Second
+	overload = r.watch(t, time.Now().Add(round)) // for the clients to catch up
+	for r.resource == "CPU" && time.Until(deadline) > 2*round {
+		from := r.total(t)
+		overload += r.watch(t, time.Now().Add(round))
+		factor := r.correction(t, from)
+		r.calmRate, r.surgeRate = factor*r.calmRate, factor*r.surgeRate
+		r.load.SetRates(r.rates(-1))
+		t.Logf("the next surge is from %.0f to %.0f msg/s", r.calmRate, r.surgeRate)
+	}
+	return overload + r.watch(t, deadline)
 }
 
 // calibrateCPU finds the two message rates, which depend on the machine, and then limits the brokers.
