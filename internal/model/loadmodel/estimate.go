@@ -76,16 +76,15 @@ func (s *Scale) WithinStep(from, to int, source, destination, moving Traffic) bo
 		return true
 	}
 	noise := func(broker int) float64 { return noiseCPU * s.Capacity[broker][CPU] }
-	shed, received := -s.change(from, source), s.change(to, destination)
+	shed, received, e := -s.change(from, source), s.change(to, destination), s.Estimate(to, destination.Plus(moving))
 	switch {
 	case s.cpu[to].Uncertain && received < -noise(to): // its own relief is not confirmed yet
 		return false
-	case !s.cpu[from].Uncertain:
-		return true
+	case !s.cpu[from].Uncertain: // only the destination is on the curve, so any move to it would look like a gain
+		return e.Expected <= s.Limit
 	case shed > noise(from) && shed+s.Cost(moving)[CPU] > stepShare*s.cpu[from].Base:
 		return false
 	}
-	e := s.Estimate(to, destination.Plus(moving))
 	return e.High <= s.Limit || e.Expected <= s.Limit && (moving.CPU < 0 || !s.cpu[to].Uncertain && received <= noise(to))
 }
 

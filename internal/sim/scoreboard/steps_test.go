@@ -2,6 +2,7 @@ package scoreboard
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -110,5 +111,16 @@ func TestASharedRiseMovesNothing(t *testing.T) {
 	}
 	if end := r.Samples[len(r.Samples)-1].Peak; end < Overloaded || len(r.Cluster.Moves()) > 0 {
 		t.Errorf("the peak is %.2f after %d moves, want an overload and none", end, len(r.Cluster.Moves()))
+	}
+}
+
+// Every broker is near 95%, so moves can only level the load. Release 1.0.0 did that with a mean of 11 topics.
+func TestAFullClusterDoesNotPassBundlesAround(t *testing.T) {
+	all := Scenarios()
+	full := all[slices.IndexFunc(all, func(s Scenario) bool { return s.Name == "all-full" })]
+	for seed := range uint64(3) {
+		if s := mustRun(t, Ballast(), full.build(seed+1)); s.Topics > 30 {
+			t.Errorf("seed %d: %.0f topics moved, want at most 30", seed+1, s.Topics)
+		}
 	}
 }
