@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -86,28 +87,33 @@ func TestKubernetesFailoverDuringScaleIn(t *testing.T) {
 func TestKubernetesRolloutCommand(t *testing.T) {
 	full(t)
 	r := startKubeRig(t, evenExtensible(), true)
-	prints := func(want string, args ...string) {
-		t.Helper()
-		p := r.ballast(t, args...)
-		harness.Eventually(t, 15*time.Minute, "the command exits", func(context.Context) error {
-			r.Step(t)
-			select {
-			case <-p.done:
-				return nil
-			default:
-				return errors.New("it is still running")
-			}
-		})
-		if stdout, stderr := p.text(); !strings.Contains(stdout, want) {
-			t.Fatalf("%v does not print %q:\n%s%s", args, want, stdout, stderr)
-		}
-	}
-	prints("every broker pod has the preStop hook", "doctor", "--watch", "1s")
+	r.prints(t, "every broker pod has the preStop hook", "doctor", "--watch", "1s")
 	r.Run(t, "kubectl", "patch", brokerSet, "-p", `{"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": null},
 		"template": {"spec": {"terminationGracePeriodSeconds": 140}}}}`)
-	prints("KUBE_GRACE_PERIOD_SHORT", "doctor", "--watch", "1s")
-	prints("3 of 3", "rollout", "restart", "--execute")
-	prints("Nothing to do", "rollout", "restart", "--kube-namespace", "pulsar", "--kube-context", "local")
+	r.prints(t, "KUBE_GRACE_PERIOD_SHORT", "doctor", "--watch", "1s")
+	r.prints(t, "3 of 3", "rollout", "restart", "--execute")
+	r.prints(t, "Nothing to do", "rollout", "restart", "--kube-namespace", "pulsar", "--kube-context", "local")
+	r.finish(t)
+}
+
+// Of four brokers, two are drained together. The disruption budget still lets only one be down at a time.
+func TestKubernetesBatchedRollout(t *testing.T) {
+	full(t)
+	o := evenExtensible()
+	o.Brokers = 4
+	r := startKubeRig(t, o, true)
+	r.Stop = func(ordinal int) {
+		if live := len(r.c.Live()); live < o.Brokers {
+			t.Errorf("pod %d was evicted while only %d brokers were running", ordinal, live)
+		}
+		r.stopBroker(t, r.c.Brokers()[ordinal])
+	}
+	r.Run(t, "kubectl", "patch", brokerSet, "-p", `{"spec": {"updateStrategy": {"type": "OnDelete", "rollingUpdate": null},
+		"template": {"metadata": {"annotations": {"release": "next"}}}}}`)
+	out := r.prints(t, "4 of 4", "rollout", "restart", "--execute", "--batch", "0")
+	if t.Log(out); !regexp.MustCompile(`of 4: \S+, \S+ restarted`).MatchString(out) || r.stops != o.Brokers {
+		t.Errorf("%d pods were stopped, want each once, and two of them in one batch", r.stops)
+	}
 	r.finish(t)
 }
 

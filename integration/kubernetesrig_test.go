@@ -4,6 +4,7 @@ package integration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -12,6 +13,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -75,7 +77,7 @@ func startKubeRig(t *testing.T, options harness.Options, withBallast bool) *kube
 		r.Run(t, "kubectl", "patch", brokerSet, "--patch-file", absolute(t, "../deploy/kubernetes/broker-prestop.yaml"))
 		r.Run(t, "kubectl", "set", "env", brokerSet, "BALLAST_URL="+roundRobin(t, addresses))
 	}
-	r.scale(t, 3)
+	r.scale(t, len(c.Brokers()))
 	config := r.Run(t, "kubectl", "get", "configmap/ballast", "-o", `jsonpath={.data.ballast\.yaml}`)
 	r.flags = append(everywhere(c), "--config", r.Write(t, "ballast.yaml", config),
 		"--set", "ballastKubeconfig="+r.KubeconfigOf(t, "ballast"))
@@ -90,7 +92,7 @@ func startKubeRig(t *testing.T, options harness.Options, withBallast bool) *kube
 			}
 		})
 		p.says(t, "watching StatefulSet", 2*time.Minute)
-		r.awaitOrders(t, 3)
+		r.awaitOrders(t, len(c.Brokers()))
 	}
 	r.load.AwaitFlow(t)
 	if !r.load.WarmUp() {
@@ -115,6 +117,26 @@ func roundRobin(t *testing.T, addresses []string) string {
 func (r *kubeRig) ballast(t *testing.T, args ...string) *program {
 	t.Helper()
 	return launch(t, nil, slices.Concat(args, r.flags)...)
+}
+
+// prints runs a command while the kubelet works, and returns its output, which must contain a text.
+func (r *kubeRig) prints(t *testing.T, want string, args ...string) string {
+	t.Helper()
+	p := r.ballast(t, args...)
+	harness.Eventually(t, 15*time.Minute, "the command exits", func(context.Context) error {
+		r.Step(t)
+		select {
+		case <-p.done:
+			return nil
+		default:
+			return errors.New("it is still running")
+		}
+	})
+	stdout, stderr := p.text()
+	if !strings.Contains(stdout, want) {
+		t.Fatalf("%v does not print %q:\n%s%s", args, want, stdout, stderr)
+	}
+	return stdout
 }
 
 func (r *kubeRig) scale(t *testing.T, replicas int) {

@@ -46,7 +46,8 @@ var verify = []group{
 		InspectingAModularCluster MonitorBesideTheReference/Modular ReportTopicSurvivesAnUnload
 		RecordIsCompleteAndReadOnly GovernOnSimple`},
 	{name: "Kubernetes and TLS", tests: `KubernetesLifecycle/^(Extensible|Modular)$ KubernetesFailoverDuringScaleIn
-		KubernetesRolloutCommand KubernetesAPI KubernetesZones KubernetesChartAuthentication KubernetesGuide Access`},
+		KubernetesRolloutCommand KubernetesBatchedRollout KubernetesAPI KubernetesZones KubernetesChartAuthentication
+		KubernetesGuide Access`},
 	{name: "Kills and restarts", tests: `BrokerLeavesAndReturns BrokerAdded ClusterIsRestored DrainAndRestart
 		FaultsWhileGoverning LeadersAreKilledAndFrozen RecordedDecisionsVerify`},
 	{name: "Faults", tests: `FaultInjection AuditTellsLostFromUndelivered Outages FaultSchedule`},
