@@ -13,9 +13,13 @@ import (
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
-func named(name string, length time.Duration) scenario.Scenario {
+func findScenario(name string) Scenario {
 	all := Scenarios()
-	x := all[slices.IndexFunc(all, func(s Scenario) bool { return s.Name == name })].build(1)
+	return all[slices.IndexFunc(all, func(s Scenario) bool { return s.Name == name })]
+}
+
+func named(name string, length time.Duration) scenario.Scenario {
+	x := findScenario(name).build(1)
 	x.Duration = length
 	return x
 }

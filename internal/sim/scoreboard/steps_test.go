@@ -2,7 +2,6 @@ package scoreboard
 
 import (
 	"math"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -116,10 +115,8 @@ func TestASharedRiseMovesNothing(t *testing.T) {
 
 // Every broker is near 95%, so moves can only level the load. Release 1.0.0 did that with a mean of 11 topics.
 func TestAFullClusterDoesNotPassBundlesAround(t *testing.T) {
-	all := Scenarios()
-	full := all[slices.IndexFunc(all, func(s Scenario) bool { return s.Name == "all-full" })]
 	for seed := range uint64(3) {
-		if s := mustRun(t, Ballast(), full.build(seed+1)); s.Topics > 30 {
+		if s := mustRun(t, Ballast(), findScenario("all-full").build(seed+1)); s.Topics > 30 {
 			t.Errorf("seed %d: %.0f topics moved, want at most 30", seed+1, s.Topics)
 		}
 	}
