@@ -81,6 +81,9 @@ func (a *projection) unthrottle(o *outlook) {
 	for b := int32(0); a.ceiling != nil && int(b) < len(a.owner); b++ {
 		if at := a.owner[b]; at >= 0 && a.ceiling[at] > 0 {
 			o.surge[b] = a.traffic(o.rates, b).Times(throttled)
+			if a.scale.Uncertain(int(at)) { // its CPU grows with the square root
+				o.surge[b] = o.surge[b].Times(throttled)
+			}
 			o.brokers[at] = o.brokers[at].Plus(o.surge[b]).Minus(a.traffic(o.rates, b))
 		}
 	}

@@ -85,6 +85,8 @@ type CPUHistory struct {
 	// unless its limit is a guess.
 	Host float64 `json:"host,omitempty"`
 	Unit float64 `json:"unit,omitempty"`
+	// Overpriced is the part of BrokerHistory.Usage that the readings refute. The price of traffic leaves it out.
+	Overpriced float64 `json:"overpriced,omitempty"`
 
 	// AnchoredAt is when readings last covered its moves, or 0. Base is what its bundles cost at the last measurement
 	// that did, be it a reading or a report, and Fixed is the rest of that reading. Fixed can be negative.

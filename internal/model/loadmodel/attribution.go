@@ -72,13 +72,11 @@ func (s *step) attribute(p *prices) {
 		s.retract(i)
 	}
 	var shared, hosts []float64
-	ratios := slices.Repeat([]float64{1}, len(s.brokers)) // of cost to readings
 	for i := range s.brokers {
 		b, x := &s.brokers[i], &s.latest[i]
 		traffic := x.traffic.Plus(Traffic{CPU: s.attributed(i)}) // a report has the traffic that its CPU belongs to
 		if s.anchored[i] {
 			traffic = s.accounts()[i].clients.Plus(s.accounts()[i].other)
-			ratios[i] = ratio(p.Cost(traffic)[CPU], s.used(i))
 		}
 		residuals[i], overload = s.used(i)-p.Cost(traffic)[CPU]-b.Background, overload || s.overloadsCPU(i, s.used(i))
 		if earlier := s.averaged(i); s.anchored[i] && b.MovedAt == 0 && !s.known(i) {
@@ -88,15 +86,12 @@ func (s *step) attribute(p *prices) {
 		}
 	}
 	overhead, usualHost := max(0, median(shared, 0)), median(hosts, 0)
-	overpriced := median(ratios, 1)
 	var due []int
 	host := func(i int) float64 { return max(0, s.brokers[i].CPU.Host-usualHost) * boolean(s.anchored[i]) }
 	vanished := 0.0 // from the destinations of the last moves
 	for i, x := range s.latest {
 		if residuals[i] -= overhead; !s.anchored[i] && x.usage[CPU] >= saturation*x.limit[CPU] {
 			residuals[i] = max(0, residuals[i]) // the report is only a lower bound, and no reading would correct it soon
-		} else if residuals[i] < 0 && overpriced > 1+steady { // a price that is too high for most makes no bundle cheap
-			residuals[i] = min(0, s.used(i)-(s.used(i)-residuals[i])/overpriced)
 		}
 		if s.residualIsDue(i, residuals[i], host(i), p.cpuExplained, overload) {
 			due, vanished = append(due, i), vanished+boolean(s.confirmed[i])*max(0, min(-residuals[i], s.attributed(i)))
@@ -143,16 +138,25 @@ func (s *step) residualIsDue(broker int, residual, host float64, priced, overloa
 	return due
 }
 
-// retract forgets a broker's provisional costs if new statistics show that its traffic was changing.
+// retract forgets the costs that new statistics outdate. A discount belongs to a surge, or to statistics that still
+// show one, so it ends when its bundle's traffic falls. Provisional extra costs end if the traffic was changing.
 func (s *step) retract(broker int) {
 	b, was, is := &s.brokers[broker], 0.0, 0.0
-	for _, i := range s.tallies[broker].costly {
-		if before := s.earlier(i); before != nil && s.snap.Now < b.CPU.ProvisionalUntil {
-			was += adjustedReading(before, s.past).Traffic.Bytes()
-			is += adjustedReading(&s.snap.Bundles[i], s.h).Traffic.Bytes()
+	s.tallies[broker].costly = slices.DeleteFunc(s.tallies[broker].costly, func(i int) bool {
+		before, bundle := s.earlier(i), &s.snap.Bundles[i]
+		if before == nil {
+			return false
 		}
-	}
-	if math.Abs(is-was) <= 2*steady*was+IdleBytes {
+		from, to := adjustedReading(before, s.past).Traffic.Bytes(), adjustedReading(bundle, s.h).Traffic.Bytes()
+		if s.h.Bundles[bundle.Name].CPU >= 0 || to >= (1-2*steady)*from {
+			was, is = was+from, is+to
+			return false
+		}
+		s.setBundle(bundle.Name, load.BundleHistory{})
+		s.booked = nil
+		return true
+	})
+	if s.snap.Now >= b.CPU.ProvisionalUntil || s.attributed(broker) < 0 || math.Abs(is-was) <= 2*steady*was+IdleBytes {
 		return
 	}
 	for _, i := range s.tallies[broker].costly {

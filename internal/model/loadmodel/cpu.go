@@ -102,6 +102,23 @@ func minutesOf(windows []load.CPUWindow) (means []float64, total int64) {
 	return means, total
 }
 
+// reprice finds how far the average CPU of each busy broker exceeds what its readings show for the same traffic. That
+// happens for minutes after a surge, because the CPU and the traffic of a report cover different times. Readings never
+// raise the price: a rise that traffic does not explain is a residual.
+func (s *step) reprice(p *prices) {
+	for i := range s.brokers {
+		b := &s.brokers[i]
+		if b.CPU.Overpriced *= boolean(b.CPU.At != 0); !s.anchored[i] || b.State == load.Contradictory {
+			continue
+		}
+		t := s.accounts()[i].clients.Plus(s.accounts()[i].other)
+		priced := p.Cost(t)[CPU] - t.CPU
+		measured := max(0, b.CPU.Used-t.CPU-b.Background) * ratio(p.Cost(AverageTraffic(*b))[CPU], priced)
+		busy := !t.Idle() && s.overloadsCPU(i, 2*max(priced, b.CPU.Used))
+		b.CPU.Overpriced = boolean(busy) * max(0, b.Usage[CPU]-b.Attributed-b.Background-measured)
+	}
+}
+
 // anchor notes what the bundles of each broker cost when it was measured. Later moves are predicted from there.
 func (s *step) anchor() {
 	p, accounts := s.fitPrices(), s.accounts()

@@ -48,26 +48,26 @@ func (s *Scale) ExpectedLoad(broker int, t Traffic) float64 {
 func (s *Scale) change(broker int, t Traffic) float64 { return s.Cost(t)[CPU] - s.cpu[broker].Base }
 
 // bend is how far the curve takes a broker's CPU from the cost of its bundles. A source keeps a part of what it sheds.
-// A destination pays less for bundles that were costed near the overload threshold. If traffic explains the broker's
-// CPU, there is no bend.
+// A destination pays less for bundles that were costed on a full broker. If traffic explains the broker's CPU, and it
+// receives no bundles of a surge, there is no bend.
 func (s *Scale) bend(broker int, t Traffic) float64 {
 	c := &s.cpu[broker]
-	if !c.Uncertain {
+	if !c.Uncertain && t.CPU >= 0 {
 		return 0
 	}
 	switch cost := s.Cost(t)[CPU]; {
 	case cost > 0 && cost < c.Base:
 		return math.Sqrt(c.Base*cost) - cost
 	case cost > c.Base && !s.cautious:
-		return min(0, math.Sqrt(c.Base*c.Base+(cost-c.Base)*s.Limit*s.Capacity[broker][CPU])-cost)
+		return min(0, math.Sqrt(c.Base*c.Base+(cost-c.Base)*s.Capacity[broker][CPU])-cost)
 	}
 	return 0
 }
 
 // WithinStep reports whether traffic can move before its brokers are measured again. source and destination are their
 // traffic with all earlier moves. The limit applies only to CPU that traffic does not explain: the source sheds a part
-// of it, and the destination stays below the overload threshold at its high estimate. The expected one is enough for
-// a bundle that costs less than its traffic, and for the first one on an ordinary destination, which can be large.
+// of it, and the destination stays below the overload threshold at its high estimate. A bundle that costs less than its
+// traffic only has to fit at the expected one. So does the first on an ordinary destination, which can be large.
 func (s *Scale) WithinStep(from, to int, source, destination, moving Traffic) bool {
 	if !s.cpu[from].Uncertain && !s.cpu[to].Uncertain {
 		return true
@@ -82,7 +82,7 @@ func (s *Scale) WithinStep(from, to int, source, destination, moving Traffic) bo
 		return false
 	case !s.cpu[from].Uncertain: // only the destination is on the curve, so any move to it would look like a gain
 		return e.Expected <= s.Limit
-	case shed > noise(from) && shed+s.Cost(moving)[CPU] > stepShare*s.cpu[from].Base:
+	case moving.CPU >= 0 && shed > noise(from) && shed+s.Cost(moving)[CPU] > stepShare*s.cpu[from].Base:
 		return false
 	}
 	return e.High <= s.Limit || e.Expected <= s.Limit && (moving.CPU < 0 || !s.cpu[to].Uncertain && received <= noise(to))

@@ -98,6 +98,7 @@ func reconcile(before, snap *balance.Snapshot, weights *load.Weights, halfLife t
 	s.followSamples(&p)
 	s.attribute(&p)
 	s.average(&p, halfLife)
+	s.reprice(&p)
 	s.anchor()
 	s.findSurplus()
 	h.Brokers = make(map[string]load.BrokerHistory, n)

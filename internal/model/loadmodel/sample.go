@@ -82,10 +82,10 @@ func (s *sample) usageLags(p *prices) bool {
 }
 
 // averaged returns a sample with the history's averages in place of the latest values, and without the CPU that is
-// attributed to bundles or to the host.
+// attributed to bundles or to the host, or that readings refute.
 func averaged(s sample, h *load.BrokerHistory) sample {
 	s.usage, s.traffic = h.Usage, AverageTraffic(*h)
-	s.usage[CPU] = max(0, s.usage[CPU]-h.Attributed-h.Background)
+	s.usage[CPU] = max(0, s.usage[CPU]-h.Attributed-h.Background-h.CPU.Overpriced)
 	return s
 }
 

@@ -21,25 +21,29 @@ func withRealCPU(x scenario.Scenario) scenario.Scenario {
 // trafficFor is the fraction of full at which such a broker has a utilization.
 func trafficFor(utilization float64) float64 { return math.Pow(utilization, 1/simulate.RealCPUCurve) }
 
-// Six surges to 110% of a broker's CPU. A sample needs 22s of each.
+// Six surges beyond a broker's CPU, of which its readings show only 100%. A sample needs 22s of each.
 func TestCPUSurgesAreRelievedInSteps(t *testing.T) {
-	for _, c := range []struct{ usual, seconds, topics float64 }{{0.45, 35, 16}, {0.57, 90, 16}} {
-		r, err := drive.Shipped{}.Run(t.Context(), withRealCPU(surgesBetween(1, trafficFor(c.usual), trafficFor(1.1),
-			everyBundle)))
-		if err != nil {
-			t.Fatal(err)
-		}
+	for _, c := range []struct{ usual, peak, seeds, seconds, topics float64 }{
+		{0.45, 1.1, 1, 30, 16}, {0.57, 1.1, 1, 45, 16}, {0.45, 1.2, 4, 32, 20},
+	} {
 		seconds, topics := 0.0, 0.0
-		for _, s := range r.Samples {
-			if s.Peak > Overloaded {
-				seconds += 2.0 / surgeCount
+		for seed := range uint64(c.seeds) {
+			r, err := drive.Shipped{}.Run(t.Context(), withRealCPU(surgesBetween(seed+1, trafficFor(c.usual),
+				trafficFor(c.peak), everyBundle)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, s := range r.Samples {
+				if s.Peak > Overloaded {
+					seconds += 2 / (surgeCount * c.seeds)
+				}
+			}
+			for _, m := range r.Cluster.Moves() {
+				topics += float64(m.Topics) / (surgeCount * c.seeds)
 			}
 		}
-		for _, m := range r.Cluster.Moves() {
-			topics += float64(m.Topics) / surgeCount
-		}
-		if t.Logf("from %v: %.0fs of overload and %.1f topics per surge", c.usual, seconds, topics); seconds > c.seconds ||
-			topics > c.topics {
+		t.Logf("from %v to %v: %.0fs of overload and %.1f topics per surge", c.usual, c.peak, seconds, topics)
+		if seconds > c.seconds || topics > c.topics {
 			t.Errorf("want at most %vs and %v topics", c.seconds, c.topics)
 		}
 	}
