@@ -63,6 +63,10 @@ func TestGovernOnModular(t *testing.T) {
 	}
 	defer sub.Close()
 	err = topics.Drain(t.Context(), sub, func(m topics.Message) error {
+		if len(m.Payload) == 0 { // a tombstone, such as that of an earlier test's bundle
+			delete(kept, m.Key)
+			return nil
+		}
 		d, err := event.Decode[event.BundleData](m.Payload)
 		kept[m.Key] = d
 		return err
