@@ -105,7 +105,7 @@ func TestQuietSurgesAreRelieved(t *testing.T) {
 
 func (r *surgeRig) runSurges(t *testing.T) {
 	surges := surgeCount(t)
-	time.Sleep(surgeRest)
+	r.settle()
 	r.startBalancer(t)
 	r.rest(t, time.Now().Add(surgeRest))
 	harness.Figure(t, "topics moved before the first surge", r.owners.Moves())
@@ -182,7 +182,7 @@ func TestOverloadIsRelieved(t *testing.T) {
 		t.Run(s.String(), func(t *testing.T) {
 			r := startSurgeRig(t, s)
 			if s.resource == "CPU" {
-				time.Sleep(s.interval) // a report can be an interval old, and must not show the calibration
+				r.settle()
 			}
 			r.startBalancer(t)
 			r.watch(t, time.Now().Add(surgeRest))

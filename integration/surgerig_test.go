@@ -138,6 +138,14 @@ func startSurgeRig(t *testing.T, s surgeCase) *surgeRig {
 	return r
 }
 
+// settle waits until the brokers' reports show only the present traffic. One that covers the search for the CPU's rates
+// can be published up to an interval after it.
+func (r *surgeRig) settle() {
+	if time.Sleep(surgeRest); r.resource == "CPU" {
+		time.Sleep(r.interval)
+	}
+}
+
 // tighten raises CPU-limited brokers from calmLevel to tightLevel.
 func (r *surgeRig) tighten(t *testing.T) {
 	r.tight = true
