@@ -31,7 +31,9 @@ func (p *planner) useLastResorts(brokers []int32) {
 			}
 			m.utilization, _ = p.threat(from)
 			m.why = forOverload
-			p.do(m)
+			if p.do(m); p.scale.Estimate(int(from), p.carried[from]).Low <= p.scale.Limit-lastResortMargin {
+				break // that may be enough, which the next readings will show
+			}
 		}
 	}
 }

@@ -172,7 +172,7 @@ func residualHold(snap *balance.Snapshot, b *load.BrokerHistory, overloaded bool
 	switch {
 	case !overloaded:
 		return patience * UsageInterval(snap.Settings)
-	case b.CPU.At != 0 && b.CPU.Host == 0:
+	case b.CPU.At != 0:
 		return 3 * ReportDelay / 2
 	}
 	return UsageInterval(snap.Settings) + ReportDelay/2

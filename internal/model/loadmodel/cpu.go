@@ -79,6 +79,7 @@ func (s *step) calibrate(broker int, process float64) bool {
 			}
 			host = min(host, c.Host)
 		}
+		b.Background = max(0, b.Background-max(0, c.Host-host))
 		c.Host, c.Unit = host, 1
 	case reported > c.Host && significant(low) > 0 && (c.Unit > 0 || b.MovedAt == 0): // its limit is a guess
 		c.Unit = clamp(c.Unit, (reported-c.Host)/high, (reported-c.Host)/low)
@@ -103,8 +104,8 @@ func minutesOf(windows []load.CPUWindow) (means []float64, total int64) {
 }
 
 // reprice finds how far the average CPU of each busy broker exceeds what its readings show for the same traffic. That
-// happens for minutes after a surge, because the CPU and the traffic of a report cover different times. Readings never
-// raise the price: a rise that traffic does not explain is a residual.
+// happens for minutes after a surge, because the CPU and the traffic of a report cover different times. A rise that
+// traffic does not explain is a residual instead. Costly bundles would absorb a lower price, and so lower it again.
 func (s *step) reprice(p *prices) {
 	for i := range s.brokers {
 		b := &s.brokers[i]
@@ -114,7 +115,7 @@ func (s *step) reprice(p *prices) {
 		t := s.accounts()[i].clients.Plus(s.accounts()[i].other)
 		priced := p.Cost(t)[CPU] - t.CPU
 		measured := max(0, b.CPU.Used-t.CPU-b.Background) * ratio(p.Cost(AverageTraffic(*b))[CPU], priced)
-		busy := !t.Idle() && s.overloadsCPU(i, 2*max(priced, b.CPU.Used))
+		busy := t.CPU <= 0 && !t.Idle() && s.overloadsCPU(i, 2*max(priced, b.CPU.Used))
 		b.CPU.Overpriced = boolean(busy) * max(0, b.Usage[CPU]-b.Attributed-b.Background-measured)
 	}
 }

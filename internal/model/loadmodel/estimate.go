@@ -67,7 +67,7 @@ func (s *Scale) bend(broker int, t Traffic) float64 {
 // WithinStep reports whether traffic can move before its brokers are measured again. source and destination are their
 // traffic with all earlier moves. The limit applies only to CPU that traffic does not explain: the source sheds a part
 // of it, and the destination stays below the overload threshold at its high estimate. A bundle that costs less than its
-// traffic only has to fit at the expected one. So does the first on an ordinary destination, which can be large.
+// traffic only has to fit at the expected one. So does the first on an ordinary or a larger destination.
 func (s *Scale) WithinStep(from, to int, source, destination, moving Traffic) bool {
 	if !s.cpu[from].Uncertain && !s.cpu[to].Uncertain {
 		return true
@@ -77,15 +77,16 @@ func (s *Scale) WithinStep(from, to int, source, destination, moving Traffic) bo
 	}
 	noise := func(broker int) float64 { return noiseCPU * s.Capacity[broker][CPU] }
 	shed, received, e := -s.change(from, source), s.change(to, destination), s.Estimate(to, destination.Plus(moving))
-	switch {
-	case s.cpu[to].Uncertain && received < -noise(to): // its own relief is not confirmed yet
+	switch c := &s.cpu[from]; {
+	case c.AnchoredAt < c.At && s.Weight[CPU]*c.Used <= s.Limit*s.Capacity[from][CPU]: // its last moves may be enough
 		return false
-	case !s.cpu[from].Uncertain: // only the destination is on the curve, so any move to it would look like a gain
+	case !c.Uncertain: // only the destination is on the curve, so any move to it would look like a gain
 		return e.Expected <= s.Limit
-	case moving.CPU >= 0 && shed > noise(from) && shed+s.Cost(moving)[CPU] > stepShare*s.cpu[from].Base:
+	case moving.CPU >= 0 && shed > noise(from) && shed+s.Cost(moving)[CPU] > stepShare*c.Base:
 		return false
 	}
-	return e.High <= s.Limit || e.Expected <= s.Limit && (moving.CPU < 0 || !s.cpu[to].Uncertain && received <= noise(to))
+	first := received <= noise(to) && (!s.cpu[to].Uncertain || s.Capacity[to][CPU] > s.Capacity[from][CPU])
+	return e.High <= s.Limit || e.Expected <= s.Limit && (moving.CPU < 0 || first)
 }
 
 // Uncertain reports whether a broker's bundles cost more or less CPU than their traffic explains.

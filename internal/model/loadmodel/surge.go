@@ -72,7 +72,9 @@ func (s *step) applySample(p *prices, broker int) {
 				Since: b.SampleHeard - x.span, At: b.SampleHeard, Cost: p.Cost(t)[CPU] + s.h.Bundles[bundle.Name].CPU}
 		}
 	}
-	s.booked = nil
+	if s.booked = nil; h.CPU.At < b.SampleHeard-x.span { // the readings have failed, and the last predates the sample
+		h.CPU.At, h.CPU.AnchoredAt, s.anchored[broker] = 0, 0, false
+	}
 	usage, cpu := s.modelled(p, broker), h.CPU
 	// A new surge outweighs the moves that no readings cover yet, so it does not wait for those.
 	anchored := s.anchored[broker] ||

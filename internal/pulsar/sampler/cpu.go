@@ -32,7 +32,9 @@ func (w *watch) readCPU(ctx context.Context, in input) {
 	}
 	used, err := w.o.Cluster.ProcessCPU(ctx, w.id)
 	if w.faults.note(ctx, readsCPU, w.id, err); err != nil {
-		w.cpu, w.cpuDue = signal{}, w.o.Now().Add(retry)
+		if w.o.Now().Sub(w.cpu.at) >= retry/2 { // an overloaded broker can miss a read just when it matters
+			w.cpu, w.cpuDue = signal{}, w.o.Now().Add(retry)
+		}
 		return
 	}
 	w.cpuDue = w.o.Now().Add(period / 2) // the time that a request takes would distort a shorter window
