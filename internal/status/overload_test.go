@@ -166,3 +166,16 @@ func TestOverloadShowsItsMeasurement(t *testing.T) {
 		}
 	}
 }
+
+func TestABrokerThatReceivesNothingCanStillShed(t *testing.T) {
+	snap := snapshotOf(host{in: 90, nic: 100}, host{in: 20, nic: 100})
+	slow := plan.LeftOut{Broker: snap.Brokers[0].ID, Why: plan.Reason{Code: "BROKER_SLOW", Text: "it is a last resort"}}
+	cy := &engine.Cycle{Mode: engine.Govern, Snapshot: snap,
+		Plan: plan.Plan{Advice: []plan.LeftOut{slow}, Outcome: plan.Reason{Code: "WAITS", Text: "the strategy waits"}}}
+	l := LoadOf(cy)
+	l.Led = true
+	var n Now
+	if n.Update(cy, l); !strings.HasSuffix(n.Overloaded[0].Remedy.Text, "is planned: the strategy waits") {
+		t.Errorf("the remedy is %q", n.Overloaded[0].Remedy.Text)
+	}
+}
