@@ -96,7 +96,7 @@ func moveEffects(t *testing.T, options harness.Options, coordinatorCode string) 
 	}
 	holes.expectRedelivery(t, c)
 
-	drainsSystemLast(t, c, coordinatorCode)
+	drainsSystemLast(t, c)
 	if code, left := leader.stop(t), conf(t, c); code != 0 || len(left) > 0 {
 		t.Errorf("ballast run exited with %d and left the dynamic configuration %v", code, left)
 	}
@@ -186,10 +186,12 @@ func leaveHoles(t *testing.T, c *harness.Cluster, bundle string) holeySubscripti
 		"subscription jobs of %s has %d acknowledgment holes, and Pulsar stores %d", topic, leftHoles, storedHoles)}
 }
 
-// expectRedelivery confirms the warning: after an unload, an acknowledged message arrives again.
+// expectRedelivery confirms the warning: after a move, an acknowledged message arrives again.
 func (s holeySubscription) expectRedelivery(t *testing.T, c *harness.Cluster) {
-	if stdout, stderr, _ := run(t, c, "unload", s.bundle, "--execute"); !strings.Contains(stdout, s.warning) {
-		t.Errorf("the unload does not warn:\n%s%s", stdout, tail(stderr))
+	brokers := c.Brokers()
+	to := brokers[1-slices.Index(brokers, brokerOf(t, c, mover.TopicIn("persistent", s.bundle)))]
+	if stdout, stderr, _ := run(t, c, "move", s.bundle, "--to", to.ID, "--execute"); !strings.Contains(stdout, s.warning) {
+		t.Errorf("the move does not warn:\n%s%s", stdout, tail(stderr))
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -203,12 +205,12 @@ func (s holeySubscription) expectRedelivery(t *testing.T, c *harness.Cluster) {
 }
 
 // drainsSystemLast drains the owner of Ballast's lock, and checks the summary and the order of the moves.
-func drainsSystemLast(t *testing.T, c *harness.Cluster, coordinatorCode string) {
+func drainsSystemLast(t *testing.T, c *harness.Cluster) {
 	begun := time.Now()
 	drained := brokerOf(t, c, topics.Leader)
 	coordinates := drained == brokerOf(t, c, coordinator+"0") || drained == brokerOf(t, c, coordinator+"1")
 	stdout, stderr, code := run(t, c, "drain", drained.ID, "--execute")
-	if t.Log(stdout); code != 0 || strings.Contains(stdout, coordinatorCode) != coordinates ||
+	if t.Log(stdout); code != 0 || strings.Contains(stdout+stderr, "transaction coordinators") != coordinates ||
 		strings.Count(stdout, "pulsar/"+drained.ID+"/0x") > 1 {
 		t.Errorf("the drain exited with %d: %s", code, tail(stderr))
 	}
