@@ -27,46 +27,46 @@ type group struct {
 	alone    bool     // no other group runs beside it
 }
 
-// verify holds what is right or wrong on any host, at short lengths. Two groups run at once, the longest first.
+// verify holds what is right or wrong on any host, at short lengths. Two groups run at once, the longest first. They
+// saturate two cores, so a test that needs more than a few minutes of its own belongs in measure.
 var verify = []group{
+	{name: "Modular, balancing", tests: `ModularDrainLeavesNoHints JavaClientReadsLoad LookingAtAModularCluster
+		MoveOnModular LiveCounters LoopSplitsOnModular UnhealthyBrokerReceivesNothing
+		GovernMakesAHotClusterEven/^Modular AbsentClientsAreReported/Modular AnUnservedBundleReturns/Modular
+		ImportAgreesWithDirectRecording/Modular StandbyDashboard/Modular RestartOnModular ZonesFromFailureDomains`},
+	{name: "Fault schedule", tests: `AuditTellsLostFromUndelivered FaultSchedule`},
 	{name: "Extensible, balancing", tests: `DoctorOnAHealthyCluster DrainByTheLeader OnlyOneActs OneOfTwoSpeaks
 		GovernMakesAHotClusterEven/^Extensible LoadPlaysAWorkloadInItsOwnNamespaces PlaceUnownedBundles MoveUnloadSplit
-		TakeOverIsUndone ViewIsWhatBrokersPublish AbsentClientsAreReported/Extensible AnUnservedBundleReturns/Extensible
-		ImportAgreesWithDirectRecording/Extensible StandbyDashboard/Extensible OverloadDuringMaintenance/Extensible
-		FourBundlesAreSplitAndBalanced/Extensible Decommission`},
-	{name: "Modular, balancing", tests: `ModularDrainLeavesNoHints JavaClientReadsLoad LookingAtAModularCluster
-		MoveOnModular LiveCounters LoopSplitsOnModular UnhealthyBrokerReceivesNothing GovernOnModular
-		GovernMakesAHotClusterEven/^Modular AbsentClientsAreReported/Modular AnUnservedBundleReturns/Modular
-		ImportAgreesWithDirectRecording/Modular StandbyDashboard/Modular OverloadDuringMaintenance/Modular
-		RestartOnModular ZonesFromFailureDomains`},
+		TakeOverIsUndone ViewIsWhatBrokersPublish AbsentClientsAreReported/Extensible
+		ImportAgreesWithDirectRecording/Extensible Decommission`},
+	{name: "Kills and restarts", tests: `BrokerLeavesAndReturns BrokerAdded ClusterIsRestored DrainAndRestart
+		FaultsWhileGoverning LeadersAreKilledAndFrozen RecordedDecisionsVerify`},
+	{name: "Kubernetes and TLS", tests: `KubernetesFailoverDuringScaleIn KubernetesAPI KubernetesZones
+		KubernetesChartAuthentication/jwt KubernetesGuide Access`},
+	{name: "Modular and Simple, reports", tests: `InspectingAModularCluster ReportTopicSurvivesAnUnload
+		RecordIsCompleteAndReadOnly/Modular GovernOnSimple`},
+	{name: "Changes of the load manager", tests: `ManagerSwitch ManagerChange MoveEffects/Modular`},
+	{name: "Pulsar 5.0", version: "5.0.1", tests: `Pulsar5AsShipped Compatibility/Extensible`},
+	{name: "Outages", tests: `Outages`},
+	{name: "Upgrade", tests: `UpgradeAndRollBack`},
+	{name: "NIC relief", tests: `OverloadIsRelieved/NIC`},
+	{name: "Pulsar 4.0", version: "4.0.7", tests: `Compatibility/Extensible MoveKeepsAColdDestinationResponsive`},
 	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics WrongAddressOfACluster TrafficSurvivesMoves
 		ClusterComesUp/Extensible BundlesArePlaced/Extensible DoctorSeesWhatIsWrong AdviseAndObserveChangeNothing
 		ClientsAreWatched ReportOfAnExtensibleBroker OperatorsReachTheLeader`},
-	{name: "Modular and Simple, reports", tests: `Reporter/Modular ReporterWithBrokenReports/Modular
-		InspectingAModularCluster MonitorBesideTheReference/Modular ReportTopicSurvivesAnUnload
-		RecordIsCompleteAndReadOnly GovernOnSimple`},
-	{name: "Kubernetes and TLS", tests: `KubernetesLifecycle/^(Extensible|Modular)$ KubernetesFailoverDuringScaleIn
-		KubernetesRolloutCommand KubernetesBatchedRollout KubernetesAPI KubernetesZones KubernetesChartAuthentication
-		KubernetesGuide Access`},
-	{name: "Kills and restarts", tests: `BrokerLeavesAndReturns BrokerAdded ClusterIsRestored DrainAndRestart
-		FaultsWhileGoverning LeadersAreKilledAndFrozen RecordedDecisionsVerify`},
-	{name: "Faults", tests: `FaultInjection AuditTellsLostFromUndelivered Outages FaultSchedule`},
-	{name: "Upgrade", tests: `UpgradeAndRollBack`},
-	{name: "Changes of the load manager", tests: `ManagerSwitch ManagerChange MoveEffects`},
 	{name: "Ownership in the metadata store", tests: `OwnershipInTheMetadataStore`},
 	{name: "Admin client and log", packages: onACluster},
 	{name: "Pulsar 3.0", version: "3.0.7", tests: `Compatibility/Modular`},
-	{name: "Pulsar 4.0", version: "4.0.7", tests: `Compatibility/Extensible MoveKeepsAColdDestinationResponsive`},
-	{name: "Pulsar 5.0", version: "5.0.1", tests: `Pulsar5AsShipped Compatibility/^(Extensible|Modular)$`},
-	{name: "In memory", version: inMemory, packages: onNothing,
+	{name: "In memory", version: inMemory, packages: onNothing, alone: true,
 		pattern: `^Test(LeadersComeAndGo|ANewLeader|ADrainSurvivesALeaderChange|Invariants)`},
-	{name: "Relief", tests: `OverloadIsRelieved`, alone: true},
+	{name: "CPU relief", tests: `OverloadIsRelieved/CPU`, alone: true},
 }
 
 // measure holds the long and timed runs, one cluster at a time.
 var measure = []group{
 	{name: "Surges", tests: `SurgesAreRelieved QuietSurgesAreRelieved BurstsMoveNothing`},
-	{name: "Surges on Pulsar 5", version: "5.0.1", tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|scaled)$`},
+	{name: "Pulsar 5.0", version: "5.0.1",
+		tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|scaled)$ Compatibility/Modular`},
 	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU CPUSurgesBesidePulsar`},
 	{name: "CPU recordings", tests: `RecordCPURuns`},
 	{name: "Cost to brokers", tests: `CostOfFasterData IdleClusterFootprint`},
@@ -75,8 +75,10 @@ var measure = []group{
 	{name: "Predictions", tests: `ReplayPredictsARealRun WhatifBesideReality ImportAgreesWithDirectRecording
 		ImportedReportPredictsBallast`},
 	{name: "Many moves", tests: `ClientsSurviveManyMoves CommitsAreProtected UnloadProceduresLoseCommits`},
-	{name: "Faults", tests: `FaultScheduleBesidePulsar`},
-	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle`},
+	{name: "Faults", tests: `FaultInjection FaultScheduleBesidePulsar`},
+	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle KubernetesRolloutCommand KubernetesBatchedRollout`},
+	{name: "Long checks", tests: `OverloadDuringMaintenance GovernOnModular AnUnservedBundleReturns/Extensible
+		MoveEffects/Extensible StandbyDashboard/Extensible RecordIsCompleteAndReadOnly KubernetesChartAuthentication`},
 	{name: "Fleet", tests: `Fleet`},
 	{name: "Failover", tests: `FailoverTime LeadersAreKilledAndFrozen BlindLeaderRestoresPulsarsShedder Soak`},
 	{name: "Load reports", tests: `ViewIsWhatBrokersPublish ViewOfRareReports Reporter ReporterWithBrokenReports
