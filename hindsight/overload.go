@@ -60,6 +60,9 @@ func (p *planner) shedRisk(brokers []int32) {
 	for turn := 0; turn < len(brokers); turn++ {
 		from, mayClaim := brokers[turn], true
 		price := p.reliefPrice(from)
+		if p.scale.Hovers(int(from), p.latest().broker(int(from))) { // on the curve, a move frees half of its cost
+			price /= 2
+		}
 		for p.risk[from] > 0 {
 			m, ok := p.bestRelief(from, price, mayClaim)
 			if t := p.outlooks[0].brokers[from]; !ok && p.burdened[from] && p.utilization(int(from), t) > p.scale.Limit {

@@ -92,6 +92,11 @@ func (s *Scale) WithinStep(from, to int, source, destination, moving Traffic) bo
 // Uncertain reports whether a broker's bundles cost more or less CPU than their traffic explains.
 func (s *Scale) Uncertain(broker int) bool { return s.cpu[broker].Uncertain }
 
+// Hovers reports whether a surge, whose bundles are cheap, overloads a broker, or keeps it so close that noise would.
+func (s *Scale) Hovers(broker int, t Traffic) bool {
+	return t.CPU < 0 && s.UtilizationAt(broker, t) > s.Limit-noiseCPU
+}
+
 // Noise returns the standard error that readings cause in the load of such a broker, as a fraction of its capacity.
 func (s *Scale) Noise(broker int) float64 {
 	return boolean(s.Uncertain(broker) && s.cpu[broker].At != 0) * s.Weight[CPU] * noiseCPU / 4

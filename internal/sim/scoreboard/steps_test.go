@@ -49,6 +49,25 @@ func TestCPUSurgesAreRelievedInSteps(t *testing.T) {
 	}
 }
 
+// Real CPU varies by several points within seconds, so a broker that is left at 84% is overloaded half of the time.
+func TestASmallCPUSurgeIsRelievedWellBelowTheThreshold(t *testing.T) {
+	for seed := range uint64(3) {
+		r, err := drive.Shipped{}.Run(t.Context(), withRealCPU(surgesBetween(seed+1, trafficFor(0.35), trafficFor(0.9),
+			everyBundle)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		seconds := 0
+		for _, s := range r.Samples {
+			if s.Peak <= 0.81 {
+				seconds = 0
+			} else if seconds += 2; seconds > 60 {
+				t.Fatalf("seed %d: a broker stays above 81%% for more than a minute; the loads are %.2f", seed+1, s.Loads)
+			}
+		}
+	}
+}
+
 // The cluster has room for the surge only if every broker ends near 80%. A destination's CPU rises by less than the
 // bundles cost on their source, so the later steps must not look too expensive.
 func TestRelievingATightCPUSurgeDoesNotStall(t *testing.T) {
