@@ -108,22 +108,20 @@ func (p *planner) inherits(broker, gained, saturated int32) bool {
 }
 
 // findOverhead finds the median utilization that is not load. Using each broker's own would turn the noise of CPU
-// readings into moves; a difference that lasts is part of the model's load.
+// readings into moves; a difference that lasts is part of the model's load. Only one that clearly has less gets less.
 func (a *projection) findOverhead() {
-	overheads := make([]float64, len(a.brokers))
-	for i := range overheads {
+	for i := range a.brokers {
 		t := a.latest().broker(i)
-		overheads[i] = max(0, a.scale.UtilizationAt(i, t)-a.scale.ExpectedLoad(i, t))
+		a.overheads = append(a.overheads, max(0, a.scale.UtilizationAt(i, t)-a.scale.ExpectedLoad(i, t)))
 	}
-	slices.Sort(overheads)
-	a.overhead = overheads[(len(overheads)-1)/2]
+	a.overhead = slices.Sorted(slices.Values(a.overheads))[(len(a.brokers)-1)/2]
 }
 
 func (a *projection) utilization(broker int, t loadmodel.Traffic) float64 {
 	if a.burdened[broker] {
 		return a.scale.UtilizationAt(broker, t)
 	}
-	return a.scale.ExpectedLoad(broker, t) + a.overhead
+	return a.scale.ExpectedLoad(broker, t) + min(a.overhead, a.overheads[broker]+riskMargin/4)
 }
 
 // expected is a bundle's traffic in an outlook. The bundle none has no traffic.

@@ -20,6 +20,7 @@ type projection struct {
 	use       []int     // the resources that can be a bottleneck
 	weights   []float64 // of the minutes in an average
 	overhead  float64   // see findOverhead
+	overheads []float64 // by broker
 	maxTopics float64   // per broker
 	outlooks  []outlook
 	counts    [2]counted // topics, connections

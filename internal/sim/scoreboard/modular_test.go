@@ -30,3 +30,16 @@ func TestSummaryIncludesModular(t *testing.T) {
 		}
 	}
 }
+
+// The limit holds over the scoreboard's seeds, of which the first alone hides a broker's overstated overhead.
+func TestLateCrowdCostsLittleMoreOnModularOverSeeds(t *testing.T) {
+	var extensible, modular float64
+	for seed := range uint64(3) {
+		late := findScenario("late-crowd")
+		extensible += mustRun(t, Ballast(), late.build(seed+1)).Topics
+		modular += mustRun(t, BallastOnModular(), late.build(seed+1)).Topics
+	}
+	if modular > modularLimit*extensible {
+		t.Errorf("%v topics moved on Modular, %v on Extensible", modular, extensible)
+	}
+}
