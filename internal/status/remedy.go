@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -174,7 +175,7 @@ func (l *Load) inaction(i int) plan.Reason {
 	for _, a := range slices.Concat(cy.Plan.Advice, l.unsplit()) {
 		at := l.snap.BundleIndex(a.Bundle)
 		switch {
-		case a.Broker != id && (at < 0 || m.Owner(at) != i), slices.Contains(receivesNothing, a.Why.Code):
+		case a.Broker != id && (at < 0 || m.Owner(at) != i), placement.OnlyBarsArrivals(a.Why.Code):
 		case slices.Contains(backgroundLoad, a.Why.Code):
 			return hostLoad.Because(broker)
 		default:
@@ -192,10 +193,6 @@ func (l *Load) inaction(i int) plan.Reason {
 
 // backgroundLoad lists the advice that blames a broker's host.
 var backgroundLoad = []string{"HOST_HAS_OTHER_WORK", "USAGE_OUTSIDE_BUNDLES"}
-
-// receivesNothing lists the advice on why a broker is no destination, which does not keep its own bundles from moving.
-var receivesNothing = []string{"BROKER_UNHEALTHY", "BROKER_FLAPPING", "BROKER_SHORT_OF_MEMORY", "BROKER_SLOW",
-	"BROKER_OUTDATED", "BROKER_AT_TOPIC_LIMIT"}
 
 // unsplit returns the reasons why bundles were not split.
 func (l *Load) unsplit() []plan.LeftOut {

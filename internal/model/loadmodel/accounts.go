@@ -20,6 +20,9 @@ type account struct {
 	changed       bool // a move was applied to it
 }
 
+// all is the traffic of the broker's clients and everything else on it.
+func (a *account) all() Traffic { return a.clients.Plus(a.other) }
+
 // systemAllowance is the most traffic attributed to unmeasured system topics on one broker.
 var systemAllowance = Traffic{BytesIn: 1e6, BytesOut: 1e6, Messages: 1000}
 

@@ -69,6 +69,7 @@ func (s *step) measurable(broker int) bool {
 func (s *step) attribute(p *prices) {
 	residuals, overload := make([]float64, len(s.brokers)), false
 	for i := range s.brokers {
+		s.endDiscounts(i)
 		s.retract(i)
 	}
 	var shared, hosts []float64
@@ -76,7 +77,7 @@ func (s *step) attribute(p *prices) {
 		b, x := &s.brokers[i], &s.latest[i]
 		traffic := x.traffic.Plus(Traffic{CPU: s.attributed(i)}) // a report has the traffic that its CPU belongs to
 		if s.anchored[i] {
-			traffic = s.accounts()[i].clients.Plus(s.accounts()[i].other)
+			traffic = s.accounts()[i].all()
 		}
 		residuals[i], overload = s.used(i)-p.Cost(traffic)[CPU]-b.Background, overload || s.overloadsCPU(i, s.used(i))
 		if earlier := s.averaged(i); s.anchored[i] && b.MovedAt == 0 && !s.known(i) {
@@ -138,25 +139,44 @@ func (s *step) residualIsDue(broker int, residual, host float64, priced, overloa
 	return due
 }
 
-// retract forgets the costs that new statistics outdate. A discount belongs to a surge, or to statistics that still
-// show one, so it ends when its bundle's traffic falls. Provisional extra costs end if the traffic was changing.
+// bytesAround returns a bundle's bytes per second before and after the last statistics, or 0s if it is new.
+func (s *step) bytesAround(bundle int) (was, is float64) {
+	before := s.earlier(bundle)
+	if before == nil {
+		return 0, 0
+	}
+	return adjustedReading(before, s.past).Traffic.Bytes(), adjustedReading(&s.snap.Bundles[bundle], s.h).Traffic.Bytes()
+}
+
+// endDiscounts forgets the discounts of a broker's bundles whose traffic has fallen. A discount belongs to a surge, or
+// to statistics that still show one.
+func (s *step) endDiscounts(broker int) {
+	s.tallies[broker].costly = slices.DeleteFunc(s.tallies[broker].costly, func(i int) bool {
+		name := s.snap.Bundles[i].Name
+		if s.h.Bundles[name].CPU >= 0 {
+			return false
+		}
+		was, is := s.bytesAround(i)
+		ended := is < (1-2*steady)*was
+		if ended {
+			s.setBundle(name, load.BundleHistory{})
+			s.booked = nil
+		}
+		return ended
+	})
+}
+
+// retract forgets a broker's provisional extra costs if new statistics show that its traffic was changing.
 func (s *step) retract(broker int) {
 	b, was, is := &s.brokers[broker], 0.0, 0.0
-	s.tallies[broker].costly = slices.DeleteFunc(s.tallies[broker].costly, func(i int) bool {
-		before, bundle := s.earlier(i), &s.snap.Bundles[i]
-		if before == nil {
-			return false
-		}
-		from, to := adjustedReading(before, s.past).Traffic.Bytes(), adjustedReading(bundle, s.h).Traffic.Bytes()
-		if s.h.Bundles[bundle.Name].CPU >= 0 || to >= (1-2*steady)*from {
-			was, is = was+from, is+to
-			return false
-		}
-		s.setBundle(bundle.Name, load.BundleHistory{})
-		s.booked = nil
-		return true
-	})
-	if s.snap.Now >= b.CPU.ProvisionalUntil || s.attributed(broker) < 0 || math.Abs(is-was) <= 2*steady*was+IdleBytes {
+	if s.snap.Now >= b.CPU.ProvisionalUntil || s.attributed(broker) < 0 {
+		return
+	}
+	for _, i := range s.tallies[broker].costly {
+		from, to := s.bytesAround(i)
+		was, is = was+from, is+to
+	}
+	if math.Abs(is-was) <= 2*steady*was+IdleBytes {
 		return
 	}
 	for _, i := range s.tallies[broker].costly {

@@ -112,7 +112,7 @@ func (s *step) reprice(p *prices) {
 		if b.CPU.Overpriced *= boolean(b.CPU.At != 0); !s.anchored[i] || b.State == load.Contradictory {
 			continue
 		}
-		t := s.accounts()[i].clients.Plus(s.accounts()[i].other)
+		t := s.accounts()[i].all()
 		priced := p.Cost(t)[CPU] - t.CPU
 		measured := max(0, b.CPU.Used-t.CPU-b.Background) * ratio(p.Cost(AverageTraffic(*b))[CPU], priced)
 		busy := t.CPU <= 0 && !t.Idle() && s.overloadsCPU(i, 2*max(priced, b.CPU.Used))

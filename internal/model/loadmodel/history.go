@@ -192,9 +192,8 @@ func (s *step) accounts() []account {
 
 // modelled is the usage that the averages predict for a broker.
 func (s *step) modelled(p *prices, broker int) Vector {
-	a := &s.accounts()[broker]
 	usage := fixedUsage(p, s.averaged(broker), s.latest[broker].traffic, &s.brokers[broker])
-	for r, cost := range p.Cost(a.clients.Plus(a.other)) {
+	for r, cost := range p.Cost(s.accounts()[broker].all()) {
 		usage[r] += cost
 	}
 	return usage

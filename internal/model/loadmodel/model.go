@@ -33,9 +33,7 @@ func Of(snap *balance.Snapshot) *Model {
 func (m *Model) Traffic(broker int) Traffic { return m.accounts[broker].clients }
 
 // AllTraffic also counts system topics and whatever the broker reports beyond its bundles.
-func (m *Model) AllTraffic(broker int) Traffic {
-	return m.Traffic(broker).Plus(m.accounts[broker].other)
-}
+func (m *Model) AllTraffic(broker int) Traffic { return m.accounts[broker].all() }
 
 // Bundle returns a bundle's traffic. Without statistics it is an equal part of what its owner reports beyond the
 // measured bundles.

@@ -209,6 +209,12 @@ func IsFault(code string) bool {
 	return IsOutage(code) || slices.Contains([]string{FailsHealthCheck.ID, flaps.ID, lacksMemory.ID, isSlow.ID}, code)
 }
 
+// OnlyBarsArrivals reports whether a reason code says why a broker is no destination, which does not keep its own
+// bundles from moving.
+func OnlyBarsArrivals(code string) bool {
+	return IsFault(code) && !IsOutage(code) || code == isOutdated.ID || code == tooManyTopics.ID
+}
+
 // Faults lists the conditions that an operator should look into. Missing load data is reported elsewhere.
 func (c Conditions) Faults() (faults []plan.LeftOut) {
 	if !c.outage.IsZero() {

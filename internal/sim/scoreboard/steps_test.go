@@ -49,40 +49,31 @@ func TestCPUSurgesAreRelievedInSteps(t *testing.T) {
 	}
 }
 
-// Real CPU varies by several points within seconds, so a broker that is left at 84% is overloaded half of the time.
-func TestASmallCPUSurgeIsRelievedWellBelowTheThreshold(t *testing.T) {
-	for seed := range uint64(3) {
-		r, err := drive.Shipped{}.Run(t.Context(), withRealCPU(surgesBetween(seed+1, trafficFor(0.35), trafficFor(0.9),
-			everyBundle)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		seconds := 0
-		for _, s := range r.Samples {
-			if s.Peak <= 0.81 {
-				seconds = 0
-			} else if seconds += 2; seconds > 60 {
-				t.Fatalf("seed %d: a broker stays above 81%% for more than a minute; the loads are %.2f", seed+1, s.Loads)
+func TestCPUReliefDoesNotStall(t *testing.T) {
+	for name, c := range map[string]struct {
+		usual, peak, level float64
+		seconds            int
+	}{
+		// Real CPU varies by several points within seconds, so a broker that is left at 84% is overloaded half of the time.
+		"a small surge ends well below the threshold": {0.35, 0.9, 0.81, 60},
+		// The cluster has room for the surge only if every broker ends near 80%. A destination's CPU rises by less than
+		// the bundles cost on their source, so the later steps must not look too expensive.
+		"a tight surge is relieved": {0.57, 1.1, Overloaded, 45},
+	} {
+		for seed := range uint64(3) {
+			r, err := drive.Shipped{}.Run(t.Context(), withRealCPU(surgesBetween(seed+1, trafficFor(c.usual),
+				trafficFor(c.peak), everyBundle)))
+			if err != nil {
+				t.Fatal(err)
 			}
-		}
-	}
-}
-
-// The cluster has room for the surge only if every broker ends near 80%. A destination's CPU rises by less than the
-// bundles cost on their source, so the later steps must not look too expensive.
-func TestRelievingATightCPUSurgeDoesNotStall(t *testing.T) {
-	for seed := range uint64(3) {
-		r, err := drive.Shipped{}.Run(t.Context(), withRealCPU(surgesBetween(seed+1, trafficFor(0.57), trafficFor(1.1),
-			everyBundle)))
-		if err != nil {
-			t.Fatal(err)
-		}
-		seconds := 0
-		for _, s := range r.Samples {
-			if s.Peak <= Overloaded {
-				seconds = 0
-			} else if seconds += 2; seconds > 45 {
-				t.Fatalf("seed %d: a broker stays overloaded for more than 45s; the loads are %.2f", seed+1, s.Loads)
+			seconds := 0
+			for _, s := range r.Samples {
+				if s.Peak <= c.level {
+					seconds = 0
+				} else if seconds += 2; seconds > c.seconds {
+					t.Fatalf("%s, seed %d: a broker stays above %v for more than %ds; the loads are %.2f", name, seed+1,
+						c.level, c.seconds, s.Loads)
+				}
 			}
 		}
 	}
