@@ -94,11 +94,12 @@ func startFaultRig(t *testing.T, o harness.Options, ballast bool) *faultRig {
 	return r
 }
 
-// startInstance starts Ballast with its default settings. Its log is kept with the cluster's.
+// startInstance starts Ballast with its default settings. Its log and recording are kept with the cluster's logs.
 func (r *faultRig) startInstance(t *testing.T) *program {
 	t.Helper()
-	p := launch(t, nil, slices.Concat([]string{"run", "--mode", "govern", "--take-over"}, everywhere(r.c),
-		settings("ballastHttpListenAddress="))...)
+	recording := filepath.Join(harness.LogDir(t), time.Now().Format("recording-150405.000"))
+	p := launch(t, nil, slices.Concat([]string{"run", "--mode", "govern", "--take-over", "--record", recording},
+		everywhere(r.c), settings("ballastHttpListenAddress="))...)
 	t.Cleanup(func() {
 		_, log := p.text()
 		path := filepath.Join(harness.LogDir(t), fmt.Sprintf("ballast-%d.log", p.cmd.Process.Pid))
