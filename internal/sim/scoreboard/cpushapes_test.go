@@ -134,3 +134,26 @@ func TestTrafficKeepsItsPriceBesideCostlyBundles(t *testing.T) {
 		t.Errorf("the price of 1 MB/s fell from %.2f to %.2f", first, last)
 	}
 }
+
+// CPU follows traffic exactly, but the traffic varies within seconds, so readings and statistics differ by chance.
+func TestBurstyTrafficIsRarelyTakenForCostlyBundles(t *testing.T) {
+	cycles, uncertain := 0, 0
+	for seed := range uint64(3) {
+		x := town{seed: seed + 1, sizes: alike(8), bundles: 96, load: 0.78, skew: 0.9, length: 20 * time.Minute,
+			shape: func(_ int, seed uint64) simulate.Shape { return simulate.Noise{Seed: seed, Amplitude: 0.3} }}.scenario()
+		x.Config.Settings.LoadBalancerAutoBundleSplitEnabled = false
+		_, err := drive.Shipped{Ended: func(cy *engine.Cycle) {
+			for _, b := range cy.Snapshot.History.Brokers {
+				if cycles++; b.CPU.Uncertain {
+					uncertain++
+				}
+			}
+		}}.Run(t.Context(), x)
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	if share := float64(uncertain) / float64(cycles); share > 0.03 {
+		t.Errorf("a broker has unexplained CPU %.1f%% of the time, want at most 3%%", 100*share)
+	}
+}
