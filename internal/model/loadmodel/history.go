@@ -192,7 +192,7 @@ func (s *step) accounts() []account {
 
 // modelled is the usage that the averages predict for a broker.
 func (s *step) modelled(p *prices, broker int) Vector {
-	usage := fixedUsage(p, s.averaged(broker), s.latest[broker].traffic, &s.brokers[broker])
+	usage := fixedUsage(p, s.averaged(broker), &s.latest[broker], &s.brokers[broker])
 	for r, cost := range p.Cost(s.accounts()[broker].all()) {
 		usage[r] += cost
 	}

@@ -128,6 +128,28 @@ func TestPricesFromAFirstMeasurement(t *testing.T) {
 	near(t, "bookie writes / dispatch", out(loadmodel.Traffic{BytesIn: 1})/out(loadmodel.Traffic{BytesOut: 1}), 1)
 }
 
+// As on real brokers after a storage outage: clients resend so much that the NICs show 16 times the traffic, and the
+// moves that follow freeze the averages.
+func TestResentMessagesDoNotOutlastTheirReport(t *testing.T) {
+	c, tracker := equal(80), new(loadmodel.Tracker)
+	c.NIC = []float64{1e6, 1e6, 1e6}
+	snap := c.Snapshot()
+	for _, b := range snap.Brokers {
+		b.Load.BandwidthIn.Usage *= 16
+	}
+	tracker.Observe(snap)
+	near(t, "inbound kbit/s per kbit/s of traffic",
+		loadmodel.NewScale(snap).Cost(loadmodel.Traffic{BytesIn: 125})[loadmodel.BandwidthIn], 1)
+
+	c.Now += 60_000
+	c.Bundles[0].Owner, c.Bundles[1].Owner, c.Bundles[2].Owner = loadtest.ID(1), loadtest.ID(2), loadtest.ID(0)
+	snap = c.Snapshot()
+	tracker.Observe(snap)
+	if m := loadmodel.Of(snap); m.Overloaded(0) {
+		t.Errorf("a broker that reports 32%% of its NIC is taken to be at %.0f%%", 100*m.Utilization(0))
+	}
+}
+
 func TestTopBundlesOnly(t *testing.T) {
 	snap := equal(80).Snapshot()
 	for i := range 3 {

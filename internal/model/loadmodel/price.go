@@ -96,7 +96,8 @@ func fitPrices(samples []sample, h *load.History) prices {
 func plausibleCPU(t Traffic) float64 { return maxCPUPerByte*t.Bytes() + maxCPUPerMessage*t.Messages }
 
 // timesCounted returns how often brokers count each byte of their traffic. That is once, unless all busy ones agree on
-// more. It is less if their measurement began before the traffic did, which would otherwise hide the writes to bookies.
+// a plausible multiple. It is less if their measurement began before the traffic did, which would otherwise hide the
+// writes to bookies.
 func timesCounted(samples []sample) float64 {
 	const busy, least = 0.05, 0.1
 	var times []float64
@@ -107,7 +108,7 @@ func timesCounted(samples []sample) float64 {
 		}
 	}
 	switch x := median(times, 1); {
-	case len(times) < 2 || x < least || x >= (1+steady)*times[0]:
+	case len(times) < 2 || x < least || x >= (1+steady)*min(times[0], maxInterfaces):
 		return 1
 	case x < 1/(1+steady):
 		return x

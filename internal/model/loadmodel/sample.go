@@ -90,13 +90,17 @@ func averaged(s sample, h *load.BrokerHistory) sample {
 }
 
 // fixedUsage is the usage of a broker that no bundle accounts for, given its averaged sample. It is negative if its
-// traffic is cheaper than the price, and that discount shrinks with the latest traffic.
-func fixedUsage(p *prices, average sample, latest Traffic, h *load.BrokerHistory) (fixed Vector) {
-	now := p.Cost(latest)
+// traffic is cheaper than the price, and that discount shrinks with the latest traffic. On a NIC it is at most what the
+// broker reports now, because moves can freeze the averages at the messages that clients resent after an outage.
+func fixedUsage(p *prices, average sample, latest *sample, h *load.BrokerHistory) (fixed Vector) {
+	now := p.Cost(latest.traffic)
 	for r, cost := range p.Cost(average.traffic) {
 		if average.measured[r] {
 			fixed[r] = average.usage[r] - cost
 			fixed[r] = max(fixed[r], fixed[r]*min(1, ratio(now[r], cost)))
+		}
+		if r != CPU {
+			fixed[r] = min(fixed[r], latest.usage[r])
 		}
 	}
 	fixed[CPU] += min(h.Background, h.Usage[CPU]-h.Attributed)

@@ -59,7 +59,7 @@ func NewScale(snap *balance.Snapshot) *Scale {
 	s.prices = fitPrices(average, h)
 	s.readCapacities()
 	for i := range snap.Brokers {
-		s.Fixed[i], s.Background[i], s.State[i] = fixedUsage(&s.prices, average[i], s.latest[i].traffic, &pasts[i]),
+		s.Fixed[i], s.Background[i], s.State[i] = fixedUsage(&s.prices, average[i], &s.latest[i], &pasts[i]),
 			pasts[i].Background, pasts[i].State
 		for r, surplus := range pasts[i].Surplus {
 			s.Fixed[i][r] += surplus
