@@ -115,7 +115,7 @@ func (s *step) reprice(p *prices) {
 		t := s.accounts()[i].all()
 		priced := p.Cost(t)[CPU] - t.CPU
 		measured := max(0, b.CPU.Used-t.CPU-b.Background) * ratio(p.Cost(AverageTraffic(*b))[CPU], priced)
-		busy := t.CPU <= 0 && !t.Idle() && s.overloadsCPU(i, 2*max(priced, b.CPU.Used))
+		busy := t.CPU <= 0 && !t.Idle() && s.overloadsCPU(i, 2*max(priced+b.CPU.Overpriced, b.CPU.Used))
 		b.CPU.Overpriced = boolean(busy) * max(0, b.Usage[CPU]-b.Attributed-b.Background-measured)
 	}
 }
