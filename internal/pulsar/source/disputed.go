@@ -54,11 +54,12 @@ func (l *reportedLook) outranks(bundle string, told evidence, contested bool) bo
 
 // lastOwner returns the owner of a bundle that no report lists, or "" if that is too uncertain. Without an owner, its
 // traffic would be missing from its broker's load. But its topics may have been deleted, so it is kept for only one
-// missed update, unless that broker's statistics are known to have gaps.
+// missed update, unless statistics are known to have gaps. Any broker's count, because those of a broker whose bundles
+// have just arrived cannot show one yet.
 func (l *reportedLook) lastOwner(before *balance.Bundle) string {
 	i, seen := l.snap.BrokerIndex(before.Owner), max(before.MeasuredAt, before.OwnerSince)
 	limit := statsPass(l.snap.Settings) * 5 / 2
-	if at, ok := l.gaps[before.Owner]; ok && l.snap.Now-at < lately {
+	if l.gapAt != 0 && l.snap.Now-l.gapAt < lately {
 		limit = lately
 	}
 	if i < 0 || !before.Known || l.snap.Brokers[i].StartedAt > seen || l.snap.Now-seen >= limit {
@@ -71,6 +72,6 @@ func (l *reportedLook) lastOwner(before *balance.Bundle) string {
 func (l *reportedLook) noteGap(before *balance.Bundle, owner string, listed time.Time) {
 	if before.Known && before.Owner == owner && before.MeasuredAt > before.OwnerSince &&
 		listed.UnixMilli() > before.MeasuredAt {
-		l.gaps[owner] = listed.UnixMilli()
+		l.gapAt = max(l.gapAt, listed.UnixMilli())
 	}
 }

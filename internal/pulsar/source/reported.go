@@ -69,7 +69,7 @@ type Reported struct {
 	since     map[string]time.Time // registered brokers: when they were seen first
 	starts    map[string]start     // of registered Modular brokers
 	disputed  map[string]struct{}  // bundles whose owner the next look asks for
-	gaps      map[string]int64     // by broker: when its report last turned out to have left out a bundle, Unix ms
+	gapAt     int64                // when a report last turned out to have left out a bundle, Unix ms
 	stale     staleLog
 	sampled   modular.Table[int64]
 	counted   map[string]time.Time // when the report was heard that was last taken into the histories
@@ -107,7 +107,7 @@ func NewReported(o ReportedOptions) *Reported {
 	o.Process = o.Process.withDefaults()
 	v := &Reported{o: o, due: make(chan time.Time, 1),
 		assessor: assessor{Process: o.Process, cluster: o.Cluster}, looking: make(chan struct{}, 1),
-		loads: map[string]*foldedLoad{}, since: map[string]time.Time{}, gaps: map[string]int64{},
+		loads: map[string]*foldedLoad{}, since: map[string]time.Time{},
 		counted: map[string]time.Time{}, averages: map[string]event.TimeAverageBrokerData{}, verified: map[string]evidence{},
 		asked: map[string]struct{}{}, freed: map[string]struct{}{}}
 	v.view = tableview.New(tableview.Options[report]{Decode: decodeReport, Logger: o.Logger})

@@ -58,7 +58,6 @@ func (l *reportedLook) namespaces(yield func(string) bool) {
 // outranks both.
 func (l *reportedLook) addBundles() {
 	snap := l.snap
-	maps.DeleteFunc(l.gaps, func(id string, _ int64) bool { return snap.BrokerIndex(id) < 0 })
 	claims := map[string]claim{}
 	contested := map[string]bool{} // reported by another broker than the one that the cluster named
 	for i := range snap.Brokers {
