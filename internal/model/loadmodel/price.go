@@ -74,10 +74,15 @@ func fitPrices(samples []sample, h *load.History) prices {
 			replicas = append(replicas, (s.usage[BandwidthOut]-counted*kbitOut)/kbitIn)
 		}
 	}
-	// A byte can cost less than a byte: traffic may bypass the measured interface.
-	p.inPerByte = kbitPerByte * clamp(median(in, 1), minPrice, counted)
-	p.outPerByte = kbitPerByte * clamp(median(out, 1), minPrice, counted)
-	p.outPerByteIn = kbitPerByte * clamp(median(replicas, 0), 0, counted*maxReplicas)
+	// A byte can cost far less than a byte: traffic may bypass the measured interface. A small shortfall is only a
+	// measurement that is older than the traffic, because brokers do not report small changes.
+	unit := kbitPerByte
+	if counted < 1 && mismatchFactor*counted > 1 {
+		unit /= counted
+	}
+	p.inPerByte = unit * clamp(median(in, 1), minPrice, counted)
+	p.outPerByte = unit * clamp(median(out, 1), minPrice, counted)
+	p.outPerByteIn = unit * clamp(median(replicas, 0), 0, counted*maxReplicas)
 	if len(cpu) == 0 {
 		p.cpuPerByte, p.cpuPerMessage = minPrice*maxCPUPerByte, minPrice*maxCPUPerMessage
 		return p
@@ -110,7 +115,7 @@ func timesCounted(samples []sample) float64 {
 	switch x := median(times, 1); {
 	case len(times) < 2 || x < least || x >= (1+steady)*min(times[0], maxInterfaces):
 		return 1
-	case x < 1/(1+steady):
+	case x < 1:
 		return x
 	default:
 		return min(math.Round(x), maxInterfaces)

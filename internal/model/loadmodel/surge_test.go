@@ -161,3 +161,23 @@ func TestANewSurgeIsMeasuredDespiteAMove(t *testing.T) {
 	near(t, "utilization", m.Utilization(0), 0.95)
 	near(t, "load", m.Load(0), 0.95)
 }
+
+// Captured from real Extensible brokers: they reported 37% of their NICs for traffic that used 45%, and did not publish
+// so small a correction. A surge to 110% then looked like one to 93%, and its relief left the broker overloaded.
+func TestAStaleNICMeasurementDoesNotDiscountTraffic(t *testing.T) {
+	for part, want := range map[float64]float64{1: 0.45, 0.93: 0.45, 0.82: 0.45, 0.3: 0.3 * 0.45} { // 0.3: a bypass
+		c := loadtest.New(80, 80, 80).Add("t/ns", 0, 90, 1).Add("t/ns", 1, 90, 1).Add("t/ns", 2, 90, 1)
+		c.NIC = []float64{8e5, 8e5, 8e5}
+		snap := c.Snapshot()
+		for _, b := range snap.Brokers {
+			b.Load.BandwidthIn.Usage *= part
+			b.Load.BandwidthOut.Usage *= part
+		}
+		m := loadmodel.Of(snap)
+		now, rise := m.Utilization(0), m.UtilizationWith(0, m.Bundle(1))-m.Utilization(0)
+		if math.Abs(now-0.45*part) > 0.005 || math.Abs(rise-want) > 0.005 {
+			t.Errorf("with %.2f of the traffic measured, utilization is %.3f and twice the traffic adds %.3f, want %.3f "+
+				"and %.3f", part, now, rise, 0.45*part, want)
+		}
+	}
+}
