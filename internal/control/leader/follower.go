@@ -37,10 +37,12 @@ type follower struct {
 
 	holder string    // the instance that confirmed the lock last,
 	heard  time.Time // and when
+	term   time.Time // when this process learned of the epoch
 
 	// Other goroutines can read these.
-	beat   atomic.Int64 // Unix ms when a leader last showed that it is running, beyond being elected
-	paused atomic.Bool
+	beat    atomic.Int64 // Unix ms when a leader last showed that it is running, beyond being elected
+	lasting atomic.Int64 // the same, of a leader that had lasted for briefTerm
+	paused  atomic.Bool
 }
 
 // command is one that an operator asked for.
@@ -206,8 +208,12 @@ func (e *follower) led(m topics.Message) {
 		e.logger.Warn("record of the leader skipped", "id", m.ID.String(), "error", err)
 		return
 	}
-	if e.leader != nil && r.Epoch > 0 && r.Epoch == e.epoch {
-		e.beat.Store(e.clock.Now().UnixMilli())
+	if now := e.clock.Now(); r.Epoch > e.epoch {
+		e.term = now
+	} else if e.leader != nil && r.Epoch > 0 && r.Epoch == e.epoch {
+		if e.beat.Store(now.UnixMilli()); now.Sub(e.term) >= briefTerm {
+			e.lasting.Store(now.UnixMilli())
+		}
 	}
 	e.epoch = max(e.epoch, r.Epoch)
 	if e.holder, e.heard = r.Instance, m.Received; e.leader == nil { // it is read from the topic's history

@@ -12,6 +12,9 @@ const (
 	// leaderlessLimit is how long nobody may lead before shedding is handed back to Pulsar. It is longer than a failover
 	// from a frozen leader, and than an outage takes to be noticed.
 	leaderlessLimit = 75 * time.Second
+	// briefTerm is how long a leader must last to restart that time. A starved broker lets one be elected now and then,
+	// which steps down before it has relieved anything.
+	briefTerm = 30 * time.Second
 
 	// handedBack enables Pulsar's shedder, because brokers ignore the case. Its spelling tells the next leader that it is
 	// not an operator's override, which cannot be recorded anywhere else while Ballast's topics are unusable.
@@ -24,9 +27,10 @@ const (
 func (s *Service) watchLeaderless(ctx context.Context) {
 	started, settled := s.Clock.Now().UnixMilli(), int64(0)
 	for s.Clock.Sleep(ctx, beatEvery) == nil {
-		led := max(started, s.follower.beat.Load())
-		since := time.UnixMilli(max(led, s.OutageAt()))
-		if led == settled || s.follower.paused.Load() || s.Clock.Now().Sub(since) < leaderlessLimit {
+		now, led := s.Clock.Now(), max(started, s.follower.beat.Load())
+		since := time.UnixMilli(max(started, s.follower.lasting.Load(), s.OutageAt()))
+		leads := now.Sub(time.UnixMilli(led)) < 3*beatEvery
+		if leads || led == settled || s.follower.paused.Load() || now.Sub(since) < leaderlessLimit {
 			continue
 		}
 		changed, err := s.TakeOvers.handBack(ctx, s.Cluster)

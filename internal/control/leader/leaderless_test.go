@@ -118,3 +118,23 @@ func TestALeaderDoesNotTakeAHandBackForAnOverride(t *testing.T) {
 		}
 	})
 }
+
+// On real brokers, the starved owner of the topics let an instance lead for a few seconds about once a minute.
+func TestBriefLeadersDoNotPostponeTheHandBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
+		var broken atomic.Bool
+		governInRealTime(t, w, &broken, false)
+		for _, seconds := range []time.Duration{45, 15, 40} {
+			broken.Store(!broken.Load())
+			time.Sleep(seconds * time.Second)
+		}
+		if got := dynamic(t, w.Embedded)[shedding]; !strings.EqualFold(got, "true") {
+			t.Errorf("%s is %q after 100s with one brief leader", shedding, got)
+		}
+		broken.Store(false)
+		if time.Sleep(2 * time.Minute); dynamic(t, w.Embedded)[shedding] != "false" {
+			t.Errorf("under a lasting leader, the settings are %v", dynamic(t, w.Embedded))
+		}
+	})
+}
