@@ -52,18 +52,18 @@ func (e *Engine) even(p *planning) {
 }
 
 // overloadedInMaintenance reports whether a serving broker is overloaded and the drains are out of the way: each has
-// moved what it can.
+// moved what it can. Backlogs that overload all brokers after an outage do not count, because no move would end that.
 func (e *Engine) overloadedInMaintenance(p *planning) bool {
 	if slices.ContainsFunc(p.Drains, func(d Drained) bool { return d.Leave > len(d.Stuck) }) {
 		return false
 	}
-	m := loadmodel.Of(p.snap)
+	m, overloaded, room := loadmodel.Of(p.snap), false, !e.state.Outage.CatchingUp
 	for i, id := range p.snap.BrokerIDs() {
-		if _, drained := e.state.Drains[id]; !drained && m.Known(i) && m.Utilization(i) > m.Limit {
-			return true
+		if _, drained := e.state.Drains[id]; !drained {
+			overloaded, room = overloaded || m.Overloaded(i), room || !m.Overloaded(i)
 		}
 	}
-	return false
+	return overloaded && room
 }
 
 // inMaintenance marks a copy of the strategy's snapshot. Brokers that are restarting count as drained, not as lost.

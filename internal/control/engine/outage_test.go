@@ -76,6 +76,25 @@ func TestCatchUpLastsWhileTrafficIsRaised(t *testing.T) {
 	}
 }
 
+// On real brokers, the messages that clients resent after an outage overloaded every NIC.
+func TestCatchUpRelievesOnlyIfABrokerHasRoom(t *testing.T) {
+	for onC, want := range map[float64]int{10: 2, 1100: 0} { // MB/s, of 1,250
+		r := newRig(t, script{})
+		r.shop.load[names[0]] = 1200
+		for id, mb := range map[string]float64{b: 1100, c: onC} {
+			bundle := "t/" + id[:1] + "/0x00000000_0xffffffff"
+			r.shop.owner[bundle], r.shop.load[bundle] = id, mb
+		}
+		r.options.Manager = script{plans: [][]plan.Decision{{transfer(names[1], a, c), transfer(names[2], a, c)}}}
+		r.failover()
+		r.failing(cluster.Health{Passed: true, OutageAt: r.now.UnixMilli()})
+		if r.run(2 * time.Minute); r.attempts() != want {
+			t.Errorf("with %.0f MB/s on the last broker: %d moves, want %d; outcome %v", onC, r.attempts(), want,
+				r.cycle.Plan.Outcome)
+		}
+	}
+}
+
 func TestOneTrialMoveTestsACheckThatHasNeverPassed(t *testing.T) {
 	for name, out := range map[string]engine.Outcome{
 		"served":     {Result: engine.Done, Loads: []engine.Load{{Broker: c, Millis: 100}}},
