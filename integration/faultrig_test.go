@@ -59,7 +59,7 @@ type faultCost struct {
 func startFaultRig(t *testing.T, o harness.Options, ballast bool) *faultRig {
 	t.Helper()
 	o.Brokers, o.Faults = faultBrokers, true
-	o.HeapMiB = 768 // while the bookie is frozen, resent messages can exhaust a smaller broker's direct memory
+	o.HeapMiB = 3072 // while the bookie is frozen, resent messages can exhaust a smaller broker's direct memory
 	o.Conf["loadBalancerOverrideBrokerNicSpeedGbps"] = fmt.Sprint(8 * surgeNIC / 1e9)
 	o.Conf["loadBalancerAutoBundleSplitEnabled"] = "false" // the layout names the bundles
 	o.Conf["metadataStoreSessionTimeoutMillis"] = "30000"  // Pulsar's default
