@@ -120,10 +120,10 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		maps.Copy(env, bookieAdminEnv)
 	}
 	// Many brokers that start or catch up together starve the bookie and ZooKeeper. The bookie then queues writes until
-	// it runs out of direct memory, and exits.
+	// it runs out of memory, and exits. So it does when it thaws, and receives all that clients have resent.
 	large := c.options.Brokers >= manyBrokers
-	if large {
-		env["BOOKIE_MEM"] = "-Xms32m -Xmx512m -XX:MaxDirectMemorySize=2g"
+	if large || c.options.Faults {
+		env["BOOKIE_MEM"] = "-Xms32m -Xmx1g -XX:MaxDirectMemorySize=4g"
 		env["PULSAR_MEM"] = env["BOOKIE_MEM"]
 	}
 	c.meta, err = tc.Run(ctx, c.image, request(c.network, "meta", metaIP, env, metaScript)...)
