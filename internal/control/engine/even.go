@@ -52,12 +52,13 @@ func (e *Engine) even(p *planning) {
 }
 
 // overloadedInMaintenance reports whether a serving broker is overloaded and the drains are out of the way: each has
-// moved what it can. Backlogs that overload all brokers after an outage do not count, because no move would end that.
+// moved what it can. Just after an outage, an overload of all brokers does not count: it is their clients' backlog.
 func (e *Engine) overloadedInMaintenance(p *planning) bool {
 	if slices.ContainsFunc(p.Drains, func(d Drained) bool { return d.Leave > len(d.Stuck) }) {
 		return false
 	}
-	m, overloaded, room := loadmodel.Of(p.snap), false, !e.state.Outage.CatchingUp
+	m, o := loadmodel.Of(p.snap), &e.state.Outage
+	overloaded, room := false, !o.CatchingUp || p.snap.Now-o.Last >= minCatchUp.Milliseconds()
 	for i, id := range p.snap.BrokerIDs() {
 		if _, drained := e.state.Drains[id]; !drained {
 			overloaded, room = overloaded || m.Overloaded(i), room || !m.Overloaded(i)

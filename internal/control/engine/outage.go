@@ -16,8 +16,8 @@ import (
 
 // CatchingUp is the outcome of a cycle that only relieves overload because an outage has just ended.
 var CatchingUp = plan.Code{ID: "OUTAGE_CATCH_UP",
-	Template: "balancing is deferred while clients catch up after the outage that ended at {ended}; overloaded " +
-		"brokers are still relieved"}
+	Template: "balancing is deferred while clients catch up after the outage that ended at {ended}; overload " +
+		"is still relieved if a broker has room"}
 
 const (
 	// minCatchUp covers the clients' reconnection backoff, one period of statistics, and the time until it is replaced.

@@ -80,6 +80,7 @@ func TestCatchUpLastsWhileTrafficIsRaised(t *testing.T) {
 func TestCatchUpRelievesOnlyIfABrokerHasRoom(t *testing.T) {
 	for onC, want := range map[float64]int{10: 2, 1100: 0} { // MB/s, of 1,250
 		r := newRig(t, script{})
+		r.run(time.Minute)
 		r.shop.load[names[0]] = 1200
 		for id, mb := range map[string]float64{b: 1100, c: onC} {
 			bundle := "t/" + id[:1] + "/0x00000000_0xffffffff"
@@ -91,6 +92,9 @@ func TestCatchUpRelievesOnlyIfABrokerHasRoom(t *testing.T) {
 		if r.run(2 * time.Minute); r.attempts() != want {
 			t.Errorf("with %.0f MB/s on the last broker: %d moves, want %d; outcome %v", onC, r.attempts(), want,
 				r.cycle.Plan.Outcome)
+		}
+		if r.run(2 * time.Minute); r.attempts() != 2 {
+			t.Errorf("with %.0f MB/s on the last broker: %d moves after four minutes", onC, r.attempts())
 		}
 	}
 }
