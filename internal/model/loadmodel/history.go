@@ -90,7 +90,7 @@ func (s *step) averages() []sample {
 	return all
 }
 
-func (s *step) fitPrices() prices { return fitPrices(s.averages(), s.h) }
+func (s *step) fitPrices() prices { return fitPrices(s.averages(), s.h, s.snap.Settings) }
 
 // average folds the latest reports into the averages. Those of a broker stand still until its reports cover its moves,
 // unless all brokers together use far more than they predict: the prices were then too low. Afterwards they restart,

@@ -132,7 +132,7 @@ func TestPricesFromAFirstMeasurement(t *testing.T) {
 // moves that follow freeze the averages.
 func TestResentMessagesDoNotOutlastTheirReport(t *testing.T) {
 	c, tracker := equal(80), new(loadmodel.Tracker)
-	c.NIC = []float64{1e6, 1e6, 1e6}
+	c.NIC = []float64{5e5, 5e5, 5e5}
 	snap := c.Snapshot()
 	for _, b := range snap.Brokers {
 		b.Load.BandwidthIn.Usage *= 16
@@ -145,9 +145,7 @@ func TestResentMessagesDoNotOutlastTheirReport(t *testing.T) {
 	c.Bundles[0].Owner, c.Bundles[1].Owner, c.Bundles[2].Owner = loadtest.ID(1), loadtest.ID(2), loadtest.ID(0)
 	snap = c.Snapshot()
 	tracker.Observe(snap)
-	if m := loadmodel.Of(snap); m.Overloaded(0) {
-		t.Errorf("a broker that reports 32%% of its NIC is taken to be at %.0f%%", 100*m.Utilization(0))
-	}
+	near(t, "utilization of a broker that reports 64%", loadmodel.Of(snap).Utilization(0), 0.64)
 }
 
 func TestTopBundlesOnly(t *testing.T) {

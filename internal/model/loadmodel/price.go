@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/settings"
 )
 
 const (
@@ -49,7 +50,7 @@ func (p *prices) Cost(t Traffic) Vector {
 }
 
 // fitPrices takes each price from the median broker, so that one busy host does not change it.
-func fitPrices(samples []sample, h *load.History) prices {
+func fitPrices(samples []sample, h *load.History, set *settings.Settings) prices {
 	mean, byMessages := meanTraffic(samples), messageWeight(h)
 	p := prices{cpuPerByte: ratio(1-byMessages, mean.Bytes()), cpuPerMessage: ratio(byMessages, mean.Messages)}
 	var cpu, in, out, replicas []float64
@@ -74,10 +75,11 @@ func fitPrices(samples []sample, h *load.History) prices {
 			replicas = append(replicas, (s.usage[BandwidthOut]-counted*kbitOut)/kbitIn)
 		}
 	}
-	// A byte can cost far less than a byte: traffic may bypass the measured interface. A small shortfall is only a
-	// measurement that is older than the traffic, because brokers do not report small changes.
+	// A byte can cost less than a byte: traffic may bypass the measured interface. While the averages are new, a small
+	// shortfall is rather a measurement that is older than the traffic, because brokers do not report small changes.
 	unit := kbitPerByte
-	if counted < 1 && mismatchFactor*counted > 1 {
+	established := func(s sample) bool { return s.ok && h.At-s.since > SettlingTime(set) }
+	if counted < 1 && mismatchFactor*counted > 1 && !slices.ContainsFunc(samples, established) {
 		unit /= counted
 	}
 	p.inPerByte = unit * clamp(median(in, 1), minPrice, counted)

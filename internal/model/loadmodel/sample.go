@@ -15,6 +15,7 @@ type sample struct {
 	usage, limit Vector // a limit of 0 is unknown
 	measured     [Resources]bool
 	traffic      Traffic
+	since        int64 // Unix ms when its averages began, if it has any
 }
 
 // samplesOf reads the latest report of each broker.
@@ -84,14 +85,15 @@ func (s *sample) usageLags(p *prices) bool {
 // averaged returns a sample with the history's averages in place of the latest values, and without the CPU that is
 // attributed to bundles or to the host, or that readings refute.
 func averaged(s sample, h *load.BrokerHistory) sample {
-	s.usage, s.traffic = h.Usage, AverageTraffic(*h)
+	s.usage, s.traffic, s.since = h.Usage, AverageTraffic(*h), h.Since
 	s.usage[CPU] = max(0, s.usage[CPU]-h.Attributed-h.Background-h.CPU.Overpriced)
 	return s
 }
 
 // fixedUsage is the usage of a broker that no bundle accounts for, given its averaged sample. It is negative if its
-// traffic is cheaper than the price, and that discount shrinks with the latest traffic. On a NIC it is at most what the
-// broker reports now, because moves can freeze the averages at the messages that clients resent after an outage.
+// traffic is cheaper than the price, and that discount shrinks with the latest traffic. NIC usage that has fallen far
+// below its average is taken from the latest report, because moves can freeze the averages at the messages that clients
+// resent after an outage.
 func fixedUsage(p *prices, average sample, latest *sample, h *load.BrokerHistory) (fixed Vector) {
 	now := p.Cost(latest.traffic)
 	for r, cost := range p.Cost(average.traffic) {
@@ -99,8 +101,8 @@ func fixedUsage(p *prices, average sample, latest *sample, h *load.BrokerHistory
 			fixed[r] = average.usage[r] - cost
 			fixed[r] = max(fixed[r], fixed[r]*min(1, ratio(now[r], cost)))
 		}
-		if r != CPU {
-			fixed[r] = min(fixed[r], latest.usage[r])
+		if r != CPU && average.usage[r] > mismatchFactor*latest.usage[r] {
+			fixed[r] = min(fixed[r], max(0, latest.usage[r]-now[r]))
 		}
 	}
 	fixed[CPU] += min(h.Background, h.Usage[CPU]-h.Attributed)

@@ -56,7 +56,7 @@ func NewScale(snap *balance.Snapshot) *Scale {
 			average[i], pasts[i] = averaged(s.latest[i], &past), past
 		}
 	}
-	s.prices = fitPrices(average, h)
+	s.prices = fitPrices(average, h, snap.Settings)
 	s.readCapacities()
 	for i := range snap.Brokers {
 		s.Fixed[i], s.Background[i], s.State[i] = fixedUsage(&s.prices, average[i], &s.latest[i], &pasts[i]),

@@ -165,19 +165,25 @@ func TestANewSurgeIsMeasuredDespiteAMove(t *testing.T) {
 // Captured from real Extensible brokers: they reported 37% of their NICs for traffic that used 45%, and did not publish
 // so small a correction. A surge to 110% then looked like one to 93%, and its relief left the broker overloaded.
 func TestAStaleNICMeasurementDoesNotDiscountTraffic(t *testing.T) {
-	for part, want := range map[float64]float64{1: 0.45, 0.93: 0.45, 0.82: 0.45, 0.3: 0.3 * 0.45} { // 0.3: a bypass
+	for name, tc := range map[string]struct{ measured, minutes, rise float64 }{
+		"all is measured": {1, 0, 0.45}, "as captured": {0.82, 1, 0.45}, "a smaller shortfall": {0.93, 0, 0.45},
+		"most bypasses the NIC": {0.3, 0, 0.3 * 0.45}, "the shortfall lasts": {0.82, 3, 0.82 * 0.45},
+	} {
 		c := loadtest.New(80, 80, 80).Add("t/ns", 0, 90, 1).Add("t/ns", 1, 90, 1).Add("t/ns", 2, 90, 1)
 		c.NIC = []float64{8e5, 8e5, 8e5}
-		snap := c.Snapshot()
-		for _, b := range snap.Brokers {
-			b.Load.BandwidthIn.Usage *= part
-			b.Load.BandwidthOut.Usage *= part
+		var tracker loadmodel.Tracker
+		var snap *balance.Snapshot
+		for range int(tc.minutes) + 1 {
+			c.Now += 60_000
+			snap = c.Snapshot()
+			for _, b := range snap.Brokers {
+				b.Load.BandwidthIn.Usage *= tc.measured
+				b.Load.BandwidthOut.Usage *= tc.measured
+			}
+			tracker.Observe(snap)
 		}
 		m := loadmodel.Of(snap)
-		now, rise := m.Utilization(0), m.UtilizationWith(0, m.Bundle(1))-m.Utilization(0)
-		if math.Abs(now-0.45*part) > 0.005 || math.Abs(rise-want) > 0.005 {
-			t.Errorf("with %.2f of the traffic measured, utilization is %.3f and twice the traffic adds %.3f, want %.3f "+
-				"and %.3f", part, now, rise, 0.45*part, want)
-		}
+		near(t, name+": utilization", m.Utilization(0), 0.45*tc.measured)
+		near(t, name+": what twice the traffic adds", m.UtilizationWith(0, m.Bundle(1))-m.Utilization(0), tc.rise)
 	}
 }
