@@ -212,7 +212,7 @@ func (e *follower) led(m topics.Message) {
 		e.term = now
 	} else if e.leader != nil && r.Epoch > 0 && r.Epoch == e.epoch {
 		if e.beat.Store(now.UnixMilli()); now.Sub(e.term) >= briefTerm {
-			e.lasting.Store(now.UnixMilli())
+			e.lasting.Store(min(now.UnixMilli(), r.At)) // a leader's last record can be read long after it stepped down
 		}
 	}
 	e.epoch = max(e.epoch, r.Epoch)
