@@ -57,8 +57,7 @@ func (e *Engine) overloadedInMaintenance(p *planning) bool {
 	if slices.ContainsFunc(p.Drains, func(d Drained) bool { return d.Leave > len(d.Stuck) }) {
 		return false
 	}
-	m, o := loadmodel.Of(p.snap), &e.state.Outage
-	overloaded, room := false, !o.CatchingUp || p.snap.Now-o.Last >= minCatchUp.Milliseconds()
+	m, overloaded, room := loadmodel.Of(p.snap), false, !e.state.Outage.recent(p.snap.Now)
 	for i, id := range p.snap.BrokerIDs() {
 		if _, drained := e.state.Drains[id]; !drained {
 			overloaded, room = overloaded || m.Overloaded(i), room || !m.Overloaded(i)

@@ -36,6 +36,8 @@ type Outage struct {
 	CatchingUp bool    `json:"catchingUp,omitempty"` // the traffic has not settled since
 	Traffic    float64 `json:"traffic,omitempty"`    // recent peak of the cluster's bytes/s before it
 
+	NIC loadmodel.NICPrices `json:"nic,omitzero"` // from before it
+
 	// CheckWorks means that a health check has passed at some time, so failing ones are believed without a trial.
 	CheckWorks bool `json:"checkWorks,omitempty"`
 	// Trial is the result of the trial move: done = the check is at fault; failed = it is not; "" = none was made.
@@ -58,7 +60,7 @@ func IgnoresOutage(d plan.Decision) bool {
 }
 
 // withOutage takes in the health of an observation. It returns the observation without the failed checks if they are
-// disproved or on trial.
+// disproved or on trial, and otherwise without the NIC usage of messages that clients resent in an outage.
 func (e *Engine) withOutage(look *cluster.Look) *cluster.Look {
 	if look == nil {
 		return nil
@@ -79,7 +81,12 @@ func (e *Engine) withOutage(look *cluster.Look) *cluster.Look {
 	if e.local.Hold = (Hold{Why: why, Trial: e.mayTry(snap, why)}); e.local.Hold.Trial {
 		return withoutHealth(look)
 	}
-	return look
+	if !o.recent(snap.Now) {
+		return look
+	}
+	out := *look
+	out.Snapshot = loadmodel.WithoutResends(snap, o.NIC)
+	return &out
 }
 
 // track follows an outage and the catch-up after it. planned is the time of the last cycle, in Unix ms.
@@ -106,9 +113,12 @@ func (o *Outage) track(look *cluster.Look, failing bool, planned int64) {
 	raised := o.Traffic > 0 && traffic > catchUpFactor*o.Traffic
 	if o.CatchingUp = o.CatchingUp && (since < minCatchUp || raised && since < maxCatchUp); !o.CatchingUp {
 		faded := o.Traffic * math.Exp2(-float64(max(now-planned, 0))/float64(trafficHalfLife.Milliseconds()))
-		o.Traffic = math.Round(max(traffic, faded))
+		o.Traffic, o.NIC = math.Round(max(traffic, faded)), loadmodel.NewScale(look.Snapshot).NICPrices()
 	}
 }
+
+// recent reports whether load reports can still cover the outage at now, in Unix ms.
+func (o *Outage) recent(now int64) bool { return o.CatchingUp && now-o.Last < minCatchUp.Milliseconds() }
 
 // mayTry reports whether one move may test a health check that has never passed on this cluster. In a real outage
 // its bundle stays unserved, so only an overload or a terminating pod justifies that.

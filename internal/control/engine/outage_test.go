@@ -6,8 +6,12 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/extensible"
+	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
@@ -76,7 +80,46 @@ func TestCatchUpLastsWhileTrafficIsRaised(t *testing.T) {
 	}
 }
 
-// On real brokers, the messages that clients resent after an outage overloaded every NIC.
+// On real brokers, the messages that clients had resent showed as 263% and 355% on two NICs. They also raised the price
+// of traffic, and every bundle was sent to the third broker.
+func TestResentMessagesAreNoOverload(t *testing.T) {
+	for surge, relieved := range map[float64]bool{1: false, 2.5: true} { // of the first broker's traffic, from 38%
+		r := newRig(t, hindsight.New(extensible.New(nil, nil, extensible.Options{}), hindsight.DefaultRules()))
+		r.options.Limits.StrategyDamps = true
+		r.failover()
+		brokers, tracker, health := loadtest.New(64, 64, 64), new(loadmodel.Tracker), checkWorks
+		brokers.NIC = []float64{5e5, 5e5, 5e5}
+		for i := range 36 {
+			r.shop.owner[brokers.Add("t/n", i%3, 4, 4).Bundles[i].Name] = loadtest.ID(i % 3)
+		}
+		r.change = func(look *cluster.Look) {
+			brokers.Now = r.now.UnixMilli()
+			for i := range brokers.Bundles {
+				x := &brokers.Bundles[i]
+				x.Owner, x.MeasuredAt = r.shop.owner[x.Name], brokers.Now
+			}
+			look.Snapshot, look.Health = brokers.Snapshot(), health
+			for i := 0; i < 2 && health.OutageAt > 0; i++ {
+				look.Snapshot.Brokers[i].Load.BandwidthIn.Usage += 15e5
+				look.Snapshot.Brokers[i].Load.BandwidthOut.Usage += 5e5
+			}
+			tracker.Observe(look.Snapshot)
+		}
+		r.run(time.Minute)
+		health.OutageAt = r.now.UnixMilli()
+		for i := 0; i < len(brokers.Bundles); i += 3 {
+			brokers.Bundles[i].Stats = loadtest.New(8).Add("t/n", 0, 4*surge, 4).Bundles[0].Stats
+		}
+		r.run(2 * time.Minute)
+		m := loadmodel.Of(r.cycle.Snapshot)
+		if highest := max(m.Utilization(0), m.Utilization(1), m.Utilization(2)); r.attempts() > 0 != relieved ||
+			r.attempts() > 4 || highest > m.Limit {
+			t.Errorf("with %.1f times the traffic: %d moves, and the busiest broker is at %.2f", surge, r.attempts(), highest)
+		}
+	}
+}
+
+// Backlogs can overload every broker after an outage.
 func TestCatchUpRelievesOnlyIfABrokerHasRoom(t *testing.T) {
 	for onC, want := range map[float64]int{10: 2, 1100: 0} { // MB/s, of 1,250
 		r := newRig(t, script{})
