@@ -118,7 +118,9 @@ func (o *Outage) track(look *cluster.Look, failing bool, planned int64) {
 }
 
 // recent reports whether load reports can still cover the outage at now, in Unix ms.
-func (o *Outage) recent(now int64) bool { return o.CatchingUp && now-o.Last < minCatchUp.Milliseconds() }
+func (o *Outage) recent(now int64) bool {
+	return o.CatchingUp && now-o.Last < minCatchUp.Milliseconds()
+}
 
 // mayTry reports whether one move may test a health check that has never passed on this cluster. In a real outage
 // its bundle stays unserved, so only an overload or a terminating pod justifies that.

@@ -83,14 +83,25 @@ func TestCatchUpLastsWhileTrafficIsRaised(t *testing.T) {
 // On real brokers, the messages that clients had resent showed as 263% and 355% on two NICs. They also raised the price
 // of traffic, and every bundle was sent to the third broker.
 func TestResentMessagesAreNoOverload(t *testing.T) {
-	for surge, relieved := range map[float64]bool{1: false, 2.5: true} { // of the first broker's traffic, from 38%
+	for _, tc := range []struct {
+		name      string
+		mb, surge float64 // MB/s in each direction of a broker's 12 bundles, and the factor for the first broker's
+		copies    float64 // of each message that go to bookies
+		reported  float64 // part of the NIC usage that the reports showed before the outage
+		relieved  bool
+	}{
+		{"calm", 1, 1, 1, 1, false},
+		{"a surge to 96%", 1, 2.5, 1, 1, true},
+		{"a surge with three copies", 0.5, 2.5, 3, 1, true},
+		{"a surge after reports that were too low", 1, 2.5, 1, 0.5, true},
+	} {
 		r := newRig(t, hindsight.New(extensible.New(nil, nil, extensible.Options{}), hindsight.DefaultRules()))
 		r.options.Limits.StrategyDamps = true
 		r.failover()
 		brokers, tracker, health := loadtest.New(64, 64, 64), new(loadmodel.Tracker), checkWorks
 		brokers.NIC = []float64{5e5, 5e5, 5e5}
 		for i := range 36 {
-			r.shop.owner[brokers.Add("t/n", i%3, 4, 4).Bundles[i].Name] = loadtest.ID(i % 3)
+			r.shop.owner[brokers.Add("t/n", i%3, 2*tc.mb, 4).Bundles[i].Name] = loadtest.ID(i % 3)
 		}
 		r.change = func(look *cluster.Look) {
 			brokers.Now = r.now.UnixMilli()
@@ -99,22 +110,26 @@ func TestResentMessagesAreNoOverload(t *testing.T) {
 				x.Owner, x.MeasuredAt = r.shop.owner[x.Name], brokers.Now
 			}
 			look.Snapshot, look.Health = brokers.Snapshot(), health
-			for i := 0; i < 2 && health.OutageAt > 0; i++ {
-				look.Snapshot.Brokers[i].Load.BandwidthIn.Usage += 15e5
-				look.Snapshot.Brokers[i].Load.BandwidthOut.Usage += 5e5
+			for i, b := range look.Snapshot.Brokers {
+				in, out := &b.Load.BandwidthIn.Usage, &b.Load.BandwidthOut.Usage
+				if *out += tc.copies * *in; health.OutageAt == 0 {
+					*in, *out = tc.reported**in, tc.reported**out
+				} else if i < 2 {
+					*in, *out = *in+15e5, *out+5e5
+				}
 			}
 			tracker.Observe(look.Snapshot)
 		}
-		r.run(time.Minute)
+		r.run(4 * time.Minute)
 		health.OutageAt = r.now.UnixMilli()
 		for i := 0; i < len(brokers.Bundles); i += 3 {
-			brokers.Bundles[i].Stats = loadtest.New(8).Add("t/n", 0, 4*surge, 4).Bundles[0].Stats
+			brokers.Bundles[i].Stats = loadtest.New(8).Add("t/n", 0, 2*tc.mb*tc.surge, 4).Bundles[0].Stats
 		}
 		r.run(2 * time.Minute)
 		m := loadmodel.Of(r.cycle.Snapshot)
-		if highest := max(m.Utilization(0), m.Utilization(1), m.Utilization(2)); r.attempts() > 0 != relieved ||
+		if highest := max(m.Utilization(0), m.Utilization(1), m.Utilization(2)); r.attempts() > 0 != tc.relieved ||
 			r.attempts() > 4 || highest > m.Limit {
-			t.Errorf("with %.1f times the traffic: %d moves, and the busiest broker is at %.2f", surge, r.attempts(), highest)
+			t.Errorf("%s: %d moves, and the busiest broker is at %.2f", tc.name, r.attempts(), highest)
 		}
 	}
 }

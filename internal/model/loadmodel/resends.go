@@ -20,20 +20,19 @@ func (s *Scale) NICPrices() NICPrices {
 	return NICPrices{bytes(s.inPerByte), bytes(s.outPerByte), bytes(s.outPerByteIn)}
 }
 
-// WithoutResends returns a copy of an indexed snapshot in which each NIC carries just its broker's traffic, at the
-// prices from before an outage, or at the present ones if those are zero. In an outage, clients send their pending
-// messages again with every reconnect. Those fill the NIC but appear in no statistics, and they have stopped by the
-// time that a report shows them.
+// WithoutResends returns a copy of an indexed snapshot in which no NIC carries more than its broker's traffic can cost.
+// In an outage, clients send their pending messages again with every reconnect. Those fill the NIC but appear in no
+// statistics, and they have stopped by the time that a report shows them.
+//
+// The prices are those from before the outage, but at least one byte each: an earlier fault can have lowered them.
 func WithoutResends(snap *balance.Snapshot, before NICPrices) *balance.Snapshot {
 	out := *Reconciled(snap)
-	if before == (NICPrices{}) {
-		before = NewScale(&out).NICPrices()
-	}
 	h := *out.History
 	h.Brokers, out.History = maps.Clone(h.Brokers), &h
 	for id, b := range h.Brokers {
 		t := AverageTraffic(b).Times(kbitPerByte)
-		b.Usage[BandwidthIn], b.Usage[BandwidthOut] = before.In*t.BytesIn, before.Out*t.BytesOut+before.Bookies*t.BytesIn
+		b.Usage[BandwidthIn] = min(b.Usage[BandwidthIn], max(1, before.In)*t.BytesIn)
+		b.Usage[BandwidthOut] = min(b.Usage[BandwidthOut], max(1, before.Out)*t.BytesOut+max(1, before.Bookies)*t.BytesIn)
 		b.Surplus[BandwidthIn], b.Surplus[BandwidthOut] = 0, 0
 		h.Brokers[id] = b
 	}
