@@ -148,6 +148,25 @@ func TestResentMessagesDoNotOutlastTheirReport(t *testing.T) {
 	near(t, "utilization of a broker that reports 64%", loadmodel.Of(snap).Utilization(0), 0.64)
 }
 
+// Both occurred on real brokers: a surge that showed only in a report, because the outage had lowered the price of
+// traffic, and a broker whose totals included the resent messages.
+func TestWithoutResendsKeepsOnlyTheOverloadThatBundlesExplain(t *testing.T) {
+	c, tracker := equal(80), new(loadmodel.Tracker)
+	c.NIC = []float64{7e5, 7e5, 7e5}
+	for range 40 {
+		tracker.Observe(c.Snapshot())
+		c.Now += 5000
+	}
+	snap := c.Snapshot()
+	snap.Brokers[0].Load.BandwidthOut.Usage *= 2 // with the writes to bookies
+	snap.Brokers[1].Load.BandwidthIn.Usage *= 16
+	tracker.Observe(snap)
+	snap.Brokers[1].Load.MsgThroughputIn *= 16
+	m := loadmodel.Of(loadmodel.WithoutResends(snap, loadmodel.NICPrices{}))
+	near(t, "utilization with writes to bookies", m.Utilization(0), 6.4/7)
+	near(t, "resent kbit/s that stay", m.Fixed[1][loadmodel.BandwidthIn], 0)
+}
+
 func TestTopBundlesOnly(t *testing.T) {
 	snap := equal(80).Snapshot()
 	for i := range 3 {

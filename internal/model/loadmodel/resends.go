@@ -26,15 +26,23 @@ func (s *Scale) NICPrices() NICPrices {
 //
 // The prices are those from before the outage, but at least one byte each: an earlier fault can have lowered them.
 func WithoutResends(snap *balance.Snapshot, before NICPrices) *balance.Snapshot {
+	most := prices{inPerByte: kbitPerByte * max(1, before.In), outPerByte: kbitPerByte * max(1, before.Out),
+		outPerByteIn: kbitPerByte * max(1, before.Bookies)}
 	out := *Reconciled(snap)
-	h := *out.History
+	m, h := Of(&out), *out.History
 	h.Brokers, out.History = maps.Clone(h.Brokers), &h
-	for id, b := range h.Brokers {
-		t := AverageTraffic(b).Times(kbitPerByte)
-		b.Usage[BandwidthIn] = min(b.Usage[BandwidthIn], max(1, before.In)*t.BytesIn)
-		b.Usage[BandwidthOut] = min(b.Usage[BandwidthOut], max(1, before.Out)*t.BytesOut+max(1, before.Bookies)*t.BytesIn)
-		b.Surplus[BandwidthIn], b.Surplus[BandwidthOut] = 0, 0
-		h.Brokers[id] = b
+	for i, latest := range m.latest {
+		b, seen := h.Brokers[snap.Brokers[i].ID]
+		if !seen {
+			continue
+		}
+		for _, r := range [...]int{BandwidthIn, BandwidthOut} {
+			b.Usage[r] = min(b.Usage[r], most.Cost(AverageTraffic(b))[r])
+			if latest.usage[r] > (1+steady)*most.Cost(m.Traffic(i))[r] { // its own totals can include resent messages
+				b.Surplus[r] = 0
+			}
+		}
+		h.Brokers[snap.Brokers[i].ID] = b
 	}
 	return &out
 }
