@@ -12,7 +12,8 @@ import (
 )
 
 // ErrNoLeader is returned by Send when no process leads.
-var ErrNoLeader = errors.New("this cluster has no Ballast leader: start one with ballast run --mode govern")
+var ErrNoLeader = errors.New("this cluster has no Ballast leader: start one with ballast run --mode govern, or, if " +
+	"one is running, check its log")
 
 // ErrNoAnswer is returned by Send when the leader has not answered in time: whether it has carried the command out is
 // not known then.
