@@ -14,12 +14,11 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 )
 
-// drainedRig runs Hindsight on three brokers with 12 bundles of mb MB/s each, and drains the last. 200 MB/s fill one.
-func drainedRig(t *testing.T, mb float64) (*rig, *loadtest.Cluster) {
+// hindsightRig runs Hindsight on three brokers, and gives each 12 bundles of mb MB/s.
+func hindsightRig(t *testing.T, brokers *loadtest.Cluster, mb float64) *rig {
 	r := newRig(t, hindsight.New(extensible.New(nil, nil, extensible.Options{}), hindsight.DefaultRules()))
 	r.options.Limits.StrategyDamps, r.options.Limits.DrainPoints = true, 0.01
 	r.failover()
-	brokers := loadtest.New(8, 8, 8)
 	for i := range 36 {
 		brokers.Add("t/n", i%3, mb, 4)
 		r.shop.owner[brokers.Bundles[i].Name] = loadtest.ID(i % 3)
@@ -32,6 +31,13 @@ func drainedRig(t *testing.T, mb float64) (*rig, *loadtest.Cluster) {
 		}
 		look.Snapshot = brokers.Snapshot()
 	}
+	return r
+}
+
+// drainedRig is a hindsightRig whose last broker is drained. 200 MB/s fill a broker.
+func drainedRig(t *testing.T, mb float64) (*rig, *loadtest.Cluster) {
+	brokers := loadtest.New(8, 8, 8)
+	r := hindsightRig(t, brokers, mb)
 	r.run(time.Minute)
 	r.ask(true, engine.CommandDrain, engine.DrainArgs{Broker: loadtest.ID(2)})
 	r.run(5 * time.Minute)

@@ -6,8 +6,6 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/extensible"
-	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
@@ -95,21 +93,13 @@ func TestResentMessagesAreNoOverload(t *testing.T) {
 		{"a surge with three copies", 0.5, 2.5, 3, 1, true},
 		{"a surge after reports that were too low", 1, 2.5, 1, 0.5, true},
 	} {
-		r := newRig(t, hindsight.New(extensible.New(nil, nil, extensible.Options{}), hindsight.DefaultRules()))
-		r.options.Limits.StrategyDamps = true
-		r.failover()
 		brokers, tracker, health := loadtest.New(64, 64, 64), new(loadmodel.Tracker), checkWorks
 		brokers.NIC = []float64{5e5, 5e5, 5e5}
-		for i := range 36 {
-			r.shop.owner[brokers.Add("t/n", i%3, 2*tc.mb, 4).Bundles[i].Name] = loadtest.ID(i % 3)
-		}
+		r := hindsightRig(t, brokers, 2*tc.mb)
+		observe := r.change
 		r.change = func(look *cluster.Look) {
-			brokers.Now = r.now.UnixMilli()
-			for i := range brokers.Bundles {
-				x := &brokers.Bundles[i]
-				x.Owner, x.MeasuredAt = r.shop.owner[x.Name], brokers.Now
-			}
-			look.Snapshot, look.Health = brokers.Snapshot(), health
+			observe(look)
+			look.Health = health
 			for i, b := range look.Snapshot.Brokers {
 				in, out := &b.Load.BandwidthIn.Usage, &b.Load.BandwidthOut.Usage
 				if *out += tc.copies * *in; health.OutageAt == 0 {
