@@ -10,7 +10,7 @@ import (
 
 const (
 	// leaderlessLimit is how long nobody may lead before shedding is handed back to Pulsar. It is longer than a failover
-	// from a frozen leader, and than an outage takes to be noticed.
+	// from a frozen leader.
 	leaderlessLimit = 75 * time.Second
 	// briefTerm is how long a leader must last to restart that time. A starved broker lets one be elected now and then,
 	// which steps down before it has relieved anything.
@@ -25,12 +25,15 @@ const (
 // owns Ballast's own topics is too overloaded to serve them, so it needs neither the lock nor the log. During a pause
 // or an outage, Pulsar's shedder stays disabled.
 func (s *Service) watchLeaderless(ctx context.Context) {
-	started, settled := s.Clock.Now().UnixMilli(), int64(0)
+	started, settled, outage := s.Clock.Now().UnixMilli(), int64(0), int64(0)
 	for s.Clock.Sleep(ctx, beatEvery) == nil {
 		now, led := s.Clock.Now(), max(started, s.follower.beat.Load())
-		since := time.UnixMilli(max(started, s.follower.lasting.Load(), s.OutageAt()))
+		since := time.UnixMilli(max(started, s.follower.lasting.Load(), outage))
 		leads := now.Sub(time.UnixMilli(led)) < 3*beatEvery
 		if leads || led == settled || s.follower.paused.Load() || now.Sub(since) < leaderlessLimit {
+			continue
+		}
+		if outage = s.OutageAt(ctx); now.Sub(time.UnixMilli(outage)) < leaderlessLimit {
 			continue
 		}
 		changed, err := s.TakeOvers.handBack(ctx, s.Cluster)

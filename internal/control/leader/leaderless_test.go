@@ -45,7 +45,7 @@ func governInRealTime(t *testing.T, w *world, broken *atomic.Bool, outage bool) 
 	s, log, found := w.service, unwritable{w.Log(), broken}, dynamic(t, w.Embedded)[shedding]
 	s.Clock, s.Log, s.Lock = cluster.SystemClock{}, log, leader.NewLock(log, topics.Leader, "one", time.Second, time.Now)
 	s.TakeOvers = leader.NewTakeOvers(log, leader.Locked(w.Embedded, s.Lock), "one", time.Now)
-	s.OutageAt = func() int64 {
+	s.OutageAt = func(context.Context) int64 {
 		if outage && broken.Load() {
 			return time.Now().UnixMilli()
 		}

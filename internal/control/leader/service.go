@@ -58,9 +58,9 @@ type Service struct {
 	// Compatible checks the formats of further topics after an election, before anything is changed; may be nil. A
 	// *cluster.NewerFormatError ends the run.
 	Compatible func(ctx context.Context) error
-	// OutageAt returns when an outage of storage or metadata was last seen, in Unix ms. It is called from another
-	// goroutine. nil = shedding is not handed back while nobody leads.
-	OutageAt func() int64
+	// OutageAt checks the brokers, and returns when an outage of storage or metadata was last seen, in Unix ms. It is
+	// called from another goroutine. nil = shedding is not handed back while nobody leads.
+	OutageAt func(ctx context.Context) int64
 
 	mailbox  mailbox
 	follower *follower

@@ -53,8 +53,7 @@ func (c *Cluster) Service(views source.View, o engine.Options) *leader.Service {
 	service.Owned = source.Holdings{Cluster: c.Admin, Owners: views, Reported: o.Reported}.Track
 	service.Compatible = c.compatible
 	if probe := c.probe(views); probe != nil && o.Mode == engine.Govern {
-		vet(service, probe, c.healthy, service.Clock)
-		service.OutageAt = func() int64 { return probe.Health().OutageAt }
+		service.OutageAt = vet(service, probe, c.healthy, service.Clock).outageAt
 	}
 	return c.attach(views, service)
 }

@@ -118,7 +118,7 @@ type vetter struct {
 
 // vet puts a vetter between a governing Service and the cluster.
 func vet(s *leader.Service, probe *source.ClientProbe, healthy func(context.Context, string) error,
-	clock cluster.Clock) {
+	clock cluster.Clock) *vetter {
 	v := &vetter{viewer: s.Viewer, mover: s.Mover, probe: probe, healthy: healthy, clock: clock}
 	s.Viewer, s.Mover = vettedViewer{v.viewer, v}, vettedMover{v.mover, v}
 	owned := s.Owned
@@ -126,6 +126,16 @@ func vet(s *leader.Service, probe *source.ClientProbe, healthy func(context.Cont
 		v.draining.Store(true)
 		return owned(broker)
 	}
+	return v
+}
+
+// outageAt implements leader.Service.OutageAt. The routine checks can take over half a minute to notice an outage.
+func (v *vetter) outageAt(ctx context.Context) int64 {
+	snap := v.probe.Check(ctx, v.clock, nil, source.Inquiry{MaxAge: healthValid})
+	if snap != nil && !placement.Outage(snap).IsZero() {
+		return v.clock.Now().UnixMilli()
+	}
+	return v.probe.Health().OutageAt
 }
 
 type vettedViewer struct {

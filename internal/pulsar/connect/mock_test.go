@@ -213,6 +213,8 @@ type process struct {
 	mover   leader.Mover
 	stop    func() error
 
+	outageAt func(context.Context) int64
+
 	mu     sync.Mutex
 	counts map[string]int // "requests", "429", by last path element; "messages", by topic
 	cycles []time.Time    // those that were not frozen
@@ -340,7 +342,7 @@ func (m *mockCluster) govern(t testing.TB, name string, set ...string) *process 
 			p.cycles = append(p.cycles, time.UnixMilli(cy.At))
 		}
 	}
-	p.mover = service.Mover
+	p.mover, p.outageAt = service.Mover, service.OutageAt
 	end := connect.Background(t.Context(), service.Run)
 	p.views, p.stop = views, sync.OnceValue(func() error {
 		defer unfollow()

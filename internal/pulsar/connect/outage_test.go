@@ -11,6 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -62,6 +63,40 @@ func TestCatchUpIsNoImbalanceButOverloadIsRelieved(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// On real brokers, an instance enabled Pulsar's shedder 14s into a storage outage, before a routine check had failed.
+func TestTheCheckBeforeAHandBackSeesANewOutage(t *testing.T) {
+	for name, tc := range map[string]struct {
+		hanging []int
+		outage  bool
+	}{
+		"healthy":          {},
+		"a starved broker": {hanging: []int{1}},
+		"frozen storage":   {hanging: []int{0, 1, 2}, outage: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newMock(3, 9, 9)
+			m.govern(t, "leader")
+			time.Sleep(time.Minute)
+			standby := m.govern(t, "standby")
+			time.Sleep(time.Minute)
+			_, err := standby.views.Look(t.Context(), time.Now()) // as its dashboard does in every cycle
+			must(t, err)
+			time.Sleep(5 * time.Second)
+			m.with(func() {
+				m.faults = map[int]map[string]int{}
+				for _, i := range tc.hanging {
+					m.faults[i] = map[string]int{"health": -1}
+				}
+			})
+			begun := time.Now()
+			at := standby.outageAt(t.Context())
+			if took := time.Since(begun); at >= begun.UnixMilli() != tc.outage || took > source.HealthLimit {
+				t.Errorf("%s: the last outage is at %d, found after %v", name, at, took)
+			}
+		})
 	}
 }
 
