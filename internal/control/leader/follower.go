@@ -40,9 +40,10 @@ type follower struct {
 	term   time.Time // when this process learned of the epoch
 
 	// Other goroutines can read these.
-	beat    atomic.Int64 // Unix ms when a leader last showed that it is running, beyond being elected
-	lasting atomic.Int64 // the same, of a leader that had lasted for briefTerm
-	paused  atomic.Bool
+	beat         atomic.Int64 // Unix ms when a leader last showed that it is running, beyond being elected
+	lasting      atomic.Int64 // the same, of a leader that had lasted for briefTerm
+	lastingEpoch atomic.Int64 // the epoch of that leader
+	pause        atomic.Pointer[engine.Pause]
 }
 
 // command is one that an operator asked for.
@@ -130,7 +131,7 @@ func (e *follower) follow(ctx context.Context) error {
 	err := e.takeIn(ctx)
 	switch {
 	case err == nil:
-		e.paused.Store(e.replay.State.Pause != nil)
+		e.pause.Store(e.replay.State.Pause)
 		return cmp.Or(e.outdated(), e.deposed())
 	case ctx.Err() == nil:
 		return errors.Join(err, e.close()) // the next call begins anew
@@ -213,6 +214,7 @@ func (e *follower) led(m topics.Message) {
 	} else if e.leader != nil && r.Epoch > 0 && r.Epoch == e.epoch {
 		if e.beat.Store(now.UnixMilli()); now.Sub(e.term) >= briefTerm {
 			e.lasting.Store(min(now.UnixMilli(), r.At)) // a leader's last record can be read long after it stepped down
+			e.lastingEpoch.Store(r.Epoch)
 		}
 	}
 	e.epoch = max(e.epoch, r.Epoch)

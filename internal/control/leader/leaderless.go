@@ -25,12 +25,18 @@ const (
 // owns Ballast's own topics is too overloaded to serve them, so it needs neither the lock nor the log. During a pause
 // or an outage, Pulsar's shedder stays disabled.
 func (s *Service) watchLeaderless(ctx context.Context) {
-	started, settled, outage := s.Clock.Now().UnixMilli(), int64(0), int64(0)
+	started := s.Clock.Now().UnixMilli()
+	var settled, outage, remembered int64
 	for s.Clock.Sleep(ctx, beatEvery) == nil {
 		now, led := s.Clock.Now(), max(started, s.follower.beat.Load())
 		since := time.UnixMilli(max(started, s.follower.lasting.Load(), outage))
 		leads := now.Sub(time.UnixMilli(led)) < 3*beatEvery
-		if leads || led == settled || s.follower.paused.Load() || now.Sub(since) < leaderlessLimit {
+		if epoch := s.follower.lastingEpoch.Load(); leads && epoch != remembered && s.TakeOvers.remember(ctx) == nil {
+			remembered = epoch
+		}
+		pause := s.follower.pause.Load()
+		paused := pause != nil && (pause.Until == 0 || now.UnixMilli() < pause.Until)
+		if leads || led == settled || paused || now.Sub(since) < leaderlessLimit {
 			continue
 		}
 		if outage = s.OutageAt(ctx); now.Sub(time.UnixMilli(outage)) < leaderlessLimit {
@@ -50,24 +56,34 @@ func (s *Service) watchLeaderless(ctx context.Context) {
 	}
 }
 
+// remember reads the take-over for handBack, which cannot rely on its topic.
+func (t *TakeOvers) remember(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	record, err := t.Current(ctx)
+	if err == nil {
+		t.applied.Store(record)
+	}
+	return err
+}
+
 // handBack enables the shedder that a take-over has disabled, through a cluster that is not guarded by the lock. It
 // reports whether it changed the setting.
 func (t *TakeOvers) handBack(ctx context.Context, c cluster.Cluster) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*askLimit)
+	defer cancel()
+	dynamic, err := c.DynamicConfig(ctx)
+	if err != nil || dynamic[sheddingKey] != takeOverSettings[sheddingKey] {
+		return false, err
+	}
 	record := t.applied.Load()
-	if record == nil { // this process has never led
-		var err error
+	if record == nil || record.Set[sheddingKey] == "" { // unknown, or from a fallback that has ended
 		if record, err = t.Current(ctx); err != nil {
 			return false, err
 		}
 	}
 	if record == nil || record.Set[sheddingKey] == "" || record.original(sheddingKey) == "" {
 		return false, nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
-	defer cancel()
-	dynamic, err := c.DynamicConfig(ctx)
-	if err != nil || dynamic[sheddingKey] != record.Set[sheddingKey] {
-		return false, err
 	}
 	if err := c.SetDynamicConfig(ctx, sheddingKey, handedBack); err != nil {
 		return false, fmt.Errorf("set %s: %w", sheddingKey, err)

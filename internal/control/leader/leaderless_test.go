@@ -16,10 +16,18 @@ import (
 	"github.com/ballast-lb/ballast/topics"
 )
 
-// unwritable is a log whose topics refuse every write while broken is set.
+// unwritable is a log whose topics refuse every write and new reader while broken is set.
 type unwritable struct {
 	topics.Log
 	broken *atomic.Bool
+}
+
+func (l unwritable) Subscribe(ctx context.Context, topic string, o topics.SubscribeOptions) (topics.Subscription,
+	error) {
+	if l.broken.Load() {
+		return nil, errors.New("request timed out")
+	}
+	return l.Log.Subscribe(ctx, topic, o)
 }
 
 func (l unwritable) Publisher(ctx context.Context, topic string, o topics.PublishOptions) (topics.Publisher, error) {
@@ -39,12 +47,19 @@ func (p unwritablePublisher) Publish(ctx context.Context, key string, payload []
 	return p.Publisher.Publish(ctx, key, payload)
 }
 
+// inRealTime gives a world's service the system's clock, and topics that can break.
+func (w *world) inRealTime(broken *atomic.Bool) *leader.Service {
+	s, log := w.service, unwritable{w.Log(), broken}
+	s.Clock, s.Log = cluster.SystemClock{}, log
+	s.Lock = leader.NewLock(log, topics.Leader, s.Engine.Instance, time.Second, time.Now)
+	s.TakeOvers = leader.NewTakeOvers(log, leader.Locked(w.Embedded, s.Lock), s.Engine.Instance, time.Now)
+	return s
+}
+
 // governInRealTime runs a leader until the test ends, and checks that it then leaves the settings as it found them.
 func governInRealTime(t *testing.T, w *world, broken *atomic.Bool, outage bool) {
 	t.Helper()
-	s, log, found := w.service, unwritable{w.Log(), broken}, dynamic(t, w.Embedded)[shedding]
-	s.Clock, s.Log, s.Lock = cluster.SystemClock{}, log, leader.NewLock(log, topics.Leader, "one", time.Second, time.Now)
-	s.TakeOvers = leader.NewTakeOvers(log, leader.Locked(w.Embedded, s.Lock), "one", time.Now)
+	s, found := w.inRealTime(broken), dynamic(t, w.Embedded)[shedding]
 	s.OutageAt = func(context.Context) int64 {
 		if outage && broken.Load() {
 			return time.Now().UnixMilli()
@@ -65,10 +80,15 @@ func governInRealTime(t *testing.T, w *world, broken *atomic.Bool, outage bool) 
 }
 
 func TestSheddingIsHandedBackWhileNobodyCanLead(t *testing.T) {
-	for name, tc := range map[string]struct{ outage, paused, wasOff, want bool }{
+	for name, tc := range map[string]struct {
+		outage, wasOff, want bool
+		pause                *time.Duration
+	}{
 		"the owner of the topics is overloaded": {want: true},
 		"storage is failing":                    {outage: true},
-		"balancing is paused":                   {paused: true},
+		"balancing is paused":                   {pause: new(time.Duration(0))},
+		"balancing is paused for an hour":       {pause: new(time.Hour)},
+		"a pause has expired":                   {pause: new(30 * time.Second), want: true},
 		"the operator had disabled shedding":    {wasOff: true},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -81,8 +101,9 @@ func TestSheddingIsHandedBackWhileNobodyCanLead(t *testing.T) {
 				}
 				var broken atomic.Bool
 				governInRealTime(t, w, &broken, tc.outage)
-				if tc.paused {
+				if tc.pause != nil {
 					pause := engine.NewCommand(engine.CommandPause, "operator", time.Now(), time.Minute)
+					pause.For = tc.pause.Milliseconds()
 					if _, err := w.service.Submit(t.Context(), pause); err != nil {
 						t.Fatal(err)
 					}
@@ -103,6 +124,28 @@ func TestSheddingIsHandedBackWhileNobodyCanLead(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAStandbyHandsSheddingBackWithoutReadingTheTopics(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		e := simtest.Small(t, nil)
+		var broken atomic.Bool
+		first := process(t, e, "one", engine.Govern, script{}, true)
+		second := process(t, e, "two", engine.Govern, script{}, true)
+		first.inRealTime(&broken)
+		second.inRealTime(&broken).OutageAt = func(context.Context) int64 { return 0 } // the first never hands back
+		for _, w := range []*world{first, second} {
+			done := make(chan error, 1)
+			go func() { done <- w.service.Run(t.Context()) }()
+			t.Cleanup(func() { <-done })
+			time.Sleep(time.Minute)
+		}
+		broken.Store(true)
+		defer broken.Store(false)
+		if time.Sleep(2 * time.Minute); dynamic(t, e)[shedding] != "tRUE" {
+			t.Errorf("the settings are %v", dynamic(t, e))
+		}
+	})
 }
 
 // A standby that is cut off from the topics hands shedding back beside a working leader.

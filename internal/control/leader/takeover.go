@@ -67,7 +67,7 @@ type TakeOvers struct {
 	cluster  cluster.Cluster
 	instance string
 	now      func() time.Time
-	applied  atomic.Pointer[TakeOver] // the last take-over of this process
+	applied  atomic.Pointer[TakeOver] // the last take-over that this process has made or seen
 }
 
 // NewTakeOvers makes the keeper of take-overs of one instance.
