@@ -7,8 +7,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 )
 
 // DrainOrder is a standing order to keep a broker empty, until it is ended.
@@ -67,10 +69,13 @@ func (e *Engine) drain(p *planning) {
 		made := drain.Of(drain.Input{Snapshot: p.snap, Policies: p.policies, Broker: id, Prefer: order.Prefer,
 			Others: order.Also, With: e.drained(), Doubtful: e.lastResorts(order, p.snap),
 			Failures: e.state.Guard.Failures, Points: e.o.Limits.DrainPoints, NoSpread: e.o.Limits.NoSpread})
-		owners := map[string]string{}
+		owners, unfit := map[string]string{}, e.unfit(p.Snapshot, id)
 		for i := range made.Decisions {
 			d := &made.Decisions[i]
 			d.Why.Text += fmt.Sprintf("; %s ordered it: %s", by, reason)
+			if unfit > 0 {
+				d.Why.Numbers = append(d.Why.Numbers, plan.N(unfitBrokers, unfit))
+			}
 			owners[d.Bundle] = d.Destination
 		}
 		made.Waiting = append(made.Waiting, doubts...)
@@ -94,6 +99,30 @@ func (e *Engine) drain(p *planning) {
 	e.awaitMoves(p)
 }
 
+// unfitBrokers names the number that a drain's move has if other brokers than its source must receive nothing.
+const unfitBrokers = "unfitBrokers"
+
+// PulsarMayChoose reports whether a decision is a drain's, and any other broker is an acceptable owner of its bundle.
+func PulsarMayChoose(d plan.Decision) bool {
+	return guard.ForADrain(d) &&
+		!slices.ContainsFunc(d.Why.Numbers, func(n plan.Number) bool { return n.Name == unfitBrokers })
+}
+
+// unfit counts the other brokers that Pulsar could choose for the transactional bundles of a drain, and must not.
+func (e *Engine) unfit(snap *balance.Snapshot, source string) (n int) {
+	if !e.o.Protection.Detected {
+		return 0
+	}
+	for i := range snap.Brokers {
+		b := &snap.Brokers[i]
+		_, drained := e.state.Drains[b.ID]
+		if b.ID != source && (drained || b.Unhealthy != "" || slices.Contains(e.state.Drains[source].Also, b.ID)) {
+			n++
+		}
+	}
+	return n
+}
+
 // told takes in what a drained broker says itself, and returns what of that is in doubt: it is not empty until both
 // agree.
 func (e *Engine) told(p *planning, id string) []plan.LeftOut {
@@ -112,8 +141,11 @@ func (e *Engine) told(p *planning, id string) []plan.LeftOut {
 }
 
 // stuck are the bundles of a drain that failed to leave again and again or have no healthy destination, if nothing
-// else is left.
+// else is left. In an outage there are none, because the drain waits for its end.
 func (e *Engine) stuck(made drain.Plan) (out []string) {
+	if !e.local.Hold.Why.IsZero() {
+		return nil
+	}
 	for _, l := range made.Waiting {
 		if l.Why.Code == drain.NoHealthyBroker.ID {
 			out = append(out, l.Bundle)

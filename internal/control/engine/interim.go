@@ -98,8 +98,8 @@ func (e *Engine) dropReplaceable(cause string) {
 }
 
 // deferDrains leaves the planned moves of a drain for later while any drain has some in the queue, so that budgets and
-// order hold. A drain is not empty by an observation that may predate one of its moves. A drain that can begin
-// replaces the queued moves for balance.
+// order hold. A drain is not empty by an observation that may predate its order or one of its moves, nor while Pulsar
+// may choose its broker for a bundle of another drain. A drain that can begin replaces the queued moves for balance.
 func (e *Engine) deferDrains(p *planning) {
 	for i := range p.Drains {
 		x := &p.Drains[i]
@@ -110,9 +110,12 @@ func (e *Engine) deferDrains(p *planning) {
 		})
 		if late || queued {
 			p.Plan.Decisions = slices.DeleteFunc(p.Plan.Decisions, from)
-			if x.Empty() {
-				x.Wait = 1
-			}
+		}
+		_, asked := p.looked.Owned[x.Broker]
+		arriving := e.o.Protection.Detected && (slices.ContainsFunc(p.late, PulsarMayChoose) ||
+			slices.ContainsFunc(e.state.Begun, func(t Task) bool { return PulsarMayChoose(t.Decision) }))
+		if x.Empty() && (late || queued || arriving || p.Interim && !asked) {
+			x.Wait = 1
 		}
 	}
 	if p.Interim && len(p.Plan.Decisions) > 0 && len(e.check(p.seen, p.Plan.Decisions, p.policies).Run) > 0 {

@@ -137,6 +137,23 @@ func TestDrainReplacesQueuedBalancing(t *testing.T) {
 	r.expect([]int{0}, []int{6, 7, 8, 9})
 }
 
+// A broker that has just restarted can own bundles that are in none of its reports.
+func TestInterimCycleCallsNoBrokerEmptyThatWasNotAsked(t *testing.T) {
+	r := newSurgeRig(t)
+	r.cycleWanting(r.move(0, 1), r.move(1, 1))
+	r.ask(true, engine.CommandDrain, engine.DrainArgs{Broker: loadtest.ID(2)})
+	if r.cycleWanting(); !r.cycle.Interim || r.cycle.Drains[0].Empty() {
+		t.Errorf("by an observation from before the order: %+v", r.cycle.Drains)
+	}
+	r.now = r.now.Add(r.options.Interval)
+	look := &cluster.Look{}
+	r.change(look)
+	r.step(engine.Looked{Began: r.now, Look: look, Owned: map[string]engine.Told{loadtest.ID(2): {}}})
+	if !r.cycle.Interim || !r.cycle.Drains[0].Empty() {
+		t.Errorf("once it has said that it owns nothing: %+v", r.cycle.Drains)
+	}
+}
+
 func TestInterimCycleAllowsForMovesThatEndedDuringItsObservation(t *testing.T) {
 	r := newSurgeRig(t)
 	r.surge()

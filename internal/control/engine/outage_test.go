@@ -215,7 +215,8 @@ func TestDrainsInAnOutage(t *testing.T) {
 		r := newRig(t, script{})
 		r.failing(tc.health, tc.failing...)
 		r.ask(true, engine.CommandDrain, engine.DrainArgs{Broker: a, Owner: tc.owner})
-		if r.run(time.Minute); r.cycle.Drains[0].Empty() != tc.moves || !tc.moves && r.attempts() > 0 {
+		if r.run(time.Minute); r.cycle.Drains[0].Empty() != tc.moves || !tc.moves && r.attempts() > 0 ||
+			len(r.cycle.Drains[0].Stuck) > 0 {
 			t.Errorf("%s: %d moves, %+v", name, r.attempts(), r.cycle.Drains)
 		}
 		r.failing(checkWorks)

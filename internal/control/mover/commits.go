@@ -27,11 +27,15 @@ func (m *Mover) hint(d plan.Decision) string {
 
 // transferTransactional drains a bundle that takes part in transactions. It first lets the leader choose the owner:
 // all lookups then get the same answer, so no coordinator loses a race for the bundle. The leader does not know of the
-// drain. If it returns the bundle to the source it would do so again, and the planned destination has to take it.
+// drain. If it returns the bundle to the source it would do so again, and the planned destination has to take it. So
+// it has if the leader could choose a broker that is drained or unhealthy: an empty one is its likeliest choice.
 func (m *Mover) transferTransactional(ctx context.Context, d plan.Decision, c *claim, idle bool) engine.Outcome {
 	c.racing = m.sparesCommits(d) // there is no hint to use up
-	if !c.racing || guard.AuthorityOf(d) != guard.ByDrain || d.Destination == "" {
+	if !c.racing || !guard.ForADrain(d) || d.Destination == "" {
 		return m.transfer(ctx, d, c, idle)
+	}
+	if !engine.PulsarMayChoose(d) {
+		return withRisk(m.transfer(ctx, d, c, false), "Pulsar could have chosen a drained or unhealthy broker")
 	}
 	anywhere := d
 	anywhere.Destination = ""
@@ -45,7 +49,14 @@ func (m *Mover) transferTransactional(ctx context.Context, d plan.Decision, c *c
 		return first
 	}
 	out.Attempts += first.Attempts
-	out.Why = strings.TrimSuffix("Pulsar first returned it to the source, so it was sent to a chosen broker, "+
-		"which is more likely to lose a commit; "+out.Why, "; ")
+	return withRisk(out, "Pulsar first returned it to the source")
+}
+
+// withRisk says in an outcome why its bundle was sent to the planned destination.
+func withRisk(out engine.Outcome, why string) engine.Outcome {
+	if out.Attempts > 0 {
+		out.Why = strings.TrimSuffix(why+", so it was sent to a chosen broker, which is more likely to lose a commit; "+
+			out.Why, "; ")
+	}
 	return out
 }

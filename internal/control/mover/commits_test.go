@@ -28,6 +28,7 @@ func (claimed) Leader(context.Context) (string, error)                { return b
 func (claimed) UseHint(context.Context, string, string) (bool, error) { return true, nil }
 
 func TestTransactionalBundlesMoveWithoutHints(t *testing.T) {
+	withUnfit := drain.Leaves.Because(plan.N("unfitBrokers", 1))
 	for _, tc := range []struct {
 		name     string
 		why      plan.Reason
@@ -38,6 +39,7 @@ func TestTransactionalBundlesMoveWithoutHints(t *testing.T) {
 	}{
 		{"a drain lets Pulsar choose", drain.Leaves.Because(), []string{b}, b, false, false},
 		{"a drain ends although Pulsar chooses the source", drain.Leaves.Because(), []string{a, c}, c, true, true},
+		{"Pulsar could choose a drained broker", withUnfit, []string{c}, c, true, true},
 		{"a manual move keeps its destination", plan.Reason{}, []string{c}, c, true, false},
 	} {
 		w := claimed{&wayward{owner: a, script: tc.script}, map[string]bool{}}

@@ -102,9 +102,13 @@ func (d *drainLog) unserved() error {
 
 // cycle takes in what a cycle says of the drain, and says whether that is over.
 func (d *drainLog) cycle(r engine.Record) (over bool, err error) {
-	if now := codes(r.Frozen); now != d.frozen {
+	causes := r.Frozen
+	if r.Plan != nil && placement.IsOutage(r.Plan.Outcome.Code) {
+		causes = []plan.Reason{r.Plan.Outcome}
+	}
+	if now := codes(causes); now != d.frozen {
 		if d.frozen = now; now != "" {
-			d.Logger.Warn("the drain is waiting: the leader cannot plan moves now", "codes", now, "why", r.Frozen[0].String())
+			d.Logger.Warn("the drain is waiting: the leader cannot plan moves now", "codes", now, "why", causes[0].String())
 		}
 	}
 	at := slices.IndexFunc(r.Drains, func(x engine.Drained) bool { return x.Broker == d.broker })
