@@ -175,6 +175,9 @@ func (k *Gatekeeper) facts(ctx context.Context, look *cluster.Look) drain.Facts 
 		Unread: map[string]string{}, Missing: look.Missing, CaughtUp: true, Policies: engine.PolicyView(look.Snapshot)}
 	f.Snapshot = k.c.Checked(ctx, k.views, f.Snapshot, source.Inquiry{MaxAge: time.Minute}) // dashboards ask often
 	f.Snapshot = spotChecked(ctx, k.c, k.views, f.Snapshot)
+	if err := k.c.RefusedCheck(f.Snapshot.BrokerIDs()); err != nil {
+		f.Unread["the brokers' health"] = err.Error() + "; ballastHealthChecks=false waives this condition"
+	}
 	if k.published != nil {
 		f.Owners, f.CaughtUp = k.published.Ownership(), k.published.CaughtUp()
 		var err error

@@ -7,6 +7,7 @@ import (
 	"io"
 	"maps"
 	"net/url"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +24,22 @@ type Coordinator struct {
 	Broker string
 	Used   bool // it has begun a transaction, now or under an earlier owner
 	Open   int  // transactions
+}
+
+// CoordinatorOwners returns the owner of each bundle that has a transaction coordinator, or "" for a free one. It needs
+// no answer from the owners.
+func (c *Client) CoordinatorOwners(ctx context.Context) (map[string]string, error) {
+	byBundle, err := c.TransactionCoordinators(ctx)
+	if err != nil {
+		return nil, err
+	}
+	owners := map[string]string{}
+	for bundle := range byBundle {
+		if owners[bundle], err = c.OwnerOf(ctx, bundle); err != nil {
+			return nil, err
+		}
+	}
+	return owners, nil
 }
 
 // Coordinators returns the loaded transaction coordinators, in order of their bundles. It asks only the owners, because
@@ -106,55 +123,61 @@ func (c *Client) LoadedTopics(ctx context.Context, broker string) (topics []Load
 	return topics, err
 }
 
-// UsesTransactions reports whether a transaction has ever produced to a topic, or acknowledged on one of its
-// subscriptions. It costs one request, and one per subscription. A topic that is no longer loaded is not loaded for
-// it, and counts as unused. After an error the answer is unknown.
-func (c *Client) UsesTransactions(ctx context.Context, broker string, t LoadedTopic) (bool, error) {
-	p, err := topicPath(t.Topic)
-	name, persistent := strings.CutPrefix(p, "/persistent")
-	if err != nil || !persistent || strings.HasPrefix(name[strings.LastIndexByte(name, '/'):], "/__") {
-		return false, err // non-persistent and system topics take no part in transactions
-	}
-	state := func(what, suffix string) (string, error) {
-		var stats struct{ State string }
-		err := c.readPaced(ctx, "check "+t.Topic+" for transactions", broker,
-			webclient.Get(transactionsPath+"/"+what+name+suffix, webclient.JSON(&stats)))
-		return stats.State, err
+// ProducedInTransaction reports whether a transaction has ever produced to a topic. If not, it returns the
+// subscriptions on which one can have acknowledged. A topic that is no longer loaded is not loaded for it, and counts
+// as unused. After an error the answer is unknown.
+func (c *Client) ProducedInTransaction(ctx context.Context, broker string, t LoadedTopic) (used bool,
+	subscriptions []string, err error) {
+	if !strings.HasPrefix(t.Topic, "persistent://") || strings.HasPrefix(path.Base(t.Topic), "__") {
+		return false, nil, nil // non-persistent and system topics take no part in transactions
 	}
 	// A buffer gets its first snapshot with its first transaction. Unlike the counters, that survives an unload.
-	switch buffer, err := state("transactionBufferStats", ""); {
+	switch buffer, err := c.transactionState(ctx, broker, "transactionBufferStats", t.Topic, ""); {
 	case notLoaded(err):
-		return false, nil
+		return false, nil, nil
 	case buffer == "Ready" || buffer == "FirstSnapshotting":
-		return true, nil
+		return true, nil, nil
 	case buffer == "NoSnapshot":
 	case buffer != "":
-		return false, fmt.Errorf("the transaction buffer of %s is in state %s", t.Topic, webclient.OneLine(buffer))
+		return false, nil, fmt.Errorf("the transaction buffer of %s is in state %s", t.Topic, webclient.OneLine(buffer))
 	case !t.Clients: // its statistics could load it
-		return false, err
+		return false, nil, err
 	default:
 		if stats, err := c.transactionStats(ctx, broker, t.Topic); err != nil || stats.used() {
-			return stats.used(), err
+			return stats.used(), nil, err
 		}
 	}
-	for _, subscription := range t.Subscriptions {
-		if strings.HasPrefix(subscription, "__") {
-			continue
-		}
-		switch pending, err := state("pendingAckStats", webclient.Path(subscription)); {
-		case errors.Is(err, webclient.NotFound), err == nil && (pending == "None" || pending == ""):
-		case err == nil:
-			return true, nil
-		case !errors.Is(err, webclient.Server):
-			return false, err
-		default: // Pulsar answers 500 for a subscription that is gone, such as a reader's
-			stats, statsErr := c.transactionStats(ctx, broker, t.Topic)
-			if _, exists := stats.Subscriptions[subscription]; exists || statsErr != nil {
-				return false, err
-			}
+	return false, slices.DeleteFunc(slices.Clone(t.Subscriptions), func(s string) bool {
+		return strings.HasPrefix(s, "__")
+	}), nil
+}
+
+// AcknowledgedInTransaction reports whether a transaction has ever acknowledged on a subscription. After an error the
+// answer is unknown.
+func (c *Client) AcknowledgedInTransaction(ctx context.Context, broker, topic, subscription string) (bool, error) {
+	pending, err := c.transactionState(ctx, broker, "pendingAckStats", topic, webclient.Path(subscription))
+	switch {
+	case errors.Is(err, webclient.NotFound):
+		return false, nil
+	case errors.Is(err, webclient.Server): // also Pulsar's answer for a subscription that is gone, such as a reader's
+		stats, statsErr := c.transactionStats(ctx, broker, topic)
+		if _, exists := stats.Subscriptions[subscription]; !exists && statsErr == nil {
+			return false, nil
 		}
 	}
-	return false, nil
+	return err == nil && pending != "None" && pending != "", err
+}
+
+// transactionState reads the state of a persistent topic's transaction buffer or pending acknowledgments.
+func (c *Client) transactionState(ctx context.Context, broker, route, topic, suffix string) (string, error) {
+	p, err := topicPath(topic)
+	if err != nil {
+		return "", err
+	}
+	var stats struct{ State string }
+	err = c.readPaced(ctx, "check "+topic+" for transactions", broker,
+		webclient.Get(transactionsPath+"/"+route+strings.TrimPrefix(p, "/persistent")+suffix, webclient.JSON(&stats)))
+	return stats.State, err
 }
 
 // notLoaded recognizes the transaction API's answer for a topic that the broker has not loaded.

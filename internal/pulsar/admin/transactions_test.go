@@ -57,7 +57,11 @@ func TestUsesTransactions(t *testing.T) {
 				}
 				f.On("GET /admin/"+path, h)
 			}
-			used, err := newClient(t, webclient.Options{}, f.URL).UsesTransactions(t.Context(), f.ID(), topic)
+			client := newClient(t, webclient.Options{}, f.URL)
+			used, subscriptions, err := client.ProducedInTransaction(t.Context(), f.ID(), topic)
+			for _, subscription := range subscriptions {
+				used, err = client.AcknowledgedInTransaction(t.Context(), f.ID(), topic.Topic, subscription)
+			}
 			if used != tc.used || (err != nil) != tc.fails {
 				t.Errorf("got %v, %v", used, err)
 			}

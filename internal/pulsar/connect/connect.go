@@ -56,6 +56,7 @@ type Cluster struct {
 
 	layers    []settings.Layer // of its settings
 	followers sync.Map         // source.View to *follower
+	refusals  sync.Map         // broker id to the error with which it refused its last health check
 
 	nodeZones NodeZones
 }

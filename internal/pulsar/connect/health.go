@@ -44,13 +44,33 @@ func (c *Cluster) healthy(ctx context.Context, broker string) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make(chan error, 2)
-	go func() { results <- c.unhealthy(broker, c.Admin.Healthy(ctx, broker)) }()
+	go func() { results <- c.runsCheck(ctx, broker) }()
 	go func() { results <- c.readsMetadata(ctx, broker) }()
 	first := <-results
 	if first != nil {
 		cancel()
 	}
 	return cmp.Or(first, <-results)
+}
+
+func (c *Cluster) runsCheck(ctx context.Context, broker string) error {
+	err := c.Admin.Healthy(ctx, broker)
+	failure := c.unhealthy(broker, err)
+	if c.refusals.Delete(broker); err != nil && failure == nil {
+		c.refusals.Store(broker, err)
+	}
+	return failure
+}
+
+// RefusedCheck returns the error of the first of some brokers that refused its last health check, or nil. Such a broker
+// counts as healthy for moves, but nothing is known about its storage.
+func (c *Cluster) RefusedCheck(brokers []string) error {
+	for _, id := range brokers {
+		if err, refused := c.refusals.Load(id); refused {
+			return err.(error)
+		}
+	}
+	return nil
 }
 
 func (c *Cluster) readsMetadata(ctx context.Context, broker string) error {

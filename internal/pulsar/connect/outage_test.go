@@ -100,6 +100,23 @@ func TestTheCheckBeforeAHandBackSeesANewOutage(t *testing.T) {
 	}
 }
 
+func TestDrainCommandWaitsForTheEndOfAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMock(3, 9, 9)
+		m.govern(t, "leader")
+		time.Sleep(time.Minute)
+		m.failHealth(500)
+		time.AfterFunc(2*time.Minute, func() { m.failHealth(0) })
+		p, err := m.connect(t.Context())
+		must(t, err)
+		_, err = operate.On(p.conn).Drain(t.Context(),
+			operate.Drain{Broker: m.brokers[0], Reason: "test", Wait: 15 * time.Second, Follow: 5 * time.Minute})
+		if err != nil || m.owned(0) > 0 || !strings.Contains(p.logged(), "codes=ALL_BROKERS_UNHEALTHY") {
+			t.Errorf("%v with %d bundles left, after this log:\n%s", err, m.owned(0), p.logged())
+		}
+	})
+}
+
 // hangingLog stands for topics on storage that does not answer.
 type hangingLog struct{ topics.Log }
 
@@ -119,6 +136,7 @@ func TestGateAnswersNoPromptly(t *testing.T) {
 		"failing checks":      {health: 500, want: "ALL_BROKERS_UNHEALTHY"},
 		"frozen storage":      {health: -1, logHangs: true, want: "ALL_BROKERS_UNHEALTHY"},
 		"unreadable log":      {logHangs: true, want: drain.GateUnread.ID},
+		"refused checks":      {health: 403, want: drain.GateUnread.ID},
 		"checks are disabled": {health: 500, set: []string{"ballastHealthChecks=false"}},
 	} {
 		for _, brokers := range []int{0, 3} {

@@ -20,15 +20,6 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-const (
-	// coordinatorWait is how long a drain waits for coordinators to leave. Policies can keep them on the broker.
-	coordinatorWait = 90 * time.Second
-	// coordinatorsAge is how long a drain relies on where the coordinators were.
-	coordinatorsAge = 3 * time.Second
-	// waitMemory is how long after its start a wait for coordinators counts for the broker's later moves.
-	waitMemory = 10 * time.Minute
-)
-
 // Protection returns which namespaces are pinned where transactions are enabled. Extensible needs no protection.
 func (c *Cluster) Protection() advise.Protection {
 	if c.Extensible() {
@@ -125,21 +116,20 @@ func (p *commitProtector) search() transactionSearch {
 // drain's move until the source has no coordinator, and tells the mover to spare commits.
 type commitProtector struct {
 	leader.Mover
-	cluster  *Cluster
-	detector *transactionDetector
-	enabled  atomic.Bool // protection is on, and some broker has had transactions enabled
+	cluster      *Cluster
+	detector     *transactionDetector
+	coordinators *coordinatorWatch
+	enabled      atomic.Bool // protection is on, and some broker has had transactions enabled
 
-	mu           sync.Mutex
-	pinned       map[string]time.Time // by namespace: when a check found transactions
-	unanswered   map[string]time.Time // by broker: when a check for a manual move or a drain failed
-	waiting      map[string]time.Time // by broker: since when its drain has waited for coordinators
-	coordinators []admin.Coordinator
-	located      time.Time
+	mu         sync.Mutex
+	pinned     map[string]time.Time // by namespace: when a check found transactions
+	unanswered map[string]time.Time // by broker: when a check for a manual move or a drain failed
 }
 
 func (c *Cluster) newCommitProtector(next leader.Mover) *commitProtector {
 	p := &commitProtector{Mover: next, cluster: c, detector: newTransactionDetector(c.Admin),
-		pinned: map[string]time.Time{}, unanswered: map[string]time.Time{}, waiting: map[string]time.Time{}}
+		coordinators: newCoordinatorWatch(c),
+		pinned:       map[string]time.Time{}, unanswered: map[string]time.Time{}}
 	p.enabled.Store(c.Protection().Detected && c.LosesCommits())
 	return p
 }
@@ -159,7 +149,7 @@ func (p *commitProtector) Run(ctx context.Context, d plan.Decision) engine.Outco
 			checked.Warnings = append(slices.Clip(d.Warnings), advise.CommitsCanBeLost.Because())
 		}
 		if risky && guard.ForADrain(d) {
-			if coordinators := p.awaitedCoordinators(ctx, d.Source); len(coordinators) > 0 {
+			if coordinators := p.coordinators.awaited(ctx, d.Source); len(coordinators) > 0 {
 				costs, wait = append(costs, coordinators...), "the transaction coordinators must leave "+d.Source+" first"
 			}
 		}
@@ -235,34 +225,4 @@ func (p *commitProtector) checkOrdered(ctx context.Context, d plan.Decision) (co
 	}
 	return costs, err != nil && !protection.Declared(namespace) ||
 		slices.ContainsFunc(costs, func(c balance.MoveCost) bool { return c.Scope == namespace })
-}
-
-// awaitedCoordinators returns a finding for each bundle with a coordinator on a draining broker, while the drain should
-// wait for them. Only the source knows that a bundle is being unloaded, so only its coordinators fail on that.
-func (p *commitProtector) awaitedCoordinators(ctx context.Context, broker string) (costs []balance.MoveCost) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	waited := time.Since(p.waiting[broker])
-	if waited > coordinatorWait && waited < waitMemory {
-		return nil
-	}
-	if time.Since(p.located) > coordinatorsAge {
-		ctx, cancel := context.WithTimeout(ctx, shortcutLimit)
-		defer cancel()
-		p.coordinators, _ = p.cluster.Admin.Coordinators(ctx) // a broker that cannot answer must still be drained
-		p.located = time.Now()
-	}
-	now := time.Now()
-	for _, c := range p.coordinators {
-		if c.Broker == broker {
-			costs = append(costs, balance.MoveCost{Kind: balance.CostTransactions, Scope: c.Bundle, At: now.UnixMilli(),
-				Until: now.Add(waitMemory).UnixMilli()})
-		}
-	}
-	if len(costs) == 0 {
-		delete(p.waiting, broker)
-	} else if waited >= waitMemory {
-		p.waiting[broker] = now
-	}
-	return costs
 }

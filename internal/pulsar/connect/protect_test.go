@@ -2,6 +2,7 @@ package connect_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"log/slog"
 	"net/http"
 	"net/http/httptest"
@@ -29,6 +30,8 @@ type transactional struct {
 	mode          engine.Mode
 	last          *engine.Cycle
 	delay         time.Duration // of the first broker's answers
+	checkDelay    time.Duration // of the transaction API
+	subscriptions int           // of each topic, before the one that can acknowledge in transactions
 	unreadable    bool          // the transaction API fails
 	checks        int           // requests to it
 	unloads       []string      // namespaces, with "+" for a hint
@@ -62,7 +65,11 @@ func (m *transactional) answer(r *http.Request) (status int, body any) {
 		all := m.document(kind, slices.Index(m.brokers, r.URL.Host)).(object)
 		for ns, bundles := range all {
 			topic := bundles.(object)[wholeRange[1:]].(object)["persistent"].(object)["persistent://"+ns+"/t"]
-			topic.(object)["subscriptions"] = object{"s": object{}}
+			subscriptions := object{"s": object{}}
+			for i := range m.subscriptions {
+				subscriptions[fmt.Sprint("plain-", i)] = object{}
+			}
+			topic.(object)["subscriptions"] = subscriptions
 		}
 		return 200, all
 	case kind == "partitions":
@@ -82,7 +89,7 @@ func (m *transactional) answer(r *http.Request) (status int, body any) {
 			return 200, object{"leastSigBits": map[bool]int{true: 7, false: -1}[m.used]}
 		}
 		state := map[string]string{"transactionBufferStats": "NoSnapshot", "pendingAckStats": "None"}[parts[3]]
-		if i := m.index(parts[4]+"/"+parts[5]) % 4; i == 0 && state == "NoSnapshot" || i == 2 && state == "None" {
+		if i := m.index(parts[4]+"/"+parts[5]) % 4; i == 0 && state == "NoSnapshot" || i == 2 && kind == "s" {
 			state = "Ready"
 		}
 		return 200, object{"state": state}
@@ -95,6 +102,9 @@ func (m *transactional) start(t *testing.T, given map[string]string) (*process, 
 	p := &process{Log: m.log, cluster: m.mockCluster, counts: map[string]int{}}
 	transport := roundTripper(func(r *http.Request) (*http.Response, error) {
 		if r.URL.Host == m.brokers[0] && pause(r, m.delay) != nil {
+			return nil, r.Context().Err()
+		}
+		if strings.Contains(r.URL.Path, "/transactions/") && pause(r, m.checkDelay) != nil {
 			return nil, r.Context().Err()
 		}
 		status, body := m.answer(r)
@@ -156,6 +166,10 @@ func TestAutomaticMovesSkipTransactions(t *testing.T) {
 		{name: "by default", odd: true, asks: true},
 		{name: "under Pulsar's strategy", given: map[string]string{"ballastStrategy": "Pulsar"}, odd: true, asks: true},
 		{name: "on a slow broker", change: func(m *transactional) { m.delay = 6 * time.Second }, odd: true, asks: true},
+		{name: "with many subscriptions on a slow broker", odd: true, asks: true,
+			change: func(m *transactional) { m.delay, m.subscriptions = 3*time.Second, 8 }},
+		{name: "with more subscriptions than one check can read", odd: true, asks: true,
+			change: func(m *transactional) { m.checkDelay, m.subscriptions = 100*time.Millisecond, 500 }},
 		{name: "off", given: map[string]string{key: "off"}, even: true, odd: true},
 		{name: "all", given: map[string]string{key: "all"}},
 		{name: "a wrong declaration", given: map[string]string{key: "all-except:team0/*, team1/ns-0001"}, odd: true,
@@ -223,22 +237,26 @@ func TestTransactionsAreNoticedWhenEnabledLater(t *testing.T) {
 }
 
 func TestDrainMovesCoordinatorsBeforeTransactions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		m := newTransactional()
-		p, stop := m.start(t, map[string]string{"ballastMaintenanceWindows": "Sun 12:00-12:01 UTC"})
-		time.Sleep(10 * time.Second)
-		p.command(t, engine.CommandDrain, m.brokers[0])
-		time.Sleep(time.Minute)
-		stop()
-		coordinator := slices.Index(m.unloads, system+"+")
-		for i, ns := range m.unloads {
-			transacts := m.index(ns)%2 == 0 && i != coordinator
-			if transacts && i < coordinator || transacts == strings.HasSuffix(ns, "+") {
-				t.Errorf("%s is out of order, or has the wrong procedure", ns)
+	for delay, limit := range map[time.Duration]time.Duration{0: time.Minute, 4 * time.Second: 10 * time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newTransactional()
+			m.delay = delay
+			p, stop := m.start(t, map[string]string{"ballastMaintenanceWindows": "Sun 12:00-12:01 UTC"})
+			time.Sleep(limit / 6)
+			p.command(t, engine.CommandDrain, m.brokers[0])
+			time.Sleep(limit)
+			stop()
+			coordinator := slices.Index(m.unloads, system+"+")
+			for i, ns := range m.unloads {
+				transacts := m.index(ns)%2 == 0 && i != coordinator
+				unchecked := delay > 0 && !transacts // a check that takes too long counts as a finding
+				if transacts && i < coordinator || transacts == strings.HasSuffix(ns, "+") && !unchecked {
+					t.Errorf("%s is out of order, or has the wrong procedure", ns)
+				}
 			}
-		}
-		if len(m.unloads) != 13 || coordinator < 0 || t.Failed() {
-			t.Errorf("unloaded %v", m.unloads)
-		}
-	})
+			if len(m.unloads) != 13 || coordinator < 0 || t.Failed() {
+				t.Errorf("with a delay of %v, it unloaded %v", delay, m.unloads)
+			}
+		})
+	}
 }

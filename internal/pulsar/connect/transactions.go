@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -50,13 +51,13 @@ const (
 type transactionDetector struct {
 	admin *admin.Client
 
-	surveying sync.Mutex // guards the next two fields, and lets concurrent moves share one survey
+	surveying *semaphore.Weighted // guards the next two fields, and lets concurrent moves share one survey
 	surveyed  time.Time
 	unused    bool // by the last survey
 
 	mu      sync.Mutex
-	lists   map[string]cachedTopics // by broker
-	cleared map[string]time.Time    // topics that an unfinished check found unused
+	lists   map[string]cachedTopics  // by broker
+	cleared map[string]*clearedTopic // by unfinished checks
 }
 
 type cachedTopics struct {
@@ -65,7 +66,8 @@ type cachedTopics struct {
 }
 
 func newTransactionDetector(client *admin.Client) *transactionDetector {
-	return &transactionDetector{admin: client, lists: map[string]cachedTopics{}, cleared: map[string]time.Time{}}
+	return &transactionDetector{admin: client, surveying: semaphore.NewWeighted(1), lists: map[string]cachedTopics{},
+		cleared: map[string]*clearedTopic{}}
 }
 
 // check returns the namespaces that it found to use transactions, which can include others than the decision's. After
@@ -102,8 +104,10 @@ func (t *transactionDetector) check(ctx context.Context, d plan.Decision) (found
 // survey asks the coordinators, unless it has just done so. It returns topics of open transactions, and whether it is
 // certain that no transaction has been begun. It only saves work, so its errors do not matter.
 func (t *transactionDetector) survey(ctx context.Context) (topics []string, unused bool) {
-	t.surveying.Lock()
-	defer t.surveying.Unlock()
+	if t.surveying.Acquire(ctx, 1) != nil {
+		return nil, false
+	}
+	defer t.surveying.Release(1)
 	if age := time.Since(t.surveyed); age < unusedAge || !t.unused && age < surveyAge {
 		return nil, t.unused
 	}
@@ -153,7 +157,7 @@ func (t *transactionDetector) topicsOf(ctx context.Context, d plan.Decision) (in
 	}
 	t.mu.Lock()
 	maps.DeleteFunc(t.lists, func(_ string, l cachedTopics) bool { return time.Since(l.at) > surveyAge })
-	maps.DeleteFunc(t.cleared, func(_ string, at time.Time) bool { return time.Since(at) > resumeAge })
+	maps.DeleteFunc(t.cleared, func(_ string, c *clearedTopic) bool { return time.Since(c.at) > resumeAge })
 	list, cached := t.lists[d.Source]
 	t.mu.Unlock()
 	holds := func(x admin.LoadedTopic) bool { // the list can predate a split
@@ -183,33 +187,85 @@ func (t *transactionDetector) topicsOf(ctx context.Context, d plan.Decision) (in
 	return inside, neighbors, err
 }
 
-// firstUsed checks topics until one uses transactions or fails. It skips those that an unfinished check has cleared, so
-// that a large bundle or a slow broker only takes several attempts.
-func (t *transactionDetector) firstUsed(ctx context.Context, broker string, topics []admin.LoadedTopic) (topic string,
-	err error) {
+// firstUsed checks topics and then their subscriptions, until one uses transactions or fails. It skips what an
+// unfinished check has cleared, so that a large bundle or a slow broker only takes several attempts.
+func (t *transactionDetector) firstUsed(ctx context.Context, broker string, topics []admin.LoadedTopic) (string,
+	error) {
+	var producing, acknowledging []question
+	for _, x := range topics {
+		if t.progress(x.Topic) == nil {
+			producing = append(producing, question{x.Topic, func(ctx context.Context) (bool, error) {
+				used, subscriptions, err := t.admin.ProducedInTransaction(ctx, broker, x)
+				if !used && err == nil {
+					t.mu.Lock()
+					defer t.mu.Unlock()
+					t.cleared[x.Topic] = &clearedTopic{time.Now(), subscriptions}
+				}
+				return used, err
+			}})
+		}
+	}
+	if topic, err := firstYes(ctx, broker, producing); topic != "" || err != nil {
+		return topic, err
+	}
+	for _, x := range topics {
+		left := x.Subscriptions // if a concurrent check has finished, and forgotten the progress
+		if p := t.progress(x.Topic); p != nil {
+			left = p.left
+		}
+		for _, subscription := range left {
+			acknowledging = append(acknowledging, question{x.Topic, func(ctx context.Context) (bool, error) {
+				used, err := t.admin.AcknowledgedInTransaction(ctx, broker, x.Topic, subscription)
+				t.mu.Lock()
+				defer t.mu.Unlock()
+				if p := t.cleared[x.Topic]; p != nil && !used && err == nil {
+					t.cleared[x.Topic] = p.without(subscription)
+				}
+				return used, err
+			}})
+		}
+	}
+	return firstYes(ctx, broker, acknowledging)
+}
+
+func (t *transactionDetector) progress(topic string) *clearedTopic {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.cleared[topic]
+}
+
+// clearedTopic is a topic to which no transaction has produced. It is immutable.
+type clearedTopic struct {
+	at   time.Time
+	left []string // subscriptions that are still to be checked
+}
+
+func (c *clearedTopic) without(subscription string) *clearedTopic {
+	return &clearedTopic{c.at, slices.DeleteFunc(slices.Clone(c.left), func(s string) bool { return s == subscription })}
+}
+
+// question is one request about a topic.
+type question struct {
+	topic string
+	used  func(context.Context) (bool, error)
+}
+
+// firstYes asks a broker a few questions at a time, until one fails or finds transactions. It returns that topic.
+func firstYes(ctx context.Context, broker string, questions []question) (topic string, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	reads, ctx := errgroup.WithContext(ctx)
 	reads.SetLimit(4)
-	for _, x := range topics {
-		t.mu.Lock()
-		_, cleared := t.cleared[x.Topic]
-		t.mu.Unlock()
-		if cleared {
-			continue
-		}
+	var first sync.Once
+	for _, q := range questions {
 		reads.Go(func() error {
 			if err := ctx.Err(); err != nil {
 				return fmt.Errorf("%s did not answer for all topics in time: %w", broker, err)
 			}
-			used, err := t.admin.UsesTransactions(ctx, broker, x)
-			t.mu.Lock()
-			defer t.mu.Unlock()
+			used, err := q.used(ctx)
 			if used {
-				topic = x.Topic
+				first.Do(func() { topic = q.topic })
 				cancel()
-			} else if err == nil {
-				t.cleared[x.Topic] = time.Now()
 			}
 			return err
 		})
