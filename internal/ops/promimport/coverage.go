@@ -197,11 +197,12 @@ func (im *Import) describeCluster(assume, warn func(format string, args ...any))
 // describeLimits states the brokers' limits of the CPU or the network, and where they came from.
 func describeLimits(all []*broker, r int, assume, warn func(format string, args ...any)) {
 	const fix = "import again with the cluster's address, --cluster-from or ballastCapacityOverridesFile"
+	const noticeable = 1.15 // factor between sizes
 	kind, unit, scale := "CPU", "cores", 100.0
 	if r != cpu {
 		kind, unit, scale = "Network", "Gbit/s", 1e6
 	}
-	var sizes, shown []float64
+	var sizes, shown, measured []float64
 	sources, inferred := map[string]int{}, false
 	for _, b := range all {
 		l, source := &b.limits, "from the cluster"
@@ -209,7 +210,7 @@ func describeLimits(all []*broker, r int, assume, warn func(format string, args 
 		case l.given[r] > 0:
 			source = "from flags or ballastCapacityOverridesFile"
 		case l.inferred[r] > 0 && b.gauges[r].size() > 0:
-			source, inferred = "inferred from usage", true
+			source, inferred, measured = "inferred from usage", true, append(measured, b.gauges[r].size()/scale)
 		case l.base(r) > 0 && (!b.known || l.reported[r] == 0):
 			source, inferred = "assumed to be the median", true
 		case l.base(r) == 0:
@@ -246,6 +247,10 @@ func describeLimits(all []*broker, r int, assume, warn func(format string, args 
 	case len(shown) > 0 && differ(slices.Min(shown), slices.Max(shown)):
 		warn("%s limits were given, but the brokers' usage shows other proportions. Give each broker its own entry in "+
 			"ballastCapacityOverridesFile, or omit the limits.", kind)
+	case len(measured) > 0 && slices.Max(measured) > noticeable*slices.Min(measured):
+		assume("%s usage suggests limits from %s to %s %s, but other load on a host can cause that difference, so they "+
+			"count as equal. If they differ, a larger broker may have had room that the report does not see: %s.", kind,
+			units.Digits(slices.Min(measured)), units.Digits(slices.Max(measured)), unit, fix)
 	}
 }
 

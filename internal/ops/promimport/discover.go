@@ -20,6 +20,9 @@ import (
 // presenceMetrics are exported by every running broker and by nothing else. Only the first names the broker.
 var presenceMetrics = []string{"pulsar_lb_cpu_usage", "pulsar_topics_count"}
 
+// clusterLabels tell the series of different clusters apart.
+var clusterLabels = []model.LabelName{"exported_cluster", "cluster", "kubernetes_namespace", "namespace"}
+
 // source describes the series of one cluster.
 type source struct {
 	selector Selector
@@ -46,7 +49,7 @@ func discover(ctx context.Context, server *Server, o *Options, from, to int64) (
 	var found []series
 	for _, s.presence = range presenceMetrics {
 		var err error
-		if found, err = s.countSamples(ctx, server, g, from, to); err != nil {
+		if found, err = s.countSamples(ctx, server, s.presence, g, from, to); err != nil {
 			return nil, err
 		}
 		if len(found) > 0 {
@@ -72,6 +75,9 @@ func discover(ctx context.Context, server *Server, o *Options, from, to int64) (
 			}
 		}
 	}
+	if err := s.addUnnamed(ctx, server, found[0].labels, g, from, to); err != nil {
+		return nil, err
+	}
 	s.from, s.to = max(from, g.at(first-1)), min(to, g.at(last))
 	reach := int((maxStep.Milliseconds()-1)/window) + 1 // the longest scrape interval
 	if i, ok := mostNamesakes(found, last, reach); ok { // a second cluster may be gone by the end
@@ -84,9 +90,24 @@ func discover(ctx context.Context, server *Server, o *Options, from, to int64) (
 	return s, s.inspect(ctx, server, millis(window))
 }
 
-// countSamples counts the presence metric's samples in the window before each point of a grid. The first and the last
-// window are cut to the period, and so need queries of their own.
-func (s *source) countSamples(ctx context.Context, server *Server, g grid, from, to int64) ([]series, error) {
+// addUnnamed adds the brokers of a cluster that have traffic, but no presence metric in the whole period.
+func (s *source) addUnnamed(ctx context.Context, server *Server, cluster model.LabelSet, g grid, from, to int64) error {
+	found, err := s.countSamples(ctx, server, "pulsar_broker_throughput_in", g, from, to)
+	for _, x := range found {
+		instance := string(x.labels["instance"])
+		if s.names[instance] == "" && !slices.ContainsFunc(clusterLabels, func(label model.LabelName) bool {
+			return x.labels[label] != cluster[label]
+		}) {
+			s.names[instance] = brokerID(x.labels)
+		}
+	}
+	return err
+}
+
+// countSamples counts a metric's samples in the window before each point of a grid. The first and the last window are
+// cut to the period, and so need queries of their own.
+func (s *source) countSamples(ctx context.Context, server *Server, metric string, g grid, from, to int64) ([]series,
+	error) {
 	all := joined{n: g.n}
 	for i := 0; i < g.n; {
 		part, length := g.slice(i, g.n-1), g.step
@@ -94,7 +115,7 @@ func (s *source) countSamples(ctx context.Context, server *Server, g grid, from,
 			end := min(to, g.at(i)) / 1000 * 1000
 			part, length = grid{end, 1000, 1}, max(end-max(from, g.at(i-1)), 1)
 		}
-		query := fmt.Sprintf("count_over_time(%s[%ds])", s.selector.of(s.presence), roundUp(length, 1000)/1000)
+		query := fmt.Sprintf("count_over_time(%s[%ds])", s.selector.of(metric), roundUp(length, 1000)/1000)
 		found, err := server.queryRange(ctx, query, part)
 		if err != nil {
 			return nil, err
@@ -114,7 +135,7 @@ func clusterOf(labels model.LabelSet) string {
 
 // chooseCluster returns the series of the only cluster, or of the preferred one.
 func (s *source) chooseCluster(server *Server, found []series, preferred string) ([]series, error) {
-	identifying := []model.LabelName{"exported_cluster", "cluster", "kubernetes_namespace", "namespace"}
+	identifying := clusterLabels
 	if s.presence != presenceMetrics[0] {
 		identifying = identifying[:3] // the others have Pulsar's namespace
 	}

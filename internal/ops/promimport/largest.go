@@ -79,8 +79,8 @@ func (s *source) fetchDetails(ctx context.Context, server *Server, p *page) {
 	}
 }
 
-// largestTopics follows the busiest topic of each bundle that has much of its broker's traffic. A split does not divide
-// that topic.
+// largestTopics follows the busiest topics of each bundle that has much of its broker's traffic. A split does not
+// divide them.
 type largestTopics struct {
 	rows    map[string][]hashedRow // of the page, by namespace and sorted
 	current map[string]recording.LargestTopic
@@ -139,7 +139,7 @@ func (l *largestTopics) observe(bundles []placed, i int, at int64) {
 
 // largest returns a bundle's largest topic, which is the previous one unless that has clearly changed.
 func (l *largestTopics) largest(x placed, i int, previous recording.LargestTopic) recording.LargestTopic {
-	const tolerance = 0.02
+	const tolerance, large = 0.02, 0.15 // shares of the bundle
 	rows, target := l.rows[x.namespace], x.owner.target
 	rows = rows[sort.Search(len(rows), func(k int) bool { return rows[k].hash >= x.keys.Lower }):]
 	rows = rows[:sort.Search(len(rows), func(k int) bool { return !x.keys.Contains(rows[k].hash) })]
@@ -162,11 +162,15 @@ func (l *largestTopics) largest(x placed, i int, previous recording.LargestTopic
 	}
 	best, previousShare := recording.LargestTopic{Bundle: x.name}, 0.0
 	messages := target.usage[cpu].or0(i) > target.network(i)
+	var shares []float64
 	for _, r := range rows {
 		if r.target != target {
 			continue
 		}
 		share := r.at(i).shareOf(total, messages)
+		if share >= large {
+			shares = append(shares, math.Round(1000*share)/1000)
+		}
 		if share > best.Share {
 			best.Topic, best.Share = r.name, share
 		}
@@ -174,7 +178,11 @@ func (l *largestTopics) largest(x placed, i int, previous recording.LargestTopic
 			previousShare = share
 		}
 	}
-	if previous.Topic != "" && math.Abs(best.Share-previous.Share) < tolerance && best.Share-previousShare < 2*tolerance {
+	slices.SortFunc(shares, func(a, b float64) int { return cmp.Compare(b, a) })
+	copy(best.Next[:], shares[min(1, len(shares)):])
+	same := func(a, b float64) bool { return math.Abs(max(a, large)-max(b, large)) < tolerance }
+	if previous.Topic != "" && math.Abs(best.Share-previous.Share) < tolerance && best.Share-previousShare < 2*tolerance &&
+		slices.EqualFunc(best.Next[:], previous.Next[:], same) {
 		return previous
 	}
 	best.Share = math.Round(1000*best.Share) / 1000

@@ -47,7 +47,7 @@ func TestUnequalSizesAreInferredFromUsage(t *testing.T) {
 func TestSimilarSizesCountAsEqual(t *testing.T) {
 	r := mustImport(t, sized(3.5, 4, 5), halfHour())
 	r.hasSizes(t, 4, 4, 4)
-	r.says(t, "Warnings: \n", "CPU limits are 4 cores")
+	r.says(t, "Warnings: \n", "CPU limits are 4 cores", "CPU usage suggests limits from 3.5 to 5 cores")
 }
 
 func TestBrokerThatTheClusterLacksKeepsItsOwnSize(t *testing.T) {

@@ -357,6 +357,38 @@ func TestGapInTheCPUSeriesKeepsTheTraffic(t *testing.T) {
 	}
 }
 
+func TestBrokerWithoutAnyCPUSeriesIsNotLeftOut(t *testing.T) {
+	h := calmHistory(4, 40, 4, 4, 4).raise(0, 16, 50)
+	h.cpuGap = [2]int64{0, forever}
+	s, o := h.server(), h.options(minute(5), minute(35))
+	s.Add("pulsar_lb_bandwidth_in_usage", constant(2), at(0))
+	elsewhere := at(7)
+	elsewhere["cluster"] = "other"
+	s.Add("pulsar_broker_throughput_in", constant(1e6), elsewhere)
+	r := replayreport.New(mustImport(t, s, o).compare(t))
+	if r.Recorded.Brokers != 3 || !strings.Contains(r.Verdict, "lacks the CPU usage of some brokers for 30m") {
+		t.Errorf("without its size:\n%s", r.Text())
+	}
+	o.Capacity.CPU = 400
+	if r = replayreport.New(mustImport(t, s, o).compare(t)); math.Abs(r.Recorded.OverloadMinutes-15) > 1 {
+		t.Errorf("with its size:\n%s", r.Text())
+	}
+}
+
+// A split separates two topics of 45%, but one of them then has no place.
+func TestSecondLargeTopicOfABundleLimitsTheSaving(t *testing.T) {
+	for name, h := range map[string]*history{
+		"the others have such a topic too": calmHistory(2, 3, 4, 4, 4).raise(0, 2, 90).raise(16, 1, 45).raise(32, 1, 45),
+		"the others are half as large":     calmHistory(2, 3, 8, 4, 4).raise(0, 2, 90),
+	} {
+		r := replayreport.New(mustImport(t, h.server(), h.options(minute(5), minute(35))).compare(t))
+		if len(r.Episodes) == 0 || r.Episodes[0].Remedy != replay.Partitions ||
+			!strings.HasPrefix(r.Verdict, "Ballast would not have helped") {
+			t.Errorf("%s:\n%s", name, r.Text())
+		}
+	}
+}
+
 func TestPeriodThatBeginsWithTheFirstScrapesMovesNothing(t *testing.T) {
 	h := calmHistory(4, 55, 4, 4, 4, 4)
 	if c := mustImport(t, h.server(), h.options(epoch-10, minute(15))).compare(t); c.Simulated.TopicsMoved > 0 ||

@@ -20,6 +20,9 @@ type LargestTopic struct {
 	Bundle string  `json:"bundle"`
 	Topic  string  `json:"topic,omitempty"` // "" = no longer known
 	Share  float64 `json:"share,omitempty"` // fraction of the bundle's traffic
+
+	// Next has the shares of the next largest topics in order, if those are large too; 0 = none.
+	Next [3]float64 `json:"next,omitzero"`
 }
 
 // WriteLargestTopics stores entries with the recording. The first call of a writer must set first, which replaces what
@@ -95,8 +98,10 @@ func (t *TopicReader) read() error {
 	if err := json.Unmarshal(t.lines.Bytes(), &t.next); err != nil {
 		return err
 	}
-	if t.next.Share < 0 || t.next.Share > 1 {
-		return fmt.Errorf("a share is %v, not from 0 to 1", t.next.Share)
+	for _, share := range append(t.next.Next[:], t.next.Share) {
+		if share < 0 || share > 1 {
+			return fmt.Errorf("a share is %v, not from 0 to 1", share)
+		}
 	}
 	return nil
 }

@@ -3,6 +3,8 @@ package replay
 import (
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/model/advise"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
@@ -23,6 +25,8 @@ type Comparison struct {
 	Coverage float64 `json:"coverage"`
 	// UtilizationKnown is false if brokers report no resource with a weight. Overload is then meaningless.
 	UtilizationKnown bool `json:"utilizationKnown"`
+	// CPUMissingMinutes is the time in which some broker reported its network usage, but not its CPU usage.
+	CPUMissingMinutes float64 `json:"-"`
 	// TrafficSampled means that the recording has Ballast's samples of surges, which show more than brokers report.
 	TrafficSampled bool `json:"trafficSampled"`
 	// ReportedOverloadMinutes equals Recorded.OverloadMinutes.
@@ -47,6 +51,10 @@ type Comparison struct {
 	Recorded  Result          `json:"recorded"`
 	Simulated Result          `json:"simulated"`
 	Gaps      []recording.Gap `json:"gaps,omitempty"`
+	// Weights are the factors of CPU, inbound and outbound bandwidth in all utilizations.
+	Weights loadmodel.Vector `json:"-"`
+	// Protection is that of the simulated settings. The simulation does not apply it.
+	Protection advise.Protection `json:"-"`
 	// Source is what the recording says about its own origin, such as the assumptions of an import.
 	Source recording.Notes `json:"-"`
 }

@@ -152,16 +152,33 @@ func (a *anchors) place(f *finding, b *anchor, r int, scale float64) {
 		if d := &b.moment.demands[i]; bundleCost(d) > small && peers[d.Owner] != nil {
 			bundles = append(bundles, simulate.Weight{Load: bundleCost(d)})
 			topics = append(topics, simulate.Weight{Load: topicCost(d)})
+			for _, share := range d.NextShares {
+				if cost := share * bundleCost(d); cost > small {
+					topics = append(topics, simulate.Weight{Load: cost})
+				}
+			}
 		}
 	}
-	switch level := simulate.LeastLevel([][]simulate.Weight{topics}, rooms); {
+	switch level := leastLevel(topics, rooms); {
 	case level > 1:
 		f.remedy, f.least, f.subject = Partitions, scoreboard.Overloaded*level, topic
-	case simulate.LeastLevel([][]simulate.Weight{bundles}, rooms) > 1:
+	case leastLevel(bundles, rooms) > 1:
 		f.remedy, f.subject, f.topicsUnknown = Split, bundle, bundle.Largest == nil
 	default:
 		f.remedy = Moves
 	}
+}
+
+// leastLevel is simulate.LeastLevel with a further bound for unequal brokers: of the k heaviest loads, two share a
+// broker, or one is on a broker no larger than the k-th largest. It sorts its arguments.
+func leastLevel(loads []simulate.Weight, rooms []simulate.Room) float64 {
+	slices.SortFunc(loads, func(a, b simulate.Weight) int { return cmp.Compare(b.Load, a.Load) })
+	slices.SortFunc(rooms, func(a, b simulate.Room) int { return cmp.Compare(b.Capacity, a.Capacity) })
+	level := simulate.LeastLevel([][]simulate.Weight{loads}, rooms)
+	for k := 1; k < min(len(loads), len(rooms)) && rooms[0].Capacity > 0; k++ {
+		level = max(level, min((loads[k-1].Load+loads[k].Load)/rooms[0].Capacity, loads[k].Load/rooms[k].Capacity))
+	}
+	return level
 }
 
 // largestShare is the fraction of a bundle's traffic that its busiest topic has, at least.

@@ -87,7 +87,7 @@ func (f *frames) read() (x frame, err error) {
 		x.demands, err = f.demands.Of(s)
 		for bundle, t := range f.topics.At(s.At) {
 			if d, hash := x.find(bundle), event.TopicHash(t.Topic); d != nil && d.Range.Contains(hash) {
-				d.Largest = &simulate.Topic{Name: t.Topic, Hash: hash, Share: t.Share}
+				d.Largest, d.NextShares = &simulate.Topic{Name: t.Topic, Hash: hash, Share: t.Share}, t.Next
 			}
 		}
 		f.latest = x

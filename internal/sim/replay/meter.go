@@ -36,7 +36,6 @@ type meter struct {
 	heardAt int64 // Unix ms
 	longest int64 // ms that one report can stand for
 	segment int
-	weight  loadmodel.Vector
 
 	certain  float64 // simulated minutes of overload that do not depend on the simulation
 	doubtful float64 // recorded minutes that the simulation ends only by an assumption
@@ -74,7 +73,7 @@ func (m *meter) hear(s *recording.Sample) {
 
 // begin measures the reports before a segment, and anchors its brokers on their first one.
 func (m *meter) begin(segment int, a *anchors, history frame) {
-	m.segment, m.weight = segment, a.weight
+	m.segment, m.c.Weights = segment, a.weight
 	m.measure(a.from-1, nil)
 	a.add(a.from-a.step, history)
 	for i := 0; len(m.queue) > 0 && i < len(m.queue[0].readings); i++ {
@@ -100,10 +99,15 @@ func (m *meter) measure(until int64, a *anchors) {
 func (m *meter) add(r *report, a *anchors) {
 	recorded := 0.0
 	for _, x := range r.readings {
-		if u, resource := highest(x.usage, m.weight); u > 0 {
+		if u, resource := highest(x.usage, m.c.Weights); u > 0 {
 			m.usages.add(r, x.broker, u, resource)
 			recorded = max(recorded, u)
 		}
+	}
+	if m.c.Weights[loadmodel.CPU] > 0 && slices.ContainsFunc(r.readings, func(x reading) bool {
+		return !x.known[loadmodel.CPU] && x.known[loadmodel.BandwidthIn]
+	}) {
+		m.c.CPUMissingMinutes += r.seconds / 60
 	}
 	simulated := recorded
 	if a != nil && a.model.measured() {
@@ -112,7 +116,7 @@ func (m *meter) add(r *report, a *anchors) {
 	var hardest *finding
 	unavoidable, unexplained, unknownTopics := false, false, false
 	for _, x := range r.readings {
-		if u, resource := highest(x.usage, m.weight); u > scoreboard.Overloaded {
+		if u, resource := highest(x.usage, m.c.Weights); u > scoreboard.Overloaded {
 			f := a.diagnose(x, r)
 			m.episodes.add(r, x.broker, u, resource, f)
 			if hardest == nil || slices.Index(remedies, f.remedy) > slices.Index(remedies, hardest.remedy) {

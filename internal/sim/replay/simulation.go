@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
@@ -121,6 +122,7 @@ func (s *simulation) config(overrides []settings.Layer) (simulate.Config, error)
 	if err != nil {
 		return simulate.Config{}, err
 	}
+	s.meter.c.Protection = advise.ProtectionOf(l.Ballast.BallastProtectTransactions)
 	set := l.Settings
 	set.LoadBalancerEnabled, set.LoadBalancerSheddingEnabled = true, !s.Strategy.Own
 	set.LoadBalancerOverrideBrokerNicSpeedGbps = 0 // the recorded limits include it

@@ -8,15 +8,16 @@ import (
 
 // Demand is the traffic of one bundle of another cluster, such as a recorded one.
 type Demand struct {
-	Name      string
-	Namespace string
-	Range     event.Range
-	Owner     string
-	Traffic   Traffic
-	Topics    int    // apart from Largest, assumed to be equally busy and evenly spread over the range
-	Largest   *Topic // the busiest of them, with its fraction of the traffic; nil = unknown
-	Producers int    // of all topics together
-	Consumers int    // likewise
+	Name       string
+	Namespace  string
+	Range      event.Range
+	Owner      string
+	Traffic    Traffic
+	Topics     int        // apart from Largest, assumed to be equally busy and evenly spread over the range
+	Largest    *Topic     // the busiest of them, with its fraction of the traffic; nil = unknown
+	NextShares [3]float64 // fractions of the next busiest ones, where known; the simulation does not use them
+	Producers  int        // of all topics together
+	Consumers  int        // likewise
 }
 
 // Feed replaces the traffic of all bundles. Where the two clusters have split a namespace differently, traffic follows

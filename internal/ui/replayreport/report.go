@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/sim/replay"
 	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -79,6 +80,15 @@ func warnings(c *replay.Comparison) (out []string) {
 	if m := c.OverloadByRemedy[replay.Unknown]; m > 0 {
 		out = append(out, "The traffic is unknown for "+minutes(m)+" of the overload, which counts in both columns.")
 	}
+	if c.Protection.All && mayPin(c) {
+		out = append(out, "ballastProtectTransactions pins every namespace that it does not declare free, if the brokers "+
+			"have transactions enabled. The simulation moves those namespaces too, so it can overstate the saving.")
+	}
+	if w := c.Weights; c.UtilizationKnown && w != (loadmodel.Vector{}) && w != (loadmodel.Vector{1, 1, 1}) {
+		out = append(out, fmt.Sprintf("Both columns are weighted as the settings say: CPU by %v, inbound bandwidth by %v "+
+			"and outbound bandwidth by %v. They differ from the percentages on your dashboards.", w[loadmodel.CPU],
+			w[loadmodel.BandwidthIn], w[loadmodel.BandwidthOut]))
+	}
 	out = append(out, c.Source.Warnings...)
 	if c.Seconds < time.Hour.Seconds() {
 		out = append(out, "The period is short. Use at least a day, so that it includes the daily peak.")
@@ -124,7 +134,16 @@ func notes(c *replay.Comparison) []string {
 			"chose, as it does with the Extensible load manager. This cluster runs the %s load manager, where a bundle "+
 			"can land on another broker and has to be moved again.", capitalized(c.LoadManager)))
 	}
+	if mayPin(c) {
+		out = append(out, "With this load manager, Ballast does not move namespaces that use transactions. The recording "+
+			"does not show which do, so the simulation moves all of them.")
+	}
 	return out
+}
+
+// mayPin reports whether a real Ballast would protect transactions.
+func mayPin(c *replay.Comparison) bool {
+	return c.Protection.Detected && c.LoadManager != "extensible" && c.Strategy == replay.BallastStrategy
 }
 
 // scope says what was compared.

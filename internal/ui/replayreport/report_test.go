@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/model/advise"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 	"github.com/ballast-lb/ballast/internal/sim/replay"
 )
@@ -113,6 +115,29 @@ func TestDoubtsBecomeWarnings(t *testing.T) {
 		"1 interruption", "saturated", "\ufffd[2J.avro: truncated"} {
 		if !strings.Contains(text, want) {
 			t.Errorf("%q is missing:\n%s", want, text)
+		}
+	}
+}
+
+func TestReportNamesSettingsThatChangeItsMeaning(t *testing.T) {
+	for _, tc := range []struct {
+		manager, protection string
+		cpuWeight           float64
+		pins                bool
+		warns               string // "" = no warning
+	}{
+		{manager: "extensible", protection: "all", cpuWeight: 1},
+		{manager: "modular", protection: "off", cpuWeight: 0.8, warns: "CPU by 0.8"},
+		{manager: "modular", protection: "detected", cpuWeight: 1, pins: true},
+		{manager: "simple", protection: "all", cpuWeight: 1, pins: true, warns: "pins every namespace"},
+	} {
+		r := New(&replay.Comparison{Strategy: replay.BallastStrategy, UtilizationKnown: true, Seconds: 86400, Coverage: 1,
+			LoadManager: tc.manager, Protection: advise.ProtectionOf(tc.protection),
+			Weights: loadmodel.Vector{tc.cpuWeight, 1, 1}})
+		notes, warnings := strings.Join(r.Notes, " "), strings.Join(r.Warnings, " ")
+		if strings.Contains(notes, "use transactions") != tc.pins || !strings.Contains(warnings, tc.warns) ||
+			(warnings == "") != (tc.warns == "") {
+			t.Errorf("%+v:\n%s", tc, r.Text())
 		}
 	}
 }

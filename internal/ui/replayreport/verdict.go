@@ -12,6 +12,9 @@ import (
 // notable is the fraction of the recorded overload below which a remainder counts as a saving.
 const notable = 0.9
 
+// leastMissing is the minutes without CPU usage that a verdict mentions. A broker's start explains less.
+const leastMissing = 10
+
 // verdict claims a saving only if the whole expected range is one.
 func verdict(c *replay.Comparison) string {
 	was, is, expected, who := c.Recorded, c.Simulated, c.Expected.OverloadMinutes, c.Strategy
@@ -45,6 +48,9 @@ func verdict(c *replay.Comparison) string {
 		return simulation("raises overload from " + recorded + " to " + between)
 	case was.OverloadMinutes == 0 && was.PeakUtilization > scoreboard.Overloaded: // only in a first sample
 		return simulation(imbalance)
+	case was.OverloadMinutes == 0 && c.CPUMissingMinutes >= leastMissing:
+		return fmt.Sprintf("The data shows no overload, but it lacks the CPU usage of some brokers for %s. %s",
+			minutes(c.CPUMissingMinutes), simulation(imbalance))
 	case was.OverloadMinutes == 0:
 		return fmt.Sprintf("No broker reported overload; the peak was %s. %s", units.Percent(was.PeakUtilization),
 			simulation(imbalance))
