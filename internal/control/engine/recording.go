@@ -26,7 +26,8 @@ type Recorded struct {
 	Model    edition          `json:"model,omitzero"` // of the load model in the last checkpoint
 }
 
-// record stores a cycle if it starts a move or reports a change. An unchanged cycle is stored only as a heartbeat.
+// record stores a cycle if it starts a move or reports a change. An unchanged cycle is stored only as a heartbeat, or for
+// a reading of client impact, which no later cycle repeats.
 func (e *Engine) record(cy *Cycle) {
 	stored := cy.Plan
 	stored.Triggers = nil
@@ -45,7 +46,7 @@ func (e *Engine) record(cy *Cycle) {
 		e.emitCheckpoint(r)
 	case slow || now-last.Checkpoint >= checkpointEvery.Milliseconds() || e.modelRevised(now):
 		e.emitCheckpoint(r.brief())
-	case now-last.At >= e.o.Heartbeat.Milliseconds() || now < last.At:
+	case now-last.At >= e.o.Heartbeat.Milliseconds() || now < last.At || cy.Harm != nil:
 		e.emit(r.brief())
 	default:
 		e.state.Cycle, e.state.Planned = cy.N, now
@@ -71,7 +72,7 @@ func (r Record) brief() Record {
 	}
 	r.Plan = &plan.Plan{Strategy: r.Plan.Strategy, At: r.Plan.At, Outcome: r.Plan.Outcome, Advice: r.Plan.Advice,
 		Decisions: []plan.Decision{}}
-	r.LeftOutMore, r.LeftOut, r.Verdict, r.Harm = len(r.LeftOut), nil, nil, nil
+	r.LeftOutMore, r.LeftOut, r.Verdict = len(r.LeftOut), nil, nil
 	return r
 }
 

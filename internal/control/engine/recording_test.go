@@ -7,6 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 func TestUnchangedCyclesWriteOnlyHeartbeats(t *testing.T) {
@@ -28,6 +29,19 @@ func TestUnchangedCyclesWriteOnlyHeartbeats(t *testing.T) {
 		if len(r.log) != 60 || checkpoints != 6 || !r.cycle.Unchanged {
 			t.Errorf("%s: %d records and %d checkpoints in an hour, want 60 and 6", name, len(r.log), checkpoints)
 		}
+	}
+}
+
+// Brokers show the latency after a move only with their next statistics, when nothing else is new.
+func TestUnchangedCycleKeepsItsReadingOfClients(t *testing.T) {
+	r := newRig(t, script{})
+	r.run(20 * time.Second)
+	r.log, r.change = nil, func(l *cluster.Look) {
+		l.Clients = &cluster.Harm{At: r.now.UnixMilli(), Brokers: []cluster.Clients{{Broker: a, Latency: 7}}}
+	}
+	r.run(r.options.Interval)
+	if len(r.log) != 1 || !r.log[0].Unchanged || r.log[0].Harm == nil || r.log[0].Harm.Brokers[0].Latency != 7 {
+		t.Errorf("the log has %+v", r.log)
 	}
 }
 
