@@ -4,6 +4,7 @@ package integration
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -36,8 +37,15 @@ func TestJavaClientReadsLoad(t *testing.T) {
 	flow.AwaitFlow(t)
 	running := start(t, c, "run", "--mode", "advise")
 	harness.Eventually(t, 3*time.Minute, "the topic with its schema", func(ctx context.Context) error {
-		return c.Get(ctx, "/admin/v2/schemas/"+strings.TrimPrefix(topics.BrokerLoadData, "non-persistent://")+
-			"/schema", new(any))
+		name := strings.TrimPrefix(topics.BrokerLoadData, "non-persistent://")
+		var stats struct{ Publishers []any } // the schema can be left from an earlier test, whose topic is gone
+		if err := c.Get(ctx, "/admin/v2/non-persistent/"+name+"/stats", &stats); err != nil {
+			return err
+		}
+		if len(stats.Publishers) == 0 {
+			return errors.New("it has no producer")
+		}
+		return c.Get(ctx, "/admin/v2/schemas/"+name+"/schema", new(any))
 	})
 
 	read := typed(t, c, topics.BrokerLoadData, "BrokerLoadData")

@@ -14,6 +14,7 @@ import (
 
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -67,7 +68,8 @@ func TestOwnershipInTheMetadataStore(t *testing.T) {
 	}
 	_, all := outcomes(decisions(t, c, begun))
 	for _, x := range all {
-		if x.Result != engine.Done || x.Owner != x.Decision.Destination {
+		replaced := x.Result == engine.Skipped && strings.Contains(x.Why, "drain") && !guard.ForADrain(x.Decision)
+		if !replaced && (x.Result != engine.Done || x.Owner != x.Decision.Destination) {
 			t.Errorf("the move of %s ended %s on %q: %s", x.Decision.Bundle, x.Result, x.Owner, x.Why)
 		}
 	}

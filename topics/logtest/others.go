@@ -99,7 +99,7 @@ func volatileInterrupted(t *testing.T, s suite) {
 		short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
 		m, err := sub.Receive(short)
 		cancel()
-		if err == nil && m.Key == "after" {
+		if err == nil && m.Key == "after" && sub.Status().Connected { // the old consumer can deliver while it is replaced
 			break
 		}
 		if ctx.Err() != nil {

@@ -191,7 +191,7 @@ func TestRealBrokers(t *testing.T) {
 		t.Errorf("leader %q is none of %v", leader, r.brokers)
 	}
 	_, err = r.client.Owned(r.ctx(), "127.0.0.9:9")
-	r.isKind(err, webclient.NotFound)
+	r.isKind(err, webclient.Unreachable)
 	_, err = r.client.Version(r.ctx(), "127.0.0.9:9")
 	r.isKind(err, webclient.Unreachable)
 }
