@@ -26,8 +26,8 @@ type Recorded struct {
 	Model    edition          `json:"model,omitzero"` // of the load model in the last checkpoint
 }
 
-// record stores a cycle if it starts a move or reports a change. An unchanged cycle is stored only as a heartbeat, or for
-// a reading of client impact, which no later cycle repeats.
+// record stores a cycle if it starts a move or reports a change. An unchanged cycle is stored only as a heartbeat, or
+// for a reading of client impact, which no later cycle repeats.
 func (e *Engine) record(cy *Cycle) {
 	stored := cy.Plan
 	stored.Triggers = nil
