@@ -57,8 +57,7 @@ var verify = []group{
 	{name: "Ownership in the metadata store", tests: `OwnershipInTheMetadataStore`},
 	{name: "Admin client and log", packages: onACluster},
 	{name: "Pulsar 3.0", version: "3.0.7", tests: `Compatibility/Modular`},
-	{name: "In memory", version: inMemory, packages: onNothing, alone: true,
-		pattern: `^Test(LeadersComeAndGo|ANewLeader|ADrainSurvivesALeaderChange|Invariants)`},
+	{name: "In memory", version: inMemory, packages: onNothing, pattern: `^Test(ANewLeader|ADrainSurvivesALeaderChange)`},
 	{name: "CPU relief", tests: `OverloadIsRelieved/CPU`, alone: true},
 }
 
@@ -83,6 +82,7 @@ var measure = []group{
 	{name: "Failover", tests: `FailoverTime LeadersAreKilledAndFrozen BlindLeaderRestoresPulsarsShedder Soak`},
 	{name: "Load reports", tests: `ViewIsWhatBrokersPublish ViewOfRareReports Reporter ReporterWithBrokenReports
 		MonitorBesideTheReference ClusterComesUp BundlesArePlaced`},
+	{name: "Thousands of seeds", version: inMemory, packages: onNothing, pattern: `^Test(LeadersComeAndGo|Invariants)`},
 }
 
 // run returns the group's argument for `go test -run`.
