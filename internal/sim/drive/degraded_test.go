@@ -95,7 +95,7 @@ func (w *world) degrade(rnd *rand.Rand, kind faultKind, drained bool) {
 		}
 	case leaderKill: // here the surge or the drain comes first, so that the kill interrupts its moves
 		f.from = at + seconds(1, 20)
-		f.to = f.from + 10*time.Second
+		f.to = untilAWrite
 	default:
 	}
 	if w.addFault(f); drained {
@@ -155,12 +155,20 @@ func (l faultyLog) Publisher(ctx context.Context, topic string, o topics.Publish
 	return faultyPublisher{p, l.w}, nil
 }
 
+// untilAWrite is the end of a kill that no write has met yet. A long move can keep the leader from writing.
+const untilAWrite = 3 * worldDuration
+
 type faultyPublisher struct {
 	topics.Publisher
 	w *world
 }
 
 func (p faultyPublisher) Publish(ctx context.Context, key string, payload []byte) (topics.MessageID, error) {
+	for i, f := range p.w.faults {
+		if now := p.w.now(); f.kind == leaderKill && f.to == untilAWrite && now >= f.from {
+			p.w.faults[i].to = max(f.from+10*time.Second, now+time.Second)
+		}
+	}
 	if p.w.has(everywhere, 0, frozenBookies, leaderKill) {
 		return topics.MessageID{}, errors.New("the send timed out")
 	}
