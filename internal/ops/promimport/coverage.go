@@ -213,6 +213,8 @@ func describeLimits(all []*broker, r int, assume, warn func(format string, args 
 			source, inferred, measured = "inferred from usage", true, append(measured, b.gauges[r].size()/scale)
 		case l.base(r) > 0 && (!b.known || l.reported[r] == 0):
 			source, inferred = "assumed to be the median", true
+		case r == cpu && l.guess > 0:
+			source = "guessed from numExecutorThreadPoolSize"
 		case l.base(r) == 0:
 			if l.estimated {
 				sources["unknown"]++

@@ -24,6 +24,7 @@ type limits struct {
 	inferred  [resources]float64 // the same by the series, where the cluster has no figure for this broker
 	given     [resources]float64 // overrides
 	estimated bool
+	guess     float64 // of the CPU, from a thread pool's size; it counts as reported unless the series refute it
 }
 
 func limitsOf(b recording.Broker, overrides ...load.Capacity) (l limits) {
@@ -37,6 +38,11 @@ func limitsOf(b recording.Broker, overrides ...load.Capacity) (l limits) {
 		for r, limit := range [resources]float64{c.CPU, c.Memory, c.DirectMemory, c.BandwidthIn, c.BandwidthOut} {
 			l.given[r] = cmp.Or(l.given[r], limit)
 		}
+	}
+	if b.Estimated && l.given[cpu] > 0 {
+		l.reported[cpu] = 0
+	} else if b.Estimated {
+		l.guess = l.reported[cpu]
 	}
 	return l
 }
@@ -127,6 +133,14 @@ func (b *broker) measure(i int, step, scrape int64) {
 // infer sizes the brokers that the cluster does not describe, from all points so far. One that is close to the usual
 // size, or has shown none, gets the usual size: that of the cluster's median broker, or else of the median gauge.
 func (s *brokers) infer() {
+	refuted := s.guessesRefuted()
+	for _, b := range s.list {
+		if l := &b.limits; l.guess > 0 && refuted {
+			l.reported[cpu] = 0
+		} else if l.guess > 0 {
+			l.reported[cpu], l.inferred[cpu] = l.guess, 0
+		}
+	}
 	for _, r := range []int{cpu, bandwidthIn} {
 		var sizes []float64
 		for _, b := range s.list {
@@ -150,6 +164,19 @@ func (s *brokers) infer() {
 			l.inferred[bandwidthOut] = l.inferred[bandwidthIn]
 		}
 	}
+}
+
+// guessesRefuted reports whether the brokers' settings do not show their CPU limits. Other work on a host makes its
+// broker look smaller, so one broker is evidence only if it looks larger.
+func (s *brokers) guessesRefuted() bool {
+	var ratios []float64
+	for _, b := range s.list {
+		if size := b.gauges[cpu].size(); b.known && b.limits.guess > 0 && size > 0 {
+			ratios = append(ratios, size/b.limits.guess)
+		}
+	}
+	slices.Sort(ratios)
+	return len(ratios) > 0 && (differ(ratios[len(ratios)/2], 1) || slices.Max(ratios) > sizeTolerance)
 }
 
 func differ(a, b float64) bool { return max(a, b) > sizeTolerance*min(a, b) }
@@ -179,7 +206,8 @@ func cpuSizes(percentages, times model.Matrix) map[string]float64 {
 // estimatedCPU returns the percentage that the broker's CPU time corresponds to, or 0 if that is unknown.
 func (b *broker) estimatedCPU() float64 {
 	size := cmp.Or(b.gauges[cpu].size(), b.finalCPU)
-	if size == 0 && (b.known || b.limits.given[cpu] > 0) { // the median broker's size could invent overload
+	own := b.known && b.limits.reported[cpu] > 0 || b.limits.given[cpu] > 0
+	if size == 0 && own { // the median broker's size could invent overload
 		size = b.limits.base(cpu)
 	}
 	if size > 0 && b.cpuUsed > 0 {

@@ -97,3 +97,40 @@ func TestScrapeGapDoesNotShrinkABroker(t *testing.T) {
 	}, at(3))
 	mustImport(t, s, halfHour()).says(t, "CPU limits are 4 cores: inferred from usage for 3 brokers")
 }
+
+// guessing describes a cluster whose brokers have not published their limits. Their settings suggest so many cores.
+func guessing(cores ...float32) Options {
+	o := halfHour()
+	o.Cluster.Name = "east"
+	for i, n := range cores {
+		o.Cluster.Sample.Brokers = append(o.Cluster.Sample.Brokers, recording.Broker{ID: fmt.Sprint("b", i+1, ":8080"),
+			Reporting: true, Estimated: true, CPU: recording.Usage{Limit: 100 * n}})
+	}
+	return o
+}
+
+func TestGuessedCPULimitsYieldToUsage(t *testing.T) {
+	given := guessing(16, 16, 16)
+	given.Capacity.CPU = 400
+	for name, c := range map[string]struct {
+		o          Options
+		used, want []float64
+		source     string
+	}{
+		"a quota below the cores": {guessing(2, 2, 2), []float64{0.3, 0.3, 0.3}, []float64{0.3, 0.3, 0.3}, "inferred"},
+		"one setting for all":     {guessing(4, 4, 4), []float64{2, 4, 8}, []float64{2, 4, 8}, "inferred"},
+		"one busy host":           {guessing(4, 4, 8), []float64{2, 4, 8}, []float64{4, 4, 8}, "guessed"},
+		"given":                   {given, []float64{4, 4, 4}, []float64{4, 4, 4}, "from flags"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := mustImport(t, sized(c.used...), c.o)
+			r.says(t, "cores: "+c.source)
+			samples := r.samples(t)
+			for i, b := range samples[len(samples)-1].Brokers {
+				if math.Abs(float64(b.CPU.Limit)/100-c.want[i])+math.Abs(float64(b.CPU.Usage/b.CPU.Limit)-0.5) > 0.01 {
+					t.Errorf("want half of %v cores: %+v", c.want[i], b.CPU)
+				}
+			}
+		})
+	}
+}
