@@ -8,6 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/sim/scoreboard"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
@@ -263,6 +264,23 @@ func (a *anchors) simulatedPeak(r *report, recorded float64) (peak float64) {
 		return min(peak, recorded)
 	}
 	return peak
+}
+
+// marginal reports whether the simulated brokers are overloaded only by the uncertain part of the CPU that they gained.
+// A price that includes idle CPU overstates what more traffic costs. Call it after simulatedPeak.
+func (a *anchors) marginal(r *report) bool {
+	if !a.model.idlePriced || a.resized {
+		return false
+	}
+	for id := range a.momentAt(r.at).simulated {
+		b := a.broker(id)
+		least := b.simulated
+		least[loadmodel.CPU] -= (1 - leastGain) * max(0, least[loadmodel.CPU]-b.demand[loadmodel.CPU])
+		if u, _ := highest(least, a.weight); u > scoreboard.Overloaded {
+			return false
+		}
+	}
+	return true
 }
 
 // momentAt returns the frame at a Unix ms, or the nearest one.

@@ -30,6 +30,8 @@ type calibration struct {
 	noise   cpuNoise
 	steady  steadyReadings
 
+	idlePriced bool // the readings did not show idle CPU, so the price of traffic includes it; set by finish
+
 	bytes                             float64 // the weight of the prices: busy times tell the most
 	perByteIn, perByteOut, perMessage loadmodel.Vector
 }

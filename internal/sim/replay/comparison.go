@@ -42,6 +42,8 @@ type Comparison struct {
 	UnexplainedMinutes float64 `json:"unexplainedOverloadMinutes"`
 	// UnknownTopicsMinutes is the recorded overload that only a split could end, of a bundle whose topics are unknown.
 	UnknownTopicsMinutes float64 `json:"unknownTopicsOverloadMinutes"`
+	// MarginalMinutes is the recorded overload that the simulation keeps only by an uncertain cost to a destination.
+	MarginalMinutes float64 `json:"-"`
 	// Episodes are the longest of EpisodeCount recorded overloads, the longest first.
 	Episodes     []Episode `json:"episodes,omitempty"`
 	EpisodeCount int       `json:"episodeCount"`

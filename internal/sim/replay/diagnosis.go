@@ -93,6 +93,7 @@ func (a *anchors) examine(b *anchor, r int) *finding {
 	} else {
 		a.place(f, b, r, scale)
 	}
+	host += min(0, presumed) // bundles that cost less than their price have raised the fixed part by as much
 	if f.remedy == Moves && host > mostResidual && w*b.demand[r]-host <= scoreboard.Overloaded {
 		f.remedy = Host // moves would only make room for that load
 	}

@@ -10,6 +10,8 @@ import (
 const (
 	LeastOverload, MostOverload = 0.7, 1.4
 	LeastTopics, MostTopics     = 0.95, 1.9
+
+	leastGain = 0.65 // of a destination's CPU, where the price includes idle CPU
 )
 
 // Range is an inclusive interval.
@@ -45,6 +47,11 @@ func expect(c *Comparison, certain, doubtful float64) Expected {
 	} else if lacking := 1 - (high - low); lacking > 0 {
 		low = max(0, low-lacking/2)
 		high = low + 1
+	}
+	if firm := avoidable - c.MarginalMinutes; firm <= oneReading {
+		low = 0
+	} else {
+		low = min(low, LeastOverload*firm)
 	}
 	low, high = certain+low, certain+high
 	if c.Unexplained() {

@@ -81,7 +81,8 @@ func liftSaturated(brokers []balance.Broker) {
 // finish separates what brokers use when idle from what traffic costs. The load model prices both as traffic, which
 // overstates what a move relieves.
 func (c *calibration) finish() {
-	if slope, explained := c.cpuSlope(); slope < 1 {
+	slope, explained := c.cpuSlope()
+	if c.idlePriced = slope == 1 && !explained; slope < 1 {
 		for _, price := range []*loadmodel.Vector{&c.perByteIn, &c.perByteOut, &c.perMessage} {
 			price[loadmodel.CPU] *= slope
 		}

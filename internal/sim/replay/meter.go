@@ -139,6 +139,9 @@ func (m *meter) add(r *report, a *anchors) {
 		if (unexplained || unknownTopics) && simulated <= scoreboard.Overloaded {
 			m.doubtful += minutes
 		}
+		if !unavoidable && simulated > scoreboard.Overloaded && a.marginal(r) {
+			m.c.MarginalMinutes += minutes
+		}
 	}
 	m.recorded.addReport(r, recorded)
 	m.simulated.addReport(r, simulated)

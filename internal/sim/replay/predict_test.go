@@ -138,3 +138,17 @@ func TestReplayPredictsRealSurges(t *testing.T) {
 	afterThird := time.Date(2026, 12, 26, 13, 1, 15, 0, time.UTC)
 	expectPrediction(t, "testdata/surges-extensible", outcome{27 + 23 + 21, 3 * 8}, Options{until: afterThird.UnixMilli()})
 }
+
+// This is the import of TestImportedReportPredictsBallast/CPU on Pulsar 4.2.4, under Pulsar's shedder. The brokers then
+// reported 56 s of overload for the same surge under Ballast, which moved 12 topics. Nothing else ran on their CPUs.
+func TestImportCoversARealCPUSurge(t *testing.T) {
+	c := compare(t, "testdata/imported-cpu-surge", Options{})
+	for actual, r := range map[float64]Range{56.0 / 60: c.Expected.OverloadMinutes, 12: c.Expected.TopicsMoved} {
+		if actual < r.Low || actual > r.High {
+			t.Errorf("the range for %.1f is %v", actual, r)
+		}
+	}
+	if c.OverloadByRemedy[Moves] != c.Recorded.OverloadMinutes {
+		t.Errorf("moves ended the overload, but the remedies are %v", c.OverloadByRemedy)
+	}
+}

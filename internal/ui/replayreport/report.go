@@ -77,6 +77,10 @@ func warnings(c *replay.Comparison) (out []string) {
 		out = append(out, "Traffic does not explain "+minutes(c.UnexplainedMinutes)+" of the overload. Moves relieve a "+
 			"broker whose host is busy with other work, but a bundle that is unusually costly takes its load along.")
 	}
+	if c.MarginalMinutes > 0 {
+		out = append(out, "For "+minutes(c.MarginalMinutes)+", the simulated moves only just overload their destination. "+
+			"The data does not show how much CPU a broker uses when idle, so the destination may well have had room.")
+	}
 	if m := c.OverloadByRemedy[replay.Unknown]; m > 0 {
 		out = append(out, "The traffic is unknown for "+minutes(m)+" of the overload, which counts in both columns.")
 	}

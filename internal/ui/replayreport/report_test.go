@@ -32,6 +32,8 @@ func TestVerdictStatesGainsAndLosses(t *testing.T) {
 			Recorded: hour, Simulated: result{OverloadMinutes: 50}, Expected: overload(35, 70)},
 		"Ballast would not have helped. Brokers reported 1h of overload, and 1h remains in simulation.": {
 			Recorded: hour, Simulated: hour, Expected: overload(42, 84)},
+		"Ballast may not have helped. Brokers reported 1h of overload, and the simulation predicts 7m to 1h20m.": {
+			Recorded: hour, Simulated: hour, MarginalMinutes: 50, Expected: overload(7, 80)},
 		"1h of overload that needed a bundle to be split, and 1h remains": {Recorded: hour, Simulated: hour,
 			Expected: overload(42, 84), OverloadByRemedy: map[replay.Remedy]float64{replay.Split: 60}},
 		"from 1h to 1m or less, and moves": {Recorded: hour, Expected: overload(0, 1)},

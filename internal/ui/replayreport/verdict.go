@@ -82,7 +82,8 @@ func remainder(c *replay.Comparison) string {
 // noSaving says why no saving is claimed for the recorded overload.
 func noSaving(c *replay.Comparison, who string) string {
 	was := c.Recorded.OverloadMinutes
-	reported, remains := "Brokers reported "+minutes(was)+" of overload", c.Simulated.OverloadMinutes > notable*was
+	reported := "Brokers reported " + minutes(was) + " of overload"
+	remains := c.Simulated.OverloadMinutes-c.MarginalMinutes > notable*was
 	switch reason := mainReason(c); {
 	case c.Unexplained() || 2*c.OverloadByRemedy[replay.Unknown] >= was:
 		return reported + ", but the recorded traffic does not explain it. The simulation cannot tell whether " + who +
