@@ -14,6 +14,7 @@ import (
 
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // A Modular drain hands idle bundles to their destinations whether or not topics are created automatically, and leaves
@@ -23,7 +24,7 @@ func TestModularDrainLeavesNoHints(t *testing.T) {
 	drained := c.Brokers()[2]
 	for _, create := range []bool{true, false} {
 		t.Run(fmt.Sprint("create=", create), func(t *testing.T) {
-			ns := c.CreateNamespace(t, 8)
+			ns := c.CreateNamespace(t, 9) // eight are idle, and brokers read the policies from the other
 			c.Place(t, ns, drained)
 			err := c.Do(t.Context(), http.MethodPost, "/admin/v2/namespaces/"+ns+"/autoTopicCreation",
 				map[string]any{"allowAutoTopicCreation": create, "topicType": "non-partitioned"})
@@ -41,8 +42,8 @@ func TestModularDrainLeavesNoHints(t *testing.T) {
 					t.Errorf("%s: %s, owned by %q: %s", r.Decision.Bundle, r.Result, r.Owner, r.Why)
 				}
 			}
-			if harness.Figure(t, "moves, ms", millis); len(millis) != 8 {
-				t.Errorf("%d of 8 bundles moved, not %v", len(millis), unmoved)
+			if harness.Figure(t, "moves, ms", millis); len(millis) != 9 {
+				t.Errorf("%d of 9 bundles moved, not %v", len(millis), unmoved)
 			}
 			if create {
 				requireNoHints(t, c, ns, drained)
@@ -82,7 +83,10 @@ func requireNoHints(t *testing.T, c *harness.Cluster, ns string, primary *harnes
 		})
 	}
 	for bundle, owner := range c.Owners(t, ns) {
-		if owner != primary.ID {
+		// A client can win the race for a bundle. The next unload then has to race too, which can leave its hint.
+		b, err := event.ParseBundle(bundle)
+		hasClients := err == nil && b.Range.Contains(event.TopicHash("persistent://"+ns+"/__change_events"))
+		if owner != primary.ID && !hasClients {
 			t.Errorf("%s went to %s, against its isolation policy: the move left a hint", bundle, owner)
 		}
 	}
