@@ -44,8 +44,6 @@ func (a admin) recreate(ctx context.Context, n topics.Name) error {
 	if n.String() != topics.LocalBrokerData {
 		return nil
 	}
-	patience := backoff.NewExponentialBackOff(backoff.WithInitialInterval(100*time.Millisecond),
-		backoff.WithMaxElapsedTime(a.Options.ReadTimeout))
 	err := backoff.Retry(func() error {
 		err := a.Write(ctx, "create "+n.String(), webclient.Request{Method: http.MethodPut, Path: topicPath(n),
 			Timeout: a.Options.ReadTimeout})
@@ -53,11 +51,17 @@ func (a admin) recreate(ctx context.Context, n topics.Name) error {
 			return err
 		}
 		return backoff.Permanent(err)
-	}, backoff.WithContext(patience, ctx))
+	}, a.patience(ctx))
 	if failed, ok := errors.AsType[*webclient.Error](err); ok && !failed.Temporary {
 		return nil
 	}
 	return err
+}
+
+// patience is the wait for a topic's bundle to get an owner.
+func (a admin) patience(ctx context.Context) backoff.BackOff {
+	return backoff.WithContext(backoff.NewExponentialBackOff(backoff.WithInitialInterval(100*time.Millisecond),
+		backoff.WithMaxElapsedTime(a.Options.ReadTimeout)), ctx)
 }
 
 // registered is a schema as the registry has it.
@@ -81,7 +85,13 @@ func (a admin) schema(ctx context.Context, n topics.Name) (*registered, error) {
 
 // exists says whether a topic exists, or is loaded if it is a non-persistent one.
 func (a admin) exists(ctx context.Context, n topics.Name) (bool, error) {
-	err := a.stats(ctx, "look for "+n.String(), n, nil)
+	err := backoff.Retry(func() error {
+		err := a.stats(ctx, "look for "+n.String(), n, nil)
+		if webclient.Unowned(err) {
+			return err
+		}
+		return backoff.Permanent(err)
+	}, a.patience(ctx))
 	if errors.Is(err, webclient.NotFound) {
 		return false, nil
 	}

@@ -130,3 +130,20 @@ func TestPartitionedReportTopic(t *testing.T) {
 		}
 	}
 }
+
+// A process that starts while a topic's bundle changes its owner must not fail. Other refusals are final.
+func TestExistsWaitsForAnOwner(t *testing.T) {
+	n := topics.Name{Tenant: "a", Namespace: "b", Local: "c"}
+	for reason, want := range map[string]bool{"Can't find owner for topic non-persistent://a/b/c": true,
+		"Namespace does not have any clusters configured": false} {
+		f := fake.New(t)
+		f.On("GET /admin/v2/non-persistent/a/b/c/stats", func(w http.ResponseWriter, r *http.Request) {
+			if len(f.Requests()) < 3 {
+				fake.Reason(412, reason)(w, r)
+			}
+		})
+		if ok, err := ask(t, f.URL).exists(t.Context(), n); ok != want || (err == nil) != want {
+			t.Errorf("%s: exists: %v, %v", reason, ok, err)
+		}
+	}
+}

@@ -248,7 +248,7 @@ func (c *Cluster) reports(ctx context.Context, log topics.Log, f *follower,
 func (c *Cluster) create(ctx context.Context, topic string) error {
 	return backoff.RetryNotify(func() error {
 		err := c.Admin.CreateTopic(ctx, topic)
-		if failed := (*webclient.Error)(nil); errors.As(err, &failed) && failed.Temporary {
+		if failed := (*webclient.Error)(nil); errors.As(err, &failed) && failed.Temporary || webclient.Unowned(err) {
 			return err
 		}
 		return backoff.Permanent(err)

@@ -184,6 +184,12 @@ func withoutPassword(address string) string {
 	return address
 }
 
+// Unowned reports whether a request failed because its topic's bundle is between two owners.
+func Unowned(err error) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && e.Kind == Precondition && strings.Contains(e.Reason, "Can't find owner")
+}
+
 // Failure is what a read ended with as an *Error.
 func Failure(ctx context.Context, op string, err error) *Error {
 	return failure(ctx, ctx, op, true, err)
