@@ -32,19 +32,19 @@ type group struct {
 var verify = []group{
 	{name: "Modular, balancing", tests: `ModularDrainLeavesNoHints JavaClientReadsLoad LookingAtAModularCluster
 		MoveOnModular LiveCounters LoopSplitsOnModular UnhealthyBrokerReceivesNothing
-		GovernMakesAHotClusterEven/^Modular AbsentClientsAreReported/Modular AnUnservedBundleReturns/Modular
-		ImportAgreesWithDirectRecording/Modular StandbyDashboard/Modular RestartOnModular ZonesFromFailureDomains`},
+		AbsentClientsAreReported/Modular AnUnservedBundleReturns/Modular
+		ImportAgreesWithDirectRecording/Modular RestartOnModular ZonesFromFailureDomains`},
 	{name: "Fault schedule", tests: `AuditTellsLostFromUndelivered FaultSchedule`},
 	{name: "Extensible, balancing", tests: `DoctorOnAHealthyCluster DrainByTheLeader OnlyOneActs OneOfTwoSpeaks
-		GovernMakesAHotClusterEven/^Extensible LoadPlaysAWorkloadInItsOwnNamespaces PlaceUnownedBundles MoveUnloadSplit
+		LoadPlaysAWorkloadInItsOwnNamespaces PlaceUnownedBundles MoveUnloadSplit
 		TakeOverIsUndone ViewIsWhatBrokersPublish AbsentClientsAreReported/Extensible
 		ImportAgreesWithDirectRecording/Extensible Decommission`},
 	{name: "Kills and restarts", tests: `BrokerLeavesAndReturns BrokerAdded ClusterIsRestored DrainAndRestart
 		FaultsWhileGoverning LeadersAreKilledAndFrozen RecordedDecisionsVerify`},
-	{name: "Kubernetes and TLS", tests: `KubernetesFailoverDuringScaleIn KubernetesAPI KubernetesZones
+	{name: "Kubernetes and TLS", tests: `KubernetesAPI KubernetesZones
 		KubernetesChartAuthentication/jwt KubernetesGuide Access`},
 	{name: "Modular and Simple, reports", tests: `InspectingAModularCluster ReportTopicSurvivesAnUnload
-		RecordIsCompleteAndReadOnly/Modular GovernOnSimple`},
+		RecordIsCompleteAndReadOnly/Modular`},
 	{name: "Changes of the load manager", tests: `ManagerSwitch ManagerChange MoveEffects/Modular`},
 	{name: "Pulsar 5.0", version: "5.0.1", tests: `Pulsar5AsShipped Compatibility/Extensible`},
 	{name: "Outages", tests: `Outages`},
@@ -58,6 +58,9 @@ var verify = []group{
 	{name: "Admin client and log", packages: onACluster},
 	{name: "Pulsar 3.0", version: "3.0.7", tests: `Compatibility/Modular`},
 	{name: "In memory", version: inMemory, packages: onNothing, pattern: `^Test(ANewLeader|ADrainSurvivesALeaderChange)`},
+	// Beside a second cluster, brokers become slow enough for Ballast to avoid them, and each move waits for its clients.
+	{name: "Reaching balance", alone: true, tests: `GovernMakesAHotClusterEven/^(Modular|Extensible) GovernOnSimple
+		StandbyDashboard/Modular KubernetesFailoverDuringScaleIn`},
 	{name: "CPU relief", tests: `OverloadIsRelieved/CPU`, alone: true},
 }
 
