@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -43,6 +44,9 @@ func (m *Mover) rescue(ctx context.Context, d plan.Decision, c *claim, out engin
 	switch {
 	case !next.Moved():
 		next.Result, next.Owner = engine.Failed, cmp.Or(next.Owner, away.Source)
+		if next.Unserved = next.Owner == away.Source; next.Unserved {
+			next.Faulty = away.Source
+		}
 	case next.Owner == d.Source:
 		next.Result, next.Why = engine.Failed, join(next.Why, "it went back to "+d.Source)
 	case d.Destination == "" || next.Owner == d.Destination:
@@ -62,14 +66,25 @@ func holdsLeaderTopics(bundle string) bool {
 }
 
 // refuge returns a healthy broker other than the owner, or "". It prefers the move's destination. The source comes
-// last, because the next leader would move the bundle from there again.
+// last, because the next leader would move the bundle from there again. The candidates are checked at the same time,
+// so that brokers that hang do not use up the rescue's time.
 func (m *Mover) refuge(ctx context.Context, d plan.Decision, owner string) string {
 	others, _ := m.o.Cluster.BrokerIDs(ctx) // without the registry, only the move's brokers are checked
 	others = slices.DeleteFunc(slices.Clone(others), func(id string) bool {
 		return id == owner || id == d.Destination || id == d.Source
 	})
-	for _, id := range slices.Concat([]string{d.Destination}, others[:min(len(others), witnesses)], []string{d.Source}) {
-		if id != "" && id != owner && m.healthy(ctx, id) {
+	candidates := slices.Concat([]string{d.Destination}, others[:min(len(others), witnesses)], []string{d.Source})
+	var checks sync.WaitGroup
+	defer checks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	passed := make([]chan bool, len(candidates))
+	for i, id := range candidates {
+		passed[i] = make(chan bool, 1)
+		checks.Go(func() { passed[i] <- id != "" && id != owner && m.healthy(ctx, id) })
+	}
+	for i, id := range candidates {
+		if <-passed[i] {
 			return id
 		}
 	}

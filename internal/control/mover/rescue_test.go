@@ -66,12 +66,40 @@ func TestLeaderTopicsLeaveAnUnhealthyBroker(t *testing.T) {
 				t.Errorf("%s on %s after %d requests %q, want %s on %s after %q", out.Result, out.Owner, out.Attempts,
 					w.asked, tc.result, tc.owner, tc.asked)
 			}
+			stranded := tc.result == engine.Failed && tc.owner != a
+			if out.Unserved != stranded || (out.Faulty == tc.owner) != stranded {
+				t.Errorf("on %s, unserved is %v and the faulty broker is %q", out.Owner, out.Unserved, out.Faulty)
+			}
 			needed := tc.bundle == lock && len(tc.unhealthy) > 0
 			if strings.Contains(out.Why, "failed its health check") != needed {
 				t.Errorf("the reason is %q after %d requests", out.Why, len(tc.asked))
 			}
 		})
 	}
+}
+
+// sixBrokers has three more brokers, which come first in the registry.
+type sixBrokers struct{ *wayward }
+
+func (sixBrokers) BrokerIDs(context.Context) ([]string, error) {
+	return []string{"hangs-1", "hangs-2", "hangs-3", a, b, c}, nil
+}
+
+func TestRescueFindsAHealthyBrokerBehindHangingOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := sixBrokers{&wayward{owner: a, script: []string{b, c}}}
+		out := mover.New(mover.Options{Cluster: w, Unlocked: w, Owners: w, Reported: true, Clock: cluster.SystemClock{},
+			Attempts: 3, Request: time.Minute, Verify: 10 * time.Second, Poll: time.Second,
+			Healthy: func(ctx context.Context, broker string) error {
+				if broker != a && broker != c {
+					<-ctx.Done()
+				}
+				return ctx.Err()
+			}}).Run(t.Context(), transfer(lock, a, ""))
+		if out.Result != engine.Done || out.Owner != c {
+			t.Errorf("%s on %s, want it done on %s: %s", out.Result, out.Owner, c, out.Why)
+		}
+	})
 }
 
 // hanging is a cluster whose unloads take effect, but are never answered.
