@@ -50,6 +50,9 @@ func openRecording(t *testing.T, path string) *recordings.Recording {
 func TestRecordedDecisionsVerify(t *testing.T) {
 	for _, options := range []harness.Options{evenExtensible(), evenModular()} {
 		t.Run(options.Manager.String(), func(t *testing.T) {
+			if options.Manager == harness.Modular {
+				full(t)
+			}
 			c, dir := pool.Get(t, options), t.ArtifactDir()
 			c.SetDynamic(t, "loadBalancerSheddingEnabled", "false") // the six moves below must be Ballast's
 			ns, drained := c.CreateNamespace(t, 12), c.Brokers()[1]
