@@ -124,6 +124,36 @@ func TestResentMessagesAreNoOverload(t *testing.T) {
 	}
 }
 
+// On real brokers, reports that covered an outage showed little outbound usage, and hid a surge for minutes.
+func TestReportsOfAnOutageDoNotHideASurge(t *testing.T) {
+	for surge, relieved := range map[float64]bool{1: false, 2.5: true} {
+		brokers, tracker, health := loadtest.New(64, 64, 64), new(loadmodel.Tracker), checkWorks
+		brokers.NIC = []float64{5e5, 5e5, 5e5}
+		r := hindsightRig(t, brokers, 2)
+		observe := r.change
+		r.change = func(look *cluster.Look) {
+			observe(look)
+			look.Health = health
+			for i, b := range look.Snapshot.Brokers {
+				out := &b.Load.BandwidthOut.Usage
+				if *out += b.Load.BandwidthIn.Usage; health.OutageAt != 0 && i > 0 {
+					*out /= 10
+				}
+			}
+			tracker.Observe(look.Snapshot)
+		}
+		r.run(4 * time.Minute)
+		health.OutageAt = r.now.UnixMilli()
+		r.run(time.Minute)
+		for i := 0; i < len(brokers.Bundles); i += 3 {
+			brokers.Bundles[i].Stats = loadtest.New(8).Add("t/n", 0, 2*surge, 4).Bundles[0].Stats
+		}
+		if r.run(time.Minute); r.attempts() > 0 != relieved {
+			t.Errorf("%.1f times the traffic: %d moves; outcome %v", surge, r.attempts(), r.cycle.Plan.Outcome)
+		}
+	}
+}
+
 // Backlogs can overload every broker after an outage.
 func TestCatchUpRelievesOnlyIfABrokerHasRoom(t *testing.T) {
 	for onC, want := range map[float64]int{10: 2, 1100: 0} { // MB/s, of 1,250

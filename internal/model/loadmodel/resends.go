@@ -20,12 +20,15 @@ func (s *Scale) NICPrices() NICPrices {
 	return NICPrices{bytes(s.inPerByte), bytes(s.outPerByte), bytes(s.outPerByteIn)}
 }
 
-// WithoutResends returns a copy of an indexed snapshot in which no NIC carries more than its broker's traffic can cost.
+// WithoutResends returns a copy of an indexed snapshot in which each NIC carries what its broker's traffic can cost.
 // In an outage, clients send their pending messages again with every reconnect. Those fill the NIC but appear in no
-// statistics, and they have stopped by the time that a report shows them.
+// statistics, and they have stopped by the time that a report shows them. Such a report also lacks the writes to
+// bookies, which would make traffic seem too cheap to explain an overload.
 //
-// The prices are those from before the outage, but at least one byte each: an earlier fault can have lowered them.
+// The prices are those from before the outage. An earlier fault can have lowered them, so each can rise to one byte.
 func WithoutResends(snap *balance.Snapshot, before NICPrices) *balance.Snapshot {
+	least := prices{inPerByte: kbitPerByte * before.In, outPerByte: kbitPerByte * before.Out,
+		outPerByteIn: kbitPerByte * before.Bookies}
 	most := prices{inPerByte: kbitPerByte * max(1, before.In), outPerByte: kbitPerByte * max(1, before.Out),
 		outPerByteIn: kbitPerByte * max(1, before.Bookies)}
 	out := *Reconciled(snap)
@@ -37,7 +40,7 @@ func WithoutResends(snap *balance.Snapshot, before NICPrices) *balance.Snapshot 
 			continue
 		}
 		for _, r := range [...]int{BandwidthIn, BandwidthOut} {
-			b.Usage[r] = min(b.Usage[r], most.Cost(AverageTraffic(b))[r])
+			b.Usage[r] = clamp(b.Usage[r], least.Cost(AverageTraffic(b))[r], most.Cost(AverageTraffic(b))[r])
 			if latest.usage[r] > (1+steady)*most.Cost(m.Traffic(i))[r] { // its own totals can include resent messages
 				b.Surplus[r] = 0
 			}
