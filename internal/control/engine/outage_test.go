@@ -1,6 +1,7 @@
 package engine_test
 
 import (
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -93,28 +94,15 @@ func TestResentMessagesAreNoOverload(t *testing.T) {
 		{"a surge with three copies", 0.5, 2.5, 3, 1, true},
 		{"a surge after reports that were too low", 1, 2.5, 1, 0.5, true},
 	} {
-		brokers, tracker, health := loadtest.New(64, 64, 64), new(loadmodel.Tracker), checkWorks
-		brokers.NIC = []float64{5e5, 5e5, 5e5}
-		r := hindsightRig(t, brokers, 2*tc.mb)
-		observe := r.change
-		r.change = func(look *cluster.Look) {
-			observe(look)
-			look.Health = health
-			for i, b := range look.Snapshot.Brokers {
-				in, out := &b.Load.BandwidthIn.Usage, &b.Load.BandwidthOut.Usage
-				if *out += tc.copies * *in; health.OutageAt == 0 {
-					*in, *out = tc.reported**in, tc.reported**out
-				} else if i < 2 {
-					*in, *out = *in+15e5, *out+5e5
-				}
+		r := newNICRig(t, 2*tc.mb, func(broker int, outage bool, in, out *float64) {
+			if *out += tc.copies * *in; !outage {
+				*in, *out = tc.reported**in, tc.reported**out
+			} else if broker < 2 {
+				*in, *out = *in+15e5, *out+5e5
 			}
-			tracker.Observe(look.Snapshot)
-		}
-		r.run(4 * time.Minute)
-		health.OutageAt = r.now.UnixMilli()
-		for i := 0; i < len(brokers.Bundles); i += 3 {
-			brokers.Bundles[i].Stats = loadtest.New(8).Add("t/n", 0, 2*tc.mb*tc.surge, 4).Bundles[0].Stats
-		}
+		})
+		r.endOutage()
+		r.carry(0, 2*tc.mb*tc.surge)
 		r.run(2 * time.Minute)
 		m := loadmodel.Of(r.cycle.Snapshot)
 		if highest := max(m.Utilization(0), m.Utilization(1), m.Utilization(2)); r.attempts() > 0 != tc.relieved ||
@@ -126,31 +114,88 @@ func TestResentMessagesAreNoOverload(t *testing.T) {
 
 // On real brokers, reports that covered an outage showed little outbound usage, and hid a surge for minutes.
 func TestReportsOfAnOutageDoNotHideASurge(t *testing.T) {
-	for surge, relieved := range map[float64]bool{1: false, 2.5: true} {
-		brokers, tracker, health := loadtest.New(64, 64, 64), new(loadmodel.Tracker), checkWorks
-		brokers.NIC = []float64{5e5, 5e5, 5e5}
-		r := hindsightRig(t, brokers, 2)
-		observe := r.change
-		r.change = func(look *cluster.Look) {
-			observe(look)
-			look.Health = health
-			for i, b := range look.Snapshot.Brokers {
-				out := &b.Load.BandwidthOut.Usage
-				if *out += b.Load.BandwidthIn.Usage; health.OutageAt != 0 && i > 0 {
+	for _, copies := range []float64{1, 2} {
+		for surge, want := range map[float64]float64{1: 0.384, 2.5: 0.96} {
+			mb := 4 / (1 + copies)
+			r := newNICRig(t, mb, func(broker int, outage bool, in, out *float64) {
+				if *out += copies * *in; outage && broker > 0 {
 					*out /= 10
 				}
+			})
+			r.endOutage()
+			r.run(time.Minute)
+			r.carry(0, surge*mb)
+			r.run(r.options.Interval)
+			if got := loadmodel.Of(r.cycle.Snapshot).Utilization(0); math.Abs(got-want) > 0.01 {
+				t.Errorf("%.0f copies, %.1f times the traffic: utilization %.2f, want %.2f", copies, surge, got, want)
 			}
-			tracker.Observe(look.Snapshot)
+			if r.run(time.Minute); r.attempts() > 0 != (surge > 1) {
+				t.Errorf("%.0f copies, %.1f times the traffic: %d moves; outcome %v", copies, surge, r.attempts(),
+					r.cycle.Plan.Outcome)
+			}
 		}
-		r.run(4 * time.Minute)
-		health.OutageAt = r.now.UnixMilli()
+	}
+}
+
+func TestPricesFromBeforeAnOutageInventNoOverload(t *testing.T) {
+	for _, tc := range []struct {
+		name          string
+		before, after float64    // MB/s of each bundle; after the outage, the first broker's have twice that
+		copies        [3]float64 // of each message that go to bookies, by broker
+		other         float64    // kbit/s that each NIC sends besides
+		highest       float64    // utilization; the reports show less
+	}{
+		{"other usage of the NIC", 0.4, 1, [3]float64{1, 1, 1}, 5e4, 0.55},
+		{"traffic that starts afterwards", 0.01, 1, [3]float64{1, 1, 1}, 2000, 0.40},
+		{"a broker with non-persistent topics", 1.5, 1.5, [3]float64{0, 3, 3}, 0, 0.75},
+	} {
+		r := newNICRig(t, tc.before, func(broker int, _ bool, in, out *float64) {
+			*out += tc.copies[broker]**in + tc.other
+		})
+		r.endOutage()
+		earlier := r.attempts()
+		for broker, factor := range []float64{2, 1, 1} {
+			r.carry(broker, factor*tc.after)
+		}
 		r.run(time.Minute)
-		for i := 0; i < len(brokers.Bundles); i += 3 {
-			brokers.Bundles[i].Stats = loadtest.New(8).Add("t/n", 0, 2*surge, 4).Bundles[0].Stats
+		if got := loadmodel.Of(r.cycle.Snapshot).Utilization(0); r.attempts() > earlier || got > tc.highest {
+			t.Errorf("%s: %d moves, utilization %.2f", tc.name, r.attempts()-earlier, got)
 		}
-		if r.run(time.Minute); r.attempts() > 0 != relieved {
-			t.Errorf("%.1f times the traffic: %d moves; outcome %v", surge, r.attempts(), r.cycle.Plan.Outcome)
+	}
+}
+
+// nicRig has three brokers with 12 bundles and a NIC of 500 Mbit/s each.
+type nicRig struct {
+	*rig
+	brokers *loadtest.Cluster
+	health  cluster.Health
+}
+
+// newNICRig runs four minutes with mb MB/s on each bundle. report changes the kbit/s that a broker reports.
+func newNICRig(t *testing.T, mb float64, report func(broker int, outage bool, in, out *float64)) *nicRig {
+	r, tracker := &nicRig{brokers: loadtest.New(64, 64, 64), health: checkWorks}, new(loadmodel.Tracker)
+	r.brokers.NIC = []float64{5e5, 5e5, 5e5}
+	r.rig = hindsightRig(t, r.brokers, mb)
+	observe := r.change
+	r.change = func(look *cluster.Look) {
+		observe(look)
+		look.Health = r.health
+		for i, b := range look.Snapshot.Brokers {
+			report(i, r.health.OutageAt != 0, &b.Load.BandwidthIn.Usage, &b.Load.BandwidthOut.Usage)
 		}
+		tracker.Observe(look.Snapshot)
+	}
+	r.run(4 * time.Minute)
+	return r
+}
+
+// endOutage tells the engine that an outage has just ended.
+func (r *nicRig) endOutage() { r.health.OutageAt = r.now.UnixMilli() }
+
+// carry puts mb MB/s on each bundle that a broker began with.
+func (r *nicRig) carry(broker int, mb float64) {
+	for i := broker; i < len(r.brokers.Bundles); i += 3 {
+		r.brokers.Bundles[i].Stats = loadtest.New(8).Add("t/n", 0, mb, 4).Bundles[0].Stats
 	}
 }
 
