@@ -43,11 +43,11 @@ func (s *persistent) subscribe(ctx context.Context, o topics.SubscribeOptions) e
 	}
 	if o.From == topics.Latest {
 		if err := s.skipHistory(ctx); err != nil {
-			return fmt.Errorf("read %s: %w", s.name, err)
+			return fmt.Errorf("subscribe to %s: %w", s.name, err)
 		}
 	}
 	if err := s.first(ctx); err != nil {
-		return fmt.Errorf("read %s: %w", s.name, err)
+		return fmt.Errorf("subscribe to %s: %w", s.name, err)
 	}
 	end, err := await(ctx, s.work, s.src.last, func(position) {})
 	if err != nil {

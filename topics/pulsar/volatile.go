@@ -48,7 +48,7 @@ func (s *volatile) subscribe(ctx context.Context, o topics.SubscribeOptions) err
 		open = s.firstOfExisting
 	}
 	if err := open(ctx); err != nil {
-		return fmt.Errorf("read %s: %w", s.name, err)
+		return fmt.Errorf("subscribe to %s: %w", s.name, err)
 	}
 	s.opened()
 	s.change(func(st *topics.Status) { st.CaughtUp = true })
