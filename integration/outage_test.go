@@ -21,15 +21,37 @@ import (
 
 // While the bookie or ZooKeeper is frozen, the restart gate says no promptly. Nothing moves then or while clients catch
 // up, and a lone instance that is stopped just after a thaw restores the settings or exits with an error.
+//
+// This test can fail through a race in Pulsar: a topic that fails a write accepts writes again before it has
+// disconnected the producer, so a later message can be stored first when the bookie returns.
 func TestOutages(t *testing.T) {
+	c, ns := outageCluster(t)
+	layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), TopicsPerBundle: 1, Rate: 30})
+	load := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{Drain: 2 * time.Minute})
+	load.AwaitFlow(t)
+	holdsStillInOutages(t, c, ns)
+	if report := load.Stop(t); report.Err() != nil {
+		t.Error(report.Err())
+	}
+}
+
+// The gate, the verdict and the restored settings are also right on a cluster where no client notices the outage.
+func TestOutagesWithoutClients(t *testing.T) {
+	c, ns := outageCluster(t)
+	holdsStillInOutages(t, c, ns)
+}
+
+// outageCluster returns a Modular cluster and a namespace whose bundles are spread over its brokers.
+func outageCluster(t *testing.T) (*harness.Cluster, string) {
 	full(t)
 	c := pool.Get(t, harness.Options{Manager: harness.Modular, Conf: map[string]string{
 		"metadataStoreSessionTimeoutMillis": "120000"}}) // brokers outlast the freeze
 	ns := c.CreateNamespace(t, 6)
 	c.Place(t, ns, c.Brokers()...)
-	layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), TopicsPerBundle: 1, Rate: 30})
-	load := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{Drain: 2 * time.Minute})
-	load.AwaitFlow(t)
+	return c, ns
+}
+
+func holdsStillInOutages(t *testing.T, c *harness.Cluster, ns string) {
 	found, owners, begun := conf(t, c), c.Owners(t, ns), time.Now()
 
 	free, err := net.Listen("tcp", "127.0.0.1:0")
@@ -107,8 +129,5 @@ func TestOutages(t *testing.T) {
 	}
 	if diff := cmp.Diff(owners, c.Owners(t, ns)); diff != "" {
 		t.Errorf("owners (-before +after):\n%s", diff)
-	}
-	if report := load.Stop(t); report.Err() != nil {
-		t.Error(report.Err())
 	}
 }

@@ -47,7 +47,7 @@ var verify = []group{
 		RecordIsCompleteAndReadOnly/Modular`},
 	{name: "Changes of the load manager", tests: `ManagerSwitch ManagerChange MoveEffects/Modular`},
 	{name: "Pulsar 5.0", version: "5.0.1", tests: `Pulsar5AsShipped Compatibility/Extensible`},
-	{name: "Outages", tests: `Outages`},
+	{name: "Outages", tests: `OutagesWithoutClients`},
 	{name: "Upgrade", tests: `UpgradeAndRollBack`},
 	{name: "NIC relief", tests: `OverloadIsRelieved/NIC`},
 	{name: "Pulsar 4.0", version: "4.0.7", tests: `Compatibility/Extensible MoveKeepsAColdDestinationResponsive`},
@@ -77,6 +77,7 @@ var measure = []group{
 		ImportedReportPredictsBallast`},
 	{name: "Many moves", tests: `ClientsSurviveManyMoves CommitsAreProtected UnloadProceduresLoseCommits`},
 	{name: "Faults", tests: `FaultInjection FaultScheduleBesidePulsar`},
+	{name: "Outages", tests: `Outages`}, // its result depends on a race in the broker
 	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle KubernetesRolloutCommand KubernetesBatchedRollout`},
 	{name: "Long checks", tests: `OverloadDuringMaintenance GovernOnModular AnUnservedBundleReturns/Extensible
 		MoveEffects/Extensible RecordIsCompleteAndReadOnly KubernetesChartAuthentication`},
