@@ -6,6 +6,8 @@ ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 RACE ?= -skip '^TestLeadersComeAndGo$$' ./tableview/... ./topics \
 	$(addprefix ./internal/,control/leader control/mover model/history ui/dashboard util/fetch) \
 	$(addprefix ./internal/pulsar/,connect reporter source webclient)
+# Compilers and linters trade memory for time. Tests do not, because some measure memory.
+FAST_GC := GOGC=400 GOMEMLIMIT=3GiB
 # Property tests repeat exactly; RAPID_SEED=0 draws new cases.
 export RAPID_SEED ?= 1
 export CHART_VERSION := $(shell sed -n 's/^version: &version //p' $(ROOT)/deploy/chart/Chart.yaml)
@@ -22,7 +24,7 @@ dist: ## release archives, .deb packages, the chart and checksums in bin/dist; P
 	cd $(ROOT) && RELEASE='$(RELEASE)' PLATFORMS='$(PLATFORMS)' deploy/release/dist.sh
 
 compat: ## fail if the exported Go API is incompatible with the last release; needs the git history
-	cd $(ROOT) && deploy/release/compat.sh
+	cd $(ROOT) && $(FAST_GC) deploy/release/compat.sh
 
 demo: build ## an embedded cluster is balanced: no Pulsar needed
 	@cd $(ROOT) && bin/ballast demo
@@ -40,8 +42,8 @@ race: ## the tests of what runs at once, with race detection; RACE=./... runs al
 lint: ## gofmt, the length of lines, go vet, staticcheck, unreachable functions
 	cd $(ROOT) && files=$$(gofmt -l .) && if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 	cd $(ROOT) && awk -f deploy/ci/columns.awk $$(git ls-files '*.go')
-	cd $(ROOT) && go vet -tags integration ./...
-	cd $(ROOT) && go tool staticcheck -tags integration ./...
+	cd $(ROOT) && $(FAST_GC) go vet -tags integration ./...
+	cd $(ROOT) && $(FAST_GC) go tool staticcheck -tags integration ./...
 	cd $(ROOT) && deploy/ci/deadcode.sh
 
 lint-js: ## ESLint and tsc on the dashboard's typed scripts; needs npm

@@ -29,6 +29,7 @@ const brokerLoadClass = "org.apache.pulsar.broker.loadbalance.extensions.data.Br
 // view of the brokers' own class and by the registered schema, and by its Go
 // client with that schema; all read the same.
 func TestJavaClientReadsLoad(t *testing.T) {
+	full(t)
 	c := pool.Get(t, evenModular())
 	ns := c.CreateNamespace(t, 6)
 	c.Place(t, ns, c.Brokers()...)

@@ -21,27 +21,18 @@ import (
 
 // Kubernetes restarts, evicts and scales the brokers with no Ballast command. Each is empty before SIGTERM.
 func TestKubernetesLifecycle(t *testing.T) {
+	full(t)
 	t.Run("Extensible", func(t *testing.T) { kubernetesLifecycle(t, slowNICs(harness.Extensible), true) })
-	t.Run("Baseline", func(t *testing.T) {
-		full(t)
-		kubernetesLifecycle(t, slowNICs(harness.Extensible), false)
-	})
-	t.Run("Modular", func(t *testing.T) {
-		full(t)
-		kubernetesLifecycle(t, slowNICs(harness.Modular), true)
-	})
+	t.Run("Baseline", func(t *testing.T) { kubernetesLifecycle(t, slowNICs(harness.Extensible), false) })
+	t.Run("Modular", func(t *testing.T) { kubernetesLifecycle(t, slowNICs(harness.Modular), true) })
 }
 
 func kubernetesLifecycle(t *testing.T, options harness.Options, withBallast bool) {
 	r := startKubeRig(t, options, withBallast)
 	r.Run(t, "kubectl", "rollout", "restart", brokerSet)
 	r.Settle(t)
-	want := 4
-	if harness.Full() {
-		r.Evict(t, "pulsar-broker-1")
-		r.Settle(t)
-		want++
-	}
+	r.Evict(t, "pulsar-broker-1")
+	r.Settle(t)
 	r.scale(t, 2)
 	if withBallast {
 		r.awaitOrders(t, 2)
@@ -58,7 +49,7 @@ func kubernetesLifecycle(t *testing.T, options harness.Options, withBallast bool
 			pods[args.Owner] = true
 		}
 	}
-	if r.stops != want || withBallast && len(pods) != r.stops {
+	if want := 5; r.stops != want || withBallast && len(pods) != r.stops {
 		t.Errorf("%d brokers stopped and %d drains are in the decision log, want %d", r.stops, len(pods), want)
 	}
 }

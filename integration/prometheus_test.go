@@ -96,6 +96,9 @@ func overloads(c replay.Comparison) (edges []time.Time) {
 func TestImportAgreesWithDirectRecording(t *testing.T) {
 	for source, manager := range map[string]harness.Manager{"bundle": harness.Modular, "topic": harness.Extensible} {
 		t.Run(manager.String(), func(t *testing.T) {
+			if manager == harness.Extensible {
+				full(t)
+			}
 			c, scrape := pool.Get(t, slowNICs(manager)), harness.Length(2*time.Second, 30*time.Second)
 			c.SetDynamic(t, "loadBalancerSheddingEnabled", "false")
 			c.SetDynamic(t, "exposeBundlesMetricsInPrometheus", fmt.Sprint(source == "bundle"))

@@ -33,6 +33,7 @@ const reportThreshold = "loadBalancerReportUpdateThresholdPercentage"
 
 // Ballast's view is what the brokers published, and `ballast tail` misses no event, counted by a client of its own.
 func TestViewIsWhatBrokersPublish(t *testing.T) {
+	full(t)
 	c := pool.Get(t, evenExtensible())
 	c.SetDynamic(t, reportThreshold, "0")
 	testView(t, c, harness.Length(20*time.Second, 10*time.Minute))

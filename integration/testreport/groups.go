@@ -42,7 +42,7 @@ var verify = []group{
 	{name: "Kills and restarts", tests: `BrokerLeavesAndReturns BrokerAdded ClusterIsRestored DrainAndRestart
 		FaultsWhileGoverning LeadersAreKilledAndFrozen RecordedDecisionsVerify`},
 	{name: "Kubernetes and TLS", tests: `KubernetesAPI KubernetesZones
-		KubernetesChartAuthentication/jwt KubernetesGuide Access`},
+		KubernetesChartAuthentication/jwt KubernetesGuide KubernetesLifecycle/Extensible Access`},
 	{name: "Modular and Simple, reports", tests: `InspectingAModularCluster ReportTopicSurvivesAnUnload
 		RecordIsCompleteAndReadOnly/Modular`},
 	{name: "Changes of the load manager", tests: `ManagerSwitch ManagerChange MoveEffects/Modular`},
