@@ -24,6 +24,7 @@ type Log struct {
 	taps     *taps
 	logger   *slog.Logger
 	work     group
+	steering steering
 	ctx      context.Context // ends with Close
 	cancel   context.CancelFunc
 
@@ -54,6 +55,9 @@ func Open(o Options) (*Log, error) {
 	}
 	if l.client, err = l.newClient(nil); err != nil {
 		return nil, fmt.Errorf("pulsar log: %w", err)
+	}
+	if o.Responsive != nil {
+		l.work.Go(l.keepSteering)
 	}
 	return l, nil
 }
@@ -155,17 +159,20 @@ func (l *Log) subscribe(ctx context.Context, n topics.Name, o topics.SubscribeOp
 	if err != nil {
 		return nil, err
 	}
+	l.steer(ctx)
 	common := newLoop(n, l.options, &l.work)
 	var sub topics.Subscription
 	if n.Persistent {
 		s := &persistent{loop: common, exists: l.admin.exists, open: func(after position, compacted bool,
 			t tap) (source, error) {
+			l.steer(common.ctx)
 			return l.openReader(n, compacted, after, t)
 		}}
 		sub, err = s, s.subscribe(ctx, o)
 	} else {
 		s := &volatile{loop: common, exists: l.admin.exists, consumers: l.admin.consumers,
 			open: func(t tap) (source, error) {
+				l.steer(common.ctx)
 				if err := l.admin.recreate(common.ctx, n); err != nil {
 					return nil, err
 				}

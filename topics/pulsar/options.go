@@ -2,6 +2,7 @@ package pulsar
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"log/slog"
 	"net/url"
@@ -25,6 +26,9 @@ type Options struct {
 	// Addresses says where to connect to instead of a web address that brokers name (host:port to host:port), for when
 	// their own cannot be reached from here.
 	Addresses map[string]string
+	// Responsive finds a broker that answers promptly, to which lookups and admin requests then go first. It is called
+	// every 2s and before a topic is opened, never concurrently. nil = only the addresses above are used.
+	Responsive func(context.Context) (Broker, error)
 
 	Auth access.Auth
 	TLS  access.TLS

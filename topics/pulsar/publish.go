@@ -46,6 +46,7 @@ func (l *Log) publisher(ctx context.Context, n topics.Name, o topics.PublishOpti
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
+	l.steer(ctx)
 	schema, err := declare(ctx, n, o, l.admin.schema)
 	if err != nil {
 		return nil, err

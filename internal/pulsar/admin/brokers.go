@@ -13,7 +13,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -194,42 +193,25 @@ func WithTLSPorts(overrides, config map[string]string) map[string]string {
 	return out
 }
 
-// stragglerWait is how long Addresses waits for the last broker, which may hang.
-const stragglerWait = 750 * time.Millisecond
-
-// Addresses are where some registered brokers are asked over admin REST, and where they take clients of topics
-// (host:port), at most eight, ordered by id. tls: the latter's encrypted ports. Brokers that do not answer are left
-// out.
-func (c *Client) Addresses(ctx context.Context, tls bool) (admin, service []string, err error) {
-	ids, err := c.BrokerIDs(ctx)
+// Endpoints returns a broker's admin address, and the host:port at which it takes clients, with TLS if tls is set. The
+// latter is "" if the broker has no such port.
+func (c *Client) Endpoints(ctx context.Context, broker string, tls bool) (admin *url.URL, service string, err error) {
+	config, err := c.RuntimeConfigOf(ctx, broker)
 	if err != nil {
-		return nil, nil, err
+		return nil, "", err
 	}
-	key := "brokerServicePort"
+	admin, err = c.address(ctx, broker)
+	if err != nil {
+		return nil, "", err
+	}
+	port := portIn(config["brokerServicePort"])
 	if tls {
-		key = "brokerServicePortTls"
+		port = portIn(config["brokerServicePortTls"])
 	}
-	admin, service = make([]string, min(len(ids), 8)), make([]string, min(len(ids), 8))
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var answers atomic.Int32
-	c.each(len(admin), func(i int) {
-		config, err := c.RuntimeConfigOf(ctx, ids[i])
-		if err != nil {
-			return
-		}
-		if n := int(answers.Add(1)); n >= 2 && n == len(admin)-1 {
-			time.AfterFunc(stragglerWait, cancel)
-		}
-		if at, err := c.address(ctx, ids[i]); err == nil {
-			admin[i] = at.Host
-		}
-		if host, _, err := net.SplitHostPort(ids[i]); err == nil && portIn(config[key]) != "" {
-			service[i] = net.JoinHostPort(host, portIn(config[key]))
-		}
-	})
-	none := func(address string) bool { return address == "" }
-	return slices.DeleteFunc(admin, none), slices.DeleteFunc(service, none), nil
+	if port != "" {
+		service = net.JoinHostPort(admin.Hostname(), port)
+	}
+	return admin, service, nil
 }
 
 // answered says that an answer tells nothing.

@@ -22,6 +22,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/internal/util/fetch"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/pulsar"
 )
@@ -136,7 +137,9 @@ func (c *Cluster) open(ctx context.Context, o Options) error {
 	}
 	topicOptions := pulsarOptions(own, o.Logger)
 	topicOptions.Addresses = options.Addresses
-	c.learn(ctx, &topicOptions)
+	if c.Outside == nil {
+		topicOptions.Responsive = (&brokerFinder{admin: c.Admin, serviceURL: own.ServiceURL}).find
+	}
 	log, err := pulsar.Open(topicOptions)
 	if err == nil {
 		c.Topics = log
@@ -211,45 +214,8 @@ func outside(ctx context.Context, c *admin.Client, err error) error {
 		strings.Join(ids, ", "), slices.Concat(ids, []string{"BROKER"})[0], first)
 }
 
-// addressesLimit is how long brokers may take to say where they take clients.
-const addressesLimit = 3 * time.Second
-
-// learn adds the addresses of further brokers, so that topics are found when the one that was given is away. An address
-// that no broker has is that of a proxy: whoever comes through it may not reach the brokers, so it stays alone.
-func (c *Cluster) learn(ctx context.Context, o *pulsar.Options) {
-	if o.ListenerName != "" || c.Outside != nil {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, addressesLimit)
-	defer cancel()
-	web, service, err := c.Admin.Addresses(ctx, strings.HasPrefix(o.ServiceURL, "pulsar+ssl:"))
-	if err != nil {
-		c.Logger.Debug("cannot discover other brokers", "error", err)
-		return
-	}
-	o.ServiceURL, o.AdminURL = withOthers(o.ServiceURL, service), withOthers(o.AdminURL, web)
-}
-
-// withOthers adds the addresses that were found to those of a URL, if one of them is in it.
-func withOthers(url string, found []string) string {
-	scheme, hosts, _ := strings.Cut(url, "://")
-	given := strings.Split(strings.TrimSuffix(strings.ReplaceAll(hosts, scheme+"://", ""), "/"), ",")
-	if !slices.ContainsFunc(given, func(host string) bool { return slices.Contains(found, host) }) {
-		return url
-	}
-	for _, address := range found {
-		if !slices.Contains(given, address) {
-			given = append(given, address)
-		}
-	}
-	return scheme + "://" + strings.Join(given, ",")
-}
-
-// versionLimit is how long one broker is asked for its version while there are others to ask.
-const versionLimit = 5 * time.Second
-
-// leaderVersionLimit is shorter, so that a hanging leader barely delays a command when two others can answer.
-const leaderVersionLimit = time.Second
+// versionPatience is how long one broker is asked for its version before another is asked too.
+const versionPatience = 750 * time.Millisecond
 
 // version is the Pulsar version of the leader, whose decisions are the cluster's; of another broker where there
 // is no leader, or it does not answer: one that has died stays registered for a while.
@@ -264,22 +230,16 @@ func version(ctx context.Context, c *admin.Client) (string, error) {
 	if len(ids) == 0 {
 		return "", errors.New("the cluster has no registered broker")
 	}
-	var failed error
-	for i, id := range ids {
-		asked, cancel := ctx, context.CancelFunc(func() {})
-		if i == 0 && len(ids) > 2 {
-			asked, cancel = context.WithTimeout(ctx, leaderVersionLimit)
-		} else if i+1 < len(ids) {
-			asked, cancel = context.WithTimeout(ctx, versionLimit)
-		}
-		version, err := c.Version(asked, id)
-		cancel()
-		if err == nil || ctx.Err() != nil {
-			return version, err
-		}
-		failed = errors.Join(failed, err)
+	versions, failed := make([]string, len(ids)), make([]error, len(ids))
+	first := fetch.Hedge(ctx, len(ids), func(int) time.Duration { return versionPatience },
+		func(ctx context.Context, i int) bool {
+			versions[i], failed[i] = c.Version(ctx, ids[i])
+			return failed[i] == nil
+		})
+	if first < 0 {
+		return "", errors.Join(failed...)
 	}
-	return "", failed
+	return versions[first], nil
 }
 
 // explainOldVersion replaces the error of a request that Pulsar 2 does not know with one that says so.

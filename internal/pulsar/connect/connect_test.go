@@ -68,24 +68,6 @@ func TestClusterVersionBesideADeadLeader(t *testing.T) {
 	}
 }
 
-// The addresses of other brokers are added to that of a broker, and not to that of a proxy.
-func TestWithOthers(t *testing.T) {
-	found := []string{"a:6650", "b:6650", "c:6650"}
-	for given, want := range map[string]string{
-		"pulsar://b:6650":                     "pulsar://b:6650,a:6650,c:6650",
-		"pulsar://b:6650,c:6650/":             "pulsar://b:6650,c:6650,a:6650",
-		"pulsar://b:6650,pulsar://a:6650":     "pulsar://b:6650,a:6650,c:6650",
-		"pulsar+ssl://proxy.example:6651,x:1": "pulsar+ssl://proxy.example:6651,x:1",
-	} {
-		if got := withOthers(given, found); got != want {
-			t.Errorf("%s: %s, want %s", given, got, want)
-		}
-	}
-	if got := withOthers("http://a:8080", nil); got != "http://a:8080" {
-		t.Errorf("with nothing found: %s", got)
-	}
-}
-
 // A topic is made although its broker restarts just now.
 func TestATopicWhoseBrokerRestarts(t *testing.T) {
 	asked := 0

@@ -332,9 +332,8 @@ func TestConnectingWhileABrokerHangs(t *testing.T) {
 		m.hanging = m.brokers[1] // Pulsar's leader
 		p, err := m.connect(t.Context())
 		must(t, err)
-		found, _, err := p.conn.Admin.Addresses(t.Context(), false)
-		if must(t, err); len(found) != 2 || time.Since(began) > 2*time.Second {
-			t.Errorf("found %v after %v", found, time.Since(began))
+		if p.conn.Version != m.version || time.Since(began) > 2*time.Second {
+			t.Errorf("found version %q after %v", p.conn.Version, time.Since(began))
 		}
 	})
 }

@@ -15,7 +15,6 @@ import (
 	"net/http"
 	"net/url"
 	"reflect"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -71,7 +70,7 @@ type Request struct {
 	Header    *http.Header          // not nil: becomes that of the answer
 	// not nil: redirects are not followed, and it becomes where the request was sent on to
 	SentOn *url.URL
-	// Quick marks a read that a healthy broker answers at once. If the first address does not, the others are tried first.
+	// Quick marks a read that a healthy broker answers at once. Another address is asked sooner.
 	Quick bool
 }
 
@@ -80,7 +79,8 @@ func Get(path string, accept func(io.Reader) error) Request {
 	return Request{Path: path, Accept: accept}
 }
 
-// Read sends a request that changes nothing, to one address after the other, and again when all of them failed.
+// Read sends a request that changes nothing, to further addresses if one fails or is slow, and again when all of them
+// failed.
 func (c *Client) Read(ctx context.Context, op string, r Request) error {
 	retries := backoff.NewExponentialBackOff(backoff.WithInitialInterval(c.Options.RetryWait),
 		backoff.WithMaxElapsedTime(0))
@@ -88,7 +88,8 @@ func (c *Client) Read(ctx context.Context, op string, r Request) error {
 	var last error
 	err := backoff.Retry(func() error {
 		var again bool
-		if last, again = c.everywhere(ctx, op, true, r); !again {
+		last, again = c.readAnywhere(ctx, op, cmp.Or(r.Timeout, c.Options.ReadTimeout), r)
+		if !again {
 			return permanent(last)
 		}
 		c.Options.Logger.LogAttrs(ctx, slog.LevelDebug, "asking again", slog.Any("error", last))
@@ -109,8 +110,7 @@ func permanent(err error) error {
 
 // Write sends a request that changes something: once, except to addresses that could not be reached at all.
 func (c *Client) Write(ctx context.Context, op string, r Request) error {
-	err, _ := c.everywhere(ctx, op, false, r)
-	return err
+	return c.writeOnce(ctx, op, cmp.Or(r.Timeout, c.Options.WriteTimeout), r)
 }
 
 // WriteIdempotent sends a change that has the same effect however often it arrives. It is repeated like a read.
@@ -134,80 +134,6 @@ func (c *Client) ReadAt(ctx context.Context, op string, at *url.URL, r Request) 
 		return failed
 	}
 	return nil
-}
-
-// everywhere sends a request to the addresses until one of them answers. It says whether trying again may help.
-func (c *Client) everywhere(ctx context.Context, op string, read bool, r Request) (err error, again bool) {
-	timeout := cmp.Or(r.Timeout, c.Options.WriteTimeout)
-	if read {
-		timeout = cmp.Or(r.Timeout, c.Options.ReadTimeout)
-	}
-	all := c.candidates(ctx)
-	quick := read && r.Quick && len(all) > 1
-	if quick {
-		all = append(all, all[0]) // it may be slow, and the only one within reach
-	}
-	var told *Error
-	for i, at := range all {
-		limit := timeout
-		if read && i+1 < len(all) {
-			limit = min(timeout, Patience)
-		}
-		if quick && i == 0 {
-			limit = min(timeout, quickPatience)
-		}
-		failed := c.once(ctx, op, read, limit, at, r)
-		switch {
-		case failed == nil:
-			c.answered.Store(at)
-			return nil, false
-		case failed.Throttled(): // trying the next broker would only spread the overload
-			return failed, false
-		case ctx.Err() != nil || !failed.unsent && !(read && (failed.Temporary || failed.Kind == BadAnswer)):
-			if failed.Temporary && ctx.Err() == nil { // a write: the caller's next one starts at another address
-				c.answered.Store(all[(i+1)%len(all)])
-			}
-			return failed, false
-		}
-		if told == nil || told.unsent { // what somebody answered says more than that nobody did
-			told = failed
-		}
-		again = again || read && failed.Temporary
-	}
-	return told, again
-}
-
-// Patience is how long one address is asked for something while there are others.
-const Patience = 3 * time.Second
-
-// quickPatience is how long the first address has for a Quick request.
-const quickPatience = 750 * time.Millisecond
-
-// mostOthers is how many addresses are asked besides those that were given.
-const mostOthers = 3
-
-// candidates are whom to ask, in order: who answered last, the addresses that were given, then some of the others.
-func (c *Client) candidates(ctx context.Context) []*url.URL {
-	var out []*url.URL
-	add := func(at *url.URL) {
-		if at != nil && !slices.ContainsFunc(out, func(x *url.URL) bool { return x.Host == at.Host }) {
-			out = append(out, at)
-		}
-	}
-	add(c.answered.Load())
-	for _, at := range c.Given {
-		add(at)
-	}
-	if c.Options.Others == nil {
-		return out
-	}
-	given := len(out)
-	for at := range c.Options.Others(ctx) {
-		if add(at); len(out) == given+mostOthers {
-			break
-		}
-	}
-	return out
 }
 
 // throttledWaits is the pause after a 429 without Retry-After, in units of Options.RetryWait: one second by default,

@@ -35,6 +35,13 @@ func (t *throttle) pause(host, retryAfter string, least time.Duration) {
 	}
 }
 
+// paused reports whether requests to a host have to wait.
+func (t *throttle) paused(host string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return !time.Now().After(t.until[host])
+}
+
 // wait waits for the end of a host's pause. It returns false if ctx ends first.
 func (t *throttle) wait(ctx context.Context, host string) bool {
 	t.mu.Lock()
