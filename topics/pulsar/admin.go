@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"strings"
 	"time"
 
 	"github.com/cenkalti/backoff/v4"
@@ -37,11 +38,19 @@ func (a admin) stats(ctx context.Context, op string, n topics.Name, accept func(
 	return err
 }
 
-// recreate creates Ballast's non-persistent topic, which vanishes whenever it is unloaded. With
+// recreate creates a non-persistent topic of Ballast's, which vanishes whenever it is unloaded. With
 // allowAutoTopicCreationType=partitioned, a client's lookup would bring it back partitioned, and subscribers would no
 // longer hear the publishers from before. A refusal is no error: the topic exists, or the caller may only read.
 func (a admin) recreate(ctx context.Context, n topics.Name) error {
-	if n.String() != topics.LocalBrokerData {
+	if !strings.HasPrefix(n.String(), ownVolatile) {
+		return nil
+	}
+	return a.recreateToPublish(ctx, n)
+}
+
+// recreateToPublish also creates Pulsar's load topics, which brokers keep only if they publish to them.
+func (a admin) recreateToPublish(ctx context.Context, n topics.Name) error {
+	if !vanishes(n) {
 		return nil
 	}
 	if a.stats(ctx, "look for "+n.String(), n, nil) == nil { // Pulsar 3.0 would log the attempt as an error

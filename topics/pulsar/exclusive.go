@@ -28,7 +28,7 @@ const (
 var errLineMoved = errors.New("the topic's exclusive producer has changed")
 
 // createExclusive creates an exclusive publisher's producer. After errLineMoved, the caller starts again.
-func (p *publisher) createExclusive(ctx context.Context) (client.Producer, error) {
+func (p *publisher) createExclusive(ctx context.Context) (*producer, error) {
 	if p.options.ProducerAccessMode == client.ProducerAccessModeExclusive {
 		producer, err := p.create(ctx)
 		if err != nil && strings.Contains(err.Error(), reservedWords) && p.log.free(ctx, p.name) {

@@ -34,7 +34,8 @@ type tap func(why string)
 // taps finds the tap of a subscription by its name, and remembers why connecting failed last, which the library's
 // errors do not say.
 type taps struct {
-	hosts lookupHosts
+	hosts      lookupHosts
+	reconnects sync.Map // producer name to a func() that is called before its pending messages are sent again
 
 	mu     sync.Mutex
 	byName map[string]tap
@@ -78,6 +79,7 @@ type clientLogger struct {
 	out          *slog.Logger
 	taps         *taps
 	subscription string
+	producer     string
 	err          string
 	host         string // of the connection
 
@@ -109,6 +111,9 @@ func (l *clientLogger) with(fields log.Fields) *clientLogger {
 			if name == "subscription" {
 				next.subscription = v
 			}
+			if name == "producer_name" {
+				next.producer = v
+			}
 		}
 		args = append(args, name, value)
 	}
@@ -119,8 +124,13 @@ func (l *clientLogger) with(fields log.Fields) *clientLogger {
 // line logs one line and acts on it.
 func (l *clientLogger) line(level slog.Level, text string) {
 	l.out.Log(context.Background(), level, text)
-	if text == lineProducerConnected && l.producerConnected != nil {
-		l.producerConnected()
+	if text == lineProducerConnected {
+		if reconnected, ok := l.taps.reconnects.Load(l.producer); ok {
+			reconnected.(func())()
+		}
+		if l.producerConnected != nil {
+			l.producerConnected()
+		}
 	}
 	if text == lineReady {
 		l.taps.hosts.connected(l.host)

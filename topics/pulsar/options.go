@@ -126,6 +126,7 @@ func (o Options) clientOptions(p auth.Provider, logger *clientLogger) client.Cli
 		TLSTrustCertsFilePath: o.TLS.TrustCertsFile, TLSAllowInsecureConnection: o.TLS.AllowInsecure,
 		TLSCertificateFile: o.TLS.CertFile, TLSKeyFilePath: o.TLS.KeyFile,
 		ListenerName: o.ListenerName, Logger: logger, MetricsRegisterer: o.Metrics, Description: "ballast",
+		MemoryLimitBytes: -1, // a shared limit would let one stalled topic fail the sends of others
 	}
 	if c.MetricsRegisterer == nil {
 		c.MetricsRegisterer = prometheus.NewRegistry()

@@ -19,11 +19,12 @@ type publisher struct {
 	log     *Log
 	name    topics.Name
 	options client.ProducerOptions
+	timeout time.Duration // of a send
 	own     client.Client // an exclusive publisher's connection; nil = the log's
 	revived chan struct{} // signaled when the library reconnects an exclusive producer after Close
 
 	mu       sync.Mutex
-	producer client.Producer
+	producer *producer
 	fenced   bool
 	closed   bool
 }
@@ -51,13 +52,16 @@ func (l *Log) publisher(ctx context.Context, n topics.Name, o topics.PublishOpti
 	if err != nil {
 		return nil, err
 	}
-	p := &publisher{log: l, name: n, options: client.ProducerOptions{
-		Topic: n.String(), SendTimeout: cmp.Or(o.SendTimeout, l.options.SendTimeout), Schema: schema,
+	p := &publisher{log: l, name: n, timeout: cmp.Or(o.SendTimeout, l.options.SendTimeout)}
+	p.options = client.ProducerOptions{
+		Topic: n.String(), SendTimeout: noSendTimeout, Schema: schema,
 		DisableMultiSchema: true, DisableBatching: true, BackOffPolicyFunc: l.clientBackoff,
 		PartitionsAutoDiscoveryInterval: never,
+		// If a send gives up waiting for room just as a receipt makes some, the library's connection blocks for good.
+		DisableBlockIfQueueFull: true,
 		// the topic's statistics tell them: our own writers are known by it
 		Properties: map[string]string{"application": "ballast"},
-	}}
+	}
 	if n.String() == topics.LocalBrokerData { // a report names every bundle, and goes to every Ballast process
 		p.options.CompressionType = client.ZLib
 	}
@@ -85,6 +89,9 @@ func (l *Log) publisher(ctx context.Context, n topics.Name, o topics.PublishOpti
 	if err := l.adopt(p); err != nil {
 		return nil, err
 	}
+	if !o.Exclusive && vanishes(n) {
+		l.work.Go(p.keepTopic)
+	}
 	return p, nil
 }
 
@@ -95,10 +102,14 @@ func (p *publisher) client() client.Client {
 	return p.log.client
 }
 
-func (p *publisher) create(ctx context.Context) (client.Producer, error) {
-	return await(ctx, &p.log.work, func() (client.Producer, error) {
-		return p.client().CreateProducer(p.options)
-	}, client.Producer.Close)
+func (p *publisher) create(ctx context.Context) (*producer, error) {
+	return await(ctx, &p.log.work, func() (*producer, error) {
+		inner, err := p.client().CreateProducer(p.options)
+		if err != nil {
+			return nil, err
+		}
+		return p.log.newProducer(inner, p.timeout, p.versioned()), nil
+	}, (*producer).close)
 }
 
 // hangUp closes an exclusive publisher's connection.
@@ -139,7 +150,8 @@ func (p *publisher) versioned() bool { return !p.options.DisableBatching }
 
 // Publish sends one event and waits until it is accepted. After an error, also after ctx.Err(), the event may have been
 // accepted nevertheless. A broker that took the topic away from an exclusive publisher does not say so: the first error
-// of any kind means that the exclusiveness can no longer be relied on.
+// of any kind means that the exclusiveness can no longer be relied on. An event that has timed out is not sent
+// again: if the connection is lost before its receipt, an exclusive publisher stays closed.
 func (p *publisher) Publish(ctx context.Context, key string, payload []byte) (topics.MessageID, error) {
 	producer, err := p.ready()
 	if err != nil {
@@ -147,11 +159,11 @@ func (p *publisher) Publish(ctx context.Context, key string, payload []byte) (to
 	}
 	msg := message(key, payload)
 	msg.DisableReplication = !p.versioned() || msg.Payload == nil // a tombstone stays outside a batch
-	id, err := producer.Send(ctx, msg)
+	id, err := producer.send(ctx, msg)
 	if errors.Is(err, client.ErrProducerClosed) && p.own == nil {
-		// The library closes a producer whose topic was deleted. An exclusive one is not made again: that is a new turn.
+		// Its topic was deleted, or it had an overdue event. An exclusive one is not made again: that is a new turn.
 		if producer, err = p.replace(ctx, producer); err == nil {
-			id, err = producer.Send(ctx, msg)
+			id, err = producer.send(ctx, msg)
 		}
 	}
 	if err != nil {
@@ -178,7 +190,7 @@ func (p *publisher) failed(ctx context.Context, err error) error {
 }
 
 // ready is the producer, unless the publisher is closed or fenced.
-func (p *publisher) ready() (client.Producer, error) {
+func (p *publisher) ready() (*producer, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -190,12 +202,12 @@ func (p *publisher) ready() (client.Producer, error) {
 	return p.producer, nil
 }
 
-// replace makes a producer instead of one that the library closed.
-func (p *publisher) replace(ctx context.Context, old client.Producer) (client.Producer, error) {
+// replace makes a producer instead of one that was closed.
+func (p *publisher) replace(ctx context.Context, old *producer) (*producer, error) {
 	if now, err := p.ready(); err != nil || now != old {
 		return now, err
 	}
-	if err := p.log.admin.recreate(ctx, p.name); err != nil {
+	if err := p.log.admin.recreateToPublish(ctx, p.name); err != nil {
 		return nil, err
 	}
 	producer, err := p.create(ctx)
@@ -205,11 +217,12 @@ func (p *publisher) replace(ctx context.Context, old client.Producer) (client.Pr
 	p.mu.Lock()
 	if p.closed || p.producer != old {
 		p.mu.Unlock()
-		producer.Close()
+		producer.close()
 		return p.ready()
 	}
 	p.producer = producer
 	p.mu.Unlock()
+	p.log.work.Go(old.close)
 	return producer, nil
 }
 
@@ -235,7 +248,7 @@ func (p *publisher) Close() error {
 	p.log.forget(p)
 	done := make(chan struct{})
 	p.log.work.Go(func() {
-		producer.Close()
+		producer.close()
 		close(done)
 		p.linger()
 	})
