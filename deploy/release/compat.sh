@@ -1,5 +1,5 @@
 #!/bin/sh
-# Compares the exported Go API with the last release. Run it through `make compat`.
+# Compares the exported Go API and the stored formats with the last release. Run it through `make compat`.
 # TestReleasedInterface in cmd/ballast covers commands, settings, routes, JSON fields, metrics and chart values.
 set -eu
 released=e93bf04b # 1.1.0; its API includes that of every earlier release since bab1f17
@@ -26,3 +26,4 @@ if [ -s "$work/changes" ]; then
   exit 1
 fi
 echo "The exported Go API is compatible with $released."
+deploy/release/rollback.sh $released

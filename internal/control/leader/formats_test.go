@@ -19,8 +19,9 @@ import (
 
 // message is one line of a fixture in testdata/stored.
 type message struct {
-	Topic, Key string
-	Payload    json.RawMessage
+	Topic   string          `json:"topic"`
+	Key     string          `json:"key"`
+	Payload json.RawMessage `json:"payload,omitempty"`
 }
 
 func (t *town) publish(tb testing.TB, m message) {
@@ -54,7 +55,7 @@ func readFixture(t *testing.T, release string) (messages []message) {
 // Each fixture is what that release's leader wrote on a simulated cluster: three moves, a pause, a drain of broker a,
 // and a crash that left a take-over in force and a resume unanswered. Never regenerate them with later code.
 func TestTopicsOfEarlierReleasesOpenWhole(t *testing.T) {
-	for _, release := range []string{"d50bb4f", "bab1f17", "26515f0", "e9ddb15a"} {
+	for _, release := range []string{"d50bb4f", "bab1f17", "26515f0", "e9ddb15a", "e93bf04b"} {
 		t.Run(release, func(t *testing.T) { opensWhole(t, readFixture(t, release)) })
 		t.Run(release+" after its commands were pruned", func(t *testing.T) {
 			opensWhole(t, slices.DeleteFunc(readFixture(t, release), func(m message) bool {

@@ -15,17 +15,20 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/history"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// storedMessage is a line of a fixture: a message that the named commit's code published. Only host names were changed.
+// storedMessage is a line of a fixture: a message that the named commit's code published. Never regenerate one with
+// later code.
 type storedMessage struct {
-	Topic, Key string
-	Payload    json.RawMessage
-	Deflated   []byte // instead of Payload
+	Topic    string          `json:"topic"`
+	Key      string          `json:"key"`
+	Payload  json.RawMessage `json:"payload,omitempty"`
+	Deflated []byte          `json:"deflated,omitempty"` // instead of Payload
 }
 
 func storedBy(t *testing.T, commit string) (all []storedMessage) {
@@ -52,6 +55,7 @@ func TestStoredRecordsDecodeWhole(t *testing.T) {
 	decodeWhole(t, slices.Concat(storedBy(t, "d50bb4f"), storedBy(t, "bab1f17")))
 	decodeWhole(t, storedBy(t, "26515f0"))
 	decodeWhole(t, storedBy(t, "e9ddb15a"))
+	decodeWhole(t, storedBy(t, "e93bf04b"))
 }
 
 func decodeWhole(t *testing.T, messages []storedMessage) {
@@ -65,6 +69,10 @@ func decodeWhole(t *testing.T, messages []storedMessage) {
 			decoded = new(event.TimeAverageBrokerData)
 		case topics.LocalBrokerData:
 			decoded = new(event.LocalBrokerData)
+		case topics.TrafficSamples:
+			decoded = new(load.TrafficSample)
+		case topics.CPUReadings:
+			decoded = new(load.CPUReadings)
 		case topics.History:
 			must(t, loads.Unpack(m.Key, m.Deflated))
 			continue
@@ -88,7 +96,7 @@ func decodeWhole(t *testing.T, messages []storedMessage) {
 
 // The fixtures' brokers and bundles are gone, so a leader that understands the records removes them.
 func TestLeadsOnTopicsOfEarlierReleases(t *testing.T) {
-	for _, commit := range []string{"d50bb4f", "bab1f17", "26515f0", "e9ddb15a"} {
+	for _, commit := range []string{"d50bb4f", "bab1f17", "26515f0", "e9ddb15a", "e93bf04b"} {
 		synctest.Test(t, func(t *testing.T) {
 			m, stored := newMock(3, 3, 3), storedBy(t, commit)
 			for _, x := range stored {

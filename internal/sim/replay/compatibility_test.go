@@ -61,6 +61,16 @@ func TestRecordingOfE9ddb15aStaysReadable(t *testing.T) {
 	expectInputs(t, dir, 1737, 0)
 }
 
+// Release 1.1.0 recorded this on real brokers that overstate their NIC speed, and its own replay gave these figures.
+func TestRecordingOfE93bf04bStaysReadable(t *testing.T) {
+	const dir = "testdata/e93bf04b"
+	if c := compare(t, dir, Options{}); c.Seconds != 347.826 || c.Bundles != 36 || c.Recorded.Brokers != 3 ||
+		c.Recorded.TopicsMoved != 7 || c.Recorded.BundlesMoved != 3 {
+		t.Errorf("comparison = %+v", c)
+	}
+	expectInputs(t, dir, 1442, 0)
+}
+
 // A later engine may decide differently, but it must receive every recorded field.
 func expectInputs(t *testing.T, dir string, wantSteps, wantDrains int) {
 	t.Helper()
