@@ -1,7 +1,7 @@
 # What is done with Ballast from the source. `make build`, `make demo` and `make test` need Go alone.
 ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 .DEFAULT_GOAL := build
-.PHONY: build image dist compat demo test race lint lint-js lint-sh docs \
+.PHONY: build image dist compat demo test test-slow race lint lint-js lint-sh docs \
 	integration verify measure pulsar-image bench bench-vs-pulsar clean
 RACE ?= -skip '^TestLeadersComeAndGo$$' ./tableview/... ./topics \
 	$(addprefix ./internal/,control/leader control/mover model/history ui/dashboard util/fetch) \
@@ -26,16 +26,17 @@ image: build ## a container image of the program, ballast:RELEASE
 dist: ## release archives, .deb packages, the chart and checksums in bin/dist; PLATFORMS=linux/amd64 builds fewer
 	cd $(ROOT) && RELEASE='$(RELEASE)' PLATFORMS='$(PLATFORMS)' deploy/release/dist.sh
 
-compat: ## fail if the exported Go API is incompatible with the last release; needs the git history
+compat: ## fail if the exported Go API or a stored format is incompatible with the last release; needs the git history
 	cd $(ROOT) && $(FAST_GC) deploy/release/compat.sh
 
 demo: build ## an embedded cluster is balanced: no Pulsar needed
 	@cd $(ROOT) && bin/ballast demo
 
 test: ## unit tests, and the program against an embedded cluster
-	cd $(ROOT) && go tool gotestsum --format pkgname --hide-summary skipped -- -vet=off -parallel 8 $(ARGS) ./... # many wait more than they compute
-	cd $(ROOT) && GOTESTSUM_JSONFILE=$${GOTESTSUM_JSONFILE:+$$GOTESTSUM_JSONFILE-deploy} go tool gotestsum --format pkgname \
-		--raw-command -- go -C deploy/check test -json -count=1 ./... # what it reads is outside that module
+	cd $(ROOT) && deploy/ci/test.sh quick $(ARGS)
+
+test-slow: ## the rest: browser tests, long simulations, the test harness, the chart and the alerts
+	cd $(ROOT) && deploy/ci/test.sh slow $(ARGS)
 
 # One thread per package: Go 1.26 shares one race context among the timers of a synctest bubble, and the detector
 # crashes when two threads use it at once. Races are found by their ordering, so one thread is enough.
@@ -65,7 +66,7 @@ integration: ## the tests that need a real Pulsar, in containers; as root on Deb
 	cd $(ROOT) && deploy/ci/prepare.sh
 	cd $(ROOT) && deploy/ci/with-docker.sh go tool gotestsum --format testname -- -tags integration -count=1 -timeout 30m $(ARGS) ./integration
 
-# verify: what is right or wrong on any host, into bin/verification.md
+# verify: the safety tests, into bin/verification.md
 # measure: long and timed runs beside their targets, for hours, into bin/measurements.md
 verify measure: ## VERSION=5.0.1 runs on another Pulsar, and RUN=TestView selects tests
 	cd $(ROOT) && deploy/ci/prepare.sh

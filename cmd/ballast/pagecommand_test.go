@@ -14,8 +14,8 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/ballast-lb/ballast/integration/controlplane"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/internal/util/testport"
 )
 
 // visited is the API of a ballast run that this test has started.
@@ -27,7 +27,7 @@ type visited struct {
 // visit starts ballast run on a cluster, and waits until its pages know the brokers.
 func visit(t *testing.T, environment []string, args ...string) *visited {
 	t.Helper()
-	v := &visited{t, controlplane.FreeAddress(t)}
+	v := &visited{t, testport.Free(t)}
 	_, url, _ := strings.Cut(environment[0], "=")
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan string, 1)

@@ -9,14 +9,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -24,6 +22,7 @@ import (
 	"k8s.io/client-go/util/cert"
 
 	"github.com/ballast-lb/ballast/integration/harness"
+	"github.com/ballast-lb/ballast/internal/util/testport"
 )
 
 // Namespace is the default namespace of every command and kubeconfig.
@@ -194,22 +193,10 @@ func (p *Plane) request(ctx context.Context, method, path, body string, into any
 	return json.Unmarshal(text, into)
 }
 
-var portsTried atomic.Int32
-
-// FreeAddress returns an unused host:port on loopback, a different one on every call. The port is below the ephemeral
-// range, so the kernel does not give it to another socket before its server starts or while it restarts.
+// FreeAddress returns an unused host:port on loopback, a different one on every call.
 func FreeAddress(t *testing.T) string {
 	t.Helper()
-	const first, count, perProcess = 20_000, 10_000, 100
-	for try := 1; ; try++ {
-		port := first + (os.Getpid()*perProcess+int(portsTried.Add(1)))%count
-		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-		if err == nil || try == perProcess {
-			must(t, err)
-			must(t, l.Close())
-			return l.Addr().String()
-		}
-	}
+	return testport.Free(t)
 }
 
 func must(t *testing.T, err error) {
