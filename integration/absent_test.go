@@ -61,7 +61,7 @@ func onBothManagers(t *testing.T, test func(*testing.T, *harness.Cluster)) {
 func absentClientsAreReported(t *testing.T, c *harness.Cluster) {
 	address := controlplane.FreeAddress(t)
 	running := start(t, c, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress="+address)
-	topic, _, _ := startListed(t, c)
+	topic, load, _ := startListed(t, c)
 	running.says(t, "msg=cycle", 3*time.Minute)
 	limit := "/admin/v2/namespaces/" + event.NamespaceOf(topic.Bundle) + "/maxConsumersPerSubscription"
 	if err := c.Do(t.Context(), http.MethodPost, limit, 1); err != nil { // connected consumers stay
@@ -91,6 +91,7 @@ func absentClientsAreReported(t *testing.T, c *harness.Cluster) {
 	if err := c.Do(t.Context(), http.MethodDelete, limit, nil); err != nil {
 		t.Fatal(err)
 	}
+	requireNoLoss(t, load)
 	traffic.Start(t, c.ServiceURL(), traffic.Layout{topic}, traffic.Options{}) // the application is restarted
 	metric(`ballast_absent_clients{cluster="test",subscription="",topic=""} 0`)
 	if code := running.stop(t); code != 0 {

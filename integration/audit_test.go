@@ -3,11 +3,14 @@
 package integration
 
 import (
+	"context"
+	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
 )
 
@@ -28,9 +31,15 @@ func TestAuditTellsLostFromUndelivered(t *testing.T) {
 	layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), Rate: 8})
 	load := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{Drain: time.Second})
 	load.AwaitFlow(t)
-	time.Sleep(3 * time.Second)
+	harness.Eventually(t, time.Minute, "both topics have a backlog", func(context.Context) error {
+		for _, topic := range load.Report().Topics {
+			if len(topic.Missing) < 8 {
+				return fmt.Errorf("%s has %d messages", topic.Topic.Name, len(topic.Missing))
+			}
+		}
+		return nil
+	})
 	load.SetLoad(0)
-	time.Sleep(time.Second)
 	admin(http.MethodPost, strings.Replace(layout[0].Name, "://", "/", 1)+"/subscription/traffic-0/skip_all", nil)
 	report := load.Stop(t)
 	if lossy := report.Topics[0]; lossy.Lost() == 0 || lossy.Unchecked > 0 {

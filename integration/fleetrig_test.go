@@ -178,7 +178,7 @@ func (f *fleet) finish(t *testing.T) {
 	sum := report.Sum()
 	harness.Figure(t, "messages", sum.Sent)
 	harness.Figure(t, "failed sends", sum.Failed)
-	harness.Target(t, "messages lost", len(sum.Missing), "0", len(sum.Missing) == 0)
+	harness.Figure(t, "messages lost", len(sum.Missing))
 	if len(sum.Missing) > 0 {
 		t.Errorf("%d acknowledged messages are missing: %v", len(sum.Missing), report.Err())
 	}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/integration/harness"
+	"github.com/ballast-lb/ballast/integration/traffic"
 )
 
 var pool harness.Pool
@@ -76,4 +77,12 @@ func slowNICs(manager harness.Manager) harness.Options {
 	o := pulsarDefaults(manager)
 	o.Conf[speed] = evenConf()[speed]
 	return o
+}
+
+// requireNoLoss stops traffic that only provides a test's load, and fails if an acknowledged message is lost.
+func requireNoLoss(t *testing.T, load *traffic.Run) {
+	t.Helper()
+	if err := load.Stop(t).LossErr(); err != nil {
+		t.Error(err)
+	}
 }

@@ -153,7 +153,7 @@ func startMoveRig(t *testing.T, manager harness.Manager) *moveRig {
 			TLS: &tls.Config{RootCAs: roots}})
 	r.load.AwaitFlow(t)
 	awaitJava(t, r.java, "flowing")
-	time.Sleep(15 * time.Second) // one statistics interval
+	time.Sleep(15 * time.Second) // clients warm up, and their stalls until then do not count
 	r.load.TakeStalls()
 	if manager == harness.Modular {
 		r.post(t, engine.CommandResume, nil)

@@ -46,6 +46,7 @@ func moveEffects(t *testing.T, options harness.Options, coordinatorCode string) 
 	bundles := c.Bundles(t, ns)
 	layout := traffic.MustLayout(t, traffic.Shape{Bundles: bundles, Rate: evenRate, Seed: 25})
 	load := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{Size: evenSize, Drain: time.Minute})
+	defer requireNoLoss(t, load)
 	load.AwaitFlow(t)
 	held := []string{bundles[0], bundles[1], bundles[6], bundles[11]}
 	holdTopics(t, c, held)

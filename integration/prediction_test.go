@@ -11,7 +11,6 @@ import (
 
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/internal/sim/replay"
-	"github.com/ballast-lb/ballast/internal/ui/replayreport"
 )
 
 const (
@@ -129,12 +128,5 @@ func (r surgeRun) summary() string {
 // importRun imports a run from Prometheus into dir, and returns its comparison. The report goes beside dir.
 func (r *surgeRig) importRun(t *testing.T, server string, played surgeRun, dir string) replay.Comparison {
 	t.Helper()
-	stdout, stderr, code := run(t, r.c, "record", "--from-prometheus", server, "--out", dir,
-		"--last", (predictionCalm + surgeCap).String(), "--until", played.ended.Format(time.RFC3339))
-	if code != 0 {
-		t.Fatalf("the import's exit code is %d:\n%s%s", code, stdout, stderr)
-	}
-	report := jsonResult[replayreport.Report](t, launch(t, nil, "replay", dir, "-o", "json", "--html", dir+".html"))
-	t.Logf("the report of the run under %s:\n%s", played.balancer, report.Text())
-	return *report.Comparison
+	return *importReport(t, r.c, server, predictionCalm+surgeCap, played.ended, dir).Comparison
 }

@@ -111,6 +111,7 @@ func TestImportAgreesWithDirectRecording(t *testing.T) {
 			bundles := c.Bundles(t, ns)
 			layout := traffic.MustLayout(t, traffic.Shape{Bundles: bundles, Rate: 0.75 * evenRate})
 			load := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{Size: evenSize})
+			defer requireNoLoss(t, load)
 			load.AwaitFlow(t)
 			awaitStatistics(t, c, layout)
 

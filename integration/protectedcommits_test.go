@@ -39,7 +39,9 @@ func TestCommitsAreProtected(t *testing.T) {
 		layout = append(layout,
 			traffic.MustLayout(t, traffic.Shape{Bundles: bundles, TopicsPerBundle: 1, Rate: evenRate / 2})...)
 	}
-	traffic.Start(t, r.c.ServiceURL(), layout, traffic.Options{Size: evenSize}).AwaitFlow(t)
+	load := traffic.Start(t, r.c.ServiceURL(), layout, traffic.Options{Size: evenSize})
+	defer requireNoLoss(t, load)
+	load.AwaitFlow(t)
 
 	// This part is first, because a leader avoids the namespaces that an earlier one found to use transactions.
 	t.Run("off", func(t *testing.T) {

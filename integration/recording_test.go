@@ -58,7 +58,9 @@ func TestRecordedDecisionsVerify(t *testing.T) {
 			ns, drained := c.CreateNamespace(t, 12), c.Brokers()[1]
 			c.Place(t, ns, c.Brokers()[0], drained)
 			layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), TopicsPerBundle: 1, Rate: 100})
-			traffic.Start(t, c.ServiceURL(), layout, traffic.Options{Size: evenSize}).AwaitFlow(t)
+			load := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{Size: evenSize})
+			defer requireNoLoss(t, load)
+			load.AwaitFlow(t)
 			if harness.Full() {
 				awaitStatistics(t, c, layout)
 			}

@@ -40,6 +40,7 @@ func TestReporter(t *testing.T) {
 				MaxShare: 0.3, Seed: 5})
 			createTopics(t, c, layout)
 			flow := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{Size: 2000})
+			defer requireNoLoss(t, flow)
 			flow.AwaitFlow(t)
 			t.Run("a crashed one before", func(t *testing.T) { afterACrash(t, c) })
 			victim, others := c.Brokers()[2], c.Brokers()[:2]

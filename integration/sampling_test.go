@@ -67,7 +67,13 @@ func TestLiveCounters(t *testing.T) {
 	if err := rest.CreateTopic(t.Context(), idle); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(20 * time.Second)
+	harness.Eventually(t, 2*time.Minute, "the statistics list both topics", func(ctx context.Context) error {
+		text, err := getAt(ctx, c.Brokers()[0], "/admin/v2/broker-stats/topics")
+		if err == nil && !(strings.Contains(text, idle) && strings.Contains(text, layout[0].Name)) {
+			return fmt.Errorf("they are %s", tail(text))
+		}
+		return err
+	})
 	active, err := rest.ActiveTopics(t.Context(), owner)
 	listed := func(name string) bool {
 		return slices.ContainsFunc(active, func(x cluster.ActiveTopic) bool { return x.Topic == name })

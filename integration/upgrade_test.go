@@ -18,8 +18,8 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 )
 
-// lastRelease is the commit of release 1.0.0.
-const lastRelease = "e9ddb15a"
+// releases are those that must run beside this code, newest first.
+var releases = []struct{ version, commit string }{{"1.1.0", "e93bf04b"}, {"1.0.0", "e9ddb15a"}}
 
 // buildRelease builds the program of an earlier commit, which needs the git history.
 func buildRelease(t *testing.T, commit string) (path string) {
@@ -45,10 +45,14 @@ func TestUpgradeAndRollBack(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	released := buildRelease(t, lastRelease)
-	for _, manager := range []harness.Manager{harness.Modular, harness.Extensible} {
-		t.Run(manager.String(), func(t *testing.T) {
-			upgradeAndRollBack(t, pool.Get(t, harness.Options{Manager: manager, Conf: evenConf()}), released, current)
+	for _, release := range releases {
+		t.Run(release.version, func(t *testing.T) {
+			released := buildRelease(t, release.commit)
+			for _, options := range []harness.Options{evenModular(), evenExtensible()} {
+				t.Run(options.Manager.String(), func(t *testing.T) {
+					upgradeAndRollBack(t, pool.Get(t, options), released, current)
+				})
+			}
 		})
 	}
 }

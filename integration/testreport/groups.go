@@ -26,33 +26,29 @@ type group struct {
 	pattern  string   // as for `go test -run`, instead of tests
 }
 
-// verify holds the safety tests and what else is right or wrong on any host, at short lengths. Groups run one after
-// another. A path that is the same on both load managers runs on one, and the tests of `make integration` are repeated
-// only if they are about safety.
+// verify holds the safety tests at short lengths. Groups run one after another. A path that is the same on both load
+// managers runs on one, and the tests of `make integration` are repeated only if they are about safety.
 var verify = []group{
 	{name: "In memory", version: inMemory, packages: onNothing, pattern: `^Test(ANewLeader|ADrainSurvivesALeaderChange)`},
 	{name: "Admin client and log", packages: onACluster},
 	{name: "Modular, balancing", tests: `AuditTellsLostFromUndelivered JavaClientReadsLoad LoopSplitsOnModular
 		UnhealthyBrokerReceivesNothing AbsentClientsAreReported/Modular AnUnservedBundleReturns/Modular
-		RestartOnModular RollingRestart/Modular`},
+		RollingRestart/Modular UpgradeAndRollBack/1.1.0/Modular`},
 	{name: "Extensible, balancing", tests: `OnlyOneActs TakeOverIsUndone ViewIsWhatBrokersPublish
-		AbsentClientsAreReported/Extensible FaultsWhileGoverning`},
-	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics WrongAddressOfACluster DoctorSeesWhatIsWrong
-		AdviseAndObserveChangeNothing ClientsAreWatched ReportOfAnExtensibleBroker OperatorsReachTheLeader
-		LeadersAreKilledAndFrozen DrainAndRestart`},
+		FaultsWhileGoverning/isolation`},
+	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics AdviseAndObserveChangeNothing OperatorsReachTheLeader
+		LeadersAreKilledAndFrozen`},
 	{name: "Relief", tests: `LimitedLinks/Modular-10G-Ballast/surge-140`},
-	{name: "Unreachable brokers", tests: `ScaleOutSparesClients RolloutStopsAtAnUnreachableBroker`},
+	{name: "Unreachable brokers", tests: `ScaleOutSparesClients/Modular RolloutStopsAtAnUnreachableBroker/Extensible`},
 	{name: "Commits", tests: `CommitsAreProtected/detected`},
 	{name: "Fault schedule", tests: `FaultSchedule`},
 	{name: "Outages", tests: `Outages`},
-	{name: "Kubernetes and TLS", tests: `KubernetesChartAuthentication/jwt KubernetesLifecycle/Extensible Access`},
-	{name: "Clusters of their own", tests: `InspectingAModularCluster ReportTopicSurvivesAnUnload
-		RecordIsCompleteAndReadOnly/Modular ManagerSwitch ManagerChange MoveEffects/Modular Decommission
+	{name: "Kubernetes", tests: `KubernetesLifecycle/Extensible`},
+	{name: "Clusters of their own", tests: `Access ReportTopicSurvivesAnUnload ManagerChange
 		OwnershipInTheMetadataStore`},
-	{name: "Upgrade", tests: `UpgradeAndRollBack`},
 	{name: "Pulsar 3.0", version: "3.0.7", tests: `Compatibility/Modular`},
 	{name: "Pulsar 4.0", version: "4.0.7", tests: `Compatibility/Extensible MoveKeepsAColdDestinationResponsive`},
-	{name: "Pulsar 5.0", version: "5.0.1", tests: `Pulsar5AsShipped Compatibility/Extensible`},
+	{name: "Pulsar 5.0", version: "5.0.1", tests: `Pulsar5AsShipped Compatibility/Modular`},
 }
 
 // measure holds the long and timed runs, and the rest.
@@ -62,7 +58,7 @@ var measure = []group{
 		tests: `LimitedLinks/-(true|many)-(tuned|oracle)$ StarvedBrokerIsEvacuated/oracle`},
 	{name: "Surges", tests: `SurgesAreRelieved QuietSurgesAreRelieved BurstsMoveNothing`},
 	{name: "Pulsar 5.0", version: "5.0.1",
-		tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|scaled)$ Compatibility/Modular`},
+		tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|scaled)$ Compatibility/Extensible`},
 	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU CPUSurgesBesidePulsar`},
 	{name: "CPU recordings", tests: `RecordCPURuns`},
 	{name: "Cost to brokers", tests: `CostOfFasterData IdleClusterFootprint`},
@@ -71,13 +67,18 @@ var measure = []group{
 	// These must reach balance within a time. On a busy host, brokers become slow enough for Ballast to avoid them.
 	{name: "Reaching balance", tests: `GovernOnSimple StandbyDashboard KubernetesFailoverDuringScaleIn`},
 	{name: "Predictions", tests: `ReplayPredictsARealRun WhatifBesideReality ImportAgreesWithDirectRecording
-		ImportedReportPredictsBallast`},
+		ImportedReportPredictsBallast ImportedReportNamesASaturatedLink`},
 	{name: "Many moves", tests: `ClientsSurviveManyMoves CommitsAreProtected UnloadProceduresLoseCommits`},
 	{name: "Moves in waves", tests: `WavesStrandNoConsumer`},
 	{name: "Faults", tests: `FaultInjection FaultScheduleBesidePulsar`},
 	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle KubernetesRolloutCommand KubernetesBatchedRollout`},
 	{name: "Long checks", tests: `OverloadDuringMaintenance GovernOnModular AnUnservedBundleReturns/Extensible
-		MoveEffects/Extensible RecordIsCompleteAndReadOnly KubernetesChartAuthentication`},
+		MoveEffects RecordIsCompleteAndReadOnly KubernetesChartAuthentication ManagerSwitch RestartOnModular`},
+	{name: "Commands that only read", tests: `WrongAddressOfACluster DoctorSeesWhatIsWrong ClientsAreWatched
+		ReportOfAnExtensibleBroker InspectingAModularCluster`},
+	{name: "Other forms of tests in make verify", tests: `AbsentClientsAreReported/Extensible FaultsWhileGoverning
+		DrainAndRestart Decommission ScaleOutSparesClients/Extensible RolloutStopsAtAnUnreachableBroker/Modular
+		UpgradeAndRollBack`},
 	{name: "Fleet", tests: `Fleet`},
 	{name: "Failover", tests: `FailoverTime LeadersAreKilledAndFrozen BlindLeaderRestoresPulsarsShedder Soak`},
 	{name: "Load reports", tests: `ViewIsWhatBrokersPublish ViewOfRareReports Reporter ReporterWithBrokenReports

@@ -38,6 +38,7 @@ func runSuite(ctx context.Context, args []string) error {
 	suite, path, env := verify, "bin/verification", []string{"BALLAST_FULL=1"}
 	switch strings.Join(args, " ") {
 	case "verify":
+		env = append(env, "BALLAST_SURGES="+cmp.Or(os.Getenv("BALLAST_SURGES"), "1"))
 	case "measure":
 		kept, err := filepath.Abs(cmp.Or(os.Getenv("BALLAST_SURGE_DIR"), "bin/surges"))
 		if err != nil {
