@@ -22,7 +22,9 @@ opens() {
   done
 }
 opens internal/control/leader TestOwnTopicsOpenWhole TestTopicsOfEarlierReleasesOpenWhole
-opens internal/pulsar/connect TestOwnRecordsDecodeWhole TestStoredRecordsDecodeWhole TestLeadsOnTopicsOfEarlierReleases
+cp deploy/release/testdata/samples_test.go "$old/internal/pulsar/connect/rollback_test.go"
+opens internal/pulsar/connect TestOwnRecordsDecodeWhole TestStoredRecordsDecodeWhole TestSamplesAndReadingsDecode \
+  TestLeadsOnTopicsOfEarlierReleases
 
 go build -o "$work/new" ./cmd/ballast
 go -C "$old" build -o "$work/released" ./cmd/ballast
