@@ -37,7 +37,7 @@ func startListed(t *testing.T, c *harness.Cluster) (traffic.Topic, *traffic.Run,
 	}
 	t.Cleanup(func() { rest.Close() })
 	harness.Eventually(t, 2*time.Minute, "the statistics list the clients", func(ctx context.Context) error {
-		live, err := rest.LiveTopics(ctx, c.Brokers()[0].ID)
+		live, err := rest.LiveTopics(ctx, c.Brokers()[0].ID, 0)
 		for _, topic := range live {
 			if topic.Topic == layout[0].Name && topic.Total() == 4 {
 				return nil

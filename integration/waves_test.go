@@ -132,7 +132,7 @@ func (r *waveRig) startMover(t *testing.T) {
 	harness.Eventually(t, 2*time.Minute, "the statistics list the clients", func(ctx context.Context) error {
 		clients := map[string]int{}
 		for _, b := range c.Brokers() {
-			live, err := on.Admin.LiveTopics(ctx, b.ID)
+			live, err := on.Admin.LiveTopics(ctx, b.ID, 0)
 			if err != nil {
 				return err
 			}

@@ -387,7 +387,9 @@ func (p *proc) BundleStats(_ context.Context, broker string) (out []event.NamedB
 
 func (p *proc) Prepare(context.Context, string, string) error { return nil }
 
-func (p *proc) LiveTopics(context.Context, string) ([]cluster.TopicClients, error) { return nil, nil }
+func (p *proc) LiveTopics(context.Context, string, time.Duration) ([]cluster.TopicClients, error) {
+	return nil, nil
+}
 
 // Lookup: who is told to take a bundle has no say here.
 func (p *proc) Lookup(context.Context, string, string) (string, error) { return "", p.admin() }

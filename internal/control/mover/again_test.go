@@ -46,7 +46,7 @@ func (w *wayward) Prepare(context.Context, string, string) error {
 	return nil
 }
 
-func (w *wayward) LiveTopics(context.Context, string) ([]cluster.TopicClients, error) {
+func (w *wayward) LiveTopics(context.Context, string, time.Duration) ([]cluster.TopicClients, error) {
 	return nil, nil
 }
 

@@ -58,7 +58,7 @@ func (w *busy) mover() *mover.Mover {
 func (w *busy) BrokerIDs(context.Context) ([]string, error)   { return []string{a, b, c}, nil }
 func (w *busy) Prepare(context.Context, string, string) error { return nil }
 
-func (w *busy) LiveTopics(ctx context.Context, broker string) ([]cluster.TopicClients, error) {
+func (w *busy) LiveTopics(ctx context.Context, broker string, _ time.Duration) ([]cluster.TopicClients, error) {
 	if broker != a {
 		return nil, nil
 	}

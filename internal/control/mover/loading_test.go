@@ -25,11 +25,11 @@ type loading struct {
 	listing   time.Duration // how long a broker takes to list its topics
 }
 
-func (w *loading) LiveTopics(ctx context.Context, broker string) ([]cluster.TopicClients, error) {
+func (w *loading) LiveTopics(ctx context.Context, broker string, _ time.Duration) ([]cluster.TopicClients, error) {
 	if err := (cluster.SystemClock{}).Sleep(ctx, w.listing); err != nil {
 		return nil, err
 	}
-	return w.busy.LiveTopics(ctx, broker)
+	return w.busy.LiveTopics(ctx, broker, 0)
 }
 
 func everywhere(d time.Duration) map[string]time.Duration {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -17,7 +18,10 @@ import (
 const (
 	liveAge   = time.Minute      // brokers renew their topic statistics this often
 	liveRetry = 10 * time.Second // how soon they are read again for a busy bundle that they lack
-	liveLimit = 15 * time.Second // timeout of that request; a move off a slower broker is not verified
+	// How long a move waits for them. A move off a slower broker is not verified.
+	liveLimit    = 15 * time.Second
+	reliefLimit  = 2 * time.Second // if it relieves an overload
+	delayedLimit = time.Second     // and the broker's clients or requests are waiting
 	// arrivalAge is when the statistics that were read last must include a bundle that arrived.
 	arrivalAge = 2*liveAge + liveRetry
 	// maxTopics is how many topics of a bundle are checked: those with the most clients.
@@ -26,11 +30,6 @@ const (
 
 // broker is what the mover knows about one broker.
 type broker struct {
-	reading sync.Mutex // guards the next three fields, and is held while the statistics are read
-	readAt  time.Time
-	failed  bool
-	listed  map[string][]cluster.TopicClients // topics with clients, by namespace
-
 	mu       sync.Mutex
 	arrived  map[string]arrival      // by topic
 	prepared map[string]*preparation // by namespace
@@ -69,7 +68,7 @@ func (m *Mover) liveTopics(ctx context.Context, d plan.Decision) (topics []clust
 		}
 	}
 	b.mu.Unlock()
-	for _, t := range m.listed(ctx, d.Source, bundle, d.MsgRate > 0 && len(found) == 0) {
+	for _, t := range m.listed(ctx, d, bundle, d.MsgRate > 0 && len(found) == 0) {
 		if t.Total() > found[t.Topic].Total() {
 			found[t.Topic] = t
 		}
@@ -80,34 +79,42 @@ func (m *Mover) liveTopics(ctx context.Context, d plan.Decision) (topics []clust
 	return topics[:min(len(topics), maxTopics)], arrived
 }
 
-// listed returns a bundle's topics from a broker's statistics. If some are expected and missing, it reads them early.
-func (m *Mover) listed(ctx context.Context, id string, bundle event.BundleName, expected bool) []cluster.TopicClients {
-	b := m.broker(id)
-	b.reading.Lock()
-	defer b.reading.Unlock()
-	find := func() []cluster.TopicClients {
-		return slices.DeleteFunc(slices.Clone(b.listed[bundle.Namespace]),
-			func(t cluster.TopicClients) bool { return !holds(bundle, t) })
-	}
-	topics, now := find(), m.o.Clock.Now()
-	age := now.Sub(b.readAt)
-	if !b.readAt.IsZero() && age < liveAge && (len(topics) > 0 || !expected || b.failed || age < liveRetry) {
-		return topics
-	}
-	limited, cancel := context.WithTimeout(ctx, liveLimit)
+// listed returns a bundle's topics from its source's statistics. If some are expected and missing, it reads them early.
+func (m *Mover) listed(ctx context.Context, d plan.Decision, bundle event.BundleName,
+	expected bool) []cluster.TopicClients {
+	maxAge, limit := patience(ctx, d)
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	all, err := m.o.Cluster.LiveTopics(limited, id)
-	if ctx.Err() != nil {
-		return topics // a stopped move says nothing about the broker
-	}
-	b.readAt, b.failed, b.listed = now, err != nil, map[string][]cluster.TopicClients{}
-	for _, t := range all {
-		// The clients of topics such as __change_events are brokers, which come and go with the namespace's bundles.
-		if ns := event.NamespaceOf(t.Bundle); !strings.Contains(t.Topic, "://"+ns+"/__") {
-			b.listed[ns] = append(b.listed[ns], t)
+	// The clients of topics such as __change_events are brokers, which come and go with the namespace's bundles.
+	system := "://" + bundle.Namespace + "/__"
+	for _, maxAge := range []time.Duration{maxAge, liveRetry} {
+		all, err := m.o.Cluster.LiveTopics(ctx, d.Source, maxAge)
+		if err != nil {
+			return nil
+		}
+		var topics []cluster.TopicClients
+		for _, t := range all {
+			if strings.HasPrefix(t.Bundle, bundle.Namespace) && holds(bundle, t) && !strings.Contains(t.Topic, system) {
+				topics = append(topics, t)
+			}
+		}
+		if len(topics) > 0 || !expected {
+			return topics
 		}
 	}
-	return find()
+	return nil
+}
+
+// patience returns how old the source's topic list can be, and how long a move waits for a new one. The list only
+// serves to verify the move, so relief does not wait long, unless the move is a canary.
+func patience(ctx context.Context, d plan.Decision) (maxAge, limit time.Duration) {
+	switch urgency := cluster.UrgencyOf(ctx); {
+	case urgency == cluster.Routine || engine.ClientCheckOf(d).Canary:
+		return liveAge, liveLimit
+	case urgency == cluster.Delayed:
+		return cluster.ReliefListAge, delayedLimit
+	}
+	return cluster.ReliefListAge, reliefLimit
 }
 
 // holds reports whether a topic is in a bundle. After a split, statistics still name the parent.

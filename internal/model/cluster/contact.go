@@ -8,6 +8,8 @@ const (
 	// SlowLimit is how long a background read waits for a broker. A saturated broker can take this long to answer, and
 	// it is the one whose load matters most.
 	SlowLimit = 30 * time.Second
+	// ReliefListAge is how old a topic list can be for the relief of its broker, which should not have to send another.
+	ReliefListAge = 3 * time.Minute
 )
 
 // Contact is what the requests to a broker have shown about it, apart from their answers. The zero value is a prompt

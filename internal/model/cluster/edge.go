@@ -5,6 +5,7 @@ package cluster
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/policy"
@@ -41,8 +42,9 @@ type Cluster interface {
 	OwnerOf(ctx context.Context, bundle string, likely ...string) (string, error)
 	// Owned are the bundles that a broker says it owns. Ask Extensible brokers alone: see admin.Client.OwnerOf.
 	Owned(ctx context.Context, broker string) ([]string, error)
-	// LiveTopics are the topics of a broker that had clients when it last renewed its statistics.
-	LiveTopics(ctx context.Context, broker string) ([]TopicClients, error)
+	// LiveTopics are the topics of a broker that had clients when it last renewed its statistics. A list that
+	// was read less than maxAge ago can be reused. The caller must not change it.
+	LiveTopics(ctx context.Context, broker string, maxAge time.Duration) ([]TopicClients, error)
 	// Clients counts a topic's clients now, at a broker or with "" at its owner, which loads the topic if it has to. An
 	// error means that the topic is not served. Nil means that it does not exist or cannot be counted.
 	Clients(ctx context.Context, broker, topic string) (*TopicClients, error)

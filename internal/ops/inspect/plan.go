@@ -60,8 +60,7 @@ func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cy
 		look.Snapshot = c.WithPartitions(ctx, c.Checked(ctx, views, look.Snapshot, source.Inquiry{Latency: true}))
 		cy, hits = engine.Preview(options, x, o.Orders)
 	}
-	transactions := c.TransactionSearch()
-	for round, search := 0, c.CostSearch(); ; round++ {
+	for round, search := 0, c.Preview(); ; round++ {
 		if x.Topics == nil {
 			if x.Topics = cy.TopicsWanted.Read(ctx, c.Admin); x.Topics != nil {
 				cy, hits = engine.Preview(options, x, o.Orders)
@@ -71,8 +70,7 @@ func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cy
 			break
 		}
 		snap, added, incomplete := search(ctx, look.Snapshot, cy.Verdict.Run)
-		snap, pinned := transactions(ctx, snap, cy.Verdict.Run)
-		if !added && !pinned || round == costRounds {
+		if !added || round == costRounds {
 			snap = snap.WithCosts(o.Orders.Costs.All()...)
 			engine.Warn(snap, cy.Plan.Decisions)
 			engine.Warn(snap, cy.Verdict.Run)

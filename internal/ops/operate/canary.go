@@ -13,10 +13,12 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -25,6 +27,9 @@ const (
 	canaryCandidates = 8                // bundles that are examined for one broker
 	canaryMoves      = 2                // of those, how many may be moved
 	canaryWait       = 20 * time.Second // for the clients, after the move has ended
+	// reportWait is how long a canary waits for its destination's load data. The restart gate has its own view of the
+	// cluster, and can hear of a restarted broker sooner than the process that moves the bundle.
+	reportWait = time.Minute
 )
 
 // ErrNoClients means that a bundle's clients did not reconnect when it moved to a broker.
@@ -137,21 +142,27 @@ func (l *Live) allowedOn(broker string, candidates []Canary) []Canary {
 // harmless reports whether the checks before an automatic move find that this one costs its clients only a reconnect.
 func (l *Live) harmless(ctx context.Context, c Canary, from, to string) bool {
 	move := []plan.Decision{{Action: plan.Transfer, Bundle: c.Bundle, Source: from, Destination: to}}
-	snap, _, _ := l.CostSearch()(ctx, l.Look.Snapshot, move)
-	snap, _ = l.TransactionSearch()(ctx, snap, move)
+	snap, _, _ := l.Preview()(ctx, l.Look.Snapshot, move)
 	return len(snap.CostsOf(c.Bundle)) == 0
 }
 
 // moveNow moves a bundle and returns the outcome, or nil if the move was refused.
 func (l *Live) moveNow(ctx context.Context, bundle, to string, o Order) (*engine.Outcome, error) {
-	look, err := connect.Read(ctx, l.Views, readTime)
-	if err != nil {
-		return nil, err
-	}
-	l.Look, o.Execute = look, true
-	out, err := l.Do(ctx, o, func(l *Live) ([]plan.Decision, []plan.LeftOut, error) {
-		return l.Move(ctx, bundle, "the destination", to, o.Why())
+	o.Execute = true
+	out, err := onceReporting(ctx, to, func() (*Result, error) {
+		look, err := connect.Read(ctx, l.Views, readTime)
+		if err != nil {
+			return nil, err
+		}
+		l.Look = look
+		return l.Do(ctx, o, func(l *Live) ([]plan.Decision, []plan.LeftOut, error) {
+			return l.Move(ctx, bundle, "the destination", to, o.Why())
+		})
 	})
+	if overtaken(err) {
+		l.Logger.Info("the leader is moving "+bundle+" itself", "why", err)
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -162,6 +173,35 @@ func (l *Live) moveNow(ctx context.Context, bundle, to string, o Order) (*engine
 		return nil, nil
 	}
 	return &out.Outcomes[0], nil
+}
+
+// overtaken reports whether the leader refused a move because it has moved the bundle, or is moving it. It rebalances
+// as soon as a rollout undrains a broker. Its answer is a text that ends with the reason code.
+func overtaken(err error) bool {
+	return err != nil && slices.ContainsFunc([]plan.Code{guard.SourceChanged, guard.InFlight, engine.UnderWay},
+		func(c plan.Code) bool { return strings.HasSuffix(err.Error(), "("+c.ID+")") })
+}
+
+// onceReporting repeats a move while it is refused because its destination has no load data. After reportWait that is
+// an error: skipping the canary would pass a broker that was never tried.
+func onceReporting(ctx context.Context, to string, move func() (*Result, error)) (*Result, error) {
+	missing := guard.Missing.Because(plan.S("brokers", to)).String()
+	for end := time.Now().Add(reportWait); ; {
+		out, err := move()
+		byLeader := err != nil && strings.HasSuffix(err.Error(), missing+" ("+guard.Missing.ID+")")
+		locally := err == nil &&
+			slices.ContainsFunc(out.Refused, func(r guard.Refusal) bool { return r.Why.String() == missing })
+		if !byLeader && !locally {
+			return out, err
+		}
+		if time.Now().After(end) {
+			return nil, fmt.Errorf("%s can receive no bundle, because it has reported no load within %s", to,
+				units.Duration(reportWait))
+		}
+		if err := (cluster.SystemClock{}).Sleep(ctx, time.Second); err != nil {
+			return nil, err
+		}
+	}
 }
 
 // clientCount counts the clients of some topics.

@@ -10,15 +10,16 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/advise"
 )
 
-// pinRounds is how often a scenario is projected again after transactions were found in the bundles that it moves.
+// pinRounds is how often a scenario is projected again after costs were found in the bundles that it moves.
 const pinRounds = 4
 
-// WithPins returns a projection that leaves pinned bundles in place. A leader finds transactions only in the bundles
-// that it is about to move, so search checks those of the projected plan, and reports whether it has added any cost.
+// WithPins returns a projection that leaves pinned bundles in place. A leader checks the bundles that it is about to
+// move, so search runs the same checks on the projected plan, and reports whether it has added any cost.
+// incomplete has its last warnings.
 func WithPins(ctx context.Context, snap *balance.Snapshot, protection advise.Protection,
-	search func(context.Context, *balance.Snapshot, []plan.Decision) (*balance.Snapshot, bool),
-	project func(*balance.Snapshot) Projection) Projection {
-	p := project(snap)
+	search func(context.Context, *balance.Snapshot, []plan.Decision) (*balance.Snapshot, bool, []plan.LeftOut),
+	project func(*balance.Snapshot) Projection) (p Projection, incomplete []plan.LeftOut) {
+	p = project(snap)
 	for range pinRounds {
 		moves := slices.Clone(p.Plan.Decisions)
 		for i := range moves {
@@ -26,12 +27,13 @@ func WithPins(ctx context.Context, snap *balance.Snapshot, protection advise.Pro
 				moves[i].Source = snap.Bundles[at].Owner // the projection may have given it another
 			}
 		}
-		found, added := search(ctx, snap, moves)
+		found, added, warnings := search(ctx, snap, moves)
+		incomplete = warnings
 		if !added {
 			break
 		}
 		snap = engine.Pinned(found, protection)
 		p = project(snap)
 	}
-	return p
+	return p, incomplete
 }

@@ -28,10 +28,11 @@ func TestPinnedBundlesStayInPlace(t *testing.T) {
 		t.Fatalf("without transactions: %d moves and %d brokers, want a scale-out", len(p.Plan.Decisions),
 			p.Recommended.Brokers)
 	}
-	search := func(_ context.Context, snap *balance.Snapshot, moves []plan.Decision) (*balance.Snapshot, bool) {
-		return snap.WithCosts(balance.MoveCost{Kind: balance.CostTransactions, Scope: "t/n"}), len(moves) > 0
+	search := func(_ context.Context, snap *balance.Snapshot, moves []plan.Decision) (*balance.Snapshot, bool,
+		[]plan.LeftOut) {
+		return snap.WithCosts(balance.MoveCost{Kind: balance.CostTransactions, Scope: "t/n"}), len(moves) > 0, nil
 	}
-	p := whatif.WithPins(t.Context(), c.Snapshot(), advise.Protection{Detected: true}, search, project)
+	p, _ := whatif.WithPins(t.Context(), c.Snapshot(), advise.Protection{Detected: true}, search, project)
 	if len(p.Plan.Decisions) > 0 || p.Rebalanced <= 0.85 || p.Splits != nil || len(p.Pinned) != 1 {
 		t.Errorf("%d moves leave %v, splits %v, pinned %v: want the overload to stay", len(p.Plan.Decisions),
 			p.Rebalanced, p.Splits, p.Pinned)

@@ -25,6 +25,7 @@ type Client struct {
 	*webclient.Client
 
 	noBundleLists atomic.Bool // a proxy or the permissions refuse the first request of askOwner
+	lists         topicLists
 
 	mu      sync.Mutex
 	brokers map[string]*url.URL // where they are asked, by broker id

@@ -3,39 +3,41 @@ package admin
 import (
 	"context"
 	"errors"
-	"io"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 )
 
-// LiveTopics are the topics of a broker that had clients when it last renewed its statistics.
-func (c *Client) LiveTopics(ctx context.Context, broker string) (live []cluster.TopicClients, err error) {
-	err = c.readTopics(ctx, broker, func(r io.Reader) error {
-		return eachTopic(r, func(topic, bundle string, s *topicAnswer) {
-			t := cluster.TopicClients{Topic: topic, Bundle: bundle, Producers: int(s.ProducerCount), Consumers: s.consumers()}
-			if t.Total() > 0 {
-				live = append(live, t)
-			}
-		})
-	})
+// LiveTopics implements cluster.Cluster. It shares its list like Topics.
+func (c *Client) LiveTopics(ctx context.Context, broker string, maxAge time.Duration) ([]cluster.TopicClients, error) {
+	list, err := c.topicList(ctx, broker, maxAge)
 	if err != nil {
 		return nil, err
 	}
-	return live, nil
+	return list.live(), nil
 }
 
-// consumers counts by subscription, except the broker's own such as __compaction.
-func (s *topicAnswer) consumers() map[string]int {
-	counts := make(map[string]int, len(s.Subscriptions))
-	for name, sub := range s.Subscriptions {
-		if !strings.HasPrefix(name, "__") {
-			counts[name] = len(sub.Consumers)
+func withClients(topics []TopicStats) (live []cluster.TopicClients) {
+	for i := range topics {
+		if t := topics[i].clients(); t.Total() > 0 {
+			live = append(live, t)
 		}
 	}
-	return counts
+	return live
+}
+
+// clients counts consumers by subscription, except the broker's own such as __compaction.
+func (t *TopicStats) clients() cluster.TopicClients {
+	counts := make(map[string]int, len(t.Subscriptions))
+	for _, s := range t.Subscriptions {
+		if !strings.HasPrefix(s.Name, "__") {
+			counts[s.Name] = s.Consumers
+		}
+	}
+	return cluster.TopicClients{Topic: t.Topic, Bundle: t.Bundle, Producers: int(t.Producers), Consumers: counts}
 }
 
 // Clients counts a topic's clients now, at a broker or with "" at its owner. An error means that the topic is not
@@ -62,8 +64,10 @@ func (c *Client) Clients(ctx context.Context, broker, topic string) (*cluster.To
 		err = c.readAt(ctx, op, broker, r)
 	}
 	if err == nil {
-		return &cluster.TopicClients{Topic: topic, Producers: len(answer.Publishers) + len(answer.Producers),
-			Consumers: answer.consumers()}, nil
+		stats := answer.stats(topic, "")
+		clients := stats.clients()
+		clients.Producers = len(answer.Publishers) + len(answer.Producers)
+		return &clients, nil
 	}
 	if e := (*webclient.Error)(nil); errors.As(err, &e) {
 		switch e.Kind {

@@ -20,6 +20,9 @@ func TestNamesSurvivePulsarsDecoding(t *testing.T) {
 	twice := func(s string) string { return asForm(asPath(s)) }
 	for _, name := range []string{"a+b", "50%", "%2B", "a b", "größe-주문", "a/b;c?d#e"} {
 		f, ctx, topic := broker(t), t.Context(), "persistent://t/ns/"+name
+		ns := "t/" + strings.ReplaceAll(name, "/", "") // Pulsar refuses such names, but it must be sent the right one
+		bundle := ns + "/0x00000000_0xffffffff"
+		inNamespace := func(s string) string { return strings.Replace(asPath(s), "ab;", "a/b;", 1) }
 		c, id := newClient(t, webclient.Options{Retries: -1}, f.URL), f.ID()
 		for what, call := range map[string]struct {
 			decode func(string) string
@@ -42,16 +45,36 @@ func TestNamesSurvivePulsarsDecoding(t *testing.T) {
 				_, _ = c.ExclusiveProducers(ctx, id, []admin.TopicStats{{Topic: topic, Producers: 1}})
 			}},
 			"ProducedInTransaction": {asForm, func() {
-				_, _, _ = c.ProducedInTransaction(ctx, id, admin.LoadedTopic{Topic: topic, Clients: true})
+				_, _ = c.ProducedInTransaction(ctx, id, admin.TopicStats{Topic: topic, Producers: 1})
 			}},
 			"acknowledged topic": {asForm, func() { _, _ = c.AcknowledgedInTransaction(ctx, id, topic, "s") }},
-			"subscription":       {asPath, func() { _, _ = c.AcknowledgedInTransaction(ctx, id, "persistent://t/n/x", name) }},
-			"setting":            {asPath, func() { _ = c.SetDynamicConfig(ctx, "key", name) }},
-			"cluster":            {asPath, func() { _, _ = c.FailureDomains(ctx, name) }},
+			"subscription": {asPath, func() {
+				_, _ = c.AcknowledgedInTransaction(ctx, id, "persistent://t/n/x", name)
+			}},
+			"setting":              {asPath, func() { _ = c.SetDynamicConfig(ctx, "key", name) }},
+			"TopicFlow":            {asForm, func() { _, _ = c.TopicFlow(ctx, id, topic) }},
+			"TopicWrites":          {asForm, func() { _, _ = c.TopicWrites(ctx, id, topic) }},
+			"setting's key":        {asPath, func() { _ = c.SetDynamicConfig(ctx, name, "1") }},
+			"DeleteDynamicConfig":  {asPath, func() { _ = c.DeleteDynamicConfig(ctx, name) }},
+			"Isolation":            {asPath, func() { _, _ = c.Isolation(ctx, name) }},
+			"NamespacesOf":         {inNamespace, func() { _, _ = c.NamespacesOf(ctx, strings.TrimPrefix(ns, "t/")) }},
+			"AntiAffinityGroup":    {inNamespace, func() { _, _ = c.AntiAffinityGroup(ctx, ns) }},
+			"Bundles":              {inNamespace, func() { _, _ = c.Bundles(ctx, ns) }},
+			"NamespaceInfo":        {inNamespace, func() { _, _ = c.NamespaceInfo(ctx, ns) }},
+			"NamespaceRetention":   {inNamespace, func() { _, _ = c.NamespaceRetention(ctx, ns) }},
+			"Prepare":              {inNamespace, func() { _ = c.Prepare(ctx, id, ns) }},
+			"ReplicationClusters":  {inNamespace, func() { _, _ = c.ReplicationClusters(ctx, ns) }},
+			"ServingClusters":      {inNamespace, func() { _, _ = c.ServingClusters(ctx, ns) }},
+			"TransactionMark":      {inNamespace, func() { _, _ = c.TransactionMark(ctx, id, ns) }},
+			"compaction threshold": {inNamespace, func() { _, _ = c.DefaultCompactionThreshold(ctx, ns, 1) }},
+			"OwnerOf":              {inNamespace, func() { _, _ = c.OwnerOf(ctx, bundle, id) }},
+			"Unload":               {inNamespace, func() { _ = c.Unload(ctx, bundle, "") }},
+			"Split":                {inNamespace, func() { _ = c.Split(ctx, bundle, "range_equally_divide", nil, false) }},
+			"cluster":              {asPath, func() { _, _ = c.FailureDomains(ctx, name) }},
 		} {
 			before := len(f.Requests())
 			call.run()
-			requests := f.Requests()[before:]
+			requests := slices.DeleteFunc(f.Requests()[before:], func(r string) bool { return r == "GET /admin/v2/brokers" })
 			if len(requests) == 0 {
 				t.Errorf("%s sent nothing for %q", what, name)
 			}

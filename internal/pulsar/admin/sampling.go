@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"errors"
-	"io"
 	"net/url"
 	"slices"
 	"time"
@@ -19,6 +18,8 @@ const (
 	sampleTimeout = 4 * time.Second
 	// mbeansTimeout is longer, because a broker's first answer takes seconds on a small CPU quota.
 	mbeansTimeout = 15 * time.Second
+	// activeAge is the maximum age of the list of active topics. It is asked for when the statistics have just changed.
+	activeAge = 2 * time.Second
 )
 
 // jvm is what broker-stats/mbeans says about a broker's process. Zero is unknown.
@@ -64,24 +65,19 @@ func (c *Client) ProcessCPU(ctx context.Context, broker string) (time.Duration, 
 
 // ActiveTopics implements cluster.Sampled.
 func (c *Client) ActiveTopics(ctx context.Context, broker string) (active []cluster.ActiveTopic, err error) {
-	err = c.readTopics(ctx, broker, func(r io.Reader) error {
-		return eachTopic(r, func(topic, bundle string, s *topicAnswer) {
-			t := cluster.ActiveTopic{Topic: topic, Bundle: bundle,
-				Rates: cluster.Rates{s.MsgThroughputIn, s.MsgThroughputOut, s.MsgRateIn + s.MsgRateOut}}
-			for _, to := range s.Replication {
-				t.Replicated[1] += to.MsgThroughputOut
-				t.Replicated[2] += to.MsgRateOut
-			}
-			t.Clients = int(s.ProducerCount + s.stats(topic, bundle).Consumers)
-			if s.ProducerCount > 0 || t.Rates[2] > 0 && t.Clients+len(s.Replication) > 0 {
-				active = append(active, t)
-			}
-		})
-	})
-	if err != nil {
-		return nil, err
+	topics, err := c.Topics(ctx, broker, activeAge)
+	for i := range topics {
+		s := &topics[i]
+		t := cluster.ActiveTopic{Topic: s.Topic, Bundle: s.Bundle, Clients: int(s.Producers + s.Consumers),
+			Rates: cluster.Rates{s.MsgThroughputIn, s.MsgThroughputOut, s.MsgRateIn + s.MsgRateOut}}
+		if s.Replicated != nil {
+			t.Replicated = cluster.Rates{0, s.Replicated.MsgThroughputOut, s.Replicated.MsgRateOut}
+		}
+		if s.Producers > 0 || t.Rates[2] > 0 && (t.Clients > 0 || s.Replicated != nil) {
+			active = append(active, t)
+		}
 	}
-	return active, nil
+	return active, err
 }
 
 // TopicCounters implements cluster.Sampled. It follows no redirect: another broker's counters are not comparable.

@@ -25,9 +25,22 @@ type TopicStats struct {
 	Producers        int32
 	Consumers        int32
 
+	// Subscriptions are ordered by name.
+	Subscriptions []Subscription
+	// Replicated is the part of the outgoing traffic that goes to other clusters; nil if the topic has no replicator.
+	Replicated *Replicated
 	// Holes has the subscriptions with several acknowledgment holes.
 	Holes map[string]Holes
 }
+
+// Subscription is a subscription and the number of its connected consumers.
+type Subscription struct {
+	Name      string
+	Consumers int
+}
+
+// Replicated is traffic to other clusters, in messages and bytes per second.
+type Replicated struct{ MsgRateOut, MsgThroughputOut float64 }
 
 // Holes are the acknowledgment holes of a subscription.
 type Holes struct {
@@ -35,53 +48,35 @@ type Holes struct {
 	Entries int64 // from the first unacknowledged entry to the read position
 }
 
-// TopicStats are the statistics of all topics that a broker serves, ordered by bundle and name. Brokers renew them once
-// a minute by default.
-func (c *Client) TopicStats(ctx context.Context, broker string) (topics []TopicStats, err error) {
-	err = c.readTopics(ctx, broker, func(r io.Reader) error {
-		topics, err = readTopicStats(r)
-		return err
-	})
-	slices.SortFunc(topics, func(a, b TopicStats) int {
-		return cmp.Or(strings.Compare(a.Bundle, b.Bundle), strings.Compare(a.Topic, b.Topic))
-	})
-	return topics, err
-}
-
-func (c *Client) readTopics(ctx context.Context, broker string, accept func(io.Reader) error) error {
-	return c.readAt(ctx, "topics of "+broker, broker,
-		webclient.Request{Path: "/admin/v2/broker-stats/topics", MaxAnswer: maxStatistics, Accept: accept})
-}
-
+// readTopicStats reads namespace -> range -> domain -> topic -> statistics, one topic at a time.
 func readTopicStats(r io.Reader) (out []TopicStats, err error) {
-	err = eachTopic(r, func(topic, bundle string, s *topicAnswer) { out = append(out, s.stats(topic, bundle)) })
-	if err != nil {
-		return nil, err
-	}
-	return out, nil
-}
-
-// eachTopic reads namespace -> range -> domain -> topic -> statistics, one topic at a time.
-func eachTopic(r io.Reader, f func(topic, bundle string, s *topicAnswer)) error {
 	d := json.NewDecoder(r)
-	return eachMember(d, func(namespace string) error {
+	err = eachMember(d, func(namespace string) error {
 		return eachMember(d, func(hashRange string) error {
 			b, err := event.ParseBundle(namespace + "/" + hashRange)
 			if err != nil {
 				return webclient.AnswerError("%v", err)
 			}
+			bundle := b.String()
 			return eachMember(d, func(string) error {
 				return eachMember(d, func(topic string) error {
 					var s topicAnswer
 					if err := d.Decode(&s); err != nil {
 						return fmt.Errorf("topic %s: %w", topic, err)
 					}
-					f(topic, b.String(), &s)
+					out = append(out, s.stats(topic, bundle))
 					return nil
 				})
 			})
 		})
 	})
+	if err != nil {
+		return nil, err
+	}
+	slices.SortFunc(out, func(a, b TopicStats) int {
+		return cmp.Or(strings.Compare(a.Bundle, b.Bundle), strings.Compare(a.Topic, b.Topic))
+	})
+	return out, nil
 }
 
 // eachMember calls f for the name of each member of the object that comes next; f reads its value.
@@ -115,7 +110,7 @@ type topicAnswer struct {
 		Holes     int64 `json:"totalNonContiguousDeletedMessagesRange"`
 		Entries   int64 `json:"numberOfEntriesSinceFirstNotAckedMessage"`
 	}
-	Replication map[string]struct{ MsgRateOut, MsgThroughputOut float64 } // by remote cluster
+	Replication map[string]Replicated // by remote cluster
 }
 
 func (s *topicAnswer) stats(topic, bundle string) TopicStats {
@@ -125,12 +120,21 @@ func (s *topicAnswer) stats(topic, bundle string) TopicStats {
 	}
 	for name, sub := range s.Subscriptions {
 		out.Consumers += int32(len(sub.Consumers))
+		out.Subscriptions = append(out.Subscriptions, Subscription{Name: name, Consumers: len(sub.Consumers)})
 		if sub.Holes > 1 { // Pulsar stores one whatever its limit
 			if out.Holes == nil {
 				out.Holes = map[string]Holes{}
 			}
 			out.Holes[name] = Holes{Count: sub.Holes, Entries: sub.Entries}
 		}
+	}
+	slices.SortFunc(out.Subscriptions, func(a, b Subscription) int { return strings.Compare(a.Name, b.Name) })
+	if len(s.Replication) > 0 {
+		out.Replicated = new(Replicated)
+	}
+	for _, to := range s.Replication {
+		out.Replicated.MsgRateOut += to.MsgRateOut
+		out.Replicated.MsgThroughputOut += to.MsgThroughputOut
 	}
 	return out
 }
@@ -156,7 +160,7 @@ func bundleStats(topics []TopicStats) (out []event.NamedBundleStats) {
 // BundleStats are the statistics of all bundles that a broker serves, ordered by name, summed over the topics' own.
 // Brokers renew those once a minute by default, and make a long answer of them: ask seldom.
 func (c *Client) BundleStats(ctx context.Context, broker string) ([]event.NamedBundleStats, error) {
-	topics, err := c.TopicStats(ctx, broker)
+	topics, err := c.Topics(ctx, broker, 0)
 	if err != nil {
 		return nil, err
 	}

@@ -103,69 +103,108 @@ func (c *Client) TopicsInOpenTransactions(ctx context.Context, of Coordinator) (
 	return slices.Compact(topics), err
 }
 
-// LoadedTopic is a topic in a broker's statistics.
-type LoadedTopic struct {
-	Topic, Bundle string
-	Subscriptions []string
-	Clients       bool // a producer or a consumer was connected
+// TransactionUse is what a broker says about transactions on a topic or a subscription.
+type TransactionUse uint8
+
+// The answers.
+const (
+	UseUnknown TransactionUse = iota // it is not loaded, or the request has failed
+	Unused                           // no transaction has ever used it
+	Used
+)
+
+// CanTransact reports whether a topic can take part in transactions. Non-persistent and system topics cannot.
+func CanTransact(topic string) bool {
+	return strings.HasPrefix(topic, "persistent://") && !strings.HasPrefix(path.Base(topic), "__")
 }
 
-// LoadedTopics returns the topics that a broker served when it last renewed its statistics.
-func (c *Client) LoadedTopics(ctx context.Context, broker string) (topics []LoadedTopic, err error) {
-	err = c.readTopics(ctx, broker, func(r io.Reader) error {
-		topics = nil
-		return eachTopic(r, func(topic, bundle string, s *topicAnswer) {
-			stats := s.stats(topic, bundle)
-			topics = append(topics, LoadedTopic{Topic: topic, Bundle: bundle, Clients: stats.Producers+stats.Consumers > 0,
-				Subscriptions: slices.Sorted(maps.Keys(s.Subscriptions))})
-		})
-	})
-	return topics, err
-}
-
-// ProducedInTransaction reports whether a transaction has ever produced to a topic. If not, it returns the
-// subscriptions on which one can have acknowledged. A topic that is no longer loaded is not loaded for it, and counts
-// as unused. After an error the answer is unknown.
-func (c *Client) ProducedInTransaction(ctx context.Context, broker string, t LoadedTopic) (used bool,
-	subscriptions []string, err error) {
-	if !strings.HasPrefix(t.Topic, "persistent://") || strings.HasPrefix(path.Base(t.Topic), "__") {
-		return false, nil, nil // non-persistent and system topics take no part in transactions
-	}
+// ProducedInTransaction reports whether a transaction has ever produced to a topic that CanTransact. A topic that is no
+// longer loaded is not loaded for it.
+func (c *Client) ProducedInTransaction(ctx context.Context, broker string, t TopicStats) (TransactionUse, error) {
 	// A buffer gets its first snapshot with its first transaction. Unlike the counters, that survives an unload.
 	switch buffer, err := c.transactionState(ctx, broker, "transactionBufferStats", t.Topic, ""); {
 	case notLoaded(err):
-		return false, nil, nil
+		return UseUnknown, nil
 	case buffer == "Ready" || buffer == "FirstSnapshotting":
-		return true, nil, nil
+		return Used, nil
 	case buffer == "NoSnapshot":
+		return Unused, nil
 	case buffer != "":
-		return false, nil, fmt.Errorf("the transaction buffer of %s is in state %s", t.Topic, webclient.OneLine(buffer))
-	case !t.Clients: // its statistics could load it
-		return false, nil, err
-	default:
-		if stats, err := c.transactionStats(ctx, broker, t.Topic); err != nil || stats.used() {
-			return stats.used(), nil, err
-		}
+		return UseUnknown, fmt.Errorf("the transaction buffer of %s is in state %s", t.Topic, webclient.OneLine(buffer))
+	case t.Producers+t.Consumers == 0: // its statistics could load it
+		return UseUnknown, err
 	}
-	return false, slices.DeleteFunc(slices.Clone(t.Subscriptions), func(s string) bool {
-		return strings.HasPrefix(s, "__")
-	}), nil
+	switch stats, err := c.transactionStats(ctx, broker, t.Topic); {
+	case err != nil:
+		return UseUnknown, err
+	case stats.used():
+		return Used, nil
+	}
+	return Unused, nil
 }
 
-// AcknowledgedInTransaction reports whether a transaction has ever acknowledged on a subscription. After an error the
-// answer is unknown.
-func (c *Client) AcknowledgedInTransaction(ctx context.Context, broker, topic, subscription string) (bool, error) {
+// AcknowledgedInTransaction reports whether a transaction has ever acknowledged on a subscription.
+func (c *Client) AcknowledgedInTransaction(ctx context.Context, broker, topic, subscription string) (TransactionUse,
+	error) {
 	pending, err := c.transactionState(ctx, broker, "pendingAckStats", topic, webclient.Path(subscription))
 	switch {
 	case errors.Is(err, webclient.NotFound):
-		return false, nil
+		return UseUnknown, nil
 	case errors.Is(err, webclient.Server): // also Pulsar's answer for a subscription that is gone, such as a reader's
 		stats, statsErr := c.transactionStats(ctx, broker, topic)
 		if _, exists := stats.Subscriptions[subscription]; !exists && statsErr == nil {
-			return false, nil
+			return UseUnknown, nil
 		}
+		return UseUnknown, err
+	case err != nil:
+		return UseUnknown, err
+	case pending == "None" || pending == "":
+		return Unused, nil
 	}
-	return err == nil && pending != "None" && pending != "", err
+	return Used, nil
+}
+
+// TransactionMark returns a value that changes when any topic or subscription of a namespace is first used in a
+// transaction, or "" if there is no such value. Any broker can answer, and the work does not depend on the topics'
+// owners.
+//
+// A topic's first transaction waits for a snapshot on one of the namespace's system topics (TopicTransactionBuffer),
+// so the mark holds their last message ids. A subscription's first one creates a ledger that is listed like a topic
+// (MLPendingAckStoreProvider). Later acknowledgments leave no such trace, so a namespace with that ledger has no mark.
+func (c *Client) TransactionMark(ctx context.Context, broker, namespace string) (string, error) {
+	var topics []string
+	err := c.readAt(ctx, "list the topics of "+namespace, broker, webclient.Request{
+		Path: namespacePath(namespace) + "/topics", Query: url.Values{"includeSystemTopic": {"true"}},
+		MaxAnswer: maxReport, Accept: webclient.NotNull(&topics)})
+	if err != nil && !errors.Is(err, webclient.NotFound) { // a deleted namespace has no snapshots
+		return "", err
+	}
+	if slices.ContainsFunc(topics, func(t string) bool { return strings.HasSuffix(t, "__transaction_pending_ack") }) {
+		return "", nil
+	}
+	snapshots := "persistent://" + namespace + "/__transaction_buffer_snapshot"
+	topics = slices.DeleteFunc(topics, func(t string) bool { // segments are written only together with an index
+		return !strings.HasPrefix(t, snapshots) || strings.HasPrefix(t, snapshots+"_segments")
+	})
+	slices.Sort(topics)
+	mark := "snapshots"
+	for _, topic := range topics {
+		p, err := topicPath(topic)
+		if err != nil {
+			return "", err
+		}
+		var last struct{ LedgerID, EntryID *int64 }
+		err = c.readAt(ctx, "last message of "+topic, broker, webclient.Get("/admin/v2"+p+"/lastMessageId",
+			func(r io.Reader) error {
+				err := webclient.JSON(&last)(r)
+				return answered(err, last.LedgerID != nil && last.EntryID != nil)
+			}))
+		if err != nil {
+			return "", err
+		}
+		mark += fmt.Sprintf(" %d:%d", *last.LedgerID, *last.EntryID)
+	}
+	return mark, nil
 }
 
 // transactionState reads the state of a persistent topic's transaction buffer or pending acknowledgments.

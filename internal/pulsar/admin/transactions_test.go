@@ -1,6 +1,7 @@
 package admin_test
 
 import (
+	"cmp"
 	"net/http"
 	"slices"
 	"strings"
@@ -20,10 +21,10 @@ func TestUsesTransactions(t *testing.T) {
 	unused, gone := captured(t, 200, "buffer-unused"), captured(t, 500, "pending-gone")
 	denied := fake.Reason(http.StatusForbidden, "forbidden")
 	for _, tc := range []struct {
-		name, topic, subscription string
-		idle                      bool
-		buffer, pending, stats    http.HandlerFunc // nil = it must not be asked
-		used, fails               bool
+		name, subscription     string
+		idle                   bool
+		buffer, pending, stats http.HandlerFunc // nil = it must not be asked
+		used, fails            bool
 	}{
 		{name: "produces", buffer: captured(t, 200, "buffer-used"), used: true},
 		{name: "only acknowledges", buffer: unused, pending: captured(t, 200, "pending-used"), used: true},
@@ -37,35 +38,72 @@ func TestUsesTransactions(t *testing.T) {
 		{name: "nothing can be read", buffer: denied, stats: denied, fails: true},
 		{name: "the counters could load it", idle: true, buffer: denied, fails: true},
 		{name: "recovering", buffer: fake.Text(200, `{"state":"Initializing"}`), fails: true},
-		{name: "system topic", topic: "persistent://t/ns/__change_events"},
-		{name: "non-persistent", topic: "non-persistent://t/ns/a"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			topic := admin.LoadedTopic{Topic: "persistent://t/ns/a", Subscriptions: []string{"pipeline"}, Clients: !tc.idle}
-			if tc.topic != "" {
-				topic.Topic = tc.topic
-			}
-			if tc.subscription != "" {
-				topic.Subscriptions = []string{tc.subscription}
+			topic, subscription := admin.TopicStats{Topic: "persistent://t/ns/a"}, cmp.Or(tc.subscription, "pipeline")
+			if !tc.idle {
+				topic.Producers = 1
 			}
 			f := broker(t)
 			for path, h := range map[string]http.HandlerFunc{"v3/transactions/transactionBufferStats/t/ns/a": tc.buffer,
-				"v3/transactions/pendingAckStats/t/ns/a/" + topic.Subscriptions[0]: tc.pending,
-				"v2/persistent/t/ns/a/stats":                                       tc.stats} {
+				"v3/transactions/pendingAckStats/t/ns/a/" + subscription: tc.pending,
+				"v2/persistent/t/ns/a/stats":                             tc.stats} {
 				if h == nil {
 					h = func(http.ResponseWriter, *http.Request) { t.Errorf("%s was requested", path) }
 				}
 				f.On("GET /admin/"+path, h)
 			}
 			client := newClient(t, webclient.Options{}, f.URL)
-			used, subscriptions, err := client.ProducedInTransaction(t.Context(), f.ID(), topic)
-			for _, subscription := range subscriptions {
-				used, err = client.AcknowledgedInTransaction(t.Context(), f.ID(), topic.Topic, subscription)
+			use, err := client.ProducedInTransaction(t.Context(), f.ID(), topic)
+			if use == admin.Unused {
+				use, err = client.AcknowledgedInTransaction(t.Context(), f.ID(), topic.Topic, subscription)
 			}
-			if used != tc.used || (err != nil) != tc.fails {
-				t.Errorf("got %v, %v", used, err)
+			if (use == admin.Used) != tc.used || (use == admin.Unused) != (tc.name == "neither") || (err != nil) != tc.fails {
+				t.Errorf("got %v, %v", use, err)
 			}
 		})
+	}
+}
+
+func TestOnlyPersistentClientTopicsCanTransact(t *testing.T) {
+	for topic, want := range map[string]bool{"persistent://t/ns/a": true, "persistent://t/ns/__change_events": false,
+		"non-persistent://t/ns/a": false} {
+		if admin.CanTransact(topic) != want {
+			t.Errorf("%s: want %v", topic, want)
+		}
+	}
+}
+
+func TestTransactionMarkChangesWithFirstUse(t *testing.T) {
+	const list, snapshots = "GET /admin/v2/namespaces/t/ns/topics", "t/ns/__transaction_buffer_snapshot"
+	const last = "GET /admin/v2/persistent/" + snapshots + "-partition-0/lastMessageId"
+	const listed = `["persistent://t/ns/a", "persistent://` + snapshots + `-partition-0", "persistent://` + snapshots +
+		`_segments"`
+	f := broker(t).On(list, fake.Text(200, listed+"]")).On(last, fake.Text(200, `{"ledgerId":7,"entryId":-1}`))
+	client := newClient(t, webclient.Options{}, f.URL)
+	mark := func(fails bool) string {
+		t.Helper()
+		got, err := client.TransactionMark(t.Context(), f.ID(), "t/ns")
+		if (err != nil) != fails {
+			t.Fatalf("got %q, %v", got, err)
+		}
+		return got
+	}
+	first := mark(false)
+	if first == "" || mark(false) != first || sent(f, "includeSystemTopic=true") != 2 {
+		t.Errorf("the mark %q is not stable, after %q", first, f.Requests())
+	}
+	f.On(last, fake.Text(200, `{"ledgerId":7,"entryId":0}`))
+	if mark(false) == first {
+		t.Error("a snapshot did not change the mark")
+	}
+	f.On(last, fake.Text(200, `{}`))
+	if got := mark(true); got != "" {
+		t.Errorf("an answer without an id gave the mark %q", got)
+	}
+	f.On(list, fake.Text(200, listed+`, "persistent://t/ns/a-s__transaction_pending_ack"]`))
+	if got := mark(false); got != "" {
+		t.Errorf("a namespace with pending acknowledgments has the mark %q", got)
 	}
 }
 

@@ -2,6 +2,7 @@ package connect
 
 import (
 	"context"
+	"log/slog"
 	"maps"
 	"slices"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 const (
@@ -23,7 +25,9 @@ const (
 
 // coordinatorWatch finds the transaction coordinators that drains must move first. It is safe for concurrent use.
 type coordinatorWatch struct {
-	cluster *Cluster
+	on     Inspector
+	clock  cluster.Clock
+	logger *slog.Logger
 
 	turn    *semaphore.Weighted  // guards the rest, also while brokers are asked
 	waiting map[string]time.Time // by broker: since when its drain has waited for coordinators
@@ -31,8 +35,9 @@ type coordinatorWatch struct {
 	expires time.Time            // of owners
 }
 
-func newCoordinatorWatch(c *Cluster) *coordinatorWatch {
-	return &coordinatorWatch{cluster: c, turn: semaphore.NewWeighted(1), waiting: map[string]time.Time{}}
+func newCoordinatorWatch(on Inspector, clock cluster.Clock, logger *slog.Logger) *coordinatorWatch {
+	return &coordinatorWatch{on: on, clock: clock, logger: logger, turn: semaphore.NewWeighted(1),
+		waiting: map[string]time.Time{}}
 }
 
 // awaited returns a finding for each bundle with a coordinator on a draining broker, while the drain should wait for
@@ -43,21 +48,21 @@ func (w *coordinatorWatch) awaited(ctx context.Context, broker string) (costs []
 		return nil // the mover skips the move
 	}
 	defer w.turn.Release(1)
-	if time.Since(w.waiting[broker]) >= waitMemory {
-		w.waiting[broker] = time.Now()
+	if w.clock.Now().Sub(w.waiting[broker]) >= waitMemory {
+		w.waiting[broker] = w.clock.Now()
 	}
-	left := coordinatorWait - time.Since(w.waiting[broker])
+	left := coordinatorWait - w.clock.Now().Sub(w.waiting[broker])
 	if left <= 0 {
 		return nil
 	}
 	if err := w.locate(ctx, left); err != nil {
 		if ctx.Err() == nil {
-			w.cluster.Logger.Warn("cannot find the transaction coordinators, so the drain no longer waits for them",
+			w.logger.Warn("cannot find the transaction coordinators, so the drain no longer waits for them",
 				"broker", broker, "error", err)
 		}
 		return nil
 	}
-	now := time.Now()
+	now := w.clock.Now()
 	for _, bundle := range slices.Sorted(maps.Keys(w.owners)) {
 		if w.owners[bundle] == broker {
 			costs = append(costs, balance.MoveCost{Kind: balance.CostTransactions, Scope: bundle, At: now.UnixMilli(),
@@ -72,7 +77,7 @@ func (w *coordinatorWatch) awaited(ctx context.Context, broker string) (costs []
 
 // locate renews the owners if they are too old, and retries until a limit.
 func (w *coordinatorWatch) locate(ctx context.Context, limit time.Duration) error {
-	begun := time.Now()
+	begun := w.clock.Now()
 	if begun.Before(w.expires) {
 		return nil
 	}
@@ -80,10 +85,10 @@ func (w *coordinatorWatch) locate(ctx context.Context, limit time.Duration) erro
 	defer cancel()
 	var failure error // Retry returns only that time is up
 	if backoff.Retry(func() error {
-		w.owners, failure = w.cluster.Admin.CoordinatorOwners(ctx)
+		w.owners, failure = w.on.CoordinatorOwners(ctx)
 		return failure
 	}, backoff.WithContext(backoff.NewConstantBackOff(coordinatorsAge), ctx)) == nil {
-		w.expires = time.Now().Add(max(coordinatorsAge, time.Since(begun)))
+		w.expires = w.clock.Now().Add(max(coordinatorsAge, w.clock.Now().Sub(begun)))
 	}
 	return failure
 }

@@ -54,9 +54,6 @@ func (c *Cluster) Service(views source.View, o engine.Options) *leader.Service {
 		Logger: c.Logger, Mover: mover.New(moves), Log: c.Topics, Lock: lock}
 	service.Owned = source.Holdings{Cluster: c.Admin, Owners: views, Reported: o.Reported}.Track
 	service.Compatible = c.compatible
-	if probe := c.probe(views); probe != nil && o.Mode == engine.Govern {
-		service.OutageAt = vet(service, probe, c.healthy, service.Clock).outageAt
-	}
 	return c.attach(views, service)
 }
 

@@ -3,13 +3,11 @@ package connect
 import (
 	"context"
 	"strconv"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
-	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
@@ -19,7 +17,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/util/configfile"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
-	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // follower is what a view, its reporter and the Service on it share.
@@ -30,7 +27,7 @@ type follower struct {
 	derived    *load.Derived
 	zones      zoneFinder
 	partitions *partitionFinder            // nil = none are read
-	reads      fetch.Group                 // of annotate
+	reads      fetch.Group                 // of annotate, and of the checks ahead of moves
 	lock       atomic.Pointer[leader.Lock] // of the first Service on the view
 	compatible atomic.Bool                 // the stored formats passed the check of the last election
 }
@@ -142,33 +139,20 @@ func (c *Cluster) attach(views source.View, s *leader.Service) *leader.Service {
 			f.compatible.Store(err == nil)
 			return err
 		}
-		s.Cluster, s.Mover = f.cache, confirmingMover{s.Mover, f}
-		if strings.HasSuffix(s.Engine.Strategy, "/"+hindsight.Name) {
-			c.findCosts(s)
+		s.Cluster = f.cache
+		k := c.newChecks(c.Admin, s.Clock, s.Engine)
+		k.policies, k.clients = f.cache, f.process.Clients.CheckWith(c.healthy)
+		if s.Engine.Mode == engine.Govern {
+			k.destinations = vet(s, k.clients, c.healthy, s.Clock)
+			s.OutageAt = k.destinations.outageAt
 		}
-		c.protectCommits(s, f.cache)
+		if p := k.transactions; p != nil {
+			s.Cluster = configWatch{f.cache, p}
+			if f.Continuous {
+				p.ahead.reads, p.ahead.leads = &f.reads, func() bool { return !f.standby() }
+			}
+		}
+		k.install(s)
 	}
 	return s
-}
-
-// confirmingMover checks the cached facts that a move relies on against the cluster before it runs.
-type confirmingMover struct {
-	leader.Mover
-	follower *follower
-}
-
-// Run implements leader.Mover.
-func (m confirmingMover) Run(ctx context.Context, d plan.Decision) engine.Outcome {
-	if d.Action == plan.Split {
-		return m.Mover.Run(ctx, d)
-	}
-	err := m.follower.cache.ConfirmPolicies(ctx, event.NamespaceOf(d.Bundle), planLife)
-	if err == nil && d.Destination != "" {
-		err = m.follower.cache.ConfirmBroker(ctx, d.Destination)
-	}
-	if err != nil && ctx.Err() == nil { // after the end of ctx the mover skips the move itself, and says why
-		return engine.Outcome{Decision: d, Result: engine.Skipped, Why: err.Error()}
-	}
-	m.follower.process.Clients.Moving(time.Now(), d.Bundle, d.Source, d.Destination)
-	return m.Mover.Run(ctx, d)
 }

@@ -125,7 +125,6 @@ func (c *Cluster) Checked(ctx context.Context, views source.View, snap *balance.
 // destination of each move.
 type vetter struct {
 	viewer  cluster.Viewer
-	mover   leader.Mover
 	probe   *source.ClientProbe
 	healthy func(context.Context, string) error
 	clock   cluster.Clock
@@ -136,11 +135,11 @@ type vetter struct {
 	awake []string // the brokers that answered in the last observation; nil = there was none
 }
 
-// vet puts a vetter between a governing Service and the cluster.
+// vet puts a vetter between a governing Service and its view.
 func vet(s *leader.Service, probe *source.ClientProbe, healthy func(context.Context, string) error,
 	clock cluster.Clock) *vetter {
-	v := &vetter{viewer: s.Viewer, mover: s.Mover, probe: probe, healthy: healthy, clock: clock}
-	s.Viewer, s.Mover = vettedViewer{v.viewer, v}, vettedMover{v.mover, v}
+	v := &vetter{viewer: s.Viewer, probe: probe, healthy: healthy, clock: clock}
+	s.Viewer = vettedViewer{v.viewer, v}
 	owned := s.Owned
 	s.Owned = func(broker string) func(context.Context, *balance.Snapshot) ([]string, error) {
 		v.draining.Store(true)
@@ -213,18 +212,13 @@ func (v *vetter) wake(ctx context.Context, snap *balance.Snapshot) bool {
 	return true
 }
 
-type vettedMover struct {
-	leader.Mover
-	*vetter
-}
-
-// Run implements leader.Mover. It skips a move whose destination turns out to be unhealthy or slow, and a decision that
-// meets an outage. The next snapshot shows that, so the next plan chooses another broker or waits.
-func (v vettedMover) Run(ctx context.Context, d plan.Decision) engine.Outcome {
-	if why := v.objection(ctx, d); !why.IsZero() && ctx.Err() == nil {
-		return engine.Outcome{Decision: d, Result: engine.Skipped, Why: why.String()}
+// check skips a move whose destination turns out to be unhealthy or slow, and a decision that meets an outage. The next
+// snapshot shows that, so the next plan chooses another broker or waits.
+func (v *vetter) check(ctx context.Context, d plan.Decision) finding {
+	if why := v.objection(ctx, d); !why.IsZero() {
+		return finding{skip: why.String()}
 	}
-	return v.mover.Run(ctx, d)
+	return finding{}
 }
 
 func (v *vetter) objection(ctx context.Context, d plan.Decision) plan.Reason {

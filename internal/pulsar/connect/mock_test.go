@@ -41,6 +41,7 @@ type mockNamespace struct {
 	reportedBy    int     // the owner at the last statistics pass
 	rate          float64 // incoming messages of 1 kB per second
 	subscriptions float64
+	topics        int // in load reports; 0 = 1
 }
 
 // mockCluster is the admin API of a Modular cluster, without sockets, so that it can run in synthetic time.
@@ -198,7 +199,7 @@ func (m *mockCluster) report(broker int) object {
 	for _, ns := range m.namespaces {
 		if ns.reportedBy == broker {
 			stats[ns.name+wholeRange] = fmt.Appendf(nil, `{"msgRateIn":%[1]v,"msgThroughputIn":%[1]ve3,"msgRateOut":%[2]v,`+
-				`"msgThroughputOut":%[2]ve3,"topics":1}`, ns.rate, ns.rate*ns.subscriptions)
+				`"msgThroughputOut":%[2]ve3,"topics":%[3]d}`, ns.rate, ns.rate*ns.subscriptions, max(ns.topics, 1))
 			in, out = in+ns.rate, out+ns.rate*ns.subscriptions
 		}
 	}
@@ -222,10 +223,12 @@ type process struct {
 
 	outageAt func(context.Context) int64
 
-	mu     sync.Mutex
-	counts map[string]int // "requests", "429", by last path element; "messages", by topic
-	cycles []time.Time    // those that were not frozen
-	output strings.Builder
+	mu        sync.Mutex
+	counts    map[string]int // "requests", "429", by last path element; "messages", by topic
+	cycles    []time.Time    // those that were not frozen
+	firstPlan time.Time      // when the first plan with a move was made
+	latest    *engine.Cycle
+	output    strings.Builder
 }
 
 func (p *process) count(keys ...string) {
@@ -336,6 +339,9 @@ func (m *mockCluster) connect(ctx context.Context, set ...string) (p *process, e
 	p.conn, err = connect.To(ctx, connect.Options{Logger: slog.New(slog.NewTextHandler(p, nil)),
 		Layers:   []settings.Layer{connect.Given(given, "test")},
 		Embedded: func(string) (http.RoundTripper, topics.Log) { return p, p }})
+	if err == nil {
+		context.AfterFunc(ctx, func() { _ = p.conn.Admin.Close() })
+	}
 	return p, err
 }
 
@@ -356,6 +362,16 @@ func (m *mockCluster) govern(t testing.TB, name string, set ...string) *process 
 		defer p.mu.Unlock()
 		if len(cy.Frozen) == 0 {
 			p.cycles = append(p.cycles, time.UnixMilli(cy.At))
+		}
+	}
+	planned := service.Planned
+	service.Planned = func(cy *engine.Cycle) {
+		planned(cy)
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.latest = cy
+		if p.firstPlan.IsZero() && len(cy.Verdict.Run) > 0 {
+			p.firstPlan = time.Now()
 		}
 	}
 	p.mover, p.outageAt = service.Mover, service.OutageAt

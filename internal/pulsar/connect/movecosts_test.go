@@ -73,6 +73,12 @@ func costlyBroker(t *testing.T, storedHoles int) (c *Cluster, id string, lists *
 	return &Cluster{Admin: client}, server.Listener.Addr().String(), lists
 }
 
+func checkedService(c *Cluster, mode engine.Mode) *leader.Service {
+	s := &leader.Service{Mover: obliging{}, Viewer: obliging{}}
+	c.newChecks(c.Admin, cluster.SystemClock{}, engine.Options{Mode: mode, Strategy: "Modular/Hindsight"}).install(s)
+	return s
+}
+
 // observed returns the account in an observation some time from now.
 func observed(t *testing.T, s *leader.Service, after time.Duration) balance.MoveCosts {
 	look, err := s.Viewer.Look(t.Context(), time.Now().Add(after))
@@ -84,8 +90,7 @@ func observed(t *testing.T, s *leader.Service, after time.Duration) balance.Move
 
 func TestMoveWithAnUnknownCostIsDeferredOnce(t *testing.T) {
 	c, source, lists := costlyBroker(t, 500)
-	s := &leader.Service{Mover: obliging{}, Viewer: obliging{}}
-	c.findCosts(s)
+	s := checkedService(c, engine.Govern)
 	known := []plan.Reason{balance.MoveCost{Kind: balance.CostNonPersistent}.Reason()}
 	for i, tc := range []struct {
 		decision plan.Decision
@@ -115,8 +120,7 @@ func TestMoveWithAnUnknownCostIsDeferredOnce(t *testing.T) {
 
 func TestDryRunModeLearnsCostsFromRareReads(t *testing.T) {
 	c, source, lists := costlyBroker(t, 500)
-	s := &leader.Service{Mover: obliging{}, Viewer: obliging{}}
-	c.findCosts(s)
+	s := checkedService(c, engine.Advise)
 	cy := &engine.Cycle{Mode: engine.Advise}
 	cy.Verdict.Run = []plan.Decision{{Action: plan.Transfer, Bundle: holesBundle, Source: source}}
 	for minute := range time.Duration(10) {

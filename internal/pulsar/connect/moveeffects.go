@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/advise"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -124,16 +125,22 @@ func (c *Cluster) withCosts(ctx context.Context, out []plan.LeftOut, failure err
 			}
 		}
 	}
-	lists := make([]topicList, len(brokers))
+	finder := c.newCostFinder(c.Admin, cluster.SystemClock{}, nil)
+	moving := make([][]admin.TopicStats, len(brokers))
 	for i, broker := range brokers {
-		lists[i] = c.listTopics(ctx, broker)
-		warn(lists[i].costs)
+		topics, costs, err := finder.listed(ctx, broker, recentListAge)
+		warn(costs)
+		failure = cmp.Or(failure, err)
+		for _, t := range topics { // Ballast's own locks are exclusive producers
+			if event.IsOrdinary(t.Bundle) && moves(balance.MoveCost{Scope: t.Bundle, Topic: t.Topic}) != "" {
+				moving[i] = append(moving[i], t)
+			}
+		}
 	}
 	for i, broker := range brokers {
-		producers, err := c.Admin.ExclusiveProducers(ctx, broker, slices.DeleteFunc(lists[i].topics,
-			func(t admin.TopicStats) bool { return moves(balance.MoveCost{Scope: t.Bundle, Topic: t.Topic}) == "" }))
+		producers, err := c.Admin.ExclusiveProducers(ctx, broker, moving[i])
 		warn(producers)
-		failure = cmp.Or(failure, lists[i].err, err)
+		failure = cmp.Or(failure, err)
 	}
 	return append(out, incomplete(failure)...)
 }

@@ -138,6 +138,7 @@ func (m *transactional) start(t *testing.T, given map[string]string) (*process, 
 	return p, func() {
 		_ = end() // its error is the cancellation
 		unfollow()
+		_ = p.conn.Admin.Close()
 	}
 }
 

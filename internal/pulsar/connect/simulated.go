@@ -21,7 +21,7 @@ import (
 )
 
 // SimulatedCluster is a cluster with its own time. Its brokers are checked if it also has Healthy and Counters, as
-// admin.Client does.
+// admin.Client does, and its topics if it is an Inspector.
 type SimulatedCluster interface {
 	cluster.Cluster
 	cluster.Clock
@@ -97,9 +97,12 @@ func Simulated(ctx context.Context, on SimulatedCluster, log topics.Log, version
 	}
 	p.Attach = func(s *leader.Service) {
 		s.Owned = source.Holdings{Cluster: on, Owners: p.Source, Reported: !c.Extensible()}.Track
+		inspector, _ := on.(Inspector)
+		k := c.newChecks(inspector, on, s.Engine)
 		if checks {
-			vet(s, f.process.Clients, checked.Healthy, on)
+			k.clients, k.destinations = f.process.Clients, vet(s, f.process.Clients, checked.Healthy, on)
 		}
+		k.install(s)
 	}
 	p.Engine, _, err = c.Engine(mode)
 	return p, err

@@ -1,17 +1,17 @@
 package connect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
 	"golang.org/x/sync/semaphore"
 
-	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -21,8 +21,8 @@ import (
 )
 
 const (
-	// checkLimit bounds the check before one move.
-	checkLimit = 10 * time.Second
+	// The check before one move gets checkLimit, and questionTime for each of its questions, up to workLimit.
+	checkLimit, questionTime, workLimit = 10 * time.Second, 50 * time.Millisecond, time.Minute
 	// checkRounds is how many answers of a slow broker the check before an automatic move waits for beyond that: one
 	// with its topics, and those about a few of them. With fewer, a saturated broker could never be relieved.
 	checkRounds = 5
@@ -40,65 +40,66 @@ const (
 	maxNeighbors = 32
 	// resumeAge is how long a check that ran out of time can be continued.
 	resumeAge = 10 * time.Minute
+	// smallBundle is the number of topics up to which a bundle is checked anew before each move.
+	smallBundle = 32
+	// rechecked is how many of a large bundle's topics are checked anew all the same: the busiest.
+	rechecked = 16
+	// markAge is how long concurrent moves share a namespace's mark, and answerAge how long answers are kept under one.
+	markAge, answerAge = 2 * time.Second, 24 * time.Hour
+	// listLag is how old a topic can be and still be missing from a list that is surveyAge old.
+	listLag = surveyAge + topicListAge
 	// transactionMemory is how long evidence pins a namespace. Afterwards, the check before a move finds it again.
 	transactionMemory = 30 * 24 * time.Hour
 	// uncheckedMemory is how long a failed check pins a namespace.
 	uncheckedMemory = time.Minute
 )
 
-// transactionDetector finds out whether a bundle that is about to be unloaded takes part in transactions. It sends no
-// request at other times, so its cost follows the number of moves, not of namespaces. It is safe for concurrent use.
+// transactionDetector finds out whether a bundle takes part in transactions. It is safe for concurrent use.
 type transactionDetector struct {
-	admin *admin.Client
+	on    Inspector
+	clock cluster.Clock
 
 	surveying *semaphore.Weighted // guards the next two fields, and lets concurrent moves share one survey
 	surveyed  time.Time
 	unused    bool // by the last survey
 
-	mu      sync.Mutex
-	lists   map[string]cachedTopics  // by broker
-	cleared map[string]*clearedTopic // by unfinished checks
+	mu         sync.Mutex
+	kept       map[string]markedAnswers       // by namespace
+	unfinished map[string]*answers            // by bundle, without a mark
+	turns      map[string]*semaphore.Weighted // by broker
 }
 
-type cachedTopics struct {
-	topics []admin.LoadedTopic
-	at     time.Time
+type markedAnswers struct {
+	*answers
+	confirmed time.Time // when the last request for the mark was sent
 }
 
-func newTransactionDetector(client *admin.Client) *transactionDetector {
-	return &transactionDetector{admin: client, surveying: semaphore.NewWeighted(1), lists: map[string]cachedTopics{},
-		cleared: map[string]*clearedTopic{}}
+func newTransactionDetector(on Inspector, clock cluster.Clock) *transactionDetector {
+	return &transactionDetector{on: on, clock: clock, surveying: semaphore.NewWeighted(1),
+		kept: map[string]markedAnswers{}, unfinished: map[string]*answers{}, turns: map[string]*semaphore.Weighted{}}
 }
 
-// check returns the namespaces that it found to use transactions, which can include others than the decision's. After
-// an error, nothing is known about the decision's own.
-func (t *transactionDetector) check(ctx context.Context, d plan.Decision) (found []balance.MoveCost, err error) {
-	limit := checkLimit
-	if delay := t.admin.Contact(d.Source).Delay; guard.Pinnable(d) && delay >= cluster.Lagging {
-		ctx, limit = webclient.WithReadTimeout(ctx, cluster.SlowLimit), limit+checkRounds*delay
-	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
+// check returns topics that use transactions, which can be in other namespaces than the decision's. After an error,
+// nothing is known about the decision's own.
+func (t *transactionDetector) check(ctx context.Context, d plan.Decision) (topics []string, err error) {
 	topics, unused := t.survey(ctx)
-	own := func(topic string) bool {
-		_, namespace := event.Topic(topic)
-		return namespace == event.NamespaceOf(d.Bundle)
+	own := func(topic string) bool { return namespaceOfTopic(topic) == event.NamespaceOf(d.Bundle) }
+	if unused || slices.ContainsFunc(topics, own) {
+		return topics, nil
 	}
-	if !unused && !slices.ContainsFunc(topics, own) {
-		var topic string
-		if topic, err = t.search(ctx, d); topic != "" {
-			topics, err = append(topics, topic), nil
-		}
+	topic, err := t.search(ctx, d)
+	if topic != "" {
+		topics = append(topics, topic)
 	}
-	now, seen := time.Now(), map[string]bool{}
-	for _, topic := range topics {
-		if _, namespace := event.Topic(topic); !seen[namespace] {
-			seen[namespace] = true
-			found = append(found, balance.MoveCost{Kind: balance.CostTransactions, Scope: namespace, Topic: topic,
-				At: now.UnixMilli(), Until: now.Add(transactionMemory).UnixMilli()})
-		}
-	}
-	return found, err
+	return topics, err
+}
+
+// namespaceOfTopic takes a name from a broker. event.Topic would refuse one that looks like a bundle's, such as 0xcafe.
+func namespaceOfTopic(topic string) string {
+	_, path, _ := strings.Cut(topic, "://")
+	tenant, rest, _ := strings.Cut(path, "/")
+	namespace, _, _ := strings.Cut(rest, "/")
+	return tenant + "/" + namespace
 }
 
 // survey asks the coordinators, unless it has just done so. It returns topics of open transactions, and whether it is
@@ -108,168 +109,166 @@ func (t *transactionDetector) survey(ctx context.Context) (topics []string, unus
 		return nil, false
 	}
 	defer t.surveying.Release(1)
-	if age := time.Since(t.surveyed); age < unusedAge || !t.unused && age < surveyAge {
+	if age := t.clock.Now().Sub(t.surveyed); age < unusedAge || !t.unused && age < surveyAge {
 		return nil, t.unused
 	}
 	ctx, cancel := context.WithTimeout(ctx, shortcutLimit)
 	defer cancel()
-	coordinators, err := t.admin.Coordinators(ctx)
+	coordinators, err := t.on.Coordinators(ctx)
 	// Coordinators that were in use and are gone now are only moving.
 	t.unused = err == nil && !slices.ContainsFunc(coordinators, func(c admin.Coordinator) bool { return c.Used }) &&
 		(t.unused || t.surveyed.IsZero() || len(coordinators) > 0)
 	budget := maxSurveyed
 	for _, c := range coordinators {
 		if c.Open > 0 && c.Open <= budget {
-			more, _ := t.admin.TopicsInOpenTransactions(ctx, c)
+			more, _ := t.on.TopicsInOpenTransactions(ctx, c)
 			topics, budget = append(topics, more...), budget-c.Open
 		}
 	}
-	t.surveyed = time.Now()
+	t.surveyed = t.clock.Now()
 	return topics, t.unused
 }
 
 // search returns a topic that uses transactions, among all of a bundle's and some others of its namespace and broker.
 func (t *transactionDetector) search(ctx context.Context, d plan.Decision) (topic string, err error) {
-	inside, neighbors, err := t.topicsOf(ctx, d)
+	limit, perQuestion := checkLimit, questionTime
+	delay := cluster.ContactWith(t.on, d.Source).Delay
+	slow := delay >= cluster.Lagging
+	if slow && guard.Pinnable(d) {
+		ctx = webclient.WithReadTimeout(ctx, cluster.SlowLimit)
+		limit, perQuestion = limit+checkRounds*delay, delay/askWidth
+	}
+	if d.Topics > smallBundle && !slow { // a slow broker is limited by its response time, not by the request rate
+		release, err := t.awaitTurn(ctx, d.Source)
+		if err != nil {
+			return "", err
+		}
+		defer release()
+	}
+	deadline := time.Now().Add(limit)
+	preparing, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	known := t.answersFor(preparing, d, delay)
+	inside, neighbors, err := t.topicsOf(preparing, d, known)
 	if err != nil {
 		return "", err
 	}
-	if topic, err = t.firstUsed(ctx, d.Source, inside); topic != "" || err != nil {
-		return topic, err
+	again := 0
+	if known.mark != "" && !slow {
+		again = rechecked
 	}
-	if t.admin.Contact(d.Source).Delay < cluster.Lagging {
-		topic, _ = t.firstUsed(ctx, d.Source, neighbors) // this unload cannot harm their commits
+	open := known.open(inside, again)
+	asking, cancel := context.WithDeadline(ctx, deadline.Add(min(time.Duration(len(open))*perQuestion, workLimit)))
+	defer cancel()
+	if topic, err = known.firstUsed(asking, t.on, d.Source, open); err != nil {
+		return "", err
+	}
+	if topic == "" && !slow && cluster.UrgencyOf(ctx) != cluster.Delayed { // this unload cannot harm the neighbors
+		asking, cancel := context.WithTimeout(ctx, adviceLimit)
+		defer cancel()
+		topic, _ = known.firstUsed(asking, t.on, d.Source, known.open(neighbors, 0))
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, x := range slices.Concat(inside, neighbors) {
-		delete(t.cleared, x.Topic)
-	}
+	delete(t.unfinished, d.Bundle)
 	return topic, nil
 }
 
-// topicsOf returns the source's topics in a decision's bundle, and some in the other bundles of its namespace.
-func (t *transactionDetector) topicsOf(ctx context.Context, d plan.Decision) (inside, neighbors []admin.LoadedTopic,
-	err error) {
+// awaitTurn makes the long checks on one broker run in order. Together they would share its rate limit, and the first
+// move would wait for the checks of all.
+func (t *transactionDetector) awaitTurn(ctx context.Context, broker string) (release func(), err error) {
+	t.mu.Lock()
+	turn := cmp.Or(t.turns[broker], semaphore.NewWeighted(1))
+	t.turns[broker] = turn
+	t.mu.Unlock()
+	ctx, cancel := context.WithTimeout(ctx, workLimit)
+	defer cancel()
+	if err := turn.Acquire(ctx, 1); err != nil {
+		return nil, fmt.Errorf("waiting for the checks of other bundles on %s: %w", broker, err)
+	}
+	return func() { turn.Release(1) }, nil
+}
+
+// answersFor returns the answers that the check of a decision can rely on, and to which it adds its own.
+func (t *transactionDetector) answersFor(ctx context.Context, d plan.Decision, delay time.Duration) *answers {
+	if d.Topics > smallBundle {
+		ctx, cancel := context.WithTimeout(ctx, shortcutLimit+delay) // the source can own the snapshots' topic
+		defer cancel()
+		known, _ := t.marked(ctx, cmp.Or(d.Destination, d.Source), event.NamespaceOf(d.Bundle), markAge)
+		if known != nil {
+			return known
+		}
+	}
+	now := t.clock.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	maps.DeleteFunc(t.unfinished, func(_ string, a *answers) bool { return now.Sub(a.since) > resumeAge })
+	t.unfinished[d.Bundle] = cmp.Or(t.unfinished[d.Bundle], newAnswers("", now))
+	return t.unfinished[d.Bundle]
+}
+
+// marked returns the answers about a namespace that were still true at most maxAge ago, or nil if it has no mark.
+func (t *transactionDetector) marked(ctx context.Context, broker, namespace string, maxAge time.Duration) (*answers,
+	error) {
+	now := t.clock.Now()
+	t.mu.Lock()
+	maps.DeleteFunc(t.kept, func(_ string, a markedAnswers) bool { return now.Sub(a.since) > answerAge })
+	kept := t.kept[namespace]
+	t.mu.Unlock()
+	if now.Sub(kept.confirmed) >= maxAge {
+		mark, err := t.on.TransactionMark(ctx, broker, namespace)
+		if err != nil {
+			return nil, err
+		}
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		kept = t.kept[namespace]
+		if kept.answers == nil || kept.mark != mark {
+			next := newAnswers(mark, t.clock.Now())
+			next.replaced, kept.answers = kept.answers != nil, next
+		}
+		kept.confirmed = now
+		t.kept[namespace] = kept
+	}
+	if kept.mark == "" {
+		return nil, nil
+	}
+	return kept.answers, nil
+}
+
+// topicsOf returns the source's topics in a decision's bundle, busiest first, and some in the other bundles of its
+// namespace.
+func (t *transactionDetector) topicsOf(ctx context.Context, d plan.Decision, known *answers) (inside,
+	neighbors []*admin.TopicStats, err error) {
 	bundle, err := event.ParseBundle(d.Bundle)
 	if err != nil {
 		return nil, nil, err
 	}
-	t.mu.Lock()
-	maps.DeleteFunc(t.lists, func(_ string, l cachedTopics) bool { return time.Since(l.at) > surveyAge })
-	maps.DeleteFunc(t.cleared, func(_ string, c *clearedTopic) bool { return time.Since(c.at) > resumeAge })
-	list, cached := t.lists[d.Source]
-	t.mu.Unlock()
-	holds := func(x admin.LoadedTopic) bool { // the list can predate a split
-		return x.Bundle == d.Bundle ||
-			event.NamespaceOf(x.Bundle) == bundle.Namespace && bundle.Range.Contains(event.TopicHash(x.Topic))
+	maxAge := surveyAge
+	if known.mark != "" { // a topic that was loaded under this mark has had no transaction since
+		maxAge = min(max(t.clock.Now().Sub(known.since)-listLag, surveyAge), cluster.ReliefListAge)
 	}
 	busy := d.MsgRate > 0 || d.Throughput > 0
-	if !cached || busy && time.Since(list.at) > relistAge && !slices.ContainsFunc(list.topics, holds) {
-		if list.topics, err = t.admin.LoadedTopics(ctx, d.Source); err != nil {
+	for _, maxAge := range []time.Duration{maxAge, relistAge} {
+		list, err := t.on.Topics(ctx, d.Source, maxAge)
+		if err != nil {
 			return nil, nil, err
 		}
-		t.mu.Lock()
-		t.lists[d.Source] = cachedTopics{list.topics, time.Now()}
-		t.mu.Unlock()
-	}
-	for _, x := range list.topics {
-		switch {
-		case holds(x):
-			inside = append(inside, x)
-		case len(neighbors) < maxNeighbors && event.NamespaceOf(x.Bundle) == bundle.Namespace:
-			neighbors = append(neighbors, x)
-		}
-	}
-	if len(inside) == 0 && busy {
-		err = fmt.Errorf("the statistics of %s do not list the bundle's topics yet", d.Source)
-	}
-	return inside, neighbors, err
-}
-
-// firstUsed checks topics and then their subscriptions, until one uses transactions or fails. It skips what an
-// unfinished check has cleared, so that a large bundle or a slow broker only takes several attempts.
-func (t *transactionDetector) firstUsed(ctx context.Context, broker string, topics []admin.LoadedTopic) (string,
-	error) {
-	var producing, acknowledging []question
-	for _, x := range topics {
-		if t.progress(x.Topic) == nil {
-			producing = append(producing, question{x.Topic, func(ctx context.Context) (bool, error) {
-				used, subscriptions, err := t.admin.ProducedInTransaction(ctx, broker, x)
-				if !used && err == nil {
-					t.mu.Lock()
-					defer t.mu.Unlock()
-					t.cleared[x.Topic] = &clearedTopic{time.Now(), subscriptions}
-				}
-				return used, err
-			}})
-		}
-	}
-	if topic, err := firstYes(ctx, broker, producing); topic != "" || err != nil {
-		return topic, err
-	}
-	for _, x := range topics {
-		left := x.Subscriptions // if a concurrent check has finished, and forgotten the progress
-		if p := t.progress(x.Topic); p != nil {
-			left = p.left
-		}
-		for _, subscription := range left {
-			acknowledging = append(acknowledging, question{x.Topic, func(ctx context.Context) (bool, error) {
-				used, err := t.admin.AcknowledgedInTransaction(ctx, broker, x.Topic, subscription)
-				t.mu.Lock()
-				defer t.mu.Unlock()
-				if p := t.cleared[x.Topic]; p != nil && !used && err == nil {
-					t.cleared[x.Topic] = p.without(subscription)
-				}
-				return used, err
-			}})
-		}
-	}
-	return firstYes(ctx, broker, acknowledging)
-}
-
-func (t *transactionDetector) progress(topic string) *clearedTopic {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.cleared[topic]
-}
-
-// clearedTopic is a topic to which no transaction has produced. It is immutable.
-type clearedTopic struct {
-	at   time.Time
-	left []string // subscriptions that are still to be checked
-}
-
-func (c *clearedTopic) without(subscription string) *clearedTopic {
-	return &clearedTopic{c.at, slices.DeleteFunc(slices.Clone(c.left), func(s string) bool { return s == subscription })}
-}
-
-// question is one request about a topic.
-type question struct {
-	topic string
-	used  func(context.Context) (bool, error)
-}
-
-// firstYes asks a broker a few questions at a time, until one fails or finds transactions. It returns that topic.
-func firstYes(ctx context.Context, broker string, questions []question) (topic string, err error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	reads, ctx := errgroup.WithContext(ctx)
-	reads.SetLimit(4)
-	var first sync.Once
-	for _, q := range questions {
-		reads.Go(func() error {
-			if err := ctx.Err(); err != nil {
-				return fmt.Errorf("%s did not answer for all topics in time: %w", broker, err)
+		list, neighbors = inNamespace(list, bundle.Namespace), nil
+		for i := range list {
+			switch x := &list[i]; {
+			case x.Bundle == d.Bundle || bundle.Range.Contains(event.TopicHash(x.Topic)): // the list can predate a split
+				inside = append(inside, x)
+			case len(neighbors) < maxNeighbors:
+				neighbors = append(neighbors, x)
 			}
-			used, err := q.used(ctx)
-			if used {
-				first.Do(func() { topic = q.topic })
-				cancel()
-			}
-			return err
-		})
+		}
+		if len(inside) > 0 || !busy {
+			slices.SortStableFunc(inside, func(a, b *admin.TopicStats) int {
+				return cmp.Compare(b.MsgRateIn+b.MsgRateOut, a.MsgRateIn+a.MsgRateOut)
+			})
+			return inside, neighbors, nil
+		}
 	}
-	err = reads.Wait()
-	return topic, err
+	return nil, nil, fmt.Errorf("the statistics of %s do not list the bundle's topics yet", d.Source)
 }

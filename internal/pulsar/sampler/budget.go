@@ -9,6 +9,9 @@ import (
 const (
 	cpuCost, listCost = 8, 20
 
+	// listedPerRead is how many topics of a list cost as much as one read, by estimate. Each takes 1.4 kB.
+	listedPerRead = 100
+
 	// clientsPerRead is how many clients of a topic cost as much again, by estimate: its statistics list all producers,
 	// and on Pulsar 3.0 all consumers.
 	clientsPerRead = 100
@@ -24,6 +27,9 @@ func readCost(topics ...*topic) (reads int) {
 	}
 	return reads
 }
+
+// relistCost is what a new list costs, judging by the last one.
+func (l *topicList) relistCost() int { return listCost + len(l.active)/listedPerRead }
 
 // bucket is an allowance that refills with time. The zero value is full.
 type bucket struct {

@@ -98,7 +98,7 @@ func (w *watch) step(ctx context.Context, in input) {
 	if surges := w.readTopics(ctx, in, round); !surges && !in.overloads(math.Pow(w.cpu.growth(leastCPU), 2)) {
 		w.calmAt = w.at
 	} else if lasting := w.at.Sub(w.calmAt) > period+in.surgeTime; w.budget.admit(&w.allowance, w.at,
-		listCost+cpuCost+readCost(w.chosen...), lasting) {
+		w.relistCost()+cpuCost+readCost(w.chosen...), lasting) {
 		w.begin(ctx, in)
 	}
 }

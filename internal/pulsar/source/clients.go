@@ -21,6 +21,8 @@ const (
 	coldWrite = 2000
 	// relievedBelow is the fraction of a utilization near overload below which that load explains no latency any more.
 	relievedBelow = 0.8
+	// manyTopics is the number of topics from which a strained broker is not scraped. It renders about 15 kB for each.
+	manyTopics = 1000
 )
 
 // impact follows publish latency and reconnects on a broker that took part in a move, for the guard.
@@ -103,9 +105,36 @@ func (p *ClientProbe) Moving(now time.Time, bundle string, brokers ...string) {
 	}
 }
 
+// Relieving announces that a broker is shedding load because it is overloaded or its clients are waiting.
+func (p *ClientProbe) Relieving(now time.Time, broker string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.snap == nil {
+		return
+	}
+	if i := p.snap.BrokerIndex(broker); i >= 0 {
+		p.of(&p.snap.Brokers[i]).relieved = now
+	}
+}
+
+// spares reports whether a scrape would be a heavy burden: the broker is large, and was strained recently.
+func (p *ClientProbe) spares(id string, now time.Time) bool {
+	b := p.brokers[id]
+	if p.snap == nil || now.Sub(b.busy) > probeWindow && now.Sub(b.relieved) > probeWindow {
+		return false
+	}
+	var topics int64
+	if i := p.snap.BrokerIndex(id); i >= 0 {
+		for _, bundle := range p.snap.Brokers[i].Bundles {
+			topics += int64(p.snap.Bundles[bundle].Stats.Topics)
+		}
+	}
+	return topics >= manyTopics
+}
+
 // scrape reads a broker's metrics unless the last reading is younger than maxAge or than the configured interval.
 func (p *ClientProbe) scrape(id string, now time.Time, maxAge time.Duration) {
-	if v := &p.brokers[id].counters; p.interval > 0 {
+	if v := &p.brokers[id].counters; p.interval > 0 && !p.spares(id, now) {
 		v.Refresh(&p.reads, now, max(maxAge, p.interval, probeShare*v.State().Took),
 			func(ctx context.Context) (cluster.Counters, error) { return p.read(ctx, id) })
 	}

@@ -56,6 +56,7 @@ type probed struct {
 	latency   float64   // ms; see publishLatency
 	judged    time.Time // when the scrape behind it started
 	busy      time.Time // when it was last near overload
+	relieved  time.Time // when a move last began to relieve it
 	impact
 }
 

@@ -225,7 +225,8 @@ func (w *world) Counters(_ context.Context, broker string) (cluster.Counters, er
 }
 
 // LiveTopics lists one topic for each bundle, named after it.
-func (w *world) LiveTopics(ctx context.Context, broker string) (topics []cluster.TopicClients, err error) {
+func (w *world) LiveTopics(ctx context.Context, broker string, _ time.Duration) (topics []cluster.TopicClients,
+	err error) {
 	owners, err := w.owners(ctx)
 	for bundle, owner := range owners {
 		if owner == broker {

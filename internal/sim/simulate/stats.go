@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -22,7 +23,7 @@ func (e *Embedded) BrokerIDs(ctx context.Context) (out []string, err error) {
 }
 
 // LiveTopics tells of none: what is owned is served here.
-func (e *Embedded) LiveTopics(context.Context, string) ([]cluster.TopicClients, error) {
+func (e *Embedded) LiveTopics(context.Context, string, time.Duration) ([]cluster.TopicClients, error) {
 	return nil, nil
 }
 

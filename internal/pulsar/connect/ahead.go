@@ -1,0 +1,150 @@
+package connect
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/util/fetch"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+const (
+	// aheadPause is the time between two searches for large bundles that are due.
+	aheadPause = 30 * time.Second
+	// aheadEvery is how often a large bundle's new topics are checked, and aheadRetry how soon a failure is retried.
+	aheadEvery, aheadRetry = 30 * time.Minute, 5 * time.Minute
+	// aheadBrokers is how many brokers are asked at once.
+	aheadBrokers = 4
+	// aheadBatch is how many questions a move's own check may have to wait for.
+	aheadBatch = 32
+)
+
+// lookahead checks large bundles for transactions before a plan needs them, so that relief does not wait for a request
+// per topic and subscription.
+type lookahead struct {
+	reads *fetch.Group // nil = nothing is checked ahead
+	leads func() bool
+
+	pass fetch.Value[struct{}]
+	due  map[string]time.Time // by bundle; only the pass in flight uses it
+}
+
+// checkAhead starts a pass over a snapshot's large bundles when that is due. It does not wait.
+func (p *commitProtector) checkAhead(snap *balance.Snapshot) {
+	if snap == nil || p.ahead.reads == nil || !p.enabled.Load() {
+		return
+	}
+	p.ahead.pass.Refresh(p.ahead.reads, p.clock.Now(), aheadPause, func(ctx context.Context) (struct{}, error) {
+		p.checkDue(ctx, snap)
+		return struct{}{}, nil
+	})
+}
+
+// checkDue checks the large bundles that are due: the busiest brokers first, and on each the busiest bundles.
+func (p *commitProtector) checkDue(ctx context.Context, snap *balance.Snapshot) {
+	now, due := p.clock.Now(), p.ahead.due
+	maps.DeleteFunc(due, func(_ string, at time.Time) bool { return !now.Before(at) })
+	byBroker, traffic := map[string][]*balance.Bundle{}, map[string]float64{}
+	bytes := func(b *balance.Bundle) float64 { return loadmodel.TrafficOf(&b.Stats).Bytes() }
+	for i := range snap.Bundles {
+		b := &snap.Bundles[i]
+		traffic[b.Owner] += bytes(b)
+		if _, pinned := snap.Pinned[b.Namespace]; b.Stats.Topics > smallBundle && !pinned && b.Owner != "" &&
+			due[b.Name].IsZero() && event.IsOrdinary(b.Name) {
+			byBroker[b.Owner], due[b.Name] = append(byBroker[b.Owner], b), now.Add(aheadRetry)
+		}
+	}
+	if len(byBroker) == 0 {
+		return
+	}
+	open, unused := p.detector.survey(ctx)
+	p.found.add(p.pin(open))
+	if unused {
+		return
+	}
+	brokers := slices.SortedFunc(maps.Keys(byBroker), func(a, b string) int {
+		return cmp.Or(cmp.Compare(traffic[b], traffic[a]), cmp.Compare(a, b))
+	})
+	checked := make([][]string, len(brokers))
+	var g errgroup.Group
+	g.SetLimit(aheadBrokers)
+	for i, broker := range brokers {
+		slices.SortStableFunc(byBroker[broker], func(a, b *balance.Bundle) int { return cmp.Compare(bytes(b), bytes(a)) })
+		g.Go(func() (err error) {
+			checked[i], err = p.checkBroker(ctx, broker, byBroker[broker])
+			return err
+		})
+	}
+	if err := g.Wait(); err != nil && ctx.Err() == nil {
+		p.cluster.Logger.Debug("cannot check all large bundles for transactions ahead of their moves", "error", err)
+	}
+	for _, bundle := range slices.Concat(checked...) {
+		due[bundle] = now.Add(aheadEvery)
+	}
+}
+
+// checkBroker returns the bundles that need no further check. It stops at the first error.
+func (p *commitProtector) checkBroker(ctx context.Context, broker string, bundles []*balance.Bundle) (checked []string,
+	err error) {
+	t := p.detector
+	wanted := func() bool { return p.ahead.leads() && cluster.ContactWith(t.on, broker).Delay < cluster.Lagging }
+	if !wanted() {
+		return nil, nil
+	}
+	list, err := t.on.Topics(ctx, broker, topicListAge)
+	if err != nil {
+		return nil, err
+	}
+	byBundle := map[string][]*admin.TopicStats{}
+	for i := range list {
+		byBundle[list[i].Bundle] = append(byBundle[list[i].Bundle], &list[i])
+	}
+	for _, b := range bundles {
+		if len(byBundle[b.Name]) == 0 || p.pinnedSincePlan(b.Namespace) {
+			continue
+		}
+		known, err := t.marked(ctx, broker, b.Namespace, topicListAge)
+		if err != nil {
+			return checked, err
+		}
+		// Deleting a topic also changes the mark. Where that happens often, no answer would last until it is needed.
+		if known == nil || known.replaced && p.clock.Now().Sub(known.since) < aheadEvery {
+			checked = append(checked, b.Name)
+			continue
+		}
+		// A reader's subscription may be gone before its turn, which a broker logs as an error.
+		open := slices.DeleteFunc(known.open(byBundle[b.Name], 0), func(q openQuestion) bool {
+			return strings.Contains(strings.ToLower(q.subscription), "reader-")
+		})
+		for batch := range slices.Chunk(open, aheadBatch) {
+			if !wanted() {
+				return checked, nil
+			}
+			release, err := t.awaitTurn(ctx, broker)
+			if err != nil {
+				return checked, err
+			}
+			topic, err := known.firstUsed(ctx, t.on, broker, batch)
+			release()
+			if err != nil {
+				return checked, err
+			}
+			if topic != "" {
+				p.found.add(p.pin([]string{topic}))
+				break
+			}
+		}
+		checked = append(checked, b.Name)
+	}
+	return checked, nil
+}
