@@ -3,12 +3,15 @@ package operate
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 )
 
 func TestCanaryBlamesTheBrokerOnlyIfClientsReturnToTheSource(t *testing.T) {
@@ -48,4 +51,42 @@ func TestCanaryBlamesTheBrokerOnlyIfClientsReturnToTheSource(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestCanaryWaitsForItsDestinationsLoad(t *testing.T) {
+	for _, tc := range []struct {
+		silent       string
+		reportsAfter time.Duration
+		moves, fails bool
+	}{{"new", 4 * time.Second, true, false}, {"new", time.Hour, false, true}, {"source", time.Hour, false, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			out, err := onceReporting(t.Context(), "new", func() (*Result, error) {
+				if time.Since(began) >= tc.reportsAfter {
+					return &Result{Executed: true}, nil
+				}
+				return &Result{Refused: []guard.Refusal{{Why: guard.Missing.Because(plan.S("brokers", tc.silent))}}}, nil
+			})
+			if (err != nil) != tc.fails || (out != nil && out.Executed) != tc.moves {
+				t.Errorf("%+v: got %+v, %v", tc, out, err)
+			}
+		})
+	}
+}
+
+func TestCanaryUnderstandsTheLeadersRefusals(t *testing.T) {
+	refusal := func(why plan.Reason) error { return fmt.Errorf("x refused: t/n/b cannot move: %s (%s)", why, why.Code) }
+	if !overtaken(refusal(guard.SourceChanged.Because())) || !overtaken(refusal(engine.UnderWay.Because())) ||
+		overtaken(refusal(guard.Drained.Because())) || overtaken(nil) {
+		t.Error("only a refusal that is about the bundle lets the rollout try another")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		answers := []error{refusal(guard.Missing.Because(plan.S("brokers", "new"))), nil}
+		if _, err := onceReporting(t.Context(), "new", func() (_ *Result, err error) {
+			err, answers = answers[0], answers[1:]
+			return &Result{}, err
+		}); err != nil {
+			t.Errorf("the move was not repeated: %v", err)
+		}
+	})
 }
