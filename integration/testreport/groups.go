@@ -68,7 +68,8 @@ var measure = []group{
 	{name: "Reaching balance", tests: `GovernOnSimple StandbyDashboard KubernetesFailoverDuringScaleIn`},
 	{name: "Predictions", tests: `ReplayPredictsARealRun WhatifBesideReality ImportAgreesWithDirectRecording
 		ImportedReportPredictsBallast ImportedReportNamesASaturatedLink`},
-	{name: "Many moves", tests: `ClientsSurviveManyMoves CommitsAreProtected UnloadProceduresLoseCommits`},
+	{name: "Many moves", tests: `ClientsSurviveManyMoves CommitsAreProtected UnloadProceduresLoseCommits
+		NamespaceOfManyTransactionalBundles`},
 	{name: "Moves in waves", tests: `WavesStrandNoConsumer`},
 	{name: "Faults", tests: `FaultInjection FaultScheduleBesidePulsar`},
 	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle KubernetesRolloutCommand KubernetesBatchedRollout`},
