@@ -116,7 +116,7 @@ func (c *Cluster) open(ctx context.Context, o Options) error {
 	if all := admin.WithTLSPorts(options.Addresses, c.Runtime); c.Admin.Given[0].Scheme == "https" &&
 		len(all) > len(options.Addresses) {
 		options.Addresses = all
-		_ = c.Admin.Close() // it only drops idle connections
+		_ = c.Admin.Close() // nothing is in flight
 		if c.Admin, err = admin.New(options); err != nil {
 			return err
 		}
