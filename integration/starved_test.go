@@ -63,7 +63,7 @@ func (r *linkRig) roles(t *testing.T) []scenario {
 	if r.manager == harness.Extensible {
 		load = topics.BrokerLoadData
 	}
-	return []scenario{ownerOf("lock", topics.Leader), ownerOf("load", load), leader}
+	return append([]scenario{ownerOf("lock", topics.Leader), ownerOf("load", load), leader}, r.commandScenarios()...)
 }
 
 func (r *linkRig) starve(t *testing.T, role func() *harness.Broker) {

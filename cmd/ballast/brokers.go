@@ -44,6 +44,7 @@ plan or doctor, which exit with 1.`,
 }
 
 func (a *app) brokers(ctx context.Context, wait time.Duration, output string) error {
+	a.impatient(wait)
 	s, err := a.connect(ctx)
 	if err != nil {
 		return err
@@ -112,6 +113,7 @@ func lookFlags(cmd *cobra.Command, output *string, wait *time.Duration) {
 // lookOnce looks at all brokers and reads what is kept of them.
 func (a *app) lookOnce(ctx context.Context, wait time.Duration,
 	read func(context.Context, topics.Log) (inspect.History, error)) (*inspect.Load, inspect.History, error) {
+	a.impatient(wait)
 	s, err := a.connect(ctx)
 	if err != nil {
 		return nil, inspect.History{}, err

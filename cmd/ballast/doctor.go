@@ -61,6 +61,7 @@ type diagnosis struct {
 }
 
 func (a *app) doctor(ctx context.Context, o inspect.DoctorOptions) (*diagnosis, error) {
+	a.impatient(0)
 	s, err := a.reach(ctx)
 	if inspect.Denied(err) {
 		return &diagnosis{Severity: doctor.Error, Findings: inspect.DeniedAtConnect(err)}, nil

@@ -81,7 +81,7 @@ func (a *app) printAnswer(ctx context.Context, ask func(*session) (string, error
 	if err != nil {
 		return err
 	}
-	defer s.Close()
+	defer s.CloseWithin(time.Second)
 	text, err := ask(s)
 	if err != nil {
 		return err

@@ -56,6 +56,7 @@ func checkOutput(output string) error {
 }
 
 func (a *app) plan(ctx context.Context, o inspect.PlanOptions, output string, details bool) error {
+	a.impatient(o.Wait)
 	s, err := a.connect(ctx)
 	if err != nil {
 		return err

@@ -11,7 +11,6 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/ballast-lb/ballast/internal/control/drain"
-	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
@@ -69,6 +68,9 @@ func gateFlags(f *pflag.FlagSet, q *inspect.Question) {
 // restartGate judges whether the next broker may be restarted. While there is time to wait, a cluster that does not
 // answer is asked again: it may be the broker that restarts which was asked.
 func (a *app) restartGate(ctx context.Context, q inspect.Question) (*drain.Opening, error) {
+	if q.Wait == 0 { // a gate that waits must notice when a broker recovers
+		a.impatient(0)
+	}
 	end := time.Now().Add(q.Wait)
 	return backoff.RetryWithData(func() (*drain.Opening, error) {
 		q.Wait = max(0, time.Until(end))
@@ -119,6 +121,5 @@ func (s *session) judgeGate(ctx context.Context, q inspect.Question) (*drain.Ope
 		return nil, err
 	}
 	defer l.End()
-	look := func() (*cluster.Look, error) { return l.Views.Look(ctx, time.Now()) }
-	return inspect.NewGatekeeper(l.Cluster, l.Views).Judge(ctx, look, q)
+	return l.Gate(ctx, q)
 }

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -15,6 +17,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/configfile"
+	"github.com/ballast-lb/ballast/topics"
 )
 
 // configVariable names the configuration file in the environment.
@@ -37,6 +40,9 @@ type app struct {
 	whole          bool            // names are not cut
 	context        string          // --context
 	recording      recordOptions
+	patience       time.Duration // see connect.Options.Patience
+	// embedded reaches a simulated cluster; nil = over the network
+	embedded func(address string) (http.RoundTripper, topics.Log)
 }
 
 // flagKeys are the flags that stand for one setting, named as in pulsarctl where it has them.

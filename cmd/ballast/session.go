@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/leader"
@@ -25,6 +26,9 @@ type session struct {
 
 // connect is reach for a cluster on which something can be planned.
 func (a *app) connect(ctx context.Context) (*session, error) { return a.open(ctx, connect.To) }
+
+// impatient keeps a command that only reads from waiting for one broker, for longer than it was told to wait.
+func (a *app) impatient(wait time.Duration) { a.patience = max(wait, connect.CommandPatience) }
 
 // reach connects to a cluster, also to one none of whose brokers can be asked.
 func (a *app) reach(ctx context.Context) (*session, error) { return a.open(ctx, connect.Reach) }
@@ -60,6 +64,10 @@ func (a *app) options() (o connect.Options, given *settings.Layered, err error) 
 	o.Embedded = func(address string) (http.RoundTripper, topics.Log) {
 		return wire.Transport(address), wire.Open("http://" + address)
 	}
+	if a.embedded != nil {
+		o.Embedded = a.embedded
+	}
+	o.Patience = a.patience
 	return o, given, nil
 }
 

@@ -271,6 +271,9 @@ func (l *Load) Annotate(rows []loadreport.Broker) {
 				*row.Owned++
 			}
 		}
+		if len(l.snap.Bundles) == 0 && b.Load > 0 { // ownership could not be read
+			row.Owned = nil
+		}
 		if b.Measured {
 			row.Utilization, row.Bottleneck, row.Overloaded = &b.Usage, resourceNames[l.model.Bottleneck(i)], b.Overloaded
 			row.Source, row.SourceAge, row.Predicted = b.Source, l.age(i).Milliseconds(), b.Predicted

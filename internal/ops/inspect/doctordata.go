@@ -6,7 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -21,8 +20,6 @@ import (
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
-
-const loadDataWait = 15 * time.Second
 
 // load reads the load data as a plan would.
 func (e *examination) load(ctx context.Context) error {
@@ -59,15 +56,13 @@ func (e *examination) load(ctx context.Context) error {
 
 // unplanned returns a cycle that only observes the cluster.
 func (e *examination) unplanned(ctx context.Context) (*engine.Cycle, error) {
-	views, stop, err := e.Follow(ctx, connect.Following{Estimate: true, Delay: true})
+	seen, err := Observe(ctx, e.Cluster,
+		ObserveOptions{Orders: &e.orders, Following: connect.Following{Estimate: true, Delay: true}})
 	if err != nil {
 		return nil, err
 	}
-	defer stop()
-	look, err := connect.Read(ctx, views, loadDataWait)
-	if err != nil {
-		return nil, err
-	}
+	defer seen.Stop()
+	look := seen.Look
 	return &engine.Cycle{Snapshot: look.Snapshot, Blind: look.Blind, Frozen: look.Frozen}, nil
 }
 

@@ -24,6 +24,9 @@ type Gatekeeper struct {
 	views     source.View
 	published *source.Published // nil where there is no ownership log
 	detector  *source.Detector  // likewise
+
+	// Unadopted means that the views lack the leader's load model, because that could not be read. Judge adopts it.
+	Unadopted bool
 }
 
 // NewGatekeeper makes one that sees the cluster through views.
@@ -129,9 +132,9 @@ func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, erro
 	clock := cluster.SystemClock{}
 	end, unread := clock.Now().Add(q.Wait), q.Want == 0 || q.Orders == nil && !(q.Full && q.OfRollout)
 	var well time.Time
-	var probations *probationReader
+	var leaders *stateReader
 	if q.Orders == nil { // a caller that has the orders has the leader's snapshots too
-		probations = &probationReader{c: k.c}
+		leaders = &stateReader{c: k.c}
 	}
 	for {
 		seen, err := look()
@@ -148,13 +151,22 @@ func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, erro
 			}
 			if unread = err != nil; unread {
 				f.Unread["the drains and the expected broker count"] = err.Error()
-			} else if probations != nil {
-				probations.state, probations.at = *q.Orders, clock.Now()
+			} else if leaders != nil {
+				leaders.state, leaders.at = *q.Orders, clock.Now()
 			}
 		}
 		f.Want = q.Want + orders.Leaving(f.Snapshot.BrokerIDs())
-		if probations != nil && len(q.obstacles(f)) == 0 {
-			f.Snapshot = probations.apply(ctx, f.Snapshot, clock.Now())
+		if leaders != nil && len(q.obstacles(f)) == 0 {
+			err := leaders.refresh(ctx, clock.Now())
+			if err == nil && k.Unadopted {
+				k.c.Adopt(k.views, leaders.state.Model)
+				k.Unadopted = false
+				continue // this observation lacks the observed limits
+			}
+			if err != nil && !(q.Full && q.OfRollout) { // such a rollout may be replacing the log's broker
+				f.Unread["the observed limits and the probations"] = err.Error()
+			}
+			f.Snapshot = withState(f.Snapshot, leaders.state)
 		}
 		if f.Room = !q.Full; q.Orders != nil {
 			f.Drained = q.unavailable()

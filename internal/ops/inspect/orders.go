@@ -3,12 +3,13 @@ package inspect
 import (
 	"context"
 	"errors"
+	"maps"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
-	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -21,21 +22,43 @@ func Orders(ctx context.Context, log topics.Log) (engine.State, error) {
 	if err != nil {
 		return engine.State{}, err
 	}
-	return state.Orders(time.Now().UnixMilli()), nil
+	now := time.Now().UnixMilli()
+	orders := state.Orders(now)
+	if orders.Model == nil {
+		orders.Model = observedLimits(state.Model, now)
+	}
+	return orders, nil
 }
 
-// leaderWait is how long AdoptLeader waits for the decision log, whose broker may be restarting.
+// observedLimits returns a model with nothing but the observed limits of another that still hold at now (Unix ms), or
+// nil if none does. They outlast the leader that found them, unlike its averages.
+func observedLimits(model *load.History, now int64) *load.History {
+	if model == nil {
+		return nil
+	}
+	out := &load.History{At: now - time.Hour.Milliseconds(), Limits: maps.Clone(model.Limits),
+		Brokers: map[string]load.BrokerHistory{}}
+	maps.DeleteFunc(out.Limits, func(_ string, l load.ObservedLimit) bool { return l.Until <= now })
+	found := len(out.Limits) > 0
+	for id, b := range model.Brokers {
+		kept := load.BrokerHistory{Limit: b.Limit}
+		if b.Delay.Limit.Until > now {
+			kept.Delay.Limit, found = b.Delay.Limit, true
+		}
+		out.Brokers[id] = kept
+	}
+	if !found {
+		return nil
+	}
+	return out
+}
+
+// leaderWait is how long recentOrders waits for the decision log, whose broker may be restarting.
 const leaderWait = 5 * time.Second
 
-// AdoptLeader makes a view that has not been observed yet continue from the load model of a running leader. Without
-// one, the view judges from its own observations. It returns the Orders, which are empty if they cannot be read.
-func AdoptLeader(ctx context.Context, c *connect.Cluster, views source.View) engine.State {
-	limited, cancel := context.WithTimeout(ctx, leaderWait)
+// recentOrders is Orders for a caller that can go on without them, or tries again.
+func recentOrders(ctx context.Context, c *connect.Cluster) (engine.State, error) {
+	ctx, cancel := context.WithTimeout(ctx, leaderWait)
 	defer cancel()
-	orders, err := Orders(limited, c.Topics)
-	if err != nil && ctx.Err() == nil {
-		c.Logger.Warn("cannot read the leader's load model: figures may differ from the leader's", "error", err)
-	}
-	c.Adopt(views, orders.Model)
-	return orders
+	return Orders(ctx, c.Topics)
 }

@@ -57,9 +57,7 @@ func Unhealthy(ctx context.Context, c *connect.Cluster) (faults map[string]strin
 	if outage = placement.Outage(snap); !outage.IsZero() {
 		return nil, outage
 	}
-	limited, cancel := context.WithTimeout(ctx, leaderWait)
-	defer cancel()
-	orders, _ := Orders(limited, c.Topics)
+	orders, _ := recentOrders(ctx, c)
 	snap.Now, faults = time.Now().UnixMilli(), map[string]string{}
 	for i := range snap.Brokers {
 		if b := &snap.Brokers[i]; orders.Faults[b.ID].At > 0 { // a restart has ended the probation

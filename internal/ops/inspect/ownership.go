@@ -2,7 +2,9 @@ package inspect
 
 import (
 	"context"
+	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -23,13 +25,13 @@ func (e *examination) ownership(ctx context.Context, o DoctorOptions) error {
 	if e.facts.InStore = source.InMetadataStore(e.Settings.Settings); e.facts.InStore {
 		return nil
 	}
-	followed, stop, err := e.Follow(ctx, connect.Following{})
+	seen, err := Observe(ctx, e.Cluster, ObserveOptions{Orders: &e.orders})
 	if err != nil {
 		e.unchecked(doctor.Ownership, "", err)
 		return nil
 	}
-	defer stop()
-	views := followed.(*source.Published) // as its brokers publish
+	defer seen.Stop()
+	views := seen.Views.(*source.Published) // as its brokers publish
 	limits := source.WatchLimits(e.Settings.Settings)
 	// What holds for the whole time counts, but for what may be younger than the cluster needs to mend it.
 	watched := max(o.Watch.Milliseconds()*3/4, 1)
@@ -41,14 +43,20 @@ func (e *examination) ownership(ctx context.Context, o DoctorOptions) error {
 	detector := source.NewDetector(views, limits, TopicFacts(e.Cluster))
 	clock := cluster.SystemClock{}
 	begun := clock.Now()
-	if err := connect.CaughtUp(ctx, views, 20*time.Second); err != nil {
+	if err := connect.CaughtUp(ctx, views, 0); err != nil {
 		e.unchecked(doctor.Ownership, topics.ServiceUnitState, err)
+		return nil
 	}
 	for end := clock.Now().Add(o.Watch); ; {
 		look, err := views.Look(ctx, clock.Now())
 		if err != nil {
 			e.unchecked(doctor.Ownership, "", err)
 			return nil
+		}
+		if silent := e.Abandoned(); len(silent) > 0 && clock.Now().Before(end) { // the other findings are urgent
+			end = clock.Now()
+			e.unchecked(doctor.Ownership, "", fmt.Errorf("the watch was cut short because %s did not answer",
+				strings.Join(silent, ", ")))
 		}
 		var failed error
 		if e.facts.Anomalies, failed = detector.Look(ctx, clock.Now(), look.Snapshot); failed != nil &&

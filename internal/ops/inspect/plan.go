@@ -3,7 +3,6 @@ package inspect
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -32,19 +31,19 @@ const costRounds = 4
 // Plan observes the cluster once and returns a dry run of one cycle. hits is the number of consecutive cycles that the
 // strategy needs before it acts.
 func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cycle, hits int, err error) {
-	views, stop, err := c.Follow(ctx, connect.Following{Estimate: o.Estimate, Delay: true, Reports: o.Orders.Reports})
-	if err != nil {
-		return nil, 0, err
-	}
-	defer stop()
-	c.Adopt(views, o.Orders.Model)
 	end := time.Now().Add(o.Wait)
-	look, err := connect.Read(ctx, views, max(o.Wait, reportsWait))
-	if left := time.Until(end); err == nil && left > 0 && !allReported(look) {
-		look, err = source.Until(ctx, views, cluster.SystemClock{}, left, allReported)
-	}
+	seen, err := Observe(ctx, c, ObserveOptions{Orders: &o.Orders, Wait: o.Wait,
+		Following: connect.Following{Estimate: o.Estimate, Delay: true, Reports: o.Orders.Reports}})
 	if err != nil {
 		return nil, 0, err
+	}
+	defer seen.Stop()
+	views, look := seen.Views, seen.Look
+	if left := time.Until(end); left > 0 && !allReported(look) {
+		if look, err = source.Until(ctx, views, cluster.SystemClock{}, left, allReported); err != nil {
+			return nil, 0, err
+		}
+		look = AsLeader(look, o.Orders)
 	}
 	look.Snapshot = spotChecked(ctx, c, views, look.Snapshot)
 	x := engine.Looked{Began: time.Now(), Look: look}
@@ -93,9 +92,6 @@ func allReported(l *cluster.Look) bool {
 		!slices.ContainsFunc(l.Snapshot.Brokers, func(b balance.Broker) bool { return b.Estimated })
 }
 
-// reportsWait is how long load reports and the ownership topic may take to be read.
-const reportsWait = 20 * time.Second
-
 // Present returns the cycle from which Brokers takes its evaluation. The costs of its moves are not looked up.
 func Present(ctx context.Context, c *connect.Cluster, o PlanOptions) (*engine.Cycle, error) {
 	o.loadOnly = true
@@ -108,14 +104,19 @@ func Present(ctx context.Context, c *connect.Cluster, o PlanOptions) (*engine.Cy
 func Brokers(ctx context.Context, c *connect.Cluster, o PlanOptions) (*Load, *status.Load, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	planned := sync.OnceValue(func() *engine.Cycle {
-		cy, err := Present(ctx, c, o)
-		if err != nil {
-			return &engine.Cycle{Blind: []plan.Reason{engine.NoLook.Because(plan.S("error", err.Error()))}}
+	var cy *engine.Cycle
+	done := make(chan struct{})
+	go func() { // overlaps the requests for the reports; the last line waits for it
+		defer close(done)
+		var err error
+		if cy, err = Present(ctx, c, o); err != nil {
+			cy = &engine.Cycle{Blind: []plan.Reason{engine.NoLook.Because(plan.S("error", err.Error()))}}
 		}
+	}()
+	planned := func() *engine.Cycle {
+		<-done
 		return cy
-	})
-	go planned() // overlaps the requests for the reports; the last line waits for it
+	}
 	w := NewWatcher(c)
 	defer w.Close()
 	if c.Extensible() {

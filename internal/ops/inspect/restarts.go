@@ -13,17 +13,12 @@ import (
 
 // RestartFacts observes the load that decides whether brokers can be replaced. The drained brokers take no load.
 func RestartFacts(ctx context.Context, c *connect.Cluster, drained []string) (*drain.Facts, error) {
-	views, stop, err := c.Follow(ctx, connect.Following{Estimate: true, Delay: true})
+	seen, err := Observe(ctx, c, ObserveOptions{Following: connect.Following{Estimate: true, Delay: true}})
 	if err != nil {
 		return nil, err
 	}
-	defer stop()
-	orders := AdoptLeader(ctx, c, views)
-	look, err := connect.Read(ctx, views, reportsWait)
-	if err != nil {
-		return nil, err
-	}
-	snap := orders.WithProbations(c.Checked(ctx, views, look.Snapshot, source.Inquiry{}))
+	defer seen.Stop()
+	snap := c.Checked(ctx, seen.Views, seen.Look.Snapshot, source.Inquiry{})
 	return &drain.Facts{Snapshot: snap, Policies: engine.PolicyView(snap), Drained: drained, Room: true}, nil
 }
 

@@ -85,13 +85,21 @@ func (s *Session) leads(ctx context.Context) (bool, error) {
 
 // Tell gives the leader a command. An error says why it refused.
 func (s *Session) Tell(ctx context.Context, k engine.Command) (engine.Record, error) {
-	r, err := leader.SendAcknowledged(ctx, s.Topics, s.Admin, k, func(r engine.Record) {
-		s.Logger.Info(k.What+" "+r.Answer.Text, "leader", r.Instance)
-	})
+	send := s.send
+	if engine.Halts(k.What) {
+		send = s.halt
+	}
+	r, err := send(ctx, s.Admin, k)
 	if err == nil && !r.Answer.Done {
 		err = fmt.Errorf("%s refused: %s", r.Instance, r.Answer.Text)
 	}
 	return r, err
+}
+
+func (s *Session) send(ctx context.Context, c cluster.Cluster, k engine.Command) (engine.Record, error) {
+	return leader.SendAcknowledged(ctx, s.Topics, c, k, func(r engine.Record) {
+		s.Logger.Info(k.What+" "+r.Answer.Text, "leader", r.Instance)
+	})
 }
 
 // command is a command to the leader with its arguments.

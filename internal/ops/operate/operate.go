@@ -58,6 +58,7 @@ type Live struct {
 	Draining  string             // the broker whose drain is planned; "" = it is another operation
 	Orders    engine.State       // the pauses and drains that hold; Do reads them before it builds a plan
 	stop      func()
+	unadopted bool // the leader's load model could not be read
 }
 
 // readTime is how long load reports and the ownership topic may take to be read.
@@ -78,19 +79,19 @@ func (s *Session) LiveWithDelay(ctx context.Context) (*Live, error) {
 }
 
 func (s *Session) live(ctx context.Context, o connect.Following) (*Live, error) {
-	l := &Live{Session: s}
-	var err error
-	if l.Views, l.stop, err = s.Follow(ctx, o); err != nil {
+	seen, err := inspect.Observe(ctx, s.Cluster, inspect.ObserveOptions{Following: o, Wait: readTime})
+	if err != nil {
 		return nil, err
 	}
-	if o.Needs == nil { // the decision log may be on the hanging broker
-		inspect.AdoptLeader(ctx, s.Cluster, l.Views)
-	}
-	if l.Look, err = connect.Read(ctx, l.Views, readTime); err != nil {
-		l.stop()
-		return nil, err
-	}
-	return l, nil
+	return &Live{Session: s, Views: seen.Views, Look: seen.Look, Orders: seen.Orders, stop: seen.Stop,
+		unadopted: seen.Unread != nil}, nil
+}
+
+// Gate judges whether the next broker may be restarted, from fresh observations.
+func (l *Live) Gate(ctx context.Context, q inspect.Question) (*drain.Opening, error) {
+	keeper := inspect.NewGatekeeper(l.Cluster, l.Views)
+	keeper.Unadopted = l.unadopted
+	return keeper.Judge(ctx, func() (*cluster.Look, error) { return l.Views.Look(ctx, time.Now()) }, q)
 }
 
 // Present observes the cluster once, from the view of a running leader if there is one, and returns the dry run of a
@@ -128,7 +129,7 @@ func (s *Session) Ordered(ctx context.Context) (engine.State, error) {
 // It asks the given brokers, or all.
 func (l *Live) Vetted(ctx context.Context, brokers ...string) *balance.Snapshot {
 	snap := l.Checked(ctx, l.Views, l.Look.Snapshot, source.Inquiry{Brokers: brokers, Latency: true})
-	snap = l.Orders.WithProbations(guard.WithLosses(l.Orders.Guard, snap))
+	snap = inspect.AsLeader(&cluster.Look{Snapshot: snap}, l.Orders).Snapshot
 	l.Warnings = append(l.Warnings, placement.Assess(snap, loadmodel.NewScale(snap)).Faults()...)
 	return snap
 }
@@ -195,8 +196,7 @@ func (l *Live) Do(ctx context.Context, o Order,
 	if l.Orders, err = l.Ordered(ctx); err != nil {
 		return nil, err
 	}
-	look := *l.Look
-	look.Snapshot, l.Look = look.Snapshot.WithCosts(l.Orders.Costs.All()...), &look
+	l.Look = inspect.AsLeader(l.Look, l.Orders)
 	decisions, left, err := build(l)
 	if err != nil {
 		return nil, err

@@ -43,14 +43,11 @@ func (s *Session) Place(ctx context.Context, namespace string, o Order) (*engine
 	if err := s.checkServed(ctx, namespace); err != nil {
 		return nil, err
 	}
-	l := &Live{Session: s}
-	if l.Views, l.stop, err = s.Follow(ctx, connect.Following{Estimate: true, Unserved: true}); err != nil {
+	l, err := s.live(ctx, connect.Following{Estimate: true, Unserved: true})
+	if err != nil {
 		return nil, err
 	}
 	defer l.End()
-	if l.Look, err = connect.Read(ctx, l.Views, readTime); err != nil {
-		return nil, err
-	}
 	return l.place(ctx, namespace, names, o)
 }
 

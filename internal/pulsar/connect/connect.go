@@ -35,6 +35,9 @@ type Options struct {
 	Embedded func(address string) (http.RoundTripper, topics.Log)
 	// NodeZones reads the brokers' zones from Kubernetes; nil = it is not asked.
 	NodeZones NodeZones
+	// Patience is for a command that reads once: a broker that takes longer to answer a trivial request, while the others
+	// are prompt, is not waited for again, nor are its topics. 0 = every read has its own timeout.
+	Patience time.Duration
 }
 
 // NodeZones returns zones by broker id. After an error that is fs.ErrPermission, they are valid but can be incomplete.
@@ -60,6 +63,7 @@ type Cluster struct {
 	refusals  sync.Map         // broker id to the error with which it refused its last health check
 
 	nodeZones NodeZones
+	roll      *rollCall // nil without Options.Patience
 }
 
 // To connects to a cluster on which something can be planned.
@@ -84,6 +88,9 @@ func Reach(ctx context.Context, o Options) (*Cluster, error) {
 		c.Close()
 		return nil, err
 	}
+	if c.roll != nil {
+		c.Topics = impatientLog{Log: c.Topics, roll: c.roll, admin: c.Admin}
+	}
 	return c, nil
 }
 
@@ -102,6 +109,10 @@ func (c *Cluster) open(ctx context.Context, o Options) error {
 		options.Transport, c.Topics = o.Embedded(address) // all of it is at one address
 	}
 	options.Logger = o.Logger
+	if o.Patience > 0 {
+		c.roll = newRollCall(o.Patience)
+		options.Intercept = c.roll.intercept
+	}
 	if c.Admin, err = admin.New(options); err != nil {
 		return err
 	}
@@ -120,6 +131,9 @@ func (c *Cluster) open(ctx context.Context, o Options) error {
 		if c.Admin, err = admin.New(options); err != nil {
 			return err
 		}
+	}
+	if c.roll != nil {
+		c.roll.start(ctx, c.Admin)
 	}
 	if c.Version, err = version(ctx, c.Admin); errors.Is(err, webclient.Unreachable) || errors.Is(err, webclient.Timeout) {
 		c.Outside = outside(ctx, c.Admin, err)
@@ -150,9 +164,31 @@ func (c *Cluster) open(ctx context.Context, o Options) error {
 // AccessAdvice is the fix for a cluster that refuses to show its configuration.
 const AccessAdvice = "pass valid credentials, and add their role to the brokers' superUserRoles"
 
-// Close ends the connections.
+// Close ends the connections. It does not wait for those to an abandoned broker.
 func (c *Cluster) Close() {
+	if len(c.Abandoned()) > 0 {
+		c.CloseWithin(200 * time.Millisecond)
+	} else {
+		c.close()
+	}
+}
+
+// CloseWithin is Close for a process that is about to exit. After the limit, closing goes on in the background: the
+// Pulsar client waits up to 45s for a broker that does not answer.
+func (c *Cluster) CloseWithin(limit time.Duration) {
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		c.close()
+	}()
+	fetch.Wait(context.Background(), limit, closed)
+}
+
+func (c *Cluster) close() {
 	var errs []error
+	if c.roll != nil {
+		errs = append(errs, c.roll.stop())
+	}
 	if c.Topics != nil {
 		errs = append(errs, c.Topics.Close())
 	}

@@ -120,6 +120,9 @@ func (c *Cluster) unread(ctx context.Context, err error) error {
 func CaughtUp(ctx context.Context, views *source.Published, wait time.Duration) error {
 	clock := cluster.SystemClock{}
 	for end := clock.Now().Add(wait); !views.CaughtUp(); {
+		if why := abandonedTopic(views.ChannelSubscription()); why != nil {
+			return why
+		}
 		if clock.Now().After(end) {
 			return fmt.Errorf("it was not read to its end within %v", wait)
 		}
@@ -135,7 +138,7 @@ func CaughtUp(ctx context.Context, views *source.Published, wait time.Duration) 
 func Read(ctx context.Context, views source.View, wait time.Duration) (*cluster.Look, error) {
 	clock := cluster.SystemClock{}
 	if published, ok := views.(*source.Published); ok {
-		if err := CaughtUp(ctx, published, wait); err != nil {
+		if err := CaughtUp(ctx, published, wait); err != nil && !errors.Is(err, webclient.ErrAbandoned) {
 			return nil, fmt.Errorf("%s: %w", topics.ServiceUnitState, err)
 		}
 		return views.Look(ctx, clock.Now())
@@ -228,15 +231,8 @@ func (c *Cluster) reports(ctx context.Context, log topics.Log, f *follower,
 	if err != nil {
 		return nil, err
 	}
-	var needed []string
-	if f.Publish {
-		needed = append(needed, topics.LocalBrokerData)
-	}
-	if f.Keep {
-		needed = append(needed, topics.BundleData, topics.BrokerAverages)
-	}
-	for _, topic := range needed { // automatic creation may be off
-		if err := c.create(ctx, topic); err != nil {
+	if f.Publish && !f.Keep { // automatic creation may be off; with Keep, the write-through log creates it
+		if err := c.create(ctx, topics.LocalBrokerData); err != nil {
 			return nil, err
 		}
 	}
@@ -244,7 +240,7 @@ func (c *Cluster) reports(ctx context.Context, log topics.Log, f *follower,
 	interval := reporter.Interval(c.Settings.Ballast, c.Settings.Settings)
 	o := source.ReportedOptions{
 		Cluster: f.cache, Log: log, Settings: c.Settings.Settings, Version: c.Version, Class: c.Class,
-		History: source.NewHistory(source.HistoryOptions{Log: c.Topics, Keep: f.Keep, Logger: c.Logger}),
+		History: source.NewHistory(source.HistoryOptions{Log: c.Topics, Keep: f.Keep, Create: c.create, Logger: c.Logger}),
 		Stale:   3*interval + slack,
 		Faults:  faults, Repairs: repairs, Derived: f.derived, Balancer: f.Balancer, Process: f.process, Logger: c.Logger,
 	}

@@ -181,3 +181,18 @@ func TestALeaderOutlastsItsTopicOfCommands(t *testing.T) {
 		m.stall()
 	})
 }
+
+func TestAveragesAreStoredOnceTheirTopicsAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMock(3, 30, 30)
+		m.stall(topics.BundleData, topics.BrokerAverages)
+		p := m.govern(t, "leader")
+		if time.Sleep(30 * time.Second); len(p.cycleTimes()) == 0 {
+			t.Fatal("nothing is planned without the averages")
+		}
+		m.stall()
+		if time.Sleep(2 * time.Minute); len(m.stored(t, topics.BundleData)) != 30 {
+			t.Errorf("stored: %v", m.stored(t, topics.BundleData))
+		}
+	})
+}

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/tableview"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -28,6 +29,8 @@ type HistoryOptions struct {
 	Interval time.Duration // between two writes; 0 = DefaultHistoryInterval
 	Stepwise bool          // CatchUp reads the topics, nobody calls Run
 	Logger   *slog.Logger
+	// Create makes a topic before a process with Keep reads it; nil = none is made.
+	Create func(ctx context.Context, topic string) error
 }
 
 // DefaultHistoryInterval is the time between two checkpoints of the averages.
@@ -70,7 +73,7 @@ func checkBundle(key string) error {
 	return err
 }
 
-// spared is how long who only looks waits for the history.
+// spared is how long Open waits for the history.
 const spared = 5 * time.Second
 
 // Open subscribes to what was kept. When nothing was, and this process keeps nothing, there is no history to read. Nor
@@ -79,27 +82,50 @@ func (h *History) Open(ctx context.Context) error {
 	if h.o.Log == nil {
 		return nil // it begins and ends with this process
 	}
-	asked, cancel := ctx, context.CancelFunc(func() {})
-	if !h.o.Keep {
-		asked, cancel = context.WithTimeout(ctx, spared)
-	}
+	asked, cancel := context.WithTimeout(ctx, spared)
 	defer cancel()
 	for _, f := range h.feeds {
-		sub, err := h.o.Log.Subscribe(asked, f.topic, topics.SubscribeOptions{From: topics.Earliest, Compacted: true,
-			Existing: !h.o.Keep})
-		if errors.Is(err, topics.ErrNoTopic) {
-			continue
-		}
-		if err != nil && !h.o.Keep && ctx.Err() == nil {
+		switch err := h.subscribe(asked, f); {
+		case err == nil, errors.Is(err, topics.ErrNoTopic):
+		case ctx.Err() == nil && !h.o.Keep:
 			h.o.Logger.Warn("bundle averages are unavailable: using current traffic only", "error", err)
 			return nil
+		case ctx.Err() == nil && asked.Err() != nil: // its broker may be the one that needs relief
+			h.o.Logger.Warn("degraded: cannot read the stored averages yet; balancing on current traffic", "error", err)
+			return nil
+		default:
+			return errors.Join(err, h.Close())
 		}
-		if err != nil {
-			return errors.Join(fmt.Errorf("subscribe to %s: %w", f.topic, err), h.Close())
-		}
-		f.replace(sub)
 	}
 	return nil
+}
+
+func (h *History) subscribe(ctx context.Context, f *feed) error {
+	if h.o.Keep && h.o.Create != nil {
+		if err := h.o.Create(ctx, f.topic); err != nil {
+			return err
+		}
+	}
+	sub, err := h.o.Log.Subscribe(ctx, f.topic,
+		topics.SubscribeOptions{From: topics.Earliest, Compacted: true, Existing: !h.o.Keep})
+	if err != nil {
+		return fmt.Errorf("subscribe to %s: %w", f.topic, err)
+	}
+	f.replace(sub)
+	return nil
+}
+
+// runLate feeds it from a topic that Open could not read. Planning does not wait for that one.
+func (h *History) runLate(ctx context.Context, f *feed) error {
+	h.mu.Lock()
+	h.read[f.topic] = true
+	h.mu.Unlock()
+	for h.subscribe(ctx, f) != nil { // Open has warned
+		if err := (cluster.SystemClock{}).Sleep(ctx, spared); err != nil {
+			return err
+		}
+	}
+	return f.run(ctx)
 }
 
 // Close ends the subscriptions and publishers.
@@ -119,6 +145,8 @@ func (h *History) run(ctx context.Context) error {
 	for _, f := range h.feeds {
 		if f.subscription() != nil {
 			g.Go(func() error { return f.run(ctx) })
+		} else if h.o.Keep && h.o.Log != nil {
+			g.Go(func() error { return h.runLate(ctx, f) })
 		}
 	}
 	return g.Wait()
@@ -247,6 +275,11 @@ func (h *History) write(ctx context.Context, now time.Time, similar func(stored,
 	h.mu.Lock()
 	h.written = now
 	h.mu.Unlock()
+	for _, f := range h.feeds {
+		if f.subscription() == nil && h.o.Create != nil { // a producer could create it with partitions
+			return fmt.Errorf("%s has not been opened yet", f.topic)
+		}
+	}
 	limit := 64
 	if h.o.Stepwise {
 		limit = 1 // one after the other, always the same

@@ -191,6 +191,14 @@ func (v *Published) subscribe(ctx context.Context, topic string) (topics.Subscri
 	return sub, nil
 }
 
+// ChannelSubscription returns the subscription of the service unit state channel, or nil if there is none.
+func (v *Published) ChannelSubscription() topics.Subscription {
+	if v.owning == nil {
+		return nil
+	}
+	return v.owning.subscription()
+}
+
 // Estimate switches filling in from metrics on or off.
 func (v *Published) Estimate(on bool) { v.o.Estimate = on }
 

@@ -46,6 +46,9 @@ func New(o Options) (*Client, error) {
 			return nil, err
 		}
 	}
+	if o.Intercept != nil {
+		transport = intercepted{o.Intercept, transport}
+	}
 	c.http = &http.Client{Transport: redirectGuard{transport}}
 	return c, nil
 }

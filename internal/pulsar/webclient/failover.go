@@ -3,6 +3,7 @@ package webclient
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net/http"
 	"net/url"
@@ -21,6 +22,10 @@ const (
 	// mostOthers is how many addresses are asked besides those that were given.
 	mostOthers = 3
 )
+
+// ErrAbandoned is the cause of an *Error with which Options.Intercept gives a read up. The read still goes to the other
+// addresses, but is not repeated.
+var ErrAbandoned = errors.New("the read was given up")
 
 // Prefer makes an address the first to be asked, until another one answers sooner.
 func (c *Client) Prefer(at *url.URL) { c.answered.Store(at) }
@@ -115,7 +120,7 @@ func (c *Client) readAnywhere(ctx context.Context, op string, timeout time.Durat
 			if a.failed != nil && (told == nil || told.unsent) { // an answer says more than a failure to connect
 				told = a.failed
 			}
-			again = again || a.failed != nil && a.failed.Temporary
+			again = again || a.failed != nil && a.failed.Temporary && !errors.Is(a.failed, ErrAbandoned)
 		}
 		return told, again && ctx.Err() == nil
 	}

@@ -30,6 +30,8 @@ type Options struct {
 	TLS  access.TLS
 	// Transport carries the requests instead of a transport made from Addresses, Auth and TLS.
 	Transport http.RoundTripper
+	// Intercept handles each request, also after a redirect; next sends it. nil = all are sent.
+	Intercept func(r *http.Request, next http.RoundTripper) (*http.Response, error)
 
 	ConnectTimeout time.Duration // for one TCP connection; 0 = 5 s
 	ReadTimeout    time.Duration // for one attempt of a read; 0 = 15 s

@@ -105,3 +105,11 @@ func (b *bounded) Read(p []byte) (int, error) {
 	}
 	return n, err
 }
+
+// intercepted implements Options.Intercept.
+type intercepted struct {
+	handle func(*http.Request, http.RoundTripper) (*http.Response, error)
+	next   http.RoundTripper
+}
+
+func (t intercepted) RoundTrip(r *http.Request) (*http.Response, error) { return t.handle(r, t.next) }

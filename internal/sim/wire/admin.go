@@ -58,6 +58,9 @@ func (s *server) asked(r *http.Request) (string, error) {
 	host, _, _ := net.SplitHostPort(r.Host)
 	any := host == "localhost" || net.ParseIP(host) != nil
 	for _, b := range brokers {
+		any = any && b.ID != r.Host
+	}
+	for _, b := range brokers {
 		if alive := b.Version != ""; alive && (any || b.ID == r.Host) {
 			return b.ID, nil
 		}

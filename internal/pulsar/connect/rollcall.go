@@ -1,0 +1,222 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+)
+
+const (
+	// CommandPatience is how long a command that only reads waits for a broker while the others answer.
+	CommandPatience = 3 * time.Second
+
+	rollCallEvery = time.Second
+	// peerFactor is how many times as long as half of the brokers one must take before it is abandoned.
+	peerFactor = 3
+	// readsAfter is how long reads may go on after a broker was abandoned, because other brokers can be waiting for it.
+	// A read that starts later gets lateRead.
+	readsAfter, lateRead = 2 * time.Second, time.Second
+)
+
+// rollCall keeps a starved or frozen broker from delaying a command. It sends every broker a trivial request once a
+// second, and abandons for good a broker that takes too long while half of them answer. All reads that need that
+// broker, also through a redirect or a topic, then fail at once and name it. Slowness that brokers share, or that of a
+// large answer, abandons nobody. A nil rollCall abandons nobody either.
+type rollCall struct {
+	patience time.Duration
+	stop     func() error
+
+	mu        sync.Mutex
+	ids       map[string]string // host:port of a broker's admin API to its id
+	abandoned map[string]bool   // by id
+	topics    map[string]string // by local name: why a topic was given up
+	deadline  time.Time         // of reads; zero until a broker is abandoned
+	changed   chan struct{}     // closed and replaced when one is
+}
+
+// calledKey marks the context of a roll call's request. Its value is the broker's id.
+type calledKey struct{}
+
+func newRollCall(patience time.Duration) *rollCall {
+	return &rollCall{patience: patience, ids: map[string]string{}, abandoned: map[string]bool{},
+		topics: map[string]string{}, changed: make(chan struct{}), stop: func() error { return nil }}
+}
+
+// start calls the roll until stop is called. The client's requests must go through intercept.
+func (r *rollCall) start(ctx context.Context, client *admin.Client) {
+	r.stop = Background(ctx, func(ctx context.Context) error {
+		for {
+			if ids, err := client.BrokerIDs(ctx); err == nil { // otherwise the command fails too
+				r.round(ctx, client, ids)
+			}
+			if err := (cluster.SystemClock{}).Sleep(ctx, rollCallEvery); err != nil {
+				return err
+			}
+		}
+	})
+}
+
+func (r *rollCall) round(ctx context.Context, client *admin.Client, ids []string) {
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	gone, _, _ := r.state()
+	began, waiting, ended := time.Now(), map[string]bool{}, make(chan string, len(ids))
+	for _, id := range ids {
+		if !slices.Contains(gone, id) {
+			waiting[id] = true
+			calls.Go(func() {
+				_ = client.Ready(context.WithValue(ctx, calledKey{}, id), id) // a quick error delays nobody
+				ended <- id
+			})
+		}
+	}
+	var overdue <-chan time.Time
+	for answers := 1; len(waiting) > 0; answers++ {
+		select {
+		case id := <-ended:
+			delete(waiting, id)
+		case <-overdue:
+			r.abandon(waiting)
+			return
+		}
+		if took := time.Since(began); overdue == nil && 2*answers >= len(ids) {
+			overdue = time.After(max(r.patience, peerFactor*took) - took)
+		}
+	}
+}
+
+func (r *rollCall) abandon(ids map[string]bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.Copy(r.abandoned, ids)
+	if r.deadline.IsZero() {
+		r.deadline = time.Now().Add(readsAfter)
+	}
+	close(r.changed)
+	r.changed = make(chan struct{})
+}
+
+// state returns the abandoned brokers in order, the deadline of reads, and a channel that is closed when they change.
+func (r *rollCall) state() (abandoned []string, deadline time.Time, changed <-chan struct{}) {
+	if r == nil {
+		return nil, time.Time{}, nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return slices.Sorted(maps.Keys(r.abandoned)), r.deadline, r.changed
+}
+
+// Abandoned returns the brokers that a command has stopped waiting for, in order. See Options.Patience.
+func (c *Cluster) Abandoned() []string {
+	ids, _, _ := c.roll.state()
+	return ids
+}
+
+// silence is the error of a read that was given up because of some brokers.
+func (r *rollCall) silence(format string, ids ...string) *webclient.Error {
+	return &webclient.Error{Kind: webclient.Timeout, Temporary: true, Err: webclient.ErrAbandoned,
+		Reason: fmt.Sprintf(format, fmt.Sprintf("%s did not answer within %v", strings.Join(ids, ", "), r.patience))}
+}
+
+// bound returns a context for one read, whose cause says why the read was given up. Once brokers are abandoned, needs
+// is asked whether the read depends on one, and returns an error if so.
+func (r *rollCall) bound(ctx context.Context, needs func(context.Context) error) (context.Context, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	least := time.Now().Add(lateRead)
+	go func() { // ends with ctx
+		var late *time.Timer
+		for ctx.Err() == nil {
+			abandoned, deadline, changed := r.state()
+			if len(abandoned) > 0 && late == nil {
+				why := r.silence("it may be waiting for another broker: %s", abandoned...)
+				why.Temporary = false // every address would wait as well
+				late = time.AfterFunc(max(time.Until(deadline), time.Until(least)), func() { cancel(why) })
+				defer late.Stop()
+			}
+			if len(abandoned) > 0 {
+				if err := needs(ctx); err != nil {
+					cancel(err)
+				}
+			}
+			select {
+			case <-changed:
+			case <-ctx.Done():
+			}
+		}
+	}()
+	return ctx, func() { cancel(nil) }
+}
+
+// refuse returns an error if a request is for an abandoned broker, or about a topic that was given up.
+func (r *rollCall) refuse(u *url.URL) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if id := r.ids[u.Host]; r.abandoned[id] {
+		return r.silence("%s", id)
+	}
+	for name, why := range r.topics {
+		if strings.Contains(u.Path, "/pulsar/system/"+name+"/") {
+			return &webclient.Error{Kind: webclient.Timeout, Reason: why, Err: webclient.ErrAbandoned}
+		}
+	}
+	return nil
+}
+
+// giveUp remembers a topic if the error of a read says that it was given up.
+func (r *rollCall) giveUp(topic string, err error) {
+	if why, ok := errors.AsType[*webclient.Error](err); ok && errors.Is(err, webclient.ErrAbandoned) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.topics[path.Base(topic)] = why.Reason
+	}
+}
+
+// intercept implements webclient.Options.Intercept. Changes are never given up.
+func (r *rollCall) intercept(req *http.Request, next http.RoundTripper) (*http.Response, error) {
+	id, called := req.Context().Value(calledKey{}).(string)
+	if called && strings.HasSuffix(req.URL.Path, "/ready") {
+		r.mu.Lock()
+		r.ids[req.URL.Host] = id
+		r.mu.Unlock()
+	}
+	if called || req.Method != http.MethodGet {
+		return next.RoundTrip(req)
+	}
+	if err := r.refuse(req.URL); err != nil {
+		return nil, err
+	}
+	ctx, done := r.bound(req.Context(), func(context.Context) error { return r.refuse(req.URL) })
+	resp, err := next.RoundTrip(req.WithContext(ctx))
+	if err != nil {
+		defer done()
+		return nil, givenUp(ctx, err)
+	}
+	resp.Body = boundBody{resp.Body, done}
+	return resp, nil
+}
+
+// boundBody releases a request's context with its answer.
+type boundBody struct {
+	io.ReadCloser
+	done func()
+}
+
+func (b boundBody) Close() error {
+	defer b.done()
+	return b.ReadCloser.Close()
+}
