@@ -63,15 +63,15 @@ func (c *Cache) readIsolation(ctx context.Context, name string, maxAge time.Dura
 	if time.Since(absent) < maxAge {
 		return nil, nil
 	}
-	shared := metadataAge // a command can open many views, which share their first answer
-	if !absent.IsZero() {
-		shared = 0
-	}
-	policies, absentAt, err := c.storedIsolation(ctx, name, shared)
+	policies, err := c.storedIsolation(ctx, name)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if err == nil {
-		c.noIsolationAt = absentAt
+	switch {
+	case errors.Is(err, webclient.NotFound):
+		c.noIsolationAt = time.Now()
+		return nil, nil
+	case err == nil:
+		c.noIsolationAt = time.Time{}
 		if !absent.IsZero() && len(policies) > 0 {
 			c.firstIsolationAt = time.Now()
 		}

@@ -35,8 +35,6 @@ type Client struct {
 	// web address (host:port) -> broker id, of leaders that are told by another address than their id
 	ids map[string]string
 
-	noIsolation map[string]time.Time // by cluster: when it was last found never to have had an isolation policy
-
 	listed   time.Time                // when others was read
 	answered map[string]time.Time     // by broker id: when its last request ended, if that succeeded
 	contacts map[string]contact       // by broker id
@@ -60,7 +58,7 @@ const (
 func New(o webclient.Options) (*Client, error) {
 	c := &Client{bulk: bulkRate, brokers: map[string]*url.URL{}, silent: map[string]bool{},
 		ids: map[string]string{}, answered: map[string]time.Time{}, limiters: map[string]*rate.Limiter{},
-		contacts: map[string]contact{}, noIsolation: map[string]time.Time{}}
+		contacts: map[string]contact{}}
 	o.Others = c.registered
 	var err error
 	if c.Client, err = webclient.New(o); err != nil {

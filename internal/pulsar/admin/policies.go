@@ -100,34 +100,22 @@ func (c *Client) FailureDomains(ctx context.Context, clusterName string) (domain
 // Isolation are the namespace isolation policies of a cluster in the order in which it stores them, which is the order
 // in which its brokers look for the one that a namespace has.
 func (c *Client) Isolation(ctx context.Context, clusterName string) ([]policy.Isolation, error) {
-	policies, _, err := c.storedIsolation(ctx, clusterName, 0)
+	policies, err := c.storedIsolation(ctx, clusterName)
+	if errors.Is(err, webclient.NotFound) {
+		return nil, nil // the cluster, which the brokers name themselves, has none
+	}
 	return policies, err
 }
 
-// storedIsolation also returns when the cluster was found never to have had a policy, if so. The broker logs that
-// request as an error, so the answer is reused for maxAge.
-func (c *Client) storedIsolation(ctx context.Context, clusterName string, maxAge time.Duration) (
-	policies []policy.Isolation, absentAt time.Time, err error) {
-	c.mu.Lock()
-	absentAt = c.noIsolation[clusterName]
-	c.mu.Unlock()
-	if time.Since(absentAt) < maxAge {
-		return nil, absentAt, nil
-	}
+// storedIsolation returns webclient.NotFound if the cluster has never had a policy. The broker logs that as an error.
+func (c *Client) storedIsolation(ctx context.Context, clusterName string) (policies []policy.Isolation, err error) {
 	err = c.Read(ctx, "list the isolation policies",
 		webclient.Get("/admin/v2/clusters"+webclient.Path(clusterName)+"/namespaceIsolationPolicies",
 			func(r io.Reader) error {
 				policies, err = readIsolation(r)
 				return err
 			}))
-	absentAt = time.Time{}
-	if errors.Is(err, webclient.NotFound) { // the cluster, which the brokers name themselves, has none
-		absentAt, err = time.Now(), nil
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.noIsolation[clusterName] = absentAt
-	return policies, absentAt, err
+	return policies, err
 }
 
 // isolationData is an isolation policy as the web service has it.

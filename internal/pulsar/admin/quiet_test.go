@@ -114,18 +114,3 @@ func TestMissingIsolationPoliciesAreRarelyRead(t *testing.T) {
 		t.Errorf("the next read found %d policies, want 1", n)
 	}
 }
-
-func TestViewsShareTheAbsenceOfIsolationPolicies(t *testing.T) {
-	const route = "GET /admin/v2/clusters/c/namespaceIsolationPolicies"
-	f := fake.New(t).On("GET /admin/v2/brokers/configuration/runtime", fake.Text(200, `{"clusterName":"c"}`)).
-		On(route, fake.Reason(404, "does not exist"))
-	client := newClient(t, webclient.Options{}, f.URL)
-	for range 3 {
-		c := admin.NewCache(client, admin.CacheOptions{})
-		c.ReadRulesAfter(t, 0)
-		c.Stop()
-	}
-	if n := sent(f, route); n != 1 {
-		t.Errorf("%d reads, want 1", n)
-	}
-}
