@@ -128,6 +128,7 @@ func Scenarios() []Scenario {
 
 	out = append(out, Scenario{Name: "surges", make: surges,
 		Shows: "3 brokers at 45% of their NIC; six times, the topics of one take it to 110% for 4 minutes"})
+	out = append(out, realisticScenarios()...)
 
 	out = append(out, Scenario{Name: "namespace-surges", make: namespaceSurges,
 		Shows: "3 brokers join 6 in three zones; then three namespaces in turn have 2.5x the traffic for 8 minutes"})

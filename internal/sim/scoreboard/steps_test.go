@@ -1,7 +1,6 @@
 package scoreboard
 
 import (
-	"math"
 	"strings"
 	"testing"
 	"time"
@@ -11,15 +10,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
-
-// withRealCPU makes the brokers' CPU concave and noisy.
-func withRealCPU(x scenario.Scenario) scenario.Scenario {
-	x.Config.Cost.CPUCurve, x.Config.Cost.CPUJitter = simulate.RealCPUCurve, simulate.RealCPUJitter
-	return x
-}
-
-// trafficFor is the fraction of full at which such a broker has a utilization.
-func trafficFor(utilization float64) float64 { return math.Pow(utilization, 1/simulate.RealCPUCurve) }
 
 // Six surges beyond a broker's CPU, of which its readings show only 100%. A sample needs 22s of each.
 func TestCPUSurgesAreRelievedInSteps(t *testing.T) {
