@@ -111,10 +111,15 @@ func (b *broker) demand(elapsed time.Duration) Traffic {
 	return sum
 }
 
+// linearCPU is the price of traffic before CPUCurve, in percent of one core.
+func (k Cost) linearCPU(t Traffic) float64 {
+	return t.CPU + float64(k.CPUPerMsg*(t.MsgIn+t.MsgOut)) + float64(k.CPUPerMB*t.Throughput()/1e6)
+}
+
 // work is what traffic costs: percent of a core, kbit/s in and out, background included.
 func (b *broker) work(t Traffic) (cpu, in, out float64) {
 	k := b.c.cfg.Cost
-	cpu = t.CPU + float64(k.CPUPerMsg*(t.MsgIn+t.MsgOut)) + float64(k.CPUPerMB*t.Throughput()/1e6)
+	cpu = k.linearCPU(t)
 	if all := 100 * b.Cores; k.CPUCurve > 0 && cpu > 0 && all > 0 {
 		cpu = float64(all * math.Pow(cpu/all, k.CPUCurve))
 	}
@@ -145,7 +150,11 @@ func (b *broker) handled(demand Traffic) float64 {
 // limit: this is the truth that the scoreboard measures, not what the broker reports.
 func (b *broker) usage(elapsed time.Duration) event.SystemResourceUsage {
 	cpu, in, out := b.work(b.demand(elapsed))
-	return b.resources(cpu+b.moveCPU(), in, out)
+	u := b.resources(cpu+b.moveCPU(), in, out)
+	if b.NICKbit > 0 && b.NICKbit < u.BandwidthIn.Limit { // it overstates its link
+		u.BandwidthIn.Limit, u.BandwidthOut.Limit = b.NICKbit, b.NICKbit
+	}
+	return u
 }
 
 func (b *broker) resources(cpu, in, out float64) event.SystemResourceUsage {

@@ -1,6 +1,7 @@
 package simulate
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -18,7 +19,7 @@ func (c *Cluster) overOf(m Measure, loads []float64) float64 {
 			highest = max(highest, loads[i])
 		}
 		n := c.needs(m, group, func(x *bundle) Traffic { return x.demand(c.Elapsed()) })
-		if least := n.weight * LeastLevel(c.indivisible(group, n.have), n.rooms); least > 0 {
+		if least := n.weight * n.leastLevel(c.indivisible(group, n.have)); least > 0 {
 			worst = max(worst, highest/least)
 		}
 	}
@@ -58,6 +59,7 @@ type scratch struct {
 // need is one resource: what brokers have of it, and what each of their bundles takes.
 type need struct {
 	weight float64
+	curve  float64 // as Cost.CPUCurve; have is the price before it
 	rooms  []Room
 	have   [][]Weight
 	used   float64
@@ -75,6 +77,50 @@ func (n *need) take(load float64, topics int) {
 	last := len(n.have) - 1
 	n.have[last] = append(n.have[last], Weight{load, topics})
 	n.used += load
+}
+
+// leastLevel is LeastLevel on the resource's curve.
+func (n *need) leastLevel(have [][]Weight) float64 {
+	if n.curve == 0 {
+		return LeastLevel(have, n.rooms)
+	}
+	empty, fixed := make([]Room, len(n.rooms)), 0.0
+	for i, r := range n.rooms {
+		empty[i].Capacity = r.Capacity
+		if r.Capacity > 0 {
+			fixed = max(fixed, r.Fixed/r.Capacity)
+		}
+	}
+	low := math.Pow(LeastLevel(have, empty), n.curve)
+	high := low + fixed
+	for low = max(low, fixed); high-low > 1e-6; {
+		if middle := (low + high) / 2; waterLevel(sumOf(have), n.roomsBelow(middle)) > 1 {
+			low = middle
+		} else {
+			high = middle
+		}
+	}
+	return low
+}
+
+// roomsBelow returns the price of the bundles that take each broker up to a level on the curve.
+func (n *need) roomsBelow(level float64) []Room {
+	rooms := make([]Room, len(n.rooms))
+	for i, r := range n.rooms {
+		if r.Capacity > 0 {
+			rooms[i].Capacity = r.Capacity * math.Pow(max(0, level-r.Fixed/r.Capacity), 1/n.curve)
+		}
+	}
+	return rooms
+}
+
+func sumOf(have [][]Weight) (sum float64) {
+	for _, bundles := range have {
+		for _, b := range bundles {
+			sum += b.Load
+		}
+	}
+	return sum
 }
 
 // needs are what the bundles of these brokers take of the resource that is scarcest, with the traffic that demand
@@ -95,6 +141,7 @@ func (c *Cluster) needs(m Measure, group []int, demand func(*bundle) Traffic) *n
 	for i, weight := range [...]float64{w.CPU, w.BandwidthIn, w.BandwidthOut} {
 		all[i] = need{weight: weight, have: all[i].have[:0]}
 	}
+	all[0].curve = c.cfg.Cost.CPUCurve
 	for _, i := range group {
 		b := c.brokers[i]
 		all[0].add(Room{100 * b.Cores, b.Background.CPU}, len(b.serving))
@@ -102,7 +149,11 @@ func (c *Cluster) needs(m Measure, group []int, demand func(*bundle) Traffic) *n
 		all[2].add(Room{b.NICKbit, b.Background.OutKbit}, len(b.serving))
 		for _, x := range b.serving {
 			cpu, in, out := b.work(demand(x))
-			all[0].take(cpu-b.Background.CPU, len(x.topics))
+			cpu -= b.Background.CPU
+			if all[0].curve > 0 {
+				cpu = c.cfg.Cost.linearCPU(demand(x))
+			}
+			all[0].take(cpu, len(x.topics))
 			all[1].take(in-b.Background.InKbit, len(x.topics))
 			all[2].take(out-b.Background.OutKbit, len(x.topics))
 		}
@@ -122,7 +173,11 @@ func (c *Cluster) FewestTopics(m Measure, over float64) float64 {
 	topics := 0.0
 	for _, group := range c.groups() {
 		n := c.needs(m, group, c.lately)
-		topics += FewestTopics(over*LeastLevel(n.have, n.rooms), n.have, n.rooms)
+		level, rooms := over*n.leastLevel(n.have), n.rooms
+		if n.curve > 0 {
+			level, rooms = 1, n.roomsBelow(level)
+		}
+		topics += FewestTopics(level, n.have, rooms)
 	}
 	return topics
 }
