@@ -48,6 +48,9 @@ func (s *simulation) run(ctx context.Context) (err error) {
 		s.frames.early = s.frames.lead // the first period began before the segment
 		s.next = (&refiner{source: s.frames.next, at: s.from - int64(s.frames.early)*fineStep.Milliseconds(),
 			period: int(s.phases.stats.period / fineStep), sampled: s.sampled}).next
+		if len(s.sampled) == 0 { // samples show when traffic really changed
+			s.next = (&aligner{source: s.next, period: int(s.phases.stats.period / fineStep)}).next
+		}
 	}
 	history, err := s.frames.history()
 	if err != nil {
