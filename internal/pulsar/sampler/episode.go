@@ -57,7 +57,7 @@ func (w *watch) sample(ctx context.Context, in input) {
 		return
 	}
 	e.rounds++
-	growth := growthOf(window.Total, ratesOf(e.traffic))
+	growth := growthOf(window.Total, e.traffic)
 	margin := window.Margin / max(e.traffic.Bytes(), 1)
 	if !e.widened && e.rounds < maxRounds/2 && inconclusive(e.fullness*growth, e.fullness*margin) {
 		e.widened = true
@@ -66,11 +66,7 @@ func (w *watch) sample(ctx context.Context, in input) {
 		w.count(ctx, in, w.unread())
 		return
 	}
-	listedGrowth := growth
-	if e.fullness > 1 { // a missing bundle must not end the sample that can correct an apparent overload
-		listedGrowth = growthOf(window.Total, withoutUnlisted(ratesOf(e.traffic), w.active, in.bundles()))
-	}
-	if e.fullness*listedGrowth > nearly && e.rounds < maxRounds && len(rates) > 0 {
+	if e.fullness*growth > nearly && e.rounds < maxRounds && len(rates) > 0 {
 		return
 	}
 	if e.widened {
@@ -112,8 +108,8 @@ func span(windows []load.SampleWindow) (d time.Duration) {
 }
 
 // growthOf returns the largest factor by which a window's total exceeds some traffic.
-func growthOf(total, traffic cluster.Rates) (growth float64) {
-	for f, before := range traffic {
+func growthOf(total cluster.Rates, t loadmodel.Traffic) (growth float64) {
+	for f, before := range ratesOf(t) {
 		growth = max(growth, total[f]/max(before, 1))
 	}
 	return growth

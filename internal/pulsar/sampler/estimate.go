@@ -29,28 +29,6 @@ func (t *topic) local() (r cluster.Rates) {
 	return r
 }
 
-type bundleRates struct {
-	name  string
-	rates cluster.Rates
-}
-
-// withoutUnlisted takes the bundles that the list lacks out of the load model's total for a broker.
-func withoutUnlisted(total cluster.Rates, active []*topic, owned []bundleRates) cluster.Rates {
-	listed := map[string]bool{}
-	for _, t := range active {
-		listed[t.Bundle] = true
-	}
-	for _, b := range owned {
-		if listed[b.name] {
-			continue
-		}
-		for f, rate := range b.rates {
-			total[f] -= math.Round(rate)
-		}
-	}
-	return total
-}
-
 // windowOf adds up the topics by bundle, in whole numbers. A topic that was not counted has its statistics, times the
 // growth of the group that represents it. Replication grows with what is published.
 func windowOf(active []*topic, counted map[*topic]cluster.Rates) load.SampleWindow {

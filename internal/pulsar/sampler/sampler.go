@@ -151,27 +151,14 @@ func (s *Sampler) round(ctx context.Context, snap *balance.Snapshot) {
 type estimate struct {
 	fullness float64 // utilization over the overload threshold, but at least that of its traffic
 	traffic  loadmodel.Traffic
-	bundles  func() []bundleRates // nil for a broker that has just joined
 }
-
-const reconnectTime = 10 * time.Second
 
 func estimatesOf(snap *balance.Snapshot) map[string]estimate {
 	m, all := loadmodel.Of(snap), map[string]estimate{}
 	for i := range snap.Brokers {
-		e := estimate{bundles: func() (owned []bundleRates) {
-			for _, k := range snap.Brokers[i].Bundles {
-				// The clients of a bundle that has only just arrived can still be reconnecting.
-				if b := &snap.Bundles[k]; snap.Now-b.OwnerSince > reconnectTime.Milliseconds() {
-					owned = append(owned, bundleRates{b.Name, ratesOf(m.Bundle(k))})
-				}
-			}
-			return owned
-		}}
 		if m.Known(i) && m.Measured {
-			e.fullness, e.traffic = max(m.Utilization(i), m.Load(i))/m.Limit, m.Traffic(i)
+			all[snap.Brokers[i].ID] = estimate{fullness: max(m.Utilization(i), m.Load(i)) / m.Limit, traffic: m.Traffic(i)}
 		}
-		all[snap.Brokers[i].ID] = e
 	}
 	return all
 }
@@ -203,12 +190,3 @@ func inputOf(snap *balance.Snapshot, b *balance.Broker, estimates func() map[str
 }
 
 func (in input) excludes(t *topic) bool { return !in.holds(t.Bundle) }
-
-// bundles returns what the load model takes the broker's client bundles to carry.
-func (in input) bundles() []bundleRates {
-	owned := in.estimate().bundles
-	if owned == nil {
-		return nil
-	}
-	return slices.DeleteFunc(owned(), func(b bundleRates) bool { return !in.holds(b.name) })
-}
