@@ -219,7 +219,7 @@ func (c *cycle) rebalance(p *planner, resume, quiet bool) {
 		p.fill()
 	}
 	c.st.Rebalancing, c.st.Unfinished = len(p.moves) > 0, c.excess[c.mostLoaded()] > finishing*c.Rules.Tolerance
-	if c.st.Rebalancing && !slices.ContainsFunc(p.moves, func(m move) bool { return c.scale.Saturated(int(m.from)) }) {
+	if c.st.Rebalancing && !slices.ContainsFunc(p.moves, func(m move) bool { return c.scale.Throttles(int(m.from)) }) {
 		c.st.Planned = c.snap.Now
 	}
 }

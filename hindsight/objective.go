@@ -71,7 +71,7 @@ func (a *projection) addOutlooks(peaks []peak, surges [][]surge) {
 // presumption, so each one's utilization without it becomes the ceiling for the brokers that relieve it.
 func (a *projection) unthrottle(o *outlook) {
 	for i := range a.brokers {
-		if a.scale.Saturated(i) && a.utilization(i, a.latest().broker(i)) > a.scale.Limit {
+		if a.scale.Throttles(i) && a.utilization(i, a.latest().broker(i)) > a.scale.Limit {
 			if a.ceiling == nil {
 				a.ceiling, o.surge = make([]float64, len(a.brokers)), map[int32]loadmodel.Traffic{}
 			}
@@ -107,21 +107,23 @@ func (p *planner) inherits(broker, gained, saturated int32) bool {
 	return exact(p.utilization(int(broker), t)-p.ceiling[saturated]) >= 0
 }
 
-// findOverhead finds the median utilization that is not load. Using each broker's own would turn the noise of CPU
-// readings into moves; a difference that lasts is part of the model's load. Only one that clearly has less gets less.
-func (a *projection) findOverhead() {
-	for i := range a.brokers {
+// commonOverhead is the median utilization that is not load. Using each broker's own would turn the noise of CPU
+// readings into moves; a difference that lasts is part of the model's load.
+func (a *projection) commonOverhead() float64 {
+	overheads := make([]float64, len(a.brokers))
+	for i := range overheads {
 		t := a.latest().broker(i)
-		a.overheads = append(a.overheads, max(0, a.scale.UtilizationAt(i, t)-a.scale.ExpectedLoad(i, t)))
+		overheads[i] = a.scale.UtilizationAt(i, t) - a.scale.ExpectedLoad(i, t)
 	}
-	a.overhead = slices.Sorted(slices.Values(a.overheads))[(len(a.brokers)-1)/2]
+	slices.Sort(overheads)
+	return max(0, overheads[(len(overheads)-1)/2])
 }
 
 func (a *projection) utilization(broker int, t loadmodel.Traffic) float64 {
 	if a.burdened[broker] {
 		return a.scale.UtilizationAt(broker, t)
 	}
-	return a.scale.ExpectedLoad(broker, t) + min(a.overhead, a.overheads[broker]+riskMargin/4)
+	return a.scale.ExpectedLoad(broker, t) + a.overhead
 }
 
 // expected is a bundle's traffic in an outlook. The bundle none has no traffic.

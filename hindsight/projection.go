@@ -19,8 +19,7 @@ type projection struct {
 
 	use       []int     // the resources that can be a bottleneck
 	weights   []float64 // of the minutes in an average
-	overhead  float64   // see findOverhead
-	overheads []float64 // by broker
+	overhead  float64   // see commonOverhead
 	maxTopics float64   // per broker
 	outlooks  []outlook
 	counts    [2]counted // topics, connections
@@ -59,7 +58,7 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 	a := &projection{history: b, scale: loadmodel.NewScale(snap), pools: k, weights: b.filter.average,
 		raw: make([]float64, len(b.minutes)), excess: make([]float64, n), level: make([]float64, n),
 		noise: make([]float64, n), risk: make([]float64, n), active: make([]bool, n), size: make([][]float64, n)}
-	a.findOverhead()
+	a.overhead = a.commonOverhead()
 	a.trackUnexplained(unexplained, snap)
 	a.counts = [...]counted{a.newCounted(forTopics, b.topics, b.topicSums, minTopicGap),
 		a.newCounted(forConnections, b.clients, b.clientSums, minConnectionGap)}

@@ -59,7 +59,7 @@ func (s *step) overloadsCPU(broker int, cpu float64) bool {
 func (s *step) measurable(broker int) bool {
 	b, x := &s.brokers[broker], &s.latest[broker]
 	if b.CPU.At != 0 {
-		return s.anchored[broker] && b.State != load.Contradictory
+		return s.cpu[broker].anchored() && b.State != load.Contradictory
 	}
 	return x.ok && x.measured[CPU] && !x.unitless && b.State == load.Consistent
 }
@@ -70,17 +70,16 @@ func (s *step) attribute(p *prices) {
 	residuals, overload := make([]float64, len(s.brokers)), false
 	for i := range s.brokers {
 		s.endDiscounts(i)
-		s.retract(i)
 	}
 	var shared, hosts []float64
 	for i := range s.brokers {
 		b, x := &s.brokers[i], &s.latest[i]
 		traffic := x.traffic.Plus(Traffic{CPU: s.attributed(i)}) // a report has the traffic that its CPU belongs to
-		if s.anchored[i] {
+		if s.cpu[i].anchored() {
 			traffic = s.accounts()[i].all()
 		}
 		residuals[i], overload = s.used(i)-p.Cost(traffic)[CPU]-b.Background, overload || s.overloadsCPU(i, s.used(i))
-		if earlier := s.averaged(i); s.anchored[i] && b.MovedAt == 0 && !s.known(i) {
+		if earlier := s.averaged(i); s.cpu[i].anchored() && b.MovedAt == 0 && !s.known(i) {
 			shared, hosts = append(shared, residuals[i]), append(hosts, b.CPU.Host)
 		} else if x.ok && x.measured[CPU] {
 			shared, hosts = append(shared, earlier.usage[CPU]-p.Cost(earlier.traffic)[CPU]), append(hosts, b.CPU.Host)
@@ -88,14 +87,15 @@ func (s *step) attribute(p *prices) {
 	}
 	overhead, usualHost := max(0, median(shared, 0)), median(hosts, 0)
 	var due []int
-	host := func(i int) float64 { return max(0, s.brokers[i].CPU.Host-usualHost) * boolean(s.anchored[i]) }
+	host := func(i int) float64 { return max(0, s.brokers[i].CPU.Host-usualHost) * boolean(s.cpu[i].anchored()) }
 	vanished := 0.0 // from the destinations of the last moves
 	for i, x := range s.latest {
-		if residuals[i] -= overhead; !s.anchored[i] && x.usage[CPU] >= saturation*x.limit[CPU] {
+		if residuals[i] -= overhead; !s.cpu[i].anchored() && x.usage[CPU] >= saturation*x.limit[CPU] {
 			residuals[i] = max(0, residuals[i]) // the report is only a lower bound, and no reading would correct it soon
 		}
 		if s.residualIsDue(i, residuals[i], host(i), p.cpuExplained, overload) {
-			due, vanished = append(due, i), vanished+boolean(s.confirmed[i])*max(0, min(-residuals[i], s.attributed(i)))
+			due = append(due, i)
+			vanished += boolean(s.cpu[i].afterMove()) * max(0, min(-residuals[i], s.attributed(i)))
 		}
 	}
 	if len(due) == 0 {
@@ -104,7 +104,7 @@ func (s *step) attribute(p *prices) {
 	suspects := s.suspects(p, residuals)
 	for _, i := range due {
 		s.distribute(i, suspects[i], residuals[i], host(i))
-		s.keepBack(i, suspects[i], min(residuals[i], vanished)*boolean(s.confirmed[i]))
+		s.keepBack(i, suspects[i], min(residuals[i], vanished)*boolean(s.cpu[i].afterMove()))
 		s.settle(i, suspects[i], host(i))
 	}
 	s.booked = nil
@@ -117,8 +117,8 @@ func (s *step) residualIsDue(broker int, residual, host float64, priced, overloa
 	size, highest := math.Abs(residual)/x.limit[CPU], s.used(broker)-min(0, residual)
 	overloaded, busy := s.overloadsCPU(broker, highest), s.overloadsCPU(broker, 2*highest)
 	usable := s.measurable(broker) && weightsOf(s.snap, s.h.Weights).CPU > 0
-	known, anchored := s.known(broker), s.anchored[broker]
-	correction := usable && known && (s.confirmed[broker] || s.tested[broker])
+	known, anchored := s.known(broker), s.cpu[broker].anchored()
+	correction := usable && known && (s.cpu[broker].afterMove() || s.restart[broker])
 	if !usable || size <= noiseCPU || !known && !overloaded && !(priced && busy && size > excessMin) {
 		b.Residual, b.ResidualBytes, b.ResidualSince = 0, 0, 0
 		return correction || usable && known && host-b.Background > noiseCPU*x.limit[CPU]
@@ -131,7 +131,7 @@ func (s *step) residualIsDue(broker int, residual, host float64, priced, overloa
 	refuted := anchored && residual > 0 && size > excessMin && s.attributed(broker) < 0                 // it hides load
 	evident := anchored && (known || math.Abs(residual) > 2*steady*(s.used(broker)-residual))           // beyond a burst
 	begins := correction || unwatched || refuted ||
-		evident && overloaded && (s.sampled[broker] || s.confirmed[broker] || residual < 0)
+		evident && overloaded && (s.sampled[broker] || s.cpu[broker].afterMove() || residual < 0)
 	follows := now < b.CPU.ProvisionalUntil && (evident || residual*s.attributed(broker) < 0)
 	due := begins || follows || now-b.ResidualSince >= residualHold(s.snap, b, overloaded)
 	if begins || due && overloaded {
@@ -165,27 +165,6 @@ func (s *step) endDiscounts(broker int) {
 		}
 		return ended
 	})
-}
-
-// retract forgets a broker's provisional extra costs if new statistics show that its traffic was changing.
-func (s *step) retract(broker int) {
-	b, was, is := &s.brokers[broker], 0.0, 0.0
-	if s.snap.Now >= b.CPU.ProvisionalUntil || s.attributed(broker) < 0 {
-		return
-	}
-	for _, i := range s.tallies[broker].costly {
-		from, to := s.bytesAround(i)
-		was, is = was+from, is+to
-	}
-	if math.Abs(is-was) <= 2*steady*was+IdleBytes {
-		return
-	}
-	for _, i := range s.tallies[broker].costly {
-		s.setBundle(s.snap.Bundles[i].Name, load.BundleHistory{})
-	}
-	host := min(b.Background, b.CPU.Host)
-	b.Usage[CPU], b.Attributed, b.Background = max(0, b.Usage[CPU]-b.Attributed-b.Background+host), 0, host
-	s.tallies[broker].costly, b.CPU.ProvisionalUntil, s.booked = nil, 0, nil
 }
 
 // residualHold is how long a residual must last, in ms: beyond a burst, the next statistics, or several.
@@ -234,9 +213,9 @@ func (s *step) suspects(p *prices, residuals []float64) [][]suspect {
 // distribute divides a residual among a broker's bundles, or among those that have just come. It first undoes what was
 // attributed in the other direction. The background is corrected like a bundle, but is at least the host's work.
 func (s *step) distribute(broker int, suspects []suspect, residual, host float64) {
-	b := &s.brokers[broker]
-	arrivals := s.confirmed[broker] && slices.ContainsFunc(suspects, func(x suspect) bool { return x.Moved })
-	share := ratio(b.Background, b.Background+max(0, s.attributed(broker))) * boolean(residual < 0 || s.confirmed[broker])
+	b, afterMove := &s.brokers[broker], s.cpu[broker].afterMove()
+	arrivals := afterMove && slices.ContainsFunc(suspects, func(x suspect) bool { return x.Moved })
+	share := ratio(b.Background, b.Background+max(0, s.attributed(broker))) * boolean(residual < 0 || afterMove)
 	background := max(host, b.Background+share*residual)
 	residual += b.Background - background
 	sign := math.Copysign(1, residual)
@@ -289,9 +268,9 @@ func (s *step) settle(broker int, suspects []suspect, host float64) {
 		s.setBundle(s.snap.Bundles[x.bundle].Name, load.BundleHistory{CPU: x.CPU, Followed: x.Followed || x.Moved})
 	}
 	busyHost := host >= excessMin*limit && (b.MovedAt == 0 || b.BackgroundSince != 0)
-	if !s.anchored[broker] { // the CPU has outlasted every suspect, and the averages must restart from this report
+	if !s.cpu[broker].anchored() { // the CPU has outlasted every suspect, and the averages must restart from this report
 		busyHost = len(*tracked) == 0 && !s.first && s.snap.Now-s.snap.Brokers[broker].StartedAt > warmUp
-		s.tested[broker] = true
+		s.restart[broker] = true
 	}
 	if b.Background *= boolean(b.Background >= noiseCPU*limit); b.Background == 0 || !busyHost {
 		b.BackgroundSince = 0

@@ -13,6 +13,43 @@ import (
 // averagedOver is the time, in ms, that readings are averaged over, unless a move or a surge is more recent.
 const averagedOver = 25_000
 
+// cpuState says which measurement of a broker's CPU covers the bundles that it owns now. measure sets it in every step,
+// and only a traffic sample changes it afterwards. A move leads through these states:
+//
+//	with readings:     cpuRead -> cpuReported -> cpuReadAfterMove -> cpuRead
+//	without readings:  cpuReported -> cpuReportedAfterMove -> cpuReported
+//
+// The two states after a move last for one step. In it, the difference from the prediction corrects the costs of the
+// bundles that moved.
+type cpuState uint8
+
+const (
+	// cpuReported: no readings cover its moves. Its CPU is predicted from the last ones that did, or from its reports.
+	cpuReported cpuState = iota
+	// cpuReportedAfterMove: it has no usable readings, and its reports have just come to cover its moves.
+	cpuReportedAfterMove
+	// cpuReadAfterMove: readings of its process have just come to cover its moves.
+	cpuReadAfterMove
+	// cpuRead: readings of its process cover its moves, and anchor its estimate.
+	cpuRead
+)
+
+func (c cpuState) anchored() bool  { return c == cpuRead || c == cpuReadAfterMove }
+func (c cpuState) afterMove() bool { return c == cpuReportedAfterMove || c == cpuReadAfterMove }
+
+// withReadings is the state once a sample has shown the readings to be current, or to be outdated.
+func (c cpuState) withReadings(current bool) cpuState {
+	switch {
+	case current && c.afterMove():
+		return cpuReadAfterMove
+	case current:
+		return cpuRead
+	case c.afterMove():
+		return cpuReportedAfterMove
+	}
+	return cpuReported
+}
+
 // measure takes in the readings. Once two of them cover a broker's moves, they become the anchor of its estimate.
 func (s *step) measure() {
 	old := func(at int64) bool { return s.snap.Now-at > 2*ReportDelay }
@@ -20,8 +57,11 @@ func (s *step) measure() {
 		b, x, broker := &s.brokers[i], &s.latest[i], &s.snap.Brokers[i]
 		process, clean := processCPU(broker, max(b.MovedAt, b.CPU.SurgedAt))
 		if process < 0 || old(broker.CPUHeard) || !x.measured[CPU] || x.unitless || !s.calibrate(i, process) {
+			if s.restart[i] {
+				s.cpu[i] = cpuReportedAfterMove
+			}
 			// An earlier reading, such as the leader's in a command, is better than reports that predate a move.
-			if s.confirmed[i] = s.tested[i]; old(b.CPU.At) && (b.MovedAt == 0 || unconfirmed(b)) {
+			if old(b.CPU.At) && (b.MovedAt == 0 || unconfirmed(b)) {
 				b.CPU.At, b.CPU.AnchoredAt = 0, 0
 			}
 			continue
@@ -29,7 +69,11 @@ func (s *step) measure() {
 		b.CPU.Used, b.CPU.At = b.CPU.Unit*process+b.CPU.Host, broker.CPUHeard
 		overdue := b.CPU.AnchoredAt != 0 && old(b.CPU.AnchoredAt) // moves can go on for long
 		if overdue || !unconfirmed(b) || clean >= min(2, len(broker.CPU.Windows)) {
-			s.confirmed[i], s.anchored[i], b.CPU.AnchoredAt = unconfirmed(b), true, s.snap.Now
+			s.cpu[i] = cpuRead
+			if unconfirmed(b) {
+				s.cpu[i] = cpuReadAfterMove
+			}
+			b.CPU.AnchoredAt = s.snap.Now
 		}
 	}
 }
@@ -109,7 +153,7 @@ func minutesOf(windows []load.CPUWindow) (means []float64, total int64) {
 func (s *step) reprice(p *prices) {
 	for i := range s.brokers {
 		b := &s.brokers[i]
-		if b.CPU.Overpriced *= boolean(b.CPU.At != 0); !s.anchored[i] || b.State == load.Contradictory {
+		if b.CPU.Overpriced *= boolean(b.CPU.At != 0); !s.cpu[i].anchored() || b.State == load.Contradictory {
 			continue
 		}
 		t := s.accounts()[i].all()
@@ -125,10 +169,10 @@ func (s *step) anchor() {
 	p, accounts := s.fitPrices(), s.accounts()
 	for i := range s.brokers {
 		b, a := &s.brokers[i], &accounts[i]
-		if s.anchored[i] || !unconfirmed(b) {
+		if s.cpu[i].anchored() || !unconfirmed(b) {
 			b.CPU.Base, b.CPU.Uncertain = max(0, p.Cost(a.clients)[CPU]), false
 		}
-		if b.CPU.Uncertain = b.CPU.Uncertain || len(s.tallies[i].costly) > 0; s.anchored[i] {
+		if b.CPU.Uncertain = b.CPU.Uncertain || len(s.tallies[i].costly) > 0; s.cpu[i].anchored() {
 			b.CPU.Fixed = b.CPU.Used - b.CPU.Base - p.Cost(a.other)[CPU]
 		}
 	}

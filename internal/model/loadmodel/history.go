@@ -117,7 +117,7 @@ func (s *step) average(p *prices, halfLife time.Duration) {
 		if !x.ok || b.MovedAt != 0 && (held || halfLife > 0 && x.usageLags(p)) {
 			continue
 		}
-		if s.tested[i] && !s.looksCheap(p, i) {
+		if s.restart[i] && !s.looksCheap(p, i) {
 			kept = 0
 		}
 		b.Usage, b.Traffic = blend(b.Usage, x.usage, kept), blend(b.Traffic, x.traffic.rates(), kept)

@@ -75,7 +75,7 @@ func (s *step) followMoves(p *prices) {
 		}
 		covered := s.latest[i].ok && heard-b.MovedAt >= 2*interval && !lags(snap, &snap.Brokers[i])
 		overdue := snap.Now-b.SettlingSince >= patience*(2*interval+ReportDelay)
-		if s.tested[i] = b.MovedAt != 0 && (covered || overdue); s.tested[i] || b.MovedAt == 0 {
+		if s.restart[i] = b.MovedAt != 0 && (covered || overdue); s.restart[i] || b.MovedAt == 0 {
 			b.SettlingSince, b.MovedAt, b.Shed = 0, 0, [3]float64{}
 		}
 	}

@@ -66,10 +66,9 @@ type step struct {
 	tallies []tally
 	booked  []account // see accounts
 
-	tested    []bool // its reports have just come to cover its moves
-	confirmed []bool // a measurement of its CPU has, which is a report if there are no readings
-	anchored  []bool // readings of its process cover its moves
-	sampled   []bool // a traffic sample has just adjusted its bundles
+	cpu     []cpuState
+	restart []bool // its averages begin again: its reports have just come to cover its moves, or its CPU was attributed
+	sampled []bool // a traffic sample has just adjusted its bundles
 }
 
 func reconcile(before, snap *balance.Snapshot, weights *load.Weights, halfLife time.Duration,
@@ -79,8 +78,8 @@ func reconcile(before, snap *balance.Snapshot, weights *load.Weights, halfLife t
 	}
 	n := len(snap.Brokers)
 	s := &step{snap: snap, before: before, past: before.History, latest: samplesOf(snap), delays: delays,
-		brokers: make([]load.BrokerHistory, n), tallies: make([]tally, n), tested: make([]bool, n),
-		confirmed: make([]bool, n), anchored: make([]bool, n), sampled: make([]bool, n)}
+		brokers: make([]load.BrokerHistory, n), tallies: make([]tally, n), cpu: make([]cpuState, n),
+		restart: make([]bool, n), sampled: make([]bool, n)}
 	if s.first = s.past == nil || len(s.past.Brokers) == 0; s.first {
 		s.past = &load.History{At: snap.Now - time.Minute.Milliseconds()}
 	}

@@ -38,6 +38,8 @@ type Scale struct {
 	cpu     []load.CPUHistory
 	weights load.Weights
 
+	reportedCPU []float64 // latest has the readings instead, if there are any
+
 	cautious bool      // see Model.Cautious
 	memory   []float64 // weighted utilization of heap or direct memory, which no move changes
 }
@@ -48,7 +50,7 @@ func NewScale(snap *balance.Snapshot) *Scale {
 	h, n := snap.History, len(snap.Brokers)
 	s := &Scale{snap: snap, latest: samplesOf(snap), weights: weightsOf(snap, h.Weights), Limit: overloadLimit(snap),
 		Capacity: make([]Vector, n), Fixed: make([]Vector, n), Background: make([]float64, n), memory: make([]float64, n),
-		State: make([]load.Consistency, n), cpu: make([]load.CPUHistory, n)}
+		State: make([]load.Consistency, n), cpu: make([]load.CPUHistory, n), reportedCPU: make([]float64, n)}
 	average, pasts := make([]sample, n), make([]load.BrokerHistory, n)
 	for i := range average {
 		past, seen := h.Brokers[snap.Brokers[i].ID]
@@ -64,6 +66,7 @@ func NewScale(snap *balance.Snapshot) *Scale {
 		for r, surplus := range pasts[i].Surplus {
 			s.Fixed[i][r] += surplus
 		}
+		s.reportedCPU[i] = s.latest[i].usage[CPU]
 		if s.cpu[i] = pasts[i].CPU; s.cpu[i].At != 0 {
 			s.latest[i].usage[CPU] = s.cpu[i].Used
 		}
@@ -142,9 +145,19 @@ func (s *Scale) memoryOf(broker int) (float64, event.Resource) {
 func (s *Scale) Known(broker int) bool { return s.latest[broker].ok }
 
 // Saturated reports whether a broker has run out of a resource, so that its traffic may understate demand.
-func (s *Scale) Saturated(broker int) bool {
+func (s *Scale) Saturated(broker int) bool { return s.saturatedAt(broker, s.latest[broker].usage) }
+
+// Throttles is like Saturated, but CPU readings count only if a report agrees. They cover so few seconds that a burst
+// can fill them, whereas a surge that lasts shows in a traffic sample.
+func (s *Scale) Throttles(broker int) bool {
+	usage := s.latest[broker].usage
+	usage[CPU] = min(usage[CPU], s.reportedCPU[broker])
+	return s.saturatedAt(broker, usage)
+}
+
+func (s *Scale) saturatedAt(broker int, usage Vector) bool {
 	for r, limit := range s.latest[broker].limit {
-		if limit > 0 && s.latest[broker].usage[r] >= saturation*limit {
+		if limit > 0 && usage[r] >= saturation*limit {
 			return true
 		}
 	}
