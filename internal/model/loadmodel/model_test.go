@@ -343,3 +343,16 @@ func TestReportedNICOverloadIsNotAveragedAway(t *testing.T) {
 		t.Errorf("utilization is %.2f, but the broker reports 0.92", got)
 	}
 }
+
+// A burst can fill the readings of a few seconds, so they alone do not show that clients want more.
+func TestSaturatedReadingsThrottleOnlyWithAReport(t *testing.T) {
+	for reported, want := range map[float64]bool{500: false, 790: true} {
+		snap := equal(20).Snapshot()
+		b := &snap.Brokers[0]
+		b.Load.CPU.Usage, b.CPUHeard = reported, snap.Now
+		b.CPU = &load.CPUReadings{Version: 1, Windows: []load.CPUWindow{{Millis: 30_000, CPU: 790}}}
+		if s := loadmodel.NewScale(snap); !s.Saturated(0) || s.Throttles(0) != want {
+			t.Errorf("with a report of %v: saturated %v, throttles %v", reported, s.Saturated(0), s.Throttles(0))
+		}
+	}
+}
