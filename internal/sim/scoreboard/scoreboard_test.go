@@ -57,6 +57,16 @@ func TestBestPairHasLeastOverloadThenFewestTopics(t *testing.T) {
 	}
 }
 
+func TestSummaryStatesAvoidableOverload(t *testing.T) {
+	got := Answer(Compare([]Score{
+		{Strategy: "pair", Overload: 70, Unavoidable: 60},
+		{Strategy: Ballast().Name, Own: true, Overload: 61.5, Unavoidable: 60},
+	}))
+	if want := "Avoidable overload: 1.5 minutes against 10.0."; !strings.Contains(got, want) {
+		t.Errorf("no %q in:\n%s", want, got)
+	}
+}
+
 func TestOverloadIsClassified(t *testing.T) {
 	var s Score
 	for _, x := range []simulate.Sample{{Peak: 0.8, Over: 1}, {Peak: 0.9, Over: 1.01}, {Peak: 1.2, Over: 2}} {

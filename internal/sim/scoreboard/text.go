@@ -97,6 +97,7 @@ func Answer(all []Comparison) string {
 	return fmt.Sprintf(`Ballast against the best Pulsar pair of each scenario (%d in total):
 
 - Overload: %.0f minutes against %.0f. Topics moved: %.0f against %.0f.
+- Avoidable overload: %.1f minutes against %.1f.
 - Above 100%%: %.0f minutes against %.0f. No placement could have avoided %.0f minutes of Ballast's overload.
 - Scenarios where any pair is over 5%% better on both overload and topics moved: %s.
 
@@ -104,7 +105,8 @@ Against the pair with the least excess load:
 
 - Medians: %.2fx the excess load, %.2fx the topics moved (%.2fx and %.2fx including the aggressive tunings).
 - Scenarios where Ballast leaves more excess load: %s.
-`, len(all), own.Overload, best.Overload, own.Topics, best.Topics, own.Saturated, best.Saturated, own.Unavoidable,
+`, len(all), own.Overload, best.Overload, own.Topics, best.Topics,
+		own.Overload-own.Unavoidable, best.Overload-best.Unavoidable, own.Saturated, best.Saturated, own.Unavoidable,
 		list(beaten), median(excess), median(topics), median(sharpExcess), median(sharpTopics), list(worse)) +
 		modular.text()
 }
