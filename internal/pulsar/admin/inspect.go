@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -176,7 +175,7 @@ func (c *Client) Probe(ctx context.Context, p Permission) error {
 	case MayUnload:
 		err = c.Unload(ctx, bundle, "")
 	case MaySplit:
-		err = c.change(ctx, "split "+bundle, bundle, "/split", url.Values{"unload": {"false"}}, nil)
+		err = c.Split(ctx, bundle, "", nil, false)
 	case MayConfigure:
 		err = c.SetDynamicConfig(ctx, probeKey, "1")
 	default:

@@ -187,17 +187,6 @@ func (c *Client) askOwner(ctx context.Context, op string, at *url.URL, b event.B
 	return to, false, err
 }
 
-// Unload asks for a bundle to be unloaded, to the named broker when destination is not "", and waits until the cluster
-// says that it was. It is never repeated once a broker may have heard it: whoever gets an error looks for the owner.
-// Simple load managers ignore the destination, Modular ones may, too. Isolation policies are not asked.
-func (c *Client) Unload(ctx context.Context, bundle, destination string) error {
-	query := url.Values{}
-	if destination != "" {
-		query.Set("destinationBroker", destination)
-	}
-	return c.change(ctx, "unload "+bundle, bundle, "/unload", query, nil)
-}
-
 // Split splits a bundle by an algorithm of the brokers, "" for their default; boundaries ("0x........") only for
 // specified_positions_divide. The children stay where the parent was; unload asks for them to be unloaded afterwards.
 func (c *Client) Split(ctx context.Context, bundle, algorithm string, boundaries []string, unload bool) error {
@@ -218,14 +207,19 @@ func (c *Client) Split(ctx context.Context, bundle, algorithm string, boundaries
 	if positions != nil {
 		body = positions
 	}
-	return c.change(ctx, op, bundle, "/split", query, body)
+	r, err := bundleRequest(op, bundle, "/split", query, body)
+	if err != nil {
+		return err
+	}
+	return c.Write(ctx, op, r)
 }
 
-func (c *Client) change(ctx context.Context, op, bundle, what string, query url.Values, body any) error {
+// bundleRequest returns the request that changes a bundle.
+func bundleRequest(op, bundle, what string, query url.Values, body any) (webclient.Request, error) {
 	b, err := event.ParseBundle(bundle)
 	if err != nil {
-		return webclient.Refuse(op, err)
+		return webclient.Request{}, webclient.Refuse(op, err)
 	}
 	p := namespacePath(b.Namespace) + webclient.Path(b.Range.String()) + what
-	return c.Write(ctx, op, webclient.Request{Method: http.MethodPut, Path: p, Query: query, Body: body})
+	return webclient.Request{Method: http.MethodPut, Path: p, Query: query, Body: body}, nil
 }

@@ -73,6 +73,8 @@ type Request struct {
 	Header    *http.Header          // not nil: becomes that of the answer
 	// not nil: redirects are not followed, and it becomes where the request was sent on to
 	SentOn *url.URL
+	// Redirect decides on each redirect, like http.Client.CheckRedirect; nil = all are followed.
+	Redirect func(next *http.Request, via []*http.Request) error
 	// Quick marks a read that a healthy broker answers at once. Another address is asked sooner.
 	Quick bool
 }
@@ -114,6 +116,15 @@ func permanent(err error) error {
 // Write sends a request that changes something: once, except to addresses that could not be reached at all.
 func (c *Client) Write(ctx context.Context, op string, r Request) error {
 	return c.writeOnce(ctx, op, cmp.Or(r.Timeout, c.Options.WriteTimeout), r)
+}
+
+// WriteAt sends a request that changes something to one address, once. sent is false if it certainly had no effect
+// because no broker could be reached.
+func (c *Client) WriteAt(ctx context.Context, op string, at *url.URL, r Request) (sent bool, err error) {
+	if failed := c.once(ctx, op, false, cmp.Or(r.Timeout, c.Options.WriteTimeout), at, r); failed != nil {
+		return !failed.unsent, failed
+	}
+	return true, nil
 }
 
 // WriteIdempotent sends a change that has the same effect however often it arrives. It is repeated like a read.
@@ -200,10 +211,9 @@ func (c *Client) do(ctx context.Context, at *url.URL, r Request) error {
 	if r.Body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
-	client := c.http
+	client := &http.Client{Transport: c.http.Transport, CheckRedirect: r.Redirect}
 	if r.SentOn != nil {
-		client = &http.Client{Transport: client.Transport,
-			CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}
 	resp, err := client.Do(req)
 	if err != nil {
