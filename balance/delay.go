@@ -26,6 +26,8 @@ type Delay struct {
 
 	// Shared means that clients wait on most of the brokers that were checked, so the cause is not this broker.
 	Shared bool
+	// Stalled means that the threads that serve its clients hardly run, as in a process that is starved of CPU.
+	Stalled bool
 }
 
 // Suspected reports whether the broker's delay is suspected or confirmed.

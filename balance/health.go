@@ -25,6 +25,8 @@ type Probation struct {
 	Until  int64  // Unix ms
 	// Unreachable means that it loaded the bundle's topics, but their clients could not reach it.
 	Unreachable bool
+	// Failing means that it was evacuated. Bundle is then one that left it.
+	Failing bool
 }
 
 // IsZero reports whether there is no probation.
@@ -33,8 +35,11 @@ func (p Probation) IsZero() bool { return p == Probation{} }
 // String describes the probation and what ends it.
 func (p Probation) String() string {
 	what := "it did not serve %s after a move, and"
-	if p.Unreachable {
+	switch {
+	case p.Unreachable:
 		what = "the clients of %s could not connect to it after a move, and it"
+	case p.Failing:
+		what = "it was failing, so %s was evacuated from it, and it"
 	}
 	return fmt.Sprintf(what+" receives nothing until %s, its restart or ballast resume",
 		p.Bundle, time.UnixMilli(p.Until).UTC().Format("2006-01-02 15:04:05 UTC"))

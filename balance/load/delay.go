@@ -17,6 +17,9 @@ type DelayReadings struct {
 	Since int64 `json:"since,omitempty"`
 	// Queues are the latest checks of the data path, oldest first.
 	Queues []QueueReading `json:"queues,omitempty"`
+	// Stalls are how long the threads that serve its clients took to react, oldest first. They are measured only while it
+	// is suspected and its probes are very slow.
+	Stalls []float64 `json:"stalls,omitempty"`
 }
 
 // QueueReading is one check of the messages that a broker has received on a few busy topics, and has yet to store or to
@@ -41,6 +44,7 @@ const (
 	ReliefOff       Relief = "off"       // acting on delay is switched off
 	ReliefShared    Relief = "shared"    // most brokers are delayed, or too much capacity is written off already
 	ReliefFollows   Relief = "follows"   // the delay arrived with bundles from another delayed broker
+	ReliefFailing   Relief = "failing"   // it fails at a load that it used to bear, and is evacuated
 )
 
 // LimitKind says how an ObservedLimit is known.
@@ -86,4 +90,5 @@ type DelayHistory struct {
 	// ShedAt is when a bundle last left it while its clients waited, and ReceivedAt when such a bundle last arrived.
 	ShedAt     int64 `json:"shedAt,omitempty"`
 	ReceivedAt int64 `json:"receivedAt,omitempty"`
+	FailingAt  int64 `json:"failingAt,omitempty"` // when it was last judged to be failing
 }

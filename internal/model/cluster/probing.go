@@ -30,6 +30,9 @@ type Probed interface {
 	// Ping returns how long a broker takes to answer a trivial request. One that does not answer in time has taken as long
 	// as it was waited for. An error means that the request failed for another reason.
 	Ping(ctx context.Context, broker string) (time.Duration, error)
+	// Stall returns how long the threads that serve a broker's clients take to react, without the network's share. It is
+	// bounded like Ping.
+	Stall(ctx context.Context, broker string) (time.Duration, error)
 	// ActiveTopics is as in Sampled.
 	ActiveTopics(ctx context.Context, broker string) ([]ActiveTopic, error)
 	// TopicFlow and TopicWrites return nil if the broker does not own the topic, or it does not exist. The requests load a

@@ -30,10 +30,10 @@ const (
 // Slow reports whether the latest probe took much longer than usual.
 func Slow(r *load.DelayReadings) bool { return r.Usual > 0 && r.Probe > 2*r.Usual+slowMargin }
 
-// Waits reports whether the latest check of the data path found clients waiting.
+// Waits reports whether the latest check of the data path found clients waiting, or the broker is stalled.
 func Waits(r *load.DelayReadings) bool {
 	n := len(r.Queues)
-	return n > 0 && r.Queues[n-1].Wait >= Noticeable
+	return n > 0 && r.Queues[n-1].Wait >= Noticeable || Stalled(r)
 }
 
 // WithQueue returns the checks that still matter after one more.
@@ -53,7 +53,7 @@ type Heard struct {
 // Judge sets the Delay of the snapshot's brokers from their readings, by broker id. A suspicion must have lasted for
 // hold ms to be confirmed.
 func Judge(snap *balance.Snapshot, heard map[string]Heard, hold int64) {
-	checked, growing := 0, 0
+	var all, answering tally
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
 		h, ok := heard[b.ID]
@@ -65,18 +65,32 @@ func Judge(snap *balance.Snapshot, heard map[string]Heard, hold int64) {
 			r.Queues = nil
 		}
 		b.Delay = judge(&r, h.At, hold)
-		if len(r.Queues) > 0 {
-			checked++
-		}
-		if Waits(&r) && !shrinking(r.Queues) {
-			growing++
+		all.add(&r)
+		if !Stalled(&r) {
+			answering.add(&r)
 		}
 	}
+	// A few brokers that are stalled have a fault of their own, and are no evidence about the others.
+	shared := answering.shared() || 2*answering.checked < all.checked && all.shared()
 	for i := range snap.Brokers {
 		d := &snap.Brokers[i].Delay
-		d.Shared = d.Confirmed() && growing > 1 && 2*growing > checked
+		d.Shared = d.Confirmed() && shared
 	}
 }
+
+// tally counts the brokers whose data path was checked, and those whose queues are long and not getting shorter.
+type tally struct{ checked, growing int }
+
+func (t *tally) add(r *load.DelayReadings) {
+	if len(r.Queues) > 0 || Stalled(r) {
+		t.checked++
+	}
+	if Stalled(r) || Waits(r) && !shrinking(r.Queues) {
+		t.growing++
+	}
+}
+
+func (t tally) shared() bool { return t.growing > 1 && 2*t.growing > t.checked }
 
 func judge(r *load.DelayReadings, heard, hold int64) balance.Delay {
 	d, n := balance.Delay{Probe: r.Probe, Usual: r.Usual}, len(r.Queues)
@@ -88,7 +102,10 @@ func judge(r *load.DelayReadings, heard, hold int64) balance.Delay {
 	}
 	d.Since = heard - (r.At - r.Since)
 	switch {
-	case !Waits(r) || r.Queues[n-1].At-r.Since < hold:
+	case Stalled(r) && r.At-r.Since >= hold:
+		d.State, d.Wait = balance.DelayWaiting, max(d.Wait, stall(r))
+		d.Stalled = r.Stalls[len(r.Stalls)-1] >= LongStall // or it was a pause, which is over
+	case Stalled(r), !Waits(r) || r.Queues[n-1].At-r.Since < hold:
 		d.State = balance.DelaySuspected
 	case shrinking(r.Queues):
 		d.State = balance.DelayCatchingUp

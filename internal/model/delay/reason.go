@@ -21,6 +21,7 @@ var reliefs = map[load.Relief]string{
 	load.ReliefDue:       "it is at its real capacity",
 	load.ReliefMeasuring: "Ballast is measuring its traffic before it moves more",
 	load.ReliefCatchUp:   "its queues are getting shorter",
+	load.ReliefFailing:   "it is failing, so its bundles leave as far as the other brokers have room",
 	load.ReliefOff:       "nothing moves because of that unless ballastRelieveDelay is true and the strategy is Hindsight",
 }
 

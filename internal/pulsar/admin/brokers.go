@@ -23,8 +23,9 @@ import (
 
 // identity is what the client must know of a cluster to ask it further.
 type identity struct {
-	name          string
-	port, portTLS string // web service ports of the broker that was asked; "" = none
+	name                string
+	port, portTLS       string // web service ports of the broker that was asked; "" = none
+	service, serviceTLS string // its ports for clients, likewise
 }
 
 // Name is the name of the cluster: what the brokers are configured with.
@@ -48,7 +49,8 @@ func (c *Client) identity(ctx context.Context) (*identity, error) {
 		return nil, err
 	}
 	id := &identity{name: config["clusterName"], port: portIn(config["webServicePort"]),
-		portTLS: portIn(config["webServicePortTls"])}
+		portTLS: portIn(config["webServicePortTls"]), service: portIn(config["brokerServicePort"]),
+		serviceTLS: portIn(config["brokerServicePortTls"])}
 	if id.name == "" {
 		return nil, webclient.Failure(ctx, "name of the cluster",
 			webclient.AnswerError("the runtime configuration has no clusterName"))

@@ -142,6 +142,15 @@ func (p *Prober) newWatch(b *balance.Broker) *watch {
 	w := &watch{o: &p.o, feed: p.feed, id: b.ID, startedAt: b.StartedAt}
 	if h, ok := p.heard[b.ID]; ok && h.At > b.StartedAt {
 		w.usual = h.Readings.Usual
+		if r := h.Readings; !p.o.Once && delay.Waits(r) { // its clients wait until a check says otherwise
+			ahead := h.At - r.At // of our clock
+			w.readings.Since, w.waitedAt, w.signAt = r.Since+ahead, time.UnixMilli(h.At), time.UnixMilli(h.At)
+			w.readings.Stalls = r.Stalls
+			for _, q := range r.Queues {
+				q.At += ahead
+				w.readings.Queues = append(w.readings.Queues, q)
+			}
+		}
 	}
 	return w
 }

@@ -21,6 +21,7 @@ import (
 type brokers struct {
 	began        time.Time
 	slow, behind bool
+	stall        time.Duration
 	requests     atomic.Int64
 }
 
@@ -31,6 +32,8 @@ func (c *brokers) Ping(_ context.Context, broker string) (time.Duration, error) 
 	}
 	return 5 * time.Millisecond, nil
 }
+
+func (c *brokers) Stall(context.Context, string) (time.Duration, error) { return c.stall, nil }
 
 func bundleOf(broker string, i int) string {
 	return fmt.Sprintf("shop/%s-%d/0x00000000_0xffffffff", broker, i)
@@ -144,9 +147,9 @@ func TestProbingAHundredBrokersStaysWithinItsBudget(t *testing.T) {
 
 func TestDecode(t *testing.T) {
 	const stored = `{"version":1,"at":9000,"probe":90.5,"usual":5,"since":1000,` +
-		`"queues":[{"at":8000,"wait":3900,"messages":280,"topics":16}]}`
+		`"queues":[{"at":8000,"wait":3900,"messages":280,"topics":16}],"stalls":[900,1000]}`
 	r, err := prober.Decode([]byte(stored))
-	if got := fmt.Sprint(r); err != nil || got != "{1 9000 90.5 5 1000 [{8000 3900 280 16}]}" {
+	if got := fmt.Sprint(r); err != nil || got != "{1 9000 90.5 5 1000 [{8000 3900 280 16}] [900 1000]}" {
 		t.Errorf("version 1 reads as %s, %v", got, err)
 	}
 	var newer *cluster.NewerFormatError

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -81,9 +82,15 @@ func (w *watch) step(ctx context.Context, in input) {
 		return
 	}
 	r := &w.readings
-	if delay.Slow(r) && r.Since == 0 {
+	newly := delay.Slow(r) && r.Since == 0
+	if newly {
 		w.suspect()
 		w.publish(ctx) // the check can take long, and sampling should start at once
+	}
+	if w.stalls(ctx, newly) { // it cannot afford a check, nor does it need one
+		w.conclude()
+		w.publish(ctx)
+		return
 	}
 	w.chooseTopics(ctx, in, delay.Waits(r))
 	if r.Since == 0 && !in.check && w.readNextTopics(ctx, in) {
@@ -114,6 +121,31 @@ func (w *watch) probe(ctx context.Context, peers float64) bool {
 		}
 	}
 	return true
+}
+
+// stalls probes the client port of a broker that has just come under suspicion, or whose probes are very slow. It
+// reports whether the broker is stalled.
+func (w *watch) stalls(ctx context.Context, newly bool) bool {
+	r := &w.readings
+	long := func(ms float64) bool { return ms >= delay.LongStall }
+	if r.Since == 0 || !newly && !long(2*r.Probe) && !slices.ContainsFunc(r.Stalls, long) {
+		r.Stalls = nil
+		return false
+	}
+	for range pings {
+		took, err := w.o.Cluster.Stall(ctx, w.id)
+		if err != nil {
+			w.failed(ctx, err)
+			r.Stalls = nil
+			return false
+		}
+		ms := math.Round(1e3 * took.Seconds())
+		r.Stalls = delay.WithStall(r.Stalls, ms)
+		if len(r.Stalls) >= pings || !long(4*ms) { // a broker that is only beginning to starve stalls briefly
+			break
+		}
+	}
+	return delay.Stalled(r)
 }
 
 func (w *watch) suspect() {
@@ -168,7 +200,7 @@ func (w *watch) publish(ctx context.Context) {
 	r.Version, r.At, r.Usual = load.DelayReadingsVersion, w.o.Now().UnixMilli(), math.Ceil(10*r.Usual)/10
 	if r.Since != 0 {
 		w.o.Logger.Debug("probed a broker that may be delayed", "broker", w.id, "probe", r.Probe, "usual", r.Usual,
-			"queues", r.Queues)
+			"stalls", r.Stalls, "queues", r.Queues)
 	}
 	w.feed.Publish(ctx, w.id, &r)
 }

@@ -117,19 +117,18 @@ func (p *ClientProbe) Relieving(now time.Time, broker string) {
 	}
 }
 
-// spares reports whether a scrape would be a heavy burden: the broker is large, and was strained recently.
+// spares reports whether a scrape would be a heavy burden: the broker is stalled, or is large and was strained.
 func (p *ClientProbe) spares(id string, now time.Time) bool {
-	b := p.brokers[id]
-	if p.snap == nil || now.Sub(b.busy) > probeWindow && now.Sub(b.relieved) > probeWindow {
+	if p.snap == nil || p.snap.BrokerIndex(id) < 0 {
 		return false
 	}
+	b, broker := p.brokers[id], &p.snap.Brokers[p.snap.BrokerIndex(id)]
 	var topics int64
-	if i := p.snap.BrokerIndex(id); i >= 0 {
-		for _, bundle := range p.snap.Brokers[i].Bundles {
-			topics += int64(p.snap.Bundles[bundle].Stats.Topics)
-		}
+	for _, bundle := range broker.Bundles {
+		topics += int64(p.snap.Bundles[bundle].Stats.Topics)
 	}
-	return topics >= manyTopics
+	strained := now.Sub(b.busy) <= probeWindow || now.Sub(b.relieved) <= probeWindow
+	return broker.Delay.Stalled || strained && topics >= manyTopics
 }
 
 // scrape reads a broker's metrics unless the last reading is younger than maxAge or than the configured interval.

@@ -87,6 +87,16 @@ func (p *ClientProbe) Close() {
 	}
 }
 
+// Last returns the last observation, which must not be changed, or nil if there was none.
+func (p *ClientProbe) Last() *balance.Snapshot {
+	if p == nil {
+		return nil
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.snap
+}
+
 // Inquiry says what Check reads.
 type Inquiry struct {
 	Brokers []string      // nil = all

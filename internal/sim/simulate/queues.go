@@ -16,6 +16,8 @@ import (
 type Queues struct {
 	// LinkDelay is what a full link adds to every request. 0 is a link that drops packets instead of queueing them.
 	LinkDelay time.Duration
+	// Stall is how long the threads of a broker with a queue take to react, as if it were starved of CPU.
+	Stall time.Duration
 }
 
 const (
@@ -114,9 +116,20 @@ func (p probed) Ping(ctx context.Context, id string) (took time.Duration, err er
 		}
 		took = calmPing
 		if b.count(); b.queued() {
-			took += c.cfg.Queues.LinkDelay
+			took += c.cfg.Queues.LinkDelay + c.cfg.Queues.Stall
 		}
 		return nil
+	})
+	return took, err
+}
+
+func (p probed) Stall(ctx context.Context, id string) (took time.Duration, err error) {
+	err = p.ask(ctx, func(c *Cluster) error {
+		b, err := c.answering(id)
+		if err == nil && b.queued() {
+			took = c.cfg.Queues.Stall
+		}
+		return err
 	})
 	return took, err
 }

@@ -1,0 +1,34 @@
+package delay
+
+import (
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance/load"
+)
+
+// A broker that is starved of CPU answers too few requests to show its queues, and most of them are in its sockets. Its
+// client port tells it from a broker whose admin API alone is slow.
+
+const (
+	// LongStall is the time, in ms, from which the threads that serve clients count as stalled. A message needs them
+	// several times. A process that only reaches its CPU quota waits for one period of 100ms at most.
+	LongStall = 250
+	// The median of so many stalls counts, so that a lost packet or a pause of the JVM does not.
+	leastStalls, mostStalls = 3, 5
+)
+
+// WithStall returns the stalls that still matter after one more.
+func WithStall(stalls []float64, ms float64) []float64 {
+	return append(slices.Clone(stalls[max(0, len(stalls)+1-mostStalls):]), ms)
+}
+
+// Stalled reports whether the threads that serve a broker's clients keep being late.
+func Stalled(r *load.DelayReadings) bool { return stall(r) >= LongStall }
+
+// stall returns the lower median of the stalls, or 0 if there are too few.
+func stall(r *load.DelayReadings) float64 {
+	if len(r.Stalls) < leastStalls {
+		return 0
+	}
+	return slices.Sorted(slices.Values(r.Stalls))[(len(r.Stalls)-1)/2]
+}

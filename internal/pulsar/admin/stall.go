@@ -1,0 +1,83 @@
+package admin
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+)
+
+// pingFrame is the PING command of Pulsar's binary protocol, which a broker answers before any handshake: the sizes of
+// the frame and of the command, then a BaseCommand of type 18 with its empty field 18.
+var pingFrame = []byte{0, 0, 0, 9, 0, 0, 0, 5, 0x08, 18, 0x92, 0x01, 0}
+
+// stallTimeout is how long the answer is waited for. A longer stall would say nothing more.
+const stallTimeout = time.Second
+
+var errNoServicePort = errors.New("its client port is not known")
+
+// Stall implements cluster.Probed. It connects to the broker's client port, which the kernel accepts, and sends a PING
+// or else begins a TLS handshake, which the threads that serve clients answer. The broker logs the closed connection.
+func (c *Client) Stall(ctx context.Context, broker string) (time.Duration, error) {
+	took, err := c.stall(ctx, broker)
+	if err != nil {
+		return 0, fmt.Errorf("probe the client port of %s: %w", broker, err)
+	}
+	return took, nil
+}
+
+func (c *Client) stall(ctx context.Context, broker string) (time.Duration, error) {
+	address, config, err := c.clientPort(ctx, broker)
+	if err != nil {
+		return 0, err
+	}
+	host, _, _ := net.SplitHostPort(address) // it was joined
+	if instead, ok := c.Options.Addresses[address]; ok {
+		address = instead
+	}
+	dialed := time.Now()
+	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	sent := time.Now()
+	network := sent.Sub(dialed)
+	if err := conn.SetDeadline(sent.Add(stallTimeout + 2*network)); err != nil {
+		return 0, err
+	}
+	if config != nil {
+		config.ServerName, network = host, 2*network // TLS 1.2 takes two round trips
+		err = tls.Client(conn, config).HandshakeContext(ctx)
+	} else if _, err = conn.Write(pingFrame); err == nil {
+		_, err = io.ReadFull(conn, make([]byte, len(pingFrame))) // a PONG is as long
+	}
+	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+		return 0, err
+	}
+	return max(0, time.Since(sent)-network), nil
+}
+
+// clientPort returns where a broker takes clients, and a TLS configuration if it needs one. A starved broker cannot be
+// asked, so the port is that of another broker with the same web service port.
+func (c *Client) clientPort(ctx context.Context, broker string) (string, *tls.Config, error) {
+	id, err := c.identity(ctx)
+	if err != nil {
+		return "", nil, err
+	}
+	host, port, err := net.SplitHostPort(broker)
+	switch {
+	case err != nil || c.Options.Transport != nil || port != id.port && port != id.portTLS:
+		return "", nil, errNoServicePort
+	case id.serviceTLS != "" && (id.service == "" || c.Given[0].Scheme == "https"):
+		config, err := c.Options.TLS.Config()
+		return net.JoinHostPort(host, id.serviceTLS), config, err
+	case id.service == "":
+		return "", nil, errNoServicePort
+	}
+	return net.JoinHostPort(host, id.service), nil, nil
+}
