@@ -191,6 +191,7 @@ func (e *Engine) cycle(x Looked) {
 	e.reviewed(p)
 	e.drain(p)
 	e.deferDrains(p)
+	e.evacuate(p)
 	switch blind := look.CannotBalance(); {
 	case !e.local.Hold.Why.IsZero() && !(e.local.Hold.Trial && (x.Yielded || !blind.IsZero())):
 		e.planInOutage(p)

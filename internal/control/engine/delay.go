@@ -6,6 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
@@ -72,13 +73,26 @@ func (e *Engine) beginWaves() {
 	for _, t := range slices.Clone(e.state.Queue) {
 		d := t.Decision
 		leaving := func(o Task) bool { return o.Decision.Source == d.Source && !light(o.Decision) }
+		evacuating, others := e.inFlight()
+		room := others < e.o.Limits.ReliefAtOnce || guard.Evacuates(d) && evacuating < e.o.Limits.EvacuateAtOnce
 		switch {
-		case len(e.state.Begun) >= e.o.Limits.ReliefAtOnce || e.pace.Sub(e.now) >= waveTime:
+		case e.pace.Sub(e.now) >= waveTime:
 			return
-		case d.Why.Code != outcome.RelievesDelay.ID, e.state.underWay(d.Bundle), e.awaitsRoom(t), e.awaitsCanary(t),
-			slices.ContainsFunc(earlier, leaving):
+		case d.Why.Code != outcome.RelievesDelay.ID && !guard.Evacuates(d), !room, e.state.underWay(d.Bundle),
+			e.awaitsRoom(t), e.awaitsCanary(t), slices.ContainsFunc(earlier, leaving):
 		default:
 			e.start(t, true)
 		}
 	}
+}
+
+// inFlight counts the moves that have begun. An evacuation has its own allowance, so that a source which takes long
+// delays no other broker's relief.
+func (e *Engine) inFlight() (evacuating, others int) {
+	for _, t := range e.state.Begun {
+		if guard.Evacuates(t.Decision) && evacuating < e.o.Limits.EvacuateAtOnce {
+			evacuating++
+		}
+	}
+	return evacuating, len(e.state.Begun) - evacuating
 }

@@ -62,6 +62,8 @@ type Elected struct {
 	Epoch  int64
 	Seq    int64 // of the newest record that was written in this epoch
 	Replay *Replay
+	// Idle is how long no earlier leader has confirmed the lock for a request, at least.
+	Idle time.Duration
 }
 
 // Looked: the cluster was looked at.
@@ -342,7 +344,7 @@ func (e *Engine) elected(x Elected) {
 		}
 	}
 	for _, t := range e.state.Begun {
-		until := e.now.Add(time.Duration(t.Limit) * time.Millisecond)
+		until := e.now.Add(max(0, time.Duration(t.Limit)*time.Millisecond-x.Idle))
 		e.out.Begin = append(e.out.Begin, Move{Key: t.Key, Decision: t.Decision, Until: until})
 	}
 	if why := e.recall(); why != "" {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
@@ -17,14 +18,18 @@ type Fault struct {
 	Times  int    `json:"times"` // how many probations it has had
 	// Unreachable means that the broker loaded the bundle, but its clients could not reach it.
 	Unreachable bool `json:"unreachable,omitempty"`
+	// Failing means that the broker was evacuated, and Bundle left it.
+	Failing bool `json:"failing,omitempty"`
 }
 
 const (
 	firstProbation = time.Minute // short, because the cause may not be this broker; it doubles with each further fault
 	// firstUnreachable is longer, because the cause is certain and every retry interrupts clients.
 	firstUnreachable = 10 * time.Minute
-	longestBackoff   = 512 * time.Minute
-	faultMemory      = 24 * time.Hour
+	// firstFailing lies between them: the cause is certain, but a restarted neighbor or a raised quota ends it.
+	firstFailing   = 5 * time.Minute
+	longestBackoff = 512 * time.Minute
+	faultMemory    = 24 * time.Hour
 )
 
 // backoff returns when a backoff that doubles with each fault ends, in Unix ms; 0 if there was no fault.
@@ -45,8 +50,11 @@ func (f Fault) again(bundle string, at int64, first time.Duration) Fault {
 }
 
 func (f Fault) firstProbation() time.Duration {
-	if f.Unreachable {
+	switch {
+	case f.Unreachable:
 		return firstUnreachable
+	case f.Failing:
+		return firstFailing
 	}
 	return firstProbation
 }
@@ -56,17 +64,25 @@ func (f Fault) until() int64 { return f.backoff(f.firstProbation()) }
 
 // noteFault takes in an outcome at a time in Unix ms.
 func (s *State) noteFault(out *Outcome, at int64) {
-	if out.Faulty == "" {
-		return
+	if guard.Evacuates(out.Decision) {
+		s.blame(out.Decision.Source, Fault{Failing: true}, out.Decision.Bundle, at)
 	}
+	if out.Faulty != "" {
+		s.blame(out.Faulty, Fault{Unreachable: out.Unreachable}, out.Decision.Bundle, at)
+	}
+}
+
+// blame puts a broker on probation for a kind of fault. One of another kind that is in force stays, unless it is
+// shorter.
+func (s *State) blame(broker string, kind Fault, bundle string, at int64) {
 	faults := map[string]Fault{}
 	maps.Copy(faults, s.Faults)
 	maps.DeleteFunc(faults, func(_ string, f Fault) bool { return at-f.At > faultMemory.Milliseconds() })
-	f := faults[out.Faulty]
-	if f.Unreachable != out.Unreachable && (out.Unreachable || at >= f.until()) {
-		f = Fault{Unreachable: out.Unreachable}
+	f := faults[broker]
+	if f.firstProbation() < kind.firstProbation() || f.firstProbation() > kind.firstProbation() && at >= f.until() {
+		f = kind
 	}
-	faults[out.Faulty], s.Faults = f.again(out.Decision.Bundle, at, f.firstProbation()), faults
+	faults[broker], s.Faults = f.again(bundle, at, f.firstProbation()), faults
 }
 
 // probation returns a broker's probation at a time in Unix ms. Its restart ends that.
@@ -75,7 +91,7 @@ func (s *State) probation(b *balance.Broker, now int64) balance.Probation {
 	if now >= f.until() || b.StartedAt > f.At {
 		return balance.Probation{}
 	}
-	return balance.Probation{Bundle: f.Bundle, Until: f.until(), Unreachable: f.Unreachable}
+	return balance.Probation{Bundle: f.Bundle, Until: f.until(), Unreachable: f.Unreachable, Failing: f.Failing}
 }
 
 // WithProbations returns the snapshot with the probations that are in force.

@@ -162,5 +162,5 @@ func (e *Engine) relieve(p *planning) {
 func (e *Engine) planRelief(p *planning, snap *balance.Snapshot) plan.Plan {
 	memory := e.remembered()
 	e.state.Draws++
-	return e.planAround(p, e.inMaintenance(LeavingPinned(snap).Undrained(e.drained())), memory)
+	return e.planAround(p, e.inMaintenance(LeavingPinned(snap).Undrained(append(e.drained(), failing(snap)...))), memory)
 }

@@ -53,7 +53,7 @@ func (e *Engine) next(width int) int {
 	first := func(chosen func(Task) bool) int {
 		return slices.IndexFunc(e.state.Queue, func(t Task) bool { return chosen(t) && e.fits(t) })
 	}
-	if flying := len(e.state.Begun); flying >= width {
+	if _, flying := e.inFlight(); flying >= width {
 		if flying > width || flying >= e.o.Limits.MovesAtOnce || slices.ContainsFunc(e.state.Begun, e.urgent) {
 			return -1
 		}

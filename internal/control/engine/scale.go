@@ -120,8 +120,9 @@ func (e *Engine) leaving(snap *balance.Snapshot) []string {
 			}
 		}
 	}
+	ids = append(ids, failing(snap)...)
 	slices.Sort(ids)
-	return ids
+	return slices.Compact(ids)
 }
 
 // maintenance lists the brokers that balancing is waiting for. It does not wait for a broker that will not return.

@@ -57,7 +57,7 @@ type State struct {
 // guard returns the guard's memory together with the pause, the drains and the absent clients, which it does not hold.
 func (s *State) guard() guard.State {
 	st := s.Guard
-	st.Paused, st.Draining, st.Absent = nil, nil, s.expectedBack().byBroker()
+	st.Paused, st.Draining, st.Absent, st.Refills = nil, nil, s.expectedBack().byBroker(), s.refills()
 	if p := s.Pause; p != nil {
 		st = guard.Stop(st, guard.Pause{Reason: p.Reason, By: p.By, Since: p.At, Until: p.Until})
 	}
@@ -71,7 +71,7 @@ func (s *State) guard() guard.State {
 }
 
 func (s *State) setGuard(st guard.State) {
-	st.Paused, st.Draining, st.Absent = nil, nil, nil
+	st.Paused, st.Draining, st.Absent, st.Refills = nil, nil, nil, nil
 	s.Guard = st
 }
 

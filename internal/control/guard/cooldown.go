@@ -34,7 +34,7 @@ func (c *check) bundleCooldown(d *plan.Decision) (plan.Reason, bool) {
 
 // brokerCooldown blocks the brokers of a recent move. After several slow moves it blocks all moves for balance.
 func (c *check) brokerCooldown(d *plan.Decision) (plan.Reason, bool) {
-	if Ordered(*d) {
+	if mustLeave(*d) {
 		return pass()
 	}
 	if why := DefersBalancing(c.st, c.snap.Now); !none(why) && !c.relievesOverload(d) {
@@ -52,14 +52,14 @@ func (c *check) brokerCooldown(d *plan.Decision) (plan.Reason, bool) {
 // bundleRests is why a bundle rests, and until when (Unix ms).
 func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
 	recovery := c.st.Unserved[d.Bundle]
-	if !Ordered(*d) {
+	if !mustLeave(*d) {
 		recovery *= recoveryFactor
 	}
 	limit := min(c.lim.FailureCoolDown, max(recovery, longer(failedRests, c.st.Failures[d.Bundle]-1)))
 	if at, ok := c.st.Failed[d.Bundle]; ok && c.snap.Now-at < limit {
 		return FailedRecently.Because(plan.N("age", c.snap.Now-at), plan.N("limit", limit)), at + limit
 	}
-	if at, ok := c.st.Moved[d.Bundle]; ok && c.snap.Now-at < c.lim.BundleCoolDown && !Ordered(*d) && !c.undone(d) &&
+	if at, ok := c.st.Moved[d.Bundle]; ok && c.snap.Now-at < c.lim.BundleCoolDown && !mustLeave(*d) && !c.undone(d) &&
 		!c.passesOn(d) {
 		limit := c.coolDown(d.Source)
 		if c.urgent(d) {

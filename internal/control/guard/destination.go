@@ -26,7 +26,7 @@ func (c *check) destination(d *plan.Decision) (plan.Reason, bool) {
 		c.conditions = &conditions
 	}
 	if from := c.snap.BrokerIndex(d.Source); from >= 0 && !Ordered(*d) {
-		if why := c.conditions.CannotShed(from); !none(why) {
+		if why := c.conditions.CannotShed(from); !none(why) && (!Evacuates(*d) || placement.IsOutage(why.Code)) {
 			return why, true
 		}
 	}

@@ -18,7 +18,7 @@ var DrainShare = plan.Code{ID: "GUARD_DRAIN_SHARE",
 // when the drained one is restarted, or the next one fails, that is how many clients come back at once. Orders are not
 // held up: a drain heeds the limit by itself, where it can (drain.Of). Nor is the relief of an overloaded broker.
 func (c *check) drainShare(d *plan.Decision) (plan.Reason, bool) {
-	if c.swapping || d.Destination == "" || Ordered(*d) || d.Action == plan.Split || !c.sharing() {
+	if c.swapping || d.Destination == "" || mustLeave(*d) || d.Action == plan.Split || !c.sharing() {
 		return pass()
 	}
 	over, yes := c.shares.Beyond(c.snap.BrokerIndex(d.Destination), c.snap.BundleIndex(d.Bundle), c.shareLimit())

@@ -201,6 +201,7 @@ var rules = [...]struct {
 	{(*check).bundleFlapping, ScopeBundle},
 	{(*check).brokerFlapping, ScopeCycle},
 	{(*check).newcomer, ScopeCycle},
+	{(*check).refill, ScopeCycle},
 	{(*check).drainShare, ScopeCycle},
 	{(*check).hotterDestination, ScopeCycle},
 	{(*check).gain, ScopeBundle},

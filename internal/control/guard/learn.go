@@ -16,8 +16,8 @@ func Learn(st State, o Outcome, lim Limits) State {
 	d, now := o.Decision, o.At
 	st.Moved, st.Brokers = fresh(st.Moved, now-lim.BundleCoolDown), fresh(st.Brokers, now-lim.BrokerCoolDown)
 	st.forgetFailures(now, lim)
-	// A bundle that keeps failing has its own cooldown and says nothing new about the cluster.
-	if lim.MovesAtOnce > 0 && (o.Moved || st.Failures[d.Bundle] == 0) {
+	// A bundle that keeps failing has its own cooldown and says nothing new about the cluster, nor does a failing source.
+	if lim.MovesAtOnce > 0 && !Evacuates(d) && (o.Moved || st.Failures[d.Bundle] == 0) {
 		st.Pace = o.pace(st.Pace, lim)
 	}
 	to := cmp.Or(o.Owner, d.Destination)
@@ -35,7 +35,7 @@ func Learn(st State, o Outcome, lim Limits) State {
 	if !o.Moved {
 		return st
 	}
-	if missed || ForADrain(d) {
+	if missed || ForADrain(d) || Evacuates(d) {
 		delete(st.Moved, d.Bundle) // nor does it rest after a move before
 	} else {
 		st.Moved[d.Bundle] = now
@@ -48,7 +48,7 @@ func Learn(st State, o Outcome, lim Limits) State {
 	if d.Action == plan.Split {
 		return st
 	}
-	if !ForADrain(d) {
+	if !ForADrain(d) && !Evacuates(d) {
 		st.follow(d, to, now, lim)
 	}
 	return st

@@ -69,11 +69,13 @@ type Limits struct {
 	StrategyDamps bool
 
 	// How many moves at once.
-	MovesAtOnce   int     // most moves in flight together
-	ReliefAtOnce  int     // the same while a delayed broker is relieved; 0 = its moves run like any others
-	SlowMove      int64   // ms: a move that takes longer counts as slow
-	MaxLatency    float64 // ms: clients of a broker whose 99th percentile of publish latency is above are hurt
-	MaxReconnects float64 // connections/s opened to a broker from which its clients count as hurt
+	MovesAtOnce  int // most moves in flight together
+	ReliefAtOnce int // the same while a delayed broker is relieved; 0 = its moves run like any others
+	// EvacuateAtOnce is how many bundles leave failing brokers at once, in addition. Each takes as long as all of them.
+	EvacuateAtOnce int
+	SlowMove       int64   // ms: a move that takes longer counts as slow
+	MaxLatency     float64 // ms: clients of a broker whose 99th percentile of publish latency is above are hurt
+	MaxReconnects  float64 // connections/s opened to a broker from which its clients count as hurt
 
 	// Windows say when moves are allowed.
 	Windows schedule.Windows

@@ -23,7 +23,7 @@ const startTogether = 60_000
 // newcomer: a broker that has just come receives a part of everything at a time, and gives nothing as long as it has
 // less than the others, by whatever figure.
 func (c *check) newcomer(d *plan.Decision) (plan.Reason, bool) {
-	if c.lim.NewBrokerTime <= 0 || Ordered(*d) || d.Action == plan.Split {
+	if c.lim.NewBrokerTime <= 0 || mustLeave(*d) || d.Action == plan.Split {
 		return pass()
 	}
 	if age, is := c.isNew(d.Destination); is && c.lim.NewBrokerShare > 0 {

@@ -79,7 +79,7 @@ func (c *check) brokers(d *plan.Decision) (plan.Reason, bool) {
 		if i < 0 {
 			return NotRegistered.Because(plan.S("broker", id)), true
 		}
-		if why := c.silent(&c.snap.Brokers[i]); !none(why) && (id == d.Destination || !Ordered(*d)) {
+		if why := c.silent(&c.snap.Brokers[i]); !none(why) && (id == d.Destination || !mustLeave(*d)) {
 			return why, true
 		}
 	}

@@ -10,6 +10,9 @@ import (
 	"github.com/ballast-lb/ballast/internal/util/schedule"
 )
 
+// evacuateAtOnce is the default of Limits.EvacuateAtOnce.
+const evacuateAtOnce = 32
+
 // reliefAtOnce is the default of Limits.ReliefAtOnce.
 const reliefAtOnce = 32
 
@@ -39,7 +42,7 @@ func FromSettings(own *settings.Ballast, pulsar *settings.Settings, shedder stri
 		MovesAtOnce:   int(own.BallastMaxMovesAtOnce), SlowMove: own.BallastSlowMove.Milliseconds(),
 		MaxLatency:    float64(own.BallastMaxPublishLatency) / float64(time.Millisecond),
 		MaxReconnects: own.BallastMaxReconnectRate,
-		Windows:       windows, ReliefAtOnce: reliefAtOnce,
+		Windows:       windows, ReliefAtOnce: reliefAtOnce, EvacuateAtOnce: evacuateAtOnce,
 	}, nil
 }
 

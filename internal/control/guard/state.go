@@ -30,6 +30,8 @@ type State struct {
 
 	// Absent is when clients last failed to reconnect to a broker, in Unix ms by broker id. The caller keeps it.
 	Absent map[string]int64 `json:"-"`
+	// Refills is until when a broker that was evacuated is refilled in steps, likewise.
+	Refills map[string]int64 `json:"-"`
 
 	// Recent is read from the records of earlier releases and dropped in the next cycle.
 	Recent []Move `json:"recent,omitempty"`

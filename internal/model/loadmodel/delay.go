@@ -16,6 +16,8 @@ import (
 const (
 	// sampleWait is how long after a suspicion began a relief waits for a traffic sample.
 	sampleWait = 15_000
+	// stalledWait is the same on a stalled broker, which is unlikely to give one.
+	stalledWait = 10_000
 	// windowLead is how much earlier than the suspicion a sample can begin, since both start with one observation.
 	windowLead = 1_000
 	// shedTime is how long after a relief the source's clients need to leave, and its queues to show the effect.
@@ -100,6 +102,9 @@ func (s *step) judgeDelay(p *prices, broker int) load.Relief {
 		return load.ReliefShared
 	case h.Relief == load.ReliefFollows:
 		return load.ReliefFollows
+	case h.Relief == load.ReliefFailing, s.fails(broker):
+		h.FailingAt = now
+		return load.ReliefFailing
 	case d.State == balance.DelayCatchingUp:
 		return load.ReliefCatchUp
 	case !s.latest[broker].ok, now-h.ShedAt < shedTime, now-h.ReceivedAt < receiveTime:
@@ -121,6 +126,21 @@ func (s *step) judgeDelay(p *prices, broker int) load.Relief {
 	sampled, modelled := s.received(broker, served)
 	s.acceptDemand(p, broker, served, d.Since, max(1, ratio(modelled, sampled))) // its producers may be held back
 	return load.ReliefDue
+}
+
+// fails reports whether a broker is stalled although its traffic has not grown, or is too slow to tell. Its capacity
+// then depends on its fault, and not on its load, so no partial relief is likely to be enough.
+func (s *step) fails(broker int) bool {
+	d, h, now := s.snap.Brokers[broker].Delay, &s.brokers[broker].Delay, s.snap.Now
+	if !d.Stalled || now-h.ShedAt < shedTime || now-h.ReceivedAt < catchUpTime || !s.mayWriteOff(broker) {
+		return false
+	}
+	served := s.servedSince(broker, max(d.Since-windowLead, h.ShedAt))
+	if len(served) == 0 {
+		return now-d.Since >= stalledWait || !s.delays.Sampled
+	}
+	sampled, modelled := s.received(broker, served)
+	return clearly*sampled < modelled
 }
 
 // followsBundles reports whether a broker became delayed when a relief brought it bundles, at a load that it has been

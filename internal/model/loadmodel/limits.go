@@ -105,11 +105,13 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) load.Ob
 	return l
 }
 
-// mayWriteOff reports whether one more broker may count as degraded. If many do, the cause is probably shared.
+// mayWriteOff reports whether one more broker may count as degraded or failing. If many do, the cause is probably shared.
 func (s *step) mayWriteOff(broker int) bool {
 	others := 0
 	for i := range s.brokers {
-		if i != broker && s.brokers[i].Delay.Limit.Kind == load.LimitDegraded {
+		h := &s.brokers[i].Delay
+		failed := h.FailingAt != 0 && s.snap.Now-h.FailingAt < degradedLife.Milliseconds()
+		if i != broker && (failed || h.Limit.Kind == load.LimitDegraded) {
 			others++
 		}
 	}

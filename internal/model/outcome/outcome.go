@@ -46,11 +46,12 @@ var (
 	RelievesDelay = plan.Code{ID: "RELIEVES_DELAY",
 		Template: "the clients of {source} wait {wait:ms} and ask for {utilization}% of what it can serve; " +
 			"{destination} has more headroom"}
+	Evacuates = plan.Code{ID: "EVACUATES_BROKER", Template: "{source} is failing: {why}"}
 )
 
 var classes = map[string]Class{Even.ID: Balanced, MayBeNoise.ID: Tolerated, AmpleHeadroom.ID: Tolerated,
 	NoMoveHelps.ID: Blocked, Overloaded.ID: Urgent, Unconfirmed.ID: Urgent, PreventsOverload.ID: Urgent,
-	RelievesDelay.ID: Urgent}
+	RelievesDelay.ID: Urgent, Evacuates.ID: Urgent}
 
 // ClassOf returns the class of a reason, or 0.
 func ClassOf(why plan.Reason) Class { return classes[why.Code] }

@@ -112,7 +112,8 @@ func (s *Sampler) round(ctx context.Context, snap *balance.Snapshot) {
 	for i := range snap.Brokers {
 		b, slot := &snap.Brokers[i], s.brokers.Of(snap.Brokers[i].ID)
 		state, delayed := slot.State(), slices.Contains(s.delayed, b.ID)
-		if !b.Stale.IsZero() && !delayed || state.Running != nil {
+		failing := judged.History != nil && judged.History.Brokers[b.ID].Delay.Relief == load.ReliefFailing
+		if !b.Stale.IsZero() && !delayed || failing || state.Running != nil {
 			continue
 		}
 		w := state.Value

@@ -1,0 +1,115 @@
+package engine
+
+import (
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
+	"github.com/ballast-lb/ballast/internal/util/units"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// A failing broker is stalled at a load that it used to bear, and can hardly answer any request. Neither its load
+// data nor its capacity can be known, so it is emptied like a drained one, but under the rules for automatic moves.
+
+// NoRoom says why a bundle stays on a failing broker.
+var NoRoom = plan.Code{ID: "EVACUATION_NO_ROOM",
+	Template: "{broker} is failing, but the bundle would overload any broker that can take it; add a broker"}
+
+// refillTime is how long after its probation a broker that has failed is refilled in steps.
+const refillTime = 10 * time.Minute
+
+// failing returns the brokers that are to be evacuated.
+func failing(snap *balance.Snapshot) (ids []string) {
+	for i, id := range snap.BrokerIDs() {
+		if delay.ReliefOf(snap, i) == load.ReliefFailing {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// evacuate plans the moves off the failing brokers. They replace whatever else was queued for those.
+func (e *Engine) evacuate(p *planning) {
+	sources := failing(p.Snapshot)
+	if len(sources) == 0 || e.o.Manager == nil || p.Review != nil || p.looked.Yielded {
+		return
+	}
+	e.dropMovesOf(sources)
+	closed := e.drained()
+	for i := range p.snap.Brokers {
+		if b := &p.snap.Brokers[i]; b.Delay.Confirmed() || !b.Stale.IsZero() || slices.Contains(sources, b.ID) {
+			closed = append(closed, b.ID)
+		}
+	}
+	for _, id := range sources {
+		if _, drained := e.state.Drains[id]; !drained {
+			made := drain.Of(drain.Input{Snapshot: p.snap, Policies: p.policies, Broker: id, Others: closed, Remains: true,
+				Failures: e.state.Guard.Failures, Points: e.o.Limits.DrainPoints, NoSpread: e.o.Limits.NoSpread})
+			e.takeWhatFits(p, made.Decisions)
+		}
+	}
+}
+
+// takeWhatFits adds to the plan those moves of a drain that overload no destination. The guard judges the rest.
+func (e *Engine) takeWhatFits(p *planning, moves []plan.Decision) {
+	m, owners := loadmodel.Of(p.snap).Clone(), map[string]string{}
+	for _, d := range moves {
+		queued := slices.ContainsFunc(e.state.Queue, func(t Task) bool { return t.Decision.Bundle == d.Bundle })
+		if queued || p.snap.Stays[d.Bundle] || !event.IsOrdinary(d.Bundle) {
+			continue
+		}
+		bundle, to := p.snap.BundleIndex(d.Bundle), p.snap.BrokerIndex(d.Destination)
+		if m.UtilizationAt(to, m.AllTraffic(to).Plus(m.Bundle(bundle))) > m.Limit {
+			p.LeftOut = append(p.LeftOut, plan.LeftOut{Bundle: d.Bundle, Broker: d.Source,
+				Why: NoRoom.Because(plan.S("broker", d.Source))})
+			continue
+		}
+		wait := time.Duration(p.snap.Brokers[p.snap.BrokerIndex(d.Source)].Delay.Wait) * time.Millisecond
+		d.PulsarReason, d.Why = "Overloaded", outcome.Evacuates.Because(plan.S("source", d.Source), plan.S("why",
+			"it is stalled without a surge, and its clients wait "+units.Duration(wait)))
+		p.Plan.Decisions = append(p.Plan.Decisions, d)
+		if _, pinned := p.snap.Pinned[event.NamespaceOf(d.Bundle)]; !pinned {
+			m.Move(bundle, to)
+			owners[d.Bundle] = d.Destination
+		}
+	}
+	stays := p.snap.Stays
+	p.snap = p.snap.WithOwners(owners)
+	p.snap.Stays = stays
+}
+
+// dropMovesOf skips the queued automatic moves to and from failing brokers, which were planned for working ones.
+func (e *Engine) dropMovesOf(brokers []string) {
+	for _, t := range e.state.Queue {
+		d := t.Decision
+		for _, id := range []string{d.Source, d.Destination} {
+			if slices.Contains(brokers, id) && !guard.Ordered(d) && !(id == d.Source && guard.Evacuates(d)) && e.queued(t) {
+				e.conclude(t, Outcome{Decision: d, Result: Skipped, Why: "not started: " + id + " is failing"})
+				break
+			}
+		}
+	}
+}
+
+// refills returns the brokers that have failed recently, for guard.State.Refills.
+func (s *State) refills() map[string]int64 {
+	var refills map[string]int64
+	for id, f := range s.Faults {
+		if !f.Failing {
+			continue
+		}
+		if refills == nil {
+			refills = map[string]int64{}
+		}
+		refills[id] = f.until() + refillTime.Milliseconds()
+	}
+	return refills
+}
