@@ -41,11 +41,15 @@ type follower struct {
 	heard  time.Time // and when
 	term   time.Time // when this process learned of the epoch
 
+	lastOwn int64     // the latest epoch that this process began
+	others  time.Time // when it learned of the latest confirmation by another leader; zero = none since lastOwn
+	before  time.Time // the same, when it began lastOwn
+
 	// Other goroutines can read these.
-	beat         atomic.Int64 // Unix ms when a leader last showed that it is running, beyond being elected
-	lasting      atomic.Int64 // the same, of a leader that had lasted for briefTerm
-	lastingEpoch atomic.Int64 // the epoch of that leader
-	pause        atomic.Pointer[engine.Pause]
+	beat         atomic.Int64           // Unix ms when a leader last showed that it is running, beyond being elected
+	lasting      atomic.Int64           // the same, of a leader that had lasted for briefTerm
+	lastingEpoch atomic.Int64           // the epoch of that leader
+	orders       atomic.Pointer[orders] // nil = the decision log has not been read yet
 }
 
 // command is one that an operator asked for.
@@ -89,6 +93,7 @@ func (e *follower) elect(ctx context.Context, lock *Lock, lead func(ctx context.
 	}
 	// A log that was lost and begun anew must not lead to an epoch that the decision log has already.
 	epoch := max(e.epoch, e.replay.Epoch) + 1
+	e.lastOwn, e.before = epoch, latest(e.before, e.others)
 	if err := lock.begin(ctx, epoch); err != nil {
 		return err
 	}
@@ -101,6 +106,13 @@ func (e *follower) elect(ctx context.Context, lock *Lock, lead func(ctx context.
 	}
 	e.own = epoch
 	return cmp.Or(e.outdated(), e.deposed())
+}
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }
 
 // outdated wraps cluster.NewerFormatError if one of the topics holds a record that only a newer release can read.
@@ -133,7 +145,7 @@ func (e *follower) follow(ctx context.Context) error {
 	err := e.takeIn(ctx)
 	switch {
 	case err == nil:
-		e.pause.Store(e.replay.State.Pause)
+		e.orders.Store(ordersOf(&e.replay.State))
 		return cmp.Or(e.outdated(), e.deposed())
 	case ctx.Err() == nil:
 		return errors.Join(err, e.close()) // the next call begins anew
@@ -228,6 +240,11 @@ func (e *follower) led(m topics.Message) {
 			e.lasting.Store(min(now.UnixMilli(), r.At)) // a leader's last record can be read long after it stepped down
 			e.lastingEpoch.Store(r.Epoch)
 		}
+	}
+	if r.Epoch == e.lastOwn && r.Epoch > 0 {
+		e.others = time.Time{}
+	} else if r.Epoch > 0 {
+		e.others = e.clock.Now()
 	}
 	e.epoch = max(e.epoch, r.Epoch)
 	if e.holder, e.heard = r.Instance, m.Received; e.leader == nil { // it is read from the topic's history

@@ -39,7 +39,9 @@ type Lock struct {
 	lost  error
 	epoch int64
 	last  topics.MessageID // of the newest record that was sent
-	until time.Time        // end of the lease
+	acted time.Time        // when the lease of the latest request began
+
+	released int // how often it was
 }
 
 // ErrNotHolder is returned when this process does not hold the lock, or has just lost it.
@@ -129,33 +131,40 @@ func (r leaderRecord) key() string {
 // ctx has ended it returns ctx.Err() and sends nothing; a send that was begun is finished, as one that is broken off
 // would lose the lock, and with it the right to put back what was taken over.
 func (l *Lock) Confirm(ctx context.Context, what string) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.confirm(ctx, what)
+	_, err := l.confirm(ctx, what)
+	return err
 }
 
-func (l *Lock) confirm(ctx context.Context, what string) error {
-	if err := l.held(); err != nil {
-		return err
+// confirm returns when the lease began. Concurrent calls do not wait for each other, so the moves of a wave need one
+// round trip to a slow broker, and not one each.
+func (l *Lock) confirm(ctx context.Context, what string) (begun time.Time, err error) {
+	l.mu.Lock()
+	pub, epoch, released := l.pub, l.epoch, l.released
+	err = cmp.Or(l.held(), ctx.Err())
+	l.mu.Unlock()
+	if err != nil {
+		return begun, err
 	}
-	if err := ctx.Err(); err != nil {
-		return err
-	}
-	begun := l.now()
-	record := leaderRecord{Version: leaderVersion, Instance: l.instance, At: begun.UnixMilli(), Epoch: l.epoch,
-		What: what}
+	begun = l.now()
+	record := leaderRecord{Version: leaderVersion, Instance: l.instance, At: begun.UnixMilli(), Epoch: epoch, What: what}
 	payload, err := json.Marshal(record)
 	if err != nil {
-		return err
+		return begun, err
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.timeout)
 	defer cancel()
-	if l.last, err = l.pub.Publish(ctx, record.key(), payload); err != nil {
-		l.lost = err
-		return fmt.Errorf("%w: %w", ErrNotHolder, err)
+	id, err := pub.Publish(ctx, record.key(), payload)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch {
+	case l.released != released:
+		return begun, ErrNotHolder
+	case err != nil:
+		l.lost = cmp.Or(l.lost, err)
+	default:
+		l.last = id
 	}
-	l.until = begun.Add(l.lease())
-	return nil
+	return begun, l.held()
 }
 
 // Held is nil while the lock is held as far as is known, else ErrNotHolder with why. It sends nothing.
@@ -180,15 +189,19 @@ var errLeaseOver = errors.New("the lease expired before the request could be sen
 // Act confirms the lock and does something within the lease: what it does gets a context that ends with the lease. It
 // is not begun when the lease is over already, because the process was frozen meanwhile; the lock is lost then.
 func (l *Lock) Act(ctx context.Context, what string, do func(context.Context) error) error {
-	if err := l.Confirm(ctx, what); err != nil {
+	begun, err := l.confirm(ctx, what)
+	if err != nil {
 		return err
 	}
+	until := begun.Add(l.lease())
 	l.mu.Lock()
-	until := l.until
 	if !l.now().Before(until) {
 		l.lost = errLeaseOver
 	}
-	err := l.held()
+	err = l.held()
+	if err == nil && begun.After(l.acted) {
+		l.acted = begun
+	}
 	l.mu.Unlock()
 	if err != nil {
 		return err
@@ -209,9 +222,16 @@ func (l *Lock) lease() time.Duration { return cmp.Or(l.Lease, DefaultLease) }
 // begin makes this holder that of an epoch, and confirms it.
 func (l *Lock) begin(ctx context.Context, epoch int64) error {
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.epoch = epoch
-	return l.confirm(ctx, "leads")
+	l.mu.Unlock()
+	return l.Confirm(ctx, "leads")
+}
+
+// lastActed returns when the lease of this process's latest request began, or the zero time if it has sent none.
+func (l *Lock) lastActed() time.Time {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.acted
 }
 
 // sent is where the newest record stands on the topic.
@@ -230,6 +250,7 @@ func (l *Lock) Release() error {
 	}
 	err := l.pub.Close()
 	l.pub = nil
+	l.released++
 	return err
 }
 

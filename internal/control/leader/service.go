@@ -61,10 +61,14 @@ type Service struct {
 	// OutageAt checks the brokers, and returns when an outage of storage or metadata was last seen, in Unix ms. It is
 	// called from another goroutine. nil = shedding is not handed back while nobody leads.
 	OutageAt func(ctx context.Context) int64
+	// Rescue takes the leader's topics from a failing broker, without the lock, and avoids the drained brokers if it can.
+	// It is called from another goroutine. nil = they stay.
+	Rescue func(ctx context.Context, drained []string) []engine.Outcome
 
 	mailbox  mailbox
 	follower *follower
 	journal  *journal
+	keeper   *keeper        // nil = this process does not govern
 	last     *engine.Engine // that led last
 	owes     bool           // there may be a take-over to put back when leaving
 	made     bool           // the topics exist
@@ -106,9 +110,8 @@ func (s *Service) Run(ctx context.Context) error {
 		s.warn("release the lock", s.Lock.Release())
 		s.warn("close the decision log", errors.Join(s.follower.close(), s.journal.close()))
 	}()
-	if s.Engine.TakeOver && s.OutageAt != nil {
-		defer cluster.Meanwhile(ctx, s.Clock, askLimit, s.watchLeaderless)()
-	}
+	s.keeper = &keeper{Service: s, stopping: ctx}
+	defer cluster.Meanwhile(context.WithoutCancel(ctx), s.Clock, keeperStop, s.keeper.run)() // leaving needs it too
 	for {
 		err := s.govern(ctx)
 		if engine.IsNewer(err) {
@@ -118,6 +121,9 @@ func (s *Service) Run(ctx context.Context) error {
 		s.worked = s.worked || lost
 		if ctx.Err() != nil || !lost && !unfit {
 			return s.leave(ctx, cmp.Or(ctx.Err(), err)) // a request that the stop cut short is no failure
+		}
+		if !errors.Is(err, topics.ErrFenced) {
+			s.keeper.failed.Store(s.Clock.Now().UnixMilli())
 		}
 		if !s.idle || unfit {
 			s.Logger.Info("standing by", "topic", topics.Leader, "why", err)
@@ -150,6 +156,7 @@ func (s *Service) govern(ctx context.Context) error {
 		return s.later(ctx, err)
 	}
 	elected.Replay = s.follower.replay
+	elected.Idle = min(s.Clock.Now().Sub(latest(s.follower.before, s.Lock.lastActed())), s.Lock.lease())
 	s.last = engine.New(s.Engine)
 	if s.Adopt != nil {
 		s.Adopt(elected.Replay.State.InheritedModel(s.Clock.Now().UnixMilli()))

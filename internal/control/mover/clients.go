@@ -37,6 +37,15 @@ func newCounts(topics []cluster.TopicClients) []count {
 	return counts
 }
 
+// uncounted takes the topics' periodic statistics for their counts.
+func uncounted(topics []cluster.TopicClients) []count {
+	counts := newCounts(topics)
+	for i := range counts {
+		counts[i].now = &topics[i]
+	}
+	return counts
+}
+
 func wanted(counts []count) []cluster.TopicClients {
 	topics := make([]cluster.TopicClients, len(counts))
 	for i := range counts {

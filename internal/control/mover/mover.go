@@ -19,7 +19,7 @@ import (
 
 // Options are what a mover is made of.
 type Options struct {
-	Cluster cluster.Cluster // changed by the holder of the lock alone: leader.Locked
+	Cluster cluster.Cluster // changed by the holder of the lock alone (leader.Locked), except for Rescue
 	Owners  cluster.Owners
 	Clock   cluster.Clock
 	// Reported: the cluster does not run the Extensible load manager, which brings a bundle to its destination by itself.
@@ -34,8 +34,6 @@ type Options struct {
 	LoadTimeout time.Duration
 	// Healthy runs a broker's health check; nil = every broker counts as healthy.
 	Healthy func(ctx context.Context, broker string) error
-	// Unlocked is Cluster without the lock, for taking the leader's topics from an unhealthy broker; nil = they stay.
-	Unlocked cluster.Cluster
 }
 
 // Mover carries decisions out. Several may be under way at once.
@@ -90,7 +88,10 @@ func (m *Mover) run(ctx context.Context, d plan.Decision, topics []cluster.Topic
 	if !idle {
 		m.prepare(ctx, d)
 	}
-	before := m.countSettled(ctx, d.Source, topics)
+	before := uncounted(topics)
+	if !guard.Evacuates(d) { // a failing source needs all its time for the unloads
+		before = m.countSettled(ctx, d.Source, topics)
+	}
 	want, connected := expected(d.Bundle, before)
 	if cluster.InWave(ctx) {
 		cluster.AwaitWave(ctx, m.o.Clock, gatherLimit)
@@ -98,7 +99,7 @@ func (m *Mover) run(ctx context.Context, d plan.Decision, topics []cluster.Topic
 	}
 	requested := m.o.Clock.Now()
 	c := m.newClaim(d.Bundle, topics)
-	out := m.rescue(ctx, d, c, m.transferTransactional(ctx, d, c, idle))
+	out := m.transferTransactional(ctx, d, c, idle)
 	if out = m.verify(ctx, d, out, want, requested, !refuses(before)); out.Owner != "" && len(connected) > 0 {
 		m.arrive(d, out.Owner, connected)
 	}
@@ -186,7 +187,7 @@ func (m *Mover) unload(ctx context.Context, d plan.Decision, c *claim, idle bool
 		if !idle {
 			defer m.take(ctx, d, *c)()
 		}
-		return m.o.Cluster.Unload(ctx, d.Bundle, m.hint(d))
+		return m.o.Cluster.Unload(cluster.WithSource(ctx, d.Source), d.Bundle, m.hint(d))
 	})
 	if nothing != nil {
 		return *nothing
@@ -226,6 +227,9 @@ func (m *Mover) landed(ctx, going context.Context, d plan.Decision, c *claim, un
 	g := grace{ctx: ctx, clock: m.o.Clock, deadline: begun.Add(m.o.Verify)}
 	for pause := takeEvery; ; pause = min(2*pause, m.o.Poll) {
 		near := []string{d.Destination, d.Source}
+		if guard.Evacuates(d) {
+			near = near[:1]
+		}
 		if !binding && unloaded {
 			if id := c.lookUp(going, d.Destination, m.o.Clock.Now().Sub(begun) >= hintLimit); id != "" {
 				near = slices.Insert(near, 0, id)

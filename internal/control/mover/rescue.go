@@ -1,92 +1,100 @@
 package mover
 
 import (
-	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// rescueLimit is how long a rescue may start requests. A process that is stopping waits for it.
-const rescueLimit = 30 * time.Second
+// ownerGrace is how much longer than another broker an owner may take for its health check, at least.
+const ownerGrace = 2 * time.Second
 
-// rescue moves a bundle with the leader's topics again if an unhealthy broker has just received it. The first move may
-// have cost the lock, and no successor can lead without these topics. So it needs no lock, and outlives ctx.
-func (m *Mover) rescue(ctx context.Context, d plan.Decision, c *claim, out engine.Outcome) engine.Outcome {
-	if m.o.Unlocked == nil || !m.o.Reported || out.Attempts == 0 || !holdsLeaderTopics(d.Bundle) {
-		return out
+// leaderTopics are those without which no instance can be elected.
+var leaderTopics = []string{topics.Leader, topics.Decisions, topics.Commands, topics.Takeover}
+
+// Rescue takes the bundles with the leader's topics from the brokers that fail their health check, or take much longer
+// for it than another broker. It returns the moves that it has tried. If no broker passes, the cause is shared and
+// nothing moves. A drained broker receives a bundle only if no other passes. policies may be nil.
+//
+// The mover's cluster must not need the lock. Two instances can do this at once, because only a bundle's source
+// executes an unload.
+func (m *Mover) Rescue(ctx context.Context, policies *policy.View, drained []string) []engine.Outcome {
+	if m.o.Healthy == nil {
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), rescueLimit)
-	defer cancel()
-	away := d
-	if away.Source = out.Owner; away.Source == "" { // the move was stopped before the bundle arrived
-		now, _ := m.o.Owners.Owner(ctx, d.Bundle, d.Destination, d.Source) // without an owner, nothing is rescued
-		away.Source = now.Owner
+	bundles, err := m.o.Cluster.Bundles(ctx, event.SystemNamespace)
+	if err != nil {
+		return nil // the caller tries again
 	}
-	if away.Source == d.Source || m.healthy(ctx, away.Source) {
-		return out
+	brokers, err := m.o.Cluster.BrokerIDs(ctx)
+	if err != nil {
+		return nil
 	}
-	why := away.Source + " received Ballast's topics but failed its health check"
-	if away.Destination = m.refuge(ctx, d, away.Source); away.Destination == "" {
-		out.Why = join(out.Why, why+", and no other broker passed one")
-		return out
+	bundles = slices.DeleteFunc(slices.Clone(bundles), func(b string) bool { return !holdsLeaderTopics(b) })
+	checks := newChecks(ctx, m)
+	defer checks.close()
+	outcomes := make([]engine.Outcome, len(bundles))
+	var moves sync.WaitGroup
+	for i, bundle := range bundles {
+		moves.Go(func() {
+			o, err := m.o.Owners.Owner(ctx, bundle)
+			if err != nil || o.State != event.Owned {
+				return
+			}
+			placed := policy.Placed{Bundle: bundle, Broker: o.Owner}
+			refuges := slices.DeleteFunc(slices.Clone(brokers), func(id string) bool {
+				return id == o.Owner || policies != nil && !policies.Move(placed, id).IsZero()
+			})
+			outcomes[i] = m.rescue(ctx, checks, placed, refuges, drained)
+		})
 	}
-	o := m.o
-	o.Cluster = o.Unlocked
-	next := New(o).transfer(ctx, away, c, false)
-	next.Attempts, next.Why = next.Attempts+out.Attempts, join(why, next.Why)
-	switch {
-	case !next.Moved():
-		next.Result, next.Owner = engine.Failed, cmp.Or(next.Owner, away.Source)
-		if next.Unserved = next.Owner == away.Source; next.Unserved {
-			next.Faulty = away.Source
-		}
-	case next.Owner == d.Source:
-		next.Result, next.Why = engine.Failed, join(next.Why, "it went back to "+d.Source)
-	case d.Destination == "" || next.Owner == d.Destination:
-		next.Result = engine.Done
-	case next.Owner != "":
-		next.Result = engine.Elsewhere
-	}
-	return next
+	moves.Wait()
+	return slices.DeleteFunc(outcomes, func(o engine.Outcome) bool { return o.Attempts == 0 })
 }
 
-// holdsLeaderTopics reports whether a bundle has one of the topics without which no instance can lead.
+// rescue moves one bundle to a refuge if its source is failing.
+func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, refuges, drained []string) engine.Outcome {
+	owner := checks.of(b.Broker)
+	isDrained := func(id string) bool { return slices.Contains(drained, id) }
+	refuge := checks.firstToPass(slices.DeleteFunc(slices.Clone(refuges), isDrained))
+	if refuge == nil {
+		refuge = checks.firstToPass(slices.DeleteFunc(refuges, func(id string) bool { return !isDrained(id) }))
+	}
+	if refuge == nil {
+		return engine.Outcome{}
+	}
+	limit := refuge.took + max(ownerGrace, 2*refuge.took)
+	_ = m.o.Clock.Sleep(owner.done, limit-m.o.Clock.Now().Sub(owner.begun)) // it ends with the check
+	why := fmt.Sprintf("its health check takes more than %v", limit.Round(100*time.Millisecond))
+	if owner.done.Err() != nil {
+		if owner.err == nil {
+			return engine.Outcome{}
+		}
+		why = "it fails its health check: " + owner.err.Error()
+	}
+	d := plan.Decision{Action: plan.Transfer, Bundle: b.Bundle, Source: b.Broker, Destination: refuge.broker,
+		Label: "Success", PulsarReason: "Overloaded", Why: outcome.Evacuates.Because(plan.S("source", b.Broker),
+			plan.S("why", "it owns Ballast's topics, and "+why))}
+	if m.changed(ctx, d) != "" {
+		return engine.Outcome{} // another instance was faster
+	}
+	begun := m.o.Clock.Now()
+	out := m.transfer(ctx, d, m.newClaim(d.Bundle, nil), false)
+	out.Decision, out.Millis = d, m.o.Clock.Now().Sub(begun).Milliseconds()
+	return out
+}
+
 func holdsLeaderTopics(bundle string) bool {
 	b, err := event.ParseBundle(bundle)
-	return err == nil && b.Namespace == event.SystemNamespace &&
-		slices.ContainsFunc([]string{topics.Leader, topics.Takeover, topics.Decisions, topics.Commands},
-			func(topic string) bool { return b.Range.Contains(event.TopicHash(topic)) })
-}
-
-// refuge returns a healthy broker other than the owner, or "". It prefers the move's destination. The source comes
-// last, because the next leader would move the bundle from there again. The candidates are checked at the same time,
-// so that brokers that hang do not use up the rescue's time.
-func (m *Mover) refuge(ctx context.Context, d plan.Decision, owner string) string {
-	others, _ := m.o.Cluster.BrokerIDs(ctx) // without the registry, only the move's brokers are checked
-	others = slices.DeleteFunc(slices.Clone(others), func(id string) bool {
-		return id == owner || id == d.Destination || id == d.Source
-	})
-	candidates := slices.Concat([]string{d.Destination}, others[:min(len(others), witnesses)], []string{d.Source})
-	var checks sync.WaitGroup
-	defer checks.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	passed := make([]chan bool, len(candidates))
-	for i, id := range candidates {
-		passed[i] = make(chan bool, 1)
-		checks.Go(func() { passed[i] <- id != "" && id != owner && m.healthy(ctx, id) })
-	}
-	for i, id := range candidates {
-		if <-passed[i] {
-			return id
-		}
-	}
-	return ""
+	holds := func(topic string) bool { return b.Range.Contains(event.TopicHash(topic)) }
+	return err == nil && slices.ContainsFunc(leaderTopics, holds)
 }

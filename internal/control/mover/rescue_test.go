@@ -3,142 +3,115 @@ package mover_test
 import (
 	"context"
 	"errors"
-	"slices"
+	"maps"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/mover"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
-const lock = "pulsar/system/0x20000000_0x30000000" // the bundle of ballast-leader
+// Bundles of pulsar/system, when it has 16.
+const (
+	lock     = "pulsar/system/0x20000000_0x30000000" // also that of the decision log
+	commands = "pulsar/system/0xb0000000_0xc0000000"
+	takeOver = "pulsar/system/0xe0000000_0xf0000000"
+	other    = "pulsar/system/0x50000000_0x60000000"
+)
 
-// deposing loses the lock with its first unload, as a leader does that moves its own topics.
-type deposing struct {
-	*wayward
-	depose context.CancelFunc
+// system is a cluster with only those bundles. It is safe for concurrent use.
+type system struct {
+	cluster.Cluster
+	mu     sync.Mutex
+	owners map[string]string
 }
 
-func (d deposing) Unload(ctx context.Context, bundle, destination string) error {
-	d.depose()
-	return d.wayward.Unload(ctx, bundle, destination)
+func (*system) BrokerIDs(context.Context) ([]string, error) { return []string{a, b, c}, nil }
+
+func (*system) Bundles(context.Context, string) ([]string, error) {
+	return []string{lock, other, commands, takeOver}, nil
 }
 
-func TestLeaderTopicsLeaveAnUnhealthyBroker(t *testing.T) {
-	for _, tc := range []struct {
-		name, bundle, destination string
-		script, unhealthy         []string
-		result                    engine.Result
-		owner                     string
-		asked                     []string
+func (s *system) Owner(_ context.Context, bundle string, _ ...string) (cluster.Ownership, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return cluster.Ownership{Bundle: bundle, Owner: s.owners[bundle], State: event.Owned}, nil
+}
+
+func (s *system) Unload(ctx context.Context, bundle, destination string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.owners[bundle] != cluster.SourceOf(ctx) {
+		return errors.New("it names another source")
+	}
+	s.owners[bundle] = destination
+	return nil
+}
+
+func TestLeaderTopicsLeaveAFailingBroker(t *testing.T) {
+	const fails, hangs, quick, slower = -1, time.Hour, 50 * time.Millisecond, 100 * time.Millisecond
+	for name, tc := range map[string]struct {
+		a, b, c time.Duration // of the health checks
+		drained []string
+		primary []string // of an isolation policy
+		want    string
 	}{
-		{"a client wins the race", lock, c, []string{b, c}, []string{b}, engine.Done, c, []string{c, c}},
-		{"it wins twice", lock, c, []string{b, b, c}, []string{b}, engine.Done, c, []string{c, c, c}},
-		{"it always wins", lock, c, []string{b}, []string{b}, engine.Failed, b, []string{c, c, c, c}},
-		{"the destination is unhealthy", lock, c, []string{c, b}, []string{c}, engine.Elsewhere, b, []string{c, b}},
-		{"it stays on that destination", lock, c, []string{c}, []string{c}, engine.Failed, c, []string{c, b, b, b}},
-		{"only the source is healthy", lock, c, []string{c, a}, []string{b, c}, engine.Failed, a, []string{c, a}},
-		{"Pulsar chooses", lock, "", []string{b, c}, []string{a, b}, engine.Done, c, []string{"", c}},
-		{"a healthy broker wins", lock, c, []string{b}, nil, engine.Elsewhere, b, []string{c}},
-		{"storage is down", lock, c, []string{b}, []string{a, b, c}, engine.Elsewhere, b, []string{c}},
-		{"another system bundle", "pulsar/system/0x00000000_0x00000001", c, []string{b}, []string{b},
-			engine.Elsewhere, b, []string{c}},
-		{"a user's bundle", ns + "/0x20000000_0x30000000", c, []string{b}, []string{b}, engine.Elsewhere, b,
-			[]string{c}},
+		"its check fails":                 {a: fails, b: quick, c: slower, want: b},
+		"its check hangs":                 {a: hangs, b: slower, c: quick, want: c},
+		"a peer hangs too":                {a: hangs, b: hangs, c: quick, want: c},
+		"the quickest peer is drained":    {a: hangs, b: quick, c: slower, drained: []string{b}, want: c},
+		"only a drained peer passes":      {a: hangs, b: quick, c: fails, drained: []string{b}, want: b},
+		"a policy bars the quickest peer": {a: hangs, b: quick, c: slower, primary: []string{a, c}, want: c},
+		"it is healthy":                   {a: slower, b: quick, c: quick, want: a},
+		"it pauses for a moment":          {a: 2 * time.Second, b: quick, c: quick, want: a},
+		"all are slow":                    {a: 8 * time.Second, b: 3 * time.Second, c: 4 * time.Second, want: a},
+		"storage is down":                 {a: fails, b: fails, c: hangs, want: a},
 	} {
-		t.Run(tc.name, func(t *testing.T) {
-			ctx, depose := context.WithCancel(t.Context())
-			defer depose()
-			w := &wayward{owner: a, script: tc.script}
-			out := mover.New(mover.Options{Cluster: deposing{w, depose}, Unlocked: w, Owners: w, Reported: true,
-				Clock: &testClock{now: time.Unix(0, 0)}, Attempts: 3, Request: time.Minute, Verify: 10 * time.Second,
-				Poll: time.Second, Healthy: func(ctx context.Context, broker string) error {
-					if slices.Contains(tc.unhealthy, broker) {
-						return errors.New("no bookie")
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &system{owners: map[string]string{lock: a, commands: a, other: a, takeOver: tc.want}}
+				took := map[string]time.Duration{a: tc.a, b: tc.b, c: tc.c}
+				m := mover.New(mover.Options{Cluster: s, Owners: s, Clock: cluster.SystemClock{}, Request: time.Minute,
+					Verify: 10 * time.Second, Poll: time.Second, Healthy: func(ctx context.Context, broker string) error {
+						if took[broker] == fails {
+							return errors.New("no bookie")
+						}
+						return cluster.SystemClock{}.Sleep(ctx, took[broker])
+					}})
+				outcomes := m.Rescue(t.Context(), isolating(tc.primary), tc.drained)
+				want := map[string]string{lock: tc.want, commands: tc.want, other: a, takeOver: tc.want}
+				if !maps.Equal(s.owners, want) || (len(outcomes) == 2) != (tc.want != a) {
+					t.Errorf("the owners are %v after %d moves, want %v", s.owners, len(outcomes), want)
+				}
+				for _, out := range outcomes {
+					if !out.Moved() || !strings.Contains(out.Decision.Why.String(), "health check") {
+						t.Errorf("%s: %s", out.Result, out.Decision.Why)
 					}
-					return ctx.Err()
-				}}).Run(ctx, transfer(tc.bundle, a, tc.destination))
-			if out.Result != tc.result || out.Owner != tc.owner || !slices.Equal(w.asked, tc.asked) ||
-				out.Attempts != len(tc.asked) {
-				t.Errorf("%s on %s after %d requests %q, want %s on %s after %q", out.Result, out.Owner, out.Attempts,
-					w.asked, tc.result, tc.owner, tc.asked)
-			}
-			stranded := tc.result == engine.Failed && tc.owner != a
-			if out.Unserved != stranded || (out.Faulty == tc.owner) != stranded {
-				t.Errorf("on %s, unserved is %v and the faulty broker is %q", out.Owner, out.Unserved, out.Faulty)
-			}
-			needed := tc.bundle == lock && len(tc.unhealthy) > 0
-			if strings.Contains(out.Why, "failed its health check") != needed {
-				t.Errorf("the reason is %q after %d requests", out.Why, len(tc.asked))
-			}
+				}
+			})
 		})
 	}
 }
 
-// sixBrokers has three more brokers, which come first in the registry.
-type sixBrokers struct{ *wayward }
-
-func (sixBrokers) BrokerIDs(context.Context) ([]string, error) {
-	return []string{"hangs-1", "hangs-2", "hangs-3", a, b, c}, nil
-}
-
-func TestRescueFindsAHealthyBrokerBehindHangingOnes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := sixBrokers{&wayward{owner: a, script: []string{b, c}}}
-		out := mover.New(mover.Options{Cluster: w, Unlocked: w, Owners: w, Reported: true, Clock: cluster.SystemClock{},
-			Attempts: 3, Request: time.Minute, Verify: 10 * time.Second, Poll: time.Second,
-			Healthy: func(ctx context.Context, broker string) error {
-				if broker != a && broker != c {
-					<-ctx.Done()
-				}
-				return ctx.Err()
-			}}).Run(t.Context(), transfer(lock, a, ""))
-		if out.Result != engine.Done || out.Owner != c {
-			t.Errorf("%s on %s, want it done on %s: %s", out.Result, out.Owner, c, out.Why)
-		}
-	})
-}
-
-// hanging is a cluster whose unloads take effect, but are never answered.
-type hanging struct {
-	*wayward
-	requests int
-}
-
-func (h *hanging) Lookup(context.Context, string, string) (string, error) { return "", nil }
-
-func (h *hanging) Unload(ctx context.Context, _, _ string) error {
-	h.owner, h.requests = b, h.requests+1
-	<-ctx.Done()
-	return ctx.Err()
-}
-
-func (h *hanging) Owner(ctx context.Context, bundle string, _ ...string) (cluster.Ownership, error) {
-	if ctx.Err() != nil {
-		return cluster.Ownership{}, ctx.Err()
+// isolating returns policies that allow pulsar/system only on some brokers, or nil if there are none.
+func isolating(primary []string) *policy.View {
+	if primary == nil {
+		return nil
 	}
-	return h.wayward.Owner(ctx, bundle)
-}
-
-// The chart and the systemd unit kill a process after 90s, and it has yet to restore Pulsar's settings.
-func TestRescueDelaysAStopByLessThanAMinute(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		ctx, stop := context.WithTimeout(t.Context(), time.Second)
-		defer stop()
-		h, begun := &hanging{wayward: &wayward{owner: a}}, time.Now()
-		out := mover.New(mover.Options{Cluster: h, Unlocked: h, Owners: h, Reported: true, Clock: cluster.SystemClock{},
-			Attempts: 3, Request: 90 * time.Second, Verify: 30 * time.Second, Poll: time.Second,
-			Healthy: func(ctx context.Context, broker string) error {
-				if broker == b {
-					<-ctx.Done()
-				}
-				return ctx.Err()
-			}}).Run(ctx, transfer(lock, a, c))
-		if took := time.Since(begun); took >= time.Minute || h.requests != 2 || out.Result != engine.Failed {
-			t.Errorf("%s after %v and %d requests, want a failure after one more request", out.Result, took, h.requests)
-		}
-	})
+	var hosts []string
+	for _, id := range primary {
+		host, _, _ := strings.Cut(id, ":")
+		hosts = append(hosts, host)
+	}
+	var brokers []policy.Broker
+	for _, id := range []string{a, b, c} {
+		brokers = append(brokers, policy.Broker{ID: id, PersistentTopics: true})
+	}
+	return policy.New([]policy.Isolation{{Name: "system", Namespaces: []string{event.SystemNamespace}, Primary: hosts}},
+		nil, nil, nil).Over(brokers)
 }

@@ -273,7 +273,8 @@ func (p *checkpoint) urgency(d plan.Decision) cluster.Urgency {
 	case guard.Ordered(d),
 		outcome.ClassOf(d.Why) != outcome.Urgent && (overloaded == nil || !slices.Contains(*overloaded, d.Source)):
 		return cluster.Routine
-	case d.Why.Code == outcome.RelievesDelay.ID || cluster.ContactWith(p.cluster, d.Source).Delay >= cluster.Lagging:
+	case d.Why.Code == outcome.RelievesDelay.ID, guard.Evacuates(d),
+		cluster.ContactWith(p.cluster, d.Source).Delay >= cluster.Lagging:
 		return cluster.Delayed
 	}
 	return cluster.Overloaded

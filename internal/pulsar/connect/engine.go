@@ -1,10 +1,12 @@
 package connect
 
 import (
+	"context"
 	"strconv"
 	"time"
 	_ "time/tzdata" // maintenance windows name time zones, also where the system has no table of them
 
+	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/balance/strategies"
 	"github.com/ballast-lb/ballast/hindsight"
@@ -49,12 +51,23 @@ func (c *Cluster) Obeying(mode engine.Mode) engine.Options {
 func (c *Cluster) Service(views source.View, o engine.Options) *leader.Service {
 	lock := c.Lock()
 	moves := c.moverOptions(leader.Locked(c.Admin, lock), views)
-	moves.Unlocked = c.Admin
 	service := &leader.Service{Engine: o, Cluster: c.Admin, Viewer: views, Clock: cluster.SystemClock{},
 		Logger: c.Logger, Mover: mover.New(moves), Log: c.Topics, Lock: lock}
 	service.Owned = source.Holdings{Cluster: c.Admin, Owners: views, Reported: o.Reported}.Track
-	service.Compatible = c.compatible
+	service.Compatible, service.Rescue = c.compatible, c.rescue(views)
 	return c.attach(views, service)
+}
+
+// rescue returns leader.Service.Rescue. It respects the isolation policies of the last observation.
+func (c *Cluster) rescue(views source.View) func(context.Context, []string) []engine.Outcome {
+	unlocked, probe := mover.New(c.moverOptions(c.Admin, views)), c.probe(views)
+	return func(ctx context.Context, drained []string) []engine.Outcome {
+		var policies *policy.View
+		if snap := probe.Last(); snap != nil {
+			policies = engine.PolicyView(snap)
+		}
+		return unlocked.Rescue(ctx, policies, drained)
+	}
 }
 
 // interval is the pause between two cycles. Pulsar's strategies count in how many cycles they saw a thing: theirs are a
@@ -90,7 +103,7 @@ func guardLimits(l *settings.Layered) (guard.Limits, error) {
 	_, choice, _ := strategies.New(l) // an invalid strategy is reported when the engine is built
 	limits, err := guard.FromSettings(l.Ballast, l.Settings, choice.Shedder, planLife, time.LoadLocation)
 	if v, ok := l.Value("ballastMaxMovesAtOnce"); ok && v.Origin != settings.OriginDefault {
-		limits.ReliefAtOnce = limits.MovesAtOnce // an operator's limit holds for relief too
+		limits.ReliefAtOnce, limits.EvacuateAtOnce = limits.MovesAtOnce, 0 // an operator's limit holds for all moves
 	}
 	return limits, err
 }
