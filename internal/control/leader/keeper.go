@@ -17,6 +17,8 @@ const (
 	silentAfter = 2*beatEvery + time.Second
 	// rescuePause is the time between two attempts at a rescue.
 	rescuePause = 5 * time.Second
+	// precautionPause is the same while an instance leads. A health check is a burden for a stalled broker.
+	precautionPause = time.Minute
 	// leaderlessLimit is how long nobody may lead before shedding is handed back to Pulsar. It is longer than a failover
 	// from a frozen leader.
 	leaderlessLimit = 75 * time.Second
@@ -70,7 +72,7 @@ func (k *keeper) run(ctx context.Context) {
 		case now.Sub(time.UnixMilli(beat)) < silentAfter && k.failed.Load() < beat:
 			k.record(ctx, journal)
 			k.rememberTakeOver(ctx)
-			if k.starving.Swap(false) && o != nil && !o.paused(now) {
+			if k.starving.Swap(false) && o != nil && !o.paused(now) && now.Sub(k.rescued) >= precautionPause {
 				k.rescue(ctx, o)
 			}
 		case o == nil: // it cannot know of a pause

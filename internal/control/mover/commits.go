@@ -18,8 +18,8 @@ func (m *Mover) sparesCommits(d plan.Decision) bool {
 }
 
 // hint is the destination that an unload names.
-func (m *Mover) hint(d plan.Decision) string {
-	if m.sparesCommits(d) {
+func (c *claim) hint(d plan.Decision) string {
+	if c.racing || c.m.sparesCommits(d) {
 		return ""
 	}
 	return d.Destination
@@ -30,8 +30,8 @@ func (m *Mover) hint(d plan.Decision) string {
 // drain. If it returns the bundle to the source it would do so again, and the planned destination has to take it. So
 // it has if the leader could choose a broker that is drained or unhealthy: an empty one is its likeliest choice.
 func (m *Mover) transferTransactional(ctx context.Context, d plan.Decision, c *claim, idle bool) engine.Outcome {
-	c.racing = m.sparesCommits(d) // there is no hint to use up
-	if !c.racing || !guard.ForADrain(d) || d.Destination == "" {
+	c.racing = m.sparesCommits(d) || c.keeperStalls(ctx, d) // there is no hint to use up
+	if !m.sparesCommits(d) || !guard.ForADrain(d) || d.Destination == "" {
 		return m.transfer(ctx, d, c, idle)
 	}
 	if !engine.PulsarMayChoose(d) {

@@ -34,6 +34,8 @@ type Options struct {
 	LoadTimeout time.Duration
 	// Healthy runs a broker's health check; nil = every broker counts as healthy.
 	Healthy func(ctx context.Context, broker string) error
+	// Stalled reports whether a broker is known to be stalled; nil = none is.
+	Stalled func(broker string) bool
 }
 
 // Mover carries decisions out. Several may be under way at once.
@@ -187,7 +189,7 @@ func (m *Mover) unload(ctx context.Context, d plan.Decision, c *claim, idle bool
 		if !idle {
 			defer m.take(ctx, d, *c)()
 		}
-		return m.o.Cluster.Unload(cluster.WithSource(ctx, d.Source), d.Bundle, m.hint(d))
+		return m.o.Cluster.Unload(cluster.WithSource(ctx, d.Source), d.Bundle, c.hint(d))
 	})
 	if nothing != nil {
 		return *nothing

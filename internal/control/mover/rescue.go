@@ -88,7 +88,7 @@ func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, ref
 		return engine.Outcome{} // another instance was faster
 	}
 	begun := m.o.Clock.Now()
-	out := m.transfer(ctx, d, m.newClaim(d.Bundle, nil), false)
+	out := m.transferTransactional(ctx, d, m.newClaim(d.Bundle, nil), false)
 	out.Decision, out.Millis = d, m.o.Clock.Now().Sub(begun).Milliseconds()
 	return out
 }

@@ -105,7 +105,7 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) load.Ob
 	return l
 }
 
-// mayWriteOff reports whether one more broker may count as degraded or failing. If many do, the cause is probably shared.
+// mayWriteOff reports whether one more broker may count as degraded or failing. If many do, the cause may be shared.
 func (s *step) mayWriteOff(broker int) bool {
 	others := 0
 	for i := range s.brokers {

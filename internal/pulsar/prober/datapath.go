@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -19,6 +20,7 @@ const (
 	requestsPerCheck = 1 + maxTopics + writeTopics
 	atOnce           = 8   // requests to one broker
 	routineTopics    = 3   // that are read in turn with each probe of a calm broker, on a small cluster
+	mostFailures     = 3   // of reads, after which a check spares the broker the rest
 	perBundle        = 2   // candidates, so that one bundle cannot stand for a broker that has others
 	maxClients       = 100 // of a candidate, because its statistics list them
 
@@ -157,10 +159,17 @@ func (w *watch) readTopics(ctx context.Context, topics []*topic, check bool) (an
 	topics = slices.Clone(topics)
 	read, gone := make([]bool, len(topics)), make([]bool, len(topics))
 	var g errgroup.Group
+	var failures atomic.Int64
 	g.SetLimit(atOnce)
 	for i, t := range topics {
 		do := func() error {
+			if failures.Load() >= mostFailures {
+				return nil
+			}
 			read[i], gone[i] = w.read(ctx, t, check, check && i < writeTopics)
+			if !read[i] && !gone[i] {
+				failures.Add(1)
+			}
 			return nil
 		}
 		if w.o.Inline {
@@ -176,6 +185,9 @@ func (w *watch) readTopics(ctx context.Context, topics []*topic, check bool) (an
 		} else if gone[i] {
 			w.forget(t)
 		}
+	}
+	if failures.Load() >= mostFailures {
+		return nil // the few that answered say little about the others
 	}
 	return answered
 }

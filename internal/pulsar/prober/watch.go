@@ -22,6 +22,8 @@ const (
 	calmAfter, recoveredAfter = 3 * time.Second, 8 * time.Second
 	// refutedAfter is how long probes can be slow without waiting clients before they count as usual for the broker.
 	refutedAfter = 20 * time.Second
+	// slowCheck is the duration of a check after which the broker is probed for stalls at once.
+	slowCheck = 3 * time.Second
 	// The weights of a calm probe in the usual duration, which falls faster than it rises.
 	fallWeight, riseWeight = 0.5, 0.05
 )
@@ -92,6 +94,7 @@ func (w *watch) step(ctx context.Context, in input) {
 		w.publish(ctx)
 		return
 	}
+	begun := w.o.Now()
 	w.chooseTopics(ctx, in, delay.Waits(r))
 	if r.Since == 0 && !in.check && w.readNextTopics(ctx, in) {
 		w.suspect()
@@ -99,6 +102,9 @@ func (w *watch) step(ctx context.Context, in input) {
 	}
 	if r.Since != 0 || in.check {
 		w.check(ctx)
+		if w.o.Now().Sub(begun) >= slowCheck {
+			w.stalls(ctx, true)
+		}
 	}
 	w.conclude()
 	w.publish(ctx)
@@ -123,12 +129,12 @@ func (w *watch) probe(ctx context.Context, peers float64) bool {
 	return true
 }
 
-// stalls probes the client port of a broker that has just come under suspicion, or whose probes are very slow. It
-// reports whether the broker is stalled.
-func (w *watch) stalls(ctx context.Context, newly bool) bool {
+// stalls probes the client port of a suspected broker if that is due, or if its probes are very slow. It reports
+// whether the broker is stalled.
+func (w *watch) stalls(ctx context.Context, due bool) bool {
 	r := &w.readings
 	long := func(ms float64) bool { return ms >= delay.LongStall }
-	if r.Since == 0 || !newly && !long(2*r.Probe) && !slices.ContainsFunc(r.Stalls, long) {
+	if r.Since == 0 || !due && !long(2*r.Probe) && !slices.ContainsFunc(r.Stalls, long) {
 		r.Stalls = nil
 		return false
 	}

@@ -55,6 +55,7 @@ func (a *assessor) assess(ctx context.Context, look *cluster.Look, now time.Time
 		a.Sampler.Observe(ctx, snap, !a.Standby())
 		a.Tracker.Observe(snap)
 		a.Sampler.Judged(snap)
+		a.Clients.noteDelays(snap)
 		mismatches = a.mismatches(snap, now, g)
 	}
 	before := a.since

@@ -128,7 +128,7 @@ func (p *ClientProbe) spares(id string, now time.Time) bool {
 		topics += int64(p.snap.Bundles[bundle].Stats.Topics)
 	}
 	strained := now.Sub(b.busy) <= probeWindow || now.Sub(b.relieved) <= probeWindow
-	return broker.Delay.Stalled || strained && topics >= manyTopics
+	return p.wasStalled(id) || strained && topics >= manyTopics
 }
 
 // scrape reads a broker's metrics unless the last reading is younger than maxAge or than the configured interval.

@@ -10,7 +10,9 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 )
@@ -46,6 +48,7 @@ type ClientProbe struct {
 	snap    *balance.Snapshot // a copy of the last observation
 	brokers map[string]*probed
 	patrol  patrol
+	stalled []string // see Stalled
 }
 
 // probed is what is known of one run of a broker.
@@ -95,6 +98,33 @@ func (p *ClientProbe) Last() *balance.Snapshot {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.snap
+}
+
+// Stalled reports whether a broker was stalled or failing in the last observation.
+func (p *ClientProbe) Stalled(broker string) bool {
+	if p == nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.wasStalled(broker)
+}
+
+func (p *ClientProbe) wasStalled(broker string) bool { return slices.Contains(p.stalled, broker) }
+
+// noteDelays takes in a snapshot whose delays have been judged.
+func (p *ClientProbe) noteDelays(snap *balance.Snapshot) {
+	if p == nil {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.stalled = nil
+	for i := range snap.Brokers {
+		if b := &snap.Brokers[i]; b.Delay.Stalled || delay.ReliefOf(snap, i) == load.ReliefFailing {
+			p.stalled = append(p.stalled, b.ID)
+		}
+	}
 }
 
 // Inquiry says what Check reads.
@@ -282,7 +312,7 @@ func (p *ClientProbe) followUp(snap *balance.Snapshot, now time.Time, standby bo
 	}
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
-		if failing && p.healthy != nil && b.Stale.Code != StaleNoAnswer.ID {
+		if failing && p.healthy != nil && b.Stale.Code != StaleNoAnswer.ID && !p.wasStalled(b.ID) {
 			maxAge := recheckPeers
 			if failsCheck(b) || p.of(b).health.State().Started.Before(p.patrol.calm) {
 				maxAge = recheckUnhealthy
