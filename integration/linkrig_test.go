@@ -75,6 +75,8 @@ type linkRig struct {
 	dir     string    // of the artifacts
 	timeLog *os.File
 
+	instances []*program // of Ballast
+
 	phase      string // for the progress lines and the time series
 	steps      int
 	last       time.Time  // of the last step
@@ -114,7 +116,7 @@ func startLinkRig(t *testing.T, s linkCase) *linkRig {
 	}
 	if s.balancer == "Ballast" {
 		r.address = controlplane.FreeAddress(t)
-		governRecorded(t, c, dir, r.address)
+		r.instances = append(r.instances, governRecorded(t, c, dir, r.address))
 		t.Logf("Ballast's dashboard: http://%s; admin URL: %s; service URL: %s", r.address, c.AdminURL(), c.ServiceURL())
 	}
 	r.begin("warm-up")

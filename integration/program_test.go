@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -43,6 +44,8 @@ var binary = sync.OnceValues(func() (string, error) {
 
 // program is a running ballast.
 type program struct {
+	killed atomic.Bool // on purpose
+
 	cmd  *exec.Cmd
 	done chan struct{} // closed when it has ended
 	err  error         // then: how

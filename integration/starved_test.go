@@ -7,16 +7,20 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/ballast-lb/ballast/integration/harness"
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // A broker with a role gets a quarter of the CPU that it needs, under a leader and a standby, on limited links. Its
-// clients recover, and so do those of a surge that begins on a healthy broker 20s later. A subtest is one cluster, such
-// as Modular-true-Ballast, and has one for each role. The oracle runs only if -run selects subtests.
+// clients recover, and so do those of a surge that begins on a healthy broker 20s later. Each role, such as
+// Modular-true-Ballast/lock, has its own cluster, because an evacuated broker stays on probation. The oracle runs only
+// if -run selects subtests.
 func TestStarvedBrokerIsEvacuated(t *testing.T) {
 	full(t)
 	balancers := ballastAnd("oracle")
@@ -24,10 +28,11 @@ func TestStarvedBrokerIsEvacuated(t *testing.T) {
 		for _, balancer := range balancers {
 			s := linkCase{manager, "true", balancer}
 			t.Run(s.String(), func(t *testing.T) {
-				r := startLinkRig(t, s)
-				r.base.calmRate *= starvedLevel / calmLevel
-				r.play(t, r.roles(t)...)
-				r.finish(t)
+				for _, role := range rolesOn(manager) {
+					if balancer == "Ballast" || role.topic == "" {
+						t.Run(role.name, func(t *testing.T) { playRole(t, s, role) })
+					}
+				}
 			})
 		}
 	}
@@ -36,46 +41,86 @@ func TestStarvedBrokerIsEvacuated(t *testing.T) {
 // starvedLevel leaves two brokers enough capacity for the traffic of three and a surge.
 const starvedLevel = 0.2
 
-// roles starts the standby, and returns a scenario for each role that the starved broker can have.
-func (r *linkRig) roles(t *testing.T) []scenario {
-	c := r.base.c
-	leader := scenario{"pulsar-leader", func(t *testing.T) {
-		r.starve(t, func() *harness.Broker {
-			id, err := c.Leader(t.Context())
-			if err != nil {
-				t.Fatal(err)
-			}
-			return c.Broker(id)
-		})
-	}}
-	if r.balancer != "Ballast" {
-		return []scenario{leader}
-	}
-	dir := filepath.Join(r.dir, "standby")
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	governRecorded(t, c, dir, "")
-	ownerOf := func(name, topic string) scenario {
-		return scenario{name, func(t *testing.T) { r.starve(t, func() *harness.Broker { return brokerOf(t, c, topic) }) }}
-	}
-	load := topics.LocalBrokerData
-	if r.manager == harness.Extensible {
-		load = topics.BrokerLoadData
-	}
-	return append([]scenario{ownerOf("lock", topics.Leader), ownerOf("load", load), leader}, r.commandScenarios()...)
+// role says which broker is starved.
+type role struct {
+	name     string
+	topic    string // that it owns; "" = any
+	follower bool   // or else it is Pulsar's leader
+	kill     bool   // Ballast's leader is killed during the fault
+	commands bool   // they are timed instead of the recovery
 }
 
-func (r *linkRig) starve(t *testing.T, role func() *harness.Broker) {
-	const surgeAfter = 20 * time.Second
-	c := r.base.c
-	for i, topic := range r.base.layout { // an earlier scenario has emptied a broker
-		c.Move(t, topic.Bundle, c.Brokers()[i/2%len(r.links)])
+func rolesOn(manager harness.Manager) []role {
+	load := topics.LocalBrokerData
+	if manager == harness.Extensible {
+		load = topics.BrokerLoadData
 	}
-	r.watch(t, 5*time.Second)
-	r.catchUp(t, 3*time.Second)
+	return []role{{name: "lock", topic: topics.Leader, follower: true},
+		{name: "load", topic: load, follower: manager != harness.Extensible}, // its leader serves those topics
+		{name: "pulsar-leader"}, {name: "follower", follower: true},
+		{name: "leader-killed", topic: topics.Leader, follower: true, kill: true},
+		{name: "commands", topic: topics.Decisions, commands: true}}
+}
+
+func playRole(t *testing.T, s linkCase, role role) {
+	r := startLinkRig(t, s)
+	r.base.calmRate *= starvedLevel / calmLevel
+	if s.balancer == "Ballast" {
+		dir := filepath.Join(r.dir, "standby")
+		if err := os.Mkdir(dir, 0o755); err != nil {
+			t.Fatal(err)
+		}
+		r.instances = append(r.instances, governRecorded(t, r.base.c, dir, ""))
+	}
+	if role.commands {
+		r.play(t, r.commandScenarios()...)
+	} else {
+		r.starve(t, role)
+	}
+	r.finish(t)
+}
+
+// cast returns the broker that has a role, and moves the role's topic there if need be.
+func (r *linkRig) cast(t *testing.T, role role) *harness.Broker {
+	c := r.base.c
+	id, err := c.Leader(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	b := c.Broker(id)
+	if role.follower {
+		b = c.Brokers()[(slices.Index(c.Brokers(), b)+1)%len(c.Brokers())]
+	}
+	if role.topic != "" && role.follower && brokerOf(t, c, role.topic) != b {
+		holds := func(bundle string) bool {
+			name, err := event.ParseBundle(bundle)
+			return err == nil && name.Range.Contains(event.TopicHash(role.topic))
+		}
+		bundles := c.Bundles(t, event.SystemNamespace)
+		c.Move(t, bundles[slices.IndexFunc(bundles, holds)], b)
+	}
+	return b
+}
+
+// killLeader kills the instance that led when the decision log was read.
+func (r *linkRig) killLeader(t *testing.T, lead engine.Record) {
+	i := slices.IndexFunc(r.instances, func(p *program) bool { return p.leads(lead) })
+	if i < 0 {
+		t.Fatalf("the last leader is %q", lead.Instance)
+	}
+	r.instances[i].killed.Store(true)
+	r.instances[i].signal(t, syscall.SIGKILL)
+}
+
+func (r *linkRig) starve(t *testing.T, role role) {
+	const killAfter, surgeAfter = 10 * time.Second, 20 * time.Second
+	c, starved, limit := r.base.c, r.cast(t, role), 60.0
 	r.rest(t)
-	victim := slices.Index(c.Brokers(), role())
+	var lead engine.Record
+	if role.kill {
+		lead, limit = leads(decisions(t, c, time.Time{})), limit+30
+	}
+	victim := slices.Index(c.Brokers(), starved)
 	healthy := (victim + 1) % len(r.links)
 	r.base.surgeRate = surgeLevel * linkBits / linkCost
 	surge, first := r.base.rates(healthy), map[string]int{} // the owners before the fault
@@ -95,6 +140,10 @@ func (r *linkRig) starve(t *testing.T, role func() *harness.Broker) {
 			r.base.load.SetRates(surge)
 			r.phase, surging = "starved and surge", true
 		}
+		if role.kill && time.Since(begun) >= killAfter {
+			r.killLeader(t, lead)
+			role.kill = false
+		}
 		r.step(t)
 		for _, topic := range r.waiting {
 			waited[first[topic]] = r.recovery.Since(begun)
@@ -103,8 +152,8 @@ func (r *linkRig) starve(t *testing.T, role func() *harness.Broker) {
 	}
 	harness.Figure(t, "starved", fmt.Sprintf("broker %d at %.2f cores; the brokers end at %s%%", victim+1, cores,
 		percents(r.offered())))
-	r.target(t, "recovery of its clients, s", waited[victim].Seconds(), 60)
-	r.target(t, "recovery from the surge, s", max(0, waited[healthy]-surgeAfter).Seconds(), 60)
+	r.target(t, "recovery of its clients, s", waited[victim].Seconds(), limit)
+	r.target(t, "recovery from the surge, s", max(0, waited[healthy]-surgeAfter).Seconds(), limit)
 	if waited[victim] == 0 {
 		t.Error("the starved broker's clients never waited, so the fault measures nothing")
 	}

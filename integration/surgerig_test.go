@@ -242,7 +242,7 @@ func surgeDir(t *testing.T) string {
 
 // governRecorded runs Ballast with default settings, in firstGroup, until the test ends. Its log and recording are
 // kept in dir, and it serves HTTP at the address.
-func governRecorded(t *testing.T, c *harness.Cluster, dir, address string) {
+func governRecorded(t *testing.T, c *harness.Cluster, dir, address string) *program {
 	leader := launchAs(t, firstGroup, "run", "--mode", "govern", "--take-over",
 		"--record", filepath.Join(dir, "recording"), "--set", "ballastHttpListenAddress="+address,
 		"--admin-service-url", c.AdminURL(), "--service-url", c.ServiceURL())
@@ -259,12 +259,15 @@ func governRecorded(t *testing.T, c *harness.Cluster, dir, address string) {
 		}
 	})
 	t.Cleanup(func() {
-		if code := leader.stop(t); code != 0 {
-			t.Errorf("Ballast's exit code is %d", code)
+		if !leader.killed.Load() {
+			if code := leader.stop(t); code != 0 {
+				t.Errorf("Ballast's exit code is %d", code)
+			}
 		}
 		keeper.Wait()
 		keepLog()
 	})
+	return leader
 }
 
 // owner returns the index of the broker that serves a topic.

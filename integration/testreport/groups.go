@@ -39,6 +39,7 @@ var verify = []group{
 	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics AdviseAndObserveChangeNothing OperatorsReachTheLeader
 		LeadersAreKilledAndFrozen`},
 	{name: "Relief", tests: `LimitedLinks/Modular-10G-Ballast/surge-140`},
+	{name: "Starved broker", tests: `StarvedBrokerIsEvacuated/Modular-true-Ballast/lock`},
 	{name: "Unreachable brokers", tests: `ScaleOutSparesClients/Modular RolloutStopsAtAnUnreachableBroker/Extensible`},
 	{name: "Commits", tests: `CommitsAreProtected/detected`},
 	{name: "Fault schedule", tests: `FaultSchedule`},

@@ -10,10 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/util/schedule"
 )
 
-// evacuateAtOnce is the default of Limits.EvacuateAtOnce.
-const evacuateAtOnce = 32
-
-// reliefAtOnce is the default of Limits.ReliefAtOnce.
+// reliefAtOnce is the default of Limits.ReliefAtOnce and Limits.EvacuateAtOnce.
 const reliefAtOnce = 32
 
 // FromSettings are the limits that the settings give. planLife is how old a plan may become while it is carried out, 0
@@ -42,7 +39,7 @@ func FromSettings(own *settings.Ballast, pulsar *settings.Settings, shedder stri
 		MovesAtOnce:   int(own.BallastMaxMovesAtOnce), SlowMove: own.BallastSlowMove.Milliseconds(),
 		MaxLatency:    float64(own.BallastMaxPublishLatency) / float64(time.Millisecond),
 		MaxReconnects: own.BallastMaxReconnectRate,
-		Windows:       windows, ReliefAtOnce: reliefAtOnce, EvacuateAtOnce: evacuateAtOnce,
+		Windows:       windows, ReliefAtOnce: reliefAtOnce, EvacuateAtOnce: reliefAtOnce,
 	}, nil
 }
 

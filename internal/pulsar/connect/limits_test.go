@@ -38,7 +38,7 @@ func TestGuardLimits(t *testing.T) {
 		LoadDataTTL:     30 * minute, SilentFraction: 0.25, GainBy: guard.NoFigure, NewBrokerTime: 10 * minute,
 		NewBrokerShare: 0.1, DrainPoints: 0.05,
 		OscillationWindow: 60 * minute, OscillationTurns: 4, MovesAtOnce: 4, SlowMove: 20_000, MaxLatency: 500,
-		MaxReconnects: 50, StrategyDamps: true, ReliefAtOnce: 32}
+		MaxReconnects: 50, StrategyDamps: true, ReliefAtOnce: 32, EvacuateAtOnce: 32}
 	if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(guard.Limits{}, "Windows")); diff != "" {
 		t.Errorf("limits of the defaults (-want +got):\n%s", diff)
 	}
