@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
@@ -64,9 +63,6 @@ func (f Fault) until() int64 { return f.backoff(f.firstProbation()) }
 
 // noteFault takes in an outcome at a time in Unix ms.
 func (s *State) noteFault(out *Outcome, at int64) {
-	if guard.Evacuates(out.Decision) {
-		s.blame(out.Decision.Source, Fault{Failing: true}, out.Decision.Bundle, at)
-	}
 	if out.Faulty != "" {
 		s.blame(out.Faulty, Fault{Unreachable: out.Unreachable}, out.Decision.Bundle, at)
 	}
