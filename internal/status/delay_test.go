@@ -7,7 +7,9 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 )
 
@@ -57,5 +59,19 @@ func TestASuspicionChangesNoVerdict(t *testing.T) {
 	l := LoadOf(&engine.Cycle{At: snap.Now, Snapshot: snap})
 	if d := l.Brokers[0].Delay; l.Balance != Balanced || d.Probe != 300 || d.Wait != 0 || l.Brokers[1].Delay != nil {
 		t.Errorf("%s, delay %+v", l.Verdict(), d)
+	}
+}
+
+func TestCatchUpIsNotCalledAFullCluster(t *testing.T) {
+	for ago, full := range map[int64]bool{20_000: false, 90_000: true} {
+		snap := loadtest.New(8, 8).Add("t/a", 0, 3000, 1).Add("t/a", 1, 3000, 1).Snapshot()
+		loadmodel.NewTracker(settings.DefaultBallast(), nil).Observe(snap)
+		h := snap.History.Brokers[snap.Brokers[0].ID]
+		h.Delay.ShedAt = snap.Now - ago
+		snap.History.Brokers[snap.Brokers[0].ID] = h
+		l := LoadOf(&engine.Cycle{At: snap.Now, Snapshot: snap})
+		if why := l.remedy(0); (why.Code == clusterFull.ID) != full {
+			t.Errorf("%d ms after a relief: %s", ago, why)
+		}
 	}
 }

@@ -135,10 +135,15 @@ func (l *Load) obstacle(i int) plan.Reason {
 	if l.Brokers[i].Bundles == 0 || m.UtilizationAt(i, loadmodel.Traffic{}) > m.Limit && l.hasRoom() {
 		return hostLoad.Because(broker)
 	}
-	if why := l.fullness(); !why.IsZero() {
+	switch why := l.fullness(); {
+	case why.IsZero():
+		return l.pinned(i)
+	case !m.JustRelieved():
 		return why
+	case len(l.pending) == 0:
+		return noMove.Because(broker, plan.S("why", "clients are catching up after a relief, which fills the brokers"))
 	}
-	return l.pinned(i)
+	return plan.Reason{}
 }
 
 // hasRoom reports whether some serving broker is below the overload threshold.

@@ -213,6 +213,17 @@ func (s *step) acceptDemand(p *prices, broker int, served map[string]Traffic, si
 // Relief returns whether a broker is to shed load because its clients are waiting, or why not.
 func (s *Scale) Relief(broker int) load.Relief { return s.delayOf(broker).Relief }
 
+// JustRelieved reports whether some broker has just taken part in the relief of a delay. Loads then include backlog.
+func (s *Scale) JustRelieved() bool {
+	for i := range s.snap.Brokers {
+		h := s.delayOf(i)
+		if at := max(h.ShedAt, h.ReceivedAt); at != 0 && s.snap.Now-at < catchUpTime {
+			return true
+		}
+	}
+	return false
+}
+
 // ObservedLimit returns the limit that replaces one that a broker reports, or the zero value.
 func (s *Scale) ObservedLimit(broker int) load.ObservedLimit { return s.delayOf(broker).Limit }
 
