@@ -14,6 +14,10 @@ import (
 // completing it, and the second of the two panics in one of the library's goroutines.
 const noSendTimeout = -1
 
+// mostPending is how many messages wait for receipts at once; further sends wait for room. The library refuses more
+// than 1,000.
+const mostPending = 500
+
 // producer gives the sends of a library producer a deadline. The library keeps an overdue message and would send it
 // again whenever it reconnects, so the producer is closed at that moment instead. A message can then be stored late
 // only if it was handed to a connection before its deadline. Nothing is queued behind an overdue message.
@@ -22,6 +26,7 @@ type producer struct {
 	log     *Log
 	timeout time.Duration
 	batched bool
+	room    chan struct{}   // has an entry for each message that the library holds
 	ctx     context.Context // ends with close
 	cancel  context.CancelFunc
 
@@ -35,12 +40,14 @@ type producer struct {
 type delivery struct {
 	due  time.Time
 	done chan struct{}
+	room chan struct{} // of its producer
 	id   client.MessageID
 	err  error
 }
 
 func (s *delivery) finish(id client.MessageID, _ *client.ProducerMessage, err error) {
 	s.id, s.err = id, err
+	<-s.room
 	close(s.done)
 }
 
@@ -54,7 +61,10 @@ func (s *delivery) finished() bool {
 }
 
 func (l *Log) newProducer(inner client.Producer, timeout time.Duration, batched bool) *producer {
-	p := &producer{inner: inner, log: l, timeout: timeout, batched: batched}
+	p := &producer{inner: inner, log: l, timeout: timeout, batched: batched, room: make(chan struct{}, mostPending)}
+	if timeout < 0 {
+		p.timeout = never
+	}
 	p.ctx, p.cancel = context.WithCancel(context.Background())
 	l.taps.reconnects.Store(inner.Name(), p.reconnected)
 	return p
@@ -110,12 +120,23 @@ func (p *producer) start(ctx context.Context, msg *client.ProducerMessage) (*del
 			return nil, err
 		}
 	}
+	select {
+	case p.room <- struct{}{}:
+		s.room = p.room
+	case <-time.After(time.Until(s.due)):
+		return nil, client.ErrSendTimeout
+	case <-p.ctx.Done():
+		return nil, client.ErrProducerClosed
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 	p.sending.RLock()
 	defer p.sending.RUnlock()
 	if p.ctx.Err() != nil {
 		return nil, client.ErrProducerClosed
 	}
 	if err := ctx.Err(); err != nil {
+		<-p.room
 		return nil, err
 	}
 	p.mu.Lock()
@@ -175,23 +196,13 @@ func (p *producer) send(ctx context.Context, msg *client.ProducerMessage) (clien
 	return p.result(ctx, s)
 }
 
-// sendWindow is how many messages of one sendAll wait for receipts at once. The library refuses more than 1,000.
-const sendWindow = 500
-
 // sendAll sends messages in order without waiting for each receipt. Once one cannot be started, none after it is.
 func (p *producer) sendAll(ctx context.Context, msgs []*client.ProducerMessage) []error {
 	var sends []*delivery
 	var stopped error
-	for i, msg := range msgs {
-		if i >= sendWindow {
-			oldest := sends[i-sendWindow]
-			stopped = p.await(ctx, oldest, oldest.due)
-		}
+	for _, msg := range msgs {
 		var s *delivery
-		if stopped == nil {
-			s, stopped = p.start(ctx, msg)
-		}
-		if stopped != nil {
+		if s, stopped = p.start(ctx, msg); stopped != nil {
 			break
 		}
 		sends = append(sends, s)

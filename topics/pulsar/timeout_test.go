@@ -43,7 +43,7 @@ func TestReceiptsThatRaceTheSendTimeout(t *testing.T) {
 			for range 100 {
 				events := slices.Repeat([]topics.Event{{Key: "k", Payload: []byte("v")}}, 30)
 				for _, err := range topics.PublishAll(t.Context(), pub, events) {
-					if err != nil && !errors.Is(err, client.ErrSendTimeout) && !errors.Is(err, client.ErrSendQueueIsFull) {
+					if err != nil && !errors.Is(err, client.ErrSendTimeout) {
 						t.Error(err)
 						return
 					}
@@ -61,6 +61,21 @@ func TestMoreEventsThanTheLibraryQueuesGetReceipts(t *testing.T) {
 	if err != nil || b.messages.Load() != 3000 {
 		t.Errorf("the broker has %d messages, want 3000: %v", b.messages.Load(), err)
 	}
+}
+
+// A negative timeout is none.
+func TestConcurrentSendersWaitForRoom(t *testing.T) {
+	b := newFakeBroker(t, func() time.Duration { return 100 * time.Microsecond })
+	pub := b.publisher(t, topics.Decisions, -1)
+	var senders sync.WaitGroup
+	for range 4 {
+		senders.Go(func() {
+			if err := errors.Join(topics.PublishAll(t.Context(), pub, make([]topics.Event, 600))...); err != nil {
+				t.Errorf("%.200v", err)
+			}
+		})
+	}
+	senders.Wait()
 }
 
 func TestASendWithoutAReceiptTimesOut(t *testing.T) {
