@@ -189,7 +189,8 @@ func (m *Mover) unload(ctx context.Context, d plan.Decision, c *claim, idle bool
 		if !idle {
 			defer m.take(ctx, d, *c)()
 		}
-		return m.o.Cluster.Unload(cluster.WithSource(ctx, d.Source), d.Bundle, c.hint(d))
+		source := cluster.Source{Broker: d.Source, Direct: !m.o.Reported}
+		return m.o.Cluster.Unload(cluster.WithSource(ctx, source), d.Bundle, c.hint(d))
 	})
 	if nothing != nil {
 		return *nothing

@@ -46,7 +46,7 @@ func (s *system) Owner(_ context.Context, bundle string, _ ...string) (cluster.O
 func (s *system) Unload(ctx context.Context, bundle, destination string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.owners[bundle] != cluster.SourceOf(ctx) {
+	if s.owners[bundle] != cluster.SourceOf(ctx).Broker {
 		return errors.New("it names another source")
 	}
 	s.owners[bundle] = destination

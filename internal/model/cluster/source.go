@@ -2,16 +2,23 @@ package cluster
 
 import "context"
 
-type sourceKey struct{}
-
-// WithSource names the broker that is to give up a bundle. An Unload under the returned context fails if it reaches
-// that broker after the bundle has left, and does not go on to the next owner.
-func WithSource(ctx context.Context, broker string) context.Context {
-	return context.WithValue(ctx, sourceKey{}, broker)
+// Source is the broker that is to give up a bundle.
+type Source struct {
+	Broker string
+	// Direct means that it needs no other broker to learn the bundle's destination, as on Extensible.
+	Direct bool
 }
 
-// SourceOf returns the broker that WithSource has named, or "".
-func SourceOf(ctx context.Context) string {
-	broker, _ := ctx.Value(sourceKey{}).(string)
-	return broker
+type sourceKey struct{}
+
+// WithSource returns a context under which an Unload fails if it reaches the source after the bundle has left, and does
+// not go on to the next owner.
+func WithSource(ctx context.Context, s Source) context.Context {
+	return context.WithValue(ctx, sourceKey{}, s)
+}
+
+// SourceOf returns the source that WithSource has named, or the zero value.
+func SourceOf(ctx context.Context) Source {
+	s, _ := ctx.Value(sourceKey{}).(Source)
+	return s
 }

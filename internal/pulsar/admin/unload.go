@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +28,7 @@ func (c *Client) Unload(ctx context.Context, bundle, destination string) error {
 	if err != nil {
 		return err
 	}
-	if source := cluster.SourceOf(ctx); source != "" {
+	if source := cluster.SourceOf(ctx); source.Broker != "" {
 		if sent, err := c.unloadFrom(ctx, op, source, destination, r); sent {
 			return err
 		}
@@ -37,29 +36,32 @@ func (c *Client) Unload(ctx context.Context, bundle, destination string) error {
 	return c.Write(ctx, op, r)
 }
 
-// unloadFrom sends an unload that only the source can execute, and reports whether a broker may have received it. The
-// request starts at the destination, because the source may be slow and would have to redirect it to Pulsar's leader.
-func (c *Client) unloadFrom(ctx context.Context, op, source, destination string, r webclient.Request) (bool, error) {
-	first, err := c.address(ctx, cmp.Or(destination, source))
+// unloadFrom sends an unload that only the source can execute, and reports whether a broker may have received it. One
+// that has to pass Pulsar's leader starts at the destination, because the source may be slow.
+func (c *Client) unloadFrom(ctx context.Context, op string, source cluster.Source, destination string,
+	r webclient.Request) (bool, error) {
+	first, err := c.address(ctx, source.Broker)
 	if err != nil {
 		return false, err
 	}
-	owner, err := c.address(ctx, source)
-	if err != nil {
-		return false, err
+	r.Redirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+	if destination != "" && !source.Direct {
+		r.Redirect = throughLeader(first)
+		if first, err = c.address(ctx, destination); err != nil {
+			return false, err
+		}
 	}
-	r.Redirect = towards(owner)
 	sent, err := c.WriteAt(ctx, op, first, r)
 	if failed, ok := errors.AsType[*webclient.Error](err); ok && failed.Status == http.StatusTemporaryRedirect {
-		return true, fmt.Errorf("%s no longer owns the bundle: %w", source, err)
+		return true, fmt.Errorf("%s no longer owns the bundle: %w", source.Broker, err)
 	}
 	return sent, err
 }
 
-// towards returns the redirect policy of an unload. Its first redirect can lead to Pulsar's leader, or on Extensible to
-// the owner. The leader stores the destination, and removes it from its redirect to whoever owns the bundle by then.
-// Any other redirect comes from a broker that has lost the bundle.
-func towards(source *url.URL) func(*http.Request, []*http.Request) error {
+// throughLeader returns the redirect policy of an unload whose first redirect can lead to Pulsar's leader. The leader
+// stores the destination, and removes it from its redirect to whoever owns the bundle by then. Any other redirect comes
+// from a broker that has lost the bundle.
+func throughLeader(source *url.URL) func(*http.Request, []*http.Request) error {
 	return func(next *http.Request, via []*http.Request) error {
 		named, kept := via[len(via)-1].URL.Query().Has(destinationParam), next.URL.Query().Has(destinationParam)
 		switch {

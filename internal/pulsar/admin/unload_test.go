@@ -22,14 +22,14 @@ func TestOnlyTheSourceExecutesAnUnload(t *testing.T) {
 	const unload = "PUT /admin/v2/namespaces/" + bundle + "/unload"
 	type brokers struct{ source, destination, leader, next *fake.Server }
 	for name, tc := range map[string]struct {
-		route               func(brokers)
-		anywhere, sourceHas bool
+		route                       func(brokers)
+		anywhere, direct, sourceHas bool
 	}{
 		"Modular": {sourceHas: true, route: func(b brokers) {
 			b.destination.On(unload, fake.Redirect(b.leader.URL))
 			b.leader.On(unload, toOwner(b.source))
 		}},
-		"Extensible":     {sourceHas: true, route: func(b brokers) { b.destination.On(unload, fake.Redirect(b.source.URL)) }},
+		"Extensible":     {sourceHas: true, direct: true, route: func(brokers) {}},
 		"no destination": {sourceHas: true, anywhere: true, route: func(brokers) {}},
 		"late at a Modular source": {route: func(b brokers) {
 			b.destination.On(unload, toOwner(b.source))
@@ -40,8 +40,8 @@ func TestOnlyTheSourceExecutesAnUnload(t *testing.T) {
 			b.leader.On(unload, toOwner(b.next))
 			b.source.On(unload, toOwner(b.next))
 		}},
-		"late at an Extensible source": {route: func(b brokers) {
-			b.destination.On(unload, fake.Redirect(b.source.URL))
+		"late at an Extensible source": {direct: true, route: func(b brokers) {
+			b.destination.On(unload, fake.Redirect(b.next.URL))
 			b.source.On(unload, fake.Redirect(b.next.URL))
 		}},
 		"late without a destination": {anywhere: true, route: func(b brokers) { b.source.On(unload, toOwner(b.next)) }},
@@ -55,7 +55,8 @@ func TestOnlyTheSourceExecutesAnUnload(t *testing.T) {
 				destination = ""
 			}
 			c := newClient(t, webclient.Options{}, b.next.URL)
-			err := c.Unload(cluster.WithSource(t.Context(), b.source.ID()), bundle, destination)
+			ctx := cluster.WithSource(t.Context(), cluster.Source{Broker: b.source.ID(), Direct: tc.direct})
+			err := c.Unload(ctx, bundle, destination)
 			if sent(b.source, unload) != 1 || sent(b.next, unload) != 0 {
 				t.Errorf("the source got %q and the next owner %q", b.source.Requests(), b.next.Requests())
 			}
@@ -71,7 +72,8 @@ func TestUnloadUsesTheConfiguredAddressIfTheBrokerIsUnreachable(t *testing.T) {
 	const unload = "PUT /admin/v2/namespaces/" + bundle + "/unload"
 	proxy, gone := fake.New(t).On(unload, fake.Text(204, "")), fake.New(t)
 	gone.Close()
-	err := newClient(t, webclient.Options{}, proxy.URL).Unload(cluster.WithSource(t.Context(), gone.ID()), bundle, "")
+	ctx := cluster.WithSource(t.Context(), cluster.Source{Broker: gone.ID()})
+	err := newClient(t, webclient.Options{}, proxy.URL).Unload(ctx, bundle, "")
 	if err != nil || sent(proxy, unload) != 1 {
 		t.Errorf("%v after %q", err, proxy.Requests())
 	}
