@@ -68,7 +68,7 @@ func TestUnhealthyBrokerReceivesNothing(t *testing.T) {
 	}
 	names("GATE_BROKER_UNHEALTHY", "restart-gate", "--brokers", "3")
 	stdout, stderr, _ := run(t, c, "unload", topics.Leader, "--execute")
-	if t.Log(stdout); !strings.Contains(stdout, broken.ID+" received Ballast's topics") ||
+	if t.Log(stdout); !strings.Contains(stderr, broken.ID+" is failing: it owns Ballast's topics") ||
 		brokerOf(t, c, topics.Leader) == broken {
 		t.Fatalf("want the lock to be taken back from %s:\n%s", broken.ID, tail(stderr))
 	}

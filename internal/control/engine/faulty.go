@@ -3,6 +3,7 @@ package engine
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -88,6 +89,17 @@ func (s *State) probation(b *balance.Broker, now int64) balance.Probation {
 		return balance.Probation{}
 	}
 	return balance.Probation{Bundle: f.Bundle, Until: f.until(), Unreachable: f.Unreachable, Failing: f.Failing}
+}
+
+// Avoided returns the brokers that are drained, or whose probation has not run out at a time in Unix ms.
+func (s *State) Avoided(now int64) []string {
+	brokers := slices.Collect(maps.Keys(s.Drains))
+	for id, f := range s.Faults {
+		if now < f.until() {
+			brokers = append(brokers, id)
+		}
+	}
+	return brokers
 }
 
 // WithProbations returns the snapshot with the probations that are in force.

@@ -24,7 +24,7 @@ func (c *check) futile(d *plan.Decision) (plan.Reason, bool) {
 		return pass()
 	case d.Destination == d.Source:
 		return Futile.Because(plan.S("source", d.Source), plan.S("why", "it is the destination")), true
-	case ForADrain(*d) && d.Destination != "": // the bundle has to leave; the drain keeps groups apart where it can
+	case (ForADrain(*d) || Evacuates(*d)) && d.Destination != "": // it has to leave; the plan keeps groups apart if it can
 		return pass()
 	case d.Destination != "":
 		return c.closer(d)

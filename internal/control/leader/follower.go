@@ -145,7 +145,7 @@ func (e *follower) follow(ctx context.Context) error {
 	err := e.takeIn(ctx)
 	switch {
 	case err == nil:
-		e.orders.Store(ordersOf(&e.replay.State))
+		e.orders.Store(e.currentOrders())
 		return cmp.Or(e.outdated(), e.deposed())
 	case ctx.Err() == nil:
 		return errors.Join(err, e.close()) // the next call begins anew

@@ -2,7 +2,6 @@ package leader
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -50,13 +49,21 @@ type keeper struct {
 // orders are what operators have ordered, as far as it concerns a keeper.
 type orders struct {
 	pause   *engine.Pause
-	drained []string
-	moving  bool // a drain stands, or moves are queued or in flight
+	avoided []string // brokers that are drained or on probation
+	moving  bool     // a drain stands, or moves are queued or in flight
 }
 
-func ordersOf(s *engine.State) *orders {
-	return &orders{pause: s.Pause, drained: slices.Sorted(maps.Keys(s.Drains)),
+// currentOrders also counts a pause that is stored and has not been answered.
+func (e *follower) currentOrders() *orders {
+	s := &e.replay.State
+	o := &orders{pause: s.Pause, avoided: s.Avoided(e.clock.Now().UnixMilli()),
 		moving: len(s.Drains)+len(s.Queue)+len(s.Begun) > 0}
+	for _, k := range e.inbox {
+		if k.What == engine.CommandPause && !e.replay.Answered(k.ID) && (o.pause == nil || o.pause.Until != 0) {
+			o.pause, o.moving = &engine.Pause{}, true // the topics must work for a leader to answer it
+		}
+	}
+	return o
 }
 
 func (o *orders) paused(now time.Time) bool {
@@ -99,7 +106,7 @@ func (k *keeper) rescue(ctx context.Context, o *orders) {
 	if k.Rescue == nil || k.Clock.Now().Sub(k.rescued) < rescuePause {
 		return
 	}
-	for _, out := range k.Rescue(ctx, o.drained) {
+	for _, out := range k.Rescue(ctx, o.avoided) {
 		k.rescues++
 		r := engine.Record{Version: engine.RecordVersion, Kind: engine.KindOutcome, At: k.Clock.Now().UnixMilli(),
 			Instance: k.Engine.Instance, Seq: k.rescues, Mode: engine.Govern, Outcome: &out}

@@ -126,6 +126,24 @@ func TestSheddingIsHandedBackWhileNobodyCanLead(t *testing.T) {
 	}
 }
 
+func TestAStoredPauseKeepsPulsarsShedderOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
+		var broken atomic.Bool
+		governInRealTime(t, w, &broken, false)
+		broken.Store(true)
+		defer broken.Store(false)
+		time.Sleep(20 * time.Second)
+		pause := engine.NewCommand(engine.CommandPause, "operator", time.Now(), 10*time.Second)
+		if err := leader.Post(t.Context(), w.Log(), pause); err != nil {
+			t.Fatal(err)
+		}
+		if time.Sleep(2 * time.Minute); dynamic(t, w.Embedded)[shedding] != "false" {
+			t.Errorf("the settings are %v", dynamic(t, w.Embedded))
+		}
+	})
+}
+
 func TestAStandbyHandsSheddingBackWithoutReadingTheTopics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		e := simtest.Small(t, nil)

@@ -61,9 +61,9 @@ type Service struct {
 	// OutageAt checks the brokers, and returns when an outage of storage or metadata was last seen, in Unix ms. It is
 	// called from another goroutine. nil = shedding is not handed back while nobody leads.
 	OutageAt func(ctx context.Context) int64
-	// Rescue takes the leader's topics from a failing broker, without the lock, and avoids the drained brokers if it can.
+	// Rescue takes the leader's topics from a failing broker, without the lock, and to no avoided one if it can.
 	// It is called from another goroutine. nil = they stay.
-	Rescue func(ctx context.Context, drained []string) []engine.Outcome
+	Rescue func(ctx context.Context, avoided []string) []engine.Outcome
 
 	mailbox  mailbox
 	follower *follower

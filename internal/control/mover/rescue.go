@@ -23,11 +23,11 @@ var leaderTopics = []string{topics.Leader, topics.Decisions, topics.Commands, to
 
 // Rescue takes the bundles with the leader's topics from the brokers that fail their health check, or take much longer
 // for it than another broker. It returns the moves that it has tried. If no broker passes, the cause is shared and
-// nothing moves. A drained broker receives a bundle only if no other passes. policies may be nil.
+// nothing moves. An avoided broker receives a bundle only if no other passes. policies may be nil.
 //
 // The mover's cluster must not need the lock. Two instances can do this at once, because only a bundle's source
 // executes an unload.
-func (m *Mover) Rescue(ctx context.Context, policies *policy.View, drained []string) []engine.Outcome {
+func (m *Mover) Rescue(ctx context.Context, policies *policy.View, avoided []string) []engine.Outcome {
 	if m.o.Healthy == nil {
 		return nil
 	}
@@ -54,7 +54,7 @@ func (m *Mover) Rescue(ctx context.Context, policies *policy.View, drained []str
 			refuges := slices.DeleteFunc(slices.Clone(brokers), func(id string) bool {
 				return id == o.Owner || policies != nil && !policies.Move(placed, id).IsZero()
 			})
-			outcomes[i] = m.rescue(ctx, checks, placed, refuges, drained)
+			outcomes[i] = m.rescue(ctx, checks, placed, refuges, avoided)
 		})
 	}
 	moves.Wait()
@@ -62,12 +62,12 @@ func (m *Mover) Rescue(ctx context.Context, policies *policy.View, drained []str
 }
 
 // rescue moves one bundle to a refuge if its source is failing.
-func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, refuges, drained []string) engine.Outcome {
+func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, refuges, avoided []string) engine.Outcome {
 	owner := checks.of(b.Broker)
-	isDrained := func(id string) bool { return slices.Contains(drained, id) }
-	refuge := checks.firstToPass(slices.DeleteFunc(slices.Clone(refuges), isDrained))
+	isAvoided := func(id string) bool { return slices.Contains(avoided, id) }
+	refuge := checks.firstToPass(slices.DeleteFunc(slices.Clone(refuges), isAvoided))
 	if refuge == nil {
-		refuge = checks.firstToPass(slices.DeleteFunc(refuges, func(id string) bool { return !isDrained(id) }))
+		refuge = checks.firstToPass(slices.DeleteFunc(refuges, func(id string) bool { return !isAvoided(id) }))
 	}
 	if refuge == nil {
 		return engine.Outcome{}

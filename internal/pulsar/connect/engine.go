@@ -61,12 +61,12 @@ func (c *Cluster) Service(views source.View, o engine.Options) *leader.Service {
 // rescue returns leader.Service.Rescue. It respects the isolation policies of the last observation.
 func (c *Cluster) rescue(views source.View) func(context.Context, []string) []engine.Outcome {
 	unlocked, probe := mover.New(c.moverOptions(c.Admin, views)), c.probe(views)
-	return func(ctx context.Context, drained []string) []engine.Outcome {
+	return func(ctx context.Context, avoided []string) []engine.Outcome {
 		var policies *policy.View
 		if snap := probe.Last(); snap != nil {
 			policies = engine.PolicyView(snap)
 		}
-		return unlocked.Rescue(ctx, policies, drained)
+		return unlocked.Rescue(ctx, policies, avoided)
 	}
 }
 
