@@ -202,6 +202,9 @@ func (c *Client) TransactionMark(ctx context.Context, broker, namespace string) 
 		if err != nil {
 			return "", err
 		}
+		if *last.LedgerID < 0 { // a trimmed topic answers -1:-1, whatever was written to it before
+			return "", nil
+		}
 		mark += fmt.Sprintf(" %d:%d", *last.LedgerID, *last.EntryID)
 	}
 	return mark, nil

@@ -97,6 +97,10 @@ func TestTransactionMarkChangesWithFirstUse(t *testing.T) {
 	if mark(false) == first {
 		t.Error("a snapshot did not change the mark")
 	}
+	f.On(last, fake.Text(200, `{"ledgerId":-1,"entryId":-1}`))
+	if got := mark(false); got != "" {
+		t.Errorf("a trimmed topic gave the mark %q", got)
+	}
 	f.On(last, fake.Text(200, `{}`))
 	if got := mark(true); got != "" {
 		t.Errorf("an answer without an id gave the mark %q", got)
