@@ -251,15 +251,13 @@ func (a *app) emptied(ctx context.Context, s *session, batch, restarted []string
 		drains[i] = d
 	}
 	results, err := s.DrainTogether(ctx, drains...)
+	if faulty := cannotServe(results, restarted, err); faulty != nil {
+		return faulty
+	}
 	for i, out := range results {
 		if err == nil && !o.unserved && slices.ContainsFunc(out.LeftOut, operate.Nowhere) {
 			opstext.Drained(a.stdout, batch[i], out, true, a.wide)
 			return exitCode(exitError)
-		}
-		for _, x := range out.Outcomes {
-			if err == nil && slices.Contains(restarted, x.Faulty) {
-				return fmt.Errorf("%s cannot serve %s; drain it until that is fixed: %s", x.Faulty, x.Decision.Bundle, x.Why)
-			}
 		}
 	}
 	return err

@@ -75,3 +75,23 @@ func TestProcessReplaces(t *testing.T) {
 		}
 	}
 }
+
+func TestARestartedBrokerThatFailsLaterIsDrainedAgain(t *testing.T) {
+	var f fake
+	r := f.rollout()
+	drain := r.Drain
+	r.Drain = func(ctx context.Context, ids, restarted []string, more int) error {
+		if err := drain(ctx, ids, restarted, more); err != nil || ids[0] != "b" {
+			return err
+		}
+		return &CannotServe{Broker: "a", Err: errors.New("unreachable")}
+	}
+	s, ok := errors.AsType[*Stopped](r.Run(t.Context()))
+	if !ok {
+		t.Fatal("the rollout did not stop")
+	}
+	got := fmt.Sprintf("%s; left %v, drained %v, unproven %s", strings.Join(f.done, ", "), s.Left, s.Drained, s.Unproven)
+	if want := "drain b, undrain b, drain a; left [a b], drained [a], unproven a"; !strings.HasSuffix(got, want) {
+		t.Errorf("got %s\nwant it to end with %s", got, want)
+	}
+}

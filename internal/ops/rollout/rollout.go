@@ -68,6 +68,16 @@ func (s *Stopped) Error() string {
 
 func (s *Stopped) Unwrap() error { return s.Err }
 
+// CannotServe is the error of a drain which has shown that a restarted broker does not serve the bundles it receives.
+type CannotServe struct {
+	Broker string
+	Err    error
+}
+
+func (c *CannotServe) Error() string { return c.Err.Error() }
+
+func (c *CannotServe) Unwrap() error { return c.Err }
+
 // Run finishes an earlier rollout's work and restarts the brokers. It stops at the first failure with a *Stopped.
 func (r *Rollout) Run(ctx context.Context) error {
 	defer r.watchOutages(ctx)()
@@ -158,6 +168,9 @@ func (r *Rollout) restart(ctx context.Context, batch []string, at *Stopped) erro
 	names := strings.Join(batch, ", ")
 	at.Step, at.Drained = "draining "+names, batch
 	if err := r.Drain(ctx, batch, r.restarted(at.Left), len(at.Left)-len(batch)); err != nil {
+		if faulty, ok := errors.AsType[*CannotServe](err); ok {
+			return r.withdraw(ctx, faulty.Broker, at, r.callOff(ctx, batch, at, err))
+		}
 		return err
 	}
 	at.Step = "waiting to restart " + names // another broker may have failed during the drain
@@ -254,10 +267,27 @@ func (r *Rollout) undrain(ctx context.Context, id string, at *Stopped) error {
 	if len(at.Left) > 0 {
 		next = at.Left[0]
 	}
-	err := r.Prove(ctx, id, next)
-	if err == nil {
-		return nil
+	if err := r.Prove(ctx, id, next); err != nil {
+		return r.withdraw(ctx, id, at, err)
 	}
+	return nil
+}
+
+// callOff undrains a batch that has not restarted, because its capacity is needed. It adds its failures to err.
+func (r *Rollout) callOff(ctx context.Context, batch []string, at *Stopped, err error) error {
+	for _, id := range without(batch, r.KeepDrained...) {
+		if failed := r.Undrain(ctx, id); failed != nil {
+			err = fmt.Errorf("%w; undraining %s failed: %w", err, id, failed)
+			continue
+		}
+		at.Drained = without(at.Drained, id)
+	}
+	return err
+}
+
+// withdraw drains a restarted broker that clients cannot use, and lists it for another restart. It adds its failure to
+// err.
+func (r *Rollout) withdraw(ctx context.Context, id string, at *Stopped, err error) error {
 	at.Unproven, at.Left = id, slices.Insert(at.Left, 0, id)
 	if ctx.Err() != nil {
 		return err
