@@ -39,6 +39,9 @@ type Input struct {
 	Others   []string          // brokers that receive nothing
 	Prefer   []string          // brokers that will not be drained soon: they receive as much as is safe
 	With     []string          // brokers emptied at the same time: they receive nothing, and their bundles need room
+	// Untried are brokers that clients are not known to reach. They receive a system bundle only if no other has room:
+	// its move cannot be verified, and transaction coordinators live there.
+	Untried []string
 	// Deadline means that the broker stops soon either way. Brokers on probation then receive what no other can take,
 	// because Pulsar would assign it to them anyway.
 	Deadline bool
@@ -232,6 +235,14 @@ func (p *placer) destinations(bundle int, open []int) ([]int, plan.Reason) {
 			if o == placement.OnProbation && p.Deadline {
 				doubtful = append(doubtful, i)
 			}
+		}
+	}
+	if event.IsSystem(b.Name) {
+		tried := slices.DeleteFunc(slices.Clone(allowed), func(i int) bool {
+			return slices.Contains(p.Untried, p.Snapshot.Brokers[i].ID)
+		})
+		if slices.ContainsFunc(tried, func(i int) bool { return p.rules.Check(bundle, i) < placement.Full }) {
+			allowed = tried
 		}
 	}
 	switch others := len(p.Snapshot.Brokers) - 1; {

@@ -45,6 +45,7 @@ const (
 const (
 	canaryNumber = "canary"
 	waitNumber   = "clientWait" // ms
+	hurryNumber  = "hurried"
 )
 
 // ClientCheck says when a move's bundle goes back because its clients do not arrive.
@@ -53,6 +54,8 @@ type ClientCheck struct {
 	Wait time.Duration
 	// Canary means that producers and consumers must both arrive, because they can use different listeners.
 	Canary bool
+	// Hurried means that a canary's source stops soon, so the move cannot wait until it can be verified.
+	Hurried bool
 }
 
 // ClientCheckOf returns the check that the engine chose for a move.
@@ -62,6 +65,8 @@ func ClientCheckOf(d plan.Decision) ClientCheck {
 		switch n.Name {
 		case canaryNumber:
 			check.Canary = true
+		case hurryNumber:
+			check.Hurried = true
 		case waitNumber:
 			check.Wait = time.Duration(n.Value) * time.Millisecond
 		}
@@ -89,6 +94,16 @@ func (s *State) Canary(snap *balance.Snapshot, id string) (CanaryState, plan.Rea
 	return CanaryPending, plan.Reason{}
 }
 
+// untried returns the brokers that clients are not known to reach.
+func (s *State) untried(snap *balance.Snapshot) (ids []string) {
+	for _, id := range snap.BrokerIDs() {
+		if state, _ := s.Canary(snap, id); state != CanaryPassed {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
 // servesClients reports whether a broker has measured clients itself. A bundle that has just arrived still has the
 // statistics of its previous owner.
 func servesClients(snap *balance.Snapshot, b *balance.Broker) bool {
@@ -108,6 +123,11 @@ func (o *Outcome) brokerMillis() int64 {
 		return o.Millis
 	}
 	return min(o.Millis, o.UnservedMillis+reconnectMargin.Milliseconds())
+}
+
+// needsAnotherCheck reports whether a canary is still on its destination, and its check was cut short before it passed.
+func (o *Outcome) needsAnotherCheck() bool {
+	return o.Unverified && o.Arrived == 0 && o.Owner == o.Decision.Destination && ClientCheckOf(o.Decision).Canary
 }
 
 // noteArrival takes in an outcome at a time in Unix ms.
@@ -131,12 +151,7 @@ type Canaries struct {
 
 // trackCanaries takes in an observation, after its cycle has been planned.
 func (e *Engine) trackCanaries(snap *balance.Snapshot) {
-	c := Canaries{At: e.now.UnixMilli()}
-	for _, id := range snap.BrokerIDs() {
-		if state, _ := e.state.Canary(snap, id); state != CanaryPassed {
-			c.Pending = append(c.Pending, id)
-		}
-	}
+	c := Canaries{At: e.now.UnixMilli(), Pending: e.state.untried(snap)}
 	for _, t := range e.state.Queue {
 		d := t.Decision
 		i := snap.BundleIndex(d.Bundle)
@@ -194,10 +209,13 @@ func (e *Engine) withClientCheck(t Task) Task {
 		wait = max(wait, reliefWait)
 	}
 	numbers := slices.DeleteFunc(slices.Clone(d.Why.Numbers), func(n plan.Number) bool {
-		return n.Name == canaryNumber || n.Name == waitNumber // of an earlier attempt
+		return n.Name == canaryNumber || n.Name == waitNumber || n.Name == hurryNumber // of an earlier attempt
 	})
 	if canary {
 		numbers = append(numbers, plan.N(canaryNumber, 1))
+	}
+	if canary && e.state.hasDeadline(*d) {
+		numbers = append(numbers, plan.N(hurryNumber, 1))
 	}
 	if wait != usualWait {
 		numbers = append(numbers, plan.N(waitNumber, wait.Milliseconds()))

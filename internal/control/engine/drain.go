@@ -67,7 +67,7 @@ func (e *Engine) drain(p *planning) {
 		by, reason := cmp.Or(order.By, "an operator"), cmp.Or(order.Reason, "no reason given")
 		doubts := e.told(p, id)
 		made := drain.Of(drain.Input{Snapshot: p.snap, Policies: p.policies, Broker: id, Prefer: order.Prefer,
-			Others: order.Also, With: e.drained(), Deadline: order.terminating(),
+			Others: order.Also, With: e.drained(), Deadline: order.terminating(), Untried: e.state.untried(p.Snapshot),
 			Failures: e.state.Guard.Failures, Points: e.o.Limits.DrainPoints, NoSpread: e.o.Limits.NoSpread})
 		e.keepUnloadable(&made, p.At)
 		owners, unfit := map[string]string{}, e.unfit(p.Snapshot, id)

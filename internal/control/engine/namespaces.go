@@ -183,6 +183,7 @@ func (s *State) blameNamespace(out *Outcome, at int64) {
 	case out.Faulty != "":
 		n.FailedOn, n.FailedFor = out.Faulty, out.UnservedMillis
 	case out.Unserved: // an outage, or a slow load
+	case out.Unverified:
 	case stoppedTraffic(out) && at >= n.Stranded.backoff(firstAvoidance):
 		overdue := n.reconnectTime()
 		if relieves(out.Decision) {

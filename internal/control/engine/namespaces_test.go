@@ -7,6 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 var other = "other/ns/0x00000000_0xffffffff"
@@ -110,5 +111,52 @@ func TestOneSmallCanaryGoesFirst(t *testing.T) {
 		Outcome: engine.Outcome{Decision: m.Decision, Result: engine.Done, Owner: b, Arrived: 2}})
 	if len(r.begun) == 0 || engine.ClientCheckOf(r.begun[0].Decision).Canary {
 		t.Errorf("after the canary: %+v", r.begun)
+	}
+}
+
+func TestADrainKeepsSystemBundlesOffAnUntriedBroker(t *testing.T) {
+	const system = "pulsar/system/0x00000000_0xffffffff"
+	for want, also := range map[string][]string{c: nil, b: {c}} {
+		r := newRig(t, script{})
+		r.shop.owner = map[string]string{system: a, names[0]: c}
+		r.shop.load[system] = 0.01
+		r.change = func(l *cluster.Look) { // the Extensible load manager never moves system bundles
+			for i := range l.Snapshot.Brokers {
+				l.Snapshot.Brokers[i].LoadManager = "ModularLoadManagerImpl"
+			}
+		}
+		r.ask(true, engine.CommandDrain, engine.DrainArgs{Broker: a, Also: also, Prefer: []string{b}})
+		r.run(2 * r.options.Interval)
+		if got := r.shop.owner[system]; got != want {
+			t.Errorf("without %v, it went to %s, want %s", also, got, want)
+		}
+	}
+}
+
+func TestAnInterruptedCheckBlamesNothing(t *testing.T) {
+	r := newHarmRig(t)
+	r.runWith(20*time.Second, func(o *engine.Outcome) {
+		loseConsumers(o)
+		o.Unverified = true
+	})
+	r.step(engine.Recounted{Asked: r.engine.State().Absent.Clients()})
+	if s := r.engine.State(); s.Namespaces[ns] != (engine.Namespace{}) || len(s.Faults) > 0 {
+		t.Errorf("namespaces %+v, faults %+v", s.Namespaces, s.Faults)
+	}
+}
+
+func TestTheNextLeaderFollowsAnInterruptedCanary(t *testing.T) {
+	r := newRig(t, script{})
+	r.ask(true, engine.CommandDrain, engine.DrainArgs{Broker: a, Also: []string{c}})
+	r.now = r.now.Add(r.options.Interval)
+	r.observe()
+	m := r.begun[0]
+	out := engine.Outcome{Decision: m.Decision, Result: engine.Done, Owner: b, Unverified: true}
+	loseConsumers(&out)
+	r.step(engine.Stopping{Deposed: true})
+	r.step(engine.Ended{Key: m.Key, Outcome: out})
+	r.failover()
+	if len(r.begun) != 1 || r.begun[0].Key != m.Key || r.begun[0].Until.IsZero() {
+		t.Errorf("the next leader began %+v", r.begun)
 	}
 }

@@ -155,6 +155,9 @@ func (e *Engine) ended(x Ended) {
 		return
 	}
 	delete(e.flying, x.Key)
+	if e.stopped && x.Outcome.needsAnotherCheck() {
+		return // its intent stays open, so the next leader follows it
+	}
 	e.conclude(e.state.Begun[i], x.Outcome)
 	if x.Outcome.Result == Unknown {
 		e.local.Unchecked = true // it is queued again

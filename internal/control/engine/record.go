@@ -137,6 +137,8 @@ type Outcome struct {
 	Arrived     int  `json:"arrived,omitempty"`     // expected clients that connected to the destination
 	Unreachable bool `json:"unreachable,omitempty"` // Faulty loaded the topics, but their clients could not reach it
 	Unloadable  bool `json:"unloadable,omitempty"`  // a healthy source could not load the topics either
+	// Unverified means that the check of the Absent clients was cut short, so they say nothing about the cause.
+	Unverified bool `json:"unverified,omitempty"`
 
 	// Loads has an entry for each broker that loaded the bundle or was loading it, in order. It is empty if no topic had
 	// clients.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -44,6 +45,8 @@ type Options struct {
 // as the destination is still there.
 type Mover struct {
 	o Options
+
+	topicless atomic.Bool // the cluster is a simulation that lists no topics
 
 	mu       sync.Mutex
 	brokers  map[string]*broker // by id
@@ -84,6 +87,10 @@ func (m *Mover) run(ctx context.Context, d plan.Decision, topics []cluster.Topic
 	}
 	if d.Action == plan.Split {
 		return m.split(ctx, d)
+	}
+	if m.postpones(ctx, d, topics) {
+		return engine.Outcome{Result: engine.Skipped,
+			Why: "not started: the statistics of " + d.Source + " do not list its topics, so it cannot be a canary"}
 	}
 	// No client waits for an idle bundle or races for it. Sparing the brokers that work shortens a large drain.
 	idle := guard.AuthorityOf(d) == guard.ByDrain && len(topics) == 0 && d.MsgRate == 0 && d.Throughput == 0

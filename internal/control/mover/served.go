@@ -56,6 +56,7 @@ func (m *Mover) verify(ctx context.Context, d plan.Decision, out engine.Outcome,
 	out.Unserved, out.UnservedMillis = out.Unserved || why != "", l.ended.Sub(requested).Milliseconds()
 	if out.Absent = absent(counts); len(out.Absent) > 0 {
 		out.Why = join(out.Why, engine.DescribeAbsent(out.Absent))
+		out.Unverified = out.Unverified || ctx.Err() != nil && out.Faulty == ""
 	}
 	return out
 }

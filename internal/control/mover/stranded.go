@@ -92,6 +92,7 @@ func (m *Mover) checkClients(ctx context.Context, d plan.Decision, out *engine.O
 		if !t.fails(check) && owner == cmp.Or(d.Destination, owner) {
 			out.Arrived = t.arrived()
 		}
+		out.Unverified = t.fails(check) && canReturn && owner != ""
 		return counts
 	}
 	out.Result = engine.Failed
@@ -99,6 +100,7 @@ func (m *Mover) checkClients(ctx context.Context, d plan.Decision, out *engine.O
 		fmt.Sprintf("its clients did not arrive on %s within %v", owner, check.Wait.Round(time.Second)))
 	want, returned := wanted(counts), m.o.Clock.Now()
 	if !m.moveBack(ctx, d, out, want) {
+		out.Unverified = true
 		return counts
 	}
 	counts, l, why := m.awaitClients(ctx, engine.LastLoad(d), out.Owner, want, returned)

@@ -90,3 +90,43 @@ func TestABundleReturnsIfItsClientsDoNotArrive(t *testing.T) {
 		}
 	})
 }
+
+func canary() plan.Decision {
+	d := transfer(lower, a, b)
+	d.MsgRate, d.Why.Numbers = 100, []plan.Number{plan.N("canary", 1)}
+	return d
+}
+
+func TestAnInterruptedCanaryIsUnverified(t *testing.T) {
+	for _, after := range []time.Duration{2 * time.Second, 15 * time.Second, 30 * time.Second} {
+		bubble(t, after.String(), func(t *testing.T, w *busy) {
+			ctx, cancel := context.WithTimeout(t.Context(), after)
+			defer cancel()
+			out := choosy{w, func(string, time.Duration) (bool, bool) { return false, false }}.mover().Run(ctx, canary())
+			if !out.Unverified || out.Arrived > 0 || out.Faulty != "" {
+				t.Errorf("%+v", out)
+			}
+		})
+	}
+}
+
+func TestACanaryWithoutKnownTopicsIsPostponed(t *testing.T) {
+	for name, tc := range map[string]struct {
+		hurried bool
+		want    time.Duration
+	}{"routine": {false, 70 * time.Second}, "its source stops soon": {true, 0}} {
+		bubble(t, name, func(t *testing.T, w *busy) {
+			w.listed = w.listed[1:]
+			m, d, began := w.mover(), canary(), time.Now()
+			if tc.hurried {
+				d.Why.Numbers = append(d.Why.Numbers, plan.N("hurried", 1))
+			}
+			for m.Run(t.Context(), d).Result == engine.Skipped && time.Since(began) < time.Hour {
+				time.Sleep(10 * time.Second)
+			}
+			if waited := time.Since(began); w.owners[lower] != b || waited != tc.want {
+				t.Errorf("it is on %s after %v, want on b after %v", w.owners[lower], waited, tc.want)
+			}
+		})
+	}
+}

@@ -3,6 +3,7 @@ package mover
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -24,6 +26,8 @@ const (
 	delayedLimit = time.Second     // and the broker's clients or requests are waiting
 	// arrivalAge is when the statistics that were read last must include a bundle that arrived.
 	arrivalAge = 2*liveAge + liveRetry
+	// blindMemory is the longest gap in a series of canaries without known topics.
+	blindMemory = 10 * time.Minute
 	// maxTopics is how many topics of a bundle are checked: those with the most clients.
 	maxTopics = 64
 )
@@ -34,6 +38,8 @@ type broker struct {
 	arrived  map[string]arrival      // by topic
 	prepared map[string]*preparation // by namespace
 	wave     wave
+	// The first and the latest time of a series in which a canary for this broker had no known topics.
+	blindSince, blindAt time.Time
 }
 
 // arrival is a topic that moved to a broker, whose statistics include it only later.
@@ -90,6 +96,7 @@ func (m *Mover) listed(ctx context.Context, d plan.Decision, bundle event.Bundle
 	for _, maxAge := range []time.Duration{maxAge, liveRetry} {
 		all, err := m.o.Cluster.LiveTopics(ctx, d.Source, maxAge)
 		if err != nil {
+			m.topicless.Store(errors.Is(err, errors.ErrUnsupported))
 			return nil
 		}
 		var topics []cluster.TopicClients
@@ -115,6 +122,32 @@ func patience(ctx context.Context, d plan.Decision) (maxAge, limit time.Duration
 		return cluster.ReliefListAge, delayedLimit
 	}
 	return cluster.ReliefListAge, reliefLimit
+}
+
+// postpones reports whether a canary must be skipped because none of its topics is known, so that it could not be
+// verified. Another bundle can then be the canary. Once the source's statistics should have been renewed, or much
+// sooner for relief, canaries move unverified. So does a move that cannot wait, or that nothing would plan again.
+func (m *Mover) postpones(ctx context.Context, d plan.Decision, topics []cluster.TopicClients) bool {
+	check, urgency := engine.ClientCheckOf(d), cluster.UrgencyOf(ctx)
+	if !check.Canary || check.Hurried || urgency == cluster.Delayed || guard.Evacuates(d) || m.topicless.Load() ||
+		guard.AuthorityOf(d) == guard.ByOperator || d.MsgRate == 0 && d.Throughput == 0 {
+		return false
+	}
+	b, now := m.broker(d.Destination), m.o.Clock.Now()
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(topics) > 0 {
+		b.blindAt = time.Time{}
+		return false
+	}
+	if now.Sub(b.blindAt) > blindMemory {
+		b.blindSince = now
+	}
+	b.blindAt = now
+	if urgency != cluster.Routine {
+		return now.Sub(b.blindSince) < liveRetry
+	}
+	return now.Sub(b.blindSince) < liveAge+liveRetry
 }
 
 // holds reports whether a topic is in a bundle. After a split, statistics still name the parent.

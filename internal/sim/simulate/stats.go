@@ -24,7 +24,7 @@ func (e *Embedded) BrokerIDs(ctx context.Context) (out []string, err error) {
 
 // LiveTopics tells of none: what is owned is served here.
 func (e *Embedded) LiveTopics(context.Context, string, time.Duration) ([]cluster.TopicClients, error) {
-	return nil, nil
+	return nil, errors.ErrUnsupported
 }
 
 // Clients counts nothing.
