@@ -388,7 +388,7 @@ func (p *proc) BundleStats(_ context.Context, broker string) (out []event.NamedB
 func (p *proc) Prepare(context.Context, string, string) error { return nil }
 
 func (p *proc) LiveTopics(context.Context, string, time.Duration) ([]cluster.TopicClients, error) {
-	return nil, nil
+	return nil, errors.ErrUnsupported
 }
 
 // Lookup: who is told to take a bundle has no say here.
