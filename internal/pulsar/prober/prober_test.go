@@ -22,11 +22,16 @@ type brokers struct {
 	began        time.Time
 	slow, behind bool
 	stall        time.Duration
+	erratic      bool // every other probe of b0 takes a second
+	pings        atomic.Int64
 	requests     atomic.Int64
 }
 
 func (c *brokers) Ping(_ context.Context, broker string) (time.Duration, error) {
 	c.requests.Add(1)
+	if c.erratic && broker == "b0" && c.pings.Add(1)%2 == 1 {
+		return time.Second, nil
+	}
 	if c.slow && broker == "b0" {
 		return 90 * time.Millisecond, nil
 	}
@@ -124,6 +129,37 @@ func TestAStandbyJudgesTheLeadersReadings(t *testing.T) {
 		}
 		if d := snap.Brokers[0].Delay; d.State != balance.DelayWaiting || d.Shared || unasked.requests.Load() > 0 {
 			t.Errorf("the standby sees %+v after %d requests of its own", d, unasked.requests.Load())
+		}
+	})
+}
+
+func TestOnlyTheClientPortShowsThatABrokerIsStalled(t *testing.T) {
+	for _, stall := range []time.Duration{0, time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			p := start(t, &brokers{erratic: true, stall: stall}, prober.Options{})
+			var d balance.Delay
+			for range 5 {
+				d = observe(t, p, 3, true).Brokers[0].Delay
+				time.Sleep(5 * time.Second)
+			}
+			if want := stall > 0; d.Stalled != want || d.Confirmed() != want {
+				t.Errorf("with stalls of %v, the broker is %+v", stall, d)
+			}
+		})
+	}
+}
+
+func TestANewLeaderContinuesAConfirmedDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log, c := topics.NewMemory(topics.MemoryOptions{}), &brokers{behind: true, slow: true}
+		first, second := start(t, c, prober.Options{Log: log}), start(t, c, prober.Options{Log: log})
+		for range 5 {
+			observe(t, second, 3, false)
+			observe(t, first, 3, true)
+			time.Sleep(5 * time.Second)
+		}
+		if d := observe(t, second, 3, true).Brokers[0].Delay; !d.Confirmed() {
+			t.Errorf("its first observation has %+v", d)
 		}
 	})
 }

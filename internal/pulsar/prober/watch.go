@@ -37,6 +37,7 @@ type watch struct {
 
 	readings load.DelayReadings
 	usual    float64   // ms: its own probes at calm times; 0 = there were none yet
+	slowest  float64   // ms: of the tries of the latest probe; a starved broker answers some of them at once
 	signAt   time.Time // of the last slow probe, lagging topic or waiting client
 	waitedAt time.Time // when clients last waited, or else when the suspicion began
 	topicList
@@ -89,7 +90,7 @@ func (w *watch) step(ctx context.Context, in input) {
 		w.suspect()
 		w.publish(ctx) // the check can take long, and sampling should start at once
 	}
-	if w.stalls(ctx, newly) { // it cannot afford a check, nor does it need one
+	if w.stalls(ctx, newly || w.slowest >= delay.Noticeable) { // it cannot afford a check, nor does it need one
 		w.conclude()
 		w.publish(ctx)
 		return
@@ -113,7 +114,7 @@ func (w *watch) step(ctx context.Context, in input) {
 // probe times a trivial request. It reports false if the broker cannot be reached, which is no delay.
 func (w *watch) probe(ctx context.Context, peers float64) bool {
 	r := &w.readings
-	r.Usual, r.Probe = cmp.Or(w.usual, peers), math.Inf(1)
+	r.Usual, r.Probe, w.slowest = cmp.Or(w.usual, peers), math.Inf(1), 0
 	for try := 1; try <= pings; try++ {
 		took, err := w.o.Cluster.Ping(ctx, w.id)
 		if err != nil {
@@ -121,6 +122,7 @@ func (w *watch) probe(ctx context.Context, peers float64) bool {
 			return try > 1
 		}
 		r.Probe = min(r.Probe, max(0.1, math.Round(1e4*took.Seconds())/10))
+		w.slowest = max(w.slowest, 1e3*took.Seconds())
 		firstRequest := r.Usual == 0 && try == 1 // it may have had to connect
 		if !firstRequest && (!delay.Slow(r) || r.Since != 0) {
 			break
@@ -129,12 +131,12 @@ func (w *watch) probe(ctx context.Context, peers float64) bool {
 	return true
 }
 
-// stalls probes the client port of a suspected broker if that is due, or if its probes are very slow. It reports
+// stalls probes a broker's client port if that is due, or if it is suspected and its probes are very slow. It reports
 // whether the broker is stalled.
 func (w *watch) stalls(ctx context.Context, due bool) bool {
 	r := &w.readings
 	long := func(ms float64) bool { return ms >= delay.LongStall }
-	if r.Since == 0 || !due && !long(2*r.Probe) && !slices.ContainsFunc(r.Stalls, long) {
+	if !due && (r.Since == 0 || !long(2*r.Probe) && !slices.ContainsFunc(r.Stalls, long)) {
 		r.Stalls = nil
 		return false
 	}
