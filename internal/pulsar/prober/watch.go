@@ -96,7 +96,7 @@ func (w *watch) step(ctx context.Context, in input) {
 		return
 	}
 	begun := w.o.Now()
-	w.chooseTopics(ctx, in, delay.Waits(r))
+	w.chooseTopics(ctx, in, delay.Waits(r) && len(w.topics) > 0)
 	if r.Since == 0 && !in.check && w.readNextTopics(ctx, in) {
 		w.suspect()
 		w.publish(ctx)
