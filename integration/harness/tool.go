@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -93,13 +94,19 @@ func (c *Cluster) RunJavaWith(t testing.TB, files map[string][]byte, path string
 	if err != nil {
 		t.Fatal(err)
 	}
+	if bytes.Contains(source, []byte("Retry.call(")) { // Java 17 runs only one source file
+		retry, err := os.ReadFile(filepath.Join(filepath.Dir(path), "Retry.java"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		source = append(source, retry...)
+	}
 	name := filepath.Base(path)
 	files[name] = source
 	target, classpath := "/tool/"+name, "'lib/*'"
 	if !c.compiles(t) {
-		class := strings.TrimSuffix(name, ".java")
-		files[class+".class"] = c.compile(t, path, class)
-		target, classpath = class, "/tool:'lib/*'"
+		maps.Copy(files, c.compile(t, name, source))
+		target, classpath = strings.TrimSuffix(name, ".java"), "/tool:'lib/*'"
 	}
 	const options = "-Xms32m -Xmx192m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData " +
 		"-Djava.net.preferIPv4Stack=true" +
@@ -115,8 +122,8 @@ func (c *Cluster) compiles(t testing.TB) bool {
 	return strings.Contains(c.inBroker(t, "java --list-modules"), "jdk.compiler@")
 }
 
-// compile compiles a program to its one class with the compiler of this machine.
-func (c *Cluster) compile(t testing.TB, path, class string) []byte {
+// compile returns a program's class files by name, from the compiler of this machine.
+func (c *Cluster) compile(t testing.TB, name string, source []byte) map[string][]byte {
 	t.Helper()
 	javac := "javac"
 	if home := os.Getenv("JAVA_HOME"); home != "" {
@@ -130,6 +137,10 @@ func (c *Cluster) compile(t testing.TB, path, class string) []byte {
 		javac = all[0]
 	}
 	dir := t.TempDir()
+	path := filepath.Join(dir, name)
+	if err := os.WriteFile(path, source, 0o644); err != nil {
+		t.Fatal(err)
+	}
 	for _, library := range []string{"pulsar-client-api", "avro-avro"} {
 		jar := c.inBroker(t, "cat /pulsar/lib/*"+library+"-[0-9]*.jar")
 		if err := os.WriteFile(filepath.Join(dir, library+".jar"), []byte(jar), 0o644); err != nil {
@@ -140,9 +151,14 @@ func (c *Cluster) compile(t testing.TB, path, class string) []byte {
 		path).CombinedOutput(); err != nil {
 		t.Fatalf("compiling %s: %v\n%s", path, err, out)
 	}
-	compiled, err := os.ReadFile(filepath.Join(dir, class+".class"))
-	if err != nil {
-		t.Fatal(err)
+	compiled := map[string][]byte{}
+	classes, _ := filepath.Glob(filepath.Join(dir, "*.class")) // the pattern is valid
+	for _, class := range classes {
+		code, err := os.ReadFile(class)
+		if err != nil {
+			t.Fatal(err)
+		}
+		compiled[filepath.Base(class)] = code
 	}
 	return compiled
 }

@@ -4,7 +4,6 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
-import java.util.concurrent.Callable;
 import java.util.concurrent.TimeUnit;
 import org.apache.pulsar.client.api.Consumer;
 import org.apache.pulsar.client.api.Message;
@@ -39,11 +38,12 @@ public class AuditFaults {
     }
 
     private void open(PulsarClient client) throws Exception {
-        retry(() -> client.newConsumer().topic(topic).subscriptionName("java").messageListener((consumer, message) -> {
+        Retry.call(() -> client.newConsumer().topic(topic).subscriptionName("java")
+                .messageListener((consumer, message) -> {
             receive(ByteBuffer.wrap(message.getData()).getInt());
             consumer.acknowledgeAsync(message);
         }).subscribe());
-        producer = retry(() -> client.newProducer().topic(topic).create());
+        producer = Retry.call(() -> client.newProducer().topic(topic).create());
     }
 
     private void send(int number) {
@@ -115,25 +115,12 @@ public class AuditFaults {
         BitSet lost = missing();
         int missing = lost.cardinality();
         if (missing > 0) {
-            lost.andNot(retry(() -> backlog(client)));
+            lost.andNot(Retry.call(() -> backlog(client)));
         }
         synchronized (this) {
             return String.format("{\"topic\":\"%s\",\"acknowledged\":%d,\"failed\":%d,\"lost\":%d,\"undelivered\":%d,"
                     + "\"downtimeMillis\":%d}", topic, acknowledged.cardinality(), failed, lost.cardinality(),
                     missing - lost.cardinality(), downtimeMillis);
-        }
-    }
-
-    private static <T> T retry(Callable<T> attempt) throws Exception {
-        for (int left = 4; ; left--) {
-            try {
-                return attempt.call();
-            } catch (PulsarClientException e) {
-                if (left == 0) {
-                    throw e;
-                }
-                Thread.sleep(2000);
-            }
         }
     }
 

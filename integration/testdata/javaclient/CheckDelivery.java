@@ -7,7 +7,6 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import org.apache.pulsar.client.api.AuthenticationFactory;
@@ -56,7 +55,7 @@ public class CheckDelivery {
         CheckDelivery audit = new CheckDelivery(topic.substring(topic.lastIndexOf('/') + 1) + " " + type);
         for (int i = 0; i < consumers; i++) {
             String consumerName = "consumer-" + i;
-            audit.consumers.add(retry(() -> client.newConsumer().topic(topic).subscriptionName(type.name())
+            audit.consumers.add(Retry.call(() -> client.newConsumer().topic(topic).subscriptionName(type.name())
                     .subscriptionType(type).consumerName(consumerName).messageListener((consumer, message) -> {
                         audit.receive(message);
                         consumer.acknowledgeAsync(message);
@@ -113,20 +112,6 @@ public class CheckDelivery {
                 promised.stream().max(Integer::compare).orElse(-1));
     }
 
-    /** Brokers that have just started can time out. */
-    private static <T> T retry(Callable<T> attempt) throws Exception {
-        for (int left = 4; ; left--) {
-            try {
-                return attempt.call();
-            } catch (PulsarClientException e) {
-                if (left == 0) {
-                    throw e;
-                }
-                Thread.sleep(1000);
-            }
-        }
-    }
-
     /** Sends one message, or one transaction, with a number. */
     private static void repeat(long pauseMillis, java.util.function.IntConsumer send) {
         SENDERS.add(new Thread(() -> {
@@ -147,7 +132,7 @@ public class CheckDelivery {
 
     private static Producer<byte[]> producer(PulsarClient client, String topic) throws Exception {
         // Deduplication needs a stable name and no send timeout.
-        return retry(() -> client.newProducer().topic(topic).producerName("java").sendTimeout(0, TimeUnit.SECONDS)
+        return Retry.call(() -> client.newProducer().topic(topic).producerName("java").sendTimeout(0, TimeUnit.SECONDS)
                 .enableBatching(false).create());
     }
 
@@ -202,10 +187,11 @@ public class CheckDelivery {
 
     private static void run(String url, String prefix, String stopTopic) throws Exception {
         String token = Files.readString(Path.of("/tool/token"));
-        PulsarClient client = retry(() -> PulsarClient.builder().serviceUrl(url).tlsTrustCertsFilePath("/tool/ca.pem")
+        PulsarClient client = Retry.call(() -> PulsarClient.builder().serviceUrl(url)
+                .tlsTrustCertsFilePath("/tool/ca.pem")
                 .enableTlsHostnameVerification(true).authentication(AuthenticationFactory.token(token))
                 .enableTransaction(true).statsInterval(0, TimeUnit.SECONDS).ioThreads(1).listenerThreads(2).build());
-        Reader<byte[]> stop = retry(() -> client.newReader().topic(stopTopic).startMessageId(MessageId.earliest)
+        Reader<byte[]> stop = Retry.call(() -> client.newReader().topic(stopTopic).startMessageId(MessageId.earliest)
                 .create());
         List<Producer<byte[]>> producers = List.of(keyed(client, prefix + "partitioned"),
                 keyed(client, prefix + "single"));

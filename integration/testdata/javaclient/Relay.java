@@ -63,13 +63,13 @@ public class Relay {
 
     private static Object open(PulsarClient producing, PulsarClient consuming, String topic, String name)
             throws Exception {
-        retry(() -> consuming.newConsumer().topic(name).subscriptionName("traffic-0")
+        Retry.call(() -> consuming.newConsumer().topic(name).subscriptionName("traffic-0")
                 .subscriptionInitialPosition(SubscriptionInitialPosition.Earliest)
                 .messageListener((consumer, message) -> {
                     events.println("received " + topic + " " + ByteBuffer.wrap(message.getData()).getLong());
                     consumer.acknowledgeAsync(message);
                 }).subscribe());
-        return PRODUCERS.put(topic, retry(() -> producing.newProducer().topic(name).enableBatching(false)
+        return PRODUCERS.put(topic, Retry.call(() -> producing.newProducer().topic(name).enableBatching(false)
                 .sendTimeout(0, TimeUnit.SECONDS).maxPendingMessages(1_000_000).create()));
     }
 
@@ -106,19 +106,5 @@ public class Relay {
             }
             events.println((error == null ? "sent " : "failed ") + topic + " " + seq);
         });
-    }
-
-    /** Brokers that have just started can time out. */
-    private static <T> T retry(Callable<T> attempt) throws Exception {
-        for (int left = 4; ; left--) {
-            try {
-                return attempt.call();
-            } catch (PulsarClientException e) {
-                if (left == 0) {
-                    throw e;
-                }
-                Thread.sleep(1000);
-            }
-        }
     }
 }

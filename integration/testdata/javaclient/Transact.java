@@ -2,7 +2,6 @@ import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.Callable;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
@@ -50,7 +49,7 @@ public class Transact {
         this.client = client;
         this.inputTopic = inputTopic;
         input = subscribe();
-        retry(() -> client.newConsumer().topic(outputTopic).subscriptionName("audit")
+        Retry.call(() -> client.newConsumer().topic(outputTopic).subscriptionName("audit")
                 .subscriptionType(SubscriptionType.Failover).messageListener((consumer, message) -> {
                     int number = ByteBuffer.wrap(message.getData()).getInt();
                     received.add(number);
@@ -62,27 +61,13 @@ public class Transact {
     }
 
     private Consumer<byte[]> subscribe() throws Exception {
-        return retry(() -> client.newConsumer().topic(inputTopic).subscriptionName("pipeline")
+        return Retry.call(() -> client.newConsumer().topic(inputTopic).subscriptionName("pipeline")
                 .subscriptionType(SubscriptionType.Shared).subscribe());
     }
 
     private Producer<byte[]> producer(String topic) throws Exception {
-        return retry(() -> client.newProducer().topic(topic).sendTimeout(0, TimeUnit.SECONDS).enableBatching(false)
+        return Retry.call(() -> client.newProducer().topic(topic).sendTimeout(0, TimeUnit.SECONDS).enableBatching(false)
                 .create());
-    }
-
-    /** Brokers that have just started can time out. */
-    private static <T> T retry(Callable<T> attempt) throws Exception {
-        for (int left = 6; ; left--) {
-            try {
-                return attempt.call();
-            } catch (PulsarClientException e) {
-                if (left == 0) {
-                    throw e;
-                }
-                Thread.sleep(1000);
-            }
-        }
     }
 
     /** Each message gets one attempt, so that no second acknowledgment hides an undone one. */
@@ -165,9 +150,9 @@ public class Transact {
     }
 
     private static void runAll(String[] args) throws Exception {
-        PulsarClient client = retry(() -> PulsarClient.builder().serviceUrl(args[0]).enableTransaction(true)
+        PulsarClient client = Retry.call(() -> PulsarClient.builder().serviceUrl(args[0]).enableTransaction(true)
                 .maxBackoffInterval(2, TimeUnit.SECONDS).statsInterval(0, TimeUnit.SECONDS).ioThreads(1).build());
-        Reader<byte[]> stop = retry(() -> client.newReader().topic(args[1]).startMessageId(MessageId.earliest)
+        Reader<byte[]> stop = Retry.call(() -> client.newReader().topic(args[1]).startMessageId(MessageId.earliest)
                 .create());
         List<Transact> all = new ArrayList<>();
         for (int i = 2; i < args.length; i++) {
