@@ -40,6 +40,9 @@ func (m *Mover) Rescue(ctx context.Context, policies *policy.View, avoided []str
 		return nil
 	}
 	bundles = slices.DeleteFunc(slices.Clone(bundles), func(b string) bool { return !holdsLeaderTopics(b) })
+	brokers = slices.DeleteFunc(slices.Clone(brokers), func(id string) bool { // a view is for one goroutine
+		return len(bundles) > 0 && policies != nil && !policies.Move(policy.Placed{Bundle: bundles[0]}, id).IsZero()
+	})
 	checks := newChecks(ctx, m)
 	defer checks.close()
 	outcomes := make([]engine.Outcome, len(bundles))
@@ -50,11 +53,8 @@ func (m *Mover) Rescue(ctx context.Context, policies *policy.View, avoided []str
 			if err != nil || o.State != event.Owned {
 				return
 			}
-			placed := policy.Placed{Bundle: bundle, Broker: o.Owner}
-			refuges := slices.DeleteFunc(slices.Clone(brokers), func(id string) bool {
-				return id == o.Owner || policies != nil && !policies.Move(placed, id).IsZero()
-			})
-			outcomes[i] = m.rescue(ctx, checks, placed, refuges, avoided)
+			refuges := slices.DeleteFunc(slices.Clone(brokers), func(id string) bool { return id == o.Owner })
+			outcomes[i] = m.rescue(ctx, checks, policy.Placed{Bundle: bundle, Broker: o.Owner}, refuges, avoided)
 		})
 	}
 	moves.Wait()
