@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -30,6 +31,8 @@ const (
 	// reportWait is how long a canary waits for its destination's load data. The restart gate has its own view of the
 	// cluster, and can hear of a restarted broker sooner than the process that moves the bundle.
 	reportWait = time.Minute
+	// refillWait is how long a rollout waits for the first move of a leader that refills the broker anyway.
+	refillWait = 5 * time.Second
 )
 
 // ErrNoClients means that a bundle's clients did not reconnect when it moved to a broker.
@@ -66,6 +69,7 @@ func (s *Session) Canaries(ctx context.Context, broker string) ([]Canary, error)
 
 // TryBroker moves the first suitable candidate to a broker, and returns it once its clients have followed. It returns
 // "" if no candidate could tell. If the clients do not follow, the bundle moves back and the error wraps ErrNoClients.
+// The candidate stays where it is if a leader's move has shown the same.
 func (s *Session) TryBroker(ctx context.Context, broker string, candidates []Canary, o Order) (string, error) {
 	if len(candidates) == 0 {
 		return "", nil
@@ -75,9 +79,13 @@ func (s *Session) TryBroker(ctx context.Context, broker string, candidates []Can
 		return "", err
 	}
 	defer end()
+	candidates = l.allowedOn(broker, candidates)
+	if len(candidates) > 0 && leaderProves(ctx, l.Look.Snapshot, broker, candidates[0], l.Orders, s.Ordered) {
+		return candidates[0].Bundle, nil
+	}
 	examined, moves := 0, 0
 	var lost error
-	for _, c := range l.allowedOn(broker, candidates) {
+	for _, c := range candidates {
 		if examined++; examined > canaryCandidates || moves == canaryMoves {
 			break
 		}
@@ -103,6 +111,28 @@ func (s *Session) TryBroker(ctx context.Context, broker string, candidates []Can
 		}
 	}
 	return "", cmp.Or(ctx.Err(), lost)
+}
+
+// leaderProves reports whether a leader has brought clients of a canary's namespace to a broker since it started. After
+// a rollout's last restart the leader refills the broker at once, and one more bundle would leave it imbalanced.
+func leaderProves(ctx context.Context, snap *balance.Snapshot, broker string, c Canary, orders engine.State,
+	read func(context.Context) (engine.State, error)) bool {
+	i := snap.BrokerIndex(broker)
+	for end := time.Now().Add(refillWait); i >= 0; {
+		arrival := orders.Arrivals[broker]
+		if arrival.At > snap.Brokers[i].StartedAt && arrival.Namespace == event.NamespaceOf(c.Bundle) {
+			return true
+		}
+		refills := orders.Strategy != "" && orders.Pause == nil && len(orders.Drains)+orders.Guard.More == 0
+		if !refills || time.Now().After(end) || (cluster.SystemClock{}).Sleep(ctx, time.Second/4) != nil {
+			return false
+		}
+		var err error
+		if orders, err = read(ctx); err != nil {
+			return false // the rollout's own canary decides
+		}
+	}
+	return false
 }
 
 // current returns a fresh observation with the orders, from the kept view if there is one.

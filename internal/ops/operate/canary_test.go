@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
@@ -89,4 +90,29 @@ func TestCanaryUnderstandsTheLeadersRefusals(t *testing.T) {
 			t.Errorf("the move was not repeated: %v", err)
 		}
 	})
+}
+
+func TestALeadersRefillReplacesTheCanary(t *testing.T) {
+	const started = 1000
+	snap := (&balance.Snapshot{Brokers: []balance.Broker{{ID: "b", StartedAt: started}}}).Index()
+	for name, tc := range map[string]struct {
+		strategy string
+		arrival  engine.Arrival
+		want     bool
+	}{
+		"its clients arrive":        {"Hindsight", engine.Arrival{Namespace: "t/ns", At: started + 1}, true},
+		"those of another":          {"Hindsight", engine.Arrival{Namespace: "t/other", At: started + 1}, false},
+		"before the broker's start": {"Hindsight", engine.Arrival{Namespace: "t/ns", At: started - 1}, false},
+		"no leader balances":        {"", engine.Arrival{Namespace: "t/ns", At: started + 1}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			later := func(context.Context) (engine.State, error) {
+				return engine.State{Strategy: tc.strategy, Arrivals: map[string]engine.Arrival{"b": tc.arrival}}, nil
+			}
+			canary := Canary{Bundle: "t/ns/0x00000000_0xffffffff"}
+			if leaderProves(t.Context(), snap, "b", canary, engine.State{Strategy: tc.strategy}, later) != tc.want {
+				t.Errorf("%s: want %v", name, tc.want)
+			}
+		})
+	}
 }
