@@ -24,7 +24,7 @@ const (
 // shedder, and then under Ballast. The report that is imported from Prometheus for the first run must predict the
 // second. A subtest takes 16 minutes or more.
 //
-// BALLAST_SURGE_DIR keeps both imports with their reports, and a plot of both runs with its data.
+// BALLAST_SURGE_DIR keeps both imports with their reports.
 func TestImportedReportPredictsBallast(t *testing.T) {
 	full(t)
 	for _, resource := range []string{"NIC", "CPU"} {
@@ -53,7 +53,6 @@ func TestImportedReportPredictsBallast(t *testing.T) {
 
 			r.startBalancer(t)
 			ballast := r.play(t, "Ballast", surging)
-			writeSurgePlot(t, dir, resource, pulsar, ballast)
 			actual := r.importRun(t, server, ballast, filepath.Join(dir, "ballast")).Recorded
 
 			if predicted.Recorded.OverloadMinutes == 0 {
@@ -89,14 +88,8 @@ func expectWithin(t *testing.T, name string, actual, simulated float64, stated r
 type surgeRun struct {
 	balancer     string
 	begun, ended time.Time
-	points       []surgePoint
 	overload     time.Duration
 	topicsMoved  int
-}
-
-type surgePoint struct {
-	at      time.Duration // since the surge began
-	busiest float64       // the highest utilization
 }
 
 // play leaves the rates as they are for predictionCalm, and then holds the given ones for surgeCap.
@@ -106,7 +99,6 @@ func (r *surgeRig) play(t *testing.T, balancer string, rates []float64) surgeRun
 	follow := func(until time.Time) {
 		for time.Now().Before(until) {
 			step, used := r.tick(t)
-			run.points = append(run.points, surgePoint{time.Since(surge), slices.Max(used)})
 			if slices.Max(used) > overloadLevel {
 				run.overload += step
 			}
