@@ -40,9 +40,9 @@ const (
 	maxNeighbors = 32
 	// resumeAge is how long a check that ran out of time can be continued.
 	resumeAge = 10 * time.Minute
-	// smallBundle is the number of topics up to which a bundle is checked anew before each move.
+	// smallBundle is the number of topics up to which a bundle is checked again before each move.
 	smallBundle = 32
-	// rechecked is how many of a large bundle's topics are checked anew all the same: the busiest.
+	// rechecked is how many of a large bundle's topics are checked again regardless: the busiest.
 	rechecked = 16
 	// markAge is how long concurrent moves share a namespace's mark, and answerAge how long answers are kept under one.
 	markAge, answerAge = 2 * time.Second, 24 * time.Hour
