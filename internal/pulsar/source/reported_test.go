@@ -302,3 +302,21 @@ func TestReportsShowMovesLate(t *testing.T) {
 		}
 	}
 }
+
+// A standby often observes before it has heard a report. Its brokers would all need a canary if their first statistics
+// counted as those of an earlier owner.
+func TestFirstStatisticsAreThoseOfTheOwner(t *testing.T) {
+	r := modularCluster(t, nil)
+	v := r.views(nil, nil)
+	r.look(v)
+	r.report(a, b, c)
+	r.pass(time.Second)
+	snap := r.look(v).Snapshot
+	for _, id := range []string{a, b, c} {
+		for _, i := range snap.Brokers[snap.BrokerIndex(id)].Bundles {
+			if x := snap.Bundles[i]; x.MeasuredAt < x.OwnerSince {
+				t.Errorf("%s was measured %d ms before %s had it", x.Name, x.OwnerSince-x.MeasuredAt, id)
+			}
+		}
+	}
+}

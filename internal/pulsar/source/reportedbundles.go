@@ -128,6 +128,9 @@ func (l *reportedLook) goOn(b *balance.Bundle, listed time.Time) {
 	}
 	if b.OwnerSince = before.OwnerSince; b.Owner != before.Owner {
 		b.OwnerSince = l.snap.Now
+		if _, told := l.verified[b.Name]; b.Known && !before.Known && !told {
+			b.OwnerSince = listed.UnixMilli() // its first statistics are its owner's, and not carried over
+		}
 	}
 	before.Owner, before.OwnerSince = b.Owner, b.OwnerSince
 	m := &measured{broker: b.Owner, at: b.MeasuredAt, over: b.MeasuredOver, late: b.MeasuredOver}
