@@ -41,11 +41,13 @@ type loop struct {
 	kick   chan struct{}
 
 	// Owned by the goroutine that calls Receive.
-	opening bool
-	heard   time.Time // when something last came from the source, or it was opened
-	openDue time.Time
-	reopen  backoff.BackOff
-	rest    []record // what waited in a source that was given up
+	opening  bool
+	attempts int           // to open a source again; only the latest counts
+	patience time.Duration // with the latest
+	heard    time.Time     // when something last came from the source, or it was opened
+	openDue  time.Time
+	reopen   backoff.BackOff
+	rest     []record // what waited in a source that was given up
 
 	shared  sync.Mutex // guards what follows
 	src     source
@@ -204,25 +206,43 @@ func (l *loop) start(do func() (apply, dispose func())) {
 	})
 }
 
+// firstPatience is how long an attempt to open a source again runs before another one replaces it. A starved broker can
+// hold a request long after the topic has left it, and a new attempt asks who owns the topic now.
+const firstPatience = 3 * time.Second
+
 // openSource opens a source again.
 func (l *loop) openSource() {
-	l.opening = true
-	open, t := l.opener(), l.newTap()
+	if l.opening {
+		l.patience += l.patience / 2
+	}
+	l.opening, l.patience = true, max(l.patience, firstPatience)
+	l.openDue = time.Now().Add(l.patience)
+	l.attempts++
+	attempt, open, t := l.attempts, l.opener(), l.newTap()
 	l.start(func() (apply, dispose func()) {
 		src, err := open(t)
 		if err != nil {
-			return func() {
-				l.opening = false
-				l.trouble(err)
-				l.openDue = time.Now().Add(l.reopen.NextBackOff())
-			}, nil
+			return func() { l.notOpened(attempt, err) }, nil
 		}
-		return func() { l.adopt(src) }, src.close
+		return func() { l.adopt(attempt, src) }, src.close
 	})
 }
 
-func (l *loop) adopt(src source) {
-	l.opening = false
+func (l *loop) notOpened(attempt int, err error) {
+	if l.src == nil {
+		l.trouble(err)
+	}
+	if attempt == l.attempts {
+		l.opening, l.openDue = false, time.Now().Add(l.reopen.NextBackOff())
+	}
+}
+
+func (l *loop) adopt(attempt int, src source) {
+	if attempt != l.attempts {
+		l.work.Go(src.close)
+		return
+	}
+	l.opening, l.patience = false, 0
 	l.shared.Lock()
 	if l.closed {
 		l.shared.Unlock()
@@ -271,8 +291,6 @@ type task struct {
 // upkeep is what there is to do, the most urgent first.
 func (l *loop) upkeep() []task {
 	switch {
-	case l.src == nil && l.opening:
-		return nil
 	case l.src == nil:
 		return []task{{l.openDue, l.openSource}}
 	case l.silence > 0:

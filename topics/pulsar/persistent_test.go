@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -284,6 +285,28 @@ func TestLostConnection(t *testing.T) {
 			t.Errorf("status %+v", st)
 		}
 	})
+}
+
+func TestAnOpeningThatHangsIsReplaced(t *testing.T) {
+	for name, took := range map[string][]time.Duration{
+		"at the previous owner": {time.Minute, 0},
+		"at a slow owner":       {8 * time.Second},
+	} {
+		bubble(t, earliest, []string{"a=1"}, func(t *testing.T, f *fakeTopic, s *persistent) {
+			wantEvents(t, allOf(t, s), "a=1")
+			var attempts atomic.Int64
+			s.open = func(after position, compacted bool, tap tap) (source, error) {
+				time.Sleep(took[min(int(attempts.Add(1)), len(took))-1])
+				return f.open(after, compacted, tap)
+			}
+			f.restart(0)
+			f.publish("b=1")
+			wantEvents(t, allOf(t, s), "b=1")
+			if blind, most := s.Status().Blind, firstPatience+3*took[len(took)-1]; blind > most {
+				t.Errorf("%s: it was blind for %v, want at most %v", name, blind, most)
+			}
+		})
+	}
 }
 
 // TestDeadReader: a reader that looks connected and brings nothing is replaced, and

@@ -56,7 +56,8 @@ func (j *journal) publish(ctx context.Context, topic string, events []topics.Eve
 		j.pubs[topic] = pub
 	}
 	if err := errors.Join(topics.PublishAll(ctx, pub, events)...); err != nil {
-		return fmt.Errorf("write to %s: %w", topic, err)
+		delete(j.pubs, topic) // it may be waiting for a broker that no longer owns the topic
+		return errors.Join(fmt.Errorf("write to %s: %w", topic, err), pub.Close())
 	}
 	return nil
 }
