@@ -13,6 +13,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/mover"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -214,5 +215,32 @@ func TestTheDestinationIsPreparedFirst(t *testing.T) {
 	}
 	if want := []int{0, 3}; !slices.Equal(w.prepared, want) {
 		t.Errorf("prepared after %v requests to move bundles, want %v", w.prepared, want)
+	}
+}
+
+// starved is a cluster whose source releases a bundle long after its unload has timed out.
+type starved struct {
+	wayward
+	clock    *testClock
+	released time.Time
+}
+
+func (s *starved) Lookup(_ context.Context, _, broker string) (string, error) {
+	if len(s.asked) > 0 && s.clock.Now().After(s.released) {
+		s.owner = broker
+	}
+	return "http://" + s.owner, nil
+}
+
+func TestAnEvacuationClaimsABundleThatIsReleasedLate(t *testing.T) {
+	clock := &testClock{}
+	s := &starved{wayward: wayward{owner: a, script: []string{a}, fail: context.DeadlineExceeded}, clock: clock,
+		released: clock.Now().Add(time.Minute)}
+	m := mover.New(mover.Options{Cluster: s, Owners: s, Clock: clock, Reported: true, Attempts: 3, Request: time.Minute,
+		Verify: 30 * time.Second, Poll: time.Second})
+	d := transfer(ns+"/0x00000000_0xffffffff", a, c)
+	d.Why = outcome.Evacuates.Because(plan.S("source", a), plan.S("why", "it is stalled"))
+	if out := m.Run(t.Context(), d); out.Result != engine.Done || out.Owner != c || len(s.asked) != 1 {
+		t.Errorf("after %d unloads: %+v", len(s.asked), out)
 	}
 }

@@ -203,7 +203,7 @@ func (m *Mover) unload(ctx context.Context, d plan.Decision, c *claim, idle bool
 		return *nothing
 	}
 	defer end()
-	out := m.landed(ctx, going, d, c, err == nil, idle)
+	out := m.landed(ctx, going, d, c, err, idle)
 	out.Attempts = 1
 	if err != nil && out.Result != engine.Done {
 		out.Why = fmt.Sprintf("%v; %s", err, out.Why)
@@ -229,18 +229,26 @@ func (m *Mover) again(ctx context.Context, d plan.Decision, out engine.Outcome) 
 // releaseLimit is how long an idle bundle that was released is offered to its destination. No client waits for it.
 const releaseLimit = 3 * time.Second
 
-// landed waits until the bundle has the wanted owner, or another, or nobody, or time is up. unloaded: the unload is
-// known to be done.
-func (m *Mover) landed(ctx, going context.Context, d plan.Decision, c *claim, unloaded, idle bool) engine.Outcome {
-	binding := !m.o.Reported
+// evacuationLimit is how long a failing source gets to release a bundle after its unload was not answered.
+const evacuationLimit = 90 * time.Second
+
+// landed waits until the bundle has the wanted owner, or another, or nobody, or time is up. failure is the error
+// of the unload's request.
+func (m *Mover) landed(ctx, going context.Context, d plan.Decision, c *claim, failure error, idle bool) engine.Outcome {
+	binding, unloaded := !m.o.Reported, failure == nil
 	begun := m.o.Clock.Now()
 	g := grace{ctx: ctx, clock: m.o.Clock, deadline: begun.Add(m.o.Verify)}
+	// A failing source executes an unload long after the request has timed out. Left to Pulsar, the bundle could return.
+	late := guard.Evacuates(d) && errors.Is(failure, context.DeadlineExceeded)
+	if late {
+		g.deadline = begun.Add(max(m.o.Verify, evacuationLimit))
+	}
 	for pause := takeEvery; ; pause = min(2*pause, m.o.Poll) {
 		near := []string{d.Destination, d.Source}
 		if guard.Evacuates(d) {
 			near = near[:1]
 		}
-		if !binding && unloaded {
+		if !binding && (unloaded || late) {
 			if id := c.lookUp(going, d.Destination, m.o.Clock.Now().Sub(begun) >= hintLimit); id != "" {
 				near = slices.Insert(near, 0, id)
 			}
