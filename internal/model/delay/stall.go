@@ -3,6 +3,7 @@ package delay
 import (
 	"slices"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 )
 
@@ -24,6 +25,19 @@ func WithStall(stalls []float64, ms float64) []float64 {
 
 // Stalled reports whether the threads that serve a broker's clients keep being late.
 func Stalled(r *load.DelayReadings) bool { return stall(r) >= LongStall }
+
+// spareTime is how long, in ms, a broker still counts as failing after it was last judged so. It answers faster as its
+// bundles leave, but still needs all its time for the rest.
+const spareTime = 60_000
+
+// Failing reports whether a broker is being evacuated, or was just now. Every request to it delays its unloads.
+func Failing(snap *balance.Snapshot, id string) bool {
+	if snap.History == nil {
+		return false
+	}
+	at := snap.History.Brokers[id].Delay.FailingAt
+	return at != 0 && snap.Now-at < spareTime
+}
 
 // stall returns the lower median of the stalls, or 0 if there are too few.
 func stall(r *load.DelayReadings) float64 {

@@ -38,7 +38,10 @@ func (c *brokers) Ping(_ context.Context, broker string) (time.Duration, error) 
 	return 5 * time.Millisecond, nil
 }
 
-func (c *brokers) Stall(context.Context, string) (time.Duration, error) { return c.stall, nil }
+func (c *brokers) Stall(context.Context, string) (time.Duration, error) {
+	time.Sleep(c.stall)
+	return c.stall, nil
+}
 
 func bundleOf(broker string, i int) string {
 	return fmt.Sprintf("shop/%s-%d/0x00000000_0xffffffff", broker, i)
@@ -147,6 +150,20 @@ func TestOnlyTheClientPortShowsThatABrokerIsStalled(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAStallIsConfirmedWithoutFurtherRequests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &brokers{erratic: true, stall: time.Second}
+		p := start(t, c, prober.Options{})
+		observe(t, p, 1, true)
+		time.Sleep(6 * time.Second)
+		synctest.Wait()
+		requests := c.requests.Load()
+		if d := observe(t, p, 1, false).Brokers[0].Delay; !d.Stalled || requests != c.pings.Load() {
+			t.Errorf("after %d requests, of which %d were probes, the broker is %+v", requests, c.pings.Load(), d)
+		}
+	})
 }
 
 func TestANewLeaderContinuesAConfirmedDelay(t *testing.T) {

@@ -18,6 +18,8 @@ import (
 const (
 	// pings is how often a slow probe is tried. A full link delays every request, and a hiccup only one.
 	pings = 3
+	// mostStalls is how often one step probes the client port at most.
+	mostStalls = 8
 	// calmAfter is how long a suspicion outlasts its last sign, and recoveredAfter its last waiting client.
 	calmAfter, recoveredAfter = 3 * time.Second, 8 * time.Second
 	// refutedAfter is how long probes can be slow without waiting clients before they count as usual for the broker.
@@ -84,22 +86,21 @@ func (w *watch) step(ctx context.Context, in input) {
 	if !w.probe(ctx, in.peers) {
 		return
 	}
+	w.examine(ctx, in)
+	w.conclude()
+	w.publish(ctx)
+}
+
+// examine looks for signs of delay, and follows them up. A stalled broker cannot afford a check, nor does it need one.
+func (w *watch) examine(ctx context.Context, in input) {
 	r := &w.readings
-	newly := delay.Slow(r) && r.Since == 0
-	if newly {
-		w.suspect()
-		w.publish(ctx) // the check can take long, and sampling should start at once
-	}
-	if w.stalls(ctx, newly || w.slowest >= delay.Noticeable) { // it cannot afford a check, nor does it need one
-		w.conclude()
-		w.publish(ctx)
+	if w.stalls(ctx, w.raises(ctx, delay.Slow(r)) || w.slowest >= delay.Noticeable) {
 		return
 	}
 	begun := w.o.Now()
 	w.chooseTopics(ctx, in, delay.Waits(r) && len(w.topics) > 0)
-	if r.Since == 0 && !in.check && w.readNextTopics(ctx, in) {
-		w.suspect()
-		w.publish(ctx)
+	if r.Since == 0 && !in.check && w.raises(ctx, w.readNextTopics(ctx, in)) && w.stalls(ctx, true) {
+		return
 	}
 	if r.Since != 0 || in.check {
 		w.check(ctx)
@@ -107,8 +108,16 @@ func (w *watch) step(ctx context.Context, in input) {
 			w.stalls(ctx, true)
 		}
 	}
-	w.conclude()
+}
+
+// raises reports whether a sign of delay begins a suspicion. It publishes that, because sampling should start at once.
+func (w *watch) raises(ctx context.Context, sign bool) bool {
+	if !sign || w.readings.Since != 0 {
+		return false
+	}
+	w.suspect()
 	w.publish(ctx)
+	return true
 }
 
 // probe times a trivial request. It reports false if the broker cannot be reached, which is no delay.
@@ -140,7 +149,7 @@ func (w *watch) stalls(ctx context.Context, due bool) bool {
 		r.Stalls = nil
 		return false
 	}
-	for range pings {
+	for range mostStalls {
 		took, err := w.o.Cluster.Stall(ctx, w.id)
 		if err != nil {
 			w.failed(ctx, err)
@@ -149,7 +158,12 @@ func (w *watch) stalls(ctx context.Context, due bool) bool {
 		}
 		ms := math.Round(1e3 * took.Seconds())
 		r.Stalls = delay.WithStall(r.Stalls, ms)
-		if len(r.Stalls) >= pings || !long(4*ms) { // a broker that is only beginning to starve stalls briefly
+		if long(ms) && r.Since == 0 {
+			w.suspect()
+		}
+		// A broker that is only beginning to starve stalls briefly. One that is stalled needs no later step to confirm it.
+		unconfirmed := !w.o.Once && delay.Stalled(r) && w.o.Now().UnixMilli()-r.Since < delay.Hold
+		if !long(4*ms) || len(r.Stalls) >= pings && !unconfirmed {
 			break
 		}
 	}

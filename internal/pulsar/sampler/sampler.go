@@ -14,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/pulsar/writethrough"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
@@ -94,8 +95,14 @@ func (s *Sampler) Observe(ctx context.Context, snap *balance.Snapshot, leads boo
 
 // Judged tells the sampler of a snapshot that the load model has completed.
 func (s *Sampler) Judged(snap *balance.Snapshot) {
-	if s != nil {
-		s.judged = snap
+	if s == nil {
+		return
+	}
+	s.judged = snap
+	for id, slot := range s.brokers {
+		if delay.Failing(snap, id) {
+			slot.Cancel()
+		}
 	}
 }
 
@@ -112,8 +119,7 @@ func (s *Sampler) round(ctx context.Context, snap *balance.Snapshot) {
 	for i := range snap.Brokers {
 		b, slot := &snap.Brokers[i], s.brokers.Of(snap.Brokers[i].ID)
 		state, delayed := slot.State(), slices.Contains(s.delayed, b.ID)
-		failing := judged.History != nil && judged.History.Brokers[b.ID].Delay.Relief == load.ReliefFailing
-		if !b.Stale.IsZero() && !delayed || failing || state.Running != nil {
+		if !b.Stale.IsZero() && !delayed || delay.Failing(judged, b.ID) || state.Running != nil {
 			continue
 		}
 		w := state.Value

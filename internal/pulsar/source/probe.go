@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/placement"
@@ -121,7 +120,7 @@ func (p *ClientProbe) noteDelays(snap *balance.Snapshot) {
 	defer p.mu.Unlock()
 	p.stalled = nil
 	for i := range snap.Brokers {
-		if b := &snap.Brokers[i]; b.Delay.Stalled || delay.ReliefOf(snap, i) == load.ReliefFailing {
+		if b := &snap.Brokers[i]; b.Delay.Stalled || delay.Failing(snap, b.ID) {
 			p.stalled = append(p.stalled, b.ID)
 		}
 	}

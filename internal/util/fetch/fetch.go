@@ -34,16 +34,22 @@ func (g *Group) init() {
 	}
 }
 
-func (g *Group) run(read func(context.Context)) {
+func (g *Group) context() context.Context {
 	g.mu.Lock()
+	defer g.mu.Unlock()
 	g.init()
+	return g.ctx
+}
+
+func (g *Group) run(read func()) {
+	g.mu.Lock()
 	inline := g.Inline || g.ctx.Err() != nil
 	if !inline {
-		g.running.Go(func() { read(g.ctx) })
+		g.running.Go(read)
 	}
 	g.mu.Unlock()
 	if inline {
-		read(g.ctx)
+		read()
 	}
 }
 
@@ -75,8 +81,9 @@ func (s *State[T]) Finished() bool { return !s.At.IsZero() || s.Err != nil }
 
 // Value is the latest result of a repeated read. The zero value is empty. It is safe for concurrent use.
 type Value[T any] struct {
-	mu    sync.Mutex
-	state State[T]
+	mu     sync.Mutex
+	state  State[T]
+	cancel context.CancelFunc // of the last read
 }
 
 // State returns the current state.
@@ -93,6 +100,15 @@ func (v *Value[T]) Reset() {
 	v.state = State[T]{Started: v.state.Started, Running: v.state.Running}
 }
 
+// Cancel ends the context of the read in flight, if there is one.
+func (v *Value[T]) Cancel() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.cancel != nil {
+		v.cancel()
+	}
+}
+
 // Refresh starts a read and returns its Done. It returns nil if a read is in flight or started less than maxAge ago.
 func (v *Value[T]) Refresh(g *Group, now time.Time, maxAge time.Duration, read func(context.Context) (T, error)) Done {
 	v.mu.Lock()
@@ -101,10 +117,12 @@ func (v *Value[T]) Refresh(g *Group, now time.Time, maxAge time.Duration, read f
 		return nil
 	}
 	done := make(chan struct{})
-	v.state.Started, v.state.Running = now, done
+	ctx, cancel := context.WithCancel(g.context())
+	v.state.Started, v.state.Running, v.cancel = now, done, cancel
 	v.mu.Unlock()
-	g.run(func(ctx context.Context) {
+	g.run(func() {
 		defer close(done)
+		defer cancel()
 		began := time.Now()
 		value, err := read(ctx)
 		v.mu.Lock()

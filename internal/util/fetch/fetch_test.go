@@ -29,3 +29,29 @@ func TestSlowReadIsPickedUpLater(t *testing.T) {
 		}
 	})
 }
+
+func TestCancelEndsOnlyTheReadInFlight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var g fetch.Group
+		defer g.Close()
+		var v fetch.Value[int]
+		read := func(ctx context.Context) (int, error) {
+			select {
+			case <-ctx.Done():
+				return 0, ctx.Err()
+			case <-time.After(time.Second):
+				return 7, nil
+			}
+		}
+		done := v.Refresh(&g, time.Now(), 0, read)
+		v.Cancel()
+		<-done
+		if s := v.State(); !errors.Is(s.Err, context.Canceled) {
+			t.Errorf("the canceled read left %+v", s)
+		}
+		<-v.Refresh(&g, time.Now(), 0, read)
+		if s := v.State(); s.Value != 7 {
+			t.Errorf("the next read left %+v", s)
+		}
+	})
+}
