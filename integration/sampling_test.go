@@ -121,17 +121,7 @@ func TestCostOfFasterData(t *testing.T) {
 
 	b := c.Brokers()[1]
 	cost := func(what string, calls int, call func() error) time.Duration {
-		used, _ := b.Usage(t)
-		begun := time.Now()
-		for range calls {
-			if err := call(); err != nil {
-				t.Fatal(err)
-			}
-		}
-		after, _ := b.Usage(t)
-		each := (after - used - time.Duration(plain[0]*float64(time.Since(begun)))) / time.Duration(calls)
-		harness.Figure(t, what+", ms of CPU", fmt.Sprintf("%.1f", each.Seconds()*1000))
-		return each
+		return costOfRequest(t, b, plain[0], what, calls, call)
 	}
 	cpu := cost("CPU time", 360, func() error { // as in an hour of watching
 		_, err := rest.ProcessCPU(t.Context(), b.ID)
@@ -147,4 +137,45 @@ func TestCostOfFasterData(t *testing.T) {
 	})
 	watching := 100 * (360*cpu + 720*counters + 2*list).Hours()
 	harness.Target(t, "watching, % of a core", fmt.Sprintf("%.2f", watching), "at most 0.5", watching <= 0.5)
+}
+
+// What an hour of probing for delay costs a calm broker of a small cluster, where it is probed most often.
+func TestCostOfProbing(t *testing.T) {
+	full(t)
+	const probes, topicsPerProbe = 720, 3
+	c := pool.Get(t, pulsarDefaults(harness.Modular))
+	b, rest, ns := c.Brokers()[1], adminOf(t, c), c.CreateNamespace(t, 8)
+	c.Place(t, ns, b)
+	layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), Rate: 50})
+	traffic.Start(t, c.ServiceURL(), layout, traffic.Options{}).AwaitFlow(t)
+	time.Sleep(20 * time.Second) // for the JIT
+	plain, turn := c.CPUOver(t, 10*time.Second)[1], 0
+	probe := costOfRequest(t, b, plain, "probe", probes, func() error {
+		_, err := rest.Ping(t.Context(), b.ID)
+		return err
+	})
+	topic := costOfRequest(t, b, plain, "one topic's flow", probes*topicsPerProbe, func() error {
+		turn++
+		_, err := rest.TopicFlow(t.Context(), b.ID, layout[turn%len(layout)].Name)
+		return err
+	})
+	probing := 100 * (probes * (probe + topicsPerProbe*topic)).Hours()
+	harness.Target(t, "probing, % of a core", fmt.Sprintf("%.2f", probing), "at most 0.5", probing <= 0.5)
+}
+
+// costOfRequest reports and returns the mean CPU time of a request to a broker that otherwise uses some cores.
+func costOfRequest(t *testing.T, b *harness.Broker, cores float64, what string, calls int,
+	call func() error) time.Duration {
+	t.Helper()
+	used, _ := b.Usage(t)
+	begun := time.Now()
+	for range calls {
+		if err := call(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	after, _ := b.Usage(t)
+	each := (after - used - time.Duration(cores*float64(time.Since(begun)))) / time.Duration(calls)
+	harness.Figure(t, what+", ms of CPU", fmt.Sprintf("%.1f", each.Seconds()*1000))
+	return each
 }

@@ -62,7 +62,7 @@ var measure = []group{
 		tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|scaled)$ Compatibility/Extensible`},
 	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU CPUSurgesBesidePulsar`},
 	{name: "CPU recordings", tests: `RecordCPURuns`},
-	{name: "Cost to brokers", tests: `CostOfFasterData IdleClusterFootprint`},
+	{name: "Cost to brokers", tests: `CostOfFasterData CostOfProbing IdleClusterFootprint`},
 	{name: "Imbalance", tests: `ProductionShape ProductionShapeUnderPulsar ShippedSettingsStopEarly
 		ShippedSettingsNeverGetEven GovernMakesAHotClusterEven Compatibility FourBundlesAreSplitAndBalanced`},
 	// These must reach balance within a time. On a busy host, brokers become slow enough for Ballast to avoid them.
