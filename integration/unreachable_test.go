@@ -38,7 +38,7 @@ type unreachableRig struct {
 
 func onUnreachableRigs(t *testing.T, test func(*testing.T, *unreachableRig)) {
 	full(t)
-	for _, options := range []harness.Options{evenModular(), evenExtensible()} {
+	for _, options := range []harness.Options{slowNICs(harness.Modular), slowNICs(harness.Extensible)} {
 		t.Run(options.Manager.String(), func(t *testing.T) {
 			c := pool.Fresh(t, options)
 			c.SetDynamic(t, sheddingEnabled, "false")
