@@ -63,7 +63,9 @@ func (s *step) followDelays(p *prices) {
 		}
 	}
 	s.presumeLimits()
-	due := slices.IndexFunc(s.brokers, func(h load.BrokerHistory) bool { return h.Delay.Relief == load.ReliefDue })
+	due := slices.IndexFunc(s.brokers, func(h load.BrokerHistory) bool {
+		return h.Delay.Relief == load.ReliefDue || h.Delay.Relief == load.ReliefFailing
+	})
 	for i := 0; due >= 0 && i < len(s.brokers); i++ {
 		if !s.snap.Brokers[i].Delay.Suspected() {
 			s.correctDestination(p, i, s.snap.Brokers[due].Delay.Since)
@@ -72,9 +74,12 @@ func (s *step) followDelays(p *prices) {
 }
 
 // correctDestination accepts what was sampled on a broker since another's delay began, if it is clearly not what the
-// model has. The relief is sized by its headroom.
+// model has. The relief is sized by its headroom. The clients of bundles that have just arrived may be catching up.
 func (s *step) correctDestination(p *prices, broker int, since int64) {
-	served := s.servedSince(broker, max(since, s.brokers[broker].Delay.ReceivedAt+receiveTime))
+	served := s.servedSince(broker, since)
+	maps.DeleteFunc(served, func(name string, _ Traffic) bool {
+		return s.snap.Bundles[s.snap.BundleIndex(name)].OwnerSince > since-receiveTime
+	})
 	now, before := s.received(broker, served)
 	if min(now, before) < clearly*max(now, before) {
 		s.acceptDemand(p, broker, served, since, 1)

@@ -130,8 +130,12 @@ func (s *step) setLimit(broker int, l load.ObservedLimit) {
 		l.Until = l.At + degradedLife.Milliseconds()<<max(h.Degradations-1, 0)
 		h.DegradedUntil = l.Until
 	}
-	if l.Kind == load.LimitMeasured {
-		s.changeLimits(func(all map[string]load.ObservedLimit) { all[s.snap.Brokers[broker].ID] = l })
+	id := s.snap.Brokers[broker].ID
+	switch known, ok := s.h.Limits[id]; {
+	case l.Kind == load.LimitMeasured:
+		s.changeLimits(func(all map[string]load.ObservedLimit) { all[id] = l })
+	case ok && known.Resource == l.Resource && known.Value < clearly*l.Value: // it now serves clearly more
+		s.changeLimits(func(all map[string]load.ObservedLimit) { delete(all, id) })
 	}
 	h.Limit = l
 }

@@ -110,11 +110,16 @@ func (s *Sampler) Judged(snap *balance.Snapshot) {
 func (s *Sampler) round(ctx context.Context, snap *balance.Snapshot) {
 	now, judged := s.o.Now(), s.judged
 	estimates := sync.OnceValue(func() map[string]estimate { return estimatesOf(judged) })
-	s.delayed = delayedBrokers(snap, judged, s.delayed, estimates)
+	previous := s.delayed
+	s.delayed = delayedBrokers(snap, judged, previous, estimates)
 	pause := func(reads int) time.Duration { // between two steps with so many reads, within watchRequests
 		return time.Minute*time.Duration(reads*len(snap.Brokers))/watchRequests - time.Second
 	}
 	s.brokers.Keep(snap.BrokerIDs())
+	together := slices.ContainsFunc(previous, func(id string) bool {
+		return slices.Contains(s.delayed, id) && !delay.Failing(judged, id) && s.brokers.Of(id).State().Running == nil &&
+			now.Sub(s.brokers.Of(id).State().Started) >= period
+	})
 	var sampling []fetch.Done
 	for i := range snap.Brokers {
 		b, slot := &snap.Brokers[i], s.brokers.Of(snap.Brokers[i].ID)
@@ -132,8 +137,16 @@ func (s *Sampler) round(ctx context.Context, snap *balance.Snapshot) {
 		if len(b.Bundles) != w.bundles {
 			w.bundles, w.movedAt = len(b.Bundles), now
 		}
-		urgent, age := w.episode != nil || delayed, now.Sub(state.Started)
-		if !urgent && age < pause(signals) || age < period {
+		rest := period
+		switch {
+		case delayed && w.episode == nil && !slices.Contains(previous, b.ID):
+			rest = 0
+		case delayed && together: // a relief needs the samples of its source and its destinations at once
+			rest = period / 2
+		case !delayed && w.episode == nil:
+			rest = max(period, pause(signals))
+		}
+		if now.Sub(state.Started) < rest {
 			continue
 		}
 		in := inputOf(snap, b, estimates)

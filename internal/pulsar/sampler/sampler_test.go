@@ -31,6 +31,7 @@ type rig struct {
 	reports  float64             // if not 0, a factor of the traffic that the first broker reports
 	failure  error
 	delayed  int                // how many brokers are
+	wait     float64            // ms, of the clients of those; observations then run every second
 	requests map[string]int     // by broker
 	cost     map[string]float64 // CPU seconds of the requests, by broker
 
@@ -123,7 +124,7 @@ func (r *rig) run(seconds int, everySecond func()) (peak float64) {
 				r.cpu[broker] += 0.04 * (x.factor - r.free*(x.factor-1)) * (x.Rates[0] + x.Rates[1]) / 1e6
 			}
 		}
-		if r.Now%5000 != 0 {
+		if r.Now%5000 != 0 && r.wait == 0 {
 			continue
 		}
 		for _, p := range []*process{&r.leader, &r.standby} {
@@ -134,7 +135,7 @@ func (r *rig) run(seconds int, everySecond func()) (peak float64) {
 				p.snap.Brokers[0].Load = &l
 			}
 			for i := range r.delayed {
-				p.snap.Brokers[i].Delay.State = balance.DelaySuspected
+				p.snap.Brokers[i].Delay = balance.Delay{State: balance.DelaySuspected, Wait: r.wait, Since: r.Now}
 			}
 			p.Observe(context.Background(), p.snap, p == &r.leader)
 			p.tracker.Observe(p.snap)
@@ -518,6 +519,20 @@ func TestADelayedBrokerIsSampledWhateverItsUtilization(t *testing.T) {
 	r.delayed = 0
 	if r.run(40, nil); age() < 30_000 {
 		t.Error("sampling continues after the suspicion has ended")
+	}
+}
+
+func TestDestinationsAreSampledInTimeForARelief(t *testing.T) {
+	r := newRig(3, 2)
+	r.run(60, nil)
+	r.delayed = 1
+	r.run(5, nil)
+	r.wait = 1000
+	r.run(4, nil)
+	for _, b := range r.leader.snap.Brokers {
+		if b.Sample == nil {
+			t.Errorf("%s has no sample 4s after the suspicion", b.ID)
+		}
 	}
 }
 

@@ -276,3 +276,17 @@ func TestAMeasuredLimitRisesWithWhatTheBrokerCarries(t *testing.T) {
 		t.Errorf("the limit is still %+v", l)
 	}
 }
+
+func TestAMeasuredLimitEndsWhenTheReportedOneIsReached(t *testing.T) {
+	const again = surgeStart + 4*time.Minute
+	r := newLinkRig(29, 3, trueGbps)
+	r.setLink(0, 0.6*linkKbit, 0)
+	r.surge(0, 0.7, surgeStart, time.Minute)
+	r.setLink(0, linkKbit, again)
+	r.surge(0, 2, again, time.Minute)
+	r.play(t, again+20*time.Second)
+	measured := func(cy *engine.Cycle) bool { return len(cy.Snapshot.History.Limits) > 0 }
+	if !slices.ContainsFunc(r.cycles, measured) || measured(r.cycles[len(r.cycles)-1]) {
+		t.Errorf("the limit is %+v, want a measured one that has ended%s", r.limit(0), r.history())
+	}
+}
