@@ -77,9 +77,6 @@ func (d *driver) run(ctx context.Context, first engine.Event) error {
 // step tells the engine of an event, and does what it says.
 func (d *driver) step(ctx context.Context, event engine.Event) error {
 	out := d.advance(d.engine, event)
-	for _, cy := range out.Planned {
-		d.keeper.planned(cy) // before a write that a stalled broker can hold up
-	}
 	if err := d.store(ctx, out.Store); err != nil {
 		return err
 	}

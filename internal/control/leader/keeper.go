@@ -35,7 +35,7 @@ type keeper struct {
 	*Service
 	stopping context.Context // ends when the process is told to stop
 	failed   atomic.Int64    // Unix ms when this process last failed to use the topics
-	starving atomic.Bool     // a cycle has found a broker stalled, which may own them
+	starving atomic.Bool     // an observation has found a broker stalled, which may own them
 
 	unlogged   []engine.Record // of rescues
 	rescues    int64
@@ -94,10 +94,10 @@ func (k *keeper) run(ctx context.Context) {
 	k.warn("close the decision log", journal.close())
 }
 
-// planned takes in a cycle of this process's leader.
-func (k *keeper) planned(cy *engine.Cycle) {
+// observed takes in a snapshot of this process's leader.
+func (k *keeper) observed(snap *balance.Snapshot) {
 	stalled := func(b balance.Broker) bool { return b.Delay.Stalled }
-	if k != nil && cy.Snapshot != nil && slices.ContainsFunc(cy.Snapshot.Brokers, stalled) {
+	if k != nil && snap != nil && slices.ContainsFunc(snap.Brokers, stalled) {
 		k.starving.Store(true)
 	}
 }

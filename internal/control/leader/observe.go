@@ -73,6 +73,7 @@ func (d *driver) look(ctx context.Context, owned []string) {
 			return x
 		}
 		d.looked = max(time.Since(at), 1)
+		d.keeper.observed(x.Look.Snapshot) // a stalled broker can hold up the driver with a write
 		x.Config = d.readConfig(ctx, began, yielded)
 		if reader, ok := d.Cluster.(cluster.TopicReader); ok {
 			x.Topics = topics.Read(ctx, reader)
