@@ -314,8 +314,8 @@ func TestFirstStatisticsAreThoseOfTheOwner(t *testing.T) {
 	snap := r.look(v).Snapshot
 	for _, id := range []string{a, b, c} {
 		for _, i := range snap.Brokers[snap.BrokerIndex(id)].Bundles {
-			if x := snap.Bundles[i]; x.MeasuredAt < x.OwnerSince {
-				t.Errorf("%s was measured %d ms before %s had it", x.Name, x.OwnerSince-x.MeasuredAt, id)
+			if x := snap.Bundles[i]; x.OwnerSince != 0 {
+				t.Errorf("%s counts as having moved to %s at %d", x.Name, id, x.OwnerSince)
 			}
 		}
 	}

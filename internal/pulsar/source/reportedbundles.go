@@ -129,7 +129,7 @@ func (l *reportedLook) goOn(b *balance.Bundle, listed time.Time) {
 	if b.OwnerSince = before.OwnerSince; b.Owner != before.Owner {
 		b.OwnerSince = l.snap.Now
 		if _, told := l.verified[b.Name]; b.Known && !before.Known && !told {
-			b.OwnerSince = listed.UnixMilli() // its first statistics are its owner's, and not carried over
+			b.OwnerSince = l.firstOwned(b.Owner, listed)
 		}
 	}
 	before.Owner, before.OwnerSince = b.Owner, b.OwnerSince
@@ -138,6 +138,15 @@ func (l *reportedLook) goOn(b *balance.Bundle, listed time.Time) {
 	if before.Known && l.snap.Now-before.MeasuredAt < lately && (!b.Known || repeated || !m.better(&before)) {
 		b.Stats, b.Known, b.MeasuredAt, b.MeasuredOver = before.Stats, true, before.MeasuredAt, before.MeasuredOver
 	}
+}
+
+// firstOwned is the OwnerSince of a bundle whose first statistics have arrived. They are its owner's own, and if that
+// broker was not heard before, nobody knows how long it has had the bundle.
+func (l *reportedLook) firstOwned(owner string, listed time.Time) int64 {
+	if i := l.last.BrokerIndex(owner); i >= 0 && l.last.Brokers[i].LoadHeard == 0 {
+		return 0
+	}
+	return listed.UnixMilli()
 }
 
 // disregard forgets what the cluster told of a bundle's owner, unless it has told again meanwhile.
