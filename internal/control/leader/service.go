@@ -130,10 +130,11 @@ func (s *Service) Run(ctx context.Context) error {
 		}
 		s.idle = true
 		s.warn("release the lock", s.Lock.Release())
+		released := s.Clock.Now()
 		if s.last != nil {
 			s.warn("write the decision log", s.left(ctx, engine.Left{What: engine.StepsDown, Why: err.Error()}))
 		}
-		if err := s.standBy(ctx, unfit); err != nil {
+		if err := s.standBy(ctx, unfit, released); err != nil {
 			return s.leave(ctx, err)
 		}
 	}
@@ -201,11 +202,11 @@ func (s *Service) later(ctx context.Context, err error) error {
 }
 
 // standBy waits until it is time to try again: in line for the lock, or, after this process could not lead, for long
-// enough that another one gets its turn.
-func (s *Service) standBy(ctx context.Context, unfit bool) error {
+// enough after it released the lock that another one gets its turn.
+func (s *Service) standBy(ctx context.Context, unfit bool, released time.Time) error {
 	pause := cmp.Or(s.Pause, standbyPause)
 	if unfit {
-		return s.Clock.Sleep(ctx, pause*unfitPauses)
+		return s.Clock.Sleep(ctx, max(pause, pause*unfitPauses-s.Clock.Now().Sub(released)))
 	}
 	if s.Pause > 0 {
 		return s.Clock.Sleep(ctx, pause)
