@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
-	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // A broker whose probes are slow is sampled whatever its utilization says, within limits of its own.
@@ -19,6 +19,9 @@ const (
 	delayedAllowance, delayedPerMinute = 1500, 100
 	delayedPause                       = 20 * time.Second
 )
+
+// noRelief are the verdicts on a delay that lead to no move.
+var noRelief = []load.Relief{load.ReliefOff, load.ReliefShared, load.ReliefFollows}
 
 // delayedBrokers returns the brokers to sample because of their delay. Those of the previous round come first. Once
 // messages wait on one of them, its likeliest destinations follow, because their statistics can be a minute old too.
@@ -34,11 +37,13 @@ func delayedBrokers(snap, judged *balance.Snapshot, previous []string,
 			ids = append(ids, id)
 		}
 	}
-	undecided := func(id string) bool {
-		d := snap.Brokers[snap.BrokerIndex(id)].Delay
-		return d.Wait >= delay.Noticeable && snap.Now-d.Since < loadmodel.ReportDelay/2
+	mayShed := func(id string) bool {
+		if k := judged.BrokerIndex(id); k >= 0 && slices.Contains(noRelief, delay.ReliefOf(judged, k)) {
+			return false
+		}
+		return snap.Brokers[snap.BrokerIndex(id)].Delay.Wait >= delay.Noticeable
 	}
-	if !slices.ContainsFunc(ids, undecided) {
+	if !slices.ContainsFunc(ids, mayShed) {
 		return ids
 	}
 	all := estimates()

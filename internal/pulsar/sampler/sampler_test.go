@@ -135,7 +135,7 @@ func (r *rig) run(seconds int, everySecond func()) (peak float64) {
 				p.snap.Brokers[0].Load = &l
 			}
 			for i := range r.delayed {
-				p.snap.Brokers[i].Delay = balance.Delay{State: balance.DelaySuspected, Wait: r.wait, Since: r.Now}
+				p.snap.Brokers[i].Delay = balance.Delay{State: balance.DelaySuspected, Wait: r.wait, Since: 1}
 			}
 			p.Observe(context.Background(), p.snap, p == &r.leader)
 			p.tracker.Observe(p.snap)
