@@ -74,12 +74,12 @@ func (s *step) followDelays(p *prices) {
 }
 
 // correctDestination accepts what was sampled on a broker since another's delay began, if it is clearly not what the
-// model has. The relief is sized by its headroom. The clients of bundles that have just arrived may be catching up.
+// model has. The relief is sized by its headroom. The backlog of a relief can hold back all its other traffic.
 func (s *step) correctDestination(p *prices, broker int, since int64) {
+	if received := s.brokers[broker].Delay.ReceivedAt; s.snap.Brokers[broker].SampleHeard > received {
+		since = max(since, received+receiveTime)
+	}
 	served := s.servedSince(broker, since)
-	maps.DeleteFunc(served, func(name string, _ Traffic) bool {
-		return s.snap.Bundles[s.snap.BundleIndex(name)].OwnerSince > since-receiveTime
-	})
 	now, before := s.received(broker, served)
 	if min(now, before) < clearly*max(now, before) {
 		s.acceptDemand(p, broker, served, since, 1)
