@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"fmt"
+	"net/http"
 	"regexp"
 	"slices"
 	"strings"
@@ -113,4 +114,23 @@ func TestMissingIsolationPoliciesAreRarelyRead(t *testing.T) {
 	if n := c.ReadRulesAfter(t, 0); n != 1 {
 		t.Errorf("the next read found %d policies, want 1", n)
 	}
+}
+
+// Only a superuser's probe may skip the broker's handler, which checks the permission and logs the failure.
+func TestProbesOfASuperuserLogNoError(t *testing.T) {
+	const unload = "PUT /admin/v2/namespaces/pulsar/ballast-probe-of-permissions/0x00000000_0xffffffff/unload"
+	f := fake.New(t).On(unload, func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.Header.Get("Accept"), "application/json") {
+			fake.Reason(401, "the handler has run")(w, r)
+		} else {
+			fake.Text(406, "")(w, r)
+		}
+	})
+	c := newClient(t, webclient.Options{}, f.URL)
+	f.On("GET /admin/v2/resource-quotas", fake.Text(200, "{}"))
+	if err := c.Probe(t.Context(), admin.MayUnload); err != nil {
+		t.Errorf("a superuser: %v", err)
+	}
+	f.On("GET /admin/v2/resource-quotas", fake.Reason(401, "no superuser"))
+	is(t, c.Probe(t.Context(), admin.MayUnload), webclient.Unauthorized)
 }

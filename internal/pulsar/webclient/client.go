@@ -68,6 +68,7 @@ type Request struct {
 	Query     url.Values
 	Body      any                   // written as JSON; nil = none
 	Accept    func(io.Reader) error // reads the answer; nil = nobody does
+	Media     string                // the Accept header; "" = JSON or text
 	MaxAnswer int64                 // bytes of the answer; 0 = 16 MiB
 	Timeout   time.Duration         // of one attempt; 0 = as the options say
 	Header    *http.Header          // not nil: becomes that of the answer
@@ -206,7 +207,7 @@ func (c *Client) do(ctx context.Context, at *url.URL, r Request) error {
 	if err != nil {
 		return err
 	}
-	req.Header.Set("Accept", "application/json, text/plain")
+	req.Header.Set("Accept", cmp.Or(r.Media, "application/json, text/plain"))
 	req.Header.Set("User-Agent", "ballast")
 	if r.Body != nil {
 		req.Header.Set("Content-Type", "application/json")
