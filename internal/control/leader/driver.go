@@ -38,6 +38,7 @@ type job struct {
 	key   string // of the intent, for a move
 	done  context.Context
 	stop  context.CancelCauseFunc
+	halt  context.CancelCauseFunc
 	event engine.Event // what came of it; nil = nothing that the engine should know
 }
 
@@ -88,7 +89,7 @@ func (d *driver) step(ctx context.Context, event engine.Event) error {
 	for _, h := range out.Stop {
 		for _, j := range d.jobs {
 			if j.key == h.Key {
-				j.stop(errors.New(h.Why))
+				j.halt(errors.New(h.Why))
 			}
 		}
 	}
@@ -194,7 +195,8 @@ func (d *driver) tell(r engine.Record) {
 // beside does something beside the driver. Its context ends with ctx, or when the job is stopped.
 func (d *driver) beside(ctx context.Context, key string, do func(ctx context.Context) engine.Event) {
 	ctx, stop := context.WithCancelCause(ctx)
-	j := &job{key: key, stop: stop}
+	ctx, halt := cluster.WithHalt(ctx)
+	j := &job{key: key, stop: stop, halt: halt}
 	d.jobs = append(d.jobs, j)
 	j.done = cluster.Beside(d.Clock, func() { j.event = do(ctx) })
 }

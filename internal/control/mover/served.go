@@ -26,6 +26,7 @@ func (m *Mover) verify(ctx context.Context, d plan.Decision, out engine.Outcome,
 	if len(want) == 0 || !out.Moved() {
 		return out
 	}
+	ctx = cluster.DespiteHalt(ctx) // a pause must not leave the bundle on a broker that fails its clients
 	last := engine.LastLoad(d)
 	counts, l, why := m.awaitClients(ctx, last, out.Owner, want, requested)
 	if out.Loads = l.entries(out.Owner); why != "" {

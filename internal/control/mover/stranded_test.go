@@ -110,6 +110,31 @@ func TestAnInterruptedCanaryIsUnverified(t *testing.T) {
 	}
 }
 
+func TestAPauseLetsAFailedMoveReturn(t *testing.T) {
+	bubble(t, "unserved", func(t *testing.T, w *busy) {
+		w.broken = []string{b}
+		ctx, halt := cluster.WithHalt(t.Context())
+		time.AfterFunc(2*time.Second, func() { halt(nil) })
+		if out := w.mover().Run(ctx, transfer(lower, a, b)); w.owners[lower] != a || out.Faulty != b {
+			t.Errorf("it is on %s: %+v", w.owners[lower], out)
+		}
+	})
+	closed := func(id string, _ time.Duration) (bool, bool) { return id != b, id != b }
+	for after, unreachable := range map[time.Duration]bool{0: false, 2 * time.Second: true, 15 * time.Second: true} {
+		bubble(t, after.String(), func(t *testing.T, w *busy) {
+			ctx, halt := cluster.WithHalt(t.Context())
+			if after == 0 {
+				halt(nil)
+			}
+			defer time.AfterFunc(after, func() { halt(nil) }).Stop()
+			out := choosy{w, closed}.mover().Run(ctx, canary())
+			if w.owners[lower] != a || out.Unreachable != unreachable || (out.Attempts > 0) != unreachable {
+				t.Errorf("it is on %s: %+v", w.owners[lower], out)
+			}
+		})
+	}
+}
+
 func TestACanaryWithoutKnownTopicsIsPostponed(t *testing.T) {
 	for name, tc := range map[string]struct {
 		hurried bool
