@@ -23,10 +23,13 @@ func (e *Engine) withPins(look *cluster.Look, config map[string]string) *cluster
 	return &out
 }
 
-// Pinned returns a copy of a snapshot that names the namespaces which a protection pins.
+// Pinned returns a copy of a snapshot that names the namespaces which a protection pins, besides those that cannot
+// load.
 func Pinned(of *balance.Snapshot, p advise.Protection) *balance.Snapshot {
 	snap := *of
 	snap.Pinned = map[string]plan.Reason{}
+	maps.Copy(snap.Pinned, of.Pinned)
+	maps.DeleteFunc(snap.Pinned, func(_ string, why plan.Reason) bool { return why.Code != Unloadable.ID })
 	seen := map[string]bool{}
 	for i := range snap.Bundles {
 		if b := &snap.Bundles[i]; !seen[b.Namespace] {

@@ -68,5 +68,6 @@ func AsLeader(look *cluster.Look, orders engine.State) *cluster.Look {
 }
 
 func withState(snap *balance.Snapshot, orders engine.State) *balance.Snapshot {
-	return orders.WithProbations(guard.WithLosses(orders.Guard, snap.WithCosts(orders.Costs.All()...)))
+	snap = guard.WithLosses(orders.Guard, snap.WithCosts(orders.Costs.All()...))
+	return orders.WithAvoided(orders.WithProbations(snap))
 }

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -18,6 +17,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -74,25 +74,33 @@ func (s *Session) TryBroker(ctx context.Context, broker string, candidates []Can
 	if len(candidates) == 0 {
 		return "", nil
 	}
+	undrained := time.Now().Add(-refillWait)
 	l, end, err := s.current(ctx)
 	if err != nil {
 		return "", err
 	}
 	defer end()
 	candidates = l.allowedOn(broker, candidates)
-	if len(candidates) > 0 && leaderProves(ctx, l.Look.Snapshot, broker, candidates[0], l.Orders, s.Ordered) {
+	if len(candidates) > 0 && leaderProves(ctx, broker, undrained, candidates[0], l.Orders, s.Ordered) {
 		return candidates[0].Bundle, nil
 	}
 	examined, moves := 0, 0
 	var lost error
+	unloadable := map[string]bool{} // namespaces, which another canary would only harm again
 	for _, c := range candidates {
+		namespace := event.NamespaceOf(c.Bundle)
+		if unloadable[namespace] {
+			continue
+		}
 		if examined++; examined > canaryCandidates || moves == canaryMoves {
 			break
 		}
 		t := trial{Canary: c, broker: broker, wait: canaryWait,
 			count: func(ctx context.Context) clientCount { return s.countClients(ctx, c.Topics) },
 			move: func(ctx context.Context, to string) (*engine.Outcome, error) {
-				return l.moveNow(ctx, c.Bundle, to, o)
+				out, err := l.moveNow(ctx, c.Bundle, to, o)
+				unloadable[namespace] = out != nil && out.Unloadable
+				return out, err
 			}}
 		if t.source, err = s.Admin.OwnerOf(ctx, c.Bundle); err != nil {
 			return "", err
@@ -113,14 +121,14 @@ func (s *Session) TryBroker(ctx context.Context, broker string, candidates []Can
 	return "", cmp.Or(ctx.Err(), lost)
 }
 
-// leaderProves reports whether a leader has brought clients of a canary's namespace to a broker since it started. After
-// a rollout's last restart the leader refills the broker at once, and one more bundle would leave it imbalanced.
-func leaderProves(ctx context.Context, snap *balance.Snapshot, broker string, c Canary, orders engine.State,
+// leaderProves reports whether a leader has brought clients of a canary's namespace to a broker since a time. After a
+// rollout's last restart the leader refills the broker at once, and one more bundle would leave it imbalanced. The
+// broker's start time is no substitute for that time: it can be unknown, or still be that of the old process.
+func leaderProves(ctx context.Context, broker string, since time.Time, c Canary, orders engine.State,
 	read func(context.Context) (engine.State, error)) bool {
-	i := snap.BrokerIndex(broker)
-	for end := time.Now().Add(refillWait); i >= 0; {
+	for end := time.Now().Add(refillWait); ; {
 		arrival := orders.Arrivals[broker]
-		if arrival.At > snap.Brokers[i].StartedAt && arrival.Namespace == event.NamespaceOf(c.Bundle) {
+		if arrival.At > since.UnixMilli() && arrival.Namespace == event.NamespaceOf(c.Bundle) {
 			return true
 		}
 		refills := orders.Strategy != "" && orders.Pause == nil && len(orders.Drains)+orders.Guard.More == 0
@@ -132,7 +140,6 @@ func leaderProves(ctx context.Context, snap *balance.Snapshot, broker string, c 
 			return false // the rollout's own canary decides
 		}
 	}
-	return false
 }
 
 // current returns a fresh observation with the orders, from the kept view if there is one.
@@ -153,15 +160,16 @@ func (s *Session) current(ctx context.Context) (l *Live, end func(), err error) 
 	return l, l.End, err
 }
 
-// allowedOn returns the candidates that policies allow on a broker, and that have no known cost.
+// allowedOn returns the candidates that policies allow on a broker, and that have no known cost or fault.
 func (l *Live) allowedOn(broker string, candidates []Canary) []Canary {
-	snap := l.Look.Snapshot.WithCosts(l.Orders.Costs.All()...)
+	snap := inspect.AsLeader(l.Look, l.Orders).Snapshot
 	to := snap.BrokerIndex(broker)
 	rules := placement.New(snap, loadmodel.NewScale(snap), engine.PolicyView(snap))
 	return slices.DeleteFunc(slices.Clone(candidates), func(c Canary) bool {
 		i, namespace := snap.BundleIndex(c.Bundle), event.NamespaceOf(c.Bundle)
 		excluded := !policy.Unmanaged(namespace, snap.Settings.LoadBalancerSheddingExcludedNamespaces).IsZero()
-		if i < 0 || to < 0 || len(snap.CostsOf(c.Bundle)) > 0 || !c.Leaving && (excluded || l.LosesCommits()) {
+		costly := len(snap.CostsOf(c.Bundle)) > 0 || snap.Pinned[namespace].Code == engine.Unloadable.ID
+		if i < 0 || to < 0 || costly || !c.Leaving && (excluded || l.LosesCommits()) {
 			return true
 		}
 		verdict := rules.Policy(i)

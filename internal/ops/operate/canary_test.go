@@ -9,10 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 )
 
 func TestCanaryBlamesTheBrokerOnlyIfClientsReturnToTheSource(t *testing.T) {
@@ -94,25 +95,46 @@ func TestCanaryUnderstandsTheLeadersRefusals(t *testing.T) {
 
 func TestALeadersRefillReplacesTheCanary(t *testing.T) {
 	const started = 1000
-	snap := (&balance.Snapshot{Brokers: []balance.Broker{{ID: "b", StartedAt: started}}}).Index()
 	for name, tc := range map[string]struct {
 		strategy string
 		arrival  engine.Arrival
 		want     bool
 	}{
-		"its clients arrive":        {"Hindsight", engine.Arrival{Namespace: "t/ns", At: started + 1}, true},
-		"those of another":          {"Hindsight", engine.Arrival{Namespace: "t/other", At: started + 1}, false},
-		"before the broker's start": {"Hindsight", engine.Arrival{Namespace: "t/ns", At: started - 1}, false},
-		"no leader balances":        {"", engine.Arrival{Namespace: "t/ns", At: started + 1}, false},
+		"its clients arrive": {"Hindsight", engine.Arrival{Namespace: "t/ns", At: started + 1}, true},
+		"those of another":   {"Hindsight", engine.Arrival{Namespace: "t/other", At: started + 1}, false},
+		"before the undrain": {"Hindsight", engine.Arrival{Namespace: "t/ns", At: started - 1}, false},
+		"no leader balances": {"", engine.Arrival{Namespace: "t/ns", At: started + 1}, false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			later := func(context.Context) (engine.State, error) {
 				return engine.State{Strategy: tc.strategy, Arrivals: map[string]engine.Arrival{"b": tc.arrival}}, nil
 			}
 			canary := Canary{Bundle: "t/ns/0x00000000_0xffffffff"}
-			if leaderProves(t.Context(), snap, "b", canary, engine.State{Strategy: tc.strategy}, later) != tc.want {
+			orders := engine.State{Strategy: tc.strategy}
+			if leaderProves(t.Context(), "b", time.UnixMilli(started), canary, orders, later) != tc.want {
 				t.Errorf("%s: want %v", name, tc.want)
 			}
 		})
+	}
+}
+
+func TestCanariesAvoidNamespacesWithFaults(t *testing.T) {
+	c := loadtest.New(8, 8)
+	for _, namespace := range []string{"t/unloadable", "t/stranded", "t/sound"} {
+		c.Add(namespace, 0, 10, 4)
+	}
+	snap := c.Snapshot()
+	fault := func(namespace string) engine.Fault {
+		return engine.Fault{Bundle: namespace + "/0x00000000_0xffffffff", At: snap.Now, Times: 1}
+	}
+	l := &Live{Look: &cluster.Look{Snapshot: snap}, Orders: engine.State{Namespaces: map[string]engine.Namespace{
+		"t/unloadable": {Unloadable: fault("t/unloadable")}, "t/stranded": {Stranded: fault("t/stranded")}}}}
+	var candidates []Canary
+	for _, b := range snap.Bundles {
+		candidates = append(candidates, Canary{Bundle: b.Name, Leaving: true})
+	}
+	got := l.allowedOn(snap.Brokers[1].ID, candidates)
+	if len(got) != 1 || !strings.HasPrefix(got[0].Bundle, "t/sound/") {
+		t.Errorf("got %+v, want only the bundle of t/sound", got)
 	}
 }

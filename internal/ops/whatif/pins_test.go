@@ -2,14 +2,19 @@ package whatif_test
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/hindsight"
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/advise"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/internal/model/sizing"
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 )
 
@@ -39,5 +44,24 @@ func TestPinnedBundlesStayInPlace(t *testing.T) {
 	}
 	if r := p.Recommended; r.Brokers != 3 || r.Why.Code != sizing.Pinned.ID {
 		t.Errorf("recommends %d brokers: %s; want 3, because a fourth would stay empty", r.Brokers, r.Why)
+	}
+}
+
+func TestANamespaceThatCannotLoadStaysInPlace(t *testing.T) {
+	c := loadtest.New(8, 8)
+	for range 9 {
+		c.Add("t/broken", 0, 10, 4)
+		c.Add("t/sound", 0, 10, 4)
+	}
+	snap := c.Snapshot()
+	orders := engine.State{Namespaces: map[string]engine.Namespace{
+		"t/broken": {Unloadable: engine.Fault{Bundle: "t/broken/0x00000000_0xffffffff", At: snap.Now, Times: 1}}}}
+	snap = inspect.AsLeader(&cluster.Look{Snapshot: snap}, orders).Snapshot
+	snap = engine.Pinned(snap, advise.Protection{Detected: true})
+	p := whatif.Of(snap, whatif.Scenario{Add: 1, Goal: goal}, hindsight.New(manager(), hindsight.DefaultRules()), 0.85, 3,
+		rnd())
+	broken := func(d plan.Decision) bool { return strings.HasPrefix(d.Bundle, "t/broken/") }
+	if len(p.Plan.Decisions) == 0 || slices.ContainsFunc(p.Plan.Decisions, broken) {
+		t.Errorf("got %+v, want only moves of t/sound", p.Plan.Decisions)
 	}
 }

@@ -39,8 +39,8 @@ func Whatif(w io.Writer, p whatif.Projection, placer string) {
 		terminal.Line(w, "Caution", p.Unexplained.Readable())
 	}
 	if names := slices.Sorted(maps.Keys(p.Pinned)); len(names) > 0 {
-		terminal.Line(w, "Pinned", fmt.Sprintf("only drains and manual moves rebalance %s, to protect commits: %s",
-			SomeOf(names, 3), p.Pinned[names[0]].Readable()))
+		terminal.Line(w, "Pinned", fmt.Sprintf("balancing leaves %s in place: %s", SomeOf(names, 3),
+			p.Pinned[names[0]].Readable()))
 	}
 	terminal.Line(w, "Growth", roomOf(p))
 	if len(p.Losses) > 0 {
