@@ -39,6 +39,9 @@ func (c *canaries) prove(ctx context.Context, broker, next string) error {
 		c.remember(ctx, next)
 	}
 	candidates := rankCanaries(c.served[broker], c.served[next])
+	if len(candidates) == 0 {
+		candidates = c.borrow(ctx, broker)
+	}
 	order := c.order
 	order.Reason = cmp.Or(order.Reason, "rollout restart") + ": canary for " + broker
 	bundle, err := c.TryBroker(ctx, broker, candidates, order)
@@ -46,6 +49,23 @@ func (c *canaries) prove(ctx context.Context, broker, next string) error {
 		c.Logger.Warn("cannot verify that clients reach " + broker + ": no bundle is safe to move there as a canary")
 	}
 	return err
+}
+
+// borrow returns the candidates of another broker, for one that was already empty, as when a rollout resumes.
+func (c *canaries) borrow(ctx context.Context, broker string) []operate.Canary {
+	ids, err := c.Admin.BrokerIDs(ctx)
+	if err != nil {
+		c.Logger.Warn("cannot find a canary bundle for "+broker, "error", err)
+	}
+	for _, id := range ids {
+		if id == broker {
+			continue
+		}
+		if list := c.list(ctx, id); len(list) > 0 {
+			return list
+		}
+	}
+	return nil
 }
 
 // fromBusiest is how many of a broker's candidates go first for their namespace. Few are examined in all, and the
