@@ -116,7 +116,14 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 	if err != nil {
 		return err
 	}
+	if o.Command != "" && o.sets+o.Kube.Namespace+o.Kube.Proxy != "" {
+		s.Logger.Warn("--statefulset, --kube-namespace and --kube-api have no effect with --restart-with: " +
+			"to restart only some brokers, name them")
+	}
 	p, err := rollout.NewPlan(ctx, s.Cluster, o.Options)
+	if o.execute && errors.Is(err, inspect.ErrTopicStalled) && s.RescueTopics(ctx) {
+		p, err = rollout.NewPlan(ctx, s.Cluster, o.Options)
+	}
 	if err != nil {
 		if why := inspect.Outage(ctx, s.Cluster); !why.IsZero() {
 			err = fmt.Errorf("nothing was restarted (%s): %s: %w", why.Code, why.Readable(), err)
@@ -175,6 +182,9 @@ func (a *app) rollout(ctx context.Context, p *rollout.Plan, o rolloutOptions, fl
 		Outage: func(ctx context.Context) plan.Reason { return inspect.Outage(ctx, shared.Cluster) },
 		Unhealthy: func(ctx context.Context) []string {
 			faults, _ := inspect.Unhealthy(ctx, shared.Cluster)
+			if len(faults) > 0 { // the gate and the drain need the decision log
+				shared.RescueTopics(ctx)
+			}
 			return slices.Collect(maps.Keys(faults))
 		},
 		Watch: func(ctx context.Context, id string) rollout.Ended {

@@ -216,8 +216,9 @@ func TestRolloutInBatches(t *testing.T) {
 func TestRolloutFailsIfTheBrokerDoesNotRestart(t *testing.T) {
 	_, environ, _, other := staged(t)
 	_, stderr, code := ballast(t, environ, "rollout", "restart", other, "--execute", "--calm", "0s", "--limit", "10s",
-		"--restart-with", "true {host}")
-	for _, want := range []string{other + " has not restarted", other + " is still drained", "To resume: "} {
+		"--restart-with", "true {host}", "--statefulset", "brokers")
+	for _, want := range []string{other + " has not restarted", other + " is still drained", "To resume: ",
+		"have no effect with --restart-with"} {
 		if code != exitError || !strings.Contains(stderr, want) {
 			t.Errorf("exit code %d, want %q in: %s", code, want, stderr)
 		}

@@ -83,6 +83,8 @@ func wanted(ctx context.Context, log topics.Log, orders engine.State) (int, erro
 	if n := orders.ExpectedBrokers(time.Now().UnixMilli()); n > 0 {
 		return n, nil
 	}
+	ctx, cancel := context.WithTimeoutCause(ctx, topicWait, ErrTopicStalled)
+	defer cancel()
 	sub, err := log.Subscribe(ctx, topics.History,
 		topics.SubscribeOptions{From: topics.Earliest, Compacted: true, Existing: true})
 	if errors.Is(err, topics.ErrNoTopic) {
@@ -99,7 +101,7 @@ func wanted(ctx context.Context, log topics.Log, orders engine.State) (int, erro
 		}
 		return h.Unpack(m.Key, m.Payload)
 	})
-	return h.Most(time.Now().Add(-drain.Lately).UnixMilli()), err
+	return h.Most(time.Now().Add(-drain.Lately).UnixMilli()), stalled(ctx, topics.History, err)
 }
 
 // logWait is how long the gate waits for the decision log, unless its caller waits longer.

@@ -74,6 +74,23 @@ func (s *Session) led(ctx context.Context, views source.View, do func(ctx contex
 	return do(ctx, true)
 }
 
+// RescueTopics takes the decision log, the lock and the commands from brokers that fail their health check, and reports
+// whether any has moved. A running instance does so itself; without one, nothing else would.
+func (s *Session) RescueTopics(ctx context.Context) (moved bool) {
+	l, err := s.LiveFor(ctx, func(string) bool { return false })
+	if err != nil {
+		s.Logger.Warn("cannot check the owners of Ballast's topics", "error", err)
+		return false
+	}
+	defer l.End()
+	for _, out := range s.Rescue(l.Views)(ctx, nil) {
+		s.Logger.Warn("unloaded Ballast's own topics from a failing broker", "bundle", out.Decision.Bundle,
+			"from", out.Decision.Source, "result", out.Result, "owner", out.Owner)
+		moved = moved || out.Moved()
+	}
+	return moved
+}
+
 // leads says whether a process leads.
 func (s *Session) leads(ctx context.Context) (bool, error) {
 	n, err := s.Admin.Publishers(ctx, topics.Leader)

@@ -117,14 +117,11 @@ func NewPlan(ctx context.Context, c *connect.Cluster, o Options) (*Plan, error) 
 	} else if ids, err = p.useKubernetes(ctx, c, o, registered); err != nil {
 		return nil, err
 	}
-	if p.Want == 0 {
-		expected, err := inspect.Wanted(ctx, c.Topics)
-		if err != nil {
-			return nil, err
-		}
-		p.Want = max(expected, len(registered))
-	}
-	if err := p.addDrains(ctx, c); err != nil {
+	switch err := p.addOrders(ctx, c); {
+	case o.DryRun && errors.Is(err, inspect.ErrTopicStalled): // the rollout may be what cures that broker
+		c.Logger.Warn("the plan may miss drains and absent brokers", "error", err)
+		p.Want = cmp.Or(p.Want, p.There)
+	case err != nil:
 		return nil, err
 	}
 	if o.DryRun && len(ids) > 0 {
@@ -214,8 +211,12 @@ func (p *Plan) selectPods(ctx context.Context, s *statefulSets, o Options, regis
 	return ids, nil
 }
 
-func (p *Plan) addDrains(ctx context.Context, c *connect.Cluster) error {
+// addOrders reads the drains, and the expected broker count unless that is known.
+func (p *Plan) addOrders(ctx context.Context, c *connect.Cluster) error {
 	orders, err := inspect.Orders(ctx, c.Topics)
+	if err != nil {
+		return err
+	}
 	for _, id := range slices.Sorted(maps.Keys(orders.Drains)) {
 		switch orders.Drains[id].Owner {
 		case Owner:
@@ -224,7 +225,15 @@ func (p *Plan) addDrains(ctx context.Context, c *connect.Cluster) error {
 			p.KeepDrained = append(p.KeepDrained, id)
 		}
 	}
-	return err
+	if p.Want > 0 {
+		return nil
+	}
+	expected, err := inspect.Wanted(ctx, c.Topics)
+	if err != nil {
+		return fmt.Errorf("cannot find the expected broker count, so pass --brokers: %w", err)
+	}
+	p.Want = max(expected, p.There)
+	return nil
 }
 
 // priority is lowest for the brokers that go first: unhealthy ones, and then those that an earlier rollout has drained.

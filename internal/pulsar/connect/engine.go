@@ -54,12 +54,12 @@ func (c *Cluster) Service(views source.View, o engine.Options) *leader.Service {
 	service := &leader.Service{Engine: o, Cluster: c.Admin, Viewer: views, Clock: cluster.SystemClock{},
 		Logger: c.Logger, Mover: mover.New(moves), Log: c.Topics, Lock: lock}
 	service.Owned = source.Holdings{Cluster: c.Admin, Owners: views, Reported: o.Reported}.Track
-	service.Compatible, service.Rescue = c.compatible, c.rescue(views)
+	service.Compatible, service.Rescue = c.compatible, c.Rescue(views)
 	return c.attach(views, service)
 }
 
-// rescue returns leader.Service.Rescue. It respects the isolation policies of the last observation.
-func (c *Cluster) rescue(views source.View) func(context.Context, []string) []engine.Outcome {
+// Rescue returns leader.Service.Rescue. It respects the isolation policies of the last observation.
+func (c *Cluster) Rescue(views source.View) func(context.Context, []string) []engine.Outcome {
 	unlocked, probe := mover.New(c.moverOptions(c.Admin, views)), c.probe(views)
 	return func(ctx context.Context, avoided []string) []engine.Outcome {
 		var policies *policy.View
