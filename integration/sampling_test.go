@@ -23,7 +23,12 @@ import (
 
 func adminOf(t *testing.T, c *harness.Cluster) *admin.Client {
 	t.Helper()
-	rest, err := admin.New(webclient.Options{URLs: []string{c.AdminURL()}})
+	return adminAt(t, c.AdminURL())
+}
+
+func adminAt(t *testing.T, url string) *admin.Client {
+	t.Helper()
+	rest, err := admin.New(webclient.Options{URLs: []string{url}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -16,12 +16,19 @@ import (
 // registered and keeps reporting load.
 func cutFromBookie(t *testing.T, b *harness.Broker) {
 	t.Helper()
-	pid, err := exec.Command("docker", "inspect", "--format", "{{.State.Pid}}", b.ContainerID()).Output()
-	if err != nil {
-		t.Fatal(err)
+	process := func() string {
+		pid, err := exec.Command("docker", "inspect", "--format", "{{.State.Pid}}", b.ContainerID()).Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return strings.TrimSpace(string(pid))
 	}
+	pid := process()
 	rule := func(action string) {
-		out, err := exec.Command("nsenter", "--net", "--target", strings.TrimSpace(string(pid)), "iptables", action,
+		if process() != pid {
+			return // a restart has removed the rule
+		}
+		out, err := exec.Command("nsenter", "--net", "--target", pid, "iptables", action,
 			"OUTPUT", "-p", "tcp", "--dport", "3181", "-j", "REJECT", "--reject-with", "tcp-reset").CombinedOutput()
 		if err != nil {
 			t.Fatalf("iptables %s: %v: %s", action, err, out)

@@ -74,6 +74,7 @@ var measure = []group{
 	{name: "Moves in waves", tests: `WavesStrandNoConsumer`},
 	{name: "Faults", tests: `FaultInjection FaultScheduleBesidePulsar`},
 	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle KubernetesRolloutCommand KubernetesBatchedRollout`},
+	{name: "Failing rollouts and moves", tests: `RolloutVerifiesEachRestart MovesAreChecked`},
 	{name: "Long checks", tests: `OverloadDuringMaintenance GovernOnModular AnUnservedBundleReturns/Extensible
 		MoveEffects RecordIsCompleteAndReadOnly KubernetesChartAuthentication ManagerSwitch RestartOnModular`},
 	{name: "Commands that only read", tests: `WrongAddressOfACluster DoctorSeesWhatIsWrong ClientsAreWatched
