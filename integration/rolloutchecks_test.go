@@ -158,6 +158,10 @@ func rolloutAwaitsALateRestart(t *testing.T, c *harness.Cluster, ns string) {
 // The broker that would go last owns the decision log, and has lost its bookie until it restarts.
 func rolloutBeginsWithTheUnhealthy(t *testing.T, c *harness.Cluster) {
 	healthy, broken := c.Brokers()[2], c.Brokers()[3]
+	if len(decisions(t, c, time.Time{})) == 0 { // this subtest runs alone
+		command(t, c, 0, "drain", healthy.ID, "--execute")
+		run(t, c, "undrain", healthy.ID)
+	}
 	for _, bundle := range c.Bundles(t, event.SystemNamespace) {
 		if holds(t, bundle, topics.Decisions) {
 			c.Move(t, bundle, broken)

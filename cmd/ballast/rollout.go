@@ -121,7 +121,7 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 			"to restart only some brokers, name them")
 	}
 	p, err := rollout.NewPlan(ctx, s.Cluster, o.Options)
-	if o.execute && errors.Is(err, inspect.ErrTopicStalled) && s.RescueTopics(ctx) {
+	if errors.Is(err, rollout.ErrUnhealthyOwner) && s.RescueTopics(ctx) {
 		p, err = rollout.NewPlan(ctx, s.Cluster, o.Options)
 	}
 	if err != nil {

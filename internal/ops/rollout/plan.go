@@ -25,6 +25,9 @@ const Owner = inspect.RolloutOwner
 var ErrNoRestarter = errors.New("no restart method is configured: pass --restart-with; on Kubernetes, pass " +
 	"--kube-context or --kubeconfig, or run this in a Ballast pod")
 
+// ErrUnhealthyOwner means that NewPlan could not read Ballast's topics while a broker was unhealthy.
+var ErrUnhealthyOwner = errors.New("an unhealthy broker may own Ballast's topics")
+
 // UnmatchedZones explains Plan.ZonesUnmatched.
 const UnmatchedZones = "each broker restarts alone, because Pulsar's failure domains name no registered broker: " +
 	"list brokers there by their full IDs, with the port"
@@ -117,18 +120,21 @@ func NewPlan(ctx context.Context, c *connect.Cluster, o Options) (*Plan, error) 
 	} else if ids, err = p.useKubernetes(ctx, c, o, registered); err != nil {
 		return nil, err
 	}
+	p.Unhealthy, p.Outage = inspect.Unhealthy(ctx, c)
 	switch err := p.addOrders(ctx, c); {
-	case o.DryRun && errors.Is(err, inspect.ErrTopicStalled): // the rollout may be what cures that broker
+	case err == nil:
+	case len(p.Unhealthy) == 0:
+		return nil, err
+	case o.DryRun: // the rollout may be what cures the log's broker
 		c.Logger.Warn("the plan may miss drains and absent brokers", "error", err)
 		p.Want = cmp.Or(p.Want, p.There)
-	case err != nil:
-		return nil, err
+	default:
+		return nil, fmt.Errorf("%w: %w", ErrUnhealthyOwner, err)
 	}
 	if o.DryRun && len(ids) > 0 {
 		p.Advice = c.DrainEffects(ctx, ids...)
 	}
 	p.others = without(registered, ids...)
-	p.Unhealthy, p.Outage = inspect.Unhealthy(ctx, c)
 	if err := p.addBrokers(ctx, c, ids, o.DryRun); err != nil || !p.Batched || len(ids) == 0 {
 		return p, err
 	}
