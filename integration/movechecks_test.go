@@ -264,8 +264,8 @@ func brokersLogNoErrors(t *testing.T, c *harness.Cluster) {
 	leader := governRecorded(t, c, surgeDir(t), "")
 	leader.says(t, "msg=cycle", time.Minute)
 	emptied := c.Brokers()[1].ID
-	for _, args := range [][]string{{"doctor"}, {"plan"}, {"whatif", "--add", "1"}, {"restart-gate"}, {"rollout", "restart"},
-		{"drain", emptied, "--execute"}, {"undrain", emptied}} {
+	for _, args := range [][]string{{"doctor"}, {"plan"}, {"whatif", "--add", "1"}, {"restart-gate"},
+		{"rollout", "restart"}, {"drain", emptied, "--execute"}, {"undrain", emptied}} {
 		_, stderr, code := run(t, c, args...)
 		if code == 1 && args[0] != "doctor" { // it reports the namespace that did not load
 			t.Errorf("%v has failed: %s", args, tail(stderr))

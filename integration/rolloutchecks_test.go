@@ -24,7 +24,7 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// Four Modular brokers under load are restarted without a leader, with the mistakes and faults that a rollout must notice.
+// Four Modular brokers under load are restarted without a leader, with the faults that a rollout must notice.
 func TestRolloutVerifiesEachRestart(t *testing.T) {
 	full(t)
 	options := evenModular()
