@@ -239,7 +239,8 @@ func (m *Mover) landed(ctx, going context.Context, d plan.Decision, c *claim, fa
 	begun := m.o.Clock.Now()
 	g := grace{ctx: ctx, clock: m.o.Clock, deadline: begun.Add(m.o.Verify)}
 	// A failing source executes an unload long after the request has timed out. Left to Pulsar, the bundle could return.
-	late := guard.Evacuates(d) && errors.Is(failure, context.DeadlineExceeded)
+	// A rescue of Ballast's own topics does not wait for that, because it would delay the fallback.
+	late := guard.Evacuates(d) && event.IsOrdinary(d.Bundle) && errors.Is(failure, context.DeadlineExceeded)
 	if late {
 		g.deadline = begun.Add(max(m.o.Verify, evacuationLimit))
 	}

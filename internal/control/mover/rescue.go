@@ -21,9 +21,9 @@ const ownerGrace = 2 * time.Second
 // leaderTopics are those without which no instance can be elected.
 var leaderTopics = []string{topics.Leader, topics.Decisions, topics.Commands, topics.Takeover}
 
-// Rescue takes the bundles with the leader's topics from the brokers that are stalled, fail their health check, or take
-// much longer for it than another broker. It returns the moves that it has tried. If no broker passes, the cause is
-// shared and nothing moves. An avoided broker receives a bundle only if no other passes. policies may be nil.
+// Rescue takes the bundles with the leader's topics from the brokers that fail their health check, or take much longer
+// for it than another broker. It returns the moves that it has tried. If no broker passes, the cause is shared and
+// nothing moves. An avoided broker receives a bundle only if no other passes. policies may be nil.
 //
 // The mover's cluster must not need the lock. Two instances can do this at once, because only a bundle's source
 // executes an unload.
@@ -63,12 +63,8 @@ func (m *Mover) Rescue(ctx context.Context, policies *policy.View, avoided []str
 
 // rescue moves one bundle to a refuge if its source is failing.
 func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, refuges, avoided []string) engine.Outcome {
-	var owner *check // a stalled broker needs its time for the unload
-	if !m.stalled(b.Broker) {
-		owner = checks.of(b.Broker)
-	}
+	owner := checks.of(b.Broker)
 	isAvoided := func(id string) bool { return slices.Contains(avoided, id) }
-	refuges = slices.DeleteFunc(refuges, m.stalled)
 	refuge := checks.firstToPass(slices.DeleteFunc(slices.Clone(refuges), isAvoided))
 	if refuge == nil {
 		refuge = checks.firstToPass(slices.DeleteFunc(refuges, func(id string) bool { return !isAvoided(id) }))
@@ -76,12 +72,14 @@ func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, ref
 	if refuge == nil {
 		return engine.Outcome{}
 	}
-	why := "it is stalled"
-	if owner != nil {
-		why = m.lags(owner, refuge)
-	}
-	if why == "" {
-		return engine.Outcome{}
+	limit := refuge.took + max(ownerGrace, 2*refuge.took)
+	_ = m.o.Clock.Sleep(owner.done, limit-m.o.Clock.Now().Sub(owner.begun)) // it ends with the check
+	why := fmt.Sprintf("its health check takes more than %v", limit.Round(100*time.Millisecond))
+	if owner.done.Err() != nil {
+		if owner.err == nil {
+			return engine.Outcome{}
+		}
+		why = "it fails its health check: " + owner.err.Error()
 	}
 	d := plan.Decision{Action: plan.Transfer, Bundle: b.Bundle, Source: b.Broker, Destination: refuge.broker,
 		Label: "Success", PulsarReason: "Overloaded", Why: outcome.Evacuates.Because(plan.S("source", b.Broker),
@@ -93,19 +91,6 @@ func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, ref
 	out := m.transferTransactional(ctx, d, m.newClaim(d.Bundle, nil), false)
 	out.Decision, out.Millis = d, m.o.Clock.Now().Sub(begun).Milliseconds()
 	return out
-}
-
-// lags waits for an owner's health check, and says how it is worse than a refuge's; "" = it is not.
-func (m *Mover) lags(owner, refuge *check) string {
-	limit := refuge.took + max(ownerGrace, 2*refuge.took)
-	_ = m.o.Clock.Sleep(owner.done, limit-m.o.Clock.Now().Sub(owner.begun)) // it ends with the check
-	switch {
-	case owner.done.Err() == nil:
-		return fmt.Sprintf("its health check takes more than %v", limit.Round(100*time.Millisecond))
-	case owner.err != nil:
-		return "it fails its health check: " + owner.err.Error()
-	}
-	return ""
 }
 
 func holdsLeaderTopics(bundle string) bool {

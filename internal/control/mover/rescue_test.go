@@ -98,21 +98,6 @@ func TestLeaderTopicsLeaveAFailingBroker(t *testing.T) {
 	}
 }
 
-func TestAStalledOwnerIsSparedItsHealthCheck(t *testing.T) {
-	s := &system{owners: map[string]string{lock: a, commands: b, other: a, takeOver: b}}
-	m := mover.New(mover.Options{Cluster: s, Owners: s, Clock: cluster.SystemClock{}, Request: time.Minute,
-		Verify: time.Minute, Poll: time.Second, Stalled: func(broker string) bool { return broker == a },
-		Healthy: func(_ context.Context, broker string) error {
-			if broker == a {
-				t.Error("the stalled broker was checked")
-			}
-			return nil
-		}})
-	if outcomes := m.Rescue(t.Context(), nil, nil); len(outcomes) != 1 || s.owners[lock] == a {
-		t.Errorf("the owners are %v after %+v", s.owners, outcomes)
-	}
-}
-
 // isolating returns policies that allow pulsar/system only on some brokers, or nil if there are none.
 func isolating(primary []string) *policy.View {
 	if primary == nil {

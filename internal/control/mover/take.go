@@ -140,10 +140,8 @@ func (c *claim) hintKeeper(ctx context.Context, destination string) string {
 // keeperStalls reports whether a hint would have to wait for a stalled broker. The move then relies on its claim alone,
 // which the clients' lookups are unlikely to overtake, because they wait for the same broker.
 func (c *claim) keeperStalls(ctx context.Context, d plan.Decision) bool {
-	return c.m.o.Stalled != nil && c.m.o.Hints != nil && c.m.stalled(c.hintKeeper(ctx, d.Destination))
+	return c.m.o.Stalled != nil && c.m.o.Hints != nil && c.m.o.Stalled(c.hintKeeper(ctx, d.Destination))
 }
-
-func (m *Mover) stalled(broker string) bool { return m.o.Stalled != nil && m.o.Stalled(broker) }
 
 // take looks the bundle up from before it is free until stop is called: otherwise the clients that come back first
 // would have the cluster choose a broker. Where nothing runs beside the unload it is looked up only afterwards.

@@ -127,7 +127,7 @@ func (s *step) judgeDelay(p *prices, broker int) load.Relief {
 	case limit.Kind == load.LimitDegraded && !s.mayWriteOff(broker):
 		return load.ReliefShared
 	}
-	s.setLimit(broker, limit)
+	s.setLimit(broker, limit, len(served) > 0)
 	sampled, modelled := s.received(broker, served)
 	s.acceptDemand(p, broker, served, d.Since, max(1, ratio(modelled, sampled))) // its producers may be held back
 	return load.ReliefDue

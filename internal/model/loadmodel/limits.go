@@ -118,7 +118,8 @@ func (s *step) mayWriteOff(broker int) bool {
 	return others == 0 || float64(others+1) <= writeOffShare*float64(len(s.brokers))
 }
 
-func (s *step) setLimit(broker int, l load.ObservedLimit) {
+// setLimit takes in a limit. Only a sampled one can refute a measured limit, because an estimate can include demand.
+func (s *step) setLimit(broker int, l load.ObservedLimit, sampled bool) {
 	h := &s.brokers[broker].Delay
 	if l.Kind == load.LimitDegraded {
 		if l.At-h.DegradedUntil > recurrence.Milliseconds() {
@@ -134,7 +135,7 @@ func (s *step) setLimit(broker int, l load.ObservedLimit) {
 	switch known, ok := s.h.Limits[id]; {
 	case l.Kind == load.LimitMeasured:
 		s.changeLimits(func(all map[string]load.ObservedLimit) { all[id] = l })
-	case ok && known.Resource == l.Resource && known.Value < clearly*l.Value: // it now serves clearly more
+	case sampled && ok && known.Resource == l.Resource && known.Value < clearly*l.Value:
 		s.changeLimits(func(all map[string]load.ObservedLimit) { delete(all, id) })
 	}
 	h.Limit = l

@@ -38,7 +38,7 @@ func (p *ClientProbe) watchOutage(snap *balance.Snapshot, now time.Time, standby
 		w.OutageAt = now.UnixMilli()
 	}
 	brokers := slices.DeleteFunc(slices.Clone(snap.Brokers), func(b balance.Broker) bool {
-		return b.Stale.Code == StaleNoAnswer.ID || p.wasStalled(b.ID)
+		return b.Stale.Code == StaleNoAnswer.ID
 	})
 	if p.healthy == nil || len(brokers) == 0 || now.Before(w.due) && !deposed {
 		return
