@@ -51,7 +51,10 @@ func (w *wayward) LiveTopics(context.Context, string, time.Duration) ([]cluster.
 	return nil, nil
 }
 
-func (w *wayward) Unload(_ context.Context, _, destination string) error {
+func (w *wayward) Unload(ctx context.Context, _, destination string) error {
+	if source := cluster.SourceOf(ctx).Broker; source != w.owner {
+		return fmt.Errorf("%s no longer owns the bundle", source)
+	}
 	next := w.script[min(len(w.asked), len(w.script)-1)]
 	w.asked = append(w.asked, destination)
 	w.owner = next

@@ -39,7 +39,7 @@ func (m *Mover) transferTransactional(ctx context.Context, d plan.Decision, c *c
 	}
 	anywhere := d
 	anywhere.Destination = ""
-	first := m.unload(ctx, anywhere, c, false)
+	first := m.unload(ctx, anywhere, d.Source, c, false)
 	if first.Result != engine.Failed || first.Owner != d.Source || m.o.Clock.Sleep(ctx, restBefore) != nil {
 		return first
 	}

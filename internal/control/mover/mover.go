@@ -117,12 +117,12 @@ func (m *Mover) run(ctx context.Context, d plan.Decision, topics []cluster.Topic
 
 // transfer unloads a bundle, and again if it went to the wrong broker.
 func (m *Mover) transfer(ctx context.Context, d plan.Decision, c *claim, idle bool) engine.Outcome {
-	out := m.unload(ctx, d, c, idle)
+	out := m.unload(ctx, d, d.Source, c, idle)
 	for out.Attempts > 0 && out.Attempts < m.o.Attempts && m.again(ctx, d, out) {
 		if m.o.Clock.Sleep(ctx, restBefore) != nil {
 			break // stopped: what came of the request before stands
 		}
-		next := m.unload(ctx, d, c, false)
+		next := m.unload(ctx, d, out.Owner, c, false)
 		if next.Attempts == 0 || next.Result == engine.Refused {
 			out.Why += "; asking again: " + next.Why
 			break
@@ -190,13 +190,13 @@ func (m *Mover) request(ctx context.Context, send func(context.Context) error) (
 	return nil, nil, out, err
 }
 
-// unload asks for a bundle to be unloaded once, and looks where it goes.
-func (m *Mover) unload(ctx context.Context, d plan.Decision, c *claim, idle bool) engine.Outcome {
+// unload asks a bundle's owner to unload it once, and looks where it goes. No other broker executes the request.
+func (m *Mover) unload(ctx context.Context, d plan.Decision, owner string, c *claim, idle bool) engine.Outcome {
 	going, end, nothing, err := m.request(ctx, func(ctx context.Context) error {
 		if !idle {
 			defer m.take(ctx, d, *c)()
 		}
-		source := cluster.Source{Broker: d.Source, Direct: !m.o.Reported}
+		source := cluster.Source{Broker: owner, Direct: !m.o.Reported}
 		return m.o.Cluster.Unload(cluster.WithSource(ctx, source), d.Bundle, c.hint(d))
 	})
 	if nothing != nil {
