@@ -87,7 +87,10 @@ func (r *faultRig) fault(t *testing.T, e schedule.Episode, victim *harness.Broke
 			check = func(ctx context.Context) { r.watchRelief(ctx, t, victim) }
 		case schedule.BrokerKill:
 			victim.Kill(t)
-			undo = func() { victim.Start(t) }
+			undo = func() {
+				victim.Start(t)
+				limitLink(t, victim) // it has a new interface
+			}
 		case schedule.LeaderKill:
 			if leader >= 0 {
 				r.instances[leader].signal(t, syscall.SIGKILL)

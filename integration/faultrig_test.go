@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
@@ -25,16 +24,19 @@ import (
 const (
 	faultBrokers = 3
 	faultBundles = 18
-	// faultLevel is each broker's NIC utilization between surges. One broker can carry it all while a second is down and
+	// faultLevel is the utilization of each link between surges. One broker can carry it all while a second is down and
 	// the third is drained.
 	faultLevel = 0.25
-	// fullRate is the number of messages per second that fills a NIC.
-	fullRate = surgeNIC / (2 * surgeSize)
+	// fullRate is the number of messages per second that fills a link.
+	fullRate = linkBits / linkCost
+	// faultCatchUp is how long clients get to catch up between two episodes.
+	faultCatchUp = 90 * time.Second
 
 	sheddingEnabled = "loadBalancerSheddingEnabled"
 )
 
-// faultRig is a new cluster with Go and Java clients on one namespace, under Ballast or Pulsar's shedder.
+// faultRig is a new cluster with limited links, under Ballast or Pulsar's shedder. Go clients load one namespace on a
+// fixed schedule, and Java clients send a few messages to it.
 type faultRig struct {
 	c       *harness.Cluster
 	ballast bool
@@ -45,14 +47,13 @@ type faultRig struct {
 	java    *harness.Tool
 
 	instances []*program   // of Ballast: the leader and the standby, in any order
-	overload  atomic.Int64 // nanoseconds so far with any broker above overloadLevel
+	waited    atomic.Int64 // nanoseconds so far in which a topic's messages were late, as a mean over the Go client's
 }
 
 // faultCost is what a schedule cost the clients.
 type faultCost struct {
-	downtime float64 // mean seconds per topic, of both clients
-	overload float64 // seconds
-	moved    int     // topics of the Go client
+	waited time.Duration // per topic, in the episodes without an outage
+	moved  int           // topics, in the same episodes
 }
 
 // startFaultRig returns when the cluster is balanced, the clients run, and the balancer is ready.
@@ -60,7 +61,7 @@ func startFaultRig(t *testing.T, o harness.Options, ballast bool) *faultRig {
 	t.Helper()
 	o.Brokers, o.Faults = faultBrokers, true
 	o.HeapMiB = 3072 // while the bookie is frozen, resent messages can exhaust a smaller broker's direct memory
-	o.Conf["loadBalancerOverrideBrokerNicSpeedGbps"] = fmt.Sprint(8 * surgeNIC / 1e9)
+	o.Conf["loadBalancerOverrideBrokerNicSpeedGbps"] = fmt.Sprint(linkBits / 1e9)
 	o.Conf["loadBalancerAutoBundleSplitEnabled"] = "false" // the layout names the bundles
 	o.Conf["metadataStoreSessionTimeoutMillis"] = "30000"  // Pulsar's default
 	if !ballast {
@@ -80,10 +81,13 @@ func startFaultRig(t *testing.T, o harness.Options, ballast bool) *faultRig {
 	}
 	r.java = r.c.RunJava(t, "testdata/javaclient/AuditFaults.java", args...)
 	r.load = traffic.Start(t, r.c.ServiceURL(), r.layout,
-		traffic.Options{Size: surgeSize, Log: r.owners.Log(), Drain: 90 * time.Second})
+		traffic.Options{Size: linkMessage, Scheduled: true, Log: r.owners.Log(), Drain: 90 * time.Second})
 	r.load.AwaitFlow(t)
 	r.awaitJava(t, "flowing", 1)
-	time.Sleep(harness.Length(0, surgeRest))
+	for _, b := range r.c.Brokers() {
+		limitLink(t, b)
+	}
+	time.Sleep(harness.Length(0, linkStatistics))
 	r.c.SetDynamic(t, sheddingEnabled, "true")
 	if ballast {
 		r.instances = append(r.instances, r.startInstance(t))
@@ -91,9 +95,11 @@ func startFaultRig(t *testing.T, o harness.Options, ballast bool) *faultRig {
 		r.instances = append(r.instances, r.startInstance(t))
 		r.requireOpenGate(t)
 	}
-	time.Sleep(harness.Length(0, surgeRest))
+	time.Sleep(harness.Length(0, linkWarmUp))
 	return r
 }
+
+func limitLink(t *testing.T, b *harness.Broker) { b.Link(t).Limit(t, linkBits, harness.DeepQueue) }
 
 // startInstance starts Ballast with its default settings. Its log and recording are kept with the cluster's logs.
 func (r *faultRig) startInstance(t *testing.T) *program {
@@ -138,27 +144,30 @@ func (r *faultRig) awaitJava(t *testing.T, prefix string, n int) (lines []string
 func (r *faultRig) play(t *testing.T, s schedule.Schedule) *faultCost {
 	r.load.ForgetDowntime()
 	r.java.Touch(t, "begin")
-	begun, moved := time.Now(), r.owners.Moves()
-	stopMeter := background(t, r.meterOverload)
+	r.load.TakeWaits()
+	begun, cost := time.Now(), &faultCost{}
+	stopMeter := background(t, func(ctx context.Context) { r.meterWaits(ctx, t) })
 	for i, e := range s {
 		if e.Fault == schedule.SlowLoads && !r.c.CanSlowLoads() {
 			harness.Figure(t, fmt.Sprintf("episode %d", i+1), "skipped: slow topic loads need an image with a Java compiler")
 			continue
 		}
 		t.Logf("%s: %v", time.Now().Format(time.TimeOnly), e)
-		overload, moves, downtime := r.overload.Load(), r.owners.Moves(), r.load.Report().Sum().Downtime
+		before, moves := r.waited.Load(), r.owners.Moves()
 		r.episode(t, e)
+		r.catchUp()
+		waited, moved := time.Duration(r.waited.Load()-before), r.owners.Moves()-moves
 		harness.Figure(t, fmt.Sprintf("episode %d", i+1), fmt.Sprintf(
-			"%s with a %s: %.0fs of overload, %d topics moved, %.0fs of downtime per topic ended", e.Fault, e.Stress,
-			time.Duration(r.overload.Load()-overload).Seconds(), r.owners.Moves()-moves,
-			(r.load.Report().Sum().Downtime-downtime).Seconds()/float64(len(r.layout))))
+			"%s with a %s: %.0fs of waiting per topic, %d topics moved", e.Fault, e.Stress, waited.Seconds(), moved))
+		if !e.Fault.Outage() {
+			cost.waited, cost.moved = cost.waited+waited, cost.moved+moved
+		}
 	}
 	stopMeter()
-	cost := &faultCost{overload: time.Duration(r.overload.Load()).Seconds(), moved: r.owners.Moves() - moved}
 	harness.Figure(t, "length, s", int(time.Since(begun).Seconds()))
-	harness.Figure(t, "overload, s", int(cost.overload))
-	harness.Figure(t, "topics moved", cost.moved)
-	cost.downtime = r.audit(t)
+	harness.Figure(t, "outside outages", fmt.Sprintf("%.0fs of waiting per topic, %d topics moved",
+		cost.waited.Seconds(), cost.moved))
+	r.audit(t)
 	if r.ballast {
 		r.requireOpenGate(t)
 		r.stopInstances(t)
@@ -188,18 +197,33 @@ func sleepFor(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// meterOverload measures overload from the messages sent and the brokers that their producers are connected to.
-func (r *faultRig) meterOverload(ctx context.Context) {
-	sent, last := r.load.Sent(), time.Now()
-	for sleepFor(ctx, 2*time.Second) {
-		before, step := sent, time.Since(last)
-		sent, last = r.load.Sent(), time.Now()
-		used := map[netip.Addr]float64{}
-		for i, topic := range r.layout {
-			used[r.owners.Of(topic.Name)] += float64(sent[i]-before[i]) / step.Seconds() / fullRate
+// meterWaits counts the topics with late messages every second. Every tenth count is printed.
+func (r *faultRig) meterWaits(ctx context.Context, t *testing.T) {
+	for step, last := 1, time.Now(); sleepFor(ctx, time.Second); step++ {
+		now, late := time.Now(), 0
+		for _, waits := range r.load.TakeWaits() {
+			if waits.P99() >= traffic.Late {
+				late++
+			}
 		}
-		if slices.Max(slices.Collect(maps.Values(used))) > overloadLevel {
-			r.overload.Add(int64(step))
+		r.waited.Add(int64(now.Sub(last)) * int64(late) / int64(len(r.layout)))
+		if last = now; step%10 == 0 {
+			var topics []int
+			for _, b := range r.c.Brokers() {
+				topics = append(topics, len(r.topicsOn(b)))
+			}
+			t.Logf("%s: %d of the topics %v are late", now.Format(time.TimeOnly), late, topics)
+		}
+	}
+}
+
+// catchUp waits until no message has been late for a few seconds, so that a backlog counts for the episode that caused
+// it. A client that does not reconnect goes on counting in later episodes.
+func (r *faultRig) catchUp() {
+	for end := time.Now().Add(faultCatchUp); time.Now().Before(end); {
+		before := r.waited.Load()
+		if time.Sleep(3 * time.Second); r.waited.Load() == before {
+			return
 		}
 	}
 }
@@ -209,9 +233,9 @@ func (r *faultRig) topicsOn(b *harness.Broker) traffic.Layout {
 	return slices.DeleteFunc(slices.Clone(r.layout), func(x traffic.Topic) bool { return r.owners.Of(x.Name) != b.IP })
 }
 
-// audit stops the clients and returns the mean seconds of downtime per topic. A loss fails the test.
-// Undelivered messages do not, because a client can fail to reconnect after any of these faults.
-func (r *faultRig) audit(t *testing.T) float64 {
+// audit stops the clients. A loss fails the test. Undelivered messages do not, because a client can fail to reconnect
+// after any of these faults.
+func (r *faultRig) audit(t *testing.T) {
 	t.Helper()
 	r.java.Touch(t, "stop")
 	report := r.load.Stop(t)
@@ -238,7 +262,6 @@ func (r *faultRig) audit(t *testing.T) float64 {
 	}
 	harness.Figure(t, "Java client", fmt.Sprintf("%d acknowledged, %d lost, %d undelivered, %d sends failed, "+
 		"%ds of downtime per topic", acknowledged, lost, undelivered, failed, millis/1000/faultBundles))
-	return (sum.Downtime.Seconds() + float64(millis)/1000) / float64(len(r.layout)+faultBundles)
 }
 
 // stopInstances checks that both instances have survived, and that they do not leave the cluster without a shedder.

@@ -5,6 +5,7 @@ package integration
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -51,30 +52,29 @@ func TestFaultSchedule(t *testing.T) {
 	}
 }
 
-// Whole schedules run under Ballast and under Pulsar's tuned shedder, each on a new cluster with Pulsar's statistics
-// intervals. A subtest, such as Modular-seed=1, takes about half an hour; Modular-seed=1/Ballast is half of it.
+// Whole schedules run under Ballast, each on a new cluster with Pulsar's statistics intervals. No balancer can shorten an
+// outage, so only the other episodes are compared, and run under Pulsar's tuned shedder. A subtest, such as
+// Modular-seed=1, takes about 25 minutes; Modular-seed=1/Ballast selects one balancer.
 func TestFaultScheduleBesidePulsar(t *testing.T) {
 	full(t)
 	for _, manager := range []harness.Manager{harness.Modular, harness.Extensible} {
 		for _, seed := range faultSeeds(t, 1, 5, 6) { // these three have every pair of fault and stress
 			t.Run(fmt.Sprintf("%v-seed=%d", manager, seed), func(t *testing.T) {
 				s := schedule.Generate(seed, faultBrokers)
-				play := func(name string, ballast bool) (cost *faultCost) {
+				play := func(name string, ballast bool, s schedule.Schedule) (cost *faultCost) {
 					t.Run(name, func(t *testing.T) {
 						printOnFailure(t, seed, s, "measure")
 						cost = startFaultRig(t, pulsarDefaults(manager), ballast).play(t, s)
 					})
 					return cost
 				}
-				ours, theirs := play("Ballast", true), play("Pulsar", false)
+				compared := slices.DeleteFunc(slices.Clone(s), func(e schedule.Episode) bool { return e.Fault.Outage() })
+				ours, theirs := play("Ballast", true, s), play("Pulsar", false, compared)
 				if ours == nil || theirs == nil { // not selected, or it did not finish
 					return
 				}
-				compare := func(name string, ours, theirs float64) {
-					harness.Target(t, name, int(ours), fmt.Sprintf("at most Pulsar's %d", int(theirs)), int(ours) <= int(theirs))
-				}
-				compare("downtime, mean seconds per topic", ours.downtime, theirs.downtime)
-				compare("overload, s", ours.overload, theirs.overload)
+				harness.Target(t, "waiting per topic, s", int(ours.waited.Seconds()),
+					fmt.Sprintf("at most half of Pulsar's %.0f", theirs.waited.Seconds()), 2*ours.waited <= theirs.waited)
 				harness.Figure(t, "topics moved", fmt.Sprintf("%d (Pulsar: %d)", ours.moved, theirs.moved))
 			})
 		}
