@@ -15,8 +15,6 @@ const (
 	windowBytes, bytesPerBundle = 128 << 10, 48
 	// quorum is how many topics of a group must be read before its others are taken to have changed like them.
 	quorum = 3
-	// outlier is how many times the second-highest growth in a group the highest can be, as far as others are concerned.
-	outlier = 2
 )
 
 func bytes(r cluster.Rates) float64 { return r[0] + r[1] }
@@ -86,26 +84,23 @@ type group struct {
 	unread    float64 // bytes/s that it has predicted for
 }
 
-// fit takes the weighted mean of the members' growth. One topic that has grown far more than any other is a hot topic
-// rather than a trend, so it is capped. Without members, nothing has changed.
+// fit takes the weighted mean of the members' growth. Without members, nothing has changed.
 func (g *group) fit() {
 	g.growth, g.fitted = cluster.Rates{1, 1, 1}, true
 	if len(g.members) < 2 {
 		return
 	}
-	var highest, second, weights, mean float64
+	var weights, mean float64
 	for _, o := range g.members {
-		highest, second = max(highest, o.growth()), max(second, min(highest, o.growth()))
 		weights += o.weight
 	}
-	limit := max(1, outlier*second)
 	var before, now cluster.Rates
 	for _, o := range g.members {
-		copies, capped := o.weight/bytes(o.before), min(1, limit/o.growth())
+		copies := o.weight / bytes(o.before)
 		for f := range now {
-			before[f], now[f] = before[f]+copies*o.before[f], now[f]+copies*capped*o.now[f]
+			before[f], now[f] = before[f]+copies*o.before[f], now[f]+copies*o.now[f]
 		}
-		mean += o.weight / weights * min(o.growth(), limit)
+		mean += o.weight / weights * o.growth()
 	}
 	for f := range now {
 		if before[f] > 0 {
@@ -114,7 +109,7 @@ func (g *group) fit() {
 	}
 	variance, n := 0.0, float64(len(g.members))
 	for _, o := range g.members {
-		x := o.weight / weights * (min(o.growth(), limit) - mean)
+		x := o.weight / weights * (o.growth() - mean)
 		variance += x * x * n / (n - 1)
 	}
 	g.deviation = math.Sqrt(variance)

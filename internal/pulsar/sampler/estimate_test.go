@@ -81,9 +81,6 @@ func TestEstimateOfKnownShapes(t *testing.T) {
 		}, 0.619, 0.001, 0.234},
 		{"only the 40 busiest topics grow", 320,
 			func(s *shape, i int) { s.add(fmt.Sprint(i), 0, i%21, first(40, i, 2), first(40, i, 3)) }, 0.65, 0.03, 0.206},
-		{"a sampled topic is hot", 320, func(s *shape, i int) {
-			s.add(fmt.Sprintf("%03d", i), 0, i%21, 1, first(31, i, 101)/first(30, i, 101))
-		}, 0.591, 0.02, 0.15},
 		{"every topic is read", 40,
 			func(s *shape, i int) { s.add(fmt.Sprint(i), 0, i, 1, first(10, i, 5)) }, 0.9, 0.001, 1},
 	} {
