@@ -156,6 +156,7 @@ type Reading struct {
 	Quality Quality
 	At      int64 // when the statistics behind it were measured; 0 if there are none
 
-	Replaces int64   // MeasuredAt of the statistics that it stands in for; -1 if the bundle has none
-	Jump     float64 // 1 + the bytes/s of a rejected jump that the next statistics can confirm; 0 if there is none
+	Replaces int64 // MeasuredAt of the statistics that it stands in for; -1 if the bundle has none
+	// Deprecated: Jump is always 0.
+	Jump float64
 }

@@ -128,9 +128,8 @@ func (s *step) residualIsDue(broker int, residual, host float64, priced, overloa
 	}
 	b.Residual = residual
 	unwatched := (s.first || overloaded && s.unwatched()) && (residual > 0 || overload) && !s.lagging() // it may be old
-	refuted := anchored && residual > 0 && size > excessMin && s.attributed(broker) < 0                 // it hides load
 	evident := anchored && (known || math.Abs(residual) > 2*steady*(s.used(broker)-residual))           // beyond a burst
-	begins := correction || unwatched || refuted ||
+	begins := correction || unwatched ||
 		evident && overloaded && (s.sampled[broker] || s.cpu[broker].afterMove() || residual < 0)
 	follows := now < b.CPU.ProvisionalUntil && (evident || residual*s.attributed(broker) < 0)
 	due := begins || follows || now-b.ResidualSince >= residualHold(s.snap, b, overloaded)

@@ -33,14 +33,9 @@ func (s *Scale) beyond(broker int, t Traffic, cpu float64) float64 {
 	return max(x, s.memory[broker])
 }
 
-// ExpectedLoad is LoadAt on the curve that Estimate expects. Attributed CPU never takes it far above the readings, as
-// it would while the statistics still have a surge that has ended.
+// ExpectedLoad is LoadAt on the curve that Estimate expects.
 func (s *Scale) ExpectedLoad(broker int, t Traffic) float64 {
-	base := s.Background[broker]
-	if c := &s.cpu[broker]; c.AnchoredAt != 0 && c.Uncertain {
-		base = min(base, c.Fixed+noiseCPU*s.Capacity[broker][CPU])
-	}
-	x, _ := s.peak(broker, Vector{CPU: base + s.bend(broker, t)}, t)
+	x, _ := s.peak(broker, Vector{CPU: s.Background[broker] + s.bend(broker, t)}, t)
 	return x
 }
 

@@ -115,16 +115,12 @@ func blank(b *balance.Bundle) bool {
 	return b.Known && b.Stats.Topics == 0 && b.Stats.MsgThroughputIn+b.Stats.MsgThroughputOut == 0
 }
 
-// jump is the factor by which a bundle's traffic can change before its broker's totals or the next statistics must
-// confirm it.
-const jump = 8
-
 // acceptBundles records a reading for every client bundle whose statistics cannot be taken as they stand.
 func (s *step) acceptBundles() {
 	var unmeasured []int
 	for i := range s.snap.Bundles {
 		b := &s.snap.Bundles[i]
-		r, doubted, plain := s.accept(i)
+		r, plain := s.accept(i)
 		if plain || !event.IsOrdinary(b.Name) {
 			continue
 		}
@@ -135,13 +131,13 @@ func (s *step) acceptBundles() {
 			unmeasured = append(unmeasured, i)
 		}
 		s.h.Readings[b.Name] = load.Reading{Traffic: r.Traffic.rates(), Topics: r.Topics, Clients: r.Clients,
-			Quality: r.Quality, At: r.At, Replaces: statisticsID(b), Jump: doubted}
+			Quality: r.Quality, At: r.At, Replaces: statisticsID(b)}
 	}
 	s.estimate(unmeasured)
 }
 
-// accept returns the reading that replaces a bundle's statistics and its load.Reading.Jump, or plain if none does.
-func (s *step) accept(bundle int) (r Reading, doubted float64, plain bool) {
+// accept returns the reading that replaces a bundle's statistics, or plain if none does.
+func (s *step) accept(bundle int) (r Reading, plain bool) {
 	b, was := &s.snap.Bundles[bundle], s.earlier(bundle)
 	now, owner := plainReading(b, s.snap.Now), s.snap.BrokerIndex(b.Owner)
 	last, entry, replaced := Reading{Quality: load.Estimated}, load.Reading{}, false
@@ -158,32 +154,26 @@ func (s *step) accept(bundle int) (r Reading, doubted float64, plain bool) {
 	repeated := was != nil && b.Known && was.Known && b.MeasuredAt != 0 && b.MeasuredAt == was.MeasuredAt
 	switch {
 	case owner < 0 && last.At == 0, repeated && !replaced:
-		return r, 0, true
+		return r, true
 	case !b.Known || owner >= 0 && blank(b) && s.omitted(b, owner, last):
-		return instead(load.CarriedOver), 0, false
+		return instead(load.CarriedOver), false
 	case now.At == 0:
-		return instead(load.Rejected), 0, false
+		return instead(load.Rejected), false
 	case now.Quality == load.CarriedOver && replaced && (repeated || entry.Quality == load.Rejected):
 		// The statistics are the previous owner's, and so is the verdict on them.
-		return last, entry.Jump, false
+		return last, false
 	case owner < 0 || now.Quality == load.CarriedOver:
-		return r, 0, true
+		return r, true
 	case s.brokers[owner].State == load.Contradictory && !s.agrees(owner) || s.brokers[owner].InvalidAt != 0:
 		since, sum := s.brokers[owner].MismatchSince, s.tallies[owner].sum
 		lasting := s.snap.Now-since >= SettlingTime(s.snap.Settings) && s.brokers[owner].MovedAt == 0
 		if since != 0 && sum >= 1 && (last.At == 0 || lasting) {
 			now.Traffic, now.Quality = now.Traffic.Times(s.latest[owner].traffic.Bytes()/sum), load.Estimated
-			return now, 0, false
+			return now, false
 		}
-		return instead(load.Rejected), 0, false
+		return instead(load.Rejected), false
 	}
-	x, y := now.Traffic.Bytes(), last.Traffic.Bytes()
-	within := func(factor, y float64) bool { return max(x, y) <= factor*min(x, y) }
-	if last.At == 0 || b.MeasuredAt == 0 || within(jump, y) || s.agrees(owner) ||
-		entry.Jump > 0 && !repeated && within(2, entry.Jump-1) {
-		return r, 0, true
-	}
-	return instead(load.Rejected), 1 + x, false
+	return r, true
 }
 
 // omitted reports whether a blank bundle has only dropped out of its broker's statistics, as it can after a move. Its
