@@ -83,7 +83,7 @@ func wanted(ctx context.Context, log topics.Log, orders engine.State) (int, erro
 	if n := orders.ExpectedBrokers(time.Now().UnixMilli()); n > 0 {
 		return n, nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, topicWait, ErrTopicStalled)
+	ctx, log, cancel := whileDelivered(ctx, log)
 	defer cancel()
 	sub, err := log.Subscribe(ctx, topics.History,
 		topics.SubscribeOptions{From: topics.Earliest, Compacted: true, Existing: true})

@@ -3,7 +3,6 @@ package inspect
 import (
 	"context"
 	"errors"
-	"fmt"
 	"maps"
 	"time"
 
@@ -14,23 +13,9 @@ import (
 	"github.com/ballast-lb/ballast/topics"
 )
 
-// topicWait bounds the read of one of Ballast's topics. A broker without its storage keeps a reader waiting for ever.
-const topicWait = 30 * time.Second
-
-// ErrTopicStalled means that a topic's owner has not delivered it within topicWait.
-var ErrTopicStalled = errors.New("its broker has not delivered it within 30s")
-
-// stalled replaces the error of a read whose context has ended with ErrTopicStalled.
-func stalled(ctx context.Context, topic string, err error) error {
-	if err != nil && errors.Is(context.Cause(ctx), ErrTopicStalled) {
-		return fmt.Errorf("read %s: %w", topic, ErrTopicStalled)
-	}
-	return err
-}
-
 // Orders are what operators ordered and what still holds, by the decision log: also of a leader that is gone.
 func Orders(ctx context.Context, log topics.Log) (engine.State, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, topicWait, ErrTopicStalled)
+	ctx, log, cancel := whileDelivered(ctx, log)
 	defer cancel()
 	state, err := leader.ReadState(ctx, log)
 	if errors.Is(err, topics.ErrNoTopic) {
