@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,8 +28,6 @@ const (
 	faultLevel = 0.25
 	// fullRate is the number of messages per second that fills a link.
 	fullRate = linkBits / linkCost
-	// faultCatchUp is how long clients get to catch up between two episodes.
-	faultCatchUp = 90 * time.Second
 
 	sheddingEnabled = "loadBalancerSheddingEnabled"
 )
@@ -46,14 +43,10 @@ type faultRig struct {
 	owners  traffic.Owners
 	java    *harness.Tool
 
-	instances []*program   // of Ballast: the leader and the standby, in any order
-	waited    atomic.Int64 // nanoseconds so far in which a topic's messages were late, as a mean over the Go client's
-}
+	instances []*program // of Ballast: the leader and the standby, in any order
 
-// faultCost is what a schedule cost the clients.
-type faultCost struct {
-	waited time.Duration // per topic, in the episodes without an outage
-	moved  int           // topics, in the same episodes
+	mu   sync.Mutex
+	cost faultCost // of the present episode
 }
 
 // startFaultRig returns when the cluster is balanced, the clients run, and the balancer is ready.
@@ -140,7 +133,7 @@ func (r *faultRig) awaitJava(t *testing.T, prefix string, n int) (lines []string
 	return lines
 }
 
-// play runs a schedule, audits the messages and records the figures.
+// play runs a schedule, audits the messages and records the figures. It returns the cost outside outages.
 func (r *faultRig) play(t *testing.T, s schedule.Schedule) *faultCost {
 	r.load.ForgetDowntime()
 	r.java.Touch(t, "begin")
@@ -153,20 +146,19 @@ func (r *faultRig) play(t *testing.T, s schedule.Schedule) *faultCost {
 			continue
 		}
 		t.Logf("%s: %v", time.Now().Format(time.TimeOnly), e)
-		before, moves := r.waited.Load(), r.owners.Moves()
+		moves := r.owners.Moves()
 		r.episode(t, e)
 		r.catchUp()
-		waited, moved := time.Duration(r.waited.Load()-before), r.owners.Moves()-moves
-		harness.Figure(t, fmt.Sprintf("episode %d", i+1), fmt.Sprintf(
-			"%s with a %s: %.0fs of waiting per topic, %d topics moved", e.Fault, e.Stress, waited.Seconds(), moved))
+		spent := r.takeCost()
+		spent.moved = r.owners.Moves() - moves
+		harness.Figure(t, fmt.Sprintf("episode %d", i+1), fmt.Sprintf("%s with a %s: %v", e.Fault, e.Stress, spent))
 		if !e.Fault.Outage() {
-			cost.waited, cost.moved = cost.waited+waited, cost.moved+moved
+			cost.add(spent)
 		}
 	}
 	stopMeter()
 	harness.Figure(t, "length, s", int(time.Since(begun).Seconds()))
-	harness.Figure(t, "outside outages", fmt.Sprintf("%.0fs of waiting per topic, %d topics moved",
-		cost.waited.Seconds(), cost.moved))
+	harness.Figure(t, "outside outages", cost)
 	r.audit(t)
 	if r.ballast {
 		r.requireOpenGate(t)
@@ -195,37 +187,6 @@ func sleepFor(ctx context.Context, d time.Duration) bool {
 	case <-time.After(d):
 	}
 	return ctx.Err() == nil
-}
-
-// meterWaits counts the topics with late messages every second. Every tenth count is printed.
-func (r *faultRig) meterWaits(ctx context.Context, t *testing.T) {
-	for step, last := 1, time.Now(); sleepFor(ctx, time.Second); step++ {
-		now, late := time.Now(), 0
-		for _, waits := range r.load.TakeWaits() {
-			if waits.P99() >= traffic.Late {
-				late++
-			}
-		}
-		r.waited.Add(int64(now.Sub(last)) * int64(late) / int64(len(r.layout)))
-		if last = now; step%10 == 0 {
-			var topics []int
-			for _, b := range r.c.Brokers() {
-				topics = append(topics, len(r.topicsOn(b)))
-			}
-			t.Logf("%s: %d of the topics %v are late", now.Format(time.TimeOnly), late, topics)
-		}
-	}
-}
-
-// catchUp waits until no message has been late for a few seconds, so that a backlog counts for the episode that caused
-// it. A client that does not reconnect goes on counting in later episodes.
-func (r *faultRig) catchUp() {
-	for end := time.Now().Add(faultCatchUp); time.Now().Before(end); {
-		before := r.waited.Load()
-		if time.Sleep(3 * time.Second); r.waited.Load() == before {
-			return
-		}
-	}
 }
 
 // topicsOn returns the Go client's topics whose producers last connected to a broker.

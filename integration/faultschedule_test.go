@@ -73,7 +73,7 @@ func TestFaultScheduleBesidePulsar(t *testing.T) {
 				if ours == nil || theirs == nil { // not selected, or it did not finish
 					return
 				}
-				harness.Target(t, "waiting per topic, s", int(ours.waited.Seconds()),
+				harness.Target(t, "clients waited, s", int(ours.waited.Seconds()),
 					fmt.Sprintf("at most half of Pulsar's %.0f", theirs.waited.Seconds()), 2*ours.waited <= theirs.waited)
 				harness.Figure(t, "topics moved", fmt.Sprintf("%d (Pulsar: %d)", ours.moved, theirs.moved))
 			})
