@@ -64,9 +64,8 @@ func (s *Scale) applyLimits() {
 // Delay is blamed on the NIC if that counts, because the reported CPU limit is rarely wrong.
 func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) load.ObservedLimit {
 	w, h := weightsOf(s.snap, s.h.Weights), &s.brokers[broker]
-	usage := s.modelled(p, broker)
+	usage, total := s.modelled(p, broker), Traffic{}
 	if len(served) > 0 {
-		var total Traffic
 		for _, i := range s.snap.Brokers[broker].Bundles {
 			t, sampled := served[s.snap.Bundles[i].Name]
 			if !sampled {
@@ -95,8 +94,11 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) load.Ob
 	l := load.ObservedLimit{Kind: load.LimitCurrent, Resource: r, Value: math.Max(1, math.Round(usage[r])),
 		Reported: reported[r], At: now, Until: now + degradedLife.Milliseconds()}
 	full := func(r int, used float64) bool { return reported[r] > 0 && used >= clearly*reported[r] }
+	// Prices are too low while the NIC usage in the reports is from a quieter minute than their traffic.
+	byteForByte := prices{inPerByte: kbitPerByte, outPerByte: kbitPerByte, outPerByteIn: kbitPerByte}
 	switch {
-	case len(served) == 0, full(r, usage[r]), full(CPU, max(h.CPU.Used, s.latest[broker].usage[CPU])):
+	case len(served) == 0, full(r, max(usage[r], byteForByte.Cost(total)[r])):
+	case full(CPU, max(h.CPU.Used, s.latest[broker].usage[CPU])):
 	case usage[r] < clearly*h.Delay.Proven[r]:
 		l.Kind = load.LimitDegraded
 	default:

@@ -106,3 +106,29 @@ func TestALastingExcessIsLearnedWhileTrafficKeepsChanging(t *testing.T) {
 	}
 	wantUtilization(t, "after ten minutes", r.run(5, 0.6), 0, 0.6)
 }
+
+// Captured from real brokers after an outage: their reports priced a byte at 0.64, so a full link seemed to end far
+// below its true speed.
+func TestNICUsageOfAnEarlierMinuteSetsNoLastingLimit(t *testing.T) {
+	for growth, want := range map[float64]load.LimitKind{2: load.LimitCurrent, 1.1: load.LimitMeasured} {
+		r := newNICRig(50)
+		r.run(600, 0.16, 0.16, 0.16)
+		r.Now += 5000
+		snap, served := r.Snapshot(), map[string][3]float64{}
+		for i := range snap.Brokers {
+			snap.Brokers[i].Load.BandwidthIn.Usage, snap.Brokers[i].Load.BandwidthOut.Usage = 8e5*0.16, 8e5*0.16
+		}
+		for _, b := range r.Bundles[:2] {
+			x := b.Stats
+			served[b.Name] = [3]float64{growth * x.MsgThroughputIn, growth * x.MsgThroughputOut, growth * x.MsgRateIn}
+		}
+		b := &snap.Brokers[0]
+		b.Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 10_000, Probe: 100, Wait: 5000}
+		b.Sample = &load.TrafficSample{Windows: []load.SampleWindow{{Millis: 5000, Bundles: served}}}
+		b.SampleHeard = r.Now
+		r.tracker.Observe(snap)
+		if got := loadmodel.Of(snap).ObservedLimit(0); got.Kind != want {
+			t.Errorf("at %v times its traffic: %+v, want a limit of kind %s", growth, got, want)
+		}
+	}
+}
