@@ -129,8 +129,32 @@ func (s *step) judgeDelay(p *prices, broker int) load.Relief {
 	}
 	s.setLimit(broker, limit, len(served) > 0)
 	sampled, modelled := s.received(broker, served)
-	s.acceptDemand(p, broker, served, d.Since, max(1, ratio(modelled, sampled))) // its producers may be held back
+	times := max(1, ratio(modelled, sampled)) // its producers may be held back
+	if d.Wait > sampleWait && d.Since-h.ReceivedAt < catchUpTime { // a long backlog has arrived with its bundles
+		served, times = s.shareOut(broker, served, times*sampled), 1
+	}
+	s.acceptDemand(p, broker, served, d.Since, times)
 	return load.ReliefDue
+}
+
+// shareOut divides inbound bytes/s among a broker's sampled bundles in the model's proportions. Producers that are far
+// behind take turns on a full link, so a sample only shows whose turn it was. Without proportions, the sample stands.
+func (s *step) shareOut(broker int, served map[string]Traffic, bytesIn float64) map[string]Traffic {
+	shares, sum := map[string]Traffic{}, 0.0
+	for _, i := range s.snap.Brokers[broker].Bundles {
+		b := &s.snap.Bundles[i]
+		if _, sampled := served[b.Name]; sampled {
+			shares[b.Name] = trafficFrom(adjustedReading(b, s.h).Traffic.rates())
+			sum += shares[b.Name].BytesIn
+		}
+	}
+	if sum == 0 {
+		return served
+	}
+	for name, t := range shares {
+		shares[name] = t.Times(bytesIn / sum)
+	}
+	return shares
 }
 
 // fails reports whether a broker is stalled although its traffic has not grown, or is too slow to tell. Its capacity

@@ -1,0 +1,50 @@
+package loadmodel_test
+
+import (
+	"math"
+	"testing"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+)
+
+// waits observes a broker whose clients have waited for some ms, and whose sample has the given inbound MB/s by bundle.
+func (r *nicRig) waits(broker int, wait float64, mb map[int]float64) *balance.Snapshot {
+	r.Now += 5000
+	snap, served := r.Snapshot(), map[string][3]float64{}
+	for i, x := range mb {
+		served[r.Bundles[i].Name] = [3]float64{x * 1e6, x * 1e6, x * 2000}
+	}
+	b := &snap.Brokers[broker]
+	b.Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 10_000, Probe: 100, Wait: wait}
+	b.Sample, b.SampleHeard = &load.TrafficSample{Windows: []load.SampleWindow{{Millis: 5000, Bundles: served}}}, r.Now
+	r.tracker.Observe(snap)
+	return snap
+}
+
+// Captured from real brokers: after an evacuation, one of nine equal bundles had almost half of the sample. It moved
+// alone, and its destination then seemed too full for more.
+func TestABacklogIsNotOneBundlesDemand(t *testing.T) {
+	for name, c := range map[string]struct {
+		relieved   bool
+		wait, want float64
+	}{
+		"a long backlog has arrived": {true, 50_000, 90 * 12.5 / (45 + 12.5 + 12.5)},
+		"a surge follows a relief":   {true, 2000, 80},
+		"a long surge of its own":    {false, 50_000, 80},
+	} {
+		r := newNICRig(50)
+		if c.relieved {
+			r.waits(0, 2000, map[int]float64{0: 45, 1: 45})
+			r.Bundles[0].Owner = r.Bundles[2].Owner
+			r.run(35)
+		} else {
+			r.Bundles[0].Owner = r.Bundles[2].Owner
+		}
+		m := loadmodel.Of(r.waits(1, c.wait, map[int]float64{0: 5, 2: 80, 3: 5}))
+		if got := m.Bundle(2).BytesIn / 1e6; m.Relief(1) != load.ReliefDue || math.Abs(got-c.want) > 0.1 {
+			t.Errorf("%s: relief is %q, and the bundle needs %.1f MB/s, want %v", name, m.Relief(1), got, c.want)
+		}
+	}
+}
