@@ -32,6 +32,7 @@ type rig struct {
 	failure  error
 	delayed  int                // how many brokers are
 	wait     float64            // ms, of the clients of those; observations then run every second
+	stalled  bool               // those are stalled too
 	requests map[string]int     // by broker
 	cost     map[string]float64 // CPU seconds of the requests, by broker
 
@@ -136,6 +137,9 @@ func (r *rig) run(seconds int, everySecond func()) (peak float64) {
 			}
 			for i := range r.delayed {
 				p.snap.Brokers[i].Delay = balance.Delay{State: balance.DelaySuspected, Wait: r.wait, Since: 1}
+				if d := &p.snap.Brokers[i].Delay; r.stalled {
+					d.State, d.Stalled = balance.DelayWaiting, true
+				}
 			}
 			p.Observe(context.Background(), p.snap, p == &r.leader)
 			p.tracker.Observe(p.snap)
@@ -548,5 +552,20 @@ func TestFewDelayedBrokersAreSampledAtOnce(t *testing.T) {
 	}
 	if sampled != 5 {
 		t.Errorf("%d brokers are sampled, want 5", sampled)
+	}
+}
+
+// Every request delays the unloads of a broker that is starved.
+func TestAFailingBrokerIsLeftAlone(t *testing.T) {
+	for _, stalled := range []bool{false, true} {
+		r := newRig(3, 2)
+		r.run(60, nil)
+		r.delayed, r.wait, r.stalled = 1, 1000, stalled
+		r.run(15, nil)
+		clear(r.requests)
+		r.run(30, nil)
+		if own, peer := r.requests[loadtest.ID(0)], r.requests[loadtest.ID(1)]; (own == 0) != stalled || peer == 0 {
+			t.Errorf("stalled %v: it got %d requests, and a peer %d", stalled, own, peer)
+		}
 	}
 }
