@@ -162,10 +162,17 @@ func (e *Engine) move(k Command, x Looked) (string, error) {
 	if err := json.Unmarshal(k.Args, &args); err != nil {
 		return "", fmt.Errorf("%s: args are %q: %w", k.What, k.Args, err)
 	}
-	for i := range args.Decisions {
+	// Load reports list a new owner late. The sender has asked the brokers, and so will the mover.
+	snap, owners := x.Look.Snapshot, map[string]string{}
+	for i, d := range args.Decisions {
 		args.Decisions[i].PulsarReason = plan.Admin
+		if k := snap.BundleIndex(d.Bundle); k >= 0 && snap.Bundles[k].State == event.Init {
+			owners[d.Bundle] = d.Source
+		}
 	}
-	snap := x.Look.Snapshot
+	if len(owners) > 0 {
+		snap = snap.WithOwners(owners)
+	}
 	Warn(snap, args.Decisions)
 	v := e.holdStill(e.holdBack(e.state.CheckManual(snap, args.Decisions)))
 	if len(v.Run) == 0 {

@@ -57,6 +57,15 @@ func TestManualMovesRespectDrains(t *testing.T) {
 	}
 }
 
+func TestAManualMoveNeedsNoReportOfItsOwner(t *testing.T) {
+	r := newRig(t, script{})
+	r.change = func(l *cluster.Look) { l.Snapshot = l.Snapshot.WithOwners(map[string]string{names[0]: ""}) }
+	r.ask(true, engine.CommandMove, engine.MoveArgs{Decisions: []plan.Decision{transfer(names[0], a, b)}})
+	if r.land(); r.shop.owner[names[0]] != b {
+		t.Errorf("the bundle is on %s, want %s", r.shop.owner[names[0]], b)
+	}
+}
+
 func TestDrainConcurrency(t *testing.T) {
 	for load, want := range map[float64]int{0: 4, 0.05: 4, 10: 1} {
 		r := newRig(t, script{})
