@@ -48,3 +48,13 @@ func TestABacklogIsNotOneBundlesDemand(t *testing.T) {
 		}
 	}
 }
+
+func TestASampleStandsInForMissingStatistics(t *testing.T) {
+	r := newNICRig(50)
+	r.Add("t/new", 0, 0, 0).Bundles[6].Known = false
+	r.run(300)
+	r.waits(0, 2000, map[int]float64{0: 20, 1: 20, 6: 50})
+	if got := loadmodel.Of(r.run(5)).Bundle(6).BytesIn; got != 50e6 {
+		t.Errorf("the bundle receives %v bytes/s, want those of its sample", got)
+	}
+}

@@ -209,8 +209,9 @@ func (s *step) estimate(bundles []int) {
 	for k, i := range renew {
 		if owner := snap.BrokerIndex(snap.Bundles[i].Owner); owner >= 0 {
 			a := &accounts[owner]
+			unknown := int64(max(1, a.unknown)) // a sampled bundle is not among them
 			kept[k].Traffic = a.estimate.rates()
-			kept[k].Topics = cmp.Or(kept[k].Topics, max(1, (reportedTopics(&snap.Brokers[owner])-a.topics)/int64(a.unknown)))
+			kept[k].Topics = cmp.Or(kept[k].Topics, max(1, (reportedTopics(&snap.Brokers[owner])-a.topics)/unknown))
 		}
 		s.h.Readings[snap.Bundles[i].Name] = kept[k]
 	}
