@@ -3,18 +3,21 @@
 package integration
 
 import (
+	"context"
 	"net/http"
 	"os/exec"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/topics"
 )
 
 // cutFromBookie rejects a broker's connections to the bookie, inside the broker's own network namespace. It stays
-// registered and keeps reporting load.
-func cutFromBookie(t *testing.T, b *harness.Broker) {
+// registered and keeps reporting load. That lasts until undo is called or the test ends.
+func cutFromBookie(t *testing.T, b *harness.Broker) (undo func()) {
 	t.Helper()
 	process := func() string {
 		pid, err := exec.Command("docker", "inspect", "--format", "{{.State.Pid}}", b.ContainerID()).Output()
@@ -35,7 +38,18 @@ func cutFromBookie(t *testing.T, b *harness.Broker) {
 		}
 	}
 	rule("-I")
-	t.Cleanup(func() { rule("-D") })
+	undo = sync.OnceFunc(func() { rule("-D") })
+	t.Cleanup(undo)
+	return undo
+}
+
+// keepsDecisionLog reports whether a broker goes on creating ledgers for the decision log after it has closed that
+// topic. Pulsar does so if the topic closes between two attempts to write, and no other broker can load it meanwhile.
+func keepsDecisionLog(t *testing.T, b *harness.Broker) bool {
+	const closed, created = "ballast-decisions] Topic closed", "ballast-decisions] Created new ledger"
+	log := b.Log(t.Context())
+	at := strings.LastIndex(log, closed)
+	return at >= 0 && strings.Count(log[at:], created) > 1
 }
 
 // steerLock gives the bundle of Ballast's lock to one broker, and leaves a hint that makes Pulsar choose another next.
@@ -64,7 +78,7 @@ func TestUnhealthyBrokerReceivesNothing(t *testing.T) {
 	c.Place(t, ns, drained)
 	command(t, c, 0, "drain", broken.ID, "--execute") // Ballast's own topics must be served elsewhere
 	steerLock(t, c, drained, broken)
-	cutFromBookie(t, broken)
+	reconnect := cutFromBookie(t, broken)
 
 	names := func(code string, args ...string) {
 		t.Helper()
@@ -78,6 +92,14 @@ func TestUnhealthyBrokerReceivesNothing(t *testing.T) {
 	if t.Log(stdout); !strings.Contains(stderr, broken.ID+" is failing: it owns Ballast's topics") ||
 		brokerOf(t, c, topics.Leader) == broken {
 		t.Fatalf("want the lock to be taken back from %s:\n%s", broken.ID, tail(stderr))
+	}
+	if keepsDecisionLog(t, broken) {
+		harness.Figure(t, "fault of Pulsar's", "the broken broker kept the unloaded decision log until it could write")
+		reconnect()
+		harness.Eventually(t, time.Minute, "the decision log loads", func(ctx context.Context) error {
+			return healthy.Get(ctx, "/admin/v2/"+strings.Replace(topics.Decisions, "://", "/", 1)+"/stats", new(any))
+		})
+		cutFromBookie(t, broken)
 	}
 	command(t, c, 0, "drain", drained.ID, "--execute")
 	for bundle, owner := range c.Owners(t, ns) {
