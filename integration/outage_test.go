@@ -143,7 +143,9 @@ func holdsStillInOutages(t *testing.T, c *harness.Cluster, ns string) {
 	harness.Figure(t, "exit code just after a thaw", code)
 	c.AwaitHealthy(t)
 	if t.Log(tail(stderr)); code != 0 {
-		command(t, c, 0, "release")
+		if stdout, stderr, code := run(t, c, "release"); code != 0 {
+			t.Errorf("release exited with %d: %s%s", code, stdout, tail(stderr))
+		}
 	}
 	if diff := cmp.Diff(found, conf(t, c)); diff != "" {
 		t.Errorf("the settings after exit code %d (-found +now):\n%s", code, diff)
