@@ -247,3 +247,22 @@ func TestAnEvacuationClaimsABundleThatIsReleasedLate(t *testing.T) {
 		t.Errorf("after %d unloads: %+v", len(s.asked), out)
 	}
 }
+
+func TestAnEvacuatedBundleStaysOnAnyHealthyBroker(t *testing.T) {
+	for unhealthy, want := range map[string]string{a: b, b: c} {
+		w := &wayward{owner: a, script: []string{b, c}}
+		x := mover.New(mover.Options{Cluster: w, Owners: w, Clock: &testClock{}, Reported: true, Attempts: 3,
+			Request: time.Minute, Verify: time.Second, Poll: time.Second,
+			Healthy: func(_ context.Context, id string) error {
+				if id == unhealthy {
+					return errors.New("it has no bookie")
+				}
+				return nil
+			}})
+		d := transfer(ns+"/0x00000000_0x40000000", a, c)
+		d.Why = outcome.Evacuates.Because()
+		if out := x.Run(t.Context(), d); out.Owner != want {
+			t.Errorf("with %s unhealthy: %+v, want it on %s", unhealthy, out, want)
+		}
+	}
+}

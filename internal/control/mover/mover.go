@@ -190,7 +190,7 @@ func (m *Mover) request(ctx context.Context, send func(context.Context) error) (
 	return nil, nil, out, err
 }
 
-// unload asks a bundle's owner to unload it once, and looks where it goes. No other broker executes the request.
+// unload asks a bundle's owner to unload it once, and looks where it goes.
 func (m *Mover) unload(ctx context.Context, d plan.Decision, owner string, c *claim, idle bool) engine.Outcome {
 	going, end, nothing, err := m.request(ctx, func(ctx context.Context) error {
 		if !idle {
@@ -221,6 +221,9 @@ func (m *Mover) again(ctx context.Context, d plan.Decision, out engine.Outcome) 
 	}
 	if d.Destination == "" {
 		return out.Owner == d.Source
+	}
+	if guard.Evacuates(d) && out.Result == engine.Elsewhere && m.healthy(ctx, out.Owner) {
+		return false // another unload could return it to the failing broker
 	}
 	brokers, err := m.o.Cluster.BrokerIDs(ctx)
 	return err == nil && slices.Contains(brokers, d.Destination) && m.healthy(ctx, d.Destination)
