@@ -128,33 +128,32 @@ func (s *step) judgeDelay(p *prices, broker int) load.Relief {
 		return load.ReliefShared
 	}
 	s.setLimit(broker, limit, len(served) > 0)
-	sampled, modelled := s.received(broker, served)
-	times := max(1, ratio(modelled, sampled)) // its producers may be held back
 	if d.Wait > sampleWait && d.Since-h.ReceivedAt < catchUpTime { // a long backlog has arrived with its bundles
-		served, times = s.shareOut(broker, served, times*sampled), 1
+		served = s.shareOut(broker, served)
 	}
-	s.acceptDemand(p, broker, served, d.Since, times)
+	sampled, modelled := s.received(broker, served)
+	s.acceptDemand(p, broker, served, d.Since, max(1, ratio(modelled, sampled))) // its producers may be held back
 	return load.ReliefDue
 }
 
-// shareOut divides inbound bytes/s among a broker's sampled bundles in the model's proportions. Producers that are far
-// behind take turns on a full link, so a sample only shows whose turn it was. Without proportions, the sample stands.
-func (s *step) shareOut(broker int, served map[string]Traffic, bytesIn float64) map[string]Traffic {
-	shares, sum := map[string]Traffic{}, 0.0
+// shareOut divides the inbound traffic of a broker's sampled bundles in the model's proportions. Producers that are far
+// behind take turns on a full link, so a sample only shows whose turn it was. A bundle that the model has no inbound
+// traffic for keeps its sample.
+func (s *step) shareOut(broker int, served map[string]Traffic) map[string]Traffic {
+	var sampled, modelled float64
+	shares, out := map[string]Traffic{}, maps.Clone(served)
 	for _, i := range s.snap.Brokers[broker].Bundles {
 		b := &s.snap.Bundles[i]
-		if _, sampled := served[b.Name]; sampled {
-			shares[b.Name] = trafficFrom(adjustedReading(b, s.h).Traffic.rates())
-			sum += shares[b.Name].BytesIn
+		usual := trafficFrom(adjustedReading(b, s.h).Traffic.rates())
+		if t, ok := served[b.Name]; ok && usual.BytesIn > 0 {
+			shares[b.Name] = usual
+			sampled, modelled = sampled+t.BytesIn, modelled+usual.BytesIn
 		}
 	}
-	if sum == 0 {
-		return served
-	}
 	for name, t := range shares {
-		shares[name] = t.Times(bytesIn / sum)
+		out[name] = t.Times(max(1, sampled/modelled))
 	}
-	return shares
+	return out
 }
 
 // fails reports whether a broker is stalled although its traffic has not grown, or is too slow to tell. Its capacity

@@ -27,12 +27,13 @@ func (r *nicRig) waits(broker int, wait float64, mb map[int]float64) *balance.Sn
 // alone, and its destination then seemed too full for more.
 func TestABacklogIsNotOneBundlesDemand(t *testing.T) {
 	for name, c := range map[string]struct {
-		relieved   bool
-		wait, want float64
+		relieved        bool
+		wait, own, want float64
 	}{
-		"a long backlog has arrived": {true, 50_000, 90 * 12.5 / (45 + 12.5 + 12.5)},
-		"a surge follows a relief":   {true, 2000, 80},
-		"a long surge of its own":    {false, 50_000, 80},
+		"a long backlog has arrived": {true, 50_000, 80, 90 * 12.5 / (45 + 12.5 + 12.5)},
+		"producers are held back":    {true, 50_000, 50, 12.5},
+		"a surge follows a relief":   {true, 2000, 80, 80},
+		"a long surge of its own":    {false, 50_000, 80, 80},
 	} {
 		r := newNICRig(50)
 		if c.relieved {
@@ -42,7 +43,7 @@ func TestABacklogIsNotOneBundlesDemand(t *testing.T) {
 		} else {
 			r.Bundles[0].Owner = r.Bundles[2].Owner
 		}
-		m := loadmodel.Of(r.waits(1, c.wait, map[int]float64{0: 5, 2: 80, 3: 5}))
+		m := loadmodel.Of(r.waits(1, c.wait, map[int]float64{0: 5, 2: c.own, 3: 5}))
 		if got := m.Bundle(2).BytesIn / 1e6; m.Relief(1) != load.ReliefDue || math.Abs(got-c.want) > 0.1 {
 			t.Errorf("%s: relief is %q, and the bundle needs %.1f MB/s, want %v", name, m.Relief(1), got, c.want)
 		}

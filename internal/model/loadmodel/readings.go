@@ -199,8 +199,9 @@ func (s *step) estimate(bundles []int) {
 			renew = append(renew, i)
 		}
 	}
-	kept := make([]load.Reading, len(renew))
+	kept, renewed := make([]load.Reading, len(renew)), map[string]int64{}
 	for k, i := range renew {
+		renewed[snap.Bundles[i].Owner]++
 		kept[k] = s.h.Readings[snap.Bundles[i].Name]
 		kept[k].Topics = max(snap.Bundles[i].Stats.Topics, 0)
 		s.h.Readings[snap.Bundles[i].Name] = load.Reading{Quality: load.Estimated, Replaces: kept[k].Replaces}
@@ -209,9 +210,11 @@ func (s *step) estimate(bundles []int) {
 	for k, i := range renew {
 		if owner := snap.BrokerIndex(snap.Bundles[i].Owner); owner >= 0 {
 			a := &accounts[owner]
-			unknown := int64(max(1, a.unknown)) // a sampled bundle is not among them
-			kept[k].Traffic = a.estimate.rates()
-			kept[k].Topics = cmp.Or(kept[k].Topics, max(1, (reportedTopics(&snap.Brokers[owner])-a.topics)/unknown))
+			if a.unknown > 0 { // or samples stand in for them all
+				kept[k].Traffic = a.estimate.rates()
+			}
+			topics := (reportedTopics(&snap.Brokers[owner]) - a.topics) / renewed[snap.Bundles[i].Owner]
+			kept[k].Topics = cmp.Or(kept[k].Topics, max(1, topics))
 		}
 		s.h.Readings[snap.Bundles[i].Name] = kept[k]
 	}
