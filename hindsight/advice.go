@@ -15,8 +15,8 @@ import (
 // Advice on what only an operator can fix.
 var (
 	notBelieved = plan.Code{ID: "FIGURES_NOT_BELIEVED",
-		Template: "the latest load data of {bundles} bundles, including {bundle}, is invalid or an unconfirmed jump: " +
-			"older data is used until the next report confirms it"}
+		Template: "the latest load data of {bundles} bundles, including {bundle}, is invalid or contradictory: " +
+			"older data is used until a report is plausible"}
 	unexplainedUsage = plan.Code{ID: "USAGE_OUTSIDE_BUNDLES",
 		Template: "{broker} is at {utilization}% utilization, far more than its bundles explain, so it gets less traffic: " +
 			"check for offloading, protocol handlers or other work on its host"}

@@ -52,9 +52,9 @@ func TestFaultSchedule(t *testing.T) {
 	}
 }
 
-// Whole schedules run under Ballast, each on a new cluster with Pulsar's statistics intervals. No balancer can shorten an
-// outage, so only the other episodes are compared, and run under Pulsar's tuned shedder. A subtest, such as
-// Modular-seed=1, takes about 25 minutes; Modular-seed=1/Ballast selects one balancer.
+// Whole schedules run under Ballast, each on a new cluster with Pulsar's statistics intervals. No balancer can shorten
+// an outage, so only the other episodes are compared, and run under Pulsar's tuned shedder. A subtest, such as
+// Modular-seed=1, takes about half an hour; Modular-seed=1/Ballast selects one balancer.
 func TestFaultScheduleBesidePulsar(t *testing.T) {
 	full(t)
 	for _, manager := range []harness.Manager{harness.Modular, harness.Extensible} {
