@@ -12,8 +12,9 @@ import (
 
 const (
 	keeperTick = 500 * time.Millisecond
-	// silentAfter is how long a leader can go without a heartbeat: their interval, and the time limit of one.
-	silentAfter = 2*beatEvery + time.Second
+	// silentAfter is how long a leader can go without a heartbeat. A starved broker can keep a leader waiting for
+	// seconds with every write, and never quite end its term.
+	silentAfter = 3 * beatEvery / 2
 	// rescuePause is the time between two attempts at a rescue.
 	rescuePause = 5 * time.Second
 	// precautionPause is the same while an instance leads. A health check is a burden for a stalled broker.

@@ -201,24 +201,6 @@ func (s *Service) later(ctx context.Context, err error) error {
 	return stepDown(ctx, err)
 }
 
-// standBy waits until it is time to try again: in line for the lock, or, after this process could not lead, for long
-// enough after it released the lock that another one gets its turn.
-func (s *Service) standBy(ctx context.Context, unfit bool, released time.Time) error {
-	pause := cmp.Or(s.Pause, standbyPause)
-	if unfit {
-		return s.Clock.Sleep(ctx, max(pause, pause*unfitPauses-s.Clock.Now().Sub(released)))
-	}
-	if s.Pause > 0 {
-		return s.Clock.Sleep(ctx, pause)
-	}
-	err := s.Lock.StandBy(ctx, s.Clock, pause, s.follow)
-	if err == nil || ctx.Err() != nil {
-		return ctx.Err()
-	}
-	s.Logger.Warn("cannot wait for the leader lock", "topic", topics.Leader, "error", err)
-	return s.Clock.Sleep(ctx, pause)
-}
-
 func (s *Service) createTopics(ctx context.Context) error {
 	if s.made {
 		return nil

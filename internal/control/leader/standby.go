@@ -1,0 +1,56 @@
+package leader
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"time"
+
+	"github.com/ballast-lb/ballast/topics"
+)
+
+// errLineLost means that the lock's topic may have moved, and that no leader has followed it.
+var errLineLost = errors.New("the leader is silent, and the lock may have another owner")
+
+// standBy waits until it is time to try again: in line for the lock, or, after this process could not lead, for long
+// enough after it released the lock that another one gets its turn.
+func (s *Service) standBy(ctx context.Context, unfit bool, released time.Time) error {
+	pause := cmp.Or(s.Pause, standbyPause)
+	if unfit {
+		return s.Clock.Sleep(ctx, max(pause, pause*unfitPauses-s.Clock.Now().Sub(released)))
+	}
+	if s.Pause > 0 {
+		return s.Clock.Sleep(ctx, pause)
+	}
+	err := s.waitInLine(ctx, pause)
+	if err == nil || errors.Is(err, errLineLost) || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	s.Logger.Warn("cannot wait for the leader lock", "topic", topics.Leader, "error", err)
+	return s.Clock.Sleep(ctx, pause)
+}
+
+// waitInLine follows the leader until this process holds the lock. A broker that unloads a topic disconnects its
+// readers, but does not tell the producers in line, so a reconnect of the reader ends the wait. It does so only once
+// the leader is silent: otherwise the standby would race a working leader for the lock on its new owner.
+func (s *Service) waitInLine(ctx context.Context, pause time.Duration) error {
+	f := s.follower
+	before := f.reconnects()
+	return s.Lock.StandBy(ctx, s.Clock, pause, func(ctx context.Context) error {
+		if err := s.follow(ctx); err != nil {
+			return err
+		}
+		if f.reconnects() != before && s.Clock.Now().Sub(time.UnixMilli(f.beat.Load())) >= silentAfter {
+			return errLineLost
+		}
+		return nil
+	})
+}
+
+// reconnects counts how often the reader of the lock's topic has reconnected.
+func (e *follower) reconnects() int64 {
+	if e.leader == nil {
+		return 0
+	}
+	return e.leader.Status().Resubscribe
+}
