@@ -16,6 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 )
@@ -98,6 +99,7 @@ func TestMoveWithAnUnknownCostIsDeferredOnce(t *testing.T) {
 	}{
 		{plan.Decision{Bundle: plainBundle}, ""},
 		{plan.Decision{Bundle: heldBundle, PulsarReason: plan.Admin}, ""},
+		{plan.Decision{Bundle: heldBundle, Why: plan.Reason{Code: outcome.Evacuates.ID}}, ""},
 		{plan.Decision{Bundle: heldBundle}, "persistent://t/n/held has the exclusive producer"},
 		{plan.Decision{Bundle: heldBundle}, ""},
 		{plan.Decision{Bundle: holesBundle}, "subscription retry of persistent://t/holes/jobs has 501"},

@@ -12,6 +12,7 @@ import (
 )
 
 // How many requests a broker gets at once. Those to a delayed broker spend most of their time in its link's queue.
+// A stalled one answers them in turn, even after they were canceled, so more would only delay its unloads.
 const atOnce, atOnceIfDelayed = 4, 16
 
 // topic is one of a broker's client topics. Its signal follows the bytes in and out.
@@ -112,7 +113,7 @@ func (w *watch) count(ctx context.Context, in input, asked []*topic) map[*topic]
 	late := make([]bool, len(asked))
 	var g errgroup.Group
 	g.SetLimit(atOnce)
-	if in.delayed {
+	if in.delayed && !in.stalled {
 		g.SetLimit(atOnceIfDelayed)
 	}
 	for i := range asked {

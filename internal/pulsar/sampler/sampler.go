@@ -192,6 +192,7 @@ type input struct {
 	rotates   bool              // the cluster is small enough for the rotation
 	settling  bool              // it has just gained or lost a bundle, so the next move is waiting for its CPU readings
 	delayed   bool              // its probes are slow, so it is sampled whatever its utilization
+	stalled   bool              // it lacks the CPU to answer promptly
 	holds     func(string) bool // it is a client bundle that is on the broker, and is not leaving
 	estimate  func() estimate
 }
@@ -199,7 +200,7 @@ type input struct {
 func inputOf(snap *balance.Snapshot, b *balance.Broker, estimates func() map[string]estimate) input {
 	traffic, _ := loadmodel.Reported(b)
 	id, view := b.ID, *snap
-	return input{reported: traffic.Bytes(), idle: traffic.Idle(),
+	return input{reported: traffic.Bytes(), idle: traffic.Idle(), stalled: b.Delay.Stalled,
 		interval:  time.Duration(loadmodel.Interval(snap.Settings)) * time.Millisecond,
 		surgeTime: time.Duration(loadmodel.SurgeTime(snap.Settings)) * time.Millisecond,
 		estimate:  func() estimate { return estimates()[id] },
