@@ -119,9 +119,9 @@ func (s *step) judgeDelay(p *prices, broker int) load.Relief {
 	if len(served) == 0 && s.delays.Sampled && now-d.Since < sampleWait {
 		return load.ReliefMeasuring
 	}
-	limit := s.limitAt(p, broker, served)
+	limit, filled := s.limitAt(p, broker, served)
 	switch {
-	case s.followsBundles(broker, limit):
+	case !filled && s.followsBundles(broker, limit):
 		s.withdrawLimits(broker)
 		return load.ReliefFollows
 	case limit.Kind == load.LimitDegraded && !s.mayWriteOff(broker):

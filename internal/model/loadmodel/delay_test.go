@@ -50,6 +50,26 @@ func TestABacklogIsNotOneBundlesDemand(t *testing.T) {
 	}
 }
 
+// Captured from real brokers: the backlog of an evacuation filled a destination's link while reports understated NIC
+// usage. The delay seemed to follow the bundles, so that broker was not relieved.
+func TestAFullDestinationDoesNotBlameItsNewBundles(t *testing.T) {
+	for mb, want := range map[float64]load.Relief{16: load.ReliefDue, 8: load.ReliefFollows} {
+		r := newNICRig(160)
+		r.Now += 5000
+		probed := r.Snapshot()
+		probed.Brokers[1].Delay.Probe = 1 // it has carried 80% of its NIC without a delay
+		r.tracker.Observe(probed)
+		r.scale(0.3)
+		r.run(600, 0.16, 0.16, 0.16)
+		r.waits(0, 2000, map[int]float64{0: 45, 1: 45})
+		r.Bundles[0].Owner = r.Bundles[2].Owner
+		r.run(30, 0.16, 0.16, 0.16)
+		if got := loadmodel.Of(r.waits(1, 20_000, map[int]float64{0: mb, 2: mb, 3: mb})).Relief(1); got != want {
+			t.Errorf("at %v MB/s per bundle, relief is %q, want %q", mb, got, want)
+		}
+	}
+}
+
 func TestASampleStandsInForMissingStatistics(t *testing.T) {
 	r := newNICRig(50)
 	r.Add("t/new", 0, 0, 0).Bundles[6].Known = false

@@ -61,8 +61,9 @@ func (s *Scale) applyLimits() {
 }
 
 // limitAt returns the limit that a delayed broker shows by serving some bundles' traffic, and the others' statistics.
-// Delay is blamed on the NIC if that counts, because the reported CPU limit is rarely wrong.
-func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) load.ObservedLimit {
+// Delay is blamed on the NIC if that counts, because the reported CPU limit is rarely wrong. filled means that the
+// sampled traffic alone fills the capacity that the broker reports.
+func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) (l load.ObservedLimit, filled bool) {
 	w, h := weightsOf(s.snap, s.h.Weights), &s.brokers[broker]
 	usage, total := s.modelled(p, broker), Traffic{}
 	if len(served) > 0 {
@@ -91,20 +92,21 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) load.Ob
 		usage[r] = min(usage[r], known.Value)
 	}
 	reported, now := s.latest[broker].limit, s.snap.Now
-	l := load.ObservedLimit{Kind: load.LimitCurrent, Resource: r, Value: math.Max(1, math.Round(usage[r])),
+	l = load.ObservedLimit{Kind: load.LimitCurrent, Resource: r, Value: math.Max(1, math.Round(usage[r])),
 		Reported: reported[r], At: now, Until: now + degradedLife.Milliseconds()}
 	full := func(r int, used float64) bool { return reported[r] > 0 && used >= clearly*reported[r] }
 	// Prices are too low while the NIC usage in the reports is from a quieter minute than their traffic.
 	byteForByte := prices{inPerByte: kbitPerByte, outPerByte: kbitPerByte, outPerByteIn: kbitPerByte}
+	filled = full(r, byteForByte.Cost(total)[r])
 	switch {
-	case len(served) == 0, full(r, max(usage[r], byteForByte.Cost(total)[r])):
+	case len(served) == 0, filled, full(r, usage[r]):
 	case full(CPU, max(h.CPU.Used, s.latest[broker].usage[CPU])):
 	case usage[r] < clearly*h.Delay.Proven[r]:
 		l.Kind = load.LimitDegraded
 	default:
 		l.Kind, l.Until = load.LimitMeasured, now+measuredLife.Milliseconds()
 	}
-	return l
+	return l, filled
 }
 
 // mayWriteOff reports whether one more broker may count as degraded or failing. If many do, the cause may be shared.
