@@ -11,6 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -41,6 +42,13 @@ func TestOverloadLeadsWithItsRemedy(t *testing.T) {
 		{"DRAINING", "moving", "draining b1", true, true, func(cy *engine.Cycle) {
 			move(cy)
 			cy.Drains = []engine.Drained{{Broker: "b1:8080", Leave: 10}}
+		}},
+		{"DRAINING", "moving", "draining b1", true, true, func(cy *engine.Cycle) {
+			move(cy)
+			cy.Snapshot = loadmodel.Reconciled(cy.Snapshot)
+			h := cy.Snapshot.History.Brokers["b1:8080"]
+			h.Delay.Relief = load.ReliefFailing
+			cy.Snapshot.History.Brokers["b1:8080"] = h
 		}},
 		{"PAUSED", "paused", "run ballast resume", true, false, func(cy *engine.Cycle) { cy.Pause = &engine.Pause{} }},
 		{"AWAITS_REVIEW", "review", "run ballast approve 1-2", true, false, func(cy *engine.Cycle) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
@@ -70,7 +71,7 @@ func (l *Load) remedy(i int) plan.Reason {
 		return leaderless.Because()
 	case len(cy.Frozen) > 0:
 		return noData.Because(plan.S("why", cy.Frozen[0].Readable()))
-	case b.Draining && moves > 0 && l.Led:
+	case (b.Draining || l.model.Relief(i) == load.ReliefFailing) && moves > 0 && l.Led:
 		return emptying.Because(broker)
 	case moves == 0 && b.Source == string(loadmodel.FromProcess) &&
 		(!l.model.Overloaded(i) || l.model.Stepping(i) && b.UsageAfter < b.Usage):
