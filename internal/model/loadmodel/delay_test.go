@@ -70,6 +70,25 @@ func TestAFullDestinationDoesNotBlameItsNewBundles(t *testing.T) {
 	}
 }
 
+// Captured from real brokers after a storage outage: reports showed resent messages, and few writes to bookies. Without
+// the resent ones, a broker seemed far below the limit at which its clients waited, and was not relieved for 44s.
+func TestADelayedBrokerIsFullAfterAnOutage(t *testing.T) {
+	r := newNICRig(50)
+	for range 120 {
+		r.Now += 5000
+		snap := r.Snapshot()
+		for i := range snap.Brokers {
+			snap.Brokers[i].Load.BandwidthIn.Usage, snap.Brokers[i].Load.BandwidthOut.Usage = 8e5*0.36, 8e5*0.2
+		}
+		r.tracker.Observe(snap)
+	}
+	snap := r.waits(0, 3000, map[int]float64{0: 22, 1: 22})
+	m := loadmodel.Of(loadmodel.WithoutResends(snap, loadmodel.NICPrices{In: 1, Out: 1, Bookies: 1}))
+	if got, limit := m.Utilization(0), m.ObservedLimit(0); math.Abs(got-1) > 0.05 || limit.Kind != load.LimitCurrent {
+		t.Errorf("it is at %.2f of %+v, want it full, and no lasting limit", got, limit)
+	}
+}
+
 func TestASampleStandsInForMissingStatistics(t *testing.T) {
 	r := newNICRig(50)
 	r.Add("t/new", 0, 0, 0).Bundles[6].Known = false

@@ -62,7 +62,7 @@ func (s *Scale) applyLimits() {
 
 // limitAt returns the limit that a delayed broker shows by serving some bundles' traffic, and the others' statistics.
 // Delay is blamed on the NIC if that counts, because the reported CPU limit is rarely wrong. filled means that the
-// sampled traffic alone fills the capacity that the broker reports.
+// sampled traffic alone fills the NIC that the broker reports.
 func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) (l load.ObservedLimit, filled bool) {
 	w, h := weightsOf(s.snap, s.h.Weights), &s.brokers[broker]
 	usage, total := s.modelled(p, broker), Traffic{}
@@ -96,8 +96,8 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) (l load
 		Reported: reported[r], At: now, Until: now + degradedLife.Milliseconds()}
 	full := func(r int, used float64) bool { return reported[r] > 0 && used >= clearly*reported[r] }
 	// Prices are too low while the NIC usage in the reports is from a quieter minute than their traffic.
-	byteForByte := prices{inPerByte: kbitPerByte, outPerByte: kbitPerByte, outPerByteIn: kbitPerByte}
-	filled = full(r, byteForByte.Cost(total)[r])
+	byteForByte := prices{outPerByte: kbitPerByte, outPerByteIn: kbitPerByte}
+	filled = r != CPU && full(BandwidthOut, byteForByte.Cost(total)[BandwidthOut])
 	switch {
 	case len(served) == 0, filled, full(r, usage[r]):
 	case full(CPU, max(h.CPU.Used, s.latest[broker].usage[CPU])):

@@ -63,9 +63,14 @@ func WithoutResends(snap *balance.Snapshot, before NICPrices) *balance.Snapshot 
 	// The higher prices explain an overload, but add none: a broker's topics can be cheaper, as non-persistent ones are.
 	repriced := NewScale(&out)
 	eachNIC(func(i, r int, b *load.BrokerHistory) {
-		usage := func(s *Scale) float64 { return s.Fixed[i][r] + s.Cost(m.AllTraffic(i))[r] }
-		safe := (1 - steady) * ratio(m.Limit, m.Weight[r]) * m.Capacity[i][r]
-		b.Surplus[r] -= max(0, usage(repriced)-max(usage(m.Scale), safe))
+		usage := func(s *Scale, r int) float64 { return s.Fixed[i][r] + s.Cost(m.AllTraffic(i))[r] }
+		switch limit := &b.Delay.Limit; {
+		case b.Delay.Relief != load.ReliefDue || limit.Resource == CPU:
+			safe := (1 - steady) * ratio(m.Limit, m.Weight[r]) * m.Capacity[i][r]
+			b.Surplus[r] -= max(0, usage(repriced, r)-max(usage(m.Scale, r), safe))
+		case limit.Resource == r: // its clients wait, so it is as full at any prices
+			limit.Value *= ratio(max(usage(repriced, BandwidthIn), usage(repriced, BandwidthOut)), usage(m.Scale, r))
+		}
 	})
 	return &out
 }
