@@ -126,6 +126,53 @@ func TestSheddingIsHandedBackWhileNobodyCanLead(t *testing.T) {
 	}
 }
 
+// sluggish is a log whose writes take 4s while slow is set, which ends no term.
+type sluggish struct {
+	topics.Log
+	slow *atomic.Bool
+}
+
+func (l sluggish) Publisher(ctx context.Context, topic string, o topics.PublishOptions) (topics.Publisher, error) {
+	p, err := l.Log.Publisher(ctx, topic, o)
+	return sluggishPublisher{p, l.slow}, err
+}
+
+type sluggishPublisher struct {
+	topics.Publisher
+	slow *atomic.Bool
+}
+
+func (p sluggishPublisher) Publish(ctx context.Context, key string, payload []byte) (topics.MessageID, error) {
+	if p.slow.Load() {
+		time.Sleep(4 * time.Second)
+	}
+	return p.Publisher.Publish(ctx, key, payload)
+}
+
+func TestALateHeartbeatStartsARescue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
+		var slow, rescued atomic.Bool
+		s := w.inRealTime(new(atomic.Bool))
+		s.Lock = leader.NewLock(sluggish{w.Log(), &slow}, topics.Leader, "one", 5*time.Second, time.Now)
+		s.TakeOvers = leader.NewTakeOvers(w.Log(), leader.Locked(w.Embedded, s.Lock), "one", time.Now)
+		s.Rescue = func(context.Context, []string) []engine.Outcome {
+			rescued.Store(true)
+			return nil
+		}
+		done := make(chan error, 1)
+		go func() { done <- s.Run(t.Context()) }()
+		t.Cleanup(func() { <-done })
+		for _, late := range []bool{false, true} {
+			slow.Store(late)
+			time.Sleep(time.Minute)
+			if rescued.Load() != late || s.Lock.Held() != nil {
+				t.Errorf("late writes: %v; rescued: %v; the lock: %v", late, rescued.Load(), s.Lock.Held())
+			}
+		}
+	})
+}
+
 func TestAStoredPauseKeepsPulsarsShedderOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)

@@ -35,12 +35,13 @@ func (s *Service) standBy(ctx context.Context, unfit bool, released time.Time) e
 // the leader is silent: otherwise the standby would race a working leader for the lock on its new owner.
 func (s *Service) waitInLine(ctx context.Context, pause time.Duration) error {
 	f := s.follower
-	before := f.reconnects()
+	reader, before := f.leader, f.reconnects()
 	return s.Lock.StandBy(ctx, s.Clock, pause, func(ctx context.Context) error {
 		if err := s.follow(ctx); err != nil {
 			return err
 		}
-		if f.reconnects() != before && s.Clock.Now().Sub(time.UnixMilli(f.beat.Load())) >= silentAfter {
+		reconnected := f.leader != reader || f.reconnects() != before
+		if reconnected && s.Clock.Now().Sub(time.UnixMilli(f.beat.Load())) >= silentAfter {
 			return errLineLost
 		}
 		return nil
