@@ -103,6 +103,9 @@ func (s *step) judgeDelay(p *prices, broker int) load.Relief {
 		return load.ReliefNone
 	case s.delays.Off:
 		return load.ReliefOff
+	case s.relapses(broker):
+		h.FailingAt = now
+		return load.ReliefFailing
 	case d.Shared:
 		return load.ReliefShared
 	case h.Relief == load.ReliefFollows:
@@ -120,8 +123,10 @@ func (s *step) judgeDelay(p *prices, broker int) load.Relief {
 		return load.ReliefMeasuring
 	}
 	limit, filled := s.limitAt(p, broker, served)
-	switch {
-	case !filled && s.followsBundles(broker, limit):
+	switch follows := !filled && s.followsBundles(broker, limit); {
+	case follows && s.lacksArrivals(broker, served):
+		return load.ReliefMeasuring
+	case follows:
 		s.withdrawLimits(broker)
 		return load.ReliefFollows
 	case limit.Kind == load.LimitDegraded && !s.mayWriteOff(broker):
@@ -171,6 +176,14 @@ func (s *step) fails(broker int) bool {
 	return clearly*sampled < modelled
 }
 
+// relapses reports whether a broker that has failed recently is stalled by the bundles of a relief. It only looked well
+// while it was empty, so neither those bundles nor its peers are the cause.
+func (s *step) relapses(broker int) bool {
+	h, now := &s.brokers[broker].Delay, s.snap.Now
+	failed := h.FailingAt != 0 && now-h.FailingAt < recurrence.Milliseconds()
+	return failed && s.snap.Brokers[broker].Delay.Stalled && now-h.ReceivedAt < catchUpTime
+}
+
 // followsBundles reports whether a broker became delayed when a relief brought it bundles, at a load that it has been
 // seen to bear. Those bundles would then delay any broker.
 func (s *step) followsBundles(broker int, found load.ObservedLimit) bool {
@@ -180,6 +193,16 @@ func (s *step) followsBundles(broker int, found load.ObservedLimit) bool {
 		borne = max(borne, h.Limit.Value)
 	}
 	return h.ReceivedAt != 0 && max(since-h.ReceivedAt, h.ReceivedAt-since) < receiveTime && found.Value < clearly*borne
+}
+
+// lacksArrivals reports whether a broker's sample leaves out a bundle that has just arrived, and so its backlog. A
+// broker lists the topics of such a bundle only with its next statistics.
+func (s *step) lacksArrivals(broker int, served map[string]Traffic) bool {
+	return s.delays.Sampled && slices.ContainsFunc(s.snap.Brokers[broker].Bundles, func(i int) bool {
+		b := &s.snap.Bundles[i]
+		_, sampled := served[b.Name]
+		return !sampled && s.snap.Now-b.OwnerSince < Interval(s.snap.Settings)+ReportDelay
+	})
 }
 
 // servedSince returns the mean traffic of a broker's bundles over the windows of its sample since a time in Unix ms, or

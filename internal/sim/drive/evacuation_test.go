@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 )
 
 // newStallingRig has brokers that stall for a second while they are saturated.
@@ -56,6 +57,21 @@ func TestFailingBrokerIsEvacuatedAtOnceAndRefilledInSteps(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// An empty broker looks well, so a relief uses it as soon as its probation has ended.
+func TestABrokerThatStillFailsIsEvacuatedAgain(t *testing.T) {
+	const fault, surge, calm = time.Minute, 5 * time.Minute, 7 * time.Minute
+	for seed := range uint64(3) {
+		r := newStallingRig(seed, 3)
+		r.setLink(0, linkKbit/10, fault)
+		r.surge(1, 1.2, surge, calm-surge) // more than the two others carry
+		r.play(t, calm+6*time.Minute)
+		blamed, waited := r.verdicts()[delay.FollowsBundle.ID], r.recovery(calm, time.Hour)
+		if len(r.evacuated()) < 2 || blamed > 0 || waited > 3*time.Minute {
+			t.Errorf("seed %d: evacuated %v, and clients waited for %v%s", seed, r.evacuated(), waited, r.history())
+		}
 	}
 }
 
