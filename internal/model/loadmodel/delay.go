@@ -264,6 +264,14 @@ func (s *step) acceptDemand(p *prices, broker int, served map[string]Traffic, si
 // Relief returns whether a broker is to shed load because its clients are waiting, or why not.
 func (s *Scale) Relief(broker int) load.Relief { return s.delayOf(broker).Relief }
 
+// SampledForRelief reports whether some broker's relief is due, and this one has a current sample. Its headroom is then
+// known, whatever its statistics say.
+func (s *Scale) SampledForRelief(broker int) bool {
+	b := &s.snap.Brokers[broker]
+	due := func(x balance.Broker) bool { return s.snap.History.Brokers[x.ID].Delay.Relief == load.ReliefDue }
+	return b.Sample != nil && s.snap.Now-b.SampleHeard <= ReportDelay && slices.ContainsFunc(s.snap.Brokers, due)
+}
+
 // JustRelieved reports whether some broker has just taken part in the relief of a delay. Loads then include backlog.
 func (s *Scale) JustRelieved() bool {
 	for i := range s.snap.Brokers {
