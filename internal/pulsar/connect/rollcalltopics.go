@@ -22,8 +22,7 @@ type impatientLog struct {
 func givenUp(ctx context.Context, err error) error {
 	cause, ok := errors.AsType[*webclient.Error](context.Cause(ctx))
 	if ok && errors.Is(cause, webclient.ErrAbandoned) {
-		own := *cause // the web client completes the errors that it gets
-		return &own
+		return cause
 	}
 	return err
 }

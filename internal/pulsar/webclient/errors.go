@@ -198,7 +198,9 @@ func Failure(ctx context.Context, op string, err error) *Error {
 // failure makes an *Error of whatever a request ended with. ctx is the caller's, attempt the one of this attempt.
 func failure(ctx, attempt context.Context, op string, read bool, err error) *Error {
 	var e *Error
-	if !errors.As(err, &e) {
+	if errors.As(err, &e) {
+		e = new(*e) // it can be the cause of a context, which other requests and the caller share
+	} else {
 		e = &Error{Err: err, Reason: reasonOf(withoutURL(err))}
 		e.Kind, e.unsent = kindOf(err)
 		e.Temporary = e.Kind == Unreachable && !badCertificate(err)
