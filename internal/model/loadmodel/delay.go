@@ -6,6 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 )
 
 // A broker whose clients wait is at its real capacity, whatever it reports. The traffic that it serves then shows that
@@ -40,9 +41,21 @@ func (s *step) noteRelief(bundle string, from, to int) {
 	if delayed {
 		s.brokers[from].Delay.ShedAt = s.snap.Now
 	}
-	if x := s.past.Surges[bundle]; to >= 0 && (delayed || x.Delayed && s.snap.Now-x.At < catchUpTime) {
+	x := s.past.Surges[bundle]
+	if to >= 0 && (delayed || x.Delayed && s.snap.Now-x.At < catchUpTime) && !s.awaitsRelief(to) {
 		s.brokers[to].Delay.ReceivedAt = s.snap.Now
 	}
+}
+
+// awaitsRelief reports whether a broker's messages were already waiting in the previous snapshot, although it had taken
+// part in no relief. Bundles that arrive now are not the cause, and must not postpone its own relief.
+func (s *step) awaitsRelief(broker int) bool {
+	h, was := &s.brokers[broker].Delay, s.before.BrokerIndex(s.snap.Brokers[broker].ID)
+	if was < 0 || s.snap.Now-max(h.ShedAt, h.ReceivedAt) < catchUpTime {
+		return false
+	}
+	d := s.before.Brokers[was].Delay
+	return d.Suspected() && d.Wait >= delay.Noticeable
 }
 
 // catchingUp reports whether a broker is being relieved, or has just taken part in a relief. Its samples then show the

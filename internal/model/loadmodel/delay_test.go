@@ -89,6 +89,23 @@ func TestADelayedBrokerIsFullAfterAnOutage(t *testing.T) {
 	}
 }
 
+// Captured from real brokers: a surge began while an evacuation was in flight, and its relief waited 45s for the
+// backlog of the evacuated bundles to pass.
+func TestArrivalsDoNotPostponeTheReliefOfAnEarlierDelay(t *testing.T) {
+	for earlier, want := range map[float64]load.Relief{4000: load.ReliefDue, 100: load.ReliefMeasuring} {
+		r := newNICRig(50)
+		r.Now += 5000
+		snap := r.Snapshot()
+		snap.Brokers[0].Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 15_000, Stalled: true}
+		snap.Brokers[1].Delay = balance.Delay{State: balance.DelaySuspected, Since: r.Now - 3000, Wait: earlier}
+		r.tracker.Observe(snap)
+		r.Bundles[0].Owner = r.Bundles[2].Owner
+		if got := loadmodel.Of(r.waits(1, 9000, map[int]float64{2: 25, 3: 25})).Relief(1); got != want {
+			t.Errorf("after a wait of %vms, relief is %q, want %q", earlier, got, want)
+		}
+	}
+}
+
 func TestASampleStandsInForMissingStatistics(t *testing.T) {
 	r := newNICRig(50)
 	r.Add("t/new", 0, 0, 0).Bundles[6].Known = false
