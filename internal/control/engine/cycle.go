@@ -188,6 +188,7 @@ func (e *Engine) cycle(x Looked) {
 	p.seen = withMoves(e.projected(p.Snapshot), p.late)
 	p.snap = p.seen
 	e.trackOverload(p)
+	e.local.Stalling = mayBeFailing(p.Snapshot)
 	e.reviewed(p)
 	e.drain(p)
 	e.deferDrains(p)

@@ -22,13 +22,17 @@ const (
 // confirming reports whether some broker has just come under suspicion, and is not yet being relieved.
 func confirming(snap *balance.Snapshot) bool {
 	for i := 0; snap != nil && i < len(snap.Brokers); i++ {
-		d := snap.Brokers[i].Delay
-		open := d.State == balance.DelaySuspected || delay.ReliefOf(snap, i) == load.ReliefMeasuring
-		if open && snap.Now-d.Since < suspectedTime.Milliseconds() {
+		if unjudged(snap, i) && snap.Now-snap.Brokers[i].Delay.Since < suspectedTime.Milliseconds() {
 			return true
 		}
 	}
 	return false
+}
+
+// unjudged reports whether a broker's delay is still being confirmed or measured.
+func unjudged(snap *balance.Snapshot, broker int) bool {
+	state := snap.Brokers[broker].Delay.State
+	return state == balance.DelaySuspected || delay.ReliefOf(snap, broker) == load.ReliefMeasuring
 }
 
 // delayHolds reports whether a delay leaves only overload to be relieved. The loads that a rebalance would use are

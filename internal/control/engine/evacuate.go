@@ -36,6 +36,23 @@ func failing(snap *balance.Snapshot) (ids []string) {
 	return ids
 }
 
+// mayBeFailing returns the brokers whose probes are as slow as a stall, and whose delay has not been judged yet.
+func mayBeFailing(snap *balance.Snapshot) (ids []string) {
+	for i, id := range snap.BrokerIDs() {
+		if unjudged(snap, i) && snap.Brokers[i].Delay.Probe >= delay.LongStall {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// awaitsVerdict reports whether a move for balance involves a broker that may be failing. It could take half a minute,
+// and the evacuation would have to wait for it.
+func (e *Engine) awaitsVerdict(t Task) bool {
+	involved := func(id string) bool { return id == t.Decision.Source || id == t.Decision.Destination }
+	return slices.ContainsFunc(e.local.Stalling, involved) && e.optional(t)
+}
+
 // evacuate plans the moves off the failing brokers. They replace whatever else was queued for those.
 func (e *Engine) evacuate(p *planning) {
 	sources := failing(p.Snapshot)

@@ -94,6 +94,23 @@ func TestCyclesContinueDuringAPlan(t *testing.T) {
 	}
 }
 
+// Captured from real brokers: a new leader began to rebalance a starved broker, whose evacuation then waited for 25s.
+func TestBalancingWaitsForABrokerThatMayBeFailing(t *testing.T) {
+	r := newSurgeRig(t)
+	calm := r.change
+	r.change = func(l *cluster.Look) {
+		calm(l)
+		l.Snapshot.Brokers[0].Delay = balance.Delay{State: balance.DelaySuspected, Since: r.town.Now, Probe: 1600}
+	}
+	r.cycleWanting(r.move(0, 1), r.move(6, 2))
+	r.expect([]int{6}, []int{0})
+	r.finishMove()
+	r.expect(nil, []int{0})
+	r.change = calm
+	r.cycleWanting()
+	r.expect([]int{0}, nil)
+}
+
 func TestReliefReplacesQueuedBalancing(t *testing.T) {
 	r := newSurgeRig(t)
 	r.cycleWanting(r.move(0, 1), r.move(1, 3), r.move(2, 2))
