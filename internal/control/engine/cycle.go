@@ -98,6 +98,7 @@ func (e *Engine) looked(x Looked) {
 	if e.cycleDue() && (len(e.state.Queue) > 0 || !x.Began.Before(e.last)) {
 		e.cycle(x)
 	}
+	e.spareSuspects(x.Look.Snapshot)
 	e.trackCanaries(x.Look.Snapshot)
 	e.local.Ended = nil
 }
@@ -188,7 +189,6 @@ func (e *Engine) cycle(x Looked) {
 	p.seen = withMoves(e.projected(p.Snapshot), p.late)
 	p.snap = p.seen
 	e.trackOverload(p)
-	e.local.Stalling = mayBeFailing(p.Snapshot)
 	e.reviewed(p)
 	e.drain(p)
 	e.deferDrains(p)

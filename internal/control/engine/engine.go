@@ -210,7 +210,6 @@ type Local struct {
 	Canaries Canaries `json:"canaries,omitzero"`
 
 	Overloaded []string `json:"overloaded,omitempty"` // broker ids in the latest cycle
-	Stalling   []string `json:"stalling,omitempty"`   // likewise; see mayBeFailing
 	Ended      []Moved  `json:"ended,omitempty"`      // see lateOutcomes
 }
 

@@ -36,21 +36,20 @@ func failing(snap *balance.Snapshot) (ids []string) {
 	return ids
 }
 
-// mayBeFailing returns the brokers whose probes are as slow as a stall, and whose delay has not been judged yet.
-func mayBeFailing(snap *balance.Snapshot) (ids []string) {
-	for i, id := range snap.BrokerIDs() {
-		if unjudged(snap, i) && snap.Brokers[i].Delay.Probe >= delay.LongStall {
-			ids = append(ids, id)
+// spareSuspects skips the queued moves for balance on the brokers whose probes are as slow as a stall, until their
+// delay is judged. Such a move can take half a minute, and an evacuation would have to wait for it.
+func (e *Engine) spareSuspects(snap *balance.Snapshot) {
+	for i := range snap.Brokers {
+		b := &snap.Brokers[i]
+		if b.Delay.Probe < delay.LongStall || !unjudged(snap, i) {
+			continue
+		}
+		for _, t := range slices.Clone(e.state.Queue) {
+			if d := t.Decision; (d.Source == b.ID || d.Destination == b.ID) && e.replaceable(t) && e.queued(t) {
+				e.conclude(t, Outcome{Decision: d, Result: Skipped, Why: "not started: " + b.ID + " may be failing"})
+			}
 		}
 	}
-	return ids
-}
-
-// awaitsVerdict reports whether a move for balance involves a broker that may be failing. It could take half a minute,
-// and the evacuation would have to wait for it.
-func (e *Engine) awaitsVerdict(t Task) bool {
-	involved := func(id string) bool { return id == t.Decision.Source || id == t.Decision.Destination }
-	return slices.ContainsFunc(e.local.Stalling, involved) && e.optional(t)
 }
 
 // evacuate plans the moves off the failing brokers. They replace whatever else was queued for those.

@@ -102,12 +102,11 @@ func TestBalancingWaitsForABrokerThatMayBeFailing(t *testing.T) {
 		calm(l)
 		l.Snapshot.Brokers[0].Delay = balance.Delay{State: balance.DelaySuspected, Since: r.town.Now, Probe: 1600}
 	}
-	r.cycleWanting(r.move(0, 1), r.move(6, 2))
-	r.expect([]int{6}, []int{0})
+	r.cycleWanting(r.move(0, 1), r.move(6, 1))
+	r.expect([]int{6}, nil)
 	r.finishMove()
-	r.expect(nil, []int{0})
 	r.change = calm
-	r.cycleWanting()
+	r.cycleWanting(r.move(0, 1))
 	r.expect([]int{0}, nil)
 }
 

@@ -70,7 +70,7 @@ func (e *Engine) next(width int) int {
 // time. The light bundles of a drain are exempt.
 func (e *Engine) fits(t Task) bool {
 	d := t.Decision
-	if e.state.underWay(d.Bundle) || e.awaitsRoom(t) || e.awaitsCanary(t) || e.awaitsVerdict(t) {
+	if e.state.underWay(d.Bundle) || e.awaitsRoom(t) || e.awaitsCanary(t) {
 		return false
 	}
 	if light(d) {
