@@ -7,6 +7,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // A broker whose clients wait is at its real capacity, whatever it reports. The traffic that it serves then shows that
@@ -192,9 +193,9 @@ func (s *step) fails(broker int) bool {
 // relapses reports whether a broker that has failed recently is stalled by the bundles of a relief. It only looked well
 // while it was empty, so neither those bundles nor its peers are the cause.
 func (s *step) relapses(broker int) bool {
-	h, now := &s.brokers[broker].Delay, s.snap.Now
-	failed := h.FailingAt != 0 && now-h.FailingAt < recurrence.Milliseconds()
-	return failed && s.snap.Brokers[broker].Delay.Stalled && now-h.ReceivedAt < catchUpTime
+	b, h, now := &s.snap.Brokers[broker], &s.brokers[broker].Delay, s.snap.Now
+	failed := h.FailingAt > b.StartedAt && now-h.FailingAt < recurrence.Milliseconds()
+	return failed && b.Delay.Stalled && now-h.ReceivedAt < catchUpTime && s.mayWriteOff(broker)
 }
 
 // followsBundles reports whether a broker became delayed when a relief brought it bundles, at a load that it has been
@@ -214,7 +215,8 @@ func (s *step) lacksArrivals(broker int, served map[string]Traffic) bool {
 	return s.delays.Sampled && slices.ContainsFunc(s.snap.Brokers[broker].Bundles, func(i int) bool {
 		b := &s.snap.Bundles[i]
 		_, sampled := served[b.Name]
-		return !sampled && s.snap.Now-b.OwnerSince < Interval(s.snap.Settings)+ReportDelay
+		busy := event.IsOrdinary(b.Name) && readingOf(b, s.h).Traffic.Bytes() > 0
+		return busy && !sampled && s.snap.Now-b.OwnerSince < Interval(s.snap.Settings)+ReportDelay
 	})
 }
 

@@ -68,7 +68,7 @@ func WithoutResends(snap *balance.Snapshot, before NICPrices) *balance.Snapshot 
 		case b.Delay.Relief != load.ReliefDue || limit.Resource == CPU:
 			safe := (1 - steady) * ratio(m.Limit, m.Weight[r]) * m.Capacity[i][r]
 			b.Surplus[r] -= max(0, usage(repriced, r)-max(usage(m.Scale, r), safe))
-		case limit.Resource == r: // its clients wait, so it is as full at any prices
+		case limit.Resource == r && usage(m.Scale, r) > 0: // its clients wait, so it is as full at any prices
 			limit.Value *= ratio(max(usage(repriced, BandwidthIn), usage(repriced, BandwidthOut)), usage(m.Scale, r))
 		}
 	})
