@@ -128,12 +128,21 @@ func (w *watch) list(ctx context.Context) {
 	for _, t := range active {
 		totals[t.Bundle] += t.Rates[0]
 	}
+	if len(active) > 0 && active[0].Rates[0] == 0 {
+		w.completeAt = w.listed.Add(statisticsLag)
+	}
 	w.candidates = nil
 	for _, t := range active {
+		share := 1.0 / perBundle
+		if totals[t.Bundle] > 0 {
+			share = t.Rates[0] / totals[t.Bundle]
+		}
+		// Statistics from an outage, or from the moment that a bundle arrived, show its clients but no traffic.
+		busy := t.Rates[0] > 0 || totals[t.Bundle] == 0 && w.readings.Since != 0
 		stored := !strings.HasPrefix(t.Topic, "non-persistent:") && !strings.HasPrefix(t.Topic, "segment:")
-		if stored && t.Rates[0] > 0 && t.Clients < maxClients && taken[t.Bundle] < perBundle {
+		if stored && busy && t.Clients < maxClients && taken[t.Bundle] < perBundle {
 			taken[t.Bundle]++
-			w.candidates = append(w.candidates, candidate{t.Topic, t.Bundle, t.Rates[0], t.Rates[0] / totals[t.Bundle]})
+			w.candidates = append(w.candidates, candidate{t.Topic, t.Bundle, t.Rates[0], share})
 		}
 	}
 }

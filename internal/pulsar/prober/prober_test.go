@@ -22,7 +22,10 @@ type brokers struct {
 	began        time.Time
 	slow, behind bool
 	stall        time.Duration
-	erratic      bool // every other probe of b0 takes a second
+	erratic      bool      // every other probe of b0 takes a second
+	listedAt     time.Time // before which the statistics list no topics
+	rateless     bool      // they show no traffic
+	starvedAt    time.Time // from when the client port stalls; reads of topics then hang from the start
 	pings        atomic.Int64
 	requests     atomic.Int64
 }
@@ -39,6 +42,9 @@ func (c *brokers) Ping(_ context.Context, broker string) (time.Duration, error) 
 }
 
 func (c *brokers) Stall(context.Context, string) (time.Duration, error) {
+	if time.Now().Before(c.starvedAt) {
+		return 0, nil
+	}
 	time.Sleep(c.stall)
 	return c.stall, nil
 }
@@ -49,15 +55,26 @@ func bundleOf(broker string, i int) string {
 
 func (c *brokers) ActiveTopics(_ context.Context, broker string) (all []cluster.ActiveTopic, _ error) {
 	c.requests.Add(1)
+	if time.Now().Before(c.listedAt) {
+		return nil, nil
+	}
+	rates := cluster.Rates{1e5, 1e5, 200}
+	if c.rateless {
+		rates = cluster.Rates{}
+	}
 	for i := range 4 {
 		all = append(all, cluster.ActiveTopic{Topic: fmt.Sprintf("persistent://shop/%s-%d/t", broker, i),
-			Bundle: bundleOf(broker, i), Rates: cluster.Rates{1e5, 1e5, 200}, Clients: 2})
+			Bundle: bundleOf(broker, i), Rates: rates, Clients: 2})
 	}
 	return all, nil
 }
 
-func (c *brokers) TopicFlow(_ context.Context, broker, _ string) (*cluster.TopicFlow, error) {
+func (c *brokers) TopicFlow(ctx context.Context, broker, _ string) (*cluster.TopicFlow, error) {
 	c.requests.Add(1)
+	if !c.starvedAt.IsZero() && broker == "b0" {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
 	received := 100 * time.Since(c.began).Seconds()
 	s := cluster.SubscriptionFlow{Delivered: received, Ready: true}
 	if c.behind && broker == "b0" {
@@ -76,7 +93,7 @@ func observe(t *testing.T, p *prober.Prober, n int, leads bool) *balance.Snapsho
 	snap := &balance.Snapshot{Now: time.Now().UnixMilli()}
 	for i := range n {
 		id := fmt.Sprint("b", i)
-		snap.Brokers = append(snap.Brokers, balance.Broker{ID: id})
+		snap.Brokers = append(snap.Brokers, balance.Broker{ID: id, Bundles: []int{4 * i, 4*i + 1, 4*i + 2, 4*i + 3}})
 		for k := range 4 {
 			snap.Bundles = append(snap.Bundles, balance.Bundle{Name: bundleOf(id, k), Owner: id})
 		}
@@ -164,6 +181,43 @@ func TestAStallIsConfirmedWithoutFurtherRequests(t *testing.T) {
 			t.Errorf("after %d requests, of which %d were probes, the broker is %+v", requests, c.pings.Load(), d)
 		}
 	})
+}
+
+// observeFor observes three brokers every second, and returns the last delay of b0.
+func observeFor(t *testing.T, p *prober.Prober, d time.Duration) (last balance.Delay) {
+	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
+		last = observe(t, p, 3, true).Brokers[0].Delay
+	}
+	return last
+}
+
+func TestAStallIsFoundWhileReadsHang(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := start(t, &brokers{stall: time.Second, starvedAt: time.Now().Add(time.Second)}, prober.Options{})
+		if d := observeFor(t, p, 15*time.Second); !d.Stalled {
+			t.Errorf("the broker is %+v", d)
+		}
+	})
+}
+
+func TestStatisticsFromAnOutageDoNotHideAFullLink(t *testing.T) {
+	for name, c := range map[string]struct {
+		rateless        bool
+		unlisted, after time.Duration
+		want            balance.DelayState
+	}{
+		"topics without traffic": {rateless: true, after: 30 * time.Second, want: balance.DelayWaiting},
+		"no topics yet":          {unlisted: time.Minute, after: 55 * time.Second, want: balance.DelaySuspected},
+		"the next statistics":    {unlisted: time.Minute, after: 85 * time.Second, want: balance.DelayWaiting},
+		"never any topics":       {unlisted: time.Hour, after: 3 * time.Minute},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			b := &brokers{slow: true, behind: true, rateless: c.rateless, listedAt: time.Now().Add(c.unlisted)}
+			if d := observeFor(t, start(t, b, prober.Options{}), c.after); d.State != c.want {
+				t.Errorf("%s: the broker is %+v, want %q", name, d, c.want)
+			}
+		})
+	}
 }
 
 func TestANewLeaderContinuesAConfirmedDelay(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -18,14 +17,12 @@ import (
 const (
 	// pings is how often a slow probe is tried. A full link delays every request, and a hiccup only one.
 	pings = 3
-	// mostStalls is how often one step probes the client port at most.
-	mostStalls = 8
 	// calmAfter is how long a suspicion outlasts its last sign, and recoveredAfter its last waiting client.
 	calmAfter, recoveredAfter = 3 * time.Second, 8 * time.Second
 	// refutedAfter is how long probes can be slow without waiting clients before they count as usual for the broker.
 	refutedAfter = 20 * time.Second
-	// slowCheck is the duration of a check after which the broker is probed for stalls at once.
-	slowCheck = 3 * time.Second
+	// uncheckedLimit is the same while no topic can be checked. By then, the broker's statistics list any that it has.
+	uncheckedLimit = 2 * statisticsLag
 	// The weights of a calm probe in the usual duration, which falls faster than it rises.
 	fallWeight, riseWeight = 0.5, 0.05
 )
@@ -42,6 +39,8 @@ type watch struct {
 	slowest  float64   // ms: of the tries of the latest probe; a starved broker answers some of them at once
 	signAt   time.Time // of the last slow probe, lagging topic or waiting client
 	waitedAt time.Time // when clients last waited, or else when the suspicion began
+
+	uncheckedAt time.Time // when the suspicion last had no check that could refute it
 	topicList
 }
 
@@ -87,7 +86,7 @@ func (w *watch) step(ctx context.Context, in input) {
 		return
 	}
 	w.examine(ctx, in)
-	w.conclude()
+	w.conclude(in)
 	w.publish(ctx)
 }
 
@@ -97,16 +96,16 @@ func (w *watch) examine(ctx context.Context, in input) {
 	if w.stalls(ctx, w.raises(ctx, delay.Slow(r)) || w.slowest >= delay.Noticeable) {
 		return
 	}
-	begun := w.o.Now()
-	w.chooseTopics(ctx, in, delay.Waits(r) && len(w.topics) > 0)
-	if r.Since == 0 && !in.check && w.raises(ctx, w.readNextTopics(ctx, in)) && w.stalls(ctx, true) {
+	var behind bool
+	stalled := w.stallsDuring(ctx, func(ctx context.Context) {
+		w.chooseTopics(ctx, in, delay.Waits(r) && len(w.topics) > 0)
+		behind = r.Since == 0 && !in.check && w.readNextTopics(ctx, in)
+	})
+	if stalled || w.raises(ctx, behind) && w.stalls(ctx, true) {
 		return
 	}
 	if r.Since != 0 || in.check {
-		w.check(ctx)
-		if w.o.Now().Sub(begun) >= slowCheck {
-			w.stalls(ctx, true)
-		}
+		w.stallsDuring(ctx, w.check)
 	}
 }
 
@@ -140,36 +139,6 @@ func (w *watch) probe(ctx context.Context, peers float64) bool {
 	return true
 }
 
-// stalls probes a broker's client port if that is due, or if it is suspected and its probes are very slow. It reports
-// whether the broker is stalled.
-func (w *watch) stalls(ctx context.Context, due bool) bool {
-	r := &w.readings
-	long := func(ms float64) bool { return ms >= delay.LongStall }
-	if !due && (r.Since == 0 || !long(2*r.Probe) && !slices.ContainsFunc(r.Stalls, long)) {
-		r.Stalls = nil
-		return false
-	}
-	for range mostStalls {
-		took, err := w.o.Cluster.Stall(ctx, w.id)
-		if err != nil {
-			w.failed(ctx, err)
-			r.Stalls = nil
-			return false
-		}
-		ms := math.Round(1e3 * took.Seconds())
-		r.Stalls = delay.WithStall(r.Stalls, ms)
-		if long(ms) && r.Since == 0 {
-			w.suspect()
-		}
-		// A broker that is only beginning to starve stalls briefly. One that is stalled needs no later step to confirm it.
-		unconfirmed := !w.o.Once && delay.Stalled(r) && w.o.Now().UnixMilli()-r.Since < delay.Hold
-		if !long(4*ms) || len(r.Stalls) >= pings && !unconfirmed {
-			break
-		}
-	}
-	return delay.Stalled(r)
-}
-
 func (w *watch) suspect() {
 	w.signAt = w.o.Now()
 	if w.readings.Since == 0 {
@@ -189,16 +158,19 @@ func (w *watch) check(ctx context.Context) {
 }
 
 // conclude begins or ends a suspicion, and learns what is usual for the broker.
-func (w *watch) conclude() {
+func (w *watch) conclude(in input) {
 	r, now := &w.readings, w.o.Now()
 	if n := len(r.Queues); n > 0 && now.UnixMilli()-r.Queues[n-1].At > delay.Life {
 		r.Queues = nil
+	}
+	if len(r.Queues) == 0 && in.bundles > 0 && now.Sub(w.waitedAt) < uncheckedLimit {
+		w.uncheckedAt = now
 	}
 	switch {
 	case delay.Waits(r):
 		w.suspect()
 		w.waitedAt = now
-	case delay.Slow(r) && now.Sub(w.waitedAt) < refutedAfter:
+	case delay.Slow(r) && min(now.Sub(w.waitedAt), now.Sub(w.uncheckedAt)) < refutedAfter:
 		w.suspect()
 	case delay.Slow(r):
 		w.usual, r.Usual, r.Since = r.Probe, r.Probe, 0
