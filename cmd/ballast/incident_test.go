@@ -162,6 +162,7 @@ func TestCommandsAnswerWhileABrokerDoesNot(t *testing.T) {
 			}{
 				{"first address", in.brokers[0], nil, frozen},
 				{"first address", in.brokers[0], nil, 5 * time.Second},
+				{"first address", in.brokers[0], ballastTopics, 2500 * time.Millisecond},
 				{"Pulsar's leader", in.leader, pulsarsTopics, 40 * time.Second},
 				{"owner of the decision log", last, []string{topics.Decisions}, 5 * time.Second},
 				{"owner of the other topics", last, slices.Delete(slices.Clone(ballastTopics), 1, 2), frozen},

@@ -23,7 +23,10 @@ const (
 	// CommandPatience is how long a command that only reads waits for a broker while the others answer.
 	CommandPatience = 3 * time.Second
 
-	rollCallEvery = time.Second
+	rollCallEvery = 500 * time.Millisecond
+	// A starved broker can answer each of many requests just in time. Once a command has run for hurryAfter, its patience
+	// is therefore shorter by hurry, unless it was told to wait.
+	hurryAfter, hurry = 5 * time.Second, 2 * time.Second
 	// peerFactor is how many times as long as half of the brokers one must take before it is abandoned.
 	peerFactor = 3
 	// readsAfter is how long reads may go on after a broker was abandoned, because other brokers can be waiting for it.
@@ -31,12 +34,13 @@ const (
 	readsAfter, lateRead = 2 * time.Second, time.Second
 )
 
-// rollCall keeps a starved or frozen broker from delaying a command. It sends every broker a trivial request once a
+// rollCall keeps a starved or frozen broker from delaying a command. It sends every broker a trivial request twice a
 // second, and abandons for good a broker that takes too long while half of them answer. All reads that need that
 // broker, also through a redirect or a topic, then fail at once and name it. Slowness that brokers share, or that of a
 // large answer, abandons nobody. A nil rollCall abandons nobody either.
 type rollCall struct {
 	patience time.Duration
+	hurryAt  time.Time
 	stop     func() error
 
 	mu        sync.Mutex
@@ -51,17 +55,20 @@ type rollCall struct {
 type calledKey struct{}
 
 func newRollCall(patience time.Duration) *rollCall {
-	return &rollCall{patience: patience, ids: map[string]string{}, abandoned: map[string]bool{},
-		topics: map[string]string{}, changed: make(chan struct{}), stop: func() error { return nil }}
+	return &rollCall{patience: patience, hurryAt: time.Now().Add(hurryAfter),
+		ids: map[string]string{}, abandoned: map[string]bool{}, topics: map[string]string{},
+		changed: make(chan struct{}), stop: func() error { return nil }}
 }
 
 // start calls the roll until stop is called. The client's requests must go through intercept.
 func (r *rollCall) start(ctx context.Context, client *admin.Client) {
 	r.stop = Background(ctx, func(ctx context.Context) error {
+		var ids []string
 		for {
-			if ids, err := client.BrokerIDs(ctx); err == nil { // otherwise the command fails too
-				r.round(ctx, client, ids)
+			if len(ids) == 0 { // once, because the list can come from the slow broker
+				ids, _ = client.BrokerIDs(ctx) // an error fails the command too
 			}
+			r.round(ctx, client, ids)
 			if err := (cluster.SystemClock{}).Sleep(ctx, rollCallEvery); err != nil {
 				return err
 			}
@@ -86,6 +93,10 @@ func (r *rollCall) round(ctx context.Context, client *admin.Client, ids []string
 		}
 	}
 	var overdue <-chan time.Time
+	patience := r.patience
+	if patience == CommandPatience {
+		patience = min(patience, max(patience-hurry, r.hurryAt.Sub(began)))
+	}
 	for answers := 1; len(waiting) > 0; answers++ {
 		select {
 		case id := <-ended:
@@ -95,7 +106,7 @@ func (r *rollCall) round(ctx context.Context, client *admin.Client, ids []string
 			return
 		}
 		if took := time.Since(began); overdue == nil && 2*answers >= len(ids) {
-			overdue = time.After(max(r.patience, peerFactor*took) - took)
+			overdue = time.After(max(patience, peerFactor*took) - took)
 		}
 	}
 }
@@ -128,9 +139,9 @@ func (c *Cluster) Abandoned() []string {
 }
 
 // silence is the error of a read that was given up because of some brokers.
-func (r *rollCall) silence(format string, ids ...string) *webclient.Error {
+func silence(format string, ids ...string) *webclient.Error {
 	return &webclient.Error{Kind: webclient.Timeout, Temporary: true, Err: webclient.ErrAbandoned,
-		Reason: fmt.Sprintf(format, fmt.Sprintf("%s did not answer within %v", strings.Join(ids, ", "), r.patience))}
+		Reason: fmt.Sprintf(format, strings.Join(ids, ", ")+" did not answer in time")}
 }
 
 // bound returns a context for one read, whose cause says why the read was given up. Once brokers are abandoned, needs
@@ -143,7 +154,7 @@ func (r *rollCall) bound(ctx context.Context, needs func(context.Context) error)
 		for ctx.Err() == nil {
 			abandoned, deadline, changed := r.state()
 			if len(abandoned) > 0 && late == nil {
-				why := r.silence("it may be waiting for another broker: %s", abandoned...)
+				why := silence("it may be waiting for another broker: %s", abandoned...)
 				why.Temporary = false // every address would wait as well
 				late = time.AfterFunc(max(time.Until(deadline), time.Until(least)), func() { cancel(why) })
 				defer late.Stop()
@@ -167,7 +178,7 @@ func (r *rollCall) refuse(u *url.URL) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if id := r.ids[u.Host]; r.abandoned[id] {
-		return r.silence("%s", id)
+		return silence("%s", id)
 	}
 	for name, why := range r.topics {
 		if strings.Contains(u.Path, "/pulsar/system/"+name+"/") {
