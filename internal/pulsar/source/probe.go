@@ -118,7 +118,7 @@ func (p *ClientProbe) noteDelays(snap *balance.Snapshot) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.stalled = nil
+	p.snap, p.stalled = detach(snap), nil
 	for i := range snap.Brokers {
 		if b := &snap.Brokers[i]; b.Delay.Stalled || delay.Failing(snap, b.ID) {
 			p.stalled = append(p.stalled, b.ID)
