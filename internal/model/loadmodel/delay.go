@@ -122,11 +122,11 @@ func (s *step) judgeDelay(p *prices, broker int) load.Relief {
 		return load.ReliefFailing
 	case d.Shared:
 		return load.ReliefShared
-	case h.Relief == load.ReliefFollows:
-		return load.ReliefFollows
 	case h.Relief == load.ReliefFailing, s.fails(broker):
 		h.FailingAt = now
 		return load.ReliefFailing
+	case h.Relief == load.ReliefFollows:
+		return load.ReliefFollows
 	case d.State == balance.DelayCatchingUp:
 		return load.ReliefCatchUp
 	case !s.latest[broker].ok, now-h.ShedAt < shedTime, now-h.ReceivedAt < receiveTime:
@@ -179,7 +179,7 @@ func (s *step) shareOut(broker int, served map[string]Traffic) map[string]Traffi
 // then depends on its fault, and not on its load, so no partial relief is likely to be enough.
 func (s *step) fails(broker int) bool {
 	d, h, now := s.snap.Brokers[broker].Delay, &s.brokers[broker].Delay, s.snap.Now
-	if !d.Stalled || now-h.ShedAt < shedTime || now-h.ReceivedAt < catchUpTime || !s.mayWriteOff(broker) {
+	if !d.Stalled || now-h.ShedAt < shedTime || s.arrivalsMayStall(broker) || !s.mayWriteOff(broker) {
 		return false
 	}
 	served := s.servedSince(broker, max(d.Since-windowLead, h.ShedAt))
@@ -188,6 +188,17 @@ func (s *step) fails(broker int) bool {
 	}
 	sampled, modelled := s.received(broker, served)
 	return clearly*sampled < modelled
+}
+
+// arrivalsMayStall reports whether the bundles of a relief can explain a broker's stall: at first by their backlog, and
+// after that only if a broker was failing when they came. Evacuating one broker after another would then not help.
+func (s *step) arrivalsMayStall(broker int) bool {
+	h, now := &s.brokers[broker].Delay, s.snap.Now
+	failed := func(b load.BrokerHistory) bool {
+		return b.Delay.FailingAt != 0 && h.ReceivedAt-b.Delay.FailingAt < catchUpTime
+	}
+	suspected := now-h.ReceivedAt < catchUpTime || h.Relief == load.ReliefFollows
+	return now-h.ReceivedAt < receiveTime || suspected && slices.ContainsFunc(s.brokers, failed)
 }
 
 // relapses reports whether a broker that has failed recently is stalled by the bundles of a relief. It only looked well

@@ -106,6 +106,25 @@ func TestArrivalsDoNotPostponeTheReliefOfAnEarlierDelay(t *testing.T) {
 	}
 }
 
+func TestADestinationThatStallsIsEvacuatedUnlessItsSourceFailed(t *testing.T) {
+	for _, sourceFailed := range []bool{false, true} {
+		r := newNICRig(50)
+		stalls := func(broker int, stalled bool) load.Relief {
+			r.Now += 5000
+			snap := r.Snapshot()
+			snap.Brokers[broker].Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 15_000, Stalled: stalled}
+			r.tracker.Observe(snap)
+			return loadmodel.Of(snap).Relief(broker)
+		}
+		stalls(0, sourceFailed)
+		r.Bundles[0].Owner = r.Bundles[2].Owner
+		r.run(35)
+		if got := stalls(1, true); (got == load.ReliefFailing) == sourceFailed {
+			t.Errorf("the source has failed: %v; the destination's relief is %q", sourceFailed, got)
+		}
+	}
+}
+
 func TestASampleStandsInForMissingStatistics(t *testing.T) {
 	r := newNICRig(50)
 	r.Add("t/new", 0, 0, 0).Bundles[6].Known = false
