@@ -44,11 +44,7 @@ func (e *Engine) spareSuspects(snap *balance.Snapshot) {
 		if b.Delay.Probe < delay.LongStall || !unjudged(snap, i) {
 			continue
 		}
-		for _, t := range slices.Clone(e.state.Queue) {
-			if d := t.Decision; (d.Source == b.ID || d.Destination == b.ID) && e.replaceable(t) && e.queued(t) {
-				e.conclude(t, Outcome{Decision: d, Result: Skipped, Why: "not started: " + b.ID + " may be failing"})
-			}
-		}
+		e.skipMovesOn(b.ID, "may be failing", e.replaceable)
 	}
 }
 
@@ -58,7 +54,11 @@ func (e *Engine) evacuate(p *planning) {
 	if len(sources) == 0 || e.o.Manager == nil || p.Review != nil || p.looked.Yielded {
 		return
 	}
-	e.dropMovesOf(sources)
+	for _, id := range sources {
+		e.skipMovesOn(id, "is failing", func(t Task) bool {
+			return !guard.Ordered(t.Decision) && !(t.Decision.Source == id && guard.Evacuates(t.Decision))
+		})
+	}
 	closed := e.drained()
 	for i := range p.snap.Brokers {
 		if b := &p.snap.Brokers[i]; b.Delay.Confirmed() || !b.Stale.IsZero() || slices.Contains(sources, b.ID) {
@@ -102,15 +102,11 @@ func (e *Engine) takeWhatFits(p *planning, moves []plan.Decision) {
 	p.snap.Stays = stays
 }
 
-// dropMovesOf skips the queued automatic moves to and from failing brokers, which were planned for working ones.
-func (e *Engine) dropMovesOf(brokers []string) {
-	for _, t := range e.state.Queue {
-		d := t.Decision
-		for _, id := range []string{d.Source, d.Destination} {
-			if slices.Contains(brokers, id) && !guard.Ordered(d) && !(id == d.Source && guard.Evacuates(d)) && e.queued(t) {
-				e.conclude(t, Outcome{Decision: d, Result: Skipped, Why: "not started: " + id + " is failing"})
-				break
-			}
+// skipMovesOn skips those queued moves to and from a broker that its condition has made obsolete.
+func (e *Engine) skipMovesOn(broker, condition string, obsolete func(Task) bool) {
+	for _, t := range slices.Clone(e.state.Queue) {
+		if d := t.Decision; (d.Source == broker || d.Destination == broker) && obsolete(t) && e.queued(t) {
+			e.conclude(t, Outcome{Decision: d, Result: Skipped, Why: "not started: " + broker + " " + condition})
 		}
 	}
 }
