@@ -194,17 +194,19 @@ func (r *linkRig) linkFalls(t *testing.T, broker int) {
 	if r.balancer != "Ballast" {
 		return
 	}
-	t.Run("refill", func(t *testing.T) {
-		const share, limit = 0.8, 20 * time.Minute
-		for r.offered()[broker] < share*calmLevel {
-			if time.Since(repaired) > limit {
-				t.Fatalf("%v after the repair of broker %d, the brokers are at %s%%", limit, broker+1,
-					percents(r.offered()))
-			}
-			r.step(t)
+	t.Run("refill", func(t *testing.T) { r.awaitRefill(t, broker, calmLevel, repaired) })
+}
+
+// awaitRefill waits until a repaired broker carries most of its fair share, which is a fraction of its link.
+func (r *linkRig) awaitRefill(t *testing.T, broker int, fair float64, repaired time.Time) {
+	const share, limit = 0.8, 20 * time.Minute
+	for r.offered()[broker] < share*fair {
+		if time.Since(repaired) > limit {
+			t.Fatalf("%v after the repair of broker %d, the brokers are at %s%%", limit, broker+1, percents(r.offered()))
 		}
-		r.target(t, "until 80% of its fair share, s", time.Since(repaired).Seconds(), 900)
-	})
+		r.step(t)
+	}
+	r.target(t, "until 80% of its fair share, s", time.Since(repaired).Seconds(), 900)
 }
 
 // riseIsNoOverload holds a broker at 70% until the brokers' own statistics have shown it too.

@@ -47,6 +47,7 @@ type role struct {
 	topic    string // that it owns; "" = any
 	follower bool   // or else it is Pulsar's leader
 	kill     bool   // Ballast's leader is killed during the fault
+	refill   bool   // a subtest waits for it
 	commands bool   // they are timed instead of the recovery
 }
 
@@ -55,7 +56,7 @@ func rolesOn(manager harness.Manager) []role {
 	if manager == harness.Extensible {
 		load = topics.BrokerLoadData
 	}
-	return []role{{name: "lock", topic: topics.Leader, follower: true},
+	return []role{{name: "lock", topic: topics.Leader, follower: true, refill: manager == harness.Extensible},
 		{name: "load", topic: load, follower: manager != harness.Extensible}, // its leader serves those topics
 		{name: "pulsar-leader"}, {name: "follower", follower: true},
 		{name: "leader-killed", topic: topics.Leader, follower: true, kill: true},
@@ -163,5 +164,9 @@ func (r *linkRig) starve(t *testing.T, role role) {
 	undo()
 	r.bits[victim] = linkBits
 	r.offer(-1, 0)
+	repaired := r.begin("repaired")
 	r.catchUp(t, 3*time.Second)
+	if role.refill {
+		t.Run("refill", func(t *testing.T) { r.awaitRefill(t, victim, starvedLevel, repaired) })
+	}
 }
