@@ -11,7 +11,7 @@ import (
 //	sum over brokers of (risk + skew) + price * topics moved / topics per broker
 //
 //	risk = sum over outlooks of weight * ramp(utilization)
-//	skew = mean over recent minutes of max(0, load / fair share - 1), in a pool that is due; see trigger.go
+//	skew = max(0, mean load of recent minutes / fair share - 1), in a pool that is due; see trigger.go
 //
 // An outlook is traffic that the cluster should be ready for: the short-term forecast, or a peak of the last day.
 const (
@@ -81,9 +81,6 @@ func (a *projection) unthrottle(o *outlook) {
 	for b := int32(0); a.ceiling != nil && int(b) < len(a.owner); b++ {
 		if at := a.owner[b]; at >= 0 && a.ceiling[at] > 0 {
 			o.surge[b] = a.traffic(o.rates, b).Times(throttled)
-			if a.scale.Uncertain(int(at)) { // its CPU grows with the square root
-				o.surge[b] = o.surge[b].Times(throttled)
-			}
 			o.brokers[at] = o.brokers[at].Plus(o.surge[b]).Minus(a.traffic(o.rates, b))
 		}
 	}

@@ -85,23 +85,13 @@ func (b *history) rise(s surge) float64 {
 func (a *projection) surging(m *minute) (surges []surge) {
 	for i := range int32(len(a.names)) {
 		if t := a.traffic(m.cost, i); t.Bytes() > surgeFactor*a.traffic(a.baseline.cost, i).Bytes() {
-			surges = append(surges, surge{i, a.undiscounted(i, t)})
+			surges = append(surges, surge{i, t})
 		}
 	}
 	slices.SortFunc(surges, func(x, y surge) int {
 		return cmp.Or(cmp.Compare(a.rise(y), a.rise(x)), strings.Compare(a.names[x.bundle], a.names[y.bundle]))
 	})
 	return surges[:min(len(surges), maxSurges)]
-}
-
-// undiscounted returns the traffic that makes the same load at the usual price. A surge costs less CPU per message, but
-// the model forgets that when it ends, and a peak is remembered for longer.
-func (a *projection) undiscounted(bundle int32, t loadmodel.Traffic) loadmodel.Traffic {
-	at, plain := int(a.owner[bundle]), t
-	if plain.CPU = 0; t.CPU >= 0 || at < 0 {
-		return t
-	}
-	return plain.Times(a.scale.LoadAt(at, t) / a.scale.LoadAt(at, plain))
 }
 
 // comparePeaks reports whether x is mostly the bundles of y and at least half as high, and whether it is higher.

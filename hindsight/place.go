@@ -116,7 +116,7 @@ func open(snap *balance.Snapshot, b *history) *counter {
 	c.projection, c.series, c.usual = a, make([]float64, a.width()), make([]float64, a.width())
 	for _, total := range a.total {
 		for i := range c.usual {
-			c.usual[i] += a.scale.Cost(total)[a.use[i/len(a.minutes)]] / float64(max(1, len(b.names)))
+			c.usual[i] += a.scale.Cost(total)[a.use[i]] / float64(max(1, len(b.names)))
 		}
 	}
 	return c

@@ -10,8 +10,8 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
-// projection applies the load model to the history: each broker's load as a multiple of its fair share, per resource
-// and minute, had it always owned its current bundles. Planned moves update it.
+// projection applies the load model to the history: each broker's mean load as a multiple of its fair share, per
+// resource, had it always owned its current bundles. Planned moves update it.
 type projection struct {
 	*history
 	scale *loadmodel.Scale
@@ -34,7 +34,7 @@ type projection struct {
 
 	// By broker.
 	size    [][]float64 // per resource in use: converts usage to shares
-	load    []float64   // per resource in use and minute
+	load    []float64   // per resource in use
 	excess  []float64   // mean load above the fair share
 	level   []float64   // mean load
 	noise   []float64   // standard error of level
@@ -183,7 +183,7 @@ func (a *projection) chooseResources(recent []loadmodel.Traffic) {
 
 // project fills in the load of every broker.
 func (a *projection) project() {
-	m, width := len(a.minutes), a.width()
+	width := a.width()
 	a.load = make([]float64, len(a.brokers)*width)
 	nothing, sizes := make([]float64, width), make([]float64, len(a.brokers)*len(a.use))
 	for i, pool := range a.pools.group {
@@ -197,23 +197,23 @@ func (a *projection) project() {
 			for t, factor := range a.factors[pool] {
 				a.raw[t] = (a.scale.Cost(a.minutes[t].broker(i))[r]*factor + background[r]) * a.size[i][u]
 			}
-			a.filter.see(a.raw, a.load[i*width+u*m:][:m])
+			a.load[i*width+u] = a.filter.mean(a.raw)
 			a.noise[i] = max(a.noise[i], a.filter.noise(a.raw))
 		}
 		a.enter(i, nothing, 1)
 	}
 }
 
-// width is the length of a series: one value per resource in use and minute.
-func (a *projection) width() int { return len(a.use) * len(a.minutes) }
+// width is the length of a series: one value per resource in use.
+func (a *projection) width() int { return len(a.use) }
 
-// bundle writes the series of a bundle's resource usage, without its noise.
+// bundle writes the series of a bundle's mean resource usage.
 func (a *projection) bundle(i int32, pool int, to []float64) {
 	for u, r := range a.use {
 		for t, factor := range a.factors[pool] {
 			a.raw[t] = a.scale.Cost(a.traffic(a.minutes[t].cost, i))[r] * factor
 		}
-		a.filter.see(a.raw, to[u*len(a.minutes):][:len(a.minutes)])
+		to[u] = a.filter.mean(a.raw)
 	}
 }
 
@@ -226,29 +226,19 @@ func (a *projection) above(broker int, series []float64, sign float64) float64 {
 // with is what a broker would have above its part with sign times a bundle's load, and its average load.
 func (a *projection) with(broker int, series []float64, sign float64) (above, level float64) {
 	load := a.load[broker*a.width() : (broker+1)*a.width()]
-	for t, w := range a.weights {
-		most := 0.0
-		for u, size := range a.size[broker] {
-			at := u*len(a.weights) + t
-			most = max(most, load[at]+sign*size*series[at])
-		}
-		level += w * most
-		above += w * max(0, most-1)
+	for u, size := range a.size[broker] {
+		level = max(level, load[u]+sign*size*series[u])
 	}
-	return above, level
+	return max(0, level-1), level
 }
 
 // average is the average load that a series makes on a broker.
 func (a *projection) average(broker int, series []float64) float64 {
-	sum := 0.0
-	for t, w := range a.weights {
-		most := 0.0
-		for u, size := range a.size[broker] {
-			most = max(most, size*series[u*len(a.weights)+t])
-		}
-		sum += w * most
+	most := 0.0
+	for u, size := range a.size[broker] {
+		most = max(most, size*series[u])
 	}
-	return sum
+	return most
 }
 
 // enter adds sign times a bundle's load to a broker.
@@ -257,7 +247,7 @@ func (a *projection) enter(broker int, series []float64, sign float64) {
 	a.excess[broker], a.level[broker] = exact(above), exact(level)
 	load := a.load[broker*a.width() : (broker+1)*a.width()]
 	for at, x := range series {
-		load[at] += sign * a.size[broker][at/len(a.weights)] * x
+		load[at] += sign * a.size[broker][at] * x
 	}
 }
 

@@ -1,7 +1,7 @@
 package hindsight
 
 const (
-	stepMinutes   = 4   // a new level must span this many minutes, including the current one
+	stepMinutes   = 4   // a new level must span this many minutes, including the current one,
 	stepExplained = 0.8 // and explain this fraction of the variance of the brokers' shares
 )
 
@@ -38,7 +38,7 @@ func (b *history) lastStep() (step int) {
 			step = t
 		}
 	}
-	if n-step < stepMinutes || exact(explained[step]) <= stepExplained*variance {
+	if n-step < 2 || exact(explained[step]) <= stepExplained*variance {
 		return 0
 	}
 	return step

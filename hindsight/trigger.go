@@ -99,8 +99,8 @@ func (s *Strategy) trigger(st *State, a *projection, snap *balance.Snapshot, sin
 			explained := confirmed && baseline[i]-1 > (latest[i]-1)*2/3 && // not a burst on top of it (late-crowd)
 				!(glimpsed && skew < lasting+t.tolerance)
 			hold := st.holdTime(a.readsBacklog(i), explained)
-			if a.filter.from > 0 { // the skew began with the step (hot-topic)
-				skewed[id] = min(skewed[id], a.minutes[a.filter.from+1].at*60_000)
+			if a.filter.step > 0 { // the skew began with the step (hot-topic)
+				skewed[id] = min(skewed[id], a.minutes[a.filter.step+1].at*60_000)
 			}
 			x.State, x.Wait, wait = plan.Holding, never, st.wait(s.Rules.Quiet, a.excess[i])
 			if latest[i]-1 > lasting { // otherwise it is already over

@@ -93,6 +93,10 @@ func (s *step) attribute(p *prices) {
 		if residuals[i] -= overhead; !s.cpu[i].anchored() && x.usage[CPU] >= saturation*x.limit[CPU] {
 			residuals[i] = max(0, residuals[i]) // the report is only a lower bound, and no reading would correct it soon
 		}
+		if s.cpu[i].anchored() && !s.evident(i, residuals[i]) { // it counts only as far as the report agrees
+			reported := x.usage[CPU] - p.Cost(x.traffic)[CPU] - overhead
+			residuals[i] = clamp(residuals[i], min(0, reported), max(0, reported))
+		}
 		if s.residualIsDue(i, residuals[i], host(i), p.cpuExplained, overload) {
 			due = append(due, i)
 			vanished += boolean(s.cpu[i].afterMove()) * max(0, min(-residuals[i], s.attributed(i)))
@@ -110,6 +114,12 @@ func (s *step) attribute(p *prices) {
 	s.booked = nil
 }
 
+// evident reports whether readings alone show a residual. They cover fewer seconds than the statistics do, so a small
+// first one can be a burst of traffic.
+func (s *step) evident(broker int, residual float64) bool {
+	return s.cpu[broker].anchored() && (s.known(broker) || math.Abs(residual) > 2*steady*(s.used(broker)-residual))
+}
+
 // residualIsDue reports whether a broker's residual must be attributed now. A new one has to outlast the offset between
 // the measurements of CPU and traffic, and more than that unless the broker is overloaded.
 func (s *step) residualIsDue(broker int, residual, host float64, priced, overload bool) bool {
@@ -117,7 +127,7 @@ func (s *step) residualIsDue(broker int, residual, host float64, priced, overloa
 	size, highest := math.Abs(residual)/x.limit[CPU], s.used(broker)-min(0, residual)
 	overloaded, busy := s.overloadsCPU(broker, highest), s.overloadsCPU(broker, 2*highest)
 	usable := s.measurable(broker) && weightsOf(s.snap, s.h.Weights).CPU > 0
-	known, anchored := s.known(broker), s.cpu[broker].anchored()
+	known, evident := s.known(broker), s.evident(broker, residual)
 	correction := usable && known && (s.cpu[broker].afterMove() || s.restart[broker])
 	if !usable || size <= noiseCPU || !known && !overloaded && !(priced && busy && size > excessMin) {
 		b.Residual, b.ResidualBytes, b.ResidualSince = 0, 0, 0
@@ -128,7 +138,6 @@ func (s *step) residualIsDue(broker int, residual, host float64, priced, overloa
 	}
 	b.Residual = residual
 	unwatched := (s.first || overloaded && s.unwatched()) && (residual > 0 || overload) && !s.lagging() // it may be old
-	evident := anchored && (known || math.Abs(residual) > 2*steady*(s.used(broker)-residual))           // beyond a burst
 	begins := correction || unwatched ||
 		evident && overloaded && (s.sampled[broker] || s.cpu[broker].afterMove() || residual < 0)
 	follows := now < b.CPU.ProvisionalUntil && (evident || residual*s.attributed(broker) < 0)

@@ -114,7 +114,7 @@ func (s *step) average(p *prices, halfLife time.Duration) {
 	for i := range s.brokers {
 		b, x, kept := &s.brokers[i], &s.latest[i], keep
 		excess := s.followDisputes(p, i)
-		if !x.ok || b.MovedAt != 0 && (held || halfLife > 0 && x.usageLags(p)) {
+		if !x.ok || b.MovedAt != 0 && held {
 			continue
 		}
 		if s.restart[i] && !s.looksCheap(p, i) {

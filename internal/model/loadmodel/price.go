@@ -53,7 +53,7 @@ func (p *prices) Cost(t Traffic) Vector {
 func fitPrices(samples []sample, h *load.History, set *settings.Settings) prices {
 	mean, byMessages := meanTraffic(samples), messageWeight(h)
 	p := prices{cpuPerByte: ratio(1-byMessages, mean.Bytes()), cpuPerMessage: ratio(byMessages, mean.Messages)}
-	var cpu, in, out, replicas []float64
+	var cpu, plainCPU, in, out, replicas []float64
 	counted := timesCounted(samples)
 	for i := range samples {
 		s := &samples[i]
@@ -64,6 +64,9 @@ func fitPrices(samples []sample, h *load.History, set *settings.Settings) prices
 		kbitIn, kbitOut := s.traffic.BytesIn*kbitPerByte, s.traffic.BytesOut*kbitPerByte
 		if s.measured[CPU] {
 			cpu = append(cpu, s.usage[CPU]/work)
+		}
+		if s.measured[CPU] && !s.background {
+			plainCPU = append(plainCPU, s.usage[CPU]/work)
 		}
 		if s.measured[BandwidthIn] && kbitIn > 0 {
 			in = append(in, s.usage[BandwidthIn]/kbitIn)
@@ -94,7 +97,11 @@ func fitPrices(samples []sample, h *load.History, set *settings.Settings) prices
 	if slices.ContainsFunc(samples, func(s sample) bool { return s.unitless }) {
 		highest = math.Inf(1)
 	}
-	price := clamp(median(cpu, 0), minPrice*plausible, highest)
+	price := median(cpu, 0)
+	if len(plainCPU) > 0 { // the lower median of two brokers would make traffic free if one's CPU were all background
+		price = max(price, slices.Min(plainCPU))
+	}
+	price = clamp(price, minPrice*plausible, highest)
 	p.cpuPerByte, p.cpuPerMessage = p.cpuPerByte*price, p.cpuPerMessage*price
 	p.cpuExplained = len(cpu) >= 2 && price < highest
 	return p

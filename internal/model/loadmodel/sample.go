@@ -15,6 +15,7 @@ type sample struct {
 	usage, limit Vector // a limit of 0 is unknown
 	measured     [Resources]bool
 	traffic      Traffic
+	background   bool  // some of its CPU was put down to the broker itself, which can be too much
 	since        int64 // Unix ms when its averages began, if it has any
 }
 
@@ -72,20 +73,11 @@ func (s *sample) inferBandwidth(nic float64) {
 	}
 }
 
-// usageLags reports whether every resource shows far less than the traffic costs, as just after bundles have arrived.
-func (s *sample) usageLags(p *prices) bool {
-	for r, cost := range p.Cost(s.traffic) {
-		if s.measured[r] && mismatchFactor*s.usage[r] >= cost {
-			return false
-		}
-	}
-	return true
-}
-
 // averaged returns a sample with the history's averages in place of the latest values, and without the CPU that is
 // attributed to bundles or to the host, or that readings refute.
 func averaged(s sample, h *load.BrokerHistory) sample {
 	s.usage, s.traffic, s.since = h.Usage, AverageTraffic(*h), h.Since
+	s.background = h.Background > 0
 	s.usage[CPU] = max(0, s.usage[CPU]-h.Attributed-h.Background-h.CPU.Overpriced)
 	return s
 }

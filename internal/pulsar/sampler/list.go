@@ -2,7 +2,6 @@ package sampler
 
 import (
 	"context"
-	"math"
 	"slices"
 	"time"
 
@@ -39,13 +38,11 @@ type topicList struct {
 	lost   bool    // the list was empty, or the busiest topic can no longer be read
 }
 
-// listIsOutdated is true at once after a rise in the broker's report. Its statistics are the only figures that cover
-// all topics, even new ones, but may include just the start of a surge. The new list leads to the topics that rose.
+// listIsOutdated reports whether to list the topics again, and notes the lowest traffic since the last list.
 func (w *watch) listIsOutdated(in input) bool {
 	age := w.at.Sub(w.listed)
 	w.lowest = min(w.lowest, in.reported)
-	return !in.idle && (age >= relist || w.lost && age >= max(in.interval, retry) ||
-		in.overloads(math.Pow(in.reported/max(w.lowest, 1), 2)))
+	return !in.idle && (age >= relist || w.lost && age >= max(in.interval, retry))
 }
 
 // list reads the broker's topics. Of those whose counters are cheap to read, it watches the one that

@@ -120,18 +120,20 @@ func TestABusyHostIsRelievedSoonAfterItsReport(t *testing.T) {
 
 // If all CPU were attributed to costly bundles, a surge of the others would look free.
 func TestTrafficKeepsItsPriceBesideCostlyBundles(t *testing.T) {
-	var prices []float64
-	_, err := drive.Shipped{Ended: func(cy *engine.Cycle) {
-		if cy.Snapshot != nil {
-			prices = append(prices, loadmodel.Of(cy.Snapshot).Cost(loadmodel.Traffic{BytesIn: 1e6})[loadmodel.CPU])
+	for seed := range uint64(5) {
+		var prices []float64
+		_, err := drive.Shipped{Ended: func(cy *engine.Cycle) {
+			if cy.Snapshot != nil {
+				prices = append(prices, loadmodel.Of(cy.Snapshot).Cost(loadmodel.Traffic{BytesIn: 1e6})[loadmodel.CPU])
+			}
+		}}.Run(t.Context(), withCostly(evenTown(seed+1, alike(2), 0.35, 30*time.Minute), 1, 4,
+			400*(trafficFor(1.05)-trafficFor(0.35))))
+		if err != nil {
+			t.Fatal(err)
 		}
-	}}.Run(t.Context(), withCostly(evenTown(2, alike(2), 0.35, 30*time.Minute), 1, 4,
-		400*(trafficFor(1.05)-trafficFor(0.35))))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if first, last := prices[0], prices[len(prices)-1]; last < first/2 {
-		t.Errorf("the price of 1 MB/s fell from %.2f to %.2f", first, last)
+		if first, last := prices[0], prices[len(prices)-1]; last < first/2 {
+			t.Errorf("seed %d: the price of 1 MB/s fell from %.2f to %.2f", seed+1, first, last)
+		}
 	}
 }
 
