@@ -58,7 +58,8 @@ func (b *history) updateBaseline(before *history) {
 }
 
 // updateForecast extrapolates by a minute the bundles whose traffic has risen twice in a row. A step does that too, to
-// the average that it falls in and to the next, so three rises are needed after samples have shown one (surges). The
+// the average that it falls in and to the next, so three rises are needed after samples have shown one (surges). A
+// dip right after a rise counts only half, or destinations would be chosen for their noise (tweets with noise). The
 // other bundles keep their latest rates.
 func (b *history) updateForecast() {
 	last := len(b.minutes) - 1
@@ -75,6 +76,10 @@ func (b *history) updateForecast() {
 		for f := i * figures; f < (i+1)*figures; f++ {
 			past := func(k int) float32 { return b.minutes[max(0, t-k)].cost[f] }
 			rise := past(1) - past(2)
+			if dip := min(past(1)-rates[f], rise, rates[f]/2); dip > 0 {
+				rates[f] += dip / 2
+				continue
+			}
 			if b.surged >= b.minutes[max(0, t-2)].at {
 				rise = min(rise, maxAcceleration*(past(2)-past(3)))
 			}
