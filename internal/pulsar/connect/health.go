@@ -241,7 +241,7 @@ func (v *vetter) objection(ctx context.Context, d plan.Decision) plan.Reason {
 		return plan.Reason{} // the guard has judged the rest of its condition
 	}
 	conditions := placement.Assess(snap, loadmodel.NewScale(snap))
-	if o := conditions.Of(to); o.Bars() || o == placement.Slow && !mayBeSlow {
+	if o := conditions.Of(to); o.Bars() || (o == placement.Slow || o == placement.Delayed) && !mayBeSlow {
 		return conditions.Reason(to)
 	}
 	return plan.Reason{}

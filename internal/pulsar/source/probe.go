@@ -292,7 +292,13 @@ func (p *ClientProbe) observe(snap *balance.Snapshot, now time.Time, standby boo
 	p.record(snap, now)
 	p.followUp(snap, now, standby)
 	p.watchOutage(snap, now, standby)
+	before := p.snap
 	p.snap = detach(snap)
+	for i := 0; before != nil && i < len(snap.Brokers); i++ { // the last delays stand until noteDelays
+		if k := before.BrokerIndex(snap.Brokers[i].ID); k >= 0 {
+			p.snap.Brokers[i].Delay = before.Brokers[k].Delay
+		}
+	}
 }
 
 // followUp reads the brokers with a fault again, and forgets latencies that nothing depends on any more.
