@@ -24,9 +24,9 @@ const (
 	CommandPatience = 3 * time.Second
 
 	rollCallEvery = 500 * time.Millisecond
-	// A starved broker can answer each of many requests just in time. Once a command has run for hurryAfter, its patience
-	// is therefore shorter by hurry, unless it was told to wait.
-	hurryAfter, hurry = 5 * time.Second, 2 * time.Second
+	// A starved broker can answer each of many requests just in time. Answers that take lateAnswer or more therefore use
+	// up CommandPatience, down to leastPatience. A longer patience was asked for, and holds for every request.
+	lateAnswer, leastPatience = 500 * time.Millisecond, time.Second
 	// peerFactor is how many times as long as half of the brokers one must take before it is abandoned.
 	peerFactor = 3
 	// readsAfter is how long reads may go on after a broker was abandoned, because other brokers can be waiting for it.
@@ -40,7 +40,7 @@ const (
 // large answer, abandons nobody. A nil rollCall abandons nobody either.
 type rollCall struct {
 	patience time.Duration
-	hurryAt  time.Time
+	spent    map[string]time.Duration // by id: on late answers; only round uses it
 	stop     func() error
 
 	mu        sync.Mutex
@@ -55,7 +55,7 @@ type rollCall struct {
 type calledKey struct{}
 
 func newRollCall(patience time.Duration) *rollCall {
-	return &rollCall{patience: patience, hurryAt: time.Now().Add(hurryAfter),
+	return &rollCall{patience: patience, spent: map[string]time.Duration{},
 		ids: map[string]string{}, abandoned: map[string]bool{}, topics: map[string]string{},
 		changed: make(chan struct{}), stop: func() error { return nil }}
 }
@@ -93,21 +93,30 @@ func (r *rollCall) round(ctx context.Context, client *admin.Client, ids []string
 		}
 	}
 	var overdue <-chan time.Time
-	patience := r.patience
-	if patience == CommandPatience {
-		patience = min(patience, max(patience-hurry, r.hurryAt.Sub(began)))
-	}
+	var usual time.Duration // until half of the brokers had answered
 	for answers := 1; len(waiting) > 0; answers++ {
+		var id string
 		select {
-		case id := <-ended:
+		case id = <-ended:
 			delete(waiting, id)
 		case <-overdue:
 			r.abandon(waiting)
 			return
 		}
-		if took := time.Since(began); overdue == nil && 2*answers >= len(ids) {
-			overdue = time.After(max(patience, peerFactor*took) - took)
+		took := time.Since(began)
+		switch {
+		case 2*answers < len(ids):
+			continue
+		case overdue == nil:
+			usual = took
+		case took >= max(lateAnswer, peerFactor*usual) && r.patience == CommandPatience:
+			r.spent[id] += took
 		}
+		limit := max(leastPatience, peerFactor*usual)
+		for id := range waiting {
+			limit = max(limit, r.patience-r.spent[id])
+		}
+		overdue = time.After(limit - took)
 	}
 }
 
