@@ -119,6 +119,7 @@ func (w *watch) list(ctx context.Context) {
 	w.listed = w.o.Now()
 	if err != nil {
 		w.failed(ctx, err)
+		w.completeAt = w.listed.Add(statisticsLag)
 		return
 	}
 	active = slices.SortedFunc(slices.Values(active), func(a, b cluster.ActiveTopic) int {

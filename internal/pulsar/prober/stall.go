@@ -73,11 +73,8 @@ func (w *watch) stallsDuring(ctx context.Context, read func(context.Context)) bo
 	read(reading)
 	stop()
 	probes.Wait()
-	if !slices.ContainsFunc(found.Stalls, long) {
-		return false
-	}
-	w.readings.Stalls = found.Stalls
-	return w.stalls(ctx, true)
+	// Among so many probes, lost packets can look like a stall, so a new series decides.
+	return slices.ContainsFunc(found.Stalls, long) && w.stalls(ctx, true)
 }
 
 func long(stall float64) bool { return stall >= delay.LongStall }

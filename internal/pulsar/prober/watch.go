@@ -50,14 +50,19 @@ type input struct {
 	check      bool          // the data path is checked even without a sign of delay
 	topicPause time.Duration // the mean time between two routine reads
 	idle       bool
-	bundles    int
+	bundles    int                   // of clients
 	sampled    map[string][3]float64 // the latest rates of its bundles; nil without a recent sample
 	holds      func(bundle string) bool
 }
 
 func inputOf(snap *balance.Snapshot, b *balance.Broker) input {
-	id, view := b.ID, *snap
-	return input{idle: isIdle(b), bundles: len(b.Bundles), holds: func(bundle string) bool {
+	id, view, bundles := b.ID, *snap, 0
+	for _, i := range b.Bundles {
+		if event.IsOrdinary(snap.Bundles[i].Name) {
+			bundles++
+		}
+	}
+	return input{idle: isIdle(b), bundles: bundles, holds: func(bundle string) bool {
 		i := view.BundleIndex(bundle)
 		return i >= 0 && view.Bundles[i].Owner == id && view.Bundles[i].Heading == "" && event.IsOrdinary(bundle)
 	}}

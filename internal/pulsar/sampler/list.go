@@ -42,7 +42,9 @@ type topicList struct {
 func (w *watch) listIsOutdated(in input) bool {
 	age := w.at.Sub(w.listed)
 	w.lowest = min(w.lowest, in.reported)
-	return !in.idle && (age >= relist || w.lost && age >= max(in.interval, retry))
+	complete := w.gainedAt.Add(in.interval) // from then on, the statistics list the bundles that it has gained
+	grown := w.listed.Before(complete) && w.at.After(complete)
+	return !in.idle && (age >= relist || grown || w.lost && age >= max(in.interval, retry))
 }
 
 // list reads the broker's topics. Of those whose counters are cheap to read, it watches the one that
