@@ -1,8 +1,8 @@
 package hindsight
 
 const (
-	stepMinutes   = 4   // a new level must span this many minutes, including the current one,
-	stepExplained = 0.8 // and explain this fraction of the variance of the brokers' shares
+	stepMinutes   = 4   // a new level stands alone once it spans this many minutes, including the current one
+	stepExplained = 0.8 // a step explains this fraction of the variance of the brokers' shares
 )
 
 // lastStep returns the first minute after a step in the distribution of traffic, or 0 if there is none. An average

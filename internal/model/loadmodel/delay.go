@@ -191,11 +191,11 @@ func (s *step) fails(broker int) bool {
 }
 
 // arrivalsMayStall reports whether the bundles of a relief can explain a broker's stall: at first by their backlog, and
-// after that only if a broker was failing when they came. Evacuating one broker after another would then not help.
+// after that only if their source was failing too. Evacuating one broker after another would then not help.
 func (s *step) arrivalsMayStall(broker int) bool {
 	h, now := &s.brokers[broker].Delay, s.snap.Now
 	failed := func(b load.BrokerHistory) bool {
-		return b.Delay.FailingAt != 0 && h.ReceivedAt-b.Delay.FailingAt < catchUpTime
+		return b.Delay.ShedAt >= h.ReceivedAt && b.Delay.FailingAt != 0 && h.ReceivedAt-b.Delay.FailingAt < catchUpTime
 	}
 	suspected := now-h.ReceivedAt < catchUpTime || h.Relief == load.ReliefFollows
 	return now-h.ReceivedAt < receiveTime || suspected && slices.ContainsFunc(s.brokers, failed)

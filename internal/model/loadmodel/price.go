@@ -98,8 +98,9 @@ func fitPrices(samples []sample, h *load.History, set *settings.Settings) prices
 		highest = math.Inf(1)
 	}
 	price := median(cpu, 0)
-	if len(plainCPU) > 0 { // the lower median of two brokers would make traffic free if one's CPU were all background
-		price = max(price, slices.Min(plainCPU))
+	// The lower median of two brokers would make traffic free if the CPU of one were all background.
+	if len(plainCPU) > 0 && 2*price < slices.Min(plainCPU) {
+		price = slices.Min(plainCPU)
 	}
 	price = clamp(price, minPrice*plausible, highest)
 	p.cpuPerByte, p.cpuPerMessage = p.cpuPerByte*price, p.cpuPerMessage*price
