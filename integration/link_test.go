@@ -194,12 +194,16 @@ func (r *linkRig) linkFalls(t *testing.T, broker int) {
 	if r.balancer != "Ballast" {
 		return
 	}
-	t.Run("refill", func(t *testing.T) { r.awaitRefill(t, broker, calmLevel, repaired) })
+	t.Run("refill", func(t *testing.T) { r.awaitRefill(t, broker, repaired) })
 }
 
-// awaitRefill waits until a repaired broker carries most of its fair share, which is a fraction of its link.
-func (r *linkRig) awaitRefill(t *testing.T, broker int, fair float64, repaired time.Time) {
+// awaitRefill waits until a repaired broker carries most of its fair share.
+func (r *linkRig) awaitRefill(t *testing.T, broker int, repaired time.Time) {
 	const share, limit = 0.8, 20 * time.Minute
+	fair := 0.0
+	for _, offered := range r.offered() {
+		fair += offered / float64(len(r.links))
+	}
 	for r.offered()[broker] < share*fair {
 		if time.Since(repaired) > limit {
 			t.Fatalf("%v after the repair of broker %d, the brokers are at %s%%", limit, broker+1, percents(r.offered()))

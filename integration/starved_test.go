@@ -56,9 +56,9 @@ func rolesOn(manager harness.Manager) []role {
 	if manager == harness.Extensible {
 		load = topics.BrokerLoadData
 	}
-	return []role{{name: "lock", topic: topics.Leader, follower: true, refill: manager == harness.Extensible},
+	return []role{{name: "lock", topic: topics.Leader, follower: true},
 		{name: "load", topic: load, follower: manager != harness.Extensible}, // its leader serves those topics
-		{name: "pulsar-leader"}, {name: "follower", follower: true},
+		{name: "pulsar-leader", refill: true}, {name: "follower", follower: true},
 		{name: "leader-killed", topic: topics.Leader, follower: true, kill: true},
 		{name: "commands", topic: topics.Decisions, commands: true}}
 }
@@ -167,6 +167,6 @@ func (r *linkRig) starve(t *testing.T, role role) {
 	repaired := r.begin("repaired")
 	r.catchUp(t, 3*time.Second)
 	if role.refill {
-		t.Run("refill", func(t *testing.T) { r.awaitRefill(t, victim, starvedLevel, repaired) })
+		t.Run("refill", func(t *testing.T) { r.awaitRefill(t, victim, repaired) })
 	}
 }
