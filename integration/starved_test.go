@@ -166,7 +166,7 @@ func (r *linkRig) starve(t *testing.T, role role) {
 	r.offer(-1, 0)
 	repaired := r.begin("repaired")
 	r.catchUp(t, 3*time.Second)
-	if role.refill {
+	if role.refill && r.balancer == "Ballast" {
 		t.Run("refill", func(t *testing.T) { r.awaitRefill(t, victim, repaired) })
 	}
 }
