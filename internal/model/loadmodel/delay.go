@@ -191,14 +191,13 @@ func (s *step) fails(broker int) bool {
 }
 
 // arrivalsMayStall reports whether the bundles of a relief can explain a broker's stall: at first by their backlog, and
-// after that only if their source was failing too. Evacuating one broker after another would then not help.
+// for longer if a failing broker has shed bundles since, because those bring a longer one.
 func (s *step) arrivalsMayStall(broker int) bool {
 	h, now := &s.brokers[broker].Delay, s.snap.Now
 	failed := func(b load.BrokerHistory) bool {
 		return b.Delay.ShedAt >= h.ReceivedAt && b.Delay.FailingAt != 0 && h.ReceivedAt-b.Delay.FailingAt < catchUpTime
 	}
-	suspected := now-h.ReceivedAt < catchUpTime || h.Relief == load.ReliefFollows
-	return now-h.ReceivedAt < receiveTime || suspected && slices.ContainsFunc(s.brokers, failed)
+	return now-h.ReceivedAt < receiveTime || now-h.ReceivedAt < catchUpTime && slices.ContainsFunc(s.brokers, failed)
 }
 
 // relapses reports whether a broker that has failed recently is stalled by the bundles of a relief. It only looked well

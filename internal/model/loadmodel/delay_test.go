@@ -106,7 +106,7 @@ func TestArrivalsDoNotPostponeTheReliefOfAnEarlierDelay(t *testing.T) {
 	}
 }
 
-func TestADestinationThatStallsIsEvacuatedUnlessItsSourceFailed(t *testing.T) {
+func TestADestinationThatStallsIsEvacuatedAfterItsBacklog(t *testing.T) {
 	for _, sourceFailed := range []bool{false, true} {
 		r := newNICRig(50)
 		stalls := func(broker int, stalled bool) load.Relief {

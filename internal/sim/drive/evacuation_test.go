@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
 // newStallingRig has brokers that stall for a second while they are saturated.
@@ -70,6 +71,20 @@ func TestABrokerThatStillFailsIsEvacuatedAgain(t *testing.T) {
 		r.play(t, calm+6*time.Minute)
 		blamed, waited := r.verdicts()[delay.FollowsBundle.ID], r.recovery(calm, time.Hour)
 		if len(r.evacuated()) < 2 || blamed > 0 || waited > 3*time.Minute {
+			t.Errorf("seed %d: evacuated %v, and clients waited for %v%s", seed, r.evacuated(), waited, r.history())
+		}
+	}
+}
+
+func TestADestinationThatFailsIsEvacuatedToo(t *testing.T) {
+	const first, second = time.Minute, 80 * time.Second
+	for seed := range uint64(3) {
+		r := newStallingRig(seed, 7)
+		r.Kind = simulate.Modular
+		r.setLink(0, linkKbit/10, first)
+		r.at(second, func(c *simulate.Cluster) error { return c.SetLink(c.Moves()[0].To, linkKbit/10) })
+		r.play(t, 5*time.Minute)
+		if waited := r.recovery(second, time.Hour); len(r.evacuated()) < 2 || waited > 2*time.Minute {
 			t.Errorf("seed %d: evacuated %v, and clients waited for %v%s", seed, r.evacuated(), waited, r.history())
 		}
 	}
