@@ -59,10 +59,11 @@ func (e *Engine) planInDelay(p *planning) {
 	e.rebalance(p)
 }
 
-// stateDelay keeps a cycle from calling a cluster balanced while some of its clients are waiting.
+// stateDelay keeps a cycle from calling a cluster balanced, or an overload unconfirmed, while clients are waiting.
 func stateDelay(p *planning) {
 	class := outcome.ClassOf(p.Plan.Outcome)
-	if worst := delay.Worst(p.Snapshot); worst >= 0 && (class == outcome.Balanced || class == outcome.Tolerated) {
+	hides := class == outcome.Balanced || class == outcome.Tolerated || p.Plan.Outcome.Code == outcome.Unconfirmed.ID
+	if worst := delay.Worst(p.Snapshot); worst >= 0 && hides {
 		p.Plan.Outcome = delay.Reason(p.Snapshot, worst)
 	}
 }
