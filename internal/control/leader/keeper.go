@@ -85,8 +85,8 @@ func (k *keeper) run(ctx context.Context) {
 			}
 		case o == nil: // it cannot know of a pause
 		case !o.paused(now):
+			k.fallBack(ctx, started, beat) // first, because a leader or a pause can arrive during a rescue
 			k.rescue(ctx, o)
-			k.fallBack(ctx, started, beat)
 		case o.moving: // an operator's own moves may have brought the topics to that broker
 			k.rescue(ctx, o)
 		}

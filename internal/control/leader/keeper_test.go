@@ -173,6 +173,29 @@ func TestALateHeartbeatStartsARescue(t *testing.T) {
 	})
 }
 
+func TestALongRescueDoesNotHandSheddingBackUnderANewLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
+		var broken atomic.Bool
+		rescued := make(chan struct{})
+		w.service.Rescue = func(context.Context, []string) []engine.Outcome {
+			if broken.Load() {
+				<-rescued
+			}
+			return nil
+		}
+		governInRealTime(t, w, &broken, false)
+		broken.Store(true)
+		time.Sleep(70 * time.Second)
+		broken.Store(false)
+		time.Sleep(28 * time.Second)
+		close(rescued)
+		if time.Sleep(time.Second); dynamic(t, w.Embedded)[shedding] != "false" {
+			t.Errorf("the settings are %v", dynamic(t, w.Embedded))
+		}
+	})
+}
+
 func TestAStoredPauseKeepsPulsarsShedderOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
