@@ -168,7 +168,8 @@ func (w *watch) conclude(in input) {
 	if n := len(r.Queues); n > 0 && now.UnixMilli()-r.Queues[n-1].At > delay.Life {
 		r.Queues = nil
 	}
-	if len(r.Queues) == 0 && in.bundles > 0 && now.Sub(w.waitedAt) < uncheckedLimit {
+	// A slower broker may never answer a check, and its client port is being probed instead.
+	if len(r.Queues) == 0 && in.bundles > 0 && !long(r.Probe) && now.Sub(w.waitedAt) < uncheckedLimit {
 		w.uncheckedAt = now
 	}
 	switch {
