@@ -18,8 +18,8 @@ const (
 	sampleTimeout = 4 * time.Second
 	// mbeansTimeout is longer, because a broker's first answer takes seconds on a small CPU quota.
 	mbeansTimeout = 15 * time.Second
-	// activeAge is the maximum age of the list of active topics. It is asked for when the statistics have just changed.
-	activeAge = 2 * time.Second
+	// activeAge is the maximum age of the list of active topics, so that sampling shares one that a relief has just read.
+	activeAge = 10 * time.Second
 )
 
 // jvm is what broker-stats/mbeans says about a broker's process. Zero is unknown.
