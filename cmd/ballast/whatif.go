@@ -44,7 +44,6 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			return checkOutput(output)
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			a.impatient(0)
 			session, err := a.connect(cmd.Context())
 			if err != nil {
 				return a.standalone(err, output)
