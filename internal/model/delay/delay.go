@@ -105,7 +105,7 @@ func judge(r *load.DelayReadings, heard, hold int64) balance.Delay {
 	case Stalled(r) && r.At-r.Since >= hold:
 		d.State, d.Wait = balance.DelayWaiting, max(d.Wait, stall(r))
 		d.Stalled = r.Stalls[len(r.Stalls)-1] >= LongStall // or it was a pause, which is over
-	case Stalled(r), !Waits(r) || r.Queues[n-1].At-r.Since < hold:
+	case Stalled(r), !Waits(r) || r.Queues[n-1].At-queuedSince(r) < hold:
 		d.State = balance.DelaySuspected
 	case shrinking(r.Queues):
 		d.State = balance.DelayCatchingUp
@@ -113,6 +113,17 @@ func judge(r *load.DelayReadings, heard, hold int64) balance.Delay {
 		d.State = balance.DelayWaiting
 	}
 	return d
+}
+
+// queuedSince returns the Unix ms of the last check of a suspicion that found no queue, or else of its beginning. A
+// suspicion outlasts its signs, so it can span several hiccups that are each too short to count.
+func queuedSince(r *load.DelayReadings) int64 {
+	for _, q := range slices.Backward(r.Queues) {
+		if q.Wait == 0 {
+			return max(q.At, r.Since)
+		}
+	}
+	return r.Since
 }
 
 // shrinking reports whether the last of some checks found clearly shorter queues than an earlier one.

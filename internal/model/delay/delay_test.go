@@ -52,6 +52,28 @@ func TestOnlyTheDataPathConfirmsADelay(t *testing.T) {
 	}
 }
 
+// Captured from real brokers with a CPU quota: two hiccups, 11s apart, fell into one suspicion. The second confirmed a
+// delay, and a broker at half of its capacity lost 24 topics.
+func TestEmptyQueuesRestartTheHold(t *testing.T) {
+	for name, c := range map[string]struct {
+		waits []float64 // one a second
+		want  balance.DelayState
+	}{
+		"a second hiccup":         {[]float64{0, 0, 0, 0, 0, 0, 1473}, balance.DelaySuspected},
+		"a burst after a hiccup":  {[]float64{1307, 0, 0, 900, 1800, 2700, 2700}, balance.DelaySuspected},
+		"a surge after a hiccup":  {[]float64{1307, 0, 900, 1800, 2700, 3600, 4500}, balance.DelayWaiting},
+		"queues that grow slowly": {[]float64{0, 160, 230, 300, 370, 440, 510}, balance.DelayWaiting},
+	} {
+		r := suspected(11_000, 0, c.waits...)
+		for i, wait := range c.waits {
+			r.Queues[i].Wait = wait
+		}
+		if got := judge(now, r)[0].Delay.State; got != c.want {
+			t.Errorf("%s: the state is %q, want %q", name, got, c.want)
+		}
+	}
+}
+
 func TestDelayIsSharedByMostOfTheCheckedBrokers(t *testing.T) {
 	waiting, calm, catchingUp := suspected(9000, 900, 10, 20), suspected(0, 0, 0), suspected(9000, 900, 20, 10)
 	justFound := suspected(1000, 900, 20)
