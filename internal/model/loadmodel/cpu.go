@@ -20,7 +20,7 @@ const averagedOver = 25_000
 //	without readings:  cpuReported -> cpuReportedAfterMove -> cpuReported
 //
 // The two states after a move last for one step. In it, the difference from the prediction corrects the costs of the
-// bundles that moved.
+// bundles that moved. CPUHistory.Uncertain and ProvisionalUntil describe those costs, and can hold in any state.
 type cpuState uint8
 
 const (

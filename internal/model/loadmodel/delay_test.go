@@ -134,3 +134,16 @@ func TestASampleStandsInForMissingStatistics(t *testing.T) {
 		t.Errorf("the bundle receives %v bytes/s, want those of its sample", got)
 	}
 }
+
+// Captured from real brokers with equal links: the second one to saturate had queued its writes, and its sample was 21%
+// above its link. That also became the presumed limit of the third.
+func TestASampleMustClearlyExceedAPresumedLimit(t *testing.T) {
+	for sampled, want := range map[float64]float64{0.9: 0.9, 1.15: 1, 1.3: 1.3} { // times the first broker's
+		r := newNICRig(20)
+		first := loadmodel.Of(r.waits(0, 2000, map[int]float64{0: 12, 1: 12})).ObservedLimit(0)
+		second := loadmodel.Of(r.waits(1, 2000, map[int]float64{2: 12 * sampled, 3: 12 * sampled})).ObservedLimit(1)
+		if got := second.Value / first.Value; second.Kind != load.LimitMeasured || math.Abs(got-want) > 0.01 {
+			t.Errorf("at %v times the traffic, the limit is %+v, want %v times %v", sampled, second, want, first.Value)
+		}
+	}
+}

@@ -88,7 +88,11 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) (l load
 		r = BandwidthIn
 	}
 	// A broker counts a message when it arrives, before it is written, so a sample tends to overstate what it can serve.
-	if known := h.Delay.Limit; known.Resource == r && known.Value > clearly*usage[r] && known.Kind != load.LimitCurrent {
+	known := h.Delay.Limit
+	if last := s.past.Brokers[s.snap.Brokers[broker].ID].Delay.Limit; last.Kind == load.LimitPresumed {
+		known = cmp.Or(known, last) // presumeLimits has not run yet
+	}
+	if known.Resource == r && known.Value > clearly*usage[r] && known.Kind != load.LimitCurrent {
 		usage[r] = min(usage[r], known.Value)
 	}
 	reported, now := s.latest[broker].limit, s.snap.Now
