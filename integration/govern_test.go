@@ -294,12 +294,17 @@ func seconds(d time.Duration) string { return fmt.Sprintf("%.1f", d.Seconds()) }
 
 func round(x float64) string { return fmt.Sprintf("%.2f", x) }
 
-// Neither observe nor advise touches the ownership topic or the configuration.
+// Neither observe nor advise touches the ownership topic or the configuration, although one broker has all the load.
 func TestAdviseAndObserveChangeNothing(t *testing.T) {
 	full(t)
-	c := shared(t)
+	c := pool.Get(t, evenExtensible())
+	c.SetDynamic(t, sheddingEnabled, "false")
 	ns := c.CreateNamespace(t, 8)
 	c.Place(t, ns, c.Brokers()[0])
+	layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), TopicsPerBundle: 1, Rate: evenRate})
+	load := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{Size: evenSize})
+	defer requireNoLoss(t, load)
+	awaitStatistics(t, c, layout)
 	before, owners := conf(t, c), c.Owners(t, ns)
 	heard := listen(t, c)
 	// of the bundles of this test; brokers write about others when somebody reads a topic there
@@ -322,6 +327,10 @@ func TestAdviseAndObserveChangeNothing(t *testing.T) {
 		p := start(t, c, "run", "--mode", string(mode), "--set", "ballastCycleInterval=2s", "--set",
 			"ballastHttpListenAddress=")
 		p.says(t, "msg=cycle", 3*time.Minute)
+		if mode == engine.Advise {
+			p.says(t, "action=transfer bundle="+ns, 3*time.Minute)
+		}
+		time.Sleep(4 * time.Second) // two cycles, in which a leader would have started its moves
 		if code := p.stop(t); code != 0 {
 			t.Errorf("%s: exit code %d after a clean stop", mode, code)
 		}

@@ -286,6 +286,9 @@ func (r *moveRig) checkGo(t *testing.T, reported map[string]bool) {
 	t.Helper()
 	report, stranded := r.load.Stop(t), 0
 	harness.Figure(t, "Go", report)
+	if err := report.LossErr(); err != nil {
+		t.Error(err)
+	}
 	for i := range report.Topics {
 		if topic := &report.Topics[i]; len(topic.Missing) > 0 && reported[topic.Topic.Name] {
 			t.Logf("%s: %d messages wait for a stranded consumer", topic.Topic.Name, len(topic.Missing))

@@ -13,6 +13,7 @@ import (
 
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -166,7 +167,16 @@ func (r *linkRig) starve(t *testing.T, role role) {
 	r.offer(-1, 0)
 	repaired := r.begin("repaired")
 	r.catchUp(t, 3*time.Second)
-	if role.refill && r.balancer == "Ballast" {
+	if r.balancer != "Ballast" {
+		return
+	}
+	_, moves := outcomes(decisions(t, c, begun))
+	if !slices.ContainsFunc(moves, func(o engine.Outcome) bool {
+		return guard.Evacuates(o.Decision) && o.Decision.Source == starved.ID && event.IsOrdinary(o.Decision.Bundle)
+	}) {
+		t.Errorf("no client bundle was evacuated from %s: %+v", starved.ID, moves)
+	}
+	if role.refill {
 		t.Run("refill", func(t *testing.T) { r.awaitRefill(t, victim, repaired) })
 	}
 }

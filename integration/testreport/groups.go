@@ -35,18 +35,18 @@ var verify = []group{
 		UnhealthyBrokerReceivesNothing AbsentClientsAreReported/Modular AnUnservedBundleReturns/Modular
 		RollingRestart/Modular UpgradeAndRollBack/1.1.0/Modular`},
 	{name: "Extensible, balancing", tests: `OnlyOneActs TakeOverIsUndone ViewIsWhatBrokersPublish
-		FaultsWhileGoverning/isolation`},
-	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics AdviseAndObserveChangeNothing OperatorsReachTheLeader
-		LeadersAreKilledAndFrozen`},
+		FaultsWhileGoverning/isolation AdviseAndObserveChangeNothing`},
+	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics OperatorsReachTheLeader LeadersAreKilledAndFrozen`},
 	{name: "Relief", tests: `LimitedLinks/Modular-10G-Ballast/surge-140`},
 	{name: "Starved broker", tests: `StarvedBrokerIsEvacuated/Modular-true-Ballast/lock`},
 	{name: "Unreachable brokers", tests: `ScaleOutSparesClients/Modular RolloutStopsAtAnUnreachableBroker/Extensible`},
+	{name: "Failing rollouts and moves", tests: `RolloutVerifiesEachRestart MovesAreChecked`},
 	{name: "Commits", tests: `CommitsAreProtected/detected`},
 	{name: "Fault schedule", tests: `FaultSchedule`},
 	{name: "Outages", tests: `Outages`},
 	{name: "Kubernetes", tests: `KubernetesLifecycle/Extensible`},
 	{name: "Clusters of their own", tests: `Access ReportTopicSurvivesAnUnload ManagerChange
-		OwnershipInTheMetadataStore`},
+		OwnershipInTheMetadataStore Decommission`},
 	{name: "Pulsar 3.0", version: "3.0.7", tests: `Compatibility/Modular`},
 	{name: "Pulsar 4.0", version: "4.0.7", tests: `Compatibility/Extensible MoveKeepsAColdDestinationResponsive`},
 	{name: "Pulsar 5.0", version: "5.0.1", tests: `Pulsar5AsShipped Compatibility/Modular`},
@@ -74,13 +74,12 @@ var measure = []group{
 	{name: "Moves in waves", tests: `WavesStrandNoConsumer`},
 	{name: "Faults", tests: `FaultInjection FaultScheduleBesidePulsar`},
 	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle KubernetesRolloutCommand KubernetesBatchedRollout`},
-	{name: "Failing rollouts and moves", tests: `RolloutVerifiesEachRestart MovesAreChecked`},
 	{name: "Long checks", tests: `OverloadDuringMaintenance GovernOnModular AnUnservedBundleReturns/Extensible
 		MoveEffects RecordIsCompleteAndReadOnly KubernetesChartAuthentication ManagerSwitch RestartOnModular`},
 	{name: "Commands that only read", tests: `WrongAddressOfACluster DoctorSeesWhatIsWrong ClientsAreWatched
 		ReportOfAnExtensibleBroker InspectingAModularCluster`},
 	{name: "Other forms of tests in make verify", tests: `AbsentClientsAreReported/Extensible FaultsWhileGoverning
-		DrainAndRestart Decommission ScaleOutSparesClients/Extensible RolloutStopsAtAnUnreachableBroker/Modular
+		DrainAndRestart ScaleOutSparesClients/Extensible RolloutStopsAtAnUnreachableBroker/Modular
 		UpgradeAndRollBack`},
 	{name: "Fleet", tests: `Fleet`},
 	{name: "Failover", tests: `FailoverTime LeadersAreKilledAndFrozen BlindLeaderRestoresPulsarsShedder Soak`},
