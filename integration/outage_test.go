@@ -26,7 +26,7 @@ import (
 // later message can be stored first when the bookie returns. That fails unless it also happens without Ballast.
 func TestOutages(t *testing.T) {
 	full(t)
-	c := pool.Get(t, harness.Options{Manager: harness.Modular, Conf: map[string]string{
+	c := pool.Get(t, harness.Options{Manager: harness.Modular, Faults: true, Conf: map[string]string{
 		"metadataStoreSessionTimeoutMillis": "120000"}}) // brokers outlast the freeze
 	ns, load := outageTraffic(t, c)
 	holdsStillInOutages(t, c, ns)

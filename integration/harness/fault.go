@@ -52,13 +52,28 @@ func (c *Cluster) Healthy(ctx context.Context) error {
 	return nil
 }
 
-// AwaitHealthy waits until every broker that is up is registered and passes its health check.
+// AwaitHealthy waits until the bookie is registered, and every broker that is up is registered and passes its health
+// check.
 func (c *Cluster) AwaitHealthy(t testing.TB) {
 	t.Helper()
+	c.awaitBookie(t)
 	Eventually(t, recoveryLimit, "the brokers are healthy", c.Healthy)
 	if err := c.awaitRegistry(t.Context()); err != nil {
 		t.Fatalf("the brokers are registered: %v", err)
 	}
+	c.awaitBookie(t) // ZooKeeper expires its session only after a thaw
+}
+
+// awaitBookie waits for the bookie's registration, and renews it if the cluster has Options.Faults. A bookie whose
+// session has expired can stay unregistered for good. No topic loads then, although brokers pass their health check.
+func (c *Cluster) awaitBookie(t testing.TB) {
+	t.Helper()
+	const usual = 10 * time.Second // at most, for a new session
+	if poll(t.Context(), usual, c.bookieRegistered) != nil && c.options.Faults {
+		Figure(t, "fault of Pulsar's", "the bookie did not register again after its session had expired")
+		c.ReadOnlyBookie(t)() // each change of mode registers it
+	}
+	Eventually(t, recoveryLimit, "the bookie is registered", c.bookieRegistered)
 }
 
 // FreezeBookie suspends the only bookie until undo is called or the test ends. Its connections stay open, and nothing
