@@ -115,7 +115,7 @@ func judge(r *load.DelayReadings, heard, hold int64) balance.Delay {
 	return d
 }
 
-// queuedSince returns the Unix ms of the last check of a suspicion that found no queue, or else of its beginning. A
+// queuedSince returns the Unix ms of the last check of a suspicion that found no wait, or else of its beginning. A
 // suspicion outlasts its signs, so it can span several hiccups that are each too short to count.
 func queuedSince(r *load.DelayReadings) int64 {
 	for _, q := range slices.Backward(r.Queues) {
