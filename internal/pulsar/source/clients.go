@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -19,6 +20,9 @@ const (
 	probeShare = 40
 	// coldWrite is how long the first write to a topic can take on a healthy broker, in ms.
 	coldWrite = 2000
+	// coldStart is how long a broker's metrics can show its first minute: they cover the last finished one, and
+	// metricsBufferResponse keeps them for another.
+	coldStart = 3 * time.Minute
 	// relievedBelow is the fraction of a utilization near overload below which that load explains no latency any more.
 	relievedBelow = 0.8
 	// manyTopics is the number of topics from which a strained broker is not scraped. It renders about 15 kB for each.
@@ -52,6 +56,7 @@ func (b *probed) currentLatency(snap *balance.Snapshot, i int, now time.Time) fl
 // publishLatency returns the latency that says whether a broker is slow. Topics that are being loaded or closed raise
 // the 99th percentile of a healthy broker severalfold, so around its moves only the median can raise the result.
 // On an idle broker the percentile is one cold write, which must not count when the broker has traffic again.
+// On one that has just started, it shows how long the first topics took to load.
 func (b *probed) publishLatency(broker *balance.Broker) float64 {
 	s := b.counters.State()
 	if !s.At.After(b.judged) {
@@ -61,8 +66,11 @@ func (b *probed) publishLatency(broker *balance.Broker) float64 {
 	if s.At.After(b.first) && s.At.Sub(b.moved) <= probeWindow && s.Value.Median > 0 {
 		latency = max(min(latency, b.latency), s.Value.Median)
 	}
-	if t, known := loadmodel.Reported(broker); known && t.Idle() && latency > placement.SlowLatency &&
-		latency <= coldWrite {
+	t, known := loadmodel.Reported(broker)
+	idle := known && t.Idle()
+	starting := broker.StartedAt > 0 && s.At.Sub(time.UnixMilli(broker.StartedAt)) < coldStart
+	cold := idle && latency <= coldWrite || starting && cmp.Or(s.Value.Median, latency) <= coldWrite
+	if cold && latency > placement.SlowLatency {
 		latency = 0
 	}
 	b.latency, b.judged = latency, s.At

@@ -100,6 +100,34 @@ func TestAColdWriteDoesNotMakeABrokerSlow(t *testing.T) {
 	}
 }
 
+// A real broker had a p99 of 2,151 ms while it loaded its first topics, and of 71 ms afterwards. A drain avoided it.
+func TestAColdStartDoesNotMakeABrokerSlow(t *testing.T) {
+	for name, c := range map[string]struct {
+		uptime            time.Duration
+		p99, median, want float64
+	}{
+		"it loads its first topics":       {40 * time.Second, 2151, 150, 0},
+		"buffered metrics show its start": {170 * time.Second, 2151, 7, 0},
+		"it is fast from the start":       {40 * time.Second, 71, 7, 71},
+		"most of its writes are slow":     {40 * time.Second, 4000, 2500, 4000},
+		"no median":                       {40 * time.Second, 2151, 0, 2151},
+		"it has warmed up":                {4 * time.Minute, 2151, 7, 2151},
+	} {
+		p := NewClientProbe(func(context.Context, string) (cluster.Counters, error) {
+			return cluster.Counters{Latency: c.p99, Median: c.median}, nil
+		}, 30*time.Second, slog.Default()).Inline()
+		now := time.Unix(1000, 0)
+		snap := (&balance.Snapshot{Brokers: []balance.Broker{{ID: "a", StartedAt: now.Add(-c.uptime).UnixMilli(),
+			Load: &event.BrokerLoadData{MsgThroughputIn: 1e6}}}}).Index()
+		p.of(&snap.Brokers[0])
+		p.scrape("a", now, 0)
+		p.observe(snap, now, false)
+		if got := snap.Brokers[0].PublishLatency; got != c.want {
+			t.Errorf("%s: %v ms, want %v", name, got, c.want)
+		}
+	}
+}
+
 func TestAHighLatencyExpires(t *testing.T) {
 	for name, c := range map[string]struct {
 		before, after float64 // CPU usage in percent
