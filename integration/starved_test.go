@@ -172,7 +172,8 @@ func (r *linkRig) starve(t *testing.T, role role) {
 	}
 	_, moves := outcomes(decisions(t, c, begun))
 	if !slices.ContainsFunc(moves, func(o engine.Outcome) bool {
-		return guard.Evacuates(o.Decision) && o.Decision.Source == starved.ID && event.IsOrdinary(o.Decision.Bundle)
+		d := o.Decision
+		return o.Moved() && guard.Evacuates(d) && d.Source == starved.ID && event.IsOrdinary(d.Bundle)
 	}) {
 		t.Errorf("no client bundle was evacuated from %s: %+v", starved.ID, moves)
 	}
