@@ -68,27 +68,27 @@ func New(o Options) *Mover {
 // Run carries one decision out. When ctx ends nothing further is asked, and what is under way is followed for a bounded
 // time; its cause says why. A request whose outcome is not known is never repeated.
 func (m *Mover) Run(ctx context.Context, d plan.Decision) engine.Outcome {
-	var topics []cluster.TopicClients
+	var live contents
 	if d.Action != plan.Split {
-		var arrived time.Time
-		if topics, arrived = m.liveTopics(ctx, d); len(topics) > 0 && !cluster.InWave(ctx) {
-			defer m.awaitTurn(ctx, d.Source, arrived)()
+		if live = m.liveTopics(ctx, d); len(live.topics) > 0 && !cluster.InWave(ctx) {
+			defer m.awaitTurn(ctx, d.Source, live.arrived)()
 		}
 	}
 	start := m.o.Clock.Now()
-	out := m.run(ctx, d, topics)
+	out := m.run(ctx, d, live)
 	out.Decision, out.Millis = d, m.o.Clock.Now().Sub(start).Milliseconds()
 	return out
 }
 
-func (m *Mover) run(ctx context.Context, d plan.Decision, topics []cluster.TopicClients) engine.Outcome {
+func (m *Mover) run(ctx context.Context, d plan.Decision, live contents) engine.Outcome {
 	if why := m.changed(ctx, d); why != "" && ctx.Err() == nil {
 		return engine.Outcome{Result: engine.Skipped, Why: why}
 	}
 	if d.Action == plan.Split {
 		return m.split(ctx, d)
 	}
-	if m.postpones(ctx, d, topics) {
+	topics := live.topics
+	if !live.empty && m.postpones(ctx, d, topics) {
 		return engine.Outcome{Result: engine.Skipped,
 			Why: "not started: the statistics of " + d.Source + " do not list its topics, so it cannot be a canary"}
 	}
@@ -298,7 +298,7 @@ func (m *Mover) Follow(ctx context.Context, d plan.Decision, until time.Time) en
 		out.Decision, out.Inherited = d, true
 		if settled && out.Moved() && d.Action != plan.Split {
 			// Nobody counted its clients before the move, but the source's statistics may still name a topic.
-			topics, _ := m.liveTopics(ctx, d)
+			topics := m.liveTopics(ctx, d).topics
 			probe, _ := expected(d.Bundle, newCounts(topics))
 			if engine.ClientCheckOf(d).Canary {
 				probe = topics // a canary must not pass unchecked

@@ -155,3 +155,37 @@ func TestACanaryWithoutKnownTopicsIsPostponed(t *testing.T) {
 		})
 	}
 }
+
+// unlisting is a busy cluster whose topic statistics cannot be read.
+type unlisting struct{ *busy }
+
+func (unlisting) LiveTopics(context.Context, string, time.Duration) ([]cluster.TopicClients, error) {
+	return nil, context.DeadlineExceeded
+}
+
+// A bundle without statistics gets a share of its broker's unexplained traffic, which can be that of system topics.
+func TestAnEmptyBundleDoesNotWaitToBeACanary(t *testing.T) {
+	events := []cluster.TopicClients{withClients("persistent://"+ns+"/__change_events", lower, 3)}
+	for name, tc := range map[string]struct {
+		topics int64
+		listed []cluster.TopicClients
+		unread bool
+		want   engine.Result
+	}{
+		"estimated traffic":                {want: engine.Done},
+		"only a system topic":              {topics: 1, listed: events, want: engine.Done},
+		"a system topic and a missing one": {topics: 2, listed: events, want: engine.Skipped},
+		"the list cannot be read":          {unread: true, want: engine.Skipped},
+	} {
+		bubble(t, name, func(t *testing.T, w *busy) {
+			m, d := w.mover(), canary()
+			w.listed, d.Topics = tc.listed, tc.topics
+			if tc.unread {
+				m = mover.New(mover.Options{Cluster: unlisting{w}, Owners: w, Clock: cluster.SystemClock{}})
+			}
+			if out := m.Run(t.Context(), d); out.Result != tc.want || out.Arrived > 0 {
+				t.Errorf("got %+v, want %s and no clients that vouch for the destination", out, tc.want)
+			}
+		})
+	}
+}

@@ -57,13 +57,22 @@ func (m *Mover) broker(id string) *broker {
 	return m.brokers[id]
 }
 
-// liveTopics returns the topics of a bundle that recently had clients on its source, busiest first, and when the last
-// of them arrived there. No other topic is ever asked about, since that would load it.
-func (m *Mover) liveTopics(ctx context.Context, d plan.Decision) (topics []cluster.TopicClients, arrived time.Time) {
+// contents is what is known of a bundle's topics on its source.
+type contents struct {
+	topics  []cluster.TopicClients // that recently had clients, busiest first
+	arrived time.Time              // when the last of them moved there
+	// empty means that neither the plan nor the source knows a topic of clients in it. Its traffic is then an estimate,
+	// or that of system topics.
+	empty bool
+}
+
+// liveTopics returns the contents of a bundle. No other topic is ever asked about, since that would load it.
+func (m *Mover) liveTopics(ctx context.Context, d plan.Decision) contents {
 	bundle, err := event.ParseBundle(d.Bundle)
 	if err != nil {
-		return nil, arrived
+		return contents{}
 	}
+	var arrived time.Time
 	b, found := m.broker(d.Source), map[string]cluster.TopicClients{}
 	b.mu.Lock()
 	for _, a := range b.arrived {
@@ -74,20 +83,21 @@ func (m *Mover) liveTopics(ctx context.Context, d plan.Decision) (topics []clust
 		}
 	}
 	b.mu.Unlock()
-	for _, t := range m.listed(ctx, d, bundle, d.MsgRate > 0 && len(found) == 0) {
+	listed, empty := m.listed(ctx, d, bundle, d.MsgRate > 0 && len(found) == 0)
+	for _, t := range listed {
 		if t.Total() > found[t.Topic].Total() {
 			found[t.Topic] = t
 		}
 	}
-	topics = slices.SortedFunc(maps.Values(found), func(a, b cluster.TopicClients) int {
+	topics := slices.SortedFunc(maps.Values(found), func(a, b cluster.TopicClients) int {
 		return cmp.Or(cmp.Compare(b.Total(), a.Total()), cmp.Compare(a.Topic, b.Topic))
 	})
-	return topics[:min(len(topics), maxTopics)], arrived
+	return contents{topics: topics[:min(len(topics), maxTopics)], arrived: arrived, empty: empty && len(topics) == 0}
 }
 
 // listed returns a bundle's topics from its source's statistics. If some are expected and missing, it reads them early.
 func (m *Mover) listed(ctx context.Context, d plan.Decision, bundle event.BundleName,
-	expected bool) []cluster.TopicClients {
+	expected bool) (topics []cluster.TopicClients, empty bool) {
 	maxAge, limit := patience(ctx, d)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -97,19 +107,24 @@ func (m *Mover) listed(ctx context.Context, d plan.Decision, bundle event.Bundle
 		all, err := m.o.Cluster.LiveTopics(ctx, d.Source, maxAge)
 		if err != nil {
 			m.topicless.Store(errors.Is(err, errors.ErrUnsupported))
-			return nil
+			return nil, false
 		}
-		var topics []cluster.TopicClients
+		var systemTopics int64
 		for _, t := range all {
-			if strings.HasPrefix(t.Bundle, bundle.Namespace) && holds(bundle, t) && !strings.Contains(t.Topic, system) {
+			switch {
+			case !strings.HasPrefix(t.Bundle, bundle.Namespace) || !holds(bundle, t):
+			case strings.Contains(t.Topic, system):
+				systemTopics++
+			default:
 				topics = append(topics, t)
 			}
 		}
+		empty = len(topics) == 0 && d.Topics <= systemTopics
 		if len(topics) > 0 || !expected {
-			return topics
+			break
 		}
 	}
-	return nil
+	return topics, empty
 }
 
 // patience returns how old the source's topic list can be, and how long a move waits for a new one. The list only
