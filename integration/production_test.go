@@ -42,6 +42,9 @@ func TestProductionShape(t *testing.T) {
 			_, moves := outcomes(decisions(t, w.c, begun))
 			for _, move := range moves {
 				moved += move.Attempts * w.topics(move.Decision.Bundle)
+				if move.Result != engine.Done {
+					t.Logf("%s: %s: %s", move.Decision.Bundle, move.Result, move.Why)
+				}
 			}
 			harness.Figure(t, "imbalance after", round(after))
 			harness.Figure(t, "topics moved", moved)

@@ -88,11 +88,11 @@ func (e *Engine) optional(t Task) bool { return !guard.Ordered(t.Decision) && !e
 // replaceable reports whether a queued task gives way to relief or a drain. One that an operator approved does not.
 func (e *Engine) replaceable(t Task) bool { return e.optional(t) && !e.o.Review }
 
-// dropReplaceable skips the queued moves for balance, which were planned for other loads.
-func (e *Engine) dropReplaceable(cause string) {
+// dropReplaceable skips the queued moves for balance to a broker, or with "" to any. They were planned for other loads.
+func (e *Engine) dropReplaceable(to, why string) {
 	for _, t := range slices.DeleteFunc(slices.Clone(e.state.Queue), func(t Task) bool { return !e.replaceable(t) }) {
-		if e.queued(t) {
-			e.conclude(t, Outcome{Decision: t.Decision, Result: Skipped, Why: "not started: " + cause + " takes priority"})
+		if e.queued(t) && (to == "" || t.Decision.Destination == to) {
+			e.conclude(t, Outcome{Decision: t.Decision, Result: Skipped, Why: "not started: " + why})
 		}
 	}
 }
@@ -119,7 +119,7 @@ func (e *Engine) deferDrains(p *planning) {
 		}
 	}
 	if p.Interim && len(p.Plan.Decisions) > 0 && len(e.check(p.seen, p.Plan.Decisions, p.policies).Run) > 0 {
-		e.dropReplaceable("a drain")
+		e.dropReplaceable("", "a drain takes priority")
 	}
 }
 
@@ -155,7 +155,7 @@ func (e *Engine) relieve(p *planning) {
 	}
 	made.Decisions, made.Advice = append(p.Plan.Decisions, made.Decisions...), p.Plan.Advice
 	p.Plan = made
-	e.dropReplaceable("the relief of an overloaded broker")
+	e.dropReplaceable("", "the relief of an overloaded broker takes priority")
 }
 
 // planRelief has the strategy plan as during maintenance, when it only relieves overload.

@@ -159,6 +159,9 @@ func (e *Engine) ended(x Ended) {
 		return // its intent stays open, so the next leader follows it
 	}
 	e.conclude(e.state.Begun[i], x.Outcome)
+	if out := x.Outcome; out.Result == Elsewhere {
+		e.dropReplaceable(out.Owner, fmt.Sprintf("%s has received %s against the plan", out.Owner, out.Decision.Bundle))
+	}
 	if x.Outcome.Result == Unknown {
 		e.local.Unchecked = true // it is queued again
 	}
