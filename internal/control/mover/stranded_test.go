@@ -168,18 +168,20 @@ func TestAnEmptyBundleDoesNotWaitToBeACanary(t *testing.T) {
 	events := []cluster.TopicClients{withClients("persistent://"+ns+"/__change_events", lower, 3)}
 	for name, tc := range map[string]struct {
 		topics int64
+		bytes  float64
 		listed []cluster.TopicClients
 		unread bool
 		want   engine.Result
 	}{
-		"estimated traffic":                {want: engine.Done},
+		"estimated traffic":                {bytes: 18_000, want: engine.Done},
+		"busy without statistics":          {bytes: 200_000, want: engine.Skipped},
 		"only a system topic":              {topics: 1, listed: events, want: engine.Done},
 		"a system topic and a missing one": {topics: 2, listed: events, want: engine.Skipped},
 		"the list cannot be read":          {unread: true, want: engine.Skipped},
 	} {
 		bubble(t, name, func(t *testing.T, w *busy) {
 			m, d := w.mover(), canary()
-			w.listed, d.Topics = tc.listed, tc.topics
+			w.listed, d.Topics, d.Throughput = tc.listed, tc.topics, tc.bytes
 			if tc.unread {
 				m = mover.New(mover.Options{Cluster: unlisting{w}, Owners: w, Clock: cluster.SystemClock{}})
 			}

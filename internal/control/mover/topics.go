@@ -28,6 +28,9 @@ const (
 	arrivalAge = 2*liveAge + liveRetry
 	// blindMemory is the longest gap in a series of canaries without known topics.
 	blindMemory = 10 * time.Minute
+	// emptyBytes is the most traffic, in bytes/s, of a bundle that counts as empty. More is likely to come from clients
+	// that have arrived since the source's statistics.
+	emptyBytes = 100_000
 	// maxTopics is how many topics of a bundle are checked: those with the most clients.
 	maxTopics = 64
 )
@@ -119,7 +122,7 @@ func (m *Mover) listed(ctx context.Context, d plan.Decision, bundle event.Bundle
 				topics = append(topics, t)
 			}
 		}
-		empty = len(topics) == 0 && d.Topics <= systemTopics
+		empty = len(topics) == 0 && d.Topics <= systemTopics && d.Throughput <= emptyBytes
 		if len(topics) > 0 || !expected {
 			break
 		}
