@@ -11,7 +11,7 @@ func TestABrokerThatGetsAStrayBundleGetsNoMoreOfThatRebalance(t *testing.T) {
 	for _, tc := range []struct {
 		result       engine.Result
 		first, third string // owners
-	}{{engine.Done, b, c}, {engine.Elsewhere, c, a}} {
+	}{{engine.Done, b, c}, {engine.Elsewhere, c, a}, {engine.Failed, c, a}, {engine.Failed, a, c}} {
 		moves := []plan.Decision{transfer(names[0], a, b), transfer(names[1], a, b), transfer(names[2], a, c)}
 		r := newRig(t, script{plans: [][]plan.Decision{moves}})
 		r.now = r.now.Add(r.options.Interval)

@@ -159,7 +159,7 @@ func (e *Engine) ended(x Ended) {
 		return // its intent stays open, so the next leader follows it
 	}
 	e.conclude(e.state.Begun[i], x.Outcome)
-	if out := x.Outcome; out.Result == Elsewhere {
+	if out := x.Outcome; out.strayed() {
 		e.dropReplaceable(out.Owner, fmt.Sprintf("%s has received %s against the plan", out.Owner, out.Decision.Bundle))
 	}
 	if x.Outcome.Result == Unknown {
@@ -168,6 +168,12 @@ func (e *Engine) ended(x Ended) {
 	if x.Outcome.Moved() && guard.ForADrain(x.Outcome.Decision) {
 		e.due = e.now // that may have made room for more
 	}
+}
+
+// strayed reports whether a bundle with a destination has ended on a third broker, also on its way back.
+func (o Outcome) strayed() bool {
+	d := o.Decision
+	return d.Destination != "" && o.Owner != "" && o.Owner != d.Source && o.Owner != d.Destination
 }
 
 // conclude ends a task. If its bundle has not left, the rest of its group is skipped.
