@@ -5,36 +5,26 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 )
 
-// A pool keeps some clusters up while the machine has memory for a further one: to start one takes longer than most
-// tests, and an idle one costs memory and about a tenth of a processor. The long suites run one cluster at a time,
-// because Ballast reacts to brokers that another cluster slows down.
-const (
-	kept = 3
-	room = 4 << 30 // bytes: what one takes, and the tests beside it
-)
-
-// Pool keeps clusters up between tests. The zero value is ready; a TestMain ends with os.Exit(pool.Run(m)).
+// Pool keeps a cluster up between tests. It runs one at a time, because Ballast reacts to brokers that another cluster
+// slows down. The zero value is ready; a TestMain ends with os.Exit(pool.Run(m)).
 type Pool struct {
 	mu     sync.Mutex
-	live   []*Cluster        // the one that was used last comes last
+	live   *Cluster          // nil = none is up
 	failed map[Manager]error // a manager's default cluster that did not start is not tried again in every test
 }
 
-// Run runs the tests and then ends the clusters.
+// Run runs the tests and then ends the cluster.
 func (p *Pool) Run(m *testing.M) int {
 	code := m.Run()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
-	for _, c := range slices.Clone(p.live) {
-		if err := p.end(ctx, c); err != nil {
+	if p.live != nil {
+		if err := p.end(ctx, p.live); err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			code = max(code, 1)
 		}
@@ -43,7 +33,9 @@ func (p *Pool) Run(m *testing.M) int {
 }
 
 func (p *Pool) end(ctx context.Context, c *Cluster) error {
-	p.live = slices.DeleteFunc(p.live, func(x *Cluster) bool { return x == c })
+	if p.live == c {
+		p.live = nil
+	}
 	return c.Close(ctx)
 }
 
@@ -55,11 +47,8 @@ func (p *Pool) Get(t testing.TB, options Options) *Cluster {
 	t.Helper()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	var c *Cluster
-	if i := slices.IndexFunc(p.live, func(c *Cluster) bool { return c.options.equal(options) }); i >= 0 {
-		c = p.live[i]
-		p.live = slices.Delete(p.live, i, i+1)
-	} else {
+	c := p.live
+	if c == nil || !c.options.equal(options) {
 		p.makeRoom(t)
 		var err error
 		c, err = p.start(t, options)
@@ -70,7 +59,7 @@ func (p *Pool) Get(t testing.TB, options Options) *Cluster {
 			t.Fatal(err)
 		}
 	}
-	p.live = append(p.live, c)
+	p.live = c
 	t.Cleanup(func() {
 		// The test's own context is over by now.
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
@@ -91,28 +80,14 @@ func (p *Pool) Get(t testing.TB, options Options) *Cluster {
 	return c
 }
 
-// makeRoom ends the cluster that was used longest ago, if there is no room for another beside it.
+// makeRoom ends the cluster that is up, if there is one.
 func (p *Pool) makeRoom(t testing.TB) {
-	if len(p.live) == kept || len(p.live) > 0 && (Full() || available() < room) {
-		if err := p.end(t.Context(), p.live[0]); err != nil {
-			t.Error(err)
-		}
+	if p.live == nil {
+		return
 	}
-}
-
-// available is the memory that is free, in bytes; 0 where it is not known.
-func available() int64 {
-	text, err := os.ReadFile("/proc/meminfo")
-	if err != nil {
-		return 0
+	if err := p.end(t.Context(), p.live); err != nil {
+		t.Error(err)
 	}
-	for line := range strings.Lines(string(text)) {
-		if fields := strings.Fields(line); len(fields) == 3 && fields[0] == "MemAvailable:" {
-			kib, _ := strconv.ParseInt(fields[1], 10, 64) // 0: not known
-			return kib << 10
-		}
-	}
-	return 0
 }
 
 func (p *Pool) start(t testing.TB, options Options) (*Cluster, error) {
