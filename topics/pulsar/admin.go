@@ -53,13 +53,14 @@ func (a admin) recreateToPublish(ctx context.Context, n topics.Name) error {
 	if !vanishes(n) {
 		return nil
 	}
-	if a.stats(ctx, "look for "+n.String(), n, nil) == nil { // Pulsar 3.0 would log the attempt as an error
-		return nil
-	}
 	err := backoff.Retry(func() error {
+		// Pulsar logs the attempt as an error while the bundle has no owner, and in 3.0 also if the topic exists.
+		if err := a.stats(ctx, "look for "+n.String(), n, nil); err == nil || webclient.Unowned(err) {
+			return err
+		}
 		err := a.WriteIdempotent(ctx, "create "+n.String(), webclient.Request{Method: http.MethodPut, Path: topicPath(n),
 			Timeout: a.Options.ReadTimeout})
-		if errors.Is(err, webclient.Precondition) { // the topic's bundle is still being unloaded
+		if errors.Is(err, webclient.Precondition) { // the topic's bundle is being unloaded
 			return err
 		}
 		return backoff.Permanent(err)

@@ -151,3 +151,19 @@ func TestExistsWaitsForAnOwner(t *testing.T) {
 		}
 	}
 }
+
+func TestATopicIsCreatedOnlyOnceItsBundleHasAnOwner(t *testing.T) {
+	n, _ := topics.ParseName(topics.TrafficSamples)
+	f := fake.New(t).On("PUT "+topicPath(n), fake.Text(204, ""))
+	f.On("GET "+topicPath(n)+"/stats", func(w http.ResponseWriter, r *http.Request) {
+		if len(f.Requests()) < 3 {
+			fake.Reason(412, "Can't find owner for topic "+n.String())(w, r)
+		} else {
+			fake.Reason(404, "Topic not found")(w, r)
+		}
+	})
+	err := ask(t, f.URL).recreate(t.Context(), n)
+	if got := f.Requests(); err != nil || len(got) != 4 || !strings.HasPrefix(got[3], "PUT") {
+		t.Errorf("%v after %q, want three reads and then the creation", err, got)
+	}
+}
