@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -33,7 +34,10 @@ func topicPath(n topics.Name) string {
 func (a admin) stats(ctx context.Context, op string, n topics.Name, accept func(io.Reader) error) error {
 	err := a.Read(ctx, op, webclient.Get(topicPath(n)+"/stats", accept))
 	if errors.Is(err, webclient.NotFound) && n.String() == topics.LocalBrokerData {
-		return a.Read(ctx, op, webclient.Get(topicPath(n)+"/partitioned-stats", accept))
+		summed := a.Read(ctx, op, webclient.Get(topicPath(n)+"/partitioned-stats", accept))
+		if !errors.Is(summed, webclient.NotFound) {
+			return summed
+		}
 	}
 	return err
 }
@@ -55,11 +59,11 @@ func (a admin) recreateToPublish(ctx context.Context, n topics.Name) error {
 	}
 	err := backoff.Retry(func() error {
 		// Pulsar logs the attempt as an error while the bundle has no owner, and in 3.0 also if the topic exists.
-		if err := a.stats(ctx, "look for "+n.String(), n, nil); err == nil || webclient.Unowned(err) {
+		err := a.stats(ctx, "look for "+n.String(), n, nil)
+		if err == nil || moving(err) {
 			return err
 		}
-		err := a.WriteIdempotent(ctx, "create "+n.String(), webclient.Request{Method: http.MethodPut, Path: topicPath(n),
-			Timeout: a.Options.ReadTimeout})
+		err = a.create(ctx, n, err)
 		if errors.Is(err, webclient.Precondition) { // the topic's bundle is being unloaded
 			return err
 		}
@@ -69,6 +73,21 @@ func (a admin) recreateToPublish(ctx context.Context, n topics.Name) error {
 		return nil
 	}
 	return err
+}
+
+// create creates a topic whose statistics could not be read. If its owner said that it is missing, the request goes
+// there: just after a move, another broker can still be competing for the bundle, and then fails and logs an error.
+func (a admin) create(ctx context.Context, n topics.Name, statsErr error) error {
+	op := "create " + n.String()
+	put := webclient.Request{Method: http.MethodPut, Path: topicPath(n), Timeout: a.Options.ReadTimeout}
+	if missing, ok := errors.AsType[*webclient.Error](statsErr); ok && missing.NotFound() {
+		address, _, found := strings.Cut(missing.URL, put.Path)
+		if owner, err := url.Parse(address); found && err == nil {
+			_, err = a.WriteAt(ctx, op, owner, put)
+			return err
+		}
+	}
+	return a.WriteIdempotent(ctx, op, put)
 }
 
 // patience is the wait for a topic's bundle to get an owner.
@@ -98,17 +117,13 @@ func (a admin) schema(ctx context.Context, n topics.Name) (*registered, error) {
 
 // exists says whether a topic exists, or is loaded if it is a non-persistent one.
 func (a admin) exists(ctx context.Context, n topics.Name) (bool, error) {
-	err := backoff.Retry(func() error {
+	return acrossMove(ctx, a.Options.ReadTimeout, func() (bool, error) {
 		err := a.stats(ctx, "look for "+n.String(), n, nil)
-		if webclient.Unowned(err) {
-			return err
+		if errors.Is(err, webclient.NotFound) {
+			return false, nil
 		}
-		return backoff.Permanent(err)
-	}, a.patience(ctx))
-	if errors.Is(err, webclient.NotFound) {
-		return false, nil
-	}
-	return err == nil, err
+		return err == nil, err
+	})
 }
 
 // consumers counts the consumers of a subscription, 0 when there is no such subscription or topic.

@@ -167,3 +167,17 @@ func TestATopicIsCreatedOnlyOnceItsBundleHasAnOwner(t *testing.T) {
 		t.Errorf("%v after %q, want three reads and then the creation", err, got)
 	}
 }
+
+func TestATopicIsCreatedAtItsOwner(t *testing.T) {
+	for _, topic := range []string{topics.TrafficSamples, topics.LocalBrokerData} {
+		n, _ := topics.ParseName(topic)
+		path, missing := topicPath(n), fake.Reason(404, "Topic not found")
+		owner := fake.New(t).On("GET "+path+"/stats", missing).On("PUT "+path, fake.Text(204, ""))
+		redirect := http.RedirectHandler(owner.URL+path+"/stats?authoritative=false", http.StatusTemporaryRedirect)
+		other := fake.New(t).On("GET "+path+"/stats", redirect.ServeHTTP).On("GET "+path+"/partitioned-stats", missing)
+		err := ask(t, other.URL).recreate(t.Context(), n)
+		if got := owner.Requests(); err != nil || len(got) != 2 || got[1] != "PUT "+path {
+			t.Errorf("%v after the owner received %q, want a read and the creation", err, got)
+		}
+	}
+}

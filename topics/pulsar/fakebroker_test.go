@@ -14,13 +14,14 @@ import (
 	"time"
 )
 
-// fakeBroker speaks as much of Pulsar's binary protocol as a producer needs. It has one topic, which it never creates
-// automatically.
+// fakeBroker speaks as much of Pulsar's binary protocol as a producer and an idle consumer need. It has one topic,
+// which it never creates automatically.
 type fakeBroker struct {
 	service, admin string
 	receipt        func() time.Duration // how long a message waits for its receipt
 	gone           atomic.Bool          // the topic
 	frozen         atomic.Bool          // it reads requests and answers none
+	unready        atomic.Int64         // how many more producers and consumers are refused, as during a move
 	messages       atomic.Int64
 	producers      atomic.Int64 // how many were ever accepted
 
@@ -33,6 +34,7 @@ const (
 	cmdConnect, cmdConnected, cmdProducer, cmdSend, cmdReceipt, cmdSuccess, cmdError = 2, 3, 5, 6, 7, 13, 14
 	cmdCloseProducer, cmdProducerSuccess, cmdPing, cmdPong                           = 15, 17, 18, 19
 	cmdPartitions, cmdPartitionsResponse, cmdLookup, cmdLookupResponse               = 21, 22, 23, 24
+	cmdSubscribe, cmdUnsubscribe, cmdCloseConsumer                                   = 4, 12, 16
 )
 
 func newFakeBroker(t *testing.T, receipt func() time.Duration) *fakeBroker {
@@ -104,13 +106,23 @@ func (b *fakeBroker) serve(conn net.Conn) {
 			reply(cmdPartitionsResponse, 1, 0, 2, n[2], 3, 0)
 		case cmdLookup:
 			reply(cmdLookupResponse, 1, b.service, 3, 1, 4, n[2], 5, 1)
+		case cmdSubscribe:
+			if b.unready.Add(-1) >= 0 {
+				reply(cmdError, 1, n[5], 2, 6, 3, "Please redo the lookup") // ServiceNotReady
+			} else {
+				reply(cmdSuccess, 1, n[5])
+			}
 		case cmdProducer:
+			if b.unready.Add(-1) >= 0 {
+				reply(cmdError, 1, n[3], 2, 6, 3, "Please redo the lookup")
+				continue
+			}
 			if b.gone.Load() {
 				reply(cmdError, 1, n[3], 2, 11, 3, "no such topic") // TopicNotFound
 			} else {
 				reply(cmdProducerSuccess, 1, n[3], 2, cmp.Or(string(names[4]), fmt.Sprint("p", b.producers.Add(1))), 6, 1)
 			}
-		case cmdCloseProducer:
+		case cmdCloseProducer, cmdUnsubscribe, cmdCloseConsumer:
 			reply(cmdSuccess, 1, n[2])
 		case cmdSend:
 			time.Sleep(b.receipt())

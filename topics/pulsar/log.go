@@ -142,15 +142,18 @@ func (o *owned) Close() error {
 	return o.Subscription.Close()
 }
 
-// Subscribe starts to read a topic. It fails when the topic cannot be read now; from then on the subscription survives
-// whatever happens to brokers, connections and bundles.
+// Subscribe starts to read a topic. It retries for OperationTimeout while the topic's bundle moves, and otherwise fails
+// when the topic cannot be read now. From then on the subscription survives whatever happens to brokers, connections
+// and bundles.
 func (l *Log) Subscribe(ctx context.Context, topic string, o topics.SubscribeOptions) (topics.Subscription, error) {
 	n, err := topics.ParseName(topic)
 	if err != nil {
 		return nil, err
 	}
 	ctx, done := l.within(ctx)
-	s, err := l.subscribe(ctx, n, o)
+	s, err := acrossMove(ctx, l.options.OperationTimeout, func() (topics.Subscription, error) {
+		return l.subscribe(ctx, n, o)
+	})
 	return s, done(err)
 }
 

@@ -68,7 +68,7 @@ func (l *Log) publisher(ctx context.Context, n topics.Name, o topics.PublishOpti
 	if schema != nil && (n.String() == topics.BrokerLoadData || n.String() == topics.TopBundles) {
 		p.options.DisableBatching, p.options.BatchingMaxPublishDelay = false, never // Send flushes
 	}
-	create := p.create
+	create := p.createShared
 	if o.Exclusive {
 		create = p.createExclusive
 		// A connection of its own: closing it is the only way out of waiting for one's turn, and it gives the topic up at
@@ -110,6 +110,11 @@ func (p *publisher) create(ctx context.Context) (*producer, error) {
 		}
 		return p.log.newProducer(inner, p.timeout, p.versioned()), nil
 	}, (*producer).close)
+}
+
+// createShared waits for a moving bundle. Exclusive publishers do not, because their caller runs an election.
+func (p *publisher) createShared(ctx context.Context) (*producer, error) {
+	return acrossMove(ctx, p.log.options.OperationTimeout, func() (*producer, error) { return p.create(ctx) })
 }
 
 // hangUp closes an exclusive publisher's connection.
