@@ -36,8 +36,12 @@ type DelayRules struct {
 	Sampled bool // the traffic of a suspected broker is being sampled, so its relief waits for that
 }
 
-// noteRelief takes in that a bundle has changed its owner. Either broker can be -1.
+// noteRelief takes in that a bundle has changed its owner. Either broker can be -1. A system bundle leaves a failing
+// broker ahead of the others, but has neither an effect nor a backlog that is worth waiting for.
 func (s *step) noteRelief(bundle string, from, to int) {
+	if !event.IsOrdinary(bundle) {
+		return
+	}
 	delayed := from >= 0 && s.brokers[from].Delay.Relief != load.ReliefNone
 	if delayed {
 		s.brokers[from].Delay.ShedAt = s.snap.Now

@@ -125,6 +125,33 @@ func TestADestinationThatStallsIsEvacuatedAfterItsBacklog(t *testing.T) {
 	}
 }
 
+// Captured from real brokers: the move of Ballast's own topics postponed an evacuation by 12s.
+func TestAMovedSystemBundlePostponesNoRelief(t *testing.T) {
+	for namespace, want := range map[string][2]load.Relief{
+		"pulsar/system": {load.ReliefFailing, load.ReliefDue},
+		"t/other":       {load.ReliefMeasuring, load.ReliefMeasuring},
+	} {
+		r := newNICRig(50)
+		r.Add(namespace, 0, 0, 0)
+		r.run(300)
+		since := r.Now
+		delayed := func(d balance.Delay) load.Relief {
+			r.Now += 5000
+			snap := r.Snapshot()
+			snap.Brokers[0].Delay = d
+			r.tracker.Observe(snap)
+			return loadmodel.Of(snap).Relief(0)
+		}
+		delayed(balance.Delay{State: balance.DelayCatchingUp, Since: since})
+		r.Bundles[6].Owner = r.Bundles[2].Owner
+		source := delayed(balance.Delay{State: balance.DelayWaiting, Since: since, Stalled: true})
+		destination := loadmodel.Of(r.waits(1, 2000, map[int]float64{2: 45, 3: 45})).Relief(1)
+		if got := [2]load.Relief{source, destination}; got != want {
+			t.Errorf("after a move in %s, the source and the destination are %q, want %q", namespace, got, want)
+		}
+	}
+}
+
 func TestASampleStandsInForMissingStatistics(t *testing.T) {
 	r := newNICRig(50)
 	r.Add("t/new", 0, 0, 0).Bundles[6].Known = false
