@@ -30,9 +30,9 @@ var errLineMoved = errors.New("the topic's exclusive producer has changed")
 // createExclusive creates an exclusive publisher's producer. After errLineMoved, the caller starts again.
 func (p *publisher) createExclusive(ctx context.Context) (*producer, error) {
 	if p.options.ProducerAccessMode == client.ProducerAccessModeExclusive {
-		producer, err := p.create(ctx)
+		producer, err := p.createAcrossMove(ctx)
 		if err != nil && strings.Contains(err.Error(), reservedWords) && p.log.free(ctx, p.name) {
-			return p.create(ctx)
+			return p.createAcrossMove(ctx)
 		}
 		return producer, err
 	}

@@ -18,6 +18,10 @@ func TestOpeningATopicOutlastsAMove(t *testing.T) {
 	if left := b.unready.Load(); err != nil || left > 0 {
 		t.Errorf("subscribe: %v, with %d refusals left", err, left)
 	}
+	b.unready.Store(2)
+	if _, err := l.Publisher(t.Context(), topics.Leader, topics.PublishOptions{Exclusive: true}); err != nil {
+		t.Errorf("take a lock: %v", err)
+	}
 }
 
 func TestOnlyAMoveIsAwaitedAndOnlyUpToTheLimit(t *testing.T) {

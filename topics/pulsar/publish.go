@@ -68,7 +68,7 @@ func (l *Log) publisher(ctx context.Context, n topics.Name, o topics.PublishOpti
 	if schema != nil && (n.String() == topics.BrokerLoadData || n.String() == topics.TopBundles) {
 		p.options.DisableBatching, p.options.BatchingMaxPublishDelay = false, never // Send flushes
 	}
-	create := p.createShared
+	create := p.createAcrossMove
 	if o.Exclusive {
 		create = p.createExclusive
 		// A connection of its own: closing it is the only way out of waiting for one's turn, and it gives the topic up at
@@ -112,8 +112,8 @@ func (p *publisher) create(ctx context.Context) (*producer, error) {
 	}, (*producer).close)
 }
 
-// createShared waits for a moving bundle. Exclusive publishers do not, because their caller runs an election.
-func (p *publisher) createShared(ctx context.Context) (*producer, error) {
+// createAcrossMove retries for OperationTimeout while the topic's bundle moves.
+func (p *publisher) createAcrossMove(ctx context.Context) (*producer, error) {
 	return acrossMove(ctx, p.log.options.OperationTimeout, func() (*producer, error) { return p.create(ctx) })
 }
 

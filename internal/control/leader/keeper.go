@@ -37,6 +37,7 @@ type keeper struct {
 	stopping context.Context // ends when the process is told to stop
 	failed   atomic.Int64    // Unix ms when this process last failed to use the topics
 	starving atomic.Bool     // an observation has found a broker stalled, which may own them
+	rescuing atomic.Bool     // their owners are being checked, or the topics are moving
 
 	unlogged   []engine.Record // of rescues
 	rescues    int64
@@ -107,6 +108,8 @@ func (k *keeper) rescue(ctx context.Context, o *orders) {
 	if k.Rescue == nil || k.Clock.Now().Sub(k.rescued) < rescuePause {
 		return
 	}
+	k.rescuing.Store(true)
+	defer k.rescuing.Store(false)
 	for _, out := range k.Rescue(ctx, o.avoided) {
 		k.rescues++
 		r := engine.Record{Version: engine.RecordVersion, Kind: engine.KindOutcome, At: k.Clock.Now().UnixMilli(),

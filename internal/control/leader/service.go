@@ -137,6 +137,7 @@ func (s *Service) Run(ctx context.Context) error {
 		if err := s.standBy(ctx, unfit, released); err != nil {
 			return s.leave(ctx, err)
 		}
+		s.awaitRescue(ctx)
 	}
 }
 

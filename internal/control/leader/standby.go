@@ -9,6 +9,12 @@ import (
 	"github.com/ballast-lb/ballast/topics"
 )
 
+const (
+	// rescueLimit bounds how long an election waits for a rescue, because a frozen broker never completes one.
+	rescueLimit = 15 * time.Second
+	rescuePoll  = 100 * time.Millisecond
+)
+
 // errLineLost means that the lock's topic may have moved, and that no leader has followed it.
 var errLineLost = errors.New("the leader is silent, and the lock may have another owner")
 
@@ -28,6 +34,17 @@ func (s *Service) standBy(ctx context.Context, unfit bool, released time.Time) e
 	}
 	s.Logger.Warn("cannot wait for the leader lock", "topic", topics.Leader, "error", err)
 	return s.Clock.Sleep(ctx, pause)
+}
+
+// awaitRescue holds an election back while this process moves the leader's topics. A request for the lock would go to
+// their failing owner, which can take ten seconds to refuse it, long after the next owner is ready.
+func (s *Service) awaitRescue(ctx context.Context) {
+	until := s.Clock.Now().Add(rescueLimit)
+	for s.keeper.rescuing.Load() && s.Lock.Held() != nil && s.Clock.Now().Before(until) {
+		if s.Clock.Sleep(ctx, rescuePoll) != nil {
+			return
+		}
+	}
 }
 
 // waitInLine follows the leader until this process holds the lock. A broker that unloads a topic disconnects its
