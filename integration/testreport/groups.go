@@ -82,7 +82,8 @@ var measure = []group{
 		DrainAndRestart ScaleOutSparesClients/Extensible RolloutStopsAtAnUnreachableBroker/Modular
 		UpgradeAndRollBack`},
 	{name: "Fleet", tests: `Fleet`},
-	{name: "Failover", tests: `FailoverTime LeadersAreKilledAndFrozen BlindLeaderRestoresPulsarsShedder Soak`},
+	{name: "Failover", tests: `FailoverTime LeadersAreKilledAndFrozen BlindLeaderRestoresPulsarsShedder Soak
+		InstancesStartWhileTheirTopicsMove`},
 	{name: "Load reports", tests: `ViewIsWhatBrokersPublish ViewOfRareReports Reporter ReporterWithBrokenReports
 		MonitorBesideTheReference`},
 	{name: "The harness and Pulsar alone", tests: `BundlesArePlaced TrafficSurvivesMoves BrokerLeavesAndReturns

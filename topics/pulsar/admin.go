@@ -64,7 +64,7 @@ func (a admin) recreateToPublish(ctx context.Context, n topics.Name) error {
 			return err
 		}
 		err = a.create(ctx, n, err)
-		if errors.Is(err, webclient.Precondition) { // the topic's bundle is being unloaded
+		if errors.Is(err, webclient.Precondition) || moving(err) { // the topic's bundle is being unloaded
 			return err
 		}
 		return backoff.Permanent(err)

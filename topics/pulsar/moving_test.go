@@ -1,6 +1,7 @@
 package pulsar
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -22,6 +23,26 @@ func TestOpeningATopicOutlastsAMove(t *testing.T) {
 	if _, err := l.Publisher(t.Context(), topics.Leader, topics.PublishOptions{Exclusive: true}); err != nil {
 		t.Errorf("take a lock: %v", err)
 	}
+}
+
+func TestAPublisherCreatesTheTopicThatAMoveHasRemoved(t *testing.T) {
+	b := newFakeBroker(t, atOnce)
+	b.unready.Store(1)
+	b.gone.Store(true)
+	if _, err := b.publisher(t, topics.TrafficSamples, time.Minute).Publish(t.Context(), "k", []byte("v")); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestADeadlineDuringAMoveNamesTheRefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		_, err := acrossMove(ctx, time.Minute, func() (int, error) { return 0, errReaderClosed })
+		if !errors.Is(err, context.DeadlineExceeded) || !errors.Is(err, errReaderClosed) {
+			t.Errorf("%v, want the deadline and the refusal", err)
+		}
+	})
 }
 
 func TestOnlyAMoveIsAwaitedAndOnlyUpToTheLimit(t *testing.T) {

@@ -114,7 +114,16 @@ func (p *publisher) create(ctx context.Context) (*producer, error) {
 
 // createAcrossMove retries for OperationTimeout while the topic's bundle moves.
 func (p *publisher) createAcrossMove(ctx context.Context) (*producer, error) {
-	return acrossMove(ctx, p.log.options.OperationTimeout, func() (*producer, error) { return p.create(ctx) })
+	moved := false
+	return acrossMove(ctx, p.log.options.OperationTimeout, func() (*producer, error) {
+		if moved {
+			if err := p.log.admin.recreateToPublish(ctx, p.name); err != nil {
+				return nil, err
+			}
+		}
+		moved = true
+		return p.create(ctx)
+	})
 }
 
 // hangUp closes an exclusive publisher's connection.

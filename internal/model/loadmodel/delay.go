@@ -37,7 +37,7 @@ type DelayRules struct {
 }
 
 // noteRelief takes in that a bundle has changed its owner. Either broker can be -1. A system bundle leaves a failing
-// broker ahead of the others, but has neither an effect nor a backlog that is worth waiting for.
+// broker ahead of the others, but carries too little traffic for its effect to be worth waiting for.
 func (s *step) noteRelief(bundle string, from, to int) {
 	if !event.IsOrdinary(bundle) {
 		return

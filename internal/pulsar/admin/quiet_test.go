@@ -82,6 +82,25 @@ func TestCreateTopicSurvivesABadGateway(t *testing.T) {
 	}
 }
 
+func TestRequestsForOwnTopicsOutlastAMove(t *testing.T) {
+	const topic = "persistent://t/ns/a"
+	f := fake.New(t)
+	f.On("GET /admin/v2/persistent/t/ns/a/stats", func(w http.ResponseWriter, r *http.Request) {
+		if len(f.Requests())%3 != 0 {
+			fake.Reason(412, "Can't find owner for topic "+topic)(w, r)
+		} else {
+			fake.Text(200, `{"publishers":[{}]}`)(w, r)
+		}
+	})
+	c := newClient(t, webclient.Options{}, f.URL)
+	if err := c.CreateTopic(t.Context(), topic); err != nil || sent(f, "PUT") != 0 {
+		t.Errorf("create: %v after %q, want only reads", err, f.Requests())
+	}
+	if n, err := c.Publishers(t.Context(), topic); n != 1 || err != nil {
+		t.Errorf("%d publishers, %v, want 1", n, err)
+	}
+}
+
 func TestFailedUnloadIsNotRepeatedButTheNextAvoidsItsAddress(t *testing.T) {
 	const bundle = "t/ns/0x00000000_0xffffffff"
 	const unload = "PUT /admin/v2/namespaces/" + bundle + "/unload"

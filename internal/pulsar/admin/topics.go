@@ -10,6 +10,9 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"time"
+
+	"github.com/cenkalti/backoff/v4"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -129,12 +132,13 @@ func (c *Client) Publishers(ctx context.Context, topic string) (int, error) {
 		return 0, webclient.Refuse(op, err)
 	}
 	var answer struct{ Publishers []struct{} }
-	err = c.Read(ctx, op, quick(webclient.Get("/admin/v2"+p+"/stats", func(r io.Reader) error {
+	stats := quick(webclient.Get("/admin/v2"+p+"/stats", func(r io.Reader) error {
 		if err := webclient.JSON(&answer)(r); err != nil {
 			return err
 		}
 		return answered(nil, answer.Publishers != nil)
-	})))
+	}))
+	err = untilOwned(ctx, webclient.Patience, func() error { return c.Read(ctx, op, stats) })
 	if errors.Is(err, webclient.NotFound) {
 		return 0, nil
 	}
@@ -144,14 +148,31 @@ func (c *Client) Publishers(ctx context.Context, topic string) (int, error) {
 // CreateTopic makes a non-partitioned topic where it does not exist yet. It looks first, because Pulsar 3.0 logs an
 // attempt to create an existing topic as an error.
 func (c *Client) CreateTopic(ctx context.Context, topic string) error {
+	return untilOwned(ctx, c.Options.ReadTimeout, func() error { return c.createTopic(ctx, topic) })
+}
+
+// untilOwned repeats a request while its topic's bundle is between two owners. It starts none after the limit.
+func untilOwned(ctx context.Context, limit time.Duration, request func() error) (err error) {
+	pauses := backoff.NewExponentialBackOff(backoff.WithInitialInterval(100*time.Millisecond),
+		backoff.WithMaxInterval(time.Second), backoff.WithMaxElapsedTime(limit))
+	_ = backoff.Retry(func() error { // the last answer says more than the end of ctx
+		if err = request(); webclient.Unowned(err) {
+			return err
+		}
+		return nil
+	}, backoff.WithContext(pauses, ctx))
+	return err
+}
+
+func (c *Client) createTopic(ctx context.Context, topic string) error {
 	op := "create " + topic
 	p, err := topicPath(topic)
 	if err != nil {
 		return webclient.Refuse(op, err)
 	}
 	err = c.Read(ctx, op, webclient.Request{Path: "/admin/v2" + p + "/stats", Query: lightStats()})
-	if failed, ok := errors.AsType[*webclient.Error](err); !ok || failed.Status == 0 {
-		return err // it exists, or nobody answers
+	if failed, ok := errors.AsType[*webclient.Error](err); !ok || failed.Status == 0 || webclient.Unowned(err) {
+		return err // it exists, or nobody can tell
 	}
 	err = c.WriteIdempotent(ctx, op, webclient.Request{Method: http.MethodPut, Path: "/admin/v2" + p})
 	if errors.Is(err, webclient.Conflict) {
