@@ -257,12 +257,12 @@ func (h *hinting) Unload(_ context.Context, _, to string) error {
 	return nil
 }
 
-func (h *hinting) UseHint(_ context.Context, _, topic string) (bool, error) {
+func (h *hinting) UseHint(_ context.Context, _, topic string) (bool, string, error) {
 	if strings.HasPrefix(topic, "persistent://") {
-		return false, notFound{errors.New("topic not found")}
+		return false, "", notFound{errors.New("topic not found")}
 	}
 	h.hint = ""
-	return h.owner == "", nil
+	return h.owner == "", "http://" + h.owner, nil
 }
 
 func (h *hinting) Lookup(_ context.Context, topic, taker string) (string, error) {

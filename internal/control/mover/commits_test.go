@@ -24,8 +24,8 @@ func (w claimed) Lookup(_ context.Context, _, taker string) (string, error) {
 	return "", nil
 }
 
-func (claimed) Leader(context.Context) (string, error)                { return b, nil }
-func (claimed) UseHint(context.Context, string, string) (bool, error) { return true, nil }
+func (claimed) Leader(context.Context) (string, error)                        { return b, nil }
+func (claimed) UseHint(context.Context, string, string) (bool, string, error) { return true, "", nil }
 
 func TestTransactionalBundlesMoveWithoutHints(t *testing.T) {
 	withUnfit := drain.Leaves.Because(plan.N("unfitBrokers", 1))

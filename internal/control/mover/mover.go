@@ -253,8 +253,9 @@ func (m *Mover) landed(ctx, going context.Context, d plan.Decision, c *claim, fa
 			near = near[:1]
 		}
 		if !binding && (unloaded || late) {
-			if id := c.lookUp(going, d.Destination, m.o.Clock.Now().Sub(begun) >= hintLimit); id != "" {
-				near = slices.Insert(near, 0, id)
+			// The last one is asked first. A broker that is losing the race for the bundle would fail, and log an error.
+			if id := c.lookUp(going, d.Destination, m.o.Clock.Now().Sub(begun) >= hintLimit); id != "" && id != d.Source {
+				near = append(near, id)
 			}
 		}
 		o, err := m.o.Owners.Owner(going, d.Bundle, near...)

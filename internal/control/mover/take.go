@@ -56,8 +56,8 @@ func (m *Mover) prepare(ctx context.Context, d plan.Decision) {
 // cluster, and in Pulsar 3.0 and 4.0 it applies to the same hash range in every namespace.
 type Hints interface {
 	// UseHint looks a topic up at the leader without following its redirect. It reports whether there was one, which
-	// means that the bundle is free and its hint is used up.
-	UseHint(ctx context.Context, leader, topic string) (free bool, err error)
+	// means that the bundle is free and its hint is used up. Otherwise it returns the owner's web address.
+	UseHint(ctx context.Context, leader, topic string) (free bool, address string, err error)
 }
 
 // claim gives a free bundle an owner by looking up a topic name in it, as a client would. It serves one move, and one
@@ -104,9 +104,10 @@ func (c *claim) lookUp(ctx context.Context, destination string, force bool) stri
 
 func (c *claim) try(ctx context.Context, destination string, force bool) (owner string, err error) {
 	if leader := c.hintKeeper(ctx, destination); leader != "" {
-		free, err := c.m.o.Hints.UseHint(ctx, leader, c.topic)
+		free, address, err := c.m.o.Hints.UseHint(ctx, leader, c.topic)
 		if !free && (err == nil || !force) {
-			return "", err
+			_, owner, _ = strings.Cut(address, "://")
+			return owner, err
 		}
 	}
 	address, err := c.m.o.Cluster.Lookup(ctx, c.topic, destination)

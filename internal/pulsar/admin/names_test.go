@@ -30,7 +30,7 @@ func TestNamesSurvivePulsarsDecoding(t *testing.T) {
 		}{
 			"BundleOf":       {asForm, func() { _, _ = c.BundleOf(ctx, topic) }},
 			"Lookup":         {asForm, func() { _, _ = c.Lookup(ctx, topic, id) }},
-			"UseHint":        {asForm, func() { _, _ = c.UseHint(ctx, id, topic) }},
+			"UseHint":        {asForm, func() { _, _, _ = c.UseHint(ctx, id, topic) }},
 			"Publishers":     {asForm, func() { _, _ = c.Publishers(ctx, topic) }},
 			"CreateTopic":    {asForm, func() { _ = c.CreateTopic(ctx, topic) }},
 			"Clients":        {asForm, func() { _, _ = c.Clients(ctx, id, topic) }},

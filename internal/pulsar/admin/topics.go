@@ -76,15 +76,18 @@ func (c *Client) bundleByHash(ctx context.Context, topic string) (string, error)
 // The broker taker, unless it is "", is asked as the load manager's leader sends clients to the broker that it chose:
 // it takes the bundle then. An Extensible one does not (Pulsar: NamespaceService.searchForCandidateBroker).
 func (c *Client) Lookup(ctx context.Context, topic, taker string) (string, error) {
-	var answer struct {
-		Plain string `json:"httpUrl"`
-		TLS   string `json:"httpUrlTls"`
-	}
+	var answer lookupAnswer
 	err := c.lookup(ctx, "look up "+topic, topic, "", taker, func(r io.Reader) error {
 		err := webclient.JSON(&answer)(r)
 		return answered(err, answer.Plain != "" || answer.TLS != "")
 	})
 	return cmp.Or(answer.Plain, answer.TLS), err
+}
+
+// lookupAnswer has the web addresses of a topic's owner.
+type lookupAnswer struct {
+	Plain string `json:"httpUrl"`
+	TLS   string `json:"httpUrlTls"`
 }
 
 // lookup asks for what the look-up knows of a topic: any broker or, as its load manager's leader sends clients, taker.
@@ -102,17 +105,19 @@ func (c *Client) lookup(ctx context.Context, op, topic, what, taker string, acce
 }
 
 // UseHint looks a topic up at the leader of a Modular cluster, and reports whether that redirected it: then the bundle
-// is free, and the leader has forgotten the destination of its last unload. The redirect is not followed.
-func (c *Client) UseHint(ctx context.Context, leader, topic string) (free bool, err error) {
+// is free, and the leader has forgotten the destination of its last unload. The redirect is not followed. Without
+// one, it returns the owner's web address.
+func (c *Client) UseHint(ctx context.Context, leader, topic string) (free bool, address string, err error) {
 	op := "look up " + topic + " at " + leader
 	p, err := topicPath(topic)
 	if err != nil {
-		return false, webclient.Refuse(op, err)
+		return false, "", webclient.Refuse(op, err)
 	}
 	var to url.URL
-	err = c.readAt(ctx, op, leader,
-		webclient.Request{Path: "/lookup/v2/topic" + p, SentOn: &to, Timeout: webclient.Patience})
-	return to.Host != "", err
+	var answer lookupAnswer
+	err = c.readAt(ctx, op, leader, webclient.Request{Path: "/lookup/v2/topic" + p, SentOn: &to,
+		Accept: webclient.JSON(&answer), Timeout: webclient.Patience})
+	return to.Host != "", cmp.Or(answer.Plain, answer.TLS), err
 }
 
 // Prepare has a broker read a namespace's policies and local policies into its cache, which blocks none of its threads.
