@@ -233,6 +233,10 @@ var errorLine = regexp.MustCompile(`(?m)^\S+ \[.*\] ERROR .*$`)
 var racesAnUnload = regexp.MustCompile(
 	`Failed to get stats for non-persistent://pulsar/system/|MetadataUpdateLoop|Failed to close managed ledger`)
 
+// writeInFlight matches Pulsar's entry for a write to a ledger that an unload closes. Without Ballast, 4 of 40 plain
+// unloads under traffic caused it, so it is only reported.
+var writeInFlight = regexp.MustCompile(`PendingAddOp - Write of ledger entry to quorum failed`)
+
 // Pulsar logs each read of isolation policies as an error until it has stored a list of them, which the manual advises.
 func brokersLogNoErrors(t *testing.T, c *harness.Cluster) {
 	seen := map[string]int{}
@@ -273,6 +277,9 @@ func brokersLogNoErrors(t *testing.T, c *harness.Cluster) {
 		lines := newErrors()
 		if strings.HasSuffix(args[0], "drain") {
 			lines = slices.DeleteFunc(lines, racesAnUnload.MatchString)
+			all := len(lines)
+			lines = slices.DeleteFunc(lines, writeInFlight.MatchString)
+			harness.Figure(t, "Pulsar's errors about writes in flight during the "+args[0], all-len(lines))
 		}
 		if len(lines) > 0 {
 			t.Errorf("errors during %v:\n%s", args, strings.Join(lines, "\n"))
