@@ -164,9 +164,10 @@ func (c *Cluster) open(ctx context.Context, o Options) error {
 // AccessAdvice is the fix for a cluster that refuses to show its configuration.
 const AccessAdvice = "pass valid credentials, and add their role to the brokers' superUserRoles"
 
-// Close ends the connections. It does not wait for those to an abandoned broker.
+// Close ends the connections. With Options.Patience, it does not wait for pending requests of the Pulsar client, which
+// last until their timeouts if a broker, the storage or the metadata store hangs.
 func (c *Cluster) Close() {
-	if len(c.Abandoned()) > 0 {
+	if c.roll != nil {
 		c.CloseWithin(200 * time.Millisecond)
 	} else {
 		c.close()
