@@ -8,9 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"time"
-
-	"github.com/cenkalti/backoff/v4"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics"
@@ -57,19 +54,16 @@ func (a admin) recreateToPublish(ctx context.Context, n topics.Name) error {
 	if !vanishes(n) {
 		return nil
 	}
-	err := backoff.Retry(func() error {
+	unloading := func(err error) bool { return errors.Is(err, webclient.Precondition) || moving(err) }
+	err := webclient.AcrossMove(ctx, a.Options.ReadTimeout, unloading, func() error {
 		// Pulsar logs the attempt as an error while the bundle has no owner, and in 3.0 also if the topic exists.
 		err := a.stats(ctx, "look for "+n.String(), n, nil)
 		if err == nil || moving(err) {
 			return err
 		}
-		err = a.create(ctx, n, err)
-		if errors.Is(err, webclient.Precondition) || moving(err) { // the topic's bundle is being unloaded
-			return err
-		}
-		return backoff.Permanent(err)
-	}, a.patience(ctx))
-	if failed, ok := errors.AsType[*webclient.Error](err); ok && !failed.Temporary {
+		return a.create(ctx, n, err)
+	})
+	if failed, ok := errors.AsType[*webclient.Error](err); ok && !failed.Temporary && ctx.Err() == nil {
 		return nil
 	}
 	return err
@@ -88,12 +82,6 @@ func (a admin) create(ctx context.Context, n topics.Name, statsErr error) error 
 		}
 	}
 	return a.WriteIdempotent(ctx, op, put)
-}
-
-// patience is the wait for a topic's bundle to get an owner.
-func (a admin) patience(ctx context.Context) backoff.BackOff {
-	return backoff.WithContext(backoff.NewExponentialBackOff(backoff.WithInitialInterval(100*time.Millisecond),
-		backoff.WithMaxElapsedTime(a.Options.ReadTimeout)), ctx)
 }
 
 // registered is a schema as the registry has it.

@@ -50,7 +50,9 @@ func TestOnlyAMoveIsAwaitedAndOnlyUpToTheLimit(t *testing.T) {
 	for refusal, want := range map[error]time.Duration{
 		errors.New("server error: ServiceNotReady: Please redo the lookup"):                        limit,
 		errors.New("Resource at /namespace/pulsar/system/0x80000000_0x90000000 is already locked"): limit,
-		errReaderClosed: limit,
+		errReaderClosed:                                limit,
+		errors.New("MetadataError"):                    limit,
+		errors.New("connection closed"):                limit,
 		errors.New("server error: AuthorizationError"): 0,
 	} {
 		synctest.Test(t, func(t *testing.T) {

@@ -10,9 +10,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"time"
-
-	"github.com/cenkalti/backoff/v4"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -143,7 +140,7 @@ func (c *Client) Publishers(ctx context.Context, topic string) (int, error) {
 		}
 		return answered(nil, answer.Publishers != nil)
 	}))
-	err = untilOwned(ctx, webclient.Patience, func() error { return c.Read(ctx, op, stats) })
+	err = webclient.AcrossMove(ctx, webclient.Patience, webclient.Unowned, func() error { return c.Read(ctx, op, stats) })
 	if errors.Is(err, webclient.NotFound) {
 		return 0, nil
 	}
@@ -153,20 +150,9 @@ func (c *Client) Publishers(ctx context.Context, topic string) (int, error) {
 // CreateTopic makes a non-partitioned topic where it does not exist yet. It looks first, because Pulsar 3.0 logs an
 // attempt to create an existing topic as an error.
 func (c *Client) CreateTopic(ctx context.Context, topic string) error {
-	return untilOwned(ctx, c.Options.ReadTimeout, func() error { return c.createTopic(ctx, topic) })
-}
-
-// untilOwned repeats a request while its topic's bundle is between two owners. It starts none after the limit.
-func untilOwned(ctx context.Context, limit time.Duration, request func() error) (err error) {
-	pauses := backoff.NewExponentialBackOff(backoff.WithInitialInterval(100*time.Millisecond),
-		backoff.WithMaxInterval(time.Second), backoff.WithMaxElapsedTime(limit))
-	_ = backoff.Retry(func() error { // the last answer says more than the end of ctx
-		if err = request(); webclient.Unowned(err) {
-			return err
-		}
-		return nil
-	}, backoff.WithContext(pauses, ctx))
-	return err
+	return webclient.AcrossMove(ctx, c.Options.ReadTimeout, webclient.Unowned, func() error {
+		return c.createTopic(ctx, topic)
+	})
 }
 
 func (c *Client) createTopic(ctx context.Context, topic string) error {
