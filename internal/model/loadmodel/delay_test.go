@@ -125,7 +125,7 @@ func TestADestinationThatStallsIsEvacuatedAfterItsBacklog(t *testing.T) {
 	}
 }
 
-// Captured from real brokers: the move of Ballast's own topics postponed an evacuation by 12s.
+// Captured from real brokers: the move of Ballast's own topics postponed an evacuation.
 func TestAMovedSystemBundlePostponesNoRelief(t *testing.T) {
 	for namespace, want := range map[string][2]load.Relief{
 		"pulsar/system": {load.ReliefFailing, load.ReliefDue},
