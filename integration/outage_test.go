@@ -75,6 +75,22 @@ func stopIgnoringOrder(t *testing.T, load *traffic.Run) (reordered int64) {
 	return reordered
 }
 
+// commandsNameTheOutage waits out an outage, during which the commands that only read must answer.
+func commandsNameTheOutage(t *testing.T, c *harness.Cluster, length time.Duration) {
+	t.Helper()
+	commands := map[string]*program{}
+	for _, name := range []string{"brokers", "plan", "doctor"} {
+		commands[name] = start(t, c, name)
+	}
+	time.Sleep(length)
+	for name, p := range commands {
+		stdout, stderr := p.text()
+		if !strings.Contains(stdout, "brokers fail their health check") {
+			t.Errorf("%s has not named the outage after %v: %s%s", name, length, stdout, tail(stderr))
+		}
+	}
+}
+
 func holdsStillInOutages(t *testing.T, c *harness.Cluster, ns string) {
 	found, owners, begun := conf(t, c), c.Owners(t, ns), time.Now()
 
@@ -136,7 +152,7 @@ func holdsStillInOutages(t *testing.T, c *harness.Cluster, ns string) {
 	c.AwaitHealthy(t)
 
 	thaw = c.FreezeBookie(t)
-	time.Sleep(longFreeze)
+	commandsNameTheOutage(t, c, longFreeze)
 	thaw()
 	code := p.stop(t)
 	_, stderr := p.text()

@@ -31,6 +31,7 @@ func (e *examination) load(ctx context.Context) error {
 	cy, _, err := Plan(ctx, e.Cluster, PlanOptions{Estimate: true, Orders: e.orders})
 	if err != nil { // as with an unknown strategy, which is a finding of its own
 		if cy, err = e.unplanned(ctx); err != nil {
+			e.checkBrokers(ctx, nil)
 			return err
 		}
 	}
@@ -68,8 +69,8 @@ func (e *examination) unplanned(ctx context.Context) (*engine.Cycle, error) {
 
 // checkBrokers adds health and latency to the brokers' facts, and the load that these are judged by.
 func (e *examination) checkBrokers(ctx context.Context, snap *balance.Snapshot) {
-	if snap == nil {
-		return
+	if snap == nil { // an outage can be why the load is unknown
+		snap = (&balance.Snapshot{Settings: e.Settings.Settings, Brokers: slices.Clone(e.facts.Brokers)}).Index()
 	}
 	snap = e.Checked(ctx, nil, snap, source.Inquiry{Latency: true})
 	for i := range e.facts.Brokers {

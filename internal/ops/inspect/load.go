@@ -249,7 +249,7 @@ func (w *Watcher) listen(ctx context.Context, p *Load, wait time.Duration) error
 			return err
 		}
 		heard, rest := p.take(look), waited-wait
-		if heard || rest >= 0 && (len(p.Frozen) == 0 || len(w.c.Abandoned()) > 0) || rest >= topicsRead {
+		if heard || rest >= 0 && (len(p.Frozen) == 0 || w.c.Incident() != "") || rest >= topicsRead {
 			return nil
 		}
 		if err := clock.Sleep(ctx, 200*time.Millisecond); err != nil {

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -53,10 +52,9 @@ func (e *examination) ownership(ctx context.Context, o DoctorOptions) error {
 			e.unchecked(doctor.Ownership, "", err)
 			return nil
 		}
-		if silent := e.Abandoned(); len(silent) > 0 && clock.Now().Before(end) { // the other findings are urgent
+		if why := e.Incident(); why != "" && clock.Now().Before(end) { // the other findings are urgent
 			end = clock.Now()
-			e.unchecked(doctor.Ownership, "", fmt.Errorf("the watch was cut short because %s did not answer",
-				strings.Join(silent, ", ")))
+			e.unchecked(doctor.Ownership, "", fmt.Errorf("the watch was cut short because %s", why))
 		}
 		var failed error
 		if e.facts.Anomalies, failed = detector.Look(ctx, clock.Now(), look.Snapshot); failed != nil &&

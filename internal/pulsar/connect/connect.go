@@ -90,6 +90,9 @@ func Reach(ctx context.Context, o Options) (*Cluster, error) {
 	}
 	if c.roll != nil {
 		c.Topics = impatientLog{Log: c.Topics, roll: c.roll, admin: c.Admin}
+		if c.Outside == nil {
+			c.roll.watchOutage(ctx, c.Admin.BrokerIDs, c.healthy)
+		}
 	}
 	return c, nil
 }

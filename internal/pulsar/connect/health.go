@@ -41,6 +41,9 @@ func (c *Cluster) healthy(ctx context.Context, broker string) error {
 	if !c.Settings.Ballast.BallastHealthChecks {
 		return nil
 	}
+	if err := c.roll.failedCheck(broker); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	results := make(chan error, 2)
@@ -50,7 +53,7 @@ func (c *Cluster) healthy(ctx context.Context, broker string) error {
 	if first != nil {
 		cancel()
 	}
-	return cmp.Or(first, <-results)
+	return cmp.Or(c.roll.failedCheck(broker), first, <-results)
 }
 
 func (c *Cluster) runsCheck(ctx context.Context, broker string) error {

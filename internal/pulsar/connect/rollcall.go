@@ -3,7 +3,6 @@ package connect
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -47,8 +46,9 @@ type rollCall struct {
 	ids       map[string]string // host:port of a broker's admin API to its id
 	abandoned map[string]bool   // by id
 	topics    map[string]string // by local name: why a topic was given up
-	deadline  time.Time         // of reads; zero until a broker is abandoned
-	changed   chan struct{}     // closed and replaced when one is
+	outage    map[string]error  // by id: the health checks' failures; nil = no outage was found
+	deadline  time.Time         // of reads; zero until a broker is abandoned or an outage is found
+	changed   chan struct{}     // closed and replaced when either happens
 }
 
 // calledKey marks the context of a roll call's request. Its value is the broker's id.
@@ -124,8 +124,13 @@ func (r *rollCall) abandon(ids map[string]bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.Copy(r.abandoned, ids)
+	r.hurry(readsAfter)
+}
+
+// hurry sets the deadline of reads unless they have one, and tells those in flight. The caller holds mu.
+func (r *rollCall) hurry(grace time.Duration) {
 	if r.deadline.IsZero() {
-		r.deadline = time.Now().Add(readsAfter)
+		r.deadline = time.Now().Add(grace)
 	}
 	close(r.changed)
 	r.changed = make(chan struct{})
@@ -141,16 +146,26 @@ func (r *rollCall) state() (abandoned []string, deadline time.Time, changed <-ch
 	return slices.Sorted(maps.Keys(r.abandoned)), r.deadline, r.changed
 }
 
-// Abandoned returns the brokers that a command has stopped waiting for, in order. See Options.Patience.
-func (c *Cluster) Abandoned() []string {
-	ids, _, _ := c.roll.state()
-	return ids
+// Incident returns why a command has stopped waiting for slow reads, or "" if it has not. See Options.Patience.
+func (c *Cluster) Incident() string {
+	abandoned, deadline, _ := c.roll.state()
+	if deadline.IsZero() {
+		return ""
+	}
+	return incident(abandoned)
 }
 
-// silence is the error of a read that was given up because of some brokers.
-func silence(format string, ids ...string) *webclient.Error {
-	return &webclient.Error{Kind: webclient.Timeout, Temporary: true, Err: webclient.ErrAbandoned,
-		Reason: fmt.Sprintf(format, strings.Join(ids, ", ")+" did not answer in time")}
+// incident names the abandoned brokers, or the outage if there are none.
+func incident(abandoned []string) string {
+	if len(abandoned) == 0 {
+		return "all brokers fail their health check"
+	}
+	return strings.Join(abandoned, ", ") + " did not answer in time"
+}
+
+// silence is the error of a read that was given up because of some brokers, or because of an outage.
+func silence(ids ...string) *webclient.Error {
+	return &webclient.Error{Kind: webclient.Timeout, Temporary: true, Err: webclient.ErrAbandoned, Reason: incident(ids)}
 }
 
 // bound returns a context for one read, whose cause says why the read was given up. Once brokers are abandoned, needs
@@ -162,8 +177,11 @@ func (r *rollCall) bound(ctx context.Context, needs func(context.Context) error)
 		var late *time.Timer
 		for ctx.Err() == nil {
 			abandoned, deadline, changed := r.state()
-			if len(abandoned) > 0 && late == nil {
-				why := silence("it may be waiting for another broker: %s", abandoned...)
+			if !deadline.IsZero() && late == nil {
+				why := silence(abandoned...)
+				if len(abandoned) > 0 {
+					why.Reason = "it may be waiting for another broker: " + why.Reason
+				}
 				why.Temporary = false // every address would wait as well
 				late = time.AfterFunc(max(time.Until(deadline), time.Until(least)), func() { cancel(why) })
 				defer late.Stop()
@@ -187,7 +205,7 @@ func (r *rollCall) refuse(u *url.URL) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if id := r.ids[u.Host]; r.abandoned[id] {
-		return silence("%s", id)
+		return silence(id)
 	}
 	for name, why := range r.topics {
 		if strings.Contains(u.Path, "/pulsar/system/"+name+"/") {

@@ -1,0 +1,76 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/util/fetch"
+)
+
+// outageCheckAfter is how long a command runs before it suspects an outage.
+const outageCheckAfter = 2 * time.Second
+
+// healthCheck returns nil if a broker can use its storage and the metadata store.
+type healthCheck func(ctx context.Context, broker string) error
+
+// watchOutage starts the deadline of reads if every broker's health check hangs. When storage or metadata is frozen,
+// brokers still answer the roll call, and a command's reads would time out one after another. It runs until stop.
+func (r *rollCall) watchOutage(ctx context.Context, brokers func(context.Context) ([]string, error),
+	check healthCheck) {
+	stopCalls := r.stop
+	stopWatch := Background(ctx, func(ctx context.Context) error {
+		if err := (cluster.SystemClock{}).Sleep(ctx, outageCheckAfter); err != nil {
+			return err
+		}
+		ids, _ := brokers(ctx) // an error fails the command too
+		failures := hangingChecks(ctx, ids, check)
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if len(failures) > 0 && len(r.abandoned) == 0 { // otherwise the roll call itself may have ended the checks
+			r.outage = failures
+			r.hurry(0)
+		}
+		return nil
+	})
+	r.stop = func() error { return errors.Join(stopWatch(), stopCalls()) }
+}
+
+// hangingChecks returns each broker's failure, or nil if a check passes or none hangs. It checks one broker, and the
+// others only if that one fails or is late.
+func hangingChecks(ctx context.Context, ids []string, check healthCheck) map[string]error {
+	var mu sync.Mutex
+	began, failures := time.Now(), map[string]error{}
+	headStart := func(int) time.Duration { return lateAnswer - time.Since(began) }
+	passed := fetch.Hedge(ctx, len(ids), headStart, func(ctx context.Context, i int) bool {
+		ctx, cancel := context.WithTimeout(ctx, source.HealthLimit)
+		defer cancel()
+		err := check(ctx, ids[i])
+		if ctx.Err() != nil {
+			err = fmt.Errorf("no answer within %v", source.HealthLimit)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		failures[ids[i]] = err
+		return err == nil
+	})
+	if passed >= 0 || ctx.Err() != nil || time.Since(began) < metadataLimit {
+		return nil
+	}
+	return failures
+}
+
+// failedCheck returns a broker's failure in an outage that was found, or nil. The deadline of reads would cut a new
+// check short.
+func (r *rollCall) failedCheck(broker string) error {
+	if r == nil {
+		return nil
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.outage[broker]
+}

@@ -1,0 +1,67 @@
+package connect
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestOnlyAnOutageEndsACommandsSlowRead(t *testing.T) {
+	const readTimeout = time.Minute
+	for _, tc := range []struct {
+		brokers string // the first letter says whether its check passes, is slow, fails or hangs
+		checks  int32
+		ends    time.Duration
+	}{
+		{"p1 p2 p3", 1, readTimeout},
+		{"s1 s2 s3", 3, readTimeout},
+		{"h1 h2 p3", 3, readTimeout},
+		{"f1 f2 f3", 3, readTimeout},
+		{"h1 h2 h3", 3, 12500 * time.Millisecond},
+		{"f1 h2 h3", 3, 12500 * time.Millisecond},
+		{"", 0, readTimeout},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var checks atomic.Int32
+			c := &Cluster{roll: newRollCall(CommandPatience)}
+			defer c.Close()
+			brokers := func(context.Context) ([]string, error) { return strings.Fields(tc.brokers), nil }
+			c.roll.watchOutage(t.Context(), brokers, func(ctx context.Context, id string) error {
+				checks.Add(1)
+				return checkByName(ctx, id)
+			})
+			start := time.Now()
+			ctx, cancel := context.WithTimeout(t.Context(), readTimeout)
+			defer cancel()
+			read, done := c.roll.bound(ctx, nil)
+			defer done()
+			<-read.Done()
+			if took := time.Since(start); took != tc.ends || checks.Load() != tc.checks {
+				t.Errorf("%+v: the read ended after %v and %d checks", tc, took, checks.Load())
+			}
+			outage := tc.ends < readTimeout
+			why, failure := givenUp(read, read.Err()), c.roll.failedCheck("h2")
+			named := strings.Contains(why.Error(), "all brokers fail their health check")
+			if named != outage || (failure != nil) != outage || (c.Incident() != "") != outage {
+				t.Errorf("%+v: read %v, check %v, incident %q", tc, why, failure, c.Incident())
+			}
+		})
+	}
+}
+
+func checkByName(ctx context.Context, id string) error {
+	switch id[0] {
+	case 's':
+		time.Sleep(9 * time.Second)
+	case 'f':
+		return errors.New("the check is broken")
+	case 'h':
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	return nil
+}
