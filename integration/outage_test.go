@@ -88,6 +88,9 @@ func commandsNameTheOutage(t *testing.T, c *harness.Cluster, length time.Duratio
 		if !strings.Contains(stdout, "brokers fail their health check") {
 			t.Errorf("%s has not named the outage after %v: %s%s", name, length, stdout, tail(stderr))
 		}
+		if strings.Contains(stdout, "all brokers fail their health check; if new topics load") {
+			t.Errorf("%s gives the outage as its own cause: %s", name, stdout)
+		}
 	}
 }
 

@@ -37,6 +37,7 @@ type Options struct {
 	NodeZones NodeZones
 	// Patience is for a command that reads once: a broker that takes longer to answer a trivial request, while the others
 	// are prompt, is not waited for again, nor are its topics. 0 = every read has its own timeout.
+	// It also shortens the reads that remain once the brokers' health checks show an outage.
 	Patience time.Duration
 }
 

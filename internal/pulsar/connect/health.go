@@ -53,7 +53,8 @@ func (c *Cluster) healthy(ctx context.Context, broker string) error {
 	if first != nil {
 		cancel()
 	}
-	return cmp.Or(c.roll.failedCheck(broker), first, <-results)
+	second := <-results
+	return cmp.Or(c.roll.failedCheck(broker), first, second) // an outage may have cut them short
 }
 
 func (c *Cluster) runsCheck(ctx context.Context, broker string) error {

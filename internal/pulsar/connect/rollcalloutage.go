@@ -12,7 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 )
 
-// outageCheckAfter is how long a command runs before it suspects an outage.
+// outageCheckAfter is how long a command runs before it suspects an outage. A longer patience adds to it.
 const outageCheckAfter = 2 * time.Second
 
 // healthCheck returns nil if a broker can use its storage and the metadata store.
@@ -24,14 +24,14 @@ func (r *rollCall) watchOutage(ctx context.Context, brokers func(context.Context
 	check healthCheck) {
 	stopCalls := r.stop
 	stopWatch := Background(ctx, func(ctx context.Context) error {
-		if err := (cluster.SystemClock{}).Sleep(ctx, outageCheckAfter); err != nil {
+		if err := (cluster.SystemClock{}).Sleep(ctx, outageCheckAfter+r.patience-CommandPatience); err != nil {
 			return err
 		}
 		ids, _ := brokers(ctx) // an error fails the command too
 		failures := hangingChecks(ctx, ids, check)
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		if len(failures) > 0 && len(r.abandoned) == 0 { // otherwise the roll call itself may have ended the checks
+		if len(failures) >= 2 && len(r.abandoned) == 0 { // abandoning a broker ends the checks too
 			r.outage = failures
 			r.hurry(0)
 		}

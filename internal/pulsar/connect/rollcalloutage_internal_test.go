@@ -23,6 +23,7 @@ func TestOnlyAnOutageEndsACommandsSlowRead(t *testing.T) {
 		{"f1 f2 f3", 3, readTimeout},
 		{"h1 h2 h3", 3, 12500 * time.Millisecond},
 		{"f1 h2 h3", 3, 12500 * time.Millisecond},
+		{"h1", 1, readTimeout},
 		{"", 0, readTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -51,6 +52,22 @@ func TestOnlyAnOutageEndsACommandsSlowRead(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestACommandThatWasToldToWaitOutlastsAnOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const wait = 2 * time.Minute
+		c := &Cluster{roll: newRollCall(wait)}
+		defer c.Close()
+		brokers := func(context.Context) ([]string, error) { return []string{"h1", "h2"}, nil }
+		c.roll.watchOutage(t.Context(), brokers, checkByName)
+		time.Sleep(wait)
+		during := c.Incident()
+		time.Sleep(10 * time.Second)
+		if after := c.Incident(); during != "" || after == "" {
+			t.Errorf("incident %q during the wait and %q after it, want one only after it", during, after)
+		}
+	})
 }
 
 func checkByName(ctx context.Context, id string) error {
