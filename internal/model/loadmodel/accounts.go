@@ -75,6 +75,7 @@ func bookRemainders(snap *balance.Snapshot, latest []sample, accounts []account)
 		switch {
 		case len(snap.Bundles) == 0: // broker totals are all there is
 			a.clients = rest
+		case a.unknown == 0 && reportsBacklog(snap, snap.History.Brokers[snap.Brokers[i].ID].Delay): // it is no demand
 		case a.unknown == 0 && snap.History.Brokers[snap.Brokers[i].ID].MovedAt != 0: // it can be bundles that have left
 			a.other = a.other.Plus(rest.Minus(rest.Minus(systemAllowance)))
 		case a.unknown == 0 || a.isSystemTraffic(snap, snap.Brokers[i].ID, rest):

@@ -70,6 +70,12 @@ func (s *step) catchingUp(broker int) bool {
 	return h.Relief == load.ReliefDue || s.snap.Now-max(h.ShedAt, h.ReceivedAt) < catchUpTime
 }
 
+// reportsBacklog reports whether a broker's traffic totals can still be inflated by a relief. They include the rates
+// of new bundles over their first seconds, whereas its usage covers the whole minute.
+func reportsBacklog(snap *balance.Snapshot, h load.DelayHistory) bool {
+	return h.ReceivedAt != 0 && snap.Now-h.ReceivedAt < SettlingTime(snap.Settings)
+}
+
 // followDelays decides which brokers are to be relieved, and gives the model their demand and their capacity.
 func (s *step) followDelays(p *prices) {
 	s.renewLimits(p)
@@ -136,7 +142,7 @@ func (s *step) judgeDelay(p *prices, broker int) load.Relief {
 	case !s.latest[broker].ok, now-h.ShedAt < shedTime, now-h.ReceivedAt < receiveTime:
 		return load.ReliefMeasuring
 	}
-	served := s.servedSince(broker, max(d.Since-windowLead, h.ShedAt))
+	served := s.servedInDelay(broker)
 	if len(served) == 0 && s.delays.Sampled && now-d.Since < sampleWait {
 		return load.ReliefMeasuring
 	}
@@ -186,7 +192,7 @@ func (s *step) fails(broker int) bool {
 	if !d.Stalled || now-h.ShedAt < shedTime || s.arrivalsMayStall(broker) || !s.mayWriteOff(broker) {
 		return false
 	}
-	served := s.servedSince(broker, max(d.Since-windowLead, h.ShedAt))
+	served := s.servedInDelay(broker)
 	if len(served) == 0 {
 		return now-d.Since >= stalledWait || !s.delays.Sampled
 	}
@@ -232,6 +238,11 @@ func (s *step) lacksArrivals(broker int, served map[string]Traffic) bool {
 		busy := event.IsOrdinary(b.Name) && readingOf(b, s.h).Traffic.Bytes() > 0
 		return busy && !sampled && s.snap.Now-b.OwnerSince < Interval(s.snap.Settings)+ReportDelay
 	})
+}
+
+// servedInDelay is servedSince for the time since a broker's delay began, or since it last shed bundles.
+func (s *step) servedInDelay(broker int) map[string]Traffic {
+	return s.servedSince(broker, max(s.snap.Brokers[broker].Delay.Since-windowLead, s.brokers[broker].Delay.ShedAt))
 }
 
 // servedSince returns the mean traffic of a broker's bundles over the windows of its sample since a time in Unix ms, or

@@ -114,7 +114,8 @@ func (s *step) average(p *prices, halfLife time.Duration) {
 	for i := range s.brokers {
 		b, x, kept := &s.brokers[i], &s.latest[i], keep
 		excess := s.followDisputes(p, i)
-		if !x.ok || b.MovedAt != 0 && held {
+		backlog := halfLife > 0 && reportsBacklog(s.snap, b.Delay) && s.looksCheap(p, i)
+		if !x.ok || b.MovedAt != 0 && (held || backlog) {
 			continue
 		}
 		if s.restart[i] && !s.looksCheap(p, i) {

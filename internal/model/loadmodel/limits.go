@@ -113,6 +113,31 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) (l load
 	return l, filled
 }
 
+// priceFullLinks raises the price of outbound traffic if a sample that fills a reported NIC seems to use clearly less.
+// Otherwise only the delayed broker's limit would make up for the error, and its relief would overfill the others.
+// A large shortfall is left alone: that traffic may be non-persistent, or bypass the measured interface.
+func (s *step) priceFullLinks() {
+	for i := range s.brokers {
+		h := &s.brokers[i].Delay
+		if h.Relief != load.ReliefDue || h.Limit.Kind != load.LimitCurrent {
+			continue
+		}
+		p, served := s.fitPrices(), s.servedInDelay(i)
+		l, filled := s.limitAt(&p, i, served)
+		short := l.Value < clearly*l.Reported && mismatchFactor*l.Value > l.Reported
+		if !filled || l.Resource != BandwidthOut || !short {
+			continue
+		}
+		for k := range s.brokers {
+			b := &s.brokers[k]
+			missing := (l.Reported/l.Value - 1) * p.Cost(AverageTraffic(*b))[BandwidthOut]
+			b.Usage[BandwidthOut] = significant(b.Usage[BandwidthOut] + missing)
+		}
+		p = s.fitPrices()
+		h.Limit, _ = s.limitAt(&p, i, served)
+	}
+}
+
 // mayWriteOff reports whether one more broker may count as degraded or failing. If many do, the cause may be shared.
 func (s *step) mayWriteOff(broker int) bool {
 	others := 0

@@ -100,6 +100,7 @@ func reconcile(before, snap *balance.Snapshot, weights *load.Weights, halfLife t
 	s.followDelays(&p)
 	s.attribute(&p)
 	s.average(&p, halfLife)
+	s.priceFullLinks()
 	s.reprice(&p)
 	s.anchor()
 	s.findSurplus()
