@@ -140,6 +140,11 @@ func TestGarbageOnLoadTopics(t *testing.T) {
 	p.says(t, "msg=cycle", 3*time.Minute)
 	mark = p.mark()
 	send(topics.BrokerLoadData, victim, nonsense)
+	p.goesOn(t, mark)
+	if !strings.Contains(heard.latest(topics.BrokerLoadData)[victim], `"weightedMaxEMA":"NaN"`) {
+		t.Log("the broker's own report has replaced it, possibly before a cycle ran")
+		send(topics.BrokerLoadData, victim, nonsense)
+	}
 	p.saysAfter(t, mark, "a broker is stale", "STALE_UNUSABLE_REPORT", victim)
 	mark = p.mark()
 	send(topics.BrokerLoadData, victim, honest)
