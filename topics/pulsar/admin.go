@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -28,10 +27,12 @@ func topicPath(n topics.Name) string {
 }
 
 // stats reads a topic's statistics. Those of the report topic are summed over its partitions if it has any.
-func (a admin) stats(ctx context.Context, op string, n topics.Name, accept func(io.Reader) error) error {
-	err := a.Read(ctx, op, webclient.Get(topicPath(n)+"/stats", accept))
+func (a admin) stats(ctx context.Context, op string, n topics.Name, r webclient.Request) error {
+	r.Path = topicPath(n) + "/stats"
+	err := a.Read(ctx, op, r)
 	if errors.Is(err, webclient.NotFound) && n.String() == topics.LocalBrokerData {
-		summed := a.Read(ctx, op, webclient.Get(topicPath(n)+"/partitioned-stats", accept))
+		r.Path = topicPath(n) + "/partitioned-stats"
+		summed := a.Read(ctx, op, r)
 		if !errors.Is(summed, webclient.NotFound) {
 			return summed
 		}
@@ -57,7 +58,7 @@ func (a admin) recreateToPublish(ctx context.Context, n topics.Name) error {
 	unloading := func(err error) bool { return errors.Is(err, webclient.Precondition) || moving(err) }
 	err := webclient.AcrossMove(ctx, a.Options.ReadTimeout, unloading, func() error {
 		// Pulsar logs the attempt as an error while the bundle has no owner, and in 3.0 also if the topic exists.
-		err := a.stats(ctx, "look for "+n.String(), n, nil)
+		err := a.stats(ctx, "look for "+n.String(), n, webclient.Request{InTurn: true})
 		if err == nil || moving(err) {
 			return err
 		}
@@ -106,7 +107,7 @@ func (a admin) schema(ctx context.Context, n topics.Name) (*registered, error) {
 // exists says whether a topic exists, or is loaded if it is a non-persistent one.
 func (a admin) exists(ctx context.Context, n topics.Name) (bool, error) {
 	return acrossMove(ctx, a.Options.ReadTimeout, func() (bool, error) {
-		err := a.stats(ctx, "look for "+n.String(), n, nil)
+		err := a.stats(ctx, "look for "+n.String(), n, webclient.Request{})
 		if errors.Is(err, webclient.NotFound) {
 			return false, nil
 		}
@@ -119,7 +120,7 @@ func (a admin) consumers(ctx context.Context, n topics.Name, subscription string
 	var answer struct {
 		Subscriptions map[string]struct{ Consumers []json.RawMessage }
 	}
-	err := a.stats(ctx, "consumers of "+n.String(), n, webclient.JSON(&answer))
+	err := a.stats(ctx, "consumers of "+n.String(), n, webclient.Request{Accept: webclient.JSON(&answer), InTurn: true})
 	if errors.Is(err, webclient.NotFound) {
 		return 0, nil
 	}
@@ -131,7 +132,7 @@ func (a admin) holder(ctx context.Context, n topics.Name) (string, error) {
 	var answer struct {
 		Publishers []struct{ ProducerName, Address string }
 	}
-	err := a.stats(ctx, "producers of "+n.String(), n, webclient.JSON(&answer))
+	err := a.stats(ctx, "producers of "+n.String(), n, webclient.Request{Accept: webclient.JSON(&answer)})
 	if err != nil || len(answer.Publishers) == 0 {
 		return "", err
 	}

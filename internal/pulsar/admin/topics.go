@@ -161,7 +161,8 @@ func (c *Client) createTopic(ctx context.Context, topic string) error {
 	if err != nil {
 		return webclient.Refuse(op, err)
 	}
-	err = c.Read(ctx, op, webclient.Request{Path: "/admin/v2" + p + "/stats", Query: lightStats()})
+	inTurn := strings.HasPrefix(topic, "non-persistent://") // a persistent one that cannot load would hold up the others
+	err = c.Read(ctx, op, webclient.Request{Path: "/admin/v2" + p + "/stats", Query: lightStats(), InTurn: inTurn})
 	if failed, ok := errors.AsType[*webclient.Error](err); !ok || failed.Status == 0 || webclient.Unowned(err) {
 		return err // it exists, or nobody can tell
 	}

@@ -30,6 +30,7 @@ type Client struct {
 	own      *renewingTransport      // nil if the caller gave one
 	answered atomic.Pointer[url.URL] // the address that answered last, given or not; nil = none yet
 	throttle throttle
+	turns    *turns
 }
 
 // New makes a client. It connects to the issuer of tokens when Auth is OAuth2, and otherwise to nobody.
@@ -50,11 +51,13 @@ func New(o Options) (*Client, error) {
 		transport = intercepted{o.Intercept, transport}
 	}
 	c.http = &http.Client{Transport: redirectGuard{transport}}
+	c.turns = &turns{next: c.http.Transport, limit: turnTimeouts * o.ReadTimeout, taken: map[string]chan struct{}{}}
 	return c, nil
 }
 
-// Close closes idle connections.
+// Close cancels the requests with InTurn, and closes idle connections.
 func (c *Client) Close() error {
+	c.turns.requests.Close()
 	if c.own != nil {
 		c.own.CloseIdleConnections()
 	}
@@ -78,6 +81,8 @@ type Request struct {
 	Redirect func(next *http.Request, via []*http.Request) error
 	// Quick marks a read that a healthy broker answers at once. Another address is asked sooner.
 	Quick bool
+	// InTurn marks a read that is repeated in the background. A topic's owner gets one of these at a time.
+	InTurn bool
 }
 
 // Get is a GET request.
@@ -213,6 +218,9 @@ func (c *Client) do(ctx context.Context, at *url.URL, r Request) error {
 		req.Header.Set("Content-Type", "application/json")
 	}
 	client := &http.Client{Transport: c.http.Transport, CheckRedirect: r.Redirect}
+	if r.InTurn {
+		client.Transport = c.turns
+	}
 	if r.SentOn != nil {
 		client.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 	}

@@ -28,6 +28,12 @@ func (g *Group) Close() {
 	g.running.Wait()
 }
 
+// Go starts a read whose context ends with Close.
+func (g *Group) Go(read func(context.Context)) {
+	ctx := g.context()
+	g.run(func() { read(ctx) })
+}
+
 func (g *Group) init() {
 	if g.ctx == nil {
 		g.ctx, g.cancel = context.WithCancel(context.Background())
@@ -169,6 +175,14 @@ func (m *Map[T]) Of(key string) *Value[T] {
 		(*m)[key] = new(Value[T])
 	}
 	return (*m)[key]
+}
+
+// Clear drops all keys, and cancels their reads.
+func (m *Map[T]) Clear() {
+	for _, v := range *m {
+		v.Cancel()
+	}
+	*m = nil
 }
 
 // Keep drops all keys but the given ones.
