@@ -23,6 +23,7 @@ type Delay struct {
 	Probe float64 // duration of the latest probe
 	Usual float64 // of its probes at calm times, or else of its peers' probes; 0 = unknown
 	Wait  float64 // of its messages in the latest check of the data path; 0 = there is no recent check
+	Stall float64 `json:",omitzero"` // the lower median of its client port's recent answers; 0 = it is not being probed
 
 	// Shared means that clients wait on most of the brokers that were checked, so the cause is not this broker.
 	Shared bool

@@ -93,7 +93,7 @@ func (t *tally) add(r *load.DelayReadings) {
 func (t tally) shared() bool { return t.growing > 1 && 2*t.growing > t.checked }
 
 func judge(r *load.DelayReadings, heard, hold int64) balance.Delay {
-	d, n := balance.Delay{Probe: r.Probe, Usual: r.Usual}, len(r.Queues)
+	d, n := balance.Delay{Probe: r.Probe, Usual: r.Usual, Stall: lowerMedian(r.Stalls)}, len(r.Queues)
 	if n > 0 {
 		d.Wait = r.Queues[n-1].Wait
 	}

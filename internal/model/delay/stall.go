@@ -14,6 +14,8 @@ const (
 	// LongStall is the time, in ms, from which the threads that serve clients count as stalled. A message needs them
 	// several times. A process that only reaches its CPU quota waits for one period of 100ms at most.
 	LongStall = 250
+	// BriefStall is the same for a broker that is only beginning to starve.
+	BriefStall = LongStall / 4.0
 	// The median of so many stalls counts, so that a lost packet or a pause of the JVM does not.
 	leastStalls, mostStalls = 3, 5
 )
@@ -25,6 +27,9 @@ func WithStall(stalls []float64, ms float64) []float64 {
 
 // Stalled reports whether the threads that serve a broker's clients keep being late.
 func Stalled(r *load.DelayReadings) bool { return stall(r) >= LongStall }
+
+// LacksCPU reports whether a broker is stalled, or its first probes suggest that it will be.
+func LacksCPU(d balance.Delay) bool { return d.Stalled || d.Stall >= BriefStall }
 
 // spareTime is how long, in ms, a broker still counts as failing after it was last judged so. It answers faster as its
 // bundles leave, but still needs all its time for the rest.
@@ -44,5 +49,12 @@ func stall(r *load.DelayReadings) float64 {
 	if len(r.Stalls) < leastStalls {
 		return 0
 	}
-	return slices.Sorted(slices.Values(r.Stalls))[(len(r.Stalls)-1)/2]
+	return lowerMedian(r.Stalls)
+}
+
+func lowerMedian(stalls []float64) float64 {
+	if len(stalls) == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(stalls))[(len(stalls)-1)/2]
 }

@@ -87,7 +87,7 @@ func (p *Prober) Observe(ctx context.Context, snap *balance.Snapshot, leads bool
 		if leads {
 			p.round(ctx, snap)
 		} else {
-			p.brokers = nil
+			p.brokers.Clear()
 		}
 		delay.Judge(snap, p.heard, delay.Hold)
 		p.previous = snap

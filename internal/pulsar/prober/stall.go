@@ -39,10 +39,13 @@ func (w *watch) stalls(ctx context.Context, due bool) bool {
 		if long(ms) && r.Since == 0 {
 			w.suspect()
 		}
-		// A broker that is only beginning to starve stalls briefly. One that is stalled needs no later step to confirm it.
+		// A broker that is stalled needs no later step to confirm it.
 		unconfirmed := !w.o.Once && delay.Stalled(r) && w.o.Now().UnixMilli()-r.Since < delay.Hold
-		if !long(4*ms) || len(r.Stalls) >= pings && !unconfirmed {
+		if ms < delay.BriefStall || len(r.Stalls) >= pings && !unconfirmed {
 			break
+		}
+		if len(r.Stalls) == 1 {
+			w.publish(ctx) // the series takes seconds, and the sampler must spare the broker meanwhile
 		}
 	}
 	return delay.Stalled(r)

@@ -2,7 +2,9 @@ package sampler
 
 import (
 	"context"
+	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -106,10 +108,12 @@ func (l *topicList) stopReading(gone func(*topic) bool) {
 
 // count reads counters, and returns the topics' rates since their previous readings. A request would load a topic, so
 // one that has failed, or has neither a producer nor new bytes, is not read again until the next list. Reads of a
-// delayed broker are expected to time out, and are repeated.
+// delayed broker are expected to time out, and are repeated in the next round. On a stalled broker, the first timeout
+// ends the round.
 func (w *watch) count(ctx context.Context, in input, asked []*topic) map[*topic]cluster.Rates {
 	answers, times := make([]*cluster.TopicCounters, len(asked)), make([]time.Time, len(asked))
 	late := make([]bool, len(asked))
+	var overdue atomic.Bool
 	var g errgroup.Group
 	g.SetLimit(atOnce)
 	if in.delayed && !in.stalled {
@@ -117,8 +121,14 @@ func (w *watch) count(ctx context.Context, in input, asked []*topic) map[*topic]
 	}
 	for i := range asked {
 		read := func() (err error) {
+			if late[i] = in.stalled && overdue.Load(); late[i] {
+				return nil
+			}
 			answers[i], err = w.o.Cluster.TopicCounters(ctx, w.id, asked[i].Topic)
 			times[i], late[i] = w.o.Now(), in.delayed && err != nil
+			if errors.Is(err, context.DeadlineExceeded) {
+				overdue.Store(true)
+			}
 			w.faults.note(ctx, readsCounters, w.id, err)
 			return nil
 		}

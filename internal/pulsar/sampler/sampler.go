@@ -87,7 +87,7 @@ func (s *Sampler) Observe(ctx context.Context, snap *balance.Snapshot, leads boo
 	if leads && s.judged != nil && s.o.Cluster != nil {
 		s.round(ctx, snap)
 	} else {
-		s.brokers = nil
+		s.brokers.Clear()
 	}
 	s.samples.Read(ctx, snap, func(b *balance.Broker, x *load.TrafficSample, at int64) { b.Sample, b.SampleHeard = x, at })
 	s.readings.Read(ctx, snap, func(b *balance.Broker, x *load.CPUReadings, at int64) { b.CPU, b.CPUHeard = x, at })
@@ -200,7 +200,7 @@ type input struct {
 func inputOf(snap *balance.Snapshot, b *balance.Broker, estimates func() map[string]estimate) input {
 	traffic, _ := loadmodel.Reported(b)
 	id, view := b.ID, *snap
-	return input{reported: traffic.Bytes(), idle: traffic.Idle(), stalled: b.Delay.Stalled,
+	return input{reported: traffic.Bytes(), idle: traffic.Idle(), stalled: delay.LacksCPU(b.Delay),
 		interval:  time.Duration(loadmodel.Interval(snap.Settings)) * time.Millisecond,
 		surgeTime: time.Duration(loadmodel.SurgeTime(snap.Settings)) * time.Millisecond,
 		estimate:  func() estimate { return estimates()[id] },

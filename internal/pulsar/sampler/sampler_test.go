@@ -33,6 +33,7 @@ type rig struct {
 	delayed  int                // how many brokers are
 	wait     float64            // ms, of the clients of those; observations then run every second
 	stalled  bool               // those are stalled too
+	stall    float64            // ms, of their client ports
 	requests map[string]int     // by broker
 	cost     map[string]float64 // CPU seconds of the requests, by broker
 
@@ -136,7 +137,7 @@ func (r *rig) run(seconds int, everySecond func()) (peak float64) {
 				p.snap.Brokers[0].Load = &l
 			}
 			for i := range r.delayed {
-				p.snap.Brokers[i].Delay = balance.Delay{State: balance.DelaySuspected, Wait: r.wait, Since: 1}
+				p.snap.Brokers[i].Delay = balance.Delay{State: balance.DelaySuspected, Wait: r.wait, Stall: r.stall, Since: 1}
 				if d := &p.snap.Brokers[i].Delay; r.stalled {
 					d.State, d.Stalled = balance.DelayWaiting, true
 				}
@@ -566,6 +567,19 @@ func TestAFailingBrokerIsLeftAlone(t *testing.T) {
 		r.run(30, nil)
 		if own, peer := r.requests[loadtest.ID(0)], r.requests[loadtest.ID(1)]; (own == 0) != stalled || peer == 0 {
 			t.Errorf("stalled %v: it got %d requests, and a peer %d", stalled, own, peer)
+		}
+	}
+}
+
+func TestATimeoutEndsTheRoundOnABrokerThatLacksCPU(t *testing.T) {
+	for stall, want := range map[float64]bool{5: false, 100: true} {
+		r := newRig(3, 2)
+		r.run(60, nil)
+		r.delayed, r.stall, r.failure = 1, stall, context.DeadlineExceeded
+		clear(r.requests)
+		r.run(5, nil)
+		if n := r.requests[loadtest.ID(0)]; n == 0 || (n == 1) != want {
+			t.Errorf("with stalls of %vms it got %d requests", stall, n)
 		}
 	}
 }

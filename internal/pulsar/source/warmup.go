@@ -77,6 +77,9 @@ func (l *reportedLook) confirmOwners(ctx context.Context) {
 		for k, s := range e.Value.stats() {
 			// Another broker redirects, where the owner would list the bundle's topics.
 			witness := brokers[(i+1+k%max(1, len(brokers)-1))%len(brokers)].ID
+			if l.o.Process.Clients.Stalled(witness) { // the request would queue ahead of its evacuation
+				witness = e.Key
+			}
 			if bytes := loadmodel.TrafficOf(&s.Stats).Bytes(); bytes > 0 {
 				candidates = append(candidates, candidate{s.Bundle, e.Key, witness, bytes})
 			}
