@@ -6,6 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
@@ -83,12 +84,18 @@ func (e *Engine) beginWaves() {
 		switch {
 		case e.pace.Sub(e.now) >= waveTime:
 			return
-		case d.Why.Code != outcome.RelievesDelay.ID && !guard.Evacuates(d), !room, e.state.underWay(d.Bundle),
-			e.awaitsRoom(t), e.awaitsCanary(t), slices.ContainsFunc(earlier, leaving):
+		case !e.endsWaiting(d), !room, e.state.underWay(d.Bundle), e.awaitsRoom(t), e.awaitsCanary(t),
+			slices.ContainsFunc(earlier, leaving):
 		default:
 			e.start(t, true)
 		}
 	}
+}
+
+// endsWaiting reports whether a move relieves waiting clients, even if it was planned against a mere overload.
+func (e *Engine) endsWaiting(d plan.Decision) bool {
+	return d.Why.Code == outcome.RelievesDelay.ID || guard.Evacuates(d) ||
+		d.Action != plan.Split && relieves(d) && slices.Contains(e.local.Delayed, d.Source)
 }
 
 // inFlight counts the moves that have begun. An evacuation has its own allowance, so that a source which takes long

@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
@@ -46,17 +48,21 @@ func (e *Engine) noteEnded(out Outcome) {
 	}
 }
 
-// trackOverload notes which brokers are overloaded. Queued moves to one that has just become so were planned without
-// knowing that, and are dropped unless an operator ordered them or their broker stops soon.
+// trackOverload notes which brokers are overloaded or delayed. Queued moves to one that has just become overloaded were
+// planned without knowing that, and are dropped unless an operator ordered them or their broker stops soon.
 func (e *Engine) trackOverload(p *planning) {
 	before := e.local.Overloaded
-	if e.local.Overloaded = nil; e.o.Mode != Govern || e.o.Manager == nil {
+	e.local.Overloaded, e.local.Delayed = nil, nil
+	if e.o.Mode != Govern || e.o.Manager == nil {
 		return
 	}
 	m := loadmodel.Of(p.seen)
 	for i, id := range p.seen.BrokerIDs() {
 		if _, drained := e.state.Drains[id]; !drained && m.Known(i) && m.Utilization(i) > m.Limit {
 			e.local.Overloaded = append(e.local.Overloaded, id)
+		}
+		if delay.ReliefOf(p.seen, i) == load.ReliefDue {
+			e.local.Delayed = append(e.local.Delayed, id)
 		}
 	}
 	for _, t := range e.state.Queue {

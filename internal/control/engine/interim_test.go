@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
 // surgeRig has four brokers. The first has bundles 0 to 5, and the last has bundles 6 to 9, which can surge.
@@ -184,4 +186,33 @@ func TestInterimCycleAllowsForMovesThatEndedDuringItsObservation(t *testing.T) {
 	if r.expect([]int{0}, []int{1}); r.cycle.At != began.UnixMilli() {
 		t.Error("the observation was discarded")
 	}
+}
+
+// Captured from real brokers: the relief of a surge was queued for 95s, because its destination awaited an evacuation.
+func TestReliefDoesNotWaitForAnEvacuation(t *testing.T) {
+	r := newSurgeRig(t)
+	r.options.Limits.EvacuateAtOnce, r.options.Limits.ReliefAtOnce = 32, 32
+	r.failover()
+	because := func(code plan.Code, d plan.Decision) plan.Decision {
+		d.Why = code.Because()
+		return d
+	}
+	r.cycleWanting(because(outcome.Evacuates, r.move(0, 1)))
+	r.surge()
+	relief := func(bundle int) plan.Decision { return because(outcome.PreventsOverload, r.move(bundle, 1)) }
+	r.cycleWanting(relief(6), relief(7), relief(8))
+	r.expect([]int{0, 6}, []int{7, 8})
+
+	// Once its clients wait, the rest start together.
+	surging := r.change
+	r.change = func(l *cluster.Look) {
+		surging(l)
+		h := l.Snapshot.History.Brokers[loadtest.ID(3)]
+		h.Delay.Relief = load.ReliefDue
+		l.Snapshot.History.Brokers[loadtest.ID(3)] = h
+	}
+	r.cycleWanting()
+	slices.Reverse(r.begun)
+	r.finishMove()
+	r.expect([]int{0, 7, 8}, nil)
 }

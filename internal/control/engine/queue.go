@@ -53,8 +53,9 @@ func (e *Engine) next(width int) int {
 	first := func(chosen func(Task) bool) int {
 		return slices.IndexFunc(e.state.Queue, func(t Task) bool { return chosen(t) && e.fits(t) })
 	}
+	relief := func(t Task) bool { return e.urgent(t) && !guard.Evacuates(t.Decision) }
 	if _, flying := e.inFlight(); flying >= width {
-		if flying > width || flying >= e.o.Limits.MovesAtOnce || slices.ContainsFunc(e.state.Begun, e.urgent) {
+		if flying > width || flying >= e.o.Limits.MovesAtOnce || slices.ContainsFunc(e.state.Begun, relief) {
 			return -1
 		}
 		return first(e.urgent)
@@ -67,7 +68,8 @@ func (e *Engine) next(width int) int {
 
 // fits says whether a decision may be begun beside those that are under way. A broker gives one bundle at a time, and
 // takes one: its clients wait least that way. It is sent its smallest one first, as one that has just started takes its
-// time. The light bundles of a drain are exempt.
+// time. The light bundles of a drain are exempt. Relief does not wait for an evacuation to its destination, which can
+// take minutes.
 func (e *Engine) fits(t Task) bool {
 	d := t.Decision
 	if e.state.underWay(d.Bundle) || e.awaitsRoom(t) || e.awaitsCanary(t) {
@@ -78,7 +80,8 @@ func (e *Engine) fits(t Task) bool {
 	}
 	busy := func(o Task) bool {
 		x := o.Decision
-		return !light(x) && (x.Source == d.Source || x.Destination != "" && x.Destination == d.Destination)
+		arrives := x.Destination != "" && x.Destination == d.Destination && !(guard.Evacuates(x) && e.urgent(t))
+		return !light(x) && (x.Source == d.Source || arrives)
 	}
 	if slices.ContainsFunc(e.state.Begun, busy) {
 		return false
