@@ -52,3 +52,43 @@ func TestAnElectionFollowsARescueAtOnce(t *testing.T) {
 		}
 	})
 }
+
+// stuckPublishers is a log whose publishers never follow a move of their topic.
+type stuckPublishers struct {
+	topics.Log
+	moved *atomic.Bool
+}
+
+func (l stuckPublishers) Publisher(ctx context.Context, topic string, o topics.PublishOptions) (topics.Publisher,
+	error) {
+	if l.moved.Load() {
+		return l.Log.Publisher(ctx, topic, o)
+	}
+	return unwritable{l.Log, l.moved}.Publisher(ctx, topic, o)
+}
+
+func TestAnElectionDoesNotWriteToTheLastTermsOwner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
+		var broken, moved atomic.Bool
+		var epoch atomic.Int64
+		s := w.inRealTime(&broken)
+		s.Pause, s.Log = time.Second, stuckPublishers{w.Log(), &moved}
+		s.Stepped = func(_ *engine.Engine, _ time.Time, event engine.Event, _ engine.Effects) {
+			if elected, ok := event.(engine.Elected); ok {
+				epoch.Store(elected.Epoch)
+			}
+		}
+		done := make(chan error, 1)
+		go func() { done <- s.Run(t.Context()) }()
+		t.Cleanup(func() { <-done })
+		time.Sleep(time.Minute)
+		broken.Store(true)
+		time.Sleep(20 * time.Second)
+		moved.Store(true)
+		broken.Store(false)
+		if time.Sleep(time.Minute); epoch.Load() != 2 {
+			t.Errorf("it leads in epoch %d, want 2", epoch.Load())
+		}
+	})
+}

@@ -134,6 +134,7 @@ func (s *Service) Run(ctx context.Context) error {
 		if s.last != nil {
 			s.warn("write the decision log", s.left(ctx, engine.Left{What: engine.StepsDown, Why: err.Error()}))
 		}
+		s.warn("close the decision log", s.journal.close()) // the next election must not wait for this term's owner
 		if err := s.standBy(ctx, unfit, released); err != nil {
 			return s.leave(ctx, err)
 		}
