@@ -140,12 +140,13 @@ func TestGarbageOnLoadTopics(t *testing.T) {
 	p.says(t, "msg=cycle", 3*time.Minute)
 	mark = p.mark()
 	send(topics.BrokerLoadData, victim, nonsense)
+	sent := time.Now()
 	p.goesOn(t, mark)
 	if !strings.Contains(heard.latest(topics.BrokerLoadData)[victim], `"weightedMaxEMA":"NaN"`) {
 		t.Log("the broker's own report has replaced it, possibly before a cycle ran")
 		send(topics.BrokerLoadData, victim, nonsense)
 	}
-	p.saysAfter(t, mark, "a broker is stale", "STALE_UNUSABLE_REPORT", victim)
+	p.saysWithin(t, time.Minute-time.Since(sent), mark, "a broker is stale", "STALE_UNUSABLE_REPORT", victim)
 	mark = p.mark()
 	send(topics.BrokerLoadData, victim, honest)
 	p.goesOn(t, mark)
@@ -274,7 +275,12 @@ func (p *program) goesOn(t *testing.T, mark int) (frozen []string) {
 // saysAfter waits for one line of the log, after a mark, that has all the texts in it.
 func (p *program) saysAfter(t *testing.T, mark int, texts ...string) {
 	t.Helper()
-	harness.Eventually(t, time.Minute, "the program says "+strings.Join(texts, " "), func(context.Context) error {
+	p.saysWithin(t, time.Minute, mark, texts...)
+}
+
+func (p *program) saysWithin(t *testing.T, limit time.Duration, mark int, texts ...string) {
+	t.Helper()
+	harness.Eventually(t, limit, "the program says "+strings.Join(texts, " "), func(context.Context) error {
 		_, stderr := p.text()
 	lines:
 		for line := range strings.Lines(stderr[mark:]) {
