@@ -59,8 +59,8 @@ func (a admin) recreateToPublish(ctx context.Context, n topics.Name) error {
 	err := webclient.AcrossMove(ctx, a.Options.ReadTimeout, unloading, func() error {
 		// Pulsar logs the attempt as an error while the bundle has no owner, and in 3.0 also if the topic exists.
 		err := a.stats(ctx, "look for "+n.String(), n, webclient.Request{InTurn: true})
-		if err == nil || moving(err) {
-			return err
+		if err == nil || moving(err) || errors.Is(err, context.DeadlineExceeded) {
+			return err // it exists, or nobody can tell
 		}
 		return a.create(ctx, n, err)
 	})

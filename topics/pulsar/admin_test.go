@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient/fake"
 	"github.com/ballast-lb/ballast/topics"
@@ -179,5 +180,26 @@ func TestATopicIsCreatedAtItsOwner(t *testing.T) {
 		if got := owner.Requests(); err != nil || len(got) != 2 || got[1] != "PUT "+path {
 			t.Errorf("%v after the owner received %q, want a read and the creation", err, got)
 		}
+	}
+}
+
+func TestASilentOwnerGetsOneBackgroundRequest(t *testing.T) {
+	n, _ := topics.ParseName(topics.TrafficSamples)
+	stats, arrived := "GET "+topicPath(n)+"/stats", make(chan struct{}, 3)
+	owner := fake.New(t).On(stats, func(_ http.ResponseWriter, r *http.Request) {
+		arrived <- struct{}{}
+		<-r.Context().Done()
+	})
+	other := fake.New(t).On(stats, fake.Redirect(owner.URL)).On("PUT "+topicPath(n), fake.Redirect(owner.URL))
+	a := ask(t, other.URL)
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		<-arrived
+		cancel()
+	}()
+	_, _ = a.consumers(ctx, n, "mine") // it gives up once the owner has its request
+	a.Options.ReadTimeout = 100 * time.Millisecond
+	if err := a.recreate(t.Context(), n); err == nil || len(owner.Requests()) != 1 {
+		t.Errorf("%v after %q, want a timeout after one request", err, owner.Requests())
 	}
 }

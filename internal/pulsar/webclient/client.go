@@ -51,7 +51,7 @@ func New(o Options) (*Client, error) {
 		transport = intercepted{o.Intercept, transport}
 	}
 	c.http = &http.Client{Transport: redirectGuard{transport}}
-	c.turns = &turns{next: c.http.Transport, limit: turnTimeouts * o.ReadTimeout, taken: map[string]chan struct{}{}}
+	c.turns = &turns{next: c.http.Transport, limit: turnTimeouts * o.ReadTimeout, owners: map[string]*owner{}}
 	return c, nil
 }
 
@@ -81,7 +81,7 @@ type Request struct {
 	Redirect func(next *http.Request, via []*http.Request) error
 	// Quick marks a read that a healthy broker answers at once. Another address is asked sooner.
 	Quick bool
-	// InTurn marks a read that is repeated in the background. A topic's owner gets one of these at a time.
+	// InTurn marks a read that is repeated in the background. The target of a redirect gets one at a time.
 	InTurn bool
 }
 

@@ -11,8 +11,13 @@ import (
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 )
 
-// turnTimeouts is how long an unanswered request keeps its turn, in units of Options.ReadTimeout.
-const turnTimeouts = 3
+const (
+	// turnTimeouts is how long an unanswered request keeps its turn, in units of Options.ReadTimeout.
+	turnTimeouts = 3
+	// An owner whose last two answers each took slowTurn is left alone for slowRest. A single one can follow a
+	// start or a pause.
+	slowTurn, slowRest = time.Second, 10 * time.Second
+)
 
 // turns is the transport of requests with InTurn. A starved broker executes even those requests that were given up, on
 // the thread that also unloads its bundles. A request therefore keeps its turn until the broker has answered, whether
@@ -24,21 +29,25 @@ type turns struct {
 	limit    time.Duration
 	requests fetch.Group
 
-	mu    sync.Mutex
-	taken map[string]chan struct{} // by host; closed when the turn ends
+	mu     sync.Mutex
+	owners map[string]*owner // by host, while one is being asked or is slow
+}
+
+type owner struct {
+	turn chan struct{} // closed when it ends; nil = it is free
+	slow bool          // its last answer was
 }
 
 // RoundTrip implements http.RoundTripper.
 func (t *turns) RoundTrip(r *http.Request) (*http.Response, error) {
-	redirected := r.Response != nil
-	if err := t.await(r.Context(), r.URL.Host, redirected); err != nil {
+	o, err := t.take(r)
+	if err != nil {
 		return nil, err
 	}
-	if !redirected {
+	if o == nil {
 		return t.next.RoundTrip(r)
 	}
 	var response *http.Response
-	var err error
 	answered := make(chan struct{})
 	t.requests.Go(func(open context.Context) {
 		defer t.end(r.URL.Host)
@@ -48,8 +57,14 @@ func (t *turns) RoundTrip(r *http.Request) (*http.Response, error) {
 		began := time.Now()
 		response, err = t.readWhole(r.WithContext(ctx))
 		close(answered)
-		select { // the caller needs a moment to cancel its attempts through other addresses
-		case <-time.After(time.Since(began) / 20):
+		took := time.Since(began)
+		rest := took / 20 // the caller needs a moment to cancel its attempts through other addresses
+		if o.slow && took >= slowTurn {
+			rest = slowRest
+		}
+		o.slow = took >= slowTurn
+		select {
+		case <-time.After(rest):
 		case <-ctx.Done():
 		}
 	})
@@ -61,31 +76,47 @@ func (t *turns) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 }
 
-// await waits until no request has a host's turn, and then takes it if told to.
-func (t *turns) await(ctx context.Context, host string, take bool) error {
-	for ctx.Err() == nil {
-		t.mu.Lock()
-		ended, taken := t.taken[host]
-		if take && !taken {
-			t.taken[host] = make(chan struct{})
+// take waits for a request's turn. It returns nil if its host is not known to be an owner.
+func (t *turns) take(r *http.Request) (*owner, error) {
+	isOwner := r.Response != nil // it was redirected there
+	for r.Context().Err() == nil {
+		o, busy := t.tryTake(r.URL.Host, isOwner)
+		if busy == nil {
+			return o, nil
 		}
-		t.mu.Unlock()
-		if !taken {
-			return nil
-		}
+		isOwner = true
 		select {
-		case <-ended:
-		case <-ctx.Done():
+		case <-busy:
+		case <-r.Context().Done():
 		}
 	}
-	return ctx.Err()
+	return nil, r.Context().Err()
+}
+
+func (t *turns) tryTake(host string, isOwner bool) (o *owner, busy <-chan struct{}) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch o = t.owners[host]; {
+	case o == nil && !isOwner:
+		return nil, nil
+	case o == nil:
+		o = new(owner)
+		t.owners[host] = o
+	case o.turn != nil:
+		return nil, o.turn
+	}
+	o.turn = make(chan struct{})
+	return o, nil
 }
 
 func (t *turns) end(host string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	close(t.taken[host])
-	delete(t.taken, host)
+	o := t.owners[host]
+	close(o.turn)
+	if o.turn = nil; !o.slow {
+		delete(t.owners, host)
+	}
 }
 
 // readWhole returns a response that no longer depends on its connection.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -72,4 +73,25 @@ func TestAnUnansweredRequestHoldsBackOnlyThoseToItsOwner(t *testing.T) {
 			t.Errorf("the next owner: %q, %v after %v", name, err, time.Since(began))
 		}
 	})
+}
+
+func TestOnlyAnOwnerThatStaysSlowGetsARest(t *testing.T) {
+	for delay, want := range map[time.Duration]int32{950 * time.Millisecond: 61, 2 * time.Second: 6} {
+		synctest.Test(t, func(t *testing.T) {
+			brokers, read := besideSlowOwner(t, delay)
+			var callers sync.WaitGroup
+			end := time.Now().Add(time.Minute)
+			for range 4 {
+				callers.Go(func() {
+					for time.Now().Before(end) {
+						_, _ = read()
+					}
+				})
+			}
+			if time.Sleep(time.Minute); brokers.requests.Load() != want {
+				t.Errorf("with answers after %v: %d requests in a minute, want %d", delay, brokers.requests.Load(), want)
+			}
+			callers.Wait()
+		})
+	}
 }
