@@ -103,8 +103,7 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) (l load
 	byteForByte := prices{outPerByte: kbitPerByte, outPerByteIn: kbitPerByte}
 	filled = r != CPU && full(BandwidthOut, byteForByte.Cost(total)[BandwidthOut])
 	switch {
-	case len(served) == 0, filled, full(r, usage[r]):
-	case full(CPU, max(h.CPU.Used, s.latest[broker].usage[CPU])):
+	case len(served) == 0, filled, full(r, usage[r]), s.cpuIsFull(broker):
 	case usage[r] < clearly*h.Delay.Proven[r]:
 		l.Kind = load.LimitDegraded
 	default:
@@ -113,19 +112,26 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) (l load
 	return l, filled
 }
 
+func (s *step) cpuIsFull(broker int) bool {
+	latest := &s.latest[broker]
+	return latest.limit[CPU] > 0 && max(s.brokers[broker].CPU.Used, latest.usage[CPU]) >= clearly*latest.limit[CPU]
+}
+
 // priceFullLinks raises the price of outbound traffic if a sample that fills a reported NIC seems to use clearly less.
 // Otherwise only the delayed broker's limit would make up for the error, and its relief would overfill the others.
-// A large shortfall is left alone: that traffic may be non-persistent, or bypass the measured interface.
+// A large shortfall is left alone, and so is traffic that shows no writes to bookies: it may be non-persistent, or
+// bypass the measured interface.
 func (s *step) priceFullLinks() {
+	const leastCopies = 0.25
 	for i := range s.brokers {
 		h := &s.brokers[i].Delay
-		if h.Relief != load.ReliefDue || h.Limit.Kind != load.LimitCurrent {
+		if h.Relief != load.ReliefDue || h.Limit.Kind != load.LimitCurrent || s.cpuIsFull(i) {
 			continue
 		}
 		p, served := s.fitPrices(), s.servedInDelay(i)
 		l, filled := s.limitAt(&p, i, served)
 		short := l.Value < clearly*l.Reported && mismatchFactor*l.Value > l.Reported
-		if !filled || l.Resource != BandwidthOut || !short {
+		if !filled || l.Resource != BandwidthOut || !short || p.outPerByteIn < leastCopies*p.outPerByte {
 			continue
 		}
 		for k := range s.brokers {

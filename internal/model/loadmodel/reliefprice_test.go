@@ -4,7 +4,10 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 )
 
 // Captured from real brokers: reports understated NIC usage by a sixth, so a relief left its destination at 90% and its
@@ -31,6 +34,44 @@ func TestAFullLinkCorrectsThePriceOnOtherBrokers(t *testing.T) {
 		if got := (price.Out + price.Bookies) / 4; got < c.want-0.02 || got > c.want+0.02 {
 			t.Errorf("%v: another broker's traffic costs %.2f of its NIC", c, got)
 		}
+	}
+}
+
+func TestADelayWithAnotherCauseKeepsThePrice(t *testing.T) {
+	for name, c := range map[string]struct {
+		in, out, nic, growth float64 // bytes/s of a bundle, and the reported utilization
+		cpuIsFull            bool
+	}{
+		"non-persistent topics with three subscriptions": {10e6, 30e6, 0.6, 1.15, false},
+		"a full CPU": {12.5e6, 12.5e6, 0.4, 2, true},
+	} {
+		r := &nicRig{Cluster: loadtest.New(80, 80, 80)}
+		r.NIC = []float64{8e5, 8e5, 8e5}
+		for i := range 6 {
+			stats := &r.Add("t/ns", i/2, 25, 1).Bundles[i].Stats
+			stats.MsgThroughputIn, stats.MsgThroughputOut = c.in, c.out
+		}
+		next := func() *balance.Snapshot {
+			r.Now += 5000
+			snap := r.Snapshot()
+			for _, b := range snap.Brokers {
+				b.Load.BandwidthIn.Usage, b.Load.BandwidthOut.Usage = 2*8e-3*c.in, 8e5*c.nic
+			}
+			return snap
+		}
+		for range 240 {
+			r.tracker.Observe(next())
+		}
+		snap, rates := next(), [3]float64{c.growth * c.in, c.growth * c.out, 25_000}
+		b := &snap.Brokers[0]
+		b.Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 10_000, Probe: 100, Wait: 3000}
+		b.Sample, b.SampleHeard = &load.TrafficSample{Windows: []load.SampleWindow{{Millis: 5000,
+			Bundles: map[string][3]float64{r.Bundles[0].Name: rates, r.Bundles[1].Name: rates}}}}, r.Now
+		if c.cpuIsFull {
+			b.Load.CPU.Usage = b.Load.CPU.Limit
+		}
+		r.tracker.Observe(snap)
+		wantUtilization(t, name, snap, 1, c.nic)
 	}
 }
 
