@@ -85,7 +85,7 @@ func (e *Engine) beginWaves() {
 		case e.pace.Sub(e.now) >= waveTime:
 			return
 		case !e.endsWaiting(d), !room, e.state.underWay(d.Bundle), e.awaitsRoom(t), e.awaitsCanary(t),
-			slices.ContainsFunc(earlier, leaving):
+			!guard.Evacuates(d) && slices.ContainsFunc(earlier, leaving):
 		default:
 			e.start(t, true)
 		}
@@ -94,8 +94,9 @@ func (e *Engine) beginWaves() {
 
 // endsWaiting reports whether a move relieves waiting clients, even if it was planned against a mere overload.
 func (e *Engine) endsWaiting(d plan.Decision) bool {
+	leavesDelay := slices.Contains(e.local.Delayed, d.Source) && !slices.Contains(e.local.Delayed, d.Destination)
 	return d.Why.Code == outcome.RelievesDelay.ID || guard.Evacuates(d) ||
-		d.Action != plan.Split && relieves(d) && slices.Contains(e.local.Delayed, d.Source)
+		d.Action != plan.Split && relieves(d) && leavesDelay
 }
 
 // inFlight counts the moves that have begun. An evacuation has its own allowance, so that a source which takes long

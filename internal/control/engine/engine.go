@@ -210,7 +210,7 @@ type Local struct {
 	Canaries Canaries `json:"canaries,omitzero"`
 
 	Overloaded []string `json:"overloaded,omitempty"` // broker ids in the latest cycle
-	Delayed    []string `json:"delayed,omitempty"`    // likewise, those whose relief from delay is due
+	Delayed    []string `json:"delayed,omitempty"`    // likewise, those whose load makes their clients wait
 	Ended      []Moved  `json:"ended,omitempty"`      // see lateOutcomes
 }
 

@@ -37,11 +37,11 @@ func failing(snap *balance.Snapshot) (ids []string) {
 }
 
 // spareSuspects skips the queued moves for balance on the brokers whose probes are as slow as a stall, until their
-// delay is judged. Such a move can take half a minute, and an evacuation would have to wait for it.
+// delay is judged. Such a move can take half a minute, and its checks burden the broker.
 func (e *Engine) spareSuspects(snap *balance.Snapshot) {
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
-		if b.Delay.Probe < delay.LongStall || !unjudged(snap, i) {
+		if max(b.Delay.Probe, b.Delay.Stall) < delay.LongStall || !unjudged(snap, i) {
 			continue
 		}
 		e.skipMovesOn(b.ID, "may be failing", e.replaceable)

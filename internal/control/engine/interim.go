@@ -61,7 +61,7 @@ func (e *Engine) trackOverload(p *planning) {
 		if _, drained := e.state.Drains[id]; !drained && m.Known(i) && m.Utilization(i) > m.Limit {
 			e.local.Overloaded = append(e.local.Overloaded, id)
 		}
-		if delay.ReliefOf(p.seen, i) == load.ReliefDue {
+		if relief := delay.ReliefOf(p.seen, i); relief == load.ReliefDue || relief == load.ReliefCatchUp {
 			e.local.Delayed = append(e.local.Delayed, id)
 		}
 	}

@@ -98,18 +98,33 @@ func TestCyclesContinueDuringAPlan(t *testing.T) {
 
 // Captured from real brokers: a new leader began to rebalance a starved broker, whose evacuation then waited for 25s.
 func TestBalancingWaitsForABrokerThatMayBeFailing(t *testing.T) {
-	r := newSurgeRig(t)
-	calm := r.change
-	r.change = func(l *cluster.Look) {
-		calm(l)
-		l.Snapshot.Brokers[0].Delay = balance.Delay{State: balance.DelaySuspected, Since: r.town.Now, Probe: 1600}
+	for _, d := range []balance.Delay{{Probe: 1600}, {Probe: 199, Stall: 1001}} {
+		r := newSurgeRig(t)
+		calm := r.change
+		r.change = func(l *cluster.Look) {
+			calm(l)
+			d.State, d.Since = balance.DelaySuspected, r.town.Now
+			l.Snapshot.Brokers[0].Delay = d
+		}
+		r.cycleWanting(r.move(0, 1), r.move(6, 1))
+		r.expect([]int{6}, nil)
+		r.finishMove()
+		r.change = calm
+		r.cycleWanting(r.move(0, 1))
+		r.expect([]int{0}, nil)
 	}
-	r.cycleWanting(r.move(0, 1), r.move(6, 1))
-	r.expect([]int{6}, nil)
-	r.finishMove()
-	r.change = calm
+}
+
+// Captured from real brokers: an evacuation waited for 37s until one earlier move off its source had ended.
+func TestAnEvacuationJoinsTheMovesInFlight(t *testing.T) {
+	r := newSurgeRig(t)
+	r.options.Limits.EvacuateAtOnce = 32
+	r.failover()
 	r.cycleWanting(r.move(0, 1))
-	r.expect([]int{0}, nil)
+	d := r.move(1, 1)
+	d.Why = outcome.Evacuates.Because()
+	r.cycleWanting(d)
+	r.expect([]int{0, 1}, nil)
 }
 
 func TestReliefReplacesQueuedBalancing(t *testing.T) {

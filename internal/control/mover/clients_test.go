@@ -17,6 +17,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/mover"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -224,6 +225,19 @@ func TestASourceSettlesBeforeItsNextUnload(t *testing.T) {
 			}
 		})
 	}
+	bubble(t, "an evacuation does not wait", func(t *testing.T, w *busy) {
+		w.consumers = away(time.Second)
+		m, d := w.mover(), transfer(upper, a, c)
+		var first sync.WaitGroup
+		first.Go(func() { m.Run(t.Context(), transfer(lower, a, b)) })
+		time.Sleep(200 * time.Millisecond)
+		d.Why = outcome.Evacuates.Because()
+		m.Run(t.Context(), d)
+		first.Wait()
+		if apart := w.unloaded[upper].Sub(w.unloaded[lower]); apart != 200*time.Millisecond {
+			t.Errorf("the unloads were %v apart", apart)
+		}
+	})
 	bubble(t, "consumers of another bundle lost their connection", func(t *testing.T, w *busy) {
 		w.consumers = func(topic string, _ time.Duration) int {
 			if topic == refunds && time.Since(w.unloaded[lower]) < 700*time.Millisecond {

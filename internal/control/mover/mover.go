@@ -71,7 +71,7 @@ func (m *Mover) Run(ctx context.Context, d plan.Decision) engine.Outcome {
 	var live contents
 	if d.Action != plan.Split {
 		if live = m.liveTopics(ctx, d); len(live.topics) > 0 && !cluster.InWave(ctx) {
-			defer m.awaitTurn(ctx, d.Source, live.arrived)()
+			defer m.awaitTurn(ctx, d, live.arrived)()
 		}
 	}
 	start := m.o.Clock.Now()
@@ -104,7 +104,7 @@ func (m *Mover) run(ctx context.Context, d plan.Decision, live contents) engine.
 	want, connected := expected(d.Bundle, before)
 	if cluster.InWave(ctx) {
 		cluster.AwaitWave(ctx, m.o.Clock, gatherLimit)
-		defer m.awaitTurn(ctx, d.Source, time.Time{})()
+		defer m.awaitTurn(ctx, d, time.Time{})()
 	}
 	requested := m.o.Clock.Now()
 	c := m.newClaim(d.Bundle, topics)

@@ -4,6 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
@@ -29,14 +31,15 @@ type wave struct {
 	began, ended time.Time
 }
 
-// awaitTurn waits until a bundle that arrived at the given time can leave a broker, or ctx ends. The caller must call
-// leave when the bundle's clients are back.
-func (m *Mover) awaitTurn(ctx context.Context, source string, arrived time.Time) (leave func()) {
+// awaitTurn waits until a bundle that arrived at the given time can leave its source, or ctx ends. The caller must
+// call leave when the bundle's clients are back. An evacuation joins any wave, because a failing broker spreads even
+// simultaneous unloads over many seconds.
+func (m *Mover) awaitTurn(ctx context.Context, d plan.Decision, arrived time.Time) (leave func()) {
 	if rest := arrived.Add(restBefore).Sub(m.o.Clock.Now()); !arrived.IsZero() && rest > 0 {
 		_ = m.o.Clock.Sleep(ctx, rest) // a stopped move sends no request
 	}
-	b := m.broker(source)
-	for !b.joinWave(m.o.Clock.Now()) {
+	b := m.broker(d.Source)
+	for !b.joinWave(m.o.Clock.Now(), guard.Evacuates(d)) {
 		if m.o.Clock.Sleep(ctx, wavePoll) != nil {
 			return func() {}
 		}
@@ -48,13 +51,13 @@ func (m *Mover) awaitTurn(ctx context.Context, source string, arrived time.Time)
 	}
 }
 
-func (b *broker) joinWave(now time.Time) bool {
+func (b *broker) joinWave(now time.Time, late bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.wave.moves == 0 {
 		b.wave.began = now
 	}
-	if now.Sub(b.wave.began) > waveWidth {
+	if now.Sub(b.wave.began) > waveWidth && !late {
 		return false
 	}
 	b.wave.moves++
