@@ -132,7 +132,8 @@ func (a admin) holder(ctx context.Context, n topics.Name) (string, error) {
 	var answer struct {
 		Publishers []struct{ ProducerName, Address string }
 	}
-	err := a.stats(ctx, "producers of "+n.String(), n, webclient.Request{Accept: webclient.JSON(&answer)})
+	err := a.stats(ctx, "producers of "+n.String(), n,
+		webclient.Request{Accept: webclient.JSON(&answer), InTurn: n.String() == topics.Reporter})
 	if err != nil || len(answer.Publishers) == 0 {
 		return "", err
 	}

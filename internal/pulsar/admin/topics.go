@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -161,7 +162,8 @@ func (c *Client) createTopic(ctx context.Context, topic string) error {
 	if err != nil {
 		return webclient.Refuse(op, err)
 	}
-	inTurn := strings.HasPrefix(topic, "non-persistent://") // a persistent one that cannot load would hold up the others
+	// Neither a start nor an election waits for the load topics or the reporter's.
+	inTurn := strings.HasPrefix(topic, "non-persistent://") || topic == topics.Reporter || topic == topics.Reported
 	err = c.Read(ctx, op, webclient.Request{Path: "/admin/v2" + p + "/stats", Query: lightStats(), InTurn: inTurn})
 	if failed, ok := errors.AsType[*webclient.Error](err); !ok || failed.Status == 0 || webclient.Unowned(err) {
 		return err // it exists, or nobody can tell

@@ -194,7 +194,7 @@ func (v *vetter) wake(ctx context.Context, snap *balance.Snapshot) bool {
 	v.mu.Lock()
 	for i := range snap.Brokers {
 		if b := &snap.Brokers[i]; b.Stale.Code != source.StaleNoAnswer.ID {
-			if awake = append(awake, b.ID); v.awake != nil && !slices.Contains(v.awake, b.ID) {
+			if awake = append(awake, b.ID); v.awake != nil && !slices.Contains(v.awake, b.ID) && !b.Delay.Stalled {
 				joined = append(joined, b.ID)
 			}
 		}

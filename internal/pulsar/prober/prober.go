@@ -120,7 +120,7 @@ func (p *Prober) round(ctx context.Context, snap *balance.Snapshot) {
 		in.peers, in.check, in.sampled = usual, checked[b.ID], sampledRates(p.previous, b.ID)
 		in.topicPause = pause(len(snap.Brokers), topicsPerMinute)
 		every := max(period, pause(len(snap.Brokers), probesPerMinute))
-		if in.check {
+		if failing := p.previous != nil && delay.Failing(p.previous, b.ID); in.check && !failing {
 			every = max(checkPeriod, pause(len(checked)*requestsPerCheck, checksPerMinute))
 		}
 		done := slot.Refresh(&p.reads, now, every, func(ctx context.Context) (*watch, error) {
@@ -142,7 +142,9 @@ func (p *Prober) newWatch(b *balance.Broker) *watch {
 	w := &watch{o: &p.o, feed: p.feed, id: b.ID, startedAt: b.StartedAt}
 	if h, ok := p.heard[b.ID]; ok && h.At > b.StartedAt {
 		w.usual = h.Readings.Usual
-		if r := h.Readings; !p.o.Once && delay.Waits(r) { // its clients wait until a check says otherwise
+		r := h.Readings
+		stalling := len(r.Stalls) > 0 && long(slices.Min(r.Stalls)) // the rest of that series may never have been heard
+		if !p.o.Once && (delay.Waits(r) || stalling) {              // its clients wait until a check says otherwise
 			ahead := h.At - r.At // of our clock
 			w.readings.Since, w.waitedAt, w.signAt = r.Since+ahead, time.UnixMilli(h.At), time.UnixMilli(h.At)
 			w.readings.Stalls = r.Stalls

@@ -196,6 +196,9 @@ func (w *watch) conclude(in input) {
 }
 
 func (w *watch) publish(ctx context.Context) {
+	if !w.o.Once && ctx.Err() != nil { // the process no longer leads, and its last probes were cut short
+		return
+	}
 	r := w.readings
 	r.Version, r.At, r.Usual = load.DelayReadingsVersion, w.o.Now().UnixMilli(), math.Ceil(10*r.Usual)/10
 	if r.Since != 0 {

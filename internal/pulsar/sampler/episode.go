@@ -46,6 +46,9 @@ func (w *watch) sample(ctx context.Context, in input) {
 		w.budget.charge(&w.allowance, cpuCost+readCost(w.chosen...))
 	}
 	rates := w.measure(ctx, in)
+	if ctx.Err() != nil { // the topics that were not read would seem unchanged
+		return
+	}
 	w.active = slices.DeleteFunc(w.active, in.excludes)
 	window := windowOf(w.active, rates)
 	window.Millis, window.CPU = e.sample.At-from, w.cpu.rate

@@ -315,11 +315,13 @@ func (p *ClientProbe) followUp(snap *balance.Snapshot, now time.Time, standby bo
 	if !failing {
 		p.patrol.calm = now
 	}
+	// A standby may not know that a broker is stalled, and needs prompt news only of an outage's end.
+	eager := !standby || !placement.Outage(snap).IsZero()
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
 		if failing && p.healthy != nil && b.Stale.Code != StaleNoAnswer.ID && !p.wasStalled(b.ID) {
 			maxAge := recheckPeers
-			if failsCheck(b) || p.of(b).health.State().Started.Before(p.patrol.calm) {
+			if failsCheck(b) && eager || !failsCheck(b) && p.of(b).health.State().Started.Before(p.patrol.calm) {
 				maxAge = recheckUnhealthy
 			}
 			p.of(b)

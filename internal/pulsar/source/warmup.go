@@ -4,9 +4,8 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -77,9 +76,6 @@ func (l *reportedLook) confirmOwners(ctx context.Context) {
 		for k, s := range e.Value.stats() {
 			// Another broker redirects, where the owner would list the bundle's topics.
 			witness := brokers[(i+1+k%max(1, len(brokers)-1))%len(brokers)].ID
-			if l.o.Process.Clients.Stalled(witness) { // the request would queue ahead of its evacuation
-				witness = e.Key
-			}
 			if bytes := loadmodel.TrafficOf(&s.Stats).Bytes(); bytes > 0 {
 				candidates = append(candidates, candidate{s.Bundle, e.Key, witness, bytes})
 			}
@@ -89,17 +85,22 @@ func (l *reportedLook) confirmOwners(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	v := l.Reported
-	var g errgroup.Group
-	g.SetLimit(atOnce(false))
+	// Each broker is asked about one bundle at a time, because a starved one would queue the rest ahead of its evacuation.
+	byWitness := map[string][]candidate{}
 	for _, c := range candidates[:min(len(candidates), ownersConfirmed, ownersPerBroker*len(brokers))] {
-		g.Go(func() error {
-			if owner, err := v.o.Cluster.OwnerOf(ctx, c.bundle, c.witness); err == nil && owner != "" && owner != c.reporter {
-				v.mu.Lock()
-				defer v.mu.Unlock()
-				v.verified[c.bundle] = evidence{owner, v.o.Now()}
+		byWitness[c.witness] = append(byWitness[c.witness], c)
+	}
+	var witnesses sync.WaitGroup
+	for _, asked := range byWitness {
+		witnesses.Go(func() {
+			for _, c := range asked { // without an answer the report stands
+				if owner, err := v.o.Cluster.OwnerOf(ctx, c.bundle, c.witness); err == nil && owner != "" && owner != c.reporter {
+					v.mu.Lock()
+					v.verified[c.bundle] = evidence{owner, v.o.Now()}
+					v.mu.Unlock()
+				}
 			}
-			return nil // without an answer the report stands
 		})
 	}
-	_ = g.Wait()
+	witnesses.Wait()
 }

@@ -1,0 +1,70 @@
+package prober_test
+
+import (
+	"context"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/pulsar/prober"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+// oneStarved are brokers of which b0 takes a second for each probe.
+type oneStarved struct{ *brokers }
+
+func (oneStarved) Stall(ctx context.Context, _ string) (time.Duration, error) {
+	return time.Second, cluster.SystemClock{}.Sleep(ctx, time.Second)
+}
+
+func (c oneStarved) Ping(ctx context.Context, broker string) (time.Duration, error) {
+	if broker != "b0" {
+		return 5 * time.Millisecond, nil
+	}
+	return c.Stall(ctx, broker)
+}
+
+func besideStarved(t *testing.T) (leader, standby *prober.Prober) {
+	o := prober.Options{Log: topics.NewMemory(topics.MemoryOptions{}), Cluster: oneStarved{&brokers{began: time.Now()}},
+		Now: time.Now, Logger: slog.New(slog.DiscardHandler)}
+	leader, standby = prober.New(o), prober.New(o)
+	t.Cleanup(leader.Close)
+	t.Cleanup(standby.Close)
+	observe(t, standby, 3, false)
+	return leader, standby
+}
+
+func TestTheFirstStallIsKnownBeforeItIsConfirmed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		leader, standby := besideStarved(t)
+		observe(t, leader, 3, true)
+		time.Sleep(2500 * time.Millisecond) // until after two pings and one stall
+		if d := observe(t, leader, 3, true).Brokers[0].Delay; d.Confirmed() || !delay.LacksCPU(d) {
+			t.Errorf("%+v, want a stall that is not confirmed yet", d)
+		}
+		since := observe(t, leader, 3, false).Brokers[0].Delay.Since
+		observeFor(t, standby, 20*time.Second)
+		if d := observe(t, standby, 3, true).Brokers[0].Delay; !d.Stalled || d.Since != since {
+			t.Errorf("the next leader has %+v, want a stall since %d", d, since)
+		}
+	})
+}
+
+func TestAStallOutlastsTheLeaderThatFoundIt(t *testing.T) {
+	for seconds := 30; seconds < 40; seconds++ {
+		synctest.Test(t, func(t *testing.T) {
+			leader, standby := besideStarved(t)
+			observeFor(t, leader, time.Duration(seconds)*time.Second)
+			observe(t, leader, 3, true)
+			time.Sleep(300 * time.Millisecond)
+			observe(t, leader, 3, false)
+			time.Sleep(4 * time.Second)
+			if d := observe(t, standby, 3, false).Brokers[0].Delay; !d.Stalled {
+				t.Errorf("after a term of %ds the standby sees %+v", seconds, d)
+			}
+		})
+	}
+}
