@@ -86,7 +86,7 @@ func (m *Mover) liveTopics(ctx context.Context, d plan.Decision) contents {
 		}
 	}
 	b.mu.Unlock()
-	listed, empty := m.listed(ctx, d, bundle, d.MsgRate > 0 && len(found) == 0)
+	listed, empty := m.listed(ctx, d, bundle, len(found) > 0)
 	for _, t := range listed {
 		if t.Total() > found[t.Topic].Total() {
 			found[t.Topic] = t
@@ -98,15 +98,17 @@ func (m *Mover) liveTopics(ctx context.Context, d plan.Decision) contents {
 	return contents{topics: topics[:min(len(topics), maxTopics)], arrived: arrived, empty: empty && len(topics) == 0}
 }
 
-// listed returns a bundle's topics from its source's statistics. If some are expected and missing, it reads them early.
+// listed returns a bundle's topics from its source's statistics. If none is listed or otherwise known, it reads them
+// early for a busy bundle. For a manual move, which cannot be postponed, it reads them at once.
 func (m *Mover) listed(ctx context.Context, d plan.Decision, bundle event.BundleName,
-	expected bool) (topics []cluster.TopicClients, empty bool) {
+	known bool) (topics []cluster.TopicClients, empty bool) {
 	maxAge, limit := patience(ctx, d)
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	// The clients of topics such as __change_events are brokers, which come and go with the namespace's bundles.
 	system := "://" + bundle.Namespace + "/__"
-	for _, maxAge := range []time.Duration{maxAge, liveRetry} {
+	began, manual := m.o.Clock.Now(), guard.AuthorityOf(d) == guard.ByOperator
+	for range 2 {
 		all, err := m.o.Cluster.LiveTopics(ctx, d.Source, maxAge)
 		if err != nil {
 			m.topicless.Store(errors.Is(err, errors.ErrUnsupported))
@@ -123,8 +125,12 @@ func (m *Mover) listed(ctx context.Context, d plan.Decision, bundle event.Bundle
 			}
 		}
 		empty = len(topics) == 0 && d.Topics <= systemTopics && d.Throughput <= emptyBytes
-		if len(topics) > 0 || !expected {
+		if len(topics) > 0 || known || d.MsgRate == 0 && !manual {
 			break
+		}
+		maxAge = liveRetry
+		if manual {
+			maxAge = m.o.Clock.Now().Sub(began)
 		}
 	}
 	return topics, empty
