@@ -28,9 +28,16 @@ func (c oneStarved) Ping(ctx context.Context, broker string) (time.Duration, err
 }
 
 func besideStarved(t *testing.T) (leader, standby *prober.Prober) {
-	o := prober.Options{Log: topics.NewMemory(topics.MemoryOptions{}), Cluster: oneStarved{&brokers{began: time.Now()}},
-		Now: time.Now, Logger: slog.New(slog.DiscardHandler)}
-	leader, standby = prober.New(o), prober.New(o)
+	starved := oneStarved{&brokers{began: time.Now()}}
+	return leaderAndStandby(t, starved, starved)
+}
+
+func leaderAndStandby(t *testing.T, ofLeader, ofStandby cluster.Probed) (leader, standby *prober.Prober) {
+	o := prober.Options{Log: topics.NewMemory(topics.MemoryOptions{}), Cluster: ofLeader, Now: time.Now,
+		Logger: slog.New(slog.DiscardHandler)}
+	leader = prober.New(o)
+	o.Cluster = ofStandby
+	standby = prober.New(o)
 	t.Cleanup(leader.Close)
 	t.Cleanup(standby.Close)
 	observe(t, standby, 3, false)
@@ -64,6 +71,37 @@ func TestAStallOutlastsTheLeaderThatFoundIt(t *testing.T) {
 			time.Sleep(4 * time.Second)
 			if d := observe(t, standby, 3, false).Brokers[0].Delay; !d.Stalled {
 				t.Errorf("after a term of %ds the standby sees %+v", seconds, d)
+			}
+		})
+	}
+}
+
+// pausingOnce are brokers of which b0 is slow to answer pings, and takes a second for one probe of its client port.
+type pausingOnce struct {
+	oneStarved
+	probesBefore int
+}
+
+func (c *pausingOnce) Stall(ctx context.Context, broker string) (time.Duration, error) {
+	if c.probesBefore--; c.probesBefore == -1 {
+		return c.oneStarved.Stall(ctx, broker)
+	}
+	return time.Millisecond, nil
+}
+
+func TestTwoPausesAroundAFailoverAreNoStall(t *testing.T) {
+	for probesBefore := range 3 {
+		synctest.Test(t, func(t *testing.T) {
+			starved := oneStarved{&brokers{began: time.Now()}}
+			leader, standby := leaderAndStandby(t, starved, &pausingOnce{starved, probesBefore})
+			observe(t, leader, 3, true)
+			time.Sleep(2500 * time.Millisecond) // until its first stall is published
+			observe(t, leader, 3, false)
+			time.Sleep(20 * time.Second)
+			for range 20 {
+				if d := observeFor(t, standby, time.Second); d.Confirmed() {
+					t.Fatalf("with a pause after %d probes, the next leader has %+v", probesBefore, d)
+				}
 			}
 		})
 	}
