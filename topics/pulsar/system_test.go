@@ -113,6 +113,10 @@ func (c cluster) compare(t *testing.T, got []topics.Message) {
 		}
 		byID[m.ID], last = m, m.ID
 	}
+	// Without a durable subscription, the broker can delete a ledger while its entries are being compared.
+	hold := adminPath(topics.ServiceUnitState) + "/subscription/comparison"
+	c.must(t, http.MethodPut, hold, `{"ledgerId":-1,"entryId":-1}`)
+	defer c.must(t, http.MethodDelete, hold, "")
 	compared := 0
 	for id, entries := range c.ledgers(t, topics.ServiceUnitState) {
 		for e := range entries {
