@@ -11,7 +11,8 @@ import (
 
 // An unload can disconnect more than its bundle's clients: pulsar-client-go closes a whole connection when a broker
 // answers ServiceNotReady. If a topic then closes while such a consumer subscribes again, the consumer never
-// reconnects. So a broker unloads nothing with clients while the clients of its last unload are reconnecting.
+// reconnects. So a broker unloads nothing with clients while the clients of its last unload are reconnecting, unless it
+// is being evacuated.
 const (
 	// waveWidth is how far apart unloads can start and still be simultaneous. Clients first retry after 100ms.
 	waveWidth = 50 * time.Millisecond
@@ -24,8 +25,8 @@ const (
 	restBefore = 3 * time.Second
 )
 
-// wave is the moves with clients that leave a broker together. Only the quiet bundles of a drain, and the relief of
-// a delayed broker, share one.
+// wave is the moves with clients that leave a broker together. Only the quiet bundles of a drain, the relief of a
+// delayed broker and an evacuation share one.
 type wave struct {
 	moves        int
 	began, ended time.Time
