@@ -41,6 +41,7 @@ type broker struct {
 	arrived  map[string]arrival      // by topic
 	prepared map[string]*preparation // by namespace
 	wave     wave
+	relisted time.Time // when a manual move last asked for new topic statistics
 	// The first and the latest time of a series in which a canary for this broker had no known topics.
 	blindSince, blindAt time.Time
 }
@@ -129,11 +130,22 @@ func (m *Mover) listed(ctx context.Context, d plan.Decision, bundle event.Bundle
 			break
 		}
 		maxAge = liveRetry
-		if manual {
+		if manual && m.broker(d.Source).mayRelist(began) {
 			maxAge = m.o.Clock.Now().Sub(began)
 		}
 	}
 	return topics, empty
+}
+
+// mayRelist reports true once per liveRetry, so that the empty bundles of a namespace do not each cause a read.
+func (b *broker) mayRelist(now time.Time) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if now.Sub(b.relisted) < liveRetry {
+		return false
+	}
+	b.relisted = now
+	return true
 }
 
 // patience returns how old the source's topic list can be, and how long a move waits for a new one. The list only

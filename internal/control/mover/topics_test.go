@@ -27,6 +27,11 @@ func (w *caching) LiveTopics(_ context.Context, _ string, maxAge time.Duration) 
 	return w.cached, nil
 }
 
+func (w *caching) mover() *mover.Mover {
+	return mover.New(mover.Options{Cluster: w, Owners: w, Clock: cluster.SystemClock{}, Request: time.Minute,
+		Verify: 30 * time.Second, Poll: 50 * time.Millisecond})
+}
+
 func TestAManualMoveChecksClientsThatTheCachedListLacks(t *testing.T) {
 	listed := newBusy().listed
 	for name, tc := range map[string]struct {
@@ -45,11 +50,26 @@ func TestAManualMoveChecksClientsThatTheCachedListLacks(t *testing.T) {
 			brokers := &caching{busy: w, cached: tc.cached, readAt: time.Now().Add(-tc.age)}
 			d := transfer(lower, a, b)
 			d.PulsarReason, d.MsgRate = plan.Admin, tc.rate
-			m := mover.New(mover.Options{Cluster: brokers, Owners: w, Clock: cluster.SystemClock{},
-				Request: time.Minute, Verify: 30 * time.Second, Poll: 50 * time.Millisecond})
-			if out := m.Run(t.Context(), d); len(out.Absent) != tc.absent || brokers.reads != tc.reads {
+			if out := brokers.mover().Run(t.Context(), d); len(out.Absent) != tc.absent || brokers.reads != tc.reads {
 				t.Errorf("absent: %v after %d reads, want %d after %d", out.Absent, brokers.reads, tc.absent, tc.reads)
 			}
 		})
 	}
+}
+
+func TestManualMovesOfEmptyBundlesShareAList(t *testing.T) {
+	bubble(t, "64 moves in 16s", func(t *testing.T, w *busy) {
+		w.listed = nil
+		brokers := &caching{busy: w, readAt: time.Now().Add(-time.Second)}
+		m, d := brokers.mover(), transfer(lower, a, b)
+		d.PulsarReason = plan.Admin
+		for range 64 {
+			w.owners[lower] = a
+			m.Run(t.Context(), d)
+			time.Sleep(250 * time.Millisecond)
+		}
+		if brokers.reads != 2 {
+			t.Errorf("%d reads, want one every 10s", brokers.reads)
+		}
+	})
 }
