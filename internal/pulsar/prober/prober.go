@@ -147,6 +147,7 @@ func (p *Prober) newWatch(b *balance.Broker) *watch {
 		if !p.o.Once && (delay.Waits(r) || stalling) {              // its clients wait until a check says otherwise
 			ahead := h.At - r.At // of our clock
 			w.readings.Since, w.waitedAt, w.signAt = r.Since+ahead, time.UnixMilli(h.At), time.UnixMilli(h.At)
+			w.stallDue = stalling
 			if delay.Stalled(r) { // a single pause must not add up with a later one
 				w.readings.Stalls = r.Stalls
 			}

@@ -23,10 +23,11 @@ const (
 // whether the broker is stalled.
 func (w *watch) stalls(ctx context.Context, due bool) bool {
 	r := &w.readings
-	if !due && (r.Since == 0 || !long(2*r.Probe) && !slices.ContainsFunc(r.Stalls, long)) {
+	if !due && !w.stallDue && (r.Since == 0 || !long(2*r.Probe) && !slices.ContainsFunc(r.Stalls, long)) {
 		r.Stalls = nil
 		return false
 	}
+	w.stallDue = false
 	for range mostStalls {
 		took, err := w.o.Cluster.Stall(ctx, w.id)
 		if err != nil {

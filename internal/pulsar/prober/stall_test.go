@@ -106,3 +106,35 @@ func TestTwoPausesAroundAFailoverAreNoStall(t *testing.T) {
 		})
 	}
 }
+
+// quickPings are brokers whose starvation shows only on the client port.
+type quickPings struct{ oneStarved }
+
+func (quickPings) Ping(context.Context, string) (time.Duration, error) {
+	return 5 * time.Millisecond, nil
+}
+
+func TestTheNextLeaderFollowsUpOnAStall(t *testing.T) {
+	for name, c := range map[string]struct {
+		term        time.Duration
+		knownWithin time.Duration
+	}{
+		"unconfirmed": {term: 2500 * time.Millisecond, knownWithin: 5 * time.Second},
+		"confirmed":   {term: 9 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			starved := oneStarved{&brokers{began: time.Now()}}
+			leader, standby := leaderAndStandby(t, starved, quickPings{starved})
+			observe(t, leader, 3, true)
+			time.Sleep(c.term)
+			observe(t, leader, 3, false)
+			time.Sleep(20 * time.Second)
+			observeFor(t, standby, c.knownWithin)
+			for second := range 10 {
+				if d := observeFor(t, standby, time.Second); !d.Stalled {
+					t.Fatalf("%s, %ds after it should be known: %+v", name, second, d)
+				}
+			}
+		})
+	}
+}

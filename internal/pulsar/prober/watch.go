@@ -39,6 +39,7 @@ type watch struct {
 	slowest  float64   // ms: of the tries of the latest probe; a starved broker answers some of them at once
 	signAt   time.Time // of the last slow probe, lagging topic or waiting client
 	waitedAt time.Time // when clients last waited, or else when the suspicion began
+	stallDue bool      // an earlier leader found its client port slow, and this one has not probed it yet
 
 	uncheckedAt time.Time // when the suspicion last had no check that could refute it
 	topicList
