@@ -23,6 +23,7 @@ const (
 
 	slowMargin = 20     // by which a slow probe exceeds twice the usual one
 	trendTime  = 10_000 // over which queues are compared
+	checkGap   = 1_000  // between two checks, unless the broker or the cycles are slow
 	// shorter is the fraction of their recent peak below which queues count as getting shorter.
 	shorter = 0.9
 )
@@ -116,12 +117,15 @@ func judge(r *load.DelayReadings, heard, hold int64) balance.Delay {
 }
 
 // queuedSince returns the Unix ms of the last check of a suspicion that found no wait, or else of its beginning. A
-// suspicion outlasts its signs, so it can span several hiccups that are each too short to count.
+// suspicion outlasts its signs, so it can span several hiccups that are each too short to count. If the next check
+// came late, only its wait shows how long the queues have been there.
 func queuedSince(r *load.DelayReadings) int64 {
+	var next load.QueueReading
 	for _, q := range slices.Backward(r.Queues) {
 		if q.Wait == 0 {
-			return max(q.At, r.Since)
+			return max(q.At, r.Since, next.At-int64(next.Wait)-checkGap)
 		}
+		next = q
 	}
 	return r.Since
 }

@@ -130,3 +130,15 @@ func TestWaitOfABrokersTopics(t *testing.T) {
 		t.Error("only the topic whose ready consumers lag has fallen behind")
 	}
 }
+
+// Captured from real brokers: the check after an empty one came 6s later, and met a hiccup. A broker at 40% of its CPU
+// lost 8 topics, and counted as degraded.
+func TestTheTimeBetweenChecksIsNoWait(t *testing.T) {
+	for wait, want := range map[float64]balance.DelayState{1650: balance.DelaySuspected, 5000: balance.DelayWaiting} {
+		r := suspected(21_000, 0)
+		r.Queues = []load.QueueReading{{At: now - 6000}, {At: now, Wait: wait, Messages: 10}}
+		if got := judge(now, r)[0].Delay.State; got != want {
+			t.Errorf("at a wait of %vms, the state is %q, want %q", wait, got, want)
+		}
+	}
+}
