@@ -87,27 +87,7 @@ func (s *step) followDelays(p *prices) {
 		}
 	}
 	s.presumeLimits()
-	due := slices.IndexFunc(s.brokers, func(h load.BrokerHistory) bool {
-		return h.Delay.Relief == load.ReliefDue || h.Delay.Relief == load.ReliefFailing
-	})
-	for i := 0; due >= 0 && i < len(s.brokers); i++ {
-		if !s.snap.Brokers[i].Delay.Suspected() {
-			s.correctDestination(p, i, s.snap.Brokers[due].Delay.Since)
-		}
-	}
-}
-
-// correctDestination accepts what was sampled on a broker since another's delay began, if it is clearly not what the
-// model has. The relief is sized by its headroom. The backlog of a relief can hold back all its other traffic.
-func (s *step) correctDestination(p *prices, broker int, since int64) {
-	if received := s.brokers[broker].Delay.ReceivedAt; s.snap.Brokers[broker].SampleHeard > received {
-		since = max(since, received+receiveTime)
-	}
-	served := s.servedSince(broker, since)
-	now, before := s.received(broker, served)
-	if min(now, before) < clearly*max(now, before) {
-		s.acceptDemand(p, broker, served, since, 1)
-	}
+	s.correctDestinations(p)
 }
 
 // received returns the inbound bytes/s of a broker's sampled bundles, and what the model has for them.
@@ -148,7 +128,7 @@ func (s *step) judgeDelay(p *prices, broker int) load.Relief {
 	}
 	limit, filled := s.limitAt(p, broker, served)
 	switch follows := !filled && s.followsBundles(broker, limit); {
-	case follows && s.lacksArrivals(broker, served):
+	case follows && s.lacksArrivals(broker, served), s.disturbed(broker, limit):
 		return load.ReliefMeasuring
 	case follows:
 		s.withdrawLimits(broker)

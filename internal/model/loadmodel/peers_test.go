@@ -1,0 +1,71 @@
+package loadmodel_test
+
+import (
+	"testing"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+)
+
+// besideASurge observes a surge on broker 0, whose clients wait 20s. Broker 1 has had a delay for some ms, and a sample
+// of so many inbound MB/s on each of its two bundles. Their statistics say 5 MB/s.
+func besideASurge(d balance.Delay, age int64, mb float64) *loadmodel.Model {
+	r := newNICRig(20)
+	r.Now += 5000
+	snap := r.Snapshot()
+	d.Since, d.Probe = r.Now-age, 50
+	snap.Brokers[0].Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 10_000, Probe: 50, Wait: 20_000}
+	snap.Brokers[1].Delay = d
+	for broker, x := range []float64{14, mb} {
+		b, served := &snap.Brokers[broker], map[string][3]float64{}
+		for _, i := range b.Bundles {
+			served[snap.Bundles[i].Name] = [3]float64{x * 1e6, x * 1e6, x * 2000}
+		}
+		b.Sample, b.SampleHeard = &load.TrafficSample{Windows: []load.SampleWindow{{Millis: 5000, Bundles: served}}}, r.Now
+	}
+	r.tracker.Observe(snap)
+	return loadmodel.Of(snap)
+}
+
+// Captured from real brokers: a surge slowed the probes of both destinations. Their samples were ignored, so they
+// seemed to be at 80% and 88% instead of 45%, and the relief left the source overloaded.
+func TestASuspectedDestinationIsSizedByItsSample(t *testing.T) {
+	for name, c := range map[string]struct {
+		wait, stall, want float64
+	}{
+		"its clients do not wait":        {436, 0, 3e6},
+		"its producers may be held back": {2000, 0, 5e6},
+		"it may be starved":              {0, 300, 5e6},
+	} {
+		m := besideASurge(balance.Delay{State: balance.DelaySuspected, Wait: c.wait, Stall: c.stall}, 4000, 3)
+		if got := m.Bundle(2).BytesIn; got != c.want {
+			t.Errorf("%s: its bundle receives %v bytes/s, want %v", name, got, c.want)
+		}
+	}
+}
+
+// Captured from real brokers: during a relief, the clients of a destination at 45% waited 741ms. That became its limit,
+// so it shed 8 topics, and the cluster had no room left for the surge.
+func TestASurgeSetsNoLimitOnItsPeers(t *testing.T) {
+	for name, c := range map[string]struct {
+		wait, mb float64
+		age      int64
+		want     load.LimitKind
+	}{
+		"below its usual load":   {741, 3, 13_000, load.LimitPresumed},
+		"at its usual load":      {741, 5, 13_000, load.LimitPresumed},
+		"a surge of its own":     {741, 9, 13_000, load.LimitMeasured},
+		"a long wait of its own": {8000, 3, 13_000, load.LimitDegraded},
+		"a wait that lasts":      {741, 3, 61_000, load.LimitDegraded},
+	} {
+		m := besideASurge(balance.Delay{State: balance.DelayWaiting, Wait: c.wait}, c.age, c.mb)
+		sheds := m.Relief(1) == load.ReliefDue
+		if got := m.ObservedLimit(1).Kind; got != c.want || sheds == (c.want == load.LimitPresumed) {
+			t.Errorf("%s: its limit is %q, want %q; its relief is %q", name, got, c.want, m.Relief(1))
+		}
+		if m.Relief(0) != load.ReliefDue {
+			t.Errorf("%s: the relief of the surge is %q", name, m.Relief(0))
+		}
+	}
+}
