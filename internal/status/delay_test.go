@@ -75,3 +75,16 @@ func TestCatchUpIsNotCalledAFullCluster(t *testing.T) {
 		}
 	}
 }
+
+// Captured from real brokers without isolation policies: two were told to add brokers to theirs.
+func TestCatchUpIsNotBlamedOnAnIsolationPolicy(t *testing.T) {
+	snap := loadtest.New(8, 8).Add("t/a", 0, 3000, 1).Add("t/a", 1, 3000, 1).Snapshot()
+	loadmodel.NewTracker(settings.DefaultBallast(), nil).Observe(snap)
+	h := snap.History.Brokers[snap.Brokers[0].ID]
+	h.Delay.ShedAt = snap.Now - 20_000
+	snap.History.Brokers[snap.Brokers[0].ID] = h
+	cy := &engine.Cycle{Mode: engine.Govern, At: snap.Now, Snapshot: snap}
+	if why := LoadOf(cy, transfer(cy, 0, snap.Brokers[1].ID)).remedy(1); why.Code != noMove.ID {
+		t.Errorf("the remedy is %s: %s", why.Code, why)
+	}
+}

@@ -175,7 +175,7 @@ func (l *Load) inaction(i int) plan.Reason {
 	for k := range l.Brokers {
 		peer = peer || m.Pool(k) == m.Pool(i) && l.Brokers[k].serving() && !l.Brokers[k].Overloaded
 	}
-	if !peer && m.Pool(i) >= 0 {
+	if !peer && m.Pool(i) >= 0 && l.hasRoom() {
 		return poolFull.Because(broker)
 	}
 	for _, a := range slices.Concat(cy.Plan.Advice, l.unsplit()) {
