@@ -44,6 +44,9 @@ func TestMoveKeepsAColdDestinationResponsive(t *testing.T) {
 		t.Errorf("the destination could not read metadata for %v", took)
 	}
 
+	if !harness.Measuring() { // the rest only measures Pulsar's fault, which takes a minute
+		return
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
 	t.Log("backlog request:", cold.Get(ctx, "/admin/v2/persistent/"+asked+"/absent/backlog", nil))

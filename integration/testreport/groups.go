@@ -60,6 +60,7 @@ var measure = []group{
 	{name: "Surges", tests: `SurgesAreRelieved QuietSurgesAreRelieved BurstsMoveNothing`},
 	{name: "Pulsar 5.0", version: "5.0.1",
 		tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|scaled)$ Compatibility/Extensible`},
+	{name: "Pulsar 4.0", version: "4.0.7", tests: `MoveKeepsAColdDestinationResponsive`},
 	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU CPUSurgesBesidePulsar`},
 	{name: "CPU recordings", tests: `RecordCPURuns`},
 	{name: "Cost to brokers", tests: `CostOfFasterData CostOfProbing IdleClusterFootprint`},

@@ -58,6 +58,18 @@ func runSuite(ctx context.Context, args []string) error {
 		return err
 	}
 	begun, took, errs := time.Now(), make([]time.Duration, len(groups)), make([]error, len(groups))
+	if os.Getenv("BALLAST_BINARY") == "" {
+		dir, err := os.MkdirTemp("", "ballast-program-")
+		if err != nil {
+			return err
+		}
+		defer os.RemoveAll(dir)
+		program, err := buildProgram(ctx, dir)
+		if err != nil {
+			return err
+		}
+		env = append(env, "BALLAST_BINARY="+program)
+	}
 	for i, g := range groups {
 		started := time.Now()
 		errs[i] = runGroup(ctx, g, env, k)

@@ -8,11 +8,21 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 )
+
+// buildProgram builds the program under test into a directory, once for all groups, and returns its path.
+func buildProgram(ctx context.Context, dir string) (string, error) {
+	path := filepath.Join(dir, "ballast")
+	if out, err := exec.CommandContext(ctx, "go", "build", "-o", path, "./cmd/ballast").CombinedOutput(); err != nil {
+		return "", fmt.Errorf("building the program: %w\n%s", err, out)
+	}
+	return path, nil
+}
 
 // runGroup runs a group's tests with additional environment variables, and hands their events to the keeper.
 func runGroup(ctx context.Context, g group, env []string, k *keeper) error {
@@ -22,6 +32,9 @@ func runGroup(ctx context.Context, g group, env []string, k *keeper) error {
 	}
 	args := []string{"test", "-json", "-tags", "integration", "-vet=off", "-count=1", "-p", "1", "-timeout", "24h",
 		"-run", g.run()}
+	if slices.Equal(packages, onClusters) {
+		args = append(args, "-o", "bin/integration.test") // so that the next group need not link it again
+	}
 	for _, pkg := range packages {
 		args = append(args, "./"+pkg)
 	}
