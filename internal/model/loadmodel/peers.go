@@ -11,8 +11,8 @@ import (
 // A surge also slows the peers of its broker a little, because they share bookies, clients and often hosts. They are
 // the destinations of its relief, so that must not hide their headroom.
 
-// sideEffect is the largest fraction of one broker's wait that is taken for its effect on another.
-const sideEffect = 0.25
+// The effect of one broker's delay on another is at most this fraction of its wait, and at most so many ms.
+const sideEffect, longestSideEffect = 0.25, 2_000
 
 // correctDestinations updates the traffic of the other brokers while a relief is due. The sample of one that may be
 // holding back its producers does not show their demand.
@@ -42,11 +42,13 @@ func (s *step) correctDestination(p *prices, broker int, since int64) {
 }
 
 // disturbed reports whether a broker's delay may be a side effect of another's, so that the limit found must not be
-// remembered yet: the delay is new and much shorter, and the broker has carried about as much before.
+// remembered yet: the delay is new and short, and the broker has carried about as much before.
 func (s *step) disturbed(broker int, found load.ObservedLimit) bool {
 	d := s.snap.Brokers[broker].Delay
 	borne := clearly*found.Value < s.brokers[broker].Delay.Proven[found.Resource]
-	worse := func(b balance.Broker) bool { return b.Delay.Confirmed() && d.Wait < sideEffect*b.Delay.Wait }
+	worse := func(b balance.Broker) bool {
+		return b.Delay.Confirmed() && d.Wait < min(sideEffect*b.Delay.Wait, longestSideEffect)
+	}
 	return found.Kind != load.LimitCurrent && borne && s.snap.Now-d.Since < catchUpTime &&
 		slices.ContainsFunc(s.snap.Brokers, worse)
 }

@@ -9,9 +9,9 @@ import (
 )
 
 // besideASurge observes a surge on broker 0, whose clients wait 20s. Broker 1 has had a delay for some ms, and a sample
-// of so many inbound MB/s on each of its two bundles. Their statistics say 5 MB/s.
-func besideASurge(d balance.Delay, age int64, mb float64) *loadmodel.Model {
-	r := newNICRig(20)
+// of so many inbound MB/s on each of its two bundles. Their statistics say the usual MB/s.
+func besideASurge(usual float64, d balance.Delay, age int64, mb float64) *loadmodel.Model {
+	r := newNICRig(4 * usual)
 	r.Now += 5000
 	snap := r.Snapshot()
 	d.Since, d.Probe = r.Now-age, 50
@@ -38,7 +38,7 @@ func TestASuspectedDestinationIsSizedByItsSample(t *testing.T) {
 		"its producers may be held back": {2000, 0, 5e6},
 		"it may be starved":              {0, 300, 5e6},
 	} {
-		m := besideASurge(balance.Delay{State: balance.DelaySuspected, Wait: c.wait, Stall: c.stall}, 4000, 3)
+		m := besideASurge(5, balance.Delay{State: balance.DelaySuspected, Wait: c.wait, Stall: c.stall}, 4000, 3)
 		if got := m.Bundle(2).BytesIn; got != c.want {
 			t.Errorf("%s: its bundle receives %v bytes/s, want %v", name, got, c.want)
 		}
@@ -56,10 +56,10 @@ func TestASurgeSetsNoLimitOnItsPeers(t *testing.T) {
 		"below its usual load":   {741, 3, 13_000, load.LimitPresumed},
 		"at its usual load":      {741, 5, 13_000, load.LimitPresumed},
 		"a surge of its own":     {741, 9, 13_000, load.LimitMeasured},
-		"a long wait of its own": {8000, 3, 13_000, load.LimitDegraded},
+		"a long wait of its own": {2000, 3, 13_000, load.LimitDegraded},
 		"a wait that lasts":      {741, 3, 61_000, load.LimitDegraded},
 	} {
-		m := besideASurge(balance.Delay{State: balance.DelayWaiting, Wait: c.wait}, c.age, c.mb)
+		m := besideASurge(5, balance.Delay{State: balance.DelayWaiting, Wait: c.wait}, c.age, c.mb)
 		sheds := m.Relief(1) == load.ReliefDue
 		if got := m.ObservedLimit(1).Kind; got != c.want || sheds == (c.want == load.LimitPresumed) {
 			t.Errorf("%s: its limit is %q, want %q; its relief is %q", name, got, c.want, m.Relief(1))
@@ -67,5 +67,12 @@ func TestASurgeSetsNoLimitOnItsPeers(t *testing.T) {
 		if m.Relief(0) != load.ReliefDue {
 			t.Errorf("%s: the relief of the surge is %q", name, m.Relief(0))
 		}
+	}
+}
+
+func TestAFullPeerIsRelievedBesideASurge(t *testing.T) {
+	m := besideASurge(48, balance.Delay{State: balance.DelayWaiting, Wait: 741}, 13_000, 48)
+	if got := m.Relief(1); got != load.ReliefDue {
+		t.Errorf("at %.2f of its NIC, its relief is %q", m.Utilization(1), got)
 	}
 }
