@@ -100,7 +100,7 @@ func (r *surgeRig) runSurges(t *testing.T) {
 	surges := surgeCount(t, 6)
 	r.settle()
 	r.startBalancer(t)
-	r.rest(t, time.Now().Add(surgeRest))
+	r.warmUp(t)
 	harness.Figure(t, "topics moved before the first surge", r.owners.Moves())
 	origin, movedBefore := time.Now(), r.owners.Moves()
 	var moments []time.Duration // of the interval, not used yet

@@ -182,6 +182,18 @@ func (r *surgeRig) rest(t *testing.T, deadline time.Time) (overload time.Duratio
 	return overload + r.watch(t, deadline)
 }
 
+// warmUp is the rest before the first surge. A balancer costs the brokers CPU at any traffic, most of all in its first
+// minute. That is no change of the host's speed, so it must not shrink the traffic that a surge adds.
+func (r *surgeRig) warmUp(t *testing.T) {
+	r.watch(t, time.Now().Add(surgeRest))
+	if r.resource == "CPU" {
+		added := r.surgeRate - r.calmRate
+		r.rest(t, time.Now().Add(surgeRest))
+		r.surgeRate = r.calmRate + added
+		t.Logf("the first surge is from %.0f to %.0f msg/s", r.calmRate, r.surgeRate)
+	}
+}
+
 // calibrateCPU finds the two message rates, which depend on the machine, and then limits the brokers.
 func (r *surgeRig) calibrateCPU(t *testing.T) {
 	r.calmRate, r.surgeRate = 1500, 1500
