@@ -28,6 +28,12 @@ func (c *Cluster) CreateNamespace(t testing.TB, n int) string {
 	ns := fmt.Sprintf("%s/%s-%d", tenant, stem, number)
 	c.namespaces = append(c.namespaces, ns)
 	c.mu.Unlock()
+	c.putNamespace(t, ns, map[string]any{"numBundles": n})
+	return ns
+}
+
+func (c *Cluster) putNamespace(t testing.TB, ns string, bundles map[string]any) {
+	t.Helper()
 	err := poll(t.Context(), time.Minute, func(ctx context.Context) error {
 		// 409: it is there already, from an attempt whose answer was lost.
 		err := c.Do(ctx, http.MethodPut, "/admin/v2/tenants/"+tenant,
@@ -35,17 +41,15 @@ func (c *Cluster) CreateNamespace(t testing.TB, n int) string {
 		if err != nil && status(err) != http.StatusConflict {
 			return err
 		}
-		err = c.Do(ctx, http.MethodPut, "/admin/v2/namespaces/"+ns,
-			map[string]any{"bundles": map[string]any{"numBundles": n}})
+		err = c.Do(ctx, http.MethodPut, "/admin/v2/namespaces/"+ns, map[string]any{"bundles": bundles})
 		if err != nil && status(err) != http.StatusConflict {
 			return err
 		}
 		return nil
 	})
 	if err != nil {
-		t.Fatalf("creating the namespace %s with %d bundles: %v", ns, n, err)
+		t.Fatalf("creating the namespace %s with %v bundles: %v", ns, bundles["numBundles"], err)
 	}
-	return ns
 }
 
 // deleteNamespaces removes what CreateNamespace made.

@@ -1,7 +1,8 @@
 // Package harness runs a real Pulsar cluster in containers for tests: one container with ZooKeeper and a bookie, and
 // one per broker, each with an address and a network interface of its own, which the host reaches directly (on Linux).
 // Brokers can be killed, stopped, paused, cut off, starved of CPU, started again and added. The bookie and ZooKeeper
-// can be frozen, the bookie made read-only, and topic loads slowed. See package integration for how a test looks.
+// can be frozen, the bookie made read-only, and topic loads slowed. Further bookies get a container each. See package
+// integration for how a test looks.
 //
 // Helpers that take a testing.TB fail the test when they cannot do their work. A
 // Cluster may be used by several goroutines.
@@ -30,6 +31,7 @@ import (
 type Options struct {
 	Manager Manager
 	Brokers int               // how many; 0 = 3
+	Bookies int               // how many; 0 = 1. Several have Pulsar's default ensemble size and quorums of 2
 	Conf    map[string]string // keys of broker.conf, before the harness's own and the manager's
 	Secure  *Secure           // authentication, authorization and TLS; nil = none of them
 
@@ -42,13 +44,14 @@ func (o Options) withDefaults() Options {
 	if o.Brokers == 0 {
 		o.Brokers = 3
 	}
+	o.Bookies = max(o.Bookies, 1)
 	return o
 }
 
 func (o Options) equal(p Options) bool {
 	o, p = o.withDefaults(), p.withDefaults()
 	return o.Manager == p.Manager && o.Brokers == p.Brokers && maps.Equal(o.Conf, p.Conf) && o.Secure == p.Secure &&
-		slices.Equal(o.NICs, p.NICs) && o.HeapMiB == p.HeapMiB && o.Faults == p.Faults
+		slices.Equal(o.NICs, p.NICs) && o.HeapMiB == p.HeapMiB && o.Faults == p.Faults && o.Bookies == p.Bookies
 }
 
 // The limits of waiting. They only bound what hangs; nothing is expected to take that long.
@@ -65,7 +68,8 @@ const (
 // Addresses within the cluster's subnet; .1 is the host.
 const (
 	metaAddress   = 2
-	brokerAddress = 11 // of the first broker
+	bookieAddress = 220 // of the second bookie
+	brokerAddress = 11  // of the first broker
 )
 
 // Cluster is a running Pulsar cluster.
@@ -77,7 +81,8 @@ type Cluster struct {
 	subnet  netip.Prefix
 	meta    *tc.DockerContainer
 	metaIP  string
-	plugin  map[string][]byte // class files for the brokers, by path
+	bookies []*tc.DockerContainer // all but the first, which runs in meta
+	plugin  map[string][]byte     // class files for the brokers, by path
 
 	mu         sync.Mutex
 	brokers    []*Broker
@@ -140,6 +145,9 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("ZooKeeper and bookie: %w\n%s", err, tail(c.containerLog(ctx, c.meta), 20))
 	}
+	if err := c.startBookies(ctx, env); err != nil {
+		return err
+	}
 	brokers := make([]*Broker, c.options.Brokers)
 	for i := range brokers {
 		brokers[i] = c.newBroker(nil)
@@ -167,6 +175,11 @@ func awaitUp(ctx context.Context, container *tc.DockerContainer, ready func(cont
 
 // bookieRegistered asks ZooKeeper whether one of its ephemeral nodes is a bookie's.
 func (c *Cluster) bookieRegistered(ctx context.Context) error {
+	return c.registered(ctx, "/ledgers/available/")
+}
+
+// registered asks ZooKeeper whether it has a bookie's ephemeral node whose path begins with a prefix.
+func (c *Cluster) registered(ctx context.Context, prefix string) error {
 	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", c.ZooKeeper())
 	if err != nil {
 		return err
@@ -179,7 +192,7 @@ func (c *Cluster) bookieRegistered(ctx context.Context) error {
 		return err
 	}
 	nodes, err := io.ReadAll(conn)
-	if err == nil && !strings.Contains(string(nodes), "/ledgers/available/") {
+	if err == nil && !strings.Contains(string(nodes), prefix) {
 		err = errors.New("no bookie is registered")
 	}
 	return err
@@ -208,7 +221,7 @@ func (c *Cluster) newBroker(conf map[string]string) *Broker {
 	defer c.mu.Unlock()
 	ip := address(c.subnet, brokerAddress+c.added)
 	c.added++
-	layers := []map[string]string{c.options.Manager.conf(), c.options.Conf, conf}
+	layers := []map[string]string{c.options.Manager.conf(), quorumConf(c.options.Bookies), c.options.Conf, conf}
 	if c.added <= len(c.options.NICs) {
 		speed := fmt.Sprint(c.options.NICs[c.added-1])
 		layers = append(layers, map[string]string{"loadBalancerOverrideBrokerNicSpeedGbps": speed})
@@ -229,6 +242,9 @@ func (c *Cluster) Close(ctx context.Context) error {
 	for _, b := range c.Brokers() {
 		errs = append(errs, b.remove(ctx))
 		tokens.Delete(b.IP.String())
+	}
+	for _, bookie := range c.bookies {
+		errs = append(errs, bookie.Terminate(ctx, tc.StopTimeout(0)))
 	}
 	if c.meta != nil {
 		errs = append(errs, c.meta.Terminate(ctx, tc.StopTimeout(0)))

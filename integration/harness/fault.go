@@ -81,7 +81,7 @@ func (c *Cluster) awaitBookie(t testing.TB) {
 func (c *Cluster) FreezeBookie(t testing.TB) (undo func()) {
 	t.Helper()
 	send := func(signal string) func(context.Context) error {
-		return func(ctx context.Context) error { return c.signalBookie(ctx, signal) }
+		return func(ctx context.Context) error { return c.signalBookie(ctx, c.meta, signal) }
 	}
 	return c.inject(t, "a frozen bookie", send("STOP"), send("CONT"))
 }
@@ -90,15 +90,21 @@ func (c *Cluster) FreezeBookie(t testing.TB) (undo func()) {
 // the test ends.
 func (c *Cluster) SlowBookie(t testing.TB, stall time.Duration) (undo func()) {
 	t.Helper()
+	return c.stallBookie(t, c.meta, stall, time.Second-stall)
+}
+
+// stallBookie suspends a bookie and lets it run in turn.
+func (c *Cluster) stallBookie(t testing.TB, bookie *tc.DockerContainer, stall, run time.Duration) (undo func()) {
+	t.Helper()
 	var stalling errgroup.Group
 	slow, stop := context.WithCancel(context.Background())
 	return c.inject(t, "a slow bookie", func(context.Context) error {
 		stalling.Go(func() (err error) {
 			for err == nil && slow.Err() == nil {
-				err = c.signalBookie(context.Background(), "STOP")
+				err = c.signalBookie(context.Background(), bookie, "STOP")
 				time.Sleep(stall)
-				err = errors.Join(err, c.signalBookie(context.Background(), "CONT"))
-				time.Sleep(time.Second - stall)
+				err = errors.Join(err, c.signalBookie(context.Background(), bookie, "CONT"))
+				time.Sleep(run)
 			}
 			return err
 		})
@@ -110,8 +116,8 @@ func (c *Cluster) SlowBookie(t testing.TB, stall time.Duration) (undo func()) {
 }
 
 // signalBookie signals the container's first process, which only a signal from outside can suspend.
-func (c *Cluster) signalBookie(ctx context.Context, signal string) error {
-	_, err := c.docker.ContainerKill(ctx, c.meta.GetContainerID(), client.ContainerKillOptions{Signal: signal})
+func (c *Cluster) signalBookie(ctx context.Context, bookie *tc.DockerContainer, signal string) error {
+	_, err := c.docker.ContainerKill(ctx, bookie.GetContainerID(), client.ContainerKillOptions{Signal: signal})
 	return err
 }
 
@@ -170,7 +176,13 @@ func (b *Broker) Throttle(t testing.TB, fraction float64) (cores float64, undo f
 	time.Sleep(period)
 	after, _ := b.Usage(t)
 	cores = max(least, fraction*(after-before).Seconds()/period.Seconds())
-	return cores, b.cluster.inject(t, "a CPU quota on "+b.Name,
+	return cores, b.Quota(t, cores)
+}
+
+// Quota limits the broker's container to so many cores until undo is called or the test ends.
+func (b *Broker) Quota(t testing.TB, cores float64) (undo func()) {
+	t.Helper()
+	return b.cluster.inject(t, "a CPU quota on "+b.Name,
 		func(ctx context.Context) error { return b.setQuota(ctx, cores) },
 		func(ctx context.Context) error { return b.setQuota(ctx, 0) })
 }

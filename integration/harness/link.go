@@ -22,6 +22,9 @@ const (
 	ShortQueue Queue = "burst 16k limit 16k"    // drops packets, and adds almost no delay
 )
 
+// SwitchQueue holds just under 20ms of traffic at 50 Mbit/s, and drops the rest.
+const SwitchQueue Queue = "burst 32k latency 14ms"
+
 // Link is the network interface of a broker's container. It is valid until the broker is restarted or cut off. Its
 // methods need root, and the programs nsenter, tc and iptables.
 type Link struct {

@@ -62,6 +62,9 @@ func (c *Cluster) dumpLogs(ctx context.Context, t testing.TB) {
 	}
 	time.Sleep(time.Second)
 	keep("meta", c.containerLog(ctx, c.meta))
+	for i, bookie := range c.bookies {
+		keep(bookieName(i), c.containerLog(ctx, bookie))
+	}
 	for _, b := range c.Brokers() {
 		keep(b.Name, b.log(ctx))
 	}

@@ -22,23 +22,34 @@ import (
 // toolAddress is the address of a container that a test runs a program in; it has one at a time.
 const toolAddress = 200
 
+// javaOptions keep a client's JVM small.
+const javaOptions = "-Xms32m -Xmx192m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData " +
+	"-Djava.net.preferIPv4Stack=true -Dio.netty.tryReflectionSetAccessible=true " +
+	"--add-opens java.base/java.nio=ALL-UNNAMED --add-opens java.base/jdk.internal.misc=ALL-UNNAMED"
+
 // Tool is a program that runs in a container of its own: of the cluster's image, in its network.
 type Tool struct {
 	cluster   *Cluster
 	container *tc.DockerContainer
+	ip        netip.Addr
 }
 
 // RunTool starts a shell script with files beside it, which lie in /tool. The container goes with the test.
 func (c *Cluster) RunTool(t testing.TB, files map[string][]byte, script string) *Tool {
 	t.Helper()
-	customize := request(c.network, "tool", address(c.subnet, toolAddress), nil, script)
+	return c.runTool(t, "tool", address(c.subnet, toolAddress), files, script)
+}
+
+func (c *Cluster) runTool(t testing.TB, host string, ip netip.Addr, files map[string][]byte, script string) *Tool {
+	t.Helper()
+	customize := request(c.network, host, ip, nil, script)
 	for name, content := range files {
 		customize = append(customize,
 			tc.WithFiles(tc.ContainerFile{Reader: bytes.NewReader(content), ContainerFilePath: "/tool/" + name,
 				FileMode: 0o644}))
 	}
 	container, err := tc.Run(t.Context(), c.image, customize...)
-	tool := &Tool{cluster: c, container: container}
+	tool := &Tool{cluster: c, container: container, ip: ip}
 	t.Cleanup(func() {
 		if container == nil {
 			return
@@ -61,7 +72,7 @@ func (c *Cluster) RunTool(t testing.TB, files map[string][]byte, script string) 
 func (t *Tool) Output(ctx context.Context) string { return t.cluster.containerLog(ctx, t.container) }
 
 // IP is the address of the program's container, which the host reaches.
-func (t *Tool) IP() netip.Addr { return address(t.cluster.subnet, toolAddress) }
+func (t *Tool) IP() netip.Addr { return t.ip }
 
 // Touch creates an empty file in /tool, as a signal to the program.
 func (t *Tool) Touch(tb testing.TB, name string) {
@@ -108,12 +119,8 @@ func (c *Cluster) RunJavaWith(t testing.TB, files map[string][]byte, path string
 		maps.Copy(files, c.compile(t, name, source))
 		target, classpath = strings.TrimSuffix(name, ".java"), "/tool:'lib/*'"
 	}
-	const options = "-Xms32m -Xmx192m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData " +
-		"-Djava.net.preferIPv4Stack=true" +
-		" -Dio.netty.tryReflectionSetAccessible=true --add-opens java.base/java.nio=ALL-UNNAMED --add-opens " +
-		"java.base/jdk.internal.misc=ALL-UNNAMED"
 	return c.RunTool(t, files, fmt.Sprintf("cd /pulsar && exec java %s -Dpulsar.log.root.level=warn -cp %s %s '%s'",
-		options, classpath, target, strings.Join(args, "' '")))
+		javaOptions, classpath, target, strings.Join(args, "' '")))
 }
 
 // compiles says whether the image's Java has a compiler.
