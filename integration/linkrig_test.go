@@ -3,20 +3,14 @@
 package integration
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"maps"
 	"net"
-	"net/http"
 	"net/netip"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -35,7 +29,6 @@ const (
 	linkWarmUp     = 10 * time.Second
 	linkWell       = 20 * time.Second // without waiting clients, after which they count as recovered
 	linkPatience   = 4 * time.Minute  // for clients to catch up once every broker has headroom
-	oracleDelay    = 10 * time.Second
 )
 
 // linkCase selects a cluster with limited links, and its balancer.
@@ -77,17 +70,16 @@ type linkRig struct {
 
 	instances []*program // of Ballast
 
-	phase      string // for the progress lines and the time series
-	steps      int
-	last       time.Time  // of the last step
-	counters   [][2]int64 // bytes received and sent by each broker until then
-	sending    []float64  // the fraction of its link that each broker used in the last step
-	recovery   traffic.Recovery
-	waits      traffic.Waits // since the phase began
-	waiting    []string      // topics that were late in the last step
-	overloaded time.Time     // since when a broker has been offered more than overloadLevel; zero = none is
-	unloads    sync.WaitGroup
-	stuck      bool // clients never caught up, so later scenarios would measure nothing
+	phase    string // for the progress lines and the time series
+	steps    int
+	last     time.Time  // of the last step
+	counters [][2]int64 // bytes received and sent by each broker until then
+	sending  []float64  // the fraction of its link that each broker used in the last step
+	recovery traffic.Recovery
+	waits    traffic.Waits // since the phase began
+	waiting  []string      // topics that were late in the last step
+	oracle   oracle
+	stuck    bool // clients never caught up, so later scenarios would measure nothing
 }
 
 // startLinkRig returns with all brokers at calmLevel, and the balancer running.
@@ -106,7 +98,7 @@ func startLinkRig(t *testing.T, s linkCase) *linkRig {
 		r.limit(t, i, linkBits, harness.DeepQueue)
 	}
 	r.startTimeLog(t, dir)
-	t.Cleanup(r.unloads.Wait)
+	t.Cleanup(r.oracle.unloads.Wait)
 	r.begin("start")
 	r.watch(t, 3*time.Second)
 	r.catchUp(t, 3*time.Second)                    // cold brokers fall behind, which the balancer should not see
@@ -136,7 +128,8 @@ func (r *linkRig) startClients(t *testing.T, dir string) {
 	}
 	options := traffic.Options{Size: linkMessage, Scheduled: true, Log: base.owners.Log()}
 	if os.Getenv("BALLAST_NO_JAVA") == "" {
-		options.Relay = &traffic.Relay{Conn: startJavaRelay(t, c, dir), Owners: &base.owners}
+		relay := startJavaServer(t, c, dir, "testdata/javaclient/Relay.java")
+		options.Relay = &traffic.Relay{Conn: relay, Owners: &base.owners}
 		for i := range base.layout {
 			base.layout[i].Relayed = i%4 == 3
 		}
@@ -164,9 +157,10 @@ func thousandTopics(t *testing.T, c *harness.Cluster, rate float64) (layout traf
 	return layout
 }
 
-func startJavaRelay(t *testing.T, c *harness.Cluster, dir string) (conn net.Conn) {
+// startJavaServer runs a program whose arguments are the service URL and a port, and connects to that port.
+func startJavaServer(t *testing.T, c *harness.Cluster, dir, path string) (conn net.Conn) {
 	const port = 7000
-	tool := c.RunJava(t, "testdata/javaclient/Relay.java", c.ServiceURL(), strconv.Itoa(port))
+	tool := c.RunJava(t, path, c.ServiceURL(), strconv.Itoa(port))
 	t.Cleanup(func() {
 		if err := os.WriteFile(filepath.Join(dir, "java.log"), []byte(tool.Output(context.Background())),
 			0o644); err != nil {
@@ -248,10 +242,7 @@ func (r *linkRig) catchUp(t *testing.T, d time.Duration) {
 // rest keeps every broker at calmLevel for BALLAST_REST, and until clients are well.
 func (r *linkRig) rest(t *testing.T) {
 	t.Helper()
-	length, err := time.ParseDuration(cmp.Or(os.Getenv("BALLAST_REST"), "30s"))
-	if err != nil {
-		t.Fatalf("BALLAST_REST is %q: set it to a duration such as 30s", os.Getenv("BALLAST_REST"))
-	}
+	length := durationFrom(t, "BALLAST_REST", 30*time.Second)
 	r.begin("rest")
 	r.offer(-1, 0)
 	moves := r.base.owners.Moves()
@@ -262,45 +253,10 @@ func (r *linkRig) rest(t *testing.T) {
 	}
 }
 
-// playOracle starts the right moves all at once, when a broker has been offered too much for oracleDelay.
-func (r *linkRig) playOracle(t *testing.T) {
-	if slices.Max(r.offered()) <= overloadLevel {
-		r.overloaded = time.Time{}
-		return
-	}
-	r.overloaded = cmp.Or(r.overloaded, r.last)
-	if time.Since(r.overloaded) < oracleDelay-time.Second/2 {
-		return
-	}
-	r.overloaded = time.Now().Add(oracleDelay) // it tries again later if bundles went elsewhere
-	for bundle, to := range traffic.Relief(r.bundles(), r.bits) {
-		r.unloads.Go(func() {
-			if err := r.base.c.Unload(t.Context(), bundle, r.base.c.Brokers()[to]); err != nil {
-				fmt.Printf("oracle: %v\n", err) // the scenario may be over
-			}
-		})
-	}
-}
-
 // metric returns the value of one of Ballast's metrics whose labels contain a text.
 func (r *linkRig) metric(t *testing.T, name, labels string) (value float64, found bool) {
 	t.Helper()
-	response, err := (&http.Client{Timeout: 10 * time.Second}).Get("http://" + r.address + "/metrics")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer response.Body.Close()
-	text, err := io.ReadAll(response.Body)
-	if err != nil {
-		t.Fatal(err)
-	}
-	for line := range strings.Lines(string(text)) {
-		if (strings.HasPrefix(line, name+"{") || strings.HasPrefix(line, name+" ")) && strings.Contains(line, labels) {
-			value, err = strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]), 64)
-			return value, err == nil
-		}
-	}
-	return 0, false
+	return scrapeBallast(t, r.address).value(name, labels)
 }
 
 // finish audits the messages. A loss fails under any balancer, and every other fault under Ballast.

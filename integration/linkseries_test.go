@@ -80,7 +80,7 @@ func (r *linkRig) step(t *testing.T) {
 			r.phase, percents(offered), percents(r.sending), publish, delivery, topics, moved)
 	}
 	if r.balancer == "oracle" {
-		r.playOracle(t)
+		r.oracle.play(t, r.base.c, r.last, r.bundles(), r.bits)
 	}
 	r.last = now
 }

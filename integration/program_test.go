@@ -73,6 +73,13 @@ func (p *program) text() (stdout, stderr string) {
 	return p.stdout.String(), p.stderr.String()
 }
 
+// logFrom returns what the program has written to standard error after so many bytes.
+func (p *program) logFrom(offset int) []byte {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return bytes.Clone(p.stderr.Bytes()[offset:])
+}
+
 // environment is this process's without the tests' own variables, which are no settings.
 func environment() []string {
 	return slices.DeleteFunc(os.Environ(), func(e string) bool { return strings.HasPrefix(e, "BALLAST_") })

@@ -254,15 +254,22 @@ func surgeDir(t *testing.T) string {
 
 // governRecorded runs Ballast with default settings, in firstGroup, until the test ends. Its log and recording are
 // kept in dir, and it serves HTTP at the address.
-func governRecorded(t *testing.T, c *harness.Cluster, dir, address string) *program {
-	leader := launchAs(t, firstGroup, "run", "--mode", "govern", "--take-over",
-		"--record", filepath.Join(dir, "recording"), "--set", "ballastHttpListenAddress="+address,
-		"--admin-service-url", c.AdminURL(), "--service-url", c.ServiceURL())
+func governRecorded(t *testing.T, c *harness.Cluster, dir, address string, args ...string) *program {
+	log, err := os.Create(filepath.Join(dir, "ballast.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { log.Close() })
+	leader := launchAs(t, firstGroup, append([]string{"run", "--mode", "govern", "--take-over",
+		"--record", filepath.Join(dir, "recording"), "--set", "ballastHttpListenAddress=" + address,
+		"--admin-service-url", c.AdminURL(), "--service-url", c.ServiceURL()}, args...)...)
+	kept := 0
 	keepLog := func() {
-		_, log := leader.text()
-		if err := os.WriteFile(filepath.Join(dir, "ballast.log"), []byte(log), 0o644); err != nil {
+		written, err := log.Write(leader.logFrom(kept))
+		if err != nil {
 			t.Error(err)
 		}
+		kept += written
 	}
 	var keeper sync.WaitGroup
 	keeper.Go(func() {

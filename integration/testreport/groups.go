@@ -38,6 +38,7 @@ var verify = []group{
 		FaultsWhileGoverning/isolation AdviseAndObserveChangeNothing`},
 	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics OperatorsReachTheLeader LeadersAreKilledAndFrozen`},
 	{name: "Relief", tests: `LimitedLinks/Modular-10G-Ballast/surge-140`},
+	{name: "Applications", tests: `Applications/Modular/^scheduled$`},
 	{name: "Starved broker", tests: `StarvedBrokerIsEvacuated/Modular-true-Ballast/lock`},
 	{name: "Unreachable brokers", tests: `ScaleOutSparesClients/Modular RolloutStopsAtAnUnreachableBroker/Extensible`},
 	{name: "Failing rollouts and moves", tests: `RolloutVerifiesEachRestart MovesAreChecked`},
@@ -54,6 +55,7 @@ var verify = []group{
 
 // measure holds the long and timed runs, and the rest.
 var measure = []group{
+	{name: "Applications", tests: `Applications`},
 	{name: "Limited links", tests: `LimitedLinks StarvedBrokerIsEvacuated`},
 	{name: "Limited links, baselines",
 		tests: `LimitedLinks/-(true|many)-(tuned|oracle)$ StarvedBrokerIsEvacuated/oracle`},
