@@ -52,9 +52,7 @@ func (r *applicationRig) play(t *testing.T, name string, affected int, scenario 
 		defer func() { r.series.observe = nil }()
 		scenario(t)
 		r.series.phase, r.series.observe = afterPhase, nil
-		r.place(t, atHome)
-		r.offerCalm(t, atHome)
-		r.catchUp(t)
+		r.settle(t, atHome)
 		r.stuck = false
 	})
 }

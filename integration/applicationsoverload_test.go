@@ -30,7 +30,7 @@ func (r *applicationRig) overloads() []linkOverload {
 		{name: "surge", broker: 0, start: r.surgeOf(ordersApp, clicksApp)},
 		{name: "surge-scheduled", broker: 1, prepare: r.scheduleEverywhere, start: r.surgeBesideScheduled},
 		{name: "surge-backpressure", broker: 2, start: r.surgeUnderBackPressure},
-		{name: "surge-one-application", broker: 0, prepare: r.dedicate, start: r.surgeOf(ordersApp)},
+		{name: "surge-one-application", broker: 0, prepare: r.dedicate, start: r.surgeAlone},
 		{name: "link-falls", broker: 1, start: r.slowLink, refill: true},
 	}
 }
@@ -114,9 +114,16 @@ func (r *applicationRig) dedicate(t *testing.T, broker int) {
 			destinations[p.bundle] = p.home
 		}
 	}
-	placed := func(p *partition) int { return destinations[p.bundle] }
-	r.place(t, placed)
-	r.offerCalm(t, placed)
+	r.settle(t, func(p *partition) int { return destinations[p.bundle] })
+}
+
+func (r *applicationRig) surgeAlone(t *testing.T, broker int) (end func()) {
+	for _, p := range r.partitions {
+		if p.broker == broker && p.app.name != ordersApp {
+			t.Errorf("the broker also serves %s, so the scenario does not measure a single application", p.name)
+		}
+	}
+	return r.surgeOf(ordersApp)(t, broker)
 }
 
 func (r *applicationRig) slowLink(t *testing.T, broker int) (end func()) {

@@ -220,6 +220,26 @@ func (r *applicationRig) offered() []float64 {
 	return offered
 }
 
+// settle puts every broker at calmLevel under a placement. Ballast may move bundles again while the brokers' statistics
+// show earlier traffic. They are then placed a second time, once those statistics have been replaced.
+func (r *applicationRig) settle(t *testing.T, placed placement) {
+	const reaction = 10 * time.Second
+	misplaced := func() bool {
+		return slices.ContainsFunc(r.partitions, func(p *partition) bool { return p.broker != placed(p) })
+	}
+	contested := r.address != "" && misplaced()
+	r.place(t, placed)
+	r.offerCalm(t, placed)
+	if contested {
+		r.watch(t, reaction)
+	}
+	if misplaced() {
+		r.watch(t, linkStatistics)
+		r.place(t, placed)
+	}
+	r.catchUp(t)
+}
+
 // place moves bundles until the producers are connected as in a placement. It moves few at a time, so that the
 // clients' reconnections do not look like a delay.
 func (r *applicationRig) place(t *testing.T, placed placement) {
