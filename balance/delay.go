@@ -1,11 +1,13 @@
 package balance
 
+import "github.com/ballast-lb/ballast/balance/load"
+
 // DelayState says whether a broker's clients are waiting for it.
 type DelayState string
 
 // The states of a broker's delay.
 const (
-	// DelayNone means that nothing suggests a delay, or that the broker is not probed.
+	// DelayNone means that nothing suggests a delay beyond an application's own, or that the broker is not probed.
 	DelayNone DelayState = ""
 	// DelaySuspected means that a probe was slow or a topic fell behind, and the data path has not confirmed it.
 	DelaySuspected DelayState = "suspected"
@@ -25,7 +27,11 @@ type Delay struct {
 	Wait  float64 // of its messages in the latest check of the data path; 0 = there is no recent check
 	Stall float64 `json:",omitzero"` // the lower median of its client port's recent answers; 0 = it is not being probed
 
-	// Shared means that clients wait on most of the brokers that were checked, so the cause is not this broker.
+	// Cause is what the latest readings show of any wait, and Evidence is why they blame the broker, if they do.
+	Cause    load.Cause    `json:",omitzero"`
+	Evidence load.Evidence `json:",omitzero"`
+
+	// Shared means that the cause is not this broker: it is the storage, or clients wait on most of the checked brokers.
 	Shared bool
 	// Stalled means that the threads that serve its clients hardly run, as in a process that is starved of CPU.
 	Stalled bool

@@ -106,6 +106,8 @@ type Broker struct {
 	CPUHeard int64
 	// Delay says whether its clients are waiting.
 	Delay Delay
+	// Waits has the topics behind Delay, with their times by our clock. It must not be changed.
+	Waits []load.TopicWait `json:",omitempty"`
 
 	Load        *event.BrokerLoadData        // load data as decided on; nil if none was heard
 	LoadHeard   int64                        // Unix ms by our clock when Load was heard

@@ -21,7 +21,8 @@ func TestASampledBrokerRelievesDespiteItsStatistics(t *testing.T) {
 		}
 		snap := c.Add("t/ns", 1, 20, 1).Snapshot()
 		source, peer := &snap.Brokers[0], &snap.Brokers[1]
-		source.Delay = balance.Delay{State: balance.DelayWaiting, Since: snap.Now - 10_000, Probe: 100, Wait: 5000}
+		source.Delay = balance.Delay{State: balance.DelayWaiting, Since: snap.Now - 10_000, Probe: 100, Wait: 5000,
+			Cause: load.CauseLink}
 		peer.Load.MsgThroughputIn *= 3
 		if sampled {
 			rates := map[string][3]float64{snap.Bundles[peer.Bundles[0]].Name: {10e6, 10e6, 20_000}}

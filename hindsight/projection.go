@@ -43,6 +43,8 @@ type projection struct {
 	active  []bool    // it has enough traffic to be worth a move
 	closed  []bool    // it must not receive bundles
 
+	restricted []bool // by broker: it has no fair share, so only its risk counts; see loadmodel.Scale.Restricted
+
 	lastResorts []int // the brokers that are closed only because they flap
 
 	burdened    []bool // by broker; see trackUnexplained
@@ -59,6 +61,9 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 		raw: make([]float64, len(b.minutes)), excess: make([]float64, n), level: make([]float64, n),
 		noise: make([]float64, n), risk: make([]float64, n), active: make([]bool, n), size: make([][]float64, n)}
 	a.overhead = a.commonOverhead()
+	for i := range n {
+		a.restricted = append(a.restricted, a.scale.Restricted(i))
+	}
 	a.trackUnexplained(unexplained, snap)
 	a.counts = [...]counted{a.newCounted(forTopics, b.topics, b.topicSums, minTopicGap),
 		a.newCounted(forConnections, b.clients, b.clientSums, minConnectionGap)}
@@ -90,7 +95,8 @@ func (a *projection) closeBrokers(snap *balance.Snapshot, resting map[string]boo
 	for i, id := range a.brokers {
 		o := conditions.Of(i)
 		flaps, rests := resting[id]
-		unfit := a.burdened[i] || a.topicSums[i]+average > a.maxTopics || a.suspect(i) && !a.scale.SampledForRelief(i)
+		unfit := a.burdened[i] || a.restricted[i] || a.scale.AtPresumedLimit(i) ||
+			a.topicSums[i]+average > a.maxTopics || a.suspect(i) && !a.scale.SampledForRelief(i)
 		a.closed[i] = rests || unfit || o != placement.None && o != placement.Silent // pools leave out stale brokers
 		if !unfit && (flaps || !rests) && (flaps && o == placement.None || conditions.OnlyFlaps(i)) {
 			a.lastResorts = append(a.lastResorts, i)
@@ -155,6 +161,9 @@ func (a *projection) shares(m *minute) []float64 {
 		for _, i := range members {
 			if out[i] = math.NaN(); !idle && a.fair[pool] > 0 {
 				out[i] = exact(a.scale.LoadAt(i, m.broker(i).Times(factor)) / a.fair[pool])
+			}
+			if a.restricted[i] {
+				out[i] = min(out[i], 1)
 			}
 		}
 	}
@@ -228,6 +237,9 @@ func (a *projection) with(broker int, series []float64, sign float64) (above, le
 	load := a.load[broker*a.width() : (broker+1)*a.width()]
 	for u, size := range a.size[broker] {
 		level = max(level, load[u]+sign*size*series[u])
+	}
+	if a.restricted[broker] {
+		level = min(level, 1)
 	}
 	return max(0, level-1), level
 }

@@ -13,23 +13,69 @@ type DelayReadings struct {
 	// its peers' probes; 0 is unknown.
 	Probe float64 `json:"probe"`
 	Usual float64 `json:"usual,omitempty"`
-	// Since is when a probe was first slow or a topic fell behind; 0 if the broker is not suspected.
+	// Since is when the current signs of delay began, such as a slow probe; 0 if the broker is not suspected.
 	Since int64 `json:"since,omitempty"`
 	// Queues are the latest checks of the data path, oldest first.
 	Queues []QueueReading `json:"queues,omitempty"`
-	// Stalls are how long the threads that serve its clients took to react, oldest first. They are measured only while it
-	// is suspected and its probes are very slow.
+	// Stalls are how long the threads that serve its clients took to react, oldest first. There are none while the
+	// threads react at once.
 	Stalls []float64 `json:"stalls,omitempty"`
+	// RoundTrips are how long the latest TCP handshakes with its client port took, oldest first. Its kernel answers those,
+	// so they show the network alone. UsualRoundTrip is the least at calm times; 0 is unknown.
+	RoundTrips     []float64 `json:"roundTrips,omitempty"`
+	UsualRoundTrip float64   `json:"usualRoundTrip,omitempty"`
+	// Topics has the topics of the latest check of the data path, and any other whose clients wait.
+	Topics []TopicWait `json:"topics,omitempty"`
 }
+
+// TopicWait is how long the messages of one topic wait on its broker. Durations are ms, and 0 if they are negligible.
+type TopicWait struct {
+	Topic  string `json:"topic"`
+	Bundle string `json:"bundle"`
+	At     int64  `json:"at"` // Unix ms when it was read
+	// Rate is the bytes per second that it receives, and Growth is that over its usual rate; 0 is unknown.
+	Rate   float64 `json:"rate"`
+	Growth float64 `json:"growth,omitempty"`
+
+	// Write is the wait for the bookies. It is a lower bound if Pulsar's back-pressure has Paused the producers.
+	Write  float64 `json:"write,omitempty"`
+	Paused bool    `json:"paused,omitempty"`
+	// Delivery is the further wait of the subscription that is least behind, among those that Pulsar does not hold on
+	// purpose. Doubtful means that it may have another reason, such as consumers without permits or slow writes.
+	Delivery float64 `json:"delivery,omitempty"`
+	Doubtful bool    `json:"doubtful,omitempty"`
+	// Since is the Unix ms from which those two have added up to a noticeable wait; 0 if they do not.
+	Since int64 `json:"since,omitempty"`
+
+	// Longest is the wait of the subscription that is furthest behind, and Hold is what holds it or the producers.
+	// Scheduled messages and open transactions do not count.
+	Longest float64 `json:"longest,omitempty"`
+	Hold    Hold    `json:"hold,omitempty"`
+}
+
+// Hold is a reason of an application's own why its messages do not flow.
+type Hold string
+
+// The holds that a topic's statistics show.
+const (
+	HoldNone          Hold = ""
+	HoldConsumers     Hold = "consumers"      // a consumer asks for no messages, or has too many unacknowledged ones
+	HoldSchedule      Hold = "schedule"       // messages are scheduled for later delivery
+	HoldTransaction   Hold = "transaction"    // an open transaction hides the messages behind it
+	HoldDispatchLimit Hold = "dispatch-limit" // a dispatch rate limit applies
+	HoldPublishLimit  Hold = "publish-limit"  // producers are paused although no writes are pending
+)
 
 // QueueReading is one check of the messages that a broker has received on a few busy topics, and has yet to store or to
 // deliver.
 type QueueReading struct {
 	At int64 `json:"at"`
-	// Wait is that of the topic that is second furthest behind, or of the furthest if the broker's probe is slow.
-	Wait     float64 `json:"wait"`
-	Messages float64 `json:"messages"` // in the queues of all the topics
-	Topics   int     `json:"topics"`   // that were checked
+	// Wait is that of the topic that is second furthest behind, or of the furthest if the broker's link has a queue.
+	Wait float64 `json:"wait"`
+	// Messages are in the queues of the topics that all the checks of a DelayReadings have in common.
+	Messages  float64 `json:"messages"`
+	Topics    int     `json:"topics"`              // that were checked
+	SlowProbe bool    `json:"slowProbe,omitempty"` // the probe before the check was slow
 }
 
 // Relief says whether a broker whose clients are waiting is to shed load, or why not.
@@ -42,7 +88,8 @@ const (
 	ReliefMeasuring Relief = "measuring" // its traffic, or the effect of its latest moves, is being measured
 	ReliefCatchUp   Relief = "catch-up"  // its queues are getting shorter
 	ReliefOff       Relief = "off"       // acting on delay is switched off
-	ReliefShared    Relief = "shared"    // most brokers are delayed, or too much capacity is written off already
+	ReliefShared    Relief = "shared"    // storage or most brokers are slow, or too much capacity is written off
+	ReliefUnknown   Relief = "unknown"   // nothing shows what causes the delay
 	ReliefFollows   Relief = "follows"   // the delay arrived with bundles from another delayed broker
 	ReliefFailing   Relief = "failing"   // it fails at a load that it used to bear, and is evacuated
 )
@@ -52,14 +99,14 @@ type LimitKind string
 
 // The kinds of observed limits.
 const (
-	// LimitMeasured is the most that the broker has ever carried, so its reported limit is overstated.
+	// LimitMeasured is about the most that the broker has ever carried, so its reported limit is overstated.
 	LimitMeasured LimitKind = "measured"
-	// LimitPresumed follows from the measured limit of a broker that reports the same capacity.
+	// LimitPresumed follows from the limit of a broker that reports the same capacity, or from one that was stored without
+	// being verified. It only keeps moves from overfilling the broker.
 	LimitPresumed LimitKind = "presumed"
 	// LimitDegraded is less than the broker has carried before, so it has a fault that may pass.
 	LimitDegraded LimitKind = "degraded"
-	// LimitCurrent holds only while the broker is being relieved. It is close to the capacity that is already known, or
-	// the traffic behind it could not be measured.
+	// LimitCurrent is not verified, and holds only until the broker's Episode ends.
 	LimitCurrent LimitKind = "current"
 )
 
@@ -72,13 +119,21 @@ type ObservedLimit struct {
 	Reported float64 `json:"reported"` // the limit that the broker reported at the time; 0 = none
 	At       int64   `json:"at"`       // Unix ms
 	Until    int64   `json:"until"`    // Unix ms when it expires
+	// Verified means that a relief ended the wait, both on the broker and for the topics that left it.
+	Verified bool `json:"verified,omitempty"`
 }
 
 // DelayHistory is what a broker's delays have shown about its capacity. Times are Unix ms.
 type DelayHistory struct {
+	Episode Episode `json:"episode,omitzero"`
+	// Relief follows from the Episode while the broker's clients wait.
 	Relief Relief `json:"relief,omitempty"`
 	// Limit is the observed limit that is in force. Only those of kind LimitMeasured are in History.Limits too.
 	Limit ObservedLimit `json:"limit,omitzero"`
+	// AtPresumed means that the broker's usage has reached a presumed limit, which has been raised to fit it.
+	AtPresumed bool `json:"atPresumed,omitempty"`
+	// Last is the limit that its latest successful relief showed. It is kept after its expiry, to recognize a recurrence.
+	Last ObservedLimit `json:"last,omitzero"`
 
 	// Proven is the highest usage that it has reported, as in BrokerHistory.Usage. It fades a little every hour, and
 	// FadedAt is when it last did.

@@ -12,8 +12,10 @@ type History struct {
 	Surges map[string]Surge `json:"surges,omitempty"`
 	// Limits has the observed limits of kind LimitMeasured, by broker id. They outlast a broker's restart.
 	Limits map[string]ObservedLimit `json:"limits,omitempty"`
-	// Revision changes with Bundles, Surges and Limits, with any broker's Background, Relief or observed limit, and when a
-	// move begins or ends to test a cost.
+	// Relieved has the bundles that left a delayed broker, and when, until it is known whether that helped their clients.
+	Relieved map[string]int64 `json:"relieved,omitempty"`
+	// Revision changes with Bundles, Surges and Limits, with any broker's Background, Episode or observed limit, and when
+	// a move begins or ends to test a cost.
 	Revision int64 `json:"revision,omitempty"`
 
 	// ProvisionalUntil is no longer set.

@@ -77,6 +77,11 @@ func (a *app) brokers(ctx context.Context, wait time.Duration, output string) er
 	} else {
 		err = loadtable.ShortBrokers(a.stdout, rows, verdict)
 	}
+	for _, b := range rows {
+		if b.Delay != nil && b.Delay.Text != "" {
+			fmt.Fprintln(a.stdout, b.Delay.Text)
+		}
+	}
 	opstext.Notes(a.stdout, p, h, a.wide)
 	return err
 }

@@ -24,7 +24,7 @@ func (in *incident) limit(t *testing.T, left time.Duration) {
 	for _, id := range in.brokers {
 		model.Brokers[id] = load.BrokerHistory{}
 		model.Limits[id] = load.ObservedLimit{Kind: load.LimitMeasured, Resource: loadmodel.BandwidthOut, Value: 1000,
-			At: then, Until: now.Add(left).UnixMilli()}
+			At: then, Until: now.Add(left).UnixMilli(), Verified: true}
 	}
 	in.record(t, engine.State{Planned: then, Strategy: "any", Model: model})
 }

@@ -38,7 +38,7 @@ func TestCommandsAdoptTheLeadersObservedLimits(t *testing.T) {
 	for _, b := range brokers.Brokers {
 		model.Brokers[b.ID] = load.BrokerHistory{}
 		model.Limits[b.ID] = load.ObservedLimit{Kind: load.LimitMeasured, Resource: loadmodel.BandwidthOut, Value: 1000,
-			At: now, Until: now + time.Hour.Milliseconds()}
+			At: now, Until: now + time.Hour.Milliseconds(), Verified: true}
 	}
 	publishRecord(t, c, engine.Record{Version: engine.RecordVersion, At: now, Instance: "i", Epoch: 1, Seq: 1,
 		Kind: engine.KindLeader, Leader: &engine.Leadership{},

@@ -19,6 +19,7 @@ import (
 type Delayed struct {
 	Broker string      `json:"broker"` // ID
 	Wait   float64     `json:"waitMillis"`
+	Cause  load.Cause  `json:"cause,omitempty"`
 	Why    plan.Reason `json:"why"`  // the wait, and what Ballast concludes from it
 	Text   string      `json:"text"` // Why and the pending moves, in sentences
 }
@@ -32,19 +33,30 @@ func (l *Load) Delays() (out []Delayed) {
 		}
 		why := delay.Reason(l.snap, i)
 		text := strings.ReplaceAll(l.names.In(why.Readable()), b.ID, l.names.Short(b.ID))
-		out = append(out, Delayed{Broker: b.ID, Wait: b.Delay.Wait, Why: why, Text: sentence(text) + l.leaving(i)})
+		out = append(out, Delayed{Broker: b.ID, Wait: b.Delay.Wait, Cause: delay.CauseOf(l.snap, i), Why: why,
+			Text: sentence(text) + l.leaving(i)})
 	}
 	slices.SortStableFunc(out, func(a, b Delayed) int { return cmp.Compare(b.Wait, a.Wait) })
+	return out
+}
+
+// ApplicationDelays returns a finding for each broker with topics that wait for a reason of their own.
+func (l *Load) ApplicationDelays() (out []plan.LeftOut) {
+	for i := range l.snap.Brokers {
+		if _, why := delay.Applications(&l.snap.Brokers[i]); !why.IsZero() {
+			out = append(out, plan.LeftOut{Broker: l.snap.Brokers[i].ID, Why: why})
+		}
+	}
 	return out
 }
 
 // Delayed reports whether the clients of any broker are waiting.
 func (l *Load) Delayed() bool { return delay.Worst(l.snap) >= 0 }
 
-// saturated reports whether some broker's delay is its own, and not that of the bookies or of a bundle.
+// saturated reports whether some broker's delay is its own, and not that of the bookies or of a bundle, or unknown.
 func (l *Load) saturated() bool {
 	for i := range l.snap.Brokers {
-		if delay.Reason(l.snap, i).Code == delay.Delayed.ID {
+		if delay.Reason(l.snap, i).Code == delay.Delayed.ID && delay.CauseOf(l.snap, i) != load.CauseUnknown {
 			return true
 		}
 	}
@@ -90,6 +102,10 @@ func (l *Load) delayOf(broker int) *loadreport.Delay {
 	out := &loadreport.Delay{State: d.State, Probe: d.Probe, Usual: d.Usual}
 	if d.Confirmed() {
 		out.Wait, out.Shared = d.Wait, delay.Reason(l.snap, broker).Code == delay.Shared.ID
+		out.Cause, out.Evidence = delay.CauseOf(l.snap, broker), d.Evidence
+	}
+	if topics, why := delay.Applications(&l.snap.Brokers[broker]); len(topics) > 0 {
+		out.Cause, out.Topics, out.Text = load.CauseApplication, topics, l.names.In(why.Readable())+"."
 	}
 	return out
 }
@@ -108,7 +124,7 @@ func (l *Load) observedLimit(broker int) *loadreport.ObservedLimit {
 		resource, unit = loadreport.LimitOfCPU, 0.01 // and percent of a core
 	}
 	return &loadreport.ObservedLimit{Kind: x.Kind, Resource: resource, Value: unit * x.Value,
-		Reported: unit * x.Reported, Until: x.Until}
+		Reported: unit * x.Reported, Until: x.Until, Verified: x.Verified}
 }
 
 // DelayOf returns the delay of a broker, by ID. It is nil if the broker has no recent probe, and registered is false if

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -33,7 +34,7 @@ func TestWaitingClientsLeadEveryVerdict(t *testing.T) {
 			"check BookKeeper"},
 	} {
 		snap := loadtest.New(8, 8).Add("t/a", 0, 10, 1).Add("t/a", 1, 10, 1).Snapshot()
-		snap.Brokers[0].Delay = balance.Delay{State: balance.DelayWaiting, Probe: 300, Wait: 4000}
+		snap.Brokers[0].Delay = balance.Delay{State: balance.DelayWaiting, Probe: 300, Wait: 4000, Cause: load.CauseLink}
 		cy := &engine.Cycle{At: snap.Now, Mode: engine.Govern, Snapshot: snap}
 		cy.Plan.Outcome = plan.Reason{Code: "AMPLE_HEADROOM", Text: "headroom is ample"}
 		c.change(cy)

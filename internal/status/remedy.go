@@ -19,7 +19,7 @@ import (
 // What Ballast is doing about an overloaded broker.
 var (
 	relieving = plan.Code{ID: "OVERLOAD_MOVING",
-		Template: "Ballast is moving {bundles} off {broker}, which should bring it to {after:%}"}
+		Template: "Ballast is moving {bundles} off {broker}{effect}"}
 	measuring = plan.Code{ID: "OVERLOAD_MEASURING",
 		Template: "the last moves should bring {broker} to {after:%}; Ballast is waiting for CPU readings that cover them"}
 	splitting = plan.Code{ID: "OVERLOAD_SPLITTING",
@@ -74,7 +74,7 @@ func (l *Load) remedy(i int) plan.Reason {
 	case (b.Draining || l.model.Relief(i) == load.ReliefFailing) && moves > 0 && l.Led:
 		return emptying.Because(broker)
 	case moves == 0 && b.Source == string(loadmodel.FromProcess) &&
-		(!l.model.Overloaded(i) || l.model.Stepping(i) && b.UsageAfter < b.Usage):
+		(!l.model.Overloaded(i) || l.model.Stepping(i) && rounded(b.UsageAfter) < rounded(b.Usage)):
 		return measuring.Because(broker, plan.N("after", b.UsageAfter))
 	case !obstacle.IsZero() && (moves == 0 || b.UsageAfter > l.model.Limit):
 		return obstacle
@@ -115,7 +115,12 @@ func (l *Load) action(b *Broker, moves, splits int) plan.Reason {
 	}
 	switch acting := l.cycle.Mode == engine.Govern; {
 	case acting && moves > 0:
-		return relieving.Because(plan.S("broker", b.Name), plan.S("bundles", bundles), plan.N("after", b.UsageAfter))
+		effect := ", which should bring it to " + units.Percent(b.UsageAfter)
+		if rounded(b.UsageAfter) >= rounded(b.Usage) { // its demand is above what it was measured to serve
+			effect = "; its clients ask for more than it serves, so further moves may follow"
+		}
+		return relieving.Because(plan.S("broker", b.Name), plan.S("bundles", bundles), plan.N("after", b.UsageAfter),
+			plan.S("effect", effect))
 	case acting:
 		return splitting.Because(plan.S("broker", b.Name), plan.S("bundles", bundles))
 	case l.Led:
@@ -154,7 +159,14 @@ func (l *Load) hasRoom() bool {
 
 // clusterFullness returns why the serving brokers cannot carry the load together, or the zero reason.
 func (l *Load) clusterFullness() plan.Reason {
-	average, missing := l.model.Balanced(l.model.Limit)
+	m := l.model
+	if certain := loadmodel.WithoutPresumptions(l.snap); certain != l.snap { // a guess calls for no more brokers
+		m = loadmodel.Of(certain)
+		for _, d := range l.cycle.Drains {
+			m.Exclude(d.Broker)
+		}
+	}
+	average, missing := m.Balanced(m.Limit)
 	if average <= l.model.Limit && l.hasRoom() {
 		return plan.Reason{}
 	}

@@ -199,11 +199,12 @@ func (f *Facts) unhealthy() (out []plan.LeftOut) {
 }
 
 // delayed lists the brokers whose clients are waiting, unless one of them is to be restarted and the cause is its own.
+// A delay that lies in an application closes no gate, and neither does any if acting on delay is switched off.
 func (f *Facts) delayed() (out []plan.LeftOut) {
 	for i := range f.Snapshot.Brokers {
 		b := &f.Snapshot.Brokers[i]
-		switch {
-		case !b.Delay.Confirmed():
+		switch relief := delay.ReliefOf(f.Snapshot, i); {
+		case !b.Delay.Confirmed(), relief == load.ReliefOff, relief == load.ReliefFollows:
 		case b.ID == f.Next && !b.Delay.Shared:
 			return nil
 		default:
@@ -233,9 +234,9 @@ func (f *Facts) Caveat(why []plan.LeftOut) plan.Reason {
 	return loadmodel.Of(f.Snapshot).Caveat(strings.Fields(f.Next)...)
 }
 
-// NoRoom says why the other brokers cannot replace one.
+// NoRoom says why the other brokers cannot replace one. A presumed limit is no such reason.
 func (f *Facts) NoRoom(next string) (out []plan.LeftOut) {
-	in := Input{Snapshot: f.Snapshot, Policies: f.Policies, Broker: next, With: f.Drained}
+	in := Input{Snapshot: loadmodel.WithoutPresumptions(f.Snapshot), Policies: f.Policies, Broker: next, With: f.Drained}
 	p := Of(in)
 	why := p.Hot
 	nowhere := slices.IndexFunc(p.Stay, func(l plan.LeftOut) bool { return l.Why.Code == Nowhere.ID })

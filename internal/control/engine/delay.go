@@ -16,6 +16,8 @@ const (
 	// While a delay is being confirmed, cycles follow each other after suspectedInterval, for suspectedTime at most.
 	suspectedInterval = time.Second
 	suspectedTime     = 15 * time.Second
+	// holdTime is how long rebalancing waits for the end of a delay that no move would end.
+	holdTime = 5 * time.Minute
 	// waveTime bounds a relief that starts together, as the time that its topics take at ballastMaxTopicsPerSecond.
 	waveTime = 10 * time.Second
 )
@@ -37,13 +39,18 @@ func unjudged(snap *balance.Snapshot, broker int) bool {
 }
 
 // delayHolds reports whether a delay leaves only overload to be relieved. The loads that a rebalance would use are
-// distorted by it, and clients that are waiting must not be disconnected for nothing.
+// distorted by it, and clients that are waiting must not be disconnected for nothing. An application's delay holds up
+// nothing, and one that Ballast does not act on does so for holdTime at most.
 func delayHolds(snap *balance.Snapshot) bool {
 	for i := range snap.Brokers {
-		switch delay.ReliefOf(snap, i) {
-		case load.ReliefNone, load.ReliefOff:
+		switch h := delay.HistoryOf(snap, i); h.Relief {
+		case load.ReliefNone, load.ReliefOff, load.ReliefFollows:
+		case load.ReliefShared, load.ReliefUnknown:
+			if snap.Now-h.Episode.Began < holdTime.Milliseconds() {
+				return true
+			}
 		case load.ReliefCatchUp:
-			if snap.History.Brokers[snap.Brokers[i].ID].Delay.Limit.Kind == load.LimitCurrent {
+			if h.Limit.Kind == load.LimitCurrent {
 				return true
 			}
 		default:

@@ -61,7 +61,7 @@ func (e *Engine) evacuate(p *planning) {
 	}
 	closed := e.drained()
 	for i := range p.snap.Brokers {
-		if b := &p.snap.Brokers[i]; b.Delay.Confirmed() || !b.Stale.IsZero() || slices.Contains(sources, b.ID) {
+		if b := &p.snap.Brokers[i]; delay.Impairs(p.snap, i) || !b.Stale.IsZero() || slices.Contains(sources, b.ID) {
 			closed = append(closed, b.ID)
 		}
 	}

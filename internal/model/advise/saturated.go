@@ -16,7 +16,7 @@ var ClusterSaturated = plan.Code{ID: "CLUSTER_SATURATED",
 // Saturated says that the cluster as a whole is overloaded. It says nothing while some broker's load is unknown, since
 // that one may have room.
 func Saturated(snap *balance.Snapshot) []plan.LeftOut {
-	m, least := loadmodel.Of(snap), math.Inf(1)
+	m, least := loadmodel.Of(loadmodel.WithoutPresumptions(snap)), math.Inf(1)
 	for i := range snap.Brokers {
 		if !m.Known(i) {
 			return nil

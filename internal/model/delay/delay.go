@@ -1,8 +1,3 @@
-// Package delay decides from probes whether a broker's clients are waiting. It is pure.
-//
-// Two cheap signs raise a suspicion: a trivial request that is slow, as behind the queue of a full link, and a topic
-// that delivers less than it receives, as on a link that drops packets. Neither proves that clients wait. That takes a
-// check of the data path, which measures the queues of a few busy topics.
 package delay
 
 import (
@@ -37,12 +32,12 @@ func Waits(r *load.DelayReadings) bool {
 	return n > 0 && r.Queues[n-1].Wait >= Noticeable || Stalled(r)
 }
 
-// WithQueue returns the checks that still matter after one more.
-func WithQueue(queues []load.QueueReading, q load.QueueReading) []load.QueueReading {
-	for len(queues) > 1 && q.At-queues[0].At > trendTime {
-		queues = queues[1:]
+// Wait returns the part of a topic's wait, in ms, that its broker may cause. A doubtful one counts only on a full link.
+func Wait(w load.TopicWait, fullLink bool) float64 {
+	if w.Doubtful && !fullLink {
+		return w.Write
 	}
-	return append(slices.Clone(queues), q)
+	return w.Write + w.Delivery
 }
 
 // Heard is a broker's latest readings, and the Unix ms by our clock when they were heard.
@@ -51,53 +46,59 @@ type Heard struct {
 	At       int64
 }
 
-// Judge sets the Delay of the snapshot's brokers from their readings, by broker id. A suspicion must have lasted for
-// hold ms to be confirmed.
+// Judge sets the Delay and the Waits of the snapshot's brokers from their readings, by broker id. A suspicion must have
+// lasted for hold ms to be confirmed.
 func Judge(snap *balance.Snapshot, heard map[string]Heard, hold int64) {
-	var all, answering tally
+	all := make([]*load.DelayReadings, len(snap.Brokers))
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
 		h, ok := heard[b.ID]
-		if b.Delay = (balance.Delay{}); !ok || snap.Now-h.At > Life || h.At < b.StartedAt {
+		if b.Delay, b.Waits = (balance.Delay{}), nil; !ok || snap.Now-h.At > Life || h.At < b.StartedAt {
 			continue
 		}
 		r := *h.Readings
 		if n := len(r.Queues); n > 0 && snap.Now-h.At+r.At-r.Queues[n-1].At > Life {
 			r.Queues = nil
 		}
-		b.Delay = judge(&r, h.At, hold)
-		all.add(&r)
-		if !Stalled(&r) {
-			answering.add(&r)
+		all[i], b.Waits = &r, shifted(r.Topics, h.At-r.At)
+	}
+	peers := compare(all)
+	var checked, answering tally
+	for i, r := range all {
+		if b := &snap.Brokers[i]; r != nil {
+			b.Delay = judge(r, peers.find(i), heard[b.ID].At, hold)
+			checked.add(r, b.Delay)
+			if !Stalled(r) {
+				answering.add(r, b.Delay)
+			}
 		}
 	}
 	// A few brokers that are stalled have a fault of their own, and are no evidence about the others.
-	shared := answering.shared() || 2*answering.checked < all.checked && all.shared()
+	shared := answering.shared() || 2*answering.checked < checked.checked && checked.shared()
 	for i := range snap.Brokers {
 		d := &snap.Brokers[i].Delay
-		d.Shared = d.Confirmed() && shared
+		d.Shared = d.Confirmed() && (d.Cause == load.CauseStorage || shared && d.Evidence != load.EvidenceQueue)
 	}
 }
 
-// tally counts the brokers whose data path was checked, and those whose queues are long and not getting shorter.
-type tally struct{ checked, growing int }
+// tally counts the brokers whose data path was checked, and those among them that seem to be at their capacity. If most
+// do, the cause is rather one that they share. A queue on one broker's link is never that.
+type tally struct{ checked, saturated int }
 
-func (t *tally) add(r *load.DelayReadings) {
+func (t *tally) add(r *load.DelayReadings, d balance.Delay) {
 	if len(r.Queues) > 0 || Stalled(r) {
 		t.checked++
 	}
-	if Stalled(r) || Waits(r) && !shrinking(r.Queues) {
-		t.growing++
+	if Stalled(r) || Waits(r) && !shrinking(r.Queues) && d.Cause.OfBroker() && d.Evidence != load.EvidenceQueue {
+		t.saturated++
 	}
 }
 
-func (t tally) shared() bool { return t.growing > 1 && 2*t.growing > t.checked }
+func (t tally) shared() bool { return t.saturated > 1 && 2*t.saturated > t.checked }
 
-func judge(r *load.DelayReadings, heard, hold int64) balance.Delay {
-	d, n := balance.Delay{Probe: r.Probe, Usual: r.Usual, Stall: lowerMedian(r.Stalls)}, len(r.Queues)
-	if n > 0 {
-		d.Wait = r.Queues[n-1].Wait
-	}
+func judge(r *load.DelayReadings, found finding, heard, hold int64) balance.Delay {
+	d := balance.Delay{Probe: r.Probe, Usual: r.Usual, Stall: lowerMedian(r.Stalls), Cause: found.cause,
+		Evidence: found.evidence, Wait: found.wait}
 	if r.Since == 0 {
 		return d
 	}
@@ -106,7 +107,9 @@ func judge(r *load.DelayReadings, heard, hold int64) balance.Delay {
 	case Stalled(r) && r.At-r.Since >= hold:
 		d.State, d.Wait = balance.DelayWaiting, max(d.Wait, stall(r))
 		d.Stalled = r.Stalls[len(r.Stalls)-1] >= LongStall // or it was a pause, which is over
-	case Stalled(r), !Waits(r) || r.Queues[n-1].At-queuedSince(r) < hold:
+	case Stalled(r), !Waits(r) || r.Queues[len(r.Queues)-1].At-queuedSince(r) < hold:
+		d.State = balance.DelaySuspected
+	case d.Cause == load.CauseApplication || d.Cause == load.CauseNone:
 		d.State = balance.DelaySuspected
 	case shrinking(r.Queues):
 		d.State = balance.DelayCatchingUp
@@ -122,7 +125,7 @@ func judge(r *load.DelayReadings, heard, hold int64) balance.Delay {
 func queuedSince(r *load.DelayReadings) int64 {
 	var next load.QueueReading
 	for _, q := range slices.Backward(r.Queues) {
-		if q.Wait == 0 {
+		if q.Wait < negligible {
 			return max(q.At, r.Since, next.At-int64(next.Wait)-checkGap)
 		}
 		next = q

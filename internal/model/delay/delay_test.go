@@ -6,7 +6,6 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
-	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 )
 
@@ -15,6 +14,9 @@ const now = 1_000_000
 // suspected returns readings whose suspicion is so many ms old, with one check a second that found these queues.
 func suspected(age int64, wait float64, messages ...float64) *load.DelayReadings {
 	r := &load.DelayReadings{At: now, Probe: 90, Usual: 5, Since: now - age}
+	for _, namespace := range []string{"a", "b"} { // enough to blame the broker
+		r.Topics = append(r.Topics, partitions(namespace, load.TopicWait{Delivery: 4 * wait})...)
+	}
 	for i, m := range messages {
 		r.Queues = append(r.Queues, load.QueueReading{At: now - 1000*int64(len(messages)-1-i), Wait: wait, Messages: m})
 	}
@@ -60,11 +62,12 @@ func TestEmptyQueuesRestartTheHold(t *testing.T) {
 		want  balance.DelayState
 	}{
 		"a second hiccup":         {[]float64{0, 0, 0, 0, 0, 0, 1473}, balance.DelaySuspected},
+		"busy topics between":     {[]float64{1307, 20, 30, 20, 40, 20, 1473}, balance.DelaySuspected},
 		"a burst after a hiccup":  {[]float64{1307, 0, 0, 900, 1800, 2700, 2700}, balance.DelaySuspected},
 		"a surge after a hiccup":  {[]float64{1307, 0, 900, 1800, 2700, 3600, 4500}, balance.DelayWaiting},
 		"queues that grow slowly": {[]float64{0, 160, 230, 300, 370, 440, 510}, balance.DelayWaiting},
 	} {
-		r := suspected(11_000, 0, c.waits...)
+		r := suspected(11_000, 1000, c.waits...)
 		for i, wait := range c.waits {
 			r.Queues[i].Wait = wait
 		}
@@ -93,49 +96,11 @@ func TestDelayIsSharedByMostOfTheCheckedBrokers(t *testing.T) {
 	}
 }
 
-// second reads a topic that receives 100 messages in one second, and ends as given.
-func second(sub cluster.SubscriptionFlow, pending float64) delay.Topic {
-	flow := func(received float64, s cluster.SubscriptionFlow) *cluster.TopicFlow {
-		return &cluster.TopicFlow{Received: received, Subscriptions: map[string]cluster.SubscriptionFlow{"s": s}}
-	}
-	return delay.Topic{}.Read(now, flow(0, cluster.SubscriptionFlow{}), &cluster.TopicWrites{}, true).
-		Read(now+1000, flow(100, sub), &cluster.TopicWrites{Stored: 100 - pending, Pending: pending}, true)
-}
-
-func TestWaitOfABrokersTopics(t *testing.T) {
-	calm := second(cluster.SubscriptionFlow{Delivered: 99, Backlog: 10, Ready: true}, 1)
-	behind := second(cluster.SubscriptionFlow{Delivered: 30, Backlog: 200, Ready: true}, 0)
-	lateAcks := second(cluster.SubscriptionFlow{Delivered: 100, Backlog: 6000, Ready: true}, 0)
-	noPermits := second(cluster.SubscriptionFlow{Delivered: 30, Backlog: 200}, 0)
-	slowWrites := second(cluster.SubscriptionFlow{Delivered: 20, Ready: true}, 80)
-	for name, c := range map[string]struct {
-		topics   []delay.Topic
-		fullLink bool
-		want     float64
-	}{
-		"calm":                          {[]delay.Topic{calm, calm}, true, 0},
-		"two of five are behind":        {[]delay.Topic{calm, behind, calm, behind, calm}, false, 2000},
-		"one is behind":                 {[]delay.Topic{calm, behind}, false, 0},
-		"one is behind on a full link":  {[]delay.Topic{calm, behind}, true, 2000},
-		"consumers acknowledge late":    {[]delay.Topic{lateAcks, lateAcks}, true, 0},
-		"slow consumers":                {[]delay.Topic{noPermits, noPermits}, false, 0},
-		"no permits behind a full link": {[]delay.Topic{noPermits, noPermits}, true, 2000},
-		"slow writes":                   {[]delay.Topic{slowWrites, slowWrites}, false, 800},
-	} {
-		if q, ok := delay.Queue(now, c.topics, c.fullLink); !ok || q.Wait != c.want {
-			t.Errorf("%s: the reading is %+v (%v), want a wait of %v ms", name, q, ok, c.want)
-		}
-	}
-	if !behind.FellBehind() || calm.FellBehind() || lateAcks.FellBehind() || noPermits.FellBehind() {
-		t.Error("only the topic whose ready consumers lag has fallen behind")
-	}
-}
-
 // Captured from real brokers: the check after an empty one came 6s later, and met a hiccup. A broker at 40% of its CPU
 // lost 8 topics, and counted as degraded.
 func TestTheTimeBetweenChecksIsNoWait(t *testing.T) {
 	for wait, want := range map[float64]balance.DelayState{1650: balance.DelaySuspected, 5000: balance.DelayWaiting} {
-		r := suspected(21_000, 0)
+		r := suspected(21_000, wait)
 		r.Queues = []load.QueueReading{{At: now - 6000}, {At: now, Wait: wait, Messages: 10}}
 		if got := judge(now, r)[0].Delay.State; got != want {
 			t.Errorf("at a wait of %vms, the state is %q, want %q", wait, got, want)

@@ -1,54 +1,122 @@
 package delay
 
 import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // The verdicts on a broker whose clients are waiting.
 var (
 	Delayed = plan.Code{ID: "BROKER_DELAYED", Template: "the clients of {broker} wait {wait:ms}; {relief}"}
 	Shared  = plan.Code{ID: "DELAY_SHARED",
-		Template: "the clients of {broker} wait {wait:ms}, and too many other brokers are delayed for moves to help; " +
-			"check BookKeeper and the network, or add brokers"}
+		Template: "the clients of {broker} wait {wait:ms}, and moves would not help: {why}"}
 	FollowsBundle = plan.Code{ID: "DELAY_FOLLOWS_BUNDLE",
-		Template: "the clients of {broker} wait {wait:ms} since it received bundles from another delayed broker, so " +
-			"moving them again would not help; check the clients and policies of those bundles"}
+		Template: "the clients of {broker} wait {wait:ms}, but the wait has followed its bundles to another broker, so " +
+			"more moves would not help; check the clients and policies of those bundles"}
 )
 
+// OfApplication reports a delay that is not the broker's, and holds up nothing.
+var OfApplication = plan.Code{ID: "APPLICATION_DELAYED",
+	Template: "{topics} on {broker} {effect}; the broker is not the cause, so nothing moves"}
+
 var reliefs = map[load.Relief]string{
-	load.ReliefDue:       "it is at its real capacity",
+	load.ReliefNone:      "its load has not been judged yet",
 	load.ReliefMeasuring: "Ballast is measuring its traffic before it moves more",
 	load.ReliefCatchUp:   "its queues are getting shorter",
 	load.ReliefFailing:   "it is failing, so its bundles leave as far as the other brokers have room",
+	load.ReliefUnknown:   "the cause is unknown, so nothing moves; check its bookies and its log",
 	load.ReliefOff:       "nothing moves because of that unless ballastRelieveDelay is true and the strategy is Hindsight",
 }
 
-// ReliefOf returns what the load model has decided about a broker's delay.
-func ReliefOf(snap *balance.Snapshot, broker int) load.Relief {
+var holds = map[load.Hold]string{
+	load.HoldConsumers:     ", because consumers are slow",
+	load.HoldDispatchLimit: ", because of a dispatch rate limit",
+}
+
+// HistoryOf returns what the load model has concluded from a broker's delays.
+func HistoryOf(snap *balance.Snapshot, broker int) load.DelayHistory {
 	if snap.History == nil {
-		return load.ReliefNone
+		return load.DelayHistory{}
 	}
-	return snap.History.Brokers[snap.Brokers[broker].ID].Delay.Relief
+	return snap.History.Brokers[snap.Brokers[broker].ID].Delay
+}
+
+// ReliefOf returns what the load model has decided about a broker's delay.
+func ReliefOf(snap *balance.Snapshot, broker int) load.Relief { return HistoryOf(snap, broker).Relief }
+
+// CauseOf returns why a broker's clients wait. Its episode knows more than the latest readings.
+func CauseOf(snap *balance.Snapshot, broker int) load.Cause {
+	h, d := HistoryOf(snap, broker), snap.Brokers[broker].Delay
+	switch h.Episode.State {
+	case load.EpisodeHeld, load.EpisodeMeasuring, load.EpisodeShedding, load.EpisodeEvacuating, load.EpisodeReceiving:
+		return h.Episode.Cause
+	}
+	return d.Cause
+}
+
+// Impairs reports whether a broker's confirmed delay keeps it from taking more load. One that lies in the storage or in
+// an application does not, nor does any if acting on delay is switched off.
+func Impairs(snap *balance.Snapshot, broker int) bool {
+	cause := CauseOf(snap, broker)
+	return snap.Brokers[broker].Delay.Confirmed() && ReliefOf(snap, broker) != load.ReliefOff &&
+		cause != load.CauseStorage && cause != load.CauseApplication
 }
 
 // Reason returns the verdict on a broker whose clients are waiting, or else the zero reason.
 func Reason(snap *balance.Snapshot, broker int) plan.Reason {
 	b := &snap.Brokers[broker]
 	id, wait := plan.S("broker", b.ID), plan.N("wait", b.Delay.Wait)
-	switch relief := ReliefOf(snap, broker); {
+	switch relief, cause := ReliefOf(snap, broker), CauseOf(snap, broker); {
 	case !b.Delay.Confirmed():
 		return plan.Reason{}
-	case b.Delay.Shared, relief == load.ReliefShared:
-		return Shared.Because(id, wait)
 	case relief == load.ReliefFollows:
 		return FollowsBundle.Because(id, wait)
-	case relief == load.ReliefNone:
-		return Delayed.Because(id, wait, plan.S("relief", "its load has not been judged yet"))
+	case HistoryOf(snap, broker).Episode.State == load.EpisodeReceiving:
+		return Delayed.Because(id, wait, plan.S("relief", "it is working off the backlog that came with its new bundles"))
+	case b.Delay.Cause == load.CauseStorage:
+		return Shared.Because(id, wait, plan.S("why", "writes wait for the bookies; check BookKeeper"))
+	case b.Delay.Shared, relief == load.ReliefShared:
+		return Shared.Because(id, wait,
+			plan.S("why", "too many other brokers are delayed; check BookKeeper and the network, or add brokers"))
+	case relief == load.ReliefDue && cause == load.CauseCPU:
+		return Delayed.Because(id, wait, plan.S("relief", "it lacks CPU"))
+	case relief == load.ReliefDue:
+		return Delayed.Because(id, wait, plan.S("relief", "its network link is full"))
 	default:
 		return Delayed.Because(id, wait, plan.S("relief", reliefs[relief]))
 	}
+}
+
+// Applications returns the topics on a broker that wait for a reason of their own, the longest wait first, and a reason
+// that names them. It returns none while the broker's own delay is confirmed, which can explain any wait.
+func Applications(b *balance.Broker) (topics []string, why plan.Reason) {
+	waits := filter(b.Waits, reported)
+	if b.Delay.Cause != load.CauseApplication || len(waits) == 0 {
+		return nil, plan.Reason{}
+	}
+	slices.SortStableFunc(waits, func(x, y load.TopicWait) int {
+		return cmp.Compare(y.Write+y.Longest, x.Write+x.Longest)
+	})
+	for _, t := range waits {
+		topics = append(topics, t.Topic)
+	}
+	worst, named, verb := waits[0], strings.TrimPrefix(topics[0], "persistent://"), "is "
+	if len(topics) > 1 {
+		named, verb = named+" and "+units.Count(len(topics)-1, "other topic"), "are "
+	}
+	wait := time.Duration(worst.Write+worst.Longest) * time.Millisecond
+	effect := verb + "behind by " + units.Duration(wait) + " or more" + holds[worst.Hold]
+	if worst.Hold == load.HoldPublishLimit {
+		effect = verb + "throttled, as by a publish rate limit"
+	}
+	return topics, OfApplication.Because(plan.S("topics", named), plan.S("broker", b.ID), plan.S("effect", effect))
 }
 
 // IsReason reports whether a reason code is one of those that Reason returns.

@@ -20,11 +20,6 @@ const (
 	leastStalls, mostStalls = 3, 5
 )
 
-// WithStall returns the stalls that still matter after one more.
-func WithStall(stalls []float64, ms float64) []float64 {
-	return append(slices.Clone(stalls[max(0, len(stalls)+1-mostStalls):]), ms)
-}
-
 // Stalled reports whether the threads that serve a broker's clients keep being late.
 func Stalled(r *load.DelayReadings) bool { return stall(r) >= LongStall }
 

@@ -2,6 +2,7 @@ package delay
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 
@@ -9,132 +10,215 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
-// inFlight is the time, in ms, by which the deliveries of a healthy topic can trail what it has received.
-const inFlight = 150
+// Durations in ms.
+const (
+	// negligible is the wait of the writes and deliveries that any busy topic has in flight.
+	negligible = 100
+	// holdMemory is how long a hold counts after it was seen. Each shows only at times, as between two transactions.
+	holdMemory = 60_000
+	// pauseMemory is the same for a pause of the producers.
+	pauseMemory = 5_000
+	// usualRateTime is the time constant of a topic's usual rate.
+	usualRateTime = 180_000
+)
 
-// Topic follows the counters of one topic. The zero value has not been read.
+const (
+	// pausedWrites is the number of pending entries from which a pause of the producers is back-pressure.
+	pausedWrites = 16
+	// maxHoles is the number of acknowledgment holes from which pending writes are not read. The broker prints every hole
+	// in that answer, under a lock.
+	maxHoles = 1000
+)
+
+// topic follows the counters of one topic. The zero value has not been read.
 //
 // A backlog alone does not show that a broker is behind, because consumers can acknowledge a message long after they
-// have received it. It counts only while the subscription is also being sent less than the topic receives.
-type Topic struct {
-	flow *cluster.TopicFlow
-	lag  map[string]float64 // by subscription: messages by which it has fallen behind
+// have received it. What counts is the lag: the messages that the topic has received, and not sent to a subscription.
+type topic struct {
+	name, bundle string
+	flow         *cluster.TopicFlow
+	arrivals     arrivals
+	subs         map[string]subscription
 
-	// Counters of the current check, or else since the previous reading.
-	messages, entries counter
-	checking          bool
-	pending           float64 // entries that wait for the bookies
+	usualRate float64 // bytes/s while it kept up
+	pausedAt  int64   // Unix ms when its producers were last found to have been paused
+	storageAt int64   // and when its wait was last mostly that of its writes
+
+	writes     *cluster.TopicWrites // the latest that were read
+	writesFor  float64              // the messages that it had received by then
+	batch      float64              // messages per entry
+	pending    float64              // entries that wait for the bookies
+	hasWritten bool                 // its pending writes were negligible when they were last read
+
+	wait   load.TopicWait
+	queued float64 // the messages behind wait.Write and wait.Delivery
 }
 
-// counter has the first and the latest value of a count, and their times in Unix ms.
-type counter struct {
-	first, latest     float64
-	firstAt, latestAt int64
+type subscription struct {
+	lag    float64 // messages
+	keptUp bool    // it has been seen to; until then, its backlog can be a lag from before the first reading
+	hold   load.Hold
+	heldAt int64 // Unix ms
 }
 
-func (c counter) with(value float64, at int64) counter {
-	if c.firstAt == 0 {
-		c.first, c.firstAt = value, at
-	}
-	c.latest, c.latestAt = value, at
-	return c
-}
+// ambiguous reports whether a hold explains a lag only as long as the broker's link has room. Consumers also run out of
+// permits when their messages are stuck in a full link, and Pulsar does not count all scheduled messages.
+func ambiguous(h load.Hold) bool { return h == load.HoldConsumers || h == load.HoldSchedule }
 
-// rate is per ms, and 0 if it is unknown. A count that stands still is taken to have risen by one.
-func (c counter) rate() float64 {
-	if c.latestAt <= c.firstAt {
+// deliberate reports whether a hold is what the application has asked for, so that nobody waits.
+func deliberate(h load.Hold) bool { return h == load.HoldSchedule || h == load.HoldTransaction }
+
+// measured reports whether the topic has a rate, which takes two readings.
+func (t *topic) measured() bool { return len(t.arrivals) > 1 }
+
+// lagWith returns a subscription's lag once a further reading is taken in.
+func (t *topic) lagWith(flow *cluster.TopicFlow, name string) float64 {
+	now := flow.Subscriptions[name]
+	before, ok := t.flow.Subscriptions[name]
+	if !ok || now.Delivered < before.Delivered {
 		return 0
 	}
-	return max(1, c.latest-c.first) / float64(c.latestAt-c.firstAt)
+	passed := now.Delivered - before.Delivered + now.Scheduled - before.Scheduled
+	return max(0, t.subs[name].lag+flow.Received-t.flow.Received-passed)
 }
 
-// Read takes in a topic's flow at a time in Unix ms. Outside a check of the data path, only the lag since the previous
-// reading counts, so that errors cannot add up. w may be nil.
-func (t Topic) Read(at int64, flow *cluster.TopicFlow, w *cluster.TopicWrites, check bool) Topic {
-	if t.flow == nil || flow.Received < t.flow.Received { // it is new, or was loaded again
-		t = Topic{flow: flow}
+// needsWrites reports whether a reading leaves open how many writes are pending. A subscription that keeps up shows
+// that none are, unless they have been pending ever since the first reading. Only a check looks into that.
+func (t *topic) needsWrites(at int64, flow *cluster.TopicFlow, check bool) bool {
+	switch {
+	case flow.Holes >= maxHoles:
+		return false
+	case t.flow == nil || flow.Received < t.flow.Received:
+		return check
+	case t.pausedWith(flow) || at-t.pausedAt < pauseMemory || t.wait.Write > 0:
+		return true
+	case check && (!t.hasWritten || len(flow.Subscriptions) == 0):
+		return true
 	}
-	next := Topic{flow: flow, lag: map[string]float64{}, checking: check}
-	if !check || !t.checking {
-		t.messages, t.entries = counter{}.with(t.messages.latest, t.messages.latestAt), counter{}
-	}
-	if !check {
-		t.lag = nil
-	}
-	next.messages = t.messages.with(flow.Received, at)
-	if w != nil {
-		next.entries, next.pending = t.entries.with(w.Stored+w.Pending, at), w.Pending
-	}
-	for name, s := range flow.Subscriptions {
-		if before, ok := t.flow.Subscriptions[name]; ok && s.Delivered >= before.Delivered {
-			next.lag[name] = max(0, t.lag[name]+flow.Received-t.flow.Received-(s.Delivered-before.Delivered))
-		}
-	}
-	return next
-}
-
-// FellBehind reports whether all subscriptions whose consumers are asking for messages have a noticeable lag.
-func (t Topic) FellBehind() bool {
-	behind := false
-	for name, lag := range t.lag {
-		if t.flow.Subscriptions[name].Ready {
-			if lag < max(2, Noticeable*t.messages.rate()) {
-				return false
-			}
-			behind = true
-		}
-	}
-	return behind
-}
-
-// undelivered returns the messages that wait for the subscription that is least behind. A consumer that asks for
-// nothing is slow itself, unless the link is full: its messages and its requests are then stuck in the link's queue.
-func (t Topic) undelivered(fullLink bool) float64 {
 	least := math.Inf(1)
-	for name, s := range t.flow.Subscriptions {
-		switch {
-		case !s.Ready && !fullLink:
-		case t.lag[name] < max(2, inFlight*t.messages.rate()):
-			least = 0
-		default:
-			least = min(least, s.Backlog)
-		}
+	for name := range flow.Subscriptions {
+		least = min(least, t.lagWith(flow, name))
 	}
-	if math.IsInf(least, 1) {
-		return 0
-	}
-	return least
+	return !math.IsInf(least, 1) && t.arrivals.with(at, flow).age(least) >= Noticeable
 }
 
-// Queue sums up a check of some topics at a time in Unix ms. It reports false until one has been read twice, because a
-// wait is the length of a queue over its arrival rate.
-//
-// A full link does not delay all its connections alike, so a few topics can wait for seconds while most do not. The
-// result is therefore the second longest wait. One topic can have its own reasons, and counts only on a full link.
-func Queue(at int64, topics []Topic, fullLink bool) (load.QueueReading, bool) {
-	q, waits := load.QueueReading{At: at}, []float64{0}
-	for _, t := range topics {
-		rate := t.messages.rate()
-		if rate == 0 {
-			continue
+func (t *topic) pausedWith(flow *cluster.TopicFlow) bool {
+	return flow.Pauses > 0 && flow.Pauses != t.flow.Pauses
+}
+
+// read takes in the topic's counters at a time in Unix ms. writes may be nil.
+func (t *topic) read(at int64, flow *cluster.TopicFlow, writes *cluster.TopicWrites) {
+	if t.flow == nil || flow.Received < t.flow.Received { // it is new, or was loaded again
+		*t = topic{name: t.name, bundle: t.bundle, flow: flow, batch: 1}
+	}
+	if t.pausedWith(flow) {
+		t.pausedAt = at
+	}
+	t.readWrites(flow, writes)
+	subs := map[string]subscription{}
+	for name := range flow.Subscriptions {
+		subs[name] = t.nextSubscription(at, flow, name, writes != nil || flow.Holes >= maxHoles)
+	}
+	elapsed := at - t.wait.At
+	t.flow, t.subs, t.arrivals = flow, subs, t.arrivals.with(at, flow)
+	t.measure(at)
+	if writes != nil && t.measured() {
+		t.hasWritten = t.wait.Write == 0
+	}
+	if t.measured() && t.wait.Write+t.wait.Longest == 0 {
+		weight := -math.Expm1(-float64(elapsed) / usualRateTime)
+		t.usualRate = cmp.Or(t.usualRate, t.wait.Rate)
+		t.usualRate += weight * (t.wait.Rate - t.usualRate)
+	}
+}
+
+func (t *topic) readWrites(flow *cluster.TopicFlow, writes *cluster.TopicWrites) {
+	if t.pending = 0; writes == nil {
+		return
+	}
+	messages, entries := flow.Received, writes.Stored+writes.Pending
+	if t.writes != nil {
+		messages, entries = messages-t.writesFor, entries-t.writes.Stored-t.writes.Pending
+	}
+	if messages > 0 && entries > 0 {
+		t.batch = max(1, messages/entries)
+	}
+	t.writes, t.writesFor = writes, flow.Received
+	if writes.Pending > 1 { // a single write is merely in flight
+		t.pending = writes.Pending
+	}
+}
+
+// nextSubscription returns a subscription's state after a reading. With bounded, its backlog and the pending writes
+// limit its lag, so that messages which expire or are skipped do not count forever.
+func (t *topic) nextSubscription(at int64, flow *cluster.TopicFlow, name string, bounded bool) subscription {
+	const batchError = 2 // a backlog is counted in entries
+	now, s := flow.Subscriptions[name], t.subs[name]
+	before, known := t.flow.Subscriptions[name]
+	if s.lag = t.lagWith(flow, name); bounded {
+		s.lag = min(s.lag, batchError*(now.Backlog+t.pending*t.batch))
+	}
+	received := flow.Received > t.flow.Received
+	s.keptUp = s.keptUp || known && received && t.arrivals.with(at, flow).age(s.lag) == 0
+	if at-s.heldAt > holdMemory {
+		s.hold = load.HoldNone
+	}
+	switch {
+	case known && now.Throttled > before.Throttled:
+		s.hold, s.heldAt = load.HoldDispatchLimit, at
+	case flow.Transactions:
+		s.hold, s.heldAt = load.HoldTransaction, at
+	case s.hold != load.HoldNone && !ambiguous(s.hold):
+	case !now.Ready && s.lag > 0:
+		s.hold, s.heldAt = load.HoldConsumers, at
+	case now.Scheduled > 0:
+		s.hold, s.heldAt = load.HoldSchedule, at
+	}
+	return s
+}
+
+// measure derives the waits from the latest reading.
+func (t *topic) measure(at int64) {
+	unwritten := t.pending * t.batch
+	w := load.TopicWait{Topic: t.name, Bundle: t.bundle, At: at, Rate: math.Round(t.arrivals.rate()),
+		Write: t.arrivals.age(unwritten)}
+	if t.usualRate > 0 {
+		w.Growth = math.Round(100*w.Rate/t.usualRate) / 100
+	}
+	least, longest := math.Inf(1), unwritten
+	w.Doubtful = true
+	for _, name := range slices.Sorted(maps.Keys(t.subs)) {
+		s, backlog := t.subs[name], t.flow.Subscriptions[name].Backlog
+		undelivered := min(max(0, s.lag-unwritten), backlog)
+		if !s.keptUp && t.arrivals.age(undelivered) > 0 {
+			undelivered = backlog
 		}
-		queued := t.undelivered(fullLink)
-		wait := queued / rate
-		if t.pending > 1 { // a single write is merely in flight
-			entries := cmp.Or(t.entries.rate(), rate)
-			queued, wait = queued+t.pending*rate/entries, wait+t.pending/entries
+		if s.hold == load.HoldNone || ambiguous(s.hold) {
+			least, w.Doubtful = min(least, undelivered), w.Doubtful && s.hold != load.HoldNone
 		}
-		waits = append(waits, wait)
-		q.Topics++
-		q.Messages += math.Round(queued)
+		wait := t.arrivals.age(unwritten+undelivered) - w.Write
+		if longest = max(longest, unwritten+undelivered); wait > w.Longest && !deliberate(s.hold) {
+			w.Longest, w.Hold = wait, s.hold
+		}
 	}
-	slices.SortFunc(waits, func(a, b float64) int { return cmp.Compare(b, a) })
-	if q.Topics == 0 {
-		return q, false
+	if t.queued = unwritten; !math.IsInf(least, 1) {
+		t.queued += least
+		w.Delivery = t.arrivals.age(t.queued) - w.Write
 	}
-	q.Wait = math.Round(waits[1])
-	if fullLink {
-		q.Wait = math.Round(waits[0])
+	// Slow writes complete in bursts, and a reading just after one finds them undelivered.
+	if w.Write >= max(Noticeable, w.Delivery) {
+		t.storageAt = at
 	}
-	return q, true
+	w.Doubtful = (w.Doubtful || at-t.storageAt <= trendTime) && w.Delivery > 0
+	// Pulsar stops reading from a connection with too many pending writes. Its clients then wait longer than any of those.
+	switch paused := at-t.pausedAt < pauseMemory; {
+	case paused && (w.Write > 0 || t.pending >= pausedWrites):
+		w.Write, w.Paused = max(w.Write, Noticeable), true
+	case paused && w.Longest == 0:
+		w.Hold = load.HoldPublishLimit
+	}
+	if w.Write+w.Delivery >= Noticeable {
+		w.Since = cmp.Or(t.wait.Since, at)
+	}
+	t.wait, t.arrivals = w, t.arrivals.covering(longest)
 }

@@ -10,30 +10,26 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// A broker whose clients wait is at its real capacity, whatever it reports. The traffic that it serves then shows that
-// capacity, and the traffic that it receives shows the demand. With both in the model, it is an overloaded broker like
-// any other.
+// Package delay decides when a broker is to shed load. This file gives it the facts, and lowers the capacity of such a
+// broker to what it serves. With that and its demand in the model, it is an overloaded broker like any other.
 
 // Durations in ms.
 const (
-	// sampleWait is how long after a suspicion began a relief waits for a traffic sample.
-	sampleWait = 15_000
-	// stalledWait is the same on a stalled broker, which is unlikely to give one.
-	stalledWait = 10_000
-	// windowLead is how much earlier than the suspicion a sample can begin, since both start with one observation.
-	windowLead = 1_000
-	// shedTime is how long after a relief the source's clients need to leave, and its queues to show the effect.
-	shedTime = 12_000
-	// receiveTime is how long a destination can be delayed by the backlog that arrives with a relief.
-	receiveTime = 30_000
 	// catchUpTime is how long after a relief the traffic of its brokers can be backlog, and not demand.
 	catchUpTime = 60_000
+	// followTime is how long a bundle counts as part of a relief. Until then, its own wait moves nothing.
+	followTime = 600_000
+	// failingMemory is how long after an evacuation a new stall counts as the same fault.
+	failingMemory = 1_800_000
 )
 
 // DelayRules say what the model does with a confirmed delay.
 type DelayRules struct {
-	Off     bool // it is only noted, and sets no capacity
-	Sampled bool // the traffic of a suspected broker is being sampled, so its relief waits for that
+	Off     bool    // it is only noted, and sets no capacity
+	Sampled bool    // the traffic of a suspected broker is being sampled, so its relief waits for that
+	Copies  float64 // the write quorum: how often a broker sends each message to bookies; 0 = once
+
+	overrides map[string]load.Capacity // by broker id or "*"
 }
 
 // noteRelief takes in that a bundle has changed its owner. Either broker can be -1. A system bundle leaves a failing
@@ -42,12 +38,19 @@ func (s *step) noteRelief(bundle string, from, to int) {
 	if !event.IsOrdinary(bundle) {
 		return
 	}
-	delayed := from >= 0 && s.brokers[from].Delay.Relief != load.ReliefNone
-	if delayed {
-		s.brokers[from].Delay.ShedAt = s.snap.Now
-	}
 	x := s.past.Surges[bundle]
-	if to >= 0 && (delayed || x.Delayed && s.snap.Now-x.At < catchUpTime) && !s.awaitsRelief(to) {
+	inFlight := x.Delayed && s.snap.Now-x.At < catchUpTime
+	relieves := false
+	if from >= 0 {
+		h := &s.brokers[from].Delay
+		acted := h.Episode.Cause.OfBroker() && h.Episode.State != load.EpisodeHeld
+		if relieves = acted && (h.Relief != load.ReliefNone || inFlight && h.Episode.Tested); relieves {
+			h.ShedAt = s.snap.Now
+			s.h.Relieved = maps.Collect(maps.All(s.h.Relieved))
+			s.h.Relieved[bundle] = s.snap.Now
+		}
+	}
+	if to >= 0 && (relieves || inFlight) && !s.awaitsRelief(to) {
 		s.brokers[to].Delay.ReceivedAt = s.snap.Now
 	}
 }
@@ -76,209 +79,142 @@ func reportsBacklog(snap *balance.Snapshot, h load.DelayHistory) bool {
 	return h.ReceivedAt != 0 && snap.Now-h.ReceivedAt < SettlingTime(snap.Settings)
 }
 
-// followDelays decides which brokers are to be relieved, and gives the model their demand and their capacity.
+// followDelays advances the brokers' episodes, and gives the model the demand and the capacity of those that shed load.
 func (s *step) followDelays(p *prices) {
+	s.forgetReliefs()
 	s.renewLimits(p)
 	for i := range s.brokers {
-		h := &s.brokers[i].Delay
-		relief := s.judgeDelay(p, i)
-		if relief != h.Relief {
-			h.Relief, s.h.Revision = relief, s.past.Revision+1
-		}
+		s.followDelay(p, i)
 	}
-	s.presumeLimits()
 	s.correctDestinations(p)
+	s.presumeLimits(p)
 }
 
-// received returns the inbound bytes/s of a broker's sampled bundles, and what the model has for them.
-func (s *step) received(broker int, served map[string]Traffic) (sampled, modelled float64) {
-	for _, i := range s.snap.Brokers[broker].Bundles {
-		if t, ok := served[s.snap.Bundles[i].Name]; ok {
-			sampled, modelled = sampled+t.BytesIn, modelled+adjustedReading(&s.snap.Bundles[i], s.h).Traffic.BytesIn
+func (s *step) followDelay(p *prices, broker int) {
+	h := &s.brokers[broker].Delay
+	// Without a probe, a recovery that the move did not bring at once may be the end of an application's own delay.
+	if h.Episode.State == load.EpisodeVerifying && !h.Episode.Evidence.Probed() && s.waitFollowed(broker, delay.Hold) {
+		h.Episode.Tested = false
+	}
+	before, served := h.Episode, map[string]Traffic(nil)
+	facts, found := s.factsOf(broker), finding{}
+	if facts.Delay.Confirmed() && s.latest[broker].ok {
+		served = s.servedInDelay(broker)
+		found = s.limitAt(p, broker, served, facts.Delay.Cause)
+		sampled, modelled := s.received(broker, served)
+		facts.Sampled = len(served) > 0 || !s.delays.Sampled
+		facts.Surging = len(served) > 0 && clearly*sampled >= modelled
+		facts.Degraded = found.overstated && found.Value < clearly*h.Proven[found.Resource]
+		facts.Follows = facts.Follows && !found.filled
+	}
+	next, verified := delay.Next(before, facts)
+	if next.State != load.EpisodeNone && next.Began != before.Began {
+		next.Carried = h.Proven
+	}
+	relief := delay.Relief(next, facts)
+	if next.State != before.State || next.Cause != before.Cause || relief != h.Relief {
+		s.h.Revision = s.past.Revision + 1
+	}
+	if verified {
+		s.keepLimit(broker)
+	}
+	switch h.Episode, h.Relief = next, relief; {
+	case next.State == load.EpisodeEvacuating:
+		h.FailingAt = s.snap.Now
+	case next.State == load.EpisodeShedding && s.latest[broker].ok:
+		s.tryLimit(broker, s.limitAt(p, broker, served, next.Cause))
+		s.takeDemand(p, broker, served)
+	}
+	h.Limit = s.limitInForce(broker)
+}
+
+// factsOf returns what is known of a broker's delay without its traffic.
+func (s *step) factsOf(broker int) delay.Facts {
+	b, h, now := &s.snap.Brokers[broker], &s.brokers[broker].Delay, s.snap.Now
+	f := delay.Facts{Now: now, Delay: b.Delay, Off: s.delays.Off, Shed: h.ShedAt == now, Received: h.ReceivedAt == now,
+		HasShed: h.Episode.State != load.EpisodeNone && h.ShedAt >= h.Episode.Began}
+	if h.Episode.State == load.EpisodeNone && !b.Delay.Confirmed() && !f.Received {
+		return f
+	}
+	if b.Delay.Stalled {
+		f.Delay.Cause, f.Delay.Evidence = load.CauseCPU, load.EvidenceStall
+	}
+	probed := f.Delay.Evidence.Probed()
+	if !probed && (b.Delay.Cause == load.CauseLink || b.Delay.Cause == load.CauseUnknown) && s.cpuIsFull(broker) {
+		f.Delay.Cause = load.CauseCPU
+	}
+	f.FromFailing = f.Received && slices.ContainsFunc(s.brokers, func(x load.BrokerHistory) bool {
+		return x.Delay.FailingAt != 0 && now-x.Delay.FailingAt < catchUpTime && x.Delay.ShedAt == now
+	})
+	f.Follows = !probed && (s.onlyRelievedWait(broker) || f.HasShed && s.waitFollowed(broker, delay.ReceiveTime))
+	f.StorageWaits = h.Episode.Cause == load.CauseStorage &&
+		slices.ContainsFunc(s.snap.Brokers, func(x balance.Broker) bool {
+			return x.Delay.State == balance.DelayWaiting && x.Delay.Cause == load.CauseStorage
+		})
+	f.Recovered = h.Episode.State == load.EpisodeVerifying && s.recovered(broker)
+	f.FailedLately = h.FailingAt > b.StartedAt && now-h.FailingAt < failingMemory
+	f.MayWriteOff = s.mayWriteOff(broker)
+	return f
+}
+
+// forgetReliefs drops the bundles whose relief is long past.
+func (s *step) forgetReliefs() {
+	kept := maps.Clone(s.h.Relieved)
+	maps.DeleteFunc(kept, func(_ string, at int64) bool { return s.snap.Now-at > followTime })
+	if s.h.Relieved = kept; len(kept) == 0 {
+		s.h.Relieved = nil
+	}
+}
+
+// onlyRelievedWait reports whether the topics that wait on a broker all came with a relief.
+func (s *step) onlyRelievedWait(broker int) (found bool) {
+	for _, w := range s.snap.Brokers[broker].Waits {
+		if delay.Wait(w, false) >= delay.Noticeable {
+			if found = s.h.Relieved[w.Bundle] != 0; !found {
+				return false
+			}
 		}
 	}
-	return sampled, modelled
+	return found
 }
 
-func (s *step) judgeDelay(p *prices, broker int) load.Relief {
-	d, h, now := s.snap.Brokers[broker].Delay, &s.brokers[broker].Delay, s.snap.Now
-	switch {
-	case !d.Confirmed():
-		return load.ReliefNone
-	case s.delays.Off:
-		return load.ReliefOff
-	case s.relapses(broker):
-		h.FailingAt = now
-		return load.ReliefFailing
-	case d.Shared:
-		return load.ReliefShared
-	case h.Relief == load.ReliefFailing, s.fails(broker):
-		h.FailingAt = now
-		return load.ReliefFailing
-	case h.Relief == load.ReliefFollows:
-		return load.ReliefFollows
-	case d.State == balance.DelayCatchingUp:
-		return load.ReliefCatchUp
-	case !s.latest[broker].ok, now-h.ShedAt < shedTime, now-h.ReceivedAt < receiveTime:
-		return load.ReliefMeasuring
-	}
-	served := s.servedInDelay(broker)
-	if len(served) == 0 && s.delays.Sampled && now-d.Since < sampleWait {
-		return load.ReliefMeasuring
-	}
-	limit, filled := s.limitAt(p, broker, served)
-	switch follows := !filled && s.followsBundles(broker, limit); {
-	case follows && s.lacksArrivals(broker, served), s.disturbed(broker, limit):
-		return load.ReliefMeasuring
-	case follows:
-		s.withdrawLimits(broker)
-		return load.ReliefFollows
-	case limit.Kind == load.LimitDegraded && !s.mayWriteOff(broker):
-		return load.ReliefShared
-	}
-	s.setLimit(broker, limit, len(served) > 0)
-	if d.Wait > sampleWait && d.Since-h.ReceivedAt < catchUpTime { // a long backlog has arrived with its bundles
-		served = s.shareOut(broker, served)
-	}
-	sampled, modelled := s.received(broker, served)
-	s.acceptDemand(p, broker, served, d.Since, max(1, ratio(modelled, sampled))) // its producers may be held back
-	return load.ReliefDue
-}
-
-// shareOut divides the inbound traffic of a broker's sampled bundles in the model's proportions. Producers that are far
-// behind take turns on a full link, so a sample only shows whose turn it was. A bundle that the model has no inbound
-// traffic for keeps its sample.
-func (s *step) shareOut(broker int, served map[string]Traffic) map[string]Traffic {
-	var sampled, modelled float64
-	shares, out := map[string]Traffic{}, maps.Clone(served)
-	for _, i := range s.snap.Brokers[broker].Bundles {
-		b := &s.snap.Bundles[i]
-		usual := trafficFrom(adjustedReading(b, s.h).Traffic.rates())
-		if t, ok := served[b.Name]; ok && usual.BytesIn > 0 {
-			shares[b.Name] = usual
-			sampled, modelled = sampled+t.BytesIn, modelled+usual.BytesIn
+// waitFollowed reports whether topics that have left a broker in its episode still wait so many ms later, although no
+// probe blames their new owner.
+func (s *step) waitFollowed(broker int, after int64) bool {
+	for i := range s.snap.Brokers {
+		owner := &s.snap.Brokers[i]
+		waits := func(w load.TopicWait) bool {
+			left := s.h.Relieved[w.Bundle]
+			return left >= s.brokers[broker].Delay.Episode.Began && w.At-left >= after &&
+				delay.Wait(w, false) >= delay.Noticeable
+		}
+		if i != broker && !owner.Delay.Evidence.Probed() && slices.ContainsFunc(owner.Waits, waits) {
+			return true
 		}
 	}
-	for name, t := range shares {
-		out[name] = t.Times(max(1, sampled/modelled))
-	}
-	return out
+	return false
 }
 
-// fails reports whether a broker is stalled although its traffic has not grown, or is too slow to tell. Its capacity
-// then depends on its fault, and not on its load, so no partial relief is likely to be enough.
-func (s *step) fails(broker int) bool {
-	d, h, now := s.snap.Brokers[broker].Delay, &s.brokers[broker].Delay, s.snap.Now
-	if !d.Stalled || now-h.ShedAt < shedTime || s.arrivalsMayStall(broker) || !s.mayWriteOff(broker) {
+// recovered reports whether a relief has worked: the broker's remaining topics keep up, and so do those that have left
+// since its episode began. Some of the latter must have been checked on their new owner.
+func (s *step) recovered(broker int) (checked bool) {
+	source, began := &s.snap.Brokers[broker], s.brokers[broker].Delay.Episode.Began
+	waits := func(w load.TopicWait) bool { return delay.Wait(w, false) >= delay.Noticeable }
+	remains := func(w load.TopicWait) bool { return waits(w) && began-w.Since < catchUpTime } // an older wait is its own
+	if source.Delay.Confirmed() || source.Delay.Probe == 0 || slices.ContainsFunc(source.Waits, remains) {
 		return false
 	}
-	served := s.servedInDelay(broker)
-	if len(served) == 0 {
-		return now-d.Since >= stalledWait || !s.delays.Sampled
-	}
-	sampled, modelled := s.received(broker, served)
-	return clearly*sampled < modelled
-}
-
-// arrivalsMayStall reports whether the bundles of a relief can explain a broker's stall: at first by their backlog, and
-// for longer if a failing broker has shed bundles since, because those bring a longer one.
-func (s *step) arrivalsMayStall(broker int) bool {
-	h, now := &s.brokers[broker].Delay, s.snap.Now
-	failed := func(b load.BrokerHistory) bool {
-		return b.Delay.ShedAt >= h.ReceivedAt && b.Delay.FailingAt != 0 && h.ReceivedAt-b.Delay.FailingAt < catchUpTime
-	}
-	return now-h.ReceivedAt < receiveTime || now-h.ReceivedAt < catchUpTime && slices.ContainsFunc(s.brokers, failed)
-}
-
-// relapses reports whether a broker that has failed recently is stalled by the bundles of a relief. It only looked well
-// while it was empty, so neither those bundles nor its peers are the cause.
-func (s *step) relapses(broker int) bool {
-	b, h, now := &s.snap.Brokers[broker], &s.brokers[broker].Delay, s.snap.Now
-	failed := h.FailingAt > b.StartedAt && now-h.FailingAt < recurrence.Milliseconds()
-	return failed && b.Delay.Stalled && now-h.ReceivedAt < catchUpTime && s.mayWriteOff(broker)
-}
-
-// followsBundles reports whether a broker became delayed when a relief brought it bundles, at a load that it has been
-// seen to bear. Those bundles would then delay any broker.
-func (s *step) followsBundles(broker int, found load.ObservedLimit) bool {
-	h, since := &s.brokers[broker].Delay, s.snap.Brokers[broker].Delay.Since
-	borne := h.Proven[found.Resource]
-	if h.Limit.Kind == load.LimitMeasured && h.Limit.At > h.ReceivedAt { // shedding other bundles has not helped
-		borne = max(borne, h.Limit.Value)
-	}
-	return h.ReceivedAt != 0 && max(since-h.ReceivedAt, h.ReceivedAt-since) < receiveTime && found.Value < clearly*borne
-}
-
-// lacksArrivals reports whether a broker's sample leaves out a bundle that has just arrived, and so its backlog. A
-// broker lists the topics of such a bundle only with its next statistics.
-func (s *step) lacksArrivals(broker int, served map[string]Traffic) bool {
-	return s.delays.Sampled && slices.ContainsFunc(s.snap.Brokers[broker].Bundles, func(i int) bool {
-		b := &s.snap.Bundles[i]
-		_, sampled := served[b.Name]
-		busy := event.IsOrdinary(b.Name) && readingOf(b, s.h).Traffic.Bytes() > 0
-		return busy && !sampled && s.snap.Now-b.OwnerSince < Interval(s.snap.Settings)+ReportDelay
-	})
-}
-
-// servedInDelay is servedSince for the time since a broker's delay began, or since it last shed bundles.
-func (s *step) servedInDelay(broker int) map[string]Traffic {
-	return s.servedSince(broker, max(s.snap.Brokers[broker].Delay.Since-windowLead, s.brokers[broker].Delay.ShedAt))
-}
-
-// servedSince returns the mean traffic of a broker's bundles over the windows of its sample since a time in Unix ms, or
-// nothing if there is no such window.
-func (s *step) servedSince(broker int, since int64) map[string]Traffic {
-	b := &s.snap.Brokers[broker]
-	if b.Sample == nil || s.snap.Now-b.SampleHeard > ReportDelay {
-		return nil
-	}
-	first, span := len(b.Sample.Windows), int64(0)
-	for first > 0 && b.SampleHeard-span-b.Sample.Windows[first-1].Millis >= since {
-		first--
-		span += b.Sample.Windows[first].Millis
-	}
-	served := map[string]Traffic{}
-	for _, i := range b.Bundles {
-		name, sum, complete := s.snap.Bundles[i].Name, Traffic{}, span > 0
-		for _, w := range b.Sample.Windows[first:] {
-			r, ok := w.Bundles[name]
-			complete = complete && ok && valid(r[0]) && valid(r[1]) && valid(r[2])
-			sum = sum.Plus(trafficFrom(r).Times(float64(w.Millis) / float64(span)))
-		}
-		if complete {
-			served[name] = sum
+	for i := range s.snap.Brokers {
+		for _, w := range s.snap.Brokers[i].Waits {
+			if left := s.h.Relieved[w.Bundle]; i != broker && left >= began {
+				if waits(w) {
+					return false
+				}
+				checked = checked || w.At-left >= delay.Hold && w.Rate > 0
+			}
 		}
 	}
-	return served
-}
-
-// acceptDemand adjusts a broker's sampled bundles to what their clients ask for since a time in Unix ms: a multiple of
-// what their producers have sent, and the usual multiple of that for their consumers.
-func (s *step) acceptDemand(p *prices, broker int, served map[string]Traffic, since int64, times float64) {
-	b, news := &s.snap.Brokers[broker], false
-	for name := range served {
-		x := s.h.Surges[name]
-		news = news || !x.Delayed || x.At != b.SampleHeard
-	}
-	if !news {
-		return
-	}
-	surges := maps.Collect(maps.All(s.h.Surges))
-	for _, i := range b.Bundles {
-		bundle := &s.snap.Bundles[i]
-		t, ok := served[bundle.Name]
-		if !ok {
-			continue
-		}
-		t = t.Times(times)
-		usual := readingOf(bundle, s.h).Traffic
-		demand := t
-		demand.BytesOut = max(t.BytesOut, t.BytesIn*ratio(usual.BytesOut, usual.BytesIn))
-		demand.Messages *= ratio(demand.Bytes(), t.Bytes())
-		surges[bundle.Name] = load.Surge{Traffic: demand.rates(), Since: since, At: b.SampleHeard, Delayed: true,
-			Cost: p.Cost(demand)[CPU] + s.h.Bundles[bundle.Name].CPU}
-	}
-	s.h.Surges, s.h.Revision, s.booked, s.sampled[broker] = surges, s.past.Revision+1, nil, true
+	return checked
 }
 
 // Relief returns whether a broker is to shed load because its clients are waiting, or why not.
@@ -302,9 +238,6 @@ func (s *Scale) JustRelieved() bool {
 	}
 	return false
 }
-
-// ObservedLimit returns the limit that replaces one that a broker reports, or the zero value.
-func (s *Scale) ObservedLimit(broker int) load.ObservedLimit { return s.delayOf(broker).Limit }
 
 func (s *Scale) delayOf(broker int) load.DelayHistory {
 	return s.snap.History.Brokers[s.snap.Brokers[broker].ID].Delay

@@ -9,16 +9,30 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
+func fullLink(since int64, wait float64) balance.Delay {
+	return balance.Delay{State: balance.DelayWaiting, Since: since, Probe: 100, Wait: wait, Cause: load.CauseLink,
+		Evidence: load.EvidenceQueue}
+}
+
+func stall(since int64) balance.Delay {
+	return balance.Delay{State: balance.DelayWaiting, Since: since, Stalled: true, Cause: load.CauseCPU,
+		Evidence: load.EvidenceStall}
+}
+
 // waits observes a broker whose clients have waited for some ms, and whose sample has the given inbound MB/s by bundle.
-func (r *nicRig) waits(broker int, wait float64, mb map[int]float64) *balance.Snapshot {
+func (r *nicRig) waits(broker int, wait float64, mb map[int]float64,
+	changes ...func(*balance.Broker)) *balance.Snapshot {
 	r.Now += 5000
 	snap, served := r.Snapshot(), map[string][3]float64{}
 	for i, x := range mb {
 		served[r.Bundles[i].Name] = [3]float64{x * 1e6, x * 1e6, x * 2000}
 	}
 	b := &snap.Brokers[broker]
-	b.Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 10_000, Probe: 100, Wait: wait}
+	b.Delay = fullLink(r.Now-10_000, wait)
 	b.Sample, b.SampleHeard = &load.TrafficSample{Windows: []load.SampleWindow{{Millis: 5000, Bundles: served}}}, r.Now
+	for _, change := range changes {
+		change(b)
+	}
 	r.tracker.Observe(snap)
 	return snap
 }
@@ -64,7 +78,10 @@ func TestAFullDestinationDoesNotBlameItsNewBundles(t *testing.T) {
 		r.waits(0, 2000, map[int]float64{0: 45, 1: 45})
 		r.Bundles[0].Owner = r.Bundles[2].Owner
 		r.run(30, 0.16, 0.16, 0.16)
-		if got := loadmodel.Of(r.waits(1, 20_000, map[int]float64{0: mb, 2: mb, 3: mb})).Relief(1); got != want {
+		snap := r.waits(1, 20_000, map[int]float64{0: mb, 2: mb, 3: mb}, func(b *balance.Broker) {
+			b.Delay.Evidence, b.Waits = load.EvidenceThroughput, []load.TopicWait{{Bundle: r.Bundles[0].Name, Write: 20_000}}
+		})
+		if got := loadmodel.Of(snap).Relief(1); got != want {
 			t.Errorf("at %v MB/s per bundle, relief is %q, want %q", mb, got, want)
 		}
 	}
@@ -96,7 +113,7 @@ func TestArrivalsDoNotPostponeTheReliefOfAnEarlierDelay(t *testing.T) {
 		r := newNICRig(50)
 		r.Now += 5000
 		snap := r.Snapshot()
-		snap.Brokers[0].Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 15_000, Stalled: true}
+		snap.Brokers[0].Delay = stall(r.Now - 15_000)
 		snap.Brokers[1].Delay = balance.Delay{State: balance.DelaySuspected, Since: r.Now - 3000, Wait: earlier}
 		r.tracker.Observe(snap)
 		r.Bundles[0].Owner = r.Bundles[2].Owner
@@ -112,7 +129,9 @@ func TestADestinationThatStallsIsEvacuatedAfterItsBacklog(t *testing.T) {
 		stalls := func(broker int, stalled bool) load.Relief {
 			r.Now += 5000
 			snap := r.Snapshot()
-			snap.Brokers[broker].Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 15_000, Stalled: stalled}
+			if snap.Brokers[broker].Delay = fullLink(r.Now-15_000, 2000); stalled {
+				snap.Brokers[broker].Delay = stall(r.Now - 15_000)
+			}
 			r.tracker.Observe(snap)
 			return loadmodel.Of(snap).Relief(broker)
 		}
@@ -142,9 +161,9 @@ func TestAMovedSystemBundlePostponesNoRelief(t *testing.T) {
 			r.tracker.Observe(snap)
 			return loadmodel.Of(snap).Relief(0)
 		}
-		delayed(balance.Delay{State: balance.DelayCatchingUp, Since: since})
+		delayed(balance.Delay{State: balance.DelayCatchingUp, Since: since, Cause: load.CauseLink})
 		r.Bundles[6].Owner = r.Bundles[2].Owner
-		source := delayed(balance.Delay{State: balance.DelayWaiting, Since: since, Stalled: true})
+		source := delayed(stall(since))
 		destination := loadmodel.Of(r.waits(1, 2000, map[int]float64{2: 45, 3: 45})).Relief(1)
 		if got := [2]load.Relief{source, destination}; got != want {
 			t.Errorf("after a move in %s, the source and the destination are %q, want %q", namespace, got, want)
@@ -159,18 +178,5 @@ func TestASampleStandsInForMissingStatistics(t *testing.T) {
 	r.waits(0, 2000, map[int]float64{0: 20, 1: 20, 6: 50})
 	if got := loadmodel.Of(r.run(5)).Bundle(6).BytesIn; got != 50e6 {
 		t.Errorf("the bundle receives %v bytes/s, want those of its sample", got)
-	}
-}
-
-// Captured from real brokers with equal links: the second one to saturate had queued its writes, and its sample was 21%
-// above its link. That also became the presumed limit of the third.
-func TestASampleMustClearlyExceedAPresumedLimit(t *testing.T) {
-	for sampled, want := range map[float64]float64{0.9: 0.9, 1.15: 1, 1.3: 1.3} { // times the first broker's
-		r := newNICRig(20)
-		first := loadmodel.Of(r.waits(0, 2000, map[int]float64{0: 12, 1: 12})).ObservedLimit(0)
-		second := loadmodel.Of(r.waits(1, 2000, map[int]float64{2: 12 * sampled, 3: 12 * sampled})).ObservedLimit(1)
-		if got := second.Value / first.Value; second.Kind != load.LimitMeasured || math.Abs(got-want) > 0.01 {
-			t.Errorf("at %v times the traffic, the limit is %+v, want %v times %v", sampled, second, want, first.Value)
-		}
 	}
 }

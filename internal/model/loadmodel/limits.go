@@ -10,20 +10,25 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 )
 
+// A relief is an experiment, and a limit must be earned by it. While a broker sheds load, what it serves is its limit,
+// of kind current. That ends with the episode, unless the relief has helped. It then lasts for minutes, and for days
+// only if the traffic had grown beyond anything that the broker had carried, or if the same limit recurs.
+
 const (
 	// clearly is the fraction of a usage below which another one differs by more than the error of a sample.
 	clearly = 0.85
-	// presumedFull is the highest utilization that a presumed limit gives a broker at the most that it has carried. It is
-	// below the default overload threshold, so that a presumption alone does not call a broker overloaded.
-	presumedFull = 0.8
 	// writeOffShare is the fraction of the brokers that can be degraded at once, apart from the first.
 	writeOffShare = 1.0 / 3
 
+	// unverifiedLife is the most that a limit lasts beyond its last observation without having been verified.
+	unverifiedLife = 8 * time.Minute
+	// singleLife is that of a measured limit that one observation cannot make lasting.
+	singleLife   = 30 * time.Minute
 	measuredLife = 72 * time.Hour
-	// degradedLife doubles whenever the degradation is found again within recurrence of its expiry.
+	// degradedLife doubles whenever the same limit is found again within recurrence of its expiry.
 	degradedLife    = 8 * time.Minute
-	recurrence      = 30 * time.Minute
-	maxDegradations = 6
+	recurrence      = 72 * time.Hour
+	maxDegradations = 10
 
 	fadeEvery, fade = time.Hour, 0.995 // of the highest usage: it halves in about six days
 
@@ -60,89 +65,26 @@ func (s *Scale) applyLimits() {
 	}
 }
 
-// limitAt returns the limit that a delayed broker shows by serving some bundles' traffic, and the others' statistics.
-// Delay is blamed on the NIC if that counts, because the reported CPU limit is rarely wrong. filled means that the
-// sampled traffic alone fills the NIC that the broker reports.
-func (s *step) limitAt(p *prices, broker int, served map[string]Traffic) (l load.ObservedLimit, filled bool) {
-	w, h := weightsOf(s.snap, s.h.Weights), &s.brokers[broker]
-	usage, total := s.modelled(p, broker), Traffic{}
-	if len(served) > 0 {
-		for _, i := range s.snap.Brokers[broker].Bundles {
-			t, sampled := served[s.snap.Bundles[i].Name]
-			if !sampled {
-				t = adjustedReading(&s.snap.Bundles[i], s.h).Traffic
-			}
-			t.CPU = s.h.Bundles[s.snap.Bundles[i].Name].CPU
-			total = total.Plus(t)
-		}
-		usage = fixedUsage(p, s.averaged(broker), &s.latest[broker], h)
-		for r, cost := range p.Cost(total) {
-			usage[r] += cost
-		}
-	}
-	r := CPU
-	switch {
-	case w.BandwidthOut > 0 && (w.BandwidthIn == 0 || usage[BandwidthOut] >= usage[BandwidthIn]):
-		r = BandwidthOut
-	case w.BandwidthIn > 0:
-		r = BandwidthIn
-	}
-	// A broker counts a message when it arrives, before it is written, so a sample tends to overstate what it can serve.
-	known := h.Delay.Limit
-	if last := s.past.Brokers[s.snap.Brokers[broker].ID].Delay.Limit; last.Kind == load.LimitPresumed {
-		known = cmp.Or(known, last) // presumeLimits has not run yet
-	}
-	if known.Resource == r && known.Value > clearly*usage[r] && known.Kind != load.LimitCurrent {
-		usage[r] = min(usage[r], known.Value)
-	}
-	reported, now := s.latest[broker].limit, s.snap.Now
-	l = load.ObservedLimit{Kind: load.LimitCurrent, Resource: r, Value: math.Max(1, math.Round(usage[r])),
-		Reported: reported[r], At: now, Until: now + degradedLife.Milliseconds()}
-	full := func(r int, used float64) bool { return reported[r] > 0 && used >= clearly*reported[r] }
-	// Prices are too low while the NIC usage in the reports is from a quieter minute than their traffic.
-	byteForByte := prices{outPerByte: kbitPerByte, outPerByteIn: kbitPerByte}
-	filled = r != CPU && full(BandwidthOut, byteForByte.Cost(total)[BandwidthOut])
-	switch {
-	case len(served) == 0, filled, full(r, usage[r]), s.cpuIsFull(broker):
-	case usage[r] < clearly*h.Delay.Proven[r]:
-		l.Kind = load.LimitDegraded
-	default:
-		l.Kind, l.Until = load.LimitMeasured, now+measuredLife.Milliseconds()
-	}
-	return l, filled
+// ObservedLimit returns the limit that replaces one that a broker reports, or the zero value.
+func (s *Scale) ObservedLimit(broker int) load.ObservedLimit { return s.delayOf(broker).Limit }
+
+// Restricted reports whether a broker has a passing limit far below the capacity that it and its peers report. Theirs
+// is then as doubtful, so it has no fair share: only its utilization says how much it should carry.
+func (s *Scale) Restricted(broker int) bool {
+	const farBelow = 0.25
+	h := s.delayOf(broker)
+	passing := h.Limit.Kind == load.LimitDegraded ||
+		h.Limit.Kind == load.LimitCurrent && !(h.Episode.Tested && grew(h.Limit, h.Episode))
+	return passing && h.Limit.Value < farBelow*cmp.Or(h.Limit.Reported, unknownNIC)
 }
 
-func (s *step) cpuIsFull(broker int) bool {
-	latest := &s.latest[broker]
-	return latest.limit[CPU] > 0 && max(s.brokers[broker].CPU.Used, latest.usage[CPU]) >= clearly*latest.limit[CPU]
+// atPeak reports whether a limit is about the most that its broker had carried before an episode, or more.
+func atPeak(l load.ObservedLimit, e load.Episode) bool {
+	return l.Value >= clearly*e.Carried[l.Resource]
 }
 
-// priceFullLinks raises the price of outbound traffic if a sample that fills a reported NIC seems to use clearly less.
-// Otherwise only the delayed broker's limit would make up for the error, and its relief would overfill the others.
-// A large shortfall is left alone, and so is traffic that shows no writes to bookies: it may be non-persistent, or
-// bypass the measured interface.
-func (s *step) priceFullLinks() {
-	const leastCopies = 0.25
-	for i := range s.brokers {
-		h := &s.brokers[i].Delay
-		if h.Relief != load.ReliefDue || h.Limit.Kind != load.LimitCurrent || s.cpuIsFull(i) {
-			continue
-		}
-		p, served := s.fitPrices(), s.servedInDelay(i)
-		l, filled := s.limitAt(&p, i, served)
-		short := l.Value < clearly*l.Reported && mismatchFactor*l.Value > l.Reported
-		if !filled || l.Resource != BandwidthOut || !short || p.outPerByteIn < leastCopies*p.outPerByte {
-			continue
-		}
-		for k := range s.brokers {
-			b := &s.brokers[k]
-			missing := (l.Reported/l.Value - 1) * p.Cost(AverageTraffic(*b))[BandwidthOut]
-			b.Usage[BandwidthOut] = significant(b.Usage[BandwidthOut] + missing)
-		}
-		p = s.fitPrices()
-		h.Limit, _ = s.limitAt(&p, i, served)
-	}
-}
+// grew reports whether it is clearly more.
+func grew(l load.ObservedLimit, e load.Episode) bool { return clearly*l.Value > e.Carried[l.Resource] }
 
 // mayWriteOff reports whether one more broker may count as degraded or failing. If many do, the cause may be shared.
 func (s *step) mayWriteOff(broker int) bool {
@@ -150,41 +92,104 @@ func (s *step) mayWriteOff(broker int) bool {
 	for i := range s.brokers {
 		h := &s.brokers[i].Delay
 		failed := h.FailingAt != 0 && s.snap.Now-h.FailingAt < degradedLife.Milliseconds()
-		if i != broker && (failed || h.Limit.Kind == load.LimitDegraded) {
+		tested := h.Limit.Kind == load.LimitCurrent && h.Episode.Tested && !atPeak(h.Limit, h.Episode)
+		if i != broker && (failed || tested || h.Limit.Kind == load.LimitDegraded) {
 			others++
 		}
 	}
 	return others == 0 || float64(others+1) <= writeOffShare*float64(len(s.brokers))
 }
 
-// setLimit takes in a limit. Only a sampled one can refute a measured limit, because an estimate can include demand.
-func (s *step) setLimit(broker int, l load.ObservedLimit, sampled bool) {
-	h := &s.brokers[broker].Delay
-	if l.Kind == load.LimitDegraded {
-		if l.At-h.DegradedUntil > recurrence.Milliseconds() {
-			h.Degradations = 0
-		}
-		if h.Limit.Kind != load.LimitDegraded {
-			h.Degradations = min(h.Degradations+1, maxDegradations)
-		}
-		l.Until = l.At + degradedLife.Milliseconds()<<max(h.Degradations-1, 0)
-		h.DegradedUntil = l.Until
+// tryLimit makes a finding the limit of a broker that sheds load. Only a sampled one replaces an earlier sample, or
+// refutes a measured limit.
+func (s *step) tryLimit(broker int, found finding) {
+	h, id := &s.brokers[broker].Delay, s.snap.Brokers[broker].ID
+	if !found.sampled && h.Limit.Kind == load.LimitCurrent && h.Episode.Tested {
+		return
 	}
-	id := s.snap.Brokers[broker].ID
-	switch known, ok := s.h.Limits[id]; {
-	case l.Kind == load.LimitMeasured:
-		s.changeLimits(func(all map[string]load.ObservedLimit) { all[id] = l })
-	case sampled && ok && known.Resource == l.Resource && known.Value < clearly*l.Value:
+	h.Limit, h.Episode.Tested = found.ObservedLimit, found.overstated
+	known, ok := s.h.Limits[id]
+	if ok && found.sampled && known.Resource == found.Resource && known.Value < clearly*found.Value {
 		s.changeLimits(func(all map[string]load.ObservedLimit) { delete(all, id) })
 	}
-	h.Limit = l
+}
+
+// keepLimit verifies the current limit of a broker whose relief has helped, and decides how long it lasts.
+func (s *step) keepLimit(broker int) {
+	h, id, now := &s.brokers[broker].Delay, s.snap.Brokers[broker].ID, s.snap.Now
+	l, last := h.Limit, cmp.Or(h.Last, s.h.Limits[id])
+	if l.Kind != load.LimitCurrent {
+		return
+	}
+	recurs := last.Verified && last.Resource == l.Resource && last.Reported == l.Reported &&
+		now-last.Until < recurrence.Milliseconds() && min(last.Value, l.Value) >= clearly*max(last.Value, l.Value)
+	life := singleLife
+	switch l.Kind = load.LimitMeasured; {
+	case !atPeak(l, h.Episode):
+		if !recurs {
+			h.Degradations = 0
+		}
+		h.Degradations = min(h.Degradations+1, maxDegradations)
+		l.Kind, life = load.LimitDegraded, degradedLife<<(h.Degradations-1)
+		h.DegradedUntil = now + life.Milliseconds()
+	case recurs, grew(l, h.Episode) && !s.speedIsStated(broker):
+		life = measuredLife
+	}
+	l.Verified, l.At, l.Until = true, now, now+life.Milliseconds()
+	if h.Last = l; l.Kind == load.LimitMeasured {
+		s.changeLimits(func(all map[string]load.ObservedLimit) { all[id] = l })
+	}
+}
+
+// speedIsStated reports whether an operator has set a broker's NIC speed.
+func (s *step) speedIsStated(broker int) bool {
+	c, named := s.delays.overrides[s.snap.Brokers[broker].ID]
+	if !named {
+		c = s.delays.overrides["*"]
+	}
+	set := s.snap.Settings
+	return c.BandwidthIn > 0 || c.BandwidthOut > 0 || set != nil && set.LoadBalancerOverrideBrokerNicSpeedGbps > 0
+}
+
+// limitInForce returns a broker's own limit: that of a running experiment, or else a verified one.
+func (s *step) limitInForce(broker int) load.ObservedLimit {
+	h := &s.brokers[broker].Delay
+	switch h.Episode.State {
+	case load.EpisodeShedding, load.EpisodeVerifying, load.EpisodeRecovering:
+		if h.Limit.Kind == load.LimitCurrent && h.Limit.At >= h.Episode.Began && s.holds(h.Limit, broker) {
+			return h.Limit
+		}
+	}
+	return s.verifiedLimit(broker)
+}
+
+func (s *step) verifiedLimit(broker int) load.ObservedLimit {
+	if l := s.brokers[broker].Delay.Last; l.Verified && l.Kind == load.LimitDegraded && s.holds(l, broker) {
+		return l
+	}
+	if l := s.h.Limits[s.snap.Brokers[broker].ID]; l.Verified {
+		return l
+	}
+	return load.ObservedLimit{}
+}
+
+// knownLimit returns the verified limit of a broker or of one like it, or the zero value.
+func (s *step) knownLimit(broker int) load.ObservedLimit {
+	verified := slices.DeleteFunc(s.presumptions(), func(l load.ObservedLimit) bool { return !l.Verified })
+	return cmp.Or(s.verifiedLimit(broker), s.presumption(broker, verified))
+}
+
+// holds reports whether a limit has neither expired nor been outdated by another reported capacity. broker can be -1.
+func (s *step) holds(l load.ObservedLimit, broker int) bool {
+	known := broker >= 0 && s.latest[broker].ok && !s.snap.Brokers[broker].Estimated
+	return !s.delays.Off && s.snap.Now < l.Until && (!known || s.latest[broker].limit[l.Resource] == l.Reported)
 }
 
 // changeLimits edits a copy of History.Limits.
 func (s *step) changeLimits(change func(map[string]load.ObservedLimit)) {
 	all := maps.Collect(maps.All(s.h.Limits))
 	change(all)
-	if !maps.EqualFunc(all, s.h.Limits, func(x, y load.ObservedLimit) bool { return x.Value == y.Value }) {
+	if !maps.Equal(all, s.h.Limits) {
 		s.h.Revision = s.past.Revision + 1
 	}
 	if s.h.Limits = all; len(all) == 0 {
@@ -192,35 +197,25 @@ func (s *step) changeLimits(change func(map[string]load.ObservedLimit)) {
 	}
 }
 
-// withdrawLimits forgets what the delay of a broker, and of those that it relieved, seemed to show.
-func (s *step) withdrawLimits(broker int) {
-	for i := range s.brokers {
-		h := &s.brokers[i].Delay
-		if i == broker || h.ShedAt != 0 && s.brokers[broker].Delay.ReceivedAt-h.ShedAt < catchUpTime {
-			h.Limit = load.ObservedLimit{}
-			s.changeLimits(func(all map[string]load.ObservedLimit) { delete(all, s.snap.Brokers[i].ID) })
-		}
-	}
-}
-
-// renewLimits takes in what the brokers have proven. A measured limit rises to that, and a limit ends when it expires,
-// when the broker reports another capacity, or when a degraded broker carries clearly more again.
+// renewLimits takes in what the brokers have proven. A measured limit rises to that, and a degraded one ends when its
+// broker carries clearly more again. A limit that an earlier release has stored is unverified, and ends soon.
 func (s *step) renewLimits(p *prices) {
 	now := s.snap.Now
-	holds := func(l load.ObservedLimit, broker int) bool {
-		known := broker >= 0 && s.latest[broker].ok && !s.snap.Brokers[broker].Estimated
-		return !s.delays.Off && now < l.Until && (!known || s.latest[broker].limit[l.Resource] == l.Reported)
+	shortened := func(l load.ObservedLimit) load.ObservedLimit {
+		if !l.Verified {
+			l.Until = min(l.Until, now+unverifiedLife.Milliseconds())
+		}
+		return l
 	}
 	for i := range s.brokers {
 		b, h := &s.snap.Brokers[i], &s.brokers[i].Delay
-		usage := s.prove(p, i)
-		l := h.Limit
+		if h.Limit.Kind == load.LimitMeasured || h.Limit.Kind == load.LimitDegraded {
+			h.Last = shortened(h.Limit)
+		}
+		usage, l := s.prove(p, i), &h.Last
 		fresh := b.LoadHeard-l.At > 2*UsageInterval(s.snap.Settings)
-		switch {
-		case l.Kind == load.LimitCurrent && b.Delay.Confirmed() && holds(l, i):
-		case l.Kind == load.LimitDegraded && holds(l, i) && !(fresh && clearly*usage[l.Resource] > l.Value):
-		default: // presumeLimits sets the lasting ones again
-			h.Limit = load.ObservedLimit{}
+		if l.Kind == load.LimitDegraded && fresh && clearly*usage[l.Resource] > l.Value {
+			l.Until = min(l.Until, now)
 		}
 	}
 	if len(s.h.Limits) == 0 {
@@ -232,15 +227,11 @@ func (s *step) renewLimits(p *prices) {
 			if i >= 0 {
 				l.Value = max(l.Value, s.brokers[i].Delay.Proven[l.Resource])
 			}
-			if all[id] = l; !holds(l, i) {
+			if all[id] = shortened(l); !s.holds(l, i) {
 				delete(all, id)
 			}
 		}
 	})
-	for i := range s.brokers {
-		h := &s.brokers[i].Delay
-		h.Limit = cmp.Or(h.Limit, s.h.Limits[s.snap.Brokers[i].ID])
-	}
 }
 
 // prove raises what a probed broker is known to carry to its latest report, and returns the usage in that.
@@ -260,28 +251,4 @@ func (s *step) prove(p *prices, broker int) (usage Vector) {
 		h.Proven[r] = math.Round(max(keep*h.Proven[r], usage[r]))
 	}
 	return usage
-}
-
-// presumeLimits gives each broker without a limit the highest measured one among those that report the same capacity.
-// They are usually the same kind of machine. At their reported capacity, they would attract all the load.
-func (s *step) presumeLimits() {
-	measured := slices.SortedFunc(maps.Values(s.h.Limits), func(a, b load.ObservedLimit) int {
-		return cmp.Or(cmp.Compare(b.Value, a.Value), cmp.Compare(b.At, a.At), cmp.Compare(a.Resource, b.Resource))
-	})
-	for i := range s.brokers {
-		h, reported := &s.brokers[i].Delay, s.latest[i].limit
-		alike := func(l load.ObservedLimit) bool {
-			return s.snap.Brokers[i].Estimated || reported[l.Resource] == l.Reported
-		}
-		if k := slices.IndexFunc(measured, alike); k >= 0 && h.Limit.Kind == "" && s.latest[i].ok {
-			l := measured[k]
-			l.Kind, l.Value = load.LimitPresumed, max(l.Value, math.Round(h.Proven[l.Resource]/presumedFull))
-			if l.Reported == 0 || l.Value < l.Reported {
-				h.Limit = l
-			}
-		}
-		if h.Limit.Kind != s.past.Brokers[s.snap.Brokers[i].ID].Delay.Limit.Kind {
-			s.h.Revision = s.past.Revision + 1
-		}
-	}
 }

@@ -110,7 +110,7 @@ func TestALastingExcessIsLearnedWhileTrafficKeepsChanging(t *testing.T) {
 // Captured from real brokers after an outage: their reports priced a byte at 0.64, so a full link seemed to end far
 // below its true speed.
 func TestNICUsageOfAnEarlierMinuteSetsNoLastingLimit(t *testing.T) {
-	for growth, want := range map[float64]load.LimitKind{2: load.LimitCurrent, 1.1: load.LimitMeasured} {
+	for growth, want := range map[float64]bool{2: false, 1.1: true} {
 		r := newNICRig(50)
 		r.run(600, 0.16, 0.16, 0.16)
 		r.Now += 5000
@@ -123,12 +123,12 @@ func TestNICUsageOfAnEarlierMinuteSetsNoLastingLimit(t *testing.T) {
 			served[b.Name] = [3]float64{growth * x.MsgThroughputIn, growth * x.MsgThroughputOut, growth * x.MsgRateIn}
 		}
 		b := &snap.Brokers[0]
-		b.Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 10_000, Probe: 100, Wait: 5000}
+		b.Delay = fullLink(r.Now-10_000, 5000)
 		b.Sample = &load.TrafficSample{Windows: []load.SampleWindow{{Millis: 5000, Bundles: served}}}
 		b.SampleHeard = r.Now
 		r.tracker.Observe(snap)
-		if got := loadmodel.Of(snap).ObservedLimit(0); got.Kind != want {
-			t.Errorf("at %v times its traffic: %+v, want a limit of kind %s", growth, got, want)
+		if h := snap.History.Brokers[b.ID].Delay; h.Limit.Kind != load.LimitCurrent || h.Episode.Tested != want {
+			t.Errorf("at %v times its traffic: %+v, want a current limit that can be verified: %v", growth, h, want)
 		}
 	}
 }

@@ -15,7 +15,7 @@ func besideASurge(usual float64, d balance.Delay, age int64, mb float64) *loadmo
 	r.Now += 5000
 	snap := r.Snapshot()
 	d.Since, d.Probe = r.Now-age, 50
-	snap.Brokers[0].Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 10_000, Probe: 50, Wait: 20_000}
+	snap.Brokers[0].Delay = fullLink(r.Now-10_000, 20_000)
 	snap.Brokers[1].Delay = d
 	for broker, x := range []float64{14, mb} {
 		b, served := &snap.Brokers[broker], map[string][3]float64{}
@@ -48,30 +48,21 @@ func TestASuspectedDestinationIsSizedByItsSample(t *testing.T) {
 // Captured from real brokers: during a relief, the clients of a destination at 45% waited 741ms. That became its limit,
 // so it shed 8 topics, and the cluster had no room left for the surge.
 func TestASurgeSetsNoLimitOnItsPeers(t *testing.T) {
-	for name, c := range map[string]struct {
-		wait, mb float64
-		age      int64
-		want     load.LimitKind
-	}{
-		"below its usual load":   {741, 3, 13_000, load.LimitPresumed},
-		"at its usual load":      {741, 5, 13_000, load.LimitPresumed},
-		"a surge of its own":     {741, 9, 13_000, load.LimitMeasured},
-		"a long wait of its own": {2000, 3, 13_000, load.LimitDegraded},
-		"a wait that lasts":      {741, 3, 61_000, load.LimitDegraded},
-	} {
-		m := besideASurge(5, balance.Delay{State: balance.DelayWaiting, Wait: c.wait}, c.age, c.mb)
-		sheds := m.Relief(1) == load.ReliefDue
-		if got := m.ObservedLimit(1).Kind; got != c.want || sheds == (c.want == load.LimitPresumed) {
-			t.Errorf("%s: its limit is %q, want %q; its relief is %q", name, got, c.want, m.Relief(1))
-		}
-		if m.Relief(0) != load.ReliefDue {
-			t.Errorf("%s: the relief of the surge is %q", name, m.Relief(0))
+	for _, cause := range []load.Cause{load.CauseStorage, load.CauseUnknown, load.CauseNone} {
+		for _, mb := range []float64{3, 5, 9} {
+			m := besideASurge(5, balance.Delay{State: balance.DelayWaiting, Wait: 741, Cause: cause}, 13_000, mb)
+			if got := m.ObservedLimit(1).Kind; got != load.LimitPresumed || m.Relief(1) == load.ReliefDue {
+				t.Errorf("%q at %v MB/s: its limit is %q, and its relief is %q", cause, mb, got, m.Relief(1))
+			}
+			if m.Relief(0) != load.ReliefDue {
+				t.Errorf("%q at %v MB/s: the relief of the surge is %q", cause, mb, m.Relief(0))
+			}
 		}
 	}
 }
 
 func TestAFullPeerIsRelievedBesideASurge(t *testing.T) {
-	m := besideASurge(48, balance.Delay{State: balance.DelayWaiting, Wait: 741}, 13_000, 48)
+	m := besideASurge(48, fullLink(0, 741), 13_000, 48)
 	if got := m.Relief(1); got != load.ReliefDue {
 		t.Errorf("at %.2f of its NIC, its relief is %q", m.Utilization(1), got)
 	}

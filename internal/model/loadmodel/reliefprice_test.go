@@ -64,7 +64,7 @@ func TestADelayWithAnotherCauseKeepsThePrice(t *testing.T) {
 		}
 		snap, rates := next(), [3]float64{c.growth * c.in, c.growth * c.out, 25_000}
 		b := &snap.Brokers[0]
-		b.Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 10_000, Probe: 100, Wait: 3000}
+		b.Delay = fullLink(r.Now-10_000, 3000)
 		b.Sample, b.SampleHeard = &load.TrafficSample{Windows: []load.SampleWindow{{Millis: 5000,
 			Bundles: map[string][3]float64{r.Bundles[0].Name: rates, r.Bundles[1].Name: rates}}}}, r.Now
 		if c.cpuIsFull {

@@ -28,9 +28,14 @@ func (m *Model) FairLoad(broker int) float64 {
 	return 0
 }
 
-// Share returns a broker's load relative to its fair share: 1 is fair. It is 0 if its pool has no traffic.
+// Share returns a broker's load relative to its fair share: 1 is fair. It is 0 if its pool has no traffic, and at most
+// 1 while the broker is Restricted.
 func (m *Model) Share(broker int) float64 {
-	return math.Round(1e9*ratio(m.Load(broker), m.FairLoad(broker))) / 1e9
+	share := math.Round(1e9*ratio(m.Load(broker), m.FairLoad(broker))) / 1e9
+	if m.Restricted(broker) {
+		return min(share, 1)
+	}
+	return share
 }
 
 // Size returns how much of the cluster's kind of traffic a broker can carry, relative to the largest broker.

@@ -48,7 +48,9 @@ func (t *Tracker) Observe(snap *balance.Snapshot) {
 	if t.weights != nil {
 		halfLife = t.halfLife
 	}
-	snap.History = reconcile(t.before, snap, t.weights, halfLife, t.Delays)
+	rules := t.Delays
+	rules.overrides = t.capacities
+	snap.History = reconcile(t.before, snap, t.weights, halfLife, rules)
 	kept := *snap
 	t.before = &kept
 }

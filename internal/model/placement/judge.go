@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
@@ -19,7 +18,7 @@ type Condition struct {
 	Flapping      bool // it has crashed repeatedly, and recently
 	ShortOfMemory bool
 	SlowPublish   bool // its publish latency is far above that of its peers
-	Delayed       bool // its clients are waiting
+	Delayed       bool // its clients are waiting, and not for the storage or an application
 }
 
 func conditionOf(snap *balance.Snapshot, scale *loadmodel.Scale, broker int) Condition {
@@ -33,7 +32,7 @@ func conditionOf(snap *balance.Snapshot, scale *loadmodel.Scale, broker int) Con
 		Flapping:      max(0, snap.Now-b.LostAt) < Probation(b.Losses, probation).Milliseconds(),
 		ShortOfMemory: memory > scale.Limit,
 		SlowPublish:   IsSlow(snap, broker),
-		Delayed:       b.Delay.Confirmed() && delay.ReliefOf(snap, broker) != load.ReliefOff,
+		Delayed:       delay.Impairs(snap, broker),
 	}
 }
 

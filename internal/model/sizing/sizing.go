@@ -91,8 +91,17 @@ func GoalOf(own *settings.Ballast) Goal {
 
 // Needed returns the fewest brokers that meet a goal with a positive multiple of the client traffic. It assumes that
 // brokers leave and join like the pods of a StatefulSet, at the highest ordinal, and join the smallest zone. It returns
-// false if a broker's load or a policy is unknown.
+// false if a broker's load or a policy is unknown. A presumed limit can prevent a scale-in, but adds no broker.
 func Needed(snap *balance.Snapshot, factor float64, goal Goal) (Recommendation, bool) {
+	r, ok := needed(snap, factor, goal, 0)
+	if certain := loadmodel.WithoutPresumptions(snap); ok && certain != snap && r.Brokers > r.Current {
+		return needed(certain, factor, goal, r.Current)
+	}
+	return r, ok
+}
+
+// needed is Needed with all limits as they stand, and a least count.
+func needed(snap *balance.Snapshot, factor float64, goal Goal, least int) (Recommendation, bool) {
 	if !reporting(snap) {
 		return Recommendation{}, false
 	}
@@ -101,7 +110,7 @@ func Needed(snap *balance.Snapshot, factor float64, goal Goal) (Recommendation, 
 		return Recommendation{}, false
 	}
 	r := Recommendation{Current: len(snap.Brokers), Target: goal.Target, Unexplained: p.model.Caveat()}
-	low, code := max(minBrokers, min(p.largestGroup, r.Current)), Fits
+	low, code := max(minBrokers, least, min(p.largestGroup, r.Current)), Fits
 	fullest := slices.MaxFunc(p.machines[:r.Current], func(a, b loadmodel.Machine) int {
 		return cmp.Compare(a.Memory(), b.Memory())
 	})

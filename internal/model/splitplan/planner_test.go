@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -83,6 +84,20 @@ func TestSplitsAtTheBalancingBoundaryAndMovesThePart(t *testing.T) {
 	r.snap = r.snap.WithOwners(map[string]string{moves[0].Bundle: moves[0].Destination})
 	if r.Moves(r.snap) != nil || r.run(t, 300, false) != nil || r.Observe(r.snap, nil) != r.snap {
 		t.Error("the planner is still active after the cluster is balanced")
+	}
+}
+
+func TestAPresumedLimitCausesNoSplit(t *testing.T) {
+	for kind, want := range map[load.LimitKind]int{load.LimitMeasured: 1, load.LimitPresumed: 0} {
+		r := newRig()
+		r.snap = loadmodel.Reconciled(r.snap)
+		for id, b := range r.snap.History.Brokers {
+			b.Delay.Limit = load.ObservedLimit{Kind: kind, Resource: loadmodel.BandwidthOut, Value: 600_000, Reported: 1e7}
+			r.snap.History.Brokers[id] = b
+		}
+		if splits := r.run(t, 70, true); len(splits) != want {
+			t.Errorf("%s: the splits are %+v", kind, splits)
+		}
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
@@ -54,6 +55,9 @@ func newSearch(snap *balance.Snapshot, policies *policy.View, trace *plan.Trace)
 		if owner < 0 || m.Share(owner) <= goal || m.Traffic(owner).Idle() || b.State != event.Owned && b.State != "" {
 			continue
 		}
+		if guessed(m, owner) {
+			continue
+		}
 		if m.Utilization(owner) <= m.Limit && balance.LevelOf(snap.CostsOf(b.Name)) == balance.CostSevere {
 			continue // its parts could not move either
 		}
@@ -72,6 +76,16 @@ func newSearch(snap *balance.Snapshot, policies *policy.View, trace *plan.Trace)
 	slices.SortFunc(s.sources, func(a, b int) int { return cmp.Or(cmp.Compare(m.Share(b), m.Share(a)), a-b) })
 	s.sources = s.sources[:min(len(s.sources), maxExamined)]
 	return s
+}
+
+// guessed reports whether a broker's load is measured against a presumed limit, or against the limit of a fault that
+// may pass. Neither justifies a step that cannot be undone.
+func guessed(m *loadmodel.Model, broker int) bool {
+	l := m.ObservedLimit(broker)
+	if l.Kind == load.LimitPresumed {
+		return (l.Resource == loadmodel.CPU) == (m.Bottleneck(broker) == event.CPU)
+	}
+	return l.Kind == load.LimitCurrent && l.Resource == loadmodel.CPU && m.Restricted(broker)
 }
 
 // candidates returns a broker's busiest bundles that have several topics and enough traffic to matter.

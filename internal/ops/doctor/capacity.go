@@ -31,10 +31,13 @@ const (
 func (c *checker) delays() {
 	for _, d := range c.Delays {
 		advice := "run ballast plan to see the moves that relieve it, or what blocks them"
-		if d.Why.Code != delay.Delayed.ID {
+		if d.Why.Code != delay.Delayed.ID || d.Cause == load.CauseUnknown {
 			advice = "see \"Clients are waiting\" in docs/troubleshooting.md"
 		}
 		c.add(Load, Warning, d.Broker, d.Why, advice)
+	}
+	for _, a := range c.Applications {
+		c.add(Load, Info, a.Broker, a.Why, "check the consumers and the rate limits of those topics")
 	}
 }
 

@@ -37,7 +37,8 @@ func TestDelayAndCapacityFindings(t *testing.T) {
 		"measured": {10e6, Facts{Limits: limit(load.LimitMeasured)}, []string{CapacityOverstated.ID}, Warning,
 			`{"b:1": {"bandwidthIn": 480000, "bandwidthOut": 480000}}, or set ` + nicSpeedKey + "=0.48 on"},
 		"waiting": {25e6, Facts{Delays: []status.Delayed{{Broker: "b:1",
-			Why: delay.Shared.Because(plan.S("broker", "b:1"), plan.N("wait", 4000))}}},
+			Why: delay.Shared.Because(plan.S("broker", "b:1"), plan.N("wait", 4000),
+				plan.S("why", "check BookKeeper"))}}},
 			[]string{delay.Shared.ID}, Warning, "BookKeeper"},
 	} {
 		c.facts.Brokers = []balance.Broker{{ID: "b:1",

@@ -103,9 +103,10 @@ type Facts struct {
 	Replicators map[string][]string  // by topic, the clusters it is being replicated to
 	Retention   map[string]Retention // by topic
 
-	Delays     []status.Delayed
-	Limits     map[string]*loadreport.ObservedLimit // by broker id; nil if it has none
-	Capacities map[string]load.Capacity             // of the capacity overrides file
+	Delays       []status.Delayed
+	Applications []plan.LeftOut                       // whose topics wait for their own reasons
+	Limits       map[string]*loadreport.ObservedLimit // by broker id; nil if it has none
+	Capacities   map[string]load.Capacity             // of the capacity overrides file
 }
 
 // Unchecked is something that could not be found out.

@@ -43,7 +43,7 @@ func (e *examination) load(ctx context.Context) error {
 	}
 	load := status.LoadOf(cy)
 	load.Led = e.facts.Acting > 0
-	e.facts.Overloads = load.Overloads()
+	e.facts.Overloads, e.facts.Applications = load.Overloads(), load.ApplicationDelays()
 	e.facts.Delays, e.facts.Limits = load.Delays(), map[string]*loadreport.ObservedLimit{}
 	for _, b := range load.Brokers {
 		e.facts.Limits[b.Name] = b.ObservedLimit

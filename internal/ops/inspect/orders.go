@@ -45,7 +45,7 @@ func observedLimits(model *load.History, now int64) *load.History {
 	for id, b := range model.Brokers {
 		kept := load.BrokerHistory{Limit: b.Limit}
 		if b.Delay.Limit.Until > now {
-			kept.Delay.Limit, found = b.Delay.Limit, true
+			kept.Delay.Limit, kept.Delay.Last, found = b.Delay.Limit, b.Delay.Last, true
 		}
 		out.Brokers[id] = kept
 	}

@@ -32,9 +32,14 @@ func (c *Client) Ping(ctx context.Context, broker string) (time.Duration, error)
 
 // subscriptionFlow is a subscription in a topic's statistics.
 type subscriptionFlow struct {
-	MsgOutCounter, FilterRejectedMsgCount, MsgBacklog float64
-	BlockedSubscriptionOnUnackedMsgs                  bool
-	Consumers                                         []consumerFlow
+	MsgOutCounter, FilterRejectedMsgCount, MsgBacklog, MsgDelayed float64
+	NonContiguousDeletedMessagesRanges                            float64
+	BlockedSubscriptionOnUnackedMsgs                              bool
+	Consumers                                                     []consumerFlow
+
+	DispatchThrottledMsgEventsBySubscriptionLimit, DispatchThrottledBytesEventsBySubscriptionLimit float64
+	DispatchThrottledMsgEventsByTopicLimit, DispatchThrottledBytesEventsByTopicLimit               float64
+	DispatchThrottledMsgEventsByBrokerLimit, DispatchThrottledBytesEventsByBrokerLimit             float64
 }
 
 type consumerFlow struct {
@@ -43,31 +48,43 @@ type consumerFlow struct {
 	BlockedConsumerOnUnackedMsgs bool
 }
 
+func (s *subscriptionFlow) flow() cluster.SubscriptionFlow {
+	batch := 1.0
+	for _, x := range s.Consumers {
+		batch = max(batch, x.AvgMessagesPerEntry)
+	}
+	full := func(x consumerFlow) bool { return x.AvailablePermits <= 0 || x.BlockedConsumerOnUnackedMsgs }
+	return cluster.SubscriptionFlow{
+		Delivered: s.MsgOutCounter + s.FilterRejectedMsgCount,
+		Backlog:   batch * max(0, s.MsgBacklog-s.MsgDelayed),
+		Scheduled: s.MsgDelayed, // clients do not batch such messages
+		Throttled: s.DispatchThrottledMsgEventsBySubscriptionLimit + s.DispatchThrottledBytesEventsBySubscriptionLimit +
+			s.DispatchThrottledMsgEventsByTopicLimit + s.DispatchThrottledBytesEventsByTopicLimit +
+			s.DispatchThrottledMsgEventsByBrokerLimit + s.DispatchThrottledBytesEventsByBrokerLimit,
+		Ready: !s.BlockedSubscriptionOnUnackedMsgs && !slices.ContainsFunc(s.Consumers, full),
+	}
+}
+
 // TopicFlow implements cluster.Probed.
 func (c *Client) TopicFlow(ctx context.Context, broker, topic string) (*cluster.TopicFlow, error) {
 	var answer struct {
-		MsgInCounter  *float64
-		Publishers    []struct{}
-		Subscriptions map[string]subscriptionFlow
+		MsgInCounter                                             *float64
+		BytesInCounter, PublishRateLimitedTimes, OngoingTxnCount float64
+		Publishers                                               []struct{}
+		Subscriptions                                            map[string]subscriptionFlow
 	}
 	found, err := c.readOwnTopic(ctx, broker, topic, "/stats", url.Values{"subscriptionBacklogSize": {"false"}}, &answer)
 	if !found || answer.MsgInCounter == nil {
 		return nil, err
 	}
-	flow := &cluster.TopicFlow{Received: *answer.MsgInCounter, Producers: len(answer.Publishers),
+	flow := &cluster.TopicFlow{Received: *answer.MsgInCounter, Bytes: answer.BytesInCounter,
+		Producers: len(answer.Publishers), Pauses: answer.PublishRateLimitedTimes, Transactions: answer.OngoingTxnCount > 0,
 		Subscriptions: map[string]cluster.SubscriptionFlow{}}
-	full := func(x consumerFlow) bool { return x.AvailablePermits <= 0 || x.BlockedConsumerOnUnackedMsgs }
 	for name, s := range answer.Subscriptions {
-		if len(s.Consumers) == 0 {
-			continue
+		flow.Holes += s.NonContiguousDeletedMessagesRanges
+		if len(s.Consumers) > 0 {
+			flow.Subscriptions[name] = s.flow()
 		}
-		batch := 1.0
-		for _, x := range s.Consumers {
-			batch = max(batch, x.AvgMessagesPerEntry)
-		}
-		flow.Subscriptions[name] = cluster.SubscriptionFlow{Delivered: s.MsgOutCounter + s.FilterRejectedMsgCount,
-			Backlog: batch * s.MsgBacklog,
-			Ready:   !s.BlockedSubscriptionOnUnackedMsgs && !slices.ContainsFunc(s.Consumers, full)}
 	}
 	return flow, nil
 }

@@ -8,7 +8,10 @@ import (
 	"io"
 	"net"
 	"os"
+	"syscall"
 	"time"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 // pingFrame is the PING command of Pulsar's binary protocol, which a broker answers before any handshake: the sizes of
@@ -20,35 +23,41 @@ const stallTimeout = time.Second
 
 var errNoServicePort = errors.New("its client port is not known")
 
-// Stall implements cluster.Probed. It connects to the broker's client port, which the kernel accepts, and sends a PING
-// or else begins a TLS handshake, which the threads that serve clients answer. The broker logs the closed connection.
-func (c *Client) Stall(ctx context.Context, broker string) (time.Duration, error) {
-	took, err := c.stall(ctx, broker)
+// ProbePort implements cluster.Probed. It connects to the broker's client port, which the kernel accepts, and sends a
+// PING or else begins a TLS handshake, which the threads that serve clients answer. The broker logs the closed
+// connection.
+func (c *Client) ProbePort(ctx context.Context, broker string) (cluster.PortTimes, error) {
+	took, err := c.probePort(ctx, broker)
 	if err != nil {
-		return 0, fmt.Errorf("probe the client port of %s: %w", broker, err)
+		return took, fmt.Errorf("probe the client port of %s: %w", broker, err)
 	}
 	return took, nil
 }
 
-func (c *Client) stall(ctx context.Context, broker string) (time.Duration, error) {
+func (c *Client) probePort(ctx context.Context, broker string) (took cluster.PortTimes, err error) {
 	address, config, err := c.clientPort(ctx, broker)
 	if err != nil {
-		return 0, err
+		return took, err
 	}
 	host, _, _ := net.SplitHostPort(address) // it was joined
 	if instead, ok := c.Options.Addresses[address]; ok {
 		address = instead
 	}
-	dialed := time.Now()
-	conn, err := (&net.Dialer{Timeout: probeTimeout}).DialContext(ctx, "tcp", address)
+	var dialed time.Time // after the name has been resolved
+	dialer := net.Dialer{Timeout: probeTimeout, FallbackDelay: -1, Control: func(_, _ string, _ syscall.RawConn) error {
+		dialed = time.Now()
+		return nil
+	}}
+	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
-		return 0, err
+		return took, err
 	}
 	defer conn.Close()
 	sent := time.Now()
-	network := sent.Sub(dialed)
+	took.RoundTrip = sent.Sub(dialed)
+	network := took.RoundTrip
 	if err := conn.SetDeadline(sent.Add(stallTimeout + 2*network)); err != nil {
-		return 0, err
+		return took, err
 	}
 	if config != nil {
 		config.ServerName, network = host, 2*network // TLS 1.2 takes two round trips
@@ -57,9 +66,10 @@ func (c *Client) stall(ctx context.Context, broker string) (time.Duration, error
 		_, err = io.ReadFull(conn, make([]byte, len(pingFrame))) // a PONG is as long
 	}
 	if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-		return 0, err
+		return took, err
 	}
-	return max(0, time.Since(sent)-network), nil
+	took.Stall = max(0, time.Since(sent)-network)
+	return took, nil
 }
 
 // clientPort returns where a broker takes clients, and a TLS configuration if it needs one. A starved broker cannot be

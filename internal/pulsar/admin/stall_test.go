@@ -56,13 +56,13 @@ func TestStallIsTheTimeUntilTheClientPortAnswers(t *testing.T) {
 				`{"clusterName":"c","webServicePort":"Optional[%d]",%q:"Optional[%d]"}`,
 				port(f.Listener.Addr()), key, port(service.Addr()))))
 			c := newClient(t, webclient.Options{TLS: access.TLS{AllowInsecure: true}}, f.URL)
-			if took, err := c.Stall(t.Context(), f.ID()); err != nil || took < pause/2 {
+			if took, err := c.ProbePort(t.Context(), f.ID()); err != nil || took.Stall < pause/2 || took.RoundTrip <= 0 {
 				t.Fatalf("it stalled for %v: %v", took, err)
 			}
 			if err := <-answered; err != nil {
 				t.Error(err)
 			}
-			if _, err := c.Stall(t.Context(), "127.0.0.1:1"); err == nil {
+			if _, err := c.ProbePort(t.Context(), "127.0.0.1:1"); err == nil {
 				t.Error("a broker with another web service port was taken to have the same client port")
 			}
 		})

@@ -12,7 +12,7 @@ func (c *Cluster) Adopt(views source.View, h *load.History) {
 		process := f.(*follower).process
 		process.Tracker.Adopt(h)
 		for id, b := range h.Brokers {
-			if b.Delay.Relief != load.ReliefNone {
+			if b.Delay.Relief != load.ReliefNone || b.Delay.Episode.State == load.EpisodeHeld {
 				process.Prober.Suspect(id)
 			}
 		}

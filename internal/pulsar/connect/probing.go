@@ -1,6 +1,7 @@
 package connect
 
 import (
+	"strconv"
 	"time"
 
 	"github.com/ballast-lb/ballast/hindsight"
@@ -26,7 +27,8 @@ func (c *Cluster) probing(o Following) prober.Options {
 func (c *Cluster) probeDelay(f *follower, o prober.Options, governs bool) {
 	_, choice, err := c.Manager()
 	relieves := c.Settings.Ballast.BallastRelieveDelay && err == nil && choice.Shedder == hindsight.Name
-	f.process.Tracker.Delays = loadmodel.DelayRules{Off: !relieves,
+	copies, _ := strconv.Atoi(c.Runtime["managedLedgerDefaultWriteQuorum"]) // 0 if the cluster does not say
+	f.process.Tracker.Delays = loadmodel.DelayRules{Off: !relieves, Copies: float64(max(copies, 0)),
 		Sampled: governs && f.process.Sampler != nil && c.interval(choice) <= sampler.LongestCycle}
 	if o.Cluster != nil {
 		o.Logger = c.Logger

@@ -19,6 +19,8 @@ const (
 	onceGap = 1500 * time.Millisecond
 	// onceLife is how long its readings serve further observations.
 	onceLife = 15 * time.Second
+	// oncePeers is how many other brokers it checks beside those that look delayed.
+	oncePeers = 2
 )
 
 // Suspect has a broker's data path checked whatever its probe shows, as for one that a leader has found delayed. It
@@ -63,17 +65,31 @@ func (p *Prober) measureOnce(ctx context.Context, snap *balance.Snapshot) {
 			w.publish(ctx)
 		}
 	})
-	usual := p.usualProbe()
-	watches = slices.DeleteFunc(watches, func(w *watch) bool {
-		w.readings.Usual = usual
-		return !delay.Slow(&w.readings) && !slices.Contains(p.hinted, w.id)
-	})
-	each(func(w *watch, in input) {
-		w.step(ctx, in)
-		if len(w.topics) > 0 && (w.readings.Since != 0 || slices.Contains(p.hinted, w.id)) &&
-			(cluster.SystemClock{}).Sleep(ctx, onceGap) == nil {
-			w.step(ctx, in)
-		}
-	})
+	if watches = p.toCheckOnce(watches); len(watches) > 0 {
+		each(func(w *watch, in input) { w.step(ctx, in) })
+	}
+	waits := func(w *watch) bool {
+		return len(w.topics) > 0 && (w.meter.Suspected() || slices.Contains(p.hinted, w.id))
+	}
+	if slices.ContainsFunc(watches, waits) && (cluster.SystemClock{}).Sleep(ctx, onceGap) == nil {
+		each(func(w *watch, in input) { w.step(ctx, in) })
+	}
 	p.measured = p.o.Now()
+}
+
+// toCheckOnce returns the watches of the brokers that look delayed, and of a few peers to compare them with.
+func (p *Prober) toCheckOnce(watches []*watch) (chosen []*watch) {
+	var peers []*watch
+	for _, w := range watches {
+		r := w.meter.Readings()
+		if r.Usual = p.usualProbe(); delay.Slow(r) || slices.Contains(p.hinted, w.id) {
+			chosen = append(chosen, w)
+		} else if len(peers) < oncePeers {
+			peers = append(peers, w)
+		}
+	}
+	if len(chosen) == 0 {
+		return nil
+	}
+	return append(chosen, peers...)
 }

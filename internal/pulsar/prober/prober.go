@@ -55,6 +55,7 @@ type Prober struct {
 	reads   fetch.Group
 	brokers fetch.Map[*watch]
 	heard   map[string]delay.Heard
+	known   catalog
 
 	previous *balance.Snapshot // the last one observed, which has gained its traffic samples since
 
@@ -108,6 +109,7 @@ func (p *Prober) round(ctx context.Context, snap *balance.Snapshot) {
 		return time.Minute * time.Duration(requests) / time.Duration(perMinute)
 	}
 	p.brokers.Keep(snap.BrokerIDs())
+	p.known.keep(snap)
 	var steps []fetch.Done
 	for i := range snap.Brokers {
 		b, slot := &snap.Brokers[i], p.brokers.Of(snap.Brokers[i].ID)
@@ -118,10 +120,11 @@ func (p *Prober) round(ctx context.Context, snap *balance.Snapshot) {
 		}
 		in := inputOf(snap, b)
 		in.peers, in.check, in.sampled = usual, checked[b.ID], sampledRates(p.previous, b.ID)
+		in.delayed, in.relieved = p.wasDelayed(b.ID), p.relieved()
 		in.topicPause = pause(len(snap.Brokers), topicsPerMinute)
 		every := max(period, pause(len(snap.Brokers), probesPerMinute))
 		if failing := p.previous != nil && delay.Failing(p.previous, b.ID); in.check && !failing {
-			every = max(checkPeriod, pause(len(checked)*requestsPerCheck, checksPerMinute))
+			every = max(checkPeriod, pause(len(checked)*checkCost(state.Running == nil, w), checksPerMinute))
 		}
 		done := slot.Refresh(&p.reads, now, every, func(ctx context.Context) (*watch, error) {
 			w.step(ctx, in)
@@ -137,31 +140,40 @@ func (p *Prober) round(ctx context.Context, snap *balance.Snapshot) {
 	p.read(ctx, snap)
 }
 
+// checkCost returns the requests that a broker's next check is likely to take. Its watch can be read only while idle.
+func checkCost(idle bool, w *watch) int {
+	if idle {
+		return 1 + max(maxTopics, w.checkRequests)
+	}
+	return 1 + maxTopics
+}
+
+// wasDelayed reports whether a broker's delay was confirmed in the previous observation.
+func (p *Prober) wasDelayed(id string) bool {
+	return p.previous != nil && p.previous.BrokerIndex(id) >= 0 &&
+		p.previous.Brokers[p.previous.BrokerIndex(id)].Delay.Confirmed()
+}
+
+// relieved returns the bundles of recent reliefs, as in load.History.
+func (p *Prober) relieved() map[string]int64 {
+	if p.previous == nil || p.previous.History == nil {
+		return nil
+	}
+	return p.previous.History.Relieved
+}
+
 // newWatch continues from the readings of an earlier leader, if there are any of this run of the broker.
 func (p *Prober) newWatch(b *balance.Broker) *watch {
-	w := &watch{o: &p.o, feed: p.feed, id: b.ID, startedAt: b.StartedAt}
+	w := &watch{o: &p.o, feed: p.feed, known: &p.known, id: b.ID, startedAt: b.StartedAt}
 	if h, ok := p.heard[b.ID]; ok && h.At > b.StartedAt {
-		w.usual = h.Readings.Usual
-		r := h.Readings
-		stalling := len(r.Stalls) > 0 && long(slices.Min(r.Stalls)) // the rest of that series may never have been heard
-		if !p.o.Once && (delay.Waits(r) || stalling) {              // its clients wait until a check says otherwise
-			ahead := h.At - r.At // of our clock
-			w.readings.Since, w.waitedAt, w.signAt = r.Since+ahead, time.UnixMilli(h.At), time.UnixMilli(h.At)
-			w.stallDue = stalling
-			if delay.Stalled(r) { // a single pause must not add up with a later one
-				w.readings.Stalls = r.Stalls
-			}
-			for _, q := range r.Queues {
-				q.At += ahead
-				w.readings.Queues = append(w.readings.Queues, q)
-			}
-		}
+		w.meter = delay.Resume(h, !p.o.Once)
 	}
 	return w
 }
 
-// toCheck returns the brokers whose data path is checked: the suspected ones, and twice as many others as have clients
-// waiting. A delay of the whole cluster therefore reaches all brokers within a few rounds.
+// toCheck returns the brokers whose data path is checked: the suspected ones, those of a relief that is being verified,
+// and twice as many others as have clients waiting. A delay of the whole cluster therefore reaches all brokers within a
+// few rounds.
 func (p *Prober) toCheck(snap *balance.Snapshot) map[string]bool {
 	checked, peers := map[string]bool{}, 0
 	for id, h := range p.heard {
@@ -170,6 +182,18 @@ func (p *Prober) toCheck(snap *balance.Snapshot) map[string]bool {
 		}
 		if h.Readings.Since != 0 && delay.Waits(h.Readings) {
 			peers = max(peers+2, leastPeers)
+		}
+	}
+	for i := 0; p.previous != nil && i < len(p.previous.Brokers); i++ {
+		e := delay.HistoryOf(p.previous, i).Episode
+		if e.State != load.EpisodeVerifying {
+			continue
+		}
+		checked[p.previous.Brokers[i].ID] = true
+		for bundle, left := range p.relieved() {
+			if k := snap.BundleIndex(bundle); k >= 0 && left >= e.Began && snap.Bundles[k].Owner != "" {
+				checked[snap.Bundles[k].Owner] = true
+			}
 		}
 	}
 	for i := 0; i < len(snap.Brokers) && peers > 0; i++ {

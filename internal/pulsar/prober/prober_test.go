@@ -41,12 +41,15 @@ func (c *brokers) Ping(_ context.Context, broker string) (time.Duration, error) 
 	return 5 * time.Millisecond, nil
 }
 
-func (c *brokers) Stall(context.Context, string) (time.Duration, error) {
-	if time.Now().Before(c.starvedAt) {
-		return 0, nil
+func (c *brokers) ProbePort(_ context.Context, broker string) (took cluster.PortTimes, _ error) {
+	if took.RoundTrip = time.Millisecond; c.slow && broker == "b0" {
+		took.RoundTrip = 86 * time.Millisecond
 	}
-	time.Sleep(c.stall)
-	return c.stall, nil
+	if !time.Now().Before(c.starvedAt) {
+		time.Sleep(c.stall)
+		took.Stall = c.stall
+	}
+	return took, nil
 }
 
 func bundleOf(broker string, i int) string {
@@ -147,8 +150,9 @@ func TestAStandbyJudgesTheLeadersReadings(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			snap = observe(t, standby, 3, false)
 		}
-		if d := snap.Brokers[0].Delay; d.State != balance.DelayWaiting || d.Shared || unasked.requests.Load() > 0 {
-			t.Errorf("the standby sees %+v after %d requests of its own", d, unasked.requests.Load())
+		b := snap.Brokers[0]
+		if b.Delay.State != balance.DelayWaiting || b.Delay.Shared || len(b.Waits) != 4 || unasked.requests.Load() > 0 {
+			t.Errorf("the standby sees %+v after %d requests of its own", b, unasked.requests.Load())
 		}
 	})
 }
@@ -256,7 +260,8 @@ func TestDecode(t *testing.T) {
 	const stored = `{"version":1,"at":9000,"probe":90.5,"usual":5,"since":1000,` +
 		`"queues":[{"at":8000,"wait":3900,"messages":280,"topics":16}],"stalls":[900,1000]}`
 	r, err := prober.Decode([]byte(stored))
-	if got := fmt.Sprint(r); err != nil || got != "{1 9000 90.5 5 1000 [{8000 3900 280 16}] [900 1000]}" {
+	if got := fmt.Sprint(r); err != nil ||
+		got != "{1 9000 90.5 5 1000 [{8000 3900 280 16 false}] [900 1000] [] 0 []}" {
 		t.Errorf("version 1 reads as %s, %v", got, err)
 	}
 	var newer *cluster.NewerFormatError

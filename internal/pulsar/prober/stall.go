@@ -15,41 +15,41 @@ import (
 const (
 	// mostStalls is how often the client port is probed in a row at most.
 	mostStalls = 8
+	// portRetry is how long a client port is left alone once its probes keep failing.
+	portRetry = time.Minute
 	// slowRead is how long reads of topics can take before the client port is probed beside them, every stallPause.
 	slowRead, stallPause = 2 * time.Second, 500 * time.Millisecond
 )
 
-// stalls probes a broker's client port if that is due, or if it is suspected and its probes are very slow. It reports
-// whether the broker is stalled.
-func (w *watch) stalls(ctx context.Context, due bool) bool {
-	r := &w.readings
-	if !due && !w.stallDue && (r.Since == 0 || !long(2*r.Probe) && !slices.ContainsFunc(r.Stalls, long)) {
-		r.Stalls = nil
-		return false
+// stalls probes a broker's client port, and repeats that while the answers suggest a stall or a queue on its link. It
+// reports whether the broker is stalled.
+func (w *watch) stalls(ctx context.Context) bool {
+	if w.portFailures >= pings && w.o.Now().Sub(w.portFailedAt) < portRetry && !long(w.slowest) {
+		return false // a firewall may hold each try for seconds
 	}
-	w.stallDue = false
 	for range mostStalls {
-		took, err := w.o.Cluster.Stall(ctx, w.id)
+		took, err := w.o.Cluster.ProbePort(ctx, w.id)
 		if err != nil {
 			w.failed(ctx, err)
-			r.Stalls = nil
+			w.note(delay.Reading{Port: &delay.PortReading{Failed: true}})
+			w.portFailures, w.portFailedAt = w.portFailures+1, w.o.Now()
 			return false
 		}
-		ms := math.Round(1e3 * took.Seconds())
-		r.Stalls = delay.WithStall(r.Stalls, ms)
-		if long(ms) && r.Since == 0 {
-			w.suspect()
-		}
+		w.portFailures = 0
+		stall := math.Round(1e3 * took.Stall.Seconds())
+		w.note(delay.Reading{Port: &delay.PortReading{RoundTrip: millis(took.RoundTrip), Stall: stall}})
+		r := w.meter.Readings()
 		// A broker that is stalled needs no later step to confirm it.
-		unconfirmed := !w.o.Once && delay.Stalled(r) && w.o.Now().UnixMilli()-r.Since < delay.Hold
-		if ms < delay.BriefStall || len(r.Stalls) >= pings && !unconfirmed {
+		unconfirmed := !w.o.Once && delay.Stalled(r) && r.At-r.Since < delay.Hold
+		stalling := stall >= delay.BriefStall && (len(r.Stalls) < pings || unconfirmed)
+		if !stalling && !delay.NeedsRoundTrips(r) {
 			break
 		}
-		if len(r.Stalls) == 1 {
+		if stalling && len(r.Stalls) == 1 {
 			w.publish(ctx) // the series takes seconds, and the sampler must spare the broker meanwhile
 		}
 	}
-	return delay.Stalled(r)
+	return delay.Stalled(w.meter.Readings())
 }
 
 // stallsDuring calls read, and reports whether the broker has stalled meanwhile. That cancels the read, which a starved
@@ -64,11 +64,11 @@ func (w *watch) stallsDuring(ctx context.Context, read func(context.Context)) bo
 	var found load.DelayReadings
 	probes.Go(func() {
 		for pause := slowRead; (cluster.SystemClock{}).Sleep(reading, pause) == nil; pause = stallPause {
-			took, err := w.o.Cluster.Stall(reading, w.id)
+			took, err := w.o.Cluster.ProbePort(reading, w.id)
 			if err != nil || reading.Err() != nil {
 				return
 			}
-			found.Stalls = delay.WithStall(found.Stalls, math.Round(1e3*took.Seconds()))
+			found.Stalls = append(found.Stalls[max(0, len(found.Stalls)-pings-1):], millis(took.Stall))
 			if delay.Stalled(&found) {
 				stop()
 			}
@@ -78,7 +78,7 @@ func (w *watch) stallsDuring(ctx context.Context, read func(context.Context)) bo
 	stop()
 	probes.Wait()
 	// Among so many probes, lost packets can look like a stall, so a new series decides.
-	return slices.ContainsFunc(found.Stalls, long) && w.stalls(ctx, true)
+	return slices.ContainsFunc(found.Stalls, long) && w.stalls(ctx)
 }
 
 func long(stall float64) bool { return stall >= delay.LongStall }

@@ -16,15 +16,18 @@ import (
 // oneStarved are brokers of which b0 takes a second for each probe.
 type oneStarved struct{ *brokers }
 
-func (oneStarved) Stall(ctx context.Context, _ string) (time.Duration, error) {
-	return time.Second, cluster.SystemClock{}.Sleep(ctx, time.Second)
+func (c oneStarved) ProbePort(ctx context.Context, broker string) (cluster.PortTimes, error) {
+	if broker != "b0" {
+		return c.brokers.ProbePort(ctx, broker)
+	}
+	return cluster.PortTimes{Stall: time.Second}, cluster.SystemClock{}.Sleep(ctx, time.Second)
 }
 
 func (c oneStarved) Ping(ctx context.Context, broker string) (time.Duration, error) {
 	if broker != "b0" {
 		return 5 * time.Millisecond, nil
 	}
-	return c.Stall(ctx, broker)
+	return time.Second, cluster.SystemClock{}.Sleep(ctx, time.Second)
 }
 
 func besideStarved(t *testing.T) (leader, standby *prober.Prober) {
@@ -82,11 +85,14 @@ type pausingOnce struct {
 	probesBefore int
 }
 
-func (c *pausingOnce) Stall(ctx context.Context, broker string) (time.Duration, error) {
-	if c.probesBefore--; c.probesBefore == -1 {
-		return c.oneStarved.Stall(ctx, broker)
+func (c *pausingOnce) ProbePort(ctx context.Context, broker string) (cluster.PortTimes, error) {
+	if broker != "b0" {
+		return cluster.PortTimes{}, nil
 	}
-	return time.Millisecond, nil
+	if c.probesBefore--; c.probesBefore == -1 {
+		return c.oneStarved.ProbePort(ctx, broker)
+	}
+	return cluster.PortTimes{Stall: time.Millisecond}, nil
 }
 
 func TestTwoPausesAroundAFailoverAreNoStall(t *testing.T) {

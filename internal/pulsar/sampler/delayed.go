@@ -21,7 +21,12 @@ const (
 )
 
 // noRelief are the verdicts on a delay that lead to no move.
-var noRelief = []load.Relief{load.ReliefOff, load.ReliefShared, load.ReliefFollows}
+var noRelief = []load.Relief{load.ReliefOff, load.ReliefShared, load.ReliefUnknown, load.ReliefFollows}
+
+// mayNeedRelief leaves out a confirmed delay of the storage, which reaches many brokers and would take all the slots.
+func mayNeedRelief(d balance.Delay) bool {
+	return d.Suspected() && !(d.Confirmed() && d.Cause == load.CauseStorage)
+}
 
 // delayedBrokers returns the brokers to sample because of their delay. Those of the previous round come first. Once
 // messages wait on one of them, its likeliest destinations follow, because their statistics can be a minute old too.
@@ -29,7 +34,7 @@ func delayedBrokers(snap, judged *balance.Snapshot, previous []string,
 	estimates func() map[string]estimate) []string {
 	suspected := func(id string) bool {
 		i, k := snap.BrokerIndex(id), judged.BrokerIndex(id)
-		return i >= 0 && (snap.Brokers[i].Delay.Suspected() || k >= 0 && judged.Brokers[k].Delay.Suspected())
+		return i >= 0 && (mayNeedRelief(snap.Brokers[i].Delay) || k >= 0 && mayNeedRelief(judged.Brokers[k].Delay))
 	}
 	var ids []string
 	for _, id := range slices.Concat(previous, snap.BrokerIDs()) {

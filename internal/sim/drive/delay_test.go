@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -107,7 +108,11 @@ type disturbed struct {
 	*simulate.Embedded
 	ping    func(broker string) time.Duration // is added
 	pending func(broker string) float64       // entries that wait for the bookies
-	from    time.Time
+	// flow changes a topic's counters, given the messages that it has received since from.
+	flow func(topic string, f *cluster.TopicFlow, s *cluster.SubscriptionFlow, recent float64)
+	from time.Time
+
+	before map[string]float64 // by broker and topic: what it had received by from
 }
 
 func (d *disturbed) Probes(ctx context.Context) (cluster.Probed, error) {
@@ -137,9 +142,19 @@ func (p disturbedProbes) held(broker string) float64 {
 
 func (p disturbedProbes) TopicFlow(ctx context.Context, broker, topic string) (*cluster.TopicFlow, error) {
 	flow, err := p.Probed.TopicFlow(ctx, broker, topic)
-	if flow != nil {
-		flow.Received += p.held(broker)
+	if flow == nil {
+		return nil, err
 	}
+	if p.d.before == nil {
+		p.d.before = map[string]float64{}
+	}
+	if !p.d.Now().After(p.d.from) {
+		p.d.before[broker+topic] = flow.Received
+	} else if s := flow.Subscriptions["any"]; p.d.flow != nil && flow.Subscriptions != nil {
+		p.d.flow(topic, flow, &s, flow.Received-p.d.before[broker+topic])
+		flow.Subscriptions["any"] = s
+	}
+	flow.Received += p.held(broker)
 	return flow, err
 }
 
@@ -149,6 +164,22 @@ func (p disturbedProbes) TopicWrites(ctx context.Context, broker, topic string) 
 		writes.Pending += p.held(broker)
 	}
 	return writes, err
+}
+
+// lagging makes the subscriptions of some namespaces get only half of the messages, and then applies a further change.
+func lagging(more func(*cluster.SubscriptionFlow, float64), namespaces ...string) disturbed {
+	return disturbed{flow: func(topic string, _ *cluster.TopicFlow, s *cluster.SubscriptionFlow, recent float64) {
+		if slices.ContainsFunc(namespaces, func(ns string) bool { return strings.HasPrefix(topic, ns) }) {
+			s.Delivered, s.Backlog = s.Delivered-recent/2, s.Backlog+recent/2
+			more(s, recent/2)
+		}
+	}}
+}
+
+func coldRead(*cluster.SubscriptionFlow, float64) {}
+
+func scheduled(s *cluster.SubscriptionFlow, held float64) {
+	s.Scheduled, s.Backlog = held, s.Backlog-held
 }
 
 func TestDelayThatMovesCannotEndMovesNothing(t *testing.T) {
@@ -170,6 +201,17 @@ func TestDelayThatMovesCannotEndMovesNothing(t *testing.T) {
 			ping: func(string) time.Duration { return time.Second }}},
 		"a slow bookie": {disturbed: disturbed{pending: func(string) float64 { return 20 }},
 			verdict: delay.Shared.ID},
+		"slow writes on one broker": {verdict: delay.Delayed.ID, disturbed: disturbed{pending: func(id string) float64 {
+			return float64(first(20*time.Second)(id) / time.Second)
+		}}},
+		"a cold read":                   {disturbed: lagging(coldRead, "shop/0-1/")},
+		"scheduled messages everywhere": {disturbed: lagging(scheduled, "shop/")},
+		"slow consumers everywhere": {disturbed: lagging(func(s *cluster.SubscriptionFlow, _ float64) {
+			s.Ready = false
+		}, "shop/")},
+		"a broker's dispatch limit": {disturbed: lagging(func(s *cluster.SubscriptionFlow, held float64) {
+			s.Throttled = held
+		}, "shop/0-")},
 		"pauses of 3s": {change: func(r *linkRig) {
 			for at := surgeStart; at < 4*time.Minute; at += 31 * time.Second {
 				r.setLink(0, 1, at)
@@ -188,10 +230,7 @@ func TestDelayThatMovesCannotEndMovesNothing(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newLinkRig(24, 4, overstated)
-			r.Wrap = func(e *simulate.Embedded) connect.SimulatedCluster {
-				c.Embedded, c.from = e, e.Now().Add(r.Settle+surgeStart)
-				return &c.disturbed
-			}
+			r.disturb(c.disturbed, surgeStart)
 			if c.change != nil {
 				c.change(r)
 			}
@@ -206,31 +245,45 @@ func TestDelayThatMovesCannotEndMovesNothing(t *testing.T) {
 	}
 }
 
-func TestDelayThatFollowsABundleStopsTheMoves(t *testing.T) {
-	r := newLinkRig(25, 5, overstated)
+// disturb applies a disturbance from a time on.
+func (r *linkRig) disturb(d disturbed, after time.Duration) {
 	r.Wrap = func(e *simulate.Embedded) connect.SimulatedCluster {
-		// The bundle that the first broker sheds first delays whichever broker serves it.
-		return &disturbed{Embedded: e, from: e.Now().Add(r.Settle + surgeStart), pending: func(broker string) float64 {
-			owner := simulate.BrokerID(1)
-			must(t, e.With(t.Context(), func(c *simulate.Cluster) {
-				for _, m := range c.Moves() {
-					if m.Bundle == c.Moves()[0].Bundle {
-						owner = m.To
-					}
-				}
-			}))
-			if broker != owner {
+		d.Embedded, d.from = e, e.Now().Add(r.Settle+after)
+		return &d
+	}
+}
+
+func TestADelayElsewhereBlocksNoRelief(t *testing.T) {
+	for name, d := range map[string]disturbed{
+		"scheduled messages": lagging(scheduled, "shop/"),
+		"a cold read":        lagging(coldRead, "shop/1-1/"),
+		"a slow bookie": {pending: func(id string) float64 {
+			if id == simulate.BrokerID(1) {
 				return 0
 			}
 			return 20
-		}}
+		}},
+	} {
+		r := newLinkRig(30, 3, overstated)
+		r.disturb(d, 0)
+		r.surge(0, 1.25, surgeStart, surgeTime)
+		r.play(t, surgeStart+surgeTime)
+		if recovery := r.recovery(surgeStart, surgeTime); recovery > 30*time.Second {
+			t.Errorf("%s: recovery took %v, want at most 30s%s", name, recovery, r.history())
+		}
 	}
+}
+
+// Applications that begin to wait together on one broker look like a full link, so their relief is tried once.
+func TestDelayThatFollowsABundleStopsTheMoves(t *testing.T) {
+	r := newLinkRig(25, 5, overstated)
+	r.disturb(lagging(coldRead, "shop/0-"), surgeStart)
 	r.play(t, 12*time.Minute)
 	if late := r.topicsMoved(5*time.Minute, r.Duration); late > 0 || r.verdicts()[delay.FollowsBundle.ID] == 0 {
 		t.Errorf("%d topics moved late, and the verdicts are %v%s", late, r.verdicts(), r.history())
 	}
 	for broker := range 5 {
-		if l := r.limit(broker); l.Kind == load.LimitMeasured || l.Kind == load.LimitPresumed {
+		if l := r.limit(broker); l.Kind != "" {
 			t.Errorf("broker %d has the limit %+v", broker, l)
 		}
 	}
@@ -269,11 +322,11 @@ func TestAMeasuredLimitRisesWithWhatTheBrokerCarries(t *testing.T) {
 	r.surge(0, 1.1, surgeStart, time.Minute)
 	for broker := range 3 {
 		r.setLink(broker, 4*linkKbit, surgeStart+time.Minute)
-		r.surge(broker, 2, surgeStart+2*time.Minute, time.Hour)
+		r.surge(broker, 2.5, surgeStart+2*time.Minute, time.Hour)
 	}
 	r.play(t, surgeStart+6*time.Minute)
 	if l := r.limit(0); l.Value < 1.3*linkKbit {
-		t.Errorf("the limit is still %+v", l)
+		t.Errorf("the limit is still %+v%s", l, r.history())
 	}
 }
 

@@ -138,6 +138,10 @@ func (r *linkRig) history() (text string) {
 		if len(cy.Plan.Decisions) > 0 || delay.Worst(cy.Snapshot) >= 0 {
 			text += fmt.Sprintf("\n%v: %s (%d of %d run)", r.since(cy.At), cy.Plan.Outcome.Readable(), len(cy.Verdict.Run),
 				len(cy.Plan.Decisions))
+			for i := range cy.Snapshot.Brokers {
+				h := delay.HistoryOf(cy.Snapshot, i)
+				text += fmt.Sprintf(" [%s %s %s %.0f]", h.Episode.State, h.Episode.Cause, h.Limit.Kind, h.Limit.Value)
+			}
 			for _, d := range cy.Plan.Decisions[:min(1, len(cy.Plan.Decisions))] {
 				text += "; " + d.Why.Readable()
 			}

@@ -123,11 +123,12 @@ func (p probed) Ping(ctx context.Context, id string) (took time.Duration, err er
 	return took, err
 }
 
-func (p probed) Stall(ctx context.Context, id string) (took time.Duration, err error) {
+func (p probed) ProbePort(ctx context.Context, id string) (took cluster.PortTimes, err error) {
+	took.RoundTrip = calmPing / 4
 	err = p.ask(ctx, func(c *Cluster) error {
 		b, err := c.answering(id)
 		if err == nil && b.queued() {
-			took = c.cfg.Queues.Stall
+			took.RoundTrip, took.Stall = took.RoundTrip+c.cfg.Queues.LinkDelay, c.cfg.Queues.Stall
 		}
 		return err
 	})
@@ -137,6 +138,9 @@ func (p probed) Stall(ctx context.Context, id string) (took time.Duration, err e
 func (p probed) TopicFlow(ctx context.Context, id, topic string) (flow *cluster.TopicFlow, err error) {
 	err = p.withTopic(ctx, id, topic, func(x *bundle, share, held float64) {
 		flow = &cluster.TopicFlow{Received: share*x.total.MsgIn + held, Producers: x.producers}
+		if x.total.MsgIn > 0 {
+			flow.Bytes = flow.Received * x.total.BytesIn / x.total.MsgIn
+		}
 		if rate := x.traffic; rate.MsgOut > 0 { // all its subscriptions are equally far behind
 			each := share * rate.MsgIn / rate.MsgOut
 			flow.Subscriptions = map[string]cluster.SubscriptionFlow{"any": {Delivered: each * x.total.MsgOut,

@@ -14,6 +14,13 @@ type Delay struct {
 	Usual  float64            `json:"usualProbeMillis,omitempty"`
 	Wait   float64            `json:"waitMillis"`       // 0 unless the delay is confirmed
 	Shared bool               `json:"shared,omitempty"` // other brokers share the delay, so moves would not help
+
+	// Cause is why clients wait: link, cpu, storage, application or unknown. Evidence is what blames the broker.
+	Cause    load.Cause    `json:"cause,omitempty"`
+	Evidence load.Evidence `json:"evidence,omitempty"`
+	// Topics wait for a reason of their application's own, and Text says so in a sentence.
+	Topics []string `json:"topics,omitempty"`
+	Text   string   `json:"text,omitempty"`
 }
 
 // Confirmed reports whether the broker's clients are waiting. d may be nil.
@@ -32,6 +39,7 @@ type ObservedLimit struct {
 	Value    float64        `json:"value"`              // cores, or bit/s
 	Reported float64        `json:"reported,omitempty"` // likewise; 0 if the broker reports none
 	Until    int64          `json:"until"`              // Unix ms when it expires
+	Verified bool           `json:"verified,omitempty"` // a relief has confirmed it
 }
 
 // Amount formats a value of the limit's resource, such as "480 Mbit/s".

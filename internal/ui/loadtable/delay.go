@@ -11,7 +11,7 @@ import (
 // unless it has something to say about a broker: with every probe, or else only with a suspected delay.
 func delayColumns(list []loadreport.Broker, probes bool) (header string, cells func(*loadreport.Broker) string) {
 	delays := slices.ContainsFunc(list, func(b loadreport.Broker) bool {
-		return b.Delay != nil && (probes || b.Delay.State != "")
+		return b.Delay != nil && (probes || b.Delay.State != "" || b.Delay.Cause != "")
 	})
 	limits := slices.ContainsFunc(list, func(b loadreport.Broker) bool { return b.ObservedLimit != nil })
 	if delays {
@@ -35,8 +35,12 @@ func delayCell(d *loadreport.Delay) string {
 	switch {
 	case d == nil:
 		return "-"
+	case d.Confirmed() && d.Cause != "":
+		return fmt.Sprintf("%.1fs %s (%s)", d.Wait/1000, d.State, d.Cause)
 	case d.Confirmed():
 		return fmt.Sprintf("%.1fs %s", d.Wait/1000, d.State)
+	case d.Cause != "":
+		return string(d.Cause)
 	case d.State != "":
 		return fmt.Sprintf("probe %.0fms, %s", d.Probe, d.State)
 	}

@@ -45,7 +45,7 @@ const allColumns = [
 ]
 
 /**
- * @typedef {{state?: string, probeMillis: number, waitMillis: number}} Delay
+ * @typedef {{state?: string, probeMillis: number, waitMillis: number, text?: string}} Delay
  * @typedef {{kind: string, resource: string, value: number}} ObservedLimit
  */
 
@@ -63,6 +63,7 @@ const state = (b, drains) =>
     : [
         b.delay?.waitMillis > 0 && el('strong.warn', {}, `${waiting(b)} `),
         b.overloaded && el('strong.warn', {}, 'overloaded '),
+        b.delay?.text && el('span.badge', {title: b.delay.text}, 'application delayed'),
         b.observedLimit && el('span.badge', {}, observed(b)),
         drains?.[b.broker] && el('span.badge', {}, 'drain active'),
       ]
@@ -228,6 +229,7 @@ function one(view, id, {command}) {
           if (b?.zone) facts.append(' Zone: ', name(b.zone), '.')
           if (b?.delay) facts.append(` Latest probe: ${number(b.delay.probeMillis)}ms.`)
           if (b?.observedLimit) facts.append(` ${upper(observed(b))}.`)
+          if (b?.delay?.text) facts.append(el('br'), b.delay.text)
           const delayed = n.delayed?.find(x => x.broker === id)
           if (delayed) facts.append(el('br'), el('strong.warn', {}, delayed.text))
           if (over) facts.append(el('br'), el('strong.warn', {}, over.text), ` ${upper(over.remedy.text)}.`)

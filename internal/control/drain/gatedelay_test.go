@@ -1,0 +1,36 @@
+package drain_test
+
+import (
+	"testing"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+)
+
+func TestWhichDelaysCloseTheGate(t *testing.T) {
+	link := balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: load.CauseLink}
+	storage := balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: load.CauseStorage, Shared: true}
+	for name, c := range map[string]struct {
+		delay     balance.Delay
+		next      int
+		off, open bool
+	}{
+		"another broker's link":  {delay: link, next: 1},
+		"the storage":            {delay: storage},
+		"an application":         {delay: balance.Delay{Cause: load.CauseApplication}, next: 1, open: true},
+		"acting on delay is off": {delay: link, next: 1, off: true, open: true},
+	} {
+		snap := loadtest.New(8, 8, 8).Add("t/a", 0, 10, 1).Add("t/a", 1, 10, 1).Snapshot()
+		snap.Leader, snap.Brokers[0].Delay = loadtest.ID(0), c.delay
+		(&loadmodel.Tracker{Delays: loadmodel.DelayRules{Off: c.off}}).Observe(snap)
+		why := drain.Gate(drain.Facts{Snapshot: snap, Policies: engine.PolicyView(snap), CaughtUp: true, Room: true,
+			Next: loadtest.ID(c.next)})
+		if (len(why) == 0) != c.open {
+			t.Errorf("%s: %+v", name, why)
+		}
+	}
+}

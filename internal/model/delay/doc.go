@@ -1,0 +1,16 @@
+// Package delay finds out whether a broker's clients are waiting, and why. It is pure.
+//
+// Clients wait for many reasons, and moving bundles cures only one of them: a broker that is at its capacity. A broker
+// is therefore blamed only on evidence about that broker, and never because no other cause was found.
+//
+// Readings pass through three stages:
+//
+//   - A Meter turns one broker's raw probes and topic counters into load.DelayReadings. It draws no conclusion, except
+//     that a sign of delay is worth a closer look. Messages that Pulsar holds on purpose are left out here.
+//   - Judge compares the latest readings of all brokers, and names the cause of each wait. It has no memory.
+//   - Next advances a broker's load.Episode, which is the only state of a delay. It says when the broker sheds bundles,
+//     and whether that has helped.
+//
+// The load model takes it from there: it lowers the capacity of a broker that is to shed, so that the strategy sees an
+// ordinary overload.
+package delay

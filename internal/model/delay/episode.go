@@ -1,0 +1,236 @@
+package delay
+
+import (
+	"cmp"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+)
+
+// The deadlines of an episode's states, in ms.
+const (
+	// ReceiveTime is how long a destination can be delayed by the backlog that arrives with a relief. It is twice as long
+	// for a destination that stalls on the bundles of a failing broker, which bring a longer one.
+	ReceiveTime = 30_000
+
+	// sampleWait is how long a relief waits for a traffic sample. A stalled broker is unlikely to give one, so its time
+	// counts from the first sign.
+	sampleWait = 10_000
+	// shedTime is how long after a relief the source's clients need to leave, and its queues to show the effect.
+	shedTime = 12_000
+	// verifyTime is how long after that the topics have to recover.
+	verifyTime = 180_000
+	// recoverTime is the longest that the backlog of a fault is kept from counting as a full link.
+	recoverTime = 30_000
+	// reviewTime is the deadline of the states that are judged again in every cycle.
+	reviewTime = 60_000
+)
+
+// Facts are what an observation shows about one broker, for its episode.
+type Facts struct {
+	Now   int64 // Unix ms
+	Delay balance.Delay
+	Off   bool // acting on delay is switched off
+	// StorageWaits means that writes wait for the storage on another broker, and their queues are not getting shorter.
+	StorageWaits bool
+
+	Shed        bool // a bundle has just left it as a relief
+	HasShed     bool // one has in this episode
+	Received    bool // such a bundle has just arrived
+	FromFailing bool // that bundle came from a failing broker
+	Follows     bool // the wait has moved with the bundles of a relief, and no probe blames the broker
+	Recovered   bool // its own topics keep up, and so do those that have left it
+
+	Sampled      bool // a traffic sample covers the delay, or none is to be expected
+	Surging      bool // that sample shows at least its usual traffic
+	Degraded     bool // it serves clearly less than it has carried before
+	MayWriteOff  bool // few enough other brokers count as degraded or failing
+	FailedLately bool // it was evacuated a short while ago
+}
+
+// Next returns a broker's episode after an observation, and whether that has verified a relief.
+//
+//	none -> measuring -> shedding <-> verifying -> none     the broker is at its capacity
+//	none -> measuring -> evacuating -> recovering -> none   it is starved
+//	none -> held -> recovering -> none                      storage, an application or an unknown cause
+//	none -> receiving -> none                               it is the destination of a relief
+//
+// A state ends at its deadline at the latest. The broker is then judged as if it had no episode.
+func Next(e load.Episode, f Facts) (next load.Episode, verified bool) {
+	switch {
+	case f.Off:
+		return judgeAnew(e, f), false
+	case e.Cause == load.CauseStorage && f.StorageWaits && f.Delay.Evidence == load.EvidenceQueue && saturated(f):
+		return judgeAnew(load.Episode{}, f), false // the fault goes on, so this is not its backlog
+	case f.Shed && e.State != load.EpisodeEvacuating && (e.State != load.EpisodeRecovering || !isFault(e)):
+		return enter(e, load.EpisodeVerifying, f.Now+shedTime+verifyTime), false
+	case f.Received && e.State != load.EpisodeVerifying && e.State != load.EpisodeEvacuating:
+		e = load.Episode{Began: f.Now, Cause: load.CauseLink}
+		if f.FromFailing {
+			e.Cause = load.CauseCPU
+		}
+		e = enter(e, load.EpisodeReceiving, f.Now+receiveTime(e))
+	}
+	d, due := f.Delay, f.Now >= e.Until
+	switch e.State {
+	case load.EpisodeVerifying:
+		return verify(e, f)
+	case load.EpisodeReceiving:
+		relapses := d.Stalled && f.FailedLately && f.MayWriteOff // it only looked well while it was empty
+		if relapses {
+			return enter(blame(e, d), load.EpisodeEvacuating, f.Now+reviewTime), false
+		}
+		if elapsed := f.Now - e.Until + receiveTime(e); elapsed < ReceiveTime || d.Stalled && !due {
+			return e, false
+		}
+	case load.EpisodeShedding:
+		if !saturated(f) && f.HasShed {
+			return enter(e, load.EpisodeVerifying, f.Now+verifyTime), false
+		} else if !saturated(f) { // its moves may be in flight
+			return enter(e, load.EpisodeVerifying, f.Now+shedTime), false
+		}
+	case load.EpisodeEvacuating:
+		if d.Confirmed() && d.Cause != load.CauseLink && !d.Shared && !due {
+			return e, false
+		}
+	case load.EpisodeRecovering:
+		if !due && (!d.Confirmed() || d.Cause == load.CauseLink) {
+			return e, false
+		}
+	}
+	return judgeAnew(e, f), false
+}
+
+// receiveTime is the deadline of a destination's episode, which has the cause of its source's.
+func receiveTime(e load.Episode) int64 {
+	if e.Cause == load.CauseCPU {
+		return 2 * ReceiveTime
+	}
+	return ReceiveTime
+}
+
+// saturated reports whether the broker is blamed for queues that are not getting shorter.
+func saturated(f Facts) bool {
+	return f.Delay.State == balance.DelayWaiting && f.Delay.Cause.OfBroker()
+}
+
+// verify follows the effect of a relief.
+func verify(e load.Episode, f Facts) (next load.Episode, verified bool) {
+	switch settling := e.Until-f.Now > verifyTime; {
+	case settling:
+		return e, false
+	case saturated(f):
+		return judgeAnew(e, f), false
+	case f.Recovered:
+		return load.Episode{}, e.Cause == load.CauseLink && e.Tested && f.HasShed
+	case f.Now < e.Until:
+		return e, false
+	case f.Delay.State == balance.DelayCatchingUp && f.Delay.Cause.OfBroker():
+		return enter(e, load.EpisodeVerifying, f.Now+reviewTime), false
+	}
+	return judgeAnew(load.Episode{}, f), false
+}
+
+// isFault reports whether an episode is about a stall, the storage or an unknown cause. When such a fault ends, clients
+// send their backlog at once, which fills the link without showing any lack of capacity.
+func isFault(e load.Episode) bool {
+	return e.Evidence == load.EvidenceStall || e.Cause == load.CauseStorage || e.Cause == load.CauseUnknown
+}
+
+// recovering gives the backlog of a fault about as long as the fault has lasted. Any other is judged in every cycle.
+func recovering(e load.Episode, now int64) load.Episode {
+	if isFault(e) {
+		return enter(e, load.EpisodeRecovering, now+min(now-e.Began, recoverTime))
+	}
+	return enter(e, load.EpisodeRecovering, now)
+}
+
+// judgeAnew chooses the state that the facts call for. It keeps the beginning of an episode that continues.
+func judgeAnew(e load.Episode, f Facts) load.Episode {
+	d, before := f.Delay, e
+	ownDelay := d.Cause == load.CauseApplication && !d.Suspected()
+	switch {
+	case isFault(e) && e.State != load.EpisodeRecovering && !f.Off && (!d.Confirmed() || d.Cause == load.CauseLink):
+		return recovering(e, f.Now)
+	case !d.Confirmed() && !ownDelay:
+		return load.Episode{}
+	case e.State == load.EpisodeNone, e.Cause == load.CauseApplication && !ownDelay && !f.Follows:
+		e = load.Episode{Began: cmp.Or(d.Since, f.Now)}
+	}
+	stay := func(state load.EpisodeState) load.Episode {
+		if before.State == state && f.Now < before.Until {
+			return enter(e, state, before.Until)
+		}
+		return enter(e, state, f.Now+reviewTime)
+	}
+	switch e = blame(e, d); {
+	case f.Follows && e.Cause.OfBroker():
+		e.Cause, e.Evidence = load.CauseApplication, load.EvidenceNone
+		return stay(load.EpisodeHeld)
+	case f.Off, d.Shared, !e.Cause.OfBroker():
+		return stay(load.EpisodeHeld)
+	case d.State == balance.DelayCatchingUp:
+		return recovering(e, f.Now)
+	}
+	if until := sampleDeadline(before, f); !f.Sampled && f.Now < until {
+		return enter(e, load.EpisodeMeasuring, until)
+	}
+	switch starved := d.Stalled && !f.Surging; {
+	case starved && f.MayWriteOff:
+		return stay(load.EpisodeEvacuating)
+	case f.Degraded && !f.MayWriteOff:
+		return stay(load.EpisodeHeld)
+	}
+	return stay(load.EpisodeShedding)
+}
+
+// sampleDeadline returns the Unix ms until which a relief waits for a traffic sample.
+func sampleDeadline(e load.Episode, f Facts) int64 {
+	switch {
+	case f.Delay.Stalled:
+		return f.Delay.Since + sampleWait
+	case e.State == load.EpisodeMeasuring:
+		return e.Until
+	case e.State == load.EpisodeShedding, e.State == load.EpisodeVerifying:
+		return f.Now
+	}
+	return f.Now + sampleWait
+}
+
+// blame takes in the latest cause. A full link also costs CPU, so a brief stall does not replace it.
+func blame(e load.Episode, d balance.Delay) load.Episode {
+	if e.Cause != load.CauseLink || e.Evidence == load.EvidenceNone || d.Cause != load.CauseCPU || d.Stalled {
+		e.Cause, e.Evidence = cmp.Or(d.Cause, load.CauseUnknown), d.Evidence
+	}
+	return e
+}
+
+func enter(e load.Episode, state load.EpisodeState, until int64) load.Episode {
+	e.State, e.Until = state, until
+	return e
+}
+
+// Relief returns what an episode means for a broker whose clients are waiting.
+func Relief(e load.Episode, f Facts) load.Relief {
+	switch d := f.Delay; {
+	case !d.Confirmed():
+		return load.ReliefNone
+	case f.Off:
+		return load.ReliefOff
+	case e.State == load.EpisodeShedding:
+		return load.ReliefDue
+	case e.State == load.EpisodeEvacuating:
+		return load.ReliefFailing
+	case e.State == load.EpisodeHeld && e.Cause == load.CauseApplication:
+		return load.ReliefFollows
+	case e.State == load.EpisodeReceiving:
+	case d.Shared, e.State == load.EpisodeHeld && e.Cause.OfBroker():
+		return load.ReliefShared
+	case e.State == load.EpisodeHeld:
+		return load.ReliefUnknown
+	}
+	if f.Delay.State == balance.DelayCatchingUp {
+		return load.ReliefCatchUp
+	}
+	return load.ReliefMeasuring
+}

@@ -1,0 +1,160 @@
+package delay_test
+
+import (
+	"math"
+	"testing"
+
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/delay"
+)
+
+// counters are those of a topic with one subscription, in messages.
+type counters struct {
+	cluster.TopicFlow
+	sub     cluster.SubscriptionFlow
+	pending float64
+}
+
+func (c counters) reading(name string, at int64) delay.Reading {
+	flow := c.TopicFlow
+	flow.Subscriptions = map[string]cluster.SubscriptionFlow{"s": c.sub}
+	return delay.Reading{At: at, Topic: &delay.TopicReading{Name: name, Flow: &flow,
+		Writes: &cluster.TopicWrites{Stored: c.Received - c.pending, Pending: c.pending}}}
+}
+
+// check plays one check of some topics, by name.
+func check(m *delay.Meter, at int64, topics map[string]counters) *load.DelayReadings {
+	m.Add(delay.Reading{At: at, Probe: &delay.ProbeReading{Took: 5, Peers: 5}})
+	for name, c := range topics {
+		m.Add(c.reading(name, at))
+	}
+	m.Add(delay.Reading{At: at, End: &delay.StepEnd{Check: true}})
+	return m.Readings()
+}
+
+// tenSeconds reads a topic that keeps up with 100 messages a second for 5s. A change then applies to the counters of
+// each of the next ten seconds.
+func tenSeconds(change func(c *counters, seconds float64)) load.TopicWait {
+	var m delay.Meter
+	var r *load.DelayReadings
+	for second := range 16 {
+		n := 100 * float64(second)
+		c := counters{TopicFlow: cluster.TopicFlow{Received: n}, sub: cluster.SubscriptionFlow{Delivered: n, Ready: true}}
+		if second > 5 {
+			change(&c, float64(second-5))
+		}
+		r = check(&m, now+1000*int64(second), map[string]counters{"t": c})
+	}
+	return r.Topics[0]
+}
+
+func TestWaitOfATopic(t *testing.T) {
+	lags := func(c *counters, s float64) { c.sub.Delivered, c.sub.Backlog = c.sub.Delivered-40*s, 40*s }
+	for name, c := range map[string]struct {
+		change func(*counters, float64)
+		want   load.TopicWait
+	}{
+		"it keeps up":                {func(*counters, float64) {}, load.TopicWait{}},
+		"consumers acknowledge late": {func(c *counters, _ float64) { c.sub.Backlog = 6000 }, load.TopicWait{}},
+		"writes are in flight":       {func(c *counters, _ float64) { c.pending = 5 }, load.TopicWait{}},
+		"deliveries fall behind":     {lags, load.TopicWait{Delivery: 4000, Longest: 4000}},
+		"and acknowledgments are late": {func(c *counters, s float64) {
+			lags(c, s)
+			c.sub.Backlog += 6000
+		}, load.TopicWait{Delivery: 4000, Longest: 4000}},
+		"traffic triples": {func(c *counters, s float64) {
+			c.Received, c.sub.Backlog = c.Received+200*s, 200*s
+		}, load.TopicWait{Delivery: 6667, Longest: 6667}},
+		"producers and deliveries stop": {func(c *counters, _ float64) {
+			c.Received, c.sub.Delivered, c.sub.Backlog = 600, 500, 100
+		}, load.TopicWait{Delivery: 10_000, Longest: 10_000}},
+		"writes are slow": {func(c *counters, _ float64) {
+			c.pending, c.sub.Delivered = 80, c.sub.Delivered-80
+		}, load.TopicWait{Write: 800}},
+		"back-pressure holds the producers": {func(c *counters, s float64) {
+			c.pending, c.sub.Delivered, c.Pauses = 20, c.sub.Delivered-20, s
+		}, load.TopicWait{Write: delay.Noticeable, Paused: true}},
+		"a publish limit": {func(c *counters, s float64) { c.Pauses = s }, load.TopicWait{Hold: load.HoldPublishLimit}},
+		"a slow consumer": {func(c *counters, s float64) {
+			lags(c, s)
+			c.sub.Ready = int(s)%5 == 0 // it gets permits now and then
+		}, load.TopicWait{Delivery: 4000, Doubtful: true, Longest: 4000, Hold: load.HoldConsumers}},
+		"a dispatch limit": {func(c *counters, s float64) {
+			lags(c, s)
+			c.sub.Throttled = min(s, 3)
+		}, load.TopicWait{Longest: 4000, Hold: load.HoldDispatchLimit}},
+		"an open transaction": {func(c *counters, s float64) {
+			lags(c, s)
+			c.Transactions = s < 10
+		}, load.TopicWait{}},
+		"scheduled messages": {func(c *counters, s float64) {
+			c.sub.Delivered, c.sub.Scheduled = c.sub.Delivered-40*s, 40*s
+		}, load.TopicWait{}},
+		"more than Pulsar counts": {func(c *counters, s float64) {
+			lags(c, s)
+			c.sub.Scheduled = 2
+		}, load.TopicWait{Delivery: 3980, Doubtful: true}},
+		"a backlog expires": {func(c *counters, s float64) {
+			if lags(c, s); s > 8 {
+				c.sub.Backlog = 0
+			}
+		}, load.TopicWait{}},
+	} {
+		got := tenSeconds(c.change)
+		waits := got.Since != 0
+		got.Topic, got.At, got.Rate, got.Growth, got.Since = "", 0, 0, 0, 0
+		if got != c.want || waits != (c.want.Write+c.want.Delivery > 0) {
+			t.Errorf("%s: got %+v (waits: %v), want %+v", name, got, waits, c.want)
+		}
+	}
+}
+
+func TestGrowthIsMeasuredAgainstTheRateBeforeTheWait(t *testing.T) {
+	w := tenSeconds(func(c *counters, s float64) { c.Received, c.sub.Backlog = c.Received+200*s, 200*s })
+	if math.Abs(w.Growth-3) > 0.1 {
+		t.Errorf("the growth is %v, want 3", w.Growth)
+	}
+}
+
+func TestAFailedReadDoesNotShortenTheQueues(t *testing.T) {
+	var m delay.Meter
+	var r *load.DelayReadings
+	for second := range 9 {
+		s := float64(second)
+		lagging := func(rate float64) counters {
+			return counters{TopicFlow: cluster.TopicFlow{Received: 100 * s},
+				sub: cluster.SubscriptionFlow{Delivered: (100 - rate) * s, Backlog: rate * s, Ready: true}}
+		}
+		topics := map[string]counters{"a": lagging(20), "b": lagging(20), "worst": lagging(90)}
+		if second == 8 {
+			delete(topics, "worst")
+		}
+		r = check(&m, now+1000*int64(second), topics)
+	}
+	if n := len(r.Queues); r.Queues[n-2].Messages != 280 || r.Queues[n-1].Messages != 320 {
+		t.Errorf("the checks are %+v, want the last two to have 280 and 320 messages", r.Queues)
+	}
+}
+
+func TestPendingWritesAreReadOnlyIfTheyMayMatter(t *testing.T) {
+	for name, c := range map[string]struct {
+		delivered, holes float64
+		want             bool
+	}{
+		"the subscription keeps up": {200, 0, false},
+		"it is behind":              {100, 0, true},
+		"it has many holes":         {100, 5000, false},
+	} {
+		var m delay.Meter
+		at := func(received, delivered float64) counters {
+			return counters{TopicFlow: cluster.TopicFlow{Received: received, Holes: c.holes},
+				sub: cluster.SubscriptionFlow{Delivered: delivered, Ready: true}}
+		}
+		check(&m, now, map[string]counters{"t": at(0, 0)})
+		check(&m, now+1000, map[string]counters{"t": at(100, 100)})
+		if got := m.NeedsWrites("t", now+2000, at(200, c.delivered).reading("t", 0).Topic.Flow, true); got != c.want {
+			t.Errorf("%s: got %v", name, got)
+		}
+	}
+}

@@ -1,0 +1,155 @@
+package loadmodel_test
+
+import (
+	"math"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+)
+
+// probed lets time pass in which all brokers are probed, and one topic of each bundle waits as given, by bundle.
+func (r *nicRig) probed(d time.Duration, waits map[int]float64) (snap *balance.Snapshot) {
+	for end := r.Now + d.Milliseconds(); r.Now < end; {
+		r.Now += 5000
+		snap = r.Snapshot()
+		for i, b := range r.Bundles {
+			owner := &snap.Brokers[snap.BrokerIndex(b.Owner)]
+			owner.Delay.Probe = 1
+			owner.Waits = append(owner.Waits, load.TopicWait{Bundle: b.Name, At: r.Now, Rate: 1, Delivery: waits[i],
+				Since: r.Now})
+		}
+		r.tracker.Observe(snap)
+	}
+	return snap
+}
+
+// relieve plays a delay of a broker at so many inbound MB/s per bundle, and the move of its first bundle. Afterwards
+// the topics wait as given, and the bundle returns. The result is the broker's limit a minute after the move.
+func (r *nicRig) relieve(broker int, mb float64, waits map[int]float64) load.ObservedLimit {
+	r.probed(3*time.Minute, nil)
+	r.waits(broker, 2000, map[int]float64{2 * broker: mb, 2*broker + 1: mb})
+	r.Bundles[2*broker].Owner = loadtest.ID(2)
+	defer func() { r.Bundles[2*broker].Owner = loadtest.ID(broker) }()
+	return loadmodel.Of(r.probed(time.Minute, waits)).ObservedLimit(broker)
+}
+
+func life(l load.ObservedLimit) time.Duration { return time.Duration(l.Until-l.At) * time.Millisecond }
+
+func TestALimitIsEarnedByARelief(t *testing.T) {
+	const usual = 5 // inbound MB/s of a bundle
+	for name, c := range map[string]struct {
+		mb     []float64 // of each episode
+		stated bool
+		kind   load.LimitKind
+		life   time.Duration
+	}{
+		"traffic had grown":          {[]float64{12}, false, load.LimitMeasured, 72 * time.Hour},
+		"below a stated speed":       {[]float64{12}, true, load.LimitMeasured, 30 * time.Minute},
+		"twice below a stated speed": {[]float64{12, 11}, true, load.LimitMeasured, 72 * time.Hour},
+		"at the usual traffic":       {[]float64{usual}, false, load.LimitMeasured, 30 * time.Minute},
+		"twice at the usual traffic": {[]float64{usual, usual}, false, load.LimitMeasured, 72 * time.Hour},
+		"below the usual traffic":    {[]float64{2}, false, load.LimitDegraded, 8 * time.Minute},
+		"three times at one level":   {[]float64{2, 2, 2}, false, load.LimitDegraded, 32 * time.Minute},
+		"at different levels":        {[]float64{3, 1}, false, load.LimitDegraded, 8 * time.Minute},
+	} {
+		r := newNICRig(4 * usual)
+		if c.stated {
+			r.tracker = *loadmodel.NewTracker(new(settings.Ballast), map[string]load.Capacity{"*": {BandwidthOut: 8e5}})
+		}
+		var l load.ObservedLimit
+		for _, mb := range c.mb {
+			l = r.relieve(0, mb, nil)
+		}
+		if l.Kind != c.kind || life(l) != c.life || !l.Verified {
+			t.Errorf("%s: the limit is %+v for %v, want %q for %v", name, l, life(l), c.kind, c.life)
+		}
+	}
+}
+
+func TestAReliefThatDoesNotHelpLeavesNoLimit(t *testing.T) {
+	for name, waits := range map[string]map[int]float64{"the moved topic waits": {0: 3000}, "one that stays": {1: 3000}} {
+		r := newNICRig(20)
+		if l := r.relieve(0, 12, waits); l.Kind != load.LimitCurrent {
+			t.Errorf("%s: during the experiment, the limit is %+v", name, l)
+		}
+		r.Bundles[0].Owner = loadtest.ID(2)
+		m := loadmodel.Of(r.probed(3*time.Minute, waits))
+		for i := range 3 {
+			if l := m.ObservedLimit(i); l.Kind != "" {
+				t.Errorf("%s: broker %d has the limit %+v", name, i, l)
+			}
+		}
+	}
+}
+
+// Captured from real brokers with equal links: the second one to saturate had queued its writes, and its sample was 21%
+// above its link. That also became the presumed limit of the third.
+func TestASampleMustClearlyExceedAPresumedLimit(t *testing.T) {
+	for sampled, want := range map[float64]float64{0.9: 0.9, 1.15: 1, 1.3: 1.3} { // times the first broker's
+		r := newNICRig(20)
+		first, second := r.relieve(0, 12, nil), r.relieve(1, 12*sampled, nil)
+		if got := second.Value / first.Value; second.Kind != load.LimitMeasured || math.Abs(got-want) > 0.01 {
+			t.Errorf("at %v times the traffic, the limit is %+v, want %v times %v", sampled, second, want, first.Value)
+		}
+	}
+}
+
+func TestAPresumedLimitOverloadsNoBroker(t *testing.T) {
+	r := newNICRig(20)
+	r.relieve(0, 12, nil)
+	r.Add("t/large", 1, 30, 1)
+	snap := r.probed(time.Minute, nil)
+	if m := loadmodel.Of(snap); m.ObservedLimit(1).Kind != load.LimitPresumed || m.Overloaded(1) ||
+		!m.AtPresumedLimit(1) || m.AtPresumedLimit(2) {
+		t.Errorf("it is at %.2f of %+v", m.Utilization(1), m.ObservedLimit(1))
+	}
+	m := loadmodel.Of(loadmodel.WithoutPresumptions(snap))
+	if m.ObservedLimit(1).Kind != "" || m.ObservedLimit(0).Kind == "" {
+		t.Errorf("without presumptions, the limits are %+v and %+v", m.ObservedLimit(0), m.ObservedLimit(1))
+	}
+}
+
+func TestAPresumedLimitKeepsNoClientsWaiting(t *testing.T) {
+	r := newNICRig(20)
+	r.relieve(0, 12, nil)
+	r.Add("t/full", 1, 30, 1).Add("t/larger", 2, 60, 1)
+	if m := loadmodel.Of(r.probed(time.Minute, nil)); !m.AtPresumedLimit(1) || m.ObservedLimit(2).Kind != "" {
+		t.Errorf("the limits are %+v and %+v", m.ObservedLimit(1), m.ObservedLimit(2))
+	}
+	var snap *balance.Snapshot
+	for range 4 {
+		snap = r.waits(0, 2000, map[int]float64{0: 12, 1: 12})
+	}
+	if l := loadmodel.Of(snap).ObservedLimit(1); l.Kind != "" {
+		t.Errorf("no bundle could leave for 20s, and the limit is still %+v", l)
+	}
+}
+
+func TestALimitOfAnEarlierReleaseLoadsAsUnverified(t *testing.T) {
+	r := newNICRig(20)
+	h := *r.probed(time.Minute, nil).History
+	stored := load.ObservedLimit{Kind: load.LimitMeasured, Resource: loadmodel.BandwidthOut, Value: 80_000,
+		Reported: 8e5, At: r.Now, Until: r.Now + 72*time.Hour.Milliseconds()}
+	h.Limits = map[string]load.ObservedLimit{loadtest.ID(0): stored}
+	r.tracker.Adopt(&h)
+	m := loadmodel.Of(r.probed(time.Minute, nil))
+	if l := m.ObservedLimit(0); l.Kind != load.LimitPresumed || m.Overloaded(0) {
+		t.Errorf("it is at %.2f of %+v", m.Utilization(0), l)
+	}
+	if l := loadmodel.Of(r.probed(8*time.Minute, nil)).ObservedLimit(0); l.Kind != "" {
+		t.Errorf("nine minutes later, the limit is %+v", l)
+	}
+}
+
+func TestARestrictedBrokerHasNoFairShare(t *testing.T) {
+	r := newNICRig(20)
+	r.relieve(0, 2, nil)
+	if m := loadmodel.Of(r.probed(time.Minute, nil)); !m.Restricted(0) || m.Share(0) > 1 {
+		t.Errorf("with the limit %+v, it is at %.1fx its fair share", m.ObservedLimit(0), m.Share(0))
+	}
+}

@@ -1,0 +1,116 @@
+package loadmodel
+
+import (
+	"cmp"
+	"math"
+
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/delay"
+)
+
+// finding is the capacity that a delayed broker shows by what it serves.
+type finding struct {
+	load.ObservedLimit
+	sampled    bool // or else statistics stand in, which can include demand
+	filled     bool // the sampled traffic alone fills the NIC that the broker reports
+	overstated bool // it is a sampled limit of the link, clearly below the reported one
+}
+
+// limitAt returns the limit that a delayed broker shows by serving some bundles' traffic, and the others' statistics.
+// It is one of the resource that causes the delay, unless that has no weight.
+func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause load.Cause) finding {
+	w, h := weightsOf(s.snap, s.h.Weights), &s.brokers[broker]
+	usage, total := s.modelled(p, broker), Traffic{}
+	if len(served) > 0 {
+		for _, i := range s.snap.Brokers[broker].Bundles {
+			t, sampled := served[s.snap.Bundles[i].Name]
+			if !sampled {
+				t = adjustedReading(&s.snap.Bundles[i], s.h).Traffic
+			}
+			t.CPU = s.h.Bundles[s.snap.Bundles[i].Name].CPU
+			total = total.Plus(t)
+		}
+		usage = fixedUsage(p, s.averaged(broker), &s.latest[broker], h)
+		for r, cost := range p.Cost(total) {
+			usage[r] += cost
+		}
+		usage[BandwidthOut] -= s.unwritten(broker) * p.outPerByteIn * total.BytesIn
+	}
+	reported, now, r := s.latest[broker].limit, s.snap.Now, CPU
+	switch {
+	case cause == load.CauseCPU && w.CPU > 0 && reported[CPU] > 0:
+		usage[CPU] = max(usage[CPU], s.cpuInDelay(broker))
+	case w.BandwidthOut > 0 && (w.BandwidthIn == 0 || usage[BandwidthOut] >= usage[BandwidthIn]):
+		r = BandwidthOut
+	case w.BandwidthIn > 0:
+		r = BandwidthIn
+	}
+	// A sample still tends to overstate what a broker can serve, because its sockets hold messages too.
+	if known := s.knownLimit(broker); known.Resource == r && known.Value > clearly*usage[r] {
+		usage[r] = min(usage[r], known.Value)
+	}
+	f := finding{sampled: len(served) > 0, ObservedLimit: load.ObservedLimit{Kind: load.LimitCurrent, Resource: r,
+		Value: math.Max(1, math.Round(usage[r])), Reported: reported[r], At: now, Until: now + unverifiedLife.Milliseconds()}}
+	full := func(r int, used float64) bool { return reported[r] > 0 && used >= clearly*reported[r] }
+	// Prices are too low while the NIC usage in the reports is from a quieter minute than their traffic.
+	byteForByte := prices{outPerByte: kbitPerByte, outPerByteIn: cmp.Or(s.delays.Copies, 1) * kbitPerByte}
+	f.filled = r != CPU && full(BandwidthOut, byteForByte.Cost(total)[BandwidthOut])
+	f.overstated = cause == load.CauseLink && f.sampled && !f.filled && !full(r, usage[r]) && !s.cpuIsFull(broker)
+	return f
+}
+
+// unwritten returns the fraction of what a broker has received during its delay that still waits for the bookies. A
+// sample counts those messages, although their copies have not crossed the link.
+func (s *step) unwritten(broker int) float64 {
+	const most = 0.5
+	b, pending, received := &s.snap.Brokers[broker], 0.0, 0.0
+	for _, w := range b.Waits {
+		pending += w.Rate * w.Write
+		received += w.Rate * float64(max(w.At-b.Delay.Since+windowLead, delay.Hold))
+	}
+	return min(ratio(pending, received), most)
+}
+
+// cpuInDelay returns a broker's CPU by its readings, or 0 without any. Those since its delay began count on their own,
+// because a delay is confirmed sooner than the mean rises.
+func (s *step) cpuInDelay(broker int) float64 {
+	b, h := &s.snap.Brokers[broker], &s.brokers[broker].CPU
+	if process, _ := processCPU(b, b.Delay.Since); h.At != 0 {
+		return max(h.Used, h.Unit*process+h.Host)
+	}
+	return h.Used
+}
+
+// cpuIsFull reports whether a broker's report or its readings are near its CPU limit.
+func (s *step) cpuIsFull(broker int) bool {
+	latest := &s.latest[broker]
+	return latest.limit[CPU] > 0 && max(s.cpuInDelay(broker), latest.usage[CPU]) >= clearly*latest.limit[CPU]
+}
+
+// priceFullLinks raises the price of outbound traffic if a sample that fills a reported NIC seems to use clearly less.
+// Otherwise only the delayed broker's limit would make up for the error, and its relief would overfill the others.
+// A large shortfall is left alone, and so is traffic that shows no writes to bookies: it may be non-persistent, or
+// bypass the measured interface.
+func (s *step) priceFullLinks() {
+	const leastCopies = 0.25
+	for i := range s.brokers {
+		h := &s.brokers[i].Delay
+		if h.Relief != load.ReliefDue || h.Limit.Kind != load.LimitCurrent || h.Episode.Cause != load.CauseLink ||
+			s.cpuIsFull(i) {
+			continue
+		}
+		p, served := s.fitPrices(), s.servedInDelay(i)
+		l := s.limitAt(&p, i, served, load.CauseLink)
+		short := l.Value < clearly*l.Reported && mismatchFactor*l.Value > l.Reported
+		if !l.filled || l.Resource != BandwidthOut || !short || p.outPerByteIn < leastCopies*p.outPerByte {
+			continue
+		}
+		for k := range s.brokers {
+			b := &s.brokers[k]
+			missing := (l.Reported/l.Value - 1) * p.Cost(AverageTraffic(*b))[BandwidthOut]
+			b.Usage[BandwidthOut] = significant(b.Usage[BandwidthOut] + missing)
+		}
+		p = s.fitPrices()
+		h.Limit = s.limitAt(&p, i, served, load.CauseLink).ObservedLimit
+	}
+}
