@@ -40,22 +40,11 @@ func readCPURun(t *testing.T, name string) (r cpuRun) {
 		}
 		r.kernel = append(r.kernel, values)
 	}
-	steps, inputs, tracker := open(t, dir).Steps(), new(inputStream), new(loadmodel.Tracker)
-	defer steps.Close()
-	for steps.Next() {
-		if steps.Step() == nil {
-			inputs = new(inputStream)
-			continue
-		}
-		x, _, err := inputs.decode(steps.Step().Event, steps.Step().Input)
-		check(t, err)
-		if snap := snapshotOf(x); snap != nil && snap.History != nil {
-			snap.Brokers, snap.Load = slices.Clone(snap.Brokers), slices.Clone(snap.Load)
-			tracker.Observe(snap)
-			r.snapshots = append(r.snapshots, snap)
-		}
+	var tracker loadmodel.Tracker
+	r.snapshots = recordedSnapshots(t, dir)
+	for _, snap := range r.snapshots {
+		tracker.Observe(snap)
 	}
-	check(t, steps.Err())
 	return r
 }
 
