@@ -13,7 +13,8 @@ import (
 
 // On a cluster shaped like production, Ballast leaves delays alone that applications or storage cause, relieves a link
 // that is really full, and loses no message. Each load manager has one cluster, and its subtests are the scenarios.
-// The oracle plays the overloads first, as a baseline.
+// The oracle plays the overloads first, as a baseline. One instance of Ballast sees all the delays that it should leave
+// alone. Each overload has a new one, which knows no limit, peak or cooldown of an earlier scenario.
 //
 // BALLAST_REST sets the calm before each scenario (10s), BALLAST_DISTURBANCE the length of all that have a fixed one,
 // and BALLAST_SURGE_DIR a directory that keeps the artifacts.
@@ -25,12 +26,11 @@ func TestApplications(t *testing.T) {
 			for _, o := range r.overloads() {
 				r.play(t, "oracle-"+o.name, o.broker, func(t *testing.T) { r.underOracle(t, o) })
 			}
-			r.startBallast(t)
-			for _, f := range r.faults() {
-				r.play(t, f.name, f.broker, func(t *testing.T) { r.survive(t, f) })
-			}
 			for _, q := range r.applicationDelays() {
-				r.play(t, q.name, r.app(q.app).homes[0], func(t *testing.T) { r.leaveAlone(t, q) })
+				r.playGoverned(t, q.name, r.app(q.app).homes[0], func(t *testing.T) { r.leaveAlone(t, q) })
+			}
+			for _, f := range r.faults() {
+				r.playGoverned(t, f.name, f.broker, func(t *testing.T) { r.survive(t, f) })
 			}
 			r.play(t, "nothing-remains", -1, r.nothingRemains)
 			for _, o := range r.overloads() {
@@ -54,6 +54,16 @@ func (r *applicationRig) play(t *testing.T, name string, affected int, scenario 
 		r.series.phase, r.series.observe = afterPhase, nil
 		r.settle(t, atHome)
 		r.stuck = false
+	})
+}
+
+// playGoverned is play under an instance of Ballast that outlasts the scenario.
+func (r *applicationRig) playGoverned(parent *testing.T, name string, affected int, scenario func(*testing.T)) {
+	r.play(parent, name, affected, func(t *testing.T) {
+		if r.leader == nil {
+			r.startBallast(t, parent, "delays")
+		}
+		scenario(t)
 	})
 }
 

@@ -20,6 +20,7 @@ const applicationSurge = 1.25 // of a link
 type linkOverload struct {
 	name    string
 	broker  int
+	arrange func(t *testing.T, broker int) // places bundles before the balancer starts; nil = nothing
 	prepare func(t *testing.T, broker int) // before the rest; nil = nothing
 	start   func(t *testing.T, broker int) (end func())
 	refill  bool // a subtest waits until Ballast has refilled the broker
@@ -30,7 +31,7 @@ func (r *applicationRig) overloads() []linkOverload {
 		{name: "surge", broker: 0, start: r.surgeOf(ordersApp, clicksApp)},
 		{name: "surge-scheduled", broker: 1, prepare: r.scheduleEverywhere, start: r.surgeBesideScheduled},
 		{name: "surge-backpressure", broker: 2, start: r.surgeUnderBackPressure},
-		{name: "surge-one-application", broker: 0, prepare: r.dedicate, start: r.surgeAlone},
+		{name: "surge-one-application", broker: 0, arrange: r.dedicate, start: r.surgeAlone},
 		{name: "link-falls", broker: 1, start: r.slowLink, refill: true},
 	}
 }
@@ -52,9 +53,10 @@ func (r *applicationRig) surgeOf(names ...string) func(*testing.T, int) func() {
 	}
 }
 
-// scheduleEverywhere makes every broker hold messages of both applications with Shared subscriptions.
+// scheduleEverywhere makes every broker hold messages of both applications with Shared subscriptions. They fall due
+// at once, which makes clients late for a second, so that must not happen while a recovery is being timed.
 func (r *applicationRig) scheduleEverywhere(t *testing.T, _ int) {
-	until := time.Now().Add(80 * time.Second).UnixMilli()
+	until := time.Now().Add(2 * time.Minute).UnixMilli()
 	r.clients.do(t, "schedule", clicksApp, scheduleOne, until)
 	r.clients.do(t, "schedule", jobsApp, scheduleOne, until)
 	r.watch(t, 20*time.Second)
@@ -182,6 +184,9 @@ func (r *applicationRig) overload(t *testing.T, o linkOverload) (result overload
 }
 
 func (r *applicationRig) underOracle(t *testing.T, o linkOverload) {
+	if o.arrange != nil {
+		o.arrange(t, o.broker)
+	}
 	r.oracle = &oracle{}
 	defer func() {
 		r.oracle.unloads.Wait()
@@ -194,6 +199,12 @@ func (r *applicationRig) underOracle(t *testing.T, o linkOverload) {
 }
 
 func (r *applicationRig) underBallast(t *testing.T, o linkOverload) {
+	r.stopBallast(t)
+	if o.arrange != nil {
+		o.arrange(t, o.broker)
+	}
+	r.startBallast(t, t, o.name)
+	defer r.stopBallast(t)
 	begun := time.Now()
 	result := r.overload(t, o)
 	r.intents(t, begun)

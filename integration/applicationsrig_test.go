@@ -5,6 +5,7 @@ package integration
 import (
 	"context"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -14,6 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/integration/controlplane"
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
+	"github.com/ballast-lb/ballast/topics"
 )
 
 const (
@@ -57,6 +59,7 @@ type applicationRig struct {
 
 	oracle          *oracle                  // nil = it is not balancing
 	oracleRecovery  map[string]time.Duration // by scenario
+	leader          *program                 // Ballast; nil = it is not running
 	address         string                   // of Ballast's metrics; "" = it is not running
 	statisticsReady time.Time                // when the brokers' statistics show the calm traffic
 	lastFault       time.Time                // when a bookie or a broker last recovered
@@ -123,24 +126,44 @@ func (r *applicationRig) startPerf(t *testing.T) {
 	})
 }
 
-// startBallast runs it until the test ends. Without statistics of the calm traffic, it would see an imbalance.
-func (r *applicationRig) startBallast(t *testing.T) {
-	r.series.begin("start", -1)
+// startBallast runs it until stopBallast or the end of its owner, with its artifacts in a subdirectory. Without
+// statistics of the calm traffic, it would see an imbalance.
+func (r *applicationRig) startBallast(t, owner *testing.T, name string) {
+	dir := filepath.Join(r.dir, name)
+	if err := os.Mkdir(dir, 0o755); err != nil {
+		t.Fatal(err)
+	}
 	r.watch(t, time.Until(r.statisticsReady))
 	r.c.SetDynamic(t, sheddingEnabled, "true") // Pulsar's default, which Ballast takes over
 	address := controlplane.FreeAddress(t)
-	leader := governRecorded(t, r.c, r.dir, address, settings("ballastLogLevel=debug", "ballastLogFormat=json")...)
+	r.leader = governRecorded(owner, r.c, dir, address, loggingReadings...)
 	t.Logf("Ballast's dashboard: http://%s", address)
 	r.watch(t, linkWarmUp)
 	select {
-	case <-leader.done:
-		t.Fatalf("Ballast has exited: %v", leader.err)
+	case <-r.leader.done:
+		t.Fatalf("Ballast has exited: %v", r.leader.err)
 	default:
 	}
 	r.address = address
 	r.await(t, "Ballast recommends a broker count", func() bool {
 		_, found := r.series.metrics.value(recommendedMetric, "")
 		return found
+	})
+}
+
+// stopBallast stops it if it is running, and deletes its decision log.
+func (r *applicationRig) stopBallast(t *testing.T) {
+	if r.leader == nil {
+		return
+	}
+	if code := r.leader.stop(t); code != 0 {
+		t.Errorf("Ballast's exit code is %d", code)
+	}
+	r.leader.killed.Store(true)
+	r.leader, r.address, r.series.metrics = nil, "", ""
+	r.c.SetDynamic(t, sheddingEnabled, "false")
+	harness.Eventually(t, time.Minute, "the decision log is deleted", func(ctx context.Context) error {
+		return r.c.Do(ctx, http.MethodDelete, adminPathOf(topics.Decisions)+"?force=true", nil)
 	})
 }
 
@@ -259,6 +282,7 @@ func (r *applicationRig) place(t *testing.T, placed placement) {
 			}
 		}
 		if len(moves) > 0 {
+			r.statisticsReady = time.Now().Add(linkStatistics)
 			r.step(t) // for the producers to reconnect
 			r.step(t)
 		}

@@ -108,7 +108,7 @@ func startLinkRig(t *testing.T, s linkCase) *linkRig {
 	}
 	if s.balancer == "Ballast" {
 		r.address = controlplane.FreeAddress(t)
-		r.instances = append(r.instances, governRecorded(t, c, dir, r.address))
+		r.instances = append(r.instances, governRecorded(t, c, dir, r.address, loggingReadings...))
 		t.Logf("Ballast's dashboard: http://%s; admin URL: %s; service URL: %s", r.address, c.AdminURL(), c.ServiceURL())
 	}
 	r.begin("warm-up")

@@ -72,7 +72,7 @@ func playRole(t *testing.T, s linkCase, role role) {
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
-		r.instances = append(r.instances, governRecorded(t, r.base.c, dir, ""))
+		r.instances = append(r.instances, governRecorded(t, r.base.c, dir, "", loggingReadings...))
 	}
 	if role.commands {
 		r.play(t, r.commandScenarios()...)

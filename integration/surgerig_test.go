@@ -285,6 +285,8 @@ func governRecorded(t *testing.T, c *harness.Cluster, dir, address string, args 
 		}
 		keeper.Wait()
 		keepLog()
+		_, text := leader.text()
+		keepReadings(t, text, dir)
 	})
 	return leader
 }
