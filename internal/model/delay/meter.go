@@ -16,8 +16,9 @@ const (
 	calmAfter = 3_000
 	// newWait is how long a topic that has fallen behind is a sign. After that, only a confirmed delay needs checks.
 	newWait = 20_000
-	// uncheckedLimit is how long slow probes stay unusual while no topic can be checked. By then, the broker's statistics
-	// list any that it has.
+	// refutedAfter is how long probes can be slow without waiting clients before they count as usual for the broker.
+	refutedAfter = 20_000
+	// uncheckedLimit is the same while no topic can be checked. By then, the broker's statistics list any that it has.
 	uncheckedLimit = 140_000
 	// calmRoundTripEvery is the time between two readings of the usual round trip.
 	calmRoundTripEvery = 60_000
@@ -75,7 +76,8 @@ type Meter struct {
 
 	stepAt     int64 // Unix ms when the current step began
 	signAt     int64
-	probedPort bool // in the current step
+	waitedAt   int64 // when a step last found clients waiting, or could not tell
+	probedPort bool  // in the current step
 
 	usual          float64 // ms: its own probes at calm times; 0 = there were none yet
 	calmRoundTrips []float64
@@ -95,7 +97,7 @@ func Resume(h Heard, delay bool) Meter {
 		return m
 	}
 	ahead := h.At - r.At // of our clock
-	m.r.Since, m.signAt, m.r.RoundTrips = r.Since+ahead, h.At, r.RoundTrips
+	m.r.Since, m.signAt, m.waitedAt, m.r.RoundTrips = r.Since+ahead, h.At, h.At, r.RoundTrips
 	if Stalled(r) { // a single pause must not add up with a later one
 		m.r.Stalls = r.Stalls
 	}
@@ -224,7 +226,10 @@ func (m *Meter) endStep(end *StepEnd) {
 		r.Queues, r.Topics, m.queued = nil, nil, nil
 	}
 	waiting := end.Delayed && Waits(r) || m.fellBehind(r.At, Queued(r))
-	if m.sign(waiting); !waiting && !Stalled(r) {
+	m.sign(waiting || Slow(r) || Stalled(r)) // a slow broker's step can take longer than calmAfter
+	if waiting || Stalled(r) {
+		m.waitedAt = r.At
+	} else {
 		m.learn(end)
 	}
 	if r.At-m.signAt > calmAfter {
@@ -301,8 +306,14 @@ func (m *Meter) learn(end *StepEnd) {
 	// A broker with very slow probes may never answer a check, and its client port is being probed instead.
 	unchecked := len(r.Queues) == 0 && !end.Empty && r.Probe < LongStall && r.At-r.Since < uncheckedLimit
 	switch {
-	case r.Usual == 0, Slow(r) && unchecked: // it has not been compared with its peers, or with its topics
-	case m.usual == 0 && !Slow(r):
+	case r.Usual == 0: // it has not been compared with its peers yet
+	case Slow(r) && unchecked:
+		m.waitedAt = r.At
+	case Slow(r):
+		if r.At-max(r.Since, m.waitedAt) >= refutedAfter {
+			m.usual, r.Usual, r.Since = r.Probe, r.Probe, 0
+		}
+	case m.usual == 0:
 		m.usual = r.Probe
 	case r.Probe < r.Usual:
 		m.usual = r.Usual + fallWeight*(r.Probe-r.Usual)

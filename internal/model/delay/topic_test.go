@@ -137,6 +137,18 @@ func TestAFailedReadDoesNotShortenTheQueues(t *testing.T) {
 	}
 }
 
+func TestSlowProbesWithoutAWaitBecomeUsual(t *testing.T) {
+	var m delay.Meter
+	for seconds := int64(0); seconds <= 24; seconds += 6 {
+		at := now + 1000*seconds
+		m.Add(delay.Reading{At: at, Probe: &delay.ProbeReading{Took: 2000, Peers: 5}})
+		m.Add(delay.Reading{At: at + 5000, End: &delay.StepEnd{}})
+		if want := seconds+5 < 20; m.Suspected() != want {
+			t.Errorf("after %ds, it is suspected: %v", seconds, m.Suspected())
+		}
+	}
+}
+
 func TestPendingWritesAreReadOnlyIfTheyMayMatter(t *testing.T) {
 	for name, c := range map[string]struct {
 		delivered, holes float64
