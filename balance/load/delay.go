@@ -121,6 +121,8 @@ type ObservedLimit struct {
 	Until    int64   `json:"until"`    // Unix ms when it expires
 	// Verified means that a relief ended the wait, both on the broker and for the topics that left it.
 	Verified bool `json:"verified,omitempty"`
+	// From is the id of the broker whose limit a presumed one follows from; "" = the broker's own.
+	From string `json:"from,omitempty"`
 }
 
 // DelayHistory is what a broker's delays have shown about its capacity. Times are Unix ms.

@@ -14,8 +14,10 @@ type History struct {
 	Limits map[string]ObservedLimit `json:"limits,omitempty"`
 	// Relieved has the bundles that left a delayed broker, and when, until it is known whether that helped their clients.
 	Relieved map[string]int64 `json:"relieved,omitempty"`
+	// RelievedFrom has the id of the broker that each of them left. Release 1.2.0 does not store it.
+	RelievedFrom map[string]string `json:"relievedFrom,omitempty"`
 	// Revision changes with Bundles, Surges and Limits, with any broker's Background, Episode or observed limit, and when
-	// a move begins or ends to test a cost.
+	// a move begins or ends to test a cost. So does a notable restart of a broker's NIC sums.
 	Revision int64 `json:"revision,omitempty"`
 
 	// ProvisionalUntil is no longer set.
@@ -29,6 +31,9 @@ type History struct {
 	// Covariance and Variance regress CPU usage on message size across brokers.
 	Covariance float64 `json:"covariance"`
 	Variance   float64 `json:"variance"`
+
+	// WriteQuorum is how often brokers send each message to bookies by default; 0 = unknown.
+	WriteQuorum float64 `json:"writeQuorum,omitempty"`
 
 	// Weights replace the cluster's resource weights, if set.
 	Weights *Weights `json:"weights,omitempty"`
@@ -60,7 +65,14 @@ type BrokerHistory struct {
 	// Surplus is how much more than the averages predict the latest report shows of an overloaded resource.
 	Surplus [3]float64 `json:"surplus,omitzero"`
 
-	// Disputes are for bandwidth in and out.
+	// NIC sums up the reports that the price of its traffic is fitted from. NICOutliers sums up the latest run of reports
+	// that contradict those.
+	NIC         NICSums `json:"nic,omitzero"`
+	NICOutliers NICSums `json:"nicOutliers,omitzero"`
+
+	// Disputes is no longer set.
+	//
+	// Deprecated: See NICOutliers.
 	Disputes [2]NICDispute `json:"disputes,omitzero"`
 
 	State Consistency `json:"state,omitempty"`
@@ -82,6 +94,13 @@ type BrokerHistory struct {
 	Capped bool `json:"capped,omitempty"`
 
 	Delay DelayHistory `json:"delay,omitzero"`
+}
+
+// NICSums are a broker's NIC usage and traffic, summed over the same reports and divided by their duration.
+type NICSums struct {
+	Millis  int64      `json:"millis"`  // the duration; 0 = there are no reports
+	Usage   [2]float64 `json:"usage"`   // kbit/s in and out
+	Traffic [2]float64 `json:"traffic"` // bytes/s in and out
 }
 
 // NICDispute is a time in which a broker's reported NIC usage has stayed above, or below, what its averages predict.
