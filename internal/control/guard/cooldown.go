@@ -51,6 +51,9 @@ func (c *check) brokerCooldown(d *plan.Decision) (plan.Reason, bool) {
 
 // bundleRests is why a bundle rests, and until when (Unix ms).
 func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
+	if why, until := c.orphanRests(d); !none(why) {
+		return why, until
+	}
 	recovery := c.st.Unserved[d.Bundle]
 	if !mustLeave(*d) {
 		recovery *= recoveryFactor

@@ -16,6 +16,7 @@ func Learn(st State, o Outcome, lim Limits) State {
 	d, now := o.Decision, o.At
 	st.Moved, st.Brokers = fresh(st.Moved, now-lim.BundleCoolDown), fresh(st.Brokers, now-lim.BrokerCoolDown)
 	st.forgetFailures(now, lim)
+	st.noteReassigned(o)
 	// A bundle that keeps failing has its own cooldown and says nothing new about the cluster, nor does a failing source.
 	if lim.MovesAtOnce > 0 && !Evacuates(d) && (o.Moved || st.Failures[d.Bundle] == 0) {
 		st.Pace = o.pace(st.Pace, lim)

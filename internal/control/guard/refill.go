@@ -9,8 +9,8 @@ import (
 // refillStep is the time, in ms, in which a broker shows whether it bears what it has received.
 const refillStep = 30_000
 
-// Evacuates reports whether a decision takes a bundle from a failing broker.
-func Evacuates(d plan.Decision) bool { return d.Why.Code == outcome.Evacuates.ID }
+// Evacuates reports whether a decision takes a bundle from a failing or dead broker.
+func Evacuates(d plan.Decision) bool { return d.Why.Code == outcome.Evacuates.ID || Reassigns(d) }
 
 // mustLeave reports whether a bundle has to leave its source, whatever the loads and its recent moves are.
 func mustLeave(d plan.Decision) bool { return Ordered(d) || Evacuates(d) }

@@ -28,6 +28,9 @@ type State struct {
 	Pace     Pace                `json:"pace"`               // how many moves at once
 	Clients  map[string]Clients  `json:"clients,omitempty"`  // broker id -> what its clients see when nothing moves
 
+	// Reassigned is when a bundle was taken from a dead broker, in Unix ms.
+	Reassigned map[string]int64 `json:"reassigned,omitempty"`
+
 	// Absent is when clients last failed to reconnect to a broker, in Unix ms by broker id. The caller keeps it.
 	Absent map[string]int64 `json:"-"`
 	// Refills is until when a broker that was evacuated is refilled in steps, likewise.

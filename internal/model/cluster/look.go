@@ -17,6 +17,7 @@ type Look struct {
 	Clients  *Harm         // what the brokers' clients see; nil = that is not known
 	Balanced *Balanced     // what the cluster's own balancer did since the last look; nil = nothing, or nobody watches it
 	Health   Health        // set only for a leader
+	Dead     []string      // registered brokers that are confirmed dead; set only for a leader that can reassign
 
 	// Blind lists the load data that is unreadable or contradictory. While it is not empty, the cluster must not be
 	// reported as balanced. See CannotBalance for its extent.

@@ -47,11 +47,14 @@ var (
 		Template: "the clients of {source} wait {wait:ms} and ask for {utilization}% of what it can serve; " +
 			"{destination} has more headroom"}
 	Evacuates = plan.Code{ID: "EVACUATES_BROKER", Template: "{source} is failing: {why}"}
+	Reassigns = plan.Code{ID: "REASSIGNS_ORPHAN", Template: "{source} is dead: {why}"}
+	Dead      = plan.Code{ID: "BROKER_DEAD",
+		Template: "{broker} is dead: it accepts no connections and has disconnected from Pulsar's leader; {action}"}
 )
 
 var classes = map[string]Class{Even.ID: Balanced, MayBeNoise.ID: Tolerated, AmpleHeadroom.ID: Tolerated,
 	NoMoveHelps.ID: Blocked, Overloaded.ID: Urgent, Unconfirmed.ID: Urgent, PreventsOverload.ID: Urgent,
-	RelievesDelay.ID: Urgent, Evacuates.ID: Urgent}
+	RelievesDelay.ID: Urgent, Evacuates.ID: Urgent, Reassigns.ID: Urgent}
 
 // ClassOf returns the class of a reason, or 0.
 func ClassOf(why plan.Reason) Class { return classes[why.Code] }

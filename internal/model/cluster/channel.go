@@ -1,0 +1,21 @@
+package cluster
+
+import "context"
+
+// Channel changes ownership by writing to the service unit state channel, as Pulsar's leader does. An error with a
+// Refused method that returns true means that nothing was written. A nil error means that the event is stored, but
+// another writer's can have come first.
+type Channel interface {
+	// Release asks a bundle's owner to close its topics and pass it on.
+	Release(ctx context.Context, bundle, source, destination string) error
+	// Force gives a bundle that source owns or is releasing to destination, without the help of source.
+	Force(ctx context.Context, bundle, source, destination string) error
+}
+
+// Liveness tells which brokers' processes are running. A broker can be neither dead nor reachable.
+type Liveness interface {
+	// Dead returns the registered brokers that are confirmed dead, ordered by id.
+	Dead() []string
+	// Reachable reports whether a broker accepts this process's connections.
+	Reachable(broker string) bool
+}
