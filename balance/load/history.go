@@ -37,6 +37,11 @@ type History struct {
 
 	// Weights replace the cluster's resource weights, if set.
 	Weights *Weights `json:"weights,omitempty"`
+
+	// Zones, by broker id, and Overrides, by broker id or "*", are what the process that keeps the history was given.
+	// Commands use the leader's, so that they need not share its configuration. Revision changes with both.
+	Zones     map[string]string   `json:"zones,omitempty"`
+	Overrides map[string]Capacity `json:"overrides,omitempty"`
 }
 
 // BrokerHistory holds the time averages of one broker's reports, and how far they can be trusted.

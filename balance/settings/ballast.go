@@ -118,6 +118,7 @@ type Ballast struct {
 
 	BallastHTTPListenAddress  string   `key:"ballastHttpListenAddress" type:"string" default:"127.0.0.1:8484" group:"Dashboard, alerts and logging" doc:"address of the dashboard, metrics (/metrics) and probes (/healthz, /readyz); empty = off"`
 	BallastHTTPTokenFile      string   `key:"ballastHttpTokenFile" type:"string" default:"" group:"Dashboard, alerts and logging" doc:"file of name:token lines for remote dashboard users; # starts a comment; read on every request"`
+	BallastHTTPOperators      []string `key:"ballastHttpOperators" type:"list" default:"" group:"Dashboard, alerts and logging" doc:"dashboard and API users who may change the cluster; all other users are read-only; empty = every user may"`
 	BallastHTTPUserHeader     string   `key:"ballastHttpUserHeader" type:"string" default:"" group:"Dashboard, alerts and logging" doc:"header in which a trusted proxy passes the user name, such as X-Forwarded-User"`
 	BallastHTTPTrustedProxies []string `key:"ballastHttpTrustedProxies" type:"list" default:"" group:"Dashboard, alerts and logging" doc:"addresses or networks (10.0.0.0/8) of proxies whose ballastHttpUserHeader is trusted"`
 	BallastHTTPCertFile       string   `key:"ballastHttpCertFile" type:"string" default:"" group:"Dashboard, alerts and logging" doc:"certificate (PEM) to serve https with; empty = http"`
