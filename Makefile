@@ -5,7 +5,7 @@ ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 	integration verify measure pulsar-image bench bench-vs-pulsar clean
 RACE ?= -skip '^TestLeadersComeAndGo$$' ./tableview/... ./topics \
 	$(addprefix ./internal/,control/leader control/mover model/history ui/dashboard util/fetch) \
-	$(addprefix ./internal/pulsar/,connect reporter source webclient writethrough)
+	$(addprefix ./internal/pulsar/,brokerwatch connect precheck reporter rollcall source webclient writethrough)
 # Compilers and linters trade memory for time. Tests do not, because some measure memory.
 FAST_GC := GOGC=400 GOMEMLIMIT=3GiB
 # Tests and linters compile as `make build` does, so that they reuse its packages.

@@ -26,6 +26,8 @@ type DelayReadings struct {
 	UsualRoundTrip float64   `json:"usualRoundTrip,omitempty"`
 	// Topics has the topics of the latest check of the data path, and any other whose clients wait.
 	Topics []TopicWait `json:"topics,omitempty"`
+	// Missed is how many of its latest probes in a row were not answered in time.
+	Missed int `json:"missed,omitempty"`
 }
 
 // TopicWait is how long the messages of one topic wait on its broker. Durations are ms, and 0 if they are negligible.

@@ -85,7 +85,7 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			for _, fault := range l.Warnings {
 				l.Logger.Warn("the projection allows for a faulty broker", "code", fault.Why.Code, "why", fault.Why.String())
 			}
-			p, incomplete := whatif.WithPins(cmd.Context(), snap, o.Protection, l.Preview(),
+			p, incomplete := whatif.WithPins(cmd.Context(), snap, o.Protection, l.Checks().Preview(),
 				func(snap *balance.Snapshot) whatif.Projection {
 					return whatif.Of(snap, s, o.Manager, float64(set.LoadBalancerBrokerOverloadedThresholdPercentage)/100,
 						engine.HitsAsked(set), rand.New(rand.NewPCG(seed, seed)))

@@ -7,12 +7,12 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/engine"
-	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 // A plan from load reports names the brokers whose load is not known.
 func TestPlansNameStaleBrokers(t *testing.T) {
-	stale := source.StaleNoAnswer.Because(plan.S("broker", b))
+	stale := cluster.StaleNoAnswer.Because(plan.S("broker", b))
 	snap := &balance.Snapshot{Now: 1, Settings: settings.Defaults(),
 		Brokers: []balance.Broker{{ID: a}, {ID: b, Stale: stale}}}
 	m, trace := engine.OnReports(script{}), new(plan.Trace)

@@ -19,3 +19,7 @@ func (l *Look) CannotBalance() plan.Reason {
 	}
 	return plan.Reason{}
 }
+
+// StaleNoAnswer is the Broker.Stale of a broker that does not answer admin requests. It may be dead.
+var StaleNoAnswer = plan.Code{ID: "STALE_NO_ANSWER",
+	Template: "{broker} is registered but not responding"}

@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// ProbeTimeout is how long a probe of the admin API waits. A longer delay would say nothing more.
+const ProbeTimeout = 2 * time.Second
+
 // TopicFlow counts the messages of a persistent topic since it was loaded.
 type TopicFlow struct {
 	Received      float64
@@ -14,6 +17,8 @@ type TopicFlow struct {
 	Transactions  bool                        // one is open
 	Holes         float64                     // gaps in the acknowledgments of all its subscriptions
 	Subscriptions map[string]SubscriptionFlow // those with consumers, by name
+	// Counters are from the same response, so that a traffic sample needs no second request; nil = it had none.
+	Counters *TopicCounters `json:"-"`
 }
 
 // SubscriptionFlow is what a subscription has been sent, and what it has yet to acknowledge.

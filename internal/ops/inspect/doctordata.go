@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/status"
@@ -72,7 +73,7 @@ func (e *examination) checkBrokers(ctx context.Context, snap *balance.Snapshot) 
 	if snap == nil { // an outage can be why the load is unknown
 		snap = (&balance.Snapshot{Settings: e.Settings.Settings, Brokers: slices.Clone(e.facts.Brokers)}).Index()
 	}
-	snap = e.Checked(ctx, nil, snap, source.Inquiry{Latency: true})
+	snap = e.Checked(ctx, nil, snap, brokerwatch.Inquiry{Latency: true})
 	for i := range e.facts.Brokers {
 		b := &e.facts.Brokers[i]
 		if at := snap.BrokerIndex(b.ID); at >= 0 {

@@ -13,6 +13,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/history"
 	"github.com/ballast-lb/ballast/internal/model/placement"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/topics"
@@ -200,9 +201,9 @@ func (k *Gatekeeper) Judge(ctx context.Context, look func() (*cluster.Look, erro
 func (k *Gatekeeper) facts(ctx context.Context, look *cluster.Look) drain.Facts {
 	f := drain.Facts{Snapshot: look.Snapshot, Silent: map[string]string{}, NotReady: map[string]string{},
 		Unread: map[string]string{}, Missing: look.Missing, CaughtUp: true, Policies: engine.PolicyView(look.Snapshot)}
-	f.Snapshot = k.c.Checked(ctx, k.views, f.Snapshot, source.Inquiry{MaxAge: time.Minute}) // dashboards ask often
+	f.Snapshot = k.c.Checked(ctx, k.views, f.Snapshot, brokerwatch.Inquiry{MaxAge: time.Minute}) // dashboards ask often
 	f.Snapshot = spotChecked(ctx, k.c, k.views, f.Snapshot)
-	if err := k.c.RefusedCheck(f.Snapshot.BrokerIDs()); err != nil {
+	if err := k.c.Admin.RefusedCheck(f.Snapshot.BrokerIDs()); err != nil {
 		f.Unread["the brokers' health"] = err.Error() + "; ballastHealthChecks=false waives this condition"
 	}
 	if k.published != nil {
@@ -230,7 +231,7 @@ func (k *Gatekeeper) facts(ctx context.Context, look *cluster.Look) drain.Facts 
 			f.Silent[b.ID] = "it did not return its configuration"
 		} else {
 			asking.Go(func() {
-				ctx, cancel := context.WithTimeout(ctx, source.HealthLimit)
+				ctx, cancel := context.WithTimeout(ctx, brokerwatch.HealthLimit)
 				defer cancel()
 				ready[i] = k.c.Admin.Ready(ctx, b.ID)
 			})

@@ -9,12 +9,13 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/model/placement"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 )
 
 // ClosedByOutage returns the restart gate's answer if the brokers' health checks show an outage, and otherwise nil. It
-// reads no topic, so it ends within about source.HealthLimit when storage hangs.
+// reads no topic, so it ends within about brokerwatch.HealthLimit when storage hangs.
 func ClosedByOutage(ctx context.Context, c *connect.Cluster, want int) *drain.Opening {
 	ids, err := c.Admin.BrokerIDs(ctx)
 	if err != nil {
@@ -82,7 +83,7 @@ func checked(ctx context.Context, c *connect.Cluster, registered, first []string
 	for _, id := range registered {
 		snap.Brokers = append(snap.Brokers, balance.Broker{ID: id})
 	}
-	return c.Checked(ctx, nil, snap.Index(), source.Inquiry{Brokers: first})
+	return c.Checked(ctx, nil, snap.Index(), brokerwatch.Inquiry{Brokers: first})
 }
 
 // spotChecked returns a copy of a snapshot with a fresh health check of one broker that responds, and of the others if
@@ -90,7 +91,7 @@ func checked(ctx context.Context, c *connect.Cluster, registered, first []string
 func spotChecked(ctx context.Context, c *connect.Cluster, views source.View, snap *balance.Snapshot) *balance.Snapshot {
 	for i := range snap.Brokers {
 		if b := &snap.Brokers[i]; b.Stale.IsZero() && b.CurrentHealth().IsZero() {
-			return c.Checked(ctx, views, snap, source.Inquiry{Brokers: []string{b.ID}})
+			return c.Checked(ctx, views, snap, brokerwatch.Inquiry{Brokers: []string{b.ID}})
 		}
 	}
 	return snap

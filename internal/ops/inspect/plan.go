@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/status"
@@ -56,10 +57,10 @@ func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cy
 	}
 	cy, hits = engine.Preview(options, x, o.Orders)
 	if !o.loadOnly && len(cy.Verdict.Run)+len(cy.TopicsWanted.Brokers) > 0 { // a leader would check destinations now
-		look.Snapshot = c.WithPartitions(ctx, c.Checked(ctx, views, look.Snapshot, source.Inquiry{Latency: true}))
+		look.Snapshot = c.WithPartitions(ctx, c.Checked(ctx, views, look.Snapshot, brokerwatch.Inquiry{Latency: true}))
 		cy, hits = engine.Preview(options, x, o.Orders)
 	}
-	for round, search := 0, c.Preview(); ; round++ {
+	for round, search := 0, c.Checks().Preview(); ; round++ {
 		if x.Topics == nil {
 			if x.Topics = cy.TopicsWanted.Read(ctx, c.Admin); x.Topics != nil {
 				cy, hits = engine.Preview(options, x, o.Orders)

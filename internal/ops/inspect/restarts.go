@@ -7,8 +7,8 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
-	"github.com/ballast-lb/ballast/internal/pulsar/source"
 )
 
 // RestartFacts observes the load that decides whether brokers can be replaced. The drained brokers take no load.
@@ -18,7 +18,7 @@ func RestartFacts(ctx context.Context, c *connect.Cluster, drained []string) (*d
 		return nil, err
 	}
 	defer seen.Stop()
-	snap := c.Checked(ctx, seen.Views, seen.Look.Snapshot, source.Inquiry{})
+	snap := c.Checked(ctx, seen.Views, seen.Look.Snapshot, brokerwatch.Inquiry{})
 	return &drain.Facts{Snapshot: snap, Policies: engine.PolicyView(snap), Drained: drained, Room: true}, nil
 }
 

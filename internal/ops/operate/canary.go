@@ -180,7 +180,7 @@ func (l *Live) allowedOn(broker string, candidates []Canary) []Canary {
 // harmless reports whether the checks before an automatic move find that this one costs its clients only a reconnect.
 func (l *Live) harmless(ctx context.Context, c Canary, from, to string) bool {
 	move := []plan.Decision{{Action: plan.Transfer, Bundle: c.Bundle, Source: from, Destination: to}}
-	snap, _, _ := l.Preview()(ctx, l.Look.Snapshot, move)
+	snap, _, _ := l.Checks().Preview()(ctx, l.Look.Snapshot, move)
 	return len(snap.CostsOf(c.Bundle)) == 0
 }
 

@@ -161,7 +161,7 @@ func (s *Session) drain(ctx context.Context, d *Drain, out *Result) (ordered boo
 		return false, fmt.Errorf("read %s: %w", topics.Decisions, err)
 	}
 	defer sub.Close()
-	out.Advice = s.DrainEffects(ctx, BrokerID(d.Broker))
+	out.Advice = s.Checks().DrainEffects(ctx, BrokerID(d.Broker))
 	for _, l := range out.Advice {
 		s.Logger.Warn(l.Why.String(), "code", l.Why.Code)
 	}

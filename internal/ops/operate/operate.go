@@ -18,7 +18,9 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/precheck"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -128,7 +130,7 @@ func (s *Session) Ordered(ctx context.Context) (engine.State, error) {
 // Vetted returns the snapshot with the brokers' health, latency and losses, and adds their faults to the Warnings.
 // It asks the given brokers, or all.
 func (l *Live) Vetted(ctx context.Context, brokers ...string) *balance.Snapshot {
-	snap := l.Checked(ctx, l.Views, l.Look.Snapshot, source.Inquiry{Brokers: brokers, Latency: true})
+	snap := l.Checked(ctx, l.Views, l.Look.Snapshot, brokerwatch.Inquiry{Brokers: brokers, Latency: true})
 	snap = inspect.AsLeader(&cluster.Look{Snapshot: snap}, l.Orders).Snapshot
 	l.Warnings = append(l.Warnings, placement.Assess(snap, loadmodel.NewScale(snap)).Faults()...)
 	return snap
@@ -205,9 +207,9 @@ func (l *Live) Do(ctx context.Context, o Order,
 	verdict := l.Orders.CheckManual(l.Look.Snapshot, decisions)
 	out := &Result{Plan: verdict.Run, Refused: verdict.Refused, LeftOut: left, Predicted: l.Predicted}
 	if l.Draining != "" { // Modular load reports omit a bundle that holds only transaction coordinators
-		out.Advice = slices.Concat(l.Warnings, l.DrainEffects(ctx, l.Draining))
+		out.Advice = slices.Concat(l.Warnings, l.Checks().DrainEffects(ctx, l.Draining))
 	} else {
-		out.Advice = slices.Concat(l.Warnings, l.Effects(ctx, connect.Sources(out.Plan), staying(left)))
+		out.Advice = slices.Concat(l.Warnings, l.Checks().Effects(ctx, precheck.Sources(out.Plan), staying(left)))
 	}
 	out.Advice = append(out.Advice, engine.Warnings(out.Plan, out.Advice)...)
 	if o.Execute && len(out.Plan) > 0 {

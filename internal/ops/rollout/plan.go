@@ -132,7 +132,7 @@ func NewPlan(ctx context.Context, c *connect.Cluster, o Options) (*Plan, error) 
 		return nil, fmt.Errorf("%w: %w", ErrUnhealthyOwner, err)
 	}
 	if o.DryRun && len(ids) > 0 {
-		p.Advice = c.DrainEffects(ctx, ids...)
+		p.Advice = c.Checks().DrainEffects(ctx, ids...)
 	}
 	p.others = without(registered, ids...)
 	if err := p.addBrokers(ctx, c, ids, o.DryRun); err != nil || !p.Batched || len(ids) == 0 {

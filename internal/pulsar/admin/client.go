@@ -6,6 +6,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"iter"
 	"net/http"
 	"net/url"
@@ -17,15 +18,19 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 )
 
 // Client asks one cluster, whose registry tells it further addresses. It is safe for concurrent use.
 type Client struct {
 	*webclient.Client
+	// Admission decides which reads a broker gets, by the cluster.Class of their context.
+	Admission cluster.Admission
 
 	noBundleLists atomic.Bool // a proxy or the permissions refuse the first request of askOwner
 	lists         topicLists
+	refusals      sync.Map // broker id to the error with which it refused its last health check
 
 	mu      sync.Mutex
 	brokers map[string]*url.URL // where they are asked, by broker id
@@ -85,8 +90,18 @@ func (c *Client) registered(ctx context.Context) iter.Seq[*url.URL] {
 	}
 }
 
-// readAt sends a request that changes nothing to one broker.
+// admit returns cluster.ErrNotAdmitted if a broker cannot afford a request of the context's class.
+func (c *Client) admit(ctx context.Context, broker string) error {
+	condition := c.Admission.Of(broker)
+	condition.Slow = condition.Slow || c.Contact(broker).Delay >= cluster.Lagging
+	return condition.Admit(ctx)
+}
+
+// readAt sends a request that changes nothing to one broker, if that is admitted.
 func (c *Client) readAt(ctx context.Context, op, broker string, r webclient.Request) error {
+	if err := c.admit(ctx, broker); err != nil {
+		return fmt.Errorf("%s: %w", op, err)
+	}
 	at, err := c.address(ctx, broker)
 	if err != nil {
 		return err

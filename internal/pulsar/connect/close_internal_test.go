@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/pulsar/rollcall"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -21,9 +22,9 @@ func (l pendingLog) Close() error {
 
 func TestOnlyAReadingCommandLeavesPendingRequestsBehind(t *testing.T) {
 	const timeout = 15 * time.Second
-	for roll, want := range map[*rollCall]time.Duration{
-		newRollCall(CommandPatience): 200 * time.Millisecond,
-		nil:                          timeout,
+	for roll, want := range map[*rollcall.RollCall]time.Duration{
+		rollcall.New(rollcall.CommandPatience): 200 * time.Millisecond,
+		nil:                                    timeout,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := &Cluster{Topics: pendingLog{timeout: timeout}, roll: roll}

@@ -20,6 +20,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/rollcall"
 	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
@@ -41,6 +42,9 @@ type Options struct {
 	Patience time.Duration
 }
 
+// CommandPatience is the usual Options.Patience.
+const CommandPatience = rollcall.CommandPatience
+
 // NodeZones returns zones by broker id. After an error that is fs.ErrPermission, they are valid but can be incomplete.
 type NodeZones func(ctx context.Context, own *settings.Ballast, brokers []string) (map[string]string, error)
 
@@ -61,10 +65,9 @@ type Cluster struct {
 
 	layers    []settings.Layer // of its settings
 	followers sync.Map         // source.View to *follower
-	refusals  sync.Map         // broker id to the error with which it refused its last health check
 
 	nodeZones NodeZones
-	roll      *rollCall // nil without Options.Patience
+	roll      *rollcall.RollCall // nil without Options.Patience
 }
 
 // To connects to a cluster on which something can be planned.
@@ -90,9 +93,9 @@ func Reach(ctx context.Context, o Options) (*Cluster, error) {
 		return nil, err
 	}
 	if c.roll != nil {
-		c.Topics = impatientLog{Log: c.Topics, roll: c.roll, admin: c.Admin}
+		c.Topics = c.roll.Log(c.Topics, c.Admin)
 		if c.Outside == nil {
-			c.roll.watchOutage(ctx, c.Admin.BrokerIDs, c.healthy)
+			c.roll.WatchOutage(c.Admin.BrokerIDs, c.healthy)
 		}
 	}
 	return c, nil
@@ -114,8 +117,8 @@ func (c *Cluster) open(ctx context.Context, o Options) error {
 	}
 	options.Logger = o.Logger
 	if o.Patience > 0 {
-		c.roll = newRollCall(o.Patience)
-		options.Intercept = c.roll.intercept
+		c.roll = rollcall.New(o.Patience)
+		options.Intercept = c.roll.Intercept
 	}
 	if c.Admin, err = admin.New(options); err != nil {
 		return err
@@ -137,7 +140,7 @@ func (c *Cluster) open(ctx context.Context, o Options) error {
 		}
 	}
 	if c.roll != nil {
-		c.roll.start(ctx, c.Admin)
+		c.roll.Start(c.Admin)
 	}
 	if c.Version, err = version(ctx, c.Admin); errors.Is(err, webclient.Unreachable) || errors.Is(err, webclient.Timeout) {
 		c.Outside = outside(ctx, c.Admin, err)
@@ -164,6 +167,9 @@ func (c *Cluster) open(ctx context.Context, o Options) error {
 	}
 	return err
 }
+
+// Incident returns why a command has stopped waiting for slow reads, or "" if it has not. See Options.Patience.
+func (c *Cluster) Incident() string { return c.roll.Incident() }
 
 // AccessAdvice is the fix for a cluster that refuses to show its configuration.
 const AccessAdvice = "pass valid credentials, and add their role to the brokers' superUserRoles"
@@ -192,7 +198,7 @@ func (c *Cluster) CloseWithin(limit time.Duration) {
 func (c *Cluster) close() {
 	var errs []error
 	if c.roll != nil {
-		errs = append(errs, c.roll.stop())
+		c.roll.Stop()
 	}
 	if c.Topics != nil {
 		errs = append(errs, c.Topics.Close())

@@ -23,6 +23,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
+	"github.com/ballast-lb/ballast/internal/pulsar/rollcall"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/internal/pulsar/writethrough"
@@ -120,7 +121,7 @@ func (c *Cluster) unread(ctx context.Context, err error) error {
 func CaughtUp(ctx context.Context, views *source.Published, wait time.Duration) error {
 	clock := cluster.SystemClock{}
 	for end := clock.Now().Add(wait); !views.CaughtUp(); {
-		if why := abandonedTopic(views.ChannelSubscription()); why != nil {
+		if why := rollcall.AbandonedTopic(views.ChannelSubscription()); why != nil {
 			return why
 		}
 		if clock.Now().After(end) {

@@ -13,6 +13,8 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
+	"github.com/ballast-lb/ballast/internal/pulsar/precheck"
 	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/util/configfile"
@@ -55,7 +57,7 @@ func (c *Cluster) newFollower(o Following, reported bool) (*follower, error) {
 		Unserved: o.Unserved, Standby: f.standby, Needs: o.Needs})
 	f.process = source.Process{Continuous: o.Continuous, Standby: f.standby, BlindFraction: c.Limits.SilentFraction,
 		Tracker: loadmodel.NewTracker(own, overrides.Capacities), Annotate: f.annotate,
-		Clients: source.NewClientProbe(c.Admin.Counters, c.clientMetricsInterval(), c.Logger)}
+		Clients: brokerwatch.NewHealthMonitor(c.Admin.Counters, c.clientMetricsInterval(), c.Logger)}
 	if o.Continuous {
 		f.process.Sampler = c.sampler(sampler.Options{Cluster: c.Admin, Create: c.Admin.CreateTopic, Now: time.Now}, o.Keep)
 	}
@@ -140,19 +142,15 @@ func (c *Cluster) attach(views source.View, s *leader.Service) *leader.Service {
 			return err
 		}
 		s.Cluster = f.cache
-		k := c.newChecks(c.Admin, s.Clock, s.Engine)
-		k.policies, k.clients = f.cache, f.process.Clients.CheckWith(c.healthy)
+		readers := precheck.Readers{Clock: s.Clock, Topics: c.Admin, Policies: f.cache,
+			Health: f.process.Clients.CheckWith(c.healthy)}
 		if s.Engine.Mode == engine.Govern {
-			k.destinations = vet(s, k.clients, c.healthy, s.Clock)
-			s.OutageAt = k.destinations.outageAt
+			readers.Destinations = c.healthy
 		}
-		if p := k.transactions; p != nil {
-			s.Cluster = configWatch{f.cache, p}
-			if f.Continuous {
-				p.ahead.reads, p.ahead.leads = &f.reads, func() bool { return !f.standby() }
-			}
+		if f.Continuous {
+			readers.Ahead, readers.Leads = &f.reads, func() bool { return !f.standby() }
 		}
-		k.install(s)
+		c.Checks().Install(s, readers)
 	}
 	return s
 }

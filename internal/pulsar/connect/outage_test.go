@@ -11,7 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
-	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -93,7 +93,7 @@ func TestTheCheckBeforeAHandBackSeesANewOutage(t *testing.T) {
 			})
 			begun := time.Now()
 			at := standby.outageAt(t.Context())
-			if took := time.Since(begun); at >= begun.UnixMilli() != tc.outage || took > source.HealthLimit {
+			if took := time.Since(begun); at >= begun.UnixMilli() != tc.outage || took > brokerwatch.HealthLimit {
 				t.Errorf("%s: the last outage is at %d, found after %v", name, at, took)
 			}
 		})

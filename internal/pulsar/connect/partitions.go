@@ -22,6 +22,8 @@ import (
 const (
 	// partitionsAge is how long the partitioned topics are reused, unless the number of topics changes by a tenth.
 	partitionsAge = 30 * time.Minute
+	// A command waits partitionsWait for the topic lists. Those younger than partitionsListAge are reused.
+	partitionsWait, partitionsListAge = 3 * time.Second, 10 * time.Second
 	// Only the busiest topics are kept, which bounds the cost of a plan and the size of a recording.
 	maxPartitionedPerNamespace = 8
 	maxPartitions              = 20_000
@@ -33,7 +35,7 @@ func (c *Cluster) WithPartitions(ctx context.Context, snap *balance.Snapshot) *b
 	if snap == nil || c.Limits.NoSpread {
 		return snap
 	}
-	ctx, cancel := context.WithTimeout(ctx, effectsLimit)
+	ctx, cancel := context.WithTimeout(ctx, partitionsWait)
 	defer cancel()
 	with := *snap
 	with.Partitioned = c.partitioned(ctx, snap)
@@ -49,7 +51,7 @@ func (c *Cluster) partitioned(ctx context.Context, snap *balance.Snapshot) []bal
 	for i := range snap.Brokers {
 		if b := &snap.Brokers[i]; b.Stale.IsZero() {
 			g.Go(func() error {
-				topics, err := c.Admin.Topics(ctx, b.ID, recentListAge)
+				topics, err := c.Admin.Topics(ctx, b.ID, partitionsListAge)
 				mu.Lock()
 				defer mu.Unlock()
 				found.add(topics)
@@ -126,7 +128,7 @@ func (p *partitionFinder) assign(reads *fetch.Group, snap *balance.Snapshot) {
 		topics += float64(snap.Load[i].Data.Topics)
 	}
 	if math.Abs(topics-p.topics) > p.topics/10 {
-		age = topicListAge
+		age = time.Minute // as often as brokers renew their lists
 	}
 	if topics > 0 {
 		listed := &balance.Snapshot{Brokers: slices.Clone(snap.Brokers)} // snap is still being completed

@@ -12,6 +12,8 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/control/mover"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
+	"github.com/ballast-lb/ballast/internal/pulsar/precheck"
 	"github.com/ballast-lb/ballast/internal/pulsar/prober"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
@@ -21,7 +23,7 @@ import (
 )
 
 // SimulatedCluster is a cluster with its own time. Its brokers are checked if it also has Healthy and Counters, as
-// admin.Client does, and its topics if it is an Inspector.
+// admin.Client does, and its topics if it is a precheck.Inspector.
 type SimulatedCluster interface {
 	cluster.Cluster
 	cluster.Clock
@@ -84,7 +86,7 @@ func Simulated(ctx context.Context, on SimulatedCluster, log topics.Log, version
 		Counters(context.Context, string) (cluster.Counters, error)
 	})
 	if checks {
-		f.process.Clients = source.NewClientProbe(checked.Counters, c.clientMetricsInterval(), c.Logger).Inline().
+		f.process.Clients = brokerwatch.NewHealthMonitor(checked.Counters, c.clientMetricsInterval(), c.Logger).Inline().
 			CheckWith(checked.Healthy)
 	}
 	var p Parts
@@ -97,12 +99,12 @@ func Simulated(ctx context.Context, on SimulatedCluster, log topics.Log, version
 	}
 	p.Attach = func(s *leader.Service) {
 		s.Owned = source.Holdings{Cluster: on, Owners: p.Source, Reported: !c.Extensible()}.Track
-		inspector, _ := on.(Inspector)
-		k := c.newChecks(inspector, on, s.Engine)
+		readers := precheck.Readers{Clock: on}
+		readers.Topics, _ = on.(precheck.Inspector)
 		if checks {
-			k.clients, k.destinations = f.process.Clients, vet(s, f.process.Clients, checked.Healthy, on)
+			readers.Health, readers.Destinations = f.process.Clients, checked.Healthy
 		}
-		k.install(s)
+		c.Checks().Install(s, readers)
 	}
 	p.Engine, _, err = c.Engine(mode)
 	return p, err

@@ -13,6 +13,9 @@ import (
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 )
 
+// zonesWait is how long an observation waits for the zones.
+const zonesWait = 3 * time.Second
+
 // How long the zones from Kubernetes are reused: while the brokers stay the same, and after a change or a failure.
 const nodeZonesAge, nodeZonesRetry = 5 * time.Minute, 10 * time.Second
 
@@ -54,6 +57,6 @@ func (z *zoneFinder) refresh(ctx context.Context, reads *fetch.Group, now time.T
 		return
 	}
 	if z.asked = brokers; !before.Finished() {
-		fetch.Wait(ctx, effectsLimit, done)
+		fetch.Wait(ctx, zonesWait, done)
 	}
 }

@@ -44,7 +44,7 @@ func (a *assessor) assess(ctx context.Context, look *cluster.Look, now time.Time
 		a.Annotate(ctx, snap)
 	}
 	a.markSlow(snap)
-	a.Clients.observe(snap, now, a.Standby())
+	a.Clients.Observe(snap, now, a.Standby())
 	a.weighUnknown(look)
 	if a.started.IsZero() && len(look.Frozen) == 0 {
 		a.started = now
@@ -55,7 +55,7 @@ func (a *assessor) assess(ctx context.Context, look *cluster.Look, now time.Time
 		a.Sampler.Observe(ctx, snap, !a.Standby())
 		a.Tracker.Observe(snap)
 		a.Sampler.Judged(snap)
-		a.Clients.noteDelays(snap)
+		a.Clients.Judged(snap)
 		mismatches = a.mismatches(snap, now, g)
 	}
 	before := a.since

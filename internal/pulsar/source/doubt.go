@@ -36,7 +36,7 @@ func doubts(in *Inputs, missing []string, silence time.Duration) {
 	for i := range in.Brokers {
 		b := &in.Brokers[i]
 		if b.LoadManager == "" { // one that died stays in the registry until its metadata session ends
-			why[b.ID] = StaleNoAnswer.Because(plan.S("broker", b.ID))
+			why[b.ID] = cluster.StaleNoAnswer.Because(plan.S("broker", b.ID))
 		}
 		b.Stale = why[b.ID]
 	}

@@ -42,7 +42,7 @@ func (h Holdings) owned(ctx context.Context, snap *balance.Snapshot, broker stri
 	var stale bool
 	if i := snap.BrokerIndex(broker); i >= 0 {
 		why := snap.Brokers[i].Stale
-		if why.Code == StaleNoAnswer.ID {
+		if why.Code == cluster.StaleNoAnswer.ID {
 			return nil, errors.New(why.String())
 		}
 		stale = !why.IsZero()

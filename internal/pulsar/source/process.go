@@ -5,6 +5,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/prober"
 	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 )
@@ -19,7 +20,7 @@ type Process struct {
 	// Tracker keeps the load model's time averages and capacity overrides. nil = one without overrides.
 	Tracker *loadmodel.Tracker
 	// Clients reads brokers' health and client impact. nil = they are not read.
-	Clients *ClientProbe
+	Clients *brokerwatch.HealthMonitor
 	// Sampler adds traffic samples. nil = there are none.
 	Sampler *sampler.Sampler
 	// Prober says whether the brokers' clients are waiting. nil = that is not measured.

@@ -103,7 +103,7 @@ func TestWhatFreezes(t *testing.T) {
 				t.Fatal(err)
 			}
 		}},
-		{name: "a broker that does not answer", stale: source.StaleNoAnswer.ID, do: func(t *testing.T, w *world) {
+		{name: "a broker that does not answer", stale: cluster.StaleNoAnswer.ID, do: func(t *testing.T, w *world) {
 			err := w.With(t.Context(), func(cl *simulate.Cluster) {
 				if err := cl.Freeze(b); err != nil {
 					t.Error(err)

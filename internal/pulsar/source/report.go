@@ -51,9 +51,6 @@ var (
 	// StaleNotHeard: nothing was heard of it for as long as a report may take.
 	StaleNotHeard = plan.Code{ID: "STALE_NOT_HEARD",
 		Template: "{broker} has been registered for {age} ms without a load report, the limit is {limit} ms"}
-	// StaleNoAnswer: it does not answer admin requests; it may be dead.
-	StaleNoAnswer = plan.Code{ID: "STALE_NO_ANSWER",
-		Template: "{broker} is registered but not responding"}
 	// StaleUnpublished: an Extensible broker publishes its load by itself.
 	StaleUnpublished = plan.Code{ID: "STALE_UNPUBLISHED",
 		Template: "{broker} is registered and has published no load data yet"}

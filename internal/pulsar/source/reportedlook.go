@@ -145,7 +145,7 @@ func (l *reportedLook) settle() (missing []string) {
 		id, limit := plan.S("broker", b.ID), plan.N("limit", int(v.o.Stale.Milliseconds()))
 		switch {
 		case !answers:
-			b.Stale = StaleNoAnswer.Because(id)
+			b.Stale = cluster.StaleNoAnswer.Because(id)
 		case !v.sameManager(b):
 			b.Stale = StaleOtherManager.Because(id, plan.S("class", b.LoadManager), plan.S("wanted", managerClass(v.o.Class)))
 		case faults[b.ID].Code != "" && (!heard || age > v.o.Stale/2):

@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -43,7 +44,7 @@ func ask[T any](ctx context.Context, v *Published, values *fetch.Map[T], brokers
 		last := values.Of(id).State()
 		pause := min(max(minPause, askShare*last.Took), askAtLeast)
 		if last.Err != nil { // a broker that has just started fails quickly, and not for long
-			pause = min(max(askEvery/6, probeShare*last.Took), askAtLeast)
+			pause = min(max(askEvery/6, brokerwatch.ScrapeShare*last.Took), askAtLeast)
 		}
 		reads[i] = values.Of(id).Refresh(&v.reads, now, pause, func(ctx context.Context) (T, error) {
 			value, err := read(webclient.WithReadTimeout(ctx, cluster.SlowLimit), id)

@@ -5,13 +5,9 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/topics/event"
-)
-
-const (
-	// nearOverload is the fraction of the overload threshold from which a broker that stops reporting may be overloaded.
-	nearOverload = 0.9
 )
 
 // markSlow records which brokers have a very slow admin API.
@@ -31,13 +27,13 @@ func (a *assessor) weighUnknown(look *cluster.Look) {
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
 		if u, ok := b.Resources(); ok {
-			a.usage[b.ID] = utilization(u)
+			a.usage[b.ID] = brokerwatch.Utilization(u)
 			highest = max(highest, a.usage[b.ID])
 		} else if last, ok := before[b.ID]; ok {
 			a.usage[b.ID] = last
 		}
 	}
-	near := nearOverloadOf(snap)
+	near := brokerwatch.NearOverload(snap)
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
 		last, seen := a.usage[b.ID]
@@ -57,21 +53,6 @@ func (a *assessor) weighUnknown(look *cluster.Look) {
 			look.Partial = because("it was the busiest broker, so the others are not rebalanced")
 		}
 	}
-}
-
-// nearOverloadOf returns the utilization from which a broker is near overload, as a fraction.
-func nearOverloadOf(snap *balance.Snapshot) float64 {
-	return nearOverload * float64(snap.Settings.LoadBalancerBrokerOverloadedThresholdPercentage) / 100
-}
-
-// utilization is that of the busiest resource that moves can relieve, as a fraction.
-func utilization(u event.SystemResourceUsage) (highest float64) {
-	for _, r := range [...]event.ResourceUsage{u.CPU, u.BandwidthIn, u.BandwidthOut} {
-		if x := r.Usage / r.Limit; r.Limit > 0 && x > highest {
-			highest = x
-		}
-	}
-	return highest
 }
 
 // servesNothing reports whether a broker's bundles had no client traffic when they were last measured.

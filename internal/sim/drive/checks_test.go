@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/precheck"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
@@ -19,11 +20,11 @@ import (
 // like their bundles, which must not hide them.
 type transacting struct {
 	*simulate.Embedded
-	connect.Inspector // its other methods are not called
-	use               admin.TransactionUse
+	precheck.Inspector // its other methods are not called
+	use                admin.TransactionUse
 }
 
-var _ connect.Inspector = transacting{}
+var _ precheck.Inspector = transacting{}
 
 func (c transacting) RuntimeConfig(ctx context.Context) (map[string]string, error) {
 	config, err := c.Embedded.RuntimeConfig(ctx)

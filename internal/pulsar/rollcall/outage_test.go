@@ -1,4 +1,4 @@
-package connect
+package rollcall
 
 import (
 	"context"
@@ -28,27 +28,27 @@ func TestOnlyAnOutageEndsACommandsSlowRead(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var checks atomic.Int32
-			c := &Cluster{roll: newRollCall(CommandPatience)}
-			defer c.Close()
+			r := New(CommandPatience)
+			defer r.Stop()
 			brokers := func(context.Context) ([]string, error) { return strings.Fields(tc.brokers), nil }
-			c.roll.watchOutage(t.Context(), brokers, func(ctx context.Context, id string) error {
+			r.WatchOutage(brokers, func(ctx context.Context, id string) error {
 				checks.Add(1)
 				return checkByName(ctx, id)
 			})
 			start := time.Now()
 			ctx, cancel := context.WithTimeout(t.Context(), readTimeout)
 			defer cancel()
-			read, done := c.roll.bound(ctx, nil)
+			read, done := r.bound(ctx, nil)
 			defer done()
 			<-read.Done()
 			if took := time.Since(start); took != tc.ends || checks.Load() != tc.checks {
 				t.Errorf("%+v: the read ended after %v and %d checks", tc, took, checks.Load())
 			}
 			outage := tc.ends < readTimeout
-			why, failure := givenUp(read, read.Err()), c.roll.failedCheck("h2")
+			why, failure := givenUp(read, read.Err()), r.FailedCheck("h2")
 			named := strings.Contains(why.Error(), "all brokers fail their health check")
-			if named != outage || (failure != nil) != outage || (c.Incident() != "") != outage {
-				t.Errorf("%+v: read %v, check %v, incident %q", tc, why, failure, c.Incident())
+			if named != outage || (failure != nil) != outage || (r.Incident() != "") != outage {
+				t.Errorf("%+v: read %v, check %v, incident %q", tc, why, failure, r.Incident())
 			}
 		})
 	}
@@ -57,14 +57,14 @@ func TestOnlyAnOutageEndsACommandsSlowRead(t *testing.T) {
 func TestACommandThatWasToldToWaitOutlastsAnOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const wait = 2 * time.Minute
-		c := &Cluster{roll: newRollCall(wait)}
-		defer c.Close()
+		r := New(wait)
+		defer r.Stop()
 		brokers := func(context.Context) ([]string, error) { return []string{"h1", "h2"}, nil }
-		c.roll.watchOutage(t.Context(), brokers, checkByName)
+		r.WatchOutage(brokers, checkByName)
 		time.Sleep(wait)
-		during := c.Incident()
+		during := r.Incident()
 		time.Sleep(10 * time.Second)
-		if after := c.Incident(); during != "" || after == "" {
+		if after := r.Incident(); during != "" || after == "" {
 			t.Errorf("incident %q during the wait and %q after it, want one only after it", during, after)
 		}
 	})

@@ -1,4 +1,4 @@
-package connect
+package precheck
 
 import (
 	"cmp"
@@ -64,7 +64,7 @@ func (c *Cluster) DrainEffects(ctx context.Context, brokers ...string) []plan.Le
 	out, err := c.coordinators(ctx, func(bundle string) (moves, stays bool, err error) {
 		owner, err := c.Admin.OwnerOf(ctx, bundle, brokers...)
 		drained := slices.Contains(brokers, owner)
-		return drained && !c.Extensible(), drained, err
+		return drained && !c.Extensible, drained, err
 	})
 	return c.withCosts(ctx, out, err, brokers, func(cost balance.MoveCost) string { return cost.Scope })
 }
@@ -105,17 +105,12 @@ func (c *Cluster) coordinators(ctx context.Context, fate func(bundle string) (mo
 	return out, err
 }
 
-// LosesCommits reports whether any unload in this cluster risks advise.CommitsCanBeLost.
-func (c *Cluster) LosesCommits() bool {
-	return advise.LosesCommits(c.Runtime["transactionCoordinatorEnabled"], c.Extensible())
-}
-
 // withCosts adds warnings about what the moves of the brokers' bundles cost their clients, and one for any failure.
 // It reads all topic lists first, because the search for exclusive producers can use up the time. moves
 // returns the moving bundle that a cost concerns, or "".
 func (c *Cluster) withCosts(ctx context.Context, out []plan.LeftOut, failure error, brokers []string,
 	moves func(balance.MoveCost) string) []plan.LeftOut {
-	if len(brokers) > 0 && c.LosesCommits() {
+	if len(brokers) > 0 && c.LosesCommits {
 		out = append(out, plan.LeftOut{Why: advise.CommitsCanBeLost.Because()})
 	}
 	warn := func(costs []balance.MoveCost) {

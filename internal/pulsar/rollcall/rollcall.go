@@ -1,4 +1,5 @@
-package connect
+// Package rollcall bounds how long a command that only reads waits for a sick broker, or in an outage.
+package rollcall
 
 import (
 	"context"
@@ -16,6 +17,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/internal/util/fetch"
 )
 
 const (
@@ -33,14 +35,14 @@ const (
 	readsAfter, lateRead = 2 * time.Second, time.Second
 )
 
-// rollCall keeps a starved or frozen broker from delaying a command. It sends every broker a trivial request twice a
+// RollCall keeps a starved or frozen broker from delaying a command. It sends every broker a trivial request twice a
 // second, and abandons for good a broker that takes too long while half of them answer. All reads that need that
 // broker, also through a redirect or a topic, then fail at once and name it. Slowness that brokers share, or that of a
-// large answer, abandons nobody. A nil rollCall abandons nobody either.
-type rollCall struct {
+// large answer, abandons nobody. A nil RollCall abandons nobody either.
+type RollCall struct {
 	patience time.Duration
 	spent    map[string]time.Duration // by id: on late answers; only round uses it
-	stop     func() error
+	calls    fetch.Group
 
 	mu        sync.Mutex
 	ids       map[string]string // host:port of a broker's admin API to its id
@@ -54,29 +56,33 @@ type rollCall struct {
 // calledKey marks the context of a roll call's request. Its value is the broker's id.
 type calledKey struct{}
 
-func newRollCall(patience time.Duration) *rollCall {
-	return &rollCall{patience: patience, spent: map[string]time.Duration{},
+// New returns a roll call that waits so long for a broker while the others answer.
+func New(patience time.Duration) *RollCall {
+	return &RollCall{patience: patience, spent: map[string]time.Duration{},
 		ids: map[string]string{}, abandoned: map[string]bool{}, topics: map[string]string{},
-		changed: make(chan struct{}), stop: func() error { return nil }}
+		changed: make(chan struct{})}
 }
 
-// start calls the roll until stop is called. The client's requests must go through intercept.
-func (r *rollCall) start(ctx context.Context, client *admin.Client) {
-	r.stop = Background(ctx, func(ctx context.Context) error {
+// Start calls the roll until Stop is called. The client's requests must go through Intercept.
+func (r *RollCall) Start(client *admin.Client) {
+	r.calls.Go(func(ctx context.Context) {
 		var ids []string
 		for {
 			if len(ids) == 0 { // once, because the list can come from the slow broker
 				ids, _ = client.BrokerIDs(ctx) // an error fails the command too
 			}
 			r.round(ctx, client, ids)
-			if err := (cluster.SystemClock{}).Sleep(ctx, rollCallEvery); err != nil {
-				return err
+			if (cluster.SystemClock{}).Sleep(ctx, rollCallEvery) != nil {
+				return
 			}
 		}
 	})
 }
 
-func (r *rollCall) round(ctx context.Context, client *admin.Client, ids []string) {
+// Stop cancels the roll call's requests and waits for them.
+func (r *RollCall) Stop() { r.calls.Close() }
+
+func (r *RollCall) round(ctx context.Context, client *admin.Client, ids []string) {
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -120,7 +126,7 @@ func (r *rollCall) round(ctx context.Context, client *admin.Client, ids []string
 	}
 }
 
-func (r *rollCall) abandon(ids map[string]bool) {
+func (r *RollCall) abandon(ids map[string]bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.Copy(r.abandoned, ids)
@@ -128,7 +134,7 @@ func (r *rollCall) abandon(ids map[string]bool) {
 }
 
 // hurry sets the deadline of reads unless they have one, and tells those in flight. The caller holds mu.
-func (r *rollCall) hurry(grace time.Duration) {
+func (r *RollCall) hurry(grace time.Duration) {
 	if r.deadline.IsZero() {
 		r.deadline = time.Now().Add(grace)
 	}
@@ -137,7 +143,7 @@ func (r *rollCall) hurry(grace time.Duration) {
 }
 
 // state returns the abandoned brokers in order, the deadline of reads, and a channel that is closed when they change.
-func (r *rollCall) state() (abandoned []string, deadline time.Time, changed <-chan struct{}) {
+func (r *RollCall) state() (abandoned []string, deadline time.Time, changed <-chan struct{}) {
 	if r == nil {
 		return nil, time.Time{}, nil
 	}
@@ -146,9 +152,9 @@ func (r *rollCall) state() (abandoned []string, deadline time.Time, changed <-ch
 	return slices.Sorted(maps.Keys(r.abandoned)), r.deadline, r.changed
 }
 
-// Incident returns why a command has stopped waiting for slow reads, or "" if it has not. See Options.Patience.
-func (c *Cluster) Incident() string {
-	abandoned, deadline, _ := c.roll.state()
+// Incident returns why a command has stopped waiting for slow reads, or "" if it has not.
+func (r *RollCall) Incident() string {
+	abandoned, deadline, _ := r.state()
 	if deadline.IsZero() {
 		return ""
 	}
@@ -170,7 +176,7 @@ func silence(ids ...string) *webclient.Error {
 
 // bound returns a context for one read, whose cause says why the read was given up. Once brokers are abandoned, needs
 // is asked whether the read depends on one, and returns an error if so.
-func (r *rollCall) bound(ctx context.Context, needs func(context.Context) error) (context.Context, func()) {
+func (r *RollCall) bound(ctx context.Context, needs func(context.Context) error) (context.Context, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	least := time.Now().Add(lateRead)
 	go func() { // ends with ctx
@@ -201,7 +207,7 @@ func (r *rollCall) bound(ctx context.Context, needs func(context.Context) error)
 }
 
 // refuse returns an error if a request is for an abandoned broker, or about a topic that was given up.
-func (r *rollCall) refuse(u *url.URL) error {
+func (r *RollCall) refuse(u *url.URL) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if id := r.ids[u.Host]; r.abandoned[id] {
@@ -216,7 +222,7 @@ func (r *rollCall) refuse(u *url.URL) error {
 }
 
 // giveUp remembers a topic if the error of a read says that it was given up.
-func (r *rollCall) giveUp(topic string, err error) {
+func (r *RollCall) giveUp(topic string, err error) {
 	if why, ok := errors.AsType[*webclient.Error](err); ok && errors.Is(err, webclient.ErrAbandoned) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -224,8 +230,8 @@ func (r *rollCall) giveUp(topic string, err error) {
 	}
 }
 
-// intercept implements webclient.Options.Intercept. Changes are never given up.
-func (r *rollCall) intercept(req *http.Request, next http.RoundTripper) (*http.Response, error) {
+// Intercept implements webclient.Options.Intercept. Changes are never given up.
+func (r *RollCall) Intercept(req *http.Request, next http.RoundTripper) (*http.Response, error) {
 	id, called := req.Context().Value(calledKey{}).(string)
 	if called && strings.HasSuffix(req.URL.Path, "/ready") {
 		r.mu.Lock()

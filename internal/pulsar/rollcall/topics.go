@@ -1,4 +1,4 @@
-package connect
+package rollcall
 
 import (
 	"context"
@@ -11,14 +11,19 @@ import (
 	"github.com/ballast-lb/ballast/topics"
 )
 
-// impatientLog gives up the topics of the brokers that a rollCall has abandoned.
+// impatientLog gives up the topics of the brokers that a RollCall has abandoned.
 type impatientLog struct {
 	topics.Log
-	roll  *rollCall
+	roll  *RollCall
 	admin *admin.Client
 }
 
-// givenUp returns why a context of rollCall.bound has ended if the roll call ended it, and otherwise err.
+// Log returns a log that gives up the topics of abandoned brokers.
+func (r *RollCall) Log(log topics.Log, client *admin.Client) topics.Log {
+	return impatientLog{Log: log, roll: r, admin: client}
+}
+
+// givenUp returns why a context of RollCall.bound has ended if the roll call ended it, and otherwise err.
 func givenUp(ctx context.Context, err error) error {
 	cause, ok := errors.AsType[*webclient.Error](context.Cause(ctx))
 	if ok && errors.Is(cause, webclient.ErrAbandoned) {
@@ -115,8 +120,8 @@ func (disconnected) Receive(ctx context.Context) (topics.Message, error) {
 	return topics.Message{}, ctx.Err()
 }
 
-// abandonedTopic returns why a subscription was given up, or nil.
-func abandonedTopic(sub topics.Subscription) error {
+// AbandonedTopic returns why a subscription was given up, or nil.
+func AbandonedTopic(sub topics.Subscription) error {
 	switch s := sub.(type) {
 	case disconnected:
 		return s.why

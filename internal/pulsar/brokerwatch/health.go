@@ -1,4 +1,4 @@
-package source
+package brokerwatch
 
 import (
 	"context"
@@ -19,6 +19,8 @@ import (
 const (
 	// HealthLimit is how long a health check may run before its broker counts as unhealthy.
 	HealthLimit = 10 * time.Second
+	// HealthValid is how long a passed health check vouches for a destination.
+	HealthValid = 2 * time.Second
 	// scrapeWait is how long a move waits for a broker's latency. Large brokers take longer, and are judged later.
 	scrapeWait = 3 * time.Second
 
@@ -33,10 +35,10 @@ const (
 // HealthCheck runs a broker's health check. It returns nil if the check passes or cannot be requested.
 type HealthCheck = func(ctx context.Context, broker string) error
 
-// ClientProbe reads brokers' health and client impact, and records them in snapshots. Both cost the broker work, so it
-// reads only on demand, around moves, until a fault that it found is over, and to watch for outages. It never measures
-// load. A nil probe reads nothing. It is safe for concurrent use.
-type ClientProbe struct {
+// HealthMonitor reads brokers' health and client impact, and records them in snapshots. Both cost the broker work, so
+// it reads only on demand, around moves, until a fault that it found is over, and to watch for outages. A nil monitor
+// reads nothing. It is safe for concurrent use.
+type HealthMonitor struct {
 	read     func(ctx context.Context, broker string) (cluster.Counters, error)
 	interval time.Duration
 	logger   *slog.Logger
@@ -62,35 +64,35 @@ type probed struct {
 	impact
 }
 
-// NewClientProbe returns a probe that scrapes a broker at most once per interval, or never if interval is 0.
-func NewClientProbe(read func(ctx context.Context, broker string) (cluster.Counters, error), interval time.Duration,
-	logger *slog.Logger) *ClientProbe {
-	return &ClientProbe{read: read, interval: interval, logger: logger, brokers: map[string]*probed{}}
+// NewHealthMonitor returns a monitor that scrapes a broker at most once per interval, or never if interval is 0.
+func NewHealthMonitor(read func(ctx context.Context, broker string) (cluster.Counters, error), interval time.Duration,
+	logger *slog.Logger) *HealthMonitor {
+	return &HealthMonitor{read: read, interval: interval, logger: logger, brokers: map[string]*probed{}}
 }
 
 // CheckWith sets the health check, which Check and Warm need, and returns p.
-func (p *ClientProbe) CheckWith(healthy HealthCheck) *ClientProbe {
+func (p *HealthMonitor) CheckWith(healthy HealthCheck) *HealthMonitor {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.healthy = healthy
 	return p
 }
 
-// Inline makes a new probe read in its caller's goroutine, as simulated time requires. It returns p.
-func (p *ClientProbe) Inline() *ClientProbe {
+// Inline makes a new monitor read in its caller's goroutine, as simulated time requires. It returns p.
+func (p *HealthMonitor) Inline() *HealthMonitor {
 	p.reads.Inline = true
 	return p
 }
 
 // Close cancels the reads in flight and waits for them.
-func (p *ClientProbe) Close() {
+func (p *HealthMonitor) Close() {
 	if p != nil {
 		p.reads.Close()
 	}
 }
 
 // Last returns the last observation, which must not be changed, or nil if there was none.
-func (p *ClientProbe) Last() *balance.Snapshot {
+func (p *HealthMonitor) Last() *balance.Snapshot {
 	if p == nil {
 		return nil
 	}
@@ -100,7 +102,7 @@ func (p *ClientProbe) Last() *balance.Snapshot {
 }
 
 // Stalled reports whether a broker was stalled or failing in the last observation.
-func (p *ClientProbe) Stalled(broker string) bool {
+func (p *HealthMonitor) Stalled(broker string) bool {
 	if p == nil {
 		return false
 	}
@@ -109,10 +111,10 @@ func (p *ClientProbe) Stalled(broker string) bool {
 	return p.wasStalled(broker)
 }
 
-func (p *ClientProbe) wasStalled(broker string) bool { return slices.Contains(p.stalled, broker) }
+func (p *HealthMonitor) wasStalled(broker string) bool { return slices.Contains(p.stalled, broker) }
 
-// noteDelays takes in a snapshot whose delays have been judged.
-func (p *ClientProbe) noteDelays(snap *balance.Snapshot) {
+// Judged takes in a snapshot whose delays have been judged.
+func (p *HealthMonitor) Judged(snap *balance.Snapshot) {
 	if p == nil {
 		return
 	}
@@ -137,7 +139,7 @@ type Inquiry struct {
 // Check reads the brokers' health and returns a copy of snap with all that is known. A nil snap stands for the last
 // observation; without one the result is nil. If a broker looks bad, Check reads its peers too, since a fault that
 // they share is not that broker's.
-func (p *ClientProbe) Check(ctx context.Context, clock cluster.Clock, snap *balance.Snapshot,
+func (p *HealthMonitor) Check(ctx context.Context, clock cluster.Clock, snap *balance.Snapshot,
 	q Inquiry) *balance.Snapshot {
 	if p == nil {
 		return snap
@@ -172,7 +174,7 @@ func (p *ClientProbe) Check(ctx context.Context, clock cluster.Clock, snap *bala
 }
 
 // ask starts the reads that are due and waits for those that can change a broker from good to bad.
-func (p *ClientProbe) ask(ctx context.Context, clock cluster.Clock, snap *balance.Snapshot,
+func (p *HealthMonitor) ask(ctx context.Context, clock cluster.Clock, snap *balance.Snapshot,
 	q Inquiry) *balance.Snapshot {
 	now := clock.Now()
 	var checks, scrapes []fetch.Done
@@ -180,7 +182,7 @@ func (p *ClientProbe) ask(ctx context.Context, clock cluster.Clock, snap *balanc
 	p.mu.Lock()
 	for _, id := range q.Brokers {
 		i := snap.BrokerIndex(id)
-		if i < 0 || snap.Brokers[i].Stale.Code == StaleNoAnswer.ID {
+		if i < 0 || snap.Brokers[i].Stale.Code == cluster.StaleNoAnswer.ID {
 			continue // waiting for it would only delay the caller
 		}
 		b := p.of(&snap.Brokers[i])
@@ -213,7 +215,7 @@ func (p *ClientProbe) ask(ctx context.Context, clock cluster.Clock, snap *balanc
 }
 
 // Warm runs another kind of health check on brokers of the last observation, and waits for it up to a limit.
-func (p *ClientProbe) Warm(ctx context.Context, now time.Time, brokers []string, limit time.Duration,
+func (p *HealthMonitor) Warm(ctx context.Context, now time.Time, brokers []string, limit time.Duration,
 	healthy HealthCheck) {
 	var checks []fetch.Done
 	p.mu.Lock()
@@ -234,14 +236,14 @@ func detach(snap *balance.Snapshot) *balance.Snapshot {
 	return &out
 }
 
-func (p *ClientProbe) of(b *balance.Broker) *probed {
+func (p *HealthMonitor) of(b *balance.Broker) *probed {
 	if p.brokers[b.ID] == nil {
 		p.brokers[b.ID] = &probed{startedAt: b.StartedAt}
 	}
 	return p.brokers[b.ID]
 }
 
-func (p *ClientProbe) check(id string, now time.Time, maxAge time.Duration,
+func (p *HealthMonitor) check(id string, now time.Time, maxAge time.Duration,
 	healthy HealthCheck) fetch.Done {
 	return p.brokers[id].health.Refresh(&p.reads, now, maxAge, func(ctx context.Context) (string, error) {
 		if err := healthy(ctx, id); err != nil {
@@ -263,7 +265,7 @@ func (b *probed) failure(now time.Time) string {
 func failsCheck(b *balance.Broker) bool { return b.CurrentHealth().CheckError != "" }
 
 // record writes what is known into a snapshot's brokers.
-func (p *ClientProbe) record(snap *balance.Snapshot, now time.Time) {
+func (p *HealthMonitor) record(snap *balance.Snapshot, now time.Time) {
 	for i := range snap.Brokers {
 		if b := p.brokers[snap.Brokers[i].ID]; b != nil {
 			h := snap.Brokers[i].CurrentHealth()
@@ -277,8 +279,8 @@ func (p *ClientProbe) record(snap *balance.Snapshot, now time.Time) {
 	}
 }
 
-// observe records what is known in the snapshot, and follows up on faults.
-func (p *ClientProbe) observe(snap *balance.Snapshot, now time.Time, standby bool) {
+// Observe records what is known in the snapshot, and follows up on faults.
+func (p *HealthMonitor) Observe(snap *balance.Snapshot, now time.Time, standby bool) {
 	if p == nil {
 		return
 	}
@@ -294,7 +296,7 @@ func (p *ClientProbe) observe(snap *balance.Snapshot, now time.Time, standby boo
 	p.watchOutage(snap, now, standby)
 	before := p.snap
 	p.snap = detach(snap)
-	for i := 0; before != nil && i < len(snap.Brokers); i++ { // the last delays stand until noteDelays
+	for i := 0; before != nil && i < len(snap.Brokers); i++ { // the last delays stand until Judged
 		if k := before.BrokerIndex(snap.Brokers[i].ID); k >= 0 {
 			p.snap.Brokers[i].Delay = before.Brokers[k].Delay
 		}
@@ -302,7 +304,7 @@ func (p *ClientProbe) observe(snap *balance.Snapshot, now time.Time, standby boo
 }
 
 // followUp reads the brokers with a fault again, and forgets latencies that nothing depends on any more.
-func (p *ClientProbe) followUp(snap *balance.Snapshot, now time.Time, standby bool) {
+func (p *HealthMonitor) followUp(snap *balance.Snapshot, now time.Time, standby bool) {
 	var failing, slow bool
 	for i := range snap.Brokers {
 		failing = failing || failsCheck(&snap.Brokers[i])
@@ -319,7 +321,7 @@ func (p *ClientProbe) followUp(snap *balance.Snapshot, now time.Time, standby bo
 	eager := !standby || !placement.Outage(snap).IsZero()
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
-		if failing && p.healthy != nil && b.Stale.Code != StaleNoAnswer.ID && !p.wasStalled(b.ID) {
+		if failing && p.healthy != nil && b.Stale.Code != cluster.StaleNoAnswer.ID && !p.wasStalled(b.ID) {
 			maxAge := recheckPeers
 			if failsCheck(b) && eager || !failsCheck(b) && p.of(b).health.State().Started.Before(p.patrol.calm) {
 				maxAge = recheckUnhealthy

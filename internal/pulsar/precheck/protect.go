@@ -1,4 +1,4 @@
-package connect
+package precheck
 
 import (
 	"context"
@@ -17,14 +17,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/topics/event"
 )
-
-// Protection returns which namespaces are pinned where transactions are enabled. Extensible needs no protection.
-func (c *Cluster) Protection() advise.Protection {
-	if c.Extensible() {
-		return advise.Protection{}
-	}
-	return advise.ProtectionOf(c.Settings.Ballast.BallastProtectTransactions)
-}
 
 // configWatch notices in the leader's own reads that transactions were enabled while Ballast runs.
 type configWatch struct {
@@ -59,7 +51,7 @@ func (c *Cluster) newCommitProtector(on Inspector, clock cluster.Clock, found *f
 	p := &commitProtector{cluster: c, clock: clock, found: found, detector: newTransactionDetector(on, clock),
 		coordinators: newCoordinatorWatch(on, clock, c.Logger), ahead: lookahead{due: map[string]time.Time{}},
 		pinned: map[string]time.Time{}, unanswered: map[string]time.Time{}}
-	p.enabled.Store(c.LosesCommits())
+	p.enabled.Store(c.LosesCommits)
 	return p
 }
 
@@ -89,7 +81,7 @@ func (p *commitProtector) preview(ctx context.Context, snap *balance.Snapshot, d
 
 // checkAutomatic skips an automatic decision if its namespace is pinned, or cannot be checked.
 func (p *commitProtector) checkAutomatic(ctx context.Context, d plan.Decision) finding {
-	namespace, protection := event.NamespaceOf(d.Bundle), p.cluster.Protection()
+	namespace, protection := event.NamespaceOf(d.Bundle), p.cluster.Protection
 	if p.pinnedSincePlan(namespace) {
 		return finding{skip: "not started: an earlier check found that " + namespace + " uses transactions"}
 	}
@@ -130,14 +122,14 @@ func (p *commitProtector) pin(topics []string) (found []balance.MoveCost) {
 func (p *commitProtector) pinnedSincePlan(namespace string) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	maps.DeleteFunc(p.pinned, func(_ string, at time.Time) bool { return p.clock.Now().Sub(at) > planLife })
+	maps.DeleteFunc(p.pinned, func(_ string, at time.Time) bool { return p.clock.Now().Sub(at) > p.cluster.PlanLife })
 	return !p.pinned[namespace].IsZero()
 }
 
 // checkOrdered returns the findings about a manual move or a drain's, and whether it can lose commits. It delays a
 // large drain as little as possible: idle bundles are not checked, nor those of a broker that has just failed a check.
 func (p *commitProtector) checkOrdered(ctx context.Context, d plan.Decision) (costs []balance.MoveCost, risky bool) {
-	namespace, protection := event.NamespaceOf(d.Bundle), p.cluster.Protection()
+	namespace, protection := event.NamespaceOf(d.Bundle), p.cluster.Protection
 	if advise.RisksCommits(d) || !protection.Pins(nil, namespace).IsZero() {
 		return nil, true
 	}

@@ -1,4 +1,4 @@
-package source
+package brokerwatch
 
 import (
 	"slices"
@@ -22,7 +22,7 @@ type patrol struct {
 }
 
 // Health returns what the checks have shown so far.
-func (p *ClientProbe) Health() cluster.Health {
+func (p *HealthMonitor) Health() cluster.Health {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.patrol.Health
@@ -30,7 +30,7 @@ func (p *ClientProbe) Health() cluster.Health {
 
 // watchOutage checks the next broker when that is due; followUp checks the others if it fails. A process that has just
 // lost the lock checks them all, because failing storage is a likely cause.
-func (p *ClientProbe) watchOutage(snap *balance.Snapshot, now time.Time, standby bool) {
+func (p *HealthMonitor) watchOutage(snap *balance.Snapshot, now time.Time, standby bool) {
 	w := &p.patrol
 	deposed := w.leading && standby
 	w.leading = !standby
@@ -38,7 +38,7 @@ func (p *ClientProbe) watchOutage(snap *balance.Snapshot, now time.Time, standby
 		w.OutageAt = now.UnixMilli()
 	}
 	brokers := slices.DeleteFunc(slices.Clone(snap.Brokers), func(b balance.Broker) bool {
-		return b.Stale.Code == StaleNoAnswer.ID
+		return b.Stale.Code == cluster.StaleNoAnswer.ID
 	})
 	if p.healthy == nil || len(brokers) == 0 || now.Before(w.due) && !deposed {
 		return

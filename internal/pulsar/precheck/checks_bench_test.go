@@ -1,4 +1,4 @@
-package connect
+package precheck
 
 import (
 	"context"
@@ -114,12 +114,9 @@ func relieve(b *testing.B, url string, snap *balance.Snapshot) {
 	}
 	defer client.Close()
 	c := &Cluster{Logger: slog.New(slog.DiscardHandler), Runtime: map[string]string{advise.TransactionsKey: "true"},
-		Class: "org.apache.pulsar.broker.loadbalance.impl.ModularLoadManagerImpl"}
-	if c.Settings, err = Resolve("4.2.4"); err != nil {
-		b.Fatal(err)
-	}
+		LosesCommits: true, Protection: advise.Protection{Detected: true}, PlanLife: time.Minute}
 	k := c.newChecks(unhurried{client}, cluster.SystemClock{},
-		engine.Options{Mode: engine.Govern, Strategy: "Modular/Hindsight", Protection: c.Protection()})
+		engine.Options{Mode: engine.Govern, Strategy: "Modular/Hindsight", Protection: c.Protection})
 	s := &leader.Service{Mover: obliging{}, Viewer: obliging{}}
 	k.install(s)
 	active, err := client.ActiveTopics(ctx, broker)

@@ -1,4 +1,4 @@
-package source
+package brokerwatch
 
 import (
 	"cmp"
@@ -16,8 +16,8 @@ import (
 const (
 	// probeWindow is how long after a move its brokers are scraped.
 	probeWindow = 2 * time.Minute
-	// probeShare bounds the cost: the pause after a scrape is at least this many times its duration.
-	probeShare = 40
+	// ScrapeShare bounds the cost: the pause after a scrape is at least this many times its duration.
+	ScrapeShare = 40
 	// coldWrite is how long the first write to a topic can take on a healthy broker, in ms.
 	coldWrite = 2000
 	// coldStart is how long a broker's metrics can show its first minute: they cover the last finished one, and
@@ -41,11 +41,11 @@ type impact struct {
 func (b *probed) currentLatency(snap *balance.Snapshot, i int, now time.Time) float64 {
 	latency, relieved := b.publishLatency(&snap.Brokers[i]), false
 	if u, ok := snap.Brokers[i].Resources(); ok && snap.Settings != nil {
-		near := nearOverloadOf(snap)
-		if utilization(u) >= near {
+		near := NearOverload(snap)
+		if Utilization(u) >= near {
 			b.busy = now
 		}
-		relieved = utilization(u) < relievedBelow*near && b.judged.Sub(b.busy) < probeWindow
+		relieved = Utilization(u) < relievedBelow*near && b.judged.Sub(b.busy) < probeWindow
 	}
 	if latency > placement.SlowLatency && (relieved || now.Sub(b.judged) > slowLife) {
 		return 0
@@ -78,7 +78,7 @@ func (b *probed) publishLatency(broker *balance.Broker) float64 {
 }
 
 // Busy reports whether a client bundle had traffic in the last observation. Only then is a move worth a scrape.
-func (p *ClientProbe) Busy(bundle string) bool {
+func (p *HealthMonitor) Busy(bundle string) bool {
 	if p == nil {
 		return false
 	}
@@ -93,7 +93,7 @@ func (p *ClientProbe) Busy(bundle string) bool {
 }
 
 // Moving announces that a bundle is about to move between brokers. It does not block.
-func (p *ClientProbe) Moving(now time.Time, bundle string, brokers ...string) {
+func (p *HealthMonitor) Moving(now time.Time, bundle string, brokers ...string) {
 	if !p.Busy(bundle) {
 		return
 	}
@@ -114,7 +114,7 @@ func (p *ClientProbe) Moving(now time.Time, bundle string, brokers ...string) {
 }
 
 // Relieving announces that a broker is shedding load because it is overloaded or its clients are waiting.
-func (p *ClientProbe) Relieving(now time.Time, broker string) {
+func (p *HealthMonitor) Relieving(now time.Time, broker string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.snap == nil {
@@ -126,7 +126,7 @@ func (p *ClientProbe) Relieving(now time.Time, broker string) {
 }
 
 // spares reports whether a scrape would be a heavy burden: the broker is stalled, or is large and was strained.
-func (p *ClientProbe) spares(id string, now time.Time) bool {
+func (p *HealthMonitor) spares(id string, now time.Time) bool {
 	if p.snap == nil || p.snap.BrokerIndex(id) < 0 {
 		return false
 	}
@@ -140,16 +140,16 @@ func (p *ClientProbe) spares(id string, now time.Time) bool {
 }
 
 // scrape reads a broker's metrics unless the last reading is younger than maxAge or than the configured interval.
-func (p *ClientProbe) scrape(id string, now time.Time, maxAge time.Duration) {
+func (p *HealthMonitor) scrape(id string, now time.Time, maxAge time.Duration) {
 	if v := &p.brokers[id].counters; p.interval > 0 && !p.spares(id, now) {
-		v.Refresh(&p.reads, now, max(maxAge, p.interval, probeShare*v.State().Took),
+		v.Refresh(&p.reads, now, max(maxAge, p.interval, ScrapeShare*v.State().Took),
 			func(ctx context.Context) (cluster.Counters, error) { return p.read(ctx, id) })
 	}
 }
 
 // TakeReadings scrapes the snapshot's brokers of recent moves when that is due, and returns the new readings, or nil.
 // Each reading is returned once, so only the leader's own observations may call it.
-func (p *ClientProbe) TakeReadings(snap *balance.Snapshot, now time.Time) *cluster.Harm {
+func (p *HealthMonitor) TakeReadings(snap *balance.Snapshot, now time.Time) *cluster.Harm {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var readings []cluster.Clients

@@ -1,4 +1,4 @@
-package source
+package brokerwatch
 
 import (
 	"context"
@@ -14,9 +14,9 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-func TestClientProbeReadings(t *testing.T) {
+func TestHealthMonitorReadings(t *testing.T) {
 	scrapes := []cluster.Counters{{Latency: 5, Connections: 100}, {Latency: 900, Connections: 700}, {Latency: 6}}
-	p := NewClientProbe(func(context.Context, string) (next cluster.Counters, _ error) {
+	p := NewHealthMonitor(func(context.Context, string) (next cluster.Counters, _ error) {
 		next, scrapes = scrapes[0], scrapes[1:]
 		return next, nil
 	}, time.Minute, slog.Default())
@@ -24,14 +24,14 @@ func TestClientProbeReadings(t *testing.T) {
 	snap := (&balance.Snapshot{Brokers: []balance.Broker{{ID: "a"}, {ID: "b"}}, Bundles: []balance.Bundle{{Name: "idle"},
 		{Name: "busy", Stats: event.NamespaceBundleStats{MsgThroughputIn: 1e6}}}}).Index()
 	now := time.Unix(1000, 0)
-	p.observe(snap, now, false)
+	p.Observe(snap, now, false)
 	p.Moving(now, "idle", "b")
 	p.Moving(now, "busy", "a")
 	var got []cluster.Clients
 	for range 100 {
 		now = now.Add(5 * time.Second)
-		p.observe(snap, now, false) // by a recorder or the dashboard
-		p.observe(snap, now, false)
+		p.Observe(snap, now, false) // by a recorder or the dashboard
+		p.Observe(snap, now, false)
 		if h := p.TakeReadings(snap, now); h != nil {
 			got = append(got, h.Brokers...)
 		}
@@ -57,25 +57,25 @@ func TestMovesDoNotMakeABrokerSlow(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			counters := c.before
-			p := NewClientProbe(func(context.Context, string) (cluster.Counters, error) { return counters, nil },
+			p := NewHealthMonitor(func(context.Context, string) (cluster.Counters, error) { return counters, nil },
 				30*time.Second, slog.Default()).Inline()
 			snap := (&balance.Snapshot{Brokers: []balance.Broker{{ID: "a"}}, Bundles: []balance.Bundle{
 				{Name: "busy", Stats: event.NamespaceBundleStats{MsgThroughputIn: 1e6}}}}).Index()
 			now := time.Unix(1000, 0)
-			p.observe(snap, now, false)
+			p.Observe(snap, now, false)
 			p.Moving(now, "busy", "a")
-			p.observe(snap, now, false)
+			p.Observe(snap, now, false)
 			counters = c.during
 			for range 40 { // past the last scrape that covers the move
 				now = now.Add(5 * time.Second)
 				p.TakeReadings(snap, now)
-				p.observe(snap, now, false)
+				p.Observe(snap, now, false)
 			}
 			if got := snap.Brokers[0].PublishLatency; got != c.want {
 				t.Errorf("latency after the move = %v ms, want %v", got, c.want)
 			}
 			p.scrape("a", now, 0)
-			if p.observe(snap, now, false); snap.Brokers[0].PublishLatency != c.during.Latency {
+			if p.Observe(snap, now, false); snap.Brokers[0].PublishLatency != c.during.Latency {
 				t.Errorf("latency at rest = %v ms, want %v", snap.Brokers[0].PublishLatency, c.during.Latency)
 			}
 		})
@@ -85,16 +85,16 @@ func TestMovesDoNotMakeABrokerSlow(t *testing.T) {
 // 594 ms is from a real, empty broker on a busy host. It went on to receive nothing for minutes.
 func TestAColdWriteDoesNotMakeABrokerSlow(t *testing.T) {
 	for measured, want := range map[float64]float64{40: 40, 594: 0, 2500: 2500} {
-		p := NewClientProbe(func(context.Context, string) (cluster.Counters, error) {
+		p := NewHealthMonitor(func(context.Context, string) (cluster.Counters, error) {
 			return cluster.Counters{Latency: measured, Median: measured}, nil
 		}, 30*time.Second, slog.Default()).Inline()
 		snap := (&balance.Snapshot{Brokers: []balance.Broker{{ID: "a", Load: &event.BrokerLoadData{}}}}).Index()
 		now := time.Unix(1000, 0)
 		p.of(&snap.Brokers[0])
 		p.scrape("a", now, 0)
-		p.observe(snap, now, false)
+		p.Observe(snap, now, false)
 		snap.Brokers[0].Load.MsgThroughputIn = 1e6 // it receives its first bundle
-		if p.observe(snap, now.Add(time.Second), false); snap.Brokers[0].PublishLatency != want {
+		if p.Observe(snap, now.Add(time.Second), false); snap.Brokers[0].PublishLatency != want {
 			t.Errorf("%v ms while idle count as %v ms, want %v", measured, snap.Brokers[0].PublishLatency, want)
 		}
 	}
@@ -113,7 +113,7 @@ func TestAColdStartDoesNotMakeABrokerSlow(t *testing.T) {
 		"no median":                       {40 * time.Second, 2151, 0, 2151},
 		"it has warmed up":                {4 * time.Minute, 2151, 7, 2151},
 	} {
-		p := NewClientProbe(func(context.Context, string) (cluster.Counters, error) {
+		p := NewHealthMonitor(func(context.Context, string) (cluster.Counters, error) {
 			return cluster.Counters{Latency: c.p99, Median: c.median}, nil
 		}, 30*time.Second, slog.Default()).Inline()
 		now := time.Unix(1000, 0)
@@ -121,7 +121,7 @@ func TestAColdStartDoesNotMakeABrokerSlow(t *testing.T) {
 			Load: &event.BrokerLoadData{MsgThroughputIn: 1e6}}}}).Index()
 		p.of(&snap.Brokers[0])
 		p.scrape("a", now, 0)
-		p.observe(snap, now, false)
+		p.Observe(snap, now, false)
 		if got := snap.Brokers[0].PublishLatency; got != c.want {
 			t.Errorf("%s: %v ms, want %v", name, got, c.want)
 		}
@@ -143,7 +143,7 @@ func TestAHighLatencyExpires(t *testing.T) {
 		"it cannot be read again":       {22, 22, false, 3 * time.Minute, 0},
 	} {
 		var failure error
-		p := NewClientProbe(func(context.Context, string) (cluster.Counters, error) {
+		p := NewHealthMonitor(func(context.Context, string) (cluster.Counters, error) {
 			return cluster.Counters{Latency: 5000}, failure
 		}, 30*time.Second, slog.Default()).Inline()
 		load := &event.BrokerLoadData{MsgThroughputIn: 1e6, CPU: event.ResourceUsage{Usage: c.before, Limit: 100}}
@@ -151,7 +151,7 @@ func TestAHighLatencyExpires(t *testing.T) {
 		now := time.Unix(1000, 0)
 		p.of(&snap.Brokers[0])
 		p.scrape("a", now, 0)
-		p.observe(snap, now, false)
+		p.Observe(snap, now, false)
 		load.CPU.Usage = c.after
 		if !c.readable {
 			failure = context.DeadlineExceeded
@@ -159,7 +159,7 @@ func TestAHighLatencyExpires(t *testing.T) {
 		for range c.wait / (5 * time.Second) {
 			now = now.Add(5 * time.Second)
 			p.scrape("a", now, 0)
-			p.observe(snap, now, false)
+			p.Observe(snap, now, false)
 		}
 		if got := snap.Brokers[0].PublishLatency; got != c.want {
 			t.Errorf("%s: %v ms, want %v", name, got, c.want)

@@ -1,0 +1,154 @@
+package precheck
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
+)
+
+const (
+	drainWait  = time.Second            // for the checks before a drain is planned; each move waits for the rest
+	wakeTime   = 5 * time.Second        // for the checks of brokers that have joined
+	awakeIn    = 300 * time.Millisecond // a broker whose check takes less is warm
+	wakeChecks = 8                      // of one broker, at most
+)
+
+// vetter checks brokers before a leader gives them bundles: those that join, all when a drain begins, and the
+// destination of each move.
+type vetter struct {
+	viewer  cluster.Viewer
+	probe   *brokerwatch.HealthMonitor
+	healthy func(context.Context, string) error
+	clock   cluster.Clock
+
+	draining atomic.Bool // a drain has begun since the last observation
+
+	mu    sync.Mutex
+	awake []string // the brokers that answered in the last observation; nil = there was none
+}
+
+// vet puts a vetter between a governing Service and its view.
+func vet(s *leader.Service, probe *brokerwatch.HealthMonitor, healthy func(context.Context, string) error,
+	clock cluster.Clock) *vetter {
+	v := &vetter{viewer: s.Viewer, probe: probe, healthy: healthy, clock: clock}
+	s.Viewer = vettedViewer{v.viewer, v}
+	owned := s.Owned
+	s.Owned = func(broker string) func(context.Context, *balance.Snapshot) ([]string, error) {
+		v.draining.Store(true)
+		return owned(broker)
+	}
+	return v
+}
+
+// outageAt implements leader.Service.OutageAt. The routine checks can take over half a minute to notice an outage.
+func (v *vetter) outageAt(ctx context.Context) int64 {
+	snap := v.probe.Check(ctx, v.clock, nil, brokerwatch.Inquiry{MaxAge: brokerwatch.HealthValid})
+	if snap != nil && !placement.Outage(snap).IsZero() {
+		return v.clock.Now().UnixMilli()
+	}
+	return v.probe.Health().OutageAt
+}
+
+type vettedViewer struct {
+	cluster.Viewer
+	*vetter
+}
+
+// Look implements cluster.Viewer. It consumes client readings and due checks, so it serves the engine alone.
+func (v vettedViewer) Look(ctx context.Context, now time.Time) (*cluster.Look, error) {
+	look, err := v.viewer.Look(ctx, now)
+	if err == nil && v.wake(ctx, look.Snapshot) {
+		look, err = v.viewer.Look(ctx, v.clock.Now())
+	}
+	if err != nil {
+		return look, err
+	}
+	checked := *look
+	if checked.Health = v.probe.Health(); len(look.Frozen) > 0 {
+		return &checked, nil
+	}
+	checked.Clients = v.probe.TakeReadings(look.Snapshot, now)
+	if v.draining.Swap(false) {
+		checked.Snapshot = v.probe.Check(ctx, v.clock, look.Snapshot, brokerwatch.Inquiry{
+			Latency: !loadmodel.Of(look.Snapshot).Idle(), MaxAge: brokerwatch.HealthValid, Wait: drainWait})
+	}
+	return &checked, nil
+}
+
+// wake checks the brokers that have joined until they answer quickly, and reports whether there were any. A broker
+// takes seconds for each of the first topics that it loads; those are then no client's.
+func (v *vetter) wake(ctx context.Context, snap *balance.Snapshot) bool {
+	awake, joined := []string{}, []string(nil)
+	v.mu.Lock()
+	for i := range snap.Brokers {
+		if b := &snap.Brokers[i]; b.Stale.Code != cluster.StaleNoAnswer.ID {
+			if awake = append(awake, b.ID); v.awake != nil && !slices.Contains(v.awake, b.ID) && !b.Delay.Stalled {
+				joined = append(joined, b.ID)
+			}
+		}
+	}
+	v.awake = awake
+	if v.mu.Unlock(); joined == nil {
+		return false
+	}
+	until := v.clock.Now().Add(wakeTime)
+	v.probe.Warm(ctx, v.clock.Now(), joined, wakeTime, func(ctx context.Context, id string) error {
+		for n := 1; ; n++ {
+			begun := v.clock.Now()
+			err := v.healthy(ctx, id)
+			if now := v.clock.Now(); err != nil || n == wakeChecks || now.Sub(begun) < awakeIn || now.After(until) {
+				return err
+			}
+		}
+	})
+	return true
+}
+
+// check skips a move whose destination turns out to be unhealthy or slow, and a decision that meets an outage. The next
+// snapshot shows that, so the next plan chooses another broker or waits.
+func (v *vetter) check(ctx context.Context, d plan.Decision) finding {
+	if why := v.objection(ctx, d); !why.IsZero() {
+		return finding{skip: why.String()}
+	}
+	return finding{}
+}
+
+func (v *vetter) objection(ctx context.Context, d plan.Decision) plan.Reason {
+	mayBeSlow := guard.AuthorityOf(d) == guard.ByOperator || drain.LastResort(d) || cluster.InWave(ctx)
+	snap := v.probe.Check(ctx, v.clock, nil, brokerwatch.Inquiry{Brokers: []string{cmp.Or(d.Destination, d.Source)},
+		MaxAge: brokerwatch.HealthValid, Latency: d.Destination != "" && !mayBeSlow && v.probe.Busy(d.Bundle)})
+	if snap == nil {
+		return plan.Reason{}
+	}
+	switch outage := placement.Outage(snap); {
+	case outage.Code == placement.AllFailHealthCheck.ID && engine.IgnoresOutage(d):
+		return plan.Reason{}
+	case !outage.IsZero() && (!guard.Ordered(d) || d.Destination == ""):
+		return outage
+	case snap.BrokerIndex(d.Destination) < 0:
+		return plan.Reason{}
+	}
+	to := snap.BrokerIndex(d.Destination)
+	if snap.Brokers[to].CurrentHealth().CheckError == "" && !placement.IsSlow(snap, to) {
+		return plan.Reason{} // the guard has judged the rest of its condition
+	}
+	conditions := placement.Assess(snap, loadmodel.NewScale(snap))
+	if o := conditions.Of(to); o.Bars() || (o == placement.Slow || o == placement.Delayed) && !mayBeSlow {
+		return conditions.Reason(to)
+	}
+	return plan.Reason{}
+}
