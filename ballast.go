@@ -13,12 +13,15 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/sim/wire"
 )
 
 // Options say which cluster is followed, and how it is planned for.
 type Options struct {
-	AdminURL   string // brokers' web addresses: http://host:8080[,host:8080...]
-	ServiceURL string // brokers' binary addresses; "" = the same hosts at port 6650, or 6651 with https
+	AdminURL string // brokers' web addresses: http://host:8080[,host:8080...]
+	// ServiceURL has the brokers' binary addresses; "" = the same hosts at port 6650, or 6651 with https. It can also be
+	// the simulated:// address that `ballast demo` prints, which needs no AdminURL.
+	ServiceURL string
 	// Settings has the keys of docs/configuration.md, including authentication and TLS. They override the cluster's
 	// runtime configuration.
 	Settings map[string]string
@@ -50,7 +53,8 @@ func Follow(ctx context.Context, o Options) (_ *Cluster, err error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	c := &Cluster{stop: func() {}}
-	c.cluster, err = connectTo(ctx, connect.Options{Layers: []settings.Layer{given}, Logger: o.Logger})
+	c.cluster, err = connectTo(ctx, connect.Options{Layers: []settings.Layer{given}, Logger: o.Logger,
+		Embedded: wire.Connect})
 	if err != nil {
 		return nil, err
 	}

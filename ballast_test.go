@@ -2,7 +2,6 @@ package ballast
 
 import (
 	"context"
-	"net/http"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -13,13 +12,12 @@ import (
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/sim/wire"
-	"github.com/ballast-lb/ballast/topics"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// Simulate lets Follow connect to a simulated cluster over HTTP, whatever the address, until the test ends.
-func Simulate(t *testing.T, kind simulate.Kind) {
+// serve serves a simulated cluster as the demo does, until the test ends, and returns its address.
+func serve(t *testing.T, kind simulate.Kind) string {
 	t.Helper()
 	config := simulate.DemoCluster(1)
 	config.Kind, config.Start = kind, time.Now().Add(-10*time.Minute).UnixMilli()
@@ -42,12 +40,15 @@ func Simulate(t *testing.T, kind simulate.Kind) {
 	if err := e.Advance(t.Context(), 10*time.Minute); err != nil {
 		t.Fatal(err)
 	}
-	there := connect.Given(map[string]string{"serviceUrl": "simulated://" + server.Listener.Addr().String()}, "test")
+	return "simulated://" + server.Listener.Addr().String()
+}
+
+// Simulate lets Follow connect to a simulated cluster over HTTP, whatever the address, until the test ends.
+func Simulate(t *testing.T, kind simulate.Kind) {
+	t.Helper()
+	there := connect.Given(map[string]string{"serviceUrl": serve(t, kind)}, "test")
 	connectTo = func(ctx context.Context, o connect.Options) (*connect.Cluster, error) {
 		o.Layers = append(o.Layers, there)
-		o.Embedded = func(address string) (http.RoundTripper, topics.Log) {
-			return wire.Transport(address), wire.Open("http://" + address)
-		}
 		return connect.To(ctx, o)
 	}
 	t.Cleanup(func() { connectTo = connect.To })
@@ -59,8 +60,7 @@ func TestPlan(t *testing.T) {
 	for name, kind := range map[string]simulate.Kind{"extensible": simulate.Extensible, "modular": simulate.Modular,
 		"simple": simulate.Simple} {
 		t.Run(name, func(t *testing.T) {
-			Simulate(t, kind)
-			c, err := Follow(t.Context(), Options{})
+			c, err := Follow(t.Context(), Options{ServiceURL: serve(t, kind)})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
@@ -117,26 +115,38 @@ func (d door) Accept() (net.Conn, error) {
 	return c, err
 }
 
-func (a *app) demo(ctx context.Context, o demoOptions) (err error) {
-	config := simulate.DemoCluster(o.seed)
+// startDemoCluster returns the cluster of the demo, after it has run for demoPast.
+func startDemoCluster(ctx context.Context, seed uint64) (*simulate.Embedded, error) {
+	config := simulate.DemoCluster(seed)
 	config.Start = time.Now().Add(-demoPast).UnixMilli()
+	config.Queues = &simulate.Queues{LinkDelay: 150 * time.Millisecond}
+	config.Settings.LoadBalancerOverrideBrokerNicSpeedGbps = config.Brokers[0].NICKbit / 1e6 // also on a slowed link
 	// Nobody wants to wait a minute until figures follow what was done.
 	config.Timing = simulate.DefaultTiming
+	config.Timing.Boot = 3 * time.Second
 	config.Timing.Measure, config.Settings.StatsUpdateFrequencyInSecs = 5*time.Second, 5
 	config.Settings.LoadBalancerLoadSheddingStrategy =
 		"org.apache.pulsar.broker.loadbalance.extensions.scheduler.TransferShedder" // the default is for Modular brokers
 	cl, err := simulate.New(config)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	e, err := simulate.NewEmbedded(ctx, cl, simulate.EmbeddedOptions{})
+	if err != nil {
+		return nil, err
+	}
+	if err := e.Advance(ctx, demoPast); err != nil {
+		return nil, errors.Join(err, e.Close())
+	}
+	return e, nil
+}
+
+func (a *app) demo(ctx context.Context, o demoOptions) (err error) {
+	e, err := startDemoCluster(ctx, o.seed)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, e.Close()) }()
-	if err := e.Advance(ctx, demoPast); err != nil {
-		return err
-	}
 	d := &demo{cluster: e, options: o, out: a.stdout}
 	d.pages.visited = make(chan struct{}, 1)
 	if d.pages.Listener, err = listenNear(o.listen); err != nil {
@@ -166,7 +176,12 @@ Then, in another terminal:   export BALLAST_SERVICE_URL=simulated://%s
 			return err
 		}
 	}
-	for key, value := range map[string]string{"serviceUrl": "simulated://" + cluster.Addr().String(),
+	return a.governDemo(ctx, d, cluster.Addr().String())
+}
+
+// governDemo balances the demo's cluster, which is served at an address (host:port).
+func (a *app) governDemo(ctx context.Context, d *demo, address string) error {
+	for key, value := range map[string]string{"serviceUrl": "simulated://" + address,
 		"ballastMode": "govern", "ballastTakeOver": "true",
 		"ballastHttpListenAddress": d.pages.Addr().String(), "ballastCycleInterval": "5s", "ballastLogLevel": "error"} {
 		a.named = append(a.named, settings.Entry{Key: key, Text: value, Where: demoName})
@@ -274,36 +289,4 @@ func bar(load float64) string {
 	const perMark = 3e6
 	n := min(24, int(load/perMark+0.5))
 	return fmt.Sprintf("%3.0f MB/s %-24s", load/1e6, strings.Repeat("#", n))
-}
-
-// hurts are the buttons of the page that do something to the cluster.
-func (d *demo) hurts() []dashboard.Deed {
-	on := func(f func(*simulate.Cluster) error) func(context.Context) error {
-		return func(ctx context.Context) (err error) {
-			return cmp.Or(d.cluster.With(ctx, func(c *simulate.Cluster) { err = f(c) }), err)
-		}
-	}
-	victim := simulate.DemoBroker(2)
-	return []dashboard.Deed{
-		{Name: "Kill " + victim, Do: on(func(c *simulate.Cluster) error { return c.Kill(victim) })},
-		{Name: "Start it again", Do: on(func(c *simulate.Cluster) error { return c.Restart(victim) })},
-		{
-			Name: "Double the traffic of shop/orders",
-			Do:   on(func(c *simulate.Cluster) error { return c.Scale("shop/orders", 2) }),
-		},
-		{Name: "Halve it", Do: on(func(c *simulate.Cluster) error { return c.Scale("shop/orders", 0.5) })},
-		{Name: "Make a bundle hot", Do: on(heat)},
-	}
-}
-
-// heat raises the traffic of the first bundle of a namespace until a broker is saturated.
-func heat(c *simulate.Cluster) error {
-	bundles := c.Snapshot().Bundles
-	at := slices.IndexFunc(bundles, func(b balance.Bundle) bool { return b.Namespace == "iot/sensors" })
-	for step := 0; step < 100 && c.Sample(simulate.Usage).Peak < 1; step++ {
-		if err := c.Scale(bundles[at].Name, 1.1); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -41,6 +41,7 @@ type app struct {
 	context        string          // --context
 	recording      recordOptions
 	patience       time.Duration // see connect.Options.Patience
+	instance       string        // tells apart instances that share a process; "" = the name of the process
 	// embedded reaches a simulated cluster; nil = over the network
 	embedded func(address string) (http.RoundTripper, topics.Log)
 }

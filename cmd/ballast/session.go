@@ -1,10 +1,10 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/settings"
@@ -14,7 +14,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/wire"
 	"github.com/ballast-lb/ballast/internal/ui/dashboard"
-	"github.com/ballast-lb/ballast/topics"
 )
 
 // session is a connection to a cluster, and what a command needs besides.
@@ -46,6 +45,7 @@ func (a *app) open(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
+	c.Instance = cmp.Or(a.instance, c.Instance)
 	a.called(ctx, c.Admin)
 	return &session{Session: operate.On(c)}, nil
 }
@@ -61,9 +61,7 @@ func (a *app) options() (o connect.Options, given *settings.Layered, err error) 
 	}
 	o.Logger = a.logger(given.Ballast)
 	o.NodeZones = kube.NodeZones
-	o.Embedded = func(address string) (http.RoundTripper, topics.Log) {
-		return wire.Transport(address), wire.Open("http://" + address)
-	}
+	o.Embedded = wire.Connect
 	if a.embedded != nil {
 		o.Embedded = a.embedded
 	}

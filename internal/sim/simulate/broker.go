@@ -24,6 +24,8 @@ type broker struct {
 	skew       time.Duration
 	mute       bool // it publishes no load data
 
+	unreachable bool // for clients; see SetReachable
+
 	serving  []*bundle // in the order in which they came
 	mapOrder []*bundle // the same in the order of its statistics; nil after a change
 	wanted   []Traffic // of each, kept for its memory only

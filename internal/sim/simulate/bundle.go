@@ -23,6 +23,7 @@ type bundle struct {
 	names     []string // of the topics, once somebody asked for them
 	producers int
 	consumers int
+	schedule  schedule
 
 	server   *broker // has its topics loaded; nil = nobody
 	counted  Traffic // messages and bytes since countFrom
@@ -56,13 +57,14 @@ func (b *bundle) shaped(elapsed time.Duration) Traffic {
 }
 
 // served says whether clients reach the bundle's topics.
-func (b *bundle) served() bool { return b.server != nil && b.server.alive() }
+func (b *bundle) served() bool { return b.server != nil && b.server.alive() && !b.server.unreachable }
 
 // stats are the rates since the last call, and starts counting anew.
 func (b *bundle) stats(now int64) event.NamespaceBundleStats {
 	n := len(b.topics)
+	producers, consumers := b.clients()
 	s := event.NamespaceBundleStats{
-		ProducerCount: int32(n * b.producers), ConsumerCount: int32(n * b.consumers), Topics: int64(n),
+		ProducerCount: int32(n * producers), ConsumerCount: int32(n * consumers), Topics: int64(n),
 	}
 	if seconds := float64(now-b.from) / 1000; seconds > 0 {
 		s.MsgRateIn, s.MsgRateOut = b.counted.MsgIn/seconds, b.counted.MsgOut/seconds
@@ -133,6 +135,7 @@ func (b *bundle) divide(at uint32) (low, high *bundle) {
 		p.traffic, p.queue, p.portion = Traffic{}, Traffic{}, 0
 		if all > 0 {
 			p.queue = b.queue.Times(mine / all)
+			p.schedule.messages *= mine / all
 			p.traffic, p.portion = b.traffic.Times(mine/all), b.portion*mine/all
 		}
 		return &p

@@ -30,12 +30,17 @@ const (
 // serveQueues reduces what each bundle wants for some seconds to what the broker can handle, queues the rest, and
 // returns the sum.
 func (b *broker) serveQueues(seconds float64) (served Traffic) {
+	if b.unreachable {
+		clear(b.wanted)
+		return Traffic{}
+	}
 	scaled := func(t Traffic, in, out float64) Traffic {
 		return Traffic{MsgIn: in * t.MsgIn, BytesIn: in * t.BytesIn, MsgOut: out * t.MsgOut, BytesOut: out * t.BytesOut,
 			CPU: in * t.CPU}
 	}
 	var all Traffic
 	for i, x := range b.serving {
+		b.wanted[i] = x.schedule.deliver(b.wanted[i], b.counted, seconds)
 		b.wanted[i].add(&x.queue, 1/seconds)
 		all.add(&b.wanted[i], 1)
 	}
@@ -136,37 +141,23 @@ func (p probed) ProbePort(ctx context.Context, id string) (took cluster.PortTime
 }
 
 func (p probed) TopicFlow(ctx context.Context, id, topic string) (flow *cluster.TopicFlow, err error) {
-	err = p.withTopic(ctx, id, topic, func(x *bundle, share, held float64) {
-		flow = &cluster.TopicFlow{Received: share*x.total.MsgIn + held, Producers: x.producers}
-		if x.total.MsgIn > 0 {
-			flow.Bytes = flow.Received * x.total.BytesIn / x.total.MsgIn
-		}
-		if rate := x.traffic; rate.MsgOut > 0 { // all its subscriptions are equally far behind
-			each := share * rate.MsgIn / rate.MsgOut
-			flow.Subscriptions = map[string]cluster.SubscriptionFlow{"any": {Delivered: each * x.total.MsgOut,
-				Backlog: max(0, each*x.queue.MsgOut-share*x.queue.MsgIn), Ready: true}}
-		}
-	})
+	err = p.withTopic(ctx, id, topic, func(t *LiveTopic) { flow = &t.Flow })
 	return flow, err
 }
 
 func (p probed) TopicWrites(ctx context.Context, id, topic string) (writes *cluster.TopicWrites, err error) {
-	err = p.withTopic(ctx, id, topic, func(x *bundle, share, held float64) {
-		writes = &cluster.TopicWrites{Stored: share * x.total.MsgIn, Pending: held}
-	})
+	err = p.withTopic(ctx, id, topic, func(t *LiveTopic) { writes = &t.Writes })
 	return writes, err
 }
 
-// withTopic passes on a topic's share of its bundle, and how many writes its broker holds, if that owns the topic.
-func (p probed) withTopic(ctx context.Context, id, topic string, do func(x *bundle, share, held float64)) error {
+// withTopic passes on the topic BUNDLE#INDEX, if a broker owns it.
+func (p probed) withTopic(ctx context.Context, id, topic string, do func(*LiveTopic)) error {
 	return p.ask(ctx, func(c *Cluster) error {
 		b, err := c.answering(id)
 		name, index, _ := strings.Cut(topic, "#")
 		i, _ := strconv.Atoi(index)
 		if x := c.bundles[name]; err == nil && x != nil && x.server == b && i < len(x.topics) {
-			b.count()
-			held := min(x.queue.MsgIn, intake*x.demand(c.Elapsed()).MsgIn)
-			do(x, x.topicShare(i), x.topicShare(i)*held)
+			do(c.liveTopic(x, i))
 		}
 		return err
 	})

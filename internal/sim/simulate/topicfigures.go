@@ -31,7 +31,8 @@ func (c *Cluster) TopicFigures(id string) ([]TopicFigures, error) {
 		part := 1 / float64(len(names))
 		s.MsgRateIn, s.MsgRateOut = s.MsgRateIn*part, s.MsgRateOut*part
 		s.MsgThroughputIn, s.MsgThroughputOut = s.MsgThroughputIn*part, s.MsgThroughputOut*part
-		s.ProducerCount, s.ConsumerCount, s.Topics = int32(x.producers), int32(x.consumers), 1
+		producers, consumers := x.clients()
+		s.ProducerCount, s.ConsumerCount, s.Topics = int32(producers), int32(consumers), 1
 		for _, name := range names {
 			out = append(out, TopicFigures{Name: name, Bundle: x.name, Stats: s, Counted: x.total.Times(part)})
 		}

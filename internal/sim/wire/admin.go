@@ -17,6 +17,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
@@ -138,9 +139,7 @@ func (s *server) brokers(mux *http.ServeMux) {
 	get("brokers/{cluster}", ids)
 	get("brokers/ready", constant("ok"))
 	get("brokers/health", constant("ok"))
-	get("brokers/version", func(ctx context.Context, _ *http.Request, _ string) (version any, err error) {
-		return version, errors.Join(err, s.e.With(ctx, func(c *simulate.Cluster) { version = c.Version() }))
-	})
+	get("brokers/version", s.version)
 	get("brokers/configuration/runtime", s.runtime)
 	get(
 		"brokers/configuration/values",
@@ -196,6 +195,18 @@ func (s *server) brokers(mux *http.ServeMux) {
 		}
 		return report.Local, err
 	})
+}
+
+// version is the request that probes time, so it takes as long as the broker's queues make it.
+func (s *server) version(ctx context.Context, _ *http.Request, id string) (any, error) {
+	probes, err := s.e.Probes(ctx)
+	if probes != nil {
+		took, _ := probes.Ping(ctx, id) // the broker has just answered
+		err = cluster.SystemClock{}.Sleep(ctx, took)
+	}
+	var version string
+	failed := s.e.With(ctx, func(c *simulate.Cluster) { version = c.Version() })
+	return version, errors.Join(err, failed)
 }
 
 // runtime is the runtime configuration of a broker, as Pulsar tells it.

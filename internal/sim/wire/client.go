@@ -17,6 +17,11 @@ import (
 	"github.com/ballast-lb/ballast/topics"
 )
 
+// Connect returns the admin API and the event log of the embedded cluster at an address (host:port).
+func Connect(address string) (http.RoundTripper, topics.Log) {
+	return Transport(address), Open("http://" + address)
+}
+
 // Transport connects to the embedded cluster at an address (host:port), whichever of its brokers a request is for.
 func Transport(address string) *http.Transport {
 	dialer := &net.Dialer{Timeout: 5 * time.Second}

@@ -20,17 +20,8 @@ func topicOf(r *http.Request) string {
 
 func (s *server) topics(mux *http.ServeMux) {
 	const topic = "/admin/v2/{domain}/{tenant}/{namespace}/{topic}"
-	s.get(mux, topic+"/stats", func(ctx context.Context, r *http.Request, _ string) (any, error) {
-		if err := s.exists(ctx, topicOf(r)); err != nil {
-			return nil, err
-		}
-		n, err := s.e.Publishers(ctx, topicOf(r))
-		publishers := make([]struct{}, n)
-		return map[string]any{"publishers": publishers, "subscriptions": map[string]any{}}, err
-	})
-	s.get(mux, topic+"/internalStats", func(ctx context.Context, r *http.Request, _ string) (any, error) {
-		return map[string]any{"lastConfirmedEntry": "0:0", "numberOfEntries": 0}, s.exists(ctx, topicOf(r))
-	})
+	mux.HandleFunc("GET "+topic+"/stats", s.statistics(clientStats, s.logStats))
+	mux.HandleFunc("GET "+topic+"/internalStats", s.statistics(clientWrites, s.logWrites))
 	s.get(mux, topic+"/partitions", constant(map[string]any{"partitions": 0}))
 	mux.HandleFunc("PUT "+topic, func(w http.ResponseWriter, r *http.Request) {
 		err := s.e.CreateTopic(r.Context(), topicOf(r))
@@ -81,7 +72,7 @@ func (s *server) topics(mux *http.ServeMux) {
 				"msgThroughputIn": t.Stats.MsgThroughputIn, "msgThroughputOut": t.Stats.MsgThroughputOut,
 				"producerCount": t.Stats.ProducerCount,
 				"subscriptions": map[string]any{
-					"s": map[string]any{"consumers": make([]struct{}, t.Stats.ConsumerCount)},
+					simulate.Subscription: map[string]any{"consumers": make([]struct{}, t.Stats.ConsumerCount)},
 				},
 			}
 		}

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
+)
+
+// Each fault has its own broker, so that they can be combined.
+var (
+	demoVictim    = simulate.DemoBroker(2)
+	demoScheduler = simulate.DemoBroker(3)
+	demoCongested = simulate.DemoBroker(4)
+	demoNewcomer  = simulate.DemoBroker(simulate.DemoBrokers)
+)
+
+const (
+	// demoLinkShare is the fraction of its traffic that a full link still carries.
+	demoLinkShare = 0.7
+	// demoSchedule is how long scheduled messages pile up before they fall due.
+	demoSchedule = 20 * time.Second
+)
+
+// hurts are the buttons of the page that do something to the cluster.
+func (d *demo) hurts() []dashboard.Deed {
+	on := func(f func(*simulate.Cluster) error) func(context.Context) error {
+		return func(ctx context.Context) (err error) {
+			return cmp.Or(d.cluster.With(ctx, func(c *simulate.Cluster) { err = f(c) }), err)
+		}
+	}
+	return []dashboard.Deed{
+		{Name: "Make a bundle hot", Do: on(heat)},
+		{Name: "Fill the link of " + demoCongested, Do: on(fillLink)},
+		{Name: "Schedule messages", Do: on(scheduleMessages)},
+		{Name: "Add an unreachable broker", Do: on(addUnreachable)},
+		{Name: "Repair the network", Do: on(repairNetwork)},
+		{Name: "Kill " + demoVictim, Do: on(func(c *simulate.Cluster) error { return c.Kill(demoVictim) })},
+		{Name: "Start it again", Do: on(func(c *simulate.Cluster) error { return c.Restart(demoVictim) })},
+		{
+			Name: "Double the traffic of shop/orders",
+			Do:   on(func(c *simulate.Cluster) error { return c.Scale("shop/orders", 2) }),
+		},
+		{Name: "Halve it", Do: on(func(c *simulate.Cluster) error { return c.Scale("shop/orders", 0.5) })},
+	}
+}
+
+// heat raises the traffic of the first bundle of a namespace until a broker is saturated.
+func heat(c *simulate.Cluster) error {
+	bundles := c.Snapshot().Bundles
+	at := slices.IndexFunc(bundles, func(b balance.Bundle) bool { return b.Namespace == "iot/sensors" })
+	for step := 0; step < 100 && c.Sample(simulate.Usage).Peak < 1; step++ {
+		if err := c.Scale(bundles[at].Name, 1.1); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// busyTopics returns the topics with traffic on a broker, or an error if it has none.
+func busyTopics(c *simulate.Cluster, broker string) ([]simulate.TopicFigures, error) {
+	topics, err := c.TopicFigures(broker)
+	topics = slices.DeleteFunc(topics, func(t simulate.TopicFigures) bool { return t.Stats.MsgThroughputIn == 0 })
+	if err == nil && len(topics) == 0 {
+		err = fmt.Errorf("%s has no traffic: move a bundle there first", broker)
+	}
+	return topics, err
+}
+
+// fillLink slows a broker's link to less than its traffic. The broker goes on reporting the full speed.
+func fillLink(c *simulate.Cluster) error {
+	topics, err := busyTopics(c, demoCongested)
+	if err != nil {
+		return err
+	}
+	kbit := 0.0
+	for _, t := range topics { // what it receives leaves again for a bookie
+		kbit += (t.Stats.MsgThroughputIn + t.Stats.MsgThroughputOut) * 8 / 1000
+	}
+	return c.SetLink(demoCongested, demoLinkShare*kbit)
+}
+
+// scheduleMessages builds up a backlog that is no fault of the broker, in the bundle of its busiest topic.
+func scheduleMessages(c *simulate.Cluster) error {
+	topics, err := busyTopics(c, demoScheduler)
+	if err != nil {
+		return err
+	}
+	busiest := slices.MaxFunc(topics, func(a, b simulate.TopicFigures) int {
+		return cmp.Compare(a.Stats.MsgThroughputIn, b.Stats.MsgThroughputIn)
+	})
+	return c.Schedule(busiest.Bundle, demoSchedule)
+}
+
+// addUnreachable starts a broker that passes its health check, but accepts no clients.
+func addUnreachable(c *simulate.Cluster) error {
+	if slices.Contains(c.Brokers(), demoNewcomer) {
+		return fmt.Errorf("%s has been added already: restart the demo to repeat this", demoNewcomer)
+	}
+	return errors.Join(c.AddBroker(simulate.DemoMachine(demoNewcomer)), c.SetReachable(demoNewcomer, false))
+}
+
+// repairNetwork ends the faults of fillLink and addUnreachable.
+func repairNetwork(c *simulate.Cluster) error {
+	err := c.SetLink(demoCongested, simulate.DemoMachine(demoCongested).NICKbit)
+	if slices.Contains(c.Brokers(), demoNewcomer) {
+		err = errors.Join(err, c.SetReachable(demoNewcomer, true))
+	}
+	return err
+}

@@ -1,0 +1,75 @@
+package simulate
+
+import (
+	"context"
+	"net/http"
+	"slices"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Subscription is the name of every simulated topic's subscription.
+const Subscription = "s"
+
+// LiveTopic is what a topic's owner answers about it at this moment.
+type LiveTopic struct {
+	Owner     string // broker id
+	Flow      cluster.TopicFlow
+	Writes    cluster.TopicWrites
+	Counted   Traffic // messages and bytes since its owner loaded it
+	Consumers int
+}
+
+// LiveTopic finds a client topic by its name in TopicFigures. It returns nil if there is none or the cluster has no
+// Queues, and an *Error while no broker has loaded the topic.
+func (e *Embedded) LiveTopic(ctx context.Context, name string) (t *LiveTopic, err error) {
+	hash := event.TopicHash(name)
+	err = e.ask(ctx, func(c *Cluster) error {
+		if c.cfg.Queues == nil {
+			return nil
+		}
+		for _, x := range c.sortedBundles() {
+			if !x.keys.Contains(hash) {
+				continue
+			}
+			switch i := slices.Index(x.topicNames(), name); {
+			case i < 0:
+			case x.server == nil:
+				return refused(http.StatusPreconditionFailed, "%s has no owner", name)
+			default:
+				t = c.liveTopic(x, i)
+			}
+		}
+		return nil
+	})
+	return t, err
+}
+
+// liveTopic returns one topic's share of a bundle that has a server.
+func (c *Cluster) liveTopic(x *bundle, topic int) *LiveTopic {
+	x.server.count()
+	share := x.topicShare(topic)
+	held := share * min(x.queue.MsgIn, intake*x.demand(c.Elapsed()).MsgIn)
+	t := &LiveTopic{Owner: x.server.ID, Counted: x.total.Times(share)}
+	t.Writes = cluster.TopicWrites{Stored: t.Counted.MsgIn, Pending: held}
+	t.Flow.Received = t.Counted.MsgIn + held
+	t.Flow.Producers, t.Consumers = x.clients()
+	if x.total.MsgIn > 0 {
+		t.Flow.Bytes = t.Flow.Received * x.total.BytesIn / x.total.MsgIn
+	}
+	if x.traffic.MsgOut == 0 {
+		return t
+	}
+	each := share * x.traffic.MsgIn / x.traffic.MsgOut // all its subscriptions are equally far behind
+	s := cluster.SubscriptionFlow{Delivered: each * x.total.MsgOut,
+		Backlog: max(0, each*x.queue.MsgOut-share*x.queue.MsgIn), Ready: true}
+	if scheduled := share * x.schedule.messages; c.now < x.schedule.dueAt {
+		s.Scheduled = scheduled
+	} else if scheduled > 0 {
+		s.Backlog += scheduled
+		s.Ready = false
+	}
+	t.Flow.Subscriptions = map[string]cluster.SubscriptionFlow{Subscription: s}
+	return t
+}

@@ -1,0 +1,71 @@
+package wire
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
+)
+
+// statistics answers a request about a client topic at its owner, and one about a topic of the event log anywhere.
+func (s *server) statistics(ofClients func(*simulate.LiveTopic) any,
+	ofLog func(ctx context.Context, topic string) (any, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		id, err := s.asked(r)
+		var t *simulate.LiveTopic
+		if err == nil {
+			t, err = s.e.LiveTopic(r.Context(), topicOf(r))
+		}
+		switch {
+		case err != nil:
+			answer(w, nil, err)
+		case t == nil:
+			document, err := ofLog(r.Context(), topicOf(r))
+			answer(w, document, err)
+		case t.Owner != id:
+			http.Redirect(w, r, "http://"+t.Owner+r.URL.RequestURI(), http.StatusTemporaryRedirect)
+		default:
+			answer(w, ofClients(t), nil)
+		}
+	}
+}
+
+func clientStats(t *simulate.LiveTopic) any {
+	flow, permits := t.Flow.Subscriptions[simulate.Subscription], 0
+	if flow.Ready {
+		permits = 1000
+	}
+	consumers := make([]any, t.Consumers)
+	for i := range consumers {
+		consumers[i] = map[string]any{"availablePermits": permits}
+	}
+	return map[string]any{
+		"msgInCounter":    int64(t.Flow.Received),
+		"bytesInCounter":  int64(t.Flow.Bytes),
+		"msgOutCounter":   int64(t.Counted.MsgOut),
+		"bytesOutCounter": int64(t.Counted.BytesOut),
+		"publishers":      make([]struct{}, t.Flow.Producers),
+		"subscriptions": map[string]any{simulate.Subscription: map[string]any{
+			"msgOutCounter": int64(flow.Delivered),
+			"msgBacklog":    int64(flow.Backlog + flow.Scheduled),
+			"msgDelayed":    int64(flow.Scheduled),
+			"consumers":     consumers,
+		}},
+	}
+}
+
+func clientWrites(t *simulate.LiveTopic) any {
+	return map[string]any{"entriesAddedCounter": int64(t.Writes.Stored), "pendingAddEntriesCount": int64(t.Writes.Pending)}
+}
+
+func (s *server) logStats(ctx context.Context, topic string) (any, error) {
+	if err := s.exists(ctx, topic); err != nil {
+		return nil, err
+	}
+	n, err := s.e.Publishers(ctx, topic)
+	return map[string]any{"publishers": make([]struct{}, n), "subscriptions": map[string]any{}}, err
+}
+
+func (s *server) logWrites(ctx context.Context, topic string) (any, error) {
+	return map[string]any{"lastConfirmedEntry": "0:0", "numberOfEntries": 0}, s.exists(ctx, topic)
+}
