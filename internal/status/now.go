@@ -69,6 +69,8 @@ type Now struct {
 	Build   string   `json:"build,omitempty"`   // of the dashboard, which reloads when this changes
 	Connect string   `json:"connect,omitempty"` // CLI flags that reach this cluster
 	Stage   []string `json:"stage,omitempty"`   // faults that can be injected into a simulated cluster
+
+	ReadOnly bool `json:"readOnly,omitempty"` // the user who asked may change nothing
 }
 
 // Still returns how long an instance can go without a cycle before it is presumed dead.

@@ -13,7 +13,8 @@ import (
 
 // Access returns the dashboard's access rules, or an error if their settings are invalid.
 func Access(own *settings.Ballast) (a dashboard.Access, err error) {
-	a = dashboard.Access{TokenFile: own.BallastHTTPTokenFile, Header: own.BallastHTTPUserHeader}
+	a = dashboard.Access{TokenFile: own.BallastHTTPTokenFile, Header: own.BallastHTTPUserHeader,
+		Operators: own.BallastHTTPOperators}
 	for _, text := range own.BallastHTTPTrustedProxies {
 		p, err := netip.ParsePrefix(text)
 		if err != nil {
@@ -29,6 +30,10 @@ func Access(own *settings.Ballast) (a dashboard.Access, err error) {
 		return a, errors.New(
 			"ballastHttpUserHeader and ballastHttpTrustedProxies must be set together",
 		)
+	}
+	if len(a.Operators) > 0 && a.TokenFile == "" && a.Header == "" && own.BallastHTTPClientCAFile == "" {
+		return a, errors.New("ballastHttpOperators has no effect while nobody can log in: " +
+			"set ballastHttpTokenFile, ballastHttpUserHeader or ballastHttpClientCaFile")
 	}
 	return a, a.Check()
 }

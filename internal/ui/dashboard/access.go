@@ -17,6 +17,7 @@ type Access struct {
 	TokenFile string         // a line each "name:token"; read at every request, so that it may change
 	Header    string         // in which Proxies say who somebody is, as X-Forwarded-User
 	Proxies   []netip.Prefix // whose header is believed
+	Operators []string       // the users who may change anything; empty = all
 }
 
 type whoKey struct{}
@@ -33,6 +34,10 @@ func (a Access) guard(next http.Handler) http.Handler {
 		name, ok := a.who(r)
 		if !ok {
 			a.refuse(w)
+			return
+		}
+		if a.readOnly(name) && !onlyReads(r) {
+			refuseChange(w, name)
 			return
 		}
 		next.ServeHTTP(w, r.WithContext(context.WithValue(r.Context(), whoKey{}, name)))

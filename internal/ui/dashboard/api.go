@@ -106,8 +106,8 @@ func register(mux *http.ServeMux, h *Hub, o Options) {
 	config.Components.Schemas = huma.NewMapRegistry("#/components/schemas/", schemaName)
 	config.Components.Schemas.RegisterTypeAlias(reflect.TypeFor[plan.Number](), reflect.TypeFor[number]())
 	a := &api{API: humago.New(mux, config), hub: h, o: o, projecting: make(chan struct{}, 1)}
-	get(a, "/now", "Get the cluster status", func(context.Context, *nothing) (status.Now, error) {
-		now, _ := h.Latest()
+	get(a, "/now", "Get the cluster status", func(ctx context.Context, _ *nothing) (status.Now, error) {
+		now, _ := a.latest(ctx)
 		return now, nil
 	})
 	sse.Register(a.API, huma.Operation{OperationID: "get-events", Method: http.MethodGet, Path: prefix + "/events",
@@ -122,12 +122,19 @@ func register(mux *http.ServeMux, h *Hub, o Options) {
 	}
 }
 
+// latest is Hub.Latest for the user of a request.
+func (a *api) latest(ctx context.Context) (status.Now, <-chan struct{}) {
+	now, changed := a.hub.Latest()
+	now.ReadOnly = a.o.Access.readOnly(whoAsks(ctx))
+	return now, changed
+}
+
 // events sends every new document, until the client goes.
 func (a *api) events(ctx context.Context, _ *nothing, send sse.Sender) {
 	alive := time.NewTicker(keepAlive)
 	defer alive.Stop()
 	for {
-		now, changed := a.hub.Latest()
+		now, changed := a.latest(ctx)
 		if send.Data(now) != nil {
 			return
 		}
