@@ -36,7 +36,7 @@ type Outage struct {
 	CatchingUp bool    `json:"catchingUp,omitempty"` // the traffic has not settled since
 	Traffic    float64 `json:"traffic,omitempty"`    // recent peak of the cluster's bytes/s before it
 
-	NIC loadmodel.NICPrices `json:"nic,omitzero"` // from before it
+	NIC loadmodel.NICPrices `json:"nic,omitzero"` // from before it; only release 1.2.0 reads it
 
 	// CheckWorks means that a health check has passed at some time, so failing ones are believed without a trial.
 	CheckWorks bool `json:"checkWorks,omitempty"`
@@ -85,7 +85,7 @@ func (e *Engine) withOutage(look *cluster.Look) *cluster.Look {
 		return look
 	}
 	out := *look
-	out.Snapshot = loadmodel.WithoutResends(snap, o.NIC)
+	out.Snapshot = loadmodel.WithoutResends(snap)
 	return &out
 }
 

@@ -86,7 +86,7 @@ func TestResentMessagesAreNoOverload(t *testing.T) {
 		name      string
 		mb, surge float64 // MB/s in each direction of a broker's 12 bundles, and the factor for the first broker's
 		copies    float64 // of each message that go to bookies
-		reported  float64 // part of the NIC usage that the reports showed before the outage
+		reported  float64 // part of the NIC usage that the reports showed in an earlier outage
 		relieved  bool
 	}{
 		{"calm", 1, 1, 1, 1, false},
@@ -94,13 +94,19 @@ func TestResentMessagesAreNoOverload(t *testing.T) {
 		{"a surge with three copies", 0.5, 2.5, 3, 1, true},
 		{"a surge after reports that were too low", 1, 2.5, 1, 0.5, true},
 	} {
+		earlier := true
 		r := newNICRig(t, 2*tc.mb, func(broker int, outage bool, in, out *float64) {
-			if *out += tc.copies * *in; !outage {
+			if *out += tc.copies * *in; outage && earlier {
 				*in, *out = tc.reported**in, tc.reported**out
-			} else if broker < 2 {
+			} else if outage && broker < 2 {
 				*in, *out = *in+15e5, *out+5e5
 			}
 		})
+		for range 4 {
+			r.endOutage()
+			r.run(time.Minute)
+		}
+		earlier = false
 		r.endOutage()
 		r.carry(0, 2*tc.mb*tc.surge)
 		r.run(2 * time.Minute)
@@ -183,6 +189,7 @@ func newNICRig(t *testing.T, mb float64, report func(broker int, outage bool, in
 		for i, b := range look.Snapshot.Brokers {
 			report(i, r.health.OutageAt != 0, &b.Load.BandwidthIn.Usage, &b.Load.BandwidthOut.Usage)
 		}
+		tracker.NoteOutage(r.health.OutageAt)
 		tracker.Observe(look.Snapshot)
 	}
 	r.run(4 * time.Minute)

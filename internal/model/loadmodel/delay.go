@@ -1,7 +1,6 @@
 package loadmodel
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -27,9 +26,7 @@ const (
 type DelayRules struct {
 	Off     bool    // it is only noted, and sets no capacity
 	Sampled bool    // the traffic of a suspected broker is being sampled, so its relief waits for that
-	Copies  float64 // the write quorum: how often a broker sends each message to bookies; 0 = once
-
-	overrides map[string]load.Capacity // by broker id or "*"
+	Copies  float64 // the write quorum: how often a broker sends each message to bookies; 0 = unknown
 }
 
 // noteRelief takes in that a bundle has changed its owner. Either broker can be -1. A system bundle leaves a failing
@@ -46,8 +43,7 @@ func (s *step) noteRelief(bundle string, from, to int) {
 		acted := h.Episode.Cause.OfBroker() && h.Episode.State != load.EpisodeHeld
 		if relieves = acted && (h.Relief != load.ReliefNone || inFlight && h.Episode.Tested); relieves {
 			h.ShedAt = s.snap.Now
-			s.h.Relieved = maps.Collect(maps.All(s.h.Relieved))
-			s.h.Relieved[bundle] = s.snap.Now
+			s.relieved[bundle] = s.snap.Brokers[from].ID
 		}
 	}
 	if to >= 0 && (relieves || inFlight) && !s.awaitsRelief(to) {
@@ -81,7 +77,7 @@ func reportsBacklog(snap *balance.Snapshot, h load.DelayHistory) bool {
 
 // followDelays advances the brokers' episodes, and gives the model the demand and the capacity of those that shed load.
 func (s *step) followDelays(p *prices) {
-	s.forgetReliefs()
+	s.followReliefs()
 	s.renewLimits(p)
 	for i := range s.brokers {
 		s.followDelay(p, i)
@@ -122,7 +118,10 @@ func (s *step) followDelay(p *prices, broker int) {
 	case next.State == load.EpisodeEvacuating:
 		h.FailingAt = s.snap.Now
 	case next.State == load.EpisodeShedding && s.latest[broker].ok:
-		s.tryLimit(broker, s.limitAt(p, broker, served, next.Cause))
+		if !facts.Delay.Confirmed() || next.Cause != facts.Delay.Cause { // the episode keeps an earlier cause
+			found = s.limitAt(p, broker, served, next.Cause)
+		}
+		s.tryLimit(broker, found)
 		s.takeDemand(p, broker, served)
 	}
 	h.Limit = s.limitInForce(broker)
@@ -157,13 +156,28 @@ func (s *step) factsOf(broker int) delay.Facts {
 	return f
 }
 
-// forgetReliefs drops the bundles whose relief is long past.
-func (s *step) forgetReliefs() {
-	kept := maps.Clone(s.h.Relieved)
-	maps.DeleteFunc(kept, func(_ string, at int64) bool { return s.snap.Now-at > followTime })
-	if s.h.Relieved = kept; len(kept) == 0 {
-		s.h.Relieved = nil
+// followReliefs records the bundles that have just left in a relief, and drops those whose relief is long past.
+func (s *step) followReliefs() {
+	times, sources := map[string]int64{}, map[string]string{}
+	for bundle, at := range s.past.Relieved {
+		if s.snap.Now-at <= followTime {
+			times[bundle], sources[bundle] = at, s.past.RelievedFrom[bundle]
+		}
 	}
+	for bundle, source := range s.relieved {
+		times[bundle], sources[bundle] = s.snap.Now, source
+	}
+	if len(times) == 0 {
+		times, sources = nil, nil
+	}
+	s.h.Relieved, s.h.RelievedFrom = times, sources
+}
+
+// leftInEpisode returns when a bundle left a broker in its current episode, in Unix ms, and whether it did. One that an
+// earlier release has stored can have left any broker.
+func (s *step) leftInEpisode(bundle string, broker int) (at int64, left bool) {
+	at, source := s.h.Relieved[bundle], s.h.RelievedFrom[bundle]
+	return at, at >= s.brokers[broker].Delay.Episode.Began && (source == "" || source == s.snap.Brokers[broker].ID)
 }
 
 // onlyRelievedWait reports whether the topics that wait on a broker all came with a relief.
@@ -184,9 +198,8 @@ func (s *step) waitFollowed(broker int, after int64) bool {
 	for i := range s.snap.Brokers {
 		owner := &s.snap.Brokers[i]
 		waits := func(w load.TopicWait) bool {
-			left := s.h.Relieved[w.Bundle]
-			return left >= s.brokers[broker].Delay.Episode.Began && w.At-left >= after &&
-				delay.Wait(w, false) >= delay.Noticeable
+			at, left := s.leftInEpisode(w.Bundle, broker)
+			return left && w.At-at >= after && delay.Wait(w, false) >= delay.Noticeable
 		}
 		if i != broker && !owner.Delay.Evidence.Probed() && slices.ContainsFunc(owner.Waits, waits) {
 			return true
@@ -206,11 +219,11 @@ func (s *step) recovered(broker int) (checked bool) {
 	}
 	for i := range s.snap.Brokers {
 		for _, w := range s.snap.Brokers[i].Waits {
-			if left := s.h.Relieved[w.Bundle]; i != broker && left >= began {
+			if at, left := s.leftInEpisode(w.Bundle, broker); i != broker && left {
 				if waits(w) {
 					return false
 				}
-				checked = checked || w.At-left >= delay.Hold && w.Rate > 0
+				checked = checked || w.At-at >= delay.Hold && w.Rate > 0
 			}
 		}
 	}

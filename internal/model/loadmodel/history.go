@@ -28,6 +28,7 @@ func (s *step) followLimits() {
 		if factors[i] = 1; !x.ok || seen && b.Limit == x.limit && !s.unwatched() {
 			continue
 		}
+		rescaleNIC(b, x.limit)
 		for r := range b.Usage {
 			if b.Estimated && b.Limit[r] > 0 {
 				factor := x.limit[r] / b.Limit[r]
@@ -92,43 +93,37 @@ func (s *step) averages() []sample {
 
 func (s *step) fitPrices() prices { return fitPrices(s.averages(), s.h, s.snap.Settings) }
 
-// average folds the latest reports into the averages. Those of a broker stand still until its reports cover its moves,
-// unless all brokers together use far more than they predict: the prices were then too low. Afterwards they restart,
-// but a discount is learned gradually, because a surge looks like one until usage is measured again.
-func (s *step) average(p *prices, halfLife time.Duration) {
+// average folds the latest reports into the averages, from which CPU is priced. Those of a broker stand still until its
+// reports cover its moves, unless all brokers together use far more than they predict: the price was then too low.
+// Afterwards they restart, but a discount is learned gradually, because a surge looks like one until CPU is measured
+// again.
+func (s *step) average(p *prices) {
 	elapsed := time.Duration(max(0, s.snap.Now-s.past.At)) * time.Millisecond
-	keep, held := decay(elapsed, halfLife), halfLife > 0
+	keep, smoothed := decay(elapsed, s.halfLife), s.halfLife > 0
 	if was, is := meanTraffic(s.averages()).Bytes(), meanTraffic(s.latest).Bytes(); is > 2*was || was > 2*is {
 		keep = 0 // prices do not extrapolate that far
 	}
-	var predicted, reported Vector
+	var predicted, reported float64
 	for i := range s.brokers {
-		s.completeFirstMeasurement(i)
-		for r := range reported {
-			predicted[r], reported[r] = predicted[r]+s.brokers[i].Usage[r], reported[r]+s.latest[i].usage[r]
+		b := &s.brokers[i]
+		if b.Usage[CPU] == 0 && !AverageTraffic(*b).Idle() { // a broker reports none in its first minute
+			b.Usage[CPU] = s.latest[i].usage[CPU]
 		}
+		predicted += b.Usage[CPU]
+		reported += s.latest[i].usage[CPU]
 	}
-	for r := range reported {
-		held = held && reported[r] <= mismatchFactor*predicted[r]
-	}
+	held := smoothed && reported <= mismatchFactor*predicted
 	for i := range s.brokers {
 		b, x, kept := &s.brokers[i], &s.latest[i], keep
-		excess := s.followDisputes(p, i)
-		backlog := halfLife > 0 && reportsBacklog(s.snap, b.Delay) && s.looksCheap(p, i)
+		backlog := smoothed && reportsBacklog(s.snap, b.Delay) && s.cpuBelowCost(p, i)
 		if !x.ok || b.MovedAt != 0 && (held || backlog) {
 			continue
 		}
-		if s.restart[i] && !s.looksCheap(p, i) {
+		if s.restart[i] && !s.cpuBelowCost(p, i) {
 			kept = 0
 		}
 		b.Usage, b.Traffic = blend(b.Usage, x.usage, kept), blend(b.Traffic, x.traffic.rates(), kept)
-		for r := BandwidthIn; r <= BandwidthOut; r++ {
-			if keep > 0 && reported[r] <= mismatchFactor*predicted[r] {
-				learned := s.credence(i, r, elapsed, 1-keep)
-				b.Usage[r] = significant(b.Usage[r] + (learned-(1-kept))*excess[r])
-			}
-		}
-		if keep == 0 && halfLife > 0 {
+		if keep == 0 && smoothed {
 			b.Since = s.snap.Now
 		}
 		b.Attributed += (1 - kept) * (s.attributed(i) - b.Attributed)
@@ -136,35 +131,10 @@ func (s *step) average(p *prices, halfLife time.Duration) {
 	s.learnMessageWeight(elapsed)
 }
 
-// looksCheap reports whether a broker uses clearly less of any resource than its bundles cost.
-func (s *step) looksCheap(p *prices, broker int) bool {
+// cpuBelowCost reports whether a broker uses clearly less CPU than its bundles cost.
+func (s *step) cpuBelowCost(p *prices, broker int) bool {
 	x := &s.latest[broker]
-	costs := p.Cost(x.traffic)
-	costs[CPU] += s.attributed(broker)
-	for r, cost := range costs {
-		if x.measured[r] && (1+steady)*x.usage[r] < cost {
-			return true
-		}
-	}
-	return false
-}
-
-// completeFirstMeasurement corrects averages that began with a measurement of the host which was missing, or covered
-// time before the traffic. NIC usage has no noise, so the next one can raise it at once.
-func (s *step) completeFirstMeasurement(broker int) {
-	b, x := &s.brokers[broker], &s.latest[broker]
-	was := AverageTraffic(*b)
-	if was.Idle() {
-		return
-	}
-	early := s.snap.Now-b.Since <= UsageInterval(s.snap.Settings)+ReportDelay
-	for r, usage := range x.usage {
-		if same := usage * was.Bytes() / max(was.Bytes(), x.traffic.Bytes(), s.tallies[broker].sum); b.Usage[r] == 0 {
-			b.Usage[r] = usage
-		} else if early && r != CPU && same > (1+steady)*b.Usage[r] {
-			b.Usage[r] = same
-		}
-	}
+	return x.measured[CPU] && (1+steady)*x.usage[CPU] < p.Cost(x.traffic)[CPU]+s.attributed(broker)
 }
 
 // findSurplus keeps the averages from hiding an overload that a broker reports, and notes which brokers are throttled.

@@ -143,11 +143,7 @@ func (s *step) keepLimit(broker int) {
 
 // speedIsStated reports whether an operator has set a broker's NIC speed.
 func (s *step) speedIsStated(broker int) bool {
-	c, named := s.delays.overrides[s.snap.Brokers[broker].ID]
-	if !named {
-		c = s.delays.overrides["*"]
-	}
-	set := s.snap.Settings
+	c, set := s.capacities.of(s.snap.Brokers[broker].ID), s.snap.Settings
 	return c.BandwidthIn > 0 || c.BandwidthOut > 0 || set != nil && set.LoadBalancerOverrideBrokerNicSpeedGbps > 0
 }
 

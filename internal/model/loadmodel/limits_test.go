@@ -87,6 +87,19 @@ func TestAReliefThatDoesNotHelpLeavesNoLimit(t *testing.T) {
 	}
 }
 
+func TestConcurrentReliefsAreJudgedApart(t *testing.T) {
+	r := newNICRig(20)
+	r.probed(3*time.Minute, nil)
+	for broker := range 2 {
+		r.waits(broker, 2000, map[int]float64{2 * broker: 12, 2*broker + 1: 12})
+		r.Bundles[2*broker].Owner = loadtest.ID(2)
+	}
+	m := loadmodel.Of(r.probed(time.Minute, map[int]float64{2: 3000}))
+	if helped, failed := m.ObservedLimit(0), m.ObservedLimit(1); !helped.Verified || failed.Verified {
+		t.Errorf("only the first relief has helped, but the limits are %+v and %+v", helped, failed)
+	}
+}
+
 // Captured from real brokers with equal links: the second one to saturate had queued its writes, and its sample was 21%
 // above its link. That also became the presumed limit of the third.
 func TestASampleMustClearlyExceedAPresumedLimit(t *testing.T) {

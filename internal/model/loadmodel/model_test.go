@@ -113,7 +113,7 @@ func TestBookieWritesMoveWithInboundTraffic(t *testing.T) {
 
 // A broker reports no usage in its first minute, and its first measurement can cover only part of the traffic.
 func TestPricesFromAFirstMeasurement(t *testing.T) {
-	c, tracker := equal(80), new(loadmodel.Tracker)
+	c, tracker := equal(80), &loadmodel.Tracker{Delays: loadmodel.DelayRules{Copies: 1}}
 	var snap *balance.Snapshot
 	for _, covered := range []float64{0, 0.6} {
 		c.Now += 5000
@@ -162,7 +162,7 @@ func TestWithoutResendsKeepsOnlyTheOverloadThatBundlesExplain(t *testing.T) {
 	snap.Brokers[1].Load.BandwidthIn.Usage *= 16
 	tracker.Observe(snap)
 	snap.Brokers[1].Load.MsgThroughputIn *= 16
-	m := loadmodel.Of(loadmodel.WithoutResends(snap, loadmodel.NICPrices{}))
+	m := loadmodel.Of(loadmodel.WithoutResends(snap))
 	near(t, "utilization with writes to bookies", m.Utilization(0), 6.4/7)
 	near(t, "resent kbit/s that stay", m.Fixed[1][loadmodel.BandwidthIn], 0)
 }

@@ -7,46 +7,136 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 )
 
-// A broker measures its NIC and its traffic on separate timers, so one report can pair the traffic of one minute with
-// the NIC usage of another. After any change in traffic, such a pair misprices every byte for up to two intervals.
+// This file keeps each broker's NIC sums. The package comment explains why, and nicprice.go fits the price from them.
 
-// nicTolerance is the fraction by which NIC usage or traffic can differ and still count as the same.
-const nicTolerance = 0.1
+const (
+	// nicWindow is the most time that the sums stand for. Older reports fade as new ones are added.
+	nicWindow = 15 * time.Minute
+	// nicTolerance is the fraction of NIC usage by which a report can differ from the sums and still agree with them.
+	nicTolerance = 0.1
+)
 
-// followDisputes returns how much more NIC usage a broker reports than its averages predict for the traffic in that
-// report, and notes since when they differ.
-func (s *step) followDisputes(p *prices, broker int) (excess Vector) {
-	b, x := &s.brokers[broker], &s.latest[broker]
-	differ := func(a, b float64) bool { return math.Abs(a-b) > nicTolerance*max(a, b) }
-	now, average := p.Cost(x.traffic), p.Cost(AverageTraffic(*b))
-	for r := BandwidthIn; r <= BandwidthOut; r++ {
-		fixed, dispute := b.Usage[r]-average[r], &b.Disputes[r-BandwidthIn]
-		predicted := now[r] + max(fixed, fixed*min(1, ratio(now[r], average[r])))
-		if !x.ok || !x.measured[r] || !differ(x.usage[r], predicted) {
-			*dispute = load.NICDispute{}
-			continue
-		}
-		excess[r] = x.usage[r] - predicted
-		if dispute.Began == 0 || dispute.Above != (excess[r] > 0) {
-			*dispute = load.NICDispute{Began: s.snap.Now, Above: excess[r] > 0}
-		}
-		if bytes := s.accounts()[broker].all().Bytes(); dispute.Since == 0 || differ(bytes, dispute.Bytes) {
-			dispute.Since, dispute.Bytes = s.snap.Now, bytes
-		}
-	}
-	return excess
+// nicSums adds arithmetic to the stored form.
+type nicSums load.NICSums
+
+// nicSumsOf returns the sums of a usage and a traffic that last for some ms.
+func nicSumsOf(usage Vector, t Traffic, millis int64) nicSums {
+	return nicSums{Millis: millis, Traffic: [2]float64{t.BytesIn, t.BytesOut},
+		Usage: [2]float64{significant(usage[BandwidthIn]), significant(usage[BandwidthOut])}}
 }
 
-// credence is the fraction of such an excess that the averages take in now, where gradual is their usual rate. A report
-// that covers the broker's moves and its present traffic outranks the prediction. Otherwise the excess must outlast
-// what a mismatched pair can explain, unless the averages are so new that they rest on a single pair themselves.
-func (s *step) credence(broker, resource int, elapsed time.Duration, gradual float64) float64 {
-	b, now, set := &s.brokers[broker], s.snap.Now, s.snap.Settings
-	switch dispute := b.Disputes[resource-BandwidthIn]; {
-	case b.MovedAt == 0 && now-dispute.Since >= 2*UsageInterval(set):
-		return 1
-	case now-b.Since <= UsageInterval(set)+ReportDelay, now-dispute.Began >= 2*UsageInterval(set)+ReportDelay:
-		return gradual
+func (n nicSums) traffic() Traffic { return Traffic{BytesIn: n.Traffic[0], BytesOut: n.Traffic[1]} }
+func (n nicSums) usage() Vector    { return Vector{BandwidthIn: n.Usage[0], BandwidthOut: n.Usage[1]} }
+
+// plus returns the sums over the reports of both.
+func (n nicSums) plus(more nicSums) nicSums {
+	weight := ratio(float64(more.Millis), float64(n.Millis+more.Millis))
+	for i := range n.Usage {
+		n.Usage[i] = significant(n.Usage[i] + weight*(more.Usage[i]-n.Usage[i]))
+		n.Traffic[i] = significant(n.Traffic[i] + weight*(more.Traffic[i]-n.Traffic[i]))
 	}
-	return min(gradual, 1-decay(elapsed, priceHalfLife))
+	n.Millis = min(n.Millis+more.Millis, nicWindow.Milliseconds())
+	return n
+}
+
+// agrees reports whether the sums predict the usage of other reports from their traffic.
+func (n nicSums) agrees(p *prices, other nicSums) bool {
+	before, now := p.Cost(n.traffic()), p.Cost(other.traffic())
+	var difference, highest float64
+	for r := BandwidthIn; r <= BandwidthOut; r++ {
+		predicted := now[r] + residual(n.usage()[r], before[r], now[r])
+		difference = max(difference, math.Abs(other.usage()[r]-predicted))
+		highest = max(highest, other.usage()[r], predicted)
+	}
+	return difference <= nicTolerance*highest
+}
+
+// distance is how far the usage is from the cost of the traffic, apart from protocol overhead. Each direction adds up
+// to 1.
+func (n nicSums) distance(p nicPrice) (sum float64) {
+	const overhead = 1.25
+	for r, cost := range p.cost(n.traffic()) {
+		usage := n.usage()[r]
+		sum += ratio(math.Abs(usage-clamp(usage, cost, overhead*cost)), max(usage, cost))
+	}
+	return sum
+}
+
+// rescaleNIC follows a change of a broker's NIC speed. An estimate shows only utilization, so its sums are converted.
+// Others start again.
+func rescaleNIC(b *load.BrokerHistory, limit Vector) {
+	for r := BandwidthIn; r <= BandwidthOut; r++ {
+		switch {
+		case b.Limit[r] == limit[r]:
+			continue
+		case b.Estimated && b.Limit[r] > 0:
+			b.NIC.Usage[r-BandwidthIn] *= limit[r] / b.Limit[r]
+		default:
+			b.NIC = load.NICSums{}
+		}
+		b.NICOutliers = load.NICSums{}
+	}
+}
+
+// sumNICs adds each broker's latest report to its sums, or to its outliers.
+func (s *step) sumNICs(p *prices) {
+	interval := UsageInterval(s.snap.Settings)
+	elapsed := min(max(s.snap.Now-s.past.At, 1), interval) // a report says nothing about the time before its interval
+	for i, x := range s.latest {
+		if !x.ok {
+			continue
+		}
+		b, sums := &s.brokers[i], s.averaged(i).nic
+		report := nicSumsOf(x.usage, x.traffic, elapsed)
+		outliers := nicSums(b.NICOutliers).plus(report)
+		b.NICOutliers = load.NICSums{}
+		switch {
+		case s.afterOutage() && sums.Millis < 2*interval: // they may have begun in it
+			sums = nicSumsOf(quorumPrice(s.h.WriteQuorum).cost(x.traffic), x.traffic, interval)
+		case s.first, s.halfLife <= 0, s.outranks(report, sums):
+			sums = x.nic
+		case s.distorted(i):
+		case sums.agrees(p, report):
+			sums = sums.plus(report)
+		case sums.agrees(p, outliers): // their errors have canceled out
+			sums = sums.plus(outliers)
+		case outliers.Millis >= 2*interval && b.MovedAt == 0: // no offset between the timers lasts that long
+			sums = outliers
+			s.noteNICChange(i)
+		default:
+			b.NICOutliers = load.NICSums(outliers)
+		}
+		b.NIC = load.NICSums(sums)
+	}
+}
+
+// outranks reports whether one report is a better start than sums that hold hardly more bytes, as after the start of
+// Ballast or of the traffic. The write quorum decides between them.
+func (s *step) outranks(report, sums nicSums) bool {
+	held := sums.traffic().Bytes() * float64(sums.Millis)
+	if held >= report.traffic().Bytes()*float64(SettlingTime(s.snap.Settings)) {
+		return false
+	}
+	expected := quorumPrice(s.h.WriteQuorum)
+	return report.distance(expected) < sums.distance(expected)-nicTolerance
+}
+
+// distorted reports whether a broker's report can cover an outage or a relief. Resent messages and backlogs then
+// separate its NIC usage from its traffic.
+func (s *step) distorted(broker int) bool {
+	return s.afterOutage() || s.catchingUp(broker) || reportsBacklog(s.snap, s.brokers[broker].Delay)
+}
+
+func (s *step) afterOutage() bool {
+	return s.outageAt != 0 && s.snap.Now-s.outageAt < SettlingTime(s.snap.Settings)
+}
+
+// noteNICChange has the restarted sums of a broker stored for other processes, unless its NIC is nearly idle.
+func (s *step) noteNICChange(broker int) {
+	before, now := s.averaged(broker).nic.usage(), s.latest[broker].usage
+	for r := BandwidthIn; r <= BandwidthOut; r++ {
+		if max(before[r], now[r]) > notable*s.capacity(broker)[r] {
+			s.h.Revision = s.past.Revision + 1
+		}
+	}
 }

@@ -110,6 +110,7 @@ func (x *Machine) Report(clients Traffic, d *event.BrokerLoadData, h load.Broker
 		}
 	}
 	h.Traffic, h.Attributed, h.Surplus, h.CPU = t.rates(), t.CPU, Vector{}, load.CPUHistory{}
+	h.NIC = load.NICSums(nicSumsOf(h.Usage, t, h.NIC.Millis))
 	d.MsgThroughputIn, d.MsgThroughputOut, d.MsgThroughputEMA = t.BytesIn, t.BytesOut, t.Bytes()
 	d.MsgRateIn = t.Messages * ratio(t.BytesIn, t.Bytes())
 	d.MsgRateOut = t.Messages - d.MsgRateIn

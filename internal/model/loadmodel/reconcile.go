@@ -14,7 +14,7 @@ import (
 // every bundle, the state of every broker, and what traffic and bundles cost. before is the previous snapshot with its
 // History, or nil. Every decision and display reads this result instead of judging reports itself.
 func Reconcile(before, snap *balance.Snapshot) *load.History {
-	return reconcile(before, snap, nil, defaultHalfLife, DelayRules{})
+	return reconcile(before, snap, options{halfLife: defaultHalfLife})
 }
 
 // Reconciled returns a snapshot that has a History: snap, or else a copy that is judged alone.
@@ -50,15 +50,27 @@ func UsageInterval(set *settings.Settings) int64 {
 	return max(Interval(set), set.LoadBalancerHostUsageCheckIntervalMinutes*time.Minute.Milliseconds())
 }
 
+// options are what a Tracker knows beyond the snapshots.
+type options struct {
+	weights    *load.Weights // nil = the cluster's
+	halfLife   time.Duration // of the averages; 0 = only the latest report counts
+	delays     DelayRules
+	capacities overrides
+	outageAt   int64 // Unix ms when an outage was last seen; 0 = never
+}
+
 // step is one call of Reconcile.
 type step struct {
+	options
+
 	snap, before *balance.Snapshot
 	past         *load.History
 	first        bool // nothing is known from before, and nothing can wait for a later snapshot
 	h            *load.History
-	delays       DelayRules
 	ownsBundles  bool        // h.Bundles is a copy
 	lagging      func() bool // StatisticsLag, computed once
+
+	relieved map[string]string // the bundles that have just left in a relief, and the id of their source
 
 	// By broker.
 	latest  []sample
@@ -71,21 +83,21 @@ type step struct {
 	sampled []bool // a traffic sample has just adjusted its bundles
 }
 
-func reconcile(before, snap *balance.Snapshot, weights *load.Weights, halfLife time.Duration,
-	delays DelayRules) *load.History {
+func reconcile(before, snap *balance.Snapshot, o options) *load.History {
 	if before == nil {
 		before = new(balance.Snapshot)
 	}
 	n := len(snap.Brokers)
-	s := &step{snap: snap, before: before, past: before.History, latest: samplesOf(snap), delays: delays,
+	s := &step{snap: snap, before: before, past: before.History, latest: samplesOf(snap), options: o,
 		brokers: make([]load.BrokerHistory, n), tallies: make([]tally, n), cpu: make([]cpuState, n),
-		restart: make([]bool, n), sampled: make([]bool, n)}
+		restart: make([]bool, n), sampled: make([]bool, n), relieved: map[string]string{}}
 	if s.first = s.past == nil || len(s.past.Brokers) == 0; s.first {
 		s.past = &load.History{At: snap.Now - time.Minute.Milliseconds()}
 	}
 	s.lagging = sync.OnceValue(func() bool { return StatisticsLag(snap) })
 	h := *s.past
-	h.At, h.Readings, h.Weights, s.h = snap.Now, nil, weights, &h
+	h.At, h.Readings, h.Weights, s.h = snap.Now, nil, o.weights, &h
+	h.WriteQuorum = o.delays.Copies
 	for i := range snap.Brokers {
 		s.brokers[i] = s.past.Brokers[snap.Brokers[i].ID]
 	}
@@ -99,8 +111,8 @@ func reconcile(before, snap *balance.Snapshot, weights *load.Weights, halfLife t
 	s.followSamples(&p)
 	s.followDelays(&p)
 	s.attribute(&p)
-	s.average(&p, halfLife)
-	s.priceFullLinks()
+	s.sumNICs(&p)
+	s.average(&p)
 	s.reprice(&p)
 	s.anchor()
 	s.findSurplus()

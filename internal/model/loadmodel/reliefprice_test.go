@@ -1,41 +1,12 @@
 package loadmodel_test
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
-	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 )
-
-// Captured from real brokers: reports understated NIC usage by a sixth, so a relief left its destination at 90% and its
-// source at 60%.
-func TestAFullLinkCorrectsThePriceOnOtherBrokers(t *testing.T) {
-	for _, c := range []struct{ reported, sampled, want float64 }{
-		{0.4, 25, 0.5},   // twice the traffic fills a NIC
-		{0.45, 25, 0.45}, // within the error of a sample
-		{0.25, 25, 0.25}, // nothing is written to bookies
-		{0.45, 20, 0.45}, // the NIC is slower than reported
-	} {
-		r := newNICRig(50)
-		for range 240 {
-			r.Now += 5000
-			snap := r.Snapshot()
-			for i := range snap.Brokers {
-				snap.Brokers[i].Load.BandwidthOut.Usage = 8e5 * c.reported
-			}
-			r.tracker.Observe(snap)
-		}
-		snap := r.waits(0, 3000, map[int]float64{0: c.sampled, 1: c.sampled})
-		wantUtilization(t, fmt.Sprint(c), snap, 0, 1)
-		price := loadmodel.Of(snap).NICPrices()
-		if got := (price.Out + price.Bookies) / 4; got < c.want-0.02 || got > c.want+0.02 {
-			t.Errorf("%v: another broker's traffic costs %.2f of its NIC", c, got)
-		}
-	}
-}
 
 func TestADelayWithAnotherCauseKeepsThePrice(t *testing.T) {
 	for name, c := range map[string]struct {

@@ -12,11 +12,12 @@ import (
 type sample struct {
 	ok           bool
 	unitless     bool   // the broker reports only an overall utilization, which stands in for CPU
+	guessedNIC   bool   // its NIC usage was converted from a percentage at a guessed speed
 	usage, limit Vector // a limit of 0 is unknown
 	measured     [Resources]bool
 	traffic      Traffic
-	background   bool  // some of its CPU was put down to the broker itself, which can be too much
-	since        int64 // Unix ms when its averages began, if it has any
+	background   bool    // some of its CPU was put down to the broker itself, which can be too much
+	nic          nicSums // the NIC usage and traffic that its NIC is judged by
 }
 
 // samplesOf reads the latest report of each broker.
@@ -42,6 +43,7 @@ func samplesOf(snap *balance.Snapshot) []sample {
 			s.usage[CPU], s.limit[CPU], s.measured[CPU] = 100*b.Load.WeightedMaxEMA, 100, true
 			s.unitless = true
 		}
+		s.nic = nicSumsOf(s.usage, s.traffic, UsageInterval(snap.Settings))
 	}
 	return samples
 }
@@ -69,6 +71,7 @@ func (s *sample) inferBandwidth(nic float64) {
 	for _, r := range [...]int{BandwidthIn, BandwidthOut} {
 		if s.limit[r] == percentOnly {
 			s.usage[r], s.limit[r] = s.usage[r]*nic/percentOnly, nic
+			s.guessedNIC = true
 		}
 	}
 }
@@ -76,29 +79,40 @@ func (s *sample) inferBandwidth(nic float64) {
 // averaged returns a sample with the history's averages in place of the latest values, and without the CPU that is
 // attributed to bundles or to the host, or that readings refute.
 func averaged(s sample, h *load.BrokerHistory) sample {
-	s.usage, s.traffic, s.since = h.Usage, AverageTraffic(*h), h.Since
+	s.usage, s.traffic = h.Usage, AverageTraffic(*h)
+	if h.NIC.Millis > 0 {
+		s.nic = nicSums(h.NIC)
+	} else { // the sums start from the averages, which are all that an earlier release has stored
+		s.nic = nicSumsOf(s.usage, s.traffic, s.nic.Millis)
+	}
 	s.background = h.Background > 0
 	s.usage[CPU] = max(0, s.usage[CPU]-h.Attributed-h.Background-h.CPU.Overpriced)
 	return s
 }
 
-// fixedUsage is the usage of a broker that no bundle accounts for, given its averaged sample. It is negative if its
-// traffic is cheaper than the price, and that discount shrinks with the latest traffic. NIC usage that has fallen far
-// below its average is taken from the latest report, because moves can freeze the averages at the messages that clients
-// resent after an outage.
+// fixedUsage is the usage of a broker that no bundle accounts for, given its averaged sample.
 func fixedUsage(p *prices, average sample, latest *sample, h *load.BrokerHistory) (fixed Vector) {
-	now := p.Cost(latest.traffic)
-	for r, cost := range p.Cost(average.traffic) {
+	usage, cost, now := average.nic.usage(), p.Cost(average.nic.traffic()), p.Cost(latest.traffic)
+	usage[CPU], cost[CPU] = average.usage[CPU], p.Cost(average.traffic)[CPU]
+	for r := range fixed {
 		if average.measured[r] {
-			fixed[r] = average.usage[r] - cost
-			fixed[r] = max(fixed[r], fixed[r]*min(1, ratio(now[r], cost)))
+			fixed[r] = residual(usage[r], cost[r], now[r])
 		}
-		if r != CPU && average.usage[r] > mismatchFactor*latest.usage[r] {
+		if r != CPU && usage[r] > mismatchFactor*latest.usage[r] { // other usage of the NIC may have ended
 			fixed[r] = min(fixed[r], max(0, latest.usage[r]-now[r]))
 		}
 	}
 	fixed[CPU] += min(h.Background, h.Usage[CPU]-h.Attributed)
 	return fixed
+}
+
+// residual is the part of a usage that the cost of its traffic does not explain. It is negative if that traffic was
+// cheaper than the price, and such a discount shrinks if the traffic costs less now.
+func residual(usage, cost, costNow float64) float64 {
+	if usage >= cost {
+		return usage - cost
+	}
+	return (usage - cost) * min(1, ratio(costNow, cost))
 }
 
 // AverageTraffic is the traffic that a broker's averaged usage belongs to. It lags moves as that usage does.

@@ -52,9 +52,8 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause l
 	f := finding{sampled: len(served) > 0, ObservedLimit: load.ObservedLimit{Kind: load.LimitCurrent, Resource: r,
 		Value: math.Max(1, math.Round(usage[r])), Reported: reported[r], At: now, Until: now + unverifiedLife.Milliseconds()}}
 	full := func(r int, used float64) bool { return reported[r] > 0 && used >= clearly*reported[r] }
-	// Prices are too low while the NIC usage in the reports is from a quieter minute than their traffic.
-	byteForByte := prices{outPerByte: kbitPerByte, outPerByteIn: cmp.Or(s.delays.Copies, 1) * kbitPerByte}
-	f.filled = r != CPU && full(BandwidthOut, byteForByte.Cost(total)[BandwidthOut])
+	// A lasting limit must not rest on a fitted price that is too low, so the write quorum has to agree.
+	f.filled = r != CPU && full(BandwidthOut, quorumPrice(cmp.Or(s.h.WriteQuorum, 1)).cost(total)[BandwidthOut])
 	f.overstated = cause == load.CauseLink && f.sampled && !f.filled && !full(r, usage[r]) && !s.cpuIsFull(broker)
 	return f
 }
@@ -85,32 +84,4 @@ func (s *step) cpuInDelay(broker int) float64 {
 func (s *step) cpuIsFull(broker int) bool {
 	latest := &s.latest[broker]
 	return latest.limit[CPU] > 0 && max(s.cpuInDelay(broker), latest.usage[CPU]) >= clearly*latest.limit[CPU]
-}
-
-// priceFullLinks raises the price of outbound traffic if a sample that fills a reported NIC seems to use clearly less.
-// Otherwise only the delayed broker's limit would make up for the error, and its relief would overfill the others.
-// A large shortfall is left alone, and so is traffic that shows no writes to bookies: it may be non-persistent, or
-// bypass the measured interface.
-func (s *step) priceFullLinks() {
-	const leastCopies = 0.25
-	for i := range s.brokers {
-		h := &s.brokers[i].Delay
-		if h.Relief != load.ReliefDue || h.Limit.Kind != load.LimitCurrent || h.Episode.Cause != load.CauseLink ||
-			s.cpuIsFull(i) {
-			continue
-		}
-		p, served := s.fitPrices(), s.servedInDelay(i)
-		l := s.limitAt(&p, i, served, load.CauseLink)
-		short := l.Value < clearly*l.Reported && mismatchFactor*l.Value > l.Reported
-		if !l.filled || l.Resource != BandwidthOut || !short || p.outPerByteIn < leastCopies*p.outPerByte {
-			continue
-		}
-		for k := range s.brokers {
-			b := &s.brokers[k]
-			missing := (l.Reported/l.Value - 1) * p.Cost(AverageTraffic(*b))[BandwidthOut]
-			b.Usage[BandwidthOut] = significant(b.Usage[BandwidthOut] + missing)
-		}
-		p = s.fitPrices()
-		h.Limit = s.limitAt(&p, i, served, load.CauseLink).ObservedLimit
-	}
 }

@@ -16,13 +16,24 @@ import (
 type Tracker struct {
 	Delays DelayRules // set before the first observation
 
-	capacities map[string]load.Capacity
+	capacities overrides
 	weights    *load.Weights // set with halfLife, for ballastLoadSource=derived
 	halfLife   time.Duration
 
-	mu     sync.Mutex
-	before *balance.Snapshot
-	limits adoptedLimits
+	mu       sync.Mutex
+	before   *balance.Snapshot
+	limits   adoptedLimits
+	outageAt int64
+}
+
+// overrides are the capacities that an operator has stated, by broker id or "*".
+type overrides map[string]load.Capacity
+
+func (o overrides) of(broker string) load.Capacity {
+	if c, named := o[broker]; named {
+		return c
+	}
+	return o["*"]
 }
 
 // NewTracker returns a tracker that overrides reported limits with capacities, keyed by broker id or "*".
@@ -44,15 +55,21 @@ func (t *Tracker) Observe(snap *balance.Snapshot) {
 	defer t.mu.Unlock()
 	t.limits.apply(snap)
 	t.override(snap)
-	halfLife := defaultHalfLife
+	o := options{halfLife: defaultHalfLife, delays: t.Delays, capacities: t.capacities, outageAt: t.outageAt}
 	if t.weights != nil {
-		halfLife = t.halfLife
+		o.weights, o.halfLife = t.weights, t.halfLife
 	}
-	rules := t.Delays
-	rules.overrides = t.capacities
-	snap.History = reconcile(t.before, snap, t.weights, halfLife, rules)
+	snap.History = reconcile(t.before, snap, o)
 	kept := *snap
 	t.before = &kept
+}
+
+// NoteOutage says when an outage of storage or metadata was last seen, in Unix ms. The reports that can cover it do not
+// count toward the NIC price.
+func (t *Tracker) NoteOutage(at int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.outageAt = at
 }
 
 // Adopt continues from the history of another process, such as the leader, in place of the tracker's own.
@@ -77,10 +94,7 @@ func (t *Tracker) override(snap *balance.Snapshot) {
 	weights := weightsOf(snap, t.weights)
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
-		c, ok := t.capacities[b.ID]
-		if !ok {
-			c = t.capacities["*"]
-		}
+		c := t.capacities.of(b.ID)
 		if b.Local != nil {
 			d := *b.Local
 			setLimits(c, &d.CPU, &d.Memory, &d.DirectMemory, &d.BandwidthIn, &d.BandwidthOut)

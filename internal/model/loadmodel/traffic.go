@@ -1,16 +1,3 @@
-// Package loadmodel is Ballast's only definition of broker load. It is pure.
-//
-// A broker's usage of each resource is linear in its traffic, which includes any CPU attributed to its bundles:
-//
-//	usage       = fixed + Cost(traffic)
-//	utilization = max over resources of weight * usage / capacity
-//	load        = the same maximum, counting only client traffic and the host's background CPU
-//	share       = load / the load of every broker if traffic were divided perfectly
-//	imbalance   = the largest share
-//
-// Utilization says whether a broker is overloaded. Load is what Ballast balances: it leaves out system topics and the
-// noise in CPU readings. Reconcile judges the reports once per snapshot, Scale holds the resulting coefficients, and
-// Model applies them to the bundles. Brokers and bundles are indexes into the snapshot.
 package loadmodel
 
 import (

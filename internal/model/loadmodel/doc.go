@@ -1,0 +1,50 @@
+// Package loadmodel is Ballast's only definition of broker load. It is pure.
+//
+// # The model
+//
+// Pulsar reports the usage of brokers and the traffic of bundles, but not what a bundle uses. To predict a move, the
+// model gives traffic a price in each resource: CPU, inbound and outbound bandwidth. The price is the same on all
+// brokers, and whatever else a broker reports is its fixed usage, which stays when bundles leave.
+//
+//	usage       = fixed + Cost(traffic)
+//	utilization = max over resources of weight * usage / capacity
+//	load        = the same maximum, counting only client traffic and the host's background CPU
+//	share       = load / the load of every broker if traffic were divided perfectly
+//	imbalance   = the largest share
+//
+// Utilization says whether a broker is overloaded. Load is what Ballast balances: it leaves out system topics and the
+// noise in CPU readings. Traffic is booked on a bundle's current owner, so a move shows at once.
+//
+// [Reconcile] judges the reports once per snapshot, and returns a History with all that has been learned. A [Tracker]
+// carries that to the next snapshot. [Scale] holds the resulting prices and capacities, and [Model] applies them to the
+// bundles. Brokers and bundles are indexes into the snapshot.
+//
+// # The NIC price
+//
+// A byte from a producer enters the NIC once, and leaves once for each bookie of the write quorum. A byte for a
+// consumer leaves once. That is the starting price. The real one differs with protocol overhead, namespaces' own
+// quorums and non-persistent topics, but it is nearly constant.
+//
+// One report cannot show it, because a broker measures its NIC and its traffic on separate timers. After any change,
+// the two belong to different minutes. The price is therefore fitted from sums over about 15 minutes, in which that
+// offset hardly matters. Each report is one of these:
+//
+//	distorted  It can cover an outage or a relief, and is ignored.
+//	agreeing   The sums predict its usage from its traffic. It is added to them.
+//	outlier    They do not. It is set aside, and dropped when a report agrees again.
+//
+// Outliers that outlast any offset show a real change, such as a backup on the host, and replace that broker's sums.
+// The price comes from the median broker, so such a change becomes that broker's fixed usage.
+//
+// A reported overload waits for none of this. What the model lacks to explain it is added at once, as the surplus.
+//
+// # The CPU price
+//
+// CPU is neither constant nor linear in traffic. Its price follows one-minute averages, readings of the process anchor
+// each broker's estimate (cpu.go), and lasting differences are attributed to bundles or to the host (attribution.go).
+//
+// # Capacity
+//
+// A broker's capacity is what it reports, unless its clients have had to wait at less. What it served then is its
+// observed limit (limits.go), which similar brokers are presumed to share (presumed.go).
+package loadmodel

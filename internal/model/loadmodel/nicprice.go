@@ -1,0 +1,106 @@
+package loadmodel
+
+import "math"
+
+const (
+	kbitPerByte = 8.0 / 1000
+	maxReplicas = 5 // copies of each inbound byte that a broker writes to bookies
+
+	// Pulsar counts a bonded interface and its members, so each byte can count several times.
+	maxInterfaces = 4
+)
+
+// nicPrice is the kbit that a byte of traffic puts on a NIC.
+type nicPrice struct {
+	inPerByte, outPerByte float64
+	outPerByteIn          float64 // writes to bookies
+}
+
+// quorumPrice is the price if each byte crosses the NIC once, and each inbound byte leaves again for so many bookies.
+func quorumPrice(copies float64) nicPrice {
+	return nicPrice{inPerByte: kbitPerByte, outPerByte: kbitPerByte, outPerByteIn: copies * kbitPerByte}
+}
+
+func (p nicPrice) cost(t Traffic) Vector {
+	return Vector{BandwidthIn: p.inPerByte * t.BytesIn, BandwidthOut: p.outPerByte*t.BytesOut + p.outPerByteIn*t.BytesIn}
+}
+
+// fitNICPrice takes the price from the sums of the median busy broker. Without one, it is that of the write quorum. A
+// byte can cost less than a byte, because traffic may bypass the measured interface. settling is SettlingTime.
+func fitNICPrice(samples []sample, quorum float64, settling int64) nicPrice {
+	var total, brokers float64
+	for i := range samples {
+		if samples[i].ok {
+			total += samples[i].nic.traffic().Bytes()
+			brokers++
+		}
+	}
+	busy, counted := max(IdleBytes, representative*ratio(total, brokers)), timesCounted(samples)
+	var in, out, replicas []float64
+	for i := range samples {
+		s := &samples[i]
+		if !s.ok || s.nic.traffic().Bytes() < busy {
+			continue
+		}
+		usage, kbit := s.nic.usage(), s.nic.traffic().Times(kbitPerByte)
+		if !s.guessedNIC && s.nic.predatesTraffic(settling) {
+			usage = quorumPrice(quorum).cost(s.nic.traffic())
+			usage[BandwidthOut] = max(usage[BandwidthOut], s.nic.usage()[BandwidthOut])
+		}
+		if s.measured[BandwidthIn] && kbit.BytesIn > 0 {
+			in = append(in, usage[BandwidthIn]/kbit.BytesIn)
+		}
+		if s.measured[BandwidthOut] && kbit.BytesOut > 0 {
+			out = append(out, usage[BandwidthOut]/kbit.BytesOut)
+		}
+		if s.measured[BandwidthOut] && kbit.BytesIn > 0 {
+			replicas = append(replicas, (usage[BandwidthOut]-counted*kbit.BytesOut)/kbit.BytesIn)
+		}
+	}
+	return nicPrice{
+		inPerByte:    kbitPerByte * clamp(median(in, 1), minPrice, counted),
+		outPerByte:   kbitPerByte * clamp(median(out, 1), minPrice, counted),
+		outPerByteIn: kbitPerByte * clamp(median(replicas, quorum), 0, counted*maxReplicas),
+	}
+}
+
+// predatesTraffic reports whether sums of less than so many ms lack up to half of the inbound bytes. The NIC was then
+// probably measured before the traffic rose, and the write quorum is the better guess.
+func (n nicSums) predatesTraffic(settling int64) bool {
+	received := ratio(n.usage()[BandwidthIn], kbitPerByte*n.traffic().BytesIn)
+	return n.Millis < settling && received > 0.5 && received < 1-notable
+}
+
+// timesCounted returns how often brokers count each byte of their traffic. That is once, unless all busy ones agree on
+// a plausible multiple.
+func timesCounted(samples []sample) float64 {
+	const busy = 0.05 // of one interface
+	var times []float64
+	for i := range samples {
+		s := &samples[i]
+		kbit := s.nic.traffic().BytesIn * kbitPerByte
+		if s.ok && s.measured[BandwidthIn] && kbit > busy*s.limit[BandwidthIn]/maxInterfaces {
+			times = append(times, s.nic.usage()[BandwidthIn]/kbit)
+		}
+	}
+	usual := median(times, 1) // sorts them
+	if len(times) < 2 || usual >= (1+steady)*min(times[0], maxInterfaces) {
+		return 1
+	}
+	return clamp(math.Round(usual), 1, maxInterfaces)
+}
+
+// NICPrices are the bytes that a NIC carries per byte of traffic.
+type NICPrices struct {
+	In      float64 `json:"in"`                // received per byte that producers send
+	Out     float64 `json:"out"`               // sent per byte that consumers receive
+	Bookies float64 `json:"bookies"`           // sent per byte that producers send
+	Traffic float64 `json:"traffic,omitempty"` // bytes/s of the mean broker when they were measured
+}
+
+// NICPrices returns the fitted price, to two decimals.
+func (s *Scale) NICPrices() NICPrices {
+	bytes := func(price float64) float64 { return math.Round(100*price/kbitPerByte) / 100 }
+	return NICPrices{bytes(s.inPerByte), bytes(s.outPerByte), bytes(s.outPerByteIn),
+		math.Round(meanTraffic(s.latest).Bytes())}
+}
