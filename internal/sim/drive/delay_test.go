@@ -16,6 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/sim/drive"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
@@ -324,6 +325,9 @@ func TestAMeasuredLimitRisesWithWhatTheBrokerCarries(t *testing.T) {
 		r.setLink(broker, 4*linkKbit, surgeStart+time.Minute)
 		r.surge(broker, 2.5, surgeStart+2*time.Minute, time.Hour)
 	}
+	// Otherwise Ballast would keep the broker below its limit.
+	r.Commands = []drive.Command{{After: surgeStart + 2*time.Minute,
+		Command: engine.NewCommand(engine.CommandPause, "operator", time.Time{}, 0)}}
 	r.play(t, surgeStart+6*time.Minute)
 	if l := r.limit(0); l.Value < 1.3*linkKbit {
 		t.Errorf("the limit is still %+v%s", l, r.history())
