@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -100,13 +99,7 @@ func (r *faultRig) startInstance(t *testing.T) *program {
 	recording := filepath.Join(harness.LogDir(t), time.Now().Format("recording-150405.000"))
 	p := launch(t, nil, slices.Concat([]string{"run", "--mode", "govern", "--take-over", "--record", recording},
 		everywhere(r.c), settings("ballastHttpListenAddress="))...)
-	t.Cleanup(func() {
-		_, log := p.text()
-		path := filepath.Join(harness.LogDir(t), fmt.Sprintf("ballast-%d.log", p.cmd.Process.Pid))
-		if err := os.WriteFile(path, []byte(log), 0o644); err != nil {
-			t.Logf("Ballast's log was not kept: %v", err)
-		}
-	})
+	keepLogOf(t, p)
 	return p
 }
 

@@ -95,23 +95,22 @@ type moveRig struct {
 
 func startMoveRig(t *testing.T, manager harness.Manager) *moveRig {
 	t.Helper()
-	secure := harness.NewSecure(t)
 	o := pulsarDefaults(manager)
-	o.Brokers, o.Secure, o.HeapMiB = 2, secure, 512
+	o.Brokers = 2
+	return startMoveRigOn(t, o)
+}
+
+func startMoveRigOn(t *testing.T, o harness.Options) *moveRig {
+	t.Helper()
+	secure := harness.NewSecure(t)
+	o.Secure, o.HeapMiB = secure, 512
 	maps.Copy(o.Conf, map[string]string{"transactionCoordinatorEnabled": "true", "brokerDeduplicationEnabled": "true",
 		"loadBalancerAutoBundleSplitEnabled": "false", "metadataStoreSessionTimeoutMillis": "30000"})
-	c, err := harness.Start(t.Context(), o)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := c.Close(context.Background()); err != nil {
-			t.Error(err)
-		}
-	})
+	c := pool.Fresh(t, o)
 	r := &moveRig{c: c, ns: c.CreateNamespace(t, 12)}
 	control := c.CreateNamespace(t, 1)
 	r.stopTopic = "persistent://" + control + "/stop"
+	var err error
 	for _, ns := range []string{r.ns, control, "pulsar/system"} { // clients look up transaction coordinators there
 		err = errors.Join(err, c.Do(t.Context(), http.MethodPost, "/admin/v2/namespaces/"+ns+"/permissions/app",
 			[]string{"produce", "consume"}))
@@ -155,7 +154,7 @@ func startMoveRig(t *testing.T, manager harness.Manager) *moveRig {
 	awaitJava(t, r.java, "flowing")
 	time.Sleep(15 * time.Second) // clients warm up, and their stalls until then do not count
 	r.load.TakeStalls()
-	if manager == harness.Modular {
+	if o.Manager == harness.Modular {
 		r.post(t, engine.CommandResume, nil)
 	}
 	return r
@@ -178,6 +177,7 @@ func lead(t *testing.T, args []string) {
 		}
 		return fmt.Errorf("it said: %s", tail(log))
 	})
+	keepLogOf(t, p)
 }
 
 func (r *moveRig) post(t *testing.T, what string, args any) engine.Command {

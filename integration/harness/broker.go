@@ -77,6 +77,9 @@ func (b *Broker) create(ctx context.Context) error {
 		env["PULSAR_MEM"] = fmt.Sprintf("-Xms%[1]dm -Xmx%[1]dm -XX:MaxDirectMemorySize=%[1]dm", heap)
 	}
 	script, files := brokerScript, map[string][]byte{}
+	if c.options.Supervised {
+		script = supervisedScript
+	}
 	if c.options.Secure != nil {
 		var err error
 		if files, err = c.options.Secure.files(b.IP, b.Name+"."+c.network.Name); err != nil {

@@ -38,6 +38,8 @@ type Options struct {
 	NICs    []float64 // Gbit/s that each of the first brokers reports as its NIC speed
 	HeapMiB int       // heap and direct memory of each broker; 0 = 256
 	Faults  bool      // prepares for ReadOnlyBookie and SlowLoads
+
+	Supervised bool // prepares for Crash and Revive; the cluster must come from Pool.Fresh
 }
 
 func (o Options) withDefaults() Options {

@@ -16,7 +16,8 @@ import org.apache.pulsar.client.api.PulsarClientException;
  * topic; the harness copies a single class file.
  *
  * <p>Arguments: URL TOPIC... It prints "flowing" once every topic has delivered a message, and counts downtime from
- * when /tool/begin exists. When /tool/stop exists, it prints one "audit JSON" line per topic.
+ * when /tool/begin exists, with a "stall MILLIS" line for each. When /tool/stop exists, it prints one
+ * "audit JSON" line per topic.
  */
 public class AuditFaults {
     private static final long INTERVAL_MILLIS = 500;
@@ -73,6 +74,7 @@ public class AuditFaults {
         long stall = now - lastMillis - INTERVAL_MILLIS;
         if (counting && stall >= MIN_DOWNTIME_MILLIS) {
             downtimeMillis += stall;
+            System.out.println("stall " + stall);
         }
         lastMillis = now;
         counting = next;

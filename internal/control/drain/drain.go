@@ -50,6 +50,8 @@ type Input struct {
 	// fraction of all topics above an equal share from which some load balance is traded for spreading them; 0 = never
 	Points   float64
 	NoSpread bool // ballastSpread is off
+
+	dead bool // see Orphans
 }
 
 // Plan is what leaves the broker, heaviest first, and what stays and why.
@@ -158,7 +160,7 @@ func planOf(in Input) Plan {
 		if rules.Check(d.bundle, d.to) >= placement.Full {
 			out.homeless++
 		}
-		if snap.Bundles[d.bundle].Owner == in.Broker {
+		if snap.Bundles[d.bundle].Owner == in.Broker || in.dead {
 			out.Decisions = append(out.Decisions, p.decision(d))
 		}
 	}
@@ -202,8 +204,13 @@ func (p *placer) departures(emptied []string, open []int, out *Plan) (leaving []
 		}
 		switch left := (plan.LeftOut{Bundle: b.Name, Broker: b.Owner, Why: why}); {
 		case why.IsZero():
-			leaving = append(leaving, &departure{bundle: i, traffic: p.load.Bundle(i), allowed: allowed, to: -1})
-		case b.Owner != p.Broker:
+			d := &departure{bundle: i, traffic: p.load.Bundle(i), allowed: allowed, to: -1}
+			if p.dead {
+				d.backlog = d.traffic.Times(orphanBacklog)
+				d.traffic = d.traffic.Plus(d.backlog)
+			}
+			leaving = append(leaving, d)
+		case b.Owner != p.Broker && !p.dead:
 		case Waits(left):
 			out.Waiting = append(out.Waiting, left)
 		default:
@@ -219,7 +226,7 @@ func (p *placer) destinations(bundle int, open []int) ([]int, plan.Reason) {
 	if why := p.Snapshot.Bound(b.Name); !why.IsZero() {
 		return nil, why
 	}
-	if b.State != "" && b.State != event.Owned {
+	if b.State != "" && b.State != event.Owned && !(p.dead && b.State == event.Releasing) {
 		return nil, OnWay.Because(plan.S("state", string(b.State)))
 	}
 	verdict := p.rules.Policy(bundle)
@@ -264,6 +271,9 @@ func (p *placer) destinations(bundle int, open []int) ([]int, plan.Reason) {
 // lastResort names the number that a move's reason has if no destination was free of obstacles.
 const lastResort = "obstacle"
 
+// noBetterChoice introduces the obstacle in that reason's text.
+const noBetterChoice = "; there is no better choice, although "
+
 // LastResort reports whether a drain chose a destination although it knew of an obstacle.
 func LastResort(d plan.Decision) bool {
 	return slices.ContainsFunc(d.Why.Numbers, func(n plan.Number) bool { return n.Name == lastResort })
@@ -271,14 +281,15 @@ func LastResort(d plan.Decision) bool {
 
 func (p *placer) decision(d *departure) plan.Decision {
 	b, to := &p.Snapshot.Bundles[d.bundle], p.Snapshot.Brokers[d.to].ID
+	traffic := p.load.Bundle(d.bundle)
 	out := plan.Decision{Action: plan.Transfer, Bundle: b.Name, Source: b.Owner, Destination: to, Label: "Success",
-		PulsarReason: plan.Admin, Throughput: d.traffic.Bytes(), MsgRate: d.traffic.Messages, Topics: b.Stats.Topics,
+		PulsarReason: plan.Admin, Throughput: traffic.Bytes(), MsgRate: traffic.Messages, Topics: b.Stats.Topics,
 		Why: Leaves.Because(plan.S("broker", b.Owner), plan.S("destination", to),
 			plan.N("throughput", math.Round(p.load.Traffic(d.to).Bytes())),
 			plan.N("bundles", p.counts.BundlesWith(d.to, d.bundle)))}
 	if p.rules.Check(d.bundle, d.to) > placement.Closer {
 		why := p.rules.Why(d.bundle, d.to)
-		out.Why.Text += "; there is no better choice, although " + why.String()
+		out.Why.Text += noBetterChoice + why.String()
 		out.Why.Numbers = append(out.Why.Numbers, plan.S(lastResort, why.Code))
 	}
 	if p.rules.Of(d.to) == placement.OnProbation {

@@ -26,8 +26,9 @@ const (
 type departure struct {
 	bundle  int
 	traffic loadmodel.Traffic
-	allowed []int // destinations; never empty
-	to      int   // -1 until placed
+	backlog loadmodel.Traffic // the part of traffic that is an orphan's catch-up
+	allowed []int             // destinations; never empty
+	to      int               // -1 until placed
 }
 
 // placer chooses destinations. Its models include every placement made so far.
@@ -87,6 +88,9 @@ func (p *placer) pressureWith(broker int, more loadmodel.Traffic) float64 {
 }
 
 func (p *placer) assign(d *departure, to int) {
+	if p.dead {
+		p.load.MoveBacklog(d.backlog, d.to, to)
+	}
 	d.to = to
 	p.load.Move(d.bundle, to)
 	p.rules.Move(d.bundle, to)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -167,6 +168,9 @@ func hasTraffic(d plan.Decision) bool { return d.MsgRate > 0 || d.Throughput > 0
 // risksClients reports whether a decision sends clients to a broker that they are not known to reach.
 func (e *Engine) risksClients(d plan.Decision) bool {
 	c := &e.local.Canaries
+	if guard.Reassigns(d) {
+		return false // they have no broker to return to
+	}
 	return slices.Contains(c.Pending, d.Destination) && e.state.Arrivals[d.Destination].At < c.At &&
 		event.IsOrdinary(d.Bundle) && (hasTraffic(d) || slices.Contains(c.Quiet, d.Bundle))
 }

@@ -134,7 +134,7 @@ func (e *Engine) sawNothing(x Looked) {
 	for _, k := range e.waiting {
 		e.answer(k.Command, Answer{}, fmt.Errorf("cannot observe the cluster: %w", x.Err))
 	}
-	e.waiting = nil
+	e.waiting, e.local.OrphansDue = nil, time.Time{}
 	at := x.Began.UnixMilli()
 	why := NoLook.Because(plan.S("error", x.Err.Error()))
 	cy := &Cycle{At: at, Plan: plan.Plan{At: at, Outcome: why},
@@ -162,6 +162,7 @@ type planning struct {
 	trace    *plan.Trace
 	around   []guard.Refusal // what the strategy's plan was made around
 	late     []plan.Decision // see lateOutcomes
+	orphans  []plan.Decision // see planOrphans
 }
 
 // cycle plans, and lines up what the guard lets through.
@@ -178,7 +179,11 @@ func (e *Engine) cycle(x Looked) {
 	e.observe(p, look)
 	e.trackBlindness(p.Cycle, look)
 	p.Snapshot = e.local.Splits.Observe(p.Snapshot, x.Topics)
+	e.local.OrphansDue = time.Time{}
 	if len(p.Frozen) > 0 {
+		if len(look.Dead) > 0 {
+			e.local.OrphansDue = e.now.Add(orphanInterval)
+		}
 		p.Plan.Outcome = p.Frozen[0]
 		e.finish(p.Cycle)
 		return
@@ -190,10 +195,13 @@ func (e *Engine) cycle(x Looked) {
 	p.snap = p.seen
 	e.trackOverload(p)
 	e.reviewed(p)
+	e.planOrphans(p)
 	e.drain(p)
 	e.deferDrains(p)
 	e.evacuate(p)
 	switch blind := look.CannotBalance(); {
+	case len(p.orphans) > 0:
+		p.Plan.Outcome = p.orphans[0].Why
 	case !e.local.Hold.Why.IsZero() && !(e.local.Hold.Trial && (x.Yielded || !blind.IsZero())):
 		e.planInOutage(p)
 	case !blind.IsZero():
@@ -208,6 +216,8 @@ func (e *Engine) cycle(x Looked) {
 		e.planInDelay(p)
 	case e.state.Outage.CatchingUp:
 		e.planCatchUp(p)
+	case e.recovering(p):
+		e.planRecovery(p)
 	default:
 		e.rebalance(p)
 		e.split(p)
@@ -222,6 +232,7 @@ func (e *Engine) cycle(x Looked) {
 		p.Plan.Decisions = append(p.Plan.Decisions, r.Decision)
 		p.Verdict.Refused = append(p.Verdict.Refused, r)
 	}
+	admitOrphans(p)
 	e.propose(p.Cycle)
 	e.finish(p.Cycle)
 }

@@ -55,7 +55,9 @@ type Explainer interface {
 type Event interface{ isEvent() }
 
 // Tick: time has passed.
-type Tick struct{}
+type Tick struct {
+	BrokerDied bool // since the last tick, so a cycle is due at once
+}
 
 // Elected: this process leads, and this is the log before its first record.
 type Elected struct {
@@ -212,6 +214,8 @@ type Local struct {
 	Overloaded []string `json:"overloaded,omitempty"` // broker ids in the latest cycle
 	Delayed    []string `json:"delayed,omitempty"`    // likewise, those whose load makes their clients wait
 	Ended      []Moved  `json:"ended,omitempty"`      // see lateOutcomes
+
+	OrphansDue time.Time `json:"orphansDue,omitzero"` // of an early cycle for a dead broker; zero = none
 }
 
 // Options returns the engine's options.
@@ -260,6 +264,9 @@ func (e *Engine) Step(now time.Time, event Event) Effects {
 	case Left:
 		e.left(x)
 	case Tick:
+		if x.BrokerDied {
+			e.local.OrphansDue = now
+		}
 	}
 	if !e.stopped {
 		e.hurry(ackAfter)
@@ -299,6 +306,7 @@ func (e *Engine) schedule() {
 		}
 	}
 	sooner(e.due)
+	sooner(e.local.OrphansDue)
 	for _, k := range e.waiting {
 		sooner(k.Received.Add(ackAfter))
 	}
@@ -315,6 +323,8 @@ func (e *Engine) schedule() {
 // waits for one interval at most until the moves have ended: what is under way then is taken for done.
 func (e *Engine) cycleDue() bool {
 	switch {
+	case e.orphansDue():
+		return true
 	case len(e.state.Queue) > 0:
 		return e.o.Manager != nil && !e.now.Before(e.interimAt())
 	case e.now.Before(e.due) || e.o.Manager == nil && len(e.state.Drains) == 0:

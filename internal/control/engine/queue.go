@@ -24,6 +24,7 @@ func (e *Engine) begin() {
 	if e.local.Unchecked = e.local.Unchecked && len(e.state.Queue) > 0; e.local.Unchecked {
 		return
 	}
+	e.beginOrphans()
 	e.beginWaves()
 	width := max(e.state.Guard.Pace.AtOnce(e.o.Limits), 1)
 	for !e.now.Before(e.pace) {
@@ -228,6 +229,9 @@ const manualLife = time.Hour
 func (e *Engine) halted(t Task) string {
 	if why := e.revoked(t.Decision); why != "" {
 		return why
+	}
+	if reassigns(t) { // the mover confirms that its source is still dead
+		return e.leftToPulsar()
 	}
 	if why := e.avoidedTask(t); why != "" {
 		return why

@@ -124,7 +124,7 @@ func (s *State) apply(key string, r *Record, lim guard.Limits) {
 		t.Decision, t.Cycle = *r.Decision, r.Cycle
 		t.Key, t.At, t.Limit = key, r.At, r.Limit
 		s.Begun = append(slices.Clip(s.Begun), t)
-		if guard.Evacuates(t.Decision) {
+		if guard.Evacuates(t.Decision) && !reassigns(t) {
 			s.blame(t.Decision.Source, Fault{Failing: true}, t.Decision.Bundle, r.At)
 		}
 	case KindOutcome:

@@ -31,6 +31,7 @@ type driver struct {
 	config   runtimeConfig // used by one observation at a time
 	shedding shedding
 	draining map[string]holdings // by broker
+	dead     []string            // brokers, at the last tick
 }
 
 // job is something that runs beside the driver.
@@ -67,7 +68,7 @@ func (d *driver) run(ctx context.Context, first engine.Event) error {
 		if err = d.listen(ctx); err != nil {
 			break
 		}
-		if err = d.step(ctx, engine.Tick{}); err == nil && !d.ready() {
+		if err = d.step(ctx, d.tick()); err == nil && !d.ready() {
 			err = d.wait(ctx)
 		}
 	}

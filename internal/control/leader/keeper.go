@@ -8,6 +8,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 )
 
 const (
@@ -41,6 +42,7 @@ type keeper struct {
 
 	unlogged   []engine.Record // of rescues
 	rescues    int64
+	dead       []string  // brokers, at the last tick
 	rescued    time.Time // when the last attempt ended
 	outage     int64     // Unix ms when one was last seen
 	handed     int64     // the heartbeat after which shedding was last handed back
@@ -78,6 +80,7 @@ func (k *keeper) run(ctx context.Context) {
 	for k.Clock.Sleep(ctx, keeperTick) == nil {
 		now, beat, o := k.Clock.Now(), max(started, k.follower.beat.Load()), k.follower.orders.Load()
 		switch {
+		case k.rescueFromDead(ctx, o):
 		case now.Sub(time.UnixMilli(beat)) < silentAfter && k.failed.Load() < beat:
 			k.record(ctx, journal)
 			k.rememberTakeOver(ctx)
@@ -105,9 +108,12 @@ func (k *keeper) observed(snap *balance.Snapshot) {
 }
 
 func (k *keeper) rescue(ctx context.Context, o *orders) {
-	if k.Rescue == nil || k.Clock.Now().Sub(k.rescued) < rescuePause {
-		return
+	if k.Rescue != nil && k.Clock.Now().Sub(k.rescued) >= rescuePause {
+		k.rescueNow(ctx, o)
 	}
+}
+
+func (k *keeper) rescueNow(ctx context.Context, o *orders) {
 	k.rescuing.Store(true)
 	defer k.rescuing.Store(false)
 	for _, out := range k.Rescue(ctx, o.avoided) {
@@ -115,12 +121,24 @@ func (k *keeper) rescue(ctx context.Context, o *orders) {
 		r := engine.Record{Version: engine.RecordVersion, Kind: engine.KindOutcome, At: k.Clock.Now().UnixMilli(),
 			Instance: k.Engine.Instance, Seq: k.rescues, Mode: engine.Govern, Outcome: &out}
 		k.Metrics.acted(out)
-		k.Logger.Warn("unloaded Ballast's own topics from a failing broker",
+		k.Logger.Warn(describeRescue(out),
 			"bundle", out.Decision.Bundle, "from", out.Decision.Source, "result", out.Result, "owner", out.Owner,
 			"millis", out.Millis, "reason", out.Decision.Why.String(), "why", out.Why)
 		k.unlogged = append(k.unlogged[max(0, len(k.unlogged)-pruned):], r)
 	}
 	k.rescued = k.Clock.Now()
+}
+
+func describeRescue(out engine.Outcome) string {
+	switch dead := guard.Reassigns(out.Decision); {
+	case dead && out.Moved():
+		return "reassigned a system bundle of a dead broker"
+	case dead:
+		return "cannot reassign a system bundle of a dead broker"
+	case out.Moved():
+		return "unloaded Ballast's own topics from a failing broker"
+	}
+	return "cannot unload Ballast's own topics from a failing broker"
 }
 
 // record writes the rescues to the decision log. They have no epoch, so they change no leader's state.

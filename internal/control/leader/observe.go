@@ -90,6 +90,7 @@ func (d *driver) look(ctx context.Context, owned []string) {
 		if d.Engine.Mode != engine.Govern {
 			d.watchBuiltIn(ctx, x.Config)
 		}
+		x.Look.Dead = d.deadBrokers()
 		return x
 	})
 }

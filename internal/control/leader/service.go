@@ -64,6 +64,10 @@ type Service struct {
 	// Rescue takes the leader's topics from a failing broker, without the lock, and to no avoided one if it can.
 	// It is called from another goroutine. nil = they stay.
 	Rescue func(ctx context.Context, avoided []string) []engine.Outcome
+	// Liveness names the dead brokers, whose bundles are reassigned with TakeOver; nil = they are left to Pulsar.
+	Liveness cluster.Liveness
+	// WatchLiveness feeds Liveness until its context ends; may be nil.
+	WatchLiveness func(context.Context)
 
 	mailbox  mailbox
 	follower *follower
@@ -110,6 +114,9 @@ func (s *Service) Run(ctx context.Context) error {
 		s.warn("release the lock", s.Lock.Release())
 		s.warn("close the decision log", errors.Join(s.follower.close(), s.journal.close()))
 	}()
+	if s.WatchLiveness != nil && s.Engine.TakeOver {
+		defer cluster.Meanwhile(ctx, s.Clock, askLimit, s.WatchLiveness)()
+	}
 	s.keeper = &keeper{Service: s, stopping: ctx}
 	defer cluster.Meanwhile(context.WithoutCancel(ctx), s.Clock, keeperStop, s.keeper.run)() // leaving needs it too
 	for {

@@ -1,5 +1,5 @@
-// Package mover executes decisions through the admin API and verifies each: a move is done when the new owner serves
-// the bundle and its clients are back, whatever the request said.
+// Package mover executes decisions through the admin API or the ownership channel, and verifies each: a move is done
+// when the new owner serves the bundle and its clients are back, whatever the request said.
 package mover
 
 import (
@@ -37,6 +37,9 @@ type Options struct {
 	Healthy func(ctx context.Context, broker string) error
 	// Stalled reports whether a broker is known to be stalled; nil = none is.
 	Stalled func(broker string) bool
+	// Channel moves the bundles of dead and failing brokers, and needs Liveness; nil = all moves use the admin API.
+	Channel  cluster.Channel
+	Liveness cluster.Liveness
 }
 
 // Mover carries decisions out. Several may be under way at once.
@@ -69,7 +72,7 @@ func New(o Options) *Mover {
 // time; its cause says why. A request whose outcome is not known is never repeated.
 func (m *Mover) Run(ctx context.Context, d plan.Decision) engine.Outcome {
 	var live contents
-	if d.Action != plan.Split {
+	if d.Action != plan.Split && !guard.Reassigns(d) {
 		if live = m.liveTopics(ctx, d); len(live.topics) > 0 && !cluster.InWave(ctx) {
 			defer m.awaitTurn(ctx, d, live.arrived)()
 		}
@@ -81,6 +84,9 @@ func (m *Mover) Run(ctx context.Context, d plan.Decision) engine.Outcome {
 }
 
 func (m *Mover) run(ctx context.Context, d plan.Decision, live contents) engine.Outcome {
+	if guard.Reassigns(d) {
+		return m.reassign(ctx, d)
+	}
 	if why := m.changed(ctx, d); why != "" && ctx.Err() == nil {
 		return engine.Outcome{Result: engine.Skipped, Why: why}
 	}
@@ -196,8 +202,7 @@ func (m *Mover) unload(ctx context.Context, d plan.Decision, owner string, c *cl
 		if !idle {
 			defer m.take(ctx, d, *c)()
 		}
-		source := cluster.Source{Broker: owner, Direct: !m.o.Reported}
-		return m.o.Cluster.Unload(cluster.WithSource(ctx, source), d.Bundle, c.hint(d))
+		return m.send(ctx, d, owner, c)
 	})
 	if nothing != nil {
 		return *nothing
@@ -243,7 +248,8 @@ func (m *Mover) landed(ctx, going context.Context, d plan.Decision, c *claim, fa
 	g := grace{ctx: ctx, clock: m.o.Clock, deadline: begun.Add(m.o.Verify)}
 	// A failing source executes an unload long after the request has timed out. Left to Pulsar, the bundle could return.
 	// A rescue of Ballast's own topics does not wait for that, because it would delay the fallback.
-	late := guard.Evacuates(d) && event.IsOrdinary(d.Bundle) && errors.Is(failure, context.DeadlineExceeded)
+	late := guard.Evacuates(d) && !guard.Reassigns(d) && event.IsOrdinary(d.Bundle) &&
+		(errors.Is(failure, context.DeadlineExceeded) || unloaded && m.o.Channel != nil)
 	if late {
 		g.deadline = begun.Add(max(m.o.Verify, evacuationLimit))
 	}

@@ -26,7 +26,9 @@ var leaderTopics = []string{topics.Leader, topics.Decisions, topics.Commands, to
 // nothing moves. An avoided broker receives a bundle only if no other passes. policies may be nil.
 //
 // The mover's cluster must not need the lock. Two instances can do this at once, because only a bundle's source
-// executes an unload.
+// executes an unload, and only the first event of a version counts.
+//
+// A dead broker loses all its system bundles, which also hold the transaction coordinators.
 func (m *Mover) Rescue(ctx context.Context, policies *policy.View, avoided []string) []engine.Outcome {
 	if m.o.Healthy == nil {
 		return nil
@@ -39,7 +41,12 @@ func (m *Mover) Rescue(ctx context.Context, policies *policy.View, avoided []str
 	if err != nil {
 		return nil
 	}
-	bundles = slices.DeleteFunc(slices.Clone(bundles), func(b string) bool { return !holdsLeaderTopics(b) })
+	dead := m.dead()
+	if len(dead) > 0 {
+		policies = policies.Without(dead...)
+	} else {
+		bundles = slices.DeleteFunc(slices.Clone(bundles), func(b string) bool { return !holdsLeaderTopics(b) })
+	}
 	brokers = slices.DeleteFunc(slices.Clone(brokers), func(id string) bool { // a view is for one goroutine
 		return len(bundles) > 0 && policies != nil && !policies.Move(policy.Placed{Bundle: bundles[0]}, id).IsZero()
 	})
@@ -50,7 +57,9 @@ func (m *Mover) Rescue(ctx context.Context, policies *policy.View, avoided []str
 	for i, bundle := range bundles {
 		moves.Go(func() {
 			o, err := m.o.Owners.Owner(ctx, bundle)
-			if err != nil || o.State != event.Owned {
+			orphan := slices.Contains(dead, o.Owner)
+			// While a broker is dead, its clients' reconnects can make any other look slow.
+			if err != nil || !orphan && (o.State != event.Owned || len(dead) > 0) {
 				return
 			}
 			refuges := slices.DeleteFunc(slices.Clone(brokers), func(id string) bool { return id == o.Owner })
@@ -61,7 +70,7 @@ func (m *Mover) Rescue(ctx context.Context, policies *policy.View, avoided []str
 	return slices.DeleteFunc(outcomes, func(o engine.Outcome) bool { return o.Attempts == 0 })
 }
 
-// rescue moves one bundle to a refuge if its source is failing.
+// rescue moves one bundle to a refuge if its source is failing or dead.
 func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, refuges, avoided []string) engine.Outcome {
 	owner := checks.of(b.Broker)
 	isAvoided := func(id string) bool { return slices.Contains(avoided, id) }
@@ -72,6 +81,13 @@ func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, ref
 	if refuge == nil {
 		return engine.Outcome{}
 	}
+	d := plan.Decision{Action: plan.Transfer, Bundle: b.Bundle, Source: b.Broker, Destination: refuge.broker,
+		Label: "Success", PulsarReason: "Overloaded"}
+	if slices.Contains(m.dead(), b.Broker) {
+		d.Why = outcome.Reassigns.Because(plan.S("source", b.Broker),
+			plan.S("why", "its system bundles go first, to a broker that passes its health check"))
+		return m.Run(ctx, d)
+	}
 	limit := refuge.took + max(ownerGrace, 2*refuge.took)
 	_ = m.o.Clock.Sleep(owner.done, limit-m.o.Clock.Now().Sub(owner.begun)) // it ends with the check
 	why := fmt.Sprintf("its health check takes more than %v", limit.Round(100*time.Millisecond))
@@ -81,9 +97,7 @@ func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, ref
 		}
 		why = "it fails its health check: " + owner.err.Error()
 	}
-	d := plan.Decision{Action: plan.Transfer, Bundle: b.Bundle, Source: b.Broker, Destination: refuge.broker,
-		Label: "Success", PulsarReason: "Overloaded", Why: outcome.Evacuates.Because(plan.S("source", b.Broker),
-			plan.S("why", "it owns Ballast's topics, and "+why))}
+	d.Why = outcome.Evacuates.Because(plan.S("source", b.Broker), plan.S("why", "it owns Ballast's topics, and "+why))
 	if m.changed(ctx, d) != "" {
 		return engine.Outcome{} // another instance was faster
 	}

@@ -32,6 +32,25 @@ type TopicState struct {
 
 // TopicState asks for the statistics of a persistent topic.
 func (c *Client) TopicState(ctx context.Context, topic string) (TopicState, error) {
+	out, err := c.topicClients(ctx, topic)
+	if err != nil {
+		return TopicState{}, err
+	}
+	op := "statistics of " + topic
+	p, _ := topicPath(topic) // topicClients has checked it
+	var internal struct{ LastConfirmedEntry string }
+	if err := c.Read(ctx, op, webclient.Get("/admin/v2"+p+"/internalStats", webclient.JSON(&internal))); err != nil {
+		return TopicState{}, err
+	}
+	if _, err := fmt.Sscanf(internal.LastConfirmedEntry, "%d:%d", &out.Ledger, &out.Entry); err != nil {
+		return TopicState{}, webclient.Failure(ctx, op,
+			webclient.AnswerError("lastConfirmedEntry is %q, want ledger:entry", webclient.OneLine(internal.LastConfirmedEntry)))
+	}
+	return out, nil
+}
+
+// topicClients is TopicState without the last entry.
+func (c *Client) topicClients(ctx context.Context, topic string) (TopicState, error) {
 	op := "statistics of " + topic
 	p, err := topicPath(topic)
 	if err != nil {
@@ -44,18 +63,10 @@ func (c *Client) TopicState(ctx context.Context, topic string) (TopicState, erro
 		}
 		Subscriptions map[string]struct{}
 	}
-	if err := c.Read(ctx, op, webclient.Get("/admin/v2"+p+"/stats", webclient.JSON(&stats))); err != nil {
-		return TopicState{}, err
-	}
-	var internal struct{ LastConfirmedEntry string }
-	if err := c.Read(ctx, op, webclient.Get("/admin/v2"+p+"/internalStats", webclient.JSON(&internal))); err != nil {
+	if err := c.Read(ctx, op, quick(webclient.Get("/admin/v2"+p+"/stats", webclient.JSON(&stats)))); err != nil {
 		return TopicState{}, err
 	}
 	out := TopicState{Subscribers: len(stats.Subscriptions)}
-	if _, err := fmt.Sscanf(internal.LastConfirmedEntry, "%d:%d", &out.Ledger, &out.Entry); err != nil {
-		return TopicState{}, webclient.Failure(ctx, op,
-			webclient.AnswerError("lastConfirmedEntry is %q, want ledger:entry", webclient.OneLine(internal.LastConfirmedEntry)))
-	}
 	for _, p := range stats.Publishers {
 		out.Producers = append(out.Producers, TopicProducer{Name: p.ProducerName, Address: hostOf(p.Address),
 			Own: p.Metadata["application"] == "ballast"})

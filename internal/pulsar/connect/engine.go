@@ -50,17 +50,23 @@ func (c *Cluster) Obeying(mode engine.Mode) engine.Options {
 // Service runs an engine on the cluster that it sees through views.
 func (c *Cluster) Service(views source.View, o engine.Options) *leader.Service {
 	lock := c.Lock()
-	moves := c.moverOptions(leader.Locked(c.Admin, lock), views)
+	moves, rescues := c.moverOptions(leader.Locked(c.Admin, lock), views), c.moverOptions(c.Admin, views)
 	service := &leader.Service{Engine: o, Cluster: c.Admin, Viewer: views, Clock: cluster.SystemClock{},
-		Logger: c.Logger, Mover: mover.New(moves), Log: c.Topics, Lock: lock}
+		Logger: c.Logger, Log: c.Topics, Lock: lock}
+	c.writeOwnership(service, &moves, &rescues)
+	service.Mover = mover.New(moves)
 	service.Owned = source.Holdings{Cluster: c.Admin, Owners: views, Reported: o.Reported}.Track
-	service.Compatible, service.Rescue = c.compatible, c.Rescue(views)
+	service.Compatible, service.Rescue = c.compatible, c.rescue(views, rescues)
 	return c.attach(views, service)
 }
 
 // Rescue returns leader.Service.Rescue. It respects the isolation policies of the last observation.
 func (c *Cluster) Rescue(views source.View) func(context.Context, []string) []engine.Outcome {
-	unlocked, probe := mover.New(c.moverOptions(c.Admin, views)), c.probe(views)
+	return c.rescue(views, c.moverOptions(c.Admin, views))
+}
+
+func (c *Cluster) rescue(views source.View, o mover.Options) func(context.Context, []string) []engine.Outcome {
+	unlocked, probe := mover.New(o), c.probe(views)
 	return func(ctx context.Context, avoided []string) []engine.Outcome {
 		var policies *policy.View
 		if snap := probe.Last(); snap != nil {

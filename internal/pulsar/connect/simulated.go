@@ -97,7 +97,9 @@ func Simulated(ctx context.Context, on SimulatedCluster, log topics.Log, version
 	if p.Mover.Clock, p.Mover.Hints, p.Mover.Healthy = on, nil, nil; checks {
 		p.Mover.Healthy = checked.Healthy
 	}
+	c.simulateOwnership(ctx, on, &p.Mover)
 	p.Attach = func(s *leader.Service) {
+		s.Liveness = p.Mover.Liveness
 		s.Owned = source.Holdings{Cluster: on, Owners: p.Source, Reported: !c.Extensible()}.Track
 		readers := precheck.Readers{Clock: on}
 		readers.Topics, _ = on.(precheck.Inspector)

@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/drive"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
@@ -134,10 +135,13 @@ func (a *audit) troubled(broker string, except ...faultKind) bool {
 	})
 }
 
-// serving are the registered brokers without a drain.
+// serving are the registered brokers that are neither drained nor dead.
 func serving(cy *engine.Cycle) []string {
 	return slices.DeleteFunc(cy.Snapshot.BrokerIDs(), func(id string) bool {
-		return slices.ContainsFunc(cy.Drains, func(d engine.Drained) bool { return d.Broker == id })
+		return slices.ContainsFunc(cy.Drains, func(d engine.Drained) bool { return d.Broker == id }) ||
+			slices.ContainsFunc(cy.Plan.Advice, func(l plan.LeftOut) bool {
+				return l.Broker == id && l.Why.Code == outcome.Dead.ID
+			})
 	})
 }
 
@@ -176,6 +180,8 @@ func (a *audit) checkPlan(cy *engine.Cycle) {
 		switch {
 		case !slices.Contains(open, d.Destination):
 			a.fail("%s is planned for the ineligible %q", d.Bundle, d.Destination)
+		case guard.Reassigns(d):
+			a.checkOrphan(d, open, owners)
 		case flaps && !guard.ForADrain(d) && a.notLastResort(cy, d, owners) != "":
 			a.fail("%s is planned for the flapping %s, but %s", d.Bundle, d.Destination, a.notLastResort(cy, d, owners))
 		case !a.permits(d.Bundle, d.Destination, open):
@@ -184,6 +190,22 @@ func (a *audit) checkPlan(cy *engine.Cycle) {
 			a.fail("%s on %s breaks anti-affinity", d.Bundle, d.Destination)
 		}
 		owners[d.Bundle] = d.Destination
+	}
+}
+
+// checkOrphan: only a crashed broker's bundle is reassigned, within its isolation policy. It needs an owner, so it
+// can break anti-affinity, but only if every broker without a fault would.
+func (a *audit) checkOrphan(d plan.Decision, open []string, owners map[string]string) {
+	apart := func(id string) bool {
+		return !a.troubled(id) && a.permits(d.Bundle, id, open) && !a.meets(d.Bundle, id, owners)
+	}
+	switch {
+	case !a.has(d.Source, 0, crash, flapping):
+		a.fail("%s is taken from %s, which is alive", d.Bundle, d.Source)
+	case !a.permits(d.Bundle, d.Destination, open):
+		a.fail("the orphan %s on %s breaks the isolation policy", d.Bundle, d.Destination)
+	case a.meets(d.Bundle, d.Destination, owners) && slices.ContainsFunc(open, apart):
+		a.fail("the orphan %s on %s breaks anti-affinity without need", d.Bundle, d.Destination)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
+	"github.com/ballast-lb/ballast/topics"
 )
 
 // statistics answers a request about a client topic at its owner, and one about a topic of the event log anywhere.
@@ -63,6 +64,11 @@ func (s *server) logStats(ctx context.Context, topic string) (any, error) {
 		return nil, err
 	}
 	n, err := s.e.Publishers(ctx, topic)
+	if topic == topics.ServiceUnitState {
+		var members []string
+		members, err = s.e.ChannelMembers(ctx)
+		n = len(members)
+	}
 	return map[string]any{"publishers": make([]struct{}, n), "subscriptions": map[string]any{}}, err
 }
 

@@ -1,0 +1,159 @@
+//go:build integration
+
+package integration
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"os"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/integration/harness"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/pulsar/reassign"
+	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+func channelWriter(log topics.Log) *reassign.Writer {
+	return &reassign.Writer{Log: log, Now: time.Now,
+		Version: func(context.Context, string) (string, error) { return harness.Version(), nil }}
+}
+
+// startSafetyRig returns a moveRig that enforces the channel's schema, and a follower that its clients do not need
+// for lookups.
+func startSafetyRig(t *testing.T) (*moveRig, *harness.Broker) {
+	o := crashOptions()
+	o.Brokers = 3
+	r := startMoveRigOn(t, o)
+	if err := r.c.Do(t.Context(), http.MethodPost, "/admin/v2/namespaces/pulsar/system/schemaValidationEnforced",
+		true); err != nil {
+		t.Fatal(err)
+	}
+	_, followers := pulsarRoles(t, r.c)
+	return r, followers[1]
+}
+
+// Thirty crashes, or BALLAST_CRASHES, lose, repeat and reorder nothing under transactions, deduplication, Key_Shared
+// and Failover, with TLS and authorization. Each victim owns all client bundles, and every third one also Ballast's
+// topics and the transaction coordinators.
+func TestClientsSurviveManyCrashes(t *testing.T) {
+	full(t)
+	crashes, err := strconv.Atoi(cmp.Or(os.Getenv("BALLAST_CRASHES"), "30"))
+	if err != nil || crashes < 1 {
+		t.Fatalf("BALLAST_CRASHES is %q, want a positive number", os.Getenv("BALLAST_CRASHES"))
+	}
+	r, victim := startSafetyRig(t)
+	r.post(t, engine.CommandResume, nil)
+	handled, bundles := 0, 0
+	for n := range crashes {
+		if n%3 == 1 {
+			placeSystemBundles(t, r.c, victim)
+		}
+		r.c.Place(t, r.ns, victim)
+		awaitDelivery(t, r.load)
+		time.Sleep(3 * time.Second) // transactions resume
+		victim.Crash(t)
+		begun := time.Now()
+		awaitDelivery(t, r.load)
+		gap := time.Since(begun)
+		victim.Revive(t)
+		time.Sleep(time.Until(begun.Add(33 * time.Second))) // the end of the old session unregisters it for a moment
+		requireOneOwner(t, r.c, r.ns)
+		forced := r.takeReassigned(t)
+		handled, bundles = handled+min(forced, 1), bundles+forced
+		t.Logf("%s: crash %d: %d bundles reassigned; delivery after %v", begun.Format(time.StampMilli), n+1, forced, gap)
+	}
+	harness.Require(t, "crashes that Ballast handled", handled, fmt.Sprint("all ", crashes), handled == crashes)
+	harness.Figure(t, "reassigned bundles", bundles)
+	r.requireNoHarm(t)
+}
+
+// takeReassigned counts the clients' bundles that the log has shown as reassigned since the last call.
+func (r *moveRig) takeReassigned(t *testing.T) (n int) {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	err := topics.Drain(ctx, r.records, func(m topics.Message) error {
+		record, _ := engine.DecodeRecord(m.Payload) // a pruned record has no outcome
+		if o := record.Outcome; o != nil && guard.Reassigns(o.Decision) && o.Owner == o.Decision.Destination &&
+			event.NamespaceOf(o.Decision.Bundle) == r.ns {
+			n++
+		}
+		return nil
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
+
+func (r *moveRig) requireNoHarm(t *testing.T) {
+	r.checkJava(t)
+	if dropped := droppedEnds(t, r.c, func(string) bool { return true }); len(dropped) > 0 {
+		t.Errorf("coordinators dropped commits or aborts: %v", dropped)
+	}
+	report := r.load.Stop(t)
+	harness.Figure(t, "Go", report)
+	for _, topic := range report.Topics {
+		if len(topic.Missing) > 0 || topic.OutOfOrder > 0 {
+			t.Errorf("Go: %+v", topic)
+		}
+	}
+}
+
+// The same clients survive 36 moves through the channel while the old owner is alive. A healthy broker is forced, as
+// after a wrong guess. A starved one is asked to release its bundles, as in an evacuation, or is forced. The new owner
+// loads the topics at once, as it does when a move is verified.
+func TestClientsSurviveMovesOffALiveBroker(t *testing.T) {
+	full(t)
+	for _, k := range []struct {
+		name           string
+		starved, force bool
+	}{{"healthy-forced", false, true}, {"starved-released", true, false}, {"starved-forced", true, true}} {
+		t.Run(k.name, func(t *testing.T) {
+			r, victim := startSafetyRig(t)
+			placeSystemBundles(t, r.c, r.c.Brokers()[0])
+			writer := channelWriter(r.log)
+			write := writer.Release
+			if k.force {
+				write = writer.Force
+			}
+			for range 3 {
+				r.emptyLiveBroker(t, victim, k.starved, write)
+			}
+			r.requireNoHarm(t)
+		})
+	}
+}
+
+func (r *moveRig) emptyLiveBroker(t *testing.T, victim *harness.Broker, starved bool,
+	write func(ctx context.Context, bundle, source, destination string) error) {
+	r.c.Place(t, r.ns, victim)
+	awaitDelivery(t, r.load)
+	undo := func() {}
+	if starved {
+		undo = victim.Quota(t, 0.03)
+	}
+	time.Sleep(8 * time.Second)
+	to, begun := r.c.Brokers()[0], time.Now()
+	for _, bundle := range r.c.Bundles(t, r.ns) {
+		if err := write(t.Context(), bundle, victim.ID, to.ID); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, topic := range []string{"single", "partitioned-partition-0", "partitioned-partition-1", "debit", "credit"} {
+		if err := to.Get(t.Context(), "/admin/v2/persistent/"+r.ns+"/"+topic+"/stats", nil); err != nil {
+			t.Logf("loading %s: %v", topic, err)
+		}
+	}
+	awaitDelivery(t, r.load)
+	harness.Figure(t, "until delivery", time.Since(begun).Round(100*time.Millisecond))
+	undo()
+	time.Sleep(3 * time.Second)
+	requireOneOwner(t, r.c, r.ns)
+}

@@ -1,0 +1,67 @@
+package mover
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// send makes the request that takes a bundle from its owner. A dead owner is bypassed. A failing one is asked through
+// the channel, which it reads long before its admin API would answer.
+func (m *Mover) send(ctx context.Context, d plan.Decision, owner string, c *claim) error {
+	if guard.Reassigns(d) {
+		return m.o.Channel.Force(ctx, d.Bundle, owner, d.Destination)
+	}
+	if m.releasesByEvent(d, owner) {
+		var no interface{ Refused() bool }
+		if err := m.o.Channel.Release(ctx, d.Bundle, owner, d.Destination); !errors.As(err, &no) {
+			return err
+		}
+	}
+	source := cluster.Source{Broker: owner, Direct: !m.o.Reported}
+	return m.o.Cluster.Unload(cluster.WithSource(ctx, source), d.Bundle, c.hint(d))
+}
+
+// releasesByEvent excludes a broker that only seems to fail because this process is cut off from it.
+func (m *Mover) releasesByEvent(d plan.Decision, owner string) bool {
+	return m.o.Channel != nil && guard.Evacuates(d) && event.IsOrdinary(d.Bundle) && d.Destination != "" &&
+		m.o.Liveness.Reachable(owner)
+}
+
+// dead returns the brokers whose bundles can be forced to others.
+func (m *Mover) dead() []string {
+	if m.o.Channel == nil {
+		return nil
+	}
+	return m.o.Liveness.Dead()
+}
+
+// reassign gives a dead broker's bundle to its destination. Its clients are waiting, so nothing is prepared first.
+func (m *Mover) reassign(ctx context.Context, d plan.Decision) engine.Outcome {
+	o, err := m.o.Owners.Owner(ctx, d.Bundle)
+	switch {
+	case !slices.Contains(m.dead(), d.Source):
+		return engine.Outcome{Result: engine.Skipped, Why: "not started: " + d.Source + " no longer counts as dead"}
+	case err != nil:
+		return engine.Outcome{Result: engine.Skipped, Why: fmt.Sprintf("the owner cannot be read: %v", err)}
+	case o.Owner != d.Source:
+		return engine.Outcome{Result: engine.Skipped, Why: "not started: " + describe(o)}
+	}
+	requested := m.o.Clock.Now()
+	out := m.unload(ctx, d, d.Source, m.newClaim(d.Bundle, nil), false)
+	if !out.Moved() || !event.IsOrdinary(d.Bundle) {
+		return out
+	}
+	want, connected := expected(d.Bundle, uncounted(m.liveTopics(ctx, d).topics))
+	out = m.verify(ctx, d, out, want, requested, false)
+	out.Unverified = len(out.Absent) > 0 // their backoff has grown since the crash
+	m.arrive(d, out.Owner, connected)
+	return out
+}

@@ -1,0 +1,33 @@
+// Package reassign finds dead Extensible brokers and writes the events that give their bundles to others.
+//
+// Ownership on Extensible is an event log, the service unit state channel. Each event of a bundle has a version, and
+// all readers ignore an event whose version is taken. Pulsar's leader forces a dead broker's bundles to others once
+// its metadata session has expired. A Watch confirms the death within seconds instead, and a Writer publishes the same
+// event, so whichever of the two is first decides.
+package reassign
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"golang.org/x/mod/semver"
+)
+
+// testedVersions have passed the real crash tests. Their later patch releases are accepted too.
+var testedVersions = []string{"4.0.7", "4.2.4", "5.0.1"}
+
+// CheckVersion returns an error unless Ballast writes ownership on a version of Pulsar.
+func CheckVersion(version string) error {
+	if slices.ContainsFunc(testedVersions, func(tested string) bool {
+		return semver.MajorMinor("v"+version) == semver.MajorMinor("v"+tested) &&
+			semver.Compare("v"+version, "v"+tested) >= 0
+	}) {
+		return nil
+	}
+	return fmt.Errorf("writing ownership is not tested on Pulsar %s, only on %s", version,
+		strings.Join(testedVersions, ", "))
+}
+
+// MostDead is how many of a cluster's brokers can count as dead at a time. More suggest a shared cause.
+func MostDead(brokers int) int { return max(1, brokers/3) }

@@ -1,0 +1,154 @@
+package reassign
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/ballast-lb/ballast/tableview/ownership"
+	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+const (
+	// viewReuse is how long one reading of the channel serves further events, such as those of one dead broker.
+	viewReuse = time.Second
+	// viewLife is how long after that reading an event can still be sent.
+	viewLife = 5 * time.Second
+)
+
+// Writer implements cluster.Channel. It is safe for concurrent use.
+//
+// It reads the compacted channel to its end before it writes. A standing reader can lag unnoticed, and versions do not
+// protect against that: they start again after a tombstone, so a stale event could revive a bundle that was split.
+type Writer struct {
+	Log topics.Log
+	Now func() time.Time
+	// Version returns a broker's version of Pulsar, which an upgrade can change at any time.
+	Version func(ctx context.Context, broker string) (string, error)
+
+	mu        sync.Mutex
+	publisher topics.Publisher // closed with Log
+	view      *ownership.Snapshot
+	read      time.Time // when view was complete
+}
+
+// refusal is an error after which nothing was written.
+type refusal struct{ error }
+
+func (refusal) Refused() bool   { return true }
+func (r refusal) Unwrap() error { return r.error }
+
+// PublishOptions declare the brokers' own schema of the channel, which a cluster can enforce.
+func PublishOptions() (o topics.PublishOptions) {
+	for _, s := range event.SchemasOf("ServiceUnitStateData") {
+		o.Alternatives = append(o.Alternatives, topics.Schema{Definition: s.Definition, Properties: s.Properties()})
+	}
+	o.Schema, o.Alternatives = o.Alternatives[0], o.Alternatives[1:]
+	return o
+}
+
+// Release implements cluster.Channel.
+func (w *Writer) Release(ctx context.Context, bundle, source, destination string) error {
+	return w.write(ctx, bundle,
+		event.ServiceUnitStateData{State: event.Releasing, SourceBroker: source, DstBroker: destination})
+}
+
+// Force implements cluster.Channel. The event names its source, which closes the topics if it is alive after all.
+func (w *Writer) Force(ctx context.Context, bundle, source, destination string) error {
+	return w.write(ctx, bundle,
+		event.ServiceUnitStateData{State: event.Owned, SourceBroker: source, DstBroker: destination, Force: true})
+}
+
+func (w *Writer) write(ctx context.Context, bundle string, next event.ServiceUnitStateData) error {
+	version, err := w.Version(ctx, next.DstBroker)
+	if err == nil {
+		err = CheckVersion(version)
+	}
+	if err != nil {
+		return refusal{err}
+	}
+	view, read, err := w.prepare(ctx)
+	if err != nil {
+		return refusal{err}
+	}
+	next.VersionID, err = nextVersion(view, bundle, next)
+	if err != nil {
+		return refusal{err}
+	}
+	next.Timestamp = w.Now().UnixMilli()
+	payload, err := json.Marshal(&next)
+	if err != nil {
+		return refusal{err}
+	}
+	ctx, cancel := context.WithTimeout(ctx, viewLife-w.Now().Sub(read))
+	defer cancel()
+	if _, err := w.publisher.Publish(ctx, bundle, payload); err != nil {
+		return fmt.Errorf("write the ownership of %s: %w", bundle, err)
+	}
+	return nil
+}
+
+// nextVersion returns the version of an event, or an error if its source does not hold the bundle.
+func nextVersion(view *ownership.Snapshot, bundle string, next event.ServiceUnitStateData) (int64, error) {
+	if why, bad := view.IsUnreadable(bundle); bad {
+		return 0, fmt.Errorf("the newest ownership record of %s cannot be read: %s", bundle, why)
+	}
+	present, _ := view.Get(bundle)
+	owns := present.State() == event.Owned && present.Data.DstBroker == next.SourceBroker
+	releases := present.State() == event.Releasing && present.Data.SourceBroker == next.SourceBroker
+	if !owns && !(releases && next.Force) {
+		return 0, fmt.Errorf("%s no longer owns the bundle, whose state is %s", next.SourceBroker, present.State())
+	}
+	return present.Data.VersionID + 1, nil
+}
+
+// prepare opens the publisher, and returns a current view with the time at which it was complete.
+func (w *Writer) prepare(ctx context.Context) (*ownership.Snapshot, time.Time, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.publisher == nil {
+		publisher, err := w.Log.Publisher(ctx, topics.ServiceUnitState, PublishOptions())
+		if err != nil {
+			return nil, time.Time{}, err
+		}
+		w.publisher = publisher
+	}
+	if w.Now().Sub(w.read) >= viewReuse {
+		view, err := w.readChannel(ctx)
+		if err != nil {
+			return nil, time.Time{}, fmt.Errorf("read %s: %w", topics.ServiceUnitState, err)
+		}
+		w.view, w.read = view, w.Now()
+	}
+	return w.view, w.read, nil
+}
+
+func (w *Writer) readChannel(ctx context.Context) (*ownership.Snapshot, error) {
+	sub, err := w.Log.Subscribe(ctx, topics.ServiceUnitState,
+		topics.SubscribeOptions{From: topics.Earliest, Compacted: true, Existing: true})
+	if err != nil {
+		return nil, err
+	}
+	defer sub.Close()
+	fold := ownership.NewFold()
+	err = topics.CatchUp(ctx, sub, func(m topics.Message) {
+		in := ownership.Message{Bundle: m.Key, ID: ownership.ID(m.ID)}
+		if !m.Tombstone() {
+			data, err := event.Decode[event.ServiceUnitStateData](m.Payload)
+			if err != nil {
+				fold.Skip(in, err)
+				return
+			}
+			in.Data = &data
+		}
+		fold.Apply(in)
+	})
+	if status := sub.Status(); err == nil && (!status.Connected || status.Lossy()) {
+		err = errors.New("some of its events may be missing")
+	}
+	return fold.Snapshot(), err
+}
