@@ -60,6 +60,7 @@ func (t *Tracker) Observe(snap *balance.Snapshot) {
 		o.weights, o.halfLife = t.weights, t.halfLife
 	}
 	snap.History = reconcile(t.before, snap, o)
+	noteGiven(snap, t.capacities)
 	kept := *snap
 	t.before = &kept
 }

@@ -14,6 +14,7 @@ import (
 // ZoneSources are the places that can name a broker's zone, in order of precedence.
 type ZoneSources struct {
 	Overrides map[string]string // by broker id, from ballastCapacityOverridesFile
+	Leader    map[string]string // by broker id: what Ballast's leader has found; only commands use it
 	Domains   []policy.Domain   // Pulsar's failure domains
 	Nodes     map[string]string // by broker id, from Kubernetes
 }
@@ -26,6 +27,9 @@ func (s ZoneSources) Claims() map[string][]ZoneClaim {
 	claims := map[string][]ZoneClaim{}
 	for id, zone := range s.Overrides {
 		claims[id] = append(claims[id], ZoneClaim{zone, "ballastCapacityOverridesFile"})
+	}
+	for id, zone := range s.Leader {
+		claims[id] = append(claims[id], ZoneClaim{zone, "Ballast's leader"})
 	}
 	for _, d := range slices.Backward(s.Domains) { // as in Pulsar, the later of two domains counts
 		name := printable(d.Name)

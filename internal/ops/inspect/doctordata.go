@@ -28,6 +28,9 @@ func (e *examination) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if len(overrides) == 0 && e.orders.Model != nil {
+		overrides = e.orders.Model.Overrides
+	}
 	e.facts.Overridden, e.facts.Capacities = slices.Sorted(maps.Keys(overrides)), overrides
 	cy, _, err := Plan(ctx, e.Cluster, PlanOptions{Estimate: true, Orders: e.orders})
 	if err != nil { // as with an unknown strategy, which is a finding of its own

@@ -48,7 +48,8 @@ func Observe(ctx context.Context, c *connect.Cluster, o ObserveOptions) (*Observ
 		seen.Orders, seen.Unread = recentOrders(ctx, c)
 	}
 	if seen.Unread != nil && ctx.Err() == nil {
-		c.Logger.Warn("cannot read the leader's load model: figures may differ from the leader's", "error", seen.Unread)
+		c.Logger.Warn("cannot read the leader's load model: figures and zones may differ from the leader's",
+			"error", seen.Unread)
 	}
 	c.Adopt(seen.Views, seen.Orders.Model)
 	look, err := connect.Read(ctx, seen.Views, max(o.Wait, readWait))

@@ -18,6 +18,9 @@ func (e *examination) zones(ctx context.Context) {
 	}
 	z := &doctor.ZoneFacts{Needed: own.BallastSurviveZoneLoss}
 	z.Overrides = overrides.Zones
+	if e.orders.Model != nil {
+		z.Leader = e.orders.Model.Zones
+	}
 	if z.Domains, err = e.Admin.FailureDomains(ctx, e.facts.Cluster); err != nil {
 		return
 	}

@@ -11,6 +11,7 @@ func (c *Cluster) Adopt(views source.View, h *load.History) {
 	if f, ok := c.followers.Load(views); ok && h != nil {
 		process := f.(*follower).process
 		process.Tracker.Adopt(h)
+		c.adoptGiven(f.(*follower), h)
 		for id, b := range h.Brokers {
 			if b.Delay.Relief != load.ReliefNone || b.Delay.Episode.State == load.EpisodeHeld {
 				process.Prober.Suspect(id)

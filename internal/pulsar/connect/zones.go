@@ -22,6 +22,7 @@ const nodeZonesAge, nodeZonesRetry = 5 * time.Minute, 10 * time.Second
 // zoneFinder gives the brokers of every observation their zones.
 type zoneFinder struct {
 	overrides map[string]string
+	leaders   map[string]string                                                      // see Cluster.Adopt
 	readNodes func(ctx context.Context, brokers []string) (map[string]string, error) // nil without Kubernetes
 	logger    *slog.Logger
 
@@ -34,8 +35,8 @@ func (z *zoneFinder) assign(ctx context.Context, reads *fetch.Group, snap *balan
 	if z.readNodes != nil && len(snap.Brokers) > 0 {
 		z.refresh(ctx, reads, time.UnixMilli(snap.Now), snap.BrokerIDs())
 	}
-	placement.ZoneSources{Overrides: z.overrides, Domains: snap.Policies.Domains(), Nodes: z.nodes.State().Value}.
-		Assign(snap.Brokers)
+	placement.ZoneSources{Overrides: z.overrides, Leader: z.leaders, Domains: snap.Policies.Domains(),
+		Nodes: z.nodes.State().Value}.Assign(snap.Brokers)
 }
 
 func (z *zoneFinder) refresh(ctx context.Context, reads *fetch.Group, now time.Time, brokers []string) {
