@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/loadtable"
 	"github.com/ballast-lb/ballast/internal/ui/opstext"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -68,7 +68,7 @@ func (a *app) brokers(ctx context.Context, wait time.Duration, output string) er
 	if len(rows) < h.Lately {
 		fmt.Fprintf(a.stdout, "%s.\n", doctor.Fewer.Because(plan.N("count", len(rows)), plan.N("lately", h.Lately)))
 	}
-	verdict := strings.Join(append([]string{load.Verdict()}, status.Remedies(overloads)...), "\n")
+	verdict := terminal.Verdict(load, a.wide)
 	if a.wide {
 		if load.Overloaded() || load.Delayed() {
 			fmt.Fprintf(a.stdout, "%s\n\n", verdict)

@@ -2,8 +2,10 @@ package status
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
@@ -31,10 +33,8 @@ func (l *Load) Delays() (out []Delayed) {
 		if !b.Delay.Confirmed() {
 			continue
 		}
-		why := delay.Reason(l.snap, i)
-		text := strings.ReplaceAll(l.names.In(why.Readable()), b.ID, l.names.Short(b.ID))
-		out = append(out, Delayed{Broker: b.ID, Wait: b.Delay.Wait, Cause: delay.CauseOf(l.snap, i), Why: why,
-			Text: sentence(text) + l.leaving(i)})
+		out = append(out, Delayed{Broker: b.ID, Wait: b.Delay.Wait, Cause: delay.CauseOf(l.snap, i),
+			Why: delay.Reason(l.snap, i), Text: l.delayText(i)})
 	}
 	slices.SortStableFunc(out, func(a, b Delayed) int { return cmp.Compare(b.Wait, a.Wait) })
 	return out
@@ -63,34 +63,82 @@ func (l *Load) saturated() bool {
 	return false
 }
 
-// leaving returns a sentence, after a space, about the moves off a delayed broker, or about what keeps it from shedding
-// load. An overloaded broker's remedy says the latter.
+// leaving returns a sentence about the moves off a delayed broker, or "" if there are none.
 func (l *Load) leaving(broker int) string {
 	moves, _ := l.relief(l.Brokers[broker].Name)
-	bundles := units.Count(moves, "bundle")
+	bundles, shed := units.Count(moves, "bundle"), l.shed(l.Brokers[broker].Name)
 	switch {
-	case moves > 0 && l.cycle.Review != nil:
-		return " A plan to move " + bundles + " off it needs approval."
-	case moves > 0 && l.cycle.Mode == engine.Govern:
-		return " Ballast is moving " + bundles + " off it."
-	case moves > 0:
-		return " Ballast would move " + bundles + " off it."
-	case delay.ReliefOf(l.snap, broker) == load.ReliefDue && !l.Brokers[broker].Overloaded:
-		return " " + sentence(l.names.In(l.remedy(broker).Readable()))
+	case moves == 0 && shed > 0:
+		return "Ballast has moved " + units.Count(shed, "bundle") + " off it."
+	case moves == 0:
+		return ""
+	case l.cycle.Review != nil:
+		return "A plan to move " + bundles + " off it needs approval."
+	case l.cycle.Mode == engine.Govern:
+		return "Ballast is moving " + bundles + " off it."
 	}
-	return ""
+	return "Ballast would move " + bundles + " off it."
 }
 
-// DelayVerdict names the broker whose clients wait longest, and counts the others. It is empty if no clients wait.
-func (l *Load) DelayVerdict() string {
-	all := l.Delays()
-	switch len(all) {
-	case 0:
-		return ""
-	case 1:
-		return all[0].Text
+// delayText describes a delay in full. What keeps an overloaded broker from shedding load is left to its remedy.
+func (l *Load) delayText(broker int) string {
+	next := l.leaving(broker)
+	if next == "" && delay.ReliefOf(l.snap, broker) == load.ReliefDue && !l.Brokers[broker].Overloaded {
+		next = sentence(l.full(l.remedy(broker)))
 	}
-	return all[0].Text + " Clients also wait on " + units.Count(len(all)-1, "other broker") + "."
+	return strings.TrimSpace(sentence(l.about(broker, delay.Reason(l.snap, broker))) + " " + next)
+}
+
+var delayCauses = map[load.Cause]string{
+	load.CauseLink:    " because its link is full",
+	load.CauseCPU:     " because it lacks CPU",
+	load.CauseStorage: " for the bookies",
+	load.CauseUnknown: " for an unknown reason",
+}
+
+// delaySteps says what happens next to a delayed broker that sheds nothing, and is not meant to.
+var delaySteps = map[load.Relief]string{
+	load.ReliefNone:      "Its load has not been judged yet.",
+	load.ReliefMeasuring: "Ballast is measuring its traffic.",
+	load.ReliefCatchUp:   "They are catching up.",
+	load.ReliefOff:       "Acting on delay is switched off.",
+	load.ReliefUnknown:   "Nothing moves, so check its bookies and its log.",
+	load.ReliefFollows:   "Moves did not help, so check those clients.",
+	load.ReliefFailing:   "Its bundles leave as far as others have room.",
+}
+
+// delayStatement names the broker whose clients wait longest, and counts the others.
+func (l *Load) delayStatement() statement {
+	all := l.Delays()
+	if len(all) == 0 {
+		return statement{}
+	}
+	worst := all[0]
+	i := l.snap.BrokerIndex(worst.Broker)
+	relief := delay.ReliefOf(l.snap, i)
+	cause, next := delayCauses[worst.Cause], delaySteps[relief]
+	switch {
+	case worst.Why.Code == delay.Shared.ID:
+		next = "Moves would not help, so check BookKeeper and the network."
+		if worst.Cause.OfBroker() {
+			cause = ""
+		}
+	case delay.HistoryOf(l.snap, i).Episode.State == load.EpisodeReceiving:
+		cause, next = "", "It is working off the backlog of its new bundles."
+	case relief == load.ReliefFailing:
+		cause = " because it is failing"
+	case next == "", relief == load.ReliefNone && l.Brokers[i].Overloaded:
+		next = l.nextRemedy(l.remedy(i))
+	}
+	whose, wait := l.names.Short(worst.Broker), units.Duration(time.Duration(worst.Wait)*time.Millisecond)
+	s := statement{state: "The clients of " + whose + " wait " + wait + cause + ".", next: cmp.Or(l.leaving(i), next)}
+	if len(all) > 1 {
+		s.state = fmt.Sprintf("The clients of %d brokers wait, the longest %s on %s.", len(all), wait, whose)
+	}
+	for _, d := range all[:min(len(all), maxFindings)] {
+		s.why = append(s.why, d.Text)
+	}
+	return s
 }
 
 // delayOf returns a broker's delay, or nil if it has no recent probe.
@@ -141,4 +189,16 @@ func (n *Now) DelayOf(broker string) (d *loadreport.Delay, registered bool) {
 func (n *Now) DelayEnded(broker string) bool {
 	d, registered := n.DelayOf(broker)
 	return d != nil && !d.Confirmed() || !registered && len(n.All) > 0
+}
+
+// applicationStatement names a topic that is behind for a reason of its own. It is no fault of the cluster.
+func (l *Load) applicationStatement() (s statement) {
+	all := l.ApplicationDelays()
+	if len(all) > 0 {
+		s.state = "An application on " + l.names.Short(all[0].Broker) + " is behind, but the broker is not the cause."
+	}
+	for _, a := range all[:min(len(all), maxFindings)] {
+		s.why = append(s.why, l.full(a.Why)+".")
+	}
+	return s
 }

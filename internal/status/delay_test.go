@@ -41,11 +41,12 @@ func TestWaitingClientsLeadEveryVerdict(t *testing.T) {
 		l := LoadOf(cy)
 		var now Now
 		now.Update(cy, l)
-		if now.Balance != c.balance || now.State != c.state || !strings.Contains(now.Verdict, c.says) ||
+		shown := strings.Join(summaryOf(&now).Lines(false), " ")
+		if now.Balance != c.balance || now.State != c.state || !strings.Contains(shown, c.says) ||
 			len(now.Delayed) != 1 || (len(now.Overloaded) == 0) != (name == "shared") || now.Room != nil {
-			t.Errorf("%s: %s, %s: %s", name, now.Balance, now.State, now.Verdict)
+			t.Errorf("%s: %s, %s: %s", name, now.Balance, now.State, shown)
 		}
-		for _, text := range []string{l.Verdict(), now.Verdict + " " + now.Detail} {
+		for _, text := range []string{strings.Join(l.Summary().Lines(false), " "), shown} {
 			if !strings.HasPrefix(text, "The clients of ") || strings.Count(text, "The clients of") != 1 ||
 				reassuring.MatchString(text) {
 				t.Errorf("%s: %s", name, text)
@@ -59,7 +60,7 @@ func TestASuspicionChangesNoVerdict(t *testing.T) {
 	snap.Brokers[0].Delay = balance.Delay{State: balance.DelaySuspected, Probe: 300, Wait: 4000}
 	l := LoadOf(&engine.Cycle{At: snap.Now, Snapshot: snap})
 	if d := l.Brokers[0].Delay; l.Balance != Balanced || d.Probe != 300 || d.Wait != 0 || l.Brokers[1].Delay != nil {
-		t.Errorf("%s, delay %+v", l.Verdict(), d)
+		t.Errorf("%s, delay %+v", l.Summary().Verdict, d)
 	}
 }
 

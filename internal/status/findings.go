@@ -6,6 +6,8 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/advise"
+	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/status/brief"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
 )
 
@@ -16,6 +18,9 @@ const maxFindings = 3
 func Findings(cy *engine.Cycle) (out []Finding) {
 	names, at := brokername.Of(cy.Snapshot.BrokerIDs()), map[string]int{}
 	for _, a := range slices.Concat(advise.All(cy.Snapshot), cy.Plan.Advice) {
+		if a.Why.Code == engine.Unreleased.ID || delay.IsReason(a.Why.Code) { // it has its own verdict and alert
+			continue
+		}
 		broker := a.Broker
 		if i := cy.Snapshot.BundleIndex(a.Bundle); i >= 0 {
 			broker = cy.Snapshot.Bundles[i].Owner
@@ -28,8 +33,11 @@ func Findings(cy *engine.Cycle) (out []Finding) {
 			continue
 		}
 		at[a.Why.Code] = len(out)
-		out = append(out,
-			Finding{Code: a.Why.Code, About: names.Short(cmp.Or(a.Bundle, a.Broker)), Text: names.In(a.Why.Readable())})
+		f := Finding{Code: a.Why.Code, About: names.Short(cmp.Or(a.Bundle, a.Broker)), Text: names.In(a.Why.Readable())}
+		if short := names.In(brief.Of(a.Why).Readable()); short != f.Text {
+			f.Brief = short
+		}
+		out = append(out, f)
 	}
 	return out[:min(len(out), maxFindings)]
 }

@@ -1,7 +1,6 @@
 package status
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -125,6 +124,8 @@ func (l *Load) classify(cy *engine.Cycle) Balance {
 		return Overloaded
 	case l.Delayed(): // brokers serve less than their clients send, for a reason that is not their load
 		return Unknown
+	case l.unanswered() != "" && (l.Imbalance < imbalancedFrom || l.tolerance != ""):
+		return Unknown
 	case l.Imbalance == 0:
 		return Idle
 	case l.tolerance != "" && l.Imbalance >= imbalancedFrom:
@@ -184,59 +185,6 @@ func (l *Load) brokers() []Broker {
 		}
 	}
 	return out
-}
-
-// Verdict states the balance in one sentence, and what moves avoid in another. An outage comes first, then waiting
-// clients, then overload.
-func (l *Load) Verdict() string {
-	if !l.Outage().IsZero() {
-		return l.outageVerdict()
-	}
-	switch harm := l.avoidedVerdict(); {
-	case l.Delayed():
-		return strings.TrimSpace(l.DelayVerdict() + l.besideDelay() + " " + harm)
-	case harm == "":
-		return l.balanceVerdict()
-	case l.Overloaded():
-		return l.balanceVerdict() + " " + harm
-	default:
-		return harm + " " + l.balanceVerdict()
-	}
-}
-
-// besideDelay returns what is still worth saying of the balance while clients wait, after a space.
-func (l *Load) besideDelay() string {
-	if l.Overloaded() || l.Blind != "" {
-		return " " + l.balanceVerdict()
-	}
-	return ""
-}
-
-func (l *Load) balanceVerdict() string {
-	if l.Overloaded() && l.Balance != Unknown {
-		return l.overloadVerdict()
-	}
-	share := fmt.Sprintf("%s is at %.2fx its fair share now", l.names.Short(l.Busiest), l.Imbalance)
-	switch l.Balance {
-	case Idle:
-		return "Idle: almost no client traffic."
-	case Balanced:
-		if l.Imbalance >= visibleFrom {
-			return fmt.Sprintf("Balanced: the most loaded broker is at %.2fx its fair share now (imbalanced from %.2fx).",
-				l.Imbalance, imbalancedFrom)
-		}
-		return fmt.Sprintf("Balanced: the most loaded broker is at %.2fx its fair share.", l.Imbalance)
-	case Tolerated:
-		return "No action needed: " + share + ", but " + l.tolerance + "."
-	case Imbalanced:
-		return "Imbalanced: " + share + "."
-	default:
-		unknown := "Balance unknown: " + cmp.Or(l.Blind, "load data is incomplete") + "."
-		if l.Overloaded() {
-			return l.overloadVerdict() + " " + unknown
-		}
-		return unknown
-	}
 }
 
 // Utilization returns the highest and the mean utilization as fractions, and how many brokers they cover. Draining

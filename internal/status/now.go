@@ -16,12 +16,14 @@ type Now struct {
 	Mode        string `json:"mode"`                  // observe, advise or govern
 
 	// State is waiting, outage, frozen, paused, review, silent, blind, moving, uneven, overloaded, tolerated or even.
-	State   string  `json:"state"`
-	Balance Balance `json:"balance,omitempty"`
-	Verdict string  `json:"verdict"`
-	Detail  string  `json:"detail,omitempty"` // what happens next
-	Blind   string  `json:"blind,omitempty"`  // why the load data cannot be trusted
-	Silent  string  `json:"silent,omitempty"` // names the brokers that are not reporting
+	State   string   `json:"state"`
+	Balance Balance  `json:"balance,omitempty"`
+	Verdict string   `json:"verdict"`
+	Detail  string   `json:"detail,omitempty"` // what happens next
+	Also    []string `json:"also,omitempty"`   // see Summary
+	Why     []string `json:"why,omitempty"`
+	Blind   string   `json:"blind,omitempty"`  // why the load data cannot be trusted
+	Silent  string   `json:"silent,omitempty"` // names the brokers that are not reporting
 
 	Overloaded []Overload  `json:"overloaded,omitempty"` // brokers above the overload threshold, the most utilized first
 	Delayed    []Delayed   `json:"delayed,omitempty"`    // brokers whose clients are waiting, the longest wait first
@@ -65,6 +67,8 @@ type Now struct {
 	Absent engine.Absences `json:"absent,omitempty"` // clients that have not reconnected after a move
 	// Avoided are the brokers and namespaces that moves avoid because an earlier move harmed their clients.
 	Avoided []Finding `json:"avoided,omitempty"`
+	// Unreleased are the failing brokers that must be restarted, because they do not release their bundles.
+	Unreleased []Finding `json:"unreleased,omitempty"`
 
 	Build   string   `json:"build,omitempty"`   // of the dashboard, which reloads when this changes
 	Connect string   `json:"connect,omitempty"` // CLI flags that reach this cluster
@@ -128,6 +132,7 @@ type Recommended struct {
 	Brokers int    `json:"brokers"`
 	Needed  int    `json:"needed,omitempty"` // for the current load, if that is fewer: a scale-in is recommended with a delay
 	Reason  string `json:"reason"`
+	Brief   string `json:"brief,omitempty"` // Reason in a few words
 }
 
 // Split is a planned bundle split.
@@ -149,7 +154,8 @@ type Finding struct {
 	Code  string `json:"code"`
 	About string `json:"about,omitempty"`
 	Text  string `json:"text"`
-	More  int    `json:"more,omitempty"` // how many others there are of this kind
+	Brief string `json:"brief,omitempty"` // a shorter Text, if there is one
+	More  int    `json:"more,omitempty"`  // how many others there are of this kind
 }
 
 // Pause is a time in which nothing is moved.

@@ -21,6 +21,14 @@ func (l *Load) Outage() plan.Reason {
 // cannot write its log cannot report the outage either. It is a little more than the heartbeat.
 const leaderSilence = 75_000
 
-func (l *Load) outageVerdict() string {
-	return "Outage: " + l.names.In(l.Outage().Readable()) + "."
+func (l *Load) outageStatement() statement {
+	why := l.Outage()
+	if why.IsZero() {
+		return statement{}
+	}
+	return statement{
+		state: "Outage: " + l.short(why) + ".",
+		next:  "Check BookKeeper and the metadata store, and do not restart brokers.",
+		why:   []string{sentence(l.full(why)), "Balancing resumes by itself when the outage ends."},
+	}
 }

@@ -21,7 +21,8 @@ func TestTheVerdictNamesAnOutageFirst(t *testing.T) {
 		l.Led = led
 		var now Now
 		now.Update(cy, l)
-		for _, verdict := range []string{l.Verdict(), now.Verdict} {
+		for _, s := range []Summary{l.Summary(), summaryOf(&now)} {
+			verdict := strings.Join(s.Lines(true), " ")
 			if now.State != "outage" || !strings.HasPrefix(verdict, "Outage: all 2 brokers") ||
 				strings.Count(verdict, "no bookies") != 1 {
 				t.Errorf("led %v: state %s, verdict %s", led, now.State, verdict)

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -34,10 +35,11 @@ func (l *Load) Overloads() (out []Overload) {
 	for _, i := range l.overloaded {
 		b := &l.Brokers[i]
 		why := l.remedy(i)
-		why.Text = strings.ReplaceAll(l.names.In(why.Readable()), b.Name, l.names.Short(b.Name))
+		why.Text = l.about(i, why)
 		out = append(out, Overload{Broker: b.Name, Utilization: b.Usage, Limit: l.model.Limit,
 			Resource: resourceNames[l.model.Bottleneck(i)], Remedy: why, Source: b.Source, MeasuredAt: b.MeasuredAt,
-			Text: fmt.Sprintf("%s is overloaded: %s (limit %s).", l.names.Short(b.Name), l.usage(i), l.limit()),
+			Text: fmt.Sprintf("%s is overloaded: %s (limit %s).", l.names.Short(b.Name), l.usage(i)+l.origin(i),
+				l.limit()),
 			Handled: slices.Contains([]string{relieving.ID, measuring.ID, splitting.ID, leftToLeader.ID, emptying.ID},
 				why.Code)})
 	}
@@ -61,16 +63,37 @@ func (l *Load) findOverloaded() (out []int) {
 	return out
 }
 
-// overloadVerdict names the most utilized of the overloaded brokers, and counts the others.
-func (l *Load) overloadVerdict() string {
-	worst := l.overloaded[0]
-	name := l.names.Short(l.Brokers[worst].Name)
-	if len(l.overloaded) == 1 {
-		return fmt.Sprintf("Overloaded: %s has %s (limit %s).", name, l.usage(worst), l.limit())
+// overloadStatement names the most utilized of the overloaded brokers, and counts the others.
+func (l *Load) overloadStatement() statement {
+	all := l.Overloads()
+	if len(all) == 0 {
+		return statement{}
 	}
-	return fmt.Sprintf("Overloaded: %d of %d brokers are above %s; %s has %s.", len(l.overloaded), len(l.Brokers),
-		l.limit(), name, l.usage(worst))
+	worst := l.overloaded[0]
+	name := l.names.Short(all[0].Broker)
+	s := statement{next: l.nextRemedy(all[0].Remedy), why: append([]string{all[0].Text}, remedies(all)...)}
+	switch {
+	case len(all) > 1:
+		s.state = fmt.Sprintf("Overloaded: %d of %d brokers are above %s; %s has %s.", len(all), len(l.Brokers),
+			l.limit(), name, l.usage(worst))
+	case worst != delay.Worst(l.snap): // or its waiting clients have said more
+		s.state = fmt.Sprintf("Overloaded: %s has %s (limit %s).", name, l.usage(worst), l.limit())
+	}
+	return s
 }
+
+// nextRemedy returns the short form of a remedy. Without a move, the reason for that is the answer.
+func (l *Load) nextRemedy(remedy plan.Reason) string {
+	for _, n := range remedy.Numbers {
+		if remedy.Code == noMove.ID && n.Name == "why" && len(strings.Fields(n.Text)) <= longestReason {
+			return "No move is planned: " + l.names.In(n.Text) + "."
+		}
+	}
+	return sentence(l.short(remedy))
+}
+
+// longestReason is the most words of a reason that is shown without being asked for.
+const longestReason = 20
 
 func (l *Load) limit() string { return units.Percent(l.model.Limit) }
 
@@ -79,14 +102,19 @@ func (l *Load) usage(broker int) string {
 	if usage == l.limit() {
 		usage = "just over " + usage
 	}
-	if origin := Origin(l.Brokers[broker].Source, l.age(broker)); origin != "" {
-		usage += ", " + origin
-	}
 	return resourceNames[l.model.Bottleneck(broker)] + " at " + usage
 }
 
-// Remedies says what is being done about overloads, in one sentence for each kind of remedy.
-func Remedies(overloads []Overload) (out []string) {
+// origin qualifies a broker's usage after a comma, or is "".
+func (l *Load) origin(broker int) string {
+	if origin := Origin(l.Brokers[broker].Source, l.age(broker)); origin != "" {
+		return ", " + origin
+	}
+	return ""
+}
+
+// remedies says what is being done about overloads, in one sentence for each kind of remedy.
+func remedies(overloads []Overload) (out []string) {
 	alike := map[string]int{}
 	for i := range overloads {
 		alike[overloads[i].Remedy.Code]++

@@ -88,8 +88,12 @@ func TestOverloadLeadsWithItsRemedy(t *testing.T) {
 		l.Led = c.led
 		var n Now
 		n.Update(cy, l)
+		all := strings.Join(summaryOf(&n).Lines(true), " ")
+		if words := len(strings.Fields(n.Verdict + " " + n.Detail)); n.Detail == "" || words > 24 {
+			t.Errorf("%s has %d words: %s %s", c.code, words, n.Verdict, n.Detail)
+		}
 		if len(n.Overloaded) != 1 || n.Overloaded[0].Remedy.Code != "OVERLOAD_"+c.code ||
-			n.Overloaded[0].Handled != c.handled || n.State != c.state || !strings.Contains(n.Detail, c.detail) ||
+			n.Overloaded[0].Handled != c.handled || n.State != c.state || !strings.Contains(all, c.detail) ||
 			!strings.HasPrefix(n.Verdict, "Overloaded: b1 has ") || strings.Count(n.Verdict, "Overloaded") != 1 {
 			t.Errorf("%s: state %s, %q, %q, %+v", c.code, n.State, n.Verdict, n.Detail, n.Overloaded)
 		}
@@ -109,7 +113,8 @@ func TestDrainedBrokerDoesNotDiluteOverload(t *testing.T) {
 	n := nowOf(cy)
 	const detail = "The cluster is full: even when balanced, its brokers would be at 98%; end the drain of b3, " +
 		"or add 1 broker."
-	if n.Balance != Overloaded || n.State != "overloaded" || len(n.Overloaded) != 2 || n.Detail != detail {
+	if n.Balance != Overloaded || n.State != "overloaded" || len(n.Overloaded) != 2 || !slices.Contains(n.Why, detail) ||
+		n.Detail != "The cluster is full: end the drain of b3, or add 1 broker." {
 		t.Errorf("got %s, %s, %q, %+v", n.Balance, n.State, n.Detail, n.Overloaded)
 	}
 	if _, mean, brokers := LoadOf(cy).Utilization(); rounded(mean) != 98 || brokers != 2 {
@@ -154,7 +159,7 @@ func TestOverloadShowsItsMeasurement(t *testing.T) {
 		want     string
 	}{
 		{true, "process", 0.9, "b-0 is overloaded: CPU at 90%, measured 4s ago (limit 85%). " +
-			"The last moves should bring b-0 to 60%; Ballast is waiting for CPU readings that cover them."},
+			"The last moves should bring b-0 to 60%; Ballast is waiting for readings that cover them."},
 		{false, "prediction", 0.6, ""},
 	} {
 		cy := &engine.Cycle{Mode: engine.Govern, Snapshot: c.Snapshot()}

@@ -32,7 +32,7 @@ func TestVerdictNamesPinnedLoad(t *testing.T) {
 		var n Now
 		n.Update(cy, l)
 		if o := n.Overloaded[0]; o.Remedy.Code != tc.want || o.Handled ||
-			strings.Contains(n.Detail, "t/orders uses transactions") != (tc.want == "OVERLOAD_PINNED") {
+			strings.Contains(strings.Join(n.Why, " "), "t/orders uses transactions") != (tc.want == "OVERLOAD_PINNED") {
 			t.Errorf("%s: %+v, %q", tc.name, o, n.Detail)
 		}
 	}

@@ -21,7 +21,7 @@ var (
 	relieving = plan.Code{ID: "OVERLOAD_MOVING",
 		Template: "Ballast is moving {bundles} off {broker}{effect}"}
 	measuring = plan.Code{ID: "OVERLOAD_MEASURING",
-		Template: "the last moves should bring {broker} to {after:%}; Ballast is waiting for CPU readings that cover them"}
+		Template: "the last moves should bring {broker} to {after:%}; Ballast is waiting for readings that cover them"}
 	splitting = plan.Code{ID: "OVERLOAD_SPLITTING",
 		Template: "Ballast is splitting {bundles} on {broker} so that a part can move"}
 	emptying     = plan.Code{ID: "OVERLOAD_DRAINING", Template: "Ballast is draining {broker}"}
@@ -78,6 +78,8 @@ func (l *Load) remedy(i int) plan.Reason {
 		return measuring.Because(broker, plan.N("after", b.UsageAfter))
 	case !obstacle.IsZero() && (moves == 0 || b.UsageAfter > l.model.Limit):
 		return obstacle
+	case moves == 0 && l.shed(b.Name) > 0:
+		return measuring.Because(broker, plan.N("after", b.UsageAfter))
 	case cy.Pause != nil:
 		return paused.Because()
 	case cy.Review != nil:
@@ -105,6 +107,16 @@ func (l *Load) relief(broker string) (moves, splits int) {
 		}
 	}
 	return moves, splits
+}
+
+// shed counts the bundles that have left a broker in this cycle, after it was observed.
+func (l *Load) shed(broker string) (moves int) {
+	for _, d := range completed(l.cycle) {
+		if d.Source == broker && d.Action != plan.Split {
+			moves++
+		}
+	}
+	return moves
 }
 
 func (l *Load) action(b *Broker, moves, splits int) plan.Reason {
@@ -204,7 +216,7 @@ func (l *Load) inaction(i int) plan.Reason {
 	if why == "" || len(cy.Plan.Decisions) > 0 {
 		why = "see ballast plan --details"
 	} else if class := outcome.ClassOf(cy.Plan.Outcome); class == outcome.Balanced || class == outcome.Tolerated {
-		why = "the strategy's estimate, from the last minute's traffic, is not above the limit yet"
+		why = "the last minute's average is not above the limit yet"
 	}
 	return noMove.Because(broker, plan.S("why", why))
 }

@@ -24,7 +24,7 @@ func (s *Sizer) Next(l *Load, goal sizing.Goal) *Recommended {
 	if !ok {
 		return nil
 	}
-	out := &Recommended{Brokers: r.Brokers, Reason: r.Why.Readable()}
+	out := &Recommended{Brokers: r.Brokers, Reason: r.Why.Readable(), Brief: l.short(r.Why)}
 	if !r.Unexplained.IsZero() {
 		out.Reason += "; " + l.names.In(r.Unexplained.Readable())
 	}

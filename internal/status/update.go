@@ -2,16 +2,12 @@ package status
 
 import (
 	"cmp"
-	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
-	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 const (
@@ -40,58 +36,18 @@ func (n *Now) Update(cy *engine.Cycle, l *Load) {
 	groups := Groups(l.pending, l.names)
 	n.Plan, n.Sources, n.Splits = largest(groups), sources(groups), splits(l.pending, l.names)
 	n.Overloaded, n.Warnings = l.Overloads(), warnings(l.pending, l.names)
-	n.Delayed = l.Delays()
-	n.State, n.Verdict, n.Detail = n.describe(cy, l, l.pending)
+	n.Delayed, n.Avoided, n.Unreleased = l.Delays(), l.Avoided(), l.unreleased()
+	n.State = l.state()
+	activity := n.activity(l)
 	if n.State == "silent" && n.catchingUp(cy, l) {
-		n.State, n.Verdict = "waiting", "This standby is waiting for the brokers' next load reports."
-		n.Detail = "The leader's last cycle: " + l.names.In(cmp.Or(cy.Plan.Outcome.Readable(), "nothing to do")) + "."
+		n.State = "waiting"
+		activity = []statement{{state: "This standby is waiting for the brokers' next load reports.",
+			next: "The leader's last cycle: " + cmp.Or(l.short(cy.Plan.Outcome), "nothing to do") + "."}}
 		n.Balance, n.MaxMean, n.Silent, n.Room, n.Brokers, n.Others = Unknown, 0, "", nil, []Broker{}, nil
 	}
-	n.addUrgent(cy, l)
-}
-
-// addUrgent puts first what no other state may hide: waiting clients, overload, a missing broker and a missing leader.
-func (n *Now) addUrgent(cy *engine.Cycle, l *Load) {
-	var urgent []string
-	if n.State == "outage" { // it explains the rest, so it comes first
-		urgent, n.Verdict = []string{l.outageVerdict()}, ""
-	}
-	if waiting := l.DelayVerdict(); waiting != "" {
-		urgent = append(urgent, waiting)
-		n.Verdict = strings.TrimSpace(strings.Replace(n.Verdict, waiting, "", 1))
-		n.Detail = strings.TrimSpace(strings.Replace(n.Detail, waiting, "", 1))
-	}
-	if l.Overloaded() {
-		urgent = append(urgent, l.overloadVerdict())
-		n.Verdict = strings.TrimSpace(strings.Replace(n.Verdict, l.overloadVerdict(), "", 1))
-		n.Detail = strings.Join(Remedies(n.Overloaded), " ")
-		if n.State == "review" {
-			n.Detail = Proposal(l.pending) + ". " + n.Detail
-		}
-	}
-	n.Avoided = l.Avoided()
-	if harm := l.avoidedVerdict(); !strings.Contains(n.Verdict, harm) {
-		urgent = append(urgent, harm)
-	}
-	if len(n.Avoided) > 0 && (n.State == "even" || n.State == "tolerated") {
-		n.State = "waiting"
-	}
-	if gone := slices.DeleteFunc(slices.Clone(n.Missing), func(d Departure) bool { return d.Drained }); len(gone) == 1 {
-		urgent = append(urgent, l.names.Short(gone[0].Broker)+" has left the cluster.")
-	} else if len(gone) > 1 {
-		urgent = append(urgent, fmt.Sprintf("%d brokers have left the cluster, including %s.", len(gone),
-			l.names.Short(gone[0].Broker)))
-	}
-	if cy.Mode == engine.Govern && !l.Led {
-		urgent = append(urgent, "Ballast has no leader.")
-		if n.State == "even" || n.State == "tolerated" {
-			n.State = "waiting"
-		}
-		if !l.Overloaded() && n.State != "outage" {
-			n.Detail = "Nothing moves until an instance is elected. If this lasts, check the instances' logs."
-		}
-	}
-	n.Verdict = strings.TrimSpace(strings.Join(append(urgent, n.Verdict), " "))
+	faults := []statement{l.avoidedStatement(), l.leaderStatement(), n.departureStatement(l)}
+	s := summarize(slices.Concat(l.emergencies(), faults, activity, []statement{l.applicationStatement()})...)
+	n.Verdict, n.Detail, n.Also, n.Why = s.Verdict, s.Detail, s.Also, s.Why
 }
 
 // catchingUp reports whether a standby lacks only load reports that the leader has. Load topics keep no history, so a
@@ -131,60 +87,4 @@ func (n *Now) setBrokers(l *Load) {
 			n.Others = append(n.Others, b.Load)
 		}
 	}
-}
-
-// describe picks the state that matters most to an operator.
-func (n *Now) describe(cy *engine.Cycle, l *Load, pending []plan.Decision) (state, verdict, detail string) {
-	switch {
-	case !l.Outage().IsZero():
-		return "outage", l.Verdict(), "Do not restart brokers. Balancing resumes by itself when the outage ends."
-	case len(cy.Frozen) > 0:
-		return "frozen", "Cannot plan: " + l.names.In(cy.Frozen[0].Readable()) + ".", ""
-	case n.Pause != nil:
-		return "paused", "Paused: " + n.Pause.Reason + ".", l.Verdict() + " Only manual operations run until you resume."
-	case n.Review != "":
-		return "review", l.Verdict() + " A plan is awaiting approval.", Proposal(pending) + "."
-	case l.Silent != "" && l.Balance == Unknown:
-		return "silent", l.Silent, l.Verdict()
-	case l.Silent != "":
-		return "silent", l.Silent, l.Verdict() + " This covers only the brokers that are reporting."
-	case l.Delayed() && l.Blind == "" && cy.Mode == engine.Govern && len(pending) > 0:
-		return "moving", l.Verdict(), "Clients of moved topics reconnect once."
-	case l.Delayed() && l.Blind == "" && l.Balance == Unknown:
-		return "waiting", l.Verdict(), ""
-	case l.Delayed() && l.Balance == Imbalanced && len(pending) == 0:
-		return "uneven", l.Verdict(), ""
-	case l.Balance == Unknown:
-		return "blind", l.Verdict(), "Run ballast doctor for details."
-	case cy.Mode == engine.Govern && len(pending) > 0:
-		detail = "Clients of moved topics reconnect once. No action is needed."
-		if len(n.Warnings) > 0 {
-			detail = "Some moves cost their clients more than a reconnect: see the plan's warnings."
-		}
-		return "moving", l.Verdict() + " " + units.Count(len(pending), "bundle") + " in flight.", detail
-	case l.Balance == Imbalanced:
-		return "uneven", l.Verdict(), n.nextStep(cy, l, pending)
-	case l.Balance == Overloaded:
-		return "overloaded", l.Verdict(), ""
-	case l.Balance == Tolerated:
-		return "tolerated", l.Verdict(), n.nextStep(cy, l, pending)
-	case len(pending) > 0, l.Imbalance >= visibleFrom && l.tolerance == "":
-		return "even", l.Verdict(), n.nextStep(cy, l, pending)
-	case l.Imbalance >= visibleFrom:
-		return "even", l.Verdict(), "No moves are planned because " + l.tolerance + "."
-	}
-	return "even", l.Verdict(), ""
-}
-
-// nextStep says what would happen next, or why nothing does.
-func (n *Now) nextStep(cy *engine.Cycle, l *Load, pending []plan.Decision) string {
-	switch blocked := cy.Verdict.Refused; {
-	case len(pending) > 0 && n.Leader != "":
-		return "This instance is in dry-run mode. The Decisions page shows what the leader, " + n.Leader + ", does."
-	case len(pending) > 0:
-		return Proposal(pending) + ". This instance is in dry-run mode and starts no moves of its own."
-	case len(blocked) > 0:
-		return units.Count(len(blocked), "move") + " blocked: " + l.names.In(blocked[0].Why.Readable()) + "."
-	}
-	return l.names.In(cy.Plan.Outcome.Readable())
 }

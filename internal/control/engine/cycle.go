@@ -223,8 +223,10 @@ func (e *Engine) cycle(x Looked) {
 		e.split(p)
 	}
 	stateDelay(p)
+	stateUnanswered(p)
 	faults := placement.Assess(p.Snapshot, loadmodel.NewScale(p.Snapshot)).Faults()
 	faults = append(faults, e.state.avoided(p.At)...)
+	faults = append(faults, e.state.unreleased(p.Snapshot)...)
 	p.Plan.Advice, p.LeftOut = append(faults, p.Plan.Advice...), append(p.LeftOut, p.trace.Entries...)
 	Warn(p.Snapshot, p.Plan.Decisions)
 	p.Verdict = e.holdStill(e.check(p.seen, p.Plan.Decisions, p.policies))

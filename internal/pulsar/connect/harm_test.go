@@ -87,7 +87,7 @@ func (m *scaleOut) verdict(t *testing.T) string {
 	must(t, err)
 	_, cy, err := operate.On(p.conn).Present(t.Context())
 	must(t, err)
-	return status.LoadOf(cy).Verdict()
+	return strings.Join(status.LoadOf(cy).Summary().Lines(true), " ")
 }
 
 func TestAnUnreachableBrokerReceivesOneCanary(t *testing.T) {

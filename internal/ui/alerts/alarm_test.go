@@ -55,7 +55,8 @@ func TestMetrics(t *testing.T) {
 		MaxMean: 1.5, Review: "7", Findings: []status.Finding{{Code: "X"}, {Code: "X"}},
 		Absent: stranded}
 	expect(`absent_clients{subscription="audit",topic="t"} 2, avoided{code="",subject=""} 0, ` +
-		`blind 0, cycle_interval_seconds 5, findings{code="X"} 2, frozen 0, imbalance_ratio 1.5, imbalanced 0, ` +
+		`blind 0, broker_needs_restart{broker="",cluster="prod"} 0, ` +
+		`cycle_interval_seconds 5, findings{code="X"} 2, frozen 0, imbalance_ratio 1.5, imbalanced 0, ` +
 		`last_cycle_timestamp_seconds 5, leader 1, mode{mode="govern"} 1, nobody_balances 0, outage 0, paused 0, ` +
 		`review_waiting 1`)
 	now.Leader = "b"
@@ -64,7 +65,7 @@ func TestMetrics(t *testing.T) {
 	expect(`leader 0, mode{mode="govern"} 1, outage 1`)
 	now = status.Now{Mode: "advise", State: "frozen", At: 5000, Pause: &status.Pause{}, Unwatched: true}
 	expect(`absent_clients{subscription="",topic=""} 0, avoided{code="",subject=""} 0, ` +
-		`blind 0, cycle_interval_seconds 0, frozen 1, imbalanced 0, ` +
+		`blind 0, broker_needs_restart{broker="",cluster="prod"} 0, cycle_interval_seconds 0, frozen 1, imbalanced 0, ` +
 		`last_cycle_timestamp_seconds 5, leader 0, mode{mode="advise"} 1, nobody_balances 1, outage 0, paused 1, ` +
 		`review_waiting 0`)
 }
@@ -99,7 +100,7 @@ func TestMessages(t *testing.T) {
 		"plans wait": {
 			{0, even, ""},
 			{time.Second, status.Now{Review: "7-1"},
-				"Verdict. Review it with `ballast log --kind plan`, then run `ballast approve 7-1`."},
+				"Verdict. Review the waiting plan with `ballast log --kind plan`, then run `ballast approve 7-1`."},
 			{2 * time.Second, status.Now{Review: "7-1"}, ""},
 			{3 * time.Second, status.Now{Review: "8-1"}, "ballast approve 8-1"},
 			{4 * time.Second, even, ""},

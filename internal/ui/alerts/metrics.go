@@ -21,7 +21,7 @@ type Collector struct {
 
 	zoneLoss, zoneLossFits, overloadAge, avoided *prometheus.Desc
 
-	probe, clientWait, observedLimit *prometheus.Desc
+	probe, clientWait, observedLimit, needsRestart *prometheus.Desc
 }
 
 // NewCollector makes the collector; latest may be nil when only the descriptions are wanted.
@@ -68,6 +68,8 @@ func NewCollector(latest Latest, cluster string) *Collector {
 			"0 unless the delay is confirmed, and absent without a recent probe.", "broker"),
 		observedLimit: desc("ballast_broker_observed_limit_bits_per_second", "Network throughput at which a broker's "+
 			"clients had to wait, while that replaces the NIC speed that it reports.", "broker"),
+		needsRestart: desc("ballast_broker_needs_restart", "1 for each failing broker that does not release its bundles. "+
+			"Without any, there is one series of 0 with an empty label.", "broker"),
 
 		zoneLoss: desc("ballast_zone_loss_utilization", "Highest utilization, as a fraction, after the worst loss of one "+
 			"zone and a rebalance. Absent with fewer than two zones or without load data.", "zone"),
@@ -81,7 +83,7 @@ func (c *Collector) Describe(ch chan<- *prometheus.Desc) {
 	for _, d := range []*prometheus.Desc{c.leader, c.cycle, c.interval, c.imbalance, c.mode, c.frozen, c.paused, c.review,
 		c.man, c.unwatched, c.blind, c.imbalanced, c.recommended, c.overloadedCount, c.overloaded, c.absent,
 		c.avoided,
-		c.outage, c.zoneLoss, c.zoneLossFits, c.overloadAge, c.probe, c.clientWait, c.observedLimit} {
+		c.outage, c.zoneLoss, c.zoneLossFits, c.overloadAge, c.probe, c.clientWait, c.observedLimit, c.needsRestart} {
 		ch <- d
 	}
 }
@@ -135,6 +137,12 @@ func (c *Collector) Collect(ch chan<- prometheus.Metric) {
 	}
 	if len(now.Avoided) == 0 {
 		set(c.avoided, 0, "", "")
+	}
+	for _, f := range now.Unreleased {
+		set(c.needsRestart, 1, f.About)
+	}
+	if len(now.Unreleased) == 0 {
+		set(c.needsRestart, 0, "")
 	}
 	findings := map[string]float64{}
 	for _, f := range now.Findings {

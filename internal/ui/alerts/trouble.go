@@ -30,7 +30,7 @@ const (
 func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool) {
 	out = map[string]trouble{}
 	if now.State == "outage" {
-		out["outage"] = trouble{text: now.Verdict + " Do not restart brokers.",
+		out["outage"] = trouble{text: now.Verdict + " Do not restart brokers. Run `ballast plan` to see their error.",
 			over: "Resolved: brokers pass their health checks again.", after: time.Minute}
 	}
 	if leaderless := now.Mode == string(engine.Govern) && now.Leader == ""; leaderless || now.At == 0 {
@@ -50,6 +50,10 @@ func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool
 	}
 	addDelays(out, now)
 	addOverloads(out, now)
+	for _, f := range now.Unreleased {
+		out["restart "+f.About] = trouble{text: f.Text + ".", over: "Resolved: " + f.About + " no longer needs a restart.",
+			settles: delaySettles}
+	}
 	if now.Unwatched {
 		out["nobody"] = trouble{text: "Pulsar's built-in shedding is disabled and no Ballast is balancing. Start `ballast " +
 			"run --mode govern`, or restore shedding with `ballast release`.",
@@ -57,7 +61,8 @@ func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool
 	}
 	if now.Review != "" {
 		out["review "+now.Review] = trouble{text: fmt.Sprintf(
-			"%s Review it with `ballast log --kind plan`, then run `ballast approve %s`.", now.Verdict, now.Review)}
+			"%s Review the waiting plan with `ballast log --kind plan`, then run `ballast approve %s`.",
+			now.Verdict, now.Review)}
 	}
 	if len(now.Absent) > 0 {
 		out["absent"] = trouble{text: "After a move, " + engine.DescribeAbsent(now.Absent.Clients()) +
@@ -73,8 +78,9 @@ func troubles(now *status.Now, at time.Time) (out map[string]trouble, blind bool
 		return out, true
 	}
 	if now.State == "frozen" {
-		out["frozen"] = trouble{text: now.Verdict + " Run `ballast doctor` for details.", over: "Resolved: Ballast " +
-			"can plan again.",
+		conditions := strings.Join(append([]string{now.Verdict}, now.Also...), " ")
+		out["frozen"] = trouble{text: conditions + " Run `ballast doctor` for details.",
+			over:  "Resolved: Ballast can plan again.",
 			after: 5 * time.Minute}
 		return out, true
 	}

@@ -36,7 +36,8 @@ type Move struct {
 	Held        *plan.Reason  `json:"held,omitempty"`     // why it did not run
 	Result      engine.Result `json:"result,omitempty"`
 	Millis      int64         `json:"millis,omitempty"`
-	Owner       string        `json:"owner,omitempty"` // who got it, if that is another one
+	Owner       string        `json:"owner,omitempty"`  // who got it, if that is another one
+	Canary      bool          `json:"canary,omitempty"` // it tested whether clients reach its destination
 }
 
 // Weighed is a broker as a plan compared it with others.
@@ -127,7 +128,7 @@ func decided(records []engine.Record, names terminal.Names, n int64) (Decided, b
 			m.Held = &why
 		}
 		if o, ok := came[x.Bundle]; ok {
-			m.Result, m.Millis = o.Result, o.Millis
+			m.Result, m.Millis, m.Canary = o.Result, o.Millis, engine.ClientCheckOf(o.Decision).Canary
 			if o.Owner != x.Destination {
 				m.Owner = o.Owner
 			}

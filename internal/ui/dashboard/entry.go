@@ -8,6 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/status"
+	"github.com/ballast-lb/ballast/internal/status/brief"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -19,7 +20,7 @@ func entry(cy *engine.Cycle) status.Entry {
 		Times: 1,
 		Cycle: cy.N,
 		Code:  cy.Plan.Outcome.Code,
-		Text:  cy.Plan.Outcome.Readable(),
+		Text:  brief.Of(cy.Plan.Outcome).Readable(),
 	}
 	switch done := completedWork(cy); {
 	case len(cy.Frozen) > 0:
@@ -63,7 +64,7 @@ func failedSince(records []engine.Record, at int64) (n int) {
 	return n
 }
 
-// completedWork summarizes the successful moves and splits of a cycle. It is empty if there were none.
+// completedWork summarizes the successful moves and splits of a cycle, and its canary. It is empty if there were none.
 func completedWork(cy *engine.Cycle) string {
 	var m status.Moved
 	splits := 0
@@ -84,5 +85,22 @@ func completedWork(cy *engine.Cycle) string {
 	if splits > 0 {
 		parts = append(parts, units.Count(splits, "bundle")+" split")
 	}
+	if canary := canaryOf(cy); canary != "" {
+		parts = append(parts, canary)
+	}
 	return strings.Join(parts, "; ")
+}
+
+// canaryOf says what the first canary of a cycle has shown, or the one that was taken back. It is empty without any.
+func canaryOf(cy *engine.Cycle) (text string) {
+	for _, o := range slices.Backward(cy.Outcomes) {
+		switch {
+		case !engine.ClientCheckOf(o.Decision).Canary:
+		case o.Faulty != "" && o.Owner != o.Faulty:
+			return "a canary was taken back from " + o.Faulty
+		case o.Arrived > 0:
+			text = "a canary passed on " + o.Owner
+		}
+	}
+	return text
 }

@@ -23,8 +23,10 @@ func TestDeadBrokerAndLostLeadershipShowWithoutTheLog(t *testing.T) {
 		synctest.Wait()
 		expect := func(leader, verdict string) {
 			t.Helper()
-			if now, _ := h.Latest(); now.Leader != leader || !strings.Contains(now.Verdict, verdict) {
-				t.Errorf("leader %q, verdict %q; want %q and %q", now.Leader, now.Verdict, leader, verdict)
+			now, _ := h.Latest()
+			shown := strings.Join(append([]string{now.Verdict}, now.Also...), " ")
+			if now.Leader != leader || !strings.Contains(shown, verdict) {
+				t.Errorf("leader %q, verdict %q; want %q and %q", now.Leader, shown, leader, verdict)
 			}
 		}
 		cycle := func(snap *balance.Snapshot) *engine.Cycle {
@@ -47,7 +49,8 @@ func TestDeadBrokerAndLostLeadershipShowWithoutTheLog(t *testing.T) {
 		smaller.Brokers = smaller.Brokers[1:]
 		e.view.Store(smaller.Index())
 		time.Sleep(2 * time.Second)
-		expect("", "has left the cluster. Ballast has no leader.")
+		expect("", "has left the cluster.")
+		expect("", "Ballast has no leader.")
 
 		h.Stepped(engine.Elected{}, engine.Effects{})
 		cycle(snapshot())

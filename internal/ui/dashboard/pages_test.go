@@ -71,7 +71,7 @@ func TestVerdicts(t *testing.T) {
 		want  string
 		ratio float64
 	}{
-		{"moves begin", moving, false, "moving", "Imbalanced: b-0 is at 1.50x its fair share now. 1 bundle in flight.", 1.5},
+		{"moves begin", moving, false, "moving", "Imbalanced: b-0 is at 1.50x its fair share now.", 1.5},
 		{"moves ended", moved, true, "even", "Balanced: the most loaded broker is at 1.00x its fair share.", 1},
 		{"advice", advised, true, "uneven", "Imbalanced: b-0 is at 1.50x its fair share now.", 1.5},
 		{"paused", engine.Cycle{Mode: engine.Govern, Snapshot: snapshot(), Pause: &engine.Pause{Reason: "a test"}}, true,
@@ -80,7 +80,7 @@ func TestVerdicts(t *testing.T) {
 			"silent", "b-1 does not answer, it may be dead. It owns 1 bundle.", 1},
 		{"a plan waits", engine.Cycle{Mode: engine.Govern, Snapshot: snapshot(),
 			Review: &engine.Review{ID: "1-1", Decisions: []plan.Decision{move()}}}, true,
-			"review", "Imbalanced: b-0 is at 1.50x its fair share now. A plan is awaiting approval.", 1.5},
+			"review", "Imbalanced: b-0 is at 1.50x its fair share now.", 1.5},
 		{"frozen", engine.Cycle{Frozen: []plan.Reason{{Code: "X", Text: "nobody was heard"}}}, true, "frozen",
 			"Cannot plan: nobody was heard.", 0},
 	} {

@@ -48,7 +48,7 @@ func Plan(w io.Writer, cy *status.Plan, hits int) {
 			return l.Why.Code != outcome.CostlyStays.ID && l.Why.Code != outcome.SlowStays.ID
 		}))
 	advice := slices.DeleteFunc(slices.Clone(cy.Advice), func(l plan.LeftOut) bool {
-		return l.Why.Code == cy.Load.Outage().Code // the verdict has said it
+		return l.Why.Code == cy.Load.Outage().Code || l.Why.Code == engine.Unreleased.ID // the verdict has said it
 	})
 	for i, x := range advice {
 		if i == 3 {
@@ -78,16 +78,16 @@ func printFirst(w io.Writer, n Names, label, other string, list []plan.LeftOut) 
 	}
 }
 
-// Verdict returns the verdict, followed by one line for each kind of remedy if brokers are overloaded.
-func Verdict(cy *status.Plan) string {
-	return strings.Join(append([]string{cy.Load.Verdict()}, status.Remedies(cy.Overloaded)...), "\n")
+// Verdict returns the lines of a load's summary, and with details also its evidence and caveats.
+func Verdict(l *status.Load, details bool) string {
+	return strings.Join(l.Summary().Lines(details), "\n")
 }
 
 // printSummary prints the verdict, the brokers before and after the plan, and the moves with their reason.
 func printSummary(w io.Writer, n Names, cy *status.Plan) {
 	urgent := len(cy.Overloaded)+len(cy.Delayed) > 0
 	if urgent {
-		fmt.Fprintln(w, Verdict(cy))
+		fmt.Fprintln(w, Verdict(cy.Load, false))
 	}
 	if cy.Load.Silent != "" {
 		fmt.Fprintln(w, cy.Load.Silent)
@@ -102,7 +102,7 @@ func printSummary(w io.Writer, n Names, cy *status.Plan) {
 		}
 	}
 	if !urgent {
-		fmt.Fprintln(w, Verdict(cy))
+		fmt.Fprintln(w, Verdict(cy.Load, false))
 	}
 	fmt.Fprintf(w, "%s\n\n", proposal(cy))
 	Brokers(w, n, cy.Snapshot, cy.Verdict.Run, 8)
@@ -143,8 +143,15 @@ func proposal(cy *status.Plan) string {
 // mainReason returns why the most utilized source sheds load, or why nothing is planned.
 func mainReason(cy *status.Plan) string {
 	if len(cy.Plan.Decisions) == 0 {
-		if cy.Balance == status.Unknown || len(cy.Overloaded)+len(cy.Delayed) > 0 || !cy.Load.Outage().IsZero() {
-			return "" // the strategy judged incomplete data, or the verdict has given the reason
+		switch {
+		case !cy.Load.Outage().IsZero():
+			return cy.Load.Outage().Readable()
+		case len(cy.Overloaded) > 0:
+			return cy.Overloaded[0].Remedy.Text
+		case len(cy.Delayed) > 0:
+			return cy.Delayed[0].Why.Readable()
+		case cy.Balance == status.Unknown: // the strategy judged incomplete data
+			return ""
 		}
 		return cy.Plan.Outcome.Readable()
 	}

@@ -18,7 +18,7 @@ import (
 func PlanDetails(w io.Writer, cy *status.Plan) {
 	if len(cy.Frozen) > 0 {
 		if len(cy.Overloaded)+len(cy.Delayed) > 0 {
-			fmt.Fprintln(w, cy.Load.Verdict())
+			fmt.Fprintln(w, Verdict(cy.Load, true))
 		}
 		fmt.Fprintln(w, "Cannot plan:")
 		for _, why := range cy.Frozen {
@@ -26,7 +26,7 @@ func PlanDetails(w io.Writer, cy *status.Plan) {
 		}
 		return
 	}
-	fmt.Fprintf(w, "%s\n\n", Verdict(cy))
+	fmt.Fprintf(w, "%s\n\n", Verdict(cy.Load, true))
 	printLoads(w, cy)
 	printTriggers(w, cy.Plan.Triggers)
 	fmt.Fprintf(w, "%s: %s\n", cy.Plan.Strategy, Outcome(cy.Plan))
