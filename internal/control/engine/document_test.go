@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/incident"
 )
 
 // docs/reference/decision-log.md has every field of the records, in their order, and no other; and every kind.
@@ -30,7 +31,7 @@ func TestTheDecisionLogIsDocumented(t *testing.T) {
 	}
 	for _, v := range []any{engine.Record{}, engine.Leadership{}, engine.Outcome{}, engine.Pause{}, engine.Review{},
 		engine.Command{},
-		engine.Answer{}, engine.Drained{},
+		engine.Answer{}, engine.Drained{}, incident.Incident{},
 		engine.State{}, engine.Report{}, engine.Task{}, engine.Moved{}, engine.DrainOrder{}} {
 		typ := reflect.TypeOf(v)
 		var fields []string

@@ -6,6 +6,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/incident"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -22,10 +23,13 @@ const (
 	KindReview  Kind = "review"  // what became of a plan that waited for an operator
 	KindCommand Kind = "command" // what an operator asked for, and the answer
 	KindClients Kind = "clients" // what became of clients that had not reconnected after a move
+
+	KindIncident Kind = "incident" // a version of an incident; it is written beside the engine
 )
 
 // Kinds are the kinds of records in the order of the documentation.
-var Kinds = []Kind{KindLeader, KindPlan, KindIntent, KindOutcome, KindPause, KindReview, KindCommand, KindClients}
+var Kinds = []Kind{KindLeader, KindPlan, KindIntent, KindOutcome, KindPause, KindReview, KindCommand, KindClients,
+	KindIncident}
 
 // RecordVersion is the version of the record schema. Raising it stops earlier releases from leading, so
 // fields that they can ignore are added without that.
@@ -74,6 +78,8 @@ type Record struct {
 	Answer  *Answer  `json:"answer,omitempty"`
 
 	Clients Absences `json:"clients,omitempty"` // those that changed
+
+	Incident *incident.Incident `json:"incident,omitempty"`
 
 	State *State `json:"state,omitempty"` // what the leader knows after this record; a next one goes on from there
 }
@@ -195,6 +201,7 @@ func (r *Record) missing() string {
 		{KindReview, r.Review != nil, "review"},
 		{KindCommand, r.Command != nil, "command"},
 		{KindCommand, r.Answer != nil, "answer"},
+		{KindIncident, r.Incident != nil, "incident"},
 	} {
 		if r.Kind == x.kind && !x.has {
 			return x.what

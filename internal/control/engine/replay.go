@@ -25,6 +25,8 @@ type Replay struct {
 	newer   map[string]error // records of a newer version, by key
 	needed  string           // key of the newest checkpoint: from it on the log is needed
 	covered int64            // its sequence number, if it is of the highest epoch
+
+	incidents map[string]openIncident // by ID
 }
 
 type entry struct {
@@ -37,7 +39,8 @@ type entry struct {
 
 // NewReplay is that of an empty log. The limits are those of the leader that goes on from it.
 func NewReplay(lim guard.Limits) *Replay {
-	return &Replay{limits: lim, keys: map[string]bool{}, newer: map[string]error{}}
+	return &Replay{limits: lim, keys: map[string]bool{}, newer: map[string]error{},
+		incidents: map[string]openIncident{}}
 }
 
 // Apply takes in one message of the decision log; an empty payload removes the record of the key. A record that was
@@ -56,6 +59,10 @@ func (p *Replay) Apply(key string, payload []byte) {
 	}
 	p.entries = append(p.entries, entry{key: key, at: r.At, size: len(payload), class: classOf(&r)})
 	p.keys[key], p.Last = true, key
+	if r.Kind == KindIncident {
+		p.noteIncident(key, &r)
+		return
+	}
 	if r.Epoch == 0 || r.Epoch < p.Epoch {
 		return
 	}

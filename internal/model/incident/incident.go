@@ -1,0 +1,135 @@
+// Package incident declares what the decision log stores about a time of trouble: when and where it happened, its
+// cause, what Ballast did, and how it ended. Package incidentlog derives incidents, and incidentreport presents them.
+package incident
+
+import (
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
+)
+
+// Kind is the worst condition that an incident has reached.
+type Kind string
+
+// The kinds of incidents.
+const (
+	Application Kind = "application" // some topics lag for a reason of their own
+	Overload    Kind = "overload"    // a broker is above the overload threshold
+	Delay       Kind = "delay"       // a broker's clients wait
+	Failing     Kind = "failing"     // a registered broker is stalled, or gives no answer
+	Lost        Kind = "lost"        // a broker has died, left or restarted without a drain
+	Outage      Kind = "outage"      // storage or metadata fails
+	TakenBack   Kind = "taken-back"  // a move left clients without service, and Ballast tried to undo it
+)
+
+// Cause is why an incident happened: a load.Cause, or one of those below.
+type Cause string
+
+// The causes that are not those of a delay.
+const (
+	Utilization Cause = "utilization"
+	NoAnswer    Cause = "no-answer"
+	Stopped     Cause = "stopped"
+	HealthCheck Cause = "health-check"
+	Unreachable Cause = "unreachable" // clients could not connect to a move's destination
+	Unserved    Cause = "unserved"    // the destination did not serve them for another reason
+)
+
+// Outcome is how an incident ended.
+type Outcome string
+
+// The outcomes.
+const (
+	Ongoing    Outcome = "ongoing"
+	Relieved   Outcome = "relieved"   // it ended soon after Ballast's moves
+	Passed     Outcome = "passed"     // it ended without any, or long after them
+	Restored   Outcome = "restored"   // the bundle was taken back, and its clients reconnected
+	Unresolved Outcome = "unresolved" // they had not when the move ended
+	Unobserved Outcome = "unobserved" // nobody saw its end, so End is when it was last seen
+)
+
+// Incident is one version of an incident. Each is complete, and replaces the earlier ones with its ID. Times are Unix
+// ms. Its slices are never changed in place.
+type Incident struct {
+	ID     string `json:"id"`
+	Kind   Kind   `json:"kind"`
+	Broker string `json:"broker,omitempty"` // "" = the whole cluster
+	// Affected are the other brokers that it has overloaded or delayed.
+	Affected []string `json:"affected,omitempty"`
+	Suffix   string   `json:"suffix,omitempty"` // common to the brokers' IDs, and left out of sentences
+	// Namespace is that of the topic that was furthest behind, in an incident of kind Application.
+	Namespace string `json:"namespace,omitempty"`
+
+	Cause    Cause         `json:"cause"`
+	Evidence load.Evidence `json:"evidence,omitempty"`
+	Detail   string        `json:"detail,omitempty"` // what was observed, in a sentence
+	Shared   bool          `json:"shared,omitempty"` // the cause is not one broker's
+
+	Start int64 `json:"start"`
+	Seen  int64 `json:"seen"` // when it was last observed to last
+	// Waiting means that clients were waiting then, and Served is when they were first seen not to.
+	Waiting bool    `json:"waiting,omitempty"`
+	Served  int64   `json:"served,omitempty"`
+	End     int64   `json:"end,omitempty"`
+	Outcome Outcome `json:"outcome"`
+	Closed  bool    `json:"closed,omitempty"` // it is final; until then, a relapse continues it
+
+	PeakUtilization float64 `json:"peakUtilization,omitempty"` // fraction
+	PeakWait        int64   `json:"peakWaitMillis,omitempty"`
+	Limit           float64 `json:"limit,omitempty"` // the overload threshold, as a fraction
+
+	Moved     int    `json:"moved,omitempty"`    // bundles
+	Split     int    `json:"split,omitempty"`    // bundles
+	Failed    int    `json:"failed,omitempty"`   // moves and splits
+	MovedAt   int64  `json:"movedAt,omitempty"`  // when a bundle last moved
+	Response  string `json:"response,omitempty"` // the latest verdict on what Ballast does, or why it holds still
+	Moves     []Move `json:"moves,omitempty"`    // the first ones
+	Verdicts  []Note `json:"verdicts,omitempty"` // the first of each kind
+	Series    Series `json:"series,omitzero"`
+	Failovers int    `json:"failovers,omitempty"` // elections before it was closed
+}
+
+// Move is a move or split that was attempted during an incident.
+type Move struct {
+	Start       int64       `json:"start"`
+	End         int64       `json:"end"`
+	Action      plan.Action `json:"action"`
+	Bundle      string      `json:"bundle"`
+	Source      string      `json:"source,omitempty"`
+	Destination string      `json:"destination,omitempty"`
+	Owner       string      `json:"owner,omitempty"` // at the end
+	Topics      int64       `json:"topics"`
+	Done        bool        `json:"done"`
+	Canary      bool        `json:"canary,omitempty"`
+}
+
+// Note is a verdict as the status showed it at the time.
+type Note struct {
+	At   int64  `json:"at"`
+	Code string `json:"code"` // its reason code, and the stage of the relief if it has one
+	Text string `json:"text"`
+}
+
+// NewID names an incident after the Unix ms when it was recognized. Others of that second get "-2" and so on appended.
+func NewID(at int64) string { return time.UnixMilli(at).UTC().Format("inc-20060102-150405") }
+
+var idPattern = regexp.MustCompile(`^inc-\d{8}-\d{6}(-\d+)?$`)
+
+// IsID reports whether a text has the form of an incident's ID.
+func IsID(text string) bool { return idPattern.MatchString(text) }
+
+// Concerns reports whether a broker is the incident's own, or affected by it.
+func (x *Incident) Concerns(broker string) bool {
+	return x.Broker == broker || slices.Contains(x.Affected, broker)
+}
+
+// Until returns its end, or when it was last seen if it has none.
+func (x *Incident) Until() int64 {
+	if x.End != 0 {
+		return x.End
+	}
+	return x.Seen
+}

@@ -1,0 +1,200 @@
+// Package incidentlog turns the status's verdicts into incidents, and reads them back from the decision log. It is
+// pure, detects nothing by itself, and has no influence on what moves.
+//
+// Each observation yields signs: a broker is overloaded, delayed, silent or lost, or there is an outage. A sign
+// continues the incident of its broker, joins the one that has caused it, or opens a new one. An incident ends with the
+// first observation that shows it to be over, and is closed once it has stayed so:
+//
+//	ongoing <-> ended -> closed
+//
+// The leader stores the whole incident whenever it changes, and the next leader continues those that are not closed.
+// Standbys track too, because the fault of an incident can be the one that keeps everyone from writing the log.
+package incidentlog
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/incident"
+	"github.com/ballast-lb/ballast/internal/util/brokername"
+)
+
+// Durations in ms.
+const (
+	// statisticsLag is how long load reports can show traffic that has ended: two of Pulsar's updates.
+	statisticsLag = 120_000
+	// applicationGap is how long an application's incident stays open, so that a periodic lag is one incident.
+	applicationGap = 600_000
+	// memory is how long observations and moves are kept, and how long an incident can go unobserved.
+	memory = 300_000
+	// An unchanged incident is stored again after a tenth of its age, within these bounds.
+	leastRefresh, mostRefresh = 15_000, memory / 2
+)
+
+// Tracker follows the incidents that are not closed. The zero value is ready. It is for one goroutine at a time.
+type Tracker struct {
+	// Reported means that ownership follows from load reports, so that a silent broker's bundles are unknown.
+	Reported bool
+
+	open    []*tracked
+	frames  []frame         // recent observations, oldest first
+	moves   []incident.Move // recent ones, oldest first
+	brokers map[string]presence
+	names   brokername.Names
+}
+
+// Observe takes in an observation.
+func (t *Tracker) Observe(o Observation) {
+	snap := o.Cycle.Snapshot
+	if snap == nil || len(snap.Brokers) == 0 {
+		return
+	}
+	t.names = brokername.Of(snap.BrokerIDs())
+	t.remember(o)
+	for _, x := range t.open {
+		if x.Kind == incident.Outage && o.OutageAt > x.Seen { // it went on while nobody led
+			x.Seen, x.End, x.Waiting = o.OutageAt, 0, true
+		}
+		if x.End == 0 && snap.Now-x.Seen > memory+o.Interval {
+			x.End, x.Outcome, x.Waiting, x.Closed = x.Seen, incident.Unobserved, false, true
+		}
+	}
+	signs := map[*tracked][]sign{}
+	for _, s := range t.signs(o) {
+		x := t.incidentOf(s, snap.Now)
+		x.take(s, snap.Now)
+		signs[x] = append(signs[x], s)
+	}
+	for _, x := range t.open {
+		if !x.Closed {
+			x.plot(t.frames, o.Interval)
+			x.advance(o, signs[x])
+		}
+	}
+}
+
+// incidentOf returns the incident that a sign belongs to, which may be a new one.
+func (t *Tracker) incidentOf(s sign, now int64) *tracked {
+	for _, belongs := range []func(*tracked) bool{
+		func(x *tracked) bool { return x.End == 0 && x.continuedBy(s) },
+		func(x *tracked) bool { return t.causes(x, s, now) },
+		func(x *tracked) bool { return x.continuedBy(s) },
+	} {
+		for _, x := range slices.Backward(t.open) {
+			if !x.Closed && belongs(x) {
+				return x
+			}
+		}
+	}
+	x := t.begin(s, now)
+	for _, m := range t.moves {
+		if x.includes(m) {
+			x.add(m)
+		}
+	}
+	return x
+}
+
+// causes reports whether a sign is a consequence of an incident: they have a common cause, or the sign's broker works
+// off the backlog that the incident has left.
+func (t *Tracker) causes(x *tracked, s sign, now int64) bool {
+	window := int64(delay.ReceiveTime)
+	if s.lagging {
+		window = statisticsLag
+	}
+	switch {
+	case x.Kind == incident.Application, s.kind == incident.Lost, s.kind == incident.Outage, s.kind == incident.TakenBack:
+		return false
+	case x.Kind == incident.Outage && x.End == 0:
+		return true
+	case s.kind == incident.Failing:
+		return false
+	case x.Shared && s.shared:
+		return true
+	case x.Kind == incident.Overload && x.End != 0: // it has left no backlog
+		return false
+	case x.Concerns(s.broker) && now-x.signAt[s.broker] <= window:
+		return true
+	case x.Kind == incident.Outage, x.Kind == incident.Lost, x.Cause == incident.NoAnswer: // Pulsar chooses the owners
+		return s.since-x.signAt[x.Broker] <= window
+	}
+	received := func(m incident.Move) bool { return m.Owner == s.broker && s.since-m.End <= window }
+	return slices.ContainsFunc(x.Moves, received) ||
+		slices.ContainsFunc(t.moves, func(m incident.Move) bool { return received(m) && x.includes(m) }) ||
+		slices.ContainsFunc(s.arriving, x.Concerns)
+}
+
+// begin opens an incident.
+func (t *Tracker) begin(s sign, now int64) *tracked {
+	x := track(incident.Incident{ID: t.newID(now), Kind: s.kind, Broker: s.broker, Suffix: t.names.Suffix,
+		Cause: s.cause, Evidence: s.evidence, Detail: shorten(s.detail), Start: s.since, Seen: now,
+		Namespace: s.namespace, Waiting: s.harmsClients(), Outcome: incident.Ongoing})
+	t.open = append(t.open, x)
+	return x
+}
+
+func (t *Tracker) newID(now int64) string {
+	id := incident.NewID(now)
+	for n := 2; slices.ContainsFunc(t.open, func(x *tracked) bool { return x.ID == id }); n++ {
+		id = fmt.Sprintf("%s-%d", incident.NewID(now), n)
+	}
+	return id
+}
+
+// Elected continues the incidents that the log has left open. Of those that this process has tracked by itself, it
+// keeps the failures that have outlasted the previous leader's last cycle, at planned (Unix ms), unless the log has them.
+func (t *Tracker) Elected(logged []incident.Incident, planned int64) {
+	own := t.open
+	t.open = nil
+	for _, x := range logged {
+		x.Failovers++
+		t.open = append(t.open, track(x))
+	}
+	for _, x := range own {
+		if !x.down() && x.Kind != incident.Outage || x.Until() < planned {
+			continue
+		}
+		i := slices.IndexFunc(t.open, func(y *tracked) bool { return y.continuedBy(sign{kind: x.Kind, broker: x.Broker}) })
+		if i < 0 {
+			x.ID, x.stored = t.newID(x.Start), version{}
+			t.open = append(t.open, x)
+		} else if y := t.open[i]; y.End == 0 {
+			y.Seen = max(y.Seen, x.Seen)
+		}
+	}
+}
+
+// Changed returns the incidents that are due to be stored at a time in Unix ms, and forgets the closed ones.
+func (t *Tracker) Changed(now int64) (due []incident.Incident) {
+	for _, x := range t.open {
+		refresh := min(max((now-x.Start)/10, leastRefresh), mostRefresh)
+		if v := x.version(); v != x.stored || now-x.storedAt >= refresh && x.Series.Last() > x.storedAt {
+			x.stored, x.storedAt = v, now
+			due = append(due, x.Incident)
+		}
+	}
+	t.open = slices.DeleteFunc(t.open, func(x *tracked) bool { return x.Closed })
+	return due
+}
+
+// Ended takes in the outcome of a move at a time in Unix ms.
+func (t *Tracker) Ended(out *engine.Outcome, now int64) {
+	if out.Result == engine.Skipped || out.Result == engine.Unknown {
+		return
+	}
+	d := out.Decision
+	m := incident.Move{Start: now - out.Millis, End: now, Action: d.Action, Bundle: d.Bundle, Source: d.Source,
+		Destination: d.Destination, Owner: out.Owner, Topics: d.Topics, Done: out.Moved(),
+		Canary: engine.ClientCheckOf(d).Canary}
+	t.moves = append(t.moves, m)
+	if s, ok := t.takenBack(out, m); ok {
+		t.incidentOf(s, now).takeBack(m, !out.Unserved && len(out.Absent) == 0)
+	}
+	for _, x := range t.open {
+		if x.includes(m) {
+			x.add(m)
+		}
+	}
+}
