@@ -34,6 +34,13 @@ type seat struct {
 func sit(t *testing.T, args ...string) *seat {
 	t.Helper()
 	s := browse(t)
+	s.address = startDemo(t, args...)
+	return s
+}
+
+// startDemo runs a demonstration until the test ends, and returns the address of its dashboard.
+func startDemo(t *testing.T, args ...string) (address string) {
+	t.Helper()
 	in, out := io.Pipe()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan string, 1)
@@ -69,11 +76,11 @@ func sit(t *testing.T, args ...string) *seat {
 		}
 	})
 	select {
-	case s.address = <-found:
+	case address = <-found:
 	case text := <-ended:
 		t.Fatal(text)
 	}
-	return s
+	return address
 }
 
 // skipOutsideCI skips a test whose tools are missing. In CI it fails the test instead.

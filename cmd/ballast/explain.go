@@ -27,7 +27,8 @@ func newExplain(a *app) *cobra.Command {
 		Use:   "explain BUNDLE|TOPIC|BROKER|CYCLE",
 		Short: "Explain the decisions about a bundle, a broker or a cycle",
 		Long: `Shows what was planned, blocked or skipped, the numbers behind each decision, and the results, from the
-decision log. Name a bundle (tenant/namespace/0x00000000_0x40000000), a topic, a broker or a cycle number.`,
+decision log. Name a bundle (tenant/namespace/0x00000000_0x40000000), a topic, a broker or a cycle number.
+The ID of an incident, from ballast log --kind incident, shows its cause and timeline.`,
 		Args: one("BUNDLE|TOPIC|BROKER|CYCLE", aBundle+", a topic, a broker, or the number of a cycle"),
 		PreRunE: func(_ *cobra.Command, args []string) (err error) {
 			if err := checkOutput(output); err != nil {
@@ -81,7 +82,7 @@ func (a *app) explain(ctx context.Context, subject string, f logtext.Filter, out
 		defer sub.Close()
 	}
 	var records []engine.Record
-	for _, r := range all {
+	for _, r := range latestVersions(all) {
 		records = append(records, r.Record)
 	}
 	lines := logtext.Explain(records, f)
@@ -112,6 +113,8 @@ func (a *app) explain(ctx context.Context, subject string, f logtext.Filter, out
 // exists is an error about a subject that neither the decision log nor the cluster knows.
 func (a *app) exists(ctx context.Context, s *session, f logtext.Filter, records []engine.Record) error {
 	switch {
+	case f.Incident != "":
+		return fmt.Errorf("the decision log has no incident %s; list them with ballast log --kind incident", f.Incident)
 	case f.Bundle != "":
 		_, err := s.Bundle(ctx, f.Bundle)
 		return err

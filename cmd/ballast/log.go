@@ -34,8 +34,9 @@ func newLog(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "log",
 		Short: "Print the decision log",
-		Long: `Prints plans, moves, elections, pauses, reviews and commands, oldest first. With -o json it prints each record
-as stored; see docs/reference/decision-log.md. Cycles that change nothing are not recorded individually.`,
+		Long: `Prints incidents, plans, moves, elections, pauses, reviews and commands, oldest first. With -o json it prints
+each record as stored; see docs/reference/decision-log.md. An incident appears once, in its latest version. Cycles
+that change nothing are not recorded individually.`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := cmp.Or(flagGiven(cmd, "broker", aBroker), flagGiven(cmd, "bundle", aBundle)); err != nil {
@@ -110,7 +111,7 @@ func (a *app) showLog(ctx context.Context, o logOptions) error {
 	}
 	defer sub.Close()
 	p := opstext.NewLog(a.stdout, o.output == "json")
-	records = slices.DeleteFunc(records, func(r leader.Stored) bool { return !o.filter.Match(r.Record) })
+	records = slices.DeleteFunc(latestVersions(records), func(r leader.Stored) bool { return !o.filter.Match(r.Record) })
 	if o.last > 0 && len(records) > o.last {
 		records = records[len(records)-o.last:]
 	}

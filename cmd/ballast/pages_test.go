@@ -120,11 +120,16 @@ func TestHostileNames(t *testing.T) {
 		server.Close()
 	})
 	hub.Ended(cy)
+	takenBack := engine.Record{Outcome: &engine.Outcome{Decision: plan.Decision{Bundle: snap.Bundles[0].Name},
+		Result: engine.Failed, Faulty: hostile[0], Owner: hostile[1], Why: hostile[0], Millis: 1000}}
+	records := hub.TrackIncidents(false)(engine.New(engine.Options{}), time.UnixMilli(cy.At), engine.Ended{},
+		engine.Effects{Store: []engine.Record{takenBack}})
 	s.address = server.URL + "/below/a/path"
 	s.do("make it narrow", chromedp.EmulateViewport(390, 800))
 	for i, page := range []string{"now", "map", "decisions?open=1", "plan", "brokers",
 		"brokers/" + url.PathEscape(hostile[0]), "brokers/" + url.PathEscape(hostile[1]),
-		"bundles", "bundles/" + url.PathEscape(snap.Bundles[2].Name), "search?q=" + url.QueryEscape(hostile[3])} {
+		"bundles", "bundles/" + url.PathEscape(snap.Bundles[2].Name), "search?q=" + url.QueryEscape(hostile[3]),
+		"incidents", "incidents/" + records[0].Incident.ID} {
 		s.open("#/" + page)
 		s.do("wait", chromedp.WaitVisible(`main h1`), chromedp.Sleep(300*time.Millisecond))
 		s.picture(fmt.Sprintf("narrow-%d", i))

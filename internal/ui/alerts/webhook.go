@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/ballast-lb/ballast/internal/model/incident"
 )
 
 // Webhook posts messages in the form that Slack, Mattermost and others take.
@@ -23,6 +25,8 @@ type Webhook struct {
 	Turn func(context.Context) error
 	// Recording returns why this process's recording is failing, or nil. It may be nil.
 	Recording func() error
+	// Incidents returns those that this process has closed since the last call. It may be nil.
+	Incidents func() []*incident.Incident
 
 	recordingFailed bool
 
@@ -37,6 +41,7 @@ func (w *Webhook) Run(ctx context.Context, latest Latest) error {
 	for {
 		now, changed := latest()
 		texts, again := m.Messages(&now, time.Now())
+		texts = append(texts, w.incidentReports(now.Cluster)...)
 		if len(texts) > 0 && !leads(&now) && !w.hasTurn(ctx) {
 			texts = nil
 		}

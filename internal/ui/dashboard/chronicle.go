@@ -134,11 +134,11 @@ func (c *chronicle) all() []engine.Record {
 }
 
 // explain is logtext.Explain. The records are kept without their checkpoints, so a bundle's cost is added here.
-func (c *chronicle) explain(f logtext.Filter) []string {
+func (c *chronicle) explain(records []engine.Record, f logtext.Filter) []string {
 	c.mu.Lock()
 	cost := logtext.Cost([]engine.Record{c.costs}, f.Bundle)
 	c.mu.Unlock()
-	lines := logtext.Explain(c.all(), f)
+	lines := logtext.Explain(records, f)
 	if cost != "" {
 		lines = slices.Insert(lines, 0, cost)
 	}

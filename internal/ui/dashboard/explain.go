@@ -21,6 +21,7 @@ type storyDocument struct {
 }
 
 func (a *api) decisions() {
+	a.incidents()
 	type asked struct {
 		Broker string `query:"broker" maxLength:"300"`
 		Bundle string `query:"bundle" maxLength:"1000"`
@@ -65,13 +66,13 @@ func (a *api) decisions() {
 	get(
 		a,
 		"/explain",
-		"Get the history of a bundle, broker or cycle (ballast explain)",
+		"Get the history of a bundle, broker, cycle or incident (ballast explain)",
 		func(_ context.Context, in *subject) (storyDocument, error) {
 			f, err := logtext.ParseSubject(in.What)
 			if err != nil {
 				return storyDocument{}, huma.Error422UnprocessableEntity(err.Error())
 			}
-			return storyDocument{in.What, a.hub.log.explain(f)}, nil
+			return storyDocument{in.What, a.hub.log.explain(a.hub.withIncidents(), f)}, nil
 		},
 	)
 	get(
@@ -79,7 +80,7 @@ func (a *api) decisions() {
 		"/log",
 		"List the records of the decision log (ballast log)",
 		func(context.Context, *nothing) ([]engine.Record, error) {
-			return append([]engine.Record{}, a.hub.log.all()...), nil
+			return a.hub.withIncidents(), nil
 		},
 	)
 }

@@ -22,6 +22,7 @@ type Hub struct {
 	about     About
 	log       chronicle
 	past      past
+	incidents incidents
 	sizer     status.Sizer
 	exposures status.Exposures
 
@@ -119,7 +120,7 @@ func (h *Hub) Run(ctx context.Context, e Engine) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return h.past.follow(ctx, e) })
 	h.log.clear() // the log is read from its beginning
-	g.Go(func() error { return e.Log(ctx, h.log.add) })
+	g.Go(func() error { return e.Log(ctx, h.read) })
 	if h.about.Mode == engine.Govern {
 		g.Go(func() error { return h.mirror(ctx, e) })
 	}

@@ -40,7 +40,8 @@ func Handler(h *Hub, o Options) http.Handler {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("GET /", http.FileServerFS(files))
-	for _, page := range []string{"now", "map", "decisions", "plan", "brokers", "bundles"} {
+	mux.HandleFunc("GET /incident.css", serveIncidentStyle)
+	for _, page := range []string{"now", "map", "decisions", "plan", "brokers", "bundles", "incidents"} {
 		// The address is relative: a proxy may serve the pages below a path of its own.
 		mux.HandleFunc("GET /"+page, func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Location", "./#/"+page)

@@ -45,6 +45,7 @@ func (h *Hub) mirror(ctx context.Context, e Engine) error {
 			cy.Blind = []plan.Reason{engine.NoLook.Because(plan.S("error", err.Error()))}
 		}
 		h.update(cy, true, leader)
+		h.watchIncidents(cy, leader)
 	}
 }
 

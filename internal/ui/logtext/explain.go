@@ -11,6 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/incident"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -18,6 +19,8 @@ import (
 func ParseSubject(s string) (Filter, error) {
 	n, err := strconv.ParseInt(s, 10, 64)
 	switch {
+	case incident.IsID(s):
+		return Filter{Incident: s}, nil
 	case n > 0:
 		return Filter{Cycle: n}, nil
 	case strings.Count(s, "/") == 2 && strings.Contains(s, "/0x"):
@@ -34,6 +37,8 @@ func ParseSubject(s string) (Filter, error) {
 func Explain(records []engine.Record, f Filter) []string {
 	t := &teller{}
 	switch {
+	case f.Incident != "":
+		t.incident(records, f)
 	case f.Bundle != "":
 		if line := Cost(records, f.Bundle); line != "" {
 			t.lines = append(t.lines, line)

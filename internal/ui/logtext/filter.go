@@ -15,6 +15,8 @@ type Filter struct {
 	Cycle  int64
 	Kinds  []engine.Kind
 	Since  int64 // Unix ms
+
+	Incident string // its ID
 }
 
 // Always is the filter for all times.
@@ -28,6 +30,8 @@ func (f Filter) Match(r engine.Record) bool {
 	switch {
 	case r.At < f.Since, f.Cycle > 0 && r.Cycle != f.Cycle, len(f.Kinds) > 0 && !slices.Contains(f.Kinds, r.Kind):
 		return false
+	case f.Incident != "":
+		return r.Incident != nil && r.Incident.ID == f.Incident
 	case f.Bundle != "" && !about(r, func(d plan.Decision) bool { return d.Bundle == f.Bundle },
 		func(l plan.LeftOut) bool { return l.Bundle == f.Bundle }):
 		return false
@@ -68,6 +72,8 @@ func (f Filter) id(records []engine.Record) string {
 // about says whether any decision or left-out entry of a record is wanted.
 func about(r engine.Record, decision func(plan.Decision) bool, leftOut func(plan.LeftOut) bool) bool {
 	switch {
+	case r.Incident != nil:
+		return involves(r.Incident, leftOut)
 	case r.Decision != nil && decision(*r.Decision), r.Outcome != nil && decision(r.Outcome.Decision):
 		return true
 	case r.Plan != nil && slices.ContainsFunc(r.Plan.Decisions, decision), slices.ContainsFunc(r.LeftOut, leftOut):

@@ -42,6 +42,10 @@ func Line(r engine.Record) string {
 		if len(r.Clients) > 0 {
 			return clients(r.Clients)
 		}
+	case engine.KindIncident:
+		if r.Incident != nil {
+			return incidentLine(r.Incident)
+		}
 	case engine.KindCommand:
 		if r.Command != nil && r.Answer != nil {
 			return command(*r.Command, *r.Answer)

@@ -8,9 +8,10 @@ import * as decisions from './decisions.js'
 import * as plan from './plan.js'
 import * as brokers from './brokers.js'
 import * as bundles from './bundles.js'
+import * as incidents from './incidents.js'
 
 const $ = id => document.getElementById(id)
-const pages = {now, map, decisions, plan, brokers, bundles}
+const pages = {now, map, decisions, plan, brokers, bundles, incidents}
 const found = {title: 'Search', open: search}
 
 let latest // the newest document

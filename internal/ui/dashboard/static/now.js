@@ -3,6 +3,7 @@ import {bars, clock, count, el, link, name, origin, percent, planned, rate, shor
 import {send} from './send.js'
 import {gate} from './gate.js'
 import {strip} from './heat.js'
+import {latest} from './incidents.js'
 
 export const title = 'Overview'
 
@@ -63,6 +64,7 @@ export function open(view, at, {command}) {
     gate(),
     parts.findings,
     parts.stage,
+    latest(),
     el('div.columns', {}, el('div', {}, parts.brokers, past.element), parts.plan),
     parts.spread,
     parts.decisions,

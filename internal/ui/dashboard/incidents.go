@@ -1,0 +1,103 @@
+package dashboard
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/incident"
+	"github.com/ballast-lb/ballast/internal/status/incidentlog"
+	"github.com/ballast-lb/ballast/internal/ui/logtext"
+)
+
+// keptClosed bounds the closed incidents that wait to be announced.
+const keptClosed = 100
+
+// incidents has those that this process tracks, and those of the decision log.
+type incidents struct {
+	mu       sync.Mutex
+	recorder incidentlog.Recorder
+	list     incidentlog.List
+	own      map[string]bool      // IDs that a dry run has listed, and not yet closed
+	closed   []*incident.Incident // by this process, and not yet announced
+}
+
+// TrackIncidents returns the hook for leader.Service.Incidents. reported is engine.Options.Reported. A dry run stores
+// nothing, so it lists its incidents by itself unless a leader does.
+func (h *Hub) TrackIncidents(
+	reported bool) func(*engine.Engine, time.Time, engine.Event, engine.Effects) []engine.Record {
+	in := &h.incidents
+	in.recorder.Reported, in.own = reported, map[string]bool{}
+	return func(e *engine.Engine, now time.Time, event engine.Event, out engine.Effects) []engine.Record {
+		leader, _ := h.log.standing()
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		dryRun, records := h.about.Mode != engine.Govern, in.recorder.Stepped(e, now, event, out)
+		records = slices.DeleteFunc(records, func(r engine.Record) bool {
+			return dryRun && leader != "" && !in.own[r.Incident.ID]
+		})
+		for _, r := range records {
+			if dryRun {
+				in.list.Add(&r)
+				in.own[r.Incident.ID] = true
+			}
+			if r.Incident.Closed {
+				in.closed = append(in.closed[max(0, len(in.closed)+1-keptClosed):], r.Incident)
+				delete(in.own, r.Incident.ID)
+			}
+		}
+		return records
+	}
+}
+
+// watchIncidents takes in a standby's observation, so that it knows what has happened if it is elected.
+func (h *Hub) watchIncidents(cy *engine.Cycle, leader string) {
+	o := incidentlog.Observation{Cycle: cy, Load: h.load(cy, leader), Interval: h.about.Interval.Milliseconds()}
+	h.incidents.mu.Lock()
+	defer h.incidents.mu.Unlock()
+	if _, role := h.leader(); role != leading {
+		h.incidents.recorder.Observe(o)
+		h.incidents.recorder.Changed(cy.At)
+	}
+}
+
+// ClosedIncidents returns the incidents that this process has closed since the last call.
+func (h *Hub) ClosedIncidents() (closed []*incident.Incident) {
+	h.incidents.mu.Lock()
+	defer h.incidents.mu.Unlock()
+	closed, h.incidents.closed = h.incidents.closed, nil
+	return closed
+}
+
+// read takes in a record of the decision log. Incidents are kept apart, because they outlive the other records.
+func (h *Hub) read(r engine.Record) {
+	h.incidents.mu.Lock()
+	h.incidents.list.Add(&r)
+	h.incidents.mu.Unlock()
+	if r.Incident == nil {
+		h.log.add(r)
+	}
+}
+
+// matching returns the records of the incidents that a filter chooses, the latest start first.
+func (in *incidents) matching(f logtext.Filter) []engine.Record {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return slices.DeleteFunc(in.list.All(), func(r engine.Record) bool { return !f.Match(r) })
+}
+
+// withIncidents returns the kept records of the log together with the latest of each incident, oldest first.
+func (h *Hub) withIncidents() []engine.Record {
+	rest, incidents := h.log.all(), h.incidents.matching(logtext.Filter{})
+	slices.SortStableFunc(incidents, func(a, b engine.Record) int { return cmp.Compare(a.At, b.At) })
+	all := make([]engine.Record, 0, len(rest)+len(incidents))
+	for _, x := range incidents {
+		for ; len(rest) > 0 && rest[0].At <= x.At; rest = rest[1:] {
+			all = append(all, rest[0])
+		}
+		all = append(all, x)
+	}
+	return append(all, rest...)
+}

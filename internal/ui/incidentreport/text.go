@@ -1,0 +1,238 @@
+// Package incidentreport presents an incident: as sentences for the log, the API and the webhook, as plots, and as an
+// HTML file. It is pure.
+package incidentreport
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/incident"
+	"github.com/ballast-lb/ballast/internal/util/units"
+)
+
+// Summary says what happened and what came of it, in two short sentences.
+func Summary(x *incident.Incident) string { return Title(x) + " " + Result(x) }
+
+// Title says what happened.
+func Title(x *incident.Incident) string {
+	broker, is := name(x, x.Broker), "was"
+	if x.End == 0 {
+		is = "is"
+	}
+	switch x.Kind {
+	case incident.Application:
+		return fmt.Sprintf("An application in %s %s behind.", x.Namespace, is)
+	case incident.Overload:
+		return fmt.Sprintf("%s %s overloaded, at up to %s.", broker, is, units.Percent(x.PeakUtilization))
+	case incident.Delay:
+		return fmt.Sprintf("Clients of %s waited up to %s%s.", broker, duration(x.PeakWait), waitedFor[load.Cause(x.Cause)])
+	case incident.Failing:
+		if x.Cause == incident.NoAnswer {
+			return broker + " stopped answering."
+		}
+		return fmt.Sprintf("%s %s failing.", broker, is)
+	case incident.Lost:
+		return broker + " was lost."
+	case incident.Outage:
+		return fmt.Sprintf("Storage or metadata %s failing.", is)
+	case incident.TakenBack:
+		if x.Cause == incident.Unreachable {
+			return "Clients could not reach " + broker + "."
+		}
+		return "A move to " + broker + " left clients without service."
+	}
+	return fmt.Sprintf("%s had an incident of kind %q.", broker, x.Kind) // of a later release
+}
+
+var waitedFor = map[load.Cause]string{load.CauseLink: " on a full link", load.CauseCPU: " for its CPU",
+	load.CauseStorage: " for the bookies"}
+
+// Result says what Ballast did, and whether the incident has ended.
+func Result(x *incident.Incident) string {
+	lasted := length(x)
+	switch {
+	case x.Outcome == incident.Unobserved:
+		return action(x) + ", and did not see the end."
+	case x.Outcome == incident.Unresolved:
+		return action(x) + ", but clients were still missing after " + lasted + "."
+	case x.End == 0:
+		return action(x) + ", and it is ongoing."
+	case x.End == x.Start:
+		return action(x) + ", and it was over when Ballast saw it."
+	case x.Outcome == incident.Passed && x.Moved > 0:
+		return action(x) + ", but it lasted " + lasted + "."
+	}
+	return action(x) + ", and it ended after " + lasted + "."
+}
+
+func action(x *incident.Incident) string {
+	switch {
+	case x.Kind == incident.TakenBack && len(x.Moves) > 0:
+		what := units.Count(x.Failed, "bundle")
+		if x.Failed == 1 && x.Moves[0].Canary {
+			what = "the canary"
+		}
+		if x.Moves[0].Owner == x.Broker {
+			return "Ballast tried to take " + what + " back"
+		}
+		return "Ballast took " + what + " back"
+	case x.Moved > 0:
+		return "Ballast moved " + units.Count(x.Moved, "bundle")
+	case x.Split > 0:
+		return "Ballast split " + units.Count(x.Split, "bundle")
+	case x.Failed > 0:
+		return "Ballast had " + units.Count(x.Failed, "failed move")
+	case x.End == 0:
+		return "Ballast has moved nothing"
+	}
+	return "Ballast held still"
+}
+
+var causes = map[incident.Cause]string{
+	incident.Cause(load.CauseLink):        "The broker's network link was full.",
+	incident.Cause(load.CauseCPU):         "The broker lacked CPU.",
+	incident.Cause(load.CauseStorage):     "Writes waited for the bookies.",
+	incident.Cause(load.CauseApplication): "The clients or the policies of some topics held their messages.",
+	incident.Cause(load.CauseUnknown):     "Nothing showed why the clients waited.",
+
+	incident.Utilization: "The broker's load exceeded the overload threshold.",
+	incident.NoAnswer:    "The broker was registered, but did not answer Ballast.",
+	incident.Stopped:     "The broker stopped or restarted without a drain.",
+	incident.HealthCheck: "Most brokers failed their health check.",
+	incident.Unreachable: "The broker loaded the topics, but their clients could not connect to it.",
+	incident.Unserved:    "The topics did not load on the broker, or their clients did not arrive.",
+}
+
+var evidence = map[load.Evidence]string{
+	load.EvidenceStall:        "The threads that serve its clients reacted late.",
+	load.EvidenceQueue:        "Probes queued on its link, but not on those of its peers.",
+	load.EvidenceApplications: "Unrelated applications began to wait together.",
+	load.EvidenceThroughput:   "Most of its traffic waited, and had grown or flowed well elsewhere.",
+}
+
+// response says why nothing has moved, or why the moves have not ended the incident. It is empty if they have.
+func response(x *incident.Incident) string {
+	switch {
+	case x.Outcome == incident.Relieved:
+		return ""
+	case x.Kind == incident.Application:
+		return "The broker is not the cause, so a move would only disconnect clients."
+	case x.Kind == incident.Outage:
+		return "Ballast stops moves in an outage, because an unloaded topic may stay unserved."
+	case x.Kind == incident.Lost && x.Moved == 0:
+		return "Ballast left it to Pulsar to give the broker's bundles new owners."
+	case x.Cause == incident.NoAnswer && x.Response == "":
+		return "A silent admin API alone does not show that clients wait, so it is no reason to move."
+	case x.Cause == incident.Unreachable:
+		return "The broker was put on probation, and receives no bundles until that ends."
+	}
+	return x.Response
+}
+
+// Fact is a labeled statement about an incident.
+type Fact struct {
+	Label string `json:"label"`
+	Text  string `json:"text"`
+}
+
+// Facts returns the cause, the evidence, the peak and the response, as far as the incident has them.
+func Facts(x *incident.Incident) []Fact {
+	var peaks, affected []string
+	if x.PeakUtilization > 0 {
+		peaks = append(peaks, units.Percent(x.PeakUtilization)+" utilization")
+	}
+	if x.PeakWait > 0 {
+		peaks = append(peaks, duration(x.PeakWait)+" of client delay")
+	}
+	for _, id := range x.Affected {
+		affected = append(affected, name(x, id))
+	}
+	all := []Fact{
+		{"Cause", cmp.Or(causes[x.Cause], string(x.Cause))},
+		{"Evidence", cmp.Or(evidence[x.Evidence], x.Detail, string(x.Evidence))},
+		{"Peak", strings.Join(peaks, " and ")},
+		{"Also affected", strings.Join(affected, ", ")},
+		{"Response", response(x)},
+	}
+	if n := x.Moved + x.Split + x.Failed; n > len(x.Moves) {
+		all = append(all, Fact{"Moves", fmt.Sprintf("The first %d of %d are shown; %d failed.", len(x.Moves), n, x.Failed)})
+	}
+	if x.Failovers > 0 {
+		all = append(all, Fact{"Leader", "Ballast had " + units.Count(x.Failovers, "failover") + " during or after it."})
+	}
+	return slices.DeleteFunc(all, func(f Fact) bool { return f.Text == "" })
+}
+
+// Step is a line of the timeline.
+type Step struct {
+	At   int64  `json:"at"` // Unix ms
+	Text string `json:"text"`
+}
+
+// Timeline returns the verdicts and the moves between the start and the end, oldest first.
+func Timeline(x *incident.Incident) []Step {
+	steps := []Step{{x.Start, "The incident began."}}
+	for _, n := range x.Verdicts {
+		steps = append(steps, Step{n.At, n.Text})
+	}
+	for _, m := range x.Moves {
+		steps = append(steps, Step{m.End, describe(x, m)})
+	}
+	if x.Served != 0 && x.Served != x.End {
+		steps = append(steps, Step{x.Served, "Clients no longer waited."})
+	}
+	if x.Outcome == incident.Unobserved || x.Outcome == incident.Unresolved {
+		steps = append(steps, Step{x.Seen, "The incident was last observed."})
+	} else if x.End != 0 {
+		steps = append(steps, Step{x.End, "The incident ended."})
+	}
+	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
+	return steps
+}
+
+func describe(x *incident.Incident, m incident.Move) string {
+	bundle, took := fmt.Sprintf("%s (%s)", m.Bundle, units.Count(int(m.Topics), "topic")), duration(m.End-m.Start)
+	if m.Canary {
+		bundle = "the canary " + bundle
+	}
+	owner := cmp.Or(name(x, m.Owner), "a broker of Pulsar's choice")
+	switch {
+	case m.Action == plan.Split && m.Done:
+		return "Split " + bundle + "."
+	case m.Action == plan.Split:
+		return "Failed to split " + bundle + "."
+	case m.Done:
+		return fmt.Sprintf("Moved %s from %s to %s in %s.", bundle, name(x, m.Source), owner, took)
+	case x.Kind == incident.TakenBack && m.Owner != x.Broker:
+		return fmt.Sprintf("Took %s back to %s after %s.", bundle, owner, took)
+	}
+	return fmt.Sprintf("Failed to move %s off %s after %s.", bundle, name(x, m.Source), took)
+}
+
+// Story returns everything but the plots, line by line.
+func Story(x *incident.Incident) []string {
+	lines := []string{Summary(x)}
+	for _, f := range Facts(x) {
+		lines = append(lines, f.Label+": "+f.Text)
+	}
+	for _, s := range Timeline(x) {
+		lines = append(lines, utc(s.At, time.DateTime)+"  "+s.Text)
+	}
+	return lines
+}
+
+func name(x *incident.Incident, broker string) string { return strings.TrimSuffix(broker, x.Suffix) }
+
+func utc(ms int64, layout string) string { return time.UnixMilli(ms).UTC().Format(layout) }
+
+func duration(ms int64) string { return units.Duration(time.Duration(ms) * time.Millisecond) }
+
+// length is how long an incident has lasted, in whole seconds.
+func length(x *incident.Incident) string {
+	return duration(max(1, (x.Until()-x.Start+500)/1000) * 1000)
+}
