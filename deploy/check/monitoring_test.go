@@ -141,7 +141,9 @@ func TestQueries(t *testing.T) {
 			continue
 		}
 		for _, selectors := range parser.ExtractSelectors(expr) {
-			found := strings.Contains(query, "ballast_overloaded_broker_utilization") // exported only during overload
+			// These are exported only during an overload, and after one.
+			found := strings.Contains(query, "ballast_overloaded_broker_utilization") ||
+				strings.Contains(query, "ballast_broker_observed_limit_bits_per_second{")
 			for _, s := range series {
 				all := true
 				for _, m := range selectors {
