@@ -75,6 +75,11 @@ var variations = []struct{ name, text, want, message string }{
 	{"x.yaml", excluded + ": |\n  a/b\n  a/c", "", "not a namespace"},
 	{"x.yaml", "proxy: {configData: {minUnloadMessage: 1}}\nbroker:\n  replicaCount: 3\n  configData:\n" +
 		"    PULSAR_MEM: -Xmx1g\n    PULSAR_PREFIX_minUnloadMessage: '7'", "minUnloadMessage=7", ""},
+	{"x.yaml", "affinity: {}\npulsar: {broker: {configData: {minUnloadMessage: '7'}}}", "minUnloadMessage=7", ""},
+	{"x.yaml", "broker: {port: 1}\nbus: {broker: {configData: {minUnloadMessage: 7}}}", "minUnloadMessage=7", ""},
+	{"x.yaml", "a: &a {broker: {configData: {}}}\nb: *a", "", "both a and b"},
+	{"x.yaml", "ballastReview: true\npulsar: {broker: {configData: {}}}", "", "outside pulsar"},
+	{"x.yaml", "affinity: {}\npulsar: {broker: {replicaCount: 3}}", "", "need a broker.configData"},
 	{"x.yaml", "kind: ConfigMap\ndata: {minUnloadMessage: '7', pluginKey: x}", "minUnloadMessage=7", ""},
 	{"x.yaml", "ballastReview: true\nconfigData: {}", "", "outside configData"},
 	{"config", pulsarctl + "current-context: a", "webServiceUrl=http://a:1 clientId=me", ""},

@@ -22,6 +22,9 @@ func mapped(path, text string, decode func(string) (document, error)) (layer set
 			return currentContext(path, d)
 		}
 	}
+	if err == nil {
+		d, err = pulsarValues(d)
+	}
 	scope := settings.ScopeAll
 	for _, section := range []string{"broker", "configData", "data"} {
 		if n, ok := d[section]; ok && err == nil {
@@ -44,7 +47,11 @@ func mapped(path, text string, decode func(string) (document, error)) (layer set
 		if isNull(n) && (ofBroker || scope == settings.ScopeBroker) {
 			continue
 		}
-		k, _ := settings.Lookup(strings.TrimPrefix(key, "PULSAR_PREFIX_"))
+		k, known := settings.Lookup(strings.TrimPrefix(key, "PULSAR_PREFIX_"))
+		if !known && n.Kind == yaml.MappingNode && scope == settings.ScopeAll {
+			return layer, fmt.Errorf("%s: %s: %w; Helm values need a broker.configData, "+
+				"at the top or under the name of Pulsar's chart", path, key, errValue)
+		}
 		value, err := textOf(n, k.Type)
 		if err != nil {
 			return layer, fmt.Errorf("%s: %s: %w", path, key, err)
@@ -52,6 +59,40 @@ func mapped(path, text string, decode func(string) (document, error)) (layer set
 		entries = append(entries, settings.Entry{Key: key, Text: value, Where: path})
 	}
 	return newLayer(scope, entries)
+}
+
+// pulsarValues returns the values of Pulsar's chart if the document is of a chart that embeds it, under any name.
+// Otherwise it returns the document.
+func pulsarValues(d document) (document, error) {
+	if hasBrokerConfig(d) {
+		return d, nil
+	}
+	var found string
+	values := d
+	for _, key := range slices.Sorted(maps.Keys(d)) {
+		chart, err := mapping(d[key])
+		if err != nil || !hasBrokerConfig(chart) {
+			continue
+		}
+		if found != "" {
+			return nil, fmt.Errorf("both %s and %s have a broker.configData: keep the values of one cluster", found, key)
+		}
+		found, values = key, chart
+	}
+	if found == "" {
+		return d, nil
+	}
+	return values, noSettingsBeside(d, found)
+}
+
+func hasBrokerConfig(values document) bool {
+	n, ok := values["broker"]
+	if !ok {
+		return false
+	}
+	broker, _ := mapping(n) // anything else has no configData
+	_, ok = broker["configData"]
+	return ok
 }
 
 // noSettingsBeside rejects settings that would be lost because only a section of the document is read.
