@@ -74,12 +74,24 @@ func (s *search) profile(bundle int, topics *Topics) (profile, bool) {
 		s.trace.Skip(b.Name, b.Owner, "", HotTopic.Because(plan.N("part", wholePercent(part))))
 		neighbors := sum.Minus(hottest).Times(p.factor)
 		relief := s.load.Share(owner) - s.share(owner, s.load.Traffic(owner).Minus(neighbors))
-		if relief < minNeighbors && s.load.Utilization(owner) <= s.load.Limit {
+		endsOverload := s.load.Utilization(owner) > s.load.Limit && s.fitsAlone(owner, p.scaled(hottest))
+		if relief < minNeighbors && !endsOverload {
 			return p, false
 		}
 	}
 	slices.SortStableFunc(p.topics, func(x, y cluster.TopicLoad) int { return cmp.Compare(x.Hash, y.Hash) })
 	return p, true
+}
+
+// fitsAlone reports whether any broker in an owner's pool could carry a topic without being overloaded. If none could,
+// the topic needs more partitions.
+func (s *search) fitsAlone(owner int, topic loadmodel.Traffic) bool {
+	for i := range s.snap.Brokers {
+		if s.load.Pool(i) == s.load.Pool(owner) && s.load.Room(i, topic, s.load.Limit) >= 1 {
+			return true
+		}
+	}
+	return false
 }
 
 // bestOption finds the part that comes closest to bringing the source or its destination to a fair share. Its score is

@@ -138,6 +138,10 @@ func TestNoSplit(t *testing.T) {
 		change     func(*rig)
 	}{
 		{"hot topic", "SPLIT_HOT_TOPIC", func(r *rig) { r.topics = []float64{94, 2, 2, 2} }},
+		{"a topic that overloads any broker", "SPLIT_HOT_TOPIC", func(r *rig) {
+			r.snap = loadtest.New(8, 8).Add("t/n", 0, 188, 3).Add("t/other", 1, 20, 5).Snapshot()
+			r.topics = []float64{180, 4, 4}
+		}},
 		{"one topic", "", func(r *rig) { r.snap.Bundles[0].Stats.Topics = 1 }},
 		{"unowned bundles reach the limit", "SPLIT_BUNDLE_LIMIT", func(r *rig) {
 			r.listed, r.snap.Settings.LoadBalancerNamespaceMaximumBundles = append(r.listed, "t/n/0x00001000_0xffffffff"), 2

@@ -73,6 +73,11 @@ func warnings(c *replay.Comparison) (out []string) {
 		out = append(out, fmt.Sprintf("The simulation raises the peak utilization from %s to %s. Traffic can rise on a "+
 			"broker that has received bundles before its statistics show it.", units.Percent(was), units.Percent(is)))
 	}
+	if overload := c.Recorded.OverloadMinutes; c.Strategy == replay.BallastStrategy && c.Simulated.BundlesSplit > 0 &&
+		overload > 0 && c.Simulated.OverloadMinutes > notable*overload {
+		out = append(out, "The simulation splits "+units.Count(c.Simulated.BundlesSplit, "bundle")+" to balance the "+
+			"brokers, but the overload remains. To see the result without splits, add --set ballastSplit=off.")
+	}
 	if c.UnknownTopicsMinutes > 0 {
 		out = append(out, "For "+minutes(c.UnknownTopicsMinutes)+", the load fit on the brokers only if a "+
 			"bundle was split. The simulation assumes that its topics are equally busy. If one topic has most of its "+
@@ -127,7 +132,7 @@ func warnings(c *replay.Comparison) (out []string) {
 func notes(c *replay.Comparison) []string {
 	out := []string{fmt.Sprintf("Recorded overload and utilization are what the brokers reported. The simulation adjusts "+
 		"those readings by the traffic that it places differently, in steps of %s. Imbalance is calculated from traffic. "+
-		"Moves off a broker that left are not counted.", duration(c.StepSeconds)),
+		"A topic counts each time that it moves, except off a broker that left.", duration(c.StepSeconds)),
 		fmt.Sprintf("The ranges come from predictions that were checked on three real brokers (Benchmarks in the "+
 			"manual). Real overload was %v to %v times the simulated figure, and topics moved were %v to %v times. The "+
 			"range of overload is at least a minute wide, starts at zero for a single overloaded reading, and is wider "+

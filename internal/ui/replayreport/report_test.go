@@ -143,3 +143,14 @@ func TestReportNamesSettingsThatChangeItsMeaning(t *testing.T) {
 		}
 	}
 }
+
+func TestSplitsThatLeaveTheOverloadAreExplained(t *testing.T) {
+	for remaining, want := range map[float64]bool{40: true, 2: false} {
+		text := New(&replay.Comparison{Strategy: replay.BallastStrategy, UtilizationKnown: true,
+			Recorded:  replay.Result{OverloadMinutes: 40},
+			Simulated: replay.Result{OverloadMinutes: remaining, BundlesSplit: 3}}).Text()
+		if strings.Contains(text, "ballastSplit=off") != want {
+			t.Errorf("with %v of 40 minutes left:\n%s", remaining, text)
+		}
+	}
+}
