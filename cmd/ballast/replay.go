@@ -52,7 +52,8 @@ decisions are identical, and otherwise shows the first difference.`,
 			case cmd.Flags().Changed("out"):
 				return errors.New("--out keeps an import: add --from-prometheus URL, or use --html for the report")
 			}
-			return cmp.Or(o.history.checkUnused(), one("DIR", "the directory of a recording")(cmd, args))
+			const what = "the directory of a recording, or a server with --from-prometheus URL"
+			return cmp.Or(o.history.checkUnused(), one("DIR", what)(cmd, args))
 		},
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
 			for _, name := range []string{"strategy", "brokers", "html", "set", "from-prometheus"} {

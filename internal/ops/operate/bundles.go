@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -208,8 +209,8 @@ func (s *Session) Bundle(ctx context.Context, name string) (event.BundleName, er
 	}
 	for _, other := range all {
 		if o, err := event.ParseBundle(other); err == nil && o.Range.Contains(b.Range.Lower) {
-			return b, fmt.Errorf("bundle %s does not exist: namespace %s has %d bundles, %s among them", name, b.Namespace,
-				len(all), other)
+			return b, fmt.Errorf("bundle %s does not exist: namespace %s has %s, such as %s", name, b.Namespace,
+				units.Count(len(all), "bundle"), other)
 		}
 	}
 	return b, fmt.Errorf("bundle %s does not exist in namespace %s", name, b.Namespace)

@@ -182,8 +182,8 @@ func (d *drainLog) stuck(names []string) error {
 			return fmt.Errorf("%s is not empty: %s cannot leave: %s", d.broker, list, l.Why)
 		}
 	}
-	return fmt.Errorf("%s is not empty: %d bundles repeatedly failed to move: %s; see ballast explain",
-		d.broker, len(names), list)
+	return fmt.Errorf("%s is not empty: %s repeatedly failed to move: %s; see ballast explain",
+		d.broker, units.Count(len(names), "bundle"), list)
 }
 
 // codes are the codes of reasons, in one text.

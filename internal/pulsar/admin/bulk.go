@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -43,7 +44,10 @@ func (c *Client) pace(ctx context.Context, broker string) error {
 		c.limiters[broker] = limiter
 	}
 	c.mu.Unlock()
-	return limiter.Wait(ctx)
+	if limiter.Wait(ctx) != nil { // it also fails early if the turn would come after the deadline
+		return cmp.Or(ctx.Err(), context.DeadlineExceeded)
+	}
+	return nil
 }
 
 // reader sends a read request. Client.Read is one.

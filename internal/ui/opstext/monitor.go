@@ -6,6 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ui/loadtable"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // Monitor prints successive observations. The zero value is ready to use.
@@ -49,8 +50,8 @@ func (m *Monitor) Print(w io.Writer, p *inspect.Load, h inspect.History) {
 	}
 	fmt.Fprintf(w, "%s\n\n", loadtable.Overall(rows))
 	if own {
-		fmt.Fprintf(w, "SHORT and LONG are averages of the %d reports that this run has read: no stored "+
-			"averages are available.\n\n", m.averages.Samples())
+		fmt.Fprintf(w, "SHORT and LONG are averages of the %s that this run has read: no stored "+
+			"averages are available.\n\n", units.Count(int(m.averages.Samples()), "report"))
 	}
 	for _, why := range p.Frozen {
 		fmt.Fprintln(w, why)

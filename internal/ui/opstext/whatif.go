@@ -50,7 +50,7 @@ func Whatif(w io.Writer, p whatif.Projection, placer string) {
 		terminal.Line(w, "Zones", text)
 	}
 	if r := p.Recommended; r != nil {
-		terminal.Line(w, "Size", r.Why.String())
+		terminal.Line(w, "Size", r.Why.Readable())
 	}
 	for i, c := range p.Concentrations {
 		if i == 0 {

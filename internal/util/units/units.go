@@ -79,7 +79,9 @@ var (
 	rates  = regexp.MustCompile(number + `(?:(?: \+ | - | of )` + number + `)* bytes/s`)
 	times  = regexp.MustCompile(number + ` m?s\b`)
 	plain  = regexp.MustCompile(number)
-	single = regexp.MustCompile(`\b1 (broker|bundle|pair|cycle|topic|decision|move|time|other|session|hit|turn|point|message|second)s( are)?\b`)
+	single = regexp.MustCompile(`\b1 (?:(?:[a-z]+ed|eligible|high|load|low|more|other|quiet|remaining|such|top) )?` +
+		`(?:broker|bundle|pair|cycle|topic|decision|move|time|other|session|hit|turn|point|message|second|candidate|` +
+		`event|minute|namespace|partition|permission|producer|record|setting|split)s(?: are| have)?\b`)
 )
 
 // Sentence writes the figures in a sentence for people: rates in bytes/s and times in ms or s get units that fit, other
@@ -118,6 +120,9 @@ func Sentence(text string) string {
 	return replace(single, text, func(s string) string {
 		if one, are := strings.CutSuffix(s, "s are"); are {
 			return one + " is"
+		}
+		if one, have := strings.CutSuffix(s, "s have"); have {
+			return one + " has"
 		}
 		return strings.TrimSuffix(s, "s")
 	})
