@@ -82,6 +82,9 @@ func (a *app) brokers(ctx context.Context, wait time.Duration, output string) er
 			fmt.Fprintln(a.stdout, b.Delay.Text)
 		}
 	}
+	for _, line := range loadtable.LimitOrigins(rows) {
+		fmt.Fprintln(a.stdout, line)
+	}
 	opstext.Notes(a.stdout, p, h, a.wide)
 	return err
 }

@@ -171,8 +171,8 @@ func (l *Load) observedLimit(broker int) *loadreport.ObservedLimit {
 	if x.Resource == loadmodel.CPU {
 		resource, unit = loadreport.LimitOfCPU, 0.01 // and percent of a core
 	}
-	return &loadreport.ObservedLimit{Kind: x.Kind, Resource: resource, Value: unit * x.Value,
-		Reported: unit * x.Reported, Until: x.Until, Verified: x.Verified}
+	return loadreport.ObservedLimit{Kind: x.Kind, Resource: resource, Value: unit * x.Value,
+		Reported: unit * x.Reported, Until: x.Until, Verified: x.Verified, At: x.At, From: x.From}.Explained()
 }
 
 // DelayOf returns the delay of a broker, by ID. It is nil if the broker has no recent probe, and registered is false if

@@ -21,6 +21,8 @@ const (
 	CommandUndrain = "undrain"        // likewise
 	CommandMove    = "move"           // moves, unloads and splits that an operator decided: Args are MoveArgs
 	CommandExpect  = "expect-brokers" // Args are ExpectArgs
+
+	CommandForgetLimit = "forget-limit" // Args are ForgetArgs
 )
 
 // CommandSwitchManager is in the decision log only: ballast manager switch carries it out itself. Its Args are a
@@ -69,7 +71,7 @@ type ExpectArgs struct {
 }
 
 // With returns the command with its arguments set.
-func With[T DrainArgs | ExpectArgs](k Command, args T) Command {
+func With[T DrainArgs | ExpectArgs | ForgetArgs](k Command, args T) Command {
 	k.Args, _ = json.Marshal(args) // strings, integers and booleans always encode
 	return k
 }

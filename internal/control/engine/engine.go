@@ -214,6 +214,7 @@ type Local struct {
 	Overloaded []string `json:"overloaded,omitempty"` // broker ids in the latest cycle
 	Delayed    []string `json:"delayed,omitempty"`    // likewise, those whose load makes their clients wait
 	Ended      []Moved  `json:"ended,omitempty"`      // see lateOutcomes
+	Forgotten  []string `json:"forgotten,omitempty"`  // see withoutForgotten
 
 	OrphansDue time.Time `json:"orphansDue,omitzero"` // of an early cycle for a dead broker; zero = none
 }
@@ -251,6 +252,7 @@ func (e *Engine) Step(now time.Time, event Event) Effects {
 	case Looked:
 		x.Look = e.withPins(e.withCosts(e.withProbations(e.withOutage(x.Look))), x.Config)
 		x.Look = e.withAvoided(x.Look)
+		x.Look = e.withoutForgotten(x.Look)
 		e.looked(x)
 	case Asked:
 		e.asked(x)

@@ -34,6 +34,8 @@ func (e *Engine) asked(k Asked) {
 		a.Text, err = e.resume(k.Command)
 	case CommandDiscard:
 		a.Text, err = e.discard(k.Command)
+	case CommandForgetLimit:
+		a.Text, err = e.forgetLimit(&k.Command)
 	case CommandExpect:
 		a, err = e.expect(k.Command)
 	case CommandUndrain:

@@ -141,6 +141,7 @@ func (s *State) apply(key string, r *Record, lim guard.Limits) {
 	case KindCommand:
 		if r.Answer.Done {
 			s.obey(r.Command, r.At)
+			s.applyForgotten(r)
 		}
 		if r.Answer.Expected > 0 {
 			s.Expected = &Expected{Brokers: r.Answer.Expected, At: r.At}

@@ -108,6 +108,7 @@ func (d *driver) step(ctx context.Context, event engine.Event) error {
 		d.prune(ctx)
 	}
 	d.retrack(out.Store)
+	d.forgetLimits(out.Store)
 	if out.Look != nil {
 		d.look(ctx, out.Look.Owned)
 	}

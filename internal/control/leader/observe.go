@@ -54,6 +54,15 @@ func (d *driver) retrack(records []engine.Record) {
 	}
 }
 
+// forgetLimits tells the load model of the limits that records forget.
+func (d *driver) forgetLimits(records []engine.Record) {
+	for i := range records {
+		if id := records[i].ForgottenLimit(); id != "" && d.ForgetLimit != nil {
+			d.ForgetLimit(id)
+		}
+	}
+}
+
 // look observes the cluster, and asks what some brokers own.
 func (d *driver) look(ctx context.Context, owned []string) {
 	began, limit := d.Clock.Now().Round(0), max(blindTime, 4*d.looked)

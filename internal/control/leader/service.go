@@ -55,6 +55,8 @@ type Service struct {
 	Owned func(broker string) holdings
 	// Adopt is given the previous leader's load model, which may be nil, before the first observation; may be nil.
 	Adopt func(*load.History)
+	// ForgetLimit removes a broker's observed limit from further observations; may be nil.
+	ForgetLimit func(broker string)
 	// Compatible checks the formats of further topics after an election, before anything is changed; may be nil. A
 	// *cluster.NewerFormatError ends the run.
 	Compatible func(ctx context.Context) error

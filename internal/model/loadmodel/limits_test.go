@@ -87,6 +87,22 @@ func TestAReliefThatDoesNotHelpLeavesNoLimit(t *testing.T) {
 	}
 }
 
+func TestAForgottenLimitEndsItsPresumptionsAndIsNoRecurrence(t *testing.T) {
+	r := newNICRig(20)
+	first := r.relieve(0, 5, nil)
+	before := r.probed(5*time.Second, nil)
+	r.tracker.ForgetLimit(loadtest.ID(0))
+	if l := loadmodel.Of(before).ObservedLimit(1); l.Kind != load.LimitPresumed || l.From != loadtest.ID(0) {
+		t.Errorf("in the earlier snapshot, a similar broker has the limit %+v", l)
+	}
+	if m := loadmodel.Of(r.probed(5*time.Second, nil)); m.ObservedLimit(0).Kind != "" || m.ObservedLimit(1).Kind != "" {
+		t.Errorf("the limits are still %+v and %+v", m.ObservedLimit(0), m.ObservedLimit(1))
+	}
+	if second := r.relieve(0, 5, nil); life(second) != life(first) {
+		t.Errorf("the next limit lasts %v, want %v", life(second), life(first))
+	}
+}
+
 func TestConcurrentReliefsAreJudgedApart(t *testing.T) {
 	r := newNICRig(20)
 	r.probed(3*time.Minute, nil)

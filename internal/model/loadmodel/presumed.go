@@ -27,16 +27,23 @@ const (
 // presumptions returns the limits that say what a kind of machine can carry, the highest first. One that is being
 // tested at the broker's usual traffic does not: its peers carry as much, and would have no room for the relief.
 func (s *step) presumptions() []load.ObservedLimit {
-	all := slices.Collect(maps.Values(s.h.Limits))
+	var all []load.ObservedLimit
+	add := func(broker string, l load.ObservedLimit) {
+		l.From = broker
+		all = append(all, l)
+	}
+	for id, l := range s.h.Limits {
+		add(id, l)
+	}
 	for i := range s.brokers {
 		h := &s.brokers[i].Delay
 		if h.Limit.Kind == load.LimitCurrent && h.Episode.Tested && grew(h.Limit, h.Episode) {
-			all = append(all, h.Limit)
+			add(s.snap.Brokers[i].ID, h.Limit)
 		}
 	}
 	slices.SortFunc(all, func(a, b load.ObservedLimit) int {
 		return cmp.Or(cmp.Compare(b.Value, a.Value), cmp.Compare(b.At, a.At), cmp.Compare(a.Resource, b.Resource),
-			cmp.Compare(a.Reported, b.Reported))
+			cmp.Compare(a.Reported, b.Reported), cmp.Compare(a.From, b.From))
 	})
 	return all
 }
@@ -59,6 +66,9 @@ func (s *step) presumeLimits(p *prices) {
 		l := s.presumption(i, all)
 		if s.holds(h.Last, i) && !h.Last.Verified {
 			l = h.Last
+		}
+		if l.From == s.snap.Brokers[i].ID { // an earlier release has stored it
+			l.From = ""
 		}
 		applies := l.Value > 0 && h.Proven[l.Resource] < refuted*l.Value
 		if h.AtPresumed = false; applies && h.Limit.Kind == "" && s.latest[i].ok {

@@ -71,7 +71,8 @@ func (c *checker) overstated(broker string, l *loadreport.ObservedLimit) {
 	}
 	c.add(Load, Warning, broker, CapacityOverstated.Because(plan.S("observed", l.Amount(l.Value)),
 		plan.S("resource", l.Resource), plan.S("reported", reported)),
-		"Ballast uses the observed limit until it expires; to keep it, add to ballastCapacityOverridesFile "+fix)
+		"if the limit is wrong, run ballast resume --forget-limit "+broker+`, or press "Forget the limit" on the `+
+			"broker's page. "+l.Origin+" To keep it, add to ballastCapacityOverridesFile "+fix)
 }
 
 // doubtfulNIC describes a broker's NIC speed if it is neither credible nor overridden, and is otherwise empty.

@@ -36,6 +36,8 @@ func TestDelayAndCapacityFindings(t *testing.T) {
 		"degraded": {25e6, Facts{Limits: limit(load.LimitDegraded)}, []string{"OK"}, OK, ""},
 		"measured": {10e6, Facts{Limits: limit(load.LimitMeasured)}, []string{CapacityOverstated.ID}, Warning,
 			`{"b:1": {"bandwidthIn": 480000, "bandwidthOut": 480000}}, or set ` + nicSpeedKey + "=0.48 on"},
+		"wrong": {10e6, Facts{Limits: limit(load.LimitMeasured)}, []string{CapacityOverstated.ID}, Warning,
+			"ballast resume --forget-limit b:1"},
 		"waiting": {25e6, Facts{Delays: []status.Delayed{{Broker: "b:1",
 			Why: delay.Shared.Because(plan.S("broker", "b:1"), plan.N("wait", 4000),
 				plan.S("why", "check BookKeeper"))}}},

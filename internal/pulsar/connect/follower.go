@@ -136,6 +136,7 @@ func (c *Cluster) attach(views source.View, s *leader.Service) *leader.Service {
 	if f, ok := found.(*follower); ok {
 		f.lock.CompareAndSwap(nil, s.Lock)
 		s.Adopt = func(h *load.History) { c.Adopt(views, h) }
+		s.ForgetLimit = f.process.Tracker.ForgetLimit
 		s.Compatible = func(ctx context.Context) error {
 			err := c.compatible(ctx)
 			f.compatible.Store(err == nil)

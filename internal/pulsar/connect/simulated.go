@@ -100,6 +100,7 @@ func Simulated(ctx context.Context, on SimulatedCluster, log topics.Log, version
 	c.simulateOwnership(ctx, on, &p.Mover)
 	p.Attach = func(s *leader.Service) {
 		s.Liveness = p.Mover.Liveness
+		s.ForgetLimit = f.process.Tracker.ForgetLimit
 		s.Owned = source.Holdings{Cluster: on, Owners: p.Source, Reported: !c.Extensible()}.Track
 		readers := precheck.Readers{Clock: on}
 		readers.Topics, _ = on.(precheck.Inspector)

@@ -2,6 +2,7 @@ package loadreport
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
@@ -40,6 +41,27 @@ type ObservedLimit struct {
 	Reported float64        `json:"reported,omitempty"` // likewise; 0 if the broker reports none
 	Until    int64          `json:"until"`              // Unix ms when it expires
 	Verified bool           `json:"verified,omitempty"` // a relief has confirmed it
+
+	At     int64  `json:"at,omitempty"`     // Unix ms when it was observed
+	From   string `json:"from,omitempty"`   // id of the broker that it is presumed from; "" = it is the broker's own
+	Origin string `json:"origin,omitempty"` // where it came from and when it ends, in sentences
+}
+
+// Explained returns the limit with its Origin.
+func (l ObservedLimit) Explained() *ObservedLimit {
+	clock := func(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04 UTC") }
+	switch {
+	case l.From != "":
+		l.Origin = fmt.Sprintf("It reports the same capacity as %s, whose clients waited at %s.", l.From, clock(l.At))
+	case l.Kind == load.LimitPresumed:
+		l.Origin = fmt.Sprintf("An earlier release stored the limit at %s, without verifying it.", clock(l.At))
+	case l.Verified:
+		l.Origin = fmt.Sprintf("Its clients waited at %s, and recovered when bundles left.", clock(l.At))
+	default:
+		l.Origin = fmt.Sprintf("Its clients waited at %s, and the relief is not verified yet.", clock(l.At))
+	}
+	l.Origin += " The limit ends by " + clock(l.Until) + "."
+	return &l
 }
 
 // Amount formats a value of the limit's resource, such as "480 Mbit/s".

@@ -44,7 +44,8 @@ func (c Command) check() error {
 	switch reason := strings.TrimSpace(c.Reason); {
 	case (c.What == engine.CommandApprove || c.What == engine.CommandDiscard) && c.Plan == "":
 		return errors.New("plan is empty: " + c.What + " requires a plan ID")
-	case (c.What == engine.CommandDrain || c.What == engine.CommandUndrain) && c.Broker == "":
+	case c.Broker == "" &&
+		slices.Contains([]string{engine.CommandDrain, engine.CommandUndrain, engine.CommandForgetLimit}, c.What):
 		return errors.New("broker is empty: " + c.What + " requires a broker (host:port)")
 	case c.aboutBundle() != (c.Bundle != ""):
 		return errors.New("bundle is " + strconv.Quote(c.Bundle) + ": only move, unload and split take a bundle, and " +

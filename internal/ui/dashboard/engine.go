@@ -38,10 +38,10 @@ const (
 
 // Command is what somebody asks for in the browser. By is who.
 type Command struct {
-	What   string `json:"what" enum:"pause,resume,approve,discard,drain,undrain,move,unload,split" doc:"what to do"`
+	What   string `json:"what" enum:"pause,resume,approve,discard,drain,undrain,move,unload,split,forget-limit" doc:"what to do"`
 	Reason string `json:"reason,omitempty" maxLength:"300" doc:"stored in the decision log; required for drain, move, unload and split"`
 	Plan   string `json:"plan,omitempty" maxLength:"100" doc:"approve, discard: id of the plan that was shown"`
-	Broker string `json:"broker,omitempty" maxLength:"300" doc:"drain, undrain: host:port. move, unload, split: the expected owner; the command is refused if it has changed"`
+	Broker string `json:"broker,omitempty" maxLength:"300" doc:"drain, undrain, forget-limit: host:port. move, unload, split: the expected owner; the command is refused if it has changed"`
 	Bundle string `json:"bundle,omitempty" maxLength:"1000" doc:"move, unload, split: tenant/namespace/0x........_0x........"`
 	To     string `json:"to,omitempty" maxLength:"300" doc:"move: host:port of the destination broker"`
 	By     string `json:"-"`

@@ -2,9 +2,11 @@ package loadtable
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // delayColumns returns the header and the cells of the delay and limit columns, each after a tab. A column is left out
@@ -52,4 +54,27 @@ func limitCell(l *loadreport.ObservedLimit) string {
 		return "-"
 	}
 	return fmt.Sprintf("%s (%s)", l.Amount(l.Value), l.Kind)
+}
+
+// LimitOrigins returns lines that say where the observed limits came from, and how to forget one. The limits that are
+// presumed from one broker share a line.
+func LimitOrigins(list []loadreport.Broker) (lines []string) {
+	presumed := map[string]int{}
+	for _, b := range list {
+		switch l := b.ObservedLimit; {
+		case l == nil:
+		case l.From != "":
+			presumed[l.From]++
+		default:
+			lines = append(lines, fmt.Sprintf("Limit of %s: %s", b.ID, l.Origin))
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(presumed)) {
+		lines = append(lines, fmt.Sprintf("The limit of %s is presumed for %s with the same reported capacity.", id,
+			units.Count(presumed[id], "broker")))
+	}
+	if len(lines) > 0 {
+		lines = append(lines, "If a limit is wrong, run: ballast resume --forget-limit BROKER")
+	}
+	return lines
 }

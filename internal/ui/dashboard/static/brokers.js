@@ -20,6 +20,7 @@ import {
 import {change} from './route.js'
 import {gate} from './gate.js'
 import {chart} from './heat.js'
+import {limitPanel, observed} from './limit.js'
 import {rows} from './rows.js'
 
 export const title = 'Brokers'
@@ -46,15 +47,10 @@ const allColumns = [
 
 /**
  * @typedef {{state?: string, probeMillis: number, waitMillis: number, text?: string}} Delay
- * @typedef {{kind: string, resource: string, value: number}} ObservedLimit
  */
 
 /** @param {{delay?: Delay}} b */
 const waiting = b => (b.delay?.waitMillis ? `clients wait ${number(b.delay.waitMillis / 1000)}s` : '')
-
-/** @param {{observedLimit?: ObservedLimit}} b */
-const observed = ({observedLimit: l}) =>
-  l ? `${l.kind} limit ${l.resource === 'CPU' ? `${number(l.value)} cores` : `${number(l.value / 1e6)} Mbit/s`}` : ''
 
 // state says what is special about a broker.
 const state = (b, drains) =>
@@ -64,7 +60,7 @@ const state = (b, drains) =>
         b.delay?.waitMillis > 0 && el('strong.warn', {}, `${waiting(b)} `),
         b.overloaded && el('strong.warn', {}, 'overloaded '),
         b.delay?.text && el('span.badge', {title: b.delay.text}, 'application delayed'),
-        b.observedLimit && el('span.badge', {}, observed(b)),
+        b.observedLimit && el('span.badge', {title: b.observedLimit.origin}, observed(b)),
         drains?.[b.broker] && el('span.badge', {}, 'drain active'),
       ]
 
@@ -181,10 +177,12 @@ function one(view, id, {command}) {
     bundles = el('div'),
     policies = el('div'),
     story = el('div'),
+    limit = limitPanel(id, command),
     past = chart(id)
   view.append(
     el('h1', {}, name(id)),
     facts,
+    limit.element,
     act,
     past.element,
     el('div.columns', {}, el('div', {}, bundles, policies), story),
@@ -228,7 +226,7 @@ function one(view, id, {command}) {
               `${rate(traffic(b))}, ${count(b.bundles ?? 0, 'bundle')} with ${count(b.topics ?? 0, 'topic')}.`
           if (b?.zone) facts.append(' Zone: ', name(b.zone), '.')
           if (b?.delay) facts.append(` Latest probe: ${number(b.delay.probeMillis)}ms.`)
-          if (b?.observedLimit) facts.append(` ${upper(observed(b))}.`)
+          limit.update(b?.observedLimit)
           if (b?.delay?.text) facts.append(el('br'), b.delay.text)
           const delayed = n.delayed?.find(x => x.broker === id)
           if (delayed) facts.append(el('br'), el('strong.warn', {}, delayed.text))

@@ -1,0 +1,39 @@
+package loadmodel
+
+import (
+	"maps"
+
+	"github.com/ballast-lb/ballast/balance/load"
+)
+
+// WithoutLimit returns a copy of a history without the observed limit of a broker, by id, and without those that are
+// presumed from it. A later limit of that broker is no recurrence. h may be nil.
+func WithoutLimit(h *load.History, broker string) *load.History {
+	if h == nil {
+		return nil
+	}
+	out := *h
+	out.Limits, out.Brokers = maps.Clone(h.Limits), maps.Clone(h.Brokers)
+	out.Revision++
+	delete(out.Limits, broker)
+	for id, b := range out.Brokers {
+		d := &b.Delay
+		if id == broker || d.Limit.From == broker {
+			d.Limit, d.AtPresumed = load.ObservedLimit{}, false
+		}
+		if id == broker {
+			d.Last, d.Degradations, d.DegradedUntil = load.ObservedLimit{}, 0, 0
+		}
+		out.Brokers[id] = b
+	}
+	return &out
+}
+
+// ForgetLimit continues from the history that WithoutLimit leaves.
+func (t *Tracker) ForgetLimit(broker string) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.before != nil {
+		t.before.History = WithoutLimit(t.before.History, broker)
+	}
+}
