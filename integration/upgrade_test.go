@@ -19,7 +19,7 @@ import (
 )
 
 // releases are those that must run beside this code, newest first.
-var releases = []struct{ version, commit string }{{"1.1.0", "e93bf04b"}, {"1.0.0", "e9ddb15a"}}
+var releases = []struct{ version, commit string }{{"1.2.0", "fc058520"}, {"1.1.0", "e93bf04b"}, {"1.0.0", "e9ddb15a"}}
 
 // buildRelease builds the program of an earlier commit, which needs the git history.
 func buildRelease(t *testing.T, commit string) (path string) {

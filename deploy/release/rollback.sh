@@ -23,8 +23,12 @@ opens() {
 }
 opens internal/control/leader TestOwnTopicsOpenWhole TestTopicsOfEarlierReleasesOpenWhole
 cp deploy/release/testdata/samples_test.go "$old/internal/pulsar/connect/rollback_test.go"
-opens internal/pulsar/connect TestOwnRecordsDecodeWhole TestStoredRecordsDecodeWhole TestSamplesAndReadingsDecode \
-  TestLeadsOnTopicsOfEarlierReleases
+set -- TestStoredRecordsDecodeWhole TestSamplesAndReadingsDecode TestLeadsOnTopicsOfEarlierReleases
+if [ -d "$old/internal/pulsar/prober" ]; then
+  cp deploy/release/testdata/probes_test.go "$old/internal/pulsar/connect/rollbackprobes_test.go"
+  set -- "$@" TestProbesDecode
+fi
+opens internal/pulsar/connect TestOwnRecordsDecodeWhole "$@"
 
 go build -o "$work/new" ./cmd/ballast
 go -C "$old" build -o "$work/released" ./cmd/ballast

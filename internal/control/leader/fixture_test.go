@@ -11,6 +11,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/incident"
 	"github.com/ballast-lb/ballast/internal/sim/simtest"
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -30,10 +31,15 @@ func TestOwnTopicsOpenWhole(t *testing.T) {
 	})
 	w.run(12 * time.Second)
 	p.kill()
+	open := engine.Record{Version: engine.RecordVersion, Kind: engine.KindIncident, At: w.now.UnixMilli(),
+		Instance: p.name, Epoch: 1, Seq: 1, Incident: &incident.Incident{ID: incident.NewID(w.now.UnixMilli()),
+			Kind: incident.Overload, Broker: a, Outcome: incident.Ongoing}}
+	payload, encoded := json.Marshal(open)
+	w.publish(t, message{topics.Decisions, open.Key(), payload})
 	brokers := named{simtest.Small(t, nil)}
 	err := brokers.SetDynamicConfig(t.Context(), shedding, "true")
 	_, begun := leader.NewTakeOvers(w.log, brokers, p.name, p.Now).Begin(t.Context())
-	if err := errors.Join(err, begun); err != nil {
+	if err := errors.Join(err, begun, encoded); err != nil {
 		t.Fatal(err)
 	}
 	w.post(t, engine.CommandResume, func(*engine.Command) {})

@@ -55,7 +55,7 @@ func TestOwnRecordsDecodeWhole(t *testing.T) {
 		}
 		m.surgeAfter(150 * time.Second)
 		kept := []string{topics.LocalBrokerData, topics.BrokerAverages, topics.BundleData, topics.Reported,
-			topics.Reporter, topics.TrafficSamples, topics.CPUReadings, topics.Decisions}
+			topics.Reporter, topics.TrafficSamples, topics.CPUReadings, topics.DelayProbes, topics.Decisions}
 		subscriptions := map[string]topics.Subscription{}
 		for _, topic := range kept {
 			sub, err := m.log.Subscribe(t.Context(), topic, topics.SubscribeOptions{})

@@ -56,6 +56,7 @@ func TestStoredRecordsDecodeWhole(t *testing.T) {
 	decodeWhole(t, storedBy(t, "26515f0"))
 	decodeWhole(t, storedBy(t, "e9ddb15a"))
 	decodeWhole(t, storedBy(t, "e93bf04b"))
+	decodeWhole(t, storedBy(t, "fc058520"))
 }
 
 func decodeWhole(t *testing.T, messages []storedMessage) {
@@ -73,6 +74,8 @@ func decodeWhole(t *testing.T, messages []storedMessage) {
 			decoded = new(load.TrafficSample)
 		case topics.CPUReadings:
 			decoded = new(load.CPUReadings)
+		case topics.DelayProbes:
+			decoded = new(load.DelayReadings)
 		case topics.History:
 			must(t, loads.Unpack(m.Key, m.Deflated))
 			continue
@@ -96,7 +99,7 @@ func decodeWhole(t *testing.T, messages []storedMessage) {
 
 // The fixtures' brokers and bundles are gone, so a leader that understands the records removes them.
 func TestLeadsOnTopicsOfEarlierReleases(t *testing.T) {
-	for _, commit := range []string{"d50bb4f", "bab1f17", "26515f0", "e9ddb15a", "e93bf04b"} {
+	for _, commit := range []string{"d50bb4f", "bab1f17", "26515f0", "e9ddb15a", "e93bf04b", "fc058520"} {
 		synctest.Test(t, func(t *testing.T) {
 			m, stored := newMock(3, 3, 3), storedBy(t, commit)
 			for _, x := range stored {
