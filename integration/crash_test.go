@@ -91,7 +91,6 @@ func (r *crashRig) crash(t *testing.T, k crashCase) time.Duration {
 	case k.container:
 		victim.Start(t)
 	case !k.restart:
-		compactChannel(t, r.c)
 		victim.Revive(t)
 	}
 	if len(r.instances) > 0 {

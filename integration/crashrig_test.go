@@ -111,19 +111,24 @@ func (r *crashRig) nextVictim(t *testing.T, ownsLock bool) *harness.Broker {
 	if ownsLock {
 		keeper = victim
 	}
-	placeSystemBundles(t, r.c, keeper)
 	r.c.Place(t, r.ns, r.c.Brokers()...)
 	r.load.WarmUp()
-	if len(r.instances) > 0 { // a leader answers
-		harness.Eventually(t, 2*time.Minute, "an instance leads", func(context.Context) error {
-			return r.leaderIsHeard(t)
-		})
-	}
+	harness.Eventually(t, 3*time.Minute, "an instance leads on "+keeper.ID, func(context.Context) error {
+		placeSystemBundles(t, r.c, keeper)
+		if len(r.instances) == 0 {
+			return nil
+		}
+		err := r.leaderIsHeard(t)
+		if owner := brokerOf(t, r.c, topics.Leader); owner != keeper { // a cold broker can be slow enough for that
+			return fmt.Errorf("the lock was rescued to %s", owner.ID)
+		}
+		return err
+	})
 	r.takeGaps(t)
 	return victim
 }
 
-// leaderIsHeard waits for the next confirmation of the lock.
+// leaderIsHeard waits for a heartbeat on the lock.
 func (r *crashRig) leaderIsHeard(t *testing.T) error {
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
@@ -132,7 +137,9 @@ func (r *crashRig) leaderIsHeard(t *testing.T) error {
 		return err
 	}
 	defer sub.Close()
-	_, err = sub.Receive(ctx)
+	for began := time.Now(); err == nil && time.Since(began) < 2*time.Second; { // an election confirms it too
+		_, err = sub.Receive(ctx)
+	}
 	return err
 }
 

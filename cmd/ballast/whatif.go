@@ -79,6 +79,8 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			} else {
 				s.Placer, choice.Placer = placer, name
 			}
+			tookOver := l.Orders.Strategy != "" && !engine.BuiltInShedding(l.Runtime)
+			s.Reassigns = tookOver && l.Orders.Pause == nil && l.CannotReassign() == nil
 			set := l.Settings.Settings
 			s.Goal = sizing.GoalOf(l.Settings.Ballast)
 			snap := l.WithPartitions(cmd.Context(), l.Vetted(cmd.Context()))
@@ -95,6 +97,9 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			}
 			if output != "table" {
 				return a.encode(output, p)
+			}
+			if p.Reassigned {
+				choice.Placer = "Ballast"
 			}
 			opstext.Whatif(a.stdout, p, choice.Placer)
 			return nil

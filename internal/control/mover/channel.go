@@ -56,6 +56,9 @@ func (m *Mover) reassign(ctx context.Context, d plan.Decision) engine.Outcome {
 	}
 	requested := m.o.Clock.Now()
 	out := m.unload(ctx, d, d.Source, m.newClaim(d.Bundle, nil), false)
+	if o, err := m.o.Owners.Owner(ctx, d.Bundle); out.Result == engine.Refused && err == nil && o.Owner != d.Source {
+		return engine.Outcome{Result: engine.Skipped, Why: "another writer was first: " + describe(o)}
+	}
 	if !out.Moved() || !event.IsOrdinary(d.Bundle) {
 		return out
 	}

@@ -92,6 +92,7 @@ type Facts struct {
 	InStore    bool   // Extensible brokers keep ownership in the metadata store
 	Mode       string
 	Kubernetes *KubernetesFacts
+	Crash      *CrashFacts
 	Unchecked  []Unchecked
 
 	Blind       []plan.Reason // why load data cannot be trusted
@@ -152,7 +153,7 @@ type Clock struct {
 func Check(f Facts) []Finding {
 	c := &checker{Facts: f}
 	for _, area := range []func(){c.brokers, c.versions, c.zones, c.configuration, c.permissions, c.replication,
-		c.takeOver, c.load, c.storage, c.schemas, c.clocks, c.ownership, c.kubernetes} {
+		c.takeOver, c.load, c.storage, c.schemas, c.clocks, c.ownership, c.crash, c.kubernetes} {
 		area()
 	}
 	for _, u := range f.Unchecked {

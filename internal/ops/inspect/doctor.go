@@ -68,6 +68,7 @@ func (e *examination) all(ctx context.Context) {
 			e.unchecked(doctor.Load, "", err)
 		}
 		e.zones(ctx)
+		e.crash(ctx)
 	}
 }
 

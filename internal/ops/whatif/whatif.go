@@ -29,6 +29,8 @@ type Scenario struct {
 
 	// Placer places the bundles of Lose and of lost zones, as the brokers would; nil = the load manager that plans.
 	Placer balance.Manager
+	// Reassigns means that Ballast places the bundles of crashed followers instead.
+	Reassigns bool
 
 	// Present is what a leader plans for the cluster as it is; nil if none is running. It stands if the scenario changes
 	// nothing, because a strategy without the leader's memory would move bundles that the leader leaves alone.
@@ -91,6 +93,8 @@ type Projection struct {
 	LeftOut  []plan.LeftOut    `json:"leftOut,omitempty"`
 	Snapshot *balance.Snapshot `json:"-"`
 
+	// Reassigned means that Ballast places the lost bundles, and not Pulsar.
+	Reassigned bool `json:"reassigned,omitempty"`
 	// Placements is set if the outcome depends on Pulsar's random placement of the lost bundles. After is the median.
 	Placements *Placements `json:"placements,omitempty"`
 	// Rebalanced is the highest utilization after the transfers of Plan, a fraction.
@@ -166,7 +170,12 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 		w.report(next)
 	}
 	if len(s.Lose) > 0 {
-		x := w.loseTypically(next, s.Lose)
+		place := w.loseTypically
+		p.Reassigned = s.reassigned(next)
+		if p.Reassigned {
+			place = w.reassign
+		}
+		x := place(next, s.Lose)
 		next, p.Moved, p.Nowhere, p.Placements = w.report(x.Snapshot), x.moved, x.nowhere, x.spread
 	}
 	p.After = w.brokers(next)

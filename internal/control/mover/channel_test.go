@@ -1,0 +1,94 @@
+package mover_test
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/control/mover"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
+)
+
+// writable is a system whose ownership can also be written.
+type writable struct {
+	system
+	dead    []string
+	cutOff  bool
+	written []string
+}
+
+func (w *writable) Dead() []string                              { return w.dead }
+func (w *writable) Reachable(string) bool                       { return !w.cutOff }
+func (*writable) Prepare(context.Context, string, string) error { return nil }
+
+func (*writable) LiveTopics(context.Context, string, time.Duration) ([]cluster.TopicClients, error) {
+	return nil, nil
+}
+
+func (w *writable) Release(_ context.Context, bundle, _, to string) error {
+	return w.write("release", bundle, to)
+}
+func (w *writable) Force(_ context.Context, bundle, _, to string) error {
+	return w.write("force", bundle, to)
+}
+
+func (w *writable) write(how, bundle, to string) error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.owners[bundle], w.written = to, append(w.written, how)
+	return nil
+}
+
+func (w *writable) mover(healthy ...string) *mover.Mover {
+	return mover.New(mover.Options{Cluster: w, Owners: w, Channel: w, Liveness: w, Clock: cluster.SystemClock{},
+		Request: time.Minute, Verify: time.Second, Poll: time.Millisecond,
+		Healthy: func(_ context.Context, broker string) error {
+			if !slices.Contains(healthy, broker) {
+				return errors.New("no answer")
+			}
+			return nil
+		}})
+}
+
+func TestOnlyADeadBrokerIsForced(t *testing.T) {
+	const bundle = "shop/orders/0x00000000_0xffffffff"
+	for name, tc := range map[string]struct {
+		why           plan.Code
+		dead, written []string
+		cutOff        bool
+		before, after string // the owner
+	}{
+		"dead":            {why: outcome.Reassigns, dead: []string{a}, written: []string{"force"}, before: a, after: b},
+		"restarted":       {why: outcome.Reassigns, before: a, after: a},
+		"Pulsar is first": {why: outcome.Reassigns, dead: []string{a}, before: c, after: c},
+		"failing":         {why: outcome.Evacuates, written: []string{"release"}, before: a, after: b},
+		"cut off":         {why: outcome.Evacuates, cutOff: true, before: a, after: b},
+		"overloaded":      {why: outcome.PreventsOverload, before: a, after: b},
+	} {
+		w := &writable{system: system{owners: map[string]string{bundle: tc.before}}, dead: tc.dead, cutOff: tc.cutOff}
+		out := w.mover().Run(t.Context(), plan.Decision{Action: plan.Transfer, Bundle: bundle, Source: a, Destination: b,
+			Why: plan.Reason{Code: tc.why.ID}})
+		if !slices.Equal(w.written, tc.written) || w.owners[bundle] != tc.after || out.Moved() != (tc.after == b) {
+			t.Errorf("%s: wrote %v, the owner is %s, and the outcome %s: %s", name, w.written, w.owners[bundle], out.Result,
+				out.Why)
+		}
+	}
+}
+
+func TestRescueTakesAllSystemBundlesOfADeadBroker(t *testing.T) {
+	w := &writable{system: system{owners: map[string]string{lock: a, other: a, commands: c}}, dead: []string{a}}
+	if outcomes := w.mover().Rescue(t.Context(), nil, nil); len(outcomes) > 0 {
+		t.Fatalf("in an outage: %+v", outcomes)
+	}
+	outcomes := w.mover(b).Rescue(t.Context(), nil, nil)
+	if want := (map[string]string{lock: b, other: b, commands: c}); !maps.Equal(w.owners, want) ||
+		len(w.written) != 2 || !guard.Reassigns(outcomes[0].Decision) {
+		t.Errorf("the owners are %v after %+v", w.owners, outcomes)
+	}
+}

@@ -1,0 +1,138 @@
+package reassign_test
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/pulsar/reassign"
+)
+
+// fleet is a cluster and its clock. Each letter is a broker, and its own address.
+type fleet struct {
+	registered string
+	closed     string // to the watch
+	missed     string // by Pulsar's leader
+	sidecars   bool   // they hide the addresses
+	noLeader   bool
+	now        time.Time
+}
+
+func (f *fleet) Now() time.Time { return f.now }
+
+func (f *fleet) Sleep(_ context.Context, d time.Duration) error {
+	f.now = f.now.Add(d)
+	return nil
+}
+
+func (f *fleet) BrokerIDs(context.Context) ([]string, error) {
+	return strings.Split(f.registered, ""), nil
+}
+
+func (f *fleet) Connect(_ context.Context, broker, _ string) (string, error) {
+	if strings.Contains(f.closed, broker) {
+		return "", errors.New("connection refused")
+	}
+	return broker, nil
+}
+
+func (f *fleet) ChannelMembers(context.Context) (ips []string, _ error) {
+	if f.noLeader {
+		return nil, errors.New("connection refused")
+	}
+	for id := range strings.SplitSeq(f.registered, "") {
+		switch {
+		case strings.Contains(f.missed, id):
+		case f.sidecars:
+			ips = append(ips, "127.0.0.6")
+		default:
+			ips = append(ips, id)
+		}
+	}
+	return ips, nil
+}
+
+// play changes the fleet for a time, and returns the brokers that were called dead at any moment.
+func (f *fleet) play(ctx context.Context, w *reassign.Watch, next fleet, d time.Duration) string {
+	if next.registered == "" {
+		next.registered = "abcdef"
+	}
+	next.now = f.now
+	*f = next
+	var dead []string
+	for end := f.now.Add(d); f.now.Before(end); f.now = f.now.Add(100 * time.Millisecond) {
+		w.Poll(ctx)
+		dead = append(dead, w.Dead()...)
+	}
+	slices.Sort(dead)
+	return strings.Join(slices.Compact(dead), "")
+}
+
+func newWatch(t *testing.T) (*fleet, *reassign.Watch) {
+	f := &fleet{now: time.Unix(1_800_000_000, 0)}
+	w := reassign.NewWatch(f, f, slog.New(slog.DiscardHandler))
+	f.play(t.Context(), w, fleet{}, 3*time.Second)
+	return f, w
+}
+
+func TestDeathNeedsTwoWitnesses(t *testing.T) {
+	for name, tc := range map[string]struct {
+		before, then fleet // each for 30s
+		want         string
+	}{
+		"a crash":                 {then: fleet{closed: "b", missed: "b"}, want: "b"},
+		"a crash behind sidecars": {then: fleet{closed: "b", missed: "b", sidecars: true}, want: "b"},
+		"a third crashes":         {then: fleet{closed: "bc", missed: "bc"}, want: "bc"},
+		"half crashes":            {then: fleet{closed: "bcd", missed: "bcd"}},
+		"Pulsar's leader crashes": {then: fleet{closed: "a", noLeader: true}},
+		"a graceful shutdown":     {then: fleet{closed: "f", registered: "abcde"}},
+		"a firewall":              {then: fleet{closed: "b"}},
+		"a firewall and sidecars": {then: fleet{closed: "b", sidecars: true}},
+		"a firewall and a crash":  {then: fleet{closed: "bc", missed: "c"}, want: "c"},
+		"both behind sidecars":    {then: fleet{closed: "bc", missed: "c", sidecars: true}},
+		"the witnesses disagree":  {then: fleet{closed: "b", missed: "c"}},
+		"a frozen broker":         {then: fleet{missed: "b"}},
+		"the channel is reloaded": {then: fleet{closed: "b", missed: "abcdef"}},
+		"a partition":             {before: fleet{closed: "b"}, then: fleet{closed: "b", missed: "b"}},
+		"it was never reached":    {then: fleet{registered: "abcdefg", closed: "g", missed: "g"}},
+	} {
+		f, w := newWatch(t)
+		got := f.play(t.Context(), w, tc.before, 30*time.Second) + f.play(t.Context(), w, tc.then, 30*time.Second)
+		if got != tc.want {
+			t.Errorf("%s: the dead are %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
+func TestDeathIsConfirmedAndEnds(t *testing.T) {
+	f, w := newWatch(t)
+	crashed := fleet{closed: "b", missed: "b"}
+	for i, step := range []struct {
+		fleet
+		seconds time.Duration
+		dead    bool
+	}{{crashed, 1, false}, {fleet{}, 1, false}, {crashed, 2, false}, {crashed, 1, true}, {crashed, 25, true},
+		{fleet{missed: "b"}, 1, false}, {crashed, 3, true}} {
+		f.play(t.Context(), w, step.fleet, step.seconds*time.Second)
+		if dead := len(w.Dead()) > 0; dead != step.dead || w.Reachable("b") != (step.closed == "") {
+			t.Errorf("step %d: dead %v, reachable %v", i, dead, w.Reachable("b"))
+		}
+	}
+	f.now = f.now.Add(10 * time.Second)
+	if len(w.Dead()) > 0 || w.Reachable("a") {
+		t.Error("a process that was frozen still trusts its last poll")
+	}
+}
+
+func TestOnlyTestedVersionsAreWritten(t *testing.T) {
+	for version, want := range map[string]bool{"4.0.7": true, "4.0.10": true, "4.2.4": true, "5.0.1": true,
+		"3.0.7": false, "4.0.6": false, "4.1.2": false, "5.1.0": false, "4.2.4.1": false, "": false} {
+		if err := reassign.CheckVersion(version); (err == nil) != want {
+			t.Errorf("%q: %v", version, err)
+		}
+	}
+}

@@ -1,0 +1,213 @@
+package reassign_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/pulsar/reassign"
+	"github.com/ballast-lb/ballast/tableview/ownership"
+	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+const dead = "dead:8080"
+
+type record = event.ServiceUnitStateData
+
+// channel is the ownership log together with the brokers' view of it.
+type channel struct {
+	*topics.Memory
+	t *testing.T
+}
+
+func newChannel(t *testing.T) channel {
+	c := channel{topics.NewMemory(topics.MemoryOptions{}), t}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+// put writes as a broker. nil is a tombstone.
+func (c channel) put(bundle string, d *record) {
+	var payload []byte
+	pub, err := c.Publisher(c.t.Context(), topics.ServiceUnitState, topics.PublishOptions{})
+	if err == nil && d != nil {
+		payload, err = json.Marshal(d)
+	}
+	if err == nil {
+		_, err = pub.Publish(c.t.Context(), bundle, payload)
+	}
+	if err != nil {
+		c.t.Error(err)
+	}
+}
+
+// replay folds the log by Pulsar's rules.
+func (c channel) replay() (view *ownership.Snapshot, history []ownership.Outcome) {
+	fold := ownership.NewFold()
+	sub, err := c.Subscribe(c.t.Context(), topics.ServiceUnitState, topics.SubscribeOptions{From: topics.Earliest})
+	if err == nil {
+		defer sub.Close()
+		err = topics.CatchUp(c.t.Context(), sub, func(m topics.Message) {
+			in := ownership.Message{Bundle: m.Key}
+			if d, err := event.Decode[record](m.Payload); err == nil {
+				in.Data = &d
+			}
+			history = append(history, fold.Apply(in))
+		})
+	}
+	if err != nil {
+		c.t.Error(err)
+	}
+	return fold.Snapshot(), history
+}
+
+// faultyLog delays and repeats a writer's events, or reports gaps to its reader.
+type faultyLog struct {
+	topics.Log
+	rnd   *rand.Rand
+	lossy bool
+}
+
+type slowPublisher struct {
+	topics.Publisher
+	rnd *rand.Rand
+}
+
+type lossySubscription struct{ *topics.MemorySubscription }
+
+func (lossySubscription) Status() topics.Status { return topics.Status{Connected: true, Lost: 1} }
+
+func (l faultyLog) Subscribe(ctx context.Context, topic string, o topics.SubscribeOptions) (topics.Subscription,
+	error) {
+	sub, err := l.Log.Subscribe(ctx, topic, o)
+	if err == nil && l.lossy {
+		sub = lossySubscription{sub.(*topics.MemorySubscription)}
+	}
+	return sub, err
+}
+
+func (l faultyLog) Publisher(ctx context.Context, topic string, o topics.PublishOptions) (topics.Publisher, error) {
+	pub, err := l.Log.Publisher(ctx, topic, o)
+	return slowPublisher{pub, l.rnd}, err
+}
+
+func (p slowPublisher) Publish(ctx context.Context, key string, payload []byte) (id topics.MessageID, err error) {
+	for range 1 + p.rnd.IntN(2) { // a reconnect sends it again
+		dawdle(p.rnd)
+		id, err = p.Publisher.Publish(ctx, key, payload)
+	}
+	return id, err
+}
+
+func dawdle(rnd *rand.Rand) { time.Sleep(time.Duration(rnd.Int64N(int64(time.Second)))) }
+
+func newWriter(log topics.Log, version string) *reassign.Writer {
+	return &reassign.Writer{Log: log, Now: time.Now,
+		Version: func(context.Context, string) (string, error) { return version, nil }}
+}
+
+func refused(err error) bool {
+	var no interface{ Refused() bool }
+	return errors.As(err, &no)
+}
+
+// Two instances and Pulsar's leader reassign the same orphans, each to a broker of its own, with delayed and repeated
+// events. Every bundle is taken from the dead broker exactly once, and never from a live one.
+func TestRacingWritersAssignEachOrphanOnce(t *testing.T) {
+	const orphans = 6
+	wins, lost := map[string]int{}, 0
+	for seed := range uint64(200) {
+		synctest.Test(t, func(t *testing.T) {
+			c := newChannel(t)
+			for i := range orphans {
+				d := record{State: event.Owned, DstBroker: dead, VersionID: int64(2 + i)}
+				if i%3 == 0 {
+					d.State, d.SourceBroker, d.DstBroker = event.Releasing, dead, "planned:8080"
+				}
+				c.put(fmt.Sprint(i), &d)
+			}
+			race(c, seed, orphans)
+			_, history := c.replay()
+			taken := map[string]int{}
+			for _, o := range history[orphans:] {
+				if o.Keep {
+					lost++
+					continue
+				}
+				taken[o.Bundle]++
+				wins[o.After.Owner()]++
+				if taken[o.Bundle] > 1 || o.Gap != 0 || o.After.Data.SourceBroker != dead {
+					t.Errorf("seed %d: %+v follows %+v", seed, o.After.Data, o.Before.Data)
+				}
+			}
+			if len(taken) != orphans {
+				t.Errorf("seed %d: only %v have an owner", seed, taken)
+			}
+		})
+	}
+	if len(wins) != 3 || lost == 0 {
+		t.Errorf("there was no race: the winners are %v, and %d events lost", wins, lost)
+	}
+}
+
+func race(c channel, seed uint64, orphans int) {
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	for n, to := range []string{"first:8080", "second:8080"} {
+		rnd := rand.New(rand.NewPCG(seed, uint64(n)))
+		w := newWriter(faultyLog{Log: c, rnd: rnd}, "4.2.4")
+		writers.Go(func() {
+			for _, i := range rnd.Perm(orphans) {
+				if err := w.Force(c.t.Context(), fmt.Sprint(i), dead, to); err != nil && !refused(err) {
+					c.t.Errorf("seed %d: %v", seed, err)
+				}
+			}
+		})
+	}
+	rnd := rand.New(rand.NewPCG(seed, 2))
+	dawdle(rnd)
+	view, _ := c.replay() // Pulsar's leader reads once, and then writes one event after the other
+	for bundle, r := range view.All() {
+		if r.Owner() == dead || r.State() == event.Releasing {
+			dawdle(rnd)
+			c.put(bundle, &record{State: event.Owned, SourceBroker: dead, DstBroker: "pulsar:8080", Force: true,
+				VersionID: r.Data.VersionID + 1})
+		}
+	}
+}
+
+func TestNothingIsWrittenInDoubt(t *testing.T) {
+	owned := &record{State: event.Owned, DstBroker: dead, VersionID: 9}
+	for name, tc := range map[string]struct {
+		then    *record // arrives after the writer has first read the channel
+		lossy   bool
+		version string
+	}{
+		"a tombstone":     {version: "4.2.4"},
+		"another owner":   {&record{State: event.Owned, DstBroker: "b:8080", VersionID: 9}, false, "4.2.4"},
+		"a split":         {&record{State: event.Splitting, SourceBroker: dead, VersionID: 9}, false, "4.2.4"},
+		"an assignment":   {&record{State: event.Assigning, DstBroker: dead, VersionID: 9}, false, "4.2.4"},
+		"lost events":     {owned, true, "4.2.4"},
+		"a newer release": {owned, false, "6.0.0"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newChannel(t)
+			c.put("bundle", &record{State: event.Owned, DstBroker: dead, VersionID: 2})
+			w := newWriter(faultyLog{c, rand.New(rand.NewPCG(1, 1)), tc.lossy}, tc.version)
+			unknown := w.Force(t.Context(), "unknown", dead, "a:8080")
+			c.put("bundle", tc.then)
+			time.Sleep(time.Second)
+			forced, released := w.Force(t.Context(), "bundle", dead, "a:8080"), w.Release(t.Context(), "bundle", dead, "a:8080")
+			if _, history := c.replay(); !refused(unknown) || !refused(forced) || !refused(released) || len(history) != 2 {
+				t.Errorf("%s: %d events, and the errors %v, %v, %v", name, len(history), unknown, forced, released)
+			}
+		})
+	}
+}
