@@ -9,7 +9,6 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/topics"
 )
 
 // driver does what an engine says, and tells it what comes of it. It decides nothing. Looks and moves run beside it:
@@ -30,6 +29,7 @@ type driver struct {
 	listened time.Time     // when commands were last read
 	config   runtimeConfig // used by one observation at a time
 	shedding shedding
+	pruner   pruner
 	draining map[string]holdings // by broker
 	dead     []string            // brokers, at the last tick
 }
@@ -54,6 +54,7 @@ const (
 // run drives the engine until ctx ends or this process can lead no longer, and then until what is under way has ended.
 func (d *driver) run(ctx context.Context, first engine.Event) error {
 	defer d.mailbox.close()
+	defer d.stopPruning()
 	err := d.step(ctx, first)
 	for err == nil {
 		if err = ctx.Err(); err != nil {
@@ -282,20 +283,4 @@ func (d *driver) end(ctx context.Context, why error) {
 		}
 		d.warn("write the decision log", d.step(ctx, event))
 	}
-}
-
-// prune removes the oldest records of the decision log beyond the retention. Answers are needed for as long as their
-// commands stand on their topic.
-func (d *driver) prune(ctx context.Context) {
-	if d.follower == nil || d.Retention == (engine.Retention{}) || d.mute {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, storeLimit)
-	defer cancel()
-	if err := d.removeCommands(ctx, d.follower.answered()); err != nil {
-		d.warn("cannot prune the decision log", err)
-		return
-	}
-	keys := d.follower.replay.Excess(d.Clock.Now(), d.Retention, pruned)
-	d.warn("cannot prune the decision log", d.journal.remove(ctx, topics.Decisions, keys))
 }
