@@ -16,8 +16,8 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/kube"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
-	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/ui/alerts"
 )
@@ -128,7 +128,7 @@ func metricsReference(t *testing.T) string {
 	leader.NewMetrics(d, "example")
 	d.MustRegister(source.NewCollector(nil, "example"))
 	reporter.NewMetrics(d, "example")
-	sampler.NewMetrics(d, "example")
+	brokerwatch.NewMetrics(d, "example")
 	d.MustRegister(alerts.NewCollector(nil, "example"), alerts.NewRecordingGauge(nil, "example"))
 	d.MustRegister(new(kube.Controller).Collector("example"))
 	if len(d.rows) < 5 {

@@ -19,9 +19,9 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
-	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/ui/alerts"
 	"github.com/ballast-lb/ballast/internal/ui/backend"
@@ -82,7 +82,7 @@ func (a *app) run(ctx context.Context) error {
 	}
 	registry := prometheus.NewRegistry()
 	s.metrics = leader.NewMetrics(registry, name)
-	s.Reported, s.Sampled = reporter.NewMetrics(registry, name), sampler.NewMetrics(registry, name)
+	s.Reported, s.Sampled = reporter.NewMetrics(registry, name), brokerwatch.NewMetrics(registry, name)
 	s.hub = dashboard.NewHub(dashboard.About{Cluster: name, LoadManager: migrate.OfClass(s.Class).String(),
 		Pulsar: s.Version, Goal: sizing.GoalOf(s.Settings.Ballast),
 		Mode: mode, Instance: s.Instance, Interval: s.Settings.Ballast.BallastCycleInterval, Limits: s.Limits})

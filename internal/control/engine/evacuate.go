@@ -37,10 +37,16 @@ func failing(snap *balance.Snapshot) (ids []string) {
 }
 
 // spareSuspects skips the queued moves for balance on the brokers whose probes are as slow as a stall, until their
-// delay is judged. Such a move can take half a minute, and its checks burden the broker.
+// delay is judged. Such a move can take half a minute, and its checks burden the broker. It also ends the evacuation of
+// a broker that has recovered.
 func (e *Engine) spareSuspects(snap *balance.Snapshot) {
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
+		if delay.HistoryOf(snap, i).Episode.State == load.EpisodeRecovering {
+			e.skipMovesOn(b.ID, "has recovered", func(t Task) bool {
+				return t.Decision.Source == b.ID && t.Decision.Why.Code == outcome.Evacuates.ID
+			})
+		}
 		if max(b.Delay.Probe, b.Delay.Stall) < delay.LongStall || !unjudged(snap, i) {
 			continue
 		}

@@ -86,7 +86,7 @@ func compare(readings []*load.DelayReadings) *comparison {
 		}
 		alone := share(topics, deliveryWaits) < most
 		for _, t := range topics {
-			switch namespace, partitioned := event.NamespaceOf(t.Bundle), partitionedTopic(t.Topic); {
+			switch namespace, partitioned := event.NamespaceOf(t.Bundle), PartitionedTopic(t.Topic); {
 			case deliveryWaits(t) && alone:
 				c.lagging[namespace] = append(c.lagging[namespace], i)
 			case t.Write+t.Longest == 0 && t.Rate > 0 && partitioned != "":
@@ -155,9 +155,14 @@ func concurrent(r *load.DelayReadings, t load.TopicWait) bool {
 // probesQueue stands in for Queued if the client port cannot be probed. The admin API can be slow for its own reasons,
 // so it must be slow in every check, and nearly all traffic must wait.
 func probesQueue(r *load.DelayReadings, topics []load.TopicWait) bool {
-	waits := func(t load.TopicWait) bool { return Wait(t, false) >= Noticeable && concurrent(r, t) }
-	return len(r.RoundTrips) == 0 && share(topics, waits) >= nearlyAll &&
+	return len(r.RoundTrips) == 0 && nearlyAllWaits(r, topics) &&
 		!slices.ContainsFunc(r.Queues, func(q load.QueueReading) bool { return q.Wait > 0 && !q.SlowProbe })
+}
+
+// nearlyAllWaits reports whether nearly all traffic has begun to wait since the broker came under suspicion.
+func nearlyAllWaits(r *load.DelayReadings, topics []load.TopicWait) bool {
+	waits := func(t load.TopicWait) bool { return Wait(t, false) >= Noticeable && concurrent(r, t) }
+	return share(topics, waits) >= nearlyAll
 }
 
 // ownWait reports whether a topic's deliveries wait on this broker, and its namespace does not lag elsewhere.
@@ -183,7 +188,7 @@ func (c *comparison) waitTogether(broker int, topics []load.TopicWait) bool {
 func (c *comparison) fallsShort(broker int, topics []load.TopicWait) bool {
 	short := func(t load.TopicWait) bool {
 		if c.ownWait(broker, t) {
-			return t.Growth >= grown || c.flowing[partitionedTopic(t.Topic)].besides(broker)
+			return t.Growth >= grown || c.flowing[PartitionedTopic(t.Topic)].besides(broker)
 		}
 		return t.Paused && t.Growth >= grown && !c.slowWrites.besides(broker)
 	}
@@ -211,7 +216,7 @@ func filter(topics []load.TopicWait, keep func(load.TopicWait) bool) []load.Topi
 	return slices.DeleteFunc(slices.Clone(topics), func(t load.TopicWait) bool { return !keep(t) })
 }
 
-// partitionedTopic returns the name of the topic that a partition belongs to, or "" if it is no partition.
-func partitionedTopic(name string) string {
+// PartitionedTopic returns the name of the topic that a partition belongs to, or "" if it is no partition.
+func PartitionedTopic(name string) string {
 	return name[:max(0, strings.LastIndex(name, "-partition-"))]
 }

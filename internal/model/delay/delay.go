@@ -62,6 +62,7 @@ func Judge(snap *balance.Snapshot, heard map[string]Heard, hold int64) {
 		}
 		all[i], b.Waits = &r, shifted(r.Topics, h.At-r.At)
 	}
+	excuseMissedProbes(all)
 	peers := compare(all)
 	var checked, answering tally
 	for i, r := range all {
@@ -106,7 +107,7 @@ func judge(r *load.DelayReadings, found finding, heard, hold int64) balance.Dela
 	switch {
 	case Stalled(r) && r.At-r.Since >= hold:
 		d.State, d.Wait = balance.DelayWaiting, max(d.Wait, stall(r))
-		d.Stalled = r.Stalls[len(r.Stalls)-1] >= LongStall // or it was a pause, which is over
+		d.Stalled = stillStalled(r)
 	case Stalled(r), !Waits(r) || r.Queues[len(r.Queues)-1].At-queuedSince(r) < hold:
 		d.State = balance.DelaySuspected
 	case d.Cause == load.CauseApplication || d.Cause == load.CauseNone:

@@ -90,7 +90,7 @@ func Next(e load.Episode, f Facts) (next load.Episode, verified bool) {
 			return enter(e, load.EpisodeVerifying, f.Now+shedTime), false
 		}
 	case load.EpisodeEvacuating:
-		if d.Confirmed() && d.Cause != load.CauseLink && !d.Shared && !due {
+		if saturated(f) && d.Cause == load.CauseCPU && !d.Shared && !due {
 			return e, false
 		}
 	case load.EpisodeRecovering:

@@ -99,7 +99,7 @@ func Resume(h Heard, delay bool) Meter {
 	ahead := h.At - r.At // of our clock
 	m.r.Since, m.signAt, m.waitedAt, m.r.RoundTrips = r.Since+ahead, h.At, h.At, r.RoundTrips
 	if Stalled(r) { // a single pause must not add up with a later one
-		m.r.Stalls = r.Stalls
+		m.r.Stalls, m.r.Missed = r.Stalls, r.Missed
 	}
 	for _, q := range r.Queues {
 		q.At += ahead
@@ -133,6 +133,9 @@ func (m *Meter) NeedsWrites(name string, at int64, flow *cluster.TopicFlow, chec
 	return cmp.Or(m.topics[name], new(topic)).needsWrites(at, flow, check)
 }
 
+// Follows reports whether it has a reading of a topic.
+func (m *Meter) Follows(name string) bool { return m.topics[name] != nil }
+
 // Behind reports whether the clients of a topic waited at its last reading.
 func (m *Meter) Behind(name string) bool { return m.topics[name] != nil && behind(m.topics[name].wait) }
 
@@ -147,6 +150,9 @@ func (m *Meter) Add(x Reading) {
 	case x.Probe != nil:
 		m.r.Probe, m.r.Usual = x.Probe.Took, m.Usual(x.Probe.Peers)
 		m.stepAt, m.probedPort = x.At, false
+		if m.r.Missed++; x.Probe.Took < missedProbe {
+			m.r.Missed = 0
+		}
 		m.sign(Slow(&m.r))
 	case x.Port != nil:
 		m.addPort(x.Port)

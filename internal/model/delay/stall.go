@@ -2,9 +2,11 @@ package delay
 
 import (
 	"slices"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 // A broker that is starved of CPU answers too few requests to show its queues, and most of them are in its sockets. Its
@@ -20,8 +22,36 @@ const (
 	leastStalls, mostStalls = 3, 5
 )
 
-// Stalled reports whether the threads that serve a broker's clients keep being late.
-func Stalled(r *load.DelayReadings) bool { return stall(r) >= LongStall }
+// missedProbe is the duration, in ms, of a probe that was not answered in time.
+const missedProbe = float64(cluster.ProbeTimeout / time.Millisecond)
+
+// Stalled reports whether the threads that serve a broker's clients keep being late, on its client port or else on its
+// data path.
+func Stalled(r *load.DelayReadings) bool { return stall(r) >= LongStall || unanswered(r) }
+
+// unanswered reports whether a broker keeps missing the deadline of its probes while nearly all its traffic waits, and
+// no queue on its link explains that. It needs no probe of the client port.
+func unanswered(r *load.DelayReadings) bool {
+	return r.Missed >= leastStalls && !Queued(r) && nearlyAllWaits(r, checked(r))
+}
+
+// excuseMissedProbes forgets the missed deadlines in some brokers' readings if most have them. The fault is then
+// likely on Ballast's side. Entries can be nil.
+func excuseMissedProbes(all []*load.DelayReadings) {
+	probed := slices.DeleteFunc(slices.Clone(all), func(r *load.DelayReadings) bool { return r == nil })
+	missing := slices.DeleteFunc(slices.Clone(probed), func(r *load.DelayReadings) bool { return r.Missed == 0 })
+	if 2*len(missing) <= len(probed) {
+		return
+	}
+	for _, r := range missing {
+		r.Missed = 0
+	}
+}
+
+// stillStalled reports whether a stalled broker's latest probe was late too. Otherwise it had a pause, which is over.
+func stillStalled(r *load.DelayReadings) bool {
+	return unanswered(r) || r.Stalls[len(r.Stalls)-1] >= LongStall
+}
 
 // LacksCPU reports whether a broker is stalled, or its first probes suggest that it will be.
 func LacksCPU(d balance.Delay) bool { return d.Stalled || d.Stall >= BriefStall }

@@ -11,8 +11,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
-	"github.com/ballast-lb/ballast/internal/pulsar/prober"
-	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -42,9 +41,9 @@ var tailTopics = []tailTopic{
 	{"takeover", topics.Takeover, func(b []byte) error { return json.Unmarshal(b, new(leader.TakeOver)) }},
 	{"leader", topics.Leader, isJSON},
 	{"reports", topics.LocalBrokerData, func(b []byte) error { _, err := event.DecodeReport(b); return err }},
-	{"samples", topics.TrafficSamples, func(b []byte) error { _, err := sampler.Decode(b); return err }},
-	{"cpu", topics.CPUReadings, func(b []byte) error { _, err := sampler.DecodeCPU(b); return err }},
-	{"delay", topics.DelayProbes, func(b []byte) error { _, err := prober.Decode(b); return err }},
+	{"samples", topics.TrafficSamples, func(b []byte) error { _, err := brokerwatch.DecodeSample(b); return err }},
+	{"cpu", topics.CPUReadings, func(b []byte) error { _, err := brokerwatch.DecodeCPU(b); return err }},
+	{"delay", topics.DelayProbes, func(b []byte) error { _, err := brokerwatch.DecodeDelay(b); return err }},
 	{"bundles", topics.BundleData, as[event.BundleData]},
 	{"averages", topics.BrokerAverages, as[event.TimeAverageBrokerData]},
 	{"reported", topics.Reported, isJSON},

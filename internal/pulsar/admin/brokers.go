@@ -48,9 +48,7 @@ func (c *Client) identity(ctx context.Context) (*identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	id := &identity{name: config["clusterName"], port: portIn(config["webServicePort"]),
-		portTLS: portIn(config["webServicePortTls"]), service: portIn(config["brokerServicePort"]),
-		serviceTLS: portIn(config["brokerServicePortTls"])}
+	id := identityOf(config)
 	if id.name == "" {
 		return nil, webclient.Failure(ctx, "name of the cluster",
 			webclient.AnswerError("the runtime configuration has no clusterName"))
@@ -59,6 +57,12 @@ func (c *Client) identity(ctx context.Context) (*identity, error) {
 	c.self = id
 	c.mu.Unlock()
 	return id, nil
+}
+
+func identityOf(config map[string]string) *identity {
+	return &identity{name: config["clusterName"], port: portIn(config["webServicePort"]),
+		portTLS: portIn(config["webServicePortTls"]), service: portIn(config["brokerServicePort"]),
+		serviceTLS: portIn(config["brokerServicePortTls"])}
 }
 
 var optionalPort = regexp.MustCompile(`^Optional\[(\d+)\]$`)

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 )
 
@@ -97,7 +98,7 @@ func (c *Client) bulkReader(broker string) reader {
 			return c.Read(ctx, op, r)
 		}
 		r.Timeout = webclient.Patience
-		return c.readAt(ctx, op, broker, r)
+		return c.readAt(cluster.WithClass(ctx, cluster.ClassBackground), op, broker, r)
 	}
 }
 

@@ -57,7 +57,7 @@ func (c *Cache) refreshStart(id string, r *run, now time.Time) fetch.Done {
 		maxAge = time.Minute
 	}
 	return r.started.Refresh(&c.reads, now, maxAge, func(ctx context.Context) (int64, error) {
-		at, err := c.StartedAt(ctx, id)
+		at, err := c.StartedAt(cluster.WithClass(ctx, cluster.ClassMeasurement), id)
 		if err != nil {
 			c.Options.Logger.Debug("cannot read a broker's start time", "broker", id, "error", err)
 		} else if last.Value > 0 && !cluster.Restarted(last.Value, at) {

@@ -26,6 +26,9 @@ func (c *Client) RuntimeConfigOf(ctx context.Context, broker string) (config map
 		return nil, webclient.Failure(ctx, "runtime configuration of "+broker, err)
 	}
 	err = c.readAt(ctx, "runtime configuration of "+broker, broker, runtimeConfig(&config))
+	if err == nil {
+		c.noteContact(broker, func(k *contact) { k.ports = identityOf(config) })
+	}
 	return config, err
 }
 

@@ -13,9 +13,6 @@ import (
 
 var _ cluster.Probed = (*Client)(nil)
 
-// probeTimeout is how long a probe waits. A longer delay would say nothing more.
-const probeTimeout = 2 * time.Second
-
 // Ping implements cluster.Probed. It leaves no trace in Contact, which decides whom other requests wait for.
 func (c *Client) Ping(ctx context.Context, broker string) (time.Duration, error) {
 	at, err := c.address(ctx, broker)
@@ -23,11 +20,18 @@ func (c *Client) Ping(ctx context.Context, broker string) (time.Duration, error)
 		return 0, err
 	}
 	sent := time.Now()
-	err = c.ReadAt(ctx, "probe "+broker, at, webclient.Request{Path: "/admin/v2/brokers/version", Timeout: probeTimeout})
+	err = c.ReadAt(ctx, "probe "+broker, at,
+		webclient.Request{Path: "/admin/v2/brokers/version", Timeout: cluster.ProbeTimeout})
 	if err != nil && !hangs(err) {
 		return 0, err
 	}
-	return time.Since(sent), nil
+	took := time.Since(sent)
+	if took < cluster.Lagging { // the cache then needs no ping of its own
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.answered[broker] = time.Now()
+	}
+	return took, nil
 }
 
 // subscriptionFlow is a subscription in a topic's statistics.
@@ -68,18 +72,20 @@ func (s *subscriptionFlow) flow() cluster.SubscriptionFlow {
 // TopicFlow implements cluster.Probed.
 func (c *Client) TopicFlow(ctx context.Context, broker, topic string) (*cluster.TopicFlow, error) {
 	var answer struct {
-		MsgInCounter                                             *float64
-		BytesInCounter, PublishRateLimitedTimes, OngoingTxnCount float64
-		Publishers                                               []struct{}
-		Subscriptions                                            map[string]subscriptionFlow
+		topicCounters
+		PublishRateLimitedTimes, OngoingTxnCount float64
+		Subscriptions                            map[string]subscriptionFlow
 	}
 	found, err := c.readOwnTopic(ctx, broker, topic, "/stats", url.Values{"subscriptionBacklogSize": {"false"}}, &answer)
 	if !found || answer.MsgInCounter == nil {
 		return nil, err
 	}
-	flow := &cluster.TopicFlow{Received: *answer.MsgInCounter, Bytes: answer.BytesInCounter,
+	flow := &cluster.TopicFlow{Received: *answer.MsgInCounter, Counters: answer.counters(),
 		Producers: len(answer.Publishers), Pauses: answer.PublishRateLimitedTimes, Transactions: answer.OngoingTxnCount > 0,
 		Subscriptions: map[string]cluster.SubscriptionFlow{}}
+	if answer.BytesInCounter != nil {
+		flow.Bytes = *answer.BytesInCounter
+	}
 	for name, s := range answer.Subscriptions {
 		flow.Holes += s.NonContiguousDeletedMessagesRanges
 		if len(s.Consumers) > 0 {
@@ -107,8 +113,10 @@ func (c *Client) readOwnTopic(ctx context.Context, broker, topic, resource strin
 		return false, nil // it has no statistics to ask for
 	}
 	var elsewhere url.URL
+	// The queues of a broker that answers slowly matter most, so it gets longer.
+	timeout := min(sampleTimeout+2*c.Contact(broker).Delay, cluster.SlowLimit)
 	err = c.readAt(ctx, "read the queues of "+topic, broker, webclient.Request{Path: "/admin/v2" + path + resource,
-		Timeout: sampleTimeout, Query: query, SentOn: &elsewhere, Accept: webclient.JSON(into)})
+		Timeout: timeout, Query: query, SentOn: &elsewhere, Accept: webclient.JSON(into)})
 	if errors.Is(err, webclient.Precondition) || errors.Is(err, webclient.NotFound) { // it is moving, or gone
 		return false, nil
 	}

@@ -86,10 +86,7 @@ func (c *Client) TopicCounters(ctx context.Context, broker, topic string) (*clus
 	if err != nil {
 		return nil, nil // it has no statistics to ask for
 	}
-	var answer struct {
-		BytesInCounter, BytesOutCounter, MsgInCounter, MsgOutCounter *float64
-		Publishers, Producers                                        []struct{} // the latter of a segment
-	}
+	var answer topicCounters
 	var elsewhere url.URL
 	err = c.readAt(ctx, "read the counters of "+topic, broker, webclient.Request{Path: path, Timeout: sampleTimeout,
 		Query:  url.Values{"subscriptionBacklogSize": {"false"}, "excludeConsumers": {"true"}},
@@ -101,10 +98,20 @@ func (c *Client) TopicCounters(ctx context.Context, broker, topic string) (*clus
 	if err != nil {
 		return nil, err
 	}
-	totals := []*float64{answer.BytesInCounter, answer.BytesOutCounter, answer.MsgInCounter, answer.MsgOutCounter}
-	if slices.Contains(totals, nil) {
-		return nil, nil // as for a segment of a scalable topic; zeros would make it look idle
+	return answer.counters(), nil
+}
+
+// topicCounters is the part of a topic's statistics that traffic samples use.
+type topicCounters struct {
+	BytesInCounter, BytesOutCounter, MsgInCounter, MsgOutCounter *float64
+	Publishers, Producers                                        []struct{} // the latter of a segment
+}
+
+// counters returns nil if there are none, as for a segment of a scalable topic. Zeros would make it look idle.
+func (s *topicCounters) counters() *cluster.TopicCounters {
+	if slices.Contains([]*float64{s.BytesInCounter, s.BytesOutCounter, s.MsgInCounter, s.MsgOutCounter}, nil) {
+		return nil
 	}
-	return &cluster.TopicCounters{Producers: len(answer.Publishers) + len(answer.Producers),
-		Totals: cluster.Rates{*totals[0], *totals[1], *totals[2] + *totals[3]}}, nil
+	return &cluster.TopicCounters{Producers: len(s.Publishers) + len(s.Producers),
+		Totals: cluster.Rates{*s.BytesInCounter, *s.BytesOutCounter, *s.MsgInCounter + *s.MsgOutCounter}}
 }

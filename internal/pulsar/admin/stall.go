@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -44,10 +45,11 @@ func (c *Client) probePort(ctx context.Context, broker string) (took cluster.Por
 		address = instead
 	}
 	var dialed time.Time // after the name has been resolved
-	dialer := net.Dialer{Timeout: probeTimeout, FallbackDelay: -1, Control: func(_, _ string, _ syscall.RawConn) error {
+	dialer := net.Dialer{Timeout: cluster.ProbeTimeout, FallbackDelay: -1}
+	dialer.Control = func(_, _ string, _ syscall.RawConn) error {
 		dialed = time.Now()
 		return nil
-	}}
+	}
 	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return took, err
@@ -73,12 +75,15 @@ func (c *Client) probePort(ctx context.Context, broker string) (took cluster.Por
 }
 
 // clientPort returns where a broker takes clients, and a TLS configuration if it needs one. A starved broker cannot be
-// asked, so the port is that of another broker with the same web service port.
+// asked, so the port is the one that it last stated, or else that of another broker with the same web service port.
 func (c *Client) clientPort(ctx context.Context, broker string) (string, *tls.Config, error) {
 	id, err := c.identity(ctx)
 	if err != nil {
 		return "", nil, err
 	}
+	c.mu.Lock()
+	id = cmp.Or(c.contacts[broker].ports, id)
+	c.mu.Unlock()
 	host, port, err := net.SplitHostPort(broker)
 	switch {
 	case err != nil || c.Options.Transport != nil || port != id.port && port != id.portTLS:

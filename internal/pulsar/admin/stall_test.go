@@ -68,3 +68,22 @@ func TestStallIsTheTimeUntilTheClientPortAnswers(t *testing.T) {
 		})
 	}
 }
+
+func TestABrokerWithOtherPortsThanItsPeersIsProbed(t *testing.T) {
+	frozen, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts, and nothing answers
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer frozen.Close()
+	peer, starved := broker(t), fake.New(t)
+	starved.On("GET /admin/v2/brokers/configuration/runtime", fake.Text(200, fmt.Sprintf(
+		`{"clusterName":"c","webServicePort":"Optional[%d]","brokerServicePort":"Optional[%d]"}`,
+		starved.Listener.Addr().(*net.TCPAddr).Port, frozen.Addr().(*net.TCPAddr).Port)))
+	c := newClient(t, webclient.Options{}, peer.URL)
+	if _, err := c.RuntimeConfigOf(t.Context(), starved.ID()); err != nil {
+		t.Fatal(err)
+	}
+	if took, err := c.ProbePort(t.Context(), starved.ID()); err != nil || took.Stall < time.Second {
+		t.Errorf("it stalled for %v: %v", took.Stall, err)
+	}
+}

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -65,13 +66,16 @@ func (c *Client) topicList(ctx context.Context, broker string, maxAge time.Durat
 	case ctx.Err() != nil:
 		return topicList{}, webclient.Failure(ctx, "topics of "+broker, ctx.Err())
 	}
+	if err := c.admit(ctx, broker); err != nil {
+		return topicList{}, fmt.Errorf("topics of %s: %w", broker, err)
+	}
 	// No read starts if another caller has started one since the state above.
 	now := time.Now()
 	value.Refresh(&c.lists.reads, now, now.Sub(last.Started), func(open context.Context) (topicList, error) {
 		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // it can carry a read timeout
 		defer cancel()
 		defer context.AfterFunc(open, cancel)()
-		return c.readTopicList(ctx, broker)
+		return c.readTopicList(cluster.WithClass(ctx, cluster.ClassUnload), broker) // a move may share it
 	})
 	if running := value.State().Running; running != nil {
 		select {

@@ -2,6 +2,7 @@ package brokerwatch
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -11,7 +12,6 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 )
@@ -49,7 +49,6 @@ type HealthMonitor struct {
 	snap    *balance.Snapshot // a copy of the last observation
 	brokers map[string]*probed
 	patrol  patrol
-	stalled []string // see Stalled
 }
 
 // probed is what is known of one run of a broker.
@@ -101,18 +100,6 @@ func (p *HealthMonitor) Last() *balance.Snapshot {
 	return p.snap
 }
 
-// Stalled reports whether a broker was stalled or failing in the last observation.
-func (p *HealthMonitor) Stalled(broker string) bool {
-	if p == nil {
-		return false
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.wasStalled(broker)
-}
-
-func (p *HealthMonitor) wasStalled(broker string) bool { return slices.Contains(p.stalled, broker) }
-
 // Judged takes in a snapshot whose delays have been judged.
 func (p *HealthMonitor) Judged(snap *balance.Snapshot) {
 	if p == nil {
@@ -120,12 +107,7 @@ func (p *HealthMonitor) Judged(snap *balance.Snapshot) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.snap, p.stalled = detach(snap), nil
-	for i := range snap.Brokers {
-		if b := &snap.Brokers[i]; b.Delay.Stalled || delay.Failing(snap, b.ID) {
-			p.stalled = append(p.stalled, b.ID)
-		}
-	}
+	p.snap = detach(snap)
 }
 
 // Inquiry says what Check reads.
@@ -190,7 +172,11 @@ func (p *HealthMonitor) ask(ctx context.Context, clock cluster.Clock, snap *bala
 			p.check(id, now, min(q.MaxAge, recheckUnhealthy), p.healthy)
 			continue
 		}
-		p.check(id, now, q.MaxAge, p.healthy)
+		if b.health.State().Err != nil { // the last one was not sent
+			p.check(id, now, 0, p.healthy)
+		} else {
+			p.check(id, now, q.MaxAge, p.healthy)
+		}
 		if s := b.health.State(); s.Running != nil {
 			checks, limit = append(checks, s.Running), max(limit, HealthLimit-now.Sub(s.Started))
 		}
@@ -222,7 +208,7 @@ func (p *HealthMonitor) Warm(ctx context.Context, now time.Time, brokers []strin
 	for _, id := range brokers {
 		if i := p.snap.BrokerIndex(id); i >= 0 {
 			p.of(&p.snap.Brokers[i])
-			checks = append(checks, p.check(id, now, 0, healthy))
+			checks = append(checks, p.check(id, now, 0, routine(healthy)))
 		}
 	}
 	p.mu.Unlock()
@@ -246,11 +232,19 @@ func (p *HealthMonitor) of(b *balance.Broker) *probed {
 func (p *HealthMonitor) check(id string, now time.Time, maxAge time.Duration,
 	healthy HealthCheck) fetch.Done {
 	return p.brokers[id].health.Refresh(&p.reads, now, maxAge, func(ctx context.Context) (string, error) {
-		if err := healthy(ctx, id); err != nil {
-			return err.Error(), ctx.Err()
+		err := healthy(ctx, id)
+		if err == nil || errors.Is(err, cluster.ErrNotAdmitted) { // the latter leaves the last result standing
+			return "", err
 		}
-		return "", nil
+		return err.Error(), ctx.Err()
 	})
+}
+
+// routine marks a health check that no move or command waits for.
+func routine(healthy HealthCheck) HealthCheck {
+	return func(ctx context.Context, broker string) error {
+		return healthy(cluster.WithClass(ctx, cluster.ClassHealth), broker)
+	}
 }
 
 // failure returns why the broker is unhealthy, or "".
@@ -321,13 +315,13 @@ func (p *HealthMonitor) followUp(snap *balance.Snapshot, now time.Time, standby 
 	eager := !standby || !placement.Outage(snap).IsZero()
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
-		if failing && p.healthy != nil && b.Stale.Code != cluster.StaleNoAnswer.ID && !p.wasStalled(b.ID) {
+		if failing && p.healthy != nil && b.Stale.Code != cluster.StaleNoAnswer.ID {
 			maxAge := recheckPeers
 			if failsCheck(b) && eager || !failsCheck(b) && p.of(b).health.State().Started.Before(p.patrol.calm) {
 				maxAge = recheckUnhealthy
 			}
 			p.of(b)
-			p.check(b.ID, now, maxAge, p.healthy)
+			p.check(b.ID, now, maxAge, routine(p.healthy))
 		}
 		if known := p.brokers[b.ID]; known != nil && !slow && b.PublishLatency > 0 &&
 			now.Sub(known.counters.State().Started) > latencyLife {

@@ -3,6 +3,7 @@ package brokerwatch
 import (
 	"cmp"
 	"context"
+	"errors"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -125,7 +126,7 @@ func (p *HealthMonitor) Relieving(now time.Time, broker string) {
 	}
 }
 
-// spares reports whether a scrape would be a heavy burden: the broker is stalled, or is large and was strained.
+// spares reports whether a scrape would be a heavy burden: the broker is large and was strained.
 func (p *HealthMonitor) spares(id string, now time.Time) bool {
 	if p.snap == nil || p.snap.BrokerIndex(id) < 0 {
 		return false
@@ -136,14 +137,16 @@ func (p *HealthMonitor) spares(id string, now time.Time) bool {
 		topics += int64(p.snap.Bundles[bundle].Stats.Topics)
 	}
 	strained := now.Sub(b.busy) <= probeWindow || now.Sub(b.relieved) <= probeWindow
-	return p.wasStalled(id) || strained && topics >= manyTopics
+	return strained && topics >= manyTopics
 }
 
 // scrape reads a broker's metrics unless the last reading is younger than maxAge or than the configured interval.
 func (p *HealthMonitor) scrape(id string, now time.Time, maxAge time.Duration) {
 	if v := &p.brokers[id].counters; p.interval > 0 && !p.spares(id, now) {
 		v.Refresh(&p.reads, now, max(maxAge, p.interval, ScrapeShare*v.State().Took),
-			func(ctx context.Context) (cluster.Counters, error) { return p.read(ctx, id) })
+			func(ctx context.Context) (cluster.Counters, error) {
+				return p.read(cluster.WithClass(ctx, cluster.ClassMeasurement), id)
+			})
 	}
 }
 
@@ -161,11 +164,12 @@ func (p *HealthMonitor) TakeReadings(snap *balance.Snapshot, now time.Time) *clu
 		}
 		p.scrape(id, now, 0)
 		s := b.counters.State()
-		if s.Err != nil && !b.warned {
+		failed := s.Err != nil && !errors.Is(s.Err, cluster.ErrNotAdmitted)
+		if failed && !b.warned {
 			p.logger.Warn("cannot read a broker's metrics, so client latency and reconnects do not slow down its moves; "+
 				"set ballastClientMetricsInterval=0s to stop trying", "broker", id, "error", s.Err)
 		}
-		b.warned = s.Err != nil
+		b.warned = failed
 		if s.At.After(b.delivered.At) {
 			readings = append(readings, b.deliver(id, s))
 		}

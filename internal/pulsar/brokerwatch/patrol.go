@@ -49,6 +49,6 @@ func (p *HealthMonitor) watchOutage(snap *balance.Snapshot, now time.Time, stand
 	w.due, w.turn = now.Add(patrolEvery), w.turn+1
 	for i := range brokers {
 		p.of(&brokers[i])
-		p.check(brokers[i].ID, now, recheckUnhealthy, p.healthy)
+		p.check(brokers[i].ID, now, recheckUnhealthy, routine(p.healthy))
 	}
 }

@@ -2,6 +2,7 @@ package brokerwatch
 
 import (
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -23,4 +24,25 @@ func Utilization(u event.SystemResourceUsage) (highest float64) {
 		}
 	}
 	return highest
+}
+
+func isIdle(b *balance.Broker) bool {
+	t, known := loadmodel.Reported(b)
+	return known && t.Idle()
+}
+
+// estimate is what the load model takes a broker to carry.
+type estimate struct {
+	fullness float64 // utilization over the overload threshold, but at least that of its traffic
+	traffic  loadmodel.Traffic
+}
+
+func estimatesOf(snap *balance.Snapshot) map[string]estimate {
+	m, all := loadmodel.Of(snap), map[string]estimate{}
+	for i := range snap.Brokers {
+		if m.Known(i) && m.Measured {
+			all[snap.Brokers[i].ID] = estimate{fullness: max(m.Utilization(i), m.Load(i)) / m.Limit, traffic: m.Traffic(i)}
+		}
+	}
+	return all
 }

@@ -14,7 +14,7 @@ func (c *Cluster) Adopt(views source.View, h *load.History) {
 		c.adoptGiven(f.(*follower), h)
 		for id, b := range h.Brokers {
 			if b.Delay.Relief != load.ReliefNone || b.Delay.Episode.State == load.EpisodeHeld {
-				process.Prober.Suspect(id)
+				process.Watcher.Suspect(id)
 			}
 		}
 	}

@@ -19,9 +19,9 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
 	"github.com/ballast-lb/ballast/internal/pulsar/rollcall"
-	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 	"github.com/ballast-lb/ballast/topics"
@@ -60,8 +60,8 @@ type Cluster struct {
 	Instance string            // tells this process from others in the logs and in the decision log
 	Outside  error             // why no broker can be asked, though the cluster's own address answers; nil = they can
 	Logger   *slog.Logger
-	Reported *reporter.Metrics // nil = none
-	Sampled  *sampler.Metrics  // nil = none
+	Reported *reporter.Metrics    // nil = none
+	Sampled  *brokerwatch.Metrics // nil = none
 
 	layers    []settings.Layer // of its settings
 	followers sync.Map         // source.View to *follower

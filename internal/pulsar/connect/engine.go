@@ -91,7 +91,13 @@ func (c *Cluster) moverOptions(on cluster.Cluster, views source.View) mover.Opti
 	own := c.Settings.Ballast
 	o := mover.Options{Cluster: on, Owners: views, Clock: cluster.SystemClock{}, Reported: !c.Extensible(),
 		Attempts: int(own.BallastUnloadAttempts), Request: own.BallastUnloadTimeout, Verify: own.BallastVerifyTimeout,
-		Poll: 50 * time.Millisecond, Healthy: c.healthy, Stalled: c.probe(views).Stalled}
+		Poll: 50 * time.Millisecond, Healthy: c.healthy}
+	if c.Admin != nil {
+		o.Stalled = func(broker string) bool {
+			condition := c.Admin.Admission.Of(broker)
+			return condition.Stalled || condition.Failing
+		}
+	}
 	if seconds, err := strconv.ParseInt(c.Runtime["topicLoadTimeoutSeconds"], 10, 32); err == nil {
 		o.LoadTimeout = time.Duration(seconds) * time.Second
 	}

@@ -8,14 +8,12 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
-	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/precheck"
-	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/util/configfile"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
@@ -58,10 +56,7 @@ func (c *Cluster) newFollower(o Following, reported bool) (*follower, error) {
 	f.process = source.Process{Continuous: o.Continuous, Standby: f.standby, BlindFraction: c.Limits.SilentFraction,
 		Tracker: loadmodel.NewTracker(own, overrides.Capacities), Annotate: f.annotate,
 		Clients: brokerwatch.NewHealthMonitor(c.Admin.Counters, c.clientMetricsInterval(), c.Logger)}
-	if o.Continuous {
-		f.process.Sampler = c.sampler(sampler.Options{Cluster: c.Admin, Create: c.Admin.CreateTopic, Now: time.Now}, o.Keep)
-	}
-	c.probeDelay(f, c.probing(o), o.Keep)
+	c.watch(f, c.watching(o), o.Keep)
 	f.derived, err = c.derived(overrides.Capacities)
 	return f, err
 }
@@ -72,19 +67,6 @@ func (f *follower) annotate(ctx context.Context, snap *balance.Snapshot) {
 	if f.partitions != nil && !f.standby() {
 		f.partitions.assign(&f.reads, snap)
 	}
-}
-
-// sampler returns nil if sampling is off. Only a process that governs with Hindsight takes samples; others read them.
-func (c *Cluster) sampler(o sampler.Options, governs bool) *sampler.Sampler {
-	if !c.Settings.Ballast.BallastSurgeSampling {
-		return nil
-	}
-	_, choice, err := c.Manager()
-	if !governs || err != nil || choice.Shedder != hindsight.Name || c.interval(choice) > sampler.LongestCycle {
-		o.Cluster = nil
-	}
-	o.Log, o.Metrics, o.Logger = c.Topics, c.Sampled, c.Logger
-	return sampler.New(o)
 }
 
 // standby reports whether this is a governing process that does not lead.
@@ -109,9 +91,6 @@ func (c *Cluster) clientMetricsInterval() time.Duration {
 // start feeds a follower's view until stop is called.
 func (c *Cluster) start(ctx context.Context, f *follower, views source.View,
 	feeds ...func(context.Context) error) (stop func(), err error) {
-	if f.process.Sampler != nil {
-		feeds = append(feeds, f.process.Sampler.Run)
-	}
 	if f.Keep {
 		feeds = append(feeds, c.spaceCompactions)
 	}
@@ -119,12 +98,13 @@ func (c *Cluster) start(ctx context.Context, f *follower, views source.View,
 	if err != nil {
 		return nil, err
 	}
+	f.process.Watcher.Open(context.WithoutCancel(ctx))
 	c.followers.Store(views, f)
 	return func() {
 		c.followers.Delete(views)
 		end()
 		f.process.Clients.Close()
-		f.process.Prober.Close()
+		f.process.Watcher.Close()
 		f.reads.Close()
 		f.cache.Stop()
 	}, nil

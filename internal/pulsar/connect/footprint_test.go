@@ -82,14 +82,13 @@ func TestSteadyFootprint(t *testing.T) {
 }
 
 func TestRequestsToAHundredBrokers(t *testing.T) {
-	const sampling = 500 // the most that surges add
 	synctest.Test(t, func(t *testing.T) {
 		_, leader, standby := steadyMinute(t, newMock(100, 1000, 1000))
 		t.Logf("leader: %v\nstandby: %v", leader, standby)
-		all := leader["requests"] + standby["requests"] + sampling
+		all := leader["requests"] + standby["requests"] // samples take the place of signals
 		others, watching := all-probing(t, leader, 100), leader["stats"]-leader["queues"]
-		if all >= 4000 || others > 2500 {
-			t.Errorf("%d requests a minute in a surge, %d besides probing; want under 4,000 and at most 2,500", all, others)
+		if all > 3500 || others > 2000 {
+			t.Errorf("%d requests a minute, %d besides probing; want at most 3,500 and 2,000", all, others)
 		}
 		if watching < 100 {
 			t.Errorf("%d requests watch a topic for surges, want at least 100", watching)

@@ -49,6 +49,8 @@ type mockCluster struct {
 	log     *topics.Memory
 	stalls  stalls
 	latency time.Duration
+	// listsAll makes the topic statistics list all topics of a namespace, instead of one with all its traffic.
+	listsAll bool
 	// around, if set, handles each request; next asks the mock.
 	around func(r *http.Request, next http.RoundTripper) (*http.Response, error)
 
@@ -166,8 +168,7 @@ func (m *mockCluster) document(kind string, broker int) any {
 		all := object{}
 		for _, ns := range m.namespaces {
 			if ns.owner == broker {
-				all[ns.name] = object{wholeRange[1:]: object{"persistent": object{"persistent://" + ns.name + "/t": object{
-					"producerCount": 1, "msgRateIn": ns.rate, "msgThroughputIn": 1000 * ns.rate}}}}
+				all[ns.name] = object{wholeRange[1:]: object{"persistent": m.topicsOf(ns)}}
 			}
 		}
 		return all
@@ -186,6 +187,20 @@ func (m *mockCluster) document(kind string, broker int) any {
 		return object{}
 	}
 	return slices.Collect(maps.Keys(names))
+}
+
+func (m *mockCluster) topicsOf(ns *mockNamespace) object {
+	n := 1
+	if m.listsAll {
+		n = ns.topics
+	}
+	each := ns.rate / float64(n)
+	stats := object{"producerCount": 1, "msgRateIn": each, "msgThroughputIn": 1000 * each}
+	all := object{"persistent://" + ns.name + "/t": stats}
+	for i := 1; i < n; i++ {
+		all[fmt.Sprint("persistent://", ns.name, "/t", i)] = stats
+	}
+	return all
 }
 
 func (m *mockCluster) report(broker int) object {
@@ -228,6 +243,7 @@ type process struct {
 	cycles    []time.Time    // those that were not frozen
 	firstPlan time.Time      // when the first plan with a move was made
 	latest    *engine.Cycle
+	planned   []time.Duration // see planTimes
 	output    strings.Builder
 }
 
@@ -369,7 +385,7 @@ func (m *mockCluster) govern(t testing.TB, name string, set ...string) *process 
 		planned(cy)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.latest = cy
+		p.latest, p.planned = cy, append(p.planned, time.Since(time.UnixMilli(cy.At)))
 		if p.firstPlan.IsZero() && len(cy.Verdict.Run) > 0 {
 			p.firstPlan = time.Now()
 		}

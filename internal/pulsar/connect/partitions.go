@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -133,7 +134,9 @@ func (p *partitionFinder) assign(reads *fetch.Group, snap *balance.Snapshot) {
 	if topics > 0 {
 		listed := &balance.Snapshot{Brokers: slices.Clone(snap.Brokers)} // snap is still being completed
 		if p.found.Refresh(reads, time.UnixMilli(snap.Now), age,
-			func(ctx context.Context) ([]balance.PartitionedTopic, error) { return p.read(ctx, listed), nil }) != nil {
+			func(ctx context.Context) ([]balance.PartitionedTopic, error) {
+				return p.read(cluster.WithClass(ctx, cluster.ClassBackground), listed), nil
+			}) != nil {
 			p.topics = topics
 		}
 	}

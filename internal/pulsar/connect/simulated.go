@@ -14,9 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/precheck"
-	"github.com/ballast-lb/ballast/internal/pulsar/prober"
 	"github.com/ballast-lb/ballast/internal/pulsar/reporter"
-	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -31,6 +29,8 @@ type SimulatedCluster interface {
 	source.ReportCluster
 	// Probes returns nil if the cluster's clients never wait.
 	Probes(ctx context.Context) (cluster.Probed, error)
+	// Admission decides which requests its brokers get.
+	Admission() *cluster.Admission
 	// PackTopBundles switches the brokers' top bundles to a faster encoding, and returns its decoder.
 	PackTopBundles() func([]byte) (event.TopBundlesLoadData, error)
 }
@@ -72,15 +72,13 @@ func Simulated(ctx context.Context, on SimulatedCluster, log topics.Log, version
 	if err != nil {
 		return Parts{}, err
 	}
-	f.process.Clients, f.process.Sampler = nil, nil
-	if sampled, ok := on.(cluster.Sampled); ok {
-		f.process.Sampler = c.sampler(sampler.Options{Cluster: sampled, Now: on.Now, Inline: true}, mode == engine.Govern)
-	}
-	probes, err := on.Probes(ctx)
-	if err != nil {
+	watching := brokerwatch.Options{Admission: on.Admission(), Now: on.Now, Inline: true}
+	watching.Counters, _ = on.(cluster.Sampled)
+	if watching.Probes, err = on.Probes(ctx); err != nil {
 		return Parts{}, fmt.Errorf("probe the simulated cluster: %w", err)
 	}
-	c.probeDelay(f, prober.Options{Cluster: probes, Now: on.Now, Inline: true}, mode == engine.Govern)
+	c.watch(f, watching, mode == engine.Govern)
+	f.process.Clients = nil
 	checked, checks := on.(interface {
 		Healthy(context.Context, string) error
 		Counters(context.Context, string) (cluster.Counters, error)

@@ -97,8 +97,8 @@ func (p *commitProtector) checkDue(ctx context.Context, snap *balance.Snapshot) 
 func (p *commitProtector) checkBroker(ctx context.Context, broker string, bundles []*balance.Bundle) (checked []string,
 	err error) {
 	t := p.detector
-	wanted := func() bool { return p.ahead.leads() && cluster.ContactWith(t.on, broker).Delay < cluster.Lagging }
-	if !wanted() {
+	ctx = cluster.WithClass(ctx, cluster.ClassBackground)
+	if !p.ahead.leads() {
 		return nil, nil
 	}
 	list, err := t.on.Topics(ctx, broker, topicListAge)
@@ -127,7 +127,7 @@ func (p *commitProtector) checkBroker(ctx context.Context, broker string, bundle
 			return strings.Contains(strings.ToLower(q.subscription), "reader-")
 		})
 		for batch := range slices.Chunk(open, aheadBatch) {
-			if !wanted() {
+			if !p.ahead.leads() {
 				return checked, nil
 			}
 			release, err := t.awaitTurn(ctx, broker)

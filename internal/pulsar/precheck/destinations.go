@@ -31,6 +31,7 @@ const (
 // destination of each move.
 type vetter struct {
 	viewer  cluster.Viewer
+	cluster cluster.Cluster
 	probe   *brokerwatch.HealthMonitor
 	healthy func(context.Context, string) error
 	clock   cluster.Clock
@@ -44,7 +45,7 @@ type vetter struct {
 // vet puts a vetter between a governing Service and its view.
 func vet(s *leader.Service, probe *brokerwatch.HealthMonitor, healthy func(context.Context, string) error,
 	clock cluster.Clock) *vetter {
-	v := &vetter{viewer: s.Viewer, probe: probe, healthy: healthy, clock: clock}
+	v := &vetter{viewer: s.Viewer, cluster: s.Cluster, probe: probe, healthy: healthy, clock: clock}
 	s.Viewer = vettedViewer{v.viewer, v}
 	owned := s.Owned
 	s.Owned = func(broker string) func(context.Context, *balance.Snapshot) ([]string, error) {
@@ -95,10 +96,14 @@ func (v *vetter) wake(ctx context.Context, snap *balance.Snapshot) bool {
 	awake, joined := []string{}, []string(nil)
 	v.mu.Lock()
 	for i := range snap.Brokers {
-		if b := &snap.Brokers[i]; b.Stale.Code != cluster.StaleNoAnswer.ID {
-			if awake = append(awake, b.ID); v.awake != nil && !slices.Contains(v.awake, b.ID) && !b.Delay.Stalled {
-				joined = append(joined, b.ID)
-			}
+		b := &snap.Brokers[i]
+		known, answers := slices.Contains(v.awake, b.ID), b.Stale.Code != cluster.StaleNoAnswer.ID
+		// One that only hangs has not restarted, and the leader must not wait for it whenever it answers again.
+		if answers || known && cluster.ContactWith(v.cluster, b.ID).Hangs {
+			awake = append(awake, b.ID)
+		}
+		if answers && !known && v.awake != nil {
+			joined = append(joined, b.ID)
 		}
 	}
 	v.awake = awake

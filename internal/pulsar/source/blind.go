@@ -51,13 +51,12 @@ func (a *assessor) assess(ctx context.Context, look *cluster.Look, now time.Time
 	}
 	var mismatches []loadmodel.Mismatch
 	if !a.started.IsZero() { // the model calibrates on its first snapshot, which must be complete
-		a.Prober.Observe(ctx, snap, !a.Standby())
-		a.Sampler.Observe(ctx, snap, !a.Standby())
+		a.Watcher.Observe(ctx, snap, !a.Standby())
 		if a.Clients != nil && a.Clients.Health().Passed { // a check that has never passed shows no outage
 			a.Tracker.NoteOutage(a.Clients.Health().OutageAt)
 		}
 		a.Tracker.Observe(snap)
-		a.Sampler.Judged(snap)
+		a.Watcher.Judged(snap)
 		a.Clients.Judged(snap)
 		mismatches = a.mismatches(snap, now, g)
 	}

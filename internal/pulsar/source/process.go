@@ -6,8 +6,6 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
-	"github.com/ballast-lb/ballast/internal/pulsar/prober"
-	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
 )
 
 // Process describes the process that a view runs in. The zero value is a one-shot command.
@@ -21,10 +19,8 @@ type Process struct {
 	Tracker *loadmodel.Tracker
 	// Clients reads brokers' health and client impact. nil = they are not read.
 	Clients *brokerwatch.HealthMonitor
-	// Sampler adds traffic samples. nil = there are none.
-	Sampler *sampler.Sampler
-	// Prober says whether the brokers' clients are waiting. nil = that is not measured.
-	Prober *prober.Prober
+	// Watcher adds delays, traffic samples and CPU readings. nil = there are none.
+	Watcher *brokerwatch.Watcher
 	// Annotate adds what load data does not tell, such as zones, to a snapshot before it is shared. nil = nothing.
 	Annotate func(context.Context, *balance.Snapshot)
 	// BlindFraction is the fraction of brokers without load data above which nothing moves. 0 = no limit.

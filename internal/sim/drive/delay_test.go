@@ -151,9 +151,9 @@ func (p disturbedProbes) TopicFlow(ctx context.Context, broker, topic string) (*
 	}
 	if !p.d.Now().After(p.d.from) {
 		p.d.before[broker+topic] = flow.Received
-	} else if s := flow.Subscriptions["any"]; p.d.flow != nil && flow.Subscriptions != nil {
+	} else if s := flow.Subscriptions[simulate.Subscription]; p.d.flow != nil && flow.Subscriptions != nil {
 		p.d.flow(topic, flow, &s, flow.Received-p.d.before[broker+topic])
-		flow.Subscriptions["any"] = s
+		flow.Subscriptions[simulate.Subscription] = s
 	}
 	flow.Received += p.held(broker)
 	return flow, err

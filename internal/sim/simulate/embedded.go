@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -27,6 +28,8 @@ type Embedded struct {
 	ears    map[string]*topics.MemorySubscription // by topic
 	closed  bool
 	changed chan struct{} // closed and replaced whenever time has passed
+
+	admission cluster.Admission
 }
 
 type publisherKey struct{ topic, producer string }

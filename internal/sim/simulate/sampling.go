@@ -11,9 +11,19 @@ import (
 
 var _ cluster.Sampled = (*Embedded)(nil)
 
+// Admission decides which brokers can be sampled, as that of the admin client does.
+func (e *Embedded) Admission() *cluster.Admission { return &e.admission }
+
+func (e *Embedded) askIfAdmitted(ctx context.Context, id string, f func(*Cluster) error) error {
+	if err := e.admission.Of(id).Admit(ctx); err != nil {
+		return err
+	}
+	return e.ask(ctx, f)
+}
+
 // ProcessCPU implements cluster.Sampled.
 func (e *Embedded) ProcessCPU(ctx context.Context, id string) (used time.Duration, err error) {
-	err = e.ask(ctx, func(c *Cluster) error {
+	err = e.askIfAdmitted(ctx, id, func(c *Cluster) error {
 		b, err := c.answering(id)
 		if err == nil {
 			b.count()
@@ -26,7 +36,7 @@ func (e *Embedded) ProcessCPU(ctx context.Context, id string) (used time.Duratio
 
 // ActiveTopics implements cluster.Sampled. A topic is named BUNDLE#INDEX.
 func (e *Embedded) ActiveTopics(ctx context.Context, id string) (active []cluster.ActiveTopic, err error) {
-	err = e.ask(ctx, func(c *Cluster) error {
+	err = e.askIfAdmitted(ctx, id, func(c *Cluster) error {
 		b, err := c.answering(id)
 		if err != nil {
 			return err
@@ -47,7 +57,7 @@ func (e *Embedded) ActiveTopics(ctx context.Context, id string) (active []cluste
 
 // TopicCounters implements cluster.Sampled.
 func (e *Embedded) TopicCounters(ctx context.Context, id, topic string) (out *cluster.TopicCounters, err error) {
-	err = e.ask(ctx, func(c *Cluster) error {
+	err = e.askIfAdmitted(ctx, id, func(c *Cluster) error {
 		b, err := c.answering(id)
 		name, index, _ := strings.Cut(topic, "#")
 		i, _ := strconv.Atoi(index)

@@ -1,12 +1,15 @@
-package sampler
+package brokerwatch
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 // The operations that sampling depends on, as metrics and the log name them.
@@ -20,7 +23,7 @@ const (
 // warnEvery is the least time between two warnings about an operation.
 const warnEvery = time.Hour
 
-// Metrics count the sampler's requests. A nil *Metrics counts nothing.
+// Metrics count the requests that detect surges. A nil *Metrics counts nothing.
 type Metrics struct {
 	requests *prometheus.CounterVec
 	coverage prometheus.Histogram
@@ -62,7 +65,7 @@ type faults struct {
 
 // note records the result of an operation.
 func (f *faults) note(ctx context.Context, operation, broker string, err error) {
-	if ctx.Err() != nil {
+	if ctx.Err() != nil || errors.Is(err, cluster.ErrNotAdmitted) {
 		return
 	}
 	f.metrics.noteRequest(operation, err)

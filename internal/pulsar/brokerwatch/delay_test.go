@@ -1,4 +1,4 @@
-package prober_test
+package brokerwatch_test
 
 import (
 	"context"
@@ -13,7 +13,8 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/pulsar/prober"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -92,8 +93,10 @@ func (c *brokers) TopicWrites(context.Context, string, string) (*cluster.TopicWr
 	return &cluster.TopicWrites{Stored: 100 * time.Since(c.began).Seconds()}, nil
 }
 
-func observe(t *testing.T, p *prober.Prober, n int, leads bool) *balance.Snapshot {
-	snap := &balance.Snapshot{Now: time.Now().UnixMilli()}
+var defaults = loadtest.New(1).Snapshot().Settings
+
+func observe(t *testing.T, p *brokerwatch.Watcher, n int, leads bool) *balance.Snapshot {
+	snap := &balance.Snapshot{Now: time.Now().UnixMilli(), Settings: defaults}
 	for i := range n {
 		id := fmt.Sprint("b", i)
 		snap.Brokers = append(snap.Brokers, balance.Broker{ID: id, Bundles: []int{4 * i, 4*i + 1, 4*i + 2, 4*i + 3}})
@@ -105,10 +108,10 @@ func observe(t *testing.T, p *prober.Prober, n int, leads bool) *balance.Snapsho
 	return snap
 }
 
-func start(t *testing.T, c *brokers, o prober.Options) *prober.Prober {
+func start(t *testing.T, c *brokers, o brokerwatch.Options) *brokerwatch.Watcher {
 	c.began = time.Now().Add(-time.Minute)
-	o.Cluster, o.Now, o.Logger = c, time.Now, slog.New(slog.DiscardHandler)
-	p := prober.New(o)
+	o.Probes, o.Now, o.Logger = c, time.Now, slog.New(slog.DiscardHandler)
+	p := brokerwatch.New(o)
 	t.Cleanup(p.Close)
 	return p
 }
@@ -124,7 +127,7 @@ func TestACommandMeasuresDelayItself(t *testing.T) {
 		"a delay that has ended":      {hinted: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p, began := start(t, &brokers{slow: c.slow, behind: c.behind}, prober.Options{Once: true}), time.Now()
+			p, began := start(t, &brokers{slow: c.slow, behind: c.behind}, brokerwatch.Options{Once: true}), time.Now()
 			if c.hinted {
 				p.Suspect("b0")
 			}
@@ -142,8 +145,8 @@ func TestACommandMeasuresDelayItself(t *testing.T) {
 func TestAStandbyJudgesTheLeadersReadings(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, unasked := topics.NewMemory(topics.MemoryOptions{}), &brokers{}
-		leader := start(t, &brokers{behind: true}, prober.Options{Log: log})
-		standby := start(t, unasked, prober.Options{Log: log})
+		leader := start(t, &brokers{behind: true}, brokerwatch.Options{DelayLog: log})
+		standby := start(t, unasked, brokerwatch.Options{DelayLog: log})
 		var snap *balance.Snapshot
 		for range 5 {
 			observe(t, leader, 3, true)
@@ -160,7 +163,7 @@ func TestAStandbyJudgesTheLeadersReadings(t *testing.T) {
 func TestOnlyTheClientPortShowsThatABrokerIsStalled(t *testing.T) {
 	for _, stall := range []time.Duration{0, time.Second} {
 		synctest.Test(t, func(t *testing.T) {
-			p := start(t, &brokers{erratic: true, stall: stall}, prober.Options{})
+			p := start(t, &brokers{erratic: true, stall: stall}, brokerwatch.Options{})
 			var d balance.Delay
 			for range 5 {
 				d = observe(t, p, 3, true).Brokers[0].Delay
@@ -176,7 +179,7 @@ func TestOnlyTheClientPortShowsThatABrokerIsStalled(t *testing.T) {
 func TestAStallIsConfirmedWithoutFurtherRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &brokers{erratic: true, stall: time.Second}
-		p := start(t, c, prober.Options{})
+		p := start(t, c, brokerwatch.Options{})
 		observe(t, p, 1, true)
 		time.Sleep(6 * time.Second)
 		synctest.Wait()
@@ -188,7 +191,7 @@ func TestAStallIsConfirmedWithoutFurtherRequests(t *testing.T) {
 }
 
 // observeFor observes three brokers every second, and returns the last delay of b0.
-func observeFor(t *testing.T, p *prober.Prober, d time.Duration) (last balance.Delay) {
+func observeFor(t *testing.T, p *brokerwatch.Watcher, d time.Duration) (last balance.Delay) {
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(time.Second) {
 		last = observe(t, p, 3, true).Brokers[0].Delay
 	}
@@ -197,7 +200,7 @@ func observeFor(t *testing.T, p *prober.Prober, d time.Duration) (last balance.D
 
 func TestAStallIsFoundWhileReadsHang(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := start(t, &brokers{stall: time.Second, starvedAt: time.Now().Add(time.Second)}, prober.Options{})
+		p := start(t, &brokers{stall: time.Second, starvedAt: time.Now().Add(time.Second)}, brokerwatch.Options{})
 		if d := observeFor(t, p, 15*time.Second); !d.Stalled {
 			t.Errorf("the broker is %+v", d)
 		}
@@ -217,7 +220,7 @@ func TestStatisticsFromAnOutageDoNotHideAFullLink(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := &brokers{slow: true, behind: true, rateless: c.rateless, listedAt: time.Now().Add(c.unlisted)}
-			if d := observeFor(t, start(t, b, prober.Options{}), c.after); d.State != c.want {
+			if d := observeFor(t, start(t, b, brokerwatch.Options{}), c.after); d.State != c.want {
 				t.Errorf("%s: the broker is %+v, want %q", name, d, c.want)
 			}
 		})
@@ -227,7 +230,7 @@ func TestStatisticsFromAnOutageDoNotHideAFullLink(t *testing.T) {
 func TestANewLeaderContinuesAConfirmedDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log, c := topics.NewMemory(topics.MemoryOptions{}), &brokers{behind: true, slow: true}
-		first, second := start(t, c, prober.Options{Log: log}), start(t, c, prober.Options{Log: log})
+		first, second := start(t, c, brokerwatch.Options{DelayLog: log}), start(t, c, brokerwatch.Options{DelayLog: log})
 		for range 5 {
 			observe(t, second, 3, false)
 			observe(t, first, 3, true)
@@ -242,7 +245,7 @@ func TestANewLeaderContinuesAConfirmedDelay(t *testing.T) {
 func TestProbingAHundredBrokersStaysWithinItsBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &brokers{}
-		p := start(t, c, prober.Options{})
+		p := start(t, c, brokerwatch.Options{})
 		for cycle := range 36 {
 			if cycle == 12 {
 				c.requests.Store(0)
@@ -256,21 +259,21 @@ func TestProbingAHundredBrokersStaysWithinItsBudget(t *testing.T) {
 	})
 }
 
-func TestDecode(t *testing.T) {
+func TestDecodeDelay(t *testing.T) {
 	const stored = `{"version":1,"at":9000,"probe":90.5,"usual":5,"since":1000,` +
 		`"queues":[{"at":8000,"wait":3900,"messages":280,"topics":16}],"stalls":[900,1000]}`
-	r, err := prober.Decode([]byte(stored))
+	r, err := brokerwatch.DecodeDelay([]byte(stored))
 	if got := fmt.Sprint(r); err != nil ||
 		got != "{1 9000 90.5 5 1000 [{8000 3900 280 16 false}] [900 1000] [] 0 [] 0}" {
 		t.Errorf("version 1 reads as %s, %v", got, err)
 	}
 	var newer *cluster.NewerFormatError
-	if _, err := prober.Decode([]byte(`{"version":2}`)); !errors.As(err, &newer) {
+	if _, err := brokerwatch.DecodeDelay([]byte(`{"version":2}`)); !errors.As(err, &newer) {
 		t.Errorf("version 2 gives %v", err)
 	}
 	for payload, want := range map[string]string{`{"version":1,"probe":-1}`: "probe=-1",
 		`{"version":1,"probe":"x"}`: "decode", strings.Repeat(" ", 70_000): "the limit is 65536"} {
-		if _, err := prober.Decode([]byte(payload)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := brokerwatch.DecodeDelay([]byte(payload)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.30q gives %v, want %q", payload, err, want)
 		}
 	}

@@ -1,4 +1,4 @@
-package sampler_test
+package brokerwatch_test
 
 import (
 	"bytes"
@@ -16,7 +16,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
-	"github.com/ballast-lb/ballast/internal/pulsar/sampler"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -38,6 +38,7 @@ type rig struct {
 	cost     map[string]float64 // CPU seconds of the requests, by broker
 
 	log             bytes.Buffer
+	admission       cluster.Admission
 	leader, standby process
 }
 
@@ -51,7 +52,7 @@ type topic struct {
 }
 
 type process struct {
-	*sampler.Sampler
+	*brokerwatch.Watcher
 	tracker loadmodel.Tracker
 	snap    *balance.Snapshot
 }
@@ -72,26 +73,31 @@ func newRig(brokers, topicsPerBundle int) *rig {
 			r.topics[x.Topic], r.of[b.Owner] = x, append(r.of[b.Owner], x)
 		}
 	}
-	o := sampler.Options{Log: topics.NewMemory(topics.MemoryOptions{Now: r.now}), Cluster: r, Now: r.now, Inline: true,
-		Logger: slog.New(slog.NewTextHandler(&r.log, nil))}
-	r.leader.Sampler, r.standby.Sampler = sampler.New(o), sampler.New(o)
+	o := brokerwatch.Options{SampleLog: topics.NewMemory(topics.MemoryOptions{Now: r.now}), Counters: r, Now: r.now,
+		Inline: true, Logger: slog.New(slog.NewTextHandler(&r.log, nil))}
+	r.standby.Watcher = brokerwatch.New(o)
+	o.Admission = &r.admission
+	r.leader.Watcher = brokerwatch.New(o)
 	return r
 }
 
 func (r *rig) now() time.Time { return time.UnixMilli(r.Now) }
 
-func (r *rig) request(broker string, cost float64) error {
+func (r *rig) request(ctx context.Context, broker string, cost float64) error {
+	if err := r.admission.Of(broker).Admit(ctx); err != nil {
+		return err
+	}
 	r.requests[broker]++
 	r.cost[broker] += cost
 	return r.failure
 }
 
-func (r *rig) ProcessCPU(_ context.Context, broker string) (time.Duration, error) {
-	return time.Duration(r.cpu[broker] * float64(time.Second)), r.request(broker, 0.019)
+func (r *rig) ProcessCPU(ctx context.Context, broker string) (time.Duration, error) {
+	return time.Duration(r.cpu[broker] * float64(time.Second)), r.request(ctx, broker, 0.019)
 }
 
-func (r *rig) ActiveTopics(_ context.Context, broker string) (active []cluster.ActiveTopic, err error) {
-	if err := r.request(broker, 0.05); err != nil {
+func (r *rig) ActiveTopics(ctx context.Context, broker string) (active []cluster.ActiveTopic, err error) {
+	if err := r.request(ctx, broker, 0.05); err != nil {
 		return nil, err
 	}
 	for _, x := range r.of[broker] {
@@ -100,10 +106,11 @@ func (r *rig) ActiveTopics(_ context.Context, broker string) (active []cluster.A
 	return active, nil
 }
 
-func (r *rig) TopicCounters(_ context.Context, broker, name string) (*cluster.TopicCounters, error) {
+func (r *rig) TopicCounters(ctx context.Context, broker, name string) (*cluster.TopicCounters, error) {
 	x := r.topics[name]
-	if x.reads++; r.request(broker, 0.0025) != nil {
-		return nil, r.failure
+	x.reads++
+	if err := r.request(ctx, broker, 0.0025); err != nil {
+		return nil, err
 	}
 	return &cluster.TopicCounters{Totals: x.totals, Producers: x.producers}, nil
 }
@@ -267,7 +274,7 @@ func TestBudget(t *testing.T) {
 				t.Errorf("%s of %d brokers used %.2f%% of a core", broker, brokers, 100*r.cost[broker]/(60*minutes))
 			}
 		}
-		if requests > 1600*minutes {
+		if requests > 1300*minutes {
 			t.Errorf("%d brokers got %d requests a minute", brokers, requests/minutes)
 		}
 	}
@@ -302,15 +309,15 @@ func TestFailureIsReportedOnce(t *testing.T) {
 	}
 }
 
-func TestDecode(t *testing.T) {
+func TestDecodeSample(t *testing.T) {
 	const v1 = `{"version":1,"at":7,"cpuBefore":23,"windows":[{"millis":5000,"cpu":33,"bundles":{"t/ns/b":[1,2,3]}}]}`
-	if s, err := sampler.Decode([]byte(v1)); err != nil || s.CPUBefore != 23 || s.Windows[0].CPU != 33 ||
+	if s, err := brokerwatch.DecodeSample([]byte(v1)); err != nil || s.CPUBefore != 23 || s.Windows[0].CPU != 33 ||
 		s.Windows[0].Bundles["t/ns/b"] != [3]float64{1, 2, 3} {
 		t.Errorf("%+v, %v", s, err)
 	}
 	for payload, want := range map[string]string{`{"version":2}`: "upgrade", `{"windows":[{"millis":-1}]}`: "millis=-1",
 		`[]`: "decode", strings.Repeat(" ", 2<<20): "limit"} {
-		if _, err := sampler.Decode([]byte(payload)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := brokerwatch.DecodeSample([]byte(payload)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%.30s: %v, want %q", payload, err, want)
 		}
 	}
@@ -359,13 +366,13 @@ func TestCPUReadingsReachEveryProcess(t *testing.T) {
 }
 
 func TestDecodeCPU(t *testing.T) {
-	r, err := sampler.DecodeCPU([]byte(`{"version":1,"at":7,"windows":[{"millis":5000,"cpu":33}]}`))
+	r, err := brokerwatch.DecodeCPU([]byte(`{"version":1,"at":7,"windows":[{"millis":5000,"cpu":33}]}`))
 	if err != nil || r.At != 7 || r.Windows[0].CPU != 33 || r.Windows[0].Millis != 5000 {
 		t.Errorf("%+v, %v", r, err)
 	}
 	for payload, want := range map[string]string{`{"version":2}`: "upgrade", `{"windows":[{"millis":0}]}`: "millis=0",
 		`{"windows":[{"millis":1,"cpu":-3}]}`: "cpu=-3", `[]`: "decode"} {
-		if _, err := sampler.DecodeCPU([]byte(payload)); err == nil || !strings.Contains(err.Error(), want) {
+		if _, err := brokerwatch.DecodeCPU([]byte(payload)); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", payload, err, want)
 		}
 	}

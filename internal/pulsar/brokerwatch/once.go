@@ -1,4 +1,4 @@
-package prober
+package brokerwatch
 
 import (
 	"context"
@@ -24,17 +24,17 @@ const (
 )
 
 // Suspect has a broker's data path checked whatever its probe shows, as for one that a leader has found delayed. It
-// affects only a prober with Once.
-func (p *Prober) Suspect(broker string) {
+// affects only a watcher with Options.Once.
+func (p *Watcher) Suspect(broker string) {
 	if p != nil && p.o.Once {
 		p.hinted = append(p.hinted, broker)
 	}
 }
 
 // measureOnce probes all brokers, and checks those that are slower than their peers or were hinted at.
-func (p *Prober) measureOnce(ctx context.Context, snap *balance.Snapshot) {
+func (p *Watcher) measureOnce(ctx context.Context, snap *balance.Snapshot) {
 	if len(snap.Bundles) == 0 || p.o.Now().Sub(p.measured) < onceLife {
-		p.read(ctx, snap)
+		p.readDelays(ctx, snap)
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, onceLimit)
@@ -51,25 +51,27 @@ func (p *Prober) measureOnce(ctx context.Context, snap *balance.Snapshot) {
 	each := func(do func(*watch, input)) {
 		var g sync.WaitGroup
 		for _, w := range watches {
-			in := inputOf(snap, &snap.Brokers[snap.BrokerIndex(w.id)])
-			in.peers, in.check = p.usualProbe(), true
+			b := &snap.Brokers[snap.BrokerIndex(w.id)]
+			in := inputOf(snap, b)
+			in.probes, in.check, in.peers = true, true, p.usualProbe()
+			w.followBundles(snap, b, in)
 			g.Go(func() { do(w, in) })
 		}
 		g.Wait()
-		p.read(ctx, snap)
+		p.readDelays(ctx, snap)
 	}
 	each(func(w *watch, in input) {
 		limited, cancel := context.WithTimeout(ctx, onceProbeLimit)
 		defer cancel()
 		if w.probe(limited, 0) {
-			w.publish(ctx)
+			w.publishDelay(ctx)
 		}
 	})
 	if watches = p.toCheckOnce(watches); len(watches) > 0 {
 		each(func(w *watch, in input) { w.step(ctx, in) })
 	}
 	waits := func(w *watch) bool {
-		return len(w.topics) > 0 && (w.meter.Suspected() || slices.Contains(p.hinted, w.id))
+		return len(w.followed) > 0 && (w.meter.Suspected() || slices.Contains(p.hinted, w.id))
 	}
 	if slices.ContainsFunc(watches, waits) && (cluster.SystemClock{}).Sleep(ctx, onceGap) == nil {
 		each(func(w *watch, in input) { w.step(ctx, in) })
@@ -78,7 +80,7 @@ func (p *Prober) measureOnce(ctx context.Context, snap *balance.Snapshot) {
 }
 
 // toCheckOnce returns the watches of the brokers that look delayed, and of a few peers to compare them with.
-func (p *Prober) toCheckOnce(watches []*watch) (chosen []*watch) {
+func (p *Watcher) toCheckOnce(watches []*watch) (chosen []*watch) {
 	var peers []*watch
 	for _, w := range watches {
 		r := w.meter.Readings()

@@ -1,4 +1,4 @@
-package sampler
+package brokerwatch
 
 import (
 	"cmp"

@@ -1,9 +1,22 @@
-package sampler
+package brokerwatch
 
 import (
 	"sync"
 	"time"
 )
+
+// The most requests a minute to the whole cluster. A larger one is read less often.
+const (
+	probesPerMinute = 1250
+	topicsPerMinute = 300  // routine reads of queues
+	ratesPerMinute  = 1200 // signals and samples together
+	checksPerMinute = 3000 // only while brokers are suspected
+)
+
+// pauseFor returns how long some requests take at a rate per minute.
+func pauseFor(requests, perMinute int) time.Duration {
+	return time.Minute * time.Duration(requests) / time.Duration(perMinute)
+}
 
 // Sampling is paid in reads of a topic's counters, each of which takes a broker about 2.5 ms of CPU.
 const (
@@ -47,9 +60,9 @@ type budget struct {
 	cluster bucket
 }
 
-// admit reports whether an episode may begin, and charges its first reads at once, so that few begin together. The
+// admit reports whether a sample may begin, and charges its first reads at once, so that few begin together. The
 // second half of each allowance is kept for signals that have outlasted a burst, so that recurring bursts cannot use it
-// up. An episode that has begun runs to its end.
+// up. A sample that has begun runs to its end.
 func (b *budget) admit(broker *bucket, now time.Time, reads int, lasting bool) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -59,6 +72,16 @@ func (b *budget) admit(broker *bucket, now time.Time, reads int, lasting bool) b
 	}
 	broker.spent, b.cluster.spent = broker.spent+float64(reads), b.cluster.spent+float64(reads)
 	return true
+}
+
+// forSignals returns the requests a minute that samples leave for the signals.
+func (b *budget) forSignals(now time.Time) int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.cluster.refill(now, clusterPerMinute); ample(2 * b.cluster.spent) { // a single surge stays below that
+		return ratesPerMinute
+	}
+	return ratesPerMinute - clusterPerMinute
 }
 
 // ample reports whether the first half of an allowance is not spent yet.

@@ -1,4 +1,4 @@
-package prober
+package brokerwatch
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/util/fetch"
 )
 
 const (
@@ -23,21 +24,19 @@ const (
 
 // stalls probes a broker's client port, and repeats that while the answers suggest a stall or a queue on its link. It
 // reports whether the broker is stalled.
-func (w *watch) stalls(ctx context.Context) bool {
+func (w *watch) stalls(ctx context.Context, in input) bool {
 	if w.portFailures >= pings && w.o.Now().Sub(w.portFailedAt) < portRetry && !long(w.slowest) {
 		return false // a firewall may hold each try for seconds
 	}
+	var beside fetch.Group
+	defer beside.Close()
+	// Only its traffic tells a surge from a fault, so a sample begins while the stall is being confirmed.
+	maySample := in.estimate != nil && w.sampling == nil && !in.delayed && !w.o.Inline
 	for range mostStalls {
-		took, err := w.o.Cluster.ProbePort(ctx, w.id)
-		if err != nil {
-			w.failed(ctx, err)
-			w.note(delay.Reading{Port: &delay.PortReading{Failed: true}})
-			w.portFailures, w.portFailedAt = w.portFailures+1, w.o.Now()
+		stall, ok := w.probePort(ctx)
+		if !ok {
 			return false
 		}
-		w.portFailures = 0
-		stall := math.Round(1e3 * took.Stall.Seconds())
-		w.note(delay.Reading{Port: &delay.PortReading{RoundTrip: millis(took.RoundTrip), Stall: stall}})
 		r := w.meter.Readings()
 		// A broker that is stalled needs no later step to confirm it.
 		unconfirmed := !w.o.Once && delay.Stalled(r) && r.At-r.Since < delay.Hold
@@ -46,16 +45,34 @@ func (w *watch) stalls(ctx context.Context) bool {
 			break
 		}
 		if stalling && len(r.Stalls) == 1 {
-			w.publish(ctx) // the series takes seconds, and the sampler must spare the broker meanwhile
+			w.publishDelay(ctx) // the series takes seconds, and other requests must spare the broker meanwhile
+		}
+		if maySample && long(stall) {
+			maySample, in.inRelief, in.lacksCPU = false, true, true
+			beside.Go(func(ctx context.Context) { w.measureRates(ctx, in) })
 		}
 	}
 	return delay.Stalled(w.meter.Readings())
 }
 
+// probePort probes the client port once, and returns its stall in ms.
+func (w *watch) probePort(ctx context.Context) (stall float64, ok bool) {
+	took, err := w.o.Probes.ProbePort(ctx, w.id)
+	if err != nil {
+		w.logFailure(ctx, err)
+		w.note(delay.Reading{Port: &delay.PortReading{Failed: true}})
+		w.portFailures, w.portFailedAt = w.portFailures+1, w.o.Now()
+		return 0, false
+	}
+	w.portFailures, stall = 0, math.Round(1e3*took.Stall.Seconds())
+	w.note(delay.Reading{Port: &delay.PortReading{RoundTrip: millis(took.RoundTrip), Stall: stall}})
+	return stall, true
+}
+
 // stallsDuring calls read, and reports whether the broker has stalled meanwhile. That cancels the read, which a starved
 // broker can draw out for half a minute.
-func (w *watch) stallsDuring(ctx context.Context, read func(context.Context)) bool {
-	if w.o.Inline {
+func (w *watch) stallsDuring(ctx context.Context, in input, read func(context.Context)) bool {
+	if w.o.Inline || w.o.Probes == nil {
 		read(ctx)
 		return false
 	}
@@ -64,7 +81,7 @@ func (w *watch) stallsDuring(ctx context.Context, read func(context.Context)) bo
 	var found load.DelayReadings
 	probes.Go(func() {
 		for pause := slowRead; (cluster.SystemClock{}).Sleep(reading, pause) == nil; pause = stallPause {
-			took, err := w.o.Cluster.ProbePort(reading, w.id)
+			took, err := w.o.Probes.ProbePort(reading, w.id)
 			if err != nil || reading.Err() != nil {
 				return
 			}
@@ -78,7 +95,7 @@ func (w *watch) stallsDuring(ctx context.Context, read func(context.Context)) bo
 	stop()
 	probes.Wait()
 	// Among so many probes, lost packets can look like a stall, so a new series decides.
-	return slices.ContainsFunc(found.Stalls, long) && w.stalls(ctx)
+	return slices.ContainsFunc(found.Stalls, long) && w.stalls(ctx, in)
 }
 
 func long(stall float64) bool { return stall >= delay.LongStall }

@@ -1,12 +1,12 @@
-package sampler
+package brokerwatch
 
 import (
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -203,7 +203,4 @@ func (gs *groups) standardError() (e float64) {
 	return e
 }
 
-// partitionedName returns the topic that t is a partition of, or "".
-func partitionedName(t *topic) string {
-	return t.Topic[:max(0, strings.LastIndex(t.Topic, "-partition-"))]
-}
+func partitionedName(t *topic) string { return delay.PartitionedTopic(t.Topic) }

@@ -1,4 +1,4 @@
-package prober_test
+package brokerwatch_test
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/pulsar/prober"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 )
 
 // counted are brokers that note when each was last asked about a topic.
@@ -36,9 +36,9 @@ func (c *counted) readWithin(key string, d time.Duration) bool {
 	return ok && time.Since(at.(time.Time)) <= d
 }
 
-func startCounted(t *testing.T, change func(*cluster.TopicFlow)) (*counted, *prober.Prober) {
+func startCounted(t *testing.T, change func(*cluster.TopicFlow)) (*counted, *brokerwatch.Watcher) {
 	c := &counted{brokers: &brokers{began: time.Now().Add(-time.Minute)}, change: change}
-	p := prober.New(prober.Options{Cluster: c, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+	p := brokerwatch.New(brokerwatch.Options{Probes: c, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
 	t.Cleanup(p.Close)
 	return c, p
 }

@@ -1,4 +1,4 @@
-package sampler
+package brokerwatch
 
 import (
 	"context"
@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	maxRounds = 8 // of one episode
+	maxRounds = 8 // of one sampling
 	// nearly is the fraction of the overload threshold down to which a broker is sampled further.
 	nearly = 0.95
 )
 
-// episode is the sampling of one broker, from a raised signal until it is neither overloaded nor delayed.
-type episode struct {
+// sampling lasts from a raised signal until the broker is neither overloaded nor delayed.
+type sampling struct {
 	estimate // at its beginning
 	began    time.Time
 	rounds   int
@@ -25,38 +25,40 @@ type episode struct {
 	sample   load.TrafficSample
 }
 
-// begin lists the topics, and reads the counters that this step has not read yet. The first window of a delayed broker
-// waits for a new list only if the old one can lack bundles that have arrived.
-func (w *watch) begin(ctx context.Context, in input) {
-	incomplete := w.gainedAt.Add(in.interval).After(w.listed) && w.at.Sub(w.listed) > period
-	if !in.delayed || len(w.chosen) == 0 || incomplete {
-		w.list(ctx, in)
+// beginSampling lists the topics, and reads the counters that this step has not read yet. The first window of a relief
+// waits for a new list only if the old one is incomplete.
+func (w *watch) beginSampling(ctx context.Context, in input) {
+	if !in.inRelief || len(w.chosen) == 0 || w.incomplete() && w.ratesAt.Sub(w.listed) > period {
+		w.list(ctx, in, largeWait)
 	}
-	w.episode = &episode{estimate: in.estimate(), began: w.at,
+	w.sampling = &sampling{estimate: in.estimate(), began: w.ratesAt,
 		sample: load.TrafficSample{Version: load.TrafficSampleVersion, CPUBefore: w.cpu.before}}
-	if w.measure(ctx, in); len(w.chosen) == 0 {
-		w.episode = nil
+	if _, admitted := w.measure(ctx, in); !admitted || ctx.Err() != nil || len(w.chosen) == 0 {
+		w.sampling = nil
 	}
 }
 
 // sample adds a window and publishes the sample.
 func (w *watch) sample(ctx context.Context, in input) {
-	e, from := w.episode, w.episode.sample.At
-	if !in.delayed {
+	e, from := w.sampling, w.sampling.sample.At
+	if !in.inRelief {
 		w.budget.charge(&w.allowance, cpuCost+readCost(w.chosen...))
 	}
-	rates := w.measure(ctx, in)
+	rates, admitted := w.measure(ctx, in)
+	if !admitted {
+		w.sampling = nil
+		return
+	}
 	if ctx.Err() != nil { // the topics that were not read would seem unchanged
 		return
 	}
-	w.active = slices.DeleteFunc(w.active, in.excludes)
 	window := windowOf(w.active, rates)
 	window.Millis, window.CPU = e.sample.At-from, w.cpu.rate
 	e.sample.Windows = latest(append(e.sample.Windows, window), in.surgeTime)
 	w.samples.Publish(ctx, w.id, &e.sample)
 	w.faults.metrics.noteCoverage(window.Coverage)
-	if in.delayed && len(w.chosen) > 0 {
-		w.keepUp(ctx, in)
+	if in.inRelief && len(w.chosen) > 0 {
+		w.renewInRelief(ctx, in)
 		return
 	}
 	e.rounds++
@@ -66,7 +68,7 @@ func (w *watch) sample(ctx context.Context, in input) {
 		e.widened = true
 		w.resize(wideTopics)
 		w.budget.charge(&w.allowance, readCost(w.unread()...))
-		w.count(ctx, in, w.unread())
+		w.readRates(ctx, in, w.unread())
 		return
 	}
 	if e.fullness*growth > nearly && e.rounds < maxRounds && len(rates) > 0 {
@@ -75,7 +77,7 @@ func (w *watch) sample(ctx context.Context, in input) {
 	if e.widened {
 		w.resize(usualTopics)
 	}
-	if w.episode = nil; growth < rise || span(e.sample.Windows) >= in.surgeTime { // the model knows this level
+	if w.sampling = nil; growth < rise || span(e.sample.Windows) >= in.surgeTime { // the model knows this level
 		w.cpu.before = max(w.cpu.before, w.cpu.rate)
 		for _, t := range w.chosen {
 			t.before = max(t.before, t.rate)
@@ -86,13 +88,14 @@ func (w *watch) sample(ctx context.Context, in input) {
 // inconclusive reports whether an estimate is above the overload threshold, which is 1, by less than its margin.
 func inconclusive(fullness, margin float64) bool { return fullness > 1 && fullness-margin <= 1 }
 
-// measure reads the CPU time and the chosen topics, and returns the topics' rates since their previous readings.
-func (w *watch) measure(ctx context.Context, in input) map[*topic]cluster.Rates {
-	w.episode.sample.At, w.calmAt = w.o.Now().UnixMilli(), w.at
-	if !in.delayed {
-		w.readCPU(ctx, in)
+// measure reads the CPU time and the chosen topics, and returns the same as readRates.
+func (w *watch) measure(ctx context.Context, in input) (map[*topic]cluster.Rates, bool) {
+	w.sampling.sample.At, w.calmAt = w.o.Now().UnixMilli(), w.ratesAt
+	if !in.inRelief {
+		w.readCPU(ctx, in, largeWait)
 	}
-	return w.count(ctx, in, slices.DeleteFunc(slices.Clone(w.chosen), func(t *topic) bool { return !t.at.Before(w.at) }))
+	counted := func(t *topic) bool { return !t.at.Before(w.ratesAt) }
+	return w.readRates(ctx, in, slices.DeleteFunc(slices.Clone(w.chosen), counted))
 }
 
 // latest returns the fewest recent windows, at least two, that span a time.

@@ -1,4 +1,4 @@
-package prober_test
+package brokerwatch_test
 
 import (
 	"context"
@@ -9,7 +9,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay"
-	"github.com/ballast-lb/ballast/internal/pulsar/prober"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -30,17 +30,17 @@ func (c oneStarved) Ping(ctx context.Context, broker string) (time.Duration, err
 	return time.Second, cluster.SystemClock{}.Sleep(ctx, time.Second)
 }
 
-func besideStarved(t *testing.T) (leader, standby *prober.Prober) {
+func besideStarved(t *testing.T) (leader, standby *brokerwatch.Watcher) {
 	starved := oneStarved{&brokers{began: time.Now()}}
 	return leaderAndStandby(t, starved, starved)
 }
 
-func leaderAndStandby(t *testing.T, ofLeader, ofStandby cluster.Probed) (leader, standby *prober.Prober) {
-	o := prober.Options{Log: topics.NewMemory(topics.MemoryOptions{}), Cluster: ofLeader, Now: time.Now,
+func leaderAndStandby(t *testing.T, ofLeader, ofStandby cluster.Probed) (leader, standby *brokerwatch.Watcher) {
+	o := brokerwatch.Options{DelayLog: topics.NewMemory(topics.MemoryOptions{}), Probes: ofLeader, Now: time.Now,
 		Logger: slog.New(slog.DiscardHandler)}
-	leader = prober.New(o)
-	o.Cluster = ofStandby
-	standby = prober.New(o)
+	leader = brokerwatch.New(o)
+	o.Probes = ofStandby
+	standby = brokerwatch.New(o)
 	t.Cleanup(leader.Close)
 	t.Cleanup(standby.Close)
 	observe(t, standby, 3, false)

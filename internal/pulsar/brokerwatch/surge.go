@@ -1,4 +1,4 @@
-package sampler
+package brokerwatch
 
 import (
 	"context"
@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 const (
@@ -14,10 +14,6 @@ const (
 	// rotation is how many other topics are read in a round, in turn.
 	rotation = 2
 
-	// cpuEvery is the least time between two reads of the CPU time, which costs a broker eight times a topic's counters.
-	cpuEvery = 2*period + time.Second
-	// relist is how long a list of a broker's topics is used at most.
-	relist = 30 * time.Minute
 	// retry is the pause after a failed read.
 	retry = time.Minute
 
@@ -25,24 +21,17 @@ const (
 	rise, leastCPU = 1.08, 2
 )
 
-// watch is the state of one run of a broker. Only its current step uses it, or the round between two steps.
-type watch struct {
-	*Sampler
-	id        string
-	startedAt int64
-	bundles   int       // how many it owns
-	movedAt   time.Time // when that number changed
-	gainedAt  time.Time // when it last rose
+// surgeState is the part of a watch that reads rates.
+type surgeState struct {
+	chosen     []*topic // those whose rates are read, in the order of the rotation
+	busiest    *topic   // is read in every step; nil = none
+	turn       int      // of the rotation
+	repeatTurn bool     // the last turn predicted overload
 
-	cpu     signal
-	cpuDue  time.Time // no read before then
-	windows []load.CPUWindow
-	topicList
-
-	at, calmAt time.Time // the start of the latest step, and of the latest in which no signal was raised
-	allowance  bucket
-	delayed    bucket   // the reads while it was delayed
-	episode    *episode // nil = not being sampled
+	ratesAt, calmAt time.Time // the start of the latest step with rates, and of the latest without a raised signal
+	allowance       bucket
+	reliefReads     bucket
+	sampling        *sampling // nil = only the signals are read
 }
 
 // signal follows the rate of a counter.
@@ -76,30 +65,39 @@ func (x *signal) growth(least float64) float64 {
 	return x.rate / x.before
 }
 
-// step reads the signals, or the counters of a broker that is being sampled.
-func (w *watch) step(ctx context.Context, in input) {
-	round := w.o.Now().Sub(w.at)
-	w.at = w.o.Now()
-	w.allowance.refill(w.at, brokerPerMinute)
-	if w.stopReading(in.excludes); in.delayed && w.followDelay(ctx, in) {
-		return
-	}
-	if w.episode != nil {
+// measureRates reads the signals, or the counters of a broker that is being sampled. It does not use the meter.
+func (w *watch) measureRates(ctx context.Context, in input) {
+	ctx = cluster.WithClass(ctx, cluster.ClassMeasurement)
+	elapsed := w.window.began.Sub(w.ratesAt)
+	w.ratesAt, w.window.measured = w.window.began, true
+	w.allowance.refill(w.ratesAt, brokerPerMinute)
+	w.stopSampling(in, isGone)
+	switch {
+	case in.inRelief && (w.sampling != nil || len(w.chosen) > 0 || w.ratesAt.Sub(w.listed) >= urgentRelist):
+		w.sampleForRelief(ctx, in)
+	case w.sampling != nil:
 		w.sample(ctx, in)
-		return
+	default:
+		w.watchForSurge(ctx, in, elapsed)
 	}
-	if in.settling || w.at.Sub(w.cpu.at) >= cpuEvery {
-		w.readCPU(ctx, in)
+}
+
+// watchForSurge reads the signals, and begins a sample if they predict overload and the budget allows it.
+func (w *watch) watchForSurge(ctx context.Context, in input, elapsed time.Duration) {
+	if in.settling || w.ratesAt.Sub(w.cpu.at) >= cpuEvery {
+		w.readCPU(ctx, in, largeWait)
 	}
 	if w.listIsOutdated(in) {
-		w.list(ctx, in)
+		w.list(ctx, in, largeWait)
 	}
 	// A broker's CPU grows more slowly than its traffic: at worst with the square root.
-	if surges := w.readTopics(ctx, in, round); !surges && !in.overloads(math.Pow(w.cpu.growth(leastCPU), 2)) {
-		w.calmAt = w.at
-	} else if lasting := w.at.Sub(w.calmAt) > period+in.surgeTime; w.budget.admit(&w.allowance, w.at,
-		w.relistCost()+cpuCost+readCost(w.chosen...), lasting) {
-		w.begin(ctx, in)
+	if !w.topicsSurge(ctx, in, elapsed) && !in.overloads(math.Pow(w.cpu.growth(leastCPU), 2)) {
+		w.calmAt = w.ratesAt
+		return
+	}
+	lasting := w.ratesAt.Sub(w.calmAt) > period+in.surgeTime
+	if w.budget.admit(&w.allowance, w.ratesAt, w.relistCost()+cpuCost+readCost(w.chosen...), lasting) {
+		w.beginSampling(ctx, in)
 	}
 }
 
@@ -108,12 +106,12 @@ func (in input) overloads(growth float64) bool {
 	return growth >= rise && growth*in.estimate().fullness > 1
 }
 
-// readTopics reads the busiest topic and those whose turn it is, and reports whether they predict overload.
+// topicsSurge reads the busiest topic and those whose turn it is, and reports whether they predict overload.
 //
 // A counter keeps every byte, so a topic shows a surge whenever its turn comes, though not when that began. Its excess
 // is taken to be from the last round, and to be typical of all turns. If that would overload the broker, the turn is
 // repeated, which tells a surge from a burst that is over.
-func (w *watch) readTopics(ctx context.Context, in input, round time.Duration) bool {
+func (w *watch) topicsSurge(ctx context.Context, in input, round time.Duration) bool {
 	busiest, others := w.busiest, []*topic(nil)
 	if busiest == nil || in.idle {
 		return false
@@ -124,16 +122,16 @@ func (w *watch) readTopics(ctx context.Context, in input, round time.Duration) b
 	turns := max(1, (len(others)+rotation-1)/rotation)
 	others = others[w.turn%turns*rotation:]
 	others = others[:min(len(others), rotation)]
-	w.count(ctx, in, append(others, busiest))
+	w.readRates(ctx, in, append(others, busiest))
 	excess := 0.0
 	for _, t := range others {
 		if t.rate >= rise*t.before {
 			excess += (t.rate - t.before) * t.seconds / round.Seconds() * float64(turns)
 		}
 	}
-	repeated := w.suspect
-	if w.suspect = excess > 0 && in.overloads(1+excess/max(in.estimate().traffic.Bytes(), 1)); !w.suspect {
+	repeated := w.repeatTurn
+	if w.repeatTurn = excess > 0 && in.overloads(1+excess/max(in.estimate().traffic.Bytes(), 1)); !w.repeatTurn {
 		w.turn++
 	}
-	return w.suspect && repeated || in.overloads(busiest.growth(0))
+	return w.repeatTurn && repeated || in.overloads(busiest.growth(0))
 }

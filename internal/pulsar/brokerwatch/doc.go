@@ -1,0 +1,23 @@
+// Package brokerwatch is what the leader knows of each broker beyond its load reports.
+//
+// Brokers renew their statistics once a minute, and report nothing about waiting clients. The leader therefore keeps
+// one watch on each run of a broker. A watch has one list of the broker's topics, and takes one step at a time:
+//
+//  1. It probes the admin API and, after a sign of delay, the client port. No answer is a reading too.
+//  2. It reads the queues of a few followed topics in turn, or of all of them if the broker is suspected.
+//  3. It reads the CPU time and the rates of a few topics, or of a sample if those predict overload or clients wait.
+//
+// The reads of a step form its window, in which a topic is requested at most once. The two large responses, the topic
+// list and the CPU time, are awaited only briefly and otherwise join a later step, so they never hold up a probe.
+//
+// A watch draws no conclusion. It publishes on topics.DelayProbes, topics.CPUReadings and topics.TrafficSamples, and
+// every process, leader or standby, fills its snapshots from the table views of those topics. Package delay and the
+// load model judge them. Their verdict returns through Watcher.Judged as the broker's cluster.Condition, by which the
+// admin client admits the requests of all its callers.
+//
+// Steps run in the background. An observation starts those that are due and waits for them only briefly, so a sick
+// broker delays neither the leader nor the watches of its peers.
+//
+// Health checks and scrapes of metrics cost a broker too much for every step, and moves need them at a given moment. A
+// HealthMonitor runs them on demand.
+package brokerwatch

@@ -1,0 +1,92 @@
+package brokerwatch
+
+import (
+	"encoding/json"
+	"fmt"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/pulsar/writethrough"
+	"github.com/ballast-lb/ballast/topics"
+)
+
+const (
+	sampleLife      = time.Minute // in the table view
+	maxPayload      = 1 << 20     // bytes
+	maxDelayPayload = 64 << 10
+)
+
+// DecodeSample reads a payload of topics.TrafficSamples. A newer version gives a *cluster.NewerFormatError.
+func DecodeSample(payload []byte) (s load.TrafficSample, err error) {
+	err = decode(topics.TrafficSamples, "traffic sample", payload, maxPayload, load.TrafficSampleVersion, &s)
+	if err != nil {
+		return s, err
+	}
+	for _, w := range s.Windows {
+		if w.Millis <= 0 || w.Millis > time.Hour.Milliseconds() {
+			return s, fmt.Errorf("a window of a traffic sample has millis=%d; it must be positive and under an hour", w.Millis)
+		}
+	}
+	return s, nil
+}
+
+// DecodeCPU reads a payload of topics.CPUReadings. A newer version gives a *cluster.NewerFormatError.
+func DecodeCPU(payload []byte) (r load.CPUReadings, err error) {
+	err = decode(topics.CPUReadings, "CPU reading", payload, maxPayload, load.CPUReadingsVersion, &r)
+	if err != nil {
+		return r, err
+	}
+	for _, w := range r.Windows {
+		if w.Millis <= 0 || w.Millis > time.Hour.Milliseconds() || w.CPU < 0 {
+			return r, fmt.Errorf("a CPU reading has millis=%d and cpu=%v; the time must be positive and under an hour, "+
+				"and the CPU not negative", w.Millis, w.CPU)
+		}
+	}
+	return r, nil
+}
+
+// DecodeDelay reads a payload of topics.DelayProbes. A newer version gives a *cluster.NewerFormatError.
+func DecodeDelay(payload []byte) (r load.DelayReadings, err error) {
+	err = decode(topics.DelayProbes, "delay reading", payload, maxDelayPayload, load.DelayReadingsVersion, &r)
+	if err != nil {
+		return r, err
+	}
+	if r.Probe <= 0 || r.Usual < 0 || r.Since > r.At {
+		return r, fmt.Errorf("delay readings have probe=%v, usual=%v, since=%d and at=%d; the probe must be positive, "+
+			"usual not negative, and since not after at", r.Probe, r.Usual, r.Since, r.At)
+	}
+	return r, nil
+}
+
+func decode(topic, what string, payload []byte, limit, version int, into any) error {
+	if len(payload) > limit {
+		return fmt.Errorf("a %s has %d bytes; the limit is %d", what, len(payload), limit)
+	}
+	if err := cluster.CheckFormat(topic, payload, version); err != nil {
+		return err
+	}
+	if err := json.Unmarshal(payload, into); err != nil {
+		return fmt.Errorf("decode a %s: %w", what, err)
+	}
+	return nil
+}
+
+func newSampleFeed[T any](o Options, topic string, decode func([]byte) (T, error)) *writethrough.Feed[T] {
+	return writethrough.NewFeed(writethrough.FeedOptions[T]{
+		Options: writethrough.Options{Remote: o.SampleLog, Create: o.Create, Logger: o.Logger},
+		Topic:   topic, Decode: decode, TTL: sampleLife, ReadOnly: o.Counters == nil, Inline: o.Inline, Now: o.Now,
+		Done: func(_ string, err error) { o.Metrics.noteRequest(usesTopic, err) }})
+}
+
+// newDelayFeed connects to topics.DelayProbes. Without a log, the readings stay in this process.
+func newDelayFeed(o Options) *writethrough.Feed[load.DelayReadings] {
+	log, inline := o.DelayLog, o.Inline
+	if log == nil {
+		log, inline = topics.NewMemory(topics.MemoryOptions{Now: o.Now}), true
+	}
+	return writethrough.NewFeed(writethrough.FeedOptions[load.DelayReadings]{
+		Options: writethrough.Options{Remote: log, Create: o.Create, Logger: o.Logger},
+		Topic:   topics.DelayProbes, Decode: DecodeDelay, TTL: delay.Life * time.Millisecond, Inline: inline, Now: o.Now})
+}

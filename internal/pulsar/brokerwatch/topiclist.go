@@ -1,0 +1,188 @@
+package brokerwatch
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+const (
+	// listLife is how long a list of a broker's topics is used at most.
+	listLife = 30 * time.Minute
+	// urgentRelist is the least time between two lists that a delay asks for.
+	urgentRelist = 15 * time.Second
+	// reconnectTime is how long clients can take to return to a topic, as after a move.
+	reconnectTime = 10 * time.Second
+)
+
+// topic is one of a broker's client topics, with its rates in the last list that had it.
+type topic struct {
+	cluster.ActiveTopic
+	share float64 // of its bundle's inbound traffic
+
+	// A request would load a topic, so one that is no longer in use is gone until the next list.
+	gone     bool
+	answered bool      // on this broker, at least once
+	progress float64   // its counters by then
+	activeAt time.Time // when it last had producers or made progress, or was first read
+
+	followed bool // its queues are read
+	chosen   bool // its rates are read
+
+	signal               // follows its bytes in and out
+	totals cluster.Rates // at the signal's latest reading
+	place  float64       // in the rotation, from 0 to 1
+	weight float64       // bytes/s of the unread topics that it was chosen to represent
+}
+
+// noteUse takes in a topic's reading, and finds out whether the topic is gone. Producers that replicate from another
+// cluster are not listed, and show only in the counters.
+func (t *topic) noteUse(r topicReading) {
+	t.activeAt = cmp.Or(t.activeAt, r.at)
+	mayReturn := t.followed && r.at.Sub(t.activeAt) < reconnectTime
+	producers, before := 0, t.progress
+	switch {
+	case r.counters != nil:
+		producers, t.progress = r.counters.Producers, bytes(r.counters.Totals)
+	case r.flow != nil:
+		producers, t.progress = r.flow.Producers, r.flow.Received
+	default:
+		t.gone = t.answered || !mayReturn
+		return
+	}
+	if t.answered = true; producers > 0 || t.progress != before {
+		t.activeAt = r.at
+	} else if !mayReturn {
+		t.gone = true
+	}
+}
+
+// topicList is what a watch knows of its broker's topics. The topics whose queues and rates are read are drawn from it.
+type topicList struct {
+	bundles map[string]bool // of clients, without those that are leaving
+	movedAt time.Time       // when they last changed
+	active  []*topic        // in the last list, busiest first
+	// candidates are the busiest of each bundle. Those of a bundle that has arrived since are from its last owner's list.
+	candidates []*topic
+
+	listing    largeRead[[]cluster.ActiveTopic]
+	listed     time.Time // when the last list was requested
+	completeAt time.Time // from when a list has what the last one lacks
+	lowest     float64   // bytes/s that the broker has reported since
+}
+
+// followBundles takes in the broker's bundles, by name. Topics leave and arrive with their bundle.
+func (w *watch) followBundles(snap *balance.Snapshot, b *balance.Broker, in input) {
+	var held, gained []string
+	for _, i := range b.Bundles {
+		if x := &snap.Bundles[i]; x.Owner == b.ID && x.Heading == "" && event.IsOrdinary(x.Name) {
+			if held = append(held, x.Name); !w.bundles[x.Name] {
+				gained = append(gained, x.Name)
+			}
+		}
+	}
+	w.lowest = min(w.lowest, in.reported)
+	if len(gained) == 0 && len(held) == len(w.bundles) {
+		return
+	}
+	w.bundles, w.movedAt = make(map[string]bool, len(held)), w.o.Now()
+	for _, name := range held {
+		w.bundles[name] = true
+	}
+	w.active, w.candidates = slices.DeleteFunc(w.active, w.hasLeft), slices.DeleteFunc(w.candidates, w.hasLeft)
+	w.stopSampling(in, w.hasLeft)
+	if len(gained) == 0 || w.listed.IsZero() {
+		return
+	}
+	w.completeAt = w.movedAt.Add(in.interval + reconnectTime)
+	for _, name := range gained {
+		w.candidates = append(w.candidates, w.catalog.of(name)...)
+	}
+}
+
+func (w *watch) hasLeft(t *topic) bool { return !w.bundles[t.Bundle] }
+
+// incomplete reports whether the list lacks topics that a later one will have.
+func (w *watch) incomplete() bool { return w.listed.IsZero() || w.listed.Before(w.completeAt) }
+
+// expectBetterList has the topics listed again once the broker has renewed its statistics.
+func (w *watch) expectBetterList(in input) {
+	if !w.incomplete() {
+		w.completeAt = w.listed.Add(max(in.interval, retry))
+	}
+}
+
+// listIsOutdated reports whether a calm broker's topics are to be listed again.
+func (w *watch) listIsOutdated(in input) bool {
+	now := w.window.began
+	return !in.idle && (now.Sub(w.listed) >= listLife || w.incomplete() && !now.Before(w.completeAt))
+}
+
+// list requests the broker's topics, at most once in a step, and waits for them up to a limit.
+func (w *watch) list(ctx context.Context, in input, limit time.Duration) {
+	if w.window.listed || w.listing.pending {
+		return
+	}
+	w.window.listed = true
+	w.listing.start(ctx, w.shared, func(ctx context.Context) ([]cluster.ActiveTopic, error) {
+		if w.o.Counters == nil {
+			return w.o.Probes.ActiveTopics(ctx, w.id)
+		}
+		listed, err := w.o.Counters.ActiveTopics(ctx, w.id)
+		w.faults.note(ctx, readsList, w.id, err)
+		return listed, err
+	})
+	if w.o.Once { // it has no later step
+		limit = onceLimit
+	}
+	w.takeList(ctx, in, limit)
+}
+
+// takeList replaces the list if a new one arrives within a limit. After a failure, the old one is better than none.
+func (w *watch) takeList(ctx context.Context, in input, limit time.Duration) {
+	result, ok := w.listing.take(ctx, limit)
+	if !ok {
+		return
+	}
+	w.listed, w.lowest = result.Started, in.reported
+	if result.Err != nil {
+		w.logFailure(ctx, result.Err)
+		w.expectBetterList(in)
+		return
+	}
+	known, before := map[string]*topic{}, map[*topic]float64{}
+	for _, t := range w.chosen {
+		before[t] = bytes(t.Rates)
+	}
+	for _, t := range slices.Concat(w.followed, w.chosen) {
+		if !t.gone {
+			known[t.Topic] = t
+		}
+	}
+	w.active = make([]*topic, 0, len(result.Value))
+	for _, listed := range result.Value {
+		if !w.bundles[listed.Bundle] {
+			continue
+		}
+		t := cmp.Or(known[listed.Topic], new(topic))
+		t.ActiveTopic = listed
+		if _, sampled := before[t]; !sampled || t.at.IsZero() {
+			t.signal = signal{before: bytes(t.Rates) - bytes(t.Replicated)}
+		}
+		w.active = append(w.active, t)
+	}
+	if w.o.Probes != nil {
+		w.renewCandidates(in)
+	}
+	if w.o.Counters != nil {
+		w.renewChosen(before)
+	}
+	if !slices.ContainsFunc(w.active, func(t *topic) bool { return bytes(t.Rates) > 0 }) {
+		w.expectBetterList(in)
+	}
+}
