@@ -3,6 +3,7 @@
 package integration
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -18,7 +19,7 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// A broker with a role gets a quarter of the CPU that it needs, under a leader and a standby, on limited links. Its
+// A broker with a role gets a share of the CPU that it needs, under a leader and a standby, on limited links. Its
 // clients recover, and so do those of a surge that begins on a healthy broker 20s later. Each role, such as
 // Modular-true-Ballast/lock, has its own cluster, because an evacuated broker stays on probation. The oracle runs only
 // if -run selects subtests.
@@ -30,7 +31,7 @@ func TestStarvedBrokerIsEvacuated(t *testing.T) {
 			s := linkCase{manager, "true", balancer}
 			t.Run(s.String(), func(t *testing.T) {
 				for _, role := range rolesOn(manager) {
-					if balancer == "Ballast" || role.topic == "" {
+					if balancer == "Ballast" || role.topic == "" || role.share != 0 {
 						t.Run(role.name, func(t *testing.T) { playRole(t, s, role) })
 					}
 				}
@@ -45,11 +46,12 @@ const starvedLevel = 0.2
 // role says which broker is starved.
 type role struct {
 	name     string
-	topic    string // that it owns; "" = any
-	follower bool   // or else it is Pulsar's leader
-	kill     bool   // Ballast's leader is killed during the fault
-	refill   bool   // a subtest waits for it
-	commands bool   // they are timed instead of the recovery
+	topic    string  // that it owns; "" = any
+	share    float64 // of the CPU that it needs; 0 = a quarter
+	follower bool    // or else it is Pulsar's leader
+	kill     bool    // Ballast's leader is killed during the fault
+	refill   bool    // a subtest waits for it
+	commands bool    // they are timed instead of the recovery
 }
 
 func rolesOn(manager harness.Manager) []role {
@@ -60,6 +62,8 @@ func rolesOn(manager harness.Manager) []role {
 	return []role{{name: "lock", topic: topics.Leader, follower: true},
 		{name: "load", topic: load, follower: manager != harness.Extensible}, // its leader serves those topics
 		{name: "pulsar-leader", refill: true}, {name: "follower", follower: true},
+		{name: "half", share: 0.5, follower: true},
+		{name: "eighth", share: 0.125, topic: topics.Leader, follower: true},
 		{name: "leader-killed", topic: topics.Leader, follower: true, kill: true},
 		{name: "commands", topic: topics.Decisions, commands: true}}
 }
@@ -93,7 +97,7 @@ func (r *linkRig) cast(t *testing.T, role role) *harness.Broker {
 	if role.follower {
 		b = c.Brokers()[(slices.Index(c.Brokers(), b)+1)%len(c.Brokers())]
 	}
-	if role.topic != "" && role.follower && brokerOf(t, c, role.topic) != b {
+	if role.topic != "" && role.follower && r.balancer == "Ballast" && brokerOf(t, c, role.topic) != b {
 		holds := func(bundle string) bool {
 			name, err := event.ParseBundle(bundle)
 			return err == nil && name.Range.Contains(event.TopicHash(role.topic))
@@ -130,7 +134,7 @@ func (r *linkRig) starve(t *testing.T, role role) {
 		first[topic.Name] = r.base.owner(topic)
 	}
 
-	cores, undo := c.Brokers()[victim].Throttle(t, 0.25)
+	cores, undo := c.Brokers()[victim].Throttle(t, cmp.Or(role.share, 0.25))
 	if r.balancer == "oracle" { // it knows that the broker can serve almost nothing
 		r.bits[victim] = linkBits / 100
 	}
@@ -156,7 +160,8 @@ func (r *linkRig) starve(t *testing.T, role role) {
 		percents(r.offered())))
 	r.target(t, "recovery of its clients, s", waited[victim].Seconds(), limit)
 	r.target(t, "recovery from the surge, s", max(0, waited[healthy]-surgeAfter).Seconds(), limit)
-	if waited[victim] == 0 {
+	copes := role.share >= 0.5 // a JVM that is short of CPU batches its work, so half can be enough
+	if waited[victim] == 0 && !copes {
 		t.Error("the starved broker's clients never waited, so the fault measures nothing")
 	}
 	if !recovered && r.balancer == "Ballast" {
@@ -170,14 +175,31 @@ func (r *linkRig) starve(t *testing.T, role role) {
 	if r.balancer != "Ballast" {
 		return
 	}
-	_, moves := outcomes(decisions(t, c, begun))
-	if !slices.ContainsFunc(moves, func(o engine.Outcome) bool {
-		d := o.Decision
-		return o.Moved() && guard.Evacuates(d) && d.Source == starved.ID && event.IsOrdinary(d.Bundle)
-	}) {
-		t.Errorf("no client bundle was evacuated from %s: %+v", starved.ID, moves)
+	if waited[victim] > 0 {
+		r.checkEvacuation(t, starved.ID, begun, copes)
 	}
 	if role.refill {
 		t.Run("refill", func(t *testing.T) { r.awaitRefill(t, victim, repaired) })
 	}
+}
+
+// checkEvacuation requires that a client bundle was evacuated from a broker, and reports when the first began to move.
+// A broker that almost copes may shed some of its bundles instead.
+func (r *linkRig) checkEvacuation(t *testing.T, broker string, begun time.Time, mayShed bool) {
+	var starts []int64
+	records := decisions(t, r.base.c, begun)
+	for _, record := range records {
+		if o := record.Outcome; o != nil && o.Moved() {
+			if d := o.Decision; (guard.Evacuates(d) || mayShed) && d.Source == broker && event.IsOrdinary(d.Bundle) {
+				starts = append(starts, record.At-o.Millis)
+			}
+		}
+	}
+	if len(starts) == 0 {
+		_, moves := outcomes(records)
+		t.Errorf("no client bundle was evacuated from %s: %+v", broker, moves)
+		return
+	}
+	harness.Figure(t, "bundles that left it", len(starts))
+	r.target(t, "until the first began to move, s", time.UnixMilli(slices.Min(starts)).Sub(begun).Seconds(), 45)
 }
