@@ -20,8 +20,9 @@ build: ## the program: bin/ballast, one static file
 	@echo "Building Ballast: minutes the first time, seconds after that."
 	cd $(ROOT) && go build -ldflags '-s -w -X main.version=$(RELEASE)' -o bin/ballast ./cmd/ballast
 
-image: build ## a container image of the program, ballast:RELEASE
-	cd $(ROOT) && docker build -f deploy/Dockerfile -t ballast:$(RELEASE) bin
+image: ## a Linux image of the program, ballast:RELEASE; GOARCH=amd64 builds it for another processor
+	cd $(ROOT) && GOOS=linux go build -ldflags '-s -w -X main.version=$(RELEASE)' -o bin/image/ballast ./cmd/ballast
+	cd $(ROOT) && docker build --platform linux/$$(go env GOARCH) -f deploy/Dockerfile -t ballast:$(RELEASE) bin/image
 
 dist: ## release archives, .deb packages, the chart and checksums in bin/dist; PLATFORMS=linux/amd64 builds fewer
 	cd $(ROOT) && RELEASE='$(RELEASE)' PLATFORMS='$(PLATFORMS)' deploy/release/dist.sh
@@ -68,9 +69,10 @@ integration: ## the tests that need a real Pulsar, in containers; as root on Deb
 
 # verify: the safety tests, into bin/verification.md
 # measure: long and timed runs beside their targets, for hours, into bin/measurements.md
-verify measure: ## VERSION=5.0.1 runs on another Pulsar, and RUN=TestView selects tests
+verify measure: ## VERSION=5.0.1 runs on another Pulsar, GROUP=Outages selects a group, and RUN=TestView selects tests
 	cd $(ROOT) && deploy/ci/prepare.sh
-	cd $(ROOT) && VERSION='$(VERSION)' RUN='$(value RUN)' deploy/ci/with-docker.sh go run ./integration/testreport $@
+	cd $(ROOT) && VERSION='$(VERSION)' GROUP='$(GROUP)' RUN='$(value RUN)' \
+		deploy/ci/with-docker.sh go run ./integration/testreport $@
 
 pulsar-image: ## the local image of Pulsar for the tests (VERSION=4.2.4, 4.0.7, 3.0.7 or 5.0.1)
 	cd $(ROOT) && deploy/ci/with-docker.sh deploy/image/build.sh $(or $(VERSION),4.2.4)

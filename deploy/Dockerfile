@@ -1,4 +1,4 @@
-# The program and nothing else: `make image` builds it from bin/.
+# The program and nothing else: `make image` builds it from bin/image/.
 FROM scratch
 COPY ballast /bin/ballast
 ENV PATH=/bin

@@ -40,7 +40,8 @@ ballast:
   # One leader and one standby.
   replicaCount: 2
   # Settings: broker.conf keys and Ballast's own (docs/configuration.md).
-  # advise is read-only. To balance, set ballastMode: govern and ballastTakeOver: true.
+  # advise moves nothing by itself, but writes Ballast's own topics and accepts manual moves and drains.
+  # To balance, set ballastMode: govern and ballastTakeOver: true.
   configData:
     ballastMode: advise
   # Flags for ballast run, such as [--record, /recordings] with a writable volume mounted there.

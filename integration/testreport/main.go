@@ -6,7 +6,7 @@
 //
 // VERSION lists Pulsar versions to run on instead of the default ("memory" selects the tests that need none). RUN
 // selects any long tests, as `go test -run` does. The recordings and plots of measured surges go to bin/surges, or to
-// BALLAST_SURGE_DIR.
+// BALLAST_SURGE_DIR. GROUP selects one group of the suite by its name.
 package main
 
 import (
@@ -49,6 +49,10 @@ func runSuite(ctx context.Context, args []string) error {
 	default:
 		return keepSaved(".", path, args)
 	}
+	suite, err := named(suite, os.Getenv("GROUP"), os.Getenv("RUN"))
+	if err != nil {
+		return err
+	}
 	groups, err := selected(suite, strings.Fields(os.Getenv("VERSION")), os.Getenv("RUN"), newSource(".").matches)
 	if err != nil {
 		return err
@@ -81,6 +85,24 @@ func runSuite(ctx context.Context, args []string) error {
 	}
 	fmt.Printf("%8v  in all; the results are in %s.md\n%s\n", time.Since(begun).Round(time.Second), path, k.counts())
 	return errors.Join(errs...)
+}
+
+// named returns the group of a suite that has a name, or all groups for "". A pattern would replace its tests.
+func named(suite []group, name, pattern string) ([]group, error) {
+	if name == "" {
+		return suite, nil
+	}
+	if pattern != "" {
+		return nil, fmt.Errorf("GROUP %q and RUN %q both select tests: set only one", name, pattern)
+	}
+	var names []string
+	for _, g := range suite {
+		if strings.EqualFold(g.name, name) {
+			return []group{g}, nil
+		}
+		names = append(names, g.name)
+	}
+	return nil, fmt.Errorf("GROUP %q is not in this suite: use one of %q", name, names)
 }
 
 func machine() string {
