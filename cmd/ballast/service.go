@@ -48,6 +48,7 @@ func (s *session) service(views source.View, mode engine.Mode) (*leader.Service,
 
 // showSteps passes every step of the engine to the hub, and then to the hook that the service already has.
 func (s *session) showSteps(service *leader.Service) {
+	service.Incidents = s.hub.TrackIncidents(service.Engine.Reported)
 	next := service.Stepped
 	service.Stepped = func(e *engine.Engine, now time.Time, event engine.Event, out engine.Effects) {
 		s.hub.Stepped(event, out)

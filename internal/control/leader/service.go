@@ -35,6 +35,8 @@ type Service struct {
 	// Stepped is called after every engine step, before its effects are executed; may be nil. It runs on the engine's
 	// goroutine, so it can read the engine but must not block. Every election starts a new engine.
 	Stepped func(e *engine.Engine, now time.Time, event engine.Event, out engine.Effects)
+	// Incidents is called likewise, and returns records that are stored after those of the step; may be nil.
+	Incidents func(e *engine.Engine, now time.Time, event engine.Event, out engine.Effects) []engine.Record
 
 	// What follows is for govern.
 	Mover     Mover
@@ -278,6 +280,9 @@ func (s *Service) advance(e *engine.Engine, event engine.Event) engine.Effects {
 	out := e.Step(now, event)
 	if s.Stepped != nil {
 		s.Stepped(e, now, event, out)
+	}
+	if s.Incidents != nil {
+		out.Store = append(out.Store, s.Incidents(e, now, event, out)...)
 	}
 	return out
 }
