@@ -71,6 +71,16 @@ func TestRecordingOfE93bf04bStaysReadable(t *testing.T) {
 	expectInputs(t, dir, 1442, 0)
 }
 
+// Release 1.2.0 recorded this on real brokers with scheduled messages, and its own replay gave these figures.
+func TestRecordingOfFc058520StaysReadable(t *testing.T) {
+	const dir = "testdata/fc058520"
+	if c := compare(t, dir, Options{}); c.Seconds != 138.926 || c.Bundles != 40 || c.Recorded.Brokers != 3 ||
+		c.Recorded.TopicsMoved != 4 || c.Recorded.BundlesMoved != 4 {
+		t.Errorf("comparison = %+v", c)
+	}
+	expectInputs(t, dir, 611, 0)
+}
+
 // A later engine may decide differently, but it must receive every recorded field.
 func expectInputs(t *testing.T, dir string, wantSteps, wantDrains int) {
 	t.Helper()
