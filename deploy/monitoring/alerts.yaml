@@ -83,6 +83,13 @@ groups:
           runbook: docs/runbooks.md#pulsarclientswaiting
           summary: "The clients of {{ $labels.broker }} wait {{ $value | humanizeDuration }}"
           description: ballast plan shows what Ballast is doing, or why moves cannot help.
+      - alert: PulsarBrokerNeedsRestart
+        expr: max by (cluster, broker) (max_over_time(ballast_broker_needs_restart[1m])) == 1
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/runbooks.md#pulsarbrokerneedsrestart
+          summary: "Restart {{ $labels.broker }}: it is failing and does not release its bundles"
+          description: Its clients wait until it stops. Kill it if it does not shut down.
       # It fires at once, and ends two minutes after the overload so that it does not flap.
       - alert: PulsarBrokerOverloaded
         expr: max by (cluster, broker) (max_over_time(ballast_overloaded_broker_utilization[2m]))

@@ -356,3 +356,19 @@ tests:
               summary: The clients of stuck wait 4s
               description: ballast plan shows what Ballast is doing, or why moves cannot help.
       - {alertname: PulsarClientsWaiting, eval_time: 8m}
+  - name: a failing broker keeps its bundles
+    interval: 1m
+    input_series:
+      - {series: 'ballast_broker_needs_restart{cluster="a",broker="b1:8080"}', values: '_ _ 1 stale'}
+      - {series: 'ballast_broker_needs_restart{cluster="b"}', values: '0x5'}
+    alert_rule_test:
+      - {alertname: PulsarBrokerNeedsRestart, eval_time: 1m}
+      - alertname: PulsarBrokerNeedsRestart
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: a, broker: "b1:8080"}
+            exp_annotations:
+              runbook: docs/runbooks.md#pulsarbrokerneedsrestart
+              summary: "Restart b1:8080: it is failing and does not release its bundles"
+              description: Its clients wait until it stops. Kill it if it does not shut down.
+      - {alertname: PulsarBrokerNeedsRestart, eval_time: 5m}

@@ -26,6 +26,7 @@ func (s *State) Orders(now int64) State {
 	if now-s.Planned < atWork.Milliseconds() {
 		out.Strategy, out.Memory, out.TooLarge, out.Moved = s.Strategy, s.Memory, s.TooLarge, s.Moved
 		out.Model, out.Outage = s.Model, s.Outage
+		out.leadersVainMoves = s.vainMoves(now)
 	}
 	if now-s.Planned < reportsLife.Milliseconds() {
 		out.Reports, out.resting = s.Reports, s.resting

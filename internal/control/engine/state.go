@@ -29,6 +29,8 @@ type State struct {
 	Reports []Report   `json:"reports,omitempty"`
 	resting *plan.Plan // see Resting
 
+	leadersVainMoves map[string]int64 // in Orders, which has neither the failures nor the moves; see vainMoves
+
 	Guard guard.State `json:"guard"`
 	Seed  uint64      `json:"seed,string"`     // of the randomness of every plan, together with Draws
 	Draws int64       `json:"draws,omitempty"` // plans that were made with it so far

@@ -28,7 +28,7 @@ func stateUnanswered(p *planning) {
 
 // vainMoves returns the bundles whose last move has failed or is overdue at now, and since when. Times are Unix ms.
 func (s *State) vainMoves(now int64) map[string]int64 {
-	vain := map[string]int64{}
+	vain := maps.Collect(maps.All(s.leadersVainMoves))
 	maps.Copy(vain, s.Guard.Failed)
 	for _, t := range s.Begun {
 		if due := t.At + releaseTime.Milliseconds(); due <= now {

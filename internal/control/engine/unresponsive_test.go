@@ -40,7 +40,7 @@ func TestARestartIsAdvisedOnlyAfterAVainEvacuation(t *testing.T) {
 		snap := (&balance.Snapshot{Now: now, Brokers: []balance.Broker{{ID: "b"}, {ID: "c"}},
 			Bundles: []balance.Bundle{{Name: bundle, Owner: c.owner}},
 			History: &load.History{Brokers: map[string]load.BrokerHistory{"b": {Delay: h}}}}).Index()
-		for who, state := range map[string]State{"the leader": s} {
+		for who, state := range map[string]State{"the leader": s, "a command": s.Orders(now)} {
 			if got := state.unreleased(snap); len(got) != c.want {
 				t.Errorf("%s: %s advises %v", name, who, got)
 			}
