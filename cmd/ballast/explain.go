@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/ui/codetext"
 	"github.com/ballast-lb/ballast/internal/ui/logtext"
 	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics"
@@ -24,11 +26,13 @@ func newExplain(a *app) *cobra.Command {
 	var all bool
 	var filter logtext.Filter
 	cmd := &cobra.Command{
-		Use:   "explain BUNDLE|TOPIC|BROKER|CYCLE",
-		Short: "Explain the decisions about a bundle, a broker or a cycle",
+		Use:   "explain BUNDLE|TOPIC|BROKER|CYCLE|CODE",
+		Short: "Explain the decisions about a bundle, a broker or a cycle, or a reason code",
 		Long: `Shows what was planned, blocked or skipped, the numbers behind each decision, and the results, from the
 decision log. Name a bundle (tenant/namespace/0x00000000_0x40000000), a topic, a broker or a cycle number.
-The ID of an incident, from ballast log --kind incident, shows its cause and timeline.`,
+The ID of an incident, from ballast log --kind incident, shows its cause and timeline.
+
+A reason code, such as BROKER_DELAYED, shows its meaning and what the manual says about it. That needs no cluster.`,
 		Args: one("BUNDLE|TOPIC|BROKER|CYCLE", aBundle+", a topic, a broker, or the number of a cycle"),
 		PreRunE: func(_ *cobra.Command, args []string) (err error) {
 			if err := checkOutput(output); err != nil {
@@ -43,6 +47,9 @@ The ID of an incident, from ballast log --kind incident, shows its cause and tim
 			return err
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if codetext.IsCode(args[0]) {
+				return a.explainCode(args[0], output)
+			}
 			return a.explain(cmd.Context(), args[0], filter, output, all)
 		},
 	}
@@ -60,6 +67,18 @@ const newestLines = 12
 type explained struct {
 	Subject string   `json:"subject"`
 	Story   []string `json:"story"`
+}
+
+func (a *app) explainCode(code, output string) error {
+	lines, err := codetext.Explain(code)
+	if err != nil {
+		return err
+	}
+	if output != "table" {
+		return a.encode(output, explained{code, lines})
+	}
+	_, err = fmt.Fprintln(a.stdout, strings.Join(lines, "\n"))
+	return err
 }
 
 func (a *app) explain(ctx context.Context, subject string, f logtext.Filter, output string, whole bool) error {

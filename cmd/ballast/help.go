@@ -164,7 +164,8 @@ ballast conformance decisions.jsonl.gz`,
 ballast explain shop/orders/0x00000000_0x06666666
 ballast explain shop/orders/new
 ballast explain pulsar-broker-2 --since 2h
-ballast explain 117`,
+ballast explain 117
+ballast explain BROKER_DELAYED`,
 	"log": "ballast log --last 20\nballast log -f --kind plan,outcome\nballast log " +
 		"--broker pulsar-broker-2 --since 2h",
 	"manager show": "ballast manager show",

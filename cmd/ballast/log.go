@@ -21,12 +21,13 @@ import (
 
 // logOptions say what ballast log shows.
 type logOptions struct {
-	filter logtext.Filter
-	kinds  []string
-	since  string
-	follow bool
-	last   int
-	output string
+	filter  logtext.Filter
+	kinds   []string
+	since   string
+	follow  bool
+	details bool
+	last    int
+	output  string
 }
 
 func newLog(a *app) *cobra.Command {
@@ -55,6 +56,7 @@ that change nothing are not recorded individually.`,
 	f.StringVar(&o.since, "since", "", "only records newer than an age like 2h, or a time like 2006-01-02T15:04:05Z")
 	f.IntVarP(&o.last, "last", "n", 0, "number of most recent records; 0 = all")
 	f.BoolVarP(&o.follow, "follow", "f", false, "keep printing new records")
+	f.BoolVar(&o.details, "details", false, "print repeated records too, and the full reason of each")
 	outputFlag(f, &o.output)
 	f.Lookup("output").Usage = "table, wide or json (one record a line)"
 	return cmd
@@ -111,6 +113,7 @@ func (a *app) showLog(ctx context.Context, o logOptions) error {
 	}
 	defer sub.Close()
 	p := opstext.NewLog(a.stdout, o.output == "json")
+	p.Details = o.details
 	records = slices.DeleteFunc(latestVersions(records), func(r leader.Stored) bool { return !o.filter.Match(r.Record) })
 	if o.last > 0 && len(records) > o.last {
 		records = records[len(records)-o.last:]

@@ -12,6 +12,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/ui/codetext"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
 )
 
@@ -49,7 +50,8 @@ func (a *app) wholeNames(cmd *cobra.Command, args []string) error {
 		return nil
 	}
 	var err error
-	if slices.Contains(strings.Fields(brokerArguments), cmd.Name()) {
+	explainsCode := cmd.Name() == "explain" && slices.ContainsFunc(args, codetext.IsCode)
+	if slices.Contains(strings.Fields(brokerArguments), cmd.Name()) && !explainsCode {
 		err = whole("BROKER", args)
 	}
 	cmd.Flags().Visit(func(f *pflag.Flag) {

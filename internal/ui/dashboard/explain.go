@@ -7,6 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/status"
+	"github.com/ballast-lb/ballast/internal/ui/codetext"
 	"github.com/ballast-lb/ballast/internal/ui/logtext"
 )
 
@@ -61,13 +62,20 @@ func (a *api) decisions() {
 		},
 	)
 	type subject struct {
-		What string `query:"what" maxLength:"1000" doc:"a bundle (tenant/namespace/0x00000000_0x40000000), a broker (host:port), or the number of a cycle"`
+		What string `query:"what" maxLength:"1000" doc:"a bundle (tenant/namespace/0x00000000_0x40000000), a broker (host:port), the number of a cycle, or a reason code"`
 	}
 	get(
 		a,
 		"/explain",
 		"Get the history of a bundle, broker, cycle or incident (ballast explain)",
 		func(_ context.Context, in *subject) (storyDocument, error) {
+			if codetext.IsCode(in.What) {
+				lines, err := codetext.Explain(in.What)
+				if err != nil {
+					return storyDocument{}, huma.Error422UnprocessableEntity(err.Error())
+				}
+				return storyDocument{in.What, lines}, nil
+			}
 			f, err := logtext.ParseSubject(in.What)
 			if err != nil {
 				return storyDocument{}, huma.Error422UnprocessableEntity(err.Error())

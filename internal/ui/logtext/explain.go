@@ -189,14 +189,14 @@ func (t *teller) inPlan(r engine.Record, f Filter) {
 		t.say(r.At, "Cycle %d: %s planned to %s%s.%s", r.Cycle, planner(r.Plan, d), action(d), weight(d),
 			reason(d.Why)+warnings(d))
 		if why, held := heldBack(r, d); held {
-			t.say(r.At, "Cycle %d: blocked: %s.", r.Cycle, why)
+			t.say(r.At, "Cycle %d: blocked: %s.", r.Cycle, why.Readable())
 		} else if r.Review != nil {
 			t.say(r.At, "Cycle %d: awaiting approval (plan %s).", r.Cycle, r.Review.ID)
 		}
 	}
 	for _, l := range r.LeftOut {
 		if alone.Match(engine.Record{LeftOut: []plan.LeftOut{l}}) {
-			t.repeat(r, l.Why.Code+l.Bundle+l.Broker+l.Other, fmt.Sprintf("skipped%s: %s.", pair(l, f), l.Why))
+			t.repeat(r, l.Why.Code+l.Bundle+l.Broker+l.Other, fmt.Sprintf("skipped%s: %s.", pair(l, f), l.Why.Readable()))
 		}
 	}
 	if f.Broker != "" && slices.Contains(r.Missing, f.Broker) {
@@ -239,7 +239,7 @@ func reason(why plan.Reason) string {
 	if why.Code == "" {
 		return ""
 	}
-	return " Why: " + why.String() + "."
+	return " Why: " + why.Readable() + "."
 }
 
 func heldBack(r engine.Record, d plan.Decision) (plan.Reason, bool) {
@@ -306,7 +306,7 @@ func (t *teller) decisions(r engine.Record) {
 	for _, d := range r.Plan.Decisions {
 		fate := "allowed"
 		if why, held := heldBack(r, d); held {
-			fate = "blocked: " + why.String()
+			fate = "blocked: " + why.Readable()
 		}
 		t.lines = append(t.lines, fmt.Sprintf("    %s%s.%s %s.", action(d), weight(d), reason(d.Why)+warnings(d),
 			fate))
@@ -329,7 +329,7 @@ func (t *teller) leftOut(r engine.Record) {
 	}
 	for _, code := range codes {
 		l := example[code]
-		t.lines = append(t.lines, fmt.Sprintf("    skipped %s%s: %s.", times(n[code]), first(n[code], l), l.Why))
+		t.lines = append(t.lines, fmt.Sprintf("    skipped %s%s: %s.", times(n[code]), first(n[code], l), l.Why.Readable()))
 	}
 	if r.LeftOutMore > 0 {
 		t.lines = append(t.lines, fmt.Sprintf("    and %d skipped that the record does not list.", r.LeftOutMore))

@@ -82,13 +82,13 @@ func planned(r engine.Record) string {
 		return "no moves; balance unknown: " + texts(r.Blind)
 	}
 	if total == 0 {
-		return "no moves: " + cmp.Or(r.Plan.Outcome.String(), "nothing to do")
+		return "no moves: " + cmp.Or(r.Plan.Outcome.Readable(), "nothing to do")
 	}
 	text := fmt.Sprintf("planned %s", count(total, "decision"))
 	if r.Plan.Strategy != "" {
 		text += " by " + r.Plan.Strategy
 	}
-	if why := r.Plan.Outcome.String(); why != "" {
+	if why := r.Plan.Outcome.Readable(); why != "" {
 		text += ": " + why
 	}
 	blocked := r.RefusedMore
@@ -118,6 +118,8 @@ func action(d plan.Decision) string {
 		return "unload " + d.Bundle
 	case d.Destination == "":
 		return fmt.Sprintf("unload %s from %s", d.Bundle, d.Source)
+	case engine.ClientCheckOf(d).Canary:
+		return fmt.Sprintf("move %s from %s to %s as a canary", d.Bundle, d.Source, d.Destination)
 	}
 	return fmt.Sprintf("move %s from %s to %s", d.Bundle, d.Source, d.Destination)
 }
@@ -125,6 +127,9 @@ func action(d plan.Decision) string {
 // outcome is what came of a decision, in words.
 func outcome(o engine.Outcome) string {
 	text := ended(o)
+	if o.Moved() && engine.ClientCheckOf(o.Decision).Canary {
+		text += ", as a canary"
+	}
 	if o.Attempts > 1 { // a cluster that takes destinations for hints is asked again
 		text += fmt.Sprintf(" (%d unloads)", o.Attempts)
 	}
@@ -229,7 +234,7 @@ func because(why string) string {
 func texts(reasons []plan.Reason) string {
 	var out []string
 	for _, r := range reasons {
-		out = append(out, r.String())
+		out = append(out, r.Readable())
 	}
 	return strings.Join(out, "; ")
 }

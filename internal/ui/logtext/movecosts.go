@@ -32,7 +32,7 @@ func moveCosts(records []engine.Record, bundle string) (lines []string) {
 func warnings(d plan.Decision) string {
 	var text strings.Builder
 	for _, why := range d.Warnings {
-		text.WriteString(" Warning: " + why.String() + ".")
+		text.WriteString(" Warning: " + why.Readable() + ".")
 	}
 	return text.String()
 }

@@ -13,6 +13,8 @@ import (
 
 // Log prints records of the decision log.
 type Log struct {
+	Details bool // print every record, with its evidence and caveats
+
 	out   io.Writer
 	json  bool
 	table *terminal.Table
@@ -25,26 +27,18 @@ type Log struct {
 // NewLog returns a printer that writes a table, or one JSON record per line.
 func NewLog(w io.Writer, asJSON bool) *Log { return &Log{out: w, json: asJSON} }
 
-// Print adds a record. Consecutive idle cycles share one row.
+// Print adds a record. Consecutive idle cycles share one row, and so do moves that were skipped for one reason.
 func (p *Log) Print(r leader.Stored) {
 	if p.json {
 		fmt.Fprintln(p.out, string(compactJSON(r.Payload)))
 		return
 	}
-	if p.times > 0 && idle(r) != "" && idle(r) == idle(p.last) {
+	if gist := logtext.Gist(r.Record); p.times > 0 && !p.Details && gist != "" && gist == logtext.Gist(p.last.Record) {
 		p.last, p.times = r, p.times+1
 		return
 	}
 	p.line()
 	p.last, p.times = r, 1
-}
-
-// idle is why a cycle did nothing; "" = it did something, or the record is about something else.
-func idle(r leader.Stored) string {
-	if r.Plan == nil || len(r.Plan.Decisions)+r.DecisionsMore > 0 || len(r.Frozen) > 0 {
-		return ""
-	}
-	return r.Plan.Outcome.Code
 }
 
 func (p *Log) line() {
@@ -64,8 +58,12 @@ func (p *Log) line() {
 		fmt.Fprintln(p.table, "TIME\tCYCLE\tKIND\tWHAT")
 		p.begun = true
 	}
+	describe := logtext.Brief
+	if p.Details {
+		describe = logtext.Line
+	}
 	fmt.Fprintf(p.table, "%s\t%s\t%s\t%s%s\n", time.UnixMilli(r.At).UTC().Format("01-02 15:04:05"), orDash(r.Cycle),
-		r.Kind, logtext.Line(r.Record), times)
+		r.Kind, describe(r.Record), times)
 }
 
 // Flush writes the buffered rows.
