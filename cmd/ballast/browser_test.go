@@ -208,7 +208,7 @@ func TestOperatorInABrowser(t *testing.T) {
 	t.Parallel()
 	s := sit(t, "--set", "ballastReview=true")
 	s.open("")
-	s.reads(". A plan is awaiting approval.")
+	s.reads("A plan is awaiting approval.")
 	if hot := s.text(`.bars li:first-child a`); hot != "pulsar-broker-0" {
 		t.Errorf("the first broker is %q, not the hot one", hot)
 	}

@@ -43,10 +43,12 @@ function draw(n) {
   n.revision = `${n.cycle} ${n.observed}` // pages reload their data when this changes
   latest = n
   cut(n.suffix)
+  document.body.classList.toggle('read-only', !!n.readOnly)
   $('cluster').textContent = [
     n.cluster,
     n.loadManager && n.loadManager[0].toUpperCase() + n.loadManager.slice(1),
     n.pulsar && `Pulsar ${n.pulsar}`,
+    n.readOnly && 'read-only',
   ]
     .filter(Boolean)
     .join(' · ')
@@ -55,7 +57,7 @@ function draw(n) {
       : standby(n) ? 'standby' : n.mode === 'govern' && !n.leader ? 'no leader' : modes[n.mode]
   $('mode').className = `badge ${n.state}`
   $('mode').title = n.leader ? `Leader: ${n.leader}` : ''
-  $('pause').hidden = n.mode !== 'govern' && !n.leader && !n.pause
+  $('pause').hidden = n.readOnly || (n.mode !== 'govern' && !n.leader && !n.pause)
   $('pause').textContent = n.pause ? 'Resume moves' : 'Pause moves'
   page?.update?.(n)
 }

@@ -35,10 +35,24 @@ const known = (b, n) => (n == null || (b.error && !n) ? '-' : n)
 const utilization = b =>
   `${percent(b.utilization)} (${origin(b.utilizationSource, b.utilizationAgeMillis, b.predictedUtilization)})`
 
+/** @param {Parameters<typeof utilization>[0]} b */
+const utilizationCell = b =>
+  b.utilization == null
+    ? '-'
+    : el('span', {title: utilization(b)}, percent(b.utilization),
+      b.predictedUtilization && el('span.extra.dim', {}, `, about ${percent(b.predictedUtilization)} now`))
+
+/**
+ * Returns the classes of a column's cells. A narrow screen has no room for the extra ones.
+ * @param {string} key
+ * @param {unknown} isFigure
+ */
+const classes = (key, isFigure) => (isFigure ? '.n' : '') + (['broker', 'usage'].includes(key) ? '' : '.extra')
+
 const allColumns = [
   ['broker', 'Broker', b => brokerLink(b.broker), null],
   ['zone', 'Zone', b => (b.zone ? name(b.zone) : '-'), null],
-  ['usage', 'Utilization', b => (b.utilization == null ? '-' : utilization(b)), b => b.utilization ?? -1],
+  ['usage', 'Utilization', utilizationCell, b => b.utilization ?? -1],
   ['traffic', 'Traffic', b => (b.error ? '-' : rate(traffic(b))), traffic],
   ['messages', 'Messages/s', b => (b.rates && !b.error ? number(messages(b)) : '-'), b => (b.rates ? messages(b) : -1)],
   ['bundles', 'Bundles', b => known(b, b.bundles), b => b.bundles ?? -1],
@@ -60,7 +74,7 @@ const state = (b, drains) =>
         b.delay?.waitMillis > 0 && el('strong.warn', {}, `${waiting(b)} `),
         b.overloaded && el('strong.warn', {}, 'overloaded '),
         b.delay?.text && el('span.badge', {title: b.delay.text}, 'application delayed'),
-        b.observedLimit && el('span.badge', {title: b.observedLimit.origin}, observed(b)),
+        b.observedLimit && el('span.badge.extra', {title: b.observedLimit.origin}, observed(b)),
         drains?.[b.broker] && el('span.badge', {}, 'drain active'),
       ]
 
@@ -109,19 +123,18 @@ function all(view, at, frame) {
     'Brokers',
     i =>
       shown[i] && [
-        columns.map(([, , cell, figure]) => el(figure ? 'td.n' : 'td', {}, cell(shown[i]))),
-        el('td', {}, state(shown[i], last.drains)),
+        columns.map(([key, , cell, figure]) => el('td' + classes(key, figure), {}, cell(shown[i]))),
+        el('td.state', {}, state(shown[i], last.drains)),
       ],
   )
   view.append(el('h1', {}, 'Brokers'), gate(), restart(frame), total, table.box)
 
   function draw() {
     columns = allColumns.filter(([key]) => key !== 'zone' || last.brokers.some(b => b.zone))
-    table.box.classList.toggle('zoned', columns.length === allColumns.length)
     table.head.replaceChildren(
       ...columns.map(([key, label, , figure]) =>
         el(
-          figure ? 'th.n' : 'th',
+          'th' + classes(key, figure),
           {scope: 'col', 'aria-sort': key === by ? (figure ? 'descending' : 'ascending') : null},
           el(
             'button',
@@ -240,11 +253,12 @@ function one(view, id, {command}) {
                 ? [
                     `Drain started at ${clock(order.since)} by ${order.by || 'an operator'}: ` +
                       `${order.reason || 'no reason given'}. `,
-                    el('button', {type: 'button', onclick: () => command('undrain', {broker: id})}, 'End the drain'),
+                    el('button.changes', {type: 'button', onclick: () => command('undrain', {broker: id})},
+                      'End the drain'),
                   ]
                 : b
                   ? [
-                      el('button', {type: 'button', onclick: drain}, 'Drain'),
+                      el('button.changes', {type: 'button', onclick: drain}, 'Drain'),
                       ' ',
                       el('a', {href: link('decisions', '', {broker: id})}, 'Related decisions'),
                       ' · ',

@@ -28,9 +28,9 @@ const step = 100 // rows a request
 const sorts = {throughput: 'traffic', rate: 'messages', topics: 'topics', name: 'name', owner: 'broker'}
 
 // moved and held say when a bundle moved last, and until when it stays for now.
-const moved = b =>
-  b.moved &&
-  `${long(Math.max(0, Math.round((present() - b.moved) / 1000)))} ago, from ${short(b.movedFrom || 'no owner')}`
+const moved = b => b.moved && `${ago(b)}, from ${source(b)}`
+const ago = b => `${long(Math.max(0, Math.round((present() - b.moved) / 1000)))} ago`
+const source = b => short(b.movedFrom || 'no owner')
 const held = b => b.heldUntil > present() && clock(b.heldUntil)
 
 export const open = (view, at, frame) => (at.id ? one(view, at.id, frame) : all(view, at, frame))
@@ -87,7 +87,7 @@ function actions(b, frame, done) {
   const names = frame.latest()?.loadManager?.toLowerCase() === 'simple' ? ['Unload', 'Split'] : Object.keys(start)
   return names.map(what => [
     el(
-      'button',
+      'button.changes',
       {
         type: 'button',
         'aria-label': `${what} ${b.bundle}`,
@@ -149,7 +149,7 @@ function all(view, at, frame) {
         el('td.n', {}, b.rates ? rate(traffic(b)) : '-'),
         el('td.n', {}, b.rates ? number(messages(b)) : '-'),
         el('td.n', {}, b.topics ?? '-'),
-        el('td', {title: moved(b)}, moved(b)),
+        el('td', {}, b.moved && [`${ago(b)}, from `, name(source(b))]),
         el('td', {title: held(b) && b.heldWhy}, held(b)),
         el('td.do', {}, actions(b, frame, again)),
       ]

@@ -140,7 +140,7 @@ export function detail(d) {
                   ),
                   el('td.n', {}, rate(m.throughput)),
                   el('td.n', {}, m.topics),
-                  el('td', {}, outcome(m)),
+                  el('td', {}, m.canary && 'canary ', outcome(m)),
                 ),
               ),
             ),

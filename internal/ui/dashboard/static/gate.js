@@ -1,38 +1,40 @@
 // May the next broker be restarted? A lamp that says the same as `ballast restart-gate`.
 import {ask, el, name, short} from './lib.js'
+import {why} from './why.js'
 
 const every = 5000, // ms; what the lamp says must not outlive what it was made from
   again = 1500, // ms, after an error
   patience = 25000 // ms; the brokers are asked for up to 20 s
 
+/**
+ * Describes the first obstacles to a restart, and counts the others.
+ * @param {{broker?: string, bundle?: string, why: {code: string, text?: string}}[]} all
+ */
+function obstacles(all) {
+  const lines = all.slice(0, 3).map(w => {
+    const subject = w.broker || w.bundle
+    return [subject && [name(short(subject), subject), ': '], w.why.text || w.why.code, '.']
+  })
+  return all.length > 3 ? [...lines, `And ${all.length - 3} more reasons.`] : lines
+}
+
 // gate is the lamp. It asks for as long as it is on the page.
 export function gate() {
-  const element = el('p.gate', {role: 'status'})
+  const element = el('div.gate', {role: 'status'})
   let said
   function show(state, sign, ...text) {
     const now = state + text.flat().map(t => t.textContent ?? t)
     if (now === said) return // it is read aloud when it changes
     said = now
     element.className = `gate ${state}`
-    element.replaceChildren(el('b', {'aria-hidden': 'true'}, sign), el('span', {}, ...text))
+    element.replaceChildren(el('b', {'aria-hidden': 'true'}, sign), el('div', {}, ...text))
   }
   async function update() {
     let next = every
     try {
-      const g = await ask('gate', undefined, AbortSignal.timeout(patience)),
-        why = g.why || []
+      const g = await ask('gate', undefined, AbortSignal.timeout(patience))
       if (g.open) show('open', '✓', g.text)
-      else
-        show(
-          'shut',
-          '✕',
-          el('strong', {}, g.text),
-          why
-            .slice(0, 3)
-            .map(w => [' ', w.broker || w.bundle ? [name(short(w.broker || w.bundle), w.broker || w.bundle), ': '] : '', w.why.text || w.why.code, '.'])
-            .flat(2),
-          why.length > 3 ? ` And ${why.length - 3} more reasons.` : '',
-        )
+      else show('shut', '✕', el('strong', {}, g.text), why('gate', obstacles(g.why || [])))
     } catch (err) {
       next = again
       show('shut', '?', 'Cannot tell whether a restart is safe: ', err.message)

@@ -1,14 +1,16 @@
 // Now: is the cluster even, who is hot, what is done about it.
 import {bars, clock, count, el, link, name, origin, percent, planned, rate, short, takes, upper} from './lib.js'
 import {send} from './send.js'
+import {why} from './why.js'
 import {gate} from './gate.js'
 import {strip} from './heat.js'
 import {latest} from './incidents.js'
 
 export const title = 'Overview'
 
-const card = (what, value, note) =>
-  el('div.card', {}, el('small', {}, what), el('strong', {}, value), el('small', {}, note))
+const card = (what, value, note, caveat) =>
+  el('div.card', {}, el('small', {}, what), el('strong', {}, value), el('small', {}, note),
+    why(what, caveat && [upper(caveat)]))
 
 /**
  * zoneCard shows the worst loss of one zone.
@@ -51,12 +53,12 @@ export function line(e) {
 
 export function open(view, at, {command}) {
   const parts = Object.fromEntries(
-    ['verdict', 'detail', 'act', 'cards', 'findings', 'stage', 'brokers', 'plan', 'spread', 'decisions']
+    ['verdict', 'detail', 'more', 'act', 'cards', 'findings', 'stage', 'brokers', 'plan', 'spread', 'decisions']
       .map(k => [k, el('div')]),
   )
   parts.verdict = el('h1', {'aria-live': 'polite'})
   parts.detail = el('p.dim')
-  const headline = el('div', {}, parts.verdict, parts.detail, parts.act)
+  const headline = el('div', {}, parts.verdict, parts.detail, parts.more, parts.act)
   const past = strip()
   view.append(
     headline,
@@ -70,14 +72,17 @@ export function open(view, at, {command}) {
     parts.decisions,
   )
   parts.cards.className = 'cards'
+  parts.act.className = parts.stage.className = 'changes'
   let review, stage = 0
 
   function update(n) {
     if (past.element.hidden) past.draw()
-    headline.className = n.overloaded || n.delayed ? 'alarm' : ''
+    headline.className = n.overloaded || n.delayed || n.avoided || n.silent || n.state === 'outage' ? 'alarm' : ''
     parts.verdict.replaceChildren(
       el('span', {}, n.verdict.split(' ').map((word, i) => [i ? ' ' : '', el('span.word', {}, word)])))
-    parts.detail.replaceChildren(el('span', {}, upper(n.detail || ''), takes(n.takes)))
+    parts.detail.replaceChildren(el('span', {}, n.detail || ''))
+    parts.more.replaceChildren(
+      n.also ? el('ul.also', {}, n.also.map(text => el('li', {}, text))) : '', why('verdict', n.why))
     if (review !== n.review) {
       // buttons stay where they are while nothing changes
       review = n.review
@@ -135,11 +140,11 @@ export function open(view, at, {command}) {
                   n.room.fail ? `or tolerates ${count(n.room.fail, 'broker failure')}`
                     : 'cannot tolerate a broker failure',
                 )
-              : card('Headroom', 'unknown', 'needs traffic and utilization data'),
+              : card('Headroom', 'unknown', n.delayed ? 'while clients wait' : 'needs load data of every broker'),
             n.zoneLoss ? zoneCard(n.zoneLoss, n.limit) : '',
             n.recommended
               ? card('Brokers needed', `${n.recommended.needed || n.recommended.brokers} (${n.count} running)`,
-                n.recommended.reason)
+                n.recommended.brief, n.recommended.reason)
               : '',
           ]
         : []),
@@ -155,7 +160,8 @@ export function open(view, at, {command}) {
                 el(
                   'li',
                   {},
-                  el('div', {}, f.about && el('strong', {}, name(f.about), ': '), upper(f.text)),
+                  el('div', {}, f.about && el('strong', {}, name(f.about), ': '), upper(f.brief || f.text)),
+                  why(f.code, f.brief && [upper(f.text)]),
                   f.more && el('small', {}, `and ${f.more} more of this kind`),
                 ),
               ),
@@ -185,6 +191,7 @@ export function open(view, at, {command}) {
     parts.plan.replaceChildren(
       el('h2', {}, n.state === 'moving' ? 'In flight' : 'Plan'),
       ...planned(n),
+      el('p.dim', {}, takes(n.takes)),
     )
     parts.spread.replaceChildren(...concentrations(n.concentrations))
     parts.decisions.replaceChildren(

@@ -169,13 +169,13 @@ export function open(view, at, {command}) {
           ...(id
             ? [
                 el(
-                  'button.main',
+                  'button.main.changes',
                   {type: 'button', onclick: () => command('approve', {plan: id})},
                   'Approve the plan',
                 ),
                 ' ',
                 el(
-                  'button',
+                  'button.changes',
                   {
                     type: 'button',
                     onclick: () =>
