@@ -115,12 +115,24 @@ func (d door) Accept() (net.Conn, error) {
 	return c, err
 }
 
+// demoLinkKbit is a link on which the busiest broker starts out just above the overload threshold.
+const demoLinkKbit = 520_000
+
+// demoMachine is limited by its link. CPU readings are averaged over 25s, so they would lag behind the demo's
+// statistics, and a surging bundle would seem to be cheap.
+func demoMachine(id string) simulate.Broker {
+	return simulate.Broker{ID: id, Cores: 8, HeapMiB: 2048, DirectMiB: 4096, NICKbit: demoLinkKbit}
+}
+
 // startDemoCluster returns the cluster of the demo, after it has run for demoPast.
 func startDemoCluster(ctx context.Context, seed uint64) (*simulate.Embedded, error) {
 	config := simulate.DemoCluster(seed)
 	config.Start = time.Now().Add(-demoPast).UnixMilli()
 	config.Queues = &simulate.Queues{LinkDelay: 150 * time.Millisecond}
-	config.Settings.LoadBalancerOverrideBrokerNicSpeedGbps = config.Brokers[0].NICKbit / 1e6 // also on a slowed link
+	config.Settings.LoadBalancerOverrideBrokerNicSpeedGbps = demoLinkKbit / 1e6 // also on a slowed link
+	for i, b := range config.Brokers {
+		config.Brokers[i] = demoMachine(b.ID)
+	}
 	// Nobody wants to wait a minute until figures follow what was done.
 	config.Timing = simulate.DefaultTiming
 	config.Timing.Boot = 3 * time.Second

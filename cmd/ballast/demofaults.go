@@ -55,8 +55,8 @@ func (d *demo) hurts() []dashboard.Deed {
 func heat(c *simulate.Cluster) error {
 	bundles := c.Snapshot().Bundles
 	at := slices.IndexFunc(bundles, func(b balance.Bundle) bool { return b.Namespace == "iot/sensors" })
-	for step := 0; step < 100 && c.Sample(simulate.Usage).Peak < 1; step++ {
-		if err := c.Scale(bundles[at].Name, 1.1); err != nil {
+	for step := 0; step < 500 && c.Sample(simulate.Usage).Peak < 1; step++ {
+		if err := c.Scale(bundles[at].Name, 1.02); err != nil {
 			return err
 		}
 	}
@@ -103,12 +103,12 @@ func addUnreachable(c *simulate.Cluster) error {
 	if slices.Contains(c.Brokers(), demoNewcomer) {
 		return fmt.Errorf("%s has been added already: restart the demo to repeat this", demoNewcomer)
 	}
-	return errors.Join(c.AddBroker(simulate.DemoMachine(demoNewcomer)), c.SetReachable(demoNewcomer, false))
+	return errors.Join(c.AddBroker(demoMachine(demoNewcomer)), c.SetReachable(demoNewcomer, false))
 }
 
 // repairNetwork ends the faults of fillLink and addUnreachable.
 func repairNetwork(c *simulate.Cluster) error {
-	err := c.SetLink(demoCongested, simulate.DemoMachine(demoCongested).NICKbit)
+	err := c.SetLink(demoCongested, demoLinkKbit)
 	if slices.Contains(c.Brokers(), demoNewcomer) {
 		err = errors.Join(err, c.SetReachable(demoNewcomer, true))
 	}

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -182,6 +183,13 @@ func (d *demoInstance) press(button string) {
 	}
 }
 
+var anyFigure = regexp.MustCompile(` \d[\w.%]*`)
+
+// wording returns what a status shows at first sight, with N for each figure.
+func wording(n *status.Now) string {
+	return anyFigure.ReplaceAllString(n.Verdict+" "+n.Detail+" "+strings.Join(n.Also, " "), " N")
+}
+
 // watch returns the status in each second of a period, and logs its changes.
 func (d *demoInstance) watch(period time.Duration) []status.Now {
 	seen := make([]status.Now, period/time.Second)
@@ -189,10 +197,10 @@ func (d *demoInstance) watch(period time.Duration) []status.Now {
 		time.Sleep(time.Second)
 		n := &seen[i]
 		d.get("", "now", n)
-		if i == 0 || n.Verdict+n.Detail != seen[i-1].Verdict+seen[i-1].Detail {
+		if i == 0 || wording(n) != wording(&seen[i-1]) {
 			peak, wait, moves := d.truth()
-			d.Logf("%ds (peak %.2f, wait %.0fs, %d moves): %s | %s %v", i+1, peak, wait.Seconds(), len(moves), n.Verdict,
-				n.Detail, n.Findings)
+			d.Logf("%ds (peak %.2f, wait %.0fs, %d moves): %s | %s %v %v", i+1, peak, wait.Seconds(), len(moves), n.Verdict,
+				n.Detail, n.Also, n.Findings)
 		}
 	}
 	return seen

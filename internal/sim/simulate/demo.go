@@ -57,15 +57,10 @@ func DemoCluster(seed uint64) Config {
 	}
 	brokers := make([]Broker, DemoBrokers)
 	for i := range brokers {
-		brokers[i] = DemoMachine(DemoBroker(i))
+		brokers[i] = Broker{ID: DemoBroker(i), Cores: 4, HeapMiB: 2048, DirectMiB: 4096, NICKbit: 1e6}
 	}
 	return Config{Name: "demo", Seed: seed, Settings: set, Brokers: brokers, Namespaces: namespaces}
 }
 
 // DemoBroker is the id of one of its brokers.
 func DemoBroker(i int) string { return fmt.Sprintf("pulsar-broker-%d:8080", i) }
-
-// DemoMachine is a broker like those of the demonstration.
-func DemoMachine(id string) Broker {
-	return Broker{ID: id, Cores: 4, HeapMiB: 2048, DirectMiB: 4096, NICKbit: 1e6}
-}

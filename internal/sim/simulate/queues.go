@@ -69,6 +69,15 @@ func (b *broker) queued() bool {
 	return false
 }
 
+// linkDelay is what the link of a broker with a queue adds to a request: nothing if it runs out of CPU first.
+func (b *broker) linkDelay() time.Duration {
+	cpu, in, out := b.work(b.demand(b.c.Elapsed()))
+	if cpu/(100*b.Cores) > max(in, out)/b.NICKbit {
+		return 0
+	}
+	return b.c.cfg.Queues.LinkDelay
+}
+
 // Wait returns how long the messages of the bundle that is furthest behind wait, at the rate of its clients.
 func (c *Cluster) Wait() time.Duration {
 	longest := 0.0
@@ -121,7 +130,7 @@ func (p probed) Ping(ctx context.Context, id string) (took time.Duration, err er
 		}
 		took = calmPing
 		if b.count(); b.queued() {
-			took += c.cfg.Queues.LinkDelay + c.cfg.Queues.Stall
+			took += b.linkDelay() + c.cfg.Queues.Stall
 		}
 		return nil
 	})
@@ -133,7 +142,7 @@ func (p probed) ProbePort(ctx context.Context, id string) (took cluster.PortTime
 	err = p.ask(ctx, func(c *Cluster) error {
 		b, err := c.answering(id)
 		if err == nil && b.queued() {
-			took.RoundTrip, took.Stall = took.RoundTrip+c.cfg.Queues.LinkDelay, c.cfg.Queues.Stall
+			took.RoundTrip, took.Stall = took.RoundTrip+b.linkDelay(), c.cfg.Queues.Stall
 		}
 		return err
 	})

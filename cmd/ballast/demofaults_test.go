@@ -1,0 +1,76 @@
+package main
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// play presses a button of the balanced demo and watches it for a period. It fails unless what the dashboard says
+// meanwhile matches a pattern, and returns the number of moves.
+func (d *demoInstance) play(button string, period time.Duration, pattern string) (moves int) {
+	d.Helper()
+	_, _, before := d.truth()
+	d.press(button)
+	var said strings.Builder
+	for _, n := range d.watch(period) {
+		fmt.Fprintln(&said, wording(&n))
+		if all := fmt.Sprint(n.Detail, n.Why, n.Findings); strings.Contains(all, "its host") {
+			d.Fatalf("the host is blamed: %s", all)
+		}
+	}
+	if !regexp.MustCompile("(?s)" + pattern).MatchString(said.String()) {
+		d.Errorf("the dashboard did not say %s", pattern)
+	}
+	_, _, after := d.truth()
+	return len(after) - len(before)
+}
+
+func (d *demoInstance) expectRelief() {
+	d.Helper()
+	if peak, wait, _ := d.truth(); peak > 0.85 || wait > time.Second {
+		d.Errorf("the highest utilization is %.2f, and clients wait %v", peak, wait)
+	}
+}
+
+func TestDemoFaultsOnASimulatedClock(t *testing.T) {
+	t.Parallel()
+	for name, check := range map[string]func(*demoInstance){
+		"hot bundle": func(d *demoInstance) {
+			d.play("Make a bundle hot", 45*time.Second, `Overloaded: .*Ballast is moving`)
+			d.expectRelief()
+		},
+		"full link": func(d *demoInstance) {
+			d.play("Fill the link of "+demoCongested, time.Minute, `its link is full. Ballast (is moving|has moved)`)
+			d.expectRelief()
+		},
+		"scheduled messages": func(d *demoInstance) {
+			if moves := d.play("Schedule messages", time.Minute, `the broker is not the cause`); moves > 0 {
+				d.Errorf("%d bundles moved", moves)
+			}
+		},
+		"unreachable broker": func(d *demoInstance) {
+			d.play("Add an unreachable broker", 45*time.Second, `A canary is testing.*clients cannot reach pulsar-broker-6`)
+			_, decisions := d.request("", "GET", "/api/v1/decisions", "")
+			for text, want := range map[string]string{
+				string(decisions):                           `a canary was taken back from pulsar-broker-6`,
+				d.command("log"):                            `canary \S+ was taken back.*\n(.*\n)*.*could not reach \S+ \(\d+ times\)`,
+				d.command("log", "--details"):               `as a canary: .*its clients did not arrive`,
+				d.command("explain", demoNewcomer, "--all"): `as a canary`,
+				d.command("explain", "BROKER_UNREACHABLE"):  `^BROKER_UNREACHABLE means: clients cannot reach`,
+			} {
+				if !regexp.MustCompile(want).MatchString(text) {
+					d.Errorf("want %s:\n%s", want, text)
+				}
+			}
+			d.expectRelief()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { check(newDemoRig(t, 1).start()) })
+		})
+	}
+}
