@@ -41,6 +41,12 @@ func TestCrashes(t *testing.T) {
 			harness.Target(t, "interruption", gap, "at most 15s", gap <= 15*time.Second)
 		})
 	}
+	t.Run("doctor", func(t *testing.T) {
+		if out, log, _ := run(t, r.c, "doctor", "-o", "json"); !strings.Contains(out, "CRASH_REASSIGNED") ||
+			strings.Contains(out, "FOREIGN") {
+			t.Errorf("doctor says:\n%s%s", out, log)
+		}
+	})
 	r.spareLiveBrokers(t)
 	for _, p := range slices.Backward(r.instances) {
 		p.stop(t)

@@ -40,6 +40,7 @@ var verify = []group{
 	{name: "Relief", tests: `LimitedLinks/Modular-10G-Ballast/surge-140`},
 	{name: "Applications", tests: `Applications/Modular/^scheduled$`},
 	{name: "Starved broker", tests: `StarvedBrokerIsEvacuated/Modular-true-Ballast/lock`},
+	{name: "Crashed broker", tests: `Crashes/^lock$`},
 	{name: "Unreachable brokers", tests: `ScaleOutSparesClients/Modular RolloutStopsAtAnUnreachableBroker/Extensible`},
 	{name: "Failing rollouts and moves", tests: `RolloutVerifiesEachRestart MovesAreChecked`},
 	{name: "Commits", tests: `CommitsAreProtected/detected`},
@@ -76,6 +77,10 @@ var measure = []group{
 		NamespaceOfManyTransactionalBundles`},
 	{name: "Moves in waves", tests: `WavesStrandNoConsumer`},
 	{name: "Faults", tests: `FaultInjection FaultScheduleBesidePulsar`},
+	{name: "Crashes", tests: `Crashes OrphansArePlacedByLoad ClientsSurviveManyCrashes
+		ClientsSurviveMovesOffALiveBroker`},
+	{name: "Crashes, Pulsar 4.0", version: "4.0.7", tests: `Crashes ClientsSurviveManyCrashes`},
+	{name: "Crashes, Pulsar 5.0", version: "5.0.1", tests: `Crashes ClientsSurviveManyCrashes`},
 	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle KubernetesRolloutCommand KubernetesBatchedRollout`},
 	{name: "Long checks", tests: `OverloadDuringMaintenance GovernOnModular AnUnservedBundleReturns/Extensible
 		MoveEffects RecordIsCompleteAndReadOnly KubernetesChartAuthentication ManagerSwitch RestartOnModular`},
