@@ -195,7 +195,9 @@ func (m *Meter) keepsUp() (measured bool) {
 func (m *Meter) addPort(x *PortReading) {
 	r := &m.r
 	if m.probedPort = true; x.Failed {
-		r.Stalls, r.RoundTrips = nil, nil
+		if r.RoundTrips = nil; r.Missed == 0 || !Stalled(r) { // a stalled broker that answers nothing has not recovered
+			r.Stalls = nil
+		}
 		return
 	}
 	r.RoundTrips = lastOf(r.RoundTrips, x.RoundTrip, mostRoundTrips)

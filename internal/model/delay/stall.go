@@ -29,18 +29,21 @@ const missedProbe = float64(cluster.ProbeTimeout / time.Millisecond)
 // data path.
 func Stalled(r *load.DelayReadings) bool { return stall(r) >= LongStall || unanswered(r) }
 
-// unanswered reports whether a broker keeps missing the deadline of its probes while nearly all its traffic waits, and
-// no queue on its link explains that. It needs no probe of the client port.
+// unanswered reports whether a broker keeps missing the deadline of its probes while nearly all its traffic waits. It
+// stands in for a client port that cannot be probed. A prompt answer there would show that the broker's threads run.
 func unanswered(r *load.DelayReadings) bool {
-	return r.Missed >= leastStalls && !Queued(r) && nearlyAllWaits(r, checked(r))
+	return r.Missed >= leastStalls && len(r.RoundTrips) == 0 && nearlyAllWaits(r, checked(r))
 }
 
-// excuseMissedProbes forgets the missed deadlines in some brokers' readings if most have them. The fault is then
-// likely on Ballast's side. Entries can be nil.
+// excuseMissedProbes forgets the missed deadlines in some brokers' readings if most have them, which suggests a fault
+// on Ballast's side, or if writes also wait on a broker that answers. Entries can be nil.
 func excuseMissedProbes(all []*load.DelayReadings) {
 	probed := slices.DeleteFunc(slices.Clone(all), func(r *load.DelayReadings) bool { return r == nil })
 	missing := slices.DeleteFunc(slices.Clone(probed), func(r *load.DelayReadings) bool { return r.Missed == 0 })
-	if 2*len(missing) <= len(probed) {
+	storage := slices.ContainsFunc(probed, func(r *load.DelayReadings) bool {
+		return r.Missed == 0 && slices.ContainsFunc(r.Topics, writeWaits)
+	})
+	if 2*len(missing) <= len(probed) && !storage {
 		return
 	}
 	for _, r := range missing {

@@ -12,7 +12,7 @@ import (
 // one that will be the busiest if its change goes on. before has the bytes/s in the previous list.
 func (w *watch) renewChosen(before map[*topic]float64) {
 	w.chosen, w.busiest = choose(w.active, usualTopics), nil
-	w.turn, w.repeatTurn = 0, false
+	w.repeatTurn = false
 	highest := 0.0
 	for _, t := range w.chosen {
 		if next := 2*bytes(t.Rates) - before[t]; readCost(t) == 1 && (w.busiest == nil || next > highest) {

@@ -10,7 +10,6 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay"
-	"github.com/ballast-lb/ballast/internal/util/fetch"
 )
 
 const (
@@ -28,8 +27,8 @@ func (w *watch) stalls(ctx context.Context, in input) bool {
 	if w.portFailures >= pings && w.o.Now().Sub(w.portFailedAt) < portRetry && !long(w.slowest) {
 		return false // a firewall may hold each try for seconds
 	}
-	var beside fetch.Group
-	defer beside.Close()
+	var beside sync.WaitGroup
+	defer beside.Wait()
 	// Only its traffic tells a surge from a fault, so a sample begins while the stall is being confirmed.
 	maySample := in.estimate != nil && w.sampling == nil && !in.delayed && !w.o.Inline
 	for range mostStalls {
@@ -49,7 +48,8 @@ func (w *watch) stalls(ctx context.Context, in input) bool {
 		}
 		if maySample && long(stall) {
 			maySample, in.inRelief, in.lacksCPU = false, true, true
-			beside.Go(func(ctx context.Context) { w.measureRates(ctx, in) })
+			beside.Go(func() { w.measureRates(ctx, in) })
+			defer w.publishDelay(ctx) // the verdict must not wait for the sample
 		}
 	}
 	return delay.Stalled(w.meter.Readings())

@@ -81,7 +81,9 @@ func (w *watch) step(ctx context.Context, in input) {
 	if !in.rates || w.window.measured {
 		return
 	}
-	if w.stallsDuring(ctx, in, func(ctx context.Context) { w.measureRates(ctx, in) }) {
+	if in.lacksCPU { // that is no reason to give up its sample, which ends once it counts as failing
+		w.measureRates(ctx, in)
+	} else if w.stallsDuring(ctx, in, func(ctx context.Context) { w.measureRates(ctx, in) }) {
 		w.publishDelay(ctx)
 	}
 }

@@ -7,9 +7,11 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
@@ -123,5 +125,17 @@ func TestOnlyOneOfThreeBrokersIsEvacuated(t *testing.T) {
 	r.play(t, 5*time.Minute)
 	if got := r.evacuated(); len(got) != 1 {
 		t.Errorf("evacuated %v%s", got, r.history())
+	}
+}
+
+func TestAnEvacuationEndsWhenItsBrokerRecovers(t *testing.T) {
+	r := newStallingRig(1, 4)
+	r.Layers = []settings.Layer{connect.Given(map[string]string{"ballastMaxTopicsPerSecond": "0.2"}, "test")}
+	r.setLink(0, linkKbit/10, time.Minute)
+	r.setLink(0, 10*linkKbit, 90*time.Second)
+	r.play(t, 4*time.Minute)
+	early, late := r.topicsMoved(0, 105*time.Second), r.topicsMoved(105*time.Second, time.Minute)
+	if len(r.evacuated()) == 0 || early >= 2*len(r.bundles[0]) || late > 0 {
+		t.Errorf("%d topics moved until its recovery, and %d afterwards%s", early, late, r.history())
 	}
 }

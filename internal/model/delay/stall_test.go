@@ -1,0 +1,40 @@
+package delay
+
+import (
+	"testing"
+
+	"github.com/ballast-lb/ballast/balance/load"
+)
+
+func TestAStallOutlastsAFailedProbeOnlyWhileNothingAnswers(t *testing.T) {
+	for probe, want := range map[float64]bool{5: false, missedProbe: true} {
+		var m Meter
+		m.Add(Reading{At: 1000, Probe: &ProbeReading{Took: probe, Peers: 5}})
+		for range leastStalls {
+			m.Add(Reading{At: 2000, Port: &PortReading{RoundTrip: 1, Stall: 1000}})
+		}
+		m.Add(Reading{At: 3000, Port: &PortReading{Failed: true}})
+		if got := Stalled(m.Readings()); got != want {
+			t.Errorf("after a probe of %vms, stalled is %v", probe, got)
+		}
+	}
+}
+
+func TestMissedProbesBlameNoBrokerForSlowStorage(t *testing.T) {
+	for name, tc := range map[string]struct {
+		roundTrips []float64
+		peerWrite  float64
+		want       bool
+	}{
+		"only its own writes wait":  {want: true},
+		"its client port is prompt": {roundTrips: []float64{1}},
+		"a peer's writes wait too":  {peerWrite: 3000},
+	} {
+		own := &load.DelayReadings{Missed: leastStalls, RoundTrips: tc.roundTrips,
+			Queues: []load.QueueReading{{Wait: 3000}}, Topics: []load.TopicWait{{Write: 3000}}}
+		excuseMissedProbes([]*load.DelayReadings{own, nil, {Topics: []load.TopicWait{{Write: tc.peerWrite}}}})
+		if got := Stalled(own); got != tc.want {
+			t.Errorf("%s: stalled is %v", name, got)
+		}
+	}
+}
