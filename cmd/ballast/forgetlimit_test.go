@@ -7,6 +7,12 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chromedp/chromedp"
+
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/status"
 )
 
@@ -41,4 +47,30 @@ func TestAnOperatorForgetsALimit(t *testing.T) {
 			t.Errorf("forgetting it again: status %d: %s", code, answer)
 		}
 	})
+}
+
+// The limit is that of a broker that has left, so only its similar peers show it.
+func TestALimitIsForgottenInABrowser(t *testing.T) {
+	t.Parallel()
+	s := browse(t)
+	cluster := simulate.DemoCluster(1)
+	c, environment := embeddedCluster(t, cluster, simulate.EmbeddedOptions{SelfDriven: true})
+	const gone = "<b>gone:8080"
+	now, nic := time.Now().UnixMilli(), cluster.Brokers[0].NICKbit
+	model := &load.History{At: now, Brokers: map[string]load.BrokerHistory{gone: {}},
+		Limits: map[string]load.ObservedLimit{gone: {Kind: load.LimitMeasured, Resource: loadmodel.BandwidthOut,
+			Value: 0.8 * nic, Reported: nic, At: now, Until: now + time.Hour.Milliseconds(), Verified: true}}}
+	publishRecord(t, c, engine.Record{Version: engine.RecordVersion, At: now, Instance: "i", Epoch: 1, Seq: 1,
+		Kind: engine.KindLeader, Leader: &engine.Leadership{}, State: &engine.State{Planned: now, Model: model}})
+
+	s.address = "http://" + visit(t, environment, "--mode", "govern", "--take-over").address
+	s.open("#/brokers/" + simulate.DemoBroker(5))
+	s.reads("It reports the same capacity as " + gone)
+	s.picture("limit")
+	s.button("Forget the limit")
+	s.do("confirm", chromedp.Click(`#ask-do`))
+	s.reads("Forgot the observed limit of " + gone)
+	if out, stderr, code := ballast(t, environment, "brokers"); code != exitOK || strings.Contains(out, "presumed") {
+		t.Errorf("brokers exits with %d: %s%s", code, out, stderr)
+	}
 }
