@@ -22,8 +22,9 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-func channelWriter(log topics.Log) *reassign.Writer {
-	return &reassign.Writer{Log: log, Now: time.Now,
+// channelWriter returns a writer that takes some brokers for dead.
+func channelWriter(log topics.Log, dead ...string) *reassign.Writer {
+	return &reassign.Writer{Log: log, Now: time.Now, Dead: func() []string { return dead },
 		Version: func(context.Context, string) (string, error) { return harness.Version(), nil }}
 }
 
@@ -133,7 +134,7 @@ func TestClientsSurviveMovesOffALiveBroker(t *testing.T) {
 	full(t)
 	r, victim := startSafetyRig(t)
 	placeSystemBundles(t, r.c, r.c.Brokers()[0])
-	writer := channelWriter(r.log)
+	writer := channelWriter(r.log, victim.ID)
 	play := func(name string, starved bool, write eventWriter) {
 		t.Run(name, func(t *testing.T) {
 			for range 3 {

@@ -43,6 +43,15 @@ func (m *Mover) dead() []string {
 	return m.o.Liveness.Dead()
 }
 
+// orphaned reports whether a move's source has died with the bundle. Waiting for it would delay the reassignment.
+func (m *Mover) orphaned(d plan.Decision, o cluster.Ownership) bool {
+	return o.Owner == d.Source && slices.Contains(m.dead(), d.Source)
+}
+
+func sourceDied(d plan.Decision) engine.Outcome {
+	return engine.Outcome{Result: engine.Skipped, Why: "abandoned: " + d.Source + " is dead and still holds the bundle"}
+}
+
 // reassign gives a dead broker's bundle to its destination. Its clients are waiting, so nothing is prepared first.
 func (m *Mover) reassign(ctx context.Context, d plan.Decision) engine.Outcome {
 	o, err := m.o.Owners.Owner(ctx, d.Bundle)

@@ -6,9 +6,11 @@ import (
 	"maps"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/control/mover"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -20,6 +22,7 @@ type writable struct {
 	system
 	dead    []string
 	cutOff  bool
+	dies    bool // instead of releasing a bundle
 	written []string
 }
 
@@ -41,6 +44,10 @@ func (w *writable) Force(_ context.Context, bundle, _, to string) error {
 func (w *writable) write(how, bundle, to string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	if w.dies {
+		w.dead = []string{a}
+		return nil
+	}
 	w.owners[bundle], w.written = to, append(w.written, how)
 	return nil
 }
@@ -79,6 +86,18 @@ func TestOnlyADeadBrokerIsForced(t *testing.T) {
 				out.Why)
 		}
 	}
+}
+
+func TestAMoveDoesNotWaitForASourceThatDies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := plan.Decision{Action: plan.Transfer, Bundle: "shop/orders/0x00000000_0xffffffff", Source: a, Destination: b,
+			Why: plan.Reason{Code: outcome.Evacuates.ID}}
+		w, begun := &writable{system: system{owners: map[string]string{d.Bundle: a}}, dies: true}, time.Now()
+		own, inherited := w.mover().Run(t.Context(), d), w.mover().Follow(t.Context(), d, begun.Add(time.Minute))
+		if own.Result != engine.Skipped || inherited.Result != engine.Skipped || time.Since(begun) > 0 {
+			t.Errorf("%s and %s after %v", own.Result, inherited.Result, time.Since(begun))
+		}
+	})
 }
 
 func TestRescueTakesAllSystemBundlesOfADeadBroker(t *testing.T) {

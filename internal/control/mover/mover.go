@@ -270,6 +270,8 @@ func (m *Mover) landed(ctx, going context.Context, d plan.Decision, c *claim, fa
 		switch {
 		case err != nil:
 			last = err.Error()
+		case !guard.Reassigns(d) && m.orphaned(d, o):
+			return sourceDied(d)
 		case binding && d.Destination == "" && free:
 			return engine.Outcome{Result: engine.Done} // released; its next lookup gives it an owner
 		case o.State != event.Owned:
@@ -335,6 +337,8 @@ func (m *Mover) found(ctx context.Context, d plan.Decision) (out engine.Outcome,
 	case err != nil:
 		out.Why = err.Error()
 		return out, false
+	case m.orphaned(d, o):
+		out = sourceDied(d)
 	case o.State == event.Owned && o.Owner == d.Source:
 		out.Why = fmt.Sprintf("%s still owns it", d.Source)
 		return out, false

@@ -43,8 +43,9 @@ func (e *examination) reassignmentObstacle(ctx context.Context) error {
 	var ips []string
 	for _, b := range e.facts.Brokers {
 		ip, err := e.Admin.Connect(ctx, b.ID, "")
-		if err == nil && slices.Contains(ips, ip) && slices.Contains(members, ip) {
-			return fmt.Errorf("several brokers share the address %s, so the channel cannot confirm a death", ip)
+		if err == nil && (slices.Contains(ips, ip) || !slices.Contains(members, ip)) {
+			return fmt.Errorf("the channel cannot confirm a death, because %s does not connect to it from an address "+
+				"of its own (%s)", b.ID, ip)
 		}
 		ips = append(ips, ip)
 	}

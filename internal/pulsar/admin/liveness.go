@@ -59,8 +59,11 @@ func connectTo(ctx context.Context, address string) (ip string, err error) {
 func (c *Client) ChannelMembers(ctx context.Context) (ips []string, err error) {
 	state, err := c.topicClients(ctx, topics.ServiceUnitState)
 	for _, p := range state.Producers {
+		if ip := net.ParseIP(p.Address); ip != nil {
+			p.Address = ip.String() // Java spells IPv6 addresses in full
+		}
 		if !p.Own {
-			ips = append(ips, net.ParseIP(p.Address).String()) // Java spells IPv6 addresses in full
+			ips = append(ips, p.Address)
 		}
 	}
 	return ips, err

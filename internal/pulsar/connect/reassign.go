@@ -33,8 +33,8 @@ func (c *Cluster) writeOwnership(s *leader.Service, moves, rescues *mover.Option
 	if c.CannotReassign() != nil {
 		return
 	}
-	watch := reassign.NewWatch(c.Admin, s.Clock, c.Logger)
-	writer := &reassign.Writer{Log: c.Topics, Now: time.Now, Version: c.Admin.Version}
+	watch := reassign.NewWatch(c.Admin, c.Runtime, s.Clock, c.Logger)
+	writer := &reassign.Writer{Log: c.Topics, Now: time.Now, Version: c.Admin.Version, Dead: watch.Dead}
 	s.Liveness, s.WatchLiveness = watch, watch.Run
 	moves.Liveness, moves.Channel = watch, leader.LockedChannel(writer, s.Lock)
 	rescues.Liveness, rescues.Channel = watch, writer
@@ -46,9 +46,9 @@ func (c *Cluster) simulateOwnership(ctx context.Context, on SimulatedCluster, mo
 	if !ok || c.CannotReassign() != nil {
 		return
 	}
-	watch := reassign.NewWatch(watched, on, c.Logger)
+	watch := reassign.NewWatch(watched, c.Runtime, on, c.Logger)
 	moves.Liveness = polledWatch{watch, func() { watch.Poll(ctx) }}
-	moves.Channel = &reassign.Writer{Log: c.Topics, Now: on.Now,
+	moves.Channel = &reassign.Writer{Log: c.Topics, Now: on.Now, Dead: watch.Dead,
 		Version: func(context.Context, string) (string, error) { return c.Version, nil }}
 }
 

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -20,7 +21,7 @@ const (
 	confirmTime = 2 * time.Second
 	// suddenLimit is how soon after its last accepted connection Pulsar's leader must miss a broker. The kernel closes
 	// the connections of a dead process at once. A partitioned broker, which may still serve clients, is missed only
-	// after the keep-alive of 30s.
+	// after a keep-alive interval, so half of that is the limit if it is shorter.
 	suddenLimit = 15 * time.Second
 	// verdictLife is how long the result of a poll is used.
 	verdictLife = 5 * time.Second
@@ -43,6 +44,7 @@ type Watch struct {
 	cluster Cluster
 	clock   cluster.Clock
 	logger  *slog.Logger
+	sudden  time.Duration // see suddenLimit
 
 	brokers map[string]*evidence
 	listed  time.Time // when the registry was read
@@ -59,16 +61,22 @@ type evidence struct {
 	ip       string    // that last accepted a connection
 	accepted time.Time // when
 	closed   bool      // the last attempt failed
-	missed   time.Time // since when Pulsar's leader has missed it too; zero = it does not
+	missed   time.Time // since when Pulsar's leader has missed it too; zero = it does not, or that is uncertain
+	vanished bool      // both witnesses lost it at about the same time, and neither has seen it since
+	resolved time.Time // when its name was last resolved
 }
 
-func (e *evidence) suspect(now time.Time) bool {
-	return e.closed && (!e.missed.IsZero() || now.Sub(e.accepted) <= suddenLimit)
+func (w *Watch) suspect(e *evidence, now time.Time) bool {
+	return e.closed && (e.vanished || now.Sub(e.accepted) <= w.sudden)
 }
 
-// NewWatch returns a watch that knows nothing until it is polled.
-func NewWatch(c Cluster, clock cluster.Clock, logger *slog.Logger) *Watch {
-	return &Watch{cluster: c, clock: clock, logger: logger}
+// NewWatch returns a watch that knows nothing until it is polled. config is a broker's runtime configuration.
+func NewWatch(c Cluster, config map[string]string, clock cluster.Clock, logger *slog.Logger) *Watch {
+	w := &Watch{cluster: c, clock: clock, logger: logger, sudden: suddenLimit}
+	if seconds, err := strconv.ParseInt(config["keepAliveIntervalSeconds"], 10, 32); err == nil && seconds > 0 {
+		w.sudden = min(w.sudden, time.Duration(seconds)*time.Second/2)
+	}
+	return w
 }
 
 // Dead implements cluster.Liveness. The caller must not change the result.
@@ -111,11 +119,11 @@ func (w *Watch) Poll(ctx context.Context) {
 	var dead []string
 	for id, e := range w.brokers {
 		switch {
-		case !slices.Contains(missed, id) || !e.suspect(now):
+		case !slices.Contains(missed, id) || !w.suspect(e, w.clock.Now()):
 			e.missed = time.Time{}
 			continue
 		case e.missed.IsZero():
-			e.missed = now
+			e.missed, e.vanished = now, true
 		}
 		if now.Sub(e.missed) >= confirmTime {
 			dead = append(dead, id)
@@ -167,10 +175,14 @@ func (w *Watch) connect(ctx context.Context, now time.Time) {
 	attempts := make([]context.Context, 0, len(w.brokers))
 	for id, e := range w.brokers {
 		attempts = append(attempts, cluster.Beside(w.clock, func() {
-			ip, err := w.cluster.Connect(ctx, id, e.ip)
+			last := e.ip
+			if now.Sub(e.resolved) >= registryEvery { // another pod can have taken the address
+				last, e.resolved = "", now
+			}
+			ip, err := w.cluster.Connect(ctx, id, last)
 			e.closed = err != nil
 			if err == nil {
-				e.ip, e.accepted = ip, now
+				e.ip, e.accepted, e.vanished = ip, now, false
 			}
 		}))
 	}
@@ -179,10 +191,10 @@ func (w *Watch) connect(ctx context.Context, now time.Time) {
 	}
 }
 
-// missedByLeader returns the closed brokers that Pulsar's leader misses too, or nothing if that is uncertain. A sidecar
-// can hide the producers' addresses, so their number must fit as well.
+// missedByLeader returns the closed brokers that Pulsar's leader misses too, or nothing if that is uncertain. Each
+// other broker must have exactly one producer, at its own address.
 func (w *Watch) missedByLeader(ctx context.Context, now time.Time) (missed []string) {
-	if !slices.ContainsFunc(slices.Collect(maps.Values(w.brokers)), func(e *evidence) bool { return e.suspect(now) }) {
+	if !slices.ContainsFunc(slices.Collect(maps.Values(w.brokers)), func(e *evidence) bool { return w.suspect(e, now) }) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestLimit)
@@ -197,15 +209,17 @@ func (w *Watch) missedByLeader(ctx context.Context, now time.Time) (missed []str
 	}
 	closed := 0
 	for id, e := range w.brokers {
-		if !e.closed {
-			continue
+		if e.closed {
+			closed++
 		}
-		closed++
-		if !slices.Contains(members, e.ip) {
+		if slices.Contains(members, e.ip) {
+			e.vanished = false
+		} else {
 			missed = append(missed, id)
 		}
 	}
-	if closed > MostDead(len(w.brokers)) || len(members)+len(missed) != len(w.brokers) {
+	unexplained := slices.ContainsFunc(missed, func(id string) bool { return !w.brokers[id].closed })
+	if unexplained || closed > MostDead(len(w.brokers)) || len(members)+len(missed) != len(w.brokers) {
 		return nil
 	}
 	return missed

@@ -19,6 +19,7 @@ type fleet struct {
 	missed     string // by Pulsar's leader
 	sidecars   bool   // they hide the addresses
 	noLeader   bool
+	reused     bool // other processes have taken the old addresses
 	now        time.Time
 }
 
@@ -33,7 +34,10 @@ func (f *fleet) BrokerIDs(context.Context) ([]string, error) {
 	return strings.Split(f.registered, ""), nil
 }
 
-func (f *fleet) Connect(_ context.Context, broker, _ string) (string, error) {
+func (f *fleet) Connect(_ context.Context, broker, last string) (string, error) {
+	if f.reused && last != "" {
+		return last, nil
+	}
 	if strings.Contains(f.closed, broker) {
 		return "", errors.New("connection refused")
 	}
@@ -74,34 +78,35 @@ func (f *fleet) play(ctx context.Context, w *reassign.Watch, next fleet, d time.
 
 func newWatch(t *testing.T) (*fleet, *reassign.Watch) {
 	f := &fleet{now: time.Unix(1_800_000_000, 0)}
-	w := reassign.NewWatch(f, f, slog.New(slog.DiscardHandler))
+	w := reassign.NewWatch(f, map[string]string{"keepAliveIntervalSeconds": "10"}, f, slog.New(slog.DiscardHandler))
 	f.play(t.Context(), w, fleet{}, 3*time.Second)
 	return f, w
 }
 
 func TestDeathNeedsTwoWitnesses(t *testing.T) {
 	for name, tc := range map[string]struct {
-		before, then fleet // each for 30s
+		before, then fleet // each for one keep-alive interval
 		want         string
 	}{
-		"a crash":                 {then: fleet{closed: "b", missed: "b"}, want: "b"},
-		"a crash behind sidecars": {then: fleet{closed: "b", missed: "b", sidecars: true}, want: "b"},
-		"a third crashes":         {then: fleet{closed: "bc", missed: "bc"}, want: "bc"},
-		"half crashes":            {then: fleet{closed: "bcd", missed: "bcd"}},
-		"Pulsar's leader crashes": {then: fleet{closed: "a", noLeader: true}},
-		"a graceful shutdown":     {then: fleet{closed: "f", registered: "abcde"}},
-		"a firewall":              {then: fleet{closed: "b"}},
-		"a firewall and sidecars": {then: fleet{closed: "b", sidecars: true}},
-		"a firewall and a crash":  {then: fleet{closed: "bc", missed: "c"}, want: "c"},
-		"both behind sidecars":    {then: fleet{closed: "bc", missed: "c", sidecars: true}},
-		"the witnesses disagree":  {then: fleet{closed: "b", missed: "c"}},
-		"a frozen broker":         {then: fleet{missed: "b"}},
-		"the channel is reloaded": {then: fleet{closed: "b", missed: "abcdef"}},
-		"a partition":             {before: fleet{closed: "b"}, then: fleet{closed: "b", missed: "b"}},
-		"it was never reached":    {then: fleet{registered: "abcdefg", closed: "g", missed: "g"}},
+		"a crash":                   {then: fleet{closed: "b", missed: "b"}, want: "b"},
+		"a crash behind sidecars":   {then: fleet{closed: "b", missed: "b", sidecars: true}},
+		"sidecars hide who crashed": {then: fleet{closed: "b", missed: "c", sidecars: true}},
+		"a third crashes":           {then: fleet{closed: "bc", missed: "bc"}, want: "bc"},
+		"half crashes":              {then: fleet{closed: "bcd", missed: "bcd"}},
+		"Pulsar's leader crashes":   {then: fleet{closed: "a", noLeader: true}},
+		"a graceful shutdown":       {then: fleet{closed: "f", registered: "abcde"}},
+		"a firewall":                {then: fleet{closed: "b"}},
+		"a firewall and sidecars":   {then: fleet{closed: "b", sidecars: true}},
+		"a firewall and a crash":    {then: fleet{closed: "bc", missed: "c"}, want: "c"},
+		"both behind sidecars":      {then: fleet{closed: "bc", missed: "c", sidecars: true}},
+		"the witnesses disagree":    {then: fleet{closed: "b", missed: "c"}},
+		"a frozen broker":           {then: fleet{missed: "b"}},
+		"the channel is reloaded":   {then: fleet{closed: "b", missed: "abcdef"}},
+		"a partition":               {before: fleet{closed: "b"}, then: fleet{closed: "b", missed: "b"}},
+		"it was never reached":      {then: fleet{registered: "abcdefg", closed: "g", missed: "g"}},
 	} {
 		f, w := newWatch(t)
-		got := f.play(t.Context(), w, tc.before, 30*time.Second) + f.play(t.Context(), w, tc.then, 30*time.Second)
+		got := f.play(t.Context(), w, tc.before, 10*time.Second) + f.play(t.Context(), w, tc.then, 10*time.Second)
 		if got != tc.want {
 			t.Errorf("%s: the dead are %q, want %q", name, got, tc.want)
 		}
@@ -116,6 +121,7 @@ func TestDeathIsConfirmedAndEnds(t *testing.T) {
 		seconds time.Duration
 		dead    bool
 	}{{crashed, 1, false}, {fleet{}, 1, false}, {crashed, 2, false}, {crashed, 1, true}, {crashed, 25, true},
+		{fleet{closed: "b", noLeader: true}, 1, false}, {crashed, 3, true},
 		{fleet{missed: "b"}, 1, false}, {crashed, 3, true}} {
 		f.play(t.Context(), w, step.fleet, step.seconds*time.Second)
 		if dead := len(w.Dead()) > 0; dead != step.dead || w.Reachable("b") != (step.closed == "") {
@@ -126,6 +132,16 @@ func TestDeathIsConfirmedAndEnds(t *testing.T) {
 	if len(w.Dead()) > 0 || w.Reachable("a") {
 		t.Error("a process that was frozen still trusts its last poll")
 	}
+}
+
+func TestAReusedAddressIsResolvedAgain(t *testing.T) {
+	f, w := newWatch(t)
+	for range 12 {
+		if f.play(t.Context(), w, fleet{closed: "b", reused: true}, time.Second); !w.Reachable("b") {
+			return
+		}
+	}
+	t.Error("another process answers for the broker forever")
 }
 
 func TestOnlyTestedVersionsAreWritten(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -29,11 +30,14 @@ type Writer struct {
 	Now func() time.Time
 	// Version returns a broker's version of Pulsar, which an upgrade can change at any time.
 	Version func(ctx context.Context, broker string) (string, error)
+	// Dead returns the brokers that can be forced. It is asked last, because a broker can restart during a slow read.
+	Dead func() []string
 
 	mu        sync.Mutex
 	publisher topics.Publisher // closed with Log
 	view      *ownership.Snapshot
-	read      time.Time // when view was complete
+	read      time.Time               // when view was complete
+	checks    map[string]func() error // of the destinations' versions, each made once for view
 }
 
 // refusal is an error after which nothing was written.
@@ -64,14 +68,10 @@ func (w *Writer) Force(ctx context.Context, bundle, source, destination string) 
 }
 
 func (w *Writer) write(ctx context.Context, bundle string, next event.ServiceUnitStateData) error {
-	version, err := w.Version(ctx, next.DstBroker)
-	if err == nil {
-		err = CheckVersion(version)
-	}
-	if err != nil {
-		return refusal{err}
-	}
 	view, read, err := w.prepare(ctx)
+	if err == nil {
+		err = w.versionCheck(ctx, next.DstBroker)()
+	}
 	if err != nil {
 		return refusal{err}
 	}
@@ -84,12 +84,31 @@ func (w *Writer) write(ctx context.Context, bundle string, next event.ServiceUni
 	if err != nil {
 		return refusal{err}
 	}
+	if next.Force && !slices.Contains(w.Dead(), next.SourceBroker) {
+		return refusal{fmt.Errorf("%s no longer counts as dead", next.SourceBroker)}
+	}
 	ctx, cancel := context.WithTimeout(ctx, viewLife-w.Now().Sub(read))
 	defer cancel()
 	if _, err := w.publisher.Publish(ctx, bundle, payload); err != nil {
 		return fmt.Errorf("write the ownership of %s: %w", bundle, err)
 	}
 	return nil
+}
+
+// versionCheck returns the check of a broker's version of Pulsar, which the events of one view share.
+func (w *Writer) versionCheck(ctx context.Context, broker string) func() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.checks[broker] == nil {
+		w.checks[broker] = sync.OnceValue(func() error {
+			version, err := w.Version(ctx, broker)
+			if err != nil {
+				return err
+			}
+			return CheckVersion(version)
+		})
+	}
+	return w.checks[broker]
 }
 
 // nextVersion returns the version of an event, or an error if its source does not hold the bundle.
@@ -122,7 +141,7 @@ func (w *Writer) prepare(ctx context.Context) (*ownership.Snapshot, time.Time, e
 		if err != nil {
 			return nil, time.Time{}, fmt.Errorf("read %s: %w", topics.ServiceUnitState, err)
 		}
-		w.view, w.read = view, w.Now()
+		w.view, w.read, w.checks = view, w.Now(), map[string]func() error{}
 	}
 	return w.view, w.read, nil
 }

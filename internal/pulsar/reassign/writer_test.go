@@ -109,7 +109,7 @@ func (p slowPublisher) Publish(ctx context.Context, key string, payload []byte) 
 func dawdle(rnd *rand.Rand) { time.Sleep(time.Duration(rnd.Int64N(int64(time.Second)))) }
 
 func newWriter(log topics.Log, version string) *reassign.Writer {
-	return &reassign.Writer{Log: log, Now: time.Now,
+	return &reassign.Writer{Log: log, Now: time.Now, Dead: func() []string { return []string{dead} },
 		Version: func(context.Context, string) (string, error) { return version, nil }}
 }
 
@@ -180,6 +180,20 @@ func race(c channel, seed uint64, orphans int) {
 			c.put(bundle, &record{State: event.Owned, SourceBroker: dead, DstBroker: "pulsar:8080", Force: true,
 				VersionID: r.Data.VersionID + 1})
 		}
+	}
+}
+
+func TestABrokerThatReturnsDuringTheReadIsNotForced(t *testing.T) {
+	c := newChannel(t)
+	c.put("bundle", &record{State: event.Owned, DstBroker: dead, VersionID: 2})
+	w := newWriter(c, "")
+	w.Version = func(context.Context, string) (string, error) {
+		w.Dead = func() []string { return nil }
+		return "4.2.4", nil
+	}
+	err := w.Force(t.Context(), "bundle", dead, "a:8080")
+	if _, history := c.replay(); !refused(err) || len(history) != 1 {
+		t.Errorf("%d events: %v", len(history), err)
 	}
 }
 

@@ -63,12 +63,15 @@ func (s *server) logStats(ctx context.Context, topic string) (any, error) {
 	if err := s.exists(ctx, topic); err != nil {
 		return nil, err
 	}
-	n, err := s.e.Publishers(ctx, topic)
 	if topic == topics.ServiceUnitState {
-		var members []string
-		members, err = s.e.ChannelMembers(ctx)
-		n = len(members)
+		members, err := s.e.ChannelMembers(ctx)
+		publishers := []any{}
+		for _, id := range members {
+			publishers = append(publishers, map[string]string{"address": "/" + id})
+		}
+		return map[string]any{"publishers": publishers, "subscriptions": map[string]any{}}, err
 	}
+	n, err := s.e.Publishers(ctx, topic)
 	return map[string]any{"publishers": make([]struct{}, n), "subscriptions": map[string]any{}}, err
 }
 
