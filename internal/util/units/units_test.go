@@ -9,7 +9,7 @@ func TestSentence(t *testing.T) {
 		"40000000 bytes/s are selected, 32333333 have to leave":            "40 MB/s are selected, 32.3 MB/s have to leave",
 		"4 of 4 selected bundles leave 1 brokers":                          "4 of 4 selected bundles leave 1 broker",
 		"1 brokers are registered, 3 are wanted":                           "1 broker is registered, 3 are wanted",
-		"1 quiet bundles of 1 namespaces; 1 brokers have none":             "1 quiet bundle of 1 namespace; 1 broker has none",
+		"1 quiet bundles; 1 namespaces have none":                          "1 quiet bundle; 1 namespace has none",
 		"21 brokers, 1 cycles":                                             "21 brokers, 1 cycle",
 		"10.244.100.101:8080 owns t/n/0x40000000_0x80000000 since 90 s": "10.244.100.101:8080 owns " +
 			"t/n/0x40000000_0x80000000 since 1m30s",
