@@ -51,11 +51,6 @@ func (t *Tracker) remember(o Observation) {
 	t.moves = slices.DeleteFunc(t.moves, func(m incident.Move) bool { return f.at-m.End > memory })
 }
 
-// hasPeakOf reports whether a broker's values count for the peaks. An overload or a delay states those of its own.
-func (x *tracked) hasPeakOf(broker string) bool {
-	return broker == x.Broker || x.Kind != incident.Overload && x.Kind != incident.Delay && x.Concerns(broker)
-}
-
 // plot adds the frames that the incident lacks to its series and its peaks.
 func (x *tracked) plot(frames []frame, interval int64) {
 	for _, f := range frames {
@@ -76,7 +71,7 @@ func (x *tracked) plot(frames []frame, interval int64) {
 				utilization, wait = &p[incident.OwnUtilization], &p[incident.OwnWait]
 			}
 			*utilization, *wait = max(*utilization, r.utilization), max(*wait, r.wait)
-			if x.hasPeakOf(r.broker) && f.at >= x.Start && (x.End == 0 || f.at == x.signAt[r.broker]) {
+			if x.Concerns(r.broker) && f.at >= x.Start && (x.End == 0 || f.at == x.signAt[r.broker]) {
 				x.PeakUtilization, x.PeakWait = max(x.PeakUtilization, float64(r.utilization)/100), max(x.PeakWait, r.wait)
 			}
 		}

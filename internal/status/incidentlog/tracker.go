@@ -38,11 +38,12 @@ type Tracker struct {
 	// Reported means that ownership follows from load reports, so that a silent broker's bundles are unknown.
 	Reported bool
 
-	open    []*tracked
-	frames  []frame         // recent observations, oldest first
-	moves   []incident.Move // recent ones, oldest first
-	brokers map[string]presence
-	names   brokername.Names
+	open     []*tracked
+	frames   []frame         // recent observations, oldest first
+	moves    []incident.Move // recent ones, oldest first
+	brokers  map[string]presence
+	interval int64 // ms between cycles
+	names    brokername.Names
 }
 
 // Observe takes in an observation.
@@ -51,7 +52,7 @@ func (t *Tracker) Observe(o Observation) {
 	if snap == nil || len(snap.Brokers) == 0 {
 		return
 	}
-	t.names = brokername.Of(snap.BrokerIDs())
+	t.names, t.interval = brokername.Of(snap.BrokerIDs()), o.Interval
 	t.remember(o)
 	for _, x := range t.open {
 		if x.Kind == incident.Outage && o.OutageAt > x.Seen { // it went on while nobody led
@@ -144,7 +145,8 @@ func (t *Tracker) newID(now int64) string {
 }
 
 // Elected continues the incidents that the log has left open. Of those that this process has tracked by itself, it
-// keeps the failures that have outlasted the previous leader's last cycle, at planned (Unix ms), unless the log has them.
+// keeps the failures that have outlasted the previous leader's last cycle, at planned (Unix ms), unless the log has
+// them.
 func (t *Tracker) Elected(logged []incident.Incident, planned int64) {
 	own := t.open
 	t.open = nil
@@ -190,7 +192,9 @@ func (t *Tracker) Ended(out *engine.Outcome, now int64) {
 		Canary: engine.ClientCheckOf(d).Canary}
 	t.moves = append(t.moves, m)
 	if s, ok := t.takenBack(out, m); ok {
-		t.incidentOf(s, now).takeBack(m, !out.Unserved && len(out.Absent) == 0)
+		x := t.incidentOf(s, now)
+		x.plot(t.frames, t.interval)
+		x.takeBack(m, !out.Unserved && len(out.Absent) == 0)
 	}
 	for _, x := range t.open {
 		if x.includes(m) {

@@ -24,13 +24,21 @@ func Title(x *incident.Incident) string {
 	if x.End == 0 {
 		is = "is"
 	}
+	brokers := broker // that the peaks are about
+	if len(x.Affected) > 0 {
+		brokers += " and " + units.Count(len(x.Affected), "other broker")
+	}
 	switch x.Kind {
 	case incident.Application:
 		return fmt.Sprintf("An application in %s %s behind.", x.Namespace, is)
 	case incident.Overload:
+		if len(x.Affected) > 0 {
+			return fmt.Sprintf("Overload on %s reached up to %s.", brokers, units.Percent(x.PeakUtilization))
+		}
 		return fmt.Sprintf("%s %s overloaded, at up to %s.", broker, is, units.Percent(x.PeakUtilization))
 	case incident.Delay:
-		return fmt.Sprintf("Clients of %s waited up to %s%s.", broker, duration(x.PeakWait), waitedFor[load.Cause(x.Cause)])
+		return fmt.Sprintf("Clients of %s waited up to %s%s.", brokers, duration(x.PeakWait),
+			waitedFor[load.Cause(x.Cause)])
 	case incident.Failing:
 		if x.Cause == incident.NoAnswer {
 			return broker + " stopped answering."
