@@ -1,0 +1,100 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/chromedp/chromedp"
+)
+
+// demoIncidents has, for each fault of the demo, parts of its incident's title, result and facts.
+var demoIncidents = []struct{ name, button, title, result, fact string }{
+	{"application", "Schedule messages", "An application in", "Ballast held still", "The broker is not the cause"},
+	{"taken-back", "Add an unreachable broker", "Clients could not reach pulsar-broker-6", "Ballast took the canary back",
+		"probation"},
+	{"lost", "Kill " + demoVictim, "pulsar-broker-2 was lost", "Ballast moved", "without a drain"},
+	{"hot", "Make a bundle hot", " up to ", "Ballast moved", "% utilization"},
+	{"delay", "Fill the link of " + demoCongested, "Clients of pulsar-broker-4", "Ballast moved", "link was full"},
+}
+
+func TestEachDemoFaultIsOneIncidentEverywhere(t *testing.T) {
+	for _, want := range demoIncidents {
+		t.Run(want.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newDemoRig(t, 1).start()
+				d.press(want.button)
+				time.Sleep(90 * time.Second)
+				var list struct {
+					Incidents []struct{ ID, Title, Result string }
+				}
+				d.get("", "incidents", &list)
+				log := d.command("log", "--kind", "incident")
+				if len(list.Incidents) != 2 || strings.Count(log, "inc-") != 2 {
+					t.Fatalf("want the initial overload and one more; the API has %+v, and the log:\n%s", list, log)
+				}
+				x := list.Incidents[0]
+				if !strings.Contains(x.Title, want.title) || !strings.Contains(x.Result, want.result) ||
+					!strings.Contains(x.Result, "ended after") {
+					t.Errorf("got %+v, want %+v", x, want)
+				}
+				story, summary := d.command("explain", x.ID), x.Title+" "+strings.TrimSuffix(x.Result, ".")
+				if !strings.Contains(log, summary) || !strings.HasPrefix(story, summary) || !strings.Contains(story, want.fact) {
+					t.Errorf("want %q and %q in:\n%s%s", summary, want.fact, log, story)
+				}
+				if text := d.command("explain", "inc-19990101-000000"); !strings.Contains(text, "log --kind incident") {
+					t.Errorf("an unknown incident: %s", text)
+				}
+			})
+		})
+	}
+}
+
+// Each fault has its own demo, so that all play at once.
+func TestDemoIncidentsInABrowser(t *testing.T) {
+	t.Parallel()
+	browser, script := browse(t), axe(t)
+	var seats []*seat
+	for range demoIncidents {
+		seats = append(seats, &seat{t, browser.ctx, startDemo(t)})
+	}
+	for i, s := range seats {
+		s.open("#/now")
+		s.reads("bundles moved with")
+		s.reads("Balanced")
+		s.button(demoIncidents[i].button)
+		s.text("#answer")
+	}
+	for i, s := range slices.Backward(seats) { // the quickest first
+		want := demoIncidents[i]
+		s.open("#/incidents")
+		s.text(".incidents li + li") // the first is the overload that the demo begins with
+		s.fitsBothWidths("incidents-" + want.name)
+		s.click(fmt.Sprintf(`//li[following-sibling::li]//a[contains(., %q)]`, want.title))
+		for _, text := range []string{want.fact, "ended after", want.result, "Export as HTML"} {
+			s.reads(text)
+		}
+		drawn := get(s, "count what is drawn", chromedp.Evaluate[[]int](
+			`['path.own[d*=L]', 'g.move'].map(x => document.querySelectorAll(x).length)`))
+		if still := strings.Contains(s.text(".result"), "held still"); drawn[0] != 2 || (drawn[1] == 0) != still {
+			t.Errorf("%s: %d plots have a line, with %d marks for moves", want.name, drawn[0], drawn[1])
+		}
+		s.fitsBothWidths("incident-" + want.name)
+		s.accessible(script)
+	}
+}
+
+// fitsBothWidths requires that the page needs no sideways scrolling on a phone or a laptop.
+func (s *seat) fitsBothWidths(picture string) {
+	s.Helper()
+	for _, width := range []int64{390, 1280} {
+		s.do("resize", chromedp.EmulateViewport(width, 800))
+		s.picture(fmt.Sprint(picture, "-", width))
+		if got := get(s, "measure", chromedp.Evaluate[int64](`document.documentElement.scrollWidth`)); got > width {
+			s.Errorf("%s is %d pixels wide in a window of %d", picture, got, width)
+		}
+	}
+}
