@@ -33,7 +33,7 @@ var verify = []group{
 	{name: "Admin client and log", packages: onACluster},
 	{name: "Modular, balancing", tests: `AuditTellsLostFromUndelivered JavaClientReadsLoad LoopSplitsOnModular
 		UnhealthyBrokerReceivesNothing AbsentClientsAreReported/Modular AnUnservedBundleReturns/Modular
-		RollingRestart/Modular UpgradeAndRollBack/1.1.0/Modular`},
+		RollingRestart/Modular UpgradeAndRollBack/1.2.0/Modular`},
 	{name: "Extensible, balancing", tests: `OnlyOneActs TakeOverIsUndone ViewIsWhatBrokersPublish
 		FaultsWhileGoverning/isolation AdviseAndObserveChangeNothing`},
 	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics OperatorsReachTheLeader LeadersAreKilledAndFrozen`},
@@ -89,6 +89,7 @@ var measure = []group{
 	{name: "Other forms of tests in make verify", tests: `AbsentClientsAreReported/Extensible FaultsWhileGoverning
 		DrainAndRestart ScaleOutSparesClients/Extensible RolloutStopsAtAnUnreachableBroker/Modular
 		UpgradeAndRollBack`},
+	{name: "Incidents", tests: `IncidentsMatchWhatClientsSaw`},
 	{name: "Fleet", tests: `Fleet`},
 	{name: "Failover", tests: `FailoverTime LeadersAreKilledAndFrozen BlindLeaderRestoresPulsarsShedder Soak
 		InstancesStartWhileTheirTopicsMove`},
