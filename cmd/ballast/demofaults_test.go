@@ -47,6 +47,13 @@ func TestDemoFaultsOnASimulatedClock(t *testing.T) {
 			d.play("Fill the link of "+demoCongested, time.Minute, `its link is full. Ballast (is moving|has moved)`)
 			d.expectRelief()
 		},
+		"killed broker": func(d *demoInstance) {
+			d.play("Kill "+demoVictim, 20*time.Second, `pulsar-broker-2 is dead, and its bundles have new owners`)
+			said := wording(&d.watch(time.Second)[0]) + d.command("brokers") + d.command("log", "--since", "15s")
+			if regexp.MustCompile(`(?i)\bbalanced`).MatchString(said) {
+				d.Errorf("while it is still registered:\n%s", said)
+			}
+		},
 		"scheduled messages": func(d *demoInstance) {
 			if moves := d.play("Schedule messages", time.Minute, `the broker is not the cause`); moves > 0 {
 				d.Errorf("%d bundles moved", moves)

@@ -63,9 +63,9 @@ func (n *Now) departureStatement(l *Load) statement {
 
 // activity says what balancing does in the current State, or what holds it up.
 func (n *Now) activity(l *Load) []statement {
-	balance, silent := l.balanceStatement(), statement{state: l.Silent}
+	balance, silent := l.balanceStatement(), l.silentStatement()
 	if l.Silent != "" && l.Balance != Unknown {
-		silent.why = []string{"The balance covers only the brokers that are reporting."}
+		silent.why = append(silent.why, "The balance covers only the brokers that are reporting.")
 	} else if l.Silent != "" && l.Blind == "" {
 		balance = statement{}
 	}
@@ -111,6 +111,8 @@ func (n *Now) nextStep(l *Load) (next, why string) {
 	case len(blocked) > 0:
 		return fmt.Sprintf("%s blocked (%s).", units.Count(len(blocked), "move"), blocked[0].Why.Code),
 			sentence(l.full(blocked[0].Why))
+	case l.Balance == Imbalanced && len(completed(l.cycle)) > 0:
+		return "Ballast is measuring the effect of its moves.", ""
 	case outcome.IsZero(), len(l.cycle.Plan.Decisions) > 0, l.Imbalance < visibleFrom, l.Balance == Unknown:
 		return "", ""
 	case l.Balance == Imbalanced:

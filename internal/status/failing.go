@@ -2,9 +2,11 @@ package status
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
 // unanswered names a registered broker that does not answer, or is "". It may be the busiest one.
@@ -13,6 +15,19 @@ func (l *Load) unanswered() string {
 		return l.names.Short(ids[0]) + " is not answering"
 	}
 	return ""
+}
+
+// silentStatement names the brokers that are not reporting. If that is one, and it is known to be dead and to have lost
+// its bundles, it says so instead.
+func (l *Load) silentStatement() statement {
+	silent := slices.DeleteFunc(slices.Clone(l.Brokers), func(b Broker) bool { return b.Trouble == "" })
+	for _, a := range l.cycle.Plan.Advice {
+		if a.Why.Code == outcome.Dead.ID && len(silent) == 1 && silent[0].Name == a.Broker && silent[0].Bundles == 0 {
+			return statement{state: l.names.Short(a.Broker) + " is dead, and its bundles have new owners.",
+				why: []string{l.full(a.Why) + "."}}
+		}
+	}
+	return statement{state: l.Silent}
 }
 
 // unreleased lists the failing brokers that only a restart can empty.

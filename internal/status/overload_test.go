@@ -159,7 +159,7 @@ func TestOverloadShowsItsMeasurement(t *testing.T) {
 		want     string
 	}{
 		{true, "process", 0.9, "b-0 is overloaded: CPU at 90%, measured 4s ago (limit 85%). " +
-			"The last moves should bring b-0 to 60%; Ballast is waiting for readings that cover them."},
+			"Ballast is waiting for readings that cover the last moves off b-0, which should bring it to 60%."},
 		{false, "prediction", 0.6, ""},
 	} {
 		cy := &engine.Cycle{Mode: engine.Govern, Snapshot: c.Snapshot()}

@@ -21,7 +21,7 @@ var (
 	relieving = plan.Code{ID: "OVERLOAD_MOVING",
 		Template: "Ballast is moving {bundles} off {broker}{effect}"}
 	measuring = plan.Code{ID: "OVERLOAD_MEASURING",
-		Template: "the last moves should bring {broker} to {after:%}; Ballast is waiting for readings that cover them"}
+		Template: "Ballast is waiting for readings that cover the last moves off {broker}{effect}"}
 	splitting = plan.Code{ID: "OVERLOAD_SPLITTING",
 		Template: "Ballast is splitting {bundles} on {broker} so that a part can move"}
 	emptying     = plan.Code{ID: "OVERLOAD_DRAINING", Template: "Ballast is draining {broker}"}
@@ -75,11 +75,11 @@ func (l *Load) remedy(i int) plan.Reason {
 		return emptying.Because(broker)
 	case moves == 0 && b.Source == string(loadmodel.FromProcess) &&
 		(!l.model.Overloaded(i) || l.model.Stepping(i) && rounded(b.UsageAfter) < rounded(b.Usage)):
-		return measuring.Because(broker, plan.N("after", b.UsageAfter))
+		return measuring.Because(broker, plan.N("after", b.UsageAfter), effectOn(b))
 	case !obstacle.IsZero() && (moves == 0 || b.UsageAfter > l.model.Limit):
 		return obstacle
 	case moves == 0 && l.shed(b.Name) > 0:
-		return measuring.Because(broker, plan.N("after", b.UsageAfter))
+		return measuring.Because(broker, plan.N("after", b.UsageAfter), effectOn(b))
 	case cy.Pause != nil:
 		return paused.Because()
 	case cy.Review != nil:
@@ -119,6 +119,14 @@ func (l *Load) shed(broker string) (moves int) {
 	return moves
 }
 
+// effectOn ends a sentence about the moves off a broker. It promises no utilization that is not lower.
+func effectOn(b *Broker) plan.Number {
+	if rounded(b.UsageAfter) >= rounded(b.Usage) { // its demand is above what it was measured to serve
+		return plan.S("effect", "; further moves may follow")
+	}
+	return plan.S("effect", ", which should bring it to "+units.Percent(b.UsageAfter))
+}
+
 func (l *Load) action(b *Broker, moves, splits int) plan.Reason {
 	bundles := units.Count(cmp.Or(moves, splits), "bundle")
 	action := "move " + bundles + " off " + b.Name
@@ -127,12 +135,8 @@ func (l *Load) action(b *Broker, moves, splits int) plan.Reason {
 	}
 	switch acting := l.cycle.Mode == engine.Govern; {
 	case acting && moves > 0:
-		effect := ", which should bring it to " + units.Percent(b.UsageAfter)
-		if rounded(b.UsageAfter) >= rounded(b.Usage) { // its demand is above what it was measured to serve
-			effect = "; its clients ask for more than it serves, so further moves may follow"
-		}
 		return relieving.Because(plan.S("broker", b.Name), plan.S("bundles", bundles), plan.N("after", b.UsageAfter),
-			plan.S("effect", effect))
+			effectOn(b))
 	case acting:
 		return splitting.Because(plan.S("broker", b.Name), plan.S("bundles", bundles))
 	case l.Led:
@@ -213,7 +217,9 @@ func (l *Load) inaction(i int) plan.Reason {
 		}
 	}
 	why := cy.Plan.Outcome.Readable()
-	if why == "" || len(cy.Plan.Decisions) > 0 {
+	if len(cy.Plan.Decisions) > 0 {
+		why = "other moves come first"
+	} else if why == "" {
 		why = "see ballast plan --details"
 	} else if class := outcome.ClassOf(cy.Plan.Outcome); class == outcome.Balanced || class == outcome.Tolerated {
 		why = "the last minute's average is not above the limit yet"

@@ -45,7 +45,7 @@ var templates = map[string]string{
 	"OVERLOAD_CLUSTER_FULL":     "the cluster is full: {fix}",
 	"OVERLOAD_DRY_RUN":          "Ballast would {action}, but this is a dry run",
 	"OVERLOAD_LEFT_TO_LEADER":   "run ballast log to see what the leader is doing",
-	"OVERLOAD_MEASURING":        "the last moves should bring it to {after:%}",
+	"OVERLOAD_MEASURING":        "Ballast is measuring the effect of its moves",
 	"OVERLOAD_MEMORY":           "moves do not free {resource}, so check its caches and limits",
 	"OVERLOAD_MOVING":           "Ballast is moving {bundles} off it",
 	"OVERLOAD_NOT_FROM_BUNDLES": "bundles are not the cause: check what else runs on its host",

@@ -182,18 +182,21 @@ func (t *teller) inPlan(r engine.Record, f Filter) {
 		return
 	}
 	alone := Filter{Bundle: f.Bundle, Broker: f.Broker}
+	var fates []string // of the decisions since the last that had another
 	for _, d := range r.Plan.Decisions {
 		if !alone.Match(engine.Record{Decision: &d}) {
 			continue
 		}
+		fate := fateOf(r, d)
+		if len(fates) > 0 && fates[0] != fate {
+			t.sharedFate(r, fates)
+			fates = nil
+		}
+		fates = append(fates, fate)
 		t.say(r.At, "Cycle %d: %s planned to %s%s.%s", r.Cycle, planner(r.Plan, d), action(d), weight(d),
 			reason(d.Why)+warnings(d))
-		if why, held := heldBack(r, d); held {
-			t.say(r.At, "Cycle %d: blocked: %s.", r.Cycle, why.Readable())
-		} else if r.Review != nil {
-			t.say(r.At, "Cycle %d: awaiting approval (plan %s).", r.Cycle, r.Review.ID)
-		}
 	}
+	t.sharedFate(r, fates)
 	for _, l := range r.LeftOut {
 		if alone.Match(engine.Record{LeftOut: []plan.LeftOut{l}}) {
 			t.repeat(r, l.Why.Code+l.Bundle+l.Broker+l.Other, fmt.Sprintf("skipped%s: %s.", pair(l, f), l.Why.Readable()))
@@ -201,6 +204,28 @@ func (t *teller) inPlan(r engine.Record, f Filter) {
 	}
 	if f.Broker != "" && slices.Contains(r.Missing, f.Broker) {
 		t.repeat(r, "missing", "it was registered but had not reported its load.")
+	}
+}
+
+// fateOf says what keeps a decision from running, or is "".
+func fateOf(r engine.Record, d plan.Decision) string {
+	if why, held := heldBack(r, d); held {
+		return "blocked: " + why.Readable()
+	}
+	if r.Review != nil {
+		return fmt.Sprintf("awaiting approval (plan %s)", r.Review.ID)
+	}
+	return ""
+}
+
+// sharedFate tells the equal fates of the last decisions once.
+func (t *teller) sharedFate(r engine.Record, fates []string) {
+	switch {
+	case len(fates) == 0 || fates[0] == "":
+	case len(fates) == 1:
+		t.say(r.At, "Cycle %d: %s.", r.Cycle, fates[0])
+	default:
+		t.say(r.At, "Cycle %d: these %d decisions were %s.", r.Cycle, len(fates), fates[0])
 	}
 }
 

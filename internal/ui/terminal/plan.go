@@ -112,7 +112,7 @@ func printSummary(w io.Writer, n Names, cy *status.Plan) {
 		fmt.Fprintln(w)
 	}
 	if why := mainReason(cy); why != "" {
-		Line(w, "Why", n.In(strings.TrimPrefix(cy.Plan.Strategy+": "+why, ": ")))
+		Line(w, "Why", n.In(why))
 	}
 	if blocked := cy.Verdict.Refused; len(blocked) > 0 {
 		Line(w, "Blocked", units.Count(len(blocked), "bundle")+": "+n.In(blocked[0].Why.Readable()))
@@ -142,6 +142,12 @@ func proposal(cy *status.Plan) string {
 
 // mainReason returns why the most utilized source sheds load, or why nothing is planned.
 func mainReason(cy *status.Plan) string {
+	ofStrategy := func(why plan.Reason) string {
+		if cy.Plan.Strategy == "" || why.IsZero() {
+			return why.Readable()
+		}
+		return cy.Plan.Strategy + ": " + why.Readable()
+	}
 	if len(cy.Plan.Decisions) == 0 {
 		switch {
 		case !cy.Load.Outage().IsZero():
@@ -153,7 +159,7 @@ func mainReason(cy *status.Plan) string {
 		case cy.Balance == status.Unknown: // the strategy judged incomplete data
 			return ""
 		}
-		return cy.Plan.Outcome.Readable()
+		return ofStrategy(cy.Plan.Outcome)
 	}
 	utilization := func(d plan.Decision) float64 {
 		if i := cy.Snapshot.BrokerIndex(d.Source); i >= 0 {
@@ -161,7 +167,7 @@ func mainReason(cy *status.Plan) string {
 		}
 		return 0
 	}
-	return slices.MaxFunc(cy.Plan.Decisions, func(a, b plan.Decision) int {
+	return ofStrategy(slices.MaxFunc(cy.Plan.Decisions, func(a, b plan.Decision) int {
 		return cmp.Compare(utilization(a), utilization(b))
-	}).Why.Readable()
+	}).Why)
 }
