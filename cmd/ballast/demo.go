@@ -235,21 +235,21 @@ func (d *demo) drive(ctx context.Context) error {
 func (d *demo) follow(ctx context.Context, h *dashboard.Hub) error {
 	var first, told status.Now
 	var seen <-chan time.Time // ends the look at the uneven cluster
-	for quiet := 0; ; {
+	var movedAt int64         // Unix ms of the last cycle that found new moves
+	for {
 		now, changed := h.Latest()
 		if first.Cycle == 0 {
 			first = now
 		}
 		if now.Cycle != told.Cycle {
-			quiet++
 			if m := now.Moved; m.Bundles > told.Moved.Bundles {
-				quiet = 0
+				movedAt = now.At
 				fmt.Fprintf(d.out, "%s moved with %s, the slowest in %.1f s\n", units.Count(m.Bundles, "bundle"),
 					units.Count(m.Topics, "topic"), float64(m.Slowest)/1000)
 			}
 			told = now
 		}
-		if told.Moved.Bundles > 0 && quiet == 2 {
+		if told.Moved.Bundles > 0 && now.At-movedAt > 3*now.Interval/2 { // cycles come faster while a probe is slow
 			d.summary(&first, &now)
 			if !d.options.stay {
 				return nil // the demo has shown what it can
