@@ -72,7 +72,7 @@ const state = (b, drains) =>
     ? el('span.warn', {title: b.error}, b.absent || 'not reporting')
     : [
         b.delay?.waitMillis > 0 && el('strong.warn', {}, `${waiting(b)} `),
-        b.overloaded && el('strong.warn', {}, 'overloaded '),
+        b.overloaded && !waiting(b) && el('strong.warn', {}, 'overloaded '),
         b.delay?.text && el('span.badge', {title: b.delay.text}, 'application delayed'),
         b.observedLimit && el('span.badge.extra', {title: b.observedLimit.origin}, observed(b)),
         drains?.[b.broker] && el('span.badge', {}, 'drain active'),

@@ -149,14 +149,16 @@ export function open(view, at, {command}) {
           ]
         : []),
     )
+    const inVerdict = [n.avoided?.[0].code, n.delayed?.[0].why.code]
+    const findings = n.findings?.filter(f => !inVerdict.includes(f.code))
     parts.findings.replaceChildren(
-      ...(n.findings
+      ...(findings?.length
         ? [
             el('h2', {}, 'Needs attention'),
             el(
               'ul.list.findings',
               {},
-              n.findings.map(f =>
+              findings.map(f =>
                 el(
                   'li',
                   {},

@@ -188,7 +188,7 @@ export function open(view, at, {command}) {
         )
       }
       present.replaceChildren(
-        el('p', {}, el('strong', {}, n.verdict), ` ${upper(n.detail || '')}`, takes(n.takes)),
+        el('p', {}, el('strong', {}, n.verdict), ` ${[n.detail, ...(n.also || [])].join(' ')}`, takes(n.takes)),
         ...planned(n),
       )
       if (cycle === n.revision) return
