@@ -100,13 +100,19 @@ func (w *Writer) versionCheck(ctx context.Context, broker string) func() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.checks[broker] == nil {
-		w.checks[broker] = sync.OnceValue(func() error {
+		check := sync.OnceValue(func() error {
 			version, err := w.Version(ctx, broker)
 			if err != nil {
 				return err
 			}
 			return CheckVersion(version)
 		})
+		turn := make(chan struct{}, 1) // waiting on the Once's mutex would stop a synctest clock
+		w.checks[broker] = func() error {
+			turn <- struct{}{}
+			defer func() { <-turn }()
+			return check()
+		}
 	}
 	return w.checks[broker]
 }
