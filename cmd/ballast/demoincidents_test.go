@@ -53,6 +53,32 @@ func TestEachDemoFaultIsOneIncidentEverywhere(t *testing.T) {
 	}
 }
 
+func TestThreeFaultsAndAFailoverAreThreeIncidents(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDemoRig(t, 1)
+		first, second, begun := r.start(), r.start(), time.Now()
+		first.press("Fill the link of " + demoCongested)
+		time.Sleep(15 * time.Second)
+		first.stop()
+		for _, button := range []string{"Repair the network", "Kill " + demoVictim, "Add an unreachable broker"} {
+			time.Sleep(20 * time.Second)
+			second.press(button)
+		}
+		time.Sleep(time.Minute)
+		var list struct {
+			Incidents []struct {
+				Kind, Outcome string
+				Failovers     int
+			}
+		}
+		second.get("", fmt.Sprint("incidents?from=", begun.UnixMilli()), &list)
+		const want = "[{taken-back restored 0} {lost relieved 0} {delay relieved 1}]"
+		if got := fmt.Sprint(list.Incidents); got != want {
+			t.Errorf("got %s, want %s; the log has:\n%s", got, want, r.command("log", "--kind", "incident,leader"))
+		}
+	})
+}
+
 // Each fault has its own demo, so that all play at once.
 func TestDemoIncidentsInABrowser(t *testing.T) {
 	t.Parallel()

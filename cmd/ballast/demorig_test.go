@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -123,6 +124,7 @@ func (r *demoRig) truth() (peak float64, wait time.Duration, moves []simulate.Mo
 type demoInstance struct {
 	*demoRig
 	client *http.Client
+	stop   func()
 }
 
 // start runs an instance with some settings (key=value) until the test ends, and gives it time to balance.
@@ -137,13 +139,14 @@ func (r *demoRig) start(set ...string) *demoInstance {
 	d := &demo{cluster: r.cluster, options: demoOptions{stay: true}, out: io.Discard, pages: door{Listener: pages}}
 	end := connect.Background(r.Context(),
 		func(ctx context.Context) error { return a.governDemo(ctx, d, pipeAddress.String()) })
-	r.Cleanup(func() {
+	stop := sync.OnceFunc(func() {
 		if err := end(); err != nil {
 			r.Error(err)
 		}
 	})
+	r.Cleanup(stop)
 	time.Sleep(30 * time.Second)
-	return &demoInstance{r, &http.Client{Transport: pages.transport(), Timeout: time.Minute}}
+	return &demoInstance{r, &http.Client{Transport: pages.transport(), Timeout: time.Minute}, stop}
 }
 
 // request calls the API, with a token unless that is empty.
