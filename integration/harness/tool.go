@@ -148,7 +148,7 @@ func (c *Cluster) compile(t testing.TB, name string, source []byte) map[string][
 	if err := os.WriteFile(path, source, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	for _, library := range []string{"pulsar-client-api", "avro-avro"} {
+	for _, library := range []string{"pulsar-client-api", "avro"} {
 		jar := c.inBroker(t, "cat /pulsar/lib/*"+library+"-[0-9]*.jar")
 		if err := os.WriteFile(filepath.Join(dir, library+".jar"), []byte(jar), 0o644); err != nil {
 			t.Fatal(err)
