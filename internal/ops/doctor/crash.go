@@ -6,8 +6,8 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 )
 
-// How long a broker's crash interrupts its clients. They double their backoff, so they can wait twice as long as their
-// bundles have no owner.
+// How long a broker's crash interrupts its clients. Their backoff keeps growing, so they can wait up to three times as
+// long as their bundles have no owner.
 var (
 	CrashReassigned = plan.Code{ID: "CRASH_REASSIGNED",
 		Template: "with --take-over, a crashed follower interrupts its clients for about 5s to 15s, because Ballast " +
@@ -39,7 +39,7 @@ func (c *checker) crash() {
 		return
 	}
 	millis := c.Crash.sessionMillis()
-	session, longest := plan.N("session", millis), plan.N("longest", 2*millis)
+	session, longest := plan.N("session", millis), plan.N("longest", 3*millis)
 	why := CrashReassigned.Because(session, longest)
 	if c.Crash.Obstacle != "" {
 		why = CrashLeftToPulsar.Because(session, longest, plan.S("why", c.Crash.Obstacle))

@@ -12,7 +12,7 @@ func TestDoctorSaysHowLongACrashLasts(t *testing.T) {
 	short := map[string]string{"zooKeeperSessionTimeoutMillis": "-1", "metadataStoreSessionTimeoutMillis": "10000"}
 	for want, crash := range map[string]doctor.CrashFacts{
 		"because Ballast reassigns":      {},
-		"about 10s to 20s":               {Config: short, Obstacle: "it is off"},
+		"about 10s to 30s":               {Config: short, Obstacle: "it is off"},
 		"cannot shorten that: it is off": {Obstacle: "it is off"},
 	} {
 		facts := healthy()
