@@ -19,6 +19,9 @@ const (
 // reliefTime is how long after a move, in ms, the end of an incident is still credited to it.
 const reliefTime = 180_000
 
+// onsetTime is how long, in ms, a failure can look like an overload. After a longer overload, it is a new incident.
+const onsetTime = 15_000
+
 // escalation has the kinds that one incident can pass through, mildest first.
 var escalation = []incident.Kind{incident.Application, incident.Overload, incident.Delay, incident.Failing,
 	incident.Lost}
@@ -68,11 +71,19 @@ func (x *tracked) continuedBy(s sign) bool {
 		return true
 	case severity(x.Kind) < 0, severity(s.kind) < 0:
 		return false
+	case x.Kind == incident.Overload && severity(s.kind) >= severity(incident.Failing):
+		return x.End == 0 && s.since-x.Start <= onsetTime
 	case x.Kind == incident.Application: // a broker's delay can look like an application's at first
 		return s.harmsClients() && x.End == 0 && s.since <= x.Start
 	}
 	return x.End == 0 || x.Kind == incident.Delay && s.kind == incident.Overload ||
 		x.down() && severity(s.kind) >= severity(incident.Failing)
+}
+
+// outlastedBy reports whether a sign is an overload that has lasted too long after a failure to be its backlog.
+func (x *tracked) outlastedBy(s sign, now int64) bool {
+	failure := x.down() || x.Kind == incident.Outage
+	return failure && !s.over && s.kind == incident.Overload && x.Served != 0 && now-x.Served > statisticsLag
 }
 
 // ignores reports whether a sign is no part of the incident that explains it. Consumers that catch up after one look

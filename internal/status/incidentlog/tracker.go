@@ -61,6 +61,9 @@ func (t *Tracker) Observe(o Observation) {
 		if x.End == 0 && snap.Now-x.Seen > memory+o.Interval {
 			x.End, x.Outcome, x.Waiting, x.Closed = x.Seen, incident.Unobserved, false, true
 		}
+		if x.End != 0 && snap.Now-x.Seen > applicationGap+memory && !o.silent(x.Broker) { // nobody was there to close it
+			x.Closed = true
+		}
 	}
 	signs := map[*tracked][]sign{}
 	for _, s := range t.signs(o) {
@@ -70,6 +73,7 @@ func (t *Tracker) Observe(o Observation) {
 	}
 	for _, x := range t.open {
 		if !x.Closed {
+			x.DryRun = o.Cycle.Mode == engine.Advise || o.Cycle.Mode == engine.Observe
 			x.plot(t.frames, o.Interval)
 			x.advance(o, signs[x])
 		}
@@ -84,7 +88,7 @@ func (t *Tracker) incidentOf(s sign, now int64) *tracked {
 		func(x *tracked) bool { return x.continuedBy(s) },
 	} {
 		for _, x := range slices.Backward(t.open) {
-			if !x.Closed && belongs(x) {
+			if !x.Closed && !x.outlastedBy(s, now) && belongs(x) {
 				return x
 			}
 		}
@@ -112,6 +116,7 @@ func (t *Tracker) causes(x *tracked, s sign, now int64) bool {
 		return true
 	case s.kind == incident.Failing:
 		return false
+	case x.Kind == incident.Overload && x.End == 0 && s.harmsClients(): // only its moves can make others wait
 	case x.Shared && s.shared:
 		return true
 	case x.Kind == incident.Overload && x.End != 0: // it has left no backlog
@@ -158,7 +163,8 @@ func (t *Tracker) Elected(logged []incident.Incident, planned int64) {
 		if !x.down() && x.Kind != incident.Outage || x.Until() < planned {
 			continue
 		}
-		i := slices.IndexFunc(t.open, func(y *tracked) bool { return y.continuedBy(sign{kind: x.Kind, broker: x.Broker}) })
+		failure := sign{kind: x.Kind, broker: x.Broker, since: x.Start}
+		i := slices.IndexFunc(t.open, func(y *tracked) bool { return y.continuedBy(failure) })
 		if i < 0 {
 			x.ID, x.stored = t.newID(x.Start), version{}
 			t.open = append(t.open, x)

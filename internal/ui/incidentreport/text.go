@@ -95,6 +95,8 @@ func action(x *incident.Incident) string {
 		return "Ballast split " + units.Count(x.Split, "bundle")
 	case x.Failed > 0:
 		return "Ballast had " + units.Count(x.Failed, "failed move")
+	case x.DryRun:
+		return "Ballast moved nothing in this dry run"
 	case x.End == 0:
 		return "Ballast has moved nothing"
 	}
