@@ -76,6 +76,9 @@ func (a Access) who(r *http.Request) (name string, ok bool) {
 	if name, ok := a.token(r); ok {
 		return name, true
 	}
+	if len(a.Operators) > 0 && r.Header.Get("Authorization") != "" {
+		return "", false // behind a port-forward, a revoked read-only token would otherwise gain all rights
+	}
 	return "", address.IsLoopback() && loopbackName(r.Host) && !forwarded(r)
 }
 

@@ -40,3 +40,13 @@ func TestUsersOfProxiesAndCertificatesCanBeReadOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestARevokedTokenGainsNothingOnLoopback(t *testing.T) {
+	a, r := Access{Operators: []string{"alice"}}, httptest.NewRequest("POST", "http://localhost/api/v1/pause", nil)
+	r.RemoteAddr = "127.0.0.1:5000"
+	_, anonymous := a.who(r)
+	r.Header.Set("Authorization", "Bearer revoked")
+	if _, revoked := a.who(r); revoked || !anonymous {
+		t.Errorf("admitted with a revoked token: %v; without a login: %v", revoked, anonymous)
+	}
+}
