@@ -44,5 +44,5 @@ func (c *checker) crash() {
 	if c.Crash.Obstacle != "" {
 		why = CrashLeftToPulsar.Because(session, longest, plan.S("why", c.Crash.Obstacle))
 	}
-	c.add(Ownership, Info, "", why, "see docs/crashes.md")
+	c.add(Ownership, OK, "", why, "") // every cluster has this finding, so it must not raise the severity
 }

@@ -19,7 +19,7 @@ func TestDoctorSaysHowLongACrashLasts(t *testing.T) {
 		facts.Crash = &crash
 		found := doctor.Check(facts)
 		says := func(f doctor.Finding) bool { return strings.Contains(f.Why.Readable(), want) }
-		if !slices.ContainsFunc(found, says) || doctor.Worst(found) != doctor.Info {
+		if !slices.ContainsFunc(found, says) || doctor.Worst(found) != doctor.OK {
 			t.Errorf("no information says %q: %v", want, found)
 		}
 	}
