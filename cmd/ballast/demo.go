@@ -249,7 +249,11 @@ func (d *demo) follow(ctx context.Context, h *dashboard.Hub) error {
 			}
 			told = now
 		}
-		if told.Moved.Bundles > 0 && now.At-movedAt > 3*now.Interval/2 { // cycles come faster while a probe is slow
+		patience := 3 * now.Interval / 2 // cycles come faster while a probe is slow
+		if now.Balance != status.Balanced {
+			patience = time.Minute.Milliseconds() // on a busy host, further moves can take a while
+		}
+		if told.Moved.Bundles > 0 && now.At-movedAt > patience {
 			d.summary(&first, &now)
 			if !d.options.stay {
 				return nil // the demo has shown what it can
