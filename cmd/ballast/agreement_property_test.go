@@ -147,7 +147,9 @@ func TestCommandsAPIAndLeaderAgreeOnRandomClusters(t *testing.T) {
 			t.Parallel()
 			config := randomCluster(seed, kind)
 			e, environment := embeddedCluster(t, config, simulate.EmbeddedOptions{SelfDriven: true})
-			v := visit(t, environment, "--mode", "govern", "--take-over", "--review")
+			// The cluster's clock jumps for published load. A CPU reading across that would be many times too high.
+			sampling := fmt.Sprint("ballastSurgeSampling=", load != "published")
+			v := visit(t, environment, "--mode", "govern", "--take-over", "--review", "--set", sampling)
 			if load == "published" {
 				if err := e.Advance(t.Context(), 2*time.Minute); err != nil {
 					t.Fatal(err)

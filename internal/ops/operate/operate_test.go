@@ -37,7 +37,8 @@ func (v *seenView) Owner(_ context.Context, bundle string, _ ...string) (cluster
 }
 
 func liveOn(v *seenView) *Live {
-	return &Live{Session: On(&connect.Cluster{Topics: topics.NewMemory(topics.MemoryOptions{}),
+	defaults, _ := connect.Resolve("4.2.4") // they are valid
+	return &Live{Session: On(&connect.Cluster{Settings: defaults, Topics: topics.NewMemory(topics.MemoryOptions{}),
 		Logger: slog.New(slog.DiscardHandler)}), Views: v,
 		Look: &cluster.Look{Snapshot: v.look.Snapshot, Frozen: v.look.Frozen}}
 }
