@@ -194,7 +194,9 @@ func (c *checker) add(area string, s Severity, about string, why plan.Reason, ad
 
 // fine says that an area is, unless something was found in it or could not be found out.
 func (c *checker) fine(area, format string, numbers ...plan.Number) {
-	bad := func(f Finding) bool { return f.Area == area && f.Severity != Info }
+	bad := func(f Finding) bool {
+		return f.Area == area && (f.Severity == Error || f.Severity == Warning || f.Why.Code == Fine.ID)
+	}
 	if slices.ContainsFunc(c.out, bad) || slices.ContainsFunc(c.Unchecked,
 		func(u Unchecked) bool { return u.Area == area }) {
 		return
