@@ -103,23 +103,28 @@ func (s *step) average(p *prices) {
 	if was, is := meanTraffic(s.averages()).Bytes(), meanTraffic(s.latest).Bytes(); is > 2*was || was > 2*is {
 		keep = 0 // prices do not extrapolate that far
 	}
-	var predicted, reported float64
+	var predicted, reported Vector
 	for i := range s.brokers {
 		b := &s.brokers[i]
 		if b.Usage[CPU] == 0 && !AverageTraffic(*b).Idle() { // a broker reports none in its first minute
 			b.Usage[CPU] = s.latest[i].usage[CPU]
 		}
-		predicted += b.Usage[CPU]
-		reported += s.latest[i].usage[CPU]
+		for r := range reported {
+			predicted[r] += b.Usage[r]
+			reported[r] += s.latest[i].usage[r]
+		}
 	}
-	held := smoothed && reported <= mismatchFactor*predicted
+	held := smoothed
+	for r := range reported { // CPU grows more slowly than traffic, so the NIC shows a surge sooner
+		held = held && reported[r] <= mismatchFactor*predicted[r]
+	}
 	for i := range s.brokers {
 		b, x, kept := &s.brokers[i], &s.latest[i], keep
-		backlog := smoothed && reportsBacklog(s.snap, b.Delay) && s.cpuBelowCost(p, i)
+		backlog := smoothed && reportsBacklog(s.snap, b.Delay) && s.usageBelowCost(p, i)
 		if !x.ok || b.MovedAt != 0 && (held || backlog) {
 			continue
 		}
-		if s.restart[i] && !s.cpuBelowCost(p, i) {
+		if s.restart[i] && !s.usageBelowCost(p, i) {
 			kept = 0
 		}
 		b.Usage, b.Traffic = blend(b.Usage, x.usage, kept), blend(b.Traffic, x.traffic.rates(), kept)
@@ -131,10 +136,18 @@ func (s *step) average(p *prices) {
 	s.learnMessageWeight(elapsed)
 }
 
-// cpuBelowCost reports whether a broker uses clearly less CPU than its bundles cost.
-func (s *step) cpuBelowCost(p *prices, broker int) bool {
+// usageBelowCost reports whether a broker uses clearly less of any resource than its bundles cost. CPU and NIC are
+// measured together, and the NIC shows more plainly that this was before the traffic rose.
+func (s *step) usageBelowCost(p *prices, broker int) bool {
 	x := &s.latest[broker]
-	return x.measured[CPU] && (1+steady)*x.usage[CPU] < p.Cost(x.traffic)[CPU]+s.attributed(broker)
+	costs := p.Cost(x.traffic)
+	costs[CPU] += s.attributed(broker)
+	for r, cost := range costs {
+		if x.measured[r] && (1+steady)*x.usage[r] < cost {
+			return true
+		}
+	}
+	return false
 }
 
 // findSurplus keeps the averages from hiding an overload that a broker reports, and notes which brokers are throttled.
