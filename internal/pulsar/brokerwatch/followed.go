@@ -93,7 +93,7 @@ func (w *watch) listIsDue(in input, waits bool) bool {
 	if !in.suspected {
 		return w.listIsOutdated(in)
 	}
-	return !waits && w.incomplete() && w.window.began.Sub(w.listed) >= urgentRelist
+	return !waits && (w.incomplete() || w.unusable) && w.window.began.Sub(w.listed) >= urgentRelist
 }
 
 // chooseFollowed follows the broker's busiest topics, by the latest sample if there is one. While clients wait, it
@@ -101,7 +101,7 @@ func (w *watch) listIsDue(in input, waits bool) bool {
 func (w *watch) chooseFollowed(ctx context.Context, in input) {
 	keep := delay.Waits(w.meter.Readings()) && len(w.followed) > 0
 	if w.candidates = slices.DeleteFunc(w.candidates, isGone); len(w.candidates) == 0 {
-		w.expectBetterList(in)
+		w.unusable = true
 	}
 	if w.listIsDue(in, keep) {
 		w.list(ctx, in, largeWait)

@@ -41,11 +41,11 @@ func (w *watch) unread() []*topic {
 }
 
 // stopSampling removes some of the chosen topics.
-func (w *watch) stopSampling(in input, ended func(*topic) bool) {
+func (w *watch) stopSampling(ended func(*topic) bool) {
 	w.chosen = slices.DeleteFunc(w.chosen, ended)
 	if w.busiest != nil && ended(w.busiest) {
 		w.busiest = nil
-		w.expectBetterList(in)
+		w.unusable = true
 	}
 }
 
@@ -75,7 +75,7 @@ func (w *watch) readRates(ctx context.Context, in input, list []*topic) (map[*to
 		}
 		admitted = true
 	}
-	w.stopSampling(in, isGone)
+	w.stopSampling(isGone)
 	return rates, admitted
 }
 

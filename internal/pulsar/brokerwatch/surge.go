@@ -71,7 +71,7 @@ func (w *watch) measureRates(ctx context.Context, in input) {
 	elapsed := w.window.began.Sub(w.ratesAt)
 	w.ratesAt, w.window.measured = w.window.began, true
 	w.allowance.refill(w.ratesAt, brokerPerMinute)
-	w.stopSampling(in, isGone)
+	w.stopSampling(isGone)
 	switch {
 	case in.inRelief && (w.sampling != nil || len(w.chosen) > 0 || w.ratesAt.Sub(w.listed) >= urgentRelist):
 		w.sampleForRelief(ctx, in)

@@ -72,7 +72,8 @@ type topicList struct {
 
 	listing    largeRead[[]cluster.ActiveTopic]
 	listed     time.Time // when the last list was requested
-	completeAt time.Time // from when a list has what the last one lacks
+	completeAt time.Time // from when a list has the bundles that have arrived
+	unusable   bool      // the last one failed, or lacks a topic to read
 	lowest     float64   // bytes/s that the broker has reported since
 }
 
@@ -95,11 +96,11 @@ func (w *watch) followBundles(snap *balance.Snapshot, b *balance.Broker, in inpu
 		w.bundles[name] = true
 	}
 	w.active, w.candidates = slices.DeleteFunc(w.active, w.hasLeft), slices.DeleteFunc(w.candidates, w.hasLeft)
-	w.stopSampling(in, w.hasLeft)
+	w.stopSampling(w.hasLeft)
 	if len(gained) == 0 || w.listed.IsZero() {
 		return
 	}
-	w.completeAt = w.movedAt.Add(in.interval + reconnectTime)
+	w.completeAt = w.movedAt.Add(in.interval)
 	for _, name := range gained {
 		w.candidates = append(w.candidates, w.catalog.of(name)...)
 	}
@@ -110,17 +111,11 @@ func (w *watch) hasLeft(t *topic) bool { return !w.bundles[t.Bundle] }
 // incomplete reports whether the list lacks topics that a later one will have.
 func (w *watch) incomplete() bool { return w.listed.IsZero() || w.listed.Before(w.completeAt) }
 
-// expectBetterList has the topics listed again once the broker has renewed its statistics.
-func (w *watch) expectBetterList(in input) {
-	if !w.incomplete() {
-		w.completeAt = w.listed.Add(max(in.interval, retry))
-	}
-}
-
 // listIsOutdated reports whether a calm broker's topics are to be listed again.
 func (w *watch) listIsOutdated(in input) bool {
 	now := w.window.began
-	return !in.idle && (now.Sub(w.listed) >= listLife || w.incomplete() && !now.Before(w.completeAt))
+	age, grown := now.Sub(w.listed), w.incomplete() && now.After(w.completeAt)
+	return !in.idle && (age >= listLife || grown || w.unusable && age >= max(in.interval, retry))
 }
 
 // list requests the broker's topics, at most once in a step, and waits for them up to a limit.
@@ -149,10 +144,10 @@ func (w *watch) takeList(ctx context.Context, in input, limit time.Duration) {
 	if !ok {
 		return
 	}
-	w.listed, w.lowest = result.Started, in.reported
+	w.listed, w.lowest, w.unusable = result.Started, in.reported, false
 	if result.Err != nil {
 		w.logFailure(ctx, result.Err)
-		w.expectBetterList(in)
+		w.unusable = true
 		return
 	}
 	known, before := map[string]*topic{}, map[*topic]float64{}
@@ -183,6 +178,6 @@ func (w *watch) takeList(ctx context.Context, in input, limit time.Duration) {
 		w.renewChosen(before)
 	}
 	if !slices.ContainsFunc(w.active, func(t *topic) bool { return bytes(t.Rates) > 0 }) {
-		w.expectBetterList(in)
+		w.unusable = true
 	}
 }
