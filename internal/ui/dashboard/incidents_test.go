@@ -140,7 +140,7 @@ func TestADryRunListsAndAnnouncesItsOwnIncidents(t *testing.T) {
 		"explain?what=b-0"} {
 		_, text := ask(t, h, "GET", "/api/v1/"+path, "", nil)
 		if !strings.Contains(text, "b-0 was overloaded, at up to 95%.") ||
-			!strings.Contains(text, "Ballast held still, and it ended after 1m.") {
+			!strings.Contains(text, "Ballast moved nothing in this dry run, and it ended after 1m.") {
 			t.Errorf("%s: %s", path, text)
 		}
 	}
