@@ -64,7 +64,7 @@ func TestDemoFaultsOnASimulatedClock(t *testing.T) {
 			_, decisions := d.request("", "GET", "/api/v1/decisions", "")
 			for text, want := range map[string]string{
 				string(decisions):                           `a canary was taken back from pulsar-broker-6`,
-				d.command("log"):                            `canary \S+ was taken back.*\n(.*\n)*.*could not reach \S+ \(\d+ times\)`,
+				d.command("log"):                            `canary \S+ was taken back.*\n(.*\n)*.*could not reach \S+ \(and \d+ more for that reason\)`,
 				d.command("log", "--details"):               `as a canary: .*its clients did not arrive`,
 				d.command("explain", demoNewcomer, "--all"): `as a canary`,
 				d.command("explain", "BROKER_UNREACHABLE"):  `^BROKER_UNREACHABLE means: clients cannot reach`,

@@ -67,7 +67,7 @@ type Incident struct {
 	Evidence load.Evidence `json:"evidence,omitempty"`
 	Detail   string        `json:"detail,omitempty"` // what was observed, in a sentence
 	Shared   bool          `json:"shared,omitempty"` // the cause is not one broker's
-	DryRun   bool          `json:"-"`                // its observer could not act; such incidents are never stored
+	DryRun   bool          `json:"dryRun,omitempty"` // its observer could not act; such incidents are never stored
 
 	Start int64 `json:"start"`
 	Seen  int64 `json:"seen"` // when it was last observed to last

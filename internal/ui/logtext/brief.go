@@ -29,7 +29,7 @@ func Brief(r engine.Record) string {
 func Gist(r engine.Record) string {
 	switch {
 	case r.Outcome != nil && r.Outcome.Result == engine.Skipped:
-		return r.Outcome.Decision.Bundle + " " + r.Outcome.Why
+		return r.Outcome.Why
 	case len(r.Frozen) > 0:
 		return r.Frozen[0].Code
 	case r.Plan != nil && len(r.Plan.Decisions)+r.DecisionsMore == 0:

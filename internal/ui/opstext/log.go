@@ -49,6 +49,9 @@ func (p *Log) line() {
 	case 1:
 	default:
 		times = fmt.Sprintf(" (%d times)", p.times)
+		if r.Outcome != nil { // they share the reason, not the bundle
+			times = fmt.Sprintf(" (and %d more for that reason)", p.times-1)
+		}
 	}
 	p.times = 0
 	if p.table == nil {
