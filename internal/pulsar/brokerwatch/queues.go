@@ -54,7 +54,11 @@ func (w *watch) readQueuesInTurn(ctx context.Context, in input) {
 // readQueues reads some topics, as a routine or for a check of the data path. It reports false if too many reads have
 // failed, because the few that answered say little about the others.
 func (w *watch) readQueues(ctx context.Context, list []*topic, check bool) bool {
-	readings := w.readEach(list, queuesAtOnce, mostFailures, func(t *topic) topicReading {
+	atOnce := queuesAtOnce
+	if w.awaitsVerdict() {
+		atOnce = maxFollowed
+	}
+	readings := w.readEach(list, atOnce, mostFailures, func(t *topic) topicReading {
 		return w.readQueue(ctx, t, check)
 	})
 	failures := 0

@@ -78,7 +78,7 @@ func (w *watch) step(ctx context.Context, in input) {
 		w.note(delay.Reading{End: &end})
 		w.publishDelay(ctx)
 	}
-	if !in.rates || w.window.measured {
+	if !in.rates || w.window.measured || !in.lacksCPU && w.awaitsVerdict() {
 		return
 	}
 	if in.lacksCPU { // that is no reason to give up its sample, which ends once it counts as failing
@@ -86,6 +86,13 @@ func (w *watch) step(ctx context.Context, in input) {
 	} else if w.stallsDuring(ctx, in, func(ctx context.Context) { w.measureRates(ctx, in) }) {
 		w.publishDelay(ctx)
 	}
+}
+
+// awaitsVerdict reports whether the broker misses its probes, and it is still open whether its clients wait. Every
+// request then takes seconds, so its queues are read in one round, and its rates wait for that verdict.
+func (w *watch) awaitsVerdict() bool {
+	r := w.meter.Readings()
+	return r.Missed > 0 && !delay.Waits(r) && (w.meter.Suspected() || r.Usual == 0)
 }
 
 // examine looks for signs of delay, and follows them up with a check of the data path. It reports whether it did. A
