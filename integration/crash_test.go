@@ -116,7 +116,7 @@ func (r *crashRig) spareLiveBrokers(t *testing.T) {
 	}
 	play := func(name string, fault func(*testing.T, *harness.Broker)) {
 		t.Run(name, func(t *testing.T) {
-			victim, begun, before := r.nextVictim(t, false), time.Now(), deaths()
+			victim, begun, before := r.nextVictim(t, name == "pause"), time.Now(), deaths()
 			fault(t, victim)
 			awaitDelivery(t, r.load)
 			if forced := reassignments(t, r.c, begun); len(forced) > 0 || deaths() > before {

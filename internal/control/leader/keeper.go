@@ -39,6 +39,7 @@ type keeper struct {
 	failed   atomic.Int64    // Unix ms when this process last failed to use the topics
 	starving atomic.Bool     // an observation has found a broker stalled, which may own them
 	rescuing atomic.Bool     // their owners are being checked, or the topics are moving
+	moved    atomic.Int64    // Unix ms when they last did; 0 = their readers have been reopened since
 
 	unlogged   []engine.Record // of rescues
 	rescues    int64
@@ -120,6 +121,9 @@ func (k *keeper) rescueNow(ctx context.Context, o *orders) {
 		k.rescues++
 		r := engine.Record{Version: engine.RecordVersion, Kind: engine.KindOutcome, At: k.Clock.Now().UnixMilli(),
 			Instance: k.Engine.Instance, Seq: k.rescues, Mode: engine.Govern, Outcome: &out}
+		if out.Moved() {
+			k.moved.Store(r.At)
+		}
 		k.Metrics.acted(out)
 		k.Logger.Warn(describeRescue(out),
 			"bundle", out.Decision.Bundle, "from", out.Decision.Source, "result", out.Result, "owner", out.Owner,
@@ -127,6 +131,11 @@ func (k *keeper) rescueNow(ctx context.Context, o *orders) {
 		k.unlogged = append(k.unlogged[max(0, len(k.unlogged)-pruned):], r)
 	}
 	k.rescued = k.Clock.Now()
+}
+
+// justMoved reports whether this process may still be connected to the broker that it has taken the topics from.
+func (k *keeper) justMoved() bool {
+	return k.Clock.Now().Sub(time.UnixMilli(k.moved.Load())) < briefTerm
 }
 
 func describeRescue(out engine.Outcome) string {

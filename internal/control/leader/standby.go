@@ -37,13 +37,18 @@ func (s *Service) standBy(ctx context.Context, unfit bool, released time.Time) e
 }
 
 // awaitRescue holds an election back while this process moves the leader's topics. A request for the lock would go to
-// their failing owner, which can take ten seconds to refuse it, long after the next owner is ready.
+// their failing owner, which can take ten seconds to refuse it, long after the next owner is ready. That owner
+// is as slow to disconnect the readers, so they are reopened.
 func (s *Service) awaitRescue(ctx context.Context) {
 	until := s.Clock.Now().Add(rescueLimit)
 	for s.keeper.rescuing.Load() && s.Lock.Held() != nil && s.Clock.Now().Before(until) {
 		if s.Clock.Sleep(ctx, rescuePoll) != nil {
 			return
 		}
+	}
+	if s.keeper.justMoved() {
+		s.keeper.moved.Store(0)
+		s.warn("close the decision log", s.follower.close())
 	}
 }
 
@@ -57,8 +62,8 @@ func (s *Service) waitInLine(ctx context.Context, pause time.Duration) error {
 		if err := s.follow(ctx); err != nil {
 			return err
 		}
-		reconnected := f.leader != reader || f.reconnects() != before
-		if reconnected && s.Clock.Now().Sub(time.UnixMilli(f.beat.Load())) >= silentAfter {
+		moved := f.leader != reader || f.reconnects() != before || s.keeper.justMoved()
+		if moved && s.Clock.Now().Sub(time.UnixMilli(f.beat.Load())) >= silentAfter {
 			return errLineLost
 		}
 		return nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -21,7 +22,7 @@ func (m *Mover) send(ctx context.Context, d plan.Decision, owner string, c *clai
 	}
 	if m.releasesByEvent(d, owner) {
 		var no interface{ Refused() bool }
-		if err := m.o.Channel.Release(ctx, d.Bundle, owner, d.Destination); !errors.As(err, &no) {
+		if err := m.release(ctx, d, owner); !errors.As(err, &no) {
 			return err
 		}
 	}
@@ -31,8 +32,32 @@ func (m *Mover) send(ctx context.Context, d plan.Decision, owner string, c *clai
 
 // releasesByEvent excludes a broker that only seems to fail because this process is cut off from it.
 func (m *Mover) releasesByEvent(d plan.Decision, owner string) bool {
-	return m.o.Channel != nil && guard.Evacuates(d) && event.IsOrdinary(d.Bundle) && d.Destination != "" &&
-		m.o.Liveness.Reachable(owner)
+	return m.o.Channel != nil && guard.Evacuates(d) && d.Destination != "" && m.o.Liveness.Reachable(owner)
+}
+
+// releaseTime is how long a failing broker gets to release Ballast's own topics. With the time that it takes to find
+// that broker, it outlasts a pause of 10s.
+const releaseTime = 8 * time.Second
+
+// release asks a failing owner to pass a bundle on. No client's bundle can move before Ballast's own topics have, so
+// those are forced if the owner is late, and if the channel allows it.
+func (m *Mover) release(ctx context.Context, d plan.Decision, owner string) error {
+	if err := m.o.Channel.Release(ctx, d.Bundle, owner, d.Destination); err != nil || event.IsOrdinary(d.Bundle) {
+		return err
+	}
+	for until := m.o.Clock.Now().Add(releaseTime); m.o.Clock.Now().Before(until); {
+		if o, err := m.o.Owners.Owner(ctx, d.Bundle); err == nil && o.Owner != owner {
+			return nil
+		}
+		if err := m.o.Clock.Sleep(ctx, m.o.Poll); err != nil {
+			return err
+		}
+	}
+	var no interface{ Refused() bool }
+	if err := m.o.Channel.Force(ctx, d.Bundle, owner, d.Destination); !errors.As(err, &no) {
+		return err
+	}
+	return nil // the request to release it stands
 }
 
 // dead returns the brokers whose bundles can be forced to others.

@@ -23,6 +23,7 @@ type writable struct {
 	dead    []string
 	cutOff  bool
 	dies    bool // instead of releasing a bundle
+	ignores bool // the request to release it
 	written []string
 }
 
@@ -48,7 +49,10 @@ func (w *writable) write(how, bundle, to string) error {
 		w.dead = []string{a}
 		return nil
 	}
-	w.owners[bundle], w.written = to, append(w.written, how)
+	w.written = append(w.written, how)
+	if how == "force" || !w.ignores {
+		w.owners[bundle] = to
+	}
 	return nil
 }
 
@@ -109,5 +113,28 @@ func TestRescueTakesAllSystemBundlesOfADeadBroker(t *testing.T) {
 	if want := (map[string]string{lock: b, other: b, commands: c}); !maps.Equal(w.owners, want) ||
 		len(w.written) != 2 || !guard.Reassigns(outcomes[0].Decision) {
 		t.Errorf("the owners are %v after %+v", w.owners, outcomes)
+	}
+}
+
+func TestOnlyBallastsTopicsAreForcedOffALateOwner(t *testing.T) {
+	const ordinary = "shop/orders/0x00000000_0xffffffff"
+	for _, tc := range []struct {
+		bundle  string
+		ignores bool
+		written []string
+		owner   string
+	}{
+		{lock, false, []string{"release"}, b},
+		{lock, true, []string{"release", "force"}, b},
+		{ordinary, true, []string{"release"}, a},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := &writable{system: system{owners: map[string]string{tc.bundle: a}}, ignores: tc.ignores}
+			w.mover(b).Run(t.Context(), plan.Decision{Action: plan.Transfer, Bundle: tc.bundle, Source: a, Destination: b,
+				Why: plan.Reason{Code: outcome.Evacuates.ID}})
+			if !slices.Equal(w.written, tc.written) || w.owners[tc.bundle] != tc.owner {
+				t.Errorf("%+v: wrote %v, and the owner is %s", tc, w.written, w.owners[tc.bundle])
+			}
+		})
 	}
 }

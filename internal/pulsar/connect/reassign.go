@@ -7,6 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/control/mover"
+	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/reassign"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
@@ -34,10 +35,17 @@ func (c *Cluster) writeOwnership(s *leader.Service, moves, rescues *mover.Option
 		return
 	}
 	watch := reassign.NewWatch(c.Admin, c.Runtime, s.Clock, c.Logger)
-	writer := &reassign.Writer{Log: c.Topics, Now: time.Now, Version: c.Admin.Version, Dead: watch.Dead}
+	writer := &reassign.Writer{Log: c.Topics, Now: time.Now, Version: c.Admin.Version, Dead: watch.Dead,
+		NoCoordinators: c.noCoordinators}
 	s.Liveness, s.WatchLiveness = watch, watch.Run
 	moves.Liveness, moves.Channel = watch, leader.LockedChannel(writer, s.Lock)
 	rescues.Liveness, rescues.Channel = watch, writer
+}
+
+// noCoordinators asks a broker again, because a rolling restart can have enabled transactions since this process began.
+func (c *Cluster) noCoordinators(ctx context.Context, broker string) bool {
+	config, err := c.Admin.RuntimeConfigOf(ctx, broker)
+	return err == nil && config[advise.TransactionsKey] == "false" && c.Runtime[advise.TransactionsKey] == "false"
 }
 
 // simulateOwnership is writeOwnership in simulated time.
