@@ -50,7 +50,7 @@ func (j *journal) publish(ctx context.Context, topic string, events []topics.Eve
 	pub := j.pubs[topic]
 	if pub == nil {
 		var err error
-		if pub, err = j.log.Publisher(ctx, topic, topics.PublishOptions{}); err != nil {
+		if pub, err = j.log.Publisher(ctx, topic, topics.PublishOptions{SendTimeout: storeLimit}); err != nil {
 			return fmt.Errorf("open %s: %w", topic, err)
 		}
 		j.pubs[topic] = pub

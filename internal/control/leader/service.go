@@ -269,7 +269,11 @@ func (s *Service) left(ctx context.Context, how engine.Left) error {
 	}
 	out := s.advance(s.last, how)
 	s.last = nil
-	ctx, cancel := finish(ctx)
+	limit := storeLimit
+	if how.What == engine.StepsDown { // the next election waits for this, and the log's owner may be what has failed
+		limit = askLimit
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), limit)
 	defer cancel()
 	return s.journal.append(ctx, out.Store)
 }

@@ -211,8 +211,9 @@ func (c *Cluster) close() {
 	}
 }
 
-// lockTimeout bounds one send through a lock; after it the lock counts as lost. It is far below the lease.
-const lockTimeout = 5 * time.Second
+// lockTimeout bounds one send through a lock; after it the lock counts as lost. It is below the lease, and
+// outlasts a write on a broker whose link has just filled: a new election would need several of those.
+const lockTimeout = 10 * time.Second
 
 // Lock is that of the process that acts on the cluster, not taken yet.
 func (c *Cluster) Lock() *leader.Lock { return c.lockOn(topics.Leader) }
