@@ -131,6 +131,9 @@ func (l *Load) delayStatement() statement {
 		next = l.nextRemedy(l.remedy(i))
 	}
 	whose, wait := l.names.Short(worst.Broker), units.Duration(time.Duration(worst.Wait)*time.Millisecond)
+	if b := &l.snap.Brokers[i]; b.Delay.Stalled || delay.BackPressure(b) { // the longest queues cannot be read
+		wait = "at least " + wait
+	}
 	s := statement{state: "The clients of " + whose + " wait " + wait + cause + ".", next: cmp.Or(l.leaving(i), next)}
 	if len(all) > 1 {
 		s.state = fmt.Sprintf("The clients of %d brokers wait, the longest %s on %s.", len(all), wait, whose)

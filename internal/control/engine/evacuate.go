@@ -96,7 +96,7 @@ func (e *Engine) takeWhatFits(p *planning, moves []plan.Decision) {
 		}
 		wait := time.Duration(p.snap.Brokers[p.snap.BrokerIndex(d.Source)].Delay.Wait) * time.Millisecond
 		d.PulsarReason, d.Why = "Overloaded", outcome.Evacuates.Because(plan.S("source", d.Source), plan.S("why",
-			"it is stalled without a surge, and its clients wait "+units.Duration(wait)))
+			"it is stalled without a surge, and its clients wait at least "+units.Duration(wait)))
 		p.Plan.Decisions = append(p.Plan.Decisions, d)
 		if _, pinned := p.snap.Pinned[event.NamespaceOf(d.Bundle)]; !pinned {
 			m.Move(bundle, to)

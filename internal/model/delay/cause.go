@@ -31,10 +31,11 @@ func Queued(r *load.DelayReadings) bool {
 	return len(r.RoundTrips) >= leastRoundTrips && throughQueue(r, slices.Sorted(slices.Values(r.RoundTrips))[1])
 }
 
-// NeedsRoundTrips reports whether further round trips could show a queue, or the usual one has yet to be found.
+// NeedsRoundTrips reports whether further round trips could show a queue, or the usual one has yet to be found. Those
+// from before a link filled would otherwise hide its queue for several steps.
 func NeedsRoundTrips(r *load.DelayReadings) bool {
 	n := len(r.RoundTrips)
-	return n > 0 && n < leastRoundTrips && (r.UsualRoundTrip == 0 || throughQueue(r, r.RoundTrips[n-1]))
+	return n > 0 && (n < leastRoundTrips && r.UsualRoundTrip == 0 || throughQueue(r, r.RoundTrips[n-1]) && !Queued(r))
 }
 
 // throughQueue compares a round trip with the usual one, or else with the usual probe, which includes one.

@@ -40,6 +40,12 @@ func Wait(w load.TopicWait, fullLink bool) float64 {
 	return w.Write + w.Delivery
 }
 
+// BackPressure reports whether a broker with a full link has stopped reading from some producers.
+func BackPressure(b *balance.Broker) bool {
+	return b.Delay.Evidence == load.EvidenceQueue &&
+		slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Paused })
+}
+
 // Heard is a broker's latest readings, and the Unix ms by our clock when they were heard.
 type Heard struct {
 	Readings *load.DelayReadings

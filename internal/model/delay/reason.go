@@ -30,7 +30,7 @@ var reliefs = map[load.Relief]string{
 	load.ReliefNone:      "its load has not been judged yet",
 	load.ReliefMeasuring: "Ballast is measuring its traffic before it moves more",
 	load.ReliefCatchUp:   "its queues are getting shorter",
-	load.ReliefFailing:   "it is failing, so its bundles leave as far as the other brokers have room",
+	load.ReliefFailing:   "it is failing, which hides longer waits, so its bundles leave as far as others have room",
 	load.ReliefUnknown:   "the cause is unknown, so nothing moves; check its bookies and its log",
 	load.ReliefOff:       "nothing moves because of that unless ballastRelieveDelay is true and the strategy is Hindsight",
 }

@@ -38,3 +38,17 @@ func TestMissedProbesBlameNoBrokerForSlowStorage(t *testing.T) {
 		}
 	}
 }
+
+func TestOneSeriesOfProbesFindsAQueueAfterCalmOnes(t *testing.T) {
+	m := Resume(Heard{Readings: &load.DelayReadings{UsualRoundTrip: 0.2}}, false)
+	for _, roundTrip := range []float64{0.3, 0.5, 2.7, 0.2, 63} {
+		m.Add(Reading{Port: &PortReading{RoundTrip: roundTrip}})
+	}
+	further := 0
+	for ; further < 10 && NeedsRoundTrips(m.Readings()); further++ {
+		m.Add(Reading{Port: &PortReading{RoundTrip: 65}})
+	}
+	if !Queued(m.Readings()) || further != 4 {
+		t.Errorf("after %d further probes, the round trips are %v", further, m.Readings().RoundTrips)
+	}
+}

@@ -138,6 +138,9 @@ func (s *step) factsOf(broker int) delay.Facts {
 	if b.Delay.Stalled {
 		f.Delay.Cause, f.Delay.Evidence = load.CauseCPU, load.EvidenceStall
 	}
+	if b.Delay.State == balance.DelayCatchingUp && !f.HasShed && delay.BackPressure(b) {
+		f.Delay.State = balance.DelayWaiting // the queues that grow are the clients' own
+	}
 	probed := f.Delay.Evidence.Probed()
 	if !probed && (b.Delay.Cause == load.CauseLink || b.Delay.Cause == load.CauseUnknown) && s.cpuIsFull(broker) {
 		f.Delay.Cause = load.CauseCPU

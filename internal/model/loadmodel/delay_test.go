@@ -180,3 +180,19 @@ func TestASampleStandsInForMissingStatistics(t *testing.T) {
 		t.Errorf("the bundle receives %v bytes/s, want those of its sample", got)
 	}
 }
+
+func TestShorterQueuesUnderBackPressureAreNoRecovery(t *testing.T) {
+	for _, paused := range []bool{false, true} {
+		r := newNICRig(50)
+		r.run(300)
+		r.Now += 5000
+		snap := r.Snapshot()
+		snap.Brokers[0].Delay = balance.Delay{State: balance.DelayCatchingUp, Since: r.Now - 6000, Cause: load.CauseLink,
+			Evidence: load.EvidenceQueue}
+		snap.Brokers[0].Waits = []load.TopicWait{{Write: 500, Paused: paused}}
+		r.tracker.Observe(snap)
+		if got := loadmodel.Of(snap).Relief(0); (got == load.ReliefCatchUp) == paused {
+			t.Errorf("with paused producers %v, the relief is %q", paused, got)
+		}
+	}
+}

@@ -17,6 +17,7 @@ import (
 const (
 	maxFollowed = 16 // topics of a broker whose queues are read
 	perBundle   = 2  // candidates, so that one bundle cannot stand for a broker that has others
+	surgeFactor = 3  // times a topic's listed rate
 	// So many of the followed topics are there for the bundles of a relief, and for a namespace of their own.
 	relievedTopics, namespaceTopics = 4, 6
 )
@@ -56,7 +57,7 @@ func (c *catalog) keep(snap *balance.Snapshot) {
 	}
 }
 
-// renewCandidates takes the candidates from a new list.
+// renewCandidates takes the candidates from a new list. A topic with many clients costs too much for routine reads.
 func (w *watch) renewCandidates(in input) {
 	ranked := slices.SortedFunc(slices.Values(w.active), func(a, b *topic) int {
 		return cmp.Or(cmp.Compare(b.Rates[0], a.Rates[0]), strings.Compare(a.Topic, b.Topic))
@@ -97,27 +98,28 @@ func (w *watch) listIsDue(in input, waits bool) bool {
 }
 
 // chooseFollowed follows the broker's busiest topics, by the latest sample if there is one. While clients wait, it
-// keeps those that it has, so that their queues can be compared over time.
+// keeps those that it has, so that their queues can be compared over time. Only topics that have surged can replace
+// them, because the others' queues show neither the longest wait nor its trend.
 func (w *watch) chooseFollowed(ctx context.Context, in input) {
 	keep := delay.Waits(w.meter.Readings()) && len(w.followed) > 0
 	if w.candidates = slices.DeleteFunc(w.candidates, isGone); len(w.candidates) == 0 {
 		w.unusable = true
 	}
 	if w.listIsDue(in, keep) {
-		w.list(ctx, in, largeWait)
+		w.list(ctx, in)
 	}
 	rank := func(t *topic) (kept, inbound float64) {
 		inbound = t.Rates[0]
 		if rates, ok := in.sampled[t.Bundle]; ok {
 			inbound = t.share * rates[0]
 		}
-		switch {
-		case !t.followed:
-			return 0, inbound
-		case keep:
-			return 1, inbound
+		if keep && (t.followed || inbound > surgeFactor*t.Rates[0]) {
+			kept = 1
 		}
-		return 0, 1.5 * inbound // so that noise does not replace it
+		if t.followed {
+			inbound *= 1.5 // so that noise does not replace it
+		}
+		return kept, inbound
 	}
 	slices.SortStableFunc(w.candidates, func(a, b *topic) int {
 		keptA, inboundA := rank(a)

@@ -83,7 +83,7 @@ func (w *watch) renewInRelief(ctx context.Context, in input) {
 	old := w.sampling.began.Sub(w.listed) >= in.interval
 	risen := in.reported > rise*w.lowest && w.ratesAt.Sub(w.listed) >= urgentRelist
 	if old || risen {
-		w.list(ctx, in, largeWait)
+		w.list(ctx, in)
 		w.readRates(ctx, in, w.unread())
 	}
 	if w.ratesAt.Sub(w.cpu.at) >= cpuEvery {

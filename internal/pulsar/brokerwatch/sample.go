@@ -29,7 +29,7 @@ type sampling struct {
 // waits for a new list only if the old one is incomplete.
 func (w *watch) beginSampling(ctx context.Context, in input) {
 	if !in.inRelief || len(w.chosen) == 0 || w.incomplete() && w.ratesAt.Sub(w.listed) > period {
-		w.list(ctx, in, largeWait)
+		w.list(ctx, in)
 	}
 	w.sampling = &sampling{estimate: in.estimate(), began: w.ratesAt,
 		sample: load.TrafficSample{Version: load.TrafficSampleVersion, CPUBefore: w.cpu.before}}

@@ -88,7 +88,7 @@ func (w *watch) watchForSurge(ctx context.Context, in input, elapsed time.Durati
 		w.readCPU(ctx, in, largeWait)
 	}
 	if w.listIsOutdated(in) {
-		w.list(ctx, in, largeWait)
+		w.list(ctx, in)
 	}
 	// A broker's CPU grows more slowly than its traffic: at worst with the square root.
 	if !w.topicsSurge(ctx, in, elapsed) && !in.overloads(math.Pow(w.cpu.growth(leastCPU), 2)) {

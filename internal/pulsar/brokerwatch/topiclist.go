@@ -119,7 +119,7 @@ func (w *watch) listIsOutdated(in input) bool {
 }
 
 // list requests the broker's topics, at most once in a step, and waits for them up to a limit.
-func (w *watch) list(ctx context.Context, in input, limit time.Duration) {
+func (w *watch) list(ctx context.Context, in input) {
 	if w.window.listed || w.listing.pending {
 		return
 	}
@@ -132,6 +132,7 @@ func (w *watch) list(ctx context.Context, in input, limit time.Duration) {
 		w.faults.note(ctx, readsList, w.id, err)
 		return listed, err
 	})
+	limit := largeWait
 	if w.o.Once { // it has no later step
 		limit = onceLimit
 	}

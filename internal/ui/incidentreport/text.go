@@ -156,7 +156,9 @@ func Facts(x *incident.Incident) []Fact {
 	if x.PeakUtilization > 0 {
 		peaks = append(peaks, units.Percent(x.PeakUtilization)+" utilization")
 	}
-	if x.PeakWait > 0 {
+	if x.PeakWait > 0 && x.Kind == incident.Failing { // its queues could not be read
+		peaks = append(peaks, "at least "+duration(x.PeakWait)+" of client delay")
+	} else if x.PeakWait > 0 {
 		peaks = append(peaks, duration(x.PeakWait)+" of client delay")
 	}
 	for _, id := range x.Affected {

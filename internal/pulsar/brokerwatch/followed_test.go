@@ -1,0 +1,30 @@
+package brokerwatch
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/delay"
+)
+
+func TestOnlyASurgeReplacesAFollowedTopicWhileClientsWait(t *testing.T) {
+	for sampled, want := range map[float64]bool{180: false, 2000: true} {
+		w := &watch{shared: &shared{o: Options{Now: time.Now}}}
+		for i := range maxFollowed + 1 {
+			listed := cluster.ActiveTopic{Topic: fmt.Sprint(i), Bundle: fmt.Sprint("t/n/", i)}
+			listed.Rates[0] = float64(100 - i)
+			w.candidates = append(w.candidates, &topic{ActiveTopic: listed, share: 1})
+		}
+		quiet := w.candidates[maxFollowed]
+		w.chooseFollowed(t.Context(), input{idle: true})
+		waiting := &load.DelayReadings{Since: 1, Queues: []load.QueueReading{{Wait: 2000}}}
+		w.meter = delay.Resume(delay.Heard{Readings: waiting}, true)
+		w.chooseFollowed(t.Context(), input{suspected: true, sampled: map[string][3]float64{quiet.Bundle: {sampled}}})
+		if quiet.followed != want || len(w.followed) != maxFollowed {
+			t.Errorf("at %v bytes/s, followed is %v, among %d topics", sampled, quiet.followed, len(w.followed))
+		}
+	}
+}
