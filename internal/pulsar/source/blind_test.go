@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
@@ -220,5 +221,25 @@ func TestFirstPlanWaitsForASlowEstimate(t *testing.T) {
 		if l := look(t, w); len(l.Frozen) > 0 || len(l.Snapshot.Load) != 3 {
 			t.Errorf("frozen: %v, missing: %v", l.Frozen, l.Missing)
 		}
+	})
+}
+
+func TestFirstPlanDoesNotWaitForAStalledBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &world{Embedded: simtest.Small(t, nil)}
+		check(t, w.Sleep(t.Context(), 2*time.Minute))
+		stall := func(_ context.Context, snap *balance.Snapshot) {
+			snap.Brokers[snap.BrokerIndex(c)].Delay.Stalled = true
+		}
+		w.views = source.NewPublished(source.PublishedOptions{Cluster: slowMetrics{w.Embedded}, Log: w.Log(),
+			Estimate: true, Process: source.Process{Continuous: true, Annotate: stall}, Logger: quiet})
+		check(t, w.views.Open(t.Context()))
+		defer w.views.Close()
+		check(t, w.views.CatchUp(t.Context()))
+		look(t, w)
+		if l := look(t, w); len(l.Frozen) > 0 || !slices.Equal(l.Missing, []string{c}) {
+			t.Errorf("frozen: %v, missing: %v", l.Frozen, l.Missing)
+		}
+		time.Sleep(10 * time.Second)
 	})
 }

@@ -2,6 +2,7 @@ package source
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -48,7 +49,7 @@ func ask[T any](ctx context.Context, v *Published, values *fetch.Map[T], brokers
 		}
 		reads[i] = values.Of(id).Refresh(&v.reads, now, pause, func(ctx context.Context) (T, error) {
 			value, err := read(webclient.WithReadTimeout(ctx, cluster.SlowLimit), id)
-			if err != nil && last.Err == nil && ctx.Err() == nil {
+			if err != nil && last.Err == nil && ctx.Err() == nil && !errors.Is(err, cluster.ErrNotAdmitted) {
 				v.o.Logger.Warn(failure, "broker", id, "error", err)
 			}
 			return value, err
@@ -88,7 +89,7 @@ func (v *Published) estimate(ctx context.Context, in *Inputs, now time.Time, mis
 	ask(ctx, v, &v.estimates, responsive, now, askEvery,
 		"cannot estimate the load of a broker that has published none",
 		func(ctx context.Context, id string) (e estimate, err error) {
-			e.load, e.top, err = v.o.Cluster.EstimateLoad(ctx, id)
+			e.load, e.top, err = v.o.Cluster.EstimateLoad(cluster.WithClass(ctx, cluster.ClassMeasurement), id)
 			return e, err
 		})
 	for _, id := range missing {
@@ -106,8 +107,13 @@ func (v *Published) estimate(ctx context.Context, in *Inputs, now time.Time, mis
 	return still
 }
 
-// estimating reports whether the first estimate of a broker is still being read.
+// estimating reports whether the first estimate of a broker is still being read, and worth waiting for. A stalled
+// broker may never give one, and the wait would delay its evacuation.
 func (v *Published) estimating(broker string) bool {
+	stalled := func(b balance.Broker) bool { return b.ID == broker && b.Delay.Stalled }
+	if v.snap != nil && slices.ContainsFunc(v.snap.Brokers, stalled) {
+		return false
+	}
 	s := v.estimates.Of(broker).State()
 	return s.Running != nil && !s.Finished()
 }
