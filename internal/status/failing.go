@@ -43,7 +43,7 @@ func (l *Load) unreleased() (out []Finding) {
 func (l *Load) unreleasedStatement() (s statement) {
 	for i, f := range l.unreleased() {
 		if i == 0 {
-			s.state = fmt.Sprintf("Restart %s: it is failing and does not release its bundles.", l.names.Short(f.About))
+			s.state = fmt.Sprintf("Restart %s: it is failing and holds on to its bundles or clients.", l.names.Short(f.About))
 		}
 		s.why = append(s.why, sentence(f.Text))
 	}

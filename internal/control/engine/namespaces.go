@@ -189,6 +189,9 @@ func (s *State) blameNamespace(out *Outcome, at int64) {
 		if relieves(out.Decision) {
 			overdue = max(overdue, reliefWait)
 		}
+		if guard.Evacuates(out.Decision) { // the source can hold on to them until it is restarted
+			overdue = max(overdue, refillTime)
+		}
 		n.Stranded, n.Left = n.Stranded.again(bundle, at+overdue.Milliseconds(), firstAvoidance), at-out.Millis
 	case out.Moved() && len(out.Loads) > 0:
 		n.FailedOn, n.FailedFor = "", 0

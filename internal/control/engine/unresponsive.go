@@ -2,6 +2,7 @@ package engine
 
 import (
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -13,7 +14,7 @@ import (
 
 // Unreleased is the advice about a failing broker that an evacuation cannot empty.
 var Unreleased = plan.Code{ID: "EVACUATION_STUCK",
-	Template: "{broker} is failing and has released no bundle for {time:ms}: restart it, so that they get new owners"}
+	Template: "{broker} is failing and has held on to its bundles or clients for {time:ms}: restart it"}
 
 // releaseTime is how long a failing broker has to release a bundle. A starved one can need half a minute.
 const releaseTime = time.Minute
@@ -42,7 +43,8 @@ func (s *State) vainMoves(now int64) map[string]int64 {
 }
 
 // unreleased returns advice for each failing broker that was asked for a bundle in vain, and has released none for
-// releaseTime. One that was not asked, as in a pause or for lack of room, may be well able to.
+// releaseTime. One that was not asked, as in a pause or for lack of room, may be well able to. A broker can also
+// release a bundle, and be too slow to tell its clients.
 func (s *State) unreleased(snap *balance.Snapshot) (advice []plan.LeftOut) {
 	for _, id := range failing(snap) {
 		h := delay.HistoryOf(snap, snap.BrokerIndex(id))
@@ -50,12 +52,16 @@ func (s *State) unreleased(snap *balance.Snapshot) (advice []plan.LeftOut) {
 		if snap.Now-since < releaseTime.Milliseconds() {
 			continue
 		}
+		holds := slices.ContainsFunc(s.Absent, func(a Absence) bool {
+			return snap.History.RelievedFrom[a.Bundle] == id && a.Since >= h.Episode.Began && a.Now == 0
+		})
 		for bundle, at := range s.vainMoves(snap.Now) {
-			if i := snap.BundleIndex(bundle); i >= 0 && snap.Bundles[i].Owner == id && at >= since {
-				why := Unreleased.Because(plan.S("broker", id), plan.N("time", snap.Now-since))
-				advice = append(advice, plan.LeftOut{Broker: id, Why: why})
-				break
-			}
+			i := snap.BundleIndex(bundle)
+			holds = holds || i >= 0 && snap.Bundles[i].Owner == id && at >= since
+		}
+		if holds {
+			why := Unreleased.Because(plan.S("broker", id), plan.N("time", snap.Now-since))
+			advice = append(advice, plan.LeftOut{Broker: id, Why: why})
 		}
 	}
 	return advice

@@ -7,6 +7,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
 func TestARestartIsAdvisedOnlyAfterAVainEvacuation(t *testing.T) {
@@ -54,6 +55,29 @@ func TestACycleIsNotBalancedWhileABrokerDoesNotAnswer(t *testing.T) {
 		p := &planning{Cycle: &Cycle{Snapshot: snap, Plan: plan.Plan{Outcome: plan.Reason{Code: "EVEN"}}}}
 		if stateUnanswered(p); p.Plan.Outcome.Code != want {
 			t.Errorf("with a probe of %vms, the outcome is %s", probe, p.Plan.Outcome)
+		}
+	}
+}
+
+func TestClientsThatAFailingBrokerHoldsAreItsFault(t *testing.T) {
+	const now, bundle = 1_000_000, "t/n/0x00000000_0xffffffff"
+	absent := Absent{Topic: "persistent://t/n/x", Subscription: "s", Before: 1}
+	h := load.DelayHistory{Relief: load.ReliefFailing, Episode: load.Episode{Began: now - 120_000}, ShedAt: now - 70_000}
+	snap := (&balance.Snapshot{Now: now, Brokers: []balance.Broker{{ID: "b"}},
+		History: &load.History{Brokers: map[string]load.BrokerHistory{"b": {Delay: h}}}}).Index()
+	for source, want := range map[string]int{"b": 1, "c": 0} {
+		snap.History.RelievedFrom = map[string]string{bundle: source}
+		s := State{Absent: Absences{{Absent: absent, Bundle: bundle, Since: now - 65_000}}}
+		if got := s.unreleased(snap); len(got) != want {
+			t.Errorf("after a move off %s, the advice is %v", source, got)
+		}
+	}
+	for code, want := range map[string]bool{outcome.Evacuates.ID: false, outcome.PreventsOverload.ID: true} {
+		var s State
+		s.blameNamespace(&Outcome{Result: Done, Absent: []Absent{absent},
+			Decision: plan.Decision{Bundle: bundle, Why: plan.Reason{Code: code}}}, 1e12)
+		if s.strands("t/n", 1e12+180_000) != want {
+			t.Errorf("after %s, the faults are %+v", code, s.Namespaces)
 		}
 	}
 }
