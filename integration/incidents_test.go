@@ -82,8 +82,10 @@ func playIncidents(t *testing.T, manager harness.Manager) {
 		}
 		compare("start", got[i].Start, want.saw.from)
 		compare("end", got[i].End, want.saw.until)
-		if want.kind == incident.Delay && (got[i].Outcome != incident.Relieved || got[i].Failovers == 0) {
-			t.Errorf("the surge is %s after %d failovers, want it relieved and handed over", got[i].Outcome, got[i].Failovers)
+		x := got[i]
+		if x.Kind == incident.Delay && (x.Cause != "link" || x.Outcome != incident.Relieved || x.Failovers == 0) {
+			t.Errorf("the surge has the cause %s, and is %s after %d failovers; want a relieved link, handed over", x.Cause,
+				x.Outcome, x.Failovers)
 		}
 	}
 	r.finish(t)

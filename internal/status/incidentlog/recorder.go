@@ -30,7 +30,7 @@ func (r *Recorder) Stepped(e *engine.Engine, now time.Time, event engine.Event, 
 	}
 	for _, cy := range out.Planned {
 		o := Observation{Cycle: cy, Interval: options.Interval.Milliseconds(), Lost: state.Guard.Lost,
-			OutageAt: state.Outage.Last}
+			Absent: state.Absent, OutageAt: state.Outage.Last}
 		for _, task := range state.Begun {
 			o.InFlight = append(o.InFlight, task.Decision)
 		}

@@ -27,6 +27,7 @@ type Observation struct {
 
 	// The rest is from the engine's state, which a standby does not have.
 	InFlight []plan.Decision
+	Absent   engine.Absences
 	Lost     map[string]guard.Loss
 	OutageAt int64 // Unix ms when an outage was last seen
 }
@@ -94,7 +95,7 @@ func (t *Tracker) signs(o Observation) (all []sign) {
 }
 
 // losses returns the brokers that are declared dead, those that the guard has just counted as lost, and those that have
-// left and still own bundles.
+// left and still own bundles, or whose clients have yet to follow them.
 func (t *Tracker) losses(o Observation) (all []sign) {
 	snap := o.Cycle.Snapshot
 	for _, a := range o.Cycle.Plan.Advice {
@@ -110,7 +111,32 @@ func (t *Tracker) losses(o Observation) (all []sign) {
 				cause: incident.Stopped, over: !orphans})
 		}
 	}
+	for _, x := range t.open {
+		if x.Kind == incident.Lost && x.End == 0 && t.awaitsClients(o, x) {
+			all = append(all, sign{kind: incident.Lost, broker: x.Broker, since: x.Start, cause: incident.Stopped})
+		}
+	}
 	return all
+}
+
+// awaitsClients reports whether a lost broker's bundles are being reassigned, or many of their topics still lack their
+// producers or consumers. A few clients may have ended by themselves.
+func (t *Tracker) awaitsClients(o Observation, x *tracked) bool {
+	const fewTopics = 25 // or a tenth, if that is less
+	moved, topics := map[string]bool{}, int64(0)
+	for _, m := range t.moves {
+		if m.Source == x.Broker && x.includes(m) {
+			moved[m.Bundle], topics = true, topics+m.Topics
+		}
+	}
+	deserted := map[string]bool{}
+	for _, a := range o.Absent {
+		if moved[a.Bundle] && a.Now == 0 {
+			deserted[a.Topic] = true
+		}
+	}
+	return int64(len(deserted)) > min(topics/10, fewTopics) ||
+		slices.ContainsFunc(o.InFlight, func(d plan.Decision) bool { return d.Source == x.Broker && guard.Reassigns(d) })
 }
 
 // presence is what earlier observations have shown of a registered broker.

@@ -112,6 +112,10 @@ func (x *tracked) take(s sign, now int64) {
 		return
 	}
 	unexplained := x.Cause == incident.Cause(load.CauseUnknown) || x.Cause == incident.NoAnswer
+	// Writes that wait on one broker can look like the storage's fault until there is evidence about that broker.
+	if x.Evidence == load.EvidenceNone && s.evidence != load.EvidenceNone && len(x.Affected) == 0 && !s.passing {
+		unexplained, x.Shared = true, false
+	}
 	if s.kind != x.Kind || unexplained && !s.passing {
 		x.Kind, x.Cause, x.Evidence, x.Detail, x.Response = s.kind, s.cause, s.evidence, shorten(s.detail), ""
 		x.Start, x.Namespace = min(x.Start, s.since), ""
