@@ -110,7 +110,7 @@ func (a *app) run(ctx context.Context) error {
 			return err
 		}
 	}
-	guests, err := backend.Access(s.Settings.Ballast)
+	guests, err := backend.Access(s.Settings.Ballast, s.Logger)
 	if err != nil {
 		return err
 	}

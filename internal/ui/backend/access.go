@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"net/netip"
 
@@ -11,8 +12,9 @@ import (
 	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 )
 
-// Access returns the dashboard's access rules, or an error if their settings are invalid.
-func Access(own *settings.Ballast) (a dashboard.Access, err error) {
+// Access returns the dashboard's access rules, or an error if their settings are invalid. An operator who cannot log in
+// gets only a warning, because a revoked token must not keep Ballast from starting.
+func Access(own *settings.Ballast, logger *slog.Logger) (a dashboard.Access, err error) {
 	a = dashboard.Access{TokenFile: own.BallastHTTPTokenFile, Header: own.BallastHTTPUserHeader,
 		Operators: own.BallastHTTPOperators}
 	for _, text := range own.BallastHTTPTrustedProxies {
@@ -31,9 +33,14 @@ func Access(own *settings.Ballast) (a dashboard.Access, err error) {
 			"ballastHttpUserHeader and ballastHttpTrustedProxies must be set together",
 		)
 	}
-	if len(a.Operators) > 0 && a.TokenFile == "" && a.Header == "" && own.BallastHTTPClientCAFile == "" {
+	onlyTokens := a.Header == "" && own.BallastHTTPClientCAFile == ""
+	if len(a.Operators) > 0 && onlyTokens && a.TokenFile == "" {
 		return a, errors.New("ballastHttpOperators has no effect while nobody can log in: " +
 			"set ballastHttpTokenFile, ballastHttpUserHeader or ballastHttpClientCaFile")
+	}
+	if unknown := a.OperatorsWithoutToken(); onlyTokens && len(unknown) > 0 {
+		logger.Warn("ballastHttpOperators names users without a token: correct them, or add them to ballastHttpTokenFile",
+			"users", unknown)
 	}
 	return a, a.Check()
 }

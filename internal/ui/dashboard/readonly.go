@@ -3,6 +3,7 @@ package dashboard
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -27,4 +28,11 @@ func refuseChange(w http.ResponseWriter, user string) {
 	w.WriteHeader(http.StatusForbidden)
 	text := fmt.Sprintf("User %q is read-only. Only the users in ballastHttpOperators can make changes.", user)
 	_ = json.NewEncoder(w).Encode(huma.Error403Forbidden(text)) // it fails only if the client has gone
+}
+
+// OperatorsWithoutToken returns the operators that the token file does not name.
+func (a Access) OperatorsWithoutToken() []string {
+	tokens, _ := readTokens(a.TokenFile) // Check reports invalid lines
+	users := slices.Collect(maps.Values(tokens))
+	return slices.DeleteFunc(slices.Clone(a.Operators), func(name string) bool { return slices.Contains(users, name) })
 }
