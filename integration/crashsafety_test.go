@@ -128,8 +128,8 @@ func (r *moveRig) requireNoHarm(t *testing.T) {
 
 // The same clients survive 36 moves through the channel while the old owner is alive. A healthy broker is forced, as
 // after a wrong guess. A starved one is asked to release its bundles, as in an evacuation. The new owner
-// loads the topics at once, as it does when a move is verified. Ballast never forces a starved broker, so that case
-// runs only if it is named, and can fail.
+// loads the topics at once, as it does when a move is verified. Ballast forces no starved broker on a cluster with
+// transactions, so that case runs only if it is named, and can fail.
 func TestClientsSurviveMovesOffALiveBroker(t *testing.T) {
 	full(t)
 	r, victim := startSafetyRig(t)

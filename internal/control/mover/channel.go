@@ -35,18 +35,18 @@ func (m *Mover) releasesByEvent(d plan.Decision, owner string) bool {
 	return m.o.Channel != nil && guard.Evacuates(d) && d.Destination != "" && m.o.Liveness.Reachable(owner)
 }
 
-// releaseTime is how long a failing broker gets to release Ballast's own topics. With the time that it takes to find
-// that broker, it outlasts a pause of 10s.
+// releaseTime is how long a failing broker gets to release a bundle. With the time that it takes to find that broker,
+// it outlasts a pause of 10s.
 const releaseTime = 8 * time.Second
 
-// release asks a failing owner to pass a bundle on. No client's bundle can move before Ballast's own topics have, so
-// those are forced if the owner is late, and if the channel allows it.
+// release asks a failing owner to pass a bundle on, and forces it if it is late and the channel allows that. Pulsar's
+// leader would do so after 30s or more, but can choose that owner again, which then never reopens the topics.
 func (m *Mover) release(ctx context.Context, d plan.Decision, owner string) error {
-	if err := m.o.Channel.Release(ctx, d.Bundle, owner, d.Destination); err != nil || event.IsOrdinary(d.Bundle) {
+	if err := m.o.Channel.Release(ctx, d.Bundle, owner, d.Destination); err != nil {
 		return err
 	}
 	for until := m.o.Clock.Now().Add(releaseTime); m.o.Clock.Now().Before(until); {
-		if o, err := m.o.Owners.Owner(ctx, d.Bundle); err == nil && o.Owner != owner {
+		if o, err := m.o.Owners.Owner(ctx, d.Bundle); err == nil && (o.Owner != owner || m.orphaned(d, o)) {
 			return nil
 		}
 		if err := m.o.Clock.Sleep(ctx, m.o.Poll); err != nil {

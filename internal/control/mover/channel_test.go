@@ -67,7 +67,7 @@ func (w *writable) mover(healthy ...string) *mover.Mover {
 		}})
 }
 
-func TestOnlyADeadBrokerIsForced(t *testing.T) {
+func TestOnlyADeadBrokerIsForcedAtOnce(t *testing.T) {
 	const bundle = "shop/orders/0x00000000_0xffffffff"
 	for name, tc := range map[string]struct {
 		why           plan.Code
@@ -116,7 +116,7 @@ func TestRescueTakesAllSystemBundlesOfADeadBroker(t *testing.T) {
 	}
 }
 
-func TestOnlyBallastsTopicsAreForcedOffALateOwner(t *testing.T) {
+func TestAFailingOwnerIsForcedOnlyIfItIsLate(t *testing.T) {
 	const ordinary = "shop/orders/0x00000000_0xffffffff"
 	for _, tc := range []struct {
 		bundle  string
@@ -126,7 +126,7 @@ func TestOnlyBallastsTopicsAreForcedOffALateOwner(t *testing.T) {
 	}{
 		{lock, false, []string{"release"}, b},
 		{lock, true, []string{"release", "force"}, b},
-		{ordinary, true, []string{"release"}, a},
+		{ordinary, true, []string{"release", "force"}, b},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := &writable{system: system{owners: map[string]string{tc.bundle: a}}, ignores: tc.ignores}

@@ -32,8 +32,8 @@ type Writer struct {
 	Version func(ctx context.Context, broker string) (string, error)
 	// Dead returns the brokers that can be forced. It is asked last, because a broker can restart during a slow read.
 	Dead func() []string
-	// NoCoordinators reports whether transactions are known to be disabled, and can ask a responsive broker. A bundle of
-	// pulsar/system then holds nothing of the clients, and can be forced off a live broker too. It may be nil.
+	// NoCoordinators reports whether transactions are known to be disabled, and can ask a responsive broker. Only then
+	// can a live broker be forced, because its successor can fail to recover a transaction buffer. It may be nil.
 	NoCoordinators func(ctx context.Context, broker string) bool
 
 	mu        sync.Mutex
@@ -87,7 +87,7 @@ func (w *Writer) write(ctx context.Context, bundle string, next event.ServiceUni
 	if err != nil {
 		return refusal{err}
 	}
-	if next.Force && !w.mayForce(ctx, bundle, next) {
+	if next.Force && !w.mayForce(ctx, view, bundle, next) {
 		return refusal{fmt.Errorf("%s no longer counts as dead", next.SourceBroker)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, viewLife-w.Now().Sub(read))
@@ -98,9 +98,12 @@ func (w *Writer) write(ctx context.Context, bundle string, next event.ServiceUni
 	return nil
 }
 
-func (w *Writer) mayForce(ctx context.Context, bundle string, next event.ServiceUnitStateData) bool {
+// mayForce allows it for a dead source, and for a live one that has been asked to release the bundle.
+func (w *Writer) mayForce(ctx context.Context, view *ownership.Snapshot, bundle string,
+	next event.ServiceUnitStateData) bool {
+	present, _ := view.Get(bundle)
 	return slices.Contains(w.Dead(), next.SourceBroker) ||
-		event.IsSystem(bundle) && w.NoCoordinators != nil && w.NoCoordinators(ctx, next.DstBroker)
+		present.State() == event.Releasing && w.NoCoordinators != nil && w.NoCoordinators(ctx, next.DstBroker)
 }
 
 // versionCheck returns the check of a broker's version of Pulsar, which the events of one view share.

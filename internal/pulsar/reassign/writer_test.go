@@ -226,17 +226,17 @@ func TestNothingIsWrittenInDoubt(t *testing.T) {
 	}
 }
 
-func TestALiveBrokerIsForcedOnlyToGiveUpBallastsTopics(t *testing.T) {
-	const system, ordinary = "pulsar/system/0x00000000_0xffffffff", "shop/orders/0x00000000_0xffffffff"
+func TestALiveBrokerIsForcedOnlyInAReleaseWithoutTransactions(t *testing.T) {
 	for _, noCoordinators := range []bool{false, true} {
-		for _, bundle := range []string{system, ordinary} {
+		for _, present := range []record{{State: event.Owned, DstBroker: "live:8080", VersionID: 2},
+			{State: event.Releasing, SourceBroker: "live:8080", DstBroker: "a:8080", VersionID: 3}} {
 			c := newChannel(t)
-			c.put(bundle, &record{State: event.Releasing, SourceBroker: "live:8080", DstBroker: "a:8080", VersionID: 3})
+			c.put("bundle", &present)
 			w := newWriter(c, "4.2.4")
 			w.NoCoordinators = func(context.Context, string) bool { return noCoordinators }
-			err := w.Force(t.Context(), bundle, "live:8080", "a:8080")
-			if (err == nil) != (noCoordinators && bundle == system) {
-				t.Errorf("%s, no coordinators %v: %v", bundle, noCoordinators, err)
+			err := w.Force(t.Context(), "bundle", "live:8080", "a:8080")
+			if (err == nil) != (noCoordinators && present.State == event.Releasing) {
+				t.Errorf("%s, no coordinators %v: %v", present.State, noCoordinators, err)
 			}
 		}
 	}
