@@ -22,10 +22,12 @@ const (
 	waveTime = 10 * time.Second
 )
 
-// confirming reports whether some broker has just come under suspicion, and is not yet being relieved.
+// confirming reports whether some broker has just come under suspicion, and is not yet being relieved. The first
+// checks can find shorter queues by chance.
 func confirming(snap *balance.Snapshot) bool {
 	for i := 0; snap != nil && i < len(snap.Brokers); i++ {
-		if unjudged(snap, i) && snap.Now-snap.Brokers[i].Delay.Since < suspectedTime.Milliseconds() {
+		open := unjudged(snap, i) || delay.ReliefOf(snap, i) == load.ReliefCatchUp
+		if open && snap.Now-snap.Brokers[i].Delay.Since < suspectedTime.Milliseconds() {
 			return true
 		}
 	}

@@ -81,3 +81,15 @@ func TestClientsThatAFailingBrokerHoldsAreItsFault(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEarlyCatchUpIsCheckedAgainSoon(t *testing.T) {
+	for now, want := range map[int64]bool{7000: true, 30_000: false} {
+		b := balance.Broker{ID: "b", Delay: balance.Delay{State: balance.DelayCatchingUp, Since: 1000}}
+		h := load.BrokerHistory{Delay: load.DelayHistory{Relief: load.ReliefCatchUp}}
+		snap := &balance.Snapshot{Now: now, Brokers: []balance.Broker{b},
+			History: &load.History{Brokers: map[string]load.BrokerHistory{"b": h}}}
+		if confirming(snap) != want {
+			t.Errorf("at %dms, confirming is %v", now, !want)
+		}
+	}
+}
