@@ -118,7 +118,8 @@ func reconcile(before, snap *balance.Snapshot, o options) *load.History {
 	s.findSurplus()
 	h.Brokers = make(map[string]load.BrokerHistory, n)
 	for i, b := range s.brokers {
-		if _, seen := s.past.Brokers[snap.Brokers[i].ID]; seen || s.latest[i].ok {
+		// A failing broker can be too slow to give a first report.
+		if _, seen := s.past.Brokers[snap.Brokers[i].ID]; seen || s.latest[i].ok || b.Delay.FailingAt != 0 {
 			h.Brokers[snap.Brokers[i].ID] = b
 		}
 	}

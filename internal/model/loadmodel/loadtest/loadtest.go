@@ -50,8 +50,10 @@ func (c *Cluster) Snapshot() *balance.Snapshot {
 	}
 	s.Index()
 	for i := range s.Bundles {
-		b := &s.Brokers[s.BrokerIndex(s.Bundles[i].Owner)]
-		b.Bundles = append(b.Bundles, i)
+		if owner := s.Bundles[i].Owner; owner != "" {
+			b := &s.Brokers[s.BrokerIndex(owner)]
+			b.Bundles = append(b.Bundles, i)
+		}
 	}
 	for i := range s.Brokers {
 		var t load.Totals
