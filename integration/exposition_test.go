@@ -3,12 +3,16 @@
 package integration
 
 import (
+	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/ballast-lb/ballast/integration/harness"
 )
 
 // exposition is an answer of Ballast's /metrics.
@@ -41,4 +45,23 @@ func (e exposition) value(name, labels string) (highest float64, found bool) {
 		}
 	}
 	return highest, found
+}
+
+// awaitCycles waits until an instance has planned some more cycles on a usable observation. A sleep would pass on a
+// host that is too slow for it to act.
+func awaitCycles(t *testing.T, address string, n float64) {
+	t.Helper()
+	cycles := func() float64 {
+		metrics := scrapeBallast(t, address)
+		withMoves, _ := metrics.value("ballast_cycles_total", `"planned"`)
+		without, _ := metrics.value("ballast_cycles_total", `"nothing"`)
+		return withMoves + without
+	}
+	before := cycles()
+	harness.Eventually(t, 2*time.Minute, fmt.Sprint(n, " more cycles"), func(context.Context) error {
+		if done := cycles() - before; done < n {
+			return fmt.Errorf("there were %v", done)
+		}
+		return nil
+	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ballast-lb/ballast/integration/controlplane"
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -324,13 +325,14 @@ func TestAdviseAndObserveChangeNothing(t *testing.T) {
 	})
 	written := records()
 	for _, mode := range []engine.Mode{engine.Observe, engine.Advise} {
+		address := controlplane.FreeAddress(t)
 		p := start(t, c, "run", "--mode", string(mode), "--set", "ballastCycleInterval=2s", "--set",
-			"ballastHttpListenAddress=")
+			"ballastHttpListenAddress="+address)
 		p.says(t, "msg=cycle", 3*time.Minute)
 		if mode == engine.Advise {
 			p.says(t, "action=transfer bundle="+ns, 3*time.Minute)
 		}
-		time.Sleep(4 * time.Second) // two cycles, in which a leader would have started its moves
+		awaitCycles(t, address, 2) // in which a leader would have started its moves
 		if code := p.stop(t); code != 0 {
 			t.Errorf("%s: exit code %d after a clean stop", mode, code)
 		}

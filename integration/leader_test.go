@@ -65,6 +65,17 @@ func (p *program) leads(r engine.Record) bool {
 	return strings.HasSuffix(r.Instance, fmt.Sprintf("-%d", p.cmd.Process.Pid))
 }
 
+// beginsAMove waits until the program has recorded its next move, and reports whether it did within two minutes.
+func (p *program) beginsAMove() bool {
+	mark := p.mark()
+	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(10 * time.Millisecond) {
+		if strings.Contains(string(p.logFrom(mark)), "msg=planned") {
+			return true
+		}
+	}
+	return false
+}
+
 // What may happen to a leader.
 type harm int
 
@@ -85,42 +96,24 @@ func (h harm) String() string {
 const silence = 90 * time.Second
 
 // Of three programs the one that leads is killed, frozen or cut off again and again: another one goes on, and what
-// comes back steps down without a word about the cluster. At full length this happens at random points of an action.
+// comes back steps down without a word about the cluster. This happens as a move begins, and at full length also at
+// random points of it.
 func TestLeadersAreKilledAndFrozen(t *testing.T) {
 	full(t)
 	rounds, limit := []harm{killed, killed, killed, killed, killed, killed, frozen}, 10*time.Second
-	args, rng := leaderArgs, rand.New(rand.NewPCG(7, 7))
-	var c *harness.Cluster
-	again, acting := func(engine.Record) {}, 0
+	rng := rand.New(rand.NewPCG(7, 7))
 	if harness.Measuring() {
 		rounds = slices.Concat(slices.Repeat([]harm{killed}, 8),
 			slices.Repeat([]harm{frozen, cutFromPulsar, cutFromAdmin}, 4))
 		rng.Shuffle(len(rounds), func(i, j int) { rounds[i], rounds[j] = rounds[j], rounds[i] })
-		hot := hotStart(t, 11)
-		c = hot.c
-		args = slices.Concat(leaderArgs, settings("ballastLoadSource=derived", "ballastLoadHalfLife=0s", "ballastCPUWeight=0",
-			"ballastNewBrokerTime=0s", "ballastMaxBundlesPerCycle=1", "ballastBundleCoolDown=0s", "ballastBrokerCoolDown=0s",
-			"ballastOscillationTurns=0"))
-		bundles := c.Bundles(t, hot.meter.Namespace)
-		again = func(lead engine.Record) { // what was moved away comes back, so that there is always something to move
-			for range 3 {
-				c.Move(t, bundles[rng.IntN(len(bundles))], c.Brokers()[0])
-			}
-			since := time.Now()
-			for time.Since(since) < 2*time.Minute { // a new process must have heard of all brokers first
-				if slices.ContainsFunc(decisions(t, c, since),
-					func(r engine.Record) bool { return r.Kind == engine.KindIntent && r.Epoch == lead.Epoch }) {
-					acting++
-					break
-				}
-				time.Sleep(100 * time.Millisecond)
-			}
-			time.Sleep(time.Duration(rng.IntN(2000)) * time.Millisecond)
-		}
-		defer hot.report(t, "under changing leaders")
-	} else {
-		c = shared(t)
 	}
+	hot := hotStart(t, 11)
+	defer hot.report(t, "under changing leaders")
+	c, bundles := hot.c, hot.c.Bundles(t, hot.meter.Namespace)
+	args := slices.Concat(leaderArgs, settings("ballastLoadSource=derived", "ballastLoadHalfLife=0s", "ballastCPUWeight=0",
+		"ballastNewBrokerTime=0s", "ballastMaxBundlesPerCycle=1", "ballastBundleCoolDown=0s", "ballastBrokerCoolDown=0s",
+		"ballastOscillationTurns=0"))
+	acting := 0
 	begun, earlier := time.Now(), leads(decisions(t, c, time.Time{})).Epoch // other tests had leaders here
 	var programs []*program
 	next := func() {
@@ -132,11 +125,21 @@ func TestLeadersAreKilledAndFrozen(t *testing.T) {
 	}
 	lead, _ := newLeader(t, c, earlier, 2*time.Minute)
 	worst := map[harm]time.Duration{}
-	for _, what := range rounds {
-		again(lead)
+	for round, what := range rounds {
 		i := slices.IndexFunc(programs, func(p *program) bool { return p.leads(lead) })
 		if i < 0 {
 			t.Fatalf("%s leads, which is none of the programs", lead.Instance)
+		}
+		for range 3 { // what was moved away comes back, so that there is always something to move
+			if err := c.Unload(t.Context(), bundles[rng.IntN(len(bundles))], c.Brokers()[0]); err != nil {
+				t.Logf("the bundle is moving, or is there already: %v", err)
+			}
+		}
+		if programs[i].beginsAMove() {
+			acting++
+		}
+		if harness.Measuring() && round%2 == 1 {
+			time.Sleep(time.Duration(rng.IntN(2000)) * time.Millisecond)
 		}
 		p, at := programs[i], time.Now()
 		back := func() {}
@@ -193,7 +196,7 @@ func TestLeadersAreKilledAndFrozen(t *testing.T) {
 			t.Errorf("after a leader was %v the next one took %v, want at most %v", what, took, silence)
 		}
 	}
-	if harness.Measuring() && acting < len(rounds)/2 {
+	if acting < len(rounds)/2 {
 		t.Errorf("%d of %d leaders were acting when they were lost: too few to show anything", acting, len(rounds))
 	}
 	for _, p := range programs {
@@ -201,6 +204,9 @@ func TestLeadersAreKilledAndFrozen(t *testing.T) {
 	}
 	records := decisions(t, c, begun)
 	everyIntentHasAnOutcome(t, records)
+	if !slices.ContainsFunc(records, func(r engine.Record) bool { return r.Outcome != nil && r.Outcome.Inherited }) {
+		t.Error("no leader finished a move of its predecessor")
+	}
 	epochs, highest, late := map[int64]string{}, int64(0), map[int64]int{}
 	for _, r := range records {
 		if r.Epoch == 0 {

@@ -17,6 +17,7 @@ import (
 	"github.com/apache/pulsar-client-go/pulsar/log"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/integration/controlplane"
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -193,8 +194,8 @@ func unloadableNamespaceStays(t *testing.T, c *harness.Cluster, broken, sound st
 			t.Error(err)
 		}
 	}()
-	begun := time.Now()
-	governRecorded(t, c, surgeDir(t), "")
+	begun, address := time.Now(), controlplane.FreeAddress(t)
+	governRecorded(t, c, surgeDir(t), address)
 	var moves []engine.Outcome
 	harness.Eventually(t, 3*time.Minute, "a bundle of "+broken+" fails, and "+sound+" moves", func(context.Context) error {
 		time.Sleep(2 * time.Second)
@@ -211,7 +212,7 @@ func unloadableNamespaceStays(t *testing.T, c *harness.Cluster, broken, sound st
 	if stdout, _, _ := run(t, c, "doctor", "-o", "json"); !strings.Contains(stdout, engine.Unloadable.ID) {
 		t.Errorf("doctor does not name the namespace:\n%s", stdout)
 	}
-	time.Sleep(15 * time.Second) // for the moves that must not follow
+	awaitCycles(t, address, 3) // for the moves that must not follow
 	unloaded := 0
 	_, moves = outcomes(decisions(t, c, begun))
 	for _, o := range moves {

@@ -6,21 +6,23 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/ballast-lb/ballast/integration/controlplane"
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 )
 
 // While the bookie or ZooKeeper is frozen, the restart gate says no promptly. Nothing moves then or while clients catch
-// up, and a lone instance that is stopped just after a thaw restores the settings or exits with an error.
+// up, although one broker has all the load. A lone instance that is stopped just after a thaw restores the settings or
+// exits with an error.
 //
 // Pulsar has a race: a topic that fails a write accepts writes again before it has disconnected the producer, so a
 // later message can be stored first when the bookie returns. That fails unless it also happens without Ballast.
@@ -29,13 +31,14 @@ func TestOutages(t *testing.T) {
 	c := pool.Get(t, harness.Options{Manager: harness.Modular, Faults: true, Conf: map[string]string{
 		"metadataStoreSessionTimeoutMillis": "120000"}}) // brokers outlast the freeze
 	ns, load := outageTraffic(t, c)
-	holdsStillInOutages(t, c, ns)
+	holdsStillInOutages(t, c, ns, load)
 	reordered := stopIgnoringOrder(t, load)
 	if reordered == 0 {
 		return
 	}
 	for range 5 {
 		_, load = outageTraffic(t, c)
+		load.SetRates(dueRates)
 		thaw := c.FreezeBookie(t)
 		time.Sleep(longFreeze)
 		thaw()
@@ -51,10 +54,13 @@ func TestOutages(t *testing.T) {
 // longFreeze leaves an attempt to take the lock again pending when the bookie thaws.
 const longFreeze = 45 * time.Second
 
-// outageTraffic starts clients in a new namespace whose bundles are spread over the brokers.
+// dueRates are the messages per second of each topic that make its broker worth relieving.
+var dueRates = slices.Repeat([]float64{40}, 6)
+
+// outageTraffic starts clients in a new namespace on one broker, with too little traffic for balancing.
 func outageTraffic(t *testing.T, c *harness.Cluster) (ns string, load *traffic.Run) {
 	ns = c.CreateNamespace(t, 6)
-	c.Place(t, ns, c.Brokers()...)
+	c.Place(t, ns, c.Brokers()[0])
 	layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), TopicsPerBundle: 1, Rate: 30})
 	load = traffic.Start(t, c.ServiceURL(), layout, traffic.Options{Drain: 2 * time.Minute})
 	load.AwaitFlow(t)
@@ -94,15 +100,10 @@ func commandsNameTheOutage(t *testing.T, c *harness.Cluster, length time.Duratio
 	}
 }
 
-func holdsStillInOutages(t *testing.T, c *harness.Cluster, ns string) {
+func holdsStillInOutages(t *testing.T, c *harness.Cluster, ns string, load *traffic.Run) {
 	found, owners, begun := conf(t, c), c.Owners(t, ns), time.Now()
 
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := free.Addr().String()
-	free.Close()
+	address := controlplane.FreeAddress(t)
 	p := start(t, c, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress="+address)
 	p.says(t, "elected leader", 2*time.Minute)
 	command(t, c, 0, "restart-gate", "--brokers", "3", "--overload", "--wait", "1m")
@@ -132,6 +133,11 @@ func holdsStillInOutages(t *testing.T, c *harness.Cluster, ns string) {
 		})
 	}
 
+	command(t, c, 0, "pause", "--reason", "until a move is due")
+	load.SetRates(dueRates)
+	await(t, c, begun, "a move is due",
+		func(r engine.Record) bool { return r.Verdict != nil && len(r.Verdict.Refused) > 0 })
+	command(t, c, 0, "pause", "--reason", "until the outage", "--for", "10s")
 	thaw := c.FreezeBookie(t)
 	gateSaysNo("a frozen bookie")
 	shows("/api/v1/now", `"verdict":"Outage: `)
@@ -147,12 +153,14 @@ func holdsStillInOutages(t *testing.T, c *harness.Cluster, ns string) {
 		_, stderr := p.text()
 		return fmt.Errorf("it said: %s", tail(stderr))
 	})
+	awaitCycles(t, address, 3)
 
 	thaw = c.FreezeZooKeeper(t)
 	gateSaysNo("a frozen ZooKeeper")
 	shows("/api/v1/now", `"verdict":"Outage: `)
 	thaw()
 	c.AwaitHealthy(t)
+	awaitCycles(t, address, 3)
 
 	thaw = c.FreezeBookie(t)
 	commandsNameTheOutage(t, c, longFreeze)

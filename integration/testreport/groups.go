@@ -35,8 +35,8 @@ var verify = []group{
 		UnhealthyBrokerReceivesNothing AbsentClientsAreReported/Modular AnUnservedBundleReturns/Modular
 		RollingRestart/Modular UpgradeAndRollBack/1.2.0/Modular`},
 	{name: "Extensible, balancing", tests: `OnlyOneActs TakeOverIsUndone ViewIsWhatBrokersPublish
-		FaultsWhileGoverning/isolation AdviseAndObserveChangeNothing`},
-	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics OperatorsReachTheLeader LeadersAreKilledAndFrozen`},
+		FaultsWhileGoverning/isolation AdviseAndObserveChangeNothing LeadersAreKilledAndFrozen`},
+	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics OperatorsReachTheLeader`},
 	{name: "Relief", tests: `LimitedLinks/Modular-10G-Ballast/surge-140`},
 	{name: "Applications", tests: `Applications/Modular/^scheduled$`},
 	{name: "Starved broker", tests: `StarvedBrokerIsEvacuated/Modular-true-Ballast/lock`},
@@ -66,7 +66,8 @@ var measure = []group{
 	{name: "Pulsar 4.0", version: "4.0.7", tests: `MoveKeepsAColdDestinationResponsive`},
 	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU CPUSurgesBesidePulsar`},
 	{name: "CPU recordings", tests: `RecordCPURuns`},
-	{name: "Cost to brokers", tests: `CostOfFasterData CostOfProbing IdleClusterFootprint`},
+	{name: "Cost to brokers", tests: `CostOfFasterData CostOfProbing IdleClusterFootprint
+		CostOfWatchingBesideTheLastRelease`},
 	{name: "Imbalance", tests: `ProductionShape ProductionShapeUnderPulsar ShippedSettingsStopEarly
 		ShippedSettingsNeverGetEven GovernMakesAHotClusterEven Compatibility FourBundlesAreSplitAndBalanced`},
 	// These must reach balance within a time. On a busy host, brokers become slow enough for Ballast to avoid them.
