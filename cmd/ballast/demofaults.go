@@ -73,17 +73,17 @@ func busyTopics(c *simulate.Cluster, broker string) ([]simulate.TopicFigures, er
 	return topics, err
 }
 
-// fillLink slows a broker's link to less than its traffic. The broker goes on reporting the full speed.
+// fillLink slows a broker's link to less than its traffic, which its statistics misstate just after a move. The broker
+// goes on reporting the full speed.
 func fillLink(c *simulate.Cluster) error {
-	topics, err := busyTopics(c, demoCongested)
+	if _, err := busyTopics(c, demoCongested); err != nil {
+		return err
+	}
+	bytes, err := c.Demand(demoCongested) // what it receives leaves again for a bookie
 	if err != nil {
 		return err
 	}
-	kbit := 0.0
-	for _, t := range topics { // what it receives leaves again for a bookie
-		kbit += (t.Stats.MsgThroughputIn + t.Stats.MsgThroughputOut) * 8 / 1000
-	}
-	return c.SetLink(demoCongested, demoLinkShare*kbit)
+	return c.SetLink(demoCongested, demoLinkShare*bytes*8/1000)
 }
 
 // scheduleMessages builds up a backlog that is no fault of the broker, in the bundle of its busiest topic.

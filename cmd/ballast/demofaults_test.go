@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"math"
 	"regexp"
 	"strings"
 	"testing"
@@ -80,4 +81,17 @@ func TestDemoFaultsOnASimulatedClock(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { check(newDemoRig(t, 1).start()) })
 		})
 	}
+}
+
+func TestTheDemoFillsALinkAlikeJustAfterItsFirstMoves(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		d := newDemoRig(t, 1).launch()
+		time.Sleep(8 * time.Second)
+		d.command("pause", "--reason", "to keep the link full")
+		d.play("Fill the link of "+demoCongested, 40*time.Second, `its link is full`)
+		if peak, _, _ := d.truth(); math.Abs(peak*demoLinkShare-1) > 0.08 {
+			t.Errorf("its demand is %.2f times the link", peak)
+		}
+	})
 }

@@ -129,6 +129,13 @@ type demoInstance struct {
 
 // start runs an instance with some settings (key=value) until the test ends, and gives it time to balance.
 func (r *demoRig) start(set ...string) *demoInstance {
+	d := r.launch(set...)
+	time.Sleep(30 * time.Second)
+	return d
+}
+
+// launch is start without that time.
+func (r *demoRig) launch(set ...string) *demoInstance {
 	a, pages := r.app(io.Discard), newPipes()
 	newRoot(a)
 	a.instance = "ballast-" + time.Now().Format("150405")
@@ -145,7 +152,6 @@ func (r *demoRig) start(set ...string) *demoInstance {
 		}
 	})
 	r.Cleanup(stop)
-	time.Sleep(30 * time.Second)
 	return &demoInstance{r, &http.Client{Transport: pages.transport(), Timeout: time.Minute}, stop}
 }
 

@@ -97,6 +97,15 @@ func (c *Cluster) Wait() time.Duration {
 	return time.Duration(longest * float64(time.Second))
 }
 
+// Demand returns the bytes/s, in and out, that a broker's clients ask for now, or an error if it is unknown.
+func (c *Cluster) Demand(id string) (float64, error) {
+	b, err := c.known(id)
+	if err != nil {
+		return 0, fmt.Errorf("read a broker's demand: %w", err)
+	}
+	return b.demand(c.Elapsed()).Throughput(), nil
+}
+
 // SetLink changes the speed of a broker's link, in kbit/s. With loadBalancerOverrideBrokerNicSpeedGbps, it goes on
 // reporting the same speed.
 func (c *Cluster) SetLink(id string, kbit float64) error {
