@@ -91,6 +91,7 @@ func TestDemoIncidentsInABrowser(t *testing.T) {
 		s.open("#/now")
 		s.reads("bundles moved with")
 		s.reads("Balanced")
+		s.reads("ended after") // the first incident; a line needs two observations of the broker before it is killed
 		s.button(demoIncidents[i].button)
 		s.text("#answer")
 	}
