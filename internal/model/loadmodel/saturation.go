@@ -54,24 +54,18 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause l
 	full := func(r int, used float64) bool { return reported[r] > 0 && used >= clearly*reported[r] }
 	// A lasting limit must not rest on a fitted price that is too low, so the write quorum has to agree.
 	f.filled = r != CPU && full(BandwidthOut, quorumPrice(cmp.Or(s.h.WriteQuorum, 1)).cost(total)[BandwidthOut])
-	f.overstated = cause == load.CauseLink && f.sampled && !f.filled && !full(r, usage[r]) && !s.cpuIsFull(broker)
-	if f.Value >= clearly*h.Delay.Proven[r] && s.mayServeMore(broker, served) { // a lower one would last only minutes
-		f.overstated = false
-	}
+	f.overstated = cause == load.CauseLink && f.sampled && !f.filled && !full(r, usage[r]) && !s.cpuIsFull(broker) &&
+		!s.hasOrphans()
 	return f
 }
 
-// mayServeMore reports whether a broker's sample can lack bundles that are catching up, as after a crash: those that
-// it has just gained, and those whose new owner no report shows yet.
-func (s *step) mayServeMore(broker int, served map[string]Traffic) bool {
+// hasOrphans reports whether a busy bundle has just lost its owner. Any broker can be serving it, and its sample would
+// lack that traffic until a report shows it.
+func (s *step) hasOrphans() bool {
 	for i := range s.snap.Bundles {
 		b := &s.snap.Bundles[i]
-		if _, sampled := served[b.Name]; sampled || !b.Known || TrafficOf(&b.Stats).Idle() {
-			continue
-		}
-		owner := s.snap.BrokerIndex(b.Owner)
-		gained := owner == broker && s.snap.Now-b.OwnerSince < catchUpTime
-		if gained || owner < 0 && s.snap.Now-b.MeasuredAt < catchUpTime+SettlingTime(s.snap.Settings) {
+		recent := b.Known && s.snap.Now-b.MeasuredAt < catchUpTime+SettlingTime(s.snap.Settings)
+		if recent && !TrafficOf(&b.Stats).Idle() && s.snap.BrokerIndex(b.Owner) < 0 {
 			return true
 		}
 	}
