@@ -62,10 +62,11 @@ func TestDemoFaultsOnASimulatedClock(t *testing.T) {
 		},
 		"unreachable broker": func(d *demoInstance) {
 			d.play("Add an unreachable broker", 45*time.Second, `A canary is testing.*clients cannot reach pulsar-broker-6`)
+			const takenBack = `canary \S+ was taken back.*\n(.*\n)*.*could not reach \S+ \(and \d+ more for that reason\)`
 			_, decisions := d.request("", "GET", "/api/v1/decisions", "")
 			for text, want := range map[string]string{
 				string(decisions):                           `a canary was taken back from pulsar-broker-6`,
-				d.command("log"):                            `canary \S+ was taken back.*\n(.*\n)*.*could not reach \S+ \(and \d+ more for that reason\)`,
+				d.command("log"):                            takenBack,
 				d.command("log", "--details"):               `as a canary: .*its clients did not arrive`,
 				d.command("explain", demoNewcomer, "--all"): `as a canary`,
 				d.command("explain", "BROKER_UNREACHABLE"):  `^BROKER_UNREACHABLE means: clients cannot reach`,

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -271,17 +270,14 @@ func (l *Load) silence() string {
 	if len(silent) == 0 {
 		return ""
 	}
-	first, owned := l.names.Short(silent[0].Name), units.Count(bundles, "bundle")
+	owned := units.Count(bundles, "bundle")
 	if bundles == 0 { // on Modular and Simple clusters, ownership comes from the missing reports
 		owned = "no known bundles"
 	}
 	if len(silent) > 1 {
 		return fmt.Sprintf("%d of %d brokers are not reporting, including %s. They own %s.", len(silent), len(l.Brokers),
-			first, owned)
+			l.names.Short(silent[0].Name), owned)
 	}
-	why, named := strings.CutPrefix(silent[0].Trouble, silent[0].Name+" ")
-	if !named {
-		why = "has no usable load data: " + why
-	}
-	return fmt.Sprintf("%s %s. It owns %s.", first, l.names.In(why), owned)
+	i := l.snap.BrokerIndex(silent[0].Name)
+	return fmt.Sprintf("%s It owns %s.", sentence(l.about(i, l.snap.Brokers[i].Stale)), owned)
 }

@@ -230,7 +230,10 @@ func (h *History) applySurge(row *loadreport.Bundle) {
 
 // Missing says what is not known, for people.
 func (p *Load) Missing(h History) []string {
-	notes := p.Doubts()
+	var notes []string
+	for _, d := range p.Doubts() {
+		notes = append(notes, d.String())
+	}
 	if len(h.Bundles) == 0 && len(h.Brokers) == 0 {
 		notes = append(notes, "no averages are stored in "+topics.BundleData+
 			" (the leader writes them), so the short- and long-term columns are blank")
@@ -238,21 +241,37 @@ func (p *Load) Missing(h History) []string {
 	return notes
 }
 
+// Doubt is something that is estimated or missing.
+type Doubt struct {
+	Broker string // "" = it is about the cluster
+	What   string
+}
+
+// String names the broker first.
+func (d Doubt) String() string {
+	if d.Broker == "" {
+		return d.What
+	}
+	return d.Broker + ": " + d.What
+}
+
 // Doubts are what is estimated or missing of the brokers' load.
-func (p *Load) Doubts() (notes []string) {
+func (p *Load) Doubts() (doubts []Doubt) {
 	for i := range p.Brokers {
 		b := &p.Brokers[i]
 		switch {
 		case b.Another:
-			notes = append(notes, fmt.Sprintf("%s: no load data: %s", b.ID, b.Error))
+			doubts = append(doubts, Doubt{b.ID, "no load data: " + b.Error})
 		case b.Error != "":
-			notes = append(notes, fmt.Sprintf("%s: incomplete data: %s", b.ID, b.Error))
+			doubts = append(doubts, Doubt{b.ID, "incomplete data: " + b.Error})
 		case b.Load != nil && b.Load.Estimated:
-			notes = append(notes, fmt.Sprintf("%s: no load report yet, so utilization is estimated from metrics",
-				b.ID))
+			doubts = append(doubts, Doubt{b.ID, "no load report yet, so utilization is estimated from metrics"})
 		case b.Runs() == migrate.Extensible && b.Load == nil:
-			notes = append(notes, fmt.Sprintf("%s: no load report yet", b.ID))
+			doubts = append(doubts, Doubt{b.ID, "no load report yet"})
 		}
 	}
-	return append(notes, p.Frozen...)
+	for _, why := range p.Frozen {
+		doubts = append(doubts, Doubt{What: why})
+	}
+	return doubts
 }

@@ -16,6 +16,8 @@ type MigrationStep struct {
 	Do    []string `json:"do"`              // commands, or lines of broker.conf
 	Watch []string `json:"watch,omitempty"` // what must be so before the next step
 	Stop  string   `json:"stop,omitempty"`  // when to stop and go back
+
+	Restarts string `json:"-"` // the id of the broker that the step restarts, if any
 }
 
 // Order is the order in which brokers are restarted: those that are not through yet, the leader last, since it assigns
@@ -99,8 +101,9 @@ func (f *Facts) prepare() MigrationStep {
 
 func (f *Facts) restart(i int, b Broker) MigrationStep {
 	s := MigrationStep{
-		Title: fmt.Sprintf("Restart %s", b.ID),
-		Do:    []string{"stop the broker gracefully, so that it hands over its bundles, then start it"},
+		Title:    fmt.Sprintf("Restart %s", b.ID),
+		Restarts: b.ID,
+		Do:       []string{"stop the broker gracefully, so that it hands over its bundles, then start it"},
 		Watch: []string{
 			fmt.Sprintf("ballast manager show: %s runs extensible and no other broker has left", b.ID),
 			"the lookup failure rate and publish latency are back to normal",

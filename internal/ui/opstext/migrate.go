@@ -38,7 +38,7 @@ func Migration(w io.Writer, m migrate.Migration, all bool) {
 		var alike []string
 		for !all && i+1 < len(m.Steps) && sameRestart(step, m.Steps[i+1]) {
 			i++
-			alike = append(alike, strings.TrimPrefix(m.Steps[i].Title, restartTitle))
+			alike = append(alike, m.Steps[i].Restarts)
 		}
 		if len(alike) > 0 {
 			slices.SortFunc(alike, terminal.Natural)
@@ -47,13 +47,11 @@ func Migration(w io.Writer, m migrate.Migration, all bool) {
 	}
 }
 
-const restartTitle = "Restart "
-
 // sameRestart says whether two steps restart a broker each, in the same way.
 func sameRestart(a, b migrate.MigrationStep) bool {
 	of := func(s migrate.MigrationStep) string {
 		text := strings.Join(slices.Concat(s.Do, s.Watch, []string{s.Stop}), "\n")
-		return strings.ReplaceAll(text, strings.TrimPrefix(s.Title, restartTitle), "BROKER")
+		return strings.ReplaceAll(text, s.Restarts, "BROKER")
 	}
-	return strings.HasPrefix(a.Title, restartTitle) && strings.HasPrefix(b.Title, restartTitle) && of(a) == of(b)
+	return a.Restarts != "" && b.Restarts != "" && of(a) == of(b)
 }

@@ -3,7 +3,6 @@ package opstext
 import (
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -28,22 +27,20 @@ func Notes(w io.Writer, p *inspect.Load, h inspect.History, wide bool) {
 	}
 }
 
-// alike says once what several notes say of a broker each.
-func alike(notes []string) (out []string) {
+// alike says once what is in doubt about several brokers.
+func alike(doubts []inspect.Doubt) (out []string) {
 	same := map[string]int{}
-	for _, n := range notes {
-		_, rest, _ := strings.Cut(n, " ")
-		same[rest]++
+	for _, d := range doubts {
+		same[d.What]++
 	}
-	for _, n := range notes {
-		_, rest, _ := strings.Cut(n, " ")
-		switch of := same[rest]; {
-		case of == 1:
-			out = append(out, n)
-		case of > 1:
-			out = append(out, fmt.Sprintf("%d brokers: %s", of, rest))
-			same[rest] = 0
+	for _, d := range doubts {
+		switch of := same[d.What]; {
+		case of > 1 && d.Broker != "":
+			out = append(out, fmt.Sprintf("%d brokers: %s", of, d.What))
+		case of > 0:
+			out = append(out, d.String())
 		}
+		same[d.What] = 0
 	}
 	return out
 }

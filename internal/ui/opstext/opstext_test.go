@@ -3,10 +3,13 @@ package opstext
 import (
 	"slices"
 	"testing"
+
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
 )
 
 func TestNotesAreSaidOnce(t *testing.T) {
-	got := alike([]string{"a:1: silent", "b:1: late", "c:1: silent"})
+	got := alike([]inspect.Doubt{{Broker: "a:1", What: "silent"}, {Broker: "b:1", What: "late"},
+		{Broker: "c:1", What: "silent"}})
 	if want := []string{"2 brokers: silent", "b:1: late"}; !slices.Equal(got, want) {
 		t.Errorf("got %q", got)
 	}
