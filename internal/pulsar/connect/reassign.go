@@ -42,10 +42,14 @@ func (c *Cluster) writeOwnership(s *leader.Service, moves, rescues *mover.Option
 	rescues.Liveness, rescues.Channel = watch, writer
 }
 
-// noCoordinators asks a broker again, because a rolling restart can have enabled transactions since this process began.
+// noCoordinators asks the broker that would recover the transaction buffers, because a rolling restart can have enabled
+// transactions since this process began.
 func (c *Cluster) noCoordinators(ctx context.Context, broker string) bool {
+	if c.Runtime[advise.TransactionsKey] != "false" {
+		return false
+	}
 	config, err := c.Admin.RuntimeConfigOf(ctx, broker)
-	return err == nil && config[advise.TransactionsKey] == "false" && c.Runtime[advise.TransactionsKey] == "false"
+	return err == nil && config[advise.TransactionsKey] == "false"
 }
 
 // simulateOwnership is writeOwnership in simulated time.

@@ -40,7 +40,7 @@ type Writer struct {
 	publisher topics.Publisher // closed with Log
 	view      *ownership.Snapshot
 	read      time.Time               // when view was complete
-	checks    map[string]func() error // of the destinations' versions, each made once for view
+	asked     map[string]*destination // since then, by broker id
 }
 
 // refusal is an error after which nothing was written.
@@ -72,10 +72,11 @@ func (w *Writer) Force(ctx context.Context, bundle, source, destination string) 
 
 func (w *Writer) write(ctx context.Context, bundle string, next event.ServiceUnitStateData) error {
 	view, read, err := w.prepare(ctx)
-	if err == nil {
-		err = w.versionCheck(ctx, next.DstBroker)()
-	}
 	if err != nil {
+		return refusal{err}
+	}
+	to := w.destination(ctx, next.DstBroker)
+	if err := to.checkVersion(); err != nil {
 		return refusal{err}
 	}
 	next.VersionID, err = nextVersion(view, bundle, next)
@@ -87,7 +88,7 @@ func (w *Writer) write(ctx context.Context, bundle string, next event.ServiceUni
 	if err != nil {
 		return refusal{err}
 	}
-	if next.Force && !w.mayForce(ctx, view, bundle, next) {
+	if next.Force && !w.mayForce(view, bundle, next.SourceBroker, to) {
 		return refusal{fmt.Errorf("%s no longer counts as dead", next.SourceBroker)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, viewLife-w.Now().Sub(read))
@@ -99,33 +100,44 @@ func (w *Writer) write(ctx context.Context, bundle string, next event.ServiceUni
 }
 
 // mayForce allows it for a dead source, and for a live one that has been asked to release the bundle.
-func (w *Writer) mayForce(ctx context.Context, view *ownership.Snapshot, bundle string,
-	next event.ServiceUnitStateData) bool {
+func (w *Writer) mayForce(view *ownership.Snapshot, bundle, source string, to *destination) bool {
 	present, _ := view.Get(bundle)
-	return slices.Contains(w.Dead(), next.SourceBroker) ||
-		present.State() == event.Releasing && w.NoCoordinators != nil && w.NoCoordinators(ctx, next.DstBroker)
+	return slices.Contains(w.Dead(), source) || present.State() == event.Releasing && to.noCoordinators()
 }
 
-// versionCheck returns the check of a broker's version of Pulsar, which the events of one view share.
-func (w *Writer) versionCheck(ctx context.Context, broker string) func() error {
+// destination holds the questions to one broker, each asked at most once.
+type destination struct {
+	checkVersion   func() error
+	noCoordinators func() bool
+}
+
+// destination returns the questions to a broker, which the events of one view share.
+func (w *Writer) destination(ctx context.Context, broker string) *destination {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.checks[broker] == nil {
-		check := sync.OnceValue(func() error {
-			version, err := w.Version(ctx, broker)
-			if err != nil {
-				return err
-			}
-			return CheckVersion(version)
-		})
-		turn := make(chan struct{}, 1) // waiting on the Once's mutex would stop a synctest clock
-		w.checks[broker] = func() error {
-			turn <- struct{}{}
-			defer func() { <-turn }()
-			return check()
+	if w.asked[broker] == nil {
+		w.asked[broker] = &destination{
+			checkVersion: once(func() error {
+				version, err := w.Version(ctx, broker)
+				if err != nil {
+					return err
+				}
+				return CheckVersion(version)
+			}),
+			noCoordinators: once(func() bool { return w.NoCoordinators != nil && w.NoCoordinators(ctx, broker) }),
 		}
 	}
-	return w.checks[broker]
+	return w.asked[broker]
+}
+
+// once is sync.OnceValue for callers that must not wait on a mutex, which would stop a synctest clock.
+func once[T any](f func() T) func() T {
+	value, turn := sync.OnceValue(f), make(chan struct{}, 1)
+	return func() T {
+		turn <- struct{}{}
+		defer func() { <-turn }()
+		return value()
+	}
 }
 
 // nextVersion returns the version of an event, or an error if its source does not hold the bundle.
@@ -158,7 +170,7 @@ func (w *Writer) prepare(ctx context.Context) (*ownership.Snapshot, time.Time, e
 		if err != nil {
 			return nil, time.Time{}, fmt.Errorf("read %s: %w", topics.ServiceUnitState, err)
 		}
-		w.view, w.read, w.checks = view, w.Now(), map[string]func() error{}
+		w.view, w.read, w.asked = view, w.Now(), map[string]*destination{}
 	}
 	return w.view, w.read, nil
 }
