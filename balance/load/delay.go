@@ -146,7 +146,8 @@ type DelayHistory struct {
 	// Degradations is how many limits of kind LimitDegraded it has had in a row, and DegradedUntil when the last expires.
 	Degradations  int   `json:"degradations,omitempty"`
 	DegradedUntil int64 `json:"degradedUntil,omitempty"`
-	// ShedAt is when a bundle last left it while its clients waited, and ReceivedAt when such a bundle last arrived.
+	// ShedAt is when a bundle last left it while its clients waited, and ReceivedAt when such a bundle, or one of a
+	// lost broker, last arrived.
 	ShedAt     int64 `json:"shedAt,omitempty"`
 	ReceivedAt int64 `json:"receivedAt,omitempty"`
 	FailingAt  int64 `json:"failingAt,omitempty"` // when it was last judged to be failing

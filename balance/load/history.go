@@ -16,6 +16,8 @@ type History struct {
 	Relieved map[string]int64 `json:"relieved,omitempty"`
 	// RelievedFrom has the id of the broker that each of them left. Release 1.2.0 does not store it.
 	RelievedFrom map[string]string `json:"relievedFrom,omitempty"`
+	// OrphanedAt is when a busy bundle last left a lost broker, in Unix ms; 0 = never. Revision changes with it.
+	OrphanedAt int64 `json:"orphanedAt,omitempty"`
 	// Revision changes with Bundles, Surges and Limits, with any broker's Background, Episode or observed limit, and when
 	// a move begins or ends to test a cost. So does a notable restart of a broker's NIC sums.
 	Revision int64 `json:"revision,omitempty"`

@@ -146,7 +146,7 @@ func (s *step) factsOf(broker int) delay.Facts {
 		f.Delay.Cause = load.CauseCPU
 	}
 	f.FromFailing = f.Received && slices.ContainsFunc(s.brokers, func(x load.BrokerHistory) bool {
-		return x.Delay.FailingAt != 0 && now-x.Delay.FailingAt < catchUpTime && x.Delay.ShedAt == now
+		return s.justFailed(x) && x.Delay.ShedAt == now
 	})
 	f.Follows = !probed && (s.onlyRelievedWait(broker) || f.HasShed && s.waitFollowed(broker, delay.ReceiveTime))
 	f.StorageWaits = h.Episode.Cause == load.CauseStorage &&

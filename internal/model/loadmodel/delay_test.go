@@ -196,18 +196,3 @@ func TestShorterQueuesUnderBackPressureAreNoRecovery(t *testing.T) {
 		}
 	}
 }
-
-// A broker that had silently gained a lost one's bundles got a limit of 878 Mbit/s for three days, on a link of 1,200.
-func TestNoLimitIsEarnedWhileOrphansAreUncounted(t *testing.T) {
-	for name, want := range map[string]bool{"all are owned": true, "an orphan": false} {
-		r := newNICRig(50)
-		r.run(300)
-		if !want {
-			r.Bundles[4].Owner, r.Bundles[4].MeasuredAt = "", r.Now
-		}
-		snap := r.waits(0, 2000, map[int]float64{0: 10, 1: 10})
-		if h := snap.History.Brokers[snap.Brokers[0].ID].Delay; h.Episode.Tested != want || h.Relief != load.ReliefDue {
-			t.Errorf("%s: the relief is %q, and its episode %+v", name, h.Relief, h.Episode)
-		}
-	}
-}

@@ -31,6 +31,9 @@ func (s *step) followMoves(p *prices) {
 			cost.Moved = true
 			s.setBundle(was.Name, cost)
 		}
+		if s.isLost(was.Owner) && event.IsOrdinary(was.Name) && !t.Idle() {
+			s.noteOrphan(snap.BrokerIndex(owner))
+		}
 		s.noteRelief(was.Name, snap.BrokerIndex(was.Owner), snap.BrokerIndex(owner))
 		if from := snap.BrokerIndex(was.Owner); from >= 0 {
 			moved[from] = moved[from].Plus(t)

@@ -55,21 +55,8 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause l
 	// A lasting limit must not rest on a fitted price that is too low, so the write quorum has to agree.
 	f.filled = r != CPU && full(BandwidthOut, quorumPrice(cmp.Or(s.h.WriteQuorum, 1)).cost(total)[BandwidthOut])
 	f.overstated = cause == load.CauseLink && f.sampled && !f.filled && !full(r, usage[r]) && !s.cpuIsFull(broker) &&
-		!s.hasOrphans()
+		!s.hasUnseenClients(broker)
 	return f
-}
-
-// hasOrphans reports whether a busy bundle has just lost its owner. Any broker can be serving it, and its sample would
-// lack that traffic until a report shows it.
-func (s *step) hasOrphans() bool {
-	for i := range s.snap.Bundles {
-		b := &s.snap.Bundles[i]
-		recent := b.Known && s.snap.Now-b.MeasuredAt < catchUpTime+SettlingTime(s.snap.Settings)
-		if recent && !TrafficOf(&b.Stats).Idle() && s.snap.BrokerIndex(b.Owner) < 0 {
-			return true
-		}
-	}
-	return false
 }
 
 // unwritten returns the fraction of what a broker has received during its delay that still waits for the bookies. A

@@ -82,6 +82,9 @@ func (x incident) check(t *testing.T) {
 		})
 	case "starved":
 		x.within(t, 45, "it is evacuated", inState(load.EpisodeEvacuating, load.CauseCPU))
+		x.never(t, "a backlog tests a limit that is too low", func(_ *balance.Broker, h load.DelayHistory) bool {
+			return h.Episode.Tested && h.Limit.Value > 0 && h.Limit.Value < 0.8*x.link
+		})
 	case "link":
 		x.within(t, 30, "it sheds load", inState(load.EpisodeShedding, load.CauseLink))
 		x.checkLimit(t)

@@ -1,0 +1,37 @@
+package loadmodel
+
+import (
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+)
+
+// The bundles of a lost broker arrive with a backlog, as those of a relief do, so their new owners count as receiving.
+
+// isLost reports whether a bundle's last owner has left or does not answer.
+func (s *step) isLost(owner string) bool {
+	i := s.snap.BrokerIndex(owner)
+	return owner != "" && (i < 0 || s.snap.Brokers[i].Stale.Code == cluster.StaleNoAnswer.ID)
+}
+
+// noteOrphan takes in that a busy bundle has left a lost broker. If its new owner is -1, any broker can be serving it.
+func (s *step) noteOrphan(to int) {
+	s.h.OrphanedAt, s.h.Revision = s.snap.Now, s.past.Revision+1
+	for i := range s.brokers {
+		if (to < 0 || to == i) && s.brokers[i].Delay.ReceivedAt != s.snap.Now && !s.awaitsRelief(i) {
+			s.brokers[i].Delay.ReceivedAt = s.snap.Now
+		}
+	}
+}
+
+// hasUnseenClients reports whether a broker can be serving clients that its statistics, and hence its samples, still
+// lack: those of orphans, or those that a failing broker has held back, by their connections or their lookups.
+func (s *step) hasUnseenClients(broker int) bool {
+	return s.h.OrphanedAt != 0 && s.snap.Now-s.h.OrphanedAt < SettlingTime(s.snap.Settings) ||
+		reportsBacklog(s.snap, s.brokers[broker].Delay) && slices.ContainsFunc(s.brokers, s.justFailed)
+}
+
+func (s *step) justFailed(b load.BrokerHistory) bool {
+	return b.Delay.FailingAt != 0 && s.snap.Now-b.Delay.FailingAt < catchUpTime
+}
