@@ -35,9 +35,13 @@ func (m *Mover) releasesByEvent(d plan.Decision, owner string) bool {
 	return m.o.Channel != nil && guard.Evacuates(d) && d.Destination != "" && m.o.Liveness.Reachable(owner)
 }
 
-// releaseTime is how long a failing broker gets to release a bundle. With the time that it takes to find that broker,
-// it outlasts a pause of 10s.
-const releaseTime = 8 * time.Second
+const (
+	// releaseTime is how long a failing broker gets to release a bundle. With the time that it takes to find that
+	// broker, it outlasts a pause of 10s.
+	releaseTime = 8 * time.Second
+	// A failed read also refuses a forced event, so that is tried again within the leader's lease.
+	forceTries, forcePause = 3, 2 * time.Second
+)
 
 // release asks a failing owner to pass a bundle on, and forces it if it is late and the channel allows that. Pulsar's
 // leader would do so after 30s or more, but can choose that owner again, which then never reopens the topics.
@@ -45,17 +49,21 @@ func (m *Mover) release(ctx context.Context, d plan.Decision, owner string) erro
 	if err := m.o.Channel.Release(ctx, d.Bundle, owner, d.Destination); err != nil {
 		return err
 	}
-	for until := m.o.Clock.Now().Add(releaseTime); m.o.Clock.Now().Before(until); {
+	due := m.o.Clock.Now().Add(releaseTime)
+	for tries := 0; tries < forceTries; {
 		if o, err := m.o.Owners.Owner(ctx, d.Bundle); err == nil && (o.Owner != owner || m.orphaned(d, o)) {
 			return nil
+		}
+		if !m.o.Clock.Now().Before(due) {
+			var no interface{ Refused() bool }
+			if err := m.o.Channel.Force(ctx, d.Bundle, owner, d.Destination); !errors.As(err, &no) {
+				return err
+			}
+			tries, due = tries+1, due.Add(forcePause)
 		}
 		if err := m.o.Clock.Sleep(ctx, m.o.Poll); err != nil {
 			return err
 		}
-	}
-	var no interface{ Refused() bool }
-	if err := m.o.Channel.Force(ctx, d.Bundle, owner, d.Destination); !errors.As(err, &no) {
-		return err
 	}
 	return nil // the request to release it stands
 }

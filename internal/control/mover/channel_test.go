@@ -24,8 +24,13 @@ type writable struct {
 	cutOff  bool
 	dies    bool // instead of releasing a bundle
 	ignores bool // the request to release it
+	refuses int  // forced events
 	written []string
 }
+
+type refusedWrite struct{ error }
+
+func (refusedWrite) Refused() bool { return true }
 
 func (w *writable) Dead() []string                              { return w.dead }
 func (w *writable) Reachable(string) bool                       { return !w.cutOff }
@@ -48,6 +53,10 @@ func (w *writable) write(how, bundle, to string) error {
 	if w.dies {
 		w.dead = []string{a}
 		return nil
+	}
+	if how == "force" && w.refuses > 0 {
+		w.refuses--
+		return refusedWrite{errors.New("the channel cannot be read")}
 	}
 	w.written = append(w.written, how)
 	if how == "force" || !w.ignores {
@@ -121,15 +130,19 @@ func TestAFailingOwnerIsForcedOnlyIfItIsLate(t *testing.T) {
 	for _, tc := range []struct {
 		bundle  string
 		ignores bool
+		refuses int
 		written []string
 		owner   string
 	}{
-		{lock, false, []string{"release"}, b},
-		{lock, true, []string{"release", "force"}, b},
-		{ordinary, true, []string{"release", "force"}, b},
+		{lock, false, 0, []string{"release"}, b},
+		{lock, true, 0, []string{"release", "force"}, b},
+		{ordinary, true, 0, []string{"release", "force"}, b},
+		{ordinary, true, 2, []string{"release", "force"}, b},
+		{ordinary, true, 100, []string{"release"}, a},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			w := &writable{system: system{owners: map[string]string{tc.bundle: a}}, ignores: tc.ignores}
+			w := &writable{system: system{owners: map[string]string{tc.bundle: a}}, ignores: tc.ignores,
+				refuses: tc.refuses}
 			w.mover(b).Run(t.Context(), plan.Decision{Action: plan.Transfer, Bundle: tc.bundle, Source: a, Destination: b,
 				Why: plan.Reason{Code: outcome.Evacuates.ID}})
 			if !slices.Equal(w.written, tc.written) || w.owners[tc.bundle] != tc.owner {

@@ -88,7 +88,7 @@ func (w *Writer) write(ctx context.Context, bundle string, next event.ServiceUni
 	if err != nil {
 		return refusal{err}
 	}
-	if next.Force && !w.mayForce(view, bundle, next.SourceBroker, to) {
+	if next.Force && !w.mayForce(view, bundle, next, to) {
 		return refusal{fmt.Errorf("%s no longer counts as dead", next.SourceBroker)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, viewLife-w.Now().Sub(read))
@@ -99,10 +99,13 @@ func (w *Writer) write(ctx context.Context, bundle string, next event.ServiceUni
 	return nil
 }
 
-// mayForce allows it for a dead source, and for a live one that has been asked to release the bundle.
-func (w *Writer) mayForce(view *ownership.Snapshot, bundle, source string, to *destination) bool {
+// mayForce allows it for a dead source, and for a live one that has been asked to release the bundle to the same
+// destination.
+func (w *Writer) mayForce(view *ownership.Snapshot, bundle string, next event.ServiceUnitStateData,
+	to *destination) bool {
 	present, _ := view.Get(bundle)
-	return slices.Contains(w.Dead(), source) || present.State() == event.Releasing && to.noCoordinators()
+	asked := present.State() == event.Releasing && present.Data.DstBroker == next.DstBroker
+	return slices.Contains(w.Dead(), next.SourceBroker) || asked && to.noCoordinators()
 }
 
 // destination holds the questions to one broker, each asked at most once.

@@ -229,13 +229,14 @@ func TestNothingIsWrittenInDoubt(t *testing.T) {
 func TestALiveBrokerIsForcedOnlyInAReleaseWithoutTransactions(t *testing.T) {
 	for _, noCoordinators := range []bool{false, true} {
 		for _, present := range []record{{State: event.Owned, DstBroker: "live:8080", VersionID: 2},
+			{State: event.Releasing, SourceBroker: "live:8080", DstBroker: "b:8080", VersionID: 3},
 			{State: event.Releasing, SourceBroker: "live:8080", DstBroker: "a:8080", VersionID: 3}} {
 			c := newChannel(t)
 			c.put("bundle", &present)
 			w := newWriter(c, "4.2.4")
 			w.NoCoordinators = func(context.Context, string) bool { return noCoordinators }
 			err := w.Force(t.Context(), "bundle", "live:8080", "a:8080")
-			if (err == nil) != (noCoordinators && present.State == event.Releasing) {
+			if (err == nil) != (noCoordinators && present.DstBroker == "a:8080") {
 				t.Errorf("%s, no coordinators %v: %v", present.State, noCoordinators, err)
 			}
 		}
