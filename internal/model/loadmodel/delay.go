@@ -130,8 +130,9 @@ func (s *step) followDelay(p *prices, broker int) {
 // factsOf returns what is known of a broker's delay without its traffic.
 func (s *step) factsOf(broker int) delay.Facts {
 	b, h, now := &s.snap.Brokers[broker], &s.brokers[broker].Delay, s.snap.Now
-	f := delay.Facts{Now: now, Delay: b.Delay, Off: s.delays.Off, Shed: h.ShedAt == now, Received: h.ReceivedAt == now,
-		HasShed: h.Episode.State != load.EpisodeNone && h.ShedAt >= h.Episode.Began}
+	f := delay.Facts{Now: now, Delay: b.Delay, Off: s.delays.Off, Shed: h.ShedAt == now,
+		Received: h.ReceivedAt == now || s.strayOrphans && s.isCalm(broker),
+		HasShed:  h.Episode.State != load.EpisodeNone && h.ShedAt >= h.Episode.Began}
 	if h.Episode.State == load.EpisodeNone && !b.Delay.Confirmed() && !f.Received {
 		return f
 	}

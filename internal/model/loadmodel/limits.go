@@ -152,7 +152,9 @@ func (s *step) limitInForce(broker int) load.ObservedLimit {
 	h := &s.brokers[broker].Delay
 	switch h.Episode.State {
 	case load.EpisodeShedding, load.EpisodeVerifying, load.EpisodeRecovering:
-		if h.Limit.Kind == load.LimitCurrent && h.Limit.At >= h.Episode.Began && s.holds(h.Limit, broker) {
+		// A limit that lacks some clients would show a false overload as soon as statistics list them.
+		partial := !h.Episode.Tested && h.Episode.State != load.EpisodeShedding && s.hasUnseenClients(broker)
+		if h.Limit.Kind == load.LimitCurrent && h.Limit.At >= h.Episode.Began && s.holds(h.Limit, broker) && !partial {
 			return h.Limit
 		}
 	}

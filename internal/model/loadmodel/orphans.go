@@ -18,11 +18,18 @@ func (s *step) isLost(owner string) bool {
 // noteOrphan takes in that a busy bundle has left a lost broker. If its new owner is -1, any broker can be serving it.
 func (s *step) noteOrphan(to int) {
 	s.h.OrphanedAt, s.h.Revision = s.snap.Now, s.past.Revision+1
-	for i := range s.brokers {
-		if (to < 0 || to == i) && s.brokers[i].Delay.ReceivedAt != s.snap.Now && !s.awaitsRelief(i) {
-			s.brokers[i].Delay.ReceivedAt = s.snap.Now
-		}
+	if to < 0 {
+		s.strayOrphans = true
+	} else if s.isCalm(to) {
+		s.brokers[to].Delay.ReceivedAt = s.snap.Now
 	}
+}
+
+// isCalm reports whether a wait that begins on a broker now can be put down to orphans. One that is already in an
+// episode keeps it, so that repeated losses cannot postpone its relief.
+func (s *step) isCalm(broker int) bool {
+	e := s.brokers[broker].Delay.Episode
+	return (e.State == load.EpisodeNone || e.Cause == load.CauseApplication) && !s.awaitsRelief(broker)
 }
 
 // hasUnseenClients reports whether a broker can be serving clients that its statistics, and hence its samples, still

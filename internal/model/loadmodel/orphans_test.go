@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // A survivor's full link is first a backlog, then an overload, and a limit only once its statistics list the orphans.
@@ -27,6 +30,27 @@ func TestOrphansBacklogMovesNothingAndEarnsNoLimit(t *testing.T) {
 			if e := snap.History.Brokers[snap.Brokers[0].ID].Delay.Episode; e.State != c.state || e.Tested != c.tested {
 				t.Errorf("%+v, owner known %v: the episode is %+v", c, ownerKnown, e)
 			}
+			if l := loadmodel.Of(r.run(5)).ObservedLimit(0); (l.Value > 0) != c.tested {
+				t.Errorf("%+v, owner known %v: after the wait, the limit is %+v", c, ownerKnown, l)
+			}
+		}
+	}
+}
+
+func TestRepeatedLossesDoNotPostponeARelief(t *testing.T) {
+	r := newNICRig(50)
+	owner := r.Bundles[4].Owner
+	for seconds := 0; seconds < 120; seconds += 5 {
+		if r.Bundles[4].Owner = owner; seconds%20 == 0 {
+			r.Bundles[4].Owner = ""
+		}
+		r.Now += 5000
+		snap := r.Snapshot()
+		snap.Brokers[2].Stale = cluster.StaleNoAnswer.Because(plan.S("broker", owner))
+		snap.Brokers[0].Delay = fullLink(r.Now-int64(1000*seconds), 2000)
+		r.tracker.Observe(snap)
+		if h := snap.History.Brokers[snap.Brokers[0].ID].Delay; (h.Relief == load.ReliefDue) != (seconds >= 30) {
+			t.Fatalf("after %ds, the relief is %q", seconds, h.Relief)
 		}
 	}
 }

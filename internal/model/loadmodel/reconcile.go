@@ -70,7 +70,8 @@ type step struct {
 	ownsBundles  bool        // h.Bundles is a copy
 	lagging      func() bool // StatisticsLag, computed once
 
-	relieved map[string]string // the bundles that have just left in a relief, and the id of their source
+	relieved     map[string]string // the bundles that have just left in a relief, and the id of their source
+	strayOrphans bool              // a lost broker's bundles have just gone to unknown owners
 
 	// By broker.
 	latest  []sample
