@@ -5,6 +5,7 @@ package integration
 import (
 	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"net/http"
@@ -30,10 +31,10 @@ func channelWriter(log topics.Log, dead ...string) *reassign.Writer {
 
 // startSafetyRig returns a moveRig that enforces the channel's schema, and a follower that its clients do not need
 // for lookups.
-func startSafetyRig(t *testing.T) (*moveRig, *harness.Broker) {
+func startSafetyRig(t *testing.T, transactions bool) (*moveRig, *harness.Broker) {
 	o := crashOptions()
 	o.Brokers = 3
-	r := startMoveRigOn(t, o)
+	r := startMoveRigOn(t, o, transactions)
 	if err := r.c.Do(t.Context(), http.MethodPost, "/admin/v2/namespaces/pulsar/system/schemaValidationEnforced",
 		true); err != nil {
 		t.Fatal(err)
@@ -51,7 +52,7 @@ func TestClientsSurviveManyCrashes(t *testing.T) {
 	if err != nil || crashes < 1 {
 		t.Fatalf("BALLAST_CRASHES is %q, want a positive number", os.Getenv("BALLAST_CRASHES"))
 	}
-	r, victim := startSafetyRig(t)
+	r, victim := startSafetyRig(t, true)
 	r.post(t, engine.CommandResume, nil)
 	writer := channelWriter(r.log)
 	handled, bundles := 0, 0
@@ -132,7 +133,7 @@ func (r *moveRig) requireNoHarm(t *testing.T) {
 // transactions, so that case runs only if it is named, and can fail.
 func TestClientsSurviveMovesOffALiveBroker(t *testing.T) {
 	full(t)
-	r, victim := startSafetyRig(t)
+	r, victim := startSafetyRig(t, true)
 	placeSystemBundles(t, r.c, r.c.Brokers()[0])
 	writer := channelWriter(r.log, victim.ID)
 	play := func(name string, starved bool, write eventWriter) {
@@ -150,9 +151,34 @@ func TestClientsSurviveMovesOffALiveBroker(t *testing.T) {
 	r.requireNoHarm(t)
 }
 
+// Without transactions, they also survive 36 moves that are forced before a starved broker has released the bundle.
+func TestClientsSurviveForcedReleases(t *testing.T) {
+	full(t)
+	r, victim := startSafetyRig(t, false)
+	placeSystemBundles(t, r.c, r.c.Brokers()[0])
+	writer, forced := channelWriter(r.log), 0
+	writer.NoCoordinators = func(context.Context, string) bool { return true }
+	force := func(ctx context.Context, bundle, source, destination string) error {
+		var no interface{ Refused() bool }
+		err := writer.Force(ctx, bundle, source, destination)
+		if err == nil {
+			forced++
+		} else if errors.As(err, &no) { // it was released in time
+			return nil
+		}
+		return err
+	}
+	for round := 0; round < 8 && forced < 36; round++ {
+		r.emptyLiveBroker(t, victim, true, writer.Release, force)
+	}
+	harness.Require(t, "forced releases", forced, "at least 36", forced >= 36)
+	r.requireNoHarm(t)
+}
+
 type eventWriter = func(ctx context.Context, bundle, source, destination string) error
 
-func (r *moveRig) emptyLiveBroker(t *testing.T, victim *harness.Broker, starved bool, write eventWriter) {
+// emptyLiveBroker writes each kind of event for all bundles in turn.
+func (r *moveRig) emptyLiveBroker(t *testing.T, victim *harness.Broker, starved bool, writes ...eventWriter) {
 	r.c.Place(t, r.ns, victim)
 	awaitDelivery(t, r.load)
 	undo := func() {}
@@ -161,9 +187,15 @@ func (r *moveRig) emptyLiveBroker(t *testing.T, victim *harness.Broker, starved 
 	}
 	time.Sleep(8 * time.Second)
 	to, begun := r.c.Brokers()[0], time.Now()
-	for _, bundle := range r.c.Bundles(t, r.ns) {
-		if err := write(t.Context(), bundle, victim.ID, to.ID); err != nil {
-			t.Fatal(err)
+	bundles := r.c.Bundles(t, r.ns)
+	for i, write := range writes {
+		if i > 0 {
+			time.Sleep(time.Second) // the writer then reads the channel again
+		}
+		for _, bundle := range bundles {
+			if err := write(t.Context(), bundle, victim.ID, to.ID); err != nil {
+				t.Fatal(err)
+			}
 		}
 	}
 	for _, topic := range []string{"single", "partitioned-partition-0", "partitioned-partition-1", "debit", "credit"} {

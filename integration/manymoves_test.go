@@ -97,14 +97,15 @@ func startMoveRig(t *testing.T, manager harness.Manager) *moveRig {
 	t.Helper()
 	o := pulsarDefaults(manager)
 	o.Brokers = 2
-	return startMoveRigOn(t, o)
+	return startMoveRigOn(t, o, true)
 }
 
-func startMoveRigOn(t *testing.T, o harness.Options) *moveRig {
+func startMoveRigOn(t *testing.T, o harness.Options, transactions bool) *moveRig {
 	t.Helper()
 	secure := harness.NewSecure(t)
 	o.Secure, o.HeapMiB = secure, 512
-	maps.Copy(o.Conf, map[string]string{"transactionCoordinatorEnabled": "true", "brokerDeduplicationEnabled": "true",
+	o.Conf["transactionCoordinatorEnabled"] = fmt.Sprint(transactions)
+	maps.Copy(o.Conf, map[string]string{"brokerDeduplicationEnabled": "true",
 		"loadBalancerAutoBundleSplitEnabled": "false", "metadataStoreSessionTimeoutMillis": "30000"})
 	c := pool.Fresh(t, o)
 	r := &moveRig{c: c, ns: c.CreateNamespace(t, 12)}
@@ -140,7 +141,7 @@ func startMoveRigOn(t *testing.T, o harness.Options) *moveRig {
 	t.Logf("%s: the leader is running", time.Now().Format(time.TimeOnly))
 	r.post(t, engine.CommandPause, nil) // so that every move is the test's, until transactions protect the namespace
 	r.java = c.RunJavaWith(t, map[string][]byte{"ca.pem": ca, "token": []byte(secure.Token("app"))},
-		"testdata/javaclient/CheckDelivery.java", service, r.ns, r.stopTopic)
+		"testdata/javaclient/CheckDelivery.java", service, r.ns, r.stopTopic, fmt.Sprint(transactions))
 	layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, r.ns), TopicsPerBundle: 1, Rate: 48})
 	for i := range layout {
 		layout[i].Subscriptions = 2
@@ -244,8 +245,8 @@ func (r *moveRig) checkJava(t *testing.T) {
 	if _, err := stop.Publish(t.Context(), "stop", []byte("stop")); err != nil {
 		t.Fatal(err)
 	}
-	output := awaitJava(t, r.java, `audit {"name":"credit`) // the last one
-	lost, dropped := 0, 0                                   // committed messages; commits and aborts that Pulsar dropped
+	output := awaitJava(t, r.java, "audited")
+	lost, dropped := 0, 0 // committed messages; commits and aborts that Pulsar dropped
 	for _, n := range droppedEnds(t, r.c, func(string) bool { return true }) {
 		dropped += n
 	}

@@ -24,8 +24,9 @@ import org.apache.pulsar.client.api.transaction.Transaction;
  * Sends numbered messages through Key_Shared and Failover subscriptions, with and without transactions, and checks
  * their delivery. One instance audits one subscription; the harness copies a single class file.
  *
- * <p>Arguments: URL NAMESPACE STOP_TOPIC. It reads /tool/ca.pem and /tool/token, prints "flowing" once every
- * subscription has received a message, and after a message on STOP_TOPIC one "audit JSON" line per subscription.
+ * <p>Arguments: URL NAMESPACE STOP_TOPIC TRANSACTIONS (true or false). It reads /tool/ca.pem and /tool/token, and
+ * prints "flowing" once every subscription has received a message. After a message on STOP_TOPIC, it prints one
+ * "audit JSON" line per subscription, and then "audited".
  */
 public class CheckDelivery {
     private static final int KEYS = 6;
@@ -177,7 +178,7 @@ public class CheckDelivery {
 
     public static void main(String[] args) {
         try {
-            run(args[0], "persistent://" + args[1] + "/", args[2]);
+            run(args[0], "persistent://" + args[1] + "/", args[2], Boolean.parseBoolean(args[3]));
         } catch (Exception e) {
             e.printStackTrace();
             System.exit(1);
@@ -185,17 +186,20 @@ public class CheckDelivery {
         System.exit(0);
     }
 
-    private static void run(String url, String prefix, String stopTopic) throws Exception {
+    private static void run(String url, String prefix, String stopTopic, boolean transactions) throws Exception {
         String token = Files.readString(Path.of("/tool/token"));
         PulsarClient client = Retry.call(() -> PulsarClient.builder().serviceUrl(url)
                 .tlsTrustCertsFilePath("/tool/ca.pem")
                 .enableTlsHostnameVerification(true).authentication(AuthenticationFactory.token(token))
-                .enableTransaction(true).statsInterval(0, TimeUnit.SECONDS).ioThreads(1).listenerThreads(2).build());
+                .enableTransaction(transactions).statsInterval(0, TimeUnit.SECONDS)
+                .ioThreads(1).listenerThreads(2).build());
         Reader<byte[]> stop = Retry.call(() -> client.newReader().topic(stopTopic).startMessageId(MessageId.earliest)
                 .create());
         List<Producer<byte[]>> producers = List.of(keyed(client, prefix + "partitioned"),
                 keyed(client, prefix + "single"));
-        transactional(client, prefix + "debit", prefix + "credit");
+        if (transactions) {
+            transactional(client, prefix + "debit", prefix + "credit");
+        }
         SENDERS.forEach(Thread::start);
         while (!AUDITS.stream().allMatch(CheckDelivery::flowing)) {
             Thread.sleep(100);
@@ -216,6 +220,7 @@ public class CheckDelivery {
             Thread.sleep(100);
         }
         AUDITS.forEach(audit -> System.out.println("audit " + audit.json(audit.disconnected())));
+        System.out.println("audited");
         if (SENDERS.stream().anyMatch(Thread::isAlive)) {
             throw new IllegalStateException("a transaction still hangs");
         }
