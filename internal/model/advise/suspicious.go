@@ -37,6 +37,9 @@ func Suspicious(snap *balance.Snapshot) []plan.LeftOut {
 	for i := range snap.Brokers {
 		reports[i], heard[i] = reportOf(&snap.Brokers[i])
 		heard[i] = heard[i] && !snap.Brokers[i].Estimated // what was filled in says nothing about how a broker measures
+		if snap.History != nil && snap.History.Brokers[snap.Brokers[i].ID].MovedAt != 0 {
+			reports[i].hasTraffic = false // its usage and its traffic can cover different bundles
+		}
 	}
 	s := suspicion{snap: snap, reports: reports, heard: heard}
 	s.cpu()
