@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -279,5 +280,9 @@ func (l *Load) silence() string {
 			l.names.Short(silent[0].Name), owned)
 	}
 	i := l.snap.BrokerIndex(silent[0].Name)
-	return fmt.Sprintf("%s It owns %s.", sentence(l.about(i, l.snap.Brokers[i].Stale)), owned)
+	why := l.about(i, l.snap.Brokers[i].Stale)
+	if !strings.Contains(silent[0].Trouble, silent[0].Name) { // the reporter's reasons name no broker
+		return fmt.Sprintf("%s has no usable load data: %s. It owns %s.", l.names.Short(silent[0].Name), why, owned)
+	}
+	return fmt.Sprintf("%s It owns %s.", sentence(why), owned)
 }
