@@ -124,6 +124,7 @@ func (w *production) awaitAgreement(t *testing.T, address string) {
 
 func (w *production) drain(t *testing.T, id string) {
 	t.Helper()
+	begun := time.Now()
 	command(t, w.c, 0, "drain", id, "--execute")
 	delete(w.nic, id)
 	owners := w.owners(t)
@@ -136,6 +137,22 @@ func (w *production) drain(t *testing.T, id string) {
 	harness.Figure(t, "imbalance after a drain", round(got))
 	if got > w.bound(0.1) {
 		t.Errorf("imbalance after the drain is %.3f, want at most %.3f", got, w.bound(0.1))
+		logPlacements(t, decisions(t, w.c, begun))
+	}
+}
+
+// logPlacements shows what the leader held against brokers, and where each bundle went.
+func logPlacements(t *testing.T, records []engine.Record) {
+	t.Helper()
+	for _, r := range records {
+		if r.Plan != nil {
+			for _, advice := range r.Plan.Advice {
+				t.Logf("cycle %d, %s: %s", r.Cycle, advice.Broker, advice.Why)
+			}
+		}
+		if o := r.Outcome; o != nil {
+			t.Logf("cycle %d: %.0f msg/s went to %s: %s", r.Cycle, o.Decision.MsgRate, o.Owner, o.Decision.Why)
+		}
 	}
 }
 

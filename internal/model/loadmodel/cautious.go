@@ -39,8 +39,8 @@ func (m *Model) Unexplained(broker int) float64 {
 }
 
 // Cautious returns a model for predictions that must not be too low: all unexplained CPU moves with the bundles, in
-// proportion to their load and clients, and only readings show a bundle to be cheap. Before any move, utilizations are
-// as in m.
+// proportion to their load and clients, and only readings show a bundle to be cheap. Every byte that moves crosses the
+// NIC. Before any move, utilizations are as in m.
 func (m *Model) Cautious() *Model {
 	out := m.Clone()
 	if m.extra != nil {
@@ -78,5 +78,28 @@ func (m *Model) Cautious() *Model {
 			scale.Background[i] *= boolean(m.HostIsBusy(i))
 		}
 	}
+	out.chargeEveryByte()
 	return out
+}
+
+// chargeEveryByte raises a NIC price below a byte per byte. It comes from reports that predate the traffic, or from
+// clients on a broker's own host, and neither holds after a move. The price stays if a capacity is expressed in it.
+func (m *Model) chargeEveryByte() {
+	fitted, least := m.nicPrice, quorumPrice(m.snap.History.WriteQuorum)
+	if fitted.inPerByte > (1-notable)*least.inPerByte {
+		return
+	}
+	for i := range m.latest {
+		if l := m.ObservedLimit(i); m.latest[i].guessedNIC || l.Value > 0 && l.Resource != CPU {
+			return
+		}
+	}
+	m.nicPrice = nicPrice{inPerByte: least.inPerByte, outPerByte: max(fitted.outPerByte, least.outPerByte),
+		outPerByteIn: max(fitted.outPerByteIn, least.outPerByteIn)}
+	for i := range m.Fixed {
+		before, now := fitted.cost(m.AllTraffic(i)), m.nicPrice.cost(m.AllTraffic(i))
+		for r := BandwidthIn; r <= BandwidthOut; r++ {
+			m.Fixed[i][r] -= now[r] - before[r]
+		}
+	}
 }

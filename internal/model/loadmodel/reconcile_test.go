@@ -189,6 +189,23 @@ func TestCautiousModelMovesUnexplainedCPU(t *testing.T) {
 	near(t, "utilization in the original", m.Utilization(1), 0.5)
 }
 
+// Real brokers reported these parts of their traffic for a minute after it began, and a drain then ignored NIC speeds.
+func TestCautiousModelChargesBytesThatNICReportsLack(t *testing.T) {
+	for _, reported := range []float64{0, 0.44} {
+		snap := equal(80).Snapshot()
+		for _, b := range snap.Brokers {
+			b.Load.CPU.Usage = 0
+			b.Load.BandwidthIn.Usage *= reported
+			b.Load.BandwidthOut.Usage *= reported
+		}
+		m := loadmodel.Of(snap)
+		cautious := m.Cautious()
+		near(t, "kbit per kbit", cautious.Cost(loadmodel.Traffic{BytesOut: 125})[loadmodel.BandwidthOut], 1)
+		near(t, "in the original", m.NICPrices().In, reported)
+		near(t, "utilization before a move", cautious.Utilization(1), m.Utilization(1))
+	}
+}
+
 func TestBondedInterfacesDoubleThePrice(t *testing.T) {
 	for name, c := range map[string]struct {
 		factors [3]float64
