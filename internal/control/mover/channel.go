@@ -21,13 +21,18 @@ func (m *Mover) send(ctx context.Context, d plan.Decision, owner string, c *clai
 		return m.o.Channel.Force(ctx, d.Bundle, owner, d.Destination)
 	}
 	if m.releasesByEvent(d, owner) {
-		var no interface{ Refused() bool }
-		if err := m.release(ctx, d, owner); !errors.As(err, &no) {
+		if err := m.release(ctx, d, owner); !unwritten(err) {
 			return err
 		}
 	}
 	source := cluster.Source{Broker: owner, Direct: !m.o.Reported}
 	return m.o.Cluster.Unload(cluster.WithSource(ctx, source), d.Bundle, c.hint(d))
+}
+
+// unwritten reports whether the channel refused an event, so that nothing was written.
+func unwritten(err error) bool {
+	var no interface{ Refused() bool }
+	return errors.As(err, &no)
 }
 
 // releasesByEvent excludes a broker that only seems to fail because this process is cut off from it.
@@ -55,8 +60,7 @@ func (m *Mover) release(ctx context.Context, d plan.Decision, owner string) erro
 			return nil
 		}
 		if !m.o.Clock.Now().Before(due) {
-			var no interface{ Refused() bool }
-			if err := m.o.Channel.Force(ctx, d.Bundle, owner, d.Destination); !errors.As(err, &no) {
+			if err := m.o.Channel.Force(ctx, d.Bundle, owner, d.Destination); !unwritten(err) {
 				return err
 			}
 			tries, due = tries+1, due.Add(forcePause)

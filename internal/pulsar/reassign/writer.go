@@ -75,8 +75,8 @@ func (w *Writer) write(ctx context.Context, bundle string, next event.ServiceUni
 	if err != nil {
 		return refusal{err}
 	}
-	to := w.destination(ctx, next.DstBroker)
-	if err := to.checkVersion(); err != nil {
+	to := w.destination(next.DstBroker)
+	if err := to.checkVersion(ctx); err != nil {
 		return refusal{err}
 	}
 	next.VersionID, err = nextVersion(view, bundle, next)
@@ -88,8 +88,8 @@ func (w *Writer) write(ctx context.Context, bundle string, next event.ServiceUni
 	if err != nil {
 		return refusal{err}
 	}
-	if next.Force && !w.mayForce(view, bundle, next, to) {
-		return refusal{fmt.Errorf("%s no longer counts as dead", next.SourceBroker)}
+	if next.Force && !w.mayForce(ctx, view, bundle, next, to) {
+		return refusal{fmt.Errorf("%s does not count as dead, and forcing it is not known to be safe", next.SourceBroker)}
 	}
 	ctx, cancel := context.WithTimeout(ctx, viewLife-w.Now().Sub(read))
 	defer cancel()
@@ -101,45 +101,53 @@ func (w *Writer) write(ctx context.Context, bundle string, next event.ServiceUni
 
 // mayForce allows it for a dead source, and for a live one that has been asked to release the bundle to the same
 // destination.
-func (w *Writer) mayForce(view *ownership.Snapshot, bundle string, next event.ServiceUnitStateData,
-	to *destination) bool {
+func (w *Writer) mayForce(ctx context.Context, view *ownership.Snapshot, bundle string,
+	next event.ServiceUnitStateData, to *destination) bool {
 	present, _ := view.Get(bundle)
 	asked := present.State() == event.Releasing && present.Data.DstBroker == next.DstBroker
-	return slices.Contains(w.Dead(), next.SourceBroker) || asked && to.noCoordinators()
+	return slices.Contains(w.Dead(), next.SourceBroker) || asked && to.noCoordinators(ctx)
 }
 
-// destination holds the questions to one broker, each asked at most once.
+// destination holds the questions to one broker, each answered at most once.
 type destination struct {
-	checkVersion   func() error
-	noCoordinators func() bool
+	checkVersion   func(context.Context) error
+	noCoordinators func(context.Context) bool
 }
 
 // destination returns the questions to a broker, which the events of one view share.
-func (w *Writer) destination(ctx context.Context, broker string) *destination {
+func (w *Writer) destination(broker string) *destination {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.asked[broker] == nil {
 		w.asked[broker] = &destination{
-			checkVersion: once(func() error {
+			checkVersion: once(func(ctx context.Context) error {
 				version, err := w.Version(ctx, broker)
 				if err != nil {
 					return err
 				}
 				return CheckVersion(version)
 			}),
-			noCoordinators: once(func() bool { return w.NoCoordinators != nil && w.NoCoordinators(ctx, broker) }),
+			noCoordinators: once(func(ctx context.Context) bool {
+				return w.NoCoordinators != nil && w.NoCoordinators(ctx, broker)
+			}),
 		}
 	}
 	return w.asked[broker]
 }
 
-// once is sync.OnceValue for callers that must not wait on a mutex, which would stop a synctest clock.
-func once[T any](f func() T) func() T {
-	value, turn := sync.OnceValue(f), make(chan struct{}, 1)
-	return func() T {
+// once keeps the first result of f that its caller's context outlasts. Callers wait on a channel, because a mutex would
+// stop a synctest clock.
+func once[T any](f func(context.Context) T) func(context.Context) T {
+	var value T
+	known, turn := false, make(chan struct{}, 1)
+	return func(ctx context.Context) T {
 		turn <- struct{}{}
 		defer func() { <-turn }()
-		return value()
+		if !known {
+			value = f(ctx)
+			known = ctx.Err() == nil
+		}
+		return value
 	}
 }
 

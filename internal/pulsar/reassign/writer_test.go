@@ -242,3 +242,19 @@ func TestALiveBrokerIsForcedOnlyInAReleaseWithoutTransactions(t *testing.T) {
 		}
 	}
 }
+
+func TestAFinishedMoveDoesNotRefuseTheNextOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newChannel(t)
+		c.put("first", &record{State: event.Owned, DstBroker: "live:8080", VersionID: 2})
+		c.put("second", &record{State: event.Releasing, SourceBroker: "live:8080", DstBroker: "a:8080", VersionID: 3})
+		w := newWriter(c, "4.2.4")
+		w.NoCoordinators = func(ctx context.Context, _ string) bool { return ctx.Err() == nil }
+		ctx, cancel := context.WithCancel(t.Context())
+		released := w.Release(ctx, "first", "live:8080", "a:8080")
+		cancel()
+		if err := errors.Join(released, w.Force(t.Context(), "second", "live:8080", "a:8080")); err != nil {
+			t.Error(err)
+		}
+	})
+}
