@@ -133,11 +133,18 @@ func holdsStillInOutages(t *testing.T, c *harness.Cluster, ns string, load *traf
 		})
 	}
 
-	command(t, c, 0, "pause", "--reason", "until a move is due")
+	pause := func(length string) {
+		t.Helper()
+		if _, stderr, code := run(t, c, "pause", "--for", length); code != 0 {
+			t.Fatalf("pause exited with %d: %s", code, tail(stderr))
+		}
+	}
+
+	pause("1h")
 	load.SetRates(dueRates)
 	await(t, c, begun, "a move is due",
 		func(r engine.Record) bool { return r.Verdict != nil && len(r.Verdict.Refused) > 0 })
-	command(t, c, 0, "pause", "--reason", "until the outage", "--for", "10s")
+	pause("10s") // it ends during the outage
 	thaw := c.FreezeBookie(t)
 	gateSaysNo("a frozen bookie")
 	shows("/api/v1/now", `"verdict":"Outage: `)
