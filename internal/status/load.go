@@ -159,7 +159,7 @@ func rounded(x float64) float64 { return math.Round(100 * x) }
 func (l *Load) brokers() []Broker {
 	m, after := l.model, l.model.Clone()
 	if slices.ContainsFunc(l.pending, guard.ForADrain) {
-		after = m.Cautious() // as the drain predicts
+		after = m.ForDrain()
 	}
 	after.Apply(l.pending)
 	out := make([]Broker, len(l.snap.Brokers))

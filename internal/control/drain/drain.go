@@ -130,7 +130,7 @@ func planOf(in Input) Plan {
 		out.Stay = []plan.LeftOut{{Broker: in.Broker, Why: Unknown.Because(plan.S("broker", in.Broker))}}
 		return out
 	}
-	emptied, before := append([]string{in.Broker}, in.With...), loadmodel.Of(snap).Cautious()
+	emptied, before := append([]string{in.Broker}, in.With...), loadmodel.Of(snap).ForDrain()
 	stopping := emptied
 	if in.Remains {
 		stopping = in.With

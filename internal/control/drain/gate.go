@@ -257,7 +257,7 @@ func (f *Facts) candidates() (ids []string) {
 	if f.Next != "" {
 		return []string{f.Next}
 	}
-	m, pools := loadmodel.Of(f.Snapshot).Cautious().Exclude(f.Drained...), map[int][]int{}
+	m, pools := loadmodel.Of(f.Snapshot).ForDrain().Exclude(f.Drained...), map[int][]int{}
 	for i := range f.Snapshot.Brokers {
 		if pool := m.Pool(i); pool >= 0 {
 			pools[pool] = append(pools[pool], i)

@@ -39,8 +39,8 @@ func (m *Model) Unexplained(broker int) float64 {
 }
 
 // Cautious returns a model for predictions that must not be too low: all unexplained CPU moves with the bundles, in
-// proportion to their load and clients, and only readings show a bundle to be cheap. Every byte that moves crosses the
-// NIC. Before any move, utilizations are as in m.
+// proportion to their load and clients, and only readings show a bundle to be cheap. Before any move, utilizations are
+// as in m.
 func (m *Model) Cautious() *Model {
 	out := m.Clone()
 	if m.extra != nil {
@@ -78,28 +78,31 @@ func (m *Model) Cautious() *Model {
 			scale.Background[i] *= boolean(m.HostIsBusy(i))
 		}
 	}
-	out.chargeEveryByte()
 	return out
 }
 
-// chargeEveryByte raises a NIC price below a byte per byte. It comes from reports that predate the traffic, or from
-// clients on a broker's own host, and neither holds after a move. The price stays if a capacity is expressed in it.
-func (m *Model) chargeEveryByte() {
-	fitted, least := m.nicPrice, quorumPrice(m.snap.History.WriteQuorum)
-	if fitted.inPerByte > (1-notable)*least.inPerByte {
-		return
+// ForDrain is Cautious, and also takes NIC usage from the traffic if brokers report less than a byte per byte. Such
+// reports predate the traffic, measure the wrong interface, or leave out clients on a broker's own host, who are remote
+// after a move. They stand if a capacity is expressed in them.
+func (m *Model) ForDrain() *Model {
+	out, least := m.Cautious(), quorumPrice(m.snap.History.WriteQuorum)
+	if m.inPerByte > (1-notable)*least.inPerByte {
+		return out
 	}
 	for i := range m.latest {
 		if l := m.ObservedLimit(i); m.latest[i].guessedNIC || l.Value > 0 && l.Resource != CPU {
-			return
+			return out
 		}
 	}
-	m.nicPrice = nicPrice{inPerByte: least.inPerByte, outPerByte: max(fitted.outPerByte, least.outPerByte),
-		outPerByteIn: max(fitted.outPerByteIn, least.outPerByteIn)}
-	for i := range m.Fixed {
-		before, now := fitted.cost(m.AllTraffic(i)), m.nicPrice.cost(m.AllTraffic(i))
+	scale := *out.Scale
+	scale.nicPrice = nicPrice{inPerByte: least.inPerByte, outPerByte: max(m.outPerByte, least.outPerByte),
+		outPerByteIn: max(m.outPerByteIn, least.outPerByteIn)}
+	out.Scale, out.pools, scale.Fixed = &scale, nil, slices.Clone(scale.Fixed)
+	for i := range scale.Fixed {
+		before, now := m.Cost(m.AllTraffic(i)), scale.Cost(m.AllTraffic(i))
 		for r := BandwidthIn; r <= BandwidthOut; r++ {
-			m.Fixed[i][r] -= now[r] - before[r]
+			scale.Fixed[i][r] = max(0, scale.Fixed[i][r]+before[r]-now[r])
 		}
 	}
+	return out
 }

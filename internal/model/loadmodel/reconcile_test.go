@@ -190,7 +190,7 @@ func TestCautiousModelMovesUnexplainedCPU(t *testing.T) {
 }
 
 // Real brokers reported these parts of their traffic for a minute after it began, and a drain then ignored NIC speeds.
-func TestCautiousModelChargesBytesThatNICReportsLack(t *testing.T) {
+func TestADrainChargesBytesThatNICReportsLack(t *testing.T) {
 	for _, reported := range []float64{0, 0.44} {
 		snap := equal(80).Snapshot()
 		for _, b := range snap.Brokers {
@@ -198,11 +198,15 @@ func TestCautiousModelChargesBytesThatNICReportsLack(t *testing.T) {
 			b.Load.BandwidthIn.Usage *= reported
 			b.Load.BandwidthOut.Usage *= reported
 		}
+		small := snap.Brokers[1].Load
+		small.BandwidthIn.Limit /= 2
+		small.BandwidthOut.Limit /= 2
 		m := loadmodel.Of(snap)
-		cautious := m.Cautious()
-		near(t, "kbit per kbit", cautious.Cost(loadmodel.Traffic{BytesOut: 125})[loadmodel.BandwidthOut], 1)
-		near(t, "in the original", m.NICPrices().In, reported)
-		near(t, "utilization before a move", cautious.Utilization(1), m.Utilization(1))
+		after := m.ForDrain()
+		after.Move(0, 1)
+		traffic := after.Traffic(1)
+		near(t, "the destination", after.Utilization(1), max(traffic.BytesIn, traffic.BytesOut)/125/small.BandwidthOut.Limit)
+		near(t, "the price in projections", m.Cautious().NICPrices().In, reported)
 	}
 }
 
