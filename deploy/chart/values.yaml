@@ -87,13 +87,13 @@ ballast:
     enabled: false
     interval: 15s
     labels: {}
-    tlsConfig: {} # used when configData has ballastHttpCertFile
+    tlsConfig: {} # set it when configData has ballastHttpCertFile
   # Without autoDrain, rollout or zones, the service account has no permissions and its token is not mounted.
   # Drain a broker whenever Kubernetes terminates its pod. Needs govern mode and the brokers' preStop hook
   # (docs/kubernetes.md). Grants read access only.
   autoDrain:
     enabled: false
-  # Allow `kubectl exec deploy/RELEASE -- ballast rollout restart` to evict broker pods.
+  # Allow `ballast rollout restart`, run in one of this chart's pods, to evict broker pods.
   rollout:
     enabled: false
     maxReplicas: 128 # eviction is granted by pod name, for ordinals below this
