@@ -3,9 +3,10 @@ ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 .DEFAULT_GOAL := build
 .PHONY: build image dist compat demo test test-slow race lint lint-js lint-sh docs \
 	integration verify measure pulsar-image bench bench-vs-pulsar clean
-RACE ?= -skip '^TestLeadersComeAndGo$$' ./tableview/... ./topics \
+# connect takes as long as all the others, so it starts first.
+RACE ?= -skip '^TestLeadersComeAndGo$$' ./internal/pulsar/connect ./tableview/... ./topics \
 	$(addprefix ./internal/,control/leader control/mover model/history ui/dashboard util/fetch) \
-	$(addprefix ./internal/pulsar/,brokerwatch connect precheck reporter rollcall source webclient writethrough)
+	$(addprefix ./internal/pulsar/,brokerwatch precheck reporter rollcall source webclient writethrough)
 # Compilers and linters trade memory for time. Tests do not, because some measure memory.
 FAST_GC := GOGC=400 GOMEMLIMIT=3GiB
 # Tests and linters compile as `make build` does, so that they reuse its packages.

@@ -40,6 +40,7 @@ func TestNoReport(t *testing.T) {
 
 // TestReportOfAnother: what answers at a broker's address and is another broker is not shown as that broker.
 func TestReportOfAnother(t *testing.T) {
+	t.Parallel()
 	m, url := newManaged(t, migrate.Modular)
 	id := strings.TrimPrefix(url, "http://")
 	report, err := event.Decode[event.LocalBrokerData]([]byte(m.reports[migrate.Modular]))

@@ -33,6 +33,7 @@ func TestReport(t *testing.T) {
 
 // TestBrokersAndBundles: what a Modular broker's report says, with blanks where nobody knows.
 func TestBrokersAndBundles(t *testing.T) {
+	t.Parallel()
 	m, url := newManaged(t, migrate.Modular)
 	id := strings.TrimPrefix(url, "http://")
 	report, err := event.Decode[event.LocalBrokerData]([]byte(m.reports[migrate.Modular]))

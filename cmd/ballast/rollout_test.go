@@ -52,6 +52,7 @@ func stage(t *testing.T, config simulate.Config) (e *simulate.Embedded, environ 
 
 // Brokers are restarted once each, empty, by the operator's command, the one that leads last.
 func TestRolloutRestart(t *testing.T) {
+	t.Parallel()
 	e, environ, leader, other := staged(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	orders := filepath.Join(t.TempDir(), "orders")
