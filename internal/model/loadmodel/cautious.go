@@ -86,13 +86,16 @@ func (m *Model) Cautious() *Model {
 // after a move. They stand if a capacity is expressed in them.
 func (m *Model) ForDrain() *Model {
 	out, least := m.Cautious(), quorumPrice(m.snap.History.WriteQuorum)
-	if m.inPerByte > (1-notable)*least.inPerByte {
-		return out
-	}
+	var received, fixed float64 // kbit/s; fixed is negative if the price is higher than the reports
 	for i := range m.latest {
 		if l := m.ObservedLimit(i); m.latest[i].guessedNIC || l.Value > 0 && l.Resource != CPU {
 			return out
 		}
+		received += least.cost(m.AllTraffic(i))[BandwidthIn]
+		fixed += m.Fixed[i][BandwidthIn]
+	}
+	if m.inPerByte/least.inPerByte+min(0, ratio(fixed, received)) > 1-notable {
+		return out
 	}
 	scale := *out.Scale
 	scale.nicPrice = nicPrice{inPerByte: least.inPerByte, outPerByte: max(m.outPerByte, least.outPerByte),

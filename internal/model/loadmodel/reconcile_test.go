@@ -191,7 +191,7 @@ func TestCautiousModelMovesUnexplainedCPU(t *testing.T) {
 
 // Real brokers reported these parts of their traffic for a minute after it began, and a drain then ignored NIC speeds.
 func TestADrainChargesBytesThatNICReportsLack(t *testing.T) {
-	for _, reported := range []float64{0, 0.44} {
+	for reported, price := range map[float64]float64{0: 0, 0.44: 0.44, 0.55: 1} {
 		snap := equal(80).Snapshot()
 		for _, b := range snap.Brokers {
 			b.Load.CPU.Usage = 0
@@ -206,7 +206,28 @@ func TestADrainChargesBytesThatNICReportsLack(t *testing.T) {
 		after.Move(0, 1)
 		traffic := after.Traffic(1)
 		near(t, "the destination", after.Utilization(1), max(traffic.BytesIn, traffic.BytesOut)/125/small.BandwidthOut.Limit)
-		near(t, "the price in projections", m.Cautious().NICPrices().In, reported)
+		near(t, "the price in projections", m.Cautious().NICPrices().In, price)
+	}
+}
+
+func TestADrainKeepsNICReportsThatACapacityIsExpressedIn(t *testing.T) {
+	for name, change := range map[string]func(*balance.Snapshot){
+		"an observed limit": func(snap *balance.Snapshot) {
+			var h load.BrokerHistory
+			h.Delay.Limit = load.ObservedLimit{Kind: load.LimitCurrent, Resource: loadmodel.BandwidthOut, Value: 1e5}
+			snap.History = &load.History{Brokers: map[string]load.BrokerHistory{snap.Brokers[0].ID: h}}
+		},
+		"a guessed speed": func(snap *balance.Snapshot) {
+			b := &snap.Brokers[1]
+			b.Estimated, b.Load.BandwidthIn.Limit = true, 100
+		},
+	} {
+		snap := equal(80).Snapshot()
+		for _, b := range snap.Brokers {
+			b.Load.BandwidthIn.Usage = 0
+		}
+		change(snap)
+		near(t, name, loadmodel.Of(snap).ForDrain().NICPrices().In, 0)
 	}
 }
 
