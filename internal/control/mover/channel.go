@@ -2,7 +2,6 @@ package mover
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -21,18 +20,12 @@ func (m *Mover) send(ctx context.Context, d plan.Decision, owner string, c *clai
 		return m.o.Channel.Force(ctx, d.Bundle, owner, d.Destination)
 	}
 	if m.releasesByEvent(d, owner) {
-		if err := m.release(ctx, d, owner); !unwritten(err) {
+		if err := m.release(ctx, d, owner); !wasRefused(err) {
 			return err
 		}
 	}
 	source := cluster.Source{Broker: owner, Direct: !m.o.Reported}
 	return m.o.Cluster.Unload(cluster.WithSource(ctx, source), d.Bundle, c.hint(d))
-}
-
-// unwritten reports whether the channel refused an event, so that nothing was written.
-func unwritten(err error) bool {
-	var no interface{ Refused() bool }
-	return errors.As(err, &no)
 }
 
 // releasesByEvent excludes a broker that only seems to fail because this process is cut off from it.
@@ -60,7 +53,7 @@ func (m *Mover) release(ctx context.Context, d plan.Decision, owner string) erro
 			return nil
 		}
 		if !m.o.Clock.Now().Before(due) {
-			if err := m.o.Channel.Force(ctx, d.Bundle, owner, d.Destination); !unwritten(err) {
+			if err := m.o.Channel.Force(ctx, d.Bundle, owner, d.Destination); !wasRefused(err) {
 				return err
 			}
 			tries, due = tries+1, due.Add(forcePause)

@@ -182,18 +182,23 @@ func (m *Mover) request(ctx context.Context, send func(context.Context) error) (
 	limited, cancel := context.WithTimeout(going, m.o.Request)
 	err = send(limited)
 	cancel()
-	var no interface{ Refused() bool }
 	var lock interface{ NotHolder() bool }
 	switch {
 	case errors.As(err, &lock) && lock.NotHolder():
 		out = &engine.Outcome{Result: engine.Skipped, Why: err.Error()}
-	case errors.As(err, &no) && no.Refused():
+	case wasRefused(err):
 		out = &engine.Outcome{Result: engine.Refused, Why: err.Error(), Attempts: 1}
 	default:
 		return going, end, nil, err
 	}
 	end()
 	return nil, nil, out, err
+}
+
+// wasRefused reports whether a request or an event was refused, so that it changed nothing.
+func wasRefused(err error) bool {
+	var no interface{ Refused() bool }
+	return errors.As(err, &no) && no.Refused()
 }
 
 // unload asks a bundle's owner to unload it once, and looks where it goes.
