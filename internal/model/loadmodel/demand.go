@@ -87,6 +87,17 @@ func (s *step) servedSince(broker int, since int64) map[string]Traffic {
 	return served
 }
 
+// fanOut returns how many bytes a bundle delivers for each that it receives. If its clients cannot account for the
+// ratio in its statistics, a backlog was being read. All clients of a topic but one then count as subscriptions.
+func fanOut(r Reading) float64 {
+	const replicators = 8 // which the statistics do not count as clients
+	x := ratio(r.Traffic.BytesOut, r.Traffic.BytesIn)
+	if r.Clients > 0 && x > float64(r.Clients+replicators) {
+		return max(1, ratio(float64(r.Clients), float64(r.Topics))-1)
+	}
+	return x
+}
+
 // acceptDemand adjusts a broker's sampled bundles to what their clients ask for since a time in Unix ms: a multiple of
 // what their producers have sent, and the usual multiple of that for their consumers.
 func (s *step) acceptDemand(p *prices, broker int, served map[string]Traffic, since int64, times float64) {
@@ -106,9 +117,8 @@ func (s *step) acceptDemand(p *prices, broker int, served map[string]Traffic, si
 			continue
 		}
 		t = t.Times(times)
-		usual := readingOf(bundle, s.h).Traffic
 		demand := t
-		demand.BytesOut = max(t.BytesOut, t.BytesIn*ratio(usual.BytesOut, usual.BytesIn))
+		demand.BytesOut = max(t.BytesOut, t.BytesIn*fanOut(readingOf(bundle, s.h)))
 		demand.Messages *= ratio(demand.Bytes(), t.Bytes())
 		surges[bundle.Name] = load.Surge{Traffic: demand.rates(), Since: since, At: b.SampleHeard, Delayed: true,
 			Cost: p.Cost(demand)[CPU] + s.h.Bundles[bundle.Name].CPU}
