@@ -29,7 +29,7 @@
 // the two belong to different minutes. The price is therefore fitted from sums over about 15 minutes, in which that
 // offset hardly matters. Each report is one of these:
 //
-//	distorted  It can cover an outage or a relief, and is ignored.
+//	distorted  It can cover an outage or a relief, or precedes the broker's first measurement, and is ignored.
 //	agreeing   The sums predict its usage from its traffic. It is added to them.
 //	outlier    They do not. It is set aside, and dropped when a report agrees again.
 //

@@ -14,6 +14,8 @@ const (
 	nicWindow = 15 * time.Minute
 	// nicTolerance is the fraction of NIC usage by which a report can differ from the sums and still agree with them.
 	nicTolerance = 0.1
+	// guessMillis is the length of sums that stand in for a broker's first measurement.
+	guessMillis = 1
 )
 
 // nicSums adds arithmetic to the stored form.
@@ -93,9 +95,11 @@ func (s *step) sumNICs(p *prices) {
 		switch {
 		case s.afterOutage() && sums.Millis < 2*interval: // they may have begun in it
 			sums = nicSumsOf(quorumPrice(s.h.WriteQuorum).cost(x.traffic), x.traffic, interval)
+		case x.precedesMeasurement() && sums.Millis < 2*interval:
+			sums = nicSumsOf(quorumPrice(s.h.WriteQuorum).cost(x.traffic), x.traffic, guessMillis)
 		case s.first, s.halfLife <= 0, s.outranks(report, sums):
 			sums = x.nic
-		case s.distorted(i):
+		case s.distorted(i), x.precedesMeasurement():
 		case sums.agrees(p, report):
 			sums = sums.plus(report)
 		case sums.agrees(p, outliers): // their errors have canceled out
@@ -118,6 +122,9 @@ func (s *step) outranks(report, sums nicSums) bool {
 		return false
 	}
 	expected := quorumPrice(s.h.WriteQuorum)
+	if sums.Millis == guessMillis { // any report that covers the traffic is better, because it has the overhead too
+		return report.usage()[BandwidthIn] >= (1-nicTolerance)*expected.cost(report.traffic())[BandwidthIn]
+	}
 	return report.distance(expected) < sums.distance(expected)-nicTolerance
 }
 

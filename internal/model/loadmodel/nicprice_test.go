@@ -47,6 +47,19 @@ func TestNICPriceStartsFromTheWriteQuorum(t *testing.T) {
 	wantCopies(t, "a whole one", r.report(5, 1.2, 2.24), 1.24, 0.01)
 }
 
+func TestAFirstMeasurementReplacesTheGuessIfItCoversTheTraffic(t *testing.T) {
+	for counted, want := range map[float64]float64{0.3: 1, 1: 1.5, 2: 3} { // 2 is a bonded interface
+		r := newNICRig(20).restart(1)
+		young := r.Snapshot()
+		for _, b := range young.Brokers {
+			b.Load.CPU.Usage, b.Load.BandwidthIn.Usage, b.Load.BandwidthOut.Usage = 3.5e-7, 0, 0
+		}
+		r.tracker.Observe(young)
+		wantCopies(t, "before it", young, 1, 0)
+		near(t, "the price of copies", loadmodel.NewScale(r.report(5, counted, 2.5*counted)).NICPrices().Bookies, want)
+	}
+}
+
 func TestOverheadOfLightTrafficDoesNotPriceHeavyTraffic(t *testing.T) {
 	r := newNICRig(0.5).restart(2)
 	r.report(1200, 4, 6)

@@ -191,7 +191,7 @@ func TestCautiousModelMovesUnexplainedCPU(t *testing.T) {
 
 // Real brokers reported these parts of their traffic for a minute after it began, and a drain then ignored NIC speeds.
 func TestADrainChargesBytesThatNICReportsLack(t *testing.T) {
-	for reported, price := range map[float64]float64{0: 0, 0.44: 0.44, 0.55: 1} {
+	for reported, price := range map[float64]float64{0: 1, 0.01: 0.01, 0.44: 0.44, 0.55: 1} {
 		snap := equal(80).Snapshot()
 		for _, b := range snap.Brokers {
 			b.Load.CPU.Usage = 0

@@ -48,6 +48,15 @@ func samplesOf(snap *balance.Snapshot) []sample {
 	return samples
 }
 
+// noCPU is the percent of one core below which a broker has not measured yet: its first figure is a mean since 1970.
+const noCPU = 0.01
+
+// precedesMeasurement reports whether a broker has traffic, but no usage at all. A broker reports that from its start
+// until it has measured one whole interval.
+func (s *sample) precedesMeasurement() bool {
+	return s.measured[CPU] && s.usage[CPU] < noCPU && s.nic.usage() == Vector{} && s.traffic.Bytes() > 0
+}
+
 // percentOnly is the limit of a resource whose usage was estimated from a percentage.
 const percentOnly = 100
 
