@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -115,13 +116,14 @@ func (s *Stream) open(ctx context.Context, producing, consuming pulsar.Client) (
 			s.consumers[i] = append(s.consumers[i], consumer)
 		}
 	}
-	s.producer, err = retry(ctx, func() (pulsar.Producer, error) {
+	producer, err := retry(ctx, func() (pulsar.Producer, error) {
 		return producing.CreateProducer(pulsar.ProducerOptions{Topic: s.Topic, SendTimeout: -1,
 			DisableBatching: !s.Batching, BatchingMaxPublishDelay: 200 * time.Millisecond})
 	})
 	if err != nil {
 		return fmt.Errorf("create a producer on %s: %w", s.Topic, err)
 	}
+	s.producer = producer // after an error, it holds a nil pointer, which cannot be closed
 	return nil
 }
 
@@ -217,6 +219,17 @@ func (g *Generator) Close() {
 	g.producers.Wait()
 	g.stopConsumers()
 	g.consumers.Wait()
+	// A client closes these one by one, and each waits for a timeout if its broker does not answer.
+	var closing sync.WaitGroup
+	for _, s := range g.streams {
+		if s.producer != nil {
+			closing.Go(s.producer.Close)
+		}
+		for _, consumer := range slices.Concat(s.consumers...) {
+			closing.Go(consumer.Close)
+		}
+	}
+	closing.Wait()
 	for _, client := range g.clients {
 		client.Close()
 	}

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/apache/pulsar-client-go/pulsar"
 )
 
 func TestPaceFollowsRateChanges(t *testing.T) {
@@ -22,6 +24,24 @@ func TestPaceFollowsRateChanges(t *testing.T) {
 			if got := float64(sent.Load()); math.Abs(got-10*rate) > 1+rate/100 {
 				t.Errorf("%v messages in 10 s at a rate of %v", got, rate)
 			}
+		}
+	})
+}
+
+const closeTimeout = 30 * time.Second
+
+type unansweredProducer struct{ pulsar.Producer }
+
+func (unansweredProducer) Close() { time.Sleep(closeTimeout) }
+
+func TestCloseWaitsOnceForASilentBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g := Generator{stopProducers: func() {}, stopConsumers: func() {}, streams: []*Stream{
+			{producer: unansweredProducer{}}, {producer: unansweredProducer{}}, {Topic: "never opened"}}}
+		begun := time.Now()
+		g.Close()
+		if took := time.Since(begun); took != closeTimeout {
+			t.Errorf("closing took %v, want %v", took, closeTimeout)
 		}
 	})
 }
