@@ -28,6 +28,7 @@ type group struct {
 
 // verify holds the safety tests at short lengths. Groups run one after another. A path that is the same on both load
 // managers runs on one, and the tests of `make integration` are repeated only if they are about safety.
+// Applications that must move nothing are left to their recordings in TestDelaysInRecordings.
 var verify = []group{
 	{name: "In memory", version: inMemory, packages: onNothing, pattern: `^Test(ANewLeader|ADrainSurvivesALeaderChange)`},
 	{name: "Admin client and log", packages: onACluster},
@@ -38,7 +39,6 @@ var verify = []group{
 		FaultsWhileGoverning/isolation AdviseAndObserveChangeNothing LeadersAreKilledAndFrozen`},
 	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics OperatorsReachTheLeader`},
 	{name: "Relief", tests: `LimitedLinks/Modular-10G-Ballast/surge-140`},
-	{name: "Applications", tests: `Applications/Modular/^scheduled$`},
 	{name: "Starved broker", tests: `StarvedBrokerIsEvacuated/Modular-true-Ballast/lock`},
 	{name: "Crashed broker", tests: `Crashes/^lock$`},
 	{name: "Unreachable brokers", tests: `ScaleOutSparesClients/Modular RolloutStopsAtAnUnreachableBroker/Extensible`},
