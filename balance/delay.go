@@ -35,10 +35,6 @@ type Delay struct {
 	Shared bool
 	// Stalled means that the threads that serve its clients hardly run, as in a process that is starved of CPU.
 	Stalled bool
-
-	// Attribution says whose traffic the broker carries while it is overloaded or its clients wait, and is nil at other
-	// times. It must not be changed.
-	Attribution *load.Attribution `json:",omitempty"`
 }
 
 // Suspected reports whether the broker's delay is suspected or confirmed.

@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/util/annex"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -66,7 +67,11 @@ type Snapshot struct {
 	brokers map[string]int
 	bundles map[string]int
 	load    map[string]int
+	annexSlot
 }
+
+// annexSlot carries what Ballast shows to operators, and no strategy reads.
+type annexSlot = annex.Slot
 
 // Broker is one registered broker.
 type Broker struct {

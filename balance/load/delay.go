@@ -28,8 +28,6 @@ type DelayReadings struct {
 	Topics []TopicWait `json:"topics,omitempty"`
 	// Missed is how many of its latest probes in a row were not answered in time.
 	Missed int `json:"missed,omitempty"`
-	// Attribution is set while the broker is overloaded or its clients wait.
-	Attribution *Attribution `json:"attribution,omitempty"`
 }
 
 // TopicWait is how long the messages of one topic wait on its broker. Durations are ms, and 0 if they are negligible.

@@ -2,6 +2,7 @@ package status
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -19,7 +20,7 @@ const attributedBrokers = 5
 
 // Attribute finds the culprits for a command, whose snapshot has none. It calls read for the brokers in the worst
 // trouble, concurrently. reported means that the broker's own statistics show that trouble. read may return nil.
-func (l *Load) Attribute(read func(broker string, m load.TrafficMeasure, reported bool) *load.Attribution) {
+func (l *Load) Attribute(read func(broker string, m culprit.TrafficMeasure, reported bool) *culprit.Attribution) {
 	var troubled []int
 	for _, d := range l.Delays() {
 		troubled = append(troubled, l.snap.BrokerIndex(d.Broker))
@@ -30,19 +31,26 @@ func (l *Load) Attribute(read func(broker string, m load.TrafficMeasure, reporte
 		}
 	}
 	snap := *l.snap
-	snap.Brokers = slices.Clone(snap.Brokers)
+	troubled = troubled[:min(len(troubled), attributedBrokers)]
+	found := make([]*culprit.Attribution, len(troubled))
 	lag := 2 * time.Duration(loadmodel.Interval(snap.Settings)) * time.Millisecond
 	var reads sync.WaitGroup
-	for _, i := range troubled[:min(len(troubled), attributedBrokers)] {
+	for k, i := range troubled {
 		b := &snap.Brokers[i]
 		m, reported := culprit.MeasureOf("", l.model.Bottleneck(i)), l.Brokers[i].Source == string(loadmodel.FromReport)
 		if b.Delay.Confirmed() {
 			m = culprit.MeasureOf(cmp.Or(delay.CauseOf(l.snap, i), load.CauseUnknown), 0)
 			reported = time.Duration(b.Delay.Wait)*time.Millisecond >= lag
 		}
-		reads.Go(func() { b.Delay.Attribution = read(b.ID, m, reported) })
+		reads.Go(func() { found[k] = read(b.ID, m, reported) })
 	}
 	reads.Wait()
+	all := map[string]*culprit.Attribution{}
+	maps.Copy(all, culprit.Attached(l.snap))
+	for k, i := range troubled {
+		all[snap.Brokers[i].ID] = found[k]
+	}
+	culprit.Attach(&snap, all)
 	l.snap = &snap
 }
 
@@ -70,14 +78,15 @@ func (l *Load) CulpritOf(broker string) *culprit.Finding {
 // broker delivers after a fault is the fault's doing.
 func (l *Load) finding(broker int) *culprit.Finding {
 	b := &l.snap.Brokers[broker]
-	if b.Delay.Attribution == nil || !b.Delay.Confirmed() && memoryWeights[l.model.Bottleneck(broker)] != "" {
+	a := culprit.Attached(l.snap)[b.ID]
+	if a == nil || !b.Delay.Confirmed() && memoryWeights[l.model.Bottleneck(broker)] != "" {
 		return nil
 	}
 	state := delay.HistoryOf(l.snap, broker).Episode.State
-	if culprit.Conclusive(b.Delay.Attribution) && (state == load.EpisodeRecovering || !l.Outage().IsZero()) {
+	if culprit.Conclusive(a) && (state == load.EpisodeRecovering || !l.Outage().IsZero()) {
 		return nil
 	}
-	return culprit.FindingOf(b.Delay.Attribution)
+	return culprit.FindingOf(a)
 }
 
 // culprit is finding, with advice if no move can help.

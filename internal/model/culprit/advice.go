@@ -5,7 +5,6 @@ import (
 	"math"
 	"strings"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/util/plaintext"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -66,7 +65,7 @@ func (f *Finding) Advise(c Capacity) *Advice {
 }
 
 // batchingHelps reports whether producers send fast enough for batches to cut their entries to a fraction.
-func batchingHelps(x *load.Contributor, fit float64) bool {
+func batchingHelps(x *Contributor, fit float64) bool {
 	const publishDelay = 0.01 // seconds: the default of Pulsar's Go, C++ and Python clients
 	if x.ProducerCount == 0 || fit <= 0 {
 		return false
@@ -76,7 +75,7 @@ func batchingHelps(x *load.Contributor, fit float64) bool {
 }
 
 // morePartitions at least doubles them, and assumes that the topic's traffic spreads evenly over the new ones.
-func morePartitions(x *load.Contributor, fit float64) *Advice {
+func morePartitions(x *Contributor, fit float64) *Advice {
 	n := x.Partitions * int(math.Ceil(1/fit))
 	return &Advice{Text: fmt.Sprintf("Spread %s over %d partitions instead of %d.", topicName(x), n, x.Partitions),
 		Command: fmt.Sprintf("pulsar-admin topics update-partitioned-topic %s --partitions %d",
@@ -84,9 +83,9 @@ func morePartitions(x *load.Contributor, fit float64) *Advice {
 		SideEffect: "Keys change partition, so their order is not kept across the change, and it cannot be undone."}
 }
 
-func publishLimit(x *load.Contributor, fit float64, m load.TrafficMeasure) *Advice {
+func publishLimit(x *Contributor, fit float64, m TrafficMeasure) *Advice {
 	limit := fit * x.BytesIn
-	if m != load.MeasureBytesIn { // a full broker delivers less than it receives, which would overstate what fits
+	if m != MeasureBytesIn { // a full broker delivers less than it receives, which would overstate what fits
 		limit *= min(1, (x.BytesIn+x.BytesOut)/(x.BytesIn*float64(1+x.SubscriptionCount)))
 	}
 	if limit = roundDown(limit / float64(max(x.PartitionsHere, 1))); !(limit >= 1) {
@@ -103,7 +102,7 @@ func publishLimit(x *load.Contributor, fit float64, m load.TrafficMeasure) *Advi
 }
 
 // dispatchLimit limits the busiest subscription, unless it would then fall behind for good.
-func dispatchLimit(x *load.Contributor, fit float64) *Advice {
+func dispatchLimit(x *Contributor, fit float64) *Advice {
 	const leastGain = 1.2
 	if len(x.Subscriptions) == 0 || x.Subscriptions[0].Address == "" || // a replicator has a limit of its own
 		strings.HasSuffix(x.Subscriptions[0].Name, ellipsis) {
@@ -126,7 +125,7 @@ func dispatchLimit(x *load.Contributor, fit float64) *Advice {
 		SideEffect: "It takes longer to catch up, and the limit stays until it is removed."}
 }
 
-func perPartition(x *load.Contributor) string {
+func perPartition(x *Contributor) string {
 	if x.PartitionsHere > 0 {
 		return " per partition"
 	}

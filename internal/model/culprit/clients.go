@@ -6,7 +6,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/topicrank"
 )
@@ -26,12 +25,12 @@ type Parties struct {
 
 // Wanted returns the partitions to ask for the clients of an attribution's topics, by topic. Topics that are not
 // singled out, and those with too many clients for a routine request, are left out.
-func Wanted(a *load.Attribution, r *Readings) map[string][]string {
+func Wanted(a *Attribution, r *Readings) map[string][]string {
 	const mostClients = 1000
 	wanted := map[string][]string{}
 	for i := range a.Contributors {
 		c := &a.Contributors[i]
-		if c.Topic == "" || a.Pattern != load.PatternConcentrated && c.During < dominant*a.During {
+		if c.Topic == "" || a.Pattern != PatternConcentrated && c.During < dominant*a.During {
 			continue
 		}
 		var parts []cluster.ActiveTopic
@@ -55,7 +54,7 @@ func Wanted(a *load.Attribution, r *Readings) map[string][]string {
 
 // ReadParties reads the clients that Wanted has asked for from a broker, one request at a time. It returns what it has
 // got even with an error.
-func ReadParties(ctx context.Context, r cluster.PartyReader, broker string, contributors []load.Contributor,
+func ReadParties(ctx context.Context, r cluster.PartyReader, broker string, contributors []Contributor,
 	wanted map[string][]string) (map[string]Parties, error) {
 	read := map[string]Parties{}
 	for i := range contributors {
@@ -91,18 +90,18 @@ func ReadParties(ctx context.Context, r cluster.PartyReader, broker string, cont
 // Clients' rates are from the broker's last statistics update. If they do not account for the topic's traffic, they
 // predate it and rank nobody. A producer is then named only if there is no other. A subscription is named if there is
 // no other, or if it alone has a large backlog to read.
-func Name(a *load.Attribution, read map[string]Parties) {
+func Name(a *Attribution, read map[string]Parties) {
 	for i := range a.Contributors {
 		c := &a.Contributors[i]
 		p, ok := read[c.Topic]
 		if !ok {
 			continue
 		}
-		var producers, subscriptions []load.Client
+		var producers, subscriptions []Client
 		for _, x := range p.Producers {
 			producers = append(producers, client(x.Name, x.Address, x.Bytes/p.Fraction, 0))
 		}
-		if a.Measure == load.MeasureEntries {
+		if a.Measure == MeasureEntries {
 			producers = byMessages(p.Producers, p.Fraction)
 		}
 		for _, s := range p.Subscriptions {
@@ -121,7 +120,7 @@ func Name(a *load.Attribution, read map[string]Parties) {
 }
 
 // byMessages orders producers by their message rate, which is what Pulsar shows of their entries.
-func byMessages(all []cluster.TopicClient, fraction float64) (producers []load.Client) {
+func byMessages(all []cluster.TopicClient, fraction float64) (producers []Client) {
 	for _, x := range slices.SortedStableFunc(slices.Values(all), func(a, b cluster.TopicClient) int {
 		return cmp.Compare(b.Messages, a.Messages)
 	}) {
@@ -130,13 +129,13 @@ func byMessages(all []cluster.TopicClient, fraction float64) (producers []load.C
 	return producers
 }
 
-func client(name, address string, bytes, backlog float64) load.Client {
-	return load.Client{Name: bounded(name, maxName), Address: bounded(address, maxAddress), Bytes: math.Round(bytes),
+func client(name, address string, bytes, backlog float64) Client {
+	return Client{Name: bounded(name, maxName), Address: bounded(address, maxAddress), Bytes: math.Round(bytes),
 		Backlog: backlog}
 }
 
 // busiest returns the first clients if their rates account for a topic's bytes/s, and otherwise only a sole client.
-func busiest(clients []load.Client, bytes float64) []load.Client {
+func busiest(clients []Client, bytes float64) []Client {
 	const covered = 0.7
 	sum := 0.0
 	for _, c := range clients {
@@ -152,9 +151,9 @@ func busiest(clients []load.Client, bytes float64) []load.Client {
 	return nil
 }
 
-func furthestBehind(subscriptions []load.Client) []load.Client {
+func furthestBehind(subscriptions []Client) []Client {
 	const leastBacklog, lead = 1000, 10
-	slices.SortStableFunc(subscriptions, func(a, b load.Client) int { return cmp.Compare(b.Backlog, a.Backlog) })
+	slices.SortStableFunc(subscriptions, func(a, b Client) int { return cmp.Compare(b.Backlog, a.Backlog) })
 	if len(subscriptions) < 2 || subscriptions[0].Backlog < max(leastBacklog, lead*subscriptions[1].Backlog) {
 		return nil
 	}

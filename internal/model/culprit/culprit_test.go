@@ -10,7 +10,6 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
@@ -69,7 +68,7 @@ func TestHeadlines(t *testing.T) {
 	for _, x := range []struct {
 		name        string
 		before, now []cluster.ActiveTopic
-		measure     load.TrafficMeasure
+		measure     TrafficMeasure
 		want        string
 		reads       bool
 	}{
@@ -100,10 +99,10 @@ func TestHeadlines(t *testing.T) {
 			want: "Topic shop/orders/t0 grew from 20 kB/s to 1 MB/s."},
 		{name: "the producers of a wide fan-out", before: fanOut, now: scaled(fanOut, "orders/t0", 10),
 			want: "Topic shop/orders/t0 grew from 90 kB/s to 900 kB/s."},
-		{name: "a producer stops batching", before: scaled(usual, "orders/t0", 3), measure: load.MeasureEntries,
+		{name: "a producer stops batching", before: scaled(usual, "orders/t0", 3), measure: MeasureEntries,
 			now:  changed(scaled(usual, "orders/t0", 3), func(t *cluster.ActiveTopic) { t.Profile.Batch = 1 }),
 			want: "Topic shop/orders/t0 grew from 6 to 60 entries/s without batching."},
-		{name: "larger messages cost CPU", before: usual, measure: load.MeasureEntries,
+		{name: "larger messages cost CPU", before: usual, measure: MeasureEntries,
 			now:  changed(usual, func(t *cluster.ActiveTopic) { t.Rates[0], t.Rates[1] = 1e6, 1e6 }),
 			want: "Topic shop/orders/t0 grew from 20 kB/s to 2 MB/s."},
 	} {
@@ -129,12 +128,12 @@ func TestOnlyOutstandingGrowthIsBlamed(t *testing.T) {
 			before = append(before, topic(namespace, fmt.Sprint("t", i), rate))
 			now, total = append(now, topic(namespace, fmt.Sprint("t", i), rate*growth*noise)), total+rate*growth
 		}
-		if f := FindingOf(Explain(readings(before, now), load.MeasureBytes)); f.Pattern == load.PatternConcentrated {
+		if f := FindingOf(Explain(readings(before, now), MeasureBytes)); f.Pattern == PatternConcentrated {
 			t.Fatalf("uniform growth is blamed on somebody: %s", f.Text)
 		}
 		now[0].Rates[0], now[0].Rates[1] = now[0].Rates[0]+total, now[0].Rates[1]+total
-		f := FindingOf(Explain(readings(before, now), load.MeasureBytes))
-		if f.Pattern != load.PatternConcentrated || f.Culprit().Topic != now[0].Topic {
+		f := FindingOf(Explain(readings(before, now), MeasureBytes))
+		if f.Pattern != PatternConcentrated || f.Culprit().Topic != now[0].Topic {
 			t.Fatalf("%s has doubled the traffic, but: %s", now[0].Topic, f.Text)
 		}
 	})
@@ -159,7 +158,7 @@ func TestStatisticsThatPredateTheTroubleRuleNothingOut(t *testing.T) {
 	} {
 		r := readings(usual, usual)
 		r.Current, r.Live = false, live
-		if got := FindingOf(Explain(r, load.MeasureBytes)).Headline(); got != want {
+		if got := FindingOf(Explain(r, MeasureBytes)).Headline(); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -179,7 +178,7 @@ func TestCountersSinceLoadingStandInForABaseline(t *testing.T) {
 		time.Hour:       "Topic a/b/t0 grew from 20 kB/s to 600 kB/s.",
 		3 * time.Minute: "Topic a/b/t0 carries 77% of the broker's traffic (600 kB/s).",
 	} {
-		if got := FindingOf(Explain(aged(age), load.MeasureBytes)).Headline(); got != want {
+		if got := FindingOf(Explain(aged(age), MeasureBytes)).Headline(); got != want {
 			t.Errorf("after %s: got %q, want %q", age, got, want)
 		}
 	}
@@ -190,7 +189,7 @@ func TestABaselineWithoutBatchSizesHidesNoGrowth(t *testing.T) {
 	for i := range before {
 		before[i].Profile.Batch = 0
 	}
-	f := FindingOf(Explain(readings(before, scaled(calm("a/b"), "t3", 5)), load.MeasureEntries))
+	f := FindingOf(Explain(readings(before, scaled(calm("a/b"), "t3", 5)), MeasureEntries))
 	if want := "Topic a/b/t3 grew from 2 to 10 entries/s."; f.Text != want {
 		t.Errorf("got %q, want %q", f.Text, want)
 	}
@@ -221,7 +220,7 @@ func TestLiveRatesSkipResetsAndTheTimeBeforeTheOnset(t *testing.T) {
 }
 
 // runaway returns the finding for a topic that has grown from 10 kB/s to 900 kB/s, beside 90 kB/s of others.
-func runaway(name string, change func(*cluster.ActiveTopic), m load.TrafficMeasure, p Parties) *Finding {
+func runaway(name string, change func(*cluster.ActiveTopic), m TrafficMeasure, p Parties) *Finding {
 	before := calm("a/b")
 	before[0].Topic = "persistent://a/b/" + name
 	a := Explain(readings(before, changed(scaled(before, name, 90), change)), m)
@@ -261,7 +260,7 @@ func TestClientsAreNamedOnlyIfTheirRatesRankThem(t *testing.T) {
 		{replaying, parties([]float64{10e3}, live, behind), ", read most by subscription replay at 10.0.0.2:6."},
 		{replaying, parties([]float64{10e3}, live, replay), "."},
 	} {
-		if got := runaway("hot", x.change, load.MeasureBytes, x.parties).Text; got != grew+x.want {
+		if got := runaway("hot", x.change, MeasureBytes, x.parties).Text; got != grew+x.want {
 			t.Errorf("got  %s\nwant %s", got, grew+x.want)
 		}
 	}
@@ -271,9 +270,9 @@ func TestAdvice(t *testing.T) {
 	one := parties([]float64{900e3}, cluster.TopicSubscription{Name: "s", Bytes: 900e3})
 	four := one
 	four.Partitions = 4
-	hot := runaway("hot", unchanged, load.MeasureBytes, one)
-	partitioned := runaway("hot-partition-1", unchanged, load.MeasureBytes, four)
-	reader := runaway("hot", replaying, load.MeasureBytes, parties([]float64{10e3},
+	hot := runaway("hot", unchanged, MeasureBytes, one)
+	partitioned := runaway("hot-partition-1", unchanged, MeasureBytes, four)
+	reader := runaway("hot", replaying, MeasureBytes, parties([]float64{10e3},
 		cluster.TopicSubscription{Name: "-it's", Bytes: 1780e3}, cluster.TopicSubscription{Name: "live", Bytes: 10e3}))
 	single := func(t *cluster.ActiveTopic) { t.Profile.Batch = 1 }
 	for _, x := range []struct {
@@ -290,15 +289,15 @@ func TestAdvice(t *testing.T) {
 		{"partitions without a broker to take them", partitioned, Capacity{Fits: 0.5}, "set-publish-rate"},
 		{"a reader", reader, Capacity{Fits: 0.5},
 			`set-subscription-dispatch-rate persistent://a/b/hot --subscription='-it'\''s' --byte-dispatch-rate 790000`},
-		{"one fast unbatched producer", runaway("hot", single, load.MeasureEntries, one), Capacity{Fits: 0.5},
+		{"one fast unbatched producer", runaway("hot", single, MeasureEntries, one), Capacity{Fits: 0.5},
 			"Enable batching in the producers of a/b/hot"},
-		{"many slow ones", runaway("hot", single, load.MeasureEntries, parties(make([]float64, 500))), Capacity{Fits: 0.5},
+		{"many slow ones", runaway("hot", single, MeasureEntries, parties(make([]float64, 500))), Capacity{Fits: 0.5},
 			"set-publish-rate"},
 		{"it fits", hot, Capacity{Fits: 1}, ""},
 		{"the others fill the broker", hot, Capacity{Fits: 0.1}, ""},
 		{"a namespace", FindingOf(Explain(readings(calm("a/b", "c/d"), scaled(calm("a/b", "c/d"), "c/d", 5)), "")),
 			Capacity{Fits: 0.5}, ""},
-		{"a name that was cut", runaway(strings.Repeat("n", 300), unchanged, load.MeasureBytes, one),
+		{"a name that was cut", runaway(strings.Repeat("n", 300), unchanged, MeasureBytes, one),
 			Capacity{Fits: 0.5}, ""},
 	} {
 		a := x.finding.Advise(x.capacity)
@@ -312,7 +311,7 @@ func TestHostileNamesStayTextWithinTheSizeLimit(t *testing.T) {
 	name := "x\n\x1b[2J\u202e$(reboot)"
 	p := parties([]float64{900e3})
 	p.Producers[0].Name = name
-	f := runaway(name, unchanged, load.MeasureBytes, p)
+	f := runaway(name, unchanged, MeasureBytes, p)
 	a := f.Advise(Capacity{Fits: 0.5})
 	if all := f.Text + strings.Join(f.Details(), "") + a.Sentences(); strings.ContainsAny(all, "\n\x1b\u202e") ||
 		strings.Contains(a.Command, "$(") {
@@ -320,10 +319,10 @@ func TestHostileNamesStayTextWithinTheSizeLimit(t *testing.T) {
 	}
 	long := strings.Repeat("<", 5000) // six bytes each in JSON
 	c := client(long, long, 1, 1)
-	worst := (&group{namespace: long, topic: long}).contributor(load.MeasureBytes, true)
-	worst.Producers = slices.Repeat([]load.Client{c}, maxClients)
+	worst := (&group{namespace: long, topic: long}).contributor(MeasureBytes, true)
+	worst.Producers = slices.Repeat([]Client{c}, maxClients)
 	worst.Subscriptions = worst.Producers
-	payload, err := json.Marshal(slices.Repeat([]load.Contributor{worst}, maxContributors))
+	payload, err := json.Marshal(slices.Repeat([]Contributor{worst}, maxContributors))
 	if limit := 40 << 10; err != nil || len(payload) > limit {
 		t.Errorf("contributors can take %d bytes (%v); the delay readings leave them %d", len(payload), err, limit)
 	}
@@ -331,11 +330,11 @@ func TestHostileNamesStayTextWithinTheSizeLimit(t *testing.T) {
 
 func TestTroubleKeepsItsCauseThroughTheCatchUp(t *testing.T) {
 	usual := calm("a/b")
-	unknown := FindingOf(&load.Attribution{Pattern: load.PatternUnknown, During: 1})
-	steady := FindingOf(Explain(readings(usual, usual), load.MeasureBytes))
-	anonymous := runaway("hot", unchanged, load.MeasureBytes, Parties{})
-	named := runaway("hot", unchanged, load.MeasureBytes, parties([]float64{900e3}))
-	other := runaway("other", replaying, load.MeasureBytes, Parties{})
+	unknown := FindingOf(&Attribution{Pattern: PatternUnknown, During: 1})
+	steady := FindingOf(Explain(readings(usual, usual), MeasureBytes))
+	anonymous := runaway("hot", unchanged, MeasureBytes, Parties{})
+	named := runaway("hot", unchanged, MeasureBytes, parties([]float64{900e3}))
+	other := runaway("other", replaying, MeasureBytes, Parties{})
 	for i, x := range []struct {
 		kept, latest *Finding
 		settled      bool

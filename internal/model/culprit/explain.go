@@ -32,14 +32,14 @@ const (
 )
 
 // MeasureOf returns what to attribute for a delay with a cause or, without one, for an overload of a resource.
-func MeasureOf(cause load.Cause, resource event.Resource) load.TrafficMeasure {
+func MeasureOf(cause load.Cause, resource event.Resource) TrafficMeasure {
 	switch {
 	case cause == load.CauseCPU, cause == "" && resource == event.CPU:
-		return load.MeasureEntries
+		return MeasureEntries
 	case cause == load.CauseStorage, cause == "" && resource == event.BandwidthIn:
-		return load.MeasureBytesIn
+		return MeasureBytesIn
 	}
-	return load.MeasureBytes
+	return MeasureBytes
 }
 
 // group is a topic with its partitions, a namespace, or the whole broker.
@@ -75,11 +75,11 @@ func groupBy(all []partition, topicOf func(string) string) (groups []*group) {
 
 // Explain attributes a broker's traffic, without its clients. It returns nil if the broker has none. Bytes cost CPU
 // too, so they are the measure if they show growth where entries do not.
-func Explain(r *Readings, m load.TrafficMeasure) *load.Attribution {
+func Explain(r *Readings, m TrafficMeasure) *Attribution {
 	all, current := r.partitions()
 	a := explain(all, current, m)
-	if m == load.MeasureEntries && !Conclusive(a) {
-		if bytes := explain(all, current, load.MeasureBytes); Conclusive(bytes) {
+	if m == MeasureEntries && !Conclusive(a) {
+		if bytes := explain(all, current, MeasureBytes); Conclusive(bytes) {
 			return bytes
 		}
 	}
@@ -87,11 +87,11 @@ func Explain(r *Readings, m load.TrafficMeasure) *load.Attribution {
 }
 
 // Conclusive reports whether an attribution, which may be nil, has found growth.
-func Conclusive(a *load.Attribution) bool {
-	return a != nil && (a.Pattern == load.PatternConcentrated || a.Pattern == load.PatternUniform)
+func Conclusive(a *Attribution) bool {
+	return a != nil && (a.Pattern == PatternConcentrated || a.Pattern == PatternUniform)
 }
 
-func explain(all []partition, current bool, m load.TrafficMeasure) *load.Attribution {
+func explain(all []partition, current bool, m TrafficMeasure) *Attribution {
 	var before, now, known, arrived float64
 	for i := range all {
 		p := &all[i]
@@ -104,7 +104,7 @@ func explain(all []partition, current bool, m load.TrafficMeasure) *load.Attribu
 	if !(now >= 1) || math.IsInf(now+before, 0) {
 		return nil
 	}
-	a := &load.Attribution{Measure: m, Before: math.Round(before), During: math.Round(now),
+	a := &Attribution{Measure: m, Before: math.Round(before), During: math.Round(now),
 		Arrived: math.Round(100*arrived/now) / 100}
 	topics := groupBy(all, topicrank.TopicOf)
 	// Topics with an unknown past would dilute the growth of the others.
@@ -112,29 +112,29 @@ func explain(all []partition, current bool, m load.TrafficMeasure) *load.Attribu
 	named := outstanding(topics, groupBy(all, func(string) string { return "" }), knownBefore, known, now, m)
 	switch {
 	case len(named) > 0:
-		a.Pattern = load.PatternConcentrated
+		a.Pattern = PatternConcentrated
 	case known >= now/2 && known >= grown*knownBefore:
-		a.Pattern = load.PatternUniform
+		a.Pattern = PatternUniform
 		return a
 	case a.Arrived >= leastArrived:
-		a.Pattern = load.PatternArrived
+		a.Pattern = PatternArrived
 	case current && known >= (1-leastArrived)*now:
-		a.Pattern = load.PatternSteady
+		a.Pattern = PatternSteady
 	default:
-		a.Pattern = load.PatternUnknown
+		a.Pattern = PatternUnknown
 	}
 	if len(named) == 0 {
 		named = ranked(topics, func(g *group) float64 { return g.now.by(m) })
 	}
 	for _, g := range named[:min(len(named), maxContributors)] {
-		a.Contributors = append(a.Contributors, g.contributor(m, a.Pattern == load.PatternConcentrated))
+		a.Contributors = append(a.Contributors, g.contributor(m, a.Pattern == PatternConcentrated))
 	}
 	return a
 }
 
 // outstanding returns the topics and namespaces that have outgrown the rest, the largest excess first. A namespace is
 // followed by its topic that has gained most. before and now are those of the topics whose past is known.
-func outstanding(topics, namespaces []*group, before, now, total float64, m load.TrafficMeasure) []*group {
+func outstanding(topics, namespaces []*group, before, now, total float64, m TrafficMeasure) []*group {
 	for _, g := range slices.Concat(topics, namespaces) {
 		was, is, factor := g.before.by(m), g.now.by(m), 1.0
 		if before-was >= leastRest*before && before > was {
@@ -191,8 +191,8 @@ func ranked(groups []*group, weight func(*group) float64) []*group {
 	return out
 }
 
-func (g *group) contributor(m load.TrafficMeasure, grew bool) load.Contributor {
-	c := load.Contributor{Namespace: bounded(g.namespace, maxName), Topic: bounded(g.topic, maxName),
+func (g *group) contributor(m TrafficMeasure, grew bool) Contributor {
+	c := Contributor{Namespace: bounded(g.namespace, maxName), Topic: bounded(g.topic, maxName),
 		Before: math.Round(g.before.by(m)), During: math.Round(g.now.by(m)), PartitionsHere: g.partitions,
 		BytesIn: math.Round(g.now.in), BytesOut: math.Round(g.now.out),
 		MessagesIn: math.Round(g.now.messages * g.now.in / max(g.now.in+g.now.out, 1))}
@@ -200,7 +200,7 @@ func (g *group) contributor(m load.TrafficMeasure, grew bool) load.Contributor {
 		fanOut := max(1, g.before.out/max(g.before.in, 1))
 		c.Reads = g.now.out-g.before.out > readsFactor*fanOut*max(0, g.now.in-g.before.in) && g.now.out > 2*g.before.out
 	}
-	if c.Reads = c.Reads && m != load.MeasureBytesIn; !g.unknownBatch && g.now.entries > 0 {
+	if c.Reads = c.Reads && m != MeasureBytesIn; !g.unknownBatch && g.now.entries > 0 {
 		c.Batch = math.Round(10*g.now.messages/g.now.entries) / 10
 	}
 	return c
@@ -220,7 +220,7 @@ func bounded(text string, limit int) string {
 
 // FromWaits attributes a delay by the few topics whose queues were read, for recordings that have nothing else. It
 // returns nil unless the inbound traffic of some of them has outgrown that of the others.
-func FromWaits(waits []load.TopicWait) *load.Attribution {
+func FromWaits(waits []load.TopicWait) *Attribution {
 	var all []partition
 	for _, w := range waits {
 		if w.Growth > 0 {
@@ -228,8 +228,8 @@ func FromWaits(waits []load.TopicWait) *load.Attribution {
 				before: traffic{in: w.Rate / w.Growth}, now: traffic{in: w.Rate}})
 		}
 	}
-	if a := explain(all, false, load.MeasureBytesIn); len(all) >= quorum && a != nil &&
-		a.Pattern == load.PatternConcentrated {
+	if a := explain(all, false, MeasureBytesIn); len(all) >= quorum && a != nil &&
+		a.Pattern == PatternConcentrated {
 		return a
 	}
 	return nil

@@ -4,21 +4,20 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/util/plaintext"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // Finding is an attribution as every display shows it. The methods accept nil, which says nothing.
 type Finding struct {
-	load.Attribution
+	Attribution
 	// Text is the answer in a sentence or two; "" if the readings single out nobody, and do not show how traffic changed.
 	Text   string  `json:"text,omitempty"`
 	Advice *Advice `json:"advice,omitempty"` // set only if no move can help
 }
 
 // FindingOf words an attribution. It returns nil for nil.
-func FindingOf(a *load.Attribution) *Finding {
+func FindingOf(a *Attribution) *Finding {
 	if a == nil {
 		return nil
 	}
@@ -34,29 +33,29 @@ func (f *Finding) Headline() string {
 }
 
 // Culprit returns the contributor that Text names, or nil.
-func (f *Finding) Culprit() *load.Contributor {
+func (f *Finding) Culprit() *Contributor {
 	if f == nil {
 		return nil
 	}
 	return culpritOf(&f.Attribution)
 }
 
-func culpritOf(a *load.Attribution) *load.Contributor {
+func culpritOf(a *Attribution) *Contributor {
 	if len(a.Contributors) > 0 &&
-		(a.Pattern == load.PatternConcentrated || a.Contributors[0].During >= dominant*a.During) {
+		(a.Pattern == PatternConcentrated || a.Contributors[0].During >= dominant*a.During) {
 		return &a.Contributors[0]
 	}
 	return nil
 }
 
-func headline(a *load.Attribution) string {
+func headline(a *Attribution) string {
 	var sentences []string
 	switch a.Pattern {
-	case load.PatternUniform:
+	case PatternUniform:
 		return "All traffic grew alike, " + change(a.Measure, a.Before, a.During) + "."
-	case load.PatternSteady:
+	case PatternSteady:
 		sentences = append(sentences, "No topic or namespace grew.")
-	case load.PatternArrived:
+	case PatternArrived:
 		sentences = append(sentences, "Bundles from other brokers brought "+units.Percent(a.Arrived)+" of the traffic.")
 	default:
 	}
@@ -80,27 +79,27 @@ func mostly(clients int) string {
 	return ""
 }
 
-func subject(c *load.Contributor) string {
+func subject(c *Contributor) string {
 	if c.Topic == "" {
 		return "Namespace " + plaintext.Abridged(c.Namespace)
 	}
 	return "Topic " + topicName(c)
 }
 
-func topicName(c *load.Contributor) string {
+func topicName(c *Contributor) string {
 	return plaintext.Abridged(strings.TrimPrefix(c.Topic, "persistent://"))
 }
 
 // unbatched is the mean batch size below which messages count as not batched.
 const unbatched = 1.5
 
-func isUnbatched(a *load.Attribution, c *load.Contributor) bool {
-	return a.Measure == load.MeasureEntries && c.Batch > 0 && c.Batch < unbatched
+func isUnbatched(a *Attribution, c *Contributor) bool {
+	return a.Measure == MeasureEntries && c.Batch > 0 && c.Batch < unbatched
 }
 
-func predicate(a *load.Attribution, c *load.Contributor) string {
+func predicate(a *Attribution, c *Contributor) string {
 	text := "grew " + change(a.Measure, c.Before, c.During)
-	if a.Pattern != load.PatternConcentrated {
+	if a.Pattern != PatternConcentrated {
 		text = fmt.Sprintf("carries %s of the broker's traffic (%s)", units.Percent(c.During/a.During),
 			rate(a.Measure, c.During))
 	}
@@ -110,25 +109,25 @@ func predicate(a *load.Attribution, c *load.Contributor) string {
 	return text
 }
 
-func change(m load.TrafficMeasure, before, during float64) string {
-	if m == load.MeasureEntries {
+func change(m TrafficMeasure, before, during float64) string {
+	if m == MeasureEntries {
 		return "from " + units.Digits(before) + " to " + rate(m, during)
 	}
 	return "from " + units.Rate(before) + " to " + rate(m, during)
 }
 
-func rate(m load.TrafficMeasure, x float64) string {
+func rate(m TrafficMeasure, x float64) string {
 	switch m {
-	case load.MeasureEntries:
+	case MeasureEntries:
 		return units.Digits(x) + " entries/s"
-	case load.MeasureBytesIn:
+	case MeasureBytesIn:
 		return units.Rate(x) + " inbound"
 	default:
 		return units.Rate(x)
 	}
 }
 
-func named(c load.Client) string {
+func named(c Client) string {
 	if c.Address == "" {
 		return plaintext.Abridged(c.Name)
 	}
@@ -152,7 +151,7 @@ func (f *Finding) Details() (all []string) {
 	return all
 }
 
-func clientList(label string, clients []load.Client, connected int) string {
+func clientList(label string, clients []Client, connected int) string {
 	if connected == 0 {
 		return ""
 	}
@@ -182,7 +181,7 @@ func Keep(kept, latest *Finding, settled bool) *Finding {
 		return latest
 	case latest == nil:
 		return kept
-	case !Conclusive(&kept.Attribution) && (latest.Text != "" || kept.Text == "") && latest.Pattern != load.PatternUnknown,
+	case !Conclusive(&kept.Attribution) && (latest.Text != "" || kept.Text == "") && latest.Pattern != PatternUnknown,
 		!settled && (Conclusive(&latest.Attribution) || !Conclusive(&kept.Attribution)):
 		return latest
 	}
@@ -192,7 +191,7 @@ func Keep(kept, latest *Finding, settled bool) *Finding {
 	}
 	next := *kept
 	if len(is.Producers)+len(is.Subscriptions) > len(was.Producers)+len(was.Subscriptions) {
-		next.Contributors = append([]load.Contributor(nil), kept.Contributors...)
+		next.Contributors = append([]Contributor(nil), kept.Contributors...)
 		c := &next.Contributors[0]
 		c.Producers, c.Subscriptions, c.Partitions = is.Producers, is.Subscriptions, is.Partitions
 		c.ProducerCount, c.SubscriptionCount = is.ProducerCount, is.SubscriptionCount

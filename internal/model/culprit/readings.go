@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -30,11 +29,11 @@ func (t traffic) plus(x traffic) traffic {
 	return traffic{t.in + x.in, t.out + x.out, t.messages + x.messages, t.entries + x.entries}
 }
 
-func (t traffic) by(m load.TrafficMeasure) float64 {
+func (t traffic) by(m TrafficMeasure) float64 {
 	switch m {
-	case load.MeasureBytesIn:
+	case MeasureBytesIn:
 		return t.in
-	case load.MeasureEntries:
+	case MeasureEntries:
 		return t.entries
 	default:
 		return t.in + t.out

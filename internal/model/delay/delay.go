@@ -74,7 +74,6 @@ func Judge(snap *balance.Snapshot, heard map[string]Heard, hold int64) {
 	for i, r := range all {
 		if b := &snap.Brokers[i]; r != nil {
 			b.Delay = judge(r, peers.find(i), heard[b.ID].At, hold)
-			b.Delay.Attribution = r.Attribution
 			checked.add(r, b.Delay)
 			if !Stalled(r) {
 				answering.add(r, b.Delay)

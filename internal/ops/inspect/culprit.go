@@ -8,7 +8,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
@@ -30,7 +29,7 @@ const (
 func Attribute(ctx context.Context, c *connect.Cluster, l *status.Load) {
 	ctx, cancel := context.WithTimeout(ctx, attributeLimit)
 	defer cancel()
-	l.Attribute(func(broker string, m load.TrafficMeasure, reported bool) *load.Attribution {
+	l.Attribute(func(broker string, m culprit.TrafficMeasure, reported bool) *culprit.Attribution {
 		a, err := attribute(ctx, c, broker, m, reported)
 		if err != nil {
 			c.Logger.Warn("cannot read which topics and clients load a broker", "broker", broker, "error", err)
@@ -40,8 +39,8 @@ func Attribute(ctx context.Context, c *connect.Cluster, l *status.Load) {
 }
 
 // attribute returns what it has found even with an error.
-func attribute(ctx context.Context, c *connect.Cluster, broker string, m load.TrafficMeasure,
-	reported bool) (*load.Attribution, error) {
+func attribute(ctx context.Context, c *connect.Cluster, broker string, m culprit.TrafficMeasure,
+	reported bool) (*culprit.Attribution, error) {
 	all, err := c.Admin.ProfiledTopics(ctx, broker)
 	if err != nil {
 		return nil, err

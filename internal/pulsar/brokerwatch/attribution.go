@@ -19,7 +19,7 @@ const attributedAtOnce = 5
 
 // trouble is why a broker's traffic is attributed. The zero value is a calm broker.
 type trouble struct {
-	measure load.TrafficMeasure
+	measure culprit.TrafficMeasure
 	brokers int // that are in trouble, including this one
 }
 
@@ -47,7 +47,7 @@ func clientsWait(d balance.Delay) bool {
 
 // attributionState is the part of a watch that finds whose traffic troubles its broker. It has no effect on the rest.
 type attributionState struct {
-	attribution *load.Attribution // nil while the broker is calm
+	attribution *culprit.Attribution // nil while the broker is calm
 	baselines   culprit.Baselines
 	counters    culprit.Counters
 
@@ -146,7 +146,8 @@ func (w *watch) explain(ctx context.Context, in input) {
 	now := w.window.began
 	every := max(in.interval*time.Duration(1+(in.trouble.brokers-1)/attributedAtOnce), min(now.Sub(w.onset)/5, listLife))
 	// Only a list of its own shows the batch sizes.
-	outdated := now.Sub(w.askedAt) >= every && (now.Sub(w.topicsAt) >= every || in.trouble.measure == load.MeasureEntries)
+	outdated := now.Sub(w.askedAt) >= every &&
+		(now.Sub(w.topicsAt) >= every || in.trouble.measure == culprit.MeasureEntries)
 	// A relief comes first, as long as there is an earlier list to go by.
 	spare := min(sheddingPause, in.interval/2)
 	shedding := w.topics != nil && (now.Sub(w.onset) < spare || now.Sub(w.movedAt) < spare)
@@ -180,8 +181,6 @@ func (w *watch) explain(ctx context.Context, in input) {
 }
 
 // delayReadings returns those of the meter, with the attribution.
-func (w *watch) delayReadings() *load.DelayReadings {
-	r := w.meter.Readings()
-	r.Attribution = w.attribution
-	return r
+func (w *watch) delayReadings() *DelayReadings {
+	return &DelayReadings{DelayReadings: *w.meter.Readings(), Attribution: w.attribution}
 }

@@ -263,8 +263,8 @@ func TestDecodeDelay(t *testing.T) {
 	const stored = `{"version":1,"at":9000,"probe":90.5,"usual":5,"since":1000,` +
 		`"queues":[{"at":8000,"wait":3900,"messages":280,"topics":16}],"stalls":[900,1000]}`
 	r, err := brokerwatch.DecodeDelay([]byte(stored))
-	if got := fmt.Sprint(r); err != nil ||
-		got != "{1 9000 90.5 5 1000 [{8000 3900 280 16 false}] [900 1000] [] 0 [] 0 <nil>}" {
+	if got := fmt.Sprint(r.DelayReadings); err != nil ||
+		got != "{1 9000 90.5 5 1000 [{8000 3900 280 16 false}] [900 1000] [] 0 [] 0}" {
 		t.Errorf("version 1 reads as %s, %v", got, err)
 	}
 	var newer *cluster.NewerFormatError

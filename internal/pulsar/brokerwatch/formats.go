@@ -7,6 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/pulsar/writethrough"
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -46,8 +47,15 @@ func DecodeCPU(payload []byte) (r load.CPUReadings, err error) {
 	return r, nil
 }
 
+// DelayReadings is the payload of topics.DelayProbes: the library's type, and what only Ballast reads.
+type DelayReadings struct {
+	load.DelayReadings
+	// Attribution is set while the broker is overloaded or its clients wait.
+	Attribution *culprit.Attribution `json:"attribution,omitempty"`
+}
+
 // DecodeDelay reads a payload of topics.DelayProbes. A newer version gives a *cluster.NewerFormatError.
-func DecodeDelay(payload []byte) (r load.DelayReadings, err error) {
+func DecodeDelay(payload []byte) (r DelayReadings, err error) {
 	err = decode(topics.DelayProbes, "delay reading", payload, maxDelayPayload, load.DelayReadingsVersion, &r)
 	if err != nil {
 		return r, err

@@ -8,6 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/pulsar/writethrough"
@@ -47,7 +48,7 @@ type Options struct {
 // shared is what all watches use. It is safe for concurrent use.
 type shared struct {
 	o       Options
-	delays  *writethrough.Feed[load.DelayReadings] // nil without Options.Probes
+	delays  *writethrough.Feed[DelayReadings]      // nil without Options.Probes
 	samples *writethrough.Feed[load.TrafficSample] // nil without Options.SampleLog
 	cpus    *writethrough.Feed[load.CPUReadings]   // likewise
 	faults  faults
@@ -192,7 +193,14 @@ func (p *Watcher) judgeDelays(ctx context.Context, snap *balance.Snapshot) {
 
 func (p *Watcher) readDelays(ctx context.Context, snap *balance.Snapshot) {
 	p.heard = map[string]delay.Heard{}
-	p.delays.Read(ctx, snap, func(b *balance.Broker, r *load.DelayReadings, at int64) {
-		p.heard[b.ID] = delay.Heard{Readings: r, At: at}
+	attributions := map[string]*culprit.Attribution{}
+	p.delays.Read(ctx, snap, func(b *balance.Broker, r *DelayReadings, at int64) {
+		p.heard[b.ID] = delay.Heard{Readings: &r.DelayReadings, At: at}
+		if r.Attribution != nil && snap.Now-at <= delay.Life && at >= b.StartedAt {
+			attributions[b.ID] = r.Attribution
+		}
 	})
+	if len(attributions) > 0 {
+		culprit.Attach(snap, attributions)
+	}
 }

@@ -54,7 +54,7 @@ func (d *delays) add(snap *balance.Snapshot) {
 		if x.Cause == "" || x.Cause == load.CauseUnknown {
 			x.Cause = delay.CauseOf(snap, i)
 		}
-		a := b.Delay.Attribution
+		a := culprit.Attached(snap)[b.ID]
 		if a == nil {
 			a = culprit.FromWaits(b.Waits)
 		}

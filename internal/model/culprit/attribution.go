@@ -1,4 +1,17 @@
-package load
+package culprit
+
+import (
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/util/annex"
+)
+
+// Attach gives a snapshot the attributions of its brokers, by broker id. They must not be changed afterwards.
+func Attach(snap *balance.Snapshot, all map[string]*Attribution) { annex.Set(snap, all) }
+
+// Attached returns what Attach has given a snapshot. A broker that is neither overloaded nor delayed has no entry.
+func Attached(snap *balance.Snapshot) map[string]*Attribution {
+	return annex.Get[map[string]*Attribution](snap)
+}
 
 // Attribution says whose traffic an overloaded or delayed broker carries, and whose has grown. It only informs
 // operators: no decision depends on it. Before and During are per second in the Measure, and cover the topics that the
