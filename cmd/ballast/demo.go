@@ -87,6 +87,7 @@ type demo struct {
 	pages   door // takes visitors from the first moment; they are served when all has begun
 	options demoOptions
 	out     io.Writer
+	stuck   int // how many topics were made stuck
 }
 
 // demoCluster is where other commands meet the cluster, unless somebody else has that address.

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 )
 
 // Each fault has its own broker, so that they can be combined.
 var (
+	demoStuck     = simulate.DemoBroker(1)
 	demoVictim    = simulate.DemoBroker(2)
 	demoScheduler = simulate.DemoBroker(3)
 	demoCongested = simulate.DemoBroker(4)
@@ -39,6 +41,7 @@ func (d *demo) hurts() []dashboard.Deed {
 		{Name: "Make a bundle hot", Do: on(heat)},
 		{Name: "Fill the link of " + demoCongested, Do: on(fillLink)},
 		{Name: "Schedule messages", Do: on(scheduleMessages)},
+		{Name: "Make a topic stuck", Do: on(stickTopic(&d.stuck))},
 		{Name: "Add an unreachable broker", Do: on(addUnreachable)},
 		{Name: "Repair the network", Do: on(repairNetwork)},
 		{Name: "Kill " + demoVictim, Do: on(func(c *simulate.Cluster) error { return c.Kill(demoVictim) })},
@@ -96,6 +99,19 @@ func scheduleMessages(c *simulate.Cluster) error {
 		return cmp.Compare(a.Stats.MsgThroughputIn, b.Stats.MsgThroughputIn)
 	})
 	return c.Schedule(busiest.Bundle, demoSchedule)
+}
+
+// stickTopic stops the deliveries of a topic, as a dispatcher does that has lost its read. It takes another topic each
+// time, because one that sticks again has to wait for its remedy.
+func stickTopic(turn *int) func(*simulate.Cluster) error {
+	return func(c *simulate.Cluster) error {
+		topics, err := busyTopics(c, demoStuck)
+		if err != nil {
+			return err
+		}
+		*turn++
+		return c.Stick(topics[*turn%len(topics)].Name, load.StuckSubscription)
+	}
 }
 
 // addUnreachable starts a broker that passes its health check, but accepts no clients.

@@ -60,6 +60,14 @@ func TestDemoFaultsOnASimulatedClock(t *testing.T) {
 				d.Errorf("%d bundles moved", moves)
 			}
 		},
+		"stuck topic": func(d *demoInstance) {
+			if moves := d.play("Make a topic stuck", time.Minute, `is stuck on pulsar-broker-1`); moves > 0 {
+				d.Errorf("%d bundles moved", moves)
+			}
+			if left, log := d.stuckTopics(), d.command("log"); len(left) > 0 || !strings.Contains(log, "was unloaded on") {
+				d.Errorf("%v is still stuck, or the log lacks its unload:\n%s", left, log)
+			}
+		},
 		"unreachable broker": func(d *demoInstance) {
 			d.play("Add an unreachable broker", 45*time.Second, `A canary is testing.*clients cannot reach pulsar-broker-6`)
 			const takenBack = `canary \S+ was taken back.*\n(.*\n)*.*could not reach \S+ \(and \d+ more for that reason\)`

@@ -40,6 +40,9 @@ type bundle struct {
 	offer      Traffic    // scratch of serveWindows: the part of queue that its clients offer
 	unread     float64    // see SlowConsumers
 
+	listed Traffic          // total at the last statistics pass
+	stuck  map[string]Stuck // by topic
+
 	// its last figures that cover a whole statistics pass of one broker, or the first ones
 	told   event.NamespaceBundleStats
 	toldAt int64 // Unix ms; 0 = there were none
@@ -84,7 +87,7 @@ func (b *bundle) stats(now int64) event.NamespaceBundleStats {
 		s.MsgRateIn, s.MsgRateOut = b.counted.MsgIn/seconds, b.counted.MsgOut/seconds
 		s.MsgThroughputIn, s.MsgThroughputOut = b.counted.BytesIn/seconds, b.counted.BytesOut/seconds
 	}
-	b.counted, b.from = Traffic{}, now
+	b.counted, b.from, b.listed = Traffic{}, now, b.total
 	return s
 }
 

@@ -13,6 +13,10 @@ type TopicFigures struct {
 	Stats   event.NamespaceBundleStats // of the last statistics pass: the topic's part of its bundle
 	Counted Traffic                    // messages and bytes since the broker loaded it
 	Since   int64                      // Unix ms when the broker loaded it, and its clients connected
+
+	Listed   Traffic // Counted at ListedAt
+	ListedAt int64   // Unix ms of the last statistics pass, or else Since
+	Stuck    Stuck
 }
 
 // TopicFigures are those of all topics that a broker serves. The topics of a bundle have equal parts of what it does.
@@ -42,7 +46,8 @@ func (b *bundle) topicFigures(name string, s event.NamespaceBundleStats) TopicFi
 	s.MsgThroughputIn, s.MsgThroughputOut = s.MsgThroughputIn*part, s.MsgThroughputOut*part
 	producers, consumers := b.clients()
 	s.ProducerCount, s.ConsumerCount, s.Topics = int32(producers), int32(consumers), 1
-	return TopicFigures{Name: name, Bundle: b.name, Stats: s, Counted: b.total.Times(part), Since: b.since}
+	return TopicFigures{Name: name, Bundle: b.name, Stats: s, Counted: b.total.Times(part), Since: b.since,
+		Listed: b.listed.Times(part), ListedAt: b.from, Stuck: b.stuck[name]}
 }
 
 // figuresOf returns those of one topic of a bundle that has a server.

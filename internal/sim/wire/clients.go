@@ -51,8 +51,8 @@ func listedTopic(t *simulate.TopicFigures) map[string]any {
 	return map[string]any{
 		"msgRateIn": t.Stats.MsgRateIn, "msgRateOut": t.Stats.MsgRateOut,
 		"msgThroughputIn": t.Stats.MsgThroughputIn, "msgThroughputOut": t.Stats.MsgThroughputOut,
-		"msgInCount": int64(t.Counted.MsgIn), "msgOutCount": int64(t.Counted.MsgOut),
-		"bytesInCount": int64(t.Counted.BytesIn), "bytesOutCount": int64(t.Counted.BytesOut),
+		"msgInCount": int64(t.Listed.MsgIn), "msgOutCount": int64(t.Listed.MsgOut),
+		"bytesInCount": int64(t.Listed.BytesIn), "bytesOutCount": int64(t.Listed.BytesOut),
 		"producerCount": t.Stats.ProducerCount, "publishers": producers,
 		"subscriptions": map[string]any{simulate.Subscription: map[string]any{"consumers": consumers}},
 	}

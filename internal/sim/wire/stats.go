@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -25,6 +26,8 @@ func (s *server) statistics(ofClients func(*simulate.LiveTopic) any,
 			answer(w, document, err)
 		case t.Owner != id:
 			http.Redirect(w, r, "http://"+t.Owner+r.URL.RequestURI(), http.StatusTemporaryRedirect)
+		case t.Figures.Stuck.Kind == load.StuckLoading:
+			answer(w, nil, errNotLoaded)
 		default:
 			answer(w, ofClients(t), nil)
 		}
@@ -40,7 +43,7 @@ func clientStats(t *simulate.LiveTopic) any {
 	for i := range consumers {
 		consumers[i].AvailablePermits = permits
 	}
-	return map[string]any{
+	return stuckStats(&t.Figures, map[string]any{
 		"msgInCounter":    int64(t.Flow.Received),
 		"bytesInCounter":  int64(t.Flow.Bytes),
 		"msgOutCounter":   int64(t.Counted.MsgOut),
@@ -55,11 +58,13 @@ func clientStats(t *simulate.LiveTopic) any {
 			"msgRateOut":       t.Figures.Stats.MsgRateOut,
 			"msgThroughputOut": t.Figures.Stats.MsgThroughputOut,
 		}},
-	}
+	})
 }
 
 func clientWrites(t *simulate.LiveTopic) any {
-	return map[string]any{"entriesAddedCounter": int64(t.Writes.Stored), "pendingAddEntriesCount": int64(t.Writes.Pending)}
+	return stuckInternals(&t.Figures, map[string]any{"entriesAddedCounter": int64(t.Writes.Stored),
+		"pendingAddEntriesCount": int64(t.Writes.Pending), "state": "LedgerOpened",
+		"lastConfirmedEntry": position(t.Writes.Stored)})
 }
 
 func (s *server) logStats(ctx context.Context, topic string) (any, error) {

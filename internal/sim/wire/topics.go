@@ -22,6 +22,7 @@ func (s *server) topics(mux *http.ServeMux) {
 	const topic = "/admin/v2/{domain}/{tenant}/{namespace}/{topic}"
 	mux.HandleFunc("GET "+topic+"/stats", s.statistics(clientStats, s.logStats))
 	mux.HandleFunc("GET "+topic+"/internalStats", s.statistics(clientWrites, s.logWrites))
+	mux.HandleFunc("PUT "+topic+"/unload", s.unloadTopic)
 	s.get(mux, topic+"/partitions", constant(map[string]any{"partitions": 0}))
 	mux.HandleFunc("PUT "+topic, func(w http.ResponseWriter, r *http.Request) {
 		err := s.e.CreateTopic(r.Context(), topicOf(r))
@@ -67,7 +68,9 @@ func (s *server) topics(mux *http.ServeMux) {
 			if out[ns][keys] == nil {
 				out[ns][keys] = map[string]map[string]any{"persistent": {}}
 			}
-			out[ns][keys]["persistent"][t.Name] = listedTopic(&t)
+			if stats := listedTopic(&t); stuckListed(&t, stats) {
+				out[ns][keys]["persistent"][t.Name] = stats
+			}
 		}
 		return out, err
 	})
