@@ -1,6 +1,7 @@
 package source
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -14,6 +15,8 @@ import (
 type book struct {
 	snap  *balance.Snapshot // of the last look; nil before
 	taken map[string]int64  // by broker: when the published list was heard that was taken last
+
+	unrecorded map[string]bool // the bundles that only a published list has added
 }
 
 // measured is the traffic of bundles as one broker tells it.
@@ -66,7 +69,7 @@ func (k *book) turn(in Inputs, anew bool) *page {
 		before, anew = new(balance.Snapshot), true
 	}
 	if anew {
-		k.taken = map[string]int64{}
+		k.taken, k.unrecorded = map[string]int64{}, map[string]bool{}
 	}
 	p := &page{Snapshot: head(in)}
 	if anew {
@@ -81,9 +84,33 @@ func (k *book) turn(in Inputs, anew bool) *page {
 		}
 		taken[t.Key] = t.At
 	}
-	p.settle()
+	for _, b := range p.settle() {
+		k.unrecorded[b.Name] = true
+	}
+	k.dropUnlisted(p, in.Top)
 	k.snap, k.taken = p.Snapshot, taken
 	return p
+}
+
+// dropUnlisted removes the bundles without an ownership record that no list names any more, such as those of a deleted
+// namespace.
+func (k *book) dropUnlisted(p *page, lists []Heard[event.TopBundlesLoadData]) {
+	if len(k.unrecorded) == 0 {
+		return
+	}
+	unlisted := maps.Clone(k.unrecorded)
+	for _, t := range lists {
+		for i := range t.Value.TopBundlesLoadData {
+			delete(unlisted, t.Value.TopBundlesLoadData[i].BundleName)
+		}
+	}
+	if len(unlisted) == 0 {
+		return
+	}
+	maps.DeleteFunc(k.unrecorded, func(name string, _ bool) bool { return unlisted[name] })
+	p.Bundles = slices.DeleteFunc(slices.Clone(p.Bundles), func(b balance.Bundle) bool { return unlisted[b.Name] })
+	p.copied = true
+	p.order()
 }
 
 // begin lists every bundle anew. What is known of its traffic stays.
@@ -185,9 +212,8 @@ func (p *page) take(m *measured) {
 }
 
 // settle books what was told of bundles by brokers that do not own them, where nobody knows better: of those that have
-// just moved, and of those that nobody owns. Bundles that are in no ownership record are added.
-func (p *page) settle() {
-	var added []balance.Bundle
+// just moved, and of those that nobody owns. Bundles that are in no ownership record are added, and returned.
+func (p *page) settle() (added []balance.Bundle) {
 	place := map[string]int{}
 	for _, o := range p.others {
 		name := o.bundle.BundleName
@@ -212,6 +238,7 @@ func (p *page) settle() {
 		p.Bundles, p.copied = append(slices.Clip(p.Bundles), added...), true
 		p.order()
 	}
+	return added
 }
 
 func (p *page) book(i int, m *measured, stats event.NamespaceBundleStats) {

@@ -3,6 +3,7 @@ package source
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -54,8 +55,7 @@ func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, err
 	if in.Brokers, err = v.o.Cluster.Brokers(ctx); err != nil {
 		return nil, fmt.Errorf("read the registry of brokers: %w", err)
 	}
-	v.withdrawnLoad.keep(in.Brokers)
-	v.withdrawnTop.keep(in.Brokers)
+	v.forgetDeparted(in.Brokers)
 	if in.Leader, err = v.o.Cluster.Leader(ctx); err != nil {
 		return nil, fmt.Errorf("find the leader: %w", err)
 	}
@@ -103,6 +103,20 @@ func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, err
 	v.recent, v.snap = &recent, p.Snapshot
 	v.mu.Unlock()
 	return look, nil
+}
+
+// forgetDeparted drops what is known of the brokers that have left the registry.
+func (v *Published) forgetDeparted(registered []balance.Broker) {
+	v.withdrawnLoad.keep(registered)
+	v.withdrawnTop.keep(registered)
+	ids := make([]string, len(registered))
+	for i := range registered {
+		ids[i] = registered[i].ID
+	}
+	v.estimates.Keep(ids)
+	v.statistics.Keep(ids)
+	maps.DeleteFunc(v.booked, func(id string, _ time.Time) bool { return !slices.Contains(ids, id) })
+	maps.DeleteFunc(v.configured, func(id string, _ limits) bool { return !slices.Contains(ids, id) })
 }
 
 // unreadable returns why one of the topics cannot be read, or the zero reason.
