@@ -27,7 +27,8 @@ type CacheOptions struct {
 	Bundles bool
 	// Unserved makes it read all namespaces. Otherwise, on large clusters, it reads only those in use.
 	Unserved bool
-	// Standby reports whether this process is on standby. A standby reads each broker and namespace once. nil = never.
+	// Standby reports whether this process is on standby. A standby reads each broker and namespace once, and the list of
+	// namespaces rarely. nil = never.
 	Standby func() bool
 	// Needs reports whether the caller must wait for a broker. Others count as unresponsive for as long as they lag far
 	// behind the majority. nil = it needs all.

@@ -21,6 +21,8 @@ const (
 	refreshEvery, refreshBurst = 4 * time.Second, 16
 	// listingAgePerTenant stretches the refresh of the namespace list, which takes one request per tenant.
 	listingAgePerTenant = 2 * time.Second
+	// standbyListings is how many times less often a standby reads that list.
+	standbyListings = 20
 	// smallCluster is the number of namespaces up to which all are read, in use or not.
 	smallCluster = 100
 )
@@ -63,10 +65,13 @@ func (c *Cache) refresh(inUse []string) (missing []fetch.Done) {
 	if s := c.rules.State(); !s.Finished() {
 		missing = append(missing, s.Running)
 	}
-	if s := c.listing.State(); !standby || s.At.IsZero() {
-		c.listing.Refresh(&c.reads, now, listingAge(s.Value), c.Client.Namespaces)
-	}
 	listing := c.listing.State()
+	age := listingAge(listing.Value)
+	if standby && !listing.At.IsZero() {
+		age *= standbyListings
+	}
+	c.listing.Refresh(&c.reads, now, age, c.Client.Namespaces)
+	listing = c.listing.State()
 	if !listing.Finished() {
 		missing = append(missing, listing.Running)
 	}
@@ -75,7 +80,7 @@ func (c *Cache) refresh(inUse []string) (missing []fetch.Done) {
 	}
 	c.catchUp(now, standby)
 	running := c.batch.State().Running
-	due, incomplete := c.track(inUse, now, running == nil && !standby)
+	due, incomplete := c.track(inUse, listing, now, running == nil && !standby)
 	if running == nil && len(due) > 0 {
 		running = c.batch.Refresh(&c.reads, now, 0, func(ctx context.Context) (struct{}, error) {
 			c.readNamespaces(ctx, due)
@@ -111,13 +116,14 @@ func listingAge(namespaces []string) time.Duration {
 	return max(metadataAge, time.Duration(len(tenants))*listingAgePerTenant)
 }
 
-// forgetAfter is how long after its last read an unused namespace stays cached. Bundles drop out of the load reports
-// while they move or their broker restarts.
+// forgetAfter is how long after its last read an unused namespace stays cached, unless it is deleted. Bundles drop out
+// of the load reports while they move or their broker restarts.
 const forgetAfter = 6 * time.Hour
 
 // track adds the wanted namespaces to the cache and returns those to read now: new ones and, with routine, as many of
 // the oldest as the budget allows. incomplete reports that some have never been read.
-func (c *Cache) track(wanted []string, now time.Time, routine bool) (due []string, incomplete bool) {
+func (c *Cache) track(wanted []string, listing fetch.State[[]string], now time.Time,
+	routine bool) (due []string, incomplete bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	before, old := c.namespaces, []string(nil)
@@ -143,7 +149,10 @@ func (c *Cache) track(wanted []string, now time.Time, routine bool) (due []strin
 		}
 	}
 	for name, ns := range before {
-		if c.namespaces[name] == nil && ns.group.err == nil && now.Sub(ns.queued) < forgetAfter {
+		if c.namespaces[name] != nil || ns.group.err != nil || now.Sub(ns.queued) >= forgetAfter {
+			continue
+		}
+		if _, exists := slices.BinarySearch(listing.Value, name); exists || !listing.At.After(ns.queued) {
 			c.namespaces[name] = ns
 		}
 	}
