@@ -16,9 +16,9 @@ type Baselines struct{ older, newer *Baseline }
 // Add takes in a baseline, given the broker's statistics interval.
 func (s *Baselines) Add(b *Baseline, interval time.Duration) {
 	switch {
-	case s.newer == nil:
-		s.newer = b
-	case b.at.Sub(s.newer.at) >= 2*interval, !b.sameBundles(s.newer):
+	case s.newer == nil, !b.sameBundles(s.newer):
+		s.older, s.newer = nil, b
+	case b.at.Sub(s.newer.at) >= 2*interval:
 		s.older, s.newer = s.newer, b
 	}
 }
@@ -26,7 +26,7 @@ func (s *Baselines) Add(b *Baseline, interval time.Duration) {
 // Before returns the baseline for trouble that was first seen at a time, or nil. One from before a move is of no use if
 // the broker has been calm since.
 func (s *Baselines) Before(onset time.Time, interval time.Duration) *Baseline {
-	if s.older != nil && onset.Sub(s.newer.at) < 2*interval && s.older.sameBundles(s.newer) {
+	if s.older != nil && onset.Sub(s.newer.at) < 2*interval {
 		return s.older
 	}
 	return s.newer

@@ -61,7 +61,6 @@ type clearance struct {
 // broker's many slow applications cannot hide a stuck topic.
 func (s *sweeper) enqueue(suspects []stuck.Suspect, topics []stuck.Listed) {
 	now, known := s.o.Now(), map[string]bool{}
-	maps.DeleteFunc(s.cleared, func(topic string, c clearance) bool { return now.Sub(c.at) > 12*clearedLife })
 	for _, c := range s.cases {
 		known[c.Topic] = true
 		if c.Vanished && slices.ContainsFunc(topics, func(t stuck.Listed) bool { return t.Topic == c.Topic }) {
@@ -75,6 +74,9 @@ func (s *sweeper) enqueue(suspects []stuck.Suspect, topics []stuck.Listed) {
 		}
 		known[x.Topic] = true
 	}
+	maps.DeleteFunc(s.cleared, func(topic string, c clearance) bool {
+		return !known[topic] && now.Sub(c.at) >= clearedLife
+	})
 	rank := map[bool]int{true: 0, false: 1}
 	slices.SortStableFunc(s.queue, func(a, b stuck.Suspect) int {
 		return cmp.Or(rank[a.Strong]-rank[b.Strong], s.cleared[a.Topic].at.Compare(s.cleared[b.Topic].at))

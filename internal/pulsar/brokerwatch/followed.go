@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/delay"
@@ -20,6 +21,8 @@ const (
 	surgeFactor = 3  // times a topic's listed rate
 	// So many of the followed topics are there for the bundles of a relief, and for a namespace of their own.
 	relievedTopics, namespaceTopics = 4, 6
+	// prunePeriod is the time between two passes over all bundles of the catalog.
+	prunePeriod = 5 * time.Minute
 )
 
 // catalog has the candidates of every listed bundle, so that they are followed to its next owner before that lists
@@ -27,7 +30,7 @@ const (
 type catalog struct {
 	mu         sync.Mutex
 	namespaces map[string]map[string][]topic // by namespace and bundle; none has been read
-	size       int                           // in bundles
+	prunedAt   int64                         // Unix ms
 }
 
 // of returns copies of a bundle's candidates. A part of a split bundle that has not been listed yet inherits them.
@@ -64,24 +67,21 @@ func (c *catalog) add(bundles map[string][]topic) {
 		if c.namespaces[namespace] == nil {
 			c.namespaces[namespace] = map[string][]topic{}
 		}
-		if c.namespaces[namespace][name] == nil {
-			c.size++
-		}
 		c.namespaces[namespace][name] = topics
 	}
 }
 
-// keep forgets the bundles that no longer exist, once there are enough to matter.
+// keep forgets the bundles that no longer exist, every prunePeriod.
 func (c *catalog) keep(snap *balance.Snapshot) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.size <= 2*len(snap.Bundles) {
+	if snap.Now-c.prunedAt < prunePeriod.Milliseconds() {
 		return
 	}
-	c.size = 0
+	c.prunedAt = snap.Now
 	for namespace, bundles := range c.namespaces {
 		maps.DeleteFunc(bundles, func(name string, _ []topic) bool { return snap.BundleIndex(name) < 0 })
-		if c.size += len(bundles); len(bundles) == 0 {
+		if len(bundles) == 0 {
 			delete(c.namespaces, namespace)
 		}
 	}

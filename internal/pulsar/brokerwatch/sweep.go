@@ -56,11 +56,6 @@ type sweeper struct {
 // sweep starts the sweeps and confirmations that are due, and waits for none.
 func (p *Watcher) sweep(snap *balance.Snapshot) {
 	now, pause, listing := p.o.Now(), sweepPause(snap), 0
-	p.sweeps.mu.Lock()
-	if p.sweeps.memory.Bundles() > 2*len(snap.Bundles) {
-		p.sweeps.memory.Keep(func(bundle string) bool { return snap.BundleIndex(bundle) >= 0 })
-	}
-	p.sweeps.mu.Unlock()
 	for _, s := range p.sweepers {
 		if s.listing && s.runs.State().Running != nil {
 			listing++
@@ -193,8 +188,12 @@ func (p *Watcher) dropSweeper(broker string) {
 	}
 }
 
-// readSweeps writes the latest sweeps into a snapshot's brokers, without those of an earlier run of a broker.
+// readSweeps writes the latest sweeps into a snapshot's brokers, without those of an earlier run of a broker. It runs
+// on a standby too, so it also expires what earlier sweeps have remembered.
 func (p *Watcher) readSweeps(ctx context.Context, snap *balance.Snapshot) {
+	p.sweeps.mu.Lock()
+	p.sweeps.memory.Expire(p.o.Now().UnixMilli())
+	p.sweeps.mu.Unlock()
 	p.sweepFeed.Read(ctx, snap, func(b *balance.Broker, x *load.Sweep, heard int64) {
 		if heard > b.StartedAt {
 			b.Sweep = x

@@ -69,7 +69,8 @@ type Suspect struct {
 // Memory remembers the clients of a cluster's topics, so that it can miss them, also on a bundle's next owner. The zero
 // value is ready.
 type Memory struct {
-	bundles map[string][]memo // ordered by topic
+	bundles   map[string][]memo // ordered by topic
+	expiredAt int64
 }
 
 // memo is what the lists have shown of a topic with clients.
@@ -87,13 +88,16 @@ type attendance struct {
 	from, to     int64
 }
 
-// Keep forgets the bundles that no longer exist.
-func (m *Memory) Keep(exists func(bundle string) bool) {
-	maps.DeleteFunc(m.bundles, func(name string, _ []memo) bool { return !exists(name) })
+// Expire forgets the bundles whose clients are too long ago to be missed, such as deleted ones. It does so at most once
+// a minute.
+func (m *Memory) Expire(now int64) {
+	if now-m.expiredAt < 60_000 {
+		return
+	}
+	m.expiredAt = now
+	recent := func(x memo) bool { return now-max(x.seenAt, x.activeAt) <= changeLife }
+	maps.DeleteFunc(m.bundles, func(_ string, topics []memo) bool { return !slices.ContainsFunc(topics, recent) })
 }
-
-// Bundles is the number of bundles that it remembers.
-func (m *Memory) Bundles() int { return len(m.bundles) }
 
 // Sift takes in a list, and returns its suspects in the order of their bundles and names.
 func (m *Memory) Sift(l *List) (suspects []Suspect) {
