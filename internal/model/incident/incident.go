@@ -60,7 +60,7 @@ type Incident struct {
 	ID     string `json:"id"`
 	Kind   Kind   `json:"kind"`
 	Broker string `json:"broker,omitempty"` // "" = the whole cluster
-	// Affected are the other brokers that it has overloaded or delayed.
+	// Affected are the other brokers that it has overloaded or delayed. Beyond 100, it lacks some that have left.
 	Affected []string `json:"affected,omitempty"`
 	Suffix   string   `json:"suffix,omitempty"` // common to the brokers' IDs, and left out of sentences
 	// Namespace is the one that lags, in an incident of kind Application.

@@ -1,9 +1,11 @@
 package incidentlog
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/incident"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 )
@@ -36,6 +38,20 @@ func TestAFullClusterHidesNoDelay(t *testing.T) {
 	r.run(20*time.Second, append(full, delayed(2, link))...)
 	if got := r.ofKind(incident.Delay); len(got) != 1 || got[0].Broker != loadtest.ID(2) {
 		t.Errorf("the delays are %+v", got)
+	}
+}
+
+func TestAnOpenIncidentDoesNotGrowWithEveryReplacedBroker(t *testing.T) {
+	r := newRig(t)
+	for i := range 2 * maxAffected {
+		r.run(5*time.Second, delayed(0, load.CauseStorage), delayed(3, load.CauseStorage), func(o *Observation) {
+			o.Cycle.Snapshot.Brokers[3].ID = fmt.Sprint("pod-", i)
+			o.Cycle.Snapshot.Index()
+		})
+	}
+	got := r.ofKind(incident.Delay)
+	if len(got) != 1 || len(got[0].Affected) != maxAffected || got[0].Concerns("pod-0") || got[0].End != 0 {
+		t.Errorf("want one open delay with the last %d brokers, got %+v", maxAffected, got)
 	}
 }
 

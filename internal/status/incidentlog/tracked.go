@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/incident"
 )
@@ -13,6 +14,7 @@ const (
 	maxMoves    = 30
 	maxVerdicts = 10
 	maxText     = 500 // bytes
+	maxAffected = 100 // beyond it, the brokers that have left are dropped
 )
 
 // reliefTime is how long after a move, in ms, the end of an incident is still credited to it.
@@ -76,6 +78,22 @@ func (x *tracked) affects(broker string) {
 	if !x.Concerns(broker) {
 		x.Affected = append(slices.Clip(x.Affected), broker)
 	}
+}
+
+// dropDeparted keeps an incident that stays open while brokers are replaced from growing. The earliest go first.
+func (x *tracked) dropDeparted(snap *balance.Snapshot) {
+	excess := len(x.Affected) - maxAffected
+	if excess <= 0 {
+		return
+	}
+	x.Affected = slices.DeleteFunc(slices.Clone(x.Affected), func(id string) bool {
+		drop := excess > 0 && snap.BrokerIndex(id) < 0 && !x.isAbout(id)
+		if drop {
+			excess--
+			delete(x.signAt, id)
+		}
+		return drop
+	})
 }
 
 func (x *tracked) down() bool { return x.Kind == incident.Failing || x.Kind == incident.Lost }
@@ -180,6 +198,7 @@ func (x *tracked) take(s sign, now int64) {
 // advance continues, ends or closes the incident after an observation, which has shown these signs of it.
 func (x *tracked) advance(o Observation, signs []sign) {
 	now := o.Cycle.Snapshot.Now
+	x.dropDeparted(o.Cycle.Snapshot)
 	unwell := o.silent(x.Broker) || slices.ContainsFunc(x.AlsoLost, o.silent) ||
 		slices.ContainsFunc(signs, func(s sign) bool { return s.over })
 	signs = slices.DeleteFunc(signs, func(s sign) bool { return s.over || x.ignores(s, now) })
