@@ -1,6 +1,8 @@
 package chaos
 
 import (
+	"cmp"
+	"maps"
 	"reflect"
 	"slices"
 	"strings"
@@ -10,42 +12,43 @@ import (
 // keptOnPurpose are the maps whose entries outlive calmAfter by design, each with the rule that bounds it. Most of them
 // wait for a broker to return under its name.
 var keptOnPurpose = map[string]string{
-	"guard.State.Lost":       "an entry ends after placement.LossMemory",
-	"hindsight.State.Lost":   "likewise",
-	"guard.State.Swings":     "an entry ends after the oscillation window",
-	"guard.State.Trails":     "likewise",
-	"guard.State.Moved":      "entries past their cooldown go when one is added",
-	"admin.Cache.namespaces": "an entry ends six hours after its last read",
-	"engine.State.Arrivals":  "entries of a day ago go when one is added",
-	"engine.State.Faults":    "likewise",
-	"mover.Mover.brokers":    "entries of ten minutes ago go when one is added",
-	"reassign.Writer.asked":  "the next write replaces it",
-	"load.History.Limits":    "an entry ends at its Until",
-
-	"source.Published.booked":     "a leader's observation replaces it, and a standby keeps the last",
-	"source.Published.configured": "likewise",
-	"source.Published.statistics": "likewise",
+	"guard.State.Lost":      "an entry ends after placement.LossMemory",
+	"hindsight.State.Lost":  "likewise",
+	"guard.State.Swings":    "an entry ends after the oscillation window",
+	"guard.State.Trails":    "likewise",
+	"guard.State.Moved":     "entries past their cooldown go when one is added",
+	"engine.State.Arrivals": "entries of a day ago go when one is added",
+	"engine.State.Faults":   "likewise",
+	"mover.Mover.brokers":   "entries of ten minutes ago go when one is added",
+	"reassign.Writer.asked": "the next write replaces it",
+	"load.History.Limits":   "an entry ends at its Until",
 }
 
 // remembers returns the maps of a running instance that have a key with a departed broker or namespace in it, as
-// package.Type.field. It reads their memory, so every goroutine of the bubble must be blocked.
+// package.Type.field, and notes what refers to each. It reads their memory, so every goroutine of the bubble must be
+// blocked.
 func (in *instance) remembers(departed []string) []string {
 	p, service := in.current()
 	if service == nil || len(departed) == 0 {
 		return nil
 	}
-	s := search{departed: departed, seen: map[visit]bool{}}
+	s := search{departed: departed, seen: map[visit]bool{}, found: map[string]string{}}
 	for _, root := range []any{p.cluster, p.views, service} {
 		s.walk(reflect.ValueOf(root), "")
 	}
-	return s.found
+	places := slices.Sorted(maps.Keys(s.found))
+	for _, place := range places {
+		in.run.note("%s has a departed name in %s", in.name, s.found[place])
+	}
+	return places
 }
 
 // search walks everything that can be reached from a value, except through closures and channels.
 type search struct {
 	departed []string
 	seen     map[visit]bool
-	found    []string
+	path     []string          // the fields that lead to the present value
+	found    map[string]string // the first path to each field
 }
 
 type visit struct {
@@ -87,7 +90,10 @@ func (s *search) fields(v reflect.Value, field string) {
 	case isProduct(t):
 		name, _, _ := strings.Cut(t.String(), "[")
 		for i := range t.NumField() {
-			s.walk(v.Field(i), name+"."+t.Field(i).Name)
+			field := name + "." + t.Field(i).Name
+			s.path = append(s.path, field)
+			s.walk(v.Field(i), field)
+			s.path = s.path[:len(s.path)-1]
 		}
 	}
 }
@@ -103,7 +109,7 @@ func (s *search) entry(key, value reflect.Value, field string) {
 	}
 	if key.Kind() == reflect.String &&
 		slices.ContainsFunc(s.departed, func(name string) bool { return strings.Contains(key.String(), name) }) {
-		s.found = append(s.found, field)
+		s.found[field] = cmp.Or(s.found[field], strings.Join(s.path, " > "))
 		return
 	}
 	s.walk(value, field)

@@ -1,4 +1,4 @@
-# Two brokers return under new names, one of them after a freeze.
+# Two brokers return under new names, one of them after a freeze. A namespace is deleted.
 seed: 1
 duration: 18m30s
 cluster:
@@ -12,4 +12,5 @@ events:
   - {at: 30s, kind: freeze, for: 10s, broker: 2}
   - {at: 1m30s, kind: replace, broker: 2}
   - {at: 2m30s, kind: replace, broker: 3}
+  - {at: 3m, kind: delete-namespace, broker: 1}
 breaks: [Truthful/advice]

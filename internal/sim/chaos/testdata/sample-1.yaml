@@ -1,2 +1,1 @@
 seed: 1
-breaks: [Calm/memory]
