@@ -111,7 +111,8 @@ func (n *network) atBundleOwner(w http.ResponseWriter, r *http.Request) bool {
 
 func (n *network) notes(what action) step {
 	return func(_ http.ResponseWriter, r *http.Request) bool {
-		n.run.noteRequest(n.name, what, bundleOf(r), r.URL.Query().Get("destinationBroker"))
+		bundle := bundleOf(r)
+		n.run.noteRequest(n.name, what, bundle, n.run.ownerOf(bundle), r.URL.Query().Get("destinationBroker"))
 		return false
 	}
 }

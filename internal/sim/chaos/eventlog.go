@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -214,11 +215,11 @@ func (p *publisher) Publish(ctx context.Context, key string, payload []byte) (id
 	if err != nil {
 		return id, err
 	}
-	if p.topic == topics.ServiceUnitState {
-		p.noteOwnership(key, payload)
-	}
 	if err := p.network.run.catchUp(); err != nil { // the log stamps messages with the cluster's time
 		return id, err
+	}
+	if p.topic == topics.ServiceUnitState {
+		p.noteOwnership(key, payload)
 	}
 	return inner.Publish(ctx, key, payload)
 }
@@ -230,7 +231,15 @@ func (p *publisher) noteOwnership(bundle string, payload []byte) {
 	if d.State == event.Releasing || d.State == event.Assigning {
 		what = unload
 	}
-	p.network.run.noteRequest(p.network.name, what, bundle, d.DstBroker)
+	r, outdated := p.network.run, false
+	if len(payload) > 0 { // With fails only once the run is over
+		_ = r.cluster.With(context.Background(), func(c *simulate.Cluster) { outdated = c.Outdated(bundle, d.VersionID) })
+	}
+	source := r.ownerOf(bundle)
+	if outdated { // it takes nothing from the present owner, and is judged by the one that it names
+		source = cmp.Or(d.SourceBroker, source)
+	}
+	r.noteRequest(p.network.name, what, bundle, source, d.DstBroker)
 }
 
 func (p *publisher) Close() error {

@@ -168,9 +168,14 @@ func (r *run) note(format string, args ...any) {
 	r.record(func(t *trace) { t.notes = append(t.notes, note{now(), fmt.Sprintf(format, args...)}) })
 }
 
+// ownerOf returns the broker that owns a bundle, or "".
+func (r *run) ownerOf(bundle string) string {
+	owner, _ := r.cluster.OwnerOf(context.Background(), bundle) // a cluster without brokers has no owners
+	return owner
+}
+
 // noteRequest records an action as it reaches the cluster.
-func (r *run) noteRequest(instance string, what action, bundle, destination string) {
-	source, _ := r.cluster.OwnerOf(context.Background(), bundle) // a cluster without brokers has no owners
+func (r *run) noteRequest(instance string, what action, bundle, source, destination string) {
 	r.record(func(t *trace) {
 		x, planned := r.inFlight[instance+" "+bundle]
 		if !planned {

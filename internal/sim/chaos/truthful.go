@@ -195,7 +195,7 @@ func recommendsNeedlessBrokers(t *trace) *Violation {
 func hidesFullCluster(t *trace) *Violation {
 	const fullNotice = 30 * time.Second
 	n := len(t.Cluster.Brokers)
-	var built float64 // the capacity without any fault, which more brokers would not mend
+	var built float64 // the capacity without any fault, which more brokers would not fix
 	for _, b := range t.Cluster.Brokers {
 		built += b.capacity()
 	}

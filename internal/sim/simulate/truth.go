@@ -63,6 +63,12 @@ func (c *Cluster) BundleTruths() []BundleTruth {
 	return all
 }
 
+// Outdated reports whether brokers will ignore an event of the channel, because its bundle already has that version.
+func (c *Cluster) Outdated(bundle string, version int64) bool {
+	d := c.records[bundle]
+	return d != nil && d.VersionID >= version
+}
+
 // SystemOwners returns the broker that has each bundle of the system namespace, or "", by hash range. A bundle whose
 // topics cannot be loaded has none.
 func (c *Cluster) SystemOwners() map[event.Range]string {
