@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -47,6 +48,18 @@ func (n *network) adminAPI() http.Handler {
 		})
 	}
 	return mux
+}
+
+// plainPaths begin the most frequent reads, to which adminAPI adds nothing.
+var plainPaths = []string{"/admin/v2/persistent/team-", "/admin/v2/broker-stats/", "/admin/v2/brokers/version"}
+
+// handlerOf spares those a second routing.
+func (n *network) handlerOf(r *http.Request) http.Handler {
+	begins := func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) }
+	if r.Method == http.MethodGet && slices.ContainsFunc(plainPaths, begins) {
+		return n.run.wire
+	}
+	return n.admin
 }
 
 // step is one stage of handling a request. It reports whether it has answered.

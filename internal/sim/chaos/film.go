@@ -43,6 +43,8 @@ func (f *film) shoot(c *simulate.Cluster) {
 			sent, before := f.sent[topic], 0.0
 			if len(sent) > 0 {
 				before = sent[len(sent)-1]
+			} else {
+				sent = make([]float64, 0, cap(f.frames))
 			}
 			f.sent[topic] = append(sent, before+b.Demand/n)
 		}
@@ -53,6 +55,9 @@ func (f *film) shoot(c *simulate.Cluster) {
 
 // age returns how long ago the first of the last so many messages was sent.
 func age(sent []float64, messages float64) time.Duration {
+	if messages <= 0 {
+		return 0
+	}
 	last := len(sent) - 1
 	first := sent[last] - messages
 	i, _ := slices.BinarySearch(sent, first)

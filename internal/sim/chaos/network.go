@@ -108,7 +108,9 @@ func (n *network) latency(b simulate.BrokerTruth, purpose string) (roundTrip, st
 		stall = fullStall
 	}
 	h := fnv.New64a()
-	io.WriteString(h, n.name+b.ID+purpose)
+	for _, part := range [...]string{n.name, b.ID, purpose} {
+		h.Write([]byte(part))
+	}
 	jitter := 0.8 + 0.4*simulate.NewRand(n.run.schedule.Seed^h.Sum64(), uint64(time.Now().UnixNano())).Float64()
 	return time.Duration(jitter * float64(roundTrip)), time.Duration(jitter * float64(stall) / (1 - b.Starved))
 }
@@ -172,7 +174,7 @@ func (n *network) RoundTrip(r *http.Request) (response *http.Response, err error
 		return nil, err
 	}
 	w := httptest.NewRecorder()
-	n.admin.ServeHTTP(w, served)
+	n.handlerOf(served).ServeHTTP(w, served)
 	if _, err := n.await(r.Context(), func(c *conditions) bool { return n.reaches(c, served.Host) }); err != nil {
 		return nil, err
 	}

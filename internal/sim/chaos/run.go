@@ -66,7 +66,8 @@ func (r *run) play(ctx context.Context) (err error) {
 	if r.world, err = newWorld(r.schedule, r.schedule.config()); err != nil {
 		return err
 	}
-	if r.cluster, err = simulate.NewEmbedded(ctx, r.world.cluster, simulate.EmbeddedOptions{}); err != nil {
+	r.cluster, err = simulate.NewEmbedded(ctx, r.world.cluster, simulate.EmbeddedOptions{LogTick: time.Second})
+	if err != nil {
 		return fmt.Errorf("start the simulated cluster: %w", err)
 	}
 	r.wire, r.operator = wire.Handler(r.cluster), newNetwork(r, "operator")

@@ -2,6 +2,7 @@ package chaos
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -36,7 +37,8 @@ func play(t *testing.T, s Schedule) Result {
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestWorker$", "-worker",
 		fmt.Sprint("-log=", *verbose), "-test.cpuprofile="+*profile)
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400", "GODEBUG=randautoseed=0,asyncpreemptoff=1")
+	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400",
+		"GODEBUG=randautoseed=0,asyncpreemptoff=1,gcshrinkstackoff=1")
 	cmd.Stdin = bytes.NewReader(text)
 	output, err := cmd.CombinedOutput()
 	log, encoded, found := strings.Cut(string(output), resultMark)
@@ -68,6 +70,7 @@ func TestWorker(t *testing.T) {
 	if *verbose {
 		Log = slog.NewTextHandler(os.Stdout, &slog.HandlerOptions{ReplaceAttr: runTime})
 	}
+	go holdStack(t.Context(), deepStack)
 	result, err := Play(t, s, watchdog(t))
 	if err != nil {
 		t.Fatal(err)
@@ -77,6 +80,21 @@ func TestWorker(t *testing.T) {
 		t.Fatal(err)
 	}
 	fmt.Printf("%s%s\n", resultMark, encoded)
+}
+
+// Go starts goroutines with the average stack of the last collection. Each request has a new one, which runs the
+// broker's side too, so growing them takes a tenth of a run. One deep stack raises that average.
+const stackFrame, deepStack = 32 << 10, 1536 << 10
+
+// holdStack uses so many bytes of its stack until ctx ends.
+func holdStack(ctx context.Context, size int) byte {
+	var frame [stackFrame]byte
+	if size <= 0 {
+		<-ctx.Done()
+		return 0
+	}
+	frame[size%stackFrame] = holdStack(ctx, size-stackFrame)
+	return frame[size/stackFrame]
 }
 
 // runTime gives a log line the time of the story.

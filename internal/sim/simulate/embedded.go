@@ -28,7 +28,7 @@ type Embedded struct {
 	pubs    map[publisherKey]topics.Publisher
 	ears    map[string]*topics.MemorySubscription // by topic
 	closed  bool
-	changed chan struct{} // closed and replaced whenever time has passed
+	changed chan struct{} // closed and removed whenever time has passed; nil = nobody waits
 
 	admission cluster.Admission
 }
@@ -41,6 +41,9 @@ type EmbeddedOptions struct {
 	// Patience is how long, in the cluster's time, a self-driven request waits for an answer that does not come; 0 = one
 	// minute.
 	Patience time.Duration
+	// LogTick is the least time between two calls of topics.Memory.Tick, each of which wakes every subscriber. Messages
+	// do not wait for it, unless the log's faults delay them.
+	LogTick time.Duration
 }
 
 // NewEmbedded puts a log and admin answers around a cluster, which belongs to the Embedded from then on.
@@ -48,7 +51,7 @@ func NewEmbedded(ctx context.Context, c *Cluster, o EmbeddedOptions) (*Embedded,
 	if o.Patience <= 0 {
 		o.Patience = time.Minute
 	}
-	e := &Embedded{c: c, options: o, pubs: map[publisherKey]topics.Publisher{}, changed: make(chan struct{})}
+	e := &Embedded{c: c, options: o, pubs: map[publisherKey]topics.Publisher{}}
 	e.clock.Store(c.Now())
 	e.log = topics.NewMemory(topics.MemoryOptions{Now: e.Now, Producer: c.cfg.Name})
 	e.mu.Lock()
@@ -127,13 +130,19 @@ func (e *Embedded) publish(ctx context.Context) error {
 		}
 	}
 	e.clock.Store(e.c.now)
-	if e.ticked != e.c.now {
+	if e.c.now-e.ticked >= max(1, e.options.LogTick.Milliseconds()) {
 		e.ticked = e.c.now
 		e.log.Tick()
 	}
-	close(e.changed)
-	e.changed = make(chan struct{})
+	e.wake()
 	return nil
+}
+
+func (e *Embedded) wake() {
+	if e.changed != nil {
+		close(e.changed)
+		e.changed = nil
+	}
 }
 
 // Sleep waits until d of the cluster's time has passed, or until ctx ends.
@@ -164,6 +173,9 @@ func (e *Embedded) waitFor(ctx context.Context, until int64, over func() bool) (
 			}
 			continue
 		}
+		if e.changed == nil {
+			e.changed = make(chan struct{})
+		}
 		changed := e.changed
 		e.mu.Unlock()
 		select {
@@ -190,6 +202,6 @@ func (e *Embedded) Close() error {
 		return nil
 	}
 	e.closed = true
-	close(e.changed)
+	e.wake()
 	return e.log.Close()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"slices"
+	"strings"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -25,13 +26,14 @@ type LiveTopic struct {
 // LiveTopic finds a client topic by its name in TopicFigures. It returns nil if there is none or the cluster has no
 // Queues, and an *Error while no broker has loaded the topic.
 func (e *Embedded) LiveTopic(ctx context.Context, name string) (t *LiveTopic, err error) {
-	hash := event.TopicHash(name)
+	_, path, _ := strings.Cut(name, "://")
+	namespace, hash := path[:max(0, strings.LastIndexByte(path, '/'))], event.TopicHash(name)
 	err = e.ask(ctx, func(c *Cluster) error {
 		if c.cfg.Queues == nil {
 			return nil
 		}
 		for _, x := range c.sortedBundles() {
-			if !x.keys.Contains(hash) {
+			if x.namespace != namespace || !x.keys.Contains(hash) {
 				continue
 			}
 			switch i := slices.Index(x.topicNames(), name); {

@@ -40,6 +40,14 @@ func (e *Embedded) Lookup(context.Context, string, string) (string, error) {
 	return "", errors.New("an embedded cluster has no topics to look up")
 }
 
+// Answers reports whether a broker answers admin requests.
+func (e *Embedded) Answers(id string) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	_, err := e.c.answering(id)
+	return err == nil && !e.c.faults.admin.Down
+}
+
 // LoadManagerOf is the class name of a broker's load manager.
 func (e *Embedded) LoadManagerOf(ctx context.Context, id string) (class string, err error) {
 	err = e.ask(ctx, func(c *Cluster) error {

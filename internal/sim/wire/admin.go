@@ -52,7 +52,7 @@ type server struct {
 // asked is the broker that a request is for; of those that are for any, the first one that answers. Where nobody is
 // there who could answer, the connection breaks.
 func (s *server) asked(r *http.Request) (string, error) {
-	if _, err := s.e.LoadManagerOf(r.Context(), r.Host); err == nil { // the usual case, without listing all brokers
+	if s.e.Answers(r.Host) { // the usual case, without listing all brokers
 		return r.Host, nil
 	}
 	brokers, err := s.e.Brokers(r.Context())
@@ -183,11 +183,11 @@ func (s *server) brokers(mux *http.ServeMux) {
 	)
 	get("broker-stats/mbeans", func(ctx context.Context, _ *http.Request, id string) (any, error) {
 		used, err := s.e.ProcessCPU(ctx, id)
-		beans := []any{map[string]any{"metrics": map[string]any{"ProcessCpuTime": max(used, 1)}}}
+		beans := []bean{{Metrics: beanMetrics{ProcessCpuTime: max(int64(used), 1)}}}
 		brokers, _ := s.e.Brokers(ctx) // ProcessCPU fails alike
 		if i := slices.IndexFunc(brokers, func(b balance.Broker) bool { return b.ID == id }); i >= 0 {
-			beans = append(beans, map[string]any{"dimensions": map[string]any{"MBean": "java.lang:type=Runtime"},
-				"metrics": map[string]any{"Uptime": max(s.e.Now().UnixMilli()-brokers[i].StartedAt, 1)}})
+			beans = append(beans, bean{Dimensions: map[string]string{"MBean": "java.lang:type=Runtime"},
+				Metrics: beanMetrics{Uptime: max(s.e.Now().UnixMilli()-brokers[i].StartedAt, 1)}})
 		}
 		return beans, err
 	})
@@ -198,6 +198,17 @@ func (s *server) brokers(mux *http.ServeMux) {
 		}
 		return report.Local, err
 	})
+}
+
+// bean is an entry of broker-stats/mbeans.
+type bean struct {
+	Dimensions map[string]string `json:"dimensions,omitempty"`
+	Metrics    beanMetrics       `json:"metrics"`
+}
+
+type beanMetrics struct {
+	ProcessCpuTime int64 `json:",omitempty"` // ns
+	Uptime         int64 `json:",omitempty"` // ms
 }
 
 // version is the request that probes time, so it takes as long as the broker's queues make it.
