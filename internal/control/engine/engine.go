@@ -149,6 +149,7 @@ type Move struct {
 	// Until is for how long an earlier leader's request may have an effect: it is only looked what comes of it. Zero: it
 	// is asked for.
 	Until time.Time
+	Begun time.Time // by that leader
 	// Together means that it unloads at the same moment as the other such moves of this step that leave its source.
 	Together bool
 }
@@ -365,7 +366,7 @@ func (e *Engine) elected(x Elected) {
 	}
 	for _, t := range e.state.Begun {
 		until := e.now.Add(max(0, time.Duration(t.Limit)*time.Millisecond-x.Idle))
-		e.out.Begin = append(e.out.Begin, Move{Key: t.Key, Decision: t.Decision, Until: until})
+		e.out.Begin = append(e.out.Begin, Move{Key: t.Key, Decision: t.Decision, Begun: time.UnixMilli(t.At), Until: until})
 	}
 	if why := e.recall(); why != "" {
 		e.emit(Record{Kind: KindLeader, Cycle: e.state.Cycle, Leader: &Leadership{What: Leads, After: e.epoch - 1,

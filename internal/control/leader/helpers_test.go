@@ -184,6 +184,6 @@ func (f acting) Run(ctx context.Context, d plan.Decision) engine.Outcome { retur
 
 func (f acting) Recount(_ context.Context, clients []engine.Absent) []engine.Absent { return clients }
 
-func (f acting) Follow(_ context.Context, d plan.Decision, _ time.Time) engine.Outcome {
+func (f acting) Follow(_ context.Context, d plan.Decision, _, _ time.Time) engine.Outcome {
 	return engine.Outcome{Decision: d, Result: engine.Unknown, Inherited: true}
 }

@@ -36,7 +36,7 @@ func (d *driver) move(ctx context.Context, m engine.Move) engine.Event {
 	if m.Until.IsZero() {
 		out = d.Mover.Run(ctx, m.Decision)
 	} else {
-		out = d.Mover.Follow(ctx, m.Decision, m.Until)
+		out = d.Mover.Follow(ctx, m.Decision, m.Begun, m.Until)
 	}
 	if out.Result == "" {
 		return nil // nobody knows yet: the next leader finds out

@@ -90,8 +90,8 @@ type Service struct {
 // Mover carries decisions out. Package mover has it.
 type Mover interface {
 	Run(ctx context.Context, d plan.Decision) engine.Outcome
-	// Follow looks what comes of what an earlier leader may have asked for until a time.
-	Follow(ctx context.Context, d plan.Decision, until time.Time) engine.Outcome
+	// Follow looks what comes of what an earlier leader may have asked for between two times.
+	Follow(ctx context.Context, d plan.Decision, begun, until time.Time) engine.Outcome
 	// Recount returns which of the clients are still absent.
 	Recount(ctx context.Context, clients []engine.Absent) []engine.Absent
 }

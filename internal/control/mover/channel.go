@@ -23,7 +23,7 @@ func (m *Mover) send(ctx context.Context, d plan.Decision, owner string, c *clai
 	switch {
 	case !m.canWrite(d, owner):
 	case guard.Evacuates(d):
-		if err := m.release(ctx, d, owner); !wasRefused(err) {
+		if err := m.release(ctx, d, owner); !cluster.WasRefused(err) {
 			return err
 		}
 	case cluster.UrgencyOf(ctx) != cluster.Routine, d.MsgRate >= busyRate:
@@ -50,13 +50,13 @@ func (m *Mover) disconnect(ctx context.Context, d plan.Decision, owner string) (
 	if !event.IsOrdinary(d.Bundle) {
 		return true, nil
 	}
-	h := cluster.Handover{Bundle: d.Bundle, Source: owner, Destination: d.Destination, Owners: m.o.Owners}
+	h := cluster.Handover{Bundle: d.Bundle, Source: owner, Destination: d.Destination}
 	if !guard.Evacuates(d) {
 		// Pulsar would force a release that a source cannot read, and the bundle would have two owners.
 		h.Unload = func(ctx context.Context) error { return m.ask(ctx, d.Bundle, owner, "") }
 	}
 	err = m.o.Channel.Disconnect(ctx, h)
-	return wasRefused(err), err
+	return cluster.WasRefused(err), err
 }
 
 // canWrite reports whether a transfer can be requested through the channel. It excludes a broker that only seems to
@@ -89,7 +89,7 @@ func (m *Mover) release(ctx context.Context, d plan.Decision, owner string) erro
 			return nil
 		}
 		if !m.o.Clock.Now().Before(due) {
-			if err := m.o.Channel.Force(ctx, d.Bundle, owner, d.Destination); !wasRefused(err) {
+			if err := m.o.Channel.Force(ctx, d.Bundle, owner, d.Destination); !cluster.WasRefused(err) {
 				return err
 			}
 			tries, due = tries+1, due.Add(forcePause)
@@ -130,7 +130,7 @@ func (m *Mover) reassign(ctx context.Context, d plan.Decision) engine.Outcome {
 		return engine.Outcome{Result: engine.Skipped, Why: "not started: " + describe(o)}
 	}
 	requested := m.o.Clock.Now()
-	out := m.unload(ctx, d, d.Source, m.newClaim(d.Bundle, nil), false)
+	out := m.unload(ctx, d, d.Source, m.newClaim(d.Bundle, nil), &flight{version: o.Version}, false)
 	if o, err := m.o.Owners.Owner(ctx, d.Bundle); out.Result == engine.Refused && err == nil && o.Owner != d.Source {
 		return engine.Outcome{Result: engine.Skipped, Why: "another writer was first: " + describe(o)}
 	}

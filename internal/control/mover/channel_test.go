@@ -117,7 +117,7 @@ func TestAMoveDoesNotWaitForASourceThatDies(t *testing.T) {
 		d := plan.Decision{Action: plan.Transfer, Bundle: "shop/orders/0x00000000_0xffffffff", Source: a, Destination: b,
 			Why: plan.Reason{Code: outcome.Evacuates.ID}}
 		w, begun := &writable{system: system{owners: map[string]string{d.Bundle: a}}, dies: true}, time.Now()
-		own, inherited := w.mover().Run(t.Context(), d), w.mover().Follow(t.Context(), d, begun.Add(time.Minute))
+		own, inherited := w.mover().Run(t.Context(), d), w.mover().Follow(t.Context(), d, begun, begun.Add(time.Minute))
 		if own.Result != engine.Skipped || inherited.Result != engine.Skipped || time.Since(begun) > 0 {
 			t.Errorf("%s and %s after %v", own.Result, inherited.Result, time.Since(begun))
 		}

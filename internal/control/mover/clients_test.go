@@ -202,7 +202,7 @@ func TestAnUnservedBundleHasFailedToMove(t *testing.T) {
 	})
 	bubble(t, "an earlier leader moved it", func(t *testing.T, w *busy) {
 		w.broken, w.owners[lower], w.unloaded[lower] = []string{b}, b, time.Now()
-		out := w.mover().Follow(t.Context(), transfer(lower, a, b), time.Now())
+		out := w.mover().Follow(t.Context(), transfer(lower, a, b), time.Now(), time.Now())
 		if out.Result != engine.Failed || out.Faulty != b || !out.Inherited || w.owners[lower] != a {
 			t.Errorf("%+v, owned by %s", out, w.owners[lower])
 		}

@@ -29,21 +29,22 @@ func (c *claim) hint(d plan.Decision) string {
 // all lookups then get the same answer, so no coordinator loses a race for the bundle. The leader does not know of the
 // drain. If it returns the bundle to the source it would do so again, and the planned destination has to take it. So
 // it has if the leader could choose a broker that is drained or unhealthy: an empty one is its likeliest choice.
-func (m *Mover) transferTransactional(ctx context.Context, d plan.Decision, c *claim, idle bool) engine.Outcome {
+func (m *Mover) transferTransactional(ctx context.Context, d plan.Decision, c *claim, f *flight,
+	idle bool) engine.Outcome {
 	c.racing = m.sparesCommits(d) || c.keeperStalls(ctx, d) // there is no hint to use up
 	if !m.sparesCommits(d) || !guard.ForADrain(d) || d.Destination == "" {
-		return m.transfer(ctx, d, c, idle)
+		return m.transfer(ctx, d, c, f, idle)
 	}
 	if !engine.PulsarMayChoose(d) {
-		return withRisk(m.transfer(ctx, d, c, false), "Pulsar could have chosen a drained or unhealthy broker")
+		return withRisk(m.transfer(ctx, d, c, f, false), "Pulsar could have chosen a drained or unhealthy broker")
 	}
 	anywhere := d
 	anywhere.Destination = ""
-	first := m.unload(ctx, anywhere, d.Source, c, false)
+	first := m.unload(ctx, anywhere, d.Source, c, f, false)
 	if first.Result != engine.Failed || first.Owner != d.Source || m.o.Clock.Sleep(ctx, restBefore) != nil {
 		return first
 	}
-	out := m.transfer(ctx, d, c, false)
+	out := m.transfer(ctx, d, c, f, false)
 	if out.Attempts == 0 || out.Result == engine.Refused {
 		first.Why += "; asking again: " + out.Why
 		return first

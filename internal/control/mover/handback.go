@@ -24,19 +24,25 @@ const (
 
 // flight is what the ownership log has shown of one request. Without that log, it stays empty.
 type flight struct {
-	version    int64                  // of the last event seen before the request, or in flight
+	version    int64                  // of the last event seen
 	stalledIn  event.ServiceUnitState // the state of that event, if it was in flight
 	until      time.Time              // when Pulsar's leader has ended that state at the latest
 	handedBack bool                   // to the source, whose topics are closed
 }
 
-// newFlight begins to follow a request that has not been sent yet.
-func (m *Mover) newFlight(ctx context.Context, d plan.Decision) *flight {
-	if m.o.Reported {
-		return &flight{}
+// inherit returns the flight of an earlier leader's transfer if the bundle's ownership shows that it is in flight, or
+// that it was handed back since it began. Otherwise it returns nil.
+func (m *Mover) inherit(d plan.Decision, o cluster.Ownership, begun time.Time) *flight {
+	f := &flight{}
+	switch {
+	case d.Action == plan.Split || d.Destination == "":
+		return nil
+	case o.Owner == d.Source && o.HandedBack > max(0, begun.UnixMilli()):
+		f.version, f.handedBack = o.Version, true
+	case !event.IsOrdinary(d.Bundle) || !f.advance(o, m.o.Clock.Now()):
+		return nil
 	}
-	o, _ := m.o.Owners.Owner(ctx, d.Bundle, d.Source) // without a version, the request is followed as without the log
-	return &flight{version: o.Version}
+	return f
 }
 
 // returned takes in a bundle's ownership, and reports whether the source has lost the bundle and owns it again.
@@ -45,7 +51,7 @@ func (f *flight) returned(d plan.Decision, o cluster.Ownership, now time.Time) b
 		return false
 	}
 	if o.State == event.Owned && o.Owner == d.Source {
-		f.handedBack = o.HandedBack && d.Destination != ""
+		f.version, f.handedBack = o.Version, o.HandedBack != 0 && d.Destination != ""
 		return true
 	}
 	f.advance(o, now)
@@ -86,8 +92,8 @@ func (m *Mover) reopen(ctx context.Context, d plan.Decision, c *claim, f *flight
 		if try == reopenTries || f.stalledIn == event.Assigning || !m.canReceive(ctx, d.Destination) {
 			again.Destination = ""
 		}
-		f = m.newFlight(ctx, again)
 		before := f.version
+		*f = flight{version: before}
 		next := m.unloadOnce(ctx, again, d.Source, c, f, false)
 		next.Attempts += out.Attempts
 		if o, err := m.o.Owners.Owner(ctx, d.Bundle, d.Source); !next.Moved() && (err != nil || o.Version == before) {

@@ -37,7 +37,8 @@ func newStalling(stalls int, in event.ServiceUnitState) *stalling {
 
 func (s *stalling) Owner(context.Context, string, ...string) (cluster.Ownership, error) {
 	if s.now.To != "" && !time.Now().Before(s.override) {
-		s.now = cluster.Ownership{Owner: a, State: event.Owned, Version: s.now.Version + 1, HandedBack: true}
+		s.now = cluster.Ownership{Owner: a, State: event.Owned, Version: s.now.Version + 1,
+			HandedBack: s.override.UnixMilli()}
 	}
 	return s.now, nil
 }
@@ -95,12 +96,26 @@ func TestABundleThatIsHandedBackIsReopened(t *testing.T) {
 				if err := s.Unload(ctx, stalledMove.Bundle, b); err != nil {
 					t.Fatal(err)
 				}
-				out = s.mover().Follow(ctx, stalledMove, time.Now().Add(15*time.Second))
+				out = s.mover().Follow(ctx, stalledMove, time.Now(), time.Now().Add(15*time.Second))
 			} else {
 				out = s.mover().Run(ctx, stalledMove)
 			}
 			if s.closed || !slices.Equal(s.asked, tc.asked) || !out.Moved() || !strings.Contains(out.Why, "handed it back") {
 				t.Errorf("%s: closed: %v, after unloads to %q; %s: %s", name, s.closed, s.asked, out.Result, out.Why)
+			}
+		})
+	}
+}
+
+// The next leader finds the bundle handed back to its source. That counts only if it happened after the move began.
+func TestOnlyAHandBackOfTheInheritedMoveIsReopened(t *testing.T) {
+	for age, want := range map[time.Duration]engine.Result{10 * time.Second: engine.Done, time.Hour: engine.Unknown} {
+		synctest.Test(t, func(t *testing.T) {
+			s, now := newStalling(0, ""), time.Now()
+			s.now.HandedBack = now.Add(-age).UnixMilli()
+			out := s.mover().Follow(t.Context(), stalledMove, now.Add(-time.Minute), now.Add(15*time.Second))
+			if out.Result != want || (len(s.asked) > 0) != (want == engine.Done) {
+				t.Errorf("handed back %v ago: %s after unloads to %q: %s", age, out.Result, s.asked, out.Why)
 			}
 		})
 	}

@@ -90,7 +90,8 @@ func (m *Mover) run(ctx context.Context, d plan.Decision, live contents) engine.
 	if guard.Reassigns(d) {
 		return m.reassign(ctx, d)
 	}
-	if why := m.changed(ctx, d); why != "" && ctx.Err() == nil {
+	present, why := m.changed(ctx, d)
+	if why != "" && ctx.Err() == nil {
 		return engine.Outcome{Result: engine.Skipped, Why: why}
 	}
 	if d.Action == plan.Split {
@@ -117,7 +118,7 @@ func (m *Mover) run(ctx context.Context, d plan.Decision, live contents) engine.
 	}
 	requested := m.o.Clock.Now()
 	c := m.newClaim(d.Bundle, topics)
-	out := m.transferTransactional(ctx, d, c, idle)
+	out := m.transferTransactional(ctx, d, c, &flight{version: present.Version}, idle)
 	if out = m.verify(ctx, d, out, want, requested, !refuses(before)); out.Owner != "" && len(connected) > 0 {
 		m.arrive(d, out.Owner, connected)
 	}
@@ -125,13 +126,13 @@ func (m *Mover) run(ctx context.Context, d plan.Decision, live contents) engine.
 }
 
 // transfer unloads a bundle, and again if it went to the wrong broker.
-func (m *Mover) transfer(ctx context.Context, d plan.Decision, c *claim, idle bool) engine.Outcome {
-	out := m.unload(ctx, d, d.Source, c, idle)
+func (m *Mover) transfer(ctx context.Context, d plan.Decision, c *claim, f *flight, idle bool) engine.Outcome {
+	out := m.unload(ctx, d, d.Source, c, f, idle)
 	for out.Attempts > 0 && out.Attempts < m.o.Attempts && m.again(ctx, d, out) {
 		if m.o.Clock.Sleep(ctx, restBefore) != nil {
 			break // stopped: what came of the request before stands
 		}
-		next := m.unload(ctx, d, out.Owner, c, false)
+		next := m.unload(ctx, d, out.Owner, c, f, false)
 		if next.Attempts == 0 || next.Result == engine.Refused {
 			out.Why += "; asking again: " + next.Why
 			break
@@ -142,25 +143,25 @@ func (m *Mover) transfer(ctx context.Context, d plan.Decision, c *claim, idle bo
 	return out
 }
 
-// changed says what has changed since the plan was made, "" if the decision still holds.
-func (m *Mover) changed(ctx context.Context, d plan.Decision) string {
+// changed returns the bundle's ownership, and what has changed since the plan was made; "" = the decision still holds.
+func (m *Mover) changed(ctx context.Context, d plan.Decision) (o cluster.Ownership, why string) {
 	if d.Destination != "" {
 		brokers, err := m.o.Cluster.BrokerIDs(ctx)
 		if err != nil {
-			return fmt.Sprintf("the registry cannot be read: %v", err)
+			return o, fmt.Sprintf("the registry cannot be read: %v", err)
 		}
 		if !slices.Contains(brokers, d.Destination) {
-			return fmt.Sprintf("the destination %s is no longer registered", d.Destination)
+			return o, fmt.Sprintf("the destination %s is no longer registered", d.Destination)
 		}
 	}
 	o, err := m.o.Owners.Owner(ctx, d.Bundle, d.Source, d.Destination)
 	if err != nil {
-		return fmt.Sprintf("the owner cannot be read: %v", err)
+		return o, fmt.Sprintf("the owner cannot be read: %v", err)
 	}
 	if o.Owner != d.Source || o.State != event.Owned {
-		return fmt.Sprintf("%s; the plan expected %s to own it", describe(o), d.Source)
+		return o, fmt.Sprintf("%s; the plan expected %s to own it", describe(o), d.Source)
 	}
-	return ""
+	return o, ""
 }
 
 // describe says where a bundle is, for the reason of an outcome.
@@ -189,7 +190,7 @@ func (m *Mover) request(ctx context.Context, send func(context.Context) error) (
 	switch {
 	case errors.As(err, &lock) && lock.NotHolder():
 		out = &engine.Outcome{Result: engine.Skipped, Why: err.Error()}
-	case wasRefused(err):
+	case cluster.WasRefused(err):
 		out = &engine.Outcome{Result: engine.Refused, Why: err.Error(), Attempts: 1}
 	default:
 		return going, end, nil, err
@@ -198,15 +199,9 @@ func (m *Mover) request(ctx context.Context, send func(context.Context) error) (
 	return nil, nil, out, err
 }
 
-// wasRefused reports whether a request or an event was refused, so that it changed nothing.
-func wasRefused(err error) bool {
-	var no interface{ Refused() bool }
-	return errors.As(err, &no) && no.Refused()
-}
-
 // unload asks a bundle's owner to unload it, and looks where it goes. It asks again only to reopen closed topics.
-func (m *Mover) unload(ctx context.Context, d plan.Decision, owner string, c *claim, idle bool) engine.Outcome {
-	f := m.newFlight(ctx, d)
+func (m *Mover) unload(ctx context.Context, d plan.Decision, owner string, c *claim, f *flight,
+	idle bool) engine.Outcome {
 	return m.reopen(ctx, d, c, f, m.unloadOnce(ctx, d, owner, c, f, idle))
 }
 
@@ -313,20 +308,19 @@ func (m *Mover) landed(ctx, going context.Context, d plan.Decision, c *claim, f 
 	}
 }
 
-// Follow looks what comes of a request that an earlier leader may have sent, until it can have no effect any more.
-func (m *Mover) Follow(ctx context.Context, d plan.Decision, until time.Time) engine.Outcome {
+// Follow looks what comes of a request that an earlier leader may have sent since begun, until it can have no effect
+// any more.
+func (m *Mover) Follow(ctx context.Context, d plan.Decision, begun, until time.Time) engine.Outcome {
 	if d.Topic != "" {
 		return followTopic(d)
 	}
-	for f := (&flight{}); ; {
+	for {
 		o, err := m.o.Owners.Owner(ctx, d.Bundle, d.Destination, d.Source)
 		out, settled := m.found(d, o, err)
-		switch transfers := err == nil && d.Action != plan.Split && d.Destination != ""; {
-		case transfers && o.HandedBack && o.Owner == d.Source && !settled:
-			f.handedBack = true
-			out, settled = m.reopen(ctx, d, m.newClaim(d.Bundle, nil), f, out), true
-		case transfers && f.advance(o, m.o.Clock.Now()):
-			until = f.until
+		if f := m.inherit(d, o, begun); f != nil && err == nil && !settled {
+			c := m.newClaim(d.Bundle, nil)
+			out.Result = engine.TimedOut
+			out, settled = m.reopen(ctx, d, c, f, m.awaitOverride(ctx, d, c, f, out)), true
 		}
 		out.Decision, out.Inherited = d, true
 		if settled && out.Moved() && d.Action != plan.Split {

@@ -98,11 +98,12 @@ func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, ref
 		why = "it fails its health check: " + owner.err.Error()
 	}
 	d.Why = outcome.Evacuates.Because(plan.S("source", b.Broker), plan.S("why", "it owns Ballast's topics, and "+why))
-	if m.changed(ctx, d) != "" {
+	present, change := m.changed(ctx, d)
+	if change != "" {
 		return engine.Outcome{} // another instance was faster
 	}
 	begun := m.o.Clock.Now()
-	out := m.transferTransactional(ctx, d, m.newClaim(d.Bundle, nil), false)
+	out := m.transferTransactional(ctx, d, m.newClaim(d.Bundle, nil), &flight{version: present.Version}, false)
 	out.Decision, out.Millis = d, m.o.Clock.Now().Sub(begun).Milliseconds()
 	return out
 }

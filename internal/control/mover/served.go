@@ -64,7 +64,12 @@ func (m *Mover) verify(ctx context.Context, d plan.Decision, out engine.Outcome,
 
 // moveBack takes a bundle from its new owner, records that in the outcome, and reports whether it has left.
 func (m *Mover) moveBack(ctx context.Context, d plan.Decision, out *engine.Outcome, want []cluster.TopicClients) bool {
-	back := m.transfer(ctx, m.wayBack(ctx, d, out.Owner), m.newClaim(d.Bundle, want), false)
+	way, f := m.wayBack(ctx, d, out.Owner), &flight{}
+	if !m.o.Reported {
+		o, _ := m.o.Owners.Owner(ctx, d.Bundle, out.Owner) // without a version, it is followed as without the log
+		f.version = o.Version
+	}
+	back := m.transfer(ctx, way, m.newClaim(d.Bundle, want), f, false)
 	out.Attempts += back.Attempts
 	if !back.Moved() {
 		out.Why = join(out.Why, "it could not be moved back: "+back.Why)

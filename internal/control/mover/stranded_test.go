@@ -79,7 +79,8 @@ func TestABundleReturnsIfItsClientsDoNotArrive(t *testing.T) {
 		w.owners[lower], w.unloaded[lower] = b, time.Now()
 		d := transfer(lower, a, b)
 		d.Why.Numbers = []plan.Number{plan.N("canary", 1)}
-		if out := (choosy{w, onB(false, false)}).mover().Follow(t.Context(), d, time.Now()); !out.Unreachable {
+		out := (choosy{w, onB(false, false)}).mover().Follow(t.Context(), d, time.Now(), time.Now())
+		if !out.Unreachable {
 			t.Errorf("%+v", out)
 		}
 	})

@@ -14,7 +14,7 @@ import (
 func (m *Mover) unloadTopic(ctx context.Context, d plan.Decision) (out engine.Outcome) {
 	start := m.o.Clock.Now()
 	defer func() { out.Decision, out.Millis = d, m.o.Clock.Now().Sub(start).Milliseconds() }()
-	if why := m.changed(ctx, d); why != "" && ctx.Err() == nil {
+	if _, why := m.changed(ctx, d); why != "" && ctx.Err() == nil {
 		return engine.Outcome{Result: engine.Skipped, Why: why}
 	}
 	counts := newCounts([]cluster.TopicClients{{Topic: d.Topic}})

@@ -41,7 +41,7 @@ func TestUnloadOfATopicLeavesItsBundle(t *testing.T) {
 	})
 	bubble(t, "has moved, or was an earlier leader's", func(t *testing.T, w *busy) {
 		w.owners[lower] = b
-		skipped, followed := w.mover().Run(t.Context(), d), w.mover().Follow(t.Context(), d, time.Now())
+		skipped, followed := w.mover().Run(t.Context(), d), w.mover().Follow(t.Context(), d, time.Now(), time.Now())
 		if skipped.Result != engine.Skipped || followed.Result != engine.Failed || len(w.asked) > 0 {
 			t.Errorf("%+v and %+v after %v", skipped, followed, w.asked)
 		}

@@ -1,10 +1,19 @@
 package cluster
 
-import "context"
+import (
+	"context"
+	"errors"
+)
 
-// Channel changes ownership by writing to the service unit state channel, as Pulsar's leader does. An error with a
-// Refused method that returns true means that nothing was written. A nil error means that the event is stored, but
-// another writer's can have come first.
+// WasRefused reports whether a request or an event was refused, so that it changed nothing. Such an error has a Refused
+// method that returns true.
+func WasRefused(err error) bool {
+	var no interface{ Refused() bool }
+	return errors.As(err, &no) && no.Refused()
+}
+
+// Channel changes ownership by writing to the service unit state channel, as Pulsar's leader does. Nothing was written
+// if the error WasRefused. A nil error means that the event is stored, but another writer's can have come first.
 type Channel interface {
 	// Release asks a bundle's owner to close its topics and pass it on.
 	Release(ctx context.Context, bundle, source, destination string) error
@@ -18,8 +27,6 @@ type Channel interface {
 // Handover is a transfer that begins as an unload without a destination.
 type Handover struct {
 	Bundle, Source, Destination string
-	// Owners follows the bundle meanwhile.
-	Owners Owners
 	// Unload asks the source itself to begin, which it can only while it is connected to the channel. With nil, the
 	// channel's writer begins, so that a source whose admin API is slow need not answer.
 	Unload func(context.Context) error

@@ -74,8 +74,9 @@ type Ownership struct {
 	State  event.ServiceUnitState
 
 	Version int64 // of its event on the ownership log; 0 = there is none
-	// HandedBack means that Pulsar's leader has forced it on Owner, and that no other broker had to give it up.
-	HandedBack bool
+	// HandedBack is when Pulsar's leader forced it on Owner while no other broker had to give it up, in Unix ms by that
+	// leader's clock; 0 = its last event is another.
+	HandedBack int64
 }
 
 // Owners tells who owns a bundle now, from the ownership log or, where there is none, from the brokers. likely are

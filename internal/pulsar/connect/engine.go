@@ -53,7 +53,7 @@ func (c *Cluster) Service(views source.View, o engine.Options) *leader.Service {
 	moves, rescues := c.moverOptions(leader.Locked(c.Admin, lock), views), c.moverOptions(c.Admin, views)
 	service := &leader.Service{Engine: o, Cluster: c.Admin, Viewer: views, Clock: cluster.SystemClock{},
 		Logger: c.Logger, Log: c.Topics, Lock: lock}
-	c.writeOwnership(service, &moves, &rescues)
+	c.writeOwnership(service, views, &moves, &rescues)
 	service.Mover = mover.New(moves)
 	service.Owned = source.Holdings{Cluster: c.Admin, Owners: views, Reported: o.Reported}.Track
 	service.Compatible, service.Rescue = c.compatible, c.rescue(views, rescues)

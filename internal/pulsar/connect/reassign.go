@@ -38,7 +38,7 @@ func (c *Cluster) cannotWriteOwnership() error {
 
 // writeOwnership lets a Service's mover and its rescue write to the channel, where that is supported. Both do so only
 // on the word of the watch, which the Service runs if it takes over.
-func (c *Cluster) writeOwnership(s *leader.Service, moves, rescues *mover.Options) {
+func (c *Cluster) writeOwnership(s *leader.Service, views source.View, moves, rescues *mover.Options) {
 	report := func(r cluster.Reassignment) {
 		if s.Reassigns != nil {
 			s.Reassigns(r)
@@ -55,8 +55,11 @@ func (c *Cluster) writeOwnership(s *leader.Service, moves, rescues *mover.Option
 	watch := reassign.NewWatch(c.Admin, c.Runtime, s.Clock, c.Logger)
 	watch.Checked = report
 	writer := &reassign.Writer{Log: c.Topics, Now: time.Now, Version: c.Admin.Version, Dead: watch.Dead,
-		CutOff: watch.CutOff, NoCoordinators: c.noCoordinators,
-		Disconnects: c.Runtime[advise.TransactionsKey] == "false" && c.Runtime[advise.MultiPhaseKey] != "false"}
+		CutOff: watch.CutOff, NoCoordinators: c.noCoordinators}
+	disconnects := c.Runtime[advise.TransactionsKey] == "false" && c.Runtime[advise.MultiPhaseKey] != "false"
+	if published, ok := views.(*source.Published); ok && disconnects {
+		writer.Await = published.AwaitVersion
+	}
 	s.Liveness, s.WatchLiveness = watch, watch.Run
 	moves.Liveness, moves.Channel = watch, leader.LockedChannel(writer, s.Lock)
 	rescues.Liveness, rescues.Channel = watch, writer

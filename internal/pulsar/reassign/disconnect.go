@@ -12,12 +12,8 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-const (
-	// followLimit is how long after its request a release can still be given a destination.
-	followLimit = 15 * time.Second
-	// followPoll is far shorter than the source takes to close a ledger.
-	followPoll = 2 * time.Millisecond
-)
+// followLimit is how long after its request a release can still be given a destination.
+const followLimit = 15 * time.Second
 
 // Disconnect implements cluster.Channel.
 //
@@ -29,7 +25,7 @@ const (
 // If the source is faster and frees the bundle, it is assigned as a lookup would do. A lookup can win that race, and a
 // transaction coordinator's can fail in it, which is why transactions must be disabled.
 func (w *Writer) Disconnect(ctx context.Context, h cluster.Handover) error {
-	if !w.Disconnects {
+	if w.Await == nil {
 		return refusal{errors.New("transfers do not disconnect clients first on this cluster")}
 	}
 	to := w.destination(h.Destination)
@@ -52,12 +48,12 @@ func (w *Writer) Disconnect(ctx context.Context, h cluster.Handover) error {
 
 // unload has the source write the first event. Its answer comes only after the second.
 func (w *Writer) unload(ctx context.Context, h cluster.Handover) error {
-	publisher, err := w.acquire(ctx) // now, because the second event must be quick
+	publisher, err := w.acquire(ctx) // opened now, because the second event must be quick
 	if err != nil {
 		return refusal{err}
 	}
-	defer w.relinquish(publisher, false)
-	o, err := h.Owners.Owner(ctx, h.Bundle)
+	w.relinquish(publisher, false)
+	o, err := w.Await(ctx, h.Bundle, 0)
 	if err != nil || o.State != event.Owned || o.Owner != h.Source || o.Version == 0 {
 		return refusal{fmt.Errorf("the channel does not show that %s owns the bundle", h.Source)}
 	}
@@ -67,9 +63,7 @@ func (w *Writer) unload(ctx context.Context, h cluster.Handover) error {
 	var directed error
 	var director sync.WaitGroup
 	director.Go(func() { directed = w.direct(following, h, o.Version+1) })
-	err = h.Unload(ctx)
-	var no interface{ Refused() bool }
-	if errors.As(err, &no) && no.Refused() {
+	if err = h.Unload(ctx); cluster.WasRefused(err) {
 		stop()
 	}
 	director.Wait()
@@ -82,14 +76,12 @@ func (w *Writer) direct(ctx context.Context, h cluster.Handover, release int64) 
 	ctx, cancel := context.WithTimeout(ctx, followLimit)
 	defer cancel()
 	for awaited := release; ; {
-		o, err := h.Owners.Owner(ctx, h.Bundle)
+		o, err := w.Await(ctx, h.Bundle, awaited)
+		if err != nil {
+			return fmt.Errorf("the release of %s did not show on the channel: %w", h.Bundle, err)
+		}
 		next := event.ServiceUnitStateData{DstBroker: h.Destination, VersionID: o.Version + 1}
 		switch {
-		case err != nil || o.Version < awaited:
-			if err := (cluster.SystemClock{}).Sleep(ctx, followPoll); err != nil {
-				return fmt.Errorf("the release of %s did not show on the channel: %w", h.Bundle, err)
-			}
-			continue
 		case o.Version == release && o.State == event.Releasing && o.Owner == h.Source && o.To == "":
 			next.State, next.SourceBroker, next.Force = event.Releasing, h.Source, true
 		case o.Version == release+1 && o.State == event.Free:
@@ -97,7 +89,12 @@ func (w *Writer) direct(ctx context.Context, h cluster.Handover, release int64) 
 		default:
 			return nil
 		}
-		if err := w.publish(ctx, h.Bundle, next); err != nil {
+		publisher, err := w.acquire(ctx)
+		if err != nil {
+			return err
+		}
+		err = w.publish(ctx, publisher, h.Bundle, next)
+		if w.relinquish(publisher, err != nil); err != nil {
 			return err
 		}
 		awaited = next.VersionID

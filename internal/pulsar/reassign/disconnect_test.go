@@ -16,24 +16,31 @@ import (
 
 const busy, planned = "busy:8080", "planned:8080"
 
-// Owner implements cluster.Owners.
-func (c channel) Owner(_ context.Context, bundle string, _ ...string) (cluster.Ownership, error) {
+func (c channel) owner(bundle string) cluster.Ownership {
 	view, _ := c.replay()
 	r, _ := view.Get(bundle)
 	o := cluster.Ownership{State: r.State(), Owner: r.Owner(), Version: r.Data.VersionID}
 	if o.State == event.Releasing {
 		o.Owner, o.To = r.Data.SourceBroker, r.Data.DstBroker
 	}
-	return o, nil
+	return o
 }
 
-func (c channel) handover() cluster.Handover {
-	return cluster.Handover{Bundle: "x", Source: busy, Destination: planned, Owners: c}
+// await is Writer.Await, from a reader that lags by up to 2ms.
+func (c channel) await(ctx context.Context, bundle string, version int64) (o cluster.Ownership, err error) {
+	for o = c.owner(bundle); o.Version < version && err == nil; o = c.owner(bundle) {
+		err = cluster.SystemClock{}.Sleep(ctx, 2*time.Millisecond)
+	}
+	return o, err
 }
 
-func disconnecting(log topics.Log, transactions bool) *reassign.Writer {
+func handover() cluster.Handover {
+	return cluster.Handover{Bundle: "x", Source: busy, Destination: planned}
+}
+
+func (c channel) disconnecting(log topics.Log, transactions bool) *reassign.Writer {
 	w := newWriter(log, "4.2.4")
-	w.Disconnects, w.NoCoordinators = true, func(context.Context, string) bool { return !transactions }
+	w.Await, w.NoCoordinators = c.await, func(context.Context, string) bool { return !transactions }
 	return w
 }
 
@@ -52,12 +59,12 @@ func TestDisconnectNamesTheDestinationLast(t *testing.T) {
 					c.put("x", &record{State: event.Splitting, SourceBroker: busy, VersionID: 3})
 				}
 				time.Sleep(time.Second)
-				if o, _ := c.Owner(t.Context(), "x"); o.State == event.Releasing {
+				if c.owner("x").State == event.Releasing {
 					c.put("x", &record{State: event.Free, SourceBroker: busy, VersionID: 4})
 				}
 			})
 			log := faultyLog{Log: c, rnd: rand.New(rand.NewPCG(seed, 2))}
-			h := c.handover()
+			h := handover()
 			if seed%2 == 0 {
 				h.Unload = func(context.Context) error {
 					dawdle(rand.New(rand.NewPCG(seed, 3)))
@@ -65,7 +72,7 @@ func TestDisconnectNamesTheDestinationLast(t *testing.T) {
 					return nil
 				}
 			}
-			err := disconnecting(log, false).Disconnect(t.Context(), h)
+			err := c.disconnecting(log, false).Disconnect(t.Context(), h)
 			broker.Wait()
 			view, history := c.replay()
 			last, _ := view.Get("x")
@@ -90,11 +97,11 @@ func TestDisconnectNamesTheDestinationLast(t *testing.T) {
 func TestDisconnectIsRefusedWhereItIsNeedlessOrUnsafe(t *testing.T) {
 	c := newChannel(t)
 	c.put("x", &record{State: event.Owned, DstBroker: busy, VersionID: 2})
-	upgraded := disconnecting(c, false)
+	upgraded := c.disconnecting(c, false)
 	upgraded.Version = newWriter(c, "5.0.1").Version
 	for name, w := range map[string]*reassign.Writer{"Pulsar's setting": newWriter(c, "4.2.4"), "Pulsar 5": upgraded,
-		"transactions": disconnecting(c, true)} {
-		err := w.Disconnect(t.Context(), c.handover())
+		"transactions": c.disconnecting(c, true)} {
+		err := w.Disconnect(t.Context(), handover())
 		if _, history := c.replay(); !refused(err) || len(history) != 1 {
 			t.Errorf("%s: %v, after %d events", name, err, len(history)-1)
 		}
@@ -105,9 +112,9 @@ func TestNothingIsWrittenForASourceThatCannotReachTheChannel(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newChannel(t)
 		c.put("x", &record{State: event.Owned, DstBroker: busy, VersionID: 2})
-		h := c.handover()
+		h := handover()
 		h.Unload = func(context.Context) error { return context.DeadlineExceeded }
-		err := disconnecting(c, false).Disconnect(t.Context(), h)
+		err := c.disconnecting(c, false).Disconnect(t.Context(), h)
 		if _, history := c.replay(); err == nil || refused(err) || len(history) != 1 {
 			t.Errorf("%v, after %d events", err, len(history)-1)
 		}

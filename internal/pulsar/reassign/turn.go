@@ -25,22 +25,24 @@ func (t *turn) take(ctx context.Context) error {
 
 func (t *turn) pass() { <-t.taken }
 
-// once keeps the first result of a check that its caller's context outlasts.
-func once(check func(context.Context) error) func(context.Context) error {
+// once keeps the first answer to a question that its caller's context outlasts.
+func once[T any](ask func(context.Context) (T, error)) func(context.Context) (T, error) {
 	var (
-		asking turn
-		result error
-		known  bool
+		asking  turn
+		answer  T
+		failure error
+		known   bool
 	)
-	return func(ctx context.Context) error {
+	return func(ctx context.Context) (T, error) {
 		if err := asking.take(ctx); err != nil {
-			return err
+			var none T
+			return none, err
 		}
 		defer asking.pass()
 		if !known {
-			result = check(ctx)
+			answer, failure = ask(ctx)
 			known = ctx.Err() == nil
 		}
-		return result
+		return answer, failure
 	}
 }

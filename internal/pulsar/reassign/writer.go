@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/model/advise"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/tableview/ownership"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -39,8 +40,9 @@ type Writer struct {
 	// NoCoordinators reports whether transactions are known to be disabled, and can ask a responsive broker. Only then
 	// can a live broker be forced, because its successor can fail to recover a transaction buffer. It may be nil.
 	NoCoordinators func(ctx context.Context, broker string) bool
-	// Disconnects allows Disconnect, which needs real time. It is used only on versions that leak pending writes.
-	Disconnects bool
+	// Await returns a bundle's ownership as soon as a standing reader of the channel has seen at least a version of it.
+	// With nil, Disconnect is refused.
+	Await func(ctx context.Context, bundle string, version int64) (cluster.Ownership, error)
 
 	opening turn // to open the publisher
 	reading turn // to use view and read
@@ -102,7 +104,8 @@ func (w *Writer) write(ctx context.Context, bundle, destination string, next eve
 	if err != nil {
 		return 0, refusal{err}
 	}
-	defer w.relinquish(publisher, false)
+	failed := false
+	defer func() { w.relinquish(publisher, failed) }()
 	view, read, err := w.currentView(ctx)
 	if err != nil {
 		return 0, refusal{err}
@@ -117,21 +120,19 @@ func (w *Writer) write(ctx context.Context, bundle, destination string, next eve
 	}
 	ctx, cancel := context.WithTimeout(ctx, viewLife-w.Now().Sub(read))
 	defer cancel()
-	return next.VersionID, w.publish(ctx, bundle, next)
+	err = w.publish(ctx, publisher, bundle, next)
+	failed = err != nil
+	return next.VersionID, err
 }
 
 // publish sends an event that has its version.
-func (w *Writer) publish(ctx context.Context, bundle string, next event.ServiceUnitStateData) (err error) {
+func (w *Writer) publish(ctx context.Context, publisher topics.Publisher, bundle string,
+	next event.ServiceUnitStateData) error {
 	next.Timestamp = w.Now().UnixMilli()
 	payload, err := json.Marshal(&next)
 	if err != nil {
 		return fmt.Errorf("encode the ownership of %s: %w", bundle, err)
 	}
-	publisher, err := w.acquire(ctx)
-	if err != nil {
-		return err
-	}
-	defer func() { w.relinquish(publisher, err != nil) }()
 	if _, err := publisher.Publish(ctx, bundle, payload); err != nil {
 		return fmt.Errorf("write the ownership of %s: %w", bundle, err)
 	}
@@ -149,9 +150,35 @@ func (w *Writer) mayForce(ctx context.Context, view *ownership.Snapshot, bundle 
 
 // destination holds the questions to one broker, each answered at most once.
 type destination struct {
-	checkVersion   func(context.Context) error
-	leaksWrites    func(context.Context) error // nil if its version does
-	noCoordinators func(context.Context) error
+	version         func(context.Context) (string, error)
+	transactionsOff func(context.Context) (bool, error)
+}
+
+// checkVersion returns an error unless ownership can be written on the broker's version.
+func (d *destination) checkVersion(ctx context.Context) error {
+	version, err := d.version(ctx)
+	if err != nil {
+		return err
+	}
+	return CheckVersion(version)
+}
+
+// leaksWrites returns an error unless the transfers of the broker's version leak pending writes.
+func (d *destination) leaksWrites(ctx context.Context) error {
+	version, err := d.version(ctx)
+	if err == nil && !advise.LeaksWrites(version, "true") {
+		err = fmt.Errorf("the transfers of Pulsar %s need no help", version)
+	}
+	return err
+}
+
+// noCoordinators returns an error unless transactions are known to be disabled.
+func (d *destination) noCoordinators(ctx context.Context) error {
+	off, err := d.transactionsOff(ctx)
+	if err == nil && !off {
+		err = errors.New("transactions may be enabled")
+	}
+	return err
 }
 
 // destination returns the questions to a broker, which the events within viewReuse share.
@@ -163,25 +190,9 @@ func (w *Writer) destination(broker string) *destination {
 	}
 	if w.asked[broker] == nil {
 		w.asked[broker] = &destination{
-			checkVersion: once(func(ctx context.Context) error {
-				version, err := w.Version(ctx, broker)
-				if err != nil {
-					return err
-				}
-				return CheckVersion(version)
-			}),
-			leaksWrites: once(func(ctx context.Context) error {
-				version, err := w.Version(ctx, broker)
-				if err == nil && !advise.LeaksWrites(version, "true") {
-					err = fmt.Errorf("the transfers of Pulsar %s need no help", version)
-				}
-				return err
-			}),
-			noCoordinators: once(func(ctx context.Context) error {
-				if w.NoCoordinators == nil || !w.NoCoordinators(ctx, broker) {
-					return errors.New("transactions may be enabled")
-				}
-				return nil
+			version: once(func(ctx context.Context) (string, error) { return w.Version(ctx, broker) }),
+			transactionsOff: once(func(ctx context.Context) (bool, error) {
+				return w.NoCoordinators != nil && w.NoCoordinators(ctx, broker), nil
 			}),
 		}
 	}

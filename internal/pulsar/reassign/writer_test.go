@@ -250,7 +250,7 @@ func TestNothingIsTakenFromABrokerThatIsCutOff(t *testing.T) {
 	c.put("owned", &record{State: event.Owned, DstBroker: "live:8080", VersionID: 2})
 	c.put("asked", &record{State: event.Releasing, SourceBroker: "live:8080", DstBroker: "a:8080", VersionID: 3})
 	w := newWriter(c, "4.2.4")
-	w.NoCoordinators, w.Disconnects = func(context.Context, string) bool { return true }, true
+	w.NoCoordinators, w.Await = func(context.Context, string) bool { return true }, c.await
 	w.CutOff = func(broker string) bool { return broker == "live:8080" }
 	for i, err := range []error{w.Release(t.Context(), "owned", "live:8080", "a:8080"),
 		w.Force(t.Context(), "asked", "live:8080", "a:8080"),

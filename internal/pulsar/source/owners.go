@@ -2,6 +2,7 @@ package source
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -31,6 +32,7 @@ type owners struct {
 	mu       sync.Mutex
 	fold     *ownership.Fold
 	watchers []func(OwnershipEvent)
+	folded   chan struct{}       // closed when the fold next changes; nil = nobody is waiting for that
 	changed  map[string]struct{} // bundles whose record changed since changes was called
 	anew     bool                // bundles came or went since, or everything was read again
 	looked   bool                // changes was called
@@ -77,6 +79,7 @@ func (o *owners) Apply(m topics.Message) {
 	if !o.looked {
 		o.backlog = in.At
 	}
+	o.wake()
 	watchers := slices.Clone(o.watchers)
 	o.mu.Unlock()
 	if fault != nil {
@@ -116,6 +119,35 @@ func (o *owners) owner(bundle string) (cluster.Ownership, error) {
 	}
 	record, _ := s.Get(bundle)
 	return owned(bundle, record), nil
+}
+
+// await returns a bundle's ownership once its record is readable and has at least a version.
+func (o *owners) await(ctx context.Context, bundle string, version int64) (cluster.Ownership, error) {
+	for {
+		o.mu.Lock()
+		if o.folded == nil {
+			o.folded = make(chan struct{})
+		}
+		folded := o.folded
+		o.mu.Unlock()
+		present, err := o.owner(bundle)
+		if err == nil && present.Version >= version {
+			return present, nil
+		}
+		select {
+		case <-folded:
+		case <-ctx.Done():
+			return present, errors.Join(err, ctx.Err())
+		}
+	}
+}
+
+// wake has the calls of await look again. The caller holds mu.
+func (o *owners) wake() {
+	if o.folded != nil {
+		close(o.folded)
+		o.folded = nil
+	}
 }
 
 // all is the owner of every bundle, in the order of their names.
@@ -176,7 +208,9 @@ func owned(bundle string, record *ownership.Record) cluster.Ownership {
 	}
 	if record != nil {
 		o.Version = record.Data.VersionID
-		o.HandedBack = o.State == event.Owned && record.Data.Force && record.Data.SourceBroker == ""
+		if o.State == event.Owned && record.Data.Force && record.Data.SourceBroker == "" {
+			o.HandedBack = record.Data.Timestamp
+		}
 	}
 	return o
 }
@@ -186,4 +220,5 @@ func (o *owners) take(other *owners) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.fold, o.backlog, o.anew = other.fold, other.backlog, true
+	o.wake()
 }

@@ -245,3 +245,9 @@ func (v *Published) Owner(ctx context.Context, bundle string, likely ...string) 
 	}
 	return v.owners.owner(bundle)
 }
+
+// AwaitVersion returns a bundle's ownership as soon as the ownership log has shown at least a version of it. It fails
+// only when ctx ends. The view must be running.
+func (v *Published) AwaitVersion(ctx context.Context, bundle string, version int64) (cluster.Ownership, error) {
+	return v.owners.await(ctx, bundle, version)
+}
