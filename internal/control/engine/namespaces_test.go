@@ -55,6 +55,9 @@ func TestANamespaceIsBlamedInsteadOfBrokers(t *testing.T) {
 			o.Result, o.Owner, o.Unserved, o.Unloadable = engine.Failed, a, true, true
 		}, 1, "NAMESPACE_CANNOT_LOAD"},
 		"its consumers never reconnect": {loseConsumers, 1, "CLIENTS_DO_NOT_RECONNECT"},
+		"its topic no longer exists": {func(o *engine.Outcome) {
+			o.Absent = []engine.Absent{{Topic: "non-persistent://" + ns + "/t", Subscription: "audit", Before: 1, Missing: true}}
+		}, 1, "TOPIC_MISSING_AFTER_MOVE"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newHarmRig(t)

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -202,6 +203,15 @@ func TestReliefDoesNotWaitForSlowMoves(t *testing.T) {
 	r.resize(4, 80)
 	r.cycleWanting(r.relief(5, 3))
 	r.expect([]int{2, 1, 5}, nil)
+}
+
+func TestReliefWaitsForItsOwnStepUntilThatHasStalled(t *testing.T) {
+	r := newStepRig(t, []float64{60, 20, 20}, []float64{20}, []float64{20})
+	r.cycleWanting(r.relief(1, 1), r.relief(2, 2))
+	for stalls := r.now.Add(30 * time.Second); r.now.Before(stalls); r.cycleWanting() {
+		r.expect([]int{1}, []int{2})
+	}
+	r.expect([]int{1, 2}, nil)
 }
 
 // Any plan ends without waiting for a timeout. If its moves form no cycle, no broker is on the way loaded beyond the
