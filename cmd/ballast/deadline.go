@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
-// boundedCommands read a cluster or do a dry run on it, and then exit.
+// boundedCommands read a cluster or act on it, and then exit.
 var boundedCommands = []string{"doctor", "plan", "brokers", "bundles", "whatif", "restart-gate", "log", "explain",
 	"config", "report", "drain", "move", "unload", "split", "place", "rollout restart", "migrate plan", "manager show",
 	"manager check", "manager switch"}
@@ -30,51 +32,64 @@ var errTimeout = errors.New("the cluster did not answer in time")
 // abandonKey marks a context whose value is a function that makes the process exit without waiting for its command.
 type abandonKey struct{}
 
-// addTimeouts gives each of boundedCommands below a command its --timeout.
+// addTimeouts gives each of boundedCommands below a command its --timeout. Those of actsAtOnce get the default one.
 func addTimeouts(parent *cobra.Command) {
 	for _, cmd := range parent.Commands() {
 		addTimeouts(cmd)
-		if _, name, _ := strings.Cut(cmd.CommandPath(), " "); !slices.Contains(boundedCommands, name) {
+		limit := defaultTimeout
+		switch _, name, _ := strings.Cut(cmd.CommandPath(), " "); {
+		case slices.Contains(boundedCommands, name):
+			usage := "maximum time for reading the cluster"
+			if name == "doctor" {
+				limit = doctorTimeout
+			}
+			if cmd.Flags().Lookup("execute") != nil {
+				usage = "maximum time for a dry run, or without progress with --execute"
+			}
+			cmd.Flags().DurationVar(&limit, "timeout", limit, usage+"; 0 = no limit")
+		case !slices.Contains(actsAtOnce, name):
 			continue
 		}
-		limit, usage := defaultTimeout, "maximum time for reading the cluster"
-		if cmd.Name() == "doctor" {
-			limit = doctorTimeout
-		}
-		if cmd.Flags().Lookup("execute") != nil {
-			usage = "maximum time for a dry run"
-		}
-		cmd.Flags().Duration("timeout", limit, usage+"; 0 = no limit")
 		run := cmd.RunE
 		cmd.RunE = func(cmd *cobra.Command, args []string) error {
-			return withDeadline(cmd, func() error { return run(cmd, args) })
+			return withDeadline(cmd, limit, func() error { return run(cmd, args) })
 		}
 	}
 }
 
-// withDeadline runs a command until its --timeout, to which the times that it was told to wait are added.
-func withDeadline(cmd *cobra.Command, run func() error) error {
-	limit, _ := cmd.Flags().GetDuration("timeout") // addTimeouts has defined it
-	open := flagIsSet(cmd, "execute") || runsUntilStopped(cmd)
-	if open && limit != 0 && cmd.Flags().Changed("timeout") {
-		return fmt.Errorf("--timeout is %v, but it does not apply with --execute or --follow: remove it", limit)
+// withDeadline runs a command until a limit, to which the times that it was told to wait are added. An operation can
+// take hours, so with --execute the time starts again whenever it makes progress.
+func withDeadline(cmd *cobra.Command, limit time.Duration, run func() error) error {
+	if runsUntilStopped(cmd) && limit != 0 && cmd.Flags().Changed("timeout") {
+		return fmt.Errorf("--timeout is %v, but it does not apply with --follow: remove it", limit)
 	}
-	if open || limit == 0 {
+	if runsUntilStopped(cmd) || limit == 0 {
 		return run()
 	}
-	for _, name := range []string{"wait", "watch", "calm"} {
+	waits, executes := []string{"wait", "watch", "calm"}, flagIsSet(cmd, "execute")
+	if executes {
+		waits = append(waits, "follow", "hold", "limit")
+	}
+	for _, name := range waits {
 		more, _ := cmd.Flags().GetDuration(name) // 0 if the command has no such flag
 		limit += more
 	}
-	ctx, cancel := context.WithTimeoutCause(cmd.Context(), limit, errTimeout)
+	bound, after, advice := context.WithTimeoutCause, limit.String(), "run ballast doctor"
+	if executes {
+		bound, after = cluster.WhileProgressing, after+" without progress"
+	}
+	ctx, cancel := bound(cmd.Context(), limit, errTimeout)
 	defer cancel()
-	if abandon, ok := ctx.Value(abandonKey{}).(context.CancelFunc); ok {
+	if abandon, ok := ctx.Value(abandonKey{}).(context.CancelFunc); ok && !executes {
 		defer time.AfterFunc(limit+timeoutGrace, abandon).Stop() // the client library can ignore a context
+	}
+	if cmd.Flags().Lookup("timeout") != nil {
+		advice += ", or raise --timeout"
 	}
 	cmd.SetContext(ctx)
 	err := run()
 	if _, printed := errors.AsType[exitCode](err); err != nil && !printed && timedOut(ctx) {
-		return fmt.Errorf("%w: stopped after %v; run ballast doctor, or raise --timeout: %w", errTimeout, limit, err)
+		return fmt.Errorf("%w: stopped after %s; %s: %w", errTimeout, after, advice, err)
 	}
 	return err
 }

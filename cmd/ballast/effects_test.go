@@ -31,17 +31,21 @@ func overlaid(t *testing.T, e *simulate.Embedded, bodies map[string]string) (env
 	return []string{"BALLAST_SERVICE_URL=simulated://" + server.Listener.Addr().String()}
 }
 
+// orderBundles returns the bundles of shop/orders, and the owner of the first.
+func orderBundles(t *testing.T, e *simulate.Embedded) (bundles []string, owner string) {
+	t.Helper()
+	bundles, err := e.Bundles(t.Context(), "shop/orders")
+	if err == nil {
+		owner, err = e.OwnerOf(t.Context(), bundles[0])
+	}
+	noError(t, err)
+	return bundles, owner
+}
+
 func TestPlansNameExclusiveProducers(t *testing.T) {
 	t.Parallel()
 	e, _ := embeddedCluster(t, simulate.DemoCluster(1), simulate.EmbeddedOptions{SelfDriven: true})
-	bundles, err := e.Bundles(t.Context(), "shop/orders")
-	if err != nil {
-		t.Fatal(err)
-	}
-	owner, err := e.OwnerOf(t.Context(), bundles[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	bundles, owner := orderBundles(t, e)
 	bodies := map[string]string{
 		"/broker-stats/topics": fmt.Sprintf(`{"shop/orders": {%q: {"persistent": {
 			"persistent://shop/orders/election": {"producerCount": 1}, "persistent://shop/orders/plain": {"producerCount": 1},
@@ -100,14 +104,7 @@ func TestCommandsReadOwnershipInTheMetadataStore(t *testing.T) {
 func TestCommandsRefuseToDeleteANonPersistentTopic(t *testing.T) {
 	t.Parallel()
 	e, _ := embeddedCluster(t, simulate.DemoCluster(1), simulate.EmbeddedOptions{SelfDriven: true})
-	bundles, err := e.Bundles(t.Context(), "shop/orders")
-	if err != nil {
-		t.Fatal(err)
-	}
-	owner, err := e.OwnerOf(t.Context(), bundles[0])
-	if err != nil {
-		t.Fatal(err)
-	}
+	bundles, owner := orderBundles(t, e)
 	const topic = "non-persistent://shop/orders/ticks"
 	environ := overlaid(t, e, map[string]string{
 		"/broker-stats/topics": fmt.Sprintf(`{"shop/orders": {%q: {"non-persistent": {%q: {}}}}}`,

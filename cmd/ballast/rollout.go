@@ -231,7 +231,7 @@ func (a *app) rollout(ctx context.Context, p *rollout.Plan, o rolloutOptions, fl
 	err = r.Run(ctx)
 	var stopped *rollout.Stopped
 	if errors.As(err, &stopped) {
-		if ctx.Err() != nil {
+		if ctx.Err() != nil && !timedOut(ctx) {
 			stopped.Err = errors.New("interrupted")
 		}
 		stopped.Drained = stillDrained(ctx, shared, stopped)

@@ -69,7 +69,7 @@ func SendAcknowledged(ctx context.Context, log topics.Log, c cluster.Cluster, k 
 }
 
 // Next is the next record of the decision log, for whoever waits for what the leader does. It gives up when nobody has
-// led for half a minute: a failover takes less.
+// led for half a minute: a failover takes less. Each record counts as cluster.Progressed.
 func Next(ctx context.Context, c cluster.Cluster, sub topics.Subscription) (engine.Record, error) {
 	const silence, looks = 10 * time.Second, 3
 	for alone := 0; alone < looks; {
@@ -80,6 +80,7 @@ func Next(ctx context.Context, c cluster.Cluster, sub topics.Subscription) (engi
 		switch {
 		case err == nil:
 			if r, err := engine.DecodeRecord(m.Payload); err == nil { // else a tombstone, or of a newer version
+				cluster.Progressed(ctx)
 				return r, nil
 			}
 			continue

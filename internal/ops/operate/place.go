@@ -74,6 +74,7 @@ func (l *Live) place(ctx context.Context, namespace string, names []string, o Or
 		if _, _, err := l.owned(ctx, name); err != nil { // adds the owners that load reports omit
 			return nil, err
 		}
+		cluster.Progressed(ctx)
 	}
 	read := l.Ordered
 	if o.Execute { // no leader checks these assignments against the drains
@@ -98,6 +99,7 @@ func (l *Live) place(ctx context.Context, namespace string, names []string, o Or
 		}
 		out.Decision, out.Millis = d, time.Since(start).Milliseconds()
 		cy.Outcomes = append(cy.Outcomes, out)
+		cluster.Progressed(ctx)
 	}
 	return cy, l.transferMisplaced(ctx, o, cy.Outcomes)
 }

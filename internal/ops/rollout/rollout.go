@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -154,7 +155,7 @@ func (r *Rollout) next(ctx context.Context, at *Stopped) ([]string, error) {
 	}
 	for _, id := range batch[1:] {
 		at.Step = "waiting to drain " + id
-		if err := r.Restarter.Ready(ctx, id); err != nil {
+		if err := step(ctx, r.Restarter.Ready(ctx, id)); err != nil {
 			return nil, err
 		}
 	}
@@ -187,7 +188,7 @@ func (r *Rollout) restart(ctx context.Context, batch []string, at *Stopped) erro
 		return err
 	}
 	for i, id := range batch { // it may have left the registry only because it lost its metadata session
-		if err := ended[i](ctx); err != nil {
+		if err := step(ctx, ended[i](ctx)); err != nil {
 			at.Left, at.Restarting = slices.Insert(at.Left, 0, id), []string{id}
 			return err
 		}
@@ -218,8 +219,8 @@ func (r *Rollout) restartAll(ctx context.Context, batch []string, ended []Ended,
 	var restarts sync.WaitGroup
 	for i, id := range batch {
 		restarts.Go(func() {
-			if errs[i] = r.Restarter.Restart(ctx, id); errs[i] == nil {
-				errs[i] = ended[i](ctx)
+			if errs[i] = step(ctx, r.Restarter.Restart(ctx, id)); errs[i] == nil {
+				errs[i] = step(ctx, ended[i](ctx))
 			}
 		})
 	}
@@ -241,10 +242,16 @@ func (r *Rollout) await(ctx context.Context, next string, excused ...string) err
 	if s, ok := r.Restarter.(*statefulSets); ok {
 		s.excused = excused
 	}
-	if err := r.Restarter.Ready(ctx, next); err != nil {
+	if err := step(ctx, r.Restarter.Ready(ctx, next)); err != nil {
 		return err
 	}
-	return r.Gate(ctx, next)
+	return step(ctx, r.Gate(ctx, next))
+}
+
+// step takes the result of a step that can last as long as the rollout's limit, and counts its end as progress.
+func step(ctx context.Context, err error) error {
+	cluster.Progressed(ctx)
+	return err
 }
 
 // undrain returns a broker to service, and proves that clients can use it unless its restart is still to come.
@@ -267,7 +274,7 @@ func (r *Rollout) undrain(ctx context.Context, id string, at *Stopped) error {
 	if len(at.Left) > 0 {
 		next = at.Left[0]
 	}
-	if err := r.Prove(ctx, id, next); err != nil {
+	if err := step(ctx, r.Prove(ctx, id, next)); err != nil {
 		return r.withdraw(ctx, id, at, err)
 	}
 	return nil
