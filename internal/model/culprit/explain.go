@@ -8,7 +8,6 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/model/topicrank"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -106,7 +105,7 @@ func explain(all []partition, current bool, m TrafficMeasure) *Attribution {
 	}
 	a := &Attribution{Measure: m, Before: math.Round(before), During: math.Round(now),
 		Arrived: math.Round(100*arrived/now) / 100}
-	topics := groupBy(all, topicrank.TopicOf)
+	topics := groupBy(all, cluster.WithoutPartition)
 	// Topics with an unknown past would dilute the growth of the others.
 	knownBefore := before - (now - known)
 	named := outstanding(topics, groupBy(all, func(string) string { return "" }), knownBefore, known, now, m)

@@ -3,9 +3,9 @@ package delay
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -87,7 +87,7 @@ func compare(readings []*load.DelayReadings) *comparison {
 		}
 		alone := share(topics, deliveryWaits) < most
 		for _, t := range topics {
-			switch namespace, partitioned := event.NamespaceOf(t.Bundle), PartitionedTopic(t.Topic); {
+			switch namespace, partitioned := event.NamespaceOf(t.Bundle), cluster.PartitionedTopic(t.Topic); {
 			case deliveryWaits(t) && alone:
 				c.lagging[namespace] = append(c.lagging[namespace], i)
 			case t.Write+t.Longest == 0 && t.Rate > 0 && partitioned != "":
@@ -189,7 +189,7 @@ func (c *comparison) waitTogether(broker int, topics []load.TopicWait) bool {
 func (c *comparison) fallsShort(broker int, topics []load.TopicWait) bool {
 	short := func(t load.TopicWait) bool {
 		if c.ownWait(broker, t) {
-			return t.Growth >= grown || c.flowing[PartitionedTopic(t.Topic)].besides(broker)
+			return t.Growth >= grown || c.flowing[cluster.PartitionedTopic(t.Topic)].besides(broker)
 		}
 		return t.Paused && t.Growth >= grown && !c.slowWrites.besides(broker)
 	}
@@ -215,9 +215,4 @@ func share(topics []load.TopicWait, holds func(load.TopicWait) bool) float64 {
 
 func filter(topics []load.TopicWait, keep func(load.TopicWait) bool) []load.TopicWait {
 	return slices.DeleteFunc(slices.Clone(topics), func(t load.TopicWait) bool { return !keep(t) })
-}
-
-// PartitionedTopic returns the name of the topic that a partition belongs to, or "" if it is no partition.
-func PartitionedTopic(name string) string {
-	return name[:max(0, strings.LastIndex(name, "-partition-"))]
 }

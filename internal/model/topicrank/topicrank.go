@@ -61,19 +61,6 @@ type Topic struct {
 	Load
 }
 
-// TopicOf returns the topic that a partition belongs to. Any other name is its own topic.
-func TopicOf(name string) string {
-	const infix = "-partition-"
-	at := strings.LastIndex(name, infix)
-	if at < 0 {
-		return name
-	}
-	if index := name[at+len(infix):]; index == "" || strings.Trim(index, "0123456789") != "" {
-		return name
-	}
-	return name[:at]
-}
-
 // SortKeys are the values of Query.Sort.
 var SortKeys = []string{"bytes", "messages", "entries", "backlog", "clients", "growth"}
 
@@ -119,7 +106,7 @@ func (q *Query) selector() func(*Partition) bool {
 	return func(p *Partition) bool {
 		return (q.Broker == "" || p.Broker == q.Broker) && (q.Bundle == "" || p.Bundle == q.Bundle) &&
 			(q.Namespace == "" || event.NamespaceOf(p.Bundle) == q.Namespace) &&
-			(q.Topic == "" || p.Name == q.Topic || TopicOf(p.Name) == q.Topic) &&
+			(q.Topic == "" || p.Name == q.Topic || cluster.WithoutPartition(p.Name) == q.Topic) &&
 			(system || event.IsOrdinary(p.Bundle)) && (search == "" || strings.Contains(strings.ToLower(p.Name), search))
 	}
 }
@@ -147,7 +134,7 @@ func Rank(all []Partition, q Query) Ranking {
 		if !selects(p) {
 			continue
 		}
-		name := TopicOf(p.Name)
+		name := cluster.WithoutPartition(p.Name)
 		t := byName[name]
 		if t == nil {
 			t = &Topic{Name: name}

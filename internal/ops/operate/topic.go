@@ -7,7 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
-	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -17,7 +17,7 @@ func (l *Live) UnloadTopic(ctx context.Context, name string, why plan.Reason) ([
 	if !strings.HasPrefix(topic, "persistent://") {
 		return nil, nil, fmt.Errorf("--topic-only needs a persistent topic, such as tenant/namespace/topic, not %q", name)
 	}
-	if delay.PartitionedTopic(topic) == "" {
+	if cluster.PartitionedTopic(topic) == "" {
 		if n, err := l.Admin.PartitionsOf(ctx, topic); err != nil {
 			return nil, nil, err
 		} else if n > 0 {

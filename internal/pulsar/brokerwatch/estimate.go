@@ -6,7 +6,6 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -203,4 +202,4 @@ func (gs *groups) standardError() (e float64) {
 	return e
 }
 
-func partitionedName(t *topic) string { return delay.PartitionedTopic(t.Topic) }
+func partitionedName(t *topic) string { return cluster.PartitionedTopic(t.Topic) }

@@ -6,8 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -77,23 +75,20 @@ type partitionCount struct {
 }
 
 func (census partitionCensus) add(topics []admin.TopicStats) {
-	const infix = "-partition-"
 	for _, t := range topics {
-		at := strings.LastIndex(t.Topic, infix)
-		if at < 0 || !event.IsOrdinary(t.Bundle) {
+		name, index := cluster.CutPartition(t.Topic)
+		if name == "" || !event.IsOrdinary(t.Bundle) {
 			continue
 		}
-		index, err := strconv.ParseUint(t.Topic[at+len(infix):], 10, 30)
-		bundle, badBundle := event.ParseBundle(t.Bundle)
-		if err != nil || badBundle != nil {
+		bundle, err := event.ParseBundle(t.Bundle)
+		if err != nil {
 			continue
 		}
-		name := t.Topic[:at]
 		if census[name] == nil {
 			census[name] = &partitionCount{PartitionedTopic: balance.PartitionedTopic{Name: name, Namespace: bundle.Namespace}}
 		}
 		p := census[name]
-		p.Partitions, p.seen = max(p.Partitions, int(index)+1), p.seen+1
+		p.Partitions, p.seen = max(p.Partitions, index+1), p.seen+1
 		p.bytes += t.MsgThroughputIn + t.MsgThroughputOut
 		p.unhashed = p.unhashed || !bundle.Range.Contains(event.TopicHash(t.Topic))
 	}
