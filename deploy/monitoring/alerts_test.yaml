@@ -370,7 +370,8 @@ tests:
             exp_annotations:
               runbook: docs/runbooks.md#pulsarbrokermissing
               summary: b1:8080 has left a without a drain
-              description: Restart or replace it. ballast log --kind incident shows whether its clients have reconnected.
+              description: >-
+                Restart or replace it. ballast log --kind incident shows whether its clients have reconnected.
       - {alertname: PulsarBrokerMissing, eval_time: 4m}
   - name: a failing broker keeps its bundles
     interval: 1m
