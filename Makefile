@@ -1,7 +1,7 @@
 # What is done with Ballast from the source. `make build`, `make demo` and `make test` need Go alone.
 ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 .DEFAULT_GOAL := build
-.PHONY: build image dist compat demo test test-slow simulate race lint lint-js lint-sh docs \
+.PHONY: build image dist compat compat-older demo test test-slow simulate race lint lint-js lint-sh docs \
 	integration verify measure pulsar-image bench bench-vs-pulsar clean
 # connect takes as long as all the others, so it starts first.
 RACE ?= -skip '^TestLeadersComeAndGo$$' ./internal/pulsar/connect ./tableview/... ./topics \
@@ -31,6 +31,10 @@ dist: ## release archives, .deb packages, the chart and checksums in bin/dist; P
 compat: ## fail if the exported Go API or a stored format is incompatible with the last release; needs the git history
 	cd $(ROOT) && $(FAST_GC) deploy/release/compat.sh
 
+compat-older: ## fail if 1.2.0 or 1.1.0 cannot read what this code stores; make verify begins with it
+	cd $(ROOT) && $(FAST_GC) deploy/release/rollback.sh fc058520
+	cd $(ROOT) && $(FAST_GC) deploy/release/rollback.sh e93bf04b
+
 demo: build ## an embedded cluster is balanced: no Pulsar needed
 	@cd $(ROOT) && bin/ballast demo
 
@@ -55,7 +59,8 @@ race: ## the tests of what runs at once, with race detection; RACE=./... runs al
 		--raw-command -- env CGO_ENABLED=1 go test -json -vet=off -race -cpu 1 -parallel 8 $(RACE)
 
 lint: ## gofmt, the length of lines, go vet, staticcheck, unreachable functions
-	cd $(ROOT) && files=$$(gofmt -l .) && if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
+	cd $(ROOT) && files=$$(gofmt -l $$(git ls-files -co --exclude-standard '*.go')) && \
+		if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 	cd $(ROOT) && awk -f deploy/ci/columns.awk $$(git ls-files '*.go')
 	cd $(ROOT) && $(FAST_GC) go vet -tags integration ./...
 	cd $(ROOT) && $(FAST_GC) go tool staticcheck -tags integration ./...
@@ -74,10 +79,12 @@ docs: ## regenerate the command, metric, setting, reason code and repair pages i
 
 integration: ## the tests that need a real Pulsar, in containers; as root on Debian it installs what is missing
 	cd $(ROOT) && deploy/ci/prepare.sh
-	cd $(ROOT) && deploy/ci/with-docker.sh go tool gotestsum --format testname -- -tags integration -count=1 -timeout 30m $(ARGS) ./integration
+	cd $(ROOT) && deploy/ci/with-docker.sh go tool gotestsum --format testname -- \
+		-vet=off -tags integration -count=1 -timeout 30m $(ARGS) ./integration
 
 # verify: the safety tests, into bin/verification.md
 # measure: long and timed runs beside their targets, for hours, into bin/measurements.md
+verify: $(if $(VERSION)$(GROUP)$(value RUN),,compat-older)
 verify measure: ## VERSION=5.0.1 runs on another Pulsar, GROUP=Outages selects a group, and RUN=TestView selects tests
 	cd $(ROOT) && deploy/ci/prepare.sh
 	cd $(ROOT) && VERSION='$(VERSION)' GROUP='$(GROUP)' RUN='$(value RUN)' \

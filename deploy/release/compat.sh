@@ -2,7 +2,7 @@
 # Compares the exported Go API and the stored formats with the last release. Run it through `make compat`.
 # TestReleasedInterface in cmd/ballast covers commands, settings, routes, JSON fields, metrics and chart values.
 set -eu
-released=fc058520 # 1.2.0; its API includes that of every earlier release since bab1f17
+released=489eabfd # 1.3.0; its API includes that of every earlier release since bab1f17
 apidiff=golang.org/x/exp/cmd/apidiff@v0.0.0-20261121134650-e1094eeca1b5
 module=$(go list -m)
 baseline=$PWD/bin/api-$released-$(go env GOVERSION)-$(cksum <"$0" | cut -d" " -f1)
@@ -27,4 +27,3 @@ if [ -s "$work/changes" ]; then
 fi
 echo "The exported Go API is compatible with $released."
 deploy/release/rollback.sh $released
-deploy/release/rollback.sh e93bf04b # 1.1.0
