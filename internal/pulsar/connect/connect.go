@@ -68,6 +68,7 @@ type Cluster struct {
 
 	nodeZones NodeZones
 	roll      *rollcall.RollCall // nil without Options.Patience
+	fences    fences             // nil = the log is in memory
 }
 
 // To connects to a cluster on which something can be planned.
@@ -92,6 +93,7 @@ func Reach(ctx context.Context, o Options) (*Cluster, error) {
 		c.Close()
 		return nil, err
 	}
+	c.fences, _ = c.Topics.(fences) // the wrappers below hide it
 	c.Topics = newSparingLog(c.Topics, c.Admin)
 	if c.roll != nil {
 		c.Topics = c.roll.Log(c.Topics, c.Admin)

@@ -4,22 +4,26 @@ import (
 	"context"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
-	"github.com/ballast-lb/ballast/topics"
+	"github.com/ballast-lb/ballast/topics/pulsar"
 )
 
 // swept is the stuck.Source of real brokers.
 type swept struct {
 	*admin.Client
-	log topics.Log
+	fences fences // may be nil
 }
+
+// fences is the part of a Pulsar client's log that finds out whether a topic is fenced.
+type fences interface {
+	Fenced(ctx context.Context, topic string) (bool, error)
+}
+
+var _ fences = (*pulsar.Log)(nil)
 
 // Refuses implements stuck.Source. A log in memory has no fences.
 func (s swept) Refuses(ctx context.Context, topic string) (bool, error) {
-	log, ok := s.log.(interface {
-		Fenced(ctx context.Context, topic string) (bool, error)
-	})
-	if !ok {
+	if s.fences == nil {
 		return false, nil
 	}
-	return log.Fenced(ctx, topic)
+	return s.fences.Fenced(ctx, topic)
 }
