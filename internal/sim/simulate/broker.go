@@ -279,7 +279,7 @@ func (c *Cluster) serve(x *bundle, b *broker) {
 		b.count()
 		b.serving, b.mapOrder = append(b.serving, x), nil
 		x.counted, x.total, x.from, x.since = Traffic{}, Traffic{}, c.now, c.now
-		x.listed, x.stuck = Traffic{}, nil
+		x.listed, x.waited, x.stuck = Traffic{}, Waiting{}, nil
 		c.moved(x, b)
 	}
 	c.notice(x)

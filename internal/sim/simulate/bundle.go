@@ -39,8 +39,10 @@ type bundle struct {
 	connection connection // of its clients; see Queues.KeepAlive
 	offer      Traffic    // scratch of serveWindows: the part of queue that its clients offer
 	unread     float64    // see SlowConsumers
+	stall      Stall      // see SetStall
 
 	listed Traffic          // total at the last statistics pass
+	waited Waiting          // likewise
 	stuck  map[string]Stuck // by topic
 
 	// its last figures that cover a whole statistics pass of one broker, or the first ones
@@ -88,6 +90,7 @@ func (b *bundle) stats(now int64) event.NamespaceBundleStats {
 		s.MsgThroughputIn, s.MsgThroughputOut = b.counted.BytesIn/seconds, b.counted.BytesOut/seconds
 	}
 	b.counted, b.from, b.listed = Traffic{}, now, b.total
+	b.waited = b.server.c.waitingIn(b)
 	return s
 }
 

@@ -18,6 +18,7 @@ type LiveTopic struct {
 	Owner     string // broker id
 	Flow      cluster.TopicFlow
 	Writes    cluster.TopicWrites
+	Waiting   Waiting
 	Counted   Traffic // messages and bytes since its owner loaded it
 	Consumers int
 	Figures   TopicFigures
@@ -55,29 +56,18 @@ func (e *Embedded) LiveTopic(ctx context.Context, name string) (t *LiveTopic, er
 func (c *Cluster) liveTopic(x *bundle, topic int) *LiveTopic {
 	x.server.count()
 	share := x.topicShare(topic)
-	held := share * min(x.queue.MsgIn, intake*x.demand(c.Elapsed()).MsgIn)
-	if x.connection.lost {
-		held = 0
-	}
-	t := &LiveTopic{Owner: x.server.ID, Counted: x.total.Times(share), Figures: x.figuresOf(topic)}
-	t.Writes = cluster.TopicWrites{Stored: t.Counted.MsgIn, Pending: held}
-	t.Flow.Received = t.Counted.MsgIn + held
+	w := c.waitingIn(x).part(share)
+	t := &LiveTopic{Owner: x.server.ID, Waiting: w, Counted: x.total.Times(share), Figures: x.figuresOf(topic)}
+	t.Writes = cluster.TopicWrites{Stored: t.Counted.MsgIn, Pending: w.Pending}
+	t.Flow.Received = t.Counted.MsgIn + w.Pending
 	t.Flow.Producers, t.Consumers = x.clients()
 	if x.total.MsgIn > 0 {
 		t.Flow.Bytes = t.Flow.Received * x.total.BytesIn / x.total.MsgIn
 	}
-	if x.traffic.MsgOut == 0 {
-		return t
+	if x.traffic.MsgOut > 0 {
+		each := share * x.traffic.MsgIn / x.traffic.MsgOut
+		t.Flow.Subscriptions = map[string]cluster.SubscriptionFlow{Subscription: {Delivered: each * x.total.MsgOut,
+			Backlog: w.Backlog, Scheduled: w.Scheduled, Ready: w.Permits && x.stall != UnackedLimit}}
 	}
-	each := share * x.traffic.MsgIn / x.traffic.MsgOut // all its subscriptions are equally far behind
-	s := cluster.SubscriptionFlow{Delivered: each * x.total.MsgOut,
-		Backlog: max(0, each*x.queue.MsgOut-share*x.queue.MsgIn), Ready: x.unread == 0}
-	if scheduled := share * x.schedule.messages; c.now < x.schedule.dueAt {
-		s.Scheduled = scheduled
-	} else if scheduled > 0 {
-		s.Backlog += scheduled
-		s.Ready = false
-	}
-	t.Flow.Subscriptions = map[string]cluster.SubscriptionFlow{Subscription: s}
 	return t
 }

@@ -98,6 +98,11 @@ func (c *Cluster) settle(bundle string, d *event.ServiceUnitStateData) {
 	}
 }
 
+// StartUnload starts to move a bundle, to a broker unless that is "", and does not wait for it.
+func (c *Cluster) StartUnload(bundle, to string) error {
+	return c.unload(bundle, to, Asked, func(error) {})
+}
+
 // unload starts an unload, to dst unless that is "". An error means that it did not start; else done is told how it
 // ended.
 func (c *Cluster) unload(bundle, dst string, why Cause, done func(error)) error {

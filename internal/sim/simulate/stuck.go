@@ -23,8 +23,10 @@ type Stuck struct {
 
 // Stick makes a topic stuck, given its name in TopicFigures and one of StuckKinds. The fault ends when the topic is
 // unloaded, or its bundle is. A topic that does not load cannot be unloaded alone. It needs Config.Queues.
+//
+// load.StuckFenced is accepted too, but the caller has to refuse that topic's readers.
 func (c *Cluster) Stick(topic string, kind load.StuckKind) error {
-	if !slices.Contains(StuckKinds, kind) {
+	if !slices.Contains(StuckKinds, kind) && kind != load.StuckFenced {
 		return fmt.Errorf("kind is %q: it must be one of %q", kind, StuckKinds)
 	}
 	x, i := c.findTopic(topic)
@@ -36,6 +38,13 @@ func (c *Cluster) Stick(topic string, kind load.StuckKind) error {
 	}
 	x.stuck[topic] = Stuck{Kind: kind, Since: c.now, Before: x.figuresOf(i).Counted.MsgIn}
 	return nil
+}
+
+// Unstick ends a topic's fault, if it has one.
+func (c *Cluster) Unstick(topic string) {
+	if x, _ := c.findTopic(topic); x != nil {
+		delete(x.stuck, topic)
+	}
 }
 
 // StuckTopics returns the faults that have not ended, by topic.

@@ -16,6 +16,7 @@ type TopicFigures struct {
 
 	Listed   Traffic // Counted at ListedAt
 	ListedAt int64   // Unix ms of the last statistics pass, or else Since
+	Waited   Waiting // at ListedAt
 	Stuck    Stuck
 }
 
@@ -47,7 +48,7 @@ func (b *bundle) topicFigures(name string, s event.NamespaceBundleStats) TopicFi
 	producers, consumers := b.clients()
 	s.ProducerCount, s.ConsumerCount, s.Topics = int32(producers), int32(consumers), 1
 	return TopicFigures{Name: name, Bundle: b.name, Stats: s, Counted: b.total.Times(part), Since: b.since,
-		Listed: b.listed.Times(part), ListedAt: b.from, Stuck: b.stuck[name]}
+		Listed: b.listed.Times(part), ListedAt: b.from, Waited: b.waited.part(part), Stuck: b.stuck[name]}
 }
 
 // figuresOf returns those of one topic of a bundle that has a server.

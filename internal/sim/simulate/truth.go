@@ -1,6 +1,9 @@
 package simulate
 
-import "github.com/ballast-lb/ballast/topics/event"
+import (
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/topics/event"
+)
 
 // BrokerTruth is how a broker is, whatever it reports.
 type BrokerTruth struct {
@@ -24,6 +27,7 @@ type BundleTruth struct {
 	Owner           string   // the broker that has it, even a frozen one; "" = none
 	Connected       bool     // its clients are
 	SlowConsumers   bool
+	Stuck           load.StuckKind // the fault of one of its topics; "" = none has any
 
 	Demand  float64 // messages/s that its consumers are to receive
 	Backlog float64 // messages that they have yet to receive, including those that producers still hold
@@ -52,6 +56,9 @@ func (c *Cluster) BundleTruths() []BundleTruth {
 		}
 		t := BundleTruth{Name: x.name, Namespace: x.namespace, Topics: x.topicNames(), Connected: x.served(),
 			SlowConsumers: x.unread > 0, Demand: x.demand(c.Elapsed()).MsgOut}
+		for _, s := range x.stuck {
+			t.Stuck = max(t.Stuck, s.Kind)
+		}
 		if x.server != nil {
 			x.server.count()
 			t.Owner = x.server.ID

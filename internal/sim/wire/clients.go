@@ -20,8 +20,9 @@ type client struct {
 	MsgRateOut       float64 `json:"msgRateOut,omitempty"`
 	MsgThroughputOut float64 `json:"msgThroughputOut,omitempty"`
 
-	AvgMessagesPerEntry int `json:"avgMessagesPerEntry,omitempty"`
-	AvailablePermits    int `json:"availablePermits,omitempty"`
+	AvgMessagesPerEntry int  `json:"avgMessagesPerEntry,omitempty"`
+	AvailablePermits    int  `json:"availablePermits,omitempty"`
+	Blocked             bool `json:"blockedConsumerOnUnackedMsgs,omitempty"`
 }
 
 // clientsOf names a topic's clients after its namespace, and divides its traffic among them. Each has an address of
@@ -47,13 +48,16 @@ func clientsOf(t *simulate.TopicFigures) (producers, consumers []client) {
 
 // listedTopic is a topic in broker-stats/topics.
 func listedTopic(t *simulate.TopicFigures) map[string]any {
-	producers, consumers := clientsOf(t)
+	w := t.Waited
+	producers, consumers := clientsWhile(t, w)
 	return map[string]any{
 		"msgRateIn": t.Stats.MsgRateIn, "msgRateOut": t.Stats.MsgRateOut,
 		"msgThroughputIn": t.Stats.MsgThroughputIn, "msgThroughputOut": t.Stats.MsgThroughputOut,
 		"msgInCount": int64(t.Listed.MsgIn), "msgOutCount": int64(t.Listed.MsgOut),
 		"bytesInCount": int64(t.Listed.BytesIn), "bytesOutCount": int64(t.Listed.BytesOut),
-		"producerCount": t.Stats.ProducerCount, "publishers": producers,
-		"subscriptions": map[string]any{simulate.Subscription: map[string]any{"consumers": consumers}},
+		"producerCount": len(producers), "publishers": producers, "pendingAddEntriesCount": int64(w.Pending),
+		"subscriptions": map[string]any{simulate.Subscription: map[string]any{"consumers": consumers,
+			"msgBacklog": int64(w.Backlog + w.Scheduled), "msgRateOut": t.Stats.MsgRateOut,
+			"numberOfEntriesSinceFirstNotAckedMessage": 1 + int64(unacknowledged(w))}},
 	}
 }

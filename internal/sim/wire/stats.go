@@ -35,36 +35,32 @@ func (s *server) statistics(ofClients func(*simulate.LiveTopic) any,
 }
 
 func clientStats(t *simulate.LiveTopic) any {
-	flow, permits := t.Flow.Subscriptions[simulate.Subscription], 0
-	if flow.Ready {
-		permits = 1000
+	flow := t.Flow.Subscriptions[simulate.Subscription]
+	producers, consumers := clientsWhile(&t.Figures, t.Waiting)
+	subscription := object{
+		"msgOutCounter": int64(flow.Delivered),
+		"msgBacklog":    int64(flow.Backlog + flow.Scheduled),
+		"msgDelayed":    int64(flow.Scheduled),
+		"consumers":     consumers,
+
+		"msgRateOut":       t.Figures.Stats.MsgRateOut,
+		"msgThroughputOut": t.Figures.Stats.MsgThroughputOut,
 	}
-	producers, consumers := clientsOf(&t.Figures)
-	for i := range consumers {
-		consumers[i].AvailablePermits = permits
-	}
-	return stuckStats(&t.Figures, map[string]any{
+	explainBacklog(t.Waiting, subscription)
+	return stuckStats(&t.Figures, object{
 		"msgInCounter":    int64(t.Flow.Received),
 		"bytesInCounter":  int64(t.Flow.Bytes),
 		"msgOutCounter":   int64(t.Counted.MsgOut),
 		"bytesOutCounter": int64(t.Counted.BytesOut),
 		"publishers":      producers,
-		"subscriptions": map[string]any{simulate.Subscription: map[string]any{
-			"msgOutCounter": int64(flow.Delivered),
-			"msgBacklog":    int64(flow.Backlog + flow.Scheduled),
-			"msgDelayed":    int64(flow.Scheduled),
-			"consumers":     consumers,
-
-			"msgRateOut":       t.Figures.Stats.MsgRateOut,
-			"msgThroughputOut": t.Figures.Stats.MsgThroughputOut,
-		}},
+		"subscriptions":   object{simulate.Subscription: subscription},
 	})
 }
 
 func clientWrites(t *simulate.LiveTopic) any {
-	return stuckInternals(&t.Figures, map[string]any{"entriesAddedCounter": int64(t.Writes.Stored),
+	return stuckInternals(&t.Figures, object{"entriesAddedCounter": int64(t.Writes.Stored),
 		"pendingAddEntriesCount": int64(t.Writes.Pending), "state": "LedgerOpened",
-		"lastConfirmedEntry": position(t.Writes.Stored)})
+		"lastConfirmedEntry": position(t.Writes.Stored), "cursors": object{simulate.Subscription: cursorOf(t)}})
 }
 
 func (s *server) logStats(ctx context.Context, topic string) (any, error) {

@@ -36,8 +36,11 @@ func stuckStats(t *simulate.TopicFigures, stats object) object {
 	}
 	subscription := stats["subscriptions"].(object)[simulate.Subscription].(object)
 	subscription["type"], subscription["msgOutCounter"] = "Shared", int64(t.Stuck.Before)
-	if t.Stuck.Kind == load.StuckSubscription {
+	switch t.Stuck.Kind {
+	case load.StuckSubscription:
 		subscription["msgBacklog"] = sinceFault(t)
+	case load.StuckFenced:
+		stats["publishers"] = []client{}
 	}
 	return stats
 }
@@ -54,6 +57,8 @@ func stuckInternals(t *simulate.TopicFigures, stats object) object {
 		stats["state"], stats["pendingAddEntriesCount"] = "ClosingLedger", sinceFault(t)
 	case load.StuckClosed:
 		stats["state"], stats["pendingAddEntriesCount"] = "Closed", 0
+	case load.StuckFenced:
+		stats["pendingAddEntriesCount"] = 0
 	default:
 		return stats
 	}
@@ -70,15 +75,10 @@ func stuckListed(t *simulate.TopicFigures, stats object) (listed bool) {
 	waiting := int64(t.Listed.MsgIn-t.Stuck.Before) + 1
 	switch t.Stuck.Kind {
 	case load.StuckSubscription:
-		subscription := stats["subscriptions"].(object)[simulate.Subscription].(object)
-		consumers := subscription["consumers"].([]client)
-		for i := range consumers {
-			consumers[i].AvailablePermits = 1000
-		}
-		subscription["msgBacklog"] = waiting
+		stats["subscriptions"].(object)[simulate.Subscription].(object)["msgBacklog"] = waiting
 	case load.StuckWrites:
 		stats["pendingAddEntriesCount"] = waiting
-	case load.StuckClosed:
+	case load.StuckClosed, load.StuckFenced:
 		stats["producerCount"], stats["publishers"] = 0, []client{}
 	default:
 		return false
