@@ -27,13 +27,14 @@ func (n *network) adminAPI() http.Handler {
 	for pattern, steps := range map[string][]step{
 		"/":                            nil,
 		"GET /admin/v2/brokers/health": {n.needsBookies},
-		"GET /admin/v2/namespaces/pulsar/{namespace}":                {n.probesMetadata},
-		"POST /admin/v2/brokers/configuration/{key}/{value}":         {n.needsMetadata},
-		"DELETE /admin/v2/brokers/configuration/{key}":               {n.needsMetadata},
-		"PUT " + bundle + "/unload":                                  {n.atBundleOwner, n.notes(unload), n.needsMetadata},
-		"PUT " + bundle + "/split":                                   {n.atBundleOwner, n.notes(split), n.needsMetadata},
-		"/admin/v2/persistent/pulsar/system/{topic}/stats":           {n.atTopicOwner},
-		"GET /lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}": {n.lookUp},
+		"GET /admin/v2/namespaces/pulsar/{namespace}":                  {n.probesMetadata},
+		"POST /admin/v2/brokers/configuration/{key}/{value}":           {n.needsMetadata},
+		"DELETE /admin/v2/brokers/configuration/{key}":                 {n.needsMetadata},
+		"PUT " + bundle + "/unload":                                    {n.atBundleOwner, n.notes(unload), n.needsMetadata},
+		"PUT " + bundle + "/split":                                     {n.atBundleOwner, n.notes(split), n.needsMetadata},
+		"PUT /admin/v2/persistent/{tenant}/{namespace}/{topic}/unload": {n.notesTopic, n.needsMetadata},
+		"/admin/v2/persistent/pulsar/system/{topic}/stats":             {n.atTopicOwner},
+		"GET /lookup/v2/topic/{domain}/{tenant}/{namespace}/{topic}":   {n.lookUp},
 
 		"GET /admin/v2/clusters/{cluster}/namespaceIsolationPolicies": {n.isolationPolicies},
 		"GET /admin/v2/namespaces/{tenant}/{namespace}/antiAffinity":  {n.antiAffinity},
@@ -128,6 +129,15 @@ func (n *network) notes(what action) step {
 		n.run.noteRequest(n.name, what, bundle, n.run.ownerOf(bundle), r.URL.Query().Get("destinationBroker"))
 		return false
 	}
+}
+
+// notesTopic notes the unload of one topic.
+func (n *network) notesTopic(_ http.ResponseWriter, r *http.Request) bool {
+	bundles, err := n.run.cluster.Bundles(r.Context(), namespaceOf(r))
+	abortOn(err)
+	bundle := bundleWith("persistent://"+namespaceOf(r)+"/"+r.PathValue("topic"), bundles)
+	n.run.noteRequest(n.name, unloadTopic, bundle, n.run.ownerOf(bundle), "")
+	return false
 }
 
 // atTopicOwner redirects a request about a system topic to its owner.

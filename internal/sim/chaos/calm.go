@@ -38,10 +38,11 @@ func keepsMoving(t *trace) *Violation {
 
 // keepsIncidentOpen: the decision log has no open incident.
 func keepsIncidentOpen(t *trace) *Violation {
-	if _, reached := t.calmFrom(); reached && len(t.openIncidents) > 0 {
-		x := t.openIncidents[0]
-		return violation(t.Duration, "the %s incident of %s is still open: %s", x.Kind,
-			clock(since(time.UnixMilli(x.Start))), x.Detail)
+	_, reached := t.calmFrom()
+	for _, x := range t.incidents {
+		if reached && !x.Closed {
+			return violation(t.Duration, "the %s incident of %s is still open: %s", x.Kind, clock(startOf(x)), x.Detail)
+		}
 	}
 	return nil
 }

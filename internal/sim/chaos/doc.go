@@ -8,8 +8,8 @@
 // do, and only their network is simulated. Then a control run has the same events without Ballast. Each run leaves a
 // trace, and every promise is a list of pure checks of the two. [Shrink] reduces a schedule that breaks one.
 //
-// To add a kind of event, add an entry to kinds. To add a promise or a check, write a function of a trace and add it
-// to checks.
+// To add a kind of event, add an entry to clusterKinds or topicKinds. To add a promise or a check, write a function of
+// a trace and add it to checks.
 //
 // # Repeatability
 //
@@ -23,12 +23,16 @@
 // a backlog costs no more than reading new messages. Producers hold any number of messages, and never give up or
 // resend. All clients of a bundle reconnect together, with a backoff that has no jitter.
 //
+// A stuck topic shows in its statistics alone: its broker's load stays as it is, nobody catches up afterwards, and its
+// clients are back at once after an unload. Only the consumers that do not follow a move, and the look-alikes, leave a
+// real backlog. A topic that does not load fails its requests at once. No connection is paused for good.
+//
 // A starved broker answers slowly, but unloads and loads topics at its usual speed, and keeps its session. No session
 // expires during an outage of the metadata store. A Modular unload always reaches the destination that it names. There
 // are no transactions, partitioned topics, zones, TLS or Kubernetes.
 //
 // Ballast's topics are never compacted. An instance notices at once that it has lost a topic's owner, and is back as
-// soon as the topic is. A write that has timed out never takes effect later. The instances serve no dashboard, so a
-// standby observes the cluster but tracks no incidents. The restart gate is asked about the leader's snapshots, without
+// soon as the topic is. A write that has timed out never takes effect later. The instances serve no dashboard, and
+// a standby tracks incidents without the leader's plan. The restart gate is asked about the leader's snapshots, without
 // the fresh health checks of the command.
 package chaos

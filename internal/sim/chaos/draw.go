@@ -25,8 +25,19 @@ const (
 func Draw(seed uint64) Schedule {
 	s := Schedule{Seed: seed, Duration: drawnDuration, Cluster: drawCluster(stream(seed, "cluster"))}
 	focus := secondsIn(firstEvent, lastEvent-crowd).duration(stream(seed, "focus"))
+	if s.drawEvents(clusterKinds, focus); len(s.Events) == 0 {
+		rnd := stream(seed, "any kind")
+		s.Events = []Event{clusterKinds[rnd.IntN(len(clusterKinds))].draw(rnd, len(s.Cluster.Brokers), focus)}
+	}
+	s.drawEvents(topicKinds, focus)
+	slices.SortStableFunc(s.Events, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
+	return s
+}
+
+// drawEvents adds events of those of some kinds that the seed enables.
+func (s *Schedule) drawEvents(kinds []kind, focus time.Duration) {
 	for i := range kinds {
-		k, rnd := &kinds[i], stream(seed, kinds[i].name)
+		k, rnd := &kinds[i], stream(s.Seed, kinds[i].name)
 		if rnd.Float64() >= k.odds {
 			continue
 		}
@@ -36,12 +47,6 @@ func Draw(seed uint64) Schedule {
 			}
 		}
 	}
-	if len(s.Events) == 0 {
-		rnd := stream(seed, "any kind")
-		s.Events = []Event{kinds[rnd.IntN(len(kinds))].draw(rnd, len(s.Cluster.Brokers), focus)}
-	}
-	slices.SortStableFunc(s.Events, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
-	return s
 }
 
 // drawCluster returns a cluster that can lose its largest broker while no event raises its traffic.
@@ -68,6 +73,9 @@ func drawCluster(rnd *rand.Rand) Cluster {
 func (k *kind) draw(rnd *rand.Rand, brokers int, focus time.Duration) Event {
 	start := pick(rnd, secondsIn(firstEvent, lastEvent), secondsIn(focus, focus+crowd))
 	e := Event{Kind: k.name, At: start.duration(rnd), Size: k.size.draw(rnd)}
+	if e.At < k.notBefore {
+		e.At += k.notBefore
+	}
 	e.For = min(k.seconds.duration(rnd), lastEnd-e.At)
 	if k.hasBroker() {
 		e.Broker = 1 + rnd.IntN(brokers)

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -24,6 +25,15 @@ type eventLog struct{ *network }
 
 // Close implements topics.Log. The log belongs to the cluster, and goes on.
 func (eventLog) Close() error { return nil }
+
+// Fenced is the question of the Pulsar client's log whether a topic refuses readers.
+func (l eventLog) Fenced(ctx context.Context, topic string) (bool, error) {
+	t, err := l.run.cluster.LiveTopic(ctx, topic)
+	if err != nil || t == nil {
+		return false, err
+	}
+	return t.Figures.Stuck.Kind == load.StuckFenced, l.ask(ctx, t.Owner, topic)
+}
 
 // serves reports whether a topic's owner is running and can be reached.
 func (n *network) serves(c *conditions, topic string) bool {

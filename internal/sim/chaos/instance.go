@@ -108,13 +108,18 @@ func (in *instance) leads() (leads bool) {
 	return leads
 }
 
+// options connects a process to the cluster through its network.
+func (n *network) options() connect.Options {
+	given := map[string]string{"serviceUrl": "simulated://" + serviceAddress}
+	return connect.Options{
+		Logger:   slog.New(Log).With("instance", n.name),
+		Layers:   []settings.Layer{connect.Given(given, "the simulation")},
+		Embedded: func(string) (http.RoundTripper, topics.Log) { return n, eventLog{n} }}
+}
+
 // govern assembles and runs a process as cmd/ballast does, without its dashboard and metrics.
 func (in *instance) govern(ctx context.Context, p *process) error {
-	given := map[string]string{"serviceUrl": "simulated://" + serviceAddress}
-	c, err := connect.To(ctx, connect.Options{
-		Logger:   slog.New(Log).With("instance", in.name),
-		Layers:   []settings.Layer{connect.Given(given, "the simulation")},
-		Embedded: func(string) (http.RoundTripper, topics.Log) { return p.network, eventLog{p.network} }})
+	c, err := connect.To(ctx, p.options())
 	if err != nil {
 		return err
 	}
@@ -141,22 +146,10 @@ func (in *instance) govern(ctx context.Context, p *process) error {
 	p.cluster, p.views, p.service = c, views, s
 	in.mu.Unlock()
 
-	stop := connect.Background(ctx, trackIncidents(c, s), watchAsStandby(s))
+	h := newHub(in.run, c, s)
+	stop := connect.Background(ctx, h.countClients, h.watchAsStandby())
 	err = s.Run(ctx)
 	return errors.Join(err, stop())
-}
-
-// watchAsStandby returns what observes the cluster while another process leads, as the dashboard of a standby does.
-func watchAsStandby(s *leader.Service) func(context.Context) error {
-	interval := s.Engine.Interval
-	return func(ctx context.Context) error {
-		for sleep(ctx, interval) == nil {
-			if _, leads := s.State(); !leads {
-				_, _ = s.Viewer.Look(ctx, time.Now()) // only its effect on the process matters
-			}
-		}
-		return nil
-	}
 }
 
 // stepHook is leader.Service.Stepped.

@@ -3,8 +3,11 @@ package chaos
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/ballast-lb/ballast/balance/load"
 )
 
 // kind is a kind of event. One that acts on the cluster has begin, and happens in the control run too. One that acts
@@ -14,11 +17,13 @@ type kind struct {
 	tells string  // what happens; {n} stands for Event.Broker and {size} for Event.Size
 	odds  float64 // that a seed enables it
 
-	seconds, size span // from which Event.For and Event.Size are drawn; zero = it has none
+	seconds, size span          // from which Event.For and Event.Size are drawn; zero = it has none
+	notBefore     time.Duration // an event that is drawn earlier begins so much later
 	// occupies is what no other event may use meanwhile. It is a path, so "cpu" collides with "cpu/{n}".
 	occupies string
 	// hinders means that no relief can be expected while it lasts.
 	hinders bool
+	stuck   load.StuckKind // how it leaves a team's feed stuck; "" = it does not
 
 	// begin starts the event, and returns what ends it, or nil.
 	begin func(w *world, e Event) (end func())
@@ -28,14 +33,19 @@ type kind struct {
 
 // The kinds that checks refer to.
 const (
+	surge          = "surge"
+	runaway        = "runaway"
+	pause          = "pause"
 	storageOutage  = "storage-outage"
 	metadataOutage = "metadata-outage"
 )
 
-var kinds = []kind{
-	{name: "surge", tells: "team-{n} asks for {size} of its broker's capacity", odds: 0.4,
+var kinds = slices.Concat(clusterKinds, topicKinds)
+
+var clusterKinds = []kind{
+	{name: surge, tells: "team-{n} asks for {size} of its broker's capacity", odds: 0.4,
 		seconds: span{30, 300}, size: span{0.9, 1.7}, occupies: "traffic/{n}", begin: (*world).surge},
-	{name: "runaway", tells: "the topic of team-{n}/feed asks for {size} of its broker's capacity", odds: 0.2,
+	{name: runaway, tells: "the topic of team-{n}/feed asks for {size} of its broker's capacity", odds: 0.2,
 		seconds: span{60, 240}, size: span{0.6, 1.5}, occupies: "traffic/{n}", begin: (*world).runaway},
 	{name: "growth", tells: "all traffic grows to {size} of the cluster's capacity", odds: 0.15,
 		seconds: span{60, 240}, size: span{0.8, 1.3}, occupies: "traffic", begin: (*world).grow},
@@ -68,7 +78,7 @@ var kinds = []kind{
 	{name: metadataOutage, tells: "the metadata store is frozen", odds: 0.1, hinders: true,
 		seconds: span{15, 150}, occupies: "storage", begin: (*world).freezeMetadata},
 
-	{name: "pause", tells: "an operator pauses balancing", odds: 0.15, hinders: true,
+	{name: pause, tells: "an operator pauses balancing", odds: 0.15, hinders: true,
 		seconds: span{30, 240}, occupies: "pause", play: (*run).pause},
 	{name: "drain", tells: "an operator drains broker-{n}", odds: 0.2,
 		seconds: span{30, 300}, occupies: "drain/{n}", play: (*run).drain},
@@ -106,6 +116,9 @@ func kindNames() string {
 }
 
 func (k *kind) hasBroker() bool { return strings.Contains(k.tells, "{n}") }
+
+// ofTopics reports whether it concerns the topics of one namespace, and no broker.
+func (k *kind) ofTopics() bool { return k.occupies == "feed/{n}" || k.occupies == "consumers/{n}" }
 
 func (e Event) occupies() string {
 	return strings.ReplaceAll(kindOf(e).occupies, "{n}", fmt.Sprint(e.Broker))

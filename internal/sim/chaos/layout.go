@@ -154,13 +154,22 @@ func (c Cluster) keptApart() []string {
 // pool returns the number of the isolation pool of a broker, a namespace or a bundle. The checks use it instead of the
 // product's placement rules.
 func (c Cluster) pool(name string) int {
-	var n int
-	_, number, _ := strings.Cut(name, "-")
-	if _, err := fmt.Sscanf(number, "%d", &n); c.Policies && err == nil && n <= isolatedTeams &&
-		!strings.HasPrefix(name, event.SystemNamespace) {
+	if !c.Policies || strings.HasPrefix(name, event.SystemNamespace) {
+		return 0
+	}
+	if n := numberOf(name); n >= 1 && n <= isolatedTeams {
 		return 1
 	}
 	return 0
+}
+
+// numberOf returns the number of a broker, or that of the team of a namespace or a bundle, or else 0.
+func numberOf(name string) (n int) {
+	_, rest, _ := strings.Cut(name, "-")
+	for i := 0; i < len(rest) && rest[i] >= '0' && rest[i] <= '9'; i++ {
+		n = 10*n + int(rest[i]-'0')
+	}
+	return n
 }
 
 // rival returns the namespace that the anti-affinity group keeps apart from another one, or "".

@@ -31,6 +31,8 @@ var checks = []check{
 	{"Truthful/limit", verifiesFalseLimit},
 	{"Truthful/gate", opensGateWithoutRoom},
 	{"Truthful/balanced", saysBalancedInDelay},
+	{"Truthful/command", answersBalancedInDelay},
+	{"Truthful/outage", hidesOutage},
 	{"Truthful/advice", advisesNeedlessBrokers},
 	{"Truthful/count", recommendsNeedlessBrokers},
 	{"Truthful/full", hidesFullCluster},
@@ -39,6 +41,14 @@ var checks = []check{
 	{"Calm/moves", keepsMoving},
 	{"Calm/incidents", keepsIncidentOpen},
 	{"Calm/memory", remembersDeparted},
+
+	{"Accountable/count", miscountsIncidents},
+	{"Accountable/times", misdatesIncident},
+	{"Accountable/culprit", blamesWrongly},
+
+	{"Watchful/report", missesStuckTopic},
+	{"Watchful/remedy", leavesTopicStuck},
+	{"Watchful/alarm", criesWolf},
 }
 
 // Crashed names the violation of a run that has panicked, hung or leaked a goroutine, and so has no trace.

@@ -112,6 +112,7 @@ func (r *run) govern(ctx context.Context) {
 			})
 		}
 	}
+	events.Go(func() { r.askWhenDelayed(playing) })
 	<-playing.Done()
 	events.Wait()
 	synctest.Wait()
@@ -190,7 +191,7 @@ func (r *run) noteRequest(instance string, what action, bundle, source, destinat
 	})
 }
 
-// readLeftovers reads the settings that differ from those before Ballast, and the open incidents of the decision log.
+// readLeftovers reads the settings that differ from those before Ballast, and the incidents of the decision log.
 func (r *run) readLeftovers(ctx context.Context, before map[string]string) error {
 	after, err := r.cluster.RuntimeConfig(ctx)
 	if err != nil {

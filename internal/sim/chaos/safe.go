@@ -35,9 +35,7 @@ func movesInPause(t *trace) *Violation {
 // movesInOutage: no move that begins in an outage is requested before its end, because no topic could be loaded.
 func movesInOutage(t *trace) *Violation {
 	for _, r := range t.requests {
-		e, found := t.during(r.at, r.begun-outageNotice, func(e Event) bool {
-			return e.Kind == storageOutage || e.Kind == metadataOutage
-		})
+		e, found := t.during(r.at, r.begun-outageNotice, Event.isOutage)
 		if found && r.at < e.end() {
 			return violation(r.at, "%v, although %v", r, e)
 		}

@@ -59,6 +59,8 @@ const (
 
 func (e Event) end() time.Duration { return e.At + e.For }
 
+func (e Event) isOutage() bool { return e.Kind == storageOutage || e.Kind == metadataOutage }
+
 // String describes the event in a sentence.
 func (e Event) String() string {
 	text := strings.NewReplacer("{n}", fmt.Sprint(e.Broker), "{size}", percent(e.Size)).Replace(kindOf(e).tells)

@@ -11,7 +11,7 @@ import (
 
 func TestDrawnSchedulesAreValidAndCoverEveryKind(t *testing.T) {
 	drawn := map[string]bool{}
-	for seed := range uint64(200) {
+	for seed := range uint64(400) {
 		s := Draw(seed)
 		text, err := s.Encode()
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -16,6 +17,12 @@ func tell(t *trace, violations []Violation) string {
 	lines := slices.Concat(t.eventLines(), t.waitLines(), t.verdictLines(), t.moveLines())
 	for _, e := range t.elections {
 		lines = append(lines, line{e.at, "ballast", e.instance + " leads"})
+	}
+	for _, x := range t.incidents {
+		if x.MergedInto == "" {
+			lines = append(lines, line{startOf(x), "verdict", fmt.Sprintf("Incident of kind %s until %s: %s %s", x.Kind,
+				clock(endOf(x)), x.Detail, x.Culprit.Headline())})
+		}
 	}
 	for _, n := range t.notes {
 		lines = append(lines, line{n.at, "ballast", n.text})
@@ -101,7 +108,8 @@ func (t *trace) waitLines() (lines []line) {
 // verdictLines tells Ballast's verdict, whenever more than its figures change.
 func (t *trace) verdictLines() (lines []line) {
 	gist := func(cy cycle) string {
-		return fmt.Sprint(cy.shown.Balance, cy.Plan.Outcome.Code, len(cy.shown.Delayed), len(cy.shown.Overloaded))
+		return fmt.Sprint(cy.shown.Balance, cy.Plan.Outcome.Code, len(cy.shown.Delayed), len(cy.shown.Overloaded),
+			len(stuck.All(cy.Snapshot)))
 	}
 	for i, cy := range t.cycles {
 		if i == 0 || gist(cy) != gist(t.cycles[i-1]) {

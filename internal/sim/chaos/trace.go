@@ -27,11 +27,12 @@ type trace struct {
 	cycles    []cycle
 	elections []election
 	deaths    []death
+	answers   []answer
 
 	// What was left at the end.
-	openIncidents   []incident.Incident
-	remembered      []string // where an instance still has a departed name
-	changedSettings []string // after both instances had stopped
+	incidents       []incident.Incident // the last version of each, in the order of those
+	remembered      []string            // where an instance still has a departed name
+	changedSettings []string            // after both instances had stopped
 
 	notes []note // for the story alone
 }
@@ -43,6 +44,8 @@ const (
 	unload   action = "unloads" // by an admin request, or by the writes to the channel that it would cause
 	split    action = "splits"
 	reassign action = "reassigns" // by a write that does not wait for the owner
+
+	unloadTopic action = "unloads a topic of" // which keeps its owner
 )
 
 // request is an action of an instance that has reached the cluster.
@@ -102,10 +105,7 @@ type note struct {
 
 // noteIncident takes in the next version of an incident.
 func (t *trace) noteIncident(x incident.Incident) {
-	t.openIncidents = slices.DeleteFunc(t.openIncidents, func(old incident.Incident) bool { return old.ID == x.ID })
-	if !x.Closed {
-		t.openIncidents = append(t.openIncidents, x)
-	}
+	t.incidents = append(slices.DeleteFunc(t.incidents, func(old incident.Incident) bool { return old.ID == x.ID }), x)
 }
 
 // during returns an event that matches, and has lasted at some moment between two times.

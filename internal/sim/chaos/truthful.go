@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/status"
 )
@@ -118,11 +119,27 @@ func saysBalancedInDelay(t *trace) *Violation {
 		if cy.shown.Balance != status.Balanced {
 			continue
 		}
-		for _, b := range t.at(cy.at).brokers {
-			if t.throughout(delayNotice, cy.at, func(f *frame) bool { return f.delays(b.ID) }) {
-				return violation(cy.at, "the cluster is called balanced, but the %s of %s has kept its clients waiting for %v",
-					b.Full, b.ID, delayNotice)
-			}
+		if b := t.delayedFor(delayNotice, cy.at); b.ID != "" {
+			return violation(cy.at, "the cluster is called balanced, but the %s of %s has kept its clients waiting for %v",
+				b.Full, b.ID, delayNotice)
+		}
+	}
+	return nil
+}
+
+// hidesOutage: within ten cycles of an outage, the verdict names it or holds still, and the restart gate is closed.
+func hidesOutage(t *trace) *Violation {
+	const outageVerdict = 50 * time.Second
+	for _, cy := range t.cycles {
+		e, found := t.during(cy.at, cy.at-outageVerdict, Event.isOutage)
+		if !found {
+			continue
+		}
+		if len(cy.Frozen) == 0 && !placement.IsOutage(cy.Plan.Outcome.Code) {
+			return violation(cy.at, "%v, but after %v the verdict is %s", e, outageVerdict, cy.Plan.Outcome.Code)
+		}
+		if t.gateIsOpen(cy, "") {
+			return violation(cy.at, "%v, but after %v a restart is called safe", e, outageVerdict)
 		}
 	}
 	return nil
