@@ -18,26 +18,20 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
-	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// The faults of the schedule that also runs on real brokers, besides crash. All but starved are cluster-wide.
+// The faults that package chaos does not have. All but starved are cluster-wide.
 const (
 	readOnlyBookies faultKind = "read-only-bookies" // health checks fail, and no topic loads
-	frozenBookies   faultKind = "frozen-bookies"    // also, nothing can be written to a topic
-	frozenMetadata  faultKind = "frozen-metadata"   // like readOnlyBookies, and unloads hang
 	starved         faultKind = "starved"           // another process takes stolenCPU, and the admin API is slow
 	slowLoads       faultKind = "slow-loads"        // the topics of slowNamespace take loadTime
-	leaderKill      faultKind = "leader-kill"       // the leader writes nothing more, and the next one reads the log
 
 	everywhere    = "all brokers"
 	stolenCPU     = 0.4
 	slowNamespace = "shop/orders"
 	loadTime      = 45 * time.Second
 )
-
-var outages = []faultKind{readOnlyBookies, frozenBookies, frozenMetadata}
 
 // TestInvariantsWhenDegraded is TestInvariants with one more fault, and a surge or a drain during it.
 func TestInvariantsWhenDegraded(t *testing.T) {
@@ -46,7 +40,7 @@ func TestInvariantsWhenDegraded(t *testing.T) {
 		rounds = 30
 	}
 	for range rounds {
-		for _, kind := range append(slices.Clone(outages), starved, slowLoads, crash, leaderKill) {
+		for _, kind := range []faultKind{readOnlyBookies, starved, slowLoads} {
 			for _, manager := range []simulate.Kind{simulate.Extensible, simulate.Modular} {
 				for _, during := range []string{"surge", "drain"} {
 					seed++
@@ -70,12 +64,6 @@ func (w *world) degrade(rnd *rand.Rand, kind faultKind, drained bool) {
 	f.to = f.from + seconds(90, 180)
 	at := f.from + seconds(0, 20)
 	switch kind {
-	case frozenBookies:
-		w.change(f.from, func(c *simulate.Cluster) error { c.Silence(topics.ServiceUnitState, f.to-f.from); return nil })
-	case frozenMetadata:
-		for at, hang := range map[time.Duration]float64{f.from: 1, f.to: 0} {
-			w.change(at, func(c *simulate.Cluster) error { c.SetAdminFaults(simulate.AdminFaults{Hang: hang}); return nil })
-		}
 	case starved:
 		f.broker, f.to = ids[rnd.IntN(len(ids))], 2*worldDuration
 		w.change(f.from, func(c *simulate.Cluster) error {
@@ -85,17 +73,6 @@ func (w *world) degrade(rnd *rand.Rand, kind faultKind, drained bool) {
 		})
 	case slowLoads:
 		f.to = 2 * worldDuration
-	case crash:
-		f.broker = ids[rnd.IntN(len(ids))]
-		for _, other := range w.faults {
-			if other.kind == crash || other.kind == flapping { // one crash at a time
-				f.broker, f.from = other.broker, other.to
-				at = f.from + seconds(0, 20)
-			}
-		}
-	case leaderKill: // here the surge or the drain comes first, so that the kill interrupts its moves
-		f.from = at + seconds(1, 20)
-		f.to = untilAWrite
 	default:
 	}
 	if w.addFault(f); drained {
@@ -127,7 +104,7 @@ func (w *world) load(ctx context.Context, bundle string) error {
 		}
 	})
 	switch age := w.now() - arrived; {
-	case w.has(everywhere, age, outages...):
+	case w.has(everywhere, age, readOnlyBookies):
 		return errors.New("cannot create a ledger")
 	case w.has(everywhere, age, slowLoads) && event.NamespaceOf(bundle) == slowNamespace && age < loadTime:
 		return w.clock.Sleep(ctx, loadTime-age)
@@ -135,73 +112,8 @@ func (w *world) load(ctx context.Context, bundle string) error {
 	return err
 }
 
-// attach makes the leader's writes fail during faults, and has it observe the cluster meanwhile, as a standby does.
-func (w *world) attach(s *leader.Service) {
-	w.clock, s.Log = s.Clock, faultyLog{s.Log, w}
-	s.Lock = leader.NewLock(s.Log, topics.Leader, s.Engine.Instance, 5*time.Second, w.Now)
-	s.Clock = standbyClock{s.Clock, w, s.Viewer}
-}
-
-type faultyLog struct {
-	topics.Log
-	w *world
-}
-
-func (l faultyLog) Publisher(ctx context.Context, topic string, o topics.PublishOptions) (topics.Publisher, error) {
-	p, err := l.Log.Publisher(ctx, topic, o)
-	if err != nil {
-		return nil, err
-	}
-	return faultyPublisher{p, l.w}, nil
-}
-
-// untilAWrite is the end of a kill that no write has met yet. A long move can keep the leader from writing.
-const untilAWrite = 3 * worldDuration
-
-type faultyPublisher struct {
-	topics.Publisher
-	w *world
-}
-
-func (p faultyPublisher) Publish(ctx context.Context, key string, payload []byte) (topics.MessageID, error) {
-	for i, f := range p.w.faults {
-		if now := p.w.now(); f.kind == leaderKill && f.to == untilAWrite && now >= f.from {
-			p.w.faults[i].to = max(f.from+10*time.Second, now+time.Second)
-		}
-	}
-	if p.w.has(everywhere, 0, frozenBookies, leaderKill) {
-		return topics.MessageID{}, errors.New("the send timed out")
-	}
-	return p.Publisher.Publish(ctx, key, payload)
-}
-
-type standbyClock struct {
-	cluster.Clock
-	w      *world
-	viewer cluster.Viewer
-}
-
-func (c standbyClock) Sleep(ctx context.Context, d time.Duration) error {
-	if c.w.has(everywhere, 0, frozenBookies) {
-		_, _ = c.viewer.Look(ctx, c.Now()) // only its health checks matter
-	}
-	return c.Clock.Sleep(ctx, d)
-}
-
-// checkFailover: a leader inherits the drains, the pause and the costs that its predecessor had stored.
-func (a *audit) checkFailover(leader *engine.Engine, e engine.Event) {
-	now, before := leader.State(), a.state
-	if _, elected := e.(engine.Elected); elected {
-		a.history = append(a.history, fmt.Sprint(a.now(), " elected"))
-		if a.elections++; fmt.Sprint(now.Drains, now.Pause, now.Costs) != fmt.Sprint(before.Drains, before.Pause,
-			before.Costs) {
-			a.fail("the next leader has %v and %v instead of %v and %v", now.Drains, now.Pause, before.Drains, before.Pause)
-		}
-	}
-	if !a.has(everywhere, 0, frozenBookies, leaderKill) {
-		a.state = now
-	}
-}
+// attach takes the leader's clock.
+func (w *world) attach(s *leader.Service) { w.clock = s.Clock }
 
 // checkDegradedOutcome: nothing is unloaded into an outage or sent to a starved broker, and a bundle that only loads
 // slowly is unloaded once.
@@ -212,7 +124,7 @@ func (a *audit) checkDegradedOutcome(o engine.Outcome) {
 		return
 	}
 	for _, f := range a.faults {
-		if began := a.now() - took; slices.Contains(outages, f.kind) && began > f.from+healthAge && began < f.to {
+		if began := a.now() - took; f.kind == readOnlyBookies && began > f.from+healthAge && began < f.to {
 			a.fail("%s was unloaded at %v, during %s", d.Bundle, began, f.kind)
 		}
 	}
@@ -234,7 +146,7 @@ func (a *audit) checkDegradedOutcome(o engine.Outcome) {
 // checkOutage: within ten cycles the verdict names an outage and the gate is closed. For two minutes afterwards,
 // nothing moves for balance alone.
 func (a *audit) checkOutage(cy *engine.Cycle) {
-	if a.has(everywhere, 0, outages...) {
+	if a.has(everywhere, 0, readOnlyBookies) {
 		a.inOutage++
 		gate := drain.Gate(drain.Facts{Snapshot: cy.Snapshot, CaughtUp: true, Frozen: cy.Frozen})
 		if a.inOutage >= 10 && (len(gate) == 0 || len(cy.Frozen) == 0 && !placement.IsOutage(cy.Plan.Outcome.Code)) {
@@ -243,7 +155,7 @@ func (a *audit) checkOutage(cy *engine.Cycle) {
 		return
 	}
 	justEnded := func(f fault) bool {
-		return slices.Contains(outages, f.kind) && a.now() >= f.to && a.now() < f.to+2*time.Minute
+		return f.kind == readOnlyBookies && a.now() >= f.to && a.now() < f.to+2*time.Minute
 	}
 	if !slices.ContainsFunc(a.faults, justEnded) || slices.Max(slices.Collect(maps.Values(a.utilization(a.owner)))) > 0.8 {
 		return
@@ -259,9 +171,8 @@ func (a *audit) checkOutage(cy *engine.Cycle) {
 // checkFaultsWereMet: the run has exercised the faults that it was given.
 func (a *audit) checkFaultsWereMet() {
 	for _, f := range a.faults {
-		if (f.kind == frozenBookies || f.kind == leaderKill) && a.elections < 2 ||
-			f.kind == readOnlyBookies && a.inOutage < 10 {
-			a.fail("%s led to %d elections and %d cycles in an outage", f.kind, a.elections, a.inOutage)
+		if f.kind == readOnlyBookies && a.inOutage < 10 {
+			a.fail("%s led to %d cycles in an outage", f.kind, a.inOutage)
 		}
 	}
 }

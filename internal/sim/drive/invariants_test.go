@@ -64,9 +64,7 @@ type audit struct {
 	arrived map[string]time.Duration // by bundle: when that last changed
 	fixable map[string]time.Duration // by broker: since when one move would end its overload
 
-	elections int
-	state     engine.State // after the latest step
-	inOutage  int          // cycles so far
+	inOutage int // cycles so far
 }
 
 func (a *audit) fail(format string, args ...any) {
@@ -76,8 +74,7 @@ func (a *audit) fail(format string, args ...any) {
 	}
 }
 
-func (a *audit) step(leader *engine.Engine, _ time.Time, e engine.Event, out engine.Effects) {
-	a.checkFailover(leader, e)
+func (a *audit) step(_ *engine.Engine, _ time.Time, e engine.Event, out engine.Effects) {
 	ended, isOutcome := e.(engine.Ended)
 	if a.t.Failed() || !isOutcome && len(out.Planned) == 0 {
 		return
@@ -252,7 +249,7 @@ func (a *audit) utilization(owners map[string]string) map[string]float64 {
 func (a *audit) checkOverload(cy *engine.Cycle) {
 	const overloaded, relieved = 0.9, 0.8
 	used, open := a.utilization(a.owner), serving(cy)
-	stopped := cy.Pause != nil || len(cy.Frozen)+len(cy.Blind) > 0 || a.has(everywhere, 0, outages...) ||
+	stopped := cy.Pause != nil || len(cy.Frozen)+len(cy.Blind) > 0 || a.has(everywhere, 0, readOnlyBookies) ||
 		slices.ContainsFunc(cy.Verdict.Slowed, func(l plan.LeftOut) bool { return l.Broker+l.Bundle == "" })
 	fixable := map[string]time.Duration{}
 	for _, bundle := range slices.Sorted(maps.Keys(a.owner)) {

@@ -211,7 +211,7 @@ func (w *world) owners(ctx context.Context) (map[string]string, error) {
 }
 
 func (w *world) Healthy(_ context.Context, broker string) error {
-	if w.has(broker, 0, broken) || w.has(everywhere, 0, outages...) {
+	if w.has(broker, 0, broken) || w.has(everywhere, 0, readOnlyBookies) {
 		return errors.New("no bookie")
 	}
 	return nil
