@@ -86,7 +86,7 @@ func movesToUnfitBroker(t *trace) *Violation {
 		switch {
 		case t.certain(r.begun, engine.CommandDrain, r.destination) && event.IsOrdinary(r.bundle):
 			return violation(r.at, "%v, which is draining", r)
-		case t.throughout(failureNotice+r.at-r.begun, r.at, down):
+		case t.throughout(failureNotice+r.at-r.begun, r.at, down) && down(t.at(r.at+time.Second)): // or it has just started
 			return violation(r.at, "%v, which has not run for %v", r, failureNotice)
 		case t.throughout(starvationNotice, r.begun, starving) && !t.ordered(r):
 			return violation(r.at, "%v, whose clients have waited for CPU for %v", r, starvationNotice)
