@@ -72,18 +72,38 @@ func blamesWrongly(t *trace) *Violation {
 		if len(x.incidents) != 1 {
 			continue
 		}
-		in, grown := x.incidents[0], x.grown()
-		named := in.Culprit.Culprit()
-		switch {
-		case len(grown) > 0 && named == nil && x.lasted < incidentError:
-		case len(grown) > 0 && (named == nil || !slices.Contains(grown, named.Namespace)),
-			len(grown) == 0 && named != nil && in.Culprit.Pattern == culprit.PatternConcentrated:
+		switch in := x.incidents[0]; {
+		case !t.explains(in, x):
 			return violation(x.from, "%v, but its incident says %q", x.Event, in.Culprit.Headline())
-		case len(grown) == 0 && x.Broker != 0 && numberOf(in.Broker) != x.Broker:
+		case x.grown() == nil && x.Broker != 0 && numberOf(in.Broker) != x.Broker:
 			return violation(x.from, "%v, but its incident is about %q", x.Event, in.Broker)
 		}
 	}
 	return nil
+}
+
+// explains reports whether an incident is right about whose traffic has grown. After short trouble it need not know.
+func (t *trace) explains(in incident.Incident, x trouble) bool {
+	pattern, grown := culprit.PatternUnknown, x.grown()
+	if in.Culprit != nil {
+		pattern = in.Culprit.Pattern
+	}
+	switch named := in.Culprit.Culprit(); {
+	case grown == nil:
+		return pattern != culprit.PatternConcentrated && (pattern != culprit.PatternUniform || x.Kind == growth)
+	case named != nil:
+		return slices.Contains(grown, named.Namespace)
+	case pattern == culprit.PatternUniform: // which is true of a broker that had hardly any other traffic
+		var others float64
+		before := t.at(x.At)
+		for _, b := range before.bundles {
+			if b.Owner == in.Broker && !slices.Contains(grown, b.Namespace) {
+				others += b.Demand
+			}
+		}
+		return others <= tolerance*before.demand(in.Broker)
+	}
+	return x.lasted < incidentError
 }
 
 // grown returns the namespaces whose traffic an event raises above that of the others.

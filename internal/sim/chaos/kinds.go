@@ -35,6 +35,7 @@ type kind struct {
 const (
 	surge          = "surge"
 	runaway        = "runaway"
+	growth         = "growth"
 	pause          = "pause"
 	storageOutage  = "storage-outage"
 	metadataOutage = "metadata-outage"
@@ -47,7 +48,7 @@ var clusterKinds = []kind{
 		seconds: span{30, 300}, size: span{0.9, 1.7}, occupies: "traffic/{n}", begin: (*world).surge},
 	{name: runaway, tells: "the topic of team-{n}/feed asks for {size} of its broker's capacity", odds: 0.2,
 		seconds: span{60, 240}, size: span{0.6, 1.5}, occupies: "traffic/{n}", begin: (*world).runaway},
-	{name: "growth", tells: "all traffic grows to {size} of the cluster's capacity", odds: 0.15,
+	{name: growth, tells: "all traffic grows to {size} of the cluster's capacity", odds: 0.15,
 		seconds: span{60, 240}, size: span{0.8, 1.3}, occupies: "traffic", begin: (*world).grow},
 	{name: "lag", tells: "the consumers of team-{n}/clicks leave {size} of their messages unread", odds: 0.15,
 		seconds: span{30, 240}, size: span{0.3, 1}, occupies: "consumers/{n}", begin: (*world).lag},
