@@ -10,6 +10,7 @@ type connection struct {
 	lost   bool
 	losses int     // tells the attempts of this loss from those of an earlier one
 	frozen *broker // to which they are still connected, because they have not noticed its silence; nil = none
+	since  int64   // Unix ms when they last reconnected; 0 = they have not
 }
 
 // followConnection disconnects the clients of a bundle that is no longer served, and starts their attempts.
@@ -42,7 +43,7 @@ func (c *Cluster) retry(x *bundle, after, backoff time.Duration) {
 			return
 		}
 		x.server.count()
-		if k.lost = false; x.total == (Traffic{}) {
+		if k.lost, k.since = false, c.now; x.total == (Traffic{}) {
 			x.from = c.now // the first client loads a topic, so its first rates are those of its catch-up
 		}
 		c.notice(x)

@@ -12,10 +12,10 @@ type TopicFigures struct {
 	Bundle  string
 	Stats   event.NamespaceBundleStats // of the last statistics pass: the topic's part of its bundle
 	Counted Traffic                    // messages and bytes since the broker loaded it
-	Since   int64                      // Unix ms when the broker loaded it, and its clients connected
+	Since   int64                      // Unix ms when its clients connected
 
 	Listed   Traffic // Counted at ListedAt
-	ListedAt int64   // Unix ms of the last statistics pass, or else Since
+	ListedAt int64   // Unix ms of the last statistics pass, or else when it was loaded
 	Waited   Waiting // at ListedAt
 	Stuck    Stuck
 }
@@ -47,8 +47,8 @@ func (b *bundle) topicFigures(name string, s event.NamespaceBundleStats) TopicFi
 	s.MsgThroughputIn, s.MsgThroughputOut = s.MsgThroughputIn*part, s.MsgThroughputOut*part
 	producers, consumers := b.clients()
 	s.ProducerCount, s.ConsumerCount, s.Topics = int32(producers), int32(consumers), 1
-	return TopicFigures{Name: name, Bundle: b.name, Stats: s, Counted: b.total.Times(part), Since: b.since,
-		Listed: b.listed.Times(part), ListedAt: b.from, Waited: b.waited.part(part), Stuck: b.stuck[name]}
+	return TopicFigures{Name: name, Bundle: b.name, Stats: s, Counted: b.total.Times(part), Stuck: b.stuck[name],
+		Since: max(b.since, b.connection.since), Listed: b.listed.Times(part), ListedAt: b.from, Waited: b.waited.part(part)}
 }
 
 // figuresOf returns those of one topic of a bundle that has a server.

@@ -26,7 +26,7 @@ type client struct {
 }
 
 // clientsOf names a topic's clients after its namespace, and divides its traffic among them. Each has an address of
-// its own in the range for documentation, and connected when the topic was loaded.
+// its own in the range for documentation.
 func clientsOf(t *simulate.TopicFigures) (producers, consumers []client) {
 	_, application, _ := strings.Cut(event.NamespaceOf(t.Bundle), "/")
 	since, hash, s := time.UnixMilli(t.Since).UTC().Format(time.RFC3339Nano), event.TopicHash(t.Name), &t.Stats
