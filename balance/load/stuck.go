@@ -13,6 +13,8 @@ type Sweep struct {
 	Stuck []StuckTopic `json:"stuck,omitempty"`
 	// Suspects is the number of further topics that show a symptom which has not been confirmed yet.
 	Suspects int `json:"suspects,omitempty"`
+	// Checked is a time by which no other topic showed a symptom in the broker's statistics; 0 = there is none yet.
+	Checked int64 `json:"checked,omitempty"`
 	// Gap says why a stuck topic could be missed; "" = the sweep is complete. GapSince is when the gaps began.
 	Gap      string `json:"gap,omitempty"`
 	GapSince int64  `json:"gapSince,omitempty"`

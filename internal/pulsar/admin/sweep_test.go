@@ -90,3 +90,18 @@ func TestOnlyAFailedLoadCountsAsNotLoaded(t *testing.T) {
 		}
 	}
 }
+
+func TestIncompleteListIsAnError(t *testing.T) {
+	const begun = `{"shop/jobs":{"0x00000000_0xffffffff":{"persistent":{"persistent://shop/jobs/t":{"msgRateIn":1}`
+	for name, answer := range map[string]http.HandlerFunc{
+		"refused":   fake.Reason(http.StatusForbidden, "Unauthorized"),
+		"truncated": fake.Text(http.StatusOK, begun),
+		"unclosed":  fake.Text(http.StatusOK, begun+"}}}"),
+		"empty":     fake.Text(http.StatusOK, ""),
+	} {
+		f := fake.New(t).On("GET /admin/v2/broker-stats/topics", answer)
+		if topics, err := newClient(t, webclient.Options{}, f.URL).ListTopics(t.Context(), f.ID(), 0); err == nil {
+			t.Errorf("%s: got %v", name, topics)
+		}
+	}
+}

@@ -149,9 +149,8 @@ func (w *watch) explain(ctx context.Context, in input) {
 	outdated := now.Sub(w.askedAt) >= every &&
 		(now.Sub(w.topicsAt) >= every || in.trouble.measure == culprit.MeasureEntries)
 	// A relief comes first, as long as there is an earlier list to go by.
-	spare := min(sheddingPause, in.interval/2)
-	shedding := w.topics != nil && (now.Sub(w.onset) < spare || now.Sub(w.movedAt) < spare)
-	if outdated && !shedding && !in.lacksCPU && !w.listing.pending && (now.Sub(w.onset) >= period || !in.inRelief) {
+	waits := w.topics != nil && (now.Sub(w.onset) < min(sheddingPause, in.interval/2) || w.spared(now, in) != "")
+	if outdated && !waits && !in.lacksCPU && !w.listing.pending && (now.Sub(w.onset) >= period || !in.inRelief) {
 		w.relist(ctx)
 	}
 	r := culprit.Readings{Listed: w.owned(w.topics), ListedAt: w.topicsAt, Interval: in.interval,

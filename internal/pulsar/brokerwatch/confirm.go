@@ -6,12 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 )
 
@@ -30,25 +29,36 @@ const (
 	maxCases, maxEvidence = 16, 3
 	// witnesses is how many of a broker's busiest topics take turns to show that it stores messages.
 	witnesses = 4
-
-	// Readings of suspects take two requests, and are paid from allowances of their own: a rate-limited application would
-	// otherwise use up those for surges. The second half of each is kept for strong suspects.
-	readingCost, suspectAllowance, suspectsPerMinute, allSuspectsPerMinute = 2, 120, 20, 150
+	// witnessWait is how long one of those can store nothing before the next gets its turn.
+	witnessWait = 24 * time.Second
+	// unreadLife is how long a case stays open while its readings fail, and pausedLife how long it is believed that a
+	// broker has paused no connection.
+	unreadLife, pausedLife = time.Minute, 30 * time.Second
 )
 
 // confirmation is the part of a sweeper that follows suspects through fresh readings.
 type confirmation struct {
-	queue     []stuck.Suspect // not read yet, the most urgent first
+	queue     []claim         // not read yet, the most urgent first
+	suspected map[string]bool // in the last list, and whether strongly; nil before the first
 	cases     []*stuck.Case
+	readDue   time.Time                 // of the next round of readings
 	dueAt     map[*stuck.Case]time.Time // of the next reading of a case that is confirmed
 	cleared   map[string]clearance      // by topic
-	allowance bucket
-	pausedAt  time.Time // when the broker's paused connections were last counted
+	failed    map[string]string         // by topic: why its last reading failed
+	starved   bool                      // the budget did not suffice for the open cases
+	pausedAt  time.Time                 // when the broker's paused connections were last counted
 	paused    bool
 
 	witnesses   []string       // the first one has the turn
-	witnessed   *stuck.Reading // its last reading
+	witnessed   *stuck.Reading // its last reading that showed progress, or else its first
 	flowedSince int64          // as in stuck.Judge
+}
+
+// claim is a suspect that waits for its first reading.
+type claim struct {
+	stuck.Suspect
+	urgency urgency
+	stalled int64 // the longest of Suspect.Stalled, if it is urgent
 }
 
 // clearance is when a suspect turned out to be in order, and the stuck.Suspect.Mark that had raised the suspicion.
@@ -57,8 +67,8 @@ type clearance struct {
 	mark int64
 }
 
-// enqueue takes in the suspects of a new list. Those that have gone longest without a reading come first, so that a
-// broker's many slow applications cannot hide a stuck topic.
+// enqueue takes in the suspects of a new list. New ones come first, and then those that have gone longest without a
+// reading, so that a broker's many slow applications cannot hide a stuck topic.
 func (s *sweeper) enqueue(suspects []stuck.Suspect, topics []stuck.Listed) {
 	now, known := s.o.Now(), map[string]bool{}
 	for _, c := range s.cases {
@@ -67,32 +77,65 @@ func (s *sweeper) enqueue(suspects []stuck.Suspect, topics []stuck.Listed) {
 			delete(s.dueAt, c)
 		}
 	}
+	for _, x := range s.queue {
+		if x.urgency == stopped { // it stays urgent until it is read
+			s.suspected[x.Topic] = false
+		}
+	}
+	suspected := map[string]bool{}
 	s.queue = nil
 	for _, x := range suspects {
 		if c := s.cleared[x.Topic]; !known[x.Topic] && (c.mark != x.Mark || now.Sub(c.at) >= clearedLife) {
-			s.queue = append(s.queue, x)
+			s.queue = append(s.queue, s.claimOf(x))
 		}
-		known[x.Topic] = true
+		if known[x.Topic] = true; !x.Faint {
+			suspected[x.Topic] = suspected[x.Topic] || x.Strong
+		}
 	}
+	s.suspected = suspected
+	maps.DeleteFunc(s.failed, func(topic, _ string) bool { return !known[topic] })
 	maps.DeleteFunc(s.cleared, func(topic string, c clearance) bool {
 		return !known[topic] && now.Sub(c.at) >= clearedLife
 	})
-	rank := map[bool]int{true: 0, false: 1}
-	slices.SortStableFunc(s.queue, func(a, b stuck.Suspect) int {
-		return cmp.Or(rank[a.Strong]-rank[b.Strong], s.cleared[a.Topic].at.Compare(s.cleared[b.Topic].at))
+	slices.SortStableFunc(s.queue, func(a, b claim) int {
+		return cmp.Or(cmp.Compare(b.urgency, a.urgency), cmp.Compare(b.stalled, a.stalled),
+			s.cleared[a.Topic].at.Compare(s.cleared[b.Topic].at))
 	})
 	if s.witnessed == nil {
-		s.witnesses = busiest(topics)
+		s.witnesses = busiest(topics, suspected)
 	}
 }
 
-// busiest returns the topics that can be witnesses.
-func busiest(topics []stuck.Listed) (names []string) {
+// claimOf compares a suspect with the previous list.
+func (s *sweeper) claimOf(x stuck.Suspect) claim {
+	c := claim{Suspect: x}
+	switch strong, known := s.suspected[x.Topic]; {
+	case x.Strong && !strong:
+		c.urgency = stopped
+	case !known && !x.Faint && s.suspected != nil:
+		c.urgency = late
+	default:
+		return c
+	}
+	for _, millis := range x.Stalled {
+		c.stalled = max(c.stalled, millis)
+	}
+	return c
+}
+
+// busiest returns the topics that can be witnesses. Suspects come last.
+func busiest(topics []stuck.Listed, suspected map[string]bool) (names []string) {
+	rate := func(t *stuck.Listed) float64 {
+		if _, suspect := suspected[t.Topic]; suspect {
+			return -1 / t.RateIn
+		}
+		return t.RateIn
+	}
 	var top []*stuck.Listed
 	for i := range topics {
 		if t := &topics[i]; t.RateIn > 0 && t.Producers > 0 && t.Producers < clientsPerRead {
 			top = append(top, t)
-			slices.SortStableFunc(top, func(a, b *stuck.Listed) int { return cmp.Compare(b.RateIn, a.RateIn) })
+			slices.SortStableFunc(top, func(a, b *stuck.Listed) int { return cmp.Compare(rate(b), rate(a)) })
 			top = top[:min(len(top), witnesses)]
 		}
 	}
@@ -102,26 +145,11 @@ func busiest(topics []stuck.Listed) (names []string) {
 	return names
 }
 
-// pay charges a reading unless that would exceed a fraction of an allowance. A case that has begun needs only the
-// cluster's, which it can overdraw.
-func (s *sweeper) pay(fraction float64, begun bool) bool {
-	s.sweeps.mu.Lock()
-	defer s.sweeps.mu.Unlock()
-	all, limit := &s.sweeps.cluster, fraction*suspectAllowance
-	all.refill(s.o.Now(), allSuspectsPerMinute)
-	s.allowance.refill(s.o.Now(), suspectsPerMinute)
-	if all.spent >= 2*limit || !begun && s.allowance.spent >= limit {
-		return false
-	}
-	if all.spent += readingCost; !begun {
-		s.allowance.spent += readingCost
-	}
-	return true
-}
+func (s *sweeper) pay(u urgency) bool { return s.budget.admitReading(s.allowance, s.o.Now(), u) }
 
 // confirm reads the open cases, and as many new suspects as it can afford, and has them judged.
 func (s *sweeper) confirm(ctx context.Context, held map[string]int64) {
-	s.readGap = ""
+	s.starved, s.readDue = false, s.o.Now().Add(confirmPeriod)
 	dueAt := map[*stuck.Case]time.Time{}
 	s.cases = slices.DeleteFunc(s.cases, func(c *stuck.Case) bool {
 		if held != nil && held[c.Bundle] == 0 {
@@ -130,26 +158,20 @@ func (s *sweeper) confirm(ctx context.Context, held map[string]int64) {
 		if dueAt[c] = s.dueAt[c]; s.o.Now().Before(dueAt[c]) {
 			return false
 		}
-		if delete(dueAt, c); !s.pay(1.5, true) {
-			s.readGap = "the cluster has more suspects than can be read"
+		if delete(dueAt, c); !s.pay(begun) {
+			s.starved = true
 			return false
 		}
-		return !s.read(ctx, c)
+		open, _ := s.read(ctx, c)
+		return !open
 	})
-	// Only so many suspects are new in a round, so that the readings of the others stay on time.
-	for n := 0; n < maxCases && len(s.queue) > 0 && len(s.cases) < maxCases && s.readGap == ""; n++ {
-		c := &stuck.Case{Suspect: s.queue[0]}
-		if !s.pay(map[bool]float64{true: 1, false: 0.5}[c.Strong], false) {
-			break
-		}
-		if s.queue = s.queue[1:]; held[c.Bundle] != 0 && s.read(ctx, c) {
-			s.cases = append(s.cases, c)
-		}
-	}
+	s.readSuspects(ctx, held)
 	s.readWitness(ctx)
 	stuck.Judge(s.cases, s.flowedSince)
 	for _, c := range s.cases {
-		switch {
+		switch due := time.UnixMilli(c.Due()); {
+		case c.Due() != 0 && due.Before(s.readDue):
+			s.readDue = due
 		case c.Found == nil, !dueAt[c].IsZero():
 		case c.Found.Kind == load.StuckLoading:
 			dueAt[c] = time.UnixMilli(c.Found.Seen).Add(loadingPeriod)
@@ -160,19 +182,59 @@ func (s *sweeper) confirm(ctx context.Context, held map[string]int64) {
 	s.dueAt = dueAt
 }
 
+// readSuspects opens the cases of a round. Only so many are new, so that the readings of the others stay on time.
+func (s *sweeper) readSuspects(ctx context.Context, held map[string]int64) {
+	for n := 0; n < maxCases && len(s.queue) > 0 && len(s.cases) < maxCases && !s.starved; n++ {
+		c := &stuck.Case{Suspect: s.queue[0].Suspect}
+		if held[c.Bundle] == 0 {
+			s.queue = s.queue[1:]
+			continue
+		}
+		if !s.pay(s.queue[0].urgency) {
+			return
+		}
+		open, err := s.read(ctx, c)
+		if errors.Is(err, cluster.ErrNotAdmitted) {
+			return
+		}
+		if s.queue = s.queue[1:]; open {
+			s.cases = append(s.cases, c)
+		} else if err != nil { // the broker may be in trouble
+			return
+		}
+	}
+}
+
 // read adds a reading to a case, and reports whether that is still open. A failed read neither confirms nor clears a
-// topic: a finding stands, and a suspect starts again with the next list.
-func (s *sweeper) read(ctx context.Context, c *stuck.Case) (open bool) {
+// topic: a finding stands, a symptom does for a while, and a suspect starts again with the next list.
+func (s *sweeper) read(ctx context.Context, c *stuck.Case) (open bool, err error) {
 	r, err := s.reading(ctx, c)
-	switch {
-	case err != nil:
-		s.readGap = err.Error()
-		return c.Found != nil
-	case r != nil && c.Add(r):
-		return true
+	if err != nil {
+		s.failed[c.Topic], s.cleared[c.Topic] = err.Error(), clearance{at: s.o.Now()}
+		return c.Found != nil || s.o.Now().UnixMilli()-c.ReadAt() < unreadLife.Milliseconds(), err
+	}
+	if delete(s.failed, c.Topic); r != nil && c.Add(r) {
+		return true, nil
 	}
 	s.cleared[c.Topic] = clearance{s.o.Now(), c.Mark}
-	return false
+	return false, nil
+}
+
+// gap says why the readings can have missed a stuck topic, or is "".
+func (s *sweeper) gap() string {
+	waiting := 0
+	for waiting < len(s.queue) && s.queue[waiting].urgency == stopped {
+		waiting++
+	}
+	switch {
+	case len(s.failed) > 0:
+		return s.failed[slices.Min(slices.Collect(maps.Keys(s.failed)))]
+	case s.starved:
+		return "the cluster has more suspects than can be read"
+	case waiting > 0:
+		return fmt.Sprintf("it has more suspects than can be read at once (%d are waiting)", waiting)
+	}
+	return ""
 }
 
 func (s *sweeper) reading(ctx context.Context, c *stuck.Case) (*stuck.Reading, error) {
@@ -190,7 +252,7 @@ func (s *sweeper) reading(ctx context.Context, c *stuck.Case) (*stuck.Reading, e
 		defer cancel()
 		r.Refused, err = s.o.Topics.Refuses(limited, c.Topic)
 	}
-	if paused && err == nil && s.o.Now().Sub(s.pausedAt) >= clearedLife {
+	if age := s.o.Now().Sub(s.pausedAt); paused && err == nil && (age >= clearedLife || !s.paused && age >= pausedLife) {
 		var n int
 		if n, err = s.o.Topics.PausedConnections(ctx, s.id); err == nil {
 			s.paused, s.pausedAt = n > 0, s.o.Now()
@@ -200,50 +262,23 @@ func (s *sweeper) reading(ctx context.Context, c *stuck.Case) (*stuck.Reading, e
 	return r, err
 }
 
-// readWitness finds out whether the broker stores messages, if a case depends on that. A witness that has stored
-// nothing gives way to the next.
+// readWitness finds out whether the broker stores messages, if a case depends on that.
 func (s *sweeper) readWitness(ctx context.Context) {
 	before := s.witnessed
 	if s.witnessed = nil; !slices.ContainsFunc(s.cases, (*stuck.Case).NeedsWitness) || len(s.witnesses) == 0 ||
-		!s.pay(1.5, true) {
+		!s.pay(begun) {
 		return
 	}
-	r, _ := s.o.Topics.ReadTopic(ctx, s.id, s.witnesses[0]) // a witness that fails proves nothing
-	if r == nil || before != nil && r.Stored <= before.Stored {
-		s.witnesses = append(s.witnesses[1:], s.witnesses[0])
-		return
-	}
-	if r.At, s.witnessed = s.o.Now().UnixMilli(), r; before != nil {
-		s.flowedSince = before.At
-	}
-}
-
-// publish publishes the findings if they have changed, or a heartbeat is due.
-func (s *sweeper) publish(ctx context.Context) {
-	x := load.Sweep{Version: load.SweepVersion, At: s.published.At, Gap: cmp.Or(s.listGap, s.readGap)}
-	for _, c := range s.cases {
-		if c.Found != nil {
-			x.Stuck = append(x.Stuck, *c.Found)
-		} else if c.Persists() {
-			x.Suspects++
-		}
-	}
-	for i := maxEvidence; i < len(x.Stuck); i++ {
-		x.Stuck[i].Stats, x.Stuck[i].InternalStats = "", ""
-	}
-	slices.SortFunc(x.Stuck, func(a, b load.StuckTopic) int { return strings.Compare(a.Topic, b.Topic) })
-	if unread := slices.IndexFunc(append(slices.Clip(s.queue), stuck.Suspect{}), func(x stuck.Suspect) bool {
-		return !x.Strong
-	}); unread > 0 && x.Gap == "" {
-		x.Gap = fmt.Sprintf("it has more suspects than can be read at once (%d are waiting)", unread)
-	}
+	r, err := s.o.Topics.ReadTopic(ctx, s.id, s.witnesses[0]) // a witness that fails proves nothing
 	now := s.o.Now().UnixMilli()
-	if x.Gap != "" {
-		x.GapSince = cmp.Or(s.published.GapSince, now)
-	}
-	if !reflect.DeepEqual(x, s.published) || now-x.At >= sweepBeat.Milliseconds() {
-		x.At = now
-		s.published = x
-		s.sweepFeed.Publish(ctx, s.id, &x)
+	switch {
+	case r != nil && (before == nil || r.Stored > before.Stored):
+		if r.At, s.witnessed = now, r; before != nil {
+			s.flowedSince = before.At
+		}
+	case errors.Is(err, cluster.ErrNotAdmitted), r != nil && now-before.At < witnessWait.Milliseconds():
+		s.witnessed = before
+	default:
+		s.witnesses = append(s.witnesses[1:], s.witnesses[0])
 	}
 }

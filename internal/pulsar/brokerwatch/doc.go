@@ -18,8 +18,8 @@
 // Steps run in the background. An observation starts those that are due and waits for them only briefly, so a sick
 // broker delays neither the leader nor the watches of its peers.
 //
-// Beside each watch, a sweeper lists all of the broker's topics, reads those that package stuck suspects, and publishes
-// what that confirms on topics.Sweeps.
+// Beside each watch, a sweeper lists all of the broker's topics just after it has renewed their statistics, reads those
+// that package stuck suspects, and publishes what that confirms on topics.Sweeps. It draws on the watch's budget.
 //
 // Health checks and scrapes of metrics cost a broker too much for every step, and moves need them at a given moment. A
 // HealthMonitor runs them on demand.

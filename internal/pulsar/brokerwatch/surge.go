@@ -29,7 +29,7 @@ type surgeState struct {
 	repeatTurn bool     // the last turn predicted overload
 
 	ratesAt, calmAt time.Time // the start of the latest step with rates, and of the latest without a raised signal
-	allowance       bucket
+	allowance       account
 	reliefReads     bucket
 	sampling        *sampling // nil = only the signals are read
 }
@@ -70,7 +70,7 @@ func (w *watch) measureRates(ctx context.Context, in input) {
 	ctx = cluster.WithClass(ctx, cluster.ClassMeasurement)
 	elapsed := w.window.began.Sub(w.ratesAt)
 	w.ratesAt, w.window.measured = w.window.began, true
-	w.allowance.refill(w.ratesAt, brokerPerMinute)
+	w.budget.refill(&w.allowance, w.ratesAt)
 	w.stopSampling(isGone)
 	switch {
 	case in.inRelief && (w.sampling != nil || len(w.chosen) > 0 || w.ratesAt.Sub(w.listed) >= urgentRelist):
@@ -84,14 +84,18 @@ func (w *watch) measureRates(ctx context.Context, in input) {
 
 // watchForSurge reads the signals, and begins a sample if they predict overload and the budget allows it.
 func (w *watch) watchForSurge(ctx context.Context, in input, elapsed time.Duration) {
-	if in.settling || w.ratesAt.Sub(w.cpu.at) >= cpuEvery {
+	withCPU := in.settling || w.ratesAt.Sub(w.cpu.at) >= cpuEvery
+	if withCPU {
 		w.readCPU(ctx, in, largeWait)
 	}
 	if w.listIsOutdated(in) {
 		w.list(ctx, in)
 	}
 	// A broker's CPU grows more slowly than its traffic: at worst with the square root.
-	if !w.topicsSurge(ctx, in, elapsed) && !in.overloads(math.Pow(w.cpu.growth(leastCPU), 2)) {
+	cpuSurges := in.overloads(math.Pow(w.cpu.growth(leastCPU), 2))
+	// Where requests are scarce, sweeps take the place of a calm broker's second signal. Its counters keep every byte.
+	yields := withCPU && !cpuSurges && !in.rotates && w.ratesAt.Sub(w.calmAt) == elapsed && w.budget.repays(&w.allowance)
+	if yields || !w.topicsSurge(ctx, in, elapsed) && !cpuSurges {
 		w.calmAt = w.ratesAt
 		return
 	}
@@ -116,7 +120,7 @@ func (w *watch) topicsSurge(ctx context.Context, in input, round time.Duration) 
 	if busiest == nil || in.idle {
 		return false
 	}
-	if in.rotates && ample(w.allowance.spent) {
+	if in.rotates && w.budget.isAmple(&w.allowance) {
 		others = slices.DeleteFunc(slices.Clone(w.chosen), func(t *topic) bool { return t == busiest || readCost(t) > 1 })
 	}
 	turns := max(1, (len(others)+rotation-1)/rotation)

@@ -1,7 +1,12 @@
 package brokerwatch
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -15,100 +20,102 @@ import (
 )
 
 const (
-	// sweepPeriod is the least time between two lists of a broker's topics, a little under five default cycles.
-	sweepPeriod = 24 * time.Second
-	// sheddingPause is how long after losing a bundle a broker is not listed, because that would delay its next unload.
-	sheddingPause = 10 * time.Second
-	// The most lists and listed topics a minute in the cluster. Beyond 50 brokers or 60,000 topics, sweeps slow down.
-	listsPerMinute, listedPerMinute = 125, 150_000
 	// sweepsAtOnce is how many brokers are listed at the same time, which bounds the memory and CPU of decoding.
-	sweepsAtOnce = 4
-	// sweepLife is how long a sweep stays in the table view, and sweepBeat how often an unchanged one is published.
-	sweepLife, sweepBeat = 3 * time.Minute, time.Minute
+	sweepsAtOnce = 6
+	// delayedGap is that of a broker that makes its clients wait, which explains any topic's standstill.
+	delayedGap = "the broker is delayed"
+	// sweepLife is how long a sweep stays in the table view, and SweepBeat how often an unchanged one is published.
+	sweepLife, SweepBeat = 3 * time.Minute, time.Minute
 )
 
 // sweeps is what the sweepers of all brokers share. It is safe for concurrent use.
 type sweeps struct {
-	mu      sync.Mutex
-	memory  stuck.Memory
-	cluster bucket // of confirmations
+	listing chan struct{} // has an element for each list in flight
+
+	mu     sync.Mutex
+	memory stuck.Memory
 }
 
 // sweeper looks for stuck topics on one run of a broker. It runs beside the watch's steps, because the statistics of a
-// topic that does not load take seconds to time out.
+// topic that does not load take seconds to time out. Only its current run uses it, or the round between two runs.
 type sweeper struct {
 	*shared
-	id string
+	id        string
+	allowance *account // of the watch
 
 	// Only the round uses these.
-	runs             fetch.Value[struct{}]
-	listing          bool             // the latest run began with a list
-	listedAt, readAt time.Time        // when each was last due
-	held             map[string]int64 // as in stuck.List; never changed in place
-	shedAt           int64
+	runs   fetch.Value[struct{}]
+	held   map[string]int64 // as in stuck.List; never changed in place
+	shedAt int64
 
+	renewal     renewal
+	retryAt     time.Time // no list before then
+	topics      int       // in the last list
+	sifted      int64     // when a list last was; 0 = none was
+	covered     int64     // what load.Sweep.Checked becomes once that list's suspects are settled
 	connections stuck.Connections
 	confirmation
-	listGap, readGap string
-	published        load.Sweep
+	listGap   string
+	published load.Sweep
 }
 
 // sweep starts the sweeps and confirmations that are due, and waits for none.
 func (p *Watcher) sweep(snap *balance.Snapshot) {
-	now, pause, listing := p.o.Now(), sweepPause(snap), 0
-	for _, s := range p.sweepers {
-		if s.listing && s.runs.State().Running != nil {
-			listing++
-		}
-	}
+	now := p.o.Now()
+	var idle []*sweeper
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
 		s := p.sweepers[b.ID]
-		if s == nil { // the brokers take turns
-			s = p.newSweeper(b, now.Add(-pause*time.Duration(i)/time.Duration(len(snap.Brokers))))
+		if s == nil {
+			s = p.newSweeper(b, &p.watches[b.ID].allowance)
+			s.retryAt = now.Add(sweepPeriod * time.Duration(i) / time.Duration(len(snap.Brokers))) // they take turns
 			p.sweepers[b.ID] = s
 		}
 		if b.Stale.IsZero() {
 			s.followBundles(snap, b, now)
 		}
-		if s.runs.State().Running != nil {
-			continue
+		if s.runs.State().Running == nil {
+			idle = append(idle, s)
 		}
-		// Inline, a list has ended when the next one begins.
-		due := now.Sub(s.listedAt) >= pause && now.UnixMilli()-s.shedAt >= sheddingPause.Milliseconds()
-		lists := due && (listing < max(sweepsAtOnce, len(snap.Brokers)/4) || p.o.Inline)
-		reads := len(s.cases)+len(s.queue) > 0 && now.Sub(s.readAt) >= confirmPeriod
-		if !lists && !reads && now.UnixMilli()-s.published.At < sweepBeat.Milliseconds() {
-			continue
+	}
+	// If the budget does not suffice for all, the broker that has waited longest goes first.
+	slices.SortStableFunc(idle, func(a, b *sweeper) int { return a.renewal.by.Compare(b.renewal.by) })
+	for _, s := range idle {
+		in := s.prepare(snap, p.watches[s.id], now)
+		if in.lists || in.reads || now.UnixMilli()-s.published.At >= SweepBeat.Milliseconds() {
+			s.runs.Refresh(&p.reads, now, 0, func(ctx context.Context) (struct{}, error) {
+				s.run(cluster.WithClass(ctx, cluster.ClassBackground), in)
+				s.publish(ctx)
+				return struct{}{}, nil
+			})
 		}
-		if s.listing = lists; lists {
-			s.listedAt, listing = now, listing+1
-		}
-		if reads || lists && len(s.cases) == 0 {
-			s.readAt, reads = now, true
-		}
-		in := sweepInput{lists: lists, reads: reads, delayed: b.Delay.Confirmed() && b.Delay.Cause.OfBroker(),
-			list: stuck.List{Interval: loadmodel.Interval(snap.Settings), Held: s.held, ShedAt: s.shedAt}}
-		s.runs.Refresh(&p.reads, now, 0, func(ctx context.Context) (struct{}, error) {
-			s.run(cluster.WithClass(ctx, cluster.ClassBackground), in)
-			return struct{}{}, nil
-		})
 	}
 }
 
-// sweepPause is the time between two lists of each broker.
-func sweepPause(snap *balance.Snapshot) time.Duration {
-	topics := 0
-	for i := range snap.Bundles {
-		topics += int(snap.Bundles[i].Stats.Topics)
+// prepare returns what is due on an idle sweeper, and pays for its list.
+func (s *sweeper) prepare(snap *balance.Snapshot, w *watch, now time.Time) sweepInput {
+	b := &snap.Brokers[snap.BrokerIndex(s.id)]
+	in := sweepInput{list: stuck.List{Interval: loadmodel.Interval(snap.Settings), Held: s.held, ShedAt: s.shedAt}}
+	if b.Delay.Confirmed() && b.Delay.Cause.OfBroker() {
+		s.listGap = delayedGap
+		return in
 	}
-	return max(sweepPeriod, pauseFor(len(snap.Brokers), listsPerMinute), pauseFor(topics, listedPerMinute))
+	in.reads = len(s.cases)+len(s.queue) > 0 && !now.Before(s.readDue)
+	if now.Before(s.renewal.next) || now.Before(s.retryAt) {
+		return in
+	}
+	if why := w.spared(now, inputOf(snap, b)); why != "" {
+		s.listGap = why
+	} else {
+		in.lists = s.budget.admitList(s.allowance, now, s.topics, !now.Before(s.renewal.by))
+	}
+	return in
 }
 
 // newSweeper continues the findings of an earlier leader, if there are any of this run of the broker.
-func (p *Watcher) newSweeper(b *balance.Broker, listedAt time.Time) *sweeper {
-	s := &sweeper{shared: &p.shared, id: b.ID, listedAt: listedAt}
-	s.published.At, s.cleared = p.o.Now().UnixMilli(), map[string]clearance{}
+func (p *Watcher) newSweeper(b *balance.Broker, allowance *account) *sweeper {
+	s := &sweeper{shared: &p.shared, id: b.ID, allowance: allowance}
+	s.published.At, s.cleared, s.failed = p.o.Now().UnixMilli(), map[string]clearance{}, map[string]string{}
 	if b.Sweep != nil && b.Sweep.At > b.StartedAt {
 		for _, t := range b.Sweep.Stuck {
 			s.cases = append(s.cases, stuck.Resume(t))
@@ -145,39 +152,83 @@ func (s *sweeper) followBundles(snap *balance.Snapshot, b *balance.Broker, now t
 // sweepInput is what one run of a sweeper needs of the cluster.
 type sweepInput struct {
 	lists, reads bool       // which parts are due
-	delayed      bool       // the broker itself makes its clients wait
-	list         stuck.List // without its time and topics
+	list         stuck.List // without its times and topics
 }
 
 func (s *sweeper) run(ctx context.Context, in sweepInput) {
-	if in.delayed {
-		s.listGap = "the broker is delayed"
-	} else if in.lists {
-		s.list(ctx, in.list)
-	}
-	if in.reads && !in.delayed {
+	if sifted := in.lists && s.list(ctx, in.list); in.reads || sifted {
 		s.confirm(ctx, in.list.Held)
-	}
-	if ctx.Err() == nil {
-		s.publish(ctx)
 	}
 }
 
-// list replaces the suspects that wait for their first reading.
-func (s *sweeper) list(ctx context.Context, l stuck.List) {
+// list reports whether it has replaced the suspects that wait for their first reading.
+func (s *sweeper) list(ctx context.Context, l stuck.List) (sifted bool) {
+	select {
+	case s.sweeps.listing <- struct{}{}:
+		defer func() { <-s.sweeps.listing }()
+	case <-ctx.Done():
+		return false
+	}
 	var err error
+	requested := s.o.Now()
 	if s.listGap = ""; len(l.Held) > 0 {
-		l.Topics, err = s.o.Topics.ListTopics(ctx, s.id, sweepPeriod/2)
+		l.Topics, err = s.o.Topics.ListTopics(ctx, s.id, time.Second)
 	}
 	if err != nil {
-		s.listGap = err.Error()
-		return
+		if s.listGap, s.retryAt = err.Error(), requested.Add(sweepPeriod); errors.Is(err, cluster.ErrNotAdmitted) {
+			s.retryAt = requested.Add(period)
+		}
+		return false
 	}
-	l.At = s.o.Now().UnixMilli()
+	l.At, s.topics = s.o.Now().UnixMilli(), len(l.Topics)
+	interval := max(time.Duration(l.Interval)*time.Millisecond, time.Second)
+	since, changed := s.renewal.note(requested, digestOf(l.Topics), interval)
+	if !changed && l.At-s.sifted < l.Interval {
+		return false
+	}
+	l.Renewed = since.UnixMilli()
 	s.sweeps.mu.Lock()
 	suspects := s.sweeps.memory.Sift(&l)
 	s.sweeps.mu.Unlock()
 	s.enqueue(append(s.connections.Sift(&l), suspects...), l.Topics)
+	if s.sifted, s.covered = l.At, l.Since()-stuck.SettleMargin; len(l.Held) == 0 {
+		s.covered = l.At
+	}
+	return true
+}
+
+// publish publishes the findings if they have changed, or a heartbeat is due.
+func (s *sweeper) publish(ctx context.Context) {
+	x, now := s.findings(), s.o.Now().UnixMilli()
+	if x.Gap != "" {
+		x.GapSince = cmp.Or(s.published.GapSince, now)
+	}
+	if ctx.Err() == nil && (!reflect.DeepEqual(x, s.published) || now-x.At >= SweepBeat.Milliseconds()) {
+		x.At = now
+		s.published = x
+		s.sweepFeed.Publish(ctx, s.id, &x)
+	}
+}
+
+// findings returns the present state of the sweep, with the time of the last one that was published.
+func (s *sweeper) findings() load.Sweep {
+	x := load.Sweep{Version: load.SweepVersion, At: s.published.At, Checked: s.published.Checked,
+		Gap: cmp.Or(s.listGap, s.gap())}
+	for _, c := range s.cases {
+		if c.Found != nil {
+			x.Stuck = append(x.Stuck, *c.Found)
+		} else if c.Persists() {
+			x.Suspects++
+		}
+	}
+	for i := maxEvidence; i < len(x.Stuck); i++ {
+		x.Stuck[i].Stats, x.Stuck[i].InternalStats = "", ""
+	}
+	slices.SortFunc(x.Stuck, func(a, b load.StuckTopic) int { return strings.Compare(a.Topic, b.Topic) })
+	if x.Gap == "" && len(x.Stuck) == len(s.cases) {
+		x.Checked = s.covered
+	}
+	return x
 }
 
 // dropSweeper ends the sweeps of a broker.

@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -21,10 +23,14 @@ import (
 type sweptBrokers struct {
 	began, faultAt time.Time
 	fault          load.StuckKind
-	throttled      int // topics of each broker whose dispatch is limited
+	throttled      int  // topics of each broker whose dispatch is limited
+	healthy        int  // further topics of each broker
+	quiet          bool // the faulty topic gets a message every 20s, the next one just after its fault
+	patient        bool // the fault is of the form that must last longest
 
-	repaired, refusing atomic.Bool
-	requests, hung     atomic.Int64
+	repaired, refusing    atomic.Bool
+	unreadable            atomic.Value // the name of a topic whose statistics are too large
+	requests, lists, hung atomic.Int64
 }
 
 const faultyTopic = "persistent://shop/b0-0/z"
@@ -37,26 +43,18 @@ func (c *sweptBrokers) ListTopics(_ context.Context, broker string, _ time.Durat
 	if c.requests.Add(1); c.refusing.Load() {
 		return nil, errors.New("HTTP 403")
 	}
+	c.lists.Add(1)
 	updated := c.began.Add(time.Since(c.began).Truncate(time.Minute))
-	for i := range c.throttled + 2 {
-		t := stuck.Listed{Topic: fmt.Sprintf("persistent://shop/%s-0/t%04d", broker, i), Bundle: bundleOf(broker, 0),
-			Received: updated.Unix(), RateIn: 1, Producers: 1,
-			Subscriptions: []stuck.ListedSubscription{{Name: "s", Ready: true, RateOut: 0.5}}}
+	subscriptions := make([]stuck.ListedSubscription, c.throttled+c.healthy+2)
+	for i := range subscriptions {
+		subscriptions[i] = stuck.ListedSubscription{Name: "s", Ready: true, RateOut: 2}
+		t := stuck.Listed{Topic: sweptTopics(broker)[i], Bundle: bundleOf(broker, 0), Received: updated.Unix(), RateIn: 2,
+			Producers: 1, Subscriptions: subscriptions[i : i+1]}
 		if i > 0 && i <= c.throttled {
-			t.Subscriptions[0].Unread = 1000
+			subscriptions[i].Unread, subscriptions[i].RateOut = 1000, 0.5
 		}
-		if broker == "b0" && i > c.throttled {
-			t.Topic = faultyTopic
-		}
-		if waited := updated.Sub(c.faultAt).Seconds(); t.Topic == faultyTopic && c.faulty(updated) {
-			switch c.fault {
-			case load.StuckSubscription:
-				t.Subscriptions[0].Unread, t.Subscriptions[0].RateOut = waited, max(0, 1-waited/60)
-			case load.StuckWrites:
-				t.Pending = int64(waited)
-			case load.StuckFenced:
-				t.Producers = 0
-			default:
+		if broker == "b0" && i == len(subscriptions)-1 {
+			if t.Topic = faultyTopic; !c.listFault(&t, updated) {
 				continue
 			}
 		}
@@ -65,9 +63,51 @@ func (c *sweptBrokers) ListTopics(_ context.Context, broker string, _ time.Durat
 	return all, nil
 }
 
+var sweptNames sync.Map
+
+// sweptTopics returns enough names for a broker's topics, in order.
+func sweptTopics(broker string) []string {
+	if names, ok := sweptNames.Load(broker); ok {
+		return names.([]string)
+	}
+	var names []string
+	for i := range 2002 {
+		names = append(names, fmt.Sprintf("persistent://shop/%s-0/t%04d", broker, i))
+	}
+	sweptNames.Store(broker, names)
+	return names
+}
+
+// listFault changes the faulty topic to what statistics of a time show, and reports whether they have it.
+func (c *sweptBrokers) listFault(t *stuck.Listed, updated time.Time) bool {
+	s := &t.Subscriptions[0]
+	if c.quiet {
+		t.RateIn, s.RateOut = 0.05, 0.05
+	}
+	if !c.faulty(updated) {
+		return true
+	}
+	stalled := updated.Sub(c.faultAt).Seconds()
+	waiting, rate := math.Ceil(stalled*t.RateIn), t.RateIn*max(0, 1-stalled/60)
+	switch c.fault {
+	case load.StuckSubscription:
+		s.Unread, s.RateOut = waiting, rate
+	case load.StuckWrites:
+		t.Pending, t.RateIn = int64(waiting), rate
+	case load.StuckFenced:
+		t.Producers, t.RateIn = 0, rate
+	case load.StuckClosed: // it keeps its producers
+		t.RateIn = rate
+	}
+	return c.fault != load.StuckLoading
+}
+
 func (c *sweptBrokers) ReadTopic(_ context.Context, _, topic string) (*stuck.Reading, error) {
 	if c.requests.Add(2); c.refusing.Load() {
 		return nil, errors.New("HTTP 403")
+	}
+	if topic == c.unreadable.Load() {
+		return nil, errors.New("the answer is too large")
 	}
 	now := time.Now().Unix()
 	r := &stuck.Reading{Stored: now, LedgerState: "LedgerOpened", Producers: []stuck.Connection{{Rate: 1}},
@@ -79,11 +119,15 @@ func (c *sweptBrokers) ReadTopic(_ context.Context, _, topic string) (*stuck.Rea
 	}
 	switch r.Stored = 0; c.fault {
 	case load.StuckSubscription:
-		r.Subscriptions[0].Delivered, r.Subscriptions[0].ExpectsRead = 0, true
+		r.Subscriptions[0].Delivered, r.Subscriptions[0].Throttled, r.Subscriptions[0].ExpectsRead = 0, 0, !c.patient
 	case load.StuckWrites:
-		r.Pending, r.LedgerState = 9, "ClosingLedger"
+		if r.Pending = 9; !c.patient {
+			r.LedgerState = "ClosingLedger"
+		}
 	case load.StuckFenced:
 		r.Producers = nil
+	case load.StuckClosed:
+		r.LedgerState = "Closed"
 	default:
 		c.hung.Add(1)
 		time.Sleep(4 * time.Second)
@@ -124,7 +168,7 @@ func noneStuck(x load.Sweep) bool { return len(x.Stuck) == 0 }
 
 func TestStuckTopicIsFoundAndCleared(t *testing.T) {
 	for kind, limit := range map[load.StuckKind]time.Duration{load.StuckSubscription: 110 * time.Second,
-		load.StuckWrites: 130 * time.Second, load.StuckFenced: 130 * time.Second, load.StuckLoading: 130 * time.Second} {
+		load.StuckWrites: 2 * time.Minute, load.StuckFenced: 2 * time.Minute, load.StuckLoading: 2 * time.Minute} {
 		for _, second := range []time.Duration{1, 30, 57} {
 			synctest.Test(t, func(t *testing.T) {
 				c := faultAfter(3*time.Minute+second*time.Second, kind)
@@ -142,6 +186,85 @@ func TestStuckTopicIsFoundAndCleared(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// The worst times for a fault are just after a renewal of the statistics, and too shortly before one to show in it.
+func TestEachKindIsReportedWithinTwoMinutesAmong6000Topics(t *testing.T) {
+	for name, c := range map[string]*sweptBrokers{
+		"lost read":             {fault: load.StuckSubscription},
+		"lost read, quiet":      {fault: load.StuckSubscription, quiet: true},
+		"idle dispatcher":       {fault: load.StuckSubscription, patient: true},
+		"idle dispatcher quiet": {fault: load.StuckSubscription, patient: true, quiet: true},
+		"rollover, quiet":       {fault: load.StuckWrites, quiet: true},
+		"open ledger":           {fault: load.StuckWrites, patient: true},
+		"open ledger, quiet":    {fault: load.StuckWrites, patient: true, quiet: true},
+		"fenced, quiet":         {fault: load.StuckFenced, quiet: true},
+		"closed":                {fault: load.StuckClosed},
+		"never loads, quiet":    {fault: load.StuckLoading, quiet: true},
+		"among slow ones":       {fault: load.StuckWrites, throttled: 300},
+	} {
+		for i, after := range []time.Duration{10 * time.Millisecond, 30 * time.Second, 52 * time.Second, 59 * time.Second} {
+			synctest.Test(t, func(t *testing.T) {
+				c.began = time.Now().Add(-time.Duration(1+14*i)*time.Second + 900*time.Millisecond)
+				c.faultAt, c.healthy = c.began.Add(4*time.Minute+after), 2000-c.throttled
+				x := sweepUntil(t, c.watcher(t, nil), 10*time.Minute, anyStuck)
+				if took := time.Since(c.faultAt); len(x.Stuck) != 1 || x.Stuck[0].Kind != c.fault || took > 2*time.Minute {
+					t.Errorf("%s, %v after a renewal: got %+v after %v", name, after, x, took)
+				}
+			})
+		}
+	}
+}
+
+func TestBrokerIsListedOnceJustAfterEachRenewal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &sweptBrokers{began: time.Now().Add(-37 * time.Second)}
+		p := c.watcher(t, nil)
+		sweepUntil(t, p, 5*time.Minute, anyStuck)
+		c.lists.Store(0)
+		sweepUntil(t, p, 30*time.Minute, func(x load.Sweep) bool {
+			if age := time.Since(time.UnixMilli(x.Checked)); age > 80*time.Second {
+				t.Fatalf("the topics were last checked %v ago", age)
+			}
+			return false
+		})
+		if n := c.lists.Load(); n > 3*33 {
+			t.Errorf("%d lists of three brokers in 30m", n)
+		}
+	})
+}
+
+func TestUnreadableSuspectStaysAGapAndHidesNoOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := faultAfter(2*time.Minute, load.StuckSubscription)
+		c.throttled = 1
+		c.unreadable.Store(sweptTopics("b0")[1])
+		x := sweepUntil(t, c.watcher(t, nil), 7*time.Minute, func(load.Sweep) bool { return false })
+		lasted := time.Since(time.UnixMilli(x.GapSince))
+		if len(x.Stuck) != 1 || !strings.Contains(x.Gap, "too large") || lasted < 6*time.Minute {
+			t.Errorf("got %+v, want the finding, and a gap from the start", x)
+		}
+	})
+}
+
+func TestACommandSweepsByItself(t *testing.T) {
+	for kind, limit := range map[load.StuckKind]time.Duration{"": time.Second, load.StuckSubscription: 25 * time.Second,
+		load.StuckWrites: 40 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			c := faultAfter(time.Second, kind)
+			c.throttled = 20
+			time.Sleep(150 * time.Second)
+			snap, began := observe(t, nil, 3, false), time.Now()
+			x := brokerwatch.SweepOnce(t.Context(), c, snap)["b0"]
+			if anyStuck(x) != (kind != "") || x.Gap != "" || time.Since(began) > limit {
+				t.Errorf("%q: got %+v after %v", kind, x, time.Since(began))
+			}
+			c.refusing.Store(true)
+			if x := brokerwatch.SweepOnce(t.Context(), c, snap)["b0"]; anyStuck(x) || !strings.Contains(x.Gap, "403") {
+				t.Errorf("%q: got %+v, want only a gap", kind, x)
+			}
+		})
 	}
 }
 

@@ -16,6 +16,8 @@ const (
 	listLife = 30 * time.Minute
 	// urgentRelist is the least time between two lists that a delay asks for.
 	urgentRelist = 15 * time.Second
+	// sheddingPause is how long after losing a bundle a broker is expected to lose another.
+	sheddingPause = 10 * time.Second
 	// reconnectTime is how long clients can take to return to a topic, as after a move.
 	reconnectTime = 10 * time.Second
 )
@@ -67,6 +69,7 @@ type topicList struct {
 	bundles    map[string]bool     // of clients, without those that are leaving
 	namespaces map[string][]string // the same bundles, by namespace
 	movedAt    time.Time           // when they last changed
+	shedAt     time.Time           // when one last left
 	active     []*topic            // in the last list, busiest first
 	// candidates are the busiest of each bundle. Those of a bundle that has arrived since are from its last owner's list.
 	candidates []*topic
@@ -92,6 +95,9 @@ func (w *watch) followBundles(snap *balance.Snapshot, b *balance.Broker, in inpu
 	w.lowest = min(w.lowest, in.reported)
 	if len(gained) == 0 && len(held) == len(w.bundles) {
 		return
+	}
+	if len(held)-len(gained) < len(w.bundles) {
+		w.shedAt = w.o.Now()
 	}
 	w.bundles, w.namespaces, w.movedAt = make(map[string]bool, len(held)), map[string][]string{}, w.o.Now()
 	for _, name := range held {
@@ -139,6 +145,17 @@ func (w *watch) hasLeft(t *topic) bool { return !w.bundles[t.Bundle] }
 
 // incomplete reports whether the list lacks topics that a later one will have.
 func (w *watch) incomplete() bool { return w.listed.IsZero() || w.listed.Before(w.completeAt) }
+
+// spared returns why a broker is not listed for a sweep or an attribution now, or "". A list would delay its unloads.
+func (l *topicList) spared(now time.Time, in input) string {
+	switch {
+	case in.lacksCPU:
+		return "the broker lacks CPU"
+	case now.Sub(l.shedAt) < min(sheddingPause, in.interval/2):
+		return "the broker is shedding bundles"
+	}
+	return ""
+}
 
 // listIsOutdated reports whether a calm broker's topics are to be listed again.
 func (w *watch) listIsOutdated(in input) bool {

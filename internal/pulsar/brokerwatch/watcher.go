@@ -83,6 +83,7 @@ func New(o Options) *Watcher {
 	}
 	if o.Topics != nil && o.Probes != nil {
 		p.sweepers, p.sweepFeed = map[string]*sweeper{}, newProbeFeed(o, topics.Sweeps, DecodeSweep, sweepLife)
+		p.sweeps.listing = make(chan struct{}, sweepsAtOnce)
 	}
 	if o.SampleLog != nil {
 		p.samples = newSampleFeed(o, topics.TrafficSamples, DecodeSample)

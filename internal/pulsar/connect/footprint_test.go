@@ -64,12 +64,8 @@ func TestSteadyFootprint(t *testing.T) {
 		began := time.Now()
 		lead, leader, standby := steadyMinute(t, newMock(30, 5000, 5000))
 		t.Logf("leader: %v\nstandby: %v", leader, standby)
-		if n := leader["requests"] + standby["requests"] - probing(t, leader, 30) - leader["topics"]; n > 800 {
-			t.Errorf("%d requests a minute besides probing and sweeps, want at most 800", n)
-		}
-		if n := leader["topics"]; n < 2*30 || n > 3*30 || standby["topics"] > 0 || leader[topics.Sweeps] != 30 {
-			t.Errorf("%d lists of topics and %d sweeps, want two or three lists and one sweep of each broker", n,
-				leader[topics.Sweeps])
+		if n := leader["requests"] + standby["requests"] - probing(t, leader, 30); n > 800 {
+			t.Errorf("%d requests a minute besides probing, want at most 800", n)
 		}
 		if n := leader[topics.LocalBrokerData]; n > 4*30 || leader["metrics"] > 0 {
 			t.Errorf("%d unchanged reports and %d scrapes, want only heartbeats", n, leader["metrics"])

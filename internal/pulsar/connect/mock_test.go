@@ -196,6 +196,11 @@ func (m *mockCluster) topicsOf(ns *mockNamespace) object {
 	}
 	each := ns.rate / float64(n)
 	stats := object{"producerCount": 1, "msgRateIn": each, "msgThroughputIn": 1000 * each}
+	if m.listsAll { // a sweep remembers their clients
+		address := "/" + ns.name + ":1"
+		stats["publishers"] = []object{{"address": address, "msgRateIn": each}}
+		stats["subscriptions"] = object{"s": object{"consumers": []object{{"address": address, "availablePermits": 1}}}}
+	}
 	all := object{"persistent://" + ns.name + "/t": stats}
 	for i := 1; i < n; i++ {
 		all[fmt.Sprint("persistent://", ns.name, "/t", i)] = stats

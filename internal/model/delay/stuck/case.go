@@ -46,7 +46,43 @@ func Resume(t load.StuckTopic) *Case {
 
 // Needs says which of Reading.Refused and Reading.Paused have to be filled in before a reading is added.
 func (c *Case) Needs(r *Reading) (refused, paused bool) {
-	return !r.NotLoaded && c.mayBeFenced(r), !r.NotLoaded && c.mayBePaused(r)
+	if r.NotLoaded {
+		return false, false
+	}
+	return c.mayBeFenced(r), c.mayBePaused(r) && (c.Found != nil || slices.ContainsFunc(c.standing, c.countsPauses(r)))
+}
+
+// countsPauses reports of a symptom whether it needs Reading.Paused by now. That is too expensive for every suspicion.
+func (c *Case) countsPauses(r *Reading) func(standing) bool {
+	return func(s standing) bool { return s.kind == load.StuckConnection && (c.isFound(s) || r.At >= c.ripeAt(s)) }
+}
+
+// ripeAt returns when a symptom has stood long enough. The standstill before the first reading is only an estimate, so
+// it shortens no hold below the usual one.
+func (c *Case) ripeAt(s standing) int64 {
+	at := s.since + max(min(s.hold, usualHold), s.hold-c.Stalled[s.subscription])
+	if s.kind == load.StuckSubscription || s.kind == load.StuckWrites {
+		return at
+	}
+	return max(at, c.NotBefore)
+}
+
+// Due returns the next time after its last reading at which another one could confirm the case, or 0.
+func (c *Case) Due() (at int64) {
+	for _, s := range c.standing {
+		if ripe := c.ripeAt(s); c.Found == nil && ripe > c.last.At && (at == 0 || ripe < at) {
+			at = ripe
+		}
+	}
+	return at
+}
+
+// ReadAt returns the time of its last reading, or 0.
+func (c *Case) ReadAt() int64 {
+	if c.last == nil {
+		return 0
+	}
+	return c.last.At
 }
 
 // Add takes in a reading, and reports whether the case is still open: some symptom has stood since the first one.
@@ -62,6 +98,9 @@ func (c *Case) Add(r *Reading) (open bool) {
 		}
 	}
 	c.standing = slices.DeleteFunc(c.standing, c.expired)
+	if !r.Paused {
+		c.standing = slices.DeleteFunc(c.standing, c.countsPauses(r))
+	}
 	if c.Found != nil && slices.ContainsFunc(c.standing, c.isFound) {
 		found := *c.Found
 		found.Seen, c.Found = r.At, &found
@@ -112,10 +151,11 @@ func Judge(cases []*Case, flowedSince int64) {
 			// Storage that has failed in the meantime must not pass for working.
 			witnessed := s.unaided || flowedSince >= max(s.since, c.last.At-usualHold)
 			grows := s.kind != load.StuckClients || c.last.backlog(s.subscription) > s.backlog
+			ripe := c.ripeAt(s)
 			if s.ofStorage && waiting > mostAlone {
-				s.hold = crowdHold
+				ripe = s.since + crowdHold
 			}
-			if c.Found == nil && s.readings >= leastReadings && c.last.At-s.since >= s.hold && witnessed && grows {
+			if c.Found == nil && s.readings >= leastReadings && c.last.At >= ripe && witnessed && grows {
 				c.confirm(s)
 			}
 		}

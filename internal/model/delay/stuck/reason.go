@@ -50,11 +50,16 @@ func Gaps(snap *balance.Snapshot) (all []plan.LeftOut) {
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
 		if x := b.Sweep; x != nil && x.Gap != "" && x.At-x.GapSince >= gapHold && b.Stale.IsZero() && !b.Delay.Confirmed() {
-			all = append(all, plan.LeftOut{Broker: b.ID,
-				Why: Gap.Because(plan.S("broker", b.ID), plan.N("time", x.At-x.GapSince), plan.S("why", x.Gap))})
+			all = append(all, GapOf(b.ID, x.Gap, x.At-x.GapSince))
 		}
 	}
 	return all
+}
+
+// GapOf reports that a broker's sweeps have been incomplete for some ms.
+func GapOf(broker, why string, millis int64) plan.LeftOut {
+	return plan.LeftOut{Broker: broker,
+		Why: Gap.Because(plan.S("broker", broker), plan.N("time", millis), plan.S("why", why))}
 }
 
 // Name returns the topic's name without its domain.

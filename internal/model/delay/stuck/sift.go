@@ -1,7 +1,6 @@
 package stuck
 
 import (
-	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -14,13 +13,15 @@ const (
 	// changeLife is how long a topic is suspected after it has lost its clients, unless it is read before.
 	changeLife = 10 * 60_000
 	// steadyAfter is how long consumers must have been connected to be expected back after a move.
-	steadyAfter = 2 * 60_000
-	// settleMargin is the time beyond one statistics period until those have all the topics of a new bundle.
-	settleMargin = 10_000
+	steadyAfter = 110_000
+	// SettleMargin is how long after a bundle's arrival statistics must have been renewed to be searched for its topics.
+	SettleMargin = 2000
+	// returnTime is how long clients get to follow a bundle. It outlasts their longest backoff and a lookup.
+	returnTime = 90_000
 )
 
-// A connection is busy if it publishes busyRate messages/s to each of busyTopics.
-const busyRate, busyTopics = 1, 2
+// A producer is busy if it publishes busyRate messages/s. It may have stopped if its rate has fallen by leastDrop.
+const busyRate, leastDrop = 1, 0.15
 
 // Listed is a topic in its broker's periodic statistics.
 type Listed struct {
@@ -47,9 +48,21 @@ type ListedSubscription struct {
 type List struct {
 	At       int64
 	Interval int64            // between two updates of the statistics
+	Renewed  int64            // the last update was not before this; 0 = it was within Interval
 	Held     map[string]int64 // by bundle: since when this run of the broker has owned it
 	ShedAt   int64            // when a bundle last left it; 0 = none has
 	Topics   []Listed         // ordered by bundle and name
+}
+
+// Since returns the earliest time at which the statistics can have been renewed.
+func (l *List) Since() int64 { return max(l.Renewed, l.At-l.Interval) }
+
+// stalled estimates for how long of the statistics period something stood still, from its rate and its usual one.
+func (l *List) stalled(rate, usual float64) int64 {
+	if rate >= usual {
+		return 0
+	}
+	return int64(float64(l.Interval) * (1 - rate/usual))
 }
 
 // Suspect is a topic that is worth fresh readings.
@@ -57,6 +70,12 @@ type Suspect struct {
 	Topic, Bundle string
 	// Strong means that something has stopped for a whole statistics period, and is not just late.
 	Strong bool
+	// Faint means that nothing but its rate has fallen, which is usually the application's doing.
+	Faint bool
+	// Stalled is how long it had stood still by the list's estimate: by subscription, and its writes under "".
+	Stalled map[string]int64
+	// NotBefore is the earliest time at which a symptom that its clients can end by returning counts.
+	NotBefore int64
 	// Mark differs between two lists if the suspicion rests on new statistics.
 	Mark int64
 
@@ -75,11 +94,11 @@ type Memory struct {
 
 // memo is what the lists have shown of a topic with clients.
 type memo struct {
-	topic      string
-	seenAt     int64 // when it was last listed with clients and a subscription
-	activeAt   int64 // when it was last listed with producers that published
-	publishing bool  // they did so steadily
-	consumed   []attendance
+	topic    string
+	seenAt   int64   // when it was last listed with clients and a subscription
+	activeAt int64   // when it was last listed with producers that published
+	rate     float64 // their messages/s then
+	consumed []attendance
 }
 
 // attendance is the time in which all lists have shown consumers on a subscription.
@@ -119,19 +138,19 @@ func (m *Memory) Sift(l *List) (suspects []Suspect) {
 
 func (m *Memory) siftBundle(l *List, bundle string, topics []Listed) (suspects []Suspect) {
 	// Until then the statistics lack topics, or are those of an earlier time that the broker owned the bundle.
-	settled := l.At-l.Held[bundle] >= l.Interval+settleMargin
+	settled := l.Since()-l.Held[bundle] >= SettleMargin
 	before, after := m.bundles[bundle], []memo(nil)
 	miss := func(x memo) {
 		// Reading a topic loads it. Without a subscription, Pulsar might then delete it as inactive.
 		if x.seenAt != 0 && l.At-x.seenAt <= changeLife {
 			after = append(after, x)
 			suspects = append(suspects, Suspect{Topic: x.topic, Bundle: bundle, Strong: true, Mark: x.seenAt,
-				Vanished: true})
+				Vanished: true, NotBefore: l.Held[bundle] + returnTime})
 		}
 	}
 	for i := range topics {
 		t := &topics[i]
-		s := t.lateness()
+		s := t.lateness(l)
 		if settled {
 			for ; len(before) > 0 && before[0].topic < t.Topic; before = before[1:] {
 				miss(before[0])
@@ -158,33 +177,49 @@ func (m *Memory) siftBundle(l *List, bundle string, topics []Listed) (suspects [
 }
 
 // lateness returns the suspicion that a topic's statistics raise by themselves. Without any, its Mark is 0.
-func (t *Listed) lateness() Suspect {
+func (t *Listed) lateness(l *List) Suspect {
 	s := Suspect{Topic: t.Topic, Bundle: t.Bundle}
-	note := func(waiting, rate float64) {
+	note := func(subscription string, waiting, rate float64) {
 		if waiting > 0 && (rate == 0 || 1000*waiting >= lateAfter*t.RateIn) {
 			s.Strong, s.Mark = s.Strong || rate == 0, s.Mark+t.Received+int64(waiting)+int64(1000*(rate+t.RateIn))
+			s.stall(subscription, l.stalled(rate, t.RateIn))
 		}
 	}
-	note(float64(t.Pending), t.RateIn)
+	note("", float64(t.Pending), t.RateIn)
 	for _, sub := range t.Subscriptions {
 		if sub.Ready {
-			note(sub.Unread, sub.RateOut)
+			note(sub.Name, sub.Unread, sub.RateOut)
 		}
 	}
 	return s
 }
 
+func (s *Suspect) stall(subscription string, millis int64) {
+	if s.Stalled == nil {
+		s.Stalled = map[string]int64{}
+	}
+	s.Stalled[subscription] = millis
+}
+
 // after returns the memo after a list, and adds to a suspicion what the topic has lost.
 func (x memo) after(l *List, t *Listed, s *Suspect) memo {
-	lost := func(at int64) { s.Strong, s.Mark = true, s.Mark+at }
+	lost := func(at int64) {
+		s.Strong, s.Faint, s.Mark, s.NotBefore = true, false, s.Mark+at, l.Held[t.Bundle]+returnTime
+	}
+	if t.Pending > 0 && s.Mark != 0 {
+		s.stall("", l.stalled(t.RateIn, x.rate))
+	}
 	switch {
 	case t.Producers > 0 && t.RateIn > 0:
-		x.activeAt, x.publishing = l.At, t.RateIn >= busyRate
+		if s.Mark == 0 && x.rate >= busyRate && t.RateIn <= (1-leastDrop)*x.rate {
+			s.Faint, s.Mark = true, t.Received+1
+		}
+		x.activeAt, x.rate = l.At, t.RateIn
 	case l.At-x.activeAt > changeLife:
 	case t.Producers == 0:
 		s.LostProducers = true
 		lost(x.activeAt + 1)
-	case x.publishing: // a topic that was closed for a transfer keeps its producers
+	case x.rate >= busyRate: // a topic that was closed for a transfer keeps its producers
 		lost(x.activeAt)
 	}
 	held, consumed, clients := l.Held[t.Bundle], []attendance(nil), t.Producers
@@ -208,61 +243,4 @@ func (x memo) after(l *List, t *Listed, s *Suspect) memo {
 		x.seenAt = l.At
 	}
 	return x
-}
-
-// Connections remembers the busy connections of one run of a broker. The zero value is ready.
-type Connections struct {
-	busyAt map[string]int64 // by address
-}
-
-// Sift takes in a list, and returns a topic of each busy connection that has fallen silent after a bundle left the
-// broker. A transfer can leak pending writes, which then keep the connection from resuming after a pause.
-func (c *Connections) Sift(l *List) (suspects []Suspect) {
-	type use struct {
-		first     *Listed
-		busy      int
-		producers int
-		alive     bool
-	}
-	uses := map[string]use{}
-	for i := range l.Topics {
-		t := &l.Topics[i]
-		if _, held := l.Held[t.Bundle]; !held {
-			continue
-		}
-		for _, p := range t.Publishers {
-			u := uses[p.Address]
-			if p.Rate >= busyRate {
-				u.busy++
-			}
-			// Pending writes explain a pause, and are a case of their own.
-			u.first, u.producers, u.alive = cmp.Or(u.first, t), u.producers+1, u.alive || p.Rate > 0 || t.Pending > 0
-			uses[p.Address] = u
-		}
-		for _, sub := range t.Subscriptions {
-			for _, consumer := range sub.Consumers {
-				if u := uses[consumer.Address]; consumer.Rate > 0 { // the broker has read its acknowledgments
-					u.alive = true
-					uses[consumer.Address] = u
-				}
-			}
-		}
-	}
-	before := c.busyAt
-	c.busyAt = map[string]int64{}
-	for address, u := range uses {
-		switch at := before[address]; {
-		case u.busy >= busyTopics:
-			c.busyAt[address] = l.At
-		case at == 0 || l.At-at > 3*l.Interval+settleMargin:
-		case !u.alive && u.producers >= busyTopics && l.At-l.ShedAt <= changeLife:
-			suspects = append(suspects, Suspect{Topic: u.first.Topic, Bundle: u.first.Bundle, Strong: true, Mark: at,
-				Client: address})
-			fallthrough
-		default:
-			c.busyAt[address] = at
-		}
-	}
-	slices.SortFunc(suspects, func(a, b Suspect) int { return strings.Compare(a.Client, b.Client) })
-	return suspects
 }

@@ -93,3 +93,34 @@ func TestSilentConnectionIsSuspectedOnlyAfterAMove(t *testing.T) {
 		}
 	}
 }
+
+func TestConnectionThatFallsSilentWithinAPeriodIsSuspectedAtOnce(t *testing.T) {
+	for _, x := range []struct {
+		a, t float64 // messages/s after 10
+		wait int64   // ms until it counts; 0 = it is no suspect
+	}{{5, 5, 60_000}, {2.5, 2, 45_000}, {5, 1, 0}, {5, 10, 0}, {9.5, 9.5, 0}} {
+		var c stuck.Connections
+		c.Sift(listAt(2, 0, flowing("a"), flowing("t")))
+		l := listAt(3, 0, flowing("a"), flowing("t"))
+		l.Topics[0].Publishers[0].Rate, l.Topics[1].Publishers[0].Rate, l.ShedAt = x.a, x.t, l.At-minute
+		if got := c.Sift(l); len(got) > 0 != (x.wait > 0) || len(got) > 0 && got[0].NotBefore != l.At+x.wait {
+			t.Errorf("%+v: got %+v", x, got)
+		}
+	}
+}
+
+func TestClientsAreMissedInTheFirstStatisticsAfterAMoveButGetTimeToReturn(t *testing.T) {
+	alone := flowing("t")
+	alone.Subscriptions = []stuck.ListedSubscription{{Name: "s", Backlog: 600}}
+	l := listAt(7, 6, flowing("a"), alone)
+	l.At, l.Renewed = l.Held["b"]+10_000, l.Held["b"]+5000
+	got := remembering(t).Sift(l)
+	if len(got) != 1 {
+		t.Fatalf("got %+v, want a deserted subscription", got)
+	}
+	got[0].NotBefore -= l.Held["b"] // the readings count their time from the move
+	deserted := func(at int64, _ *stuck.Reading, s *stuck.Subscription) { s.Consumers, s.Backlog = nil, at }
+	if kind, seconds := follow(got[0], 1, true, deserted); kind == "" || 10+seconds != 90 {
+		t.Errorf("got %q %ds after the move, want 90s", kind, 10+seconds)
+	}
+}

@@ -11,7 +11,7 @@ const (
 	// certainHold is for a state that Pulsar passes through in milliseconds.
 	certainHold = 20_000
 	// usualHold outlasts the 30s after which Pulsar gives up a bookie or its metadata session.
-	usualHold = 35_000
+	usualHold = 34_000
 	// patientHold outlasts the timeout of a second bookie, and the longest backoff of a failed read.
 	patientHold = 65_000
 )
@@ -43,7 +43,7 @@ func symptoms(s Suspect, r *Reading) (all []symptom) {
 		if writes.kind = load.StuckWrites; r.LedgerState == "LedgerOpened" { // the bookies have the writes
 			writes.hold = patientHold
 		}
-	case r.Paused && s.mayBePaused(r):
+	case s.mayBePaused(r):
 		writes.kind, writes.ofStorage = load.StuckConnection, false
 		if len(r.Producers) > 1 { // the others may go on publishing
 			writes.position, writes.counters = Position{}, [2]int64{}
@@ -70,9 +70,11 @@ func (s Suspect) mayBeFenced(r *Reading) bool {
 	return s.LostProducers && len(r.Producers) == 0 && r.LedgerState != "Terminated"
 }
 
-// mayBePaused reports whether the suspected connection is still there, silent, and waiting for no write.
+// mayBePaused reports whether the suspected connection is still there, can be silent, and is waiting for no write. Its
+// rate is that of the last statistics period, but the counters of a topic without other producers show its silence.
 func (s Suspect) mayBePaused(r *Reading) bool {
-	return s.Client != "" && r.Pending == 0 && slices.Contains(r.Producers, Connection{Address: s.Client})
+	alone := len(r.Producers) == 1 && r.Producers[0].Address == s.Client
+	return s.Client != "" && r.Pending == 0 && (alone || slices.Contains(r.Producers, Connection{Address: s.Client}))
 }
 
 // unserved returns the symptom of a subscription that has messages and a consumer for them, and is not reading.
