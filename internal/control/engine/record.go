@@ -185,7 +185,7 @@ func DecodeRecord(b []byte) (Record, error) {
 	if missing := r.missing(); missing != "" {
 		return Record{}, fmt.Errorf("decision log: a record of kind %q has no %s", r.Kind, missing)
 	}
-	return r, nil
+	return r.withTopicSources(storedSource), nil
 }
 
 // missing names what a record of its kind must have and this one has not. Kinds that are not known are left to the

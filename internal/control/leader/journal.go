@@ -2,7 +2,6 @@ package leader
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 
@@ -25,7 +24,7 @@ func newJournal(log topics.Log) *journal {
 func (j *journal) append(ctx context.Context, rs []engine.Record) error {
 	events := make([]topics.Event, len(rs))
 	for i, r := range rs {
-		payload, err := json.Marshal(r)
+		payload, err := engine.EncodeRecord(r)
 		if err != nil {
 			return err
 		}
