@@ -259,7 +259,8 @@ func (m *Mover) landed(ctx, going context.Context, d plan.Decision, c *claim, f 
 	// A rescue of Ballast's own topics does not wait for that, because it would delay the fallback.
 	late := guard.Evacuates(d) && !guard.Reassigns(d) && event.IsOrdinary(d.Bundle) &&
 		(errors.Is(failure, context.DeadlineExceeded) || unloaded && m.o.Channel != nil)
-	if late {
+	// A source gives up waiting for a stuck topic after a minute by default, and only then releases its bundle.
+	if late || !unloaded && guard.RemedyFor(d) != "" {
 		g.deadline = begun.Add(max(m.o.Verify, evacuationLimit))
 	}
 	for pause := takeEvery; ; pause = min(2*pause, m.o.Poll) {
@@ -276,6 +277,7 @@ func (m *Mover) landed(ctx, going context.Context, d plan.Decision, c *claim, f 
 		o, err := m.o.Owners.Owner(going, d.Bundle, near...)
 		last := describe(o)
 		free := err == nil && (o.State == event.Free || o.State == event.Init)
+		unloaded = unloaded || free && !binding // a request that failed can still have released it
 		switch {
 		case err != nil:
 			last = err.Error()
