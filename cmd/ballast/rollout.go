@@ -197,6 +197,7 @@ func (a *app) rollout(ctx context.Context, p *rollout.Plan, o rolloutOptions, fl
 			return rollout.WatchProcess(ctx, shared.Cluster, id, o.Limit)
 		},
 		Prove: proofs.prove,
+		Swept: func(ctx context.Context) error { return rollout.AwaitSweeps(ctx, shared.Cluster) },
 		Gate: func(ctx context.Context, next string) error {
 			q, begun := o.gate, time.Now()
 			q.Waiting = func(cause plan.LeftOut) { r.Waiting(time.Since(begun), cause) }

@@ -2,7 +2,7 @@ package engine_test
 
 import (
 	"bytes"
-	"reflect"
+	"encoding/json"
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -30,8 +30,10 @@ func TestReleaseWithoutTopicUnloadsRefusesAStoredOne(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := engine.DecodeRecord(payload); err != nil || !reflect.DeepEqual(got, record) {
-			t.Errorf("%s: decoded as %+v, %v", name, got, err)
+		decoded, err := engine.DecodeRecord(payload)
+		got, _ := json.Marshal(decoded)
+		if want, _ := json.Marshal(record); err != nil || !bytes.Equal(got, want) || bytes.Contains(want, []byte("@")) {
+			t.Errorf("%s: decoded as %s, %v; want %s", name, got, err, want)
 		}
 		earlier := engine.NewReplay(guard.Limits{})
 		earlier.Apply(record.Key(), bytes.ReplaceAll(payload, []byte(`"topic":`), []byte(`"unknown":`)))

@@ -42,6 +42,8 @@ type Rollout struct {
 	Watch func(ctx context.Context, broker string) Ended
 	// Prove checks that clients can use a broker that has restarted. next is drained after it; "" = none.
 	Prove func(ctx context.Context, broker, next string) error
+	// Swept is AwaitSweeps. It is called between a restart and the next drain, and may be nil.
+	Swept func(ctx context.Context) error
 
 	Now func() time.Time
 	Say func(format string, args ...any) // must be safe for concurrent use
@@ -97,6 +99,9 @@ func (r *Rollout) Run(ctx context.Context) error {
 		}
 		r.Say("%d of %d: %s restarted in %s", len(r.Brokers)-len(at.Left), len(r.Brokers), strings.Join(batch, ", "),
 			units.Duration(r.Now().Sub(started)))
+		if at.Err = r.checkTopics(ctx, at); at.Err != nil {
+			return at
+		}
 	}
 	return nil
 }
