@@ -87,7 +87,7 @@ func (b *Broker) create(ctx context.Context) error {
 		}
 	}
 	if c.plugin != nil {
-		script, env["PULSAR_PREFIX_topicFactoryClassName"] = pluginScript+script, "SlowTopics"
+		script, env["PULSAR_PREFIX_topicFactoryClassName"] = pluginScript+script, c.topicFactory
 		maps.Copy(files, c.plugin)
 	}
 	what := request(c.network, b.Name, b.IP, env, script)

@@ -39,6 +39,7 @@ type Options struct {
 	HeapMiB int       // heap and direct memory of each broker; 0 = 256
 	Faults  bool      // prepares for ReadOnlyBookie and SlowLoads
 
+	Stuck      bool // prepares for Stick instead of SlowLoads; the cluster must come from Pool.Fresh
 	Supervised bool // prepares for Crash and Revive; the cluster must come from Pool.Fresh
 }
 
@@ -85,6 +86,8 @@ type Cluster struct {
 	metaIP  string
 	bookies []*tc.DockerContainer // all but the first, which runs in meta
 	plugin  map[string][]byte     // class files for the brokers, by path
+
+	topicFactory string // the plugin's class
 
 	mu         sync.Mutex
 	brokers    []*Broker
@@ -138,8 +141,10 @@ func (c *Cluster) start(ctx context.Context) (err error) {
 		_, err = c.docker.ContainerUpdate(ctx, c.meta.GetContainerID(),
 			client.ContainerUpdateOptions{Resources: &container.Resources{CPUShares: 16 * usualShares}})
 	}
-	if err == nil && c.options.Faults {
-		c.plugin, err = c.compilePlugin(ctx)
+	if err == nil && c.options.Stuck {
+		c.plugin, err = c.compileStuckPlugin(ctx)
+	} else if err == nil && c.options.Faults {
+		c.plugin, err = c.compilePlugin(ctx, "SlowTopics", slowTopicsSource, "$1")
 	}
 	if err == nil { // a broker that finds no bookie exits, so it is not enough that the metadata is there
 		err = awaitUp(ctx, c.meta, c.bookieRegistered)

@@ -21,16 +21,18 @@ const pluginScript = `export PULSAR_EXTRA_CLASSPATH=/plugin
 [ ! -f classpath ] || grep -q :/plugin classpath || sed -i 's|$|:/plugin|' classpath
 `
 
-// compilePlugin compiles SlowTopics against the image's own jars, and returns its class files by path. It returns nil
-// if the image's Java has no compiler.
-func (c *Cluster) compilePlugin(ctx context.Context) (map[string][]byte, error) {
-	if err := c.meta.CopyToContainer(ctx, slowTopicsSource, "/tmp/SlowTopics.java", 0o644); err != nil {
+// compilePlugin compiles a topic factory with one inner class against the image's own jars, and returns its class files
+// by path. It returns nil if the image's Java has no compiler.
+func (c *Cluster) compilePlugin(ctx context.Context, class string, source []byte,
+	inner string) (map[string][]byte, error) {
+	c.topicFactory = class
+	if err := c.meta.CopyToContainer(ctx, source, "/tmp/"+class+".java", 0o644); err != nil {
 		return nil, fmt.Errorf("copying the broker plugin: %w", err)
 	}
 	code, r, err := c.meta.Exec(ctx, []string{"sh", "-c", fmt.Sprintf(
 		`java --list-modules | grep -q jdk.compiler@ || exit %d
 		java %s -m jdk.compiler/com.sun.tools.javac.Main -proc:none -nowarn -d /tmp \
-			-cp "$(ls /pulsar/lib/*.jar | tr '\n' :)" /tmp/SlowTopics.java`, exitNoJDK, smallGC)}, tcexec.Multiplexed())
+			-cp "$(ls /pulsar/lib/*.jar | tr '\n' :)" /tmp/%s.java`, exitNoJDK, smallGC, class)}, tcexec.Multiplexed())
 	if err != nil {
 		return nil, fmt.Errorf("compiling the broker plugin: %w", err)
 	}
@@ -42,7 +44,7 @@ func (c *Cluster) compilePlugin(ctx context.Context) (map[string][]byte, error) 
 		return nil, fmt.Errorf("compiling the broker plugin: exit code %d\n%s", code, out)
 	}
 	classes := map[string][]byte{}
-	for _, name := range []string{"SlowTopics.class", "SlowTopics$1.class"} {
+	for _, name := range []string{class + ".class", class + inner + ".class"} {
 		file, err := c.meta.CopyFileFromContainer(ctx, "/tmp/"+name)
 		if err != nil {
 			return nil, fmt.Errorf("reading %s: %w", name, err)
@@ -56,7 +58,7 @@ func (c *Cluster) compilePlugin(ctx context.Context) (map[string][]byte, error) 
 }
 
 // CanSlowLoads reports whether the brokers have the plugin that SlowLoads needs.
-func (c *Cluster) CanSlowLoads() bool { return c.plugin != nil }
+func (c *Cluster) CanSlowLoads() bool { return c.plugin != nil && !c.options.Stuck }
 
 // SlowLoads makes every topic of a namespace take d longer to load, on any broker, until undo is called or the test
 // ends. Loaded topics are unaffected. Pulsar gives up a load after a minute. It needs Options.Faults.

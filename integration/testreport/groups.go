@@ -44,6 +44,7 @@ var verify = []group{
 	{name: "Unreachable brokers", tests: `ScaleOutSparesClients/Modular RolloutStopsAtAnUnreachableBroker/Extensible`},
 	{name: "Failing rollouts and moves", tests: `RolloutVerifiesEachRestart MovesAreChecked`},
 	{name: "Commits", tests: `CommitsAreProtected/detected`},
+	{name: "Stuck topics", tests: `StuckTopics/short`},
 	{name: "Fault schedule", tests: `FaultSchedule`},
 	{name: "Outages", tests: `Outages`},
 	{name: "Kubernetes", tests: `KubernetesLifecycle/Extensible`},
@@ -93,6 +94,8 @@ var measure = []group{
 		DrainAndRestart ScaleOutSparesClients/Extensible RolloutStopsAtAnUnreachableBroker/Modular
 		UpgradeAndRollBack`},
 	{name: "Incidents", tests: `IncidentsMatchWhatClientsSaw`},
+	{name: "Stuck topics", tests: `StuckTopics/^(Modular|Extensible)$ CostOfSweep`},
+	{name: "Look-alikes of stuck topics", tests: `LookAlikes`},
 	{name: "Fleet", tests: `Fleet`},
 	{name: "Failover", tests: `FailoverTime LeadersAreKilledAndFrozen BlindLeaderRestoresPulsarsShedder Soak
 		InstancesStartWhileTheirTopicsMove`},
