@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -49,6 +50,23 @@ func TestEverySimulatedKindOfStuckTopicIsRemedied(t *testing.T) {
 		}
 		if time.Sleep(90 * time.Second); len(d.stuckTopics()) > 0 {
 			t.Errorf("still stuck: %v\n%s", d.stuckTopics(), d.command("log"))
+		}
+	})
+}
+
+func TestDoctorFindsAStuckTopicWithoutALeader(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newDemoRig(t, 1)
+		if said := r.command("doctor", "--watch", "1s"); strings.Contains(said, "Nothing is wrong") ||
+			!strings.Contains(said, "fenced topics, topics that do not load and absent clients were not") ||
+			strings.Contains(said, "TOPIC_STUCK") || strings.Contains(said, "SWEEP_INCOMPLETE") {
+			t.Errorf("without a fault:\n%s", said)
+		}
+		topic := strings.TrimPrefix(r.stick(demoStuck, load.StuckSubscription), "persistent://")
+		time.Sleep(10 * time.Second)
+		if said := r.command("doctor", "--watch", "1s"); !strings.Contains(said, topic+" on "+demoStuck+" is stuck") {
+			t.Errorf("%s is stuck:\n%s", topic, said)
 		}
 	})
 }

@@ -103,7 +103,7 @@ groups:
         annotations:
           runbook: docs/runbooks.md#pulsartopicstuck
           summary: "{{ $labels.topic }} is stuck on {{ $labels.broker }}"
-          description: It makes no progress although its clients are ready. The dashboard shows the fix.
+          description: It makes no progress although its clients are ready. Run ballast doctor for the fix.
       # It fires at once, and ends two minutes after the overload so that it does not flap.
       - alert: PulsarBrokerOverloaded
         expr: max by (cluster, broker) (max_over_time(ballast_overloaded_broker_utilization[2m]))

@@ -404,5 +404,5 @@ tests:
             exp_annotations:
               runbook: docs/runbooks.md#pulsartopicstuck
               summary: "t is stuck on b1:8080"
-              description: It makes no progress although its clients are ready. The dashboard shows the fix.
+              description: It makes no progress although its clients are ready. Run ballast doctor for the fix.
       - {alertname: PulsarTopicStuck, eval_time: 7m}

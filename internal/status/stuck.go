@@ -50,6 +50,7 @@ func (l *Load) stuckStatement() (s statement) {
 	if s.next = sentence(strings.ReplaceAll(first.Advice(), first.Broker, broker)); len(all) > 1 {
 		s.state = fmt.Sprintf("%d topics are stuck, including %s on %s.", len(all), first.Name(), broker)
 	}
+	s.next += " Run ballast doctor for details."
 	for _, t := range l.stuckTopics()[:min(len(all), maxFindings)] {
 		s.why = append(s.why, t.Text)
 	}

@@ -109,6 +109,7 @@ type Facts struct {
 
 	Stuck        []stuck.Finding
 	SweepGaps    []plan.LeftOut
+	SweptOnce    bool // both are from doctor's own sweep, because there is no leader
 	Delays       []status.Delayed
 	Applications []plan.LeftOut                       // whose topics wait for their own reasons
 	Limits       map[string]*loadreport.ObservedLimit // by broker id; nil if it has none

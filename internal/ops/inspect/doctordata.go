@@ -5,6 +5,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -54,10 +55,26 @@ func (e *examination) load(ctx context.Context) error {
 	}
 	e.facts.Avoided = load.Avoided()
 	e.facts.Stuck, e.facts.SweepGaps = load.Stuck(), stuck.Gaps(cy.Snapshot)
-	if e.facts.Acting == 0 {
-		return nil
+	if e.facts.Acting > 0 {
+		return e.leaderBlindness(ctx)
 	}
-	return e.leaderBlindness(ctx)
+	if load.Outage().IsZero() { // that explains any topic's standstill
+		e.sweep(ctx, cy.Snapshot)
+	}
+	return nil
+}
+
+// sweep searches for stuck topics in place of a leader.
+func (e *examination) sweep(ctx context.Context, snap *balance.Snapshot) {
+	began := time.Now()
+	sweeps := brokerwatch.SweepOnce(ctx, e.Swept(), snap)
+	e.facts.SweptOnce, e.facts.Stuck, e.facts.SweepGaps = true, nil, nil
+	for _, id := range snap.BrokerIDs() {
+		x := sweeps[id]
+		if e.facts.Stuck = append(e.facts.Stuck, stuck.On(&balance.Broker{ID: id, Sweep: &x})...); x.Gap != "" {
+			e.facts.SweepGaps = append(e.facts.SweepGaps, stuck.GapOf(id, x.Gap, time.Since(began).Milliseconds()))
+		}
+	}
 }
 
 // unplanned returns a cycle that only observes the cluster.

@@ -3,6 +3,7 @@ package connect
 import (
 	"context"
 
+	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/topics/pulsar"
 )
@@ -19,6 +20,9 @@ type fences interface {
 }
 
 var _ fences = (*pulsar.Log)(nil)
+
+// Swept returns what a sweep reads of the cluster.
+func (c *Cluster) Swept() stuck.Source { return swept{c.Admin, c.fences} }
 
 // Refuses implements stuck.Source. A log in memory has no fences.
 func (s swept) Refuses(ctx context.Context, topic string) (bool, error) {

@@ -17,7 +17,7 @@ func (c *Cluster) watching(o Following) brokerwatch.Options {
 	w := brokerwatch.Options{Probes: c.Admin, Counters: c.Admin, Admission: &c.Admin.Admission, Now: time.Now,
 		Once: !o.Continuous}
 	if o.Continuous {
-		w.Topics = swept{c.Admin, c.fences}
+		w.Topics = c.Swept()
 	}
 	if o.Keep {
 		w.DelayLog, w.Create = c.Topics, c.Admin.CreateTopic

@@ -21,8 +21,11 @@ func Diagnosis(w io.Writer, cluster, version string, findings []doctor.Finding) 
 		wrong[f.Severity]++
 	}
 	answer := "Nothing is wrong"
+	partly := slices.ContainsFunc(findings, func(f doctor.Finding) bool { return f.Why.Code == doctor.PartlyChecked.ID })
 	if n, m := wrong[doctor.Error], wrong[doctor.Warning]; n+m > 0 {
 		answer = units.Count(n, "error") + ", " + units.Count(m, "warning")
+	} else if partly {
+		answer = "0 errors, 0 warnings, but topics were only partly checked"
 	}
 	if cluster+version != "" { // both are unknown if access is denied
 		answer += fmt.Sprintf(": cluster %s, Pulsar %s", cluster, version)
