@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/status"
@@ -13,6 +12,9 @@ import (
 
 // An operator looks for waiting clients every glancePause, and asks again after askPause.
 const glancePause, askPause = 5 * time.Second, 2 * time.Minute
+
+// Command returns the verdict of "ballast brokers". Play is given one, because this package cannot import commands.
+type Command func(context.Context, *connect.Cluster) (status.Balance, error)
 
 // answer is a run of "ballast brokers".
 type answer struct {
@@ -41,7 +43,7 @@ func (r *run) askWhenDelayed(ctx context.Context) {
 	}
 }
 
-// askBrokers does what cmd/ballast does for the verdict of that command.
+// askBrokers connects as that command does, and returns its verdict.
 func (r *run) askBrokers(ctx context.Context) (status.Balance, error) {
 	options := r.operator.options()
 	options.Patience = connect.CommandPatience
@@ -50,9 +52,7 @@ func (r *run) askBrokers(ctx context.Context) (status.Balance, error) {
 		return "", err
 	}
 	defer c.Close()
-	history, _ := inspect.ReadBrokerHistory(ctx, c.Topics) // the command goes on without it
-	_, load, err := inspect.Brokers(ctx, c, inspect.PlanOptions{Estimate: true, Orders: history.Orders})
-	return load.Balance, err
+	return r.brokers(ctx, c)
 }
 
 // delayedFor returns a broker that has kept its clients waiting for a period before a time, or the zero value.

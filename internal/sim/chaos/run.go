@@ -29,8 +29,9 @@ type Result struct {
 
 // Play runs a schedule with and without Ballast, and judges it. progress is called once per simulated second. An error
 // means that the simulation itself has failed.
-func Play(t *testing.T, s Schedule, progress func()) (Result, error) {
-	r := &run{schedule: s, progress: progress, trace: &trace{Schedule: s}, inFlight: map[string]request{}}
+func Play(t *testing.T, s Schedule, brokers Command, progress func()) (Result, error) {
+	r := &run{schedule: s, brokers: brokers, progress: progress, trace: &trace{Schedule: s},
+		inFlight: map[string]request{}}
 	var err error
 	synctest.Test(t, func(t *testing.T) { err = r.play(t.Context()) })
 	if err != nil {
@@ -46,6 +47,7 @@ func Play(t *testing.T, s Schedule, progress func()) (Result, error) {
 // run is a schedule that is being played with Ballast.
 type run struct {
 	schedule Schedule
+	brokers  Command
 	progress func()
 
 	world      *world // for use within cluster.With only

@@ -15,6 +15,10 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/status"
 )
 
 // Every schedule runs in a process of its own. One thread and a seeded math/rand make it nearly repeatable, and a
@@ -71,7 +75,7 @@ func TestWorker(t *testing.T) {
 		Log = slog.NewTextHandler(os.Stdout, &slog.HandlerOptions{ReplaceAttr: runTime})
 	}
 	go holdStack(t.Context(), deepStack)
-	result, err := Play(t, s, watchdog(t))
+	result, err := Play(t, s, brokersCommand, watchdog(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,6 +84,13 @@ func TestWorker(t *testing.T) {
 		t.Fatal(err)
 	}
 	fmt.Printf("%s%s\n", resultMark, encoded)
+}
+
+// brokersCommand does what cmd/ballast does for the verdict of "ballast brokers".
+func brokersCommand(ctx context.Context, c *connect.Cluster) (status.Balance, error) {
+	history, _ := inspect.ReadBrokerHistory(ctx, c.Topics) // the command goes on without it
+	_, load, err := inspect.Brokers(ctx, c, inspect.PlanOptions{Estimate: true, Orders: history.Orders})
+	return load.Balance, err
 }
 
 // Go starts goroutines with the average stack of the last collection. Each request has a new one, which runs the
