@@ -12,9 +12,9 @@ type Rates = [3]float64
 type ActiveTopic struct {
 	Topic, Bundle string
 	Rates         Rates
-	Replicated    Rates        // the part of Rates that goes to other clusters, which counters leave out
-	Clients       int          // producers and consumers
-	Profile       TopicProfile // zero unless it is from PartyReader.ProfiledTopics
+	Replicated    Rates // the part of Rates that goes to other clusters, which counters leave out
+	Clients       int   // producers and consumers
+	Profile       TopicProfile
 }
 
 // TopicCounters count a topic's traffic since it was loaded, over all subscriptions.

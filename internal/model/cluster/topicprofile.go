@@ -44,16 +44,6 @@ type ProfiledTopic struct {
 	Producers  int
 }
 
-// WithTraffic returns the topics that have traffic or a producer.
-func WithTraffic(all []ProfiledTopic) (active []ActiveTopic) {
-	for i := range all {
-		if all[i].Producers > 0 || all[i].Rates[2] > 0 {
-			active = append(active, all[i].ActiveTopic)
-		}
-	}
-	return active
-}
-
 // TopicClient is a producer or a consumer, with its rates in the broker's last statistics update.
 type TopicClient struct {
 	Name     string  `json:"name"`
@@ -84,8 +74,6 @@ type TopicParties struct {
 
 // PartyReader is a cluster that names the clients of its topics.
 type PartyReader interface {
-	// ProfiledTopics lists all topics that a broker serves. The response is large: call it rarely.
-	ProfiledTopics(ctx context.Context, broker string) ([]ProfiledTopic, error)
 	// TopicParties returns nil if the broker does not own the topic, or it does not exist. The request loads a topic, so
 	// ask only about those that the broker has listed.
 	TopicParties(ctx context.Context, broker, topic string) (*TopicParties, error)

@@ -185,14 +185,3 @@ func median(values []float64) float64 {
 	slices.Sort(values)
 	return values[(len(values)-1)/2]
 }
-
-// CopyBatches gives the topics of a list without profiles the batch sizes of an earlier list.
-func CopyBatches(to, from []cluster.ActiveTopic) {
-	batches := make(map[string]float64, len(from))
-	for i := range from {
-		batches[from[i].Topic] = from[i].Profile.Batch
-	}
-	for i := range to {
-		to[i].Profile.Batch = batches[to[i].Topic]
-	}
-}

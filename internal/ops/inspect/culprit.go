@@ -41,11 +41,10 @@ func Attribute(ctx context.Context, c *connect.Cluster, l *status.Load) {
 // attribute returns what it has found even with an error.
 func attribute(ctx context.Context, c *connect.Cluster, broker string, m culprit.TrafficMeasure,
 	reported bool) (*culprit.Attribution, error) {
-	all, err := c.Admin.ProfiledTopics(ctx, broker)
+	listed, err := c.Admin.ActiveTopics(ctx, broker)
 	if err != nil {
 		return nil, err
 	}
-	listed := cluster.WithTraffic(all)
 	r := culprit.Readings{ListedAt: time.Now(), Current: reported,
 		Listed:   slices.DeleteFunc(listed, func(t cluster.ActiveTopic) bool { return !event.IsOrdinary(t.Bundle) }),
 		Interval: time.Duration(loadmodel.Interval(c.Settings.Settings)) * time.Millisecond}

@@ -2,111 +2,50 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"io"
+	"maps"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
-	"github.com/ballast-lb/ballast/topics/event"
 )
 
 var _ cluster.PartyReader = (*Client)(nil)
 
-// profiledClient is a producer or a consumer in broker-stats/topics.
-type profiledClient struct {
-	ConnectedSince                  string
-	MsgRateOut, AvgMessagesPerEntry float64
-}
-
-// profileAnswer is a topic in broker-stats/topics.
-type profileAnswer struct {
-	MsgRateIn, MsgThroughputIn, MsgRateOut, MsgThroughputOut          float64
-	BytesInCount, BytesOutCount, MsgInCount, MsgOutCount, BacklogSize float64
-
-	ProducerCount int
-	Publishers    []profiledClient
-	Subscriptions map[string]struct{ Consumers []profiledClient }
-	Replication   map[string]Replicated
-}
-
-// ProfiledTopics implements cluster.PartyReader. Unlike Topics, it keeps nothing, so the topics of a whole cluster take
-// only their caller's memory.
-func (c *Client) ProfiledTopics(ctx context.Context, broker string) (all []cluster.ProfiledTopic, err error) {
-	if c.Contact(broker).Delay >= cluster.Lagging {
-		ctx = webclient.WithReadTimeout(ctx, cluster.SlowLimit)
-	}
-	err = c.readAt(ctx, "topics of "+broker, broker, webclient.Request{Path: "/admin/v2/broker-stats/topics",
-		MaxAnswer: maxStatistics, Accept: func(r io.Reader) (err error) {
-			all, err = readProfiles(json.NewDecoder(r))
-			return err
-		}})
+// ProfiledTopics lists all topics that a broker serves, also the idle ones. It shares its list like Topics.
+func (c *Client) ProfiledTopics(ctx context.Context, broker string) ([]cluster.ProfiledTopic, error) {
+	topics, err := c.Topics(ctx, broker, activeAge)
 	if err != nil {
 		return nil, err
+	}
+	all := make([]cluster.ProfiledTopic, len(topics))
+	for i := range topics {
+		s := &topics[i]
+		all[i] = cluster.ProfiledTopic{ActiveTopic: s.active(), MessagesIn: s.MsgRateIn, Producers: int(s.Producers)}
 	}
 	return all, nil
 }
 
-// readProfiles reads namespace -> range -> domain -> topic -> statistics, one topic at a time.
-func readProfiles(d *json.Decoder) (all []cluster.ProfiledTopic, err error) {
-	err = eachMember(d, func(namespace string) error {
-		return eachMember(d, func(hashRange string) error {
-			b, err := event.ParseBundle(namespace + "/" + hashRange)
-			if err != nil {
-				return webclient.AnswerError("%v", err)
-			}
-			bundle := b.String()
-			return eachMember(d, func(string) error {
-				return eachMember(d, func(topic string) error {
-					var s profileAnswer
-					if err := d.Decode(&s); err != nil {
-						return fmt.Errorf("topic %s: %w", topic, err)
-					}
-					all = append(all, s.topic(topic, bundle))
-					return nil
-				})
-			})
-		})
-	})
-	return all, err
-}
-
-func (s *profileAnswer) topic(name, bundle string) cluster.ProfiledTopic {
-	t := cluster.ProfiledTopic{MessagesIn: s.MsgRateIn, Producers: s.ProducerCount,
-		ActiveTopic: cluster.ActiveTopic{Topic: name, Bundle: bundle, Clients: s.ProducerCount, Profile: s.profile(),
-			Rates: cluster.Rates{s.MsgThroughputIn, s.MsgThroughputOut, s.MsgRateIn + s.MsgRateOut}}}
-	for _, sub := range s.Subscriptions {
-		t.Clients += len(sub.Consumers)
-	}
-	for _, to := range s.Replication {
-		t.Replicated[1], t.Replicated[2] = t.Replicated[1]+to.MsgThroughputOut, t.Replicated[2]+to.MsgRateOut
-	}
-	return t
-}
-
-func (s *profileAnswer) profile() cluster.TopicProfile {
+func (s *topicAnswer) profile() cluster.TopicProfile {
 	p := cluster.TopicProfile{Backlog: max(s.BacklogSize, 0),
-		Totals: cluster.Rates{s.BytesInCount, s.BytesOutCount, s.MsgInCount + s.MsgOutCount}}
+		Totals: cluster.Rates{s.BytesInCount, s.BytesOutCount, float64(s.MsgInCount) + s.MsgOutCount}}
 	var messages, entries float64
-	add := func(c profiledClient) {
-		at, err := time.Parse(time.RFC3339, c.ConnectedSince)
-		if err == nil && (p.ConnectedAt == 0 || at.UnixMilli() < p.ConnectedAt) {
-			p.ConnectedAt = at.UnixMilli()
-		}
-		if c.AvgMessagesPerEntry > 0 {
-			messages, entries = messages+c.MsgRateOut, entries+c.MsgRateOut/c.AvgMessagesPerEntry
+	add := func(clients []listedClient) {
+		for _, c := range clients {
+			at, err := time.Parse(time.RFC3339, c.ConnectedSince)
+			if err == nil && (p.ConnectedAt == 0 || at.UnixMilli() < p.ConnectedAt) {
+				p.ConnectedAt = at.UnixMilli()
+			}
+			if c.AvgMessagesPerEntry > 0 {
+				messages, entries = messages+c.MsgRateOut, entries+c.MsgRateOut/c.AvgMessagesPerEntry
+			}
 		}
 	}
-	for _, c := range s.Publishers {
-		add(c)
-	}
-	for _, sub := range s.Subscriptions {
-		for _, c := range sub.Consumers {
-			add(c)
-		}
+	add(s.Publishers)
+	for _, name := range slices.Sorted(maps.Keys(s.Subscriptions)) {
+		add(s.Subscriptions[name].Consumers)
 	}
 	if entries > 0 {
 		p.Batch = messages / entries

@@ -68,16 +68,20 @@ func (c *Client) ActiveTopics(ctx context.Context, broker string) (active []clus
 	topics, err := c.Topics(ctx, broker, activeAge)
 	for i := range topics {
 		s := &topics[i]
-		t := cluster.ActiveTopic{Topic: s.Topic, Bundle: s.Bundle, Clients: int(s.Producers + s.Consumers),
-			Rates: cluster.Rates{s.MsgThroughputIn, s.MsgThroughputOut, s.MsgRateIn + s.MsgRateOut}}
-		if s.Replicated != nil {
-			t.Replicated = cluster.Rates{0, s.Replicated.MsgThroughputOut, s.Replicated.MsgRateOut}
-		}
-		if s.Producers > 0 || t.Rates[2] > 0 && (t.Clients > 0 || s.Replicated != nil) {
+		if t := s.active(); s.Producers > 0 || t.Rates[2] > 0 && (t.Clients > 0 || s.Replicated != nil) {
 			active = append(active, t)
 		}
 	}
 	return active, err
+}
+
+func (s *TopicStats) active() cluster.ActiveTopic {
+	t := cluster.ActiveTopic{Topic: s.Topic, Bundle: s.Bundle, Clients: int(s.Producers + s.Consumers),
+		Rates: cluster.Rates{s.MsgThroughputIn, s.MsgThroughputOut, s.MsgRateIn + s.MsgRateOut}, Profile: s.Profile}
+	if s.Replicated != nil {
+		t.Replicated = cluster.Rates{0, s.Replicated.MsgThroughputOut, s.Replicated.MsgRateOut}
+	}
+	return t
 }
 
 // TopicCounters implements cluster.Sampled. It follows no redirect: another broker's counters are not comparable.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -32,6 +33,8 @@ type TopicStats struct {
 	Replicated *Replicated
 	// Holes has the subscriptions with several acknowledgment holes.
 	Holes map[string]Holes
+
+	Profile cluster.TopicProfile
 }
 
 // Subscription is a subscription and the number of its connected consumers.
@@ -121,6 +124,8 @@ type topicAnswer struct {
 	}
 	Replication map[string]Replicated // by remote cluster
 
+	BytesInCount, BytesOutCount, MsgOutCount, BacklogSize float64
+
 	MsgInCount, PendingAddEntriesCount int64
 	Publishers                         []listedClient
 }
@@ -129,6 +134,7 @@ func (s *topicAnswer) stats(topic, bundle string) TopicStats {
 	out := TopicStats{
 		Topic: topic, Bundle: bundle, MsgRateIn: s.MsgRateIn, MsgThroughputIn: s.MsgThroughputIn,
 		MsgRateOut: s.MsgRateOut, MsgThroughputOut: s.MsgThroughputOut, Producers: s.ProducerCount,
+		Profile: s.profile(),
 	}
 	for name, sub := range s.Subscriptions {
 		out.Consumers += int32(len(sub.Consumers))

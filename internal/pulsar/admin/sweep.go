@@ -24,11 +24,11 @@ func (c *Client) ListTopics(ctx context.Context, broker string, maxAge time.Dura
 
 // listedClient is a producer or a consumer in broker-stats/topics.
 type listedClient struct {
-	Address                      string
-	MsgRateIn, MessageAckRate    float64
-	AvailablePermits             int64
-	AvgMessagesPerEntry          float64
-	BlockedConsumerOnUnackedMsgs bool
+	Address, ConnectedSince               string
+	MsgRateIn, MsgRateOut, MessageAckRate float64
+	AvailablePermits                      int64
+	AvgMessagesPerEntry                   float64
+	BlockedConsumerOnUnackedMsgs          bool
 }
 
 // swept reports whether a topic is persistent and its clients' own. Pulsar's topics within their namespaces begin with

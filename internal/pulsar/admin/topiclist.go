@@ -18,7 +18,7 @@ import (
 const (
 	// keptFor is the greatest age at which a topic list can be reused.
 	keptFor = 10 * time.Minute
-	// keptTopics bounds the memory of the kept lists, which take about 600 bytes per topic. The oldest go first.
+	// keptTopics bounds the memory of the kept lists, which take about 650 bytes per topic. The oldest go first.
 	keptTopics = 200_000
 	// failureShare is how many times its own duration a failed read stands, unless the caller needs a newer answer.
 	// A broker that hangs then does not delay every move, and a brief error is not passed on.

@@ -111,9 +111,7 @@ func (w *watch) takeTopics(ctx context.Context, in input, troubled bool) {
 		for i, t := range w.active {
 			listed[i] = t.ActiveTopic
 		}
-		if w.seenList = w.listed; troubled {
-			culprit.CopyBatches(listed, w.topics)
-		}
+		w.seenList = w.listed
 	}
 	switch {
 	case at.IsZero():
@@ -132,10 +130,6 @@ func (w *watch) owned(listed []cluster.ActiveTopic) []cluster.ActiveTopic {
 func (w *watch) relist(ctx context.Context) {
 	w.askedAt = w.window.began
 	w.relisting.start(ctx, w.shared, func(ctx context.Context) ([]cluster.ActiveTopic, error) {
-		if reader, ok := w.o.Probes.(cluster.PartyReader); ok {
-			all, err := reader.ProfiledTopics(ctx, w.id)
-			return cluster.WithTraffic(all), err
-		}
 		return w.o.Probes.ActiveTopics(ctx, w.id)
 	})
 }
@@ -145,9 +139,7 @@ func (w *watch) relist(ctx context.Context) {
 func (w *watch) explain(ctx context.Context, in input) {
 	now := w.window.began
 	every := max(in.interval*time.Duration(1+(in.trouble.brokers-1)/attributedAtOnce), min(now.Sub(w.onset)/5, listLife))
-	// Only a list of its own shows the batch sizes.
-	outdated := now.Sub(w.askedAt) >= every &&
-		(now.Sub(w.topicsAt) >= every || in.trouble.measure == culprit.MeasureEntries)
+	outdated := now.Sub(w.askedAt) >= every && now.Sub(w.topicsAt) >= every
 	// A relief comes first, as long as there is an earlier list to go by.
 	waits := w.topics != nil && (now.Sub(w.onset) < min(sheddingPause, in.interval/2) || w.spared(now, in) != "")
 	if outdated && !waits && !in.lacksCPU && !w.listing.pending && (now.Sub(w.onset) >= period || !in.inRelief) {
