@@ -54,7 +54,7 @@ func (f *Finding) Advise(c Capacity) *Advice {
 	case isUnbatched(&f.Attribution, x) && !x.Reads && batchingHelps(x, fit):
 		return &Advice{Text: "Enable batching in the producers of " + topicName(x) + ", and send asynchronously.",
 			SideEffect: "Each message then waits for its batch, by up to the producer's maximum publish delay."}
-	case fit < leastFit:
+	case fit < leastFit, !strings.HasPrefix(x.Topic, "persistent://"): // pulsar-admin refuses the policies of others
 		return nil
 	case x.Reads:
 		return dispatchLimit(x, fit)

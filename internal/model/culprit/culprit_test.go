@@ -293,6 +293,8 @@ func TestAdvice(t *testing.T) {
 			"Enable batching in the producers of a/b/hot"},
 		{"many slow ones", runaway("hot", single, MeasureEntries, parties(make([]float64, 500))), Capacity{Fits: 0.5},
 			"set-publish-rate"},
+		{"a non-persistent topic", runaway("hot", func(t *cluster.ActiveTopic) { t.Topic = "non-" + t.Topic }, MeasureBytes,
+			one), Capacity{Fits: 0.5}, ""},
 		{"it fits", hot, Capacity{Fits: 1}, ""},
 		{"the others fill the broker", hot, Capacity{Fits: 0.1}, ""},
 		{"a namespace", FindingOf(Explain(readings(calm("a/b", "c/d"), scaled(calm("a/b", "c/d"), "c/d", 5)), "")),
