@@ -37,6 +37,7 @@ var reliefs = map[load.Relief]string{
 
 var holds = map[load.Hold]string{
 	load.HoldConsumers:     ", because consumers are slow",
+	load.HoldSchedule:      ", after scheduled messages fell due",
 	load.HoldDispatchLimit: ", because of a dispatch rate limit",
 }
 

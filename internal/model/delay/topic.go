@@ -56,9 +56,19 @@ type topic struct {
 
 type subscription struct {
 	lag    float64 // messages
+	due    float64 // the part of lag that was scheduled, and has fallen due
 	keptUp bool    // it has been seen to; until then, its backlog can be a lag from before the first reading
 	hold   load.Hold
 	heldAt int64 // Unix ms
+}
+
+// cause returns the hold that explains a lag. Scheduled messages that fall due together outrun any consumer.
+// Only those that an earlier reading has counted are known, which can be a small part.
+func (s subscription) cause() load.Hold {
+	if s.hold == load.HoldConsumers && s.due > s.lag/10 {
+		return load.HoldSchedule
+	}
+	return s.hold
 }
 
 // ambiguous reports whether a hold explains a lag only as long as the broker's link has room. Consumers also run out of
@@ -158,6 +168,7 @@ func (t *topic) nextSubscription(at int64, flow *cluster.TopicFlow, name string,
 	if s.lag = t.lagWith(flow, name); bounded {
 		s.lag = min(s.lag, batchError*(now.Backlog+t.pending*t.batch))
 	}
+	s.due = min(s.lag, s.due+max(0, before.Scheduled-now.Scheduled))
 	received := flow.Received > t.flow.Received
 	s.keptUp = s.keptUp || known && received && t.arrivals.with(at, flow).age(s.lag) == 0
 	if at-s.heldAt > holdMemory {
@@ -198,7 +209,7 @@ func (t *topic) measure(at int64) {
 		}
 		wait := t.arrivals.age(unwritten+undelivered) - w.Write
 		if longest = max(longest, unwritten+undelivered); wait > w.Longest && !deliberate(s.hold) {
-			w.Longest, w.Hold = wait, s.hold
+			w.Longest, w.Hold = wait, s.cause()
 		}
 	}
 	if t.queued = unwritten; !math.IsInf(least, 1) {

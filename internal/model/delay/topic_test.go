@@ -91,6 +91,13 @@ func TestWaitOfATopic(t *testing.T) {
 		"scheduled messages": {func(c *counters, s float64) {
 			c.sub.Delivered, c.sub.Scheduled = c.sub.Delivered-40*s, 40*s
 		}, load.TopicWait{}},
+		"scheduled messages fall due": {func(c *counters, s float64) {
+			if c.sub.Delivered -= 80 * min(s, 5); s <= 5 {
+				c.sub.Scheduled = 80 * s
+			} else {
+				c.sub.Backlog, c.sub.Ready = 400, false
+			}
+		}, load.TopicWait{Delivery: 4000, Doubtful: true, Longest: 4000, Hold: load.HoldSchedule}},
 		"more than Pulsar counts": {func(c *counters, s float64) {
 			lags(c, s)
 			c.sub.Scheduled = 2
