@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"fmt"
 	"strconv"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -11,10 +12,12 @@ import (
 var (
 	CrashReassigned = plan.Code{ID: "CRASH_REASSIGNED",
 		Template: "with --take-over, a crashed follower interrupts its clients for about 5s to 15s, because Ballast " +
-			"reassigns its bundles; a lost host or a crash of Pulsar's leader does so for {session:ms} to {longest:ms}"}
+			"reassigns its bundles; a crash of Pulsar's leader does so for {session:ms} to {longest:ms}, and a lost host " +
+			"also until their keep-alive fails"}
 	CrashLeftToPulsar = plan.Code{ID: "CRASH_LEFT_TO_PULSAR",
 		Template: "a crashed broker interrupts its clients for about {session:ms} to {longest:ms}, because Pulsar " +
-			"waits for its metadata session to expire; Ballast cannot shorten that: {why}"}
+			"waits for its metadata session to expire, and a lost host also until their keep-alive fails; Ballast cannot " +
+			"shorten that: {why}"}
 )
 
 // CrashFacts say what follows a broker's crash.
@@ -23,26 +26,35 @@ type CrashFacts struct {
 	Obstacle string            // why Ballast cannot reassign its bundles; "" = it can
 }
 
-// sessionMillis returns the brokers' session timeout. As in Pulsar, the deprecated key wins if it is positive.
-func (f *CrashFacts) sessionMillis() int {
+// shortSession is the recommended session timeout in ms. It ends before a default client's retry at about 26s.
+const shortSession = 15_000
+
+// session returns the key of the brokers' session timeout, and its ms. As in Pulsar, the deprecated key wins if it is
+// positive.
+func (f *CrashFacts) session() (key string, millis int) {
 	const pulsarDefault = 30_000
-	for _, key := range []string{"zooKeeperSessionTimeoutMillis", "metadataStoreSessionTimeoutMillis"} {
+	for _, key = range []string{"zooKeeperSessionTimeoutMillis", "metadataStoreSessionTimeoutMillis"} {
 		if millis, err := strconv.Atoi(f.Config[key]); err == nil && millis > 0 {
-			return millis
+			return key, millis
 		}
 	}
-	return pulsarDefault
+	return key, pulsarDefault
 }
 
 func (c *checker) crash() {
 	if c.Crash == nil {
 		return
 	}
-	millis := c.Crash.sessionMillis()
+	key, millis := c.Crash.session()
 	session, longest := plan.N("session", millis), plan.N("longest", 3*millis)
 	why := CrashReassigned.Because(session, longest)
 	if c.Crash.Obstacle != "" {
 		why = CrashLeftToPulsar.Because(session, longest, plan.S("why", c.Crash.Obstacle))
 	}
-	c.add(Ownership, OK, "", why, "") // every cluster has this finding, so it must not raise the severity
+	advice := "give clients a keep-alive interval of 10s, a connection timeout of 3s and a maximum backoff of 5s"
+	if millis > shortSession {
+		advice += fmt.Sprintf("; set %s=%d in broker.conf, unless brokers or the metadata store can pause for 10s, "+
+			"which could then end a live broker's session", key, shortSession)
+	}
+	c.add(Ownership, OK, "", why, advice) // every cluster has this finding, so it must not raise the severity
 }

@@ -24,3 +24,24 @@ func TestDoctorSaysHowLongACrashLasts(t *testing.T) {
 		}
 	}
 }
+
+func TestDoctorRecommendsSettingsThatShortenACrash(t *testing.T) {
+	const modern, deprecated = "metadataStoreSessionTimeoutMillis", "zooKeeperSessionTimeoutMillis"
+	for _, x := range []struct {
+		config map[string]string
+		want   string // "" = no broker setting
+	}{
+		{nil, "set " + modern + "=15000"},
+		{map[string]string{deprecated: "30000", modern: "10000"}, "set " + deprecated + "=15000"},
+		{map[string]string{deprecated: "-1", modern: "15000"}, ""},
+	} {
+		facts := healthy()
+		facts.Crash = &doctor.CrashFacts{Config: x.config, Obstacle: "it is off"}
+		found := doctor.Check(facts)
+		i := slices.IndexFunc(found, func(f doctor.Finding) bool { return f.Why.Code == doctor.CrashLeftToPulsar.ID })
+		if advice := found[i].Advice; !strings.Contains(advice, "keep-alive interval of 10s") ||
+			!strings.Contains(advice, x.want) || strings.Contains(advice, "broker.conf") != (x.want != "") {
+			t.Errorf("with %v, the advice is %q", x.config, advice)
+		}
+	}
+}
