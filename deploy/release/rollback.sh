@@ -21,7 +21,12 @@ opens() {
     grep -q "^--- PASS: $reader " "$work/log" || { cat "$work/log"; echo "$reader of $released did not pass."; exit 1; }
   done
 }
-opens internal/control/leader TestOwnTopicsOpenWhole TestTopicsOfEarlierReleasesOpenWhole
+set -- TestTopicsOfEarlierReleasesOpenWhole
+if [ -d "$old/internal/model/incident" ]; then
+  cp deploy/release/testdata/incidents_test.go "$old/internal/control/leader/rollback_test.go"
+  set -- "$@" TestIncidentsOpen
+fi
+opens internal/control/leader TestOwnTopicsOpenWhole "$@"
 cp deploy/release/testdata/samples_test.go "$old/internal/pulsar/connect/rollback_test.go"
 set -- TestStoredRecordsDecodeWhole TestSamplesAndReadingsDecode TestLeadsOnTopicsOfEarlierReleases
 if [ -d "$old/internal/pulsar/prober" ]; then

@@ -9,14 +9,40 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/incident"
 	"github.com/ballast-lb/ballast/internal/sim/simtest"
 	"github.com/ballast-lb/ballast/topics"
 )
 
 var fixture = flag.String("fixture", "", "write what this code stores to `FILE`, in the format of testdata/stored")
+
+// storedIncidents are open ones with a culprit, with stuck topics, and with lost brokers.
+func storedIncidents(at int64) []incident.Incident {
+	const topic = "persistent://shop/orders/t"
+	found := culprit.FindingOf(&culprit.Attribution{Pattern: culprit.PatternConcentrated, Measure: culprit.MeasureBytes,
+		Before: 2e5, During: 2e6, Contributors: []culprit.Contributor{{Namespace: "shop/orders", Topic: topic,
+			Before: 2e4, During: 18e5, BytesIn: 9e5, BytesOut: 9e5, ProducerCount: 1,
+			Producers: []culprit.Client{{Name: "checkout", Address: "192.0.2.1:4000", Bytes: 9e5}}}}})
+	found.Advice = found.Advise(culprit.Capacity{Fits: 0.5})
+	moves := []incident.Move{{Start: at, End: at, Action: plan.Unload, Bundle: "shop/orders/0x00000000_0xffffffff",
+		Topic: topic, Source: a, Done: true}}
+	all := []incident.Incident{
+		{Kind: incident.Overload, Cause: incident.Utilization, Culprit: found, Arrived: 1, Arrivals: moves},
+		{Kind: incident.Stuck, Cause: incident.NoProgress, Unloaded: 1, Moves: moves, Stuck: []load.StuckTopic{{
+			Topic: topic, Bundle: moves[0].Bundle, Kind: load.StuckWrites, Since: at, Seen: at, Stats: "{}"}}},
+		{Kind: incident.Lost, Cause: incident.Stopped, AlsoLost: []string{b}, Affected: []string{b}, Clients: 9, Missing: 2},
+	}
+	for i := range all {
+		x := &all[i]
+		x.ID, x.Broker, x.Start, x.Seen, x.Outcome = incident.NewID(at+1000*int64(i)), a, at, at, incident.Ongoing
+	}
+	return all
+}
 
 // The scenario of the fixtures in testdata/stored. `make compat` also gives its messages to the last release.
 func TestOwnTopicsOpenWhole(t *testing.T) {
@@ -31,15 +57,19 @@ func TestOwnTopicsOpenWhole(t *testing.T) {
 	})
 	w.run(12 * time.Second)
 	p.kill()
-	open := engine.Record{Version: engine.RecordVersion, Kind: engine.KindIncident, At: w.now.UnixMilli(),
-		Instance: p.name, Epoch: 1, Seq: 1, Incident: &incident.Incident{ID: incident.NewID(w.now.UnixMilli()),
-			Kind: incident.Overload, Broker: a, Outcome: incident.Ongoing}}
-	payload, encoded := json.Marshal(open)
-	w.publish(t, message{topics.Decisions, open.Key(), payload})
+	for i, x := range storedIncidents(w.now.UnixMilli()) {
+		r := engine.Record{Version: engine.RecordVersion, Kind: engine.KindIncident, At: w.now.UnixMilli(),
+			Instance: p.name, Epoch: 1, Seq: int64(i + 1), Incident: &x}
+		payload, err := json.Marshal(r)
+		if err != nil {
+			t.Fatal(err)
+		}
+		w.publish(t, message{topics.Decisions, r.Key(), payload})
+	}
 	brokers := named{simtest.Small(t, nil)}
 	err := brokers.SetDynamicConfig(t.Context(), shedding, "true")
 	_, begun := leader.NewTakeOvers(w.log, brokers, p.name, p.Now).Begin(t.Context())
-	if err := errors.Join(err, begun, encoded); err != nil {
+	if err := errors.Join(err, begun); err != nil {
 		t.Fatal(err)
 	}
 	w.post(t, engine.CommandResume, func(*engine.Command) {})
