@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/chromedp/chromedp"
+
 	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/status"
@@ -145,6 +147,10 @@ func TestFromAHotBundleToItsProducerInABrowser(t *testing.T) {
 	}
 	s.reads("192.0.2.")
 	s.fitsBothWidths("culprit-topic")
+	const headerIsOneLine = `document.querySelector("header").offsetHeight < 2 * document.querySelector("#q").offsetHeight`
+	if !get(s, "measure the header", chromedp.Evaluate[bool](headerIsOneLine)) {
+		t.Error("the header wraps at 1,280 pixels")
+	}
 	s.accessible(script)
 
 	s.click(`//a[.="All topics"]`)

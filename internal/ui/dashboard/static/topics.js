@@ -136,6 +136,9 @@ function section(label, heads, rows, kept) {
 }
 
 /** @param {Client} c */
+const address = c => el('bdi.address', {}, c.address ?? '')
+
+/** @param {Client} c */
 const traffic = c => [rate(c.bytesPerSecond), number(c.messagesPerSecond)]
 
 /**
@@ -145,7 +148,7 @@ const traffic = c => [rate(c.bytesPerSecond), number(c.messagesPerSecond)]
 function detail(d) {
   const t = d.topic
   const consumers = d.subscriptions.flatMap(s =>
-    (s.consumers ?? []).map(c => [name(c.name), name(c.address ?? ''), ...traffic(c), name(s.name)]))
+    (s.consumers ?? []).map(c => [name(c.name), address(c), ...traffic(c), name(s.name)]))
   return [
     el('p', {}, `It receives ${rate(t.bytesIn)} from ${count(t.producers, 'producer')}, ` +
       `and delivers ${rate(t.bytesOut)} to ${count(t.consumers, 'consumer')}.`,
@@ -153,7 +156,7 @@ function detail(d) {
       ` The clients below are those of ${d.inspected} of its ${count(d.partitions.length, 'partition')}.`),
     ...missing(d.missing),
     ...section('Producers', ['Producer', 'Address', '.Traffic', '.Msg/s'],
-      d.producers.map(c => [name(c.name), name(c.address ?? ''), ...traffic(c)]), [1, 2]),
+      d.producers.map(c => [name(c.name), address(c), ...traffic(c)]), [1, 2]),
     ...section('Subscriptions', ['Subscription', 'Type', '.Traffic', '.Msg/s', '.Backlog entries'],
       d.subscriptions.map(s => [name(s.name), s.type ?? '', ...traffic(s), s.backlogEntries]), [2, 4]),
     ...section('Consumers', ['Consumer', 'Address', '.Traffic', '.Msg/s', 'Subscription'], consumers, [1, 2]),
