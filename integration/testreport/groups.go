@@ -96,6 +96,8 @@ var measure = []group{
 	{name: "Incidents", tests: `IncidentsMatchWhatClientsSaw`},
 	{name: "Stuck topics", tests: `StuckTopics/^(Modular|Extensible)$ CostOfSweep`},
 	{name: "Look-alikes of stuck topics", tests: `LookAlikes`},
+	{name: "Culprits", tests: `Culprits TopicsOfALargeCluster`},
+	{name: "Crashes that are left to Pulsar", tests: `CrashSettings CrashSettingsOfExtensibleLeaders`},
 	{name: "Fleet", tests: `Fleet`},
 	{name: "Failover", tests: `FailoverTime LeadersAreKilledAndFrozen BlindLeaderRestoresPulsarsShedder Soak
 		InstancesStartWhileTheirTopicsMove`},
