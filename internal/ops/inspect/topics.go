@@ -14,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/topicrank"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
+	"github.com/ballast-lb/ballast/internal/pulsar/rollcall"
 )
 
 const (
@@ -51,7 +52,7 @@ func ReadTopics(ctx context.Context, c *connect.Cluster, broker string, progress
 	for i, id := range ids {
 		g.Go(func() error {
 			var listed []cluster.ProfiledTopic
-			listed, errs[i] = c.Admin.ProfiledTopics(ctx, id)
+			listed, errs[i] = c.Admin.ProfiledTopics(rollcall.Independent(ctx), id)
 			lists[i] = partitionsOf(listed, id, time.Now(), interval)
 			mu.Lock()
 			defer mu.Unlock()

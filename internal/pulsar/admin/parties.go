@@ -14,12 +14,16 @@ import (
 
 var _ cluster.PartyReader = (*Client)(nil)
 
-// ProfiledTopics lists all topics that a broker serves, also the idle ones. It shares its list like Topics.
-func (c *Client) ProfiledTopics(ctx context.Context, broker string) ([]cluster.ProfiledTopic, error) {
-	topics, err := c.Topics(ctx, broker, activeAge)
-	if err != nil {
-		return nil, err
+// ProfiledTopics lists all topics that a broker serves, also the idle ones. It reuses a recent list of Topics, but
+// keeps none, so the topics of a whole cluster take only their caller's memory.
+func (c *Client) ProfiledTopics(ctx context.Context, broker string) (_ []cluster.ProfiledTopic, err error) {
+	list := c.lists.of(broker).State().Value
+	if time.Since(list.at) >= activeAge {
+		if list, err = c.readTopicList(ctx, broker); err != nil {
+			return nil, err
+		}
 	}
+	topics := list.topics
 	all := make([]cluster.ProfiledTopic, len(topics))
 	for i := range topics {
 		s := &topics[i]

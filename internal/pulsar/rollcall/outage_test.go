@@ -3,6 +3,7 @@ package rollcall
 import (
 	"context"
 	"errors"
+	"net/url"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -66,6 +67,26 @@ func TestACommandThatWasToldToWaitOutlastsAnOutage(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		if after := r.Incident(); during != "" || after == "" {
 			t.Errorf("incident %q during the wait and %q after it, want one only after it", during, after)
+		}
+	})
+}
+
+func TestAnIndependentReadOutlastsAnotherBrokersSilence(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := New(CommandPatience)
+		read := func(ctx context.Context, broker string) context.Context {
+			ctx, done := r.bound(ctx, func(context.Context) error { return r.refuse(&url.URL{Host: broker}) })
+			t.Cleanup(done)
+			return ctx
+		}
+		r.ids["a"], r.ids["b"] = "a", "b"
+		own, other, ordinary := read(Independent(t.Context()), "a"), read(Independent(t.Context()), "b"),
+			read(t.Context(), "b")
+		r.abandon(map[string]bool{"a": true})
+		time.Sleep(time.Minute)
+		if own.Err() == nil || other.Err() != nil || ordinary.Err() == nil {
+			t.Errorf("the silent broker's read: %v; another's: %v; an ordinary one: %v", own.Err(), other.Err(),
+				ordinary.Err())
 		}
 	})
 }

@@ -56,6 +56,15 @@ type RollCall struct {
 // calledKey marks the context of a roll call's request. Its value is the broker's id.
 type calledKey struct{}
 
+// independentKey marks the context of reads for which a broker needs neither another broker nor storage.
+type independentKey struct{}
+
+// Independent exempts reads from the deadline that follows an outage or another broker's silence. They still end when
+// their own broker is abandoned.
+func Independent(ctx context.Context) context.Context {
+	return context.WithValue(ctx, independentKey{}, true)
+}
+
 // New returns a roll call that waits so long for a broker while the others answer.
 func New(patience time.Duration) *RollCall {
 	return &RollCall{patience: patience, spent: map[string]time.Duration{},
@@ -183,7 +192,7 @@ func (r *RollCall) bound(ctx context.Context, needs func(context.Context) error)
 		var late *time.Timer
 		for ctx.Err() == nil {
 			abandoned, deadline, changed := r.state()
-			if !deadline.IsZero() && late == nil {
+			if !deadline.IsZero() && late == nil && ctx.Value(independentKey{}) == nil {
 				why := silence(abandoned...)
 				if len(abandoned) > 0 {
 					why.Reason = "it may be waiting for another broker: " + why.Reason
