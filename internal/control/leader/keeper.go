@@ -125,7 +125,7 @@ func (k *keeper) rescueNow(ctx context.Context, o *orders) {
 			k.moved.Store(r.At)
 		}
 		k.Metrics.acted(out)
-		k.Logger.Warn(describeRescue(out),
+		k.Logger.Warn(DescribeRescue(out),
 			"bundle", out.Decision.Bundle, "from", out.Decision.Source, "result", out.Result, "owner", out.Owner,
 			"millis", out.Millis, "reason", out.Decision.Why.String(), "why", out.Why)
 		k.unlogged = append(k.unlogged[max(0, len(k.unlogged)-pruned):], r)
@@ -138,7 +138,8 @@ func (k *keeper) justMoved() bool {
 	return k.Clock.Now().Sub(time.UnixMilli(k.moved.Load())) < briefTerm
 }
 
-func describeRescue(out engine.Outcome) string {
+// DescribeRescue returns the log message for an outcome of Service.Rescue.
+func DescribeRescue(out engine.Outcome) string {
 	switch dead := guard.Reassigns(out.Decision); {
 	case dead && out.Moved():
 		return "reassigned a system bundle of a dead broker"

@@ -105,7 +105,16 @@ func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, ref
 	begun := m.o.Clock.Now()
 	out := m.transferTransactional(ctx, d, m.newClaim(d.Bundle, nil), &flight{version: present.Version}, false)
 	out.Decision, out.Millis = d, m.o.Clock.Now().Sub(begun).Milliseconds()
+	if out.Moved() && m.hasLeft(ctx, d.Source) {
+		out.Result, out.Why = engine.Skipped, d.Source+" left the registry meanwhile, so Pulsar reassigned the bundle"
+	}
 	return out
+}
+
+// hasLeft reports whether a broker is known to be no longer registered.
+func (m *Mover) hasLeft(ctx context.Context, broker string) bool {
+	brokers, err := m.o.Cluster.BrokerIDs(ctx)
+	return err == nil && !slices.Contains(brokers, broker)
 }
 
 func holdsLeaderTopics(bundle string) bool {

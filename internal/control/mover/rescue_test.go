@@ -98,6 +98,45 @@ func TestLeaderTopicsLeaveAFailingBroker(t *testing.T) {
 	}
 }
 
+// lostHost is a system whose broker a answers nothing, until Pulsar gives its bundles to b after 32s.
+type lostHost struct {
+	system
+	expiry time.Time
+}
+
+func (s *lostHost) BrokerIDs(ctx context.Context) ([]string, error) {
+	if time.Now().After(s.expiry) {
+		return []string{b, c}, nil
+	}
+	return s.system.BrokerIDs(ctx)
+}
+
+func (s *lostHost) Unload(ctx context.Context, bundle, _ string) error {
+	<-ctx.Done()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.owners[bundle] = b
+	return ctx.Err()
+}
+
+func TestARescueTakesNoCreditForPulsarsReassignment(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := &lostHost{system{owners: map[string]string{lock: a, commands: b, takeOver: b}}, time.Now().Add(32 * time.Second)}
+		m := mover.New(mover.Options{Cluster: s, Owners: s, Clock: cluster.SystemClock{}, Request: time.Minute,
+			Verify: 10 * time.Second, Poll: time.Second, Healthy: func(_ context.Context, broker string) error {
+				if broker == a {
+					return errors.New("no answer")
+				}
+				return nil
+			}})
+		outcomes := m.Rescue(t.Context(), nil, nil)
+		if len(outcomes) != 1 || outcomes[0].Moved() || outcomes[0].Owner != b ||
+			!strings.Contains(outcomes[0].Why, "Pulsar reassigned") {
+			t.Errorf("the outcomes are %+v", outcomes)
+		}
+	})
+}
+
 // isolating returns policies that allow pulsar/system only on some brokers, or nil if there are none.
 func isolating(primary []string) *policy.View {
 	if primary == nil {

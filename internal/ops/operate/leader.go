@@ -84,8 +84,8 @@ func (s *Session) RescueTopics(ctx context.Context) (moved bool) {
 	}
 	defer l.End()
 	for _, out := range s.Rescue(l.Views)(ctx, nil) {
-		s.Logger.Warn("unloaded Ballast's own topics from a failing broker", "bundle", out.Decision.Bundle,
-			"from", out.Decision.Source, "result", out.Result, "owner", out.Owner)
+		s.Logger.Warn(leader.DescribeRescue(out), "bundle", out.Decision.Bundle,
+			"from", out.Decision.Source, "result", out.Result, "owner", out.Owner, "why", out.Why)
 		moved = moved || out.Moved()
 	}
 	return moved
