@@ -44,7 +44,7 @@ func ReadTopics(ctx context.Context, c *connect.Cluster, broker string, progress
 		ids = []string{broker}
 	}
 	interval := time.Duration(loadmodel.Interval(c.Settings.Settings)) * time.Millisecond
-	lists, errs := make([][]topicrank.Partition, len(ids)), make([]error, len(ids))
+	lists, errs := make([][]listedPartition, len(ids)), make([]error, len(ids))
 	var mu sync.Mutex
 	var g errgroup.Group
 	g.SetLimit(topicReads)
@@ -65,7 +65,7 @@ func ReadTopics(ctx context.Context, c *connect.Cluster, broker string, progress
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	t := &Topics{partitions: slices.Concat(lists...)}
+	t := &Topics{partitions: distinct(lists)}
 	for i, err := range errs {
 		if err != nil {
 			t.missing = append(t.missing, topicrank.Gap{Broker: ids[i], Error: err.Error()})
@@ -77,9 +77,37 @@ func ReadTopics(ctx context.Context, c *connect.Cluster, broker string, progress
 	return t, nil
 }
 
+// listedPartition is a partition as one broker lists it.
+type listedPartition struct {
+	topicrank.Partition
+	connectedAt int64 // Unix ms of its oldest client; 0 = it has none
+}
+
+// distinct returns each partition once. A broker lists a topic that has left it until its next statistics update, and
+// the clients have connected to the new owner later.
+func distinct(lists [][]listedPartition) []topicrank.Partition {
+	newest := map[string]*listedPartition{}
+	for _, list := range lists {
+		for i := range list {
+			if other := newest[list[i].Name]; other == nil || list[i].connectedAt > other.connectedAt {
+				newest[list[i].Name] = &list[i]
+			}
+		}
+	}
+	all := make([]topicrank.Partition, 0, len(newest))
+	for _, list := range lists {
+		for i := range list {
+			if newest[list[i].Name] == &list[i] {
+				all = append(all, list[i].Partition)
+			}
+		}
+	}
+	return all
+}
+
 func partitionsOf(listed []cluster.ProfiledTopic, broker string, now time.Time,
-	interval time.Duration) []topicrank.Partition {
-	out := make([]topicrank.Partition, len(listed))
+	interval time.Duration) []listedPartition {
+	out := make([]listedPartition, len(listed))
 	for i := range listed {
 		s := &listed[i]
 		l := topicrank.Load{BytesIn: s.Rates[0], BytesOut: s.Rates[1], MessagesIn: s.MessagesIn,
@@ -90,7 +118,8 @@ func partitionsOf(listed []cluster.ProfiledTopic, broker string, now time.Time,
 		if earlier, ok := s.Profile.Earlier(counted, now, interval); ok {
 			l.Growth, l.GrowthKnown = counted[0]+counted[1]-earlier[0]-earlier[1], true
 		}
-		out[i] = topicrank.Partition{Name: s.Topic, Bundle: s.Bundle, Broker: broker, Load: l}
+		out[i] = listedPartition{topicrank.Partition{Name: s.Topic, Bundle: s.Bundle, Broker: broker, Load: l},
+			s.Profile.ConnectedAt}
 	}
 	return out
 }

@@ -88,6 +88,16 @@ func TestTopicsOfASilentBrokerAreAGap(t *testing.T) {
 	}
 }
 
+func TestATopicThatHasJustMovedCountsOnceAtItsNewOwner(t *testing.T) {
+	on := func(broker string, connectedAt int64) []listedPartition {
+		return []listedPartition{{topicrank.Partition{Name: "persistent://t/n/moved", Broker: broker}, connectedAt}}
+	}
+	if got := distinct([][]listedPartition{on("first", 1), on("new", 3), on("old", 2)}); len(got) != 1 ||
+		got[0].Broker != "new" {
+		t.Errorf("got %+v", got)
+	}
+}
+
 // BenchmarkTopics ranks 300,000 topics on 100 brokers. The time and the memory include those of the brokers.
 func BenchmarkTopics(b *testing.B) {
 	for b.Loop() {
