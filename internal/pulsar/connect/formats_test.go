@@ -18,6 +18,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/history"
+	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -75,7 +76,7 @@ func decodeWhole(t *testing.T, messages []storedMessage) {
 		case topics.CPUReadings:
 			decoded = new(load.CPUReadings)
 		case topics.DelayProbes:
-			decoded = new(load.DelayReadings)
+			decoded = new(brokerwatch.DelayReadings)
 		case topics.History:
 			must(t, loads.Unpack(m.Key, m.Deflated))
 			continue
