@@ -1,5 +1,5 @@
 #!/bin/sh
-# rollback.sh COMMIT checks that an earlier release reads what this code stores. Run it through `make compat`.
+# rollback.sh COMMIT checks that an earlier release reads what this code stores. `make compat` runs it.
 # That release's tests of stored formats run on messages from this code, and its program replays a new recording.
 set -eu
 released=$1
@@ -16,8 +16,8 @@ opens() {
   shift 2
   rm "$fixture"
   go test -vet=off "./$package" -run "^$writer\$" -fixture "$fixture"
+  go -C "$old" test -vet=off -v "./$package" -run "^($(echo "$@" | tr ' ' '|'))\$" >"$work/log" || true
   for reader; do
-    go -C "$old" test -vet=off -v "./$package" -run "^$reader\$" >"$work/log" || true
     grep -q "^--- PASS: $reader " "$work/log" || { cat "$work/log"; echo "$reader of $released did not pass."; exit 1; }
   done
 }
@@ -29,14 +29,22 @@ fi
 opens internal/control/leader TestOwnTopicsOpenWhole "$@"
 cp deploy/release/testdata/samples_test.go "$old/internal/pulsar/connect/rollback_test.go"
 set -- TestStoredRecordsDecodeWhole TestSamplesAndReadingsDecode TestLeadsOnTopicsOfEarlierReleases
-if [ -d "$old/internal/pulsar/prober" ]; then
+if [ -d "$old/internal/pulsar/prober" ] || [ -d "$old/internal/pulsar/brokerwatch" ]; then
   cp deploy/release/testdata/probes_test.go "$old/internal/pulsar/connect/rollbackprobes_test.go"
   set -- "$@" TestProbesDecode
 fi
+if [ -d "$old/internal/pulsar/brokerwatch" ]; then # since 1.3.0, it has the decoders of sampler and prober
+  sed -i.orig -e 's/sampler\.Decode(/sampler.DecodeSample(/; s/prober\.Decode(/prober.DecodeDelay(/' \
+    -e 's/sampler\([."]\)/brokerwatch\1/; s/prober\([."]\)/brokerwatch\1/' \
+    "$old"/internal/pulsar/connect/rollback*_test.go
+fi
+# A release must decode delay readings that have an attribution, but cannot keep that newer field.
+sed -i.orig 's/if diff := cmp.Diff(want, got)/delete(want, "attribution"); &/' \
+  "$old/internal/pulsar/connect/formats_test.go"
 opens internal/pulsar/connect TestOwnRecordsDecodeWhole "$@"
 
-go build -o "$work/new" ./cmd/ballast
-go -C "$old" build -o "$work/released" ./cmd/ballast
+go build -ldflags=-w -o "$work/new" ./cmd/ballast
+go -C "$old" build -ldflags=-w -o "$work/released" ./cmd/ballast
 "$work/new" demo --stay=false --record "$work/recording" >"$work/log" 2>&1 || { cat "$work/log"; exit 1; }
 moved() { "$work/$1" replay "$work/recording" | awk '/^Topics moved/ { print $3 }'; }
 want=$(moved new) got=$(moved released)
