@@ -247,7 +247,9 @@ func (p *publisher) noteOwnership(bundle string, payload []byte) {
 	}
 	source := r.ownerOf(bundle)
 	if outdated { // it takes nothing from the present owner, and is judged by the one that it names
-		source = cmp.Or(d.SourceBroker, source)
+		if source = cmp.Or(d.SourceBroker, source); r.wasReleased(bundle) {
+			source = ""
+		}
 	}
 	r.noteRequest(p.network.name, what, bundle, source, d.DstBroker)
 }

@@ -178,6 +178,18 @@ func (r *run) ownerOf(bundle string) string {
 	return owner
 }
 
+// wasReleased reports whether the last request for a bundle found that its owner had been asked to release it.
+func (r *run) wasReleased(bundle string) (released bool) {
+	r.record(func(t *trace) {
+		for _, x := range t.requests {
+			if x.bundle == bundle {
+				released = x.released
+			}
+		}
+	})
+	return released
+}
+
 // noteRequest records an action as it reaches the cluster.
 func (r *run) noteRequest(instance string, what action, bundle, source, destination string) {
 	r.record(func(t *trace) {
