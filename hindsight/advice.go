@@ -44,7 +44,7 @@ func (st *State) advise(a *projection, snap *balance.Snapshot, tolerance float64
 	if len(odd) > 0 {
 		tell("", "", "", &notBelieved, plan.N("bundles", len(odd)), plan.S("bundle", a.names[odd[0]]))
 	}
-	if slices.Max(a.fair)+a.overhead > a.scale.Limit-riskMargin/2 { // the check reads every bundle
+	if slices.Max(a.fair)+a.overhead > a.scale.Threshold-riskMargin/2 { // the check reads every bundle
 		for _, x := range advise.Saturated(snap) {
 			tell("", "", "", &advise.ClusterSaturated, x.Why.Numbers...)
 		}

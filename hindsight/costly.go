@@ -80,6 +80,6 @@ func (c *cycle) awaitReadings() {
 // spreadingFails reports whether an overloaded broker whose CPU is uncertain has a peer that is not overloaded.
 func (c *cycle) spreadingFails(broker int) bool {
 	return c.scale.Uncertain(broker) && slices.ContainsFunc(c.sharing[c.pools.group[broker]], func(i int) bool {
-		return !c.closed[i] && c.scale.UtilizationAt(i, c.latest().broker(i)) <= c.scale.Limit
+		return !c.closed[i] && c.scale.UtilizationAt(i, c.latest().broker(i)) <= c.scale.Threshold
 	})
 }

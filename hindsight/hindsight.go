@@ -92,7 +92,7 @@ func (s *Strategy) observe(st *State, snap *balance.Snapshot, trace *plan.Trace)
 	a.addOutlooks(st.Peaks, st.surges)
 	for i := range a.risk {
 		a.risk[i] = a.riskWith(int32(i), none, none)
-		st.threatened = st.threatened || a.active[i] && ramp(a.utilization(i, a.latest().broker(i)), a.scale.Limit) > 0
+		st.threatened = st.threatened || a.active[i] && ramp(a.utilization(i, a.latest().broker(i)), a.scale.Threshold) > 0
 	}
 	return a, plan.Reason{}
 }

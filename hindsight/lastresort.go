@@ -21,17 +21,17 @@ func (p *planner) useLastResorts(brokers []int32) {
 	open(true)
 	defer open(false)
 	for _, from := range brokers {
-		if !above(from, p.scale.Limit) || p.utilization(int(from), p.latest().broker(int(from))) <= p.scale.Limit {
+		if !above(from, p.scale.Threshold) || p.utilization(int(from), p.latest().broker(int(from))) <= p.scale.Threshold {
 			continue // a forecast alone is not enough
 		}
-		for above(from, p.scale.Limit-lastResortMargin) {
+		for above(from, p.scale.Threshold-lastResortMargin) {
 			m, ok := p.bestRelief(from, p.reliefPrice(from), true)
 			if !ok {
 				break
 			}
 			m.utilization, _ = p.threat(from)
 			m.why = forOverload
-			if p.do(m); p.scale.Estimate(int(from), p.carried[from]).Low <= p.scale.Limit-lastResortMargin {
+			if p.do(m); p.scale.Estimate(int(from), p.carried[from]).Low <= p.scale.Threshold-lastResortMargin {
 				break // that may be enough, which the next readings will show
 			}
 		}

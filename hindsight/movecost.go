@@ -45,7 +45,7 @@ func (p *planner) worthForBalance(broker int32) balance.CostLevel {
 // bestRelief returns the move that removes the most risk per topic, if that is more than price. Costly bundles come
 // last. On an overloaded broker they pay no more than others, so that they never prolong the overload.
 func (p *planner) bestRelief(from int32, price float64, mayClaim bool) (best move, ok bool) {
-	overloaded, highest := p.utilization(int(from), p.outlooks[0].brokers[from]) > p.scale.Limit, balance.CostHigh
+	overloaded, highest := p.utilization(int(from), p.outlooks[0].brokers[from]) > p.scale.Threshold, balance.CostHigh
 	if overloaded {
 		highest = balance.CostSevere
 	}

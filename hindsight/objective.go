@@ -3,6 +3,7 @@ package hindsight
 import (
 	"slices"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
@@ -21,6 +22,7 @@ const (
 	skewPrice  = 0.02 // price of a move that reduces skew, times that skew
 	peakWeight = 0.04 // of a past peak, for each time it occurred; the forecast weighs 1
 	throttled  = 1.1  // the presumed demand on a saturated broker, over its traffic
+	brimful    = 0.95 // the utilization from which a broker's clients may wait
 )
 
 // ramp is 0 up to riskMargin below the limit, and rises cubically to 1 at the limit. Beyond it the slope still grows,
@@ -67,20 +69,24 @@ func (a *projection) addOutlooks(peaks []peak, surges [][]surge) {
 	}
 }
 
-// unthrottle raises the traffic of saturated brokers, which serve less than their clients ask for. That is only a
-// presumption, so each one's utilization without it becomes the ceiling for the brokers that relieve it.
+// unthrottle raises the traffic of saturated brokers, which serve less than their clients ask for, and adds their
+// catch-up. That is only a presumption, so each one's utilization without it becomes the ceiling for the brokers that
+// relieve it. If its clients wait, the ceiling is brimful: their relief must not make other clients wait.
 func (a *projection) unthrottle(o *outlook) {
 	for i := range a.brokers {
-		if a.scale.Throttles(i) && a.utilization(i, a.latest().broker(i)) > a.scale.Limit {
+		relief := a.scale.Relief(i)
+		if relief == load.ReliefDue || a.scale.Throttles(i) && a.utilization(i, a.latest().broker(i)) > a.scale.Threshold {
 			if a.ceiling == nil {
 				a.ceiling, o.surge = make([]float64, len(a.brokers)), map[int32]loadmodel.Traffic{}
 			}
-			a.ceiling[i] = a.utilization(i, o.brokers[i])
+			if a.ceiling[i] = a.utilization(i, o.brokers[i]); relief != load.ReliefNone {
+				a.ceiling[i] = max(brimful, a.scale.Threshold)
+			}
 		}
 	}
 	for b := int32(0); a.ceiling != nil && int(b) < len(a.owner); b++ {
 		if at := a.owner[b]; at >= 0 && a.ceiling[at] > 0 {
-			o.surge[b] = a.traffic(o.rates, b).Times(throttled)
+			o.surge[b] = a.traffic(o.rates, b).Times(throttled).Plus(a.readings.Of(int(b)).CatchUp)
 			o.brokers[at] = o.brokers[at].Plus(o.surge[b]).Minus(a.traffic(o.rates, b))
 		}
 	}
@@ -142,7 +148,7 @@ func (a *projection) riskWith(broker, gained, lost int32) (risk float64) {
 	for k := range a.outlooks {
 		o := &a.outlooks[k]
 		t := o.brokers[broker].Plus(a.expected(o, gained)).Minus(a.expected(o, lost))
-		risk += o.weight * ramp(a.utilization(int(broker), t), a.scale.Limit)
+		risk += o.weight * ramp(a.utilization(int(broker), t), a.scale.Threshold)
 	}
 	return risk
 }

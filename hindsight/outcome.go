@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // never is the wait of a broker that gives no reason to act.
@@ -25,14 +26,14 @@ func (c *cycle) judge() []plan.Trigger {
 		}
 		x.Broker, x.Share = id, c.percentOfFair(i, c.level[i])/100
 		t := c.latest().broker(i)
-		if !c.scale.Known(i) || c.scale.UtilizationAt(i, t) <= c.scale.Limit {
+		if !c.scale.Known(i) || c.scale.UtilizationAt(i, t) <= c.scale.Threshold {
 			continue
 		}
 		wait := c.scale.Pending(i)
 		if since, ok := c.unexplained[id]; ok && wait == 0 {
 			wait = max(0, since+unexplainedDelay(c.snap)-c.snap.Now)
 		}
-		if x.State, x.Wait = plan.Overloaded, 0; wait > 0 && c.utilization(i, t) <= c.scale.Limit || c.scale.Stepping(i) {
+		if x.State, x.Wait = plan.Overloaded, 0; wait > 0 && c.utilization(i, t) <= c.scale.Threshold || c.scale.Stepping(i) {
 			x.State, x.Wait = plan.Confirming, wait
 		}
 	}
@@ -135,17 +136,15 @@ func (c *cycle) obstacle(broker int) (text string) {
 	if c.scale.Saturated(broker) {
 		text = "; it is saturated, so its clients may be asking for more"
 	}
-	var total loadmodel.Traffic
-	sharing := c.sharing[c.pools.group[broker]]
-	for _, i := range sharing {
-		total = total.Plus(c.latest().broker(i))
-	}
-	if level := c.scale.Level(sharing, total) + c.overhead; level > c.scale.Limit {
-		return fmt.Sprintf("%s; perfectly balanced brokers would be at %.0f%%, so add a broker", text, percent(level))
+	if m := loadmodel.Of(c.snap); m.Pool(broker) >= 0 {
+		if short := m.Shortage(m.Pool(broker)); short.Missing > 0 {
+			return fmt.Sprintf("%s; perfectly balanced brokers would be at %.0f%%, so add %s", text,
+				percent(short.Utilization), units.Count(short.Missing, "broker"))
+		}
 	}
 	if c.spreadingFails(broker) {
 		text += "; spreading its bundles further would cost the other brokers more CPU than it frees or than they have " +
-			"left, so batch its producers or add a broker"
+			"left, so batch its producers"
 	}
 	largest, size := 0, 0.0
 	for _, b := range c.snap.Brokers[broker].Bundles {
@@ -180,7 +179,7 @@ func (c *cycle) lacksDestination() bool {
 // hasHeadroom reports whether every broker is known to be far from overload now.
 func (a *projection) hasHeadroom() bool {
 	for i := range a.brokers {
-		if ramp(a.scale.UtilizationAt(i, a.latest().broker(i)), a.scale.Limit) > 0 {
+		if ramp(a.scale.UtilizationAt(i, a.latest().broker(i)), a.scale.Threshold) > 0 {
 			return false
 		}
 	}

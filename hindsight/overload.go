@@ -23,7 +23,7 @@ func (a *projection) atRisk() (brokers []int32) {
 // planMaintenance relieves the brokers that are overloaded now, and leaves all other imbalance for later.
 func (c *cycle) planMaintenance(trace *plan.Trace) []plan.Decision {
 	for i := range c.brokers {
-		c.skew.due = append(c.skew.due, c.utilization(i, c.latest().broker(i)) > c.scale.Limit)
+		c.skew.due = append(c.skew.due, c.utilization(i, c.latest().broker(i)) > c.scale.Threshold)
 	}
 	had, p := slices.Clone(c.level), c.planner()
 	p.preventOverload(slices.DeleteFunc(c.atRisk(), func(i int32) bool { return !c.skew.due[i] }))
@@ -38,7 +38,7 @@ func (p *planner) preventOverload(brokers []int32) {
 	p.shedRisk(brokers)
 	stuck := 0 // bounds the search in a large cluster that is full
 	for _, from := range brokers {
-		for stuck < receivers && p.utilization(int(from), p.outlooks[0].brokers[from]) > p.scale.Limit {
+		for stuck < receivers && p.utilization(int(from), p.outlooks[0].brokers[from]) > p.scale.Threshold {
 			if !p.makeRoom(from, p.reliefPrice(from)) {
 				stuck++
 				break
@@ -69,7 +69,7 @@ func (p *planner) shedRisk(brokers []int32) {
 		}
 		for p.risk[from] > 0 {
 			m, ok := p.bestRelief(from, price, mayClaim)
-			if t := p.outlooks[0].brokers[from]; !ok && p.burdened[from] && p.utilization(int(from), t) > p.scale.Limit {
+			if t := p.outlooks[0].brokers[from]; !ok && p.burdened[from] && p.utilization(int(from), t) > p.scale.Threshold {
 				m, ok = p.bestRelief(from, price*p.scale.LoadAt(int(from), t), mayClaim) // only its light bundles can move
 			}
 			if !ok {
@@ -115,7 +115,7 @@ func (a *projection) threat(broker int32) (utilization float64, why motive) {
 	highest := 0.0
 	for k, o := range a.outlooks {
 		u := a.utilization(int(broker), o.brokers[broker])
-		if risk := o.weight * ramp(u, a.scale.Limit); risk > highest {
+		if risk := o.weight * ramp(u, a.scale.Threshold); risk > highest {
 			highest, utilization, why = risk, u, forPeak
 			if k == 0 {
 				why = forOverload

@@ -95,7 +95,7 @@ func (a *projection) closeBrokers(snap *balance.Snapshot, resting map[string]boo
 	for i, id := range a.brokers {
 		o := conditions.Of(i)
 		flaps, rests := resting[id]
-		unfit := a.burdened[i] || a.restricted[i] || a.scale.AtPresumedLimit(i) ||
+		unfit := a.burdened[i] || a.restricted[i] || a.scale.LacksRoom(i) ||
 			a.topicSums[i]+average > a.maxTopics || a.suspect(i) && !a.scale.SampledForRelief(i)
 		a.closed[i] = rests || unfit || o != placement.None && o != placement.Silent // pools leave out stale brokers
 		if !unfit && (flaps || !rests) && (flaps && o == placement.None || conditions.OnlyFlaps(i)) {

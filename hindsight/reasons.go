@@ -120,7 +120,7 @@ func (p *planner) decisions(snap *balance.Snapshot, had []float64) []plan.Decisi
 		}
 		switch m.why {
 		case forOverload, forPeak:
-			numbers = append(numbers, plan.N("utilization", percent(m.utilization)), plan.N("limit", percent(p.scale.Limit)))
+			numbers = append(numbers, plan.N("utilization", percent(m.utilization)), plan.N("limit", percent(p.scale.Threshold)))
 		case forTopics:
 			numbers = append(numbers, plan.N("count", p.topicSums[m.from]), plan.N("otherCount", p.topicSums[m.to]))
 		case forConnections:

@@ -70,7 +70,7 @@ func TestSaturatedBrokerShedsForHiddenDemand(t *testing.T) {
 
 func TestLastingOverloadNamesItsCause(t *testing.T) {
 	for want, c := range map[string]*loadtest.Cluster{
-		"would be at 90%, so add a broker": loaded([]float64{45, 45}, []float64{45, 45}),
+		"would be at 90%, so add 1 broker": loaded([]float64{45, 45}, []float64{45, 45}),
 		"alone takes 88%":                  loaded([]float64{88}, []float64{40, 42}),
 	} {
 		if p, _ := relief(c); p.Outcome.Code != "STAYS_OVERLOADED" || !strings.Contains(p.Outcome.Text, want) {

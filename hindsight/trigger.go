@@ -78,12 +78,15 @@ func (s *Strategy) trigger(st *State, a *projection, snap *balance.Snapshot, sin
 	latest, baseline, skewed := a.shares(a.latest()), a.shares(&a.baseline), map[string]int64{}
 	st.Tolerated = nil
 	glimpsed := st.Planned == 0 && a.age < stepMinutes && !snap.Preview // TestASmallExcessMustBeWatched
+
+	// Until then, the previous leader had more history to judge by (TestFailoverCausesNoMoves).
+	if a.age >= remembered {
+		st.inherited = nil
+	}
 	for i, id := range a.brokers {
 		lasting, recent := s.limits(&t, st, a, i)
 		looksLasting := a.active[i] && latest[i]-1 > lasting
-		if a.age < remembered { // the previous leader had a history to judge by (TestFailoverCausesNoMoves)
-			lasting = max(lasting, st.inherited[id])
-		}
+		lasting = max(lasting, st.inherited[id])
 		allowance := sigmas * a.noise[i]
 		skew, x := a.excess[i]-allowance, &t.brokers[i]
 		if *x = (plan.Trigger{State: plan.Balanced, Threshold: 1 + allowance + lasting, Wait: never}); !a.active[i] {
@@ -160,7 +163,7 @@ func (a *projection) widening(fair float64) float64 {
 	if !a.scale.Measured || fair <= 0 {
 		return 1
 	}
-	return max(1, busyLoad*min(a.scale.Limit, 1)/fair)
+	return max(1, busyLoad*min(a.scale.Threshold, 1)/fair)
 }
 
 // tolerance is the configured one, or half the headroom of a nearly full cluster (all-full).

@@ -20,7 +20,7 @@ func (a *projection) trackUnexplained(before map[string]int64, snap *balance.Sna
 		t := a.latest().broker(i)
 		own := a.scale.UtilizationAt(i, t)
 		since, known := before[id]
-		if !known && (own <= a.scale.Limit || a.scale.State[i] == load.Settling) ||
+		if !known && (own <= a.scale.Threshold || a.scale.State[i] == load.Settling) ||
 			own-a.utilization(i, t) < riskMargin/2 || a.suspect(i) {
 			continue
 		}

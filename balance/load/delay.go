@@ -28,6 +28,8 @@ type DelayReadings struct {
 	Topics []TopicWait `json:"topics,omitempty"`
 	// Missed is how many of its latest probes in a row were not answered in time.
 	Missed int `json:"missed,omitempty"`
+	// Delayed means that the broker's delay was confirmed before the latest readings.
+	Delayed bool `json:"delayed,omitempty"`
 }
 
 // TopicWait is how long the messages of one topic wait on its broker. Durations are ms, and 0 if they are negligible.
@@ -48,6 +50,8 @@ type TopicWait struct {
 	Doubtful bool    `json:"doubtful,omitempty"`
 	// Since is the Unix ms from which those two have added up to a noticeable wait; 0 if they do not.
 	Since int64 `json:"since,omitempty"`
+	// CatchingUp means that it delivers clearly more than it receives, so that a backlog is getting smaller.
+	CatchingUp bool `json:"catchingUp,omitempty"`
 
 	// Longest is the wait of the subscription that is furthest behind, and Hold is what holds it or the producers.
 	// Scheduled messages and open transactions do not count.

@@ -18,6 +18,8 @@ type History struct {
 	RelievedFrom map[string]string `json:"relievedFrom,omitempty"`
 	// OrphanedAt is when a busy bundle last left a lost broker, in Unix ms; 0 = never. Revision changes with it.
 	OrphanedAt int64 `json:"orphanedAt,omitempty"`
+	// FullAt is when most brokers were last seen unable to follow traffic that had grown; 0 = the cluster is not full.
+	FullAt int64 `json:"fullAt,omitempty"`
 	// Revision changes with Bundles, Surges and Limits, with any broker's Background, Episode or observed limit, and when
 	// a move begins or ends to test a cost. So does a notable restart of a broker's NIC sums.
 	Revision int64 `json:"revision,omitempty"`
@@ -100,7 +102,18 @@ type BrokerHistory struct {
 	// Capped is set if that sample ended at the broker's capacity, and no bundle has moved since.
 	Capped bool `json:"capped,omitempty"`
 
-	Delay DelayHistory `json:"delay,omitzero"`
+	Delay   DelayHistory `json:"delay,omitzero"`
+	CatchUp CatchUp      `json:"catchUp,omitzero"`
+}
+
+// CatchUp describes the last time in which a broker's traffic was not what its clients ask for, because they were cut
+// off, had to wait, or were making up for that. The zero value means that there has been none.
+type CatchUp struct {
+	// Until is its end. That is the present while clients wait, and lies ahead while they may still be reconnecting.
+	Until int64 `json:"until"`
+	// Unsent estimates the bytes that producers have been kept from sending. It is 0 from Until on. While it is positive,
+	// more inbound traffic is no sign of more demand.
+	Unsent float64 `json:"unsent,omitempty"`
 }
 
 // NICSums are a broker's NIC usage and traffic, summed over the same reports and divided by their duration.

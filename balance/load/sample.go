@@ -29,14 +29,21 @@ type SampleWindow struct {
 	Margin float64 `json:"margin,omitempty"`
 }
 
-// Surge adjusts a bundle's statistics until they cover a sample that showed its broker overloaded. Times are Unix ms.
+// Surge replaces a bundle's statistics with what a sample has shown, until statistics cover that. Times are Unix ms.
 type Surge struct {
-	Traffic [3]float64 `json:"traffic"` // as in BrokerHistory
+	Traffic [3]float64 `json:"traffic"` // the demand, as in BrokerHistory
 	Since   int64      `json:"since"`   // start of the sample
 	At      int64      `json:"at"`      // when it was heard
 	// Delayed means that it was sampled for the relief of waiting clients. Statistics that include their catch-up do not
 	// replace it.
 	Delayed bool `json:"delayed,omitempty"`
+	// AtLeast means that its broker's clients were waiting, so that they may ask for more than Traffic. The next two
+	// fields are set only then.
+	AtLeast bool `json:"atLeast,omitempty"`
+	// Served is the traffic that was measured. Whatever exceeds the demand is catch-up.
+	Served [3]float64 `json:"served,omitzero"`
+	// Backlog estimates the bytes that its consumers have yet to receive. It moves with the bundle.
+	Backlog float64 `json:"backlog,omitempty"`
 	// Covered is no longer set.
 	//
 	// Deprecated: A surge is removed once the statistics have caught up.

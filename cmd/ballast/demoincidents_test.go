@@ -60,11 +60,12 @@ func TestThreeFaultsAndAFailoverAreThreeIncidents(t *testing.T) {
 		first.press("Fill the link of " + demoCongested)
 		time.Sleep(15 * time.Second)
 		first.stop()
-		// The kill comes last, because a broker that joins after it gets a canary at once only if another is nearly full.
-		for _, button := range []string{"Repair the network", "Add an unreachable broker", "Kill " + demoVictim} {
+		for _, button := range []string{"Repair the network", "Add an unreachable broker"} {
 			time.Sleep(20 * time.Second)
 			second.press(button)
 		}
+		time.Sleep(6 * time.Minute) // no broker is nearly full, so the new one gets its canary after the quiet period
+		second.press("Kill " + demoVictim)
 		time.Sleep(time.Minute)
 		var list struct {
 			Incidents []struct {

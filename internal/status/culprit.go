@@ -122,10 +122,10 @@ func (l *Load) capacity(broker int, f *culprit.Finding) (c culprit.Capacity) {
 	if l.snap.Brokers[broker].Delay.Confirmed() {
 		usage = 1
 	}
-	c.Fits = min(m.Limit, 1) / max(usage, min(m.Limit, 1))
+	c.Fits = min(m.Threshold, 1) / max(usage, min(m.Threshold, 1))
 	for k := range l.Brokers {
 		if l.isPeer(broker, k) {
-			c.Spare += max(0, m.Limit-l.Brokers[k].Usage) / usage * l.relativeSize(broker, k, f)
+			c.Spare += max(0, m.Threshold-l.Brokers[k].Usage) / usage * l.relativeSize(broker, k, f)
 		}
 	}
 	return c

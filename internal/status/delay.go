@@ -110,6 +110,20 @@ var delaySteps = map[load.Relief]string{
 	load.ReliefFailing:   "Its bundles leave as far as others have room.",
 }
 
+// fullStatement says that most brokers cannot follow their clients' traffic.
+func (l *Load) fullStatement() statement {
+	why := l.fullness()
+	if !loadmodel.Full(l.snap) || why.IsZero() {
+		return statement{}
+	}
+	s := statement{state: "The cluster is full: traffic has grown beyond what its brokers can serve.",
+		next: sentence(l.fix(l.model.Shortage(-1))), why: []string{sentence(l.full(why))}}
+	if worst := delay.Worst(l.snap); worst >= 0 {
+		return s.blaming(l.culprit(worst))
+	}
+	return s
+}
+
 // delayStatement names the broker whose clients wait longest, and counts the others.
 func (l *Load) delayStatement() statement {
 	all := l.Delays()

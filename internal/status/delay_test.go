@@ -66,10 +66,10 @@ func TestASuspicionChangesNoVerdict(t *testing.T) {
 
 func TestCatchUpIsNotCalledAFullCluster(t *testing.T) {
 	for ago, full := range map[int64]bool{20_000: false, 90_000: true} {
-		snap := loadtest.New(8, 8).Add("t/a", 0, 3000, 1).Add("t/a", 1, 3000, 1).Snapshot()
+		snap := loadtest.New(8, 8).Add("t/a", 0, 3000, 4).Add("t/a", 1, 3000, 4).Snapshot()
 		loadmodel.NewTracker(settings.DefaultBallast(), nil).Observe(snap)
 		h := snap.History.Brokers[snap.Brokers[0].ID]
-		h.Delay.ShedAt = snap.Now - ago
+		h.CatchUp.Until = snap.Now - ago
 		snap.History.Brokers[snap.Brokers[0].ID] = h
 		l := LoadOf(&engine.Cycle{At: snap.Now, Snapshot: snap})
 		if why := l.remedy(0); (why.Code == clusterFull.ID) != full {

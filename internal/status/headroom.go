@@ -13,7 +13,7 @@ import (
 // utilization data or traffic, and while clients wait. Brokers that cannot receive bundles add none.
 func (l *Load) headroom() *Room {
 	m := l.model
-	if !m.Measured || math.IsInf(m.Limit, 0) || l.Balance == Unknown || l.Balance == Idle || l.Delayed() {
+	if !m.Measured || math.IsInf(m.Threshold, 0) || l.Balance == Unknown || l.Balance == Idle || l.Delayed() {
 		return nil
 	}
 	p, brokers := m.Project(1), make([]sizing.Broker, len(l.Brokers))
@@ -26,7 +26,7 @@ func (l *Load) headroom() *Room {
 	if !slices.ContainsFunc(brokers, func(b sizing.Broker) bool { return b.Pool >= 0 }) {
 		return nil
 	}
-	h := sizing.HeadroomOf(brokers, m.Limit)
+	h := sizing.HeadroomOf(brokers, m.Threshold)
 	return &Room{Fail: h.Fail, Grow: math.Round(100*h.Grow) / 100}
 }
 

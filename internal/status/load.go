@@ -116,6 +116,8 @@ func (l *Load) classify(cy *engine.Cycle) Balance {
 		return Unknown
 	case cy.Plan.Outcome.Code == cluster.BlindBroker.ID: // the load data may lack the busiest broker
 		return Unknown
+	case loadmodel.Full(l.snap):
+		return Overloaded
 	case l.saturated() && l.Imbalance >= imbalancedFrom:
 		return Imbalanced
 	case l.Overloaded() && (l.Imbalance >= imbalancedFrom || l.avoidableOverload()):
@@ -126,6 +128,8 @@ func (l *Load) classify(cy *engine.Cycle) Balance {
 		return Unknown
 	case l.unanswered() != "" && (l.Imbalance < imbalancedFrom || l.tolerance != ""):
 		return Unknown
+	case l.catchingUp() >= 0:
+		return Tolerated
 	case l.Imbalance == 0:
 		return Idle
 	case l.tolerance != "" && l.Imbalance >= imbalancedFrom:
@@ -134,6 +138,16 @@ func (l *Load) classify(cy *engine.Cycle) Balance {
 		return Imbalanced
 	}
 	return Balanced
+}
+
+// catchingUp returns a broker whose clients are working off a backlog, or -1.
+func (l *Load) catchingUp() int {
+	for i := range l.snap.Brokers {
+		if loadmodel.CatchingUp(l.snap, i) {
+			return i
+		}
+	}
+	return -1
 }
 
 // avoidableOverload reports whether an overloaded broker serves clients while another in its pool has room. Shares do
@@ -145,7 +159,7 @@ func (l *Load) avoidableOverload() bool {
 			continue
 		}
 		for k, peer := range l.Brokers {
-			if m.Pool(k) == m.Pool(i) && peer.Usage <= min(m.Limit, l.Brokers[i].Usage-roomFrom) {
+			if m.Pool(k) == m.Pool(i) && peer.Usage <= min(m.Threshold, l.Brokers[i].Usage-roomFrom) {
 				return true
 			}
 		}
@@ -159,7 +173,7 @@ func rounded(x float64) float64 { return math.Round(100 * x) }
 func (l *Load) brokers() []Broker {
 	m, after := l.model, l.model.Clone()
 	if slices.ContainsFunc(l.pending, guard.ForADrain) {
-		after = m.ForDrain()
+		after = m.Upper()
 	}
 	after.Apply(l.pending)
 	out := make([]Broker, len(l.snap.Brokers))
@@ -176,7 +190,7 @@ func (l *Load) brokers() []Broker {
 		if !b.Stale.IsZero() {
 			out[i].Trouble = b.Stale.Readable()
 		}
-		out[i].Overloaded = out[i].Measured && out[i].Trouble == "" && out[i].Usage > m.Limit
+		out[i].Overloaded = out[i].Measured && out[i].Trouble == "" && out[i].Usage > m.Threshold
 		out[i].Draining = slices.ContainsFunc(l.cycle.Drains, func(d engine.Drained) bool { return d.Broker == b.ID })
 	}
 	for i := range l.snap.Bundles {

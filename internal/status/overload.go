@@ -39,7 +39,7 @@ func (l *Load) Overloads() (out []Overload) {
 		b := &l.Brokers[i]
 		why := l.remedy(i)
 		why.Text = l.about(i, why)
-		out = append(out, Overload{Broker: b.Name, Utilization: b.Usage, Limit: l.model.Limit,
+		out = append(out, Overload{Broker: b.Name, Utilization: b.Usage, Limit: l.model.Threshold,
 			Resource: resourceNames[l.model.Bottleneck(i)], Remedy: why, Source: b.Source, MeasuredAt: b.MeasuredAt,
 			Culprit: l.culprit(i),
 			Text: fmt.Sprintf("%s is overloaded: %s (limit %s).", l.names.Short(b.Name), l.usage(i)+l.origin(i),
@@ -99,7 +99,7 @@ func (l *Load) nextRemedy(remedy plan.Reason) string {
 // longestReason is the most words of a reason that is shown without being asked for.
 const longestReason = 20
 
-func (l *Load) limit() string { return units.Percent(l.model.Limit) }
+func (l *Load) limit() string { return units.Percent(l.model.Threshold) }
 
 func (l *Load) usage(broker int) string {
 	usage := units.Percent(l.Brokers[broker].Usage)

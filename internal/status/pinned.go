@@ -33,8 +33,8 @@ func (l *Load) pinned(i int) plan.Reason {
 		}
 	}
 	exhausted := l.cycle.Plan.Outcome.Code == outcome.Overloaded.ID &&
-		m.UtilizationAt(i, m.AllTraffic(i).Minus(traffic)) <= m.Limit
-	if count == 0 || !exhausted && m.UtilizationAt(i, traffic) <= m.Limit {
+		m.UtilizationAt(i, m.AllTraffic(i).Minus(traffic)) <= m.Threshold
+	if count == 0 || !exhausted && m.UtilizationAt(i, traffic) <= m.Threshold {
 		return plan.Reason{}
 	}
 	if why := l.snap.TopicLoss(l.snap.Bundles[busiest].Name); !why.IsZero() {

@@ -76,7 +76,7 @@ func (l *Load) possibleRemedy(i int) plan.Reason {
 	case moves == 0 && b.Source == string(loadmodel.FromProcess) &&
 		(!l.model.Overloaded(i) || l.model.Stepping(i) && rounded(b.UsageAfter) < rounded(b.Usage)):
 		return measuring.Because(broker, plan.N("after", b.UsageAfter), effectOn(b))
-	case !obstacle.IsZero() && (moves == 0 || b.UsageAfter > l.model.Limit):
+	case !obstacle.IsZero() && (moves == 0 || b.UsageAfter > l.model.Threshold):
 		return obstacle
 	case moves == 0 && l.shed(b.Name) > 0:
 		return measuring.Because(broker, plan.N("after", b.UsageAfter), effectOn(b))
@@ -154,18 +154,13 @@ func (l *Load) obstacle(i int) plan.Reason {
 	if r := m.Bottleneck(i); memoryWeights[r] != "" {
 		return memoryFull.Because(broker, plan.S("resource", resourceNames[r]), plan.S("key", memoryWeights[r]))
 	}
-	if l.Brokers[i].Bundles == 0 || m.UtilizationAt(i, loadmodel.Traffic{}) > m.Limit && l.hasRoom() {
+	if l.Brokers[i].Bundles == 0 || m.UtilizationAt(i, loadmodel.Traffic{}) > m.Threshold && l.hasRoom() {
 		return hostLoad.Because(broker)
 	}
-	switch why := l.fullness(); {
-	case why.IsZero():
-		return l.pinned(i)
-	case !m.JustRelieved():
+	if why := l.fullness(); !why.IsZero() {
 		return why
-	case len(l.pending) == 0:
-		return noMove.Because(broker, plan.S("why", "clients are catching up after a relief, which fills the brokers"))
 	}
-	return plan.Reason{}
+	return l.pinned(i)
 }
 
 // hasRoom reports whether some serving broker is below the overload threshold.
@@ -175,24 +170,23 @@ func (l *Load) hasRoom() bool {
 
 // clusterFullness returns why the serving brokers cannot carry the load together, or the zero reason.
 func (l *Load) clusterFullness() plan.Reason {
-	m := l.model
-	if certain := loadmodel.WithoutPresumptions(l.snap); certain != l.snap { // a guess calls for no more brokers
-		m = loadmodel.Of(certain)
-		for _, d := range l.cycle.Drains {
-			m.Exclude(d.Broker)
-		}
-	}
-	average, missing := m.Balanced(m.Limit)
-	if average <= l.model.Limit && l.hasRoom() {
+	short := l.model.Shortage(-1)
+	if short.Missing == 0 {
 		return plan.Reason{}
 	}
-	fix := "add " + units.Count(max(missing, 1), "broker")
+	return clusterFull.Because(plan.N("average", short.Utilization), plan.S("fix", l.fix(short)))
+}
+
+// fix says what ends a shortage of brokers.
+func (l *Load) fix(short loadmodel.Shortage) string {
+	add := "add " + units.Count(short.Missing, "broker")
 	if i := slices.IndexFunc(l.Brokers, func(b Broker) bool { return b.Draining }); i >= 0 {
-		fix = "end the drain of " + l.names.Short(l.Brokers[i].Name) + ", or " + fix
-	} else if i := slices.IndexFunc(l.Brokers, func(b Broker) bool { return b.Trouble != "" }); i >= 0 {
-		fix = "restore " + l.names.Short(l.Brokers[i].Name) + ", or " + fix
+		return "end the drain of " + l.names.Short(l.Brokers[i].Name) + ", or " + add
 	}
-	return clusterFull.Because(plan.N("average", average), plan.S("fix", fix))
+	if i := slices.IndexFunc(l.Brokers, func(b Broker) bool { return b.Trouble != "" }); i >= 0 {
+		return "restore " + l.names.Short(l.Brokers[i].Name) + ", or " + add
+	}
+	return add
 }
 
 // inaction explains why a cycle that could plan proposes nothing for a broker.
@@ -203,7 +197,7 @@ func (l *Load) inaction(i int) plan.Reason {
 	for k := range l.Brokers {
 		peer = peer || m.Pool(k) == m.Pool(i) && l.Brokers[k].serving() && !l.Brokers[k].Overloaded
 	}
-	if !peer && m.Pool(i) >= 0 && l.hasRoom() {
+	if !peer && m.Pool(i) >= 0 && l.hasRoom() && m.Shortage(m.Pool(i)).Missing > 0 {
 		return poolFull.Because(broker)
 	}
 	for _, a := range slices.Concat(cy.Plan.Advice, l.unsplit()) {

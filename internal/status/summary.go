@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/status/brief"
 )
 
@@ -69,8 +70,8 @@ func (l *Load) Summary() Summary {
 
 // emergencies returns the conditions that no other may hide. Each can be the cause of those after it.
 func (l *Load) emergencies() []statement {
-	return []statement{l.outageStatement(), l.unreleasedStatement(), l.delayStatement(), l.stuckStatement(),
-		l.overloadStatement()}
+	return []statement{l.outageStatement(), l.unreleasedStatement(), l.fullStatement(), l.delayStatement(),
+		l.stuckStatement(), l.overloadStatement()}
 }
 
 // short and full return the two forms of a reason, with short broker names.
@@ -81,7 +82,7 @@ func (l *Load) full(why plan.Reason) string  { return l.names.In(why.Readable())
 func (l *Load) balanceStatement() statement {
 	share := fmt.Sprintf("%s is at %.2fx its fair share now", l.names.Short(l.Busiest), l.Imbalance)
 	switch {
-	case !l.Outage().IsZero(), l.Delayed() && l.Blind == "":
+	case !l.Outage().IsZero(), (l.Delayed() || loadmodel.Full(l.snap)) && l.Blind == "":
 		return statement{}
 	case l.Balance == Unknown:
 		return statement{state: "Balance unknown: " + cmp.Or(l.Blind, l.unanswered(), "load data is incomplete") + "."}
@@ -89,6 +90,8 @@ func (l *Load) balanceStatement() statement {
 		return statement{}
 	case l.Balance == Idle:
 		return statement{state: "Idle: almost no client traffic."}
+	case l.Balance == Tolerated && l.catchingUp() >= 0:
+		return statement{state: "The clients of " + l.names.Short(l.Brokers[l.catchingUp()].Name) + " are catching up."}
 	case l.Balance == Tolerated:
 		return statement{state: "No action needed: " + share + ", but " + l.tolerance + "."}
 	case l.Balance == Imbalanced:

@@ -73,7 +73,7 @@ func (n *Now) setBrokers(l *Load) {
 			cmp.Compare(b.Load, a.Load), brokername.Natural(a.Name, b.Name))
 	})
 	n.Suffix, n.Count, n.Silent, n.Others, n.Full = l.names.Suffix, len(all), l.Silent, nil, nil
-	if n.Limit = l.model.Limit; math.IsInf(n.Limit, 0) {
+	if n.Limit = l.model.Threshold; math.IsInf(n.Limit, 0) {
 		n.Limit = 0
 	}
 	highest, _, _ := l.Utilization()

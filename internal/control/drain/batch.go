@@ -50,7 +50,7 @@ func (f *Facts) Batch(candidates []string, limit int) []string {
 		return Of(Input{Snapshot: snap, Policies: f.Policies, Broker: batch[0], With: slices.Concat(f.Drained, with),
 			NoSpread: true})
 	}
-	highest := batchFill * loadmodel.NewScale(snap).Limit
+	highest := batchFill * loadmodel.NewScale(snap).Threshold
 	tight := func(b Prediction) bool { return b.After > max(b.Now, highest) }
 	// The step is halved while its brokers do not fit, so that a large zone takes few trials.
 	alone, step := drain(nil), most
@@ -96,7 +96,7 @@ func (p *placer) preference() func(*departure) []int {
 		among := slices.DeleteFunc(slices.Clone(d.allowed), func(b int) bool {
 			return !wanted[b] || p.obstacle(b, d) != placement.None || !d.traffic.Idle() &&
 				(p.pressureWith(b, d.traffic) > preferredShare*load/serving ||
-					p.load.UtilizationWith(b, d.traffic) > preferredFill*p.load.Limit)
+					p.load.UtilizationWith(b, d.traffic) > preferredFill*p.load.Threshold)
 		})
 		if len(among) == 0 {
 			return d.allowed

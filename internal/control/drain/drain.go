@@ -130,7 +130,7 @@ func planOf(in Input) Plan {
 		out.Stay = []plan.LeftOut{{Broker: in.Broker, Why: Unknown.Because(plan.S("broker", in.Broker))}}
 		return out
 	}
-	emptied, before := append([]string{in.Broker}, in.With...), loadmodel.Of(snap).ForDrain()
+	emptied, before := append([]string{in.Broker}, in.With...), loadmodel.Of(snap).Upper()
 	stopping := emptied
 	if in.Remains {
 		stopping = in.With
@@ -312,10 +312,10 @@ func (p *placer) overloaded(before *loadmodel.Model) (hot []plan.LeftOut) {
 		if !connects[i] {
 			more.CPU = 0 // topics without clients do not explain a busy host
 		}
-		if !more.Idle() && then > max(now, before.Limit) {
+		if !more.Idle() && then > max(now, before.Threshold) {
 			hot = append(hot, plan.LeftOut{Broker: id, Why: Hot.Because(plan.S("broker", id),
 				plan.N("usage", math.Round(then*100)), plan.N("before", math.Round(now*100)),
-				plan.N("limit", math.Round(before.Limit*100)))})
+				plan.N("limit", math.Round(before.Threshold*100)))})
 		}
 	}
 	return hot

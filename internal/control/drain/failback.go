@@ -40,13 +40,13 @@ func Failback(snap *balance.Snapshot, policies *policy.View, draining []string, 
 	for _, i := range misplaced {
 		b, from, t, verdict := &snap.Bundles[i], load.Owner(i), load.Bundle(i), rules.Policy(i)
 		at := policies.Index(b.Owner)
-		urgent := load.Utilization(from) > load.Limit && !t.Idle()
+		urgent := load.Utilization(from) > load.Threshold && !t.Idle()
 		if !urgent && (maintenance || verdict.Brokers[at].Role != policy.Secondary) {
 			continue
 		}
-		ceiling, to := load.Limit-failbackMargin, -1
+		ceiling, to := load.Threshold-failbackMargin, -1
 		if urgent {
-			ceiling = max(load.Limit, load.UtilizationAt(from, load.AllTraffic(from).Minus(t)))
+			ceiling = max(load.Threshold, load.UtilizationAt(from, load.AllTraffic(from).Minus(t)))
 		}
 		score := func(k int) float64 { // the second term spreads idle bundles
 			return load.LoadWith(k, t) + 1e-9*(rules.Counts.TopicsWith(k, i)+rules.Counts.BundlesWith(k, i))

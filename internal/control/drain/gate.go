@@ -235,9 +235,9 @@ func (f *Facts) Caveat(why []plan.LeftOut) plan.Reason {
 	return loadmodel.Of(f.Snapshot).Caveat(strings.Fields(f.Next)...)
 }
 
-// NoRoom says why the other brokers cannot replace one. A presumed limit is no such reason.
+// NoRoom says why the other brokers cannot replace one.
 func (f *Facts) NoRoom(next string) (out []plan.LeftOut) {
-	in := Input{Snapshot: loadmodel.WithoutPresumptions(f.Snapshot), Policies: f.Policies, Broker: next, With: f.Drained}
+	in := Input{Snapshot: f.Snapshot, Policies: f.Policies, Broker: next, With: f.Drained}
 	p := Of(in)
 	why := p.Hot
 	nowhere := slices.IndexFunc(p.Stay, func(l plan.LeftOut) bool { return l.Why.Code == Nowhere.ID })
@@ -258,7 +258,7 @@ func (f *Facts) candidates() (ids []string) {
 	if f.Next != "" {
 		return []string{f.Next}
 	}
-	m, pools := loadmodel.Of(f.Snapshot).ForDrain().Exclude(f.Drained...), map[int][]int{}
+	m, pools := loadmodel.Of(f.Snapshot).Upper().Exclude(f.Drained...), map[int][]int{}
 	for i := range f.Snapshot.Brokers {
 		if pool := m.Pool(i); pool >= 0 {
 			pools[pool] = append(pools[pool], i)

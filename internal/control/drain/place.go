@@ -132,7 +132,7 @@ func (p *placer) objection(broker int, d *departure) int {
 }
 
 func (p *placer) exceedsLimit(broker int, more loadmodel.Traffic) bool {
-	return p.load.UtilizationAt(broker, p.load.AllTraffic(broker).Plus(more)) > p.load.Limit
+	return p.load.UtilizationAt(broker, p.load.AllTraffic(broker).Plus(more)) > p.load.Threshold
 }
 
 // crowding is a broker's topic count with the bundle, for its size. Bundles count too, so that empty ones spread.

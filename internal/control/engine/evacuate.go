@@ -21,7 +21,7 @@ import (
 
 // NoRoom says why a bundle stays on a failing broker.
 var NoRoom = plan.Code{ID: "EVACUATION_NO_ROOM",
-	Template: "{broker} is failing, but the bundle would overload any broker that can take it; add a broker"}
+	Template: "{broker} is failing, but the bundle would overload any broker that can take it"}
 
 // refillTime is how long after its probation a broker that has failed is refilled in steps.
 const refillTime = 10 * time.Minute
@@ -89,7 +89,7 @@ func (e *Engine) takeWhatFits(p *planning, moves []plan.Decision) {
 			continue
 		}
 		bundle, to := p.snap.BundleIndex(d.Bundle), p.snap.BrokerIndex(d.Destination)
-		if m.UtilizationAt(to, m.AllTraffic(to).Plus(m.Bundle(bundle))) > m.Limit {
+		if m.UtilizationAt(to, m.AllTraffic(to).Plus(m.Bundle(bundle))) > m.Threshold {
 			p.LeftOut = append(p.LeftOut, plan.LeftOut{Bundle: d.Bundle, Broker: d.Source,
 				Why: NoRoom.Because(plan.S("broker", d.Source))})
 			continue

@@ -61,7 +61,7 @@ func (e *Engine) trackOverload(p *planning) {
 	}
 	m := loadmodel.Of(p.seen)
 	for i, id := range p.seen.BrokerIDs() {
-		if _, drained := e.state.Drains[id]; !drained && m.Known(i) && m.Utilization(i) > m.Limit {
+		if _, drained := e.state.Drains[id]; !drained && m.Known(i) && m.Utilization(i) > m.Threshold {
 			e.local.Overloaded = append(e.local.Overloaded, id)
 		}
 		if relief := delay.ReliefOf(p.seen, i); relief == load.ReliefDue || relief == load.ReliefCatchUp {
@@ -150,7 +150,7 @@ func (e *Engine) relieve(p *planning) {
 	snap := withMoves(p.seen, kept)
 	m := loadmodel.Of(snap)
 	if !slices.ContainsFunc(e.local.Overloaded, func(id string) bool {
-		return m.Utilization(snap.BrokerIndex(id)) > m.Limit
+		return m.Utilization(snap.BrokerIndex(id)) > m.Threshold
 	}) {
 		return
 	}

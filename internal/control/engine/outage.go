@@ -60,7 +60,7 @@ func IgnoresOutage(d plan.Decision) bool {
 }
 
 // withOutage takes in the health of an observation. It returns the observation without the failed checks if they are
-// disproved or on trial, and otherwise without the NIC usage of messages that clients resent in an outage.
+// disproved or on trial.
 func (e *Engine) withOutage(look *cluster.Look) *cluster.Look {
 	if look == nil {
 		return nil
@@ -81,12 +81,7 @@ func (e *Engine) withOutage(look *cluster.Look) *cluster.Look {
 	if e.local.Hold = (Hold{Why: why, Trial: e.mayTry(snap, why)}); e.local.Hold.Trial {
 		return withoutFailedChecks(look)
 	}
-	if !o.recent(snap.Now) {
-		return look
-	}
-	out := *look
-	out.Snapshot = loadmodel.WithoutResends(snap)
-	return &out
+	return look
 }
 
 // track follows an outage and the catch-up after it. planned is the time of the last cycle, in Unix ms.

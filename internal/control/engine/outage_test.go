@@ -112,7 +112,7 @@ func TestResentMessagesAreNoOverload(t *testing.T) {
 		r.run(2 * time.Minute)
 		m := loadmodel.Of(r.cycle.Snapshot)
 		if highest := max(m.Utilization(0), m.Utilization(1), m.Utilization(2)); r.attempts() > 0 != tc.relieved ||
-			r.attempts() > 4 || highest > m.Limit {
+			r.attempts() > 4 || highest > m.Threshold {
 			t.Errorf("%s: %d moves, and the busiest broker is at %.2f", tc.name, r.attempts(), highest)
 		}
 	}

@@ -76,10 +76,10 @@ func (e *Engine) trackRoom(x Looked) {
 		return
 	}
 	m := loadmodel.Of(snap).Apply(e.lateOutcomes(x.Began))
-	if !m.Measured || math.IsInf(m.Limit, 1) {
+	if !m.Measured || math.IsInf(m.Threshold, 1) {
 		return
 	}
-	r := Room{Limit: m.Limit, Brokers: map[string]Usage{}, Bundles: map[string]loadmodel.Vector{}}
+	r := Room{Limit: m.Threshold, Brokers: map[string]Usage{}, Bundles: map[string]loadmodel.Vector{}}
 	for _, t := range slices.Concat(e.state.Queue, e.state.Begun) {
 		d, i := t.Decision, snap.BundleIndex(t.Decision.Bundle)
 		if i < 0 || d.Action == plan.Split {

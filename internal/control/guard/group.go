@@ -31,6 +31,7 @@ func (c *check) judgeGroup(group []plan.Decision, v *Verdict) {
 		return
 	}
 	throughput, shed, received, before := c.throughput, maps.Clone(c.shed), maps.Clone(c.received), c.busiest(group)
+	backlogs := maps.Clone(c.backlogs)
 	c.group = group
 	var refusal Refusal
 	allowed, refused := 0, false
@@ -48,7 +49,7 @@ func (c *check) judgeGroup(group []plan.Decision, v *Verdict) {
 	for i := range allowed {
 		c.count(&group[i], -1)
 	}
-	c.throughput, c.shed, c.received = throughput, shed, received
+	c.throughput, c.shed, c.received, c.backlogs = throughput, shed, received, backlogs
 	why := GroupNoGain.Because(plan.S("bundle", group[0].Group), plan.S("figure", c.lim.GainBy.inUnits()))
 	if refused {
 		why = GroupBlocked.Because(plan.S("bundle", refusal.Decision.Bundle), plan.S("why", refusal.Why.Text))

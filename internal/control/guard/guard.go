@@ -122,6 +122,7 @@ type check struct {
 
 	load           *loadmodel.Model          // see model
 	shed, received map[int]loadmodel.Traffic // by broker, in this cycle
+	backlogs       map[int]loadmodel.Traffic // that come with what is received
 	medianLoad     float64                   // see coolDown
 	averages       map[Figure]float64        // see average
 }
@@ -129,7 +130,8 @@ type check struct {
 func newCheck(snap *balance.Snapshot, policies *policy.View, st State, lim Limits) *check {
 	c := &check{snap: snap, policies: policies, st: st, lim: lim, from: map[string]int{}, to: map[string]int{},
 		toTopics: map[string]int64{}, seen: map[string]bool{}, owners: map[string]string{},
-		shed: map[int]loadmodel.Traffic{}, received: map[int]loadmodel.Traffic{}, averages: map[Figure]float64{}}
+		shed: map[int]loadmodel.Traffic{}, received: map[int]loadmodel.Traffic{}, averages: map[Figure]float64{},
+		backlogs: map[int]loadmodel.Traffic{}}
 	c.modular, c.draining = placement.Modular(snap), slices.Collect(maps.Keys(st.Draining))
 	c.policies, c.stopping = policies.Without(c.draining...), map[string]*policy.View{}
 	c.frozen, c.stopped = c.freeze()
@@ -196,6 +198,7 @@ var rules = [...]struct {
 	{(*check).futile, ScopeBundle},
 	{(*check).slowToLoad, ScopeBundle},
 	{(*check).stuckTopic, ScopeBundle},
+	{(*check).largeBacklog, ScopeBundle},
 	{(*check).stop, ScopeCycle},
 	{unlessSplitForBalance((*check).bundleCooldown), ScopeBundle},
 	{(*check).brokerCooldown, ScopeCycle},

@@ -31,6 +31,7 @@ func (c *check) shift(d *plan.Decision) {
 	t, _ := c.trafficOf(d)
 	from, to := c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)
 	c.shed[from], c.received[to] = c.shed[from].Plus(t), c.received[to].Plus(t)
+	c.backlogs[to] = c.backlogs[to].Plus(c.backlogOf(d))
 }
 
 // value is a figure of a broker with the given traffic. Rates are scaled to the capacity of the largest broker.

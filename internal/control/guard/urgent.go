@@ -25,6 +25,6 @@ func (c *check) relievesOverload(d *plan.Decision) bool {
 		return true
 	}
 	m, from, to := c.model(), c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)
-	overloaded := func(i int) bool { return i >= 0 && m.Known(i) && m.UtilizationAt(i, c.carried(i)) > m.Limit }
+	overloaded := func(i int) bool { return i >= 0 && m.Known(i) && m.UtilizationAt(i, c.carried(i)) > m.Threshold }
 	return overloaded(from) && !overloaded(to)
 }

@@ -16,17 +16,18 @@ var ClusterSaturated = plan.Code{ID: "CLUSTER_SATURATED",
 // Saturated says that the cluster as a whole is overloaded. It says nothing while some broker's load is unknown, since
 // that one may have room.
 func Saturated(snap *balance.Snapshot) []plan.LeftOut {
-	m, least := loadmodel.Of(loadmodel.WithoutPresumptions(snap)), math.Inf(1)
+	m, least := loadmodel.Of(snap), math.Inf(1)
 	for i := range snap.Brokers {
 		if !m.Known(i) {
 			return nil
 		}
 		least = min(least, m.Utilization(i))
 	}
-	balanced, missing := m.Balanced(m.Limit)
-	if len(snap.Brokers) == 0 || balanced < m.Limit {
+	short := m.Shortage(-1)
+	if short.Missing == 0 {
 		return nil
 	}
-	return []plan.LeftOut{{Why: ClusterSaturated.Because(plan.N("average", balanced), plan.N("brokers", len(snap.Brokers)),
-		plan.N("threshold", m.Limit), plan.N("least", least), plan.N("missing", max(1, missing)))}}
+	return []plan.LeftOut{{Why: ClusterSaturated.Because(plan.N("average", short.Utilization),
+		plan.N("brokers", len(snap.Brokers)), plan.N("threshold", m.Threshold), plan.N("least", least),
+		plan.N("missing", short.Missing))}}
 }

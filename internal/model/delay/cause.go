@@ -135,6 +135,11 @@ func (c *comparison) find(broker int) finding {
 		return finding{load.CauseLink, load.EvidenceApplications, longest}
 	case c.fallsShort(broker, topics):
 		return finding{load.CauseLink, load.EvidenceThroughput, longest}
+	case r.Delayed && share(topics, func(t load.TopicWait) bool { return deliveryWaits(t) && concurs(t) }) >= most &&
+		len(waiting) > 1:
+		return finding{load.CauseLink, load.EvidenceThroughput, longest}
+	case hasBacklog(r, topics) && !c.slowWrites.besides(broker):
+		return finding{cause: load.CauseLink, wait: longest}
 	case len(slowWrites) > 1 && (c.slowWrites.besides(broker) || share(topics, writeWaits) < nearlyAll):
 		return finding{cause: load.CauseStorage, wait: longest}
 	case len(slowWrites) > 1:
@@ -145,6 +150,13 @@ func (c *comparison) find(broker int) finding {
 		return finding{cause: load.CauseApplication}
 	}
 	return finding{}
+}
+
+// hasBacklog reports whether topics are still working off what a confirmed delay has left. That is no fault of theirs.
+func hasBacklog(r *load.DelayReadings, topics []load.TopicWait) bool {
+	return r.Delayed && slices.ContainsFunc(topics, func(t load.TopicWait) bool {
+		return t.CatchingUp && Wait(t, false) >= Noticeable && concurrent(r, t)
+	})
 }
 
 // concurrent reports whether a probe can explain a topic's wait. Deliveries that were behind before the broker came

@@ -46,6 +46,49 @@ func BackPressure(b *balance.Broker) bool {
 		slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Paused })
 }
 
+// Growing reports whether a broker's clients wait ever longer. Under back-pressure, the queues that grow are their own.
+func Growing(b *balance.Broker) bool {
+	return b.Delay.State == balance.DelayWaiting || b.Delay.Confirmed() && BackPressure(b)
+}
+
+// HoldsProducers reports whether a broker may be keeping producers from sending all that they have.
+func HoldsProducers(b *balance.Broker) bool {
+	return b.Delay.Stalled || b.Delay.Confirmed() && len(b.Waits) == 0 || slices.ContainsFunc(b.Waits, writeWaits)
+}
+
+// Grown reports whether the checked topics of a broker together receive clearly more than they usually do. known is
+// false if their usual rates have not been measured.
+func Grown(b *balance.Broker) (yes, known bool) {
+	var now, usual float64
+	for _, t := range b.Waits {
+		if t.Growth > 0 {
+			now, usual = now+t.Rate, usual+t.Rate/t.Growth
+		}
+	}
+	return usual > 0 && now >= grown*usual, usual > 0
+}
+
+// Explain returns a broker's delay in the light of what the load model knows. A full CPU slows down writes and probes,
+// so it decides the cause. In a full cluster, any wait is a lack of capacity.
+func Explain(b *balance.Broker, cpuIsFull, clusterIsFull bool) balance.Delay {
+	d := b.Delay
+	if Growing(b) {
+		d.State = balance.DelayWaiting
+	}
+	switch {
+	case d.Stalled:
+		d.Cause, d.Evidence = load.CauseCPU, load.EvidenceStall
+	case !d.Confirmed():
+	case cpuIsFull && d.Cause != load.CauseCPU:
+		d.Shared = d.Shared && d.Cause != load.CauseStorage
+		d.Cause, d.Evidence = load.CauseCPU, load.EvidenceNone
+	case clusterIsFull && !d.Cause.OfBroker():
+		d.Cause, d.Evidence = load.CauseLink, load.EvidenceThroughput
+	}
+	d.Shared = d.Shared && !clusterIsFull
+	return d
+}
+
 // Heard is a broker's latest readings, and the Unix ms by our clock when they were heard.
 type Heard struct {
 	Readings *load.DelayReadings
@@ -118,7 +161,7 @@ func judge(r *load.DelayReadings, found finding, heard, hold int64) balance.Dela
 		d.State = balance.DelaySuspected
 	case d.Cause == load.CauseApplication || d.Cause == load.CauseNone:
 		d.State = balance.DelaySuspected
-	case shrinking(r.Queues):
+	case shrinking(r.Queues), d.Cause == load.CauseLink && d.Evidence == load.EvidenceNone:
 		d.State = balance.DelayCatchingUp
 	default:
 		d.State = balance.DelayWaiting

@@ -39,10 +39,16 @@ type Facts struct {
 	Received    bool // such a bundle has just arrived
 	FromFailing bool // that bundle came from a failing broker
 	Follows     bool // the wait has moved with the bundles of a relief, and no probe blames the broker
+	Lingers     bool // those that have left it were still waiting just after their move
 	Recovered   bool // its own topics keep up, and so do those that have left it
+
+	Proven   [3]float64 // as in load.DelayHistory
+	Measured bool       // a sample of most of its traffic covers the delay
+	Tested   bool       // it shows a limit of the link, clearly below the reported capacity
 
 	Sampled      bool // a traffic sample covers the delay, or none is to be expected
 	Surging      bool // that sample shows at least its usual traffic
+	Short        bool // it shows clearly less than its clients ask for, so it is not catching up
 	Degraded     bool // it serves clearly less than it has carried before
 	MayWriteOff  bool // few enough other brokers count as degraded or failing
 	FailedLately bool // it was evacuated a short while ago
@@ -57,6 +63,20 @@ type Facts struct {
 //
 // A state ends at its deadline at the latest. The broker is then judged as if it had no episode.
 func Next(e load.Episode, f Facts) (next load.Episode, verified bool) {
+	// Without a probe, a recovery that the move did not bring at once may be the end of an application's own delay.
+	if e.State == load.EpisodeVerifying && !e.Evidence.Probed() && f.Lingers {
+		e.Tested = false
+	}
+	if next, verified = transition(e, f); next.State != load.EpisodeNone && next.Began != e.Began {
+		next.Carried = f.Proven
+	}
+	if next.State == load.EpisodeShedding && f.Measured {
+		next.Tested = f.Tested
+	}
+	return next, verified
+}
+
+func transition(e load.Episode, f Facts) (next load.Episode, verified bool) {
 	switch {
 	case f.Off:
 		return judgeAnew(e, f), false
@@ -78,7 +98,7 @@ func Next(e load.Episode, f Facts) (next load.Episode, verified bool) {
 	case load.EpisodeReceiving:
 		relapses := d.Stalled && f.FailedLately && f.MayWriteOff // it only looked well while it was empty
 		if relapses {
-			return enter(blame(e, d), load.EpisodeEvacuating, f.Now+reviewTime), false
+			return enter(Blame(e, d), load.EpisodeEvacuating, f.Now+reviewTime), false
 		}
 		if elapsed := f.Now - e.Until + receiveTime(e); elapsed < ReceiveTime || d.Stalled && !due {
 			return e, false
@@ -94,7 +114,7 @@ func Next(e load.Episode, f Facts) (next load.Episode, verified bool) {
 			return e, false
 		}
 	case load.EpisodeRecovering:
-		if !due && (!d.Confirmed() || d.Cause == load.CauseLink) {
+		if !due && (!d.Confirmed() || d.Cause == load.CauseLink && !f.Short) {
 			return e, false
 		}
 	}
@@ -163,7 +183,7 @@ func judgeAnew(e load.Episode, f Facts) load.Episode {
 		}
 		return enter(e, state, f.Now+reviewTime)
 	}
-	switch e = blame(e, d); {
+	switch e = Blame(e, d); {
 	case f.Follows && e.Cause.OfBroker():
 		e.Cause, e.Evidence = load.CauseApplication, load.EvidenceNone
 		return stay(load.EpisodeHeld)
@@ -197,9 +217,13 @@ func sampleDeadline(e load.Episode, f Facts) int64 {
 	return f.Now + sampleWait
 }
 
-// blame takes in the latest cause. A full link also costs CPU, so a brief stall does not replace it.
-func blame(e load.Episode, d balance.Delay) load.Episode {
-	if e.Cause != load.CauseLink || e.Evidence == load.EvidenceNone || d.Cause != load.CauseCPU || d.Stalled {
+// Blame takes in the latest cause. A full link also costs CPU, so a brief stall does not replace it. A backlog, which
+// is a full link without any evidence, belongs to the cause that has left it.
+func Blame(e load.Episode, d balance.Delay) load.Episode {
+	switch {
+	case e.Cause == load.CauseLink && e.Evidence != load.EvidenceNone && d.Evidence == load.EvidenceStall && !d.Stalled:
+	case e.Cause.OfBroker() && d.Cause == load.CauseLink && d.Evidence == load.EvidenceNone:
+	default:
 		e.Cause, e.Evidence = cmp.Or(d.Cause, load.CauseUnknown), d.Evidence
 	}
 	return e

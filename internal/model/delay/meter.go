@@ -226,7 +226,7 @@ func (m *Meter) addTopic(at int64, x *TopicReading) {
 
 func (m *Meter) endStep(end *StepEnd) {
 	r := &m.r
-	if !m.probedPort {
+	if r.Delayed = end.Delayed; !m.probedPort {
 		r.Stalls, r.RoundTrips = nil, nil
 	}
 	m.listTopics(end.Check)
@@ -272,7 +272,7 @@ func (m *Meter) listTopics(check bool) {
 	// A full link does not delay all its connections alike, so a few topics can wait for seconds while most do not.
 	slices.SortFunc(waits, func(a, b float64) int { return cmp.Compare(b, a) })
 	q := load.QueueReading{At: m.r.At, Wait: waits[1], Topics: len(queued), SlowProbe: Slow(&m.r)}
-	if Queued(&m.r) {
+	if Queued(&m.r) || hasBacklog(&m.r, listed) {
 		q.Wait = waits[0]
 	}
 	m.addQueue(q, queued)

@@ -81,11 +81,13 @@ func Reason(snap *balance.Snapshot, broker int) plan.Reason {
 		return FollowsBundle.Because(id, wait)
 	case HistoryOf(snap, broker).Episode.State == load.EpisodeReceiving:
 		return Delayed.Because(id, wait, plan.S("relief", "it is working off the backlog that came with its new bundles"))
-	case b.Delay.Cause == load.CauseStorage:
+	case snap.History != nil && snap.History.FullAt != 0:
+		return Delayed.Because(id, wait, plan.S("relief", "the cluster is full"))
+	case cause == load.CauseStorage:
 		return Shared.Because(id, wait, plan.S("why", "writes wait for the bookies; check BookKeeper"))
-	case b.Delay.Shared, relief == load.ReliefShared:
+	case b.Delay.Shared && relief != load.ReliefDue, relief == load.ReliefShared:
 		return Shared.Because(id, wait,
-			plan.S("why", "too many other brokers are delayed; check BookKeeper and the network, or add brokers"))
+			plan.S("why", "too many other brokers are delayed; check BookKeeper, the network and the hosts"))
 	case relief == load.ReliefDue && cause == load.CauseCPU:
 		return Delayed.Because(id, wait, plan.S("relief", "it lacks CPU"))
 	case relief == load.ReliefDue:

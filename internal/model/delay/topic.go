@@ -60,6 +60,8 @@ type subscription struct {
 	keptUp bool    // it has been seen to; until then, its backlog can be a lag from before the first reading
 	hold   load.Hold
 	heldAt int64 // Unix ms
+	// gainedAt is the Unix ms when it last got clearly more messages than the topic received, and its backlog fell.
+	gainedAt int64
 }
 
 // cause returns the hold that explains a lag. Scheduled messages that fall due together outrun any consumer.
@@ -70,6 +72,8 @@ func (s subscription) cause() load.Hold {
 	}
 	return s.hold
 }
+
+func (s subscription) catchingUp(at int64) bool { return s.gainedAt != 0 && at-s.gainedAt <= trendTime }
 
 // ambiguous reports whether a hold explains a lag only as long as the broker's link has room. Consumers also run out of
 // permits when their messages are stuck in a full link, and Pulsar does not count all scheduled messages.
@@ -169,8 +173,11 @@ func (t *topic) nextSubscription(at int64, flow *cluster.TopicFlow, name string,
 		s.lag = min(s.lag, batchError*(now.Backlog+t.pending*t.batch))
 	}
 	s.due = min(s.lag, s.due+max(0, before.Scheduled-now.Scheduled))
-	received := flow.Received > t.flow.Received
-	s.keptUp = s.keptUp || known && received && t.arrivals.with(at, flow).age(s.lag) == 0
+	received := flow.Received - t.flow.Received
+	if known && now.Delivered-before.Delivered > grown*received && now.Backlog < before.Backlog {
+		s.gainedAt = at
+	}
+	s.keptUp = s.keptUp || known && received > 0 && !s.catchingUp(at) && t.arrivals.with(at, flow).age(s.lag) == 0
 	if at-s.heldAt > holdMemory {
 		s.hold = load.HoldNone
 	}
@@ -201,11 +208,12 @@ func (t *topic) measure(at int64) {
 	for _, name := range slices.Sorted(maps.Keys(t.subs)) {
 		s, backlog := t.subs[name], t.flow.Subscriptions[name].Backlog
 		undelivered := min(max(0, s.lag-unwritten), backlog)
-		if !s.keptUp && t.arrivals.age(undelivered) > 0 {
+		if !s.keptUp && (t.arrivals.age(undelivered) > 0 || s.gainedAt == at) {
 			undelivered = backlog
 		}
 		if s.hold == load.HoldNone || ambiguous(s.hold) {
 			least, w.Doubtful = min(least, undelivered), w.Doubtful && s.hold != load.HoldNone
+			w.CatchingUp = w.CatchingUp || s.catchingUp(at)
 		}
 		wait := t.arrivals.age(unwritten+undelivered) - w.Write
 		if longest = max(longest, unwritten+undelivered); wait > w.Longest && !deliberate(s.hold) {
@@ -231,5 +239,6 @@ func (t *topic) measure(at int64) {
 	if w.Write+w.Delivery >= Noticeable {
 		w.Since = cmp.Or(t.wait.Since, at)
 	}
+	w.CatchingUp = w.CatchingUp && w.Since != 0
 	t.wait, t.arrivals = w, t.arrivals.covering(longest)
 }

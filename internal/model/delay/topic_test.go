@@ -177,3 +177,19 @@ func TestPendingWritesAreReadOnlyIfTheyMayMatter(t *testing.T) {
 		}
 	}
 }
+
+// A backlog that arrives with its topic has no lag, because the topic delivers more than it receives from the start.
+func TestABacklogThatIsBeingReadIsAWait(t *testing.T) {
+	for gain, waits := range map[float64]bool{0: false, 400: true} { // messages a second; 0 = acknowledgments are late
+		var m delay.Meter
+		var r *load.DelayReadings
+		for second := range 5 {
+			n := float64(second)
+			r = check(&m, now+1000*int64(second), map[string]counters{"t": {TopicFlow: cluster.TopicFlow{Received: 100 * n},
+				sub: cluster.SubscriptionFlow{Delivered: (100 + gain) * n, Backlog: 6000 - gain*n, Ready: true}}})
+		}
+		if w := r.Topics[0]; w.CatchingUp != waits || (w.Delivery >= 30_000) != waits {
+			t.Errorf("gaining %v messages a second, the wait is %+v", gain, w)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 // account is the traffic booked on one broker.
 type account struct {
 	clients  Traffic
+	catchUp  Traffic // the part of clients that is no demand
 	other    Traffic // system topics, and reported traffic that no bundle accounts for
 	measured Traffic // of all its bundles that have a reading, before any applied move
 	arrived  Traffic // the part of measured that arrived after its report
@@ -30,7 +31,7 @@ var systemAllowance = Traffic{BytesIn: 1e6, BytesOut: 1e6, Messages: 1000}
 func (r *Reading) unknown() bool { return r.At == 0 && r.Topics == 0 }
 
 // book adds up the readings by owner.
-func book(snap *balance.Snapshot, latest []sample, readings Readings) []account {
+func book(snap *balance.Snapshot, latest []report, readings Readings) []account {
 	accounts := make([]account, len(snap.Brokers))
 	for i := range snap.Bundles {
 		b := &snap.Bundles[i]
@@ -45,9 +46,10 @@ func book(snap *balance.Snapshot, latest []sample, readings Readings) []account 
 		}
 		if !event.IsOrdinary(b.Name) {
 			a.other, a.unknownSystem = a.other.Plus(r.Traffic), a.unknownSystem || r.At == 0 && event.IsSystem(b.Name)
-		} else if a.clients = a.clients.Plus(r.Traffic); r.unknown() {
+		} else if a.clients = a.clients.Plus(r.Traffic).Plus(r.CatchUp); r.unknown() {
 			a.unknown++
 		}
+		a.catchUp = a.catchUp.Plus(r.CatchUp)
 	}
 	bookRemainders(snap, latest, accounts)
 	return accounts
@@ -56,7 +58,7 @@ func book(snap *balance.Snapshot, latest []sample, readings Readings) []account 
 // bookRemainders books what brokers report beyond their measured bundles; Extensible brokers publish only their
 // busiest. A report that predates a move leaves a remainder on the source and an equal surplus on the destination, so
 // only the cluster's net remainder is real.
-func bookRemainders(snap *balance.Snapshot, latest []sample, accounts []account) {
+func bookRemainders(snap *balance.Snapshot, latest []report, accounts []account) {
 	var gross, reported, measured Traffic
 	remainders := make([]Traffic, len(accounts))
 	for i := range accounts {
@@ -72,11 +74,11 @@ func bookRemainders(snap *balance.Snapshot, latest []sample, accounts []account)
 		rest = Traffic{BytesIn: rest.BytesIn * min(1, ratio(net.BytesIn, gross.BytesIn)),
 			BytesOut: rest.BytesOut * min(1, ratio(net.BytesOut, gross.BytesOut)),
 			Messages: rest.Messages * min(1, ratio(net.Messages, gross.Messages))}
-		switch {
+		switch h := snap.History.Brokers[snap.Brokers[i].ID]; {
 		case len(snap.Bundles) == 0: // broker totals are all there is
 			a.clients = rest
-		case a.unknown == 0 && reportsBacklog(snap, snap.History.Brokers[snap.Brokers[i].ID].Delay): // it is no demand
-		case a.unknown == 0 && snap.History.Brokers[snap.Brokers[i].ID].MovedAt != 0: // it can be bundles that have left
+		case a.unknown == 0 && distorted(&h, snap.Now, UsageInterval(snap.Settings)): // it is no demand
+		case a.unknown == 0 && h.MovedAt != 0: // it can be bundles that have left
 			a.other = a.other.Plus(rest.Minus(rest.Minus(systemAllowance)))
 		case a.unknown == 0 || a.isSystemTraffic(snap, snap.Brokers[i].ID, rest):
 			a.other = a.other.Plus(rest)

@@ -1,6 +1,7 @@
 package loadmodel
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -21,11 +22,12 @@ func limitsOf(h *load.History) adoptedLimits {
 }
 
 // apply converts copies of the estimates to the adopted limits, keeping each utilization. A broker that has joined
-// since gets the median. It forgets the limits of brokers that publish their own.
+// since gets the median. It forgets the limits of brokers that publish their own, or have left.
 func (limits adoptedLimits) apply(snap *balance.Snapshot) {
 	if len(limits) == 0 {
 		return
 	}
+	maps.DeleteFunc(limits, func(id string, _ Vector) bool { return len(snap.Brokers) > 0 && snap.BrokerIndex(id) < 0 })
 	snap.Brokers, snap.Load = slices.Clone(snap.Brokers), slices.Clone(snap.Load)
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]

@@ -52,12 +52,15 @@ func (s *step) used(broker int) float64 {
 
 // overloadsCPU reports whether a usage of CPU is above a broker's overload threshold.
 func (s *step) overloadsCPU(broker int, cpu float64) bool {
-	return weightsOf(s.snap, s.h.Weights).CPU*cpu > overloadLimit(s.snap)*s.latest[broker].limit[CPU]
+	return weightsOf(s.snap, s.h.Weights).CPU*cpu > overloadThreshold(s.snap)*s.latest[broker].capacity[CPU]
 }
 
 // measurable reports whether a broker's measured CPU belongs to the bundles that it owns now.
 func (s *step) measurable(broker int) bool {
 	b, x := &s.brokers[broker], &s.latest[broker]
+	if s.snap.Brokers[broker].Delay.Confirmed() && !s.outgrown(broker) {
+		return false
+	}
 	if b.CPU.At != 0 {
 		return s.cpu[broker].anchored() && b.State != load.Contradictory
 	}
@@ -90,7 +93,7 @@ func (s *step) attribute(p *prices) {
 	host := func(i int) float64 { return max(0, s.brokers[i].CPU.Host-usualHost) * boolean(s.cpu[i].anchored()) }
 	vanished := 0.0 // from the destinations of the last moves
 	for i, x := range s.latest {
-		if residuals[i] -= overhead; !s.cpu[i].anchored() && x.usage[CPU] >= saturation*x.limit[CPU] {
+		if residuals[i] -= overhead; !s.cpu[i].anchored() && x.usage[CPU] >= saturation*x.capacity[CPU] {
 			residuals[i] = max(0, residuals[i]) // the report is only a lower bound, and no reading would correct it soon
 		}
 		if s.cpu[i].anchored() && !s.evident(i, residuals[i]) { // it counts only as far as the report agrees
@@ -124,14 +127,14 @@ func (s *step) evident(broker int, residual float64) bool {
 // the measurements of CPU and traffic, and more than that unless the broker is overloaded.
 func (s *step) residualIsDue(broker int, residual, host float64, priced, overload bool) bool {
 	b, x, now := &s.brokers[broker], &s.latest[broker], s.snap.Now
-	size, highest := math.Abs(residual)/x.limit[CPU], s.used(broker)-min(0, residual)
+	size, highest := math.Abs(residual)/x.capacity[CPU], s.used(broker)-min(0, residual)
 	overloaded, busy := s.overloadsCPU(broker, highest), s.overloadsCPU(broker, 2*highest)
 	usable := s.measurable(broker) && weightsOf(s.snap, s.h.Weights).CPU > 0
 	known, evident := s.known(broker), s.evident(broker, residual)
 	correction := usable && known && (s.cpu[broker].afterMove() || s.restart[broker])
 	if !usable || size <= noiseCPU || !known && !overloaded && !(priced && busy && size > excessMin) {
 		b.Residual, b.ResidualBytes, b.ResidualSince = 0, 0, 0
-		return correction || usable && known && host-b.Background > noiseCPU*x.limit[CPU]
+		return correction || usable && known && host-b.Background > noiseCPU*x.capacity[CPU]
 	}
 	if bytes := x.traffic.Bytes(); b.Residual*residual <= 0 || math.Abs(bytes-b.ResidualBytes) > steady*bytes+IdleBytes {
 		b.ResidualSince, b.ResidualBytes = now, bytes
@@ -205,7 +208,7 @@ func (s *step) suspects(p *prices, residuals []float64) [][]suspect {
 			suspicion := priced + maxCPUPerClient*float64(r.Clients)
 			all[owner] = append(all[owner], suspect{s.h.Bundles[b.Name], i, priced, suspicion})
 			cheap[b.Namespace] = cheap[b.Namespace] || r.Traffic.CPU <= 0 && r.Traffic.Bytes() > 0 && s.measurable(owner) &&
-				residuals[owner] < noiseCPU*s.latest[owner].limit[CPU]
+				residuals[owner] < noiseCPU*s.latest[owner].capacity[CPU]
 		}
 	}
 	for _, owned := range all {
@@ -263,7 +266,7 @@ func (s *step) keepBack(broker int, suspects []suspect, stayed float64) {
 
 // settle records the result of distribute, without what has become too small to matter.
 func (s *step) settle(broker int, suspects []suspect, host float64) {
-	b, limit, total := &s.brokers[broker], s.latest[broker].limit[CPU], 0.0
+	b, limit, total := &s.brokers[broker], s.latest[broker].capacity[CPU], 0.0
 	for _, x := range suspects {
 		total += math.Abs(x.CPU)
 	}

@@ -114,7 +114,7 @@ func (s *step) calibrate(broker int, process float64) bool {
 	switch {
 	case !b.Estimated:
 		host, overloaded := clamp(c.Host, reported-high, reported-low), s.overloadsCPU(broker, reported)
-		if host < 0 || !overloaded && host < excessMin*x.limit[CPU] { // brokers repeat a report until it is that far off
+		if host < 0 || !overloaded && host < excessMin*x.capacity[CPU] { // brokers repeat a report until it is that far off
 			host = 0
 		}
 		if !overloaded && span < 2*Interval(nil) || c.At != 0 && b.MovedAt != 0 { // it can predate the readings or a move

@@ -62,51 +62,46 @@ func (s *step) awaitsRelief(broker int) bool {
 	return d.Suspected() && d.Wait >= delay.Noticeable
 }
 
-// catchingUp reports whether a broker is being relieved, or has just taken part in a relief. Its samples then show the
-// limit of its link, or its clients' backlog.
-func (s *step) catchingUp(broker int) bool {
-	h := &s.brokers[broker].Delay
-	return h.Relief == load.ReliefDue || s.snap.Now-max(h.ShedAt, h.ReceivedAt) < catchUpTime
+// isCalm reports whether a wait that begins on a broker now can be put down to orphans. One that is already in an
+// episode keeps it, so that repeated losses cannot postpone its relief.
+func (s *step) isCalm(broker int) bool {
+	e := s.brokers[broker].Delay.Episode
+	return (e.State == load.EpisodeNone || e.Cause == load.CauseApplication) && !s.awaitsRelief(broker)
 }
 
-// reportsBacklog reports whether a broker's traffic totals can still be inflated by a relief. They include the rates
-// of new bundles over their first seconds, whereas its usage covers the whole minute.
-func reportsBacklog(snap *balance.Snapshot, h load.DelayHistory) bool {
-	return h.ReceivedAt != 0 && snap.Now-h.ReceivedAt < SettlingTime(snap.Settings)
+func (s *step) justFailed(b load.BrokerHistory) bool {
+	return b.Delay.FailingAt != 0 && s.snap.Now-b.Delay.FailingAt < catchUpTime
 }
 
-// followDelays advances the brokers' episodes, and gives the model the demand and the capacity of those that shed load.
+// followDelays gives the model the demand on each delayed broker, advances its episode, and sets its capacity.
 func (s *step) followDelays(p *prices) {
 	s.followReliefs()
 	s.renewLimits(p)
 	for i := range s.brokers {
 		s.followDelay(p, i)
 	}
-	s.correctDestinations(p)
+	s.correctDemands(p)
 	s.presumeLimits(p)
 }
 
 func (s *step) followDelay(p *prices, broker int) {
 	h := &s.brokers[broker].Delay
-	// Without a probe, a recovery that the move did not bring at once may be the end of an application's own delay.
-	if h.Episode.State == load.EpisodeVerifying && !h.Episode.Evidence.Probed() && s.waitFollowed(broker, delay.Hold) {
-		h.Episode.Tested = false
-	}
 	before, served := h.Episode, map[string]Traffic(nil)
 	facts, found := s.factsOf(broker), finding{}
 	if facts.Delay.Confirmed() && s.latest[broker].ok {
 		served = s.servedInDelay(broker)
-		found = s.limitAt(p, broker, served, facts.Delay.Cause)
-		sampled, modelled := s.received(broker, served)
-		facts.Sampled = len(served) > 0 || !s.delays.Sampled
-		facts.Surging = len(served) > 0 && clearly*sampled >= modelled
+		sent, demand := s.received(broker, served)
+		s.takeDemand(p, broker, served)
+		found = s.limitAt(p, broker, served, delay.Blame(before, facts.Delay).Cause)
+		facts.Measured, facts.Tested = found.complete, found.overstated
+		facts.Sampled = found.sampled || !s.delays.Sampled
+		facts.Surging = found.sampled && clearly*sent >= demand
 		facts.Degraded = found.overstated && found.Value < clearly*h.Proven[found.Resource]
-		facts.Follows = facts.Follows && !found.filled
+		facts.Short = found.complete && sent < clearly*demand
+		facts.Follows = facts.Follows && !found.filled && (facts.HasShed || !s.ownDeliveriesLag(broker, served))
+		facts.Delay.State = s.stateBesideBacklog(broker, facts.Delay)
 	}
 	next, verified := delay.Next(before, facts)
-	if next.State != load.EpisodeNone && next.Began != before.Began {
-		next.Carried = h.Proven
-	}
 	relief := delay.Relief(next, facts)
 	if next.State != before.State || next.Cause != before.Cause || relief != h.Relief {
 		s.h.Revision = s.past.Revision + 1
@@ -117,44 +112,47 @@ func (s *step) followDelay(p *prices, broker int) {
 	switch h.Episode, h.Relief = next, relief; {
 	case next.State == load.EpisodeEvacuating:
 		h.FailingAt = s.snap.Now
-	case next.State == load.EpisodeShedding && s.latest[broker].ok:
-		if !facts.Delay.Confirmed() || next.Cause != facts.Delay.Cause { // the episode keeps an earlier cause
-			found = s.limitAt(p, broker, served, next.Cause)
-		}
+	case next.State == load.EpisodeShedding && found.Value > 0:
 		s.tryLimit(broker, found)
-		s.takeDemand(p, broker, served)
 	}
 	h.Limit = s.limitInForce(broker)
+}
+
+// stateBesideBacklog says whether a relief can help a delayed broker's clients. It can if several bundles share a
+// backlog that outlasts it, or wait beside one. A bundle that is alone with its backlog has the whole broker already.
+func (s *step) stateBesideBacklog(broker int, d balance.Delay) balance.DelayState {
+	switch shrinks, lasts, waiting := s.backlogOf(broker); {
+	case !d.Cause.OfBroker() || d.Stalled:
+	case shrinks && waiting == 1:
+		return balance.DelayCatchingUp
+	case lasts && waiting > 1:
+		return balance.DelayWaiting
+	}
+	return d.State
 }
 
 // factsOf returns what is known of a broker's delay without its traffic.
 func (s *step) factsOf(broker int) delay.Facts {
 	b, h, now := &s.snap.Brokers[broker], &s.brokers[broker].Delay, s.snap.Now
-	f := delay.Facts{Now: now, Delay: b.Delay, Off: s.delays.Off, Shed: h.ShedAt == now,
+	f := delay.Facts{Now: now, Delay: b.Delay, Off: s.delays.Off, Shed: h.ShedAt == now, Proven: h.Proven,
 		Received: h.ReceivedAt == now || s.strayOrphans && s.isCalm(broker),
 		HasShed:  h.Episode.State != load.EpisodeNone && h.ShedAt >= h.Episode.Began}
 	if h.Episode.State == load.EpisodeNone && !b.Delay.Confirmed() && !f.Received {
 		return f
 	}
-	if b.Delay.Stalled {
-		f.Delay.Cause, f.Delay.Evidence = load.CauseCPU, load.EvidenceStall
-	}
-	if b.Delay.State == balance.DelayCatchingUp && !f.HasShed && delay.BackPressure(b) {
-		f.Delay.State = balance.DelayWaiting // the queues that grow are the clients' own
-	}
-	probed := f.Delay.Evidence.Probed()
-	if !probed && (b.Delay.Cause == load.CauseLink || b.Delay.Cause == load.CauseUnknown) && s.cpuIsFull(broker) {
-		f.Delay.Cause = load.CauseCPU
-	}
+	f.Delay = delay.Explain(b, s.cpuIsFull(broker), s.h.FullAt != 0)
 	f.FromFailing = f.Received && slices.ContainsFunc(s.brokers, func(x load.BrokerHistory) bool {
 		return s.justFailed(x) && x.Delay.ShedAt == now
 	})
-	f.Follows = !probed && (s.onlyRelievedWait(broker) || f.HasShed && s.waitFollowed(broker, delay.ReceiveTime))
+	f.Follows = !f.Delay.Evidence.Probed() && s.h.FullAt == 0 &&
+		(s.onlyRelievedWait(broker) || f.HasShed && s.waitFollowed(broker, delay.ReceiveTime))
 	f.StorageWaits = h.Episode.Cause == load.CauseStorage &&
 		slices.ContainsFunc(s.snap.Brokers, func(x balance.Broker) bool {
 			return x.Delay.State == balance.DelayWaiting && x.Delay.Cause == load.CauseStorage
 		})
-	f.Recovered = h.Episode.State == load.EpisodeVerifying && s.recovered(broker)
+	if h.Episode.State == load.EpisodeVerifying {
+		f.Lingers, f.Recovered = s.waitFollowed(broker, delay.Hold), s.recovered(broker)
+	}
 	f.FailedLately = h.FailingAt > b.StartedAt && now-h.FailingAt < failingMemory
 	f.MayWriteOff = s.mayWriteOff(broker)
 	return f
@@ -188,7 +186,7 @@ func (s *step) leftInEpisode(bundle string, broker int) (at int64, left bool) {
 func (s *step) onlyRelievedWait(broker int) (found bool) {
 	for _, w := range s.snap.Brokers[broker].Waits {
 		if delay.Wait(w, false) >= delay.Noticeable {
-			if found = s.h.Relieved[w.Bundle] != 0; !found {
+			if found = s.h.Relieved[w.Bundle] != 0 && !w.CatchingUp; !found {
 				return false
 			}
 		}
@@ -203,7 +201,7 @@ func (s *step) waitFollowed(broker int, after int64) bool {
 		owner := &s.snap.Brokers[i]
 		waits := func(w load.TopicWait) bool {
 			at, left := s.leftInEpisode(w.Bundle, broker)
-			return left && w.At-at >= after && delay.Wait(w, false) >= delay.Noticeable
+			return left && w.At-at >= after && !w.CatchingUp && delay.Wait(w, false) >= delay.Noticeable
 		}
 		if i != broker && !owner.Delay.Evidence.Probed() && slices.ContainsFunc(owner.Waits, waits) {
 			return true
@@ -240,20 +238,18 @@ func (s *Scale) Relief(broker int) load.Relief { return s.delayOf(broker).Relief
 // SampledForRelief reports whether some broker's relief is due, and this one has a current sample. Its headroom is then
 // known, whatever its statistics say.
 func (s *Scale) SampledForRelief(broker int) bool {
-	b := &s.snap.Brokers[broker]
-	due := func(x balance.Broker) bool { return s.snap.History.Brokers[x.ID].Delay.Relief == load.ReliefDue }
-	return b.Sample != nil && s.snap.Now-b.SampleHeard <= ReportDelay && slices.ContainsFunc(s.snap.Brokers, due)
+	return s.sampled(broker) && s.someReliefIsDue()
 }
 
-// JustRelieved reports whether some broker has just taken part in the relief of a delay. Loads then include backlog.
-func (s *Scale) JustRelieved() bool {
-	for i := range s.snap.Brokers {
-		h := s.delayOf(i)
-		if at := max(h.ShedAt, h.ReceivedAt); at != 0 && s.snap.Now-at < catchUpTime {
-			return true
-		}
-	}
-	return false
+func (s *Scale) sampled(broker int) bool {
+	b := &s.snap.Brokers[broker]
+	return b.Sample != nil && s.snap.Now-b.SampleHeard <= ReportDelay
+}
+
+func (s *Scale) someReliefIsDue() bool {
+	return slices.ContainsFunc(s.snap.Brokers, func(b balance.Broker) bool {
+		return s.snap.History.Brokers[b.ID].Delay.Relief == load.ReliefDue
+	})
 }
 
 func (s *Scale) delayOf(broker int) load.DelayHistory {

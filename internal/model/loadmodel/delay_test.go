@@ -99,8 +99,8 @@ func TestADelayedBrokerIsFullAfterAnOutage(t *testing.T) {
 		}
 		r.tracker.Observe(snap)
 	}
-	snap := r.waits(0, 3000, map[int]float64{0: 22, 1: 22})
-	m := loadmodel.Of(loadmodel.WithoutResends(snap))
+	r.tracker.NoteOutage(r.Now)
+	m := loadmodel.Of(r.waits(0, 3000, map[int]float64{0: 22, 1: 22}))
 	if got, limit := m.Utilization(0), m.ObservedLimit(0); math.Abs(got-1) > 0.05 || limit.Kind != load.LimitCurrent {
 		t.Errorf("it is at %.2f of %+v, want it full, and no lasting limit", got, limit)
 	}

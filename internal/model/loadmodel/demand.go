@@ -2,89 +2,156 @@ package loadmodel
 
 import (
 	"maps"
+	"slices"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 )
 
-// The traffic that a delayed broker serves shows its capacity, and the traffic that it receives shows the demand.
+// A sample shows what a broker serves. This file divides that into demand and catch-up. What producers send is their
+// demand, unless they are being held back or are making up for that. Consumers ask for the usual multiple of it.
 
+// Durations in ms.
 const (
-	// windowLead is how much earlier than the suspicion a sample can begin, in ms, since both start with one observation.
+	// windowLead is how much earlier than the suspicion a sample can begin, since both start with one observation.
 	windowLead = 1_000
-	// longBacklog is the wait, in ms, from which producers take turns on a full link.
-	longBacklog = 15_000
+	// reliefTime is about how long a relief takes. A backlog that is gone sooner is no reason for one.
+	reliefTime = 30_000
 )
 
-// takeDemand gives the model the demand on a broker that is to shed load.
+// takeDemand takes in the sample of a broker whose clients wait.
 func (s *step) takeDemand(p *prices, broker int, served map[string]Traffic) {
-	d := s.snap.Brokers[broker].Delay
-	if d.Wait > longBacklog && d.Since-s.brokers[broker].Delay.ReceivedAt < catchUpTime { // it came with its bundles
-		served = s.shareOut(broker, served)
+	b, c := &s.snap.Brokers[broker], &s.brokers[broker].CatchUp
+	if !s.isNews(broker, served) {
+		return
 	}
-	sampled, modelled := s.received(broker, served)
-	s.acceptDemand(p, broker, served, d.Since, max(1, ratio(modelled, sampled))) // its producers may be held back
+	held := delay.HoldsProducers(b)
+	mayFall := !held && c.Until <= s.snap.Now
+	sent, asked := s.received(broker, served)
+	brought := (b.Delay.Wait - float64(s.snap.Now-s.brokers[broker].Delay.ReceivedAt)) / 1000 // with its new bundles
+	c.Unsent = max(0, c.Unsent+(asked-sent)*lastWindow(b), boolean(held)*brought*asked)
+	if mayFall && clearly*sent < asked {
+		c.Unsent = 0 // producers have nothing left
+	}
+	mayRise := s.outgrown(broker)
+	s.changeSurges(p, broker, served, b.Delay.Since, func(bundle *balance.Bundle, t Traffic) load.Surge {
+		before, usual := adjustedReading(bundle, s.h), readingOf(bundle, s.h)
+		demand := demandAt(t, usual)
+		switch rose := demand.BytesIn > before.Traffic.BytesIn; {
+		case before.At == 0, before.Traffic.BytesIn+t.BytesIn == 0: // the sample is all that there is
+		case !mayRise && (rose || !mayFall):
+			demand = before.Traffic
+		case !mayFall && demand.BytesIn < usual.Traffic.BytesIn:
+			demand = usual.Traffic
+		}
+		backlog := s.h.Surges[bundle.Name].Backlog + (demand.BytesOut-t.BytesOut)*lastWindow(b)
+		if held && !mayRise && asked > 0 { // producers that are behind take turns, so a sample shows only whose turn it was
+			t = demand.Times(sent / asked)
+		}
+		return load.Surge{Traffic: demand.rates(), AtLeast: true, Served: t.rates(),
+			Backlog: boundedBacklog(backlog, demand, b, bundle.Name)}
+	})
 }
 
-// received returns the inbound bytes/s of a broker's sampled bundles, and what the model has for them.
-func (s *step) received(broker int, served map[string]Traffic) (sampled, modelled float64) {
-	for _, i := range s.snap.Brokers[broker].Bundles {
-		if t, ok := served[s.snap.Bundles[i].Name]; ok {
-			sampled, modelled = sampled+t.BytesIn, modelled+adjustedReading(&s.snap.Bundles[i], s.h).Traffic.BytesIn
+// boundedBacklog corrects the estimate of a bundle's backlog by the waits of its topics, if any was checked.
+func boundedBacklog(bytes float64, demand Traffic, owner *balance.Broker, bundle string) float64 {
+	longest := -1.0
+	for _, w := range owner.Waits {
+		if w.Bundle == bundle {
+			longest = max(longest, w.Write+w.Longest)
 		}
 	}
-	return sampled, modelled
-}
-
-// shareOut divides the inbound traffic of a broker's sampled bundles in the model's proportions. Producers that are far
-// behind take turns on a full link, so a sample only shows whose turn it was. A bundle that the model has no inbound
-// traffic for keeps its sample.
-func (s *step) shareOut(broker int, served map[string]Traffic) map[string]Traffic {
-	var sampled, modelled float64
-	shares, out := map[string]Traffic{}, maps.Clone(served)
-	for _, i := range s.snap.Brokers[broker].Bundles {
-		b := &s.snap.Bundles[i]
-		usual := trafficFrom(adjustedReading(b, s.h).Traffic.rates())
-		if t, ok := served[b.Name]; ok && usual.BytesIn > 0 {
-			shares[b.Name] = usual
-			sampled, modelled = sampled+t.BytesIn, modelled+usual.BytesIn
-		}
+	if longest == 0 {
+		return 0
 	}
-	for name, t := range shares {
-		out[name] = t.Times(max(1, sampled/modelled))
-	}
-	return out
+	return max(0, bytes, demand.BytesOut*longest/1000)
 }
 
-// servedInDelay is servedSince for the time since a broker's delay began, or since it last shed bundles.
-func (s *step) servedInDelay(broker int) map[string]Traffic {
-	return s.servedSince(broker, max(s.snap.Brokers[broker].Delay.Since-windowLead, s.brokers[broker].Delay.ShedAt))
-}
-
-// servedSince returns the mean traffic of a broker's bundles over the windows of its sample since a time in Unix ms, or
-// nothing if there is no such window.
-func (s *step) servedSince(broker int, since int64) map[string]Traffic {
+// backlogOf describes the backlog of a broker's sampled bundles. It shrinks if they deliver more than their demand, and
+// lasts if it outlasts a relief at that rate. waiting counts the bundles whose topics wait.
+func (s *step) backlogOf(broker int) (shrinks, lasts bool, waiting int) {
 	b := &s.snap.Brokers[broker]
-	if b.Sample == nil || s.snap.Now-b.SampleHeard > ReportDelay {
-		return nil
-	}
-	first, span := len(b.Sample.Windows), int64(0)
-	for first > 0 && b.SampleHeard-span-b.Sample.Windows[first-1].Millis >= since {
-		first--
-		span += b.Sample.Windows[first].Millis
-	}
-	served := map[string]Traffic{}
+	var bytes, served, demand float64
 	for _, i := range b.Bundles {
-		name, sum, complete := s.snap.Bundles[i].Name, Traffic{}, span > 0
-		for _, w := range b.Sample.Windows[first:] {
-			r, ok := w.Bundles[name]
-			complete = complete && ok && valid(r[0]) && valid(r[1]) && valid(r[2])
-			sum = sum.Plus(trafficFrom(r).Times(float64(w.Millis) / float64(span)))
+		name := s.snap.Bundles[i].Name
+		if x := s.h.Surges[name]; x.AtLeast && x.At > s.snap.Bundles[i].OwnerSince {
+			bytes += x.Backlog
+			served, demand = served+trafficFrom(x.Served).BytesOut, demand+trafficFrom(x.Traffic).BytesOut
 		}
-		if complete {
-			served[name] = sum
+		if slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Bundle == name && w.Write+w.Delivery > 0 }) {
+			waiting++
 		}
 	}
-	return served
+	return clearly*served > demand, bytes > 0 && bytes > (served-demand)*reliefTime/1000, waiting
+}
+
+// Backlog returns the traffic beyond its demand with which a bundle would catch up in the time of a relief. It is none
+// while the demand does not fit its owner, because any move then helps its clients.
+func (m *Model) Backlog(bundle int) Traffic {
+	b, r := &m.snap.Bundles[bundle], m.readings.Of(bundle)
+	owner := m.snap.BrokerIndex(b.Owner)
+	if owner < 0 || m.UtilizationAt(owner, m.AllTraffic(owner).Minus(m.accounts[owner].catchUp)) >= saturation &&
+		m.Relief(owner) != load.ReliefCatchUp {
+		return Traffic{}
+	}
+	x, demand := m.snap.History.Surges[b.Name], trafficFrom(r.Traffic.rates())
+	seconds := ratio(m.snap.History.Brokers[b.Owner].CatchUp.Unsent, m.Traffic(owner).BytesIn)
+	unsent := demand.Times(seconds * 1000 / reliefTime)
+	if undelivered := x.Backlog * 1000 / reliefTime; undelivered > unsent.BytesOut {
+		unsent.Messages += (undelivered - unsent.BytesOut) * ratio(demand.Messages, demand.Bytes())
+		unsent.BytesOut = undelivered
+	}
+	return unsent.Minus(r.CatchUp)
+}
+
+// correctDemands takes in the samples of brokers whose clients keep up, which show demand and nothing else. They are
+// needed where the demand is only a lower bound, and on the destinations of a relief, which is sized by their headroom.
+// One that may be holding back its producers can only show more demand.
+func (s *step) correctDemands(p *prices) {
+	due := slices.IndexFunc(s.brokers, func(h load.BrokerHistory) bool {
+		return h.Delay.Relief == load.ReliefDue || h.Delay.Relief == load.ReliefFailing
+	})
+	for i := range s.brokers {
+		b, since := &s.snap.Brokers[i], s.brokers[i].CatchUp.Until
+		bounded := needsSample(s.snap, s.h, i)
+		if b.Delay.Confirmed() || due < 0 && !bounded {
+			continue
+		}
+		if !bounded {
+			since = max(since, s.snap.Brokers[due].Delay.Since)
+		}
+		served := s.servedSince(i, since)
+		now, before := s.received(i, served)
+		mayHold := b.Delay.Suspected() && (b.Delay.Wait >= delay.Noticeable || delay.LacksCPU(b.Delay))
+		if (clearly*now > before && due >= 0 || !mayHold && (bounded || now < clearly*before)) && s.isNews(i, served) {
+			s.changeSurges(p, i, served, since, func(bundle *balance.Bundle, t Traffic) load.Surge {
+				return load.Surge{Traffic: demandAt(t, readingOf(bundle, s.h)).rates()}
+			})
+		}
+	}
+}
+
+// NeedsSample reports whether the demand of some of a broker's bundles was last measured while their clients waited.
+func NeedsSample(snap *balance.Snapshot, broker int) bool {
+	return Surging(snap.History) && needsSample(snap, snap.History, broker)
+}
+
+func needsSample(snap *balance.Snapshot, h *load.History, broker int) bool {
+	return len(h.Surges) > 0 && slices.ContainsFunc(snap.Brokers[broker].Bundles, func(i int) bool {
+		return h.Surges[snap.Bundles[i].Name].AtLeast
+	})
+}
+
+// demandAt returns the demand of a bundle whose producers send as much as in some traffic. Without a usual ratio, all
+// that its consumers read counts.
+func demandAt(served Traffic, usual Reading) Traffic {
+	demand := served
+	if usual.Traffic.BytesIn > 0 && usual.At != 0 {
+		demand.BytesOut = served.BytesIn * fanOut(usual)
+		demand.Messages *= ratio(demand.Bytes(), served.Bytes())
+	}
+	return demand
 }
 
 // fanOut returns how many bytes a bundle delivers for each that it receives. If its clients cannot account for the
@@ -98,30 +165,38 @@ func fanOut(r Reading) float64 {
 	return x
 }
 
-// acceptDemand adjusts a broker's sampled bundles to what their clients ask for since a time in Unix ms: a multiple of
-// what their producers have sent, and the usual multiple of that for their consumers.
-func (s *step) acceptDemand(p *prices, broker int, served map[string]Traffic, since int64, times float64) {
-	b, news := &s.snap.Brokers[broker], false
+// isNews reports whether a broker's sample has yet to be taken in.
+func (s *step) isNews(broker int, served map[string]Traffic) bool {
 	for name := range served {
-		x := s.h.Surges[name]
-		news = news || !x.Delayed || x.At != b.SampleHeard
+		if x := s.h.Surges[name]; !x.Delayed || x.At != s.snap.Brokers[broker].SampleHeard {
+			return true
+		}
 	}
-	if !news {
-		return
-	}
-	surges := maps.Collect(maps.All(s.h.Surges))
+	return false
+}
+
+// changeSurges replaces the entries of a broker's sampled bundles. since is the Unix ms from which they hold.
+func (s *step) changeSurges(p *prices, broker int, served map[string]Traffic, since int64,
+	entry func(*balance.Bundle, Traffic) load.Surge) {
+	b, surges := &s.snap.Brokers[broker], maps.Collect(maps.All(s.h.Surges))
 	for _, i := range b.Bundles {
 		bundle := &s.snap.Bundles[i]
-		t, ok := served[bundle.Name]
-		if !ok {
-			continue
+		if t, ok := served[bundle.Name]; ok {
+			x := entry(bundle, t)
+			x.Since, x.At, x.Delayed = since, b.SampleHeard, true
+			x.Cost = p.Cost(trafficFrom(x.Traffic))[CPU] + s.h.Bundles[bundle.Name].CPU
+			surges[bundle.Name] = x
 		}
-		t = t.Times(times)
-		demand := t
-		demand.BytesOut = max(t.BytesOut, t.BytesIn*fanOut(readingOf(bundle, s.h)))
-		demand.Messages *= ratio(demand.Bytes(), t.Bytes())
-		surges[bundle.Name] = load.Surge{Traffic: demand.rates(), Since: since, At: b.SampleHeard, Delayed: true,
-			Cost: p.Cost(demand)[CPU] + s.h.Bundles[bundle.Name].CPU}
 	}
 	s.h.Surges, s.h.Revision, s.booked, s.sampled[broker] = surges, s.past.Revision+1, nil, true
+}
+
+// received returns the inbound bytes/s of a broker's sampled bundles, and their demand.
+func (s *step) received(broker int, served map[string]Traffic) (sampled, demand float64) {
+	for _, i := range s.snap.Brokers[broker].Bundles {
+		if t, ok := served[s.snap.Bundles[i].Name]; ok {
+			sampled, demand = sampled+t.BytesIn, demand+adjustedReading(&s.snap.Bundles[i], s.h).Traffic.BytesIn
+		}
+	}
+	return sampled, demand
 }

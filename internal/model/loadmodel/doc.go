@@ -15,9 +15,35 @@
 // Utilization says whether a broker is overloaded. Load is what Ballast balances: it leaves out system topics and the
 // noise in CPU readings. Traffic is booked on a bundle's current owner, so a move shows at once.
 //
+// A broker's capacity is what it reports, a limit is what it was observed to serve, and the threshold is the
+// utilization above which it is overloaded. A report comes from a broker, and a sample from its topics' counters.
+//
 // [Reconcile] judges the reports once per snapshot, and returns a History with all that has been learned. A [Tracker]
 // carries that to the next snapshot. [Scale] holds the resulting prices and capacities, and [Model] applies them to the
 // bundles. Brokers and bundles are indexes into the snapshot.
+//
+// # Two views
+//
+// A Model is the expected view, which plans and displays use. [Model.Upper] is for predictions that must not be too
+// low: drains, the restart gate, what-if and the number of brokers. Both have the same prices.
+//
+// # Demand, served rate and backlog
+//
+// A bundle's traffic in the model is its demand. That is what is measured, except during a catch-up: a time in which a
+// broker's clients are cut off, wait, or make up for either. What is served then is divided into demand and catch-up,
+// and what is not served adds to the bundle's backlog. Catch-up traffic counts only while it keeps clients waiting.
+//
+// # Stages
+//
+// Each stage of Reconcile needs the results of those before it.
+//
+//  1. Moves: which brokers' reports predate their bundles, and which have been handed a backlog (moves.go).
+//  2. Catch-up: whose traffic is not its clients' demand (catchup.go).
+//  3. Statistics: which are credible and cover no catch-up. Others leave the demand as it was (readings.go).
+//  4. Samples: they show a surge sooner than statistics do (surge.go), against the latest CPU readings (cpu.go).
+//  5. Fullness: whether most brokers have been outgrown, which explains their delays (full.go).
+//  6. Delays: the demand and the backlog of waiting clients (demand.go), then the episode, and then the limit.
+//  7. Prices: only now is it known which traffic the usage belongs to, so the averages learn from it for the next time.
 //
 // # The NIC price
 //
@@ -29,12 +55,14 @@
 // the two belong to different minutes. The price is therefore fitted from sums over about 15 minutes, in which that
 // offset hardly matters. Each report is one of these:
 //
-//	distorted  It can cover an outage or a relief, or precedes the broker's first measurement, and is ignored.
+//	distorted  It can cover a catch-up, and is ignored.
 //	agreeing   The sums predict its usage from its traffic. It is added to them.
 //	outlier    They do not. It is set aside, and dropped when a report agrees again.
 //
 // Outliers that outlast any offset show a real change, such as a backup on the host, and replace that broker's sums.
 // The price comes from the median broker, so such a change becomes that broker's fixed usage.
+//
+// Sums that lack inbound bytes are not credible. The traffic and the write quorum then stand in for them.
 //
 // A reported overload waits for none of this. What the model lacks to explain it is added at once, as the surplus.
 //

@@ -53,7 +53,7 @@ func (s *Scale) bend(broker int, t Traffic) float64 {
 	switch cost := s.Cost(t)[CPU]; {
 	case cost > 0 && cost < c.Base:
 		return math.Sqrt(c.Base*cost) - cost
-	case cost > c.Base && !s.cautious:
+	case cost > c.Base && !s.upper:
 		return min(0, math.Sqrt(c.Base*c.Base+(cost-c.Base)*s.Capacity[broker][CPU])-cost)
 	}
 	return 0
@@ -73,15 +73,15 @@ func (s *Scale) WithinStep(from, to int, source, destination, moving Traffic) bo
 	noise := func(broker int) float64 { return noiseCPU * s.Capacity[broker][CPU] }
 	shed, received, e := -s.change(from, source), s.change(to, destination), s.Estimate(to, destination.Plus(moving))
 	switch c := &s.cpu[from]; {
-	case c.AnchoredAt < c.At && s.Weight[CPU]*c.Used <= s.Limit*s.Capacity[from][CPU]: // its last moves may be enough
+	case c.AnchoredAt < c.At && s.Weight[CPU]*c.Used <= s.Threshold*s.Capacity[from][CPU]: // its last moves may be enough
 		return false
 	case !c.Uncertain: // only the destination is on the curve, so any move to it would look like a gain
-		return e.Expected <= s.Limit
+		return e.Expected <= s.Threshold
 	case moving.CPU >= 0 && shed > noise(from) && shed+s.Cost(moving)[CPU] > stepShare*c.Base:
 		return false
 	}
 	first := received <= noise(to) && (!s.cpu[to].Uncertain || s.Capacity[to][CPU] > s.Capacity[from][CPU])
-	return e.High <= s.Limit || e.Expected <= s.Limit && (moving.CPU < 0 || first)
+	return e.High <= s.Threshold || e.Expected <= s.Threshold && (moving.CPU < 0 || first)
 }
 
 // Uncertain reports whether a broker's bundles cost more or less CPU than their traffic explains.
@@ -89,7 +89,7 @@ func (s *Scale) Uncertain(broker int) bool { return s.cpu[broker].Uncertain }
 
 // Hovers reports whether a surge, whose bundles are cheap, overloads a broker, or keeps it so close that noise would.
 func (s *Scale) Hovers(broker int, t Traffic) bool {
-	return t.CPU < 0 && s.UtilizationAt(broker, t) > s.Limit-noiseCPU
+	return t.CPU < 0 && s.UtilizationAt(broker, t) > s.Threshold-noiseCPU
 }
 
 // Noise returns the standard error that readings cause in the load of such a broker, as a fraction of its capacity.

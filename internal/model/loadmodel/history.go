@@ -25,13 +25,13 @@ func (s *step) followLimits() {
 	for i := range s.brokers {
 		b, x := &s.brokers[i], &s.latest[i]
 		_, seen := s.past.Brokers[s.snap.Brokers[i].ID]
-		if factors[i] = 1; !x.ok || seen && b.Limit == x.limit && !s.unwatched() {
+		if factors[i] = 1; !x.ok || seen && b.Limit == x.capacity && !s.unwatched() {
 			continue
 		}
-		rescaleNIC(b, x.limit)
+		rescaleNIC(b, x.capacity)
 		for r := range b.Usage {
 			if b.Estimated && b.Limit[r] > 0 {
-				factor := x.limit[r] / b.Limit[r]
+				factor := x.capacity[r] / b.Limit[r]
 				b.Usage[r], b.Shed[r] = b.Usage[r]*factor, b.Shed[r]*factor
 			} else {
 				b.Usage[r] = x.usage[r]
@@ -40,10 +40,10 @@ func (s *step) followLimits() {
 		if !b.Estimated {
 			b.Traffic, b.Since = x.traffic.rates(), s.snap.Now
 		} else if b.Limit[CPU] > 0 {
-			factors[i] = x.limit[CPU] / b.Limit[CPU]
+			factors[i] = x.capacity[CPU] / b.Limit[CPU]
 			b.Attributed, b.Background = b.Attributed*factors[i], b.Background*factors[i]
 		}
-		b.Limit, b.CPU = x.limit, load.CPUHistory{Base: b.CPU.Base * factors[i], Uncertain: b.CPU.Uncertain,
+		b.Limit, b.CPU = x.capacity, load.CPUHistory{Base: b.CPU.Base * factors[i], Uncertain: b.CPU.Uncertain,
 			ProvisionalUntil: b.CPU.ProvisionalUntil}
 	}
 	for i := range s.brokers {
@@ -81,17 +81,19 @@ func (s *step) restartAttributed() {
 // unwatched reports whether the previous observation is too old to say anything about the present load.
 func (s *step) unwatched() bool { return s.snap.Now-s.past.At > SettlingTime(s.snap.Settings) }
 
-func (s *step) averaged(broker int) sample { return averaged(s.latest[broker], &s.brokers[broker]) }
+func (s *step) averaged(broker int) report {
+	return averaged(s.latest[broker], &s.brokers[broker], s.h.WriteQuorum)
+}
 
-func (s *step) averages() []sample {
-	all := make([]sample, len(s.brokers))
+func (s *step) averages() []report {
+	all := make([]report, len(s.brokers))
 	for i := range all {
 		all[i] = s.averaged(i)
 	}
 	return all
 }
 
-func (s *step) fitPrices() prices { return fitPrices(s.averages(), s.h, s.snap.Settings) }
+func (s *step) fitPrices() prices { return fitPrices(s.averages(), s.h) }
 
 // average folds the latest reports into the averages, from which CPU is priced. Those of a broker stand still until its
 // reports cover its moves, unless all brokers together use far more than they predict: the price was then too low.
@@ -120,7 +122,7 @@ func (s *step) average(p *prices) {
 	}
 	for i := range s.brokers {
 		b, x, kept := &s.brokers[i], &s.latest[i], keep
-		backlog := smoothed && reportsBacklog(s.snap, b.Delay) && s.usageBelowCost(p, i)
+		backlog := smoothed && s.distorted(i) && s.usageBelowCost(p, i)
 		if !x.ok || b.MovedAt != 0 && (held || backlog) {
 			continue
 		}
@@ -150,20 +152,23 @@ func (s *step) usageBelowCost(p *prices, broker int) bool {
 	return false
 }
 
-// findSurplus keeps the averages from hiding an overload that a broker reports, and notes which brokers are throttled.
+// findSurplus keeps the averages from hiding an overload that a broker reports, unless that can be a catch-up. It also
+// notes which brokers are throttled.
 func (s *step) findSurplus() {
-	weights, limit := weightsOf(s.snap, s.h.Weights), overloadLimit(s.snap)
+	weights, limit := weightsOf(s.snap, s.h.Weights), overloadThreshold(s.snap)
 	p := s.fitPrices()
 	for i := range s.brokers {
 		b, x := &s.brokers[i], &s.latest[i]
 		b.Surplus, b.Throttled = Vector{}, b.Throttled && b.MovedAt != 0
 		for r, weight := range (Vector{weights.CPU, weights.BandwidthIn, weights.BandwidthOut}) {
-			b.Throttled = b.Throttled || weight > 0 && x.limit[r] > 0 && x.usage[r] >= saturation*x.limit[r]
+			b.Throttled = b.Throttled || weight > 0 && x.capacity[r] > 0 && x.usage[r] >= saturation*x.capacity[r]
 			usage := x.usage[r] - b.Shed[r]
 			if !x.ok || !(weight*usage > limit*s.capacity(i)[r]) {
 				continue
 			}
-			b.Surplus[r] = max(0, usage-s.modelled(&p, i)[r])
+			if !s.distorted(i) || s.outgrown(i) {
+				b.Surplus[r] = max(0, usage-s.modelled(&p, i)[r])
+			}
 		}
 	}
 }
@@ -210,10 +215,10 @@ func blend(past, latest [3]float64, keep float64) [3]float64 {
 
 // learnMessageWeight compares brokers with different message sizes, each value relative to the mean.
 func (s *step) learnMessageWeight(elapsed time.Duration) {
-	usable, cpu := make([]sample, 0, len(s.latest)), 0.0
+	usable, cpu := make([]report, 0, len(s.latest)), 0.0
 	for i, x := range s.latest {
 		b := &s.brokers[i]
-		if x.ok && x.measured[CPU] && x.usage[CPU] < saturation*x.limit[CPU] && b.State == load.Consistent {
+		if x.ok && x.measured[CPU] && x.usage[CPU] < saturation*x.capacity[CPU] && b.State == load.Consistent {
 			x.usage[CPU] = max(0, x.usage[CPU]-b.Attributed-b.Background)
 			usable, cpu = append(usable, x), cpu+x.usage[CPU]
 		}

@@ -48,13 +48,16 @@ func limited(reported Vector, l load.ObservedLimit) Vector {
 
 // capacity returns a broker's limits, as far as they are known.
 func (s *step) capacity(broker int) Vector {
-	return limited(s.latest[broker].limit, s.brokers[broker].Delay.Limit)
+	return limited(s.latest[broker].capacity, s.brokers[broker].Delay.Limit)
 }
 
 // applyLimits lowers the capacities to the observed limits.
 func (s *Scale) applyLimits() {
 	for i := range s.Capacity {
 		l := s.ObservedLimit(i)
+		if s.upper && s.restsOnNoRelief(i, l) {
+			continue
+		}
 		if l.Value > 0 && l.Resource != CPU && s.Weight[l.Resource] == 0 { // no broker reports a NIC
 			s.Weight[BandwidthIn], s.Weight[BandwidthOut] = s.weights.BandwidthIn, s.weights.BandwidthOut
 			for k := range s.Capacity {
@@ -63,6 +66,13 @@ func (s *Scale) applyLimits() {
 		}
 		s.Capacity[i] = limited(s.Capacity[i], l)
 	}
+}
+
+// restsOnNoRelief reports whether a broker's limit is presumed from one that an earlier release has stored unverified.
+func (s *Scale) restsOnNoRelief(broker int, l load.ObservedLimit) bool {
+	h, source := s.snap.History, cmp.Or(l.From, s.snap.Brokers[broker].ID)
+	return l.Kind == load.LimitPresumed && !h.Limits[source].Verified &&
+		h.Brokers[source].Delay.Limit.Kind != load.LimitCurrent
 }
 
 // ObservedLimit returns the limit that replaces one that a broker reports, or the zero value.
@@ -100,16 +110,16 @@ func (s *step) mayWriteOff(broker int) bool {
 	return others == 0 || float64(others+1) <= writeOffShare*float64(len(s.brokers))
 }
 
-// tryLimit makes a finding the limit of a broker that sheds load. Only a sampled one replaces an earlier sample, or
+// tryLimit makes a finding the limit of a broker that sheds load. Only a complete sample replaces an earlier one, or
 // refutes a measured limit.
 func (s *step) tryLimit(broker int, found finding) {
 	h, id := &s.brokers[broker].Delay, s.snap.Brokers[broker].ID
-	if !found.sampled && h.Limit.Kind == load.LimitCurrent && h.Episode.Tested {
+	if !found.complete && h.Limit.Kind == load.LimitCurrent && h.Episode.Tested {
 		return
 	}
-	h.Limit, h.Episode.Tested = found.ObservedLimit, found.overstated
+	h.Limit = found.ObservedLimit
 	known, ok := s.h.Limits[id]
-	if ok && found.sampled && known.Resource == found.Resource && known.Value < clearly*found.Value {
+	if ok && found.complete && known.Resource == found.Resource && known.Value < clearly*found.Value {
 		s.changeLimits(func(all map[string]load.ObservedLimit) { delete(all, id) })
 	}
 }
@@ -152,8 +162,9 @@ func (s *step) limitInForce(broker int) load.ObservedLimit {
 	h := &s.brokers[broker].Delay
 	switch h.Episode.State {
 	case load.EpisodeShedding, load.EpisodeVerifying, load.EpisodeRecovering:
-		// A limit that lacks some clients would show a false overload as soon as statistics list them.
-		partial := !h.Episode.Tested && h.Episode.State != load.EpisodeShedding && s.hasUnseenClients(broker)
+		// One that rests on no complete sample would show a false overload as soon as the traffic is known.
+		partial := !h.Episode.Tested && h.Episode.State != load.EpisodeShedding &&
+			s.snap.Now-max(h.ReceivedAt, s.h.OrphanedAt) < SettlingTime(s.snap.Settings)
 		if h.Limit.Kind == load.LimitCurrent && h.Limit.At >= h.Episode.Began && s.holds(h.Limit, broker) && !partial {
 			return h.Limit
 		}
@@ -172,15 +183,15 @@ func (s *step) verifiedLimit(broker int) load.ObservedLimit {
 }
 
 // knownLimit returns the verified limit of a broker or of one like it, or the zero value.
-func (s *step) knownLimit(broker int) load.ObservedLimit {
-	verified := slices.DeleteFunc(s.presumptions(), func(l load.ObservedLimit) bool { return !l.Verified })
+func (s *step) knownLimit(p *prices, broker int) load.ObservedLimit {
+	verified := slices.DeleteFunc(s.presumptions(p), func(l load.ObservedLimit) bool { return !l.Verified })
 	return cmp.Or(s.verifiedLimit(broker), s.presumption(broker, verified))
 }
 
 // holds reports whether a limit has neither expired nor been outdated by another reported capacity. broker can be -1.
 func (s *step) holds(l load.ObservedLimit, broker int) bool {
 	known := broker >= 0 && s.latest[broker].ok && !s.snap.Brokers[broker].Estimated
-	return !s.delays.Off && s.snap.Now < l.Until && (!known || s.latest[broker].limit[l.Resource] == l.Reported)
+	return !s.delays.Off && s.snap.Now < l.Until && (!known || s.latest[broker].capacity[l.Resource] == l.Reported)
 }
 
 // changeLimits edits a copy of History.Limits.

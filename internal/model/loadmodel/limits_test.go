@@ -134,12 +134,8 @@ func TestAPresumedLimitOverloadsNoBroker(t *testing.T) {
 	r.Add("t/large", 1, 30, 1)
 	snap := r.probed(time.Minute, nil)
 	if m := loadmodel.Of(snap); m.ObservedLimit(1).Kind != load.LimitPresumed || m.Overloaded(1) ||
-		!m.AtPresumedLimit(1) || m.AtPresumedLimit(2) {
+		!m.LacksRoom(1) || m.LacksRoom(2) {
 		t.Errorf("it is at %.2f of %+v", m.Utilization(1), m.ObservedLimit(1))
-	}
-	m := loadmodel.Of(loadmodel.WithoutPresumptions(snap))
-	if m.ObservedLimit(1).Kind != "" || m.ObservedLimit(0).Kind == "" {
-		t.Errorf("without presumptions, the limits are %+v and %+v", m.ObservedLimit(0), m.ObservedLimit(1))
 	}
 }
 
@@ -147,38 +143,14 @@ func TestAPresumedLimitKeepsNoClientsWaiting(t *testing.T) {
 	r := newNICRig(20)
 	r.relieve(0, 12, nil)
 	r.Add("t/full", 1, 30, 1).Add("t/larger", 2, 60, 1)
-	if m := loadmodel.Of(r.probed(time.Minute, nil)); !m.AtPresumedLimit(1) || m.ObservedLimit(2).Kind != "" {
+	if m := loadmodel.Of(r.probed(time.Minute, nil)); !m.LacksRoom(1) || m.ObservedLimit(2).Kind != "" {
 		t.Errorf("the limits are %+v and %+v", m.ObservedLimit(1), m.ObservedLimit(2))
 	}
 	var snap *balance.Snapshot
 	for range 4 {
 		snap = r.waits(0, 2000, map[int]float64{0: 12, 1: 12})
 	}
-	if l := loadmodel.Of(snap).ObservedLimit(1); l.Kind != "" {
-		t.Errorf("no bundle could leave for 20s, and the limit is still %+v", l)
-	}
-}
-
-func TestALimitOfAnEarlierReleaseLoadsAsUnverified(t *testing.T) {
-	r := newNICRig(20)
-	h := *r.probed(time.Minute, nil).History
-	stored := load.ObservedLimit{Kind: load.LimitMeasured, Resource: loadmodel.BandwidthOut, Value: 80_000,
-		Reported: 8e5, At: r.Now, Until: r.Now + 72*time.Hour.Milliseconds()}
-	h.Limits = map[string]load.ObservedLimit{loadtest.ID(0): stored}
-	r.tracker.Adopt(&h)
-	m := loadmodel.Of(r.probed(time.Minute, nil))
-	if l := m.ObservedLimit(0); l.Kind != load.LimitPresumed || m.Overloaded(0) {
-		t.Errorf("it is at %.2f of %+v", m.Utilization(0), l)
-	}
-	if l := loadmodel.Of(r.probed(8*time.Minute, nil)).ObservedLimit(0); l.Kind != "" {
-		t.Errorf("nine minutes later, the limit is %+v", l)
-	}
-}
-
-func TestARestrictedBrokerHasNoFairShare(t *testing.T) {
-	r := newNICRig(20)
-	r.relieve(0, 2, nil)
-	if m := loadmodel.Of(r.probed(time.Minute, nil)); !m.Restricted(0) || m.Share(0) > 1 {
-		t.Errorf("with the limit %+v, it is at %.1fx its fair share", m.ObservedLimit(0), m.Share(0))
+	if m := loadmodel.Of(snap); m.LacksRoom(1) || m.Utilization(1) > 0.7 {
+		t.Errorf("no bundle could leave for 20s, and the peer is still at %.2f of %+v", m.Utilization(1), m.ObservedLimit(1))
 	}
 }

@@ -15,7 +15,7 @@ type Model struct {
 	*Scale
 
 	readings Readings
-	extra    []float64   // by bundle: further CPU; see Cautious
+	extra    []float64   // by bundle: further CPU; nil unless this is the upper view
 	accounts []account   // by broker
 	moved    map[int]int // bundle to broker
 	pools    *pools      // computed on first use
@@ -42,16 +42,17 @@ func (m *Model) Bundle(bundle int) Traffic {
 	if owner := m.snap.BrokerIndex(b.Owner); r.unknown() && owner >= 0 && event.IsOrdinary(b.Name) {
 		r.Traffic = r.Traffic.Plus(m.accounts[owner].estimate)
 	}
-	if m.extra != nil {
-		r.Traffic.CPU += m.extra[bundle]
+	if m.extra == nil {
+		return r.Traffic.Plus(r.CatchUp)
 	}
+	r.Traffic.CPU += m.extra[bundle]
 	return r.Traffic
 }
 
 // Overloaded reports whether a broker is above the overload threshold. That is so at once when it reports more than
 // the bundles that have left it since can account for.
 func (m *Model) Overloaded(broker int) bool {
-	return m.Known(broker) && m.Utilization(broker) > m.Limit
+	return m.Known(broker) && m.Utilization(broker) > m.Threshold
 }
 
 // Load returns the quantity that is balanced, as a fraction of the broker's capacity.
@@ -76,7 +77,7 @@ func (m *Model) Pressure(broker int, clients Traffic) float64 {
 	const penalty = 100
 	x := m.LoadAt(broker, clients)
 	if m.cpuExplained || m.extra != nil {
-		x += penalty * max(0, m.UtilizationAt(broker, clients.Plus(m.accounts[broker].other))-m.Limit)
+		x += penalty * max(0, m.UtilizationAt(broker, clients.Plus(m.accounts[broker].other))-m.Threshold)
 	}
 	return x
 }
@@ -106,6 +107,11 @@ func (m *Model) Move(bundle, to int) {
 	}
 	if to >= 0 {
 		*booked(to) = booked(to).Plus(t)
+	}
+	if from >= 0 && to >= 0 && m.extra == nil {
+		catchUp := m.readings.Of(bundle).CatchUp
+		m.accounts[from].catchUp = m.accounts[from].catchUp.Minus(catchUp)
+		m.accounts[to].catchUp = m.accounts[to].catchUp.Plus(catchUp)
 	}
 	m.moved[bundle] = to
 	if p := m.pools; p != nil && (from < 0 || to < 0 || p.of[from] != p.of[to]) {

@@ -148,23 +148,27 @@ func TestResentMessagesDoNotOutlastTheirReport(t *testing.T) {
 	near(t, "utilization of a broker that reports 64%", loadmodel.Of(snap).Utilization(0), 0.64)
 }
 
-// Both occurred on real brokers: a surge that showed only in a report, because the outage had lowered the price of
-// traffic, and a broker whose totals included the resent messages.
-func TestWithoutResendsKeepsOnlyTheOverloadThatBundlesExplain(t *testing.T) {
+// Captured from real brokers: after an outage, a NIC and a broker's totals included the resent messages.
+func TestAReportAfterAnOutageIsNoOverloadUntilItLasts(t *testing.T) {
 	c, tracker := equal(80), new(loadmodel.Tracker)
 	c.NIC = []float64{7e5, 7e5, 7e5}
 	for range 40 {
 		tracker.Observe(c.Snapshot())
 		c.Now += 5000
 	}
-	snap := c.Snapshot()
-	snap.Brokers[0].Load.BandwidthOut.Usage *= 2 // with the writes to bookies
-	snap.Brokers[1].Load.BandwidthIn.Usage *= 16
-	tracker.Observe(snap)
-	snap.Brokers[1].Load.MsgThroughputIn *= 16
-	m := loadmodel.Of(loadmodel.WithoutResends(snap))
-	near(t, "utilization with writes to bookies", m.Utilization(0), 6.4/7)
-	near(t, "resent kbit/s that stay", m.Fixed[1][loadmodel.BandwidthIn], 0)
+	tracker.NoteOutage(c.Now)
+	for seconds := 0; seconds < 300; seconds += 5 {
+		snap := c.Snapshot()
+		snap.Brokers[1].Load.BandwidthIn.Usage *= 16
+		if seconds < 120 {
+			snap.Brokers[1].Load.MsgThroughputIn *= 16
+		}
+		tracker.Observe(snap)
+		if m := loadmodel.Of(snap); m.Overloaded(1) != (seconds >= 210) {
+			t.Fatalf("%ds after the outage, the broker is at %.2f", seconds, m.Utilization(1))
+		}
+		c.Now += 5000
+	}
 }
 
 func TestTopBundlesOnly(t *testing.T) {
@@ -306,7 +310,7 @@ func TestCorruptReportsGiveFiniteResults(t *testing.T) {
 		}
 		tracker.Observe(snap)
 		m := loadmodel.Of(snap)
-		level, _ := m.Balanced(0.85)
+		level := m.Shortage(-1)
 		results := []any{snap.History, level, m.Share(0), m.Utilization(0), 1 / m.Size(0)}
 		if _, err := json.Marshal(results); err != nil {
 			t.Fatalf("round %d: %v in %v", round, err, results)

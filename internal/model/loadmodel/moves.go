@@ -31,10 +31,11 @@ func (s *step) followMoves(p *prices) {
 			cost.Moved = true
 			s.setBundle(was.Name, cost)
 		}
-		if s.isLost(was.Owner) && event.IsOrdinary(was.Name) && !(was.Known && t.Idle()) {
-			s.noteOrphan(snap.BrokerIndex(owner))
+		if s.isLost(was.Owner) && event.IsOrdinary(was.Name) && !(was.Known && t.Plus(s.earlierDemand(was.Owner)).Idle()) {
+			s.noteOrphan(snap.BrokerIndex(owner), t)
 		}
 		s.noteRelief(was.Name, snap.BrokerIndex(was.Owner), snap.BrokerIndex(owner))
+		s.passOnCatchUp(was.Name, t, snap.BrokerIndex(was.Owner), snap.BrokerIndex(owner))
 		if from := snap.BrokerIndex(was.Owner); from >= 0 {
 			moved[from] = moved[from].Plus(t)
 			certain := t

@@ -14,8 +14,6 @@ const (
 	nicWindow = 15 * time.Minute
 	// nicTolerance is the fraction of NIC usage by which a report can differ from the sums and still agree with them.
 	nicTolerance = 0.1
-	// guessMillis is the length of sums that stand in for a broker's first measurement.
-	guessMillis = 1
 )
 
 // nicSums adds arithmetic to the stored form.
@@ -53,15 +51,20 @@ func (n nicSums) agrees(p *prices, other nicSums) bool {
 	return difference <= nicTolerance*highest
 }
 
-// distance is how far the usage is from the cost of the traffic, apart from protocol overhead. Each direction adds up
-// to 1.
-func (n nicSums) distance(p nicPrice) (sum float64) {
-	const overhead = 1.25
-	for r, cost := range p.cost(n.traffic()) {
-		usage := n.usage()[r]
-		sum += ratio(math.Abs(usage-clamp(usage, cost, overhead*cost)), max(usage, cost))
+// credible reports whether the NIC has received about every byte of some traffic. If not, it was measured before the
+// traffic rose, is the wrong interface, or misses clients on the broker's own host, who are remote after a move.
+func (n nicSums) credible() bool {
+	return n.traffic().BytesIn > 0 && n.usage()[BandwidthIn] >= (1-notable)*kbitPerByte*n.traffic().BytesIn
+}
+
+// judged returns the sums, or if they are not credible, those that the traffic and the write quorum call for.
+func (n nicSums) judged(quorum float64) nicSums {
+	if n.credible() {
+		return n
 	}
-	return sum
+	least := quorumPrice(quorum).cost(n.traffic())
+	n.Usage = [2]float64{max(n.Usage[0], least[BandwidthIn]), max(n.Usage[1], least[BandwidthOut])}
+	return n
 }
 
 // rescaleNIC follows a change of a broker's NIC speed. An estimate shows only utilization, so its sums are converted.
@@ -88,18 +91,19 @@ func (s *step) sumNICs(p *prices) {
 		if !x.ok {
 			continue
 		}
-		b, sums := &s.brokers[i], s.averaged(i).nic
+		b := &s.brokers[i]
+		sums := storedSums(x, b)
 		report := nicSumsOf(x.usage, x.traffic, elapsed)
 		outliers := nicSums(b.NICOutliers).plus(report)
 		b.NICOutliers = load.NICSums{}
 		switch {
-		case s.afterOutage() && sums.Millis < 2*interval: // they may have begun in it
-			sums = nicSumsOf(quorumPrice(s.h.WriteQuorum).cost(x.traffic), x.traffic, interval)
-		case x.precedesMeasurement() && sums.Millis < 2*interval:
-			sums = nicSumsOf(quorumPrice(s.h.WriteQuorum).cost(x.traffic), x.traffic, guessMillis)
-		case s.first, s.halfLife <= 0, s.outranks(report, sums):
+		case sums.outweighedBy(x.nic) && x.traffic.Bytes() < mismatchFactor*s.accounts()[i].measured.Bytes():
 			sums = x.nic
-		case s.distorted(i), x.precedesMeasurement():
+		case s.distorted(i) && sums.Millis < 2*interval && b.Since > b.CatchUp.Until-reconnectTime-ReportDelay:
+			sums = nicSumsOf(Vector{}, s.accounts()[i].measured, interval) // they began in it, so the write quorum stands in
+		case s.distorted(i):
+		case s.first, s.halfLife <= 0, !x.guessedNIC && !sums.credible():
+			sums = x.nic
 		case sums.agrees(p, report):
 			sums = sums.plus(report)
 		case sums.agrees(p, outliers): // their errors have canceled out
@@ -114,28 +118,20 @@ func (s *step) sumNICs(p *prices) {
 	}
 }
 
-// outranks reports whether one report is a better start than sums that hold hardly more bytes, as after the start of
-// Ballast or of the traffic. The write quorum decides between them.
-func (s *step) outranks(report, sums nicSums) bool {
-	held := sums.traffic().Bytes() * float64(sums.Millis)
-	if held >= report.traffic().Bytes()*float64(SettlingTime(s.snap.Settings)) {
-		return false
-	}
-	expected := quorumPrice(s.h.WriteQuorum)
-	if sums.Millis == guessMillis { // any report that covers the traffic is better, because it has the overhead too
-		return report.usage()[BandwidthIn] >= (1-nicTolerance)*expected.cost(report.traffic())[BandwidthIn]
-	}
-	return report.distance(expected) < sums.distance(expected)-nicTolerance
+// outweighedBy reports whether one credible report has about as many bytes as the sums, and clearly less overhead on
+// each, as after the start of Ballast or of the traffic.
+func (n nicSums) outweighedBy(report nicSums) bool {
+	before, now := n.traffic().Bytes(), report.traffic().Bytes()
+	return report.credible() && before*float64(n.Millis) < 3*now*float64(report.Millis) &&
+		ratio(report.usage()[BandwidthOut], now) < (1-nicTolerance)*ratio(n.usage()[BandwidthOut], before)
 }
 
-// distorted reports whether a broker's report can cover an outage or a relief. Resent messages and backlogs then
-// separate its NIC usage from its traffic.
-func (s *step) distorted(broker int) bool {
-	return s.afterOutage() || s.catchingUp(broker) || reportsBacklog(s.snap, s.brokers[broker].Delay)
-}
-
-func (s *step) afterOutage() bool {
-	return s.outageAt != 0 && s.snap.Now-s.outageAt < SettlingTime(s.snap.Settings)
+// storedSums returns a broker's sums. They start from the averages, which are all that an earlier release has stored.
+func storedSums(latest report, h *load.BrokerHistory) nicSums {
+	if h.NIC.Millis > 0 {
+		return nicSums(h.NIC)
+	}
+	return nicSumsOf(h.Usage, AverageTraffic(*h), latest.nic.Millis)
 }
 
 // noteNICChange has the restarted sums of a broker stored for other processes, unless its NIC is nearly idle.

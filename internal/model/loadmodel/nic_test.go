@@ -69,7 +69,7 @@ func TestNICUsageOfAnEarlierMinuteDoesNotPriceTraffic(t *testing.T) {
 }
 
 func TestANICReportThatCoversTheMovesOutranksThePrediction(t *testing.T) {
-	for _, reported := range []float64{0.5, 0.82} {
+	for _, reported := range []float64{0.76, 0.82} {
 		r := newNICRig(90)
 		r.Bundles[2].Owner = loadtest.ID(0)
 		wantUtilization(t, "predicted", r.run(110, reported), 0, 0.675)

@@ -25,28 +25,23 @@ func (p nicPrice) cost(t Traffic) Vector {
 	return Vector{BandwidthIn: p.inPerByte * t.BytesIn, BandwidthOut: p.outPerByte*t.BytesOut + p.outPerByteIn*t.BytesIn}
 }
 
-// fitNICPrice takes the price from the sums of the median busy broker. Without one, it is that of the write quorum. A
-// byte can cost less than a byte, because traffic may bypass the measured interface. settling is SettlingTime.
-func fitNICPrice(samples []sample, quorum float64, settling int64) nicPrice {
+// fitNICPrice takes the price from the sums of the median busy broker. Without one, it is that of the write quorum.
+func fitNICPrice(reports []report, quorum float64) nicPrice {
 	var total, brokers float64
-	for i := range samples {
-		if samples[i].ok {
-			total += samples[i].nic.traffic().Bytes()
+	for i := range reports {
+		if reports[i].ok {
+			total += reports[i].nic.traffic().Bytes()
 			brokers++
 		}
 	}
-	busy, counted := max(IdleBytes, representative*ratio(total, brokers)), timesCounted(samples)
+	busy, counted := max(IdleBytes, representative*ratio(total, brokers)), timesCounted(reports)
 	var in, out, replicas []float64
-	for i := range samples {
-		s := &samples[i]
+	for i := range reports {
+		s := &reports[i]
 		if !s.ok || s.nic.traffic().Bytes() < busy {
 			continue
 		}
 		usage, kbit := s.nic.usage(), s.nic.traffic().Times(kbitPerByte)
-		if !s.guessedNIC && s.nic.predatesTraffic(settling) {
-			usage = quorumPrice(quorum).cost(s.nic.traffic())
-			usage[BandwidthOut] = max(usage[BandwidthOut], s.nic.usage()[BandwidthOut])
-		}
 		if s.measured[BandwidthIn] && kbit.BytesIn > 0 {
 			in = append(in, usage[BandwidthIn]/kbit.BytesIn)
 		}
@@ -64,22 +59,15 @@ func fitNICPrice(samples []sample, quorum float64, settling int64) nicPrice {
 	}
 }
 
-// predatesTraffic reports whether sums of less than so many ms lack up to half of the inbound bytes. The NIC was then
-// probably measured before the traffic rose, and the write quorum is the better guess.
-func (n nicSums) predatesTraffic(settling int64) bool {
-	received := ratio(n.usage()[BandwidthIn], kbitPerByte*n.traffic().BytesIn)
-	return n.Millis < settling && received > 0.5 && received < 1-notable
-}
-
 // timesCounted returns how often brokers count each byte of their traffic. That is once, unless all busy ones agree on
 // a plausible multiple.
-func timesCounted(samples []sample) float64 {
+func timesCounted(reports []report) float64 {
 	const busy = 0.05 // of one interface
 	var times []float64
-	for i := range samples {
-		s := &samples[i]
+	for i := range reports {
+		s := &reports[i]
 		kbit := s.nic.traffic().BytesIn * kbitPerByte
-		if s.ok && s.measured[BandwidthIn] && kbit > busy*s.limit[BandwidthIn]/maxInterfaces {
+		if s.ok && s.measured[BandwidthIn] && kbit > busy*s.capacity[BandwidthIn]/maxInterfaces {
 			times = append(times, s.nic.usage()[BandwidthIn]/kbit)
 		}
 	}

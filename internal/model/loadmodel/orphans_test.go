@@ -29,7 +29,7 @@ func TestOrphansBacklogMovesNothingAndEarnsNoLimit(t *testing.T) {
 				r.Bundles[4].Owner = r.Bundles[0].Owner
 			}
 			r.run(c.seconds)
-			snap := r.waits(0, 2000, map[int]float64{0: 10, 1: 10})
+			snap := r.waits(0, 2000, map[int]float64{0: 10, 1: 10, 4: 10})
 			if e := snap.History.Brokers[snap.Brokers[0].ID].Delay.Episode; e.State != c.state || e.Tested != c.tested {
 				t.Errorf("%+v, owner known %v: the episode is %+v", c, ownerKnown, e)
 			}

@@ -2,12 +2,11 @@ package loadmodel
 
 import (
 	"cmp"
-	"maps"
 	"math"
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 )
 
 // Brokers that report the same capacity are usually the same kind of machine. If one of them has shown less, the others
@@ -26,7 +25,7 @@ const (
 
 // presumptions returns the limits that say what a kind of machine can carry, the highest first. One that is being
 // tested at the broker's usual traffic does not: its peers carry as much, and would have no room for the relief.
-func (s *step) presumptions() []load.ObservedLimit {
+func (s *step) presumptions(p *prices) []load.ObservedLimit {
 	var all []load.ObservedLimit
 	add := func(broker string, l load.ObservedLimit) {
 		l.From = broker
@@ -37,7 +36,7 @@ func (s *step) presumptions() []load.ObservedLimit {
 	}
 	for i := range s.brokers {
 		h := &s.brokers[i].Delay
-		if h.Limit.Kind == load.LimitCurrent && h.Episode.Tested && grew(h.Limit, h.Episode) {
+		if h.Limit.Kind == load.LimitCurrent && (h.Episode.Tested || s.h.FullAt != 0) && s.exceedsUsual(p, i) {
 			add(s.snap.Brokers[i].ID, h.Limit)
 		}
 	}
@@ -48,19 +47,40 @@ func (s *step) presumptions() []load.ObservedLimit {
 	return all
 }
 
-// presumption returns the first of some limits that applies to a broker, or the zero value.
+// exceedsUsual reports whether a broker's limit is clearly more than its bundles used before any sample.
+func (s *step) exceedsUsual(p *prices, broker int) bool {
+	l := s.brokers[broker].Delay.Limit
+	var usual Traffic
+	for _, i := range s.snap.Brokers[broker].Bundles {
+		usual = usual.Plus(readingOf(&s.snap.Bundles[i], s.h).Traffic)
+	}
+	for name, source := range s.h.RelievedFrom {
+		if i := s.snap.BundleIndex(name); i >= 0 && source == s.snap.Brokers[broker].ID {
+			usual = usual.Plus(readingOf(&s.snap.Bundles[i], s.h).Traffic)
+		}
+	}
+	return grew(l, s.brokers[broker].Delay.Episode) || clearly*l.Value > p.Cost(usual)[l.Resource]
+}
+
+// presumption returns the first of some limits that applies to a broker, or the zero value. Hosts get network bandwidth
+// in proportion to their CPU, so the limit of a link is scaled by that.
 func (s *step) presumption(broker int, all []load.ObservedLimit) load.ObservedLimit {
 	for _, l := range all {
-		if s.snap.Brokers[broker].Estimated || s.latest[broker].limit[l.Resource] == l.Reported {
-			return l
+		if !s.snap.Brokers[broker].Estimated && s.latest[broker].capacity[l.Resource] != l.Reported {
+			continue
 		}
+		from, own := s.past.Brokers[l.From], s.brokers[broker]
+		if l.Resource != CPU && !from.Estimated && !own.Estimated && from.Limit[CPU] > 0 && own.Limit[CPU] > 0 {
+			l.Value = math.Round(l.Value * own.Limit[CPU] / from.Limit[CPU])
+		}
+		return l
 	}
 	return load.ObservedLimit{}
 }
 
 // presumeLimits gives each broker without a limit of its own a presumed one, if there is any.
 func (s *step) presumeLimits(p *prices) {
-	all, blocked := s.presumptions(), s.reliefIsBlocked()
+	all, blocked := s.presumptions(p), s.reliefIsBlocked()
 	for i := range s.brokers {
 		h := &s.brokers[i].Delay
 		l := s.presumption(i, all)
@@ -74,8 +94,8 @@ func (s *step) presumeLimits(p *prices) {
 		if h.AtPresumed = false; applies && h.Limit.Kind == "" && s.latest[i].ok {
 			s.presume(p, i, l)
 		}
-		if h.AtPresumed && blocked {
-			h.Limit, h.AtPresumed = load.ObservedLimit{}, false
+		if h.AtPresumed && blocked { // it takes a step beyond the guess, which it then proves or refutes
+			h.Limit.Value, h.AtPresumed = math.Ceil(refuted*s.leastLimit(l, s.modelled(p, i))), false
 		}
 		if h.Limit.Kind != s.past.Brokers[s.snap.Brokers[i].ID].Delay.Limit.Kind {
 			s.h.Revision = s.past.Revision + 1
@@ -83,32 +103,31 @@ func (s *step) presumeLimits(p *prices) {
 	}
 }
 
-// reliefIsBlocked reports whether a broker should shed load, and no bundle has left it for a while.
+// reliefIsBlocked reports whether a broker should shed load, and no bundle has left it for a while. One that is alone
+// with a busy bundle has nothing to gain from a peer like itself.
 func (s *step) reliefIsBlocked() bool {
-	return slices.ContainsFunc(s.brokers, func(b load.BrokerHistory) bool {
-		h := b.Delay
+	for i := range s.brokers {
+		h := &s.brokers[i].Delay
 		due := h.Relief == load.ReliefDue || h.Relief == load.ReliefFailing
-		return due && s.snap.Now-max(h.Episode.Began, h.ShedAt) > reliefPatience
-	})
+		if due && s.h.FullAt == 0 && s.snap.Now-max(h.Episode.Began, h.ShedAt) > reliefPatience {
+			if _, _, waiting := s.backlogOf(i); waiting != 1 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // presume gives a broker a limit as a presumed one, raised so that it overloads the broker neither now nor at the most
 // that it has reported. While the broker exceeds the guess, the limit does not fall again: a capacity that followed the
 // load would keep bundles moving.
 func (s *step) presume(p *prices, broker int, l load.ObservedLimit) {
-	h, w := &s.brokers[broker].Delay, weightsOf(s.snap, s.h.Weights)
-	least := func(usage Vector) (limit float64) {
-		for r, weight := range (Vector{w.CPU, w.BandwidthIn, w.BandwidthOut}) {
-			if (r == CPU) == (l.Resource == CPU) {
-				limit = max(limit, max(1, weight)*usage[r]/(presumedFull*min(overloadLimit(s.snap), 1)))
-			}
-		}
-		return math.Ceil(limit)
-	}
-	l.Kind, l.Verified, l.Value = load.LimitPresumed, false, max(l.Value, least(h.Proven))
-	if needed := least(s.modelled(p, broker)); needed >= presumedFull*l.Value {
+	h := &s.brokers[broker].Delay
+	l.Kind, l.Verified, l.Value = load.LimitPresumed, false, max(l.Value, s.leastLimit(l, h.Proven))
+	if needed := s.leastLimit(l, s.modelled(p, broker)); needed >= presumedFull*l.Value {
 		h.AtPresumed, l.Value = true, max(l.Value, needed)
-		if before := s.past.Brokers[s.snap.Brokers[broker].ID].Delay.Limit; before.Kind == load.LimitPresumed {
+		if before := s.past.Brokers[s.snap.Brokers[broker].ID].Delay.Limit; before.Kind == load.LimitPresumed &&
+			s.past.Brokers[s.snap.Brokers[broker].ID].Delay.AtPresumed {
 			l.Value = max(l.Value, before.Value)
 		}
 	}
@@ -117,33 +136,25 @@ func (s *step) presume(p *prices, broker int, l load.ObservedLimit) {
 	}
 }
 
-// AtPresumedLimit reports whether a broker carries as much as it is presumed to be able to. It is not overloaded then,
-// but should receive no bundles.
-func (s *Scale) AtPresumedLimit(broker int) bool {
-	h := s.delayOf(broker)
-	return h.AtPresumed && h.Limit.Kind == load.LimitPresumed
-}
-
-// WithoutPresumptions returns a snapshot in which no broker has a presumed limit, for conclusions that a guess must not
-// lead to. That is snap itself if none has one.
-func WithoutPresumptions(snap *balance.Snapshot) *balance.Snapshot {
-	if snap == nil || snap.History == nil {
-		return snap
-	}
-	var brokers map[string]load.BrokerHistory
-	for id, b := range snap.History.Brokers {
-		if b.Delay.Limit.Kind == load.LimitPresumed {
-			if brokers == nil {
-				brokers = maps.Clone(snap.History.Brokers)
-			}
-			b.Delay.Limit = load.ObservedLimit{}
-			brokers[id] = b
+// leastLimit returns the lowest value of a limit at which a usage is no overload.
+func (s *step) leastLimit(l load.ObservedLimit, usage Vector) (limit float64) {
+	w := weightsOf(s.snap, s.h.Weights)
+	for r, weight := range (Vector{w.CPU, w.BandwidthIn, w.BandwidthOut}) {
+		if (r == CPU) == (l.Resource == CPU) {
+			limit = max(limit, max(1, weight)*usage[r]/(presumedFull*min(overloadThreshold(s.snap), 1)))
 		}
 	}
-	if brokers == nil {
-		return snap
-	}
-	out, h := *snap, *snap.History
-	out.History, h.Brokers = &h, brokers
-	return &out
+	return math.Ceil(limit)
+}
+
+// LacksRoom reports whether a broker should receive no bundles although it is not overloaded: it carries as much as it
+// is presumed to be able to, its traffic has grown by an unknown amount, or its NIC is a guess and far busier than that
+// explains.
+func (s *Scale) LacksRoom(broker int) bool {
+	const smaller, busy = 1.5, 0.1
+	b, h, x := &s.snap.Brokers[broker], s.delayOf(broker), &s.latest[broker]
+	grown, _ := delay.Grown(b)
+	guessed := x.guessedNIC && x.usage[BandwidthIn] > busy*x.capacity[BandwidthIn]
+	return h.AtPresumed && h.Limit.Kind == load.LimitPresumed || grown && s.someReliefIsDue() && !s.sampled(broker) ||
+		guessed && s.Fixed[broker][BandwidthIn] > (smaller-1)*s.Cost(x.traffic)[BandwidthIn]
 }

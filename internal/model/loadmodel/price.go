@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance/load"
-	"github.com/ballast-lb/ballast/balance/settings"
 )
 
 const (
@@ -41,13 +40,13 @@ func (p *prices) Cost(t Traffic) Vector {
 }
 
 // fitPrices takes each price from the median broker, so that one busy host does not change it.
-func fitPrices(samples []sample, h *load.History, set *settings.Settings) prices {
-	mean, byMessages := meanTraffic(samples), messageWeight(h)
+func fitPrices(reports []report, h *load.History) prices {
+	mean, byMessages := meanTraffic(reports), messageWeight(h)
 	p := prices{cpuPerByte: ratio(1-byMessages, mean.Bytes()), cpuPerMessage: ratio(byMessages, mean.Messages)}
-	p.nicPrice = fitNICPrice(samples, h.WriteQuorum, SettlingTime(set))
+	p.nicPrice = fitNICPrice(reports, h.WriteQuorum)
 	var cpu, plainCPU []float64
-	for i := range samples {
-		s := &samples[i]
+	for i := range reports {
+		s := &reports[i]
 		work := p.Cost(s.traffic)[CPU]
 		if !s.ok || work <= representative*p.Cost(mean)[CPU] {
 			continue
@@ -65,7 +64,7 @@ func fitPrices(samples []sample, h *load.History, set *settings.Settings) prices
 	}
 	plausible := plausibleCPU(mean)
 	highest := plausible * max(1, plausible*plausible/(oneCore*oneCore)) / p.Cost(mean)[CPU]
-	if slices.ContainsFunc(samples, func(s sample) bool { return s.unitless }) {
+	if slices.ContainsFunc(reports, func(s report) bool { return s.unitless }) {
 		highest = math.Inf(1)
 	}
 	price := median(cpu, 0)

@@ -10,7 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// Projection is the cautious model with client traffic multiplied. It prices any traffic on present and future brokers,
+// Projection is the upper view with client traffic multiplied. It prices any traffic on present and future brokers,
 // so predictions need no invented load reports.
 type Projection struct {
 	model  *Model
@@ -19,7 +19,7 @@ type Projection struct {
 
 // Project returns the projection for a positive multiple of the client traffic. m must not change while it is in use.
 func (m *Model) Project(factor float64) *Projection {
-	return &Projection{model: m.Cautious(), factor: factor}
+	return &Projection{model: m.Upper(), factor: factor}
 }
 
 // Bundle returns a bundle's projected traffic.
@@ -99,7 +99,7 @@ func (x *Machine) Room(clients Traffic, limit float64) float64 {
 // traffic for a long time, and returns its history with matching averages.
 func (x *Machine) Report(clients Traffic, d *event.BrokerLoadData, h load.BrokerHistory) load.BrokerHistory {
 	cost, t := x.scale.Cost(clients), clients.Plus(x.other)
-	if h.BackgroundSince == 0 { // the cautious model gave it to the bundles
+	if h.BackgroundSince == 0 { // the upper view gave it to the bundles
 		h.Background = 0
 	}
 	h.State, h.MismatchSince, h.SettlingSince, h.MovedAt, h.Shed = load.Consistent, 0, 0, 0, Vector{}
@@ -119,7 +119,7 @@ func (x *Machine) Report(clients Traffic, d *event.BrokerLoadData, h load.Broker
 	return h
 }
 
-// AssumedToMove qualifies a prediction of the cautious model.
+// AssumedToMove qualifies a prediction of the upper view.
 var AssumedToMove = plan.Code{ID: "USAGE_UNEXPLAINED",
 	Template: "{broker} uses {usage}% of its capacity beyond the usual cost of its traffic; " +
 		"the prediction assumes that such usage moves with the bundles"}

@@ -10,7 +10,10 @@ import (
 
 // Reading is the load that the model accepts for a bundle.
 type Reading struct {
-	Traffic         Traffic // with the CPU that is attributed to the bundle
+	Traffic Traffic // its demand, with the CPU that is attributed to the bundle
+	// CatchUp is the further traffic of its backlog. It counts only while its owner's relief is due: it is what the
+	// neighbors wait for, but says nothing about any later time.
+	CatchUp         Traffic
 	Topics, Clients int64
 	Quality         load.Quality
 	At              int64 // Unix ms when the statistics behind it were measured; 0 if there are none
@@ -68,6 +71,9 @@ func adjustedReading(b *balance.Bundle, h *load.History) Reading {
 	r := readingOf(b, h)
 	if surge, ok := h.Surges[b.Name]; ok {
 		r.Traffic, r.Quality, r.At = trafficFrom(surge.Traffic), load.Sampled, surge.At
+		if h.Brokers[b.Owner].Delay.Relief == load.ReliefDue && surge.At > b.OwnerSince {
+			r.CatchUp = trafficFrom(surge.Served).Minus(r.Traffic)
+		}
 	}
 	r.Traffic.CPU = h.Bundles[b.Name].CPU
 	return r
@@ -76,7 +82,7 @@ func adjustedReading(b *balance.Bundle, h *load.History) Reading {
 // readingOf returns a bundle's accepted traffic. An entry of the history lapses when the bundle gets other statistics.
 func readingOf(b *balance.Bundle, h *load.History) Reading {
 	if x, ok := h.Readings[b.Name]; ok && x.Replaces == statisticsID(b) {
-		return Reading{trafficFrom(x.Traffic), x.Topics, x.Clients, x.Quality, x.At}
+		return Reading{Traffic: trafficFrom(x.Traffic), Topics: x.Topics, Clients: x.Clients, Quality: x.Quality, At: x.At}
 	}
 	return plainReading(b, h.At)
 }
@@ -159,6 +165,11 @@ func (s *step) accept(bundle int) (r Reading, plain bool) {
 		return instead(load.CarriedOver), false
 	case now.At == 0:
 		return instead(load.Rejected), false
+	case owner >= 0 && last.At != 0 && s.coversCatchUp(owner, now.At) && s.snap.Now-last.At < longestHold:
+		if s.showsGrowth(b, owner) && now.Traffic.BytesIn > last.Traffic.BytesIn {
+			last.Traffic, last.At = demandAt(now.Traffic, last), now.At
+		}
+		return instead(load.CarriedOver), false
 	case now.Quality == load.CarriedOver && replaced && (repeated || entry.Quality == load.Rejected):
 		// The statistics are the previous owner's, and so is the verdict on them.
 		return last, false
@@ -174,6 +185,16 @@ func (s *step) accept(bundle int) (r Reading, plain bool) {
 		return instead(load.Rejected), false
 	}
 	return r, true
+}
+
+// showsGrowth reports whether more inbound traffic in a bundle's statistics is demand, and no sample shows it better:
+// its owner is outgrown or not probed, or the outage was not over yet. Those of a bundle that has just arrived cover
+// only its first seconds.
+func (s *step) showsGrowth(b *balance.Bundle, owner int) bool {
+	_, sampled := s.past.Surges[b.Name]
+	unprobed, inOutage := s.snap.Brokers[owner].Delay == balance.Delay{}, b.MeasuredAt != 0 && b.MeasuredAt <= s.outageAt
+	return (s.outgrown(owner) || unprobed || inOutage) && !sampled &&
+		s.snap.Now-b.OwnerSince >= SettlingTime(s.snap.Settings)
 }
 
 // omitted reports whether a blank bundle has only dropped out of its broker's statistics, as it can after a move. Its

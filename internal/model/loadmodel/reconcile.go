@@ -70,11 +70,12 @@ type step struct {
 	ownsBundles  bool        // h.Bundles is a copy
 	lagging      func() bool // StatisticsLag, computed once
 
-	relieved     map[string]string // the bundles that have just left in a relief, and the id of their source
-	strayOrphans bool              // a lost broker's bundles have just gone to unknown owners
+	relieved     map[string]string  // the bundles that have just left in a relief, and the id of their source
+	demands      map[string]Traffic // see earlierDemand
+	strayOrphans bool               // a lost broker's bundles have just gone to unknown owners
 
 	// By broker.
-	latest  []sample
+	latest  []report
 	brokers []load.BrokerHistory
 	tallies []tally
 	booked  []account // see accounts
@@ -89,9 +90,10 @@ func reconcile(before, snap *balance.Snapshot, o options) *load.History {
 		before = new(balance.Snapshot)
 	}
 	n := len(snap.Brokers)
-	s := &step{snap: snap, before: before, past: before.History, latest: samplesOf(snap), options: o,
+	s := &step{snap: snap, before: before, past: before.History, latest: reportsOf(snap), options: o,
 		brokers: make([]load.BrokerHistory, n), tallies: make([]tally, n), cpu: make([]cpuState, n),
-		restart: make([]bool, n), sampled: make([]bool, n), relieved: map[string]string{}}
+		restart: make([]bool, n), sampled: make([]bool, n), relieved: map[string]string{},
+		demands: map[string]Traffic{}}
 	if s.first = s.past == nil || len(s.past.Brokers) == 0; s.first {
 		s.past = &load.History{At: snap.Now - time.Minute.Milliseconds()}
 	}
@@ -106,10 +108,12 @@ func reconcile(before, snap *balance.Snapshot, o options) *load.History {
 	s.followSplits()
 	p := s.fitPrices()
 	s.followMoves(&p)
+	s.followCatchUps()
 	s.judgeBrokers()
 	s.acceptBundles()
 	s.measure()
 	s.followSamples(&p)
+	s.followFullness()
 	s.followDelays(&p)
 	s.attribute(&p)
 	s.sumNICs(&p)

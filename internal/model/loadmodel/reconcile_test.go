@@ -172,26 +172,26 @@ func describe(snap *balance.Snapshot) string {
 	return out.String()
 }
 
-func TestCautiousModelMovesUnexplainedCPU(t *testing.T) {
+func TestTheUpperViewMovesUnexplainedCPU(t *testing.T) {
 	c := equal(0.2)
 	c.Background = []float64{399.2, 399.2, 399.2} // such as idle consumers on every broker
 	m := loadmodel.Of(c.Snapshot())
-	cautious := m.Cautious()
-	near(t, "utilization", cautious.Utilization(1), 0.5)
+	upper := m.Upper()
+	near(t, "utilization", upper.Utilization(1), 0.5)
 	if x := m.Unexplained(1); x < 0.45 {
 		t.Errorf("%.2f is unexplained, want nearly all", x)
 	}
-	near(t, "unexplained", cautious.Unexplained(1), m.Unexplained(1))
-	cautious.Move(0, 1)
-	cautious.Move(3, 1)
-	near(t, "utilization of the emptied broker", cautious.Utilization(0), 0.01)
-	near(t, "utilization of the destination", cautious.Utilization(1), 0.99)
+	near(t, "unexplained", upper.Unexplained(1), m.Unexplained(1))
+	upper.Move(0, 1)
+	upper.Move(3, 1)
+	near(t, "utilization of the emptied broker", upper.Utilization(0), 0.01)
+	near(t, "utilization of the destination", upper.Utilization(1), 0.99)
 	near(t, "utilization in the original", m.Utilization(1), 0.5)
 }
 
 // Real brokers reported these parts of their traffic for a minute after it began, and a drain then ignored NIC speeds.
-func TestADrainChargesBytesThatNICReportsLack(t *testing.T) {
-	for reported, price := range map[float64]float64{0: 1, 0.01: 0.01, 0.44: 0.44, 0.55: 1} {
+func TestBothViewsChargeBytesThatNICReportsLack(t *testing.T) {
+	for _, reported := range []float64{0, 0.01, 0.44, 0.55} {
 		snap := equal(80).Snapshot()
 		for _, b := range snap.Brokers {
 			b.Load.CPU.Usage = 0
@@ -201,33 +201,11 @@ func TestADrainChargesBytesThatNICReportsLack(t *testing.T) {
 		small := snap.Brokers[1].Load
 		small.BandwidthIn.Limit /= 2
 		small.BandwidthOut.Limit /= 2
-		m := loadmodel.Of(snap)
-		after := m.ForDrain()
-		after.Move(0, 1)
-		traffic := after.Traffic(1)
-		near(t, "the destination", after.Utilization(1), max(traffic.BytesIn, traffic.BytesOut)/125/small.BandwidthOut.Limit)
-		near(t, "the price in projections", m.Cautious().NICPrices().In, price)
-	}
-}
-
-func TestADrainKeepsNICReportsThatACapacityIsExpressedIn(t *testing.T) {
-	for name, change := range map[string]func(*balance.Snapshot){
-		"an observed limit": func(snap *balance.Snapshot) {
-			var h load.BrokerHistory
-			h.Delay.Limit = load.ObservedLimit{Kind: load.LimitCurrent, Resource: loadmodel.BandwidthOut, Value: 1e5}
-			snap.History = &load.History{Brokers: map[string]load.BrokerHistory{snap.Brokers[0].ID: h}}
-		},
-		"a guessed speed": func(snap *balance.Snapshot) {
-			b := &snap.Brokers[1]
-			b.Estimated, b.Load.BandwidthIn.Limit = true, 100
-		},
-	} {
-		snap := equal(80).Snapshot()
-		for _, b := range snap.Brokers {
-			b.Load.BandwidthIn.Usage = 0
+		for _, m := range []*loadmodel.Model{loadmodel.Of(snap), loadmodel.Of(snap).Upper()} {
+			m.Move(0, 1)
+			traffic := m.Traffic(1)
+			near(t, "the destination", m.Utilization(1), max(traffic.BytesIn, traffic.BytesOut)/125/small.BandwidthOut.Limit)
 		}
-		change(snap)
-		near(t, name, loadmodel.Of(snap).ForDrain().NICPrices().In, 0)
 	}
 }
 

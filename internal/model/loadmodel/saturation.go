@@ -8,10 +8,14 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/delay"
 )
 
+// mostUnsampled is the fraction of a broker's traffic that a sample can lack, and still test its limit.
+const mostUnsampled = 1.0 / 3
+
 // finding is the capacity that a delayed broker shows by what it serves.
 type finding struct {
 	load.ObservedLimit
 	sampled    bool // or else statistics stand in, which can include demand
+	complete   bool // the sample has most of the traffic
 	filled     bool // the sampled traffic alone fills the NIC that the broker reports
 	overstated bool // it is a sampled limit of the link, clearly below the reported one
 }
@@ -20,33 +24,36 @@ type finding struct {
 // It is one of the resource that causes the delay, unless that has no weight.
 func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause load.Cause) finding {
 	w, h := weightsOf(s.snap, s.h.Weights), &s.brokers[broker]
-	usage, total := s.modelled(p, broker), Traffic{}
+	usage, total, unsampled, unwritten := s.modelled(p, broker), Traffic{}, 0.0, 0.0
 	if len(served) > 0 {
 		for _, i := range s.snap.Brokers[broker].Bundles {
 			t, sampled := served[s.snap.Bundles[i].Name]
 			if !sampled {
 				t = adjustedReading(&s.snap.Bundles[i], s.h).Traffic
+				unsampled += t.Bytes()
 			}
 			t.CPU = s.h.Bundles[s.snap.Bundles[i].Name].CPU
 			total = total.Plus(t)
 		}
+		total = total.Plus(s.servedForOthers(broker))
 		usage = fixedUsage(p, s.averaged(broker), &s.latest[broker], h)
 		for r, cost := range p.Cost(total) {
 			usage[r] += cost
 		}
-		usage[BandwidthOut] -= s.unwritten(broker) * p.outPerByteIn * total.BytesIn
+		unwritten = s.unwritten(broker) * p.outPerByteIn * total.BytesIn
 	}
-	reported, now, r := s.latest[broker].limit, s.snap.Now, CPU
+	reported, now, r := s.latest[broker].capacity, s.snap.Now, CPU
 	switch {
 	case cause == load.CauseCPU && w.CPU > 0 && reported[CPU] > 0:
 		usage[CPU] = max(usage[CPU], s.cpuInDelay(broker))
 	case w.BandwidthOut > 0 && (w.BandwidthIn == 0 || usage[BandwidthOut] >= usage[BandwidthIn]):
 		r = BandwidthOut
+		usage[r] -= unwritten
 	case w.BandwidthIn > 0:
 		r = BandwidthIn
 	}
 	// A sample still tends to overstate what a broker can serve, because its sockets hold messages too.
-	if known := s.knownLimit(broker); known.Resource == r && known.Value > clearly*usage[r] {
+	if known := s.knownLimit(p, broker); known.Resource == r && refuted*known.Value > usage[r] {
 		usage[r] = min(usage[r], known.Value)
 	}
 	f := finding{sampled: len(served) > 0, ObservedLimit: load.ObservedLimit{Kind: load.LimitCurrent, Resource: r,
@@ -54,8 +61,12 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause l
 	full := func(r int, used float64) bool { return reported[r] > 0 && used >= clearly*reported[r] }
 	// A lasting limit must not rest on a fitted price that is too low, so the write quorum has to agree.
 	f.filled = r != CPU && full(BandwidthOut, quorumPrice(cmp.Or(s.h.WriteQuorum, 1)).cost(total)[BandwidthOut])
-	f.overstated = cause == load.CauseLink && f.sampled && !f.filled && !full(r, usage[r]) && !s.cpuIsFull(broker) &&
-		!s.hasUnseenClients(broker)
+	f.complete = f.sampled && unsampled <= mostUnsampled*total.Bytes() && !s.hasUnseenClients(broker)
+	before := h.Delay.Limit // a link that is failing or recovering has no limit to test
+	steady := before.Kind != load.LimitCurrent || before.Resource != r ||
+		max(before.Value, f.Value) < refuted*min(before.Value, f.Value)
+	f.overstated = cause == load.CauseLink && f.complete && steady && !f.filled && !full(r, usage[r]) &&
+		!s.cpuIsFull(broker) && !full(CPU, s.latest[broker].usage[CPU])
 	return f
 }
 
@@ -81,8 +92,8 @@ func (s *step) cpuInDelay(broker int) float64 {
 	return h.Used
 }
 
-// cpuIsFull reports whether a broker's report or its readings are near its CPU limit.
+// cpuIsFull reports whether a broker's readings, or else its report, are near its CPU capacity.
 func (s *step) cpuIsFull(broker int) bool {
 	latest := &s.latest[broker]
-	return latest.limit[CPU] > 0 && max(s.cpuInDelay(broker), latest.usage[CPU]) >= clearly*latest.limit[CPU]
+	return latest.capacity[CPU] > 0 && cmp.Or(s.cpuInDelay(broker), latest.usage[CPU]) >= clearly*latest.capacity[CPU]
 }

@@ -28,37 +28,38 @@ type Scale struct {
 	Weight     Vector    // 0 for a resource that is switched off or that no broker reports
 	Fixed      []Vector  // usage that no bundle accounts for; can be negative
 	Background []float64 // the part of fixed CPU that is attributed to the host; balancing makes up for it
-	Limit      float64   // utilization above which a broker is overloaded; +Inf without settings
+	Threshold  float64   // utilization above which a broker is overloaded; +Inf without settings
 	Measured   bool      // some broker reports a resource that counts; if not, utilization means nothing
 
 	State []load.Consistency
 
 	snap    *balance.Snapshot
-	latest  []sample
+	latest  []report
 	cpu     []load.CPUHistory
 	weights load.Weights
 
 	reportedCPU []float64 // latest has the readings instead, if there are any
 
-	cautious bool      // see Model.Cautious
-	memory   []float64 // weighted utilization of heap or direct memory, which no move changes
+	upper  bool      // see Model.Upper
+	memory []float64 // weighted utilization of heap or direct memory, which no move changes
 }
 
 // NewScale calibrates the model from the brokers' reports and the snapshot's history.
 func NewScale(snap *balance.Snapshot) *Scale {
 	snap = Reconciled(snap)
 	h, n := snap.History, len(snap.Brokers)
-	s := &Scale{snap: snap, latest: samplesOf(snap), weights: weightsOf(snap, h.Weights), Limit: overloadLimit(snap),
-		Capacity: make([]Vector, n), Fixed: make([]Vector, n), Background: make([]float64, n), memory: make([]float64, n),
+	s := &Scale{snap: snap, latest: reportsOf(snap), weights: weightsOf(snap, h.Weights),
+		Threshold: overloadThreshold(snap), Capacity: make([]Vector, n), Fixed: make([]Vector, n),
+		Background: make([]float64, n), memory: make([]float64, n),
 		State: make([]load.Consistency, n), cpu: make([]load.CPUHistory, n), reportedCPU: make([]float64, n)}
-	average, pasts := make([]sample, n), make([]load.BrokerHistory, n)
+	average, pasts := make([]report, n), make([]load.BrokerHistory, n)
 	for i := range average {
 		past, seen := h.Brokers[snap.Brokers[i].ID]
 		if average[i] = s.latest[i]; seen && average[i].ok {
-			average[i], pasts[i] = averaged(s.latest[i], &past), past
+			average[i], pasts[i] = averaged(s.latest[i], &past, h.WriteQuorum), past
 		}
 	}
-	s.prices = fitPrices(average, h, snap.Settings)
+	s.prices = fitPrices(average, h)
 	s.readCapacities()
 	for i := range snap.Brokers {
 		s.Fixed[i], s.Background[i], s.State[i] = fixedUsage(&s.prices, average[i], &s.latest[i], &pasts[i]),
@@ -78,7 +79,7 @@ func NewScale(snap *balance.Snapshot) *Scale {
 	return s
 }
 
-func overloadLimit(snap *balance.Snapshot) float64 {
+func overloadThreshold(snap *balance.Snapshot) float64 {
 	if snap.Settings == nil {
 		return math.Inf(1)
 	}
@@ -101,7 +102,7 @@ func (s *Scale) readCapacities() {
 	for r, weight := range (Vector{s.weights.CPU, s.weights.BandwidthIn, s.weights.BandwidthOut}) {
 		limits = limits[:0]
 		for i := range s.latest {
-			if limit := s.latest[i].limit[r]; limit > 0 {
+			if limit := s.latest[i].capacity[r]; limit > 0 {
 				limits = append(limits, limit)
 			}
 		}
@@ -111,7 +112,7 @@ func (s *Scale) readCapacities() {
 		usual := median(limits, 100)
 		for i := range s.latest {
 			s.Capacity[i][r] = usual
-			if limit := s.latest[i].limit[r]; limit > usual/absurd && limit < usual*absurd {
+			if limit := s.latest[i].capacity[r]; limit > usual/absurd && limit < usual*absurd {
 				s.Capacity[i][r] = limit
 			}
 		}
@@ -156,7 +157,7 @@ func (s *Scale) Throttles(broker int) bool {
 }
 
 func (s *Scale) saturatedAt(broker int, usage Vector) bool {
-	for r, limit := range s.latest[broker].limit {
+	for r, limit := range s.latest[broker].capacity {
 		if limit > 0 && usage[r] >= saturation*limit {
 			return true
 		}

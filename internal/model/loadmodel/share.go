@@ -59,38 +59,6 @@ func (m *Model) Idle() bool {
 	return broker < 0
 }
 
-// Balanced returns the utilization of the serving brokers if they divided all client traffic perfectly, that of
-// excluded brokers included, and how many more like the largest it takes to stay within a limit. It ignores policies.
-// No brokers are missing if more of them would not help.
-func (m *Model) Balanced(limit float64) (utilization float64, missing int) {
-	var serving []int
-	total, mean := m.total(), 0.0
-	for i := range m.accounts {
-		if m.serves(i) {
-			serving, mean = append(serving, i), mean+m.Utilization(i)
-		}
-	}
-	base := func(b int) Vector {
-		v := m.Cost(m.accounts[b].other)
-		for r := range v {
-			v[r] += m.Fixed[b][r]
-		}
-		return v
-	}
-	if utilization = m.level(serving, total, base); utilization == 0 {
-		return ratio(mean, float64(len(serving))), 0
-	}
-	fits, largest := 0.0, 0.0
-	for _, b := range serving {
-		x := m.fit(b, base(b), m.Cost(total), limit)
-		fits, largest = fits+x, max(largest, x)
-	}
-	if fits < 1 {
-		missing = int(math.Ceil(min(ratio(1-fits, largest), math.MaxInt32) - 1e-9))
-	}
-	return utilization, missing
-}
-
 func (m *Model) total() (sum Traffic) {
 	for i := range m.accounts {
 		sum = sum.Plus(m.accounts[i].clients)

@@ -31,10 +31,9 @@ func (s *step) followSamples(p *prices) {
 	}
 	s.h.Surges, s.booked = maps.Collect(maps.All(s.past.Surges)), nil
 	maps.DeleteFunc(s.h.Surges, s.outdated)
+	s.lowerSurges(p)
 	for _, i := range heard {
-		if !s.catchingUp(i) {
-			s.applySample(p, i)
-		}
+		s.applySample(p, i)
 	}
 	if !maps.EqualFunc(s.h.Surges, s.past.Surges, func(x, y load.Surge) bool { return x.At == y.At }) {
 		s.h.Revision = s.past.Revision + 1
@@ -55,11 +54,32 @@ func (s *step) outdated(name string, x load.Surge) bool {
 		!x.Delayed && r.At > x.At && r.Traffic.Bytes() >= trafficFrom(x.Traffic).Bytes()
 }
 
-// applySample adjusts a broker's bundles if its sample shows an overload, or corrects an earlier sample.
+// lowerSurges takes in statistics that show a surge to be over, although they can include its catch-up. The demand is
+// then no higher than they say, and no lower than usual.
+func (s *step) lowerSurges(p *prices) {
+	for name, x := range s.h.Surges {
+		b := &s.snap.Bundles[s.snap.BundleIndex(name)]
+		now, usual, owner := plainReading(b, s.snap.Now), readingOf(b, s.h), s.snap.BrokerIndex(b.Owner)
+		if !x.Delayed || now.At <= x.At || now.At-Interval(s.snap.Settings) < x.Since || now.Quality != load.Measured ||
+			owner < 0 || s.snap.Brokers[owner].Delay.Confirmed() {
+			continue
+		}
+		demand := trafficFrom(x.Traffic)
+		if sent := max(now.Traffic.BytesIn, usual.Traffic.BytesIn); sent < demand.BytesIn {
+			demand = demand.Times(sent / demand.BytesIn)
+			x.Traffic, x.Cost = demand.rates(), p.Cost(demand)[CPU]+s.h.Bundles[name].CPU
+			s.h.Surges[name], s.h.Revision = x, s.past.Revision+1
+		}
+	}
+}
+
+// applySample adjusts a broker's bundles if its sample shows an overload, or corrects an earlier sample. One that
+// covers a catch-up is left to takeDemand.
 func (s *step) applySample(p *prices, broker int) {
 	b, h := &s.snap.Brokers[broker], &s.brokers[broker]
 	x := s.summarize(b.ID, b.Sample)
-	if x.span < SurgeTime(s.snap.Settings) || s.snap.Now-b.SampleHeard > ReportDelay || h.State == load.Contradictory {
+	if x.span < SurgeTime(s.snap.Settings) || s.snap.Now-b.SampleHeard > ReportDelay || h.State == load.Contradictory ||
+		s.sampleCoversCatchUp(broker, b.SampleHeard-x.span) {
 		return
 	}
 	kept, corrects := maps.Clone(s.h.Surges), false
@@ -92,7 +112,7 @@ func (s *step) applySample(p *prices, broker int) {
 	for r, weight := range (Vector{w.CPU, w.BandwidthIn, w.BandwidthOut}) {
 		u = max(u, weight*ratio(usage[r], s.capacity(broker)[r]))
 	}
-	if s.sampled[broker] = corrects || x.least*u > overloadLimit(s.snap); s.sampled[broker] {
+	if s.sampled[broker] = corrects || x.least*u > overloadThreshold(s.snap); s.sampled[broker] {
 		h.Capped, h.CPU, s.cpu[broker] = math.Abs(u-1) <= 1-saturation, cpu, s.cpu[broker].withReadings(anchored)
 	} else {
 		s.h.Surges, s.booked = kept, nil
@@ -119,7 +139,7 @@ func (s *step) summarize(broker string, sample *load.TrafficSample) (x summary) 
 		i, everywhere := s.snap.BundleIndex(name), true
 		for _, w := range sample.Windows {
 			r, ok := w.Bundles[name]
-			everywhere = everywhere && ok && valid(r[0]) && valid(r[1]) && valid(r[2])
+			everywhere = everywhere && ok && validRates(r)
 		}
 		if everywhere && i >= 0 && s.snap.Bundles[i].Owner == broker && s.snap.Bundles[i].OwnerSince <= s.snap.Now-x.span &&
 			readingOf(&s.snap.Bundles[i], s.h).At != 0 {

@@ -70,7 +70,7 @@ func TestWhichSamplesCount(t *testing.T) {
 		if got := m.Load(0); math.Abs(got-c.want) > 0.005 {
 			t.Errorf("%s: load is %.3f, want %.3f", name, got, c.want)
 		}
-		if got := m.Utilization(0); (c.cpu == 0 || c.want > m.Limit) && math.Abs(got-c.want) > 0.005 {
+		if got := m.Utilization(0); (c.cpu == 0 || c.want > m.Threshold) && math.Abs(got-c.want) > 0.005 {
 			t.Errorf("%s: utilization is %.3f, want %.3f", name, got, c.want)
 		}
 	}
@@ -165,9 +165,9 @@ func TestANewSurgeIsMeasuredDespiteAMove(t *testing.T) {
 // Captured from real Extensible brokers: they reported 37% of their NICs for traffic that used 45%, and did not publish
 // so small a correction. A surge to 110% then looked like one to 93%, and its relief left the broker overloaded.
 func TestAStaleNICMeasurementDoesNotDiscountTraffic(t *testing.T) {
-	for name, tc := range map[string]struct{ measured, minutes, rise float64 }{
-		"all is measured": {1, 0, 0.45}, "as captured": {0.82, 1, 0.45}, "a smaller shortfall": {0.93, 0, 0.45},
-		"most bypasses the NIC": {0.3, 0, 0.3 * 0.45}, "the shortfall lasts": {0.82, 3, 0.82 * 0.45},
+	for name, tc := range map[string]struct{ measured, minutes float64 }{
+		"all is measured": {1, 0}, "as captured": {0.82, 1}, "a smaller shortfall": {0.93, 0},
+		"most bypasses the NIC": {0.3, 0}, "the shortfall lasts": {0.82, 3},
 	} {
 		c := loadtest.New(80, 80, 80).Add("t/ns", 0, 90, 1).Add("t/ns", 1, 90, 1).Add("t/ns", 2, 90, 1)
 		c.NIC = []float64{8e5, 8e5, 8e5}
@@ -183,7 +183,7 @@ func TestAStaleNICMeasurementDoesNotDiscountTraffic(t *testing.T) {
 			tracker.Observe(snap)
 		}
 		m := loadmodel.Of(snap)
-		near(t, name+": utilization", m.Utilization(0), 0.45*tc.measured)
-		near(t, name+": what twice the traffic adds", m.UtilizationWith(0, m.Bundle(1))-m.Utilization(0), tc.rise)
+		near(t, name+": utilization", m.Utilization(0), 0.45)
+		near(t, name+": what twice the traffic adds", m.UtilizationWith(0, m.Bundle(1))-m.Utilization(0), 0.45)
 	}
 }

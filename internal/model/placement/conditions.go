@@ -179,7 +179,7 @@ func (c Conditions) Reason(broker int) plan.Reason {
 			name = "heap"
 		}
 		return lacksMemory.Because(id, plan.S("memory", name), plan.N("usage", math.Round(100*usage)),
-			plan.N("limit", math.Round(100*c.scale.Limit)))
+			plan.N("limit", math.Round(100*c.scale.Threshold)))
 	case Delayed:
 		return delay.Reason(c.snap, broker)
 	case Slow:

@@ -30,7 +30,7 @@ func conditionOf(snap *balance.Snapshot, scale *loadmodel.Scale, broker int) Con
 		Measured:      scale.Known(broker),
 		Saturated:     scale.Known(broker) && scale.Saturated(broker),
 		Flapping:      max(0, snap.Now-b.LostAt) < Probation(b.Losses, probation).Milliseconds(),
-		ShortOfMemory: memory > scale.Limit,
+		ShortOfMemory: memory > scale.Threshold,
 		SlowPublish:   IsSlow(snap, broker),
 		Delayed:       delay.Impairs(snap, broker),
 	}

@@ -91,17 +91,8 @@ func GoalOf(own *settings.Ballast) Goal {
 
 // Needed returns the fewest brokers that meet a goal with a positive multiple of the client traffic. It assumes that
 // brokers leave and join like the pods of a StatefulSet, at the highest ordinal, and join the smallest zone. It returns
-// false if a broker's load or a policy is unknown. A presumed limit can prevent a scale-in, but adds no broker.
+// false if a broker's load or a policy is unknown. A full cluster needs more brokers than it has.
 func Needed(snap *balance.Snapshot, factor float64, goal Goal) (Recommendation, bool) {
-	r, ok := needed(snap, factor, goal, 0)
-	if certain := loadmodel.WithoutPresumptions(snap); ok && certain != snap && r.Brokers > r.Current {
-		return needed(certain, factor, goal, r.Current)
-	}
-	return r, ok
-}
-
-// needed is Needed with all limits as they stand, and a least count.
-func needed(snap *balance.Snapshot, factor float64, goal Goal, least int) (Recommendation, bool) {
 	if !reporting(snap) {
 		return Recommendation{}, false
 	}
@@ -110,7 +101,10 @@ func needed(snap *balance.Snapshot, factor float64, goal Goal, least int) (Recom
 		return Recommendation{}, false
 	}
 	r := Recommendation{Current: len(snap.Brokers), Target: goal.Target, Unexplained: p.model.Caveat()}
-	low, code := max(minBrokers, least, min(p.largestGroup, r.Current)), Fits
+	low, code := max(minBrokers, min(p.largestGroup, r.Current)), Fits
+	if loadmodel.Full(snap) && factor >= 1 {
+		low = max(low, r.Current+p.model.Shortage(-1).Missing)
+	}
 	fullest := slices.MaxFunc(p.machines[:r.Current], func(a, b loadmodel.Machine) int {
 		return cmp.Compare(a.Memory(), b.Memory())
 	})
@@ -119,7 +113,7 @@ func needed(snap *balance.Snapshot, factor float64, goal Goal, least int) (Recom
 		r.Memory = HighMemory.Because(plan.N("usage", math.Round(100*fullest.Memory())),
 			plan.S("broker", snap.Brokers[fullest.Like].ID))
 	}
-	if r.Zone = p.missingZones(snap, goal); !r.Zone.IsZero() || p.stuck != "" {
+	if r.Zone = p.missingZones(snap, goal); !r.Zone.IsZero() || p.stuck != "" || p.model.InDoubt() {
 		low = max(low, r.Current)
 	}
 	var reached bool
@@ -192,11 +186,13 @@ func reporting(snap *balance.Snapshot) bool {
 
 // Recommender adds hysteresis to Needed: the count rises at once, and falls only to what was enough, with a margin,
 // throughout the last 15 minutes. The zero value starts from the current count, so a restart never causes a scale-in.
+// The count stands still while the load model is in doubt.
 type Recommender struct {
 	last   Recommendation
 	goal   Goal
 	at     int64             // Unix ms of the last evaluation
 	total  loadmodel.Traffic // of all brokers then
+	full   bool              // the cluster was full then
 	recent []evaluation
 }
 
@@ -215,9 +211,12 @@ func (r *Recommender) Next(snap *balance.Snapshot, goal Goal) (Recommendation, b
 		t, _ := loadmodel.Reported(&snap.Brokers[i])
 		total = total.Plus(t)
 	}
-	if age >= 0 && age < interval && r.last.Current == len(snap.Brokers) && r.goal == goal &&
-		total.Bytes() <= surge*r.total.Bytes() && total.Messages <= surge*r.total.Messages {
+	same := age >= 0 && r.last.Current == len(snap.Brokers) && r.goal == goal && r.full == loadmodel.Full(snap)
+	if same && age < interval && total.Bytes() <= surge*r.total.Bytes() && total.Messages <= surge*r.total.Messages {
 		return r.last, true
+	}
+	if loadmodel.NewScale(snap).InDoubt() {
+		return r.last, r.recent != nil && r.goal == goal
 	}
 	now, ok := Needed(snap, 1, goal)
 	if !ok {
@@ -243,6 +242,6 @@ func (r *Recommender) Next(snap *balance.Snapshot, goal Goal) (Recommendation, b
 		}
 		now.Brokers = held
 	}
-	r.last, r.goal, r.at, r.total = now, goal, snap.Now, total
+	r.last, r.goal, r.at, r.total, r.full = now, goal, snap.Now, total, loadmodel.Full(snap)
 	return now, true
 }

@@ -27,7 +27,7 @@ func ZoneLosses(snap *balance.Snapshot, drained []string) []ZoneLoss {
 	if len(zones) < 2 || !reporting(snap) {
 		return nil
 	}
-	p, ok := newPacking(snap, 1, min(loadmodel.NewScale(snap).Limit, 1))
+	p, ok := newPacking(snap, 1, min(loadmodel.NewScale(snap).Threshold, 1))
 	if !ok {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (p *packing) zoneLosses(n int, zones placement.Zones, drained ...string) (l
 				l.Stuck += c.bundles
 			}
 		}
-		l.Fits = l.Stuck == 0 && l.Utilization <= p.model.Limit
+		l.Fits = l.Stuck == 0 && l.Utilization <= p.model.Threshold
 		losses = append(losses, l)
 	}
 	slices.SortStableFunc(losses, func(a, b ZoneLoss) int {

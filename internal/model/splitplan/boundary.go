@@ -74,7 +74,7 @@ func (s *search) profile(bundle int, topics *Topics) (profile, bool) {
 		s.trace.Skip(b.Name, b.Owner, "", HotTopic.Because(plan.N("part", wholePercent(part))))
 		neighbors := sum.Minus(hottest).Times(p.factor)
 		relief := s.load.Share(owner) - s.share(owner, s.load.Traffic(owner).Minus(neighbors))
-		endsOverload := s.load.Utilization(owner) > s.load.Limit && s.fitsAlone(owner, p.scaled(hottest))
+		endsOverload := s.load.Utilization(owner) > s.load.Threshold && s.fitsAlone(owner, p.scaled(hottest))
 		if relief < minNeighbors && !endsOverload {
 			return p, false
 		}
@@ -87,7 +87,7 @@ func (s *search) profile(bundle int, topics *Topics) (profile, bool) {
 // the topic needs more partitions.
 func (s *search) fitsAlone(owner int, topic loadmodel.Traffic) bool {
 	for i := range s.snap.Brokers {
-		if s.load.Pool(i) == s.load.Pool(owner) && s.load.Room(i, topic, s.load.Limit) >= 1 {
+		if s.load.Pool(i) == s.load.Pool(owner) && s.load.Room(i, topic, s.load.Threshold) >= 1 {
 			return true
 		}
 	}

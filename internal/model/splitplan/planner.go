@@ -176,5 +176,5 @@ func (p *Planner) due(now, window int64, stuck bool) bool {
 func overloaded(snap *balance.Snapshot) bool {
 	m := loadmodel.Of(snap)
 	_, top := m.Imbalance()
-	return top >= 0 && m.Utilization(top) > m.Limit && m.Utilization(top)-m.Load(top)+m.FairLoad(top) < m.Limit
+	return top >= 0 && m.Utilization(top) > m.Threshold && m.Utilization(top)-m.Load(top)+m.FairLoad(top) < m.Threshold
 }

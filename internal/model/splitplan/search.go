@@ -58,7 +58,7 @@ func newSearch(snap *balance.Snapshot, policies *policy.View, trace *plan.Trace)
 		if guessed(m, owner) {
 			continue
 		}
-		if m.Utilization(owner) <= m.Limit && balance.LevelOf(snap.CostsOf(b.Name)) == balance.CostSevere {
+		if m.Utilization(owner) <= m.Threshold && balance.LevelOf(snap.CostsOf(b.Name)) == balance.CostSevere {
 			continue // its parts could not move either
 		}
 		if policy.Unmanaged(b.Namespace, snap.Settings.LoadBalancerSheddingExcludedNamespaces).IsZero() {
@@ -149,7 +149,7 @@ func (s *search) cuts(topics *Topics) (cuts []Cut) {
 // begun, smaller gains complete it.
 func (s *search) worthwhile(from int, o option) bool {
 	gain := min(s.gain(from, o.to, o.moving), s.share(from, s.traffic[from])-1)
-	if s.begun || gain >= minFirstGain || s.load.Utilization(from) > s.load.Limit {
+	if s.begun || gain >= minFirstGain || s.load.Utilization(from) > s.load.Threshold {
 		return true
 	}
 	b := &s.snap.Bundles[o.bundle]

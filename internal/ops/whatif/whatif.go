@@ -150,7 +150,7 @@ func Check(snap *balance.Snapshot, s Scenario) error {
 // usage that no broker should exceed (a fraction); rnd is the randomness of placement. hits is how often in a row a
 // strategy must see its condition before it acts.
 //
-// Utilization follows the cautious load model. Bundles of lost brokers are placed by Scenario.Placer on the
+// Utilization follows the upper view of the load model. Bundles of lost brokers are placed by Scenario.Placer on the
 // loads from before the loss, as brokers do. That can be random, so the median of several trials is shown.
 func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hits int, rnd balance.Rand) Projection {
 	snap, s.Lose = loadmodel.Reconciled(snap), s.lost(snap)

@@ -264,7 +264,7 @@ func TestDecodeDelay(t *testing.T) {
 		`"queues":[{"at":8000,"wait":3900,"messages":280,"topics":16}],"stalls":[900,1000]}`
 	r, err := brokerwatch.DecodeDelay([]byte(stored))
 	if got := fmt.Sprint(r.DelayReadings); err != nil ||
-		got != "{1 9000 90.5 5 1000 [{8000 3900 280 16 false}] [900 1000] [] 0 [] 0}" {
+		got != "{1 9000 90.5 5 1000 [{8000 3900 280 16 false}] [900 1000] [] 0 [] 0 false}" {
 		t.Errorf("version 1 reads as %s, %v", got, err)
 	}
 	var newer *cluster.NewerFormatError

@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // A broker whose probes are slow is sampled whatever its utilization says, within limits of its own.
@@ -30,6 +31,7 @@ func mayNeedRelief(d balance.Delay) bool {
 
 // brokersInRelief returns the brokers to sample because of their delay. Those of the previous round come first. Once
 // messages wait on one of them, its likeliest destinations follow, because their statistics can be a minute old too.
+// The last are those whose clients have caught up, and whose demand can now be measured.
 func brokersInRelief(snap, judged *balance.Snapshot, previous []string,
 	estimates func() map[string]estimate) []string {
 	suspected := func(id string) bool {
@@ -48,16 +50,24 @@ func brokersInRelief(snap, judged *balance.Snapshot, previous []string,
 		}
 		return snap.Brokers[snap.BrokerIndex(id)].Delay.Wait >= delay.Noticeable
 	}
-	if !slices.ContainsFunc(ids, mayShed) {
-		return ids
-	}
-	all := estimates()
-	peers := slices.SortedStableFunc(slices.Values(snap.BrokerIDs()), func(a, b string) int {
-		return cmp.Compare(all[a].fullness, all[b].fullness)
-	})
-	for _, id := range peers {
-		if len(ids) < maxInRelief && all[id].fullness > 0 && !slices.Contains(ids, id) {
+	add := func(id string) {
+		if len(ids) < maxInRelief && !slices.Contains(ids, id) {
 			ids = append(ids, id)
+		}
+	}
+	if slices.ContainsFunc(ids, mayShed) {
+		all := estimates()
+		for _, id := range slices.SortedStableFunc(slices.Values(snap.BrokerIDs()), func(a, b string) int {
+			return cmp.Compare(all[a].fullness, all[b].fullness)
+		}) {
+			if all[id].fullness > 0 {
+				add(id)
+			}
+		}
+	}
+	for i, id := range judged.BrokerIDs() {
+		if loadmodel.NeedsSample(judged, i) && snap.BrokerIndex(id) >= 0 {
+			add(id)
 		}
 	}
 	return ids

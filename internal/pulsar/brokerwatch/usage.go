@@ -45,8 +45,8 @@ func estimatesOf(snap *balance.Snapshot) map[string]estimate {
 	for i := range snap.Brokers {
 		if m.Known(i) && m.Measured {
 			o := m.Observed(i)
-			all[snap.Brokers[i].ID] = estimate{fullness: max(m.Utilization(i), m.Load(i)) / m.Limit, traffic: m.Traffic(i),
-				overloaded: o.Utilization > m.Limit, resource: o.Resource}
+			all[snap.Brokers[i].ID] = estimate{fullness: max(m.Utilization(i), m.Load(i)) / m.Threshold, traffic: m.Traffic(i),
+				overloaded: o.Utilization > m.Threshold, resource: o.Resource}
 		}
 	}
 	return all

@@ -137,7 +137,7 @@ func TestCPUEstimateOnRecordings(t *testing.T) {
 			for k, step := range r.steps() {
 				m := loadmodel.Of(step.before)
 				if c.name == "drain" {
-					m = m.Cautious()
+					m = m.Upper()
 				}
 				step.predict(m)
 				for i, id := range step.before.BrokerIDs() {

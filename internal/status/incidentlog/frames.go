@@ -31,7 +31,7 @@ type reading struct {
 func (t *Tracker) remember(o Observation) {
 	snap := o.Cycle.Snapshot
 	f := frame{at: snap.Now, readings: make([]reading, len(snap.Brokers))}
-	if limit := loadmodel.NewScale(snap).Limit; !math.IsInf(limit, 0) {
+	if limit := loadmodel.NewScale(snap).Threshold; !math.IsInf(limit, 0) {
 		f.limit = limit
 	}
 	for i := range snap.Brokers {

@@ -13,4 +13,3 @@ events:
   - {at: 1m30s, kind: replace, broker: 2}
   - {at: 2m30s, kind: replace, broker: 3}
   - {at: 3m, kind: delete-namespace, broker: 1}
-breaks: [Truthful/advice]

@@ -12,4 +12,3 @@ cluster:
   linkQueue: 60ms
 events:
   - {at: 1m20s, kind: growth, for: 2m, size: 1.12}
-breaks: [Truthful/full]

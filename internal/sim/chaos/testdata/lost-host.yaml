@@ -12,4 +12,3 @@ cluster:
   linkQueue: 60ms
 events:
   - {at: 1m20s, kind: lost-host, for: 4m, broker: 3}
-breaks: [Truthful/advice, Truthful/count]

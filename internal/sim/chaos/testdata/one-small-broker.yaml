@@ -18,4 +18,3 @@ cluster:
     - {cores: 0.5, linkMbit: 2.5}
   utilization: 0.55
   linkQueue: 60ms
-breaks: [Harmless/total, Harmless/spared]

@@ -12,4 +12,3 @@ cluster:
   linkQueue: 60ms
 events:
   - {at: 1m20s, kind: runaway, for: 3m, broker: 2, size: 1.3}
-breaks: [Truthful/limit, Truthful/balanced, Truthful/advice]

@@ -1,2 +1,2 @@
 seed: 3
-breaks: [Truthful/balanced, Truthful/command, Truthful/advice, Truthful/full, Calm/moves]
+breaks: [Truthful/command, Truthful/full]

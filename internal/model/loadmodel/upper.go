@@ -3,6 +3,7 @@ package loadmodel
 import (
 	"slices"
 
+	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -27,30 +28,38 @@ func (s *Scale) HostIsBusy(broker int) bool {
 }
 
 // Understated reports whether a broker was out of a resource when its bundles, including those that have left since,
-// were measured. Its clients may then want more than any statistics show.
+// were measured, or if a backlog that has just arrived still waits. Its clients may want more than statistics show.
 func (s *Scale) Understated(broker int) bool {
-	return s.snap.History.Brokers[s.snap.Brokers[broker].ID].Throttled
+	b := &s.snap.Brokers[broker]
+	h := s.snap.History.Brokers[b.ID]
+	return h.Throttled || h.CatchUp.Until > s.snap.Now && b.Delay.Wait >= delay.Noticeable
 }
 
 // Unexplained returns the part of a broker's utilization that its traffic does not explain, as a fraction, without what
-// is known to stay when its bundles leave. It is the same in the cautious model.
+// is known to stay when its bundles leave. It is the same in the upper view.
 func (m *Model) Unexplained(broker int) float64 {
 	return max(0, m.loose(broker)+m.accounts[broker].clients.CPU) * m.Weight[CPU] / m.Capacity[broker][CPU]
 }
 
-// Cautious returns a model for predictions that must not be too low: all unexplained CPU moves with the bundles, in
-// proportion to their load and clients, and only readings show a bundle to be cheap. Before any move, utilizations are
-// as in m.
-func (m *Model) Cautious() *Model {
+// Upper returns the view for predictions that must not be too low: all unexplained CPU moves with the bundles, in
+// proportion to their load and clients, and only readings show a bundle to be cheap. It has their demand alone, and
+// no limit that an earlier release has stored unverified. Before any move, utilizations are otherwise as in m.
+func (m *Model) Upper() *Model {
 	out := m.Clone()
 	if m.extra != nil {
 		return out
 	}
 	scale := *m.Scale
 	scale.Fixed, scale.Background = slices.Clone(m.Fixed), slices.Clone(m.Background)
-	scale.cpu, scale.cautious = slices.Clone(m.cpu), true
+	scale.cpu, scale.upper = slices.Clone(m.cpu), true
+	scale.Capacity = make([]Vector, len(m.Capacity))
+	scale.readCapacities()
 	out.Scale, out.extra, out.pools = &scale, make([]float64, len(m.snap.Bundles)), nil
 	weights := make([]float64, len(m.accounts))
+	for i := range out.accounts {
+		a := &out.accounts[i]
+		a.clients, a.catchUp = a.clients.Minus(a.catchUp), Traffic{}
+	}
 	for i := range out.extra {
 		b := &m.snap.Bundles[i]
 		if owner := m.snap.BrokerIndex(b.Owner); owner >= 0 && event.IsOrdinary(b.Name) {
@@ -76,35 +85,6 @@ func (m *Model) Cautious() *Model {
 		if scale.cpu[i].Uncertain = false; weight > 0 {
 			scale.Fixed[i][CPU] -= m.loose(i)
 			scale.Background[i] *= boolean(m.HostIsBusy(i))
-		}
-	}
-	return out
-}
-
-// ForDrain is Cautious, and also takes NIC usage from the traffic if brokers report less than a byte per byte. Such
-// reports predate the traffic, measure the wrong interface, or leave out clients on a broker's own host, who are remote
-// after a move. They stand if a capacity is expressed in them.
-func (m *Model) ForDrain() *Model {
-	out, least := m.Cautious(), quorumPrice(m.snap.History.WriteQuorum)
-	var received, fixed float64 // kbit/s; fixed is negative if the price is higher than the reports
-	for i := range m.latest {
-		if l := m.ObservedLimit(i); m.latest[i].guessedNIC || l.Value > 0 && l.Resource != CPU {
-			return out
-		}
-		received += least.cost(m.AllTraffic(i))[BandwidthIn]
-		fixed += m.Fixed[i][BandwidthIn]
-	}
-	if m.inPerByte/least.inPerByte+min(0, ratio(fixed, received)) > 1-notable {
-		return out
-	}
-	scale := *out.Scale
-	scale.nicPrice = nicPrice{inPerByte: least.inPerByte, outPerByte: max(m.outPerByte, least.outPerByte),
-		outPerByteIn: max(m.outPerByteIn, least.outPerByteIn)}
-	out.Scale, out.pools, scale.Fixed = &scale, nil, slices.Clone(scale.Fixed)
-	for i := range scale.Fixed {
-		before, now := m.Cost(m.AllTraffic(i)), scale.Cost(m.AllTraffic(i))
-		for r := BandwidthIn; r <= BandwidthOut; r++ {
-			scale.Fixed[i][r] = max(0, scale.Fixed[i][r]+before[r]-now[r])
 		}
 	}
 	return out

@@ -8,54 +8,48 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// sample is one broker's usage and the traffic that caused it.
-type sample struct {
-	ok           bool
-	unitless     bool   // the broker reports only an overall utilization, which stands in for CPU
-	guessedNIC   bool   // its NIC usage was converted from a percentage at a guessed speed
-	usage, limit Vector // a limit of 0 is unknown
-	measured     [Resources]bool
-	traffic      Traffic
-	background   bool    // some of its CPU was put down to the broker itself, which can be too much
-	nic          nicSums // the NIC usage and traffic that its NIC is judged by
+// report is one broker's usage and the traffic that caused it.
+type report struct {
+	ok              bool
+	unitless        bool   // the broker reports only an overall utilization, which stands in for CPU
+	guessedNIC      bool   // its NIC usage was converted from a percentage at a guessed speed
+	usage, capacity Vector // a capacity of 0 is unknown
+	measured        [Resources]bool
+	traffic         Traffic
+	background      bool    // some of its CPU was put down to the broker itself, which can be too much
+	nic             nicSums // the NIC usage and traffic that its NIC is judged by
 }
 
-// samplesOf reads the latest report of each broker.
-func samplesOf(snap *balance.Snapshot) []sample {
-	samples, nic := make([]sample, len(snap.Brokers)), impliedNIC(snap)
-	for i := range samples {
-		b, s := &snap.Brokers[i], &samples[i]
+// reportsOf reads the latest report of each broker.
+func reportsOf(snap *balance.Snapshot) []report {
+	reports, nic := make([]report, len(snap.Brokers)), impliedNIC(snap)
+	for i := range reports {
+		b, s := &snap.Brokers[i], &reports[i]
 		s.traffic, s.ok = Reported(b)
 		all, _ := b.Resources()
 		for r, u := range [Resources]event.ResourceUsage{all.CPU, all.BandwidthIn, all.BandwidthOut} {
 			if !valid(u.Limit) || significant(u.Limit) == 0 {
 				continue
 			}
-			s.limit[r] = u.Limit
+			s.capacity[r] = u.Limit
 			if valid(u.Usage) {
 				s.usage[r], s.measured[r] = u.Usage, true
 			}
 		}
-		if b.Estimated {
+		if s.guessedNIC = b.Estimated; b.Estimated {
 			s.inferBandwidth(nic)
 		}
-		if s.limit == (Vector{}) && b.Load != nil && valid(b.Load.WeightedMaxEMA) {
-			s.usage[CPU], s.limit[CPU], s.measured[CPU] = 100*b.Load.WeightedMaxEMA, 100, true
+		if s.capacity == (Vector{}) && b.Load != nil && valid(b.Load.WeightedMaxEMA) {
+			s.usage[CPU], s.capacity[CPU], s.measured[CPU] = 100*b.Load.WeightedMaxEMA, 100, true
 			s.unitless = true
 		}
 		s.nic = nicSumsOf(s.usage, s.traffic, UsageInterval(snap.Settings))
 	}
-	return samples
+	return reports
 }
 
 // noCPU is the percent of one core below which a broker has not measured yet: its first figure is a mean since 1970.
 const noCPU = 0.01
-
-// precedesMeasurement reports whether a broker has traffic, but no usage at all. A broker reports that from its start
-// until it has measured one whole interval.
-func (s *sample) precedesMeasurement() bool {
-	return s.measured[CPU] && s.usage[CPU] < noCPU && s.nic.usage() == Vector{} && s.traffic.Bytes() > 0
-}
 
 // percentOnly is the limit of a resource whose usage was estimated from a percentage.
 const percentOnly = 100
@@ -76,31 +70,28 @@ func impliedNIC(snap *balance.Snapshot) float64 {
 }
 
 // inferBandwidth converts percentages to kbit/s.
-func (s *sample) inferBandwidth(nic float64) {
+func (s *report) inferBandwidth(nic float64) {
 	for _, r := range [...]int{BandwidthIn, BandwidthOut} {
-		if s.limit[r] == percentOnly {
-			s.usage[r], s.limit[r] = s.usage[r]*nic/percentOnly, nic
-			s.guessedNIC = true
+		if s.capacity[r] == percentOnly {
+			s.usage[r], s.capacity[r] = s.usage[r]*nic/percentOnly, nic
 		}
 	}
 }
 
-// averaged returns a sample with the history's averages in place of the latest values, and without the CPU that is
-// attributed to bundles or to the host, or that readings refute.
-func averaged(s sample, h *load.BrokerHistory) sample {
-	s.usage, s.traffic = h.Usage, AverageTraffic(*h)
-	if h.NIC.Millis > 0 {
-		s.nic = nicSums(h.NIC)
-	} else { // the sums start from the averages, which are all that an earlier release has stored
-		s.nic = nicSumsOf(s.usage, s.traffic, s.nic.Millis)
+// averaged returns a report with the history's averages in place of the latest values, and without the CPU that is
+// attributed to bundles or to the host, or that readings refute. quorum is History.WriteQuorum.
+func averaged(s report, h *load.BrokerHistory, quorum float64) report {
+	s.usage, s.traffic, s.nic = h.Usage, AverageTraffic(*h), storedSums(s, h)
+	if !s.guessedNIC { // or its capacity is expressed in the same guess
+		s.nic = s.nic.judged(quorum)
 	}
 	s.background = h.Background > 0
 	s.usage[CPU] = max(0, s.usage[CPU]-h.Attributed-h.Background-h.CPU.Overpriced)
 	return s
 }
 
-// fixedUsage is the usage of a broker that no bundle accounts for, given its averaged sample.
-func fixedUsage(p *prices, average sample, latest *sample, h *load.BrokerHistory) (fixed Vector) {
+// fixedUsage is the usage of a broker that no bundle accounts for, given its averaged report.
+func fixedUsage(p *prices, average report, latest *report, h *load.BrokerHistory) (fixed Vector) {
 	usage, cost, now := average.nic.usage(), p.Cost(average.nic.traffic()), p.Cost(latest.traffic)
 	usage[CPU], cost[CPU] = average.usage[CPU], p.Cost(average.traffic)[CPU]
 	for r := range fixed {
@@ -127,11 +118,11 @@ func residual(usage, cost, costNow float64) float64 {
 // AverageTraffic is the traffic that a broker's averaged usage belongs to. It lags moves as that usage does.
 func AverageTraffic(h load.BrokerHistory) Traffic { return trafficFrom(h.Traffic) }
 
-func meanTraffic(samples []sample) Traffic {
+func meanTraffic(reports []report) Traffic {
 	sum, n := Traffic{}, 0.0
-	for i := range samples {
-		if samples[i].ok {
-			sum, n = sum.Plus(samples[i].traffic), n+1
+	for i := range reports {
+		if reports[i].ok {
+			sum, n = sum.Plus(reports[i].traffic), n+1
 		}
 	}
 	return sum.Times(ratio(1, n))

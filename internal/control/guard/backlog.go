@@ -1,0 +1,31 @@
+package guard
+
+import (
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
+)
+
+// largeBacklog keeps a bundle in place whose backlog would only make the clients of another broker wait instead.
+func (c *check) largeBacklog(d *plan.Decision) (plan.Reason, bool) {
+	backlog := c.backlogOf(d)
+	if backlog.Idle() || mustLeave(*d) || d.Action == plan.Split {
+		return pass()
+	}
+	t, _ := c.trafficOf(d)
+	to := c.receiver(d)
+	if to < 0 || c.model().UtilizationAt(to, c.carried(to).Plus(t).Plus(c.backlogs[to]).Plus(backlog)) <= 1 {
+		return pass()
+	}
+	return outcome.CostlyStays.Because(plan.S("why", "its backlog would make the clients of "+c.snap.Brokers[to].ID+
+		" wait")), true
+}
+
+// backlogOf returns the traffic with which the clients of a bundle would catch up after its move.
+func (c *check) backlogOf(d *plan.Decision) loadmodel.Traffic {
+	i := c.snap.BundleIndex(d.Bundle)
+	if i < 0 || c.snap.History == nil || c.snap.History.Brokers[d.Source].CatchUp.Until < c.snap.Now {
+		return loadmodel.Traffic{}
+	}
+	return c.model().Backlog(i)
+}

@@ -1,0 +1,191 @@
+package loadmodel
+
+import (
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// Whatever interrupts clients, their traffic is first below their demand and then above it. This file finds those
+// times, so that nothing that was measured in them is taken for demand.
+
+// Durations in ms.
+const (
+	// reconnectTime is how long clients can take to return after their broker or the storage has failed. They must first
+	// notice that, and then back off for up to a minute.
+	reconnectTime = 90_000
+	// longestHold is how long a bundle keeps its demand without any new measurement.
+	longestHold = 600_000
+)
+
+// followCatchUps extends the catch-up of each broker whose clients are cut off, wait, or still read a backlog.
+func (s *step) followCatchUps() {
+	now := s.snap.Now
+	seconds := float64(min(max(now-s.past.At, 0), reconnectTime)) / 1000
+	inOutage := s.outageAt != 0 && s.outageAt > s.past.At-ReportDelay/2
+	for i := range s.brokers {
+		b, c := &s.snap.Brokers[i], &s.brokers[i].CatchUp
+		cutOff := s.isLost(b.ID) && !s.earlierDemand(b.ID).Idle()
+		if s.outageAt != 0 {
+			c.Until = max(c.Until, s.outageAt+reconnectTime)
+		}
+		if cutOff || isStuck(b) {
+			c.Until = now + reconnectTime
+		}
+		if b.Delay.Confirmed() || c.Until != 0 && now-c.Until < ReportDelay && s.readsBacklog(i) {
+			c.Until = max(c.Until, now)
+		}
+		switch starved := b.Delay.Stalled || b.Delay.Cause == load.CauseStorage; {
+		case c.Until < now:
+			c.Unsent = 0
+		case inOutage, cutOff, starved && len(s.servedSince(i, 0)) == 0: // otherwise takeDemand counts it
+			c.Unsent += seconds * s.earlierDemand(b.ID).BytesIn
+		}
+	}
+}
+
+// isStuck reports whether some of a broker's topics stand still for a reason that is not its capacity. Their backlog
+// arrives when they are repaired, and their clients have backed off.
+func isStuck(b *balance.Broker) bool {
+	return b.Sweep != nil && len(b.Sweep.Stuck) > 0 || b.Delay.Cause == load.CauseApplication &&
+		slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Write >= delay.Hold })
+}
+
+// readsBacklog reports whether some of a broker's topics, or its last sample, deliver clearly more than is due.
+func (s *step) readsBacklog(broker int) bool {
+	b := &s.snap.Brokers[broker]
+	if slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.CatchingUp }) {
+		return true
+	}
+	var delivered, due float64
+	for name, t := range s.servedSince(broker, s.snap.Now-2*delay.Hold) {
+		if was := s.earlier(s.snap.BundleIndex(name)); was != nil {
+			delivered, due = delivered+t.BytesOut, due+demandAt(t, readingOf(was, s.past)).BytesOut
+		}
+	}
+	return delivered > mismatchFactor*due+IdleBytes
+}
+
+// earlierDemand returns the demand on a broker, by id, in the previous snapshot.
+func (s *step) earlierDemand(broker string) Traffic {
+	sum, known := s.demands[broker]
+	if i := s.before.BrokerIndex(broker); !known && i >= 0 {
+		for _, k := range s.before.Brokers[i].Bundles {
+			if b := &s.before.Bundles[k]; event.IsOrdinary(b.Name) {
+				sum = sum.Plus(adjustedReading(b, s.past).Traffic)
+			}
+		}
+		s.demands[broker] = sum
+	}
+	return sum
+}
+
+// CatchingUp reports whether a broker's clients are known to be behind, even if it is no longer blamed for that.
+func CatchingUp(snap *balance.Snapshot, broker int) bool {
+	b := &snap.Brokers[broker]
+	if snap.History == nil || snap.History.Brokers[b.ID].CatchUp.Until < snap.Now {
+		return false
+	}
+	return slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Since != 0 }) ||
+		slices.ContainsFunc(b.Bundles, func(i int) bool { return snap.History.Surges[snap.Bundles[i].Name].Backlog > 0 })
+}
+
+// isLost reports whether a broker has left or does not answer.
+func (s *step) isLost(broker string) bool {
+	i := s.snap.BrokerIndex(broker)
+	return broker != "" && (i < 0 || s.snap.Brokers[i].Stale.Code == cluster.StaleNoAnswer.ID)
+}
+
+// noteUnseenLosses takes in the brokers that left between an adopted history and the snapshots of this process. Nothing
+// shows where their bundles went.
+func (s *step) noteUnseenLosses() {
+	for id, b := range s.past.Brokers {
+		if s.snap.BrokerIndex(id) < 0 && s.before.BrokerIndex(id) < 0 && !AverageTraffic(b).Idle() {
+			s.noteOrphan(-1, AverageTraffic(b))
+		}
+	}
+}
+
+// noteOrphan takes in that a bundle that may be busy has left a lost broker. If its new owner is -1, any broker can be
+// serving it.
+func (s *step) noteOrphan(to int, demand Traffic) {
+	s.h.OrphanedAt, s.h.Revision = s.snap.Now, s.past.Revision+1
+	unsent := demand.BytesIn * reconnectTime / 1000
+	if to >= 0 {
+		s.interrupt(to, reconnectTime, unsent)
+		if s.isCalm(to) {
+			s.brokers[to].Delay.ReceivedAt = s.snap.Now
+		}
+		return
+	}
+	s.strayOrphans = true
+	for i := range s.brokers {
+		s.interrupt(i, reconnectTime, unsent/float64(len(s.brokers)))
+	}
+}
+
+// passOnCatchUp takes in that a bundle has moved, together with its part of what the producers of its source have not
+// sent. from can be -1.
+func (s *step) passOnCatchUp(bundle string, demand Traffic, from, to int) {
+	if to < 0 || !event.IsOrdinary(bundle) {
+		return
+	}
+	if from >= 0 && (s.brokers[from].CatchUp.Until == s.past.At || s.brokers[from].CatchUp.Unsent > 0) {
+		id, source := s.snap.Brokers[from].ID, &s.brokers[from].CatchUp
+		unsent := s.past.Brokers[id].CatchUp.Unsent * min(1, ratio(demand.BytesIn, s.earlierDemand(id).BytesIn))
+		source.Unsent = max(0, source.Unsent-unsent)
+		s.interrupt(to, delay.ReceiveTime, unsent)
+	} else if s.brokers[to].Delay.ReceivedAt == s.snap.Now {
+		s.interrupt(to, delay.ReceiveTime, 0)
+	}
+}
+
+// interrupt lets a broker's catch-up last for at least so many more ms.
+func (s *step) interrupt(broker int, millis int64, unsent float64) {
+	c := &s.brokers[broker].CatchUp
+	c.Until, c.Unsent = max(c.Until, s.snap.Now+millis), c.Unsent+unsent
+}
+
+// outgrown reports whether a broker's queues grow because its clients ask for more, and not to make up for a fault.
+func outgrown(b *balance.Broker, c load.CatchUp, now int64) bool {
+	return delay.Growing(b) && c.Unsent == 0 && c.Until <= now
+}
+
+func (s *step) outgrown(broker int) bool {
+	return outgrown(&s.snap.Brokers[broker], s.brokers[broker].CatchUp, s.snap.Now)
+}
+
+// distorted reports whether a broker's report can cover a catch-up. Its usage and its traffic have separate timers.
+func distorted(h *load.BrokerHistory, now, interval int64) bool {
+	return h.CatchUp.Until != 0 && now-h.CatchUp.Until < 2*interval
+}
+
+func (s *step) distorted(broker int) bool {
+	return distorted(&s.brokers[broker], s.snap.Now, UsageInterval(s.snap.Settings))
+}
+
+// coversCatchUp reports whether a broker's bundle statistics from a time in Unix ms can cover its catch-up.
+func (s *step) coversCatchUp(broker int, measured int64) bool {
+	until := s.brokers[broker].CatchUp.Until
+	return until != 0 && measured-Interval(s.snap.Settings)-ReportDelay/2 < until
+}
+
+// sampleCoversCatchUp is the same for its sample, which began at a time in Unix ms. While clients may still be
+// reconnecting, a sample counts if nothing suggests that they are behind.
+func (s *step) sampleCoversCatchUp(broker int, began int64) bool {
+	h := &s.brokers[broker]
+	return began < h.CatchUp.Until && (h.CatchUp.Until <= s.snap.Now || s.snap.Brokers[broker].Delay.Suspected() ||
+		s.snap.Now-h.Delay.ReceivedAt < catchUpTime || needsSample(s.snap, s.h, broker))
+}
+
+// hasUnseenClients reports whether a broker can be serving clients that its statistics, and hence its samples, still
+// lack: those of orphans, or those that a failing broker has held back, by their connections or their lookups.
+func (s *step) hasUnseenClients(broker int) bool {
+	lately := func(at int64) bool { return at != 0 && s.snap.Now-at < SettlingTime(s.snap.Settings) }
+	return lately(s.h.OrphanedAt) ||
+		lately(s.brokers[broker].Delay.ReceivedAt) && slices.ContainsFunc(s.brokers, s.justFailed)
+}

@@ -1,0 +1,103 @@
+package loadmodel_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+)
+
+// delivers sets the outbound rates of a broker's sample to a multiple of the inbound ones.
+func delivers(times float64) func(*balance.Broker) {
+	return func(b *balance.Broker) {
+		for name, r := range b.Sample.Windows[0].Bundles {
+			b.Sample.Windows[0].Bundles[name] = [3]float64{r[0], times * r[0], r[2]}
+			b.Waits = append(b.Waits, load.TopicWait{Bundle: name, Delivery: b.Delay.Wait, Since: b.Delay.Since})
+		}
+	}
+}
+
+func TestABacklogCountsOnlyWhileItsReliefIsDue(t *testing.T) {
+	r := newNICRig(50)
+	m := loadmodel.Of(r.waits(0, 200_000, map[int]float64{0: 12.5, 1: 12.5}, delivers(3)))
+	if m.Relief(0) != load.ReliefDue {
+		t.Fatalf("two bundles share a long backlog, but the relief is %q", m.Relief(0))
+	}
+	near(t, "MB/s that it delivers", m.Bundle(0).BytesOut/1e6, 37.5)
+	near(t, "MB/s that it asks for", m.Upper().Bundle(0).BytesOut/1e6, 12.5)
+	r.Bundles[0].Owner = r.Bundles[2].Owner
+	near(t, "MB/s on its new owner", loadmodel.Of(r.run(5)).Bundle(0).BytesOut/1e6, 12.5)
+}
+
+func TestStatisticsOfACatchUpAreNoDemand(t *testing.T) {
+	r := newNICRig(50)
+	r.tracker.NoteOutage(r.Now)
+	r.scale(3)
+	near(t, "MB/s just afterwards", loadmodel.Of(r.probed(2*time.Minute, nil)).Bundle(0).BytesIn/1e6, 12.5)
+	near(t, "MB/s once it has lasted", loadmodel.Of(r.probed(time.Minute, nil)).Bundle(0).BytesIn/1e6, 37.5)
+}
+
+func TestOnlyGrowthMakesAClusterFull(t *testing.T) {
+	for name, c := range map[string]struct {
+		cause        load.Cause
+		growth       float64
+		outage, full bool
+	}{
+		"traffic has grown":            {load.CauseLink, 2, false, true},
+		"the network is slow":          {load.CauseLink, 1, false, false},
+		"the bookies are slow":         {load.CauseStorage, 2, false, false},
+		"clients resend after a fault": {load.CauseLink, 2, true, false},
+	} {
+		r := newNICRig(50)
+		if c.outage {
+			r.tracker.NoteOutage(r.Now)
+		}
+		r.Now += 5000
+		snap := r.Snapshot()
+		for i := range snap.Brokers {
+			b := &snap.Brokers[i]
+			b.Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 10_000, Probe: 1, Wait: 3000, Cause: c.cause,
+				Shared: true}
+			b.Waits = []load.TopicWait{{Rate: 1e6, Growth: c.growth, Delivery: 3000, Since: r.Now - 10_000}}
+		}
+		r.tracker.Observe(snap)
+		if short := loadmodel.Of(snap).Shortage(-1); loadmodel.Full(snap) != c.full || (short.Missing > 0) != c.full {
+			t.Errorf("%s: full is %v, and the shortage %+v", name, loadmodel.Full(snap), short)
+		}
+	}
+}
+
+func TestAFullCPUDecidesTheCause(t *testing.T) {
+	for _, cause := range []load.Cause{load.CauseLink, load.CauseStorage, load.CauseUnknown} {
+		snap := newNICRig(50).waits(0, 2000, map[int]float64{0: 20, 1: 20}, func(b *balance.Broker) {
+			b.Delay.Cause, b.Delay.Shared, b.Load.CPU.Usage = cause, cause == load.CauseStorage, b.Load.CPU.Limit
+		})
+		if h := snap.History.Brokers[snap.Brokers[0].ID].Delay; h.Episode.Cause != load.CauseCPU ||
+			h.Relief != load.ReliefDue || h.Limit.Resource != loadmodel.CPU {
+			t.Errorf("the readings blame %q, and the model concludes %+v", cause, h)
+		}
+	}
+}
+
+func TestNoBrokerIsAdvisedForATopicThatNoneCouldCarry(t *testing.T) {
+	for topics, missing := range map[int64]bool{1: false, 20: true} {
+		r := newNICRig(50)
+		r.Add("t/runaway", 0, 600, topics)
+		if short := loadmodel.Of(r.run(300)).Shortage(-1); (short.Missing > 0) != missing {
+			t.Errorf("with %d topics, the shortage is %+v", topics, short)
+		}
+	}
+}
+
+func TestAPresumedLinkFollowsTheSizeOfTheHost(t *testing.T) {
+	r := newNICRig(20)
+	r.Cores[1] /= 2
+	measured := r.relieve(0, 12, nil)
+	m := loadmodel.Of(r.probed(time.Minute, nil))
+	if half := m.ObservedLimit(1).Value; half >= measured.Value || m.ObservedLimit(2).Value < measured.Value {
+		t.Errorf("from %v, the limits of a smaller and an equal host are %v and %v", measured.Value, half,
+			m.ObservedLimit(2).Value)
+	}
+}

@@ -1,0 +1,148 @@
+package loadmodel
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/delay"
+)
+
+// fullLife is how long, in ms, a cluster counts as full while no readings say whether it still is.
+const fullLife = 60_000
+
+// followFullness decides whether the cluster is full, whatever capacity its brokers report. It becomes so when traffic
+// has grown, and most brokers are blamed for not following it. Full links also slow down writes and hide from probes,
+// so from then on any wait counts, until the traffic falls.
+func (s *step) followFullness() {
+	was := s.past.FullAt != 0 && s.snap.Now-s.past.FullAt < fullLife
+	var busy, short, relieved int
+	for i := range s.brokers {
+		b := &s.snap.Brokers[i]
+		if !s.latest[i].ok || s.accounts()[i].clients.Idle() && !b.Delay.Confirmed() {
+			continue
+		}
+		grown, known := delay.Grown(b)
+		waits := slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Since != 0 })
+		switch busy++; {
+		case grown && (was && waits || s.outgrown(i) && b.Delay.Cause.OfBroker() && !b.Delay.Stalled):
+			short++
+		case known:
+			relieved++
+		}
+	}
+	switch {
+	case s.delays.Off:
+		s.h.FullAt = 0
+	case 2*short > busy:
+		s.h.FullAt = s.snap.Now
+	case !was || 2*relieved > busy:
+		s.h.FullAt = 0
+	}
+	if was != (s.h.FullAt != 0) {
+		s.h.Revision = s.past.Revision + 1
+	}
+}
+
+// Full reports whether most brokers of a snapshot cannot follow traffic that has grown.
+func Full(snap *balance.Snapshot) bool { return snap.History != nil && snap.History.FullAt != 0 }
+
+// Shortage is how far the demand exceeds the serving brokers. The zero value means that it is not known to.
+type Shortage struct {
+	Utilization float64 // if they divided it perfectly, as a fraction
+	Missing     int     // how many more like the largest would keep them below the overload threshold
+}
+
+// Shortage is the only source of advice to add brokers. It judges the upper view of all brokers, or of one's pool if
+// that is not -1. A topic that no broker could carry is left out, because another one would not help.
+func (m *Model) Shortage(pool int) Shortage {
+	if m.InDoubt() {
+		return Shortage{}
+	}
+	u := m.Upper()
+	var serving []int
+	var total Traffic
+	for i := range u.accounts {
+		inPool := pool < 0 || u.Pool(i) == pool
+		if inPool {
+			total = total.Plus(u.accounts[i].clients)
+		}
+		if inPool && u.serves(i) {
+			serving = append(serving, i)
+		}
+	}
+	if len(serving) == 0 {
+		return Shortage{}
+	}
+	total = total.Minus(u.runaways(serving))
+	utilization, missing := u.balanced(serving, total)
+	switch {
+	case Full(m.snap):
+		return Shortage{max(utilization, 1), max(missing, 1)}
+	case utilization > m.Threshold:
+		return Shortage{utilization, max(missing, 1)}
+	}
+	return Shortage{}
+}
+
+// InDoubt reports whether the cluster's size cannot be judged now. Either a capacity rests on one delay that no relief
+// has verified yet, or the usage of a broker includes a catch-up. A cluster that is Full leaves no doubt.
+func (s *Scale) InDoubt() bool {
+	for i := 0; i < len(s.snap.Brokers) && !Full(s.snap); i++ {
+		b := &s.snap.Brokers[i]
+		h, now := s.snap.History.Brokers[b.ID], s.snap.Now
+		l := h.Delay.Limit
+		onTrial := l.Kind == load.LimitCurrent && (l.Reported == 0 || l.Value < clearly*l.Reported)
+		catchUp := h.CatchUp.Until != 0 && now-h.CatchUp.Until < averagedOver && !outgrown(b, h.CatchUp, now)
+		if onTrial || catchUp || s.restsOnNoRelief(i, l) {
+			return true
+		}
+	}
+	return false
+}
+
+// runaways adds up the bundles of some brokers that have one topic, and that overload the largest. So can one that is
+// held back by a smaller broker.
+func (m *Model) runaways(brokers []int) (sum Traffic) {
+	largest := slices.MaxFunc(brokers, func(a, b int) int { return cmp.Compare(m.Size(a), m.Size(b)) })
+	for i := range m.snap.Bundles {
+		owner, judge := m.Owner(i), largest
+		if m.readings.Of(i).Topics != 1 || !slices.Contains(brokers, owner) {
+			continue
+		}
+		if m.snap.History.Surges[m.snap.Bundles[i].Name].AtLeast {
+			judge = owner
+		}
+		if t := m.Bundle(i); m.LoadAt(judge, t) > m.Threshold {
+			sum = sum.Plus(t)
+		}
+	}
+	return sum
+}
+
+// balanced returns the utilization of some brokers if they divided some client traffic perfectly, and how many more
+// like the largest it takes to stay below the overload threshold. None is missing if more of them would not help.
+func (m *Model) balanced(brokers []int, total Traffic) (utilization float64, missing int) {
+	base := func(b int) Vector {
+		v := m.Cost(m.accounts[b].other)
+		for r := range v {
+			v[r] += m.Fixed[b][r]
+		}
+		return v
+	}
+	fits, largest, mean := 0.0, 0.0, 0.0
+	for _, b := range brokers {
+		x := m.fit(b, base(b), m.Cost(total), m.Threshold)
+		fits, largest = fits+x, max(largest, x)
+		mean += m.UtilizationAt(b, m.accounts[b].other) / float64(len(brokers))
+	}
+	if utilization = m.level(brokers, total, base); utilization == 0 {
+		return mean, 0
+	}
+	if fits < 1 {
+		missing = int(math.Ceil(min(ratio(1-fits, largest), math.MaxInt32) - 1e-9))
+	}
+	return utilization, missing
+}

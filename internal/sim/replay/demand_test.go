@@ -1,0 +1,107 @@
+package replay
+
+import (
+	"math"
+	"testing"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/sizing"
+	"github.com/ballast-lb/ballast/internal/status"
+)
+
+// These recordings are of release 1.3.0 on three real brokers, which are at 45% of 12.5 Mbit/s unless noted. This build
+// derives the load again. What was read, the judgment of the probes and the moves stay as they were recorded.
+
+// during calls check for the snapshots of a recording between two times, in seconds from its start.
+func during(t *testing.T, dir string, from, to int64, check func(second int64, snap *balance.Snapshot)) {
+	t.Helper()
+	snapshots, checked := recordedSnapshots(t, dir), 0
+	tracker := loadmodel.Tracker{Delays: loadmodel.DelayRules{Sampled: true,
+		Copies: snapshots[len(snapshots)-1].History.WriteQuorum}}
+	for _, snap := range snapshots {
+		tracker.Observe(snap)
+		if second := (snap.Now - snapshots[0].Now) / 1000; second >= from && second <= to {
+			check(second, snap)
+			checked++
+		}
+	}
+	if checked == 0 {
+		t.Fatalf("%s has no observation from %ds to %ds", dir, from, to)
+	}
+}
+
+// One topic asked for more than a link from 80s to 260s, and was then alone with a backlog of 78s.
+func TestABacklogThatIsAloneCallsForNoRelief(t *testing.T) {
+	const dir, owner, linkKbit = "testdata/demand/runaway", 1, 12_500
+	during(t, dir, 110, 400, func(second int64, snap *balance.Snapshot) {
+		m := loadmodel.Of(snap)
+		if short := m.Shortage(-1); short.Missing > 0 || m.Utilization(owner) > 1.6 {
+			t.Errorf("at %ds, the owner is at %.2f, and the shortage is %+v", second, m.Utilization(owner), short)
+		}
+		if second >= 270 && m.Relief(owner) == load.ReliefDue {
+			t.Errorf("at %ds, the backlog is to move", second)
+		}
+		if l := m.ObservedLimit(owner); math.Abs(l.Value/linkKbit-1) > 0.2 {
+			t.Errorf("at %ds, the limit is %+v", second, l)
+		}
+	})
+}
+
+// All traffic was 112% of every link from 80s to 200s, and the brokers reported 10 Gbit/s.
+func TestAFullClusterIsNamedThroughout(t *testing.T) {
+	const dir = "testdata/demand/full"
+	var sizer status.Sizer
+	during(t, dir, 110, 198, func(second int64, snap *balance.Snapshot) {
+		l := status.LoadOf(&engine.Cycle{At: snap.Now, Snapshot: snap})
+		count, verdict := sizer.Next(l, sizing.Goal{Target: 0.7}), l.Summary().Verdict
+		if !loadmodel.Full(snap) || l.Balance != status.Overloaded || count == nil || count.Brokers <= 3 {
+			t.Errorf("at %ds, the verdict is %q, and the count is %+v", second, verdict, count)
+		}
+		for _, x := range l.Overloads() {
+			if x.Remedy.Code != "OVERLOAD_CLUSTER_FULL" {
+				t.Errorf("at %ds, the alert of %s says %s", second, x.Broker, x.Remedy)
+			}
+		}
+		for i, b := range snap.Brokers {
+			if cause := delay.CauseOf(snap, i); b.Delay.Confirmed() && cause != load.CauseLink {
+				t.Errorf("at %ds, the cause on %s is %s", second, b.ID, cause)
+			}
+		}
+	})
+	during(t, dir, 215, 400, func(second int64, snap *balance.Snapshot) {
+		if short := loadmodel.Of(snap).Shortage(-1); short.Missing > 0 {
+			t.Errorf("at %ds, the shortage is still %+v", second, short)
+		}
+	})
+}
+
+// The reports after a lost host showed 572%, and those after the repair of stuck topics 300%.
+func TestACatchUpThatIsOverIsNoOverload(t *testing.T) {
+	for dir, until := range map[string]int64{"testdata/lost-host": 300, "testdata/demand/stuck": 366} {
+		during(t, dir, 0, until, func(second int64, snap *balance.Snapshot) {
+			m := loadmodel.Of(snap)
+			for i, id := range snap.BrokerIDs() {
+				if m.Overloaded(i) || m.Shortage(-1).Missing > 0 {
+					t.Errorf("%s, at %ds: %s is at %.2f", dir, second, id, m.Utilization(i))
+				}
+			}
+		})
+	}
+}
+
+// All three brokers were at over 80% of links of 50 Mbit/s, of which only one had been measured.
+func TestPresumedLimitsCloseTheGate(t *testing.T) {
+	during(t, "testdata/demand/gate", 124, 138, func(second int64, snap *balance.Snapshot) {
+		gate := drain.Facts{Snapshot: snap, Policies: engine.PolicyView(snap)}
+		for _, id := range snap.BrokerIDs() {
+			if len(gate.NoRoom(id)) == 0 {
+				t.Errorf("at %ds, the others are said to have room for %s", second, id)
+			}
+		}
+	})
+}
