@@ -71,11 +71,18 @@ func (r *linkRig) scenarios() (all []scenario) {
 	} else if r.balancer == "Ballast" {
 		all = r.disturbances()
 	}
+	overstated := r.balancer == "Ballast" && r.shape == "10G"
+	if overstated { // before any link is known
+		all = append(all, scenario{"full-cluster", r.fullCluster})
+	}
 	surges("surge-110", 1.1, harness.DeepQueue)
 	surges("surge-140", 1.4, harness.DeepQueue)
 	if r.shape != "many" {
 		surges("drops-110", 1.1, harness.ShortQueue)
 		surges("drops-140", 1.4, harness.ShortQueue)
+	}
+	if overstated {
+		all = append(all, scenario{"runaway", r.runaway})
 	}
 	if r.shape == "true" {
 		all = append(all, scenario{"link-falls", func(t *testing.T) { r.linkFalls(t, next) }})
