@@ -86,6 +86,9 @@ func withDeadline(cmd *cobra.Command, limit time.Duration, run func() error) err
 	if cmd.Flags().Lookup("timeout") != nil {
 		advice += ", or raise --timeout"
 	}
+	if left := leftUndecided(cmd); left != "" {
+		advice = left + "; " + advice
+	}
 	cmd.SetContext(ctx)
 	err := run()
 	if _, printed := errors.AsType[exitCode](err); err != nil && !printed && timedOut(ctx) {

@@ -35,6 +35,17 @@ func runsUntilStopped(cmd *cobra.Command) bool {
 	return false
 }
 
+// leftUndecided says what a command that acts in one step may have left if it is cut short, or is "" for any other.
+func leftUndecided(cmd *cobra.Command) string {
+	switch {
+	case cmd.Name() == "release":
+		return "built-in shedding may still be disabled"
+	case slices.Contains(actsAtOnce, cmd.Name()), flagIsSet(cmd, "detach"):
+		return "the command may have reached the leader; see ballast log --kind command"
+	}
+	return ""
+}
+
 // afterSignal returns the result of a command that ended with err after a signal: nil for a clean stop, and otherwise
 // an error that says what was left and how to resume.
 func afterSignal(cmd *cobra.Command, err error) error {
@@ -49,10 +60,8 @@ func afterSignal(cmd *cobra.Command, err error) error {
 		return err
 	case errors.As(err, &known):
 		left = known.Left
-	case cmd.Name() == "release":
-		left = "built-in shedding may still be disabled"
-	case slices.Contains(actsAtOnce, cmd.Name()), flagIsSet(cmd, "detach"):
-		left = "the command may have reached the leader; see ballast log --kind command"
+	case leftUndecided(cmd) != "":
+		left = leftUndecided(cmd)
 	case flagIsSet(cmd, "execute"):
 		left = "the operation did not finish; run it without --execute to see what remains"
 	default:
