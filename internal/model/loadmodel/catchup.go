@@ -33,7 +33,7 @@ func (s *step) followCatchUps() {
 		if s.outageAt != 0 {
 			c.Until = max(c.Until, s.outageAt+reconnectTime)
 		}
-		if cutOff || isStuck(b) {
+		if cutOff || s.isStuck(b) {
 			c.Until = now + reconnectTime
 		}
 		if b.Delay.Confirmed() || c.Until != 0 && now-c.Until < ReportDelay && s.readsBacklog(i) {
@@ -48,11 +48,23 @@ func (s *step) followCatchUps() {
 	}
 }
 
-// isStuck reports whether some of a broker's topics stand still for a reason that is not its capacity. Their backlog
-// arrives when they are repaired, and their clients have backed off.
-func isStuck(b *balance.Broker) bool {
-	return b.Sweep != nil && len(b.Sweep.Stuck) > 0 || b.Delay.Cause == load.CauseApplication &&
-		slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Write >= delay.Hold })
+// isStuck reports whether some of a broker's topics have lately stopped for a reason that is not its capacity, or have
+// just been repaired. Their backlog arrives when their clients have backed off. One that stays stuck changes nothing.
+func (s *step) isStuck(b *balance.Broker) bool {
+	stuck := func(b *balance.Broker) (since []int64) {
+		for i := 0; b.Sweep != nil && i < len(b.Sweep.Stuck); i++ {
+			since = append(since, b.Sweep.Stuck[i].Since)
+		}
+		for _, w := range b.Waits {
+			if w.Write >= delay.Hold && b.Delay.Cause == load.CauseApplication {
+				since = append(since, w.Since)
+			}
+		}
+		return since
+	}
+	now, was := stuck(b), s.before.BrokerIndex(b.ID)
+	return len(now) > 0 && s.snap.Now-slices.Max(now) < longestHold/2 ||
+		was >= 0 && len(now) < len(stuck(&s.before.Brokers[was]))
 }
 
 // readsBacklog reports whether some of a broker's topics, or its last sample, deliver clearly more than is due.
@@ -62,9 +74,10 @@ func (s *step) readsBacklog(broker int) bool {
 		return true
 	}
 	var delivered, due float64
-	for name, t := range s.servedSince(broker, s.snap.Now-2*delay.Hold) {
-		if was := s.earlier(s.snap.BundleIndex(name)); was != nil {
-			delivered, due = delivered+t.BytesOut, due+demandAt(t, readingOf(was, s.past)).BytesOut
+	served := s.servedSince(broker, s.snap.Now-2*delay.Hold)
+	for _, i := range b.Bundles {
+		if t, ok := served[s.snap.Bundles[i].Name]; ok && s.earlier(i) != nil {
+			delivered, due = delivered+t.BytesOut, due+demandAt(t, readingOf(s.earlier(i), s.past)).BytesOut
 		}
 	}
 	return delivered > mismatchFactor*due+IdleBytes

@@ -1,6 +1,7 @@
 package loadmodel_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -14,7 +15,7 @@ func delivers(times float64) func(*balance.Broker) {
 	return func(b *balance.Broker) {
 		for name, r := range b.Sample.Windows[0].Bundles {
 			b.Sample.Windows[0].Bundles[name] = [3]float64{r[0], times * r[0], r[2]}
-			b.Waits = append(b.Waits, load.TopicWait{Bundle: name, Delivery: b.Delay.Wait, Since: b.Delay.Since})
+			b.Waits = append(b.Waits, load.TopicWait{Bundle: name, Rate: r[0], Delivery: b.Delay.Wait, Since: b.Delay.Since})
 		}
 	}
 }
@@ -43,12 +44,14 @@ func TestOnlyGrowthMakesAClusterFull(t *testing.T) {
 	for name, c := range map[string]struct {
 		cause        load.Cause
 		growth       float64
+		topics       int // that wait on each broker
 		outage, full bool
 	}{
-		"traffic has grown":            {load.CauseLink, 2, false, true},
-		"the network is slow":          {load.CauseLink, 1, false, false},
-		"the bookies are slow":         {load.CauseStorage, 2, false, false},
-		"clients resend after a fault": {load.CauseLink, 2, true, false},
+		"traffic has grown":            {load.CauseLink, 2, 2, false, true},
+		"single topics have grown":     {load.CauseLink, 2, 1, false, false},
+		"the network is slow":          {load.CauseLink, 1, 2, false, false},
+		"the bookies are slow":         {load.CauseStorage, 2, 2, false, false},
+		"clients resend after a fault": {load.CauseLink, 2, 2, true, false},
 	} {
 		r := newNICRig(50)
 		if c.outage {
@@ -60,7 +63,8 @@ func TestOnlyGrowthMakesAClusterFull(t *testing.T) {
 			b := &snap.Brokers[i]
 			b.Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 10_000, Probe: 1, Wait: 3000, Cause: c.cause,
 				Shared: true}
-			b.Waits = []load.TopicWait{{Rate: 1e6, Growth: c.growth, Delivery: 3000, Since: r.Now - 10_000}}
+			wait := load.TopicWait{Rate: 1e6, Growth: c.growth, Delivery: 3000, Since: r.Now - 10_000}
+			b.Waits = slices.Repeat([]load.TopicWait{wait}, c.topics)
 		}
 		r.tracker.Observe(snap)
 		if short := loadmodel.Of(snap).Shortage(-1); loadmodel.Full(snap) != c.full || (short.Missing > 0) != c.full {
@@ -100,4 +104,46 @@ func TestAPresumedLinkFollowsTheSizeOfTheHost(t *testing.T) {
 		t.Errorf("from %v, the limits of a smaller and an equal host are %v and %v", measured.Value, half,
 			m.ObservedLimit(2).Value)
 	}
+}
+
+func TestOneBusyBrokerBesideIdleOnesIsNoFullCluster(t *testing.T) {
+	r := newNICRig(0.01)
+	snap := r.waits(0, 3000, map[int]float64{0: 20, 1: 20}, delivers(0.5), func(b *balance.Broker) {
+		b.Waits[0].Growth, b.Waits[1].Growth = 100, 100
+	})
+	if loadmodel.Full(snap) {
+		t.Error("the cluster is called full")
+	}
+}
+
+func TestNoDoubtLastsForever(t *testing.T) {
+	for name, change := range map[string]func(b *balance.Broker, since int64){
+		"a topic stays stuck": func(b *balance.Broker, since int64) {
+			b.Sweep = &load.Sweep{Stuck: []load.StuckTopic{{Since: since}}}
+		},
+		"a fault leaves a broker overloaded": func(b *balance.Broker, since int64) {
+			b.Delay, b.Waits = fullLink(since, 3000), []load.TopicWait{{Write: 3000}, {Write: 3000}}
+		},
+	} {
+		r := newNICRig(50)
+		since := r.Now
+		r.tracker.NoteOutage(since)
+		for seconds := 5; seconds <= 600; seconds += 5 {
+			r.Now += 5000
+			snap := r.Snapshot()
+			change(&snap.Brokers[0], since)
+			r.tracker.Observe(snap)
+			if doubt := loadmodel.NewScale(snap).InDoubt(); seconds == 60 && !doubt || seconds == 600 && doubt {
+				t.Errorf("%s: after %ds, the doubt is %v", name, seconds, doubt)
+			}
+		}
+	}
+}
+
+func TestNewSubscriptionsAreDemandEvenInADelay(t *testing.T) {
+	r := newNICRig(50)
+	r.waits(0, 3000, nil)
+	stats := &r.Bundles[0].Stats
+	stats.MsgThroughputOut, stats.ConsumerCount = 3*stats.MsgThroughputOut, 3*stats.ConsumerCount+3
+	near(t, "MB/s that it delivers", loadmodel.Of(r.waits(0, 3000, nil)).Upper().Bundle(0).BytesOut/1e6, 37.5)
 }

@@ -30,7 +30,11 @@ func (s *step) takeDemand(p *prices, broker int, served map[string]Traffic) {
 	mayFall := !held && c.Until <= s.snap.Now
 	sent, asked := s.received(broker, served)
 	brought := (b.Delay.Wait - float64(s.snap.Now-s.brokers[broker].Delay.ReceivedAt)) / 1000 // with its new bundles
-	c.Unsent = max(0, c.Unsent+(asked-sent)*lastWindow(b), boolean(held)*brought*asked)
+
+	if sent < clearly*asked || sent > asked { // a smaller shortfall is the noise of a sample
+		c.Unsent += (asked - sent) * lastWindow(b)
+	}
+	c.Unsent = max(0, c.Unsent, boolean(held)*brought*asked)
 	if mayFall && clearly*sent < asked {
 		c.Unsent = 0 // producers have nothing left
 	}
@@ -56,16 +60,17 @@ func (s *step) takeDemand(p *prices, broker int, served map[string]Traffic) {
 
 // boundedBacklog corrects the estimate of a bundle's backlog by the waits of its topics, if any was checked.
 func boundedBacklog(bytes float64, demand Traffic, owner *balance.Broker, bundle string) float64 {
-	longest := -1.0
+	checked, waits := false, false
 	for _, w := range owner.Waits {
 		if w.Bundle == bundle {
-			longest = max(longest, w.Write+w.Longest)
+			checked, waits = true, waits || w.Write+w.Delivery > 0
+			bytes = max(bytes, w.Rate*fanOut(Reading{Traffic: demand})*delay.Wait(w, false)/1000)
 		}
 	}
-	if longest == 0 {
+	if checked && !waits {
 		return 0
 	}
-	return max(0, bytes, demand.BytesOut*longest/1000)
+	return max(0, bytes)
 }
 
 // backlogOf describes the backlog of a broker's sampled bundles. It shrinks if they deliver more than their demand, and

@@ -18,32 +18,44 @@ const fullLife = 60_000
 // so from then on any wait counts, until the traffic falls.
 func (s *step) followFullness() {
 	was := s.past.FullAt != 0 && s.snap.Now-s.past.FullAt < fullLife
-	var busy, short, relieved int
+	var serving, short, relieved int
 	for i := range s.brokers {
 		b := &s.snap.Brokers[i]
-		if !s.latest[i].ok || s.accounts()[i].clients.Idle() && !b.Delay.Confirmed() {
+		if !s.latest[i].ok {
 			continue
 		}
 		grown, known := delay.Grown(b)
-		waits := slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Since != 0 })
-		switch busy++; {
-		case grown && (was && waits || s.outgrown(i) && b.Delay.Cause.OfBroker() && !b.Delay.Stalled):
+		switch serving++; {
+		case was && !known && delay.Growing(b): // a new leader has not seen the usual traffic
 			short++
-		case known:
+		case grown && severalWait(b) && (was || s.outgrown(i) && b.Delay.Cause.OfBroker() && !b.Delay.Stalled):
+			short++
+		case known, s.accounts()[i].clients.Idle():
 			relieved++
 		}
 	}
 	switch {
 	case s.delays.Off:
 		s.h.FullAt = 0
-	case 2*short > busy:
+	case 2*short > serving:
 		s.h.FullAt = s.snap.Now
-	case !was || 2*relieved > busy:
+	case !was || 2*relieved >= serving:
 		s.h.FullAt = 0
 	}
 	if was != (s.h.FullAt != 0) {
 		s.h.Revision = s.past.Revision + 1
 	}
+}
+
+// severalWait reports whether a broker may be keeping more than one topic waiting. More brokers cannot help just one.
+func severalWait(b *balance.Broker) bool {
+	waiting := 0
+	for _, w := range b.Waits {
+		if delay.Wait(w, b.Delay.Confirmed()) >= delay.Noticeable {
+			waiting++
+		}
+	}
+	return waiting > 1
 }
 
 // Full reports whether most brokers of a snapshot cannot follow traffic that has grown.
@@ -88,7 +100,8 @@ func (m *Model) Shortage(pool int) Shortage {
 }
 
 // InDoubt reports whether the cluster's size cannot be judged now. Either a capacity rests on one delay that no relief
-// has verified yet, or the usage of a broker includes a catch-up. A cluster that is Full leaves no doubt.
+// has verified yet, or the usage of a broker includes a catch-up. Neither is in doubt once several topics have waited
+// longer than reports take to cover that, or if the cluster is Full.
 func (s *Scale) InDoubt() bool {
 	for i := 0; i < len(s.snap.Brokers) && !Full(s.snap); i++ {
 		b := &s.snap.Brokers[i]
@@ -96,7 +109,8 @@ func (s *Scale) InDoubt() bool {
 		l := h.Delay.Limit
 		onTrial := l.Kind == load.LimitCurrent && (l.Reported == 0 || l.Value < clearly*l.Reported)
 		catchUp := h.CatchUp.Until != 0 && now-h.CatchUp.Until < averagedOver && !outgrown(b, h.CatchUp, now)
-		if onTrial || catchUp || s.restsOnNoRelief(i, l) {
+		lasting := delay.Growing(b) && now-b.Delay.Since > SettlingTime(s.snap.Settings) && severalWait(b)
+		if (onTrial || catchUp) && !lasting || s.restsOnNoRelief(i, l) {
 			return true
 		}
 	}

@@ -183,8 +183,8 @@ func (s *step) verifiedLimit(broker int) load.ObservedLimit {
 }
 
 // knownLimit returns the verified limit of a broker or of one like it, or the zero value.
-func (s *step) knownLimit(p *prices, broker int) load.ObservedLimit {
-	verified := slices.DeleteFunc(s.presumptions(p), func(l load.ObservedLimit) bool { return !l.Verified })
+func (s *step) knownLimit(broker int) load.ObservedLimit {
+	verified := slices.DeleteFunc(ranked(s.h.Limits), func(l load.ObservedLimit) bool { return !l.Verified })
 	return cmp.Or(s.verifiedLimit(broker), s.presumption(broker, verified))
 }
 

@@ -2,6 +2,7 @@ package loadmodel
 
 import (
 	"cmp"
+	"maps"
 	"math"
 	"slices"
 
@@ -23,22 +24,25 @@ const (
 	reliefPatience = 20_000
 )
 
-// presumptions returns the limits that say what a kind of machine can carry, the highest first. One that is being
-// tested at the broker's usual traffic does not: its peers carry as much, and would have no room for the relief.
+// presumptions returns the limits that say what a kind of machine can carry. One that is being tested at the broker's
+// usual traffic does not: its peers carry as much, and would have no room for the relief.
 func (s *step) presumptions(p *prices) []load.ObservedLimit {
-	var all []load.ObservedLimit
-	add := func(broker string, l load.ObservedLimit) {
-		l.From = broker
-		all = append(all, l)
-	}
-	for id, l := range s.h.Limits {
-		add(id, l)
-	}
+	limits := map[string]load.ObservedLimit{}
 	for i := range s.brokers {
 		h := &s.brokers[i].Delay
 		if h.Limit.Kind == load.LimitCurrent && (h.Episode.Tested || s.h.FullAt != 0) && s.exceedsUsual(p, i) {
-			add(s.snap.Brokers[i].ID, h.Limit)
+			limits[s.snap.Brokers[i].ID] = h.Limit
 		}
+	}
+	return ranked(limits, ranked(s.h.Limits)...)
+}
+
+// ranked returns some limits, by broker id, together with others that name their broker, the highest first.
+func ranked(limits map[string]load.ObservedLimit, others ...load.ObservedLimit) []load.ObservedLimit {
+	all := slices.Clone(others)
+	for id, l := range limits {
+		l.From = id
+		all = append(all, l)
 	}
 	slices.SortFunc(all, func(a, b load.ObservedLimit) int {
 		return cmp.Or(cmp.Compare(b.Value, a.Value), cmp.Compare(b.At, a.At), cmp.Compare(a.Resource, b.Resource),
@@ -54,8 +58,8 @@ func (s *step) exceedsUsual(p *prices, broker int) bool {
 	for _, i := range s.snap.Brokers[broker].Bundles {
 		usual = usual.Plus(readingOf(&s.snap.Bundles[i], s.h).Traffic)
 	}
-	for name, source := range s.h.RelievedFrom {
-		if i := s.snap.BundleIndex(name); i >= 0 && source == s.snap.Brokers[broker].ID {
+	for _, name := range slices.Sorted(maps.Keys(s.h.RelievedFrom)) {
+		if i := s.snap.BundleIndex(name); i >= 0 && s.h.RelievedFrom[name] == s.snap.Brokers[broker].ID {
 			usual = usual.Plus(readingOf(&s.snap.Bundles[i], s.h).Traffic)
 		}
 	}

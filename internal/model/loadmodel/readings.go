@@ -165,7 +165,7 @@ func (s *step) accept(bundle int) (r Reading, plain bool) {
 		return instead(load.CarriedOver), false
 	case now.At == 0:
 		return instead(load.Rejected), false
-	case owner >= 0 && last.At != 0 && s.coversCatchUp(owner, now.At) && s.snap.Now-last.At < longestHold:
+	case owner >= 0 && s.keepsDemand(owner, last, now):
 		if s.showsGrowth(b, owner) && now.Traffic.BytesIn > last.Traffic.BytesIn {
 			last.Traffic, last.At = demandAt(now.Traffic, last), now.At
 		}
@@ -185,6 +185,13 @@ func (s *step) accept(bundle int) (r Reading, plain bool) {
 		return instead(load.Rejected), false
 	}
 	return r, true
+}
+
+// keepsDemand reports whether a bundle's last reading stands, because newer statistics can cover a catch-up. More
+// clients on an outgrown broker are new demand, as when subscriptions are added.
+func (s *step) keepsDemand(owner int, last, now Reading) bool {
+	joined := clearly*float64(now.Clients) > float64(last.Clients) && s.outgrown(owner)
+	return last.At != 0 && s.coversCatchUp(owner, now.At) && s.snap.Now-last.At < longestHold && !joined
 }
 
 // showsGrowth reports whether more inbound traffic in a bundle's statistics is demand, and no sample shows it better:

@@ -53,7 +53,7 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause l
 		r = BandwidthIn
 	}
 	// A sample still tends to overstate what a broker can serve, because its sockets hold messages too.
-	if known := s.knownLimit(p, broker); known.Resource == r && refuted*known.Value > usage[r] {
+	if known := s.knownLimit(broker); known.Resource == r && refuted*known.Value > usage[r] {
 		usage[r] = min(usage[r], known.Value)
 	}
 	f := finding{sampled: len(served) > 0, ObservedLimit: load.ObservedLimit{Kind: load.LimitCurrent, Resource: r,

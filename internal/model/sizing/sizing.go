@@ -103,7 +103,7 @@ func Needed(snap *balance.Snapshot, factor float64, goal Goal) (Recommendation, 
 	r := Recommendation{Current: len(snap.Brokers), Target: goal.Target, Unexplained: p.model.Caveat()}
 	low, code := max(minBrokers, min(p.largestGroup, r.Current)), Fits
 	if loadmodel.Full(snap) && factor >= 1 {
-		low = max(low, r.Current+p.model.Shortage(-1).Missing)
+		low = max(low, min(r.Current+p.model.Shortage(-1).Missing, len(p.brokers)))
 	}
 	fullest := slices.MaxFunc(p.machines[:r.Current], func(a, b loadmodel.Machine) int {
 		return cmp.Compare(a.Memory(), b.Memory())
@@ -186,7 +186,7 @@ func reporting(snap *balance.Snapshot) bool {
 
 // Recommender adds hysteresis to Needed: the count rises at once, and falls only to what was enough, with a margin,
 // throughout the last 15 minutes. The zero value starts from the current count, so a restart never causes a scale-in.
-// The count stands still while the load model is in doubt.
+// While the load model is in doubt, the count does not rise, and is at least the current one.
 type Recommender struct {
 	last   Recommendation
 	goal   Goal
@@ -216,7 +216,13 @@ func (r *Recommender) Next(snap *balance.Snapshot, goal Goal) (Recommendation, b
 		return r.last, true
 	}
 	if loadmodel.NewScale(snap).InDoubt() {
-		return r.last, r.recent != nil && r.goal == goal
+		held := r.last
+		if held.Current = len(snap.Brokers); held.Brokers < held.Current {
+			held.because(Holding.Because(plan.N("needed", held.Brokers), plan.N("brokers", held.Current),
+				plan.N("minutes", scaleInDelay.Minutes())))
+			held.Brokers = held.Current
+		}
+		return held, r.recent != nil && r.goal == goal
 	}
 	now, ok := Needed(snap, 1, goal)
 	if !ok {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -126,6 +127,27 @@ func TestRecommendationFollowsASurgeInTheNextCycle(t *testing.T) {
 	c.Now += 5000
 	if got, _ := r.Next(c.Snapshot(), goal); got.Brokers != 8 {
 		t.Errorf("%d brokers (%s), want 8", got.Brokers, got.Why)
+	}
+}
+
+func TestNoScaleInIsRecommendedDuringACatchUp(t *testing.T) {
+	var r sizing.Recommender
+	var got sizing.Recommendation
+	c := cluster(240, 1)
+	for range 40 {
+		c.Now += 30_000
+		got, _ = r.Next(c.Snapshot(), goal)
+	}
+	if got.Brokers >= got.Current {
+		t.Fatalf("the calm cluster needs %d of its %d brokers", got.Brokers, got.Current)
+	}
+	c.Now += 30_000
+	var tracker loadmodel.Tracker
+	snap := c.Snapshot()
+	tracker.NoteOutage(c.Now)
+	tracker.Observe(snap)
+	if got, _ = r.Next(snap, goal); got.Brokers != got.Current {
+		t.Errorf("%d of %d brokers are recommended: %s", got.Brokers, got.Current, got.Why)
 	}
 }
 
