@@ -10,8 +10,10 @@ import (
 	"github.com/ballast-lb/ballast/integration/harness"
 )
 
-// statisticsLag is how long the brokers' statistics can still show a catch-up.
-const statisticsLag = 100 * time.Second
+const (
+	statisticsLag = 100 * time.Second // for which the brokers' statistics can still show a catch-up
+	cooldown      = 2 * time.Minute   // in which a bundle of an earlier scenario cannot move again
+)
 
 // fullCluster raises all traffic beyond every link. No move can help, so Ballast must recommend more brokers.
 func (r *linkRig) fullCluster(t *testing.T) {
@@ -45,6 +47,7 @@ func (r *linkRig) fullCluster(t *testing.T) {
 // runaway lets one topic ask for more than a link. Its neighbors must be relieved, and its backlog must delay nobody.
 func (r *linkRig) runaway(t *testing.T) {
 	const level, length, hot = 1.3, 90 * time.Second, 0
+	r.watch(t, time.Until(r.movedAt.Add(cooldown)))
 	r.rest(t)
 	bundle := r.base.layout[hot].Bundle
 	var late, longest, recovery time.Duration // of the topics in other bundles

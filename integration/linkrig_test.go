@@ -73,6 +73,8 @@ type linkRig struct {
 	phase    string // for the progress lines and the time series
 	steps    int
 	last     time.Time  // of the last step
+	moved    int        // topics until then
+	movedAt  time.Time  // when that last changed
 	counters [][2]int64 // bytes received and sent by each broker until then
 	sending  []float64  // the fraction of its link that each broker used in the last step
 	recovery traffic.Recovery

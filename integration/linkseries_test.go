@@ -61,6 +61,9 @@ func (r *linkRig) step(t *testing.T) {
 	r.waits.Extend(all)
 
 	moved, offered := r.base.owners.Moves(), r.offered()
+	if moved != r.moved {
+		r.moved, r.movedAt = moved, now
+	}
 	publish, delivery := all.Publish.P99().Milliseconds(), all.Delivery.P99().Milliseconds()
 	row := fmt.Sprintf("%d,%s,%d,%.0f,%d,%d,%d,%d", now.UnixMilli(), r.phase, moved,
 		float64(len(all.Delivery.Done))/elapsed, publish, delivery,

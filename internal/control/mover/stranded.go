@@ -8,6 +8,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
 const (
@@ -111,7 +112,8 @@ func (m *Mover) checkClients(ctx context.Context, d plan.Decision, out *engine.O
 	if turnoutOf(counts).fails(check) {
 		m.awaitFirstClients(ctx, out.Owner, counts, check, l.ended.Add(requested.Add(check.Wait).Sub(served)))
 	}
-	if !turnoutOf(counts).fails(check) {
+	// A failing source can have kept its clients, which are then found there whatever the destination is like.
+	if !turnoutOf(counts).fails(check) && (check.Canary || d.Why.Code != outcome.Evacuates.ID) {
 		out.Faulty, out.Unreachable = owner, true
 		out.Why = join(out.Why, "they reconnected there, so they cannot reach "+owner)
 	}

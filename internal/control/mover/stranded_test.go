@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/mover"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
 // choosy is a busy cluster whose clients connect only to some brokers, or only some time after an unload.
@@ -96,6 +97,18 @@ func canary() plan.Decision {
 	d := transfer(lower, a, b)
 	d.MsgRate, d.Why.Numbers = 100, []plan.Number{plan.N("canary", 1)}
 	return d
+}
+
+func TestClientsThatAFailingSourceHasKeptBlameNoDestination(t *testing.T) {
+	bubble(t, "an evacuation", func(t *testing.T, w *busy) {
+		d := transfer(lower, a, b)
+		d.Why.Code = outcome.Evacuates.ID
+		onSource := func(id string, _ time.Duration) (bool, bool) { return id == a, id == a }
+		out := choosy{w, onSource}.mover().Run(t.Context(), d)
+		if out.Owner != a || out.Faulty != "" || out.Unreachable {
+			t.Errorf("%+v", out)
+		}
+	})
 }
 
 func TestAnInterruptedCanaryIsUnverified(t *testing.T) {
