@@ -14,8 +14,8 @@ import (
 	"github.com/ballast-lb/ballast/internal/status"
 )
 
-// These recordings are of release 1.3.0 on three real brokers, which are at 45% of 12.5 Mbit/s unless noted. This build
-// derives the load again. What was read, the judgment of the probes and the moves stay as they were recorded.
+// These recordings are of release 1.3.0 on three real brokers at 45% of 12.5 Mbit/s, unless noted. This build derives
+// the load again. What was read, the judgment of the probes and the moves stay as they were recorded.
 
 // during calls check for the snapshots of a recording between two times, in seconds from its start.
 func during(t *testing.T, dir string, from, to int64, check func(second int64, snap *balance.Snapshot)) {
@@ -45,6 +45,24 @@ func TestABacklogThatIsAloneCallsForNoRelief(t *testing.T) {
 		}
 		if second >= 270 && m.Relief(owner) == load.ReliefDue {
 			t.Errorf("at %ds, the backlog is to move", second)
+		}
+		if l := m.ObservedLimit(owner); math.Abs(l.Value/linkKbit-1) > 0.2 {
+			t.Errorf("at %ds, the limit is %+v", second, l)
+		}
+	})
+}
+
+// On Extensible, after 1.3.0, one topic asked for 130% of a link from 281s to 371s. Its full link hid half of that at
+// first, so its neighbors left in several waves.
+func TestARunawayTopicIsNoFullCluster(t *testing.T) {
+	const dir, owner, linkKbit = "testdata/demand/runaway-extensible", 0, 12_500
+	during(t, dir, 288, 530, func(second int64, snap *balance.Snapshot) {
+		m := loadmodel.Of(snap)
+		if short := m.Shortage(-1); short.Missing > 0 || loadmodel.Full(snap) {
+			t.Errorf("at %ds, the cluster is full, with the shortage %+v", second, short)
+		}
+		if second >= 385 && (m.Relief(owner) == load.ReliefDue || m.Overloaded(owner)) {
+			t.Errorf("at %ds, the backlog is to move, and its owner is at %.2f", second, m.Utilization(owner))
 		}
 		if l := m.ObservedLimit(owner); math.Abs(l.Value/linkKbit-1) > 0.2 {
 			t.Errorf("at %ds, the limit is %+v", second, l)
