@@ -67,6 +67,7 @@ type Snapshot struct {
 	brokers map[string]int
 	bundles map[string]int
 	load    map[string]int
+	//lint:ignore U1000 package annex reaches it through a promoted method
 	annexSlot
 }
 

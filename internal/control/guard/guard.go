@@ -199,6 +199,7 @@ var rules = [...]struct {
 	{(*check).slowToLoad, ScopeBundle},
 	{(*check).stuckTopic, ScopeBundle},
 	{(*check).largeBacklog, ScopeBundle},
+	{(*check).backlogsTogether, ScopeCycle},
 	{(*check).stop, ScopeCycle},
 	{unlessSplitForBalance((*check).bundleCooldown), ScopeBundle},
 	{(*check).brokerCooldown, ScopeCycle},
