@@ -21,7 +21,7 @@ import (
 )
 
 // No setting turns the sweep off, so the leader's watcher runs in the test, with and without it in turn. Each sweep
-// starts anew, and so includes the extra lists with which it finds the time of the broker's statistics.
+// starts again, and so includes the extra lists with which it finds the time of the broker's statistics.
 func TestCostOfSweep(t *testing.T) {
 	full(t)
 	const topics = 2000

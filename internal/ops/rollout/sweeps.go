@@ -60,7 +60,7 @@ func awaitSweeps(ctx context.Context, log topics.Log, brokers []string, limit ti
 	defer sub.Close()
 	var gap error
 	var stuckAt time.Time
-	for len(brokers) > 0 && err == nil {
+	for len(brokers) > 0 {
 		var m topics.Message
 		if m, err = sub.Receive(limited); err != nil {
 			err = fmt.Errorf("the sweep of %s has not ended: %w", brokers[0], cmp.Or(context.Cause(limited), err))
