@@ -66,9 +66,15 @@ type connectionTimes []struct{ ConnectedSince string }
 // earliest returns the Unix ms of the oldest connection, or 0.
 func (all connectionTimes) earliest() (first int64) {
 	for _, c := range all {
-		if at, err := time.Parse(time.RFC3339, c.ConnectedSince); err == nil && (first == 0 || at.UnixMilli() < first) {
-			first = at.UnixMilli()
-		}
+		first = earlier(first, c.ConnectedSince)
+	}
+	return first
+}
+
+// earlier returns the earlier of a time in Unix ms and a client's connectedSince, or 0 if neither is known.
+func earlier(first int64, connectedSince string) int64 {
+	if at, err := time.Parse(time.RFC3339, connectedSince); err == nil && (first == 0 || at.UnixMilli() < first) {
+		return at.UnixMilli()
 	}
 	return first
 }

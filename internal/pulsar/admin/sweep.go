@@ -42,6 +42,9 @@ func swept(topic, bundle string) bool {
 func (s *topicAnswer) listed(topic, bundle string) stuck.Listed {
 	t := stuck.Listed{Topic: topic, Bundle: bundle, Received: s.MsgInCount, RateIn: s.MsgRateIn,
 		Pending: s.PendingAddEntriesCount, Producers: int(s.ProducerCount), Publishers: connections(s.Publishers)}
+	for _, p := range s.Publishers {
+		t.Connected = earlier(t.Connected, p.ConnectedSince)
+	}
 	for _, name := range slices.Sorted(maps.Keys(s.Subscriptions)) {
 		if strings.HasPrefix(name, "__") {
 			continue

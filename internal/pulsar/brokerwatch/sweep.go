@@ -44,14 +44,16 @@ type sweeper struct {
 	allowance *account // of the watch
 
 	// Only the round uses these.
-	runs   fetch.Value[struct{}]
-	held   map[string]int64 // as in stuck.List; never changed in place
-	shedAt int64
+	runs     fetch.Value[struct{}]
+	held     map[string]int64 // as in stuck.List; never changed in place
+	leakedAt int64            // as in stuck.List
 
 	renewal     renewal
 	retryAt     time.Time // no list before then
 	topics      int       // in the last list
 	sifted      int64     // when a list last was; 0 = none was
+	renewed     int64     // as in that stuck.List
+	unheld      []string  // its bundles that the broker was not known to own
 	covered     int64     // what load.Sweep.Checked becomes once that list's suspects are settled
 	connections stuck.Connections
 	confirmation
@@ -95,13 +97,16 @@ func (p *Watcher) sweep(snap *balance.Snapshot) {
 // prepare returns what is due on an idle sweeper, and pays for its list.
 func (s *sweeper) prepare(snap *balance.Snapshot, w *watch, now time.Time) sweepInput {
 	b := &snap.Brokers[snap.BrokerIndex(s.id)]
-	in := sweepInput{list: stuck.List{Interval: loadmodel.Interval(snap.Settings), Held: s.held, ShedAt: s.shedAt}}
+	if slices.ContainsFunc(s.published.Stuck, func(t load.StuckTopic) bool { return t.Kind == load.StuckWrites }) {
+		s.leakedAt = now.UnixMilli()
+	}
+	in := sweepInput{list: stuck.List{Interval: loadmodel.Interval(snap.Settings), Held: s.held, LeakedAt: s.leakedAt}}
 	if b.Delay.Confirmed() && b.Delay.Cause.OfBroker() {
 		s.listGap = delayedGap
 		return in
 	}
 	in.reads = len(s.cases)+len(s.queue) > 0 && !now.Before(s.readDue)
-	if now.Before(s.renewal.next) || now.Before(s.retryAt) {
+	if now.Before(s.renewal.next) && !s.skipped(s.held) || now.Before(s.retryAt) {
 		return in
 	}
 	if why := w.spared(now, inputOf(snap, b)); why != "" {
@@ -136,7 +141,7 @@ func (s *sweeper) followBundles(snap *balance.Snapshot, b *balance.Broker, now t
 		}
 	}
 	if kept < len(s.held) {
-		s.shedAt = now.UnixMilli()
+		s.leakedAt = now.UnixMilli()
 	} else if kept == len(names) && s.held != nil {
 		return
 	}
@@ -183,10 +188,17 @@ func (s *sweeper) list(ctx context.Context, l stuck.List) (sifted bool) {
 	l.At, s.topics = s.o.Now().UnixMilli(), len(l.Topics)
 	interval := max(time.Duration(l.Interval)*time.Millisecond, time.Second)
 	since, changed := s.renewal.note(requested, digestOf(l.Topics), interval)
-	if !changed && l.At-s.sifted < l.Interval {
+	if changed || l.At-s.sifted >= l.Interval {
+		s.renewed = since.UnixMilli()
+	} else if !s.skipped(l.Held) {
 		return false
 	}
-	l.Renewed = since.UnixMilli()
+	l.Renewed, s.unheld = s.renewed, nil
+	for i := range l.Topics {
+		if bundle := l.Topics[i].Bundle; l.Held[bundle] == 0 && (i == 0 || bundle != l.Topics[i-1].Bundle) {
+			s.unheld = append(s.unheld, bundle)
+		}
+	}
 	s.sweeps.mu.Lock()
 	suspects := s.sweeps.memory.Sift(&l)
 	s.sweeps.mu.Unlock()
@@ -195,6 +207,11 @@ func (s *sweeper) list(ctx context.Context, l stuck.List) (sifted bool) {
 		s.covered = l.At
 	}
 	return true
+}
+
+// skipped reports whether the last list had a bundle whose arrival has become known only since.
+func (s *sweeper) skipped(held map[string]int64) bool {
+	return slices.ContainsFunc(s.unheld, func(bundle string) bool { return held[bundle] != 0 })
 }
 
 // publish publishes the findings if they have changed, or a heartbeat is due.

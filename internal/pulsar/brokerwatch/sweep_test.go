@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -141,8 +142,12 @@ func (c *sweptBrokers) Refuses(context.Context, string) (bool, error) { return t
 func (c *sweptBrokers) PausedConnections(context.Context, string) (int, error) { return 0, nil }
 
 func (c *sweptBrokers) watcher(t *testing.T, log topics.Log) *brokerwatch.Watcher {
-	p := brokerwatch.New(brokerwatch.Options{Probes: &brokers{began: c.began}, Topics: c, DelayLog: log, Now: time.Now,
-		Logger: slog.New(slog.DiscardHandler)})
+	return c.watcherOf(t, c, log)
+}
+
+func (c *sweptBrokers) watcherOf(t *testing.T, source stuck.Source, log topics.Log) *brokerwatch.Watcher {
+	p := brokerwatch.New(brokerwatch.Options{Probes: &brokers{began: c.began}, Topics: source, DelayLog: log,
+		Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
 	t.Cleanup(p.Close)
 	return p
 }
@@ -214,6 +219,52 @@ func TestEachKindIsReportedWithinTwoMinutesAmong6000Topics(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// pausedBrokers have one connection for the first two topics of b0. It is paused from 30s after the fault, for good.
+type pausedBrokers struct{ *sweptBrokers }
+
+const pausedClient = "10.0.0.9:4711"
+
+func (c pausedBrokers) silent(topic string, at time.Time) bool {
+	return slices.Contains(sweptTopics("b0")[:2], topic) && at.Sub(c.faultAt) > 30*time.Second
+}
+
+func (c pausedBrokers) ListTopics(ctx context.Context, broker string, age time.Duration) ([]stuck.Listed, error) {
+	all, err := c.sweptBrokers.ListTopics(ctx, broker, age)
+	for i := range all[:2] {
+		if c.silent(all[i].Topic, c.began.Add(time.Since(c.began).Truncate(time.Minute))) {
+			all[i].RateIn = 0
+		}
+		all[i].Publishers = []stuck.Connection{{Address: pausedClient, Rate: all[i].RateIn}}
+	}
+	return all, err
+}
+
+func (c pausedBrokers) ReadTopic(ctx context.Context, broker, topic string) (*stuck.Reading, error) {
+	if c.silent(topic, time.Now()) {
+		return &stuck.Reading{LedgerState: "LedgerOpened", Producers: []stuck.Connection{{Address: pausedClient}}}, nil
+	}
+	return c.sweptBrokers.ReadTopic(ctx, broker, topic)
+}
+
+func (pausedBrokers) PausedConnections(context.Context, string) (int, error) { return 1, nil }
+
+// The broker's count of paused connections stays raised after one has closed, so silence alone proves nothing.
+func TestConnectionThatStuckWritesHavePausedIsReportedAfterTheirUnload(t *testing.T) {
+	for fault, want := range map[load.StuckKind]bool{load.StuckWrites: true, load.StuckSubscription: false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := faultAfter(3*time.Minute+time.Second, fault)
+			c.healthy = 4
+			p := c.watcherOf(t, pausedBrokers{c}, nil)
+			sweepUntil(t, p, 10*time.Minute, anyStuck)
+			c.repaired.Store(true)
+			names := func(x load.Sweep) bool { return len(x.Stuck) == 1 && x.Stuck[0].Client == pausedClient }
+			if x := sweepUntil(t, p, 2*time.Minute, names); names(x) != want {
+				t.Errorf("after a stuck %s: got %+v", fault, x)
+			}
+		})
 	}
 }
 

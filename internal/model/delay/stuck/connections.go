@@ -34,8 +34,9 @@ type use struct {
 	fallen map[string]float64
 }
 
-// Sift takes in a list, and returns a topic of each busy connection whose producers have fallen silent together after a
-// bundle left the broker. A transfer can leak pending writes, which then keep a connection from resuming after a pause.
+// Sift takes in a list, and returns a topic of each busy connection whose producers have fallen silent together after
+// writes can have leaked. Pulsar never completes the pending writes of a topic that it transfers, or unloads while they
+// are stuck. They then keep their connection from resuming after a pause.
 func (c *Connections) Sift(l *List) (suspects []Suspect) {
 	before := c.busy
 	c.busy = map[string]*use{}
@@ -44,7 +45,7 @@ func (c *Connections) Sift(l *List) (suspects []Suspect) {
 		if was != nil && l.At-was.at > 4*max(l.Interval, 30_000) {
 			was = nil
 		}
-		if silent := u.silence(l, was); float64(silent) >= leastDrop*float64(l.Interval) && l.At-l.ShedAt <= changeLife {
+		if silent := u.silence(l, was); float64(silent) >= leastDrop*float64(l.Interval) && l.At-l.LeakedAt <= changeLife {
 			suspects = append(suspects, Suspect{Topic: u.topic, Bundle: u.bundle, Strong: !u.published, Client: address,
 				Mark: was.at + silent, NotBefore: l.At + silentFor - silent})
 		}

@@ -18,6 +18,8 @@ const (
 	SettleMargin = 2000
 	// returnTime is how long clients get to follow a bundle. It outlasts their longest backoff and a lookup.
 	returnTime = 90_000
+	// reportLag is how long after a renewal of its statistics a broker's report is known to have their bundles.
+	reportLag = 15_000
 )
 
 // A producer is busy if it publishes busyRate messages/s. It may have stopped if its rate has fallen by leastDrop.
@@ -31,6 +33,7 @@ type Listed struct {
 	Pending       int64   // entries that wait to be stored
 	Producers     int
 	Publishers    []Connection // those producers, unless the broker is set to leave them out
+	Connected     int64        // when the first of those connected; 0 = unknown
 	Subscriptions []ListedSubscription
 }
 
@@ -49,13 +52,25 @@ type List struct {
 	At       int64
 	Interval int64            // between two updates of the statistics
 	Renewed  int64            // the last update was not before this; 0 = it was within Interval
-	Held     map[string]int64 // by bundle: since when this run of the broker has owned it
-	ShedAt   int64            // when a bundle last left it; 0 = none has
+	Held     map[string]int64 // by bundle: since when this run of the broker is known to own it
+	LeakedAt int64            // when pending writes can last have leaked on it; 0 = never
 	Topics   []Listed         // ordered by bundle and name
 }
 
 // Since returns the earliest time at which the statistics can have been renewed.
 func (l *List) Since() int64 { return max(l.Renewed, l.At-l.Interval) }
+
+// arrival returns a time by which the bundle of some topics had arrived. Load reports show a move that is not Ballast's
+// only with the next statistics, but its producers have connected before that.
+func (l *List) arrival(bundle string, topics []Listed) int64 {
+	at, earliest := l.Held[bundle], l.Held[bundle]-l.Interval-reportLag
+	for i := range topics {
+		if topics[i].Connected > earliest {
+			at = min(at, topics[i].Connected)
+		}
+	}
+	return at
+}
 
 // stalled estimates for how long of the statistics period something stood still, from its rate and its usual one.
 func (l *List) stalled(rate, usual float64) int64 {
@@ -137,15 +152,16 @@ func (m *Memory) Sift(l *List) (suspects []Suspect) {
 }
 
 func (m *Memory) siftBundle(l *List, bundle string, topics []Listed) (suspects []Suspect) {
+	arrived := l.arrival(bundle, topics)
 	// Until then the statistics lack topics, or are those of an earlier time that the broker owned the bundle.
-	settled := l.Since()-l.Held[bundle] >= SettleMargin
+	settled := l.Since()-arrived >= SettleMargin
 	before, after := m.bundles[bundle], []memo(nil)
 	miss := func(x memo) {
 		// Reading a topic loads it. Without a subscription, Pulsar might then delete it as inactive.
 		if x.seenAt != 0 && l.At-x.seenAt <= changeLife {
 			after = append(after, x)
 			suspects = append(suspects, Suspect{Topic: x.topic, Bundle: bundle, Strong: true, Mark: x.seenAt,
-				Vanished: true, NotBefore: l.Held[bundle] + returnTime})
+				Vanished: true, NotBefore: arrived + returnTime})
 		}
 	}
 	for i := range topics {
@@ -159,7 +175,7 @@ func (m *Memory) siftBundle(l *List, bundle string, topics []Listed) (suspects [
 			if len(before) > 0 && before[0].topic == t.Topic {
 				x, before = before[0], before[1:]
 			}
-			if x = x.after(l, t, &s); l.At-max(x.seenAt, x.activeAt) <= changeLife {
+			if x = x.after(l, t, arrived, &s); l.At-max(x.seenAt, x.activeAt) <= changeLife {
 				after = append(after, x)
 			}
 		}
@@ -202,9 +218,9 @@ func (s *Suspect) stall(subscription string, millis int64) {
 }
 
 // after returns the memo after a list, and adds to a suspicion what the topic has lost.
-func (x memo) after(l *List, t *Listed, s *Suspect) memo {
+func (x memo) after(l *List, t *Listed, arrived int64, s *Suspect) memo {
 	lost := func(at int64) {
-		s.Strong, s.Faint, s.Mark, s.NotBefore = true, false, s.Mark+at, l.Held[t.Bundle]+returnTime
+		s.Strong, s.Faint, s.Mark, s.NotBefore = true, false, s.Mark+at, arrived+returnTime
 	}
 	if t.Pending > 0 && s.Mark != 0 {
 		s.stall("", l.stalled(t.RateIn, x.rate))

@@ -58,6 +58,19 @@ func TestConsumersAreMissedOnlyAfterAMove(t *testing.T) {
 	}
 }
 
+func TestProducersDateAMoveThatLoadReportsShowLate(t *testing.T) {
+	for before, want := range map[int64]bool{40_000: true, 3 * minute: false} { // the latter is of an earlier stay
+		alone := flowing("t")
+		alone.Subscriptions = []stuck.ListedSubscription{{Name: "s", Backlog: 600}}
+		l := listAt(7, 7, flowing("a"), alone)
+		l.Renewed, l.Topics[0].Connected = l.At-10_000, l.At-before
+		got := remembering(t).Sift(l)
+		if len(got) > 0 != want || want && got[0].NotBefore != l.At-before+90_000 {
+			t.Errorf("with a producer from %d ms before the report: got %+v", before, got)
+		}
+	}
+}
+
 func TestTopicWithoutItsProducersIsSuspected(t *testing.T) {
 	left := flowing("t")
 	left.Producers, left.Publishers = 0, nil
@@ -86,7 +99,7 @@ func TestSilentConnectionIsSuspectedOnlyAfterAMove(t *testing.T) {
 				Publishers: []stuck.Connection{{Address: "app:1"}}})
 		}
 		if x.change(&l.Topics[1]); x.moved {
-			l.ShedAt = l.At - 2*minute
+			l.LeakedAt = l.At - 2*minute
 		}
 		if got := c.Sift(l); len(got) != x.want {
 			t.Errorf("%s: got %+v", name, got)
@@ -102,7 +115,7 @@ func TestConnectionThatFallsSilentWithinAPeriodIsSuspectedAtOnce(t *testing.T) {
 		var c stuck.Connections
 		c.Sift(listAt(2, 0, flowing("a"), flowing("t")))
 		l := listAt(3, 0, flowing("a"), flowing("t"))
-		l.Topics[0].Publishers[0].Rate, l.Topics[1].Publishers[0].Rate, l.ShedAt = x.a, x.t, l.At-minute
+		l.Topics[0].Publishers[0].Rate, l.Topics[1].Publishers[0].Rate, l.LeakedAt = x.a, x.t, l.At-minute
 		if got := c.Sift(l); len(got) > 0 != (x.wait > 0) || len(got) > 0 && got[0].NotBefore != l.At+x.wait {
 			t.Errorf("%+v: got %+v", x, got)
 		}

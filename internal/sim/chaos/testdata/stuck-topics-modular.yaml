@@ -1,4 +1,4 @@
-# Each broker has a stuck topic. Absent consumers are reported late.
+# Each broker has a stuck topic. Load reports show the move of the last one late.
 seed: 1
 duration: 7m30s
 cluster:
@@ -12,4 +12,3 @@ events:
   - {at: 4m5s, kind: stuck-closed, for: 4m, broker: 1}
   - {at: 4m15s, kind: stuck-writes, for: 4m, broker: 2}
   - {at: 4m25s, kind: stuck-clients, for: 4m, broker: 3}
-breaks: [Watchful/report]
