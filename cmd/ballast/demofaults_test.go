@@ -59,6 +59,10 @@ func TestDemoFaultsOnASimulatedClock(t *testing.T) {
 			if moves := d.play("Schedule messages", time.Minute, `the broker is not the cause`); moves > 0 {
 				d.Errorf("%d bundles moved", moves)
 			}
+			_, said := d.request("", "GET", "/api/v1/incidents", "")
+			if text := string(said); !strings.Contains(text, "scheduled messages") || strings.Contains(text, "are slow") {
+				d.Errorf("the incidents do not name the scheduled messages alone: %s", text)
+			}
 		},
 		"stuck topic": func(d *demoInstance) {
 			if moves := d.play("Make a topic stuck", time.Minute, `is stuck on pulsar-broker-1`); moves > 0 {

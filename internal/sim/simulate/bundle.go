@@ -157,6 +157,7 @@ func (b *bundle) divide(at uint32) (low, high *bundle) {
 		if all > 0 {
 			p.queue = b.queue.Times(mine / all)
 			p.schedule.messages *= mine / all
+			p.schedule.tracked *= mine / all
 			p.traffic, p.portion = b.traffic.Times(mine/all), b.portion*mine/all
 		}
 		return &p

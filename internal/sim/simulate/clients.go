@@ -11,7 +11,8 @@ const spareConsumers = 0.4
 // schedule holds the messages that a bundle's producers have scheduled for later delivery.
 type schedule struct {
 	dueAt    int64   // Unix ms
-	messages float64 // that have yet to be delivered
+	messages float64 // that have yet to be delivered, and those that wait behind them
+	tracked  float64 // the former, which Pulsar counts as delayed until it dispatches them
 }
 
 // Schedule makes a bundle's producers schedule everything that they send for the end of a period. The messages then
@@ -40,6 +41,9 @@ func (s *schedule) deliver(t Traffic, from int64, seconds float64) Traffic {
 		extra = -sent
 	}
 	s.messages -= extra
+	if s.tracked = max(0, s.tracked-sent-extra); from < s.dueAt {
+		s.tracked = s.messages
+	}
 	t.MsgOut *= 1 + extra/sent
 	t.BytesOut *= 1 + extra/sent
 	return t

@@ -25,7 +25,7 @@ func (c *Cluster) SetStall(namespace string, s Stall) {
 type Waiting struct {
 	Pending   float64 // to be stored
 	Backlog   float64 // for each subscription
-	Scheduled float64 // for a later time; not in Backlog
+	Scheduled float64 // for a later time, or due and not dispatched yet; not in Backlog
 	Permits   bool    // the consumers ask for messages
 	Stall     Stall
 }
@@ -44,10 +44,8 @@ func (c *Cluster) waitingIn(x *bundle) Waiting {
 	}
 	// All its subscriptions are equally far behind.
 	w.Backlog = max(0, x.traffic.MsgIn/x.traffic.MsgOut*x.queue.MsgOut-x.queue.MsgIn)
-	if c.now < x.schedule.dueAt {
-		w.Scheduled = x.schedule.messages
-	} else if x.schedule.messages > 0 {
-		w.Backlog, w.Permits = w.Backlog+x.schedule.messages, false
+	if w.Scheduled = x.schedule.tracked; c.now >= x.schedule.dueAt && x.schedule.messages > 0 {
+		w.Backlog, w.Permits = w.Backlog+x.schedule.messages-w.Scheduled, false
 	}
 	return w
 }

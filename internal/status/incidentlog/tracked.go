@@ -37,6 +37,7 @@ type tracked struct {
 	until  int64            // Unix ms until which its signs show that it has lasted
 	common bool             // one of its signs has had a cause that is not one broker's, such as a full cluster
 
+	detailLag  int64 // ms that an application was behind at the time of Detail
 	reconnects reconnects
 	catchUp    catchUp
 	recent     map[incident.Move]bool // that it has counted, also beyond those that it lists
@@ -189,6 +190,9 @@ func (x *tracked) take(s sign, now int64) {
 	if s.kind != x.Kind || unexplained && !s.passing {
 		x.Kind, x.Cause, x.Evidence, x.Detail, x.Response = s.kind, s.cause, s.evidence, shorten(s.detail), ""
 		x.Start, x.Namespace = min(x.Start, s.since), ""
+	}
+	if s.lag > x.detailLag { // the first readings of a lag can miss its reason
+		x.Detail, x.detailLag = shorten(s.detail), s.lag
 	}
 	if x.Shared = x.Shared || s.shared; !s.passing || x.Response == "" {
 		x.Response = shorten(s.verdict)
