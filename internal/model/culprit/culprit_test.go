@@ -164,6 +164,26 @@ func TestStatisticsThatPredateTheTroubleRuleNothingOut(t *testing.T) {
 	}
 }
 
+func TestFewLiveReadingsBlameNeitherTooLittleNorTooMuch(t *testing.T) {
+	usual := calm("shop/orders", "iot/sensors")
+	for i := range 4 {
+		usual = append(usual, topic("shop/orders", fmt.Sprint("p-partition-", i), 10e3))
+	}
+	for want, read := range map[string][]cluster.ActiveTopic{
+		"Namespace iot/sensors grew from 200 kB/s to 560 kB/s.": usual[10:12],
+		"Topic shop/orders/p grew from 80 kB/s to 800 kB/s.":    usual[20:23],
+	} {
+		r := readings(usual, usual)
+		r.Current, r.Live = false, map[string]cluster.Rates{}
+		for _, x := range scaled(read, "", 10) {
+			r.Live[x.Topic] = x.Rates
+		}
+		if got := FindingOf(Explain(r, MeasureBytes)).Headline(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestCountersSinceLoadingStandInForABaseline(t *testing.T) {
 	aged := func(age time.Duration) *Readings {
 		listed := scaled(calm("a/b"), "t0", 30)

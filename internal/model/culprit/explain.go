@@ -47,12 +47,14 @@ type group struct {
 	before, now      traffic
 	partitions       int
 	unknownBatch     bool
+	assumed          bool    // as in some partition
 	excess           float64 // beyond the growth of the rest, if it stands out
 }
 
 func (g *group) add(p *partition) {
 	g.before, g.now = g.before.plus(p.before), g.now.plus(p.now)
 	g.unknownBatch = g.unknownBatch || p.Profile.Batch == 0 && p.now.messages > 0
+	g.assumed = g.assumed || p.assumed
 	if g.topic != "" && g.topic != p.Topic {
 		g.partitions++
 	}
@@ -155,7 +157,9 @@ func outstanding(topics, namespaces []*group, before, now, total float64, m Traf
 				explained += g.excess
 			}
 		}
-		if explained < ownPart*namespace.excess || count(named, within) >= maxContributors {
+		// Two of its topics can be all that were read of a namespace whose others have grown too.
+		n := count(named, within)
+		if explained < ownPart*namespace.excess || n >= maxContributors || n > 1 && namespace.assumed {
 			named = append(slices.DeleteFunc(named, within), namespace)
 		}
 	}

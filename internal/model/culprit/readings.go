@@ -110,6 +110,7 @@ type partition struct {
 	*cluster.ActiveTopic
 	before, now    traffic
 	known, arrived bool // before equals now unless it is known
+	assumed        bool // now is from before the trouble, or has changed like the other topics
 }
 
 // partitions returns the listed topics, and whether their rates are all from after the trouble began.
@@ -119,9 +120,11 @@ func (r *Readings) partitions() (all []partition, current bool) {
 	for i := range r.Listed {
 		t := &r.Listed[i]
 		rates, live := r.Live[t.Topic]
-		factor, typical := factors[event.NamespaceOf(t.Bundle)]
-		if !typical {
-			factor = factors[""]
+		var factor float64
+		for _, name := range []string{"", event.NamespaceOf(t.Bundle), cluster.WithoutPartition(t.Topic)} {
+			if typical, ok := factors[name]; ok {
+				factor = typical
+			}
 		}
 		for f := range rates {
 			if live {
@@ -130,14 +133,14 @@ func (r *Readings) partitions() (all []partition, current bool) {
 				rates[f] = t.Rates[f] * factor
 			}
 		}
-		p := partition{ActiveTopic: t, now: trafficOf(rates, &t.Profile)}
+		p := partition{ActiveTopic: t, now: trafficOf(rates, &t.Profile), assumed: !live && !r.Current}
 		if p.before, p.known, p.arrived = r.Baseline.of(t); !p.known && !p.arrived {
 			p.before, p.known = r.earlier(t)
 		}
 		if !p.known {
 			p.before = p.now
 		}
-		all[i], current = p, current && (live || r.Current)
+		all[i], current = p, current && !p.assumed
 	}
 	return all, current
 }
@@ -155,27 +158,27 @@ func (r *Readings) earlier(t *cluster.ActiveTopic) (traffic, bool) {
 	return trafficOf(rates, &t.Profile), ok
 }
 
-// factors returns the median ratio of live to listed traffic by namespace, and under "" for the other namespaces.
-// Without it, growth of all topics would look like that of the few whose counters are read.
+// factors returns the median ratio of live to listed traffic by partitioned topic and by namespace, and under "" for the
+// other namespaces. Without it, growth of all topics would look like that of the few whose counters are read.
 func (r *Readings) factors() map[string]float64 {
-	ratios := map[string][]float64{}
+	ratios, namespaceOf := map[string][]float64{}, map[string]string{}
 	for i := range r.Listed {
 		t := &r.Listed[i]
 		listed := t.Rates[0] + t.Rates[1] - t.Replicated[1]
 		if live, ok := r.Live[t.Topic]; ok && listed > 0 {
-			namespace := event.NamespaceOf(t.Bundle)
-			ratios[namespace] = append(ratios[namespace], (live[0]+live[1])/listed)
+			topic := cluster.WithoutPartition(t.Topic)
+			ratios[topic], namespaceOf[topic] = append(ratios[topic], (live[0]+live[1])/listed), event.NamespaceOf(t.Bundle)
 		}
 	}
 	factors := map[string]float64{"": 1}
-	var namespaces []float64
-	for namespace, x := range ratios {
-		if namespaces = append(namespaces, median(x)); len(x) >= quorum {
-			factors[namespace] = median(x)
+	for range 3 { // of topics, namespaces and the broker
+		above := map[string][]float64{}
+		for name, x := range ratios {
+			if above[namespaceOf[name]] = append(above[namespaceOf[name]], median(x)); len(x) >= quorum {
+				factors[name] = median(x)
+			}
 		}
-	}
-	if len(namespaces) >= quorum {
-		factors[""] = median(namespaces)
+		ratios = above
 	}
 	return factors
 }
