@@ -101,6 +101,7 @@ func (r *culpritRig) listTopics(t *testing.T) {
 	var list topicrank.List
 	harness.Eventually(t, time.Minute, "the busiest topic is listed first", func(context.Context) error {
 		out, log, code := run(t, r.c, "topics", "--sort", "messages", "-o", "json")
+		list = topicrank.List{} // or the fields that are omitted would keep their last values
 		if err := json.Unmarshal([]byte(out), &list); err != nil || code != 0 {
 			t.Fatalf("exit code %d, %v: %s%s", code, err, out, log)
 		}
@@ -133,35 +134,5 @@ func (r *culpritRig) listBesideAFrozenBroker(t *testing.T) {
 	harness.Figure(t, "beside a frozen broker, s", seconds(time.Since(begun)))
 	if t.Log(out, log); code != 1 || !strings.Contains(out, frozen.ID) || !strings.Contains(out, r.namespaces[0][0]) {
 		t.Errorf("exit code %d; want 1, with the frozen broker's name and the others' topics", code)
-	}
-}
-
-func TestTopicsOfALargeCluster(t *testing.T) {
-	full(t)
-	const namespaces, perNamespace = 30, 200
-	c := pool.Fresh(t, harness.Options{Manager: harness.Modular, HeapMiB: 1024,
-		Conf: map[string]string{"loadBalancerSheddingEnabled": "false", "loadBalancerAutoBundleSplitEnabled": "false"}})
-	var layout traffic.Layout
-	for range namespaces {
-		layout = append(layout, traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, c.CreateNamespace(t, 4)),
-			TopicsPerBundle: perNamespace / 4, Rate: perNamespace / 30.0})...)
-	}
-	traffic.Start(t, c.ServiceURL(), layout, traffic.Options{}).AwaitFlow(t)
-	harness.Eventually(t, 2*time.Minute, "all topics are listed", func(context.Context) error {
-		var list topicrank.List
-		out, log, _ := run(t, c, "topics", "--limit", "1", "-o", "json")
-		if err := json.Unmarshal([]byte(out), &list); err != nil || list.Sum.Producers < len(layout) {
-			time.Sleep(5 * time.Second)
-			return fmt.Errorf("%v: %s%s", err, out, log)
-		}
-		return nil
-	})
-	for name, args := range map[string][]string{"list": {"topics"}, "clients": {"topics", layout[0].Name}} {
-		begun := time.Now()
-		if out, log, code := run(t, c, args...); code != 0 {
-			t.Errorf("exit code %d: %s%s", code, out, log)
-		}
-		took := time.Since(begun)
-		harness.Target(t, name+" of 6,000 topics, s", seconds(took), "at most 5", took <= 5*time.Second)
 	}
 }

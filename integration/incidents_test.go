@@ -44,7 +44,7 @@ func playIncidents(t *testing.T, manager harness.Manager) {
 	r.base.calmRate *= starvedLevel / calmLevel
 	victim := r.cast(t, role{follower: true})
 	surging := (slices.Index(c.Brokers(), victim) + 1) % len(r.links)
-	clients := watchClients(t, r)
+	clients := watchClients(t, r.base.load, r.dir)
 
 	surge := clients.during(t, "the surge", func() { r.offer(surging, 1.4) })
 	r.offer(-1, 0)
@@ -75,14 +75,8 @@ func playIncidents(t *testing.T, manager harness.Manager) {
 			t.Errorf("%s has no incident of kind %s that has ended", want.broker, want.kind)
 			continue
 		}
-		compare := func(what string, at int64, saw time.Time) {
-			off := time.UnixMilli(at).Sub(saw)
-			harness.Target(t, fmt.Sprintf("%s: %s after the clients', s", want.kind, what), seconds(off), "within 15",
-				off.Abs() <= 15*time.Second)
-		}
-		compare("start", got[i].Start, want.saw.from)
-		compare("end", got[i].End, want.saw.until)
 		x := got[i]
+		want.saw.compare(t, x, 15*time.Second)
 		if x.Kind == incident.Delay && (x.Cause != "link" || x.Outcome != incident.Relieved || x.Failovers == 0) {
 			t.Errorf("the surge has the cause %s, and is %s after %d failovers; want a relieved link, handed over", x.Cause,
 				x.Outcome, x.Failovers)
@@ -134,6 +128,17 @@ type waitingTime struct{ from, until time.Time }
 
 func (w waitingTime) length() time.Duration { return w.until.Sub(w.from) }
 
+// compare reports how far an incident's start and end are from those of the period.
+func (w waitingTime) compare(t *testing.T, x incident.Incident, tolerance time.Duration) {
+	report := func(what string, at int64, saw time.Time) {
+		off := time.UnixMilli(at).Sub(saw)
+		harness.Target(t, fmt.Sprintf("%s: %s after the clients', s", x.Kind, what), seconds(off),
+			fmt.Sprint("within ", tolerance.Seconds()), off.Abs() <= tolerance)
+	}
+	report("start", x.Start, w.from)
+	report("end", x.End, w.until)
+}
+
 // clientWatch follows the clients in place of linkRig.step, which needs every broker's link.
 type clientWatch struct {
 	stop func()
@@ -142,7 +147,7 @@ type clientWatch struct {
 	periods []waitingTime
 }
 
-func watchClients(t *testing.T, r *linkRig) *clientWatch {
+func watchClients(t *testing.T, load *traffic.Run, dir string) *clientWatch {
 	ctx, cancel := context.WithCancel(t.Context())
 	var running sync.WaitGroup
 	w := &clientWatch{stop: func() {
@@ -154,7 +159,7 @@ func watchClients(t *testing.T, r *linkRig) *clientWatch {
 		rows := []byte("unix_ms,p99_ms\n")
 		for ; ctx.Err() == nil; time.Sleep(time.Second) {
 			var all traffic.Waits
-			for _, waits := range r.base.load.TakeWaits() {
+			for _, waits := range load.TakeWaits() {
 				all.Add(waits)
 			}
 			rows = fmt.Appendf(rows, "%d,%d\n", time.Now().UnixMilli(), all.P99().Milliseconds())
@@ -162,7 +167,7 @@ func watchClients(t *testing.T, r *linkRig) *clientWatch {
 				w.late(time.Now())
 			}
 		}
-		if err := os.WriteFile(filepath.Join(r.dir, "clients.csv"), rows, 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, "clients.csv"), rows, 0o644); err != nil {
 			t.Error(err)
 		}
 	})

@@ -93,7 +93,7 @@ var measure = []group{
 	{name: "Other forms of tests in make verify", tests: `AbsentClientsAreReported/Extensible FaultsWhileGoverning
 		DrainAndRestart ScaleOutSparesClients/Extensible RolloutStopsAtAnUnreachableBroker/Modular
 		UpgradeAndRollBack`},
-	{name: "Incidents", tests: `IncidentsMatchWhatClientsSaw`},
+	{name: "Incidents", tests: `IncidentsMatchWhatClientsSaw IncidentsOfLostBrokers`},
 	{name: "Stuck topics", tests: `StuckTopics/^(Modular|Extensible)$ CostOfSweep`},
 	{name: "Look-alikes of stuck topics", tests: `LookAlikes`},
 	{name: "Culprits", tests: `Culprits TopicsOfALargeCluster`},
