@@ -132,9 +132,13 @@ func (f *fold[T]) dropWhile(drop func(oldest *Entry[T]) bool) []Change[T] {
 		if !drop(entry) {
 			break
 		}
-		f.remove(entry.Key)
-		f.stats.Expired++
-		changes = append(changes, Change[T]{Kind: Expired, Key: entry.Key, Old: entry})
+		changes = append(changes, f.drop(entry))
 	}
 	return changes
+}
+
+func (f *fold[T]) drop(e *Entry[T]) Change[T] {
+	f.remove(e.Key)
+	f.stats.Expired++
+	return Change[T]{Kind: Expired, Key: e.Key, Old: e}
 }

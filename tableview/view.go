@@ -91,6 +91,18 @@ func (v *View[T]) Expire() {
 	v.tell()
 }
 
+// Evict drops the values for which drop returns true, as if they had expired. drop must not use the view.
+func (v *View[T]) Evict(drop func(Entry[T]) bool) {
+	v.mu.Lock()
+	for _, e := range v.fold.tree.Values() {
+		if drop(*e) {
+			v.notify(v.fold.drop(e))
+		}
+	}
+	v.mu.Unlock()
+	v.tell()
+}
+
 // Snapshot is the view as it is now. Values that are too old are dropped first.
 func (v *View[T]) Snapshot() Snapshot[T] {
 	v.mu.Lock()

@@ -163,6 +163,19 @@ func TestTTL(t *testing.T) {
 	want(t, state(v.Snapshot()), "b=3")
 }
 
+func TestEvict(t *testing.T) {
+	c := newClock()
+	v := New(Options[int]{Decode: decode, Now: c.Now, MaxKeys: 2})
+	v.Apply(c.message("a=1"))
+	v.Apply(c.message("b=2"))
+	var told []string
+	v.Listen(func(c Change[int]) { told = append(told, c.Kind.String()+" "+c.Key) })
+	v.Evict(func(e Entry[int]) bool { return e.Value == 1 })
+	v.Apply(c.message("c=3"))
+	want(t, state(v.Snapshot()), "b=2 c=3")
+	want(t, strings.Join(told, ", "), "expired a, put c")
+}
+
 func TestListeners(t *testing.T) {
 	c := newClock()
 	v := New(Options[int]{Decode: decode, Now: c.Now, TTL: time.Minute, Logger: quiet(),

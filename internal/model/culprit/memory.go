@@ -32,6 +32,15 @@ func (s *Baselines) Before(onset time.Time, interval time.Duration) *Baseline {
 	return s.newer
 }
 
+// Keep forgets the namespaces in which the broker no longer has bundles, given those that it has by namespace.
+func (s *Baselines) Keep(owned map[string][]string) {
+	for _, b := range []*Baseline{s.older, s.newer} {
+		if b != nil {
+			maps.DeleteFunc(b.bundles, func(namespace string, _ []event.Range) bool { return owned[namespace] == nil })
+		}
+	}
+}
+
 // sameBundles reports whether the broker owned the same bundles in both.
 func (b *Baseline) sameBundles(other *Baseline) bool {
 	return maps.EqualFunc(b.bundles, other.bundles, func(x, y []event.Range) bool {

@@ -104,6 +104,7 @@ func (w *watch) followBundles(snap *balance.Snapshot, b *balance.Broker, in inpu
 		namespace := event.NamespaceOf(name)
 		w.bundles[name], w.namespaces[namespace] = true, append(w.namespaces[namespace], name)
 	}
+	w.baselines.Keep(w.namespaces)
 	for _, t := range slices.Concat(w.active, w.candidates, w.followed, w.chosen) {
 		t.Bundle = w.currentBundle(t.ActiveTopic)
 	}

@@ -15,6 +15,15 @@ import (
 // maxBrokers bounds what is kept of the load topics, whose keys anybody who may publish there chooses.
 const maxBrokers = 10_000
 
+// departedLife is how long a report is kept of a broker that is not registered. A crashed one leaves no tombstone.
+const departedLife = 10 * time.Minute
+
+func evictDeparted[T any](view *tableview.View[T], registered []string, now time.Time) {
+	view.Evict(func(e tableview.Entry[T]) bool {
+		return e.Age(now) > departedLife && !slices.Contains(registered, e.Key)
+	})
+}
+
 // otherTime is how much further from ours the time in a replayed report is than that of the report before.
 const otherTime = 2 * time.Minute
 

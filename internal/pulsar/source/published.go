@@ -136,7 +136,7 @@ func (v *Published) derive(c tableview.Change[event.BrokerLoadData]) {
 	switch c.Kind {
 	case tableview.Put:
 		notes = v.o.Derived.Hear(c.Key, &c.New.Value, c.New.Received.UnixMilli())
-	case tableview.Expired: // one of too many: see maxBrokers
+	case tableview.Expired: // see maxBrokers and departedLife
 		v.o.Derived.Forget(c.Key)
 	default:
 	}

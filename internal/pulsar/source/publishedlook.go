@@ -55,7 +55,7 @@ func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, err
 	if in.Brokers, err = v.o.Cluster.Brokers(ctx); err != nil {
 		return nil, fmt.Errorf("read the registry of brokers: %w", err)
 	}
-	v.forgetDeparted(in.Brokers)
+	v.forgetDeparted(in.Brokers, now)
 	if in.Leader, err = v.o.Cluster.Leader(ctx); err != nil {
 		return nil, fmt.Errorf("find the leader: %w", err)
 	}
@@ -106,13 +106,15 @@ func (v *Published) look(ctx context.Context, now time.Time) (*cluster.Look, err
 }
 
 // forgetDeparted drops what is known of the brokers that have left the registry.
-func (v *Published) forgetDeparted(registered []balance.Broker) {
+func (v *Published) forgetDeparted(registered []balance.Broker, now time.Time) {
 	v.withdrawnLoad.keep(registered)
 	v.withdrawnTop.keep(registered)
 	ids := make([]string, len(registered))
 	for i := range registered {
 		ids[i] = registered[i].ID
 	}
+	evictDeparted(v.load, ids, now)
+	evictDeparted(v.top, ids, now)
 	v.estimates.Keep(ids)
 	v.statistics.Keep(ids)
 	maps.DeleteFunc(v.booked, func(id string, _ time.Time) bool { return !slices.Contains(ids, id) })
