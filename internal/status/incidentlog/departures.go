@@ -14,10 +14,21 @@ type departure struct {
 	back    int64 // when it started again; 0 = it has not
 }
 
+// sessionTime is how long, in ms, a lost broker stays in the registry with Pulsar's default settings.
+const sessionTime = 30_000
+
+// answer is an observation in which a broker has answered.
+type answer struct {
+	snap *balance.Snapshot
+	// at is when it was last certain to be running, in Unix ms. A standby does not ping the brokers, so it knows that
+	// only from the leader's last cycle and from the registry.
+	at int64
+}
+
 // departures dates the losses of brokers. The guard counts a loss only once Ballast leads and can plan, and the loss
 // itself can prevent both.
 type departures struct {
-	answered map[string]*balance.Snapshot // by broker: the last observation of its current run
+	answered map[string]answer // by broker: the last observation of its current run
 	gone     map[string]*departure
 
 	began   int64 // Unix ms of the first observation
@@ -28,13 +39,13 @@ type departures struct {
 func (all *departures) observe(o Observation) {
 	snap := o.Cycle.Snapshot
 	if all.began == 0 {
-		all.began, all.answered, all.gone = snap.Now, map[string]*balance.Snapshot{}, map[string]*departure{}
+		all.began, all.answered, all.gone = snap.Now, map[string]answer{}, map[string]*departure{}
 	}
 	for id, last := range all.answered {
-		started := startOf(last, id)
+		started := startOf(last.snap, id)
 		if snap.BrokerIndex(id) < 0 || o.silent(id) || started > 0 && !sameRun(started, startOf(snap, id)) {
 			// An observation that was due and did not arrive has probably waited for this broker.
-			all.gone[id] = &departure{before: last, since: min(snap.Now, last.Now+o.Interval), noticed: snap.Now}
+			all.gone[id] = &departure{before: last.snap, since: min(snap.Now, last.at+o.Interval), noticed: snap.Now}
 			delete(all.answered, id)
 		}
 	}
@@ -54,7 +65,7 @@ func (all *departures) observe(o Observation) {
 				d.back = b.StartedAt
 			}
 		}
-		all.answered[b.ID] = snap
+		all.answered[b.ID] = answer{snap, min(snap.Now, max(o.Cycle.At, snap.Now-sessionTime))}
 	}
 }
 

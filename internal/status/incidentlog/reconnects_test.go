@@ -55,6 +55,19 @@ func TestALossEndsWhenItsClientsReconnected(t *testing.T) {
 	}
 }
 
+// The lost host has the leader's lock, so only the registry shows the loss.
+func TestAStandbyDatesALossByTheLastCycle(t *testing.T) {
+	r := newRig(t)
+	r.standby = true
+	r.run(30 * time.Second)
+	r.run(5*time.Second, unregistered(0))
+	r.elect(r.tracker)
+	r.run(5*time.Second, lost(0, r.Now), unregistered(0))
+	if x := r.list.All()[0].Incident; x.Start != r.began {
+		t.Errorf("it starts %d ms after the loss, want 0", x.Start-r.began)
+	}
+}
+
 func TestALossSaysHowManyClientsAreNotBack(t *testing.T) {
 	r := loseHost(t)
 	r.run(6*time.Minute, r.counting(new([]string), cluster.Connections{Bundle: r.Bundles[0].Name, Clients: 28}))

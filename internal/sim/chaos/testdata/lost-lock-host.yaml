@@ -11,4 +11,3 @@ cluster:
   linkQueue: 60ms
 events:
   - {at: 1m, kind: lost-host, for: 2m, broker: 3}
-breaks: [Accountable/times]
