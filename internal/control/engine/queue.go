@@ -26,6 +26,7 @@ func (e *Engine) begin() {
 	}
 	defer e.dropRoomless()
 	e.beginOrphans()
+	e.beginTopicUnloads()
 	e.beginWaves()
 	width := max(e.state.Guard.Pace.AtOnce(e.o.Limits), 1)
 	for !e.now.Before(e.pace) {

@@ -64,6 +64,23 @@ func TestTopicThatDoesNotLoadIsMovedWithoutAnUnload(t *testing.T) {
 	r.expectRemedies(time.Hour, "move at 0")
 }
 
+func TestTopicIsUnloadedBesideASlowMove(t *testing.T) {
+	r := newRig(t, script{})
+	r.stick(load.StuckLoading, "slow")
+	r.observe()
+	r.now = r.now.Add(r.options.Interval)
+	r.stick(load.StuckLoading, "slow", "t")
+	sticks := r.change
+	r.change = func(l *cluster.Look) {
+		sticks(l)
+		x := &l.Snapshot.Brokers[l.Snapshot.BrokerIndex(a)].Sweep.Stuck[1]
+		x.Bundle, x.Kind = names[1], load.StuckFenced
+	}
+	if r.observe(); len(r.begun) != 2 || r.begun[1].Decision.Topic != "t" {
+		t.Fatalf("%+v have begun, want a move and the unload of t", r.begun)
+	}
+}
+
 func TestTopicThatSticksAgainWaitsLonger(t *testing.T) {
 	r := newRig(t, script{})
 	for _, wait := range []int{0, 300, 900} { // after the five minutes since the last remedy

@@ -12,6 +12,16 @@ import (
 // does not know Decision.Topic would unload the whole bundle. It now finds that the source is not the owner, and skips.
 const topicSource = "topic@"
 
+// beginTopicUnloads begins the queued unloads of single topics. They move no load, so they wait for no other bundle's
+// move, which takes minutes if one of its topics does not load.
+func (e *Engine) beginTopicUnloads() {
+	for _, t := range e.state.Queue {
+		if t.Decision.Topic != "" && !e.state.underWay(t.Decision.Bundle) {
+			e.start(t, false)
+		}
+	}
+}
+
 // EncodeRecord returns a record as the decision log stores it. DecodeRecord reverses it.
 func EncodeRecord(r Record) ([]byte, error) {
 	return json.Marshal(r.withTopicSources(func(source string) string { return topicSource + source }))

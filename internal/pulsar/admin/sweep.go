@@ -55,6 +55,7 @@ func (s *topicAnswer) listed(topic, bundle string) stuck.Listed {
 		for _, x := range sub.Consumers {
 			address := strings.TrimPrefix(x.Address, "/")
 			out.Consumers = append(out.Consumers, stuck.Connection{Address: address, Rate: x.MessageAckRate})
+			out.Connected = earlier(out.Connected, x.ConnectedSince)
 			out.Ready = out.Ready || x.AvailablePermits > 0 && !x.BlockedConsumerOnUnackedMsgs
 			batch = max(batch, x.AvgMessagesPerEntry)
 		}

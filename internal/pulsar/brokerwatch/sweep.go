@@ -44,9 +44,9 @@ type sweeper struct {
 	allowance *account // of the watch
 
 	// Only the round uses these.
-	runs     fetch.Value[struct{}]
-	held     map[string]int64 // as in stuck.List; never changed in place
-	leakedAt int64            // as in stuck.List
+	runs    fetch.Value[struct{}]
+	held    map[string]int64 // as in stuck.List; never changed in place
+	stuckAt int64            // as in stuck.List
 
 	renewal     renewal
 	retryAt     time.Time // no list before then
@@ -98,9 +98,9 @@ func (p *Watcher) sweep(snap *balance.Snapshot) {
 func (s *sweeper) prepare(snap *balance.Snapshot, w *watch, now time.Time) sweepInput {
 	b := &snap.Brokers[snap.BrokerIndex(s.id)]
 	if slices.ContainsFunc(s.published.Stuck, func(t load.StuckTopic) bool { return t.Kind == load.StuckWrites }) {
-		s.leakedAt = now.UnixMilli()
+		s.stuckAt = now.UnixMilli()
 	}
-	in := sweepInput{list: stuck.List{Interval: loadmodel.Interval(snap.Settings), Held: s.held, LeakedAt: s.leakedAt}}
+	in := sweepInput{list: stuck.List{Interval: loadmodel.Interval(snap.Settings), Held: s.held, StuckAt: s.stuckAt}}
 	if b.Delay.Confirmed() && b.Delay.Cause.OfBroker() {
 		s.listGap = delayedGap
 		return in
@@ -140,9 +140,7 @@ func (s *sweeper) followBundles(snap *balance.Snapshot, b *balance.Broker, now t
 			}
 		}
 	}
-	if kept < len(s.held) {
-		s.leakedAt = now.UnixMilli()
-	} else if kept == len(names) && s.held != nil {
+	if kept == len(s.held) && kept == len(names) && s.held != nil {
 		return
 	}
 	held := make(map[string]int64, len(names))

@@ -14,7 +14,23 @@ const (
 
 // Connections remembers the busy connections of one run of a broker. The zero value is ready.
 type Connections struct {
-	busy map[string]*use // by address: the last list in which it was busy
+	busy     map[string]*use  // by address: the last list in which it was busy
+	bundles  map[string]int64 // those of the last list, as in List.Held
+	leakedAt int64            // when pending writes can last have leaked
+}
+
+// noteLeaks takes in whether a topic's writes are stuck, or a bundle has left. A list shows that before a load report.
+func (c *Connections) noteLeaks(l *List) {
+	before := c.bundles
+	c.bundles, c.leakedAt = map[string]int64{}, max(c.leakedAt, l.StuckAt)
+	for i := range l.Topics {
+		c.bundles[l.Topics[i].Bundle] = l.Held[l.Topics[i].Bundle]
+	}
+	for bundle, was := range before {
+		if since, listed := c.bundles[bundle]; !listed || was != 0 && since != was {
+			c.leakedAt = l.At
+		}
+	}
 }
 
 // use is what a list shows of a connection with producers.
@@ -38,6 +54,7 @@ type use struct {
 // writes can have leaked. Pulsar never completes the pending writes of a topic that it transfers, or unloads while they
 // are stuck. They then keep their connection from resuming after a pause.
 func (c *Connections) Sift(l *List) (suspects []Suspect) {
+	c.noteLeaks(l)
 	before := c.busy
 	c.busy = map[string]*use{}
 	for address, u := range usesOf(l, before) {
@@ -45,7 +62,7 @@ func (c *Connections) Sift(l *List) (suspects []Suspect) {
 		if was != nil && l.At-was.at > 4*max(l.Interval, 30_000) {
 			was = nil
 		}
-		if silent := u.silence(l, was); float64(silent) >= leastDrop*float64(l.Interval) && l.At-l.LeakedAt <= changeLife {
+		if silent := u.silence(l, was); float64(silent) >= leastDrop*float64(l.Interval) && l.At-c.leakedAt <= changeLife {
 			suspects = append(suspects, Suspect{Topic: u.topic, Bundle: u.bundle, Strong: !u.published, Client: address,
 				Mark: was.at + silent, NotBefore: l.At + silentFor - silent})
 		}

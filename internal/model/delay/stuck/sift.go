@@ -1,6 +1,7 @@
 package stuck
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -41,6 +42,7 @@ type Listed struct {
 type ListedSubscription struct {
 	Name      string
 	Consumers []Connection
+	Connected int64   // when the first of those connected; 0 = unknown
 	Ready     bool    // one of those has permits
 	Backlog   int64   // entries
 	Unread    float64 // messages that have not been dispatched, by estimate
@@ -53,7 +55,7 @@ type List struct {
 	Interval int64            // between two updates of the statistics
 	Renewed  int64            // the last update was not before this; 0 = it was within Interval
 	Held     map[string]int64 // by bundle: since when this run of the broker is known to own it
-	LeakedAt int64            // when pending writes can last have leaked on it; 0 = never
+	StuckAt  int64            // when writes were last known to be stuck on it; 0 = never
 	Topics   []Listed         // ordered by bundle and name
 }
 
@@ -116,7 +118,7 @@ type memo struct {
 	consumed []attendance
 }
 
-// attendance is the time in which all lists have shown consumers on a subscription.
+// attendance is the time in which a subscription is known to have had consumers.
 type attendance struct {
 	subscription string
 	from, to     int64
@@ -240,7 +242,7 @@ func (x memo) after(l *List, t *Listed, arrived int64, s *Suspect) memo {
 	}
 	held, consumed, clients := l.Held[t.Bundle], []attendance(nil), t.Producers
 	for _, sub := range t.Subscriptions {
-		a := attendance{subscription: sub.Name, from: l.At}
+		a := attendance{subscription: sub.Name, from: min(l.At, cmp.Or(sub.Connected, l.At))}
 		if i := slices.IndexFunc(x.consumed, func(b attendance) bool { return b.subscription == sub.Name }); i >= 0 {
 			a = x.consumed[i]
 		}

@@ -58,6 +58,18 @@ func TestConsumersAreMissedOnlyAfterAMove(t *testing.T) {
 	}
 }
 
+func TestOneListShowsThatConsumersAreSteady(t *testing.T) {
+	for connected, want := range map[int64]int{2 * minute: 1, minute: 0} {
+		m, l, alone := new(stuck.Memory), listAt(5, 0, flowing("t")), flowing("t")
+		l.Topics[0].Subscriptions[0].Connected = l.At - connected
+		m.Sift(l)
+		alone.Subscriptions = []stuck.ListedSubscription{{Name: "s", Backlog: 600}}
+		if got := m.Sift(listAt(8, 6, alone)); len(got) != want {
+			t.Errorf("after consumers of %d ms: got %+v, want %d suspects", connected, got, want)
+		}
+	}
+}
+
 func TestProducersDateAMoveThatLoadReportsShowLate(t *testing.T) {
 	for before, want := range map[int64]bool{40_000: true, 3 * minute: false} { // the latter is of an earlier stay
 		alone := flowing("t")
@@ -92,15 +104,17 @@ func TestSilentConnectionIsSuspectedOnlyAfterAMove(t *testing.T) {
 		"acknowledging":    {true, func(l *stuck.Listed) { l.Subscriptions = flowing("").Subscriptions }, 0},
 	} {
 		var c stuck.Connections
-		c.Sift(listAt(2, 0, flowing("a"), flowing("t")))
-		l := listAt(3, 0)
+		first, l := listAt(2, 0, flowing("a"), flowing("t")), listAt(3, 0)
+		if x.moved { // no load report has shown that yet
+			first.Topics = append(first.Topics, stuck.Listed{Topic: "x", Bundle: "gone"})
+			first.Held["gone"], l.Held["gone"] = l.Held["b"], l.Held["b"]
+		}
+		c.Sift(first)
 		for _, topic := range []string{"a", "t"} {
 			l.Topics = append(l.Topics, stuck.Listed{Topic: topic, Bundle: "b", Producers: 1,
 				Publishers: []stuck.Connection{{Address: "app:1"}}})
 		}
-		if x.change(&l.Topics[1]); x.moved {
-			l.LeakedAt = l.At - 2*minute
-		}
+		x.change(&l.Topics[1])
 		if got := c.Sift(l); len(got) != x.want {
 			t.Errorf("%s: got %+v", name, got)
 		}
@@ -115,7 +129,7 @@ func TestConnectionThatFallsSilentWithinAPeriodIsSuspectedAtOnce(t *testing.T) {
 		var c stuck.Connections
 		c.Sift(listAt(2, 0, flowing("a"), flowing("t")))
 		l := listAt(3, 0, flowing("a"), flowing("t"))
-		l.Topics[0].Publishers[0].Rate, l.Topics[1].Publishers[0].Rate, l.LeakedAt = x.a, x.t, l.At-minute
+		l.Topics[0].Publishers[0].Rate, l.Topics[1].Publishers[0].Rate, l.StuckAt = x.a, x.t, l.At-minute
 		if got := c.Sift(l); len(got) > 0 != (x.wait > 0) || len(got) > 0 && got[0].NotBefore != l.At+x.wait {
 			t.Errorf("%+v: got %+v", x, got)
 		}
