@@ -36,6 +36,7 @@ func (r *renewal) note(at time.Time, digest uint64, interval time.Duration) (sin
 		r.after, r.by, r.overdue = at, at.Add(interval), at.Add(-sweepPeriod)
 	case changed:
 		since = r.advance(at, interval)
+	case at.Before(r.after): // it was requested for another reason
 	case at.Before(r.by):
 		r.after = at
 	default: // the broker is late, or idle

@@ -164,7 +164,7 @@ func (s *sweeper) run(ctx context.Context, in sweepInput) {
 	}
 }
 
-// list reports whether it has replaced the suspects that wait for their first reading.
+// list reports whether it has changed the suspects that wait for their first reading.
 func (s *sweeper) list(ctx context.Context, l stuck.List) (sifted bool) {
 	select {
 	case s.sweeps.listing <- struct{}{}:
@@ -186,25 +186,46 @@ func (s *sweeper) list(ctx context.Context, l stuck.List) (sifted bool) {
 	l.At, s.topics = s.o.Now().UnixMilli(), len(l.Topics)
 	interval := max(time.Duration(l.Interval)*time.Millisecond, time.Second)
 	since, changed := s.renewal.note(requested, digestOf(l.Topics), interval)
-	if changed || l.At-s.sifted >= l.Interval {
-		s.renewed = since.UnixMilli()
-	} else if !s.skipped(l.Held) {
-		return false
+	if !changed && l.At-s.sifted < l.Interval {
+		return s.siftArrivals(l)
 	}
-	l.Renewed, s.unheld = s.renewed, nil
+	l.Renewed = since.UnixMilli()
+	s.renewed, s.unheld = l.Renewed, nil
 	for i := range l.Topics {
 		if bundle := l.Topics[i].Bundle; l.Held[bundle] == 0 && (i == 0 || bundle != l.Topics[i-1].Bundle) {
 			s.unheld = append(s.unheld, bundle)
 		}
 	}
-	s.sweeps.mu.Lock()
-	suspects := s.sweeps.memory.Sift(&l)
-	s.sweeps.mu.Unlock()
-	s.enqueue(append(s.connections.Sift(&l), suspects...), l.Topics)
+	s.enqueue(append(s.connections.Sift(&l), s.sift(l)...), l.Topics)
 	if s.sifted, s.covered = l.At, l.Since()-stuck.SettleMargin; len(l.Held) == 0 {
 		s.covered = l.At
 	}
 	return true
+}
+
+func (s *sweeper) sift(l stuck.List) []stuck.Suspect {
+	s.sweeps.mu.Lock()
+	defer s.sweeps.mu.Unlock()
+	l.Renewed = s.renewed
+	return s.sweeps.memory.Sift(&l)
+}
+
+// siftArrivals adds the suspects of the bundles that were skipped in the same statistics, and reports whether there
+// are any. The other bundles have been compared with earlier statistics, which cannot be repeated.
+func (s *sweeper) siftArrivals(l stuck.List) bool {
+	held := l.Held
+	l.Held = map[string]int64{}
+	s.unheld = slices.DeleteFunc(s.unheld, func(bundle string) bool {
+		if held[bundle] != 0 {
+			l.Held[bundle] = held[bundle]
+		}
+		return held[bundle] != 0
+	})
+	suspects := s.sift(l)
+	for _, x := range suspects {
+		s.queue = slices.Insert(s.queue, 0, s.claimOf(x))
+	}
+	return len(suspects) > 0
 }
 
 // skipped reports whether the last list had a bundle whose arrival has become known only since.
