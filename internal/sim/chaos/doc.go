@@ -33,6 +33,6 @@
 //
 // Ballast's topics are never compacted. An instance notices at once that it has lost a topic's owner, and is back as
 // soon as the topic is. A write that has timed out never takes effect later. The instances serve no dashboard, and
-// a standby tracks incidents without the leader's plan. The restart gate is asked about the leader's snapshots, without
-// the fresh health checks of the command.
+// a standby tracks incidents without the leader's plan, but with the time of its every cycle. The restart gate is asked
+// about the leader's snapshots, without the fresh health checks of the command.
 package chaos

@@ -20,9 +20,17 @@ const sessionTime = 30_000
 // answer is an observation in which a broker has answered.
 type answer struct {
 	snap *balance.Snapshot
-	// at is when it was last certain to be running, in Unix ms. A standby does not ping the brokers, so it knows that
-	// only from the leader's last cycle and from the registry.
-	at int64
+	at   int64 // see certainAt
+}
+
+// certainAt returns when the brokers that seem to answer were running, in Unix ms. A standby does not ping them, so it
+// knows that only from the leader's last cycle and from the registry.
+func (o Observation) certainAt() int64 {
+	now, doubt := o.Cycle.Snapshot.Now, int64(sessionTime)
+	if o.Mirrored { // later cycles may not have been logged, so this halves the error either way
+		doubt /= 2
+	}
+	return min(now, max(o.Cycle.At, now-doubt))
 }
 
 // departures dates the losses of brokers. The guard counts a loss only once Ballast leads and can plan, and the loss
@@ -65,7 +73,7 @@ func (all *departures) observe(o Observation) {
 				d.back = b.StartedAt
 			}
 		}
-		all.answered[b.ID] = answer{snap, min(snap.Now, max(o.Cycle.At, snap.Now-sessionTime))}
+		all.answered[b.ID] = answer{snap, o.certainAt()}
 	}
 }
 

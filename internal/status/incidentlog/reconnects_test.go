@@ -68,6 +68,20 @@ func TestAStandbyDatesALossByTheLastCycle(t *testing.T) {
 	}
 }
 
+// A calm leader logs one cycle a minute, so its silence is little evidence that a broker was lost earlier.
+func TestAStandbyBackdatesLessBesideALoggedCycle(t *testing.T) {
+	r := newRig(t)
+	r.standby = true
+	r.run(55*time.Second, func(o *Observation) { o.Mirrored = true })
+	stopped := r.Now
+	r.run(5*time.Second, unregistered(0))
+	r.elect(r.tracker)
+	r.run(5*time.Second, lost(0, r.Now), unregistered(0))
+	if x := r.list.All()[0].Incident; stopped-x.Start != 15_000 {
+		t.Errorf("it starts %d ms before the stop, want 15000", stopped-x.Start)
+	}
+}
+
 func TestALossSaysHowManyClientsAreNotBack(t *testing.T) {
 	r := loseHost(t)
 	r.run(6*time.Minute, r.counting(new([]string), cluster.Connections{Bundle: r.Bundles[0].Name, Clients: 28}))

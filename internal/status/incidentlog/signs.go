@@ -24,6 +24,7 @@ type Observation struct {
 	Cycle    *engine.Cycle
 	Load     *status.Load
 	Interval int64 // ms between cycles
+	Mirrored bool  // the cycle is the last that another process has logged
 
 	// The rest is from the engine's state, which a standby does not have.
 	InFlight []plan.Decision

@@ -88,6 +88,18 @@ func TestSlowStorageIsNotTheCauseOfALongOverloadAfterIt(t *testing.T) {
 	r.expect("delay b-0:8080[] storage 0-20 passed", "overload b-0:8080[] utilization 140-620 passed")
 }
 
+func TestReportsAfterTheReliefOfACatchUpBelongToItsCause(t *testing.T) {
+	r := newRig(t)
+	r.run(20*time.Second, delayed(0, load.CauseStorage))
+	r.run(70*time.Second, overloaded(0))
+	r.move(0, 1)
+	r.run(55*time.Second, overloaded(0))
+	r.run(5*time.Second, overloaded(1))
+	if r.run(11 * time.Minute); len(r.list.All()) != 1 {
+		t.Errorf("there are %d incidents, want one", len(r.list.All()))
+	}
+}
+
 func TestNewReportsOfOverloadProlongAnIncident(t *testing.T) {
 	r := newRig(t)
 	r.run(10*time.Second, delayed(0, link))

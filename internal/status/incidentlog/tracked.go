@@ -150,7 +150,11 @@ func (x *tracked) outlastedBy(s sign, now int64) bool {
 		return x.catchUp.stalled
 	}
 	failure := x.down() || x.Kind == incident.Outage || x.Cause == incident.Cause(load.CauseStorage)
-	return failure && !s.over && s.kind == incident.Overload && x.Served != 0 && now-x.Served >= statisticsLag
+	since := x.Served
+	if x.MovedAt-x.Served < statisticsLag { // a bundle takes its backlog along, and its new owner reports that later
+		since = max(since, x.MovedAt)
+	}
+	return failure && !s.over && s.kind == incident.Overload && x.Served != 0 && now-since >= statisticsLag
 }
 
 // ignores reports whether a sign is no part of the incident that explains it. Topics that lag on an overloaded broker

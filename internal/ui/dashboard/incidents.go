@@ -56,7 +56,8 @@ func (h *Hub) TrackIncidents(
 
 // watchIncidents takes in a standby's observation, so that it knows what has happened if it is elected.
 func (h *Hub) watchIncidents(cy *engine.Cycle, leader string) {
-	o := incidentlog.Observation{Cycle: cy, Load: h.load(cy, leader), Interval: h.about.Interval.Milliseconds()}
+	o := incidentlog.Observation{Cycle: cy, Load: h.load(cy, leader), Interval: h.about.Interval.Milliseconds(),
+		Mirrored: leader != ""}
 	h.incidents.mu.Lock()
 	defer h.incidents.mu.Unlock()
 	if _, role := h.leader(); role != leading {
