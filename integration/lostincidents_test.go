@@ -53,7 +53,9 @@ func startLossRig(t *testing.T, manager harness.Manager) *lossRig {
 	r.c.Place(t, r.ns, r.c.Brokers()...)
 	layout := traffic.MustLayout(t, traffic.Shape{Bundles: r.c.Bundles(t, r.ns), TopicsPerBundle: 4,
 		Rate: 0.45 * capacity * float64(len(r.c.Brokers()))})
-	r.load = traffic.Start(t, r.c.ServiceURL(), layout, traffic.Options{Size: size, Scheduled: true})
+	// Without a connection timeout, Go clients can go on dialing the lost host for over four minutes.
+	r.load = traffic.Start(t, r.c.ServiceURL(), layout,
+		traffic.Options{Size: size, Scheduled: true, ConnectionTimeout: recommendedClient.connectionTimeout})
 	r.load.AwaitFlow(t)
 	r.leader = governRecorded(t, r.c, r.dir, r.address, everywhere(r.c)...)
 	r.leader.says(t, "took over", 2*time.Minute)
@@ -109,5 +111,6 @@ func (r *lossRig) compare(t *testing.T, lost *harness.Broker, inject func()) {
 		t.Fatalf("there are %d incidents, want only the loss of %s", len(got), lost.ID)
 	}
 	harness.Figure(t, "clients waited, s", seconds(saw.length()))
+	harness.Figure(t, "end of the waiting after the clients', s", seconds(time.UnixMilli(x.Served).Sub(saw.until)))
 	saw.compare(t, x, 20*time.Second)
 }

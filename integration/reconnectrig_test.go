@@ -112,10 +112,14 @@ func (r *reconnectRig) startGoProbe(t *testing.T, entry *harness.Broker, p recon
 	})
 }
 
-// each does something to all victims.
+// each does something to all victims at the same time, so that one which is slow to start prolongs no other's fault.
 func (r *reconnectRig) each(t *testing.T, do func(*harness.Broker, testing.TB)) {
+	var all sync.WaitGroup
 	for _, b := range r.victims {
-		do(b, t)
+		all.Go(func() { do(b, t) })
+	}
+	if all.Wait(); t.Failed() {
+		t.FailNow()
 	}
 }
 

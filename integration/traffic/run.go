@@ -29,6 +29,8 @@ type Options struct {
 	// Scheduled makes messages due at fixed times, however far the producers are behind. See Run.TakeWaits.
 	Scheduled bool
 	Relay     *Relay // serves the topics that are Relayed; needs Scheduled
+	// ConnectionTimeout is that of a scheduled run's clients; 0 = none, as is the library's default.
+	ConnectionTimeout time.Duration
 
 	Token string      // to authenticate with; "" = none
 	TLS   *tls.Config // for a pulsar+ssl:// URL
@@ -106,7 +108,7 @@ func clientOptions(url string, o Options) pulsar.ClientOptions {
 		MetricsRegisterer: prometheus.NewRegistry(),
 	}
 	if o.Scheduled { // the library's defaults: on a full link, pings wait behind messages
-		options.ConnectionTimeout, options.KeepAliveInterval = 0, 0
+		options.ConnectionTimeout, options.KeepAliveInterval = o.ConnectionTimeout, 0
 	}
 	if o.Log != nil {
 		options.Logger = log.NewLoggerWithSlog(o.Log)

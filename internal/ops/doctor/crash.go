@@ -3,12 +3,13 @@ package doctor
 import (
 	"fmt"
 	"strconv"
+	"strings"
 
 	"github.com/ballast-lb/ballast/balance/plan"
 )
 
-// How long a broker's crash interrupts its clients. Their backoff keeps growing, so they can wait up to three times as
-// long as their bundles have no owner.
+// How long a broker's crash interrupts its clients. Their backoff keeps growing, so they can wait for three session
+// timeouts. Extensible brokers wait for their leader with the same backoff, which adds a fourth.
 var (
 	CrashReassigned = plan.Code{ID: "CRASH_REASSIGNED",
 		Template: "with --take-over, a crashed follower interrupts its clients for about 5s to 15s, because Ballast " +
@@ -46,7 +47,11 @@ func (c *checker) crash() {
 		return
 	}
 	key, millis := c.Crash.session()
+	extensible := strings.Contains(c.Crash.Config["loadManagerClassName"], "Extensible")
 	session, longest := plan.N("session", millis), plan.N("longest", 3*millis)
+	if extensible {
+		longest = plan.N("longest", 4*millis)
+	}
 	why := CrashReassigned.Because(session, longest)
 	if c.Crash.Obstacle != "" {
 		why = CrashLeftToPulsar.Because(session, longest, plan.S("why", c.Crash.Obstacle))
@@ -55,6 +60,9 @@ func (c *checker) crash() {
 	if millis > shortSession {
 		advice += fmt.Sprintf("; set %s=%d in broker.conf, unless brokers or the metadata store can pause for 10s, "+
 			"which could then end a live broker's session", key, shortSession)
+	}
+	if extensible { // the runtime configuration does not show whether it is set
+		advice += "; limit the backoff of the brokers' own clients with brokerClient_maxBackoffIntervalNanos=2000000000"
 	}
 	c.add(Ownership, OK, "", why, advice) // every cluster has this finding, so it must not raise the severity
 }

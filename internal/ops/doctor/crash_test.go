@@ -45,3 +45,15 @@ func TestDoctorRecommendsSettingsThatShortenACrash(t *testing.T) {
 		}
 	}
 }
+
+func TestDoctorRecommendsABackoffForExtensibleBrokers(t *testing.T) {
+	for class, want := range map[string]bool{"ExtensibleLoadManagerImpl": true, "ModularLoadManagerImpl": false} {
+		facts := healthy()
+		facts.Crash = &doctor.CrashFacts{Config: map[string]string{"loadManagerClassName": class}, Obstacle: "it is off"}
+		found := doctor.Check(facts)
+		x := found[slices.IndexFunc(found, func(f doctor.Finding) bool { return f.Why.Code == doctor.CrashLeftToPulsar.ID })]
+		if strings.Contains(x.Advice, "brokerClient_max") != want || strings.Contains(x.Why.Readable(), "to 2m") != want {
+			t.Errorf("%s: %s: %s", class, x.Why.Readable(), x.Advice)
+		}
+	}
+}
