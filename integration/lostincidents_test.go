@@ -27,6 +27,10 @@ func TestIncidentsOfLostBrokers(t *testing.T) {
 			r := startLossRig(t, manager)
 			t.Run("host", r.loseHost)
 			t.Run("all", r.stopAll)
+			t.Run("all-light", func(t *testing.T) { // the first broker to return can carry all bundles
+				r.load.SetLoad(0.25)
+				r.stopAll(t)
+			})
 			advice := addBrokers.FindString(string(r.leader.logFrom(0)))
 			harness.Require(t, "advice to add brokers", advice, "none", advice == "")
 			requireNoLoss(t, r.load)

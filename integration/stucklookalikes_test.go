@@ -161,10 +161,16 @@ func (l *lookAlikes) startLimits() {
 	limited := newGoApp(l.t, l.c, false)
 	topic := l.topic("publish-rate", "publishRate", policy{"publishThrottlingRateInMsg": 1,
 		"publishThrottlingRateInByte": -1})
+	var producers []client.Producer
 	for _, name := range []string{topic, topic + "-2"} {
 		l.inEveryType(name, acknowledges)
-		limited.produce(l.t, name, lookAlikeInterval, nil, nil)
+		producers = append(producers, limited.producer(l.t, name))
 	}
+	limited.every(lookAlikeInterval, func(int) { // only now, because a paused connection creates no producer
+		for _, p := range producers {
+			p.SendAsync(limited.ctx, &client.ProducerMessage{Payload: []byte{0}}, ignoreReceipt)
+		}
+	})
 }
 
 func (l *lookAlikes) startStorageReaders() {

@@ -158,8 +158,8 @@ func (r *Readings) earlier(t *cluster.ActiveTopic) (traffic, bool) {
 	return trafficOf(rates, &t.Profile), ok
 }
 
-// factors returns the median ratio of live to listed traffic by partitioned topic and by namespace, and under "" for the
-// other namespaces. Without it, growth of all topics would look like that of the few whose counters are read.
+// factors returns the median ratio of live to listed traffic by partitioned topic and by namespace, and under "" for
+// the other namespaces. Without it, growth of all topics would look like that of the few whose counters are read.
 func (r *Readings) factors() map[string]float64 {
 	ratios, namespaceOf := map[string][]float64{}, map[string]string{}
 	for i := range r.Listed {
