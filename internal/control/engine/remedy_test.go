@@ -52,6 +52,21 @@ func TestRemediesEscalateOnceAcrossAFailover(t *testing.T) {
 	}
 }
 
+func TestAnUnloadThatFailedIsNotAdvisedAgain(t *testing.T) {
+	r := newRig(t, script{})
+	r.stick(load.StuckSubscription, "t")
+	r.expectRemedies(time.Minute, "unload t at 0")
+	sticks := r.change
+	r.change = func(l *cluster.Look) {
+		sticks(l)
+		l.Snapshot.Pinned = map[string]plan.Reason{l.Snapshot.Bundles[0].Namespace: {Code: "PINNED_TRANSACTIONS"}}
+	}
+	r.expectRemedies(time.Minute)
+	if got := r.stuckInLog(); len(got) != 1 || !strings.HasSuffix(got[0].Next, "so restart "+a) {
+		t.Errorf("the log has %+v, want it to ask for a restart", got)
+	}
+}
+
 func TestBundleMovesOnceForAllItsTopics(t *testing.T) {
 	r := newRig(t, script{})
 	r.stick(load.StuckWrites, "t", "u")
