@@ -64,10 +64,9 @@ func (s Schedule) demand(team int) float64 {
 // config returns the simulator's configuration, with Pulsar's default settings and its own balancer.
 func (s Schedule) config() simulate.Config {
 	config := simulate.Config{Seed: s.Seed, Start: bubbleStart.UnixMilli(), Policies: s.Cluster.policies(),
-		Cost:   simulate.Cost{CPUPerMsg: cpuPerMessage / 2, Replicas: 1},
-		Queues: &simulate.Queues{Window: clientWindow, KeepAlive: clientKeepAlive},
-		Runtime: map[string]string{"brokerServicePort": "Optional[6650]", "managedLedgerDefaultWriteQuorum": "1",
-			"transactionCoordinatorEnabled": "false"}}
+		Cost:    simulate.Cost{CPUPerMsg: cpuPerMessage / 2, Replicas: 1},
+		Queues:  &simulate.Queues{Window: clientWindow, KeepAlive: clientKeepAlive},
+		Runtime: map[string]string{"brokerServicePort": "Optional[6650]", "transactionCoordinatorEnabled": "false"}}
 	config.Kind, config.Manager = s.Cluster.loadManager()
 	rnd := stream(s.Seed, "bundles")
 	for n := 1; n <= len(s.Cluster.Brokers); n++ {

@@ -7,6 +7,7 @@ import (
 	"math"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -91,6 +92,7 @@ func (e *Embedded) RuntimeConfig(ctx context.Context) (map[string]string, error)
 			out[k.Name], _ = settings.Get(c.settings, k.Name)
 		}
 		out["clusterName"] = c.cfg.Name
+		out["managedLedgerDefaultWriteQuorum"] = strconv.Itoa(int(c.cfg.Cost.Replicas))
 		maps.Copy(out, c.cfg.Runtime)
 		return nil
 	})
