@@ -198,6 +198,8 @@ type Reading struct {
 	At      int64 // when the statistics behind it were measured; 0 if there are none
 
 	Replaces int64 // MeasuredAt of the statistics that it stands in for; -1 if the bundle has none
+	// Sent is the bytes that its producers have sent since At, by the statistics that were set aside as a catch-up.
+	Sent float64 `json:",omitzero"`
 	// Deprecated: Jump is always 0.
 	Jump float64
 }

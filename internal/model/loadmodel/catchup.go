@@ -172,6 +172,14 @@ func (s *step) outgrown(broker int) bool {
 	return outgrown(&s.snap.Brokers[broker], s.brokers[broker].CatchUp, s.snap.Now)
 }
 
+// exceedsDue reports whether a bundle's producers have sent far more than all that has been due since its demand was
+// last known. No catch-up explains that, unless a sample has shown another demand meanwhile.
+func (s *step) exceedsDue(bundle string, known Reading) bool {
+	_, sampled := s.past.Surges[bundle]
+	due := known.Traffic.BytesIn * float64(s.snap.Now-known.At+Interval(s.snap.Settings)+reconnectTime) / 1000
+	return !sampled && known.sent > mismatchFactor*due
+}
+
 // distorted reports whether a broker's report can cover a catch-up. Its usage and its traffic have separate timers.
 func distorted(h *load.BrokerHistory, now, interval int64) bool {
 	return h.CatchUp.Until != 0 && now-h.CatchUp.Until < 2*interval

@@ -40,6 +40,13 @@ func TestStatisticsOfACatchUpAreNoDemand(t *testing.T) {
 	near(t, "MB/s once it has lasted", loadmodel.Of(r.probed(time.Minute, nil)).Bundle(0).BytesIn/1e6, 37.5)
 }
 
+func TestMoreThanAnyCatchUpIsDemand(t *testing.T) {
+	r := newNICRig(5)
+	r.tracker.NoteOutage(r.Now)
+	r.scale(10)
+	near(t, "MB/s", loadmodel.Of(r.probed(time.Minute, nil)).Bundle(0).BytesIn/1e6, 12.5)
+}
+
 func TestOnlyGrowthMakesAClusterFull(t *testing.T) {
 	for name, c := range map[string]struct {
 		cause        load.Cause

@@ -17,6 +17,8 @@ type Reading struct {
 	Topics, Clients int64
 	Quality         load.Quality
 	At              int64 // Unix ms when the statistics behind it were measured; 0 if there are none
+
+	sent float64 // as in load.Reading
 }
 
 // Readings looks up the accepted load of the bundles of a snapshot.
@@ -82,7 +84,8 @@ func adjustedReading(b *balance.Bundle, h *load.History) Reading {
 // readingOf returns a bundle's accepted traffic. An entry of the history lapses when the bundle gets other statistics.
 func readingOf(b *balance.Bundle, h *load.History) Reading {
 	if x, ok := h.Readings[b.Name]; ok && x.Replaces == statisticsID(b) {
-		return Reading{Traffic: trafficFrom(x.Traffic), Topics: x.Topics, Clients: x.Clients, Quality: x.Quality, At: x.At}
+		return Reading{Traffic: trafficFrom(x.Traffic), Topics: x.Topics, Clients: x.Clients, Quality: x.Quality, At: x.At,
+			sent: x.Sent}
 	}
 	return plainReading(b, h.At)
 }
@@ -137,7 +140,7 @@ func (s *step) acceptBundles() {
 			unmeasured = append(unmeasured, i)
 		}
 		s.h.Readings[b.Name] = load.Reading{Traffic: r.Traffic.rates(), Topics: r.Topics, Clients: r.Clients,
-			Quality: r.Quality, At: r.At, Replaces: statisticsID(b)}
+			Quality: r.Quality, At: r.At, Replaces: statisticsID(b), Sent: r.sent}
 	}
 	s.estimate(unmeasured)
 }
@@ -166,8 +169,10 @@ func (s *step) accept(bundle int) (r Reading, plain bool) {
 	case now.At == 0:
 		return instead(load.Rejected), false
 	case owner >= 0 && s.keepsDemand(owner, last, now):
-		if s.showsGrowth(b, owner) && now.Traffic.BytesIn > last.Traffic.BytesIn {
-			last.Traffic, last.At = demandAt(now.Traffic, last), now.At
+		covered := min(Interval(s.snap.Settings), now.At-max(cmp.Or(was.MeasuredAt, s.before.Now), b.OwnerSince))
+		last.sent += now.Traffic.BytesIn * float64(max(covered, 0)) / 1000
+		if (s.showsGrowth(b, owner) || s.exceedsDue(b.Name, last)) && now.Traffic.BytesIn > last.Traffic.BytesIn {
+			last.Traffic, last.At, last.sent = demandAt(now.Traffic, last), now.At, 0
 		}
 		return instead(load.CarriedOver), false
 	case now.Quality == load.CarriedOver && replaced && (repeated || entry.Quality == load.Rejected):
