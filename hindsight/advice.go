@@ -26,7 +26,8 @@ var (
 		Template: "the isolation policy {policy} keeps {bundles} bundles on {brokers} of {all} brokers, at {load}% of the " +
 			"cluster's mean load: add {missing} more to the policy"}
 	oneBundle = plan.Code{ID: "BUNDLE_ABOVE_A_PART",
-		Template: "its {topics} topics take {load}% of a broker's fair share, which no move can fix: it needs a split"}
+		Template: "its {topics} topics take {load}% of a broker's fair share, which no move can fix: it needs a split, " +
+			"unless ballast topics shows that one topic or partition carries most of that"}
 )
 
 // advise tells what no move mends: once, for as long as it holds.

@@ -110,6 +110,17 @@ func (p *planner) inherits(broker, gained, saturated int32) bool {
 	return exact(p.utilization(int(broker), t)-p.ceiling[saturated]) >= 0
 }
 
+// onlyShifts reports whether a bundle of a saturated broker would fill another one about as much, even if it were alone
+// there. Its move would only interrupt its clients.
+func (p *planner) onlyShifts(bundle, from, to int32) bool {
+	const leastGain = 0.1
+	if p.ceiling == nil || p.ceiling[from] == 0 {
+		return false
+	}
+	o := &p.outlooks[0]
+	return p.utilization(int(to), p.expected(o, bundle)) > (1-leastGain)*p.utilization(int(from), o.brokers[from])
+}
+
 // commonOverhead is the median utilization that is not load. Using each broker's own would turn the noise of CPU
 // readings into moves; a difference that lasts is part of the model's load.
 func (a *projection) commonOverhead() float64 {

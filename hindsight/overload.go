@@ -96,7 +96,7 @@ func (p *planner) reliefAmong(from int32, price float64, mayClaim bool, level ba
 			continue
 		}
 		for _, to := range p.destinations(from, b) {
-			if !mayClaim && p.affinity.claims(b, to) || p.inherits(to, b, from) {
+			if !mayClaim && p.affinity.claims(b, to) || p.inherits(to, b, from) || p.onlyShifts(b, from, to) {
 				continue
 			}
 			if gain := (removed + p.risk[to] - p.riskWith(to, b, none)) / topics; gain > price*tie {

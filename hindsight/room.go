@@ -17,7 +17,7 @@ func (p *planner) makeRoom(from int32, price float64) bool {
 	least := price
 	for _, b := range ranked[:min(len(ranked), receivers)] {
 		for _, to := range slices.Clone(p.destinations(from, b)) {
-			if min(worth(b), (p.risk[from]-p.risk[to])/float64(p.charged(b)+1)) <= least {
+			if min(worth(b), (p.risk[from]-p.risk[to])/float64(p.charged(b)+1)) <= least || p.onlyShifts(b, from, to) {
 				continue
 			}
 			if moves, gain := p.tryRoom(move{bundle: b, from: from, to: to}, price); gain > least*tie {

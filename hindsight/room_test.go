@@ -79,6 +79,17 @@ func TestLastingOverloadNamesItsCause(t *testing.T) {
 	}
 }
 
+func TestABundleThatFillsAnyBrokerStays(t *testing.T) {
+	for cores, moves := range map[float64]int{4.2: 0, 8: 1} {
+		c := loadtest.New(4, cores)
+		c.Add("t/n", 0, 99, 1)
+		c.Add("t/n", 1, 1, 1)
+		if p, _ := relief(c); len(p.Decisions) != moves {
+			t.Errorf("beside an idle broker with %v cores instead of 4: %s", cores, p.Outcome)
+		}
+	}
+}
+
 func TestAnOverloadIsNotHandedOn(t *testing.T) {
 	for _, others := range []float64{50, 56} {
 		if p, after := relief(loaded([]float64{50, 50}, []float64{others}, []float64{others})); len(p.Decisions) > 0 {
