@@ -85,6 +85,8 @@ func TestHeadlines(t *testing.T) {
 			want: "Namespace iot/sensors grew from 200 kB/s to 600 kB/s."},
 		{name: "everything", before: usual, now: scaled(usual, "", 2.5),
 			want: "All traffic grew alike, from 600 kB/s to 1.5 MB/s."},
+		{name: "everything, although a topic was once busier", before: scaled(usual, "orders/t0", 40),
+			now: scaled(usual, "", 3.6), want: "All traffic grew alike, from 1.4 MB/s to 2.2 MB/s."},
 		{name: "the only namespace", before: calm("a/b"), now: scaled(calm("a/b"), "", 2),
 			want: "All traffic grew alike, from 200 kB/s to 400 kB/s."},
 		{name: "a runaway amid general growth", before: usual, now: scaled(scaled(usual, "", 2), "orders/t1", 20),
@@ -180,6 +182,29 @@ func TestFewLiveReadingsBlameNeitherTooLittleNorTooMuch(t *testing.T) {
 		}
 		if got := FindingOf(Explain(r, MeasureBytes)).Headline(); got != want {
 			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestATopicIsNotBlamedForBeingTheOneThatWasRead(t *testing.T) {
+	usual := slices.Concat(calm("a/b")[:4], calm("c/d")[:4], calm("e/f")[:4])
+	for _, x := range []struct {
+		read []cluster.ActiveTopic
+		want string
+	}{
+		{scaled(usual[:1], "", 8), ""},
+		{scaled([]cluster.ActiveTopic{usual[0], usual[4]}, "", 3.6), ""},
+		{scaled(usual[:2], "t0", 8), "Topic a/b/t0 grew from 20 kB/s to 160 kB/s."},
+		{scaled(usual[:1], "", 30), "Topic a/b/t0 grew from 20 kB/s to 600 kB/s."},
+	} {
+		r := readings(usual, usual)
+		r.Current, r.Live = false, map[string]cluster.Rates{}
+		for _, read := range x.read {
+			r.Live[read.Topic] = read.Rates
+		}
+		if f := FindingOf(Explain(r, MeasureBytes)); Conclusive(&f.Attribution) != (x.want != "") ||
+			x.want != "" && f.Headline() != x.want {
+			t.Errorf("got %q (%s), want %q", f.Headline(), f.Pattern, x.want)
 		}
 	}
 }

@@ -112,6 +112,8 @@ func explain(all []partition, current bool, m TrafficMeasure) *Attribution {
 	knownBefore := before - (now - known)
 	named := outstanding(topics, groupBy(all, func(string) string { return "" }), knownBefore, known, now, m)
 	switch {
+	case len(named) > 0 && named[0].now.by(m) < now/2 && readAlone(named[0], topics):
+		a.Pattern, named = PatternUnknown, nil
 	case len(named) > 0:
 		a.Pattern = PatternConcentrated
 	case known >= now/2 && known >= grown*knownBefore:
@@ -143,7 +145,7 @@ func outstanding(topics, namespaces []*group, before, now, total float64, m Traf
 		} else if g.topic == "" && now-is < leastRest*now && was > 0 {
 			continue // the growth of the broker's only namespace is that of all its traffic
 		}
-		if is >= outgrown*factor*was && is-factor*was >= leastExcess*total {
+		if is >= outgrown*factor*was && is-factor*was >= leastExcess*total && !mostGrewLike(g, topics, m) {
 			g.excess = is - factor*was
 		}
 	}
@@ -173,6 +175,29 @@ func outstanding(topics, namespaces []*group, before, now, total float64, m Traf
 		named = slices.Insert(named, 1, gains[:min(len(gains), 1)]...)
 	}
 	return named
+}
+
+// mostGrewLike reports whether most other topics have grown about as much as a topic or namespace. Their sum can hide
+// that, if one of them was once much busier.
+func mostGrewLike(g *group, topics []*group, m TrafficMeasure) bool {
+	other := func(x *group) bool {
+		return x != g && (g.topic != "" || x.namespace != g.namespace) && x.before.by(m) > 0
+	}
+	alike := func(x *group) bool {
+		return other(x) && outgrown*x.now.by(m)*g.before.by(m) > g.now.by(m)*x.before.by(m)
+	}
+	return 2*count(topics, alike) > max(count(topics, other), quorum)
+}
+
+// readAlone reports whether a topic has been read since the trouble began, but none of the others in its namespace, or
+// on its broker if it is the only one there. They may have grown as much.
+func readAlone(g *group, topics []*group) bool {
+	isPeer := func(x *group) bool { return x != g && x.namespace == g.namespace }
+	if count(topics, isPeer) == 0 {
+		isPeer = func(x *group) bool { return x != g && x.excess == 0 }
+	}
+	read := func(x *group) bool { return isPeer(x) && !x.assumed }
+	return g.topic != "" && !g.assumed && count(topics, isPeer) > 0 && count(topics, read) == 0
 }
 
 func count(groups []*group, is func(*group) bool) (n int) {
