@@ -67,6 +67,17 @@ func TestAnApplicationIsBehindUntilItHasCaughtUp(t *testing.T) {
 	}
 }
 
+func TestAFailoverDoesNotEndAnApplicationsIncident(t *testing.T) {
+	r := newRig(t)
+	r.run(time.Minute, behind(0, "t/a", 7000))
+	r.elect(new(Tracker))
+	if r.run(time.Minute); r.list.All()[0].Incident.End != 0 {
+		t.Error("it has ended before the new leader can have found its topics")
+	}
+	r.run(time.Minute, behind(0, "t/a", 9000))
+	r.expect("application b-0:8080[] application 0-180 passed")
+}
+
 func TestShortTroubleDoesNotRewriteALongIncident(t *testing.T) {
 	for _, cause := range []load.Cause{load.CauseStorage, link} {
 		r := newRig(t)
