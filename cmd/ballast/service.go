@@ -94,8 +94,8 @@ func (s *session) logPlan(cy *engine.Cycle, overloads overloadLog, delays delayL
 		warn("advice", "about", terminal.Subject(l), "code", l.Why.Code, "why", l.Why.Readable())
 	}
 	for _, d := range cy.Plan.Decisions {
-		info("planned", "cycle", cy.N, "action", d.Action, "bundle", d.Bundle, "from", d.Source, "to", d.Destination,
-			"why", d.Why.Readable())
+		info("planned", append([]any{"cycle", cy.N, "action", d.Action, "bundle", d.Bundle, "from", d.Source,
+			"to", d.Destination, "why", d.Why.Readable()}, leader.TopicField(d)...)...)
 	}
 	for _, l := range engine.Warnings(cy.Verdict.Run, nil) {
 		warn("client impact", "cycle", cy.N, "bundle", l.Bundle, "code", l.Why.Code, "why", l.Why.Readable())

@@ -102,9 +102,15 @@ func Warn(snap *balance.Snapshot, decisions []plan.Decision) {
 	for i := range decisions {
 		d := &decisions[i]
 		if d.Warnings = nil; d.Action != plan.Split || d.UnloadAfter {
-			d.Warnings = DescribeCosts(snap.CostsOf(d.Bundle))
+			spared := func(c balance.MoveCost) bool { return Spares(*d, c) }
+			d.Warnings = DescribeCosts(slices.DeleteFunc(slices.Clone(snap.CostsOf(d.Bundle)), spared))
 		}
 	}
+}
+
+// Spares reports whether a decision unloads a single topic, and a cost of its bundle is that of other topics.
+func Spares(d plan.Decision, c balance.MoveCost) bool {
+	return d.Topic != "" && c.Scope != event.NamespaceOf(d.Bundle) && c.Topic != d.Topic
 }
 
 // LastLoad returns how long the bundle of a decision took to load last time, if that was slow, and otherwise 0.

@@ -168,9 +168,11 @@ func (e *Engine) planRemedy(p *planning, f stuck.Finding) string {
 		return "Ballast cannot read it now, so " + f.Fix()
 	}
 	d, blocked := e.remedy(p, f, moves)
-	if !blocked.IsZero() && failed {
+	switch {
+	case blocked.IsZero():
+	case failed:
 		return fmt.Sprintf("unloading it did not help, and a move is blocked (%s), so restart %s", blocked.Code, f.Broker)
-	} else if !blocked.IsZero() {
+	default:
 		return fmt.Sprintf("its remedy is blocked (%s), so %s", blocked.Code, f.Fix())
 	}
 	p.Plan.Decisions = append(p.Plan.Decisions, d)

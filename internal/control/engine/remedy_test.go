@@ -56,11 +56,9 @@ func TestAnUnloadThatFailedIsNotAdvisedAgain(t *testing.T) {
 	r := newRig(t, script{})
 	r.stick(load.StuckSubscription, "t")
 	r.expectRemedies(time.Minute, "unload t at 0")
-	sticks := r.change
-	r.change = func(l *cluster.Look) {
-		sticks(l)
-		l.Snapshot.Pinned = map[string]plan.Reason{l.Snapshot.Bundles[0].Namespace: {Code: "PINNED_TRANSACTIONS"}}
-	}
+	with(r, func(s *balance.Snapshot) {
+		s.Pinned = map[string]plan.Reason{s.Bundles[0].Namespace: {Code: "PINNED_TRANSACTIONS"}}
+	})
 	r.expectRemedies(time.Minute)
 	if got := r.stuckInLog(); len(got) != 1 || !strings.HasSuffix(got[0].Next, "so restart "+a) {
 		t.Errorf("the log has %+v, want it to ask for a restart", got)
@@ -85,12 +83,10 @@ func TestTopicIsUnloadedBesideASlowMove(t *testing.T) {
 	r.observe()
 	r.now = r.now.Add(r.options.Interval)
 	r.stick(load.StuckLoading, "slow", "t")
-	sticks := r.change
-	r.change = func(l *cluster.Look) {
-		sticks(l)
-		x := &l.Snapshot.Brokers[l.Snapshot.BrokerIndex(a)].Sweep.Stuck[1]
+	with(r, func(s *balance.Snapshot) {
+		x := &s.Brokers[s.BrokerIndex(a)].Sweep.Stuck[1]
 		x.Bundle, x.Kind = names[1], load.StuckFenced
-	}
+	})
 	if r.observe(); len(r.begun) != 2 || r.begun[1].Decision.Topic != "t" {
 		t.Fatalf("%+v have begun, want a move and the unload of t", r.begun)
 	}
@@ -106,14 +102,16 @@ func TestTopicThatSticksAgainWaitsLonger(t *testing.T) {
 	}
 }
 
-func TestRemediesHoldStill(t *testing.T) {
-	with := func(r *rig, change func(*balance.Snapshot)) {
-		sticks := r.change
-		r.change = func(l *cluster.Look) {
-			sticks(l)
-			change(l.Snapshot)
-		}
+// with changes the rig's observations after its topics have been made stuck.
+func with(r *rig, change func(*balance.Snapshot)) {
+	sticks := r.change
+	r.change = func(l *cluster.Look) {
+		sticks(l)
+		change(l.Snapshot)
 	}
+}
+
+func TestRemediesHoldStill(t *testing.T) {
 	for name, prepare := range map[string]func(*rig){
 		"no take-over": func(r *rig) { r.options.TakeOver = false },
 		"switched off": func(r *rig) { r.options.Limits.NoRemedies = true },

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
@@ -165,14 +166,23 @@ func finish(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(context.WithoutCancel(ctx), storeLimit)
 }
 
+// TopicField returns the key and the value with which a log line names the topic of a decision, if it has one.
+func TopicField(d plan.Decision) []any {
+	if d.Topic == "" {
+		return nil
+	}
+	return []any{"topic", d.Topic}
+}
+
 // tell tells the program's log and the metrics of a record.
 func (d *driver) tell(r engine.Record) {
 	switch r.Kind {
 	case engine.KindOutcome:
 		o := r.Outcome
 		d.Metrics.acted(*o)
-		d.Logger.Info("a move ended", "bundle", o.Decision.Bundle, "from", o.Decision.Source, "to", o.Decision.Destination,
-			"result", o.Result, "owner", o.Owner, "millis", o.Millis, "why", o.Why)
+		d.Logger.Info("a move ended", append([]any{"bundle", o.Decision.Bundle, "from", o.Decision.Source,
+			"to", o.Decision.Destination, "result", o.Result, "owner", o.Owner, "millis", o.Millis, "why", o.Why},
+			TopicField(o.Decision)...)...)
 		for _, a := range o.Absent[:min(len(o.Absent), loggedAbsent)] {
 			d.Logger.Warn("clients did not reconnect", "bundle", o.Decision.Bundle, "topic", a.Topic, "subscription",
 				a.Subscription, "before", a.Before, "now", a.Now)

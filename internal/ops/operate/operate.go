@@ -216,7 +216,7 @@ func (l *Live) Do(ctx context.Context, o Order,
 	if l.Draining != "" { // Modular load reports omit a bundle that holds only transaction coordinators
 		out.Advice = slices.Concat(l.Warnings, l.Checks().DrainEffects(ctx, l.Draining))
 	} else {
-		out.Advice = slices.Concat(l.Warnings, l.Checks().Effects(ctx, precheck.Sources(out.Plan), staying(left)))
+		out.Advice = slices.Concat(l.Warnings, l.Checks().Effects(ctx, out.Plan, staying(left)))
 	}
 	if !slices.ContainsFunc(out.Advice, func(l plan.LeftOut) bool { return l.Why.Code == precheck.EffectsUnknown.ID }) {
 		out.Advice = append(out.Advice, unknown...)

@@ -137,8 +137,16 @@ func TestHolesAreComparedWithTheOwnersLimit(t *testing.T) {
 	for stored, want := range map[int]int{0: 2, 499: 2, 500: 1, 501: 0} {
 		c, source, _ := costlyBroker(t, stored)
 		c.Runtime = map[string]string{"managedLedgerMaxUnackedRangesToPersist": "10000"}
-		if got := c.Effects(t.Context(), map[string]string{holesBundle: source}, nil); len(got) != want {
+		if got := c.Effects(t.Context(), []plan.Decision{{Bundle: holesBundle, Source: source}}, nil); len(got) != want {
 			t.Errorf("%d stored: %+v", stored, got)
 		}
+	}
+}
+
+func TestTheUnloadOfATopicWarnsOfNoOther(t *testing.T) {
+	c, source, _ := costlyBroker(t, 0)
+	d := plan.Decision{Action: plan.Unload, Bundle: holesBundle, Source: source, Topic: "persistent://t/n/another"}
+	if got := c.Effects(t.Context(), []plan.Decision{d}, nil); len(got) > 0 {
+		t.Errorf("got %+v", got)
 	}
 }

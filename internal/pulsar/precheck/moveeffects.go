@@ -11,6 +11,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
@@ -33,10 +34,17 @@ var (
 const effectsLimit = 3 * time.Second
 
 // Effects returns warnings about the transaction coordinators and the costs in the bundles that move, and about the
-// coordinators in those that stay on a drained broker. Both map bundles to their owners.
-func (c *Cluster) Effects(ctx context.Context, moving, staying map[string]string) (out []plan.LeftOut) {
+// coordinators in those that stay on a drained broker, which staying maps to their owners.
+func (c *Cluster) Effects(ctx context.Context, decisions []plan.Decision, staying map[string]string) (
+	out []plan.LeftOut) {
 	ctx, cancel := context.WithTimeout(ctx, effectsLimit)
 	defer cancel()
+	moving, byBundle := map[string]string{}, map[string]plan.Decision{}
+	for _, d := range decisions {
+		if d.Source != "" && (d.Action != plan.Split || d.UnloadAfter) {
+			moving[d.Bundle], byBundle[d.Bundle] = d.Source, d
+		}
+	}
 	var err error
 	if slices.ContainsFunc(slices.AppendSeq(slices.Collect(maps.Keys(moving)), maps.Keys(staying)), event.IsSystem) {
 		out, err = c.coordinators(ctx, func(bundle string) (moves, stays bool, err error) {
@@ -50,7 +58,8 @@ func (c *Cluster) Effects(ctx context.Context, moving, staying map[string]string
 	return c.withCosts(ctx, out, err, slices.Compact(slices.Sorted(maps.Values(moving))),
 		func(cost balance.MoveCost) string {
 			bundles := byNamespace[event.NamespaceOf(cost.Scope)]
-			if i := slices.IndexFunc(bundles, cost.Concerns); i >= 0 { // statistics name a bundle for a while after its split
+			i := slices.IndexFunc(bundles, cost.Concerns) // statistics name a bundle for a while after its split
+			if i >= 0 && !engine.Spares(byBundle[bundles[i]], cost) {
 				return bundles[i]
 			}
 			return ""
@@ -67,17 +76,6 @@ func (c *Cluster) DrainEffects(ctx context.Context, brokers ...string) []plan.Le
 		return drained && !c.Extensible, drained, err
 	})
 	return c.withCosts(ctx, out, err, brokers, func(cost balance.MoveCost) string { return cost.Scope })
-}
-
-// Sources maps the bundles of decisions to their owners. It omits splits that leave the clients connected.
-func Sources(decisions []plan.Decision) map[string]string {
-	sources := map[string]string{}
-	for _, d := range decisions {
-		if d.Source != "" && (d.Action != plan.Split || d.UnloadAfter) {
-			sources[d.Bundle] = d.Source
-		}
-	}
-	return sources
 }
 
 // coordinators returns a warning for each bundle with transaction coordinators that moves or stays.
