@@ -55,6 +55,9 @@ func TestDemoPlansAreSafeAtEveryStep(t *testing.T) {
 		"failover":        {{stepHot, 35}, {stepUnreachable, 12}, {stepFailover, 0}},
 		"restart":         {{stepKill, 35}, {stepHot, 35}, {stepRestart, 0}},
 		"crash":           {{stepUnreachable, 1}, {stepKill, 0}},
+		"hot after crash": {{stepUnreachable, 1}, {stepKill, 4}, {stepHot, 1}, {stepRestart, 0}},
+		"stranded orphan": {{stepHot, 65}, {stepUnreachable, 15}, {stepFailover, 4}, {stepKill, 35}},
+		"stranded canary": {{stepUnreachable, 15}, {stepKill, 1}, {stepFailover, 35}},
 	}
 	seeds := uint64(6)
 	if os.Getenv("BALLAST_FULL") != "" {
@@ -71,7 +74,7 @@ func TestDemoPlansAreSafeAtEveryStep(t *testing.T) {
 }
 
 func playSteps(r *demoRig, steps []demoStep) {
-	d, audit := r.launch(), &moveAudit{T: r.T, proven: map[string]bool{}}
+	d, audit := r.launch(), &moveAudit{T: r.T, proven: map[string]bool{}, movedAt: map[string]time.Duration{}}
 	with := func(f func(*simulate.Cluster)) {
 		if err := r.cluster.With(r.Context(), f); err != nil {
 			r.Fatal(err)
@@ -92,9 +95,14 @@ func playSteps(r *demoRig, steps []demoStep) {
 		time.Sleep(time.Duration(s.gap) * time.Second)
 	}
 	time.Sleep(50 * time.Second)
-	with(func(*simulate.Cluster) {
+	with(func(c *simulate.Cluster) {
 		if audit.over = true; audit.canaries == 0 && !slices.ContainsFunc(steps, defersBalancing) {
 			r.Error("no canary was sent")
+		}
+		for _, b := range c.BundleTruths() {
+			if !b.Connected && b.Owner == demoNewcomer && c.Elapsed()-audit.movedAt[b.Name] > 45*time.Second {
+				r.Errorf("%s is left on the broker that its clients cannot reach", b.Name)
+			}
 		}
 		if r.Failed() {
 			for _, line := range audit.history {
@@ -102,6 +110,9 @@ func playSteps(r *demoRig, steps []demoStep) {
 			}
 		}
 	})
+	if r.Failed() {
+		r.Log(r.command("log", "--details"))
+	}
 }
 
 // moveAudit follows the moves of a simulated cluster. It runs under the cluster's lock.
@@ -111,7 +122,9 @@ type moveAudit struct {
 	seen      int             // moves
 	proven    map[string]bool // brokers that have served clients since they started
 	cutOff    bool            // clients cannot reach the new broker
-	changedAt time.Duration   // when a step last changed the traffic or a link
+	waited    map[string]bool // brokers whose clients were at least a second behind before the latest moves
+	movedAt   map[string]time.Duration
+	changedAt time.Duration // when a step last changed the traffic or a link
 	slowLink  bool
 	canaries  int
 	history   []string
@@ -131,8 +144,21 @@ func (a *moveAudit) start(c *simulate.Cluster) {
 		for ; !a.over && a.seen < len(c.Moves()); a.seen++ {
 			a.check(c, c.Moves()[a.seen])
 		}
+		if !a.over {
+			a.noteClients(c)
+		}
 		return !a.over
 	})
+}
+
+// noteClients finds the brokers whose clients wait, and those that they have reached after a repair or a restart.
+func (a *moveAudit) noteClients(c *simulate.Cluster) {
+	a.waited = map[string]bool{}
+	for _, b := range c.BundleTruths() {
+		if b.Connected && b.Demand > 0 {
+			a.proven[b.Owner], a.waited[b.Owner] = true, a.waited[b.Owner] || b.Backlog > b.Demand
+		}
+	}
 }
 
 func (a *moveAudit) note(c *simulate.Cluster, button string) {
@@ -155,6 +181,7 @@ func (a *moveAudit) check(c *simulate.Cluster, m simulate.Move) {
 	const (
 		largestCanary = 0.05
 		overloaded    = 0.88             // the threshold, and the noise of the traffic
+		full          = 0.98             // the most without waiting, and that noise
 		measuring     = 15 * time.Second // until statistics show a change
 	)
 	total, demands := 0.0, c.Demands()
@@ -170,17 +197,26 @@ func (a *moveAudit) check(c *simulate.Cluster, m simulate.Move) {
 	if m.Cause != simulate.Asked || m.Traffic.Throughput() == 0 {
 		return
 	}
-	if !a.proven[m.To] {
+	a.movedAt[m.Bundle] = c.Elapsed()
+	_, alive := demands[m.From]
+	own := to * m.Traffic.Throughput() / demands[m.To].Throughput() // the brokers are alike
+	fitsElsewhere := slices.ContainsFunc(brokers, func(id string) bool {
+		return a.proven[id] && loads[slices.Index(brokers, id)]+own <= overloaded
+	})
+	if !a.proven[m.To] && (alive || fitsElsewhere) { // an orphan needs an owner at once, and is no canary
 		a.canaries++
 		if exposed := demands[m.To].Throughput() / total; max(share, exposed) > largestCanary {
 			a.Errorf("%.0f%% of the traffic is on a broker that has served no clients: %s", 100*exposed, last)
 		}
 		a.proven[m.To] = m.To != demoNewcomer || !a.cutOff
 	}
-	_, alive := demands[m.From] // else the bundle needs an owner at any cost
+	served := alive && !(a.cutOff && m.From == demoNewcomer) // else its clients need another owner at any cost
 	known := c.Elapsed()-a.changedAt > measuring && !(a.slowLink && m.To == demoCongested)
-	before := from + to*m.Traffic.Throughput()/demands[m.To].Throughput() // the brokers are alike
-	if alive && known && to > overloaded && to > before {
+	limit := overloaded
+	if a.waited[m.From] {
+		limit = full // to end waiting comes before preventing an overload
+	}
+	if served && known && to > limit && to > from+own {
 		a.Errorf("an arrival overloads its broker: %s", last)
 	}
 }

@@ -135,14 +135,14 @@ func (e *Engine) notePlanned() {
 }
 
 // lacksRoom reports whether a task would overload its destination now. An operator's move does not wait, and neither
-// does a bundle whose broker is dead or stops soon.
+// does a bundle whose broker is dead, stops soon, or cannot be reached by its clients.
 func (e *Engine) lacksRoom(t Task) bool {
 	d, r := t.Decision, &e.local.Room
 	u, tracked := r.Brokers[d.Destination]
 	if _, moves := r.Bundles[d.Bundle]; !tracked || !moves || r.after(d) <= max(r.Limit, u.Planned+ceilingSlack) {
 		return false
 	}
-	return guard.AuthorityOf(d) != guard.ByOperator && !reassigns(t) && !e.state.hasDeadline(d)
+	return guard.AuthorityOf(d) != guard.ByOperator && !reassigns(t) && !e.state.hasDeadline(d) && !e.state.rescues(d)
 }
 
 // awaitsRoom reports whether moves that make room for a task's bundle have yet to end.

@@ -55,7 +55,9 @@ func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
 		return why, until
 	}
 	recovery := c.st.Unserved[d.Bundle]
-	if !mustLeave(*d) {
+	if from := c.snap.BrokerIndex(d.Source); from >= 0 && c.snap.Brokers[from].Health.Probation.Unreachable {
+		recovery = 0 // its clients cannot catch up there
+	} else if !mustLeave(*d) {
 		recovery *= recoveryFactor
 	}
 	limit := min(c.lim.FailureCoolDown, max(recovery, longer(failedRests, c.st.Failures[d.Bundle]-1)))
