@@ -37,4 +37,18 @@
 //	BALLAST_SURGE_DIR       a directory that keeps the logs, recordings and time series of surges
 //	BALLAST_LOGS            where the containers' logs go when a test fails (default:
 //	ballast-logs in the temporary directory)
+//
+// # Not tested
+//
+// These are not tested on real brokers:
+//
+//   - More than nine brokers, and batches that follow the zones of Kubernetes nodes.
+//   - Most load managers on other Pulsar versions than 4.2.4.
+//   - On Modular: Pulsar's shedders on limited links, and the refill after an evacuation.
+//   - Links that drop packets on Extensible, or without any queue.
+//   - An evacuation in two waves, as when a surge leaves room for only some bundles.
+//   - A drain beside transactions while another broker is drained or unhealthy.
+//   - Bursts of CPU, and CPU surges on Pulsar 5 or with 10s statistics.
+//   - The accuracy of an imported report over more than five minutes or on Modular, and the size of recordings.
+//   - Overload during maintenance, and brokers that report rarely.
 package integration

@@ -4,6 +4,15 @@
 //
 // What an engine knows follows from the records that it writes, so a next leader that reads them goes on where this one
 // ended.
+//
+// # Known limits
+//
+//   - A relief waits for the decision log, which the saturated broker may own.
+//   - Moves in flight are not recalled, so a broker that lacks CPU for 20s can be evacuated just as it recovers.
+//   - An evacuation does not wait for the clients of earlier moves, which can leave a Go consumer disconnected.
+//   - An orphan that fits nowhere else goes to a broker that has served no clients yet, without a canary. If they
+//     cannot reach it, they wait until a canary has shown that.
+//   - After a leader's crash, the strategy's memory can be ten minutes old.
 package engine
 
 import (

@@ -1,5 +1,8 @@
 // Package leader makes one of several processes act, and runs its engine: the lock and its lease, the decision log, the
 // take-over of the cluster's own balancer, and the loop that brings the engine its events and does what it says.
+//
+// An election needs to have read the topic of commands. An instance that has never read the decision log cannot know
+// of a pause, so it neither moves Ballast's topics nor falls back to Pulsar's shedder when no instance can lead.
 package leader
 
 import (

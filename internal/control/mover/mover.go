@@ -1,5 +1,11 @@
 // Package mover executes decisions through the admin API or the ownership channel, and verifies each: a move is done
 // when the new owner serves the bundle and its clients are back, whatever the request said.
+//
+// # Known limits
+//
+//   - Clients are checked on the topics that the source's statistics list, which can take a minute for a new topic. A
+//     move is done even if none was checked. A check that a failover cuts short moves nothing back.
+//   - A starved source must still disconnect its clients, and it delays every moved client whose lookup reaches it.
 package mover
 
 import (

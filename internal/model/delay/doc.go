@@ -13,4 +13,14 @@
 //
 // The load model takes it from there: it lowers the capacity of a broker that is to shed, so that the strategy sees an
 // ordinary overload.
+//
+// cause.go has the evidence for each cause in order of precedence, and episode.go has the states and their deadlines.
+//
+// # Known limits
+//
+//   - After a storage outage or a restart, the confirmation of a delay can wait for the broker's next statistics.
+//   - On a link that drops packets without queueing them, a delay cannot be confirmed if only consumers without
+//     permits or one small application wait.
+//   - A broker whose admin API answers nothing is not evacuated while its client port is prompt, or cannot be probed.
+//   - While the new owners of a lost broker's bundles are unknown, every broker gets their 30s to work off a backlog.
 package delay

@@ -75,4 +75,14 @@
 //
 // A broker's capacity is what it reports, unless its clients have had to wait at less. What it served then is its
 // observed limit (limits.go), which similar brokers are presumed to share (presumed.go).
+//
+// # Known limits
+//
+//   - If quiet bundles surge on a broker with many others, the sample can miss them. The relief then moves too many
+//     bundles, and its limit is too low until the broker's next reports.
+//   - CPU that the bundles do not explain can wait for the next statistics, which left a mock broker overloaded for
+//     95s.
+//   - A bundle that surges to most of a broker's CPU can be underestimated and moved whole. In simulation, that
+//     overloaded its destination for 10s to 35s, until other bundles had left it.
+//   - The demand of a bundle that surges on a full link is unknown, so its move can overload the destination too.
 package loadmodel

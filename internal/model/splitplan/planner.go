@@ -1,5 +1,8 @@
 // Package splitplan fixes an imbalance that no move can: it splits a bundle at the boundary that balances traffic, and
 // then moves the part. Apart from Request.Read it is pure.
+//
+// A bundle is split only if one part fits elsewhere without further moves, so two hot topics in one bundle can need a
+// manual split.
 package splitplan
 
 import (

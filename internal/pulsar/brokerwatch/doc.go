@@ -23,4 +23,19 @@
 //
 // Health checks and scrapes of metrics cost a broker too much for every step, and moves need them at a given moment. A
 // HealthMonitor runs them on demand.
+//
+// # Other requests
+//
+// docs/design.md lists the frequent and costly requests to brokers. This package and others also make these:
+//
+//   - Pulsar's leader, the isolation policies and the failure domains every 30s, and the configuration every 10m.
+//   - Each namespace's anti-affinity group and bundle list once, and then those of 15 namespaces a minute.
+//   - One read of the metadata store with each health check.
+//   - The statistics of up to three culprits, once per statistics update on an overloaded or delayed broker.
+//   - The statistics and internal statistics of a topic that may be stuck, every 10s while its symptom stands.
+//   - On Extensible, from each instance: the statistics of the service unit state channel every 5s, and a check of the
+//     witnesses of a crash every minute.
+//   - On Extensible, the topic statistics and metrics of a broker once per statistics update, while the load topics
+//     lack it or some of its bundles.
+//   - On Modular and Simple, the transaction state of topics before a move and daily, once a transaction has begun.
 package brokerwatch

@@ -7,6 +7,9 @@
 // A checkpoint stands between the leader and its mover, and runs the checks in order. The first that objects skips the
 // move. What it has found reaches the engine with the move's outcome or the next snapshot, so that the next plan avoids
 // the same objection. A dry run previews the same checks.
+//
+// No check can warn of redeliveries beyond managedLedgerMaxBatchDeletedIndexToPersist, because Pulsar's statistics do
+// not show partly acknowledged batches.
 package precheck
 
 import (

@@ -1,5 +1,8 @@
 // Package replay records a running engine and answers two questions about a recording: whether the engine reproduces
 // the recorded decisions (Verify), and how another balancer would have handled the recorded traffic (Compare).
+//
+// docs/record-replay.md has the limits of the comparison. Besides those, simulated moves run in turn at the recorded
+// pace, and a broker whose CPU is too high for its traffic throughout can be a busy host or have costly bundles.
 package replay
 
 import (
