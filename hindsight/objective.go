@@ -111,7 +111,7 @@ func (p *planner) inherits(broker, gained, saturated int32) bool {
 }
 
 // onlyShifts reports whether a bundle of a saturated broker would fill another one about as much, even if it were alone
-// there. Its move would only interrupt its clients.
+// there. Its move would only interrupt its clients, so it is for its neighbors to leave.
 func (p *planner) onlyShifts(bundle, from, to int32) bool {
 	const leastGain = 0.1
 	if p.ceiling == nil || p.ceiling[from] == 0 {

@@ -74,7 +74,7 @@ func TestDemoPlansAreSafeAtEveryStep(t *testing.T) {
 }
 
 func playSteps(r *demoRig, steps []demoStep) {
-	d, audit := r.launch(), &moveAudit{T: r.T, proven: map[string]bool{}, movedAt: map[string]time.Duration{}}
+	d, audit := r.launch(), &moveAudit{T: r.T, proven: map[string]bool{}, servedAt: map[string]time.Duration{}}
 	with := func(f func(*simulate.Cluster)) {
 		if err := r.cluster.With(r.Context(), f); err != nil {
 			r.Fatal(err)
@@ -100,7 +100,7 @@ func playSteps(r *demoRig, steps []demoStep) {
 			r.Error("no canary was sent")
 		}
 		for _, b := range c.BundleTruths() {
-			if !b.Connected && b.Owner == demoNewcomer && c.Elapsed()-audit.movedAt[b.Name] > 45*time.Second {
+			if !b.Connected && b.Owner == demoNewcomer && c.Elapsed()-audit.servedAt[b.Name] > longestStranded {
 				r.Errorf("%s is left on the broker that its clients cannot reach", b.Name)
 			}
 		}
@@ -115,6 +115,14 @@ func playSteps(r *demoRig, steps []demoStep) {
 	}
 }
 
+const (
+	largestCanary   = 0.05
+	overloaded      = 0.88             // the threshold, and the noise of the traffic
+	brimful         = 0.98             // the most without waiting, and that noise
+	measuring       = 15 * time.Second // until statistics show a change
+	longestStranded = 45 * time.Second // two checks of a canary's clients
+)
+
 // moveAudit follows the moves of a simulated cluster. It runs under the cluster's lock.
 type moveAudit struct {
 	*testing.T
@@ -122,8 +130,8 @@ type moveAudit struct {
 	seen      int             // moves
 	proven    map[string]bool // brokers that have served clients since they started
 	cutOff    bool            // clients cannot reach the new broker
-	waited    map[string]bool // brokers whose clients were at least a second behind before the latest moves
-	movedAt   map[string]time.Duration
+	waited    map[string]bool // brokers whose clients were a second behind before the latest moves, since an overload
+	servedAt  map[string]time.Duration
 	changedAt time.Duration // when a step last changed the traffic or a link
 	slowLink  bool
 	canaries  int
@@ -153,10 +161,13 @@ func (a *moveAudit) start(c *simulate.Cluster) {
 
 // noteClients finds the brokers whose clients wait, and those that they have reached after a repair or a restart.
 func (a *moveAudit) noteClients(c *simulate.Cluster) {
+	waited, loads := a.waited, c.Sample(simulate.Usage).Loads
 	a.waited = map[string]bool{}
 	for _, b := range c.BundleTruths() {
 		if b.Connected && b.Demand > 0 {
-			a.proven[b.Owner], a.waited[b.Owner] = true, a.waited[b.Owner] || b.Backlog > b.Demand
+			full := loads[slices.Index(c.Brokers(), b.Owner)] > overloaded
+			a.waited[b.Owner] = b.Backlog > b.Demand && (full || waited[b.Owner]) || a.waited[b.Owner]
+			a.proven[b.Owner], a.servedAt[b.Name] = true, c.Elapsed()
 		}
 	}
 }
@@ -178,12 +189,6 @@ func (a *moveAudit) note(c *simulate.Cluster, button string) {
 }
 
 func (a *moveAudit) check(c *simulate.Cluster, m simulate.Move) {
-	const (
-		largestCanary = 0.05
-		overloaded    = 0.88             // the threshold, and the noise of the traffic
-		full          = 0.98             // the most without waiting, and that noise
-		measuring     = 15 * time.Second // until statistics show a change
-	)
 	total, demands := 0.0, c.Demands()
 	for _, t := range demands {
 		total += t.Throughput()
@@ -197,7 +202,6 @@ func (a *moveAudit) check(c *simulate.Cluster, m simulate.Move) {
 	if m.Cause != simulate.Asked || m.Traffic.Throughput() == 0 {
 		return
 	}
-	a.movedAt[m.Bundle] = c.Elapsed()
 	_, alive := demands[m.From]
 	own := to * m.Traffic.Throughput() / demands[m.To].Throughput() // the brokers are alike
 	fitsElsewhere := slices.ContainsFunc(brokers, func(id string) bool {
@@ -214,7 +218,7 @@ func (a *moveAudit) check(c *simulate.Cluster, m simulate.Move) {
 	known := c.Elapsed()-a.changedAt > measuring && !(a.slowLink && m.To == demoCongested)
 	limit := overloaded
 	if a.waited[m.From] {
-		limit = full // to end waiting comes before preventing an overload
+		limit = brimful // to end waiting comes before preventing an overload
 	}
 	if served && known && to > limit && to > from+own {
 		a.Errorf("an arrival overloads its broker: %s", last)

@@ -274,7 +274,8 @@ func (e *Engine) withClientCheck(t Task) Task {
 		wait = max(wait, e.state.Namespaces[arrival.Namespace].reconnectTime())
 	}
 	switch {
-	case placement.DespiteProbation(*d), !canary && (proven || e.state.hasDeadline(*d) || e.state.strands(namespace, now)):
+	case placement.DespiteProbation(*d), guard.Rescues(*d),
+		!canary && (proven || e.state.hasDeadline(*d) || e.state.strands(namespace, now)):
 		wait = 0
 	case e.urgent(t):
 		wait = max(wait, reliefWait)

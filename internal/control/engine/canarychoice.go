@@ -137,12 +137,6 @@ func (c *canaryChoice) find(broker string, below float64) (plan.Decision, bool) 
 // that has a healthy owner, tests both producers and consumers, and has the fewest topics.
 func (c *canaryChoice) candidates(rules *placement.Rules, broker string, below float64) (bundles []int) {
 	closed, ranks := slices.Concat(c.drained(), failing(c.snap), c.state.untried(c.snap)), map[int][]float64{}
-	penalty := func(applies bool) float64 {
-		if applies {
-			return 1
-		}
-		return 0
-	}
 	for owner := range c.snap.Brokers {
 		source := &c.snap.Brokers[owner]
 		if rules.Of(owner) >= placement.Silent || slices.Contains(closed, source.ID) {
@@ -163,6 +157,14 @@ func (c *canaryChoice) candidates(rules *placement.Rules, broker string, below f
 	}
 	slices.SortStableFunc(bundles, func(a, b int) int { return slices.Compare(ranks[a], ranks[b]) })
 	return bundles
+}
+
+// penalty ranks what it applies to after the rest.
+func penalty(applies bool) float64 {
+	if applies {
+		return 1
+	}
+	return 0
 }
 
 // addCanaries puts a small bundle ahead of the queued and the allowed moves to a broker that has none among them. It

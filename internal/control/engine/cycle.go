@@ -204,7 +204,7 @@ func (e *Engine) cycle(x Looked) {
 	e.drain(p)
 	e.deferDrains(p)
 	e.evacuate(p)
-	e.rescueStranded(p)
+	e.planRescues(p)
 	e.planRemedies(p)
 	e.reportStuck(p)
 	switch blind := look.CannotBalance(); {

@@ -80,44 +80,6 @@ func (e *Engine) evacuate(p *planning) {
 	}
 }
 
-// rescueStranded plans the moves off the brokers that clients cannot reach, for the bundles whose clients have not
-// arrived there, such as orphans. They leave even if that overloads their destination.
-func (e *Engine) rescueStranded(p *planning) {
-	if e.o.Manager == nil || p.Review != nil || p.looked.Yielded {
-		return
-	}
-	for i, id := range p.snap.BrokerIDs() {
-		source := &p.snap.Brokers[i]
-		if _, drained := e.state.Drains[id]; drained || !e.state.probation(source, p.At).Unreachable {
-			continue
-		}
-		stranded := map[string]bool{}
-		for _, k := range source.Bundles {
-			b := &p.snap.Bundles[k]
-			queued := slices.ContainsFunc(e.state.Queue, func(t Task) bool { return t.Decision.Bundle == b.Name })
-			if event.IsOrdinary(b.Name) && !queued && !p.snap.Stays[b.Name] && !measuredClients(b) &&
-				b.OwnerSince >= e.state.Arrivals[id].At {
-				stranded[b.Name] = true
-			}
-		}
-		if len(stranded) == 0 {
-			continue
-		}
-		made := drain.Of(drain.Input{Snapshot: p.snap, Policies: p.policies, Broker: id, Remains: true,
-			Others: slices.Concat(e.drained(), p.closed, failing(p.snap)), Failures: e.state.Guard.Failures})
-		moves := slices.DeleteFunc(made.Decisions, func(d plan.Decision) bool { return !stranded[d.Bundle] })
-		for k := range moves {
-			moves[k].Why = outcome.Evacuates.Because(plan.S("source", id), plan.S("why", "clients cannot reach it"))
-		}
-		p.Plan.Decisions, p.snap = append(p.Plan.Decisions, moves...), withMoves(p.snap, moves)
-	}
-}
-
-// rescues reports whether rescueStranded has planned a move.
-func (s *State) rescues(d plan.Decision) bool {
-	return guard.Evacuates(d) && s.Faults[d.Source].Unreachable
-}
-
 // takeWhatFits adds to the plan those moves of a drain that overload no destination. The guard judges the rest.
 func (e *Engine) takeWhatFits(p *planning, moves []plan.Decision) {
 	m, owners := loadmodel.Of(p.snap).Clone(), map[string]string{}

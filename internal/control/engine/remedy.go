@@ -182,40 +182,46 @@ func (e *Engine) planRemedy(p *planning, f stuck.Finding) string {
 	return "Ballast is unloading it"
 }
 
-// remedy returns the unload of a topic, or the move of its bundle to the least utilized broker that may take it.
-// That can overload the broker, which is better than leaving clients without service.
+// remedy returns the unload of a topic, or the move of its bundle.
 func (e *Engine) remedy(p *planning, f stuck.Finding, moves bool) (d plan.Decision, blocked plan.Reason) {
 	d = plan.Decision{Action: plan.Unload, Bundle: f.Bundle, Topic: f.Topic, Source: f.Broker, Topics: 1,
 		Why: outcome.Remedy.Because(plan.S("topic", f.Topic), plan.S("symptom", f.Symptom()),
 			plan.N("time", p.At-f.Since))}
-	check := func() plan.Reason {
-		v := e.check(p.seen, []plan.Decision{d}, p.policies)
-		if len(v.Refused) > 0 {
-			return v.Refused[0].Why
-		}
-		return e.local.Hold.Why // a remedy is no trial of the health check
-	}
-	bundle := p.snap.BundleIndex(f.Bundle)
-	if bundle < 0 {
+	switch {
+	case p.snap.BundleIndex(f.Bundle) < 0:
 		return d, guard.SourceChanged.Because(plan.S("source", f.Broker), plan.S("owner", "nobody"))
+	case moves:
+		return e.toLeastUtilized(p, d)
 	}
-	if !moves {
-		return d, check()
-	}
-	stats, m := p.snap.Bundles[bundle].Stats, loadmodel.Of(p.snap)
+	return d, e.blocks(p, d)
+}
+
+// toLeastUtilized makes a decision the move of its bundle to the least utilized broker that may take it, preferring one
+// that clients are known to reach. That can overload the broker, which is better than leaving clients without service.
+func (e *Engine) toLeastUtilized(p *planning, d plan.Decision) (_ plan.Decision, blocked plan.Reason) {
+	bundle, m, untried := p.snap.BundleIndex(d.Bundle), loadmodel.Of(p.snap), e.state.untried(p.Snapshot)
+	stats := p.snap.Bundles[bundle].Stats
 	d.Action, d.Topic, d.Topics = plan.Transfer, "", stats.Topics
 	d.Throughput, d.MsgRate = stats.MsgThroughputIn+stats.MsgThroughputOut, stats.MsgRateIn+stats.MsgRateOut
-	after := func(id string) float64 {
+	rank := func(id string) []float64 {
 		i := p.snap.BrokerIndex(id)
-		return m.UtilizationAt(i, m.AllTraffic(i).Plus(m.Bundle(bundle)))
+		return []float64{penalty(slices.Contains(untried, id)), m.UtilizationAt(i, m.AllTraffic(i).Plus(m.Bundle(bundle)))}
 	}
-	others := slices.DeleteFunc(p.snap.BrokerIDs(), func(id string) bool { return id == f.Broker })
-	slices.SortStableFunc(others, func(a, b string) int { return cmp.Compare(after(a), after(b)) })
-	blocked = policy.NoOtherBroker.Because(plan.S("broker", f.Broker), plan.S("namespace", event.NamespaceOf(f.Bundle)))
+	others := slices.DeleteFunc(p.snap.BrokerIDs(), func(id string) bool { return id == d.Source })
+	slices.SortStableFunc(others, func(a, b string) int { return slices.Compare(rank(a), rank(b)) })
+	blocked = policy.NoOtherBroker.Because(plan.S("broker", d.Source), plan.S("namespace", event.NamespaceOf(d.Bundle)))
 	for _, d.Destination = range others {
-		if blocked = check(); blocked.IsZero() {
+		if blocked = e.blocks(p, d); blocked.IsZero() {
 			break
 		}
 	}
 	return d, blocked
+}
+
+// blocks returns why a decision cannot run now, or the zero value. It is no trial of the health check.
+func (e *Engine) blocks(p *planning, d plan.Decision) plan.Reason {
+	if v := e.check(p.seen, []plan.Decision{d}, p.policies); len(v.Refused) > 0 {
+		return v.Refused[0].Why
+	}
+	return e.local.Hold.Why
 }

@@ -142,7 +142,7 @@ func (e *Engine) lacksRoom(t Task) bool {
 	if _, moves := r.Bundles[d.Bundle]; !tracked || !moves || r.after(d) <= max(r.Limit, u.Planned+ceilingSlack) {
 		return false
 	}
-	return guard.AuthorityOf(d) != guard.ByOperator && !reassigns(t) && !e.state.hasDeadline(d) && !e.state.rescues(d)
+	return guard.AuthorityOf(d) != guard.ByOperator && !reassigns(t) && !e.state.hasDeadline(d) && !guard.Rescues(d)
 }
 
 // awaitsRoom reports whether moves that make room for a task's bundle have yet to end.

@@ -55,8 +55,8 @@ func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
 		return why, until
 	}
 	recovery := c.st.Unserved[d.Bundle]
-	if from := c.snap.BrokerIndex(d.Source); from >= 0 && c.snap.Brokers[from].Health.Probation.Unreachable {
-		recovery = 0 // its clients cannot catch up there
+	if Rescues(*d) {
+		recovery = 0 // its clients cannot catch up where it is
 	} else if !mustLeave(*d) {
 		recovery *= recoveryFactor
 	}

@@ -12,8 +12,13 @@ const refillStep = 30_000
 // Evacuates reports whether a decision takes a bundle from a failing or dead broker.
 func Evacuates(d plan.Decision) bool { return d.Why.Code == outcome.Evacuates.ID || Reassigns(d) }
 
+// Rescues reports whether a decision takes a bundle from a broker that its clients cannot reach.
+func Rescues(d plan.Decision) bool { return d.Why.Code == outcome.Rescues.ID }
+
 // mustLeave reports whether a bundle has to leave its source, whatever the loads and its recent moves are.
-func mustLeave(d plan.Decision) bool { return Ordered(d) || Evacuates(d) || RemedyFor(d) != "" }
+func mustLeave(d plan.Decision) bool {
+	return Ordered(d) || Evacuates(d) || Rescues(d) || RemedyFor(d) != ""
+}
 
 // refill lets a broker that was evacuated double its bundles at most once per refillStep. An empty broker can look well
 // although its fault persists.

@@ -117,6 +117,9 @@ func (m *Mover) run(ctx context.Context, d plan.Decision, live contents) engine.
 	if !guard.Evacuates(d) { // a failing source needs all its time for the unloads
 		before = m.countSettled(ctx, d.Source, topics)
 	}
+	if guard.Rescues(d) && some(before, func(c *count) bool { return c.now != nil && c.now.Total() > 0 }) {
+		return engine.Outcome{Result: engine.Skipped, Why: "not started: its clients have reached " + d.Source}
+	}
 	want, connected := expected(d.Bundle, surviving(d, before))
 	if cluster.InWave(ctx) {
 		cluster.AwaitWave(ctx, m.o.Clock, gatherLimit)

@@ -111,6 +111,19 @@ func TestClientsThatAFailingSourceHasKeptBlameNoDestination(t *testing.T) {
 	})
 }
 
+func TestClientsThatAreConnectedNeedNoRescue(t *testing.T) {
+	for connected, want := range map[bool]engine.Result{true: engine.Skipped, false: engine.Done} {
+		bubble(t, string(want), func(t *testing.T, w *busy) {
+			d := transfer(lower, a, b)
+			d.Why.Code, w.unloaded[lower] = outcome.Rescues.ID, time.Now()
+			reach := func(id string, _ time.Duration) (bool, bool) { return connected || id == b, connected || id == b }
+			if out := (choosy{w, reach}).mover().Run(t.Context(), d); out.Result != want {
+				t.Errorf("%+v", out)
+			}
+		})
+	}
+}
+
 func TestAnInterruptedCanaryIsUnverified(t *testing.T) {
 	for _, after := range []time.Duration{2 * time.Second, 15 * time.Second, 30 * time.Second} {
 		bubble(t, after.String(), func(t *testing.T, w *busy) {

@@ -177,16 +177,21 @@ func outstanding(topics, namespaces []*group, before, now, total float64, m Traf
 	return named
 }
 
-// mostGrewLike reports whether most other topics have grown about as much as a topic or namespace. Their sum can hide
-// that, if one of them was once much busier.
+// mostGrewLike reports whether most other topics, with most of the other traffic, have grown about as much as a topic
+// or namespace. Their sum can hide that, if one of them was once much busier.
 func mostGrewLike(g *group, topics []*group, m TrafficMeasure) bool {
-	other := func(x *group) bool {
-		return x != g && (g.topic != "" || x.namespace != g.namespace) && x.before.by(m) > 0
+	var others, alike int
+	var traffic, alikeTraffic float64
+	for _, x := range topics {
+		if x == g || g.topic == "" && x.namespace == g.namespace || x.before.by(m) == 0 {
+			continue
+		}
+		others, traffic = others+1, traffic+x.now.by(m)
+		if outgrown*x.now.by(m)*g.before.by(m) > g.now.by(m)*x.before.by(m) {
+			alike, alikeTraffic = alike+1, alikeTraffic+x.now.by(m)
+		}
 	}
-	alike := func(x *group) bool {
-		return other(x) && outgrown*x.now.by(m)*g.before.by(m) > g.now.by(m)*x.before.by(m)
-	}
-	return 2*count(topics, alike) > max(count(topics, other), quorum)
+	return 2*alike > max(others, quorum) && 2*alikeTraffic > traffic
 }
 
 // readAlone reports whether a topic has been read since the trouble began, but none of the others in its namespace, or

@@ -48,13 +48,15 @@ var (
 			"{destination} has more headroom"}
 	Evacuates = plan.Code{ID: "EVACUATES_BROKER", Template: "{source} is failing: {why}"}
 	Reassigns = plan.Code{ID: "REASSIGNS_ORPHAN", Template: "{source} is dead: {why}"}
-	Dead      = plan.Code{ID: "BROKER_DEAD",
+	Rescues   = plan.Code{ID: "RESCUES_CLIENTS",
+		Template: "clients cannot reach {source}, and those of this bundle have not connected there"}
+	Dead = plan.Code{ID: "BROKER_DEAD",
 		Template: "{broker} is dead: it accepts no connections and has disconnected from Pulsar's leader; {action}"}
 )
 
 var classes = map[string]Class{Even.ID: Balanced, MayBeNoise.ID: Tolerated, AmpleHeadroom.ID: Tolerated,
 	NoMoveHelps.ID: Blocked, Overloaded.ID: Urgent, Unconfirmed.ID: Urgent, PreventsOverload.ID: Urgent,
-	RelievesDelay.ID: Urgent, Evacuates.ID: Urgent, Reassigns.ID: Urgent}
+	RelievesDelay.ID: Urgent, Evacuates.ID: Urgent, Reassigns.ID: Urgent, Rescues.ID: Urgent}
 
 // ClassOf returns the class of a reason, or 0.
 func ClassOf(why plan.Reason) Class { return classes[why.Code] }

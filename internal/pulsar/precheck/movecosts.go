@@ -65,7 +65,8 @@ func (c *Cluster) newCostFinder(on Inspector, clock cluster.Clock, found *findin
 // whose next plan prefers other bundles. This is a preference, so errors block no move. An evacuation has no other
 // bundles to prefer, and its unloads would queue behind the search.
 func (f *costFinder) check(ctx context.Context, d plan.Decision) finding {
-	if guard.AuthorityOf(d) != guard.ByStrategy || guard.Evacuates(d) || guard.RemedyFor(d) != "" || !disconnects(d) {
+	if guard.AuthorityOf(d) != guard.ByStrategy || guard.Evacuates(d) || guard.Rescues(d) ||
+		guard.RemedyFor(d) != "" || !disconnects(d) {
 		return finding{}
 	}
 	maxAge, limit := topicListAge, effectsLimit

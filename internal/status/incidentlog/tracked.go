@@ -36,7 +36,8 @@ type tracked struct {
 	harmed int64            // Unix ms of the latest sign that clients wait, other than a catch-up
 	until  int64            // Unix ms until which its signs show that it has lasted
 	common bool             // one of its signs has had a cause that is not one broker's, such as a full cluster
-	unseen bool             // it comes from the log, and this leader has had no sign of it
+	// handedOver is when the previous leader last planned, in Unix ms, until this one has a sign of the incident.
+	handedOver int64
 
 	detailLag  int64 // ms that an application was behind at the time of Detail
 	reconnects reconnects
@@ -179,7 +180,7 @@ func (x *tracked) take(s sign, now int64) {
 		x.signAt[s.broker] = now
 	}
 	x.affects(s.broker)
-	x.unseen = false
+	x.handedOver = 0
 	x.AllLost, x.common = x.AllLost || s.allLost, x.common || s.shared
 	known := slices.ContainsFunc(x.Verdicts, func(n incident.Note) bool { return n.Code == s.code })
 	if s.code != "" && !known && len(x.Verdicts) < maxVerdicts {
@@ -213,8 +214,8 @@ func (x *tracked) advance(o Observation, signs []sign) {
 		slices.ContainsFunc(signs, func(s sign) bool { return s.over })
 	signs = slices.DeleteFunc(signs, func(s sign) bool { return s.over || x.ignores(s, now) })
 	// A new leader's watch takes a while to find the topics that lag.
-	searching := x.Kind == incident.Application && x.unseen && now-x.Seen < memory
-	judged := x.down() || o.judges(x.Broker, x.Kind) && !searching
+	unseen := x.Kind == incident.Application && x.handedOver != 0
+	judged := x.down() || o.judges(x.Broker, x.Kind) && !(unseen && now-x.handedOver < statisticsLag)
 	if waiting := x.noteSymptoms(o, signs); waiting || x.reconnects.active {
 		x.Waiting, x.Served = true, 0
 	} else if x.Waiting && judged {
@@ -229,8 +230,8 @@ func (x *tracked) advance(o Observation, signs []sign) {
 		x.Seen, x.End = now, 0
 	case x.End == 0 && judged && x.Served != 0:
 		x.End = min(now, max(x.Served, x.until, x.MovedAt))
-	case x.End == 0 && judged && x.Kind == incident.Application && x.unseen:
-		x.End = x.Seen
+	case x.End == 0 && judged && unseen:
+		x.End = max(x.Seen, x.handedOver)
 	case x.End == 0 && judged:
 		x.End = now
 	case x.down() && unwell: // its broker has yet to recover, or to leave the registry

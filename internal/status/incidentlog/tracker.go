@@ -166,7 +166,7 @@ func (t *Tracker) Elected(logged []incident.Incident, planned int64) {
 	for _, x := range logged {
 		x.Failovers++
 		y := track(x)
-		y.storedAt, y.unseen = x.Seen, true
+		y.storedAt, y.handedOver = x.Seen, planned
 		if i := slices.IndexFunc(own, func(o *tracked) bool { return o.ID == x.ID }); i >= 0 {
 			y.reconnects = own[i].reconnects
 		}
