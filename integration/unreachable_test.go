@@ -81,15 +81,47 @@ func (r *unreachableRig) finish(t *testing.T) {
 	}
 }
 
+// addClosedBroker adds a broker behind a firewall, and returns it with the function that opens that.
+func (r *unreachableRig) addClosedBroker(t *testing.T) (added *harness.Broker, open func()) {
+	ip := r.c.Brokers()[2].IP.Next()
+	open = firewall(t, closedToClients(ip))
+	if added = r.c.AddBroker(t, nil); added.IP != ip {
+		t.Fatalf("the firewall closes %s, but the new broker is %s", ip, added.IP)
+	}
+	return added, open
+}
+
+// A bundle comes to a broker that clients cannot reach, without Ballast. It leaves once a canary has shown the fault.
+func TestStrandedClientsAreRescued(t *testing.T) {
+	onUnreachableRigs(t, func(t *testing.T, r *unreachableRig) {
+		added, _ := r.addClosedBroker(t)
+		bundle, begun := r.layout[0].Bundle, time.Now()
+		r.c.Move(t, bundle, added)
+		harness.Eventually(t, 5*time.Minute, "the bundle leaves", func(ctx context.Context) error {
+			owner, err := r.c.Owner(ctx, bundle)
+			if err == nil && owner == added.ID {
+				time.Sleep(time.Second)
+				return fmt.Errorf("%s has it", owner)
+			}
+			return err
+		})
+		harness.Figure(t, "until it leaves, s", seconds(time.Since(begun)))
+		harness.Eventually(t, 3*time.Minute, "all clients are served", func(ctx context.Context) error {
+			time.Sleep(2 * time.Second)
+			return r.observe(ctx)
+		})
+		harness.Figure(t, "longest interruption, s", seconds(r.longest[bundle]))
+		if err := r.load.Stop(t).Err(); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // A new broker passes its health check, but clients cannot reach it. At most one bundle is interrupted, and it returns.
 func TestScaleOutSparesClients(t *testing.T) {
 	onUnreachableRigs(t, func(t *testing.T, r *unreachableRig) {
-		ip := r.c.Brokers()[2].IP.Next()
-		open, begun := firewall(t, closedToClients(ip)), time.Now()
-		added := r.c.AddBroker(t, nil)
-		if added.IP != ip {
-			t.Fatalf("the firewall closes %s, but the new broker is %s", ip, added.IP)
-		}
+		begun := time.Now()
+		added, open := r.addClosedBroker(t)
 		harness.Eventually(t, 8*time.Minute, "a bundle is tried on the new broker", func(ctx context.Context) error {
 			if r.observe(ctx) == nil {
 				return fmt.Errorf("no client has waited for %v", interruption)

@@ -92,6 +92,7 @@ var measure = []group{
 		ReportOfAnExtensibleBroker InspectingAModularCluster`},
 	{name: "Other forms of tests in make verify", tests: `AbsentClientsAreReported/Extensible FaultsWhileGoverning
 		DrainAndRestart ScaleOutSparesClients/Extensible RolloutStopsAtAnUnreachableBroker/Modular
+		StrandedClientsAreRescued
 		UpgradeAndRollBack`},
 	{name: "Incidents", tests: `IncidentsMatchWhatClientsSaw IncidentsOfLostBrokers`},
 	{name: "Stuck topics", tests: `StuckTopics/^(Modular|Extensible)$ CostOfSweep`},
