@@ -186,6 +186,22 @@ func TestFewLiveReadingsBlameNeitherTooLittleNorTooMuch(t *testing.T) {
 	}
 }
 
+func TestOneHotBundleDoesNotStandForItsNamespace(t *testing.T) {
+	usual := calm("a/b", "c/d")
+	for i := range 4 {
+		usual[i].Bundle = "a/b/0x00000000_0x10000000"
+	}
+	r := readings(usual, usual)
+	r.Current, r.Live = false, map[string]cluster.Rates{}
+	for _, x := range scaled(usual[:4], "", 10) {
+		r.Live[x.Topic] = x.Rates
+	}
+	want := "Namespace a/b grew from 200 kB/s to 920 kB/s."
+	if got := FindingOf(Explain(r, MeasureBytes)).Headline(); got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
 func TestATopicIsNotBlamedForBeingTheOneThatWasRead(t *testing.T) {
 	usual := slices.Concat(calm("a/b")[:4], calm("c/d")[:4], calm("e/f")[:4])
 	for _, x := range []struct {

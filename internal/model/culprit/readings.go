@@ -116,13 +116,13 @@ type partition struct {
 // partitions returns the listed topics, and whether their rates are all from after the trouble began.
 func (r *Readings) partitions() (all []partition, current bool) {
 	all, current = make([]partition, len(r.Listed)), true
-	factors := r.factors()
+	factors, only := r.factors(), r.onlyBundles()
 	for i := range r.Listed {
 		t := &r.Listed[i]
 		rates, live := r.Live[t.Topic]
 		var factor float64
 		for _, name := range []string{"", event.NamespaceOf(t.Bundle), cluster.WithoutPartition(t.Topic)} {
-			if typical, ok := factors[name]; ok {
+			if typical, ok := factors[name]; ok && (only[name] == "" || only[name] == t.Bundle) {
 				factor = typical
 			}
 		}
@@ -181,6 +181,24 @@ func (r *Readings) factors() map[string]float64 {
 		ratios = above
 	}
 	return factors
+}
+
+// onlyBundles returns, by namespace, the bundle of all its topics that were read, or "" if they are in several. One
+// bundle says nothing about the others.
+func (r *Readings) onlyBundles() map[string]string {
+	only := map[string]string{}
+	for i := range r.Listed {
+		t := &r.Listed[i]
+		if _, read := r.Live[t.Topic]; read {
+			namespace := event.NamespaceOf(t.Bundle)
+			if bundle, seen := only[namespace]; !seen {
+				only[namespace] = t.Bundle
+			} else if bundle != t.Bundle {
+				only[namespace] = ""
+			}
+		}
+	}
+	return only
 }
 
 // median returns the lower median, and sorts the values.
