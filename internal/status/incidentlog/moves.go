@@ -43,6 +43,24 @@ func (x *tracked) add(m incident.Move) {
 	x.conclude()
 }
 
+// dropMovesAfter forgets the moves that began after a time in Unix ms. They only rebalanced a cluster whose clients
+// were served again, which is established later.
+func (x *tracked) dropMovesAfter(end int64) {
+	late := func(m incident.Move) bool { return m.Start > end && m.Done && m.Action != plan.Split }
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(x.recent)), late) {
+		return
+	}
+	x.Moves, x.MovedAt = slices.DeleteFunc(slices.Clone(x.Moves), late), 0
+	for _, m := range slices.Concat(x.Moves, slices.Collect(maps.Keys(x.recent))) {
+		if late(m) {
+			x.Moved--
+			delete(x.recent, m)
+		} else if m.Done && m.Action != plan.Split {
+			x.MovedAt = max(x.MovedAt, m.End)
+		}
+	}
+}
+
 // takeBack takes in a move that was taken back, and whether its clients were served at its end.
 func (x *tracked) takeBack(m incident.Move, served bool) {
 	x.Start, x.Seen, x.Served, x.End, x.Waiting = min(x.Start, m.Start), m.End, m.End, m.End, false

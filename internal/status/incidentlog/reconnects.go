@@ -41,6 +41,7 @@ type orphan struct {
 	name    string
 	keys    event.Range
 	clients int
+	moved   bool // since its clients came back, so that their connections no longer show when that was
 }
 
 // reconnected is clients of an orphan that were connected from a time on; 0 is unknown.
@@ -70,7 +71,7 @@ func (r *reconnects) expect(broker string, d *departure, now int64) {
 			clients -= len(readers[name.Namespace])
 		}
 		if clients > 0 {
-			r.expected[name.Namespace] = append(r.expected[name.Namespace], orphan{b.Name, name.Range, clients})
+			r.expected[name.Namespace] = append(r.expected[name.Namespace], orphan{b.Name, name.Range, clients, false})
 			r.total += clients
 		}
 	}
@@ -122,8 +123,9 @@ func (r *reconnects) count(o Observation) (missing int) {
 		if orphan == nil || snap.BrokerIndex(b.Owner) < 0 || o.silent(b.Owner) {
 			continue
 		}
-		owners[b.Owner] = true
-		if _, counted := r.counts[b.Owner]; !counted && b.MeasuredAt-b.MeasuredOver > max(r.began, b.OwnerSince) {
+		if owners[b.Owner] = true; orphan.moved {
+			all = append(all, reconnected{orphan, orphan.clients, 0})
+		} else if _, counted := r.counts[b.Owner]; !counted && b.MeasuredAt-b.MeasuredOver > max(r.began, b.OwnerSince) {
 			all = append(all, reconnected{orphan, int(b.Stats.ProducerCount + b.Stats.ConsumerCount), r.began})
 		}
 	}
@@ -138,6 +140,13 @@ func (r *reconnects) count(o Observation) (missing int) {
 		}
 	}
 	return missing
+}
+
+// noteArrival takes in that clients have followed a bundle from a broker that was serving them.
+func (r *reconnects) noteArrival(bundle string) {
+	if orphan := r.orphanOf(bundle); orphan != nil && orphan.name == bundle {
+		orphan.moved = true
+	}
 }
 
 // awaitClients counts the clients of the incident's lost brokers after an observation, until most have reconnected or

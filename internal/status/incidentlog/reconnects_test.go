@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/incident"
@@ -52,6 +53,31 @@ func TestALossEndsWhenItsClientsReconnected(t *testing.T) {
 	}
 	if want := slices.Repeat([]string{loadtest.ID(1)}, 4); !slices.Equal(asked, want) {
 		t.Errorf("counted %v, want %v", asked, want)
+	}
+}
+
+func TestRebalancingBeforeTheCountDoesNotProlongALoss(t *testing.T) {
+	r := newRig(t)
+	own := func(broker int) {
+		for i := range 2 {
+			b := &r.Bundles[i]
+			b.Owner, b.Stats.ProducerCount, b.Stats.ConsumerCount = loadtest.ID(broker), 20, 20
+		}
+	}
+	own(0)
+	r.run(5 * time.Second)
+	r.began = r.Now
+	own(1)
+	r.run(5*time.Second, lost(0, r.Now), unregistered(0))
+	r.run(10*time.Second, overloaded(1), unregistered(0))
+	r.run(45*time.Second, unregistered(0))
+	r.tracker.Ended(&engine.Outcome{Result: engine.Done, Owner: loadtest.ID(2), Arrived: 40, Decision: plan.Decision{
+		Action: plan.Transfer, Bundle: r.Bundles[1].Name, Source: loadtest.ID(1), Destination: loadtest.ID(2)}}, r.Now)
+	r.run(time.Minute, r.counting(new([]string),
+		cluster.Connections{Bundle: r.Bundles[0].Name, Clients: 40, Since: r.began + 30_000},
+		cluster.Connections{Bundle: r.Bundles[1].Name, Clients: 40, Since: r.Now}), unregistered(0))
+	if x := r.expect("lost b-0:8080[b-1:8080] stopped 0-30 passed"); x.Moved+len(x.Moves) > 0 {
+		t.Errorf("it has %d moves: %v", x.Moved, x.Moves)
 	}
 }
 

@@ -229,6 +229,9 @@ func (x *tracked) advance(o Observation, signs []sign) {
 	case len(signs) > 0 || x.reconnects.active:
 		x.Seen, x.End = now, 0
 	case x.End == 0 && judged && x.Served != 0:
+		if x.Kind == incident.Lost {
+			x.dropMovesAfter(max(x.Served, x.until))
+		}
 		x.End = min(now, max(x.Served, x.until, x.MovedAt))
 	case x.End == 0 && judged && unseen:
 		x.End = max(x.Seen, x.handedOver)

@@ -16,6 +16,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/incident"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
@@ -219,6 +220,8 @@ func (t *Tracker) Ended(out *engine.Outcome, now int64) {
 		x.takeBack(m, !out.Unserved && len(out.Absent) == 0)
 	}
 	for _, x := range t.open {
-		x.noteMove(m)
+		if x.noteMove(m); out.Arrived > 0 && len(out.Absent) == 0 && !guard.Evacuates(d) {
+			x.reconnects.noteArrival(d.Bundle)
+		}
 	}
 }
