@@ -226,8 +226,9 @@ func (v *Published) trouble(now time.Time) []plan.Reason {
 	return nil
 }
 
+// seconds is 0 for an unknown time, and for one that has come since the observation began.
 func seconds(now, since time.Time) int64 {
-	if since.IsZero() {
+	if since.IsZero() || since.After(now) {
 		return 0
 	}
 	return int64(now.Sub(since).Seconds())
