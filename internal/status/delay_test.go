@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 )
@@ -88,5 +89,15 @@ func TestCatchUpIsNotBlamedOnAnIsolationPolicy(t *testing.T) {
 	cy := &engine.Cycle{Mode: engine.Govern, At: snap.Now, Snapshot: snap}
 	if why := LoadOf(cy, transfer(cy, 0, snap.Brokers[1].ID)).remedy(1); why.Code != noMove.ID {
 		t.Errorf("the remedy is %s: %s", why.Code, why)
+	}
+}
+
+func TestADelayIsNotTheReasonWhyNothingMoves(t *testing.T) {
+	snap := loadtest.New(8, 8).Add("t/a", 0, 3000, 4).Add("t/a", 1, 10, 1).Snapshot()
+	snap.Brokers[0].Delay = balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: load.CauseLink}
+	cy := &engine.Cycle{At: snap.Now, Snapshot: snap}
+	cy.Plan.Outcome = delay.Reason(snap, 0)
+	if why := LoadOf(cy).inaction(0); !strings.HasSuffix(why.Text, "is planned: see ballast plan --details") {
+		t.Errorf("the reason is %s", why)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/model/placement"
@@ -213,7 +214,7 @@ func (l *Load) inaction(i int) plan.Reason {
 	why := cy.Plan.Outcome.Readable()
 	if len(cy.Plan.Decisions) > 0 {
 		why = "other moves come first"
-	} else if why == "" {
+	} else if why == "" || delay.IsReason(cy.Plan.Outcome.Code) { // a delay is what calls for a move
 		why = "see ballast plan --details"
 	} else if class := outcome.ClassOf(cy.Plan.Outcome); class == outcome.Balanced || class == outcome.Tolerated {
 		why = "the last minute's average is not above the limit yet"
