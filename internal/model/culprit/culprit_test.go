@@ -395,6 +395,7 @@ func TestTroubleKeepsItsCauseThroughTheCatchUp(t *testing.T) {
 	usual := calm("a/b")
 	unknown := FindingOf(&Attribution{Pattern: PatternUnknown, During: 1})
 	steady := FindingOf(Explain(readings(usual, usual), MeasureBytes))
+	uniform := FindingOf(&Attribution{Pattern: PatternUniform, Before: 1, During: 2})
 	anonymous := runaway("hot", unchanged, MeasureBytes, Parties{})
 	named := runaway("hot", unchanged, MeasureBytes, parties([]float64{900e3}))
 	other := runaway("other", replaying, MeasureBytes, Parties{})
@@ -406,6 +407,7 @@ func TestTroubleKeepsItsCauseThroughTheCatchUp(t *testing.T) {
 		{unknown, steady, true, steady}, {steady, anonymous, true, anonymous}, {steady, unknown, true, steady},
 		{anonymous, steady, false, anonymous}, {anonymous, other, false, other}, {anonymous, other, true, anonymous},
 		{anonymous, named, true, named}, {named, anonymous, true, named}, {named, nil, true, named},
+		{steady, uniform, false, steady}, {unknown, uniform, true, uniform},
 	} {
 		if got := Keep(x.kept, x.latest, x.settled); got.Text != x.want.Text {
 			t.Errorf("case %d: got %q, want %q", i, got.Text, x.want.Text)

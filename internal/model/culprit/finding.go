@@ -174,12 +174,13 @@ func clientList(label string, clients []Client, connected int) string {
 
 // Keep returns the finding that a time of trouble should keep, given the one so far and the latest. Either may be nil.
 // Once it is settled, as by the first move, later readings show the relief and the catch-up rather than the cause, so
-// they can only add clients and advice to a finding of growth.
+// they can only add clients and advice to a finding of growth. If trouble began without growth, all traffic grows alike
+// when its clients catch up.
 func Keep(kept, latest *Finding, settled bool) *Finding {
 	switch {
 	case kept == nil:
 		return latest
-	case latest == nil:
+	case latest == nil, kept.Pattern == PatternSteady && latest.Pattern == PatternUniform:
 		return kept
 	case !Conclusive(&kept.Attribution) && (latest.Text != "" || kept.Text == "") && latest.Pattern != PatternUnknown,
 		!settled && (Conclusive(&latest.Attribution) || !Conclusive(&kept.Attribution)):
