@@ -109,7 +109,19 @@ func Observe(st State, snap *balance.Snapshot, harm *Harm, lim Limits) State {
 	st.Clients = maps.Clone(st.Clients)
 	maps.DeleteFunc(st.Clients, func(id string, _ Clients) bool { return snap.BrokerIndex(id) < 0 })
 	st.forgetTurns(snap.Now, lim)
+	st.forgetVanished(snap, lim)
 	return st
+}
+
+// forgetVanished drops the failures of bundles that were split or deleted. A failed move can also leave its bundle out
+// of a snapshot, so the cooldown must be over.
+func (st *State) forgetVanished(snap *balance.Snapshot, lim Limits) {
+	for bundle, at := range st.Failed {
+		if snap.Now-at >= lim.FailureCoolDown && snap.BundleIndex(bundle) < 0 {
+			st.Failed, st.Failures = without(st.Failed, bundle), without(st.Failures, bundle)
+			st.Unserved = without(st.Unserved, bundle)
+		}
+	}
 }
 
 // slowed is everything that the guard slows or lets rest now.

@@ -124,6 +124,13 @@ func with[V any](m map[string]V, key string, v V) map[string]V {
 	return out
 }
 
+// without is the map with one entry less; m itself is not changed.
+func without[V any](m map[string]V, key string) map[string]V {
+	out := maps.Clone(m)
+	delete(out, key)
+	return out
+}
+
 // Ordered says whether a decision is an operator's and not a strategy's: its Pulsar reason is Admin. It need not gain
 // anything, and neither cool-downs, pauses, windows nor limits for new brokers hold it up. Policies, the registry,
 // ownership, freezes and budgets do, and after a failure a rest that is short at first.
