@@ -22,6 +22,7 @@ import (
 type brokers struct {
 	began        time.Time
 	slow, behind bool
+	allSlow      bool // so are the probes of the others
 	stall        time.Duration
 	erratic      bool      // every other probe of b0 takes a second
 	listedAt     time.Time // before which the statistics list no topics
@@ -36,7 +37,7 @@ func (c *brokers) Ping(_ context.Context, broker string) (time.Duration, error) 
 	if c.erratic && broker == "b0" && c.pings.Add(1)%2 == 1 {
 		return time.Second, nil
 	}
-	if c.slow && broker == "b0" {
+	if c.slow && broker == "b0" || c.allSlow {
 		return 90 * time.Millisecond, nil
 	}
 	return 5 * time.Millisecond, nil
@@ -118,16 +119,19 @@ func start(t *testing.T, c *brokers, o brokerwatch.Options) *brokerwatch.Watcher
 
 func TestACommandMeasuresDelayItself(t *testing.T) {
 	for name, c := range map[string]struct {
-		slow, behind, hinted, want bool
+		slow, allSlow, behind, hinted, want bool
 	}{
 		"calm":                        {},
 		"a distant broker":            {slow: true},
 		"a full link":                 {slow: true, behind: true, want: true},
 		"drops that the leader found": {behind: true, hinted: true, want: true},
 		"a delay that has ended":      {hinted: true},
+		"a distant cluster":           {allSlow: true},
+		"a delay among slow brokers":  {slow: true, allSlow: true, behind: true, want: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p, began := start(t, &brokers{slow: c.slow, behind: c.behind}, brokerwatch.Options{Once: true}), time.Now()
+			all := &brokers{slow: c.slow, allSlow: c.allSlow, behind: c.behind}
+			p, began := start(t, all, brokerwatch.Options{Once: true}), time.Now()
 			if c.hinted {
 				p.Suspect("b0")
 			}
@@ -135,7 +139,7 @@ func TestACommandMeasuresDelayItself(t *testing.T) {
 			if d := snap.Brokers[0].Delay; d.Confirmed() != c.want || snap.Brokers[1].Delay.Suspected() {
 				t.Errorf("%s: the brokers are %+v and %+v", name, d, snap.Brokers[1].Delay)
 			}
-			if took := time.Since(began); !c.slow && !c.hinted && took > 0 {
+			if took := time.Since(began); !c.slow && !c.allSlow && !c.hinted && took > 0 {
 				t.Errorf("%s: it waited %v", name, took)
 			}
 		})

@@ -79,7 +79,8 @@ func (p *Watcher) measureOnce(ctx context.Context, snap *balance.Snapshot) {
 	p.measured = p.o.Now()
 }
 
-// toCheckOnce returns the watches of the brokers that look delayed, and of a few peers to compare them with.
+// toCheckOnce returns the watches of the brokers that look delayed, and of a few peers to compare them with. If most
+// brokers answer late, none stands out, so those few are suspected.
 func (p *Watcher) toCheckOnce(watches []*watch) (chosen []*watch) {
 	var peers []*watch
 	for _, w := range watches {
@@ -91,7 +92,12 @@ func (p *Watcher) toCheckOnce(watches []*watch) (chosen []*watch) {
 		}
 	}
 	if len(chosen) == 0 {
-		return nil
+		if p.usualProbe() < delay.BriefStall {
+			return nil
+		}
+		for _, w := range peers {
+			p.Suspect(w.id)
+		}
 	}
 	return append(chosen, peers...)
 }
