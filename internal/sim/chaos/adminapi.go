@@ -126,7 +126,7 @@ func (n *network) atBundleOwner(w http.ResponseWriter, r *http.Request) bool {
 func (n *network) notes(what action) step {
 	return func(_ http.ResponseWriter, r *http.Request) bool {
 		bundle := bundleOf(r)
-		n.run.noteRequest(n.name, what, bundle, n.run.ownerOf(bundle), r.URL.Query().Get("destinationBroker"))
+		n.run.noteRequest(n.name, sentAt(r), what, bundle, n.run.ownerOf(bundle), r.URL.Query().Get("destinationBroker"))
 		return false
 	}
 }
@@ -136,7 +136,7 @@ func (n *network) notesTopic(_ http.ResponseWriter, r *http.Request) bool {
 	bundles, err := n.run.cluster.Bundles(r.Context(), namespaceOf(r))
 	abortOn(err)
 	bundle := bundleWith("persistent://"+namespaceOf(r)+"/"+r.PathValue("topic"), bundles)
-	n.run.noteRequest(n.name, unloadTopic, bundle, n.run.ownerOf(bundle), "")
+	n.run.noteRequest(n.name, sentAt(r), unloadTopic, bundle, n.run.ownerOf(bundle), "")
 	return false
 }
 

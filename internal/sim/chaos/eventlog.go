@@ -251,7 +251,7 @@ func (p *publisher) noteOwnership(bundle string, payload []byte) {
 			source = ""
 		}
 	}
-	r.noteRequest(p.network.name, what, bundle, source, d.DstBroker)
+	r.noteRequest(p.network.name, now(), what, bundle, source, d.DstBroker)
 }
 
 func (p *publisher) Close() error {

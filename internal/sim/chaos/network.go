@@ -154,6 +154,11 @@ func (n *network) ask(ctx context.Context, broker, purpose string) error {
 	return err
 }
 
+// sentKey is that of the time in a request's context at which it was sent. A frozen broker can hold it for minutes.
+type sentKey struct{}
+
+func sentAt(r *http.Request) time.Duration { return r.Context().Value(sentKey{}).(time.Duration) }
+
 // RoundTrip implements http.RoundTripper.
 func (n *network) RoundTrip(r *http.Request) (response *http.Response, err error) {
 	defer func() {
@@ -163,7 +168,7 @@ func (n *network) RoundTrip(r *http.Request) (response *http.Response, err error
 			panic(p)
 		}
 	}()
-	served := r.WithContext(r.Context())
+	served := r.WithContext(context.WithValue(r.Context(), sentKey{}, now()))
 	if served.Host = r.URL.Host; served.Host == serviceAddress {
 		served.Host = findBroker(n.run.conditions.Load().brokers, func(b simulate.BrokerTruth) bool {
 			return b.Registered

@@ -191,11 +191,11 @@ func (r *run) wasReleased(bundle string) (released bool) {
 }
 
 // noteRequest records an action as it reaches the cluster.
-func (r *run) noteRequest(instance string, what action, bundle, source, destination string) {
+func (r *run) noteRequest(instance string, sent time.Duration, what action, bundle, source, destination string) {
 	r.record(func(t *trace) {
 		x, planned := r.inFlight[instance+" "+bundle]
 		if !planned {
-			x.begun = now()
+			x.begun = sent
 		}
 		x.at, x.instance, x.action, x.bundle, x.destination = now(), instance, what, bundle, destination
 		x.source, x.released = cmp.Or(source, x.source), source == ""

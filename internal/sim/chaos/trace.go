@@ -59,7 +59,7 @@ type request struct {
 	destination string // "" = Pulsar chooses
 
 	// begun is when the engine began the move that the request is part of, and why is its reason. A request without one
-	// rescues Ballast's own topics, and has begun at once.
+	// rescues Ballast's own topics, and began when it was sent.
 	begun time.Duration
 	why   plan.Reason
 }
