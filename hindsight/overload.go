@@ -20,10 +20,12 @@ func (a *projection) atRisk() (brokers []int32) {
 	return brokers
 }
 
-// planMaintenance relieves the brokers that are overloaded now, and leaves all other imbalance for later.
+// planMaintenance relieves the brokers that are overloaded now, by their demand or by a backlog that keeps clients
+// waiting. It leaves all other imbalance for later.
 func (c *cycle) planMaintenance(trace *plan.Trace) []plan.Decision {
 	for i := range c.brokers {
-		c.skew.due = append(c.skew.due, c.utilization(i, c.latest().broker(i)) > c.scale.Threshold)
+		overloaded := c.utilization(i, c.latest().broker(i)) > c.scale.Threshold
+		c.skew.due = append(c.skew.due, overloaded || c.scale.Relief(i) == load.ReliefDue)
 	}
 	had, p := slices.Clone(c.level), c.planner()
 	p.preventOverload(slices.DeleteFunc(c.atRisk(), func(i int32) bool { return !c.skew.due[i] }))
