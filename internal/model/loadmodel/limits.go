@@ -128,7 +128,7 @@ func (s *step) tryLimit(broker int, found finding) {
 func (s *step) keepLimit(broker int) {
 	h, id, now := &s.brokers[broker].Delay, s.snap.Brokers[broker].ID, s.snap.Now
 	l, last := h.Limit, cmp.Or(h.Last, s.h.Limits[id])
-	if l.Kind != load.LimitCurrent {
+	if l.Kind != load.LimitCurrent || !s.holds(l, broker) {
 		return
 	}
 	recurs := last.Verified && last.Resource == l.Resource && last.Reported == l.Reported &&
@@ -206,8 +206,8 @@ func (s *step) changeLimits(change func(map[string]load.ObservedLimit)) {
 	}
 }
 
-// renewLimits takes in what the brokers have proven. A measured limit rises to that, and a degraded one ends when its
-// broker carries clearly more again. A limit that an earlier release has stored is unverified, and ends soon.
+// renewLimits takes in what the brokers have proven. A measured limit rises to that, and a degraded or current one ends
+// when its broker carries clearly more. A limit that an earlier release has stored is unverified, and ends soon.
 func (s *step) renewLimits(p *prices) {
 	now := s.snap.Now
 	shortened := func(l load.ObservedLimit) load.ObservedLimit {
@@ -221,10 +221,13 @@ func (s *step) renewLimits(p *prices) {
 		if h.Limit.Kind == load.LimitMeasured || h.Limit.Kind == load.LimitDegraded {
 			h.Last = shortened(h.Limit)
 		}
-		usage, l := s.prove(p, i), &h.Last
-		fresh := b.LoadHeard-l.At > 2*UsageInterval(s.snap.Settings)
-		if l.Kind == load.LimitDegraded && fresh && clearly*usage[l.Resource] > l.Value {
-			l.Until = min(l.Until, now)
+		usage := s.prove(p, i)
+		for _, l := range []*load.ObservedLimit{&h.Last, &h.Limit} {
+			fresh := b.LoadHeard-l.At > 2*UsageInterval(s.snap.Settings)
+			passing := l.Kind == load.LimitDegraded || l.Kind == load.LimitCurrent
+			if passing && fresh && clearly*usage[l.Resource] > l.Value {
+				l.Until = min(l.Until, now)
+			}
 		}
 	}
 	if len(s.h.Limits) == 0 {

@@ -154,3 +154,40 @@ func TestAPresumedLimitKeepsNoClientsWaiting(t *testing.T) {
 		t.Errorf("no bundle could leave for 20s, and the peer is still at %.2f of %+v", m.Utilization(1), m.ObservedLimit(1))
 	}
 }
+
+// The bundle that stays had a small part of a full link for as long as the other one was there.
+func TestALimitCountsTheBundlesThatLeftOverTheWholeSample(t *testing.T) {
+	limit := func(leaves bool) float64 {
+		r := newNICRig(20)
+		r.probed(3*time.Minute, nil)
+		stays, other := r.Bundles[0].Name, r.Bundles[1].Name
+		last := map[string][3]float64{stays: {2e6, 2e6, 4000}, other: {22e6, 22e6, 44_000}}
+		windows := []load.SampleWindow{{Millis: 5000, Bundles: last}, {Millis: 5000, Bundles: last}}
+		if leaves {
+			r.Bundles[1].Owner = loadtest.ID(2)
+			windows[1].Bundles = map[string][3]float64{stays: {24e6, 24e6, 48_000}}
+		}
+		snap := r.waits(0, 2000, nil, func(b *balance.Broker) { b.Sample.Windows = windows })
+		return loadmodel.Of(snap).ObservedLimit(0).Value
+	}
+	if with, without := limit(false), limit(true); with == 0 || math.Abs(without/with-1) > 0.01 {
+		t.Errorf("the limit is %.0f kbit/s after a bundle has left, but %.0f if it stays", without, with)
+	}
+}
+
+func TestAReliefVerifiesNoLimitThatItsBrokerHasSinceExceeded(t *testing.T) {
+	for _, exceeds := range []bool{false, true} {
+		r := newNICRig(20)
+		r.probed(3*time.Minute, nil)
+		r.waits(0, 2000, map[int]float64{0: 3, 1: 3})
+		r.Bundles[0].Owner = loadtest.ID(2)
+		r.probed(5*time.Second, map[int]float64{1: 3000})
+		if exceeds {
+			r.scale(4)
+		}
+		r.probed(130*time.Second, map[int]float64{1: 3000}) // until a report covers that
+		if l := loadmodel.Of(r.probed(30*time.Second, nil)).ObservedLimit(0); l.Verified == exceeds {
+			t.Errorf("exceeded: %v; the limit is %+v", exceeds, l)
+		}
+	}
+}

@@ -5,29 +5,44 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 )
 
-// servedInDelay is servedSince for the time since a broker's delay began, or since it last shed bundles.
+// servedInDelay is servedSince for the time of delayedSince.
 func (s *step) servedInDelay(broker int) map[string]Traffic {
-	return s.servedSince(broker, max(s.snap.Brokers[broker].Delay.Since-windowLead, s.brokers[broker].Delay.ShedAt))
+	return s.servedSince(broker, s.delayedSince(broker))
+}
+
+// delayedSince returns the Unix ms when a broker's delay began, or when it last shed bundles.
+func (s *step) delayedSince(broker int) int64 {
+	return max(s.snap.Brokers[broker].Delay.Since-windowLead, s.brokers[broker].Delay.ShedAt)
+}
+
+// windowsSince returns the windows of a broker's current sample since a time in Unix ms, and their duration in ms.
+func (s *step) windowsSince(broker int, since int64) (windows []load.SampleWindow, span int64) {
+	b := &s.snap.Brokers[broker]
+	if b.Sample == nil || s.snap.Now-b.SampleHeard > ReportDelay {
+		return nil, 0
+	}
+	first := len(b.Sample.Windows)
+	for first > 0 && b.SampleHeard-span-b.Sample.Windows[first-1].Millis >= since {
+		first--
+		span += b.Sample.Windows[first].Millis
+	}
+	return b.Sample.Windows[first:], span
 }
 
 // servedSince returns the mean traffic of a broker's bundles over the windows of its sample since a time in Unix ms, or
 // nothing if there is no such window.
 func (s *step) servedSince(broker int, since int64) map[string]Traffic {
-	b := &s.snap.Brokers[broker]
-	if b.Sample == nil || s.snap.Now-b.SampleHeard > ReportDelay {
+	windows, span := s.windowsSince(broker, since)
+	if span == 0 {
 		return nil
 	}
-	first, span := len(b.Sample.Windows), int64(0)
-	for first > 0 && b.SampleHeard-span-b.Sample.Windows[first-1].Millis >= since {
-		first--
-		span += b.Sample.Windows[first].Millis
-	}
 	served := map[string]Traffic{}
-	for _, i := range b.Bundles {
-		name, sum, complete := s.snap.Bundles[i].Name, Traffic{}, span > 0
-		for _, w := range b.Sample.Windows[first:] {
+	for _, i := range s.snap.Brokers[broker].Bundles {
+		name, sum, complete := s.snap.Bundles[i].Name, Traffic{}, true
+		for _, w := range windows {
 			r, ok := w.Bundles[name]
 			complete = complete && ok && validRates(r)
 			sum = sum.Plus(trafficFrom(r).Times(float64(w.Millis) / float64(span)))
@@ -39,13 +54,16 @@ func (s *step) servedSince(broker int, since int64) map[string]Traffic {
 	return served
 }
 
-// servedForOthers returns the traffic in the last window of a broker's sample whose bundles have left it since.
+// servedForOthers returns the mean traffic, over the windows of servedInDelay, of the bundles that have left a broker
+// since. Those that remain got less of it while they were there.
 func (s *step) servedForOthers(broker int) (sum Traffic) {
-	b := &s.snap.Brokers[broker]
-	last := b.Sample.Windows[len(b.Sample.Windows)-1].Bundles
-	for _, name := range slices.Sorted(maps.Keys(last)) {
-		if i := s.snap.BundleIndex(name); i >= 0 && s.snap.Bundles[i].Owner != b.ID && validRates(last[name]) {
-			sum = sum.Plus(trafficFrom(last[name]))
+	windows, span := s.windowsSince(broker, s.delayedSince(broker))
+	for _, w := range windows {
+		for _, name := range slices.Sorted(maps.Keys(w.Bundles)) {
+			i, r := s.snap.BundleIndex(name), w.Bundles[name]
+			if i >= 0 && s.snap.Bundles[i].Owner != s.snap.Brokers[broker].ID && validRates(r) {
+				sum = sum.Plus(trafficFrom(r).Times(float64(w.Millis) / float64(span)))
+			}
 		}
 	}
 	return sum
