@@ -5,7 +5,9 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
@@ -69,6 +71,9 @@ func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
 		limit := c.coolDown(d.Source)
 		if c.urgent(d) {
 			limit = min(limit, c.shortestCooldown())
+		}
+		if d.Why.Code == outcome.RelievesDelay.ID { // a sample has measured it there, and its clients wait
+			limit = min(limit, delay.ReceiveTime)
 		}
 		if age := c.snap.Now - at; age < limit {
 			return CoolDown.Because(plan.N("age", age), plan.N("limit", limit)), at + limit

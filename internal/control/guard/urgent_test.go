@@ -7,6 +7,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/hindsight"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -25,6 +26,8 @@ func TestFlappingNeverBlocksUrgentMoves(t *testing.T) {
 		"forecast":        {from: 60, to: 58, movedAgo: 3, why: hindsight.PreventsOverload.ID},
 		"refill":          {from: 60, to: 1, movedAgo: 3, joined: true},
 		"just moved":      {from: 90, to: 20, movedAgo: 1, blockedFor: CoolDown.ID},
+		"clients wait":    {from: 90, to: 20, movedAgo: 1, why: outcome.RelievesDelay.ID},
+		"just arrived":    {from: 90, to: 20, why: outcome.RelievesDelay.ID, blockedFor: CoolDown.ID},
 	} {
 		broker := func(id string, cpu float64) balance.Broker {
 			return balance.Broker{ID: id, LoadHeard: now, Load: &event.BrokerLoadData{MsgThroughputIn: cpu * 1e6,
