@@ -29,6 +29,7 @@ type Client struct {
 	Admission cluster.Admission
 
 	noBundleLists atomic.Bool // a proxy or the permissions refuse the first request of askOwner
+	direct        atomic.Bool // a broker has answered at its own address, so they are not all behind a proxy
 	lists         topicLists
 	kinds         *topicKinds
 	defaultLimits atomic.Pointer[clientLimits] // of the last configuration that was read
@@ -118,6 +119,7 @@ func (c *Client) readAt(ctx context.Context, op, broker string, r webclient.Requ
 	defer c.mu.Unlock()
 	if delete(c.answered, broker); err == nil {
 		c.answered[broker] = time.Now()
+		c.direct.Store(true)
 	}
 	return err
 }

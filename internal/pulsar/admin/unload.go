@@ -29,7 +29,8 @@ func (c *Client) Unload(ctx context.Context, bundle, destination string) error {
 		return err
 	}
 	if source := cluster.SourceOf(ctx); source.Broker != "" {
-		if sent, err := c.unloadFrom(ctx, op, source, destination, r); sent {
+		// A connection to a lost host takes long to fail, and the cluster's address would lead to the next owner.
+		if sent, err := c.unloadFrom(ctx, op, source, destination, r); sent || c.direct.Load() {
 			return err
 		}
 	}

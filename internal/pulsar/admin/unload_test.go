@@ -78,3 +78,19 @@ func TestUnloadUsesTheConfiguredAddressIfTheBrokerIsUnreachable(t *testing.T) {
 		t.Errorf("%v after %q", err, proxy.Requests())
 	}
 }
+
+func TestTheUnloadOfALostSourceDoesNotReachTheNextOwner(t *testing.T) {
+	const bundle = "t/ns/0x00000000_0xffffffff"
+	const unload = "PUT /admin/v2/namespaces/" + bundle + "/unload"
+	next, lost := fake.New(t).On(unload, fake.Text(204, "")), fake.New(t)
+	next.On("GET /admin/v2/brokers/health", fake.Text(200, "ok"))
+	lost.Close()
+	c := newClient(t, webclient.Options{}, next.URL)
+	if err := c.Healthy(t.Context(), next.ID()); err != nil {
+		t.Fatal(err)
+	}
+	err := c.Unload(cluster.WithSource(t.Context(), cluster.Source{Broker: lost.ID()}), bundle, "")
+	if !cluster.WasRefused(err) || sent(next, unload) != 0 {
+		t.Errorf("%v after %q", err, next.Requests())
+	}
+}
