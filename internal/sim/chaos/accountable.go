@@ -132,7 +132,7 @@ func (t *trace) troubles() (all []trouble) {
 			continue
 		}
 		for _, in := range t.incidents {
-			if in.MergedInto == "" && startOf(in) <= until && endOf(in) >= e.At {
+			if startOf(in) <= until && endOf(in) >= e.At {
 				x.incidents = append(x.incidents, in)
 			}
 		}

@@ -8,7 +8,6 @@ import (
 	"maps"
 	"net/http"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/sim/wire"
+	"github.com/ballast-lb/ballast/internal/status/incidentlog"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -225,12 +225,14 @@ func (r *run) readLeftovers(ctx context.Context, before map[string]string) error
 		return fmt.Errorf("read the decision log: %w", err)
 	}
 	defer decisions.Close()
-	return topics.CatchUp(ctx, decisions, func(m topics.Message) {
-		if !strings.HasSuffix(m.Key, string(engine.KindIncident)) {
-			return
-		}
+	var listed incidentlog.List // as "ballast incidents" reads them
+	err = topics.CatchUp(ctx, decisions, func(m topics.Message) {
 		if record, err := engine.DecodeRecord(m.Payload); err == nil { // else it is a tombstone
-			r.trace.noteIncident(*record.Incident)
+			listed.Add(&record)
 		}
 	})
+	for _, record := range slices.Backward(listed.All()) {
+		r.trace.incidents = append(r.trace.incidents, *record.Incident)
+	}
+	return err
 }

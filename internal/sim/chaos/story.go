@@ -19,10 +19,8 @@ func tell(t *trace, violations []Violation) string {
 		lines = append(lines, line{e.at, "ballast", e.instance + " leads"})
 	}
 	for _, x := range t.incidents {
-		if x.MergedInto == "" {
-			lines = append(lines, line{startOf(x), "verdict", fmt.Sprintf("Incident of kind %s until %s: %s %s", x.Kind,
-				clock(endOf(x)), x.Detail, x.Culprit.Headline())})
-		}
+		lines = append(lines, line{startOf(x), "verdict", fmt.Sprintf("Incident of kind %s until %s: %s %s", x.Kind,
+			clock(endOf(x)), x.Detail, x.Culprit.Headline())})
 	}
 	for _, n := range t.notes {
 		lines = append(lines, line{n.at, "ballast", n.text})

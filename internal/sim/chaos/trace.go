@@ -103,11 +103,6 @@ type note struct {
 	text string
 }
 
-// noteIncident takes in the next version of an incident.
-func (t *trace) noteIncident(x incident.Incident) {
-	t.incidents = append(slices.DeleteFunc(t.incidents, func(old incident.Incident) bool { return old.ID == x.ID }), x)
-}
-
 // during returns an event that matches, and has lasted at some moment between two times.
 func (t *trace) during(from, to time.Duration, matches func(Event) bool) (Event, bool) {
 	i := slices.IndexFunc(t.Events, func(e Event) bool { return e.At <= to && e.end() >= from && matches(e) })
