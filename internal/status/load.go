@@ -45,8 +45,6 @@ var tolerances = map[string]string{
 	"AMPLE_HEADROOM": "headroom is ample",
 	"MAY_BE_CHANCE":  "this may be noise",
 	"EVEN":           "it is within tolerance over time",
-
-	engine.CatchingUp.ID: "clients are catching up after an outage",
 }
 
 // Load is the load model's view of one cycle. Every display takes its numbers and its verdict from here.
@@ -126,9 +124,9 @@ func (l *Load) classify(cy *engine.Cycle) Balance {
 		return Overloaded
 	case l.Delayed(): // brokers serve less than their clients send, for a reason that is not their load
 		return Unknown
-	case l.unanswered() != "" && (l.Imbalance < imbalancedFrom || l.tolerance != ""):
+	case l.unanswered() != "" && (l.Imbalance < imbalancedFrom || l.tolerance != "" || l.afterOutage()):
 		return Unknown
-	case l.catchingUp() >= 0:
+	case l.catchingUp() >= 0, l.afterOutage():
 		return Tolerated
 	case l.Imbalance == 0:
 		return Idle
@@ -139,6 +137,9 @@ func (l *Load) classify(cy *engine.Cycle) Balance {
 	}
 	return Balanced
 }
+
+// afterOutage reports whether balancing waits for the backlogs of an outage, which distort every share.
+func (l *Load) afterOutage() bool { return l.cycle.Plan.Outcome.Code == engine.CatchingUp.ID }
 
 // catchingUp returns a broker whose clients are working off a backlog, or -1.
 func (l *Load) catchingUp() int {

@@ -72,6 +72,8 @@ func TestVerdict(t *testing.T) {
 			"even", 1, balanced},
 		"ample headroom": {[]host{plain, empty}, outcome("AMPLE_HEADROOM"),
 			"tolerated", 2, "No action needed: b1 is at 2.00x its fair share now, but headroom is ample."},
+		"after an outage": {[]host{plain, plain}, outcome(engine.CatchingUp.ID),
+			"tolerated", 1, "Clients are catching up after an outage."},
 		"overloaded beside an empty broker": {[]host{{in: 90, nic: 100}, empty}, outcome("EVEN"),
 			"uneven", 2, "Overloaded: b1 has network in at 90% (limit 85%)."},
 		"overloaded by traffic outside the bundles": {[]host{plain, plain, {in: 10, out: 10, unlisted: 86, nic: 100}},

@@ -92,6 +92,8 @@ func (l *Load) balanceStatement() statement {
 		return statement{state: "Idle: almost no client traffic."}
 	case l.Balance == Tolerated && l.catchingUp() >= 0:
 		return statement{state: "The clients of " + l.names.Short(l.Brokers[l.catchingUp()].Name) + " are catching up."}
+	case l.Balance == Tolerated && l.afterOutage():
+		return statement{state: "Clients are catching up after an outage."}
 	case l.Balance == Tolerated:
 		return statement{state: "No action needed: " + share + ", but " + l.tolerance + "."}
 	case l.Balance == Imbalanced:
