@@ -199,17 +199,18 @@ func (f *Facts) unhealthy() (out []plan.LeftOut) {
 	return out
 }
 
-// delayed lists the brokers whose clients are waiting, unless one of them is to be restarted and the cause is its own.
+// delayed lists the brokers whose clients are waiting, except the one to be restarted if the cause is its own. If that
+// one has stalled, its restart is the remedy, and does not wait for the others to catch up.
 // A delay that lies in an application closes no gate, and neither does any if acting on delay is switched off.
 func (f *Facts) delayed() (out []plan.LeftOut) {
 	for i := range f.Snapshot.Brokers {
 		b := &f.Snapshot.Brokers[i]
 		switch relief := delay.ReliefOf(f.Snapshot, i); {
 		case !b.Delay.Confirmed(), relief == load.ReliefOff, relief == load.ReliefFollows:
-		case b.ID == f.Next && !b.Delay.Shared:
-			return nil
-		default:
+		case b.ID != f.Next || b.Delay.Shared:
 			out = append(out, plan.LeftOut{Broker: b.ID, Why: delay.Reason(f.Snapshot, i)})
+		case b.Delay.Stalled:
+			return nil
 		}
 	}
 	return out

@@ -34,3 +34,23 @@ func TestWhichDelaysCloseTheGate(t *testing.T) {
 		}
 	}
 }
+
+func TestABrokersOwnDelayDoesNotExcuseThoseOfOthers(t *testing.T) {
+	link := balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: load.CauseLink}
+	stall := balance.Delay{State: balance.DelayWaiting, Stalled: true, Cause: load.CauseCPU, Evidence: load.EvidenceStall}
+	for name, c := range map[string]struct {
+		next, other balance.Delay
+		open        bool
+	}{
+		"only its own link is full": {next: link, open: true},
+		"another link is full too":  {next: link, other: link},
+		"it has stalled":            {next: stall, other: link, open: true},
+	} {
+		snap := loadtest.New(8, 8, 8).Add("t/a", 0, 10, 1).Add("t/a", 1, 10, 1).Snapshot()
+		snap.Leader, snap.Brokers[0].Delay, snap.Brokers[1].Delay = loadtest.ID(0), c.next, c.other
+		new(loadmodel.Tracker).Observe(snap)
+		if why := drain.Gate(drain.Facts{Snapshot: snap, CaughtUp: true, Next: loadtest.ID(0)}); (why == nil) != c.open {
+			t.Errorf("%s: %+v", name, why)
+		}
+	}
+}
