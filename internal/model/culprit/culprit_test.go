@@ -408,6 +408,7 @@ func TestTroubleKeepsItsCauseThroughTheCatchUp(t *testing.T) {
 		{anonymous, steady, false, anonymous}, {anonymous, other, false, other}, {anonymous, other, true, anonymous},
 		{anonymous, named, true, named}, {named, anonymous, true, named}, {named, nil, true, named},
 		{steady, uniform, false, steady}, {unknown, uniform, true, uniform},
+		{Keep(steady, uniform, false), anonymous, true, steady},
 	} {
 		if got := Keep(x.kept, x.latest, x.settled); got.Text != x.want.Text {
 			t.Errorf("case %d: got %q, want %q", i, got.Text, x.want.Text)

@@ -14,6 +14,8 @@ type Finding struct {
 	// Text is the answer in a sentence or two; "" if the readings single out nobody, and do not show how traffic changed.
 	Text   string  `json:"text,omitempty"`
 	Advice *Advice `json:"advice,omitempty"` // set only if no move can help
+
+	catchingUp bool // nothing grew, and the catch-up has begun, so no later reading shows the cause
 }
 
 // FindingOf words an attribution. It returns nil for nil.
@@ -180,8 +182,12 @@ func Keep(kept, latest *Finding, settled bool) *Finding {
 	switch {
 	case kept == nil:
 		return latest
-	case latest == nil, kept.Pattern == PatternSteady && latest.Pattern == PatternUniform:
+	case latest == nil, kept.catchingUp:
 		return kept
+	case kept.Pattern == PatternSteady && latest.Pattern == PatternUniform:
+		final := *kept
+		final.catchingUp = true
+		return &final
 	case !Conclusive(&kept.Attribution) && (latest.Text != "" || kept.Text == "") && latest.Pattern != PatternUnknown,
 		!settled && (Conclusive(&latest.Attribution) || !Conclusive(&kept.Attribution)):
 		return latest
