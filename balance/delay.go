@@ -35,6 +35,8 @@ type Delay struct {
 	Shared bool
 	// Stalled means that the threads that serve its clients hardly run, as in a process that is starved of CPU.
 	Stalled bool
+	// Unchecked means that a command had reason to suspect a delay, but ran out of time before it could check.
+	Unchecked bool `json:",omitzero"`
 }
 
 // Suspected reports whether the broker's delay is suspected or confirmed.

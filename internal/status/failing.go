@@ -9,10 +9,15 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
-// unanswered names a registered broker that does not answer, or is "". It may be the busiest one.
+// unanswered names a registered broker that does not answer in time, or is "". It may be the busiest one.
 func (l *Load) unanswered() string {
 	if ids := cluster.Unanswered(l.snap); len(ids) > 0 {
 		return l.names.Short(ids[0]) + " is not answering"
+	}
+	for i := range l.snap.Brokers {
+		if b := &l.snap.Brokers[i]; b.Delay.Unchecked {
+			return l.names.Short(b.ID) + " answers too slowly to tell whether its clients wait"
+		}
 	}
 	return ""
 }

@@ -65,6 +65,7 @@ func TestNothingIsCalledBalancedWhileABrokerDoesNotAnswer(t *testing.T) {
 	for name, silence := range map[string]func(*balance.Broker){
 		"dead":      func(b *balance.Broker) { b.Stale = cluster.StaleNoAnswer.Because(plan.S("broker", b.ID)) },
 		"timed out": func(b *balance.Broker) { b.Delay.Probe = float64(cluster.ProbeTimeout.Milliseconds()) },
+		"unchecked": func(b *balance.Broker) { b.Delay.Unchecked = true },
 	} {
 		for _, first := range []float64{10, 12, 30} {
 			calm := host{in: 10, nic: 100}

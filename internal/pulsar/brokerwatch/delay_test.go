@@ -117,6 +117,23 @@ func start(t *testing.T, c *brokers, o brokerwatch.Options) *brokerwatch.Watcher
 	return p
 }
 
+func TestACommandDoesNotClearABrokerThatItCouldNotCheck(t *testing.T) {
+	for _, hangs := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			all := &brokers{}
+			if hangs {
+				all.starvedAt = time.Now()
+			}
+			p := start(t, all, brokerwatch.Options{Once: true})
+			p.Suspect("b0")
+			snap := observe(t, p, 3, false)
+			if a, b := snap.Brokers[0].Delay, snap.Brokers[1].Delay; a.Unchecked != hangs || b.Unchecked {
+				t.Errorf("its reads hang: %v; the brokers are %+v and %+v", hangs, a, b)
+			}
+		})
+	}
+}
+
 func TestACommandMeasuresDelayItself(t *testing.T) {
 	for name, c := range map[string]struct {
 		slow, allSlow, behind, hinted, want bool

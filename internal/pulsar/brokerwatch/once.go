@@ -76,7 +76,16 @@ func (p *Watcher) measureOnce(ctx context.Context, snap *balance.Snapshot) {
 	if slices.ContainsFunc(watches, waits) && (cluster.SystemClock{}).Sleep(ctx, onceGap) == nil {
 		each(func(w *watch, in input) { w.step(ctx, in) })
 	}
-	p.measured = p.o.Now()
+	p.measured, p.ranOut = p.o.Now(), ctx.Err() != nil
+}
+
+// markUnchecked keeps a broker that was too slow for its check from passing as one whose clients keep up.
+func (p *Watcher) markUnchecked(snap *balance.Snapshot) {
+	for i := 0; p.ranOut && i < len(snap.Brokers); i++ {
+		b := &snap.Brokers[i]
+		suspected := slices.Contains(p.hinted, b.ID) || delay.LacksCPU(b.Delay)
+		b.Delay.Unchecked = suspected && !b.Delay.Confirmed() && len(b.Waits) == 0
+	}
 }
 
 // toCheckOnce returns the watches of the brokers that look delayed, and of a few peers to compare them with. If most

@@ -72,6 +72,7 @@ type Watcher struct {
 
 	hinted   []string  // see Suspect
 	measured time.Time // when a watcher with Options.Once last ran
+	ranOut   bool      // of time in that run
 }
 
 // New returns a watcher. It must be closed.
@@ -123,6 +124,7 @@ func (p *Watcher) Observe(ctx context.Context, snap *balance.Snapshot, leads boo
 	if p.o.Once {
 		p.measureOnce(ctx, snap)
 		delay.Judge(snap, p.heard, 0)
+		p.markUnchecked(snap)
 		return
 	}
 	p.dropWatches(snap, leads)
