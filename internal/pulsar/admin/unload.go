@@ -18,7 +18,8 @@ const destinationParam = "destinationBroker"
 // Simple load managers ignore the destination, Modular ones may, too. Isolation policies are not asked.
 //
 // Under cluster.WithSource, only that broker unloads the bundle. That does not hold where the brokers can be reached
-// only through a proxy, which follows their redirects itself.
+// only through a proxy, which follows their redirects itself. Anywhere else, the unload fails if the broker at which it
+// starts cannot be reached: the source, or a destination that Pulsar's leader must store.
 func (c *Client) Unload(ctx context.Context, bundle, destination string) error {
 	op, query := "unload "+bundle, url.Values{}
 	if destination != "" {
