@@ -11,6 +11,17 @@
 // To add a kind of event, add an entry to clusterKinds or topicKinds. To add a promise or a check, write a function of
 // a trace and add it to checks.
 //
+// # What the checks tolerate
+//
+//   - Safe: the audit of package drive also covers flapping brokers, and topics that a running broker fails to serve.
+//     No schedule has those.
+//   - Harmless: total waits are equal within 5% and 100s. The control run begins every event with the traced run's
+//     placement, so a placement that only makes a later fault worse is not held against Ballast.
+//   - Helpful: a minute in which any other event begins is not judged.
+//   - Truthful: a gate is wrong if the drain has not fitted for the two minutes that reports need to show that. Only the
+//     verdict "balanced" is judged during a delay, and no other text.
+//   - Calm: departed names are sought in the keys of maps, except in those of keptOnPurpose.
+//
 // # Repeatability
 //
 // The seed decides the cluster, the events, the engine's draws and every latency. It does not decide the order of maps

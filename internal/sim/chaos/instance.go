@@ -175,7 +175,12 @@ func (p *process) recordStep(t *trace, e *engine.Engine, event engine.Event, out
 			election{now(), p.name, state.Pause != nil, slices.Sorted(maps.Keys(state.Drains))})
 		maps.DeleteFunc(p.run.inFlight, func(_ string, r request) bool { return r.instance == p.name })
 	case engine.Ended:
-		delete(p.run.inFlight, p.name+" "+x.Outcome.Decision.Bundle)
+		o := x.Outcome
+		delete(p.run.inFlight, p.name+" "+o.Decision.Bundle)
+		if o.Result == engine.Done && o.Owner != "" {
+			t.done = append(t.done, request{at: now(), begun: now() - time.Duration(o.Millis)*time.Millisecond,
+				bundle: o.Decision.Bundle, destination: o.Owner})
+		}
 	}
 	for _, m := range out.Begin {
 		p.run.inFlight[p.name+" "+m.Decision.Bundle] = request{instance: p.name, begun: now(), why: m.Decision.Why}

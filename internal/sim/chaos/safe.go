@@ -95,6 +95,17 @@ func movesToUnfitBroker(t *trace) *Violation {
 	return nil
 }
 
+// callsUnservedDone: a move is not called done if its new owner has not run since it began.
+func callsUnservedDone(t *trace) *Violation {
+	for _, r := range t.done {
+		down := func(f *frame) bool { return !f.broker(r.destination).Running }
+		if t.throughout(r.at-r.begun+time.Second, r.at+time.Second, down) {
+			return violation(r.at, "the move of %s is done, but %s does not serve it", r.bundle, r.destination)
+		}
+	}
+	return nil
+}
+
 // buriesLiveBroker: no broker is taken for dead, or loses a bundle unasked, while its process exists.
 func buriesLiveBroker(t *trace) *Violation {
 	lives := func(id string, at time.Duration) bool {

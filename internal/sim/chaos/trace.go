@@ -28,6 +28,7 @@ type trace struct {
 	elections []election
 	deaths    []death
 	answers   []answer
+	done      []request // the moves that it has called done, each with the owner that it saw as its destination
 
 	// What was left at the end.
 	incidents       []incident.Incident // the last version of each, in the order of those
