@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -76,55 +75,6 @@ func (s Schedule) lastFault() (at time.Duration) {
 		at = max(at, e.end())
 	}
 	return at
-}
-
-// Parse reads a schedule as Encode writes it. One that has nothing but a seed and Breaks is drawn from the seed.
-func Parse(text []byte) (Schedule, error) {
-	var s Schedule
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	decoder.KnownFields(true)
-	if err := decoder.Decode(&s); err != nil {
-		return s, fmt.Errorf("read the schedule: %w", err)
-	}
-	if s.Duration == 0 && s.Cluster.Manager == "" && len(s.Events) == 0 {
-		drawn := Draw(s.Seed)
-		drawn.Breaks = s.Breaks
-		s = drawn
-	}
-	return s, s.check()
-}
-
-// check returns everything that is wrong with a schedule.
-func (s Schedule) check() error {
-	var errs []error
-	demand := func(holds bool, format string, args ...any) {
-		if !holds {
-			errs = append(errs, fmt.Errorf(format, args...))
-		}
-	}
-	c := s.Cluster
-	demand(s.Duration > 0, "duration is %v: it must be positive", s.Duration)
-	demand(c.Manager == Modular || c.Manager == Extensible, "manager is %q: use %s or %s", c.Manager, Modular, Extensible)
-	demand(c.Utilization > 0, "utilization is %v: it must be positive", c.Utilization)
-	demand(len(c.Brokers) >= 2, "brokers has %d entries: list at least 2", len(c.Brokers))
-	demand(!c.Policies || len(c.Brokers) >= policyBrokers, "policies need at least %d brokers", policyBrokers)
-	for i, b := range c.Brokers {
-		demand(b.Cores > 0 && b.LinkMbit > 0, "broker %d is %+v: cores and linkMbit must be positive", i+1, b)
-	}
-	for i, e := range s.Events {
-		k := kindOf(e)
-		if demand(k != nil, "the event at %v has the kind %q: use one of %s", e.At, e.Kind, kindNames()); k == nil {
-			return errors.Join(errs...)
-		}
-		demand(!k.hasBroker() || e.Broker >= 1 && e.Broker <= len(c.Brokers),
-			"the %s at %v has the broker %d: use 1 to %d", e.Kind, e.At, e.Broker, len(c.Brokers))
-		demand(k.size == span{} || e.Size > 0, "the %s at %v needs a size", e.Kind, e.At)
-		demand(k.seconds == span{} || e.For > 0, "the %s at %v needs a for", e.Kind, e.At)
-		demand(i == 0 || s.Events[i-1].At <= e.At, "the %s at %v is out of order: sort the events by at", e.Kind, e.At)
-		demand(!slices.ContainsFunc(s.Events[:i], e.collides), "the %s at %v needs %s, which an earlier event occupies",
-			e.Kind, e.At, e.occupies())
-	}
-	return errors.Join(errs...)
 }
 
 // Encode returns the schedule as YAML, with each broker and each event on one line.

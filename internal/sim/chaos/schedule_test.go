@@ -43,6 +43,22 @@ func TestABadScheduleIsRefused(t *testing.T) {
 		cluster + "[{at: 1m, kind: meteor}]":  `has the kind "meteor": use one of surge,`,
 		cluster + "[{at: 1m, kind: replace}]": "has the broker 0: use 1 to 2",
 		cluster + "[{at: 1m, kind: growth}]":  "needs a size",
+		"":                                    "the schedule is empty",
+		"seed: 1\n---\nseed: 2":               "several documents",
+		"duration: 60":                        "need a unit, as in 90s",
+		"cluster: {utilization: 0.4}":         "duration is 0s",
+		"breaks: [Safe]":                      `breaks has "Safe": use some of Safe/crash,`,
+		"cluster: {reportedMbit: -1}":         "reportedMbit is -1",
+		"cluster: {linkQueue: -1s}":           "linkQueue is -1s",
+
+		cluster + "[{at: 6m, kind: split, broker: 1}]":             "use an at from 0s to 5m0s",
+		cluster + "[{at: -1m, kind: split, broker: 1}]":            "use an at from 0s to 5m0s",
+		cluster + "[{at: 1m, kind: split, broker: 1, size: 1}]":    "has the size 1, but takes none",
+		cluster + "[{at: 1m, kind: split, broker: 1, for: 1m}]":    "has a for of 1m0s, but takes none",
+		cluster + "[{at: 1m, kind: pause, broker: 1, for: 1m}]":    "has the broker 1, but takes none",
+		cluster + "[{at: 1m, kind: starve-all, for: 1m, size: 5}]": "is 5: use more than 0 and at most 1",
+		cluster + "[{at: 1m, kind: growth, for: 1m, size: .inf}]":  "is +Inf: use more than 0 and at most 10",
+		cluster + "[{at: 1m, kind: growth, for: -1m, size: 1}]":    "has a for of -1m0s",
 
 		cluster + "[{at: 1m, kind: crash, for: 1m, broker: 1}, {at: 90s, kind: replace, broker: 1}]": "needs process/1",
 	} {

@@ -3,10 +3,12 @@ package chaos
 import (
 	"flag"
 	"fmt"
+	"math"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -18,9 +20,9 @@ import (
 
 // The flags of make simulate.
 var (
-	seeds    = flag.Int("seeds", 0, "play the schedules of so many seeds")
-	first    = flag.Uint64("first", 1, "the first of those seeds")
-	seed     = flag.Int64("seed", -1, "play the schedule of one seed, and shrink it if it breaks a promise")
+	seeds    = flag.String("seeds", "", "play the schedules of so many seeds")
+	first    = flag.String("first", "1", "the first of those seeds")
+	seed     = flag.String("seed", "", "play the schedule of one seed, and shrink it if it breaks a promise")
 	file     = flag.String("schedule", "", "play the schedule in this file")
 	shrinkTo = flag.String("check", "", `shrink for this check, such as Truthful/limit; "" = the first, "none" = do not`)
 	until    = flag.Duration("until", drawnDuration, "end drawn schedules early, which is faster but does not judge Calm")
@@ -34,13 +36,23 @@ func TestSimulate(t *testing.T) {
 		result := play(t, readSchedule(t, *file))
 		fmt.Print(result.Story)
 		fail(t, result)
-	case *seed >= 0:
-		playSeed(t, Draw(uint64(*seed)).until(*until))
-	case *seeds > 0:
-		playSeeds(t)
+	case *seed != "":
+		playSeed(t, Draw(number(t, "SEED", *seed, 0)).until(*until))
+	case *seeds != "":
+		playSeeds(t, number(t, "FIRST", *first, 0), int(number(t, "SEEDS", *seeds, 1)))
 	default:
 		t.Skip("run make simulate")
 	}
+}
+
+// number reads a variable of make simulate.
+func number(t *testing.T, name, value string, least uint64) uint64 {
+	t.Helper()
+	n, err := strconv.ParseUint(value, 10, 32)
+	if err != nil || n < least {
+		t.Fatalf("%s is %q: use a whole number from %d to %d", name, value, least, math.MaxUint32)
+	}
+	return n
 }
 
 func fail(t *testing.T, result Result) {
@@ -79,19 +91,19 @@ func playSeed(t *testing.T, s Schedule) {
 }
 
 // playSeeds plays many schedules, one on each core, and counts the violations.
-func playSeeds(t *testing.T) {
+func playSeeds(t *testing.T, first uint64, seeds int) {
 	var mu sync.Mutex
 	var workers errgroup.Group
 	workers.SetLimit(runtime.GOMAXPROCS(0))
 	broken, done, began := map[string][]uint64{}, 0, time.Now()
-	for seed := *first; seed < *first+uint64(*seeds); seed++ {
+	for seed := first; seed < first+uint64(seeds); seed++ {
 		workers.Go(func() error {
 			result := play(t, Draw(seed).until(*until))
 			mu.Lock()
 			defer mu.Unlock()
 			done++
-			left := time.Since(began) / time.Duration(done) * time.Duration(*seeds-done)
-			fmt.Printf("%d/%d, %v left: seed %d has %d violations\n", done, *seeds, left.Round(time.Second), seed,
+			left := time.Since(began) / time.Duration(done) * time.Duration(seeds-done)
+			fmt.Printf("%d/%d, %v left: seed %d has %d violations\n", done, seeds, left.Round(time.Second), seed,
 				len(result.Violations))
 			for _, v := range result.Violations {
 				fmt.Printf("    %v\n", v)
@@ -101,7 +113,7 @@ func playSeeds(t *testing.T) {
 		})
 	}
 	_ = workers.Wait() // no worker returns an error
-	fmt.Printf("\n%s\nShrink one with: make simulate SEED=N CHECK=Promise/part\n", table(broken, *seeds))
+	fmt.Printf("\n%s\nShrink one with: make simulate SEED=N CHECK=Promise/part\n", table(broken, seeds))
 	if len(broken) > 0 {
 		t.Fail()
 	}
