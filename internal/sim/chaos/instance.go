@@ -178,12 +178,15 @@ func (p *process) recordStep(t *trace, e *engine.Engine, event engine.Event, out
 		o := x.Outcome
 		delete(p.run.inFlight, p.name+" "+o.Decision.Bundle)
 		if o.Result == engine.Done && o.Owner != "" {
-			t.done = append(t.done, request{at: now(), begun: now() - time.Duration(o.Millis)*time.Millisecond,
-				bundle: o.Decision.Bundle, destination: o.Owner})
+			t.done = append(t.done, request{at: now(), begun: p.run.begun[o.Decision.Bundle], bundle: o.Decision.Bundle,
+				destination: o.Owner})
 		}
 	}
 	for _, m := range out.Begin {
 		p.run.inFlight[p.name+" "+m.Decision.Bundle] = request{instance: p.name, begun: now(), why: m.Decision.Why}
+		if m.Until.IsZero() {
+			p.run.begun[m.Decision.Bundle] = now()
+		}
 	}
 	for _, planned := range out.Planned {
 		if planned.Snapshot == nil {

@@ -31,7 +31,7 @@ type Result struct {
 // means that the simulation itself has failed.
 func Play(t *testing.T, s Schedule, brokers Command, progress func()) (Result, error) {
 	r := &run{schedule: s, brokers: brokers, progress: progress, trace: &trace{Schedule: s},
-		inFlight: map[string]request{}}
+		inFlight: map[string]request{}, begun: map[string]time.Duration{}}
 	var err error
 	synctest.Test(t, func(t *testing.T) { err = r.play(t.Context()) })
 	if err != nil {
@@ -60,7 +60,8 @@ type run struct {
 
 	mu       sync.Mutex
 	trace    *trace
-	inFlight map[string]request // the moves that an engine has begun, by instance and bundle
+	inFlight map[string]request       // the moves that an engine has begun, by instance and bundle
+	begun    map[string]time.Duration // when each bundle's last move began, under whichever leader
 }
 
 // play runs within a bubble.
