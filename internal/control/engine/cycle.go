@@ -102,6 +102,7 @@ func (e *Engine) looked(x Looked) {
 	e.spareSuspects(x.Look.Snapshot)
 	e.trackCanaries(x.Look.Snapshot)
 	e.trackRoom(x)
+	e.trackRivals(x.Look.Snapshot)
 	e.local.Ended = nil
 }
 

@@ -222,6 +222,8 @@ type Local struct {
 	Canaries Canaries `json:"canaries,omitzero"`
 	Room     Room     `json:"room,omitzero"`
 
+	Rivals map[string][]string `json:"rivals,omitempty"` // by queued bundle, those that must first leave its destination
+
 	Hurried  bool `json:"hurried,omitempty"`  // the next cycle follows after suspectedInterval
 	Withheld bool `json:"withheld,omitempty"` // the latest cycle kept a broker out of a relief; see freeRelief
 

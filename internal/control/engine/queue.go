@@ -114,9 +114,9 @@ func (e *Engine) awaitsGroup(t Task) bool {
 		(slices.ContainsFunc(e.state.Queue, t.grouped) || slices.ContainsFunc(e.state.Begun, t.grouped))
 }
 
-// queued reports whether a task is still in the queue. It can have been skipped with its group.
+// queued reports whether a task is still in the queue. It can have been skipped with its group or a rival.
 func (e *Engine) queued(t Task) bool {
-	return t.Decision.Group == "" || slices.ContainsFunc(e.state.Queue, func(o Task) bool {
+	return t.Decision.Group == "" && e.local.Rivals == nil || slices.ContainsFunc(e.state.Queue, func(o Task) bool {
 		return o.Cycle == t.Cycle && o.Decision.Bundle == t.Decision.Bundle
 	})
 }
@@ -190,14 +190,19 @@ func (o Outcome) strayed() bool {
 // conclude ends a task. If its bundle has not left, the rest of its group is skipped.
 func (e *Engine) conclude(t Task, out Outcome) {
 	e.logOutcome(t, out)
-	if t.Decision.Group == "" || out.Moved() || out.Result == Unknown {
+	if out.Moved() || out.Result == Unknown {
 		return
 	}
-	for _, o := range slices.Clone(e.state.Queue) {
-		if t.grouped(o) {
-			e.logOutcome(o, Outcome{Decision: o.Decision, Result: Skipped,
-				Why: fmt.Sprintf("not started: it helps only if %s moves too", t.Decision.Bundle)})
-		}
+	stay := []Task{t}
+	if t.Decision.Group != "" {
+		stay = append(stay, slices.DeleteFunc(slices.Clone(e.state.Queue), func(o Task) bool { return !t.grouped(o) })...)
+	}
+	for _, o := range stay[1:] {
+		e.logOutcome(o, Outcome{Decision: o.Decision, Result: Skipped,
+			Why: fmt.Sprintf("not started: it helps only if %s moves too", t.Decision.Bundle)})
+	}
+	for _, o := range stay {
+		e.dropYielding(o)
 	}
 }
 

@@ -146,7 +146,9 @@ func (e *Engine) lacksRoom(t Task) bool {
 }
 
 // awaitsRoom reports whether moves that make room for a task's bundle have yet to end.
-func (e *Engine) awaitsRoom(t Task) bool { return e.lacksRoom(t) || e.awaitsGroup(t) }
+func (e *Engine) awaitsRoom(t Task) bool {
+	return e.lacksRoom(t) || e.awaitsGroup(t) || e.awaitsRival(t)
+}
 
 // dropRoomless skips the moves that lack room which no other move is going to make.
 func (e *Engine) dropRoomless() {
@@ -193,7 +195,7 @@ func (e *Engine) deadlocked(allowed func(Task) bool) int {
 	for i, t := range e.state.Queue {
 		d := t.Decision
 		if sheds[d.Destination] && !expects[d.Destination] && e.lacksRoom(t) && !e.awaitsGroup(t) && allowed(t) &&
-			(best < 0 || room.after(d) < room.after(e.state.Queue[best].Decision)) {
+			!e.awaitsRival(t) && (best < 0 || room.after(d) < room.after(e.state.Queue[best].Decision)) {
 			best = i
 		}
 	}
