@@ -46,6 +46,7 @@ func SendAcknowledged(ctx context.Context, log topics.Log, c cluster.Cluster, k 
 	if err := Post(ctx, log, k); err != nil {
 		return engine.Record{}, err
 	}
+	var epoch int64 // the highest so far
 	for {
 		m, err := sub.Receive(ctx)
 		if errors.Is(err, context.DeadlineExceeded) {
@@ -59,7 +60,11 @@ func SendAcknowledged(ctx context.Context, log topics.Log, c cluster.Cluster, k 
 		if err != nil {
 			return engine.Record{}, fmt.Errorf("read %s: %w", topics.Decisions, err)
 		}
-		if r, err := engine.DecodeRecord(m.Payload); err == nil && r.Kind == engine.KindCommand && r.Command.ID == k.ID {
+		r, err := engine.DecodeRecord(m.Payload)
+		if err != nil || r.Kind == engine.KindIncident || r.Epoch < epoch {
+			continue // a deposed leader's answer counts for nothing, and its successor gives another
+		}
+		if epoch = r.Epoch; r.Kind == engine.KindCommand && r.Command.ID == k.ID {
 			if !r.Answer.Begun {
 				return r, nil
 			}
