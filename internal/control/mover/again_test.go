@@ -94,6 +94,7 @@ func TestItAsksAgain(t *testing.T) {
 		{"never", c, []string{b, a, b}, "", engine.Elsewhere, b, c + " " + c + " " + c},
 		{"it always comes back", c, []string{a}, "", engine.Failed, a, c + " " + c + " " + c},
 		{"the destination has left", c, []string{b}, c, engine.Elsewhere, b, c},
+		{"the source has left", c, []string{b}, a, engine.Elsewhere, b, c},
 		{"nobody asks for it", c, []string{""}, "", engine.Done, "", c},
 		{"no destination", "", []string{b}, "", engine.Done, b, "-"},
 		{"no destination, and it came back", "", []string{a, b}, "", engine.Done, b, "- -"},
@@ -135,6 +136,27 @@ func TestItLooksFirst(t *testing.T) {
 	if out := x.Run(t.Context(), transfer(ns+"/0x00000000_0x40000000", a, c)); out.Result != engine.Skipped ||
 		len(w.asked) > 0 {
 		t.Errorf("%+v, asked %v", out, w.asked)
+	}
+}
+
+// reassigning is a cluster that gives the bundle to b while its move is being prepared.
+type reassigning struct {
+	*wayward
+	clock *testClock
+}
+
+func (r reassigning) Prepare(context.Context, string, string) error {
+	r.owner, r.clock.now = b, r.clock.now.Add(20*time.Second)
+	return nil
+}
+
+func TestItLooksAgainAfterALongPreparation(t *testing.T) {
+	w := reassigning{&wayward{owner: a, script: []string{c}}, &testClock{}}
+	x := mover.New(mover.Options{Cluster: w, Owners: w, Clock: w.clock, Reported: true, Attempts: 3,
+		Verify: time.Second, Poll: time.Second})
+	if out := x.Run(t.Context(), transfer(ns+"/0x00000000_0x40000000", a, c)); out.Result != engine.Skipped ||
+		w.owner != b {
+		t.Errorf("%+v, and %s owns it", out, w.owner)
 	}
 }
 

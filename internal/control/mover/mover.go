@@ -103,6 +103,7 @@ func (m *Mover) run(ctx context.Context, d plan.Decision, live contents) engine.
 	if d.Action == plan.Split {
 		return m.split(ctx, d)
 	}
+	checked := m.o.Clock.Now()
 	topics := live.topics
 	if !live.empty && m.postpones(ctx, d, topics) {
 		return engine.Outcome{Result: engine.Skipped,
@@ -124,6 +125,11 @@ func (m *Mover) run(ctx context.Context, d plan.Decision, live contents) engine.
 	if cluster.InWave(ctx) {
 		cluster.AwaitWave(ctx, m.o.Clock, gatherLimit)
 		defer m.awaitTurn(ctx, d, time.Time{})()
+	}
+	if m.o.Clock.Now().Sub(checked) >= checkLife {
+		if present, why = m.changed(ctx, d); why != "" && ctx.Err() == nil {
+			return engine.Outcome{Result: engine.Skipped, Why: why}
+		}
 	}
 	requested := m.o.Clock.Now()
 	c := m.newClaim(d.Bundle, topics)
@@ -151,6 +157,10 @@ func (m *Mover) transfer(ctx context.Context, d plan.Decision, c *claim, f *flig
 	}
 	return out
 }
+
+// checkLife is how long the result of changed holds. Preparations wait longer for a lost source, whose bundle Pulsar
+// can reassign meanwhile.
+const checkLife = 10 * time.Second
 
 // changed returns the bundle's ownership, and what has changed since the plan was made; "" = the decision still holds.
 func (m *Mover) changed(ctx context.Context, d plan.Decision) (o cluster.Ownership, why string) {
@@ -247,6 +257,9 @@ func (m *Mover) again(ctx context.Context, d plan.Decision, out engine.Outcome) 
 	}
 	if guard.Evacuates(d) && out.Result == engine.Elsewhere && m.healthy(ctx, out.Owner) {
 		return false // another unload could return it to the failing broker
+	}
+	if ids, err := m.o.Cluster.BrokerIDs(ctx); err == nil && !slices.Contains(ids, d.Source) {
+		return false // its clients have just lost their broker, and the next plan knows the cluster without it
 	}
 	return m.canReceive(ctx, d.Destination)
 }
