@@ -196,7 +196,7 @@ func (r *run) noteRequest(instance string, sent time.Duration, what action, bund
 	r.record(func(t *trace) {
 		x, planned := r.inFlight[instance+" "+bundle]
 		if !planned {
-			x.begun = sent
+			x.begun = t.rescueBegun(instance, what, bundle, sent)
 		}
 		x.at, x.instance, x.action, x.bundle, x.destination = now(), instance, what, bundle, destination
 		x.source, x.released = cmp.Or(source, x.source), source == ""

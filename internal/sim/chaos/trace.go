@@ -60,9 +60,24 @@ type request struct {
 	destination string // "" = Pulsar chooses
 
 	// begun is when the engine began the move that the request is part of, and why is its reason. A request without one
-	// rescues Ballast's own topics, and began when it was sent.
+	// rescues Ballast's own topics; see rescueBegun.
 	begun time.Duration
 	why   plan.Reason
+}
+
+// rescueBegun returns when the rescue began to which a request without a reason belongs. One whose source does not
+// release the bundle in time ends with a reassignment.
+func (t *trace) rescueBegun(instance string, what action, bundle string, sent time.Duration) time.Duration {
+	const longestRescue = 15 * time.Second
+	for _, r := range slices.Backward(t.requests) {
+		if what != reassign || sent-r.at > longestRescue {
+			break
+		}
+		if r.instance == instance && r.bundle == bundle && r.action == unload && r.why.IsZero() {
+			return r.begun
+		}
+	}
+	return sent
 }
 
 // String describes the request in a sentence.
