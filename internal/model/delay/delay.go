@@ -5,6 +5,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // Durations in ms.
@@ -114,12 +115,14 @@ func Judge(snap *balance.Snapshot, heard map[string]Heard, hold int64) {
 	excuseMissedProbes(all)
 	peers := compare(all)
 	var checked, answering tally
+	spare := false
 	for i, r := range all {
 		if b := &snap.Brokers[i]; r != nil {
 			b.Delay = judge(r, peers.find(i), heard[b.ID].At, hold)
 			checked.add(r, b.Delay)
 			if !Stalled(r) {
 				answering.add(r, b.Delay)
+				spare = spare || isSpare(snap, b, r)
 			}
 		}
 	}
@@ -127,8 +130,16 @@ func Judge(snap *balance.Snapshot, heard map[string]Heard, hold int64) {
 	shared := answering.shared() || 2*answering.checked < checked.checked && checked.shared()
 	for i := range snap.Brokers {
 		d := &snap.Brokers[i].Delay
-		d.Shared = d.Confirmed() && (d.Cause == load.CauseStorage || shared && d.Evidence != load.EvidenceQueue)
+		ownLimit := d.Evidence == load.EvidenceQueue || spare && d.Cause.OfBroker() && !d.Stalled
+		d.Shared = d.Confirmed() && (d.Cause == load.CauseStorage || shared && !ownLimit)
 	}
+}
+
+// isSpare reports whether a broker answers, and serves no clients. The others can then all be at their capacity because
+// they carry its part too, and only a move can show that they are not.
+func isSpare(snap *balance.Snapshot, b *balance.Broker, r *load.DelayReadings) bool {
+	serves := func(i int) bool { return event.IsOrdinary(snap.Bundles[i].Name) }
+	return r.Missed == 0 && len(r.Queues) == 0 && len(snap.Bundles) > 0 && !slices.ContainsFunc(b.Bundles, serves)
 }
 
 // tally counts the brokers whose data path was checked, and those among them that seem to be at their capacity. If most

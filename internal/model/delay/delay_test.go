@@ -96,6 +96,21 @@ func TestDelayIsSharedByMostOfTheCheckedBrokers(t *testing.T) {
 	}
 }
 
+func TestFullBrokersBesideAnEmptyOneShareNoCause(t *testing.T) {
+	for namespace, want := range map[string]bool{"shop/orders": true, "pulsar/system": false} {
+		bundle := namespace + "/0x00000000_0xffffffff"
+		waiting, heard := suspected(9000, 900, 10, 20), map[string]delay.Heard{}
+		snap := &balance.Snapshot{Now: now, Bundles: []balance.Bundle{{Name: bundle}},
+			Brokers: []balance.Broker{{ID: "0"}, {ID: "1"}, {ID: "2", Bundles: []int{0}}}}
+		for i, r := range []*load.DelayReadings{waiting, waiting, {At: now, Probe: 5, Usual: 5}} {
+			heard[fmt.Sprint(i)] = delay.Heard{Readings: r, At: now}
+		}
+		if delay.Judge(snap, heard, delay.Hold); snap.Brokers[0].Delay.Shared != want {
+			t.Errorf("beside a broker with only %s, the delay is %+v", bundle, snap.Brokers[0].Delay)
+		}
+	}
+}
+
 // Captured from real brokers: the check after an empty one came 6s later, and met a hiccup. A broker at 40% of its CPU
 // lost 8 topics, and counted as degraded.
 func TestTheTimeBetweenChecksIsNoWait(t *testing.T) {
