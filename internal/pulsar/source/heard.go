@@ -15,7 +15,7 @@ import (
 // maxBrokers bounds what is kept of the load topics, whose keys anybody who may publish there chooses.
 const maxBrokers = 10_000
 
-// departedLife is how long a report is kept of a broker that is not registered. A crashed one leaves no tombstone.
+// departedLife is how long a report is kept of a broker that is not registered. Its tombstone can be missing.
 const departedLife = 10 * time.Minute
 
 func evictDeparted[T any](view *tableview.View[T], registered []string, now time.Time) {

@@ -41,6 +41,7 @@ func (v *Reported) Look(ctx context.Context, now time.Time) (*cluster.Look, erro
 		now = l.now
 	}
 	l.settleDisputes(ctx)
+	evictDeparted(v.view, l.snap.BrokerIDs(), now)
 	l.heard()
 	l.addStartTimes()
 	if err := v.metadata.refresh(ctx, v.o.Cluster, now, l.namespaces); err != nil {

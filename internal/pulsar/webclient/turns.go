@@ -17,6 +17,8 @@ const (
 	// An owner whose last two answers each took slowTurn is left alone for slowRest. A single one can follow a
 	// start or a pause.
 	slowTurn, slowRest = time.Second, 10 * time.Second
+	// slowLife is how long a slow answer is remembered. Its host may never be asked again.
+	slowLife = 5 * time.Minute
 )
 
 // turns is the transport of requests with InTurn. A starved broker executes even those requests that were given up, on
@@ -36,6 +38,7 @@ type turns struct {
 type owner struct {
 	turn chan struct{} // closed when it ends; nil = it is free
 	slow bool          // its last answer was
+	free time.Time     // when its last turn ended
 }
 
 // RoundTrip implements http.RoundTripper.
@@ -50,6 +53,7 @@ func (t *turns) RoundTrip(r *http.Request) (*http.Response, error) {
 	var response *http.Response
 	answered := make(chan struct{})
 	t.requests.Go(func(open context.Context) {
+		defer t.forget(open, r.URL.Host)
 		defer t.end(r.URL.Host)
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), t.limit)
 		defer cancel()
@@ -114,7 +118,30 @@ func (t *turns) end(host string) {
 	defer t.mu.Unlock()
 	o := t.owners[host]
 	close(o.turn)
-	if o.turn = nil; !o.slow {
+	if o.turn, o.free = nil, time.Now(); !o.slow {
+		delete(t.owners, host)
+	}
+}
+
+// forget drops a slow owner once it has not been asked for slowLife.
+func (t *turns) forget(ctx context.Context, host string) {
+	idleFor := func(d time.Duration) bool {
+		o := t.owners[host]
+		return o != nil && o.turn == nil && time.Since(o.free) >= d
+	}
+	t.mu.Lock()
+	kept := idleFor(0)
+	t.mu.Unlock()
+	if !kept {
+		return
+	}
+	select {
+	case <-time.After(slowLife):
+	case <-ctx.Done():
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if idleFor(slowLife) {
 		delete(t.owners, host)
 	}
 }
