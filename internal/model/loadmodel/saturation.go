@@ -25,14 +25,12 @@ type finding struct {
 func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause load.Cause) finding {
 	w, h := weightsOf(s.snap, s.h.Weights), &s.brokers[broker]
 	usage, total, unsampled, unwritten := s.modelled(p, broker), Traffic{}, 0.0, 0.0
-	backlog := false // of a bundle that the sample lacks, which can take any part of the link
 	if len(served) > 0 {
 		for _, i := range s.snap.Brokers[broker].Bundles {
 			t, sampled := served[s.snap.Bundles[i].Name]
 			if !sampled {
 				t = adjustedReading(&s.snap.Bundles[i], s.h).Traffic
-				unsampled += t.Bytes()
-				backlog = backlog || s.h.Surges[s.snap.Bundles[i].Name].Backlog > 0
+				unsampled += t.Bytes() + s.h.Surges[s.snap.Bundles[i].Name].Backlog*1000/reliefTime // it may be catching up
 			}
 			t.CPU = s.h.Bundles[s.snap.Bundles[i].Name].CPU
 			total = total.Plus(t)
@@ -63,7 +61,7 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause l
 	full := func(r int, used float64) bool { return reported[r] > 0 && used >= clearly*reported[r] }
 	// A lasting limit must not rest on a fitted price that is too low, so the write quorum has to agree.
 	f.filled = r != CPU && full(BandwidthOut, quorumPrice(cmp.Or(s.h.WriteQuorum, 1)).cost(total)[BandwidthOut])
-	f.complete = f.sampled && unsampled <= mostUnsampled*total.Bytes() && !backlog && !s.hasUnseenClients(broker)
+	f.complete = f.sampled && unsampled <= mostUnsampled*total.Bytes() && !s.hasUnseenClients(broker)
 	before := h.Delay.Limit // a link that is failing or recovering has no limit to test
 	steady := before.Kind != load.LimitCurrent || before.Resource != r ||
 		max(before.Value, f.Value) < refuted*min(before.Value, f.Value)
