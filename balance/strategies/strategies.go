@@ -1,5 +1,6 @@
 // Package strategies is the one place where load managers and strategies are registered. A new strategy is one file in
-// its manager's package and one entry in that package's list.
+// its manager's package and one entry in that package's Shedders or Placers list. It also needs property tests, an
+// example in docs/testdata/strategies and a row in docs/strategies.md.
 package strategies
 
 import (

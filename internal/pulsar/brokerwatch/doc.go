@@ -13,7 +13,8 @@
 // A watch draws no conclusion. It publishes on topics.DelayProbes, topics.CPUReadings and topics.TrafficSamples, and
 // every process, leader or standby, fills its snapshots from the table views of those topics. Package delay and the
 // load model judge them. Their verdict returns through Watcher.Judged as the broker's cluster.Condition, by which the
-// admin client admits the requests of all its callers.
+// admin client admits the requests of all its callers. It withholds routine requests from a stalled or failing broker,
+// because they would delay its unloads. At log level debug, a watch logs its raw readings as "probed a broker".
 //
 // Steps run in the background. An observation starts those that are due and waits for them only briefly, so a sick
 // broker delays neither the leader nor the watches of its peers.
