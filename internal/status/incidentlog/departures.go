@@ -2,6 +2,7 @@ package incidentlog
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
 )
@@ -33,13 +34,24 @@ func (o Observation) certainAt() int64 {
 	return min(now, max(o.Cycle.At, now-doubt))
 }
 
+// lapse is a time in which observations failed or were late. Times are Unix ms.
+type lapse struct {
+	answered    map[string]answer // before it
+	from, until int64
+}
+
+// maxLapses bounds the lapses that are kept, because each holds on to a snapshot.
+const maxLapses = 3
+
 // departures dates the losses of brokers. The guard counts a loss only once Ballast leads and can plan, and the loss
 // itself can prevent both.
 type departures struct {
 	answered map[string]answer // by broker: the last observation of its current run
 	gone     map[string]*departure
+	lapses   []lapse // recent ones, oldest first
 
 	began   int64 // Unix ms of the first observation
+	latest  int64 // Unix ms of the last one
 	planned int64 // Unix ms of the last cycle of the leader before this process's latest election
 }
 
@@ -49,6 +61,7 @@ func (all *departures) observe(o Observation) {
 	if all.began == 0 {
 		all.began, all.answered, all.gone = snap.Now, map[string]answer{}, map[string]*departure{}
 	}
+	all.noteLapse(snap.Now, o.Interval)
 	for id, last := range all.answered {
 		started := startOf(last.snap, id)
 		if snap.BrokerIndex(id) < 0 || o.silent(id) || started > 0 && !sameRun(started, startOf(snap, id)) {
@@ -71,10 +84,38 @@ func (all *departures) observe(o Observation) {
 				continue
 			default:
 				d.back = b.StartedAt
+				all.backdate(b.ID, d, o.Interval)
 			}
 		}
 		all.answered[b.ID] = answer{snap, o.certainAt()}
 	}
+}
+
+// noteLapse takes in the time of an observation and the interval at which they are due, in ms.
+func (all *departures) noteLapse(now, interval int64) {
+	all.lapses = slices.DeleteFunc(all.lapses, func(l lapse) bool { return now-l.until > memory })
+	switch n := len(all.lapses); {
+	case all.latest == 0, now-all.latest <= 2*interval:
+	case n > 0 && all.lapses[n-1].until == all.latest:
+		all.lapses[n-1].until = now
+	default:
+		all.lapses = append(slices.Delete(all.lapses, 0, max(0, n+1-maxLapses)),
+			lapse{maps.Clone(all.answered), all.latest, now})
+	}
+	all.latest = now
+}
+
+// backdate corrects a departure by the start of the broker's next run. That is learned some observations after the
+// broker answers again, so its latest answers can have been those of the next run. A broker that has started during a
+// lapse was last seen before it.
+func (all *departures) backdate(broker string, d *departure, interval int64) {
+	for _, l := range all.lapses {
+		last, answered := l.answered[broker]
+		if answered && l.from < d.back && d.back <= l.until+interval && last.at+interval < d.since {
+			d.before, d.since = last.snap, last.at+interval
+		}
+	}
+	d.since = min(d.since, d.back)
 }
 
 func sameRun(startedBefore, started int64) bool { return started != 0 && started <= startedBefore }
