@@ -27,7 +27,7 @@ func (t *Tracker) merge(signs map[*tracked][]sign, now int64) {
 func (x *tracked) absorbs(y *tracked, older bool) bool {
 	switch {
 	case x.Kind == incident.Lost && y.Kind == incident.Lost:
-		return older && (y.Start-x.Start <= onsetTime || y.AllLost && x.overlaps(y, onsetTime))
+		return older && (y.Start-x.Start <= onsetTime || (x.AllLost || y.AllLost) && x.overlaps(y, onsetTime))
 	case x.AllLost && y.Kind == incident.Outage: // a broker fails its health check while it stops or starts
 		return y.End != 0 && y.End-y.Start <= delay.ReceiveTime && x.overlaps(y, delay.ReceiveTime)
 	case !x.overlaps(y, 0) || !x.sharesBroker(y) && !(x.common && y.common):
@@ -62,6 +62,7 @@ func (x *tracked) absorb(y *tracked, now int64) {
 	}
 	x.Start, x.Seen = min(x.Start, y.Start), max(x.Seen, y.Seen)
 	x.until, x.harmed = max(x.until, y.until, y.End), max(x.harmed, y.harmed)
+	x.shedAt = max(x.shedAt, y.shedAt)
 	x.PeakUtilization, x.PeakWait = max(x.PeakUtilization, y.PeakUtilization), max(x.PeakWait, y.PeakWait)
 	x.Waiting, x.AllLost = x.Waiting || y.Waiting, x.AllLost || y.AllLost
 	x.Shared, x.common = x.Shared || y.Shared && y.Kind != incident.Outage, x.common || y.common

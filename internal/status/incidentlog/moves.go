@@ -10,6 +10,9 @@ import (
 
 // noteMove takes in a move, if it took load from the incident's brokers or brought them some.
 func (x *tracked) noteMove(m incident.Move) {
+	if x.Kind == incident.Lost && m.Done && x.Concerns(m.Source) && (x.End == 0 || m.End-x.End < statisticsLag) {
+		x.shedAt = max(x.shedAt, m.End)
+	}
 	if x.includes(m) {
 		x.add(m)
 	} else if x.receives(m) {
@@ -47,6 +50,10 @@ func (x *tracked) add(m incident.Move) {
 // were served again, which is established later.
 func (x *tracked) dropMovesAfter(end int64) {
 	late := func(m incident.Move) bool { return m.Start > end && m.Done && m.Action != plan.Split }
+	if slices.ContainsFunc(x.Arrivals, late) { // those that are not listed came later still
+		x.Arrivals = slices.DeleteFunc(slices.Clone(x.Arrivals), late)
+		x.Arrived = len(x.Arrivals)
+	}
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(x.recent)), late) {
 		return
 	}

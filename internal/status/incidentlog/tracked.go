@@ -38,6 +38,8 @@ type tracked struct {
 	common bool             // one of its signs has had a cause that is not one broker's, such as a full cluster
 	// handedOver is when the previous leader last planned, in Unix ms, until this one has a sign of the incident.
 	handedOver int64
+	// shedAt is when a bundle last left the brokers of a loss, in Unix ms, up to statisticsLag after its end.
+	shedAt int64
 
 	detailLag  int64 // ms that an application was behind at the time of Detail
 	reconnects reconnects
@@ -153,8 +155,10 @@ func (x *tracked) outlastedBy(s sign, now int64) bool {
 	}
 	failure := x.down() || x.Kind == incident.Outage || x.Cause == incident.Cause(load.CauseStorage)
 	since := x.Served
-	if x.MovedAt-x.Served < statisticsLag { // a bundle takes its backlog along, and its new owner reports that later
-		since = max(since, x.MovedAt)
+	for _, moved := range []int64{x.MovedAt, x.shedAt} {
+		if moved-x.Served < statisticsLag { // a bundle takes its backlog along, and its new owner reports that later
+			since = max(since, moved)
+		}
 	}
 	return failure && !s.over && s.kind == incident.Overload && x.Served != 0 && now-since >= statisticsLag
 }
@@ -164,6 +168,12 @@ func (x *tracked) outlastedBy(s sign, now int64) bool {
 func (x *tracked) ignores(s sign, now int64) bool {
 	return s.kind == incident.Application && (x.Kind == incident.Overload || x.Kind == incident.TakenBack) ||
 		x.End != 0 && x.mayBeStale(s, now) && s.covers <= x.End
+}
+
+// hasAftereffect reports whether a sign is one that the incident notes, and that does not prolong it. A loss lasts
+// while clients wait, however loaded their new owners are.
+func (x *tracked) hasAftereffect(s sign) bool {
+	return x.Kind == incident.Lost && s.kind == incident.Overload
 }
 
 // mayBeStale reports whether a sign can be a load report about the time when clients waited.
@@ -211,8 +221,8 @@ func (x *tracked) advance(o Observation, signs []sign) {
 	now := o.Cycle.Snapshot.Now
 	x.dropDeparted(o.Cycle.Snapshot)
 	unwell := o.silent(x.Broker) || slices.ContainsFunc(x.AlsoLost, o.silent) ||
-		slices.ContainsFunc(signs, func(s sign) bool { return s.over })
-	signs = slices.DeleteFunc(signs, func(s sign) bool { return s.over || x.ignores(s, now) })
+		slices.ContainsFunc(signs, func(s sign) bool { return s.over || x.hasAftereffect(s) })
+	signs = slices.DeleteFunc(signs, func(s sign) bool { return s.over || x.ignores(s, now) || x.hasAftereffect(s) })
 	// A new leader's watch takes a while to find the topics that lag.
 	unseen := x.Kind == incident.Application && x.handedOver != 0
 	judged := x.down() || o.judges(x.Broker, x.Kind) && !(unseen && now-x.handedOver < statisticsLag)
@@ -237,7 +247,7 @@ func (x *tracked) advance(o Observation, signs []sign) {
 		x.End = max(x.Seen, x.handedOver)
 	case x.End == 0 && judged:
 		x.End = now
-	case x.down() && unwell: // its broker has yet to recover, or to leave the registry
+	case x.down() && unwell: // a broker has yet to recover, or to leave the registry
 	case x.End != 0: // on a standby, the cycle is the leader's last, so what no leader has seen stays open
 		x.Closed = o.Cycle.At-max(x.End, x.Seen) >= gap
 	}

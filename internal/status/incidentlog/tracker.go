@@ -47,6 +47,9 @@ type Tracker struct {
 	names    brokername.Names
 
 	departures departures
+	// aftereffects has the brokers that a loss has left overloaded, and since when in Unix ms. If that outlasts the
+	// loss, it is the start of their own incident.
+	aftereffects map[string]int64
 }
 
 // Observe takes in an observation.
@@ -70,12 +73,7 @@ func (t *Tracker) Observe(o Observation) {
 		}
 	}
 	t.observeStuck(o)
-	signs := map[*tracked][]sign{}
-	for _, s := range t.signs(o) {
-		x := t.incidentOf(s, snap.Now)
-		x.take(s, snap.Now)
-		signs[x] = append(signs[x], s)
-	}
+	signs := t.assign(t.signs(o), snap.Now)
 	t.merge(signs, snap.Now)
 	for _, x := range t.open {
 		if x.Kind == incident.Lost && !x.Closed {
@@ -88,6 +86,23 @@ func (t *Tracker) Observe(o Observation) {
 			x.advance(o, signs[x])
 		}
 	}
+}
+
+// assign gives each sign of an observation to its incident, and returns them by incident.
+func (t *Tracker) assign(all []sign, now int64) map[*tracked][]sign {
+	signs, aftereffects := map[*tracked][]sign{}, map[string]int64{}
+	for _, s := range all {
+		if since, ok := t.aftereffects[s.broker]; ok && s.kind == incident.Overload {
+			s.since = since
+		}
+		x := t.incidentOf(s, now)
+		if x.take(s, now); x.hasAftereffect(s) {
+			aftereffects[s.broker] = s.since
+		}
+		signs[x] = append(signs[x], s)
+	}
+	t.aftereffects = aftereffects
+	return signs
 }
 
 // incidentOf returns the incident that a sign belongs to, which may be a new one.
