@@ -202,3 +202,14 @@ func TestALossListsNoArrivalsAfterItsEnd(t *testing.T) {
 		t.Errorf("it has %d arrivals: %v", x.Arrived, x.Arrivals)
 	}
 }
+
+func TestAnIncidentEndsAlthoughTheLogMissedThatItBecameALoss(t *testing.T) {
+	r := newRig(t)
+	r.Bundles[0].Stats.ProducerCount = 20
+	r.run(5 * time.Second)
+	r.run(20*time.Second, silent(0))
+	r.standby, r.Bundles[0].Owner = true, loadtest.ID(1)
+	r.run(5*time.Second, lost(0, r.Now), unregistered(0))
+	r.elect(r.tracker)
+	r.expect("failing b-0:8080[] no-answer 5-30 passed")
+}

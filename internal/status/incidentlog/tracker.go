@@ -183,7 +183,8 @@ func (t *Tracker) Elected(logged []incident.Incident, planned int64) {
 		x.Failovers++
 		y := track(x)
 		y.storedAt, y.handedOver = x.Seen, planned
-		if i := slices.IndexFunc(own, func(o *tracked) bool { return o.ID == x.ID }); i >= 0 {
+		i := slices.IndexFunc(own, func(o *tracked) bool { return o.ID == x.ID })
+		if i >= 0 && x.Kind == incident.Lost { // no other kind counts clients, so it would await them forever
 			y.reconnects = own[i].reconnects
 		}
 		t.open = append(t.open, y)
