@@ -15,8 +15,9 @@ const scheduleStep = 5 * time.Millisecond
 // is blocked therefore neither sends less nor hides its wait.
 type timetable struct {
 	rate   float64   // messages per second
+	group  int       // messages that are due together; 0 = 1
 	at     time.Time // everything that was due by then is counted
-	credit float64   // the part of the next message that had accrued by then
+	credit float64   // the part of the next group that had accrued by then
 	due    int64     // messages so far
 
 	publish, delivery stopwatch
@@ -24,14 +25,18 @@ type timetable struct {
 
 // advance counts the messages that have become due.
 func (s *timetable) advance(now time.Time) {
-	s.credit += s.rate * now.Sub(s.at).Seconds()
+	group := max(s.group, 1)
+	rate := s.rate / float64(group)
+	s.credit += rate * now.Sub(s.at).Seconds()
 	s.at = now
 	for s.credit >= 1 {
 		s.credit--
-		due := now.Add(-time.Duration(s.credit / s.rate * float64(time.Second)))
-		s.publish.start(s.due, due)
-		s.delivery.start(s.due, due)
-		s.due++
+		due := now.Add(-time.Duration(s.credit / rate * float64(time.Second)))
+		for range group {
+			s.publish.start(s.due, due)
+			s.delivery.start(s.due, due)
+			s.due++
+		}
 	}
 }
 
@@ -97,7 +102,7 @@ func (r *Run) Rates() []float64 {
 func (r *Run) startSchedule(t testing.TB) {
 	t.Helper()
 	for _, f := range r.flows {
-		f.timed = &timetable{at: time.Now(), credit: 1 - f.stream.Phase}
+		f.timed = &timetable{group: r.options.Group, at: time.Now(), credit: 1 - f.stream.Phase}
 	}
 	if relay := r.options.Relay; relay != nil {
 		if err := relay.open(t, r.flows); err != nil {

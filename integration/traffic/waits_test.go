@@ -33,6 +33,18 @@ func TestLatencyCountsFromTheScheduledTime(t *testing.T) {
 	}
 }
 
+func TestGroupsAreDueTogether(t *testing.T) {
+	s := timetable{at: second(0), rate: 6, group: 3}
+	s.advance(second(1.25)) // due at 0.5 and 1
+	got := s.publish.take(second(2)).Pending
+	slices.Sort(got)
+	const ms = time.Millisecond
+	want := []time.Duration{1000 * ms, 1000 * ms, 1000 * ms, 1500 * ms, 1500 * ms, 1500 * ms}
+	if !slices.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
 // waiting returns 500 prompt messages, and so many others with a wait of 2s.
 func waiting(done, pending int) Latencies {
 	slow := []time.Duration{2 * time.Second}
