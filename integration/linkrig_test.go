@@ -35,7 +35,7 @@ const (
 type linkCase struct {
 	manager  harness.Manager
 	shape    string // true: brokers report their links' speed; 10G: they report 10 Gbit/s; many: true, with 1,000 topics
-	balancer string // Ballast, tuned (Pulsar's shedder) or oracle
+	balancer string // Ballast, tuned (Pulsar's shedder), Pulsar (see pulsarAlone) or oracle
 }
 
 func (s linkCase) String() string { return fmt.Sprintf("%s-%s-%s", s.manager, s.shape, s.balancer) }
@@ -51,8 +51,11 @@ func (s linkCase) options() harness.Options {
 	case "many":
 		o.HeapMiB = 512
 	}
-	if s.balancer == "tuned" {
+	switch s.balancer {
+	case "tuned":
 		maps.Copy(o.Conf, tunedShedders[s.manager])
+	case "Pulsar":
+		maps.Copy(o.Conf, pulsarAlone(s.manager))
 	}
 	return o
 }

@@ -294,3 +294,19 @@ func settings(pairs ...string) []string {
 	}
 	return out
 }
+
+// succeeds runs a command that can take minutes, with exactly these arguments. It must exit with 0.
+func succeeds(t *testing.T, args ...string) {
+	t.Helper()
+	p := launch(t, nil, args...)
+	select {
+	case <-p.done:
+	case <-time.After(15 * time.Minute):
+		t.Fatalf("%v does not end", args)
+	}
+	if code := p.wait(t); code != 0 {
+		t.Fatalf("%v exited with %d", args, code)
+	}
+	stdout, _ := p.text()
+	t.Log(stdout)
+}

@@ -46,7 +46,7 @@ type surgeCase struct {
 	manager  harness.Manager
 	resource string        // NIC or CPU
 	interval time.Duration // of the brokers' statistics
-	balancer string        // Ballast, or Pulsar's shedder: default, scaled or tuned
+	balancer string        // Ballast, Pulsar (see pulsarAlone), or Pulsar's shedder: default, scaled or tuned
 }
 
 func (s surgeCase) String() string {
@@ -62,6 +62,8 @@ func (s surgeCase) options() harness.Options {
 	switch s.balancer {
 	case "tuned":
 		maps.Copy(o.Conf, tunedShedders[s.manager])
+	case "Pulsar":
+		maps.Copy(o.Conf, pulsarAlone(s.manager))
 	case "scaled": // the defaults, but Modular's shedders unload as little traffic as these small brokers have
 		o.Conf["minUnloadMessageThroughput"], o.Conf["loadBalancerBundleUnloadMinThroughputThreshold"] = "10000", "0"
 	}
@@ -86,6 +88,13 @@ var tunedShedders = map[harness.Manager]map[string]string{
 		"minUnloadMessage":                            "10",
 		"minUnloadMessageThroughput":                  "10000",
 	},
+}
+
+// pulsarAlone has the tuned shedder, and Pulsar's own detector of stuck subscriptions.
+func pulsarAlone(manager harness.Manager) map[string]string {
+	conf := maps.Clone(tunedShedders[manager])
+	conf["unblockStuckSubscriptionEnabled"] = "true"
+	return conf
 }
 
 // surgeRig is three brokers with 64 topics in 32 bundles. It measures utilization without the brokers' reports.
@@ -116,6 +125,12 @@ type surgeTotal struct {
 // startSurgeRig returns with all brokers at calmLevel and no balancer.
 func startSurgeRig(t *testing.T, s surgeCase) *surgeRig {
 	t.Helper()
+	return startSurgeRigWith(t, s, traffic.Options{})
+}
+
+// startSurgeRigWith is startSurgeRig with options for the clients, to which it adds its own.
+func startSurgeRigWith(t *testing.T, s surgeCase, options traffic.Options) *surgeRig {
+	t.Helper()
 	c := pool.Fresh(t, s.options())
 	c.SetDynamic(t, "loadBalancerSheddingEnabled", "false")
 	ns := c.CreateNamespace(t, 32)
@@ -123,7 +138,7 @@ func startSurgeRig(t *testing.T, s surgeCase) *surgeRig {
 	r := &surgeRig{surgeCase: s, c: c, bytes: make([]float64, len(c.Brokers())),
 		calmRate: calmLevel * surgeNIC / (2 * surgeSize), surgeRate: surgeLevel * surgeNIC / (2 * surgeSize)}
 	r.layout = traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), Rate: 3 * r.calmRate})
-	options := traffic.Options{Size: surgeSize, Log: r.owners.Log()}
+	options.Size, options.Log = surgeSize, r.owners.Log()
 	if s.resource == "CPU" {
 		options.Size, options.Group = 512, surgeGroup
 	}

@@ -24,11 +24,11 @@ type group struct {
 	packages []string // nil = onClusters
 	tests    string   // separated by white space: Name or Name/Subtest, without "Test"; "" = all
 	pattern  string   // as for `go test -run`, instead of tests
+	campaign bool     // its runs are those that package campaign asks for
 }
 
 // verify holds the safety tests at short lengths. Groups run one after another. A path that is the same on both load
 // managers runs on one, and the tests of `make integration` are repeated only if they are about safety.
-// Applications that must move nothing are left to their recordings in TestDelaysInRecordings.
 var verify = []group{
 	{name: "In memory", version: inMemory, packages: onNothing, pattern: `^Test(ANewLeader|ADrainSurvivesALeaderChange)`},
 	{name: "Admin client and log", packages: onACluster},
@@ -57,6 +57,7 @@ var verify = []group{
 
 // measure holds the long and timed runs, and the rest.
 var measure = []group{
+	{name: "Campaign", tests: `Campaign`, campaign: true},
 	{name: "Applications", tests: `Applications`},
 	{name: "Limited links", tests: `LimitedLinks StarvedBrokerIsEvacuated`},
 	{name: "Limited links, baselines",

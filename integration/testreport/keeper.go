@@ -21,6 +21,7 @@ type keeper struct {
 	document *verification
 	outcomes map[string]int
 	missed   int
+	finished []*test // since the last take
 }
 
 // newKeeper opens the document of a source tree, and drops the tests that the source no longer has.
@@ -47,6 +48,7 @@ func (k *keeper) keep(version string, events io.Reader, partial bool) error {
 		k.mu.Lock()
 		defer k.mu.Unlock()
 		ran = ran || t.name != ""
+		k.finished = append(k.finished, t)
 		k.print(version, r, t)
 		errs = append(errs, k.document.merge(version, r, run{k.commit, k.machine, r.began, partial}),
 			k.document.write(k.path))
@@ -55,6 +57,19 @@ func (k *keeper) keep(version string, events io.Reader, partial bool) error {
 		errs = append(errs, errors.New("no test ran"))
 	}
 	return errors.Join(append(errs, err)...)
+}
+
+// take returns the test of a name if it has finished since the last call, or nil.
+func (k *keeper) take(name string) (found *test) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, t := range k.finished {
+		if t.name == name {
+			found = t
+		}
+	}
+	k.finished = nil
+	return found
 }
 
 func (k *keeper) print(version string, r *results, t *test) {

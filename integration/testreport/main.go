@@ -7,6 +7,9 @@
 // VERSION lists Pulsar versions to run on instead of the default ("memory" selects the tests that need none). RUN
 // selects any long tests, as `go test -run` does. The recordings and plots of measured surges go to bin/surges, or to
 // BALLAST_SURGE_DIR. GROUP selects one group of the suite by its name.
+//
+// The group Campaign of `make measure` keeps its runs in bin/campaign.json, and plays only those that the product's
+// present commit lacks. Its table is printed last, and kept in bin/campaign.md.
 package main
 
 import (
@@ -61,6 +64,10 @@ func runSuite(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	ledgers, err := openCampaigns(groups)
+	if err != nil {
+		return err
+	}
 	begun, took, errs := time.Now(), make([]time.Duration, len(groups)), make([]error, len(groups))
 	if os.Getenv("BALLAST_BINARY") == "" {
 		dir, err := os.MkdirTemp("", "ballast-program-")
@@ -76,7 +83,11 @@ func runSuite(ctx context.Context, args []string) error {
 	}
 	for i, g := range groups {
 		started := time.Now()
-		errs[i] = runGroup(ctx, g, env, k)
+		if g.campaign {
+			errs[i] = runCampaign(ctx, ledgers[i], g, env, k)
+		} else {
+			errs[i] = runGroup(ctx, g, env, k)
+		}
 		took[i] = time.Since(started)
 	}
 	fmt.Println()
@@ -84,6 +95,9 @@ func runSuite(ctx context.Context, args []string) error {
 		fmt.Printf("%8v  %s (%s)\n", took[i].Round(time.Second), g.name, cmp.Or(g.version, defaultVersion))
 	}
 	fmt.Printf("%8v  in all; the results are in %s.md\n%s\n", time.Since(begun).Round(time.Second), path, k.counts())
+	for _, ledger := range ledgers {
+		fmt.Print("\n", ledger.Table())
+	}
 	return errors.Join(errs...)
 }
 
