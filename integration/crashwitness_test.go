@@ -208,6 +208,12 @@ func forward(ctx context.Context, in *net.TCPConn) {
 			to = netip.AddrPortFrom(netip.AddrFrom4([4]byte(a[4:8])), uint16(a[2])<<8|uint16(a[3]))
 		}
 	})
+	relayTo(ctx, in, to)
+}
+
+// relayTo copies between a connection and an address until either side or ctx ends.
+func relayTo(ctx context.Context, in *net.TCPConn, to netip.AddrPort) {
+	defer in.Close()
 	out, err := new(net.Dialer).DialContext(ctx, "tcp", to.String())
 	if err != nil {
 		return

@@ -86,6 +86,7 @@ var measure = []group{
 	{name: "Crashes, Pulsar 4.0", version: "4.0.7", tests: `Crashes ClientsSurviveManyCrashes`},
 	{name: "Crashes, Pulsar 5.0", version: "5.0.1", tests: `Crashes ClientsSurviveManyCrashes`},
 	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle KubernetesRolloutCommand KubernetesBatchedRollout`},
+	{name: "Upgrade guide", tests: `PulsarsUpgradeGuide`},
 	{name: "Long checks", tests: `OverloadDuringMaintenance GovernOnModular AnUnservedBundleReturns/Extensible
 		MovesKeepTopicsAndNameReaders
 		MoveEffects RecordIsCompleteAndReadOnly KubernetesChartAuthentication ManagerSwitch RestartOnModular`},
