@@ -19,7 +19,8 @@ import (
 )
 
 // releases are those that must run beside this code, newest first.
-var releases = []struct{ version, commit string }{{"1.2.0", "fc058520"}, {"1.1.0", "e93bf04b"}, {"1.0.0", "e9ddb15a"}}
+var releases = []struct{ version, commit string }{{"1.3.0", "489eabfd"}, {"1.2.0", "fc058520"}, {"1.1.0", "e93bf04b"},
+	{"1.0.0", "e9ddb15a"}}
 
 // buildRelease builds the program of an earlier commit, which needs the git history.
 func buildRelease(t *testing.T, commit string) (path string) {
@@ -39,6 +40,7 @@ func buildRelease(t *testing.T, commit string) (path string) {
 
 // A standby and a leader are upgraded one at a time, and rolled back. Each leader keeps the pause and the drain of the
 // first one, each release's commands reach the other's leader, and Pulsar's shedder stays off until the last one stops.
+// The release refuses to unload a single topic, and reads a log in which this code has done so.
 func TestUpgradeAndRollBack(t *testing.T) {
 	full(t)
 	current, err := binary()
@@ -61,8 +63,8 @@ func upgradeAndRollBack(t *testing.T, c *harness.Cluster, released, current stri
 	ns, drained := c.CreateNamespace(t, 6), c.Brokers()[2]
 	c.Place(t, ns, c.Brokers()...)
 	bundles := c.Bundles(t, ns)
-	load := traffic.Start(t, c.ServiceURL(),
-		traffic.MustLayout(t, traffic.Shape{Bundles: bundles, TopicsPerBundle: 1, Rate: 30}), traffic.Options{})
+	layout := traffic.MustLayout(t, traffic.Shape{Bundles: bundles, TopicsPerBundle: 1, Rate: 30})
+	load := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{})
 	load.AwaitFlow(t)
 	found, lead := conf(t, c), leads(decisions(t, c, time.Time{}))
 
@@ -77,6 +79,7 @@ func upgradeAndRollBack(t *testing.T, c *harness.Cluster, released, current stri
 			t.Fatalf("%v exited with %d", args, code)
 		}
 	}
+	unloadTopic := func(i int) []string { return []string{"unload", layout[i].Name, "--topic-only", "--execute"} }
 	instance := func(path, says string) *program {
 		p := launchWith(path, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress=")
 		p.says(t, says, 2*time.Minute)
@@ -127,9 +130,14 @@ func upgradeAndRollBack(t *testing.T, c *harness.Cluster, released, current stri
 
 	second = replace(second, current)
 	operate(current, "brokers")
+	if code := launchWith(current, unloadTopic(0)...).wait(t); code != 1 {
+		t.Errorf("under the release's leader, the unload of a topic exited with %d, want 1", code)
+	}
 	first = replace(first, current)
 	inherits(second)
+	operate(current, unloadTopic(int(lead.Epoch+1)%2)...) // of a bundle that has not moved
 	operate(released, "brokers")
+	operate(released, "log")
 
 	first = replace(first, released)
 	second = replace(second, released)

@@ -151,7 +151,7 @@ func TestUnreadyPodsDoNotBlockNodeDrains(t *testing.T) {
 
 // helm upgrade --reuse-values renders new templates with the old chart's defaults.
 func TestUpgradeReusingReleasedValues(t *testing.T) {
-	for _, release := range []string{"bab1f17", "26515f0", "e9ddb15a"} {
+	for _, release := range []string{"bab1f17", "26515f0", "e9ddb15a", "489eabfd"} {
 		t.Run(release, func(t *testing.T) { rendersWithDefaults(t, "testdata/values-"+release+".yaml") })
 	}
 }

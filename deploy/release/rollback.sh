@@ -26,6 +26,11 @@ if [ -d "$old/internal/model/incident" ]; then
   cp deploy/release/testdata/incidents_test.go "$old/internal/control/leader/rollback_test.go"
   set -- "$@" TestIncidentsOpen
 fi
+if ! grep -q CommandUnloadTopic "$old/internal/control/engine/command.go"; then
+  go run deploy/release/testdata/writeunload.go >"$old/internal/control/leader/testdata/topicunload.json"
+  cp deploy/release/testdata/topicunload_test.go "$old/internal/control/leader/rollbackunload_test.go"
+  set -- "$@" TestTopicUnloadIsSkipped
+fi
 opens internal/control/leader TestOwnTopicsOpenWhole "$@"
 cp deploy/release/testdata/samples_test.go "$old/internal/pulsar/connect/rollback_test.go"
 set -- TestStoredRecordsDecodeWhole TestSamplesAndReadingsDecode TestLeadsOnTopicsOfEarlierReleases

@@ -55,7 +55,7 @@ func readFixture(t *testing.T, release string) (messages []message) {
 // Each fixture is what that release's leader wrote on a simulated cluster: three moves, a pause, a drain of broker a,
 // and a crash that left a take-over in force and a resume unanswered. Never regenerate them with later code.
 func TestTopicsOfEarlierReleasesOpenWhole(t *testing.T) {
-	for _, release := range []string{"d50bb4f", "bab1f17", "26515f0", "e9ddb15a", "e93bf04b", "fc058520"} {
+	for _, release := range []string{"d50bb4f", "bab1f17", "26515f0", "e9ddb15a", "e93bf04b", "fc058520", "489eabfd"} {
 		t.Run(release, func(t *testing.T) { opensWhole(t, readFixture(t, release)) })
 		t.Run(release+" after its commands were pruned", func(t *testing.T) {
 			opensWhole(t, slices.DeleteFunc(readFixture(t, release), func(m message) bool {

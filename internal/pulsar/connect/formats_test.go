@@ -58,6 +58,7 @@ func TestStoredRecordsDecodeWhole(t *testing.T) {
 	decodeWhole(t, storedBy(t, "e9ddb15a"))
 	decodeWhole(t, storedBy(t, "e93bf04b"))
 	decodeWhole(t, storedBy(t, "fc058520"))
+	decodeWhole(t, storedBy(t, "489eabfd"))
 }
 
 func decodeWhole(t *testing.T, messages []storedMessage) {
@@ -100,7 +101,7 @@ func decodeWhole(t *testing.T, messages []storedMessage) {
 
 // The fixtures' brokers and bundles are gone, so a leader that understands the records removes them.
 func TestLeadsOnTopicsOfEarlierReleases(t *testing.T) {
-	for _, commit := range []string{"d50bb4f", "bab1f17", "26515f0", "e9ddb15a", "e93bf04b", "fc058520"} {
+	for _, commit := range []string{"d50bb4f", "bab1f17", "26515f0", "e9ddb15a", "e93bf04b", "fc058520", "489eabfd"} {
 		synctest.Test(t, func(t *testing.T) {
 			m, stored := newMock(3, 3, 3), storedBy(t, commit)
 			for _, x := range stored {

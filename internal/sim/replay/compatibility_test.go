@@ -81,6 +81,16 @@ func TestRecordingOfFc058520StaysReadable(t *testing.T) {
 	expectInputs(t, dir, 611, 0)
 }
 
+// Release 1.3.0 recorded the loss of a real host, with a failover, and its own replay gave these figures.
+func TestRecordingOf489eabfdStaysReadable(t *testing.T) {
+	const dir = "testdata/lost-host"
+	if c := compare(t, dir, Options{}); c.Seconds != 290.338 || c.Bundles != 30 || c.Recorded.Brokers != 3 ||
+		c.Recorded.TopicsMoved != 0 {
+		t.Errorf("comparison = %+v", c)
+	}
+	expectInputs(t, dir, 1043, 0)
+}
+
 // A later engine may decide differently, but it must receive every recorded field.
 func expectInputs(t *testing.T, dir string, wantSteps, wantDrains int) {
 	t.Helper()
