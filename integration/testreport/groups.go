@@ -38,6 +38,7 @@ var verify = []group{
 	{name: "Extensible, balancing", tests: `OnlyOneActs TakeOverIsUndone ViewIsWhatBrokersPublish
 		FaultsWhileGoverning/isolation AdviseAndObserveChangeNothing LeadersAreKilledAndFrozen`},
 	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics OperatorsReachTheLeader`},
+	{name: "Applications", tests: `Applications/Modular/^scheduled$`},
 	{name: "Relief", tests: `LimitedLinks/Modular-10G-Ballast/surge-140`},
 	{name: "Starved broker", tests: `StarvedBrokerIsEvacuated/Modular-true-Ballast/lock`},
 	{name: "Crashed broker", tests: `Crashes/^lock$`},
