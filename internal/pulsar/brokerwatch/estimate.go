@@ -14,6 +14,8 @@ const (
 	windowBytes, bytesPerBundle = 128 << 10, 48
 	// quorum is how many topics of a group must be read before its others are taken to have changed like them.
 	quorum = 3
+	// leastShare is the fraction of a bundle's traffic that its counted topics must have had to stand for the others.
+	leastShare = 0.2
 )
 
 func bytes(r cluster.Rates) float64 { return r[0] + r[1] }
@@ -64,6 +66,27 @@ func windowOf(active []*topic, counted map[*topic]cluster.Rates) load.SampleWind
 		w.Coverage = math.Round(1000*(read+1)/(all+1)) / 1000
 	}
 	return w
+}
+
+// addArrivals adds the bundles of some unlisted topics to a window. Those that were counted stand for their bundle, by
+// the share that they had of it on its last owner.
+func addArrivals(w *load.SampleWindow, topics []*topic, counted map[*topic]cluster.Rates) {
+	shares := map[string]float64{}
+	for _, t := range topics {
+		if _, ok := counted[t]; ok {
+			shares[t.Bundle] += t.share
+		}
+	}
+	for _, t := range topics {
+		if r, ok := counted[t]; ok && shares[t.Bundle] >= leastShare {
+			sum := w.Bundles[t.Bundle]
+			for f := range r {
+				rate := math.Round(r[f] / min(shares[t.Bundle], 1))
+				sum[f], w.Total[f] = sum[f]+rate, w.Total[f]+rate
+			}
+			w.Bundles[t.Bundle] = sum
+		}
+	}
 }
 
 // observation is how one counted topic has changed.

@@ -173,3 +173,16 @@ func TestTotalIncludesBundlesThatTheWindowOmits(t *testing.T) {
 		t.Errorf("seven windows take %d bytes: %v", len(payload), err)
 	}
 }
+
+func TestFollowedTopicsStandForABundleThatHasJustArrived(t *testing.T) {
+	arrival := func(bundle string, share float64) *topic {
+		return &topic{ActiveTopic: cluster.ActiveTopic{Bundle: bundle}, share: share}
+	}
+	all := []*topic{arrival("half", 0.3), arrival("half", 0.2), arrival("little", 0.05), arrival("unread", 1)}
+	rates := cluster.Rates{100, 200, 10}
+	w := load.SampleWindow{Bundles: map[string]cluster.Rates{}}
+	addArrivals(&w, all, map[*topic]cluster.Rates{all[0]: rates, all[1]: rates, all[2]: rates})
+	if want := (cluster.Rates{400, 800, 40}); len(w.Bundles) != 1 || w.Bundles["half"] != want || w.Total != want {
+		t.Errorf("the window is %+v, want only the first bundle, at %v", w, want)
+	}
+}

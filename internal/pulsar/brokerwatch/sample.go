@@ -53,6 +53,7 @@ func (w *watch) sample(ctx context.Context, in input) {
 		return
 	}
 	window := windowOf(w.active, rates)
+	addArrivals(&window, w.arrivals(), rates)
 	window.Millis, window.CPU = e.sample.At-from, w.cpu.rate
 	e.sample.Windows = latest(append(e.sample.Windows, window), in.surgeTime)
 	w.samples.Publish(ctx, w.id, &e.sample)
@@ -95,7 +96,14 @@ func (w *watch) measure(ctx context.Context, in input) (map[*topic]cluster.Rates
 		w.readCPU(ctx, in, largeWait)
 	}
 	counted := func(t *topic) bool { return !t.at.Before(w.ratesAt) }
-	return w.readRates(ctx, in, slices.DeleteFunc(slices.Clone(w.chosen), counted))
+	return w.readRates(ctx, in, slices.DeleteFunc(slices.Concat(w.chosen, w.arrivals()), counted))
+}
+
+// arrivals returns the followed topics of the bundles that the broker's statistics do not list yet.
+func (w *watch) arrivals() []*topic {
+	return slices.DeleteFunc(slices.Clone(w.followed), func(t *topic) bool {
+		return !t.answered || slices.ContainsFunc(w.active, func(listed *topic) bool { return listed.Bundle == t.Bundle })
+	})
 }
 
 // latest returns the fewest recent windows, at least two, that span a time.
