@@ -123,8 +123,8 @@ func (v *vetter) wake(ctx context.Context, snap *balance.Snapshot) bool {
 	return true
 }
 
-// check skips a move whose destination turns out to be unhealthy or slow, and a decision that meets an outage. The next
-// snapshot shows that, so the next plan chooses another broker or waits.
+// check skips a move whose destination turns out to be unhealthy, stalled or slow, and a decision that meets an outage.
+// The next snapshot shows that, so the next plan chooses another broker or waits.
 func (v *vetter) check(ctx context.Context, d plan.Decision) finding {
 	if why := v.objection(ctx, d); !why.IsZero() {
 		return finding{skip: why.String()}
@@ -148,7 +148,7 @@ func (v *vetter) objection(ctx context.Context, d plan.Decision) plan.Reason {
 		return plan.Reason{}
 	}
 	to := snap.BrokerIndex(d.Destination)
-	if snap.Brokers[to].CurrentHealth().CheckError == "" && !placement.IsSlow(snap, to) {
+	if b := &snap.Brokers[to]; b.CurrentHealth().CheckError == "" && !b.Delay.Stalled && !placement.IsSlow(snap, to) {
 		return plan.Reason{} // the guard has judged the rest of its condition
 	}
 	conditions := placement.Assess(snap, loadmodel.NewScale(snap))
