@@ -133,8 +133,9 @@ func (a *projection) commonOverhead() float64 {
 	return max(0, overheads[(len(overheads)-1)/2])
 }
 
+// utilization leaves out a broker's unexplained usage as noise, unless it has lasted or keeps clients waiting.
 func (a *projection) utilization(broker int, t loadmodel.Traffic) float64 {
-	if a.burdened[broker] {
+	if a.burdened[broker] || a.delayed[broker] {
 		return a.scale.UtilizationAt(broker, t)
 	}
 	return a.scale.ExpectedLoad(broker, t) + a.overhead

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 )
 
@@ -25,7 +24,7 @@ func (a *projection) atRisk() (brokers []int32) {
 func (c *cycle) planMaintenance(trace *plan.Trace) []plan.Decision {
 	for i := range c.brokers {
 		overloaded := c.utilization(i, c.latest().broker(i)) > c.scale.Threshold
-		c.skew.due = append(c.skew.due, overloaded || c.scale.Relief(i) == load.ReliefDue)
+		c.skew.due = append(c.skew.due, overloaded || c.delayed[i])
 	}
 	had, p := slices.Clone(c.level), c.planner()
 	p.preventOverload(slices.DeleteFunc(c.atRisk(), func(i int32) bool { return !c.skew.due[i] }))
@@ -66,7 +65,7 @@ func (p *planner) shedRisk(brokers []int32) {
 		if p.scale.Hovers(int(from), p.latest().broker(int(from))) { // on the curve, a move frees half of its cost
 			price /= 2
 		}
-		if p.scale.Relief(int(from)) == load.ReliefDue { // its clients need headroom to catch up
+		if p.delayed[from] { // its clients need headroom to catch up
 			price /= 4
 		}
 		for p.risk[from] > 0 {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
@@ -44,6 +45,7 @@ type projection struct {
 	closed  []bool    // it must not receive bundles
 
 	restricted []bool // by broker: it has no fair share, so only its risk counts; see loadmodel.Scale.Restricted
+	delayed    []bool // by broker: its relief is due
 
 	lastResorts []int // the brokers that are closed only because they flap
 
@@ -63,6 +65,7 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 	a.overhead = a.commonOverhead()
 	for i := range n {
 		a.restricted = append(a.restricted, a.scale.Restricted(i))
+		a.delayed = append(a.delayed, a.scale.Relief(i) == load.ReliefDue)
 	}
 	a.trackUnexplained(unexplained, snap)
 	a.counts = [...]counted{a.newCounted(forTopics, b.topics, b.topicSums, minTopicGap),
