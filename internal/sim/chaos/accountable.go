@@ -141,11 +141,14 @@ func (t *trace) troubles() (all []trouble) {
 	return all
 }
 
-// troubleOf follows an event until the cluster has been calm for incidentGap. It leaves out the incidents.
+// troubleOf follows an event until the cluster has been calm for incidentGap. It leaves out the incidents. The loss of
+// a broker is over when no client waits, however loaded the others are.
 func (t *trace) troubleOf(e Event) trouble {
-	x := trouble{Event: e, from: never}
+	x, loss := trouble{Event: e, from: never}, slices.Contains([]string{crash, lostHost, replace}, e.Kind)
 	for at := e.At; at <= min(max(x.strained, e.end())+incidentGap, t.Duration); at += time.Second {
 		switch f := t.at(at); {
+		case loss && t.troubled(f) && !f.has(bundle.waits):
+			x.strained = at
 		case t.troubled(f):
 			x.from, x.to, x.strained, x.lasted = min(x.from, at), at, at, x.lasted+time.Second
 		case at <= e.end() && t.overloaded(f, (1-tolerance)*overloadThreshold):

@@ -36,6 +36,9 @@ const (
 	surge          = "surge"
 	runaway        = "runaway"
 	growth         = "growth"
+	crash          = "crash"
+	lostHost       = "lost-host"
+	replace        = "replace"
 	pause          = "pause"
 	storageOutage  = "storage-outage"
 	metadataOutage = "metadata-outage"
@@ -63,13 +66,13 @@ var clusterKinds = []kind{
 		seconds: span{15, 300}, size: span{0.03, 0.3}, occupies: "cpu/{n}", begin: (*world).starve},
 	{name: "starve-all", tells: "every broker gets only {size} of its CPU", odds: 0.1, hinders: true,
 		seconds: span{30, 240}, size: span{0.1, 0.4}, occupies: "cpu", begin: (*world).starveAll},
-	{name: "crash", tells: "broker-{n} is killed, and stays down", odds: 0.25,
+	{name: crash, tells: "broker-{n} is killed, and stays down", odds: 0.25,
 		seconds: span{5, 240}, occupies: "process/{n}", begin: (*world).crash},
 	{name: "freeze", tells: "broker-{n} is frozen", odds: 0.15,
 		seconds: span{5, 120}, occupies: "process/{n}", begin: (*world).freeze},
-	{name: "lost-host", tells: "the host of broker-{n} is lost", odds: 0.15,
+	{name: lostHost, tells: "the host of broker-{n} is lost", odds: 0.15,
 		seconds: span{90, 300}, occupies: "process/{n}", begin: (*world).loseHost},
-	{name: "replace", tells: "broker-{n} shuts down, and one with a new name starts", odds: 0.15,
+	{name: replace, tells: "broker-{n} shuts down, and one with a new name starts", odds: 0.15,
 		occupies: "process/{n}", begin: (*world).replace},
 
 	{name: "slow-storage", tells: "the bookies write only {size} of the messages", odds: 0.15, hinders: true,
