@@ -151,10 +151,10 @@ func verify(e load.Episode, f Facts) (next load.Episode, verified bool) {
 	return judgeAnew(load.Episode{}, f), false
 }
 
-// isFault reports whether an episode is about a stall, the storage or an unknown cause. When such a fault ends, clients
-// send their backlog at once, which fills the link without showing any lack of capacity.
+// isFault reports whether an episode is about a stall or the storage. When such a fault ends, clients send their
+// backlog at once, which fills the link without showing any lack of capacity.
 func isFault(e load.Episode) bool {
-	return e.Evidence == load.EvidenceStall || e.Cause == load.CauseStorage || e.Cause == load.CauseUnknown
+	return e.Evidence == load.EvidenceStall || e.Cause == load.CauseStorage
 }
 
 // recovering gives the backlog of a fault about as long as the fault has lasted. Any other is judged in every cycle.

@@ -51,6 +51,8 @@ func TestEpisodes(t *testing.T) {
 		"the backlog of a slow bookie": {[]stage{{40, storage, load.EpisodeHeld}, {25, link, load.EpisodeRecovering},
 			{10, delay.Facts{}, load.EpisodeNone}}, false},
 		"a surge after it": {[]stage{{600, storage, load.EpisodeHeld}, {31, link, load.EpisodeShedding}}, false},
+		"an unknown cause turns out to be the link": {[]stage{{20, waiting(load.CauseUnknown, ""), load.EpisodeHeld},
+			{1, link, load.EpisodeShedding}}, false},
 		"a surge beside it": {[]stage{{600, storage, load.EpisodeHeld},
 			{1, with(link, func(f *delay.Facts) { f.StorageWaits = true }), load.EpisodeShedding}}, false},
 		"the backlog of a stall": {[]stage{{20, starved, load.EpisodeEvacuating}, {5, shed.facts, load.EpisodeRecovering},
