@@ -37,7 +37,8 @@ func (l *Load) Attribute(read func(broker string, m culprit.TrafficMeasure, repo
 	var reads sync.WaitGroup
 	for k, i := range troubled {
 		b := &snap.Brokers[i]
-		m, reported := culprit.MeasureOf("", l.model.Bottleneck(i)), l.Brokers[i].Source == string(loadmodel.FromReport)
+		m := culprit.MeasureOf("", l.model.Observed(i).Resource)
+		reported := l.Brokers[i].Source == string(loadmodel.FromReport)
 		if b.Delay.Confirmed() {
 			m = culprit.MeasureOf(cmp.Or(delay.CauseOf(l.snap, i), load.CauseUnknown), 0)
 			reported = time.Duration(b.Delay.Wait)*time.Millisecond >= lag
@@ -79,7 +80,7 @@ func (l *Load) CulpritOf(broker string) *culprit.Finding {
 func (l *Load) finding(broker int) *culprit.Finding {
 	b := &l.snap.Brokers[broker]
 	a := culprit.Attached(l.snap)[b.ID]
-	if a == nil || !b.Delay.Confirmed() && memoryWeights[l.model.Bottleneck(broker)] != "" {
+	if a == nil || !b.Delay.Confirmed() && memoryWeights[l.model.Observed(broker).Resource] != "" {
 		return nil
 	}
 	state := delay.HistoryOf(l.snap, broker).Episode.State

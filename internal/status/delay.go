@@ -135,6 +135,8 @@ func (l *Load) delayStatement() statement {
 	relief := delay.ReliefOf(l.snap, i)
 	cause, next := delayCauses[worst.Cause], delaySteps[relief]
 	switch {
+	case worst.Why.Code == delay.Shared.ID && worst.Cause == load.CauseCPU:
+		cause, next = "", "Moves would not help, because most brokers lack CPU; check their hosts."
 	case worst.Why.Code == delay.Shared.ID:
 		next = "Moves would not help, so check BookKeeper and the network."
 		if worst.Cause.OfBroker() {

@@ -238,7 +238,7 @@ func (l *Load) Annotate(rows []loadreport.Broker) {
 			row.Owned = nil
 		}
 		if b.Measured {
-			row.Utilization, row.Bottleneck, row.Overloaded = &b.Usage, resourceNames[l.model.Bottleneck(i)], b.Overloaded
+			row.Utilization, row.Bottleneck, row.Overloaded = &b.Usage, resourceNames[l.model.Observed(i).Resource], b.Overloaded
 			row.Source, row.SourceAge, row.Predicted = b.Source, l.age(i).Milliseconds(), b.Predicted
 		}
 	}

@@ -40,7 +40,7 @@ func (l *Load) Overloads() (out []Overload) {
 		why := l.remedy(i)
 		why.Text = l.about(i, why)
 		out = append(out, Overload{Broker: b.Name, Utilization: b.Usage, Limit: l.model.Threshold,
-			Resource: resourceNames[l.model.Bottleneck(i)], Remedy: why, Source: b.Source, MeasuredAt: b.MeasuredAt,
+			Resource: resourceNames[l.model.Observed(i).Resource], Remedy: why, Source: b.Source, MeasuredAt: b.MeasuredAt,
 			Culprit: l.culprit(i),
 			Text: fmt.Sprintf("%s is overloaded: %s (limit %s).", l.names.Short(b.Name), l.usage(i)+l.origin(i),
 				l.limit()),
@@ -106,7 +106,7 @@ func (l *Load) usage(broker int) string {
 	if usage == l.limit() {
 		usage = "just over " + usage
 	}
-	return resourceNames[l.model.Bottleneck(broker)] + " at " + usage
+	return resourceNames[l.model.Observed(broker).Resource] + " at " + usage
 }
 
 // origin qualifies a broker's usage after a comma, or is "".

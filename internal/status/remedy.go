@@ -152,7 +152,7 @@ var memoryWeights = map[event.Resource]string{event.Memory: "loadBalancerMemoryR
 // obstacle returns why no allowed placement of bundles would relieve a broker, or the zero reason.
 func (l *Load) obstacle(i int) plan.Reason {
 	m, broker := l.model, plan.S("broker", l.Brokers[i].Name)
-	if r := m.Bottleneck(i); memoryWeights[r] != "" {
+	if r := m.Observed(i).Resource; memoryWeights[r] != "" {
 		return memoryFull.Because(broker, plan.S("resource", resourceNames[r]), plan.S("key", memoryWeights[r]))
 	}
 	if l.Brokers[i].Bundles == 0 || m.UtilizationAt(i, loadmodel.Traffic{}) > m.Threshold && l.hasRoom() {

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"sync"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -26,8 +27,7 @@ var (
 	NoHealthyBroker = plan.Code{ID: "DRAIN_NO_HEALTHY_BROKER",
 		Template: "no healthy broker can take it: {why}"}
 	Hot = plan.Code{ID: "DRAIN_OVERLOADS",
-		Template: "{broker} would be at {usage}%, up from {before}%; the limit is {limit}%: " +
-			"add a broker, or drain when there is less traffic"}
+		Template: "{broker} would be at {usage}%, up from {before}%; the limit is {limit}%: {remedy}"}
 	Unknown = plan.Code{ID: "DRAIN_NOT_REGISTERED", Template: "{broker} is not registered"}
 )
 
@@ -306,6 +306,7 @@ func (p *placer) overloaded(before *loadmodel.Model) (hot []plan.LeftOut) {
 			connects[to] = connects[to] || to != before.Owner(k)
 		}
 	}
+	remedy := sync.OnceValue(p.remedy)
 	for i, id := range p.Snapshot.BrokerIDs() {
 		now, then := before.Utilization(i), p.load.Utilization(i)
 		more := p.load.Traffic(i).Minus(before.Traffic(i))
@@ -315,10 +316,23 @@ func (p *placer) overloaded(before *loadmodel.Model) (hot []plan.LeftOut) {
 		if !more.Idle() && then > max(now, before.Threshold) {
 			hot = append(hot, plan.LeftOut{Broker: id, Why: Hot.Because(plan.S("broker", id),
 				plan.N("usage", math.Round(then*100)), plan.N("before", math.Round(now*100)),
-				plan.N("limit", math.Round(before.Threshold*100)))})
+				plan.N("limit", math.Round(before.Threshold*100)), plan.S("remedy", remedy()))})
 		}
 	}
 	return hot
+}
+
+// remedy says how to drain without an overload. Another broker helps only if some pool is short of one afterwards.
+func (p *placer) remedy() string {
+	after, judged := p.load.Clone().Exclude(p.Broker).Exclude(p.With...).Exclude(p.Others...), map[int]bool{-1: true}
+	for i := range p.Snapshot.Brokers {
+		if pool := after.Pool(i); !judged[pool] {
+			if judged[pool] = true; after.Shortage(pool).Missing > 0 {
+				return "add a broker, or drain when there is less traffic"
+			}
+		}
+	}
+	return "drain when there is less traffic"
 }
 
 func compareBool(a, b bool) int {

@@ -49,7 +49,7 @@ func Failback(snap *balance.Snapshot, policies *policy.View, draining []string, 
 			ceiling = max(load.Threshold, load.UtilizationAt(from, load.AllTraffic(from).Minus(t)))
 		}
 		score := func(k int) float64 { // the second term spreads idle bundles
-			return load.LoadWith(k, t) + 1e-9*(rules.Counts.TopicsWith(k, i)+rules.Counts.BundlesWith(k, i))
+			return load.LoadAt(k, load.Traffic(k).Plus(t)) + 1e-9*(rules.Counts.TopicsWith(k, i)+rules.Counts.BundlesWith(k, i))
 		}
 		for k := range snap.Brokers {
 			age := snap.Now - snap.Brokers[k].StartedAt

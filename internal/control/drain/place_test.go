@@ -4,6 +4,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -201,5 +202,17 @@ func TestIdleDrainOnABusyHostRunsInOneCycle(t *testing.T) {
 	}
 	if v := guard.Check(snap, p.Decisions, nil, guard.State{}, limits); len(v.Run) != 660 || len(p.Hot) > 0 {
 		t.Errorf("%d of 660 moves allowed; overloaded: %v", len(v.Run), p.Hot)
+	}
+}
+
+func TestAnOverloadingDrainAsksForABrokerOnlyIfThatHelps(t *testing.T) {
+	for peer, want := range map[float64]bool{10: false, 110: true} { // MB/s, of 200 that fill a NIC
+		c := loadtest.New(80, 80, 80)
+		c.NIC = []float64{8e5, 8e5, 8e5}
+		snap := c.Add("t/a", 0, 150, 8).Add("t/a", 1, 25+peer, 8).Add("t/a", 2, 25+peer, 8).Snapshot()
+		hot := drain.Of(drain.Input{Snapshot: snap, Broker: loadtest.ID(0)}).Hot
+		if len(hot) != 1 || strings.Contains(hot[0].Why.Text, "add a broker") != want {
+			t.Errorf("beside peers of %v MB/s, the drain warns %+v", 25+peer, hot)
+		}
 	}
 }

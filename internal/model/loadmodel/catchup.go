@@ -36,7 +36,8 @@ func (s *step) followCatchUps() {
 		if cutOff || s.isStuck(b) {
 			c.Until = now + reconnectTime
 		}
-		if b.Delay.Confirmed() || c.Until != 0 && now-c.Until < ReportDelay && s.readsBacklog(i) {
+		recovering := s.brokers[i].Delay.Episode.State == load.EpisodeRecovering
+		if b.Delay.Confirmed() || recovering || c.Until != 0 && now-c.Until < ReportDelay && s.readsBacklog(i) {
 			c.Until = max(c.Until, now)
 		}
 		switch starved := b.Delay.Stalled || b.Delay.Cause == load.CauseStorage; {
@@ -103,7 +104,8 @@ func CatchingUp(snap *balance.Snapshot, broker int) bool {
 	if snap.History == nil || snap.History.Brokers[b.ID].CatchUp.Until < snap.Now {
 		return false
 	}
-	return slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Since != 0 }) ||
+	return delay.HistoryOf(snap, broker).Episode.State == load.EpisodeRecovering ||
+		slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Since != 0 }) ||
 		slices.ContainsFunc(b.Bundles, func(i int) bool { return snap.History.Surges[snap.Bundles[i].Name].Backlog > 0 })
 }
 
@@ -117,8 +119,8 @@ func (s *step) isLost(broker string) bool {
 // shows where their bundles went.
 func (s *step) noteUnseenLosses() {
 	for id, b := range s.past.Brokers {
-		if s.snap.BrokerIndex(id) < 0 && s.before.BrokerIndex(id) < 0 && !AverageTraffic(b).Idle() {
-			s.noteOrphan(-1, AverageTraffic(b))
+		if s.snap.BrokerIndex(id) < 0 && s.before.BrokerIndex(id) < 0 && !averageTraffic(b).Idle() {
+			s.noteOrphan(-1, averageTraffic(b))
 		}
 	}
 }

@@ -108,7 +108,7 @@ func (s *step) calibrate(broker int, process float64) bool {
 	c, reported := &b.CPU, x.usage[CPU]
 	minutes, span := minutesOf(s.snap.Brokers[broker].CPU.Windows)
 	if b.MovedAt != 0 { // the readings may have begun after the move
-		minutes = append(minutes, process*AverageTraffic(*b).Bytes()/max(s.accounts()[broker].measured.Bytes(), 1))
+		minutes = append(minutes, process*averageTraffic(*b).Bytes()/max(s.accounts()[broker].measured.Bytes(), 1))
 	}
 	low, high := slices.Min(minutes), slices.Max(minutes)
 	switch {
@@ -158,9 +158,17 @@ func (s *step) reprice(p *prices) {
 		}
 		t := s.accounts()[i].all()
 		priced := p.Cost(t)[CPU] - t.CPU
-		measured := max(0, b.CPU.Used-t.CPU-b.Background) * ratio(p.Cost(AverageTraffic(*b))[CPU], priced)
+		measured := max(0, b.CPU.Used-t.CPU-b.Background) * ratio(p.Cost(averageTraffic(*b))[CPU], priced)
 		busy := t.CPU <= 0 && !t.Idle() && s.overloadsCPU(i, 2*max(priced+b.CPU.Overpriced, b.CPU.Used))
 		b.CPU.Overpriced = boolean(busy) * max(0, b.Usage[CPU]-b.Attributed-b.Background-measured)
+	}
+}
+
+// anchorAtLimit takes the CPU at which a broker keeps its clients waiting for its current reading. The mean of its
+// readings takes longer to rise than its relief may wait.
+func (s *step) anchorAtLimit(broker int, found finding) {
+	if c := &s.brokers[broker].CPU; found.Resource == CPU && found.sampled && c.At != 0 {
+		c.Used, c.AnchoredAt, s.cpu[broker] = found.Value, s.snap.Now, s.cpu[broker].withReadings(true)
 	}
 }
 

@@ -114,6 +114,9 @@ func (s *step) followDelay(p *prices, broker int) {
 		h.FailingAt = s.snap.Now
 	case next.State == load.EpisodeShedding && found.Value > 0:
 		s.tryLimit(broker, found)
+		s.anchorAtLimit(broker, found)
+	case next.State == load.EpisodeVerifying && found.exceeds(h.Limit): // its catch-up is a second test of the limit
+		h.Limit.Value = found.Value
 	}
 	h.Limit = s.limitInForce(broker)
 }
@@ -195,7 +198,7 @@ func (s *step) onlyRelievedWait(broker int) (found bool) {
 }
 
 // waitFollowed reports whether topics that have left a broker in its episode still wait so many ms later, although no
-// probe blames their new owner.
+// probe blames their new owner, and its own topics keep up.
 func (s *step) waitFollowed(broker int, after int64) bool {
 	for i := range s.snap.Brokers {
 		owner := &s.snap.Brokers[i]
@@ -203,7 +206,8 @@ func (s *step) waitFollowed(broker int, after int64) bool {
 			at, left := s.leftInEpisode(w.Bundle, broker)
 			return left && w.At-at >= after && !w.CatchingUp && delay.Wait(w, false) >= delay.Noticeable
 		}
-		if i != broker && !owner.Delay.Evidence.Probed() && slices.ContainsFunc(owner.Waits, waits) {
+		if i != broker && !owner.Delay.Evidence.Probed() && slices.ContainsFunc(owner.Waits, waits) &&
+			s.onlyRelievedWait(i) {
 			return true
 		}
 	}

@@ -108,7 +108,7 @@ func (s *step) average(p *prices) {
 	var predicted, reported Vector
 	for i := range s.brokers {
 		b := &s.brokers[i]
-		if b.Usage[CPU] < noCPU && !AverageTraffic(*b).Idle() { // a broker reports none in its first minute
+		if b.Usage[CPU] < noCPU && !averageTraffic(*b).Idle() { // a broker reports none in its first minute
 			b.Usage[CPU] = s.latest[i].usage[CPU]
 		}
 		for r := range reported {

@@ -118,8 +118,7 @@ func (s *step) tryLimit(broker int, found finding) {
 		return
 	}
 	h.Limit = found.ObservedLimit
-	known, ok := s.h.Limits[id]
-	if ok && found.complete && known.Resource == found.Resource && known.Value < clearly*found.Value {
+	if found.exceeds(s.h.Limits[id]) {
 		s.changeLimits(func(all map[string]load.ObservedLimit) { delete(all, id) })
 	}
 }
@@ -146,9 +145,11 @@ func (s *step) keepLimit(broker int) {
 		life = measuredLife
 	}
 	l.Verified, l.At, l.Until = true, now, now+life.Milliseconds()
-	if h.Last = l; l.Kind == load.LimitMeasured {
+	if l.Kind == load.LimitMeasured {
+		l.Value = max(l.Value, h.Proven[l.Resource])
 		s.changeLimits(func(all map[string]load.ObservedLimit) { all[id] = l })
 	}
+	h.Last = l
 }
 
 // speedIsStated reports whether an operator has set a broker's NIC speed.

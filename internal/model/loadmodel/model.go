@@ -56,12 +56,7 @@ func (m *Model) Overloaded(broker int) bool {
 }
 
 // Load returns the quantity that is balanced, as a fraction of the broker's capacity.
-func (m *Model) Load(broker int) float64 { return m.LoadWith(broker, Traffic{}) }
-
-// LoadWith returns the broker's load if it received more traffic.
-func (m *Model) LoadWith(broker int, more Traffic) float64 {
-	return m.LoadAt(broker, m.accounts[broker].clients.Plus(more))
-}
+func (m *Model) Load(broker int) float64 { return m.LoadAt(broker, m.Traffic(broker)) }
 
 // Utilization returns the weighted usage of a broker's busiest resource, as a fraction.
 func (m *Model) Utilization(broker int) float64 { return m.UtilizationWith(broker, Traffic{}) }

@@ -75,7 +75,7 @@ func (s *step) followMoves(p *prices) {
 		slices.Sort(s.tallies[i].costly)
 		// An adopted history can predate moves, which then show only as bundles that are no longer there.
 		missed := b.MovedAt == 0 && b.CPU.At == 0 && math.Abs(s.attributed(i)-b.Attributed) > notable*b.Limit[CPU]
-		if missed || moved[i].CPU != 0 || moved[i].Bytes() > notable*AverageTraffic(*b).Bytes() && !moved[i].Idle() {
+		if missed || moved[i].CPU != 0 || moved[i].Bytes() > notable*averageTraffic(*b).Bytes() && !moved[i].Idle() {
 			b.MovedAt, b.SettlingSince = snap.Now, cmp.Or(b.SettlingSince, snap.Now)
 		}
 		covered := s.latest[i].ok && heard-b.MovedAt >= 2*interval && !lags(snap, &snap.Brokers[i])

@@ -131,7 +131,7 @@ func storedSums(latest report, h *load.BrokerHistory) nicSums {
 	if h.NIC.Millis > 0 {
 		return nicSums(h.NIC)
 	}
-	return nicSumsOf(h.Usage, AverageTraffic(*h), latest.nic.Millis)
+	return nicSumsOf(h.Usage, averageTraffic(*h), latest.nic.Millis)
 }
 
 // noteNICChange has the restarted sums of a broker stored for other processes, unless its NIC is nearly idle.

@@ -30,7 +30,7 @@ func (m *Model) Observed(broker int) Observation {
 	x, r := m.peak(broker, fixed, t)
 	o := Observation{x, [Resources]event.Resource{event.CPU, event.BandwidthIn, event.BandwidthOut}[r], FromReport,
 		b.LoadHeard}
-	switch memory, kind := m.memoryOf(broker); {
+	switch memory, kind := m.Memory(broker); {
 	case memory > x:
 		o.Utilization, o.Resource = memory, kind
 	case r == CPU && c.At != 0:
@@ -45,6 +45,3 @@ func (m *Model) Observed(broker int) Observation {
 func (m *Model) Unsettled(broker int) bool {
 	return m.snap.History.Brokers[m.snap.Brokers[broker].ID].MovedAt != 0 || m.accounts[broker].changed
 }
-
-// Bottleneck returns the resource that determines a broker's observed utilization.
-func (m *Model) Bottleneck(broker int) event.Resource { return m.Observed(broker).Resource }

@@ -81,7 +81,7 @@ func (s *report) inferBandwidth(nic float64) {
 // averaged returns a report with the history's averages in place of the latest values, and without the CPU that is
 // attributed to bundles or to the host, or that readings refute. quorum is History.WriteQuorum.
 func averaged(s report, h *load.BrokerHistory, quorum float64) report {
-	s.usage, s.traffic, s.nic = h.Usage, AverageTraffic(*h), storedSums(s, h)
+	s.usage, s.traffic, s.nic = h.Usage, averageTraffic(*h), storedSums(s, h)
 	if !s.guessedNIC { // or its capacity is expressed in the same guess
 		s.nic = s.nic.judged(quorum)
 	}
@@ -115,8 +115,8 @@ func residual(usage, cost, costNow float64) float64 {
 	return (usage - cost) * min(1, ratio(costNow, cost))
 }
 
-// AverageTraffic is the traffic that a broker's averaged usage belongs to. It lags moves as that usage does.
-func AverageTraffic(h load.BrokerHistory) Traffic { return trafficFrom(h.Traffic) }
+// averageTraffic is the traffic that a broker's averaged usage belongs to. It lags moves as that usage does.
+func averageTraffic(h load.BrokerHistory) Traffic { return trafficFrom(h.Traffic) }
 
 func meanTraffic(reports []report) Traffic {
 	sum, n := Traffic{}, 0.0

@@ -20,6 +20,11 @@ type finding struct {
 	overstated bool // it is a sampled limit of the link, clearly below the reported one
 }
 
+// exceeds reports whether a complete sample shows clearly more than a limit.
+func (f finding) exceeds(l load.ObservedLimit) bool {
+	return f.complete && l.Value > 0 && l.Resource == f.Resource && l.Value < clearly*f.Value
+}
+
 // limitAt returns the limit that a delayed broker shows by serving some bundles' traffic, and the others' statistics.
 // It is one of the resource that causes the delay, unless that has no weight.
 func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause load.Cause) finding {

@@ -74,7 +74,7 @@ func NewScale(snap *balance.Snapshot) *Scale {
 		if s.cpu[i].AnchoredAt != 0 {
 			s.Fixed[i][CPU] = s.cpu[i].Fixed
 		}
-		s.memory[i], _ = s.memoryOf(i)
+		s.memory[i], _ = s.Memory(i)
 	}
 	return s
 }
@@ -123,9 +123,9 @@ func (s *Scale) readCapacities() {
 	}
 }
 
-// memoryOf returns the weighted utilization of the fuller kind of memory. Like Pulsar, it counts the heap only on
-// Extensible brokers, unless Ballast has weights of its own.
-func (s *Scale) memoryOf(broker int) (float64, event.Resource) {
+// Memory returns the weighted utilization of a broker's fuller kind of memory, as a fraction, and which kind that is.
+// Like Pulsar, it counts the heap only on Extensible brokers, unless Ballast has weights of its own.
+func (s *Scale) Memory(broker int) (float64, event.Resource) {
 	b := &s.snap.Brokers[broker]
 	all, _ := b.Resources()
 	used := func(u event.ResourceUsage, weight float64) float64 {

@@ -3,6 +3,7 @@ package loadmodel
 import (
 	"slices"
 
+	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -27,12 +28,13 @@ func (s *Scale) HostIsBusy(broker int) bool {
 	return s.snap.History.Brokers[s.snap.Brokers[broker].ID].BackgroundSince != 0 && s.Background[broker] > 0
 }
 
-// Understated reports whether a broker was out of a resource when its bundles, including those that have left since,
-// were measured, or if a backlog that has just arrived still waits. Its clients may want more than statistics show.
+// Understated reports whether a broker's clients may want more than statistics show. It was out of a resource when its
+// bundles were measured, including those that have left since, its relief is unverified, or a backlog still waits.
 func (s *Scale) Understated(broker int) bool {
 	b := &s.snap.Brokers[broker]
 	h := s.snap.History.Brokers[b.ID]
-	return h.Throttled || h.CatchUp.Until > s.snap.Now && b.Delay.Wait >= delay.Noticeable
+	return h.Throttled || h.Delay.Limit.Kind == load.LimitCurrent ||
+		h.CatchUp.Until > s.snap.Now && b.Delay.Wait >= delay.Noticeable
 }
 
 // Unexplained returns the part of a broker's utilization that its traffic does not explain, as a fraction, without what

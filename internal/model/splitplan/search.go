@@ -83,7 +83,7 @@ func newSearch(snap *balance.Snapshot, policies *policy.View, trace *plan.Trace)
 func guessed(m *loadmodel.Model, broker int) bool {
 	l := m.ObservedLimit(broker)
 	if l.Kind == load.LimitPresumed {
-		return (l.Resource == loadmodel.CPU) == (m.Bottleneck(broker) == event.CPU)
+		return (l.Resource == loadmodel.CPU) == (m.Observed(broker).Resource == event.CPU)
 	}
 	return l.Kind == load.LimitCurrent && l.Resource == loadmodel.CPU && m.Restricted(broker)
 }
