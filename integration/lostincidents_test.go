@@ -24,16 +24,14 @@ func TestIncidentsOfLostBrokers(t *testing.T) {
 	full(t)
 	for _, manager := range []harness.Manager{harness.Extensible, harness.Modular} {
 		t.Run(manager.String(), func(t *testing.T) {
-			r := startLossRig(t, manager)
+			r := startLossRig(t, pulsarDefaults(manager))
 			t.Run("host", r.loseHost)
 			t.Run("all", r.stopAll)
 			t.Run("all-light", func(t *testing.T) { // the first broker to return can carry all bundles
 				r.load.SetLoad(0.25)
 				r.stopAll(t)
 			})
-			advice := addBrokers.FindString(string(r.leader.logFrom(0)))
-			harness.Require(t, "advice to add brokers", advice, "none", advice == "")
-			requireNoLoss(t, r.load)
+			r.finish(t)
 		})
 	}
 }
@@ -41,30 +39,36 @@ func TestIncidentsOfLostBrokers(t *testing.T) {
 type lossRig struct {
 	c            *harness.Cluster
 	ns           string
+	layout       traffic.Layout
 	load         *traffic.Run
 	clients      *clientWatch
 	leader       *program
 	address, dir string // of its API and its recording
 }
 
-func startLossRig(t *testing.T, manager harness.Manager) *lossRig {
+func startLossRig(t *testing.T, o harness.Options) *lossRig {
 	const size, capacity = 8 << 10, 50 // bytes, and the messages per second that fill a NIC
-	o := pulsarDefaults(manager)
 	o.Supervised, o.Conf[sessionKey] = true, "30000"
 	o.Conf["loadBalancerOverrideBrokerNicSpeedGbps"] = fmt.Sprint(capacity * size * 2 * 8 / 1e9)
 	r := &lossRig{c: pool.Fresh(t, o), address: controlplane.FreeAddress(t), dir: surgeDir(t)}
 	r.ns = r.c.CreateNamespace(t, 12)
 	r.c.Place(t, r.ns, r.c.Brokers()...)
-	layout := traffic.MustLayout(t, traffic.Shape{Bundles: r.c.Bundles(t, r.ns), TopicsPerBundle: 4,
+	r.layout = traffic.MustLayout(t, traffic.Shape{Bundles: r.c.Bundles(t, r.ns), TopicsPerBundle: 4,
 		Rate: 0.45 * capacity * float64(len(r.c.Brokers()))})
 	// Without a connection timeout, Go clients can go on dialing the lost host for over four minutes.
-	r.load = traffic.Start(t, r.c.ServiceURL(), layout,
+	r.load = traffic.Start(t, r.c.ServiceURL(), r.layout,
 		traffic.Options{Size: size, Scheduled: true, ConnectionTimeout: recommendedClient.connectionTimeout})
 	r.load.AwaitFlow(t)
 	r.leader = governRecorded(t, r.c, r.dir, r.address, everywhere(r.c)...)
 	r.leader.says(t, "took over", 2*time.Minute)
 	r.clients = watchClients(t, r.load, r.dir)
 	return r
+}
+
+func (r *lossRig) finish(t *testing.T) {
+	advice := addBrokers.FindString(string(r.leader.logFrom(0)))
+	harness.Require(t, "advice to add brokers", advice, "none", advice == "")
+	requireNoLoss(t, r.load)
 }
 
 func (r *lossRig) loseHost(t *testing.T) {

@@ -67,7 +67,8 @@ var measure = []group{
 	{name: "Pulsar 5.0", version: "5.0.1",
 		tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|scaled)$ Compatibility/Extensible`},
 	{name: "Pulsar 4.0", version: "4.0.7", tests: `MoveKeepsAColdDestinationResponsive`},
-	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU CPUSurgesBesidePulsar`},
+	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU CPUSurgesBesidePulsar
+		CPUSurgesBesideAnEarlierRelease`},
 	{name: "CPU recordings", tests: `RecordCPURuns`},
 	{name: "Cost to brokers", tests: `CostOfFasterData CostOfProbing IdleClusterFootprint
 		CostOfWatchingBesideTheLastRelease`},
@@ -98,7 +99,7 @@ var measure = []group{
 		StrandedClientsAreRescued
 		UpgradeAndRollBack`},
 	{name: "Incidents", tests: `IncidentsMatchWhatClientsSaw IncidentsOfLostBrokers`},
-	{name: "Stuck topics", tests: `StuckTopics/^(Modular|Extensible)$ CostOfSweep`},
+	{name: "Stuck topics", tests: `StuckTopics/^(Modular|Extensible)$ CostOfSweep CatchUpOfStuckTopics`},
 	{name: "Look-alikes of stuck topics", tests: `LookAlikes`},
 	{name: "Culprits", tests: `Culprits TopicsOfALargeCluster`},
 	{name: "Crashes that are left to Pulsar", tests: `CrashSettings CrashSettingsOfExtensibleLeaders`},
