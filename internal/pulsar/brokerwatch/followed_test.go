@@ -28,3 +28,16 @@ func TestOnlyASurgeReplacesAFollowedTopicWhileClientsWait(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyTopicsThatHaveArrivedAreSampledUnlisted(t *testing.T) {
+	in := func(bundle string, gone bool) *topic {
+		return &topic{ActiveTopic: cluster.ActiveTopic{Bundle: bundle}, answered: true, gone: gone}
+	}
+	w := new(watch)
+	w.bundles = map[string]bool{"listed": true, "arrived": true}
+	w.followed = []*topic{in("arrived", false), in("arrived", true), in("listed", false), in("left", false)}
+	w.active = []*topic{in("listed", false)}
+	if got := w.arrivals(); len(got) != 1 || got[0] != w.followed[0] {
+		t.Errorf("%d topics count as arrivals, want only the first", len(got))
+	}
+}

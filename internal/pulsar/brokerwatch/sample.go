@@ -42,7 +42,7 @@ func (w *watch) beginSampling(ctx context.Context, in input) {
 func (w *watch) sample(ctx context.Context, in input) {
 	e, from := w.sampling, w.sampling.sample.At
 	if !in.inRelief {
-		w.budget.charge(&w.allowance, cpuCost+readCost(w.chosen...))
+		w.budget.charge(&w.allowance, cpuCost+readCost(w.chosen...)+readCost(w.arrivals()...))
 	}
 	rates, admitted := w.measure(ctx, in)
 	if !admitted {
@@ -102,7 +102,8 @@ func (w *watch) measure(ctx context.Context, in input) (map[*topic]cluster.Rates
 // arrivals returns the followed topics of the bundles that the broker's statistics do not list yet.
 func (w *watch) arrivals() []*topic {
 	return slices.DeleteFunc(slices.Clone(w.followed), func(t *topic) bool {
-		return !t.answered || slices.ContainsFunc(w.active, func(listed *topic) bool { return listed.Bundle == t.Bundle })
+		listed := func(other *topic) bool { return other.Bundle == t.Bundle }
+		return !t.answered || t.gone || w.hasLeft(t) || slices.ContainsFunc(w.active, listed)
 	})
 }
 
