@@ -195,10 +195,10 @@ func (r *run) wasReleased(bundle string) (released bool) {
 func (r *run) noteRequest(instance string, sent time.Duration, what action, bundle, source, destination string) {
 	r.record(func(t *trace) {
 		x, planned := r.inFlight[instance+" "+bundle]
-		if !planned {
-			x.begun = t.rescueBegun(instance, what, bundle, sent)
-		}
 		x.at, x.instance, x.action, x.bundle, x.destination = now(), instance, what, bundle, destination
+		if !planned {
+			x.begun = t.rescueBegun(x, sent)
+		}
 		x.source, x.released = cmp.Or(source, x.source), source == ""
 		if t.requests = append(t.requests, x); planned {
 			r.inFlight[instance+" "+bundle] = x

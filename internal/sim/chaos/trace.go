@@ -66,14 +66,19 @@ type request struct {
 }
 
 // rescueBegun returns when the rescue began to which a request without a reason belongs. One whose source does not
-// release the bundle in time ends with a reassignment.
-func (t *trace) rescueBegun(instance string, what action, bundle string, sent time.Duration) time.Duration {
-	const longestRescue = 15 * time.Second
+// release the bundle in time ends with a reassignment, and one that Pulsar hands back with an unload to any broker.
+func (t *trace) rescueBegun(x request, sent time.Duration) time.Duration {
+	var longest time.Duration
+	if x.action == reassign {
+		longest = 15 * time.Second
+	} else if x.action == unload && x.destination == "" && t.Cluster.Manager == Extensible {
+		longest = 2 * time.Minute
+	}
 	for _, r := range slices.Backward(t.requests) {
-		if what != reassign || sent-r.at > longestRescue {
+		if longest == 0 || sent-r.at > longest {
 			break
 		}
-		if r.instance == instance && r.bundle == bundle && r.action == unload && r.why.IsZero() {
+		if r.instance == x.instance && r.bundle == x.bundle && r.action == unload && r.why.IsZero() {
 			return r.begun
 		}
 	}

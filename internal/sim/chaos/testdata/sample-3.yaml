@@ -1,2 +1,2 @@
 seed: 3
-breaks: [Truthful/full]
+breaks: [Truthful/full, Calm/moves]
