@@ -43,10 +43,11 @@ func (l *Load) Delays() (out []Delayed) {
 	return out
 }
 
-// ApplicationDelays returns a finding for each broker with topics that wait for a reason of their own.
+// ApplicationDelays returns a finding for each broker with topics that wait for a reason of their own. A saturated
+// broker can be the reason for any wait.
 func (l *Load) ApplicationDelays() (out []plan.LeftOut) {
 	for i := range l.snap.Brokers {
-		if _, why := delay.Applications(&l.snap.Brokers[i]); !why.IsZero() {
+		if _, why := delay.Applications(&l.snap.Brokers[i]); !why.IsZero() && !l.model.Saturated(i) {
 			out = append(out, plan.LeftOut{Broker: l.snap.Brokers[i].ID, Why: why})
 		}
 	}
@@ -116,12 +117,23 @@ func (l *Load) fullStatement() statement {
 	if !loadmodel.Full(l.snap) || why.IsZero() {
 		return statement{}
 	}
-	s := statement{state: "The cluster is full: traffic has grown beyond what its brokers can serve.",
+	s := statement{state: "The cluster is full: its brokers cannot serve all the traffic.",
 		next: sentence(l.fix(l.model.Shortage(-1))), why: []string{sentence(l.full(why))}}
 	if worst := delay.Worst(l.snap); worst >= 0 {
 		return s.blaming(l.culprit(worst))
 	}
 	return s
+}
+
+// sharedRemedy says what to do when most brokers are blamed for a delay.
+func (l *Load) sharedRemedy(cause load.Cause) string {
+	if short := l.model.Shortage(-1); short.Missing > 0 {
+		return "Moves would not help, so " + l.fix(short) + "."
+	}
+	if cause == load.CauseCPU {
+		return "Most brokers lack CPU, so check their traffic and their hosts."
+	}
+	return "Most brokers are delayed, so check BookKeeper, the network and the traffic."
 }
 
 // delayStatement names the broker whose clients wait longest, and counts the others.
@@ -135,13 +147,10 @@ func (l *Load) delayStatement() statement {
 	relief := delay.ReliefOf(l.snap, i)
 	cause, next := delayCauses[worst.Cause], delaySteps[relief]
 	switch {
-	case worst.Why.Code == delay.Shared.ID && worst.Cause == load.CauseCPU:
-		cause, next = "", "Moves would not help, because most brokers lack CPU; check their hosts."
+	case worst.Why.Code == delay.Shared.ID && worst.Cause.OfBroker():
+		cause, next = "", l.sharedRemedy(worst.Cause)
 	case worst.Why.Code == delay.Shared.ID:
 		next = "Moves would not help, so check BookKeeper and the network."
-		if worst.Cause.OfBroker() {
-			cause = ""
-		}
 	case delay.HistoryOf(l.snap, i).Episode.State == load.EpisodeReceiving:
 		cause, next = "", "It is working off the backlog of its new bundles."
 	case relief == load.ReliefFailing:
@@ -174,7 +183,7 @@ func (l *Load) delayOf(broker int) *loadreport.Delay {
 		out.Wait, out.Shared = d.Wait, delay.Reason(l.snap, broker).Code == delay.Shared.ID
 		out.Cause, out.Evidence = delay.CauseOf(l.snap, broker), d.Evidence
 	}
-	if topics, why := delay.Applications(&l.snap.Brokers[broker]); len(topics) > 0 {
+	if topics, why := delay.Applications(&l.snap.Brokers[broker]); len(topics) > 0 && !l.model.Saturated(broker) {
 		out.Cause, out.Topics, out.Text = load.CauseApplication, topics, l.names.In(why.Readable())+"."
 	}
 	return out

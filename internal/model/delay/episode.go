@@ -58,7 +58,8 @@ type Facts struct {
 //
 //	none -> measuring -> shedding <-> verifying -> none     the broker is at its capacity
 //	none -> measuring -> evacuating -> recovering -> none   it is starved
-//	none -> held -> recovering -> none                      storage, an application or an unknown cause
+//	none -> held -> recovering -> none                      the storage is slow
+//	none -> held -> none                                    an application or an unknown cause
 //	none -> receiving -> none                               it is the destination of a relief
 //
 // A state ends at its deadline at the latest. The broker is then judged as if it had no episode.

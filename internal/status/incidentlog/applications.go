@@ -3,17 +3,20 @@ package incidentlog
 import (
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/incident"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // applications returns a sign for each namespace and broker with topics that wait for a reason of their own. Once a
 // namespace has an incident, its topics count until they have caught up, whatever else delays their broker.
 func (t *Tracker) applications(snap *balance.Snapshot) (all []sign) {
+	scale := sync.OnceValue(func() *loadmodel.Scale { return loadmodel.NewScale(snap) })
 	for i := range snap.Brokers {
 		waits := map[string][]load.TopicWait{}
 		for _, w := range snap.Brokers[i].Waits {
@@ -22,10 +25,11 @@ func (t *Tracker) applications(snap *balance.Snapshot) (all []sign) {
 		for _, namespace := range slices.Sorted(maps.Keys(waits)) {
 			b := snap.Brokers[i]
 			b.Waits = waits[namespace]
-			if slices.ContainsFunc(t.open, func(x *tracked) bool { return x.Namespace == namespace && x.End == 0 }) {
+			known := slices.ContainsFunc(t.open, func(x *tracked) bool { return x.Namespace == namespace && x.End == 0 })
+			if known {
 				b.Delay.Cause = load.CauseApplication
 			}
-			if topics, why := delay.Applications(&b); len(topics) > 0 {
+			if topics, why := delay.Applications(&b); len(topics) > 0 && (known || !scale().Saturated(i)) {
 				all = append(all, sign{kind: incident.Application, broker: b.ID, since: snap.Now,
 					cause: incident.Cause(load.CauseApplication), detail: t.names.In(why.Readable()),
 					namespace: namespace, lag: lagsOf(&b)[namespace]})
