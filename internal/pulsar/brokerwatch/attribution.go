@@ -17,6 +17,9 @@ import (
 // attributedAtOnce is how many troubled brokers are listed once per statistics interval. More are listed less often.
 const attributedAtOnce = 5
 
+// slowestReturn is how long the clients of a lost broker can take to reach its bundles' new owners.
+const slowestReturn = 90 * time.Second
+
 // trouble is why a broker's traffic is attributed. The zero value is a calm broker.
 type trouble struct {
 	measure culprit.TrafficMeasure
@@ -118,8 +121,24 @@ func (w *watch) takeTopics(ctx context.Context, in input, troubled bool) {
 	case troubled:
 		w.topics, w.topicsAt = listed, at
 	case !at.Before(w.movedAt) && !at.Before(w.completeAt): // it has the topics of all bundles that the broker owns now
-		w.baselines.Add(culprit.NewBaseline(w.owned(listed), slices.Collect(maps.Keys(w.bundles)), at), in.interval)
+		w.baselines.Add(w.baseline(listed, at, in), in.interval)
 	}
+}
+
+// baseline returns that of a calm list. After an arrival it leaves out the silent bundles, because the clients of a
+// lost broker return late, and their traffic would then seem to grow from nothing.
+func (w *watch) baseline(listed []cluster.ActiveTopic, at time.Time, in input) *culprit.Baseline {
+	listed, bundles := w.owned(listed), w.bundles
+	if at.Sub(w.arrivedAt) < slowestReturn+in.interval {
+		bundles = map[string]bool{}
+		for _, t := range listed {
+			if bytes(t.Rates) > 0 {
+				bundles[t.Bundle] = true
+			}
+		}
+		listed = slices.DeleteFunc(listed, func(t cluster.ActiveTopic) bool { return !bundles[t.Bundle] })
+	}
+	return culprit.NewBaseline(listed, slices.Collect(maps.Keys(bundles)), at)
 }
 
 // owned returns the topics of the bundles that the broker still has.

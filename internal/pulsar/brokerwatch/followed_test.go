@@ -7,6 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 )
 
@@ -39,5 +40,23 @@ func TestOnlyTopicsThatHaveArrivedAreSampledUnlisted(t *testing.T) {
 	w.active = []*topic{in("listed", false)}
 	if got := w.arrivals(); len(got) != 1 || got[0] != w.followed[0] {
 		t.Errorf("%d topics count as arrivals, want only the first", len(got))
+	}
+}
+
+func TestLateClientsOfAnArrivedBundleAreNoGrowth(t *testing.T) {
+	now, in := time.Unix(1e9, 0), input{interval: time.Minute}
+	listed := func(namespace string, rate float64) cluster.ActiveTopic {
+		return cluster.ActiveTopic{Topic: "persistent://" + namespace + "/t", Bundle: namespace + "/0x00000000_0xffffffff",
+			Rates: cluster.Rates{rate, rate, rate / 1000}}
+	}
+	own, other := listed("t/own", 1e5), listed("t/other", 9e5)
+	for age, arrived := range map[time.Duration]bool{time.Minute: true, time.Hour: false} {
+		w := new(watch)
+		w.bundles, w.arrivedAt = map[string]bool{own.Bundle: true, other.Bundle: true}, now.Add(-age)
+		r := culprit.Readings{Listed: []cluster.ActiveTopic{own, other}, ListedAt: now.Add(time.Hour), Current: true,
+			Interval: in.interval, Baseline: w.baseline([]cluster.ActiveTopic{own}, now, in)}
+		if a := culprit.Explain(&r, culprit.MeasureBytesIn); (a.Arrived > 0) != arrived {
+			t.Errorf("with a baseline from %v after the last arrival, the attribution is %+v", age, a)
+		}
 	}
 }

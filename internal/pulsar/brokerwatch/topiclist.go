@@ -70,6 +70,7 @@ type topicList struct {
 	namespaces map[string][]string // the same bundles, by namespace
 	movedAt    time.Time           // when they last changed
 	shedAt     time.Time           // when one last left
+	arrivedAt  time.Time           // when one last arrived, even before the watch began
 	active     []*topic            // in the last list, busiest first
 	// candidates are the busiest of each bundle. Those of a bundle that has arrived since are from its last owner's list.
 	candidates []*topic
@@ -89,6 +90,9 @@ func (w *watch) followBundles(snap *balance.Snapshot, b *balance.Broker, in inpu
 		if x := &snap.Bundles[i]; x.Owner == b.ID && x.Heading == "" && event.IsOrdinary(x.Name) {
 			if held = append(held, x.Name); !w.bundles[x.Name] {
 				gained = append(gained, x.Name)
+			}
+			if since := time.UnixMilli(x.OwnerSince); since.After(w.arrivedAt) {
+				w.arrivedAt = since
 			}
 		}
 	}
