@@ -9,42 +9,42 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// adoptedLimits are the brokers' capacities in another process's history, by broker id. An estimate shows only
+// adoptedCapacities are the brokers' capacities in another process's history, by broker id. An estimate shows only
 // utilization, so without them a process that has heard no broker yet would take unequal brokers for equal ones.
-type adoptedLimits map[string]Vector
+type adoptedCapacities map[string]Vector
 
-func limitsOf(h *load.History) adoptedLimits {
-	limits := adoptedLimits{}
+func capacitiesOf(h *load.History) adoptedCapacities {
+	adopted := adoptedCapacities{}
 	for id, b := range h.Brokers {
-		limits[id] = b.Limit
+		adopted[id] = b.Limit
 	}
-	return limits
+	return adopted
 }
 
-// apply converts copies of the estimates to the adopted limits, keeping each utilization. A broker that has joined
-// since gets the median. It forgets the limits of brokers that publish their own, or have left.
-func (limits adoptedLimits) apply(snap *balance.Snapshot) {
-	if len(limits) == 0 {
+// apply converts copies of the estimates to the adopted capacities, keeping each utilization. A broker that has joined
+// since gets the median. It forgets the capacities of brokers that publish their own, or have left.
+func (adopted adoptedCapacities) apply(snap *balance.Snapshot) {
+	if len(adopted) == 0 {
 		return
 	}
-	maps.DeleteFunc(limits, func(id string, _ Vector) bool { return len(snap.Brokers) > 0 && snap.BrokerIndex(id) < 0 })
+	maps.DeleteFunc(adopted, func(id string, _ Vector) bool { return len(snap.Brokers) > 0 && snap.BrokerIndex(id) < 0 })
 	snap.Brokers, snap.Load = slices.Clone(snap.Brokers), slices.Clone(snap.Load)
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
 		if !b.Estimated || b.Load == nil {
 			if _, ok := b.Resources(); ok {
-				delete(limits, b.ID)
+				delete(adopted, b.ID)
 			}
 			continue
 		}
 		d := *b.Load
 		for r, u := range [Resources]*event.ResourceUsage{&d.CPU, &d.BandwidthIn, &d.BandwidthOut} {
-			limit := limits[b.ID][r]
-			if limit == 0 && u.Limit == percentOnly {
-				limit = limits.median(r)
+			capacity := adopted[b.ID][r]
+			if capacity == 0 && u.Limit == percentOnly {
+				capacity = adopted.median(r)
 			}
-			if limit > 0 && u.Limit > 0 {
-				*u = event.ResourceUsage{Usage: u.Usage * limit / u.Limit, Limit: limit}
+			if capacity > 0 && u.Limit > 0 {
+				*u = event.ResourceUsage{Usage: u.Usage * capacity / u.Limit, Limit: capacity}
 			}
 		}
 		b.Load = &d
@@ -54,10 +54,10 @@ func (limits adoptedLimits) apply(snap *balance.Snapshot) {
 	}
 }
 
-func (limits adoptedLimits) median(resource int) float64 {
+func (adopted adoptedCapacities) median(resource int) float64 {
 	var all []float64
-	for _, limit := range limits {
-		all = append(all, limit[resource])
+	for _, capacity := range adopted {
+		all = append(all, capacity[resource])
 	}
 	return median(all, 0)
 }

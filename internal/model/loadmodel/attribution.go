@@ -266,24 +266,24 @@ func (s *step) keepBack(broker int, suspects []suspect, stayed float64) {
 
 // settle records the result of distribute, without what has become too small to matter.
 func (s *step) settle(broker int, suspects []suspect, host float64) {
-	b, limit, total := &s.brokers[broker], s.latest[broker].capacity[CPU], 0.0
+	b, capacity, total := &s.brokers[broker], s.latest[broker].capacity[CPU], 0.0
 	for _, x := range suspects {
 		total += math.Abs(x.CPU)
 	}
 	tracked := &s.tallies[broker].costly
 	*tracked = (*tracked)[:0]
 	for _, x := range suspects {
-		if x.CPU *= boolean(total+b.Background-host >= noiseCPU*limit && significant(math.Abs(x.CPU)) > 0); x.CPU != 0 {
+		if x.CPU *= boolean(total+b.Background-host >= noiseCPU*capacity && significant(math.Abs(x.CPU)) > 0); x.CPU != 0 {
 			*tracked = append(*tracked, x.bundle)
 		}
 		s.setBundle(s.snap.Bundles[x.bundle].Name, load.BundleHistory{CPU: x.CPU, Followed: x.Followed || x.Moved})
 	}
-	busyHost := host >= excessMin*limit && (b.MovedAt == 0 || b.BackgroundSince != 0)
+	busyHost := host >= excessMin*capacity && (b.MovedAt == 0 || b.BackgroundSince != 0)
 	if !s.cpu[broker].anchored() { // the CPU has outlasted every suspect, and the averages must restart from this report
 		busyHost = len(*tracked) == 0 && !s.first && s.snap.Now-s.snap.Brokers[broker].StartedAt > warmUp
 		s.restart[broker] = true
 	}
-	if b.Background *= boolean(b.Background >= noiseCPU*limit); b.Background == 0 || !busyHost {
+	if b.Background *= boolean(b.Background >= noiseCPU*capacity); b.Background == 0 || !busyHost {
 		b.BackgroundSince = 0
 	} else if b.BackgroundSince == 0 {
 		b.BackgroundSince = s.snap.Now

@@ -125,7 +125,7 @@ func (s *step) calibrate(broker int, process float64) bool {
 		}
 		b.Background = max(0, b.Background-max(0, c.Host-host))
 		c.Host, c.Unit = host, 1
-	case reported > c.Host && significant(low) > 0 && (c.Unit > 0 || b.MovedAt == 0): // its limit is a guess
+	case reported > c.Host && significant(low) > 0 && (c.Unit > 0 || b.MovedAt == 0): // its capacity is a guess
 		c.Unit = clamp(c.Unit, (reported-c.Host)/high, (reported-c.Host)/low)
 	}
 	return x.ok && c.Unit > 0

@@ -41,7 +41,7 @@
 //  2. Catch-up: whose traffic is not its clients' demand (catchup.go).
 //  3. Statistics: which are credible and cover no catch-up. Others leave the demand as it was (readings.go).
 //  4. Samples: they show a surge sooner than statistics do (surge.go), against the latest CPU readings (cpu.go).
-//  5. Fullness: whether most brokers have been outgrown, which explains their delays (full.go).
+//  5. Fullness: whether most brokers cannot follow their demand, which explains their delays (full.go).
 //  6. Delays: the demand and the backlog of waiting clients (demand.go), then the episode, and then the limit.
 //  7. Prices: only now is it known which traffic the usage belongs to, so the averages learn from it for the next time.
 //
@@ -84,5 +84,6 @@
 //     95s.
 //   - A bundle that surges to most of a broker's CPU can be underestimated and moved whole. In simulation, that
 //     overloaded its destination for 10s to 35s, until other bundles had left it.
+//   - Light traffic has a bounded CPU price. Where it costs more, the first plans underestimate what they move.
 //   - The demand of a bundle that surges on a full link is unknown, so its move can overload the destination too.
 package loadmodel

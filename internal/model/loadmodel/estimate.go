@@ -60,7 +60,7 @@ func (s *Scale) bend(broker int, t Traffic) float64 {
 }
 
 // WithinStep reports whether traffic can move before its brokers are measured again. source and destination are their
-// traffic with all earlier moves. The limit applies only to CPU that traffic does not explain: the source sheds a part
+// traffic with all earlier moves. The bound applies only to CPU that traffic does not explain: the source sheds a part
 // of it, and the destination stays below the overload threshold at its high estimate. A bundle that costs less than its
 // traffic only has to fit at the expected one. So does the first on an ordinary or a larger destination.
 func (s *Scale) WithinStep(from, to int, source, destination, moving Traffic) bool {

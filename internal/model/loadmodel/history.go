@@ -17,10 +17,10 @@ const (
 	saturation = 0.95
 )
 
-// followLimits starts the averages of new brokers, of those whose limits have changed, and of all after a time without
-// observations. An estimate shows only utilization, so everything that was learned from it is converted to the new
-// limits.
-func (s *step) followLimits() {
+// followCapacities starts the averages of new brokers, of those whose capacities have changed, and of all after a time
+// without observations. An estimate shows only utilization, so everything that was learned from it is converted to the
+// new capacities.
+func (s *step) followCapacities() {
 	factors := make([]float64, len(s.brokers))
 	for i := range s.brokers {
 		b, x := &s.brokers[i], &s.latest[i]
@@ -155,7 +155,7 @@ func (s *step) usageBelowCost(p *prices, broker int) bool {
 // findSurplus keeps the averages from hiding an overload that a broker reports, unless that can be a catch-up. It also
 // notes which brokers are throttled.
 func (s *step) findSurplus() {
-	weights, limit := weightsOf(s.snap, s.h.Weights), overloadThreshold(s.snap)
+	weights, threshold := weightsOf(s.snap, s.h.Weights), overloadThreshold(s.snap)
 	p := s.fitPrices()
 	for i := range s.brokers {
 		b, x := &s.brokers[i], &s.latest[i]
@@ -163,7 +163,7 @@ func (s *step) findSurplus() {
 		for r, weight := range (Vector{weights.CPU, weights.BandwidthIn, weights.BandwidthOut}) {
 			b.Throttled = b.Throttled || weight > 0 && x.capacity[r] > 0 && x.usage[r] >= saturation*x.capacity[r]
 			usage := x.usage[r] - b.Shed[r]
-			if !x.ok || !(weight*usage > limit*s.capacity(i)[r]) {
+			if !x.ok || !(weight*usage > threshold*s.capacity(i)[r]) {
 				continue
 			}
 			if !s.distorted(i) || s.outgrown(i) {

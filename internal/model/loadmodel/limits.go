@@ -36,17 +36,17 @@ const (
 	unknownNIC = 10e6
 )
 
-// limited returns a broker's reported limits with an observed one in their place. A limit of 0 is unknown.
+// limited returns a broker's reported capacities, lowered to an observed limit. A capacity of 0 is unknown.
 func limited(reported Vector, l load.ObservedLimit) Vector {
-	for r, limit := range reported {
+	for r, capacity := range reported {
 		if l.Value > 0 && (r == CPU) == (l.Resource == CPU) {
-			reported[r] = min(cmp.Or(limit, l.Value), l.Value)
+			reported[r] = min(cmp.Or(capacity, l.Value), l.Value)
 		}
 	}
 	return reported
 }
 
-// capacity returns a broker's limits, as far as they are known.
+// capacity returns a broker's capacities, lowered to its limit.
 func (s *step) capacity(broker int) Vector {
 	return limited(s.latest[broker].capacity, s.brokers[broker].Delay.Limit)
 }

@@ -69,13 +69,13 @@ func (n nicSums) judged(quorum float64) nicSums {
 
 // rescaleNIC follows a change of a broker's NIC speed. An estimate shows only utilization, so its sums are converted.
 // Others start again.
-func rescaleNIC(b *load.BrokerHistory, limit Vector) {
+func rescaleNIC(b *load.BrokerHistory, capacity Vector) {
 	for r := BandwidthIn; r <= BandwidthOut; r++ {
 		switch {
-		case b.Limit[r] == limit[r]:
+		case b.Limit[r] == capacity[r]:
 			continue
 		case b.Estimated && b.Limit[r] > 0:
-			b.NIC.Usage[r-BandwidthIn] *= limit[r] / b.Limit[r]
+			b.NIC.Usage[r-BandwidthIn] *= capacity[r] / b.Limit[r]
 		default:
 			b.NIC = load.NICSums{}
 		}

@@ -9,7 +9,7 @@ import (
 
 const (
 	// Light traffic costs at most this much CPU: a core handles at least 5,000 messages or 10 MB a second. Usage beyond
-	// that comes from the JVM or other processes on the host, and does not move with a bundle. The limit fades once
+	// that comes from the JVM or other processes on the host, and does not move with a bundle. The bound fades once
 	// traffic can fill a core, where underestimating its cost would be unsafe.
 	oneCore          = 100.0
 	maxCPUPerMessage = oneCore / 5000

@@ -90,9 +90,9 @@ func (x *Machine) Memory() float64 { return x.scale.memory[x.Like] }
 // Utilization returns the higher of Usage and Memory.
 func (x *Machine) Utilization(clients Traffic) float64 { return max(x.Usage(clients), x.Memory()) }
 
-// Room returns the multiple of the traffic at which Usage reaches a limit; +Inf if the traffic costs nothing.
-func (x *Machine) Room(clients Traffic, limit float64) float64 {
-	return x.scale.fit(x.Like, x.base, x.scale.Cost(clients), limit)
+// Room returns the multiple of the traffic at which Usage reaches a level; +Inf if the traffic costs nothing.
+func (x *Machine) Room(clients Traffic, level float64) float64 {
+	return x.scale.fit(x.Like, x.base, x.scale.Cost(clients), level)
 }
 
 // Report is for strategies that read load reports. It writes into d what the broker would report after carrying the

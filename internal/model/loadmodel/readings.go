@@ -212,10 +212,10 @@ func (s *step) showsGrowth(b *balance.Bundle, owner int) bool {
 // omitted reports whether a blank bundle has only dropped out of its broker's statistics, as it can after a move. Its
 // earlier traffic then still counts, unless the broker's totals show that it is gone.
 func (s *step) omitted(b *balance.Bundle, owner int, last Reading) bool {
-	sum, limit := s.tallies[owner].sum, 2*SettlingTime(s.snap.Settings)
+	sum, longest := s.tallies[owner].sum, 2*SettlingTime(s.snap.Settings)
 	gap, had := s.latest[owner].traffic.Bytes()-sum, last.Traffic.Bytes()
 	return gap > sum/10+systemAllowance.Bytes() ||
-		had > 0 && s.snap.Now-last.At <= limit && (gap > had/2 || s.snap.Now-b.OwnerSince < limit)
+		had > 0 && s.snap.Now-last.At <= longest && (gap > had/2 || s.snap.Now-b.OwnerSince < longest)
 }
 
 // estimate gives each of the bundles an equal part of the traffic and topics that its broker reports beyond the

@@ -104,7 +104,7 @@ func reconcile(before, snap *balance.Snapshot, o options) *load.History {
 	for i := range snap.Brokers {
 		s.brokers[i] = s.past.Brokers[snap.Brokers[i].ID]
 	}
-	s.followLimits()
+	s.followCapacities()
 	s.followSplits()
 	p := s.fitPrices()
 	s.followMoves(&p)

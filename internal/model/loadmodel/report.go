@@ -51,7 +51,7 @@ func reportsOf(snap *balance.Snapshot) []report {
 // noCPU is the percent of one core below which a broker has not measured yet: its first figure is a mean since 1970.
 const noCPU = 0.01
 
-// percentOnly is the limit of a resource whose usage was estimated from a percentage.
+// percentOnly is the capacity of a resource whose usage was estimated from a percentage.
 const percentOnly = 100
 
 // impliedNIC returns the kbit/s that make the percentages of estimated brokers match their inbound traffic. It is one

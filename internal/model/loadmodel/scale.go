@@ -24,7 +24,7 @@ type Vector [Resources]float64
 type Scale struct {
 	prices
 
-	Capacity   []Vector  // always positive: an unknown or absurd limit is replaced by the median
+	Capacity   []Vector  // always positive: an unknown or absurd one is replaced by the median
 	Weight     Vector    // 0 for a resource that is switched off or that no broker reports
 	Fixed      []Vector  // usage that no bundle accounts for; can be negative
 	Background []float64 // the part of fixed CPU that is attributed to the host; balancing makes up for it
@@ -98,22 +98,22 @@ func weightsOf(snap *balance.Snapshot, own *load.Weights) load.Weights {
 
 func (s *Scale) readCapacities() {
 	const absurd = 1000 // times the median
-	limits := make([]float64, 0, len(s.latest))
+	reported := make([]float64, 0, len(s.latest))
 	for r, weight := range (Vector{s.weights.CPU, s.weights.BandwidthIn, s.weights.BandwidthOut}) {
-		limits = limits[:0]
+		reported = reported[:0]
 		for i := range s.latest {
-			if limit := s.latest[i].capacity[r]; limit > 0 {
-				limits = append(limits, limit)
+			if x := s.latest[i].capacity[r]; x > 0 {
+				reported = append(reported, x)
 			}
 		}
-		if len(limits) > 0 && valid(weight) {
+		if len(reported) > 0 && valid(weight) {
 			s.Weight[r] = weight
 		}
-		usual := median(limits, 100)
+		usual := median(reported, 100)
 		for i := range s.latest {
 			s.Capacity[i][r] = usual
-			if limit := s.latest[i].capacity[r]; limit > usual/absurd && limit < usual*absurd {
-				s.Capacity[i][r] = limit
+			if x := s.latest[i].capacity[r]; x > usual/absurd && x < usual*absurd {
+				s.Capacity[i][r] = x
 			}
 		}
 	}
@@ -157,8 +157,8 @@ func (s *Scale) Throttles(broker int) bool {
 }
 
 func (s *Scale) saturatedAt(broker int, usage Vector) bool {
-	for r, limit := range s.latest[broker].capacity {
-		if limit > 0 && usage[r] >= saturation*limit {
+	for r, capacity := range s.latest[broker].capacity {
+		if capacity > 0 && usage[r] >= saturation*capacity {
 			return true
 		}
 	}

@@ -22,7 +22,7 @@ type Tracker struct {
 
 	mu       sync.Mutex
 	before   *balance.Snapshot
-	limits   adoptedLimits
+	adopted  adoptedCapacities
 	outageAt int64
 }
 
@@ -36,7 +36,7 @@ func (o overrides) of(broker string) load.Capacity {
 	return o["*"]
 }
 
-// NewTracker returns a tracker that overrides reported limits with capacities, keyed by broker id or "*".
+// NewTracker returns a tracker that overrides the reported capacities, keyed by broker id or "*".
 func NewTracker(own *settings.Ballast, capacities map[string]load.Capacity) *Tracker {
 	t := &Tracker{capacities: capacities}
 	if own != nil && own.BallastLoadSource == "derived" {
@@ -53,7 +53,7 @@ func NewTracker(own *settings.Ballast, capacities map[string]load.Capacity) *Tra
 func (t *Tracker) Observe(snap *balance.Snapshot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.limits.apply(snap)
+	t.adopted.apply(snap)
 	t.override(snap)
 	o := options{halfLife: defaultHalfLife, delays: t.Delays, capacities: t.capacities, outageAt: t.outageAt}
 	if t.weights != nil {
@@ -83,10 +83,10 @@ func (t *Tracker) Adopt(h *load.History) {
 		before, adopted.Readings = *t.before, t.before.History.Readings
 	}
 	before.History, t.before = &adopted, &before
-	t.limits = limitsOf(h)
+	t.adopted = capacitiesOf(h)
 }
 
-// override rewrites the limits in copies of the reports, so that every reader sees the same capacity.
+// override rewrites the capacities in copies of the reports, so that every reader sees the same.
 func (t *Tracker) override(snap *balance.Snapshot) {
 	if len(t.capacities) == 0 {
 		return
@@ -98,12 +98,12 @@ func (t *Tracker) override(snap *balance.Snapshot) {
 		c := t.capacities.of(b.ID)
 		if b.Local != nil {
 			d := *b.Local
-			setLimits(c, &d.CPU, &d.Memory, &d.DirectMemory, &d.BandwidthIn, &d.BandwidthOut)
+			setCapacities(c, &d.CPU, &d.Memory, &d.DirectMemory, &d.BandwidthIn, &d.BandwidthOut)
 			b.Local = &d
 		}
 		if b.Report != nil && b.Report.SystemResourceUsage != nil {
 			report, u := *b.Report, *b.Report.SystemResourceUsage
-			setLimits(c, &u.CPU, &u.Memory, &u.DirectMemory, &u.BandwidthIn, &u.BandwidthOut)
+			setCapacities(c, &u.CPU, &u.Memory, &u.DirectMemory, &u.BandwidthIn, &u.BandwidthOut)
 			b.Report, report.SystemResourceUsage = &report, &u
 		}
 		if b.Load != nil {
@@ -115,12 +115,12 @@ func (t *Tracker) override(snap *balance.Snapshot) {
 	}
 }
 
-// overrideLoadData also rescales the figures that the broker computed from its own limits.
+// overrideLoadData also rescales the figures that the broker computed from its own capacities.
 func overrideLoadData(b *balance.Broker, c load.Capacity, weights load.Weights) {
 	before, _ := b.Resources()
 	d := *b.Load
-	setLimits(c, &d.CPU, &d.Memory, &d.DirectMemory, &d.BandwidthIn, &d.BandwidthOut)
-	if b.Estimated { // its usage is only known relative to a guessed limit
+	setCapacities(c, &d.CPU, &d.Memory, &d.DirectMemory, &d.BandwidthIn, &d.BandwidthOut)
+	if b.Estimated { // its usage is only known relative to a guessed capacity
 		d.CPU.Usage *= ratio(d.CPU.Limit, before.CPU.Limit)
 		d.Memory.Usage *= ratio(d.Memory.Limit, before.Memory.Limit)
 		d.DirectMemory.Usage *= ratio(d.DirectMemory.Limit, before.DirectMemory.Limit)
@@ -144,11 +144,11 @@ func overrideLoadData(b *balance.Broker, c load.Capacity, weights load.Weights) 
 	d.MaxResourceUsage = load.WeightedMax(after, load.Weights{CPU: 1, DirectMemory: 1, BandwidthIn: 1, BandwidthOut: 1})
 }
 
-// setLimits takes the resources in the order of load.Capacity's fields.
-func setLimits(c load.Capacity, resources ...*event.ResourceUsage) {
-	for i, limit := range [...]float64{c.CPU, c.Memory, c.DirectMemory, c.BandwidthIn, c.BandwidthOut} {
-		if limit > 0 {
-			resources[i].Limit = limit
+// setCapacities takes the resources in the order of load.Capacity's fields.
+func setCapacities(c load.Capacity, resources ...*event.ResourceUsage) {
+	for i, x := range [...]float64{c.CPU, c.Memory, c.DirectMemory, c.BandwidthIn, c.BandwidthOut} {
+		if x > 0 {
+			resources[i].Limit = x
 		}
 	}
 }
