@@ -15,6 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
@@ -148,7 +149,10 @@ func (v *vetter) objection(ctx context.Context, d plan.Decision) plan.Reason {
 		return plan.Reason{}
 	}
 	to := snap.BrokerIndex(d.Destination)
-	if b := &snap.Brokers[to]; b.CurrentHealth().CheckError == "" && !b.Delay.Stalled && !placement.IsSlow(snap, to) {
+	if last := v.probe.Last(); !mayBeSlow && hasStalled(last, d.Destination) { // a slow check outlasts its snapshot
+		return delay.Reason(last, last.BrokerIndex(d.Destination))
+	}
+	if snap.Brokers[to].CurrentHealth().CheckError == "" && !placement.IsSlow(snap, to) {
 		return plan.Reason{} // the guard has judged the rest of its condition
 	}
 	conditions := placement.Assess(snap, loadmodel.NewScale(snap))
@@ -156,4 +160,9 @@ func (v *vetter) objection(ctx context.Context, d plan.Decision) plan.Reason {
 		return conditions.Reason(to)
 	}
 	return plan.Reason{}
+}
+
+func hasStalled(snap *balance.Snapshot, broker string) bool {
+	i := snap.BrokerIndex(broker)
+	return i >= 0 && snap.Brokers[i].Delay.Stalled && delay.Impairs(snap, i)
 }
