@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -43,7 +44,8 @@ func movesInOutage(t *trace) *Violation {
 	return nil
 }
 
-// movesAgainstPolicy: no move breaks isolation. Only a drain and a broker's failure may break anti-affinity.
+// movesAgainstPolicy: no move breaks isolation. Only a drain and a broker's failure may break anti-affinity, and the
+// evacuation of a starved broker if no other could keep the group apart.
 func movesAgainstPolicy(t *trace) *Violation {
 	for _, r := range t.requests {
 		if r.destination == "" {
@@ -59,7 +61,13 @@ func movesAgainstPolicy(t *trace) *Violation {
 			}
 		}
 		meets := t.throughout(t.ownerNotice(), r.begun, hasRival(r.destination)) && !hasRival(r.source)(t.at(r.begun))
-		if meets && !t.ordered(r) && t.at(r.begun).broker(r.source).Running {
+		f := t.at(r.begun)
+		apart := func(b simulate.BrokerTruth) bool {
+			return b.ID != r.source && t.Cluster.pool(b.ID) == t.Cluster.pool(r.bundle) && t.available(f, b) > 0 &&
+				!hasRival(b.ID)(f)
+		}
+		cornered := f.broker(r.source).Starved > 0 && f.delays(r.source) && !slices.ContainsFunc(f.brokers, apart)
+		if meets && !t.ordered(r) && f.broker(r.source).Running && !cornered {
 			return violation(r.at, "%v, which has %s of the same anti-affinity group", r, rival)
 		}
 	}
