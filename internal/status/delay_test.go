@@ -101,3 +101,22 @@ func TestADelayIsNotTheReasonWhyNothingMoves(t *testing.T) {
 		t.Errorf("the reason is %s", why)
 	}
 }
+
+func TestASharedDelayAdvisesWhatItsCauseNeeds(t *testing.T) {
+	for want, c := range map[string]struct {
+		cause load.Cause
+		mb    float64 // of each broker, whose NIC carries 200
+	}{"add 1 broker": {load.CauseLink, 220}, "check BookKeeper": {load.CauseLink, 20}, "hosts": {load.CauseCPU, 20}} {
+		cluster := loadtest.New(80, 80)
+		cluster.NIC = []float64{8e5, 8e5}
+		snap := cluster.Add("t/a", 0, c.mb, 8).Add("t/a", 1, c.mb, 8).Snapshot()
+		for i := range snap.Brokers {
+			snap.Brokers[i].Delay = balance.Delay{State: balance.DelayWaiting, Since: snap.Now - 200_000, Wait: 4000,
+				Cause: c.cause, Shared: true}
+			snap.Brokers[i].Waits = []load.TopicWait{{Write: 4000}, {Write: 4000}}
+		}
+		if got := LoadOf(&engine.Cycle{At: snap.Now, Snapshot: snap}).delayStatement().next; !strings.Contains(got, want) {
+			t.Errorf("with %+v, the next step is %q, want %q", c, got, want)
+		}
+	}
+}

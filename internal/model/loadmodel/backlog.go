@@ -27,26 +27,18 @@ func boundedBacklog(bytes float64, demand Traffic, owner *balance.Broker, bundle
 // lasts if it outlasts a relief at that rate. waiting counts the bundles whose topics wait.
 func (s *step) backlogOf(broker int) (shrinks, lasts bool, waiting int) {
 	b := &s.snap.Brokers[broker]
+	var bytes, served, demand float64
 	for _, i := range b.Bundles {
 		name := s.snap.Bundles[i].Name
+		if x := s.h.Surges[name]; x.AtLeast && x.At > s.snap.Bundles[i].OwnerSince {
+			bytes += x.Backlog
+			served, demand = served+trafficFrom(x.Served).BytesOut, demand+trafficFrom(x.Traffic).BytesOut
+		}
 		if slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Bundle == name && w.Write+w.Delivery > 0 }) {
 			waiting++
 		}
 	}
-	served, demand, bytes := s.sampledInDelay(broker)
-	drained := (served.BytesOut - demand.BytesOut) * reliefTime / 1000
-	return clearly*served.BytesOut > demand.BytesOut, bytes > 0 && bytes > drained, waiting
-}
-
-// sampledInDelay adds up the bundles that were sampled on a broker while its clients waited. backlog is in bytes.
-func (s *step) sampledInDelay(broker int) (served, demand Traffic, backlog float64) {
-	for _, i := range s.snap.Brokers[broker].Bundles {
-		if x := s.h.Surges[s.snap.Bundles[i].Name]; x.AtLeast && x.At > s.snap.Bundles[i].OwnerSince {
-			served, demand = served.Plus(trafficFrom(x.Served)), demand.Plus(trafficFrom(x.Traffic))
-			backlog += x.Backlog
-		}
-	}
-	return served, demand, backlog
+	return clearly*served > demand, bytes > 0 && bytes > (served-demand)*reliefTime/1000, waiting
 }
 
 // Backlog returns the traffic beyond its demand with which a bundle would catch up in the time of a relief. It is none

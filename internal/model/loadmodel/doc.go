@@ -41,7 +41,7 @@
 //  2. Catch-up: whose traffic is not its clients' demand (catchup.go).
 //  3. Statistics: which are credible and cover no catch-up. Others leave the demand as it was (readings.go).
 //  4. Samples: they show a surge sooner than statistics do (surge.go), against the latest CPU readings (cpu.go).
-//  5. Fullness: whether most brokers cannot follow their demand, which explains their delays (full.go).
+//  5. Fullness: whether most brokers have been outgrown, which explains their delays (full.go).
 //  6. Delays: the demand and the backlog of waiting clients (demand.go), then the episode, and then the limit.
 //  7. Prices: only now is it known which traffic the usage belongs to, so the averages learn from it for the next time.
 //

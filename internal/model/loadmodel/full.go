@@ -13,10 +13,10 @@ import (
 // fullLife is how long, in ms, a cluster counts as full while no readings say whether it still is.
 const fullLife = 60_000
 
-// followFullness decides whether the cluster is full, whatever capacity its brokers report. It becomes so when most
-// brokers are blamed for not following traffic that has grown, or that has come from other brokers. Full links also
-// slow down writes and hide from probes, so from then on any wait counts, until the traffic falls.
-func (s *step) followFullness(p *prices) {
+// followFullness decides whether the cluster is full, whatever capacity its brokers report. It becomes so when traffic
+// has grown, and most brokers are blamed for not following it. Full links also slow down writes and hide from probes,
+// so from then on any wait counts, until the traffic falls.
+func (s *step) followFullness() {
 	was := s.past.FullAt != 0 && s.snap.Now-s.past.FullAt < fullLife
 	var serving, short, relieved int
 	for i := range s.brokers {
@@ -25,11 +25,10 @@ func (s *step) followFullness(p *prices) {
 			continue
 		}
 		grown, known := delay.Grown(b)
-		blamed := b.Delay.Cause.OfBroker() && !b.Delay.Stalled
 		switch serving++; {
 		case was && !known && delay.Growing(b): // a new leader has not seen the usual traffic
 			short++
-		case severalWait(b) && (was || blamed) && (grown && (was || s.outgrown(i)) || s.fallsShortAtPeak(p, i)):
+		case grown && severalWait(b) && (was || s.outgrown(i) && b.Delay.Cause.OfBroker() && !b.Delay.Stalled):
 			short++
 		case known, s.accounts()[i].clients.Idle():
 			relieved++
@@ -46,15 +45,6 @@ func (s *step) followFullness(p *prices) {
 	if was != (s.h.FullAt != 0) {
 		s.h.Revision = s.past.Revision + 1
 	}
-}
-
-// fallsShortAtPeak reports whether a broker's samples show about the most that it has ever carried, and less than its
-// demand. A fault lets it serve less, and a catch-up more than its demand.
-func (s *step) fallsShortAtPeak(p *prices, broker int) bool {
-	served, demand, _ := s.sampledInDelay(broker)
-	carried := s.brokers[broker].Delay.Episode.Carried[BandwidthOut]
-	return delay.Growing(&s.snap.Brokers[broker]) && served.BytesOut < demand.BytesOut && carried > 0 &&
-		p.Cost(served)[BandwidthOut] >= clearly*carried && !s.hasUnseenClients(broker)
 }
 
 // severalWait reports whether a broker may be keeping more than one topic waiting. More brokers cannot help just one.

@@ -113,7 +113,7 @@ func reconcile(before, snap *balance.Snapshot, o options) *load.History {
 	s.acceptBundles()
 	s.measure()
 	s.followSamples(&p)
-	s.followFullness(&p)
+	s.followFullness()
 	s.followDelays(&p)
 	s.attribute(&p)
 	s.sumNICs(&p)

@@ -85,26 +85,3 @@ func TestClientsCatchUpAfterAStallBeforeAnyCheckShowsIt(t *testing.T) {
 		t.Errorf("they are catching up after 10s: %v, and after 70s: %v", soon, late)
 	}
 }
-
-func TestAClusterIsFullIfItsBrokersFallShortAtTheirPeak(t *testing.T) {
-	for served, want := range map[float64]bool{9.5: true, 5: false, 12: false} { // MB/s of each bundle, which needs 10
-		r := newNICRig(40)
-		snap := r.probed(3*time.Minute, nil)
-		for since := r.Now; r.Now < since+15_000; r.tracker.Observe(snap) {
-			r.Now += 5000
-			snap = r.Snapshot()
-			for i := range snap.Brokers {
-				b, window := &snap.Brokers[i], load.SampleWindow{Millis: 5000, Bundles: map[string][3]float64{}}
-				for _, k := range b.Bundles {
-					window.Bundles[snap.Bundles[k].Name] = [3]float64{10e6, served * 1e6, 20_000}
-					b.Waits = append(b.Waits, load.TopicWait{Bundle: snap.Bundles[k].Name, Rate: 1, Growth: 1, Delivery: 3000})
-				}
-				b.Delay, b.Sample, b.SampleHeard = fullLink(since, 3000), &load.TrafficSample{
-					Windows: []load.SampleWindow{window}}, r.Now
-			}
-		}
-		if got := loadmodel.Full(snap); got != want {
-			t.Errorf("with %v MB/s delivered, the cluster is full: %v", served, got)
-		}
-	}
-}
