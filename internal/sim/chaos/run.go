@@ -179,12 +179,12 @@ func (r *run) ownerOf(bundle string) string {
 	return owner
 }
 
-// wasReleased reports whether the last request for a bundle found that its owner had been asked to release it.
+// wasReleased reports whether the last request for a bundle asked its owner to release it, or found that done.
 func (r *run) wasReleased(bundle string) (released bool) {
 	r.record(func(t *trace) {
 		for _, x := range t.requests {
 			if x.bundle == bundle {
-				released = x.released
+				released = x.released || x.action == unload
 			}
 		}
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
@@ -34,8 +35,8 @@ const (
 // verifiesFalseLimit: a limit that Ballast has verified on a broker was about that broker's capacity.
 func verifiesFalseLimit(t *trace) *Violation {
 	for _, cy := range t.cycles {
-		for _, id := range cy.Snapshot.BrokerIDs() {
-			l := cy.Snapshot.History.Brokers[id].Delay.Limit
+		for i, id := range cy.Snapshot.BrokerIDs() {
+			l := delay.HistoryOf(cy.Snapshot, i).Limit
 			if !l.Verified || l.Kind == load.LimitPresumed {
 				continue
 			}
