@@ -64,6 +64,10 @@ func (m *Mover) verify(ctx context.Context, d plan.Decision, out engine.Outcome,
 
 // moveBack takes a bundle from its new owner, records that in the outcome, and reports whether it has left.
 func (m *Mover) moveBack(ctx context.Context, d plan.Decision, out *engine.Outcome, want []cluster.TopicClients) bool {
+	if m.hasLeft(ctx, out.Owner) { // an unload would hit the next owner
+		out.Why = join(out.Why, out.Owner+" has left the registry, so Pulsar reassigns the bundle")
+		return false
+	}
 	way, f := m.wayBack(ctx, d, out.Owner), &flight{}
 	if !m.o.Reported {
 		o, _ := m.o.Owners.Owner(ctx, d.Bundle, out.Owner) // without a version, it is followed as without the log
