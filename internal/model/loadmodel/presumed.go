@@ -159,6 +159,7 @@ func (s *Scale) LacksRoom(broker int) bool {
 	b, h, x := &s.snap.Brokers[broker], s.delayOf(broker), &s.latest[broker]
 	grown, _ := delay.Grown(b)
 	guessed := x.guessedNIC && x.usage[BandwidthIn] > busy*x.capacity[BandwidthIn]
-	return h.AtPresumed && h.Limit.Kind == load.LimitPresumed || grown && s.someReliefIsDue() && !s.sampled(broker) ||
+	unmeasured := !s.sampled(broker) || b.Delay.Suspected() // a link that is filling hides demand from a sample
+	return h.AtPresumed && h.Limit.Kind == load.LimitPresumed || grown && s.someReliefIsDue() && unmeasured ||
 		guessed && s.Fixed[broker][BandwidthIn] > (smaller-1)*s.Cost(x.traffic)[BandwidthIn]
 }
