@@ -14,7 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/status"
 )
 
-// These recordings are of release 1.3.0 on three real brokers at 45% of 12.5 Mbit/s, unless noted. This build derives
+// These recordings are of release 1.3.0 or later on three real brokers at 45%, unless noted. This build derives
 // the load again. What was read, the judgment of the probes and the moves stay as they were recorded.
 
 // during calls check for the snapshots of a recording between two times, in seconds from its start.
@@ -98,9 +98,37 @@ func TestAFullClusterIsNamedThroughout(t *testing.T) {
 	})
 }
 
+// On Modular, all traffic was 112% of every link from 39s to 114s, and the clients had caught up at 153s.
+func TestAFullClusterIsNamedSoonAndNoLonger(t *testing.T) {
+	during(t, "testdata/demand/full-modular", 0, 251, func(second int64, snap *balance.Snapshot) {
+		short, full := loadmodel.Of(snap).Shortage(-1), second >= 50 && second < 110
+		if settled := full || second < 39 || second > 125; settled && (short.Missing > 0) != full {
+			t.Errorf("at %ds, the shortage is %+v", second, short)
+		}
+	})
+}
+
+// All traffic rose to 112% at 40s, and one broker's delay was confirmed five seconds before the others'. They received
+// its bundles. From 547s to 637s, one topic asked for 130% of a link.
+func TestBrokersThatAreFillingHaveNoRoomForARelief(t *testing.T) {
+	const dir, source = "testdata/demand/staggered", 2
+	during(t, dir, 50, 53, func(second int64, snap *balance.Snapshot) {
+		if m := loadmodel.Of(snap); m.Relief(source) != load.ReliefDue || !m.LacksRoom(0) || !m.LacksRoom(1) {
+			t.Errorf("at %ds, relief is %q, and the others lack room: %v, %v", second, m.Relief(source), m.LacksRoom(0),
+				m.LacksRoom(1))
+		}
+	})
+	during(t, dir, 547, 780, func(second int64, snap *balance.Snapshot) {
+		if m := loadmodel.Of(snap); m.Shortage(-1).Missing > 0 || second > 680 && m.Overloaded(source) {
+			t.Errorf("at %ds, the runaway's owner is at %.2f, with %+v", second, m.Utilization(source), m.Shortage(-1))
+		}
+	})
+}
+
 // The reports after a lost host showed 572%, and those after the repair of stuck topics 300%.
 func TestACatchUpThatIsOverIsNoOverload(t *testing.T) {
-	for dir, until := range map[string]int64{"testdata/lost-host": 300, "testdata/demand/stuck": 366} {
+	for dir, until := range map[string]int64{"testdata/lost-host": 300, "testdata/demand/stuck": 366,
+		"testdata/demand/lost-host-modular": 443} {
 		during(t, dir, 0, until, func(second int64, snap *balance.Snapshot) {
 			m := loadmodel.Of(snap)
 			for i, id := range snap.BrokerIDs() {
