@@ -54,7 +54,7 @@ type Ballast struct {
 
 	BallastMaxBundlesPerCycle int64         `key:"ballastMaxBundlesPerCycle" type:"int" default:"0" unit:"bundles" range:"0.." group:"Limits" doc:"maximum bundles moved per cycle; 0 = no limit"`
 	BallastMaxTopicsPerSecond float64       `key:"ballastMaxTopicsPerSecond" type:"double" default:"500" unit:"topics/s" range:"0.." group:"Limits" doc:"maximum topics moved per second, averaged over a cycle; 0 = no limit"`
-	BallastBundleCoolDown     time.Duration `key:"ballastBundleCoolDown" type:"duration" default:"10m" range:"0s.." group:"Limits" doc:"minimum time before Ballast moves a bundle again, unless something else has moved it since; shortened on an overloaded broker, to no less than 2m"`
+	BallastBundleCoolDown     time.Duration `key:"ballastBundleCoolDown" type:"duration" default:"10m" range:"0s.." group:"Limits" doc:"minimum time before Ballast moves a bundle again, unless something else has moved it since; shortened on an overloaded broker, to no less than 2m, or 30s if its clients wait"`
 	BallastBrokerCoolDown     time.Duration `key:"ballastBrokerCoolDown" type:"duration" default:"0s" range:"0s.." group:"Limits" doc:"a broker is neither source nor destination again within this time after a move; 0s = the strategy's own delay alone"`
 	BallastUnloadTimeout      time.Duration `key:"ballastUnloadTimeout" type:"duration" default:"70s" range:"1s.." group:"Limits" doc:"timeout of one unload request; the leader's 15s lease also limits it"`
 	BallastUnloadAttempts     int64         `key:"ballastUnloadAttempts" type:"int" default:"3" range:"1..10" group:"Limits" doc:"Modular and Simple clusters: maximum unloads to get a bundle to its destination, which those brokers do not guarantee"`

@@ -14,13 +14,14 @@
 // # What the checks tolerate
 //
 //   - Safe: the audit of package drive also covers flapping brokers, and topics that a running broker fails to serve.
-//     No schedule has those.
+//     No schedule has those. An evacuation may break anti-affinity if no broker avoids that.
 //   - Harmless: total waits are equal within 5% and 100s. The control run begins every event with the traced run's
 //     placement, so a placement that only makes a later fault worse is not held against Ballast.
 //   - Helpful: a minute in which any other event begins is not judged.
 //   - Truthful: a gate is wrong if the drain has not fitted for the two minutes that reports need to show that. Only
 //     the verdict "balanced" is judged during a delay, and no other text.
 //   - Calm: departed names are sought in the keys of maps, except in those of keptOnPurpose.
+//   - Accountable: the incident of a lost broker need not cover an overload in which no client waits.
 //
 // # Repeatability
 //
