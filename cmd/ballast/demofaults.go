@@ -54,15 +54,18 @@ func (d *demo) hurts() []dashboard.Deed {
 	}
 }
 
-// heat raises the traffic of the first bundle of a namespace until a broker is saturated.
+// heat raises the traffic of the first bundle of a namespace until a broker is saturated. It begins with its owner's
+// next statistics, because ones that show only a part of it can lead to a relief before any overload is seen.
 func heat(c *simulate.Cluster) error {
 	bundles := c.Snapshot().Bundles
 	at := slices.IndexFunc(bundles, func(b balance.Bundle) bool { return b.Namespace == "iot/sensors" })
-	for step := 0; step < 500 && c.Sample(simulate.Usage).Peak < 1; step++ {
-		if err := c.Scale(bundles[at].Name, 1.02); err != nil {
-			return err
+	c.AfterStatistics(bundles[at].Owner, func() {
+		for step := 0; step < 500 && c.Sample(simulate.Usage).Peak < 1; step++ {
+			if c.Scale(bundles[at].Name, 1.02) != nil {
+				return // it has been split meanwhile
+			}
 		}
-	}
+	})
 	return nil
 }
 

@@ -60,6 +60,15 @@ func (b *broker) register() {
 		func() { c.balancer.split(b) })
 }
 
+// AfterStatistics calls do just after a broker's next statistics pass, or at once if there is no such broker.
+func (c *Cluster) AfterStatistics(id string, do func()) {
+	var wait time.Duration
+	if b, err := c.known(id); err == nil {
+		wait = time.Duration(b.statsAt+1000*c.settings.StatsUpdateFrequencyInSecs+1-c.now) * time.Millisecond
+	}
+	c.After(wait, do)
+}
+
 // resume takes up, after a restart within the session, what the log says the broker owns or was asked to.
 func (b *broker) resume() {
 	c := b.c
