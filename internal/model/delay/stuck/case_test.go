@@ -146,6 +146,14 @@ func TestStorageIsRuledOutFirst(t *testing.T) {
 	if _, seconds := follow(stuck.Suspect{}, 4, true, rollover); seconds != 130 {
 		t.Errorf("four topics were confirmed after %ds, want 130s", seconds)
 	}
+	for pending, want := range map[int64]int64{0: 40, 9: 130} {
+		fence := func(_ int64, r *stuck.Reading, s *stuck.Subscription) {
+			r.Producers, r.Refused, r.Pending, s.Backlog = nil, true, pending, 0
+		}
+		if _, seconds := follow(stuck.Suspect{LostProducers: true}, 8, true, fence); seconds != want {
+			t.Errorf("eight fences with %d pending writes were confirmed after %ds, want %ds", pending, seconds, want)
+		}
+	}
 	if _, seconds := follow(stuck.Suspect{}, 4, false, lostRead); seconds != 20 {
 		t.Errorf("lost reads were confirmed after %ds, want 20s whatever the storage does", seconds)
 	}

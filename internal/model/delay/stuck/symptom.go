@@ -38,7 +38,8 @@ func symptoms(s Suspect, r *Reading) (all []symptom) {
 	case r.LedgerState == "Closed", r.LedgerState == "Fenced":
 		writes.kind = load.StuckClosed
 	case r.Refused && s.mayBeFenced(r):
-		writes.kind = load.StuckFenced
+		// A failed write fences its topic only until the pending ones have ended.
+		writes.kind, writes.ofStorage = load.StuckFenced, r.Pending > 0
 	case r.Pending > 0 && r.LedgerState != "Terminated":
 		if writes.kind = load.StuckWrites; r.LedgerState == "LedgerOpened" { // the bookies have the writes
 			writes.hold = patientHold
