@@ -68,6 +68,17 @@ func (s *step) isStuck(b *balance.Broker) bool {
 		was >= 0 && len(now) < len(stuck(&s.before.Brokers[was]))
 }
 
+// mayBeStuck reports whether a broker's sweep is confirming suspects, or is about to search the statistics from a time
+// in Unix ms. They can arrive before it, and a stuck topic looks like less demand in them.
+func (s *step) mayBeStuck(broker int, measured int64) bool {
+	x := s.snap.Brokers[broker].Sweep
+	if x == nil {
+		return false
+	}
+	behind := measured - ReportDelay - x.Checked // a sweep that has missed earlier statistics too is not waited for
+	return x.Suspects > 0 || s.snap.Now-measured < ReportDelay && behind > 0 && behind < Interval(s.snap.Settings)
+}
+
 // readsBacklog reports whether some of a broker's topics, or its last sample, deliver clearly more than is due.
 func (s *step) readsBacklog(broker int) bool {
 	b := &s.snap.Brokers[broker]

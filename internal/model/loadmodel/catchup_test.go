@@ -40,6 +40,36 @@ func TestStatisticsOfACatchUpAreNoDemand(t *testing.T) {
 	near(t, "MB/s once it has lasted", loadmodel.Of(r.probed(time.Minute, nil)).Bundle(0).BytesIn/1e6, 37.5)
 }
 
+func TestLessTrafficCountsOnceItIsKnownNotToBeStuck(t *testing.T) {
+	for name, c := range map[string]struct {
+		checked  int64 // ms before the statistics
+		suspects int
+		seconds  int64 // until they count
+	}{
+		"the sweep has searched them":   {10_000, 0, 0},
+		"the sweep is about to":         {70_000, 0, 30},
+		"the sweep is far behind":       {200_000, 0, 0},
+		"the sweep never finds a cause": {70_000, 1, 600},
+	} {
+		r := newNICRig(50)
+		r.scale(0.1)
+		measured, held := r.Now+5000, int64(0)
+		for range 150 {
+			r.Now += 5000
+			snap := r.Snapshot()
+			snap.Bundles[0].MeasuredAt = measured
+			snap.Brokers[0].Sweep = &load.Sweep{Checked: measured - c.checked, Suspects: c.suspects}
+			r.tracker.Observe(snap)
+			if loadmodel.Of(snap).Bundle(0).BytesIn > 2e6 {
+				held += 5
+			}
+		}
+		if held > c.seconds || held < c.seconds*8/10 {
+			t.Errorf("%s: the demand was kept for %ds, want %ds", name, held, c.seconds)
+		}
+	}
+}
+
 func TestMoreThanAnyCatchUpIsDemand(t *testing.T) {
 	r := newNICRig(5)
 	r.tracker.NoteOutage(r.Now)

@@ -196,7 +196,9 @@ func (s *step) accept(bundle int) (r Reading, plain bool) {
 // clients on an outgrown broker are new demand, as when subscriptions are added.
 func (s *step) keepsDemand(owner int, last, now Reading) bool {
 	joined := clearly*float64(now.Clients) > float64(last.Clients) && s.outgrown(owner)
-	return last.At != 0 && s.coversCatchUp(owner, now.At) && s.snap.Now-last.At < longestHold && !joined
+	interrupted := s.coversCatchUp(owner, now.At) ||
+		now.Traffic.Bytes() < clearly*last.Traffic.Bytes() && s.mayBeStuck(owner, now.At)
+	return last.At != 0 && interrupted && s.snap.Now-last.At < longestHold && !joined
 }
 
 // showsGrowth reports whether more inbound traffic in a bundle's statistics is demand, and no sample shows it better:

@@ -140,6 +140,16 @@ func TestACatchUpThatIsOverIsNoOverload(t *testing.T) {
 	}
 }
 
+// On Modular, eight topics with 90% of a broker's traffic were fenced at 132s. Its statistics showed that at 184s, five
+// seconds before its sweep had suspects. Two bundles then moved onto it at 306s.
+func TestStuckTopicsKeepTheirDemand(t *testing.T) {
+	during(t, "testdata/demand/fenced", 100, 305, func(second int64, snap *balance.Snapshot) {
+		if u := loadmodel.Of(snap).Utilization(0); math.Abs(u-0.45) > 0.05 {
+			t.Errorf("at %ds, their owner is at %.2f", second, u)
+		}
+	})
+}
+
 // All three brokers were at over 80% of links of 50 Mbit/s, of which only one had been measured.
 func TestPresumedLimitsCloseTheGate(t *testing.T) {
 	during(t, "testdata/demand/gate", 124, 138, func(second int64, snap *balance.Snapshot) {
