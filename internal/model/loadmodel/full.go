@@ -67,8 +67,8 @@ type Shortage struct {
 	Missing     int     // how many more like the largest would keep them below the overload threshold
 }
 
-// Shortage is the only source of advice to add brokers. It judges the upper view of all brokers, or of one's pool if
-// that is not -1. A topic that no broker could carry is left out, because another one would not help.
+// Shortage is the only source of advice to add brokers to a running cluster. It judges the upper view of all brokers,
+// or of one's pool if that is not -1. A topic that no broker could carry is left out: another one would not help.
 func (m *Model) Shortage(pool int) Shortage {
 	if m.InDoubt() {
 		return Shortage{}

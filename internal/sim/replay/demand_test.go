@@ -140,6 +140,14 @@ func TestACatchUpThatIsOverIsNoOverload(t *testing.T) {
 	}
 }
 
+func TestAReplayAdvisesNothingForTheCatchUpOfALostHost(t *testing.T) {
+	for _, dir := range []string{"testdata/lost-host", "testdata/demand/lost-host-modular"} {
+		if by := compare(t, dir, Options{}).OverloadByRemedy; len(by) != 1 || by[Unknown] == 0 {
+			t.Errorf("%s: the remedies are %v", dir, by)
+		}
+	}
+}
+
 // On Modular, eight topics with 90% of a broker's traffic were fenced at 132s. Its statistics showed that at 184s, five
 // seconds before its sweep had suspects. Two bundles then moved onto it at 306s.
 func TestStuckTopicsKeepTheirDemand(t *testing.T) {

@@ -18,7 +18,7 @@ type Remedy string
 const (
 	Moves      Remedy = "moves"      // of whole bundles
 	Split      Remedy = "split"      // of a bundle, and then moves
-	Unknown    Remedy = "unknown"    // the broker's traffic was not recorded
+	Unknown    Remedy = "unknown"    // the broker's traffic was not recorded, or can include a backlog
 	Host       Remedy = "host"       // less load that does not come from traffic
 	Brokers    Remedy = "brokers"    // more of them
 	Partitions Remedy = "partitions" // more of them for one topic
@@ -29,6 +29,10 @@ var remedies = []Remedy{Moves, Split, Unknown, Host, Brokers, Partitions}
 
 // mostResidual is the utilization beyond the model's that is still attributed to a broker's traffic.
 const mostResidual = 0.15
+
+// catchUpMillis is how long after the loss of a broker the reports can cover its clients' backlog: they reconnect
+// within 90s, and a report is up to two minutes behind.
+const catchUpMillis = 210_000
 
 // finding explains one reading of an overloaded broker.
 type finding struct {
@@ -54,7 +58,9 @@ func (a *anchors) diagnose(x reading, r *report) *finding {
 			if b.finding == nil {
 				b.finding = a.examine(b, resource)
 			}
-			return b.finding
+			if lasting := b.finding.remedy == Brokers || b.finding.remedy == Host; !lasting || !r.catchUp {
+				return b.finding
+			}
 		}
 	}
 	return &finding{remedy: Unknown, least: math.Inf(1)}

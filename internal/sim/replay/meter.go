@@ -15,6 +15,7 @@ type report struct {
 	at       int64   // Unix ms
 	seconds  float64 // that it stands for
 	readings []reading
+	catchUp  bool // it can cover the backlog of a lost broker's clients
 }
 
 // reading is a broker's usage of each resource, as a fraction of its limit.
@@ -34,6 +35,8 @@ type meter struct {
 
 	queue   []report
 	heardAt int64 // Unix ms
+	brokers int   // in the last report
+	lostAt  int64 // Unix ms when there were last fewer than before; 0 = never
 	longest int64 // ms that one report can stand for
 	segment int
 
@@ -68,7 +71,11 @@ func (m *meter) hear(s *recording.Sample) {
 			x.usage[k], x.known[k] = math.Round(1e6*fraction(u))/1e6, u.Limit > 0 // exactly 85% is not overload
 		}
 	}
-	m.queue, m.heardAt = append(m.queue, r), s.At
+	if len(s.Brokers) < m.brokers {
+		m.lostAt = s.At
+	}
+	r.catchUp = m.lostAt != 0 && s.At-m.lostAt < catchUpMillis
+	m.queue, m.brokers, m.heardAt = append(m.queue, r), len(s.Brokers), s.At
 }
 
 // begin measures the reports before a segment, and anchors its brokers on their first one.

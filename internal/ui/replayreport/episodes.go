@@ -121,6 +121,6 @@ func advice(e replay.Episode) string {
 		return "The overload came from load that the broker's traffic does not explain. Moving bundles away can make " +
 			"room for that load, but does not remove it."
 	default:
-		return "The data does not have the broker's traffic at that time."
+		return "The data does not have the broker's traffic at that time, or it can include the backlog of a lost broker."
 	}
 }
