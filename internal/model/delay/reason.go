@@ -58,6 +58,10 @@ func CauseOf(snap *balance.Snapshot, broker int) load.Cause {
 	switch h.Episode.State {
 	case load.EpisodeHeld, load.EpisodeMeasuring, load.EpisodeShedding, load.EpisodeEvacuating, load.EpisodeReceiving:
 		return h.Episode.Cause
+	case load.EpisodeVerifying:
+		if h.Episode.Cause == load.CauseCPU && d.Confirmed() { // its backlog keeps the CPU full, which slows down writes
+			return load.CauseCPU
+		}
 	}
 	return d.Cause
 }

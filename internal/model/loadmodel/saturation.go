@@ -88,10 +88,14 @@ func (s *step) unwritten(broker int) float64 {
 }
 
 // cpuInDelay returns a broker's CPU by its readings, or 0 without any. Those since its delay began count on their own,
-// because a delay is confirmed sooner than the mean rises.
+// or else the last one, because a delay is confirmed sooner than the mean rises.
 func (s *step) cpuInDelay(broker int) float64 {
 	b, h := &s.snap.Brokers[broker], &s.brokers[broker].CPU
-	if process, _ := processCPU(b, b.Delay.Since); h.At != 0 {
+	since := b.Delay.Since
+	if b.CPU != nil && len(b.CPU.Windows) > 0 {
+		since = min(since, b.CPUHeard-b.CPU.Windows[len(b.CPU.Windows)-1].Millis)
+	}
+	if process, _ := processCPU(b, since); h.At != 0 {
 		return max(h.Used, h.Unit*process+h.Host)
 	}
 	return h.Used

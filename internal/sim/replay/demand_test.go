@@ -140,6 +140,19 @@ func TestACatchUpThatIsOverIsNoOverload(t *testing.T) {
 	}
 }
 
+// On Modular, one broker's CPU was at its quota from 28s. One reading showed that when its delay was confirmed at 38s,
+// and the probes blamed the link and the bookies in turn.
+func TestAFullCPUIsTheCauseThroughoutItsRelief(t *testing.T) {
+	during(t, "testdata/demand/cpu", 38, 75, func(second int64, snap *balance.Snapshot) {
+		if cause := delay.CauseOf(snap, 0); snap.Brokers[0].Delay.Confirmed() && cause != load.CauseCPU {
+			t.Errorf("at %ds, the cause is %s", second, cause)
+		}
+		if l := loadmodel.Of(snap).ObservedLimit(0); l.Resource != loadmodel.CPU {
+			t.Errorf("at %ds, the limit is %+v", second, l)
+		}
+	})
+}
+
 func TestAReplayAdvisesNothingForTheCatchUpOfALostHost(t *testing.T) {
 	for _, dir := range []string{"testdata/lost-host", "testdata/demand/lost-host-modular"} {
 		if by := compare(t, dir, Options{}).OverloadByRemedy; len(by) != 1 || by[Unknown] == 0 {
