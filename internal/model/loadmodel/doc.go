@@ -85,5 +85,6 @@
 //   - A bundle that surges to most of a broker's CPU can be underestimated and moved whole. In simulation, that
 //     overloaded its destination for 10s to 35s, until other bundles had left it.
 //   - Light traffic has a bounded CPU price. Where it costs more, the first plans underestimate what they move.
+//   - If one broker of a filling cluster is relieved onto the others, their delays count as a catch-up at first.
 //   - The demand of a bundle that surges on a full link is unknown, so its move can overload the destination too.
 package loadmodel
