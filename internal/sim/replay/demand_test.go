@@ -128,7 +128,7 @@ func TestBrokersThatAreFillingHaveNoRoomForARelief(t *testing.T) {
 // The reports after a lost host showed 572%, and those after the repair of stuck topics 300%.
 func TestACatchUpThatIsOverIsNoOverload(t *testing.T) {
 	for dir, until := range map[string]int64{"testdata/lost-host": 300, "testdata/demand/stuck": 366,
-		"testdata/demand/lost-host-modular": 443} {
+		"testdata/demand/lost-host-modular": 443, "testdata/demand/fenced-repaired": 400} {
 		during(t, dir, 0, until, func(second int64, snap *balance.Snapshot) {
 			m := loadmodel.Of(snap)
 			for i, id := range snap.BrokerIDs() {
