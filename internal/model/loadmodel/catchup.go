@@ -68,15 +68,15 @@ func (s *step) isStuck(b *balance.Broker) bool {
 		was >= 0 && len(now) < len(stuck(&s.before.Brokers[was]))
 }
 
-// mayBeStuck reports whether a broker's sweep is confirming suspects, or is about to search the statistics from a time
-// in Unix ms. They can arrive before it, and a stuck topic looks like less demand in them.
+// mayBeStuck reports whether stuck topics can explain a clear fall of a broker's traffic in statistics from a time in
+// Unix ms: its sweep is confirming suspects, or has yet to search them. An overdue sweep is not waited for.
 func (s *step) mayBeStuck(broker int, measured int64) bool {
-	x := s.snap.Brokers[broker].Sweep
-	if x == nil {
+	b, interval := &s.snap.Brokers[broker], Interval(s.snap.Settings)
+	if b.Sweep == nil || s.tallies[broker].sum >= clearly*s.earlierDemand(b.ID).Bytes() {
 		return false
 	}
-	behind := measured - ReportDelay - x.Checked // a sweep that has missed earlier statistics too is not waited for
-	return x.Suspects > 0 || s.snap.Now-measured < ReportDelay && behind > 0 && behind < Interval(s.snap.Settings)
+	overdue := s.snap.Now-b.Sweep.Checked >= interval+2*ReportDelay
+	return b.Sweep.Suspects > 0 || b.Sweep.Checked < measured-interval && !overdue
 }
 
 // readsBacklog reports whether some of a broker's topics, or its last sample, deliver clearly more than is due.

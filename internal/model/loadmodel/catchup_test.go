@@ -7,6 +7,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
@@ -42,29 +43,47 @@ func TestStatisticsOfACatchUpAreNoDemand(t *testing.T) {
 
 func TestLessTrafficCountsOnceItIsKnownNotToBeStuck(t *testing.T) {
 	for name, c := range map[string]struct {
-		checked  int64 // ms before the statistics
+		interval int64 // of the statistics, in seconds
+		checked  int64 // seconds before them
 		suspects int
+		shifted  bool  // the broker's other bundle has taken over the traffic
 		seconds  int64 // until they count
 	}{
-		"the sweep has searched them":   {10_000, 0, 0},
-		"the sweep is about to":         {70_000, 0, 30},
-		"the sweep is far behind":       {200_000, 0, 0},
-		"the sweep never finds a cause": {70_000, 1, 600},
+		"the sweep has searched them":          {60, 10, 0, false, 0},
+		"the sweep is about to":                {60, 70, 0, false, 50},
+		"it has searched frequent ones":        {15, 10, 0, false, 0},
+		"it skips frequent ones":               {15, 20, 0, false, 55},
+		"the sweep is far behind":              {60, 200, 0, false, 0},
+		"the sweep never finds a cause":        {60, 70, 1, false, 540},
+		"the broker's traffic has not changed": {60, 70, 1, true, 0},
 	} {
 		r := newNICRig(50)
-		r.scale(0.1)
-		measured, held := r.Now+5000, int64(0)
-		for range 150 {
-			r.Now += 5000
+		measured, held := r.Now, int64(0)
+		observe := func() *balance.Snapshot {
 			snap := r.Snapshot()
-			snap.Bundles[0].MeasuredAt = measured
-			snap.Brokers[0].Sweep = &load.Sweep{Checked: measured - c.checked, Suspects: c.suspects}
+			snap.Settings, snap.Bundles[0].MeasuredAt = settings.Defaults(), measured
+			snap.Settings.StatsUpdateFrequencyInSecs = c.interval
+			snap.Brokers[0].Sweep = &load.Sweep{Checked: measured - 1000*c.checked, Suspects: c.suspects}
 			r.tracker.Observe(snap)
-			if loadmodel.Of(snap).Bundle(0).BytesIn > 2e6 {
+			r.Now += 5000
+			return snap
+		}
+		for r.Now < measured+1000*c.interval {
+			observe()
+		}
+		usual := r.Bundles[1].Stats
+		if r.scale(0.1); c.shifted {
+			r.Bundles[1].Stats = usual
+			r.Bundles[1].Stats.MsgThroughputIn *= 1.9
+			r.Bundles[1].Stats.MsgThroughputOut *= 1.9
+		}
+		measured = r.Now
+		for range 150 {
+			if loadmodel.Of(observe()).Bundle(0).BytesIn > 5e6 {
 				held += 5
 			}
 		}
-		if held > c.seconds || held < c.seconds*8/10 {
+		if held != c.seconds {
 			t.Errorf("%s: the demand was kept for %ds, want %ds", name, held, c.seconds)
 		}
 	}
