@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 )
@@ -121,5 +122,18 @@ func TestAnApplicationsDelayIsReportedWithItsTopics(t *testing.T) {
 	const want = "shop/app1/t-partition-0 and 1 other topic on 0 are behind by 12s or more, because of a dispatch rate"
 	if len(topics) != 2 || !strings.HasPrefix(why.Readable(), want) {
 		t.Errorf("got %v: %s", topics, why.Readable())
+	}
+}
+
+func TestAReliefFromCPUExplainsSlowWritesOnlyWhileItsBacklogLasts(t *testing.T) {
+	for age, want := range map[int64]load.Cause{30_000: load.CauseCPU, 70_000: load.CauseStorage} {
+		h := load.DelayHistory{ShedAt: now - age,
+			Episode: load.Episode{State: load.EpisodeVerifying, Cause: load.CauseCPU, Began: now - age - 10_000}}
+		snap := &balance.Snapshot{Now: now,
+			Brokers: []balance.Broker{{ID: "a", Delay: balance.Delay{State: balance.DelayWaiting, Cause: load.CauseStorage}}},
+			History: &load.History{Brokers: map[string]load.BrokerHistory{"a": {Delay: h}}}}
+		if got := delay.CauseOf(snap, 0); got != want {
+			t.Errorf("%d ms after the relief, the cause is %s, want %s", age, got, want)
+		}
 	}
 }

@@ -59,7 +59,9 @@ func CauseOf(snap *balance.Snapshot, broker int) load.Cause {
 	case load.EpisodeHeld, load.EpisodeMeasuring, load.EpisodeShedding, load.EpisodeEvacuating, load.EpisodeReceiving:
 		return h.Episode.Cause
 	case load.EpisodeVerifying:
-		if h.Episode.Cause == load.CauseCPU && d.Confirmed() { // its backlog keeps the CPU full, which slows down writes
+		// A backlog keeps the CPU full for as long as on a destination, which slows down writes.
+		backlogged := snap.Now-max(h.ShedAt, h.Episode.Began) < receiveTime(h.Episode)
+		if h.Episode.Cause == load.CauseCPU && d.Confirmed() && backlogged {
 			return load.CauseCPU
 		}
 	}
