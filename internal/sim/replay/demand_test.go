@@ -182,3 +182,17 @@ func TestPresumedLimitsCloseTheGate(t *testing.T) {
 		}
 	})
 }
+
+func TestALossExplainsNoOverloadThatCameBeforeIt(t *testing.T) {
+	for _, full := range []bool{false, true} {
+		var l losses
+		l.follow(0, 3, full)
+		if got := l.follow(5000, 2, true); got == full {
+			t.Errorf("after an overload (%v), the loss counts as a catch-up: %v", full, got)
+		}
+		l.follow(100_000, 3, true)
+		if l.follow(200_000, 2, true); l.follow(5000+catchUpMillis, 2, true) {
+			t.Errorf("after an overload (%v), a broker that keeps restarting hides a full cluster", full)
+		}
+	}
+}

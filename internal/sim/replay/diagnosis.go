@@ -34,6 +34,23 @@ const mostResidual = 0.15
 // within 90s, and a report is up to two minutes behind.
 const catchUpMillis = 210_000
 
+// losses follows the number of brokers in the reports.
+type losses struct {
+	brokers    int   // in the last report
+	overloaded bool  // that report showed an overload
+	until      int64 // Unix ms
+}
+
+// follow takes in a report, and returns whether it can cover the backlog of a lost broker's clients. A loss does not
+// explain an overload that came before it.
+func (l *losses) follow(at int64, brokers int, overloaded bool) (catchUp bool) {
+	if brokers < l.brokers && !l.overloaded {
+		l.until = at + catchUpMillis
+	}
+	l.brokers, l.overloaded = brokers, overloaded
+	return at < l.until
+}
+
 // finding explains one reading of an overloaded broker.
 type finding struct {
 	remedy        Remedy
@@ -58,9 +75,10 @@ func (a *anchors) diagnose(x reading, r *report) *finding {
 			if b.finding == nil {
 				b.finding = a.examine(b, resource)
 			}
-			if lasting := b.finding.remedy == Brokers || b.finding.remedy == Host; !lasting || !r.catchUp {
-				return b.finding
+			if lasting := b.finding.remedy == Brokers || b.finding.remedy == Host; lasting && r.catchUp {
+				return &finding{remedy: Unknown, least: b.finding.least}
 			}
+			return b.finding
 		}
 	}
 	return &finding{remedy: Unknown, least: math.Inf(1)}

@@ -35,8 +35,7 @@ type meter struct {
 
 	queue   []report
 	heardAt int64 // Unix ms
-	brokers int   // in the last report
-	lostAt  int64 // Unix ms when there were last fewer than before; 0 = never
+	losses  losses
 	longest int64 // ms that one report can stand for
 	segment int
 
@@ -71,11 +70,7 @@ func (m *meter) hear(s *recording.Sample) {
 			x.usage[k], x.known[k] = math.Round(1e6*fraction(u))/1e6, u.Limit > 0 // exactly 85% is not overload
 		}
 	}
-	if len(s.Brokers) < m.brokers {
-		m.lostAt = s.At
-	}
-	r.catchUp = m.lostAt != 0 && s.At-m.lostAt < catchUpMillis
-	m.queue, m.brokers, m.heardAt = append(m.queue, r), len(s.Brokers), s.At
+	m.queue, m.heardAt = append(m.queue, r), s.At
 }
 
 // begin measures the reports before a segment, and anchors its brokers on their first one.
@@ -111,6 +106,7 @@ func (m *meter) add(r *report, a *anchors) {
 			recorded = max(recorded, u)
 		}
 	}
+	r.catchUp = m.losses.follow(r.at, len(r.readings), recorded > scoreboard.Overloaded)
 	if m.c.Weights[loadmodel.CPU] > 0 && slices.ContainsFunc(r.readings, func(x reading) bool {
 		return !x.known[loadmodel.CPU] && x.known[loadmodel.BandwidthIn]
 	}) {
