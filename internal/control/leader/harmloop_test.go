@@ -93,6 +93,10 @@ func TestClientsHarmSlowsALeader(t *testing.T) {
 func TestANewLeaderSeesTheSameHarm(t *testing.T) {
 	scripted := func(killAt int) (w *town, points int) {
 		w = harmTown(7, 200)
+		// No broker is empty, because a canary that a failover interrupts is followed by an additional cycle.
+		for i, bundle := range w.bundles() {
+			w.owners[bundle] = w.brokers[i%len(w.brokers)]
+		}
 		w.dieAt(killAt, &points)
 		w.start()
 		for w.planned() < 10 {
