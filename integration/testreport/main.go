@@ -5,7 +5,7 @@
 //	testreport [VERSION=FILE...]  adds saved events of `go test -json` to bin/verification.md, and rewrites it
 //
 // VERSION lists Pulsar versions to run on instead of the default ("memory" selects the tests that need none). RUN
-// selects any long tests, as `go test -run` does. The recordings and plots of measured surges go to bin/surges, or to
+// selects any long tests, as `go test -run` does. The recordings and plots of surges go to bin/surges, or to
 // BALLAST_SURGE_DIR. GROUP selects one group of the suite by its name.
 //
 // The group Campaign of `make measure` keeps its runs in bin/campaign.json, and plays only those that the product's
@@ -38,21 +38,20 @@ func main() {
 }
 
 func runSuite(ctx context.Context, args []string) error {
-	suite, path, env := verify, "bin/verification", []string{"BALLAST_FULL=1"}
+	kept, err := filepath.Abs(cmp.Or(os.Getenv("BALLAST_SURGE_DIR"), "bin/surges"))
+	if err != nil {
+		return err
+	}
+	suite, path, env := verify, "bin/verification", []string{"BALLAST_FULL=1", "BALLAST_SURGE_DIR=" + kept}
 	switch strings.Join(args, " ") {
 	case "verify":
 		env = append(env, "BALLAST_SURGES="+cmp.Or(os.Getenv("BALLAST_SURGES"), "1"))
 	case "measure":
-		kept, err := filepath.Abs(cmp.Or(os.Getenv("BALLAST_SURGE_DIR"), "bin/surges"))
-		if err != nil {
-			return err
-		}
-		suite, path = measure, "bin/measurements"
-		env = append(env, "BALLAST_MEASURE=1", "BALLAST_SURGE_DIR="+kept)
+		suite, path, env = measure, "bin/measurements", append(env, "BALLAST_MEASURE=1")
 	default:
 		return keepSaved(".", path, args)
 	}
-	suite, err := named(suite, os.Getenv("GROUP"), os.Getenv("RUN"))
+	suite, err = named(suite, os.Getenv("GROUP"), os.Getenv("RUN"))
 	if err != nil {
 		return err
 	}
