@@ -45,6 +45,9 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause l
 		for r, cost := range p.Cost(total) {
 			usage[r] += cost
 		}
+		if h.NIC.Millis < 2*UsageInterval(s.snap.Settings) { // one report can partly predate its traffic
+			usage[BandwidthOut] = max(usage[BandwidthOut], quorumPrice(s.h.WriteQuorum).cost(total)[BandwidthOut])
+		}
 		unwritten = s.unwritten(broker) * p.outPerByteIn * total.BytesIn
 	}
 	reported, now, r := s.latest[broker].capacity, s.snap.Now, CPU

@@ -196,3 +196,13 @@ func TestALossExplainsNoOverloadThatCameBeforeIt(t *testing.T) {
 		}
 	}
 }
+
+// On Modular, the first reports had a NIC usage that partly predated the traffic, and so priced it 11% too low. Each
+// link of 12.5 Mbit/s then had a surge, and carried 11.0 to 11.8 Mbit/s of messages.
+func TestALimitDoesNotRestOnThePriceOfOneReport(t *testing.T) {
+	during(t, "testdata/demand/first-report", 50, 260, func(second int64, snap *balance.Snapshot) {
+		if l := loadmodel.Of(snap).ObservedLimit(0); l.Value < 10_800 || l.Value > 12_500 {
+			t.Errorf("at %ds, the limit is %+v", second, l)
+		}
+	})
+}
