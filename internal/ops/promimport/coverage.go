@@ -70,8 +70,11 @@ func (c *coverage) addScrapes(up []series) {
 // percent never rounds a part to nothing or to everything.
 func percent(part, whole int) string {
 	fraction := float64(part) / float64(max(whole, 1))
-	if part > 0 && part < whole {
-		fraction = min(max(fraction, 0.01), 0.99)
+	if part > 0 && fraction < 0.01 {
+		return "<1%"
+	}
+	if part < whole {
+		fraction = min(fraction, 0.99)
 	}
 	return units.Percent(fraction)
 }

@@ -222,8 +222,8 @@ func (s *source) inspect(ctx context.Context, server *Server, window time.Durati
 		return err
 	}
 	if s.scrape = scrapeInterval(brokers); s.scrape == 0 || s.scrape > maxStep {
-		return server.fail("has fewer than two samples of %s within %s: an import needs a shorter scrape interval, "+
-			"and data that is not downsampled", s.presence, units.Duration(maxStep))
+		return server.fail("has fewer than two samples of %s within %s: an import needs a few minutes of history, "+
+			"a shorter scrape interval, and data that is not downsampled", s.presence, units.Duration(maxStep))
 	}
 	for _, x := range brokers {
 		s.brokers = append(s.brokers, brokerID(model.LabelSet(x.Metric)))

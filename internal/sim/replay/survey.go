@@ -82,7 +82,7 @@ func takeSurvey(ctx context.Context, rec *recording.Recording, until int64, prog
 	v.segments = slices.DeleteFunc(v.segments, func(s *segment) bool { return s.length() == 0 })
 	if len(v.segments) == 0 {
 		return nil, withGaps(errors.New("the recording has fewer than two samples with bundles and load data; "+
-			"record a cluster with traffic for a few minutes"), v.gaps)
+			"record a cluster with traffic for a few minutes, or import a longer period"), v.gaps)
 	}
 	return v, nil
 }
