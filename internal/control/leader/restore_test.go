@@ -24,6 +24,7 @@ type oldBrokers struct {
 	runtime    map[string]map[string]string // by broker; nil = it is dead
 	deaf       string                       // a broker that applies nothing
 	failDelete error
+	failSet    error
 }
 
 func newOldBrokers(t *testing.T) (*oldBrokers, *leader.TakeOvers, topics.Log) {
@@ -68,8 +69,10 @@ func (c *oldBrokers) DynamicConfig(context.Context) (map[string]string, error) {
 }
 
 func (c *oldBrokers) SetDynamicConfig(_ context.Context, key, value string) error {
-	c.dynamic[key], c.written = value, time.Now()
-	return nil
+	if c.failSet == nil {
+		c.dynamic[key], c.written = value, time.Now()
+	}
+	return c.failSet
 }
 
 func (c *oldBrokers) DeleteDynamicConfig(_ context.Context, key string) error {
@@ -96,6 +99,13 @@ func TestRestoreOnBrokersThatIgnoreDeletion(t *testing.T) {
 		}
 		c.failDelete = nil
 	}
+	cutShort := func(t *testing.T, c *oldBrokers, takeOvers *leader.TakeOvers) {
+		c.failSet = errors.New("connection reset")
+		if _, err := takeOvers.Begin(t.Context()); !errors.Is(err, c.failSet) {
+			t.Fatalf("error %v", err)
+		}
+		c.failSet = nil
+	}
 	deaf := func(t *testing.T, c *oldBrokers, takeOvers *leader.TakeOvers) {
 		c.deaf = "b2"
 		if _, err := takeOvers.Undo(t.Context()); err == nil || !strings.Contains(err.Error(), " on b2: restart") {
@@ -108,6 +118,8 @@ func TestRestoreOnBrokersThatIgnoreDeletion(t *testing.T) {
 		"failover":                     {begin, begin},
 		"crash before the deletion":    {begin, crash},
 		"crash, then another leader":   {begin, crash, begin},
+		"the next leader crashes too":  {begin, crash, cutShort},
+		"and a third one takes over":   {begin, crash, cutShort, begin},
 		"a broker does not follow":     {begin, deaf},
 		"an operator deleted the keys": {begin, func(_ *testing.T, c *oldBrokers, _ *leader.TakeOvers) { clear(c.dynamic) }},
 		"brokers disagree": {func(_ *testing.T, c *oldBrokers, _ *leader.TakeOvers) {

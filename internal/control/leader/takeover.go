@@ -193,6 +193,10 @@ func (t *TakeOvers) apply(ctx context.Context, fallback bool) (*TakeOver, error)
 			return record, fmt.Errorf("set %s=%s: %w", key, record.Set[key], err)
 		}
 	}
+	if len(record.Restoring) > 0 { // from now on, an original value is an operator's
+		record.Restoring = nil
+		return record, t.publish(ctx, record)
+	}
 	return record, nil
 }
 
@@ -205,6 +209,9 @@ func (t *TakeOvers) inherit(ctx context.Context, record, before *TakeOver, dynam
 		case !before.wrote(key, lookup(dynamic, key)): // never set, or somebody else has changed it since
 		case wanted:
 			record.Found[key] = before.Found[key]
+			if slices.Contains(before.Restoring, key) { // this take-over can be interrupted too
+				record.Restoring = append(record.Restoring, key)
+			}
 		default: // a fallback, or another version had set it
 			dropped = append(dropped, key)
 		}
