@@ -15,9 +15,9 @@ import (
 
 // Durations in ms.
 const (
-	// reconnectTime is how long clients can take to return after their broker or the storage has failed. They must first
+	// ReconnectTime is how long clients can take to return after their broker or the storage has failed. They must first
 	// notice that, and then back off for up to a minute.
-	reconnectTime = 90_000
+	ReconnectTime = 90_000
 	// longestHold is how long a bundle keeps its demand without any new measurement.
 	longestHold = 600_000
 )
@@ -25,16 +25,16 @@ const (
 // followCatchUps extends the catch-up of each broker whose clients are cut off, wait, or still read a backlog.
 func (s *step) followCatchUps() {
 	now := s.snap.Now
-	seconds := float64(min(max(now-s.past.At, 0), reconnectTime)) / 1000
+	seconds := float64(min(max(now-s.past.At, 0), ReconnectTime)) / 1000
 	inOutage := s.outageAt != 0 && s.outageAt > s.past.At-ReportDelay/2
 	for i := range s.brokers {
 		b, c := &s.snap.Brokers[i], &s.brokers[i].CatchUp
 		cutOff := s.isLost(b.ID) && !s.earlierDemand(b.ID).Idle()
 		if s.outageAt != 0 {
-			c.Until = max(c.Until, s.outageAt+reconnectTime)
+			c.Until = max(c.Until, s.outageAt+ReconnectTime)
 		}
 		if cutOff || s.isStuck(b) {
-			c.Until = now + reconnectTime
+			c.Until = now + ReconnectTime
 		}
 		recovering := s.brokers[i].Delay.Episode.State == load.EpisodeRecovering
 		if b.Delay.Confirmed() || recovering || c.Until != 0 && now-c.Until < ReportDelay && s.readsBacklog(i) {
@@ -140,9 +140,9 @@ func (s *step) noteUnseenLosses() {
 // serving it.
 func (s *step) noteOrphan(to int, demand Traffic) {
 	s.h.OrphanedAt, s.h.Revision = s.snap.Now, s.past.Revision+1
-	unsent := demand.BytesIn * reconnectTime / 1000
+	unsent := demand.BytesIn * ReconnectTime / 1000
 	if to >= 0 {
-		s.interrupt(to, reconnectTime, unsent)
+		s.interrupt(to, ReconnectTime, unsent)
 		if s.isCalm(to) {
 			s.brokers[to].Delay.ReceivedAt = s.snap.Now
 		}
@@ -150,7 +150,7 @@ func (s *step) noteOrphan(to int, demand Traffic) {
 	}
 	s.strayOrphans = true
 	for i := range s.brokers {
-		s.interrupt(i, reconnectTime, unsent/float64(len(s.brokers)))
+		s.interrupt(i, ReconnectTime, unsent/float64(len(s.brokers)))
 	}
 }
 
@@ -189,7 +189,7 @@ func (s *step) outgrown(broker int) bool {
 // last known. No catch-up explains that, unless a sample has shown another demand meanwhile.
 func (s *step) exceedsDue(bundle string, known Reading) bool {
 	_, sampled := s.past.Surges[bundle]
-	due := known.Traffic.BytesIn * float64(s.snap.Now-known.At+Interval(s.snap.Settings)+reconnectTime) / 1000
+	due := known.Traffic.BytesIn * float64(s.snap.Now-known.At+Interval(s.snap.Settings)+ReconnectTime) / 1000
 	return !sampled && known.sent > mismatchFactor*due
 }
 

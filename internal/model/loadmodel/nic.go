@@ -99,7 +99,7 @@ func (s *step) sumNICs(p *prices) {
 		switch {
 		case sums.outweighedBy(x.nic) && x.traffic.Bytes() < mismatchFactor*s.accounts()[i].measured.Bytes():
 			sums = x.nic
-		case s.distorted(i) && sums.Millis < 2*interval && b.Since > b.CatchUp.Until-reconnectTime-ReportDelay:
+		case s.distorted(i) && !s.outlastsOffset(sums.Millis) && b.Since > b.CatchUp.Until-ReconnectTime-ReportDelay:
 			sums = nicSumsOf(Vector{}, s.accounts()[i].measured, interval) // they began in it, so the write quorum stands in
 		case s.distorted(i):
 		case s.first, s.halfLife <= 0, !x.guessedNIC && !sums.credible():
@@ -108,7 +108,7 @@ func (s *step) sumNICs(p *prices) {
 			sums = sums.plus(report)
 		case sums.agrees(p, outliers): // their errors have canceled out
 			sums = sums.plus(outliers)
-		case outliers.Millis >= 2*interval && b.MovedAt == 0: // no offset between the timers lasts that long
+		case s.outlastsOffset(outliers.Millis) && b.MovedAt == 0:
 			sums = outliers
 			s.noteNICChange(i)
 		default:
@@ -117,6 +117,10 @@ func (s *step) sumNICs(p *prices) {
 		b.NIC = load.NICSums(sums)
 	}
 }
+
+// outlastsOffset reports whether sums over some ms are longer than any offset between a broker's timers. In shorter
+// ones, the usage can predate the traffic.
+func (s *step) outlastsOffset(millis int64) bool { return millis >= 2*UsageInterval(s.snap.Settings) }
 
 // outweighedBy reports whether one credible report has about as many bytes as the sums, and clearly less overhead on
 // each, as after the start of Ballast or of the traffic.

@@ -30,6 +30,7 @@ func (f finding) exceeds(l load.ObservedLimit) bool {
 func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause load.Cause) finding {
 	w, h := weightsOf(s.snap, s.h.Weights), &s.brokers[broker]
 	usage, total, unsampled, unwritten := s.modelled(p, broker), Traffic{}, 0.0, 0.0
+	byQuorum := 0.0 // the outbound kbit/s of the total, if the write quorum prices it
 	if len(served) > 0 {
 		for _, i := range s.snap.Brokers[broker].Bundles {
 			t, sampled := served[s.snap.Bundles[i].Name]
@@ -45,8 +46,9 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause l
 		for r, cost := range p.Cost(total) {
 			usage[r] += cost
 		}
-		if h.NIC.Millis < 2*UsageInterval(s.snap.Settings) { // one report can partly predate its traffic
-			usage[BandwidthOut] = max(usage[BandwidthOut], quorumPrice(s.h.WriteQuorum).cost(total)[BandwidthOut])
+		byQuorum = quorumPrice(cmp.Or(s.h.WriteQuorum, 1)).cost(total)[BandwidthOut]
+		if !s.outlastsOffset(h.NIC.Millis) {
+			usage[BandwidthOut] = max(usage[BandwidthOut], byQuorum)
 		}
 		unwritten = s.unwritten(broker) * p.outPerByteIn * total.BytesIn
 	}
@@ -68,7 +70,7 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause l
 		Value: math.Max(1, math.Round(usage[r])), Reported: reported[r], At: now, Until: now + unverifiedLife.Milliseconds()}}
 	full := func(r int, used float64) bool { return reported[r] > 0 && used >= clearly*reported[r] }
 	// A lasting limit must not rest on a fitted price that is too low, so the write quorum has to agree.
-	f.filled = r != CPU && full(BandwidthOut, quorumPrice(cmp.Or(s.h.WriteQuorum, 1)).cost(total)[BandwidthOut])
+	f.filled = r != CPU && full(BandwidthOut, byQuorum)
 	f.complete = f.sampled && unsampled <= mostUnsampled*total.Bytes() && !s.hasUnseenClients(broker)
 	before := h.Delay.Limit // a link that is failing or recovering has no limit to test
 	steady := before.Kind != load.LimitCurrent || before.Resource != r ||

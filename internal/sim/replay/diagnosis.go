@@ -30,9 +30,9 @@ var remedies = []Remedy{Moves, Split, Unknown, Host, Brokers, Partitions}
 // mostResidual is the utilization beyond the model's that is still attributed to a broker's traffic.
 const mostResidual = 0.15
 
-// catchUpMillis is how long after the loss of a broker the reports can cover its clients' backlog: they reconnect
-// within 90s, and a report is up to two minutes behind.
-const catchUpMillis = 210_000
+// catchUpMillis is how long after the loss of a broker the reports can cover its clients' backlog. They must
+// reconnect, and a report is up to two minutes behind.
+const catchUpMillis = loadmodel.ReconnectTime + 120_000
 
 // losses follows the number of brokers in the reports.
 type losses struct {
