@@ -93,7 +93,8 @@ func warnings(c *replay.Comparison) (out []string) {
 			"The data does not show how much CPU a broker uses when idle, so the destination may well have had room.")
 	}
 	if m := c.OverloadByRemedy[replay.Unknown]; m > 0 {
-		out = append(out, "The demand is unknown for "+minutes(m)+" of the overload, which counts in both columns.")
+		out = append(out, "The demand is unknown for "+minutes(m)+" of the overload, so the simulation cannot "+
+			"tell whether that could have been avoided.")
 	}
 	if c.Protection.All && mayPin(c) {
 		out = append(out, "ballastProtectTransactions pins every namespace that it does not declare free, if the brokers "+
