@@ -48,6 +48,9 @@ func TestEachDemoFaultIsOneIncidentEverywhere(t *testing.T) {
 				if text := d.command("explain", "inc-19990101-000000"); !strings.Contains(text, "log --kind incident") {
 					t.Errorf("an unknown incident: %s", text)
 				}
+				if text := d.command("log", "--kind", "pause"); !strings.Contains(text, "no matching record") {
+					t.Errorf("a log without such records: %s", text)
+				}
 			})
 		})
 	}

@@ -122,6 +122,10 @@ func (a *app) showLog(ctx context.Context, o logOptions) error {
 	if o.last > 0 && len(records) > o.last {
 		records = records[len(records)-o.last:]
 	}
+	if len(records) == 0 && !o.follow {
+		_, err := fmt.Fprintln(a.stderr, "the decision log has no matching record")
+		return err
+	}
 	for _, r := range records {
 		p.Print(r)
 	}

@@ -49,7 +49,7 @@ func (a *app) release(ctx context.Context) (err error) {
 	}
 	if err := lock.Acquire(ctx, false); err != nil {
 		if errors.Is(err, leader.ErrNotHolder) {
-			return fmt.Errorf("a Ballast leader is running; stop it to restore the settings: %w", err)
+			return errors.New("a Ballast leader is running; stop it to restore the settings")
 		}
 		return err
 	}
