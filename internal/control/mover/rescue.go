@@ -97,7 +97,9 @@ func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, ref
 		}
 		why = "it fails its health check: " + owner.err.Error()
 	}
-	if !m.healthy(ctx, refuge.broker) {
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	if !m.healthy(limited, refuge.broker) {
 		return engine.Outcome{} // an outage has begun since its first check
 	}
 	d.Why = outcome.Evacuates.Because(plan.S("source", b.Broker), plan.S("why", "it owns Ballast's topics, and "+why))

@@ -99,21 +99,23 @@ func TestLeaderTopicsLeaveAFailingBroker(t *testing.T) {
 }
 
 func TestLeaderTopicsStayIfAnOutageBeginsDuringTheChecks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s := &system{owners: map[string]string{lock: a, commands: a, other: a, takeOver: a}}
-		outage := time.Now().Add(100 * time.Millisecond)
-		took := map[string]time.Duration{a: 300 * time.Millisecond, b: 50 * time.Millisecond, c: 50 * time.Millisecond}
-		m := mover.New(mover.Options{Cluster: s, Owners: s, Clock: cluster.SystemClock{}, Request: time.Minute,
-			Verify: 10 * time.Second, Poll: time.Second, Healthy: func(ctx context.Context, broker string) error {
-				if time.Now().Add(took[broker]).After(outage) {
-					return cluster.SystemClock{}.Sleep(ctx, time.Hour)
-				}
-				return cluster.SystemClock{}.Sleep(ctx, took[broker])
-			}})
-		if outcomes := m.Rescue(t.Context(), nil, nil); len(outcomes) > 0 || s.owners[lock] != a {
-			t.Errorf("the owners are %v after %d moves", s.owners, len(outcomes))
-		}
-	})
+	took := map[string]time.Duration{a: 300 * time.Millisecond, b: 50 * time.Millisecond, c: 50 * time.Millisecond}
+	for _, length := range []time.Duration{5 * time.Second, time.Hour} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &system{owners: map[string]string{lock: a, commands: a, other: a, takeOver: a}}
+			outage := time.Now().Add(100 * time.Millisecond)
+			m := mover.New(mover.Options{Cluster: s, Owners: s, Clock: cluster.SystemClock{}, Request: time.Minute,
+				Verify: 10 * time.Second, Poll: time.Second, Healthy: func(ctx context.Context, broker string) error {
+					if time.Now().Add(took[broker]).After(outage) {
+						return cluster.SystemClock{}.Sleep(ctx, time.Until(outage.Add(length)))
+					}
+					return cluster.SystemClock{}.Sleep(ctx, took[broker])
+				}})
+			if outcomes := m.Rescue(t.Context(), nil, nil); len(outcomes) > 0 || s.owners[lock] != a {
+				t.Errorf("in an outage of %v, the owners are %v after %d moves", length, s.owners, len(outcomes))
+			}
+		})
+	}
 }
 
 // lostHost is a system whose broker a answers nothing, until Pulsar gives its bundles to b after 32s.
