@@ -154,7 +154,7 @@ func (a *app) drain(ctx context.Context, d operate.Drain, output string) error {
 	case err == nil || len(out.Outcomes) > 0:
 		opstext.Drained(a.stdout, id, out, err == nil || errors.Is(err, operate.ErrUnserved), a.wide)
 		if err == nil && d.Decommission {
-			fmt.Fprintln(a.stdout, "A running leader next rebalances the remaining brokers, if they need it.")
+			fmt.Fprintln(a.stdout, "Unless it is paused, a running leader next rebalances the remaining brokers.")
 		}
 	}
 	if err == nil && slices.ContainsFunc(out.LeftOut, operate.Nowhere) {
