@@ -18,7 +18,8 @@ const shortestRun = time.Minute
 
 // Ballast and Pulsar alone meet the same situations, each time on a new cluster. A subtest, such as link-1-Ballast, is
 // one run. Its figure is the total time for which the p99 latency of all messages, from when they were due until their
-// receipt or delivery, was 1s or more. Clients have recovered once they have not waited for linkWell.
+// receipt or delivery, was 1s or more, both in that second and over the last five. One bundle's pause of 2s can
+// therefore count as 0s. Clients have recovered once they have not waited for linkWell.
 //
 // `make measure GROUP=Campaign` plays the runs that are missing, and sums them up. With RUN, nothing is added to that.
 func TestCampaign(t *testing.T) {
@@ -31,6 +32,9 @@ func TestCampaign(t *testing.T) {
 				s := stages[run.Situation](t, run)
 				s.measure(t)
 				s.audit(t)
+				if s.arose != nil && !s.arose() && !t.Failed() {
+					t.Skip("the situation did not arise, so the run measures nothing")
+				}
 			})
 		}
 	}
@@ -44,6 +48,7 @@ type scene struct {
 	begin   func()      // causes the situation; the limit for a recovery counts from its return
 	settled func() bool // is asked every second whether the run may end before the limit; nil = yes
 	end     func()      // removes what would hold up the audit; nil = nothing
+	arose   func() bool // whether begin has really caused the situation; nil = yes
 }
 
 // measure plays the situation. It reports its figures even if the test fails meanwhile.

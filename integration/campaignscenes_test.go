@@ -63,12 +63,10 @@ func stageCPUSurge(t *testing.T, run campaign.Run) scene {
 			return time.Since(last) >= surgeHold
 		},
 		end: func() {
-			harness.Figure(t, "a broker was above 85%, s", seconds(overload))
-			harness.Figure(t, "the overload was relieved", time.Since(last) >= linkWell)
-			if overload == 0 {
-				t.Skip("the surge overloaded no broker, so it measures nothing")
-			}
-		}}
+			harness.Figure(t, campaign.OverloadFigure, seconds(overload))
+			harness.Figure(t, campaign.RelievedFigure, time.Since(last) >= linkWell)
+		},
+		arose: func() bool { return overload > 0 }}
 }
 
 // stageCrash kills the process of an Extensible follower, which stays down. It is one of three brokers, so it owns
@@ -87,13 +85,17 @@ func stageCrash(t *testing.T, run campaign.Run) scene {
 }
 
 // stageStuckSubscription makes the dispatcher of one Java consumer on Modular wait for a read that its cursor has
-// dropped. Pulsar's detector is meant for a dispatcher that waits for no read, which is a different state.
+// dropped. In the second round, it waits for no read instead, which is the state that Pulsar's detector is meant for.
 func stageStuckSubscription(t *testing.T, run campaign.Run) scene {
 	o := lightModular()
 	o.Stuck = true
 	r := startLightRig(t, run, o)
 	s, topic := lightScene(t, run, r, surgeRest+stagger(run)), r.layout[3]
-	s.begin = func() { r.c.Brokers()[r.owner(topic)].Stick(t, topic.Name, harness.LostRead) }
+	fault := harness.LostRead
+	if run.Round == 2 {
+		fault = harness.MissedRead
+	}
+	s.begin = func() { r.c.Brokers()[r.owner(topic)].Stick(t, topic.Name, fault) }
 	s.end = func() {
 		harness.Eventually(t, time.Minute, "the topic is unloaded", func(ctx context.Context) error {
 			return r.c.Do(ctx, http.MethodPut, adminPathOf(topic.Name)+"/unload", nil)
@@ -131,6 +133,7 @@ func stageRollingRestart(t *testing.T, run campaign.Run) scene {
 func lightModular() harness.Options {
 	o := crashOptions()
 	o.Manager, o.Supervised = harness.Modular, false
+	o.Conf["brokerShutdownTimeoutMs"] = "60000" // Pulsar's default
 	return o
 }
 

@@ -67,7 +67,7 @@ func TestAnInterruptedCampaignResumes(t *testing.T) {
 }
 
 func TestASaturatedHostVoidsBothSides(t *testing.T) {
-	slow := Result{Measured: true, Recovered: true, Waited: 77, Idle: 40, Lost: 2}
+	slow := Result{Measured: true, Recovered: true, Failed: true, Waited: 77, Idle: 40, Lost: 2}
 	l, played := play(t, ledgerPath(t), subject,
 		script{"link-1-Ballast": {saturated, slow}, "link-1-Pulsar": {saturated}}, "")
 	want := []string{"link-1-Ballast", "link-1-Ballast", "link-1-Pulsar", "link-1-Ballast", "link-1-Pulsar",
@@ -75,7 +75,7 @@ func TestASaturatedHostVoidsBothSides(t *testing.T) {
 	if !slices.Equal(played[:len(want)], want) || l.Err() != nil {
 		t.Errorf("played %v, error %v", played, l.Err())
 	}
-	for _, want := range []string{"idle: 2.", "also in void runs: 2.", "| A full link | 20s | 20s |"} {
+	for _, want := range []string{"idle: 2.", "void pairs: 1.", "void runs: 2.", "| A full link | 20s | 20s |"} {
 		if !strings.Contains(l.Table(), want) {
 			t.Errorf("the table lacks %q:\n%s", want, l.Table())
 		}
@@ -105,6 +105,7 @@ func TestCells(t *testing.T) {
 		"0s":                                    {waited(0), waited(0.2), waited(0)},
 		"not recovered after 3m in 3 of 3 runs": {{Waited: 170}, {Waited: 178}, {Waited: 90}},
 		"9s; not measured in 2 of 3 runs":       {waited(9)},
+		"0s; a broker stayed overloaded in 1 of 3 runs": {waited(0), waited(0), {Recovered: true, Unrelieved: true}},
 		"9s; not recovered after 3m in 1 of 3 runs; failed in 1 of 3 runs; messages lost: 4": {waited(9), {},
 			{Failed: true, Recovered: true, Waited: 1, Lost: 4}},
 	} {
@@ -118,6 +119,10 @@ func TestResultsAreReadFromFigures(t *testing.T) {
 	figures := map[string]string{WaitedFigure: "20.0", RecoveredFigure: "true", IdleFigure: "40.0"}
 	if got := ResultOf("pass", figures); got != good {
 		t.Errorf("a pass gives %+v", got)
+	}
+	figures[OverloadFigure], figures[RelievedFigure] = "180.0", "false"
+	if got := ResultOf("pass", figures); got.Overload != 180 || !got.Unrelieved {
+		t.Errorf("a lasting overload gives %+v", got)
 	}
 	figures[LostFigure] = "3"
 	if got := ResultOf("fail", figures); !got.Measured || !got.Failed || got.Lost != 3 {

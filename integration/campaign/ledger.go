@@ -94,8 +94,9 @@ func (l *Ledger) next(p Pair) (run Run, missing bool) {
 	return Run{}, false
 }
 
-// Play plays the missing runs, and stores each result. A run that failed is never repeated. A pair that stays void, or
-// of which a run measured nothing, is left to the next call. An error from play stores nothing, and ends the call.
+// Play plays the missing runs, and stores each result. A run that failed is repeated only if its pair is void. A pair
+// that stays void, or of which a run measured nothing, is left to the next call. An error from play stores nothing, and
+// ends the call.
 func (l *Ledger) Play(play func(Run) (Result, error)) error {
 	for _, p := range Pairs() {
 		if err := l.playPair(p, play); err != nil {

@@ -38,10 +38,13 @@ const (
 	RecoveredFigure = "clients recovered"
 	IdleFigure      = "idle CPU of the host, %"
 	LostFigure      = "messages lost"
+	OverloadFigure  = "a broker was above 85%, s" // only in a CPU surge, as is the next
+	RelievedFigure  = "the overload was relieved"
 )
 
-var situations = []struct{ name, title string }{{Link, "A full link"}, {CPU, "A CPU surge"}, {Crash, "A crash"},
-	{Stuck, "A stuck subscription"}, {Restart, "A rolling restart"}}
+var situations = []struct{ name, title string }{{Link, "A full link"}, {CPU, "A CPU surge"},
+	{Crash, "A crash of an Extensible follower"}, {Stuck, "A stuck subscription"},
+	{Restart, "A rolling restart"}}
 
 // Pair is one round of a situation. Ballast plays it first, and then Pulsar alone.
 type Pair struct {
@@ -79,6 +82,9 @@ type Result struct {
 	Waited    float64 `json:"waitedSeconds"`
 	Idle      float64 `json:"idlePercent"`
 	Lost      int     `json:"lost,omitempty"` // messages
+
+	Overload   float64 `json:"overloadSeconds,omitempty"`
+	Unrelieved bool    `json:"unrelieved,omitempty"` // a broker was still overloaded at the end
 }
 
 // ResultOf reads the figures of a test whose outcome is pass, fail or skip.
@@ -89,8 +95,9 @@ func ResultOf(outcome string, figures map[string]string) Result {
 		return Result{}
 	}
 	lost, _ := strconv.Atoi(figures[LostFigure]) // absent if the run failed before its audit
+	overload, _ := strconv.ParseFloat(figures[OverloadFigure], 64)
 	return Result{Measured: true, Failed: outcome != "pass", Recovered: figures[RecoveredFigure] == "true",
-		Waited: waited, Idle: idle, Lost: lost}
+		Waited: waited, Idle: idle, Lost: lost, Overload: overload, Unrelieved: figures[RelievedFigure] == "false"}
 }
 
 // Void reports whether the host was saturated. Neither side of that pair counts then.

@@ -8,9 +8,12 @@ import (
 
 // Table returns one Markdown row for each situation. A pair counts once both of its sides are valid.
 func (l *Ledger) Table() string {
-	var void, unmeasured, lost int
+	var void, unmeasured, failed, lost int
 	for _, a := range l.own() {
 		lost += a.Lost
+		if a.Failed {
+			failed++
+		}
 		if a.Void() {
 			void++
 		} else if !a.Measured {
@@ -20,7 +23,9 @@ func (l *Ledger) Table() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "How long clients waited, with commit %s on Pulsar %s.\n", l.subject.Commit, l.subject.Pulsar)
 	fmt.Fprintf(&b, "Pairs that were void, with under %d%% of the host's CPU idle: %d.\n", minIdle, void)
-	fmt.Fprintf(&b, "Attempts that measured nothing: %d. Messages lost, also in void runs: %d.\n\n", unmeasured, lost)
+	fmt.Fprintf(&b, "Attempts that measured nothing: %d. Attempts that failed, also in void pairs: %d.\n", unmeasured,
+		failed)
+	fmt.Fprintf(&b, "Messages lost, also in void runs: %d.\n\n", lost)
 	b.WriteString("| Situation | Pulsar alone | Ballast |\n|---|---|---|\n")
 	for _, s := range situations {
 		var theirs, ours []Result
@@ -37,8 +42,11 @@ func (l *Ledger) Table() string {
 // cell gives the range of the runs whose clients recovered, and counts the others.
 func cell(results []Result) string {
 	var waits []float64
-	var unrecovered, failed, lost int
+	var unrecovered, unrelieved, failed, lost int
 	for _, r := range results {
+		if r.Unrelieved && r.Recovered {
+			unrelieved++
+		}
 		switch lost += r.Lost; {
 		case r.Failed:
 			failed++
@@ -59,6 +67,7 @@ func cell(results []Result) string {
 		}
 	}
 	count(unrecovered, fmt.Sprintf("not recovered after %.0fm", Limit.Minutes()))
+	count(unrelieved, "a broker stayed overloaded")
 	count(failed, "failed")
 	count(Rounds-len(results), "not measured")
 	if lost > 0 {

@@ -22,6 +22,7 @@ type TopicFault string
 // The faults of Stick.
 const (
 	LostRead         TopicFault = "LostRead"         // its dispatchers wait for reads that their cursors have dropped
+	MissedRead       TopicFault = "MissedRead"       // its dispatchers, except for Key_Shared, start no further read
 	EndlessRollover  TopicFault = "EndlessRollover"  // its writes queue
 	Fence            TopicFault = "Fence"            // it disconnects its producers, and refuses new clients
 	EndlessLoad      TopicFault = "EndlessLoad"      // it is closed, and does not load again

@@ -59,6 +59,7 @@ public class StuckTopics implements TopicFactory {
             PersistentTopic topic = (PersistentTopic) broker.get().getTopicReference(words[1]).orElseThrow();
             switch (words[0]) {
                 case "LostRead" -> loseReads(topic);
+                case "MissedRead" -> missReads(topic);
                 case "EndlessRollover" -> beginRollover(topic.getManagedLedger());
                 case "Fence" -> fence(topic);
                 case "EndlessLoad" -> beginLoad(topic);
@@ -80,6 +81,17 @@ public class StuckTopics implements TopicFactory {
                     throw new IllegalStateException(subscription.getName() + " never waited for a message");
                 }
             }
+        }
+    }
+
+    /** Leaves each dispatcher without a read, and with nothing that would start one. */
+    private static void missReads(PersistentTopic topic) throws Exception {
+        loseReads(topic);
+        for (PersistentSubscription subscription : topic.getSubscriptions().values()) {
+            Object dispatcher = subscription.getDispatcher();
+            Field pending = dispatcher.getClass().getDeclaredField("havePendingRead");
+            pending.setAccessible(true);
+            pending.setBoolean(dispatcher, false);
         }
     }
 
