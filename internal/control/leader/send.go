@@ -28,12 +28,8 @@ func Send(ctx context.Context, log topics.Log, c cluster.Cluster, k engine.Comma
 func SendAcknowledged(ctx context.Context, log topics.Log, c cluster.Cluster, k engine.Command,
 	acknowledged func(engine.Record)) (engine.Record, error) {
 	k.Ack = true
-	n, err := c.Publishers(ctx, topics.Leader)
-	if err != nil {
-		return engine.Record{}, fmt.Errorf("find the leader: %w", err)
-	}
-	if n == 0 {
-		return engine.Record{}, ErrNoLeader
+	if err := findLeader(ctx, c); err != nil {
+		return engine.Record{}, err
 	}
 	wait := time.Duration(k.Wait) * time.Millisecond
 	ctx, cancel := context.WithTimeout(ctx, wait)
@@ -69,6 +65,25 @@ func SendAcknowledged(ctx context.Context, log topics.Log, c cluster.Cluster, k 
 				return r, nil
 			}
 			acknowledged(r)
+		}
+	}
+}
+
+// findLeader returns ErrNoLeader if nobody takes the lock for a few seconds. It is free for a moment whenever its topic
+// moves, as at the end of a drain.
+func findLeader(ctx context.Context, c cluster.Cluster) error {
+	const gap, pause = 3 * time.Second, 100 * time.Millisecond
+	for end := time.Now().Add(gap); ; {
+		switch n, err := c.Publishers(ctx, topics.Leader); {
+		case err != nil:
+			return fmt.Errorf("find the leader: %w", err)
+		case n > 0:
+			return nil
+		case time.Now().After(end):
+			return ErrNoLeader
+		}
+		if err := (cluster.SystemClock{}).Sleep(ctx, pause); err != nil {
+			return fmt.Errorf("find the leader: %w", err)
 		}
 	}
 }

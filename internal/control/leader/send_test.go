@@ -1,7 +1,9 @@
 package leader_test
 
 import (
+	"errors"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -54,5 +56,27 @@ func TestADeposedLeadersAnswerIsIgnored(t *testing.T) {
 	}
 	if r := <-answer; r.Epoch != 2 {
 		t.Errorf("the answer is of epoch %d, want 2", r.Epoch)
+	}
+}
+
+func TestACommandWaitsForALeaderWhoseLockIsMoving(t *testing.T) {
+	for gap, want := range map[time.Duration]error{time.Second: leader.ErrNoAnswer, 5 * time.Second: leader.ErrNoLeader} {
+		synctest.Test(t, func(t *testing.T) {
+			e, sent := simtest.Small(t, nil), make(chan error, 1)
+			k := engine.NewCommand(engine.CommandUndrain, "operator", time.Now(), time.Minute)
+			go func() {
+				_, err := leader.Send(t.Context(), e.Log(), e, k)
+				sent <- err
+			}()
+			time.Sleep(gap)
+			lock, err := e.Log().Publisher(t.Context(), topics.Leader, topics.PublishOptions{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer lock.Close()
+			if err := <-sent; !errors.Is(err, want) {
+				t.Errorf("without a leader for %v, the error is %v, want %v", gap, err, want)
+			}
+		})
 	}
 }
