@@ -122,6 +122,7 @@ func upgradeAndRollBack(t *testing.T, c *harness.Cluster, released, current stri
 		})
 	}
 
+	placeSystemBundles(t, c, c.Brokers()[0]) // if the drain moved the lock, either instance could lead afterwards
 	first := instance(released, "took over")
 	lead, _ = newLeader(t, c, lead.Epoch, 2*time.Minute)
 	second := instance(released, "standing by")
