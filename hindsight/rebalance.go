@@ -71,7 +71,7 @@ func (p *planner) relieve() {
 		for len(p.queue) > 0 {
 			o := p.queue[0]
 			if o.turns == [2]int32{p.turn[o.from], p.turn[o.to]} {
-				p.do(p.apart(o.move))
+				p.do(p.settled(o.move))
 				some = true
 			}
 			if p.excess[o.from] > p.aim(int(o.from)) {
@@ -176,13 +176,29 @@ func (p *planner) bestAmong(from int32, upTo balance.CostLevel) (option, bool) {
 	return found, found.score > 0
 }
 
+// mostPassedOn is the most excess with which a bundle can leave a destination that ends above its aim. It is less than
+// the source's, so that a plan cannot pass a bundle around for ever.
+func (p *planner) mostPassedOn(from int32, series []float64) float64 {
+	if p.leveling {
+		return p.excess[from] - max(goal, p.average(int(from), series)/2)
+	}
+	return passedOn * p.excess[from]
+}
+
+// settled is apart, unless that destination would have to pass the bundle on. Aims differ between brokers, so that can
+// happen at a skew which the first destination tolerates.
+func (p *planner) settled(m move) move {
+	other, series := p.apart(m), p.of(m.bundle, m.from)
+	if p.above(int(other.to), series, 1) > max(p.aim(int(other.to)), p.mostPassedOn(m.from, series)) {
+		return m
+	}
+	return other
+}
+
 // receiver returns the destination on which a bundle adds the least skew and risk, and how much that is. With apart
 // it leaves out those where the bundle would concentrate a namespace or topic.
 func (p *planner) receiver(from, bundle int32, series []float64, apart bool) (to int32, added float64, ok bool) {
-	least, ceiling := 0.0, passedOn*p.excess[from]
-	if p.leveling {
-		ceiling = p.excess[from] - max(goal, p.average(int(from), series)/2)
-	}
+	least, ceiling := 0.0, p.mostPassedOn(from, series)
 	p.eachDestination(from, bundle, func(j int32) bool {
 		if apart && p.spread.Gathering(int(bundle), int(j)) > 0 {
 			return true
