@@ -185,11 +185,17 @@ func (p *planner) mostPassedOn(from int32, series []float64) float64 {
 	return passedOn * p.excess[from]
 }
 
+// passesOn reports whether a destination that ends with some excess would have to give a bundle away again. ceiling is
+// that of mostPassedOn.
+func (p *planner) passesOn(to int32, after, ceiling float64) bool {
+	return after > max(p.aim(int(to)), ceiling)
+}
+
 // settled is apart, unless that destination would have to pass the bundle on. Aims differ between brokers, so that can
 // happen at a skew which the first destination tolerates.
 func (p *planner) settled(m move) move {
 	other, series := p.apart(m), p.of(m.bundle, m.from)
-	if p.above(int(other.to), series, 1) > max(p.aim(int(other.to)), p.mostPassedOn(m.from, series)) {
+	if p.passesOn(other.to, p.above(int(other.to), series, 1), p.mostPassedOn(m.from, series)) {
 		return m
 	}
 	return other
@@ -204,7 +210,7 @@ func (p *planner) receiver(from, bundle int32, series []float64, apart bool) (to
 			return true
 		}
 		after := p.above(int(j), series, 1)
-		if after > max(p.aim(int(j)), ceiling) {
+		if p.passesOn(j, after, ceiling) {
 			return true // two brokers could pass the bundle back and forth
 		}
 		more := after - p.excess[j]
