@@ -1,6 +1,7 @@
 package loadmodel
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -80,8 +81,22 @@ func (s *step) followDelays(p *prices) {
 	for i := range s.brokers {
 		s.followDelay(p, i)
 	}
+	s.bookReliefs()
 	s.correctDemands(p)
 	s.presumeLimits(p)
+}
+
+// bookReliefs shows this step's reliefs to the readings, which count a catch-up only while its relief is due. Usage is
+// then divided into traffic and fixed usage by the same accounts that the Model will have.
+func (s *step) bookReliefs() {
+	for i := range s.brokers {
+		id, relief := s.snap.Brokers[i].ID, s.brokers[i].Delay.Relief
+		if b, seen := s.h.Brokers[id]; seen && b.Delay.Relief != relief {
+			b.Delay.Relief = relief
+			s.h.Brokers, s.booked = maps.Clone(s.h.Brokers), nil
+			s.h.Brokers[id] = b
+		}
+	}
 }
 
 func (s *step) followDelay(p *prices, broker int) {

@@ -206,3 +206,23 @@ func TestALimitDoesNotRestOnThePriceOfOneReport(t *testing.T) {
 		}
 	})
 }
+
+// On Modular, one broker's traffic rose 3.6-fold at about 70s, and filled its CPU. Its queues did not grow, so the rise
+// counts as a catch-up. Even if all of its CPU followed traffic, it would need no more than 3.6 times 46%.
+func TestACatchUpIsNotAlsoFixedUsage(t *testing.T) {
+	const dir, owner = "testdata/demand/cpu-catch-up", 2
+	due := false
+	during(t, dir, 60, 110, func(second int64, snap *balance.Snapshot) {
+		m := loadmodel.Of(snap)
+		due = due || m.Relief(owner) == load.ReliefDue && m.Overloaded(owner)
+		if m.Utilization(owner) > 3.6*0.46 {
+			t.Errorf("at %ds, the broker is at %.2f", second, m.Utilization(owner))
+		}
+		if fixed := m.Fixed[owner][loadmodel.CPU] / m.Capacity[owner][loadmodel.CPU]; fixed > 0.5 {
+			t.Errorf("at %ds, %.2f of its CPU would stay without any bundle", second, fixed)
+		}
+	})
+	if !due {
+		t.Error("it is never to be relieved")
+	}
+}
