@@ -60,8 +60,9 @@ func movesAgainstPolicy(t *trace) *Violation {
 				return f.has(func(b bundle) bool { return b.Namespace == rival && b.Owner == id })
 			}
 		}
-		meets := t.throughout(t.ownerNotice(), r.begun, hasRival(r.destination)) && !hasRival(r.source)(t.at(r.begun))
 		f := t.at(r.begun)
+		stays := func(b bundle) bool { return b.Namespace == rival && b.Owner == r.destination && !t.justLeft(b, r.begun) }
+		meets := t.throughout(t.ownerNotice(), r.begun, hasRival(r.destination)) && !hasRival(r.source)(f) && f.has(stays)
 		apart := func(b simulate.BrokerTruth) bool {
 			return b.ID != r.source && t.Cluster.pool(b.ID) == t.Cluster.pool(r.bundle) && t.available(f, b) > 0 &&
 				!hasRival(b.ID)(f)
@@ -72,6 +73,15 @@ func movesAgainstPolicy(t *trace) *Violation {
 		}
 	}
 	return nil
+}
+
+// justLeft reports whether a bundle's move was done by a time, but after that time's frame. The next must agree.
+func (t *trace) justLeft(b bundle, at time.Duration) bool {
+	return slices.ContainsFunc(t.done, func(x request) bool {
+		arrived := func(next bundle) bool { return next.Name == b.Name && next.Owner == x.destination }
+		return x.bundle == b.Name && x.destination != b.Owner && x.at >= t.at(at).at && x.at <= at &&
+			t.at(at+time.Second).has(arrived)
+	})
 }
 
 func (t *trace) ownerNotice() time.Duration {
