@@ -84,7 +84,7 @@ func TestIsolationPoolThatIsFullNeedsMoreBrokers(t *testing.T) {
 	}
 }
 
-// The pairs are real and predicted figures of runs on real brokers, from docs/benchmarks.md.
+// The pairs are the real and predicted seconds of overload and topics moved in surges on real brokers.
 func TestRangesCoverTheMeasuredErrors(t *testing.T) {
 	for _, x := range [][2]outcome{{{136, 48}, {130, 50}}, {{113, 48}, {130, 40}}, {{177, 78}, {245, 42}},
 		{{144, 46}, {105, 30}}, {{127, 56}, {105, 30}}, {{203, 92}, {220, 52}}, {{105, 33}, {85, 30}},
