@@ -61,8 +61,11 @@ func movesAgainstPolicy(t *trace) *Violation {
 			}
 		}
 		f := t.at(r.begun)
-		stays := func(b bundle) bool { return b.Namespace == rival && b.Owner == r.destination && !t.justLeft(b, r.begun) }
-		meets := t.throughout(t.ownerNotice(), r.begun, hasRival(r.destination)) && !hasRival(r.source)(f) && f.has(stays)
+		stays := func(b bundle) bool {
+			return b.Namespace == rival && b.Owner == r.destination && !t.justLeft(b, r.begun)
+		}
+		meets := t.throughout(t.ownerNotice(), r.begun, hasRival(r.destination)) && f.has(stays) &&
+			!hasRival(r.source)(f)
 		apart := func(b simulate.BrokerTruth) bool {
 			return b.ID != r.source && t.Cluster.pool(b.ID) == t.Cluster.pool(r.bundle) && t.available(f, b) > 0 &&
 				!hasRival(b.ID)(f)
