@@ -27,6 +27,7 @@ import (
 var (
 	worker  = flag.Bool("worker", false, "play the schedule on the standard input, and print the result")
 	verbose = flag.Bool("log", false, "print the instances' log")
+	threads = flag.String("threads", "1", "with 2, the order of goroutines differs from run to run")
 	profile = flag.String("profile", "", "write a CPU profile of the run to this file")
 )
 
@@ -41,7 +42,7 @@ func play(t *testing.T, s Schedule) Result {
 	}
 	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestWorker$", "-worker",
 		fmt.Sprint("-log=", *verbose), "-test.cpuprofile="+*profile)
-	cmd.Env = append(os.Environ(), "GOMAXPROCS=1", "GOGC=400",
+	cmd.Env = append(os.Environ(), "GOMAXPROCS="+*threads, "GOGC=400",
 		"GODEBUG=randautoseed=0,asyncpreemptoff=1,gcshrinkstackoff=1")
 	cmd.Stdin = bytes.NewReader(text)
 	output, err := cmd.CombinedOutput()
