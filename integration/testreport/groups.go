@@ -33,8 +33,8 @@ var verify = []group{
 	{name: "In memory", version: inMemory, packages: onNothing, pattern: `^Test(ANewLeader|ADrainSurvivesALeaderChange)`},
 	{name: "Admin client and log", packages: onACluster},
 	{name: "Modular, balancing", tests: `AuditTellsLostFromUndelivered JavaClientReadsLoad LoopSplitsOnModular
-		UnhealthyBrokerReceivesNothing AbsentClientsAreReported/Modular AnUnservedBundleReturns/Modular
-		RollingRestart/Modular UpgradeAndRollBack/1.3.0/Modular`},
+		UnhealthyBrokerReceivesNothing AbsentClientsAreReported/Modular RollingRestart/Modular
+		UpgradeAndRollBack/1.3.0/Modular`},
 	{name: "Extensible, balancing", tests: `OnlyOneActs TakeOverIsUndone ViewIsWhatBrokersPublish
 		FaultsWhileGoverning/isolation AdviseAndObserveChangeNothing LeadersAreKilledAndFrozen`},
 	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics OperatorsReachTheLeader`},
@@ -46,7 +46,8 @@ var verify = []group{
 	{name: "Failing rollouts and moves", tests: `RolloutVerifiesEachRestart MovesAreChecked`},
 	{name: "Commits", tests: `CommitsAreProtected/detected`},
 	{name: "Stuck topics", tests: `StuckTopics/short`},
-	{name: "Fault schedule", tests: `FaultSchedule`},
+	// The simulation has the combinations of the Modular half, and "Starved broker" and "Outages" have its real faults.
+	{name: "Fault schedule", tests: `FaultSchedule/Extensible`},
 	{name: "Outages", tests: `Outages`},
 	{name: "Kubernetes", tests: `KubernetesLifecycle/Extensible`},
 	{name: "Clusters of their own", tests: `Access ReportTopicSurvivesAnUnload ManagerChange
@@ -82,6 +83,7 @@ var measure = []group{
 		NamespaceOfManyTransactionalBundles`},
 	{name: "Transfers", tests: `TransfersUnderBackPressure ReliefsUnderBackPressure HandedBackBundleIsReopened`},
 	{name: "Moves in waves", tests: `WavesStrandNoConsumer`},
+	{name: "Fault schedule", tests: `FaultSchedule`},
 	{name: "Faults", tests: `FaultInjection FaultScheduleBesidePulsar`},
 	{name: "Crashes", tests: `Crashes OrphansArePlacedByLoad ClientsSurviveManyCrashes
 		ClientsSurviveMovesOffALiveBroker ClientsSurviveForcedReleases Witnesses`},
@@ -89,7 +91,7 @@ var measure = []group{
 	{name: "Crashes, Pulsar 5.0", version: "5.0.1", tests: `Crashes ClientsSurviveManyCrashes`},
 	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle KubernetesRolloutCommand KubernetesBatchedRollout`},
 	{name: "Upgrade guide", tests: `PulsarsUpgradeGuide`},
-	{name: "Long checks", tests: `OverloadDuringMaintenance GovernOnModular AnUnservedBundleReturns/Extensible
+	{name: "Long checks", tests: `OverloadDuringMaintenance GovernOnModular AnUnservedBundleReturns
 		MovesKeepTopicsAndNameReaders
 		MoveEffects RecordIsCompleteAndReadOnly KubernetesChartAuthentication ManagerSwitch RestartOnModular`},
 	{name: "Commands that only read", tests: `WrongAddressOfACluster DoctorSeesWhatIsWrong ClientsAreWatched
