@@ -57,7 +57,8 @@ func (m *Mover) awaitLoad(going context.Context, g *grace, last time.Duration, o
 		}
 		l.took = l.ended.Sub(accepted)
 		if l.loading && g.over() && !g.stopped && l.ended.Before(limit) {
-			if m.healthy(going, owner) || !m.anotherIsHealthy(going, owner, "") {
+			// The owner's check comes last, so that an outage which ends meanwhile is not held against it.
+			if !m.anotherIsHealthy(going, owner, "") || m.healthy(going, owner) {
 				g.deadline = m.o.Clock.Now().Add(min(m.o.Verify, limit.Sub(l.ended)))
 			} else {
 				l.loading, l.took = false, 0 // it hangs

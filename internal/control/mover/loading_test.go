@@ -23,6 +23,7 @@ type loading struct {
 	timeout   time.Duration            // topicLoadTimeoutSeconds
 	unhealthy []string
 	listing   time.Duration // how long a broker takes to list its topics
+	outageEnd time.Time     // until when every health check hangs
 }
 
 func (w *loading) LiveTopics(ctx context.Context, broker string, _ time.Duration) ([]cluster.TopicClients, error) {
@@ -58,11 +59,11 @@ func (w *loading) mover() *mover.Mover {
 	}
 	return mover.New(mover.Options{Cluster: w, Owners: w, Clock: cluster.SystemClock{}, Request: time.Minute,
 		Verify: 30 * time.Second, Poll: 50 * time.Millisecond, LoadTimeout: w.timeout,
-		Healthy: func(_ context.Context, broker string) error {
+		Healthy: func(ctx context.Context, broker string) error {
 			if slices.Contains(w.unhealthy, broker) {
 				return errors.New("not enough bookies")
 			}
-			return nil
+			return cluster.SystemClock{}.Sleep(ctx, time.Until(w.outageEnd))
 		}})
 }
 
@@ -111,6 +112,18 @@ func TestSlowLoadIsMovedOnce(t *testing.T) {
 			t.Errorf("%+v", out)
 		}
 	})
+}
+
+// Wherever the end of an outage falls between two brokers' health checks, neither is to blame.
+func TestALoadOutlastsAnOutage(t *testing.T) {
+	for length := 31 * time.Second; length < 100*time.Second; length += 5 * time.Second {
+		bubble(t, length.String(), func(t *testing.T, base *busy) {
+			w := &loading{busy: base, takes: everywhere(length + time.Second), outageEnd: time.Now().Add(length)}
+			if out := w.mover().Run(t.Context(), transfer(lower, a, b)); out.Result != engine.Done || out.Owner != b {
+				t.Errorf("%s on %s: %s", out.Result, out.Owner, out.Why)
+			}
+		})
+	}
 }
 
 func TestLoadThatDoesNotEnd(t *testing.T) {

@@ -92,14 +92,13 @@ func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, ref
 	_ = m.o.Clock.Sleep(owner.done, limit-m.o.Clock.Now().Sub(owner.begun)) // it ends with the check
 	why := fmt.Sprintf("its health check takes more than %v", limit.Round(100*time.Millisecond))
 	if owner.done.Err() != nil {
-		if owner.err == nil {
+		// It may have failed in an outage that ended in time for the refuge's check.
+		if owner.err == nil || m.passesWithin(ctx, limit, b.Broker) {
 			return engine.Outcome{}
 		}
 		why = "it fails its health check: " + owner.err.Error()
 	}
-	limited, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	if !m.healthy(limited, refuge.broker) {
+	if !m.passesWithin(ctx, limit, refuge.broker) {
 		return engine.Outcome{} // an outage has begun since its first check
 	}
 	d.Why = outcome.Evacuates.Because(plan.S("source", b.Broker), plan.S("why", "it owns Ballast's topics, and "+why))
@@ -114,6 +113,13 @@ func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, ref
 		out.Result, out.Why = engine.Skipped, d.Source+" left the registry meanwhile, so Pulsar reassigned the bundle"
 	}
 	return out
+}
+
+// passesWithin reports whether a broker passes a new health check within a limit.
+func (m *Mover) passesWithin(ctx context.Context, limit time.Duration, broker string) bool {
+	limited, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return m.healthy(limited, broker)
 }
 
 // hasLeft reports whether a broker is known to be no longer registered.

@@ -118,6 +118,43 @@ func TestLeaderTopicsStayIfAnOutageBeginsDuringTheChecks(t *testing.T) {
 	}
 }
 
+// An outage ends just too late for the owner's check, and in time for the others'. Only an owner that fails afterwards
+// too loses its topics.
+func TestLeaderTopicsStayIfAnOutageEndsDuringTheChecks(t *testing.T) {
+	for name, tc := range map[string]struct {
+		length time.Duration // of the outage
+		broken bool          // the owner
+		want   string
+	}{
+		"its check was refused":       {length: 10 * time.Millisecond, want: a},
+		"its check timed out":         {length: 9900 * time.Millisecond, want: a},
+		"it fails afterwards too":     {length: 10 * time.Millisecond, broken: true, want: b},
+		"it times out afterwards too": {length: 9900 * time.Millisecond, broken: true, want: b},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := &system{owners: map[string]string{lock: a, commands: a, other: a, takeOver: a}}
+				end := time.Now().Add(tc.length)
+				healthy := func(ctx context.Context, broker string) error {
+					switch fails := broker == a && (tc.broken || time.Now().Before(end)); {
+					case broker == c, fails && tc.length > time.Second:
+						return cluster.SystemClock{}.Sleep(ctx, time.Hour)
+					case fails:
+						return errors.New("no bookie")
+					}
+					return cluster.SystemClock{}.Sleep(ctx, max(time.Until(end), 50*time.Millisecond))
+				}
+				m := mover.New(mover.Options{Cluster: s, Owners: s, Clock: cluster.SystemClock{}, Request: time.Minute,
+					Verify: 10 * time.Second, Poll: time.Second, Healthy: healthy})
+				outcomes := m.Rescue(t.Context(), nil, nil)
+				if s.owners[lock] != tc.want || (len(outcomes) == 0) != (tc.want == a) {
+					t.Errorf("the owners are %v after %d moves, want %s", s.owners, len(outcomes), tc.want)
+				}
+			})
+		})
+	}
+}
+
 // lostHost is a system whose broker a answers nothing, until Pulsar gives its bundles to b after 32s.
 type lostHost struct {
 	system
