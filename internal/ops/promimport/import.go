@@ -177,7 +177,8 @@ func (im *Import) Run(ctx context.Context, o recording.Options, progress func(fl
 	if c.samples == 0 {
 		return Result{}, cmp.Or(err, error(im.server.fail("has brokers' metrics, but neither %s nor %s by topic, each "+
 			"with its throughput and outbound metrics: set exposeBundlesMetricsInPrometheus or "+
-			"exposeTopicLevelMetricsInPrometheus on the brokers, and check that --selector and relabeling keep them",
+			"exposeTopicLevelMetricsInPrometheus on the brokers, and check that --selector and relabeling keep them; "+
+			"if they are new, let them collect for ten minutes",
 			bundleMetrics.rates[0], topicMetrics.rates[0])))
 	}
 	notes := im.notes()

@@ -64,6 +64,7 @@ func TestFailuresNameCauseAndFix(t *testing.T) {
 		"malformed answer":                              answering(200, success+`"data":{"result":[{"values":[[1,"`),
 		"no series of Pulsar brokers":                   answering(200, success+empty+`,"warnings":["PromQL info"]}`),
 		"set exposeBundlesMetricsInPrometheus":          noTraffic,
+		"let them collect for ten minutes":              noTraffic,
 		"query limit (HTTP 422, query processing would": tiny,
 	} {
 		expectFailure(t, Access{URL: serve(t, h) + "?key=" + secret, TokenFile: file(t, secret)}, want)
