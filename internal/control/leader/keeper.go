@@ -2,6 +2,7 @@ package leader
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
 
 const (
@@ -117,6 +119,9 @@ func (k *keeper) rescue(ctx context.Context, o *orders) {
 func (k *keeper) rescueNow(ctx context.Context, o *orders) {
 	k.rescuing.Store(true)
 	defer k.rescuing.Store(false)
+	ctx, halt := cluster.WithHalt(ctx)
+	defer halt(nil)
+	defer cluster.Meanwhile(ctx, k.Clock, askLimit, func(ctx context.Context) { k.haltInPause(ctx, halt) })()
 	for _, out := range k.Rescue(ctx, o.avoided) {
 		k.rescues++
 		r := engine.Record{Version: engine.RecordVersion, Kind: engine.KindOutcome, At: k.Clock.Now().UnixMilli(),
@@ -131,6 +136,15 @@ func (k *keeper) rescueNow(ctx context.Context, o *orders) {
 		k.unlogged = append(k.unlogged[max(0, len(k.unlogged)-pruned):], r)
 	}
 	k.rescued = k.Clock.Now()
+}
+
+// haltInPause halts a rescue once a pause forbids it, because its checks and retries can take a minute.
+func (k *keeper) haltInPause(ctx context.Context, halt context.CancelCauseFunc) {
+	for k.Clock.Sleep(ctx, keeperTick) == nil {
+		if o := k.follower.orders.Load(); o != nil && o.paused(k.Clock.Now()) && !o.moving {
+			halt(errors.New("balancing was paused"))
+		}
+	}
 }
 
 // justMoved reports whether this process may still be connected to the broker that it has taken the topics from.

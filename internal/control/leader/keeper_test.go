@@ -196,6 +196,33 @@ func TestALongRescueDoesNotHandSheddingBackUnderANewLeader(t *testing.T) {
 	})
 }
 
+func TestAPauseHaltsARescue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
+		var broken, rescuing atomic.Bool
+		w.service.Rescue = func(ctx context.Context, _ []string) []engine.Outcome {
+			rescuing.Store(true)
+			defer rescuing.Store(false)
+			_ = cluster.SystemClock{}.Sleep(ctx, 5*time.Minute) // as when it retries an unload
+			return nil
+		}
+		governInRealTime(t, w, &broken, false)
+		broken.Store(true)
+		time.Sleep(20 * time.Second)
+		broken.Store(false)
+		if time.Sleep(time.Minute); !rescuing.Load() {
+			t.Fatal("no rescue is in progress")
+		}
+		pause := engine.NewCommand(engine.CommandPause, "operator", time.Now(), time.Minute)
+		if _, err := w.service.Submit(t.Context(), pause); err != nil {
+			t.Fatal(err)
+		}
+		if time.Sleep(2 * time.Second); rescuing.Load() {
+			t.Error("the rescue goes on in a pause")
+		}
+	})
+}
+
 func TestAStoredPauseKeepsPulsarsShedderOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
