@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -86,7 +87,7 @@ func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, ref
 	if slices.Contains(m.dead(), b.Broker) {
 		d.Why = outcome.Reassigns.Because(plan.S("source", b.Broker),
 			plan.S("why", "its system bundles go first, to a broker that passes its health check"))
-		return m.Run(ctx, d)
+		return m.Run(m.beyondHalt(ctx), d)
 	}
 	limit := refuge.took + max(ownerGrace, 2*refuge.took)
 	_ = m.o.Clock.Sleep(owner.done, limit-m.o.Clock.Now().Sub(owner.begun)) // it ends with the check
@@ -106,13 +107,22 @@ func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, ref
 	if change != "" {
 		return engine.Outcome{} // another instance was faster
 	}
-	begun := m.o.Clock.Now()
+	ctx, begun := m.beyondHalt(ctx), m.o.Clock.Now()
 	out := m.transferTransactional(ctx, d, m.newClaim(d.Bundle, nil), &flight{version: present.Version}, false)
 	out.Decision, out.Millis = d, m.o.Clock.Now().Sub(begun).Milliseconds()
 	if out.Moved() && m.hasLeft(ctx, d.Source) {
 		out.Result, out.Why = engine.Skipped, d.Source+" left the registry meanwhile, so Pulsar reassigned the bundle"
 	}
 	return out
+}
+
+// beyondHalt returns the context of a rescue that is about to be requested. On Extensible, a halt no longer ends it,
+// because that could leave the bundle closed on its source. On other load managers, a halt only prevents retries.
+func (m *Mover) beyondHalt(ctx context.Context) context.Context {
+	if m.o.Reported || ctx.Err() != nil {
+		return ctx
+	}
+	return cluster.DespiteHalt(ctx)
 }
 
 // passesWithin reports whether a broker passes a new health check within a limit.

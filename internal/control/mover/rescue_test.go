@@ -155,6 +155,20 @@ func TestLeaderTopicsStayIfAnOutageEndsDuringTheChecks(t *testing.T) {
 	}
 }
 
+// The owner ignores the request to release the bundle, and only the third forced event, after 12s, is accepted.
+func TestAHaltDoesNotAbandonARescueOnExtensible(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := &writable{system: system{owners: map[string]string{lock: a, commands: b, takeOver: b}}, ignores: true,
+			refuses: 2}
+		ctx, halt := cluster.WithHalt(t.Context())
+		defer halt(nil)
+		time.AfterFunc(500*time.Millisecond, func() { halt(errors.New("balancing was paused")) })
+		if outcomes := w.mover(b).Rescue(ctx, nil, nil); w.owners[lock] != b {
+			t.Errorf("it wrote %v, and the outcomes are %+v", w.written, outcomes)
+		}
+	})
+}
+
 // lostHost is a system whose broker a answers nothing, until Pulsar gives its bundles to b after 32s.
 type lostHost struct {
 	system
