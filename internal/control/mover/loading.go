@@ -57,8 +57,7 @@ func (m *Mover) awaitLoad(going context.Context, g *grace, last time.Duration, o
 		}
 		l.took = l.ended.Sub(accepted)
 		if l.loading && g.over() && !g.stopped && l.ended.Before(limit) {
-			// The owner's check comes last, so that an outage which ends meanwhile is not held against it.
-			if !m.anotherIsHealthy(going, owner, "") || m.healthy(going, owner) {
+			if !m.failsAlone(going, owner) {
 				g.deadline = m.o.Clock.Now().Add(min(m.o.Verify, limit.Sub(l.ended)))
 			} else {
 				l.loading, l.took = false, 0 // it hangs
@@ -78,6 +77,12 @@ func (m *Mover) healthy(ctx context.Context, broker string) bool {
 	limited, cancel := context.WithTimeout(ctx, healthLimit)
 	defer cancel()
 	return m.o.Healthy(limited, broker) == nil
+}
+
+// failsAlone reports whether a broker fails its health check both before and after another one passes. An outage that
+// begins or ends between two checks therefore does not count.
+func (m *Mover) failsAlone(ctx context.Context, broker string) bool {
+	return !m.healthy(ctx, broker) && m.anotherIsHealthy(ctx, broker, "") && !m.passesWithin(ctx, ownerGrace, broker)
 }
 
 // anotherIsHealthy reports whether a broker besides the owner passes its health check, which writes to storage. If

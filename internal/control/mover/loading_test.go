@@ -23,7 +23,7 @@ type loading struct {
 	timeout   time.Duration            // topicLoadTimeoutSeconds
 	unhealthy []string
 	listing   time.Duration // how long a broker takes to list its topics
-	outageEnd time.Time     // until when every health check hangs
+	outage    [2]time.Time  // from and until when every health check hangs
 }
 
 func (w *loading) LiveTopics(ctx context.Context, broker string, _ time.Duration) ([]cluster.TopicClients, error) {
@@ -63,7 +63,10 @@ func (w *loading) mover() *mover.Mover {
 			if slices.Contains(w.unhealthy, broker) {
 				return errors.New("not enough bookies")
 			}
-			return cluster.SystemClock{}.Sleep(ctx, time.Until(w.outageEnd))
+			if time.Now().Before(w.outage[0]) {
+				return cluster.SystemClock{}.Sleep(ctx, 50*time.Millisecond)
+			}
+			return cluster.SystemClock{}.Sleep(ctx, time.Until(w.outage[1]))
 		}})
 }
 
@@ -114,15 +117,18 @@ func TestSlowLoadIsMovedOnce(t *testing.T) {
 	})
 }
 
-// Wherever the end of an outage falls between two brokers' health checks, neither is to blame.
+// The first health check is due after 30s. No broker is to blame if an outage begins or ends between two checks.
 func TestALoadOutlastsAnOutage(t *testing.T) {
-	for length := 31 * time.Second; length < 100*time.Second; length += 5 * time.Second {
-		bubble(t, length.String(), func(t *testing.T, base *busy) {
-			w := &loading{busy: base, takes: everywhere(length + time.Second), outageEnd: time.Now().Add(length)}
-			if out := w.mover().Run(t.Context(), transfer(lower, a, b)); out.Result != engine.Done || out.Owner != b {
-				t.Errorf("%s on %s: %s", out.Result, out.Owner, out.Why)
-			}
-		})
+	for _, from := range []time.Duration{0, 30020 * time.Millisecond} {
+		for until := 31 * time.Second; until < 100*time.Second; until += 5 * time.Second {
+			bubble(t, fmt.Sprint(from, " to ", until), func(t *testing.T, base *busy) {
+				w := &loading{busy: base, takes: everywhere(until + time.Second),
+					outage: [2]time.Time{time.Now().Add(from), time.Now().Add(until)}}
+				if out := w.mover().Run(t.Context(), transfer(lower, a, b)); out.Result != engine.Done || out.Owner != b {
+					t.Errorf("%s on %s: %s", out.Result, out.Owner, out.Why)
+				}
+			})
+		}
 	}
 }
 
