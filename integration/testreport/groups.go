@@ -33,8 +33,8 @@ var verify = []group{
 	{name: "In memory", version: inMemory, packages: onNothing, pattern: `^Test(ANewLeader|ADrainSurvivesALeaderChange)`},
 	{name: "Admin client and log", packages: onACluster},
 	{name: "Modular, balancing", tests: `AuditTellsLostFromUndelivered JavaClientReadsLoad LoopSplitsOnModular
-		UnhealthyBrokerReceivesNothing AbsentClientsAreReported/Modular RollingRestart/Modular
-		UpgradeAndRollBack/1.3.0/Modular`},
+		UnhealthyBrokerReceivesNothing AbsentClientsAreReported/Modular AnUnservedBundleReturns/Modular
+		RollingRestart/Modular UpgradeAndRollBack/1.3.0/Modular`},
 	{name: "Extensible, balancing", tests: `OnlyOneActs TakeOverIsUndone ViewIsWhatBrokersPublish
 		FaultsWhileGoverning/isolation AdviseAndObserveChangeNothing LeadersAreKilledAndFrozen`},
 	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics OperatorsReachTheLeader`},
@@ -91,7 +91,7 @@ var measure = []group{
 	{name: "Crashes, Pulsar 5.0", version: "5.0.1", tests: `Crashes ClientsSurviveManyCrashes`},
 	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle KubernetesRolloutCommand KubernetesBatchedRollout`},
 	{name: "Upgrade guide", tests: `PulsarsUpgradeGuide`},
-	{name: "Long checks", tests: `OverloadDuringMaintenance GovernOnModular AnUnservedBundleReturns
+	{name: "Long checks", tests: `OverloadDuringMaintenance GovernOnModular AnUnservedBundleReturns/Extensible
 		MovesKeepTopicsAndNameReaders
 		MoveEffects RecordIsCompleteAndReadOnly KubernetesChartAuthentication ManagerSwitch RestartOnModular`},
 	{name: "Commands that only read", tests: `WrongAddressOfACluster DoctorSeesWhatIsWrong ClientsAreWatched
