@@ -82,7 +82,11 @@ func (m *Mover) healthy(ctx context.Context, broker string) bool {
 // failsAlone reports whether a broker fails its health check both before and after another one passes. An outage that
 // begins or ends between two checks therefore does not count.
 func (m *Mover) failsAlone(ctx context.Context, broker string) bool {
-	return !m.healthy(ctx, broker) && m.anotherIsHealthy(ctx, broker, "") && !m.passesWithin(ctx, ownerGrace, broker)
+	if m.healthy(ctx, broker) {
+		return false
+	}
+	begun := m.o.Clock.Now()
+	return m.anotherIsHealthy(ctx, broker, "") && !m.passesWithin(ctx, ownerLimit(m.o.Clock.Now().Sub(begun)), broker)
 }
 
 // anotherIsHealthy reports whether a broker besides the owner passes its health check, which writes to storage. If

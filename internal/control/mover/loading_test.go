@@ -24,6 +24,7 @@ type loading struct {
 	unhealthy []string
 	listing   time.Duration // how long a broker takes to list its topics
 	outage    [2]time.Time  // from and until when every health check hangs
+	checking  time.Duration // how long a health check takes after that
 }
 
 func (w *loading) LiveTopics(ctx context.Context, broker string, _ time.Duration) ([]cluster.TopicClients, error) {
@@ -66,7 +67,7 @@ func (w *loading) mover() *mover.Mover {
 			if time.Now().Before(w.outage[0]) {
 				return cluster.SystemClock{}.Sleep(ctx, 50*time.Millisecond)
 			}
-			return cluster.SystemClock{}.Sleep(ctx, time.Until(w.outage[1]))
+			return cluster.SystemClock{}.Sleep(ctx, max(0, time.Until(w.outage[1]))+w.checking)
 		}})
 }
 
@@ -124,6 +125,21 @@ func TestALoadOutlastsAnOutage(t *testing.T) {
 			bubble(t, fmt.Sprint(from, " to ", until), func(t *testing.T, base *busy) {
 				w := &loading{busy: base, takes: everywhere(until + time.Second),
 					outage: [2]time.Time{time.Now().Add(from), time.Now().Add(until)}}
+				if out := w.mover().Run(t.Context(), transfer(lower, a, b)); out.Result != engine.Done || out.Owner != b {
+					t.Errorf("%s on %s: %s", out.Result, out.Owner, out.Why)
+				}
+			})
+		}
+	}
+}
+
+// After an outage, every broker can be slow to pass its health check.
+func TestALoadOutlastsSlowChecksAfterAnOutage(t *testing.T) {
+	for _, checking := range []time.Duration{time.Second, 2500 * time.Millisecond, 8 * time.Second} {
+		for until := 31 * time.Second; until < 70*time.Second; until += 2 * time.Second {
+			bubble(t, fmt.Sprint(checking, " after ", until), func(t *testing.T, base *busy) {
+				w := &loading{busy: base, takes: everywhere(until + 20*time.Second), checking: checking,
+					outage: [2]time.Time{time.Now(), time.Now().Add(until)}}
 				if out := w.mover().Run(t.Context(), transfer(lower, a, b)); out.Result != engine.Done || out.Owner != b {
 					t.Errorf("%s on %s: %s", out.Result, out.Owner, out.Why)
 				}

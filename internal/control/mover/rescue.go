@@ -19,6 +19,9 @@ import (
 // ownerGrace is how much longer than another broker an owner may take for its health check, at least.
 const ownerGrace = 2 * time.Second
 
+// ownerLimit is how long an owner may take for its health check, given the time that another broker's took.
+func ownerLimit(other time.Duration) time.Duration { return other + max(ownerGrace, 2*other) }
+
 // leaderTopics are those without which no instance can be elected.
 var leaderTopics = []string{topics.Leader, topics.Decisions, topics.Commands, topics.Takeover}
 
@@ -89,7 +92,7 @@ func (m *Mover) rescue(ctx context.Context, checks *checks, b policy.Placed, ref
 			plan.S("why", "its system bundles go first, to a broker that passes its health check"))
 		return m.Run(m.beyondHalt(ctx), d)
 	}
-	limit := refuge.took + max(ownerGrace, 2*refuge.took)
+	limit := ownerLimit(refuge.took)
 	_ = m.o.Clock.Sleep(owner.done, limit-m.o.Clock.Now().Sub(owner.begun)) // it ends with the check
 	why := fmt.Sprintf("its health check takes more than %v", limit.Round(100*time.Millisecond))
 	if owner.done.Err() != nil {
