@@ -196,16 +196,25 @@ func TestALongRescueDoesNotHandSheddingBackUnderANewLeader(t *testing.T) {
 	})
 }
 
+// longRescues makes every rescue take minutes, as when it retries an unload. The result counts those that were halted.
+func longRescues(w *world) (running *atomic.Bool, halted *atomic.Int32) {
+	running, halted = &atomic.Bool{}, &atomic.Int32{}
+	w.service.Rescue = func(ctx context.Context, _ []string) []engine.Outcome {
+		running.Store(true)
+		defer running.Store(false)
+		if (cluster.SystemClock{}).Sleep(ctx, 5*time.Minute) != nil {
+			halted.Add(1)
+		}
+		return nil
+	}
+	return running, halted
+}
+
 func TestAPauseHaltsARescue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
-		var broken, rescuing atomic.Bool
-		w.service.Rescue = func(ctx context.Context, _ []string) []engine.Outcome {
-			rescuing.Store(true)
-			defer rescuing.Store(false)
-			_ = cluster.SystemClock{}.Sleep(ctx, 5*time.Minute) // as when it retries an unload
-			return nil
-		}
+		var broken atomic.Bool
+		rescuing, _ := longRescues(w)
 		governInRealTime(t, w, &broken, false)
 		broken.Store(true)
 		time.Sleep(20 * time.Second)
@@ -219,6 +228,26 @@ func TestAPauseHaltsARescue(t *testing.T) {
 		}
 		if time.Sleep(2 * time.Second); rescuing.Load() {
 			t.Error("the rescue goes on in a pause")
+		}
+	})
+}
+
+// Only a leader can answer a pause, and it needs the topics for that.
+func TestAnUnansweredPauseDoesNotHaltARescue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
+		var broken atomic.Bool
+		rescuing, halted := longRescues(w)
+		governInRealTime(t, w, &broken, false)
+		broken.Store(true)
+		defer broken.Store(false)
+		time.Sleep(20 * time.Second)
+		pause := engine.NewCommand(engine.CommandPause, "operator", time.Now(), 10*time.Second)
+		if err := leader.Post(t.Context(), w.Log(), pause); err != nil {
+			t.Fatal(err)
+		}
+		if time.Sleep(time.Minute); !rescuing.Load() || halted.Load() > 0 {
+			t.Errorf("a rescue is in progress: %v; %d were halted", rescuing.Load(), halted.Load())
 		}
 	})
 }

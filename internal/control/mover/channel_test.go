@@ -78,13 +78,17 @@ func (w *writable) write(how, bundle, to string) error {
 
 func (w *writable) mover(healthy ...string) *mover.Mover {
 	return mover.New(mover.Options{Cluster: w, Owners: w, Channel: w, Liveness: w, Clock: cluster.SystemClock{},
-		Request: time.Minute, Verify: time.Second, Poll: time.Millisecond,
-		Healthy: func(_ context.Context, broker string) error {
-			if !slices.Contains(healthy, broker) {
-				return errors.New("no answer")
-			}
-			return nil
-		}})
+		Request: time.Minute, Verify: time.Second, Poll: time.Millisecond, Healthy: passing(healthy...)})
+}
+
+// passing returns a health check that only the given brokers pass.
+func passing(brokers ...string) func(context.Context, string) error {
+	return func(_ context.Context, broker string) error {
+		if !slices.Contains(brokers, broker) {
+			return errors.New("no answer")
+		}
+		return nil
+	}
 }
 
 func TestOnlyADeadBrokerIsForcedAtOnce(t *testing.T) {

@@ -169,6 +169,39 @@ func TestAHaltDoesNotAbandonARescueOnExtensible(t *testing.T) {
 	})
 }
 
+// stubborn is a system that gives every unloaded bundle back to its source.
+type stubborn struct {
+	system
+	unloads int
+}
+
+func (s *stubborn) Unload(ctx context.Context, _, _ string) error {
+	s.mu.Lock()
+	s.unloads++
+	s.mu.Unlock()
+	return cluster.SystemClock{}.Sleep(ctx, time.Second)
+}
+
+func (*stubborn) Lookup(context.Context, string, string) (string, error) { return a, nil }
+
+func TestAHaltEndsTheRetriesOfARescueOnModular(t *testing.T) {
+	for _, halts := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &stubborn{system: system{owners: map[string]string{lock: a, commands: b, takeOver: b}}}
+			m := mover.New(mover.Options{Cluster: s, Owners: s, Clock: cluster.SystemClock{}, Request: time.Minute,
+				Verify: 10 * time.Second, Poll: time.Second, Reported: true, Attempts: 3, Healthy: passing(b)})
+			ctx, halt := cluster.WithHalt(t.Context())
+			defer halt(nil)
+			if halts {
+				time.AfterFunc(500*time.Millisecond, func() { halt(errors.New("balancing was paused")) })
+			}
+			if m.Rescue(ctx, nil, nil); s.unloads == 0 || (s.unloads == 1) != halts {
+				t.Errorf("halted: %v; it sent %d unloads", halts, s.unloads)
+			}
+		})
+	}
+}
+
 // lostHost is a system whose broker a answers nothing, until Pulsar gives its bundles to b after 32s.
 type lostHost struct {
 	system
