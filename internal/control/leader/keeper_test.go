@@ -232,6 +232,17 @@ func TestAPauseHaltsARescue(t *testing.T) {
 	})
 }
 
+// storePauseWithoutLeader breaks the topics until nobody leads, and then stores a pause, which stays unanswered.
+func storePauseWithoutLeader(t *testing.T, w *world, broken *atomic.Bool) {
+	t.Helper()
+	broken.Store(true)
+	time.Sleep(20 * time.Second)
+	pause := engine.NewCommand(engine.CommandPause, "operator", time.Now(), 10*time.Second)
+	if err := leader.Post(t.Context(), w.Log(), pause); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // Only a leader can answer a pause, and it needs the topics for that.
 func TestAnUnansweredPauseDoesNotHaltARescue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -239,13 +250,8 @@ func TestAnUnansweredPauseDoesNotHaltARescue(t *testing.T) {
 		var broken atomic.Bool
 		rescuing, halted := longRescues(w)
 		governInRealTime(t, w, &broken, false)
-		broken.Store(true)
 		defer broken.Store(false)
-		time.Sleep(20 * time.Second)
-		pause := engine.NewCommand(engine.CommandPause, "operator", time.Now(), 10*time.Second)
-		if err := leader.Post(t.Context(), w.Log(), pause); err != nil {
-			t.Fatal(err)
-		}
+		storePauseWithoutLeader(t, w, &broken)
 		if time.Sleep(time.Minute); !rescuing.Load() || halted.Load() > 0 {
 			t.Errorf("a rescue is in progress: %v; %d were halted", rescuing.Load(), halted.Load())
 		}
@@ -257,13 +263,8 @@ func TestAStoredPauseKeepsPulsarsShedderOff(t *testing.T) {
 		w := process(t, simtest.Small(t, nil), "one", engine.Govern, script{}, true)
 		var broken atomic.Bool
 		governInRealTime(t, w, &broken, false)
-		broken.Store(true)
 		defer broken.Store(false)
-		time.Sleep(20 * time.Second)
-		pause := engine.NewCommand(engine.CommandPause, "operator", time.Now(), 10*time.Second)
-		if err := leader.Post(t.Context(), w.Log(), pause); err != nil {
-			t.Fatal(err)
-		}
+		storePauseWithoutLeader(t, w, &broken)
 		if time.Sleep(2 * time.Minute); dynamic(t, w.Embedded)[shedding] != "false" {
 			t.Errorf("the settings are %v", dynamic(t, w.Embedded))
 		}
