@@ -43,9 +43,11 @@ func TestTakeOverIsUndone(t *testing.T) {
 			t.Errorf("afterwards (-found +now):\n%s", diff)
 		}
 	}
+	const noBalancer = "nothing balances the cluster"
 	t.Run("clean stop", func(t *testing.T) {
-		if code := taken(t).stop(t); code != 0 {
-			t.Errorf("exit code %d", code)
+		p := taken(t)
+		if code := p.stop(t); code != 0 || strings.Contains(string(p.logFrom(0)), noBalancer) {
+			t.Errorf("exit code %d after:\n%s", code, p.logFrom(0))
 		}
 		undone(t)
 	})
@@ -66,7 +68,8 @@ func TestTakeOverIsUndone(t *testing.T) {
 	t.Run("kill -9, then release", func(t *testing.T) {
 		kill(t)
 		stdout, stderr, code := run(t, c, "release")
-		if code != 0 || !strings.Contains(stdout, "loadBalancerSheddingEnabled was deleted") {
+		if code != 0 || !strings.Contains(stdout, "loadBalancerSheddingEnabled was deleted") ||
+			strings.Contains(stderr, noBalancer) {
 			t.Errorf("release ended with %d: %s %s", code, stdout, stderr)
 		}
 		undone(t)
@@ -83,6 +86,16 @@ func TestTakeOverIsUndone(t *testing.T) {
 			t.Errorf("release ended with %d: %s %s", code, stdout, stderr)
 		}
 		undone(t)
+	})
+	c.SetDynamic(t, sheddingEnabled, "false")
+	t.Run("shedding was disabled before", func(t *testing.T) {
+		p := taken(t)
+		if code := p.stop(t); code != 0 || !strings.Contains(string(p.logFrom(0)), noBalancer) {
+			t.Errorf("want exit code 0 and a warning, got %d after:\n%s", code, p.logFrom(0))
+		}
+		if _, stderr, code := run(t, c, "release"); code != 0 || !strings.Contains(stderr, noBalancer) {
+			t.Errorf("want exit code 0 and a warning from release, got %d and %q", code, stderr)
+		}
 	})
 }
 

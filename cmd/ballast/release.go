@@ -31,6 +31,14 @@ func (a *app) release(ctx context.Context) (err error) {
 	defer s.Close()
 	lock := s.Lock()
 	takeOvers := s.TakeOvers(leader.Locked(s.Admin, lock))
+	defer func() {
+		if err != nil {
+			return
+		}
+		if off := takeOvers.CheckShedding(ctx); off != nil {
+			fmt.Fprintln(a.stderr, "warning:", off)
+		}
+	}()
 	if cleared, err := takeOvers.ClearOverride(ctx); err != nil {
 		return err
 	} else if cleared {

@@ -46,6 +46,9 @@ func (s *Service) leave(ctx context.Context, err error) error {
 	defer cancel()
 	restored, failed := s.TakeOvers.Undo(settings)
 	s.report("restored", restored)
+	if failed == nil {
+		s.warn("no instance is leading", s.TakeOvers.CheckShedding(settings))
+	}
 	if s.Leaving != nil && s.owes {
 		rest, cancel := context.WithTimeout(stopped, s.Leave)
 		defer cancel()

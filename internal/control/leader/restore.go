@@ -70,6 +70,22 @@ func (t *TakeOvers) Undo(ctx context.Context) ([]Restored, error) {
 	return done, t.checkDeleted(ctx, record, keys)
 }
 
+// CheckShedding returns an error that names the fix if a broker runs without Pulsar's shedding, or that says why none
+// could be asked. Undo leaves it disabled if it was so before the take-over, as in the middle of a Pulsar upgrade.
+func (t *TakeOvers) CheckShedding(ctx context.Context) error {
+	configs, err := t.runtimes(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot tell whether built-in shedding is enabled: %w", err)
+	}
+	for _, key := range []string{"loadBalancerEnabled", sheddingKey} {
+		if len(runningWith(configs, key, "false")) > 0 {
+			return fmt.Errorf("built-in shedding is still disabled, so nothing balances the cluster without Ballast: "+
+				"set %s=true on the brokers, or run Ballast with --mode govern", key)
+		}
+	}
+	return nil
+}
+
 // wrote reports whether a key's dynamic value is Ballast's own.
 func (r *TakeOver) wrote(key string, value *string) bool {
 	return equal(value, ptr(r.Set[key])) || equal(value, ptr(handedBack)) ||

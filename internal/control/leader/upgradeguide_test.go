@@ -3,7 +3,9 @@ package leader_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"maps"
+	"strings"
 	"testing"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -42,6 +44,38 @@ func TestPulsarsUpgradeGuideLeavesOneBalancer(t *testing.T) {
 		if !errors.Is(err, engine.ErrBuiltInShedding) || !errors.Is(next, engine.ErrBuiltInShedding) || len(seen) < 3 ||
 			!maps.Equal(dynamic(t, e), want) {
 			t.Errorf("%s: errors %v and %v after %d cycles, configuration %v", last, err, next, len(seen), dynamic(t, e))
+		}
+	}
+}
+
+// An instance that starts while the guide has shedding disabled restores that value, which leaves no balancer.
+func TestLeavingWithoutABalancerWarns(t *testing.T) {
+	const balancer = "loadBalancerEnabled"
+	for name, c := range map[string]struct {
+		found    map[string]string
+		takeOver bool
+		fix      string // "" = no warning
+	}{
+		"disabled before the take-over": {map[string]string{shedding: "false"}, true, shedding},
+		"no take-over":                  {map[string]string{shedding: "false"}, false, shedding},
+		"the whole balancer disabled":   {nil, true, balancer},
+		"enabled before":                {map[string]string{shedding: "true"}, true, ""},
+		"the default":                   {nil, true, ""},
+	} {
+		w := process(t, simtest.Small(t, c.found), "leader", engine.Govern, script{}, c.takeOver)
+		if c.fix == balancer { // it is not a dynamic setting
+			w.takeovers.RuntimeOf = func(context.Context, string) (map[string]string, error) {
+				return map[string]string{balancer: "false"}, nil
+			}
+		}
+		var log strings.Builder
+		w.service.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		if _, err := w.run(t, 1); !errors.Is(err, context.Canceled) {
+			t.Fatalf("%s: %v", name, err)
+		}
+		warned := strings.Contains(log.String(), "built-in shedding")
+		if warned != (c.fix != "") || warned && !strings.Contains(log.String(), "set "+c.fix+"=true") {
+			t.Errorf("%s: want a warning about %q, got:\n%s", name, c.fix, &log)
 		}
 	}
 }
