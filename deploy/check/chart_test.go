@@ -9,12 +9,13 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chart"
-	"helm.sh/helm/v3/pkg/chart/loader"
-	"helm.sh/helm/v3/pkg/chartutil"
-	"helm.sh/helm/v3/pkg/engine"
-	"helm.sh/helm/v3/pkg/lint"
-	"helm.sh/helm/v3/pkg/lint/support"
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/common/util"
+	chart "helm.sh/helm/v4/pkg/chart/v2"
+	"helm.sh/helm/v4/pkg/chart/v2/lint"
+	"helm.sh/helm/v4/pkg/chart/v2/lint/support"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	"helm.sh/helm/v4/pkg/engine"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
@@ -47,13 +48,13 @@ func load(t *testing.T) *chart.Chart {
 
 func templates(t *testing.T, c *chart.Chart, release, values string) (map[string]string, error) {
 	t.Helper()
-	given, err := chartutil.ReadValues([]byte(values))
+	given, err := common.ReadValues([]byte(values))
 	if err != nil {
 		t.Fatal(err)
 	}
-	in := chartutil.ReleaseOptions{Name: release, Namespace: "pulsar", IsInstall: true}
-	all, err := chartutil.ToRenderValues(c, given, in,
-		&chartutil.Capabilities{KubeVersion: chartutil.KubeVersion{Version: "v1.34.3"}})
+	in := common.ReleaseOptions{Name: release, Namespace: "pulsar", IsInstall: true}
+	all, err := util.ToRenderValues(c, given, in,
+		&common.Capabilities{KubeVersion: common.KubeVersion{Version: "v1.34.3"}})
 	if err != nil {
 		return nil, err
 	}
@@ -95,7 +96,7 @@ func parse(t *testing.T, files map[string]string) objects {
 }
 
 func TestLint(t *testing.T) {
-	for _, m := range lint.All("../chart", nil, "pulsar", true).Messages {
+	for _, m := range lint.RunAll("../chart", nil, "pulsar").Messages {
 		if m.Severity > support.InfoSev {
 			t.Error(m)
 		}

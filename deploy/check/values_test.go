@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"helm.sh/helm/v3/pkg/chartutil"
+	"helm.sh/helm/v4/pkg/chart/common"
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -165,7 +165,7 @@ func TestChartAndImageHaveOneVersion(t *testing.T) {
 func rendersWithDefaults(t *testing.T, file string) {
 	c := load(t)
 	var err error
-	if c.Values, err = chartutil.ReadValuesFile(file); err != nil {
+	if c.Values, err = common.ReadValuesFile(file); err != nil {
 		t.Fatal(err)
 	}
 	files, err := templates(t, c, "ballast", `{tls: {enabled: true}, auth: {authentication: {enabled: true}},
