@@ -52,8 +52,7 @@ simulate: ## random faults: SEEDS=1000 schedules from FIRST=1; SEED=N plays and 
 	$(ROOT)/bin/simulation/chaos.test -test.run '^TestSimulate$$' -out $(ROOT)/bin/simulation -seeds $(SEEDS) \
 		-first $(FIRST) $(if $(SEED),-seed $(SEED)) -schedule '$(SCHEDULE)' -check '$(CHECK)' $(ARGS)
 
-# One thread per package: Go 1.26 shares one race context among the timers of a synctest bubble, and the detector
-# crashes when two threads use it at once. Races are found by their ordering, so one thread is enough.
+# The detector finds races by their ordering, so one thread per package is enough.
 race: ## the tests of what runs at once, with race detection; RACE=./... runs all, which takes far longer to build
 	cd $(ROOT) && go tool gotestsum --format pkgname --hide-summary skipped \
 		--raw-command -- env CGO_ENABLED=1 go test -json -vet=off -race -cpu 1 -parallel 8 $(RACE)
@@ -77,7 +76,7 @@ docs: ## regenerate the command, metric, setting, reason code and repair pages i
 	cd $(ROOT) && go test ./balance/settings -rewrite-docs
 	cd $(ROOT) && go test ./docs -run '^Test(ReasonCodeReference|Repairs)$$' -rewrite
 
-integration: ## the tests that need a real Pulsar, in containers; as root on Debian it installs what is missing
+integration: ## the tests that need a real Pulsar, in containers; as root on Debian it installs Docker
 	cd $(ROOT) && deploy/ci/prepare.sh
 	cd $(ROOT) && deploy/ci/with-docker.sh go tool gotestsum --format testname -- \
 		-vet=off -tags integration -count=1 -timeout 30m $(ARGS) ./integration
@@ -96,7 +95,7 @@ pulsar-image: ## the local image of Pulsar for the tests (VERSION=4.2.4, 4.0.7, 
 bench: ## benchmarks, with allocations
 	cd $(ROOT) && go test -run '^$$' -bench . -benchmem ./...
 
-bench-vs-pulsar: ## beside Pulsar's own classes: a table of ratios; needs a JDK 17 and Maven
+bench-vs-pulsar: ## beside Pulsar's own classes: a table of ratios; needs JDK 25 and Maven 3.10
 	cd $(ROOT) && go run ./internal/sim/bench $(ARGS)
 
 clean: ## removes what was built here

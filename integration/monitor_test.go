@@ -32,7 +32,7 @@ func referenceJar(t *testing.T) []byte {
 	path := filepath.Join(dir, "pulsar-testclient-"+referenceVersion+".jar")
 	if _, err := os.Stat(path); err != nil {
 		out, err := exec.CommandContext(t.Context(), "mvn", "-q", "-B",
-			"org.apache.maven.plugins:maven-dependency-plugin:2.8:copy",
+			"org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy",
 			"-Dartifact=org.apache.pulsar:pulsar-testclient:"+referenceVersion, "-DoutputDirectory="+dir).CombinedOutput()
 		if err != nil {
 			t.Fatalf("fetching pulsar-perf: %v\n%s", err, out)

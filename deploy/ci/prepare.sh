@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Installs what the tests need besides Go, if it is missing: from Debian a Docker engine, Maven and a JDK for a real
-# Pulsar, a browser, shellcheck and Prometheus; from conda-forge a Kubernetes control plane, Helm 3 and Helm 4.
+# Installs what the tests need, if it is missing: from Debian a Docker engine, a browser, shellcheck and Prometheus;
+# from conda-forge a Kubernetes control plane, Helm 3 and Helm 4. Go, the JDK, Maven and Node.js must be there already,
+# because Debian's are too old.
 set -euo pipefail
 
 tools=/opt/ballast-kubernetes # integration/controlplane looks here before the PATH
@@ -8,6 +9,15 @@ tools=/opt/ballast-kubernetes # integration/controlplane looks here before the P
 have() { command -v "$1" >/dev/null; }
 need() { have "$1" || packages+=("${@:2}"); }
 apt_install() { apt-get install -y -qq --no-install-recommends "$@" >/dev/null; }
+
+# require PROGRAM VERSION: exits unless the PATH has the program in that version or a newer one.
+require() {
+  local found
+  found=$("$1" --version 2>/dev/null | grep -oE '[0-9]+(\.[0-9]+)*' | sed -n 1p) || true
+  printf '%s\n' "$2" "${found:-0}" | sort -CV && return
+  echo "$1 is ${found:-missing}: put version $2 or newer on the PATH" >&2
+  exit 1
+}
 
 # Installing the package would start a Prometheus, so it is only unpacked. Before Debian 13 it has promtool too.
 install_prometheus() (
@@ -26,11 +36,8 @@ install_debian_packages() {
   need dockerd docker.io
   need iptables iptables
   need tc iproute2 # to limit the links of brokers
-  need mvn maven
-  need javac default-jdk-headless
   need make make
   need curl curl # for the preStop hook
-  need npm npm # for the accessibility test and make lint-js
   need shellcheck shellcheck
   need gcc gcc libc6-dev # for the race detector
   need chromium chromium fonts-dejavu-core # for the dashboard tests
@@ -80,6 +87,9 @@ install_helm() {
   done
 }
 
+require javac 25
+require mvn 3.10
+require node 26 # for the accessibility test and make lint-js
 install_debian_packages
 install_control_plane
 install_helm

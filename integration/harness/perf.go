@@ -18,7 +18,7 @@ const perfAddress = toolAddress + 1
 func (c *Cluster) RunPerf(t testing.TB, args ...string) *Tool {
 	t.Helper()
 	dir := t.TempDir()
-	_, err := onHost(t.Context(), "mvn", "-q", "-B", "org.apache.maven.plugins:maven-dependency-plugin:2.8:copy",
+	_, err := onHost(t.Context(), "mvn", "-q", "-B", "org.apache.maven.plugins:maven-dependency-plugin:3.11.0:copy",
 		"-Dartifact=org.apache.pulsar:pulsar-testclient:"+perfVersion, "-DoutputDirectory="+dir)
 	if err != nil {
 		t.Fatalf("fetching pulsar-perf: %v", err)

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Lints and type-checks the dashboard's scripts. Needs Node.js and npm.
+# Lints and type-checks the dashboard's scripts. Needs Node.js 26 and npm.
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
@@ -22,7 +22,7 @@ for script in internal/ui/dashboard/static/*.js; do
 done
 
 cd "$work"
-npm install --loglevel=error --no-audit --no-fund --ignore-scripts
+npm install --engine-strict --loglevel=error --no-audit --no-fund --ignore-scripts
 node_modules/.bin/eslint --max-warnings 0 "${checked[@]}"
 node_modules/.bin/tsc --noEmit --allowJs --checkJs --strict --skipLibCheck --target esnext --module nodenext \
   "${checked[@]}"

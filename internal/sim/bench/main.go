@@ -2,7 +2,7 @@
 // (internal/sim/benchstate), one decision at a time, first in a fresh JVM, then here. Before anything is timed both
 // must have decided the same, and again after it; a difference ends the run with status 1. It prints a Markdown table.
 //
-// It needs a JDK 17 and Maven, which fetches the pulsar-broker artifact; the Java side is in internal/sim/bench/pulsar.
+// It needs JDK 25, and Maven 3.10 to fetch pulsar-broker. The Java side is in internal/sim/bench/pulsar.
 //
 // Both sides are measured alike: a warm-up, then rounds of as many calls as fill the time of a round; median and least
 // of the rounds. Both begin with a heap of the same size (a Go program would start with 4 MiB and collect garbage all
@@ -175,7 +175,7 @@ func build(ctx context.Context, o options) (*pulsar, error) {
 	mvn := exec.CommandContext(ctx, o.maven, "-q", "-B", "-f", o.project+"/pom.xml", "compile",
 		"dependency:build-classpath", "-Dmdep.outputFile=target/classpath.txt")
 	if out, err := mvn.CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("%s: %w (a JDK 17 and Maven are needed)\n%s", mvn, err, out)
+		return nil, fmt.Errorf("%s: %w (JDK 25 and Maven 3.10 are needed)\n%s", mvn, err, out)
 	}
 	jars, err := os.ReadFile(o.project + "/target/classpath.txt")
 	if err != nil {

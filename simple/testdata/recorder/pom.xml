@@ -4,7 +4,7 @@
   <artifactId>simple-recorder</artifactId>
   <version>1</version>
   <properties>
-    <maven.compiler.source>17</maven.compiler.source><maven.compiler.target>17</maven.compiler.target>
+    <maven.compiler.release>25</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <pulsar.version>4.2.4</pulsar.version>
   </properties>
@@ -28,7 +28,7 @@
       <version>${pulsar.version}</version><classifier>shaded</classifier>
     </dependency>
     <dependency>
-      <groupId>org.mockito</groupId><artifactId>mockito-core</artifactId><version>5.18.0</version>
+      <groupId>org.mockito</groupId><artifactId>mockito-core</artifactId><version>5.25.0</version>
     </dependency>
   </dependencies>
   <build><sourceDirectory>${project.basedir}</sourceDirectory></build>
