@@ -93,7 +93,7 @@ func (p *planner) fill() {
 func (p *planner) draw(to int32, upTo balance.CostLevel) bool {
 	tree := p.byLoad[p.pools.group[to]]
 	for k := range min(receivers, tree.Len()) {
-		r, _ := tree.GetAt(tree.Len() - 1 - k)
+		r := tree.GetAt(tree.Len() - 1 - k)
 		from := r.broker
 		if from == to || p.level[from] <= 1-goal {
 			return false

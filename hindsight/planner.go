@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -23,15 +23,15 @@ type planner struct {
 	costs  map[int]balance.CostLevel // by bundle, where a move costs more than a reconnect
 	pinned int32                     // the bundle for which room is being made, or none
 
-	byLoad          []*btree.BTreeG[rankedBroker] // by pool, the least loaded first
-	topicsPerBroker []float64                     // by pool: mean of activeTopics
-	activeTopics    []float64                     // by broker: topics of bundles with traffic, plus one per bundle
-	served          [][]int32                     // by broker: the bundles that can move
-	turn            []int32                       // by broker: how often its load has changed
-	onWay           []int32                       // by bundle: its move in this plan, counted from 1
-	series          []int32                       // by bundle: its place in arena, counted from 1; 0 = not computed
-	arena           [][]float64                   // blocks of blockSize series
-	computed        int32                         // series in arena
+	byLoad          []*btree.Table[rankedBroker] // by pool, the least loaded first
+	topicsPerBroker []float64                    // by pool: mean of activeTopics
+	activeTopics    []float64                    // by broker: topics of bundles with traffic, plus one per bundle
+	served          [][]int32                    // by broker: the bundles that can move
+	turn            []int32                      // by broker: how often its load has changed
+	onWay           []int32                      // by bundle: its move in this plan, counted from 1
+	series          []int32                      // by bundle: its place in arena, counted from 1; 0 = not computed
+	arena           [][]float64                  // blocks of blockSize series
+	computed        int32                        // series in arena
 
 	// The rebalance stage.
 	due, gives []bool        // by broker: it triggered the stage; it may shed
@@ -80,9 +80,10 @@ func newPlanner(a *projection, snap *balance.Snapshot) *planner {
 	}
 	p.findMovable(snap)
 	for _, members := range a.pools.members {
-		tree, topics := btree.NewBTreeGOptions(func(x, y rankedBroker) bool {
+		tree := btree.NewTableOptions(btree.TableOptions[rankedBroker]{Less: func(x, y rankedBroker) bool {
 			return x.level < y.level || x.level == y.level && x.broker < y.broker
-		}, btree.Options{NoLocks: true}), 0.0
+		}})
+		topics := 0.0
 		for _, i := range members {
 			tree.Set(rankedBroker{a.level[i], int32(i)})
 			topics += p.activeTopics[i]
@@ -137,13 +138,14 @@ func (p *planner) allows(bundle, from, to int32) bool {
 // none it visits any that are not closed.
 func (p *planner) eachDestination(from, bundle int32, visit func(to int32) bool) {
 	left := receivers
-	p.byLoad[p.pools.group[from]].Scan(func(r rankedBroker) bool {
+	for r := range p.byLoad[p.pools.group[from]].All() {
 		if r.broker == from || p.closed[r.broker] || bundle != none && !p.allows(bundle, from, r.broker) {
-			return true
+			continue
 		}
-		left--
-		return visit(r.broker) && left > 0
-	})
+		if left--; !visit(r.broker) || left <= 0 {
+			return
+		}
+	}
 }
 
 // destinations lists what eachDestination visits. The next call overwrites the result.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -42,7 +42,7 @@ var errNoKey = errors.New("the message has no key")
 func (f *fold[T]) apply(m topics.Message) Change[T] {
 	f.seen++
 	f.stats.Applied++
-	old, _ := f.tree.Get(m.Key)
+	old := f.tree.Get(m.Key)
 	c := Change[T]{Key: m.Key, Old: old}
 	if err := f.validKey(m.Key); err != nil {
 		return f.garbage(c, m, err)
@@ -128,7 +128,7 @@ func (f *fold[T]) evict() []Change[T] {
 func (f *fold[T]) dropWhile(drop func(oldest *Entry[T]) bool) []Change[T] {
 	var changes []Change[T]
 	for e := f.ages.Front(); e != nil; e = f.ages.Front() {
-		entry, _ := f.tree.Get(e.Value.(string))
+		entry := f.tree.Get(e.Value.(string))
 		if !drop(entry) {
 			break
 		}

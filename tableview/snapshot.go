@@ -3,9 +3,10 @@ package tableview
 import (
 	"fmt"
 	"iter"
+	"slices"
 	"time"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -68,7 +69,7 @@ func (s Snapshot[T]) entries() *btree.Map[string, *Entry[T]] {
 
 // Get is the entry of a key.
 func (s Snapshot[T]) Get(key string) (Entry[T], bool) {
-	if e, ok := s.entries().Get(key); ok {
+	if e, ok := s.entries().Lookup(key); ok {
 		return *e, true
 	}
 	return Entry[T]{}, false
@@ -77,20 +78,24 @@ func (s Snapshot[T]) Get(key string) (Entry[T], bool) {
 // All are the entries in the order of their keys.
 func (s Snapshot[T]) All() iter.Seq[Entry[T]] {
 	return func(yield func(Entry[T]) bool) {
-		s.entries().Scan(func(_ string, e *Entry[T]) bool { return yield(*e) })
+		for e := range s.entries().Values() {
+			if !yield(*e) {
+				return
+			}
+		}
 	}
 }
 
 // Keys are the keys in order.
 func (s Snapshot[T]) Keys() []string {
-	return s.entries().Keys()
+	return slices.AppendSeq(make([]string, 0, s.Len()), s.entries().Keys())
 }
 
 // Missing are those of the expected keys that have no value, in the order given.
 func (s Snapshot[T]) Missing(expected []string) []string {
 	var missing []string
 	for _, key := range expected {
-		if _, ok := s.entries().Get(key); !ok {
+		if _, ok := s.entries().Lookup(key); !ok {
 			missing = append(missing, key)
 		}
 	}

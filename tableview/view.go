@@ -5,6 +5,7 @@ package tableview
 import (
 	"log/slog"
 	"math/bits"
+	"slices"
 	"sync"
 	"time"
 
@@ -94,7 +95,7 @@ func (v *View[T]) Expire() {
 // Evict drops the values for which drop returns true, as if they had expired. drop must not use the view.
 func (v *View[T]) Evict(drop func(Entry[T]) bool) {
 	v.mu.Lock()
-	for _, e := range v.fold.tree.Values() {
+	for _, e := range slices.Collect(v.fold.tree.Values()) { // the tree must not change while it is iterated
 		if drop(*e) {
 			v.notify(v.fold.drop(e))
 		}
@@ -115,7 +116,7 @@ func (v *View[T]) Snapshot() Snapshot[T] {
 
 // snapshot is called with the lock held.
 func (v *View[T]) snapshot() Snapshot[T] {
-	s := Snapshot[T]{At: v.now(), Stats: v.fold.stats, Sound: true, tree: v.fold.tree.Copy()}
+	s := Snapshot[T]{At: v.now(), Stats: v.fold.stats, Sound: true, tree: v.fold.tree.Clone()}
 	if v.source != nil {
 		s.Source = v.source.Status()
 		// A message that was received but not yet applied is not in here.

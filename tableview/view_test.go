@@ -176,6 +176,16 @@ func TestEvict(t *testing.T) {
 	want(t, strings.Join(told, ", "), "expired a, put c")
 }
 
+func TestEvictVisitsEveryKey(t *testing.T) {
+	c := newClock()
+	v := New(Options[int]{Decode: decode, Now: c.Now})
+	for i := range 1000 {
+		v.Apply(c.message(fmt.Sprintf("k%d=%d", i, i)))
+	}
+	v.Evict(func(e Entry[int]) bool { return e.Value != 500 })
+	want(t, state(v.Snapshot()), "k500=500")
+}
+
 func TestListeners(t *testing.T) {
 	c := newClock()
 	v := New(Options[int]{Decode: decode, Now: c.Now, TTL: time.Minute, Logger: quiet(),

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dlclark/regexp2"
+	"github.com/dlclark/regexp2/v2"
 )
 
 // pattern is one Java regular expression of a policy. Pulsar matches it with String.matches: the whole text must match.

@@ -63,7 +63,7 @@ earlier ones: defaults, the cluster's runtime configuration, the current pulsarc
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.SetOut(a.stdout)
-	cmd.SetHelpTemplate("{{fold .Long}}\n\n{{.Root.PersistentFlags.FlagUsagesWrapped 100}}")
+	cmd.SetHelpTemplate("{{fold .Long}}\n\n{{flagUsages .Root.PersistentFlags}}")
 	return cmd
 }
 
@@ -74,10 +74,17 @@ func init() {
 		if !c.HasParent() {
 			return ""
 		}
-		return strings.TrimRight(c.LocalNonPersistentFlags().FlagUsagesWrapped(100), "\n")
+		return strings.TrimRight(flagUsages(c.LocalNonPersistentFlags()), "\n")
 	})
+	cobra.AddTemplateFunc("flagUsages", flagUsages)
 	cobra.AddTemplateFunc("groupHelp", groupHelp)
 	cobra.AddTemplateFunc("fold", terminal.Fold)
+}
+
+// flagUsages lists flags with their descriptions, and a boolean one by its name alone.
+func flagUsages(flags *pflag.FlagSet) string {
+	const optional = "[=true|false]"
+	return strings.ReplaceAll(flags.FlagUsagesWrapped(100), optional, strings.Repeat(" ", len(optional)))
 }
 
 // addHelp gives every command its examples, and the help its form.

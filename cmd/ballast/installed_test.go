@@ -45,3 +45,11 @@ func TestHelpStartsWithTheFirstSteps(t *testing.T) {
 		}
 	}
 }
+
+func TestHelpNamesBooleanFlagsAlone(t *testing.T) {
+	for command, flag := range map[string]string{"options": "--tls-allow-insecure ", "drain": "--execute "} {
+		if stdout, _, _ := ballast(t, nil, command, "--help"); !strings.Contains(stdout, flag+"  ") {
+			t.Errorf("ballast %s --help lacks %q:\n%s", command, flag, stdout)
+		}
+	}
+}

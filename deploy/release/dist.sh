@@ -3,7 +3,7 @@
 # RELEASE defaults to the chart's version. One such as v1.2.3 replaces it; any other becomes a prerelease of it.
 # DIST_CGO=1 DIST_TRIMPATH=false reuses the build cache of `go test` for a quick trial on the host platform.
 set -eu
-nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.48.0
+nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1
 out=$PWD/bin/dist
 stage=$(mktemp -d)
 trap 'rm -rf "$stage"' EXIT

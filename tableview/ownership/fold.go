@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"maps"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -107,7 +107,7 @@ func NewFold() *Fold {
 // Apply applies the next message of the topic and says what came of it. Whether it is accepted follows the rules by
 // which every broker's view of the system topic decides.
 func (f *Fold) Apply(m Message) Outcome {
-	before, _ := f.state.records.Get(m.Bundle)
+	before := f.state.records.Get(m.Bundle)
 	o := Outcome{Bundle: m.Bundle, Verdict: decide(before, m), Before: before, After: before}
 	f.rules[o.Rule]++
 	f.state.Applied++
@@ -126,7 +126,7 @@ func (f *Fold) Apply(m Message) Outcome {
 // Skip notes a message that could not be decoded: brokers cannot read it either and keep what they have. Until a record
 // of the bundle is accepted, snapshots say that it is unreadable.
 func (f *Fold) Skip(m Message, why error) Outcome {
-	before, _ := f.state.records.Get(m.Bundle)
+	before := f.state.records.Get(m.Bundle)
 	f.rules[Unreadable]++
 	f.state.Applied++
 	f.state.Last = m.ID
@@ -201,7 +201,7 @@ func (s *Snapshot) own(bundle, broker string, by int) {
 	} else {
 		s.owned.Delete(ownedKey(broker, bundle))
 	}
-	count, _ := s.owners.Get(broker)
+	count := s.owners.Get(broker)
 	if count += by; count == 0 {
 		s.owners.Delete(broker)
 	} else {
@@ -216,7 +216,7 @@ func (f *Fold) Rules() map[Rule]int64 { return maps.Clone(f.rules) }
 func (f *Fold) Snapshot() *Snapshot {
 	s := &f.state
 	return &Snapshot{
-		records: s.records.Copy(), inFlight: s.inFlight.Copy(), owned: s.owned.Copy(), owners: s.owners.Copy(),
-		unreadable: s.unreadable.Copy(), Applied: s.Applied, Last: s.Last,
+		records: s.records.Clone(), inFlight: s.inFlight.Clone(), owned: s.owned.Clone(), owners: s.owners.Clone(),
+		unreadable: s.unreadable.Clone(), Applied: s.Applied, Last: s.Last,
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"iter"
 	"strings"
 
-	"github.com/tidwall/btree"
+	"github.com/tidwall/btree/v2"
 )
 
 // Snapshot is who owned what at one moment. It never changes and may be read by many goroutines.
@@ -27,23 +27,25 @@ func ownedKey(broker, bundle string) string { return broker + "\x00" + bundle }
 func (s *Snapshot) Len() int { return s.records.Len() }
 
 // Get returns the record of a bundle. It is shared and must not be changed.
-func (s *Snapshot) Get(bundle string) (*Record, bool) { return s.records.Get(bundle) }
+func (s *Snapshot) Get(bundle string) (*Record, bool) { return s.records.Lookup(bundle) }
 
 // All are all bundles with their records.
-func (s *Snapshot) All() iter.Seq2[string, *Record] { return s.records.Scan }
+func (s *Snapshot) All() iter.Seq2[string, *Record] { return s.records.All() }
 
 // Namespace are the bundles of one namespace with their records.
 func (s *Snapshot) Namespace(namespace string) iter.Seq2[string, *Record] {
 	prefix := namespace + "/"
 	return func(yield func(string, *Record) bool) {
-		s.records.Ascend(prefix, func(bundle string, record *Record) bool {
-			return strings.HasPrefix(bundle, prefix) && yield(bundle, record)
-		})
+		for bundle, record := range s.records.Ascend(prefix) {
+			if !strings.HasPrefix(bundle, prefix) || !yield(bundle, record) {
+				return
+			}
+		}
 	}
 }
 
 // InFlight are the bundles that are Assigning, Releasing or Splitting, with their records.
-func (s *Snapshot) InFlight() iter.Seq2[string, *Record] { return s.inFlight.Scan }
+func (s *Snapshot) InFlight() iter.Seq2[string, *Record] { return s.inFlight.All() }
 
 // InFlightCount is how many bundles are on their way.
 func (s *Snapshot) InFlightCount() int { return s.inFlight.Len() }
@@ -52,19 +54,21 @@ func (s *Snapshot) InFlightCount() int { return s.inFlight.Len() }
 func (s *Snapshot) Owned(broker string) iter.Seq[string] {
 	prefix := ownedKey(broker, "")
 	return func(yield func(string) bool) {
-		s.owned.Ascend(prefix, func(key, bundle string) bool {
-			return strings.HasPrefix(key, prefix) && yield(bundle)
-		})
+		for key, bundle := range s.owned.Ascend(prefix) {
+			if !strings.HasPrefix(key, prefix) || !yield(bundle) {
+				return
+			}
+		}
 	}
 }
 
 // Owners are the brokers that serve bundles, with how many.
-func (s *Snapshot) Owners() iter.Seq2[string, int] { return s.owners.Scan }
+func (s *Snapshot) Owners() iter.Seq2[string, int] { return s.owners.All() }
 
 // Unreadable are the bundles whose newest message could not be read, and why. Nothing may be decided about them.
-func (s *Snapshot) Unreadable() iter.Seq2[string, string] { return s.unreadable.Scan }
+func (s *Snapshot) Unreadable() iter.Seq2[string, string] { return s.unreadable.All() }
 
 // IsUnreadable says why the newest message of a bundle could not be read; false if it could.
 func (s *Snapshot) IsUnreadable(bundle string) (why string, yes bool) {
-	return s.unreadable.Get(bundle)
+	return s.unreadable.Lookup(bundle)
 }

@@ -11,8 +11,9 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
 
+	"github.com/ballast-lb/ballast/internal/util/textfile"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -36,7 +37,7 @@ func parseDocument(text string) (root *yaml.Node, err error) {
 		case errors.Is(err, io.EOF):
 			return root, nil
 		case err != nil:
-			return nil, explainSyntax(text, err)
+			return nil, explainSyntax(text, textfile.LocateYAML(err))
 		case document.Content[0].Tag == "!!null":
 		case root != nil:
 			return nil, errorAt(&document, "a second YAML document; put all groups in one")

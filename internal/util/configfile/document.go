@@ -7,7 +7,9 @@ import (
 	"io"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
+	"go.yaml.in/yaml/v4"
+
+	"github.com/ballast-lb/ballast/internal/util/textfile"
 )
 
 // document is a YAML mapping or a JSON object. Scalars keep the text they were written with.
@@ -44,7 +46,7 @@ func fromYAML(text string) (d document, err error) {
 		case errors.Is(err, io.EOF):
 			return d, nil
 		case err != nil:
-			return nil, withLikelyCause(err, text)
+			return nil, withLikelyCause(textfile.LocateYAML(err), text)
 		case isNull(*n.Content[0]):
 			continue
 		case len(d) > 0:
@@ -107,7 +109,7 @@ func jsonNode(decoder *json.Decoder) (*yaml.Node, error) {
 	case json.Delim('['):
 		n = &yaml.Node{Kind: yaml.SequenceNode}
 	case nil:
-		n.Value = "null"
+		n.Tag, n.Value = "!!null", "null"
 		return n, nil
 	default:
 		if _, quoted := token.(string); quoted {
