@@ -2,6 +2,9 @@ module github.com/ballast-lb/ballast
 
 go 1.27.0
 
+// On macOS, keep trusting the Keychain when SSL_CERT_FILE or SSL_CERT_DIR is set.
+godebug x509sslcertoverrideplatform=0
+
 require (
 	github.com/apache/pulsar-client-go v0.21.0
 	github.com/cenkalti/backoff/v4 v4.3.0
@@ -25,7 +28,7 @@ require (
 	github.com/testcontainers/testcontainers-go v0.45.0
 	github.com/tidwall/btree/v2 v2.0.0
 	go.uber.org/goleak v1.3.0
-	go.yaml.in/yaml/v4 v4.0.0
+	go.yaml.in/yaml/v3 v3.0.6
 	golang.org/x/crypto/x509roots/fallback v0.0.0-20261222204925-9fdfd382df7f
 	golang.org/x/mod v0.44.0
 	golang.org/x/sync v0.25.0
@@ -119,7 +122,6 @@ require (
 	go.opentelemetry.io/otel/trace v1.48.0 // indirect
 	go.uber.org/atomic v1.12.0 // indirect
 	go.yaml.in/yaml/v2 v2.4.5 // indirect
-	go.yaml.in/yaml/v3 v3.0.6 // indirect
 	golang.org/x/crypto v0.62.0 // indirect
 	golang.org/x/exp/typeparams v0.0.0-20261113113407-e3970619a1a4 // indirect
 	golang.org/x/net v0.65.0 // indirect

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/ballast-lb/ballast/internal/pulsar/loadgen"
 	"github.com/ballast-lb/ballast/internal/util/textfile"

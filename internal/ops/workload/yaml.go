@@ -11,9 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 
-	"github.com/ballast-lb/ballast/internal/util/textfile"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -37,7 +36,7 @@ func parseDocument(text string) (root *yaml.Node, err error) {
 		case errors.Is(err, io.EOF):
 			return root, nil
 		case err != nil:
-			return nil, explainSyntax(text, textfile.LocateYAML(err))
+			return nil, explainSyntax(text, err)
 		case document.Content[0].Tag == "!!null":
 		case root != nil:
 			return nil, errorAt(&document, "a second YAML document; put all groups in one")

@@ -10,9 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"go.yaml.in/yaml/v4"
-
-	"github.com/ballast-lb/ballast/internal/util/textfile"
+	"go.yaml.in/yaml/v3"
 )
 
 // The limits of a written schedule.
@@ -35,7 +33,7 @@ func Parse(text []byte) (Schedule, error) {
 	case err != nil && strings.Contains(err.Error(), "time.Duration"):
 		return s, fmt.Errorf("read the schedule: %w\nduration, at, for and linkQueue need a unit, as in 90s", err)
 	case err != nil:
-		return s, fmt.Errorf("read the schedule: %w", textfile.LocateYAML(err))
+		return s, fmt.Errorf("read the schedule: %w", err)
 	case decoder.Decode(new(yaml.Node)) == nil:
 		return s, errors.New("the file has several documents: put each schedule in a file of its own")
 	}

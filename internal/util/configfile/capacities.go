@@ -12,7 +12,7 @@ import (
 	"strings"
 	"unicode"
 
-	"go.yaml.in/yaml/v4"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/util/textfile"

@@ -7,9 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"go.yaml.in/yaml/v4"
-
-	"github.com/ballast-lb/ballast/internal/util/textfile"
+	"go.yaml.in/yaml/v3"
 )
 
 // document is a YAML mapping or a JSON object. Scalars keep the text they were written with.
@@ -46,7 +44,7 @@ func fromYAML(text string) (d document, err error) {
 		case errors.Is(err, io.EOF):
 			return d, nil
 		case err != nil:
-			return nil, withLikelyCause(textfile.LocateYAML(err), text)
+			return nil, withLikelyCause(err, text)
 		case isNull(*n.Content[0]):
 			continue
 		case len(d) > 0:
@@ -109,7 +107,7 @@ func jsonNode(decoder *json.Decoder) (*yaml.Node, error) {
 	case json.Delim('['):
 		n = &yaml.Node{Kind: yaml.SequenceNode}
 	case nil:
-		n.Tag, n.Value = "!!null", "null"
+		n.Value = "null"
 		return n, nil
 	default:
 		if _, quoted := token.(string); quoted {

@@ -67,6 +67,10 @@ var variations = []struct{ name, text, want, message string }{
 	{"x.yaml", "---\n---\nballastReview: 'true' # note\n---\n# end\n", review, ""},
 	{"x.yaml", "ballastMode: govern\n---\nballastReview: true", "", "line 2: a second YAML document"},
 	{"x.yaml", "minUnloadMessage: 010\nclientId: 1e3", "minUnloadMessage=10 clientId=1e3", ""},
+	{"x.yaml", "ballastReview: 'true'# note", review, ""},
+	{"x.yaml", excluded + ": [a/b]# note", excluded + "=a/b", ""},
+	{"x.yaml", `clientId: "a\'b"`, "clientId=a'b", ""},
+	{"x.yaml", "a: 1\nb:2\n\nc: 3", "", "line 2: could not find"},
 	{"x.yaml", "a:\u00a0b\nc: d", "", "line 1 has a no-break space"},
 	{"x.json", "```json\n{}\n```", "", "Markdown fence"},
 	{"x.yaml", "a=hunter2", "", "expected a mapping"},
@@ -161,6 +165,7 @@ func TestCapacities(t *testing.T) {
 	want := map[string]load.Capacity{"b1:8080": {BandwidthIn: 1e6}, "*": {CPU: 400}}
 	for name, text := range map[string]string{
 		"x.json": "\ufeff" + `{"b1:8080": {"bandwidthIn": 1e6}, "*": {"CPU": "400", "memory": null}}`,
+		"x.yml":  "b1:8080: {bandwidthIn: 1000000}\n'*': {cpu: 400}# four cores",
 		"x.yaml": "b1:8080:\r\n  bandwidthIn: 1000000 # 1 Gbit/s\r\n'*': {cpu: 400}",
 	} {
 		if got, err := Capacities(write(t, name, text)); !cmp.Equal(got, want) {
