@@ -80,7 +80,7 @@ func (v *visited) ask(method, path string, body map[string]string) (code int, te
 // Bundles are moved, unloaded and split from the pages of a process that only advises, as by the commands of these
 // names: who and why are on record, and what cannot be is refused with its reason.
 func TestBundlesAreMovedFromThePages(t *testing.T) {
-	t.Parallel()
+	// Not parallel: its last four orders take turns within one deadline, and the browser tests leave too little CPU.
 	_, environment := embeddedCluster(t, simulate.DemoCluster(1), simulate.EmbeddedOptions{SelfDriven: true})
 	v := visit(t, environment)
 	code, text := v.ask("GET", "bundles?limit=2", nil)
