@@ -93,3 +93,21 @@ func (c *Cluster) DeleteNamespace(namespace string) {
 	}
 	c.namespaces = slices.DeleteFunc(c.namespaces, func(name string) bool { return name == namespace })
 }
+
+// DeleteTopics deletes the last topic of each bundle of a namespace, with its traffic and its backlog.
+func (c *Cluster) DeleteTopics(namespace string) {
+	for _, x := range c.namespaceBundles(namespace) {
+		last := len(x.topics) - 1
+		if last < 0 {
+			continue
+		}
+		if x.server != nil {
+			x.server.count()
+		}
+		left := 1 - x.topicShare(last)
+		for _, t := range []*Traffic{&x.traffic, &x.queue, &x.counted, &x.total, &x.listed} {
+			*t = t.Times(left)
+		}
+		x.topics, x.names = x.topics[:last], nil
+	}
+}

@@ -95,6 +95,9 @@ func (b *broker) countUntil(end int64) {
 		own := (cpu - b.Background.CPU) * max(0, 1+float64(jitter*math.Sqrt(10/seconds)*b.c.luck.NormFloat64()))
 		cpu = min(b.Background.CPU+own, max(cpu, 100*b.Cores))
 	}
+	if b.CPUShape != nil && b.full != CPU {
+		cpu = min(b.Background.CPU+float64((cpu-b.Background.CPU)*factor(b.CPUShape, elapsed)), b.usableCPU())
+	}
 	b.cpu += float64(cpu * seconds)
 	b.hostCPU += float64(b.Background.CPU * seconds)
 	b.in += float64(in * seconds)
@@ -130,7 +133,7 @@ func (b *broker) work(t Traffic) (cpu, in, out float64) {
 	}
 	cpu += b.Background.CPU
 	in = b.Background.InKbit + t.BytesIn*8/1000
-	out = b.Background.OutKbit + (t.BytesOut+float64(k.Replicas*t.BytesIn))*8/1000
+	out = b.Background.OutKbit + (t.BytesOut+t.Copies+float64(k.Replicas*t.BytesIn))*8/1000
 	return cpu, in, out
 }
 

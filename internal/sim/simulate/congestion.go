@@ -80,7 +80,8 @@ func (b *broker) serveWindows(seconds float64) (served Traffic) {
 		x.offer = x.queue.inbound().limited(b.offered(x, x.queue.MsgIn, b.wanted[i].MsgIn, b.c.storage.Shortfall, seconds))
 		writes.add(&x.offer, 1/seconds)
 	}
-	written := b.handled(writes.Times(1 / writeShare))
+	copies := writes.Copies / max(writes.BytesIn, 1e-9) // further ones make writes a larger part of the work
+	written := b.handled(writes.Times((1 + copies/2) / (1 + copies) / writeShare))
 	for i, x := range b.serving {
 		if !x.served() {
 			continue
@@ -140,7 +141,10 @@ func (b *broker) scarcest(t Traffic) Resource {
 	return CPU
 }
 
-func (t Traffic) inbound() Traffic  { return Traffic{MsgIn: t.MsgIn, BytesIn: t.BytesIn, CPU: t.CPU} }
+func (t Traffic) inbound() Traffic {
+	return Traffic{MsgIn: t.MsgIn, BytesIn: t.BytesIn, CPU: t.CPU, Copies: t.Copies}
+}
+
 func (t Traffic) outbound() Traffic { return Traffic{MsgOut: t.MsgOut, BytesOut: t.BytesOut} }
 
 // limited returns the part of the traffic that has so many messages.

@@ -45,7 +45,7 @@ func (b *broker) serveQueues(seconds float64) (served Traffic) {
 	}
 	scaled := func(t Traffic, in, out float64) Traffic {
 		return Traffic{MsgIn: in * t.MsgIn, BytesIn: in * t.BytesIn, MsgOut: out * t.MsgOut, BytesOut: out * t.BytesOut,
-			CPU: in * t.CPU}
+			CPU: in * t.CPU, Copies: in * t.Copies}
 	}
 	var all Traffic
 	for i, x := range b.serving {

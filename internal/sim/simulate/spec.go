@@ -48,6 +48,9 @@ type Broker struct {
 	NICKbit    float64 // kbit/s, each direction; 0 or less = unknown and unlimited
 	Background Background
 
+	// CPUShape multiplies the CPU time of its process while it has some to spare; nil = 1. Its capacity stays the same.
+	CPUShape Shape
+
 	// ReportedKbit is the NIC speed that it reports whatever its link carries, as a virtual machine does; 0 = NICKbit.
 	ReportedKbit float64
 
@@ -95,6 +98,8 @@ type Traffic struct {
 	MsgIn, MsgOut, BytesIn, BytesOut float64
 
 	CPU float64 // percent of one core that it costs beyond Config.Cost, which no statistics show
+	// Copies is the bytes/second that go to bookies beyond Cost.Replicas, as with a namespace's own write quorum.
+	Copies float64
 }
 
 // Throughput is bytes/second in and out.
@@ -103,7 +108,7 @@ func (t Traffic) Throughput() float64 { return t.BytesIn + t.BytesOut }
 // Plus adds traffic.
 func (t Traffic) Plus(o Traffic) Traffic {
 	return Traffic{t.MsgIn + o.MsgIn, t.MsgOut + o.MsgOut, t.BytesIn + o.BytesIn, t.BytesOut + o.BytesOut,
-		t.CPU + o.CPU}
+		t.CPU + o.CPU, t.Copies + o.Copies}
 }
 
 // add is *t = t.Plus(o.Times(f)) without the copies, for loops over all bundles.
@@ -113,12 +118,13 @@ func (t *Traffic) add(o *Traffic, f float64) {
 	t.BytesIn += float64(o.BytesIn * f)
 	t.BytesOut += float64(o.BytesOut * f)
 	t.CPU += float64(o.CPU * f)
+	t.Copies += float64(o.Copies * f)
 }
 
 // Times multiplies traffic.
 func (t Traffic) Times(f float64) Traffic { // rounded at once: no fused multiply-add
 	return Traffic{float64(t.MsgIn * f), float64(t.MsgOut * f), float64(t.BytesIn * f), float64(t.BytesOut * f),
-		float64(t.CPU * f)}
+		float64(t.CPU * f), float64(t.Copies * f)}
 }
 
 // Messages is the traffic of a message rate, in and out alike, with messages of a size in bytes.
