@@ -1,6 +1,7 @@
 package chaos
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -109,8 +110,10 @@ func (t *trace) explains(in incident.Incident, x trouble) bool {
 // grown returns the namespaces whose traffic an event raises above that of the others.
 func (e Event) grown() []string {
 	switch e.Kind {
-	case surge:
+	case surge, earlySurge:
 		return namespacesOf(e.Broker)
+	case namespaceSurge:
+		return []string{orders.of(e.Broker)}
 	case runaway:
 		return []string{feed.of(e.Broker)}
 	}
@@ -164,7 +167,8 @@ func (t *trace) troubled(f *frame) bool { return f.has(bundle.waits) || t.overlo
 // overstates them has trouble only once its clients wait.
 func (t *trace) overloaded(f *frame, fraction float64) bool {
 	return slices.ContainsFunc(f.brokers, func(b simulate.BrokerTruth) bool {
-		built := t.Cluster.broker(numberOf(b.ID), b.ID)
-		return f.demand(b.ID) > fraction*capacity(built.ReportedKbit, 100*built.Cores)
+		built := t.Cluster.Brokers[numberOf(b.ID)-1]
+		b.LinkKbit, b.CPU, b.Starved = 1000*cmp.Or(t.Cluster.ReportedMbit, built.LinkMbit), 100*built.Cores, 0
+		return f.demand(b.ID) > t.Cluster.capacityAt(fraction, b)
 	})
 }

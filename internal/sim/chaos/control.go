@@ -9,14 +9,19 @@ import (
 // sameMoment is how far apart the two runs can be in placing one orphan.
 const sameMoment = 10 * time.Second
 
+// controlRuns is how many runs without Ballast a schedule has.
+const controlRuns = 3
+
 // playControl plays the schedule of a trace with Pulsar's own balancer instead of Ballast.
 //
 // Left alone, the two runs would soon differ by luck: a fault would strike other topics, and Pulsar would draw other
-// owners for orphans. That is no doing of Ballast's, so the control run begins every event with the placement that the
-// traced run had, and repeats Pulsar's choices. It also repeats the moves that an operator has ordered.
-func playControl(t *trace) (film, error) {
+// owners for orphans. That is no doing of Ballast's, so a control run begins every event with the placement that the
+// traced run had, and repeats Pulsar's choices. It also repeats the moves that an operator has ordered. Run 0 has the
+// latencies and draws of the traced run, and each further one has others.
+func playControl(t *trace, n int) (film, error) {
 	var w *world
 	config := t.config()
+	config.Seed += uint64(n) << 56
 	config.Place = func(bundle string) string {
 		if w == nil { // the first owners are the same anyway
 			return ""

@@ -3,24 +3,36 @@
 //
 // # One run
 //
-// [Draw] turns a seed into a [Schedule], which is plain data: a cluster and some events. [Play] runs it twice. First a
+// [Draw] turns a seed into a [Schedule], which is plain data: a cluster and some events. [Play] runs it. First a
 // leader and a standby govern the cluster in a synctest bubble. They come from connect.To, as those of "ballast run"
-// do, and only their network is simulated. Then a control run has the same events without Ballast. Each run leaves a
-// trace, and every promise is a list of pure checks of the two. [Shrink] reduces a schedule that breaks one.
+// do, and only their network is simulated. Then three control runs have the same events without Ballast. All leave
+// one trace, and every promise is a list of pure checks of it. [Shrink] reduces a schedule that breaks one.
 //
 // To add a kind of event, add an entry to clusterKinds or topicKinds. To add a promise or a check, write a function of
 // a trace and add it to checks.
 //
-// # What the checks tolerate
+// # The budget of Harmless
+//
+// A relief moves waiting clients to calm brokers, and two runs of Pulsar alone differ by their latencies. Harmless is
+// therefore a budget against three control runs, each with its own latencies and draws:
+//
+//   - Backlogs add up to at most 1.25 times the message-seconds of the worst control run, plus those of one average
+//     topic that stops for 10s and catches up in 10s. Reconnects of up to 2s and consumers' own lag do not count.
+//   - A topic that waits for over 2s in no control run never waits for 60s.
+//
+// A control run begins every event with the traced run's placement, so a placement that only makes a later fault worse
+// is not held against Ballast. These numbers are fixed: a run that exceeds them is a fault of Ballast.
+//
+// # What the other checks tolerate
 //
 //   - Safe: the audit of package drive also covers flapping brokers, and topics that a running broker fails to serve.
 //     No schedule has those. An evacuation may break anti-affinity if no broker avoids that. A starved broker need not
 //     be asked about its fragile topics, so one may leave it if no earlier check has found it.
-//   - Harmless: total waits are equal within 5% and 100s. The control run begins every event with the traced run's
-//     placement, so a placement that only makes a later fault worse is not held against Ballast.
 //   - Helpful: a minute in which any other event begins is not judged.
 //   - Truthful: a gate is wrong if the drain has not fitted for the two minutes that reports need to show that. Only
-//     the verdict "balanced" is judged during a delay, and no other text.
+//     the verdict "balanced" is judged during a delay, and no other text. Shown traffic must be within 10% of some
+//     minute that the statistics can cover, once no client has waited and no event has changed the cluster for two
+//     minutes. A broker that is shown as not reporting, or whose bundles have changed within 10s, is not judged.
 //   - Calm: departed names are sought in the keys of maps, except in those of keptOnPurpose.
 //   - Accountable: the incident of a lost broker need not cover an overload in which no client waits.
 //
@@ -32,10 +44,11 @@
 // # Where the simulation differs from Pulsar
 //
 // Traffic is a fluid of equal messages, with one subscription per topic. The topics of a bundle have equal parts of it
-// and wait alike, so a runaway topic is always alone in its bundle. CPU is linear in traffic and has no noise. Reading
-// a backlog costs no more than reading new messages. Producers hold any number of messages, and never give up or
-// resend. All clients of a bundle reconnect together, with a backoff that has no jitter. The only fragile topics are
-// those with a rival producer, and an unload does not really fence one.
+// and wait alike, so a runaway topic is always alone in its bundle. CPU is linear in traffic and has no noise, except
+// with [Cluster.RealCPU], whose noise leaves the capacity as it is. Reading a backlog costs no more than reading new
+// messages. Producers hold any number of messages, and never give up or resend. All clients of a bundle reconnect
+// together, with a backoff that has no jitter. The only fragile topics are those with a rival producer, and an unload
+// does not really fence one.
 //
 // A stuck topic shows in its statistics alone: its broker's load stays as it is, nobody catches up afterwards, and its
 // clients are back at once after an unload. Only the consumers that do not follow a move, and the look-alikes, leave a

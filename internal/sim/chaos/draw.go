@@ -25,6 +25,7 @@ const (
 func Draw(seed uint64) Schedule {
 	s := Schedule{Seed: seed, Duration: drawnDuration, Cluster: drawCluster(stream(seed, "cluster"))}
 	s.Cluster.drawFragile(stream(seed, "fragile"))
+	s.Cluster.drawTraffic(stream(seed, "traffic"))
 	focus := secondsIn(firstEvent, lastEvent-crowd).duration(stream(seed, "focus"))
 	if s.drawEvents(clusterKinds, focus); len(s.Events) == 0 {
 		rnd := stream(seed, "any kind")
@@ -71,9 +72,19 @@ func drawCluster(rnd *rand.Rand) Cluster {
 	return c
 }
 
+// drawTraffic gives each trait to about a quarter of the clusters.
+func (c *Cluster) drawTraffic(rnd *rand.Rand) {
+	c.Quorum = pick(rnd, 0, 0, 0, pick(rnd, 2, maxQuorum))
+	c.RealCPU = rnd.IntN(4) == 0
+	c.Bursty = rnd.IntN(4) == 0
+}
+
 func (k *kind) draw(rnd *rand.Rand, brokers int, focus time.Duration) Event {
 	start := pick(rnd, secondsIn(firstEvent, lastEvent), secondsIn(focus, focus+crowd))
 	e := Event{Kind: k.name, At: start.duration(rnd), Size: k.size.draw(rnd)}
+	if k.early {
+		e.At = secondsIn(time.Second, firstEvent).duration(rnd)
+	}
 	if e.At < k.notBefore {
 		e.At += k.notBefore
 	}

@@ -15,6 +15,10 @@ func (w *world) surge(e Event) func() {
 	return w.scale(w.capacityShare(e)/w.schedule.demand(e.Broker), namespacesOf(e.Broker)...)
 }
 
+func (w *world) surgeOrders(e Event) func() {
+	return w.scale(w.capacityShare(e)/(orders.share*w.schedule.demand(e.Broker)), orders.of(e.Broker))
+}
+
 func (w *world) runaway(e Event) func() {
 	return w.scale(w.capacityShare(e)/(feed.share*w.schedule.demand(e.Broker)), feed.of(e.Broker))
 }
@@ -67,6 +71,11 @@ func (w *world) deleteNamespace(e Event) func() {
 	return nil
 }
 
+func (w *world) deleteTopics(e Event) func() {
+	w.cluster.DeleteTopics(clicks.of(e.Broker))
+	return nil
+}
+
 func (w *world) failLink(e Event) func() {
 	id, kbit := w.id(e), 1000*w.schedule.Cluster.Brokers[e.Broker-1].LinkMbit
 	w.must(w.cluster.SetLink(id, e.Size*kbit))
@@ -112,7 +121,7 @@ const brokerKeepAlive = 45 * time.Second
 func (w *world) replace(e Event) func() {
 	old, id := w.id(e), fmt.Sprintf("broker-%d-%.0f:8080", e.Broker, e.At.Seconds())
 	w.must(w.cluster.Stop(old))
-	w.must(w.cluster.AddBroker(w.schedule.Cluster.broker(e.Broker, id)))
+	w.must(w.cluster.AddBroker(w.schedule.broker(e.Broker, id)))
 	w.ids[e.Broker-1], w.departed = id, append(w.departed, old)
 	return nil
 }

@@ -30,7 +30,7 @@ type bundle struct {
 }
 
 // shoot adds the next frame.
-func (f *film) shoot(c *simulate.Cluster) {
+func (f *film) shoot(c *simulate.Cluster, layout Cluster) {
 	if f.sent == nil {
 		f.sent = map[string][]float64{}
 	}
@@ -38,7 +38,8 @@ func (f *film) shoot(c *simulate.Cluster) {
 	next := frame{at: time.Duration(len(f.frames)) * time.Second, brokers: c.BrokerTruths(),
 		bundles: make([]bundle, len(bundles))}
 	for i, b := range bundles {
-		n := float64(len(b.Topics))
+		n, weight := float64(len(b.Topics)), layout.weight(b.Namespace)
+		b.Demand, b.Backlog = weight*b.Demand, weight*b.Backlog
 		for _, topic := range b.Topics {
 			sent, before := f.sent[topic], 0.0
 			if len(sent) > 0 {
@@ -117,10 +118,5 @@ func (f *frame) delays(id string) bool {
 	return f.broker(id).Full != "" && f.has(func(b bundle) bool { return b.Owner == id && b.Connected && b.waits() })
 }
 
-// capacityOf returns the messages per second that a broker can serve.
-func capacityOf(b simulate.BrokerTruth) float64 {
-	if !b.Running || !b.Registered {
-		return 0
-	}
-	return capacity(b.LinkKbit, b.CPU)
-}
+// serves reports whether a broker can have bundles.
+func serves(b simulate.BrokerTruth) bool { return b.Running && b.Registered }

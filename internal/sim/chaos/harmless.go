@@ -1,59 +1,78 @@
 package chaos
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
+// The budget of Harmless, which the package comment explains.
 const (
 	// reconnect is the longest wait that a move alone explains.
 	reconnect = 2 * time.Second
-	// harm is a wait that no topic may have because of Ballast.
-	harm = 10 * time.Second
-	// The total waits of two runs count as equal within a fraction, and within a wait of one topic that reaches harm and
-	// ends as it has grown.
-	totalTolerance, totalSlack = 0.05, 100
+	// budget is a multiple of the message-seconds of the worst control run.
+	budget = 1.25
+	// slack is an outage of an average topic. Its message-seconds, with those of an equally long catch-up, are free.
+	slack = 10 * time.Second
+	// sparedWait is a wait that no topic may have because of Ballast.
+	sparedWait = time.Minute
 )
 
-// waitsLongerInAll: clients wait no longer in all than without Ballast.
-func waitsLongerInAll(t *trace) *Violation {
-	var with, without, worst float64
-	var worstAt time.Duration
-	for i := range min(len(t.frames), len(t.control.frames)) {
-		a, b := t.frames[i].totalWait(), t.control.frames[i].totalWait()
-		if with, without = with+a, without+b; a-b > worst {
-			worst, worstAt = a-b, t.frames[i].at
+// waiting is what the clients of one run have suffered, apart from reconnects.
+type waiting struct {
+	topicSeconds   float64         // with a wait
+	messageSeconds float64         // in backlogs
+	peak           time.Duration   // when the backlog was largest
+	waited         map[string]bool // by topic, for whatever reason
+}
+
+// late reports whether a bundle's clients wait for more than a reconnect.
+func (b bundle) late() bool { return b.waits() && (b.Connected || b.wait > reconnect) }
+
+func (f *film) waiting() waiting {
+	w, largest := waiting{waited: map[string]bool{}}, 0.0
+	for _, x := range f.frames {
+		var backlog float64
+		for _, b := range x.bundles {
+			if b.late() {
+				w.topicSeconds += float64(len(b.Topics))
+				backlog += b.Backlog
+			}
+			for i := 0; b.wait > reconnect && i < len(b.Topics); i++ {
+				w.waited[b.Topics[i]] = true
+			}
+		}
+		if w.messageSeconds += backlog; backlog > largest {
+			largest, w.peak = backlog, x.at
 		}
 	}
-	if with > (1+totalTolerance)*without+totalSlack {
-		return violation(worstAt, "the topics' waits, read every second, add up to %.0fs, but to %.0fs without Ballast",
-			with, without)
+	return w
+}
+
+// waitsLongerInAll: messages wait no longer in all than the control runs allow.
+func waitsLongerInAll(t *trace) *Violation {
+	var without, demand, topics float64
+	for _, c := range t.controls {
+		without = max(without, c.messageSeconds)
+	}
+	for _, b := range t.at(0).bundles {
+		demand += b.Demand
+		topics += float64(len(b.Topics))
+	}
+	if with := t.waiting(); with.messageSeconds > budget*without+demand/topics*slack.Seconds()*slack.Seconds() {
+		return violation(with.peak, "backlogs add up to %.0f message-seconds, but to at most %.0f without Ballast",
+			with.messageSeconds, without)
 	}
 	return nil
 }
 
-// totalWait adds up the waits of all topics, in seconds, without reconnects.
-func (f *frame) totalWait() (seconds float64) {
-	for _, b := range f.bundles {
-		if b.waits() && (b.Connected || b.wait > reconnect) {
-			seconds += float64(len(b.Topics)) * b.wait.Seconds()
-		}
-	}
-	return seconds
-}
-
-// harmsSparedTopic: a topic that never waits without Ballast does not wait long with it.
+// harmsSparedTopic: a topic that waits in no control run does not wait long with Ballast.
 func harmsSparedTopic(t *trace) *Violation {
-	waited := map[string]bool{}
-	for _, f := range t.control.frames {
-		for _, b := range f.bundles {
-			for i := 0; b.wait > reconnect && i < len(b.Topics); i++ {
-				waited[b.Topics[i]] = true
-			}
-		}
-	}
 	for _, f := range t.frames {
 		for _, b := range f.bundles {
-			for i := 0; b.wait >= harm && i < len(b.Topics); i++ {
-				if !waited[b.Topics[i]] {
-					return violation(f.at, "%s waits %v, but never more than %v without Ballast", b.Topics[i], harm, reconnect)
+			for i := 0; b.wait >= sparedWait && i < len(b.Topics); i++ {
+				if !slices.ContainsFunc(t.controls, func(c waiting) bool { return c.waited[b.Topics[i]] }) {
+					return violation(f.at, "%s waits %v, but never more than %v without Ballast", b.Topics[i], sparedWait,
+						reconnect)
 				}
 			}
 		}

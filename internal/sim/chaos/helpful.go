@@ -59,7 +59,9 @@ func (t *trace) hindered(at time.Duration) bool {
 func (t *trace) canHelp(f *frame, full simulate.BrokerTruth) (topics []string) {
 	room, own := map[string]float64{}, []bundle(nil)
 	for _, b := range f.brokers {
-		room[b.ID] = roomy * t.available(f, b)
+		if t.available(f, b) {
+			room[b.ID] = t.Cluster.capacityAt(roomy, b)
+		}
 	}
 	for _, b := range f.bundles {
 		if room[b.Owner] -= b.need(); b.Owner == full.ID {

@@ -194,6 +194,7 @@ func (p *process) recordStep(t *trace, e *engine.Engine, event engine.Event, out
 		}
 		cy := cycle{Cycle: new(*planned), at: now()} // the engine goes on to add outcomes to its own
 		load := status.LoadOf(cy.Cycle)
+		cy.loads = slices.Clone(load.Brokers)
 		cy.shown.Instance, cy.shown.Leader = p.name, p.name
 		cy.shown.Update(cy.Cycle, load)
 		cy.recommended = p.sizer.Next(load, goal)

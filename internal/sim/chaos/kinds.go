@@ -19,6 +19,7 @@ type kind struct {
 
 	seconds, size span          // from which Event.For and Event.Size are drawn; zero = it has none
 	notBefore     time.Duration // an event that is drawn earlier begins so much later
+	early         bool          // it is drawn in the first minute of Ballast
 	// occupies is what no other event may use meanwhile. It is a path, so "cpu" collides with "cpu/{n}".
 	occupies string
 	// hinders means that no relief can be expected while it lasts.
@@ -34,6 +35,8 @@ type kind struct {
 // The kinds that checks refer to.
 const (
 	surge          = "surge"
+	earlySurge     = "early-surge"
+	namespaceSurge = "namespace-surge"
 	runaway        = "runaway"
 	growth         = "growth"
 	crash          = "crash"
@@ -49,6 +52,10 @@ var kinds = slices.Concat(clusterKinds, topicKinds)
 var clusterKinds = []kind{
 	{name: surge, tells: "team-{n} asks for {size} of its broker's capacity", odds: 0.4,
 		seconds: span{30, 300}, size: span{0.9, 1.7}, occupies: "traffic/{n}", begin: (*world).surge},
+	{name: earlySurge, tells: "team-{n} asks for {size} of its broker's capacity", odds: 0.12, early: true,
+		seconds: span{30, 300}, size: span{0.9, 1.7}, occupies: "traffic/{n}", begin: (*world).surge},
+	{name: namespaceSurge, tells: "team-{n}/orders asks for {size} of its broker's capacity", odds: 0.15,
+		seconds: span{30, 120}, size: span{0.8, 2.2}, occupies: "traffic/{n}", begin: (*world).surgeOrders},
 	{name: runaway, tells: "the topic of team-{n}/feed asks for {size} of its broker's capacity", odds: 0.2,
 		seconds: span{60, 240}, size: span{0.6, 1.5}, occupies: "traffic/{n}", begin: (*world).runaway},
 	{name: growth, tells: "all traffic grows to {size} of the cluster's capacity", odds: 0.15,
@@ -59,6 +66,8 @@ var clusterKinds = []kind{
 		occupies: "bundles/{n}", begin: (*world).split},
 	{name: "delete-namespace", tells: "team-{n}/clicks is deleted", odds: 0.1,
 		occupies: "bundles/{n}", begin: (*world).deleteNamespace},
+	{name: "delete-topics", tells: "a topic of each bundle of team-{n}/clicks is deleted", odds: 0.1,
+		occupies: "bundles/{n}", begin: (*world).deleteTopics},
 
 	{name: "failing-link", tells: "the link of broker-{n} carries only {size} of its speed", odds: 0.2,
 		seconds: span{30, 300}, size: span{0.1, 0.5}, occupies: "link/{n}", begin: (*world).failLink},

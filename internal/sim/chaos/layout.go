@@ -38,6 +38,24 @@ func capacity(linkKbit, cpu float64) float64 { return min(linkKbit/kbitPerMessag
 
 func (b Broker) capacity() float64 { return capacity(1000*b.LinkMbit, 100*b.Cores) }
 
+// capacityAt returns the messages per second that take a fraction of a broker's link or CPU.
+func (c Cluster) capacityAt(fraction float64, b simulate.BrokerTruth) float64 {
+	cpu := fraction * b.CPU
+	if all := b.CPU / (1 - b.Starved); c.RealCPU {
+		cpu = all * math.Pow(cpu/all, 1/simulate.RealCPUCurve)
+	}
+	return capacity(fraction*b.LinkKbit, cpu)
+}
+
+// weight returns what a namespace's message costs, in link and in CPU, relative to one with the default write quorum.
+// Demands, backlogs and capacities count messages by their weight.
+func (c Cluster) weight(namespace string) float64 {
+	if !strings.HasSuffix(namespace, "/"+orders.name) {
+		return 1
+	}
+	return float64(1+max(c.Quorum, 1)) / 2
+}
+
 // application is a namespace that every team has.
 type application struct {
 	name            string
@@ -72,24 +90,30 @@ func (s Schedule) demand(team int) float64 {
 
 // config returns the simulator's configuration, with Pulsar's default settings and its own balancer.
 func (s Schedule) config() simulate.Config {
-	config := simulate.Config{Seed: s.Seed, Start: bubbleStart.UnixMilli(), Policies: s.Cluster.policies(),
+	config := simulate.Config{Seed: s.drawSeed(), Start: bubbleStart.UnixMilli(), Policies: s.Cluster.policies(),
 		Cost:    simulate.Cost{CPUPerMsg: cpuPerMessage / 2, Replicas: 1},
 		Queues:  &simulate.Queues{Window: clientWindow, KeepAlive: clientKeepAlive},
 		Runtime: map[string]string{"brokerServicePort": "Optional[6650]", "transactionCoordinatorEnabled": "false"}}
 	config.Kind, config.Manager = s.Cluster.loadManager()
+	if s.Cluster.RealCPU {
+		config.Cost.CPUCurve = simulate.RealCPUCurve
+	}
 	for _, team := range s.Cluster.Fragile {
 		config.Fragile = append(config.Fragile, fragileTopic(team))
 	}
 	rnd := stream(s.Seed, "bundles")
 	for n := 1; n <= len(s.Cluster.Brokers); n++ {
 		id := simulate.BrokerID(n)
-		config.Brokers = append(config.Brokers, s.Cluster.broker(n, id))
+		config.Brokers = append(config.Brokers, s.broker(n, id))
 		for _, a := range applications {
-			config.Namespaces = append(config.Namespaces, a.namespace(rnd, n, id, a.share*s.demand(n)))
+			config.Namespaces = append(config.Namespaces, s.namespace(rnd, a, n))
 		}
 	}
 	return config
 }
+
+// drawSeed returns the seed of the latencies and of Pulsar's draws.
+func (s Schedule) drawSeed() uint64 { return s.Seed + s.Latencies<<32 }
 
 func (c Cluster) loadManager() (simulate.Kind, balance.Manager) {
 	if c.Manager == Modular {
@@ -100,19 +124,27 @@ func (c Cluster) loadManager() (simulate.Kind, balance.Manager) {
 }
 
 // broker returns broker n under an id.
-func (c Cluster) broker(n int, id string) simulate.Broker {
+func (s Schedule) broker(n int, id string) simulate.Broker {
+	c := s.Cluster
 	kbit := 1000 * c.Brokers[n-1].LinkMbit
-	return simulate.Broker{ID: id, Cores: c.Brokers[n-1].Cores, NICKbit: kbit,
+	b := simulate.Broker{ID: id, Cores: c.Brokers[n-1].Cores, NICKbit: kbit,
 		ReportedKbit: cmp.Or(1000*c.ReportedMbit, kbit)}
+	if c.RealCPU { // brokers that share a host rise and fall together
+		b.CPUShape = simulate.Product{simulate.Noise{Seed: stream(s.Seed, id).Uint64(), Amplitude: 0.1},
+			simulate.Noise{Seed: s.Seed, Amplitude: 0.15, Every: 40 * time.Second}}
+	}
+	return b
 }
 
-// namespace deals the application's topics out to its bundles by the hashes of their names, as Pulsar does. Together
-// they have so many messages per second.
-func (a application) namespace(rnd *rand.Rand, team int, owner string, rate float64) simulate.Namespace {
+// namespace deals the topics of a team's application out to its bundles by the hashes of their names, as Pulsar does.
+func (s Schedule) namespace(rnd *rand.Rand, a application, team int) simulate.Namespace {
 	ns := simulate.Namespace{Name: a.of(team), Bundles: make([]simulate.Bundle, a.bundles)}
 	for i := range ns.Bundles {
-		ns.Bundles[i] = simulate.Bundle{Owner: owner, Topics: []simulate.Topic{},
+		ns.Bundles[i] = simulate.Bundle{Owner: simulate.BrokerID(team), Topics: []simulate.Topic{},
 			Shape: simulate.Noise{Seed: rnd.Uint64(), Amplitude: 0.05}}
+		if s.Cluster.Bursty && a == orders {
+			ns.Bundles[i].Shape = simulate.Product{ns.Bundles[i].Shape, bursts(stream(s.Seed, "bursts of "+ns.Name))}
+		}
 	}
 	for i := range a.topics {
 		topic := a.topic(team, i)
@@ -124,10 +156,21 @@ func (a application) namespace(rnd *rand.Rand, team int, owner string, rate floa
 		weights[i] = span{0.6, 1.4}.draw(rnd) * float64(len(b.Topics))
 		total += weights[i]
 	}
+	rate, weight := a.share*s.demand(team), s.Cluster.weight(ns.Name)
 	for i := range ns.Bundles {
-		ns.Bundles[i].Traffic = simulate.Messages(rate*weights[i]/total, messageBytes)
+		t := simulate.Messages(rate*weights[i]/total/weight, messageBytes)
+		t.CPU, t.Copies = (weight-1)*cpuPerMessage*t.MsgIn, 2*(weight-1)*t.BytesIn
+		ns.Bundles[i].Traffic = t
 	}
 	return ns
+}
+
+// bursts returns a shape with a mean of 1.
+func bursts(rnd *rand.Rand) simulate.Shape {
+	const duty, height = 0.1, 4
+	const mean = 1 + duty*(height-1)
+	return simulate.Square{Period: span{30, 60}.duration(rnd), Phase: span{0, 60}.duration(rnd), Duty: duty,
+		High: height / mean, Low: 1 / mean}
 }
 
 const (

@@ -111,7 +111,7 @@ func (n *network) latency(b simulate.BrokerTruth, purpose string) (roundTrip, st
 	for _, part := range [...]string{n.name, b.ID, purpose} {
 		h.Write([]byte(part))
 	}
-	jitter := 0.8 + 0.4*simulate.NewRand(n.run.schedule.Seed^h.Sum64(), uint64(time.Now().UnixNano())).Float64()
+	jitter := 0.8 + 0.4*simulate.NewRand(n.run.schedule.drawSeed()^h.Sum64(), uint64(time.Now().UnixNano())).Float64()
 	return time.Duration(jitter * float64(roundTrip)), time.Duration(jitter * float64(stall) / (1 - b.Starved))
 }
 

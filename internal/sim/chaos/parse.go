@@ -20,6 +20,7 @@ const (
 	maxSize     = 10 // of traffic, as a multiple of a capacity
 	maxCores    = 1024
 	maxMbit     = 1e6
+	maxQuorum   = 3
 )
 
 // Parse reads a schedule as Encode writes it. One that has nothing but a seed and Breaks is drawn from the seed.
@@ -86,6 +87,7 @@ func (c Cluster) check(p *problems) {
 	p.demand(n >= 2 && n <= maxBrokers, "brokers has %d entries: list 2 to %d", n, maxBrokers)
 	p.demand(!c.Policies || n >= policyBrokers, "policies need at least %d brokers", policyBrokers)
 	p.demand(c.LinkQueue >= 0, "linkQueue is %v: use 0s or more", c.LinkQueue)
+	p.demand(c.Quorum >= 0 && c.Quorum <= maxQuorum, "quorum is %d: use 1 to %d", c.Quorum, maxQuorum)
 	if c.ReportedMbit != 0 {
 		p.within("reportedMbit", c.ReportedMbit, maxMbit)
 	}

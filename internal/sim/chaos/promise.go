@@ -30,6 +30,7 @@ var checks = []check{
 
 	{"Helpful/relief", failsToRelieve},
 
+	{"Truthful/load", showsFalseLoad},
 	{"Truthful/limit", verifiesFalseLimit},
 	{"Truthful/gate", opensGateWithoutRoom},
 	{"Truthful/balanced", saysBalancedInDelay},

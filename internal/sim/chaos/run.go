@@ -24,6 +24,7 @@ import (
 // Result is what a schedule has shown.
 type Result struct {
 	Violations []Violation // the first of each check, in the order of the checks
+	Figures    Figures
 	Story      string
 }
 
@@ -37,11 +38,15 @@ func Play(t *testing.T, s Schedule, brokers Command, progress func()) (Result, e
 	if err != nil {
 		return Result{}, err
 	}
-	if r.trace.control, err = playControl(r.trace); err != nil {
-		return Result{}, fmt.Errorf("control run: %w", err)
+	for n := range controlRuns {
+		control, err := playControl(r.trace, n)
+		if err != nil {
+			return Result{}, fmt.Errorf("control run: %w", err)
+		}
+		r.trace.controls = append(r.trace.controls, control.waiting())
 	}
 	violations := judge(r.trace)
-	return Result{Violations: violations, Story: tell(r.trace, violations)}, nil
+	return Result{Violations: violations, Figures: r.trace.figures(), Story: tell(r.trace, violations)}, nil
 }
 
 // run is a schedule that is being played with Ballast.

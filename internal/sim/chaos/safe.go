@@ -67,7 +67,7 @@ func movesAgainstPolicy(t *trace) *Violation {
 		meets := t.throughout(t.ownerNotice(), r.begun, hasRival(r.destination)) && f.has(stays) &&
 			!hasRival(r.source)(f)
 		apart := func(b simulate.BrokerTruth) bool {
-			return b.ID != r.source && t.Cluster.pool(b.ID) == t.Cluster.pool(r.bundle) && t.available(f, b) > 0 &&
+			return b.ID != r.source && t.Cluster.pool(b.ID) == t.Cluster.pool(r.bundle) && t.available(f, b) &&
 				!hasRival(b.ID)(f)
 		}
 		cornered := f.broker(r.source).Starved > 0 && f.delays(r.source) && !slices.ContainsFunc(f.brokers, apart)

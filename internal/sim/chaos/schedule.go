@@ -12,10 +12,11 @@ import (
 
 // Schedule is everything that a run depends on. Its times count from the start of Ballast.
 type Schedule struct {
-	Seed     uint64        `yaml:"seed"` // of the bundles' sizes, the latencies and the engine's draws
-	Duration time.Duration `yaml:"duration"`
-	Cluster  Cluster       `yaml:"cluster"`
-	Events   []Event       `yaml:"events"` // ordered by At
+	Seed      uint64        `yaml:"seed"`                // of the bundles' sizes, the latencies and the engine's draws
+	Latencies uint64        `yaml:"latencies,omitempty"` // another number gives other latencies and draws of Pulsar
+	Duration  time.Duration `yaml:"duration"`
+	Cluster   Cluster       `yaml:"cluster"`
+	Events    []Event       `yaml:"events"` // ordered by At
 
 	// Breaks names the checks that it is known to fail, in order. A committed schedule must fail exactly those.
 	Breaks []string `yaml:"breaks,omitempty,flow"`
@@ -31,6 +32,12 @@ type Cluster struct {
 	ReportedMbit float64 `yaml:"reportedMbit,omitempty"`
 	// LinkQueue is what a full link adds to a round trip; 0 = it drops packets instead.
 	LinkQueue time.Duration `yaml:"linkQueue,omitempty"`
+	// Quorum is the write quorum of every team's orders; 0 = the brokers' default, which is 1.
+	Quorum int `yaml:"quorum,omitempty"`
+	// RealCPU makes CPU concave in traffic, and noisy on each broker and on all together.
+	RealCPU bool `yaml:"realCPU,omitempty"`
+	// Bursty makes every team's orders four times as busy for a few seconds, once or twice a minute.
+	Bursty bool `yaml:"bursty,omitempty"`
 	// Policies isolates team-1 and team-2 on their two brokers, and keeps the feeds of the last two teams apart.
 	Policies bool `yaml:"policies,omitempty"`
 	// Fragile lists the teams with an exclusive producer that a move would fence; see fragileTopic.

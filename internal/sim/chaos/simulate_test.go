@@ -12,7 +12,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"text/tabwriter"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -27,22 +26,37 @@ var (
 	shrinkTo = flag.String("check", "", `shrink for this check, such as Truthful/limit; "" = the first, "none" = do not`)
 	until    = flag.Duration("until", drawnDuration, "end drawn schedules early, which is faster but does not judge Calm")
 	outDir   = flag.String("out", os.TempDir(), "the directory for shrunk schedules")
+
+	latencies = flag.Uint64("latencies", 0, "draw other latencies, to see how much of a difference is noise")
+	saveTo    = flag.String("save", "", "write the results of the seeds to this file")
+	compared  = flag.String("compare", "", "print the results in these files, separated by commas, for their common seeds")
 )
 
 // TestSimulate is make simulate.
 func TestSimulate(t *testing.T) {
 	switch {
+	case *compared != "":
+		compare(t, strings.Split(*compared, ","))
 	case *file != "":
-		result := play(t, readSchedule(t, *file))
+		s := readSchedule(t, *file)
+		s.Latencies += *latencies
+		result := play(t, s)
 		fmt.Print(result.Story)
 		fail(t, result)
 	case *seed != "":
-		playSeed(t, Draw(number(t, "SEED", *seed, 0)).until(*until))
+		playSeed(t, drawn(number(t, "SEED", *seed, 0)))
 	case *seeds != "":
 		playSeeds(t, number(t, "FIRST", *first, 0), int(number(t, "SEEDS", *seeds, 1)))
 	default:
 		t.Skip("run make simulate")
 	}
+}
+
+// drawn returns the schedule of a seed as the flags change it.
+func drawn(seed uint64) Schedule {
+	s := Draw(seed).until(*until)
+	s.Latencies = *latencies
+	return s
 }
 
 // number reads a variable of make simulate.
@@ -95,57 +109,30 @@ func playSeeds(t *testing.T, first uint64, seeds int) {
 	var mu sync.Mutex
 	var workers errgroup.Group
 	workers.SetLimit(runtime.GOMAXPROCS(0))
-	broken, done, began := map[string][]uint64{}, 0, time.Now()
+	results, began := batch{}, time.Now()
 	for seed := first; seed < first+uint64(seeds); seed++ {
 		workers.Go(func() error {
-			result := play(t, Draw(seed).until(*until))
+			result := play(t, drawn(seed))
 			mu.Lock()
 			defer mu.Unlock()
-			done++
+			results[seed] = Result{Violations: result.Violations, Figures: result.Figures}
+			done := len(results)
 			left := time.Since(began) / time.Duration(done) * time.Duration(seeds-done)
 			fmt.Printf("%d/%d, %v left: seed %d has %d violations\n", done, seeds, left.Round(time.Second), seed,
 				len(result.Violations))
 			for _, v := range result.Violations {
 				fmt.Printf("    %v\n", v)
-				broken[v.Check] = append(broken[v.Check], seed)
+				t.Fail()
 			}
 			return nil
 		})
 	}
 	_ = workers.Wait() // no worker returns an error
-	fmt.Printf("\n%s\nShrink one with: make simulate SEED=N CHECK=Promise/part\n", table(broken, seeds))
-	if len(broken) > 0 {
-		t.Fail()
+	fmt.Printf("\n%s\nShrink one with: make simulate SEED=N CHECK=Promise/part\n",
+		table([]string{"RUN"}, []batch{results}))
+	if *saveTo != "" {
+		results.save(t, *saveTo)
 	}
-}
-
-// table has a row for each promise, and one for each of its checks that has failed. broken has the seeds by check.
-func table(broken map[string][]uint64, played int) string {
-	const shown = 8
-	var text strings.Builder
-	w := tabwriter.NewWriter(&text, 0, 0, 2, ' ', 0)
-	row := func(name string, seeds []uint64) {
-		seeds = slices.Compact(slices.Sorted(slices.Values(seeds)))
-		fmt.Fprintf(w, "%s\t%d of %d\t%.1f%%\t%s\n", name, len(seeds), played, 100-100*float64(len(seeds))/float64(played),
-			strings.Trim(fmt.Sprint(seeds[:min(len(seeds), shown)]), "[]"))
-	}
-	fmt.Fprintln(w, "PROMISE\tBROKEN\tKEPT\tFIRST SEEDS")
-	for rest := Checks(); len(rest) > 0; {
-		promise, _, _ := strings.Cut(rest[0], "/")
-		var parts []string
-		var seeds []uint64
-		for ; len(rest) > 0 && strings.HasPrefix(rest[0], promise+"/"); rest = rest[1:] {
-			parts, seeds = append(parts, rest[0]), append(seeds, broken[rest[0]]...)
-		}
-		row(promise, seeds)
-		for _, part := range parts {
-			if len(broken[part]) > 0 {
-				row("  "+part, broken[part])
-			}
-		}
-	}
-	_ = w.Flush() // a strings.Builder never fails
-	return text.String()
 }
 
 func readSchedule(t *testing.T, path string) Schedule {

@@ -61,6 +61,16 @@ func (c Cluster) String() string {
 	if c.Policies {
 		text += " There are isolation and anti-affinity policies."
 	}
+	if c.Quorum > 1 {
+		text += fmt.Sprintf(" Orders have a write quorum of %d, so their messages count %v times.", c.Quorum,
+			c.weight(orders.of(1)))
+	}
+	if c.RealCPU {
+		text += " CPU is concave and noisy."
+	}
+	if c.Bursty {
+		text += " Orders come in bursts."
+	}
 	for _, team := range c.Fragile {
 		text += " " + fragileTopic(team) + " is fragile."
 	}
@@ -84,7 +94,7 @@ func (t *trace) waitLines() (lines []line) {
 		var topics int
 		var longest time.Duration
 		for _, b := range f.bundles {
-			if !b.waits() || !b.Connected && b.wait <= reconnect {
+			if !b.late() {
 				continue
 			}
 			place := "disconnected"

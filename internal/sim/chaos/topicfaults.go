@@ -62,7 +62,7 @@ func (w *world) stick(e Event, stuck load.StuckKind) func() {
 func (w *world) moveFeed(e Event) {
 	c, name, now := w.schedule.Cluster, feedBundle(e.Broker), w.film.at(e.At)
 	i := slices.IndexFunc(now.brokers, func(to simulate.BrokerTruth) bool {
-		return capacityOf(to) > 0 && c.pool(to.ID) == c.pool(name) && !now.has(func(b bundle) bool {
+		return serves(to) && c.pool(to.ID) == c.pool(name) && !now.has(func(b bundle) bool {
 			return b.Owner == to.ID && (b.Name == name || b.Namespace == c.rival(feed.of(e.Broker)))
 		})
 	})

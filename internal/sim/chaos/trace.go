@@ -18,7 +18,7 @@ type trace struct {
 
 	// What was true.
 	film
-	control  film            // of the run without Ballast
+	controls []waiting       // of the runs without Ballast
 	moves    []simulate.Move // whoever caused them
 	requests []request
 	orders   []*order
@@ -104,6 +104,7 @@ type cycle struct {
 	*engine.Cycle
 	at          time.Duration
 	shown       status.Now
+	loads       []status.Broker     // named by ID
 	recommended *status.Recommended // nil = no broker count
 }
 
@@ -154,12 +155,9 @@ func (t *trace) ordered(r request) bool {
 	return t.possible(r.begun, engine.CommandDrain, r.source) || t.possible(r.begun, engine.CommandMove, r.bundle)
 }
 
-// available returns the capacity of a broker that may receive bundles, in messages per second, or else 0.
-func (t *trace) available(f *frame, b simulate.BrokerTruth) float64 {
-	if t.possible(f.at, engine.CommandDrain, b.ID) {
-		return 0
-	}
-	return capacityOf(b)
+// available reports whether a broker may receive bundles.
+func (t *trace) available(f *frame, b simulate.BrokerTruth) bool {
+	return serves(b) && !t.possible(f.at, engine.CommandDrain, b.ID)
 }
 
 func percent(fraction float64) string { return fmt.Sprintf("%.0f%%", 100*fraction) }

@@ -12,7 +12,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/placement"
-	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/status"
 )
 
@@ -63,9 +62,7 @@ func opensGateWithoutRoom(t *trace) *Violation {
 		}
 		due = cy.at + gateEvery
 		for _, next := range cy.Snapshot.BrokerIDs() {
-			without := func(f *frame) float64 {
-				return t.utilization(f, t.Cluster.pool(next), func(b simulate.BrokerTruth) bool { return b.ID != next })
-			}
+			without := func(f *frame) float64 { return t.utilization(f, t.Cluster.pool(next), next, 1) }
 			if t.throughout(statisticsLag, cy.at, func(f *frame) bool { return without(f) > 1 }) && t.gateIsOpen(cy, next) {
 				return violation(cy.at, "it is called safe to restart %s, but the other brokers would be at %s", next,
 					percent(without(t.at(cy.at))))
@@ -90,16 +87,17 @@ func (t *trace) gateIsOpen(cy cycle, next string) bool {
 	return len(drain.Gate(facts)) == 0
 }
 
-// utilization returns the demand of a pool over the capacity of those of its available brokers that count. It leaves
-// out a topic that no broker could serve, because no number of brokers would change that. A pool without any such
-// broker has 0: policies alone are no reason to keep a gate closed.
-func (t *trace) utilization(f *frame, pool int, counts func(simulate.BrokerTruth) bool) float64 {
+// utilization returns the demand of a pool over the capacity of its available brokers, without one of them. A concave
+// CPU makes it exact only at a given level, with which it is to be compared. It leaves out a topic that no broker could
+// serve, because no number of brokers would change that. A pool without any such broker has 0: policies alone are no
+// reason to keep a gate closed.
+func (t *trace) utilization(f *frame, pool int, without string, level float64) float64 {
 	var demand, total, largest float64
 	for _, b := range f.brokers {
-		if t.Cluster.pool(b.ID) == pool {
-			largest = max(largest, capacityOf(b))
-			if counts(b) {
-				total += t.available(f, b)
+		if t.Cluster.pool(b.ID) == pool && serves(b) {
+			largest = max(largest, t.Cluster.capacityAt(1, b))
+			if b.ID != without && t.available(f, b) {
+				total += t.Cluster.capacityAt(level, b) / level
 			}
 		}
 	}
@@ -151,14 +149,12 @@ var moreBrokers = regexp.MustCompile(`(?i)[;,:] (so )?add (a|\d+) (broker|more l
 
 // advisesNeedlessBrokers: advice to add brokers is given only if the demand has about filled those of some pool.
 func advisesNeedlessBrokers(t *trace) *Violation {
-	all := func(simulate.BrokerTruth) bool { return true }
-	fullest := func(f *frame) float64 { return max(t.utilization(f, 0, all), t.utilization(f, 1, all)) }
+	const full = (1 - tolerance) * overloadThreshold
+	fullest := func(f *frame) float64 { return max(t.utilization(f, 0, "", full), t.utilization(f, 1, "", full)) }
 	for _, cy := range t.cycles {
 		said := cy.statements()
 		i := slices.IndexFunc(said, moreBrokers.MatchString)
-		if i >= 0 && !t.ever(statisticsLag, cy.at, func(f *frame) bool {
-			return fullest(f) >= (1-tolerance)*overloadThreshold
-		}) {
+		if i >= 0 && !t.ever(statisticsLag, cy.at, func(f *frame) bool { return fullest(f) >= full }) {
 			return violation(cy.at, "Ballast says %q, but the demand is %s of the capacity", said[i],
 				percent(fullest(t.at(cy.at))))
 		}
@@ -181,11 +177,11 @@ const scaleInDelay = 15 * time.Minute
 // recommendsNeedlessBrokers: the recommended count exceeds the cluster's only if the demand has about reached the
 // target with a broker lost.
 func recommendsNeedlessBrokers(t *trace) *Violation {
+	const full = (1 - tolerance) * targetUtilization
 	needed := -never // when that last was so
 	fullest := func(f *frame) (most float64) {
 		for _, lost := range f.brokers {
-			others := func(b simulate.BrokerTruth) bool { return b.ID != lost.ID }
-			most = max(most, t.utilization(f, t.Cluster.pool(lost.ID), others))
+			most = max(most, t.utilization(f, t.Cluster.pool(lost.ID), lost.ID, full))
 		}
 		return most
 	}
@@ -195,7 +191,7 @@ func recommendsNeedlessBrokers(t *trace) *Violation {
 			continue
 		}
 		for _, f := range slices.Backward(t.between(cy.at-scaleInDelay-statisticsLag, cy.at)) {
-			if fullest(&f) >= (1-tolerance)*targetUtilization {
+			if fullest(&f) >= full {
 				needed = f.at
 				break
 			}

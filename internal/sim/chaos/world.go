@@ -51,7 +51,7 @@ func newWorld(s Schedule, config simulate.Config) (*world, error) {
 	c.Hold(true) // Pulsar's balancer must not get ahead of the take-over
 	w.at(10*time.Second, func() { c.Hold(false) })
 	c.Every(warmUp, time.Second, func() bool {
-		w.film.shoot(c)
+		w.film.shoot(c, s.Cluster)
 		return w.now() < s.Duration
 	})
 	for _, e := range s.Events {

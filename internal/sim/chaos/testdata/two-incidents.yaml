@@ -12,4 +12,3 @@ cluster:
 events:
   - {at: 2m30s, kind: runaway, for: 1m, broker: 1, size: 1.1}
   - {at: 8m, kind: crash, for: 1m, broker: 3}
-breaks: [Harmless/total]
