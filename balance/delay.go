@@ -1,6 +1,6 @@
 package balance
 
-import "github.com/ballast-lb/ballast/balance/load"
+import "github.com/ballast-lb/ballast/internal/model/loadstate"
 
 // DelayState says whether a broker's clients are waiting for it.
 type DelayState string
@@ -17,7 +17,7 @@ const (
 	DelayCatchingUp DelayState = "catching-up"
 )
 
-// Delay is the judgment of a broker's load.DelayReadings. Durations are ms. The zero value means that it is not probed.
+// Delay is the judgment of a broker's delay readings. Durations are ms. The zero value means that it is not probed.
 type Delay struct {
 	State DelayState
 	Since int64 // Unix ms by our clock when the suspicion began; 0 in DelayNone
@@ -28,8 +28,8 @@ type Delay struct {
 	Stall float64 `json:",omitzero"` // the lower median of its client port's recent answers; 0 = it is not being probed
 
 	// Cause is what the latest readings show of any wait, and Evidence is why they blame the broker, if they do.
-	Cause    load.Cause    `json:",omitzero"`
-	Evidence load.Evidence `json:",omitzero"`
+	Cause    loadstate.Cause    `json:",omitzero"`
+	Evidence loadstate.Evidence `json:",omitzero"`
 
 	// Shared means that the cause is not this broker: it is the storage, or clients wait on most of the checked brokers.
 	Shared bool

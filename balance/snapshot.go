@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/util/annex"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -62,7 +62,7 @@ type Snapshot struct {
 	Preview bool
 
 	// History is what earlier snapshots showed of the brokers' load. If it is nil, this snapshot is judged alone.
-	History *load.History
+	History *loadstate.History
 
 	brokers map[string]int
 	bundles map[string]int
@@ -104,18 +104,18 @@ type Broker struct {
 
 	// Sample is its latest traffic sample, or nil, and SampleHeard when that was heard (Unix ms by our clock). Only the
 	// load model reads it.
-	Sample      *load.TrafficSample
+	Sample      *loadstate.TrafficSample
 	SampleHeard int64
 	// CPU is the latest readings of its process, or nil, and CPUHeard when they were heard (Unix ms by our clock). Only
 	// the load model reads them.
-	CPU      *load.CPUReadings
+	CPU      *loadstate.CPUReadings
 	CPUHeard int64
 	// Delay says whether its clients are waiting.
 	Delay Delay
 	// Waits has the topics behind Delay, with their times by our clock. It must not be changed.
-	Waits []load.TopicWait `json:",omitempty"`
+	Waits []loadstate.TopicWait `json:",omitempty"`
 	// Sweep has its stuck topics; nil = it has not been swept recently. It must not be changed.
-	Sweep *load.Sweep `json:",omitempty"`
+	Sweep *loadstate.Sweep `json:",omitempty"`
 
 	Load        *event.BrokerLoadData        // load data as decided on; nil if none was heard
 	LoadHeard   int64                        // Unix ms by our clock when Load was heard

@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // Advice on CPU that traffic does not explain.
@@ -22,7 +22,9 @@ var (
 )
 
 // suspect reports whether a broker's load data contradicts itself.
-func (a *projection) suspect(broker int) bool { return a.scale.State[broker] == load.Contradictory }
+func (a *projection) suspect(broker int) bool {
+	return a.scale.State[broker] == loadstate.Contradictory
+}
 
 // costliest returns a broker's bundle with the most attributed CPU, or none, and how many have any.
 func (b *history) costliest(bundles []int) (top int32, count int) {

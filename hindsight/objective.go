@@ -3,8 +3,8 @@ package hindsight
 import (
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // The planner greedily minimizes
@@ -75,11 +75,12 @@ func (a *projection) addOutlooks(peaks []peak, surges [][]surge) {
 func (a *projection) unthrottle(o *outlook) {
 	for i := range a.brokers {
 		relief := a.scale.Relief(i)
-		if relief == load.ReliefDue || a.scale.Throttles(i) && a.utilization(i, a.latest().broker(i)) > a.scale.Threshold {
+		if relief == loadstate.ReliefDue || a.scale.Throttles(i) &&
+			a.utilization(i, a.latest().broker(i)) > a.scale.Threshold {
 			if a.ceiling == nil {
 				a.ceiling, o.surge = make([]float64, len(a.brokers)), map[int32]loadmodel.Traffic{}
 			}
-			if a.ceiling[i] = a.utilization(i, o.brokers[i]); relief != load.ReliefNone {
+			if a.ceiling[i] = a.utilization(i, o.brokers[i]); relief != loadstate.ReliefNone {
 				a.ceiling[i] = max(brimful, a.scale.Threshold)
 			}
 		}

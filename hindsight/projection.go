@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
@@ -65,7 +65,7 @@ func newProjection(snap *balance.Snapshot, b *history, k *pools, resting map[str
 	a.overhead = a.commonOverhead()
 	for i := range n {
 		a.restricted = append(a.restricted, a.scale.Restricted(i))
-		a.delayed = append(a.delayed, a.scale.Relief(i) == load.ReliefDue)
+		a.delayed = append(a.delayed, a.scale.Relief(i) == loadstate.ReliefDue)
 	}
 	a.trackUnexplained(unexplained, snap)
 	a.counts = [...]counted{a.newCounted(forTopics, b.topics, b.topicSums, minTopicGap),

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -298,7 +298,7 @@ func TestASmallExcessLasts(t *testing.T) {
 		}
 		w.bytes[2] *= 4
 		snap := w.look()
-		snap.Brokers[0].Load.CPU.Usage, snap.History = c.cpu, new(load.History) // no CPU is attributed
+		snap.Brokers[0].Load.CPU.Usage, snap.History = c.cpu, new(loadstate.History) // no CPU is attributed
 		p, st := m.Shed(snap, m.NewState(), nil, nil)
 		w.carryOut(p)
 		for _, d := range p.Decisions {

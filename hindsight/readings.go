@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -52,7 +52,7 @@ func (b *history) read(before *history, snap *balance.Snapshot, sameBrokers bool
 		if b.topics[i], b.clients[i] = int32(min(r.Topics, maxCount)), int32(min(r.Clients, maxCount)); r.At > 0 {
 			fresh, b.measured[i] = fresh || r.At != b.measured[i], r.At
 		}
-		if r.Quality == load.Sampled {
+		if r.Quality == loadstate.Sampled {
 			sampled = append(sampled, int32(i))
 		}
 		f := ratesOf(r.Traffic)
@@ -79,7 +79,7 @@ func (b *history) read(before *history, snap *balance.Snapshot, sameBrokers bool
 
 // note keeps what a reading says beyond rates.
 func (b *history) note(bundle int32, r *loadmodel.Reading) {
-	if r.Quality == load.Rejected {
+	if r.Quality == loadstate.Rejected {
 		b.odd = append(b.odd, bundle)
 	}
 	if r.Traffic.CPU != 0 {

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
@@ -115,7 +115,7 @@ func (p *planner) decisions(snap *balance.Snapshot, had []float64) []plan.Decisi
 			share("had", had[relieved]), share("load", before), share("other", other),
 			share("after", now[m.from]), share("otherAfter", now[m.to])}
 		code := motiveCodes[m.why]
-		if m.why == forOverload && p.scale.Relief(int(m.from)) == load.ReliefDue {
+		if m.why == forOverload && p.scale.Relief(int(m.from)) == loadstate.ReliefDue {
 			code, numbers = &outcome.RelievesDelay, append(numbers, plan.N("wait", snap.Brokers[m.from].Delay.Wait))
 		}
 		switch m.why {

@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -202,7 +202,7 @@ func TestASurgeDelaysARebalanceButNotAReturningZone(t *testing.T) {
 	surging := func(snap *balance.Snapshot) {
 		b := &snap.Bundles[1]
 		snap.History = loadmodel.Reconcile(nil, snap)
-		snap.History.Surges = map[string]load.Surge{b.Name: {At: snap.Now,
+		snap.History.Surges = map[string]loadstate.Surge{b.Name: {At: snap.Now,
 			Traffic: [3]float64{b.Stats.MsgThroughputIn, b.Stats.MsgThroughputOut, b.Stats.MsgRateIn + b.Stats.MsgRateOut}}}
 	}
 	for want, absent := range map[int][]int{20: {0, 3, 6}, 600: {0, 3}} {

@@ -2,8 +2,8 @@ package hindsight
 
 import (
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // unexplainedDelay, in ms, outlasts any offset between a broker's usage and traffic windows.
@@ -20,7 +20,7 @@ func (a *projection) trackUnexplained(before map[string]int64, snap *balance.Sna
 		t := a.latest().broker(i)
 		own := a.scale.UtilizationAt(i, t)
 		since, known := before[id]
-		if !known && (own <= a.scale.Threshold || a.scale.State[i] == load.Settling) ||
+		if !known && (own <= a.scale.Threshold || a.scale.State[i] == loadstate.Settling) ||
 			own-a.utilization(i, t) < riskMargin/2 || a.suspect(i) {
 			continue
 		}

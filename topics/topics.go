@@ -44,13 +44,13 @@ const (
 
 	// whole load reports of Modular and Simple brokers, by broker id
 	LocalBrokerData = "non-persistent://pulsar/system/ballast-local-broker-data"
-	// load.TrafficSample of a broker that may be heading for overload, by broker id
+	// loadstate.TrafficSample of a broker that may be heading for overload, by broker id
 	TrafficSamples = "non-persistent://pulsar/system/ballast-traffic-samples"
-	// load.CPUReadings of each broker's process, by broker id
+	// loadstate.CPUReadings of each broker's process, by broker id
 	CPUReadings = "non-persistent://pulsar/system/ballast-cpu-readings"
-	// load.DelayReadings of each broker, by broker id
+	// loadstate.DelayReadings of each broker, by broker id
 	DelayProbes = "non-persistent://pulsar/system/ballast-delay-probes"
-	// load.Sweep of each broker, with its stuck topics, by broker id
+	// loadstate.Sweep of each broker, with its stuck topics, by broker id
 	Sweeps = "non-persistent://pulsar/system/ballast-sweeps"
 	// compacted: the history of each bundle, by bundle
 	BundleData = "persistent://pulsar/system/ballast-bundle-data"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 )
@@ -113,7 +113,7 @@ func stickTopic(turn *int) func(*simulate.Cluster) error {
 			return err
 		}
 		*turn++
-		return c.Stick(topics[*turn%len(topics)].Name, load.StuckSubscription)
+		return c.Stick(topics[*turn%len(topics)].Name, loadstate.StuckSubscription)
 	}
 }
 

@@ -9,9 +9,9 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/status"
 )
@@ -57,8 +57,8 @@ func TestALimitIsForgottenInABrowser(t *testing.T) {
 	c, environment := embeddedCluster(t, cluster, simulate.EmbeddedOptions{SelfDriven: true})
 	const gone = "<b>gone:8080"
 	now, nic := time.Now().UnixMilli(), cluster.Brokers[0].NICKbit
-	model := &load.History{At: now, Brokers: map[string]load.BrokerHistory{gone: {}},
-		Limits: map[string]load.ObservedLimit{gone: {Kind: load.LimitMeasured, Resource: loadmodel.BandwidthOut,
+	model := &loadstate.History{At: now, Brokers: map[string]loadstate.BrokerHistory{gone: {}},
+		Limits: map[string]loadstate.ObservedLimit{gone: {Kind: loadstate.LimitMeasured, Resource: loadmodel.BandwidthOut,
 			Value: 0.8 * nic, Reported: nic, At: now, Until: now + time.Hour.Milliseconds(), Verified: true}}}
 	publishRecord(t, c, engine.Record{Version: engine.RecordVersion, At: now, Instance: "i", Epoch: 1, Seq: 1,
 		Kind: engine.KindLeader, Leader: &engine.Leadership{}, State: &engine.State{Planned: now, Model: model}})

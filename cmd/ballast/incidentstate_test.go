@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -20,11 +20,13 @@ import (
 func (in *incident) limit(t *testing.T, left time.Duration) {
 	now := time.Now()
 	then := now.Add(-24 * time.Hour).UnixMilli()
-	model := &load.History{At: then, Brokers: map[string]load.BrokerHistory{}, Limits: map[string]load.ObservedLimit{}}
+	model := &loadstate.History{At: then, Brokers: map[string]loadstate.BrokerHistory{},
+		Limits: map[string]loadstate.ObservedLimit{}}
 	for _, id := range in.brokers {
-		model.Brokers[id] = load.BrokerHistory{}
-		model.Limits[id] = load.ObservedLimit{Kind: load.LimitMeasured, Resource: loadmodel.BandwidthOut, Value: 1000,
-			At: then, Until: now.Add(left).UnixMilli(), Verified: true}
+		model.Brokers[id] = loadstate.BrokerHistory{}
+		model.Limits[id] = loadstate.ObservedLimit{Kind: loadstate.LimitMeasured, Resource: loadmodel.BandwidthOut,
+			Value: 1000,
+			At:    then, Until: now.Add(left).UnixMilli(), Verified: true}
 	}
 	in.record(t, engine.State{Planned: then, Strategy: "any", Model: model})
 }

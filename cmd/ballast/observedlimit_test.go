@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
@@ -34,11 +34,13 @@ func TestCommandsAdoptTheLeadersObservedLimits(t *testing.T) {
 	}
 
 	now := time.Now().UnixMilli()
-	model := &load.History{At: now, Brokers: map[string]load.BrokerHistory{}, Limits: map[string]load.ObservedLimit{}}
+	model := &loadstate.History{At: now, Brokers: map[string]loadstate.BrokerHistory{},
+		Limits: map[string]loadstate.ObservedLimit{}}
 	for _, b := range brokers.Brokers {
-		model.Brokers[b.ID] = load.BrokerHistory{}
-		model.Limits[b.ID] = load.ObservedLimit{Kind: load.LimitMeasured, Resource: loadmodel.BandwidthOut, Value: 1000,
-			At: now, Until: now + time.Hour.Milliseconds(), Verified: true}
+		model.Brokers[b.ID] = loadstate.BrokerHistory{}
+		model.Limits[b.ID] = loadstate.ObservedLimit{Kind: loadstate.LimitMeasured, Resource: loadmodel.BandwidthOut,
+			Value: 1000,
+			At:    now, Until: now + time.Hour.Milliseconds(), Verified: true}
 	}
 	publishRecord(t, c, engine.Record{Version: engine.RecordVersion, At: now, Instance: "i", Epoch: 1, Seq: 1,
 		Kind: engine.KindLeader, Leader: &engine.Leadership{},
@@ -47,7 +49,7 @@ func TestCommandsAdoptTheLeadersObservedLimits(t *testing.T) {
 	brokers = brokersDocument{}
 	read(&brokers, "brokers")
 	for _, b := range brokers.Brokers {
-		if b.ObservedLimit == nil || b.ObservedLimit.Kind != load.LimitMeasured || b.ObservedLimit.Value < 1e6 {
+		if b.ObservedLimit == nil || b.ObservedLimit.Kind != loadstate.LimitMeasured || b.ObservedLimit.Value < 1e6 {
 			t.Errorf("brokers has %s", mustJSON(b))
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
@@ -27,7 +27,7 @@ func (r *demoRig) stuckTopics() (all map[string]simulate.Stuck) {
 }
 
 // stick makes a topic of a broker stuck, and returns its name.
-func (r *demoRig) stick(broker string, kind load.StuckKind) (topic string) {
+func (r *demoRig) stick(broker string, kind loadstate.StuckKind) (topic string) {
 	r.Helper()
 	r.with(func(c *simulate.Cluster) error {
 		topics, err := busyTopics(c, broker)
@@ -63,7 +63,7 @@ func TestDoctorFindsAStuckTopicWithoutALeader(t *testing.T) {
 			strings.Contains(said, "TOPIC_STUCK") || strings.Contains(said, "SWEEP_INCOMPLETE") {
 			t.Errorf("without a fault:\n%s", said)
 		}
-		topic := strings.TrimPrefix(r.stick(demoStuck, load.StuckSubscription), "persistent://")
+		topic := strings.TrimPrefix(r.stick(demoStuck, loadstate.StuckSubscription), "persistent://")
 		time.Sleep(10 * time.Second)
 		if said := r.command("doctor", "--watch", "1s"); !strings.Contains(said, topic+" on "+demoStuck+" is stuck") {
 			t.Errorf("%s is stuck:\n%s", topic, said)

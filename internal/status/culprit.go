@@ -8,11 +8,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // attributedBrokers is the most brokers that Attribute asks about.
@@ -40,7 +40,7 @@ func (l *Load) Attribute(read func(broker string, m culprit.TrafficMeasure, repo
 		m := culprit.MeasureOf("", l.model.Observed(i).Resource)
 		reported := l.Brokers[i].Source == string(loadmodel.FromReport)
 		if b.Delay.Confirmed() {
-			m = culprit.MeasureOf(cmp.Or(delay.CauseOf(l.snap, i), load.CauseUnknown), 0)
+			m = culprit.MeasureOf(cmp.Or(delay.CauseOf(l.snap, i), loadstate.CauseUnknown), 0)
 			reported = time.Duration(b.Delay.Wait)*time.Millisecond >= lag
 		}
 		reads.Go(func() { found[k] = read(b.ID, m, reported) })
@@ -84,7 +84,7 @@ func (l *Load) finding(broker int) *culprit.Finding {
 		return nil
 	}
 	state := delay.HistoryOf(l.snap, broker).Episode.State
-	if culprit.Conclusive(a) && (state == load.EpisodeRecovering || !l.Outage().IsZero()) {
+	if culprit.Conclusive(a) && (state == loadstate.EpisodeRecovering || !l.Outage().IsZero()) {
 		return nil
 	}
 	return culprit.FindingOf(a)
@@ -113,8 +113,9 @@ func (l *Load) lacksCapacity(broker int) bool {
 		return l.Brokers[broker].Overloaded && l.Outage().IsZero()
 	}
 	relief := delay.ReliefOf(l.snap, broker)
-	return delay.CauseOf(l.snap, broker).OfBroker() && relief != load.ReliefFailing && relief != load.ReliefCatchUp &&
-		relief != load.ReliefMeasuring
+	return delay.CauseOf(l.snap, broker).OfBroker() && relief != loadstate.ReliefFailing &&
+		relief != loadstate.ReliefCatchUp &&
+		relief != loadstate.ReliefMeasuring
 }
 
 // capacity compares the traffic that a broker serves with what fits. A delayed broker is at its real limit.

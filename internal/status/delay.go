@@ -8,23 +8,23 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // Delayed is a broker whose clients are waiting.
 type Delayed struct {
-	Broker string      `json:"broker"` // ID
-	Wait   float64     `json:"waitMillis"`
-	Cause  load.Cause  `json:"cause,omitempty"`
-	Why    plan.Reason `json:"why"`  // the wait, and what Ballast concludes from it
-	Text   string      `json:"text"` // Why and the pending moves, in sentences
+	Broker string          `json:"broker"` // ID
+	Wait   float64         `json:"waitMillis"`
+	Cause  loadstate.Cause `json:"cause,omitempty"`
+	Why    plan.Reason     `json:"why"`  // the wait, and what Ballast concludes from it
+	Text   string          `json:"text"` // Why and the pending moves, in sentences
 
 	Culprit *culprit.Finding `json:"culprit,omitempty"` // as in Overload
 }
@@ -60,7 +60,7 @@ func (l *Load) Delayed() bool { return delay.Worst(l.snap) >= 0 }
 // saturated reports whether some broker's delay is its own, and not that of the bookies or of a bundle, or unknown.
 func (l *Load) saturated() bool {
 	for i := range l.snap.Brokers {
-		if delay.Reason(l.snap, i).Code == delay.Delayed.ID && delay.CauseOf(l.snap, i) != load.CauseUnknown {
+		if delay.Reason(l.snap, i).Code == delay.Delayed.ID && delay.CauseOf(l.snap, i) != loadstate.CauseUnknown {
 			return true
 		}
 	}
@@ -87,28 +87,28 @@ func (l *Load) leaving(broker int) string {
 // delayText describes a delay in full. What keeps an overloaded broker from shedding load is left to its remedy.
 func (l *Load) delayText(broker int) string {
 	next := l.leaving(broker)
-	if next == "" && delay.ReliefOf(l.snap, broker) == load.ReliefDue && !l.Brokers[broker].Overloaded {
+	if next == "" && delay.ReliefOf(l.snap, broker) == loadstate.ReliefDue && !l.Brokers[broker].Overloaded {
 		next = sentence(l.full(l.remedy(broker)))
 	}
 	return strings.TrimSpace(sentence(l.about(broker, delay.Reason(l.snap, broker))) + " " + next)
 }
 
-var delayCauses = map[load.Cause]string{
-	load.CauseLink:    " because its link is full",
-	load.CauseCPU:     " because it lacks CPU",
-	load.CauseStorage: " for the bookies",
-	load.CauseUnknown: " for an unknown reason",
+var delayCauses = map[loadstate.Cause]string{
+	loadstate.CauseLink:    " because its link is full",
+	loadstate.CauseCPU:     " because it lacks CPU",
+	loadstate.CauseStorage: " for the bookies",
+	loadstate.CauseUnknown: " for an unknown reason",
 }
 
 // delaySteps says what happens next to a delayed broker that sheds nothing, and is not meant to.
-var delaySteps = map[load.Relief]string{
-	load.ReliefNone:      "Its load has not been judged yet.",
-	load.ReliefMeasuring: "Ballast is measuring its traffic.",
-	load.ReliefCatchUp:   "They are catching up.",
-	load.ReliefOff:       "Acting on delay is switched off.",
-	load.ReliefUnknown:   "Nothing moves, so check its bookies and its log.",
-	load.ReliefFollows:   "Moves did not help, so check those clients.",
-	load.ReliefFailing:   "Its bundles leave as far as others have room.",
+var delaySteps = map[loadstate.Relief]string{
+	loadstate.ReliefNone:      "Its load has not been judged yet.",
+	loadstate.ReliefMeasuring: "Ballast is measuring its traffic.",
+	loadstate.ReliefCatchUp:   "They are catching up.",
+	loadstate.ReliefOff:       "Acting on delay is switched off.",
+	loadstate.ReliefUnknown:   "Nothing moves, so check its bookies and its log.",
+	loadstate.ReliefFollows:   "Moves did not help, so check those clients.",
+	loadstate.ReliefFailing:   "Its bundles leave as far as others have room.",
 }
 
 // fullStatement says that most brokers cannot follow their clients' traffic.
@@ -126,11 +126,11 @@ func (l *Load) fullStatement() statement {
 }
 
 // sharedRemedy says what to do when most brokers are blamed for a delay.
-func (l *Load) sharedRemedy(cause load.Cause) string {
+func (l *Load) sharedRemedy(cause loadstate.Cause) string {
 	if short := l.model.Shortage(-1); short.Missing > 0 {
 		return "Moves would not help, so " + l.fix(short) + "."
 	}
-	if cause == load.CauseCPU {
+	if cause == loadstate.CauseCPU {
 		return "Most brokers lack CPU, so check their traffic and their hosts."
 	}
 	return "Most brokers are delayed, so check BookKeeper, the network and the traffic."
@@ -151,11 +151,11 @@ func (l *Load) delayStatement() statement {
 		cause, next = "", l.sharedRemedy(worst.Cause)
 	case worst.Why.Code == delay.Shared.ID:
 		next = "Moves would not help, so check BookKeeper and the network."
-	case delay.HistoryOf(l.snap, i).Episode.State == load.EpisodeReceiving:
+	case delay.HistoryOf(l.snap, i).Episode.State == loadstate.EpisodeReceiving:
 		cause, next = "", "It is working off the backlog of its new bundles."
-	case relief == load.ReliefFailing:
+	case relief == loadstate.ReliefFailing:
 		cause = " because it is failing"
-	case next == "", relief == load.ReliefNone && l.Brokers[i].Overloaded:
+	case next == "", relief == loadstate.ReliefNone && l.Brokers[i].Overloaded:
 		next = l.nextRemedy(l.remedy(i))
 	}
 	whose, wait := l.names.Short(worst.Broker), units.Duration(time.Duration(worst.Wait)*time.Millisecond)
@@ -184,7 +184,7 @@ func (l *Load) delayOf(broker int) *loadreport.Delay {
 		out.Cause, out.Evidence = delay.CauseOf(l.snap, broker), d.Evidence
 	}
 	if topics, why := delay.Applications(&l.snap.Brokers[broker]); len(topics) > 0 && !l.model.Saturated(broker) {
-		out.Cause, out.Topics, out.Text = load.CauseApplication, topics, l.names.In(why.Readable())+"."
+		out.Cause, out.Topics, out.Text = loadstate.CauseApplication, topics, l.names.In(why.Readable())+"."
 	}
 	return out
 }

@@ -6,13 +6,13 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 func TestWaitingClientsLeadEveryVerdict(t *testing.T) {
@@ -35,7 +35,7 @@ func TestWaitingClientsLeadEveryVerdict(t *testing.T) {
 			"check BookKeeper"},
 	} {
 		snap := loadtest.New(8, 8).Add("t/a", 0, 10, 1).Add("t/a", 1, 10, 1).Snapshot()
-		snap.Brokers[0].Delay = balance.Delay{State: balance.DelayWaiting, Probe: 300, Wait: 4000, Cause: load.CauseLink}
+		snap.Brokers[0].Delay = balance.Delay{State: balance.DelayWaiting, Probe: 300, Wait: 4000, Cause: loadstate.CauseLink}
 		cy := &engine.Cycle{At: snap.Now, Mode: engine.Govern, Snapshot: snap}
 		cy.Plan.Outcome = plan.Reason{Code: "AMPLE_HEADROOM", Text: "headroom is ample"}
 		c.change(cy)
@@ -94,7 +94,7 @@ func TestCatchUpIsNotBlamedOnAnIsolationPolicy(t *testing.T) {
 
 func TestADelayIsNotTheReasonWhyNothingMoves(t *testing.T) {
 	snap := loadtest.New(8, 8).Add("t/a", 0, 3000, 4).Add("t/a", 1, 10, 1).Snapshot()
-	snap.Brokers[0].Delay = balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: load.CauseLink}
+	snap.Brokers[0].Delay = balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: loadstate.CauseLink}
 	cy := &engine.Cycle{At: snap.Now, Snapshot: snap}
 	cy.Plan.Outcome = delay.Reason(snap, 0)
 	if why := LoadOf(cy).inaction(0); !strings.HasSuffix(why.Text, "is planned: see ballast plan --details") {
@@ -104,16 +104,17 @@ func TestADelayIsNotTheReasonWhyNothingMoves(t *testing.T) {
 
 func TestASharedDelayAdvisesWhatItsCauseNeeds(t *testing.T) {
 	for want, c := range map[string]struct {
-		cause load.Cause
+		cause loadstate.Cause
 		mb    float64 // of each broker, whose NIC carries 200
-	}{"add 1 broker": {load.CauseLink, 220}, "check BookKeeper": {load.CauseLink, 20}, "hosts": {load.CauseCPU, 20}} {
+	}{"add 1 broker": {loadstate.CauseLink, 220}, "check BookKeeper": {loadstate.CauseLink,
+		20}, "hosts": {loadstate.CauseCPU, 20}} {
 		cluster := loadtest.New(80, 80)
 		cluster.NIC = []float64{8e5, 8e5}
 		snap := cluster.Add("t/a", 0, c.mb, 8).Add("t/a", 1, c.mb, 8).Snapshot()
 		for i := range snap.Brokers {
 			snap.Brokers[i].Delay = balance.Delay{State: balance.DelayWaiting, Since: snap.Now - 200_000, Wait: 4000,
 				Cause: c.cause, Shared: true}
-			snap.Brokers[i].Waits = []load.TopicWait{{Write: 4000}, {Write: 4000}}
+			snap.Brokers[i].Waits = []loadstate.TopicWait{{Write: 4000}, {Write: 4000}}
 		}
 		if got := LoadOf(&engine.Cycle{At: snap.Now, Snapshot: snap}).delayStatement().next; !strings.Contains(got, want) {
 			t.Errorf("with %+v, the next step is %q, want %q", c, got, want)

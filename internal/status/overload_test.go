@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -47,7 +47,7 @@ func TestOverloadLeadsWithItsRemedy(t *testing.T) {
 			move(cy)
 			cy.Snapshot = loadmodel.Reconciled(cy.Snapshot)
 			h := cy.Snapshot.History.Brokers["b1:8080"]
-			h.Delay.Relief = load.ReliefFailing
+			h.Delay.Relief = loadstate.ReliefFailing
 			cy.Snapshot.History.Brokers["b1:8080"] = h
 		}},
 		{"PAUSED", "paused", "run ballast resume", true, false, func(cy *engine.Cycle) { cy.Pause = &engine.Pause{} }},
@@ -164,7 +164,7 @@ func TestOverloadShowsItsMeasurement(t *testing.T) {
 	} {
 		cy := &engine.Cycle{Mode: engine.Govern, Snapshot: c.Snapshot()}
 		if b := &cy.Snapshot.Brokers[0]; x.readings {
-			b.CPU, b.CPUHeard = &load.CPUReadings{Windows: []load.CPUWindow{{Millis: 10_000, CPU: 720}}}, c.Now-4000
+			b.CPU, b.CPUHeard = &loadstate.CPUReadings{Windows: []loadstate.CPUWindow{{Millis: 10_000, CPU: 720}}}, c.Now-4000
 		}
 		cy.Outcomes = []engine.Outcome{{Decision: transfer(cy, 1, loadtest.ID(1)), Result: engine.Done,
 			Owner: loadtest.ID(1)}}

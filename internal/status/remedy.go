@@ -5,12 +5,12 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -72,7 +72,7 @@ func (l *Load) possibleRemedy(i int) plan.Reason {
 		return leaderless.Because()
 	case len(cy.Frozen) > 0:
 		return noData.Because(plan.S("why", cy.Frozen[0].Readable()))
-	case (b.Draining || l.model.Relief(i) == load.ReliefFailing) && moves > 0 && l.Led:
+	case (b.Draining || l.model.Relief(i) == loadstate.ReliefFailing) && moves > 0 && l.Led:
 		return emptying.Because(broker)
 	case moves == 0 && b.Source == string(loadmodel.FromProcess) &&
 		(!l.model.Overloaded(i) || l.model.Stepping(i) && rounded(b.UsageAfter) < rounded(b.Usage)):

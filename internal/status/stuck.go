@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // maxStuck is how many stuck topics Now lists.
@@ -13,11 +13,11 @@ const maxStuck = 50
 
 // StuckTopic is a topic that makes no progress although its clients are ready.
 type StuckTopic struct {
-	Topic  string         `json:"topic"`
-	Broker string         `json:"broker"` // ID
-	Kind   load.StuckKind `json:"kind"`
-	Since  int64          `json:"since"` // Unix ms
-	Text   string         `json:"text"`  // its symptom and what happens next, in a sentence
+	Topic  string              `json:"topic"`
+	Broker string              `json:"broker"` // ID
+	Kind   loadstate.StuckKind `json:"kind"`
+	Since  int64               `json:"since"` // Unix ms
+	Text   string              `json:"text"`  // its symptom and what happens next, in a sentence
 	// NeedsRestart means that Ballast's remedies have failed, so that its broker has to be restarted.
 	NeedsRestart bool `json:"needsRestart,omitempty"`
 }

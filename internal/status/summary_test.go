@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
@@ -29,7 +29,7 @@ func TestSummaryOfSeveralConditions(t *testing.T) {
 	}{
 		{"Restart b1:", func(cy *engine.Cycle, _ *Now) { advice(cy, engine.Unreleased, "b1:8080") }},
 		{"The clients of b1 wait 4s", func(cy *engine.Cycle, _ *Now) {
-			cy.Snapshot.Brokers[0].Delay = balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: load.CauseLink}
+			cy.Snapshot.Brokers[0].Delay = balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: loadstate.CauseLink}
 		}},
 		{"Overloaded", func(cy *engine.Cycle, _ *Now) { cy.Snapshot.Brokers[1].Load.BandwidthIn.Limit /= 9 }},
 		{"clients cannot reach b3", func(cy *engine.Cycle, _ *Now) { advice(cy, placement.Unreachable, "b3:8080") }},

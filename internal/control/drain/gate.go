@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/ownercheck"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/tableview/ownership"
@@ -214,7 +214,7 @@ func (f *Facts) delayed() (out []plan.LeftOut) {
 	for i := range f.Snapshot.Brokers {
 		b := &f.Snapshot.Brokers[i]
 		switch relief := delay.ReliefOf(f.Snapshot, i); {
-		case !b.Delay.Confirmed(), relief == load.ReliefOff, relief == load.ReliefFollows:
+		case !b.Delay.Confirmed(), relief == loadstate.ReliefOff, relief == loadstate.ReliefFollows:
 		case b.ID != f.Next || b.Delay.Shared:
 			out = append(out, plan.LeftOut{Broker: b.ID, Why: delay.Reason(f.Snapshot, i)})
 		case b.Delay.Stalled:
@@ -229,7 +229,7 @@ func (f *Facts) delayed() (out []plan.LeftOut) {
 func (f *Facts) Understated() (out []plan.LeftOut) {
 	scale := loadmodel.NewScale(f.Snapshot)
 	for i, id := range f.Snapshot.BrokerIDs() {
-		if scale.Understated(i) && (f.Next == "" || f.Next == id || scale.State[i] == load.Settling) {
+		if scale.Understated(i) && (f.Next == "" || f.Next == id || scale.State[i] == loadstate.Settling) {
 			out = append(out, plan.LeftOut{Broker: id, Why: GateUnderstated.Because()})
 		}
 	}

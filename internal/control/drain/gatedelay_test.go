@@ -4,16 +4,16 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 func TestWhichDelaysCloseTheGate(t *testing.T) {
-	link := balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: load.CauseLink}
-	storage := balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: load.CauseStorage, Shared: true}
+	link := balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: loadstate.CauseLink}
+	storage := balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: loadstate.CauseStorage, Shared: true}
 	for name, c := range map[string]struct {
 		delay     balance.Delay
 		next      int
@@ -21,7 +21,7 @@ func TestWhichDelaysCloseTheGate(t *testing.T) {
 	}{
 		"another broker's link":  {delay: link, next: 1},
 		"the storage":            {delay: storage},
-		"an application":         {delay: balance.Delay{Cause: load.CauseApplication}, next: 1, open: true},
+		"an application":         {delay: balance.Delay{Cause: loadstate.CauseApplication}, next: 1, open: true},
 		"acting on delay is off": {delay: link, next: 1, off: true, open: true},
 	} {
 		snap := loadtest.New(8, 8, 8).Add("t/a", 0, 10, 1).Add("t/a", 1, 10, 1).Snapshot()
@@ -36,8 +36,9 @@ func TestWhichDelaysCloseTheGate(t *testing.T) {
 }
 
 func TestABrokersOwnDelayDoesNotExcuseThoseOfOthers(t *testing.T) {
-	link := balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: load.CauseLink}
-	stall := balance.Delay{State: balance.DelayWaiting, Stalled: true, Cause: load.CauseCPU, Evidence: load.EvidenceStall}
+	link := balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: loadstate.CauseLink}
+	stall := balance.Delay{State: balance.DelayWaiting, Stalled: true, Cause: loadstate.CauseCPU,
+		Evidence: loadstate.EvidenceStall}
 	for name, c := range map[string]struct {
 		next, other balance.Delay
 		open        bool

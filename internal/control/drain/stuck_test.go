@@ -3,9 +3,9 @@ package drain_test
 import (
 	"testing"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 func TestGateClosesAfterARestartThatLeftATopicStuck(t *testing.T) {
@@ -24,7 +24,7 @@ func TestGateClosesAfterARestartThatLeftATopicStuck(t *testing.T) {
 		snap := loadtest.New(8, 8, 8).Add("t/n", 1, 10, 1).Snapshot()
 		snap.Leader, snap.Now = loadtest.ID(0), snap.Now+1000*minute
 		snap.Brokers[0].StartedAt = snap.Now - x.started*minute
-		snap.Brokers[1].Sweep = &load.Sweep{Stuck: []load.StuckTopic{{Topic: "t", Kind: load.StuckFenced,
+		snap.Brokers[1].Sweep = &loadstate.Sweep{Stuck: []loadstate.StuckTopic{{Topic: "t", Kind: loadstate.StuckFenced,
 			Since: snap.Now - x.stuck*minute}}}
 		if why := drain.Gate(drain.Facts{Snapshot: snap, CaughtUp: true, Next: loadtest.ID(x.next)}); x.open != (why == nil) {
 			t.Errorf("%s: %+v", name, why)

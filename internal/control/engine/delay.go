@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
@@ -25,7 +25,7 @@ const (
 // checks can find shorter queues by chance.
 func confirming(snap *balance.Snapshot) bool {
 	for i := 0; snap != nil && i < len(snap.Brokers); i++ {
-		open := unjudged(snap, i) || delay.ReliefOf(snap, i) == load.ReliefCatchUp
+		open := unjudged(snap, i) || delay.ReliefOf(snap, i) == loadstate.ReliefCatchUp
 		if open && snap.Now-snap.Brokers[i].Delay.Since < suspectedTime.Milliseconds() {
 			return true
 		}
@@ -36,7 +36,7 @@ func confirming(snap *balance.Snapshot) bool {
 // unjudged reports whether a broker's delay is still being confirmed or measured.
 func unjudged(snap *balance.Snapshot, broker int) bool {
 	state := snap.Brokers[broker].Delay.State
-	return state == balance.DelaySuspected || delay.ReliefOf(snap, broker) == load.ReliefMeasuring
+	return state == balance.DelaySuspected || delay.ReliefOf(snap, broker) == loadstate.ReliefMeasuring
 }
 
 // delayHolds reports whether a delay leaves only overload to be relieved. The loads that a rebalance would use are
@@ -45,13 +45,13 @@ func unjudged(snap *balance.Snapshot, broker int) bool {
 func delayHolds(snap *balance.Snapshot) bool {
 	for i := range snap.Brokers {
 		switch h := delay.HistoryOf(snap, i); h.Relief {
-		case load.ReliefNone, load.ReliefOff, load.ReliefFollows:
-		case load.ReliefShared, load.ReliefUnknown:
+		case loadstate.ReliefNone, loadstate.ReliefOff, loadstate.ReliefFollows:
+		case loadstate.ReliefShared, loadstate.ReliefUnknown:
 			if snap.Now-h.Episode.Began < holdTime.Milliseconds() {
 				return true
 			}
-		case load.ReliefCatchUp:
-			if h.Limit.Kind == load.LimitCurrent {
+		case loadstate.ReliefCatchUp:
+			if h.Limit.Kind == loadstate.LimitCurrent {
 				return true
 			}
 		default:

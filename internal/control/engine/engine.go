@@ -21,12 +21,12 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
 
@@ -186,9 +186,9 @@ type Engine struct {
 	now time.Time // of the step that is going on
 	out Effects   // likewise
 
-	memory   balance.State // of the strategy, as it was when it planned last; nil = it is still to be read from the state
-	model    *load.History // of the latest observation; nil = none yet
-	due      time.Time     // of the next cycle
+	memory   balance.State      // of the strategy, after its last plan; nil = it is still to be read from the state
+	model    *loadstate.History // of the latest observation; nil = none yet
+	due      time.Time          // of the next cycle
 	looking  bool
 	waiting  []Asked   // commands that need a look
 	unseen   int       // looks in a row that failed,

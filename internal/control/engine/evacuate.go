@@ -5,12 +5,12 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/admission"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -29,7 +29,7 @@ const refillTime = 10 * time.Minute
 // failing returns the brokers that are to be evacuated.
 func failing(snap *balance.Snapshot) (ids []string) {
 	for i, id := range snap.BrokerIDs() {
-		if delay.ReliefOf(snap, i) == load.ReliefFailing {
+		if delay.ReliefOf(snap, i) == loadstate.ReliefFailing {
 			ids = append(ids, id)
 		}
 	}
@@ -42,7 +42,7 @@ func failing(snap *balance.Snapshot) (ids []string) {
 func (e *Engine) spareSuspects(snap *balance.Snapshot) {
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
-		if delay.HistoryOf(snap, i).Episode.State == load.EpisodeRecovering {
+		if delay.HistoryOf(snap, i).Episode.State == loadstate.EpisodeRecovering {
 			e.skipMovesOn(b.ID, "has recovered", func(t Task) bool {
 				return t.Decision.Source == b.ID && t.Decision.Is(plan.Evacuation)
 			})

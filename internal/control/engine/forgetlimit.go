@@ -7,9 +7,9 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -32,7 +32,7 @@ func (r *Record) ForgottenLimit() string {
 // forgetLimit obeys CommandForgetLimit, and writes the broker's id into the command. The record then removes the limit
 // from the state, and tells the leader to remove it from its observations.
 func (e *Engine) forgetLimit(k *Command) (string, error) {
-	model := cmp.Or(e.model, e.state.Model, new(load.History))
+	model := cmp.Or(e.model, e.state.Model, new(loadstate.History))
 	id, err := limitedBroker(k, model)
 	if err != nil {
 		return "", err
@@ -52,14 +52,14 @@ func (e *Engine) forgetLimit(k *Command) (string, error) {
 	if presumed > 0 {
 		text += ", which was also presumed for " + units.Count(presumed, "similar broker")
 	}
-	if model.Brokers[id].Delay.Relief == load.ReliefDue {
+	if model.Brokers[id].Delay.Relief == loadstate.ReliefDue {
 		text += ". Its clients are still waiting, so it gets a new one; ballast pause stops the moves"
 	}
 	return text, nil
 }
 
 // limitedBroker returns the id of the broker that a command names, or an error if it has no limit of its own.
-func limitedBroker(k *Command, model *load.History) (string, error) {
+func limitedBroker(k *Command, model *loadstate.History) (string, error) {
 	var args ForgetArgs
 	if err := json.Unmarshal(k.Args, &args); err != nil {
 		return "", fmt.Errorf("%s: args are %q: %w", k.What, k.Args, err)

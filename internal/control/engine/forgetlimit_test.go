@@ -5,21 +5,24 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // newLimitRig observes a measured limit of a, which is presumed for b, and one of a broker that has left.
 func newLimitRig(t *testing.T) *rig {
 	r := newRig(t, script{})
-	measured := load.ObservedLimit{Kind: load.LimitMeasured, Resource: loadmodel.BandwidthOut, Value: 1e6, Verified: true}
-	presumed := load.ObservedLimit{Kind: load.LimitPresumed, Resource: loadmodel.BandwidthOut, Value: 1e6, From: a}
+	measured := loadstate.ObservedLimit{Kind: loadstate.LimitMeasured, Resource: loadmodel.BandwidthOut, Value: 1e6,
+		Verified: true}
+	presumed := loadstate.ObservedLimit{Kind: loadstate.LimitPresumed, Resource: loadmodel.BandwidthOut, Value: 1e6,
+		From: a}
 	r.change = func(look *cluster.Look) {
-		look.Snapshot.History = &load.History{Limits: map[string]load.ObservedLimit{a: measured, "gone:8080": measured},
-			Brokers: map[string]load.BrokerHistory{a: {Delay: load.DelayHistory{Limit: measured, Last: measured}},
-				b: {Delay: load.DelayHistory{Limit: presumed}}, c: {}}}
+		look.Snapshot.History = &loadstate.History{Limits: map[string]loadstate.ObservedLimit{a: measured,
+			"gone:8080": measured},
+			Brokers: map[string]loadstate.BrokerHistory{a: {Delay: loadstate.DelayHistory{Limit: measured, Last: measured}},
+				b: {Delay: loadstate.DelayHistory{Limit: presumed}}, c: {}}}
 	}
 	r.run(time.Minute)
 	return r
@@ -27,9 +30,9 @@ func newLimitRig(t *testing.T) *rig {
 
 func TestAForgottenLimitStaysForgotten(t *testing.T) {
 	r := newLimitRig(t)
-	check := func(where string, h *load.History) {
+	check := func(where string, h *loadstate.History) {
 		t.Helper()
-		if len(h.Limits) != 1 || h.Brokers[a].Delay != (load.DelayHistory{}) || h.Brokers[b].Delay.Limit.Kind != "" {
+		if len(h.Limits) != 1 || h.Brokers[a].Delay != (loadstate.DelayHistory{}) || h.Brokers[b].Delay.Limit.Kind != "" {
 			t.Errorf("%s has %+v", where, h)
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
@@ -63,7 +63,7 @@ func (e *Engine) trackOverload(p *planning) {
 		if _, drained := e.state.Drains[id]; !drained && m.Known(i) && m.Utilization(i) > m.Threshold {
 			e.local.Overloaded = append(e.local.Overloaded, id)
 		}
-		if relief := delay.ReliefOf(p.seen, i); relief == load.ReliefDue || relief == load.ReliefCatchUp {
+		if relief := delay.ReliefOf(p.seen, i); relief == loadstate.ReliefDue || relief == loadstate.ReliefCatchUp {
 			e.local.Delayed = append(e.local.Delayed, id)
 		}
 	}

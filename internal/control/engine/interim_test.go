@@ -6,12 +6,12 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
@@ -227,7 +227,7 @@ func TestReliefDoesNotWaitForAnEvacuation(t *testing.T) {
 	r.change = func(l *cluster.Look) {
 		surging(l)
 		h := l.Snapshot.History.Brokers[loadtest.ID(3)]
-		h.Delay.Relief = load.ReliefDue
+		h.Delay.Relief = loadstate.ReliefDue
 		l.Snapshot.History.Brokers[loadtest.ID(3)] = h
 	}
 	r.cycleWanting()

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 const (
@@ -32,7 +32,7 @@ type edition struct {
 	Estimated int   `json:"estimated"` // brokers
 }
 
-func editionOf(h *load.History) edition {
+func editionOf(h *loadstate.History) edition {
 	out := edition{Revision: h.Revision}
 	for _, b := range h.Brokers {
 		if b.Estimated {
@@ -51,7 +51,7 @@ func (e *Engine) keepModel() {
 
 // boundedModel drops the cheapest bundles until the history fits, which leaves their CPU unexplained. It returns nil if
 // the history cannot be stored.
-func boundedModel(h load.History) *load.History {
+func boundedModel(h loadstate.History) *loadstate.History {
 	h.Readings = nil
 	all := h.Bundles
 	names := slices.SortedFunc(maps.Keys(all), func(a, b string) int {
@@ -64,7 +64,7 @@ func boundedModel(h load.History) *load.History {
 		case size <= maxModel:
 			return &h
 		}
-		names, h.Bundles = names[:len(names)/2], map[string]load.BundleHistory{}
+		names, h.Bundles = names[:len(names)/2], map[string]loadstate.BundleHistory{}
 		for _, name := range names {
 			h.Bundles[name] = all[name]
 		}
@@ -72,7 +72,7 @@ func boundedModel(h load.History) *load.History {
 }
 
 // InheritedModel returns the load model's history for a leader elected at now (Unix ms), or nil if it is too old.
-func (s *State) InheritedModel(now int64) *load.History {
+func (s *State) InheritedModel(now int64) *loadstate.History {
 	if now-s.Planned >= modelLife.Milliseconds() {
 		return nil
 	}

@@ -6,8 +6,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 func TestRevisedLoadModelIsStoredPromptlyButNotEveryCycle(t *testing.T) {
@@ -16,8 +16,8 @@ func TestRevisedLoadModelIsStoredPromptlyButNotEveryCycle(t *testing.T) {
 		if revising {
 			revision++
 		}
-		look.Snapshot.History = &load.History{At: r.now.UnixMilli(), Revision: revision,
-			Bundles: map[string]load.BundleHistory{names[0]: {CPU: float64(revision)}}}
+		look.Snapshot.History = &loadstate.History{At: r.now.UnixMilli(), Revision: revision,
+			Bundles: map[string]loadstate.BundleHistory{names[0]: {CPU: float64(revision)}}}
 	}
 	checkpoints := func(d time.Duration) (n int) {
 		r.log = nil
@@ -48,9 +48,9 @@ func TestRevisedLoadModelIsStoredPromptlyButNotEveryCycle(t *testing.T) {
 }
 
 func TestStoredLoadModelIsBounded(t *testing.T) {
-	h := &load.History{Bundles: map[string]load.BundleHistory{}}
+	h := &loadstate.History{Bundles: map[string]loadstate.BundleHistory{}}
 	for i := range 30_000 {
-		h.Bundles[fmt.Sprintf("t/n%d/0x00000000_0xffffffff", i)] = load.BundleHistory{CPU: float64(i)}
+		h.Bundles[fmt.Sprintf("t/n%d/0x00000000_0xffffffff", i)] = loadstate.BundleHistory{CPU: float64(i)}
 	}
 	r := newRig(t, script{})
 	r.change = func(look *cluster.Look) { look.Snapshot.History = h }
@@ -60,7 +60,7 @@ func TestStoredLoadModelIsBounded(t *testing.T) {
 		len(h.Bundles) != 30_000 {
 		t.Errorf("%d of %d bundles in %d bytes; want the costliest", len(stored.Bundles), len(h.Bundles), size)
 	}
-	h = &load.History{Revision: 1, Variance: math.NaN()} // has no JSON form, and must not cost the leader its log
+	h = &loadstate.History{Revision: 1, Variance: math.NaN()} // has no JSON form, and must not cost the leader its log
 	if r.run(time.Minute); r.replay.State.Model != nil {
 		t.Errorf("stored %+v", r.replay.State.Model)
 	}

@@ -7,12 +7,12 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -138,7 +138,7 @@ func (e *Engine) crowded(p *planning, all []stuck.Finding) bool {
 func (e *Engine) planRemedy(p *planning, f stuck.Finding) string {
 	t := e.state.Treatments[f.Topic]
 	failed, due, disturbed := t.At != 0 && f.Since <= t.At+remedyProof, t.At+remedyWait, e.state.Guard.Moved[f.Bundle]
-	moves, moved := failed || f.Kind == load.StuckLoading, failed && t.Moved // only a loaded topic can be unloaded
+	moves, moved := failed || f.Kind == loadstate.StuckLoading, failed && t.Moved // only a loaded topic can be unloaded
 	for _, other := range e.state.Treatments {
 		if other.Bundle == f.Bundle && (moves || other.Moved) {
 			disturbed = max(disturbed, other.At)
@@ -164,7 +164,7 @@ func (e *Engine) planRemedy(p *planning, f stuck.Finding) string {
 	case p.At < max(disturbed+clientBackoff, t.Retry), p.looked.Yielded:
 		return "Ballast will try a remedy shortly"
 	// A topic that does not load is rarely read, but every list shows that it is still missing.
-	case f.Kind == load.StuckLoading && sweep.Gap != "", f.Kind != load.StuckLoading && p.At-f.Seen > freshFor:
+	case f.Kind == loadstate.StuckLoading && sweep.Gap != "", f.Kind != loadstate.StuckLoading && p.At-f.Seen > freshFor:
 		return "Ballast cannot read it now, so " + f.Fix()
 	}
 	d, blocked := e.remedy(p, f, moves)

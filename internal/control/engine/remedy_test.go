@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // treat runs cycles for a time, and returns the remedies with their seconds. Each ends at once.
@@ -40,7 +40,7 @@ func (r *rig) expectRemedies(d time.Duration, want ...string) {
 
 func TestRemediesEscalateOnceAcrossAFailover(t *testing.T) {
 	r := newRig(t, script{})
-	r.stick(load.StuckSubscription, "t")
+	r.stick(loadstate.StuckSubscription, "t")
 	r.expectRemedies(time.Minute, "unload t at 0")
 	if len(r.replay.State.Guard.Moved)+len(r.replay.State.Moved) > 0 {
 		t.Errorf("the unload of a topic counts as a move: %+v", r.replay.State)
@@ -54,7 +54,7 @@ func TestRemediesEscalateOnceAcrossAFailover(t *testing.T) {
 
 func TestAnUnloadThatFailedIsNotAdvisedAgain(t *testing.T) {
 	r := newRig(t, script{})
-	r.stick(load.StuckSubscription, "t")
+	r.stick(loadstate.StuckSubscription, "t")
 	r.expectRemedies(time.Minute, "unload t at 0")
 	with(r, func(s *balance.Snapshot) {
 		s.Pinned = map[string]plan.Reason{s.Bundles[0].Namespace: {Code: "PINNED_TRANSACTIONS"}}
@@ -69,7 +69,7 @@ func TestAnUnloadThatFailedIsNotAdvisedAgain(t *testing.T) {
 func TestARefusedRemedyNamesTheHarmAndTheCommand(t *testing.T) {
 	const topic = "persistent://t/n/it's"
 	r := newRig(t, script{})
-	r.stick(load.StuckSubscription, topic)
+	r.stick(loadstate.StuckSubscription, topic)
 	with(r, func(s *balance.Snapshot) {
 		*s = *s.WithCosts(balance.MoveCost{Kind: balance.CostLaggingReader, Scope: names[0], Topic: topic, Client: "audit"},
 			balance.MoveCost{Kind: balance.CostClientLimit, Scope: names[0], Topic: "a neighbor, which is spared"})
@@ -84,25 +84,25 @@ func TestARefusedRemedyNamesTheHarmAndTheCommand(t *testing.T) {
 
 func TestBundleMovesOnceForAllItsTopics(t *testing.T) {
 	r := newRig(t, script{})
-	r.stick(load.StuckWrites, "t", "u")
+	r.stick(loadstate.StuckWrites, "t", "u")
 	r.expectRemedies(time.Hour, "unload t at 0", "unload u at 5", "move at 90")
 }
 
 func TestTopicThatDoesNotLoadIsMovedWithoutAnUnload(t *testing.T) {
 	r := newRig(t, script{})
-	r.stick(load.StuckLoading, "t")
+	r.stick(loadstate.StuckLoading, "t")
 	r.expectRemedies(time.Hour, "move at 0")
 }
 
 func TestTopicIsUnloadedBesideASlowMove(t *testing.T) {
 	r := newRig(t, script{})
-	r.stick(load.StuckLoading, "slow")
+	r.stick(loadstate.StuckLoading, "slow")
 	r.observe()
 	r.now = r.now.Add(r.options.Interval)
-	r.stick(load.StuckLoading, "slow", "t")
+	r.stick(loadstate.StuckLoading, "slow", "t")
 	with(r, func(s *balance.Snapshot) {
 		x := &s.Brokers[s.BrokerIndex(a)].Sweep.Stuck[1]
-		x.Bundle, x.Kind = names[1], load.StuckFenced
+		x.Bundle, x.Kind = names[1], loadstate.StuckFenced
 	})
 	if r.observe(); len(r.begun) != 2 || r.begun[1].Decision.Topic != "t" {
 		t.Fatalf("%+v have begun, want a move and the unload of t", r.begun)
@@ -112,9 +112,9 @@ func TestTopicIsUnloadedBesideASlowMove(t *testing.T) {
 func TestTopicThatSticksAgainWaitsLonger(t *testing.T) {
 	r := newRig(t, script{})
 	for _, wait := range []int{0, 300, 900} { // after the five minutes since the last remedy
-		r.stick(load.StuckFenced, "t")
+		r.stick(loadstate.StuckFenced, "t")
 		r.expectRemedies(time.Duration(wait+5)*time.Second, fmt.Sprint("unload t at ", wait))
-		r.stick(load.StuckFenced)
+		r.stick(loadstate.StuckFenced)
 		r.expectRemedies(295 * time.Second)
 	}
 }
@@ -135,9 +135,9 @@ func TestRemediesHoldStill(t *testing.T) {
 		"dry run":      func(r *rig) { r.options.Mode = engine.Advise },
 		"review":       func(r *rig) { r.options.Review = true },
 		"pause":        func(r *rig) { r.send(engine.CommandPause, nil) },
-		"clients":      func(r *rig) { r.stick(load.StuckClients, "t") },
-		"connection":   func(r *rig) { r.stick(load.StuckConnection, "t") },
-		"many":         func(r *rig) { r.stick(load.StuckWrites, strings.Fields("a b c d e f g h i j k")...) },
+		"clients":      func(r *rig) { r.stick(loadstate.StuckClients, "t") },
+		"connection":   func(r *rig) { r.stick(loadstate.StuckConnection, "t") },
+		"many":         func(r *rig) { r.stick(loadstate.StuckWrites, strings.Fields("a b c d e f g h i j k")...) },
 		"old reading": func(r *rig) {
 			with(r, func(s *balance.Snapshot) { s.Brokers[0].Sweep.Stuck[0].Seen -= 60_000 })
 		},
@@ -156,7 +156,7 @@ func TestRemediesHoldStill(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newRig(t, script{})
-			r.stick(load.StuckWrites, "t")
+			r.stick(loadstate.StuckWrites, "t")
 			prepare(r)
 			r.failover()
 			if r.expectRemedies(5 * time.Minute); len(r.cycle.Plan.Advice) == 0 {

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // State is what a leader knows and the next one continues with: the newest checkpoint in the log, with the later
@@ -24,7 +24,7 @@ type State struct {
 	Moved []Moved `json:"moved,omitempty"`
 
 	// Model is what the load model had learned at the newest checkpoint. One-shot commands and the next leader adopt it.
-	Model *load.History `json:"model,omitempty"`
+	Model *loadstate.History `json:"model,omitempty"`
 	// Reports are the brokers' load at the newest cycle record, for one-shot commands.
 	Reports []Report   `json:"reports,omitempty"`
 	resting *plan.Plan // see Resting
@@ -50,7 +50,7 @@ type State struct {
 	Outage Outage           `json:"outage,omitzero"`
 
 	// Sweeps are those with stuck topics or a lasting gap, by broker id, for one-shot commands. They have no evidence.
-	Sweeps map[string]load.Sweep `json:"sweeps,omitempty"`
+	Sweeps map[string]loadstate.Sweep `json:"sweeps,omitempty"`
 	// Treatments are the recent remedies, by topic.
 	Treatments map[string]Treatment `json:"treatments,omitempty"`
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // maxStuck is how many stuck topics a cycle's advice and a checkpoint name.
@@ -35,10 +35,10 @@ func (e *Engine) reportStuck(p *planning) {
 	if e.local.Preview {
 		p.Snapshot = e.state.WithStuck(p.Snapshot)
 	}
-	var sweeps map[string]load.Sweep
-	keep := func(broker string, topics ...load.StuckTopic) {
+	var sweeps map[string]loadstate.Sweep
+	keep := func(broker string, topics ...loadstate.StuckTopic) {
 		if sweeps == nil {
-			sweeps = map[string]load.Sweep{}
+			sweeps = map[string]loadstate.Sweep{}
 		}
 		x := *p.Snapshot.Brokers[p.Snapshot.BrokerIndex(broker)].Sweep
 		x.Stuck = append(sweeps[broker].Stuck, topics...)

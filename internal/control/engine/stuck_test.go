@@ -5,18 +5,18 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // stick makes topics of the first bundle stuck from now on, wherever that is.
-func (r *rig) stick(kind load.StuckKind, topics ...string) {
+func (r *rig) stick(kind loadstate.StuckKind, topics ...string) {
 	since := r.now.UnixMilli()
 	r.change = func(l *cluster.Look) {
-		x := &load.Sweep{At: l.Snapshot.Now}
+		x := &loadstate.Sweep{At: l.Snapshot.Now}
 		for _, topic := range topics {
-			x.Stuck = append(x.Stuck, load.StuckTopic{Topic: topic, Bundle: names[0], Kind: kind, Since: since,
+			x.Stuck = append(x.Stuck, loadstate.StuckTopic{Topic: topic, Bundle: names[0], Kind: kind, Since: since,
 				Seen: l.Snapshot.Now, Stats: "{}"})
 		}
 		l.Snapshot.Brokers[l.Snapshot.BrokerIndex(r.shop.owner[names[0]])].Sweep = x
@@ -36,7 +36,7 @@ func TestCommandsLearnOfStuckTopicsAtOnce(t *testing.T) {
 	r.failover()
 	for range 2 { // the second time, both verdicts are on record already
 		r.run(time.Minute)
-		r.stick(load.StuckWrites, "t")
+		r.stick(loadstate.StuckWrites, "t")
 		r.run(5 * time.Second)
 		if got := r.stuckInLog(); len(got) != 1 || got[0].Broker != a || got[0].Stats != "" {
 			t.Fatalf("the log has %+v, want the topic without its evidence", got)
@@ -44,7 +44,7 @@ func TestCommandsLearnOfStuckTopicsAtOnce(t *testing.T) {
 		if advice := r.cycle.Plan.Advice; len(advice) != 1 || !strings.Contains(advice[0].Why.Text, "do not complete") {
 			t.Errorf("the advice is %+v", advice)
 		}
-		r.stick(load.StuckWrites)
+		r.stick(loadstate.StuckWrites)
 		if r.run(5 * time.Second); len(r.stuckInLog()) > 0 {
 			t.Fatalf("the log still has %+v", r.stuckInLog())
 		}

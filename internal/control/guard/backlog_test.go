@@ -3,11 +3,11 @@ package guard_test
 import (
 	"testing"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 func TestABacklogMovesOnlyWhereItIsSoonGone(t *testing.T) {
@@ -22,7 +22,7 @@ func TestABacklogMovesOnlyWhereItIsSoonGone(t *testing.T) {
 		bundle, source := snap.Bundles[0].Name, snap.History.Brokers[loadtest.ID(0)]
 		source.CatchUp.Until = snap.Now
 		snap.History.Brokers[loadtest.ID(0)] = source
-		snap.History.Surges = map[string]load.Surge{
+		snap.History.Surges = map[string]loadstate.Surge{
 			bundle: {Traffic: [3]float64{1e7, 1e7, 2e4}, AtLeast: true, Backlog: 1e6 * c.megabytes}}
 		refused := guard.Check(snap, []plan.Decision{{Action: plan.Transfer, Bundle: bundle, Source: loadtest.ID(0),
 			Destination: loadtest.ID(1), PulsarReason: c.reason}}, nil, guard.State{}, guard.Limits{}).Refused

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // Harm is the client impact that brokers report in their metrics.
@@ -79,7 +79,7 @@ func withoutDelayed(h *Harm, snap *balance.Snapshot) *Harm {
 	}
 	return &Harm{At: h.At, Brokers: slices.DeleteFunc(slices.Clone(h.Brokers), func(c Clients) bool {
 		d := snap.History.Brokers[c.Broker].Delay
-		return d.Relief != load.ReliefNone || snap.Now-max(d.ShedAt, d.ReceivedAt) < harmWindow
+		return d.Relief != loadstate.ReliefNone || snap.Now-max(d.ShedAt, d.ReceivedAt) < harmWindow
 	})}
 }
 

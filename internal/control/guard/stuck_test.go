@@ -3,16 +3,16 @@ package guard_test
 import (
 	"testing"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 func TestOnlyOrdersMoveABundleWithAStuckTopic(t *testing.T) {
 	snap := loadtest.New(8, 8).Add("t/a", 0, 10, 1).Add("t/b", 0, 10, 1).Snapshot()
-	snap.Brokers[0].Sweep = &load.Sweep{Stuck: []load.StuckTopic{{Topic: "t", Bundle: snap.Bundles[0].Name}}}
+	snap.Brokers[0].Sweep = &loadstate.Sweep{Stuck: []loadstate.StuckTopic{{Topic: "t", Bundle: snap.Bundles[0].Name}}}
 	check := func(bundle int, reason string) []guard.Refusal {
 		return guard.Check(snap, []plan.Decision{{Action: plan.Transfer, Bundle: snap.Bundles[bundle].Name,
 			Source: loadtest.ID(0), Destination: loadtest.ID(1), PulsarReason: reason}}, nil, guard.State{},

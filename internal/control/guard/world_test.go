@@ -15,11 +15,11 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -136,7 +136,7 @@ func (w *world) run(d *datadriven.TestData) (string, error) {
 }
 
 // history takes the figures of a dialogue as they stand, and any CPU beyond traffic for the host's.
-func (w *world) history() *load.History {
+func (w *world) history() *loadstate.History {
 	w.snap.History = nil
 	h := loadmodel.Reconcile(nil, w.snap.Index())
 	h.Readings, h.Bundles = nil, nil

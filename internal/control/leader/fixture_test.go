@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/incident"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/simtest"
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -33,8 +33,8 @@ func storedIncidents(at int64) []incident.Incident {
 		Topic: topic, Source: a, Done: true}}
 	all := []incident.Incident{
 		{Kind: incident.Overload, Cause: incident.Utilization, Culprit: found, Arrived: 1, Arrivals: moves},
-		{Kind: incident.Stuck, Cause: incident.NoProgress, Unloaded: 1, Moves: moves, Stuck: []load.StuckTopic{{
-			Topic: topic, Bundle: moves[0].Bundle, Kind: load.StuckWrites, Since: at, Seen: at, Stats: "{}"}}},
+		{Kind: incident.Stuck, Cause: incident.NoProgress, Unloaded: 1, Moves: moves, Stuck: []loadstate.StuckTopic{{
+			Topic: topic, Bundle: moves[0].Bundle, Kind: loadstate.StuckWrites, Since: at, Seen: at, Stats: "{}"}}},
 		{Kind: incident.Lost, Cause: incident.Stopped, AlsoLost: []string{b}, Affected: []string{b}, Clients: 9, Missing: 2},
 	}
 	for i := range all {

@@ -13,10 +13,10 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -59,7 +59,7 @@ type Service struct {
 	// clusters, else the snapshot.
 	Owned func(broker string) holdings
 	// Adopt is given the previous leader's load model, which may be nil, before the first observation; may be nil.
-	Adopt func(*load.History)
+	Adopt func(*loadstate.History)
 	// ForgetLimit removes a broker's observed limit from further observations; may be nil.
 	ForgetLimit func(broker string)
 	// Compatible checks the formats of further topics after an election, before anything is changed; may be nil. A

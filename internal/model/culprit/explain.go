@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -31,11 +31,11 @@ const (
 )
 
 // MeasureOf returns what to attribute for a delay with a cause or, without one, for an overload of a resource.
-func MeasureOf(cause load.Cause, resource event.Resource) TrafficMeasure {
+func MeasureOf(cause loadstate.Cause, resource event.Resource) TrafficMeasure {
 	switch {
-	case cause == load.CauseCPU, cause == "" && resource == event.CPU:
+	case cause == loadstate.CauseCPU, cause == "" && resource == event.CPU:
 		return MeasureEntries
-	case cause == load.CauseStorage, cause == "" && resource == event.BandwidthIn:
+	case cause == loadstate.CauseStorage, cause == "" && resource == event.BandwidthIn:
 		return MeasureBytesIn
 	}
 	return MeasureBytes
@@ -253,7 +253,7 @@ func bounded(text string, limit int) string {
 
 // FromWaits attributes a delay by the few topics whose queues were read, for recordings that have nothing else. It
 // returns nil unless the inbound traffic of some of them has outgrown that of the others.
-func FromWaits(waits []load.TopicWait) *Attribution {
+func FromWaits(waits []loadstate.TopicWait) *Attribution {
 	var all []partition
 	for _, w := range waits {
 		if w.Growth > 0 {

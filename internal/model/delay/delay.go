@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -25,16 +25,16 @@ const (
 )
 
 // Slow reports whether the latest probe took much longer than usual.
-func Slow(r *load.DelayReadings) bool { return r.Usual > 0 && r.Probe > 2*r.Usual+slowMargin }
+func Slow(r *loadstate.DelayReadings) bool { return r.Usual > 0 && r.Probe > 2*r.Usual+slowMargin }
 
 // Waits reports whether the latest check of the data path found clients waiting, or the broker is stalled.
-func Waits(r *load.DelayReadings) bool {
+func Waits(r *loadstate.DelayReadings) bool {
 	n := len(r.Queues)
 	return n > 0 && r.Queues[n-1].Wait >= Noticeable || Stalled(r)
 }
 
 // Wait returns the part of a topic's wait, in ms, that its broker may cause. A doubtful one counts only on a full link.
-func Wait(w load.TopicWait, fullLink bool) float64 {
+func Wait(w loadstate.TopicWait, fullLink bool) float64 {
 	if w.Doubtful && !fullLink {
 		return w.Write
 	}
@@ -43,8 +43,8 @@ func Wait(w load.TopicWait, fullLink bool) float64 {
 
 // BackPressure reports whether a broker with a full link has stopped reading from some producers.
 func BackPressure(b *balance.Broker) bool {
-	return b.Delay.Evidence == load.EvidenceQueue &&
-		slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Paused })
+	return b.Delay.Evidence == loadstate.EvidenceQueue &&
+		slices.ContainsFunc(b.Waits, func(w loadstate.TopicWait) bool { return w.Paused })
 }
 
 // Growing reports whether a broker's clients wait ever longer. Under back-pressure, the queues that grow are their own.
@@ -78,13 +78,13 @@ func Explain(b *balance.Broker, cpuIsFull, clusterIsFull bool) balance.Delay {
 	}
 	switch {
 	case d.Stalled:
-		d.Cause, d.Evidence = load.CauseCPU, load.EvidenceStall
+		d.Cause, d.Evidence = loadstate.CauseCPU, loadstate.EvidenceStall
 	case !d.Confirmed():
-	case cpuIsFull && d.Cause != load.CauseCPU:
-		d.Shared = d.Shared && d.Cause != load.CauseStorage
-		d.Cause, d.Evidence = load.CauseCPU, load.EvidenceNone
+	case cpuIsFull && d.Cause != loadstate.CauseCPU:
+		d.Shared = d.Shared && d.Cause != loadstate.CauseStorage
+		d.Cause, d.Evidence = loadstate.CauseCPU, loadstate.EvidenceNone
 	case clusterIsFull && !d.Cause.OfBroker():
-		d.Cause, d.Evidence = load.CauseLink, load.EvidenceThroughput
+		d.Cause, d.Evidence = loadstate.CauseLink, loadstate.EvidenceThroughput
 	}
 	d.Shared = d.Shared && !clusterIsFull
 	return d
@@ -92,14 +92,14 @@ func Explain(b *balance.Broker, cpuIsFull, clusterIsFull bool) balance.Delay {
 
 // Heard is a broker's latest readings, and the Unix ms by our clock when they were heard.
 type Heard struct {
-	Readings *load.DelayReadings
+	Readings *loadstate.DelayReadings
 	At       int64
 }
 
 // Judge sets the Delay and the Waits of the snapshot's brokers from their readings, by broker id. A suspicion must have
 // lasted for hold ms to be confirmed.
 func Judge(snap *balance.Snapshot, heard map[string]Heard, hold int64) {
-	all := make([]*load.DelayReadings, len(snap.Brokers))
+	all := make([]*loadstate.DelayReadings, len(snap.Brokers))
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
 		h, ok := heard[b.ID]
@@ -130,14 +130,14 @@ func Judge(snap *balance.Snapshot, heard map[string]Heard, hold int64) {
 	shared := answering.shared() || 2*answering.checked < checked.checked && checked.shared()
 	for i := range snap.Brokers {
 		d := &snap.Brokers[i].Delay
-		ownLimit := d.Evidence == load.EvidenceQueue || spare && d.Cause.OfBroker() && !d.Stalled
-		d.Shared = d.Confirmed() && (d.Cause == load.CauseStorage || shared && !ownLimit)
+		ownLimit := d.Evidence == loadstate.EvidenceQueue || spare && d.Cause.OfBroker() && !d.Stalled
+		d.Shared = d.Confirmed() && (d.Cause == loadstate.CauseStorage || shared && !ownLimit)
 	}
 }
 
 // isSpare reports whether a broker answers, and serves no clients. The others can then all be at their capacity because
 // they carry its part too, and only a move can show that they are not.
-func isSpare(snap *balance.Snapshot, b *balance.Broker, r *load.DelayReadings) bool {
+func isSpare(snap *balance.Snapshot, b *balance.Broker, r *loadstate.DelayReadings) bool {
 	serves := func(i int) bool { return event.IsOrdinary(snap.Bundles[i].Name) }
 	return r.Missed == 0 && len(r.Queues) == 0 && len(snap.Bundles) > 0 && !slices.ContainsFunc(b.Bundles, serves)
 }
@@ -146,18 +146,18 @@ func isSpare(snap *balance.Snapshot, b *balance.Broker, r *load.DelayReadings) b
 // do, the cause is rather one that they share. A queue on one broker's link is never that.
 type tally struct{ checked, saturated int }
 
-func (t *tally) add(r *load.DelayReadings, d balance.Delay) {
+func (t *tally) add(r *loadstate.DelayReadings, d balance.Delay) {
 	if len(r.Queues) > 0 || Stalled(r) {
 		t.checked++
 	}
-	if Stalled(r) || Waits(r) && !shrinking(r.Queues) && d.Cause.OfBroker() && d.Evidence != load.EvidenceQueue {
+	if Stalled(r) || Waits(r) && !shrinking(r.Queues) && d.Cause.OfBroker() && d.Evidence != loadstate.EvidenceQueue {
 		t.saturated++
 	}
 }
 
 func (t tally) shared() bool { return t.saturated > 1 && 2*t.saturated > t.checked }
 
-func judge(r *load.DelayReadings, found finding, heard, hold int64) balance.Delay {
+func judge(r *loadstate.DelayReadings, found finding, heard, hold int64) balance.Delay {
 	d := balance.Delay{Probe: r.Probe, Usual: r.Usual, Stall: lowerMedian(r.Stalls), Cause: found.cause,
 		Evidence: found.evidence, Wait: found.wait}
 	if r.Since == 0 {
@@ -170,9 +170,9 @@ func judge(r *load.DelayReadings, found finding, heard, hold int64) balance.Dela
 		d.Stalled = stillStalled(r)
 	case Stalled(r), !Waits(r) || r.Queues[len(r.Queues)-1].At-queuedSince(r) < hold:
 		d.State = balance.DelaySuspected
-	case d.Cause == load.CauseApplication || d.Cause == load.CauseNone:
+	case d.Cause == loadstate.CauseApplication || d.Cause == loadstate.CauseNone:
 		d.State = balance.DelaySuspected
-	case shrinking(r.Queues), d.Cause == load.CauseLink && d.Evidence == load.EvidenceNone:
+	case shrinking(r.Queues), d.Cause == loadstate.CauseLink && d.Evidence == loadstate.EvidenceNone:
 		d.State = balance.DelayCatchingUp
 	default:
 		d.State = balance.DelayWaiting
@@ -183,8 +183,8 @@ func judge(r *load.DelayReadings, found finding, heard, hold int64) balance.Dela
 // queuedSince returns the Unix ms of the last check of a suspicion that found no wait, or else of its beginning. A
 // suspicion outlasts its signs, so it can span several hiccups that are each too short to count. If the next check
 // came late, only its wait shows how long the queues have been there.
-func queuedSince(r *load.DelayReadings) int64 {
-	var next load.QueueReading
+func queuedSince(r *loadstate.DelayReadings) int64 {
+	var next loadstate.QueueReading
 	for _, q := range slices.Backward(r.Queues) {
 		if q.Wait < negligible {
 			return max(q.At, r.Since, next.At-int64(next.Wait)-checkGap)
@@ -195,7 +195,7 @@ func queuedSince(r *load.DelayReadings) int64 {
 }
 
 // shrinking reports whether the last of some checks found clearly shorter queues than an earlier one.
-func shrinking(queues []load.QueueReading) bool {
+func shrinking(queues []loadstate.QueueReading) bool {
 	last := queues[len(queues)-1]
-	return slices.ContainsFunc(queues, func(q load.QueueReading) bool { return last.Messages < shorter*q.Messages })
+	return slices.ContainsFunc(queues, func(q loadstate.QueueReading) bool { return last.Messages < shorter*q.Messages })
 }

@@ -5,25 +5,25 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 const now = 1_000_000
 
 // suspected returns readings whose suspicion is so many ms old, with one check a second that found these queues.
-func suspected(age int64, wait float64, messages ...float64) *load.DelayReadings {
-	r := &load.DelayReadings{At: now, Probe: 90, Usual: 5, Since: now - age}
+func suspected(age int64, wait float64, messages ...float64) *loadstate.DelayReadings {
+	r := &loadstate.DelayReadings{At: now, Probe: 90, Usual: 5, Since: now - age}
 	for _, namespace := range []string{"a", "b"} { // enough to blame the broker
-		r.Topics = append(r.Topics, partitions(namespace, load.TopicWait{Delivery: 4 * wait})...)
+		r.Topics = append(r.Topics, partitions(namespace, loadstate.TopicWait{Delivery: 4 * wait})...)
 	}
 	for i, m := range messages {
-		r.Queues = append(r.Queues, load.QueueReading{At: now - 1000*int64(len(messages)-1-i), Wait: wait, Messages: m})
+		r.Queues = append(r.Queues, loadstate.QueueReading{At: now - 1000*int64(len(messages)-1-i), Wait: wait, Messages: m})
 	}
 	return r
 }
 
-func judge(heardAt int64, readings ...*load.DelayReadings) []balance.Broker {
+func judge(heardAt int64, readings ...*loadstate.DelayReadings) []balance.Broker {
 	snap, heard := &balance.Snapshot{Now: now}, map[string]delay.Heard{}
 	for i, r := range readings {
 		id := fmt.Sprint(i)
@@ -35,11 +35,11 @@ func judge(heardAt int64, readings ...*load.DelayReadings) []balance.Broker {
 
 func TestOnlyTheDataPathConfirmsADelay(t *testing.T) {
 	for name, c := range map[string]struct {
-		readings *load.DelayReadings
+		readings *loadstate.DelayReadings
 		age      int64
 		want     balance.DelayState
 	}{
-		"calm":                  {&load.DelayReadings{At: now, Probe: 5, Usual: 5}, 0, balance.DelayNone},
+		"calm":                  {&loadstate.DelayReadings{At: now, Probe: 5, Usual: 5}, 0, balance.DelayNone},
 		"a slow probe alone":    {suspected(9000, 0), 0, balance.DelaySuspected},
 		"short queues":          {suspected(9000, 499, 10, 20), 0, balance.DelaySuspected},
 		"a pause or a burst":    {suspected(4000, 3000, 10, 20), 0, balance.DelaySuspected},
@@ -81,16 +81,16 @@ func TestDelayIsSharedByMostOfTheCheckedBrokers(t *testing.T) {
 	waiting, calm, catchingUp := suspected(9000, 900, 10, 20), suspected(0, 0, 0), suspected(9000, 900, 20, 10)
 	justFound := suspected(1000, 900, 20)
 	for name, c := range map[string]struct {
-		others []*load.DelayReadings
+		others []*loadstate.DelayReadings
 		want   bool
 	}{
 		"alone":                        {nil, false},
-		"two of three":                 {[]*load.DelayReadings{waiting, calm}, true},
-		"a peer that is not confirmed": {[]*load.DelayReadings{justFound, calm}, true},
-		"two of four":                  {[]*load.DelayReadings{waiting, calm, calm}, false},
-		"peers that are catching up":   {[]*load.DelayReadings{catchingUp, catchingUp}, false},
+		"two of three":                 {[]*loadstate.DelayReadings{waiting, calm}, true},
+		"a peer that is not confirmed": {[]*loadstate.DelayReadings{justFound, calm}, true},
+		"two of four":                  {[]*loadstate.DelayReadings{waiting, calm, calm}, false},
+		"peers that are catching up":   {[]*loadstate.DelayReadings{catchingUp, catchingUp}, false},
 	} {
-		if got := judge(now, append([]*load.DelayReadings{waiting}, c.others...)...)[0].Delay.Shared; got != c.want {
+		if got := judge(now, append([]*loadstate.DelayReadings{waiting}, c.others...)...)[0].Delay.Shared; got != c.want {
 			t.Errorf("%s: shared is %v, want %v", name, got, c.want)
 		}
 	}
@@ -102,7 +102,7 @@ func TestFullBrokersBesideAnEmptyOneShareNoCause(t *testing.T) {
 		waiting, heard := suspected(9000, 900, 10, 20), map[string]delay.Heard{}
 		snap := &balance.Snapshot{Now: now, Bundles: []balance.Bundle{{Name: bundle}},
 			Brokers: []balance.Broker{{ID: "0"}, {ID: "1"}, {ID: "2", Bundles: []int{0}}}}
-		for i, r := range []*load.DelayReadings{waiting, waiting, {At: now, Probe: 5, Usual: 5}} {
+		for i, r := range []*loadstate.DelayReadings{waiting, waiting, {At: now, Probe: 5, Usual: 5}} {
 			heard[fmt.Sprint(i)] = delay.Heard{Readings: r, At: now}
 		}
 		if delay.Judge(snap, heard, delay.Hold); snap.Brokers[0].Delay.Shared != want {
@@ -116,7 +116,7 @@ func TestFullBrokersBesideAnEmptyOneShareNoCause(t *testing.T) {
 func TestTheTimeBetweenChecksIsNoWait(t *testing.T) {
 	for wait, want := range map[float64]balance.DelayState{1650: balance.DelaySuspected, 5000: balance.DelayWaiting} {
 		r := suspected(21_000, wait)
-		r.Queues = []load.QueueReading{{At: now - 6000}, {At: now, Wait: wait, Messages: 10}}
+		r.Queues = []loadstate.QueueReading{{At: now - 6000}, {At: now, Wait: wait, Messages: 10}}
 		if got := judge(now, r)[0].Delay.State; got != want {
 			t.Errorf("at a wait of %vms, the state is %q, want %q", wait, got, want)
 		}

@@ -5,10 +5,10 @@
 //
 // Readings pass through three stages:
 //
-//   - A Meter turns one broker's raw probes and topic counters into load.DelayReadings. It draws no conclusion, except
+//   - A Meter turns one broker's raw probes and topic counters into DelayReadings. It draws no conclusion, except
 //     that a sign of delay is worth a closer look. Messages that Pulsar holds on purpose are left out here.
 //   - Judge compares the latest readings of all brokers, and names the cause of each wait. It has no memory.
-//   - Next advances a broker's load.Episode, which is the only state of a delay. It says when the broker sheds bundles,
+//   - Next advances a broker's Episode, which is the only state of a delay. It says when the broker sheds bundles,
 //     and whether that has helped.
 //
 // The load model takes it from there: it lowers the capacity of a broker that is to shed, so that the strategy sees an

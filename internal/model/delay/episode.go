@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // The deadlines of an episode's states, in ms.
@@ -42,7 +42,7 @@ type Facts struct {
 	Lingers     bool // those that have left it were still waiting just after their move
 	Recovered   bool // its own topics keep up, and so do those that have left it
 
-	Proven   [3]float64 // as in load.DelayHistory
+	Proven   [3]float64 // as in loadstate.DelayHistory
 	Measured bool       // a sample of most of its traffic covers the delay
 	Tested   bool       // it shows a limit of the link, clearly below the reported capacity
 
@@ -63,59 +63,60 @@ type Facts struct {
 //	none -> receiving -> none                               it is the destination of a relief
 //
 // A state ends at its deadline at the latest. The broker is then judged as if it had no episode.
-func Next(e load.Episode, f Facts) (next load.Episode, verified bool) {
+func Next(e loadstate.Episode, f Facts) (next loadstate.Episode, verified bool) {
 	// Without a probe, a recovery that the move did not bring at once may be the end of an application's own delay.
-	if e.State == load.EpisodeVerifying && !e.Evidence.Probed() && f.Lingers {
+	if e.State == loadstate.EpisodeVerifying && !e.Evidence.Probed() && f.Lingers {
 		e.Tested = false
 	}
-	if next, verified = transition(e, f); next.State != load.EpisodeNone && next.Began != e.Began {
+	if next, verified = transition(e, f); next.State != loadstate.EpisodeNone && next.Began != e.Began {
 		next.Carried = f.Proven
 	}
-	if next.State == load.EpisodeShedding && f.Measured {
+	if next.State == loadstate.EpisodeShedding && f.Measured {
 		next.Tested = f.Tested
 	}
 	return next, verified
 }
 
-func transition(e load.Episode, f Facts) (next load.Episode, verified bool) {
+func transition(e loadstate.Episode, f Facts) (next loadstate.Episode, verified bool) {
 	switch {
 	case f.Off:
 		return judgeAnew(e, f), false
-	case e.Cause == load.CauseStorage && f.StorageWaits && f.Delay.Evidence == load.EvidenceQueue && saturated(f):
-		return judgeAnew(load.Episode{}, f), false // the fault goes on, so this is not its backlog
-	case f.Shed && e.State != load.EpisodeEvacuating && (e.State != load.EpisodeRecovering || !isFault(e)):
-		return enter(e, load.EpisodeVerifying, f.Now+shedTime+verifyTime), false
-	case f.Received && e.State != load.EpisodeVerifying && e.State != load.EpisodeEvacuating:
-		e = load.Episode{Began: f.Now, Cause: load.CauseLink}
+	case e.Cause == loadstate.CauseStorage && f.StorageWaits && f.Delay.Evidence == loadstate.EvidenceQueue &&
+		saturated(f):
+		return judgeAnew(loadstate.Episode{}, f), false // the fault goes on, so this is not its backlog
+	case f.Shed && e.State != loadstate.EpisodeEvacuating && (e.State != loadstate.EpisodeRecovering || !isFault(e)):
+		return enter(e, loadstate.EpisodeVerifying, f.Now+shedTime+verifyTime), false
+	case f.Received && e.State != loadstate.EpisodeVerifying && e.State != loadstate.EpisodeEvacuating:
+		e = loadstate.Episode{Began: f.Now, Cause: loadstate.CauseLink}
 		if f.FromFailing {
-			e.Cause = load.CauseCPU
+			e.Cause = loadstate.CauseCPU
 		}
-		e = enter(e, load.EpisodeReceiving, f.Now+receiveTime(e))
+		e = enter(e, loadstate.EpisodeReceiving, f.Now+receiveTime(e))
 	}
 	d, due := f.Delay, f.Now >= e.Until
 	switch e.State {
-	case load.EpisodeVerifying:
+	case loadstate.EpisodeVerifying:
 		return verify(e, f)
-	case load.EpisodeReceiving:
+	case loadstate.EpisodeReceiving:
 		relapses := d.Stalled && f.FailedLately && f.MayWriteOff // it only looked well while it was empty
 		if relapses {
-			return enter(Blame(e, d), load.EpisodeEvacuating, f.Now+reviewTime), false
+			return enter(Blame(e, d), loadstate.EpisodeEvacuating, f.Now+reviewTime), false
 		}
 		if elapsed := f.Now - e.Until + receiveTime(e); elapsed < ReceiveTime || d.Stalled && !due {
 			return e, false
 		}
-	case load.EpisodeShedding:
+	case loadstate.EpisodeShedding:
 		if !saturated(f) && f.HasShed {
-			return enter(e, load.EpisodeVerifying, f.Now+verifyTime), false
+			return enter(e, loadstate.EpisodeVerifying, f.Now+verifyTime), false
 		} else if !saturated(f) { // its moves may be in flight
-			return enter(e, load.EpisodeVerifying, f.Now+shedTime), false
+			return enter(e, loadstate.EpisodeVerifying, f.Now+shedTime), false
 		}
-	case load.EpisodeEvacuating:
-		if saturated(f) && d.Cause == load.CauseCPU && !d.Shared && !due {
+	case loadstate.EpisodeEvacuating:
+		if saturated(f) && d.Cause == loadstate.CauseCPU && !d.Shared && !due {
 			return e, false
 		}
-	case load.EpisodeRecovering:
-		if !due && (!d.Confirmed() || d.Cause == load.CauseLink && !f.Short) {
+	case loadstate.EpisodeRecovering:
+		if !due && (!d.Confirmed() || d.Cause == loadstate.CauseLink && !f.Short) {
 			return e, false
 		}
 	}
@@ -123,8 +124,8 @@ func transition(e load.Episode, f Facts) (next load.Episode, verified bool) {
 }
 
 // receiveTime is the deadline of a destination's episode, which has the cause of its source's.
-func receiveTime(e load.Episode) int64 {
-	if e.Cause == load.CauseCPU {
+func receiveTime(e loadstate.Episode) int64 {
+	if e.Cause == loadstate.CauseCPU {
 		return 2 * ReceiveTime
 	}
 	return ReceiveTime
@@ -136,49 +137,50 @@ func saturated(f Facts) bool {
 }
 
 // verify follows the effect of a relief.
-func verify(e load.Episode, f Facts) (next load.Episode, verified bool) {
+func verify(e loadstate.Episode, f Facts) (next loadstate.Episode, verified bool) {
 	switch settling := e.Until-f.Now > verifyTime; {
 	case settling:
 		return e, false
 	case saturated(f):
 		return judgeAnew(e, f), false
 	case f.Recovered:
-		return load.Episode{}, e.Cause == load.CauseLink && e.Tested && f.HasShed
+		return loadstate.Episode{}, e.Cause == loadstate.CauseLink && e.Tested && f.HasShed
 	case f.Now < e.Until:
 		return e, false
 	case f.Delay.State == balance.DelayCatchingUp && f.Delay.Cause.OfBroker():
-		return enter(e, load.EpisodeVerifying, f.Now+reviewTime), false
+		return enter(e, loadstate.EpisodeVerifying, f.Now+reviewTime), false
 	}
-	return judgeAnew(load.Episode{}, f), false
+	return judgeAnew(loadstate.Episode{}, f), false
 }
 
 // isFault reports whether an episode is about a stall or the storage. When such a fault ends, clients send their
 // backlog at once, which fills the link without showing any lack of capacity.
-func isFault(e load.Episode) bool {
-	return e.Evidence == load.EvidenceStall || e.Cause == load.CauseStorage
+func isFault(e loadstate.Episode) bool {
+	return e.Evidence == loadstate.EvidenceStall || e.Cause == loadstate.CauseStorage
 }
 
 // recovering gives the backlog of a fault about as long as the fault has lasted. Any other is judged in every cycle.
-func recovering(e load.Episode, now int64) load.Episode {
+func recovering(e loadstate.Episode, now int64) loadstate.Episode {
 	if isFault(e) {
-		return enter(e, load.EpisodeRecovering, now+min(now-e.Began, recoverTime))
+		return enter(e, loadstate.EpisodeRecovering, now+min(now-e.Began, recoverTime))
 	}
-	return enter(e, load.EpisodeRecovering, now)
+	return enter(e, loadstate.EpisodeRecovering, now)
 }
 
 // judgeAnew chooses the state that the facts call for. It keeps the beginning of an episode that continues.
-func judgeAnew(e load.Episode, f Facts) load.Episode {
+func judgeAnew(e loadstate.Episode, f Facts) loadstate.Episode {
 	d, before := f.Delay, e
-	ownDelay := d.Cause == load.CauseApplication && !d.Suspected()
+	ownDelay := d.Cause == loadstate.CauseApplication && !d.Suspected()
 	switch {
-	case isFault(e) && e.State != load.EpisodeRecovering && !f.Off && (!d.Confirmed() || d.Cause == load.CauseLink):
+	case isFault(e) && e.State != loadstate.EpisodeRecovering && !f.Off &&
+		(!d.Confirmed() || d.Cause == loadstate.CauseLink):
 		return recovering(e, f.Now)
 	case !d.Confirmed() && !ownDelay:
-		return load.Episode{}
-	case e.State == load.EpisodeNone, e.Cause == load.CauseApplication && !ownDelay && !f.Follows:
-		e = load.Episode{Began: cmp.Or(d.Since, f.Now)}
+		return loadstate.Episode{}
+	case e.State == loadstate.EpisodeNone, e.Cause == loadstate.CauseApplication && !ownDelay && !f.Follows:
+		e = loadstate.Episode{Began: cmp.Or(d.Since, f.Now)}
 	}
-	stay := func(state load.EpisodeState) load.Episode {
+	stay := func(state loadstate.EpisodeState) loadstate.Episode {
 		if before.State == state && f.Now < before.Until {
 			return enter(e, state, before.Until)
 		}
@@ -186,33 +188,33 @@ func judgeAnew(e load.Episode, f Facts) load.Episode {
 	}
 	switch e = Blame(e, d); {
 	case f.Follows && e.Cause.OfBroker():
-		e.Cause, e.Evidence = load.CauseApplication, load.EvidenceNone
-		return stay(load.EpisodeHeld)
+		e.Cause, e.Evidence = loadstate.CauseApplication, loadstate.EvidenceNone
+		return stay(loadstate.EpisodeHeld)
 	case f.Off, d.Shared, !e.Cause.OfBroker():
-		return stay(load.EpisodeHeld)
+		return stay(loadstate.EpisodeHeld)
 	case d.State == balance.DelayCatchingUp:
 		return recovering(e, f.Now)
 	}
 	if until := sampleDeadline(before, f); !f.Sampled && f.Now < until {
-		return enter(e, load.EpisodeMeasuring, until)
+		return enter(e, loadstate.EpisodeMeasuring, until)
 	}
 	switch starved := d.Stalled && !f.Surging; {
 	case starved && f.MayWriteOff:
-		return stay(load.EpisodeEvacuating)
+		return stay(loadstate.EpisodeEvacuating)
 	case f.Degraded && !f.MayWriteOff:
-		return stay(load.EpisodeHeld)
+		return stay(loadstate.EpisodeHeld)
 	}
-	return stay(load.EpisodeShedding)
+	return stay(loadstate.EpisodeShedding)
 }
 
 // sampleDeadline returns the Unix ms until which a relief waits for a traffic sample.
-func sampleDeadline(e load.Episode, f Facts) int64 {
+func sampleDeadline(e loadstate.Episode, f Facts) int64 {
 	switch {
 	case f.Delay.Stalled:
 		return f.Delay.Since + sampleWait
-	case e.State == load.EpisodeMeasuring:
+	case e.State == loadstate.EpisodeMeasuring:
 		return e.Until
-	case e.State == load.EpisodeShedding, e.State == load.EpisodeVerifying:
+	case e.State == loadstate.EpisodeShedding, e.State == loadstate.EpisodeVerifying:
 		return f.Now
 	}
 	return f.Now + sampleWait
@@ -220,42 +222,43 @@ func sampleDeadline(e load.Episode, f Facts) int64 {
 
 // Blame takes in the latest cause. A full link also costs CPU, so a brief stall does not replace it. A backlog, which
 // is a full link without any evidence, belongs to the cause that has left it.
-func Blame(e load.Episode, d balance.Delay) load.Episode {
+func Blame(e loadstate.Episode, d balance.Delay) loadstate.Episode {
 	switch {
-	case e.Cause == load.CauseLink && e.Evidence != load.EvidenceNone && d.Evidence == load.EvidenceStall && !d.Stalled:
-	case e.Cause.OfBroker() && d.Cause == load.CauseLink && d.Evidence == load.EvidenceNone:
+	case e.Cause == loadstate.CauseLink && e.Evidence != loadstate.EvidenceNone &&
+		d.Evidence == loadstate.EvidenceStall && !d.Stalled:
+	case e.Cause.OfBroker() && d.Cause == loadstate.CauseLink && d.Evidence == loadstate.EvidenceNone:
 	default:
-		e.Cause, e.Evidence = cmp.Or(d.Cause, load.CauseUnknown), d.Evidence
+		e.Cause, e.Evidence = cmp.Or(d.Cause, loadstate.CauseUnknown), d.Evidence
 	}
 	return e
 }
 
-func enter(e load.Episode, state load.EpisodeState, until int64) load.Episode {
+func enter(e loadstate.Episode, state loadstate.EpisodeState, until int64) loadstate.Episode {
 	e.State, e.Until = state, until
 	return e
 }
 
 // Relief returns what an episode means for a broker whose clients are waiting.
-func Relief(e load.Episode, f Facts) load.Relief {
+func Relief(e loadstate.Episode, f Facts) loadstate.Relief {
 	switch d := f.Delay; {
 	case !d.Confirmed():
-		return load.ReliefNone
+		return loadstate.ReliefNone
 	case f.Off:
-		return load.ReliefOff
-	case e.State == load.EpisodeShedding:
-		return load.ReliefDue
-	case e.State == load.EpisodeEvacuating:
-		return load.ReliefFailing
-	case e.State == load.EpisodeHeld && e.Cause == load.CauseApplication:
-		return load.ReliefFollows
-	case e.State == load.EpisodeReceiving:
-	case d.Shared, e.State == load.EpisodeHeld && e.Cause.OfBroker():
-		return load.ReliefShared
-	case e.State == load.EpisodeHeld:
-		return load.ReliefUnknown
+		return loadstate.ReliefOff
+	case e.State == loadstate.EpisodeShedding:
+		return loadstate.ReliefDue
+	case e.State == loadstate.EpisodeEvacuating:
+		return loadstate.ReliefFailing
+	case e.State == loadstate.EpisodeHeld && e.Cause == loadstate.CauseApplication:
+		return loadstate.ReliefFollows
+	case e.State == loadstate.EpisodeReceiving:
+	case d.Shared, e.State == loadstate.EpisodeHeld && e.Cause.OfBroker():
+		return loadstate.ReliefShared
+	case e.State == loadstate.EpisodeHeld:
+		return loadstate.ReliefUnknown
 	}
 	if f.Delay.State == balance.DelayCatchingUp {
-		return load.ReliefCatchUp
+		return loadstate.ReliefCatchUp
 	}
-	return load.ReliefMeasuring
+	return loadstate.ReliefMeasuring
 }

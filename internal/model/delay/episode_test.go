@@ -7,70 +7,76 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
-func waiting(cause load.Cause, evidence load.Evidence) delay.Facts {
+func waiting(cause loadstate.Cause, evidence loadstate.Evidence) delay.Facts {
 	return delay.Facts{Sampled: true, Surging: true, MayWriteOff: true, Delay: balance.Delay{State: balance.DelayWaiting,
-		Since: now, Cause: cause, Evidence: evidence, Shared: cause == load.CauseStorage}}
+		Since: now, Cause: cause, Evidence: evidence, Shared: cause == loadstate.CauseStorage}}
 }
 
 // stage is some facts that hold for so many seconds, and the state at their end.
 type stage struct {
 	seconds int64
 	facts   delay.Facts
-	want    load.EpisodeState
+	want    loadstate.EpisodeState
 }
 
 func TestEpisodes(t *testing.T) {
-	link, storage := waiting(load.CauseLink, load.EvidenceQueue), waiting(load.CauseStorage, "")
+	link, storage := waiting(loadstate.CauseLink, loadstate.EvidenceQueue), waiting(loadstate.CauseStorage, "")
 	with := func(f delay.Facts, change func(*delay.Facts)) delay.Facts {
 		change(&f)
 		return f
 	}
-	starved := with(waiting(load.CauseCPU, load.EvidenceStall), func(f *delay.Facts) {
+	starved := with(waiting(loadstate.CauseCPU, loadstate.EvidenceStall), func(f *delay.Facts) {
 		f.Delay.Stalled, f.Surging = true, false
 	})
-	shed := stage{1, with(link, func(f *delay.Facts) { f.Shed = true }), load.EpisodeVerifying}
+	shed := stage{1, with(link, func(f *delay.Facts) { f.Shed = true }), loadstate.EpisodeVerifying}
 	for name, c := range map[string]struct {
 		stages   []stage
 		verified bool
 	}{
-		"a relief that helps": {[]stage{{1, link, load.EpisodeShedding}, shed, {11, link, load.EpisodeVerifying},
-			{5, delay.Facts{Recovered: true, HasShed: true}, load.EpisodeNone}}, true},
-		"another broker's relief": {[]stage{{1, link, load.EpisodeShedding},
-			{5, delay.Facts{Recovered: true}, load.EpisodeNone}}, false},
-		"one that is too small": {[]stage{{1, link, load.EpisodeShedding}, shed, {12, link, load.EpisodeShedding}}, false},
-		"one whose topics still wait": {[]stage{{1, link, load.EpisodeShedding}, shed,
-			{190, delay.Facts{}, load.EpisodeVerifying}, {5, delay.Facts{}, load.EpisodeNone}}, false},
-		"a surge that ends by itself": {[]stage{{1, link, load.EpisodeShedding}, {13, delay.Facts{}, load.EpisodeNone}},
+		"a relief that helps": {[]stage{{1, link, loadstate.EpisodeShedding}, shed, {11, link, loadstate.EpisodeVerifying},
+			{5, delay.Facts{Recovered: true, HasShed: true}, loadstate.EpisodeNone}}, true},
+		"another broker's relief": {[]stage{{1, link, loadstate.EpisodeShedding},
+			{5, delay.Facts{Recovered: true}, loadstate.EpisodeNone}}, false},
+		"one that is too small": {[]stage{{1, link, loadstate.EpisodeShedding}, shed, {12, link, loadstate.EpisodeShedding}},
 			false},
-		"no sample comes": {[]stage{{10, with(link, func(f *delay.Facts) { f.Sampled = false }), load.EpisodeMeasuring},
-			{1, with(link, func(f *delay.Facts) { f.Sampled = false }), load.EpisodeShedding}}, false},
-		"the backlog of a slow bookie": {[]stage{{40, storage, load.EpisodeHeld}, {25, link, load.EpisodeRecovering},
-			{10, delay.Facts{}, load.EpisodeNone}}, false},
-		"a surge after it": {[]stage{{600, storage, load.EpisodeHeld}, {31, link, load.EpisodeShedding}}, false},
-		"an unknown cause turns out to be the link": {[]stage{{20, waiting(load.CauseUnknown, ""), load.EpisodeHeld},
-			{1, link, load.EpisodeShedding}}, false},
-		"a surge beside it": {[]stage{{600, storage, load.EpisodeHeld},
-			{1, with(link, func(f *delay.Facts) { f.StorageWaits = true }), load.EpisodeShedding}}, false},
-		"the backlog of a stall": {[]stage{{20, starved, load.EpisodeEvacuating}, {5, shed.facts, load.EpisodeRecovering},
-			{14, link, load.EpisodeRecovering}, {5, delay.Facts{Recovered: true}, load.EpisodeNone}}, false},
+		"one whose topics still wait": {[]stage{{1, link, loadstate.EpisodeShedding}, shed,
+			{190, delay.Facts{}, loadstate.EpisodeVerifying}, {5, delay.Facts{}, loadstate.EpisodeNone}}, false},
+		"a surge that ends by itself": {[]stage{{1, link, loadstate.EpisodeShedding},
+			{13, delay.Facts{}, loadstate.EpisodeNone}},
+			false},
+		"no sample comes": {[]stage{{10, with(link, func(f *delay.Facts) { f.Sampled = false }), loadstate.EpisodeMeasuring},
+			{1, with(link, func(f *delay.Facts) { f.Sampled = false }), loadstate.EpisodeShedding}}, false},
+		"the backlog of a slow bookie": {[]stage{{40, storage, loadstate.EpisodeHeld},
+			{25, link, loadstate.EpisodeRecovering},
+			{10, delay.Facts{}, loadstate.EpisodeNone}}, false},
+		"a surge after it": {[]stage{{600, storage, loadstate.EpisodeHeld}, {31, link, loadstate.EpisodeShedding}}, false},
+		"an unknown cause turns out to be the link": {[]stage{{20, waiting(loadstate.CauseUnknown, ""),
+			loadstate.EpisodeHeld},
+			{1, link, loadstate.EpisodeShedding}}, false},
+		"a surge beside it": {[]stage{{600, storage, loadstate.EpisodeHeld},
+			{1, with(link, func(f *delay.Facts) { f.StorageWaits = true }), loadstate.EpisodeShedding}}, false},
+		"the backlog of a stall": {[]stage{{20, starved, loadstate.EpisodeEvacuating},
+			{5, shed.facts, loadstate.EpisodeRecovering},
+			{14, link, loadstate.EpisodeRecovering}, {5, delay.Facts{Recovered: true}, loadstate.EpisodeNone}}, false},
 		"a surge after a delay that followed its bundles": {[]stage{
-			{1, with(link, func(f *delay.Facts) { f.Received = true }), load.EpisodeReceiving},
-			{300, with(link, func(f *delay.Facts) { f.Follows = true }), load.EpisodeHeld},
-			{1, link, load.EpisodeShedding}}, false},
-		"acting on delay is off": {[]stage{{30, with(link, func(f *delay.Facts) { f.Off = true }), load.EpisodeHeld}}, false},
+			{1, with(link, func(f *delay.Facts) { f.Received = true }), loadstate.EpisodeReceiving},
+			{300, with(link, func(f *delay.Facts) { f.Follows = true }), loadstate.EpisodeHeld},
+			{1, link, loadstate.EpisodeShedding}}, false},
+		"acting on delay is off": {[]stage{{30, with(link, func(f *delay.Facts) { f.Off = true }), loadstate.EpisodeHeld}},
+			false},
 	} {
-		var e load.Episode
+		var e loadstate.Episode
 		at, verified := int64(now), false
 		for i, s := range c.stages {
 			for range s.seconds {
 				at += 1000
 				s.facts.Now = at
 				next, ok := delay.Next(e, s.facts)
-				next.Tested = next.Tested || next.State == load.EpisodeShedding
+				next.Tested = next.Tested || next.State == loadstate.EpisodeShedding
 				e, verified = next, verified || ok
 			}
 			if e.State != s.want {
@@ -84,10 +90,10 @@ func TestEpisodes(t *testing.T) {
 }
 
 func TestEveryEpisodeEndsAndOnlyABrokersOwnDelaySheds(t *testing.T) {
-	causes := []load.Cause{load.CauseLink, load.CauseCPU, load.CauseStorage, load.CauseUnknown}
+	causes := []loadstate.Cause{loadstate.CauseLink, loadstate.CauseCPU, loadstate.CauseStorage, loadstate.CauseUnknown}
 	states := []balance.DelayState{balance.DelayNone, balance.DelayWaiting, balance.DelayCatchingUp}
 	rapid.Check(t, func(t *rapid.T) {
-		var e load.Episode
+		var e loadstate.Episode
 		at := int64(now)
 		for range 40 {
 			at += rapid.Int64Range(1000, 30_000).Draw(t, "elapsed")
@@ -98,16 +104,17 @@ func TestEveryEpisodeEndsAndOnlyABrokersOwnDelaySheds(t *testing.T) {
 				*fact = rapid.IntRange(0, 3).Draw(t, "fact") == 0
 			}
 			e, _ = delay.Next(e, f)
-			if e.State == load.EpisodeShedding && !f.Delay.Cause.OfBroker() || e.State != load.EpisodeNone && e.Until < at {
+			if e.State == loadstate.EpisodeShedding && !f.Delay.Cause.OfBroker() || e.State != loadstate.EpisodeNone &&
+				e.Until < at {
 				t.Fatalf("%+v after %+v", e, f)
 			}
 		}
-		var seen []load.EpisodeState
+		var seen []loadstate.EpisodeState
 		for end := at + 240_000; at < end; at += 5000 {
 			e, _ = delay.Next(e, delay.Facts{Now: at})
 			seen = append(seen, e.State)
 		}
-		if e.State != load.EpisodeNone {
+		if e.State != loadstate.EpisodeNone {
 			t.Fatalf("without a delay, it went through %v", slices.Compact(seen))
 		}
 	})

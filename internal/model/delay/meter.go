@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // Durations in ms.
@@ -70,7 +70,7 @@ type StepEnd struct {
 
 // Meter derives one broker's delay readings from its raw ones. The zero value is ready to use.
 type Meter struct {
-	r      load.DelayReadings
+	r      loadstate.DelayReadings
 	topics map[string]*topic
 	queued []map[string]float64 // for each of r.Queues: the messages of each topic
 
@@ -110,9 +110,9 @@ func Resume(h Heard, delay bool) Meter {
 }
 
 // Readings returns the readings as of the last raw one. The caller must not change their slices.
-func (m *Meter) Readings() *load.DelayReadings {
+func (m *Meter) Readings() *loadstate.DelayReadings {
 	r := m.r
-	r.Version, r.Usual = load.DelayReadingsVersion, math.Ceil(10*r.Usual)/10
+	r.Version, r.Usual = loadstate.DelayReadingsVersion, math.Ceil(10*r.Usual)/10
 	return &r
 }
 
@@ -139,8 +139,8 @@ func (m *Meter) Follows(name string) bool { return m.topics[name] != nil }
 // Behind reports whether the clients of a topic waited at its last reading.
 func (m *Meter) Behind(name string) bool { return m.topics[name] != nil && behind(m.topics[name].wait) }
 
-func behind(w load.TopicWait) bool {
-	return w.Since != 0 || w.Longest >= Noticeable || w.Hold == load.HoldPublishLimit
+func behind(w loadstate.TopicWait) bool {
+	return w.Since != 0 || w.Longest >= Noticeable || w.Hold == loadstate.HoldPublishLimit
 }
 
 // Add takes in a raw reading. Those of one topic must come in order.
@@ -248,7 +248,7 @@ func (m *Meter) endStep(end *StepEnd) {
 // listTopics sets the topics of the readings, and sums up a check. Those of an earlier process stand until this one has
 // measured any.
 func (m *Meter) listTopics(check bool) {
-	var listed []load.TopicWait
+	var listed []loadstate.TopicWait
 	queued, waits, measured := map[string]float64{}, []float64{0}, false
 	for _, name := range slices.Sorted(maps.Keys(m.topics)) {
 		t := m.topics[name]
@@ -271,7 +271,7 @@ func (m *Meter) listTopics(check bool) {
 	}
 	// A full link does not delay all its connections alike, so a few topics can wait for seconds while most do not.
 	slices.SortFunc(waits, func(a, b float64) int { return cmp.Compare(b, a) })
-	q := load.QueueReading{At: m.r.At, Wait: waits[1], Topics: len(queued), SlowProbe: Slow(&m.r)}
+	q := loadstate.QueueReading{At: m.r.At, Wait: waits[1], Topics: len(queued), SlowProbe: Slow(&m.r)}
 	if Queued(&m.r) || hasBacklog(&m.r, listed) {
 		q.Wait = waits[0]
 	}
@@ -280,7 +280,7 @@ func (m *Meter) listTopics(check bool) {
 
 // addQueue takes in a check. Its topics can differ from those of the earlier ones, so all sums are taken again over the
 // topics that they have in common.
-func (m *Meter) addQueue(q load.QueueReading, queued map[string]float64) {
+func (m *Meter) addQueue(q loadstate.QueueReading, queued map[string]float64) {
 	queues := append(slices.Clone(m.r.Queues), q)
 	m.queued = append(m.queued, queued)
 	for len(queues) > 2 && q.At-queues[0].At > trendTime {
@@ -331,7 +331,7 @@ func (m *Meter) learn(end *StepEnd) {
 }
 
 // shifted returns a copy of some waits on a clock that is so many ms ahead.
-func shifted(waits []load.TopicWait, ahead int64) []load.TopicWait {
+func shifted(waits []loadstate.TopicWait, ahead int64) []loadstate.TopicWait {
 	waits = slices.Clone(waits)
 	for i := range waits {
 		if waits[i].At += ahead; waits[i].Since != 0 {

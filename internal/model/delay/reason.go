@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -26,43 +26,47 @@ var (
 var OfApplication = plan.Code{ID: "APPLICATION_DELAYED",
 	Template: "{topics} on {broker} {effect}; the broker is not the cause, so nothing moves"}
 
-var reliefs = map[load.Relief]string{
-	load.ReliefNone:      "its load has not been judged yet",
-	load.ReliefMeasuring: "Ballast is measuring its traffic before it moves more",
-	load.ReliefCatchUp:   "its queues are getting shorter",
-	load.ReliefFailing:   "it is failing, which hides longer waits, so its bundles leave as far as others have room",
-	load.ReliefUnknown:   "the cause is unknown, so nothing moves; check its bookies and its log",
-	load.ReliefOff:       "nothing moves because of that unless ballastRelieveDelay is true and the strategy is Hindsight",
+var reliefs = map[loadstate.Relief]string{
+	loadstate.ReliefNone:      "its load has not been judged yet",
+	loadstate.ReliefMeasuring: "Ballast is measuring its traffic before it moves more",
+	loadstate.ReliefCatchUp:   "its queues are getting shorter",
+	loadstate.ReliefFailing:   "it is failing, which hides longer waits, so its bundles leave as far as others have room",
+	loadstate.ReliefUnknown:   "the cause is unknown, so nothing moves; check its bookies and its log",
+	loadstate.ReliefOff: "nothing moves because of that unless ballastRelieveDelay is true " +
+		"and the strategy is Hindsight",
 }
 
-var holds = map[load.Hold]string{
-	load.HoldConsumers:     ", because consumers are slow",
-	load.HoldSchedule:      ", after scheduled messages fell due",
-	load.HoldDispatchLimit: ", because of a dispatch rate limit",
+var holds = map[loadstate.Hold]string{
+	loadstate.HoldConsumers:     ", because consumers are slow",
+	loadstate.HoldSchedule:      ", after scheduled messages fell due",
+	loadstate.HoldDispatchLimit: ", because of a dispatch rate limit",
 }
 
 // HistoryOf returns what the load model has concluded from a broker's delays.
-func HistoryOf(snap *balance.Snapshot, broker int) load.DelayHistory {
+func HistoryOf(snap *balance.Snapshot, broker int) loadstate.DelayHistory {
 	if snap.History == nil {
-		return load.DelayHistory{}
+		return loadstate.DelayHistory{}
 	}
 	return snap.History.Brokers[snap.Brokers[broker].ID].Delay
 }
 
 // ReliefOf returns what the load model has decided about a broker's delay.
-func ReliefOf(snap *balance.Snapshot, broker int) load.Relief { return HistoryOf(snap, broker).Relief }
+func ReliefOf(snap *balance.Snapshot, broker int) loadstate.Relief {
+	return HistoryOf(snap, broker).Relief
+}
 
 // CauseOf returns why a broker's clients wait. Its episode knows more than the latest readings.
-func CauseOf(snap *balance.Snapshot, broker int) load.Cause {
+func CauseOf(snap *balance.Snapshot, broker int) loadstate.Cause {
 	h, d := HistoryOf(snap, broker), snap.Brokers[broker].Delay
 	switch h.Episode.State {
-	case load.EpisodeHeld, load.EpisodeMeasuring, load.EpisodeShedding, load.EpisodeEvacuating, load.EpisodeReceiving:
+	case loadstate.EpisodeHeld, loadstate.EpisodeMeasuring, loadstate.EpisodeShedding, loadstate.EpisodeEvacuating,
+		loadstate.EpisodeReceiving:
 		return h.Episode.Cause
-	case load.EpisodeVerifying:
+	case loadstate.EpisodeVerifying:
 		// A backlog keeps the CPU full for as long as on a destination, which slows down writes.
 		backlogged := snap.Now-max(h.ShedAt, h.Episode.Began) < receiveTime(h.Episode)
-		if h.Episode.Cause == load.CauseCPU && d.Confirmed() && backlogged {
-			return load.CauseCPU
+		if h.Episode.Cause == loadstate.CauseCPU && d.Confirmed() && backlogged {
+			return loadstate.CauseCPU
 		}
 	}
 	return d.Cause
@@ -72,15 +76,15 @@ func CauseOf(snap *balance.Snapshot, broker int) load.Cause {
 // an application does not, nor does any if acting on delay is switched off.
 func Impairs(snap *balance.Snapshot, broker int) bool {
 	cause := CauseOf(snap, broker)
-	return snap.Brokers[broker].Delay.Confirmed() && ReliefOf(snap, broker) != load.ReliefOff &&
-		cause != load.CauseStorage && cause != load.CauseApplication
+	return snap.Brokers[broker].Delay.Confirmed() && ReliefOf(snap, broker) != loadstate.ReliefOff &&
+		cause != loadstate.CauseStorage && cause != loadstate.CauseApplication
 }
 
 // WasStalled reports whether a broker's stall has just ended. A stalled broker is not asked about its queues, so its
 // prompt probes are no evidence yet that its clients have stopped waiting.
 func WasStalled(snap *balance.Snapshot, broker int) bool {
 	e := HistoryOf(snap, broker).Episode
-	return e.State == load.EpisodeRecovering && e.Evidence == load.EvidenceStall
+	return e.State == loadstate.EpisodeRecovering && e.Evidence == loadstate.EvidenceStall
 }
 
 // Reason returns the verdict on a broker whose clients are waiting, or else the zero reason.
@@ -90,20 +94,20 @@ func Reason(snap *balance.Snapshot, broker int) plan.Reason {
 	switch relief, cause := ReliefOf(snap, broker), CauseOf(snap, broker); {
 	case !b.Delay.Confirmed():
 		return plan.Reason{}
-	case relief == load.ReliefFollows:
+	case relief == loadstate.ReliefFollows:
 		return FollowsBundle.Because(id, wait)
-	case HistoryOf(snap, broker).Episode.State == load.EpisodeReceiving:
+	case HistoryOf(snap, broker).Episode.State == loadstate.EpisodeReceiving:
 		return Delayed.Because(id, wait, plan.S("relief", "it is working off the backlog that came with its new bundles"))
 	case snap.History != nil && snap.History.FullAt != 0:
 		return Delayed.Because(id, wait, plan.S("relief", "the cluster is full"))
-	case cause == load.CauseStorage:
+	case cause == loadstate.CauseStorage:
 		return Shared.Because(id, wait, plan.S("why", "writes wait for the bookies; check BookKeeper"))
-	case b.Delay.Shared && relief != load.ReliefDue, relief == load.ReliefShared:
+	case b.Delay.Shared && relief != loadstate.ReliefDue, relief == loadstate.ReliefShared:
 		return Shared.Because(id, wait,
 			plan.S("why", "too many other brokers are delayed; check BookKeeper, the network and the hosts"))
-	case relief == load.ReliefDue && cause == load.CauseCPU:
+	case relief == loadstate.ReliefDue && cause == loadstate.CauseCPU:
 		return Delayed.Because(id, wait, plan.S("relief", "it lacks CPU"))
-	case relief == load.ReliefDue:
+	case relief == loadstate.ReliefDue:
 		return Delayed.Because(id, wait, plan.S("relief", "its network link is full"))
 	default:
 		return Delayed.Because(id, wait, plan.S("relief", reliefs[relief]))
@@ -115,10 +119,10 @@ func Reason(snap *balance.Snapshot, broker int) plan.Reason {
 func Applications(b *balance.Broker) (topics []string, why plan.Reason) {
 	waits := filter(b.Waits, reported)
 	stuck := b.Sweep != nil && len(b.Sweep.Stuck) > 0 // one topic can hold up all those of its producers' connections
-	if b.Delay.Cause != load.CauseApplication || len(waits) == 0 || stuck {
+	if b.Delay.Cause != loadstate.CauseApplication || len(waits) == 0 || stuck {
 		return nil, plan.Reason{}
 	}
-	slices.SortStableFunc(waits, func(x, y load.TopicWait) int {
+	slices.SortStableFunc(waits, func(x, y loadstate.TopicWait) int {
 		return cmp.Compare(y.Write+y.Longest, x.Write+x.Longest)
 	})
 	for _, t := range waits {
@@ -130,7 +134,7 @@ func Applications(b *balance.Broker) (topics []string, why plan.Reason) {
 	}
 	wait := time.Duration(worst.Write+worst.Longest) * time.Millisecond
 	effect := verb + "behind by " + units.Duration(wait) + " or more" + holds[worst.Hold]
-	if worst.Hold == load.HoldPublishLimit {
+	if worst.Hold == loadstate.HoldPublishLimit {
 		effect = verb + "throttled, as by a publish rate limit"
 	}
 	return topics, OfApplication.Because(plan.S("topics", named), plan.S("broker", b.ID), plan.S("effect", effect))

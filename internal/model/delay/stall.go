@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // A broker that is starved of CPU answers too few requests to show its queues, and most of them are in its sockets. Its
@@ -27,20 +27,20 @@ const missedProbe = float64(cluster.ProbeTimeout / time.Millisecond)
 
 // Stalled reports whether the threads that serve a broker's clients keep being late, on its client port or else on its
 // data path.
-func Stalled(r *load.DelayReadings) bool { return stall(r) >= LongStall || unanswered(r) }
+func Stalled(r *loadstate.DelayReadings) bool { return stall(r) >= LongStall || unanswered(r) }
 
 // unanswered reports whether a broker keeps missing the deadline of its probes while nearly all its traffic waits. It
 // stands in for a client port that cannot be probed. A prompt answer there would show that the broker's threads run.
-func unanswered(r *load.DelayReadings) bool {
+func unanswered(r *loadstate.DelayReadings) bool {
 	return r.Missed >= leastStalls && len(r.RoundTrips) == 0 && nearlyAllWaits(r, checked(r))
 }
 
 // excuseMissedProbes forgets the missed deadlines in some brokers' readings if most have them, which suggests a fault
 // on Ballast's side, or if writes also wait on a broker that answers. Entries can be nil.
-func excuseMissedProbes(all []*load.DelayReadings) {
-	probed := slices.DeleteFunc(slices.Clone(all), func(r *load.DelayReadings) bool { return r == nil })
-	missing := slices.DeleteFunc(slices.Clone(probed), func(r *load.DelayReadings) bool { return r.Missed == 0 })
-	storage := slices.ContainsFunc(probed, func(r *load.DelayReadings) bool {
+func excuseMissedProbes(all []*loadstate.DelayReadings) {
+	probed := slices.DeleteFunc(slices.Clone(all), func(r *loadstate.DelayReadings) bool { return r == nil })
+	missing := slices.DeleteFunc(slices.Clone(probed), func(r *loadstate.DelayReadings) bool { return r.Missed == 0 })
+	storage := slices.ContainsFunc(probed, func(r *loadstate.DelayReadings) bool {
 		return r.Missed == 0 && slices.ContainsFunc(r.Topics, writeWaits)
 	})
 	if 2*len(missing) <= len(probed) && !storage {
@@ -52,7 +52,7 @@ func excuseMissedProbes(all []*load.DelayReadings) {
 }
 
 // stillStalled reports whether a stalled broker's latest probe was late too. Otherwise it had a pause, which is over.
-func stillStalled(r *load.DelayReadings) bool {
+func stillStalled(r *loadstate.DelayReadings) bool {
 	return unanswered(r) || r.Stalls[len(r.Stalls)-1] >= LongStall
 }
 
@@ -73,7 +73,7 @@ func Failing(snap *balance.Snapshot, id string) bool {
 }
 
 // stall returns the lower median of the stalls, or 0 if there are too few.
-func stall(r *load.DelayReadings) float64 {
+func stall(r *loadstate.DelayReadings) float64 {
 	if len(r.Stalls) < leastStalls {
 		return 0
 	}

@@ -3,7 +3,7 @@ package delay
 import (
 	"testing"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 func TestAStallOutlastsAFailedProbeOnlyWhileNothingAnswers(t *testing.T) {
@@ -30,9 +30,9 @@ func TestMissedProbesBlameNoBrokerForSlowStorage(t *testing.T) {
 		"its client port is prompt": {roundTrips: []float64{1}},
 		"a peer's writes wait too":  {peerWrite: 3000},
 	} {
-		own := &load.DelayReadings{Missed: leastStalls, RoundTrips: tc.roundTrips,
-			Queues: []load.QueueReading{{Wait: 3000}}, Topics: []load.TopicWait{{Write: 3000}}}
-		excuseMissedProbes([]*load.DelayReadings{own, nil, {Topics: []load.TopicWait{{Write: tc.peerWrite}}}})
+		own := &loadstate.DelayReadings{Missed: leastStalls, RoundTrips: tc.roundTrips,
+			Queues: []loadstate.QueueReading{{Wait: 3000}}, Topics: []loadstate.TopicWait{{Write: 3000}}}
+		excuseMissedProbes([]*loadstate.DelayReadings{own, nil, {Topics: []loadstate.TopicWait{{Write: tc.peerWrite}}}})
 		if got := Stalled(own); got != tc.want {
 			t.Errorf("%s: stalled is %v", name, got)
 		}
@@ -40,7 +40,7 @@ func TestMissedProbesBlameNoBrokerForSlowStorage(t *testing.T) {
 }
 
 func TestOneSeriesOfProbesFindsAQueueAfterCalmOnes(t *testing.T) {
-	m := Resume(Heard{Readings: &load.DelayReadings{UsualRoundTrip: 0.2}}, false)
+	m := Resume(Heard{Readings: &loadstate.DelayReadings{UsualRoundTrip: 0.2}}, false)
 	for _, roundTrip := range []float64{0.3, 0.5, 2.7, 0.2, 63} {
 		m.Add(Reading{Port: &PortReading{RoundTrip: roundTrip}})
 	}

@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // Durations in ms.
@@ -50,7 +50,7 @@ type topic struct {
 	pending    float64              // entries that wait for the bookies
 	hasWritten bool                 // its pending writes were negligible when they were last read
 
-	wait   load.TopicWait
+	wait   loadstate.TopicWait
 	queued float64 // the messages behind wait.Write and wait.Delivery
 }
 
@@ -58,7 +58,7 @@ type subscription struct {
 	lag    float64 // messages
 	due    float64 // the part of lag that was scheduled, and has fallen due
 	keptUp bool    // it has been seen to; until then, its backlog can be a lag from before the first reading
-	hold   load.Hold
+	hold   loadstate.Hold
 	heldAt int64 // Unix ms
 	// gainedAt is the Unix ms when it last got clearly more messages than the topic received, and its backlog fell.
 	gainedAt int64
@@ -66,9 +66,9 @@ type subscription struct {
 
 // cause returns the hold that explains a lag. Scheduled messages that fall due together outrun any consumer.
 // Only those that an earlier reading has counted are known, which can be a small part.
-func (s subscription) cause() load.Hold {
-	if s.hold == load.HoldConsumers && s.due > s.lag/10 {
-		return load.HoldSchedule
+func (s subscription) cause() loadstate.Hold {
+	if s.hold == loadstate.HoldConsumers && s.due > s.lag/10 {
+		return loadstate.HoldSchedule
 	}
 	return s.hold
 }
@@ -77,10 +77,14 @@ func (s subscription) catchingUp(at int64) bool { return s.gainedAt != 0 && at-s
 
 // ambiguous reports whether a hold explains a lag only as long as the broker's link has room. Consumers also run out of
 // permits when their messages are stuck in a full link, and Pulsar does not count all scheduled messages.
-func ambiguous(h load.Hold) bool { return h == load.HoldConsumers || h == load.HoldSchedule }
+func ambiguous(h loadstate.Hold) bool {
+	return h == loadstate.HoldConsumers || h == loadstate.HoldSchedule
+}
 
 // deliberate reports whether a hold is what the application has asked for, so that nobody waits.
-func deliberate(h load.Hold) bool { return h == load.HoldSchedule || h == load.HoldTransaction }
+func deliberate(h loadstate.Hold) bool {
+	return h == loadstate.HoldSchedule || h == loadstate.HoldTransaction
+}
 
 // measured reports whether the topic has a rate, which takes two readings.
 func (t *topic) measured() bool { return len(t.arrivals) > 1 }
@@ -179,18 +183,18 @@ func (t *topic) nextSubscription(at int64, flow *cluster.TopicFlow, name string,
 	}
 	s.keptUp = s.keptUp || known && received > 0 && !s.catchingUp(at) && t.arrivals.with(at, flow).age(s.lag) == 0
 	if at-s.heldAt > holdMemory {
-		s.hold = load.HoldNone
+		s.hold = loadstate.HoldNone
 	}
 	switch {
 	case known && now.Throttled > before.Throttled:
-		s.hold, s.heldAt = load.HoldDispatchLimit, at
+		s.hold, s.heldAt = loadstate.HoldDispatchLimit, at
 	case flow.Transactions:
-		s.hold, s.heldAt = load.HoldTransaction, at
-	case s.hold != load.HoldNone && !ambiguous(s.hold):
+		s.hold, s.heldAt = loadstate.HoldTransaction, at
+	case s.hold != loadstate.HoldNone && !ambiguous(s.hold):
 	case !now.Ready && s.lag > 0:
-		s.hold, s.heldAt = load.HoldConsumers, at
+		s.hold, s.heldAt = loadstate.HoldConsumers, at
 	case now.Scheduled > 0:
-		s.hold, s.heldAt = load.HoldSchedule, at
+		s.hold, s.heldAt = loadstate.HoldSchedule, at
 	}
 	return s
 }
@@ -198,7 +202,7 @@ func (t *topic) nextSubscription(at int64, flow *cluster.TopicFlow, name string,
 // measure derives the waits from the latest reading.
 func (t *topic) measure(at int64) {
 	unwritten := t.pending * t.batch
-	w := load.TopicWait{Topic: t.name, Bundle: t.bundle, At: at, Rate: math.Round(t.arrivals.rate()),
+	w := loadstate.TopicWait{Topic: t.name, Bundle: t.bundle, At: at, Rate: math.Round(t.arrivals.rate()),
 		Write: t.arrivals.age(unwritten)}
 	if t.usualRate > 0 {
 		w.Growth = math.Round(100*w.Rate/t.usualRate) / 100
@@ -211,8 +215,8 @@ func (t *topic) measure(at int64) {
 		if !s.keptUp && (t.arrivals.age(undelivered) > 0 || s.gainedAt == at) {
 			undelivered = backlog
 		}
-		if s.hold == load.HoldNone || ambiguous(s.hold) {
-			least, w.Doubtful = min(least, undelivered), w.Doubtful && s.hold != load.HoldNone
+		if s.hold == loadstate.HoldNone || ambiguous(s.hold) {
+			least, w.Doubtful = min(least, undelivered), w.Doubtful && s.hold != loadstate.HoldNone
 			w.CatchingUp = w.CatchingUp || s.catchingUp(at)
 		}
 		wait := t.arrivals.age(unwritten+undelivered) - w.Write
@@ -234,7 +238,7 @@ func (t *topic) measure(at int64) {
 	case paused && (w.Write > 0 || t.pending >= pausedWrites):
 		w.Write, w.Paused = max(w.Write, Noticeable), true
 	case paused && w.Longest == 0:
-		w.Hold = load.HoldPublishLimit
+		w.Hold = loadstate.HoldPublishLimit
 	}
 	if w.Write+w.Delivery >= Noticeable {
 		w.Since = cmp.Or(t.wait.Since, at)

@@ -4,9 +4,9 @@ import (
 	"math"
 	"testing"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // counters are those of a topic with one subscription, in messages.
@@ -24,7 +24,7 @@ func (c counters) reading(name string, at int64) delay.Reading {
 }
 
 // check plays one check of some topics, by name.
-func check(m *delay.Meter, at int64, topics map[string]counters) *load.DelayReadings {
+func check(m *delay.Meter, at int64, topics map[string]counters) *loadstate.DelayReadings {
 	m.Add(delay.Reading{At: at, Probe: &delay.ProbeReading{Took: 5, Peers: 5}})
 	for name, c := range topics {
 		m.Add(c.reading(name, at))
@@ -35,9 +35,9 @@ func check(m *delay.Meter, at int64, topics map[string]counters) *load.DelayRead
 
 // tenSeconds reads a topic that keeps up with 100 messages a second for 5s. A change then applies to the counters of
 // each of the next ten seconds.
-func tenSeconds(change func(c *counters, seconds float64)) load.TopicWait {
+func tenSeconds(change func(c *counters, seconds float64)) loadstate.TopicWait {
 	var m delay.Meter
-	var r *load.DelayReadings
+	var r *loadstate.DelayReadings
 	for second := range 16 {
 		n := 100 * float64(second)
 		c := counters{TopicFlow: cluster.TopicFlow{Received: n}, sub: cluster.SubscriptionFlow{Delivered: n, Ready: true}}
@@ -53,60 +53,61 @@ func TestWaitOfATopic(t *testing.T) {
 	lags := func(c *counters, s float64) { c.sub.Delivered, c.sub.Backlog = c.sub.Delivered-40*s, 40*s }
 	for name, c := range map[string]struct {
 		change func(*counters, float64)
-		want   load.TopicWait
+		want   loadstate.TopicWait
 	}{
-		"it keeps up":                {func(*counters, float64) {}, load.TopicWait{}},
-		"consumers acknowledge late": {func(c *counters, _ float64) { c.sub.Backlog = 6000 }, load.TopicWait{}},
-		"writes are in flight":       {func(c *counters, _ float64) { c.pending = 5 }, load.TopicWait{}},
-		"deliveries fall behind":     {lags, load.TopicWait{Delivery: 4000, Longest: 4000}},
+		"it keeps up":                {func(*counters, float64) {}, loadstate.TopicWait{}},
+		"consumers acknowledge late": {func(c *counters, _ float64) { c.sub.Backlog = 6000 }, loadstate.TopicWait{}},
+		"writes are in flight":       {func(c *counters, _ float64) { c.pending = 5 }, loadstate.TopicWait{}},
+		"deliveries fall behind":     {lags, loadstate.TopicWait{Delivery: 4000, Longest: 4000}},
 		"and acknowledgments are late": {func(c *counters, s float64) {
 			lags(c, s)
 			c.sub.Backlog += 6000
-		}, load.TopicWait{Delivery: 4000, Longest: 4000}},
+		}, loadstate.TopicWait{Delivery: 4000, Longest: 4000}},
 		"traffic triples": {func(c *counters, s float64) {
 			c.Received, c.sub.Backlog = c.Received+200*s, 200*s
-		}, load.TopicWait{Delivery: 6667, Longest: 6667}},
+		}, loadstate.TopicWait{Delivery: 6667, Longest: 6667}},
 		"producers and deliveries stop": {func(c *counters, _ float64) {
 			c.Received, c.sub.Delivered, c.sub.Backlog = 600, 500, 100
-		}, load.TopicWait{Delivery: 10_000, Longest: 10_000}},
+		}, loadstate.TopicWait{Delivery: 10_000, Longest: 10_000}},
 		"writes are slow": {func(c *counters, _ float64) {
 			c.pending, c.sub.Delivered = 80, c.sub.Delivered-80
-		}, load.TopicWait{Write: 800}},
+		}, loadstate.TopicWait{Write: 800}},
 		"back-pressure holds the producers": {func(c *counters, s float64) {
 			c.pending, c.sub.Delivered, c.Pauses = 20, c.sub.Delivered-20, s
-		}, load.TopicWait{Write: delay.Noticeable, Paused: true}},
-		"a publish limit": {func(c *counters, s float64) { c.Pauses = s }, load.TopicWait{Hold: load.HoldPublishLimit}},
+		}, loadstate.TopicWait{Write: delay.Noticeable, Paused: true}},
+		"a publish limit": {func(c *counters, s float64) { c.Pauses = s },
+			loadstate.TopicWait{Hold: loadstate.HoldPublishLimit}},
 		"a slow consumer": {func(c *counters, s float64) {
 			lags(c, s)
 			c.sub.Ready = int(s)%5 == 0 // it gets permits now and then
-		}, load.TopicWait{Delivery: 4000, Doubtful: true, Longest: 4000, Hold: load.HoldConsumers}},
+		}, loadstate.TopicWait{Delivery: 4000, Doubtful: true, Longest: 4000, Hold: loadstate.HoldConsumers}},
 		"a dispatch limit": {func(c *counters, s float64) {
 			lags(c, s)
 			c.sub.Throttled = min(s, 3)
-		}, load.TopicWait{Longest: 4000, Hold: load.HoldDispatchLimit}},
+		}, loadstate.TopicWait{Longest: 4000, Hold: loadstate.HoldDispatchLimit}},
 		"an open transaction": {func(c *counters, s float64) {
 			lags(c, s)
 			c.Transactions = s < 10
-		}, load.TopicWait{}},
+		}, loadstate.TopicWait{}},
 		"scheduled messages": {func(c *counters, s float64) {
 			c.sub.Delivered, c.sub.Scheduled = c.sub.Delivered-40*s, 40*s
-		}, load.TopicWait{}},
+		}, loadstate.TopicWait{}},
 		"scheduled messages fall due": {func(c *counters, s float64) {
 			if c.sub.Delivered -= 80 * min(s, 5); s <= 5 {
 				c.sub.Scheduled = 80 * s
 			} else {
 				c.sub.Backlog, c.sub.Ready = 400, false
 			}
-		}, load.TopicWait{Delivery: 4000, Doubtful: true, Longest: 4000, Hold: load.HoldSchedule}},
+		}, loadstate.TopicWait{Delivery: 4000, Doubtful: true, Longest: 4000, Hold: loadstate.HoldSchedule}},
 		"more than Pulsar counts": {func(c *counters, s float64) {
 			lags(c, s)
 			c.sub.Scheduled = 2
-		}, load.TopicWait{Delivery: 3980, Doubtful: true}},
+		}, loadstate.TopicWait{Delivery: 3980, Doubtful: true}},
 		"a backlog expires": {func(c *counters, s float64) {
 			if lags(c, s); s > 8 {
 				c.sub.Backlog = 0
 			}
-		}, load.TopicWait{}},
+		}, loadstate.TopicWait{}},
 	} {
 		got := tenSeconds(c.change)
 		waits := got.Since != 0
@@ -126,7 +127,7 @@ func TestGrowthIsMeasuredAgainstTheRateBeforeTheWait(t *testing.T) {
 
 func TestAFailedReadDoesNotShortenTheQueues(t *testing.T) {
 	var m delay.Meter
-	var r *load.DelayReadings
+	var r *loadstate.DelayReadings
 	for second := range 9 {
 		s := float64(second)
 		lagging := func(rate float64) counters {
@@ -182,7 +183,7 @@ func TestPendingWritesAreReadOnlyIfTheyMayMatter(t *testing.T) {
 func TestABacklogThatIsBeingReadIsAWait(t *testing.T) {
 	for gain, waits := range map[float64]bool{0: false, 400: true} { // messages a second; 0 = acknowledgments are late
 		var m delay.Meter
-		var r *load.DelayReadings
+		var r *loadstate.DelayReadings
 		for second := range 5 {
 			n := float64(second)
 			r = check(&m, now+1000*int64(second), map[string]counters{"t": {TopicFlow: cluster.TopicFlow{Received: 100 * n},

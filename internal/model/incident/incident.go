@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/culprit"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // Kind is the worst condition that an incident has reached.
@@ -27,7 +27,7 @@ const (
 	Stuck       Kind = "stuck"       // some topics of a broker make no progress although their clients are ready
 )
 
-// Cause is why an incident happened: a load.Cause, or one of those below.
+// Cause is why an incident happened: a loadstate.Cause, or one of those below.
 type Cause string
 
 // The causes that are not those of a delay.
@@ -66,11 +66,11 @@ type Incident struct {
 	// Namespace is the one that lags, in an incident of kind Application.
 	Namespace string `json:"namespace,omitempty"`
 
-	Cause    Cause         `json:"cause"`
-	Evidence load.Evidence `json:"evidence,omitempty"`
-	Detail   string        `json:"detail,omitempty"` // what was observed, in a sentence
-	Shared   bool          `json:"shared,omitempty"` // the cause is not one broker's
-	DryRun   bool          `json:"dryRun,omitempty"` // its observer could not act; such incidents are never stored
+	Cause    Cause              `json:"cause"`
+	Evidence loadstate.Evidence `json:"evidence,omitempty"`
+	Detail   string             `json:"detail,omitempty"` // what was observed, in a sentence
+	Shared   bool               `json:"shared,omitempty"` // the cause is not one broker's
+	DryRun   bool               `json:"dryRun,omitempty"` // its observer could not act; such incidents are never stored
 	// Culprit is whose traffic Broker carried when it was overloaded or delayed; nil = that is unknown.
 	Culprit *culprit.Finding `json:"culprit,omitempty"`
 
@@ -98,8 +98,8 @@ type Incident struct {
 	Failovers int    `json:"failovers,omitempty"` // elections before it was closed
 
 	// Stuck has the first topics of an incident of that kind, each as it was first found.
-	Stuck    []load.StuckTopic `json:"stuck,omitempty"`
-	Unloaded int               `json:"unloaded,omitempty"` // single topics
+	Stuck    []loadstate.StuckTopic `json:"stuck,omitempty"`
+	Unloaded int                    `json:"unloaded,omitempty"` // single topics
 
 	// Arrived counts the bundles that Ballast moved to its brokers from others, and Arrivals has the first ones.
 	Arrived  int    `json:"arrived,omitempty"`

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -13,7 +13,7 @@ import (
 // utilization, so without them a process that has heard no broker yet would take unequal brokers for equal ones.
 type adoptedCapacities map[string]Vector
 
-func capacitiesOf(h *load.History) adoptedCapacities {
+func capacitiesOf(h *loadstate.History) adoptedCapacities {
 	adopted := adoptedCapacities{}
 	for id, b := range h.Brokers {
 		adopted[id] = b.Limit

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -62,9 +62,9 @@ func (s *step) measurable(broker int) bool {
 		return false
 	}
 	if b.CPU.At != 0 {
-		return s.cpu[broker].anchored() && b.State != load.Contradictory
+		return s.cpu[broker].anchored() && b.State != loadstate.Contradictory
 	}
-	return x.ok && x.measured[CPU] && !x.unitless && b.State == load.Consistent
+	return x.ok && x.measured[CPU] && !x.unitless && b.State == loadstate.Consistent
 }
 
 // attribute assigns the residuals that are due. What most brokers share, such as a rise on their common host, is no
@@ -171,7 +171,7 @@ func (s *step) endDiscounts(broker int) {
 		was, is := s.bytesAround(i)
 		ended := is < (1-2*steady)*was
 		if ended {
-			s.setBundle(name, load.BundleHistory{})
+			s.setBundle(name, loadstate.BundleHistory{})
 			s.booked = nil
 		}
 		return ended
@@ -179,7 +179,7 @@ func (s *step) endDiscounts(broker int) {
 }
 
 // residualHold is how long a residual must last, in ms: beyond a burst, the next statistics, or several.
-func residualHold(snap *balance.Snapshot, b *load.BrokerHistory, overloaded bool) int64 {
+func residualHold(snap *balance.Snapshot, b *loadstate.BrokerHistory, overloaded bool) int64 {
 	switch {
 	case !overloaded:
 		return patience * UsageInterval(snap.Settings)
@@ -191,7 +191,7 @@ func residualHold(snap *balance.Snapshot, b *load.BrokerHistory, overloaded bool
 
 // suspect is a bundle as a possible cause of a residual.
 type suspect struct {
-	load.BundleHistory
+	loadstate.BundleHistory
 	bundle    int
 	priced    float64 // CPU of its traffic
 	suspicion float64 // relative to the others
@@ -276,7 +276,7 @@ func (s *step) settle(broker int, suspects []suspect, host float64) {
 		if x.CPU *= boolean(total+b.Background-host >= noiseCPU*capacity && significant(math.Abs(x.CPU)) > 0); x.CPU != 0 {
 			*tracked = append(*tracked, x.bundle)
 		}
-		s.setBundle(s.snap.Bundles[x.bundle].Name, load.BundleHistory{CPU: x.CPU, Followed: x.Followed || x.Moved})
+		s.setBundle(s.snap.Bundles[x.bundle].Name, loadstate.BundleHistory{CPU: x.CPU, Followed: x.Followed || x.Moved})
 	}
 	busyHost := host >= excessMin*capacity && (b.MovedAt == 0 || b.BackgroundSince != 0)
 	if !s.cpu[broker].anchored() { // the CPU has outlasted every suspect, and the averages must restart from this report

@@ -4,8 +4,8 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // boundedBacklog corrects the estimate of a bundle's backlog by the waits of its topics, if any was checked.
@@ -34,7 +34,10 @@ func (s *step) backlogOf(broker int) (shrinks, lasts bool, waiting int) {
 			bytes += x.Backlog
 			served, demand = served+trafficFrom(x.Served).BytesOut, demand+trafficFrom(x.Traffic).BytesOut
 		}
-		if slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Bundle == name && w.Write+w.Delivery > 0 }) {
+		if slices.ContainsFunc(b.Waits, func(w loadstate.TopicWait) bool {
+			return w.Bundle == name &&
+				w.Write+w.Delivery > 0
+		}) {
 			waiting++
 		}
 	}
@@ -47,7 +50,7 @@ func (m *Model) Backlog(bundle int) Traffic {
 	b, r := &m.snap.Bundles[bundle], m.readings.Of(bundle)
 	owner := m.snap.BrokerIndex(b.Owner)
 	if owner < 0 || m.UtilizationAt(owner, m.AllTraffic(owner).Minus(m.accounts[owner].catchUp)) >= saturation &&
-		m.Relief(owner) != load.ReliefCatchUp {
+		m.Relief(owner) != loadstate.ReliefCatchUp {
 		return Traffic{}
 	}
 	x, demand := m.snap.History.Surges[b.Name], trafficFrom(r.Traffic.rates())

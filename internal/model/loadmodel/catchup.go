@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -36,11 +36,11 @@ func (s *step) followCatchUps() {
 		if cutOff || s.isStuck(b) {
 			c.Until = now + ReconnectTime
 		}
-		recovering := s.brokers[i].Delay.Episode.State == load.EpisodeRecovering
+		recovering := s.brokers[i].Delay.Episode.State == loadstate.EpisodeRecovering
 		if b.Delay.Confirmed() || recovering || c.Until != 0 && now-c.Until < ReportDelay && s.readsBacklog(i) {
 			c.Until = max(c.Until, now)
 		}
-		switch starved := b.Delay.Stalled || b.Delay.Cause == load.CauseStorage; {
+		switch starved := b.Delay.Stalled || b.Delay.Cause == loadstate.CauseStorage; {
 		case c.Until < now:
 			c.Unsent = 0
 		case inOutage, cutOff, starved && len(s.servedSince(i, 0)) == 0: // otherwise takeDemand counts it
@@ -57,7 +57,7 @@ func (s *step) isStuck(b *balance.Broker) bool {
 			since = append(since, b.Sweep.Stuck[i].Since)
 		}
 		for _, w := range b.Waits {
-			if w.Write >= delay.Hold && b.Delay.Cause == load.CauseApplication {
+			if w.Write >= delay.Hold && b.Delay.Cause == loadstate.CauseApplication {
 				since = append(since, w.Since)
 			}
 		}
@@ -82,7 +82,7 @@ func (s *step) mayBeStuck(broker int, measured int64) bool {
 // readsBacklog reports whether some of a broker's topics, or its last sample, deliver clearly more than is due.
 func (s *step) readsBacklog(broker int) bool {
 	b := &s.snap.Brokers[broker]
-	if slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.CatchingUp }) {
+	if slices.ContainsFunc(b.Waits, func(w loadstate.TopicWait) bool { return w.CatchingUp }) {
 		return true
 	}
 	var delivered, due float64
@@ -115,8 +115,8 @@ func CatchingUp(snap *balance.Snapshot, broker int) bool {
 	if snap.History == nil || snap.History.Brokers[b.ID].CatchUp.Until < snap.Now {
 		return false
 	}
-	return delay.HistoryOf(snap, broker).Episode.State == load.EpisodeRecovering ||
-		slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.Since != 0 }) ||
+	return delay.HistoryOf(snap, broker).Episode.State == loadstate.EpisodeRecovering ||
+		slices.ContainsFunc(b.Waits, func(w loadstate.TopicWait) bool { return w.Since != 0 }) ||
 		slices.ContainsFunc(b.Bundles, func(i int) bool { return snap.History.Surges[snap.Bundles[i].Name].Backlog > 0 })
 }
 
@@ -177,7 +177,7 @@ func (s *step) interrupt(broker int, millis int64, unsent float64) {
 }
 
 // outgrown reports whether a broker's queues grow because its clients ask for more, and not to make up for a fault.
-func outgrown(b *balance.Broker, c load.CatchUp, now int64) bool {
+func outgrown(b *balance.Broker, c loadstate.CatchUp, now int64) bool {
 	return delay.Growing(b) && c.Unsent == 0 && c.Until <= now
 }
 
@@ -194,7 +194,7 @@ func (s *step) exceedsDue(bundle string, known Reading) bool {
 }
 
 // distorted reports whether a broker's report can cover a catch-up. Its usage and its traffic have separate timers.
-func distorted(h *load.BrokerHistory, now, interval int64) bool {
+func distorted(h *loadstate.BrokerHistory, now, interval int64) bool {
 	return h.CatchUp.Until != 0 && now-h.CatchUp.Until < 2*interval
 }
 

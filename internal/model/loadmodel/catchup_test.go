@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // delivers sets the outbound rates of a broker's sample to a multiple of the inbound ones.
@@ -16,7 +16,8 @@ func delivers(times float64) func(*balance.Broker) {
 	return func(b *balance.Broker) {
 		for name, r := range b.Sample.Windows[0].Bundles {
 			b.Sample.Windows[0].Bundles[name] = [3]float64{r[0], times * r[0], r[2]}
-			b.Waits = append(b.Waits, load.TopicWait{Bundle: name, Rate: r[0], Delivery: b.Delay.Wait, Since: b.Delay.Since})
+			b.Waits = append(b.Waits, loadstate.TopicWait{Bundle: name, Rate: r[0], Delivery: b.Delay.Wait,
+				Since: b.Delay.Since})
 		}
 	}
 }
@@ -24,7 +25,7 @@ func delivers(times float64) func(*balance.Broker) {
 func TestABacklogCountsOnlyWhileItsReliefIsDue(t *testing.T) {
 	r := newNICRig(50)
 	m := loadmodel.Of(r.waits(0, 200_000, map[int]float64{0: 12.5, 1: 12.5}, delivers(3)))
-	if m.Relief(0) != load.ReliefDue {
+	if m.Relief(0) != loadstate.ReliefDue {
 		t.Fatalf("two bundles share a long backlog, but the relief is %q", m.Relief(0))
 	}
 	near(t, "MB/s that it delivers", m.Bundle(0).BytesOut/1e6, 37.5)
@@ -63,7 +64,7 @@ func TestLessTrafficCountsOnceItIsKnownNotToBeStuck(t *testing.T) {
 			snap := r.Snapshot()
 			snap.Settings, snap.Bundles[0].MeasuredAt = settings.Defaults(), measured
 			snap.Settings.StatsUpdateFrequencyInSecs = c.interval
-			snap.Brokers[0].Sweep = &load.Sweep{Checked: measured - 1000*c.checked, Suspects: c.suspects}
+			snap.Brokers[0].Sweep = &loadstate.Sweep{Checked: measured - 1000*c.checked, Suspects: c.suspects}
 			r.tracker.Observe(snap)
 			r.Now += 5000
 			return snap
@@ -98,16 +99,16 @@ func TestMoreThanAnyCatchUpIsDemand(t *testing.T) {
 
 func TestOnlyGrowthMakesAClusterFull(t *testing.T) {
 	for name, c := range map[string]struct {
-		cause        load.Cause
+		cause        loadstate.Cause
 		growth       float64
 		topics       int // that wait on each broker
 		outage, full bool
 	}{
-		"traffic has grown":            {load.CauseLink, 2, 2, false, true},
-		"single topics have grown":     {load.CauseLink, 2, 1, false, false},
-		"the network is slow":          {load.CauseLink, 1, 2, false, false},
-		"the bookies are slow":         {load.CauseStorage, 2, 2, false, false},
-		"clients resend after a fault": {load.CauseLink, 2, 2, true, false},
+		"traffic has grown":            {loadstate.CauseLink, 2, 2, false, true},
+		"single topics have grown":     {loadstate.CauseLink, 2, 1, false, false},
+		"the network is slow":          {loadstate.CauseLink, 1, 2, false, false},
+		"the bookies are slow":         {loadstate.CauseStorage, 2, 2, false, false},
+		"clients resend after a fault": {loadstate.CauseLink, 2, 2, true, false},
 	} {
 		r := newNICRig(50)
 		if c.outage {
@@ -119,8 +120,8 @@ func TestOnlyGrowthMakesAClusterFull(t *testing.T) {
 			b := &snap.Brokers[i]
 			b.Delay = balance.Delay{State: balance.DelayWaiting, Since: r.Now - 10_000, Probe: 1, Wait: 3000, Cause: c.cause,
 				Shared: true}
-			wait := load.TopicWait{Rate: 1e6, Growth: c.growth, Delivery: 3000, Since: r.Now - 10_000}
-			b.Waits = slices.Repeat([]load.TopicWait{wait}, c.topics)
+			wait := loadstate.TopicWait{Rate: 1e6, Growth: c.growth, Delivery: 3000, Since: r.Now - 10_000}
+			b.Waits = slices.Repeat([]loadstate.TopicWait{wait}, c.topics)
 		}
 		r.tracker.Observe(snap)
 		if short := loadmodel.Of(snap).Shortage(-1); loadmodel.Full(snap) != c.full || (short.Missing > 0) != c.full {
@@ -130,12 +131,12 @@ func TestOnlyGrowthMakesAClusterFull(t *testing.T) {
 }
 
 func TestAFullCPUDecidesTheCause(t *testing.T) {
-	for _, cause := range []load.Cause{load.CauseLink, load.CauseStorage, load.CauseUnknown} {
+	for _, cause := range []loadstate.Cause{loadstate.CauseLink, loadstate.CauseStorage, loadstate.CauseUnknown} {
 		snap := newNICRig(50).waits(0, 2000, map[int]float64{0: 20, 1: 20}, func(b *balance.Broker) {
-			b.Delay.Cause, b.Delay.Shared, b.Load.CPU.Usage = cause, cause == load.CauseStorage, b.Load.CPU.Limit
+			b.Delay.Cause, b.Delay.Shared, b.Load.CPU.Usage = cause, cause == loadstate.CauseStorage, b.Load.CPU.Limit
 		})
-		if h := snap.History.Brokers[snap.Brokers[0].ID].Delay; h.Episode.Cause != load.CauseCPU ||
-			h.Relief != load.ReliefDue || h.Limit.Resource != loadmodel.CPU {
+		if h := snap.History.Brokers[snap.Brokers[0].ID].Delay; h.Episode.Cause != loadstate.CauseCPU ||
+			h.Relief != loadstate.ReliefDue || h.Limit.Resource != loadmodel.CPU {
 			t.Errorf("the readings blame %q, and the model concludes %+v", cause, h)
 		}
 	}
@@ -175,10 +176,10 @@ func TestOneBusyBrokerBesideIdleOnesIsNoFullCluster(t *testing.T) {
 func TestNoDoubtLastsForever(t *testing.T) {
 	for name, change := range map[string]func(b *balance.Broker, since int64){
 		"a topic stays stuck": func(b *balance.Broker, since int64) {
-			b.Sweep = &load.Sweep{Stuck: []load.StuckTopic{{Since: since}}}
+			b.Sweep = &loadstate.Sweep{Stuck: []loadstate.StuckTopic{{Since: since}}}
 		},
 		"a fault leaves a broker overloaded": func(b *balance.Broker, since int64) {
-			b.Delay, b.Waits = fullLink(since, 3000), []load.TopicWait{{Write: 3000}, {Write: 3000}}
+			b.Delay, b.Waits = fullLink(since, 3000), []loadstate.TopicWait{{Write: 3000}, {Write: 3000}}
 		},
 	} {
 		r := newNICRig(50)

@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -55,15 +55,15 @@ func (s *step) judgeBrokers() {
 		}
 		mismatch, lasting := b.MismatchSince != 0, b.MismatchSince != 0 && now-b.MismatchSince >= settling
 		// The broker's own moves can hide a contradiction, and can fake one.
-		hidden := b.State == load.Contradictory && b.MovedAt != 0 && !s.agrees(i)
+		hidden := b.State == loadstate.Contradictory && b.MovedAt != 0 && !s.agrees(i)
 		switch {
 		case b.InvalidAt != 0, !s.latest[i].traffic.Idle() && t.missing == 0 && t.valid > 0 &&
 			(hidden || mismatch && b.MovedAt == 0 && (lasting || !s.lagging())):
-			b.State = load.Contradictory
+			b.State = loadstate.Contradictory
 		case mismatch || b.MovedAt != 0:
-			b.State = load.Settling
+			b.State = loadstate.Settling
 		default:
-			b.State = load.Consistent
+			b.State = loadstate.Consistent
 		}
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // A broker's CPU is the mean of the latest readings of its process, plus the other work on its host, which only its
@@ -79,13 +79,15 @@ func (s *step) measure() {
 }
 
 // unconfirmed reports whether a broker's CPU has not been measured since bundles last came or went.
-func unconfirmed(b *load.BrokerHistory) bool { return b.MovedAt != 0 && b.CPU.AnchoredAt <= b.MovedAt }
+func unconfirmed(b *loadstate.BrokerHistory) bool {
+	return b.MovedAt != 0 && b.CPU.AnchoredAt <= b.MovedAt
+}
 
 // processCPU returns the mean of a broker's latest readings, and how many of them began after a time. It leaves out the
 // earlier ones unless there are no others. The mean is negative if there are no valid readings.
 func processCPU(b *balance.Broker, since int64) (mean float64, clean int) {
-	invalid := func(w load.CPUWindow) bool { return !valid(w.CPU) || w.Millis <= 0 }
-	counting := func(w load.CPUWindow) bool { return w.CPU > 0 } // a running JVM always uses some
+	invalid := func(w loadstate.CPUWindow) bool { return !valid(w.CPU) || w.Millis <= 0 }
+	counting := func(w loadstate.CPUWindow) bool { return w.CPU > 0 } // a running JVM always uses some
 	if b.CPU == nil || slices.ContainsFunc(b.CPU.Windows, invalid) || !slices.ContainsFunc(b.CPU.Windows, counting) {
 		return -1, 0
 	}
@@ -133,7 +135,7 @@ func (s *step) calibrate(broker int, process float64) bool {
 
 // minutesOf returns the mean CPU of every full minute in the windows, or of all if they are shorter, and their
 // length in ms.
-func minutesOf(windows []load.CPUWindow) (means []float64, total int64) {
+func minutesOf(windows []loadstate.CPUWindow) (means []float64, total int64) {
 	for first := range windows {
 		total += windows[first].Millis
 		sum, span := 0.0, int64(0)
@@ -153,7 +155,7 @@ func minutesOf(windows []load.CPUWindow) (means []float64, total int64) {
 func (s *step) reprice(p *prices) {
 	for i := range s.brokers {
 		b := &s.brokers[i]
-		if b.CPU.Overpriced *= boolean(b.CPU.At != 0); !s.cpu[i].anchored() || b.State == load.Contradictory {
+		if b.CPU.Overpriced *= boolean(b.CPU.At != 0); !s.cpu[i].anchored() || b.State == loadstate.Contradictory {
 			continue
 		}
 		t := s.accounts()[i].all()

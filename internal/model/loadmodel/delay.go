@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -41,8 +41,8 @@ func (s *step) noteRelief(bundle string, from, to int) {
 	relieves := false
 	if from >= 0 {
 		h := &s.brokers[from].Delay
-		acted := h.Episode.Cause.OfBroker() && h.Episode.State != load.EpisodeHeld
-		if relieves = acted && (h.Relief != load.ReliefNone || inFlight && h.Episode.Tested); relieves {
+		acted := h.Episode.Cause.OfBroker() && h.Episode.State != loadstate.EpisodeHeld
+		if relieves = acted && (h.Relief != loadstate.ReliefNone || inFlight && h.Episode.Tested); relieves {
 			h.ShedAt = s.snap.Now
 			s.relieved[bundle] = s.snap.Brokers[from].ID
 		}
@@ -67,10 +67,10 @@ func (s *step) awaitsRelief(broker int) bool {
 // episode keeps it, so that repeated losses cannot postpone its relief.
 func (s *step) isCalm(broker int) bool {
 	e := s.brokers[broker].Delay.Episode
-	return (e.State == load.EpisodeNone || e.Cause == load.CauseApplication) && !s.awaitsRelief(broker)
+	return (e.State == loadstate.EpisodeNone || e.Cause == loadstate.CauseApplication) && !s.awaitsRelief(broker)
 }
 
-func (s *step) justFailed(b load.BrokerHistory) bool {
+func (s *step) justFailed(b loadstate.BrokerHistory) bool {
 	return b.Delay.FailingAt != 0 && s.snap.Now-b.Delay.FailingAt < catchUpTime
 }
 
@@ -125,12 +125,12 @@ func (s *step) followDelay(p *prices, broker int) {
 		s.keepLimit(broker)
 	}
 	switch h.Episode, h.Relief = next, relief; {
-	case next.State == load.EpisodeEvacuating:
+	case next.State == loadstate.EpisodeEvacuating:
 		h.FailingAt = s.snap.Now
-	case next.State == load.EpisodeShedding && found.Value > 0:
+	case next.State == loadstate.EpisodeShedding && found.Value > 0:
 		s.tryLimit(broker, found)
 		s.anchorAtLimit(broker, found)
-	case next.State == load.EpisodeVerifying && found.exceeds(h.Limit): // its catch-up is a second test of the limit
+	case next.State == loadstate.EpisodeVerifying && found.exceeds(h.Limit): // its catch-up is a second test of the limit
 		h.Limit.Value = found.Value
 	}
 	h.Limit = s.limitInForce(broker)
@@ -154,21 +154,21 @@ func (s *step) factsOf(broker int) delay.Facts {
 	b, h, now := &s.snap.Brokers[broker], &s.brokers[broker].Delay, s.snap.Now
 	f := delay.Facts{Now: now, Delay: b.Delay, Off: s.delays.Off, Shed: h.ShedAt == now, Proven: h.Proven,
 		Received: h.ReceivedAt == now || s.strayOrphans && s.isCalm(broker),
-		HasShed:  h.Episode.State != load.EpisodeNone && h.ShedAt >= h.Episode.Began}
-	if h.Episode.State == load.EpisodeNone && !b.Delay.Confirmed() && !f.Received {
+		HasShed:  h.Episode.State != loadstate.EpisodeNone && h.ShedAt >= h.Episode.Began}
+	if h.Episode.State == loadstate.EpisodeNone && !b.Delay.Confirmed() && !f.Received {
 		return f
 	}
 	f.Delay = delay.Explain(b, s.cpuIsFull(broker), s.h.FullAt != 0)
-	f.FromFailing = f.Received && slices.ContainsFunc(s.brokers, func(x load.BrokerHistory) bool {
+	f.FromFailing = f.Received && slices.ContainsFunc(s.brokers, func(x loadstate.BrokerHistory) bool {
 		return s.justFailed(x) && x.Delay.ShedAt == now
 	})
 	f.Follows = !f.Delay.Evidence.Probed() && s.h.FullAt == 0 &&
 		(s.onlyRelievedWait(broker) || f.HasShed && s.waitFollowed(broker, delay.ReceiveTime))
-	f.StorageWaits = h.Episode.Cause == load.CauseStorage &&
+	f.StorageWaits = h.Episode.Cause == loadstate.CauseStorage &&
 		slices.ContainsFunc(s.snap.Brokers, func(x balance.Broker) bool {
-			return x.Delay.State == balance.DelayWaiting && x.Delay.Cause == load.CauseStorage
+			return x.Delay.State == balance.DelayWaiting && x.Delay.Cause == loadstate.CauseStorage
 		})
-	if h.Episode.State == load.EpisodeVerifying {
+	if h.Episode.State == loadstate.EpisodeVerifying {
 		f.Lingers, f.Recovered = s.waitFollowed(broker, delay.Hold), s.recovered(broker)
 	}
 	f.FailedLately = h.FailingAt > b.StartedAt && now-h.FailingAt < failingMemory
@@ -217,7 +217,7 @@ func (s *step) onlyRelievedWait(broker int) (found bool) {
 func (s *step) waitFollowed(broker int, after int64) bool {
 	for i := range s.snap.Brokers {
 		owner := &s.snap.Brokers[i]
-		waits := func(w load.TopicWait) bool {
+		waits := func(w loadstate.TopicWait) bool {
 			at, left := s.leftInEpisode(w.Bundle, broker)
 			return left && w.At-at >= after && !w.CatchingUp && delay.Wait(w, false) >= delay.Noticeable
 		}
@@ -233,8 +233,9 @@ func (s *step) waitFollowed(broker int, after int64) bool {
 // since its episode began. Some of the latter must have been checked on their new owner.
 func (s *step) recovered(broker int) (checked bool) {
 	source, began := &s.snap.Brokers[broker], s.brokers[broker].Delay.Episode.Began
-	waits := func(w load.TopicWait) bool { return delay.Wait(w, false) >= delay.Noticeable }
-	remains := func(w load.TopicWait) bool { return waits(w) && began-w.Since < catchUpTime } // an older wait is its own
+	waits := func(w loadstate.TopicWait) bool { return delay.Wait(w, false) >= delay.Noticeable }
+	// An older wait is its own.
+	remains := func(w loadstate.TopicWait) bool { return waits(w) && began-w.Since < catchUpTime }
 	if source.Delay.Confirmed() || source.Delay.Probe == 0 || slices.ContainsFunc(source.Waits, remains) {
 		return false
 	}
@@ -252,7 +253,7 @@ func (s *step) recovered(broker int) (checked bool) {
 }
 
 // Relief returns whether a broker is to shed load because its clients are waiting, or why not.
-func (s *Scale) Relief(broker int) load.Relief { return s.delayOf(broker).Relief }
+func (s *Scale) Relief(broker int) loadstate.Relief { return s.delayOf(broker).Relief }
 
 // SampledForRelief reports whether some broker's relief is due, and this one has a current sample. Its headroom is then
 // known, whatever its statistics say.
@@ -267,10 +268,10 @@ func (s *Scale) sampled(broker int) bool {
 
 func (s *Scale) someReliefIsDue() bool {
 	return slices.ContainsFunc(s.snap.Brokers, func(b balance.Broker) bool {
-		return s.snap.History.Brokers[b.ID].Delay.Relief == load.ReliefDue
+		return s.snap.History.Brokers[b.ID].Delay.Relief == loadstate.ReliefDue
 	})
 }
 
-func (s *Scale) delayOf(broker int) load.DelayHistory {
+func (s *Scale) delayOf(broker int) loadstate.DelayHistory {
 	return s.snap.History.Brokers[s.snap.Brokers[broker].ID].Delay
 }

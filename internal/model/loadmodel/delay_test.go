@@ -5,18 +5,18 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 func fullLink(since int64, wait float64) balance.Delay {
-	return balance.Delay{State: balance.DelayWaiting, Since: since, Probe: 100, Wait: wait, Cause: load.CauseLink,
-		Evidence: load.EvidenceQueue}
+	return balance.Delay{State: balance.DelayWaiting, Since: since, Probe: 100, Wait: wait, Cause: loadstate.CauseLink,
+		Evidence: loadstate.EvidenceQueue}
 }
 
 func stall(since int64) balance.Delay {
-	return balance.Delay{State: balance.DelayWaiting, Since: since, Stalled: true, Cause: load.CauseCPU,
-		Evidence: load.EvidenceStall}
+	return balance.Delay{State: balance.DelayWaiting, Since: since, Stalled: true, Cause: loadstate.CauseCPU,
+		Evidence: loadstate.EvidenceStall}
 }
 
 // waits observes a broker whose clients have waited for some ms, and whose sample has the given inbound MB/s by bundle.
@@ -29,7 +29,8 @@ func (r *nicRig) waits(broker int, wait float64, mb map[int]float64,
 	}
 	b := &snap.Brokers[broker]
 	b.Delay = fullLink(r.Now-10_000, wait)
-	b.Sample, b.SampleHeard = &load.TrafficSample{Windows: []load.SampleWindow{{Millis: 5000, Bundles: served}}}, r.Now
+	b.Sample, b.SampleHeard = &loadstate.TrafficSample{Windows: []loadstate.SampleWindow{{Millis: 5000,
+		Bundles: served}}}, r.Now
 	for _, change := range changes {
 		change(b)
 	}
@@ -58,7 +59,7 @@ func TestABacklogIsNotOneBundlesDemand(t *testing.T) {
 			r.Bundles[0].Owner = r.Bundles[2].Owner
 		}
 		m := loadmodel.Of(r.waits(1, c.wait, map[int]float64{0: 5, 2: c.own, 3: 5}))
-		if got := m.Bundle(2).BytesIn / 1e6; m.Relief(1) != load.ReliefDue || math.Abs(got-c.want) > 0.1 {
+		if got := m.Bundle(2).BytesIn / 1e6; m.Relief(1) != loadstate.ReliefDue || math.Abs(got-c.want) > 0.1 {
 			t.Errorf("%s: relief is %q, and the bundle needs %.1f MB/s, want %v", name, m.Relief(1), got, c.want)
 		}
 	}
@@ -67,7 +68,7 @@ func TestABacklogIsNotOneBundlesDemand(t *testing.T) {
 // Captured from real brokers: the backlog of an evacuation filled a destination's link while reports understated NIC
 // usage. The delay seemed to follow the bundles, so that broker was not relieved.
 func TestAFullDestinationDoesNotBlameItsNewBundles(t *testing.T) {
-	for mb, want := range map[float64]load.Relief{16: load.ReliefDue, 8: load.ReliefFollows} {
+	for mb, want := range map[float64]loadstate.Relief{16: loadstate.ReliefDue, 8: loadstate.ReliefFollows} {
 		r := newNICRig(160)
 		r.Now += 5000
 		probed := r.Snapshot()
@@ -79,7 +80,8 @@ func TestAFullDestinationDoesNotBlameItsNewBundles(t *testing.T) {
 		r.Bundles[0].Owner = r.Bundles[2].Owner
 		r.run(30, 0.16, 0.16, 0.16)
 		snap := r.waits(1, 20_000, map[int]float64{0: mb, 2: mb, 3: mb}, func(b *balance.Broker) {
-			b.Delay.Evidence, b.Waits = load.EvidenceThroughput, []load.TopicWait{{Bundle: r.Bundles[0].Name, Write: 20_000}}
+			b.Delay.Evidence, b.Waits = loadstate.EvidenceThroughput, []loadstate.TopicWait{{Bundle: r.Bundles[0].Name,
+				Write: 20_000}}
 		})
 		if got := loadmodel.Of(snap).Relief(1); got != want {
 			t.Errorf("at %v MB/s per bundle, relief is %q, want %q", mb, got, want)
@@ -101,7 +103,7 @@ func TestADelayedBrokerIsFullAfterAnOutage(t *testing.T) {
 	}
 	r.tracker.NoteOutage(r.Now)
 	m := loadmodel.Of(r.waits(0, 3000, map[int]float64{0: 22, 1: 22}))
-	if got, limit := m.Utilization(0), m.ObservedLimit(0); math.Abs(got-1) > 0.05 || limit.Kind != load.LimitCurrent {
+	if got, limit := m.Utilization(0), m.ObservedLimit(0); math.Abs(got-1) > 0.05 || limit.Kind != loadstate.LimitCurrent {
 		t.Errorf("it is at %.2f of %+v, want it full, and no lasting limit", got, limit)
 	}
 }
@@ -109,7 +111,7 @@ func TestADelayedBrokerIsFullAfterAnOutage(t *testing.T) {
 // Captured from real brokers: a surge began while an evacuation was in flight, and its relief waited 45s for the
 // backlog of the evacuated bundles to pass.
 func TestArrivalsDoNotPostponeTheReliefOfAnEarlierDelay(t *testing.T) {
-	for earlier, want := range map[float64]load.Relief{4000: load.ReliefDue, 100: load.ReliefMeasuring} {
+	for earlier, want := range map[float64]loadstate.Relief{4000: loadstate.ReliefDue, 100: loadstate.ReliefMeasuring} {
 		r := newNICRig(50)
 		r.Now += 5000
 		snap := r.Snapshot()
@@ -126,7 +128,7 @@ func TestArrivalsDoNotPostponeTheReliefOfAnEarlierDelay(t *testing.T) {
 func TestADestinationThatStallsIsEvacuatedAfterItsBacklog(t *testing.T) {
 	for _, sourceFailed := range []bool{false, true} {
 		r := newNICRig(50)
-		stalls := func(broker int, stalled bool) load.Relief {
+		stalls := func(broker int, stalled bool) loadstate.Relief {
 			r.Now += 5000
 			snap := r.Snapshot()
 			if snap.Brokers[broker].Delay = fullLink(r.Now-15_000, 2000); stalled {
@@ -138,7 +140,7 @@ func TestADestinationThatStallsIsEvacuatedAfterItsBacklog(t *testing.T) {
 		stalls(0, sourceFailed)
 		r.Bundles[0].Owner = r.Bundles[2].Owner
 		r.run(35)
-		if got := stalls(1, true); (got == load.ReliefFailing) == sourceFailed {
+		if got := stalls(1, true); (got == loadstate.ReliefFailing) == sourceFailed {
 			t.Errorf("the source has failed: %v; the destination's relief is %q", sourceFailed, got)
 		}
 	}
@@ -146,26 +148,26 @@ func TestADestinationThatStallsIsEvacuatedAfterItsBacklog(t *testing.T) {
 
 // Captured from real brokers: the move of Ballast's own topics postponed an evacuation.
 func TestAMovedSystemBundlePostponesNoRelief(t *testing.T) {
-	for namespace, want := range map[string][2]load.Relief{
-		"pulsar/system": {load.ReliefFailing, load.ReliefDue},
-		"t/other":       {load.ReliefMeasuring, load.ReliefMeasuring},
+	for namespace, want := range map[string][2]loadstate.Relief{
+		"pulsar/system": {loadstate.ReliefFailing, loadstate.ReliefDue},
+		"t/other":       {loadstate.ReliefMeasuring, loadstate.ReliefMeasuring},
 	} {
 		r := newNICRig(50)
 		r.Add(namespace, 0, 0, 0)
 		r.run(300)
 		since := r.Now
-		delayed := func(d balance.Delay) load.Relief {
+		delayed := func(d balance.Delay) loadstate.Relief {
 			r.Now += 5000
 			snap := r.Snapshot()
 			snap.Brokers[0].Delay = d
 			r.tracker.Observe(snap)
 			return loadmodel.Of(snap).Relief(0)
 		}
-		delayed(balance.Delay{State: balance.DelayCatchingUp, Since: since, Cause: load.CauseLink})
+		delayed(balance.Delay{State: balance.DelayCatchingUp, Since: since, Cause: loadstate.CauseLink})
 		r.Bundles[6].Owner = r.Bundles[2].Owner
 		source := delayed(stall(since))
 		destination := loadmodel.Of(r.waits(1, 2000, map[int]float64{2: 45, 3: 45})).Relief(1)
-		if got := [2]load.Relief{source, destination}; got != want {
+		if got := [2]loadstate.Relief{source, destination}; got != want {
 			t.Errorf("after a move in %s, the source and the destination are %q, want %q", namespace, got, want)
 		}
 	}
@@ -187,11 +189,11 @@ func TestShorterQueuesUnderBackPressureAreNoRecovery(t *testing.T) {
 		r.run(300)
 		r.Now += 5000
 		snap := r.Snapshot()
-		snap.Brokers[0].Delay = balance.Delay{State: balance.DelayCatchingUp, Since: r.Now - 6000, Cause: load.CauseLink,
-			Evidence: load.EvidenceQueue}
-		snap.Brokers[0].Waits = []load.TopicWait{{Write: 500, Paused: paused}}
+		snap.Brokers[0].Delay = balance.Delay{State: balance.DelayCatchingUp, Since: r.Now - 6000, Cause: loadstate.CauseLink,
+			Evidence: loadstate.EvidenceQueue}
+		snap.Brokers[0].Waits = []loadstate.TopicWait{{Write: 500, Paused: paused}}
 		r.tracker.Observe(snap)
-		if got := loadmodel.Of(snap).Relief(0); (got == load.ReliefCatchUp) == paused {
+		if got := loadmodel.Of(snap).Relief(0); (got == loadstate.ReliefCatchUp) == paused {
 			t.Errorf("with paused producers %v, the relief is %q", paused, got)
 		}
 	}

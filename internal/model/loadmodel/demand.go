@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // A sample shows what a broker serves. This file divides that into demand and catch-up. What producers send is their
@@ -39,7 +39,7 @@ func (s *step) takeDemand(p *prices, broker int, served map[string]Traffic) {
 		c.Unsent = 0 // producers have nothing left
 	}
 	mayRise := s.outgrown(broker)
-	s.changeSurges(p, broker, served, b.Delay.Since, func(bundle *balance.Bundle, t Traffic) load.Surge {
+	s.changeSurges(p, broker, served, b.Delay.Since, func(bundle *balance.Bundle, t Traffic) loadstate.Surge {
 		before, usual := adjustedReading(bundle, s.h), readingOf(bundle, s.h)
 		demand := demandAt(t, usual)
 		switch rose := demand.BytesIn > before.Traffic.BytesIn; {
@@ -53,7 +53,7 @@ func (s *step) takeDemand(p *prices, broker int, served map[string]Traffic) {
 		if held && !mayRise && asked > 0 { // producers that are behind take turns, so a sample shows only whose turn it was
 			t = demand.Times(sent / asked)
 		}
-		return load.Surge{Traffic: demand.rates(), AtLeast: true, Served: t.rates(),
+		return loadstate.Surge{Traffic: demand.rates(), AtLeast: true, Served: t.rates(),
 			Backlog: boundedBacklog(backlog, demand, b, bundle.Name)}
 	})
 }
@@ -62,8 +62,8 @@ func (s *step) takeDemand(p *prices, broker int, served map[string]Traffic) {
 // needed where the demand is only a lower bound, and on the destinations of a relief, which is sized by their headroom.
 // One that may be holding back its producers can only show more demand.
 func (s *step) correctDemands(p *prices) {
-	due := slices.IndexFunc(s.brokers, func(h load.BrokerHistory) bool {
-		return h.Delay.Relief == load.ReliefDue || h.Delay.Relief == load.ReliefFailing
+	due := slices.IndexFunc(s.brokers, func(h loadstate.BrokerHistory) bool {
+		return h.Delay.Relief == loadstate.ReliefDue || h.Delay.Relief == loadstate.ReliefFailing
 	})
 	for i := range s.brokers {
 		b, since := &s.snap.Brokers[i], s.brokers[i].CatchUp.Until
@@ -78,8 +78,8 @@ func (s *step) correctDemands(p *prices) {
 		now, before := s.received(i, served)
 		mayHold := b.Delay.Suspected() && (b.Delay.Wait >= delay.Noticeable || delay.LacksCPU(b.Delay))
 		if (clearly*now > before && due >= 0 || !mayHold && (bounded || now < clearly*before)) && s.isNews(i, served) {
-			s.changeSurges(p, i, served, since, func(bundle *balance.Bundle, t Traffic) load.Surge {
-				return load.Surge{Traffic: demandAt(t, readingOf(bundle, s.h)).rates()}
+			s.changeSurges(p, i, served, since, func(bundle *balance.Bundle, t Traffic) loadstate.Surge {
+				return loadstate.Surge{Traffic: demandAt(t, readingOf(bundle, s.h)).rates()}
 			})
 		}
 	}
@@ -90,7 +90,7 @@ func NeedsSample(snap *balance.Snapshot, broker int) bool {
 	return Surging(snap.History) && needsSample(snap, snap.History, broker)
 }
 
-func needsSample(snap *balance.Snapshot, h *load.History, broker int) bool {
+func needsSample(snap *balance.Snapshot, h *loadstate.History, broker int) bool {
 	return len(h.Surges) > 0 && slices.ContainsFunc(snap.Brokers[broker].Bundles, func(i int) bool {
 		return h.Surges[snap.Bundles[i].Name].AtLeast
 	})
@@ -130,7 +130,7 @@ func (s *step) isNews(broker int, served map[string]Traffic) bool {
 
 // changeSurges replaces the entries of a broker's sampled bundles. since is the Unix ms from which they hold.
 func (s *step) changeSurges(p *prices, broker int, served map[string]Traffic, since int64,
-	entry func(*balance.Bundle, Traffic) load.Surge) {
+	entry func(*balance.Bundle, Traffic) loadstate.Surge) {
 	b, surges := &s.snap.Brokers[broker], maps.Collect(maps.All(s.h.Surges))
 	for _, i := range b.Bundles {
 		bundle := &s.snap.Bundles[i]

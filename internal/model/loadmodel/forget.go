@@ -3,12 +3,12 @@ package loadmodel
 import (
 	"maps"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // WithoutLimit returns a copy of a history without the observed limit of a broker, by id, and without those that are
 // presumed from it. A later limit of that broker is no recurrence. h may be nil.
-func WithoutLimit(h *load.History, broker string) *load.History {
+func WithoutLimit(h *loadstate.History, broker string) *loadstate.History {
 	if h == nil {
 		return nil
 	}
@@ -19,10 +19,10 @@ func WithoutLimit(h *load.History, broker string) *load.History {
 	for id, b := range out.Brokers {
 		d := &b.Delay
 		if id == broker || d.Limit.From == broker {
-			d.Limit, d.AtPresumed = load.ObservedLimit{}, false
+			d.Limit, d.AtPresumed = loadstate.ObservedLimit{}, false
 		}
 		if id == broker {
-			d.Last, d.Degradations, d.DegradedUntil = load.ObservedLimit{}, 0, 0
+			d.Last, d.Degradations, d.DegradedUntil = loadstate.ObservedLimit{}, 0, 0
 		}
 		out.Brokers[id] = b
 	}

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // fullLife is how long, in ms, a cluster counts as full while no readings say whether it still is.
@@ -104,7 +104,7 @@ func (s *Scale) InDoubt() bool {
 		b := &s.snap.Brokers[i]
 		h, now := s.snap.History.Brokers[b.ID], s.snap.Now
 		l := h.Delay.Limit
-		onTrial := l.Kind == load.LimitCurrent && (l.Reported == 0 || l.Value < clearly*l.Reported)
+		onTrial := l.Kind == loadstate.LimitCurrent && (l.Reported == 0 || l.Value < clearly*l.Reported)
 		catchUp := h.CatchUp.Until != 0 && now-h.CatchUp.Until < averagedOver && !outgrown(b, h.CatchUp, now)
 		lasting := delay.Growing(b) && now-b.Delay.Since > SettlingTime(s.snap.Settings) && severalWait(b)
 		if (onTrial || catchUp) && !lasting || s.restsOnNoRelief(i, l) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 const (
@@ -43,7 +43,7 @@ func (s *step) followCapacities() {
 			factors[i] = x.capacity[CPU] / b.Limit[CPU]
 			b.Attributed, b.Background = b.Attributed*factors[i], b.Background*factors[i]
 		}
-		b.Limit, b.CPU = x.capacity, load.CPUHistory{Base: b.CPU.Base * factors[i], Uncertain: b.CPU.Uncertain,
+		b.Limit, b.CPU = x.capacity, loadstate.CPUHistory{Base: b.CPU.Base * factors[i], Uncertain: b.CPU.Uncertain,
 			ProvisionalUntil: b.CPU.ProvisionalUntil}
 	}
 	for i := range s.brokers {
@@ -218,7 +218,7 @@ func (s *step) learnMessageWeight(elapsed time.Duration) {
 	usable, cpu := make([]report, 0, len(s.latest)), 0.0
 	for i, x := range s.latest {
 		b := &s.brokers[i]
-		if x.ok && x.measured[CPU] && x.usage[CPU] < saturation*x.capacity[CPU] && b.State == load.Consistent {
+		if x.ok && x.measured[CPU] && x.usage[CPU] < saturation*x.capacity[CPU] && b.State == loadstate.Consistent {
 			x.usage[CPU] = max(0, x.usage[CPU]-b.Attributed-b.Background)
 			usable, cpu = append(usable, x), cpu+x.usage[CPU]
 		}

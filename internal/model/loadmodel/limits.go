@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // A relief is an experiment, and a limit must be earned by it. While a broker sheds load, what it serves is its limit,
@@ -37,7 +37,7 @@ const (
 )
 
 // limited returns a broker's reported capacities, lowered to an observed limit. A capacity of 0 is unknown.
-func limited(reported Vector, l load.ObservedLimit) Vector {
+func limited(reported Vector, l loadstate.ObservedLimit) Vector {
 	for r, capacity := range reported {
 		if l.Value > 0 && (r == CPU) == (l.Resource == CPU) {
 			reported[r] = min(cmp.Or(capacity, l.Value), l.Value)
@@ -69,32 +69,34 @@ func (s *Scale) applyLimits() {
 }
 
 // restsOnNoRelief reports whether a broker's limit is presumed from one that an earlier release has stored unverified.
-func (s *Scale) restsOnNoRelief(broker int, l load.ObservedLimit) bool {
+func (s *Scale) restsOnNoRelief(broker int, l loadstate.ObservedLimit) bool {
 	h, source := s.snap.History, cmp.Or(l.From, s.snap.Brokers[broker].ID)
-	return l.Kind == load.LimitPresumed && !h.Limits[source].Verified &&
-		h.Brokers[source].Delay.Limit.Kind != load.LimitCurrent
+	return l.Kind == loadstate.LimitPresumed && !h.Limits[source].Verified &&
+		h.Brokers[source].Delay.Limit.Kind != loadstate.LimitCurrent
 }
 
 // ObservedLimit returns the limit that replaces one that a broker reports, or the zero value.
-func (s *Scale) ObservedLimit(broker int) load.ObservedLimit { return s.delayOf(broker).Limit }
+func (s *Scale) ObservedLimit(broker int) loadstate.ObservedLimit { return s.delayOf(broker).Limit }
 
 // Restricted reports whether a broker has a passing limit far below the capacity that it and its peers report. Theirs
 // is then as doubtful, so it has no fair share: only its utilization says how much it should carry.
 func (s *Scale) Restricted(broker int) bool {
 	const farBelow = 0.25
 	h := s.delayOf(broker)
-	passing := h.Limit.Kind == load.LimitDegraded ||
-		h.Limit.Kind == load.LimitCurrent && !(h.Episode.Tested && grew(h.Limit, h.Episode))
+	passing := h.Limit.Kind == loadstate.LimitDegraded ||
+		h.Limit.Kind == loadstate.LimitCurrent && !(h.Episode.Tested && grew(h.Limit, h.Episode))
 	return passing && h.Limit.Value < farBelow*cmp.Or(h.Limit.Reported, unknownNIC)
 }
 
 // atPeak reports whether a limit is about the most that its broker had carried before an episode, or more.
-func atPeak(l load.ObservedLimit, e load.Episode) bool {
+func atPeak(l loadstate.ObservedLimit, e loadstate.Episode) bool {
 	return l.Value >= clearly*e.Carried[l.Resource]
 }
 
 // grew reports whether it is clearly more.
-func grew(l load.ObservedLimit, e load.Episode) bool { return clearly*l.Value > e.Carried[l.Resource] }
+func grew(l loadstate.ObservedLimit, e loadstate.Episode) bool {
+	return clearly*l.Value > e.Carried[l.Resource]
+}
 
 // mayWriteOff reports whether one more broker may count as degraded or failing. If many do, the cause may be shared.
 func (s *step) mayWriteOff(broker int) bool {
@@ -102,8 +104,8 @@ func (s *step) mayWriteOff(broker int) bool {
 	for i := range s.brokers {
 		h := &s.brokers[i].Delay
 		failed := h.FailingAt != 0 && s.snap.Now-h.FailingAt < degradedLife.Milliseconds()
-		tested := h.Limit.Kind == load.LimitCurrent && h.Episode.Tested && !atPeak(h.Limit, h.Episode)
-		if i != broker && (failed || tested || h.Limit.Kind == load.LimitDegraded) {
+		tested := h.Limit.Kind == loadstate.LimitCurrent && h.Episode.Tested && !atPeak(h.Limit, h.Episode)
+		if i != broker && (failed || tested || h.Limit.Kind == loadstate.LimitDegraded) {
 			others++
 		}
 	}
@@ -114,12 +116,12 @@ func (s *step) mayWriteOff(broker int) bool {
 // refutes a measured limit.
 func (s *step) tryLimit(broker int, found finding) {
 	h, id := &s.brokers[broker].Delay, s.snap.Brokers[broker].ID
-	if !found.complete && h.Limit.Kind == load.LimitCurrent && h.Episode.Tested {
+	if !found.complete && h.Limit.Kind == loadstate.LimitCurrent && h.Episode.Tested {
 		return
 	}
 	h.Limit = found.ObservedLimit
 	if found.exceeds(s.h.Limits[id]) {
-		s.changeLimits(func(all map[string]load.ObservedLimit) { delete(all, id) })
+		s.changeLimits(func(all map[string]loadstate.ObservedLimit) { delete(all, id) })
 	}
 }
 
@@ -127,27 +129,27 @@ func (s *step) tryLimit(broker int, found finding) {
 func (s *step) keepLimit(broker int) {
 	h, id, now := &s.brokers[broker].Delay, s.snap.Brokers[broker].ID, s.snap.Now
 	l, last := h.Limit, cmp.Or(h.Last, s.h.Limits[id])
-	if l.Kind != load.LimitCurrent || !s.holds(l, broker) {
+	if l.Kind != loadstate.LimitCurrent || !s.holds(l, broker) {
 		return
 	}
 	recurs := last.Verified && last.Resource == l.Resource && last.Reported == l.Reported &&
 		now-last.Until < recurrence.Milliseconds() && min(last.Value, l.Value) >= clearly*max(last.Value, l.Value)
 	life := singleLife
-	switch l.Kind = load.LimitMeasured; {
+	switch l.Kind = loadstate.LimitMeasured; {
 	case !atPeak(l, h.Episode):
 		if !recurs {
 			h.Degradations = 0
 		}
 		h.Degradations = min(h.Degradations+1, maxDegradations)
-		l.Kind, life = load.LimitDegraded, degradedLife<<(h.Degradations-1)
+		l.Kind, life = loadstate.LimitDegraded, degradedLife<<(h.Degradations-1)
 		h.DegradedUntil = now + life.Milliseconds()
 	case recurs, grew(l, h.Episode) && !s.speedIsStated(broker):
 		life = measuredLife
 	}
 	l.Verified, l.At, l.Until = true, now, now+life.Milliseconds()
-	if l.Kind == load.LimitMeasured {
+	if l.Kind == loadstate.LimitMeasured {
 		l.Value = max(l.Value, h.Proven[l.Resource])
-		s.changeLimits(func(all map[string]load.ObservedLimit) { all[id] = l })
+		s.changeLimits(func(all map[string]loadstate.ObservedLimit) { all[id] = l })
 	}
 	h.Last = l
 }
@@ -159,44 +161,44 @@ func (s *step) speedIsStated(broker int) bool {
 }
 
 // limitInForce returns a broker's own limit: that of a running experiment, or else a verified one.
-func (s *step) limitInForce(broker int) load.ObservedLimit {
+func (s *step) limitInForce(broker int) loadstate.ObservedLimit {
 	h := &s.brokers[broker].Delay
 	switch h.Episode.State {
-	case load.EpisodeShedding, load.EpisodeVerifying, load.EpisodeRecovering:
+	case loadstate.EpisodeShedding, loadstate.EpisodeVerifying, loadstate.EpisodeRecovering:
 		// One that rests on no complete sample would show a false overload as soon as the traffic is known.
-		partial := !h.Episode.Tested && h.Episode.State != load.EpisodeShedding &&
+		partial := !h.Episode.Tested && h.Episode.State != loadstate.EpisodeShedding &&
 			s.snap.Now-max(h.ReceivedAt, s.h.OrphanedAt) < SettlingTime(s.snap.Settings)
-		if h.Limit.Kind == load.LimitCurrent && h.Limit.At >= h.Episode.Began && s.holds(h.Limit, broker) && !partial {
+		if h.Limit.Kind == loadstate.LimitCurrent && h.Limit.At >= h.Episode.Began && s.holds(h.Limit, broker) && !partial {
 			return h.Limit
 		}
 	}
 	return s.verifiedLimit(broker)
 }
 
-func (s *step) verifiedLimit(broker int) load.ObservedLimit {
-	if l := s.brokers[broker].Delay.Last; l.Verified && l.Kind == load.LimitDegraded && s.holds(l, broker) {
+func (s *step) verifiedLimit(broker int) loadstate.ObservedLimit {
+	if l := s.brokers[broker].Delay.Last; l.Verified && l.Kind == loadstate.LimitDegraded && s.holds(l, broker) {
 		return l
 	}
 	if l := s.h.Limits[s.snap.Brokers[broker].ID]; l.Verified {
 		return l
 	}
-	return load.ObservedLimit{}
+	return loadstate.ObservedLimit{}
 }
 
 // knownLimit returns the verified limit of a broker or of one like it, or the zero value.
-func (s *step) knownLimit(broker int) load.ObservedLimit {
-	verified := slices.DeleteFunc(ranked(s.h.Limits), func(l load.ObservedLimit) bool { return !l.Verified })
+func (s *step) knownLimit(broker int) loadstate.ObservedLimit {
+	verified := slices.DeleteFunc(ranked(s.h.Limits), func(l loadstate.ObservedLimit) bool { return !l.Verified })
 	return cmp.Or(s.verifiedLimit(broker), s.presumption(broker, verified))
 }
 
 // holds reports whether a limit has neither expired nor been outdated by another reported capacity. broker can be -1.
-func (s *step) holds(l load.ObservedLimit, broker int) bool {
+func (s *step) holds(l loadstate.ObservedLimit, broker int) bool {
 	known := broker >= 0 && s.latest[broker].ok && !s.snap.Brokers[broker].Estimated
 	return !s.delays.Off && s.snap.Now < l.Until && (!known || s.latest[broker].capacity[l.Resource] == l.Reported)
 }
 
 // changeLimits edits a copy of History.Limits.
-func (s *step) changeLimits(change func(map[string]load.ObservedLimit)) {
+func (s *step) changeLimits(change func(map[string]loadstate.ObservedLimit)) {
 	all := maps.Collect(maps.All(s.h.Limits))
 	change(all)
 	if !maps.Equal(all, s.h.Limits) {
@@ -211,7 +213,7 @@ func (s *step) changeLimits(change func(map[string]load.ObservedLimit)) {
 // when its broker carries clearly more. A limit that an earlier release has stored is unverified, and ends soon.
 func (s *step) renewLimits(p *prices) {
 	now := s.snap.Now
-	shortened := func(l load.ObservedLimit) load.ObservedLimit {
+	shortened := func(l loadstate.ObservedLimit) loadstate.ObservedLimit {
 		if !l.Verified {
 			l.Until = min(l.Until, now+unverifiedLife.Milliseconds())
 		}
@@ -219,13 +221,13 @@ func (s *step) renewLimits(p *prices) {
 	}
 	for i := range s.brokers {
 		b, h := &s.snap.Brokers[i], &s.brokers[i].Delay
-		if h.Limit.Kind == load.LimitMeasured || h.Limit.Kind == load.LimitDegraded {
+		if h.Limit.Kind == loadstate.LimitMeasured || h.Limit.Kind == loadstate.LimitDegraded {
 			h.Last = shortened(h.Limit)
 		}
 		usage := s.prove(p, i)
-		for _, l := range []*load.ObservedLimit{&h.Last, &h.Limit} {
+		for _, l := range []*loadstate.ObservedLimit{&h.Last, &h.Limit} {
 			fresh := b.LoadHeard-l.At > 2*UsageInterval(s.snap.Settings)
-			passing := l.Kind == load.LimitDegraded || l.Kind == load.LimitCurrent
+			passing := l.Kind == loadstate.LimitDegraded || l.Kind == loadstate.LimitCurrent
 			if passing && fresh && clearly*usage[l.Resource] > l.Value {
 				l.Until = min(l.Until, now)
 			}
@@ -234,7 +236,7 @@ func (s *step) renewLimits(p *prices) {
 	if len(s.h.Limits) == 0 {
 		return
 	}
-	s.changeLimits(func(all map[string]load.ObservedLimit) {
+	s.changeLimits(func(all map[string]loadstate.ObservedLimit) {
 		for id, l := range all {
 			i := s.snap.BrokerIndex(id)
 			if i >= 0 {

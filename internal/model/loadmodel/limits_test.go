@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // probed lets time pass in which all brokers are probed, and one topic of each bundle waits as given, by bundle.
@@ -20,7 +21,7 @@ func (r *nicRig) probed(d time.Duration, waits map[int]float64) (snap *balance.S
 		for i, b := range r.Bundles {
 			owner := &snap.Brokers[snap.BrokerIndex(b.Owner)]
 			owner.Delay.Probe = 1
-			owner.Waits = append(owner.Waits, load.TopicWait{Bundle: b.Name, At: r.Now, Rate: 1, Delivery: waits[i],
+			owner.Waits = append(owner.Waits, loadstate.TopicWait{Bundle: b.Name, At: r.Now, Rate: 1, Delivery: waits[i],
 				Since: r.Now})
 		}
 		r.tracker.Observe(snap)
@@ -30,7 +31,7 @@ func (r *nicRig) probed(d time.Duration, waits map[int]float64) (snap *balance.S
 
 // relieve plays a delay of a broker at so many inbound MB/s per bundle, and the move of its first bundle. Afterwards
 // the topics wait as given, and the bundle returns. The result is the broker's limit a minute after the move.
-func (r *nicRig) relieve(broker int, mb float64, waits map[int]float64) load.ObservedLimit {
+func (r *nicRig) relieve(broker int, mb float64, waits map[int]float64) loadstate.ObservedLimit {
 	r.probed(3*time.Minute, nil)
 	r.waits(broker, 2000, map[int]float64{2 * broker: mb, 2*broker + 1: mb})
 	r.Bundles[2*broker].Owner = loadtest.ID(2)
@@ -38,30 +39,32 @@ func (r *nicRig) relieve(broker int, mb float64, waits map[int]float64) load.Obs
 	return loadmodel.Of(r.probed(time.Minute, waits)).ObservedLimit(broker)
 }
 
-func life(l load.ObservedLimit) time.Duration { return time.Duration(l.Until-l.At) * time.Millisecond }
+func life(l loadstate.ObservedLimit) time.Duration {
+	return time.Duration(l.Until-l.At) * time.Millisecond
+}
 
 func TestALimitIsEarnedByARelief(t *testing.T) {
 	const usual = 5 // inbound MB/s of a bundle
 	for name, c := range map[string]struct {
 		mb     []float64 // of each episode
 		stated bool
-		kind   load.LimitKind
+		kind   loadstate.LimitKind
 		life   time.Duration
 	}{
-		"traffic had grown":          {[]float64{12}, false, load.LimitMeasured, 72 * time.Hour},
-		"below a stated speed":       {[]float64{12}, true, load.LimitMeasured, 30 * time.Minute},
-		"twice below a stated speed": {[]float64{12, 11}, true, load.LimitMeasured, 72 * time.Hour},
-		"at the usual traffic":       {[]float64{usual}, false, load.LimitMeasured, 30 * time.Minute},
-		"twice at the usual traffic": {[]float64{usual, usual}, false, load.LimitMeasured, 72 * time.Hour},
-		"below the usual traffic":    {[]float64{2}, false, load.LimitDegraded, 8 * time.Minute},
-		"three times at one level":   {[]float64{2, 2, 2}, false, load.LimitDegraded, 32 * time.Minute},
-		"at different levels":        {[]float64{3, 1}, false, load.LimitDegraded, 8 * time.Minute},
+		"traffic had grown":          {[]float64{12}, false, loadstate.LimitMeasured, 72 * time.Hour},
+		"below a stated speed":       {[]float64{12}, true, loadstate.LimitMeasured, 30 * time.Minute},
+		"twice below a stated speed": {[]float64{12, 11}, true, loadstate.LimitMeasured, 72 * time.Hour},
+		"at the usual traffic":       {[]float64{usual}, false, loadstate.LimitMeasured, 30 * time.Minute},
+		"twice at the usual traffic": {[]float64{usual, usual}, false, loadstate.LimitMeasured, 72 * time.Hour},
+		"below the usual traffic":    {[]float64{2}, false, loadstate.LimitDegraded, 8 * time.Minute},
+		"three times at one level":   {[]float64{2, 2, 2}, false, loadstate.LimitDegraded, 32 * time.Minute},
+		"at different levels":        {[]float64{3, 1}, false, loadstate.LimitDegraded, 8 * time.Minute},
 	} {
 		r := newNICRig(4 * usual)
 		if c.stated {
 			r.tracker = *loadmodel.NewTracker(new(settings.Ballast), map[string]load.Capacity{"*": {BandwidthOut: 8e5}})
 		}
-		var l load.ObservedLimit
+		var l loadstate.ObservedLimit
 		for _, mb := range c.mb {
 			l = r.relieve(0, mb, nil)
 		}
@@ -74,7 +77,7 @@ func TestALimitIsEarnedByARelief(t *testing.T) {
 func TestAReliefThatDoesNotHelpLeavesNoLimit(t *testing.T) {
 	for name, waits := range map[string]map[int]float64{"the moved topic waits": {0: 3000}, "one that stays": {1: 3000}} {
 		r := newNICRig(20)
-		if l := r.relieve(0, 12, waits); l.Kind != load.LimitCurrent {
+		if l := r.relieve(0, 12, waits); l.Kind != loadstate.LimitCurrent {
 			t.Errorf("%s: during the experiment, the limit is %+v", name, l)
 		}
 		r.Bundles[0].Owner = loadtest.ID(2)
@@ -92,7 +95,7 @@ func TestAForgottenLimitEndsItsPresumptionsAndIsNoRecurrence(t *testing.T) {
 	first := r.relieve(0, 5, nil)
 	before := r.probed(5*time.Second, nil)
 	r.tracker.ForgetLimit(loadtest.ID(0))
-	if l := loadmodel.Of(before).ObservedLimit(1); l.Kind != load.LimitPresumed || l.From != loadtest.ID(0) {
+	if l := loadmodel.Of(before).ObservedLimit(1); l.Kind != loadstate.LimitPresumed || l.From != loadtest.ID(0) {
 		t.Errorf("in the earlier snapshot, a similar broker has the limit %+v", l)
 	}
 	if m := loadmodel.Of(r.probed(5*time.Second, nil)); m.ObservedLimit(0).Kind != "" || m.ObservedLimit(1).Kind != "" {
@@ -122,7 +125,7 @@ func TestASampleMustClearlyExceedAPresumedLimit(t *testing.T) {
 	for sampled, want := range map[float64]float64{0.9: 0.9, 1.15: 1, 1.3: 1.3} { // times the first broker's
 		r := newNICRig(20)
 		first, second := r.relieve(0, 12, nil), r.relieve(1, 12*sampled, nil)
-		if got := second.Value / first.Value; second.Kind != load.LimitMeasured || math.Abs(got-want) > 0.01 {
+		if got := second.Value / first.Value; second.Kind != loadstate.LimitMeasured || math.Abs(got-want) > 0.01 {
 			t.Errorf("at %v times the traffic, the limit is %+v, want %v times %v", sampled, second, want, first.Value)
 		}
 	}
@@ -133,7 +136,7 @@ func TestAPresumedLimitOverloadsNoBroker(t *testing.T) {
 	r.relieve(0, 12, nil)
 	r.Add("t/large", 1, 30, 1)
 	snap := r.probed(time.Minute, nil)
-	if m := loadmodel.Of(snap); m.ObservedLimit(1).Kind != load.LimitPresumed || m.Overloaded(1) ||
+	if m := loadmodel.Of(snap); m.ObservedLimit(1).Kind != loadstate.LimitPresumed || m.Overloaded(1) ||
 		!m.LacksRoom(1) || m.LacksRoom(2) {
 		t.Errorf("it is at %.2f of %+v", m.Utilization(1), m.ObservedLimit(1))
 	}
@@ -162,7 +165,7 @@ func TestALimitCountsTheBundlesThatLeftOverTheWholeSample(t *testing.T) {
 		r.probed(3*time.Minute, nil)
 		stays, other := r.Bundles[0].Name, r.Bundles[1].Name
 		last := map[string][3]float64{stays: {2e6, 2e6, 4000}, other: {22e6, 22e6, 44_000}}
-		windows := []load.SampleWindow{{Millis: 5000, Bundles: last}, {Millis: 5000, Bundles: last}}
+		windows := []loadstate.SampleWindow{{Millis: 5000, Bundles: last}, {Millis: 5000, Bundles: last}}
 		if leaves {
 			r.Bundles[1].Owner = loadtest.ID(2)
 			windows[1].Bundles = map[string][3]float64{stays: {24e6, 24e6, 48_000}}

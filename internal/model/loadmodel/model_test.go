@@ -14,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -354,7 +355,7 @@ func TestSaturatedReadingsThrottleOnlyWithAReport(t *testing.T) {
 		snap := equal(20).Snapshot()
 		b := &snap.Brokers[0]
 		b.Load.CPU.Usage, b.CPUHeard = reported, snap.Now
-		b.CPU = &load.CPUReadings{Version: 1, Windows: []load.CPUWindow{{Millis: 30_000, CPU: 790}}}
+		b.CPU = &loadstate.CPUReadings{Version: 1, Windows: []loadstate.CPUWindow{{Millis: 30_000, CPU: 790}}}
 		if s := loadmodel.NewScale(snap); !s.Saturated(0) || s.Throttles(0) != want {
 			t.Errorf("with a report of %v: saturated %v, throttles %v", reported, s.Saturated(0), s.Throttles(0))
 		}

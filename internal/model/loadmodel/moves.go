@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -118,12 +118,12 @@ func (s *step) followSplits() {
 			}
 			if part, err := event.ParseBundle(b.Name); err == nil && parent.Range.Lower <= part.Range.Lower &&
 				part.Range.Upper <= parent.Range.Upper {
-				s.setBundle(b.Name, load.BundleHistory{CPU: cost.CPU * ratio(width(part.Range), width(parent.Range))})
+				s.setBundle(b.Name, loadstate.BundleHistory{CPU: cost.CPU * ratio(width(part.Range), width(parent.Range))})
 				split = true
 			}
 		}
 		if split || at < 0 {
-			s.setBundle(name, load.BundleHistory{})
+			s.setBundle(name, loadstate.BundleHistory{})
 		}
 	}
 }

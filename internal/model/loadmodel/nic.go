@@ -4,7 +4,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // This file keeps each broker's NIC sums. The package comment explains why, and nicprice.go fits the price from them.
@@ -17,7 +17,7 @@ const (
 )
 
 // nicSums adds arithmetic to the stored form.
-type nicSums load.NICSums
+type nicSums loadstate.NICSums
 
 // nicSumsOf returns the sums of a usage and a traffic that last for some ms.
 func nicSumsOf(usage Vector, t Traffic, millis int64) nicSums {
@@ -69,7 +69,7 @@ func (n nicSums) judged(quorum float64) nicSums {
 
 // rescaleNIC follows a change of a broker's NIC speed. An estimate shows only utilization, so its sums are converted.
 // Others start again.
-func rescaleNIC(b *load.BrokerHistory, capacity Vector) {
+func rescaleNIC(b *loadstate.BrokerHistory, capacity Vector) {
 	for r := BandwidthIn; r <= BandwidthOut; r++ {
 		switch {
 		case b.Limit[r] == capacity[r]:
@@ -77,9 +77,9 @@ func rescaleNIC(b *load.BrokerHistory, capacity Vector) {
 		case b.Estimated && b.Limit[r] > 0:
 			b.NIC.Usage[r-BandwidthIn] *= capacity[r] / b.Limit[r]
 		default:
-			b.NIC = load.NICSums{}
+			b.NIC = loadstate.NICSums{}
 		}
-		b.NICOutliers = load.NICSums{}
+		b.NICOutliers = loadstate.NICSums{}
 	}
 }
 
@@ -95,7 +95,7 @@ func (s *step) sumNICs(p *prices) {
 		sums := storedSums(x, b)
 		report := nicSumsOf(x.usage, x.traffic, elapsed)
 		outliers := nicSums(b.NICOutliers).plus(report)
-		b.NICOutliers = load.NICSums{}
+		b.NICOutliers = loadstate.NICSums{}
 		switch {
 		case sums.outweighedBy(x.nic) && x.traffic.Bytes() < mismatchFactor*s.accounts()[i].measured.Bytes():
 			sums = x.nic
@@ -112,9 +112,9 @@ func (s *step) sumNICs(p *prices) {
 			sums = outliers
 			s.noteNICChange(i)
 		default:
-			b.NICOutliers = load.NICSums(outliers)
+			b.NICOutliers = loadstate.NICSums(outliers)
 		}
-		b.NIC = load.NICSums(sums)
+		b.NIC = loadstate.NICSums(sums)
 	}
 }
 
@@ -131,7 +131,7 @@ func (n nicSums) outweighedBy(report nicSums) bool {
 }
 
 // storedSums returns a broker's sums. They start from the averages, which are all that an earlier release has stored.
-func storedSums(latest report, h *load.BrokerHistory) nicSums {
+func storedSums(latest report, h *loadstate.BrokerHistory) nicSums {
 	if h.NIC.Millis > 0 {
 		return nicSums(h.NIC)
 	}

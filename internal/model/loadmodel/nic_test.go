@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // nicRig has three brokers with two bundles each, whose NICs limit them. 2 MB/s are 1% of a NIC.
@@ -85,9 +85,9 @@ func TestASampleMustBeOverloadedBeyondItsMargin(t *testing.T) {
 	for margin, want := range map[float64]float64{40e6: 1.1, 60e6: 0.45} {
 		r := newSurgeRig()
 		r.Now += 20_000
-		snap, sample := r.Snapshot(), &load.TrafficSample{Version: 1}
+		snap, sample := r.Snapshot(), &loadstate.TrafficSample{Version: 1}
 		for range 3 {
-			sample.Windows = append(sample.Windows, load.SampleWindow{Millis: 5000, Margin: margin,
+			sample.Windows = append(sample.Windows, loadstate.SampleWindow{Millis: 5000, Margin: margin,
 				Bundles: map[string][3]float64{r.Bundles[0].Name: {110e6, 110e6, 220e3}}})
 		}
 		snap.Brokers[0].Sample, snap.Brokers[0].SampleHeard = sample, r.Now
@@ -124,10 +124,10 @@ func TestNICUsageOfAnEarlierMinuteSetsNoLastingLimit(t *testing.T) {
 		}
 		b := &snap.Brokers[0]
 		b.Delay = fullLink(r.Now-10_000, 5000)
-		b.Sample = &load.TrafficSample{Windows: []load.SampleWindow{{Millis: 5000, Bundles: served}}}
+		b.Sample = &loadstate.TrafficSample{Windows: []loadstate.SampleWindow{{Millis: 5000, Bundles: served}}}
 		b.SampleHeard = r.Now
 		r.tracker.Observe(snap)
-		if h := snap.History.Brokers[b.ID].Delay; h.Limit.Kind != load.LimitCurrent || h.Episode.Tested != want {
+		if h := snap.History.Brokers[b.ID].Delay; h.Limit.Kind != loadstate.LimitCurrent || h.Episode.Tested != want {
 			t.Errorf("at %v times its traffic: %+v, want a current limit that can be verified: %v", growth, h, want)
 		}
 	}

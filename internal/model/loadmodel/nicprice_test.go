@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // restart gives the rig a new tracker that knows the write quorum.
@@ -109,14 +109,14 @@ func TestReportsOfAnOutageSetNoNICPrice(t *testing.T) {
 func TestNICPriceSurvivesAFailover(t *testing.T) {
 	for name, hasSums := range map[string]bool{"this release": true, "1.2.0": false} {
 		r := newNICRig(20).restart(2)
-		var stored load.History
+		var stored loadstate.History
 		encoded, err := json.Marshal(r.report(600, 1, 4).History)
 		if err != nil || json.Unmarshal(encoded, &stored) != nil {
 			t.Fatalf("cannot store %s: %v", encoded, err)
 		}
 		for id, b := range stored.Brokers {
 			if !hasSums {
-				b.NIC = load.NICSums{}
+				b.NIC = loadstate.NICSums{}
 				stored.Brokers[id] = b
 			}
 		}

@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -16,9 +16,10 @@ import (
 func TestOrphansBacklogMovesNothingAndEarnsNoLimit(t *testing.T) {
 	for _, c := range []struct {
 		seconds int
-		state   load.EpisodeState
+		state   loadstate.EpisodeState
 		tested  bool
-	}{{10, load.EpisodeReceiving, false}, {60, load.EpisodeShedding, false}, {180, load.EpisodeShedding, true}} {
+	}{{10, loadstate.EpisodeReceiving, false}, {60, loadstate.EpisodeShedding, false}, {180, loadstate.EpisodeShedding,
+		true}} {
 		for _, ownerKnown := range []bool{false, true} {
 			r := newNICRig(50)
 			r.Now += 5000
@@ -52,7 +53,7 @@ func TestRepeatedLossesDoNotPostponeARelief(t *testing.T) {
 		snap.Brokers[2].Stale = cluster.StaleNoAnswer.Because(plan.S("broker", owner))
 		snap.Brokers[0].Delay = fullLink(r.Now-int64(1000*seconds), 2000)
 		r.tracker.Observe(snap)
-		if h := snap.History.Brokers[snap.Brokers[0].ID].Delay; (h.Relief == load.ReliefDue) != (seconds >= 30) {
+		if h := snap.History.Brokers[snap.Brokers[0].ID].Delay; (h.Relief == loadstate.ReliefDue) != (seconds >= 30) {
 			t.Fatalf("after %ds, the relief is %q", seconds, h.Relief)
 		}
 	}

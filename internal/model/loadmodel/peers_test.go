@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // besideASurge observes a surge on broker 0, whose clients wait 20s. Broker 1 has had a delay for some ms, and a sample
@@ -22,7 +22,8 @@ func besideASurge(usual float64, d balance.Delay, age int64, mb float64) *loadmo
 		for _, i := range b.Bundles {
 			served[snap.Bundles[i].Name] = [3]float64{x * 1e6, x * 1e6, x * 2000}
 		}
-		b.Sample, b.SampleHeard = &load.TrafficSample{Windows: []load.SampleWindow{{Millis: 5000, Bundles: served}}}, r.Now
+		b.Sample, b.SampleHeard = &loadstate.TrafficSample{Windows: []loadstate.SampleWindow{{Millis: 5000,
+			Bundles: served}}}, r.Now
 	}
 	r.tracker.Observe(snap)
 	return loadmodel.Of(snap)
@@ -48,13 +49,13 @@ func TestASuspectedDestinationIsSizedByItsSample(t *testing.T) {
 // Captured from real brokers: during a relief, the clients of a destination at 45% waited 741ms. That became its limit,
 // so it shed 8 topics, and the cluster had no room left for the surge.
 func TestASurgeSetsNoLimitOnItsPeers(t *testing.T) {
-	for _, cause := range []load.Cause{load.CauseStorage, load.CauseUnknown, load.CauseNone} {
+	for _, cause := range []loadstate.Cause{loadstate.CauseStorage, loadstate.CauseUnknown, loadstate.CauseNone} {
 		for _, mb := range []float64{3, 5, 9} {
 			m := besideASurge(5, balance.Delay{State: balance.DelayWaiting, Wait: 741, Cause: cause}, 13_000, mb)
-			if got := m.ObservedLimit(1).Kind; got != load.LimitPresumed || m.Relief(1) == load.ReliefDue {
+			if got := m.ObservedLimit(1).Kind; got != loadstate.LimitPresumed || m.Relief(1) == loadstate.ReliefDue {
 				t.Errorf("%q at %v MB/s: its limit is %q, and its relief is %q", cause, mb, got, m.Relief(1))
 			}
-			if m.Relief(0) != load.ReliefDue {
+			if m.Relief(0) != loadstate.ReliefDue {
 				t.Errorf("%q at %v MB/s: the relief of the surge is %q", cause, mb, m.Relief(0))
 			}
 		}
@@ -63,7 +64,7 @@ func TestASurgeSetsNoLimitOnItsPeers(t *testing.T) {
 
 func TestAFullPeerIsRelievedBesideASurge(t *testing.T) {
 	m := besideASurge(48, fullLink(0, 741), 13_000, 48)
-	if got := m.Relief(1); got != load.ReliefDue {
+	if got := m.Relief(1); got != loadstate.ReliefDue {
 		t.Errorf("at %.2f of its NIC, its relief is %q", m.Utilization(1), got)
 	}
 }

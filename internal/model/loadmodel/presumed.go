@@ -6,8 +6,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // Brokers that report the same capacity are usually the same kind of machine. If one of them has shown less, the others
@@ -26,11 +26,11 @@ const (
 
 // presumptions returns the limits that say what a kind of machine can carry. One that is being tested at the broker's
 // usual traffic does not: its peers carry as much, and would have no room for the relief.
-func (s *step) presumptions(p *prices) []load.ObservedLimit {
-	limits := map[string]load.ObservedLimit{}
+func (s *step) presumptions(p *prices) []loadstate.ObservedLimit {
+	limits := map[string]loadstate.ObservedLimit{}
 	for i := range s.brokers {
 		h := &s.brokers[i].Delay
-		if h.Limit.Kind == load.LimitCurrent && (h.Episode.Tested || s.h.FullAt != 0) && s.exceedsUsual(p, i) {
+		if h.Limit.Kind == loadstate.LimitCurrent && (h.Episode.Tested || s.h.FullAt != 0) && s.exceedsUsual(p, i) {
 			limits[s.snap.Brokers[i].ID] = h.Limit
 		}
 	}
@@ -38,13 +38,13 @@ func (s *step) presumptions(p *prices) []load.ObservedLimit {
 }
 
 // ranked returns some limits, by broker id, together with others that name their broker, the highest first.
-func ranked(limits map[string]load.ObservedLimit, others ...load.ObservedLimit) []load.ObservedLimit {
+func ranked(limits map[string]loadstate.ObservedLimit, others ...loadstate.ObservedLimit) []loadstate.ObservedLimit {
 	all := slices.Clone(others)
 	for id, l := range limits {
 		l.From = id
 		all = append(all, l)
 	}
-	slices.SortFunc(all, func(a, b load.ObservedLimit) int {
+	slices.SortFunc(all, func(a, b loadstate.ObservedLimit) int {
 		return cmp.Or(cmp.Compare(b.Value, a.Value), cmp.Compare(b.At, a.At), cmp.Compare(a.Resource, b.Resource),
 			cmp.Compare(a.Reported, b.Reported), cmp.Compare(a.From, b.From))
 	})
@@ -68,7 +68,7 @@ func (s *step) exceedsUsual(p *prices, broker int) bool {
 
 // presumption returns the first of some limits that applies to a broker, or the zero value. Hosts get network bandwidth
 // in proportion to their CPU, so the limit of a link is scaled by that.
-func (s *step) presumption(broker int, all []load.ObservedLimit) load.ObservedLimit {
+func (s *step) presumption(broker int, all []loadstate.ObservedLimit) loadstate.ObservedLimit {
 	for _, l := range all {
 		if !s.snap.Brokers[broker].Estimated && s.latest[broker].capacity[l.Resource] != l.Reported {
 			continue
@@ -79,7 +79,7 @@ func (s *step) presumption(broker int, all []load.ObservedLimit) load.ObservedLi
 		}
 		return l
 	}
-	return load.ObservedLimit{}
+	return loadstate.ObservedLimit{}
 }
 
 // presumeLimits gives each broker without a limit of its own a presumed one, if there is any.
@@ -112,7 +112,7 @@ func (s *step) presumeLimits(p *prices) {
 func (s *step) reliefIsBlocked() bool {
 	for i := range s.brokers {
 		h := &s.brokers[i].Delay
-		due := h.Relief == load.ReliefDue || h.Relief == load.ReliefFailing
+		due := h.Relief == loadstate.ReliefDue || h.Relief == loadstate.ReliefFailing
 		if due && s.h.FullAt == 0 && s.snap.Now-max(h.Episode.Began, h.ShedAt) > reliefPatience {
 			if _, _, waiting := s.backlogOf(i); waiting != 1 {
 				return true
@@ -125,12 +125,12 @@ func (s *step) reliefIsBlocked() bool {
 // presume gives a broker a limit as a presumed one, raised so that it overloads the broker neither now nor at the most
 // that it has reported. While the broker exceeds the guess, the limit does not fall again: a capacity that followed the
 // load would keep bundles moving.
-func (s *step) presume(p *prices, broker int, l load.ObservedLimit) {
+func (s *step) presume(p *prices, broker int, l loadstate.ObservedLimit) {
 	h := &s.brokers[broker].Delay
-	l.Kind, l.Verified, l.Value = load.LimitPresumed, false, max(l.Value, s.leastLimit(l, h.Proven))
+	l.Kind, l.Verified, l.Value = loadstate.LimitPresumed, false, max(l.Value, s.leastLimit(l, h.Proven))
 	if needed := s.leastLimit(l, s.modelled(p, broker)); needed >= presumedFull*l.Value {
 		h.AtPresumed, l.Value = true, max(l.Value, needed)
-		if before := s.past.Brokers[s.snap.Brokers[broker].ID].Delay.Limit; before.Kind == load.LimitPresumed &&
+		if before := s.past.Brokers[s.snap.Brokers[broker].ID].Delay.Limit; before.Kind == loadstate.LimitPresumed &&
 			s.past.Brokers[s.snap.Brokers[broker].ID].Delay.AtPresumed {
 			l.Value = max(l.Value, before.Value)
 		}
@@ -141,7 +141,7 @@ func (s *step) presume(p *prices, broker int, l load.ObservedLimit) {
 }
 
 // leastLimit returns the lowest value of a limit at which a usage is no overload.
-func (s *step) leastLimit(l load.ObservedLimit, usage Vector) (limit float64) {
+func (s *step) leastLimit(l loadstate.ObservedLimit, usage Vector) (limit float64) {
 	w := weightsOf(s.snap, s.h.Weights)
 	for r, weight := range (Vector{w.CPU, w.BandwidthIn, w.BandwidthOut}) {
 		if (r == CPU) == (l.Resource == CPU) {
@@ -160,6 +160,6 @@ func (s *Scale) LacksRoom(broker int) bool {
 	grown, _ := delay.Grown(b)
 	guessed := x.guessedNIC && x.usage[BandwidthIn] > busy*x.capacity[BandwidthIn]
 	unmeasured := !s.sampled(broker) || b.Delay.Suspected() // a link that is filling hides demand from a sample
-	return h.AtPresumed && h.Limit.Kind == load.LimitPresumed || grown && s.someReliefIsDue() && unmeasured ||
+	return h.AtPresumed && h.Limit.Kind == loadstate.LimitPresumed || grown && s.someReliefIsDue() && unmeasured ||
 		guessed && s.Fixed[broker][BandwidthIn] > (smaller-1)*s.Cost(x.traffic)[BandwidthIn]
 }

@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 const (
@@ -40,7 +40,7 @@ func (p *prices) Cost(t Traffic) Vector {
 }
 
 // fitPrices takes each price from the median broker, so that one busy host does not change it.
-func fitPrices(reports []report, h *load.History) prices {
+func fitPrices(reports []report, h *loadstate.History) prices {
 	mean, byMessages := meanTraffic(reports), messageWeight(h)
 	p := prices{cpuPerByte: ratio(1-byMessages, mean.Bytes()), cpuPerMessage: ratio(byMessages, mean.Messages)}
 	p.nicPrice = fitNICPrice(reports, h.WriteQuorum)
@@ -82,7 +82,7 @@ func plausibleCPU(t Traffic) float64 { return maxCPUPerByte*t.Bytes() + maxCPUPe
 
 // messageWeight is the fraction of CPU cost that follows messages rather than bytes. It starts at a half and changes in
 // quarters, because a price that drifts would keep bundles moving.
-func messageWeight(h *load.History) float64 {
+func messageWeight(h *loadstate.History) float64 {
 	const prior, steps = 0.002, 4
 	return math.Round(steps*clamp((h.Covariance+prior/2)/(h.Variance+prior), 0, 1)) / steps
 }

@@ -5,8 +5,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -97,20 +97,20 @@ func (x *Machine) Room(clients Traffic, level float64) float64 {
 
 // Report is for strategies that read load reports. It writes into d what the broker would report after carrying the
 // traffic for a long time, and returns its history with matching averages.
-func (x *Machine) Report(clients Traffic, d *event.BrokerLoadData, h load.BrokerHistory) load.BrokerHistory {
+func (x *Machine) Report(clients Traffic, d *event.BrokerLoadData, h loadstate.BrokerHistory) loadstate.BrokerHistory {
 	cost, t := x.scale.Cost(clients), clients.Plus(x.other)
 	if h.BackgroundSince == 0 { // the upper view gave it to the bundles
 		h.Background = 0
 	}
-	h.State, h.MismatchSince, h.SettlingSince, h.MovedAt, h.Shed = load.Consistent, 0, 0, 0, Vector{}
+	h.State, h.MismatchSince, h.SettlingSince, h.MovedAt, h.Shed = loadstate.Consistent, 0, 0, 0, Vector{}
 	for r, u := range [Resources]*event.ResourceUsage{&d.CPU, &d.BandwidthIn, &d.BandwidthOut} {
 		if h.Usage[r] = max(0, x.base[r]+cost[r]); u.Limit > 0 {
 			h.Limit[r] = x.scale.Capacity[x.Like][r]
 			*u = event.ResourceUsage{Usage: h.Usage[r], Limit: h.Limit[r]}
 		}
 	}
-	h.Traffic, h.Attributed, h.Surplus, h.CPU = t.rates(), t.CPU, Vector{}, load.CPUHistory{}
-	h.NIC = load.NICSums(nicSumsOf(h.Usage, t, h.NIC.Millis))
+	h.Traffic, h.Attributed, h.Surplus, h.CPU = t.rates(), t.CPU, Vector{}, loadstate.CPUHistory{}
+	h.NIC = loadstate.NICSums(nicSumsOf(h.Usage, t, h.NIC.Millis))
 	d.MsgThroughputIn, d.MsgThroughputOut, d.MsgThroughputEMA = t.BytesIn, t.BytesOut, t.Bytes()
 	d.MsgRateIn = t.Messages * ratio(t.BytesIn, t.Bytes())
 	d.MsgRateOut = t.Messages - d.MsgRateIn

@@ -4,7 +4,7 @@ import (
 	"cmp"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -15,10 +15,10 @@ type Reading struct {
 	// neighbors wait for, but says nothing about any later time.
 	CatchUp         Traffic
 	Topics, Clients int64
-	Quality         load.Quality
+	Quality         loadstate.Quality
 	At              int64 // Unix ms when the statistics behind it were measured; 0 if there are none
 
-	sent float64 // as in load.Reading
+	sent float64 // as in loadstate.Reading
 }
 
 // Readings looks up the accepted load of the bundles of a snapshot.
@@ -69,11 +69,11 @@ func (r Readings) Of(bundle int) Reading {
 }
 
 // adjustedReading is readingOf with any surge, and with the bundle's own CPU.
-func adjustedReading(b *balance.Bundle, h *load.History) Reading {
+func adjustedReading(b *balance.Bundle, h *loadstate.History) Reading {
 	r := readingOf(b, h)
 	if surge, ok := h.Surges[b.Name]; ok {
-		r.Traffic, r.Quality, r.At = trafficFrom(surge.Traffic), load.Sampled, surge.At
-		if h.Brokers[b.Owner].Delay.Relief == load.ReliefDue && surge.At > b.OwnerSince {
+		r.Traffic, r.Quality, r.At = trafficFrom(surge.Traffic), loadstate.Sampled, surge.At
+		if h.Brokers[b.Owner].Delay.Relief == loadstate.ReliefDue && surge.At > b.OwnerSince {
 			r.CatchUp = trafficFrom(surge.Served).Minus(r.Traffic)
 		}
 	}
@@ -82,7 +82,7 @@ func adjustedReading(b *balance.Bundle, h *load.History) Reading {
 }
 
 // readingOf returns a bundle's accepted traffic. An entry of the history lapses when the bundle gets other statistics.
-func readingOf(b *balance.Bundle, h *load.History) Reading {
+func readingOf(b *balance.Bundle, h *loadstate.History) Reading {
 	if x, ok := h.Readings[b.Name]; ok && x.Replaces == statisticsID(b) {
 		return Reading{Traffic: trafficFrom(x.Traffic), Topics: x.Topics, Clients: x.Clients, Quality: x.Quality, At: x.At,
 			sent: x.Sent}
@@ -96,11 +96,11 @@ func plainReading(b *balance.Bundle, now int64) Reading {
 		Clients: max(int64(b.Stats.ProducerCount)+int64(b.Stats.ConsumerCount), 0)}
 	switch {
 	case !b.Known:
-		return Reading{Quality: load.Estimated}
+		return Reading{Quality: loadstate.Estimated}
 	case !ok:
-		r.Quality, r.At = load.Rejected, 0
+		r.Quality, r.At = loadstate.Rejected, 0
 	case b.MeasuredAt > 0 && b.MeasuredAt < b.OwnerSince:
-		r.Quality = load.CarriedOver
+		r.Quality = loadstate.CarriedOver
 	}
 	return r
 }
@@ -134,12 +134,12 @@ func (s *step) acceptBundles() {
 			continue
 		}
 		if s.h.Readings == nil {
-			s.h.Readings = map[string]load.Reading{}
+			s.h.Readings = map[string]loadstate.Reading{}
 		}
 		if r.At == 0 {
 			unmeasured = append(unmeasured, i)
 		}
-		s.h.Readings[b.Name] = load.Reading{Traffic: r.Traffic.rates(), Topics: r.Topics, Clients: r.Clients,
+		s.h.Readings[b.Name] = loadstate.Reading{Traffic: r.Traffic.rates(), Topics: r.Topics, Clients: r.Clients,
 			Quality: r.Quality, At: r.At, Replaces: statisticsID(b), Sent: r.sent}
 	}
 	s.estimate(unmeasured)
@@ -149,14 +149,14 @@ func (s *step) acceptBundles() {
 func (s *step) accept(bundle int) (r Reading, plain bool) {
 	b, was := &s.snap.Bundles[bundle], s.earlier(bundle)
 	now, owner := plainReading(b, s.snap.Now), s.snap.BrokerIndex(b.Owner)
-	last, entry, replaced := Reading{Quality: load.Estimated}, load.Reading{}, false
+	last, entry, replaced := Reading{Quality: loadstate.Estimated}, loadstate.Reading{}, false
 	if was != nil {
 		last = readingOf(was, s.past)
 		entry, replaced = s.past.Readings[b.Name]
 	}
-	instead := func(q load.Quality) Reading {
-		if last.Quality = q; last.At == 0 && q == load.CarriedOver {
-			last.Quality = load.Estimated
+	instead := func(q loadstate.Quality) Reading {
+		if last.Quality = q; last.At == 0 && q == loadstate.CarriedOver {
+			last.Quality = loadstate.Estimated
 		}
 		return last
 	}
@@ -165,29 +165,29 @@ func (s *step) accept(bundle int) (r Reading, plain bool) {
 	case owner < 0 && last.At == 0, repeated && !replaced:
 		return r, true
 	case !b.Known || owner >= 0 && blank(b) && s.omitted(b, owner, last):
-		return instead(load.CarriedOver), false
+		return instead(loadstate.CarriedOver), false
 	case now.At == 0:
-		return instead(load.Rejected), false
+		return instead(loadstate.Rejected), false
 	case owner >= 0 && s.keepsDemand(owner, last, now):
 		covered := min(Interval(s.snap.Settings), now.At-max(cmp.Or(was.MeasuredAt, s.before.Now), b.OwnerSince))
 		last.sent += now.Traffic.BytesIn * float64(max(covered, 0)) / 1000
 		if (s.showsGrowth(b, owner) || s.exceedsDue(b.Name, last)) && now.Traffic.BytesIn > last.Traffic.BytesIn {
 			last.Traffic, last.At, last.sent = demandAt(now.Traffic, last), now.At, 0
 		}
-		return instead(load.CarriedOver), false
-	case now.Quality == load.CarriedOver && replaced && (repeated || entry.Quality == load.Rejected):
+		return instead(loadstate.CarriedOver), false
+	case now.Quality == loadstate.CarriedOver && replaced && (repeated || entry.Quality == loadstate.Rejected):
 		// The statistics are the previous owner's, and so is the verdict on them.
 		return last, false
-	case owner < 0 || now.Quality == load.CarriedOver:
+	case owner < 0 || now.Quality == loadstate.CarriedOver:
 		return r, true
-	case s.brokers[owner].State == load.Contradictory && !s.agrees(owner) || s.brokers[owner].InvalidAt != 0:
+	case s.brokers[owner].State == loadstate.Contradictory && !s.agrees(owner) || s.brokers[owner].InvalidAt != 0:
 		since, sum := s.brokers[owner].MismatchSince, s.tallies[owner].sum
 		lasting := s.snap.Now-since >= SettlingTime(s.snap.Settings) && s.brokers[owner].MovedAt == 0
 		if since != 0 && sum >= 1 && (last.At == 0 || lasting) {
-			now.Traffic, now.Quality = now.Traffic.Times(s.latest[owner].traffic.Bytes()/sum), load.Estimated
+			now.Traffic, now.Quality = now.Traffic.Times(s.latest[owner].traffic.Bytes()/sum), loadstate.Estimated
 			return now, false
 		}
-		return instead(load.Rejected), false
+		return instead(loadstate.Rejected), false
 	}
 	return r, true
 }
@@ -234,12 +234,12 @@ func (s *step) estimate(bundles []int) {
 			renew = append(renew, i)
 		}
 	}
-	kept, renewed := make([]load.Reading, len(renew)), map[string]int64{}
+	kept, renewed := make([]loadstate.Reading, len(renew)), map[string]int64{}
 	for k, i := range renew {
 		renewed[snap.Bundles[i].Owner]++
 		kept[k] = s.h.Readings[snap.Bundles[i].Name]
 		kept[k].Topics = max(snap.Bundles[i].Stats.Topics, 0)
-		s.h.Readings[snap.Bundles[i].Name] = load.Reading{Quality: load.Estimated, Replaces: kept[k].Replaces}
+		s.h.Readings[snap.Bundles[i].Name] = loadstate.Reading{Quality: loadstate.Estimated, Replaces: kept[k].Replaces}
 	}
 	accounts := book(&snap, s.latest, ReadingsOf(&snap))
 	for k, i := range renew {

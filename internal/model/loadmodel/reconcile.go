@@ -8,12 +8,13 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // Reconcile judges the load data of an indexed snapshot, and returns the History to give it: the accepted traffic of
 // every bundle, the state of every broker, and what traffic and bundles cost. before is the previous snapshot with its
 // History, or nil. Every decision and display reads this result instead of judging reports itself.
-func Reconcile(before, snap *balance.Snapshot) *load.History {
+func Reconcile(before, snap *balance.Snapshot) *loadstate.History {
 	return reconcile(before, snap, options{halfLife: defaultHalfLife})
 }
 
@@ -64,9 +65,9 @@ type step struct {
 	options
 
 	snap, before *balance.Snapshot
-	past         *load.History
+	past         *loadstate.History
 	first        bool // nothing is known from before, and nothing can wait for a later snapshot
-	h            *load.History
+	h            *loadstate.History
 	ownsBundles  bool        // h.Bundles is a copy
 	lagging      func() bool // StatisticsLag, computed once
 
@@ -76,7 +77,7 @@ type step struct {
 
 	// By broker.
 	latest  []report
-	brokers []load.BrokerHistory
+	brokers []loadstate.BrokerHistory
 	tallies []tally
 	booked  []account // see accounts
 
@@ -85,17 +86,17 @@ type step struct {
 	sampled []bool // a traffic sample has just adjusted its bundles
 }
 
-func reconcile(before, snap *balance.Snapshot, o options) *load.History {
+func reconcile(before, snap *balance.Snapshot, o options) *loadstate.History {
 	if before == nil {
 		before = new(balance.Snapshot)
 	}
 	n := len(snap.Brokers)
 	s := &step{snap: snap, before: before, past: before.History, latest: reportsOf(snap), options: o,
-		brokers: make([]load.BrokerHistory, n), tallies: make([]tally, n), cpu: make([]cpuState, n),
+		brokers: make([]loadstate.BrokerHistory, n), tallies: make([]tally, n), cpu: make([]cpuState, n),
 		restart: make([]bool, n), sampled: make([]bool, n), relieved: map[string]string{},
 		demands: map[string]Traffic{}}
 	if s.first = s.past == nil || len(s.past.Brokers) == 0; s.first {
-		s.past = &load.History{At: snap.Now - time.Minute.Milliseconds()}
+		s.past = &loadstate.History{At: snap.Now - time.Minute.Milliseconds()}
 	}
 	s.lagging = sync.OnceValue(func() bool { return StatisticsLag(snap) })
 	h := *s.past
@@ -121,7 +122,7 @@ func reconcile(before, snap *balance.Snapshot, o options) *load.History {
 	s.reprice(&p)
 	s.anchor()
 	s.findSurplus()
-	h.Brokers = make(map[string]load.BrokerHistory, n)
+	h.Brokers = make(map[string]loadstate.BrokerHistory, n)
 	for i, b := range s.brokers {
 		// A failing broker can be too slow to give a first report.
 		if _, seen := s.past.Brokers[snap.Brokers[i].ID]; seen || s.latest[i].ok || b.Delay.FailingAt != 0 {
@@ -132,7 +133,7 @@ func reconcile(before, snap *balance.Snapshot, o options) *load.History {
 }
 
 // setBundle records what a bundle costs. Without CPU it is forgotten.
-func (s *step) setBundle(name string, b load.BundleHistory) {
+func (s *step) setBundle(name string, b loadstate.BundleHistory) {
 	if !s.ownsBundles {
 		s.h.Bundles, s.ownsBundles = maps.Collect(maps.All(s.h.Bundles)), true
 	}

@@ -10,9 +10,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -58,8 +58,8 @@ type dialogue struct {
 	last     *balance.Snapshot
 
 	readings bool
-	windows  [3][]load.CPUWindow // by broker
-	process  [3]float64          // its CPU since the last observation
+	windows  [3][]loadstate.CPUWindow // by broker
+	process  [3]float64               // its CPU since the last observation
 }
 
 // read adds the windows of 5s since the last observation.
@@ -67,9 +67,9 @@ func (w *dialogue) read(snap *balance.Snapshot) {
 	for i := range snap.Brokers {
 		b := &snap.Brokers[i]
 		for at := w.Now; w.last != nil && at > w.last.Now; at -= 5000 {
-			w.windows[i] = append(w.windows[i], load.CPUWindow{Millis: 5000, CPU: w.process[i]})
+			w.windows[i] = append(w.windows[i], loadstate.CPUWindow{Millis: 5000, CPU: w.process[i]})
 		}
-		b.CPU, b.CPUHeard = &load.CPUReadings{Version: 1, Windows: w.windows[i][max(0, len(w.windows[i])-24):]}, w.Now
+		b.CPU, b.CPUHeard = &loadstate.CPUReadings{Version: 1, Windows: w.windows[i][max(0, len(w.windows[i])-24):]}, w.Now
 		w.process[i] = b.Load.CPU.Usage - w.Background[i]
 	}
 }
@@ -148,7 +148,7 @@ func describe(snap *balance.Snapshot) string {
 		if o := m.Observed(i); o.Source == loadmodel.FromProcess {
 			fmt.Fprintf(&out, " (measured: %.0f%%)", 100*o.Utilization)
 		}
-		if state := m.State[i]; state != load.Consistent {
+		if state := m.State[i]; state != loadstate.Consistent {
 			fmt.Fprintf(&out, " %s", state)
 		}
 		if host := m.Background[i] / 8; host > 0 {
@@ -158,8 +158,9 @@ func describe(snap *balance.Snapshot) string {
 	}
 	for i, b := range snap.Bundles {
 		r := readings.Of(i)
-		if r.Quality != load.Measured {
-			quality := [...]string{load.CarriedOver: "carried over", load.Estimated: "estimated", load.Rejected: "rejected"}
+		if r.Quality != loadstate.Measured {
+			quality := [...]string{loadstate.CarriedOver: "carried over", loadstate.Estimated: "estimated",
+				loadstate.Rejected: "rejected"}
 			fmt.Fprintf(&out, "bundle %d: %.0f MB/s, %s\n", i, r.Traffic.Bytes()/1e6, quality[r.Quality])
 		}
 		if cpu := r.Traffic.CPU / 8; math.Abs(cpu) >= 0.5 {

@@ -7,20 +7,20 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 func TestABrokerThatLacksCPUIsFullBeforeTheMeanOfItsReadings(t *testing.T) {
 	r := newNICRig(20)
-	calm := load.CPUWindow{Millis: 5000, CPU: r.Snapshot().Brokers[0].Load.CPU.Usage}
+	calm := loadstate.CPUWindow{Millis: 5000, CPU: r.Snapshot().Brokers[0].Load.CPU.Usage}
 	m := loadmodel.Of(r.waits(0, 3000, map[int]float64{0: 6, 1: 6}, func(b *balance.Broker) {
-		b.Delay.Cause, b.Delay.Evidence, b.Delay.Since = load.CauseCPU, load.EvidenceStall, r.Now-5000
-		windows := append(slices.Repeat([]load.CPUWindow{calm}, 30), load.CPUWindow{Millis: 5000, CPU: 6000})
-		b.CPU, b.CPUHeard = &load.CPUReadings{Version: 1, Windows: windows}, r.Now
+		b.Delay.Cause, b.Delay.Evidence, b.Delay.Since = loadstate.CauseCPU, loadstate.EvidenceStall, r.Now-5000
+		windows := append(slices.Repeat([]loadstate.CPUWindow{calm}, 30), loadstate.CPUWindow{Millis: 5000, CPU: 6000})
+		b.CPU, b.CPUHeard = &loadstate.CPUReadings{Version: 1, Windows: windows}, r.Now
 	}))
-	if got := m.Utilization(0); m.Relief(0) != load.ReliefDue || math.Abs(got-1) > 0.01 {
+	if got := m.Utilization(0); m.Relief(0) != loadstate.ReliefDue || math.Abs(got-1) > 0.01 {
 		t.Errorf("its relief is %q at %.2f of %+v, want it due at 1", m.Relief(0), got, m.ObservedLimit(0))
 	}
 }
@@ -42,9 +42,9 @@ func TestACatchUpCorrectsALimitThatIsTooLow(t *testing.T) {
 }
 
 func TestAWaitDoesNotFollowItsBundleToAFullBroker(t *testing.T) {
-	for ownWait, want := range map[float64]load.Relief{0: load.ReliefFollows, 5000: load.ReliefDue} {
+	for ownWait, want := range map[float64]loadstate.Relief{0: loadstate.ReliefFollows, 5000: loadstate.ReliefDue} {
 		r := newNICRig(20)
-		unprobed := func(b *balance.Broker) { b.Delay.Evidence = load.EvidenceApplications }
+		unprobed := func(b *balance.Broker) { b.Delay.Evidence = loadstate.EvidenceApplications }
 		r.waits(0, 2000, map[int]float64{0: 12, 1: 12}, unprobed)
 		r.Bundles[0].Owner = loadtest.ID(2)
 		var snap *balance.Snapshot
@@ -53,7 +53,7 @@ func TestAWaitDoesNotFollowItsBundleToAFullBroker(t *testing.T) {
 			snap = r.Snapshot()
 			snap.Brokers[0].Delay = fullLink(r.Now-60_000, 2000)
 			unprobed(&snap.Brokers[0])
-			snap.Brokers[2].Waits = []load.TopicWait{{Bundle: r.Bundles[0].Name, At: r.Now, Delivery: 5000},
+			snap.Brokers[2].Waits = []loadstate.TopicWait{{Bundle: r.Bundles[0].Name, At: r.Now, Delivery: 5000},
 				{Bundle: r.Bundles[4].Name, At: r.Now, Delivery: ownWait}}
 			r.tracker.Observe(snap)
 		}

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 func TestADelayWithAnotherCauseKeepsThePrice(t *testing.T) {
@@ -36,7 +36,7 @@ func TestADelayWithAnotherCauseKeepsThePrice(t *testing.T) {
 		snap, rates := next(), [3]float64{c.growth * c.in, c.growth * c.out, 25_000}
 		b := &snap.Brokers[0]
 		b.Delay = fullLink(r.Now-10_000, 3000)
-		b.Sample, b.SampleHeard = &load.TrafficSample{Windows: []load.SampleWindow{{Millis: 5000,
+		b.Sample, b.SampleHeard = &loadstate.TrafficSample{Windows: []loadstate.SampleWindow{{Millis: 5000,
 			Bundles: map[string][3]float64{r.Bundles[0].Name: rates, r.Bundles[1].Name: rates}}}}, r.Now
 		if c.cpuIsFull {
 			b.Load.CPU.Usage = b.Load.CPU.Limit

@@ -4,7 +4,7 @@ import (
 	"math"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -80,7 +80,7 @@ func (s *report) inferBandwidth(nic float64) {
 
 // averaged returns a report with the history's averages in place of the latest values, and without the CPU that is
 // attributed to bundles or to the host, or that readings refute. quorum is History.WriteQuorum.
-func averaged(s report, h *load.BrokerHistory, quorum float64) report {
+func averaged(s report, h *loadstate.BrokerHistory, quorum float64) report {
 	s.usage, s.traffic, s.nic = h.Usage, averageTraffic(*h), storedSums(s, h)
 	if !s.guessedNIC { // or its capacity is expressed in the same guess
 		s.nic = s.nic.judged(quorum)
@@ -91,7 +91,7 @@ func averaged(s report, h *load.BrokerHistory, quorum float64) report {
 }
 
 // fixedUsage is the usage of a broker that no bundle accounts for, given its averaged report.
-func fixedUsage(p *prices, average report, latest *report, h *load.BrokerHistory) (fixed Vector) {
+func fixedUsage(p *prices, average report, latest *report, h *loadstate.BrokerHistory) (fixed Vector) {
 	usage, cost, now := average.nic.usage(), p.Cost(average.nic.traffic()), p.Cost(latest.traffic)
 	usage[CPU], cost[CPU] = average.usage[CPU], p.Cost(average.traffic)[CPU]
 	for r := range fixed {
@@ -116,7 +116,7 @@ func residual(usage, cost, costNow float64) float64 {
 }
 
 // averageTraffic is the traffic that a broker's averaged usage belongs to. It lags moves as that usage does.
-func averageTraffic(h load.BrokerHistory) Traffic { return trafficFrom(h.Traffic) }
+func averageTraffic(h loadstate.BrokerHistory) Traffic { return trafficFrom(h.Traffic) }
 
 func meanTraffic(reports []report) Traffic {
 	sum, n := Traffic{}, 0.0

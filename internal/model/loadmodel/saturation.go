@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"math"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // mostUnsampled is the fraction of a broker's traffic that a sample can lack, and still test its limit.
@@ -13,7 +13,7 @@ const mostUnsampled = 1.0 / 3
 
 // finding is the capacity that a delayed broker shows by what it serves.
 type finding struct {
-	load.ObservedLimit
+	loadstate.ObservedLimit
 	sampled    bool // or else statistics stand in, which can include demand
 	complete   bool // the sample has most of the traffic
 	filled     bool // the sampled traffic alone fills the NIC that the broker reports
@@ -21,13 +21,13 @@ type finding struct {
 }
 
 // exceeds reports whether a complete sample shows clearly more than a limit.
-func (f finding) exceeds(l load.ObservedLimit) bool {
+func (f finding) exceeds(l loadstate.ObservedLimit) bool {
 	return f.complete && l.Value > 0 && l.Resource == f.Resource && l.Value < clearly*f.Value
 }
 
 // limitAt returns the limit that a delayed broker shows by serving some bundles' traffic, and the others' statistics.
 // It is one of the resource that causes the delay, unless that has no weight.
-func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause load.Cause) finding {
+func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause loadstate.Cause) finding {
 	w, h := weightsOf(s.snap, s.h.Weights), &s.brokers[broker]
 	usage, total, unsampled, unwritten := s.modelled(p, broker), Traffic{}, 0.0, 0.0
 	byQuorum := 0.0 // the outbound kbit/s of the total, if the write quorum prices it
@@ -54,7 +54,7 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause l
 	}
 	reported, now, r := s.latest[broker].capacity, s.snap.Now, CPU
 	switch {
-	case cause == load.CauseCPU && w.CPU > 0 && reported[CPU] > 0:
+	case cause == loadstate.CauseCPU && w.CPU > 0 && reported[CPU] > 0:
 		usage[CPU] = max(usage[CPU], s.cpuInDelay(broker))
 	case w.BandwidthOut > 0 && (w.BandwidthIn == 0 || usage[BandwidthOut] >= usage[BandwidthIn]):
 		r = BandwidthOut
@@ -66,16 +66,17 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause l
 	if known := s.knownLimit(broker); known.Resource == r && refuted*known.Value > usage[r] {
 		usage[r] = min(usage[r], known.Value)
 	}
-	f := finding{sampled: len(served) > 0, ObservedLimit: load.ObservedLimit{Kind: load.LimitCurrent, Resource: r,
-		Value: math.Max(1, math.Round(usage[r])), Reported: reported[r], At: now, Until: now + unverifiedLife.Milliseconds()}}
+	f := finding{sampled: len(served) > 0, ObservedLimit: loadstate.ObservedLimit{Kind: loadstate.LimitCurrent,
+		Resource: r, Value: math.Max(1, math.Round(usage[r])), Reported: reported[r], At: now,
+		Until: now + unverifiedLife.Milliseconds()}}
 	full := func(r int, used float64) bool { return reported[r] > 0 && used >= clearly*reported[r] }
 	// A lasting limit must not rest on a fitted price that is too low, so the write quorum has to agree.
 	f.filled = r != CPU && full(BandwidthOut, byQuorum)
 	f.complete = f.sampled && unsampled <= mostUnsampled*total.Bytes() && !s.hasUnseenClients(broker)
 	before := h.Delay.Limit // a link that is failing or recovering has no limit to test
-	steady := before.Kind != load.LimitCurrent || before.Resource != r ||
+	steady := before.Kind != loadstate.LimitCurrent || before.Resource != r ||
 		max(before.Value, f.Value) < refuted*min(before.Value, f.Value)
-	f.overstated = cause == load.CauseLink && f.complete && steady && !f.filled && !full(r, usage[r]) &&
+	f.overstated = cause == loadstate.CauseLink && f.complete && steady && !f.filled && !full(r, usage[r]) &&
 		!s.cpuIsFull(broker) && !full(CPU, s.latest[broker].usage[CPU])
 	return f
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -31,11 +32,11 @@ type Scale struct {
 	Threshold  float64   // utilization above which a broker is overloaded; +Inf without settings
 	Measured   bool      // some broker reports a resource that counts; if not, utilization means nothing
 
-	State []load.Consistency
+	State []loadstate.Consistency
 
 	snap    *balance.Snapshot
 	latest  []report
-	cpu     []load.CPUHistory
+	cpu     []loadstate.CPUHistory
 	weights load.Weights
 
 	reportedCPU []float64 // latest has the readings instead, if there are any
@@ -51,8 +52,8 @@ func NewScale(snap *balance.Snapshot) *Scale {
 	s := &Scale{snap: snap, latest: reportsOf(snap), weights: weightsOf(snap, h.Weights),
 		Threshold: overloadThreshold(snap), Capacity: make([]Vector, n), Fixed: make([]Vector, n),
 		Background: make([]float64, n), memory: make([]float64, n),
-		State: make([]load.Consistency, n), cpu: make([]load.CPUHistory, n), reportedCPU: make([]float64, n)}
-	average, pasts := make([]report, n), make([]load.BrokerHistory, n)
+		State: make([]loadstate.Consistency, n), cpu: make([]loadstate.CPUHistory, n), reportedCPU: make([]float64, n)}
+	average, pasts := make([]report, n), make([]loadstate.BrokerHistory, n)
 	for i := range average {
 		past, seen := h.Brokers[snap.Brokers[i].ID]
 		if average[i] = s.latest[i]; seen && average[i].ok {
@@ -162,7 +163,7 @@ func (s *Scale) saturatedAt(broker int, usage Vector) bool {
 			return true
 		}
 	}
-	return s.snap.History.Brokers[s.snap.Brokers[broker].ID].Capped || s.Relief(broker) == load.ReliefDue
+	return s.snap.History.Brokers[s.snap.Brokers[broker].ID].Capped || s.Relief(broker) == loadstate.ReliefDue
 }
 
 // LoadAt returns a broker's load with the given client traffic, as a fraction of its capacity.

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // servedInDelay is servedSince for the time of delayedSince.
@@ -19,7 +19,7 @@ func (s *step) delayedSince(broker int) int64 {
 }
 
 // windowsSince returns the windows of a broker's current sample since a time in Unix ms, and their duration in ms.
-func (s *step) windowsSince(broker int, since int64) (windows []load.SampleWindow, span int64) {
+func (s *step) windowsSince(broker int, since int64) (windows []loadstate.SampleWindow, span int64) {
 	b := &s.snap.Brokers[broker]
 	if b.Sample == nil || s.snap.Now-b.SampleHeard > ReportDelay {
 		return nil, 0

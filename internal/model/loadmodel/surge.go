@@ -4,8 +4,8 @@ import (
 	"maps"
 	"math"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // Statistics show a surge up to an interval late, averaged with the time before it. A traffic sample adjusts them until
@@ -35,7 +35,7 @@ func (s *step) followSamples(p *prices) {
 	for _, i := range heard {
 		s.applySample(p, i)
 	}
-	if !maps.EqualFunc(s.h.Surges, s.past.Surges, func(x, y load.Surge) bool { return x.At == y.At }) {
+	if !maps.EqualFunc(s.h.Surges, s.past.Surges, func(x, y loadstate.Surge) bool { return x.At == y.At }) {
 		s.h.Revision = s.past.Revision + 1
 	}
 	if len(s.h.Surges) == 0 {
@@ -44,7 +44,7 @@ func (s *step) followSamples(p *prices) {
 }
 
 // outdated reports whether a bundle's statistics have caught up with a sample, or should have.
-func (s *step) outdated(name string, x load.Surge) bool {
+func (s *step) outdated(name string, x loadstate.Surge) bool {
 	i, set := s.snap.BundleIndex(name), s.snap.Settings
 	if i < 0 || s.snap.Now-x.At > 2*UsageInterval(set)+SettlingTime(set) {
 		return true
@@ -60,7 +60,7 @@ func (s *step) lowerSurges(p *prices) {
 	for name, x := range s.h.Surges {
 		b := &s.snap.Bundles[s.snap.BundleIndex(name)]
 		now, usual, owner := plainReading(b, s.snap.Now), readingOf(b, s.h), s.snap.BrokerIndex(b.Owner)
-		if !x.Delayed || now.At <= x.At || now.At-Interval(s.snap.Settings) < x.Since || now.Quality != load.Measured ||
+		if !x.Delayed || now.At <= x.At || now.At-Interval(s.snap.Settings) < x.Since || now.Quality != loadstate.Measured ||
 			owner < 0 || s.snap.Brokers[owner].Delay.Confirmed() {
 			continue
 		}
@@ -78,7 +78,8 @@ func (s *step) lowerSurges(p *prices) {
 func (s *step) applySample(p *prices, broker int) {
 	b, h := &s.snap.Brokers[broker], &s.brokers[broker]
 	x := s.summarize(b.ID, b.Sample)
-	if x.span < SurgeTime(s.snap.Settings) || s.snap.Now-b.SampleHeard > ReportDelay || h.State == load.Contradictory ||
+	if x.span < SurgeTime(s.snap.Settings) || s.snap.Now-b.SampleHeard > ReportDelay ||
+		h.State == loadstate.Contradictory ||
 		s.sampleCoversCatchUp(broker, b.SampleHeard-x.span) {
 		return
 	}
@@ -90,7 +91,7 @@ func (s *step) applySample(p *prices, broker int) {
 			reported, sampled = reported.Plus(readingOf(bundle, s.h).Traffic), sampled.Plus(t)
 			accepted = accepted.Plus(adjustedReading(bundle, s.h).Traffic)
 			_, adjusted := kept[bundle.Name]
-			corrects, s.h.Surges[bundle.Name] = corrects || adjusted, load.Surge{Traffic: t.rates(),
+			corrects, s.h.Surges[bundle.Name] = corrects || adjusted, loadstate.Surge{Traffic: t.rates(),
 				Since: b.SampleHeard - x.span, At: b.SampleHeard, Cost: p.Cost(t)[CPU] + s.h.Bundles[bundle.Name].CPU}
 		}
 	}
@@ -127,7 +128,7 @@ type summary struct {
 }
 
 // summarize leaves out the bundles that moved during the sample, or have no statistics.
-func (s *step) summarize(broker string, sample *load.TrafficSample) (x summary) {
+func (s *step) summarize(broker string, sample *loadstate.TrafficSample) (x summary) {
 	if len(sample.Windows) < 2 {
 		return x
 	}
@@ -168,4 +169,4 @@ func (s *step) summarize(broker string, sample *load.TrafficSample) (x summary) 
 }
 
 // Surging reports whether samples adjust the traffic of any bundle. Its history may be nil.
-func Surging(h *load.History) bool { return h != nil && len(h.Surges) > 0 }
+func Surging(h *loadstate.History) bool { return h != nil && len(h.Surges) > 0 }

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // surgeRig has three brokers of 8 cores at 45%, each with one bundle of 90 MB/s.
@@ -32,17 +32,17 @@ func (r *surgeRig) observe(seconds int64, cpu float64, mb ...float64) *balance.S
 	r.Now += 1000 * seconds
 	snap := r.Snapshot()
 	if len(mb) > 0 {
-		sample := &load.TrafficSample{Version: 1, CPUBefore: 360}
+		sample := &loadstate.TrafficSample{Version: 1, CPUBefore: 360}
 		for _, x := range mb {
-			sample.Windows = append(sample.Windows, load.SampleWindow{Millis: 5000, CPU: cpu,
+			sample.Windows = append(sample.Windows, loadstate.SampleWindow{Millis: 5000, CPU: cpu,
 				Bundles: map[string][3]float64{r.Bundles[0].Name: {x * 5e5, x * 5e5, x * 1000}}})
 		}
 		snap.Brokers[0].Sample, snap.Brokers[0].SampleHeard = sample, r.Now
 	}
 	if b := &snap.Brokers[0]; cpu > 0 {
-		b.CPU, b.CPUHeard = &load.CPUReadings{Version: 1, Windows: slices.Concat(
-			slices.Repeat([]load.CPUWindow{{Millis: 10_000, CPU: 360}}, 10),
-			slices.Repeat([]load.CPUWindow{{Millis: 5000, CPU: cpu}}, len(mb)))}, r.Now
+		b.CPU, b.CPUHeard = &loadstate.CPUReadings{Version: 1, Windows: slices.Concat(
+			slices.Repeat([]loadstate.CPUWindow{{Millis: 10_000, CPU: 360}}, 10),
+			slices.Repeat([]loadstate.CPUWindow{{Millis: 5000, CPU: cpu}}, len(mb)))}, r.Now
 	}
 	r.tracker.Observe(snap)
 	return snap
@@ -123,7 +123,7 @@ func TestAPartialFirstMeasurementIsCorrected(t *testing.T) {
 
 func TestASampleLastsUntilStatisticsCoverIt(t *testing.T) {
 	r := newSurgeRig()
-	expect := func(when string, snap *balance.Snapshot, mb float64, quality load.Quality) {
+	expect := func(when string, snap *balance.Snapshot, mb float64, quality loadstate.Quality) {
 		t.Helper()
 		if x := loadmodel.ReadingsOf(snap).Of(0); math.Abs(x.Traffic.Bytes()-mb*1e6) > 1 || x.Quality != quality {
 			t.Errorf("%s: %.0f MB/s of quality %d, want %.0f of %d", when, x.Traffic.Bytes()/1e6, x.Quality, mb, quality)
@@ -135,17 +135,17 @@ func TestASampleLastsUntilStatisticsCoverIt(t *testing.T) {
 		b.Stats.MsgRateIn, b.Stats.MsgRateOut = mb*500, mb*500
 		return r.observe(seconds, 0)
 	}
-	expect("sampled", r.observe(40, 0, 220, 220, 220), 220, load.Sampled)
-	expect("corrected", r.observe(5, 0, 220, 150, 150), 150, load.Sampled)
-	expect("after an update that mixes in the time before", update(15, 130), 150, load.Sampled)
+	expect("sampled", r.observe(40, 0, 220, 220, 220), 220, loadstate.Sampled)
+	expect("corrected", r.observe(5, 0, 220, 150, 150), 150, loadstate.Sampled)
+	expect("after an update that mixes in the time before", update(15, 130), 150, loadstate.Sampled)
 
 	var command loadmodel.Tracker
 	command.Adopt(r.observe(5, 0).History)
 	snap := r.Snapshot()
 	command.Observe(snap)
-	expect("in a process that adopts the history", snap, 150, load.Sampled)
+	expect("in a process that adopts the history", snap, 150, loadstate.Sampled)
 
-	expect("after the next update", update(55, 100), 100, load.Measured)
+	expect("after the next update", update(55, 100), 100, loadstate.Measured)
 	if surges := r.observe(5, 0).History.Surges; surges != nil {
 		t.Errorf("left over: %+v", surges)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -74,7 +75,7 @@ func (t *Tracker) NoteOutage(at int64) {
 }
 
 // Adopt continues from the history of another process, such as the leader, in place of the tracker's own.
-func (t *Tracker) Adopt(h *load.History) {
+func (t *Tracker) Adopt(h *loadstate.History) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var before balance.Snapshot

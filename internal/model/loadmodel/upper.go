@@ -3,8 +3,8 @@ package loadmodel
 import (
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -33,7 +33,7 @@ func (s *Scale) HostIsBusy(broker int) bool {
 func (s *Scale) Understated(broker int) bool {
 	b := &s.snap.Brokers[broker]
 	h := s.snap.History.Brokers[b.ID]
-	return h.Throttled || h.Delay.Limit.Kind == load.LimitCurrent ||
+	return h.Throttled || h.Delay.Limit.Kind == loadstate.LimitCurrent ||
 		h.CatchUp.Until > s.snap.Now && b.Delay.Wait >= delay.Noticeable
 }
 

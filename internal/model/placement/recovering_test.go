@@ -3,17 +3,18 @@ package placement_test
 import (
 	"testing"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
 func TestABrokerReceivesNothingJustAfterAStall(t *testing.T) {
-	for evidence, want := range map[load.Evidence]string{load.EvidenceStall: "BROKER_RECOVERING", load.EvidenceQueue: ""} {
+	for evidence, want := range map[loadstate.Evidence]string{loadstate.EvidenceStall: "BROKER_RECOVERING",
+		loadstate.EvidenceQueue: ""} {
 		snap := loadmodel.Reconciled(loadtest.New(8, 8).Add("t/n", 0, 10, 1).Snapshot())
 		h := snap.History.Brokers[loadtest.ID(1)]
-		h.Delay.Episode = load.Episode{State: load.EpisodeRecovering, Evidence: evidence}
+		h.Delay.Episode = loadstate.Episode{State: loadstate.EpisodeRecovering, Evidence: evidence}
 		snap.History.Brokers[loadtest.ID(1)] = h
 		c := placement.Assess(snap, loadmodel.NewScale(snap))
 		if got := c.Reason(1).Code; got != want || len(c.Faults()) > 0 {

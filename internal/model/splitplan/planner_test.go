@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/splitplan"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -88,11 +88,11 @@ func TestSplitsAtTheBalancingBoundaryAndMovesThePart(t *testing.T) {
 }
 
 func TestAPresumedLimitCausesNoSplit(t *testing.T) {
-	for kind, want := range map[load.LimitKind]int{load.LimitMeasured: 1, load.LimitPresumed: 0} {
+	for kind, want := range map[loadstate.LimitKind]int{loadstate.LimitMeasured: 1, loadstate.LimitPresumed: 0} {
 		r := newRig()
 		r.snap = loadmodel.Reconciled(r.snap)
 		for id, b := range r.snap.History.Brokers {
-			b.Delay.Limit = load.ObservedLimit{Kind: kind, Resource: loadmodel.BandwidthOut, Value: 600_000, Reported: 1e7}
+			b.Delay.Limit = loadstate.ObservedLimit{Kind: kind, Resource: loadmodel.BandwidthOut, Value: 600_000, Reported: 1e7}
 			r.snap.History.Brokers[id] = b
 		}
 		if splits := r.run(t, 70, true); len(splits) != want {

@@ -5,10 +5,10 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -87,10 +87,10 @@ func newSearch(snap *balance.Snapshot, policies *policy.View, obstacles Obstacle
 // may pass. Neither justifies a step that cannot be undone.
 func guessed(m *loadmodel.Model, broker int) bool {
 	l := m.ObservedLimit(broker)
-	if l.Kind == load.LimitPresumed {
+	if l.Kind == loadstate.LimitPresumed {
 		return (l.Resource == loadmodel.CPU) == (m.Observed(broker).Resource == event.CPU)
 	}
-	return l.Kind == load.LimitCurrent && l.Resource == loadmodel.CPU && m.Restricted(broker)
+	return l.Kind == loadstate.LimitCurrent && l.Resource == loadmodel.CPU && m.Restricted(broker)
 }
 
 // candidates returns a broker's busiest bundles that have several topics and enough traffic to matter.

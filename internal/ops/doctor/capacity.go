@@ -6,9 +6,9 @@ import (
 	"strings"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -31,7 +31,7 @@ const (
 func (c *checker) delays() {
 	for _, d := range c.Delays {
 		advice := "run ballast plan to see the moves that relieve it, or what blocks them"
-		if d.Why.Code != delay.Delayed.ID || d.Cause == load.CauseUnknown {
+		if d.Why.Code != delay.Delayed.ID || d.Cause == loadstate.CauseUnknown {
 			advice = "see \"Clients are waiting\" in docs/troubleshooting.md"
 		}
 		c.add(Load, Warning, d.Broker, d.Why, advice)
@@ -46,7 +46,7 @@ func (c *checker) capacities() {
 	doubted := map[string][]string{}
 	for i := range c.Brokers {
 		b := &c.Brokers[i]
-		if l := c.Limits[b.ID]; l != nil && l.Kind != load.LimitPresumed {
+		if l := c.Limits[b.ID]; l != nil && l.Kind != loadstate.LimitPresumed {
 			c.overstated(b.ID, l)
 		} else if speed := c.doubtfulNIC(b); speed != "" {
 			doubted[speed] = append(doubted[speed], b.ID)
@@ -70,9 +70,9 @@ func (c *checker) overstated(broker string, l *loadreport.ObservedLimit) {
 			broker, l.Value/1000, nicSpeedKey, l.Value/1e9)
 	}
 	lasting := " To keep it, add to ballastCapacityOverridesFile " + fix
-	if l.Kind == load.LimitDegraded {
+	if l.Kind == loadstate.LimitDegraded {
 		lasting = " It has carried more before, so check its host and its link."
-	} else if l.Kind == load.LimitCurrent {
+	} else if l.Kind == loadstate.LimitCurrent {
 		lasting = ""
 	}
 	c.add(Load, Warning, broker, CapacityOverstated.Because(plan.S("observed", l.Amount(l.Value)),

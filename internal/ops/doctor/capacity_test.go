@@ -9,13 +9,14 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
 func TestDelayAndCapacityFindings(t *testing.T) {
-	limit := func(kind load.LimitKind) map[string]*loadreport.ObservedLimit {
+	limit := func(kind loadstate.LimitKind) map[string]*loadreport.ObservedLimit {
 		return map[string]*loadreport.ObservedLimit{"b:1": {Kind: kind, Resource: loadreport.LimitOfNetwork,
 			Value: 480e6, Reported: 10e9}}
 	}
@@ -33,12 +34,12 @@ func TestDelayAndCapacityFindings(t *testing.T) {
 		"file":      {10e6, Facts{Capacities: map[string]load.Capacity{"*": {BandwidthOut: 10e6}}}, []string{"OK"}, OK, ""},
 		"setting": {10e6, Facts{Configs: map[string]map[string]string{"b:1": {nicSpeedKey: "Optional[10.0]"}}},
 			[]string{"OK"}, OK, ""},
-		"degraded": {25e6, Facts{Limits: limit(load.LimitDegraded)}, []string{CapacityOverstated.ID}, Warning,
+		"degraded": {25e6, Facts{Limits: limit(loadstate.LimitDegraded)}, []string{CapacityOverstated.ID}, Warning,
 			"ballast resume --forget-limit b:1"},
-		"presumed": {25e6, Facts{Limits: limit(load.LimitPresumed)}, []string{"OK"}, OK, ""},
-		"measured": {10e6, Facts{Limits: limit(load.LimitMeasured)}, []string{CapacityOverstated.ID}, Warning,
+		"presumed": {25e6, Facts{Limits: limit(loadstate.LimitPresumed)}, []string{"OK"}, OK, ""},
+		"measured": {10e6, Facts{Limits: limit(loadstate.LimitMeasured)}, []string{CapacityOverstated.ID}, Warning,
 			`{"b:1": {"bandwidthIn": 480000, "bandwidthOut": 480000}}, or set ` + nicSpeedKey + "=0.48 on"},
-		"wrong": {10e6, Facts{Limits: limit(load.LimitMeasured)}, []string{CapacityOverstated.ID}, Warning,
+		"wrong": {10e6, Facts{Limits: limit(loadstate.LimitMeasured)}, []string{CapacityOverstated.ID}, Warning,
 			"ballast resume --forget-limit b:1"},
 		"waiting": {25e6, Facts{Delays: []status.Delayed{{Broker: "b:1",
 			Why: delay.Shared.Because(plan.S("broker", "b:1"), plan.N("wait", 4000),

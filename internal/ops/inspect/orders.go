@@ -6,9 +6,9 @@ import (
 	"maps"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -34,16 +34,16 @@ func Orders(ctx context.Context, log topics.Log) (engine.State, error) {
 
 // observedLimits returns a model with nothing but the observed limits of another that still hold at now (Unix ms), or
 // nil if none does. They outlast the leader that found them, unlike its averages.
-func observedLimits(model *load.History, now int64) *load.History {
+func observedLimits(model *loadstate.History, now int64) *loadstate.History {
 	if model == nil {
 		return nil
 	}
-	out := &load.History{At: now - time.Hour.Milliseconds(), Limits: maps.Clone(model.Limits),
-		Brokers: map[string]load.BrokerHistory{}}
-	maps.DeleteFunc(out.Limits, func(_ string, l load.ObservedLimit) bool { return l.Until <= now })
+	out := &loadstate.History{At: now - time.Hour.Milliseconds(), Limits: maps.Clone(model.Limits),
+		Brokers: map[string]loadstate.BrokerHistory{}}
+	maps.DeleteFunc(out.Limits, func(_ string, l loadstate.ObservedLimit) bool { return l.Until <= now })
 	found := len(out.Limits) > 0
 	for id, b := range model.Brokers {
-		kept := load.BrokerHistory{Limit: b.Limit}
+		kept := loadstate.BrokerHistory{Limit: b.Limit}
 		if b.Delay.Limit.Until > now {
 			kept.Delay.Limit, kept.Delay.Last, found = b.Delay.Limit, b.Delay.Last, true
 		}

@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -33,7 +33,8 @@ func TestBundlesShowTheLeadersSamples(t *testing.T) {
 		stats: []event.NamedBundleStats{{Bundle: bundle, Stats: event.NamespaceBundleStats{MsgThroughputIn: 10}}}}}}
 	for covered, want := range map[bool]float64{false: 25, true: 10} {
 		var h History
-		h.Orders.Model = &load.History{Surges: map[string]load.Surge{bundle: {Traffic: [3]float64{25}, Covered: covered}}}
+		h.Orders.Model = &loadstate.History{Surges: map[string]loadstate.Surge{bundle: {Traffic: [3]float64{25},
+			Covered: covered}}}
 		if got := float64(p.BundleRows(h)[0].Now.MsgThroughputIn); got != want {
 			t.Errorf("covered by statistics: %v; %v bytes/s, want %v", covered, got, want)
 		}

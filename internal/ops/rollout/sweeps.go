@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -86,7 +86,7 @@ func awaitSweeps(ctx context.Context, log topics.Log, brokers []string, limit ti
 }
 
 // lastingGap reports whether a broker's sweeps fail for longer than a restart explains.
-func lastingGap(x load.Sweep) bool {
+func lastingGap(x loadstate.Sweep) bool {
 	return x.Gap != "" && x.At-x.GapSince > confirmTime.Milliseconds()
 }
 

@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics"
 )
 
@@ -32,17 +32,18 @@ func TestSweepsComeBetweenTwoBrokers(t *testing.T) {
 func TestRolloutAwaitsStatisticsFromAfterTheRestart(t *testing.T) {
 	const second = 1000
 	for name, x := range map[string]struct {
-		change func(seconds int64, x *load.Sweep) // of the second broker; nil = nothing is published
+		change func(seconds int64, x *loadstate.Sweep) // of the second broker; nil = nothing is published
 		took   time.Duration
 		fails  string
 	}{
-		"calm":    {func(int64, *load.Sweep) {}, 40 * time.Second, ""},
-		"suspect": {func(at int64, x *load.Sweep) { x.Checked -= second * min(at, 30) }, 70 * time.Second, ""},
-		"stuck": {func(_ int64, x *load.Sweep) {
-			x.Stuck = []load.StuckTopic{{Topic: "t", Bundle: "b", Kind: load.StuckFenced}}
+		"calm":    {func(int64, *loadstate.Sweep) {}, 40 * time.Second, ""},
+		"suspect": {func(at int64, x *loadstate.Sweep) { x.Checked -= second * min(at, 30) }, 70 * time.Second, ""},
+		"stuck": {func(_ int64, x *loadstate.Sweep) {
+			x.Stuck = []loadstate.StuckTopic{{Topic: "t", Bundle: "b", Kind: loadstate.StuckFenced}}
 		}, 40*time.Second + findingDelay, ""},
-		"refused": {func(_ int64, x *load.Sweep) { x.Checked, x.Gap, x.GapSince = 0, "403", 1 }, 40 * time.Second, "403"},
-		"endless": {func(_ int64, x *load.Sweep) { x.Checked = 0 }, 4 * time.Minute, "sweep of b has not ended"},
+		"refused": {func(_ int64, x *loadstate.Sweep) { x.Checked, x.Gap, x.GapSince = 0, "403", 1 }, 40 * time.Second,
+			"403"},
+		"endless": {func(_ int64, x *loadstate.Sweep) { x.Checked = 0 }, 4 * time.Minute, "sweep of b has not ended"},
 		"silent":  {nil, 90 * time.Second, ErrNoSweeps.Error()},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -54,7 +55,7 @@ func TestRolloutAwaitsStatisticsFromAfterTheRestart(t *testing.T) {
 			for at := int64(10); x.change != nil && at < 240; at += 10 {
 				defer time.AfterFunc(time.Duration(at)*time.Second, func() {
 					for _, broker := range []string{"a", "b"} {
-						s := load.Sweep{Version: load.SweepVersion, At: time.Now().Add(time.Hour).UnixMilli()}
+						s := loadstate.Sweep{Version: loadstate.SweepVersion, At: time.Now().Add(time.Hour).UnixMilli()}
 						if s.Checked = s.At - 35*second; broker == "b" {
 							x.change(at, &s)
 						}

@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -121,7 +122,7 @@ func mirror(snap *balance.Snapshot) *balance.Snapshot {
 func (w world) report(snap *balance.Snapshot) *balance.Snapshot {
 	history := *w.base.History
 	history.Brokers, history.Readings, snap.History = maps.Clone(history.Brokers), nil, &history
-	history.Bundles = map[string]load.BundleHistory{}
+	history.Bundles = map[string]loadstate.BundleHistory{}
 	for k := range snap.Bundles {
 		b := &snap.Bundles[k]
 		if !event.IsOrdinary(b.Name) {
@@ -129,7 +130,7 @@ func (w world) report(snap *balance.Snapshot) *balance.Snapshot {
 		}
 		t := w.load.Bundle(k)
 		if t.CPU != 0 {
-			history.Bundles[b.Name] = load.BundleHistory{CPU: t.CPU, Followed: true}
+			history.Bundles[b.Name] = loadstate.BundleHistory{CPU: t.CPU, Followed: true}
 		}
 		if _, corrected := w.base.History.Readings[b.Name]; corrected {
 			b.Known, b.Stats.MsgThroughputIn, b.Stats.MsgThroughputOut = true, t.BytesIn, t.BytesOut

@@ -4,12 +4,12 @@ import (
 	"math"
 	"testing"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 )
@@ -32,7 +32,8 @@ func TestEveryPredictionSharesTheUpperView(t *testing.T) {
 		}
 		snap = loadmodel.Reconciled(snap)
 		if h := snap.History.Brokers[loadtest.ID(1)]; c.limited {
-			h.Delay.Limit = load.ObservedLimit{Kind: load.LimitMeasured, Resource: loadmodel.BandwidthOut, Value: 8e5 - 1,
+			h.Delay.Limit = loadstate.ObservedLimit{Kind: loadstate.LimitMeasured, Resource: loadmodel.BandwidthOut,
+				Value:    8e5 - 1,
 				Reported: 8e5, Verified: true}
 			snap.History.Brokers[loadtest.ID(1)] = h
 		}

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient/fake"
 )
@@ -13,9 +13,10 @@ import (
 // Each pair of statistics is from a partition on a real 4.2.4 broker, five seconds apart.
 func TestStatisticsShowWhatHoldsATopic(t *testing.T) {
 	const topic = "persistent://shop/jobs/t"
-	for name, want := range map[string]load.Hold{
-		"scheduled": load.HoldNone, "commits": load.HoldNone, "dispatch-limit": load.HoldNone,
-		"publish-limit": load.HoldPublishLimit, "slow-consumer": load.HoldConsumers, "key-shared": load.HoldConsumers,
+	for name, want := range map[string]loadstate.Hold{
+		"scheduled": loadstate.HoldNone, "commits": loadstate.HoldNone, "dispatch-limit": loadstate.HoldNone,
+		"publish-limit": loadstate.HoldPublishLimit, "slow-consumer": loadstate.HoldConsumers,
+		"key-shared": loadstate.HoldConsumers,
 	} {
 		var m delay.Meter
 		for i := range int64(2) {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient/fake"
 )
@@ -23,8 +23,8 @@ func readStuck(t *testing.T, stats, internal http.HandlerFunc) (*stuck.Reading, 
 // The statistics are from Pulsar 4.2.4, with injected faults or with applications that hold up their own messages. Each
 // is repeated for three minutes, as if nothing were delivered.
 func TestRealStatisticsShowStuckTopics(t *testing.T) {
-	for name, want := range map[string]load.StuckKind{
-		"lost-read": load.StuckSubscription, "no-ledger": load.StuckWrites, "fenced": load.StuckFenced,
+	for name, want := range map[string]loadstate.StuckKind{
+		"lost-read": loadstate.StuckSubscription, "no-ledger": loadstate.StuckWrites, "fenced": loadstate.StuckFenced,
 		"absent": "", "failover": "", "blocked-key": "", "paused": "", "scheduled": "", "slow": "", "limited": "",
 		"limited-shared": "", "unacked": "",
 	} {

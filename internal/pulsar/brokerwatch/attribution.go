@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // attributedAtOnce is how many troubled brokers are listed once per statistics interval. More are listed less often.
@@ -32,7 +32,7 @@ func (r *round) troubles() map[string]trouble {
 	for i := range r.snap.Brokers {
 		b := &r.snap.Brokers[i]
 		if clientsWait(b.Delay) {
-			all[b.ID] = trouble{measure: culprit.MeasureOf(cmp.Or(b.Delay.Cause, load.CauseUnknown), 0)}
+			all[b.ID] = trouble{measure: culprit.MeasureOf(cmp.Or(b.Delay.Cause, loadstate.CauseUnknown), 0)}
 		} else if r.previous != nil && r.estimates()[b.ID].overloaded {
 			all[b.ID] = trouble{measure: culprit.MeasureOf("", r.estimates()[b.ID].resource)}
 		}
@@ -45,7 +45,7 @@ func (r *round) troubles() map[string]trouble {
 
 // clientsWait includes a wait that is not confirmed yet, so that its attribution is ready by then.
 func clientsWait(d balance.Delay) bool {
-	return d.Confirmed() || d.Suspected() && d.Wait >= delay.Noticeable && d.Cause != load.CauseApplication
+	return d.Confirmed() || d.Suspected() && d.Wait >= delay.Noticeable && d.Cause != loadstate.CauseApplication
 }
 
 // attributionState is the part of a watch that finds whose traffic troubles its broker. It has no effect on the rest.

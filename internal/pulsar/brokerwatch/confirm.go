@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 const (
@@ -173,7 +173,7 @@ func (s *sweeper) confirm(ctx context.Context, held map[string]int64) {
 		case c.Due() != 0 && due.Before(s.readDue):
 			s.readDue = due
 		case c.Found == nil, !dueAt[c].IsZero():
-		case c.Found.Kind == load.StuckLoading:
+		case c.Found.Kind == loadstate.StuckLoading:
 			dueAt[c] = time.UnixMilli(c.Found.Seen).Add(loadingPeriod)
 		default:
 			dueAt[c] = time.UnixMilli(c.Found.Seen).Add(foundPeriod)

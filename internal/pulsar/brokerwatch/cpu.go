@@ -5,7 +5,7 @@ import (
 	"math"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // cpuEvery is the least time between two reads of the CPU time, which costs a broker eight times a topic's counters.
@@ -16,7 +16,7 @@ type cpuState struct {
 	cpu     signal // in percent of one core
 	cpuRead largeRead[cpuTime]
 	cpuDue  time.Time // no read before then
-	windows []load.CPUWindow
+	windows []loadstate.CPUWindow
 }
 
 type cpuTime struct {
@@ -56,7 +56,7 @@ func (w *watch) takeCPU(ctx context.Context, in input, limit time.Duration) {
 		w.windows = nil // the first reading, a restart, or a gap
 		return
 	}
-	w.windows = append(w.windows, load.CPUWindow{Millis: int64(math.Round(1000 * w.cpu.seconds)),
+	w.windows = append(w.windows, loadstate.CPUWindow{Millis: int64(math.Round(1000 * w.cpu.seconds)),
 		CPU: math.Round(100*w.cpu.rate) / 100})
 	first := len(w.windows)
 	for kept := int64(0); first > 0 && kept < 2*sampleLife.Milliseconds(); first-- {
@@ -64,5 +64,5 @@ func (w *watch) takeCPU(ctx context.Context, in input, limit time.Duration) {
 	}
 	w.windows = w.windows[first:]
 	w.cpus.Publish(ctx, w.id,
-		&load.CPUReadings{Version: load.CPUReadingsVersion, At: w.cpu.at.UnixMilli(), Windows: w.windows})
+		&loadstate.CPUReadings{Version: loadstate.CPUReadingsVersion, At: w.cpu.at.UnixMilli(), Windows: w.windows})
 }

@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -30,8 +30,8 @@ func (t *topic) local() (r cluster.Rates) {
 
 // windowOf adds up the topics by bundle, in whole numbers. A topic that was not counted has its statistics, times the
 // growth of the group that represents it. Replication grows with what is published.
-func windowOf(active []*topic, counted map[*topic]cluster.Rates) load.SampleWindow {
-	w, size := load.SampleWindow{Bundles: map[string]cluster.Rates{}}, 0
+func windowOf(active []*topic, counted map[*topic]cluster.Rates) loadstate.SampleWindow {
+	w, size := loadstate.SampleWindow{Bundles: map[string]cluster.Rates{}}, 0
 	groups, listed := groupsOf(active, counted), map[string]bool{}
 	var read, all float64
 	for _, t := range active {
@@ -70,7 +70,7 @@ func windowOf(active []*topic, counted map[*topic]cluster.Rates) load.SampleWind
 
 // addArrivals adds the bundles of some unlisted topics to a window. Those that were counted stand for their bundle, by
 // the share that they had of it on its last owner.
-func addArrivals(w *load.SampleWindow, topics []*topic, counted map[*topic]cluster.Rates) {
+func addArrivals(w *loadstate.SampleWindow, topics []*topic, counted map[*topic]cluster.Rates) {
 	shares := map[string]float64{}
 	for _, t := range topics {
 		if _, ok := counted[t]; ok {

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 const threshold = 0.85
@@ -31,7 +31,7 @@ func (s *shape) add(name string, namespace, bundle int, size, factor float64) {
 }
 
 // sample returns a window, and its traffic, margin and the truth as utilizations of a broker that was listed at 45%.
-func (s *shape) sample() (w load.SampleWindow, seen, margin, truth float64) {
+func (s *shape) sample() (w loadstate.SampleWindow, seen, margin, truth float64) {
 	w, seen, margin, truth = s.read(usualTopics)
 	if inconclusive(seen/threshold, margin/threshold) {
 		return s.read(wideTopics)
@@ -39,7 +39,7 @@ func (s *shape) sample() (w load.SampleWindow, seen, margin, truth float64) {
 	return w, seen, margin, truth
 }
 
-func (s *shape) read(topics int) (w load.SampleWindow, seen, margin, truth float64) {
+func (s *shape) read(topics int) (w loadstate.SampleWindow, seen, margin, truth float64) {
 	counted, listed := map[*topic]cluster.Rates{}, 0.0
 	for _, t := range choose(s.active, topics) {
 		k := s.factors[t]
@@ -168,7 +168,7 @@ func TestTotalIncludesBundlesThatTheWindowOmits(t *testing.T) {
 	if w.Total[0] != 5000e9 || w.Coverage != 0 || len(w.Bundles) < 1000 {
 		t.Errorf("total %v, coverage %v, %d bundles", w.Total, w.Coverage, len(w.Bundles))
 	}
-	payload, err := json.Marshal(load.TrafficSample{Windows: slices.Repeat([]load.SampleWindow{w}, 7)})
+	payload, err := json.Marshal(loadstate.TrafficSample{Windows: slices.Repeat([]loadstate.SampleWindow{w}, 7)})
 	if err != nil || len(payload) > maxPayload {
 		t.Errorf("seven windows take %d bytes: %v", len(payload), err)
 	}
@@ -180,7 +180,7 @@ func TestFollowedTopicsStandForABundleThatHasJustArrived(t *testing.T) {
 	}
 	all := []*topic{arrival("half", 0.3), arrival("half", 0.2), arrival("little", 0.05), arrival("unread", 1)}
 	rates := cluster.Rates{100, 200, 10}
-	w := load.SampleWindow{Bundles: map[string]cluster.Rates{}}
+	w := loadstate.SampleWindow{Bundles: map[string]cluster.Rates{}}
 	addArrivals(&w, all, map[*topic]cluster.Rates{all[0]: rates, all[1]: rates, all[2]: rates})
 	if want := (cluster.Rates{400, 800, 40}); len(w.Bundles) != 1 || w.Bundles["half"] != want || w.Total != want {
 		t.Errorf("the window is %+v, want only the first bundle, at %v", w, want)

@@ -5,10 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 func TestOnlyASurgeReplacesAFollowedTopicWhileClientsWait(t *testing.T) {
@@ -21,7 +21,7 @@ func TestOnlyASurgeReplacesAFollowedTopicWhileClientsWait(t *testing.T) {
 		}
 		quiet := w.candidates[maxFollowed]
 		w.chooseFollowed(t.Context(), input{idle: true})
-		waiting := &load.DelayReadings{Since: 1, Queues: []load.QueueReading{{Wait: 2000}}}
+		waiting := &loadstate.DelayReadings{Since: 1, Queues: []loadstate.QueueReading{{Wait: 2000}}}
 		w.meter = delay.Resume(delay.Heard{Readings: waiting}, true)
 		w.chooseFollowed(t.Context(), input{suspected: true, sampled: map[string][3]float64{quiet.Bundle: {sampled}}})
 		if quiet.followed != want || len(w.followed) != maxFollowed {

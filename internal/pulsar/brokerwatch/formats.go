@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/culprit"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/pulsar/writethrough"
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -19,8 +19,8 @@ const (
 )
 
 // DecodeSample reads a payload of topics.TrafficSamples. A newer version gives a *cluster.NewerFormatError.
-func DecodeSample(payload []byte) (s load.TrafficSample, err error) {
-	err = decode(topics.TrafficSamples, "traffic sample", payload, maxPayload, load.TrafficSampleVersion, &s)
+func DecodeSample(payload []byte) (s loadstate.TrafficSample, err error) {
+	err = decode(topics.TrafficSamples, "traffic sample", payload, maxPayload, loadstate.TrafficSampleVersion, &s)
 	if err != nil {
 		return s, err
 	}
@@ -33,8 +33,8 @@ func DecodeSample(payload []byte) (s load.TrafficSample, err error) {
 }
 
 // DecodeCPU reads a payload of topics.CPUReadings. A newer version gives a *cluster.NewerFormatError.
-func DecodeCPU(payload []byte) (r load.CPUReadings, err error) {
-	err = decode(topics.CPUReadings, "CPU reading", payload, maxPayload, load.CPUReadingsVersion, &r)
+func DecodeCPU(payload []byte) (r loadstate.CPUReadings, err error) {
+	err = decode(topics.CPUReadings, "CPU reading", payload, maxPayload, loadstate.CPUReadingsVersion, &r)
 	if err != nil {
 		return r, err
 	}
@@ -49,14 +49,14 @@ func DecodeCPU(payload []byte) (r load.CPUReadings, err error) {
 
 // DelayReadings is the payload of topics.DelayProbes: the library's type, and what only Ballast reads.
 type DelayReadings struct {
-	load.DelayReadings
+	loadstate.DelayReadings
 	// Attribution is set while the broker is overloaded or its clients wait.
 	Attribution *culprit.Attribution `json:"attribution,omitempty"`
 }
 
 // DecodeDelay reads a payload of topics.DelayProbes. A newer version gives a *cluster.NewerFormatError.
 func DecodeDelay(payload []byte) (r DelayReadings, err error) {
-	err = decode(topics.DelayProbes, "delay reading", payload, maxDelayPayload, load.DelayReadingsVersion, &r)
+	err = decode(topics.DelayProbes, "delay reading", payload, maxDelayPayload, loadstate.DelayReadingsVersion, &r)
 	if err != nil {
 		return r, err
 	}
@@ -68,8 +68,8 @@ func DecodeDelay(payload []byte) (r DelayReadings, err error) {
 }
 
 // DecodeSweep reads a payload of topics.Sweeps. A newer version gives a *cluster.NewerFormatError.
-func DecodeSweep(payload []byte) (s load.Sweep, err error) {
-	if err = decode(topics.Sweeps, "sweep", payload, maxPayload, load.SweepVersion, &s); err != nil {
+func DecodeSweep(payload []byte) (s loadstate.Sweep, err error) {
+	if err = decode(topics.Sweeps, "sweep", payload, maxPayload, loadstate.SweepVersion, &s); err != nil {
 		return s, err
 	}
 	for _, t := range s.Stuck {

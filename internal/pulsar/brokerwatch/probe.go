@@ -9,9 +9,9 @@ import (
 	"math"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // pings is how often a slow probe is tried. A full link delays every request, and a hiccup only one.
@@ -29,7 +29,7 @@ type probeState struct {
 
 // probe times a trivial request. It reports false if the broker cannot be reached, which is no delay.
 func (w *watch) probe(ctx context.Context, peers float64) bool {
-	r, suspected := load.DelayReadings{Usual: w.meter.Usual(peers), Probe: math.Inf(1)}, w.meter.Suspected()
+	r, suspected := loadstate.DelayReadings{Usual: w.meter.Usual(peers), Probe: math.Inf(1)}, w.meter.Suspected()
 	w.slowest = 0
 	for try := 1; try <= pings; try++ {
 		took, err := w.o.Probes.Ping(ctx, w.id)

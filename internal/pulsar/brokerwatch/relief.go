@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // A broker whose probes are slow is sampled whatever its utilization says, within limits of its own.
@@ -22,11 +22,12 @@ const (
 )
 
 // noRelief are the verdicts on a delay that lead to no move.
-var noRelief = []load.Relief{load.ReliefOff, load.ReliefShared, load.ReliefUnknown, load.ReliefFollows}
+var noRelief = []loadstate.Relief{loadstate.ReliefOff, loadstate.ReliefShared, loadstate.ReliefUnknown,
+	loadstate.ReliefFollows}
 
 // mayNeedRelief leaves out a confirmed delay of the storage, which reaches many brokers and would take all the slots.
 func mayNeedRelief(d balance.Delay) bool {
-	return d.Suspected() && !(d.Confirmed() && d.Cause == load.CauseStorage)
+	return d.Suspected() && !(d.Confirmed() && d.Cause == loadstate.CauseStorage)
 }
 
 // brokersInRelief returns the brokers to sample because of their delay. Those of the previous round come first. Once

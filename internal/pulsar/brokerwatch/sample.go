@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 const (
@@ -22,7 +22,7 @@ type sampling struct {
 	began    time.Time
 	rounds   int
 	widened  bool
-	sample   load.TrafficSample
+	sample   loadstate.TrafficSample
 }
 
 // beginSampling lists the topics, and reads the counters that this step has not read yet. The first window of a relief
@@ -32,7 +32,7 @@ func (w *watch) beginSampling(ctx context.Context, in input) {
 		w.list(ctx, in)
 	}
 	w.sampling = &sampling{estimate: in.estimate(), began: w.ratesAt,
-		sample: load.TrafficSample{Version: load.TrafficSampleVersion, CPUBefore: w.cpu.before}}
+		sample: loadstate.TrafficSample{Version: loadstate.TrafficSampleVersion, CPUBefore: w.cpu.before}}
 	if _, admitted := w.measure(ctx, in); !admitted || ctx.Err() != nil || len(w.chosen) == 0 {
 		w.sampling = nil
 	}
@@ -108,14 +108,14 @@ func (w *watch) arrivals() []*topic {
 }
 
 // latest returns the fewest recent windows, at least two, that span a time.
-func latest(windows []load.SampleWindow, d time.Duration) []load.SampleWindow {
+func latest(windows []loadstate.SampleWindow, d time.Duration) []loadstate.SampleWindow {
 	for len(windows) > 2 && span(windows[1:]) >= d {
 		windows = windows[1:]
 	}
 	return windows
 }
 
-func span(windows []load.SampleWindow) (d time.Duration) {
+func span(windows []loadstate.SampleWindow) (d time.Duration) {
 	for _, w := range windows {
 		d += time.Duration(w.Millis) * time.Millisecond
 	}

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 )
 
@@ -158,7 +158,7 @@ func (r *round) signalPause(reads, perMinute int) time.Duration {
 	return pauseFor(reads*len(r.snap.Brokers), perMinute) - time.Second
 }
 
-// relieved returns the bundles of recent reliefs, as in load.History.
+// relieved returns the bundles of recent reliefs, as in loadstate.History.
 func (p *Watcher) relieved() map[string]int64 {
 	if p.previous == nil || p.previous.History == nil {
 		return nil
@@ -181,7 +181,7 @@ func (p *Watcher) toCheck(snap *balance.Snapshot) map[string]bool {
 	}
 	for i := 0; p.previous != nil && i < len(p.previous.Brokers); i++ {
 		e := delay.HistoryOf(p.previous, i).Episode
-		if e.State != load.EpisodeVerifying {
+		if e.State != loadstate.EpisodeVerifying {
 			continue
 		}
 		checked[p.previous.Brokers[i].ID] = true

@@ -7,9 +7,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 const (
@@ -78,7 +78,7 @@ func (w *watch) stallsDuring(ctx context.Context, in input, read func(context.Co
 	}
 	reading, stop := context.WithCancel(ctx)
 	var probes sync.WaitGroup
-	var found load.DelayReadings
+	var found loadstate.DelayReadings
 	probes.Go(func() {
 		for pause := slowRead; (cluster.SystemClock{}).Sleep(reading, pause) == nil; pause = stallPause {
 			took, err := w.o.Probes.ProbePort(reading, w.id)

@@ -11,10 +11,10 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -54,11 +54,11 @@ type sweeper struct {
 	sifted      int64     // when a list last was; 0 = none was
 	renewed     int64     // as in that stuck.List
 	unheld      []string  // its bundles that the broker was not known to own
-	covered     int64     // what load.Sweep.Checked becomes once that list's suspects are settled
+	covered     int64     // what loadstate.Sweep.Checked becomes once that list's suspects are settled
 	connections stuck.Connections
 	confirmation
 	listGap   string
-	published load.Sweep
+	published loadstate.Sweep
 }
 
 // sweep starts the sweeps and confirmations that are due, and waits for none.
@@ -97,7 +97,9 @@ func (p *Watcher) sweep(snap *balance.Snapshot) {
 // prepare returns what is due on an idle sweeper, and pays for its list.
 func (s *sweeper) prepare(snap *balance.Snapshot, w *watch, now time.Time) sweepInput {
 	b := &snap.Brokers[snap.BrokerIndex(s.id)]
-	if slices.ContainsFunc(s.published.Stuck, func(t load.StuckTopic) bool { return t.Kind == load.StuckWrites }) {
+	if slices.ContainsFunc(s.published.Stuck, func(t loadstate.StuckTopic) bool {
+		return t.Kind == loadstate.StuckWrites
+	}) {
 		s.stuckAt = now.UnixMilli()
 	}
 	in := sweepInput{list: stuck.List{Interval: loadmodel.Interval(snap.Settings), Held: s.held, StuckAt: s.stuckAt}}
@@ -247,8 +249,8 @@ func (s *sweeper) publish(ctx context.Context) {
 }
 
 // findings returns the present state of the sweep, with the time of the last one that was published.
-func (s *sweeper) findings() load.Sweep {
-	x := load.Sweep{Version: load.SweepVersion, At: s.published.At, Checked: s.published.Checked,
+func (s *sweeper) findings() loadstate.Sweep {
+	x := loadstate.Sweep{Version: loadstate.SweepVersion, At: s.published.At, Checked: s.published.Checked,
 		Gap: cmp.Or(s.listGap, s.gap())}
 	for _, c := range s.cases {
 		if c.Found != nil {
@@ -260,7 +262,7 @@ func (s *sweeper) findings() load.Sweep {
 	for i := maxEvidence; i < len(x.Stuck); i++ {
 		x.Stuck[i].Stats, x.Stuck[i].InternalStats = "", ""
 	}
-	slices.SortFunc(x.Stuck, func(a, b load.StuckTopic) int { return strings.Compare(a.Topic, b.Topic) })
+	slices.SortFunc(x.Stuck, func(a, b loadstate.StuckTopic) int { return strings.Compare(a.Topic, b.Topic) })
 	if x.Gap == "" && len(x.Stuck) == len(s.cases) {
 		x.Checked = s.covered
 	}
@@ -281,7 +283,7 @@ func (p *Watcher) readSweeps(ctx context.Context, snap *balance.Snapshot) {
 	p.sweeps.mu.Lock()
 	p.sweeps.memory.Expire(p.o.Now().UnixMilli())
 	p.sweeps.mu.Unlock()
-	p.sweepFeed.Read(ctx, snap, func(b *balance.Broker, x *load.Sweep, heard int64) {
+	p.sweepFeed.Read(ctx, snap, func(b *balance.Broker, x *loadstate.Sweep, heard int64) {
 		if heard > b.StartedAt {
 			b.Sweep = x
 		}

@@ -14,8 +14,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -23,7 +23,7 @@ import (
 // sweptBrokers update their statistics every minute. From faultAt, the last topic of b0 has a fault.
 type sweptBrokers struct {
 	began, faultAt time.Time
-	fault          load.StuckKind
+	fault          loadstate.StuckKind
 	throttled      int  // topics of each broker whose dispatch is limited
 	healthy        int  // further topics of each broker
 	quiet          bool // the faulty topic gets a message every 20s, the next one just after its fault
@@ -91,16 +91,16 @@ func (c *sweptBrokers) listFault(t *stuck.Listed, updated time.Time) bool {
 	stalled := updated.Sub(c.faultAt).Seconds()
 	waiting, rate := math.Ceil(stalled*t.RateIn), t.RateIn*max(0, 1-stalled/60)
 	switch c.fault {
-	case load.StuckSubscription:
+	case loadstate.StuckSubscription:
 		s.Unread, s.RateOut = waiting, rate
-	case load.StuckWrites:
+	case loadstate.StuckWrites:
 		t.Pending, t.RateIn = int64(waiting), rate
-	case load.StuckFenced:
+	case loadstate.StuckFenced:
 		t.Producers, t.RateIn = 0, rate
-	case load.StuckClosed: // it keeps its producers
+	case loadstate.StuckClosed: // it keeps its producers
 		t.RateIn = rate
 	}
-	return c.fault != load.StuckLoading
+	return c.fault != loadstate.StuckLoading
 }
 
 func (c *sweptBrokers) ReadTopic(_ context.Context, _, topic string) (*stuck.Reading, error) {
@@ -119,15 +119,15 @@ func (c *sweptBrokers) ReadTopic(_ context.Context, _, topic string) (*stuck.Rea
 		return r, nil
 	}
 	switch r.Stored = 0; c.fault {
-	case load.StuckSubscription:
+	case loadstate.StuckSubscription:
 		r.Subscriptions[0].Delivered, r.Subscriptions[0].Throttled, r.Subscriptions[0].ExpectsRead = 0, 0, !c.patient
-	case load.StuckWrites:
+	case loadstate.StuckWrites:
 		if r.Pending = 9; !c.patient {
 			r.LedgerState = "ClosingLedger"
 		}
-	case load.StuckFenced:
+	case loadstate.StuckFenced:
 		r.Producers = nil
-	case load.StuckClosed:
+	case loadstate.StuckClosed:
 		r.LedgerState = "Closed"
 	default:
 		c.hung.Add(1)
@@ -152,12 +152,13 @@ func (c *sweptBrokers) watcherOf(t *testing.T, source stuck.Source, log topics.L
 	return p
 }
 
-func faultAfter(d time.Duration, kind load.StuckKind) *sweptBrokers {
+func faultAfter(d time.Duration, kind loadstate.StuckKind) *sweptBrokers {
 	return &sweptBrokers{began: time.Now(), faultAt: time.Now().Add(d), fault: kind}
 }
 
 // sweepUntil observes three brokers until the sweep of b0 meets a condition or a time has passed, and returns it.
-func sweepUntil(t *testing.T, p *brokerwatch.Watcher, limit time.Duration, done func(load.Sweep) bool) (x load.Sweep) {
+func sweepUntil(t *testing.T, p *brokerwatch.Watcher, limit time.Duration,
+	done func(loadstate.Sweep) bool) (x loadstate.Sweep) {
 	for end := time.Now().Add(limit); time.Now().Before(end); time.Sleep(5 * time.Second) {
 		if s := observe(t, p, 3, true).Brokers[0].Sweep; s != nil {
 			if x = *s; done(x) {
@@ -168,12 +169,13 @@ func sweepUntil(t *testing.T, p *brokerwatch.Watcher, limit time.Duration, done 
 	return x
 }
 
-func anyStuck(x load.Sweep) bool  { return len(x.Stuck) > 0 }
-func noneStuck(x load.Sweep) bool { return len(x.Stuck) == 0 }
+func anyStuck(x loadstate.Sweep) bool  { return len(x.Stuck) > 0 }
+func noneStuck(x loadstate.Sweep) bool { return len(x.Stuck) == 0 }
 
 func TestStuckTopicIsFoundAndCleared(t *testing.T) {
-	for kind, limit := range map[load.StuckKind]time.Duration{load.StuckSubscription: 110 * time.Second,
-		load.StuckWrites: 2 * time.Minute, load.StuckFenced: 2 * time.Minute, load.StuckLoading: 2 * time.Minute} {
+	for kind, limit := range map[loadstate.StuckKind]time.Duration{loadstate.StuckSubscription: 110 * time.Second,
+		loadstate.StuckWrites: 2 * time.Minute, loadstate.StuckFenced: 2 * time.Minute,
+		loadstate.StuckLoading: 2 * time.Minute} {
 		for _, second := range []time.Duration{1, 30, 57} {
 			synctest.Test(t, func(t *testing.T) {
 				c := faultAfter(3*time.Minute+second*time.Second, kind)
@@ -197,17 +199,17 @@ func TestStuckTopicIsFoundAndCleared(t *testing.T) {
 // The worst times for a fault are just after a renewal of the statistics, and too shortly before one to show in it.
 func TestEachKindIsReportedWithinTwoMinutesAmong6000Topics(t *testing.T) {
 	for name, c := range map[string]*sweptBrokers{
-		"lost read":             {fault: load.StuckSubscription},
-		"lost read, quiet":      {fault: load.StuckSubscription, quiet: true},
-		"idle dispatcher":       {fault: load.StuckSubscription, patient: true},
-		"idle dispatcher quiet": {fault: load.StuckSubscription, patient: true, quiet: true},
-		"rollover, quiet":       {fault: load.StuckWrites, quiet: true},
-		"open ledger":           {fault: load.StuckWrites, patient: true},
-		"open ledger, quiet":    {fault: load.StuckWrites, patient: true, quiet: true},
-		"fenced, quiet":         {fault: load.StuckFenced, quiet: true},
-		"closed":                {fault: load.StuckClosed},
-		"never loads, quiet":    {fault: load.StuckLoading, quiet: true},
-		"among slow ones":       {fault: load.StuckWrites, throttled: 300},
+		"lost read":             {fault: loadstate.StuckSubscription},
+		"lost read, quiet":      {fault: loadstate.StuckSubscription, quiet: true},
+		"idle dispatcher":       {fault: loadstate.StuckSubscription, patient: true},
+		"idle dispatcher quiet": {fault: loadstate.StuckSubscription, patient: true, quiet: true},
+		"rollover, quiet":       {fault: loadstate.StuckWrites, quiet: true},
+		"open ledger":           {fault: loadstate.StuckWrites, patient: true},
+		"open ledger, quiet":    {fault: loadstate.StuckWrites, patient: true, quiet: true},
+		"fenced, quiet":         {fault: loadstate.StuckFenced, quiet: true},
+		"closed":                {fault: loadstate.StuckClosed},
+		"never loads, quiet":    {fault: loadstate.StuckLoading, quiet: true},
+		"among slow ones":       {fault: loadstate.StuckWrites, throttled: 300},
 	} {
 		for i, after := range []time.Duration{10 * time.Millisecond, 30 * time.Second, 52 * time.Second, 59 * time.Second} {
 			synctest.Test(t, func(t *testing.T) {
@@ -253,14 +255,15 @@ func (pausedBrokers) PausedConnections(context.Context, string) (int, error) { r
 
 // The broker's count of paused connections stays raised after one has closed, so silence alone proves nothing.
 func TestConnectionThatStuckWritesHavePausedIsReportedAfterTheirUnload(t *testing.T) {
-	for fault, want := range map[load.StuckKind]bool{load.StuckWrites: true, load.StuckSubscription: false} {
+	for fault, want := range map[loadstate.StuckKind]bool{loadstate.StuckWrites: true,
+		loadstate.StuckSubscription: false} {
 		synctest.Test(t, func(t *testing.T) {
 			c := faultAfter(3*time.Minute+time.Second, fault)
 			c.healthy = 4
 			p := c.watcherOf(t, pausedBrokers{c}, nil)
 			sweepUntil(t, p, 10*time.Minute, anyStuck)
 			c.repaired.Store(true)
-			names := func(x load.Sweep) bool { return len(x.Stuck) == 1 && x.Stuck[0].Client == pausedClient }
+			names := func(x loadstate.Sweep) bool { return len(x.Stuck) == 1 && x.Stuck[0].Client == pausedClient }
 			if x := sweepUntil(t, p, 2*time.Minute, names); names(x) != want {
 				t.Errorf("after a stuck %s: got %+v", fault, x)
 			}
@@ -274,7 +277,7 @@ func TestBrokerIsListedOnceJustAfterEachRenewal(t *testing.T) {
 		p := c.watcher(t, nil)
 		sweepUntil(t, p, 5*time.Minute, anyStuck)
 		c.lists.Store(0)
-		sweepUntil(t, p, 30*time.Minute, func(x load.Sweep) bool {
+		sweepUntil(t, p, 30*time.Minute, func(x loadstate.Sweep) bool {
 			if age := time.Since(time.UnixMilli(x.Checked)); age > 80*time.Second {
 				t.Fatalf("the topics were last checked %v ago", age)
 			}
@@ -288,10 +291,10 @@ func TestBrokerIsListedOnceJustAfterEachRenewal(t *testing.T) {
 
 func TestUnreadableSuspectStaysAGapAndHidesNoOther(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := faultAfter(2*time.Minute, load.StuckSubscription)
+		c := faultAfter(2*time.Minute, loadstate.StuckSubscription)
 		c.throttled = 1
 		c.unreadable.Store(sweptTopics("b0")[1])
-		x := sweepUntil(t, c.watcher(t, nil), 7*time.Minute, func(load.Sweep) bool { return false })
+		x := sweepUntil(t, c.watcher(t, nil), 7*time.Minute, func(loadstate.Sweep) bool { return false })
 		lasted := time.Since(time.UnixMilli(x.GapSince))
 		if len(x.Stuck) != 1 || !strings.Contains(x.Gap, "too large") || lasted < 6*time.Minute {
 			t.Errorf("got %+v, want the finding, and a gap from the start", x)
@@ -300,8 +303,9 @@ func TestUnreadableSuspectStaysAGapAndHidesNoOther(t *testing.T) {
 }
 
 func TestACommandSweepsByItself(t *testing.T) {
-	for kind, limit := range map[load.StuckKind]time.Duration{"": time.Second, load.StuckSubscription: 25 * time.Second,
-		load.StuckWrites: 40 * time.Second} {
+	for kind, limit := range map[loadstate.StuckKind]time.Duration{"": time.Second,
+		loadstate.StuckSubscription: 25 * time.Second,
+		loadstate.StuckWrites:       40 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			c := faultAfter(time.Second, kind)
 			c.throttled = 20
@@ -321,7 +325,7 @@ func TestACommandSweepsByItself(t *testing.T) {
 
 func TestSlowApplicationsNeitherHideAStuckTopicNorExceedTheBudget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := faultAfter(10*time.Minute+time.Second, load.StuckSubscription)
+		c := faultAfter(10*time.Minute+time.Second, loadstate.StuckSubscription)
 		c.throttled = 300
 		p := c.watcher(t, nil)
 		sweepUntil(t, p, 5*time.Minute, anyStuck)
@@ -337,7 +341,7 @@ func TestSlowApplicationsNeitherHideAStuckTopicNorExceedTheBudget(t *testing.T) 
 
 func TestRefusedRequestsAreAGapAndKeepAFinding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := faultAfter(time.Second, load.StuckWrites)
+		c := faultAfter(time.Second, loadstate.StuckWrites)
 		c.refusing.Store(true)
 		p := c.watcher(t, nil)
 		if x := sweepUntil(t, p, 5*time.Minute, anyStuck); anyStuck(x) || !strings.Contains(x.Gap, "403") {
@@ -356,7 +360,7 @@ func TestRefusedRequestsAreAGapAndKeepAFinding(t *testing.T) {
 
 func TestNextLeaderContinuesAFinding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c, log := faultAfter(3*time.Minute, load.StuckFenced), topics.NewMemory(topics.MemoryOptions{})
+		c, log := faultAfter(3*time.Minute, loadstate.StuckFenced), topics.NewMemory(topics.MemoryOptions{})
 		first, next := c.watcher(t, log), c.watcher(t, log)
 		observe(t, next, 3, false)
 		found := sweepUntil(t, first, 10*time.Minute, anyStuck)

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // onceSweepLimit is how long SweepOnce takes at most. It outlasts the usual hold of a symptom.
@@ -19,7 +19,7 @@ const onceSweepLimit = 45 * time.Second
 // SweepOnce lists each broker's topics once within the leader's budget, follows the suspects, and returns the result by
 // broker id. It takes longer than the lists only while a symptom stands. Without earlier lists it cannot miss clients,
 // so it finds only stuck subscriptions and writes. What it could not read or confirm is a gap.
-func SweepOnce(ctx context.Context, source stuck.Source, snap *balance.Snapshot) map[string]load.Sweep {
+func SweepOnce(ctx context.Context, source stuck.Source, snap *balance.Snapshot) map[string]loadstate.Sweep {
 	ctx, cancel := context.WithTimeout(ctx, onceSweepLimit)
 	defer cancel()
 	p := &Watcher{shared: shared{o: Options{Topics: source, Now: time.Now}}}
@@ -45,7 +45,7 @@ func SweepOnce(ctx context.Context, source stuck.Source, snap *balance.Snapshot)
 		}
 	}
 	running.Wait()
-	all := map[string]load.Sweep{}
+	all := map[string]loadstate.Sweep{}
 	for _, s := range sweepers {
 		x := s.findings()
 		if open := len(s.cases) - len(x.Stuck) + len(s.queue); open > 0 && x.Gap == "" {

@@ -46,7 +46,7 @@ type input struct {
 	peers      float64               // ms: the usual probe of all brokers; 0 = unknown
 	check      bool                  // the data path is checked even without a sign of delay
 	topicPause time.Duration         // the mean time between two routine reads of queues
-	relieved   map[string]int64      // as in load.History
+	relieved   map[string]int64      // as in loadstate.History
 	sampled    map[string][3]float64 // the latest rates of its bundles; nil without a recent sample
 
 	surgeTime time.Duration

@@ -6,11 +6,11 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/pulsar/writethrough"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
 	"github.com/ballast-lb/ballast/topics"
@@ -48,15 +48,15 @@ type Options struct {
 // shared is what all watches use. It is safe for concurrent use.
 type shared struct {
 	o       Options
-	delays  *writethrough.Feed[DelayReadings]      // nil without Options.Probes
-	samples *writethrough.Feed[load.TrafficSample] // nil without Options.SampleLog
-	cpus    *writethrough.Feed[load.CPUReadings]   // likewise
+	delays  *writethrough.Feed[DelayReadings]           // nil without Options.Probes
+	samples *writethrough.Feed[loadstate.TrafficSample] // nil without Options.SampleLog
+	cpus    *writethrough.Feed[loadstate.CPUReadings]   // likewise
 	faults  faults
 	budget  budget
 	catalog catalog
 	reads   fetch.Group
 
-	sweepFeed *writethrough.Feed[load.Sweep] // nil without Options.Topics
+	sweepFeed *writethrough.Feed[loadstate.Sweep] // nil without Options.Topics
 	sweeps    sweeps
 }
 
@@ -138,10 +138,10 @@ func (p *Watcher) Observe(ctx context.Context, snap *balance.Snapshot, leads boo
 		}
 	}
 	if p.samples != nil {
-		p.samples.Read(ctx, snap, func(b *balance.Broker, x *load.TrafficSample, at int64) {
+		p.samples.Read(ctx, snap, func(b *balance.Broker, x *loadstate.TrafficSample, at int64) {
 			b.Sample, b.SampleHeard = x, at
 		})
-		p.cpus.Read(ctx, snap, func(b *balance.Broker, x *load.CPUReadings, at int64) { b.CPU, b.CPUHeard = x, at })
+		p.cpus.Read(ctx, snap, func(b *balance.Broker, x *loadstate.CPUReadings, at int64) { b.CPU, b.CPUHeard = x, at })
 	}
 	p.previous = snap
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/precheck"
@@ -118,7 +119,7 @@ func (c *Cluster) attach(views source.View, s *leader.Service) *leader.Service {
 	found, _ := c.followers.Load(views)
 	if f, ok := found.(*follower); ok {
 		f.lock.CompareAndSwap(nil, s.Lock)
-		s.Adopt = func(h *load.History) { c.Adopt(views, h) }
+		s.Adopt = func(h *loadstate.History) { c.Adopt(views, h) }
 		s.ForgetLimit = f.process.Tracker.ForgetLimit
 		s.Compatible = func(ctx context.Context) error {
 			err := c.compatible(ctx)

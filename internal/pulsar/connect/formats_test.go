@@ -15,9 +15,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/history"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -73,9 +73,9 @@ func decodeWhole(t *testing.T, messages []storedMessage) {
 		case topics.LocalBrokerData:
 			decoded = new(event.LocalBrokerData)
 		case topics.TrafficSamples:
-			decoded = new(load.TrafficSample)
+			decoded = new(loadstate.TrafficSample)
 		case topics.CPUReadings:
-			decoded = new(load.CPUReadings)
+			decoded = new(loadstate.CPUReadings)
 		case topics.DelayProbes:
 			decoded = new(brokerwatch.DelayReadings)
 		case topics.History:

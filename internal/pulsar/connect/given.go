@@ -3,13 +3,13 @@ package connect
 import (
 	"maps"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/util/configfile"
 )
 
 // adoptGiven makes a command use the leader's zones and capacity overrides. What its own file says comes first, with a
 // warning if that differs. An instance keeps to its own configuration, or a removed entry would never go away.
-func (c *Cluster) adoptGiven(f *follower, leaders *load.History) {
+func (c *Cluster) adoptGiven(f *follower, leaders *loadstate.History) {
 	if f.Continuous || f.zones.leaders != nil || len(leaders.Zones)+len(leaders.Overrides) == 0 {
 		return
 	}

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -32,7 +32,7 @@ func (l eventLog) Fenced(ctx context.Context, topic string) (bool, error) {
 	if err != nil || t == nil {
 		return false, err
 	}
-	return t.Figures.Stuck.Kind == load.StuckFenced, l.ask(ctx, t.Owner, topic)
+	return t.Figures.Stuck.Kind == loadstate.StuckFenced, l.ask(ctx, t.Owner, topic)
 }
 
 // serves reports whether a topic's owner is running and can be reached.

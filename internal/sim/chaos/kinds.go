@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // kind is a kind of event. One that acts on the cluster has begin, and happens in the control run too. One that acts
@@ -24,7 +24,7 @@ type kind struct {
 	occupies string
 	// hinders means that no relief can be expected while it lasts.
 	hinders bool
-	stuck   load.StuckKind // how it leaves a team's feed stuck; "" = it does not
+	stuck   loadstate.StuckKind // how it leaves a team's feed stuck; "" = it does not
 
 	// begin starts the event, and returns what ends it, or nil.
 	begin func(w *world, e Event) (end func())

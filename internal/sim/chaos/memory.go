@@ -12,16 +12,16 @@ import (
 // keptOnPurpose are the maps whose entries outlive calmAfter by design, each with the rule that bounds it. Most of them
 // wait for a broker to return under its name.
 var keptOnPurpose = map[string]string{
-	"guard.State.Lost":      "an entry ends after placement.LossMemory",
-	"hindsight.State.Lost":  "likewise",
-	"guard.State.Swings":    "an entry ends after the oscillation window",
-	"guard.State.Trails":    "likewise",
-	"guard.State.Moved":     "entries past their cooldown go when one is added",
-	"engine.State.Arrivals": "entries of a day ago go when one is added",
-	"engine.State.Faults":   "likewise",
-	"mover.Mover.brokers":   "entries of ten minutes ago go when one is added",
-	"reassign.Writer.asked": "the next write replaces it",
-	"load.History.Limits":   "an entry ends at its Until",
+	"guard.State.Lost":         "an entry ends after placement.LossMemory",
+	"hindsight.State.Lost":     "likewise",
+	"guard.State.Swings":       "an entry ends after the oscillation window",
+	"guard.State.Trails":       "likewise",
+	"guard.State.Moved":        "entries past their cooldown go when one is added",
+	"engine.State.Arrivals":    "entries of a day ago go when one is added",
+	"engine.State.Faults":      "likewise",
+	"mover.Mover.brokers":      "entries of ten minutes ago go when one is added",
+	"reassign.Writer.asked":    "the next write replaces it",
+	"loadstate.History.Limits": "an entry ends at its Until",
 }
 
 // remembers returns the maps of a running instance that have a key with a departed broker or namespace in it, as

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
@@ -14,12 +14,12 @@ const watchWarmUp = 4 * time.Minute
 
 // topicKinds are the stuck topics and their look-alikes. They strike a team's feed, which is alone in its bundle.
 var topicKinds = []kind{
-	stuckKind(load.StuckSubscription, "loses the read of its subscription"),
-	stuckKind(load.StuckWrites, "completes no write"),
-	stuckKind(load.StuckFenced, "is fenced"),
-	stuckKind(load.StuckClosed, "stays closed"),
-	stuckKind(load.StuckLoading, "does not load"),
-	stuckKind(load.StuckClients, "is moved, and its consumers do not follow"),
+	stuckKind(loadstate.StuckSubscription, "loses the read of its subscription"),
+	stuckKind(loadstate.StuckWrites, "completes no write"),
+	stuckKind(loadstate.StuckFenced, "is fenced"),
+	stuckKind(loadstate.StuckClosed, "stays closed"),
+	stuckKind(loadstate.StuckLoading, "does not load"),
+	stuckKind(loadstate.StuckClients, "is moved, and its consumers do not follow"),
 
 	lookAlike(simulate.UnackedLimit, "reaches its limit of unacknowledged messages"),
 	lookAlike(simulate.BlockedKey, "waits for the acknowledgment of a key"),
@@ -35,7 +35,7 @@ func topicKind(name, tells string, seconds span, begin func(*world, Event) func(
 }
 
 // stuckKind lasts until a remedy, or until an operator ends it.
-func stuckKind(stuck load.StuckKind, tells string) kind {
+func stuckKind(stuck loadstate.StuckKind, tells string) kind {
 	k := topicKind("stuck-"+string(stuck), tells, span{240, 300},
 		func(w *world, e Event) func() { return w.stick(e, stuck) })
 	k.stuck = stuck
@@ -49,8 +49,8 @@ func lookAlike(s simulate.Stall, tells string) kind {
 func feedTopic(team int) string  { return fmt.Sprintf("persistent://%s/topic-0", feed.of(team)) }
 func feedBundle(team int) string { return feed.of(team) + "/0x00000000_0xffffffff" }
 
-func (w *world) stick(e Event, stuck load.StuckKind) func() {
-	if stuck == load.StuckClients {
+func (w *world) stick(e Event, stuck loadstate.StuckKind) func() {
+	if stuck == loadstate.StuckClients {
 		w.moveFeed(e)
 		return w.stall(e, simulate.NoConsumers)
 	}

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/status"
 )
@@ -36,7 +36,7 @@ func verifiesFalseLimit(t *trace) *Violation {
 	for _, cy := range t.cycles {
 		for i, id := range cy.Snapshot.BrokerIDs() {
 			l := delay.HistoryOf(cy.Snapshot, i).Limit
-			if !l.Verified || l.Kind == load.LimitPresumed {
+			if !l.Verified || l.Kind == loadstate.LimitPresumed {
 				continue
 			}
 			truth, unit := func(f *frame) float64 { return f.broker(id).LinkKbit }, "kbit/s"

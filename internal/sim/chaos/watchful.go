@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
@@ -39,7 +39,7 @@ func missesStuckTopic(t *trace) *Violation {
 func leavesTopicStuck(t *trace) *Violation {
 	for _, e := range t.Events {
 		reported := t.reportOf(e)
-		if kind := kindOf(e).stuck; kind == "" || kind == load.StuckClients || reported == never {
+		if kind := kindOf(e).stuck; kind == "" || kind == loadstate.StuckClients || reported == never {
 			continue
 		}
 		from := reported
@@ -61,7 +61,7 @@ func leavesTopicStuck(t *trace) *Violation {
 func criesWolf(t *trace) *Violation {
 	for _, cy := range t.cycles {
 		for _, x := range stuck.All(cy.Snapshot) {
-			absent := x.Kind == load.StuckClients && !t.at(since(time.UnixMilli(x.Seen))).bundleWith(x.Topic).Connected
+			absent := x.Kind == loadstate.StuckClients && !t.at(since(time.UnixMilli(x.Seen))).bundleWith(x.Topic).Connected
 			if !absent && !t.wasStuck(x.Topic, cy.at) {
 				return violation(cy.at, "%s is not stuck, but Ballast says that %s", x.Name(), x.Symptom())
 			}
@@ -89,7 +89,7 @@ func (f *frame) bundleWith(topic string) bundle {
 // isStuck reports whether an event has its topic stuck in a frame. Consumers count only if a move has lost them.
 func (t *trace) isStuck(e Event, f *frame) bool {
 	topic := feedTopic(e.Broker)
-	if kindOf(e).stuck != load.StuckClients {
+	if kindOf(e).stuck != loadstate.StuckClients {
 		return f.bundleWith(topic).Stuck != ""
 	}
 	return f.at > e.At && f.at <= e.end() &&
@@ -142,7 +142,7 @@ func (t *trace) reportOf(e Event) time.Duration {
 
 func (t *trace) hasStuckIncident(topic string) bool {
 	for _, x := range t.incidents {
-		if slices.ContainsFunc(x.Stuck, func(s load.StuckTopic) bool { return s.Topic == topic }) {
+		if slices.ContainsFunc(x.Stuck, func(s loadstate.StuckTopic) bool { return s.Topic == topic }) {
 			return true
 		}
 	}

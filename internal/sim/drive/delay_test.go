@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/drive"
@@ -312,7 +312,7 @@ func TestOnlyAThirdOfTheBrokersIsWrittenOff(t *testing.T) {
 	r.setLink(0, linkKbit/3, surgeStart)
 	r.setLink(1, linkKbit/3, surgeStart+2*time.Minute)
 	r.play(t, surgeStart+3*time.Minute)
-	if first, second := r.limit(0), r.limit(1); first.Kind != load.LimitDegraded || second.Kind != "" ||
+	if first, second := r.limit(0), r.limit(1); first.Kind != loadstate.LimitDegraded || second.Kind != "" ||
 		r.verdicts()[delay.Shared.ID] == 0 {
 		t.Errorf("the limits are %+v and %+v, and the verdicts %v", first, second, r.verdicts())
 	}

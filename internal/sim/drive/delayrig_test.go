@@ -6,10 +6,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/drive"
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
@@ -117,7 +117,7 @@ func (r *linkRig) topicsMoved(from, lasts time.Duration) (topics int) {
 }
 
 // limit returns a broker's observed limit in the last cycle.
-func (r *linkRig) limit(broker int) load.ObservedLimit {
+func (r *linkRig) limit(broker int) loadstate.ObservedLimit {
 	return r.cycles[len(r.cycles)-1].Snapshot.History.Brokers[r.Config.Brokers[broker].ID].Delay.Limit
 }
 

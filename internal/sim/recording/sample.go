@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -101,7 +101,7 @@ func withoutSurges(snap *balance.Snapshot) *balance.Snapshot {
 
 // accepted returns statistics with the traffic and topics that the load model takes in their place.
 func accepted(x event.NamespaceBundleStats, r loadmodel.Reading) *event.NamespaceBundleStats {
-	if t := r.Traffic; r.Quality != load.Measured && t.Bytes() != x.MsgThroughputIn+x.MsgThroughputOut {
+	if t := r.Traffic; r.Quality != loadstate.Measured && t.Bytes() != x.MsgThroughputIn+x.MsgThroughputOut {
 		x.MsgThroughputIn, x.MsgThroughputOut, x.Topics = t.BytesIn, t.BytesOut, r.Topics
 		x.MsgRateIn = t.Messages * t.BytesIn / max(t.Bytes(), 1)
 		x.MsgRateOut = t.Messages - x.MsgRateIn

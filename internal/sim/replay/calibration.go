@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -133,7 +134,7 @@ func (c *calibration) resized(b *recording.Broker, at int64) bool {
 
 // trust weighs a sample. The model needs some minutes to notice CPU that traffic does not explain, and then presumes a
 // cause until moves have tested it. What it believed meanwhile says little.
-func (c *calibration) trust(h *load.History) float64 {
+func (c *calibration) trust(h *loadstate.History) float64 {
 	const little, learning = 0.01, 10 * 60 // s
 	if len(h.Bundles) == 0 {
 		return 1

@@ -6,6 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -48,7 +49,7 @@ func (c bundleCosts) charge(demands []simulate.Demand) {
 
 // unexplained reports whether some CPU does not follow from traffic, or may not. Only then does the load model need
 // the bundles, which are most of its work.
-func unexplained(h *load.History) bool {
+func unexplained(h *loadstate.History) bool {
 	if h == nil || len(h.Bundles) > 0 {
 		return true
 	}

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 var timeline = flag.Bool("timeline", false, "log each change of a delay in TestDelaysInRecordings")
@@ -58,9 +58,12 @@ func (x incident) check(t *testing.T) {
 	}
 	switch x.verdict {
 	case "quiet", "application":
-		x.never(t, "a broker is delayed", func(b *balance.Broker, _ load.DelayHistory) bool { return b.Delay.Confirmed() })
+		x.never(t, "a broker is delayed", func(b *balance.Broker,
+			_ loadstate.DelayHistory) bool {
+			return b.Delay.Confirmed()
+		})
 		x.never(t, "a limit is found", x.hasNewLimit)
-		reported := func(b *balance.Broker, _ load.DelayHistory) bool {
+		reported := func(b *balance.Broker, _ loadstate.DelayHistory) bool {
 			topics, _ := delay.Applications(b)
 			return len(topics) > 0
 		}
@@ -68,25 +71,25 @@ func (x incident) check(t *testing.T) {
 			x.within(t, math.Inf(1), "its topics are reported", reported)
 		}
 	case "storage":
-		x.within(t, 30, "the storage is blamed", inState(load.EpisodeHeld, load.CauseStorage))
+		x.within(t, 30, "the storage is blamed", inState(loadstate.EpisodeHeld, loadstate.CauseStorage))
 		fallthrough
 	case "harmless":
 		x.never(t, "a limit is found", x.hasNewLimit)
-		x.never(t, "a link is blamed", func(b *balance.Broker, _ load.DelayHistory) bool {
-			return x.verdict == "storage" && b.Delay.Confirmed() && b.Delay.Cause == load.CauseLink
+		x.never(t, "a link is blamed", func(b *balance.Broker, _ loadstate.DelayHistory) bool {
+			return x.verdict == "storage" && b.Delay.Confirmed() && b.Delay.Cause == loadstate.CauseLink
 		})
-		x.never(t, "a broker is evacuated", inState(load.EpisodeEvacuating, load.CauseCPU))
+		x.never(t, "a broker is evacuated", inState(loadstate.EpisodeEvacuating, loadstate.CauseCPU))
 	case "hiccup":
-		x.never(t, "a NIC limit is found", func(b *balance.Broker, h load.DelayHistory) bool {
+		x.never(t, "a NIC limit is found", func(b *balance.Broker, h loadstate.DelayHistory) bool {
 			return x.hasNewLimit(b, h) && h.Limit.Resource != loadmodel.CPU
 		})
 	case "starved":
-		x.within(t, 45, "it is evacuated", inState(load.EpisodeEvacuating, load.CauseCPU))
-		x.never(t, "a backlog tests a limit that is too low", func(_ *balance.Broker, h load.DelayHistory) bool {
+		x.within(t, 45, "it is evacuated", inState(loadstate.EpisodeEvacuating, loadstate.CauseCPU))
+		x.never(t, "a backlog tests a limit that is too low", func(_ *balance.Broker, h loadstate.DelayHistory) bool {
 			return h.Episode.Tested && h.Limit.Value > 0 && h.Limit.Value < 0.8*x.link
 		})
 	case "link":
-		x.within(t, 30, "it sheds load", inState(load.EpisodeShedding, load.CauseLink))
+		x.within(t, 30, "it sheds load", inState(loadstate.EpisodeShedding, loadstate.CauseLink))
 		x.checkLimit(t)
 	default:
 		t.Fatalf("unknown verdict %q", x.verdict)
@@ -94,15 +97,15 @@ func (x incident) check(t *testing.T) {
 }
 
 // condition is about a broker in one snapshot.
-type condition func(*balance.Broker, load.DelayHistory) bool
+type condition func(*balance.Broker, loadstate.DelayHistory) bool
 
-func inState(state load.EpisodeState, cause load.Cause) condition {
-	return func(_ *balance.Broker, h load.DelayHistory) bool {
+func inState(state loadstate.EpisodeState, cause loadstate.Cause) condition {
+	return func(_ *balance.Broker, h loadstate.DelayHistory) bool {
 		return h.Episode.State == state && h.Episode.Cause == cause
 	}
 }
 
-func (x incident) hasNewLimit(_ *balance.Broker, h load.DelayHistory) bool {
+func (x incident) hasNewLimit(_ *balance.Broker, h loadstate.DelayHistory) bool {
 	return h.Limit.At >= x.from
 }
 

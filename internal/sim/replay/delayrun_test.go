@@ -15,9 +15,9 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // probedStep is a line of readings.jsonl.gz: the raw readings of a broker since the previous line about it.
@@ -30,7 +30,7 @@ type probedStep struct {
 // slow one shows later ones among its broker's recorded topics.
 func (s probedStep) precedes(began int64, b balance.Broker) bool {
 	return s.Readings[len(s.Readings)-1].At <= began+1000 ||
-		slices.ContainsFunc(b.Waits, func(w load.TopicWait) bool { return w.At >= s.Readings[0].At })
+		slices.ContainsFunc(b.Waits, func(w loadstate.TopicWait) bool { return w.At >= s.Readings[0].At })
 }
 
 func openData(t *testing.T, path string) io.Reader {

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 const (
@@ -23,7 +23,7 @@ type Delay struct {
 	To       time.Time        `json:"to"`
 	Broker   string           `json:"broker"`
 	PeakWait float64          `json:"peakWaitMillis"`
-	Cause    load.Cause       `json:"cause,omitempty"`   // the first that was known
+	Cause    loadstate.Cause  `json:"cause,omitempty"`   // the first that was known
 	Culprit  *culprit.Finding `json:"culprit,omitempty"` // nil if the recording shows none
 
 	bundles int // that the broker had at first
@@ -51,7 +51,7 @@ func (d *delays) add(snap *balance.Snapshot) {
 		}
 		x := cmp.Or(d.open[b.ID], &Delay{From: now, Broker: b.ID, bundles: len(b.Bundles)})
 		d.open[b.ID], x.To, x.PeakWait = x, now, max(x.PeakWait, b.Delay.Wait)
-		if x.Cause == "" || x.Cause == load.CauseUnknown {
+		if x.Cause == "" || x.Cause == loadstate.CauseUnknown {
 			x.Cause = delay.CauseOf(snap, i)
 		}
 		a := culprit.Attached(snap)[b.ID]

@@ -5,11 +5,11 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/internal/status"
 )
@@ -43,7 +43,7 @@ func TestABacklogThatIsAloneCallsForNoRelief(t *testing.T) {
 		if short := m.Shortage(-1); short.Missing > 0 || m.Utilization(owner) > 1.6 {
 			t.Errorf("at %ds, the owner is at %.2f, and the shortage is %+v", second, m.Utilization(owner), short)
 		}
-		if second >= 270 && m.Relief(owner) == load.ReliefDue {
+		if second >= 270 && m.Relief(owner) == loadstate.ReliefDue {
 			t.Errorf("at %ds, the backlog is to move", second)
 		}
 		if l := m.ObservedLimit(owner); math.Abs(l.Value/linkKbit-1) > 0.2 {
@@ -61,7 +61,7 @@ func TestARunawayTopicIsNoFullCluster(t *testing.T) {
 		if short := m.Shortage(-1); short.Missing > 0 || loadmodel.Full(snap) {
 			t.Errorf("at %ds, the cluster is full, with the shortage %+v", second, short)
 		}
-		if second >= 385 && (m.Relief(owner) == load.ReliefDue || m.Overloaded(owner)) {
+		if second >= 385 && (m.Relief(owner) == loadstate.ReliefDue || m.Overloaded(owner)) {
 			t.Errorf("at %ds, the backlog is to move, and its owner is at %.2f", second, m.Utilization(owner))
 		}
 		if l := m.ObservedLimit(owner); math.Abs(l.Value/linkKbit-1) > 0.2 {
@@ -86,7 +86,7 @@ func TestAFullClusterIsNamedThroughout(t *testing.T) {
 			}
 		}
 		for i, b := range snap.Brokers {
-			if cause := delay.CauseOf(snap, i); b.Delay.Confirmed() && cause != load.CauseLink {
+			if cause := delay.CauseOf(snap, i); b.Delay.Confirmed() && cause != loadstate.CauseLink {
 				t.Errorf("at %ds, the cause on %s is %s", second, b.ID, cause)
 			}
 		}
@@ -113,7 +113,7 @@ func TestAFullClusterIsNamedSoonAndNoLonger(t *testing.T) {
 func TestBrokersThatAreFillingHaveNoRoomForARelief(t *testing.T) {
 	const dir, source = "testdata/demand/staggered", 2
 	during(t, dir, 50, 53, func(second int64, snap *balance.Snapshot) {
-		if m := loadmodel.Of(snap); m.Relief(source) != load.ReliefDue || !m.LacksRoom(0) || !m.LacksRoom(1) {
+		if m := loadmodel.Of(snap); m.Relief(source) != loadstate.ReliefDue || !m.LacksRoom(0) || !m.LacksRoom(1) {
 			t.Errorf("at %ds, relief is %q, and the others lack room: %v, %v", second, m.Relief(source), m.LacksRoom(0),
 				m.LacksRoom(1))
 		}
@@ -144,7 +144,7 @@ func TestACatchUpThatIsOverIsNoOverload(t *testing.T) {
 // and the probes blamed the link and the bookies in turn.
 func TestAFullCPUIsTheCauseThroughoutItsRelief(t *testing.T) {
 	during(t, "testdata/demand/cpu", 38, 75, func(second int64, snap *balance.Snapshot) {
-		if cause := delay.CauseOf(snap, 0); snap.Brokers[0].Delay.Confirmed() && cause != load.CauseCPU {
+		if cause := delay.CauseOf(snap, 0); snap.Brokers[0].Delay.Confirmed() && cause != loadstate.CauseCPU {
 			t.Errorf("at %ds, the cause is %s", second, cause)
 		}
 		if l := loadmodel.Of(snap).ObservedLimit(0); l.Resource != loadmodel.CPU {
@@ -214,7 +214,7 @@ func TestACatchUpIsNotAlsoFixedUsage(t *testing.T) {
 	due := false
 	during(t, dir, 60, 110, func(second int64, snap *balance.Snapshot) {
 		m := loadmodel.Of(snap)
-		due = due || m.Relief(owner) == load.ReliefDue && m.Overloaded(owner)
+		due = due || m.Relief(owner) == loadstate.ReliefDue && m.Overloaded(owner)
 		if m.Utilization(owner) > 3.6*0.46 {
 			t.Errorf("at %ds, the broker is at %.2f", second, m.Utilization(owner))
 		}

@@ -9,8 +9,8 @@ import (
 	"sort"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 )
 
@@ -30,7 +30,7 @@ type sampledRate struct {
 }
 
 // add takes the windows of a sample, which may be nil, that are not known yet. heard is Unix ms.
-func (s sampledTraffic) add(sample *load.TrafficSample, heard int64) {
+func (s sampledTraffic) add(sample *loadstate.TrafficSample, heard int64) {
 	if sample == nil {
 		return
 	}

@@ -5,10 +5,10 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/sizing"
 )
 
@@ -49,10 +49,10 @@ func TestLimitsOfRelease120LoadAsUnverified(t *testing.T) {
 	later, presumed := after(9*60_000), 0
 	for i, id := range snap.BrokerIDs() {
 		first, last := loadmodel.Of(snap).ObservedLimit(i), loadmodel.Of(later).ObservedLimit(i)
-		if first.Kind == load.LimitPresumed {
+		if first.Kind == loadstate.LimitPresumed {
 			presumed++
 		}
-		if first.Kind != load.LimitPresumed && first.Kind != "" || last.Kind != "" {
+		if first.Kind != loadstate.LimitPresumed && first.Kind != "" || last.Kind != "" {
 			t.Errorf("%s has the limit %+v, and nine minutes later %+v", id, first, last)
 		}
 	}

@@ -3,9 +3,9 @@ package replay
 import (
 	"testing"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // The recording is from TestFaultSchedule/Extensible, and begins before the brokers have measured their usage. A drain
@@ -16,7 +16,7 @@ func TestAFullLinkIsRelievedOnYoungBrokers(t *testing.T) {
 	for _, snap := range recordedSnapshots(t, "testdata/young-brokers") {
 		tracker.Observe(snap)
 		m, full := loadmodel.Of(snap), snap.BrokerIndex("198.18.10.13:8080")
-		if m.Relief(full) != load.ReliefDue {
+		if m.Relief(full) != loadstate.ReliefDue {
 			continue
 		}
 		due++

@@ -7,26 +7,27 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // StuckKinds are the ways in which a simulated topic can be stuck.
-var StuckKinds = []load.StuckKind{load.StuckSubscription, load.StuckWrites, load.StuckClosed, load.StuckLoading}
+var StuckKinds = []loadstate.StuckKind{loadstate.StuckSubscription, loadstate.StuckWrites, loadstate.StuckClosed,
+	loadstate.StuckLoading}
 
 // Stuck is a topic's fault. It shows in the topic's statistics, and leaves the load of its broker unchanged.
 type Stuck struct {
-	Kind   load.StuckKind // "" = the topic works
-	Since  int64          // Unix ms
-	Before float64        // messages that it had received by then
+	Kind   loadstate.StuckKind // "" = the topic works
+	Since  int64               // Unix ms
+	Before float64             // messages that it had received by then
 }
 
 // Stick makes a topic stuck, given its name in TopicFigures and one of StuckKinds. The fault ends when the topic is
 // unloaded, or its bundle is. A topic that does not load cannot be unloaded alone. It needs Config.Queues.
 //
-// load.StuckFenced is accepted too, but the caller has to refuse that topic's readers.
-func (c *Cluster) Stick(topic string, kind load.StuckKind) error {
-	if !slices.Contains(StuckKinds, kind) && kind != load.StuckFenced {
+// loadstate.StuckFenced is accepted too, but the caller has to refuse that topic's readers.
+func (c *Cluster) Stick(topic string, kind loadstate.StuckKind) error {
+	if !slices.Contains(StuckKinds, kind) && kind != loadstate.StuckFenced {
 		return fmt.Errorf("kind is %q: it must be one of %q", kind, StuckKinds)
 	}
 	x, i := c.findTopic(topic)
@@ -83,7 +84,7 @@ func (e *Embedded) UnloadTopic(ctx context.Context, broker, topic string) error 
 			return refused(http.StatusNotFound, "the topic %s does not exist", topic)
 		case x.server != b:
 			return refused(http.StatusPreconditionFailed, "%s does not own %s", broker, topic)
-		case x.stuck[topic].Kind == load.StuckLoading:
+		case x.stuck[topic].Kind == loadstate.StuckLoading:
 			return &Error{Status: http.StatusInternalServerError, Err: errTimedOut}
 		default:
 			delete(x.stuck, topic)

@@ -1,7 +1,7 @@
 package simulate
 
 import (
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -27,7 +27,7 @@ type BundleTruth struct {
 	Owner           string   // the broker that has it, even a frozen one; "" = none
 	Connected       bool     // its clients are
 	SlowConsumers   bool
-	Stuck           load.StuckKind // the fault of one of its topics; "" = none has any
+	Stuck           loadstate.StuckKind // the fault of one of its topics; "" = none has any
 
 	Demand  float64 // messages/s that its consumers are to receive
 	Backlog float64 // messages that they have yet to receive, including those that producers still hold

@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -26,7 +26,7 @@ func (s *server) statistics(ofClients func(*simulate.LiveTopic) any,
 			answer(w, document, err)
 		case t.Owner != id:
 			http.Redirect(w, r, "http://"+t.Owner+r.URL.RequestURI(), http.StatusTemporaryRedirect)
-		case t.Figures.Stuck.Kind == load.StuckLoading:
+		case t.Figures.Stuck.Kind == loadstate.StuckLoading:
 			answer(w, nil, errNotLoaded)
 		default:
 			answer(w, ofClients(t), nil)

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
@@ -37,9 +37,9 @@ func stuckStats(t *simulate.TopicFigures, stats object) object {
 	subscription := stats["subscriptions"].(object)[simulate.Subscription].(object)
 	subscription["type"], subscription["msgOutCounter"] = "Shared", int64(t.Stuck.Before)
 	switch t.Stuck.Kind {
-	case load.StuckSubscription:
+	case loadstate.StuckSubscription:
 		subscription["msgBacklog"] = sinceFault(t)
-	case load.StuckFenced:
+	case loadstate.StuckFenced:
 		stats["publishers"] = []client{}
 	}
 	return stats
@@ -48,16 +48,16 @@ func stuckStats(t *simulate.TopicFigures, stats object) object {
 // stuckInternals is stuckStats for the internal statistics.
 func stuckInternals(t *simulate.TopicFigures, stats object) object {
 	switch t.Stuck.Kind {
-	case load.StuckSubscription:
+	case loadstate.StuckSubscription:
 		stats["lastConfirmedEntry"] = position(t.Counted.MsgIn + 1)
 		stats["cursors"] = object{simulate.Subscription: object{"markDeletePosition": position(t.Stuck.Before),
 			"readPosition": position(t.Stuck.Before + 1), "subscriptionHavePendingRead": true}}
 		return stats
-	case load.StuckWrites:
+	case loadstate.StuckWrites:
 		stats["state"], stats["pendingAddEntriesCount"] = "ClosingLedger", sinceFault(t)
-	case load.StuckClosed:
+	case loadstate.StuckClosed:
 		stats["state"], stats["pendingAddEntriesCount"] = "Closed", 0
-	case load.StuckFenced:
+	case loadstate.StuckFenced:
 		stats["pendingAddEntriesCount"] = 0
 	default:
 		return stats
@@ -74,11 +74,11 @@ func stuckListed(t *simulate.TopicFigures, stats object) (listed bool) {
 	}
 	waiting := int64(t.Listed.MsgIn-t.Stuck.Before) + 1
 	switch t.Stuck.Kind {
-	case load.StuckSubscription:
+	case loadstate.StuckSubscription:
 		stats["subscriptions"].(object)[simulate.Subscription].(object)["msgBacklog"] = waiting
-	case load.StuckWrites:
+	case loadstate.StuckWrites:
 		stats["pendingAddEntriesCount"] = waiting
-	case load.StuckClosed, load.StuckFenced:
+	case loadstate.StuckClosed, loadstate.StuckFenced:
 		stats["producerCount"], stats["publishers"] = 0, []client{}
 	default:
 		return false

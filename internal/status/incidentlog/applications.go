@@ -6,10 +6,10 @@ import (
 	"sync"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/incident"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -18,7 +18,7 @@ import (
 func (t *Tracker) applications(snap *balance.Snapshot) (all []sign) {
 	scale := sync.OnceValue(func() *loadmodel.Scale { return loadmodel.NewScale(snap) })
 	for i := range snap.Brokers {
-		waits := map[string][]load.TopicWait{}
+		waits := map[string][]loadstate.TopicWait{}
 		for _, w := range snap.Brokers[i].Waits {
 			waits[event.NamespaceOf(w.Bundle)] = append(waits[event.NamespaceOf(w.Bundle)], w)
 		}
@@ -27,11 +27,11 @@ func (t *Tracker) applications(snap *balance.Snapshot) (all []sign) {
 			b.Waits = waits[namespace]
 			known := slices.ContainsFunc(t.open, func(x *tracked) bool { return x.Namespace == namespace && x.End == 0 })
 			if known {
-				b.Delay.Cause = load.CauseApplication
+				b.Delay.Cause = loadstate.CauseApplication
 			}
 			if topics, why := delay.Applications(&b); len(topics) > 0 && (known || !scale().Saturated(i)) {
 				all = append(all, sign{kind: incident.Application, broker: b.ID, since: snap.Now,
-					cause: incident.Cause(load.CauseApplication), detail: t.names.In(why.Readable()),
+					cause: incident.Cause(loadstate.CauseApplication), detail: t.names.In(why.Readable()),
 					namespace: namespace, lag: lagsOf(&b)[namespace]})
 			}
 		}

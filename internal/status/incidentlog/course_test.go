@@ -6,18 +6,18 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 )
 
 func TestEvidenceAboutTheBrokerCorrectsTheCause(t *testing.T) {
 	r := newRig(t)
-	r.run(5*time.Second, delayed(0, load.CauseStorage))
-	r.run(20*time.Second, delayed(0, load.CauseLink),
-		on(0, func(b *balance.Broker) { b.Delay.Evidence = load.EvidenceQueue }))
+	r.run(5*time.Second, delayed(0, loadstate.CauseStorage))
+	r.run(20*time.Second, delayed(0, loadstate.CauseLink),
+		on(0, func(b *balance.Broker) { b.Delay.Evidence = loadstate.EvidenceQueue }))
 	if x := r.expect("delay " + loadtest.ID(0) + "[] link 0-25 passed"); x.Shared {
 		t.Error("it still counts as shared")
 	}

@@ -3,9 +3,9 @@ package incidentlog
 import (
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/incident"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // merge joins the incidents that have turned out to be one fault, together with their signs. A fault that hits several
@@ -33,7 +33,7 @@ func (x *tracked) absorbs(y *tracked, older bool) bool {
 	case !x.overlaps(y, 0) || !x.sharesBroker(y) && !(x.common && y.common):
 		return false
 	case x.Kind == incident.Delay && y.Kind == incident.Overload:
-		return load.Cause(x.Cause).OfBroker() && x.Start-y.Start <= statisticsLag
+		return loadstate.Cause(x.Cause).OfBroker() && x.Start-y.Start <= statisticsLag
 	}
 	return older && x.Kind == y.Kind && x.Cause == y.Cause && (x.Kind == incident.Delay || x.Kind == incident.Overload)
 }

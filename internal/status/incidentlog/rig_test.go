@@ -10,12 +10,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/incident"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/status"
 )
 
@@ -118,16 +118,17 @@ func overloaded(broker int) condition {
 	return on(broker, func(b *balance.Broker) { b.Load.CPU.Usage = 0.95 * b.Load.CPU.Limit })
 }
 
-func delayed(broker int, cause load.Cause) condition {
+func delayed(broker int, cause loadstate.Cause) condition {
 	return on(broker, func(b *balance.Broker) {
-		b.Delay = balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: cause, Shared: cause == load.CauseStorage}
+		b.Delay = balance.Delay{State: balance.DelayWaiting, Wait: 4000, Cause: cause,
+			Shared: cause == loadstate.CauseStorage}
 	})
 }
 
 func lagging(broker int) condition {
 	return on(broker, func(b *balance.Broker) {
-		b.Delay.Cause = load.CauseApplication
-		b.Waits = []load.TopicWait{{Topic: "t/n/reminders", Bundle: "t/n/0x00000000_0xffffffff", Longest: 9000}}
+		b.Delay.Cause = loadstate.CauseApplication
+		b.Waits = []loadstate.TopicWait{{Topic: "t/n/reminders", Bundle: "t/n/0x00000000_0xffffffff", Longest: 9000}}
 	})
 }
 

@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/incident"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // ofKind returns the stored incidents of a kind.
@@ -44,7 +44,7 @@ func TestAFullClusterHidesNoDelay(t *testing.T) {
 func TestAnOpenIncidentDoesNotGrowWithEveryReplacedBroker(t *testing.T) {
 	r := newRig(t)
 	for i := range 2 * maxAffected {
-		r.run(5*time.Second, delayed(0, load.CauseStorage), delayed(3, load.CauseStorage), func(o *Observation) {
+		r.run(5*time.Second, delayed(0, loadstate.CauseStorage), delayed(3, loadstate.CauseStorage), func(o *Observation) {
 			o.Cycle.Snapshot.Brokers[3].ID = fmt.Sprint("pod-", i)
 			o.Cycle.Snapshot.Index()
 		})

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
@@ -14,6 +13,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/incident"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -58,7 +58,7 @@ type sign struct {
 	broker    string
 	since     int64 // Unix ms
 	cause     incident.Cause
-	evidence  load.Evidence
+	evidence  loadstate.Evidence
 	detail    string
 	namespace string
 	lag       int64 // ms that an application is behind
@@ -206,10 +206,11 @@ func (t *Tracker) delays(o Observation) (all []sign) {
 			continue
 		}
 		s := sign{kind: incident.Delay, broker: b.ID, since: waitingSince(b, snap.Now),
-			cause: incident.Cause(cmp.Or(d.Cause, load.CauseUnknown)), evidence: cmp.Or(h.Episode.Evidence, b.Delay.Evidence),
-			code: d.Why.Code + " " + string(h.Relief), verdict: d.Text, shared: d.Why.Code == delay.Shared.ID,
-			passing: h.Relief == load.ReliefCatchUp || h.Relief == load.ReliefMeasuring}
-		if h.Relief == load.ReliefFailing {
+			cause:    incident.Cause(cmp.Or(d.Cause, loadstate.CauseUnknown)),
+			evidence: cmp.Or(h.Episode.Evidence, b.Delay.Evidence),
+			code:     d.Why.Code + " " + string(h.Relief), verdict: d.Text, shared: d.Why.Code == delay.Shared.ID,
+			passing: h.Relief == loadstate.ReliefCatchUp || h.Relief == loadstate.ReliefMeasuring}
+		if h.Relief == loadstate.ReliefFailing {
 			s.kind = incident.Failing
 		}
 		all = append(all, s)

@@ -3,10 +3,10 @@ package incidentlog
 import (
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/model/incident"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // The stuck topics of a broker are one incident. It has no signs: it neither explains other incidents nor joins them.
@@ -54,7 +54,7 @@ func (t *Tracker) observeStuck(o Observation) {
 // takeStuck takes in a finding and its verdict at a time in Unix ms. A topic keeps its first evidence, which is from
 // before any remedy.
 func (x *tracked) takeStuck(f stuck.Finding, verdict string, now int64) {
-	if !slices.ContainsFunc(x.Stuck, func(t load.StuckTopic) bool { return t.Topic == f.Topic }) &&
+	if !slices.ContainsFunc(x.Stuck, func(t loadstate.StuckTopic) bool { return t.Topic == f.Topic }) &&
 		len(x.Stuck) < maxStuck {
 		kept := 0
 		for _, t := range x.Stuck {
@@ -88,7 +88,7 @@ func (t *Tracker) remedied(out *engine.Outcome, m incident.Move) bool {
 	d := out.Decision
 	m.Topic, m.Done = d.Topic, m.Done || out.Result == engine.Done
 	for _, x := range t.open {
-		unloads := func(s load.StuckTopic) bool {
+		unloads := func(s loadstate.StuckTopic) bool {
 			return s.Topic == d.Topic || s.Topic == d.Purpose().Topic || d.Topic == "" && s.Bundle == d.Bundle
 		}
 		if x.Closed || x.Broker != d.Source || x.End != 0 && m.Start >= x.End || !slices.ContainsFunc(x.Stuck, unloads) {

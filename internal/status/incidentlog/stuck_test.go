@@ -5,18 +5,19 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/incident"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 func sweeping(since int64, stats ...string) condition {
 	return on(1, func(b *balance.Broker) {
-		b.Sweep = new(load.Sweep)
+		b.Sweep = new(loadstate.Sweep)
 		for _, s := range stats {
-			b.Sweep.Stuck = append(b.Sweep.Stuck, load.StuckTopic{Topic: "t", Kind: load.StuckWrites, Since: since, Stats: s})
+			b.Sweep.Stuck = append(b.Sweep.Stuck, loadstate.StuckTopic{Topic: "t", Kind: loadstate.StuckWrites, Since: since,
+				Stats: s})
 		}
 	})
 }

@@ -6,20 +6,20 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
 // behind has a namespace lag on a broker, by some ms.
 func behind(broker int, namespace string, lag float64) condition {
 	return on(broker, func(b *balance.Broker) {
-		if b.Delay.Cause == load.CauseNone {
-			b.Delay.Cause = load.CauseApplication
+		if b.Delay.Cause == loadstate.CauseNone {
+			b.Delay.Cause = loadstate.CauseApplication
 		}
-		b.Waits = append(b.Waits, load.TopicWait{Topic: namespace + "/t", Bundle: namespace + "/0x00000000_0xffffffff",
+		b.Waits = append(b.Waits, loadstate.TopicWait{Topic: namespace + "/t", Bundle: namespace + "/0x00000000_0xffffffff",
 			Longest: lag})
 	})
 }
@@ -79,7 +79,7 @@ func TestAFailoverDoesNotEndAnApplicationsIncident(t *testing.T) {
 }
 
 func TestShortTroubleDoesNotRewriteALongIncident(t *testing.T) {
-	for _, cause := range []load.Cause{load.CauseStorage, link} {
+	for _, cause := range []loadstate.Cause{loadstate.CauseStorage, link} {
 		r := newRig(t)
 		r.run(10*time.Minute, overloaded(0))
 		r.run(20*time.Second, overloaded(0), delayed(0, cause))
@@ -94,14 +94,14 @@ func TestShortTroubleDoesNotRewriteALongIncident(t *testing.T) {
 
 func TestSlowStorageIsNotTheCauseOfALongOverloadAfterIt(t *testing.T) {
 	r := newRig(t)
-	r.run(20*time.Second, delayed(0, load.CauseStorage))
+	r.run(20*time.Second, delayed(0, loadstate.CauseStorage))
 	r.run(10*time.Minute, overloaded(0))
 	r.expect("delay b-0:8080[] storage 0-20 passed", "overload b-0:8080[] utilization 140-620 passed")
 }
 
 func TestReportsAfterTheReliefOfACatchUpBelongToItsCause(t *testing.T) {
 	r := newRig(t)
-	r.run(20*time.Second, delayed(0, load.CauseStorage))
+	r.run(20*time.Second, delayed(0, loadstate.CauseStorage))
 	r.run(70*time.Second, overloaded(0))
 	r.move(0, 1)
 	r.run(55*time.Second, overloaded(0))

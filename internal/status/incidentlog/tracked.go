@@ -5,8 +5,8 @@ import (
 	"strings"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/incident"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // Bounds of a stored incident.
@@ -129,7 +129,7 @@ func (x *tracked) buildUp(s sign) int64 {
 	switch {
 	case x.Kind == incident.Delay:
 		return memory
-	case s.kind == incident.Delay && s.cause != incident.Cause(load.CauseStorage):
+	case s.kind == incident.Delay && s.cause != incident.Cause(loadstate.CauseStorage):
 		return statisticsLag
 	}
 	return onsetTime
@@ -153,7 +153,7 @@ func (x *tracked) outlastedBy(s sign, now int64) bool {
 	if s.kind == incident.Application {
 		return x.catchUp.stalled
 	}
-	failure := x.down() || x.Kind == incident.Outage || x.Cause == incident.Cause(load.CauseStorage)
+	failure := x.down() || x.Kind == incident.Outage || x.Cause == incident.Cause(loadstate.CauseStorage)
 	since := x.Served
 	for _, moved := range []int64{x.MovedAt, x.shedAt} {
 		if moved-x.Served < statisticsLag { // a bundle takes its backlog along, and its new owner reports that later
@@ -199,9 +199,9 @@ func (x *tracked) take(s sign, now int64) {
 	if s.broker != x.Broker || s.kind != x.Kind && (severity(x.Kind) < 0 || severity(s.kind) < severity(x.Kind)) {
 		return
 	}
-	unexplained := x.Cause == incident.Cause(load.CauseUnknown) || x.Cause == incident.NoAnswer
+	unexplained := x.Cause == incident.Cause(loadstate.CauseUnknown) || x.Cause == incident.NoAnswer
 	// Writes that wait on one broker can look like the storage's fault until there is evidence about that broker.
-	if x.Evidence == load.EvidenceNone && s.evidence != load.EvidenceNone && len(x.Affected) == 0 && !s.passing {
+	if x.Evidence == loadstate.EvidenceNone && s.evidence != loadstate.EvidenceNone && len(x.Affected) == 0 && !s.passing {
 		unexplained, x.Shared = true, false
 	}
 	if s.kind != x.Kind || unexplained && !s.passing {

@@ -7,15 +7,15 @@ import (
 	"testing"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/incident"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 )
 
-const link = load.CauseLink
+const link = loadstate.CauseLink
 
 func TestASurgeAndItsAftermathAreOneIncident(t *testing.T) {
 	r := newRig(t)
@@ -42,7 +42,7 @@ func TestAnOverloadThatOutlastsItsMovesIsNotCalledRelieved(t *testing.T) {
 func TestARelapseContinuesAnIncidentAndOtherTroubleDoesNot(t *testing.T) {
 	r := newRig(t)
 	r.run(10*time.Second, delayed(0, link))
-	r.run(50*time.Second, delayed(2, load.CauseCPU))
+	r.run(50*time.Second, delayed(2, loadstate.CauseCPU))
 	r.run(10*time.Second, delayed(0, link))
 	r.run(230 * time.Second)
 	r.run(10*time.Second, delayed(0, link))
@@ -61,9 +61,9 @@ func TestAnOverloadThatHasEndedExplainsNoDelayOfItsDestination(t *testing.T) {
 
 func TestACommonCauseIsOneIncident(t *testing.T) {
 	r := newRig(t)
-	r.run(time.Minute, delayed(0, load.CauseStorage), delayed(1, load.CauseStorage))
+	r.run(time.Minute, delayed(0, loadstate.CauseStorage), delayed(1, loadstate.CauseStorage))
 	r.run(4 * time.Minute)
-	r.run(time.Minute, delayed(2, load.CauseUnknown), func(o *Observation) {
+	r.run(time.Minute, delayed(2, loadstate.CauseUnknown), func(o *Observation) {
 		o.Cycle.Plan.Outcome = placement.AllFailHealthCheck.Because()
 	})
 	r.run(time.Minute, overloaded(3))
@@ -150,7 +150,7 @@ func TestAnEvacuationEndsTheIncidentOfABrokerThatStaysStarved(t *testing.T) {
 	r.run(20*time.Second, silent(0))
 	r.move(0, 1)
 	r.Bundles[0].Owner = "b-1:8080"
-	r.run(10*time.Minute, overloaded(0), delayed(0, load.CauseCPU))
+	r.run(10*time.Minute, overloaded(0), delayed(0, loadstate.CauseCPU))
 	r.expect("failing b-0:8080[] no-answer 0-20 relieved")
 }
 

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // Delay is how long a broker takes to answer, and how long its clients wait.
@@ -17,8 +17,8 @@ type Delay struct {
 	Shared bool               `json:"shared,omitempty"` // other brokers share the delay, so moves would not help
 
 	// Cause is why clients wait: link, cpu, storage, application or unknown. Evidence is what blames the broker.
-	Cause    load.Cause    `json:"cause,omitempty"`
-	Evidence load.Evidence `json:"evidence,omitempty"`
+	Cause    loadstate.Cause    `json:"cause,omitempty"`
+	Evidence loadstate.Evidence `json:"evidence,omitempty"`
 	// Topics wait for a reason of their application's own, and Text says so in a sentence.
 	Topics []string `json:"topics,omitempty"`
 	Text   string   `json:"text,omitempty"`
@@ -35,12 +35,12 @@ const (
 
 // ObservedLimit is the usage at which clients had to wait, which replaces the limit that a broker reports.
 type ObservedLimit struct {
-	Kind     load.LimitKind `json:"kind"`
-	Resource string         `json:"resource"`           // LimitOfCPU or LimitOfNetwork
-	Value    float64        `json:"value"`              // cores, or bit/s
-	Reported float64        `json:"reported,omitempty"` // likewise; 0 if the broker reports none
-	Until    int64          `json:"until"`              // Unix ms when it expires
-	Verified bool           `json:"verified,omitempty"` // a relief has confirmed it
+	Kind     loadstate.LimitKind `json:"kind"`
+	Resource string              `json:"resource"`           // LimitOfCPU or LimitOfNetwork
+	Value    float64             `json:"value"`              // cores, or bit/s
+	Reported float64             `json:"reported,omitempty"` // likewise; 0 if the broker reports none
+	Until    int64               `json:"until"`              // Unix ms when it expires
+	Verified bool                `json:"verified,omitempty"` // a relief has confirmed it
 
 	At     int64  `json:"at,omitempty"`     // Unix ms when it was observed
 	From   string `json:"from,omitempty"`   // id of the broker that it is presumed from; "" = it is the broker's own
@@ -53,7 +53,7 @@ func (l ObservedLimit) Explained() *ObservedLimit {
 	switch {
 	case l.From != "":
 		l.Origin = fmt.Sprintf("It reports the same capacity as %s, whose clients waited at %s.", l.From, clock(l.At))
-	case l.Kind == load.LimitPresumed:
+	case l.Kind == loadstate.LimitPresumed:
 		l.Origin = fmt.Sprintf("An earlier release stored the limit at %s, without verifying it.", clock(l.At))
 	case l.Verified:
 		l.Origin = fmt.Sprintf("Its clients waited at %s, and recovered when bundles left.", clock(l.At))

@@ -6,8 +6,8 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
@@ -56,7 +56,7 @@ func (c *Collector) collectDelays(now *status.Now, set func(*prometheus.Desc, fl
 		}
 		l := b.ObservedLimit
 		if l != nil && l.Resource == loadreport.LimitOfNetwork &&
-			(l.Kind == load.LimitMeasured || l.Kind == load.LimitDegraded) {
+			(l.Kind == loadstate.LimitMeasured || l.Kind == loadstate.LimitDegraded) {
 			set(c.observedLimit, l.Value, b.Name)
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 )
@@ -41,8 +41,8 @@ func TestOnlyAMeasurementEndsADelay(t *testing.T) {
 }
 
 func TestDelayMetrics(t *testing.T) {
-	for kind, want := range map[load.LimitKind]float64{load.LimitMeasured: 48e6, load.LimitDegraded: 48e6,
-		load.LimitPresumed: 0, load.LimitCurrent: 0} {
+	for kind, want := range map[loadstate.LimitKind]float64{loadstate.LimitMeasured: 48e6, loadstate.LimitDegraded: 48e6,
+		loadstate.LimitPresumed: 0, loadstate.LimitCurrent: 0} {
 		g := gauges(t, status.Now{Count: 1, All: []status.Broker{{Name: "b1",
 			Delay:         &loadreport.Delay{State: balance.DelayWaiting, Probe: 250, Wait: 4000},
 			ObservedLimit: &loadreport.ObservedLimit{Kind: kind, Resource: loadreport.LimitOfNetwork, Value: 48e6}}}})

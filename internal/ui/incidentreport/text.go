@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/incident"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -38,7 +38,7 @@ func Title(x *incident.Incident) string {
 		return fmt.Sprintf("%s %s overloaded, at up to %s.", broker, is, units.Percent(x.PeakUtilization))
 	case incident.Delay:
 		return fmt.Sprintf("Clients of %s waited up to %s%s.", brokers, duration(x.PeakWait),
-			waitedFor[load.Cause(x.Cause)])
+			waitedFor[loadstate.Cause(x.Cause)])
 	case incident.Failing:
 		if x.Cause == incident.NoAnswer {
 			return broker + " stopped answering."
@@ -69,8 +69,8 @@ func lossTitle(x *incident.Incident) string {
 	return name(x, x.Broker) + " and " + units.Count(len(x.AlsoLost), "other broker") + " were lost."
 }
 
-var waitedFor = map[load.Cause]string{load.CauseLink: " on a full link", load.CauseCPU: " for its CPU",
-	load.CauseStorage: " for the bookies"}
+var waitedFor = map[loadstate.Cause]string{loadstate.CauseLink: " on a full link", loadstate.CauseCPU: " for its CPU",
+	loadstate.CauseStorage: " for the bookies"}
 
 // Result says what Ballast did, and whether the incident has ended.
 func Result(x *incident.Incident) string {
@@ -130,11 +130,11 @@ func action(x *incident.Incident) string {
 }
 
 var causes = map[incident.Cause]string{
-	incident.Cause(load.CauseLink):        "The broker's network link was full.",
-	incident.Cause(load.CauseCPU):         "The broker lacked CPU.",
-	incident.Cause(load.CauseStorage):     "Writes waited for the bookies.",
-	incident.Cause(load.CauseApplication): "The clients or the policies of some topics held their messages.",
-	incident.Cause(load.CauseUnknown):     "Nothing showed why the clients waited.",
+	incident.Cause(loadstate.CauseLink):        "The broker's network link was full.",
+	incident.Cause(loadstate.CauseCPU):         "The broker lacked CPU.",
+	incident.Cause(loadstate.CauseStorage):     "Writes waited for the bookies.",
+	incident.Cause(loadstate.CauseApplication): "The clients or the policies of some topics held their messages.",
+	incident.Cause(loadstate.CauseUnknown):     "Nothing showed why the clients waited.",
 
 	incident.Utilization: "The broker's load exceeded the overload threshold.",
 	incident.NoAnswer:    "The broker was registered, but did not answer Ballast.",
@@ -145,11 +145,11 @@ var causes = map[incident.Cause]string{
 	incident.Unserved:    "The topics did not load on the broker, or their clients did not arrive.",
 }
 
-var evidence = map[load.Evidence]string{
-	load.EvidenceStall:        "The threads that serve its clients reacted late.",
-	load.EvidenceQueue:        "Probes queued on its link.",
-	load.EvidenceApplications: "Unrelated applications began to wait together.",
-	load.EvidenceThroughput:   "Most of its traffic waited, and had grown or flowed well elsewhere.",
+var evidence = map[loadstate.Evidence]string{
+	loadstate.EvidenceStall:        "The threads that serve its clients reacted late.",
+	loadstate.EvidenceQueue:        "Probes queued on its link.",
+	loadstate.EvidenceApplications: "Unrelated applications began to wait together.",
+	loadstate.EvidenceThroughput:   "Most of its traffic waited, and had grown or flowed well elsewhere.",
 }
 
 // response says why nothing has moved, or why the moves have not ended the incident. It is empty if they have.

@@ -5,14 +5,14 @@ import (
 	"testing"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 )
 
 func TestBrokersShowDelayAndObservedLimit(t *testing.T) {
 	list := []loadreport.Broker{{ID: "a", Delay: &loadreport.Delay{Probe: 3}},
 		{ID: "b", Delay: &loadreport.Delay{State: balance.DelayWaiting, Probe: 300, Wait: 4200},
-			ObservedLimit: &loadreport.ObservedLimit{Kind: load.LimitMeasured, Value: 480e6}}}
+			ObservedLimit: &loadreport.ObservedLimit{Kind: loadstate.LimitMeasured, Value: 480e6}}}
 	var short, wide, calm strings.Builder
 	if ShortBrokers(&short, list, "") != nil || WriteBrokers(&wide, list) != nil ||
 		ShortBrokers(&calm, list[:1], "") != nil {

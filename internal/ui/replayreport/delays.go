@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/sim/replay"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
-var delayCauses = map[load.Cause]string{load.CauseLink: "Full link", load.CauseCPU: "Lack of CPU",
-	load.CauseStorage: "Slow storage"}
+var delayCauses = map[loadstate.Cause]string{loadstate.CauseLink: "Full link", loadstate.CauseCPU: "Lack of CPU",
+	loadstate.CauseStorage: "Slow storage"}
 
 // withDelays puts the longest recorded delay and its culprit before a verdict. Waiting clients matter more than
 // utilization, and brokers' reports can miss them.

@@ -3,7 +3,7 @@ package stuck
 import (
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 const (
@@ -20,7 +20,7 @@ const (
 type Case struct {
 	Suspect
 	// Found is set while the topic is confirmed to be stuck.
-	Found *load.StuckTopic
+	Found *loadstate.StuckTopic
 
 	last     *Reading
 	standing []standing
@@ -35,10 +35,10 @@ type standing struct {
 }
 
 // Resume continues a finding of an earlier leader. It stands as long as the readings show its kind of symptom.
-func Resume(t load.StuckTopic) *Case {
+func Resume(t loadstate.StuckTopic) *Case {
 	c := &Case{Found: &t, Suspect: Suspect{Topic: t.Topic, Bundle: t.Bundle, Client: t.Client,
-		Vanished: t.Kind == load.StuckLoading, LostProducers: t.Kind == load.StuckFenced}}
-	if t.Kind == load.StuckClients {
+		Vanished: t.Kind == loadstate.StuckLoading, LostProducers: t.Kind == loadstate.StuckFenced}}
+	if t.Kind == loadstate.StuckClients {
 		c.Deserted = []string{t.Subscription}
 	}
 	return c
@@ -54,14 +54,16 @@ func (c *Case) Needs(r *Reading) (refused, paused bool) {
 
 // countsPauses reports of a symptom whether it needs Reading.Paused by now. That is too expensive for every suspicion.
 func (c *Case) countsPauses(r *Reading) func(standing) bool {
-	return func(s standing) bool { return s.kind == load.StuckConnection && (c.isFound(s) || r.At >= c.ripeAt(s)) }
+	return func(s standing) bool {
+		return s.kind == loadstate.StuckConnection && (c.isFound(s) || r.At >= c.ripeAt(s))
+	}
 }
 
 // ripeAt returns when a symptom has stood long enough. The standstill before the first reading is only an estimate, so
 // it shortens no hold below the usual one.
 func (c *Case) ripeAt(s standing) int64 {
 	at := s.since + max(min(s.hold, usualHold), s.hold-c.Stalled[s.subscription])
-	if s.kind == load.StuckSubscription || s.kind == load.StuckWrites {
+	if s.kind == loadstate.StuckSubscription || s.kind == loadstate.StuckWrites {
 		return at
 	}
 	return max(at, c.NotBefore)
@@ -117,7 +119,7 @@ func (c *Case) isFound(s standing) bool {
 // expired reports whether a symptom is no longer worth following.
 func (c *Case) expired(s standing) bool {
 	if c.isFound(s) {
-		return s.kind == load.StuckClients && c.last.At-c.Found.Since > desertedLife
+		return s.kind == loadstate.StuckClients && c.last.At-c.Found.Since > desertedLife
 	}
 	return c.last.At-s.since > crowdHold+usualHold
 }
@@ -150,7 +152,7 @@ func Judge(cases []*Case, flowedSince int64) {
 		for _, s := range c.standing {
 			// Storage that has failed in the meantime must not pass for working.
 			witnessed := s.unaided || flowedSince >= max(s.since, c.last.At-usualHold)
-			grows := s.kind != load.StuckClients || c.last.backlog(s.subscription) > s.backlog
+			grows := s.kind != loadstate.StuckClients || c.last.backlog(s.subscription) > s.backlog
 			ripe := c.ripeAt(s)
 			if s.ofStorage && waiting > mostAlone {
 				ripe = s.since + crowdHold
@@ -163,9 +165,9 @@ func Judge(cases []*Case, flowedSince int64) {
 }
 
 func (c *Case) confirm(s standing) {
-	c.Found = &load.StuckTopic{Topic: c.Topic, Bundle: c.Bundle, Kind: s.kind, Subscription: s.subscription,
+	c.Found = &loadstate.StuckTopic{Topic: c.Topic, Bundle: c.Bundle, Kind: s.kind, Subscription: s.subscription,
 		Since: s.since, Seen: c.last.At}
-	if s.kind == load.StuckConnection {
+	if s.kind == loadstate.StuckConnection {
 		c.Found.Client = c.Client
 	}
 	if c.last.Evidence != nil {

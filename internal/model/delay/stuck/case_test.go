@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // change alters the reading at a second of a topic whose dispatcher has stopped, although nothing holds it.
@@ -23,7 +23,7 @@ func readingAt(second int64, change change) *stuck.Reading {
 }
 
 // follow reads some equal topics every 10s, and returns the first finding and the seconds that it took.
-func follow(suspect stuck.Suspect, topics int, flows bool, change change) (load.StuckKind, int64) {
+func follow(suspect stuck.Suspect, topics int, flows bool, change change) (loadstate.StuckKind, int64) {
 	var cases []*stuck.Case
 	for range topics {
 		cases = append(cases, &stuck.Case{Suspect: suspect})
@@ -58,24 +58,26 @@ func TestKindsAreConfirmedInTime(t *testing.T) {
 	)
 	all := stuck.Suspect{Vanished: true, LostProducers: true, Deserted: []string{"s"}, Client: "app:1"}
 	for name, x := range map[string]struct {
-		kind    load.StuckKind
+		kind    loadstate.StuckKind
 		seconds int64
 		change  change
 	}{
-		"lost read":       {load.StuckSubscription, 20, lostRead},
-		"idle dispatcher": {load.StuckSubscription, 70, func(int64, *R, *S) {}},
-		"lost wake-up":    {load.StuckSubscription, 70, func(_ int64, _ *R, s *S) { s.ExpectsRead, s.Waiting = true, true }},
-		"Failover": {load.StuckSubscription, 20, func(_ int64, _ *R, s *S) {
+		"lost read":       {loadstate.StuckSubscription, 20, lostRead},
+		"idle dispatcher": {loadstate.StuckSubscription, 70, func(int64, *R, *S) {}},
+		"lost wake-up": {loadstate.StuckSubscription, 70,
+			func(_ int64, _ *R, s *S) { s.ExpectsRead, s.Waiting = true, true }},
+		"Failover": {loadstate.StuckSubscription, 20, func(_ int64, _ *R, s *S) {
 			s.Type, s.ExpectsRead, s.Consumers = "Failover", true, append(s.Consumers, stuck.Consumer{Name: "b"})
 		}},
-		"Key_Shared":  {load.StuckSubscription, 20, func(_ int64, _ *R, s *S) { s.Type, s.ExpectsRead = "Key_Shared", true }},
-		"rollover":    {load.StuckWrites, 40, rollover},
-		"open ledger": {load.StuckWrites, 70, func(_ int64, r *R, s *S) { s.Backlog, r.Pending = 0, 9 }},
-		"closed":      {load.StuckClosed, 40, func(_ int64, r *R, _ *S) { r.LedgerState = "Closed" }},
-		"fenced":      {load.StuckFenced, 40, func(_ int64, r *R, _ *S) { r.Producers, r.Refused = nil, true }},
-		"never loads": {load.StuckLoading, 40, func(_ int64, r *R, _ *S) { r.NotLoaded = true }},
-		"paused":      {load.StuckConnection, 40, func(_ int64, r *R, _ *S) { r.Producers[0].Rate, r.Paused = 0, true }},
-		"deserted":    {load.StuckClients, 40, func(at int64, _ *R, s *S) { s.Consumers, s.Backlog = nil, at }},
+		"Key_Shared": {loadstate.StuckSubscription, 20,
+			func(_ int64, _ *R, s *S) { s.Type, s.ExpectsRead = "Key_Shared", true }},
+		"rollover":    {loadstate.StuckWrites, 40, rollover},
+		"open ledger": {loadstate.StuckWrites, 70, func(_ int64, r *R, s *S) { s.Backlog, r.Pending = 0, 9 }},
+		"closed":      {loadstate.StuckClosed, 40, func(_ int64, r *R, _ *S) { r.LedgerState = "Closed" }},
+		"fenced":      {loadstate.StuckFenced, 40, func(_ int64, r *R, _ *S) { r.Producers, r.Refused = nil, true }},
+		"never loads": {loadstate.StuckLoading, 40, func(_ int64, r *R, _ *S) { r.NotLoaded = true }},
+		"paused":      {loadstate.StuckConnection, 40, func(_ int64, r *R, _ *S) { r.Producers[0].Rate, r.Paused = 0, true }},
+		"deserted":    {loadstate.StuckClients, 40, func(at int64, _ *R, s *S) { s.Consumers, s.Backlog = nil, at }},
 	} {
 		if kind, seconds := follow(all, 1, true, x.change); kind != x.kind || seconds != x.seconds {
 			t.Errorf("%s: got %q after %ds, want %q after %ds", name, kind, seconds, x.kind, x.seconds)
@@ -160,7 +162,7 @@ func TestStorageIsRuledOutFirst(t *testing.T) {
 }
 
 func TestResumedFindingStandsUntilProgress(t *testing.T) {
-	c := stuck.Resume(load.StuckTopic{Kind: load.StuckSubscription, Subscription: "s", Since: 1, Stats: "{}"})
+	c := stuck.Resume(loadstate.StuckTopic{Kind: loadstate.StuckSubscription, Subscription: "s", Since: 1, Stats: "{}"})
 	if !c.Add(readingAt(50, lostRead)) || c.Found == nil || c.Found.Since != 1 || c.Found.Seen != 50_000 {
 		t.Fatalf("got %+v, want the finding seen again", c.Found)
 	}

@@ -51,7 +51,7 @@ type Reading struct {
 	Producers        []Connection
 	Subscriptions    []Subscription // ordered by name
 
-	// Evidence returns both responses as in load.StuckTopic, with a subscription if they cannot have all. It may be nil.
+	// Evidence returns both responses as in a StuckTopic, with a subscription if they cannot have all. It may be nil.
 	Evidence func(subscription string) (stats, internalStats string)
 }
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/ballast-lb/ballast/balance"
-	"github.com/ballast-lb/ballast/balance/load"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // The reasons about stuck topics.
@@ -23,7 +23,7 @@ const gapHold = 5 * 60_000
 // Finding is a stuck topic and its broker.
 type Finding struct {
 	Broker string
-	load.StuckTopic
+	loadstate.StuckTopic
 }
 
 // On returns the stuck topics of a broker, ordered by name.
@@ -67,25 +67,25 @@ func (f Finding) Name() string { return strings.TrimPrefix(f.Topic, "persistent:
 
 // OfClients reports whether only a restart of clients helps, so that unloading the topic would not.
 func (f Finding) OfClients() bool {
-	return f.Kind == load.StuckConnection || f.Kind == load.StuckClients
+	return f.Kind == loadstate.StuckConnection || f.Kind == loadstate.StuckClients
 }
 
 // Symptom says what has stopped.
 func (f Finding) Symptom() string {
 	switch f.Kind {
-	case load.StuckSubscription:
+	case loadstate.StuckSubscription:
 		return fmt.Sprintf("subscription %q is sent nothing although its consumer is ready", f.Subscription)
-	case load.StuckWrites:
+	case loadstate.StuckWrites:
 		return "its writes do not complete"
-	case load.StuckFenced:
+	case loadstate.StuckFenced:
 		return "it is fenced, and refuses its clients"
-	case load.StuckClosed:
+	case loadstate.StuckClosed:
 		return "it stays closed on its owner"
-	case load.StuckLoading:
+	case loadstate.StuckLoading:
 		return "it does not finish loading"
-	case load.StuckConnection:
+	case loadstate.StuckConnection:
 		return "the broker has paused the connection of its producer at " + f.Client + ", with all its topics"
-	case load.StuckClients:
+	case loadstate.StuckClients:
 		return fmt.Sprintf("the consumers of subscription %q did not follow it there, and its backlog grows", f.Subscription)
 	}
 	return fmt.Sprintf("its symptom is %q", f.Kind) // of a later release
@@ -94,11 +94,11 @@ func (f Finding) Symptom() string {
 // Fix says what an operator can do.
 func (f Finding) Fix() string {
 	switch f.Kind {
-	case load.StuckConnection:
+	case loadstate.StuckConnection:
 		return "restart the client at " + f.Client
-	case load.StuckClients:
+	case loadstate.StuckClients:
 		return "restart those consumers, unless they left on purpose"
-	case load.StuckLoading:
+	case loadstate.StuckLoading:
 		return "move its bundle with ballast move"
 	}
 	return "unload it with ballast unload --topic-only"

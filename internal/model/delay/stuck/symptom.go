@@ -3,7 +3,7 @@ package stuck
 import (
 	"slices"
 
-	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // How long a symptom must stand, in ms.
@@ -18,7 +18,7 @@ const (
 
 // symptom is a state that means a stuck topic if it lasts. Any progress yields a symptom that is not equal to it.
 type symptom struct {
-	kind         load.StuckKind
+	kind         loadstate.StuckKind
 	subscription string
 	position     Position
 	counters     [2]int64
@@ -31,21 +31,21 @@ type symptom struct {
 // symptoms returns those of a reading, the most fundamental first.
 func symptoms(s Suspect, r *Reading) (all []symptom) {
 	if r.NotLoaded {
-		return []symptom{{kind: load.StuckLoading, hold: usualHold, ofStorage: true}}
+		return []symptom{{kind: loadstate.StuckLoading, hold: usualHold, ofStorage: true}}
 	}
 	writes := symptom{position: r.Last, counters: [2]int64{r.Stored}, hold: usualHold, ofStorage: true}
 	switch {
 	case r.LedgerState == "Closed", r.LedgerState == "Fenced":
-		writes.kind = load.StuckClosed
+		writes.kind = loadstate.StuckClosed
 	case r.Refused && s.mayBeFenced(r):
 		// A failed write fences its topic only until the pending ones have ended.
-		writes.kind, writes.ofStorage = load.StuckFenced, r.Pending > 0
+		writes.kind, writes.ofStorage = loadstate.StuckFenced, r.Pending > 0
 	case r.Pending > 0 && r.LedgerState != "Terminated":
-		if writes.kind = load.StuckWrites; r.LedgerState == "LedgerOpened" { // the bookies have the writes
+		if writes.kind = loadstate.StuckWrites; r.LedgerState == "LedgerOpened" { // the bookies have the writes
 			writes.hold = patientHold
 		}
 	case s.mayBePaused(r):
-		writes.kind, writes.ofStorage = load.StuckConnection, false
+		writes.kind, writes.ofStorage = loadstate.StuckConnection, false
 		if len(r.Producers) > 1 { // the others may go on publishing
 			writes.position, writes.counters = Position{}, [2]int64{}
 		}
@@ -58,7 +58,7 @@ func symptoms(s Suspect, r *Reading) (all []symptom) {
 		if x, ok := unserved(r, sub); ok {
 			all = append(all, x)
 		} else if len(sub.Consumers) == 0 && slices.Contains(s.Deserted, sub.Name) {
-			all = append(all, symptom{kind: load.StuckClients, subscription: sub.Name, counters: [2]int64{sub.Delivered},
+			all = append(all, symptom{kind: loadstate.StuckClients, subscription: sub.Name, counters: [2]int64{sub.Delivered},
 				hold: usualHold, unaided: true})
 		}
 	}
@@ -80,7 +80,7 @@ func (s Suspect) mayBePaused(r *Reading) bool {
 
 // unserved returns the symptom of a subscription that has messages and a consumer for them, and is not reading.
 func unserved(r *Reading, s *Subscription) (symptom, bool) {
-	x := symptom{kind: load.StuckSubscription, subscription: s.Name, position: s.Read,
+	x := symptom{kind: loadstate.StuckSubscription, subscription: s.Name, position: s.Read,
 		counters: [2]int64{s.Delivered, s.Filtered}}
 	// A reader of the compacted ledger bypasses its cursor, which then shows no read.
 	compacted := s.singleConsumer() && r.Compacted != nil && !s.Read.after(*r.Compacted)

@@ -1,4 +1,4 @@
-package load
+package loadstate
 
 // Cause is why a broker's clients wait.
 type Cause string

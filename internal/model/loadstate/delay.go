@@ -1,4 +1,4 @@
-package load
+package loadstate
 
 // DelayReadingsVersion is the version of DelayReadings that this release writes, and the highest that it reads.
 const DelayReadingsVersion = 1

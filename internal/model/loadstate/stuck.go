@@ -1,4 +1,4 @@
-package load
+package loadstate
 
 // SweepVersion is the version of Sweep that this release writes, and the highest that it reads.
 const SweepVersion = 1

@@ -1,4 +1,4 @@
-package load
+package loadstate
 
 // TrafficSampleVersion is the version of TrafficSample that this release writes, and the highest that it reads.
 const TrafficSampleVersion = 1

@@ -1,4 +1,6 @@
-package load
+package loadstate
+
+import "github.com/ballast-lb/ballast/balance/load"
 
 // History is what Ballast's load model has learned from successive load reports. It is immutable once a snapshot refers
 // to it. Times are Unix ms by Ballast's clock, and CPU is in percent of one core.
@@ -40,12 +42,12 @@ type History struct {
 	WriteQuorum float64 `json:"writeQuorum,omitempty"`
 
 	// Weights replace the cluster's resource weights, if set.
-	Weights *Weights `json:"weights,omitempty"`
+	Weights *load.Weights `json:"weights,omitempty"`
 
 	// Zones, by broker id, and Overrides, by broker id or "*", are what the process that keeps the history was given.
 	// Commands use the leader's, so that they need not share its configuration. Revision changes with both.
-	Zones     map[string]string   `json:"zones,omitempty"`
-	Overrides map[string]Capacity `json:"overrides,omitempty"`
+	Zones     map[string]string        `json:"zones,omitempty"`
+	Overrides map[string]load.Capacity `json:"overrides,omitempty"`
 }
 
 // BrokerHistory holds the time averages of one broker's reports, and how far they can be trusted.

@@ -1,4 +1,4 @@
-package load
+package loadstate
 
 // CPUReadingsVersion is the version of CPUReadings that this release writes, and the highest that it reads.
 const CPUReadingsVersion = 1
