@@ -41,8 +41,8 @@ func (ns Namespace) check(brokers map[string]bool) error {
 	end, given := uint32(0), 0
 	for i, b := range ns.Bundles {
 		t := b.Traffic
-		if bad := firstBad(t.MsgIn, t.MsgOut, t.BytesIn, t.BytesOut, t.CPU); bad != nil ||
-			min(t.MsgIn, t.MsgOut, t.BytesIn, t.BytesOut, t.CPU) < 0 {
+		if bad := firstBad(t.MsgIn, t.MsgOut, t.BytesIn, t.BytesOut, t.CPU, t.Copies); bad != nil ||
+			min(t.MsgIn, t.MsgOut, t.BytesIn, t.BytesOut, t.CPU, t.Copies) < 0 {
 			errs = append(errs, fmt.Errorf("simulate: bundle %d of %s has traffic %+v: it must be finite and not negative",
 				i, ns.Name, t))
 		}

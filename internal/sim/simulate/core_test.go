@@ -288,7 +288,7 @@ func TestConfigIsChecked(t *testing.T) {
 			`simulate: namespace "pulsar/system": names must be unique and not empty`},
 		{"traffic", Config{Brokers: []Broker{ok},
 			Namespaces: []Namespace{{Name: "a/b", Bundles: []Bundle{{Traffic: Traffic{MsgIn: math.NaN()}}}}}},
-			"simulate: bundle 0 of a/b has traffic {MsgIn:NaN MsgOut:0 BytesIn:0 BytesOut:0 CPU:0}: it " +
+			"simulate: bundle 0 of a/b has traffic {MsgIn:NaN MsgOut:0 BytesIn:0 BytesOut:0 CPU:0 Copies:0}: it " +
 				"must be finite and not negative"},
 		{"owner", Config{Brokers: []Broker{ok}, Namespaces: []Namespace{{Name: "a/b", Bundles: []Bundle{{Owner: "b:1"}}}}},
 			`simulate: bundle 0 of a/b starts on "b:1", which is not a broker`},
