@@ -28,7 +28,7 @@ image: ## a Linux image of the program, ballast:RELEASE; GOARCH=amd64 builds it 
 dist: ## release archives, .deb packages, the chart and checksums in bin/dist; PLATFORMS=linux/amd64 builds fewer
 	cd $(ROOT) && RELEASE='$(RELEASE)' PLATFORMS='$(PLATFORMS)' deploy/release/dist.sh
 
-compat: ## fail if the exported Go API or a stored format is incompatible with the last release; needs the git history
+compat: ## fail if the last release's library examples or stored formats break; needs the git history
 	cd $(ROOT) && $(FAST_GC) deploy/release/compat.sh
 
 compat-older: ## fail if 1.3.0, 1.2.0 or 1.1.0 cannot read what this code stores; make verify begins with it
