@@ -12,5 +12,5 @@ var ErrNoNonPersistent = errors.New("non-persistent topics cannot be used")
 // Unstored reports whether a topic exists only in its broker's memory. A partition of a non-persistent topic is created
 // again from the topic's metadata (Pulsar: BrokerService.isAllowAutoTopicCreationAsync).
 func Unstored(topic string) bool {
-	return strings.HasPrefix(topic, "non-persistent://") && PartitionedTopic(topic) == ""
+	return strings.HasPrefix(topic, "non-persistent://") && ParentTopic(topic) == ""
 }

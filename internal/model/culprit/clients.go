@@ -35,7 +35,7 @@ func Wanted(a *Attribution, r *Readings) map[string][]string {
 		}
 		var parts []cluster.ActiveTopic
 		for _, t := range r.Listed {
-			if cluster.WithoutPartition(t.Topic) == c.Topic && t.Clients <= mostClients {
+			if cluster.WholeTopic(t.Topic) == c.Topic && t.Clients <= mostClients {
 				if live, ok := r.Live[t.Topic]; ok {
 					t.Rates = live
 				}

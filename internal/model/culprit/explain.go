@@ -107,7 +107,7 @@ func explain(all []partition, current bool, m TrafficMeasure) *Attribution {
 	}
 	a := &Attribution{Measure: m, Before: math.Round(before), During: math.Round(now),
 		Arrived: math.Round(100*arrived/now) / 100}
-	topics := groupBy(all, cluster.WithoutPartition)
+	topics := groupBy(all, cluster.WholeTopic)
 	// Topics with an unknown past would dilute the growth of the others.
 	knownBefore := before - (now - known)
 	named := outstanding(topics, groupBy(all, func(string) string { return "" }), knownBefore, known, now, m)

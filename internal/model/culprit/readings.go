@@ -121,7 +121,7 @@ func (r *Readings) partitions() (all []partition, current bool) {
 		t := &r.Listed[i]
 		rates, live := r.Live[t.Topic]
 		var factor float64
-		for _, name := range []string{"", event.NamespaceOf(t.Bundle), cluster.WithoutPartition(t.Topic)} {
+		for _, name := range []string{"", event.NamespaceOf(t.Bundle), cluster.WholeTopic(t.Topic)} {
 			if typical, ok := factors[name]; ok && (only[name] == "" || only[name] == t.Bundle) {
 				factor = typical
 			}
@@ -166,7 +166,7 @@ func (r *Readings) factors() map[string]float64 {
 		t := &r.Listed[i]
 		listed := t.Rates[0] + t.Rates[1] - t.Replicated[1]
 		if live, ok := r.Live[t.Topic]; ok && listed > 0 {
-			topic := cluster.WithoutPartition(t.Topic)
+			topic := cluster.WholeTopic(t.Topic)
 			ratios[topic], namespaceOf[topic] = append(ratios[topic], (live[0]+live[1])/listed), event.NamespaceOf(t.Bundle)
 		}
 	}

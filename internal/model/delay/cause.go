@@ -87,7 +87,7 @@ func compare(readings []*loadstate.DelayReadings) *comparison {
 		}
 		alone := share(topics, deliveryWaits) < most
 		for _, t := range topics {
-			switch namespace, partitioned := event.NamespaceOf(t.Bundle), cluster.PartitionedTopic(t.Topic); {
+			switch namespace, partitioned := event.NamespaceOf(t.Bundle), cluster.ParentTopic(t.Topic); {
 			case deliveryWaits(t) && alone:
 				c.lagging[namespace] = append(c.lagging[namespace], i)
 			case t.Write+t.Longest == 0 && t.Rate > 0 && partitioned != "":
@@ -201,7 +201,7 @@ func (c *comparison) waitTogether(broker int, topics []loadstate.TopicWait) bool
 func (c *comparison) fallsShort(broker int, topics []loadstate.TopicWait) bool {
 	short := func(t loadstate.TopicWait) bool {
 		if c.ownWait(broker, t) {
-			return t.Growth >= grown || c.flowing[cluster.PartitionedTopic(t.Topic)].besides(broker)
+			return t.Growth >= grown || c.flowing[cluster.ParentTopic(t.Topic)].besides(broker)
 		}
 		return t.Paused && t.Growth >= grown && !c.slowWrites.besides(broker)
 	}

@@ -106,7 +106,7 @@ func (q *Query) selector() func(*Partition) bool {
 	return func(p *Partition) bool {
 		return (q.Broker == "" || p.Broker == q.Broker) && (q.Bundle == "" || p.Bundle == q.Bundle) &&
 			(q.Namespace == "" || event.NamespaceOf(p.Bundle) == q.Namespace) &&
-			(q.Topic == "" || p.Name == q.Topic || cluster.WithoutPartition(p.Name) == q.Topic) &&
+			(q.Topic == "" || p.Name == q.Topic || cluster.WholeTopic(p.Name) == q.Topic) &&
 			(system || event.IsOrdinary(p.Bundle)) && (search == "" || strings.Contains(strings.ToLower(p.Name), search))
 	}
 }
@@ -134,7 +134,7 @@ func Rank(all []Partition, q Query) Ranking {
 		if !selects(p) {
 			continue
 		}
-		name := cluster.WithoutPartition(p.Name)
+		name := cluster.WholeTopic(p.Name)
 		t := byName[name]
 		if t == nil {
 			t = &Topic{Name: name}

@@ -99,7 +99,7 @@ func (r *limitReader) exceeded(ctx context.Context, topic string, s *topicStatis
 	if len(s.readers()) > 0 { // only a non-durable subscription is created again
 		subscriptions = len(s.Subscriptions)
 	}
-	path, err := topicPath(cluster.WithoutPartition(topic))
+	path, err := topicPath(cluster.WholeTopic(topic))
 	if err != nil || len(s.Publishers) <= 1 && consumers == 0 {
 		return nil, nil
 	}

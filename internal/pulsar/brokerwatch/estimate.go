@@ -225,4 +225,4 @@ func (gs *groups) standardError() (e float64) {
 	return e
 }
 
-func partitionedName(t *topic) string { return cluster.PartitionedTopic(t.Topic) }
+func partitionedName(t *topic) string { return cluster.ParentTopic(t.Topic) }

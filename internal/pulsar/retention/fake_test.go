@@ -175,7 +175,7 @@ func (f *fake) SetRetention(ctx context.Context, scope string, r *admin.Retentio
 		f.t.Errorf("the retention of %s changes without a stored record", scope)
 	}
 	return f.ask(ctx, scope, func() error {
-		if cluster.WithoutPartition(scope) != scope ||
+		if cluster.WholeTopic(scope) != scope ||
 			r != nil && r.Minutes > 0 && time.Duration(r.Minutes)*time.Minute <= max(f.quotas[scope], f.quotas[namespace]) {
 			return &webclient.Error{Status: 412, Kind: webclient.Precondition}
 		}

@@ -54,7 +54,7 @@ func (k *Keeper) Check(ctx context.Context, source string, topics []Topic) map[s
 func (k *Keeper) protect(ctx context.Context, source string, topics []Topic, dry bool) map[string]error {
 	byScope := map[string][]Topic{}
 	for _, t := range topics {
-		if scope := cluster.WithoutPartition(t.Name); len(t.Readers) > 0 {
+		if scope := cluster.WholeTopic(t.Name); len(t.Readers) > 0 {
 			byScope[scope] = append(byScope[scope], t)
 		}
 	}

@@ -161,7 +161,7 @@ func (k *Keeper) over(ctx context.Context, r Record, h Hold) (bool, error) {
 func (k *Keeper) narrow(ctx context.Context, h Hold) (bool, error) {
 	a, err := k.prepare(ctx, false)
 	if err == nil {
-		err = a.raise(ctx, cluster.WithoutPartition(h.Topic), []Hold{h}, unknown)
+		err = a.raise(ctx, cluster.WholeTopic(h.Topic), []Hold{h}, unknown)
 	}
 	if err != nil {
 		return gone(err)

@@ -1,0 +1,76 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Brokers serve a topic in parts: the partitions of a partitioned topic, or the segments of a scalable one (Pulsar 5).
+// The hash of a part's name decides its bundle.
+
+const (
+	partitionInfix = "-partition-"
+	scalableDomain = "topic://"
+	segmentDomain  = "segment://"
+)
+
+// CutPartition splits the name of a partition into its topic and its index. The topic is "" for any other name.
+func CutPartition(name string) (topic string, index int) {
+	before, after, found := strings.CutLast(name, partitionInfix)
+	n, err := strconv.ParseUint(after, 10, 30)
+	if !found || err != nil {
+		return "", 0
+	}
+	return before, int(n)
+}
+
+// Segment is the part of a scalable topic with a range of key hashes. A split or a merge seals it, and gives its keys
+// to new segments.
+type Segment struct {
+	Topic      string // topic://tenant/namespace/name
+	Start, End uint16 // both included
+	ID         int64
+}
+
+// ParseSegment parses segment://tenant/namespace/name/START-END-ID.
+func ParseSegment(name string) (s Segment, ok bool) {
+	rest, ok := strings.CutPrefix(name, segmentDomain)
+	if !ok {
+		return Segment{}, false
+	}
+	topic, descriptor, _ := strings.CutLast(rest, "/")
+	s.Topic = scalableDomain + topic
+	_, err := fmt.Sscanf(descriptor, "%x-%x-%d", &s.Start, &s.End, &s.ID)
+	if err != nil || strings.Count(topic, "/") < 2 || s.String() != name {
+		return Segment{}, false
+	}
+	return s, true
+}
+
+func (s Segment) String() string {
+	return fmt.Sprintf("%s%s/%04x-%04x-%d", segmentDomain, strings.TrimPrefix(s.Topic, scalableDomain), s.Start, s.End,
+		s.ID)
+}
+
+// IsSegment reports whether a name is in the domain of segments.
+func IsSegment(name string) bool { return strings.HasPrefix(name, segmentDomain) }
+
+// IsScalable reports whether a name is that of a whole scalable topic.
+func IsScalable(name string) bool { return strings.HasPrefix(name, scalableDomain) }
+
+// IsStored reports whether a topic or a part that a broker serves has ledgers.
+func IsStored(name string) bool { return strings.HasPrefix(name, "persistent://") || IsSegment(name) }
+
+// ParentTopic returns the topic that a partition or a segment belongs to, or "" for any other name.
+func ParentTopic(name string) string {
+	if s, ok := ParseSegment(name); ok {
+		return s.Topic
+	}
+	topic, _ := CutPartition(name)
+	return topic
+}
+
+// WholeTopic returns the topic of a part, and any other name as it is.
+func WholeTopic(name string) string { return cmp.Or(ParentTopic(name), name) }
