@@ -6,6 +6,7 @@ package balance
 import (
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -131,6 +132,16 @@ type PartitionedTopic struct {
 	Name       string // persistent://tenant/namespace/name, without "-partition-N"
 	Namespace  string // tenant/namespace
 	Partitions int
+	// Segments has the names of the parts of a scalable topic, which has as many Partitions.
+	Segments []string
+}
+
+// Part returns the name of the n-th partition or segment.
+func (t *PartitionedTopic) Part(n int) string {
+	if len(t.Segments) > 0 {
+		return t.Segments[n]
+	}
+	return t.Name + "-partition-" + strconv.Itoa(n)
 }
 
 // BrokerLoad is one entry of the broker-load-data view.

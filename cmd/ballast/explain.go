@@ -109,7 +109,9 @@ func (a *app) story(ctx context.Context, subject string, f logtext.Filter) ([]st
 		return nil, err
 	}
 	defer s.Close()
-	if topic, _ := event.Topic(subject); topic != "" {
+	if topic, err := s.Admin.TopicNamed(ctx, subject); err != nil {
+		return nil, err
+	} else if topic != "" {
 		if f.Bundle, err = s.Admin.BundleOf(ctx, topic); err != nil {
 			return nil, err
 		}

@@ -24,8 +24,8 @@ func newTopics(a *app) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "topics [TOPIC]",
 		Short: "List the heaviest topics, or the clients of one",
-		Long: `Lists the heaviest topics, with partitions added up under their topic. With TOPIC, it shows that topic's
-producers, subscriptions, consumers and partitions. It is read-only, and needs no running Ballast.
+		Long: `Lists the heaviest topics, with partitions and segments added up under their topic. With TOPIC, it shows that
+topic's producers, subscriptions, consumers and parts. It is read-only, and needs no running Ballast.
 
 The rates are from each broker's last statistics update, once a minute by default. A topic with as many entries as
 messages is not batched, which costs CPU. Growth is the traffic above the topic's mean since it was loaded.

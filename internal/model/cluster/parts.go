@@ -3,6 +3,8 @@ package cluster
 import (
 	"cmp"
 	"fmt"
+	"path"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -59,6 +61,49 @@ func IsSegment(name string) bool { return strings.HasPrefix(name, segmentDomain)
 
 // IsScalable reports whether a name is that of a whole scalable topic.
 func IsScalable(name string) bool { return strings.HasPrefix(name, scalableDomain) }
+
+// Scalable returns the name of the scalable topic that is typed like a classic one.
+func Scalable(topic string) string {
+	return scalableDomain + strings.TrimPrefix(topic, "persistent://")
+}
+
+// SealedAmong returns those of some names that are segments, and whose keys a later one among them has taken over.
+func SealedAmong(names []string) map[string]bool {
+	byTopic, sealed := map[string][]Segment{}, map[string]bool{}
+	for _, name := range names {
+		if s, ok := ParseSegment(name); ok {
+			byTopic[s.Topic] = append(byTopic[s.Topic], s)
+		}
+	}
+	for _, segments := range byTopic {
+		for _, s := range segments {
+			succeeds := func(o Segment) bool { return o.ID > s.ID && o.Start <= s.End && s.Start <= o.End }
+			if slices.ContainsFunc(segments, succeeds) {
+				sealed[s.String()] = true
+			}
+		}
+	}
+	return sealed
+}
+
+// PartName returns a partition's index or a segment's START-END-ID, and "" for any other name.
+func PartName(name string) string {
+	if IsSegment(name) {
+		return path.Base(name)
+	}
+	if topic, index := CutPartition(name); topic != "" {
+		return strconv.Itoa(index)
+	}
+	return ""
+}
+
+// PartNoun returns what the parts of a topic are called.
+func PartNoun(topic string) string {
+	if IsScalable(topic) || IsSegment(topic) {
+		return "segment"
+	}
+	return "partition"
+}
 
 // IsStored reports whether a topic or a part that a broker serves has ledgers.
 func IsStored(name string) bool { return strings.HasPrefix(name, "persistent://") || IsSegment(name) }

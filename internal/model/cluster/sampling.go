@@ -21,6 +21,15 @@ type ActiveTopic struct {
 type TopicCounters struct {
 	Totals    Rates
 	Producers int
+	// Segment is set for a segment, whose Totals has only the bytes that it stores.
+	Segment *SegmentTraffic
+}
+
+// SegmentTraffic says how a segment's traffic follows from the growth of its stored bytes.
+type SegmentTraffic struct {
+	PerByte Rates
+	Besides Rates // per second, for consumers that are catching up
+	Sealed  bool
 }
 
 // Sampled is a cluster whose brokers tell their live counters.

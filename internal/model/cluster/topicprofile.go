@@ -77,6 +77,6 @@ type PartyReader interface {
 	// TopicParties returns nil if the broker does not own the topic, or it does not exist. The request loads a topic, so
 	// ask only about those that the broker has listed.
 	TopicParties(ctx context.Context, broker, topic string) (*TopicParties, error)
-	// Partitions returns how many partitions a topic has, or 0 if it is not partitioned.
+	// Partitions returns how many partitions or active segments a topic has, or 0 if it has neither.
 	Partitions(ctx context.Context, topic string) (int, error)
 }

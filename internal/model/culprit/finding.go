@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/util/plaintext"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -145,7 +146,7 @@ func (f *Finding) Details() (all []string) {
 		c := &f.Contributors[i]
 		text := subject(c)
 		if c.PartitionsHere > 0 {
-			text += ", with " + units.Count(c.PartitionsHere, "partition") + " on this broker,"
+			text += ", with " + units.Count(c.PartitionsHere, cluster.PartNoun(c.Topic)) + " on this broker,"
 		}
 		all = append(all, text+" "+predicate(&f.Attribution, c)+"."+clientList("Producers", c.Producers, c.ProducerCount)+
 			clientList("Subscriptions", c.Subscriptions, c.SubscriptionCount))

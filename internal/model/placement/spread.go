@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"sort"
-	"strconv"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
@@ -139,7 +138,7 @@ func (s *Spread) addTopics(namespaces map[string]int32) {
 		}
 		f, id, list := family{namespace: t.Namespace, topic: t.Name, parts: t.Partitions}, int32(len(s.families)), spans[at]
 		for n := range t.Partitions {
-			hash := event.TopicHash(t.Name + "-partition-" + strconv.Itoa(n))
+			hash := event.TopicHash(t.Part(n))
 			k := sort.Search(len(list), func(k int) bool { return list[k].Lower > hash }) - 1
 			if k < 0 || !list[k].Contains(hash) {
 				continue

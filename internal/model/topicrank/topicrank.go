@@ -1,4 +1,4 @@
-// Package topicrank ranks topics by their load, with partitions grouped under their topic. It is pure.
+// Package topicrank ranks topics by their load, with partitions and segments grouped under their topic. It is pure.
 package topicrank
 
 import (
@@ -45,18 +45,40 @@ func (l *Load) add(x *Load) {
 	l.Backlog += x.Backlog
 }
 
-// Partition is a partition, or a topic that has none, on the broker that serves it.
+// Partition is a partition or a segment, or a topic that has neither, on the broker that serves it.
 type Partition struct {
 	Name   string `json:"name"`
 	Bundle string `json:"bundle"`
 	Broker string `json:"broker"`
+	Sealed bool   `json:"sealed,omitempty"` // it is a segment that receives no more messages
 	Load
+}
+
+// MarkSealed finds the segments that have a successor, and leaves them only the traffic of their consumers. A
+// broker's last statistics can be from before the split or the merge, and would count that traffic twice.
+func MarkSealed(all []Partition) {
+	var segments []string
+	for i := range all {
+		if cluster.IsSegment(all[i].Name) {
+			segments = append(segments, all[i].Name)
+		}
+	}
+	sealed := cluster.SealedAmong(segments)
+	for i := range all {
+		switch p := &all[i]; {
+		case !sealed[p.Name]:
+		case p.Producers > 0:
+			p.Sealed, p.Load = true, Load{Backlog: p.Backlog}
+		default:
+			p.Sealed, p.BytesIn, p.MessagesIn = true, 0, 0
+		}
+	}
 }
 
 // Topic is the sum of those partitions of a topic that a Query selects.
 type Topic struct {
 	Name       string   `json:"topic"`
-	Partitions int      `json:"partitions,omitempty"` // 0 if it is not partitioned
+	Partitions int      `json:"partitions,omitempty"` // or active segments; 0 if it has neither
 	Brokers    []string `json:"brokers"`
 	Load
 }
@@ -107,8 +129,14 @@ func (q *Query) selector() func(*Partition) bool {
 		return (q.Broker == "" || p.Broker == q.Broker) && (q.Bundle == "" || p.Bundle == q.Bundle) &&
 			(q.Namespace == "" || event.NamespaceOf(p.Bundle) == q.Namespace) &&
 			(q.Topic == "" || p.Name == q.Topic || cluster.WholeTopic(p.Name) == q.Topic) &&
-			(system || event.IsOrdinary(p.Bundle)) && (search == "" || strings.Contains(strings.ToLower(p.Name), search))
+			(system || event.IsOrdinary(p.Bundle)) && (search == "" || contains(p.Name, search))
 	}
+}
+
+// contains reports whether the name of a part, or of its scalable topic, has a text in lower case.
+func contains(name, text string) bool {
+	return strings.Contains(strings.ToLower(name), text) ||
+		cluster.IsSegment(name) && strings.Contains(strings.ToLower(cluster.ParentTopic(name)), text)
 }
 
 // compare orders by the query's key, then by bytes.
@@ -140,7 +168,7 @@ func Rank(all []Partition, q Query) Ranking {
 			t = &Topic{Name: name}
 			byName[name], topics = t, append(topics, t)
 		}
-		if name != p.Name {
+		if name != p.Name && !p.Sealed {
 			t.Partitions++
 		}
 		if at, found := slices.BinarySearch(t.Brokers, p.Broker); !found {

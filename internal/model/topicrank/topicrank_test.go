@@ -12,14 +12,14 @@ import (
 const low, high = "/0x00000000_0x80000000", "/0x80000000_0xffffffff"
 
 var partitions = []Partition{
-	{"persistent://a/x/big-partition-0", "a/x" + low, "b1", Load{BytesIn: 60, MessagesIn: 6, Entries: 1}},
-	{"persistent://a/x/big-partition-1", "a/x" + high, "b2", Load{BytesOut: 60, Growth: -1, GrowthKnown: true}},
-	{"persistent://a/x/Chatty", "a/x" + low, "b1", Load{BytesIn: 100, MessagesIn: 90, Entries: 9}},
-	{"persistent://a/y/single", "a/y" + low, "b2", Load{BytesIn: 5, MessagesIn: 50, Entries: 50}},
-	{"persistent://a/y/behind", "a/y" + low, "b2", Load{BytesIn: 4, Backlog: 7}},
-	{"persistent://a/y/popular", "a/y" + low, "b2", Load{BytesIn: 3, Consumers: 9}},
-	{"persistent://a/y/x-partition-", "a/y" + low, "b2", Load{BytesIn: 2, Growth: 1, GrowthKnown: true}},
-	{"persistent://pulsar/system/own", "pulsar/system" + low, "b1", Load{BytesIn: 999}},
+	{"persistent://a/x/big-partition-0", "a/x" + low, "b1", false, Load{BytesIn: 60, MessagesIn: 6, Entries: 1}},
+	{"persistent://a/x/big-partition-1", "a/x" + high, "b2", false, Load{BytesOut: 60, Growth: -1, GrowthKnown: true}},
+	{"persistent://a/x/Chatty", "a/x" + low, "b1", false, Load{BytesIn: 100, MessagesIn: 90, Entries: 9}},
+	{"persistent://a/y/single", "a/y" + low, "b2", false, Load{BytesIn: 5, MessagesIn: 50, Entries: 50}},
+	{"persistent://a/y/behind", "a/y" + low, "b2", false, Load{BytesIn: 4, Backlog: 7}},
+	{"persistent://a/y/popular", "a/y" + low, "b2", false, Load{BytesIn: 3, Consumers: 9}},
+	{"persistent://a/y/x-partition-", "a/y" + low, "b2", false, Load{BytesIn: 2, Growth: 1, GrowthKnown: true}},
+	{"persistent://pulsar/system/own", "pulsar/system" + low, "b1", false, Load{BytesIn: 999}},
 }
 
 func TestQueries(t *testing.T) {
@@ -76,5 +76,28 @@ func TestMergeAddsUpAClientOfSeveralPartitions(t *testing.T) {
 		Subscriptions: []cluster.TopicSubscription{{Name: "s", Backlog: 9, Consumers: clients}}}
 	if diff := cmp.Diff(want, Merge(part(1), nil, part(8))); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
+	}
+}
+
+// The first broker's statistics are from before segment 0 was split into 2 and 3. Segment 1 was replaced by 4 earlier.
+func TestSealedSegmentsCountOnlyForWhatIsRead(t *testing.T) {
+	segment := func(descriptor string, l Load) Partition {
+		return Partition{Name: "segment://a/x/t/" + descriptor, Bundle: "a/x" + low, Broker: "b1", Load: l}
+	}
+	all := []Partition{
+		segment("0000-7fff-0", Load{BytesIn: 40, BytesOut: 40, Producers: 1}),
+		segment("8000-ffff-1", Load{BytesOut: 7, Consumers: 1}),
+		segment("0000-3fff-2", Load{BytesIn: 20, BytesOut: 20, Producers: 1}),
+		segment("4000-7fff-3", Load{BytesIn: 20, BytesOut: 20, Producers: 1}),
+		segment("8000-ffff-4", Load{BytesIn: 30, BytesOut: 30, Producers: 1}),
+	}
+	MarkSealed(all)
+	want := []Topic{{Name: "topic://a/x/t", Partitions: 3, Brokers: []string{"b1"},
+		Load: Load{BytesIn: 70, BytesOut: 77, Producers: 3, Consumers: 1}}}
+	for _, q := range []Query{{}, {Topic: "topic://a/x/t"}, {Search: "topic://a/x/t"}} {
+		q.Sort = "bytes"
+		if diff := cmp.Diff(want, Rank(all, q).Topics); diff != "" {
+			t.Errorf("%+v: %s", q, diff)
+		}
 	}
 }

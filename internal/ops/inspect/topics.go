@@ -66,6 +66,7 @@ func ReadTopics(ctx context.Context, c *connect.Cluster, broker string, progress
 		return nil, err
 	}
 	t := &Topics{partitions: distinct(lists)}
+	topicrank.MarkSealed(t.partitions)
 	for i, err := range errs {
 		if err != nil {
 			t.missing = append(t.missing, topicrank.Gap{Broker: ids[i], Error: err.Error()})
@@ -136,6 +137,12 @@ func (t *Topics) List(q topicrank.Query) topicrank.List {
 // neither creates nor assigns one. The error can be topicrank.ErrNotLoaded.
 func (t *Topics) Detail(ctx context.Context, r cluster.PartyReader, q topicrank.Query) (topicrank.Detail, error) {
 	d := topicrank.Detail{Partitions: topicrank.Partitions(t.partitions, q), Missing: slices.Clone(t.missing)}
+	if scalable := q; len(d.Partitions) == 0 { // its name may have been typed without a domain
+		scalable.Topic = cluster.Scalable(q.Topic)
+		if d.Partitions = topicrank.Partitions(t.partitions, scalable); len(d.Partitions) > 0 {
+			q = scalable
+		}
+	}
 	if len(d.Partitions) == 0 {
 		var silent []string
 		for _, g := range t.missing {

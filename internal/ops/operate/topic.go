@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,8 +24,11 @@ type NamedTopic struct {
 
 // selected returns the bundle with a name, or that of an existing topic. Any name hashes to some bundle.
 func (l *Live) selected(ctx context.Context, name string) (event.BundleName, error) {
-	b, err := l.Bundle(ctx, name)
-	topic, _ := event.Topic(name)
+	topic, err := l.part(ctx, name)
+	if err != nil {
+		return event.BundleName{}, err
+	}
+	b, err := l.Bundle(ctx, cmp.Or(topic, name))
 	if err != nil || topic == "" {
 		return b, err
 	}
@@ -38,11 +42,21 @@ func (l *Live) selected(ctx context.Context, name string) (event.BundleName, err
 	return b, err
 }
 
+// part returns the full name of a topic, or "" for any other name. For a scalable topic it returns an existing segment.
+func (l *Live) part(ctx context.Context, name string) (string, error) {
+	topic, err := l.Admin.TopicNamed(ctx, name)
+	if err != nil || !cluster.IsScalable(topic) && !cluster.IsSegment(topic) {
+		return topic, err
+	}
+	s, err := l.Admin.SegmentNamed(ctx, topic)
+	return s.String(), err
+}
+
 // checkStored checks that a persistent topic or partition exists, without loading it.
 func (l *Live) checkStored(ctx context.Context, topic string) error {
 	base, index := cluster.CutPartition(topic)
 	if base != "" {
-		switch n, err := l.Admin.PartitionsOf(ctx, base); {
+		switch n, err := l.Admin.Partitions(ctx, base); {
 		case err != nil && !notFound(err):
 			return err
 		case index < n:
@@ -51,7 +65,7 @@ func (l *Live) checkStored(ctx context.Context, topic string) error {
 			return fmt.Errorf("topic %s does not exist: the last partition of %s is %d", topic, base, n-1)
 		}
 	}
-	switch n, err := l.Admin.PartitionsOf(ctx, topic); {
+	switch n, err := l.Admin.Partitions(ctx, topic); {
 	case notFound(err):
 		return fmt.Errorf("topic %s does not exist: check its name with ballast topics", topic)
 	case err == nil && n > 0 && base == "":
@@ -82,8 +96,14 @@ func (l *Live) checkLoaded(ctx context.Context, topic, bundle string) error {
 
 // UnloadTopic is the unload of one persistent topic or partition, which leaves its bundle with its owner.
 func (l *Live) UnloadTopic(ctx context.Context, name string, why plan.Reason) ([]plan.Decision, []plan.LeftOut, error) {
-	topic, _ := event.Topic(name)
-	if !strings.HasPrefix(topic, "persistent://") {
+	topic, err := l.part(ctx, name)
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case cluster.IsSegment(topic):
+		return nil, nil, fmt.Errorf("cannot unload %s alone, because Pulsar has no route for that: omit --topic-only to "+
+			"unload its bundle", topic)
+	case !strings.HasPrefix(topic, "persistent://"):
 		return nil, nil, fmt.Errorf("--topic-only needs a persistent topic, such as tenant/namespace/topic, not %q", name)
 	}
 	if err := l.checkStored(ctx, topic); err != nil {

@@ -33,6 +33,7 @@ type Client struct {
 	lists         topicLists
 	kinds         *topicKinds
 	defaultLimits atomic.Pointer[clientLimits] // of the last configuration that was read
+	scalable      atomic.Bool                  // some broker's configuration has had scalable topics enabled
 	refusals      sync.Map                     // broker id to the error with which it refused its last health check
 
 	mu      sync.Mutex

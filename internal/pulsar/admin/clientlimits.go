@@ -109,7 +109,7 @@ func (r *limitReader) exceeded(ctx context.Context, topic string, s *topicStatis
 	}
 	l = l.over(r.client.defaultLimits.Load())
 	own := func(policy string, v any) error {
-		if strings.HasPrefix(topic, "segment://") { // it has no such routes
+		if cluster.IsSegment(topic) { // it has no such routes
 			return nil
 		}
 		return r.read(ctx, "/admin/v2"+path+"/"+policy, v)

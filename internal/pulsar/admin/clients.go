@@ -80,7 +80,8 @@ func withConnection(set []string, address string) []string {
 }
 
 // Clients counts a topic's clients now, at a broker or with "" at its owner. An error means that the topic is not
-// served. Nil means that it does not exist, or that the broker does not say.
+// served. Nil means that it does not exist, that the broker does not say, or that it is a sealed segment, whose clients
+// have gone on to its successors.
 //
 // The request loads the topic, so ask only about topics with clients: one without any may then be deleted as inactive
 // (brokerDeleteInactiveTopicsEnabled).
@@ -91,6 +92,9 @@ func (c *Client) Clients(ctx context.Context, broker, topic string) (*cluster.To
 	}
 	var header http.Header
 	stats, err := readStatistics(ctx, read, topic, webclient.Request{Timeout: c.Options.WriteTimeout, Header: &header})
+	if stats.Terminated {
+		return nil, nil
+	}
 	if err == nil {
 		now, err := http.ParseTime(header.Get("Date")) // the broker's clock, cut off to a second
 		if err != nil {

@@ -43,17 +43,3 @@ func TestPrepareReadsOnlyNamespacePolicies(t *testing.T) {
 		t.Errorf("%v after the requests\n%s", err, asked)
 	}
 }
-
-func TestBundleOfAScalableTopic(t *testing.T) {
-	f := broker(t)
-	f.On("GET /admin/v2/namespaces/t/ns/bundles",
-		fake.Text(http.StatusOK, `{"boundaries":["0x00000000","0x00000001","0xffffffff"]}`))
-	client := newClient(t, webclient.Options{}, f.URL)
-	if got, err := client.BundleOf(t.Context(), "segment://t/ns/a/0000-7fff-1"); got != "t/ns/0x00000001_0xffffffff" {
-		t.Errorf("segment: %q, %v", got, err)
-	}
-	_, err := client.BundleOf(t.Context(), "topic://t/ns/a")
-	if err == nil || !strings.Contains(err.Error(), "segment://") {
-		t.Errorf("topic: %v", err)
-	}
-}

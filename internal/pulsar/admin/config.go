@@ -38,6 +38,7 @@ func (c *Client) RuntimeConfigOf(ctx context.Context, broker string) (config map
 func (c *Client) noteConfig(broker string, config map[string]string) {
 	c.kinds.note(broker, config)
 	c.defaultLimits.Store(clientLimitsOf(config))
+	c.scalable.CompareAndSwap(false, config["scalableTopicsEnabled"] == "true")
 }
 
 func runtimeConfig(to *map[string]string) webclient.Request {

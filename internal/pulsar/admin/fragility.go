@@ -25,6 +25,8 @@ type Search struct {
 	Broker, Bundle string
 	// Topics are known to be loaded on the broker.
 	Topics []string
+	// Segments are those of them whose acknowledgment holes only the topic list shows.
+	Segments []TopicStats
 	// Unlisted adds the bundle's other loaded topics. A topic list lacks those that were loaded in the last minute.
 	Unlisted bool
 	// Except is a topic that may not answer.
@@ -49,13 +51,13 @@ type Fragility struct {
 func (c *Client) Fragility(ctx context.Context, s Search) (Fragility, error) {
 	x := &search{Client: c, Search: s, limits: c.newLimitReader(s.Broker, event.NamespaceOf(s.Bundle))}
 	listed := slices.Compact(slices.Sorted(slices.Values(s.Topics)))
-	var found [3][]Fragility
+	var found [4][]Fragility
 	var reads errgroup.Group // side by side, because a saturated broker can take seconds for each answer
 	reads.Go(func() (err error) {
 		found[0], err = x.topics(ctx, listed, true)
 		return err
 	})
-	for i, list := range []func(context.Context) ([]string, error){x.stored, x.volatile} {
+	for i, list := range []func(context.Context) ([]string, error){x.stored, x.volatile, x.segments} {
 		if s.Unlisted {
 			reads.Go(func() error {
 				topics, err := list(ctx)
@@ -68,6 +70,9 @@ func (c *Client) Fragility(ctx context.Context, s Search) (Fragility, error) {
 	}
 	err := reads.Wait()
 	all := Fragility{Readers: map[string][]string{}, Moved: x.moved.Load()}
+	if slices.ContainsFunc(s.Segments, func(t TopicStats) bool { return len(t.Holes) > 0 }) {
+		all.Costs = ListedCosts(s.Segments, s.Holes())
+	}
 	for _, f := range slices.Concat(found[:]...) {
 		all.Costs, all.Dropping = append(all.Costs, f.Costs...), append(all.Dropping, f.Dropping...)
 		maps.Copy(all.Readers, f.Readers)
@@ -144,6 +149,37 @@ func (x *search) volatile(ctx context.Context) (topics []string, err error) {
 	return topics, err
 }
 
+// segments returns the bundle's segments as of now, which no list of topics has. It takes a request for each scalable
+// topic of the namespace.
+func (x *search) segments(ctx context.Context) (segments []string, err error) {
+	b, err := event.ParseBundle(x.Bundle)
+	if err != nil {
+		return nil, err
+	}
+	topics, err := x.scalableTopics(ctx, x.read, b.Namespace)
+	if err != nil {
+		return nil, err
+	}
+	layouts := make([]Layout, len(topics))
+	var reads errgroup.Group
+	reads.SetLimit(concurrent)
+	for i, topic := range topics {
+		reads.Go(func() (err error) {
+			layouts[i], err = readLayout(ctx, x.read, topic)
+			return unlessNotOwned(err)
+		})
+	}
+	err = reads.Wait()
+	for _, l := range layouts {
+		for _, s := range slices.Concat(l.Active, l.Sealed) {
+			if b.Range.Contains(event.TopicHash(s.String())) {
+				segments = append(segments, s.String())
+			}
+		}
+	}
+	return segments, err
+}
+
 func (x *search) topics(ctx context.Context, topics []string, listed bool) ([]Fragility, error) {
 	found := make([]Fragility, len(topics))
 	var reads errgroup.Group
@@ -192,7 +228,7 @@ func (x *search) topic(ctx context.Context, topic string, listed bool) (f Fragil
 		return f, unlessNotOwned(err)
 	}
 	readers := stats.readers()
-	if len(readers) > 0 && strings.HasPrefix(topic, "persistent://") {
+	if len(readers) > 0 && cluster.IsStored(topic) {
 		f.Readers = map[string][]string{topic: readers}
 	}
 	internals := sync.OnceValues(func() (internalStatistics, error) { return readInternals(ctx, x.read, topic) })

@@ -94,6 +94,10 @@ func (c *Client) TopicParties(ctx context.Context, broker, topic string) (*clust
 
 // Partitions implements cluster.PartyReader.
 func (c *Client) Partitions(ctx context.Context, topic string) (int, error) {
+	if cluster.IsScalable(topic) {
+		l, err := c.Layout(ctx, topic)
+		return len(l.Active), err
+	}
 	op := "count the partitions of " + topic
 	path, err := topicPath(topic)
 	if err != nil {

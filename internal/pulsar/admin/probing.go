@@ -48,6 +48,9 @@ func (s *subscriptionStatistics) flow() cluster.SubscriptionFlow {
 // TopicFlow implements cluster.Probed.
 func (c *Client) TopicFlow(ctx context.Context, broker, topic string) (*cluster.TopicFlow, error) {
 	stats, err := readStatistics(ctx, c.atOwner(broker), topic, webclient.Request{})
+	if stats.segment {
+		return stats.segmentFlow(), nil
+	}
 	if err != nil || stats.MsgInCounter == nil {
 		return nil, unlessNotOwned(err)
 	}
@@ -68,6 +71,9 @@ func (c *Client) TopicFlow(ctx context.Context, broker, topic string) (*cluster.
 
 // TopicWrites implements cluster.Probed.
 func (c *Client) TopicWrites(ctx context.Context, broker, topic string) (*cluster.TopicWrites, error) {
+	if cluster.IsSegment(topic) {
+		return nil, nil
+	}
 	s, err := readInternals(ctx, c.atOwner(broker), topic)
 	if err != nil {
 		return nil, unlessNotOwned(err)

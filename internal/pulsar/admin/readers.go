@@ -34,7 +34,7 @@ func (s *topicStatistics) readers() []string {
 func (t *TopicStats) LikelyReaders() (names []string) {
 	for _, s := range t.Subscriptions {
 		if s.Consumers > 0 && strings.Contains(strings.ToLower(s.Name), "reader-") &&
-			strings.HasPrefix(t.Topic, "persistent://") && !IsBrokersOwn(t.Topic) {
+			cluster.IsStored(t.Topic) && !IsBrokersOwn(t.Topic) {
 			names = append(names, s.Name)
 		}
 	}

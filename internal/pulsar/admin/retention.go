@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 )
@@ -107,10 +108,18 @@ type ReaderProgress struct {
 	// Passed has the markDeletePosition of each reader that is connected. A readPosition would include the receiver
 	// queue, which a client drops when it reconnects.
 	Passed map[string]stuck.Position
+
+	// A segment has only these, its Size, and in each entry of Passed the bytes that the reader has passed.
+	Owner  string
+	Sealed bool
 }
 
 // ReaderProgress asks a topic's owner, which loads the topic.
 func (c *Client) ReaderProgress(ctx context.Context, topic string, readers []string) (ReaderProgress, error) {
+	if cluster.IsSegment(topic) {
+		s, err := readStatistics(ctx, c.Read, topic, webclient.Request{})
+		return s.segmentProgress(readers), err
+	}
 	s, err := readInternals(ctx, c.Read, topic)
 	if err != nil {
 		return ReaderProgress{}, err

@@ -90,8 +90,11 @@ func (c *Client) TopicCounters(ctx context.Context, broker, topic string) (*clus
 	return stats.counters(), unlessNotOwned(err)
 }
 
-// counters returns nil if there are none, as for a segment of a scalable topic. Zeros would make it look idle.
+// counters returns nil if there are none. Zeros would make the topic look idle.
 func (s *topicStatistics) counters() *cluster.TopicCounters {
+	if s.segment {
+		return s.segmentCounters()
+	}
 	if slices.Contains([]*float64{s.BytesInCounter, s.BytesOutCounter, s.MsgInCounter, s.MsgOutCounter}, nil) {
 		return nil
 	}

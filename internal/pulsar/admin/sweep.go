@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -40,7 +41,7 @@ func (c *listedClient) connection(rate float64) stuck.Connection {
 // two underscores, or have them after the name of the topic that they serve.
 func swept(topic, bundle string) bool {
 	name := topic[strings.LastIndexByte(topic, '/')+1:]
-	return strings.HasPrefix(topic, "persistent://") && event.IsOrdinary(bundle) && !strings.HasPrefix(name, "__") &&
+	return cluster.IsStored(topic) && event.IsOrdinary(bundle) && !strings.HasPrefix(name, "__") &&
 		!strings.HasSuffix(name, "__transaction_pending_ack")
 }
 
@@ -81,6 +82,9 @@ func (c *Client) ReadTopic(ctx context.Context, broker, topic string) (*stuck.Re
 	failed, answered := errors.AsType[*webclient.Error](err)
 	if ctx.Err() == nil && answered && (hangs(err) || strings.Contains(failed.Reason, "Failed to load topic")) {
 		return nil, fmt.Errorf("%w: %w", stuck.ErrNotLoaded, err)
+	}
+	if stats.segment {
+		return segmentReading(&stats), nil
 	}
 	var internal internalStatistics
 	if err == nil {

@@ -48,3 +48,19 @@ func (s subscriptionStatistics) with(name string, c cursorStatistics) stuck.Subs
 	}
 	return out
 }
+
+// segmentReading has what can be said of a segment without internal statistics. No subscription has a position, so none
+// seems to have unread entries.
+func segmentReading(s *topicStatistics) *stuck.Reading {
+	r := &stuck.Reading{Partial: true, Stored: s.StorageSize}
+	if s.Terminated {
+		r.LedgerState = "Terminated"
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Subscriptions)) {
+		sub := s.Subscriptions[name].with(name, cursorStatistics{ReadPosition: position{Entry: 1}})
+		r.Subscriptions = append(r.Subscriptions, sub)
+	}
+	raw := s.raw
+	r.Evidence = func(subscription string) (string, string) { return stuck.Shorten(raw, subscription), "" }
+	return r
+}

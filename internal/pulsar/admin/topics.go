@@ -26,12 +26,15 @@ func topicPath(topic string) (string, error) {
 	return webclient.Path(append([]string{domain}, parts...)...), nil
 }
 
-// BundleOf is the bundle that a topic, or a segment of a scalable topic (Pulsar 5), belongs to.
+// BundleOf is the bundle of a topic, a partition or a segment. A scalable topic has one only if it has one segment.
 func (c *Client) BundleOf(ctx context.Context, topic string) (string, error) {
-	switch domain, rest, _ := strings.Cut(topic, "://"); domain {
+	switch domain, _, _ := strings.Cut(topic, "://"); domain {
 	case "topic":
-		return "", fmt.Errorf("%s is a scalable topic, whose segments are in different bundles: name a segment, such as "+
-			"segment://%s/0000-7fff-1", topic, rest)
+		s, err := c.SegmentNamed(ctx, topic)
+		if err != nil {
+			return "", err
+		}
+		return c.bundleByHash(ctx, s.String())
 	case "segment":
 		return c.bundleByHash(ctx, topic)
 	case "non-persistent":
@@ -57,7 +60,7 @@ func (c *Client) BundleOf(ctx context.Context, topic string) (string, error) {
 	return parts[0] + "/" + parts[1] + "/" + text, nil
 }
 
-// bundleByHash finds the bundle of a name that the lookup service has no route for.
+// bundleByHash finds the bundle of a name without the lookup service.
 func (c *Client) bundleByHash(ctx context.Context, topic string) (string, error) {
 	_, namespace := event.Topic(topic)
 	bundles, err := c.Bundles(ctx, namespace)

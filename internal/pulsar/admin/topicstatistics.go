@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"strings"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
@@ -23,14 +22,20 @@ type topicStatistics struct {
 	OngoingTxnCount, CommittedTxnCount, AbortedTxnCount int64
 
 	Publishers    []clientStatistics
-	Producers     []clientStatistics // a segment's name for them; readStatistics appends them to Publishers
 	Subscriptions map[string]subscriptionStatistics
 	Replication   map[string]struct { // by remote cluster
 		InboundConnection                                                            string
 		MsgRateIn, MsgThroughputIn, MsgRateOut, MsgThroughputOut, ReplicationBacklog float64
 	}
 
-	raw []byte
+	// Only a segment has these.
+	Producers                  []clientStatistics
+	ByteRateIn, AverageMsgSize float64
+	OwnerBroker                string
+	Terminated                 bool // it is sealed
+
+	segment bool
+	raw     []byte
 }
 
 type subscriptionStatistics struct {
@@ -42,6 +47,9 @@ type subscriptionStatistics struct {
 	MsgOutCounter, FilterProcessedMsgCount, FilterRejectedMsgCount int64
 	NonContiguousDeletedMessagesRanges                             int64
 	Consumers                                                      []clientStatistics
+
+	ByteRateOut float64 // of a segment
+	BacklogSize int64   // only a segment's is read
 
 	DispatchThrottledMsgEventsByBrokerLimit *int64 // nil = the broker counts none of these
 
@@ -65,6 +73,7 @@ type clientStatistics struct {
 	listedClient
 	ProducerName, AccessMode, ClientVersion          string
 	MsgThroughputIn, MsgThroughputOut, MsgDropRate   float64
+	ByteRateIn, ByteRateOut                          float64 // a segment's names for the throughput
 	MsgOutCounter                                    int64
 	LastConsumedTimestamp, LastConsumedFlowTimestamp int64 // of its last message and its last request
 	Metadata                                         map[string]string
@@ -130,7 +139,9 @@ func readStatistics(ctx context.Context, read reader, topic string,
 	if err := read(ctx, op, r); err != nil {
 		return topicStatistics{}, err
 	}
-	s.Publishers = append(s.Publishers, s.Producers...)
+	if cluster.IsSegment(topic) {
+		s.adoptSegment()
+	}
 	return s, nil
 }
 
@@ -138,6 +149,9 @@ func readStatistics(ctx context.Context, read reader, topic string,
 func readInternals(ctx context.Context, read reader, topic string) (s internalStatistics, err error) {
 	op := "internal statistics of " + topic
 	p, err := topicPath(topic)
+	if cluster.IsSegment(topic) {
+		err = errors.New("a segment has none")
+	}
 	if err != nil {
 		return s, webclient.Refuse(op, err)
 	}
@@ -160,15 +174,11 @@ func lightStats() url.Values {
 	return url.Values{"subscriptionBacklogSize": {"false"}, "excludeConsumers": {"true"}}
 }
 
-// statsPath is the path of a topic's statistics. A segment of a scalable topic (Pulsar 5) is named
-// segment://tenant/ns/topic/START-END-ID.
+// statsPath is the path of the statistics of a topic or a segment.
 func statsPath(topic string) (string, error) {
-	rest, segment := strings.CutPrefix(topic, "segment://")
-	if parts := strings.Split(rest, "/"); segment && len(parts) >= 4 {
-		last := len(parts) - 1
-		id := parts[last][strings.LastIndexByte(parts[last], '-')+1:]
-		return "/admin/v2/scalable" + webclient.Path(parts[0], parts[1], strings.Join(parts[2:last], "/"), "segments", id,
-			"stats"), nil
+	if s, ok := cluster.ParseSegment(topic); ok {
+		p, err := scalablePath(s.Topic)
+		return fmt.Sprintf("%s/segments/%d/stats", p, s.ID), err
 	}
 	p, err := topicPath(topic)
 	return "/admin/v2" + p + "/stats", err

@@ -22,15 +22,3 @@ func (c *Client) UnloadTopic(ctx context.Context, broker, topic string) error {
 		Redirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }})
 	return err
 }
-
-// PartitionsOf returns the number of a topic's partitions, which is 0 for a partition or a topic without any.
-func (c *Client) PartitionsOf(ctx context.Context, topic string) (int, error) {
-	op := "count the partitions of " + topic
-	path, err := topicPath(topic)
-	if err != nil {
-		return 0, webclient.Refuse(op, err)
-	}
-	var answer struct{ Partitions int }
-	err = c.Read(ctx, op, webclient.Get("/admin/v2"+path+"/partitions", webclient.JSON(&answer)))
-	return answer.Partitions, err
-}

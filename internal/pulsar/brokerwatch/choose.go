@@ -13,9 +13,6 @@ import (
 // overloaded. The busiest are among both.
 const usualTopics, wideTopics, busiestTopics = 48, 144, 24
 
-// countable is false for the segments of scalable topics (Pulsar 5), which have no counters.
-func (t *topic) countable() bool { return !strings.HasPrefix(t.Topic, "segment:") }
-
 // choose sorts topics by traffic, and picks up to n to read: the busiest, and a systematic sample of the rest, with
 // probability proportional to traffic and in the order of namespaces, so that each namespace gets its share.
 // Neighbors are far apart in the result, so that a rotation soon meets one of any group.
@@ -27,7 +24,7 @@ func choose(active []*topic, n int) (chosen []*topic) {
 	left := 0.0
 	for _, t := range active {
 		t.chosen, t.weight = false, 0
-		if t.countable() && !t.gone {
+		if !t.gone {
 			rest, left = append(rest, t), left+bytes(t.Rates)
 		}
 	}

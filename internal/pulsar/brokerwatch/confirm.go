@@ -216,6 +216,9 @@ func (s *sweeper) read(ctx context.Context, c *stuck.Case) (open bool, err error
 	if delete(s.failed, c.Topic); r != nil && c.Add(r) {
 		return true, nil
 	}
+	if r != nil && r.Partial && r.LedgerState != "Terminated" && c.Strong && len(c.Stalled) > 0 {
+		s.failed[c.Topic] = c.Topic + " seems to stand still, but Pulsar has no internal statistics to confirm that"
+	}
 	s.cleared[c.Topic] = clearance{s.o.Now(), c.Mark}
 	return false, nil
 }

@@ -150,12 +150,12 @@ func (g *group) predict(t *topic) cluster.Rates {
 }
 
 // groups says which counted topics represent an unread one. The busiest topics are no sample of the others, so they
-// represent only their sibling partitions.
+// represent only their sibling partitions or segments.
 type groups struct {
 	partitioned map[string]*group // by the name without the partition
 	namespaces  map[string]*group
 	others      *group // for the remaining namespaces
-	everything  *group // for topics that had no chance to be sampled: segments, and those that did not answer
+	everything  *group // for the chosen topics that did not answer
 	all         []*group
 }
 
@@ -211,7 +211,7 @@ func (gs *groups) of(t *topic) *group {
 	if g := gs.namespaces[event.NamespaceOf(t.Bundle)]; g != nil {
 		return g
 	}
-	if len(gs.others.members) == 0 && (t.chosen || !t.countable()) {
+	if len(gs.others.members) == 0 && t.chosen {
 		return gs.everything
 	}
 	return gs.others

@@ -107,7 +107,7 @@ func (w *watch) renewCandidates(in input) {
 		}
 		// Statistics from an outage, or from the moment that a bundle arrived, show its clients but no traffic.
 		busy := t.Rates[0] > 0 || totals[t.Bundle] == 0 && in.suspected
-		stored := t.countable() && !strings.HasPrefix(t.Topic, "non-persistent:")
+		stored := !strings.HasPrefix(t.Topic, "non-persistent:")
 		if stored && busy && readCost(t) == 1 && len(taken[t.Bundle]) < perBundle {
 			w.candidates = append(w.candidates, t)
 			taken[t.Bundle] = append(taken[t.Bundle], topic{ActiveTopic: t.ActiveTopic, share: t.share})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 )
@@ -95,10 +96,28 @@ func (w *watch) readCounters(ctx context.Context, t *topic) topicReading {
 
 // ratesWith takes in a topic's counters. It reports false for the first ones, and if they were reset.
 func (t *topic) ratesWith(r topicReading, in input) (rates cluster.Rates, ok bool) {
-	t.read(bytes(r.counters.Totals), r.at, in)
+	totals := t.totalsWith(r)
+	t.read(bytes(totals), r.at, in)
 	for f := range rates {
-		rates[f] = (r.counters.Totals[f] - t.totals[f]) / t.seconds
+		rates[f] = (totals[f] - t.totals[f]) / t.seconds
 	}
-	t.totals = r.counters.Totals
+	t.totals = totals
 	return rates, t.rate > 0 && slices.Min(rates[:]) >= 0
+}
+
+// totalsWith returns the counters of a reading. It keeps those of a segment itself, and resets them if that has shrunk.
+func (t *topic) totalsWith(r topicReading) (totals cluster.Rates) {
+	s := r.counters.Segment
+	if s == nil {
+		return r.counters.Totals
+	}
+	added := r.counters.Totals[0] - t.stored
+	if t.stored = r.counters.Totals[0]; added < 0 || t.at.IsZero() {
+		t.at = time.Time{}
+		return totals
+	}
+	for f := range totals {
+		totals[f] = t.totals[f] + added*s.PerByte[f] + r.at.Sub(t.at).Seconds()*s.Besides[f]
+	}
+	return totals
 }

@@ -112,6 +112,10 @@ func (r *rig) TopicCounters(ctx context.Context, broker, name string) (*cluster.
 	if err := r.request(ctx, broker, 0.0025); err != nil {
 		return nil, err
 	}
+	if cluster.IsSegment(name) {
+		return &cluster.TopicCounters{Totals: cluster.Rates{x.totals[0]}, Producers: x.producers,
+			Segment: &cluster.SegmentTraffic{PerByte: cluster.Rates{1, 1, x.Rates[2] / x.Rates[0]}}}, nil
+	}
 	return &cluster.TopicCounters{Totals: x.totals, Producers: x.producers}, nil
 }
 
@@ -323,22 +327,26 @@ func TestDecodeSample(t *testing.T) {
 	}
 }
 
-// Segments have no counters, and the statistics of a topic with thousands of clients are expensive.
-func TestUnsuitableTopicsAreNotWatched(t *testing.T) {
+// The statistics of a topic with thousands of clients are expensive.
+func TestCrowdedTopicIsNotWatched(t *testing.T) {
 	r := newRig(3, 1)
-	segments, crowded := r.first()[:3], r.first()[3]
-	for _, x := range segments {
-		x.Topic = "segment://t/ns/" + x.Topic
-		x.Rates[0]++ // the busiest
+	crowded := r.first()[0]
+	crowded.Clients = 5000
+	if r.run(60, nil); crowded.reads > 0 || r.first()[1].reads == 0 {
+		t.Errorf("%d reads of the crowded topic, %d of the next", crowded.reads, r.first()[1].reads)
+	}
+}
+
+func TestSurgeOfSegmentsShowsInTheirStoredBytes(t *testing.T) {
+	r := newRig(3, 1)
+	for _, x := range r.first() {
+		x.Topic = "segment://t/ns/" + x.Topic + "/0000-ffff-0"
 		r.topics[x.Topic] = x
 	}
-	crowded.Clients = 5000
-	if r.run(60, nil); crowded.reads > 0 || r.first()[4].reads == 0 {
-		t.Errorf("%d reads of the crowded topic, %d of the next", crowded.reads, r.first()[4].reads)
-	}
+	r.run(60, nil)
 	scale(r.first(), 1.1/0.45)
-	if peak := r.run(25, nil); math.Abs(peak-1.1) > 0.02 || segments[0].reads+segments[1].reads+segments[2].reads > 0 {
-		t.Errorf("the model saw %.0f%%, want 110%% without a read of a segment", 100*peak)
+	if peak := r.run(25, nil); math.Abs(peak-1.1) > 0.02 {
+		t.Errorf("the model saw %.0f%%, want 110%%", 100*peak)
 	}
 }
 

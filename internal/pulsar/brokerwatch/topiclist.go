@@ -38,6 +38,7 @@ type topic struct {
 
 	signal               // follows its bytes in and out
 	totals cluster.Rates // at the signal's latest reading
+	stored float64       // a segment's bytes by then
 	place  float64       // in the rotation, from 0 to 1
 	weight float64       // bytes/s of the unread topics that it was chosen to represent
 }
@@ -51,6 +52,9 @@ func (t *topic) noteUse(r topicReading) {
 	switch {
 	case r.counters != nil:
 		producers, t.progress = r.counters.Producers, bytes(r.counters.Totals)
+		if s := r.counters.Segment; s != nil && s.Sealed { // its listed traffic has gone on to its successors
+			t.Rates = s.Besides
+		}
 	case r.flow != nil:
 		producers, t.progress = r.flow.Producers, r.flow.Received
 	default:

@@ -76,7 +76,7 @@ type partitionCount struct {
 
 func (census partitionCensus) add(topics []admin.TopicStats) {
 	for _, t := range topics {
-		name, index := cluster.CutPartition(t.Topic)
+		name := cluster.ParentTopic(t.Topic)
 		if name == "" || !event.IsOrdinary(t.Bundle) {
 			continue
 		}
@@ -88,7 +88,12 @@ func (census partitionCensus) add(topics []admin.TopicStats) {
 			census[name] = &partitionCount{PartitionedTopic: balance.PartitionedTopic{Name: name, Namespace: bundle.Namespace}}
 		}
 		p := census[name]
-		p.Partitions, p.seen = max(p.Partitions, index+1), p.seen+1
+		if _, index := cluster.CutPartition(t.Topic); cluster.IsSegment(t.Topic) {
+			p.Segments = append(p.Segments, t.Topic)
+		} else {
+			p.Partitions = max(p.Partitions, index+1)
+		}
+		p.seen++
 		p.bytes += t.MsgThroughputIn + t.MsgThroughputOut
 		p.unhashed = p.unhashed || !bundle.Range.Contains(event.TopicHash(t.Topic))
 	}
@@ -101,6 +106,11 @@ func (census partitionCensus) busiest() (out []balance.PartitionedTopic) {
 	})
 	kept, partitions := map[string]int{}, 0
 	for _, p := range ranked {
+		if sealed := cluster.SealedAmong(p.Segments); len(p.Segments) > 0 {
+			slices.Sort(p.Segments)
+			p.Segments = slices.DeleteFunc(slices.Compact(p.Segments), func(name string) bool { return sealed[name] })
+			p.Partitions = len(p.Segments)
+		}
 		if !p.unhashed && p.Partitions > 1 && 2*p.seen >= p.Partitions && partitions+p.Partitions <= maxPartitions &&
 			kept[p.Namespace] < maxPartitionedPerNamespace {
 			out, partitions = append(out, p.PartitionedTopic), partitions+p.Partitions

@@ -120,7 +120,9 @@ func (f *harmFinder) search(ctx context.Context, d plan.Decision) (admin.Fragili
 		}
 		s.Topics, s.Unlisted = nil, true
 		for _, t := range inBundle(list, d.Bundle) {
-			s.Topics = append(s.Topics, t.Topic)
+			if s.Topics = append(s.Topics, t.Topic); cluster.IsSegment(t.Topic) {
+				s.Segments = append(s.Segments, t)
+			}
 		}
 		if stuck := d.Purpose().Topic; !slices.Contains(s.Topics, stuck) {
 			s.Except = stuck // it does not load

@@ -49,6 +49,7 @@ type Keeper struct {
 	instance string
 	logger   *slog.Logger
 	scopes   sync.Map // scope to the *semaphore.Weighted that is held while its policy or its record changes
+	ends     sync.Map // holdKey of a segment to its size when it was first seen after the unload
 }
 
 // New makes the keeper of a process.

@@ -32,7 +32,7 @@ var (
 
 // Topic is a topic that is about to be unloaded.
 type Topic struct {
-	Name       string   // a persistent topic or a partition
+	Name       string   // a persistent topic, a partition or a segment
 	Readers    []string // its non-durable subscriptions
 	AtShutdown bool     // it is left to the shutdown of its owner, which can be minutes away
 }
@@ -41,7 +41,8 @@ type Topic struct {
 // not be protected.
 //
 // Only a topic's owner serves its policies. If that does not answer, the namespace's retention is raised until the
-// topic has a new owner. A policy of the topic's own overrides that, and cannot be seen meanwhile.
+// topic has a new owner. A policy of the topic's own overrides that, and cannot be seen meanwhile. A scalable topic can
+// have no policy, so its namespace's is raised until the readers have caught up.
 func (k *Keeper) Protect(ctx context.Context, source string, topics []Topic) map[string]error {
 	return k.protect(ctx, source, topics, false)
 }
@@ -54,7 +55,11 @@ func (k *Keeper) Check(ctx context.Context, source string, topics []Topic) map[s
 func (k *Keeper) protect(ctx context.Context, source string, topics []Topic, dry bool) map[string]error {
 	byScope := map[string][]Topic{}
 	for _, t := range topics {
-		if scope := cluster.WholeTopic(t.Name); len(t.Readers) > 0 {
+		scope := cluster.WholeTopic(t.Name)
+		if cluster.IsSegment(t.Name) {
+			_, scope = event.Topic(t.Name)
+		}
+		if len(t.Readers) > 0 {
 			byScope[scope] = append(byScope[scope], t)
 		}
 	}
@@ -131,7 +136,7 @@ func (a *attempt) protect(ctx context.Context, source, scope string, topics []To
 	for _, t := range topics {
 		holds = append(holds, newHold(source, t, admin.ReaderProgress{Newest: unknown}))
 	}
-	_, namespace := event.Topic(scope)
+	_, namespace := event.Topic(topics[0].Name)
 	return a.raise(ctx, namespace, holds, unknown)
 }
 
@@ -167,7 +172,7 @@ func (a *attempt) holdsAtOwner(ctx context.Context, source string, topics []Topi
 }
 
 func newHold(source string, t Topic, p admin.ReaderProgress) Hold {
-	h := Hold{Topic: t.Name, Source: source, At: time.Now().UnixMilli(), Ledger: p.Newest,
+	h := Hold{Topic: t.Name, Source: cmp.Or(p.Owner, source), At: time.Now().UnixMilli(), Ledger: p.Newest,
 		AtShutdown: t.AtShutdown, Readers: map[string]*position{}}
 	for _, name := range t.Readers {
 		h.Readers[name] = nil
@@ -198,7 +203,9 @@ func (a *attempt) raise(ctx context.Context, scope string, holds []Hold, size in
 		return r.overriding(err)
 	}
 	message := "raised a topic's retention until its readers have caught up"
-	if r.ofNamespace() {
+	if cluster.IsSegment(holds[0].Topic) {
+		message = "raised a namespace's retention until the checkpoint consumers of its scalable topics have caught up"
+	} else if r.ofNamespace() {
 		message = "raised a namespace's retention for readers, because their topic's owner does not answer"
 	}
 	a.logger.Info(message, "scope", scope, "from", describe(r.Found), "to", describe(&r.Set))

@@ -36,7 +36,7 @@ type Record struct {
 
 // Hold is an unload whose readers need the change.
 type Hold struct {
-	Topic  string `json:"topic"` // or partition
+	Topic  string `json:"topic"` // or partition, or segment
 	Source string `json:"source"`
 	At     int64  `json:"at"`     // Unix ms
 	Ledger int64  `json:"ledger"` // the newest one before the unload; -1 = unknown

@@ -138,6 +138,9 @@ func (k *Keeper) over(ctx context.Context, r Record, h Hold) (bool, error) {
 		if owner == h.Source && !late {
 			return false, nil
 		}
+		if cluster.IsSegment(h.Topic) {
+			return k.segmentIsRead(ctx, h, late)
+		}
 		return k.narrow(ctx, h)
 	}
 	ledger, err := k.cluster.NewestLedger(ctx, owner, h.Topic)
@@ -155,6 +158,35 @@ func (k *Keeper) over(ctx context.Context, r Record, h Hold) (bool, error) {
 		return gone(err)
 	}
 	return h.over(p, time.Now()), nil
+}
+
+type holdKey struct {
+	topic string
+	at    int64
+}
+
+// segmentIsRead reports whether the readers of a segment have passed its closed ledgers. Pulsar does not show where
+// those end, but that is within what the segment stores at any time after the unload.
+func (k *Keeper) segmentIsRead(ctx context.Context, h Hold, late bool) (bool, error) {
+	p, err := k.cluster.ReaderProgress(ctx, h.Topic, h.readers())
+	if err != nil {
+		return gone(err)
+	}
+	if p.Owner == h.Source && !late {
+		return false, nil
+	}
+	first, _ := k.ends.LoadOrStore(holdKey{h.Topic, h.At}, p.Size)
+	end := min(first.(int64), p.Size)
+	for name, before := range h.Readers {
+		switch at, connected := p.Passed[name]; {
+		case connected && at.Entry >= end:
+		case before != nil && before.Entry == p.Size: // it had read everything, and nothing has been added
+		case !connected && p.Sealed && late: // a reader closes at the end of a sealed segment
+		default:
+			return false, nil
+		}
+	}
+	return true, nil
 }
 
 // narrow moves a hold from its namespace to its topic, and reports whether that has worked.
@@ -206,7 +238,7 @@ func (k *Keeper) end(ctx context.Context, scope string, holds []Hold, force bool
 		return err
 	}
 	for _, h := range holds {
-		if !force && h.age(time.Now()) >= Deadline {
+		if k.ends.Delete(holdKey{h.Topic, h.At}); !force && h.age(time.Now()) >= Deadline {
 			k.logger.Warn("stopped waiting for readers after an unload; one that is still behind can skip messages",
 				"topic", h.Topic, "readers", h.readers(), "waited", Deadline)
 		}

@@ -60,7 +60,7 @@ func (e *Engine) order(ctx context.Context, c dashboard.Command, by string) (eng
 	}
 	l := &operate.Live{Session: e.Session, Views: e.views, Look: &cluster.Look{Snapshot: cy.Snapshot, Frozen: cy.Frozen}}
 	bundle := c.Bundle
-	if topic, _ := event.Topic(c.Bundle); topic != "" {
+	if topic, _ := e.Admin.TopicNamed(ctx, c.Bundle); topic != "" {
 		bundle, _ = e.Admin.BundleOf(ctx, topic) // the plan reports a failure
 	}
 	if cy.Snapshot.BundleIndex(bundle) >= 0 { // it may have moved since the last cycle

@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/topicrank"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/plaintext"
@@ -94,16 +95,20 @@ func (p TopicTables) Detail(d *topicrank.Detail) error {
 	}
 	for i := range d.Partitions {
 		part := &d.Partitions[i]
-		index := cmp.Or(strings.TrimPrefix(part.Name[len(x.Name):], "-partition-"), "-")
+		index := cmp.Or(cluster.PartName(part.Name), "-")
+		if part.Sealed {
+			index += " (sealed)"
+		}
 		partitions = append(partitions, fmt.Sprintf("%s\t%s\t%s\t%s", index, loadCells(&part.Load),
 			plaintext.Name(part.Broker), plaintext.Name(part.Bundle)))
 	}
+	noun := cluster.PartNoun(x.Name)
 	err := cmp.Or(p.table("PRODUCER\tADDRESS\tTRAFFIC\tMESSAGES\tVERSION", producers),
 		p.table("SUBSCRIPTION\tTYPE\tTRAFFIC\tMESSAGES\tBACKLOG ENTRIES\tCONSUMERS", subscriptions),
 		p.table("CONSUMER\tADDRESS\tTRAFFIC\tMESSAGES\tSUBSCRIPTION", consumers),
-		p.table("PARTITION\t"+loadColumns+"\tBROKER\tBUNDLE", partitions))
+		p.table(strings.ToUpper(noun)+"\t"+loadColumns+"\tBROKER\tBUNDLE", partitions))
 	if d.Inspected < len(d.Partitions) {
-		fmt.Fprintf(p.W, "The clients are those of %d of its %s.\n", d.Inspected, units.Count(len(d.Partitions), "partition"))
+		fmt.Fprintf(p.W, "The clients are those of %d of its %s.\n", d.Inspected, units.Count(len(d.Partitions), noun))
 	}
 	p.missing(d.Missing)
 	return err

@@ -46,7 +46,7 @@ func Resume(t loadstate.StuckTopic) *Case {
 
 // Needs says which of Reading.Refused and Reading.Paused have to be filled in before a reading is added.
 func (c *Case) Needs(r *Reading) (refused, paused bool) {
-	if r.NotLoaded {
+	if r.NotLoaded || r.Partial {
 		return false, false
 	}
 	return c.mayBeFenced(r), c.mayBePaused(r) && (c.Found != nil || slices.ContainsFunc(c.standing, c.countsPauses(r)))

@@ -37,6 +37,8 @@ type Reading struct {
 
 	// NotLoaded means that there are no statistics, as with ErrNotLoaded. Only a Vanished suspect can have it.
 	NotLoaded bool
+	// Partial means that it is a segment, which has no internal statistics. Only absent consumers show then.
+	Partial bool
 	// Refused and Paused are the results of Source.Refuses and Source.PausedConnections, if the Case needs them.
 	Refused, Paused bool
 

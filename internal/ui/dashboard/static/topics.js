@@ -141,27 +141,35 @@ const address = c => el('bdi.address', {}, c.address ?? '')
 /** @param {Client} c */
 const traffic = c => [rate(c.bytesPerSecond), number(c.messagesPerSecond)]
 
+/** @typedef {Load & {name: string, broker: string, bundle: string, sealed?: boolean}} Part */
+
 /**
- * @param {{topic: Topic, partitions: (Load & {name: string, broker: string, bundle: string})[], inspected: number,
- *   producers: Client[], subscriptions: Subscription[], missing?: Gap[]}} d
+ * @param {{topic: Topic, partitions: Part[], inspected: number, producers: Client[], subscriptions: Subscription[],
+ *   missing?: Gap[]}} d
  */
 function detail(d) {
   const t = d.topic
+  const scalable = t.topic.startsWith('topic://')
+  const noun = scalable ? 'Segment' : 'Partition'
+  /** @param {Part} p */
+  const partName = p => scalable
+    ? p.name.slice(p.name.lastIndexOf('/') + 1)
+    : p.name.slice(t.topic.length).replace('-partition-', '') || '-'
   const consumers = d.subscriptions.flatMap(s =>
     (s.consumers ?? []).map(c => [name(c.name), address(c), ...traffic(c), name(s.name)]))
   return [
     el('p', {}, `It receives ${rate(t.bytesIn)} from ${count(t.producers, 'producer')}, ` +
       `and delivers ${rate(t.bytesOut)} to ${count(t.consumers, 'consumer')}.`,
     d.inspected < d.partitions.length &&
-      ` The clients below are those of ${d.inspected} of its ${count(d.partitions.length, 'partition')}.`),
+      ` The clients below are those of ${d.inspected} of its ${count(d.partitions.length, noun.toLowerCase())}.`),
     ...missing(d.missing),
     ...section('Producers', ['Producer', 'Address', '.Traffic', '.Msg/s'],
       d.producers.map(c => [name(c.name), address(c), ...traffic(c)]), [1, 2]),
     ...section('Subscriptions', ['Subscription', 'Type', '.Traffic', '.Msg/s', '.Backlog entries'],
       d.subscriptions.map(s => [name(s.name), s.type ?? '', ...traffic(s), s.backlogEntries]), [2, 4]),
     ...section('Consumers', ['Consumer', 'Address', '.Traffic', '.Msg/s', 'Subscription'], consumers, [1, 2]),
-    ...section(t.partitions ? 'Partitions' : 'Placement', ['Broker', '.Partition', ...loadHeads, 'Bundle'],
-      d.partitions.map(p => [brokerLink(p.broker), p.name.slice(t.topic.length).replace('-partition-', '') || '-',
+    ...section(t.partitions ? `${noun}s` : 'Placement', ['Broker', `.${noun}`, ...loadHeads, 'Bundle'],
+      d.partitions.map(p => [brokerLink(p.broker), partName(p) + (p.sealed ? ' (sealed)' : ''),
         ...loadCells(p), bundleLink(p.bundle)]), [1, 2]),
   ]
 }

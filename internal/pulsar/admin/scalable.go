@@ -1,0 +1,122 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// scalablePath is the path of a scalable topic (Pulsar 5). It has few of a topic's routes, and its segments have fewer.
+func scalablePath(topic string) (string, error) {
+	p, err := topicPath(topic)
+	return "/admin/v2/scalable" + strings.TrimPrefix(p, "/topic"), err
+}
+
+// Layout has the segments of a scalable topic, ordered by their keys.
+type Layout struct {
+	Active []cluster.Segment
+	Sealed []cluster.Segment // Pulsar deletes them once they have been read
+}
+
+// Layout reads a scalable topic's metadata. Any broker answers, and loads nothing.
+func (c *Client) Layout(ctx context.Context, topic string) (Layout, error) {
+	return readLayout(ctx, c.Read, topic)
+}
+
+func readLayout(ctx context.Context, read reader, topic string) (l Layout, err error) {
+	op := "segments of " + topic
+	path, err := scalablePath(topic)
+	if err != nil {
+		return l, webclient.Refuse(op, err)
+	}
+	var answer struct {
+		Segments map[int64]struct {
+			HashRange      struct{ Start, End uint16 }
+			Sealed, Legacy bool
+		}
+	}
+	if err := read(ctx, op, webclient.Get(path, webclient.JSON(&answer))); err != nil {
+		return l, err
+	}
+	for id, x := range answer.Segments {
+		switch s := (cluster.Segment{Topic: topic, Start: x.HashRange.Start, End: x.HashRange.End, ID: id}); {
+		case x.Legacy: // a classic topic from before a migration, which keeps its name
+		case x.Sealed:
+			l.Sealed = append(l.Sealed, s)
+		default:
+			l.Active = append(l.Active, s)
+		}
+	}
+	byKeys := func(a, b cluster.Segment) int { return cmp.Or(cmp.Compare(a.Start, b.Start), cmp.Compare(a.ID, b.ID)) }
+	slices.SortFunc(l.Active, byKeys)
+	slices.SortFunc(l.Sealed, byKeys)
+	return l, nil
+}
+
+// scalableTopics lists those of a namespace. Brokers without the feature are not asked.
+func (c *Client) scalableTopics(ctx context.Context, read reader, namespace string) (topics []string, err error) {
+	if !c.scalable.Load() {
+		return nil, nil
+	}
+	path := "/admin/v2/scalable" + webclient.Path(strings.Split(namespace, "/")...)
+	err = read(ctx, "scalable topics of "+namespace, webclient.Get(path, optionalJSON(&topics)))
+	return topics, err
+}
+
+// TopicNamed is event.Topic, but a name without a domain stands for the scalable topic of that name if there is one.
+func (c *Client) TopicNamed(ctx context.Context, typed string) (string, error) {
+	topic, _ := event.Topic(typed)
+	if topic == "" || topic == typed || !c.scalable.Load() {
+		return topic, nil
+	}
+	switch _, err := c.Layout(ctx, cluster.Scalable(topic)); {
+	case errors.Is(err, webclient.NotFound):
+		return topic, nil
+	case err != nil:
+		return "", err
+	}
+	return cluster.Scalable(topic), nil
+}
+
+// SegmentNamed returns a segment that exists, or the only active one of a scalable topic.
+func (c *Client) SegmentNamed(ctx context.Context, name string) (cluster.Segment, error) {
+	s, valid := cluster.ParseSegment(name)
+	if !valid && !cluster.IsScalable(name) {
+		return s, fmt.Errorf("%q is not a segment: expected segment://tenant/namespace/topic/0000-7fff-1", name)
+	}
+	topic := cluster.WholeTopic(name)
+	l, err := c.Layout(ctx, topic)
+	switch {
+	case errors.Is(err, webclient.NotFound):
+		return s, fmt.Errorf("scalable topic %s does not exist: check its name with ballast topics", topic)
+	case err != nil:
+		return s, err
+	case valid && (slices.Contains(l.Active, s) || slices.Contains(l.Sealed, s)):
+		return s, nil
+	case valid:
+		return s, fmt.Errorf("%s does not exist: name one of %s", name, l.choices())
+	case len(l.Active) != 1:
+		return s, fmt.Errorf("%s has %d segments: name one of %s", topic, len(l.Active), l.choices())
+	}
+	return l.Active[0], nil
+}
+
+// choices lists the first active segments.
+func (l Layout) choices() string {
+	const most = 8
+	var names []string
+	for _, s := range l.Active[:min(len(l.Active), most)] {
+		names = append(names, s.String())
+	}
+	if len(l.Active) > most {
+		names = append(names, "or another that ballast topics "+l.Active[0].Topic+" shows")
+	}
+	return strings.Join(names, ", ")
+}
