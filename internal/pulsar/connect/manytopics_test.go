@@ -210,6 +210,21 @@ func TestTransactionsInLargeBundlesArePinnedAhead(t *testing.T) {
 	})
 }
 
+// A fallback excludes only what is pinned by then. No transaction is open here, and no move is planned.
+func TestATakeOverPinsSmallBundlesAhead(t *testing.T) {
+	for _, takeOver := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newCrowded(800, 8)
+			p := m.govern(t, "leader", "ballastMode=govern", fmt.Sprint("ballastTakeOver=", takeOver))
+			time.Sleep(time.Minute)
+			must(t, p.stop())
+			if _, pinned := p.latest.Snapshot.Pinned[m.namespaces[0].name]; pinned != takeOver {
+				t.Errorf("take-over %v: pinned %v", takeOver, p.latest.Snapshot.Pinned)
+			}
+		})
+	}
+}
+
 func TestReliefDoesNotWaitForAdvisoryRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newCrowded(800, 8)

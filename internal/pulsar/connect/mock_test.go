@@ -382,6 +382,9 @@ func (m *mockCluster) govern(t testing.TB, name string, set ...string) *process 
 	options, _, err := p.conn.Engine(engine.Govern)
 	must(t, err)
 	service := p.conn.Service(views, options)
+	if p.conn.Settings.Ballast.BallastTakeOver {
+		service.TakeOvers, service.TakeOver, service.Leave = p.conn.TakeOvers(p.conn.Admin), true, time.Minute
+	}
 	service.Ended = func(cy *engine.Cycle) {
 		p.mu.Lock()
 		defer p.mu.Unlock()

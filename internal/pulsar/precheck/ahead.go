@@ -19,9 +19,9 @@ import (
 )
 
 const (
-	// aheadPause is the time between two searches for large bundles that are due.
+	// aheadPause is the time between two searches for bundles that are due.
 	aheadPause = 30 * time.Second
-	// aheadEvery is how often a large bundle's new topics are checked, and aheadRetry how soon a failure is retried.
+	// aheadEvery is how often a bundle's new topics are checked, and aheadRetry how soon a failure is retried.
 	aheadEvery, aheadRetry = 30 * time.Minute, 5 * time.Minute
 	// aheadBrokers is how many brokers are asked at once.
 	aheadBrokers = 4
@@ -29,19 +29,20 @@ const (
 	aheadBatch = 32
 )
 
-// lookahead checks large bundles for transactions before a plan needs them, so that relief does not wait for a request
-// per topic and subscription.
+// lookahead checks bundles for transactions before a plan needs them, so that relief does not wait for a request per
+// topic and subscription of a large one.
 type lookahead struct {
 	reads *fetch.Group // nil = nothing is checked ahead
 	leads func() bool
-	// always surveys the open transactions, because a fallback excludes only the namespaces that are pinned by then.
-	always bool
+	// all extends the checks to every bundle with topics, because a fallback excludes only the namespaces that are
+	// pinned by then. The open transactions are no substitute: they are a sample of one instant.
+	all func() bool
 
 	pass fetch.Value[struct{}]
 	due  map[string]time.Time // by bundle; only the pass in flight uses it
 }
 
-// checkAhead starts a pass over a snapshot's large bundles when that is due. It does not wait.
+// checkAhead starts a pass over a snapshot's bundles when that is due. It does not wait.
 func (p *commitProtector) checkAhead(snap *balance.Snapshot) {
 	if snap == nil || p.ahead.reads == nil || !p.enabled.Load() {
 		return
@@ -52,7 +53,7 @@ func (p *commitProtector) checkAhead(snap *balance.Snapshot) {
 	})
 }
 
-// checkDue checks the large bundles that are due: the busiest brokers first, and on each the busiest bundles.
+// checkDue checks the bundles that are due: the busiest brokers first, and on each the busiest bundles.
 func (p *commitProtector) checkDue(ctx context.Context, snap *balance.Snapshot) {
 	now, due := p.clock.Now(), p.ahead.due
 	maps.DeleteFunc(due, func(_ string, at time.Time) bool { return !now.Before(at) })
@@ -61,12 +62,13 @@ func (p *commitProtector) checkDue(ctx context.Context, snap *balance.Snapshot) 
 	for i := range snap.Bundles {
 		b := &snap.Bundles[i]
 		traffic[b.Owner] += bytes(b)
-		if _, pinned := snap.Pinned[b.Namespace]; b.Stats.Topics > smallBundle && !pinned && b.Owner != "" &&
-			due[b.Name].IsZero() && event.IsOrdinary(b.Name) {
-			byBroker[b.Owner], due[b.Name] = append(byBroker[b.Owner], b), now.Add(aheadRetry)
+		_, pinned := snap.Pinned[b.Namespace]
+		wanted := b.Stats.Topics > smallBundle || p.ahead.all() && b.Stats.Topics > 0
+		if wanted && !pinned && b.Owner != "" && due[b.Name].IsZero() && event.IsOrdinary(b.Name) {
+			byBroker[b.Owner] = append(byBroker[b.Owner], b)
 		}
 	}
-	if len(byBroker) == 0 && !p.ahead.always {
+	if len(byBroker) == 0 && !p.ahead.all() {
 		return
 	}
 	open, unused := p.detector.survey(ctx, surveyAge)
@@ -77,18 +79,26 @@ func (p *commitProtector) checkDue(ctx context.Context, snap *balance.Snapshot) 
 	brokers := slices.SortedFunc(maps.Keys(byBroker), func(a, b string) int {
 		return cmp.Or(cmp.Compare(traffic[b], traffic[a]), cmp.Compare(a, b))
 	})
-	checked := make([][]string, len(brokers))
+	checked, retry := make([][]string, len(brokers)), make([]time.Duration, len(brokers))
 	var g errgroup.Group
 	g.SetLimit(aheadBrokers)
 	for i, broker := range brokers {
 		slices.SortStableFunc(byBroker[broker], func(a, b *balance.Bundle) int { return cmp.Compare(bytes(b), bytes(a)) })
 		g.Go(func() (err error) {
-			checked[i], err = p.checkBroker(ctx, broker, byBroker[broker])
+			retry[i] = topicListAge // a bundle that is left over is too new for the broker's list
+			if checked[i], err = p.checkBroker(ctx, broker, byBroker[broker]); err != nil {
+				retry[i] = aheadRetry
+			}
 			return err
 		})
 	}
 	if err := g.Wait(); err != nil && ctx.Err() == nil {
-		p.cluster.Logger.Debug("cannot check all large bundles for transactions ahead of their moves", "error", err)
+		p.cluster.Logger.Debug("cannot check all bundles for transactions ahead of their moves", "error", err)
+	}
+	for i, broker := range brokers {
+		for _, b := range byBroker[broker] {
+			due[b.Name] = now.Add(retry[i])
+		}
 	}
 	for _, bundle := range slices.Concat(checked...) {
 		due[bundle] = now.Add(aheadEvery)
@@ -120,10 +130,11 @@ func (p *commitProtector) checkBroker(ctx context.Context, broker string, bundle
 			return checked, err
 		}
 		// Deleting a topic also changes the mark. Where that happens often, no answer would last until it is needed.
-		if known == nil || known.replaced && p.clock.Now().Sub(known.since) < aheadEvery {
+		if !p.ahead.all() && (known == nil || known.replaced && p.clock.Now().Sub(known.since) < aheadEvery) {
 			checked = append(checked, b.Name)
 			continue
 		}
+		known = cmp.Or(known, newAnswers("", p.clock.Now()))
 		// A reader's subscription may be gone before its turn, which a broker logs as an error.
 		open := slices.DeleteFunc(known.open(byBundle[b.Name], 0), func(q openQuestion) bool {
 			return strings.Contains(strings.ToLower(q.subscription), "reader-")

@@ -62,7 +62,8 @@ func (c *Cluster) Install(s *leader.Service, r Readers) {
 		s.OutageAt = k.destinations.outageAt
 	}
 	if p := k.transactions; p != nil {
-		p.ahead.reads, p.ahead.leads, p.ahead.always = r.Ahead, r.Leads, s.Engine.TakeOver
+		p.ahead.reads, p.ahead.leads = r.Ahead, r.Leads
+		p.ahead.all = func() bool { return s.TakeOver } // callers set it after Install
 		if r.Policies != nil {
 			s.Cluster = configWatch{r.Policies, p}
 		}
