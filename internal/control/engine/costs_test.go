@@ -76,6 +76,23 @@ func TestBundleThatWasSlowOnTwoBrokersIsNotMovedForBalance(t *testing.T) {
 	}
 }
 
+func TestReliefMovesUncheckedBundlesLast(t *testing.T) {
+	r := newRig(t, script{})
+	var relief []plan.Decision
+	for _, name := range names[:2] {
+		d := transfer(name, r.shop.owner[name], c)
+		d.Intent = plan.Intent{Kind: plan.Relief, Urgency: plan.Urgent}
+		relief = append(relief, d)
+	}
+	look, _ := r.shop.Look(t.Context(), r.now) // it never fails
+	look.Snapshot = look.Snapshot.WithCosts(balance.MoveCost{Kind: balance.CostUnverified, Scope: names[0]})
+	cy, _ := engine.Preview(engine.Options{Manager: script{plans: [][]plan.Decision{relief}}},
+		engine.Looked{Began: r.now, Look: look}, engine.State{})
+	if run := cy.Verdict.Run; len(run) != 2 || run[0].Bundle != names[1] {
+		t.Errorf("the verdict is %+v", cy.Verdict)
+	}
+}
+
 func TestFastPartDoesNotClearItsSibling(t *testing.T) {
 	r := newRig(t, script{})
 	r.showOnce(balance.MoveCost{Kind: balance.CostSlowLoad, Scope: ns + "/0x00000000_0xc0000000", Broker: a})

@@ -247,6 +247,7 @@ func (e *Engine) cycle(x Looked) {
 		p.Plan.Decisions = append(p.Plan.Decisions, r.Decision)
 		p.Verdict.Refused = append(p.Verdict.Refused, r)
 	}
+	p.Verdict.Run = uncheckedLast(p.Snapshot, p.Verdict.Run)
 	admitOrphans(p)
 	e.propose(p.Cycle)
 	e.finish(p.Cycle)

@@ -79,6 +79,20 @@ func CommandFor(d plan.Decision, harms []plan.Waiver) string {
 	return "ballast " + command + " --accept " + strings.Join(names, ",") + " --execute"
 }
 
+// uncheckedLast postpones the moves of the bundles whose search for harms has failed. The others may end the overload
+// first, and the source may answer again by then.
+func uncheckedLast(snap *balance.Snapshot, run []plan.Decision) []plan.Decision {
+	var checked, unchecked []plan.Decision
+	for _, d := range run {
+		if slices.ContainsFunc(snap.CostsOf(d.Bundle), func(c balance.MoveCost) bool { return c.Harm() == plan.Unchecked }) {
+			unchecked = append(unchecked, d)
+		} else {
+			checked = append(checked, d)
+		}
+	}
+	return append(checked, unchecked...)
+}
+
 // mostFragile is how many fragile bundles a cycle names.
 const mostFragile = 50
 
