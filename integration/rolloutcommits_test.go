@@ -94,8 +94,8 @@ func (r *shutdownRig) roles(t *testing.T) (leader *harness.Broker, followers []*
 func (r *shutdownRig) rollout(t *testing.T) {
 	_, followers := r.roles(t)
 	x, races := r.transact(t), r.races(t)
-	restart := slices.Concat([]string{"rollout", "restart", "--execute", "--restart-with", restarts(t, r.c),
-		"--accept", "commit-loss"}, everywhere(r.c))
+	restart := slices.Concat([]string{"rollout", "restart", "--execute", "--restart-with", restarts(t, r.c)},
+		everywhere(r.c))
 	changes, n := 0, 0
 	for ; changes < 200 && n < 8; n++ {
 		changes += r.changes(t, func() { succeeds(t, append(restart, followers[n%2].ID)...) })

@@ -141,7 +141,7 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 	if len(p.Skipped) > 0 {
 		s.Logger.Warn("skipping brokers outside the selected StatefulSets: " + opstext.SomeOf(p.Skipped, 3))
 	}
-	harmful := operate.Stop("nothing was restarted", p.Harms)
+	harmful := p.Refusal()
 	switch {
 	case !o.execute && o.output != "table":
 		err = a.encode(o.output, p)

@@ -124,7 +124,7 @@ func judge(ds []plan.Decision, found []balance.MoveCost) (harms []Harm, warnings
 }
 
 // DrainHarms searches the bundles of some brokers. It returns the harms that would stop their drains despite what is
-// accepted, and warnings about everything else.
+// accepted, and warnings about everything else. With plan.AtShutdown, bundles that use transactions are neither.
 func (s *Session) DrainHarms(ctx context.Context, accept []plan.Waiver, brokers ...string) (harms []Harm,
 	warnings []plan.LeftOut) {
 	if len(brokers) == 0 {
@@ -132,6 +132,9 @@ func (s *Session) DrainHarms(ctx context.Context, accept []plan.Waiver, brokers 
 	}
 	found, warnings := s.Checks().DrainHarms(ctx, brokers...)
 	for _, c := range found {
+		if c.Kind == balance.CostCommitRace && slices.Contains(accept, plan.AtShutdown) {
+			continue
+		}
 		d := plan.Decision{Action: plan.Transfer, Bundle: c.Scope, Source: cmp.Or(c.Broker, brokers[0]),
 			Intent: plan.Intent{Kind: plan.Drain}}
 		refusing, others := judge([]plan.Decision{d.Waiving(accept...)}, []balance.MoveCost{c})
@@ -172,6 +175,9 @@ func (s *Session) checkDrains(ctx context.Context, drains []Drain, out []*Result
 			continue
 		}
 		d.Broker = BrokerID(d.Broker)
+		if d.Owner == engine.RolloutOwner { // its plan has judged them, and the leader does so again for each move
+			d.Accept = append(slices.Clip(d.Accept), plan.AtShutdown)
+		}
 		out[i].Harms, out[i].Advice = s.DrainHarms(ctx, d.Accept, d.Broker)
 		if len(out[i].Harms) > 0 && d.Owner == "" { // a rollout's gate has checked the headroom
 			out[i].Harms = append(out[i].Harms, s.overloads(ctx, d)...)

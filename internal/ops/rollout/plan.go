@@ -76,6 +76,7 @@ type Plan struct {
 	limit  int          // Options.Batch
 	others []string     // registered brokers that are not restarted
 	start  *drain.Facts // the load before a batched rollout
+	racing string       // Pulsar's leader, if only its restart puts commits at risk
 
 	podZones func(ctx context.Context, brokers []string) (map[string]string, error) // nil without Kubernetes
 }
@@ -135,12 +136,13 @@ func NewPlan(ctx context.Context, c *connect.Cluster, o Options) (*Plan, error) 
 	default:
 		return nil, fmt.Errorf("%w: %w", ErrUnhealthyOwner, err)
 	}
-	if p.Harms, p.Advice = operate.On(c).DrainHarms(ctx, o.Accept, ids...); !o.DryRun {
-		p.Advice = nil
-	}
 	p.others = without(registered, ids...)
-	if err := p.addBrokers(ctx, c, ids, o.DryRun); err != nil || !p.Batched || len(ids) == 0 {
+	if err := p.addBrokers(ctx, c, ids, o.DryRun); err != nil {
 		return p, err
+	}
+	p.addHarms(ctx, c, o)
+	if !p.Batched || len(ids) == 0 {
+		return p, nil
 	}
 	f, err := p.facts(ctx, c)
 	if err != nil {
