@@ -19,6 +19,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -87,7 +88,8 @@ type Cluster struct {
 	bookies []*tc.DockerContainer // all but the first, which runs in meta
 	plugin  map[string][]byte     // class files for the brokers, by path
 
-	topicFactory string // the plugin's class
+	topicFactory string       // the plugin's class
+	tools        atomic.Int32 // ever started
 
 	mu         sync.Mutex
 	brokers    []*Broker

@@ -11,7 +11,7 @@ import (
 // perfVersion is the newest pulsar-perf of Pulsar 4 on Maven Central. It runs on the client library of the image.
 const perfVersion = "4.0.8"
 
-const perfAddress = toolAddress + 1
+const perfAddress = toolAddress + toolAddresses
 
 // RunPerf starts pulsar-perf with a subcommand and its arguments, beside the test's Tool. It is removed when the test
 // ends. The image that is built here lacks the program, so Maven provides it.

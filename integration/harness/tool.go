@@ -19,8 +19,8 @@ import (
 	tcexec "github.com/testcontainers/testcontainers-go/exec"
 )
 
-// toolAddress is the address of a container that a test runs a program in; it has one at a time.
-const toolAddress = 200
+// The containers in which tests run programs take toolAddresses addresses in turn, from toolAddress on.
+const toolAddress, toolAddresses = 200, 40
 
 // javaOptions keep a client's JVM small.
 const javaOptions = "-Xms32m -Xmx192m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData " +
@@ -37,7 +37,8 @@ type Tool struct {
 // RunTool starts a shell script with files beside it, which lie in /tool. The container goes with the test.
 func (c *Cluster) RunTool(t testing.TB, files map[string][]byte, script string) *Tool {
 	t.Helper()
-	return c.runTool(t, "tool", address(c.subnet, toolAddress), files, script)
+	n := int(c.tools.Add(1)) % toolAddresses
+	return c.runTool(t, fmt.Sprint("tool-", n), address(c.subnet, toolAddress+n), files, script)
 }
 
 func (c *Cluster) runTool(t testing.TB, host string, ip netip.Addr, files map[string][]byte, script string) *Tool {
