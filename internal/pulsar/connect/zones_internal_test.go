@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"reflect"
 	"testing"
 	"time"
 
@@ -60,8 +61,9 @@ func TestPartitionCensus(t *testing.T) {
 		add(fmt.Sprintf("quiet-%02d", i), whole, float64(i), 0, 1)
 	}
 	got := census.busiest()
+	first := balance.PartitionedTopic{Name: "persistent://t/n/one-unloaded", Namespace: "t/n", Partitions: 4}
 	if len(got) != maxPartitionedPerNamespace || got[1].Name != "persistent://t/n/quiet-13" ||
-		got[0] != (balance.PartitionedTopic{Name: "persistent://t/n/one-unloaded", Namespace: "t/n", Partitions: 4}) {
+		!reflect.DeepEqual(got[0], first) {
 		t.Errorf("got %+v", got)
 	}
 }
