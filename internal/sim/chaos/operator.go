@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -63,8 +64,18 @@ func (r *run) move(ctx context.Context, e Event) {
 	r.record(func(*trace) { o.revoking, o.revoked = now(), now()+orderLife })
 }
 
-// order sends a command once.
+// order sends a command once. It first waits for the end of an equal order, whose retried opposite would end this one.
 func (r *run) order(ctx context.Context, what, subject string, args any) *order {
+	stands := func() (found bool) {
+		r.record(func(t *trace) {
+			found = slices.ContainsFunc(t.orders, func(o *order) bool {
+				return o.what == what && o.subject == subject && o.revoked == never
+			})
+		})
+		return found
+	}
+	for stands() && sleep(ctx, time.Second) == nil {
+	}
 	o := &order{what: what, subject: subject, sent: now(), confirmed: never, revoking: never, revoked: never}
 	r.record(func(t *trace) { t.orders = append(t.orders, o) })
 	if answer := r.send(ctx, what, args); answer != nil && answer.Done {

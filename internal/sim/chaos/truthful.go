@@ -171,8 +171,9 @@ func (cy cycle) statements() []string {
 	return said
 }
 
-// scaleInDelay is how long a recommended count is kept after the load has fallen.
-const scaleInDelay = 15 * time.Minute
+// countLag is how long a recommended count can outlast its load: until reports show the fall, until the count's next
+// evaluation, for the 15 minutes in which it is held, and until the evaluation after those.
+const countLag = statisticsLag + reportPeriod + 15*time.Minute + 2*30*time.Second
 
 // recommendsNeedlessBrokers: the recommended count exceeds the cluster's only if the demand has about reached the
 // target with a broker lost.
@@ -187,16 +188,16 @@ func recommendsNeedlessBrokers(t *trace) *Violation {
 	}
 	for _, cy := range t.cycles {
 		r := cy.recommended
-		if r == nil || r.Brokers <= len(t.Cluster.Brokers) || needed >= cy.at-scaleInDelay-statisticsLag {
+		if r == nil || r.Brokers <= len(t.Cluster.Brokers) || needed >= cy.at-countLag {
 			continue
 		}
-		for _, f := range slices.Backward(t.between(cy.at-scaleInDelay-statisticsLag, cy.at)) {
+		for _, f := range slices.Backward(t.between(cy.at-countLag, cy.at)) {
 			if fullest(&f) >= full {
 				needed = f.at
 				break
 			}
 		}
-		if needed < cy.at-scaleInDelay-statisticsLag {
+		if needed < cy.at-countLag {
 			return violation(cy.at, "%d brokers are recommended, but with one of the %d lost the demand is %s of the capacity",
 				r.Brokers, len(t.Cluster.Brokers), percent(fullest(t.at(cy.at))))
 		}

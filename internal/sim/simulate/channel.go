@@ -113,15 +113,24 @@ func (c *Cluster) lookUp(bundle string) {
 		if c.bundles[bundle] == nil || d != nil && d.State != event.Free {
 			return
 		}
+		if c.lookupsStall() {
+			c.lookUp(bundle)
+			return
+		}
 		asked := c.anyBroker()
 		dst := c.choose(bundle, "")
-		if asked == nil || dst == "" {
+		if asked == nil || dst == "" || c.stored() && !c.isRegistered(dst) { // a hint can outlive its broker
 			c.lookUp(bundle)
 			return
 		}
 		c.cause(bundle, Placed)
 		c.write(asked.ID, bundle, c.next(d, event.Assigning, dst, ""))
 	})
+}
+
+// lookupsStall reports whether brokers redirect lookups to a leader that does not answer. It needs Queues.KeepAlive.
+func (c *Cluster) lookupsStall() bool {
+	return c.stored() && c.cfg.Queues != nil && c.cfg.Queues.KeepAlive > 0 && c.leader != nil && !c.leader.alive()
 }
 
 // assignFirst gives a bundle its first owner at the cluster's start.
