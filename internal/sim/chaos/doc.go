@@ -9,7 +9,7 @@
 // one trace, and every promise is a list of pure checks of it. [Shrink] reduces a schedule that breaks one.
 //
 // To add a kind of event, add an entry to clusterKinds or topicKinds. To add a promise or a check, write a function of
-// a trace and add it to checks.
+// a trace, add it to checks, and add a trace in which it fires to forgeries.
 //
 // # The budget of Harmless
 //
@@ -55,8 +55,8 @@
 // real backlog. A topic that does not load fails its requests at once. No connection is paused for good.
 //
 // A starved broker answers slowly, but unloads and loads topics at its usual speed, and keeps its session. No session
-// expires during an outage of the metadata store. A Modular unload always reaches the destination that it names. There
-// are no transactions, partitioned topics, zones, TLS or Kubernetes.
+// expires during an outage of the metadata store. A Modular unload reaches any registered destination that it names.
+// There are no transactions, partitioned topics, zones, TLS or Kubernetes.
 //
 // Ballast's topics are never compacted. An instance notices at once that it has lost a topic's owner, and is back as
 // soon as the topic is. A write that has timed out never takes effect later. The instances serve no dashboard, and

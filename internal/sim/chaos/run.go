@@ -31,22 +31,29 @@ type Result struct {
 // Play runs a schedule with and without Ballast, and judges it. progress is called once per simulated second. An error
 // means that the simulation itself has failed.
 func Play(t *testing.T, s Schedule, brokers Command, progress func()) (Result, error) {
-	r := &run{schedule: s, brokers: brokers, progress: progress, trace: &trace{Schedule: s},
-		inFlight: map[string]request{}, begun: map[string]time.Duration{}}
-	var err error
-	synctest.Test(t, func(t *testing.T) { err = r.play(t.Context()) })
+	played, err := traceOf(t, s, brokers, progress)
 	if err != nil {
 		return Result{}, err
+	}
+	violations := judge(played)
+	return Result{Violations: violations, Figures: played.figures(), Story: tell(played, violations)}, nil
+}
+
+func traceOf(t *testing.T, s Schedule, brokers Command, progress func()) (_ *trace, err error) {
+	r := &run{schedule: s, brokers: brokers, progress: progress, trace: &trace{Schedule: s},
+		inFlight: map[string]request{}, begun: map[string]time.Duration{}}
+	synctest.Test(t, func(t *testing.T) { err = r.play(t.Context()) })
+	if err != nil {
+		return nil, err
 	}
 	for n := range controlRuns {
 		control, err := playControl(r.trace, n)
 		if err != nil {
-			return Result{}, fmt.Errorf("control run: %w", err)
+			return nil, fmt.Errorf("control run: %w", err)
 		}
 		r.trace.controls = append(r.trace.controls, control.waiting())
 	}
-	violations := judge(r.trace)
-	return Result{Violations: violations, Figures: r.trace.figures(), Story: tell(r.trace, violations)}, nil
+	return r.trace, nil
 }
 
 // run is a schedule that is being played with Ballast.
