@@ -225,6 +225,32 @@ func TestATakeOverPinsSmallBundlesAhead(t *testing.T) {
 	}
 }
 
+func TestAFailedCheckHidesNoOtherTransactionsFromATakeOver(t *testing.T) {
+	for name, marks := range map[string]bool{"a broken topic": true, "also without marks": false} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				m := newCrowded(16, 4)
+				busiest, last, around := m.large[0], m.large[3], m.around
+				busiest.rate++
+				m.marks, m.transacting["persistent://"+last.name+"/t0003"] = marks, true
+				m.around = func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+					if !strings.HasSuffix(r.URL.Path, "transactionBufferStats/"+busiest.name+"/t0001") {
+						return around(r, next)
+					}
+					body := io.NopCloser(strings.NewReader(`{"state":"Close"}`))
+					return &http.Response{StatusCode: http.StatusOK, Request: r, Body: body}, nil
+				}
+				p := m.govern(t, "leader", "ballastMode=govern", "ballastTakeOver=true")
+				time.Sleep(time.Minute)
+				must(t, p.stop())
+				if _, pinned := p.latest.Snapshot.Pinned[last.name]; !pinned {
+					t.Errorf("pinned %v, but not %s", p.latest.Snapshot.Pinned, last.name)
+				}
+			})
+		})
+	}
+}
+
 func TestReliefDoesNotWaitForAdvisoryRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newCrowded(800, 8)

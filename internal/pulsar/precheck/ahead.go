@@ -105,15 +105,15 @@ func (p *commitProtector) checkDue(ctx context.Context, snap *balance.Snapshot) 
 	}
 }
 
-// checkBroker returns the bundles that need no further check. It stops at the first error.
+// checkBroker returns the bundles that need no further check, and the first error. A bundle that cannot be checked
+// does not hide the others, unless their broker hangs.
 func (p *commitProtector) checkBroker(ctx context.Context, broker string, bundles []*balance.Bundle) (checked []string,
-	err error) {
-	t := p.detector
+	failure error) {
 	ctx = cluster.WithClass(ctx, cluster.ClassBackground)
 	if !p.ahead.leads() {
 		return nil, nil
 	}
-	list, err := t.on.Topics(ctx, broker, topicListAge)
+	list, err := p.detector.on.Topics(ctx, broker, topicListAge)
 	if err != nil {
 		return nil, err
 	}
@@ -125,39 +125,48 @@ func (p *commitProtector) checkBroker(ctx context.Context, broker string, bundle
 		if len(byBundle[b.Name]) == 0 || p.pinnedSincePlan(b.Namespace) {
 			continue
 		}
-		known, err := t.marked(ctx, broker, b.Namespace, topicListAge)
-		if err != nil {
-			return checked, err
-		}
-		// Deleting a topic also changes the mark. Where that happens often, no answer would last until it is needed.
-		if !p.ahead.all() && (known == nil || known.replaced && p.clock.Now().Sub(known.since) < aheadEvery) {
+		err := p.checkBundle(ctx, b, byBundle[b.Name])
+		failure = cmp.Or(failure, err)
+		switch {
+		case !p.ahead.leads(), err != nil && (ctx.Err() != nil || cluster.ContactWith(p.detector.on, broker).Hangs):
+			return checked, failure
+		case err == nil:
 			checked = append(checked, b.Name)
-			continue
 		}
-		known = cmp.Or(known, newAnswers("", p.clock.Now()))
-		// A reader's subscription may be gone before its turn, which a broker logs as an error.
-		open := slices.DeleteFunc(known.open(byBundle[b.Name], 0), func(q openQuestion) bool {
-			return strings.Contains(strings.ToLower(q.subscription), "reader-")
-		})
-		for batch := range slices.Chunk(open, aheadBatch) {
-			if !p.ahead.leads() {
-				return checked, nil
-			}
-			release, err := t.awaitTurn(ctx, broker)
-			if err != nil {
-				return checked, err
-			}
-			topic, err := known.firstUsed(ctx, t.on, broker, batch)
-			release()
-			if err != nil {
-				return checked, err
-			}
-			if topic != "" {
-				p.found.add(p.pin([]string{topic}))
-				break
-			}
-		}
-		checked = append(checked, b.Name)
 	}
-	return checked, nil
+	return checked, failure
+}
+
+// checkBundle pins a bundle's namespace if one of its topics uses transactions. It stops when the leadership ends.
+func (p *commitProtector) checkBundle(ctx context.Context, b *balance.Bundle, topics []*admin.TopicStats) error {
+	t := p.detector
+	known, err := t.marked(ctx, b.Owner, b.Namespace, topicListAge)
+	// Deleting a topic also changes the mark. Where that happens often, no answer would last until it is needed.
+	if !p.ahead.all() && (known == nil || known.replaced && p.clock.Now().Sub(known.since) < aheadEvery) {
+		return err
+	}
+	known = cmp.Or(known, newAnswers("", p.clock.Now())) // a mark only saves questions
+	// A reader's subscription may be gone before its turn, which a broker logs as an error.
+	open := slices.DeleteFunc(known.open(topics, 0), func(q openQuestion) bool {
+		return strings.Contains(strings.ToLower(q.subscription), "reader-")
+	})
+	for batch := range slices.Chunk(open, aheadBatch) {
+		if !p.ahead.leads() {
+			return nil
+		}
+		release, err := t.awaitTurn(ctx, b.Owner)
+		if err != nil {
+			return err
+		}
+		topic, err := known.firstUsed(ctx, t.on, b.Owner, batch)
+		release()
+		if err != nil {
+			return err
+		}
+		if topic != "" {
+			p.found.add(p.pin([]string{topic}))
+			break
+		}
+	}
+	return nil
 }
