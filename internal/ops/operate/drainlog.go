@@ -36,10 +36,12 @@ type drainLog struct {
 
 	overload  []Harm // for which the drain is holding still
 	heldSince int64  // Unix ms, by the leader's clock
+	refusals  refusals
 }
 
 // follow reads until the broker is empty or gone.
 func (d *drainLog) follow(ctx context.Context) error {
+	d.refusals = refusals{}
 	for heard := false; ; {
 		r, err := d.next(ctx)
 		switch {
@@ -71,6 +73,9 @@ func (d *drainLog) follow(ctx context.Context) error {
 			}
 			if len(x.Absent) > 0 {
 				d.Logger.Warn(engine.DescribeAbsent(x.Absent), "bundle", x.Decision.Bundle)
+			}
+			if d.refusals.note(x, r.At) {
+				return d.refused(x)
 			}
 		case r.Kind == engine.KindOutcome && r.Outcome.Moved() && r.Outcome.Decision.Action != plan.Split:
 			d.out.Meanwhile = append(d.out.Meanwhile, r.Outcome.Decision)
@@ -117,6 +122,9 @@ func (d *drainLog) cycle(r engine.Record) (over bool, err error) {
 	causes := r.Frozen
 	if r.Plan != nil && placement.IsOutage(r.Plan.Outcome.Code) {
 		causes = []plan.Reason{r.Plan.Outcome}
+	}
+	if len(causes) > 0 {
+		clear(d.refusals)
 	}
 	if now := codes(causes); now != d.frozen {
 		if d.frozen = now; now != "" {
