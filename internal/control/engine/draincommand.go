@@ -100,17 +100,26 @@ func (e *Engine) undrain(k Command) (Answer, error) {
 	return a, nil
 }
 
+// harmsAmong returns the harms among some waivers, each once. A sender cannot grant the engine's own waivers.
+func harmsAmong(waivers []plan.Waiver) (harms []plan.Waiver) {
+	for _, harm := range plan.Harms() {
+		if slices.Contains(waivers, harm) {
+			harms = append(harms, harm)
+		}
+	}
+	return harms
+}
+
 // applyDrain applies an accepted drain command at a time in Unix ms.
 func (s *State) applyDrain(k *Command, args DrainArgs, at int64) {
 	order := DrainOrder{Since: at, By: k.By, Reason: k.Reason, Also: args.Also, Owner: args.Owner,
 		Decommission: args.Decommission, Prefer: args.Prefer, AllowTopicLoss: args.AllowTopicLoss}
-	for _, harm := range plan.Harms() { // a sender cannot grant the engine's waivers
-		if slices.Contains(args.Accept, harm) {
-			order.Accept = append(order.Accept, harm)
-		}
-	}
+	order.Accept = harmsAmong(args.Accept)
 	if before, draining := s.Drains[args.Broker]; draining {
-		if args.Owner != "" && before.Owner == "" {
+		if args.Owner != "" && before.Owner == "" { // the operator's order stays, and gains a rollout's consent
+			before.Accept = harmsAmong(slices.Concat(before.Accept, args.Accept))
+			s.Drains = maps.Clone(s.Drains)
+			s.Drains[args.Broker] = before
 			return
 		}
 		order.Since, order.Renewed = before.Since, at

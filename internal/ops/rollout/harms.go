@@ -26,10 +26,11 @@ func (p *Plan) addHarms(ctx context.Context, c *connect.Cluster, o Options) {
 	}
 }
 
-// stopsAlone reports whether no other registered broker is drained while one restarts.
+// stopsAlone reports whether one broker restarts at a time, and an operator has drained no registered broker. Such a
+// drain stays in force during its broker's restart, and leaves nothing to a shutdown.
 func (p *Plan) stopsAlone() bool {
 	drained := slices.ContainsFunc(p.KeepDrained, func(id string) bool {
-		return slices.Contains(p.others, id) || len(p.Brokers) > 1 && slices.Contains(p.ids(), id)
+		return slices.Contains(p.others, id) || slices.Contains(p.ids(), id)
 	})
 	return !drained && (!p.Batched || len(p.Brokers) == 1)
 }

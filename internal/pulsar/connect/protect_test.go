@@ -28,6 +28,7 @@ const system = "pulsar/system"
 type transactional struct {
 	*mockCluster
 	enabled, used bool
+	simple        bool // the load manager
 	mode          engine.Mode
 	last          *engine.Cycle
 	delay         time.Duration // of the first broker's answers
@@ -63,6 +64,9 @@ func (m *transactional) answer(r *http.Request) (status int, body any) {
 	case kind == "runtime" && m.enabled:
 		config := m.document(kind, 0).(object)
 		config["transactionCoordinatorEnabled"] = "true"
+		if m.simple {
+			config["loadManagerClassName"] = strings.Replace(modularClass, "Modular", "Simple", 1)
+		}
 		return 200, config
 	case kind == "topics":
 		all := m.document(kind, slices.Index(m.brokers, r.URL.Host)).(object)

@@ -1,0 +1,83 @@
+package connect_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
+	"github.com/ballast-lb/ballast/internal/ops/rollout"
+)
+
+// onlyOrders keeps a leader from moving anything by itself.
+var onlyOrders = map[string]string{"ballastMaintenanceWindows": "Sun 12:00-12:01 UTC"}
+
+// The first broker has the transactions, and the second is Pulsar's leader.
+func TestWhichRolloutsNeedConsentToLoseCommits(t *testing.T) {
+	for name, tc := range map[string]struct {
+		restart, drained      []int
+		batch                 int
+		simple, accept        bool
+		refused, blamesLeader bool
+	}{
+		"one broker":                    {restart: []int{0}, batch: 1},
+		"all but Pulsar's leader":       {restart: []int{0, 2}, batch: 1},
+		"a batch of one":                {restart: []int{0}},
+		"a leader without transactions": {restart: []int{1}, batch: 1},
+		"all, with consent":             {batch: 1, accept: true},
+		"all":                           {batch: 1, refused: true, blamesLeader: true},
+		"a batch":                       {restart: []int{0, 2}, refused: true},
+		"Simple":                        {restart: []int{0}, batch: 1, simple: true, refused: true},
+		"beside an operator's drain":    {restart: []int{0}, batch: 1, drained: []int{2}, refused: true},
+		"under an operator's drain":     {restart: []int{0}, batch: 1, drained: []int{0}, refused: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			m := newTransactional()
+			m.simple = tc.simple
+			p, stop := m.start(t, onlyOrders)
+			defer stop()
+			time.Sleep(10 * time.Second)
+			for _, i := range tc.drained {
+				p.order(t, engine.CommandDrain, engine.DrainArgs{Broker: m.brokers[i]})
+			}
+			o := rollout.Options{Command: "restart {host}", Batch: tc.batch}
+			for _, i := range tc.restart {
+				o.Brokers = append(o.Brokers, m.brokers[i])
+			}
+			if tc.accept {
+				o.Accept = []plan.Waiver{plan.CommitLoss}
+			}
+			planned, err := rollout.NewPlan(t.Context(), p.conn, o)
+			must(t, err)
+			err = planned.Refusal()
+			harm, refused := errors.AsType[*operate.HarmError](err)
+			if refused != tc.refused || refused && !slices.Equal(harm.Needs(), []plan.Waiver{plan.CommitLoss}) ||
+				strings.Contains(fmt.Sprint(err), "Pulsar's leader, "+m.brokers[1]) != tc.blamesLeader {
+				t.Errorf("%s: %v", name, err)
+			}
+		})
+	}
+}
+
+// A rollout leaves an operator's drain in force, and must still be able to empty the broker.
+func TestARolloutsConsentReachesAnOperatorsDrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newTransactional()
+		p, stop := m.start(t, onlyOrders)
+		time.Sleep(10 * time.Second)
+		p.order(t, engine.CommandDrain, engine.DrainArgs{Broker: m.brokers[0]})
+		time.Sleep(40 * time.Second)
+		p.order(t, engine.CommandDrain, engine.DrainArgs{Broker: m.brokers[0], Owner: engine.RolloutOwner,
+			Accept: []plan.Waiver{plan.CommitLoss}})
+		time.Sleep(time.Minute)
+		if stop(); !m.last.Drains[0].Empty() || len(m.unloads) != len(m.namespaces) {
+			t.Errorf("unloaded %v, and the drain is %+v", m.unloads, m.last.Drains)
+		}
+	})
+}
