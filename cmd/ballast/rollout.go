@@ -244,6 +244,9 @@ func (a *app) rollout(ctx context.Context, p *rollout.Plan, o rolloutOptions, fl
 		if ctx.Err() != nil && !timedOut(ctx) {
 			stopped.Err = errors.New("interrupted")
 		}
+		if stopped.Unproven != "" && ctx.Err() == nil { // the last drain has withdrawn it
+			stopped.Err = errors.Join(stopped.Err, drained[len(drained)-1].LeftBehind(stopped.Unproven))
+		}
 		stopped.Drained = stillDrained(ctx, shared, stopped)
 		return fmt.Errorf("%w%s", stopped, resumeAdvice(stopped, flags, a.flags))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/admission"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/util/plaintext"
 )
 
 // Harm is what an operation would do to clients without the operator's consent.
@@ -84,6 +85,22 @@ func (o *Result) Err() error {
 		stay = append(stay, h.Bundle)
 	}
 	return Stop(someOf(slices.Compact(slices.Sorted(slices.Values(stay))))+" did not move", o.Harms)
+}
+
+// LeftBehind is for a rollout's drain of a broker that will not stop after all. It returns an error if bundles are
+// waiting there for the shutdown.
+func (o *Result) LeftBehind(broker string) error {
+	var stay []string
+	for _, l := range o.LeftOut {
+		if l.Broker == broker && l.Why.Code == (balance.MoveCost{Kind: balance.CostAtShutdown}).Reason().Code {
+			stay = append(stay, l.Bundle)
+		}
+	}
+	if len(stay) == 0 {
+		return nil
+	}
+	return fmt.Errorf("%s still owns bundles that use transactions: %s. Stop it gracefully, or run: ballast drain %s "+
+		"--execute --accept %s", broker, someOf(stay), plaintext.ShellWord(broker), plan.CommitLoss)
 }
 
 // someOf lists the first of some names.

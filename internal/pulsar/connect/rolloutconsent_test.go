@@ -81,3 +81,23 @@ func TestARolloutsConsentReachesAnOperatorsDrain(t *testing.T) {
 		}
 	})
 }
+
+// A rollout also drains a restarted broker that clients cannot use, and no shutdown follows that drain.
+func TestARolloutNamesTheTransactionsOnAWithdrawnBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newTransactional()
+		p, stop := m.start(t, onlyOrders)
+		defer stop()
+		time.Sleep(10 * time.Second)
+		out, err := operate.On(p.conn).Drain(t.Context(), operate.Drain{Broker: m.brokers[0], Owner: rollout.Owner,
+			By: "test", Wait: 15 * time.Second})
+		must(t, err)
+		left := fmt.Sprint(out.LeftBehind(m.brokers[0]))
+		for i, ns := range m.namespaces[:12] {
+			if strings.Contains(left, ns.name) != (i%2 == 0) || !strings.HasSuffix(left, "--accept commit-loss") {
+				t.Fatalf("wrong about %s: %s", ns.name, left)
+			}
+		}
+		must(t, out.LeftBehind(m.brokers[2]))
+	})
+}
