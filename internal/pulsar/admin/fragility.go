@@ -42,6 +42,8 @@ type Fragility struct {
 	Readers map[string][]string
 	// Dropping lists the non-persistent topics that drop messages already.
 	Dropping []string
+	// Unlisted has the loaded topics that were not given, with their subscriptions and their number of producers.
+	Unlisted []TopicStats
 	// Moved means that the broker does not serve the bundle now, so the result says nothing about its clients.
 	Moved bool
 }
@@ -75,6 +77,7 @@ func (c *Client) Fragility(ctx context.Context, s Search) (Fragility, error) {
 	}
 	for _, f := range slices.Concat(found[:]...) {
 		all.Costs, all.Dropping = append(all.Costs, f.Costs...), append(all.Dropping, f.Dropping...)
+		all.Unlisted = append(all.Unlisted, f.Unlisted...)
 		maps.Copy(all.Readers, f.Readers)
 	}
 	return all, err
@@ -227,6 +230,9 @@ func (x *search) topic(ctx context.Context, topic string, listed bool) (f Fragil
 	if err != nil {
 		return f, unlessNotOwned(err)
 	}
+	if !listed {
+		f.Unlisted = []TopicStats{stats.listing(topic, x.Bundle)}
+	}
 	readers := stats.readers()
 	if len(readers) > 0 && cluster.IsStored(topic) {
 		f.Readers = map[string][]string{topic: readers}
@@ -247,6 +253,16 @@ func (x *search) topic(ctx context.Context, topic string, listed bool) (f Fragil
 		f.Costs[i].Scope, f.Costs[i].Topic = x.Bundle, topic
 	}
 	return f, unlessNotOwned(cmp.Or(holesErr, readersErr, limitErr))
+}
+
+// listing returns the clients of a topic as a topic list has them.
+func (s *topicStatistics) listing(topic, bundle string) TopicStats {
+	t := TopicStats{Topic: topic, Bundle: bundle, Producers: int32(len(s.Publishers))}
+	for _, name := range slices.Sorted(maps.Keys(s.Subscriptions)) {
+		consumers := len(s.Subscriptions[name].Consumers)
+		t.Subscriptions, t.Consumers = append(t.Subscriptions, Subscription{name, consumers}), t.Consumers+int32(consumers)
+	}
+	return t
 }
 
 func (s *topicStatistics) exclusiveProducer() []balance.MoveCost {

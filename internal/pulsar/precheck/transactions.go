@@ -297,5 +297,14 @@ func (t *transactionDetector) topicsOf(ctx context.Context, d plan.Decision, kno
 			return inside, neighbors, nil
 		}
 	}
-	return nil, nil, fmt.Errorf("the statistics of %s do not list the bundle's topics yet", d.Source)
+	// The bundle has arrived since the broker last renewed its list.
+	found, err := t.on.Fragility(ctx, admin.Search{Broker: d.Source, Bundle: d.Bundle, Unlisted: true,
+		Holes: func() admin.HoleLimits { return admin.HoleLimits{} }})
+	if err == nil && (found.Moved || len(found.Unlisted) == 0) {
+		err = fmt.Errorf("the statistics of %s do not list the bundle's topics yet", d.Source)
+	}
+	for i := range found.Unlisted {
+		inside = append(inside, &found.Unlisted[i])
+	}
+	return inside, neighbors, err
 }
