@@ -1,6 +1,6 @@
 #!/bin/sh
-# Checks that programs which follow the last release's manual still work, and that the release reads what this code
-# stores. Run it through `make compat`.
+# Checks that programs which follow the last release's manual still work, that the release reads what this code
+# stores, and that no committed schedule accepts a regression. Run it through `make compat`.
 # TestReleasedInterface in cmd/ballast covers commands, settings, routes, JSON fields, metrics and chart values.
 set -eu
 released=28f914ed # 1.4.0
@@ -22,4 +22,17 @@ if ! go test -vet=off -overlay "$work/overlay.json" -run '^Example' $packages ||
   exit 1
 fi
 echo "Programs that follow docs/library.md of $released still work."
+
+# A released schedule may be known to break only the checks that it broke in the release, or ones that are newer.
+chaos=internal/sim/chaos
+for file in $(git ls-tree --name-only "$released" $chaos/testdata/); do
+  known=$(git show "$released:$file" | grep '^breaks:' || true)
+  listed=$(sed -n '/^breaks:/,$p' "$file" | grep -o '[A-Z][a-z]*/[a-z]*' || true)
+  for check in $listed; do
+    if git grep -q "\"$check\"" "$released" -- $chaos/promise.go && ! echo "$known" | grep -q "$check"; then
+      echo "$file lists $check, which it kept in $released. Fix the regression instead."
+      exit 1
+    fi
+  done
+done
 deploy/release/rollback.sh $released
