@@ -92,10 +92,12 @@ func newPools(snap *balance.Snapshot, f facts) *pools {
 			at, why = k.classify(snap, view, known, b)
 			group = snap.Policies.Group(b.Namespace)
 		}
+		unused := b.State == event.Init // Pulsar 5 creates dozens of bundles that nobody has looked up
 		if k.of[i] = at; at >= 0 && b.State != event.Owned && b.State != "" {
-			k.of[i] = -1
-			k.leave(i, b, onItsWay.Because(plan.S("state", string(b.State))))
-		} else if at < 0 {
+			if k.of[i] = -1; !unused {
+				k.leave(i, b, onItsWay.Because(plan.S("state", string(b.State))))
+			}
+		} else if at < 0 && !unused {
 			k.leave(i, b, why)
 		}
 		if group != "" {

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/ui/backend"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
@@ -37,7 +38,7 @@ broken ballastCapacityOverridesFile.`,
 			}
 			values := l.Values()
 			if !all || changed {
-				values = given(values)
+				values = given(values, l.Version)
 			}
 			problems := append(l.Check(), overridesProblems(l.Ballast.BallastCapacityOverridesFile)...)
 			for _, failed := range backend.Check(l.Ballast) {
@@ -96,10 +97,15 @@ func (a *app) layered(ctx context.Context, offline bool) (*settings.Layered, err
 	return s.Settings, nil
 }
 
-func given(values []settings.Value) []settings.Value {
+// given leaves out what has the default of the cluster's version.
+func given(values []settings.Value, version string) []settings.Value {
 	var out []settings.Value
 	for _, v := range values {
-		if v.Origin != settings.OriginDefault && (v.Origin != settings.OriginCluster || v.Text != v.Key.Default) {
+		usual := v.Key.Default
+		if advise.Defaults5.In(version) {
+			usual = v.Key.Default5
+		}
+		if v.Origin != settings.OriginDefault && (v.Origin != settings.OriginCluster || v.Text != usual) {
 			out = append(out, v)
 		}
 	}

@@ -94,8 +94,8 @@ const ShutdownWithin = 20 * time.Minute
 // ExclusionsKey is the broker setting that lists the namespaces which Pulsar's shedder leaves alone.
 const ExclusionsKey = "loadBalancerSheddingExcludedNamespaces"
 
-// CanExclude reports whether a broker with a runtime configuration obeys ExclusionsKey. Pulsar has it from 4.0.11 and
-// 4.1.0, and the Simple load manager ignores it.
+// CanExclude reports whether a broker with a runtime configuration obeys ExclusionsKey. The Simple load manager
+// ignores it.
 func CanExclude(config map[string]string) bool {
 	_, known := config[ExclusionsKey]
 	return known && !strings.HasSuffix(config["loadManagerClassName"], ".SimpleLoadManagerImpl")

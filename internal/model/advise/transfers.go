@@ -2,8 +2,6 @@ package advise
 
 import (
 	"strings"
-
-	"github.com/ballast-lb/ballast/internal/util/semver"
 )
 
 // MultiPhaseKey is the broker setting under which an Extensible transfer closes the topics before it disconnects their
@@ -13,7 +11,7 @@ const MultiPhaseKey = "loadBalancerMultiPhaseBundleUnload"
 // LeaksWrites reports whether an Extensible broker's transfers leave writes pending on its clients' connections for
 // good, given its version and its value of MultiPhaseKey. Pulsar 3.0 has no such transfers.
 func LeaksWrites(version, multiPhase string) bool {
-	return multiPhase == "true" && lacksFix(version, "4.0.14", "4.2.5")
+	return multiPhase == "true" && !CompletedWrites.In(version)
 }
 
 // MixesListeners reports whether a broker can answer a client's lookup with another listener's address, given its
@@ -25,14 +23,5 @@ func MixesListeners(version, listeners string) bool {
 			names[strings.TrimSpace(name)] = true
 		}
 	}
-	return len(names) > 1 && lacksFix(version, "4.0.13", "4.2.4")
-}
-
-// lacksFix reports whether a version is unknown, or lacks a fix that came with a release and was backported to 4.0.
-func lacksFix(version, backport, fixed string) bool {
-	release := semver.Release(version)
-	if strings.HasPrefix(release, "4.0.") {
-		fixed = backport
-	}
-	return semver.Compare(release, fixed, false) < 0
+	return len(names) > 1 && !SeparateListeners.In(version)
 }

@@ -179,7 +179,7 @@ func (c *checker) configuration() {
 		for _, config := range c.Configs {
 			if !advise.CanExclude(config) {
 				remedy = "set loadBalancerSheddingEnabled=false for when Ballast is stopped: only Modular can exclude " +
-					"namespaces from shedding, from Pulsar 4.0.11 and 4.1.0"
+					"namespaces from shedding, from Pulsar " + advise.Exclusions.Releases()
 			}
 		}
 		c.add(Configuration, Warning, "transactionCoordinatorEnabled", advise.CommitsCanBeLost.Because(),

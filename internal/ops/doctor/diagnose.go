@@ -107,6 +107,9 @@ type Facts struct {
 	Replicators map[string][]string  // by topic, the clusters it is being replicated to
 	Retention   map[string]Retention // by topic
 
+	Queues         []Queue
+	UnreadScalable int // scalable topics beyond doctor's limit
+
 	Credentials []expiry.Credential
 	Now         time.Time // when they were read
 	Exposed     []string  // their files that every account can read
@@ -167,8 +170,8 @@ type Clock struct {
 func Check(f Facts) []Finding {
 	c := &checker{Facts: f}
 	for _, area := range []func(){c.brokers, c.versions, c.zones, c.configuration, c.credentials, c.grants,
-		c.permissions, c.replication, c.takeOver, c.load, c.storage, c.schemas, c.clocks, c.ownership, c.crash, c.transfers,
-		c.kubernetes} {
+		c.permissions, c.replication, c.takeOver, c.load, c.queues, c.storage, c.schemas, c.clocks, c.ownership, c.crash,
+		c.transfers, c.kubernetes} {
 		area()
 	}
 	for _, u := range f.Unchecked {

@@ -11,7 +11,7 @@ import (
 
 // TransfersLeakWrites is a fault of Pulsar that a broker setting avoids.
 var TransfersLeakWrites = plan.Code{ID: "TRANSFERS_LEAK_WRITES",
-	Template: "before Pulsar 4.0.14 and 4.2.5, a transfer can leave a busy client's connection to its source paused " +
+	Template: "before Pulsar {releases}, a transfer can leave a busy client's connection to its source paused " +
 		"for good; {ballast}"}
 
 // transfers warns unless Ballast can keep its own moves from causing that fault.
@@ -38,6 +38,8 @@ func (c *checker) transfers() {
 	case c.Crash != nil && c.Crash.Obstacle != "":
 		severity, ballast = Warning, "Ballast may not avoid that here: "+c.Crash.Obstacle
 	}
-	c.add(Configuration, severity, advise.MultiPhaseKey, TransfersLeakWrites.Because(plan.S("ballast", ballast)),
-		"upgrade to Pulsar 4.0.14, 4.2.5 or later, or set "+advise.MultiPhaseKey+"=false and restart the brokers")
+	why := TransfersLeakWrites.Because(plan.S("releases", advise.CompletedWrites.Releases()), plan.S("ballast", ballast))
+	c.add(Configuration, severity, advise.MultiPhaseKey, why,
+		"upgrade to Pulsar "+strings.Join(advise.CompletedWrites.Since, ", ")+" or later, or set "+advise.MultiPhaseKey+
+			"=false and restart the brokers")
 }

@@ -69,6 +69,9 @@ func (e *examination) all(ctx context.Context) {
 		if err := e.load(ctx); err != nil {
 			e.unchecked(doctor.Load, "", err)
 		}
+		if err := e.scalable(ctx); err != nil {
+			e.unchecked(doctor.Storage, "scalable topics", err)
+		}
 		e.zones(ctx)
 		e.crash(ctx)
 	}

@@ -33,6 +33,7 @@ func (e *examination) load(ctx context.Context) error {
 		overrides = e.orders.Model.Overrides
 	}
 	e.facts.Overridden, e.facts.Capacities = slices.Sorted(maps.Keys(overrides)), overrides
+	e.PreparePlans(ctx)
 	cy, _, err := Plan(ctx, e.Cluster, PlanOptions{Estimate: true, Orders: e.orders})
 	if err != nil { // as with an unknown strategy, which is a finding of its own
 		if cy, err = e.unplanned(ctx); err != nil {

@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/ballast-lb/ballast/balance/load"
+	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/sim/recording"
 	"github.com/ballast-lb/ballast/internal/sim/replay"
-	"github.com/ballast-lb/ballast/internal/util/semver"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -115,7 +115,7 @@ func Prepare(ctx context.Context, server *Server, o Options) (*Import, error) {
 		return nil, server.fail("has fewer than two samples at a step of %s in the %s until %s: raise --last, or lower "+
 			"--step", units.Duration(step), period(o.Last), timestamp(o.Until.UnixMilli()))
 	}
-	if o.DefaultBundles && semver.Major(s.version) >= 5 {
+	if o.DefaultBundles && advise.Defaults5.In(s.version) {
 		o.Bundles = pulsar5Bundles
 	}
 	im := &Import{server: server, o: o, source: s, grid: g}

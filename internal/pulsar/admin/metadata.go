@@ -6,8 +6,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
-	"github.com/ballast-lb/ballast/internal/util/semver"
 )
 
 // ReadsMetadata returns nil if a broker can read the metadata store. Brokers answer most requests from their caches,
@@ -22,7 +22,7 @@ func (c *Client) ReadsMetadata(ctx context.Context, broker string) error {
 		version, _ = c.Version(ctx, broker) // the next request tells whether the broker answers
 	}
 	path := namespacePath("pulsar/ballast-probe-" + rand.Text())
-	if !expectsMissingNamespaces(version) {
+	if !advise.QuietMissingNamespaces.In(version) {
 		path += "/antiAffinity"
 	}
 	err := c.readAt(ctx, "read the metadata store through "+broker, broker, webclient.Request{Path: path})
@@ -47,12 +47,4 @@ func (c *Client) migration(ctx context.Context, broker string) error {
 		return nil
 	}
 	return fmt.Errorf("the metadata store is read-only until its migration ends (phase %s)", state.Phase)
-}
-
-// expectsMissingNamespaces reports whether a Pulsar version is known to log a request for the policies of a missing
-// namespace below the error level (Namespaces.getPolicies).
-func expectsMissingNamespaces(version string) bool {
-	release := semver.Release(version)
-	since := func(first string) bool { return semver.Compare(release, first, false) >= 0 }
-	return since("4.2.0") || since("4.0.7") && !since("4.1.0")
 }

@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/internal/util/semver"
 )
 
 // Policies are the isolation policies, anti-affinity groups and failure domains. What cannot be read is frozen inside
@@ -204,9 +206,7 @@ func ports(isolation []policy.Isolation, versions func() []string) policy.PortPa
 	}
 	old, unknown := make([]bool, len(all)), make([]bool, len(all))
 	for i, v := range all {
-		major, _, _ := strings.Cut(v, ".")
-		n, err := strconv.Atoi(major)
-		old[i], unknown[i] = n < 5, err != nil
+		old[i], unknown[i] = !advise.PortPatterns.In(v), semver.Release(v) == ""
 	}
 	switch {
 	case slices.Contains(unknown, true) || slices.Contains(old, true) && slices.Contains(old, false):

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -119,4 +121,57 @@ func (l Layout) choices() string {
 		names = append(names, "or another that ballast topics "+l.Active[0].Topic+" shows")
 	}
 	return strings.Join(names, ", ")
+}
+
+// Scaling is what a scalable topic's controller says about it.
+type Scaling struct {
+	AutoScale struct {
+		Policy struct { // in effect
+			Enabled                   bool
+			MaxSegments               int
+			MergeBytesRateInThreshold int64
+		}
+	}
+	Subscriptions map[string]ScalableSubscription
+}
+
+// ScalableSubscription is a subscription across all segments.
+type ScalableSubscription struct {
+	Type                string // STREAM while the controller knows that, and otherwise QUEUE
+	UncoveredSegmentIDs []int64
+	Segments            map[int64]struct{}
+	Consumers           []struct{ Connected bool }
+}
+
+// Connected reports whether it has a consumer now.
+func (s ScalableSubscription) Connected() bool {
+	return slices.ContainsFunc(s.Consumers, func(c struct{ Connected bool }) bool { return c.Connected })
+}
+
+// Scaling reads the statistics of a scalable topic, which loads all its segments.
+func (c *Client) Scaling(ctx context.Context, topic string) (s Scaling, err error) {
+	op := "statistics of " + topic
+	path, err := scalablePath(topic)
+	if err != nil {
+		return s, webclient.Refuse(op, err)
+	}
+	err = c.Read(ctx, op, webclient.Get(path+"/stats", webclient.JSON(&s)))
+	return s, err
+}
+
+// checkpointName matches the subscription that the client makes up for a checkpoint consumer.
+var checkpointName = regexp.MustCompile(`^reader-[0-9a-f]{10}$`)
+
+// MaybeUnregistered returns the durable subscriptions that new segments lack unless somebody has registered them on
+// the topic, in order. Those are queues, and streams that have been offline for a minute. Pulsar shows no registration.
+func (s Scaling) MaybeUnregistered() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(s.Subscriptions)), func(name string) bool {
+		return s.Subscriptions[name].Type != "QUEUE" || checkpointName.MatchString(name)
+	})
+}
+
+// RegistrationPath returns the path to which a PUT with ?type=QUEUE registers a subscription.
+func RegistrationPath(topic, subscription string) string {
+	path, _ := scalablePath(topic) // its statistics have been read
+	return path + webclient.Path("subscriptions", subscription)
 }

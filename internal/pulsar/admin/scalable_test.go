@@ -135,3 +135,11 @@ func TestScalableNamesAreCheckedAgainstTheLayout(t *testing.T) {
 		t.Errorf("it has %d parts, %v", n, err)
 	}
 }
+
+func TestOnlyQueuesNeedRegistration(t *testing.T) {
+	_, c := pulsar5(t)
+	s, err := c.Scaling(t.Context(), scalable)
+	if got := s.MaybeUnregistered(); err != nil || !slices.Equal(got, []string{"queue"}) || !s.AutoScale.Policy.Enabled {
+		t.Errorf("got %q of %+v, %v", got, s, err)
+	}
+}

@@ -93,11 +93,16 @@ func To(ctx context.Context, o Options) (*Cluster, error) {
 		c.Close()
 		return nil, c.Outside
 	}
+	c.PreparePlans(ctx)
+	return c, nil
+}
+
+// PreparePlans gives a cluster from Reach the settings with which a leader plans.
+func (c *Cluster) PreparePlans(ctx context.Context) {
 	if err := c.ignoreTakeOver(ctx); err != nil {
 		c.Logger.Warn("cannot read the settings from before the take-over, so its values apply to plans", "error", err)
 	}
 	planAnyway(c.Settings)
-	return c, nil
 }
 
 // ignoreTakeOver keeps the values that Ballast has written for Pulsar's balancer out of Ballast's own settings.

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/util/semver"
 )
 
@@ -22,8 +23,7 @@ var testedVersions = []string{"4.0.7", "4.2.4", "5.0.1"}
 func CheckVersion(version string) error {
 	release := semver.Release(version)
 	if slices.ContainsFunc(testedVersions, func(tested string) bool {
-		line := tested[:strings.LastIndex(tested, ".")+1]
-		return strings.HasPrefix(release, line) && semver.Compare(release, tested, false) >= 0
+		return advise.SameLine(release, tested) && semver.Compare(release, tested, false) >= 0
 	}) {
 		return nil
 	}
