@@ -74,7 +74,9 @@ type attributionState struct {
 func (w *watch) attribute(ctx context.Context, in input, last window) {
 	ctx, now := cluster.WithClass(ctx, cluster.ClassMeasurement), w.window.began
 	for t, r := range last.counters {
-		w.counters.Add(t.Topic, r.at, r.counters.Totals)
+		if r.counters.Segment == nil { // only its topic keeps its totals
+			w.counters.Add(t.Topic, r.at, r.counters.Totals)
+		}
 	}
 	for _, t := range w.chosen {
 		if !t.at.IsZero() {
