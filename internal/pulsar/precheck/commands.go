@@ -120,7 +120,7 @@ func (c *Cluster) harms(ctx context.Context, ds []plan.Decision) ([]balance.Move
 				failing.Store(d.Source, true)
 				failures[i] = err
 			default:
-				found[i] = append(found[i], k.harms.unverified(d, err)...)
+				found[i] = append(found[i], k.harms.unverified(d.Bundle, err)...)
 			}
 			cluster.Progressed(ctx)
 			return nil

@@ -66,7 +66,8 @@ func (k *checks) checkLosses(ctx context.Context, d plan.Decision, g *gathered) 
 	}
 	if err != nil {
 		g.Costs = append(g.Costs,
-			k.harms.unverified(d, fmt.Errorf("cannot tell whether the move would delete a non-persistent topic: %w", err))...)
+			k.harms.unverified(d.Bundle,
+				fmt.Errorf("cannot tell whether the move would delete a non-persistent topic: %w", err))...)
 	}
 }
 

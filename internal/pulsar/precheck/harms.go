@@ -67,7 +67,8 @@ func closesTopics(d plan.Decision) bool {
 }
 
 // check returns the harms of a decision and the readers to protect. If the search fails, those are the last known
-// ones, with a balance.CostUnverified. A failing source is not asked, because its unloads would queue behind that.
+// ones, with a balance.CostUnverified. They also apply if the source has denied serving a topic, because it may still
+// be asked to unload the bundle. A failing source is not asked, because its unloads would queue behind that.
 func (f *harmFinder) check(ctx context.Context, d plan.Decision, sourceFails bool) admin.Fragility {
 	var found admin.Fragility
 	err := errSourceFails
@@ -77,12 +78,14 @@ func (f *harmFinder) check(ctx context.Context, d plan.Decision, sourceFails boo
 		if early, ok := f.searchedEarly(ctx, d); ok {
 			return early
 		}
-		if found, err = f.search(ctx, d); err == nil {
+		if found, err = f.search(ctx, d); err == nil && !found.Moved {
 			return found
 		}
 	}
 	last := f.lastKnown(d)
-	last.Costs = slices.Concat(found.Costs, last.Costs, f.unverified(d, err))
+	if last.Costs = slices.Concat(found.Costs, last.Costs); err != nil {
+		last.Costs = append(last.Costs, f.unverified(d.Bundle, err)...)
+	}
 	maps.Copy(last.Readers, found.Readers)
 	return last
 }
@@ -101,9 +104,9 @@ func (f *harmFinder) limited(ctx context.Context, d plan.Decision, sourceFails b
 	return context.WithTimeout(ctx, searchRounds*delay+checkLimit+workLimit)
 }
 
-func (f *harmFinder) unverified(d plan.Decision, err error) []balance.MoveCost {
+func (f *harmFinder) unverified(bundle string, err error) []balance.MoveCost {
 	first, _, _ := strings.Cut(err.Error(), "\n")
-	return f.dated([]balance.MoveCost{{Kind: balance.CostUnverified, Scope: d.Bundle, Detail: first}})
+	return f.dated([]balance.MoveCost{{Kind: balance.CostUnverified, Scope: bundle, Detail: first}})
 }
 
 // search reads the topics of a decision. What it finds replaces the earlier findings about them.

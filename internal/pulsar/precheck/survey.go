@@ -102,8 +102,9 @@ func (s *survey) searchDue(ctx context.Context, snap *balance.Snapshot) {
 				s.searched[b.Name] = now
 			}
 		}
-		if err != nil {
-			failed[b.Owner], s.searched[b.Name] = true, now.Add(aheadRetry-aheadEvery)
+		if err != nil { // a relief then prefers other bundles, until a search succeeds
+			s.found.add(s.unverified(b.Name, err))
+			failed[b.Owner], s.searched[b.Name] = true, now.Add(aheadPause-aheadEvery)
 		}
 	}
 }
