@@ -116,6 +116,7 @@ func (r *fragileRun) move(t *testing.T) {
 		if moved += n; n == 0 || strings.Contains(stdout, `"result": "skipped"`) {
 			t.Fatalf("round %d moved %d bundles:\n%s%s", round, n, stdout, tail(stderr))
 		}
+		run(t, r.c, "resume") // a bundle that Pulsar returns to its broker starts a backoff
 		if round == 2 {
 			r.leader.signal(t, os.Kill)
 			r.lead(t)
