@@ -42,7 +42,7 @@ type Plan struct {
 }
 
 // Reconcile returns the commands that align the engine with Kubernetes. It has no memory: each drain names its pod
-// in the decision log, so a new leader continues where the old one stopped. Other owners' drains are left alone.
+// in the decision log, so a new leader continues where the old one stopped. It ends no other owner's drain.
 func Reconcile(o Observation) Plan {
 	r := reconciler{Observation: o, brokers: map[string]string{}, plan: Plan{Undrainable: map[string]string{}}}
 	r.Drains = maps.Clone(o.Drains)
@@ -162,14 +162,14 @@ func (r *reconciler) startDrains() {
 	for _, set := range r.Sets {
 		for _, pod := range set.Pods {
 			id := r.brokers[pod.UID]
-			switch _, drained := r.Drains[id]; {
+			switch order, drained := r.Drains[id]; {
 			case !pod.Terminating:
 			case id == "":
 				r.plan.Undrainable[pod.UID] = "the pod has no registered broker"
 			case !r.hasDestination(r.terminating):
 				why := fmt.Sprintf("cannot drain %s: no other broker is left to take its bundles", id)
 				r.plan.Undrainable[pod.UID], r.plan.Warnings = why, append(r.plan.Warnings, why)
-			case !drained:
+			case !drained, order.Owner == "" && !order.Terminating(r.Now.UnixMilli()): // it may be waiting for consent
 				scaleIn := !set.Keeps(pod.Ref)
 				r.plan.Drain = append(r.plan.Drain, Change{Reason: fmt.Sprintf("pod %s is terminating", pod.Ref),
 					DrainArgs: engine.DrainArgs{Broker: id, Also: r.avoided(id, scaleIn), Owner: owner(&pod),

@@ -28,6 +28,8 @@ type DrainOrder struct {
 
 	Accept  []plan.Waiver `json:"accept,omitempty"`  // likewise
 	Renewed int64         `json:"renewed,omitempty"` // Unix ms when the order was last repeated
+	// TerminatingUntil is set in an operator's order when its pod terminates, in Unix ms.
+	TerminatingUntil int64 `json:"terminatingUntil,omitempty"`
 }
 
 // Drained is how far a drain is.
@@ -108,7 +110,7 @@ func (e *Engine) drain(p *planning) {
 func (e *Engine) drainInput(snap, observed *balance.Snapshot, policies *policy.View, id string,
 	order DrainOrder) drain.Input {
 	return drain.Input{Snapshot: snap, Policies: policies, Broker: id, Prefer: order.Prefer,
-		Others: order.Also, With: e.drained(), Deadline: order.terminating(), Untried: e.state.untried(observed),
+		Others: order.Also, With: e.drained(), Deadline: order.Terminating(snap.Now), Untried: e.state.untried(observed),
 		Failures: e.state.Guard.Failures, Points: e.o.Limits.DrainPoints, NoSpread: e.o.Limits.NoSpread}
 }
 

@@ -118,6 +118,9 @@ func (s *State) applyDrain(k *Command, args DrainArgs, at int64) {
 	if before, draining := s.Drains[args.Broker]; draining {
 		if args.Owner != "" && before.Owner == "" { // the operator's order stays, and gains a rollout's consent
 			before.Accept = harmsAmong(slices.Concat(before.Accept, args.Accept))
+			if order.Terminating(at) {
+				before.TerminatingUntil = at + terminationLasts.Milliseconds()
+			}
 			s.Drains = maps.Clone(s.Drains)
 			s.Drains[args.Broker] = before
 			return

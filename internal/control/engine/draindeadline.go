@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -12,12 +13,18 @@ import (
 // PodOwner begins the Owner of a drain whose pod is terminating. It is stored, so it must not change.
 const PodOwner = "pod/"
 
-// terminating reports whether the drain's pod stops soon either way.
-func (o DrainOrder) terminating() bool { return strings.HasPrefix(o.Owner, PodOwner) }
+// terminationLasts is how long an operator's drain counts as that of a terminating pod, unless Kubernetes repeats it.
+// The order outlives the pod, and its successor's clients must be spared as before.
+const terminationLasts = 5 * time.Minute
+
+// Terminating reports whether the drain's pod stops soon either way, at a time in Unix ms.
+func (o DrainOrder) Terminating(now int64) bool {
+	return strings.HasPrefix(o.Owner, PodOwner) || now < o.TerminatingUntil
+}
 
 // hasDeadline reports whether a decision empties a broker that stops soon either way. No backoff applies to it.
 func (s *State) hasDeadline(d plan.Decision) bool {
-	return d.Is(plan.Drain) && s.Drains[d.Source].terminating()
+	return d.Is(plan.Drain) && s.Drains[d.Source].Terminating(s.Planned)
 }
 
 // checkWithDeadlines runs check, the guard, so that a backoff refuses only the decisions without a deadline.

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -21,6 +22,28 @@ func TestOnlyTerminatingPodsDrainDuringABackoff(t *testing.T) {
 		if o := r.shop.owner; (o[names[0]] == c && o[names[1]] == c) != moves || o[names[2]] != b {
 			t.Errorf("owner %q: %v", owner, o)
 		}
+	}
+}
+
+func TestATerminatingPodEndsTheWaitOfAnOperatorsDrain(t *testing.T) {
+	r := newRig(t, script{})
+	r.change = func(l *cluster.Look) {
+		l.Snapshot = l.Snapshot.WithCosts(balance.MoveCost{Kind: balance.CostExclusiveProducer, Scope: names[0],
+			Count: 1, At: r.now.UnixMilli()})
+	}
+	r.ask(true, engine.CommandDrain, engine.DrainArgs{Broker: a})
+	if r.run(time.Minute); r.shop.owner[names[0]] != a {
+		t.Fatalf("it moved without consent: %v", r.shop.owner)
+	}
+	r.ask(true, engine.CommandDrain, engine.DrainArgs{Broker: a, Owner: engine.PodOwner + "ns/b-0/uid"})
+	r.failover()
+	if r.run(time.Minute); r.shop.owner[names[0]] == a {
+		t.Fatalf("it waits although the pod terminates: %v", r.shop.owner)
+	}
+	r.run(5 * time.Minute)
+	r.shop.owner[names[0]] = a // on the pod's successor
+	if r.run(time.Minute); r.shop.owner[names[0]] != a || r.replay.State.Drains[a].Owner != "" {
+		t.Errorf("the operator's order does not stand as before: %+v, %v", r.replay.State.Drains, r.shop.owner)
 	}
 }
 

@@ -19,7 +19,7 @@ func (e overloadError) Error() string {
 // failing or about to stop have no better choice.
 func (o DrainOrder) MayOverload(snap *balance.Snapshot, broker string) bool {
 	i := snap.BrokerIndex(broker)
-	if i < 0 || o.terminating() || slices.Contains(o.Accept, plan.Overload) {
+	if i < 0 || o.Terminating(snap.Now) || slices.Contains(o.Accept, plan.Overload) {
 		return true
 	}
 	b := &snap.Brokers[i]

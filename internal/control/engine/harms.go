@@ -109,12 +109,12 @@ func (e *Engine) fragileBundles(snap *balance.Snapshot) (left []plan.LeftOut) {
 }
 
 // waivers returns what the moves of a drain may ignore.
-func (o DrainOrder) waivers() []plan.Waiver {
+func (o DrainOrder) waivers(now int64) []plan.Waiver {
 	waivers := slices.Clone(o.Accept)
 	if o.AllowTopicLoss {
 		waivers = append(waivers, plan.TopicLoss)
 	}
-	if o.terminating() {
+	if o.Terminating(now) {
 		waivers = append(waivers, plan.Terminating)
 	}
 	return waivers
@@ -125,7 +125,7 @@ func (o DrainOrder) waivers() []plan.Waiver {
 func holdBackHarms(made *drain.Plan, snap *balance.Snapshot, order DrainOrder) (harmed []string) {
 	var moves []plan.Decision
 	for _, d := range made.Decisions {
-		d = d.Waiving(order.waivers()...)
+		d = d.Waiving(order.waivers(snap.Now)...)
 		costs := slices.DeleteFunc(snap.CostsOf(d.Bundle), func(c balance.MoveCost) bool {
 			return isHarm(c) && c.At < max(order.Since, order.Renewed)
 		})

@@ -116,7 +116,7 @@ func (e *Engine) mayTry(snap *balance.Snapshot, why plan.Reason) bool {
 	}
 	m, due := loadmodel.Of(snap), e.local.Hold.Trial
 	for i, id := range snap.BrokerIDs() {
-		due = due || m.Overloaded(i) || e.state.Drains[id].terminating()
+		due = due || m.Overloaded(i) || e.state.Drains[id].Terminating(e.now.UnixMilli())
 	}
 	return due && !m.Idle()
 }
@@ -132,7 +132,7 @@ func withoutFailedChecks(look *cluster.Look) *cluster.Look {
 func (e *Engine) stoppedByOutage(d plan.Decision) plan.Reason {
 	h := e.local.Hold
 	drain := e.state.Drains[d.Source]
-	rollout := d.Is(plan.Drain) && drain.Owner != "" && !drain.terminating()
+	rollout := d.Is(plan.Drain) && drain.Owner != "" && !drain.Terminating(e.now.UnixMilli())
 	if h.Why.Code == placement.MostFailHealthCheck.ID && d.Ordered() && !rollout && d.Destination != "" ||
 		h.Trial && d.Waives(plan.DespiteHealth) {
 		return plan.Reason{}

@@ -17,7 +17,7 @@ const RolloutOwner = "rollout"
 // the same answer. While that leader stops, and always on Simple, each broker answers by itself.
 func (e *Engine) stopsSafely(snap *balance.Snapshot, id string, made drain.Plan) bool {
 	order := e.state.Drains[id]
-	if p := e.o.Protection; !p.Detected || p.Simple || order.Owner != RolloutOwner && !order.terminating() {
+	if p := e.o.Protection; !p.Detected || p.Simple || order.Owner != RolloutOwner && !order.Terminating(snap.Now) {
 		return false
 	}
 	if slices.ContainsFunc(made.Stay, func(l plan.LeftOut) bool { return event.IsSystem(l.Bundle) }) {
