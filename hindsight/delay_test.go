@@ -37,3 +37,34 @@ func TestASampledBrokerRelievesDespiteItsStatistics(t *testing.T) {
 		}
 	}
 }
+
+// Three links of 800 Mbit/s carry 76%, and two bundles of 18% each surge on the first. Only 94% on both others ends the
+// waiting, which is 97% of what the first was seen to carry.
+func TestAReliefFillsAnObservedLimitButNotAStatedSpeed(t *testing.T) {
+	for observed, want := range map[bool]int{true: 2, false: 0} {
+		c := loadtest.New(80, 80, 80)
+		if c.NIC = []float64{7.75e5, 7.75e5, 7.75e5}; observed {
+			c.NIC = []float64{1e7, 1e7, 1e7}
+		}
+		for i := range 12 {
+			c.Add("t/steady", i%3, 38, 3)
+		}
+		snap := loadmodel.Reconciled(c.Add("t/sale", 0, 36, 2).Add("t/sale", 0, 36, 2).Snapshot())
+		snap.Maintenance = true // as during any delay
+		for i, id := range snap.BrokerIDs() {
+			h := snap.History.Brokers[id]
+			if observed {
+				h.Delay.Limit = loadstate.ObservedLimit{Kind: loadstate.LimitMeasured, Resource: loadmodel.BandwidthOut,
+					Value: 7.75e5, Reported: 1e7}
+			}
+			if i == 0 {
+				h.Delay.Relief = loadstate.ReliefDue
+			}
+			snap.History.Brokers[id] = h
+		}
+		made, _ := (&hindsight.Strategy{Rules: hindsight.DefaultRules()}).Shed(snap, nil, nil)
+		if len(made.Decisions) != want {
+			t.Errorf("observed limit: %v; %d bundles move, want %d: %v", observed, len(made.Decisions), want, made.Outcome)
+		}
+	}
+}

@@ -22,7 +22,7 @@ const (
 	skewPrice  = 0.02 // price of a move that reduces skew, times that skew
 	peakWeight = 0.04 // of a past peak, for each time it occurred; the forecast weighs 1
 	throttled  = 1.1  // the presumed demand on a saturated broker, over its traffic
-	brimful    = 0.95 // the utilization from which a broker's clients may wait
+	brimful    = 0.95 // the utilization of a stated capacity from which a broker's clients may wait
 )
 
 // ramp is 0 up to riskMargin below the limit, and rises cubically to 1 at the limit. Beyond it the slope still grows,
@@ -71,29 +71,28 @@ func (a *projection) addOutlooks(peaks []peak, surges [][]surge) {
 
 // unthrottle raises the traffic of saturated brokers, which serve less than their clients ask for, and adds their
 // catch-up. That is only a presumption, so each one's utilization without it becomes the ceiling for the brokers that
-// relieve it. If its clients wait, the ceiling is brimful: their relief must not make other clients wait.
+// relieve it. A broker whose clients wait has that ceiling too, even before its relief is due.
 func (a *projection) unthrottle(o *outlook) {
+	saturated := make([]bool, len(a.brokers))
 	for i := range a.brokers {
-		relief := a.scale.Relief(i)
-		if relief == loadstate.ReliefDue || a.scale.Throttles(i) &&
-			a.utilization(i, a.latest().broker(i)) > a.scale.Threshold {
+		saturated[i] = a.delayed[i] || a.scale.Throttles(i) && a.utilization(i, a.latest().broker(i)) > a.scale.Threshold
+		if saturated[i] || a.waits(i) {
 			if a.ceiling == nil {
 				a.ceiling, o.surge = make([]float64, len(a.brokers)), map[int32]loadmodel.Traffic{}
 			}
-			if a.ceiling[i] = a.utilization(i, o.brokers[i]); relief != loadstate.ReliefNone {
-				a.ceiling[i] = max(brimful, a.scale.Threshold)
-			}
+			a.ceiling[i] = max(a.utilization(i, o.brokers[i]), a.scale.Threshold)
 		}
 	}
 	for b := int32(0); a.ceiling != nil && int(b) < len(a.owner); b++ {
-		if at := a.owner[b]; at >= 0 && a.ceiling[at] > 0 {
+		if at := a.owner[b]; at >= 0 && saturated[at] {
 			o.surge[b] = a.traffic(o.rates, b).Times(throttled).Plus(a.readings.Of(int(b)).CatchUp)
 			o.brokers[at] = o.brokers[at].Plus(o.surge[b]).Minus(a.traffic(o.rates, b))
 		}
 	}
 }
 
-// inherits reports whether a broker, with one more bundle or none, would only take over a saturated one's overload.
+// inherits reports whether a broker, with one more bundle or none, would only take over a saturated one's overload, or
+// the waiting of its clients.
 func (p *planner) inherits(broker, gained, saturated int32) bool {
 	if p.ceiling == nil || p.ceiling[saturated] == 0 {
 		return false
@@ -108,7 +107,26 @@ func (p *planner) inherits(broker, gained, saturated int32) bool {
 			t = t.Plus(p.traffic(o.rates, b)).Minus(presumed)
 		}
 	}
-	return exact(p.utilization(int(broker), t)-p.ceiling[saturated]) >= 0
+	ceiling := p.ceiling[saturated]
+	if p.waits(int(saturated)) {
+		ceiling = min(ceiling, max(p.brim(int(broker)), p.scale.Threshold))
+	}
+	return exact(p.utilization(int(broker), t)-ceiling) >= 0
+}
+
+// waits reports whether a broker's clients are waiting, and plans are to consider that.
+func (a *projection) waits(broker int) bool {
+	relief := a.scale.Relief(broker)
+	return relief != loadstate.ReliefNone && relief != loadstate.ReliefOff
+}
+
+// brim is the utilization up to which a broker keeps no client waiting. An observed limit has been carried in full,
+// whereas protocol overhead takes a part of a stated speed.
+func (a *projection) brim(broker int) float64 {
+	if a.scale.ObservedLimit(broker).Value > 0 {
+		return 1
+	}
+	return brimful
 }
 
 // onlyShifts reports whether a bundle of a saturated broker would fill another one about as much, even if it were alone
