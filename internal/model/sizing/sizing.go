@@ -38,6 +38,9 @@ var (
 	Holding = plan.Code{ID: "SIZE_HOLDING",
 		Template: "{needed} brokers would do now; the recommendation stays at {brokers} " +
 			"until load has been clearly lower for {minutes} minutes"}
+	Watching = plan.Code{ID: "SIZE_WATCHING",
+		Template: "the present load would need {needed} brokers; the recommendation stays at {brokers} " +
+			"until that has lasted for {minutes} minutes"}
 	HighMemory = plan.Code{ID: "SIZE_HIGH_MEMORY",
 		Template: "memory is at {usage}% on {broker}, which traffic does not predict, so no scale-in is recommended"}
 )
@@ -49,6 +52,7 @@ const (
 
 	interval      = 30 * time.Second // between evaluations
 	surge         = 1.1              // times the traffic of the last evaluation, which does not wait
+	scaleOutDelay = 3 * time.Minute  // outlasts a start-up, and the reports that average it
 	scaleInDelay  = 15 * time.Minute
 	scaleInMargin = 0.95 // of the target, which a smaller cluster must stay under
 )
@@ -195,8 +199,9 @@ func reporting(snap *balance.Snapshot) bool {
 	})
 }
 
-// Recommender adds hysteresis to Needed: the count rises at once, and falls only to what was enough, with a margin,
-// throughout the last 15 minutes. The zero value starts from the current count, so a restart never causes a scale-in.
+// Recommender adds hysteresis to Needed. The count rises above the current one to what was needed throughout the last
+// three minutes, or at once if no placement avoids an overload. It falls only to what was enough, with a margin,
+// throughout the last 15 minutes. The zero value starts from the current count, so a restart never resizes a cluster.
 // While the load model is in doubt, the count does not rise, and is at least the current one.
 type Recommender struct {
 	last   Recommendation
@@ -209,7 +214,32 @@ type Recommender struct {
 
 type evaluation struct {
 	at      int64
+	needed  int
 	brokers int // needed with the scale-in margin
+}
+
+// sustained returns the count that every evaluation has needed since scaleOutDelay before a time in Unix ms.
+func (r *Recommender) sustained(now int64) int {
+	least := maxBrokers
+	for _, e := range slices.Backward(r.recent) {
+		if least = min(least, e.needed); now-e.at >= scaleOutDelay.Milliseconds() {
+			break
+		}
+	}
+	return least
+}
+
+// hold replaces the count that is needed now by another.
+func (r *Recommendation) hold(brokers int, code plan.Code, delay time.Duration) {
+	needed, uncovered := r.Brokers, r.Zone.Code == ZoneUncovered.ID // that is about the needed count
+	if uncovered {
+		r.Zone = plan.Reason{}
+	}
+	r.Brokers = brokers
+	r.because(code.Because(plan.N("needed", needed), plan.N("brokers", brokers), plan.N("minutes", delay.Minutes())))
+	if uncovered {
+		r.Why.Text += fmt.Sprintf("; %d brokers do not cover the loss of a zone", needed)
+	}
 }
 
 // Next returns the recommendation for a snapshot, which may be nil, and false if data is missing.
@@ -229,9 +259,7 @@ func (r *Recommender) Next(snap *balance.Snapshot, goal Goal) (Recommendation, b
 	if loadmodel.NewScale(snap).InDoubt() {
 		held := r.last
 		if held.Current = len(snap.Brokers); held.Brokers < held.Current {
-			held.because(Holding.Because(plan.N("needed", held.Brokers), plan.N("brokers", held.Current),
-				plan.N("minutes", scaleInDelay.Minutes())))
-			held.Brokers = held.Current
+			held.hold(held.Current, Holding, scaleInDelay)
 		}
 		return held, r.recent != nil && r.goal == goal
 	}
@@ -240,24 +268,19 @@ func (r *Recommender) Next(snap *balance.Snapshot, goal Goal) (Recommendation, b
 		return now, false
 	}
 	if r.recent == nil || age < 0 || age > scaleInDelay/2 { // too little of the last 15 minutes was observed
-		r.last.Brokers, r.recent = now.Current, []evaluation{{snap.Now, now.Current}}
+		r.last.Brokers, r.recent = now.Current, []evaluation{{snap.Now, now.Current, now.Current}}
 	}
 	withMargin, _ := Needed(snap, 1, Goal{Target: scaleInMargin * goal.Target, Zones: goal.Zones})
 	r.recent = append(slices.DeleteFunc(r.recent, func(e evaluation) bool {
 		return snap.Now-e.at >= scaleInDelay.Milliseconds()
-	}), evaluation{snap.Now, withMargin.Brokers})
+	}), evaluation{snap.Now, now.Brokers, withMargin.Brokers})
 	peak := slices.MaxFunc(r.recent, func(a, b evaluation) int { return a.brokers - b.brokers }).brokers
-	if held := min(r.last.Brokers, peak); held > now.Brokers && now.Why.Code != Pinned.ID {
-		uncovered := now.Zone.Code == ZoneUncovered.ID // it is about the lower count
-		if uncovered {
-			now.Zone = plan.Reason{}
-		}
-		now.because(Holding.Because(plan.N("needed", now.Brokers), plan.N("brokers", held),
-			plan.N("minutes", scaleInDelay.Minutes())))
-		if uncovered {
-			now.Why.Text += fmt.Sprintf("; %d brokers do not cover the loss of a zone", now.Brokers)
-		}
-		now.Brokers = held
+	least, most := min(r.last.Brokers, peak), max(r.last.Brokers, now.Current, r.sustained(snap.Now))
+	switch {
+	case now.Brokers < least && now.Why.Code != Pinned.ID:
+		now.hold(least, Holding, scaleInDelay)
+	case now.Brokers > most && loadmodel.Of(snap).Shortage(-1).Missing == 0:
+		now.hold(most, Watching, scaleOutDelay)
 	}
 	r.last, r.goal, r.at, r.total, r.full = now, goal, snap.Now, total, loadmodel.Full(snap)
 	return now, true

@@ -91,7 +91,7 @@ func TestNeeded(t *testing.T) {
 	}
 }
 
-func TestRecommendationRisesAtOnceAndFallsSlowly(t *testing.T) {
+func TestRecommendationFollowsLastingLoad(t *testing.T) {
 	var r sizing.Recommender
 	elapsed := int64(0)
 	for _, phase := range []struct {
@@ -106,6 +106,10 @@ func TestRecommendationRisesAtOnceAndFallsSlowly(t *testing.T) {
 		{"just under the boundary", 60, 5, 410},
 		{"clearly under it", 14, 5, 360},
 		{"for 15 minutes", 1, 4, 360},
+		{"a spike that needs 7, but overloads nobody", 3, 6, 800},
+		{"between two spikes", 1, 6, 360},
+		{"the second spike", 3, 6, 800},
+		{"has lasted", 1, 7, 800},
 	} {
 		for range phase.minutes {
 			c := cluster(240, phase.mb/240)
@@ -120,13 +124,13 @@ func TestRecommendationRisesAtOnceAndFallsSlowly(t *testing.T) {
 	}
 }
 
-func TestRecommendationFollowsASurgeInTheNextCycle(t *testing.T) {
+func TestRecommendationFollowsAnOverloadInTheNextCycle(t *testing.T) {
 	var r sizing.Recommender
 	r.Next(cluster(240, 1).Snapshot(), goal)
-	c := cluster(240, 4)
+	c := cluster(240, 4.5) // 90%
 	c.Now += 5000
-	if got, _ := r.Next(c.Snapshot(), goal); got.Brokers != 8 {
-		t.Errorf("%d brokers (%s), want 8", got.Brokers, got.Why)
+	if got, _ := r.Next(c.Snapshot(), goal); got.Brokers != 9 {
+		t.Errorf("%d brokers (%s), want 9", got.Brokers, got.Why)
 	}
 }
 

@@ -61,6 +61,7 @@ var templates = map[string]string{
 	"SIZE_FITS":           "under {target}% utilization with one lost",
 	"SIZE_FITS_ZONE_LOSS": "under {target}% utilization with one zone lost",
 	"SIZE_HIGH_MEMORY":    "no scale-in while memory is at {usage}% on {broker}",
+	"SIZE_WATCHING":       "keep {brokers} until the higher load has lasted for {minutes} minutes",
 	"SIZE_HOLDING":        "keep {brokers} until load has been lower for {minutes} minutes",
 	"SIZE_LARGE_BUNDLE":   "one bundle alone exceeds {target}% of a broker",
 	"SIZE_PINNED":         "pinned bundles keep {broker} above {target}%",
