@@ -45,8 +45,8 @@ func TestTriggerSaysWhenItActs(t *testing.T) {
 			for range 12 * 30 {
 				shed()
 			}
-			if x := shed(); x.State != plan.Balanced || x.Wait != -1 || x.Threshold > 1.04 || x.Threshold < 1.03 {
-				t.Fatalf("after half an hour without moves: %+v, want half the tolerance", x)
+			if x := shed(); x.State != plan.Balanced || x.Wait != -1 || x.Threshold != 1.07 {
+				t.Fatalf("after half an hour without moves: %+v, want the full tolerance", x)
 			}
 			c.change(w)
 			x := shed()

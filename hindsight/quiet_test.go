@@ -286,12 +286,12 @@ func TestSupposedLoadVanishes(t *testing.T) {
 	}
 }
 
-// A broker has 5 % more than its part. That is tolerated after bundles have moved, but not for ever.
-func TestASmallExcessLasts(t *testing.T) {
+// A broker has 5 % more than its part. That is tolerated after a rebalance, but not after a mere relief.
+func TestASmallExcessIsFixedOnlyOnce(t *testing.T) {
 	for name, c := range map[string]struct {
 		cpu   float64 // percent of a core that the relieved broker used
-		after int     // minutes after which its last 5 % are relieved
-	}{"its figures said it all": {209, 20}, "it was asked for more than it could do": {399, 4}} {
+		after int     // minutes after which its last 5 % are relieved; 100 = never
+	}{"its figures said it all": {209, 100}, "it was asked for more than it could do": {399, 4}} {
 		w, m := evenTown(2, 60).at(0.5), manager()
 		for i := range 10 {
 			w.owner[2*i+1] = 0 // 70 and 50

@@ -13,8 +13,8 @@ const Name = outcome.Hindsight
 
 // Rules are what an operator can set. Everything else is a constant beside its rule: results hardly depend on them.
 type Rules struct {
-	// fraction: nothing moves until a broker has this much more than its part, or half of it where nothing has moved for a
-	// while
+	// fraction: nothing moves until a broker is this far above its fair share, or half as far for the first rebalance
+	// after a start or a change of brokers
 	Tolerance float64
 	Memory    time.Duration // after this time what a bundle cost counts half
 	Quiet     time.Duration // how long only the badly overloaded are relieved after brokers came or went
@@ -58,7 +58,4 @@ const (
 	dust       = 1e-5 // of what its broker carries: a bundle with less is not worth a move
 	receivers  = 8    // of the least loaded brokers that are looked at for a bundle
 	swapExcess = 0.03 // of its part: an excess that is worth an exchange
-	// so long after the last moves half of what is tolerated is enough to begin: who has not changed for so long will stay
-	// uneven
-	calm = 20 * time.Minute
 )

@@ -9,9 +9,9 @@ import (
 )
 
 // noteScaleIn schedules one rebalance for just after the drains of a scale-in, which place only the bundles that leave
-// (TestScaleInLeavesNoSkew). It has the tolerance of a calm cluster and, once no leaving broker has bundles left to
-// place, the short wait of a zone that has returned. The operator has chosen the cluster's size, so it does not wait
-// for a broker that crashed earlier, but it does wait for the end of a rolling restart.
+// (TestScaleInLeavesNoSkew). Once no leaving broker has bundles left to place, it has the short wait of a zone that has
+// returned. The operator has chosen the cluster's size, so it does not wait for a broker that crashed earlier, but it
+// does wait for the end of a rolling restart.
 //
 // fewer means that a broker has begun to leave since the last cycle, and changed that this cycle has set Changed.
 func (st *State) noteScaleIn(snap *balance.Snapshot, fewer, changed bool, quiet time.Duration) {
@@ -27,7 +27,6 @@ func (st *State) noteScaleIn(snap *balance.Snapshot, fewer, changed bool, quiet 
 	rolling := len(st.lostWithin(snap.Now, quiet)) > 1 && !st.zoneBack || changed && st.stopping != ""
 	if (fewer || draining) && !rolling && !snap.Maintenance {
 		st.Changed, st.ScaledIn, st.Open, st.stopping = snap.Now, true, 0, ""
-		st.Planned = min(st.Planned, snap.Now-calm.Milliseconds())
 	}
 	if st.unplaced = unplaced; st.ScaledIn {
 		st.zoneBack = unplaced == 0

@@ -13,6 +13,7 @@ import (
 
 // Skew threatens no broker by itself, so it is fixed only if it will last. Either the bundles' baselines show it, as
 // after a restart, or it has held for some minutes. Both tolerances widen with volatility and with headroom.
+// After a start or a change of brokers, half the tolerance triggers one rebalance. Time alone never narrows it.
 // Each special case names, in parentheses, the scoreboard scenario, trace or test that gets worse without it.
 const (
 	busyLoad = 0.45  // of the overload threshold: below this fair load, tolerances widen
@@ -72,7 +73,8 @@ func (s *Strategy) trigger(st *State, a *projection, snap *balance.Snapshot, sin
 	now := snap.Now
 	t := trigger{brokers: make([]plan.Trigger, len(a.brokers)), due: make([]bool, len(a.brokers)),
 		tolerance: s.tolerance(a), volatility: st.volatility()}
-	if now-st.Planned >= calm.Milliseconds() && a.age >= stepMinutes { // TestASmallExcessLasts
+	fresh := a.age < remembered || now-st.Changed < (remembered*time.Minute).Milliseconds()
+	if fresh && st.Planned <= st.Changed && a.age >= stepMinutes { // TestASmallExcessIsFixedOnlyOnce
 		t.tolerance = max(goal, t.tolerance/2)
 	}
 	latest, baseline, skewed := a.shares(a.latest()), a.shares(&a.baseline), map[string]int64{}
