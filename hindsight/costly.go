@@ -30,8 +30,8 @@ func (a *projection) suspect(broker int) bool {
 func (b *history) costliest(bundles []int) (top int32, count int) {
 	top = none
 	for _, i := range bundles {
-		if b.cpu != nil && b.cpu[i] > 0 {
-			if count++; top == none || b.cpu[i] > b.cpu[top] {
+		if b.extras != nil && b.extras[i].cpu > 0 {
+			if count++; top == none || b.extras[i].cpu > b.extras[top].cpu {
 				top = int32(i)
 			}
 		}
@@ -42,7 +42,7 @@ func (b *history) costliest(bundles []int) (top int32, count int) {
 // explainCPU returns the advice for a broker that uses notably more CPU than its traffic explains, or nil.
 func (a *projection) explainCPU(snap *balance.Snapshot, broker int) (*plan.Code, []plan.Number) {
 	cpu := snap.History.Brokers[a.brokers[broker]].Background
-	if cpu == 0 && a.cpu == nil {
+	if cpu == 0 && a.extras == nil {
 		return nil, nil
 	}
 	numbers := func(cpu float64) []plan.Number {
@@ -65,7 +65,7 @@ func (a *projection) explainCPU(snap *balance.Snapshot, broker int) (*plan.Code,
 
 // withinStep reports whether a move stays within what can be moved before the brokers' CPU is measured again.
 func (p *planner) withinStep(bundle, from, to int32) bool {
-	return p.cpu == nil ||
+	return p.extras == nil ||
 		p.scale.WithinStep(int(from), int(to), p.carried[from], p.carried[to], p.traffic(p.latest().cost, bundle))
 }
 
@@ -79,9 +79,10 @@ func (c *cycle) awaitReadings() {
 	}
 }
 
-// spreadingFails reports whether an overloaded broker whose CPU is uncertain has a peer that is not overloaded.
+// spreadingFails reports whether an overloaded broker with costly bundles has a peer that is not overloaded.
 func (c *cycle) spreadingFails(broker int) bool {
-	return c.scale.Uncertain(broker) && slices.ContainsFunc(c.sharing[c.pools.group[broker]], func(i int) bool {
+	peers := c.sharing[c.pools.group[broker]]
+	return c.latest().broker(broker).CPU > 0 && slices.ContainsFunc(peers, func(i int) bool {
 		return !c.closed[i] && c.scale.UtilizationAt(i, c.latest().broker(i)) <= c.scale.Threshold
 	})
 }

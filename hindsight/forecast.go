@@ -19,20 +19,26 @@ func trafficOf[T float32 | float64](f []T) loadmodel.Traffic {
 
 func (m *minute) broker(i int) loadmodel.Traffic {
 	t := trafficOf(m.sums[i*figures:])
-	if m.cpu != nil {
-		t.CPU = m.cpu[i]
+	if m.more != nil {
+		t = t.Plus(m.more[i])
 	}
 	return t
 }
 
 func (b *history) latest() *minute { return &b.minutes[len(b.minutes)-1] }
 
+// traffic returns a bundle's traffic at some rates. A discount was measured at the latest ones, and shrinks with lower
+// rates, which would otherwise cost less than nothing.
 func (b *history) traffic(rates []float32, bundle int32) loadmodel.Traffic {
 	t := trafficOf(b.costs(rates, int(bundle)))
-	if b.cpu != nil {
-		t.CPU = b.cpu[bundle]
+	if b.extras == nil {
+		return t
 	}
-	return t
+	x, latest := b.extras[bundle], trafficOf(b.costs(b.latest().cost, int(bundle))).Bytes()
+	if t.CPU = x.cpu; x.cpu < 0 && t.Bytes() < latest {
+		t.CPU *= t.Bytes() / latest
+	}
+	return t.WithUnbatched(x.unbatched)
 }
 
 // updateBaseline folds a finished minute into each bundle's long-term mean.

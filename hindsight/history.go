@@ -48,8 +48,8 @@ type history struct {
 	first    *balance.Bundle // of the snapshot: the same list again has nothing new
 	readings loadmodel.Readings
 	special  []special
-	cpu      []float64 // by bundle: attributed beyond its traffic, percent of a core; nil = none
-	odd      []int32   // bundles whose newest statistics were rejected
+	extras   []extra // by bundle; nil = none has any
+	odd      []int32 // bundles whose newest statistics were rejected
 	filter   *noiseFilter
 }
 
@@ -63,10 +63,16 @@ type special struct {
 // minute is what bundles and brokers cost in one minute. Figures are whole numbers, so that sums do not depend on their
 // order.
 type minute struct {
-	at   int64     // minutes since 1970
-	cost []float32 // by bundle, its figures
-	sums []float64 // by broker, its figures
-	cpu  []float64 // by broker, the sum of history.cpu; nil = none
+	at   int64               // minutes since 1970
+	cost []float32           // by bundle, its figures
+	sums []float64           // by broker, its figures
+	more []loadmodel.Traffic // by broker, what history.extras add to those; nil = nothing
+}
+
+// extra is what a bundle costs beyond the usual price of its rates.
+type extra struct {
+	cpu       float64 // attributed to it, in percent of a core
+	unbatched float64 // a fraction of its messages
 }
 
 // fold takes in a snapshot. memory is after which time what a bundle cost counts half.
@@ -114,17 +120,8 @@ func (b *history) fold(snap *balance.Snapshot, memory time.Duration) *history {
 
 // addUp brings the totals of each broker up to date. Unless all is set, it reuses those that still hold.
 func (b *history) addUp(owners, moved []int32, all bool) {
-	var cpu []float64
-	if b.cpu != nil {
-		cpu = make([]float64, len(b.brokers))
-		for i, at := range b.owner {
-			if at >= 0 {
-				cpu[at] += b.cpu[i]
-			}
-		}
-	}
 	update := func(m *minute) {
-		if m.cpu = cpu; all || m.sums == nil {
+		if m.more = b.sumExtras(m.cost); all || m.sums == nil {
 			m.sums = b.sum(m.cost)
 		} else if len(moved) > 0 {
 			m.sums = b.shift(m, owners, moved)
@@ -135,7 +132,7 @@ func (b *history) addUp(owners, moved []int32, all bool) {
 	}
 	for _, m := range [...]*minute{&b.baseline, &b.forecast} {
 		if len(m.cost) > 0 && &m.cost[0] == &b.latest().cost[0] {
-			m.sums, m.cpu = b.latest().sums, cpu
+			m.sums, m.more = b.latest().sums, b.latest().more
 		} else {
 			update(m)
 		}
@@ -147,6 +144,21 @@ func (b *history) addUp(owners, moved []int32, all bool) {
 			b.clientSums[at] += float64(b.clients[i])
 		}
 	}
+}
+
+// sumExtras adds up by broker what the extras make of some rates.
+func (b *history) sumExtras(rates []float32) []loadmodel.Traffic {
+	if b.extras == nil {
+		return nil
+	}
+	sums := make([]loadmodel.Traffic, len(b.brokers))
+	for i, at := range b.owner {
+		if at >= 0 && b.extras[i] != (extra{}) {
+			t := b.traffic(rates, int32(i))
+			sums[at].CPU, sums[at].Unbatched = sums[at].CPU+t.CPU, sums[at].Unbatched+t.Unbatched
+		}
+	}
+	return sums
 }
 
 // shift is the sums of a minute after some bundles were moved.

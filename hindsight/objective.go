@@ -60,7 +60,10 @@ func (a *projection) addOutlooks(peaks []peak, surges [][]surge) {
 		for _, s := range bundles {
 			if at := a.owner[s.bundle]; at >= 0 {
 				usual := a.traffic(o.rates, s.bundle)
-				s.traffic.CPU = usual.CPU
+				if a.extras != nil {
+					s.traffic = s.traffic.WithUnbatched(a.extras[s.bundle].unbatched)
+					s.traffic.CPU = usual.CPU
+				}
 				o.brokers[at] = o.brokers[at].Plus(s.traffic).Minus(usual)
 				o.surge[s.bundle] = s.traffic
 			}

@@ -1,6 +1,7 @@
 package hindsight
 
 import (
+	"cmp"
 	"math"
 	"slices"
 
@@ -82,11 +83,11 @@ func (b *history) note(bundle int32, r *loadmodel.Reading) {
 	if r.Quality == loadstate.Rejected {
 		b.odd = append(b.odd, bundle)
 	}
-	if r.Traffic.CPU != 0 {
-		if b.cpu == nil {
-			b.cpu = make([]float64, len(b.names))
+	if t := r.Traffic; t.CPU != 0 || t.Unbatched != 0 {
+		if b.extras == nil {
+			b.extras = make([]extra, len(b.names))
 		}
-		b.cpu[bundle] = r.Traffic.CPU
+		b.extras[bundle] = extra{t.CPU, t.Unbatched / cmp.Or(t.Messages, 1)}
 	}
 }
 

@@ -4,6 +4,8 @@ package integration
 
 import (
 	"fmt"
+	"regexp"
+	"slices"
 	"testing"
 	"time"
 
@@ -12,7 +14,7 @@ import (
 )
 
 // What a broker spends CPU on. Bundle statistics count messages, bytes and clients, but not entries, so the load model
-// cannot derive a bundle's cost from them.
+// takes batch sizes from the topics' statistics.
 func TestWhatCostsCPU(t *testing.T) {
 	full(t)
 	type workload struct {
@@ -59,5 +61,45 @@ func TestWhatCostsCPU(t *testing.T) {
 	}
 	if batched, not := cost["1,000 msg/s batched"], cost["1,000 msg/s unbatched"]; not < 1.5*batched {
 		t.Errorf("the same messages cost %.3f cores batched and %.3f unbatched, want far more unbatched", batched, not)
+	}
+}
+
+// All brokers handle the same messages and bytes, but the producers of the first do not batch.
+func TestUnbatchedProducersAreBalancedInOnePlan(t *testing.T) {
+	full(t)
+	c := shared(t)
+	c.SetDynamic(t, "loadBalancerSheddingEnabled", "false")
+	ns, brokers := c.CreateNamespace(t, 36), c.Brokers()
+	c.Place(t, ns, brokers...)
+	owners := c.Owners(t, ns)
+	layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), TopicsPerBundle: 1, Rate: 1800})
+	for i := range layout {
+		layout[i].Batching = owners[layout[i].Bundle] != brokers[0].ID
+	}
+	load := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{})
+	load.AwaitFlow(t)
+	time.Sleep(time.Minute) // for the JIT
+	imbalance := func(when string) float64 {
+		used := c.CPUOver(t, 30*time.Second)
+		harness.Figure(t, "% of a core "+when, percents(used))
+		return 3 * slices.Max(used) / (used[0] + used[1] + used[2])
+	}
+	before := imbalance("before")
+	leader := start(t, c, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress=")
+	leader.says(t, "a move ended", 3*time.Minute)
+	time.Sleep(100 * time.Second) // for statistics that cover the moves
+	after := imbalance("after")
+	leader.stop(t)
+	_, log := leader.text()
+	plans := map[string]bool{}
+	for _, planned := range regexp.MustCompile(`msg=planned cycle=\d+`).FindAllString(log, -1) {
+		plans[planned] = true
+	}
+	if t.Log(log); len(plans) != 1 || after > 1.2 || after >= before {
+		t.Errorf("%d plans took the busiest broker from %.2fx to %.2fx the mean CPU, want one and at most 1.2x",
+			len(plans), before, after)
+	}
+	if err := load.Stop(t).LossErr(); err != nil {
+		t.Error(err)
 	}
 }

@@ -69,7 +69,7 @@ var measure = []group{
 		tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|scaled)$ Compatibility/Extensible`},
 	{name: "Pulsar 4.0", version: "4.0.7", tests: `MoveKeepsAColdDestinationResponsive`},
 	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU CPUSurgesBesidePulsar
-		CPUSurgesBesideAnEarlierRelease`},
+		CPUSurgesBesideAnEarlierRelease UnbatchedProducersAreBalancedInOnePlan`},
 	{name: "CPU recordings", tests: `RecordCPURuns`},
 	{name: "Cost to brokers", tests: `CostOfFasterData CostOfProbing IdleClusterFootprint
 		CostOfWatchingBesideTheLastRelease`},

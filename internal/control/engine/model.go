@@ -53,6 +53,9 @@ func (e *Engine) keepModel() {
 // the history cannot be stored.
 func boundedModel(h loadstate.History) *loadstate.History {
 	h.Readings = nil
+	if len(h.Batches) > 0 && sized(h) > maxModel { // the next leader reads them again
+		h.UsualBatch, h.Batches = 0, nil
+	}
 	all := h.Bundles
 	names := slices.SortedFunc(maps.Keys(all), func(a, b string) int {
 		return cmp.Or(cmp.Compare(math.Abs(all[b].CPU), math.Abs(all[a].CPU)), cmp.Compare(a, b))

@@ -66,13 +66,14 @@ func (c *check) gain(d *plan.Decision) (plan.Reason, bool) {
 		plan.N("fromAfter", xAfter), plan.N("toAfter", yAfter)), true
 }
 
-// figures are those of which a move must improve one. Traffic alone misjudges a source with unexplained CPU.
+// figures are those of which a move must improve one. Traffic alone misjudges a source with unexplained CPU or
+// unusual batches.
 func (c *check) figures(source int) []Figure {
 	by := []Figure{c.lim.GainBy}
 	if c.lim.GainBy == Traffic {
 		by = []Figure{MsgRate, Throughput}
 	}
-	if m := c.model(); m.Background[source] > 0 || m.Traffic(source).CPU > 0 {
+	if m := c.model(); m.Background[source] > 0 || m.Traffic(source).CPU > 0 || m.Traffic(source).Unbatched != 0 {
 		by = append(by, Usage)
 	}
 	return by

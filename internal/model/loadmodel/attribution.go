@@ -9,9 +9,9 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// Brokers work per entry and per wake-up, but report messages and bytes, so equal traffic can cost several times as
-// much CPU in one bundle as in another. A broker's residual is its measured CPU less what the model accounts for. One
-// that lasts is divided among its bundles, or after a move among those that came.
+// Equal traffic can cost several times as much CPU in one bundle as in another, for example by its subscriptions' type.
+// A broker's residual is its measured CPU less what the model accounts for. One that lasts is divided among its
+// bundles, or after a move among those that came.
 const (
 	// In fractions of a broker's CPU.
 	excessMin = 0.12 // a residual of this size matters on a busy broker that is not overloaded
@@ -20,8 +20,6 @@ const (
 	// steady is the fraction by which traffic can change before the offset between the measurements of CPU and traffic
 	// can explain a residual.
 	steady = 0.15
-	// acquitted scales the suspicion of a bundle whose namespace costs nothing extra on another broker.
-	acquitted = 0.02
 	// Once the fraction conclusive of an excess has failed to follow moves, the fraction stays of the rest is expected to
 	// stay too: it belongs to few of the bundles, or to none.
 	conclusive, stays = 0.25, 0.9
@@ -62,13 +60,13 @@ func (s *step) measurable(broker int) bool {
 		return false
 	}
 	if b.CPU.At != 0 {
-		return s.cpu[broker].anchored() && b.State != loadstate.Contradictory
+		return s.cpu[broker].anchored && b.State != loadstate.Contradictory
 	}
 	return x.ok && x.measured[CPU] && !x.unitless && b.State == loadstate.Consistent
 }
 
-// attribute assigns the residuals that are due. What most brokers share, such as a rise on their common host, is no
-// part of a residual.
+// attribute assigns the residuals that are due. What most brokers have now belongs to no bundle: it is their fixed
+// cost, or a rise on their common host.
 func (s *step) attribute(p *prices) {
 	residuals, overload := make([]float64, len(s.brokers)), false
 	for i := range s.brokers {
@@ -78,40 +76,38 @@ func (s *step) attribute(p *prices) {
 	for i := range s.brokers {
 		b, x := &s.brokers[i], &s.latest[i]
 		traffic := x.traffic.Plus(Traffic{CPU: s.attributed(i)}) // a report has the traffic that its CPU belongs to
-		if s.cpu[i].anchored() {
+		if s.cpu[i].anchored {
 			traffic = s.accounts()[i].all()
 		}
 		residuals[i], overload = s.used(i)-p.Cost(traffic)[CPU]-b.Background, overload || s.overloadsCPU(i, s.used(i))
-		if earlier := s.averaged(i); s.cpu[i].anchored() && b.MovedAt == 0 && !s.known(i) {
+		if s.cpu[i].anchored || x.ok && x.measured[CPU] {
 			shared, hosts = append(shared, residuals[i]), append(hosts, b.CPU.Host)
-		} else if x.ok && x.measured[CPU] {
-			shared, hosts = append(shared, earlier.usage[CPU]-p.Cost(earlier.traffic)[CPU]), append(hosts, b.CPU.Host)
 		}
 	}
 	overhead, usualHost := max(0, median(shared, 0)), median(hosts, 0)
 	var due []int
-	host := func(i int) float64 { return max(0, s.brokers[i].CPU.Host-usualHost) * boolean(s.cpu[i].anchored()) }
+	host := func(i int) float64 { return max(0, s.brokers[i].CPU.Host-usualHost) * boolean(s.cpu[i].anchored) }
 	vanished := 0.0 // from the destinations of the last moves
 	for i, x := range s.latest {
-		if residuals[i] -= overhead; !s.cpu[i].anchored() && x.usage[CPU] >= saturation*x.capacity[CPU] {
+		if residuals[i] -= overhead; !s.cpu[i].anchored && x.usage[CPU] >= saturation*x.capacity[CPU] {
 			residuals[i] = max(0, residuals[i]) // the report is only a lower bound, and no reading would correct it soon
 		}
-		if s.cpu[i].anchored() && !s.evident(i, residuals[i]) { // it counts only as far as the report agrees
+		if s.cpu[i].anchored && !s.evident(i, residuals[i]) { // it counts only as far as the report agrees
 			reported := x.usage[CPU] - p.Cost(x.traffic)[CPU] - overhead
 			residuals[i] = clamp(residuals[i], min(0, reported), max(0, reported))
 		}
 		if s.residualIsDue(i, residuals[i], host(i), p.cpuExplained, overload) {
 			due = append(due, i)
-			vanished += boolean(s.cpu[i].afterMove()) * max(0, min(-residuals[i], s.attributed(i)))
+			vanished += boolean(s.cpu[i].afterMove) * max(0, min(-residuals[i], s.attributed(i)))
 		}
 	}
 	if len(due) == 0 {
 		return
 	}
-	suspects := s.suspects(p, residuals)
+	suspects := s.suspects(p)
 	for _, i := range due {
 		s.distribute(i, suspects[i], residuals[i], host(i))
-		s.keepBack(i, suspects[i], min(residuals[i], vanished)*boolean(s.cpu[i].afterMove()))
+		s.keepBack(i, suspects[i], min(residuals[i], vanished)*boolean(s.cpu[i].afterMove))
 		s.settle(i, suspects[i], host(i))
 	}
 	s.booked = nil
@@ -120,7 +116,7 @@ func (s *step) attribute(p *prices) {
 // evident reports whether readings alone show a residual. They cover fewer seconds than the statistics do, so a small
 // first one can be a burst of traffic.
 func (s *step) evident(broker int, residual float64) bool {
-	return s.cpu[broker].anchored() && (s.known(broker) || math.Abs(residual) > 2*steady*(s.used(broker)-residual))
+	return s.cpu[broker].anchored && (s.known(broker) || math.Abs(residual) > 2*steady*(s.used(broker)-residual))
 }
 
 // residualIsDue reports whether a broker's residual must be attributed now. A new one has to outlast the offset between
@@ -131,7 +127,7 @@ func (s *step) residualIsDue(broker int, residual, host float64, priced, overloa
 	overloaded, busy := s.overloadsCPU(broker, highest), s.overloadsCPU(broker, 2*highest)
 	usable := s.measurable(broker) && weightsOf(s.snap, s.h.Weights).CPU > 0
 	known, evident := s.known(broker), s.evident(broker, residual)
-	correction := usable && known && (s.cpu[broker].afterMove() || s.restart[broker])
+	correction := usable && known && (s.cpu[broker].afterMove || s.restart[broker])
 	if !usable || size <= noiseCPU || !known && !overloaded && !(priced && busy && size > excessMin) {
 		b.Residual, b.ResidualBytes, b.ResidualSince = 0, 0, 0
 		return correction || usable && known && host-b.Background > noiseCPU*x.capacity[CPU]
@@ -140,9 +136,10 @@ func (s *step) residualIsDue(broker int, residual, host float64, priced, overloa
 		b.ResidualSince, b.ResidualBytes = now, bytes
 	}
 	b.Residual = residual
-	unwatched := (s.first || overloaded && s.unwatched()) && (residual > 0 || overload) && !s.lagging() // it may be old
+	mayBeOld := s.first && (overloaded || !s.delays.Sampled) || overloaded && s.unwatched()
+	unwatched := mayBeOld && (residual > 0 || overload) && !s.lagging()
 	begins := correction || unwatched ||
-		evident && overloaded && (s.sampled[broker] || s.cpu[broker].afterMove() || residual < 0)
+		evident && overloaded && (s.sampled[broker] || s.cpu[broker].afterMove || residual < 0)
 	follows := now < b.CPU.ProvisionalUntil && (evident || residual*s.attributed(broker) < 0)
 	due := begins || follows || now-b.ResidualSince >= residualHold(s.snap, b, overloaded)
 	if begins || due && overloaded {
@@ -198,8 +195,8 @@ type suspect struct {
 }
 
 // suspects lists the client bundles by owner.
-func (s *step) suspects(p *prices, residuals []float64) [][]suspect {
-	all, readings, cheap := make([][]suspect, len(s.brokers)), s.readings(), map[string]bool{}
+func (s *step) suspects(p *prices) [][]suspect {
+	all, readings := make([][]suspect, len(s.brokers)), s.readings()
 	for i := range s.snap.Bundles {
 		b := &s.snap.Bundles[i]
 		if owner := s.snap.BrokerIndex(b.Owner); owner >= 0 && event.IsOrdinary(b.Name) {
@@ -207,15 +204,6 @@ func (s *step) suspects(p *prices, residuals []float64) [][]suspect {
 			priced := p.Cost(r.Traffic)[CPU] - r.Traffic.CPU
 			suspicion := priced + maxCPUPerClient*float64(r.Clients)
 			all[owner] = append(all[owner], suspect{s.h.Bundles[b.Name], i, priced, suspicion})
-			cheap[b.Namespace] = cheap[b.Namespace] || r.Traffic.CPU <= 0 && r.Traffic.Bytes() > 0 && s.measurable(owner) &&
-				residuals[owner] < noiseCPU*s.latest[owner].capacity[CPU]
-		}
-	}
-	for _, owned := range all {
-		for k, x := range owned {
-			if cheap[s.snap.Bundles[x.bundle].Namespace] {
-				owned[k].suspicion *= acquitted
-			}
 		}
 	}
 	return all
@@ -224,7 +212,7 @@ func (s *step) suspects(p *prices, residuals []float64) [][]suspect {
 // distribute divides a residual among a broker's bundles, or among those that have just come. It first undoes what was
 // attributed in the other direction. The background is corrected like a bundle, but is at least the host's work.
 func (s *step) distribute(broker int, suspects []suspect, residual, host float64) {
-	b, afterMove := &s.brokers[broker], s.cpu[broker].afterMove()
+	b, afterMove := &s.brokers[broker], s.cpu[broker].afterMove
 	arrivals := afterMove && slices.ContainsFunc(suspects, func(x suspect) bool { return x.Moved })
 	share := ratio(b.Background, b.Background+max(0, s.attributed(broker))) * boolean(residual < 0 || afterMove)
 	background := max(host, b.Background+share*residual)
@@ -279,7 +267,7 @@ func (s *step) settle(broker int, suspects []suspect, host float64) {
 		s.setBundle(s.snap.Bundles[x.bundle].Name, loadstate.BundleHistory{CPU: x.CPU, Followed: x.Followed || x.Moved})
 	}
 	busyHost := host >= excessMin*capacity && (b.MovedAt == 0 || b.BackgroundSince != 0)
-	if !s.cpu[broker].anchored() { // the CPU has outlasted every suspect, and the averages must restart from this report
+	if !s.cpu[broker].anchored { // the CPU has outlasted every suspect, and the averages must restart from this report
 		busyHost = len(*tracked) == 0 && !s.first && s.snap.Now-s.snap.Brokers[broker].StartedAt > warmUp
 		s.restart[broker] = true
 	}

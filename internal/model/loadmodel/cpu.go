@@ -14,40 +14,12 @@ import (
 const averagedOver = 25_000
 
 // cpuState says which measurement of a broker's CPU covers the bundles that it owns now. measure sets it in every step,
-// and only a traffic sample changes it afterwards. A move leads through these states:
-//
-//	with readings:     cpuRead -> cpuReported -> cpuReadAfterMove -> cpuRead
-//	without readings:  cpuReported -> cpuReportedAfterMove -> cpuReported
-//
-// The two states after a move last for one step. In it, the difference from the prediction corrects the costs of the
-// bundles that moved. CPUHistory.Uncertain and ProvisionalUntil describe those costs, and can hold in any state.
-type cpuState uint8
-
-const (
-	// cpuReported: no readings cover its moves. Its CPU is predicted from the last ones that did, or from its reports.
-	cpuReported cpuState = iota
-	// cpuReportedAfterMove: it has no usable readings, and its reports have just come to cover its moves.
-	cpuReportedAfterMove
-	// cpuReadAfterMove: readings of its process have just come to cover its moves.
-	cpuReadAfterMove
-	// cpuRead: readings of its process cover its moves, and anchor its estimate.
-	cpuRead
-)
-
-func (c cpuState) anchored() bool  { return c == cpuRead || c == cpuReadAfterMove }
-func (c cpuState) afterMove() bool { return c == cpuReportedAfterMove || c == cpuReadAfterMove }
-
-// withReadings is the state once a sample has shown the readings to be current, or to be outdated.
-func (c cpuState) withReadings(current bool) cpuState {
-	switch {
-	case current && c.afterMove():
-		return cpuReadAfterMove
-	case current:
-		return cpuRead
-	case c.afterMove():
-		return cpuReportedAfterMove
-	}
-	return cpuReported
+// and only a traffic sample changes it afterwards. Without either field, its CPU is predicted from an earlier one.
+type cpuState struct {
+	anchored bool // readings of its process cover its moves, and anchor its estimate
+	// afterMove: those, or else its reports, have just come to cover its moves. The difference from the prediction then
+	// corrects the costs of the bundles that moved.
+	afterMove bool
 }
 
 // measure takes in the readings. Once two of them cover a broker's moves, they become the anchor of its estimate.
@@ -57,9 +29,7 @@ func (s *step) measure() {
 		b, x, broker := &s.brokers[i], &s.latest[i], &s.snap.Brokers[i]
 		process, clean := processCPU(broker, max(b.MovedAt, b.CPU.SurgedAt))
 		if process < 0 || old(broker.CPUHeard) || !x.measured[CPU] || x.unitless || !s.calibrate(i, process) {
-			if s.restart[i] {
-				s.cpu[i] = cpuReportedAfterMove
-			}
+			s.cpu[i].afterMove = s.restart[i]
 			// An earlier reading, such as the leader's in a command, is better than reports that predate a move.
 			if old(b.CPU.At) && (b.MovedAt == 0 || unconfirmed(b)) {
 				b.CPU.At, b.CPU.AnchoredAt = 0, 0
@@ -69,10 +39,7 @@ func (s *step) measure() {
 		b.CPU.Used, b.CPU.At = b.CPU.Unit*process+b.CPU.Host, broker.CPUHeard
 		overdue := b.CPU.AnchoredAt != 0 && old(b.CPU.AnchoredAt) // moves can go on for long
 		if overdue || !unconfirmed(b) || clean >= min(2, len(broker.CPU.Windows)) {
-			s.cpu[i] = cpuRead
-			if unconfirmed(b) {
-				s.cpu[i] = cpuReadAfterMove
-			}
+			s.cpu[i] = cpuState{anchored: true, afterMove: unconfirmed(b)}
 			b.CPU.AnchoredAt = s.snap.Now
 		}
 	}
@@ -155,7 +122,7 @@ func minutesOf(windows []loadstate.CPUWindow) (means []float64, total int64) {
 func (s *step) reprice(p *prices) {
 	for i := range s.brokers {
 		b := &s.brokers[i]
-		if b.CPU.Overpriced *= boolean(b.CPU.At != 0); !s.cpu[i].anchored() || b.State == loadstate.Contradictory {
+		if b.CPU.Overpriced *= boolean(b.CPU.At != 0); !s.cpu[i].anchored || b.State == loadstate.Contradictory {
 			continue
 		}
 		t := s.accounts()[i].all()
@@ -170,7 +137,7 @@ func (s *step) reprice(p *prices) {
 // readings takes longer to rise than its relief may wait.
 func (s *step) anchorAtLimit(broker int, found finding) {
 	if c := &s.brokers[broker].CPU; found.Resource == CPU && found.sampled && c.At != 0 {
-		c.Used, c.AnchoredAt, s.cpu[broker] = found.Value, s.snap.Now, s.cpu[broker].withReadings(true)
+		c.Used, c.AnchoredAt, s.cpu[broker].anchored = found.Value, s.snap.Now, true
 	}
 }
 
@@ -179,10 +146,10 @@ func (s *step) anchor() {
 	p, accounts := s.fitPrices(), s.accounts()
 	for i := range s.brokers {
 		b, a := &s.brokers[i], &accounts[i]
-		if s.cpu[i].anchored() || !unconfirmed(b) {
+		if s.cpu[i].anchored || !unconfirmed(b) {
 			b.CPU.Base, b.CPU.Uncertain = max(0, p.Cost(a.clients)[CPU]), false
 		}
-		if b.CPU.Uncertain = b.CPU.Uncertain || len(s.tallies[i].costly) > 0; s.cpu[i].anchored() {
+		if b.CPU.Uncertain = b.CPU.Uncertain || len(s.tallies[i].costly) > 0; s.cpu[i].anchored {
 			b.CPU.Fixed = b.CPU.Used - b.CPU.Base - p.Cost(a.other)[CPU]
 		}
 	}

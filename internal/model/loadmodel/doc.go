@@ -68,8 +68,9 @@
 //
 // # The CPU price
 //
-// CPU is neither constant nor linear in traffic. Its price follows one-minute averages, readings of the process anchor
-// each broker's estimate (cpu.go), and lasting differences are attributed to bundles or to the host (attribution.go).
+// A broker's CPU is a fixed cost, plus a price for bytes and for entries (price.go, batches.go) that follows one-minute
+// averages. It is neither constant nor linear, so readings of the process anchor each broker's estimate (cpu.go). A
+// lasting difference from its peers is attributed to bundles or to the host (attribution.go).
 //
 // # Capacity
 //

@@ -141,6 +141,7 @@ func (m *Model) balanced(brokers []int, total Traffic) (utilization float64, mis
 		for r := range v {
 			v[r] += m.Fixed[b][r]
 		}
+		v[CPU] -= m.passing[b]
 		return v
 	}
 	fits, largest, mean := 0.0, 0.0, 0.0

@@ -224,14 +224,14 @@ func (s *step) learnMessageWeight(elapsed time.Duration) {
 		}
 	}
 	mean, n, h := meanTraffic(usable), float64(len(usable)), s.h
-	if n < 2 || significant(cpu) == 0 || mean.Bytes() < 1 || mean.Messages < 1 {
+	if n < 2 || significant(cpu) == 0 || mean.Bytes() < 1 || mean.Entries() < 1 {
 		return
 	}
 	keep, weight := decay(elapsed, priceHalfLife), min(elapsed.Minutes(), 1)/n
 	h.Covariance, h.Variance = h.Covariance*keep, h.Variance*keep
 	for _, x := range usable {
 		bytes := x.traffic.Bytes() / mean.Bytes()
-		difference := x.traffic.Messages/mean.Messages - bytes
+		difference := x.traffic.Entries()/mean.Entries() - bytes
 		h.Covariance += weight * difference * (x.usage[CPU]*n/cpu - bytes)
 		h.Variance += weight * difference * difference
 	}

@@ -16,6 +16,9 @@ const (
 	maxCPUPerByte    = oneCore / 10e6
 	maxCPUPerClient  = oneCore / 50_000
 
+	// maxIdleCPU bounds the fixed cost of a small broker. More than that is other work on its host.
+	maxIdleCPU = oneCore / 10
+
 	// minPrice, a fraction of the highest price, keeps traffic comparable when brokers report no usage yet.
 	minPrice = 1e-7
 
@@ -35,27 +38,25 @@ type prices struct {
 // Cost returns the resources that traffic uses on any broker. It is linear.
 func (p *prices) Cost(t Traffic) Vector {
 	cost := p.nicPrice.cost(t)
-	cost[CPU] = p.cpuPerByte*t.Bytes() + p.cpuPerMessage*t.Messages + t.CPU
+	cost[CPU] = p.cpuPerByte*t.Bytes() + p.cpuPerMessage*t.Entries() + t.CPU
 	return cost
 }
 
 // fitPrices takes each price from the median broker, so that one busy host does not change it.
 func fitPrices(reports []report, h *loadstate.History) prices {
 	mean, byMessages := meanTraffic(reports), messageWeight(h)
-	p := prices{cpuPerByte: ratio(1-byMessages, mean.Bytes()), cpuPerMessage: ratio(byMessages, mean.Messages)}
+	p := prices{cpuPerByte: ratio(1-byMessages, mean.Bytes()), cpuPerMessage: ratio(byMessages, mean.Entries())}
 	p.nicPrice = fitNICPrice(reports, h.WriteQuorum)
 	var cpu, plainCPU []float64
 	for i := range reports {
 		s := &reports[i]
 		work := p.Cost(s.traffic)[CPU]
-		if !s.ok || work <= representative*p.Cost(mean)[CPU] {
+		if !s.ok || !s.measured[CPU] || work <= representative*p.Cost(mean)[CPU] {
 			continue
 		}
-		if s.measured[CPU] {
-			cpu = append(cpu, s.usage[CPU]/work)
-		}
-		if s.measured[CPU] && !s.background {
-			plainCPU = append(plainCPU, s.usage[CPU]/work)
+		price := max(s.usage[CPU]-h.IdleCPU, s.usage[CPU]/2) / work
+		if cpu = append(cpu, price); !s.background {
+			plainCPU = append(plainCPU, price)
 		}
 	}
 	if len(cpu) == 0 {
@@ -78,7 +79,24 @@ func fitPrices(reports []report, h *loadstate.History) prices {
 	return p
 }
 
-func plausibleCPU(t Traffic) float64 { return maxCPUPerByte*t.Bytes() + maxCPUPerMessage*t.Messages }
+// learnIdleCPU takes the fixed cost of a broker from those whose traffic is too light to show a price. The price is
+// fitted without that cost, so the two settle within a few steps. The upper view does not rely on it.
+func (s *step) learnIdleCPU(p *prices) {
+	all := s.averages()
+	light := representative * p.Cost(meanTraffic(all))[CPU]
+	var fixed []float64
+	for i, x := range all {
+		b := &s.brokers[i]
+		settled := b.State == loadstate.Consistent && b.MovedAt == 0 && s.snap.Now-b.Since > SettlingTime(s.snap.Settings) &&
+			s.snap.Now-s.snap.Brokers[i].StartedAt > warmUp
+		if cost := p.Cost(x.traffic)[CPU]; x.ok && x.measured[CPU] && !x.unitless && settled && cost <= light {
+			fixed = append(fixed, clamp(x.usage[CPU]-cost, 0, max(maxIdleCPU, noiseCPU*x.capacity[CPU])))
+		}
+	}
+	s.h.IdleCPU = median(fixed, s.h.IdleCPU)
+}
+
+func plausibleCPU(t Traffic) float64 { return maxCPUPerByte*t.Bytes() + maxCPUPerMessage*t.Entries() }
 
 // messageWeight is the fraction of CPU cost that follows messages rather than bytes. It starts at a half and changes in
 // quarters, because a price that drifts would keep bundles moving.

@@ -110,6 +110,7 @@ func (x *Machine) Report(clients Traffic, d *event.BrokerLoadData, h loadstate.B
 		}
 	}
 	h.Traffic, h.Attributed, h.Surplus, h.CPU = t.rates(), t.CPU, Vector{}, loadstate.CPUHistory{}
+	h.Unbatched = ratio(t.Unbatched, t.Messages)
 	h.NIC = loadstate.NICSums(nicSumsOf(h.Usage, t, h.NIC.Millis))
 	d.MsgThroughputIn, d.MsgThroughputOut, d.MsgThroughputEMA = t.BytesIn, t.BytesOut, t.Bytes()
 	d.MsgRateIn = t.Messages * ratio(t.BytesIn, t.Bytes())

@@ -30,7 +30,7 @@ type Readings struct {
 // ReadingsOf indexes the history of a snapshot. Without one, statistics count as they stand; see Reconciled.
 func ReadingsOf(snap *balance.Snapshot) Readings {
 	r, h := Readings{snap: snap}, snap.History
-	if h == nil || len(h.Readings)+len(h.Bundles)+len(h.Surges) == 0 {
+	if h == nil || len(h.Readings)+len(h.Bundles)+len(h.Surges)+len(h.Batches) == 0 {
 		return r
 	}
 	r.special = make([]bool, len(snap.Bundles))
@@ -46,6 +46,9 @@ func ReadingsOf(snap *balance.Snapshot) Readings {
 		mark(name)
 	}
 	for name := range h.Surges {
+		mark(name)
+	}
+	for name := range h.Batches {
 		mark(name)
 	}
 	return r
@@ -77,7 +80,7 @@ func adjustedReading(b *balance.Bundle, h *loadstate.History) Reading {
 			r.CatchUp = trafficFrom(surge.Served).Minus(r.Traffic)
 		}
 	}
-	r.Traffic.CPU = h.Bundles[b.Name].CPU
+	r.Traffic, r.CatchUp = costed(h, b.Name, r.Traffic), r.CatchUp.WithUnbatched(unbatched(h, b.Name))
 	return r
 }
 

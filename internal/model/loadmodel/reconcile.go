@@ -107,8 +107,10 @@ func reconcile(before, snap *balance.Snapshot, o options) *loadstate.History {
 	}
 	s.followCapacities()
 	s.followSplits()
+	s.followBatches()
 	p := s.fitPrices()
 	s.followMoves(&p)
+	s.batchReports()
 	s.followCatchUps()
 	s.judgeBrokers()
 	s.acceptBundles()
@@ -119,6 +121,7 @@ func reconcile(before, snap *balance.Snapshot, o options) *loadstate.History {
 	s.attribute(&p)
 	s.sumNICs(&p)
 	s.average(&p)
+	s.learnIdleCPU(&p)
 	s.reprice(&p)
 	s.anchor()
 	s.findSurplus()

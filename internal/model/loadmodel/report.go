@@ -116,7 +116,9 @@ func residual(usage, cost, costNow float64) float64 {
 }
 
 // averageTraffic is the traffic that a broker's averaged usage belongs to. It lags moves as that usage does.
-func averageTraffic(h loadstate.BrokerHistory) Traffic { return trafficFrom(h.Traffic) }
+func averageTraffic(h loadstate.BrokerHistory) Traffic {
+	return trafficFrom(h.Traffic).WithUnbatched(h.Unbatched)
+}
 
 func meanTraffic(reports []report) Traffic {
 	sum, n := Traffic{}, 0.0

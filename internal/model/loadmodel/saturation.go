@@ -38,8 +38,7 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause l
 				t = adjustedReading(&s.snap.Bundles[i], s.h).Traffic
 				unsampled += t.Bytes() + s.h.Surges[s.snap.Bundles[i].Name].Backlog*1000/reliefTime // it may be catching up
 			}
-			t.CPU = s.h.Bundles[s.snap.Bundles[i].Name].CPU
-			total = total.Plus(t)
+			total = total.Plus(costed(s.h, s.snap.Bundles[i].Name, t))
 		}
 		total = total.Plus(s.servedForOthers(broker))
 		usage = fixedUsage(p, s.averaged(broker), &s.latest[broker], h)

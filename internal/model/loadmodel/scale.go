@@ -40,6 +40,7 @@ type Scale struct {
 	weights load.Weights
 
 	reportedCPU []float64 // latest has the readings instead, if there are any
+	passing     []float64 // the part of fixed CPU that readings show, but the averages of its reports do not yet
 
 	upper  bool      // see Model.Upper
 	memory []float64 // weighted utilization of heap or direct memory, which no move changes
@@ -51,7 +52,7 @@ func NewScale(snap *balance.Snapshot) *Scale {
 	h, n := snap.History, len(snap.Brokers)
 	s := &Scale{snap: snap, latest: reportsOf(snap), weights: weightsOf(snap, h.Weights),
 		Threshold: overloadThreshold(snap), Capacity: make([]Vector, n), Fixed: make([]Vector, n),
-		Background: make([]float64, n), memory: make([]float64, n),
+		Background: make([]float64, n), memory: make([]float64, n), passing: make([]float64, n),
 		State: make([]loadstate.Consistency, n), cpu: make([]loadstate.CPUHistory, n), reportedCPU: make([]float64, n)}
 	average, pasts := make([]report, n), make([]loadstate.BrokerHistory, n)
 	for i := range average {
@@ -73,6 +74,7 @@ func NewScale(snap *balance.Snapshot) *Scale {
 			s.latest[i].usage[CPU] = s.cpu[i].Used
 		}
 		if s.cpu[i].AnchoredAt != 0 {
+			s.passing[i] = max(0, s.cpu[i].Fixed-s.Fixed[i][CPU]+pasts[i].Surplus[CPU])
 			s.Fixed[i][CPU] = s.cpu[i].Fixed
 		}
 		s.memory[i], _ = s.Memory(i)

@@ -96,15 +96,15 @@ func (s *step) applySample(p *prices, broker int) {
 		}
 	}
 	if s.booked = nil; h.CPU.At < b.SampleHeard-x.span { // the readings have failed, and the last predates the sample
-		h.CPU.At, h.CPU.AnchoredAt, s.cpu[broker] = 0, 0, s.cpu[broker].withReadings(false)
+		h.CPU.At, h.CPU.AnchoredAt, s.cpu[broker].anchored = 0, 0, false
 	}
 	usage, cpu := s.modelled(p, broker), h.CPU
 	// A new surge outweighs the moves that no readings cover yet, so it does not wait for those.
-	anchored := s.cpu[broker].anchored() ||
+	anchored := s.cpu[broker].anchored ||
 		cpu.At != 0 && cpu.At == b.CPUHeard && sampled.Bytes() > mismatchFactor*accepted.Bytes()
 	if anchored { // CPU that has grown faster than the traffic is no surge: it can be GC or JIT
 		cpu.SurgedAt, cpu.AnchoredAt = b.SampleHeard-x.span, s.snap.Now
-		process, _ := processCPU(b, max(cpu.SurgedAt, h.MovedAt*int64(boolean(s.cpu[broker].anchored()))))
+		process, _ := processCPU(b, max(cpu.SurgedAt, h.MovedAt*int64(boolean(s.cpu[broker].anchored))))
 		cpu.Used = cpu.Unit*process + cpu.Host
 		grown := (cpu.Unit*b.Sample.CPUBefore + cpu.Host) * ratio(p.Cost(sampled)[CPU], p.Cost(reported)[CPU])
 		usage[CPU] = min(cpu.Used, max(usage[CPU], grown))
@@ -114,7 +114,7 @@ func (s *step) applySample(p *prices, broker int) {
 		u = max(u, weight*ratio(usage[r], s.capacity(broker)[r]))
 	}
 	if s.sampled[broker] = corrects || x.least*u > overloadThreshold(s.snap); s.sampled[broker] {
-		h.Capped, h.CPU, s.cpu[broker] = math.Abs(u-1) <= 1-saturation, cpu, s.cpu[broker].withReadings(anchored)
+		h.Capped, h.CPU, s.cpu[broker].anchored = math.Abs(u-1) <= 1-saturation, cpu, anchored
 	} else {
 		s.h.Surges, s.booked = kept, nil
 	}

@@ -17,6 +17,18 @@ type Traffic struct {
 	BytesIn, BytesOut float64
 	Messages          float64 // in and out
 	CPU               float64 // percent of one core beyond the price of the rates; can be negative
+	// Unbatched is how many further messages would have as many entries at the cluster's usual batch size. It is negative
+	// for larger batches.
+	Unbatched float64
+}
+
+// Entries is what the broker's work follows: the entries in and out, counted as messages at the usual batch size.
+func (t Traffic) Entries() float64 { return max(0, t.Messages+t.Unbatched) }
+
+// WithUnbatched returns the traffic with a fraction more entries than at the usual batch size.
+func (t Traffic) WithUnbatched(fraction float64) Traffic {
+	t.Unbatched = fraction * t.Messages
+	return t
 }
 
 func trafficFrom(rates [3]float64) Traffic {
@@ -30,18 +42,19 @@ func (t Traffic) Bytes() float64 { return t.BytesIn + t.BytesOut }
 
 // Plus returns the sum.
 func (t Traffic) Plus(o Traffic) Traffic {
-	return Traffic{t.BytesIn + o.BytesIn, t.BytesOut + o.BytesOut, t.Messages + o.Messages, t.CPU + o.CPU}
+	return Traffic{t.BytesIn + o.BytesIn, t.BytesOut + o.BytesOut, t.Messages + o.Messages, t.CPU + o.CPU,
+		t.Unbatched + o.Unbatched}
 }
 
 // Minus returns the difference, with no rate below zero.
 func (t Traffic) Minus(o Traffic) Traffic {
 	return Traffic{max(0, t.BytesIn-o.BytesIn), max(0, t.BytesOut-o.BytesOut), max(0, t.Messages-o.Messages),
-		t.CPU - o.CPU}
+		t.CPU - o.CPU, t.Unbatched - o.Unbatched}
 }
 
 // Times returns a multiple.
 func (t Traffic) Times(k float64) Traffic {
-	return Traffic{t.BytesIn * k, t.BytesOut * k, t.Messages * k, t.CPU * k}
+	return Traffic{t.BytesIn * k, t.BytesOut * k, t.Messages * k, t.CPU * k, t.Unbatched * k}
 }
 
 // Idle reports whether the traffic is below the idle floor.
@@ -80,7 +93,8 @@ func fromRates(bytesIn, bytesOut, messagesIn, messagesOut float64) (Traffic, boo
 	if !valid(bytesIn) || !valid(bytesOut) || !valid(messagesIn) || !valid(messagesOut) {
 		return Traffic{}, false
 	}
-	return Traffic{significant(bytesIn), significant(bytesOut), significant(messagesIn + messagesOut), 0}, true
+	messages := significant(messagesIn + messagesOut)
+	return Traffic{BytesIn: significant(bytesIn), BytesOut: significant(bytesOut), Messages: messages}, true
 }
 
 // significant rounds a value down to 0 if it is too small to divide by.

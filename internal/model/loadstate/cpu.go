@@ -9,6 +9,8 @@ type CPUReadings struct {
 	Version int         `json:"version"`
 	At      int64       `json:"at"`      // Unix ms by the sampler's clock, at the end of the last window
 	Windows []CPUWindow `json:"windows"` // consecutive, oldest first
+	// Batches has the messages per entry of the broker's bundles, as far as their consumers show that.
+	Batches map[string]float64 `json:"batches,omitempty"`
 }
 
 // CPUWindow is the time between two readings of a process's CPU time.

@@ -38,6 +38,13 @@ type History struct {
 	Covariance float64 `json:"covariance"`
 	Variance   float64 `json:"variance"`
 
+	// IdleCPU is the fixed cost of a broker: what the lightly loaded ones last used beyond the price of their traffic.
+	IdleCPU float64 `json:"idleCPU,omitempty"`
+	// UsualBatch is the messages per entry that the price of a message assumes; 0 = no batch size is known. Batches has
+	// the bundles that differ from it, by name.
+	UsualBatch float64            `json:"usualBatch,omitempty"`
+	Batches    map[string]float64 `json:"batches,omitempty"`
+
 	// WriteQuorum is how often brokers send each message to bookies by default; 0 = unknown.
 	WriteQuorum float64 `json:"writeQuorum,omitempty"`
 
@@ -55,6 +62,9 @@ type BrokerHistory struct {
 	Usage   [3]float64 `json:"usage"`   // CPU; bandwidth in and out in kbit/s
 	Limit   [3]float64 `json:"limit"`   // that Usage was reported against
 	Traffic [3]float64 `json:"traffic"` // bytes/s in, bytes/s out, messages/s
+
+	// Unbatched is how many more entries that traffic has than at History.UsualBatch, as a fraction from -1 up.
+	Unbatched float64 `json:"unbatched,omitempty"`
 
 	Estimated bool  `json:"estimated,omitempty"` // Limit is a guess
 	Since     int64 `json:"since,omitempty"`     // when the averages began

@@ -3,6 +3,7 @@ package brokerwatch
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
@@ -10,6 +11,9 @@ import (
 
 // cpuEvery is the least time between two reads of the CPU time, which costs a broker eight times a topic's counters.
 const cpuEvery = 2*period + time.Second
+
+// maxBatches is how many bundles of a broker have their batch size published.
+const maxBatches = 500
 
 // cpuState is the part of a watch that reads the process's CPU time.
 type cpuState struct {
@@ -63,6 +67,22 @@ func (w *watch) takeCPU(ctx context.Context, in input, limit time.Duration) {
 		kept += w.windows[first-1].Millis
 	}
 	w.windows = w.windows[first:]
-	w.cpus.Publish(ctx, w.id,
-		&loadstate.CPUReadings{Version: loadstate.CPUReadingsVersion, At: w.cpu.at.UnixMilli(), Windows: w.windows})
+	batches := batchesOf(slices.Concat(w.active, w.candidates)) // only the latter have the bundles that have just arrived
+	w.cpus.Publish(ctx, w.id, &loadstate.CPUReadings{Version: loadstate.CPUReadingsVersion, At: w.cpu.at.UnixMilli(),
+		Windows: w.windows, Batches: batches})
+}
+
+// batchesOf returns the messages per entry of the bundles of some topics, which are ordered busiest first.
+func batchesOf(topics []*topic) map[string]float64 {
+	messages, entries := map[string]float64{}, map[string]float64{}
+	for _, t := range topics {
+		if t.Profile.Batch > 0 && t.Rates[2] > 0 && (len(messages) < maxBatches || messages[t.Bundle] > 0) {
+			messages[t.Bundle] += t.Rates[2]
+			entries[t.Bundle] += t.Profile.Entries(t.Rates[2])
+		}
+	}
+	for bundle := range messages {
+		messages[bundle] = math.Round(10*messages[bundle]/entries[bundle]) / 10
+	}
+	return messages
 }

@@ -41,13 +41,17 @@ func (e *Embedded) ActiveTopics(ctx context.Context, id string) (active []cluste
 		if err != nil {
 			return err
 		}
+		batches := map[string]float64{}
+		for _, ns := range c.cfg.Namespaces {
+			batches[ns.Name] = ns.Batch
+		}
 		for _, s := range b.stats {
 			x := c.bundles[s.Bundle]
 			for i := 0; x != nil && i < len(x.topics); i++ {
 				k := x.topicShare(i)
 				active = append(active, cluster.ActiveTopic{Topic: s.Bundle + "#" + strconv.Itoa(i), Bundle: s.Bundle,
 					Rates: cluster.Rates{k * s.Stats.MsgThroughputIn, k * s.Stats.MsgThroughputOut,
-						k * (s.Stats.MsgRateIn + s.Stats.MsgRateOut)}})
+						k * (s.Stats.MsgRateIn + s.Stats.MsgRateOut)}, Profile: cluster.TopicProfile{Batch: batches[x.namespace]}})
 			}
 		}
 		return nil

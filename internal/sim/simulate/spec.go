@@ -70,6 +70,7 @@ type Background struct {
 type Namespace struct {
 	Name    string   // tenant/namespace
 	Bundles []Bundle // in range order
+	Batch   float64  // messages per entry that its consumers show; 0 = unknown. Traffic.CPU has what that costs
 }
 
 // Bundle is a bundle and its traffic.
