@@ -42,11 +42,11 @@ func TestTriggerSaysWhenItActs(t *testing.T) {
 				p, st = m.Shed(w.Snapshot(), st, nil, nil)
 				return p.Triggers[0]
 			}
-			for range 12 * 30 {
+			for range 12 * 5 {
 				shed()
 			}
-			if x := shed(); x.State != plan.Balanced || x.Wait != -1 || x.Threshold != 1.07 {
-				t.Fatalf("after half an hour without moves: %+v, want the full tolerance", x)
+			if x := shed(); x.State != plan.Balanced || x.Wait != -1 || x.Threshold > 1.04 || x.Threshold < 1.03 {
+				t.Fatalf("five minutes after the start: %+v, want half the tolerance", x)
 			}
 			c.change(w)
 			x := shed()
