@@ -182,7 +182,8 @@ func (l *Load) brokers() []Broker {
 		b := &l.snap.Brokers[i]
 		out[i] = Broker{Name: b.ID, Zone: b.Zone, Known: m.Known(i), Share: m.Share(i),
 			Load: math.Round(m.Traffic(i).Bytes()), After: math.Round(after.Traffic(i).Bytes()),
-			Messages: m.Traffic(i).Messages, Delay: l.delayOf(i), ObservedLimit: l.observedLimit(i)}
+			Messages: m.Traffic(i).Messages, Delay: l.delayOf(i), ObservedLimit: l.observedLimit(i),
+			Carried: 1000 * m.Carried(i)}
 		if out[i].Measured = m.Known(i) && m.Measured; out[i].Measured {
 			o := m.Observed(i)
 			out[i].Usage, out[i].Source, out[i].MeasuredAt = o.Utilization, string(o.Source), o.At

@@ -118,6 +118,7 @@ type Broker struct {
 	Known    bool    `json:"-"` // it has a load report
 	Measured bool    `json:"-"` // its utilization is known
 	Messages float64 `json:"-"` // client messages/s, in and out
+	Carried  float64 `json:"-"` // the most bit/s that its link is known to have carried; 0 = unknown
 }
 
 // serving reports whether the broker's utilization is current and it is meant to carry load.

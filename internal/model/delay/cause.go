@@ -117,7 +117,8 @@ func (c *comparison) find(broker int) finding {
 	r := c.readings[broker]
 	topics := checked(r)
 	fullLink := Queued(r) && (c.queued < c.probed || c.probed == 1) // or the queue is on Ballast's own link
-	waiting := filter(topics, func(t loadstate.TopicWait) bool { return Wait(t, fullLink) >= Noticeable })
+	waits := func(t loadstate.TopicWait) bool { return Wait(t, fullLink) >= Noticeable }
+	waiting := filter(topics, waits)
 	concurs := func(t loadstate.TopicWait) bool { return concurrent(r, t) }
 	longest := 0.0
 	for _, t := range waiting {
@@ -127,7 +128,7 @@ func (c *comparison) find(broker int) finding {
 	switch {
 	case Stalled(r):
 		return finding{loadstate.CauseCPU, loadstate.EvidenceStall, longest}
-	case fullLink && slices.ContainsFunc(waiting, concurs), probesQueue(r, topics):
+	case fullLink && (slices.ContainsFunc(waiting, concurs) || share(topics, waits) >= most), probesQueue(r, topics):
 		return finding{loadstate.CauseLink, loadstate.EvidenceQueue, longest}
 	case stall(r) >= BriefStall && len(waiting) > 1:
 		return finding{loadstate.CauseCPU, loadstate.EvidenceStall, longest}

@@ -1,7 +1,8 @@
 // Package delay finds out whether a broker's clients are waiting, and why. It is pure.
 //
 // Clients wait for many reasons, and moving bundles cures only one of them: a broker that is at its capacity. A broker
-// is therefore blamed only on evidence about that broker, and never because no other cause was found.
+// is therefore blamed only on evidence about that broker, and never because no other cause was found. A subscription
+// that gets no messages at all is stalled, and is no such evidence unless its traffic has grown.
 //
 // Readings pass through three stages:
 //

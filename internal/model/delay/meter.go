@@ -171,14 +171,16 @@ func (m *Meter) sign(seen bool) {
 	}
 }
 
-// fellBehind reports whether a topic has lately begun to wait. With doubtful, one that may have its own reason counts.
-func (m *Meter) fellBehind(now int64, doubtful bool) bool {
+// fellBehind reports whether a topic has lately begun to wait. With fullLink, one that may have its own reason counts,
+// and so does a wait of any age if most traffic has it.
+func (m *Meter) fellBehind(now int64, fullLink bool) bool {
+	var all []loadstate.TopicWait
 	for _, t := range m.topics {
-		if w := t.wait; w.Since != 0 && now-w.Since < newWait && Wait(w, doubtful) >= Noticeable {
-			return true
-		}
+		all = append(all, t.wait)
 	}
-	return false
+	waits := func(w loadstate.TopicWait) bool { return Wait(w, fullLink) >= Noticeable }
+	return fullLink && share(all, waits) >= most ||
+		slices.ContainsFunc(all, func(w loadstate.TopicWait) bool { return waits(w) && now-w.Since < newWait })
 }
 
 // keepsUp reports whether some topic has been measured, and none waits for what the broker may cause.

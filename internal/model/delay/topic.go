@@ -62,6 +62,7 @@ type subscription struct {
 	heldAt int64 // Unix ms
 	// gainedAt is the Unix ms when it last got clearly more messages than the topic received, and its backlog fell.
 	gainedAt int64
+	servedAt int64 // Unix ms when it last got a message although its topic was waiting
 }
 
 // cause returns the hold that explains a lag. Scheduled messages that fall due together outrun any consumer.
@@ -181,6 +182,9 @@ func (t *topic) nextSubscription(at int64, flow *cluster.TopicFlow, name string,
 	if known && now.Delivered-before.Delivered > grown*received && now.Backlog < before.Backlog {
 		s.gainedAt = at
 	}
+	if t.wait.Since != 0 && now.Delivered > before.Delivered {
+		s.servedAt = at
+	}
 	s.keptUp = s.keptUp || known && received > 0 && !s.catchingUp(at) && t.arrivals.with(at, flow).age(s.lag) == 0
 	if at-s.heldAt > holdMemory {
 		s.hold = loadstate.HoldNone
@@ -216,7 +220,9 @@ func (t *topic) measure(at int64) {
 			undelivered = backlog
 		}
 		if s.hold == loadstate.HoldNone || ambiguous(s.hold) {
-			least, w.Doubtful = min(least, undelivered), w.Doubtful && s.hold != loadstate.HoldNone
+			// A full link stops deliveries only if grown writes take all of it. Otherwise the subscription is stalled.
+			stalled := t.wait.Since != 0 && at-s.servedAt > trendTime && w.Growth < grown
+			least, w.Doubtful = min(least, undelivered), w.Doubtful && (s.hold != loadstate.HoldNone || stalled)
 			w.CatchingUp = w.CatchingUp || s.catchingUp(at)
 		}
 		wait := t.arrivals.age(unwritten+undelivered) - w.Write
@@ -242,6 +248,9 @@ func (t *topic) measure(at int64) {
 	}
 	if w.Write+w.Delivery >= Noticeable {
 		w.Since = cmp.Or(t.wait.Since, at)
+		if was := t.wait; was.At-was.Since < newWait && at-was.At > trendTime && Wait(was, false) >= Noticeable {
+			w.Since = at // nobody could follow it up, so it is still a sign
+		}
 	}
 	w.CatchingUp = w.CatchingUp && w.Since != 0
 	t.wait, t.arrivals = w, t.arrivals.covering(longest)

@@ -68,7 +68,7 @@ func TestWaitOfATopic(t *testing.T) {
 		}, loadstate.TopicWait{Delivery: 6667, Longest: 6667}},
 		"producers and deliveries stop": {func(c *counters, _ float64) {
 			c.Received, c.sub.Delivered, c.sub.Backlog = 600, 500, 100
-		}, loadstate.TopicWait{Delivery: 10_000, Longest: 10_000}},
+		}, loadstate.TopicWait{Delivery: 10_000, Doubtful: true, Longest: 10_000}},
 		"writes are slow": {func(c *counters, _ float64) {
 			c.pending, c.sub.Delivered = 80, c.sub.Delivered-80
 		}, loadstate.TopicWait{Write: 800}},
@@ -192,5 +192,40 @@ func TestABacklogThatIsBeingReadIsAWait(t *testing.T) {
 		if w := r.Topics[0]; w.CatchingUp != waits || (w.Delivery >= 30_000) != waits {
 			t.Errorf("gaining %v messages a second, the wait is %+v", gain, w)
 		}
+	}
+}
+
+func TestStalledSubscriptionsAreNoEvidenceAgainstTheirBroker(t *testing.T) {
+	for delivered, blamed := range map[float64]bool{0: false, 20: true} { // of 100 messages a second
+		var m delay.Meter
+		confirmed := false
+		for second := range int64(40) {
+			at, n, late := now+1000*second, 100*float64(second), (100-delivered)*max(0, float64(second)-5.5)
+			c := counters{TopicFlow: cluster.TopicFlow{Received: n},
+				sub: cluster.SubscriptionFlow{Delivered: n - late, Backlog: late, Ready: true}}
+			m.Add(delay.Reading{At: at, Probe: &delay.ProbeReading{Took: 5, Peers: 5}})
+			for _, namespace := range []string{"shop/a", "shop/b"} {
+				x := c.reading(namespace+"/t", at)
+				x.Topic.Bundle = namespace + "/0x00000000_0xffffffff"
+				m.Add(x)
+			}
+			m.Add(delay.Reading{At: at, End: &delay.StepEnd{Check: true}})
+			confirmed = confirmed || judge(at, m.Readings())[0].Delay.Confirmed()
+		}
+		if confirmed != blamed {
+			t.Errorf("with %v deliveries a second, the broker is blamed: %v", delivered, confirmed)
+		}
+	}
+}
+
+func TestAWaitThatNobodyCouldFollowUpIsStillASign(t *testing.T) {
+	var m delay.Meter
+	for _, second := range []int64{0, 1, 2, 3, 70} {
+		n, late := 100*float64(second), 40*max(0, float64(second)-1)
+		check(&m, now+1000*second, map[string]counters{"t": {TopicFlow: cluster.TopicFlow{Received: n},
+			sub: cluster.SubscriptionFlow{Delivered: n - late, Backlog: late, Ready: true}}})
+	}
+	if !m.Suspected() {
+		t.Error("the broker is no longer suspected")
 	}
 }

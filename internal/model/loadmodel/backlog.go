@@ -34,10 +34,8 @@ func (s *step) backlogOf(broker int) (shrinks, lasts bool, waiting int) {
 			bytes += x.Backlog
 			served, demand = served+trafficFrom(x.Served).BytesOut, demand+trafficFrom(x.Traffic).BytesOut
 		}
-		if slices.ContainsFunc(b.Waits, func(w loadstate.TopicWait) bool {
-			return w.Bundle == name &&
-				w.Write+w.Delivery > 0
-		}) {
+		waits := func(w loadstate.TopicWait) bool { return w.Bundle == name && w.Write+w.Delivery > 0 }
+		if slices.ContainsFunc(b.Waits, waits) {
 			waiting++
 		}
 	}

@@ -18,81 +18,69 @@ const (
 	// ReconnectTime is how long clients can take to return after their broker or the storage has failed. They must first
 	// notice that, and then back off for up to a minute.
 	ReconnectTime = 90_000
-	// longestHold is how long a bundle keeps its demand without any new measurement.
+	// longestHold is how long a bundle whose clients wait keeps its demand without any new measurement.
 	longestHold = 600_000
 )
 
-// followCatchUps extends the catch-up of each broker whose clients are cut off, wait, or still read a backlog.
+// followCatchUps takes in the symptoms of each broker: its clients are cut off, wait, or still read a backlog.
 func (s *step) followCatchUps() {
 	now := s.snap.Now
 	seconds := float64(min(max(now-s.past.At, 0), ReconnectTime)) / 1000
 	inOutage := s.outageAt != 0 && s.outageAt > s.past.At-ReportDelay/2
 	for i := range s.brokers {
 		b, c := &s.snap.Brokers[i], &s.brokers[i].CatchUp
-		cutOff := s.isLost(b.ID) && !s.earlierDemand(b.ID).Idle()
 		if s.outageAt != 0 {
-			c.Until = max(c.Until, s.outageAt+ReconnectTime)
+			noteWait(c, s.outageAt, ReconnectTime)
 		}
-		if cutOff || s.isStuck(b) {
-			c.Until = now + ReconnectTime
-		}
-		recovering := s.brokers[i].Delay.Episode.State == loadstate.EpisodeRecovering
-		if b.Delay.Confirmed() || recovering || c.Until != 0 && now-c.Until < ReportDelay && s.readsBacklog(i) {
+		cutOff, was := s.isLost(b.ID) && !s.earlierDemand(b.ID).Idle(), s.before.BrokerIndex(b.ID)
+		repaired := was >= 0 && len(stuckTopics(b)) < len(stuckTopics(&s.before.Brokers[was]))
+		busy := b.Delay.Suspected() || slices.ContainsFunc(b.Waits, func(w loadstate.TopicWait) bool { return w.CatchingUp })
+		switch {
+		case cutOff, repaired:
+			noteWait(c, now, ReconnectTime)
+		case b.Delay.Confirmed():
+			noteWait(c, now, 0)
+		case s.brokers[i].Delay.Episode.State == loadstate.EpisodeRecovering, busy && now-c.Until < ReportDelay:
 			c.Until = max(c.Until, now)
 		}
 		switch starved := b.Delay.Stalled || b.Delay.Cause == loadstate.CauseStorage; {
 		case c.Until < now:
 			c.Unsent = 0
-		case inOutage, cutOff, starved && len(s.servedSince(i, 0)) == 0: // otherwise takeDemand counts it
+		case inOutage, cutOff, starved && s.sampleSince(i, 0).span == 0: // otherwise takeDemand counts it
 			c.Unsent += seconds * s.earlierDemand(b.ID).BytesIn
 		}
 	}
 }
 
-// isStuck reports whether some of a broker's topics have lately stopped for a reason that is not its capacity, or have
-// just been repaired. Their backlog arrives when their clients have backed off. One that stays stuck changes nothing.
-func (s *step) isStuck(b *balance.Broker) bool {
-	stuck := func(b *balance.Broker) (since []int64) {
-		for i := 0; b.Sweep != nil && i < len(b.Sweep.Stuck); i++ {
-			since = append(since, b.Sweep.Stuck[i].Since)
-		}
-		for _, w := range b.Waits {
-			if w.Write >= delay.Hold && b.Delay.Cause == loadstate.CauseApplication {
-				since = append(since, w.Since)
-			}
-		}
-		return since
-	}
-	now, was := stuck(b), s.before.BrokerIndex(b.ID)
-	return len(now) > 0 && s.snap.Now-slices.Max(now) < longestHold/2 ||
-		was >= 0 && len(now) < len(stuck(&s.before.Brokers[was]))
+// noteWait takes in that clients waited at a time in Unix ms, and can take so many more ms to make up for it.
+func noteWait(c *loadstate.CatchUp, at, millis int64) {
+	c.WaitedAt, c.Until = max(c.WaitedAt, at), max(c.Until, at+millis)
 }
 
-// mayBeStuck reports whether stuck topics can explain a clear fall of a broker's traffic in statistics from a time in
-// Unix ms: its sweep is confirming suspects, or has yet to search them. An overdue sweep is not waited for.
-func (s *step) mayBeStuck(broker int, measured int64) bool {
-	b, interval := &s.snap.Brokers[broker], Interval(s.snap.Settings)
-	if b.Sweep == nil || s.tallies[broker].sum >= clearly*s.earlierDemand(b.ID).Bytes() {
-		return false
+// stuckTopics returns the topics on a broker that have stopped, although the broker has capacity.
+func stuckTopics(b *balance.Broker) (all []loadstate.StuckTopic) {
+	if b.Sweep != nil {
+		all = slices.Clone(b.Sweep.Stuck)
 	}
-	overdue := s.snap.Now-b.Sweep.Checked >= interval+2*ReportDelay
-	return b.Sweep.Suspects > 0 || b.Sweep.Checked < measured-interval && !overdue
-}
-
-// readsBacklog reports whether some of a broker's topics, or its last sample, deliver clearly more than is due.
-func (s *step) readsBacklog(broker int) bool {
-	b := &s.snap.Brokers[broker]
-	if slices.ContainsFunc(b.Waits, func(w loadstate.TopicWait) bool { return w.CatchingUp }) {
-		return true
-	}
-	var delivered, due float64
-	served := s.servedSince(broker, s.snap.Now-2*delay.Hold)
-	for _, i := range b.Bundles {
-		if t, ok := served[s.snap.Bundles[i].Name]; ok && s.earlier(i) != nil {
-			delivered, due = delivered+t.BytesOut, due+demandAt(t, readingOf(s.earlier(i), s.past)).BytesOut
+	for _, w := range b.Waits {
+		if w.Write >= delay.Hold && b.Delay.Cause == loadstate.CauseApplication {
+			all = append(all, loadstate.StuckTopic{Bundle: w.Bundle, Since: w.Since})
 		}
 	}
-	return delivered > mismatchFactor*due+IdleBytes
+	return all
+}
+
+// mayBeStuck reports whether stuck topics can distort a bundle's statistics. It has some that are new, or its traffic
+// and its owner's have clearly fallen, and the sweep is confirming suspects or is about to search those statistics.
+func (s *step) mayBeStuck(bundle string, owner int, last, now Reading) bool {
+	b, interval := &s.snap.Brokers[owner], Interval(s.snap.Settings)
+	isNew := func(t loadstate.StuckTopic) bool { return t.Bundle == bundle && s.snap.Now-t.Since < longestHold/2 }
+	fell := b.Sweep != nil && now.Traffic.Bytes() < clearly*last.Traffic.Bytes() &&
+		s.tallies[owner].sum < clearly*s.earlierDemand(b.ID).Bytes()
+	// Frequent statistics are always newer than the sweep, and must not renew the wait for it.
+	recent := s.snap.Now-now.At < ReportDelay/2 && s.snap.Now-last.At < 3*interval
+	return slices.ContainsFunc(stuckTopics(b), isNew) ||
+		fell && (b.Sweep.Suspects > 0 || b.Sweep.Checked < now.At-interval && recent)
 }
 
 // earlierDemand returns the demand on a broker, by id, in the previous snapshot.
@@ -115,9 +103,13 @@ func CatchingUp(snap *balance.Snapshot, broker int) bool {
 	if snap.History == nil || snap.History.Brokers[b.ID].CatchUp.Until < snap.Now {
 		return false
 	}
+	behind := func(i int) bool {
+		x := snap.History.Surges[snap.Bundles[i].Name]
+		return x.Backlog > 0 && snap.Now-x.At < ReportDelay
+	}
 	return delay.HistoryOf(snap, broker).Episode.State == loadstate.EpisodeRecovering ||
 		slices.ContainsFunc(b.Waits, func(w loadstate.TopicWait) bool { return w.Since != 0 }) ||
-		slices.ContainsFunc(b.Bundles, func(i int) bool { return snap.History.Surges[snap.Bundles[i].Name].Backlog > 0 })
+		slices.ContainsFunc(b.Bundles, behind)
 }
 
 // isLost reports whether a broker has left or does not answer.
@@ -141,39 +133,31 @@ func (s *step) noteUnseenLosses() {
 func (s *step) noteOrphan(to int, demand Traffic) {
 	s.h.OrphanedAt, s.h.Revision = s.snap.Now, s.past.Revision+1
 	unsent := demand.BytesIn * ReconnectTime / 1000
-	if to >= 0 {
-		s.interrupt(to, ReconnectTime, unsent)
-		if s.isCalm(to) {
-			s.brokers[to].Delay.ReceivedAt = s.snap.Now
-		}
-		return
+	if to < 0 {
+		s.strayOrphans, unsent = true, unsent/float64(len(s.brokers))
+	} else if s.isCalm(to) {
+		s.brokers[to].Delay.ReceivedAt = s.snap.Now
 	}
-	s.strayOrphans = true
 	for i := range s.brokers {
-		s.interrupt(i, ReconnectTime, unsent/float64(len(s.brokers)))
+		if c := &s.brokers[i].CatchUp; to < 0 || to == i {
+			noteWait(c, s.snap.Now, ReconnectTime)
+			c.Unsent += unsent
+		}
 	}
 }
 
-// passOnCatchUp takes in that a bundle has moved, together with its part of what the producers of its source have not
-// sent. from can be -1.
-func (s *step) passOnCatchUp(bundle string, demand Traffic, from, to int) {
-	if to < 0 || !event.IsOrdinary(bundle) {
-		return
-	}
-	if from >= 0 && (s.brokers[from].CatchUp.Until == s.past.At || s.brokers[from].CatchUp.Unsent > 0) {
+// passOnCatchUp takes in that a client bundle has moved. If its clients have just waited, they catch up on the
+// destination, and send their part of what the source's producers have not. from can be -1.
+func (s *step) passOnCatchUp(demand Traffic, from, to int) {
+	waited, c := s.brokers[to].Delay.ReceivedAt == s.snap.Now, &s.brokers[to].CatchUp
+	if from >= 0 && s.snap.Now-s.brokers[from].CatchUp.WaitedAt < delay.ReceiveTime {
 		id, source := s.snap.Brokers[from].ID, &s.brokers[from].CatchUp
 		unsent := s.past.Brokers[id].CatchUp.Unsent * min(1, ratio(demand.BytesIn, s.earlierDemand(id).BytesIn))
-		source.Unsent = max(0, source.Unsent-unsent)
-		s.interrupt(to, delay.ReceiveTime, unsent)
-	} else if s.brokers[to].Delay.ReceivedAt == s.snap.Now {
-		s.interrupt(to, delay.ReceiveTime, 0)
+		waited, source.Unsent, c.Unsent = true, max(0, source.Unsent-unsent), c.Unsent+unsent
 	}
-}
-
-// interrupt lets a broker's catch-up last for at least so many more ms.
-func (s *step) interrupt(broker int, millis int64, unsent float64) {
-	c := &s.brokers[broker].CatchUp
-	c.Until, c.Unsent = max(c.Until, s.snap.Now+millis), c.Unsent+unsent
+	if waited {
+		c.Until = max(c.Until, s.snap.Now+delay.ReceiveTime)
+	}
 }
 
 // outgrown reports whether a broker's queues grow because its clients ask for more, and not to make up for a fault.
@@ -185,14 +169,6 @@ func (s *step) outgrown(broker int) bool {
 	return outgrown(&s.snap.Brokers[broker], s.brokers[broker].CatchUp, s.snap.Now)
 }
 
-// exceedsDue reports whether a bundle's producers have sent far more than all that has been due since its demand was
-// last known. No catch-up explains that, unless a sample has shown another demand meanwhile.
-func (s *step) exceedsDue(bundle string, known Reading) bool {
-	_, sampled := s.past.Surges[bundle]
-	due := known.Traffic.BytesIn * float64(s.snap.Now-known.At+Interval(s.snap.Settings)+ReconnectTime) / 1000
-	return !sampled && known.sent > mismatchFactor*due
-}
-
 // distorted reports whether a broker's report can cover a catch-up. Its usage and its traffic have separate timers.
 func distorted(h *loadstate.BrokerHistory, now, interval int64) bool {
 	return h.CatchUp.Until != 0 && now-h.CatchUp.Until < 2*interval
@@ -202,14 +178,8 @@ func (s *step) distorted(broker int) bool {
 	return distorted(&s.brokers[broker], s.snap.Now, UsageInterval(s.snap.Settings))
 }
 
-// coversCatchUp reports whether a broker's bundle statistics from a time in Unix ms can cover its catch-up.
-func (s *step) coversCatchUp(broker int, measured int64) bool {
-	until := s.brokers[broker].CatchUp.Until
-	return until != 0 && measured-Interval(s.snap.Settings)-ReportDelay/2 < until
-}
-
-// sampleCoversCatchUp is the same for its sample, which began at a time in Unix ms. While clients may still be
-// reconnecting, a sample counts if nothing suggests that they are behind.
+// sampleCoversCatchUp reports whether a broker's sample, which began at a time in Unix ms, can cover its catch-up.
+// While clients may still be reconnecting, a sample counts if nothing suggests that they are behind.
 func (s *step) sampleCoversCatchUp(broker int, began int64) bool {
 	h := &s.brokers[broker]
 	return began < h.CatchUp.Until && (h.CatchUp.Until <= s.snap.Now || s.snap.Brokers[broker].Delay.Suspected() ||

@@ -51,10 +51,10 @@ func TestLessTrafficCountsOnceItIsKnownNotToBeStuck(t *testing.T) {
 		seconds  int64 // until they count
 	}{
 		"the sweep has searched them":          {60, 10, 0, false, 0},
-		"the sweep is about to":                {60, 70, 0, false, 50},
+		"the sweep is about to":                {60, 70, 0, false, 15},
 		"it has searched frequent ones":        {15, 10, 0, false, 0},
-		"it skips frequent ones":               {15, 20, 0, false, 55},
-		"the sweep is far behind":              {60, 200, 0, false, 0},
+		"it skips frequent ones":               {15, 20, 0, false, 15},
+		"the sweep is far behind":              {60, 200, 0, false, 15},
 		"the sweep never finds a cause":        {60, 70, 1, false, 540},
 		"the broker's traffic has not changed": {60, 70, 1, true, 0},
 	} {
@@ -90,11 +90,10 @@ func TestLessTrafficCountsOnceItIsKnownNotToBeStuck(t *testing.T) {
 	}
 }
 
-func TestMoreThanAnyCatchUpIsDemand(t *testing.T) {
-	r := newNICRig(5)
+func TestASampleShowsASurgeWhileClientsMayStillBeReconnecting(t *testing.T) {
+	r := newSurgeRig()
 	r.tracker.NoteOutage(r.Now)
-	r.scale(10)
-	near(t, "MB/s", loadmodel.Of(r.probed(time.Minute, nil)).Bundle(0).BytesIn/1e6, 12.5)
+	near(t, "load", loadmodel.Of(r.observe(20, 0, 220, 220, 220)).Load(0), 1.1)
 }
 
 func TestOnlyGrowthMakesAClusterFull(t *testing.T) {

@@ -32,7 +32,7 @@ type DelayRules struct {
 
 // noteRelief takes in that a bundle has changed its owner. Either broker can be -1. A system bundle leaves a failing
 // broker ahead of the others, but carries too little traffic for its effect to be worth waiting for.
-func (s *step) noteRelief(bundle string, from, to int) {
+func (s *step) noteRelief(bundle string, demand Traffic, from, to int) {
 	if !event.IsOrdinary(bundle) {
 		return
 	}
@@ -47,9 +47,13 @@ func (s *step) noteRelief(bundle string, from, to int) {
 			s.relieved[bundle] = s.snap.Brokers[from].ID
 		}
 	}
-	if to >= 0 && (relieves || inFlight) && !s.awaitsRelief(to) {
+	if to < 0 {
+		return
+	}
+	if (relieves || inFlight) && !s.awaitsRelief(to) {
 		s.brokers[to].Delay.ReceivedAt = s.snap.Now
 	}
+	s.passOnCatchUp(demand, from, to)
 }
 
 // awaitsRelief reports whether a broker's messages were already waiting in the previous snapshot, although it had taken
@@ -82,7 +86,7 @@ func (s *step) followDelays(p *prices) {
 		s.followDelay(p, i)
 	}
 	s.bookReliefs()
-	s.correctDemands(p)
+	s.correctDemands()
 	s.presumeLimits(p)
 }
 
@@ -101,19 +105,17 @@ func (s *step) bookReliefs() {
 
 func (s *step) followDelay(p *prices, broker int) {
 	h := &s.brokers[broker].Delay
-	before, served := h.Episode, map[string]Traffic(nil)
-	facts, found := s.factsOf(broker), finding{}
+	before, facts, found := h.Episode, s.factsOf(broker), finding{}
 	if facts.Delay.Confirmed() && s.latest[broker].ok {
-		served = s.servedInDelay(broker)
-		sent, demand := s.received(broker, served)
-		s.takeDemand(p, broker, served)
-		found = s.limitAt(p, broker, served, delay.Blame(before, facts.Delay).Cause)
+		x := s.sampleSince(broker, max(facts.Delay.Since-windowLead, h.ShedAt))
+		s.takeDemand(broker, x)
+		found = s.limitAt(p, broker, x, delay.Blame(before, facts.Delay).Cause)
 		facts.Measured, facts.Tested = found.complete, found.overstated
 		facts.Sampled = found.sampled || !s.delays.Sampled
-		facts.Surging = found.sampled && clearly*sent >= demand
+		facts.Surging = found.sampled && clearly*x.sent >= x.asked
 		facts.Degraded = found.overstated && found.Value < clearly*h.Proven[found.Resource]
-		facts.Short = found.complete && sent < clearly*demand
-		facts.Follows = facts.Follows && !found.filled && (facts.HasShed || !s.ownDeliveriesLag(broker, served))
+		facts.Short = found.complete && x.sent < clearly*x.asked
+		facts.Follows = facts.Follows && !found.filled && (facts.HasShed || !s.ownDeliveriesLag(broker, x.served))
 		facts.Delay.State = s.stateBesideBacklog(broker, facts.Delay)
 	}
 	next, verified := delay.Next(before, facts)
@@ -193,11 +195,10 @@ func (s *step) followReliefs() {
 	s.h.Relieved, s.h.RelievedFrom = times, sources
 }
 
-// leftInEpisode returns when a bundle left a broker in its current episode, in Unix ms, and whether it did. One that an
-// earlier release has stored can have left any broker.
+// leftInEpisode returns when a bundle left a broker in its current episode, in Unix ms, and whether it did.
 func (s *step) leftInEpisode(bundle string, broker int) (at int64, left bool) {
-	at, source := s.h.Relieved[bundle], s.h.RelievedFrom[bundle]
-	return at, at >= s.brokers[broker].Delay.Episode.Began && (source == "" || source == s.snap.Brokers[broker].ID)
+	at = s.h.Relieved[bundle]
+	return at, at >= s.brokers[broker].Delay.Episode.Began && s.h.RelievedFrom[bundle] == s.snap.Brokers[broker].ID
 }
 
 // onlyRelievedWait reports whether the topics that wait on a broker all came with a relief.
@@ -210,6 +211,19 @@ func (s *step) onlyRelievedWait(broker int) (found bool) {
 		}
 	}
 	return found
+}
+
+// ownDeliveriesLag reports whether the sampled bundles that no relief has brought to a broker deliver clearly less than
+// is due, or have no traffic. Nothing then shows that the broker itself keeps up.
+func (s *step) ownDeliveriesLag(broker int, served map[string]Traffic) bool {
+	var delivered, due float64
+	for _, i := range s.snap.Brokers[broker].Bundles {
+		b := &s.snap.Bundles[i]
+		if t, ok := served[b.Name]; ok && s.h.Relieved[b.Name] == 0 {
+			delivered, due = delivered+t.BytesOut, due+demandAt(t, readingOf(b, s.h)).BytesOut
+		}
+	}
+	return len(served) > 0 && delivered <= clearly*due
 }
 
 // waitFollowed reports whether topics that have left a broker in its episode still wait so many ms later, although no

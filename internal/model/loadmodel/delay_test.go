@@ -53,7 +53,7 @@ func TestABacklogIsNotOneBundlesDemand(t *testing.T) {
 		r := newNICRig(50)
 		if c.relieved {
 			r.waits(0, 2000, map[int]float64{0: 45, 1: 45})
-			r.Bundles[0].Owner = r.Bundles[2].Owner
+			r.Bundles[0].Owner, r.Bundles[0].MeasuredAt = r.Bundles[2].Owner, r.Now // no newer statistics come
 			r.run(35)
 		} else {
 			r.Bundles[0].Owner = r.Bundles[2].Owner

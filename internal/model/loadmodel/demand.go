@@ -21,25 +21,26 @@ const (
 )
 
 // takeDemand takes in the sample of a broker whose clients wait.
-func (s *step) takeDemand(p *prices, broker int, served map[string]Traffic) {
+func (s *step) takeDemand(broker int, x sample) {
 	b, c := &s.snap.Brokers[broker], &s.brokers[broker].CatchUp
-	if !s.isNews(broker, served) {
+	if !x.news {
 		return
 	}
+	seconds := float64(x.windows[len(x.windows)-1].Millis) / 1000 // that it adds to the sample before
 	held := delay.HoldsProducers(b)
 	mayFall := !held && c.Until <= s.snap.Now
-	sent, asked := s.received(broker, served)
+	sent, asked := x.sent, x.asked
 	brought := (b.Delay.Wait - float64(s.snap.Now-s.brokers[broker].Delay.ReceivedAt)) / 1000 // with its new bundles
 
 	if sent < clearly*asked || sent > asked { // a smaller shortfall is the noise of a sample
-		c.Unsent += (asked - sent) * lastWindow(b)
+		c.Unsent += (asked - sent) * seconds
 	}
 	c.Unsent = max(0, c.Unsent, boolean(held)*brought*asked)
 	if mayFall && clearly*sent < asked {
 		c.Unsent = 0 // producers have nothing left
 	}
 	mayRise := s.outgrown(broker)
-	s.changeSurges(p, broker, served, b.Delay.Since, func(bundle *balance.Bundle, t Traffic) loadstate.Surge {
+	s.changeSurges(broker, x.served, b.Delay.Since, func(bundle *balance.Bundle, t Traffic) loadstate.Surge {
 		before, usual := adjustedReading(bundle, s.h), readingOf(bundle, s.h)
 		demand := demandAt(t, usual)
 		switch rose := demand.BytesIn > before.Traffic.BytesIn; {
@@ -49,7 +50,7 @@ func (s *step) takeDemand(p *prices, broker int, served map[string]Traffic) {
 		case !mayFall && demand.BytesIn < usual.Traffic.BytesIn:
 			demand = usual.Traffic
 		}
-		backlog := s.h.Surges[bundle.Name].Backlog + (demand.BytesOut-t.BytesOut)*lastWindow(b)
+		backlog := s.h.Surges[bundle.Name].Backlog + (demand.BytesOut-t.BytesOut)*seconds
 		if held && !mayRise && asked > 0 { // producers that are behind take turns, so a sample shows only whose turn it was
 			t = demand.Times(sent / asked)
 		}
@@ -61,7 +62,7 @@ func (s *step) takeDemand(p *prices, broker int, served map[string]Traffic) {
 // correctDemands takes in the samples of brokers whose clients keep up, which show demand and nothing else. They are
 // needed where the demand is only a lower bound, and on the destinations of a relief, which is sized by their headroom.
 // One that may be holding back its producers can only show more demand.
-func (s *step) correctDemands(p *prices) {
+func (s *step) correctDemands() {
 	due := slices.IndexFunc(s.brokers, func(h loadstate.BrokerHistory) bool {
 		return h.Delay.Relief == loadstate.ReliefDue || h.Delay.Relief == loadstate.ReliefFailing
 	})
@@ -74,11 +75,10 @@ func (s *step) correctDemands(p *prices) {
 		if !bounded {
 			since = max(since, s.snap.Brokers[due].Delay.Since)
 		}
-		served := s.servedSince(i, since)
-		now, before := s.received(i, served)
+		x := s.sampleSince(i, since)
 		mayHold := b.Delay.Suspected() && (b.Delay.Wait >= delay.Noticeable || delay.LacksCPU(b.Delay))
-		if (clearly*now > before && due >= 0 || !mayHold && (bounded || now < clearly*before)) && s.isNews(i, served) {
-			s.changeSurges(p, i, served, since, func(bundle *balance.Bundle, t Traffic) loadstate.Surge {
+		if x.news && (clearly*x.sent > x.asked && due >= 0 || !mayHold && (bounded || x.sent < clearly*x.asked)) {
+			s.changeSurges(i, x.served, since, func(bundle *balance.Bundle, t Traffic) loadstate.Surge {
 				return loadstate.Surge{Traffic: demandAt(t, readingOf(bundle, s.h)).rates()}
 			})
 		}
@@ -118,18 +118,8 @@ func fanOut(r Reading) float64 {
 	return x
 }
 
-// isNews reports whether a broker's sample has yet to be taken in.
-func (s *step) isNews(broker int, served map[string]Traffic) bool {
-	for name := range served {
-		if x := s.h.Surges[name]; !x.Delayed || x.At != s.snap.Brokers[broker].SampleHeard {
-			return true
-		}
-	}
-	return false
-}
-
 // changeSurges replaces the entries of a broker's sampled bundles. since is the Unix ms from which they hold.
-func (s *step) changeSurges(p *prices, broker int, served map[string]Traffic, since int64,
+func (s *step) changeSurges(broker int, served map[string]Traffic, since int64,
 	entry func(*balance.Bundle, Traffic) loadstate.Surge) {
 	b, surges := &s.snap.Brokers[broker], maps.Collect(maps.All(s.h.Surges))
 	for _, i := range b.Bundles {
@@ -137,19 +127,8 @@ func (s *step) changeSurges(p *prices, broker int, served map[string]Traffic, si
 		if t, ok := served[bundle.Name]; ok {
 			x := entry(bundle, t)
 			x.Since, x.At, x.Delayed = since, b.SampleHeard, true
-			x.Cost = p.Cost(trafficFrom(x.Traffic))[CPU] + s.h.Bundles[bundle.Name].CPU
 			surges[bundle.Name] = x
 		}
 	}
 	s.h.Surges, s.h.Revision, s.booked, s.sampled[broker] = surges, s.past.Revision+1, nil, true
-}
-
-// received returns the inbound bytes/s of a broker's sampled bundles, and their demand.
-func (s *step) received(broker int, served map[string]Traffic) (sampled, demand float64) {
-	for _, i := range s.snap.Brokers[broker].Bundles {
-		if t, ok := served[s.snap.Bundles[i].Name]; ok {
-			sampled, demand = sampled+t.BytesIn, demand+adjustedReading(&s.snap.Bundles[i], s.h).Traffic.BytesIn
-		}
-	}
-	return sampled, demand
 }

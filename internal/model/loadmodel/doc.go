@@ -27,19 +27,36 @@
 // A Model is the expected view, which plans and displays use. [Model.Upper] is for predictions that must not be too
 // low: drains, the restart gate, what-if and the number of brokers. Both have the same prices.
 //
-// # Demand, served rate and backlog
+// # Demand
 //
-// A bundle's traffic in the model is its demand. That is what is measured, except during a catch-up: a time in which a
-// broker's clients are cut off, wait, or make up for either. What is served then is divided into demand and catch-up,
-// and what is not served adds to the bundle's backlog. Catch-up traffic counts only while it keeps clients waiting.
+// A bundle's traffic in the model is its demand: what its clients ask for. It is measured by its statistics, which
+// cover a minute, and by samples, which cover seconds. Both show only what was served. That is less than the demand
+// while clients wait or are cut off, and more while they catch up. Three invariants hold:
+//
+// 1. Load never outlives its cause. A bundle's demand is at most its newest statistics, unless its clients waited while
+// those were measured. Statistics of a catch-up are an upper bound, so they count only if they show less. Only a
+// symptom says that clients wait, so moving a bundle renews no belief. A bundle without topics has no traffic.
+//
+// Samples are held to less. Statistics that partly predate a surge average it with calmer times, so they bound its
+// sample only in proportion. A quiet sample can be a pause in bursty traffic, so it lowers the demand only where an
+// earlier sample has set it, or where a relief needs a destination's headroom.
+//
+// 2. A delay never changes the price of traffic. Reports that can cover one are set aside. The write quorum stands in
+// only for a price that has not been measured.
+//
+// 3. History does not decide the present, apart from learned limits. Two minutes after clients last waited, no bundle
+// has more than its statistics or a later sample show. It can have less for longer: clients can take ReconnectTime to
+// return after an outage, and their backlog then looks like growth. A sample or a new delay shows a surge meanwhile.
+//
+// Forecasts and the upper view can be higher, and are not shown as present load.
 //
 // # Stages
 //
 // Each stage of Reconcile needs the results of those before it.
 //
 //  1. Moves: which brokers' reports predate their bundles, and which have been handed a backlog (moves.go).
-//  2. Catch-up: whose traffic is not its clients' demand (catchup.go).
-//  3. Statistics: which are credible and cover no catch-up. Others leave the demand as it was (readings.go).
+//  2. Symptoms: whose clients wait or catch up (catchup.go).
+//  3. Statistics: which are credible, and show demand. Others leave it as it was (readings.go).
 //  4. Samples: they show a surge sooner than statistics do (surge.go), against the latest CPU readings (cpu.go).
 //  5. Fullness: whether most brokers have been outgrown, which explains their delays (full.go).
 //  6. Delays: the demand and the backlog of waiting clients (demand.go), then the episode, and then the limit.

@@ -22,7 +22,7 @@ func WithoutLimit(h *loadstate.History, broker string) *loadstate.History {
 			d.Limit, d.AtPresumed = loadstate.ObservedLimit{}, false
 		}
 		if id == broker {
-			d.Last, d.Degradations, d.DegradedUntil = loadstate.ObservedLimit{}, 0, 0
+			d.Last = loadstate.ObservedLimit{}
 		}
 		out.Brokers[id] = b
 	}

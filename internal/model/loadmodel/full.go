@@ -45,6 +45,11 @@ func (s *step) followFullness() {
 	if was != (s.h.FullAt != 0) {
 		s.h.Revision = s.past.Revision + 1
 	}
+	for i := range s.brokers { // no relief can verify the limits of a full cluster, so the end of its surge does
+		if was && s.h.FullAt == 0 && s.brokers[i].Delay.Episode.Tested {
+			s.keepLimit(i)
+		}
+	}
 }
 
 // severalWait reports whether a broker may be keeping more than one topic waiting. More brokers cannot help just one.
@@ -107,7 +112,7 @@ func (s *Scale) InDoubt() bool {
 		onTrial := l.Kind == loadstate.LimitCurrent && (l.Reported == 0 || l.Value < clearly*l.Reported)
 		catchUp := h.CatchUp.Until != 0 && now-h.CatchUp.Until < averagedOver && !outgrown(b, h.CatchUp, now)
 		lasting := delay.Growing(b) && now-b.Delay.Since > SettlingTime(s.snap.Settings) && severalWait(b)
-		if (onTrial || catchUp) && !lasting || s.restsOnNoRelief(i, l) {
+		if (onTrial || catchUp) && !lasting {
 			return true
 		}
 	}

@@ -4,15 +4,15 @@ import (
 	"cmp"
 	"maps"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
 // A relief is an experiment, and a limit must be earned by it. While a broker sheds load, what it serves is its limit,
-// of kind current. That ends with the episode, unless the relief has helped. It then lasts for minutes, and for days
-// only if the traffic had grown beyond anything that the broker had carried, or if the same limit recurs.
+// of kind current. That ends with the episode, unless the relief has helped or the surge of a full cluster is over. It
+// then lasts for minutes, and for days only if the traffic had grown beyond anything that the broker had carried,
+// or if the same limit recurs.
 
 const (
 	// clearly is the fraction of a usage below which another one differs by more than the error of a sample.
@@ -27,8 +27,8 @@ const (
 	measuredLife = 72 * time.Hour
 	// degradedLife doubles whenever the same limit is found again within recurrence of its expiry.
 	degradedLife    = 8 * time.Minute
-	recurrence      = 72 * time.Hour
 	maxDegradations = 10
+	recurrence      = 72 * time.Hour
 
 	fadeEvery, fade = time.Hour, 0.995 // of the highest usage: it halves in about six days
 
@@ -55,9 +55,6 @@ func (s *step) capacity(broker int) Vector {
 func (s *Scale) applyLimits() {
 	for i := range s.Capacity {
 		l := s.ObservedLimit(i)
-		if s.upper && s.restsOnNoRelief(i, l) {
-			continue
-		}
 		if l.Value > 0 && l.Resource != CPU && s.Weight[l.Resource] == 0 { // no broker reports a NIC
 			s.Weight[BandwidthIn], s.Weight[BandwidthOut] = s.weights.BandwidthIn, s.weights.BandwidthOut
 			for k := range s.Capacity {
@@ -68,15 +65,14 @@ func (s *Scale) applyLimits() {
 	}
 }
 
-// restsOnNoRelief reports whether a broker's limit is presumed from one that an earlier release has stored unverified.
-func (s *Scale) restsOnNoRelief(broker int, l loadstate.ObservedLimit) bool {
-	h, source := s.snap.History, cmp.Or(l.From, s.snap.Brokers[broker].ID)
-	return l.Kind == loadstate.LimitPresumed && !h.Limits[source].Verified &&
-		h.Brokers[source].Delay.Limit.Kind != loadstate.LimitCurrent
-}
-
 // ObservedLimit returns the limit that replaces one that a broker reports, or the zero value.
 func (s *Scale) ObservedLimit(broker int) loadstate.ObservedLimit { return s.delayOf(broker).Limit }
+
+// Carried returns the most kbit/s that a broker's link is known to have carried in either direction, or 0.
+func (s *Scale) Carried(broker int) float64 {
+	proven := s.delayOf(broker).Proven
+	return max(proven[BandwidthIn], proven[BandwidthOut])
+}
 
 // Restricted reports whether a broker has a passing limit far below the capacity that it and its peers report. Theirs
 // is then as doubtful, so it has no fair share: only its utilization says how much it should carry.
@@ -125,7 +121,7 @@ func (s *step) tryLimit(broker int, found finding) {
 	}
 }
 
-// keepLimit verifies the current limit of a broker whose relief has helped, and decides how long it lasts.
+// keepLimit verifies the current limit of a broker whose clients have recovered, and decides how long it lasts.
 func (s *step) keepLimit(broker int) {
 	h, id, now := &s.brokers[broker].Delay, s.snap.Brokers[broker].ID, s.snap.Now
 	l, last := h.Limit, cmp.Or(h.Last, s.h.Limits[id])
@@ -142,7 +138,6 @@ func (s *step) keepLimit(broker int) {
 		}
 		h.Degradations = min(h.Degradations+1, maxDegradations)
 		l.Kind, life = loadstate.LimitDegraded, degradedLife<<(h.Degradations-1)
-		h.DegradedUntil = now + life.Milliseconds()
 	case recurs, grew(l, h.Episode) && !s.speedIsStated(broker):
 		life = measuredLife
 	}
@@ -179,16 +174,7 @@ func (s *step) verifiedLimit(broker int) loadstate.ObservedLimit {
 	if l := s.brokers[broker].Delay.Last; l.Verified && l.Kind == loadstate.LimitDegraded && s.holds(l, broker) {
 		return l
 	}
-	if l := s.h.Limits[s.snap.Brokers[broker].ID]; l.Verified {
-		return l
-	}
-	return loadstate.ObservedLimit{}
-}
-
-// knownLimit returns the verified limit of a broker or of one like it, or the zero value.
-func (s *step) knownLimit(broker int) loadstate.ObservedLimit {
-	verified := slices.DeleteFunc(ranked(s.h.Limits), func(l loadstate.ObservedLimit) bool { return !l.Verified })
-	return cmp.Or(s.verifiedLimit(broker), s.presumption(broker, verified))
+	return s.h.Limits[s.snap.Brokers[broker].ID]
 }
 
 // holds reports whether a limit has neither expired nor been outdated by another reported capacity. broker can be -1.
@@ -210,31 +196,17 @@ func (s *step) changeLimits(change func(map[string]loadstate.ObservedLimit)) {
 }
 
 // renewLimits takes in what the brokers have proven. A measured limit rises to that, and a degraded or current one ends
-// when its broker carries clearly more. A limit that an earlier release has stored is unverified, and ends soon.
+// when its broker carries clearly more. One that release 1.2.0 has stored without verifying it is dropped.
 func (s *step) renewLimits(p *prices) {
-	now := s.snap.Now
-	shortened := func(l loadstate.ObservedLimit) loadstate.ObservedLimit {
-		if !l.Verified {
-			l.Until = min(l.Until, now+unverifiedLife.Milliseconds())
-		}
-		return l
-	}
 	for i := range s.brokers {
-		b, h := &s.snap.Brokers[i], &s.brokers[i].Delay
-		if h.Limit.Kind == loadstate.LimitMeasured || h.Limit.Kind == loadstate.LimitDegraded {
-			h.Last = shortened(h.Limit)
-		}
-		usage := s.prove(p, i)
+		h, usage := &s.brokers[i].Delay, s.prove(p, i)
 		for _, l := range []*loadstate.ObservedLimit{&h.Last, &h.Limit} {
-			fresh := b.LoadHeard-l.At > 2*UsageInterval(s.snap.Settings)
+			fresh := s.snap.Brokers[i].LoadHeard-l.At > 2*UsageInterval(s.snap.Settings)
 			passing := l.Kind == loadstate.LimitDegraded || l.Kind == loadstate.LimitCurrent
 			if passing && fresh && clearly*usage[l.Resource] > l.Value {
-				l.Until = min(l.Until, now)
+				l.Until = min(l.Until, s.snap.Now)
 			}
 		}
-	}
-	if len(s.h.Limits) == 0 {
-		return
 	}
 	s.changeLimits(func(all map[string]loadstate.ObservedLimit) {
 		for id, l := range all {
@@ -242,7 +214,7 @@ func (s *step) renewLimits(p *prices) {
 			if i >= 0 {
 				l.Value = max(l.Value, s.brokers[i].Delay.Proven[l.Resource])
 			}
-			if all[id] = shortened(l); !s.holds(l, i) {
+			if all[id] = l; !l.Verified || !s.holds(l, i) {
 				delete(all, id)
 			}
 		}

@@ -34,8 +34,7 @@ func (s *step) followMoves(p *prices) {
 		if s.isLost(was.Owner) && event.IsOrdinary(was.Name) && !(was.Known && t.Plus(s.earlierDemand(was.Owner)).Idle()) {
 			s.noteOrphan(snap.BrokerIndex(owner), t)
 		}
-		s.noteRelief(was.Name, snap.BrokerIndex(was.Owner), snap.BrokerIndex(owner))
-		s.passOnCatchUp(was.Name, t, snap.BrokerIndex(was.Owner), snap.BrokerIndex(owner))
+		s.noteRelief(was.Name, t, snap.BrokerIndex(was.Owner), snap.BrokerIndex(owner))
 		if from := snap.BrokerIndex(was.Owner); from >= 0 {
 			moved[from] = moved[from].Plus(t)
 			certain := t

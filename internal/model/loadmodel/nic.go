@@ -97,10 +97,11 @@ func (s *step) sumNICs(p *prices) {
 		outliers := nicSums(b.NICOutliers).plus(report)
 		b.NICOutliers = loadstate.NICSums{}
 		switch {
+		case s.first && s.distorted(i): // nothing has been measured yet, so the write quorum stands in
+			sums = nicSumsOf(Vector{}, s.accounts()[i].measured, interval)
+		case s.snap.Now-b.CatchUp.WaitedAt < 2*interval: // a delay never changes the price
 		case sums.outweighedBy(x.nic) && x.traffic.Bytes() < mismatchFactor*s.accounts()[i].measured.Bytes():
 			sums = x.nic
-		case s.distorted(i) && !s.outlastsOffset(sums.Millis) && b.Since > b.CatchUp.Until-ReconnectTime-ReportDelay:
-			sums = nicSumsOf(Vector{}, s.accounts()[i].measured, interval) // they began in it, so the write quorum stands in
 		case s.distorted(i):
 		case s.first, s.halfLife <= 0, !x.guessedNIC && !sums.credible():
 			sums = x.nic

@@ -88,12 +88,6 @@ func (s *step) presumeLimits(p *prices) {
 	for i := range s.brokers {
 		h := &s.brokers[i].Delay
 		l := s.presumption(i, all)
-		if s.holds(h.Last, i) && !h.Last.Verified {
-			l = h.Last
-		}
-		if l.From == s.snap.Brokers[i].ID { // an earlier release has stored it
-			l.From = ""
-		}
 		applies := l.Value > 0 && h.Proven[l.Resource] < refuted*l.Value
 		if h.AtPresumed = false; applies && h.Limit.Kind == "" && s.latest[i].ok {
 			s.presume(p, i, l)

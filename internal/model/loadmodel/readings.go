@@ -17,8 +17,6 @@ type Reading struct {
 	Topics, Clients int64
 	Quality         loadstate.Quality
 	At              int64 // Unix ms when the statistics behind it were measured; 0 if there are none
-
-	sent float64 // as in loadstate.Reading
 }
 
 // Readings looks up the accepted load of the bundles of a snapshot.
@@ -87,8 +85,7 @@ func adjustedReading(b *balance.Bundle, h *loadstate.History) Reading {
 // readingOf returns a bundle's accepted traffic. An entry of the history lapses when the bundle gets other statistics.
 func readingOf(b *balance.Bundle, h *loadstate.History) Reading {
 	if x, ok := h.Readings[b.Name]; ok && x.Replaces == statisticsID(b) {
-		return Reading{Traffic: trafficFrom(x.Traffic), Topics: x.Topics, Clients: x.Clients, Quality: x.Quality, At: x.At,
-			sent: x.Sent}
+		return Reading{Traffic: trafficFrom(x.Traffic), Topics: x.Topics, Clients: x.Clients, Quality: x.Quality, At: x.At}
 	}
 	return plainReading(b, h.At)
 }
@@ -143,7 +140,7 @@ func (s *step) acceptBundles() {
 			unmeasured = append(unmeasured, i)
 		}
 		s.h.Readings[b.Name] = loadstate.Reading{Traffic: r.Traffic.rates(), Topics: r.Topics, Clients: r.Clients,
-			Quality: r.Quality, At: r.At, Replaces: statisticsID(b), Sent: r.sent}
+			Quality: r.Quality, At: r.At, Replaces: statisticsID(b)}
 	}
 	s.estimate(unmeasured)
 }
@@ -167,15 +164,15 @@ func (s *step) accept(bundle int) (r Reading, plain bool) {
 	switch {
 	case owner < 0 && last.At == 0, repeated && !replaced:
 		return r, true
-	case !b.Known || owner >= 0 && blank(b) && s.omitted(b, owner, last):
+	case (!b.Known || blank(b)) && s.omitted(b, owner, last):
 		return instead(loadstate.CarriedOver), false
+	case !b.Known:
+		return now, false
 	case now.At == 0:
 		return instead(loadstate.Rejected), false
-	case owner >= 0 && s.keepsDemand(owner, last, now):
-		covered := min(Interval(s.snap.Settings), now.At-max(cmp.Or(was.MeasuredAt, s.before.Now), b.OwnerSince))
-		last.sent += now.Traffic.BytesIn * float64(max(covered, 0)) / 1000
-		if (s.showsGrowth(b, owner) || s.exceedsDue(b.Name, last)) && now.Traffic.BytesIn > last.Traffic.BytesIn {
-			last.Traffic, last.At, last.sent = demandAt(now.Traffic, last), now.At, 0
+	case owner >= 0 && last.At != 0 && s.setsAside(b, was, owner, last, now):
+		if s.showsGrowth(b, owner) && now.Traffic.BytesIn > last.Traffic.BytesIn {
+			last.Traffic, last.At = demandAt(now.Traffic, last), now.At
 		}
 		return instead(loadstate.CarriedOver), false
 	case now.Quality == loadstate.CarriedOver && replaced && (repeated || entry.Quality == loadstate.Rejected):
@@ -195,32 +192,44 @@ func (s *step) accept(bundle int) (r Reading, plain bool) {
 	return r, true
 }
 
-// keepsDemand reports whether a bundle's last reading stands, because newer statistics can cover a catch-up. More
-// clients on an outgrown broker are new demand, as when subscriptions are added.
-func (s *step) keepsDemand(owner int, last, now Reading) bool {
-	joined := clearly*float64(now.Clients) > float64(last.Clients) && s.outgrown(owner)
-	interrupted := s.coversCatchUp(owner, now.At) ||
-		now.Traffic.Bytes() < clearly*last.Traffic.Bytes() && s.mayBeStuck(owner, now.At)
-	return last.At != 0 && interrupted && s.snap.Now-last.At < longestHold && !joined
+// setsAside reports whether a bundle's statistics say nothing about its demand. That is so if its clients waited while
+// they were measured. Those that only cover a catch-up are an upper bound, so they count if they show less.
+func (s *step) setsAside(b, was *balance.Bundle, owner int, last, now Reading) bool {
+	c, began := s.brokers[owner].CatchUp, now.At-Interval(s.snap.Settings)
+	joined := clearly*float64(now.Clients) > float64(last.Clients) && s.outgrown(owner) // such as new subscriptions
+	switch {
+	case joined, s.snap.Now-last.At >= longestHold:
+		return false
+	case began+ReportDelay/2 < c.WaitedAt: // a wait in their first seconds is made up for within them
+		return true
+	case began-ReportDelay/2 < c.Until:
+		reconnecting := now.At-b.OwnerSince < ReportDelay/2
+		if reconnecting || now.Traffic.Bytes() > adjustedReading(was, s.past).Traffic.Bytes() {
+			return true
+		}
+	}
+	return s.mayBeStuck(b.Name, owner, last, now)
 }
 
 // showsGrowth reports whether more inbound traffic in a bundle's statistics is demand, and no sample shows it better:
-// its owner is outgrown or not probed, or the outage was not over yet. Those of a bundle that has just arrived cover
-// only its first seconds.
+// its owner is outgrown or not probed. Those of a bundle that has just arrived cover only its first seconds.
 func (s *step) showsGrowth(b *balance.Bundle, owner int) bool {
 	_, sampled := s.past.Surges[b.Name]
-	unprobed, inOutage := s.snap.Brokers[owner].Delay == balance.Delay{}, b.MeasuredAt != 0 && b.MeasuredAt <= s.outageAt
-	return (s.outgrown(owner) || unprobed || inOutage) && !sampled &&
+	return (s.outgrown(owner) || s.snap.Brokers[owner].Delay == balance.Delay{}) && !sampled &&
 		s.snap.Now-b.OwnerSince >= SettlingTime(s.snap.Settings)
 }
 
-// omitted reports whether a blank bundle has only dropped out of its broker's statistics, as it can after a move. Its
-// earlier traffic then still counts, unless the broker's totals show that it is gone.
+// omitted reports whether a bundle without statistics, or with blank ones, can still have the traffic of its last
+// reading. Nothing has measured it since, or its owner's totals include it. Otherwise its topics are gone.
 func (s *step) omitted(b *balance.Bundle, owner int, last Reading) bool {
-	sum, longest := s.tallies[owner].sum, 2*SettlingTime(s.snap.Settings)
-	gap, had := s.latest[owner].traffic.Bytes()-sum, last.Traffic.Bytes()
+	if owner < 0 || !s.latest[owner].ok || !b.Known && (last.At == 0 || last.Traffic.Bytes() == 0) {
+		return true
+	}
+	unmeasured := s.snap.Now-max(b.OwnerSince, s.brokers[owner].CatchUp.WaitedAt) < 2*Interval(s.snap.Settings)
+	sum, had := s.tallies[owner].sum, last.Traffic.Bytes()
+	gap := s.latest[owner].traffic.Bytes() - sum
 	return gap > sum/10+systemAllowance.Bytes() ||
-		had > 0 && s.snap.Now-last.At <= longest && (gap > had/2 || s.snap.Now-b.OwnerSince < longest)
+		(unmeasured || gap > had/2) && had > 0 && s.snap.Now-last.At <= 2*SettlingTime(s.snap.Settings)
 }
 
 // estimate gives each of the bundles an equal part of the traffic and topics that its broker reports beyond the

@@ -27,20 +27,20 @@ func (f finding) exceeds(l loadstate.ObservedLimit) bool {
 
 // limitAt returns the limit that a delayed broker shows by serving some bundles' traffic, and the others' statistics.
 // It is one of the resource that causes the delay, unless that has no weight.
-func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause loadstate.Cause) finding {
+func (s *step) limitAt(p *prices, broker int, x sample, cause loadstate.Cause) finding {
 	w, h := weightsOf(s.snap, s.h.Weights), &s.brokers[broker]
 	usage, total, unsampled, unwritten := s.modelled(p, broker), Traffic{}, 0.0, 0.0
 	byQuorum := 0.0 // the outbound kbit/s of the total, if the write quorum prices it
-	if len(served) > 0 {
+	if len(x.served) > 0 {
 		for _, i := range s.snap.Brokers[broker].Bundles {
-			t, sampled := served[s.snap.Bundles[i].Name]
+			t, sampled := x.served[s.snap.Bundles[i].Name]
 			if !sampled {
 				t = adjustedReading(&s.snap.Bundles[i], s.h).Traffic
 				unsampled += t.Bytes() + s.h.Surges[s.snap.Bundles[i].Name].Backlog*1000/reliefTime // it may be catching up
 			}
 			total = total.Plus(costed(s.h, s.snap.Bundles[i].Name, t))
 		}
-		total = total.Plus(s.servedForOthers(broker))
+		total = total.Plus(x.left)
 		usage = fixedUsage(p, s.averaged(broker), &s.latest[broker], h)
 		for r, cost := range p.Cost(total) {
 			usage[r] += cost
@@ -62,10 +62,15 @@ func (s *step) limitAt(p *prices, broker int, served map[string]Traffic, cause l
 		r = BandwidthIn
 	}
 	// A sample still tends to overstate what a broker can serve, because its sockets hold messages too.
-	if known := s.knownLimit(broker); known.Resource == r && refuted*known.Value > usage[r] {
+	known := cmp.Or(s.verifiedLimit(broker), s.presumption(broker, ranked(s.h.Limits)))
+	if known.Resource == r && refuted*known.Value > usage[r] {
 		usage[r] = min(usage[r], known.Value)
 	}
-	f := finding{sampled: len(served) > 0, ObservedLimit: loadstate.ObservedLimit{Kind: loadstate.LimitCurrent,
+	// A low sample shows no new fault if the demand is enough to fill the broker's verified limit.
+	if demand := s.modelled(p, broker)[r]; known.Resource == r && known.From == "" && demand >= clearly*known.Value {
+		usage[r] = max(usage[r], min(demand, known.Value))
+	}
+	f := finding{sampled: len(x.served) > 0, ObservedLimit: loadstate.ObservedLimit{Kind: loadstate.LimitCurrent,
 		Resource: r, Value: math.Max(1, math.Round(usage[r])), Reported: reported[r], At: now,
 		Until: now + unverifiedLife.Milliseconds()}}
 	full := func(r int, used float64) bool { return reported[r] > 0 && used >= clearly*reported[r] }

@@ -31,7 +31,6 @@ func (s *step) followSamples(p *prices) {
 	}
 	s.h.Surges, s.booked = maps.Collect(maps.All(s.past.Surges)), nil
 	maps.DeleteFunc(s.h.Surges, s.outdated)
-	s.lowerSurges(p)
 	for _, i := range heard {
 		s.applySample(p, i)
 	}
@@ -43,56 +42,43 @@ func (s *step) followSamples(p *prices) {
 	}
 }
 
-// outdated reports whether a bundle's statistics have caught up with a sample, or should have.
+// outdated reports whether a bundle's statistics have caught up with a sample, refute it, or should have done either.
+// Those that also cover the time before the sample show at least their part of its traffic, if that has lasted.
 func (s *step) outdated(name string, x loadstate.Surge) bool {
 	i, set := s.snap.BundleIndex(name), s.snap.Settings
 	if i < 0 || s.snap.Now-x.At > 2*UsageInterval(set)+SettlingTime(set) {
 		return true
 	}
-	r := readingOf(&s.snap.Bundles[i], s.h)
-	return r.At-Interval(set)-ReportDelay/2 >= x.Since ||
-		!x.Delayed && r.At > x.At && r.Traffic.Bytes() >= trafficFrom(x.Traffic).Bytes()
-}
-
-// lowerSurges takes in statistics that show a surge to be over, although they can include its catch-up. The demand is
-// then no higher than they say, and no lower than usual.
-func (s *step) lowerSurges(p *prices) {
-	for name, x := range s.h.Surges {
-		b := &s.snap.Bundles[s.snap.BundleIndex(name)]
-		now, usual, owner := plainReading(b, s.snap.Now), readingOf(b, s.h), s.snap.BrokerIndex(b.Owner)
-		if !x.Delayed || now.At <= x.At || now.At-Interval(s.snap.Settings) < x.Since || now.Quality != loadstate.Measured ||
-			owner < 0 || s.snap.Brokers[owner].Delay.Confirmed() {
-			continue
-		}
-		demand := trafficFrom(x.Traffic)
-		if sent := max(now.Traffic.BytesIn, usual.Traffic.BytesIn); sent < demand.BytesIn {
-			demand = demand.Times(sent / demand.BytesIn)
-			x.Traffic, x.Cost = demand.rates(), p.Cost(demand)[CPU]+s.h.Bundles[name].CPU
-			s.h.Surges[name], s.h.Revision = x, s.past.Revision+1
-		}
-	}
+	r, sampled := readingOf(&s.snap.Bundles[i], s.h), trafficFrom(x.Traffic).Bytes()
+	covered := float64(r.At-ReportDelay/2-x.Since) / float64(Interval(set))
+	return covered >= 1 ||
+		r.At > x.At && (r.Traffic.Bytes() < covered*sampled || !x.Delayed && r.Traffic.Bytes() >= sampled)
 }
 
 // applySample adjusts a broker's bundles if its sample shows an overload, or corrects an earlier sample. One that
 // covers a catch-up is left to takeDemand.
 func (s *step) applySample(p *prices, broker int) {
 	b, h := &s.snap.Brokers[broker], &s.brokers[broker]
-	x := s.summarize(b.ID, b.Sample)
-	if x.span < SurgeTime(s.snap.Settings) || s.snap.Now-b.SampleHeard > ReportDelay ||
-		h.State == loadstate.Contradictory ||
+	x := s.sampleSince(broker, 0)
+	if len(x.windows) < 2 || x.span < SurgeTime(s.snap.Settings) || h.State == loadstate.Contradictory ||
 		s.sampleCoversCatchUp(broker, b.SampleHeard-x.span) {
 		return
 	}
+	maps.DeleteFunc(x.served, func(name string, _ Traffic) bool { // it came during the sample, or has no statistics
+		bundle := &s.snap.Bundles[s.snap.BundleIndex(name)]
+		return bundle.OwnerSince > s.snap.Now-x.span || readingOf(bundle, s.h).At == 0
+	})
+	least := x.scaleToMedian()
 	kept, corrects := maps.Clone(s.h.Surges), false
 	var reported, accepted, sampled Traffic
 	for _, i := range b.Bundles {
 		bundle := &s.snap.Bundles[i]
-		if t, ok := x.rates[bundle.Name]; ok {
+		if t, ok := x.served[bundle.Name]; ok {
 			reported, sampled = reported.Plus(readingOf(bundle, s.h).Traffic), sampled.Plus(t)
 			accepted = accepted.Plus(adjustedReading(bundle, s.h).Traffic)
 			_, adjusted := kept[bundle.Name]
 			corrects, s.h.Surges[bundle.Name] = corrects || adjusted, loadstate.Surge{Traffic: t.rates(),
-				Since: b.SampleHeard - x.span, At: b.SampleHeard, Cost: p.Cost(t)[CPU] + s.h.Bundles[bundle.Name].CPU}
+				Since: b.SampleHeard - x.span, At: b.SampleHeard}
 		}
 	}
 	if s.booked = nil; h.CPU.At < b.SampleHeard-x.span { // the readings have failed, and the last predates the sample
@@ -113,59 +99,11 @@ func (s *step) applySample(p *prices, broker int) {
 	for r, weight := range (Vector{w.CPU, w.BandwidthIn, w.BandwidthOut}) {
 		u = max(u, weight*ratio(usage[r], s.capacity(broker)[r]))
 	}
-	if s.sampled[broker] = corrects || x.least*u > overloadThreshold(s.snap); s.sampled[broker] {
+	if s.sampled[broker] = corrects || least*u > overloadThreshold(s.snap); s.sampled[broker] {
 		h.Capped, h.CPU, s.cpu[broker].anchored = math.Abs(u-1) <= 1-saturation, cpu, anchored
 	} else {
 		s.h.Surges, s.booked = kept, nil
 	}
-}
-
-// summary is the median window of a sample.
-type summary struct {
-	rates map[string]Traffic // by bundle: its mean, scaled so that all add up to that window
-	least float64            // the traffic of the quietest window less its margin, as a fraction of the median
-	span  int64              // ms
-}
-
-// summarize leaves out the bundles that moved during the sample, or have no statistics.
-func (s *step) summarize(broker string, sample *loadstate.TrafficSample) (x summary) {
-	if len(sample.Windows) < 2 {
-		return x
-	}
-	for _, w := range sample.Windows {
-		x.span += w.Millis
-	}
-	x.rates = map[string]Traffic{}
-	for name := range sample.Windows[0].Bundles {
-		i, everywhere := s.snap.BundleIndex(name), true
-		for _, w := range sample.Windows {
-			r, ok := w.Bundles[name]
-			everywhere = everywhere && ok && validRates(r)
-		}
-		if everywhere && i >= 0 && s.snap.Bundles[i].Owner == broker && s.snap.Bundles[i].OwnerSince <= s.snap.Now-x.span &&
-			readingOf(&s.snap.Bundles[i], s.h).At != 0 {
-			x.rates[name] = Traffic{}
-		}
-	}
-	var mean float64
-	var totals []float64
-	least := math.Inf(1)
-	for _, w := range sample.Windows {
-		var bytes float64 // whole numbers, so that the order of the map does not matter
-		weight := ratio(float64(w.Millis), float64(x.span))
-		for name, sum := range x.rates {
-			t := trafficFrom(w.Bundles[name])
-			x.rates[name], bytes = sum.Plus(t.Times(weight)), bytes+math.Round(t.Bytes())
-		}
-		mean, totals = mean+weight*bytes, append(totals, bytes)
-		least = min(least, bytes-max(0, w.Margin))
-	}
-	middle := median(totals, 0)
-	for name, t := range x.rates {
-		x.rates[name] = t.Times(ratio(middle, mean))
-	}
-	x.least = ratio(least, middle)
-	return x
 }
 
 // Surging reports whether samples adjust the traffic of any bundle. Its history may be nil.

@@ -44,8 +44,8 @@ func (m *Model) Unexplained(broker int) float64 {
 }
 
 // Upper returns the view for predictions that must not be too low: all unexplained CPU moves with the bundles, in
-// proportion to their load and clients, and only readings show a bundle to be cheap. It has their demand alone, and
-// no limit that an earlier release has stored unverified. Before any move, utilizations are otherwise as in m.
+// proportion to their load and clients, and only readings show a bundle to be cheap. It has their demand alone.
+// Before any move, utilizations are otherwise as in m.
 func (m *Model) Upper() *Model {
 	out := m.Clone()
 	if m.extra != nil {
@@ -54,8 +54,6 @@ func (m *Model) Upper() *Model {
 	scale := *m.Scale
 	scale.Fixed, scale.Background = slices.Clone(m.Fixed), slices.Clone(m.Background)
 	scale.cpu, scale.upper = slices.Clone(m.cpu), true
-	scale.Capacity = make([]Vector, len(m.Capacity))
-	scale.readCapacities()
 	out.Scale, out.extra, out.pools = &scale, make([]float64, len(m.snap.Bundles)), nil
 	weights := make([]float64, len(m.accounts))
 	for i := range out.accounts {

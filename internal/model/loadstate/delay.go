@@ -45,7 +45,7 @@ type TopicWait struct {
 	Write  float64 `json:"write,omitempty"`
 	Paused bool    `json:"paused,omitempty"`
 	// Delivery is the further wait of the subscription that is least behind, among those that Pulsar does not hold on
-	// purpose. Doubtful means that it may have another reason, such as consumers without permits or slow writes.
+	// purpose. Doubtful means that it may have another cause, as when consumers lack permits or get nothing at all.
 	Delivery float64 `json:"delivery,omitempty"`
 	Doubtful bool    `json:"doubtful,omitempty"`
 	// Since is the Unix ms from which those two have added up to a noticeable wait; 0 if they do not.
@@ -107,8 +107,8 @@ type LimitKind string
 const (
 	// LimitMeasured is about the most that the broker has ever carried, so its reported limit is overstated.
 	LimitMeasured LimitKind = "measured"
-	// LimitPresumed follows from the limit of a broker that reports the same capacity, or from one that was stored without
-	// being verified. It only keeps moves from overfilling the broker.
+	// LimitPresumed follows from the limit of a broker that reports the same capacity. It only keeps moves from
+	// overfilling the broker.
 	LimitPresumed LimitKind = "presumed"
 	// LimitDegraded is less than the broker has carried before, so it has a fault that may pass.
 	LimitDegraded LimitKind = "degraded"
@@ -125,7 +125,8 @@ type ObservedLimit struct {
 	Reported float64 `json:"reported"` // the limit that the broker reported at the time; 0 = none
 	At       int64   `json:"at"`       // Unix ms
 	Until    int64   `json:"until"`    // Unix ms when it expires
-	// Verified means that a relief ended the wait, both on the broker and for the topics that left it.
+	// Verified means that less traffic ended the wait: after a relief, both on the broker and for the topics that left
+	// it, or at the end of a surge that filled the cluster.
 	Verified bool `json:"verified,omitempty"`
 	// From is the id of the broker whose limit a presumed one follows from; "" = the broker's own.
 	From string `json:"from,omitempty"`
@@ -147,9 +148,9 @@ type DelayHistory struct {
 	// FadedAt is when it last did.
 	Proven  [3]float64 `json:"proven,omitzero"`
 	FadedAt int64      `json:"fadedAt,omitempty"`
-	// Degradations is how many limits of kind LimitDegraded it has had in a row, and DegradedUntil when the last expires.
+	// Degradations is how many limits of kind LimitDegraded it has had in a row.
 	Degradations  int   `json:"degradations,omitempty"`
-	DegradedUntil int64 `json:"degradedUntil,omitempty"`
+	DegradedUntil int64 `json:"degradedUntil,omitempty"` // no longer set
 	// ShedAt is when a bundle last left it while its clients waited, and ReceivedAt when such a bundle, or one of a
 	// lost broker, last arrived.
 	ShedAt     int64 `json:"shedAt,omitempty"`

@@ -10,9 +10,9 @@ type History struct {
 
 	// Bundles has the bundles that cost more or less CPU than their traffic explains, by name.
 	Bundles map[string]BundleHistory `json:"bundles,omitempty"`
-	// Surges has the bundles whose statistics a TrafficSample adjusts, by name.
+	// Surges has the bundles whose statistics a TrafficSample adjusts, by name. Only a new sample renews an entry.
 	Surges map[string]Surge `json:"surges,omitempty"`
-	// Limits has the observed limits of kind LimitMeasured, by broker id. They outlast a broker's restart.
+	// Limits has the observed limits of kind LimitMeasured, by broker id. All are verified, and they outlast a restart.
 	Limits map[string]ObservedLimit `json:"limits,omitempty"`
 	// Relieved has the bundles that left a delayed broker, and when, until it is known whether that helped their clients.
 	Relieved map[string]int64 `json:"relieved,omitempty"`
@@ -121,14 +121,19 @@ type BrokerHistory struct {
 // CatchUp describes the last time in which a broker's traffic was not what its clients ask for, because they were cut
 // off, had to wait, or were making up for that. The zero value means that there has been none.
 type CatchUp struct {
-	// Until is its end. That is the present while clients wait, and lies ahead while they may still be reconnecting.
+	// WaitedAt is when they were last seen to wait or to be cut off. Traffic can be below the demand until then. Only a
+	// symptom advances it, and never a move.
+	WaitedAt int64 `json:"waitedAt,omitempty"`
+	// Until is its end, and is not before WaitedAt. Traffic can be above the demand until then. It lies ahead while
+	// clients may still be reconnecting.
 	Until int64 `json:"until"`
 	// Unsent estimates the bytes that producers have been kept from sending. It is 0 from Until on. While it is positive,
 	// more inbound traffic is no sign of more demand.
 	Unsent float64 `json:"unsent,omitempty"`
 }
 
-// NICSums are a broker's NIC usage and traffic, summed over the same reports and divided by their duration.
+// NICSums are a broker's NIC usage and traffic, summed over the same reports and divided by their duration. They stand
+// still while its reports can cover a wait, and only other reports replace them.
 type NICSums struct {
 	Millis  int64      `json:"millis"`  // the duration; 0 = there are no reports
 	Usage   [2]float64 `json:"usage"`   // kbit/s in and out
@@ -201,7 +206,7 @@ const (
 	Sampled                    // its statistics are adjusted by a TrafficSample
 )
 
-// Reading is the traffic that the load model accepts for a bundle.
+// Reading is the traffic that the load model accepts for a bundle. Only a measurement advances At, and never a move.
 type Reading struct {
 	Traffic [3]float64 // as in BrokerHistory
 	Topics  int64
@@ -210,7 +215,7 @@ type Reading struct {
 	At      int64 // when the statistics behind it were measured; 0 if there are none
 
 	Replaces int64 // MeasuredAt of the statistics that it stands in for; -1 if the bundle has none
-	// Sent is the bytes that its producers have sent since At, by the statistics that were set aside as a catch-up.
+	// Sent is no longer set.
 	Sent float64 `json:",omitzero"`
 	// Deprecated: Jump is always 0.
 	Jump float64

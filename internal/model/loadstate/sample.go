@@ -48,7 +48,7 @@ type Surge struct {
 	//
 	// Deprecated: A surge is removed once the statistics have caught up.
 	Covered bool `json:"covered,omitempty"`
-	// Cost is the CPU that Traffic takes, in percent of one core.
+	// Cost is no longer set.
 	Cost float64 `json:"cost"`
 	// CPU is no longer set.
 	//

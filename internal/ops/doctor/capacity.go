@@ -53,9 +53,12 @@ func (c *checker) capacities() {
 		}
 	}
 	for speed, ids := range doubted {
+		advice := "set the real speed with " + nicSpeedKey + " on the brokers, or in ballastCapacityOverridesFile"
+		if carried := c.Carried[ids[0]]; carried >= 1e6 {
+			advice += ". The link of " + ids[0] + " has carried at least " + new(loadreport.ObservedLimit).Amount(carried)
+		}
 		c.add(Load, Info, ids[0], NICUnverified.Because(plan.S("brokers", units.Count(len(ids), "broker")),
-			plan.S("broker", ids[0]), plan.S("speed", speed)),
-			"set the real speed with "+nicSpeedKey+" on the brokers, or in ballastCapacityOverridesFile")
+			plan.S("broker", ids[0]), plan.S("speed", speed)), advice)
 	}
 }
 

@@ -27,9 +27,11 @@ func TestDelayAndCapacityFindings(t *testing.T) {
 		worst Severity
 		says  string
 	}{
-		"credible":  {25e6, Facts{}, []string{"OK"}, OK, ""},
-		"virtual":   {10e6, Facts{}, []string{NICUnverified.ID, "OK"}, Info, "exactly 10 Gbit/s"},
-		"unknown":   {-1, Facts{}, []string{NICUnverified.ID, "OK"}, Info, "is unknown"},
+		"credible": {25e6, Facts{}, []string{"OK"}, OK, ""},
+		"virtual":  {10e6, Facts{}, []string{NICUnverified.ID, "OK"}, Info, "exactly 10 Gbit/s"},
+		"unknown":  {-1, Facts{}, []string{NICUnverified.ID, "OK"}, Info, "is unknown"},
+		"carried": {10e6, Facts{Carried: map[string]float64{"b:1": 480e6}}, []string{NICUnverified.ID, "OK"}, Info,
+			"has carried at least 480 Mbit/s"},
 		"zone only": {10e6, Facts{Capacities: map[string]load.Capacity{"*": {}}}, []string{NICUnverified.ID, "OK"}, Info, ""},
 		"file":      {10e6, Facts{Capacities: map[string]load.Capacity{"*": {BandwidthOut: 10e6}}}, []string{"OK"}, OK, ""},
 		"setting": {10e6, Facts{Configs: map[string]map[string]string{"b:1": {nicSpeedKey: "Optional[10.0]"}}},

@@ -124,6 +124,7 @@ type Facts struct {
 	Delays       []status.Delayed
 	Applications []plan.LeftOut                       // whose topics wait for their own reasons
 	Limits       map[string]*loadreport.ObservedLimit // by broker id; nil if it has none
+	Carried      map[string]float64                   // by broker id: the most bit/s that its link has carried
 	Capacities   map[string]load.Capacity             // of the capacity overrides file
 }
 

@@ -51,8 +51,9 @@ func (e *examination) load(ctx context.Context) error {
 	load.Led = e.facts.Acting > 0
 	e.facts.Overloads, e.facts.Applications = load.Overloads(), load.ApplicationDelays()
 	e.facts.Delays, e.facts.Limits = load.Delays(), map[string]*loadreport.ObservedLimit{}
+	e.facts.Carried = map[string]float64{}
 	for _, b := range load.Brokers {
-		e.facts.Limits[b.Name] = b.ObservedLimit
+		e.facts.Limits[b.Name], e.facts.Carried[b.Name] = b.ObservedLimit, b.Carried
 	}
 	e.facts.Avoided = load.Avoided()
 	e.facts.Stuck, e.facts.SweepGaps = load.Stuck(), stuck.Gaps(cy.Snapshot)

@@ -95,6 +95,11 @@ func TestAFullClusterIsNamedThroughout(t *testing.T) {
 		if short := loadmodel.Of(snap).Shortage(-1); short.Missing > 0 {
 			t.Errorf("at %ds, the shortage is still %+v", second, short)
 		}
+		for i, id := range snap.BrokerIDs() {
+			if l := delay.HistoryOf(snap, i).Limit; math.Abs(l.Value/12_500-1) > 0.2 {
+				t.Errorf("at %ds, the limit of %s is %+v", second, id, l)
+			}
+		}
 	})
 }
 

@@ -53,10 +53,9 @@ func (l ObservedLimit) Explained() *ObservedLimit {
 	switch {
 	case l.From != "":
 		l.Origin = fmt.Sprintf("It reports the same capacity as %s, whose clients waited at %s.", l.From, clock(l.At))
-	case l.Kind == loadstate.LimitPresumed:
-		l.Origin = fmt.Sprintf("An earlier release stored the limit at %s, without verifying it.", clock(l.At))
 	case l.Verified:
-		l.Origin = fmt.Sprintf("Its clients waited at %s, and recovered when bundles left.", clock(l.At))
+		l.Origin = fmt.Sprintf("It carried that much when its clients waited at %s, and they recovered with less.",
+			clock(l.At))
 	default:
 		l.Origin = fmt.Sprintf("Its clients waited at %s, and the relief is not verified yet.", clock(l.At))
 	}

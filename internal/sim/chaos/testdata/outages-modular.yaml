@@ -15,4 +15,3 @@ events:
   - {at: 2m40s, kind: drain, for: 2m, broker: 2}
   - {at: 3m30s, kind: pause, for: 1m}
   - {at: 3m46s, kind: kill-leader, for: 30s}
-breaks: [Truthful/load]
