@@ -134,7 +134,7 @@ func TestRecommendationNeedsTrustworthyData(t *testing.T) {
 	cy := &engine.Cycle{Snapshot: snapshotOf(busy, busy, busy)}
 	var s Sizer
 	goal := sizing.Goal{Target: 0.7}
-	if r := s.Next(LoadOf(cy), goal); r == nil || r.Brokers != 4 || !strings.Contains(r.Reason, "70%") {
+	if r := lasting(&s, cy, goal); r == nil || r.Brokers != 4 || !strings.Contains(r.Reason, "70%") {
 		t.Errorf("got %+v, want 4 brokers for a target of 70%%", r)
 	}
 	cy.Blind = []plan.Reason{{Code: "BLIND_BROKER", Text: "totals differ"}}
