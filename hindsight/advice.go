@@ -21,7 +21,8 @@ var (
 		Template: "{broker} is at {utilization}% utilization, far more than its bundles explain, so it gets less traffic: " +
 			"check for offloading, protocol handlers or other work on its host"}
 	oneTopic = plan.Code{ID: "TOPIC_ABOVE_A_PART",
-		Template: "its one topic takes {load}% of a broker's fair share, which no move can fix: add partitions"}
+		Template: "its one topic takes {load}% of a broker's fair share, which no move can fix: add partitions, " +
+			"or split its segment if it is scalable"}
 	policyKeepsUneven = plan.Code{ID: "POLICY_KEEPS_UNEVEN",
 		Template: "the isolation policy {policy} keeps {bundles} bundles on {brokers} of {all} brokers, at {load}% of the " +
 			"cluster's mean load: add {missing} more to the policy"}

@@ -39,8 +39,11 @@ type Decision struct {
 	// Intent is what the decision is for. Strategies can leave it empty, so read it with Purpose.
 	Intent Intent `json:"intent,omitzero"`
 
-	// Topic limits an Unload to one topic of the bundle, which stays on its Source. Strategies leave it empty.
+	// Topic limits an Unload to one topic of the bundle, or a Split to one segment of a scalable topic. The bundle stays
+	// on its Source. Strategies leave it empty.
 	Topic string `json:"topic,omitempty"`
+	// Receivers are the brokers for the two halves of such a segment, the better one first.
+	Receivers []string `json:"receivers,omitempty"`
 
 	// Group marks moves that help only together: it is the bundle for which the others make room. That bundle moves
 	// last. If one move of a group is blocked, none starts; if one fails, the rest are skipped. "" = independent.
@@ -53,6 +56,9 @@ type Decision struct {
 	// Warnings are what the move is known to cost the bundle's clients beyond a reconnect. Strategies leave it empty.
 	Warnings []Reason `json:"warnings,omitempty"`
 }
+
+// SplitsSegment reports whether the decision divides a segment, and no bundle.
+func (d Decision) SplitsSegment() bool { return d.Action == Split && d.Topic != "" }
 
 // LeftOut is a bundle or a broker that was looked at and passed over, with why.
 type LeftOut struct {

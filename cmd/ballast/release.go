@@ -80,9 +80,14 @@ func (a *app) releaseRetention(ctx context.Context, s *session, skipReaders bool
 	}
 	for _, r := range raised {
 		if !slices.ContainsFunc(left, func(l retention.Record) bool { return l.Scope == r.Scope }) {
-			fmt.Fprintf(a.stdout, "%s: temporary retention has ended\n", plaintext.Name(r.Scope))
+			what := "temporary retention has ended"
+			if !r.Raises() {
+				what = "its merge threshold is restored, so Pulsar may merge its segments again"
+			}
+			fmt.Fprintf(a.stdout, "%s: %s\n", plaintext.Name(r.Scope), what)
 		}
 	}
+	left = slices.DeleteFunc(slices.Clone(left), func(r retention.Record) bool { return !r.Raises() })
 	for _, r := range left {
 		fmt.Fprintf(a.stdout, "%s: retention stays raised for %s, for at most %s more\n", plaintext.Name(r.Scope),
 			units.Count(len(r.Readers()), "reader"), units.Duration(max(0, time.Until(r.Until()))))

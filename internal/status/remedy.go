@@ -130,6 +130,10 @@ func effectOn(b *Broker) plan.Number {
 
 func (l *Load) action(b *Broker, moves, splits int) plan.Reason {
 	bundles := units.Count(cmp.Or(moves, splits), "bundle")
+	divides := func(d plan.Decision) bool { return d.Source == b.Name && d.SplitsSegment() }
+	if i := slices.IndexFunc(l.pending, divides); i >= 0 && moves == 0 {
+		bundles = l.pending[i].Topic
+	}
 	action := "move " + bundles + " off " + b.Name
 	if moves == 0 {
 		action = "split " + bundles + " on " + b.Name

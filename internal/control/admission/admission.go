@@ -72,7 +72,7 @@ var exceptions = [...]struct {
 	{isSystem, harms | ReadersProtected | NamespaceServed},
 	// The pod's end unloads the bundle anyway.
 	{waives(plan.Terminating), harms | NamespaceServed},
-	// A split without an unload disconnects nobody.
+	// A bundle's split without an unload disconnects nobody.
 	{keepsTopics, harms | ReadersProtected | NamespaceServed},
 	// Operators pause the balancing in order to do such work.
 	{is(plan.Drain, plan.Manual), NoPause},
@@ -104,7 +104,7 @@ func waives(w plan.Waiver) func(plan.Decision, *Facts) bool {
 func isSystem(d plan.Decision, _ *Facts) bool { return !event.IsOrdinary(d.Bundle) }
 
 func keepsTopics(d plan.Decision, _ *Facts) bool {
-	return d.Source == "" || d.Action == plan.Split && !d.UnloadAfter
+	return d.Source == "" || d.Action == plan.Split && !d.UnloadAfter && d.Topic == ""
 }
 
 func urgent(d plan.Decision) bool { return d.Purpose().Urgency != plan.Routine }

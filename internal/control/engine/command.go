@@ -22,8 +22,9 @@ const (
 	CommandMove    = "move"           // moves, unloads and splits that an operator decided: Args are MoveArgs
 	CommandExpect  = "expect-brokers" // Args are ExpectArgs
 
-	CommandForgetLimit = "forget-limit" // Args are ForgetArgs
-	CommandUnloadTopic = "unload-topic" // like CommandMove; a leader that lacks it would unload the whole bundle
+	CommandForgetLimit  = "forget-limit"  // Args are ForgetArgs
+	CommandUnloadTopic  = "unload-topic"  // like CommandMove; a leader that lacks it would unload the whole bundle
+	CommandSplitSegment = "split-segment" // likewise
 )
 
 // CommandSwitchManager is in the decision log only: ballast manager switch carries it out itself. Its Args are a

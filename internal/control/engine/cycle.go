@@ -234,6 +234,9 @@ func (e *Engine) cycle(x Looked) {
 		e.rebalance(p)
 		e.split(p)
 	}
+	if look.CannotBalance().IsZero() && e.local.Hold.Why.IsZero() && !x.Yielded {
+		e.splitSegments(p)
+	}
 	stateDelay(p)
 	stateUnanswered(p)
 	faults := placement.Assess(p.Snapshot, loadmodel.NewScale(p.Snapshot)).Faults()

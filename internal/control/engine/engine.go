@@ -26,6 +26,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
@@ -90,6 +91,8 @@ type Looked struct {
 	Expiring string
 	// Topics answers Engine.TopicsWanted; nil if nothing was read.
 	Topics *splitplan.Topics
+	// Segments is culprit.HotSegments of the snapshot, whose attributions no recording of inputs holds.
+	Segments map[string]culprit.Contributor
 }
 
 // Told is what a broker says that it owns.

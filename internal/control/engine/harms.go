@@ -69,7 +69,9 @@ func Consent(snap *balance.Snapshot, d plan.Decision) (why plan.Reason, harms []
 // CommandFor returns the command line that makes a move or a topic's unload, and accepts some harms.
 func CommandFor(d plan.Decision, harms []plan.Waiver) string {
 	command := "move " + plaintext.ShellWord(d.Bundle) + " --to " + plaintext.ShellWord(cmp.Or(d.Destination, "BROKER"))
-	if d.Topic != "" {
+	if d.SplitsSegment() {
+		command = "split " + plaintext.ShellWord(d.Topic)
+	} else if d.Topic != "" {
 		command = "unload " + plaintext.ShellWord(d.Topic) + " --topic-only"
 	}
 	var names []string

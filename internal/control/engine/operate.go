@@ -44,7 +44,7 @@ func (e *Engine) asked(k Asked) {
 			return
 		}
 		a, err = e.undrain(k.Command)
-	case CommandDrain, CommandApprove, CommandMove, CommandUnloadTopic:
+	case CommandDrain, CommandApprove, CommandMove, CommandUnloadTopic, CommandSplitSegment:
 		e.waiting = append(e.waiting, k)
 		return
 	default:

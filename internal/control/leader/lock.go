@@ -292,6 +292,23 @@ func (c *locked) UnloadTopic(ctx context.Context, broker, topic string) error {
 	})
 }
 
+// HalvesOf implements cluster.SegmentSplitter.
+func (c *locked) HalvesOf(ctx context.Context, segment string) ([2]string, error) {
+	if s, ok := c.Cluster.(cluster.SegmentSplitter); ok {
+		return s.HalvesOf(ctx, segment)
+	}
+	return [2]string{}, errors.ErrUnsupported
+}
+
+// SplitSegment confirms the lock, then splits.
+func (c *locked) SplitSegment(ctx context.Context, segment string) error {
+	s, ok := c.Cluster.(cluster.SegmentSplitter)
+	if !ok {
+		return errors.ErrUnsupported
+	}
+	return c.lock.Act(ctx, "split "+segment, func(ctx context.Context) error { return s.SplitSegment(ctx, segment) })
+}
+
 // Split confirms the lock, then splits.
 func (c *locked) Split(ctx context.Context, bundle, algorithm string, boundaries []string, unload bool) error {
 	return c.lock.Act(ctx, "split "+bundle, func(ctx context.Context) error {

@@ -163,6 +163,7 @@ func (m *Metrics) acted(o engine.Outcome) {
 // counted counts a split as Pulsar's load manager counts its own (Pulsar: SplitCounter).
 func (m *Metrics) counted(o engine.Outcome) {
 	switch d := o.Decision; {
+	case d.SplitsSegment():
 	case d.Action == plan.Split && o.Result == engine.Done:
 		m.splits.Inc()
 		m.splitWhy.WithLabelValues(extensible.Success, d.PulsarReason).Inc()

@@ -56,6 +56,9 @@ type Options struct {
 // Without the Extensible load manager it asks again, up to a limit, when a bundle did not go where it should, as long
 // as the destination is still there.
 type Mover struct {
+	// Checked is Run behind the checks before a move, for one that is part of another decision; nil = there are none.
+	Checked func(context.Context, plan.Decision) engine.Outcome
+
 	o    Options
 	gate Gate // nil = every request is admitted
 
@@ -91,6 +94,9 @@ func (m *Mover) Run(ctx context.Context, d plan.Decision) engine.Outcome {
 }
 
 func (m *Mover) runInTurn(ctx context.Context, d plan.Decision) engine.Outcome {
+	if d.SplitsSegment() {
+		return m.splitSegment(ctx, d)
+	}
 	if d.Topic != "" {
 		return m.unloadTopic(ctx, d)
 	}

@@ -32,7 +32,7 @@ type neighborhood struct {
 // Any other move has none.
 func (m *Mover) neighbors(ctx context.Context, d plan.Decision) (n neighborhood) {
 	bundle, err := event.ParseBundle(d.Bundle)
-	if err != nil || d.Topic == "" && !d.Is(plan.Remedy) {
+	if err != nil || d.SplitsSegment() || d.Topic == "" && !d.Is(plan.Remedy) {
 		return n
 	}
 	limited, cancel := context.WithTimeout(ctx, liveLimit)

@@ -52,7 +52,7 @@ func (m *Mover) unloadTopic(ctx context.Context, d plan.Decision) (out engine.Ou
 	return out
 }
 
-// followTopic is Follow for the unload of a topic, which leaves no trace and must not be repeated.
+// followTopic is Follow for the unload of a topic or the split of a segment, which must not be repeated.
 func followTopic(d plan.Decision) engine.Outcome {
 	return engine.Outcome{Decision: d, Result: engine.Failed, Owner: d.Source, Inherited: true,
 		Why: "the previous leader did not see its end"}

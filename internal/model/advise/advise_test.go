@@ -169,9 +169,9 @@ func TestHotTopics(t *testing.T) {
 	b[4].Stats.MsgRateIn = 30_000
 	b[5].Stats.MsgRateIn, b[5].Known = 300_000, false
 	check(t, "hot", advise.HotTopics(s.Index()), `
-t/n/0x00000000_0x2aaaaaaa b1:8080 HOT_TOPIC: its only topic has 300000 msg/s, a bundle may have 30000 (loadBalancerNamespaceBundleMaxMsgRate): a split cannot help; add partitions
-t/n/0x2aaaaaaa_0x55555554 b1:8080 HOT_TOPIC: its only topic has 106000000 bytes/s, a bundle may have 104857600 (loadBalancerNamespaceBundleMaxBandwidthMbytes): a split cannot help; add partitions
-t/n/0x55555554_0x7ffffffe b1:8080 HOT_TOPIC: its only topic has 1001 sessions, a bundle may have 1000 (loadBalancerNamespaceBundleMaxSessions): a split cannot help; add partitions
+t/n/0x00000000_0x2aaaaaaa b1:8080 HOT_TOPIC: its only topic has 300000 msg/s, a bundle may have 30000 (loadBalancerNamespaceBundleMaxMsgRate): a split cannot help; add partitions, or split its segment if it is scalable
+t/n/0x2aaaaaaa_0x55555554 b1:8080 HOT_TOPIC: its only topic has 106000000 bytes/s, a bundle may have 104857600 (loadBalancerNamespaceBundleMaxBandwidthMbytes): a split cannot help; add partitions, or split its segment if it is scalable
+t/n/0x55555554_0x7ffffffe b1:8080 HOT_TOPIC: its only topic has 1001 sessions, a bundle may have 1000 (loadBalancerNamespaceBundleMaxSessions): a split cannot help; add partitions, or split its segment if it is scalable
 `)
 	s.Settings.LoadBalancerNamespaceBundleMaxSessions = 0
 	if got := advise.HotTopics(s); len(got) != 2 {

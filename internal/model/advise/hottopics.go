@@ -9,7 +9,7 @@ import (
 // HotTopic: the bundle's only topic exceeds what a bundle may have.
 var HotTopic = plan.Code{ID: "HOT_TOPIC",
 	Template: "its only topic has {value} {what}, a bundle may have {limit} ({key}): " +
-		"a split cannot help; add partitions"}
+		"a split cannot help; add partitions, or split its segment if it is scalable"}
 
 // HotTopics are the bundles whose only topic exceeds a limit above which bundles are split.
 func HotTopics(snap *balance.Snapshot) []plan.LeftOut {

@@ -56,6 +56,17 @@ func (s Segment) String() string {
 		s.ID)
 }
 
+// Halves returns the segments that a split makes, given the topic's next ID.
+func (s Segment) Halves(next int64) [2]Segment {
+	middle := s.Start + (s.End-s.Start)/2
+	return [2]Segment{{s.Topic, s.Start, middle, next}, {s.Topic, middle + 1, s.End, next + 1}}
+}
+
+// Within reports whether a segment has some of another's keys, but not all of them and no others.
+func (s Segment) Within(o Segment) bool {
+	return s.Topic == o.Topic && o.Start <= s.Start && s.End <= o.End && s.End-s.Start < o.End-o.Start
+}
+
 // IsSegment reports whether a name is in the domain of segments.
 func IsSegment(name string) bool { return strings.HasPrefix(name, segmentDomain) }
 

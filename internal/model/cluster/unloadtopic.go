@@ -19,3 +19,10 @@ func UnloadTopic(ctx context.Context, c Cluster, broker, topic string) error {
 	}
 	return fmt.Errorf("unload %s: %w", topic, errors.ErrUnsupported)
 }
+
+// SegmentSplitter is a Cluster that can divide the segments of scalable topics.
+type SegmentSplitter interface {
+	// HalvesOf returns the bundles that a segment's halves would be in if it were split now, or why it cannot be.
+	HalvesOf(ctx context.Context, segment string) ([2]string, error)
+	SplitSegment(ctx context.Context, segment string) error
+}

@@ -1,6 +1,7 @@
 package culprit
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strings"
@@ -9,7 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
-// Advice is what an operator can do about a topic. Ballast never runs its command.
+// Advice is what an operator can do about a topic. Ballast does not run its command.
 type Advice struct {
 	Text       string `json:"text"`
 	Command    string `json:"command,omitempty"` // for a shell; "" if the change is in a client
@@ -36,7 +37,14 @@ type Capacity struct {
 // of that size cannot help then.
 func (f *Finding) Indivisible(c Capacity) bool {
 	x := f.Culprit()
-	return x != nil && x.Topic != "" && x.During/float64(max(x.PartitionsHere, 1)) > c.Fits*f.During
+	return x != nil && x.Topic != "" &&
+		x.During*cmp.Or(x.SegmentShare, 1/float64(max(x.PartitionsHere, 1))) > c.Fits*f.During
+}
+
+// divisible reports whether splitting its Segment would divide a contributor's traffic. A backlog stays in the parent.
+func (x *Contributor) divisible() bool {
+	const keepsUp = 1.25 // times what is published, for each subscription
+	return x != nil && x.Segment != "" && (!x.Reads || x.BytesOut <= keepsUp*float64(x.SubscriptionCount)*x.BytesIn)
 }
 
 // Advise returns what brings the culprit within a broker's capacity, or nil if nothing that concerns it alone can.
@@ -54,6 +62,10 @@ func (f *Finding) Advise(c Capacity) *Advice {
 	case isUnbatched(&f.Attribution, x) && !x.Reads && batchingHelps(x, fit):
 		return &Advice{Text: "Enable batching in the producers of " + topicName(x) + ", and send asynchronously.",
 			SideEffect: "Each message then waits for its batch, by up to the producer's maximum publish delay."}
+	case x.divisible() && c.Spare*f.During >= (1-fit)*x.During:
+		return &Advice{Text: "Split " + plaintext.Name(x.Segment) + ". Pulsar does that only at fixed thresholds, " +
+			"such as 50 MB/s.", Command: "ballast split " + plaintext.ShellWord(x.Segment) + " --execute",
+			SideEffect: "Stream consumers pause until they have read its backlog, and one hot key cannot be divided."}
 	case fit < leastFit, !strings.HasPrefix(x.Topic, "persistent://"): // pulsar-admin refuses the policies of others
 		return nil
 	case x.Reads:

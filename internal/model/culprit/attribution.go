@@ -13,8 +13,22 @@ func Attached(snap *balance.Snapshot) map[string]*Attribution {
 	return annex.Get[map[string]*Attribution](snap)
 }
 
-// Attribution says whose traffic an overloaded or delayed broker carries, and whose has grown. It only informs
-// operators: no decision depends on it. Before and During are per second in the Measure, and cover the topics that the
+// HotSegments returns by broker the culprits of a snapshot that the split of a segment would divide, or nil.
+func HotSegments(snap *balance.Snapshot) (hot map[string]Contributor) {
+	for broker, a := range Attached(snap) {
+		if a == nil || !culpritOf(a).divisible() {
+			continue
+		}
+		if hot == nil {
+			hot = map[string]Contributor{}
+		}
+		hot[broker] = *culpritOf(a)
+	}
+	return hot
+}
+
+// Attribution says whose traffic an overloaded or delayed broker carries, and whose has grown. No decision but the
+// split of a segment depends on it. Before and During are per second in the Measure, and cover the topics that the
 // broker has now. A name that ends in "…" was too long to be kept whole.
 type Attribution struct {
 	Pattern TrafficPattern `json:"pattern"`
@@ -72,6 +86,9 @@ type Contributor struct {
 	// their number in the cluster; 0 = unknown.
 	PartitionsHere int `json:"partitionsHere,omitempty"`
 	Partitions     int `json:"partitions,omitempty"`
+	// Segment is the busiest of those if the topic is scalable, and SegmentShare its fraction of their traffic.
+	Segment      string  `json:"segment,omitempty"`
+	SegmentShare float64 `json:"segmentShare,omitempty"`
 
 	// Producers and Subscriptions are the busiest ones, as far as the readings can rank them. The counts are of all that
 	// are connected.

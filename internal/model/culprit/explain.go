@@ -46,6 +46,7 @@ type group struct {
 	namespace, topic string
 	before, now      traffic
 	partitions       int
+	busiest          *partition
 	unknownBatch     bool
 	assumed          bool    // as in some partition
 	excess           float64 // beyond the growth of the rest, if it stands out
@@ -56,7 +57,9 @@ func (g *group) add(p *partition) {
 	g.unknownBatch = g.unknownBatch || p.Profile.Batch == 0 && p.now.messages > 0
 	g.assumed = g.assumed || p.assumed
 	if g.topic != "" && g.topic != p.Topic {
-		g.partitions++
+		if g.partitions++; g.busiest == nil || p.now.by(MeasureBytes) > g.busiest.now.by(MeasureBytes) {
+			g.busiest = p
+		}
 	}
 }
 
@@ -229,6 +232,9 @@ func (g *group) contributor(m TrafficMeasure, grew bool) Contributor {
 		Before: math.Round(g.before.by(m)), During: math.Round(g.now.by(m)), PartitionsHere: g.partitions,
 		BytesIn: math.Round(g.now.in), BytesOut: math.Round(g.now.out),
 		MessagesIn: math.Round(g.now.messages * g.now.in / max(g.now.in+g.now.out, 1))}
+	if p := g.busiest; p != nil && cluster.IsSegment(p.Topic) && len(p.Topic) <= maxName {
+		c.Segment, c.SegmentShare = p.Topic, math.Round(100*p.now.by(MeasureBytes)/max(g.now.by(MeasureBytes), 1))/100
+	}
 	if c.Reads = g.now.out > readsFactor*g.now.in; grew { // more input explains more output, at any fan-out
 		fanOut := max(1, g.before.out/max(g.before.in, 1))
 		c.Reads = g.now.out-g.before.out > readsFactor*fanOut*max(0, g.now.in-g.before.in) && g.now.out > 2*g.before.out

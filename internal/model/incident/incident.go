@@ -88,7 +88,7 @@ type Incident struct {
 	Limit           float64 `json:"limit,omitempty"` // the overload threshold, as a fraction
 
 	Moved     int    `json:"moved,omitempty"`    // bundles
-	Split     int    `json:"split,omitempty"`    // bundles
+	Split     int    `json:"split,omitempty"`    // bundles and segments
 	Failed    int    `json:"failed,omitempty"`   // moves and splits
 	MovedAt   int64  `json:"movedAt,omitempty"`  // when a bundle last moved
 	Response  string `json:"response,omitempty"` // the latest verdict on what Ballast does, or why it holds still

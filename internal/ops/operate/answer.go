@@ -1,6 +1,7 @@
 package operate
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -51,7 +52,7 @@ func (o *Result) answer() engine.Answer {
 	case x.Result != engine.Done:
 		return engine.Answer{Text: strings.TrimSpace(fmt.Sprintf("Completion was not confirmed within %s. %s", took, x.Why))}
 	case x.Decision.Action == plan.Split:
-		text := fmt.Sprintf("%s was split in %s.", x.Decision.Bundle, took)
+		text := fmt.Sprintf("%s was split in %s.", cmp.Or(x.Decision.Topic, x.Decision.Bundle), took)
 		for _, against := range o.LeftOut {
 			text += " But " + against.Why.Readable() + "."
 		}

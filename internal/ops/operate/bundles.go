@@ -9,6 +9,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -19,7 +20,8 @@ var (
 	alreadyThere   = plan.Code{ID: "ALREADY_THERE", Template: "{broker} owns it already"}
 	nobodyOwns     = plan.Code{ID: "NOBODY_OWNS_IT", Template: "no broker owns it: the next lookup assigns it"}
 	splitsOneTopic = plan.Code{ID: "SPLIT_OF_ONE_TOPIC",
-		Template: "it has {topics} topics: a split cannot divide a topic; partition the topic to spread it"}
+		Template: "it has {topics} topics: a split cannot divide a topic; partition the topic to spread it, " +
+			"or name its segment if it is scalable"}
 )
 
 // The words that stand for a bundle, as pulsar-admin has them.
@@ -73,9 +75,19 @@ func (l *Live) Unload(ctx context.Context, name string, why plan.Reason) (ds []p
 }
 
 // Split is the split of the bundle that a name or one of the words stands for, and what speaks against it. The words
-// count in a namespace, or in all if that is "". at are the hashes to split at; none = as the brokers choose.
+// count in a namespace, or in all if that is "". at are the hashes to split at; none = as the brokers choose. The name
+// of a segment or a scalable topic stands for that segment, and not for its bundle.
 func (l *Live) Split(ctx context.Context, name, namespace string, at []string, why plan.Reason) (ds []plan.Decision,
 	left []plan.LeftOut, err error) {
+	switch part, err := l.part(ctx, name); {
+	case err != nil:
+		return nil, nil, err
+	case cluster.IsSegment(part) && (len(at) > 0 || namespace != ""):
+		return nil, nil, errors.New("a segment is always split in the middle: omit --at and --namespace")
+	case cluster.IsSegment(part):
+		ds, err = l.splitSegment(ctx, part, why)
+		return ds, nil, err
+	}
 	bundle, err := l.splittable(ctx, name, namespace)
 	if err != nil {
 		return nil, nil, err
@@ -137,7 +149,8 @@ func (l *Live) most(ctx context.Context, word, namespace string) (best *balance.
 		}
 	}
 	if best == nil {
-		return nil, errors.New("no bundle has two topics or more: a split would not help")
+		return nil, errors.New("no bundle has two topics or more: a split would not help; to divide a scalable topic, " +
+			"name its segment")
 	}
 	return best, nil
 }

@@ -230,7 +230,7 @@ func (l *Live) Do(ctx context.Context, o Order,
 				out.Harms = append(out.Harms, harmsOf(x.Decision, x.Costs)...)
 			}
 		}
-		if o.Apart && err == nil {
+		if o.Apart && err == nil && !decisions[0].SplitsSegment() { // its halves are placed anyway
 			err = interrupted(ctx, l.apart(ctx, o, out), true, "the bundle was split, but its parts may still be on "+
 				"one broker: see ballast bundles, and finish with ballast move")
 		}

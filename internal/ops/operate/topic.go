@@ -122,10 +122,44 @@ func (l *Live) UnloadTopic(ctx context.Context, name string, why plan.Reason) ([
 	return []plan.Decision{d}, nil, nil
 }
 
+// splitsRegister is what the split of a segment changes besides.
+var splitsRegister = plan.Code{ID: "SPLIT_REGISTERS_SUBSCRIPTIONS",
+	Template: "{subscriptions} will be registered on {topic} for good, so that its new segments inherit them"}
+
+// splitSegment is the split of an existing segment.
+func (l *Live) splitSegment(ctx context.Context, segment string, why plan.Reason) ([]plan.Decision, error) {
+	topic := cluster.WholeTopic(segment)
+	if _, err := l.Admin.HalvesOf(ctx, segment); err != nil {
+		return nil, err
+	}
+	b, err := l.splittable(ctx, segment, "")
+	if err != nil {
+		return nil, err
+	}
+	s, err := l.Admin.Scaling(ctx, topic)
+	if err == nil {
+		err = s.Obstacle(true)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot split %s: %w", segment, err)
+	}
+	if names := s.MaybeUnregistered(); len(names) > 0 {
+		l.Warnings = append(l.Warnings, plan.LeftOut{Why: splitsRegister.Because(
+			plan.S("subscriptions", strings.Join(names, ", ")), plan.S("topic", topic))})
+	}
+	d := l.decision(plan.Split, b.Name, b.Owner, "", why)
+	d.Topic, d.Topics, d.Throughput, d.MsgRate = segment, 1, 0, 0
+	d.Receivers = l.Orders.Receivers(l.Look.Snapshot, b.Name, b.Owner)
+	return []plan.Decision{d}, nil
+}
+
 // commandFor returns the command that executes a plan. A leader that knows no Decision.Topic must not accept one.
 func commandFor(decisions []plan.Decision) string {
-	if len(decisions) > 0 && decisions[0].Topic != "" {
-		return engine.CommandUnloadTopic
+	switch {
+	case len(decisions) == 0 || decisions[0].Topic == "":
+		return engine.CommandMove
+	case decisions[0].SplitsSegment():
+		return engine.CommandSplitSegment
 	}
-	return engine.CommandMove
+	return engine.CommandUnloadTopic
 }

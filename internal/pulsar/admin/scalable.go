@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -25,6 +26,9 @@ func scalablePath(topic string) (string, error) {
 type Layout struct {
 	Active []cluster.Segment
 	Sealed []cluster.Segment // Pulsar deletes them once they have been read
+	NextID int64
+	// Override is the topic's own autoScalePolicy, by field.
+	Override map[string]json.RawMessage
 }
 
 // Layout reads a scalable topic's metadata. Any broker answers, and loads nothing.
@@ -39,7 +43,9 @@ func readLayout(ctx context.Context, read reader, topic string) (l Layout, err e
 		return l, webclient.Refuse(op, err)
 	}
 	var answer struct {
-		Segments map[int64]struct {
+		NextSegmentID   int64
+		AutoScalePolicy map[string]json.RawMessage
+		Segments        map[int64]struct {
 			HashRange      struct{ Start, End uint16 }
 			Sealed, Legacy bool
 		}
@@ -47,6 +53,7 @@ func readLayout(ctx context.Context, read reader, topic string) (l Layout, err e
 	if err := read(ctx, op, webclient.Get(path, webclient.JSON(&answer))); err != nil {
 		return l, err
 	}
+	l.NextID, l.Override = answer.NextSegmentID, answer.AutoScalePolicy
 	for id, x := range answer.Segments {
 		switch s := (cluster.Segment{Topic: topic, Start: x.HashRange.Start, End: x.HashRange.End, ID: id}); {
 		case x.Legacy: // a classic topic from before a migration, which keeps its name
@@ -131,6 +138,9 @@ type Scaling struct {
 			MaxSegments               int
 			MergeBytesRateInThreshold int64
 		}
+	}
+	Layout struct {
+		Segments map[int64]struct{ State string }
 	}
 	Subscriptions map[string]ScalableSubscription
 }

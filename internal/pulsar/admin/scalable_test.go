@@ -143,3 +143,37 @@ func TestOnlyQueuesNeedRegistration(t *testing.T) {
 		t.Errorf("got %q of %+v, %v", got, s, err)
 	}
 }
+
+func TestSplitIsCheckedAgainstTheTopic(t *testing.T) {
+	_, c := pulsar5(t)
+	if _, err := c.HalvesOf(t.Context(), sealedParent); err == nil || !strings.Contains(err.Error(), "is sealed") {
+		t.Errorf("a sealed segment: %v", err)
+	}
+	s, err := c.Scaling(t.Context(), scalable)
+	if got := s.Unsettled(0); err != nil || !slices.Equal(got, []string{"reader-625c0abcda", "stream"}) {
+		t.Errorf("the subscriptions that need retention are %q, %v", got, err)
+	}
+	s.AutoScale.Policy.Enabled = false
+	if s.Obstacle(false) == nil || s.Obstacle(true) != nil {
+		t.Errorf("with scaling disabled: %v, and for an operator %v", s.Obstacle(false), s.Obstacle(true))
+	}
+	s.Subscriptions["stream"].Consumers[0].Connected = false
+	if err := s.Obstacle(true); err == nil || !strings.Contains(err.Error(), "just left") {
+		t.Errorf("a stream that has just left: %v", err)
+	}
+	s.AutoScale.Policy.MaxSegments = 2
+	if err := s.Obstacle(true); err == nil || !strings.Contains(err.Error(), "maxSegments") {
+		t.Errorf("at the limit: %v", err)
+	}
+}
+
+func TestMergeThresholdKeepsTheOperatorsFields(t *testing.T) {
+	f, c := pulsar5(t)
+	f.On("GET "+scalablePath, fake.Text(http.StatusOK, `{"autoScalePolicy":{"maxSegments":8,"later":[1]}}`))
+	f.On("POST "+scalablePath+"/autoScalePolicy", fake.Text(http.StatusNoContent, ""))
+	err := c.SetMergeThreshold(t.Context(), scalable, new(int64(500)))
+	const want = "POST " + scalablePath + `/autoScalePolicy {"later":[1],"maxSegments":8,"mergeBytesRateInThreshold":500}`
+	if err != nil || !slices.Contains(f.Requests(), want) {
+		t.Errorf("sent %q, %v; want %s", f.Requests(), err, want)
+	}
+}

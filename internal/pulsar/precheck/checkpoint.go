@@ -56,6 +56,7 @@ func (k *checks) install(s *leader.Service) {
 		unserved: func() []balance.MoveCost { return nil }}
 	if m, ok := s.Mover.(*mover.Mover); ok {
 		m.AdmitWith(p.admit)
+		m.Checked = p.Run
 		p.unserved = m.Unserved
 	}
 	s.Mover, s.Viewer = p, p
@@ -198,7 +199,7 @@ func (p *checkpoint) gather(ctx context.Context, d plan.Decision, first bool) *g
 	if first {
 		steps = append(steps, k.checkTransactions)
 	}
-	for _, step := range append(steps, k.confirmPolicies, k.checkDestination, k.protectReaders) {
+	for _, step := range append(steps, k.confirmPolicies, k.checkDestination, k.prepareSplit, k.protectReaders) {
 		if g.refused = p.judge(ctx, d, g); g.refused != nil || ctx.Err() != nil {
 			break
 		}

@@ -211,7 +211,7 @@ func (f *harmFinder) protect(ctx context.Context, d plan.Decision, readers map[s
 	var topics []retention.Topic
 	for _, name := range slices.Sorted(maps.Keys(readers)) {
 		topics = append(topics, retention.Topic{Name: name, Readers: readers[name],
-			AtShutdown: d.Waives(plan.AtShutdown)})
+			AtShutdown: d.Waives(plan.AtShutdown), Split: d.SplitsSegment()})
 	}
 	limit, protect := checkLimit+min(time.Duration(len(topics))*time.Second, workLimit), f.Readers.Protect
 	if d.Waives(plan.Terminating) {

@@ -29,6 +29,8 @@ var (
 
 // fake is a cluster that answers as Pulsar 4.2.4 does. Each topic has the reader "r", which is at entry 10 of 100.
 type fake struct {
+	Cluster // for scalable topics, see scaling
+
 	t   *testing.T
 	log *topics.Memory
 

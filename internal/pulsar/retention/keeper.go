@@ -3,6 +3,8 @@
 // An unload closes a topic's ledger, and the new owner deletes a closed ledger once the durable cursors have passed it.
 // It does not wait for a reader or a non-durable subscription (Pulsar: ManagedLedgerImpl.internalTrimLedgers). A
 // durable subscription would keep the ledger too, but it counts against backlog quotas and makes a TTL skip messages.
+//
+// It keeps the halves of a split segment from merging in the same way, by a recorded change of their topic's policy.
 package retention
 
 import (
@@ -40,6 +42,9 @@ type Cluster interface {
 	OwnerOf(ctx context.Context, bundle string, likely ...string) (string, error)
 	NewestLedger(ctx context.Context, owner, topic string) (int64, error)
 	ReaderProgress(ctx context.Context, topic string, readers []string) (admin.ReaderProgress, error)
+	Layout(ctx context.Context, topic string) (admin.Layout, error)
+	InboundRate(ctx context.Context, segment string) (float64, error)
+	SetMergeThreshold(ctx context.Context, topic string, threshold *int64) error
 }
 
 // Keeper raises retention, and restores it. It is safe for concurrent use, and meant for the holder of the lock.

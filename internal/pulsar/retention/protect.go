@@ -35,6 +35,7 @@ type Topic struct {
 	Name       string   // a persistent topic, a partition or a segment
 	Readers    []string // its non-durable subscriptions
 	AtShutdown bool     // it is left to the shutdown of its owner, which can be minutes away
+	Split      bool     // it is a segment that is split instead, which Pulsar then deletes regardless of readers
 }
 
 // Protect makes sure that the topics' closed ledgers outlive an unload. It returns, by topic name, why a topic could
@@ -173,7 +174,7 @@ func (a *attempt) holdsAtOwner(ctx context.Context, source string, topics []Topi
 
 func newHold(source string, t Topic, p admin.ReaderProgress) Hold {
 	h := Hold{Topic: t.Name, Source: cmp.Or(p.Owner, source), At: time.Now().UnixMilli(), Ledger: p.Newest,
-		AtShutdown: t.AtShutdown, Readers: map[string]*position{}}
+		AtShutdown: t.AtShutdown, Split: t.Split, Readers: map[string]*position{}}
 	for _, name := range t.Readers {
 		h.Readers[name] = nil
 		if at, connected := p.Passed[name]; connected {

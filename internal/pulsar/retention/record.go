@@ -19,7 +19,7 @@ const (
 	unloadWithin = 2 * time.Minute
 	// FormatVersion is the version of a Record.
 	FormatVersion = 1
-	// policyName is Record.Policy. Records of other policies can share the topic, and are left alone.
+	// policyName is the Record.Policy of retention. Records of unknown policies can share the topic, and are left alone.
 	policyName = "retention"
 )
 
@@ -32,6 +32,8 @@ type Record struct {
 	Found    *admin.Retention `json:"found"` // nil = the scope had no policy of its own
 	Set      admin.Retention  `json:"set"`
 	Holds    []Hold           `json:"holds"` // the change is undone when none is left
+	// Merge takes the place of Found and Set for a scalable topic. Its holds are splits, and have no deadline.
+	Merge *Threshold `json:"merge,omitempty"`
 }
 
 // Hold is an unload whose readers need the change.
@@ -42,6 +44,8 @@ type Hold struct {
 	Ledger int64  `json:"ledger"` // the newest one before the unload; -1 = unknown
 	// AtShutdown is Topic.AtShutdown.
 	AtShutdown bool `json:"atShutdown,omitempty"`
+	// Split is Topic.Split.
+	Split bool `json:"split,omitempty"`
 	// Readers has how far each one had read before the unload; nil = unknown.
 	Readers map[string]*position `json:"readers"`
 }
@@ -71,6 +75,7 @@ func (r Record) with(holds []Hold) Record {
 			readers := maps.Clone(r.Holds[i].Readers)
 			maps.Copy(readers, h.Readers)
 			h.Readers, h.At = readers, max(h.At, r.Holds[i].At)
+			h.Split = h.Split && r.Holds[i].Split // readers can still be away after an unload
 			r.Holds = slices.Delete(r.Holds, i, i+1)
 		}
 		r.Holds = append(r.Holds, h)
@@ -87,6 +92,9 @@ func (r Record) without(holds []Hold) Record {
 	})
 	return r
 }
+
+// Raises reports whether the change is one of retention.
+func (r Record) Raises() bool { return r.Merge == nil }
 
 // latest returns the time of the last unload.
 func (r Record) latest() time.Time {

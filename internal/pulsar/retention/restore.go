@@ -54,13 +54,18 @@ func (k *Keeper) Run(ctx context.Context) {
 		}
 	}
 	for _, r := range k.store.all() {
+		if !r.Raises() {
+			k.logger.Info("a merge threshold stays lowered until the next leader or \"ballast release\" restores it",
+				"topic", r.Scope)
+			continue
+		}
 		k.logger.Warn("retention stays raised for readers; the next leader or \"ballast release\" restores it once they "+
 			"have caught up, or after the deadline", "scope", r.Scope, "readers", r.Readers(),
 			"deadline", r.Until().Format(time.RFC3339))
 	}
 }
 
-func (r Record) recent(now time.Time) bool { return now.Sub(r.latest()) < catchUpTime }
+func (r Record) recent(now time.Time) bool { return r.Raises() && now.Sub(r.latest()) < catchUpTime }
 
 // AwaitReaders gives Run the time to restore the policies whose readers keep up. It is for a process about to exit.
 func (k *Keeper) AwaitReaders(ctx context.Context) {
@@ -77,12 +82,14 @@ func (k *Keeper) Raised(ctx context.Context) ([]Record, error) {
 	return k.store.all(), err
 }
 
-// Restore restores the policies that are due, and returns the others. With all, it does not wait for readers.
+// Restore restores the policies that are due, and returns the others. With all, it does not wait for readers. It
+// never waits for segments to merge.
 func (k *Keeper) Restore(ctx context.Context, all bool) ([]Record, error) {
 	if err := k.store.refresh(ctx, 0); err != nil {
 		return nil, err
 	}
-	err := k.tendAll(ctx, k.store.all(), all)
+	err := errors.Join(k.tendAll(ctx, slices.DeleteFunc(k.store.all(), Record.Raises), true),
+		k.tendAll(ctx, k.store.all(), all))
 	return k.store.all(), err
 }
 
@@ -107,7 +114,7 @@ func (k *Keeper) tend(ctx context.Context, r Record, force bool) error {
 	var ended []Hold
 	var failed error
 	for _, h := range r.Holds {
-		over := force || h.age(time.Now()) >= Deadline
+		over := force || r.Raises() && h.age(time.Now()) >= Deadline
 		if !over {
 			var err error
 			over, err = k.over(checking, r, h)
@@ -120,11 +127,14 @@ func (k *Keeper) tend(ctx context.Context, r Record, force bool) error {
 	if len(ended) == 0 {
 		return failed
 	}
-	return errors.Join(failed, k.end(ctx, r.Scope, ended, force))
+	return errors.Join(failed, k.end(ctx, r.Scope, ended, force || !r.Raises()))
 }
 
 // over reports whether a record needs a hold no longer. It asks only about a topic that is known to have been loaded.
 func (k *Keeper) over(ctx context.Context, r Record, h Hold) (bool, error) {
+	if !r.Raises() {
+		return k.merged(ctx, h)
+	}
 	bundle, err := k.cluster.BundleOf(ctx, h.Topic)
 	if err != nil {
 		return gone(err)
@@ -135,7 +145,7 @@ func (k *Keeper) over(ctx context.Context, r Record, h Hold) (bool, error) {
 	}
 	late := !h.awaitsUnload(time.Now())
 	if r.ofNamespace() {
-		if owner == h.Source && !late {
+		if owner == h.Source && !late && !h.Split {
 			return false, nil
 		}
 		if cluster.IsSegment(h.Topic) {
@@ -172,7 +182,8 @@ func (k *Keeper) segmentIsRead(ctx context.Context, h Hold, late bool) (bool, er
 	if err != nil {
 		return gone(err)
 	}
-	if p.Owner == h.Source && !late {
+	sealedInPlace := h.Split && p.Sealed && p.Owner == h.Source // no reader was disconnected
+	if !late && !sealedInPlace && (p.Owner == h.Source || h.Split) {
 		return false, nil
 	}
 	first, _ := k.ends.LoadOrStore(holdKey{h.Topic, h.At}, p.Size)
@@ -181,7 +192,7 @@ func (k *Keeper) segmentIsRead(ctx context.Context, h Hold, late bool) (bool, er
 		switch at, connected := p.Passed[name]; {
 		case connected && at.Entry >= end:
 		case before != nil && before.Entry == p.Size: // it had read everything, and nothing has been added
-		case !connected && p.Sealed && late: // a reader closes at the end of a sealed segment
+		case !connected && p.Sealed && (late || sealedInPlace): // a reader closes at the end of a sealed segment
 		default:
 			return false, nil
 		}
@@ -250,6 +261,9 @@ func (k *Keeper) end(ctx context.Context, scope string, holds []Hold, force bool
 func (k *Keeper) restore(ctx context.Context, r Record) error {
 	ctx, cancel := context.WithTimeout(ctx, ownerPatience) // Protect may be waiting for the scope
 	defer cancel()
+	if !r.Raises() {
+		return k.restoreThreshold(ctx, r)
+	}
 	current, err := k.cluster.RetentionOf(ctx, r.Scope, false)
 	if err != nil {
 		return err

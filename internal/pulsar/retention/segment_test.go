@@ -1,9 +1,14 @@
 package retention
 
 import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
 	"testing"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 )
@@ -48,4 +53,84 @@ func TestReaderOfASealedSegmentHasTimeToReturn(t *testing.T) {
 		f.after(unloadWithin-time.Second, namespace, temporary)
 		f.after(2*lazyEvery, namespace, nil)
 	})
+}
+
+func TestRetentionOutlastsTheReadersOfASplitSegment(t *testing.T) {
+	inBubble(t, func(t *testing.T, f *fake) {
+		k := f.keeper()
+		defer f.lead(k)()
+		f.showSegment(source, 1000, 1000, false)
+		asked := []Topic{{Name: segment, Readers: []string{"r"}, Split: true}}
+		if failed := k.Protect(t.Context(), source, asked); len(failed) > 0 {
+			t.Fatal(failed)
+		}
+		f.after(3*time.Second, namespace, temporary) // the split is still to come
+		f.showSegment(source, 2000, 1500, true)
+		f.after(3*time.Second, namespace, temporary)
+		f.showSegment(source, 2000, -1, true)
+		f.after(2*time.Second, namespace, nil)
+	})
+}
+
+// scaling is a scalable topic whose segment receives 4000 bytes per second.
+type scaling struct {
+	*fake
+	layout admin.Layout
+}
+
+func (s *scaling) Layout(context.Context, string) (l admin.Layout, _ error) {
+	s.change(func() { l = s.layout })
+	return l, nil
+}
+
+func (s *scaling) InboundRate(context.Context, string) (float64, error) { return 4000, nil }
+
+func (s *scaling) SetMergeThreshold(_ context.Context, _ string, threshold *int64) error {
+	if len(s.stored()) == 0 {
+		s.t.Error("the threshold changes without a stored record")
+	}
+	text, err := json.Marshal(threshold)
+	s.change(func() { s.layout.Override = map[string]json.RawMessage{"mergeBytesRateInThreshold": text} })
+	return err
+}
+
+func TestMergeThresholdIsLoweredUntilTheHalvesHaveMerged(t *testing.T) {
+	parent, _ := cluster.ParseSegment(segment)
+	halves := parent.Halves(1)
+	for name, x := range map[string]struct {
+		end  func(*scaling, *Keeper)
+		want string
+	}{
+		"merged": {func(s *scaling, _ *Keeper) {
+			s.change(func() { s.layout.Active = []cluster.Segment{{Topic: parent.Topic, End: 0xffff, ID: 3}} })
+		}, "9000"},
+		"released": {func(s *scaling, k *Keeper) { _, _ = k.Restore(s.t.Context(), false) }, "9000"},
+		"changed by the operator": {func(s *scaling, k *Keeper) {
+			_ = s.SetMergeThreshold(s.t.Context(), "", new(int64(77)))
+			_, _ = k.Restore(s.t.Context(), false)
+		}, "77"},
+	} {
+		inBubble(t, func(t *testing.T, f *fake) {
+			s := &scaling{fake: f, layout: admin.Layout{Active: halves[:],
+				Override: map[string]json.RawMessage{"mergeBytesRateInThreshold": []byte("9000")}}}
+			after := func(d time.Duration, want string) {
+				t.Helper()
+				time.Sleep(d)
+				if l, _ := s.Layout(t.Context(), ""); fmt.Sprint(*l.MergeThreshold()) != want {
+					t.Fatalf("%s: the threshold is %d, want %s", name, *l.MergeThreshold(), want)
+				}
+			}
+			keeper := func() *Keeper { return New(s, f.log, "test", slog.New(slog.DiscardHandler)) }
+			if err := keeper().KeepApart(t.Context(), segment, 9000); err != nil {
+				t.Fatal(err)
+			}
+			next := keeper()
+			defer f.lead(next)()
+			after(2*Deadline, "1000")
+			x.end(s, next)
+			if after(2*lazyEvery, x.want); len(f.stored()) > 0 {
+				t.Errorf("%s: a record is left", name)
+			}
+		})
+	}
 }

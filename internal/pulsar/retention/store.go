@@ -28,7 +28,7 @@ type store struct {
 	access  *semaphore.Weighted // writes share it, and a read takes all of it, so that it cannot undo one
 
 	mu      sync.Mutex
-	records map[string]Record // by scope
+	records map[string]Record // by scope, which has one policy
 	read    time.Time
 	exists  bool // the topic
 }
@@ -39,7 +39,7 @@ func newStore(log topics.Log, c Cluster) *store {
 
 func (s *store) keyPrefix(ctx context.Context) (string, error) {
 	name, err := s.cluster.Name(ctx)
-	return name + " " + policyName + " ", err
+	return name + " ", err
 }
 
 // get returns a scope's record, or the zero value.
@@ -101,7 +101,8 @@ func (s *store) load(ctx context.Context) (map[string]Record, error) {
 	defer sub.Close()
 	latest := map[string][]byte{}
 	err = topics.CatchUp(ctx, sub, func(m topics.Message) {
-		if scope, ours := strings.CutPrefix(m.Key, prefix); ours {
+		key, ours := strings.CutPrefix(m.Key, prefix)
+		if policy, scope, _ := strings.Cut(key, " "); ours && (policy == policyName || policy == mergePolicy) {
 			latest[scope] = m.Payload
 		}
 	})
@@ -164,7 +165,7 @@ func (s *store) write(ctx context.Context, r Record) error {
 		return err
 	}
 	defer pub.Close()
-	_, err = pub.Publish(ctx, prefix+r.Scope, payload)
+	_, err = pub.Publish(ctx, prefix+r.Policy+" "+r.Scope, payload)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch s.exists = true; {

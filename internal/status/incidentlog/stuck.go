@@ -107,5 +107,5 @@ func (t *Tracker) remedied(out *engine.Outcome, m incident.Move) bool {
 		}
 		x.concludeStuck()
 	}
-	return d.Topic != ""
+	return d.Topic != "" && !d.SplitsSegment()
 }

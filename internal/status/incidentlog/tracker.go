@@ -225,6 +225,9 @@ func (t *Tracker) Ended(out *engine.Outcome, now int64) {
 	m := incident.Move{Start: now - out.Millis, End: now, Action: d.Action, Bundle: d.Bundle, Source: d.Source,
 		Destination: d.Destination, Owner: out.Owner, Topics: d.Topics, Done: out.Moved(),
 		Canary: engine.ClientCheckOf(d).Canary}
+	if d.SplitsSegment() {
+		m.Topic, m.Done = d.Topic, out.Result == engine.Done
+	}
 	if t.remedied(out, m) {
 		return
 	}

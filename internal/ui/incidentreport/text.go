@@ -115,6 +115,8 @@ func action(x *incident.Incident) string {
 		return "Ballast unloaded " + units.Count(x.Unloaded, "topic")
 	case x.Moved > 0:
 		return "Ballast moved " + units.Count(x.Moved, "bundle")
+	case x.Split == 1 && slices.ContainsFunc(x.Moves, splitSegment):
+		return "Ballast split a segment"
 	case x.Split > 0:
 		return "Ballast split " + units.Count(x.Split, "bundle")
 	case x.Failed > 0:
@@ -275,14 +277,14 @@ func describe(x *incident.Incident, m incident.Move) string {
 	}
 	owner := cmp.Or(name(x, m.Owner), "a broker of Pulsar's choice")
 	switch {
+	case m.Action == plan.Split && m.Done:
+		return "Split " + cmp.Or(m.Topic, bundle) + "."
+	case m.Action == plan.Split:
+		return "Failed to split " + cmp.Or(m.Topic, bundle) + "."
 	case m.Topic != "" && m.Done:
 		return "Unloaded " + m.Topic + "."
 	case m.Topic != "":
 		return "Failed to unload " + m.Topic + "."
-	case m.Action == plan.Split && m.Done:
-		return "Split " + bundle + "."
-	case m.Action == plan.Split:
-		return "Failed to split " + bundle + "."
 	case m.Done:
 		return fmt.Sprintf("Moved %s from %s to %s in %s.", bundle, name(x, m.Source), owner, took)
 	case x.Kind == incident.TakenBack && m.Owner != x.Broker:
@@ -316,3 +318,5 @@ func duration(ms int64) string { return units.Duration(time.Duration(ms) * time.
 func length(x *incident.Incident) string {
 	return duration(max(1, (x.Until()-x.Start+500)/1000) * 1000)
 }
+
+func splitSegment(m incident.Move) bool { return m.Action == plan.Split && m.Done && m.Topic != "" }

@@ -111,7 +111,7 @@ func planned(r engine.Record) string {
 func action(d plan.Decision) string {
 	switch {
 	case d.Action == plan.Split:
-		return fmt.Sprintf("split %s on %s", d.Bundle, d.Source)
+		return fmt.Sprintf("split %s on %s", cmp.Or(d.Topic, d.Bundle), d.Source)
 	case d.Topic != "":
 		return fmt.Sprintf("unload the topic %s on %s", d.Topic, d.Source)
 	case d.Action == plan.Place:
@@ -163,7 +163,7 @@ func ended(o engine.Outcome) string {
 		}
 		switch {
 		case d.Action == plan.Split:
-			return fmt.Sprintf("%s was split%s%s", d.Bundle, took, found)
+			return fmt.Sprintf("%s was split%s%s", cmp.Or(d.Topic, d.Bundle), took, found)
 		case d.Topic != "":
 			return fmt.Sprintf("%s was unloaded on %s%s", d.Topic, d.Source, took)
 		case o.Owner == "":

@@ -44,7 +44,7 @@ func Operation(w io.Writer, o *operate.Result, all bool) {
 			d.Bundle, to = d.Topic, "(stays)"
 		}
 		if d.Action == plan.Split {
-			to = strings.Join(d.Boundaries, " ")
+			to = strings.Join(slices.Concat(d.Boundaries, d.Receivers), " ")
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%s\n", d.Action, d.Bundle, dash(d.Source), dash(to), units.Rate(d.Throughput),
 			d.Topics, what)
