@@ -85,7 +85,7 @@ func (e *Engine) planRemedies(p *planning) {
 	next, crowd := map[string]string{}, e.crowded(p, all)
 	for _, f := range all {
 		switch {
-		case f.OfClients():
+		case !f.Unloadable():
 		case crowd:
 			next[f.Topic] = "too many topics are stuck for Ballast to unload them, so look for their common cause"
 		default:
@@ -117,7 +117,7 @@ func withNext(snap *balance.Snapshot, next map[string]string) *balance.Snapshot 
 func (e *Engine) crowded(p *planning, all []stuck.Finding) bool {
 	topics, suspects := map[string]bool{}, 0
 	for _, f := range all {
-		if !f.OfClients() {
+		if f.Unloadable() {
 			topics[f.Topic] = true
 		}
 	}

@@ -32,6 +32,8 @@ const (
 	StuckLoading      StuckKind = "loading"      // its owner does not finish loading it
 	StuckConnection   StuckKind = "connection"   // the broker no longer reads from a connection of its producers
 	StuckClients      StuckKind = "clients"      // its consumers did not follow it to a new owner
+	StuckUnreadable   StuckKind = "unreadable"   // a subscription's next entry cannot be read from the storage
+	StuckReplay       StuckKind = "replay"       // a subscription keeps replaying messages that no consumer can be sent
 )
 
 // StuckTopic is a topic or partition that makes no progress although its clients are ready.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -97,7 +98,57 @@ func (c *Client) ReadTopic(ctx context.Context, broker, topic string) (*stuck.Re
 	if err != nil {
 		return nil, fmt.Errorf("read the statistics of %s: %w", topic, err)
 	}
+	if err := c.findUnreadable(ctx, broker, topic, r, internal.Ledgers); err != nil {
+		return nil, err
+	}
 	return r, nil
+}
+
+// mostEntryProbes is how many entries of a topic one reading tries.
+const mostEntryProbes = 3
+
+// findUnreadable tries the next entry of each subscription that rests in a closed ledger. No statistics tell a
+// dispatcher that has forgotten to read from one that backs off after a failed read.
+func (c *Client) findUnreadable(ctx context.Context, broker, topic string, r *stuck.Reading,
+	ledgers []ledgerInfo) (err error) {
+	tried := map[stuck.Position]bool{}
+	for i := range r.Subscriptions {
+		s := &r.Subscriptions[i]
+		k := slices.IndexFunc(ledgers, func(l ledgerInfo) bool {
+			return l.LedgerID == s.Read.Ledger && l.Entries > s.Read.Entry || l.LedgerID > s.Read.Ledger && l.Entries > 0
+		})
+		ready := slices.ContainsFunc(s.Consumers, func(x stuck.Consumer) bool { return x.Ready })
+		if k < 0 || !ready || s.ExpectsRead || s.Reading {
+			continue
+		}
+		next := s.Read
+		if ledgers[k].LedgerID > next.Ledger {
+			next = stuck.Position{Ledger: ledgers[k].LedgerID}
+		}
+		if _, known := tried[next]; !known && len(tried) < mostEntryProbes {
+			if tried[next], err = c.failsToRead(ctx, broker, topic, next); err != nil {
+				return err
+			}
+		}
+		s.Unreadable = tried[next]
+	}
+	return nil
+}
+
+// failsToRead has the broker read an entry. The request is a HEAD, so the message itself is not transferred.
+func (c *Client) failsToRead(ctx context.Context, broker, topic string, at stuck.Position) (bool, error) {
+	path, err := topicPath(topic)
+	if err != nil {
+		return false, err
+	}
+	path = fmt.Sprintf("/admin/v2%s/ledger/%d/entry/%d", path, at.Ledger, at.Entry)
+	err = c.atOwner(broker)(ctx, "read an entry of "+topic,
+		webclient.Request{Method: http.MethodHead, Path: path, Media: "*/*"})
+	if failed, ok := errors.AsType[*webclient.Error](err); ok && ctx.Err() == nil && (failed.Status != 0 || hangs(err)) {
+		// A deleted ledger is not found. A refusal of the request says nothing about the entry.
+		return hangs(err) || failed.Status == http.StatusNotFound || failed.Status == http.StatusInternalServerError, nil
+	}
+	return false, unlessNotOwned(err)
 }
 
 // PausedConnections implements stuck.Source. Pulsar goes on counting a connection that was closed while it was paused.

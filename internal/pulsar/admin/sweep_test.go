@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"errors"
+	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -25,6 +26,7 @@ func readStuck(t *testing.T, stats, internal http.HandlerFunc) (*stuck.Reading, 
 func TestRealStatisticsShowStuckTopics(t *testing.T) {
 	for name, want := range map[string]loadstate.StuckKind{
 		"lost-read": loadstate.StuckSubscription, "no-ledger": loadstate.StuckWrites, "fenced": loadstate.StuckFenced,
+		"one-unacked": loadstate.StuckSubscription, "orphaned-chunk": loadstate.StuckReplay,
 		"absent": "", "failover": "", "blocked-key": "", "paused": "", "scheduled": "", "slow": "", "limited": "",
 		"limited-shared": "", "unacked": "",
 	} {
@@ -38,6 +40,9 @@ func TestRealStatisticsShowStuckTopics(t *testing.T) {
 			next := *r
 			if next.At = at; want == "" { // their producers publish, and some readings have caught a write in flight
 				next.Stored += at
+			}
+			if next.Subscriptions = slices.Clone(r.Subscriptions); r.Subscriptions[0].Throttled > 0 {
+				next.Subscriptions[0].Throttled += at / 1000 // a limited dispatcher tries again every second
 			}
 			next.Refused, _ = c.Needs(r)
 			if c.Add(&next) {
@@ -102,6 +107,37 @@ func TestIncompleteListIsAnError(t *testing.T) {
 		f := fake.New(t).On("GET /admin/v2/broker-stats/topics", answer)
 		if topics, err := newClient(t, webclient.Options{}, f.URL).ListTopics(t.Context(), f.ID(), 0); err == nil {
 			t.Errorf("%s: got %v", name, topics)
+		}
+	}
+}
+
+func TestACursorThatRestsInAClosedLedgerHasItsNextEntryTried(t *testing.T) {
+	const stats = `{"msgInCounter": 9, "subscriptions": {"s": {"type": "Shared", "consumers": [{"availablePermits": 5}]}}}`
+	for name, c := range map[string]struct {
+		position, entry string
+		status          int
+		want            bool
+	}{
+		"a lost ledger":            {"3:2", "3/entry/2", http.StatusNotFound, true},
+		"a refusal":                {"3:2", "3/entry/2", http.StatusForbidden, false},
+		"the one after":            {"3:5", "6/entry/0", http.StatusInternalServerError, true},
+		"a readable entry":         {"3:2", "3/entry/2", http.StatusOK, false},
+		"the ledger being written": {"9:0", "9/entry/0", http.StatusInternalServerError, false},
+	} {
+		internal := `{"state": "LedgerOpened", "lastConfirmedEntry": "9:3", "cursors": {"s": {"readPosition": "` + c.position +
+			`"}}, "ledgers": [{"ledgerId": 3, "entries": 5}, {"ledgerId": 6, "entries": 1}, {"ledgerId": 9}]}`
+		answer := func(status int, body string) http.HandlerFunc {
+			return func(w http.ResponseWriter, _ *http.Request) {
+				w.WriteHeader(status)
+				io.WriteString(w, body)
+			}
+		}
+		f := fake.New(t).On(stuckPath+"stats", answer(http.StatusOK, stats)).
+			On(stuckPath+"internalStats", answer(http.StatusOK, internal)).
+			On("HEAD /admin/v2/persistent/shop/jobs/t/ledger/"+c.entry, answer(c.status, ""))
+		r, err := newClient(t, webclient.Options{}, f.URL).ReadTopic(t.Context(), f.ID(), "persistent://shop/jobs/t")
+		if err != nil || r.Subscriptions[0].Unreadable != c.want {
+			t.Errorf("%s: got %+v, %v", name, r, err)
 		}
 	}
 }

@@ -15,7 +15,7 @@ func readingOf(s *topicStatistics, in *internalStatistics) (*stuck.Reading, erro
 	if s.MsgInCounter == nil || in.LastConfirmedEntry == nil || in.State == "" {
 		return nil, errors.New("they lack msgInCounter, lastConfirmedEntry or state")
 	}
-	r := &stuck.Reading{Received: int64(*s.MsgInCounter), Stored: in.EntriesAddedCounter,
+	r := &stuck.Reading{Stored: in.EntriesAddedCounter,
 		Pending: in.PendingAddEntriesCount, LedgerState: in.State, Last: stuck.Position(*in.LastConfirmedEntry),
 		OpenTransactions: s.OngoingTxnCount > 0}
 	for _, p := range s.Publishers {
@@ -42,6 +42,7 @@ func (s subscriptionStatistics) with(name string, c cursorStatistics) stuck.Subs
 		Holes: s.NonContiguousDeletedMessagesRanges, Delivered: s.MsgOutCounter, Filtered: s.FilterProcessedMsgCount,
 		Throttled: s.throttled(), Read: stuck.Position(c.ReadPosition),
 		Outstanding: max(c.NumberOfEntriesSinceFirstNotAckedMessage-1, 0), ExpectsRead: c.SubscriptionHavePendingRead,
+		Heard:   max(s.LastAckedTimestamp, s.LastConsumedFlowTimestamp),
 		Waiting: c.WaitingReadOp, Reading: c.PendingReadOps > 0 || c.SubscriptionHavePendingReplayRead}
 	for _, x := range s.Consumers {
 		out.Consumers = append(out.Consumers, stuck.Consumer{Name: x.ConsumerName, Ready: x.ready()})

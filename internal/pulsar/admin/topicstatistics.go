@@ -45,6 +45,7 @@ type subscriptionStatistics struct {
 	MsgRateOut, MsgThroughputOut, MsgDropRate                      float64
 	MsgBacklog, MsgDelayed, MsgInReplay, UnackedMessages           int64
 	MsgOutCounter, FilterProcessedMsgCount, FilterRejectedMsgCount int64
+	LastAckedTimestamp, LastConsumedFlowTimestamp                  int64
 	NonContiguousDeletedMessagesRanges                             int64
 	Consumers                                                      []clientStatistics
 

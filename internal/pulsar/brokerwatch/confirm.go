@@ -34,6 +34,13 @@ const (
 	// unreadLife is how long a case stays open while its readings fail, and pausedLife how long it is believed that a
 	// broker has paused no connection.
 	unreadLife, pausedLife = time.Minute, 30 * time.Second
+	// leakLife is how long after a move or stuck writes a pause is suspected to be for good, as in stuck.Connections.
+	leakLife = 10 * time.Minute
+
+	// pausingWrites is how many pending writes keep a paused connection from resuming, at Pulsar's defaults.
+	pausingWrites = 500
+	// soleProducer stands for the address of a topic's only producer, until a reading shows it.
+	soleProducer = "?"
 )
 
 // confirmation is the part of a sweeper that follows suspects through fresh readings.
@@ -49,9 +56,10 @@ type confirmation struct {
 	pausedAt  time.Time                 // when the broker's paused connections were last counted
 	paused    bool
 
-	witnesses   []string       // the first one has the turn
-	witnessed   *stuck.Reading // its last reading that showed progress, or else its first
-	flowedSince int64          // as in stuck.Judge
+	backedUp    bool            // in this round, a case has had enough writes pending to pause a connection
+	witnesses   []stuck.Suspect // the first one has the turn
+	witnessed   *stuck.Reading  // its last reading that showed progress, or else its first
+	flowedSince int64           // as in stuck.Judge
 }
 
 // claim is a suspect that waits for its first reading.
@@ -83,7 +91,10 @@ func (s *sweeper) enqueue(suspects []stuck.Suspect, topics []stuck.Listed) {
 		}
 	}
 	suspected := map[string]bool{}
-	s.queue = nil
+	s.queue = slices.DeleteFunc(s.queue, func(x claim) bool { return x.Client != soleProducer })
+	for _, x := range s.queue {
+		known[x.Topic] = true
+	}
 	for _, x := range suspects {
 		if c := s.cleared[x.Topic]; !known[x.Topic] && (c.mark != x.Mark || now.Sub(c.at) >= clearedLife) {
 			s.queue = append(s.queue, s.claimOf(x))
@@ -102,8 +113,22 @@ func (s *sweeper) enqueue(suspects []stuck.Suspect, topics []stuck.Listed) {
 			s.cleared[a.Topic].at.Compare(s.cleared[b.Topic].at))
 	})
 	if s.witnessed == nil {
-		s.witnesses = busiest(topics, suspected)
+		s.witnesses = busiest(topics, suspected, s.witnesses)
 	}
+}
+
+// suspectPause queues a topic whose producers seem paused although it has no writes pending. Probes and witnesses show
+// that at once, and a list up to two minutes later.
+func (s *sweeper) suspectPause(topic, bundle string) {
+	const mark = -1 // it rests on no statistics
+	c := s.cleared[topic]
+	if slices.ContainsFunc(s.cases, func(x *stuck.Case) bool { return x.Topic == topic }) ||
+		c.mark == mark && s.o.Now().Sub(c.at) < clearedLife {
+		return
+	}
+	x := stuck.Suspect{Topic: topic, Bundle: bundle, Strong: true, Mark: mark, Client: soleProducer}
+	s.queue = slices.DeleteFunc(s.queue, func(x claim) bool { return x.Topic == topic })
+	s.queue = slices.Insert(s.queue, 0, claim{Suspect: x, urgency: late})
 }
 
 // claimOf compares a suspect with the previous list.
@@ -123,8 +148,8 @@ func (s *sweeper) claimOf(x stuck.Suspect) claim {
 	return c
 }
 
-// busiest returns the topics that can be witnesses. Suspects come last.
-func busiest(topics []stuck.Listed, suspected map[string]bool) (names []string) {
+// busiest returns the topics that can be witnesses. Suspects come last, and one that has fallen silent stays.
+func busiest(topics []stuck.Listed, suspected map[string]bool, before []stuck.Suspect) (chosen []stuck.Suspect) {
 	rate := func(t *stuck.Listed) float64 {
 		if _, suspect := suspected[t.Topic]; suspect {
 			return -1 / t.RateIn
@@ -133,23 +158,25 @@ func busiest(topics []stuck.Listed, suspected map[string]bool) (names []string) 
 	}
 	var top []*stuck.Listed
 	for i := range topics {
-		if t := &topics[i]; t.RateIn > 0 && t.Producers > 0 && t.Producers < clientsPerRead {
+		t := &topics[i]
+		wasBusy := slices.ContainsFunc(before, func(x stuck.Suspect) bool { return x.Topic == t.Topic })
+		if (t.RateIn > 0 || wasBusy) && t.Producers > 0 && t.Producers < clientsPerRead {
 			top = append(top, t)
 			slices.SortStableFunc(top, func(a, b *stuck.Listed) int { return cmp.Compare(rate(b), rate(a)) })
 			top = top[:min(len(top), witnesses)]
 		}
 	}
 	for _, t := range top {
-		names = append(names, t.Topic)
+		chosen = append(chosen, stuck.Suspect{Topic: t.Topic, Bundle: t.Bundle})
 	}
-	return names
+	return chosen
 }
 
 func (s *sweeper) pay(u urgency) bool { return s.budget.admitReading(s.allowance, s.o.Now(), u) }
 
 // confirm reads the open cases, and as many new suspects as it can afford, and has them judged.
 func (s *sweeper) confirm(ctx context.Context, held map[string]int64) {
-	s.starved, s.readDue = false, s.o.Now().Add(confirmPeriod)
+	s.starved, s.backedUp, s.readDue = false, false, s.o.Now().Add(confirmPeriod)
 	dueAt := map[*stuck.Case]time.Time{}
 	s.cases = slices.DeleteFunc(s.cases, func(c *stuck.Case) bool {
 		if held != nil && held[c.Bundle] == 0 {
@@ -214,6 +241,7 @@ func (s *sweeper) read(ctx context.Context, c *stuck.Case) (open bool, err error
 		return c.Found != nil || s.o.Now().UnixMilli()-c.ReadAt() < unreadLife.Milliseconds(), err
 	}
 	if delete(s.failed, c.Topic); r != nil && c.Add(r) {
+		s.backedUp = s.backedUp || r.Pending >= pausingWrites
 		return true, nil
 	}
 	if r != nil && r.Partial && r.LedgerState != "Terminated" && c.Strong && len(c.Stalled) > 0 {
@@ -248,7 +276,9 @@ func (s *sweeper) reading(ctx context.Context, c *stuck.Case) (*stuck.Reading, e
 	if r == nil {
 		return nil, err
 	}
-	r.At = s.o.Now().UnixMilli()
+	if r.At = s.o.Now().UnixMilli(); c.Client == soleProducer && len(r.Producers) == 1 {
+		c.Client = r.Producers[0].Address
+	}
 	refused, paused := c.Needs(r)
 	if refused {
 		limited, cancel := context.WithTimeout(ctx, probeLimit)
@@ -272,13 +302,17 @@ func (s *sweeper) readWitness(ctx context.Context) {
 		!s.pay(begun) {
 		return
 	}
-	r, err := s.o.Topics.ReadTopic(ctx, s.id, s.witnesses[0]) // a witness that fails proves nothing
+	r, err := s.o.Topics.ReadTopic(ctx, s.id, s.witnesses[0].Topic) // a witness that fails proves nothing
 	now := s.o.Now().UnixMilli()
 	switch {
 	case r != nil && (before == nil || r.Stored > before.Stored):
 		if r.At, s.witnessed = now, r; before != nil {
 			s.flowedSince = before.At
 		}
+	case r != nil && s.backedUp && r.Pending == 0 && len(r.Producers) > 0:
+		// The suspect's writes have paused the witness's connection. Failed storage would have kept its writes pending too.
+		s.suspectPause(s.witnesses[0].Topic, s.witnesses[0].Bundle)
+		s.witnessed, s.flowedSince = before, now
 	case errors.Is(err, cluster.ErrNotAdmitted), r != nil && now-before.At < witnessWait.Milliseconds():
 		s.witnessed = before
 	default:

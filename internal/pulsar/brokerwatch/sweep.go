@@ -107,6 +107,12 @@ func (s *sweeper) prepare(snap *balance.Snapshot, w *watch, now time.Time) sweep
 		s.listGap = delayedGap
 		return in
 	}
+	mayLeak := now.UnixMilli()-max(s.stuckAt, w.shedAt.UnixMilli()) <= leakLife.Milliseconds()
+	for _, t := range b.Waits {
+		if t.Hold == loadstate.HoldPublishLimit && mayLeak && !b.Delay.Confirmed() {
+			s.suspectPause(t.Topic, t.Bundle)
+		}
+	}
 	in.reads = len(s.cases)+len(s.queue) > 0 && !now.Before(s.readDue)
 	if now.Before(s.renewal.next) && !s.skipped(s.held) || now.Before(s.retryAt) {
 		return in

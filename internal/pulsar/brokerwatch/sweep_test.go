@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
@@ -266,6 +267,89 @@ func TestConnectionThatStuckWritesHavePausedIsReportedAfterTheirUnload(t *testin
 			names := func(x loadstate.Sweep) bool { return len(x.Stuck) == 1 && x.Stuck[0].Client == pausedClient }
 			if x := sweepUntil(t, p, 2*time.Minute, names); names(x) != want {
 				t.Errorf("after a stuck %s: got %+v", fault, x)
+			}
+		})
+	}
+}
+
+// throttledFlows shows the probes the pause of pausedBrokers, on the first topic that they follow on b0.
+type throttledFlows struct {
+	*brokers
+	pausedAt time.Time
+}
+
+const followedTopic = "persistent://shop/b0-0/t"
+
+func (c throttledFlows) TopicFlow(ctx context.Context, broker, topic string) (*cluster.TopicFlow, error) {
+	if topic != followedTopic || time.Now().Before(c.pausedAt) {
+		return c.brokers.TopicFlow(ctx, broker, topic)
+	}
+	received := 100 * c.pausedAt.Sub(c.began).Seconds()
+	return &cluster.TopicFlow{Received: received, Producers: 1, Pauses: 1,
+		Subscriptions: map[string]cluster.SubscriptionFlow{"s": {Delivered: received, Ready: true}}}, nil
+}
+
+// stoppedTopic is followedTopic from its pause on. No list shows that.
+type stoppedTopic struct{ pausedBrokers }
+
+func (c stoppedTopic) ListTopics(ctx context.Context, broker string, age time.Duration) ([]stuck.Listed, error) {
+	return c.sweptBrokers.ListTopics(ctx, broker, age)
+}
+
+func (c stoppedTopic) ReadTopic(ctx context.Context, broker, topic string) (*stuck.Reading, error) {
+	if topic == followedTopic {
+		return &stuck.Reading{LedgerState: "LedgerOpened", Producers: []stuck.Connection{{Address: pausedClient}}}, nil
+	}
+	return c.sweptBrokers.ReadTopic(ctx, broker, topic)
+}
+
+func TestProbesShowAPausedConnectionBeforeAnyList(t *testing.T) {
+	for fault, want := range map[loadstate.StuckKind]bool{loadstate.StuckWrites: true,
+		loadstate.StuckSubscription: false} {
+		synctest.Test(t, func(t *testing.T) {
+			c := faultAfter(time.Minute+time.Second, fault)
+			probes := throttledFlows{&brokers{began: c.began}, c.began.Add(4 * time.Minute)}
+			p := brokerwatch.New(brokerwatch.Options{Probes: probes, Topics: stoppedTopic{pausedBrokers{c}},
+				Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+			defer p.Close()
+			sweepUntil(t, p, time.Until(probes.pausedAt), func(loadstate.Sweep) bool { return false })
+			c.repaired.Store(true)
+			names := func(x loadstate.Sweep) bool { return len(x.Stuck) == 1 && x.Stuck[0].Client == pausedClient }
+			if x := sweepUntil(t, p, time.Minute, names); names(x) != want {
+				t.Errorf("after a stuck %s: got %+v", fault, x)
+			}
+		})
+	}
+}
+
+// backedUpBrokers have one connection for all topics of b0, which the writes of the faulty topic pause at once.
+type backedUpBrokers struct {
+	pausedBrokers
+	othersPending int64
+}
+
+func (c backedUpBrokers) ReadTopic(ctx context.Context, broker, topic string) (*stuck.Reading, error) {
+	r, err := c.sweptBrokers.ReadTopic(ctx, broker, topic)
+	if broker == "b0" && c.faulty(time.Now()) {
+		r.Stored, r.Pending, r.Producers = 0, c.othersPending, []stuck.Connection{{Address: pausedClient}}
+		if topic == faultyTopic {
+			r.Pending = 1000
+		}
+	}
+	return r, err
+}
+
+func TestStuckWritesAreFoundAlthoughTheyHavePausedEveryWitness(t *testing.T) {
+	for othersPending, want := range map[int64]string{0: "connection writes ", 3: ""} {
+		synctest.Test(t, func(t *testing.T) {
+			c := faultAfter(3*time.Minute+time.Second, loadstate.StuckWrites)
+			p := c.watcherOf(t, backedUpBrokers{pausedBrokers{c}, othersPending}, nil)
+			got := ""
+			for _, x := range sweepUntil(t, p, 6*time.Minute, func(x loadstate.Sweep) bool { return len(x.Stuck) > 1 }).Stuck {
+				got += string(x.Kind) + " "
+			}
+			if got != want {
+				t.Errorf("with %d writes pending on the other topics: got %q, want %q", othersPending, got, want)
 			}
 		})
 	}

@@ -63,7 +63,7 @@ func (c *Case) countsPauses(r *Reading) func(standing) bool {
 // it shortens no hold below the usual one.
 func (c *Case) ripeAt(s standing) int64 {
 	at := s.since + max(min(s.hold, usualHold), s.hold-c.Stalled[s.subscription])
-	if s.kind == loadstate.StuckSubscription || s.kind == loadstate.StuckWrites {
+	if s.kind == loadstate.StuckWrites || s.subscription != "" && s.kind != loadstate.StuckClients {
 		return at
 	}
 	return max(at, c.NotBefore)
@@ -121,7 +121,7 @@ func (c *Case) expired(s standing) bool {
 	if c.isFound(s) {
 		return s.kind == loadstate.StuckClients && c.last.At-c.Found.Since > desertedLife
 	}
-	return c.last.At-s.since > crowdHold+usualHold
+	return c.last.At-s.since > max(crowdHold, s.hold)+usualHold
 }
 
 func (r *Reading) backlog(subscription string) int64 {

@@ -71,13 +71,30 @@ func TestKindsAreConfirmedInTime(t *testing.T) {
 		}},
 		"Key_Shared": {loadstate.StuckSubscription, 20,
 			func(_ int64, _ *R, s *S) { s.Type, s.ExpectsRead = "Key_Shared", true }},
-		"rollover":    {loadstate.StuckWrites, 40, rollover},
-		"open ledger": {loadstate.StuckWrites, 70, func(_ int64, r *R, s *S) { s.Backlog, r.Pending = 0, 9 }},
-		"closed":      {loadstate.StuckClosed, 40, func(_ int64, r *R, _ *S) { r.LedgerState = "Closed" }},
-		"fenced":      {loadstate.StuckFenced, 40, func(_ int64, r *R, _ *S) { r.Producers, r.Refused = nil, true }},
-		"never loads": {loadstate.StuckLoading, 40, func(_ int64, r *R, _ *S) { r.NotLoaded = true }},
-		"paused":      {loadstate.StuckConnection, 40, func(_ int64, r *R, _ *S) { r.Producers[0].Rate, r.Paused = 0, true }},
-		"deserted":    {loadstate.StuckClients, 40, func(at int64, _ *R, s *S) { s.Consumers, s.Backlog = nil, at }},
+		"one unacknowledged message": {loadstate.StuckSubscription, 70, func(_ int64, _ *R, s *S) {
+			s.Outstanding, s.Holes = 20, 1
+		}},
+		"unacknowledged and Exclusive": {loadstate.StuckSubscription, 130, func(_ int64, _ *R, s *S) {
+			s.Type, s.Outstanding = "Exclusive", 20
+		}},
+		"new ledger": {loadstate.StuckSubscription, 70, func(at int64, r *R, _ *S) { r.Last.Ledger += at }},
+		"earlier limit and schedule": {loadstate.StuckSubscription, 70, func(_ int64, _ *R, s *S) {
+			s.Throttled, s.Scheduled = 3, 5
+		}},
+		"Failover delay": {loadstate.StuckSubscription, 250, func(_ int64, _ *R, s *S) {
+			s.Type, s.Pause = "Failover", 180_000
+		}},
+		"lost ledger": {loadstate.StuckUnreadable, 70,
+			func(_ int64, _ *R, s *S) { s.Read.Ledger, s.Unreadable = 3, true }},
+		"orphaned chunk": {loadstate.StuckReplay, 70, func(at int64, _ *R, s *S) { s.Replay, s.Reading = 2, at%20 == 0 }},
+		"rollover":       {loadstate.StuckWrites, 40, rollover},
+		"open ledger":    {loadstate.StuckWrites, 70, func(_ int64, r *R, s *S) { s.Backlog, r.Pending = 0, 9 }},
+		"closed":         {loadstate.StuckClosed, 40, func(_ int64, r *R, _ *S) { r.LedgerState = "Closed" }},
+		"fenced":         {loadstate.StuckFenced, 40, func(_ int64, r *R, _ *S) { r.Producers, r.Refused = nil, true }},
+		"never loads":    {loadstate.StuckLoading, 40, func(_ int64, r *R, _ *S) { r.NotLoaded = true }},
+		"paused": {loadstate.StuckConnection, 40,
+			func(_ int64, r *R, _ *S) { r.Producers[0].Rate, r.Paused = 0, true }},
+		"deserted": {loadstate.StuckClients, 40, func(at int64, _ *R, s *S) { s.Consumers, s.Backlog = nil, at }},
 	} {
 		if kind, seconds := follow(all, 1, true, x.change); kind != x.kind || seconds != x.seconds {
 			t.Errorf("%s: got %q after %ds, want %q after %ds", name, kind, seconds, x.kind, x.seconds)
@@ -91,25 +108,28 @@ func TestLookAlikesAreNotStuck(t *testing.T) {
 		S = stuck.Subscription
 	)
 	for name, change := range map[string]change{
-		"slow consumer":            func(at int64, _ *R, s *S) { s.Read.Entry, s.ExpectsRead = at/10, true },
-		"paused consumer":          func(_ int64, _ *R, s *S) { s.Consumers[0].Ready, s.ExpectsRead = false, true },
-		"absent consumer":          func(at int64, _ *R, s *S) { s.Consumers, s.Backlog = nil, at },
-		"full socket":              func(_ int64, _ *R, s *S) { s.Type, s.Outstanding = "Exclusive", 20 },
-		"unacknowledged limit":     func(_ int64, _ *R, s *S) { s.Blocked = true },
-		"limit on holes":           func(_ int64, _ *R, s *S) { s.Holes = 10_000 },
-		"blocked key":              func(_ int64, _ *R, s *S) { s.Type, s.Replay = "Key_Shared", 2000 },
-		"scheduled messages":       func(_ int64, _ *R, s *S) { s.Scheduled = 50_000 },
-		"filter that reschedules":  func(at int64, _ *R, s *S) { s.Filtered = at },
-		"redelivery":               func(at int64, _ *R, s *S) { s.Delivered = at },
-		"open transaction":         func(_ int64, r *R, s *S) { r.OpenTransactions, s.ExpectsRead = true, true },
-		"rate limit":               func(_ int64, _ *R, s *S) { s.Throttled = 3 },
-		"uncounted rate limit":     func(_ int64, _ *R, s *S) { s.Throttled = -1 },
-		"cold read":                func(_ int64, _ *R, s *S) { s.ExpectsRead, s.Reading = true, true },
-		"cold read that backs off": func(_ int64, _ *R, s *S) { s.Read.Ledger = 3 },
-		"all dispatched":           func(_ int64, _ *R, s *S) { s.Read.Entry, s.ExpectsRead = 100, true },
-		"finished producers":       func(_ int64, r *R, s *S) { r.Producers, s.Backlog = nil, 0 },
-		"idle producers":           func(_ int64, r *R, s *S) { r.Producers[0].Rate, s.Backlog = 0, 0 },
-		"slow storage":             func(at int64, r *R, s *S) { r.Pending, r.Stored, s.Backlog = 900, at, 0 },
+		"slow consumer":           func(at int64, _ *R, s *S) { s.Read.Entry, s.ExpectsRead = at/10, true },
+		"paused consumer":         func(_ int64, _ *R, s *S) { s.Consumers[0].Ready, s.ExpectsRead = false, true },
+		"absent consumer":         func(at int64, _ *R, s *S) { s.Consumers, s.Backlog = nil, at },
+		"full socket":             func(at int64, _ *R, s *S) { s.Type, s.Outstanding, s.Heard = "Exclusive", 20, at/60 },
+		"unacknowledged limit":    func(_ int64, _ *R, s *S) { s.Blocked = true },
+		"limit on holes":          func(_ int64, _ *R, s *S) { s.Holes = 10_000 },
+		"blocked key":             func(_ int64, _ *R, s *S) { s.Type, s.Replay = "Key_Shared", 2000 },
+		"scheduled messages":      func(_ int64, _ *R, s *S) { s.Scheduled = 50_000 },
+		"filter that reschedules": func(at int64, _ *R, s *S) { s.Filtered = at },
+		"redelivery":              func(at int64, _ *R, s *S) { s.Delivered = at },
+		"open transaction":        func(_ int64, r *R, s *S) { r.OpenTransactions, s.ExpectsRead = true, true },
+		"rate limit":              func(at int64, _ *R, s *S) { s.Throttled = at },
+		"uncounted rate limit":    func(_ int64, _ *R, s *S) { s.Throttled = -1 },
+		"cold read":               func(_ int64, _ *R, s *S) { s.ExpectsRead, s.Reading = true, true },
+		"read that fails once":    func(at int64, _ *R, s *S) { s.Read.Ledger, s.Delivered = 3, at/70 },
+		"all dispatched":          func(_ int64, _ *R, s *S) { s.Read.Entry, s.ExpectsRead = 100, true },
+		"empty new ledger": func(_ int64, r *R, s *S) {
+			r.Last, s.Outstanding = stuck.Position{Ledger: 8, Entry: -1}, 50
+		},
+		"finished producers": func(_ int64, r *R, s *S) { r.Producers, s.Backlog = nil, 0 },
+		"idle producers":     func(_ int64, r *R, s *S) { r.Producers[0].Rate, s.Backlog = 0, 0 },
+		"slow storage":       func(at int64, r *R, s *S) { r.Pending, r.Stored, s.Backlog = 900, at, 0 },
 		"full consumer of a key": func(_ int64, _ *R, s *S) {
 			s.Type, s.Consumers = "Key_Shared", append(s.Consumers, stuck.Consumer{Name: "b"})
 		},
@@ -155,6 +175,10 @@ func TestStorageIsRuledOutFirst(t *testing.T) {
 		if _, seconds := follow(stuck.Suspect{LostProducers: true}, 8, true, fence); seconds != want {
 			t.Errorf("eight fences with %d pending writes were confirmed after %ds, want %ds", pending, seconds, want)
 		}
+	}
+	paused := func(_ int64, r *stuck.Reading, s *stuck.Subscription) { r.Paused, s.Backlog = true, 0 }
+	if kind, _ := follow(stuck.Suspect{Client: "app:1"}, 1, false, paused); kind != loadstate.StuckConnection {
+		t.Errorf("got %q for a paused connection that has stopped all topics of its broker", kind)
 	}
 	if _, seconds := follow(stuck.Suspect{}, 4, false, lostRead); seconds != 20 {
 		t.Errorf("lost reads were confirmed after %ds, want 20s whatever the storage does", seconds)

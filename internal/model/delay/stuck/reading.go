@@ -42,7 +42,6 @@ type Reading struct {
 	// Refused and Paused are the results of Source.Refuses and Source.PausedConnections, if the Case needs them.
 	Refused, Paused bool
 
-	Received    int64  // messages
 	Stored      int64  // entries
 	Pending     int64  // entries that wait to be stored
 	LedgerState string // of the managed ledger, in Pulsar's words
@@ -78,12 +77,15 @@ type Subscription struct {
 	Delivered int64 // messages
 	Filtered  int64 // messages that entry filters have examined
 	Throttled int64 // how often a dispatch rate limit has applied; -1 = the broker does not count that
+	Heard     int64 // when a consumer last acknowledged or asked for messages, by the broker's clock
+	Pause     int64 // ms for which the broker waits on purpose after a change of the active consumer
 
 	Read        Position // of the next entry
 	Outstanding int64    // entries before that, from the first one that is not acknowledged
 	ExpectsRead bool     // the dispatcher has asked the cursor for entries, and asks for no more until they come
 	Waiting     bool     // the cursor waits for new entries
 	Reading     bool     // a read of the storage is in flight
+	Unreadable  bool     // the broker has just failed to read the entry at Read
 }
 
 // Consumer is a connected consumer.

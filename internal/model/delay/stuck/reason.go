@@ -2,7 +2,7 @@ package stuck
 
 import (
 	"cmp"
-	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -65,43 +65,43 @@ func GapOf(broker, why string, millis int64) plan.LeftOut {
 // Name returns the topic's name without its domain.
 func (f Finding) Name() string { return strings.TrimPrefix(f.Topic, "persistent://") }
 
-// OfClients reports whether only a restart of clients helps, so that unloading the topic would not.
-func (f Finding) OfClients() bool {
-	return f.Kind == loadstate.StuckConnection || f.Kind == loadstate.StuckClients
+// OfBroker reports whether the broker has stopped serving the topic, so that its restart would help.
+func (f Finding) OfBroker() bool { return f.Unloadable() || f.Kind == loadstate.StuckConnection }
+
+// Unloadable reports whether loading the topic again, on this broker or another, can help.
+func (f Finding) Unloadable() bool {
+	return kinds[f.Kind].fix == "" || f.Kind == loadstate.StuckLoading
 }
 
-// Symptom says what has stopped.
+// kinds has each kind's symptom, and its fix unless that is an unload of the topic.
+var kinds = map[loadstate.StuckKind]struct{ symptom, fix string }{
+	loadstate.StuckSubscription: {symptom: "subscription NAME is sent nothing although its consumer is ready"},
+	loadstate.StuckWrites:       {symptom: "its writes do not complete"},
+	loadstate.StuckFenced:       {symptom: "it is fenced, and refuses its clients"},
+	loadstate.StuckClosed:       {symptom: "it stays closed on its owner"},
+	loadstate.StuckLoading:      {"it does not finish loading", "move its bundle with ballast move"},
+	loadstate.StuckConnection: {"the broker has paused the connection of its producer at CLIENT, with all its topics",
+		"restart the client at CLIENT"},
+	loadstate.StuckClients: {"the consumers of subscription NAME did not follow it there, and its backlog grows",
+		"restart those consumers, unless they left on purpose"},
+	loadstate.StuckUnreadable: {"the next message of subscription NAME cannot be read from the storage",
+		"restore its ledger, or move the cursor past it; an unload would not help"},
+	loadstate.StuckReplay: {"subscription NAME keeps replaying a message that it cannot send, such as an orphaned chunk",
+		"skip that message; an unload would not help"},
+}
+
+func (f Finding) fill(text string) string {
+	return strings.NewReplacer("NAME", strconv.Quote(f.Subscription), "CLIENT", f.Client).Replace(text)
+}
+
+// Symptom says what has stopped. A later release can have further kinds.
 func (f Finding) Symptom() string {
-	switch f.Kind {
-	case loadstate.StuckSubscription:
-		return fmt.Sprintf("subscription %q is sent nothing although its consumer is ready", f.Subscription)
-	case loadstate.StuckWrites:
-		return "its writes do not complete"
-	case loadstate.StuckFenced:
-		return "it is fenced, and refuses its clients"
-	case loadstate.StuckClosed:
-		return "it stays closed on its owner"
-	case loadstate.StuckLoading:
-		return "it does not finish loading"
-	case loadstate.StuckConnection:
-		return "the broker has paused the connection of its producer at " + f.Client + ", with all its topics"
-	case loadstate.StuckClients:
-		return fmt.Sprintf("the consumers of subscription %q did not follow it there, and its backlog grows", f.Subscription)
-	}
-	return fmt.Sprintf("its symptom is %q", f.Kind) // of a later release
+	return cmp.Or(f.fill(kinds[f.Kind].symptom), "its symptom is "+strconv.Quote(string(f.Kind)))
 }
 
 // Fix says what an operator can do.
 func (f Finding) Fix() string {
-	switch f.Kind {
-	case loadstate.StuckConnection:
-		return "restart the client at " + f.Client
-	case loadstate.StuckClients:
-		return "restart those consumers, unless they left on purpose"
-	case loadstate.StuckLoading:
-		return "move its bundle with ballast move"
-	}
-	return "unload it with ballast unload --topic-only"
+	return cmp.Or(f.fill(kinds[f.Kind].fix), "unload it with ballast unload --topic-only")
 }
 
 // Restart is the advice after all remedies have failed.

@@ -16,6 +16,9 @@ const (
 	patientHold = 65_000
 )
 
+// many is the number of acknowledgment holes or scheduled messages from which Pulsar may pause a dispatcher.
+const many = 1000
+
 // symptom is a state that means a stuck topic if it lasts. Any progress yields a symptom that is not equal to it.
 type symptom struct {
 	kind         loadstate.StuckKind
@@ -45,7 +48,8 @@ func symptoms(s Suspect, r *Reading) (all []symptom) {
 			writes.hold = patientHold
 		}
 	case s.mayBePaused(r):
-		writes.kind, writes.ofStorage = loadstate.StuckConnection, false
+		// No witness is needed, because the connection can carry all of the broker's traffic.
+		writes.kind, writes.ofStorage, writes.unaided = loadstate.StuckConnection, false, true
 		if len(r.Producers) > 1 { // the others may go on publishing
 			writes.position, writes.counters = Position{}, [2]int64{}
 		}
@@ -78,24 +82,29 @@ func (s Suspect) mayBePaused(r *Reading) bool {
 	return s.Client != "" && r.Pending == 0 && (alone || slices.Contains(r.Producers, Connection{Address: s.Client}))
 }
 
-// unserved returns the symptom of a subscription that has messages and a consumer for them, and is not reading.
+// unserved returns the symptom of a subscription that has messages and a consumer for them, and sends none. Only what
+// holds a dispatcher now excuses that: its earlier deliveries, acknowledgments and ledgers do not.
 func unserved(r *Reading, s *Subscription) (symptom, bool) {
-	x := symptom{kind: loadstate.StuckSubscription, subscription: s.Name, position: s.Read,
-		counters: [2]int64{s.Delivered, s.Filtered}}
+	x := symptom{kind: loadstate.StuckSubscription, subscription: s.Name, position: s.Read, hold: patientHold + s.Pause,
+		counters: [2]int64{s.Delivered + s.Filtered, s.Throttled + s.Heard}}
+	switch {
+	case s.ExpectsRead && !s.Waiting && !s.Reading: // the cursor has forgotten the read, which no client can cause
+		x.hold, x.unaided, x.counters[1] = certainHold, true, 0
+	case s.Throttled < 0, max(s.Holes, s.Scheduled) >= many:
+		return x, false
+	case s.Replay > 0:
+		x.kind = loadstate.StuckReplay
+	case s.Unreadable:
+		x.kind, x.ofStorage = loadstate.StuckUnreadable, true
+	case s.Outstanding > 0 && s.Type != "Shared": // it may wait for a full socket, until the keep-alive closes that
+		x.hold += patientHold
+	}
 	// A reader of the compacted ledger bypasses its cursor, which then shows no read.
 	compacted := s.singleConsumer() && r.Compacted != nil && !s.Read.after(*r.Compacted)
-	if s.Backlog <= 0 || s.Read.after(r.Last) || !s.ready() || s.Reading || compacted || r.OpenTransactions {
-		return x, false
-	}
-	if s.ExpectsRead && !s.Waiting { // the cursor has forgotten the read, and nothing that a client does causes that
-		x.hold, x.unaided = certainHold, true
-		return x, true
-	}
-	// A dispatcher has many reasons not to read. Unacknowledged entries stand for a full socket, a blocked key and the
-	// limit on acknowledgment holes. A read of an older ledger can be backing off after a failure.
-	x.hold = patientHold
-	return x, s.Outstanding == 0 && s.Holes == 0 && s.Scheduled == 0 && s.Replay == 0 && s.Throttled == 0 &&
-		s.Read.Ledger == r.Last.Ledger
+	// Key_Shared holds messages back for their key's consumer. Shared keeps reading those that it cannot send.
+	busy := s.Reading && x.kind != loadstate.StuckReplay || s.Type != "Shared" && x.kind == loadstate.StuckReplay
+	unread := s.Backlog > 0 && r.Last.Entry >= 0 && !s.Read.after(r.Last)
+	return x, unread && s.ready() && !busy && !compacted && !r.OpenTransactions
 }
 
 func (s *Subscription) singleConsumer() bool { return s.Type == "Exclusive" || s.Type == "Failover" }
