@@ -35,8 +35,10 @@ type Delay struct {
 	Shared bool
 	// Stalled means that the threads that serve its clients hardly run, as in a process that is starved of CPU.
 	Stalled bool
-	// Unchecked means that a command had reason to suspect a delay, but ran out of time before it could check.
+	// Unchecked means that it could not be checked in time: by a command that suspected a delay, or for two minutes.
 	Unchecked bool `json:",omitzero"`
+	// Doubt withholds the verdict "balanced" and closes the restart gate, for at most two minutes.
+	Doubt loadstate.Doubt `json:",omitzero"`
 }
 
 // Suspected reports whether the broker's delay is suspected or confirmed.

@@ -33,6 +33,8 @@ func (l *Load) state() string {
 		return "overloaded"
 	case l.Balance == Unknown, len(l.harms()) > 0, len(l.Stuck()) > 0, l.leaderless():
 		return "waiting"
+	case l.Balance == Watching:
+		return "watching"
 	case l.Balance == Tolerated:
 		return "tolerated"
 	}
@@ -76,7 +78,7 @@ func (n *Now) activity(l *Load) []statement {
 		return []statement{{state: "Cannot plan: " + l.full(l.cycle.Frozen[0]) + "."}}
 	case "paused":
 		pause := statement{state: "Paused: " + n.Pause.Reason + ".", next: "Only manual operations run until you resume."}
-		return []statement{pause, silent, balance}
+		return []statement{silent, pause, balance}
 	case "review":
 		return []statement{silent, balance,
 			{state: "A plan is awaiting approval.", why: []string{Proposal(l.pending) + "."}}}

@@ -175,7 +175,7 @@ func (l *Load) delayStatement() statement {
 // delayOf returns a broker's delay, or nil if it has no recent probe.
 func (l *Load) delayOf(broker int) *loadreport.Delay {
 	d := l.snap.Brokers[broker].Delay
-	if d == (balance.Delay{}) {
+	if d == (balance.Delay{Doubt: d.Doubt, Unchecked: d.Unchecked}) {
 		return nil
 	}
 	out := &loadreport.Delay{State: d.State, Probe: d.Probe, Usual: d.Usual}

@@ -16,7 +16,7 @@ func (l *Load) unanswered() string {
 	}
 	for i := range l.snap.Brokers {
 		if b := &l.snap.Brokers[i]; b.Delay.Unchecked {
-			return l.names.Short(b.ID) + " answers too slowly to tell whether its clients wait"
+			return l.names.Short(b.ID) + " could not be checked for waiting clients in time"
 		}
 	}
 	return ""

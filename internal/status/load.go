@@ -13,6 +13,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/evidence"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
@@ -25,8 +26,9 @@ type Balance string
 
 // Imbalanced, Overloaded and Unknown can require an operator's attention.
 const (
-	Unknown    Balance = "unknown" // load data is missing, cannot be trusted, or is distorted by a shared delay
-	Idle       Balance = "idle"    // there is almost no client traffic
+	Unknown    Balance = "unknown"  // load data is missing, cannot be trusted, or is distorted by a shared delay
+	Idle       Balance = "idle"     // there is almost no client traffic
+	Watching   Balance = "watching" // nothing is known to be wrong, but it is too early to say so
 	Balanced   Balance = "balanced"
 	Tolerated  Balance = "tolerated" // the strategy accepts the imbalance
 	Imbalanced Balance = "imbalanced"
@@ -128,12 +130,16 @@ func (l *Load) classify(cy *engine.Cycle) Balance {
 		return Unknown
 	case l.catchingUp() >= 0, l.afterOutage():
 		return Tolerated
+	case l.tolerance == "" && (l.Imbalance >= imbalancedFrom || acting && l.Imbalance >= noticeableFrom):
+		return Imbalanced
+	case l.stopped():
+		return Tolerated
+	case len(evidence.Missing(l.snap)) > 0:
+		return Watching
 	case l.Imbalance == 0:
 		return Idle
-	case l.tolerance != "" && l.Imbalance >= imbalancedFrom:
+	case l.Imbalance >= imbalancedFrom:
 		return Tolerated
-	case l.Imbalance >= imbalancedFrom, acting && l.tolerance == "" && l.Imbalance >= noticeableFrom:
-		return Imbalanced
 	}
 	return Balanced
 }

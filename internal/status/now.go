@@ -17,7 +17,8 @@ type Now struct {
 	Pulsar      string `json:"pulsar,omitempty"`      // version
 	Mode        string `json:"mode"`                  // observe, advise or govern
 
-	// State is waiting, outage, frozen, paused, review, silent, blind, moving, uneven, overloaded, tolerated or even.
+	// State is waiting, outage, frozen, paused, review, silent, blind, moving, uneven, overloaded, watching, tolerated
+	// or even.
 	State   string   `json:"state"`
 	Balance Balance  `json:"balance,omitempty"`
 	Verdict string   `json:"verdict"`

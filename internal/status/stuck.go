@@ -2,6 +2,7 @@ package status
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
@@ -30,6 +31,9 @@ func (l *Load) Stuck() []stuck.Finding {
 	}
 	return all
 }
+
+// stopped reports whether a broker has stopped serving a topic, so that its load data lacks that traffic.
+func (l *Load) stopped() bool { return slices.ContainsFunc(l.Stuck(), stuck.Finding.OfBroker) }
 
 func (l *Load) stuckTopics() (out []StuckTopic) {
 	all := l.Stuck()

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/evidence"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/status/brief"
 )
@@ -86,8 +87,11 @@ func (l *Load) balanceStatement() statement {
 		return statement{}
 	case l.Balance == Unknown:
 		return statement{state: "Balance unknown: " + cmp.Or(l.Blind, l.unanswered(), "load data is incomplete") + "."}
-	case l.Overloaded():
+	case l.Overloaded(), l.Balance == Tolerated && l.stopped():
 		return statement{}
+	case l.Balance == Watching:
+		first := evidence.Missing(l.snap)[0]
+		return statement{state: sentence(l.about(l.snap.BrokerIndex(first.Broker), first.Why))}
 	case l.Balance == Idle:
 		return statement{state: "Idle: almost no client traffic."}
 	case l.Balance == Tolerated && l.catchingUp() >= 0:

@@ -34,10 +34,10 @@ func TestSummaryOfSeveralConditions(t *testing.T) {
 		{"Overloaded", func(cy *engine.Cycle, _ *Now) { cy.Snapshot.Brokers[1].Load.BandwidthIn.Limit /= 9 }},
 		{"clients cannot reach b3", func(cy *engine.Cycle, _ *Now) { advice(cy, placement.Unreachable, "b3:8080") }},
 		{"b9 has left", func(_ *engine.Cycle, n *Now) { n.Missing = []Departure{{Broker: "b9:8080"}} }},
-		{"Paused", func(cy *engine.Cycle, _ *Now) { cy.Pause = &engine.Pause{Reason: "lunch"} }},
 		{"b4 is registered but not responding", func(cy *engine.Cycle, _ *Now) {
 			cy.Snapshot.Brokers[3].Stale = cluster.StaleNoAnswer.Because(plan.S("broker", "b4:8080"))
 		}},
+		{"Paused", func(cy *engine.Cycle, _ *Now) { cy.Pause = &engine.Pause{Reason: "lunch"} }},
 	}
 	for set := 1; set < 1<<len(conditions); set++ {
 		cy := &engine.Cycle{Mode: engine.Govern, Snapshot: snapshotOf(slices.Repeat([]host{{in: 10, nic: 100}}, 5)...)}

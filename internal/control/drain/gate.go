@@ -12,6 +12,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/evidence"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/model/ownercheck"
@@ -174,7 +175,27 @@ func Gate(f Facts) []plan.LeftOut {
 				return out
 			}
 		}
-		return f.Understated()
+		if out = f.Understated(); len(out) == 0 {
+			return f.unproven()
+		}
+	}
+	return out
+}
+
+// unproven lists the brokers that may be keeping clients waiting, for all that has been seen. The restart of a broker
+// that is stalled or unhealthy is a remedy, and needs no such evidence.
+func (f *Facts) unproven() []plan.LeftOut {
+	if i := f.Snapshot.BrokerIndex(f.Next); i >= 0 {
+		if next := &f.Snapshot.Brokers[i]; next.Delay.Stalled || !next.CurrentHealth().IsZero() {
+			return nil
+		}
+	}
+	out := evidence.Missing(f.Snapshot)
+	for i := range f.Snapshot.Brokers {
+		if b := &f.Snapshot.Brokers[i]; b.Delay.Unchecked && b.ID != f.Next {
+			out = append(out, plan.LeftOut{Broker: b.ID, Why: GateUnread.Because(plan.S("what", "its queues"),
+				plan.S("error", "they could not be checked in time"))})
+		}
 	}
 	return out
 }

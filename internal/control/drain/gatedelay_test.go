@@ -55,3 +55,28 @@ func TestABrokersOwnDelayDoesNotExcuseThoseOfOthers(t *testing.T) {
 		}
 	}
 }
+
+func TestTheGateWaitsForEvidenceUnlessTheRestartIsARemedy(t *testing.T) {
+	stall := balance.Delay{State: balance.DelayWaiting, Stalled: true, Cause: loadstate.CauseCPU,
+		Evidence: loadstate.EvidenceStall}
+	for name, c := range map[string]struct {
+		next, other balance.Delay
+		want        string
+	}{
+		"a peer's clients have just waited": {other: balance.Delay{Doubt: loadstate.DoubtWaited}, want: "STILL_WATCHING"},
+		"it has not been checked":           {next: balance.Delay{Doubt: loadstate.DoubtUnchecked}, want: "STILL_WATCHING"},
+		"a peer cannot be checked":          {other: balance.Delay{Unchecked: true}, want: "GATE_UNREADABLE"},
+		"it has stalled":                    {next: stall, other: balance.Delay{Doubt: loadstate.DoubtWaited}},
+	} {
+		snap := loadtest.New(8, 8, 8).Add("t/a", 0, 10, 1).Add("t/a", 1, 10, 1).Snapshot()
+		snap.Leader, snap.Brokers[0].Delay, snap.Brokers[1].Delay = loadtest.ID(0), c.next, c.other
+		got := ""
+		for _, l := range drain.Gate(drain.Facts{Snapshot: snap, Policies: engine.PolicyView(snap), CaughtUp: true,
+			Room: true, Next: loadtest.ID(0)}) {
+			got += l.Why.Code
+		}
+		if got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

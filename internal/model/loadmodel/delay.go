@@ -6,6 +6,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/model/evidence"
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -123,6 +124,7 @@ func (s *step) followDelay(p *prices, broker int) {
 	if next.State != before.State || next.Cause != before.Cause || relief != h.Relief {
 		s.h.Revision = s.past.Revision + 1
 	}
+	h.DoubtUntil = max(h.DoubtUntil, evidence.Aftermath(s.snap.Now, facts.Delay, relief))
 	if verified {
 		s.keepLimit(broker)
 	}

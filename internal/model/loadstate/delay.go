@@ -156,4 +156,6 @@ type DelayHistory struct {
 	ShedAt     int64 `json:"shedAt,omitempty"`
 	ReceivedAt int64 `json:"receivedAt,omitempty"`
 	FailingAt  int64 `json:"failingAt,omitempty"` // when it was last judged to be failing
+	// DoubtUntil is until when the last waits of its clients withhold good news.
+	DoubtUntil int64 `json:"doubtUntil,omitempty"`
 }

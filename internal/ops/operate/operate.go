@@ -79,7 +79,7 @@ func (s *Session) LiveFor(ctx context.Context, needs func(broker string) bool) (
 
 // LiveWithDelay is Live with observations that also measure whether clients are waiting.
 func (s *Session) LiveWithDelay(ctx context.Context) (*Live, error) {
-	return s.live(ctx, connect.Following{Estimate: true, Delay: true})
+	return s.live(ctx, connect.Following{Estimate: true, Delay: true, Thorough: true})
 }
 
 func (s *Session) live(ctx context.Context, o connect.Following) (*Live, error) {

@@ -11,6 +11,9 @@ import (
 // routineTopics is how many topics' queues are read in turn with each probe of a calm broker, on a small cluster.
 const routineTopics = 3
 
+// firstTopics is how many queues a new watch measures before its readings count as evidence that nobody waits.
+const firstTopics = 2 * routineTopics
+
 // queueState is the part of a watch that reads queues.
 type queueState struct {
 	followed      []*topic
@@ -18,6 +21,8 @@ type queueState struct {
 	queueTurn     int
 	queuesAt      time.Time // of the last routine read
 	checkRequests int       // of the last reading of queues
+	measured      int       // how often a topic was read again, which shows its wait
+	checked       bool      // that has happened firstTopics times, or there are too few
 }
 
 // readQueuesInTurn reads the topics whose turn it is, if that is due. One whose clients waited takes every other turn,
@@ -77,6 +82,9 @@ func (w *watch) readQueues(ctx context.Context, list []*topic, check bool) bool 
 			w.window.counters[t] = r
 		}
 		if t.noteUse(r); r.flow != nil && !t.gone {
+			if w.meter.Follows(t.Topic) {
+				w.measured++
+			}
 			w.note(delay.Reading{At: r.at.UnixMilli(),
 				Topic: &delay.TopicReading{Name: t.Topic, Bundle: t.Bundle, Flow: r.flow, Writes: r.writes}})
 		}

@@ -81,6 +81,8 @@ func (w *watch) step(ctx context.Context, in input) {
 		checked := w.examine(cluster.WithClass(ctx, cluster.ClassHealth), in)
 		end := delay.StepEnd{Check: checked, Delayed: in.delayed, Empty: len(w.bundles) == 0}
 		w.note(delay.Reading{End: &end})
+		listed := in.idle || end.Empty || !w.listed.IsZero()
+		w.checked = w.checked || listed && w.measured >= min(firstTopics, len(w.followed))
 		w.publishDelay(ctx)
 	}
 	if !in.rates || w.window.measured || !in.lacksCPU && w.awaitsVerdict() {

@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/culprit"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
+	"github.com/ballast-lb/ballast/internal/model/evidence"
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 	"github.com/ballast-lb/ballast/internal/pulsar/writethrough"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
@@ -40,9 +41,11 @@ type Options struct {
 	Now    func() time.Time
 	Inline bool // Observe does everything itself, as simulated time requires
 	// Once is for a command that observes once: Observe waits for a whole check of the brokers that look delayed.
-	Once    bool
-	Metrics *Metrics
-	Logger  *slog.Logger
+	Once bool
+	// Thorough makes it check the busiest brokers too, because slow storage or dropped packets do not slow down a probe.
+	Thorough bool
+	Metrics  *Metrics
+	Logger   *slog.Logger
 }
 
 // shared is what all watches use. It is safe for concurrent use.
@@ -67,8 +70,11 @@ type Watcher struct {
 	watches  map[string]*watch   // by broker id; empty on a standby
 	sweepers map[string]*sweeper // likewise
 	heard    map[string]delay.Heard
-	previous *balance.Snapshot // the last one observed, which the load model has completed since
-	inRelief []string          // the brokers that are sampled because of a delay
+	// unchecked has those of heard with DelayReadings.Unchecked.
+	unchecked map[string]bool
+	evidence  evidence.Watch
+	previous  *balance.Snapshot // the last one observed, which the load model has completed since
+	inRelief  []string          // the brokers that are sampled because of a delay
 
 	hinted   []string  // see Suspect
 	measured time.Time // when a watcher with Options.Once last ran
@@ -146,8 +152,11 @@ func (p *Watcher) Observe(ctx context.Context, snap *balance.Snapshot, leads boo
 	p.previous = snap
 }
 
-// Judged sets the brokers' conditions from a snapshot that the load model has completed.
+// Judged adds the doubts to a snapshot that the load model has completed, and sets the brokers' conditions from it.
 func (p *Watcher) Judged(snap *balance.Snapshot) {
+	if p != nil && p.delays != nil {
+		p.evidence.Observe(snap, p.unchecked)
+	}
 	if p == nil || p.o.Admission == nil {
 		return
 	}
@@ -195,10 +204,11 @@ func (p *Watcher) judgeDelays(ctx context.Context, snap *balance.Snapshot) {
 }
 
 func (p *Watcher) readDelays(ctx context.Context, snap *balance.Snapshot) {
-	p.heard = map[string]delay.Heard{}
+	p.heard, p.unchecked = map[string]delay.Heard{}, map[string]bool{}
 	attributions := map[string]*culprit.Attribution{}
 	p.delays.Read(ctx, snap, func(b *balance.Broker, r *DelayReadings, at int64) {
 		p.heard[b.ID] = delay.Heard{Readings: &r.DelayReadings, At: at}
+		p.unchecked[b.ID] = r.Unchecked
 		if r.Attribution != nil && snap.Now-at <= delay.Life && at >= b.StartedAt {
 			attributions[b.ID] = r.Attribution
 		}

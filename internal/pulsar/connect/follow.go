@@ -43,6 +43,8 @@ type Following struct {
 	// Delay makes a command's observation measure whether clients are waiting, which takes seconds if a broker looks
 	// delayed. A continuous process always does.
 	Delay bool
+	// Thorough makes it check the queues of the busiest brokers even if none looks delayed, which takes two seconds.
+	Thorough bool
 	// Unserved reads the policies and bundles of all namespaces, including those without a bundle on any broker.
 	Unserved bool
 	// Needs reports whether an observation must wait for a slow broker; nil = for all.

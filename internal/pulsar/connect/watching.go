@@ -15,7 +15,7 @@ func (c *Cluster) watching(o Following) brokerwatch.Options {
 		return brokerwatch.Options{}
 	}
 	w := brokerwatch.Options{Probes: c.Admin, Counters: c.Admin, Admission: &c.Admin.Admission, Now: time.Now,
-		Once: !o.Continuous}
+		Once: !o.Continuous, Thorough: o.Thorough}
 	if o.Continuous {
 		w.Topics = c.Swept()
 	}
