@@ -23,8 +23,8 @@ const (
 	maxAbsences  = 256       // beyond that, the oldest are forgotten
 	absenceLife  = time.Hour // how long absent clients are tracked
 	recountEvery = 5 * time.Second
-	// recountLater is the interval once every absence is a minute old.
-	recountLater = 30 * time.Second
+	// RecountLater is the interval once every absence is a minute old.
+	RecountLater = 30 * time.Second
 )
 
 func (a Absent) same(b Absent) bool {
@@ -99,7 +99,7 @@ func (e *Engine) recount() {
 	}
 	newest, every := time.UnixMilli(list[len(list)-1].Since), recountEvery
 	if e.now.Sub(newest) > time.Minute {
-		every = recountLater
+		every = RecountLater
 	}
 	if e.now.Sub(e.local.Counted) >= every {
 		e.local.Counting, e.local.Counted, e.out.Recount = true, e.now, list.Clients()

@@ -29,7 +29,7 @@ func HotSegments(snap *balance.Snapshot) (hot map[string]Contributor) {
 
 // Attribution says whose traffic an overloaded or delayed broker carries, and whose has grown. No decision but the
 // split of a segment depends on it. Before and During are per second in the Measure, and cover the topics that the
-// broker has now. A name that ends in "…" was too long to be kept whole.
+// broker has had in its trouble. A name that ends in "…" was too long to be kept whole.
 type Attribution struct {
 	Pattern TrafficPattern `json:"pattern"`
 	Measure TrafficMeasure `json:"measure"`

@@ -91,6 +91,8 @@ func TestHeadlines(t *testing.T) {
 			want: "All traffic grew alike, from 200 kB/s to 400 kB/s."},
 		{name: "a runaway amid general growth", before: usual, now: scaled(scaled(usual, "", 2), "orders/t1", 20),
 			want: "Topic shop/orders/t1 grew from 20 kB/s to 800 kB/s."},
+		{name: "a hot topic gets hotter", before: scaled(usual, "orders/t0", 200), now: scaled(usual, "orders/t0", 270),
+			want: "Topic shop/orders/t0 grew from 4 MB/s to 5.4 MB/s."},
 		{name: "nothing", before: usual, now: usual, want: "No topic or namespace grew."},
 		{name: "nothing, with a heavy topic", before: scaled(usual, "orders/t0", 29), now: scaled(usual, "orders/t0", 29),
 			want: "No topic or namespace grew. Topic shop/orders/t0 carries 50% of the broker's traffic (580 kB/s)."},

@@ -95,6 +95,15 @@ func Conclusive(a *Attribution) bool {
 	return a != nil && (a.Pattern == PatternConcentrated || a.Pattern == PatternUniform)
 }
 
+// Same reports whether two attributions, which may be nil, have found the same growth.
+func Same(a, b *Attribution) bool {
+	if !Conclusive(a) || !Conclusive(b) || a.Pattern != b.Pattern {
+		return false
+	}
+	x, y := culpritOf(a), culpritOf(b)
+	return x == nil || y == nil || x.Namespace == y.Namespace && x.Topic == y.Topic && x.Reads == y.Reads
+}
+
 func explain(all []partition, current bool, m TrafficMeasure) *Attribution {
 	var before, now, known, arrived float64
 	for i := range all {
@@ -113,18 +122,23 @@ func explain(all []partition, current bool, m TrafficMeasure) *Attribution {
 	topics := groupBy(all, cluster.WholeTopic)
 	// Topics with an unknown past would dilute the growth of the others.
 	knownBefore := before - (now - known)
-	named := outstanding(topics, groupBy(all, func(string) string { return "" }), knownBefore, known, now, m)
+	hasGrown, lead := known >= now/2 && known >= grown*knownBefore, outgrown
+	alike := hasGrown && mostGrew(topics, m)
+	if hasGrown && !alike { // a few have grown, and were large before
+		lead = grown
+	}
+	named := outstanding(topics, groupBy(all, func(string) string { return "" }), knownBefore, known, now, lead, m)
 	switch {
 	case len(named) > 0 && named[0].now.by(m) < now/2 && readAlone(named[0], topics):
 		a.Pattern, named = PatternUnknown, nil
 	case len(named) > 0:
 		a.Pattern = PatternConcentrated
-	case known >= now/2 && known >= grown*knownBefore:
+	case alike:
 		a.Pattern = PatternUniform
 		return a
 	case a.Arrived >= leastArrived:
 		a.Pattern = PatternArrived
-	case current && known >= (1-leastArrived)*now:
+	case current && !hasGrown && known >= (1-leastArrived)*now:
 		a.Pattern = PatternSteady
 	default:
 		a.Pattern = PatternUnknown
@@ -138,9 +152,16 @@ func explain(all []partition, current bool, m TrafficMeasure) *Attribution {
 	return a
 }
 
-// outstanding returns the topics and namespaces that have outgrown the rest, the largest excess first. A namespace is
-// followed by its topic that has gained most. before and now are those of the topics whose past is known.
-func outstanding(topics, namespaces []*group, before, now, total float64, m TrafficMeasure) []*group {
+// mostGrew reports whether at least as many topics have grown as were seen not to.
+func mostGrew(topics []*group, m TrafficMeasure) bool {
+	grew := func(g *group) bool { return g.now.by(m) > math.Sqrt(grown)*g.before.by(m) }
+	return count(topics, grew) >= count(topics, func(g *group) bool { return !grew(g) && !g.assumed && g.now.by(m) > 0 })
+}
+
+// outstanding returns the topics and namespaces that have grown lead times as much as the rest, the largest excess
+// first. A namespace is followed by its topic that has gained most. before and now are those of the topics whose past
+// is known.
+func outstanding(topics, namespaces []*group, before, now, total, lead float64, m TrafficMeasure) []*group {
 	for _, g := range slices.Concat(topics, namespaces) {
 		was, is, factor := g.before.by(m), g.now.by(m), 1.0
 		if before-was >= leastRest*before && before > was {
@@ -148,7 +169,7 @@ func outstanding(topics, namespaces []*group, before, now, total float64, m Traf
 		} else if g.topic == "" && now-is < leastRest*now && was > 0 {
 			continue // the growth of the broker's only namespace is that of all its traffic
 		}
-		if is >= outgrown*factor*was && is-factor*was >= leastExcess*total && !mostGrewLike(g, topics, m) {
+		if is >= lead*factor*was && is-factor*was >= leastExcess*total && !mostGrewLike(g, topics, lead, m) {
 			g.excess = is - factor*was
 		}
 	}
@@ -182,7 +203,7 @@ func outstanding(topics, namespaces []*group, before, now, total float64, m Traf
 
 // mostGrewLike reports whether most other topics, with most of the other traffic, have grown about as much as a topic
 // or namespace. Their sum can hide that, if one of them was once much busier.
-func mostGrewLike(g *group, topics []*group, m TrafficMeasure) bool {
+func mostGrewLike(g *group, topics []*group, lead float64, m TrafficMeasure) bool {
 	var others, alike int
 	var traffic, alikeTraffic float64
 	for _, x := range topics {
@@ -190,7 +211,7 @@ func mostGrewLike(g *group, topics []*group, m TrafficMeasure) bool {
 			continue
 		}
 		others, traffic = others+1, traffic+x.now.by(m)
-		if outgrown*x.now.by(m)*g.before.by(m) > g.now.by(m)*x.before.by(m) {
+		if lead*x.now.by(m)*g.before.by(m) > g.now.by(m)*x.before.by(m) {
 			alike, alikeTraffic = alike+1, alikeTraffic+x.now.by(m)
 		}
 	}

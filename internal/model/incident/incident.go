@@ -62,7 +62,9 @@ type Incident struct {
 	Broker string `json:"broker,omitempty"` // "" = the whole cluster
 	// Affected are the other brokers that it has overloaded or delayed. Beyond 100, it lacks some that have left.
 	Affected []string `json:"affected,omitempty"`
-	Suffix   string   `json:"suffix,omitempty"` // common to the brokers' IDs, and left out of sentences
+	// OnlyOverloaded are those of Affected whose clients did not wait.
+	OnlyOverloaded []string `json:"onlyOverloaded,omitempty"`
+	Suffix         string   `json:"suffix,omitempty"` // common to the brokers' IDs, and left out of sentences
 	// Namespace is the one that lags, in an incident of kind Application.
 	Namespace string `json:"namespace,omitempty"`
 

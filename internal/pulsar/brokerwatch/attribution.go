@@ -23,7 +23,9 @@ const slowestReturn = 90 * time.Second
 // trouble is why a broker's traffic is attributed. The zero value is a calm broker.
 type trouble struct {
 	measure culprit.TrafficMeasure
-	brokers int // that are in trouble, including this one
+	brokers int  // that are in trouble, including this one
+	waits   bool // its clients do
+	catchUp bool // they are working off a backlog
 }
 
 // troubles returns those of the delayed brokers, and of the ones that were overloaded in the previous observation.
@@ -32,13 +34,15 @@ func (r *round) troubles() map[string]trouble {
 	for i := range r.snap.Brokers {
 		b := &r.snap.Brokers[i]
 		if clientsWait(b.Delay) {
-			all[b.ID] = trouble{measure: culprit.MeasureOf(cmp.Or(b.Delay.Cause, loadstate.CauseUnknown), 0)}
+			all[b.ID] = trouble{measure: culprit.MeasureOf(cmp.Or(b.Delay.Cause, loadstate.CauseUnknown), 0), waits: true,
+				catchUp: catchesUp(b)}
 		} else if r.previous != nil && r.estimates()[b.ID].overloaded {
 			all[b.ID] = trouble{measure: culprit.MeasureOf("", r.estimates()[b.ID].resource)}
 		}
 	}
 	for id, t := range all {
-		all[id] = trouble{t.measure, len(all)}
+		t.brokers = len(all)
+		all[id] = t
 	}
 	return all
 }
@@ -48,16 +52,35 @@ func clientsWait(d balance.Delay) bool {
 	return d.Confirmed() || d.Suspected() && d.Wait >= delay.Noticeable && d.Cause != loadstate.CauseApplication
 }
 
+// catchesUp reports whether a broker's queues are getting shorter, or those of most topics that wait on it.
+func catchesUp(b *balance.Broker) bool {
+	waiting, gaining := 0, 0
+	for _, w := range b.Waits {
+		if w.Since != 0 {
+			waiting++
+		}
+		if w.CatchingUp {
+			gaining++
+		}
+	}
+	return b.Delay.State == balance.DelayCatchingUp || 2*gaining > waiting
+}
+
 // attributionState is the part of a watch that finds whose traffic troubles its broker. It has no effect on the rest.
 type attributionState struct {
 	attribution *culprit.Attribution // nil while the broker is calm
 	baselines   culprit.Baselines
 	counters    culprit.Counters
 
-	seenList     time.Time // the watch's last list that was taken in
-	onset, until time.Time // when the latest trouble was first and last seen
-	trouble      trouble   // the latest
-	named        bool      // its attribution has found growth
+	seenList     time.Time            // the watch's last list that was taken in
+	onset, until time.Time            // when the latest trouble was first and last seen
+	trouble      trouble              // the latest
+	waitedAt     time.Time            // when its clients last waited
+	named        *culprit.Attribution // its latest one that has found growth
+	namedAt      time.Time            // of its first one
+
+	// departed are the topics that have just left. A relief can take the culprit away before the first attribution.
+	departed []departedTopic
 
 	topics    []cluster.ActiveTopic // in the latest list during trouble
 	topicsAt  time.Time
@@ -68,6 +91,20 @@ type attributionState struct {
 	partiesFor []string // the topics that were asked for, in order
 	partiesAt  time.Time
 	naming     largeRead[map[string]culprit.Parties]
+}
+
+type departedTopic struct {
+	cluster.ActiveTopic
+	at time.Time
+}
+
+// noteDepartures remembers the listed topics of the bundles that the broker no longer has.
+func (w *watch) noteDepartures() {
+	for _, t := range w.active {
+		if w.hasLeft(t) {
+			w.departed = append(w.departed, departedTopic{t.ActiveTopic, w.o.Now()})
+		}
+	}
 }
 
 // attribute renews the attribution from the readings of earlier steps. It waits for no response.
@@ -87,15 +124,23 @@ func (w *watch) attribute(ctx context.Context, in input, last window) {
 	troubled, lagging := in.trouble.measure != "", now.Sub(w.until) < 2*in.interval
 	if troubled {
 		if w.until, w.trouble = now, in.trouble; !lagging {
-			w.onset = now
+			w.onset, w.named, w.namedAt = now, nil, time.Time{}
 		}
-	} else if lagging && !w.named { // a quick relief ends the trouble before any list shows its cause
-		troubled, in.trouble = true, w.trouble
+		if in.trouble.waits {
+			w.waitedAt = now
+		}
+	} else if lagging && w.named == nil { // a quick relief ends the trouble before any list shows its cause
+		troubled, in.trouble = true, trouble{measure: w.trouble.measure, brokers: w.trouble.brokers}
 	}
+	w.departed = slices.DeleteFunc(w.departed, func(t departedTopic) bool {
+		return now.Sub(t.at) > 2*in.interval || w.bundles[t.Bundle]
+	})
 	w.takeTopics(ctx, in, troubled || lagging)
 	if w.attribution = nil; troubled {
 		w.explain(ctx, in)
-		w.named = culprit.Conclusive(w.attribution)
+		if culprit.Conclusive(w.attribution) {
+			w.named, w.namedAt = w.attribution, cmp.Or(w.namedAt, now)
+		}
 	} else if !lagging {
 		w.topics, w.parties, w.partiesFor = nil, nil, nil
 	}
@@ -148,6 +193,43 @@ func (w *watch) owned(listed []cluster.ActiveTopic) []cluster.ActiveTopic {
 	return slices.DeleteFunc(slices.Clone(listed), func(t cluster.ActiveTopic) bool { return !w.bundles[t.Bundle] })
 }
 
+// troubling returns the topics that the broker has had in its trouble. Those that have left since count until a culprit
+// has been published for long enough to reach its incident.
+func (w *watch) troubling() []cluster.ActiveTopic {
+	topics := w.owned(w.topics)
+	if w.named != nil && w.window.began.Sub(w.namedAt) > LongestCycle {
+		return topics
+	}
+	listed := map[string]cluster.ActiveTopic{}
+	for _, t := range w.topics {
+		listed[t.Topic] = t
+	}
+	for _, t := range w.departed {
+		if later, ok := listed[t.Topic]; ok {
+			t.Rates = later.Rates
+		}
+		if w.onset.Sub(t.at) <= LongestCycle {
+			topics = append(topics, t.ActiveTopic)
+		}
+	}
+	return topics
+}
+
+// showsCause reports whether an attribution rests on readings of the trouble itself. In a catch-up, any topic that has
+// waited seems to grow. After a relief, the topics that are left cannot show that nothing grew, and soon catch up if
+// they have waited. Brokers' statistics have all that for two intervals.
+func (w *watch) showsCause(a *culprit.Attribution, in input) bool {
+	recent := func(at time.Time) bool { return w.window.began.Sub(at) < 2*in.interval }
+	switch waited, fresh := recent(w.waitedAt), w.window.began.Sub(w.onset) <= 2*LongestCycle; {
+	case culprit.Same(a, w.named):
+	case in.trouble.catchUp, waited && !in.trouble.waits:
+		return false
+	case recent(w.shedAt) && w.onset.Sub(w.shedAt) <= LongestCycle:
+		return !waited && culprit.Conclusive(a) || fresh && a.Pattern == culprit.PatternConcentrated
+	}
+	return true
+}
+
 func (w *watch) relist(ctx context.Context) {
 	w.askedAt = w.window.began
 	w.relisting.start(ctx, w.shared, func(ctx context.Context) ([]cluster.ActiveTopic, error) {
@@ -166,10 +248,13 @@ func (w *watch) explain(ctx context.Context, in input) {
 	if outdated && !waits && !in.lacksCPU && !w.listing.pending && (now.Sub(w.onset) >= period || !in.inRelief) {
 		w.relist(ctx)
 	}
-	r := culprit.Readings{Listed: w.owned(w.topics), ListedAt: w.topicsAt, Interval: in.interval,
+	r := culprit.Readings{Listed: w.troubling(), ListedAt: w.topicsAt, Interval: in.interval,
 		Current: w.topicsAt.Sub(w.onset) >= 2*in.interval, Live: w.counters.Rates(w.onset),
 		Baseline: w.baselines.Before(w.onset, in.interval)}
 	a := culprit.Explain(&r, in.trouble.measure)
+	if a != nil && !w.showsCause(a, in) {
+		a = nil
+	}
 	reader, names := w.o.Probes.(cluster.PartyReader)
 	if w.attribution = a; a == nil || !names {
 		return
@@ -194,5 +279,6 @@ func (w *watch) explain(ctx context.Context, in input) {
 
 // delayReadings returns those of the meter, with the attribution.
 func (w *watch) delayReadings() *DelayReadings {
-	return &DelayReadings{DelayReadings: *w.meter.Readings(), Attribution: w.attribution}
+	return &DelayReadings{DelayReadings: *w.meter.Readings(), Attribution: w.attribution,
+		Unchecked: !w.checked && !w.o.Once}
 }

@@ -116,6 +116,7 @@ func (w *watch) followBundles(snap *balance.Snapshot, b *balance.Broker, in inpu
 	for _, t := range slices.Concat(w.active, w.candidates, w.followed, w.chosen) {
 		t.Bundle = w.currentBundle(t.ActiveTopic)
 	}
+	w.noteDepartures()
 	w.active, w.candidates = slices.DeleteFunc(w.active, w.hasLeft), slices.DeleteFunc(w.candidates, w.hasLeft)
 	w.stopSampling(w.hasLeft)
 	if len(gained) == 0 || w.listed.IsZero() {

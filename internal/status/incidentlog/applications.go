@@ -1,6 +1,7 @@
 package incidentlog
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"sync"
@@ -32,11 +33,22 @@ func (t *Tracker) applications(snap *balance.Snapshot) (all []sign) {
 			if topics, why := delay.Applications(&b); len(topics) > 0 && (known || !scale().Saturated(i)) {
 				all = append(all, sign{kind: incident.Application, broker: b.ID, since: snap.Now,
 					cause: incident.Cause(loadstate.CauseApplication), detail: t.names.In(why.Readable()),
-					namespace: namespace, lag: lagsOf(&b)[namespace]})
+					namespace: namespace, lag: lagsOf(&b)[namespace], age: ageOf(b.Waits, topics, snap.Now)})
 			}
 		}
 	}
 	return all
+}
+
+// ageOf returns how many ms before a time one of some topics was last read. A calm broker's topics are read in turn.
+func ageOf(waits []loadstate.TopicWait, topics []string, now int64) int64 {
+	var latest int64
+	for _, w := range waits {
+		if slices.Contains(topics, w.Topic) {
+			latest = max(latest, w.At)
+		}
+	}
+	return max(0, now-cmp.Or(latest, now))
 }
 
 // lagsOf returns the longest wait in each namespace that waits on a broker, in ms.
@@ -56,6 +68,7 @@ func lagsOf(b *balance.Broker) (lags map[string]int64) {
 // application, but their lag shrinks. Times are Unix ms.
 type catchUp struct {
 	until   int64 // the lag is put down to the incident until then
+	seen    int64 // when a reading last showed it
 	checked int64 // when it began, or last proved to be shrinking
 	lag     int64 // ms at that time; at first, the peak
 	proven  bool
@@ -66,7 +79,7 @@ type catchUp struct {
 func (c *catchUp) note(o Observation, lag int64) {
 	now := o.Cycle.Snapshot.Now
 	if now-c.until > delay.ReceiveTime {
-		*c = catchUp{checked: now}
+		*c = catchUp{checked: now, seen: c.seen}
 	}
 	c.until = now + o.Interval
 	switch due := now-c.checked >= statisticsLag; {

@@ -16,7 +16,16 @@ func (x *tracked) blame(o Observation) {
 		return
 	}
 	if x.End == 0 || x.Culprit.Culprit() == nil { // a quick relief ends the overload before its traffic is attributed
-		settled := x.Moved > 0 || o.Cycle.Snapshot.Now-x.Start > settleTime
+		settled := x.Moved > 0 || x.merged || o.Cycle.Snapshot.Now-x.Start > settleTime
 		x.Culprit = culprit.Keep(x.Culprit, o.Load.CulpritOf(x.Broker), settled)
 	}
+}
+
+// absorbCulprit keeps the growth that an incident has named, when that is merged into this one.
+func (x *tracked) absorbCulprit(y *tracked) {
+	names := func(f *culprit.Finding) bool { return f != nil && f.Pattern == culprit.PatternConcentrated }
+	if x.Culprit == nil || names(y.Culprit) && !names(x.Culprit) {
+		x.Culprit = y.Culprit
+	}
+	x.merged = names(x.Culprit)
 }

@@ -51,7 +51,7 @@ func (x *tracked) sharesBroker(y *tracked) bool {
 func (x *tracked) absorb(y *tracked, now int64) {
 	for _, id := range append([]string{y.Broker}, y.Affected...) {
 		if id != "" {
-			x.affects(id)
+			x.affects(id, y.Kind != incident.Overload && !slices.Contains(y.OnlyOverloaded, id))
 			x.signAt[id] = max(x.signAt[id], y.signAt[id])
 		}
 	}
@@ -72,6 +72,7 @@ func (x *tracked) absorb(y *tracked, now int64) {
 		x.End = max(x.End, y.End)
 	}
 	x.absorbMoves(y)
+	x.absorbCulprit(y)
 	if y.MergedInto, y.Closed = x.ID, true; y.End == 0 { // for releases that do not know of merging
 		y.End, y.Outcome, y.Waiting = now, incident.Unobserved, false
 	}

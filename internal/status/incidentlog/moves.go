@@ -20,10 +20,15 @@ func (x *tracked) noteMove(m incident.Move) {
 	}
 }
 
-// includes reports whether a move took load from one of the incident's brokers while it lasted.
+// followUp is how long, in ms, after an incident's last sign its relief can still start moves. The first ones end the
+// signs, while others wait in the queue or for a measurement.
+const followUp = 15_000
+
+// includes reports whether a move took load from one of the incident's brokers while it or its relief lasted.
 func (x *tracked) includes(m incident.Move) bool {
+	relieves := x.Moved > 0 && !x.down() && m.Start < min(x.Seen, x.End)+followUp
 	return !x.Closed && severity(x.Kind) > severity(incident.Application) && x.Concerns(m.Source) && m.End > x.Start &&
-		(x.End == 0 || m.Start < x.End)
+		(x.End == 0 || m.Start < x.End || relieves)
 }
 
 func (x *tracked) add(m incident.Move) {

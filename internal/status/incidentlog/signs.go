@@ -62,6 +62,7 @@ type sign struct {
 	detail    string
 	namespace string
 	lag       int64 // ms that an application is behind
+	age       int64 // ms since its reading, which dates the end of an incident
 
 	code, verdict string
 	arriving      []string // sources of the bundles that are in flight to the broker
@@ -118,8 +119,15 @@ func (t *Tracker) losses(o Observation) (all []sign) {
 		}
 	}
 	for _, x := range t.open {
-		if x.Kind == incident.Lost && x.End == 0 && t.awaitsClients(o, x) {
-			all = append(all, sign{kind: incident.Lost, broker: x.Broker, since: x.Start, cause: incident.Stopped})
+		if x.Kind != incident.Lost || x.End != 0 {
+			continue
+		}
+		s := sign{kind: incident.Lost, broker: x.Broker, since: x.Start, cause: incident.Stopped}
+		reassigns := func(d plan.Decision) bool { return x.isAbout(d.Source) && d.Is(plan.Reassignment) }
+		if slices.ContainsFunc(o.InFlight, reassigns) {
+			all = append(all, s)
+		} else if s.age = engine.RecountLater.Milliseconds(); t.awaitsClients(o, x) {
+			all = append(all, s)
 		}
 	}
 	return all
@@ -130,8 +138,8 @@ func (t *Tracker) lostAt(broker string, snap *balance.Snapshot, established int6
 	return t.departures.since(broker, snap, cmp.Or(t.brokers[broker].silent, established))
 }
 
-// awaitsClients reports whether a lost broker's bundles are being reassigned, or many of their topics still lack their
-// producers or consumers. A few clients may have ended by themselves.
+// awaitsClients reports whether many of a lost broker's topics lacked their producers or consumers at their last
+// count. A few clients may have ended by themselves.
 func (t *Tracker) awaitsClients(o Observation, x *tracked) bool {
 	const fewTopics = 25 // or a tenth, if that is less
 	moved, topics := map[string]bool{}, int64(0)
@@ -146,8 +154,7 @@ func (t *Tracker) awaitsClients(o Observation, x *tracked) bool {
 			deserted[a.Topic] = true
 		}
 	}
-	return int64(len(deserted)) > min(topics/10, fewTopics) ||
-		slices.ContainsFunc(o.InFlight, func(d plan.Decision) bool { return x.isAbout(d.Source) && d.Is(plan.Reassignment) })
+	return int64(len(deserted)) > min(topics/10, fewTopics)
 }
 
 // presence is what earlier observations have shown of a registered broker.

@@ -9,7 +9,8 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
-// The stuck topics of a broker are one incident. It has no signs: it neither explains other incidents nor joins them.
+// The topics that are stuck together on a broker are one incident. It has no signs: it neither explains other incidents
+// nor joins them.
 
 const (
 	// An incident names maxStuck topics, and keeps the statistics of maxEvidence.
@@ -23,7 +24,8 @@ func (t *Tracker) observeStuck(o Observation) {
 	snap, found := o.Cycle.Snapshot, map[*tracked]bool{}
 	for _, f := range o.Load.Stuck() {
 		i := slices.IndexFunc(t.open, func(x *tracked) bool {
-			return x.Kind == incident.Stuck && !x.Closed && x.Broker == f.Broker
+			again := slices.ContainsFunc(x.Stuck, func(t loadstate.StuckTopic) bool { return t.Topic == f.Topic })
+			return x.Kind == incident.Stuck && !x.Closed && x.Broker == f.Broker && (x.End == 0 || again)
 		})
 		if i < 0 {
 			i = len(t.open)
@@ -44,7 +46,7 @@ func (t *Tracker) observeStuck(o Observation) {
 			x.Seen, x.Waiting, x.Served, x.End, x.Outcome = snap.Now, true, 0, 0, incident.Ongoing
 		case x.End != 0:
 			x.Closed = o.Cycle.At-x.End >= stuckGap
-		case i < 0 || snap.Brokers[i].Sweep != nil && len(snap.Brokers[i].Sweep.Stuck) == 0:
+		case i < 0 || snap.Brokers[i].Sweep != nil && o.Load.Outage().IsZero():
 			x.Waiting, x.Served, x.End = false, snap.Now, snap.Now
 			x.concludeStuck()
 		}

@@ -36,6 +36,7 @@ type tracked struct {
 	harmed int64            // Unix ms of the latest sign that clients wait, other than a catch-up
 	until  int64            // Unix ms until which its signs show that it has lasted
 	common bool             // one of its signs has had a cause that is not one broker's, such as a full cluster
+	merged bool             // it has named a culprit at a merge, which readings of its own broker cannot correct
 	// handedOver is when the previous leader last planned, in Unix ms, until this one has a sign of the incident.
 	handedOver int64
 	// shedAt is when a bundle last left the brokers of a loss, in Unix ms, up to statisticsLag after its end.
@@ -65,13 +66,14 @@ type version struct {
 	outcome         incident.Outcome
 	moves, affected int
 	lost, missing   int
+	onlyOverloaded  int
 	waiting, closed bool
 	culprit         string
 }
 
 func (x *tracked) version() version {
 	return version{x.Kind, x.Cause, x.Outcome, x.Moved + x.Split + x.Failed + x.Arrived, len(x.Affected),
-		len(x.AlsoLost), x.Missing, x.Waiting, x.Closed, x.Culprit.Key()}
+		len(x.AlsoLost), x.Missing, len(x.OnlyOverloaded), x.Waiting, x.Closed, x.Culprit.Key()}
 }
 
 // isAbout reports whether a broker is the incident's own, or was lost with that.
@@ -79,9 +81,15 @@ func (x *tracked) isAbout(broker string) bool {
 	return x.Broker == broker || slices.Contains(x.AlsoLost, broker)
 }
 
-func (x *tracked) affects(broker string) {
-	if !x.Concerns(broker) {
-		x.Affected = append(slices.Clip(x.Affected), broker)
+// affects takes in that a broker is part of the incident, and whether its clients wait.
+func (x *tracked) affects(broker string, waits bool) {
+	switch i := slices.Index(x.OnlyOverloaded, broker); {
+	case !x.Concerns(broker):
+		if x.Affected = append(slices.Clip(x.Affected), broker); !waits {
+			x.OnlyOverloaded = append(slices.Clip(x.OnlyOverloaded), broker)
+		}
+	case waits && i >= 0:
+		x.OnlyOverloaded = slices.Concat(x.OnlyOverloaded[:i], x.OnlyOverloaded[i+1:])
 	}
 }
 
@@ -99,6 +107,7 @@ func (x *tracked) dropDeparted(snap *balance.Snapshot) {
 		}
 		return drop
 	})
+	x.OnlyOverloaded = slices.DeleteFunc(slices.Clone(x.OnlyOverloaded), func(id string) bool { return !x.Concerns(id) })
 }
 
 func (x *tracked) down() bool { return x.Kind == incident.Failing || x.Kind == incident.Lost }
@@ -189,7 +198,7 @@ func (x *tracked) take(s sign, now int64) {
 	if !s.over || x.End == 0 {
 		x.signAt[s.broker] = now
 	}
-	x.affects(s.broker)
+	x.affects(s.broker, s.kind != incident.Overload)
 	x.handedOver = 0
 	x.AllLost, x.common = x.AllLost || s.allLost, x.common || s.shared
 	known := slices.ContainsFunc(x.Verdicts, func(n incident.Note) bool { return n.Code == s.code })
@@ -261,11 +270,11 @@ func (x *tracked) noteSymptoms(o Observation, signs []sign) (waiting bool) {
 	for _, s := range signs {
 		switch {
 		case s.kind == incident.Application && x.Kind != s.kind:
-			lag = max(lag, s.lag)
+			lag, x.catchUp.seen = max(lag, s.lag), max(x.catchUp.seen, now-s.age)
 		case x.mayBeStale(s, now):
 			x.until = max(x.until, s.covers)
 		case s.harmsClients():
-			x.harmed, waiting = now, true
+			x.harmed, waiting = max(x.harmed, now-s.age), true
 		default:
 			x.until = now + o.Interval
 		}
@@ -279,7 +288,7 @@ func (x *tracked) noteSymptoms(o Observation, signs []sign) (waiting bool) {
 // servedAt returns when clients stopped waiting, given the first observation that shows it. Reconnections and the end
 // of a catch-up are established later than they happen.
 func (x *tracked) servedAt(o Observation) int64 {
-	now, known := o.Cycle.Snapshot.Now, max(x.reconnects.returned, x.catchUp.until)
+	now, known := o.Cycle.Snapshot.Now, max(x.reconnects.returned, min(x.catchUp.until, x.catchUp.seen+o.Interval))
 	if known == 0 || x.MissesClients() {
 		return now
 	}

@@ -25,8 +25,12 @@ func Title(x *incident.Incident) string {
 		is = "is"
 	}
 	brokers := broker // that the peaks are about
-	if len(x.Affected) > 0 {
-		brokers += " and " + units.Count(len(x.Affected), "other broker")
+	others := len(x.Affected)
+	if x.Kind == incident.Delay {
+		others -= len(x.OnlyOverloaded)
+	}
+	if others > 0 {
+		brokers += " and " + units.Count(others, "other broker")
 	}
 	switch x.Kind {
 	case incident.Application:
@@ -171,6 +175,8 @@ func response(x *incident.Incident) string {
 		return "A silent admin API alone does not show that clients wait, so it is no reason to move."
 	case x.Cause == incident.Unreachable:
 		return "The broker was put on probation, and receives no bundles until that ends."
+	case x.End != 0 && x.Response != "":
+		return "While it lasted: " + x.Response
 	}
 	return x.Response
 }
