@@ -112,7 +112,8 @@ func usesOf(l *List, before map[string]*use) map[string]*use {
 		}
 		for _, p := range t.Publishers {
 			if uses[p.Address] == nil {
-				uses[p.Address] = &use{at: l.At, topic: t.Topic, bundle: t.Bundle}
+				uses[p.Address] = &use{at: l.At, topic: t.Topic, bundle: t.Bundle, rates: map[string]float64{},
+					fallen: map[string]float64{}}
 			}
 			uses[p.Address].add(t, p.Rate, before[p.Address])
 		}
@@ -136,17 +137,9 @@ func (u *use) add(t *Listed, rate float64, was *use) {
 		u.topic, u.bundle, u.rank = t.Topic, t.Bundle, 1+rate
 	}
 	if rate >= busyRate && len(u.rates) < keptRates {
-		u.rates = plus(u.rates, t.Topic, rate)
+		u.rates[t.Topic] += rate
 	}
 	if was != nil && was.rates[t.Topic] > 0 {
-		u.fallen = plus(u.fallen, t.Topic, rate)
+		u.fallen[t.Topic] += rate
 	}
-}
-
-func plus(rates map[string]float64, topic string, rate float64) map[string]float64 {
-	if rates == nil {
-		rates = map[string]float64{}
-	}
-	rates[topic] += rate
-	return rates
 }
