@@ -20,6 +20,8 @@ const (
 	// steady is the fraction by which traffic can change before the offset between the measurements of CPU and traffic
 	// can explain a residual.
 	steady = 0.15
+	// acquitted scales the suspicion of a bundle whose namespace costs nothing extra on another broker.
+	acquitted = 0.02
 	// Once the fraction conclusive of an excess has failed to follow moves, the fraction stays of the rest is expected to
 	// stay too: it belongs to few of the bundles, or to none.
 	conclusive, stays = 0.25, 0.9
@@ -65,8 +67,8 @@ func (s *step) measurable(broker int) bool {
 	return x.ok && x.measured[CPU] && !x.unitless && b.State == loadstate.Consistent
 }
 
-// attribute assigns the residuals that are due. What most brokers have now belongs to no bundle: it is their fixed
-// cost, or a rise on their common host.
+// attribute assigns the residuals that are due. What nearly all brokers have now, which is the lower quartile, belongs
+// to no bundle: it is their fixed cost, or a rise on their common host.
 func (s *step) attribute(p *prices) {
 	residuals, overload := make([]float64, len(s.brokers)), false
 	for i := range s.brokers {
@@ -84,7 +86,9 @@ func (s *step) attribute(p *prices) {
 			shared, hosts = append(shared, residuals[i]), append(hosts, b.CPU.Host)
 		}
 	}
-	overhead, usualHost := max(0, median(shared, 0)), median(hosts, 0)
+	slices.Sort(shared)
+	quartile, usualHost := median(shared[:(len(shared)+1)/2], 0), median(hosts, 0)
+	overhead := max(0, quartile, min(idleJVM, median(shared, 0))) // one cheap broker does not make a JVM free
 	var due []int
 	host := func(i int) float64 { return max(0, s.brokers[i].CPU.Host-usualHost) * boolean(s.cpu[i].anchored) }
 	vanished := 0.0 // from the destinations of the last moves
@@ -104,7 +108,7 @@ func (s *step) attribute(p *prices) {
 	if len(due) == 0 {
 		return
 	}
-	suspects := s.suspects(p)
+	suspects := s.suspects(p, residuals)
 	for _, i := range due {
 		s.distribute(i, suspects[i], residuals[i], host(i))
 		s.keepBack(i, suspects[i], min(residuals[i], vanished)*boolean(s.cpu[i].afterMove))
@@ -195,8 +199,8 @@ type suspect struct {
 }
 
 // suspects lists the client bundles by owner.
-func (s *step) suspects(p *prices) [][]suspect {
-	all, readings := make([][]suspect, len(s.brokers)), s.readings()
+func (s *step) suspects(p *prices, residuals []float64) [][]suspect {
+	all, readings, cheap := make([][]suspect, len(s.brokers)), s.readings(), map[string]bool{}
 	for i := range s.snap.Bundles {
 		b := &s.snap.Bundles[i]
 		if owner := s.snap.BrokerIndex(b.Owner); owner >= 0 && event.IsOrdinary(b.Name) {
@@ -204,6 +208,15 @@ func (s *step) suspects(p *prices) [][]suspect {
 			priced := p.Cost(r.Traffic)[CPU] - r.Traffic.CPU
 			suspicion := priced + maxCPUPerClient*float64(r.Clients)
 			all[owner] = append(all[owner], suspect{s.h.Bundles[b.Name], i, priced, suspicion})
+			cheap[b.Namespace] = cheap[b.Namespace] || r.Traffic.CPU <= 0 && r.Traffic.Bytes() > 0 && s.measurable(owner) &&
+				residuals[owner] < noiseCPU*s.latest[owner].capacity[CPU]
+		}
+	}
+	for _, owned := range all {
+		for k, x := range owned {
+			if cheap[s.snap.Bundles[x.bundle].Namespace] {
+				owned[k].suspicion *= acquitted
+			}
 		}
 	}
 	return all
