@@ -94,6 +94,17 @@ func (w *Watch) Observe(snap *balance.Snapshot, unchecked map[string]bool) {
 	}
 }
 
+// filledCPU reports whether a broker's latest reading is at its CPU limit. The mean of its readings, which decides on
+// an overload, takes up to 25s to show that.
+func filledCPU(snap *balance.Snapshot, b *balance.Broker) bool {
+	const full = 0.95
+	usage, _ := b.Resources()
+	if b.CPU == nil || len(b.CPU.Windows) == 0 || snap.Now-b.CPUHeard > burst || b.Estimated || usage.CPU.Limit <= 0 {
+		return false
+	}
+	return b.CPU.Windows[len(b.CPU.Windows)-1].CPU >= full*usage.CPU.Limit
+}
+
 // doubtOf judges a broker that has been probed, and has no confirmed delay. An application's own wait is no doubt.
 func doubtOf(snap *balance.Snapshot, broker int, unchecked bool) loadstate.Doubt {
 	b := &snap.Brokers[broker]
@@ -101,7 +112,7 @@ func doubtOf(snap *balance.Snapshot, broker int, unchecked bool) loadstate.Doubt
 	switch {
 	case unchecked:
 		return loadstate.DoubtUnchecked
-	case b.Delay.Suspected() && (blamed || delay.LacksCPU(b.Delay)):
+	case b.Delay.Suspected() && (blamed || delay.LacksCPU(b.Delay)), filledCPU(snap, b):
 		return loadstate.DoubtSuspected
 	case snap.Now < delay.HistoryOf(snap, broker).DoubtUntil:
 		return loadstate.DoubtWaited

@@ -90,3 +90,18 @@ func TestWhichSignsAreDoubts(t *testing.T) {
 		}
 	}
 }
+
+// On real brokers, the verdict was "Balanced" for the first 10s to 25s of a full CPU.
+func TestOneReadingOfAFullCPUIsADoubt(t *testing.T) {
+	for latest, want := range map[float64]loadstate.Doubt{24: "", 39.8: loadstate.DoubtSuspected} {
+		snap := loadtest.New(0.4).Add("t/a", 0, 4, 1).Snapshot()
+		b := &snap.Brokers[0]
+		b.Delay, b.CPUHeard = calm, snap.Now
+		b.CPU = &loadstate.CPUReadings{Windows: []loadstate.CPUWindow{{Millis: 11_000, CPU: 16}, {Millis: 5000, CPU: latest}}}
+		new(loadmodel.Tracker).Observe(snap)
+		new(evidence.Watch).Observe(snap, nil)
+		if got := snap.Brokers[0].Delay.Doubt; got != want {
+			t.Errorf("at %v%% of a core: doubt %q, want %q", latest, got, want)
+		}
+	}
+}
