@@ -36,7 +36,7 @@ type standing struct {
 
 // Resume continues a finding of an earlier leader. It stands as long as the readings show its kind of symptom.
 func Resume(t loadstate.StuckTopic) *Case {
-	c := &Case{Found: &t, Suspect: Suspect{Topic: t.Topic, Bundle: t.Bundle, Client: t.Client,
+	c := &Case{Found: &t, Suspect: Suspect{Topic: t.Topic, Bundle: t.Bundle, Client: t.Client, Strong: true,
 		Vanished: t.Kind == loadstate.StuckLoading, LostProducers: t.Kind == loadstate.StuckFenced}}
 	if t.Kind == loadstate.StuckClients {
 		c.Deserted = []string{t.Subscription}

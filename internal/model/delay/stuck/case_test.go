@@ -56,7 +56,7 @@ func TestKindsAreConfirmedInTime(t *testing.T) {
 		R = stuck.Reading
 		S = stuck.Subscription
 	)
-	all := stuck.Suspect{Vanished: true, LostProducers: true, Deserted: []string{"s"}, Client: "app:1"}
+	all := stuck.Suspect{Strong: true, Vanished: true, LostProducers: true, Deserted: []string{"s"}, Client: "app:1"}
 	for name, x := range map[string]struct {
 		kind    loadstate.StuckKind
 		seconds int64
@@ -151,7 +151,8 @@ func TestLookAlikesAreNotStuck(t *testing.T) {
 			}
 		},
 	} {
-		if kind, _ := follow(stuck.Suspect{LostProducers: true, Client: "app:1"}, 1, true, change); kind != "" {
+		kind, _ := follow(stuck.Suspect{Strong: true, LostProducers: true, Client: "app:1"}, 1, true, change)
+		if kind != "" {
 			t.Errorf("%s: got %q", name, kind)
 		}
 	}

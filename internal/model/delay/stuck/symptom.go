@@ -59,7 +59,7 @@ func symptoms(s Suspect, r *Reading) (all []symptom) {
 	}
 	for i := range r.Subscriptions {
 		sub := &r.Subscriptions[i]
-		if x, ok := unserved(r, sub); ok {
+		if x, ok := unserved(r, sub, s.Strong); ok {
 			all = append(all, x)
 		} else if len(sub.Consumers) == 0 && slices.Contains(s.Deserted, sub.Name) {
 			all = append(all, symptom{kind: loadstate.StuckClients, subscription: sub.Name, counters: [2]int64{sub.Delivered},
@@ -83,14 +83,15 @@ func (s Suspect) mayBePaused(r *Reading) bool {
 }
 
 // unserved returns the symptom of a subscription that has messages and a consumer for them, and sends none. Only what
-// holds a dispatcher now excuses that: its earlier deliveries, acknowledgments and ledgers do not.
-func unserved(r *Reading, s *Subscription) (symptom, bool) {
+// holds a dispatcher now excuses that: its earlier deliveries, acknowledgments and ledgers do not. One with a rate
+// limit is always late, so it is followed only once it has stopped.
+func unserved(r *Reading, s *Subscription, stopped bool) (symptom, bool) {
 	x := symptom{kind: loadstate.StuckSubscription, subscription: s.Name, position: s.Read, hold: patientHold + s.Pause,
 		counters: [2]int64{s.Delivered + s.Filtered, s.Throttled + s.Heard}}
 	switch {
 	case s.ExpectsRead && !s.Waiting && !s.Reading: // the cursor has forgotten the read, which no client can cause
 		x.hold, x.unaided, x.counters[1] = certainHold, true, 0
-	case s.Throttled < 0, max(s.Holes, s.Scheduled) >= many:
+	case s.Throttled < 0, s.Throttled > 0 && !stopped, max(s.Holes, s.Scheduled) >= many:
 		return x, false
 	case s.Replay > 0:
 		x.kind = loadstate.StuckReplay
