@@ -49,7 +49,9 @@ func speak() {
 		if !lines.Scan() {
 			os.Exit(0)
 		}
-		return status.Now{Mode: "advise", At: time.Now().UnixMilli(), Review: lines.Text(), Verdict: lines.Text()}, next
+		review := status.Condition{Kind: status.KindReview,
+			Subjects: []status.Subject{{Name: lines.Text(), Text: lines.Text()}}}
+		return status.Now{Mode: "advise", At: time.Now().UnixMilli(), Conditions: []status.Condition{review}}, next
 	})
 	logger.Error("the webhook ended", "error", err)
 	os.Exit(1)

@@ -24,6 +24,7 @@ import (
 // apiFlags are the commands that a running Ballast's API can serve, each with the flags that it honors. Any other flag
 // is refused, so that a new one is never silently ignored.
 var apiFlags = map[string]string{
+	"status":       "output",
 	"brokers":      "output",
 	"bundles":      "output broker namespace sort limit all",
 	"topics":       "output broker bundle namespace search sort limit all",

@@ -16,7 +16,7 @@ import (
 // boundedCommands read a cluster or act on it, and then exit.
 var boundedCommands = []string{"doctor", "plan", "brokers", "bundles", "whatif", "restart-gate", "log", "explain",
 	"config", "report", "drain", "move", "unload", "split", "place", "rollout restart", "migrate plan", "manager show",
-	"manager check", "manager switch"}
+	"manager check", "manager switch", "status", "watchdog"}
 
 const (
 	defaultTimeout = 5 * time.Minute

@@ -123,7 +123,7 @@ func unknownCommand(cmd *cobra.Command, typed string) error {
 }
 
 // meant are words that people try, by the command that does it.
-var meant = map[string][]string{"plan": {"status", "state"}, "monitor": {"top"}, "pause": {"stop", "halt"},
+var meant = map[string][]string{"status": {"state"}, "monitor": {"top"}, "pause": {"stop", "halt"},
 	"brokers": {"get", "list"}, "whatif": {"simulate"}, "run": {"start"}}
 
 // wanted is what a flag of a type must be.
@@ -193,6 +193,8 @@ ballast move shop/orders/0x00000000_0x06666666 --to pulsar-broker-1 --execute`,
 	"pause":        `ballast pause --reason "application release" --for 2h`,
 	"plan":         "ballast plan\nballast plan --details\nballast plan -o json",
 	"release":      "ballast release",
+	"status":       "ballast status\nballast status -o json",
+	"watchdog":     "ballast watchdog\nballast watchdog --after 10m",
 	"report":       "ballast report pulsar-broker-2",
 	"restart-gate": "ballast restart-gate --brokers 6 --wait 10m && kubectl delete pod pulsar-broker-2",
 	"resume":       `ballast resume --reason "the release is over"`,

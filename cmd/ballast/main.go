@@ -20,9 +20,10 @@ import (
 
 // The exit codes.
 const (
-	exitOK      = 0
-	exitError   = 1
-	exitPlanned = 2 // plan: there is something to do
+	exitOK       = 0
+	exitError    = 1
+	exitPlanned  = 2 // plan: there is something to do; status: there is a warning
+	exitCritical = 3 // status
 )
 
 func main() {

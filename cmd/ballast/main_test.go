@@ -194,7 +194,7 @@ func TestUsageErrors(t *testing.T) {
 		want string
 	}{
 		{[]string{"plna"}, `"plna"`},
-		{[]string{"status"}, "ballast plan"},
+		{[]string{"stauts"}, "ballast status"},
 		{[]string{"stop"}, "ballast pause"},
 		{[]string{"get", "brokers"}, "ballast brokers"},
 		{[]string{"top"}, "ballast monitor"},

@@ -38,6 +38,7 @@ type app struct {
 	paper          *terminal.Paper // stdout of a command that prints for people
 	wide           bool            // all columns, whole names
 	whole          bool            // names are not cut
+	warned         bool            // see warnUnbalanced
 	context        string          // --context
 	recording      recordOptions
 	patience       time.Duration     // see connect.Options.Patience
@@ -81,7 +82,7 @@ func newRoot(a *app) *cobra.Command {
 		Short: "Balance the brokers of an Apache Pulsar cluster and explain every move",
 		Long: `Ballast balances the brokers of an Apache Pulsar cluster and explains every move.
 
-Start with "ballast demo", which needs no Pulsar, or "ballast plan -s http://BROKER:8080". Commands that move
+Start with "ballast demo", which needs no Pulsar, or "ballast status -s http://BROKER:8080". Commands that move
 bundles do a dry run unless you pass --execute. "ballast run --mode govern" balances continuously.`,
 		SilenceErrors: true,
 		SilenceUsage:  true,
@@ -101,6 +102,9 @@ bundles do a dry run unless you pass --execute. "ballast run --mode govern" bala
 				return err
 			}
 			a.present(cmd)
+			if a.api != nil {
+				a.warnUnbalanced(cmd.Context(), a.api.unbalanced)
+			}
 			return a.wholeNames(cmd, args)
 		},
 		Args: commandsOnly,
@@ -139,7 +143,7 @@ func addCommands(root *cobra.Command, a *app) {
 		title    string
 		commands []*cobra.Command
 	}{
-		{"Get started:", []*cobra.Command{newDemo(a), newDoctor(a), newPlan(a), newRun(a)}},
+		{"Get started:", []*cobra.Command{newStatus(a), newDemo(a), newDoctor(a), newPlan(a), newRun(a)}},
 		{"Inspect the cluster and past decisions:", []*cobra.Command{newBrokers(a), newBundles(a), newTopics(a),
 			newWhatif(a), newRestartGate(a), newLog(a), newExplain(a), newRecord(a), newReplay(a)}},
 		{"Change the cluster (dry run without --execute):", []*cobra.Command{newDrain(a), newRollout(a), newMove(a),
@@ -147,8 +151,8 @@ func addCommands(root *cobra.Command, a *app) {
 		{"Control balancing (takes effect at once):", []*cobra.Command{newPause(a), newResume(a), newUndrain(a),
 			newApprove(a), newDiscard(a), newRelease(a)}},
 		{moreCommands, []*cobra.Command{newConfig(a), newOptions(a), newExpectBrokers(a), newMonitor(a), newReport(a),
-			newTail(a), newPlace(a), newMigrate(a), newManager(a), newLoad(a), newScoreboard(a), newConformance(a),
-			newVersion(a)}},
+			newTail(a), newWatchdog(a), newPlace(a), newMigrate(a), newManager(a), newLoad(a), newScoreboard(a),
+			newConformance(a), newVersion(a)}},
 	} {
 		root.AddGroup(&cobra.Group{ID: g.title, Title: g.title})
 		for _, c := range g.commands {

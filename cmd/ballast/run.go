@@ -84,9 +84,7 @@ func (a *app) run(ctx context.Context) error {
 	registry := prometheus.NewRegistry()
 	s.metrics = leader.NewMetrics(registry, name)
 	s.Reported, s.Sampled = reporter.NewMetrics(registry, name), brokerwatch.NewMetrics(registry, name)
-	s.hub = dashboard.NewHub(dashboard.About{Cluster: name, LoadManager: migrate.OfClass(s.Class).String(),
-		Pulsar: s.Version, Goal: sizing.GoalOf(s.Settings.Ballast), CPUUnknown: s.CPUUnknown,
-		Mode: mode, Instance: s.Instance, Interval: s.Settings.Ballast.BallastCycleInterval, Limits: s.Limits})
+	s.hub = dashboard.NewHub(s.about(name, mode))
 	views, stop, err := s.Follow(ctx, connect.Following{
 		Publish: reporter.Wanted(s.Settings.Ballast.BallastReport, string(mode)), Keep: mode == engine.Govern,
 		Estimate: true, Balancer: mode == engine.Observe, Continuous: true,
@@ -164,6 +162,12 @@ func (a *app) run(ctx context.Context) error {
 		return nil // stopped by the user
 	}
 	return err
+}
+
+func (s *session) about(cluster string, mode engine.Mode) dashboard.About {
+	return dashboard.About{Cluster: cluster, LoadManager: migrate.OfClass(s.Class).String(), Pulsar: s.Version,
+		Goal: sizing.GoalOf(s.Settings.Ballast), CPUUnknown: s.CPUUnknown, Mode: mode, Instance: s.Instance,
+		Interval: s.Settings.Ballast.BallastCycleInterval, Limits: s.Limits}
 }
 
 // together runs functions until one of them ends, which ends the others, with its error as the cause. What went wrong

@@ -47,6 +47,7 @@ func (a *app) open(ctx context.Context,
 	}
 	c.Instance = cmp.Or(a.instance, c.Instance)
 	a.called(ctx, c.Admin)
+	a.warnUnbalanced(ctx, func(ctx context.Context) (bool, error) { return leader.Unwatched(ctx, c.Admin, c.Runtime) })
 	return &session{Session: operate.On(c)}, nil
 }
 

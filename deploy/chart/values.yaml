@@ -83,6 +83,11 @@ ballast:
   service:
     annotations: {}
     port: 8484
+  # With ballastTakeOver, a CronJob restores Pulsar's shedding if every instance is gone (docs/high-availability.md).
+  watchdog:
+    enabled: true
+    after: 3m # without a leader
+    annotations: {} # of its pods
   # For the Prometheus operator.
   serviceMonitor:
     enabled: false

@@ -17,6 +17,7 @@ import (
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
 	"helm.sh/helm/v4/pkg/engine"
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
@@ -83,7 +84,7 @@ func parse(t *testing.T, files map[string]string) objects {
 				"Service": &corev1.Service{}, "PodDisruptionBudget": &policyv1.PodDisruptionBudget{},
 				"ServiceAccount": &corev1.ServiceAccount{}, "Role": &rbacv1.Role{}, "RoleBinding": &rbacv1.RoleBinding{},
 				"ClusterRole": &rbacv1.ClusterRole{}, "ClusterRoleBinding": &rbacv1.ClusterRoleBinding{},
-				"ServiceMonitor": &map[string]any{}}[head.Kind]
+				"CronJob": &batchv1.CronJob{}, "ServiceMonitor": &map[string]any{}}[head.Kind]
 			if into == nil {
 				t.Fatalf("%s: an object of kind %q", name, head.Kind)
 			}
@@ -177,5 +178,37 @@ ballast:
 	if !strings.Contains(o["ServiceMonitor"], "release: prometheus") ||
 		!strings.Contains(o["ServiceMonitor"], "name: scraper") {
 		t.Errorf("the monitor is\n%s", o["ServiceMonitor"])
+	}
+}
+
+func TestWatchdogComesWithTheTakeOver(t *testing.T) {
+	for values, want := range map[string]bool{
+		`ballast: {configData: {ballastTakeOver: true}}`:                             true,
+		`ballast: {configData: {ballastTakeOver: "false"}}`:                          false,
+		`ballast: {extraArgs: [--take-over]}`:                                        true,
+		`ballast: {extraEnvs: [{name: BALLAST_TAKE_OVER, value: "true"}]}`:           true,
+		`ballast: {configData: {ballastTakeOver: true}, watchdog: {enabled: false}}`: false,
+	} {
+		if got := render(t, "ballast", values)["CronJob"] != ""; got != want {
+			t.Errorf("%s: a watchdog is %t, want %t", values, got, want)
+		}
+	}
+	o := render(t, "ballast", `{auth: {authentication: {enabled: true}}, ballast: {configData: {ballastTakeOver: true},
+  extraVolumes: [{name: disk, persistentVolumeClaim: {claimName: x}}, {name: key, secret: {secretName: keys}}],
+  extraVolumeMounts: [{name: disk, mountPath: /disk}, {name: key, mountPath: /key}]}}`)
+	mounted := func(pod corev1.PodSpec) (names string) {
+		for i, m := range pod.Containers[0].VolumeMounts {
+			names += m.Name + "=" + pod.Volumes[i].Name + " "
+		}
+		return names
+	}
+	dog, own := as[batchv1.CronJob](t, o).Spec.JobTemplate.Spec.Template, as[appsv1.Deployment](t, o).Spec.Template
+	if mounted(dog.Spec) != "config=config token=token key=key " || len(dog.Spec.Volumes) != 3 ||
+		mounted(own.Spec) != "config=config token=token disk=disk key=key " {
+		t.Errorf("the watchdog mounts %s, and the instances %s", mounted(dog.Spec), mounted(own.Spec))
+	}
+	const component = "app.kubernetes.io/component"
+	if dog.Labels[component] == as[corev1.Service](t, o).Spec.Selector[component] {
+		t.Error("the service selects the watchdog's pods")
 	}
 }

@@ -23,7 +23,9 @@ rm -rf "$out"
 mkdir -p "$out"
 GOBIN=$stage go install $nfpm
 cp deploy/release/nfpm.yaml deploy/release/deb-*.sh "$stage"
-sed 's#/usr/local/bin/#/usr/bin/#' deploy/systemd/ballast.service >"$stage/ballast.service"
+for unit in ballast.service ballast-watchdog.service ballast-watchdog.timer; do
+  sed 's#/usr/local/bin/#/usr/bin/#' "deploy/systemd/$unit" >"$stage/$unit"
+done
 
 # appVersion is the default image tag, so it matches `make image`.
 cp -R deploy/chart "$stage/ballast"

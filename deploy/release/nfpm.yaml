@@ -12,6 +12,8 @@ contents:
   - {src: "${FILES}-doc", dst: /usr/share/doc/ballast, type: tree, expand: true}
   - {src: "${FILES}/LICENSE", dst: /usr/share/doc/ballast/copyright, expand: true}
   - {src: ballast.service, dst: /usr/lib/systemd/system/ballast.service}
+  - {src: ballast-watchdog.service, dst: /usr/lib/systemd/system/ballast-watchdog.service}
+  - {src: ballast-watchdog.timer, dst: /usr/lib/systemd/system/ballast-watchdog.timer}
 scripts:
   postinstall: deb-postinst.sh
   preremove: deb-prerm.sh

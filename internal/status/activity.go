@@ -44,17 +44,20 @@ func (l *Load) state() string {
 func (l *Load) moving() bool     { return l.cycle.Mode == engine.Govern && len(l.pending) > 0 }
 func (l *Load) leaderless() bool { return l.cycle.Mode == engine.Govern && !l.Led }
 
+const noLeader, checkLogs = "Ballast has no leader.", "If this lasts, check the instances' logs."
+
 func (l *Load) leaderStatement() statement {
 	if !l.leaderless() {
 		return statement{}
 	}
-	return statement{state: "Ballast has no leader.", next: "If this lasts, check the instances' logs."}
+	return statement{state: noLeader, next: checkLogs}
 }
 
 func (n *Now) departureStatement(l *Load) statement {
-	gone := slices.DeleteFunc(slices.Clone(n.Missing), func(d Departure) bool { return d.Drained })
+	gone := n.lost()
 	if len(gone) == 0 {
-		return statement{}
+		return statement{state: when(n.Count > 0 && n.Count < n.Expected, "Only %d of %d brokers are registered.",
+			n.Count, n.Expected)}
 	}
 	first := l.names.Short(gone[0].Broker)
 	if len(gone) == 1 {
@@ -63,25 +66,28 @@ func (n *Now) departureStatement(l *Load) statement {
 	return statement{state: fmt.Sprintf("%d brokers have left the cluster, including %s.", len(gone), first)}
 }
 
-// activity says what balancing does in the current State, or what holds it up.
-func (n *Now) activity(l *Load) []statement {
+// addActivity says what balancing does in the current State, or what holds it up.
+func (n *Now) addActivity(l *Load) {
 	balance, silent := l.balanceStatement(), l.silentStatement()
 	if l.Silent != "" && l.Balance != Unknown {
 		silent.why = append(silent.why, "The balance covers only the brokers that are reporting.")
 	} else if l.Silent != "" && l.Blind == "" {
 		balance = statement{}
 	}
+	if n.Pause != nil {
+		n.said[KindPaused] = statement{state: "Paused: " + n.Pause.Reason + ".",
+			next: "Only manual operations run until you resume."}
+	}
+	if n.Review != "" {
+		n.said[KindReview] = statement{state: "A plan is awaiting approval.", why: []string{Proposal(l.pending) + "."}}
+	}
 	switch n.State {
 	case "outage":
-		return nil
+		return
 	case "frozen":
-		return []statement{{state: "Cannot plan: " + l.full(l.cycle.Frozen[0]) + "."}}
-	case "paused":
-		pause := statement{state: "Paused: " + n.Pause.Reason + ".", next: "Only manual operations run until you resume."}
-		return []statement{silent, pause, balance}
-	case "review":
-		return []statement{silent, balance,
-			{state: "A plan is awaiting approval.", why: []string{Proposal(l.pending) + "."}}}
+		n.said[KindFrozen] = statement{state: "Cannot plan: " + l.full(l.cycle.Frozen[0]) + "."}
+		return
+	case "paused", "review":
 	case "blind":
 		balance.next = "Run ballast doctor for details."
 	default:
@@ -90,7 +96,7 @@ func (n *Now) activity(l *Load) []statement {
 			balance.next, balance.why = next, append(balance.why, why)
 		}
 	}
-	return []statement{silent, balance}
+	n.said[KindSilent], n.said[KindBalance] = silent, balance
 }
 
 // nextStep says what happens next to the balance, or why nothing does.

@@ -39,5 +39,7 @@ func Findings(cy *engine.Cycle) (out []Finding) {
 		}
 		out = append(out, f)
 	}
+	rank := map[bool]int{false: 1}
+	slices.SortStableFunc(out, func(a, b Finding) int { return rank[isMisplaced(a)] - rank[isMisplaced(b)] })
 	return out[:min(len(out), maxFindings)]
 }

@@ -28,6 +28,12 @@ type Now struct {
 	Blind   string   `json:"blind,omitempty"`  // why the load data cannot be trusted
 	Silent  string   `json:"silent,omitempty"` // names the brokers that are not reporting
 
+	// Balancer says who sheds load. It is unknown to a governing instance while none leads.
+	Balancer   string      `json:"balancer,omitempty" enum:"ballast,pulsar,nobody,unknown"`
+	Severity   Severity    `json:"severity,omitempty"`  // the highest of Conditions
+	Conditions []Condition `json:"conditions"`          // see Assessed; the most urgent first
+	Incidents  []Incident  `json:"incidents,omitempty"` // that have not ended, the latest first
+
 	Overloaded []Overload  `json:"overloaded,omitempty"` // brokers above the overload threshold, the most utilized first
 	Delayed    []Delayed   `json:"delayed,omitempty"`    // brokers whose clients are waiting, the longest wait first
 	Missing    []Departure `json:"missing,omitempty"`    // brokers that left recently and are expected back
@@ -85,6 +91,23 @@ type Now struct {
 	Stage   []string `json:"stage,omitempty"`   // faults that can be injected into a simulated cluster
 
 	ReadOnly bool `json:"readOnly,omitempty"` // the user who asked may change nothing
+
+	// Expected is how many brokers there were lately. A command sets it, because it has seen none leave.
+	Expected int `json:"-"`
+
+	// LogError is why a command could not read the decision log, or "".
+	LogError string `json:"-"`
+
+	said     map[Kind]statement // by Update
+	standing []Condition
+	fallback bool // the leader has left the cluster to Pulsar's shedder
+}
+
+// Incident names an open incident.
+type Incident struct {
+	ID    string `json:"id"`
+	Start int64  `json:"start"` // Unix ms
+	Title string `json:"title"`
 }
 
 // Still returns how long an instance can go without a cycle before it is presumed dead.

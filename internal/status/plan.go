@@ -14,7 +14,7 @@ import (
 )
 
 // maxGroups limits the groups of moves, and the splits, in a status update.
-const maxGroups = 30
+const maxGroups = 26
 
 // Plan is a cycle with advice for the operator, as printed by ballast plan -o json.
 type Plan struct {

@@ -66,13 +66,8 @@ func (s Summary) Lines(details bool) []string {
 
 // Summary describes the load as a command sees it. Set Led first.
 func (l *Load) Summary() Summary {
-	return summarize(append(l.emergencies(), l.avoidedStatement(), l.balanceStatement())...)
-}
-
-// emergencies returns the conditions that no other may hide. Each can be the cause of those after it.
-func (l *Load) emergencies() []statement {
-	return []statement{l.outageStatement(), l.unreleasedStatement(), l.fullStatement(), l.delayStatement(),
-		l.stuckStatement(), l.overloadStatement()}
+	return summarize(l.outageStatement(), l.unreleasedStatement(), l.fullStatement(), l.delayStatement(),
+		l.stuckStatement(), l.overloadStatement(), l.avoidedStatement(), l.balanceStatement())
 }
 
 // short and full return the two forms of a reason, with short broker names.

@@ -4,10 +4,11 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"time"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
-	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
 )
 
@@ -39,19 +40,23 @@ func (n *Now) Update(cy *engine.Cycle, l *Load) {
 	n.Overloaded, n.Warnings = l.Overloads(), warnings(l.pending, l.names)
 	n.Delayed, n.Avoided, n.Unreleased = l.Delays(), l.Avoided(), l.unreleased()
 	n.State, n.Stuck = l.state(), l.stuckTopics()
-	activity := n.activity(l)
+	n.said = map[Kind]statement{KindOutage: l.outageStatement(), KindRestart: l.unreleasedStatement(),
+		KindClusterFull: l.fullStatement(), KindDelayed: l.delayStatement(), KindStuck: l.stuckStatement(),
+		KindOverloaded: l.overloadStatement(), KindAvoided: l.avoidedStatement(), KindNoLeader: l.leaderStatement(),
+		KindMissing: n.departureStatement(l), KindApplication: l.applicationStatement()}
 	if n.State == "silent" && n.catchingUp(cy, l) {
 		n.State = "waiting"
-		activity = []statement{{state: "This standby is waiting for the brokers' next load reports.",
-			next: "The leader's last cycle: " + cmp.Or(l.short(cy.Plan.Outcome), "nothing to do") + "."}}
+		n.said[KindBalance] = statement{state: "This standby is waiting for the brokers' next load reports.",
+			next: "The leader's last cycle: " + cmp.Or(l.short(cy.Plan.Outcome), "nothing to do") + "."}
 		n.Balance, n.MaxMean, n.Silent, n.Room, n.Brokers, n.Others = Unknown, 0, "", nil, []Broker{}, nil
+	} else {
+		n.addActivity(l)
 	}
-	faults := []statement{l.avoidedStatement(), l.leaderStatement(), n.departureStatement(l)}
-	s := summarize(slices.Concat(l.emergencies(), faults, activity, []statement{l.applicationStatement()})...)
-	n.Verdict, n.Detail, n.Also, n.Why = s.Verdict, s.Detail, s.Also, s.Why
-	if r := n.Reassignment; r != nil && r.State == cluster.ReassignmentImpaired {
-		n.Why = append(n.Why, "A broker's crash may be left to Pulsar: "+r.Why+".")
-	}
+	n.standing = l.standing()
+	n.fallback = slices.ContainsFunc(append(slices.Clip(cy.Blind), cy.Plan.Outcome), func(r plan.Reason) bool {
+		return r.Code == engine.FallingBack.ID || r.Code == engine.ExpiryFallback.ID
+	})
+	*n = n.Assessed(time.UnixMilli(cy.At))
 }
 
 // catchingUp reports whether a standby lacks only load reports that the leader has. Load topics keep no history, so a

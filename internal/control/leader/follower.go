@@ -41,6 +41,8 @@ type follower struct {
 	heard  time.Time // and when
 	term   time.Time // when this process learned of the epoch
 
+	confirmed time.Time // when a leader last confirmed the lock, by its own clock
+
 	lastOwn int64     // the latest epoch that this process began
 	others  time.Time // when it learned of the latest confirmation by another leader; zero = none since lastOwn
 	before  time.Time // the same, when it began lastOwn
@@ -246,7 +248,9 @@ func (e *follower) led(m topics.Message) {
 	} else if r.Epoch > 0 {
 		e.others = e.clock.Now()
 	}
-	e.epoch = max(e.epoch, r.Epoch)
+	if e.epoch = max(e.epoch, r.Epoch); r.Epoch > 0 {
+		e.confirmed = time.UnixMilli(r.At)
+	}
 	if e.holder, e.heard = r.Instance, m.Received; e.leader == nil { // it is read from the topic's history
 		e.heard = time.UnixMilli(r.At)
 	}

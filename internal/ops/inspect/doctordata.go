@@ -9,7 +9,6 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/engine"
-	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
@@ -111,17 +110,14 @@ func (e *examination) checkBrokers(ctx context.Context, snap *balance.Snapshot) 
 
 // leaderBlindness adds what the running leader reports: some inconsistencies show only over several load reports.
 func (e *examination) leaderBlindness(ctx context.Context) error {
-	records, sub, err := leader.ReadLog(ctx, e.Topics)
-	if err != nil {
-		return err
-	}
-	for _, stored := range slices.Backward(records) {
-		if r, err := engine.DecodeRecord(stored.Payload); err == nil && r.Kind == engine.KindPlan {
+	records, err := Records(ctx, e.Topics)
+	for _, r := range slices.Backward(records) {
+		if r.Kind == engine.KindPlan {
 			e.facts.Blind = append(e.facts.Blind, r.Blind...)
 			break
 		}
 	}
-	return sub.Close()
+	return err
 }
 
 // replicators finds the topics that really are replicated. The namespace's list of clusters does not tell: brokers

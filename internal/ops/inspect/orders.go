@@ -32,6 +32,23 @@ func Orders(ctx context.Context, log topics.Log) (engine.State, error) {
 	return orders, nil
 }
 
+// Records returns what the decision log holds, oldest first, or nothing if there is none.
+func Records(ctx context.Context, log topics.Log) (records []engine.Record, err error) {
+	ctx, log, cancel := whileDelivered(ctx, log)
+	defer cancel()
+	all, sub, err := leader.ReadLog(ctx, log)
+	if errors.Is(err, topics.ErrNoTopic) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, stalled(ctx, topics.Decisions, err)
+	}
+	for _, r := range all {
+		records = append(records, r.Record)
+	}
+	return records, sub.Close()
+}
+
 // observedLimits returns a model with nothing but the observed limits of another that still hold at now (Unix ms), or
 // nil if none does. They outlast the leader that found them, unlike its averages.
 func observedLimits(model *loadstate.History, now int64) *loadstate.History {

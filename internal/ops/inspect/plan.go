@@ -100,6 +100,16 @@ func Present(ctx context.Context, c *connect.Cluster, o PlanOptions) (*engine.Cy
 	return cy, err
 }
 
+// PresentOrBlind is Present, but returns a failure as a cycle that has seen nothing.
+func PresentOrBlind(ctx context.Context, c *connect.Cluster, o PlanOptions) *engine.Cycle {
+	cy, err := Present(ctx, c, o)
+	if err != nil {
+		return &engine.Cycle{At: time.Now().UnixMilli(),
+			Blind: []plan.Reason{engine.NoLook.Because(plan.S("error", err.Error()))}}
+	}
+	return cy
+}
+
 // Brokers returns the brokers' raw reports and the same evaluation of their load as Plan. If planning fails, the
 // reports are still returned and the balance is unknown.
 func Brokers(ctx context.Context, c *connect.Cluster, o PlanOptions) (*Load, *status.Load, error) {
@@ -109,10 +119,7 @@ func Brokers(ctx context.Context, c *connect.Cluster, o PlanOptions) (*Load, *st
 	done := make(chan struct{})
 	go func() { // overlaps the requests for the reports; the last line waits for it
 		defer close(done)
-		var err error
-		if cy, err = Present(ctx, c, o); err != nil {
-			cy = &engine.Cycle{Blind: []plan.Reason{engine.NoLook.Because(plan.S("error", err.Error()))}}
-		}
+		cy = PresentOrBlind(ctx, c, o)
 	}()
 	planned := func() *engine.Cycle {
 		<-done

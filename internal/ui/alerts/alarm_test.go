@@ -22,9 +22,24 @@ import (
 	"github.com/ballast-lb/ballast/topics"
 )
 
+// assessed is a status as the hub serves it. Conditions that only a cycle can bring about are given in it.
+func assessed(now status.Now, at time.Time) status.Now {
+	given := now.Conditions
+	now = now.Assessed(at)
+	now.Conditions = append(now.Conditions, given...)
+	return now
+}
+
+func messages(m Memory, now status.Now, at time.Time) ([]string, time.Duration) {
+	return m.Messages(new(assessed(now, at)), at)
+}
+
+var paused = []status.Condition{{Kind: status.KindPaused, Severity: status.Warning, Text: "Paused: lunch.",
+	Command: "ballast resume"}}
+
 func TestMetrics(t *testing.T) {
 	now := status.Now{Mode: "govern", State: "waiting"}
-	c := NewCollector(func() (status.Now, <-chan struct{}) { return now, nil }, "prod")
+	c := NewCollector(func() (status.Now, <-chan struct{}) { return assessed(now, time.Unix(5, 0)), nil }, "prod")
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(c)
 	expect := func(want string) {
@@ -41,7 +56,7 @@ func TestMetrics(t *testing.T) {
 		}
 		var got []string
 		for line := range strings.Lines(text.String()) {
-			if !strings.HasPrefix(line, "#") {
+			if !strings.HasPrefix(line, "#") && !strings.HasPrefix(line, "ballast_condition") {
 				got = append(got, strings.NewReplacer(`{cluster="prod"}`, "", `cluster="prod",`, "", "ballast_", "", "\n",
 					"").Replace(line))
 			}
@@ -53,18 +68,18 @@ func TestMetrics(t *testing.T) {
 	const missing = `broker_missing{broker="",cluster="prod"} 0, `
 	expect(missing + `leader 0, mode{mode="govern"} 1, outage 0`)
 	now = status.Now{Mode: "govern", Instance: "a", Leader: "a", Interval: 5000, State: "review", At: 5000,
-		MaxMean: 1.5, Review: "7", Findings: []status.Finding{{Code: "X"}, {Code: "X"}},
+		MaxMean: 1.5, Review: "7", Findings: []status.Finding{{Code: "X", More: 1}},
 		Absent: stranded}
 	expect(`absent_clients{subscription="audit",topic="t"} 2, avoided{code="",subject=""} 0, ` +
 		`blind 0, ` + missing + `broker_needs_restart{broker="",cluster="prod"} 0, ` +
-		`cycle_interval_seconds 5, findings{code="X"} 2, frozen 0, imbalance_ratio 1.5, imbalanced 0, ` +
+		`cycle_interval_seconds 5, findings{code="X"} 1, frozen 0, imbalance_ratio 1.5, imbalanced 0, ` +
 		`last_cycle_timestamp_seconds 5, leader 1, mode{mode="govern"} 1, nobody_balances 0, outage 0, paused 0, ` +
 		`review_waiting 1, stuck_topic{broker="",kind="",topic=""} 0`)
 	now.Leader = "b"
 	expect(missing + `leader 0, mode{mode="govern"} 1, outage 0`)
-	now.State = "outage"
+	now.Conditions = []status.Condition{{Kind: status.KindOutage}}
 	expect(missing + `leader 0, mode{mode="govern"} 1, outage 1`)
-	now = status.Now{Mode: "advise", State: "frozen", At: 5000, Pause: &status.Pause{}, Unwatched: true}
+	now = status.Now{Mode: "advise", State: "frozen", At: 5000, Conditions: paused, Unwatched: true}
 	expect(`absent_clients{subscription="",topic=""} 0, avoided{code="",subject=""} 0, ` +
 		`blind 0, ` + missing + `broker_needs_restart{broker="",cluster="prod"} 0, ` +
 		`cycle_interval_seconds 0, frozen 1, imbalanced 0, ` +
@@ -77,11 +92,11 @@ var stranded = engine.Absences{{Absent: engine.Absent{Topic: "t", Subscription: 
 func TestAbsentClientsAreNamed(t *testing.T) {
 	m, begin := Memory{}, time.Unix(1e9, 0)
 	now := status.Now{At: begin.UnixMilli(), Absent: stranded}
-	texts, again := m.Messages(&now, begin)
+	texts, again := messages(m, now, begin)
 	if texts != nil || again > 30*time.Second {
 		t.Fatalf("%q at once, the next check in %v", texts, again)
 	}
-	if texts, _ = m.Messages(&now, begin.Add(again)); len(texts) != 1 ||
+	if texts, _ = messages(m, now, begin.Add(again)); len(texts) != 1 ||
 		!strings.Contains(texts[0], `2 of 3 consumers of subscription "audit" on t`) {
 		t.Errorf("%q", texts)
 	}
@@ -90,9 +105,11 @@ func TestAbsentClientsAreNamed(t *testing.T) {
 func TestMessages(t *testing.T) {
 	begin := time.Unix(1e9, 0)
 	even := status.Now{State: "even"}
-	frozen := status.Now{State: "frozen"}
+	frozen := status.Now{State: "frozen",
+		Conditions: []status.Condition{{Kind: status.KindFrozen, Text: "Verdict.", Command: "ballast doctor"}}}
 	silent := status.Now{State: "silent", Silent: "b-1 does not answer."}
 	finding := status.Now{Findings: []status.Finding{{Code: "X", About: "t/n", Text: "has few bundles", More: 2}}}
+	misplaced := status.Now{Findings: []status.Finding{{Code: "MUST_MOVE", More: 2}}}
 	type step struct {
 		after time.Duration
 		now   status.Now
@@ -102,7 +119,7 @@ func TestMessages(t *testing.T) {
 		"plans wait": {
 			{0, even, ""},
 			{time.Second, status.Now{Review: "7-1"},
-				"Verdict. Review the waiting plan with `ballast log --kind plan`, then run `ballast approve 7-1`."},
+				"approval. Review it with `ballast log --kind plan`, then run `ballast approve 7-1`."},
 			{2 * time.Second, status.Now{Review: "7-1"}, ""},
 			{3 * time.Second, status.Now{Review: "8-1"}, "ballast approve 8-1"},
 			{4 * time.Second, even, ""},
@@ -134,15 +151,15 @@ func TestMessages(t *testing.T) {
 			{11 * time.Minute, even, ""},
 			{12 * time.Minute, finding, ""},
 			{13 * time.Minute, even, ""},
-			{23 * time.Minute, even, "Resolved: t/n: has few bundles"},
+			{23 * time.Minute, even, "Resolved: the finding X"},
 		},
 		"a full broker": {{0, status.Now{Full: []string{"b-1"}}, ""},
-			{10 * time.Minute, status.Now{Full: []string{"b-1"}}, "b-1 is overloaded"}},
+			{10 * time.Minute, status.Now{Full: []string{"b-1"}}, "For 10m: b-1 is above 90%"}},
 		"an uneven load": {{0, status.Now{MaxMean: 2, Balance: status.Imbalanced}, ""},
-			{30 * time.Minute, status.Now{MaxMean: 2, Balance: status.Imbalanced}, "2.0x its fair share"}},
+			{30 * time.Minute, status.Now{MaxMean: 2, Balance: status.Imbalanced}, "2.00x its fair share"}},
 		"moves that fail": {{0, status.Now{Failed: 6}, "6 moves failed"}, {time.Second, even, "no longer failing"}},
-		"a long pause": {{0, status.Now{Pause: &status.Pause{Reason: "lunch"}}, ""},
-			{24 * time.Hour, status.Now{Pause: &status.Pause{Reason: "lunch"}}, "lunch. Run `ballast resume`"}},
+		"a long pause": {{0, status.Now{Conditions: paused}, ""},
+			{24 * time.Hour, status.Now{Conditions: paused}, "lunch. Run `ballast resume`"}},
 		"another leader": {{0, status.Now{Review: "1-1", Leader: "anna"}, ""}},
 		"a dead leader": {{0, status.Now{Leader: "anna", At: begin.UnixMilli()}, ""},
 			{6 * time.Minute, status.Now{Leader: "anna", At: begin.UnixMilli()}, "has not completed a cycle for 6m"}},
@@ -152,6 +169,9 @@ func TestMessages(t *testing.T) {
 				"has not completed a cycle for 26m"}},
 		"nobody balances": {{0, status.Now{Unwatched: true}, ""}, {3 * time.Minute, status.Now{Unwatched: true},
 			"`ballast release`"}},
+		"nobody balances after the leader's crash": {{0, status.Now{Unwatched: true, Leader: "anna"}, ""},
+			{3 * time.Minute, status.Now{Unwatched: true, Leader: "anna"}, "Nobody balances"}},
+		"misplaced bundles": {{0, misplaced, ""}, {5 * time.Minute, misplaced, "the present broker of 3 bundles"}},
 		"nobody leads": {{0, status.Now{Mode: "govern", At: -1}, ""},
 			{3 * time.Minute, status.Now{Mode: "govern", At: -1}, "has no leader"}},
 		"nothing is seen": {{0, status.Now{At: begin.UnixMilli()}, ""},
@@ -162,13 +182,13 @@ func TestMessages(t *testing.T) {
 			m := Memory{}
 			for _, x := range steps {
 				now, at := x.now, begin.Add(x.after)
-				switch now.Cluster, now.Verdict = "prod", "Verdict."; now.At {
+				switch now.Cluster = "prod"; now.At {
 				case 0:
 					now.At = at.UnixMilli()
 				case -1:
 					now.At = 0
 				}
-				texts, _ := m.Messages(&now, at)
+				texts, _ := messages(m, now, at)
 				all := strings.Join(texts, "\n")
 				if (all == "") != (x.says == "") || !strings.Contains(all, x.says) || len(texts) > 1 {
 					t.Errorf("after %v it says %q, want %q", x.after, all, x.says)
@@ -201,11 +221,10 @@ func TestWebhook(t *testing.T) {
 	done := make(chan error, 1)
 	go func() {
 		done <- w.Run(ctx, func() (status.Now, <-chan struct{}) {
-			return status.Now{Cluster: "prod", State: "review", Review: "7-1", At: time.Now().UnixMilli(),
-				Verdict: "A plan waits."}, nil
+			return status.Now{Cluster: "prod", Review: "7-1", At: time.Now().UnixMilli()}.Assessed(time.Now()), nil
 		})
 	}()
-	if text := <-got; !strings.HasPrefix(text, "Pulsar cluster prod: A plan waits.") {
+	if text := <-got; !strings.HasPrefix(text, "Pulsar cluster prod: A plan is awaiting approval.") {
 		t.Errorf("it says %q", text)
 	}
 	cancel()
@@ -236,7 +255,7 @@ func TestOneOfSeveralSpeaks(t *testing.T) {
 			}}
 		go func() {
 			done <- w.Run(ctx, func() (status.Now, <-chan struct{}) {
-				return status.Now{Cluster: "prod", Mode: "advise", Failed: 6, At: time.Now().UnixMilli()}, nil
+				return status.Now{Mode: "advise", Failed: 6, At: time.Now().UnixMilli()}.Assessed(time.Now()), nil
 			})
 		}()
 	}

@@ -13,6 +13,7 @@ import (
 
 func gauges(t *testing.T, now status.Now) map[string]float64 {
 	t.Helper()
+	now = assessed(now, time.UnixMilli(now.At))
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(NewCollector(func() (status.Now, <-chan struct{}) { return now, nil }, "prod"))
 	families, err := registry.Gather()
@@ -34,7 +35,7 @@ func TestBalanceAlertsAndMetrics(t *testing.T) {
 		messages          []string
 	}{
 		{status.Now{Balance: status.Tolerated, MaxMean: 2}, 0, 0, nil},
-		{status.Now{Balance: status.Imbalanced, MaxMean: 2}, 1, 0, []string{"Imbalanced for 30m"}},
+		{status.Now{Balance: status.Imbalanced, MaxMean: 2}, 1, 0, []string{"For 30m: Imbalanced"}},
 		// Going blind must not resolve the imbalance.
 		{status.Now{Balance: status.Unknown, Blind: "totals differ"}, 0, 1, []string{"Balance unknown: totals differ"}},
 		{status.Now{Balance: status.Balanced, MaxMean: 1}, 0, 0, []string{"Resolved: load data", "Resolved: the imbalance"}},
@@ -43,7 +44,7 @@ func TestBalanceAlertsAndMetrics(t *testing.T) {
 		for range 60 {
 			at = at.Add(time.Minute)
 			hour.now.At = at.UnixMilli()
-			texts, _ := m.Messages(&hour.now, at)
+			texts, _ := messages(m, hour.now, at)
 			got = append(got, texts...)
 		}
 		if !slices.EqualFunc(got, hour.messages, strings.Contains) {
@@ -62,5 +63,22 @@ func TestRecommendedBrokersMetric(t *testing.T) {
 	}
 	if value := gauges(t, status.Now{At: 1, Recommended: &status.Recommended{Brokers: 4}})[name]; value != 4 {
 		t.Errorf("%s is %v, want 4", name, value)
+	}
+}
+
+func TestBrokersAreExportedAsTheLeaderSeesThem(t *testing.T) {
+	b := status.Broker{Name: "b1", Known: true, Measured: true, Usage: 0.88, Load: 5e6}
+	now := status.Now{Mode: "govern", Instance: "a", Leader: "a", At: 1, Count: 1, Limit: 0.85, All: []status.Broker{b}}
+	if g := gauges(t, now); g["ballast_broker_utilization"] != 0.88 || g["ballast_overload_threshold"] != 0.85 ||
+		g["ballast_broker_demand_bytes_per_second"] != 5e6 {
+		t.Errorf("the leader exports %v", g)
+	}
+	standby := now
+	standby.Leader, b.Trouble = "b", "it does not report"
+	now.All = []status.Broker{b}
+	for _, now := range []status.Now{standby, now} {
+		if usage, exported := gauges(t, now)["ballast_broker_utilization"]; exported {
+			t.Errorf("%+v exports a utilization of %v", now, usage)
+		}
 	}
 }

@@ -42,8 +42,8 @@ func TestRefusedCredentialsAreNotBlamedOnBrokers(t *testing.T) {
 		now := status.Now{Mode: "govern", Blind: "cannot observe the cluster: GET /: not authorized (HTTP 401)",
 			Credentials: []expiry.Status{{Name: "token", Stage: stage}}}
 		m := Memory{}
-		m.Messages(&now, time.Unix(0, 0))
-		texts, _ := m.Messages(&now, time.Unix(60, 0))
+		messages(m, now, time.Unix(0, 0))
+		texts, _ := messages(m, now, time.Unix(60, 0))
 		if got := strings.Join(texts, ""); !strings.Contains(got, want) || (got == "") != (want == "") {
 			t.Errorf("with a token that is %s: %q, want %q", stage, got, want)
 		}

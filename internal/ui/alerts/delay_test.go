@@ -33,7 +33,7 @@ func TestOnlyAMeasurementEndsADelay(t *testing.T) {
 		if minute == 0 {
 			now.Overloaded = []status.Overload{{Broker: "b1", Text: "b1 is overloaded.", Handled: true}}
 		}
-		texts, _ := m.Messages(&now, at)
+		texts, _ := messages(m, now, at)
 		if got := strings.ReplaceAll(strings.Join(texts, "|"), "Pulsar cluster c: ", ""); got != step.message {
 			t.Errorf("minute %d: %q, want %q", minute, got, step.message)
 		}

@@ -72,9 +72,9 @@ func TestALostBrokerIsAnnouncedWhileItIsMissing(t *testing.T) {
 		{status.Now{Missing: lost}, "Resolved: Ballast can observe"},
 		{status.Now{}, "Resolved: b1 is back"},
 	} {
-		at = at.Add(unobservedAfter)
+		at = at.Add(rules[status.KindUnobserved].after)
 		step.now.At = at.UnixMilli()
-		texts, _ := m.Messages(&step.now, at)
+		texts, _ := messages(m, step.now, at)
 		if len(texts) != min(1, len(step.want)) || !strings.Contains(strings.Join(texts, ""), step.want) {
 			t.Errorf("step %d: got %q, want %q", i, texts, step.want)
 		}

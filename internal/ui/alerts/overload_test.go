@@ -29,7 +29,7 @@ func TestOverloadIsAnnouncedAtOnce(t *testing.T) {
 	} {
 		at := start.Add(time.Duration(minute) * time.Minute)
 		now := status.Now{Cluster: "c", At: at.UnixMilli(), Count: 3, Suffix: ":8080", Overloaded: step.overloaded}
-		texts, _ := m.Messages(&now, at)
+		texts, _ := messages(m, now, at)
 		if got := strings.TrimPrefix(strings.Join(texts, "\n"), "Pulsar cluster c: "); got != step.message {
 			t.Errorf("minute %d: %q, want %q", minute, got, step.message)
 		}
@@ -49,8 +49,8 @@ func TestOverloadIsReportedWithoutALeader(t *testing.T) {
 		t.Errorf("metrics %v", g)
 	}
 	m := Memory{}
-	first, _ := m.Messages(&now, at)
-	later, _ := m.Messages(&now, at.Add(3*time.Minute))
+	first, _ := messages(m, now, at)
+	later, _ := messages(m, now, at.Add(3*time.Minute))
 	if len(first) != 1 || !strings.Contains(strings.Join(later, " "), "has no leader") {
 		t.Errorf("messages %q, then %q", first, later)
 	}

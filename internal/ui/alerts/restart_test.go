@@ -21,7 +21,7 @@ func TestANeededRestartIsPostedAtOnce(t *testing.T) {
 		{nil, "Pulsar cluster c: Resolved: b1:8080 no longer needs a restart."},
 	} {
 		at = at.Add(time.Minute)
-		texts, _ := m.Messages(&status.Now{Cluster: "c", At: at.UnixMilli(), Unreleased: step.unreleased}, at)
+		texts, _ := messages(m, status.Now{Cluster: "c", At: at.UnixMilli(), Unreleased: step.unreleased}, at)
 		if got := strings.Join(texts, " "); got != step.want {
 			t.Errorf("minute %d: %q, want %q", i, got, step.want)
 		}

@@ -13,7 +13,7 @@ func TestStuckTopicIsAnnouncedAtOnceAndResolvedLate(t *testing.T) {
 	m, at := Memory{}, time.Unix(1e9, 0)
 	after := func(d time.Duration, stuck ...status.StuckTopic) []string {
 		at = at.Add(d)
-		texts, _ := m.Messages(&status.Now{Cluster: "c", At: at.UnixMilli(), Stuck: stuck}, at)
+		texts, _ := messages(m, status.Now{Cluster: "c", At: at.UnixMilli(), Stuck: stuck}, at)
 		return texts
 	}
 	topic := status.StuckTopic{Topic: "t", Broker: "b", Text: "Stuck."}

@@ -82,6 +82,11 @@ const (
 	maxPending    = 1000 // alerts
 )
 
+// Post makes one attempt to post a message about a cluster, and logs a failure.
+func (w *Webhook) Post(ctx context.Context, cluster, text string) {
+	w.deliver(ctx, []string{"Pulsar cluster " + cluster + ": " + text})
+}
+
 // deliver queues alerts and, if a request is due, posts the oldest ones as one message. They stay queued until the
 // receiver accepts them or rejects them permanently.
 func (w *Webhook) deliver(ctx context.Context, texts []string) {

@@ -43,7 +43,7 @@ func TestZoneLossIsPosted(t *testing.T) {
 		for range period.minutes {
 			at = at.Add(time.Minute)
 			period.now.At = at.UnixMilli()
-			texts, _ := m.Messages(&period.now, at)
+			texts, _ := messages(m, period.now, at)
 			got = append(got, texts...)
 		}
 		if !slices.EqualFunc(got, period.messages, strings.Contains) {

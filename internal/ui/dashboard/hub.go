@@ -25,6 +25,7 @@ type Hub struct {
 	incidents incidents
 	sizer     status.Sizer
 	exposures status.Exposures
+	attribute func(*status.Load) // nil = the cycles have their culprits
 
 	mu      sync.Mutex
 	now     status.Now
@@ -66,7 +67,6 @@ func NewHub(a About) *Hub {
 		Instance:    a.Instance,
 		Interval:    a.Interval.Milliseconds(),
 		State:       "waiting",
-		Verdict:     "Waiting for load data.",
 		Brokers:     []status.Broker{},
 	}
 	return h
@@ -76,7 +76,7 @@ func NewHub(a About) *Hub {
 func (h *Hub) Latest() (status.Now, <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	now := h.now.WithCredentials()
+	now := h.now.Assessed(time.Now())
 	now.Sent = time.Now().UnixMilli()
 	return now, h.changed
 }
@@ -208,7 +208,9 @@ func (h *Hub) load(cy *engine.Cycle, leader string) *status.Load {
 		inFlight = h.log.inFlight(cy.N)
 	}
 	load := status.LoadOf(cy, inFlight...)
-	load.Led = leader != ""
+	if load.Led = leader != ""; h.attribute != nil {
+		h.attribute(load)
+	}
 	return load
 }
 
@@ -229,6 +231,7 @@ func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
 	if ended && cy.Snapshot != nil {
 		findings = status.Findings(cy)
 	}
+	open := h.incidents.open()
 	h.replace(func(n *status.Now) {
 		switch {
 		case by == h.about.Instance && cy.Mode == engine.Govern && h.role == deposed:
@@ -250,6 +253,7 @@ func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
 			n.Findings = findings
 		}
 		n.Leader, n.Takes, n.Recommended, n.Exposure = leader, takes, recommended, exposure
+		n.Incidents = open
 		n.Update(cy, load)
 		h.recent(n)
 	})

@@ -9,7 +9,9 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/incident"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/status/incidentlog"
+	"github.com/ballast-lb/ballast/internal/ui/incidentreport"
 	"github.com/ballast-lb/ballast/internal/ui/logtext"
 )
 
@@ -111,6 +113,16 @@ func (in *incidents) matching(f logtext.Filter) []engine.Record {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	return slices.DeleteFunc(in.list.All(), func(r engine.Record) bool { return !f.Match(r) })
+}
+
+// open returns the incidents that have not ended.
+func (in *incidents) open() (out []status.Incident) {
+	for _, r := range in.matching(logtext.Filter{}) {
+		if x := r.Incident; x.End == 0 && !x.Closed {
+			out = append(out, status.Incident{ID: x.ID, Start: x.Start, Title: incidentreport.Title(x)})
+		}
+	}
+	return out
 }
 
 // recordsFrom returns the kept records of the log from a time on (Unix ms), together with the latest of each incident,

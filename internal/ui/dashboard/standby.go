@@ -5,8 +5,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/delay"
+	"github.com/ballast-lb/ballast/internal/status"
 )
 
 // electionTime is how long a new instance waits for an election before it reports that there is no leader.
@@ -47,6 +50,50 @@ func (h *Hub) mirror(ctx context.Context, e Engine) error {
 		h.update(cy, true, leader)
 		h.watchIncidents(cy, leader)
 	}
+}
+
+// Once returns the status that a standby would show, for a command. own is its dry run of a cycle, and records are the
+// decision log. led says whether a process holds the leader lock, which the log does not tell after a crash.
+// attribute finds the culprits.
+func Once(a About, records []engine.Record, own *engine.Cycle, led bool,
+	attribute func(*status.Load)) status.Now {
+	h := NewHub(a)
+	h.attribute = attribute
+	for _, r := range records {
+		h.read(r)
+	}
+	if !led {
+		h.log.leader = ""
+	}
+	cy := own
+	leader, _ := h.leader()
+	if last := lastCycle(h.log.all(), leader); last != nil && own.Snapshot != nil {
+		cy, last.Snapshot, last.Drains = last, withDelays(own.Snapshot, last.Plan.Advice), own.Drains
+	}
+	if h.log.stands(cy); cy.Pause != nil && cy.Pause.Until != 0 && cy.Pause.Until < time.Now().UnixMilli() {
+		cy.Pause = nil // no leader has ended it
+	}
+	h.now.Instance = leader // the command has its load reports, so it waits for none
+	h.update(cy, true, leader)
+	h.now.Instance = ""
+	return h.now
+}
+
+// withDelays adds the delays that the leader has logged. A command measures for only two seconds, and can miss one.
+func withDelays(snap *balance.Snapshot, advice []plan.LeftOut) *balance.Snapshot {
+	out := *snap
+	out.Brokers = slices.Clone(snap.Brokers)
+	for _, a := range advice {
+		i := snap.BrokerIndex(a.Broker)
+		wait := slices.IndexFunc(a.Why.Numbers, func(n plan.Number) bool { return n.Name == "wait" })
+		shared := a.Why.Code == delay.Shared.ID
+		if i >= 0 && wait >= 0 && (shared || a.Why.Code == delay.Delayed.ID) && !snap.Brokers[i].Delay.Confirmed() {
+			d := &out.Brokers[i].Delay
+			d.State, d.Wait, d.Shared = balance.DelayWaiting, a.Why.Numbers[wait].Value, shared
+			d.Cause = delay.HistoryOf(snap, i).Episode.Cause
+		}
+	}
+	return &out
 }
 
 // lastCycle returns the last cycle that an instance logged, with its outcomes so far, or nil.

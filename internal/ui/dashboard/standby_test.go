@@ -3,15 +3,17 @@ package dashboard
 import (
 	"context"
 	"errors"
-	"github.com/ballast-lb/ballast/internal/control/guard"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/control/guard"
+
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -80,5 +82,19 @@ func TestHeartbeatKeepsBlockedMoves(t *testing.T) {
 	}, "")
 	if cy.N != 13 || len(cy.Plan.Decisions) != 1 || len(cy.Verdict.Refused) != 1 {
 		t.Errorf("got %+v, want cycle 13 with one blocked move", cy)
+	}
+}
+
+func TestACommandShowsTheDelayThatTheLeaderLogged(t *testing.T) {
+	snap, at := snapshot(), time.Now().UnixMilli()
+	id := snap.Brokers[0].ID
+	why := delay.Delayed.Because(plan.S("broker", id), plan.N("wait", 4200), plan.S("relief", "it lacks CPU"))
+	records := []engine.Record{{Kind: engine.KindPlan, Mode: engine.Govern, Instance: "leader", Epoch: 1, At: at,
+		Plan: &plan.Plan{Advice: []plan.LeftOut{{Broker: id, Why: why}}}}}
+	for _, led := range []bool{true, false} { // the log does not tell that its writer was killed
+		now := Once(About{Mode: engine.Advise}, records, &engine.Cycle{At: at, Snapshot: snap}, led, nil)
+		if (now.Leader == "leader") != led || (len(now.Delayed) == 1 && now.Delayed[0].Wait == 4200) != led {
+			t.Errorf("led %t: leader %q, delayed %+v", led, now.Leader, now.Delayed)
+		}
 	}
 }

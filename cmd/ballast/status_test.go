@@ -1,0 +1,133 @@
+package main
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"math"
+	"net/http"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/status"
+)
+
+// ask runs a command with -o json on the rig's Pulsar, and returns its exit code.
+func (r *demoRig) ask(into any, args ...string) int {
+	r.Helper()
+	var stdout, stderr bytes.Buffer
+	a := r.app(&stdout)
+	a.stderr = &stderr
+	code := a.execute(r.Context(), append(args, "-o", "json"))
+	if err := json.Unmarshal(stdout.Bytes(), into); err != nil {
+		r.Fatalf("%s: %v: %s%s", args, err, &stdout, &stderr)
+	}
+	return code
+}
+
+func kindsOf(now *status.Now) (kinds []string) {
+	for _, c := range now.Conditions {
+		kinds = append(kinds, fmt.Sprint(c.Kind, " ", c.Severity))
+	}
+	return slices.Sorted(slices.Values(kinds))
+}
+
+var (
+	conditionSeries   = regexp.MustCompile(`ballast_condition\{.*kind="(.*)",severity="(.*)"\} 1`)
+	utilizationSeries = regexp.MustCompile(`ballast_broker_utilization\{broker="(.*?)".*\} (.*)`)
+)
+
+// agree asks the command, the command through the API, the API and the metrics the same questions.
+func (d *demoInstance) agree(want status.Kind, code int) {
+	d.Helper()
+	var served, direct, relayed status.Now
+	var rows, directRows brokersDocument
+	if got := d.ask(&direct, "status"); got != code {
+		d.Errorf("%s: exit code %d, want %d", want, got, code)
+	}
+	d.ask(&directRows, "brokers")
+	synctest.Wait()
+	d.get("", "now", &served)
+	d.get("", "brokers", &rows)
+	_, metrics := d.request("", http.MethodGet, "/metrics", "")
+	err := json.Unmarshal([]byte(colleague{d, ""}.says(d.Context(), "status -o json", code)), &relayed)
+	if err != nil {
+		d.Fatal(err)
+	}
+	d.Logf("$ ballast status\n%s", d.command("status"))
+	var exported []string
+	for _, m := range conditionSeries.FindAllStringSubmatch(string(metrics), -1) {
+		exported = append(exported, m[1]+" "+m[2])
+	}
+	if served.Condition(want) == nil || !slices.Equal(exported, kindsOf(&served)) {
+		d.Errorf("want %s: the API has %q, and the metrics %q", want, kindsOf(&served), exported)
+	}
+	answer := func(n *status.Now) string {
+		return fmt.Sprint(n.Balancer, n.Leader, n.Severity, n.Balance, n.Review, n.Incidents, kindsOf(n), wording(n))
+	}
+	if answer(&direct) != answer(&served) || answer(&relayed) != answer(&served) {
+		d.Errorf("%s:\nAPI:     %s\ndirect:  %s\nrelayed: %s", want, answer(&served), answer(&direct), answer(&relayed))
+	}
+	series := utilizationSeries.FindAllStringSubmatch(string(metrics), -1)
+	if len(series) != len(rows.Brokers) || len(directRows.Brokers) != len(rows.Brokers) {
+		d.Fatalf("%s: %d series, %d and %d rows", want, len(series), len(rows.Brokers), len(directRows.Brokers))
+	}
+	for i, b := range rows.Brokers {
+		usage, _ := strconv.ParseFloat(series[i][2], 64)
+		// The command measures a moment earlier.
+		if other := directRows.Brokers[i]; usage != *b.Utilization ||
+			math.Abs(*other.Utilization-usage) > 0.03 || *other.Owned != *b.Owned || other.Drained != b.Drained {
+			d.Errorf("%s: %s has %.3f in the metrics; %.3f and %d bundles in the API; %.3f and %d in the command", want, b.ID,
+				usage, *b.Utilization, *b.Owned, *other.Utilization, *other.Owned)
+		}
+	}
+}
+
+func TestEveryInterfaceGivesTheSameAnswers(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		rig := newDemoRig(t, 1)
+		d := rig.start("ballastReview=true")
+		time.Sleep(time.Minute)
+		d.agree(status.KindReview, exitCritical)
+		d.stop()
+		d = rig.start()
+		rig.command("approve")
+		time.Sleep(5 * time.Minute)
+		d.agree(status.KindBalance, exitOK)
+		rig.command("drain", "pulsar-broker-5:8080", "--execute", "--reason", "test")
+		time.Sleep(3 * time.Minute)
+		d.agree(status.KindDraining, exitOK)
+		rig.command("pause", "--reason", "lunch")
+		time.Sleep(10 * time.Second)
+		d.agree(status.KindPaused, exitPlanned)
+	})
+}
+
+func TestCommandsSayFirstThatNobodyBalances(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		rig := newDemoRig(t, 1)
+		time.Sleep(time.Minute)
+		for shedding, want := range map[string]string{"true": "pulsar", "false": "nobody"} {
+			if err := rig.cluster.SetDynamicConfig(t.Context(), "loadBalancerSheddingEnabled", shedding); err != nil {
+				t.Fatal(err)
+			}
+			var now status.Now
+			if code := rig.ask(&now, "status"); now.Balancer != want || want == "nobody" && code != exitCritical {
+				t.Errorf("shedding %s: balancer %s, exit code %d", shedding, now.Balancer, code)
+			}
+			for _, line := range []string{"status", "brokers", "bundles", "topics", "plan", "whatif", "restart-gate", "log"} {
+				if out := rig.command(line); strings.HasPrefix(out, "Nobody balances") != (want == "nobody") {
+					t.Errorf("shedding %s: %s prints %.200s", shedding, line, out)
+				}
+			}
+			t.Logf("$ ballast status\n%s", rig.command("status"))
+		}
+	})
+}
