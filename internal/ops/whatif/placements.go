@@ -2,12 +2,14 @@ package whatif
 
 import (
 	"cmp"
-	"math"
 	"math/rand/v2"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/pulsar/reassign"
 )
 
 const (
@@ -31,24 +33,32 @@ type placed struct {
 	moved   int
 	nowhere []plan.LeftOut
 	spread  *Placements // nil if the trials agree
+
+	reassigned bool // by Ballast
 }
 
-// loseTypically returns the median of several placements. They go by the brokers' present load: their reports can lag
-// it by minutes, and would send every bundle to a broker that has just been filled.
-func (w world) loseTypically(snap *balance.Snapshot, lost []string) (out placed) {
+// fail is the only account of a loss. If Ballast reassigns, and can for these brokers, it places what it can, as a
+// leader does. The rest is Pulsar's, and the result is the median of several placements. They go by the brokers'
+// present load: their reports can lag it by minutes, and would send every bundle to a broker that has just been filled.
+// losses is how many such calls share placementWork.
+func (w world) fail(snap *balance.Snapshot, lost []string, reassigns bool, losses int) (out placed) {
+	var made drain.Plan
+	out.reassigned = reassigns && !slices.Contains(lost, snap.Leader) && len(lost) <= reassign.MostDead(len(snap.Brokers))
+	if out.reassigned {
+		made = drain.Orphans(drain.Input{Snapshot: snap, Policies: engine.PolicyView(snap), Others: w.drained}, lost)
+	}
 	type trial struct {
 		seed    uint64
 		highest float64
 	}
-	snap = w.report(clone(snap))
+	snap = w.report(clone(w.transfer(snap, made.Decisions)))
 	place := func(seed uint64) (*balance.Snapshot, int, []plan.LeftOut) {
 		seeded := w
 		seeded.m, seeded.rnd = w.placer, rand.New(rand.NewPCG(seed, 0))
 		return seeded.lose(clone(snap), lost)
 	}
-	trials := make([]trial, min(placementTrials, 1+placementWork/(1+len(snap.Brokers)*len(snap.Bundles))))
-	for i := range trials {
-		seed := uint64(w.rnd.IntN(math.MaxInt32))
+	trials := make([]trial, min(placementTrials, 1+placementWork/(1+losses*len(snap.Brokers)*len(snap.Bundles))))
+	for i, seed := range w.seeds[:len(trials)] {
 		next, _, _ := place(seed)
 		top, _ := busiest(w.brokers(next))
 		trials[i] = trial{seed, top.Usage}
@@ -58,5 +68,6 @@ func (w world) loseTypically(snap *balance.Snapshot, lost []string) (out placed)
 		out.spread = &Placements{low, high, len(trials)}
 	}
 	out.Snapshot, out.moved, out.nowhere = place(trials[len(trials)/2].seed)
+	out.moved += len(made.Decisions)
 	return out
 }

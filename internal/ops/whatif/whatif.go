@@ -6,6 +6,7 @@ package whatif
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -160,6 +161,9 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 	model := loadmodel.Of(snap)
 	w := world{m: m, placer: cmp.Or(s.Placer, m), rnd: rnd, drained: s.Drained, base: snap, model: model,
 		load: model.Project(1), canceled: s.Canceled}
+	for range placementTrials {
+		w.seeds = append(w.seeds, uint64(rnd.IntN(math.MaxInt32)))
+	}
 	p := Projection{Before: w.brokers(snap), Now: w.headroom(snap, limit), Unexplained: model.Caveat(),
 		Concentrations: placement.WorstConcentrations(snap, model), Pinned: snap.Pinned}
 	factor := cmp.Or(s.Traffic, 1)
@@ -173,12 +177,8 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 		w.report(next)
 	}
 	if len(s.Lose) > 0 {
-		place := w.loseTypically
-		p.Reassigned = s.reassigned(next)
-		if p.Reassigned {
-			place = w.reassign
-		}
-		x := place(next, s.Lose)
+		x := w.fail(next, s.Lose, s.Reassigns && len(s.LoseZones) == 0, 1) // a lost zone closes no connections
+		p.Reassigned = x.reassigned
 		next, p.Moved, p.Nowhere, p.Placements = w.report(x.Snapshot), x.moved, x.nowhere, x.spread
 	}
 	p.After = w.brokers(next)
@@ -208,7 +208,7 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 		next = w.report(rebalanced)
 	}
 	if !s.Brief {
-		p.Losses, p.ZoneLosses = w.losses(next, limit), w.zoneLosses(next, limit)
+		p.Losses, p.ZoneLosses = w.losses(next, limit, s.Reassigns), w.zoneLosses(next, limit)
 	}
 	return p
 }
@@ -218,6 +218,7 @@ type world struct {
 	placer  balance.Manager // see Scenario.Placer
 	rnd     balance.Rand
 	drained []string
+	seeds   []uint64 // of the trials of a loss, so that one loss has the same result wherever it is shown
 
 	canceled <-chan struct{} // see Scenario.Canceled
 
@@ -282,7 +283,7 @@ func (w world) plan(snap *balance.Snapshot, hits int) (plan.Plan, []plan.LeftOut
 }
 
 // losses are what the loss of each broker would do.
-func (w world) losses(snap *balance.Snapshot, limit float64) []Loss {
+func (w world) losses(snap *balance.Snapshot, limit float64, reassigns bool) []Loss {
 	heard := 0
 	for i := range snap.Brokers {
 		if !silent(&snap.Brokers[i]) {
@@ -298,9 +299,9 @@ func (w world) losses(snap *balance.Snapshot, limit float64) []Loss {
 		if silent(&snap.Brokers[i]) {
 			continue
 		}
-		next, moved, nowhere := w.lose(clone(snap), []string{id})
-		l := Loss{Broker: id, Bundles: moved + len(nowhere), Stuck: len(nowhere)}
-		top, mean := busiest(w.brokers(next))
+		x := w.fail(snap, []string{id}, reassigns, len(snap.Brokers))
+		l := Loss{Broker: id, Bundles: x.moved + len(x.nowhere), Stuck: len(x.nowhere)}
+		top, mean := busiest(w.brokers(x.Snapshot))
 		l.Highest, l.On, l.Average = top.Usage, top.ID, mean
 		l.OK = l.Stuck == 0 && l.Highest <= limit
 		out = append(out, l)

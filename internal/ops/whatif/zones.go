@@ -69,7 +69,7 @@ func (w world) zoneLosses(snap *balance.Snapshot, limit float64) (out []ZoneLoss
 			}
 			return []ZoneLoss{l}
 		}
-		x := w.loseTypically(snap, z.Brokers)
+		x := w.fail(snap, z.Brokers, false, 1)
 		top, mean := busiest(w.brokers(x.Snapshot))
 		l.Bundles, l.Stuck, l.Average = x.moved+len(x.nowhere), len(x.nowhere), mean
 		l.Highest, l.On, l.Rebalanced = top.Usage, top.ID, top.Usage

@@ -199,6 +199,7 @@ func (e *Engine) Project(snap *balance.Snapshot, s whatif.Scenario,
 	if hits > max(maxProjectedCycles, engine.HitsAsked(e.Settings.Settings)) {
 		return p, fmt.Errorf("the hit counts ask for %d cycles: a projection plans at most %d", hits, maxProjectedCycles)
 	}
+	s.Reassigns = s.Reassigns && e.CannotReassign() == nil
 	s.Placer, _, _ = e.Placer(layered) // without one, as for a custom class, the manager places
 	limit := float64(layered.Settings.LoadBalancerBrokerOverloadedThresholdPercentage) / 100
 	return whatif.Of(snap, s, e.Planner(manager), limit, hits, rand.New(rand.NewPCG(1, 1))), nil

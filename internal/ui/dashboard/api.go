@@ -372,6 +372,8 @@ func (a *api) project(ctx context.Context, in *assumed) (out projection, err err
 	_, drains := a.hub.log.standing()
 	s := whatif.Scenario{Lose: in.Body.Lose, Add: in.Body.Add, Traffic: in.Body.Traffic, Brief: true,
 		Drained: slices.Sorted(maps.Keys(drains)), Goal: a.hub.about.goal()}
+	now, _ := a.hub.Latest()
+	s.Reassigns = now.Balancer == "ballast" && now.Pause == nil
 	if cy := a.hub.Last(); cy.Plan.Strategy != "" && len(in.Body.Set) == 0 {
 		s.Present = &whatif.Planned{Plan: cy.Plan, LeftOut: cy.LeftOut}
 	}
