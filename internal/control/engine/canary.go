@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -50,6 +51,16 @@ const (
 	hurryNumber  = "hurried"
 )
 
+// topicsNumber is in the reason of a canary that was ordered. It has one topic a line.
+const topicsNumber = "canaryTopics"
+
+// AsCanary returns the reason for a manual move that is to be checked as a canary, whatever is known of its
+// destination. topics are some of the bundle's with clients, in case its source does not list them yet.
+func AsCanary(why plan.Reason, topics []string) plan.Reason {
+	why.Numbers = append(slices.Clip(why.Numbers), plan.S(topicsNumber, strings.Join(topics, "\n")))
+	return why
+}
+
 // ClientCheck says when a move's bundle goes back because its clients do not arrive.
 type ClientCheck struct {
 	// Wait is how long after the unload some must have arrived; 0 = the bundle stays either way.
@@ -58,6 +69,8 @@ type ClientCheck struct {
 	Canary bool
 	// Hurried means that a canary's source stops soon, so the move cannot wait until it can be verified.
 	Hurried bool
+	// Topics are those of AsCanary.
+	Topics []string
 }
 
 // ClientCheckOf returns the check that the engine chose for a move.
@@ -67,6 +80,8 @@ func ClientCheckOf(d plan.Decision) ClientCheck {
 		switch n.Name {
 		case canaryNumber:
 			check.Canary = true
+		case topicsNumber:
+			check.Topics = strings.Split(n.Text, "\n")
 		case hurryNumber:
 			check.Hurried = true
 		case waitNumber:
@@ -266,6 +281,7 @@ func (e *Engine) betterCanary(a, b Task) bool {
 func (e *Engine) withClientCheck(t Task) Task {
 	d := &t.Decision
 	namespace, now, canary := event.NamespaceOf(d.Bundle), e.now.UnixMilli(), e.risksClients(*d)
+	canary = canary || ClientCheckOf(*d).Topics != nil
 	arrival := e.state.Arrivals[d.Destination]
 	proven := arrival.Namespace == namespace && now-arrival.At < arrivalLife.Milliseconds()
 	wait := max(usualWait, e.state.Namespaces[namespace].reconnectTime())

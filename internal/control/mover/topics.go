@@ -105,6 +105,20 @@ func (m *Mover) liveTopics(ctx context.Context, d plan.Decision) contents {
 			found[t.Topic] = t
 		}
 	}
+	var unlisted []count
+	for _, topic := range engine.ClientCheckOf(d).Topics {
+		if _, known := found[topic]; !known {
+			unlisted = append(unlisted, count{want: cluster.TopicClients{Topic: topic}})
+		}
+	}
+	if len(unlisted) > 0 {
+		m.countWithin(ctx, countLimit, d.Source, unlisted, func(*count) bool { return true })
+	}
+	for _, c := range unlisted {
+		if c.now != nil && c.now.Total() > 0 {
+			found[c.want.Topic] = *c.now
+		}
+	}
 	topics := slices.SortedFunc(maps.Values(found), func(a, b cluster.TopicClients) int {
 		return cmp.Or(cmp.Compare(b.Total(), a.Total()), cmp.Compare(a.Topic, b.Topic))
 	})

@@ -24,10 +24,9 @@ import (
 )
 
 const (
-	canaryTopics     = 8                // of a bundle, whose clients are counted
-	canaryCandidates = 8                // bundles that are examined for one broker
-	canaryMoves      = 2                // of those, how many may be moved
-	canaryWait       = 20 * time.Second // for the clients, after the move has ended
+	canaryTopics     = 8 // of a bundle, whose clients are counted
+	canaryCandidates = 8 // bundles that are examined for one broker
+	canaryMoves      = 2 // of those, how many may be moved
 	// reportWait is how long a canary waits for its destination's load data. The restart gate has its own view of the
 	// cluster, and can hear of a restarted broker sooner than the process that moves the bundle.
 	reportWait = time.Minute
@@ -67,8 +66,8 @@ func (s *Session) Canaries(ctx context.Context, broker string) ([]Canary, error)
 	}), err
 }
 
-// TryBroker moves the first suitable candidate to a broker, and returns it once its clients have followed. It returns
-// "" if no candidate could tell. If the clients do not follow, the bundle moves back and the error wraps ErrNoClients.
+// TryBroker orders the first suitable candidate to a broker as the engine's canary, and returns it once its clients
+// have followed, or "" if no candidate could tell. Otherwise it moves back, and the error wraps ErrNoClients.
 // The candidate stays where it is if a leader's move has shown the same.
 func (s *Session) TryBroker(ctx context.Context, broker string, candidates []Canary, o Order) (string, error) {
 	if len(candidates) == 0 {
@@ -95,32 +94,28 @@ func (s *Session) TryBroker(ctx context.Context, broker string, candidates []Can
 		if examined++; examined > canaryCandidates || moves == canaryMoves {
 			break
 		}
-		t := trial{Canary: c, broker: broker, wait: canaryWait,
-			count: func(ctx context.Context) clientCount { return s.countClients(ctx, c.Topics) },
-			move: func(ctx context.Context, to string) (*engine.Outcome, error) {
-				o := o
-				if to != broker { // the way back must not depend on an answer from a faulty broker
-					o.Accept = []plan.Waiver{plan.Unchecked}
-				}
-				out, err := l.moveNow(ctx, c.Bundle, to, o)
-				unloadable[namespace] = out != nil && out.Unloadable
-				return out, err
-			}}
-		if t.source, err = s.Admin.OwnerOf(ctx, c.Bundle); err != nil {
+		source, err := s.Admin.OwnerOf(ctx, c.Bundle)
+		if err != nil {
 			return "", err
 		}
-		if t.source == "" || t.source == broker || !l.harmless(ctx, c, t.source, broker) {
+		if source == "" || source == broker || !l.harmless(ctx, c, source, broker) {
 			continue
 		}
-		switch result, err := t.run(ctx); result {
-		case trialPassed:
-			return c.Bundle, nil
-		case trialFailed:
+		out, err := l.moveNow(ctx, c, broker, o)
+		if err != nil {
 			return "", err
-		case trialInconclusive:
-			moves, lost = moves+1, cmp.Or(err, lost)
-		case trialNotRun:
 		}
+		if out == nil {
+			continue
+		}
+		passed, failed, gone := verdict(out, broker)
+		if passed {
+			return c.Bundle, nil
+		}
+		if failed != nil {
+			return "", failed
+		}
+		moves, lost, unloadable[namespace] = moves+1, cmp.Or(gone, lost), out.Unloadable
 	}
 	return "", cmp.Or(ctx.Err(), lost)
 }
@@ -191,8 +186,9 @@ func (l *Live) harmless(ctx context.Context, c Canary, from, to string) bool {
 	return len(snap.CostsOf(c.Bundle)) == 0
 }
 
-// moveNow moves a bundle and returns the outcome, or nil if the move was refused.
-func (l *Live) moveNow(ctx context.Context, bundle, to string, o Order) (*engine.Outcome, error) {
+// moveNow moves a canary and returns the outcome, or nil if the move was refused.
+func (l *Live) moveNow(ctx context.Context, c Canary, to string, o Order) (*engine.Outcome, error) {
+	bundle := c.Bundle
 	o.Execute = true
 	out, err := onceReporting(ctx, to, func() (*Result, error) {
 		look, err := connect.Read(ctx, l.Views, readTime)
@@ -201,7 +197,7 @@ func (l *Live) moveNow(ctx context.Context, bundle, to string, o Order) (*engine
 		}
 		l.Look = look
 		return l.Do(ctx, o, func(l *Live) ([]plan.Decision, []plan.LeftOut, error) {
-			return l.Move(ctx, bundle, "the destination", to, o.Why())
+			return l.Move(ctx, bundle, "the destination", to, engine.AsCanary(o.Why(), c.Topics))
 		})
 	})
 	if overtaken(err) {
@@ -249,87 +245,18 @@ func onceReporting(ctx context.Context, to string, move func() (*Result, error))
 	}
 }
 
-// clientCount counts the clients of some topics.
-type clientCount struct{ producers, consumers int }
-
-// countClients asks the topics' owner. A topic that is not served has no clients.
-func (s *Session) countClients(ctx context.Context, topics []string) (n clientCount) {
-	ctx, cancel := context.WithTimeout(ctx, canaryWait/2)
-	defer cancel()
-	for _, topic := range topics {
-		if t, _ := s.Admin.Clients(ctx, "", topic); t != nil {
-			n.producers, n.consumers = n.producers+t.Producers, n.consumers+t.Total()-t.Producers
-		}
+// verdict says whether a canary's outcome shows that clients reach a broker, or that they do not. Without either, lost
+// is set if it has lost its clients.
+func verdict(out *engine.Outcome, broker string) (passed bool, failed, lost error) {
+	switch bundle := out.Decision.Bundle; {
+	case out.Faulty == broker:
+		failed = fmt.Errorf("the clients of %s %w to %s: %s", bundle, ErrNoClients, broker, out.Why)
+	case out.Arrived > 0 && out.Owner == broker:
+		passed = true
+	case len(out.Absent) > len(engine.Silent(*out)) && out.Owner == broker: // it could not be moved back
+		failed = fmt.Errorf("the clients of %s %w to %s: %s", bundle, ErrNoClients, broker, out.Why)
+	case len(out.Absent) > len(engine.Silent(*out)):
+		lost = fmt.Errorf("the clients of %s %w to any broker: %s", bundle, ErrNoClients, out.Why)
 	}
-	return n
-}
-
-// has reports whether each kind of client that was counted before is present.
-func (n clientCount) has(before clientCount) bool {
-	return (n.producers > 0 || before.producers == 0) && (n.consumers > 0 || before.consumers == 0)
-}
-
-type trialResult int
-
-const (
-	trialNotRun       trialResult = iota // nothing moved
-	trialPassed                          // clients reached the broker
-	trialFailed                          // they did not, and the broker is the cause; or the trial broke off
-	trialInconclusive                    // the bundle moved, but says nothing about the broker
-)
-
-// trial is the move of one canary.
-type trial struct {
-	Canary
-	source, broker string
-	wait           time.Duration
-	count          func(context.Context) clientCount
-	move           func(ctx context.Context, to string) (*engine.Outcome, error)
-}
-
-// run blames the broker only if the clients that stay away from it return to the source. An inconclusive trial has an
-// error if it has lost the clients.
-func (t *trial) run(ctx context.Context) (trialResult, error) {
-	before := t.count(ctx)
-	if before == (clientCount{}) {
-		return trialNotRun, nil
-	}
-	out, err := t.move(ctx, t.broker)
-	switch {
-	case err != nil:
-		return trialFailed, err
-	case out == nil:
-		return trialNotRun, nil
-	case out.Faulty == t.broker:
-		return trialFailed, fmt.Errorf("the clients of %s %w to %s: %s", t.Bundle, ErrNoClients, t.broker, out.Why)
-	case out.Owner != t.broker && out.Result == engine.Failed && len(out.Absent) > len(engine.Silent(*out)):
-		return trialInconclusive, fmt.Errorf("the clients of %s %w to any broker: %s", t.Bundle, ErrNoClients, out.Why)
-	case out.Owner != t.broker:
-		return trialInconclusive, nil
-	}
-	arrived := t.await(ctx, before)
-	if arrived.has(before) {
-		return trialPassed, nil
-	}
-	absent := fmt.Errorf("the clients of %s %w to %s", t.Bundle, ErrNoClients, t.broker)
-	if out, err = t.move(ctx, t.source); err != nil || out == nil || out.Owner == t.broker {
-		return trialFailed, errors.Join(fmt.Errorf("%w, and it could not be moved back", absent), err)
-	}
-	switch returned := t.await(ctx, before); {
-	case !arrived.has(returned):
-		return trialFailed, fmt.Errorf("%w, but did once it was back on %s", absent, cmp.Or(out.Owner, t.source))
-	case arrived != (clientCount{}): // the others reconnect nowhere
-		return trialPassed, nil
-	}
-	return trialInconclusive, fmt.Errorf("%w, nor to %s: check those clients", absent, t.source)
-}
-
-// await counts until each kind of client is present or the wait is over.
-func (t *trial) await(ctx context.Context, before clientCount) clientCount {
-	for end := time.Now().Add(t.wait); ; {
-		n := t.count(ctx)
-		if n.has(before) || time.Now().After(end) || (cluster.SystemClock{}).Sleep(ctx, time.Second/2) != nil {
-			return n
-		}
-	}
+	return passed, failed, lost
 }

@@ -16,42 +16,23 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 )
 
-func TestCanaryBlamesTheBrokerOnlyIfClientsReturnToTheSource(t *testing.T) {
-	all, producers, none := clientCount{2, 3}, clientCount{2, 0}, clientCount{}
+func TestVerdictOfACanary(t *testing.T) {
+	absent := []engine.Absent{{Topic: "t", Before: 2}}
 	for name, c := range map[string]struct {
-		before, there, back clientCount
-		delay               time.Duration // of the clients after a move
-		want                trialResult
-		moves               string
-		lost                bool
+		out                  engine.Outcome
+		passed, failed, lost bool
 	}{
-		"healthy":                   {all, all, all, 0, trialPassed, "new", false},
-		"slow clients":              {all, all, all, 15 * time.Second, trialPassed, "new", false},
-		"no clients":                {none, none, none, 0, trialNotRun, "", false},
-		"unreachable":               {all, none, all, 0, trialFailed, "new old", true},
-		"unreachable for consumers": {all, producers, all, 0, trialFailed, "new old", true},
-		"consumers never reconnect": {all, producers, producers, 0, trialPassed, "new old", false},
-		"nobody ever reconnects":    {all, none, none, 0, trialInconclusive, "new old", true},
+		"its clients arrived":    {engine.Outcome{Owner: "new", Arrived: 2}, true, false, false},
+		"it had no clients":      {engine.Outcome{Owner: "new"}, false, false, false},
+		"it went elsewhere":      {engine.Outcome{Owner: "other"}, false, false, false},
+		"unreachable":            {engine.Outcome{Owner: "old", Faulty: "new", Unreachable: true}, false, true, false},
+		"it could not go back":   {engine.Outcome{Owner: "new", Absent: absent, Unverified: true}, false, true, false},
+		"nobody ever reconnects": {engine.Outcome{Owner: "old", Absent: absent}, false, false, true},
 	} {
-		synctest.Test(t, func(t *testing.T) {
-			var moves []string
-			var movedAt time.Time
-			x := trial{source: "old", broker: "new", wait: canaryWait,
-				move: func(_ context.Context, to string) (*engine.Outcome, error) {
-					moves, movedAt = append(moves, to), time.Now()
-					return &engine.Outcome{Result: engine.Done, Owner: to}, nil
-				},
-				count: func(context.Context) clientCount {
-					if time.Since(movedAt) < c.delay {
-						return none
-					}
-					return []clientCount{c.before, c.there, c.back}[len(moves)]
-				}}
-			got, err := x.run(t.Context())
-			if got != c.want || strings.Join(moves, " ") != c.moves || errors.Is(err, ErrNoClients) != c.lost {
-				t.Errorf("%s: result %d after %v (%v), want %d after %q", name, got, moves, err, c.want, c.moves)
-			}
-		})
+		passed, failed, lost := verdict(&c.out, "new")
+		if passed != c.passed || errors.Is(failed, ErrNoClients) != c.failed || errors.Is(lost, ErrNoClients) != c.lost {
+			t.Errorf("%s: %t, %v, %v", name, passed, failed, lost)
+		}
 	}
 }
 
