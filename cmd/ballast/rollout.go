@@ -184,6 +184,7 @@ func (a *app) rollout(ctx context.Context, p *rollout.Plan, o rolloutOptions, fl
 	if p.ZonesUnmatched {
 		shared.Logger.Warn(rollout.UnmatchedZones)
 	}
+	stuck := rollout.NewTopics(shared.Cluster)
 	var r *rollout.Rollout
 	var drained []*operate.Result
 	r = &rollout.Rollout{
@@ -200,10 +201,12 @@ func (a *app) rollout(ctx context.Context, p *rollout.Plan, o rolloutOptions, fl
 			return rollout.WatchProcess(ctx, shared.Cluster, id, o.Limit)
 		},
 		Prove: proofs.prove,
-		Swept: func(ctx context.Context) error { return rollout.AwaitSweeps(ctx, shared.Cluster) },
+		Swept: func(ctx context.Context) error {
+			return stuck.Check(ctx, func(doubt error) { r.Say("Waiting for the leader's next search, because %v.", doubt) })
+		},
 		Gate: func(ctx context.Context, next string) error {
-			q, begun := o.gate, time.Now()
-			q.Waiting = func(cause plan.LeftOut) { r.Waiting(time.Since(begun), cause) }
+			q := o.gate
+			q.Waiting = r.Waiting
 			q.Want, q.Next, q.Full, q.Wait = p.Want, cmp.Or(next, emptied), q.Full || next == "", o.Limit
 			q.Excused, q.OfRollout, emptied = r.Excused(), true, ""
 			return a.gateOpens(ctx, q, func(why plan.Reason) {
@@ -220,6 +223,7 @@ func (a *app) rollout(ctx context.Context, p *rollout.Plan, o rolloutOptions, fl
 		},
 		Drain: func(ctx context.Context, batch, restarted []string, remaining int) error {
 			emptied = batch[0]
+			stuck.Note(ctx, batch)
 			for _, id := range batch {
 				proofs.remember(ctx, id)
 			}

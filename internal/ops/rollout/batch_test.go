@@ -196,7 +196,7 @@ func TestABatchHonorsTheDisruptionBudget(t *testing.T) {
 	}
 }
 
-// The drain hangs for eight minutes, as it does when the leader cannot write to the decision log.
+// The drain hangs, as it does when the leader cannot write to the decision log.
 func TestAWaitingRolloutPrintsTheCause(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
@@ -208,23 +208,44 @@ func TestAWaitingRolloutPrintsTheCause(t *testing.T) {
 			said = append(said, time.Since(begun).String()+" "+fmt.Sprintf(format, args...))
 		}
 		r.Outage = func(context.Context) (why plan.Reason) {
-			if time.Since(begun) < 8*time.Minute {
+			if time.Since(begun) < 15*time.Second {
 				why = plan.Reason{Code: placement.AllFailHealthCheck.ID, Text: "check BookKeeper"}
 			}
 			return why
 		}
 		r.Drain = func(context.Context, []string, []string, int) error {
-			time.Sleep(8 * time.Minute)
-			for _, waited := range []time.Duration{time.Second, time.Minute, 2 * time.Minute} {
-				r.Waiting(waited, plan.LeftOut{Broker: "a2", Why: drain.GateNotReady.Because(plan.S("error", waited.String()))})
-			}
+			time.Sleep(25 * time.Second)
+			r.Waiting(plan.LeftOut{Broker: "a2", Why: drain.GateNotReady.Because(plan.S("error", "no"))})
+			time.Sleep(10 * time.Second)
 			return nil
 		}
-		want := []string{"10s Waiting (ALL_BROKERS_UNHEALTHY): check BookKeeper",
-			"5m10s Waiting (ALL_BROKERS_UNHEALTHY): check BookKeeper",
-			"8m0s Waiting (GATE_BROKER_NOT_READY): a2: the broker is not ready: 1m0s", "9m0s 1 of 1: a1 restarted in 9m"}
+		r.Restarter = restarterFunc(func() { time.Sleep(10 * time.Second) })
+		r.Now, r.Takes = time.Now, 165_000
+		want := []string{"10s [1 broker and about 3m left] draining a1 (ALL_BROKERS_UNHEALTHY): check BookKeeper",
+			"20s [1 broker and about 2m left] draining a1",
+			"30s [1 broker and about 2m left] draining a1 (GATE_BROKER_NOT_READY): a2: the broker is not ready: no",
+			"40s [1 broker and about 2m left] restarting a1", "45s 1 of 1: a1 restarted in 45s"}
 		if err := r.Run(t.Context()); err != nil || !slices.Equal(said, want) {
 			t.Errorf("got  %q (%v)\nwant %q", said, err, want)
 		}
 	})
+}
+
+type restarterFunc func()
+
+func (restarterFunc) Ready(context.Context, string) error { return nil }
+
+func (f restarterFunc) Restart(context.Context, string) error {
+	f()
+	return nil
+}
+
+func TestEstimateCountsEachBatchOnce(t *testing.T) {
+	brokers := []Broker{{Bundles: 40, Batch: 1}, {Bundles: 40, Batch: 2}, {Bundles: 40, Batch: 2}}
+	for batched, want := range map[bool]int64{false: 300_000, true: 210_000} {
+		p := Plan{Brokers: brokers, Batched: batched}
+		if p.estimate(); p.Takes != want {
+			t.Errorf("batched %t: %d ms, want %d", batched, p.Takes, want)
+		}
+	}
 }

@@ -55,6 +55,7 @@ type Plan struct {
 	There   int      `json:"there"`             // brokers that are registered
 	Want    int      `json:"want"`              // brokers that must be registered before each restart
 	Batched bool     `json:"batched,omitempty"` // several brokers of a zone may restart together
+	Takes   int64    `json:"takes"`             // estimated duration in ms, with AssumedRestart for each batch
 
 	Skipped     []string `json:"skipped,omitempty"`     // brokers outside the selected StatefulSets
 	Unfinished  []string `json:"unfinished,omitempty"`  // brokers that an earlier rollout left drained
@@ -119,6 +120,7 @@ func NewPlan(ctx context.Context, c *connect.Cluster, o Options) (*Plan, error) 
 		}
 	}
 	p := &Plan{There: len(registered), Want: o.Want, Brokers: []Broker{}, Batched: o.Batch != 1, limit: o.Batch}
+	defer p.estimate()
 	ids := o.candidates(registered)
 	if o.Command != "" {
 		p.Restarter = Command{Line: o.Command, Limit: o.Limit}

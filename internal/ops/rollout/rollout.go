@@ -42,7 +42,7 @@ type Rollout struct {
 	Watch func(ctx context.Context, broker string) Ended
 	// Prove checks that clients can use a broker that has restarted. next is drained after it; "" = none.
 	Prove func(ctx context.Context, broker, next string) error
-	// Swept is AwaitSweeps. It is called between a restart and the next drain, and may be nil.
+	// Swept is Topics.Check. It is called between a restart and the next drain, and may be nil.
 	Swept func(ctx context.Context) error
 
 	Now func() time.Time
@@ -50,8 +50,7 @@ type Rollout struct {
 
 	excused []string // see Excused
 
-	mu   sync.Mutex
-	said map[string]time.Time // by reason code: when Waiting last printed it
+	progress
 }
 
 // Stopped is the error of a rollout that did not finish.
@@ -83,7 +82,9 @@ func (c *CannotServe) Unwrap() error { return c.Err }
 
 // Run finishes an earlier rollout's work and restarts the brokers. It stops at the first failure with a *Stopped.
 func (r *Rollout) Run(ctx context.Context) error {
-	defer r.watchOutages(ctx)()
+	began := r.Now()
+	r.forecast(began, len(r.Brokers))
+	defer r.follow(ctx)()
 	at := &Stopped{Left: r.ids(), Drained: slices.Clone(r.Unfinished)}
 	if at.Err = r.resume(ctx, at); at.Err != nil {
 		return at
@@ -99,6 +100,7 @@ func (r *Rollout) Run(ctx context.Context) error {
 		}
 		r.Say("%d of %d: %s restarted in %s", len(r.Brokers)-len(at.Left), len(r.Brokers), strings.Join(batch, ", "),
 			units.Duration(r.Now().Sub(started)))
+		r.forecast(began, len(at.Left))
 		if at.Err = r.checkTopics(ctx, at); at.Err != nil {
 			return at
 		}
@@ -114,7 +116,7 @@ func (r *Rollout) resume(ctx context.Context, at *Stopped) error {
 		return nil
 	}
 	r.Say("Waiting until all brokers are serving.")
-	at.Step = "waiting for all brokers"
+	r.enter(at, "waiting for all brokers")
 	if err := r.await(ctx, "", at.Left...); err != nil {
 		return err
 	}
@@ -149,7 +151,7 @@ func (r *Rollout) next(ctx context.Context, at *Stopped) ([]string, error) {
 	if len(unhealthy) > 0 {
 		r.Say("%s is unhealthy, so it goes first.", first)
 	}
-	at.Step = "waiting to drain " + first
+	r.enter(at, "waiting to drain "+first)
 	if err := r.await(ctx, first, unhealthy...); err != nil || r.alone(at.Left) || len(unhealthy) > 0 {
 		return []string{first}, err
 	}
@@ -159,7 +161,7 @@ func (r *Rollout) next(ctx context.Context, at *Stopped) ([]string, error) {
 		return []string{first}, ctx.Err()
 	}
 	for _, id := range batch[1:] {
-		at.Step = "waiting to drain " + id
+		r.enter(at, "waiting to drain "+id)
 		if err := step(ctx, r.Restarter.Ready(ctx, id)); err != nil {
 			return nil, err
 		}
@@ -172,23 +174,24 @@ func (r *Rollout) restart(ctx context.Context, batch []string, at *Stopped) erro
 		return err
 	}
 	names := strings.Join(batch, ", ")
-	at.Step, at.Drained = "draining "+names, batch
+	r.enter(at, "draining "+names)
+	at.Drained = batch
 	if err := r.Drain(ctx, batch, r.restarted(at.Left), len(at.Left)-len(batch)); err != nil {
 		if faulty, ok := errors.AsType[*CannotServe](err); ok {
 			return r.withdraw(ctx, faulty.Broker, at, r.callOff(ctx, batch, at, err))
 		}
 		return err
 	}
-	at.Step = "waiting to restart " + names // another broker may have failed during the drain
+	r.enter(at, "waiting to restart "+names) // another broker may have failed during the drain
 	if err := r.await(ctx, "", r.excused...); err != nil {
 		return err
 	}
-	at.Step = "restarting " + names
+	r.enter(at, "restarting "+names)
 	ended := r.watch(ctx, batch)
 	if err := r.restartAll(ctx, batch, ended, at); err != nil {
 		return err
 	}
-	at.Step = "waiting for " + names + " to serve"
+	r.enter(at, "waiting for "+names+" to serve")
 	if err := r.await(ctx, "", at.Left...); err != nil {
 		return err
 	}
@@ -261,7 +264,7 @@ func step(ctx context.Context, err error) error {
 
 // undrain returns a broker to service, and proves that clients can use it unless its restart is still to come.
 func (r *Rollout) undrain(ctx context.Context, id string, at *Stopped) error {
-	at.Step = "undraining " + id
+	r.enter(at, "undraining "+id)
 	if slices.Contains(r.KeepDrained, id) {
 		r.Say("%s was drained before the rollout and stays drained: run ballast undrain %s", id, Quote(id))
 		at.Drained = without(at.Drained, id)
@@ -274,7 +277,7 @@ func (r *Rollout) undrain(ctx context.Context, id string, at *Stopped) error {
 	if r.Prove == nil || slices.Contains(at.Left, id) {
 		return nil
 	}
-	at.Step = "checking that clients can use " + id
+	r.enter(at, "checking that clients can use "+id)
 	next := ""
 	if len(at.Left) > 0 {
 		next = at.Left[0]

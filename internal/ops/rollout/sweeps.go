@@ -27,9 +27,26 @@ const (
 	findingDelay = 15 * time.Second
 )
 
-// AwaitSweeps waits until the leader has checked every broker's topics in statistics from after the call, so that the
-// gate knows those that are stuck. It gives up with an error after two statistics periods and the time to confirm.
-func AwaitSweeps(ctx context.Context, c *connect.Cluster) error {
+// Topics finds out whether a rollout leaves topics stuck.
+type Topics struct {
+	c      *connect.Cluster
+	census brokerwatch.Census
+}
+
+// NewTopics makes the check of one rollout.
+func NewTopics(c *connect.Cluster) *Topics {
+	owner := func(ctx context.Context, bundle string) (string, error) { return c.Admin.OwnerOf(ctx, bundle) }
+	return &Topics{c, brokerwatch.Census{Source: c.Swept(), OwnerOf: owner}}
+}
+
+// Note notes the topics and their clients before some brokers are drained.
+func (t *Topics) Note(ctx context.Context, brokers []string) { t.census.Take(ctx, brokers) }
+
+// Check returns once every topic is seen to work. After a doubt, it waits until the leader has checked every broker's
+// topics in statistics from after the call, so that the gate knows those that are stuck. It gives up with an error
+// after two statistics periods and the time to confirm.
+func (t *Topics) Check(ctx context.Context, doubted func(error)) error {
+	c, began := t.c, time.Now()
 	leaders, err := c.Admin.Publishers(ctx, topics.Leader)
 	if err != nil {
 		return fmt.Errorf("find the leader: %w", err)
@@ -41,12 +58,15 @@ func AwaitSweeps(ctx context.Context, c *connect.Cluster) error {
 	if err != nil {
 		return fmt.Errorf("list the brokers: %w", err)
 	}
+	if err = t.census.Verify(ctx, brokers); err == nil {
+		return nil
+	}
+	doubted(err)
 	interval := time.Duration(loadmodel.Interval(c.Settings.Settings)) * time.Millisecond
-	return awaitSweeps(ctx, c.Topics, brokers, 2*interval+confirmTime)
+	return awaitSweeps(ctx, c.Topics, brokers, began, 2*interval+confirmTime)
 }
 
-func awaitSweeps(ctx context.Context, log topics.Log, brokers []string, limit time.Duration) error {
-	began := time.Now()
+func awaitSweeps(ctx context.Context, log topics.Log, brokers []string, began time.Time, limit time.Duration) error {
 	limited, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("it took over %s", units.Duration(limit)))
 	defer cancel()
 	limited, silent := context.WithCancelCause(limited)
@@ -95,7 +115,7 @@ func (r *Rollout) checkTopics(ctx context.Context, at *Stopped) error {
 	if r.Swept == nil || len(at.Left) == 0 {
 		return nil
 	}
-	at.Step = "waiting for the search for stuck topics"
+	r.enter(at, "checking for stuck topics")
 	err := step(ctx, r.Swept(ctx))
 	if err != nil && ctx.Err() == nil {
 		r.Say("Going on without a search for stuck topics: %v.", err)

@@ -66,7 +66,7 @@ func TestRolloutAwaitsStatisticsFromAfterTheRestart(t *testing.T) {
 					}
 				}).Stop()
 			}
-			err = awaitSweeps(t.Context(), log, []string{"a", "b"}, 4*time.Minute)
+			err = awaitSweeps(t.Context(), log, []string{"a", "b"}, began, 4*time.Minute)
 			if took := time.Since(began); took != x.took || (err == nil) != (x.fails == "") ||
 				!strings.Contains(fmt.Sprint(err), x.fails) {
 				t.Errorf("%s: got %v after %v", name, err, took)

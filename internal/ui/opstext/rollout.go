@@ -5,6 +5,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/ballast-lb/ballast/internal/ops/rollout"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
@@ -104,6 +105,9 @@ func printRestarts(w io.Writer, p *rollout.Plan, command string) {
 	}
 	terminal.Line(w, "Steps",
 		fmt.Sprintf("wait for all %d brokers; drain; %s; verify the restart; undrain; send it a canary bundle", p.Want, how))
+	terminal.Line(w, "Duration", fmt.Sprintf("%s, if a broker restarts in %s; up to 2m more between two brokers if not "+
+		"all topics can be seen to work at once", rollout.About(time.Duration(p.Takes)*time.Millisecond),
+		units.Duration(rollout.AssumedRestart)))
 }
 
 func batches(n int) string {
