@@ -10,7 +10,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
@@ -135,8 +134,7 @@ func (a *app) story(ctx context.Context, subject string, f logtext.Filter) ([]st
 		}
 		if f.Bundle != "" {
 			owner, err := s.Admin.OwnerOf(ctx, f.Bundle)
-			why := policy.Unmanaged(event.NamespaceOf(f.Bundle), s.Settings.Settings.LoadBalancerSheddingExcludedNamespaces)
-			lines = append(logtext.Unmoved(records, f.Bundle, owner, err, why), lines...)
+			lines = append(logtext.Unmoved(records, f.Bundle, owner, err, s.Settings.Settings), lines...)
 		}
 	}
 	return lines, nil

@@ -8,6 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/status/incidentlog"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
@@ -49,7 +50,10 @@ func (s *session) service(views source.View, mode engine.Mode) (*leader.Service,
 
 // showSteps passes every step of the engine to the hub, and then to the hook that the service already has.
 func (s *session) showSteps(service *leader.Service) {
-	service.Incidents = s.hub.TrackIncidents(service.Engine.Reported)
+	incidents, foreign := s.hub.TrackIncidents(service.Engine.Reported), new(incidentlog.Foreign)
+	service.Incidents = func(e *engine.Engine, now time.Time, event engine.Event, out engine.Effects) []engine.Record {
+		return append(incidents(e, now, event, out), foreign.Stepped(e, now, event, out)...)
+	}
 	next := service.Stepped
 	service.Stepped = func(e *engine.Engine, now time.Time, event engine.Event, out engine.Effects) {
 		s.hub.Stepped(event, out)

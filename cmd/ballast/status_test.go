@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/status"
 )
 
@@ -128,6 +129,66 @@ func TestCommandsSayFirstThatNobodyBalances(t *testing.T) {
 				}
 			}
 			t.Logf("$ ballast status\n%s", rig.command("status"))
+		}
+	})
+}
+
+func TestExplainKnowsWhoMovedABundle(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		rig := newDemoRig(t, 1)
+		d := rig.start()
+		rig.command("pause", "--reason", "test")
+		time.Sleep(2 * time.Minute)
+		var list bundlesDocument
+		d.get("", "bundles?broker=pulsar-broker-1", &list)
+		foreign, manual := list.Bundles[0].Name, list.Bundles[1].Name
+		if err := rig.cluster.Unload(t.Context(), foreign, "pulsar-broker-2:8080"); err != nil {
+			t.Fatal(err)
+		}
+		rig.command("move", manual, "--to", "pulsar-broker-3:8080", "--execute")
+		time.Sleep(30 * time.Second)
+		for bundle, want := range map[string]string{manual: operator() + " planned to move",
+			foreign: "moved from pulsar-broker-1:8080 to pulsar-broker-2:8080, and not by Ballast"} {
+			var direct, served explained
+			rig.ask(&direct, "explain", bundle)
+			d.get("", "explain?what="+bundle, &served)
+			story := strings.Join(direct.Story, "\n")
+			if !strings.Contains(story, want) || !slices.Equal(direct.Story, served.Story) {
+				t.Errorf("want %q in:\n%s\nand the same in the API:\n%s", want, story, strings.Join(served.Story, "\n"))
+			}
+		}
+		if log := rig.command("log", "--kind", "seen", "-o", "json"); strings.Count(log, `"bundle"`) != 1 {
+			t.Errorf("not only one move is foreign: %s", log)
+		}
+	})
+}
+
+func TestTheLossOfABrokerHasOneAnswer(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		rig := newDemoRig(t, 1)
+		d := rig.start()
+		time.Sleep(3 * time.Minute)
+		for _, paused := range []bool{false, true} {
+			if paused {
+				rig.command("pause", "--reason", "test")
+				time.Sleep(10 * time.Second)
+			}
+			var all, one, page whatif.Projection
+			rig.ask(&all, "whatif")
+			loss := all.Losses[len(all.Losses)-1]
+			rig.ask(&one, "whatif", "--lose", loss.Broker)
+			_, answer := d.request("", http.MethodPost, "/api/v1/plan", `{"lose":["`+loss.Broker+`"]}`)
+			if err := json.Unmarshal(answer, &page); err != nil {
+				t.Fatal(err)
+			}
+			// The three observe the cluster seconds apart.
+			if one.Reassigned == paused || page.Reassigned == paused || math.Abs(one.Then.Highest-loss.Highest) > 0.01 ||
+				math.Abs(one.Then.Highest-page.Then.Highest) > 0.01 {
+				t.Errorf("paused %t: %.3f in the list of losses, %.3f (reassigned: %t) with --lose, %.3f (%t) in the API",
+					paused, loss.Highest, one.Then.Highest, one.Reassigned, page.Then.Highest, page.Reassigned)
+			}
 		}
 	})
 }

@@ -25,11 +25,12 @@ const (
 	KindClients Kind = "clients" // what became of clients that had not reconnected after a move
 
 	KindIncident Kind = "incident" // a version of an incident; it is written beside the engine
+	KindSeen     Kind = "seen"     // moves that Ballast has not made, in LeftOut; likewise
 )
 
 // Kinds are the kinds of records in the order of the documentation.
 var Kinds = []Kind{KindLeader, KindPlan, KindIntent, KindOutcome, KindPause, KindReview, KindCommand, KindClients,
-	KindIncident}
+	KindIncident, KindSeen}
 
 // RecordVersion is the version of the record schema. Raising it stops earlier releases from leading, so
 // fields that they can ignore are added without that.

@@ -84,7 +84,13 @@ func (a *api) decisions() {
 				return storyDocument{}, huma.Error422UnprocessableEntity(err.Error())
 			}
 			f.Since = in.From
-			return storyDocument{in.What, a.hub.log.explain(a.hub.recordsFrom(0), f)}, nil
+			records := a.hub.recordsFrom(0)
+			story := a.hub.log.explain(records, f)
+			if snap, err := a.snapshot(); err == nil && snap.BundleIndex(f.Bundle) >= 0 {
+				owner := snap.Bundles[snap.BundleIndex(f.Bundle)].Owner
+				story = append(logtext.Unmoved(records, f.Bundle, owner, nil, snap.Settings), story...)
+			}
+			return storyDocument{in.What, story}, nil
 		},
 	)
 	type period struct {

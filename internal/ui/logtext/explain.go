@@ -38,7 +38,7 @@ func ParseSubject(s string) (Filter, error) {
 // Explain tells the story of a bundle, a broker or a cycle from the records of the decision log, in their order. Each
 // string is a line.
 func Explain(records []engine.Record, f Filter) []string {
-	t := &teller{}
+	t := &teller{ordered: map[int64]string{}}
 	switch {
 	case f.Incident != "":
 		t.incident(records, f)
@@ -69,8 +69,9 @@ func Explain(records []engine.Record, f Filter) []string {
 }
 
 type teller struct {
-	lines []string
-	same  repeated
+	lines   []string
+	same    repeated
+	ordered map[int64]string // by cycle: who gave its manual operation
 }
 
 // repeated is something that is told once for all cycles in a row that repeat it.
@@ -114,6 +115,8 @@ func (t *teller) subject(records []engine.Record, f Filter, name string) {
 	answered, begun := map[string]bool{}, map[string]string{}
 	for _, r := range records {
 		switch {
+		case r.Command != nil && r.Command.What == engine.CommandMove && r.Answer != nil && r.Answer.Done:
+			t.ordered[r.Cycle] = r.Command.By
 		case r.Of != "":
 			answered[r.Of] = true
 		// Commands of earlier versions do not say which intent they answer: it is the last one about the bundle.
@@ -143,6 +146,12 @@ func (t *teller) subject(records []engine.Record, f Filter, name string) {
 				why = reason(r.Outcome.Decision.Why) + warnings(r.Outcome.Decision)
 			}
 			t.say(r.At, "%s: %s.%s", origin(r, r.Outcome.Decision), outcome(*r.Outcome), why)
+		case engine.KindSeen:
+			for i, l := range r.LeftOut {
+				if f.Match(engine.Record{At: r.At, Cycle: r.Cycle, LeftOut: r.LeftOut[i : i+1]}) {
+					t.say(r.At, "%s %s.", l.Bundle, l.Why.Readable())
+				}
+			}
 		default:
 			t.say(r.At, "%s.", Line(r))
 		}
@@ -198,7 +207,8 @@ func (t *teller) inPlan(r engine.Record, f Filter) {
 			fates = nil
 		}
 		fates = append(fates, fate)
-		t.say(r.At, "Cycle %d: %s planned to %s%s.%s", r.Cycle, planner(r.Plan, d), action(d), weight(d),
+		t.say(r.At, "Cycle %d: %s planned to %s%s.%s", r.Cycle, planner(r.Plan, d, t.ordered[r.Cycle]),
+			action(d), weight(d),
 			reason(d.Why)+warnings(d))
 	}
 	t.sharedFate(r, fates)
@@ -235,12 +245,13 @@ func (t *teller) sharedFate(r engine.Record, fates []string) {
 }
 
 // planner names what made a decision. One plan can combine drains, manual operations, splits and the strategy's moves.
-func planner(p *plan.Plan, d plan.Decision) string {
+// ordered is who gave the cycle's command, or "".
+func planner(p *plan.Plan, d plan.Decision, ordered string) string {
 	switch {
 	case d.Is(plan.Drain):
 		return "a drain"
 	case d.Is(plan.Manual):
-		return "an operator"
+		return cmp.Or(ordered, "an operator")
 	case d.Action == plan.Split:
 		return "Ballast"
 	}

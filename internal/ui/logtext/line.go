@@ -42,6 +42,14 @@ func Line(r engine.Record) string {
 		if len(r.Clients) > 0 {
 			return clients(r.Clients)
 		}
+	case engine.KindSeen:
+		if more := len(r.LeftOut) + r.LeftOutMore - 1; len(r.LeftOut) > 0 {
+			text := r.LeftOut[0].Bundle + " " + r.LeftOut[0].Why.Readable()
+			if more > 0 {
+				text += "; " + count(more, "more bundle") + " moved without Ballast"
+			}
+			return text
+		}
 	case engine.KindIncident:
 		if r.Incident != nil {
 			return incidentLine(r.Incident)
