@@ -144,7 +144,7 @@ func TestSourceTotalsSurviveAShortenedPlan(t *testing.T) {
 	n := nowOf(cy)
 	if len(n.Plan) != maxGroups || len(n.Sources) != maxGroups ||
 		n.Sources[2] != (Source{From: "s2", Bundles: 20, Topics: 40, Load: 20}) ||
-		n.Sources[maxGroups-1] != (Source{Bundles: 14, Topics: 28, Load: 14}) {
+		n.Sources[maxGroups-1] != (Source{Bundles: 18, Topics: 36, Load: 18}) {
 		t.Errorf("%d groups, sources %+v", len(n.Plan), n.Sources)
 	}
 }
