@@ -149,7 +149,11 @@ func (c *Cluster) compile(t testing.TB, name string, source []byte) map[string][
 	if err := os.WriteFile(path, source, 0o644); err != nil {
 		t.Fatal(err)
 	}
-	for _, library := range []string{"pulsar-client-api", "avro"} {
+	libraries := []string{"pulsar-client-api", "avro"}
+	if bytes.Contains(source, []byte("client.api.v5")) {
+		libraries = append(libraries, "pulsar-client-api-v5")
+	}
+	for _, library := range libraries {
 		jar := c.inBroker(t, "cat /pulsar/lib/*"+library+"-[0-9]*.jar")
 		if err := os.WriteFile(filepath.Join(dir, library+".jar"), []byte(jar), 0o644); err != nil {
 			t.Fatal(err)

@@ -54,7 +54,8 @@ var verify = []group{
 		OwnershipInTheMetadataStore Decommission DashboardLoginOnASecuredCluster`},
 	{name: "Pulsar 3.0", version: "3.0.7", tests: `Compatibility/Modular`},
 	{name: "Pulsar 4.0", version: "4.0.7", tests: `Compatibility/Extensible MoveKeepsAColdDestinationResponsive`},
-	{name: "Pulsar 5.0", version: "5.0.1", tests: `Pulsar5AsShipped Compatibility/Modular`},
+	{name: "Pulsar 5.0", version: "5.0.1", tests: `Pulsar5AsShipped Compatibility/Modular
+		ScalableTopicLosesNothing/Modular`},
 }
 
 // measure holds the long and timed runs, and the rest.
@@ -66,7 +67,8 @@ var measure = []group{
 		tests: `LimitedLinks/-(true|many)-(tuned|oracle)$ StarvedBrokerIsEvacuated/oracle`},
 	{name: "Surges", tests: `SurgesAreRelieved QuietSurgesAreRelieved BurstsMoveNothing`},
 	{name: "Pulsar 5.0", version: "5.0.1",
-		tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|scaled)$ Compatibility/Extensible`},
+		tests: `SurgesAreRelieved/^Modular-NIC-60s-(Ballast|scaled)$ Compatibility/Extensible
+		ScalableTopicLosesNothing/Extensible`},
 	{name: "Pulsar 4.0", version: "4.0.7", tests: `MoveKeepsAColdDestinationResponsive`},
 	{name: "CPU", tests: `WhatCostsCPU CPULimitedBrokerIsRelieved DrainPredictsCPU CPUSurgesBesidePulsar
 		CPUSurgesBesideAnEarlierRelease UnbatchedProducersAreBalancedInOnePlan`},
