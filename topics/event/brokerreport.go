@@ -1,6 +1,9 @@
 package event
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"slices"
+)
 
 // BrokerReport is what a broker answers when it is asked for its load: one of the two, depending on its load manager.
 // It is what topics.LocalBrokerData carries.
@@ -14,71 +17,24 @@ type BrokerReport struct {
 // about Pulsar 3.0; and where a LoadReport has no systemResourceUsage the usage at its top level counts. Errors are of
 // type *Error.
 func DecodeReport(document []byte) (BrokerReport, error) {
-	kind, usage, err := reportKind(document)
-	if err != nil {
+	// One pass reads a Modular report and tells whether it is one.
+	var signs reportSigns
+	local := NewLocalBrokerData(0)
+	stored := slices.DeleteFunc(local.members(), func(m member) bool { return m.name == "loadReportType" })
+	if err := decode("load report", document, append(stored, signs.members()...)); err != nil {
 		return BrokerReport{}, err
 	}
-	if kind == ModularReport && !usage {
-		d, err := Decode[LocalBrokerData](document)
-		return BrokerReport{Local: &d}, err
+	if signs.kind == ModularReport && !signs.hostUsage {
+		return BrokerReport{Local: &local}, nil
 	}
 	d, err := Decode[LoadReport](document)
 	if err == nil && d.SystemResourceUsage == nil {
-		err = topLevelUsage(document, &d)
+		var top SystemResourceUsage
+		if err = decode("LoadReport", document, &top); top != NewSystemResourceUsage() {
+			d.SystemResourceUsage = &top
+		}
 	}
 	return BrokerReport{Simple: &d}, err
-}
-
-// reportKind is KindOfReport, and whether there is a systemResourceUsage.
-func reportKind(document []byte) (kind ReportKind, usage bool, err error) {
-	if kind, err = KindOfReport(document); err != nil {
-		return kind, false, err
-	}
-	r := reader{data: document}
-	if r.begin() {
-		for key := range r.fields {
-			usage = usage || string(key) == "systemResourceUsage" && r.peek() == '{'
-			r.skip()
-		}
-	}
-	return kind, usage, r.finish("load report")
-}
-
-// topLevelUsage takes the usage from the top level of a LoadReport, if any of it is there.
-func topLevelUsage(document []byte, d *LoadReport) error {
-	u, any := NewSystemResourceUsage(), false
-	r := reader{data: document}
-	if r.begin() {
-		for key := range r.fields {
-			to, which, ok := u.member(string(key))
-			if !ok {
-				r.skip()
-				continue
-			}
-			r.resource(to, which, &u.Null)
-			any = true
-		}
-	}
-	if any {
-		d.SystemResourceUsage = &u
-	}
-	return r.finish("LoadReport")
-}
-
-func (u *SystemResourceUsage) member(name string) (*ResourceUsage, Resource, bool) {
-	switch name {
-	case "cpu":
-		return &u.CPU, CPU, true
-	case "memory":
-		return &u.Memory, Memory, true
-	case "directMemory":
-		return &u.DirectMemory, DirectMemory, true
-	case "bandwidthIn":
-		return &u.BandwidthIn, BandwidthIn, true
-	case "bandwidthOut":
-		return &u.BandwidthOut, BandwidthOut, true
-	}
-	return nil, 0, false
 }
 
 // Kind is the class of the report.
@@ -100,8 +56,8 @@ func (r BrokerReport) Usage() SystemResourceUsage {
 	case r.Simple != nil && r.Simple.SystemResourceUsage != nil:
 		u = *r.Simple.SystemResourceUsage
 	}
-	for _, name := range resourceNames {
-		if to, which, _ := u.member(name); u.Null.Has(which) {
+	for which, to := range [...]*ResourceUsage{&u.CPU, &u.Memory, &u.DirectMemory, &u.BandwidthIn, &u.BandwidthOut} {
+		if u.Null.Has(Resource(which)) {
 			*to = ResourceUsage{Usage: -1, Limit: -1}
 		}
 	}

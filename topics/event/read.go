@@ -1,18 +1,23 @@
 package event
 
 import (
+	"bytes"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"errors"
 	"fmt"
 	"math"
+	"reflect"
+	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
+
+	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 )
 
-const (
-	// MaxPayload is the largest document that is decoded, in bytes. Pulsar's own limit for a message is 5 MiB by default.
-	MaxPayload = 32 << 20
-
-	maxDepth = 1000 // of nested values, as in Jackson
-)
+// MaxPayload is the largest document that is decoded, in bytes. Pulsar's own limit for a message is 5 MiB by default.
+const MaxPayload = 32 << 20
 
 // Error says why a document was not decoded.
 type Error struct {
@@ -31,60 +36,64 @@ func (e *Error) Error() string {
 	return fmt.Sprintf("%s:%s %s (at byte %d) is not %s", e.Document, field, e.Value, e.Offset, e.Want)
 }
 
-// reader is a pull parser over one JSON document. The first error sticks: from then on everything reads as nothing, so
-// that decoders need to look only once, at the end.
-type reader struct {
-	data  []byte
-	pos   int
-	depth int
-	err   *Error
+// Decode decodes one document, such as the payload of a message on a load topic. Unlike UnmarshalJSON it also refuses a
+// payload that is empty (a tombstone has no value) or null. Errors are of type *Error.
+//
+//	load, err := event.Decode[event.BrokerLoadData](message.Payload)
+func Decode[T any, P interface {
+	*T
+	json.Unmarshaler
+}](payload []byte) (T, error) {
+	var v T
+	if isNull(payload) {
+		return v, &Error{Document: reflect.TypeFor[T]().Name(), Value: shorten(payload), Want: "an object"}
+	}
+	err := P(&v).UnmarshalJSON(payload)
+	return v, err
 }
 
-// begin looks at a whole document before it is decoded. A document that is null is not decoded: by the convention of
-// encoding/json it leaves the value as it is.
-func (r *reader) begin() bool {
-	switch {
-	case len(r.data) > MaxPayload:
-		want := fmt.Sprintf("allowed: the limit is %d bytes", MaxPayload)
-		r.err = &Error{Value: fmt.Sprintf("a payload of %d bytes", len(r.data)), Want: want}
-	case !utf8.Valid(r.data):
-		r.err = &Error{Value: shorten(r.data), Want: "UTF-8"}
-	}
-	return r.err == nil && !r.null()
-}
+func isNull(text []byte) bool { return string(bytes.TrimSpace(text)) == "null" }
 
-// finish says what came of a document.
-func (r *reader) finish(document string) error {
-	if r.space(); r.err == nil && r.pos < len(r.data) {
-		r.fail("the end of the document")
-	}
-	if r.err == nil {
+// lenient are the options under which JSON is read and written as by Jackson: the last of two equal names counts, and
+// half of a surrogate pair is no error.
+var lenient = json.JoinOptions(jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+
+// root lets the json package read and write a value as a whole document.
+type root struct{ value any }
+
+// UnmarshalJSONFrom implements json.UnmarshalerFrom.
+func (r *root) UnmarshalJSONFrom(in *jsontext.Decoder) error { return read(in, r.value) }
+
+// unmarshal decodes a document. By the convention of encoding/json, null leaves it as it is.
+func unmarshal(text []byte, to document) error {
+	if isNull(text) {
 		return nil
 	}
-	r.err.Document = document
-	return r.err
+	return decode(reflect.TypeOf(to).Elem().Name(), text, to)
 }
 
-// fail records the first error, about the value at the current position.
-func (r *reader) fail(want string) { r.failAt(r.pos, want) }
-
-func (r *reader) failAt(pos int, want string) {
-	if r.err == nil {
-		r.err = &Error{Value: shorten(r.data[pos:]), Want: want, Offset: pos}
+// decode reads a text into a value of a member. name is the Document of its errors.
+func decode(name string, text []byte, to any) error {
+	if len(text) > MaxPayload {
+		return &Error{Document: name, Value: fmt.Sprintf("a payload of %d bytes", len(text)),
+			Want: fmt.Sprintf("allowed: the limit is %d bytes", MaxPayload)}
 	}
-	r.pos = len(r.data)
+	if !utf8.Valid(text) {
+		return &Error{Document: name, Value: shorten(text), Want: "UTF-8"}
+	}
+	err := json.Unmarshal(text, &root{to}, lenient)
+	if syntax, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+		return &Error{Document: name, Field: fieldOf(syntax.JSONPointer), Value: shorten(text[syntax.ByteOffset:]),
+			Want: "JSON: " + syntax.Err.Error(), Offset: int(syntax.ByteOffset)}
+	}
+	if refused, ok := errors.AsType[*Error](err); ok {
+		refused.Document = name
+		return refused
+	}
+	return err
 }
 
-// in names the member or element in which an error happened, from the inside out.
-func (r *reader) in(name string) {
-	switch {
-	case r.err == nil:
-	case r.err.Field == "" || r.err.Field[0] == '[':
-		r.err.Field = name + r.err.Field
-	default:
-		r.err.Field = name + "." + r.err.Field
-	}
-}
+func fieldOf(p jsontext.Pointer) string { return strings.Join(slices.Collect(p.Tokens()), ".") }
 
 // shorten is the beginning of a value, to be shown.
 func shorten(b []byte) string {
@@ -98,262 +107,137 @@ func shorten(b []byte) string {
 	return strconv.QuoteToASCII(string(b[:limit])) + "..."
 }
 
-// space skips white space.
-func (r *reader) space() {
-	for r.pos < len(r.data) {
-		switch r.data[r.pos] {
-		case ' ', '\t', '\n', '\r':
-			r.pos++
-		default:
-			return
-		}
-	}
+// refused is the error about the value that was read last.
+func refused(in *jsontext.Decoder, value jsontext.Value, want string) error {
+	return &Error{Field: fieldOf(in.StackPointer()), Value: shorten(value), Want: want,
+		Offset: int(in.InputOffset()) - len(value)}
 }
 
-// peek is the first byte of the next value, 0 at the end.
-func (r *reader) peek() byte {
-	r.space()
-	if r.pos < len(r.data) {
-		return r.data[r.pos]
-	}
-	return 0
-}
-
-// enter counts one level of nesting and eats its opening bracket.
-func (r *reader) enter(open byte, want string) bool {
-	if r.peek() != open {
-		r.fail(want)
-		return false
-	}
-	if r.depth++; r.depth > maxDepth {
-		r.fail("nested less than 1000 deep")
-		return false
-	}
-	r.pos++
-	return true
-}
-
-// next moves to the next member or element of an object or array; false at its end, or after an error.
-func (r *reader) next(first bool, end byte, want string) bool {
-	if r.err != nil {
-		return false
-	}
-	c := r.peek()
-	if c == end {
-		r.pos++
-		r.depth--
-		return false
-	}
-	if first {
-		return true
-	}
-	if c != ',' {
-		r.fail(want)
-		return false
-	}
-	r.pos++
-	return true
-}
-
-// fields yields the key of each member of an object. The body must consume the value.
-func (r *reader) fields(yield func(key []byte) bool) {
-	if !r.enter('{', "an object") {
-		return
-	}
-	for first := true; r.next(first, '}', "a comma or the end of the object"); first = false {
-		key := r.text("a member's name in quotes")
-		if r.peek() != ':' {
-			r.fail("a colon after a member's name")
-			return
-		}
-		r.pos++
-		if !yield(key) {
-			return
-		}
-		if r.err != nil {
-			r.in(string(key))
-			return
-		}
-	}
-}
-
-// elements yields the index of each element of an array. The body must consume the element.
-func (r *reader) elements(yield func(i int) bool) {
-	if !r.enter('[', "an array") {
-		return
-	}
-	i := 0
-	for r.next(i == 0, ']', "a comma or the end of the array") {
-		if !yield(i) {
-			return
-		}
-		if r.err != nil {
-			r.in("[" + strconv.Itoa(i) + "]")
-			return
-		}
-		i++
-	}
-}
-
-// literal eats the word if it comes next.
-func (r *reader) literal(word string) bool {
-	end := r.pos + len(word)
-	if end > len(r.data) || string(r.data[r.pos:end]) != word {
-		return false
-	}
-	r.pos = end
-	return true
-}
-
-// null eats a null if it comes next.
-func (r *reader) null() bool { return r.peek() == 'n' && r.literal("null") }
-
-// bool reads true or false; null is false.
-func (r *reader) bool(to *bool) {
-	switch r.peek() {
-	case 't':
-		if r.literal("true") {
-			*to = true
-			return
-		}
-	case 'f':
-		if r.literal("false") {
-			*to = false
-			return
-		}
-	case 'n':
-		if r.literal("null") {
-			*to = false
-			return
-		}
-	}
-	r.fail("true or false")
-}
-
-// float reads a number or one of the strings for what JSON has no numbers for; null is 0.
-func (r *reader) float(to *float64) {
-	const want = `a number, "NaN", "Infinity" or "-Infinity"`
-	switch r.peek() {
-	case 'n':
-		if r.literal("null") {
-			*to = 0
-			return
-		}
-	case '"':
-		switch {
-		case r.literal(`"NaN"`):
-			*to = math.NaN()
-			return
-		case r.literal(`"Infinity"`):
-			*to = math.Inf(1)
-			return
-		case r.literal(`"-Infinity"`):
-			*to = math.Inf(-1)
-			return
-		}
-	}
-	if number := r.number(want); number != nil {
-		// An exponent out of range gives an infinity or zero, as in Java.
-		*to, _ = strconv.ParseFloat(string(number), 64)
-	}
-}
-
-// int64 reads a whole number; null is 0.
-func (r *reader) int64(to *int64) { *to = r.whole(64, "a whole number of 64 bits") }
-
-// int32 reads a whole number; null is 0.
-func (r *reader) int32(to *int32) { *to = int32(r.whole(32, "a whole number of 32 bits")) }
-
-func (r *reader) whole(bits int, want string) int64 {
-	if r.null() {
-		return 0
-	}
-	start := r.pos
-	number := r.number(want)
-	if number == nil {
-		return 0
-	}
-	n, err := strconv.ParseInt(string(number), 10, bits)
-	if err == nil {
-		return n
-	}
-	// 1.0E3 is whole, too; what is beyond 2^53 is always written in digits.
-	if x, err := strconv.ParseFloat(string(number), 64); err == nil && x == math.Trunc(x) &&
-		math.Abs(x) < math.Ldexp(1, min(bits-1, 53)) {
-		return int64(x)
-	}
-	r.failAt(start, want)
-	return 0
-}
-
-// number eats a JSON number and returns its text, nil after an error.
-func (r *reader) number(want string) []byte {
-	r.space()
-	start := r.pos
-	if r.pos < len(r.data) && r.data[r.pos] == '-' {
-		r.pos++
-	}
-	leading := r.pos
-	if n := r.digits(); n == 0 || n > 1 && r.data[leading] == '0' {
-		r.failAt(start, want)
+// expect returns an error unless the next value is of a kind. It reads nothing otherwise.
+func expect(in *jsontext.Decoder, kind jsontext.Kind, want string) error {
+	if in.PeekKind() == kind {
 		return nil
 	}
-	if r.pos < len(r.data) && r.data[r.pos] == '.' {
-		if r.pos++; r.digits() == 0 {
-			r.failAt(start, want)
-			return nil
-		}
+	value, err := in.ReadValue()
+	if err != nil {
+		return err
 	}
-	if r.pos < len(r.data) && r.data[r.pos]|0x20 == 'e' {
-		if r.pos++; r.pos < len(r.data) && (r.data[r.pos] == '+' || r.data[r.pos] == '-') {
-			r.pos++
-		}
-		if r.digits() == 0 {
-			r.failAt(start, want)
-			return nil
-		}
-	}
-	return r.data[start:r.pos]
+	return refused(in, value, want)
 }
 
-func (r *reader) digits() (n int) {
-	for r.pos < len(r.data) && r.data[r.pos]-'0' <= 9 {
-		r.pos++
-		n++
+// skipNull reads the next value if it is null.
+func skipNull(in *jsontext.Decoder) bool { return in.PeekKind() == 'n' && in.SkipValue() == nil }
+
+// each reads an object or an array, and calls a function that reads each of its members or elements.
+func each(in *jsontext.Decoder, kind jsontext.Kind, want string, readNext func() error) error {
+	if err := expect(in, kind, want); err != nil {
+		return err
 	}
-	return n
+	_, err := in.ReadToken()
+	for err == nil && in.PeekKind() != '}' && in.PeekKind() != ']' {
+		err = readNext()
+	}
+	if err == nil {
+		_, err = in.ReadToken()
+	}
+	return err
 }
 
-// string reads a string; null is "".
-func (r *reader) string(to *string) {
-	if r.null() {
-		*to = ""
-		return
-	}
-	*to = string(r.text("a string"))
+// eachMember reads an object. The function must read the value, and the name is valid only until then.
+func eachMember(in *jsontext.Decoder, readValue func(name []byte) error) error {
+	return each(in, '{', "an object", func() error {
+		name, err := in.ReadValue()
+		if err != nil {
+			return err
+		}
+		return readValue(unquote(name))
+	})
 }
 
-// skip eats a value of any kind.
-func (r *reader) skip() {
-	switch c := r.peek(); c {
-	case '{':
-		for range r.fields {
-			r.skip()
-		}
-	case '[':
-		for range r.elements {
-			r.skip()
-		}
-	case '"':
-		r.text("a string")
-	case 't', 'f':
-		var ignored bool
-		r.bool(&ignored)
-	case 'n':
-		if !r.literal("null") {
-			r.fail("null")
-		}
-	default:
-		r.number("a JSON value")
+// unquote takes a valid JSON string, and copies it only if it has escapes.
+func unquote(quoted jsontext.Value) []byte {
+	if bytes.IndexByte(quoted, '\\') < 0 {
+		return quoted[1 : len(quoted)-1]
 	}
+	text, _ := jsontext.AppendUnquote(nil, quoted) // it replaces half of a surrogate pair, and reports that
+	return text
+}
+
+// read reads the next value into the value of a member.
+func read(in *jsontext.Decoder, to any) error {
+	switch to := to.(type) {
+	case *float64, *int64, *int32, *bool, *string:
+		value, err := in.ReadValue()
+		if err != nil {
+			return err
+		}
+		if want := parseScalar(value, to); want != "" {
+			return refused(in, value, want)
+		}
+		return nil
+	case object:
+		return to.read(in)
+	case codec:
+		return to.read(in)
+	case document:
+		to.reset()
+		return to.members().read(in)
+	}
+	return in.SkipValue() // it is derived
+}
+
+// read ignores unknown members, and leaves those that are absent as they are.
+func (o object) read(in *jsontext.Decoder) error {
+	next := 0 // Pulsar writes the members in their order
+	return eachMember(in, func(name []byte) error {
+		for i := range o {
+			if at := (next + i) % len(o); o[at].name == string(name) {
+				next = at + 1
+				return read(in, o[at].value)
+			}
+		}
+		return in.SkipValue()
+	})
+}
+
+// parseScalar stores a value, or zero for null. If its type is wrong, it returns what would be right.
+func parseScalar(value jsontext.Value, to any) (want string) {
+	kind, ok := value.Kind(), true
+	if kind == 'n' {
+		reflect.ValueOf(to).Elem().SetZero()
+		return ""
+	}
+	switch to := to.(type) {
+	case *float64:
+		if want = `a number, "NaN", "Infinity" or "-Infinity"`; kind == '0' {
+			*to, _ = strconv.ParseFloat(string(value), 64) // beyond its range it is infinite, as in Java
+		} else {
+			ok = (*jsonfloat.Float)(to).UnmarshalJSON(value) == nil
+		}
+	case *int64:
+		want = "a whole number of 64 bits"
+		*to, ok = parseWhole(value, 64)
+	case *int32:
+		n, whole := parseWhole(value, 32)
+		*to, ok, want = int32(n), whole, "a whole number of 32 bits"
+	case *bool:
+		*to, ok, want = kind == 't', kind == 't' || kind == 'f', "true or false"
+	case *string:
+		if ok, want = kind == '"', "a string"; ok {
+			*to = string(unquote(value))
+		}
+	}
+	if ok {
+		return ""
+	}
+	return want
+}
+
+func parseWhole(value jsontext.Value, bits int) (int64, bool) {
+	if n, err := strconv.ParseInt(string(value), 10, bits); err == nil {
+		return n, true
+	}
+	// 1.0E3 is whole, too; what is beyond 2^53 is always written in digits.
+	x, err := strconv.ParseFloat(string(value), 64)
+	return int64(x), err == nil && x == math.Trunc(x) && math.Abs(x) < math.Ldexp(1, min(bits-1, 53))
 }

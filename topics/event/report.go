@@ -2,6 +2,7 @@ package event
 
 import (
 	"cmp"
+	"encoding/json/jsontext"
 	"math"
 	"slices"
 )
@@ -35,26 +36,35 @@ func (k ReportKind) String() string {
 // underLoaded, whatever it holds, else LocalBrokerData. The registration of an Extensible broker is thereby a
 // LocalBrokerData without load (Pulsar: LoadReportDeserializer).
 func KindOfReport(document []byte) (ReportKind, error) {
-	r := reader{data: document}
-	kind := ModularReport
-	if !r.begin() {
-		r.fail("a load report")
-		return kind, r.finish("load report")
-	}
-	for key := range r.fields {
-		switch {
-		case string(key) == "underLoaded":
-			kind = SimpleReport
-			r.skip()
-		case string(key) == "loadReportType" && r.peek() == '"':
-			if string(r.text("a string")) == reportTypeSimple {
-				kind = SimpleReport
+	var signs reportSigns
+	err := decode("load report", document, signs.members())
+	return signs.kind, err
+}
+
+// reportSigns are what tells the classes of load reports apart.
+type reportSigns struct {
+	kind      ReportKind
+	hostUsage bool // it has a systemResourceUsage
+}
+
+func (s *reportSigns) members() object {
+	return object{
+		{"underLoaded", readFunc(func(in *jsontext.Decoder) error {
+			s.kind = SimpleReport
+			return in.SkipValue()
+		})},
+		{"loadReportType", readFunc(func(in *jsontext.Decoder) error {
+			value, err := in.ReadValue()
+			if value.Kind() == '"' && string(unquote(value)) == reportTypeSimple {
+				s.kind = SimpleReport
 			}
-		default:
-			r.skip()
-		}
+			return err
+		})},
+		{"systemResourceUsage", readFunc(func(in *jsontext.Decoder) error {
+			s.hostUsage = s.hostUsage || in.PeekKind() == '{'
+			return in.SkipValue()
+		})},
 	}
-	return kind, r.finish("load report")
 }
 
 // MsgRateIn is the sum over the bundles, msg/s.
@@ -142,4 +152,17 @@ func weight(s NamespaceBundleStats, by Resource) int64 {
 	default:
 		return round((s.MsgRateIn + s.MsgRateOut) / 100)
 	}
+}
+
+// MaxResourceUsage is the usage of the fullest of CPU, direct memory and bandwidth as a fraction (1 = 100 %); heap
+// memory is left out. It is computed in float32 and so is 0.10000000149011612 at 10 % (Pulsar:
+// LocalBrokerData.getMaxResourceUsage).
+func (d LocalBrokerData) MaxResourceUsage() float64 {
+	most := negativeInfinity
+	for _, r := range [...]ResourceUsage{d.CPU, d.DirectMemory, d.BandwidthIn, d.BandwidthOut} {
+		if p := r.PercentUsage(); p > most { // a NaN is never greater
+			most = p
+		}
+	}
+	return float64(most / 100)
 }

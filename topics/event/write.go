@@ -1,100 +1,83 @@
 package event
 
 import (
+	"bytes"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"errors"
+	"fmt"
 	"math"
 	"strconv"
+
+	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 )
 
-// writer builds one JSON document.
-type writer struct {
-	out   []byte
-	comma bool // the next member or element needs a comma before it
-}
+func marshal(d document) ([]byte, error) { return json.Marshal(&root{d}, lenient) }
 
-// newWriter has room for the documents that travel most, so that they take one allocation.
-func newWriter() *writer { return &writer{out: make([]byte, 0, 640)} }
+// MarshalJSONTo implements json.MarshalerTo.
+func (r *root) MarshalJSONTo(out *jsontext.Encoder) error { return write(out, r.value) }
 
-// open begins an object or array.
-func (w *writer) open(bracket byte) {
-	w.out = append(w.out, bracket)
-	w.comma = false
-}
-
-// close ends an object or array.
-func (w *writer) close(bracket byte) {
-	w.out = append(w.out, bracket)
-	w.comma = true
-}
-
-// element separates an element from the one before.
-func (w *writer) element() {
-	if w.comma {
-		w.out = append(w.out, ',')
+// write writes the value of a member.
+func write(out *jsontext.Encoder, value any) error {
+	switch v := value.(type) {
+	case *float64:
+		return out.WriteValue(appendDouble(out.AvailableBuffer(), *v))
+	case *int64:
+		return out.WriteToken(jsontext.Int(*v))
+	case *int32:
+		return out.WriteToken(jsontext.Int(int64(*v)))
+	case *bool:
+		return out.WriteToken(jsontext.Bool(*v))
+	case *string:
+		return out.WriteToken(jsontext.String(*v))
+	case derived:
+		return write(out, v.value)
+	case object:
+		return v.write(out)
+	case codec:
+		return v.write(out)
+	case document:
+		return v.members().write(out)
+	case nil:
+		return out.WriteToken(jsontext.Null)
 	}
-	w.comma = true
+	return fmt.Errorf("%T is no value of a document", value)
 }
 
-// plain begins a member whose name needs no escapes.
-func (w *writer) plain(name string) {
-	w.element()
-	w.out = append(w.out, '"')
-	w.out = append(w.out, name...)
-	w.out = append(w.out, '"', ':')
-}
-
-// key begins a member with any name.
-func (w *writer) key(name string) {
-	w.element()
-	w.out = append(appendText(w.out, name), ':')
-}
-
-func (w *writer) float(name string, x float64) {
-	w.plain(name)
-	switch {
-	case math.IsNaN(x):
-		w.out = append(w.out, `"NaN"`...)
-	case math.IsInf(x, 1):
-		w.out = append(w.out, `"Infinity"`...)
-	case math.IsInf(x, -1):
-		w.out = append(w.out, `"-Infinity"`...)
-	default:
-		w.out = appendFloat(w.out, x)
+// leftOut reports whether the value of a member is null, which Pulsar does not write.
+func leftOut(value any) bool {
+	switch v := value.(type) {
+	case *string:
+		return *v == ""
+	case derived:
+		return leftOut(v.value)
+	case codec:
+		return v.null()
 	}
+	return false
 }
 
-// appendFloat writes a finite number so that it reads back as the same double, and as a double: with a point.
-func appendFloat(out []byte, x float64) []byte {
-	if size := math.Abs(x); size != 0 && (size < 1e-3 || size >= 1e7) {
-		return strconv.AppendFloat(out, x, 'E', -1, 64)
-	}
-	start := len(out)
-	out = strconv.AppendFloat(out, x, 'f', -1, 64)
-	for _, c := range out[start:] {
-		if c == '.' {
-			return out
+func (o object) write(out *jsontext.Encoder) error {
+	err := out.WriteToken(jsontext.BeginObject)
+	for _, m := range o {
+		if err == nil && !leftOut(m.value) {
+			err = errors.Join(out.WriteToken(jsontext.String(m.name)), write(out, m.value))
 		}
 	}
-	return append(out, '.', '0')
+	return errors.Join(err, out.WriteToken(jsontext.EndObject))
 }
 
-func (w *writer) int(name string, n int64) {
-	w.plain(name)
-	w.out = strconv.AppendInt(w.out, n, 10)
-}
-
-func (w *writer) bool(name string, b bool) {
-	w.plain(name)
-	w.out = strconv.AppendBool(w.out, b)
-}
-
-func (w *writer) string(name, s string) {
-	w.plain(name)
-	w.out = appendText(w.out, s)
-}
-
-// text writes a string that is null when it is "", and is then left out.
-func (w *writer) text(name, s string) {
-	if s != "" {
-		w.string(name, s)
+// appendDouble writes a number so that Java reads it back as the same double, and as a double: with a point.
+func appendDouble(out []byte, x float64) []byte {
+	switch size := math.Abs(x); {
+	case math.IsNaN(x) || math.IsInf(x, 0):
+		quoted, _ := jsonfloat.Float(x).MarshalJSON() // it never fails
+		return append(out, quoted...)
+	case size != 0 && (size < 1e-3 || size >= 1e7):
+		return strconv.AppendFloat(out, x, 'E', -1, 64)
 	}
+	if out = strconv.AppendFloat(out, x, 'f', -1, 64); bytes.IndexByte(out, '.') < 0 {
+		return append(out, ".0"...)
+	}
+	return out
 }
