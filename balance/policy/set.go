@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"unicode"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -22,6 +23,10 @@ type Set struct {
 	ports     PortPatterns
 	existing  map[string]bool // all namespaces when they were listed; nil = not known
 	listed    int64           // Unix ms: when that was
+
+	// Matching patterns is slow, and every placement asks again, so the results are kept for the life of the set.
+	roles    sync.Map // broker id -> []Role, see rolesOf
+	policies sync.Map // tenant/ns -> lookup
 }
 
 // isolation is an Isolation with its patterns translated.
@@ -134,6 +139,18 @@ func (s *Set) lookup(namespace string) (int, plan.Reason) {
 	if why := s.cannotRead(namespace); why != "" {
 		return -1, frozen(namespace, why)
 	}
+	if len(s.isolation) == 0 {
+		return -1, plan.Reason{}
+	}
+	known, ok := s.policies.Load(namespace)
+	if !ok {
+		i, why := s.match(namespace)
+		known, _ = s.policies.LoadOrStore(namespace, lookup{i, why})
+	}
+	return known.(lookup).policy, known.(lookup).frozen
+}
+
+func (s *Set) match(namespace string) (int, plan.Reason) {
 	for i := range s.isolation {
 		p := &s.isolation[i]
 		switch anyMatches(p.namespaces, namespace) {

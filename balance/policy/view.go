@@ -57,10 +57,10 @@ type View struct {
 	brokers    []Broker
 	index      map[string]int
 	checkKinds bool
-	gone       []string          // see Without
-	roles      [][]Role          // by policy, the last entry for namespaces without one; nil = not worked out
-	verdicts   [][2]*Verdict     // like roles, for non-persistent and persistent topics; without the namespace
-	names      map[string]lookup // namespaces looked up
+	gone       []string // see Without
+	// verdicts are by policy, with the last entry for namespaces without one, and then for non-persistent and persistent
+	// topics. They lack the namespace; nil = not worked out.
+	verdicts [][2]*Verdict
 }
 
 type lookup struct {
@@ -80,7 +80,7 @@ func (s *Set) Over(brokers []Broker, opts ...ViewOption) *View {
 	if s == nil {
 		s = New(nil, nil, nil, nil)
 	}
-	v := &View{set: s, brokers: brokers, index: make(map[string]int, len(brokers)), names: map[string]lookup{}}
+	v := &View{set: s, brokers: brokers, index: make(map[string]int, len(brokers))}
 	for _, o := range opts {
 		o(v)
 	}
@@ -89,7 +89,6 @@ func (s *Set) Over(brokers []Broker, opts ...ViewOption) *View {
 			v.index[b.ID] = i
 		}
 	}
-	v.roles = make([][]Role, len(s.isolation)+1)
 	v.verdicts = make([][2]*Verdict, len(s.isolation)+1)
 	return v
 }
@@ -121,16 +120,12 @@ func (v *View) Index(broker string) int {
 // Allowed is which brokers may take bundles of the namespace, one entry per broker in their order.
 // Pulsar: LoadManagerShared.applyNamespacePolicies.
 func (v *View) Allowed(namespace string, persistent bool) Verdict {
-	l, ok := v.names[namespace]
-	if !ok {
-		l.policy, l.frozen = v.set.lookup(namespace)
-		v.names[namespace] = l
-	}
-	out := *v.verdict(l.policy, persistent)
+	policy, unknown := v.set.lookup(namespace)
+	out := *v.verdict(policy, persistent)
 	out.Namespace = namespace
 	switch {
-	case !l.frozen.IsZero():
-		out.Frozen = l.frozen
+	case !unknown.IsZero():
+		out.Frozen = unknown
 	case !out.Frozen.IsZero(): // nobody can tell which brokers are shared
 		out.Frozen = frozen(namespace, out.Frozen.Text)
 	}
@@ -159,14 +154,17 @@ func (v *View) verdict(policy int, persistent bool) *Verdict {
 		kind = 1
 	}
 	if v.verdicts[at][kind] == nil {
-		v.verdicts[at][kind] = v.judge(policy, v.rolesOf(policy, at), persistent)
+		v.verdicts[at][kind] = v.judge(policy, persistent)
 		v.verdicts[at][kind].Class = 2*at + kind
 	}
 	return v.verdicts[at][kind]
 }
 
-func (v *View) judge(policy int, roles []Role, persistent bool) *Verdict {
-	out := &Verdict{Brokers: make([]BrokerVerdict, len(v.brokers))}
+func (v *View) judge(policy int, persistent bool) *Verdict {
+	out, roles := &Verdict{Brokers: make([]BrokerVerdict, len(v.brokers))}, make([]Role, len(v.brokers))
+	for i := range v.brokers {
+		roles[i] = v.set.Role(policy, v.brokers[i].ID)
+	}
 	if policy >= 0 {
 		p := &v.set.isolation[policy]
 		out.Policy, out.MinLimit = p.Name, p.AutoFailover.MinLimit
@@ -212,21 +210,6 @@ func (b *Broker) serves(persistent bool) bool {
 	return b.NonPersistentTopics
 }
 
-func (v *View) rolesOf(policy, at int) []Role {
-	if v.roles[at] == nil {
-		roles := make([]Role, len(v.brokers))
-		for i := range v.brokers {
-			if policy >= 0 {
-				roles[i] = v.set.isolation[policy].role(v.brokers[i].ID, v.set.ports)
-			} else {
-				roles[i] = v.set.sharedRole(v.brokers[i].ID)
-			}
-		}
-		v.roles[at] = roles
-	}
-	return v.roles[at]
-}
-
 func (p *isolation) role(id string, ports PortPatterns) Role {
 	switch brokerMatches(p.primary, id, ports) {
 	case yes:
@@ -245,24 +228,30 @@ func (p *isolation) role(id string, ports PortPatterns) Role {
 
 // Role is what a broker is to the namespaces of a policy, by its place among Policies; -1 = to those without one.
 func (s *Set) Role(policy int, broker string) Role {
-	if policy < 0 {
-		return s.sharedRole(broker)
+	if len(s.isolation) == 0 {
+		return Shared
 	}
-	return s.isolation[policy].role(broker, s.ports)
+	return s.rolesOf(broker)[policy+1]
 }
 
-// sharedRole is Shared for a broker that is primary in no policy.
-func (s *Set) sharedRole(id string) Role {
-	role := Shared
+// rolesOf returns a broker's role for the namespaces without a policy, and then for those of each policy. It is shared
+// if it is primary in none.
+func (s *Set) rolesOf(id string) []Role {
+	if known, ok := s.roles.Load(id); ok {
+		return known.([]Role)
+	}
+	roles := []Role{Shared}
 	for i := range s.isolation {
-		switch brokerMatches(s.isolation[i].primary, id, s.ports) {
-		case yes:
-			return Neither
-		case unknown:
-			role = Undecided
+		p := &s.isolation[i]
+		role := p.role(id, s.ports)
+		if roles = append(roles, role); role == Primary {
+			roles[0] = Neither
+		} else if role == Undecided && roles[0] == Shared && brokerMatches(p.primary, id, s.ports) == unknown {
+			roles[0] = Undecided
 		}
 	}
-	return role
+	s.roles.Store(id, roles)
+	return roles
 }
 
 // undecided is why it cannot be told what a broker is to the namespaces of a policy, or to those without one.
