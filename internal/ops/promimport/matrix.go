@@ -1,12 +1,15 @@
 package promimport
 
 import (
+	"bytes"
+	"cmp"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
 	"errors"
 	"math"
 	"strconv"
 	"time"
 
-	jsoniter "github.com/json-iterator/go"
 	"github.com/prometheus/common/model"
 )
 
@@ -51,82 +54,59 @@ type series struct {
 }
 
 // decodeMatrix reads the answer to a range query. A week has over 100 million values, and the API client's own decoder
-// takes several minutes for them. Negative and infinite values are no measurements.
+// takes several minutes for them.
 func decodeMatrix(body []byte, g grid) (found []series, err error) {
-	in := jsoniter.ParseBytes(jsoniter.ConfigDefault, body)
-	field := func(name string, read func()) {
-		in.ReadObjectCB(func(_ *jsoniter.Iterator, key string) bool {
-			if key == name {
-				read()
-			} else {
-				in.Skip()
-			}
-			return in.Error == nil
-		})
+	var answer struct {
+		Data struct {
+			Result *[]struct {
+				Metric map[model.LabelName]model.LabelValue `json:"metric"`
+				Values values                               `json:"values"`
+			} `json:"result"`
+		} `json:"data"`
 	}
-	hasResult := false
-	field("data", func() {
-		field("result", func() {
-			for hasResult = true; in.Error == nil && in.ReadArray(); {
-				found = append(found, decodeSeries(in, g))
-			}
-		})
-	})
-	if in.Error == nil && !hasResult {
+	err = json.Unmarshal(body, &answer, jsontext.AllowInvalidUTF8(true),
+		json.WithUnmarshalers(json.UnmarshalFromFunc(g.readValues)))
+	if err != nil {
+		return nil, err
+	}
+	if answer.Data.Result == nil {
 		return nil, errors.New("it has no result")
 	}
-	return found, in.Error
+	for _, r := range *answer.Data.Result {
+		if r.Values == nil {
+			r.Values = newValues(g.n)
+		}
+		found = append(found, series{r.Metric, r.Values})
+	}
+	return found, nil
 }
 
-func decodeSeries(in *jsoniter.Iterator, g grid) series {
-	x := series{model.LabelSet{}, newValues(g.n)}
-	in.ReadObjectCB(func(_ *jsoniter.Iterator, key string) bool {
-		switch key {
-		case "metric":
-			in.ReadMapCB(func(_ *jsoniter.Iterator, name string) bool {
-				x.labels[model.LabelName(name)] = model.LabelValue(in.ReadString())
-				return true
-			})
-		case "values":
-			for in.Error == nil && in.ReadArray() && in.ReadArray() {
-				i := int(math.Round((1000*in.ReadFloat64() - float64(g.start)) / float64(g.step)))
-				in.ReadArray()
-				v, err := parseFloat(in.ReadStringAsSlice())
-				if in.ReadArray() || err != nil {
-					in.ReportError("values", "not a pair of a time and a number")
-				}
-				if i >= 0 && i < g.n && v >= 0 && !math.IsInf(v, 0) {
-					x.values[i] = v
-				}
-			}
-		default:
-			in.Skip()
-		}
-		return in.Error == nil
-	})
-	return x
-}
+var errNoPairs = errors.New("the values are not pairs of a time and a number")
 
-// parseFloat is strconv.ParseFloat with a shortcut for plain decimals of up to 15 digits. Those digits and their power
-// of ten are exact as floats, so one division rounds correctly.
-func parseFloat(text []byte) (float64, error) {
-	whole, divisor, point := int64(0), int64(1), false
-	for _, c := range text {
-		switch {
-		case len(text) <= 15 && c-'0' <= 9:
-			if whole = 10*whole + int64(c-'0'); point {
-				divisor *= 10
-			}
-		case c == '.' && !point && len(text) > 1:
-			point = true
-		default:
-			return strconv.ParseFloat(string(text), 64)
+// readValues reads a series' pairs onto the grid. Negative and infinite values are no measurements.
+func (g grid) readValues(in *jsontext.Decoder, to *values) error {
+	*to = newValues(g.n)
+	if open, err := in.ReadToken(); err != nil || open.Kind() != '[' {
+		return cmp.Or(err, errNoPairs)
+	}
+	for in.PeekKind() != ']' {
+		pair, err := in.ReadValue()
+		if err != nil {
+			return err
+		}
+		at, quoted, _ := bytes.Cut(pair, []byte(","))
+		seconds, badTime := strconv.ParseFloat(string(bytes.Trim(at, "[ \t\r\n")), 64)
+		v, badValue := strconv.ParseFloat(string(bytes.Trim(quoted, "]\" \t\r\n")), 64)
+		if badTime != nil || badValue != nil {
+			return errNoPairs
+		}
+		i := int(math.Round((1000*seconds - float64(g.start)) / float64(g.step)))
+		if i >= 0 && i < g.n && v >= 0 && !math.IsInf(v, 0) {
+			(*to)[i] = v
 		}
 	}
-	if len(text) == 0 {
-		return 0, strconv.ErrSyntax
-	}
-	return float64(whole) / float64(divisor), nil
+	_, err := in.ReadToken()
+	return err
 }
 
 func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }

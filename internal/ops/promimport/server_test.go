@@ -7,13 +7,10 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"math"
-	"math/rand/v2"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -188,21 +185,6 @@ func FuzzDecodeMatrix(f *testing.F) {
 			}
 		}
 	})
-}
-
-func TestParseFloatAgreesWithStrconv(t *testing.T) {
-	texts := []string{"", ".", "1.", ".5", "1.2.3", "-1", "1e3", "NaN", "+Inf", "999999999999999", "9007199254740993",
-		"0.0000000000001", "123456789.123456789"}
-	for random := rand.New(rand.NewPCG(1, 0)); len(texts) < 10_000; {
-		texts = append(texts, strconv.FormatFloat(math.Exp(30*random.Float64()-5), 'f', random.IntN(12), 64))
-	}
-	for _, text := range texts {
-		got, err := parseFloat([]byte(text))
-		want, wantErr := strconv.ParseFloat(text, 64)
-		if math.Float64bits(got) != math.Float64bits(want) || (err == nil) != (wantErr == nil) {
-			t.Errorf("parseFloat(%q) = %v, %v; want %v, %v", text, got, err, want, wantErr)
-		}
-	}
 }
 
 func TestPlainAddressOfATLSServerIsExplained(t *testing.T) {
