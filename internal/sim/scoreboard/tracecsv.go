@@ -76,7 +76,23 @@ func separator(text string) rune {
 	return best
 }
 
+// checkSize refuses a file whose cells would take far more memory than its text.
+func checkSize(text string, comma rune) error {
+	lines, cells := 0, 0
+	for line := range strings.Lines(text) {
+		n := 1 + strings.Count(line, string(comma))
+		if lines, cells = lines+1, cells+n; lines > maxTraceLines || cells > maxTraceCells || n > maxTraceLines {
+			return fmt.Errorf("line %d: a trace may have %d million lines or columns, and %d million cells: use fewer "+
+				"topics or a longer step", lines, maxTraceLines/1_000_000, maxTraceCells/1_000_000)
+		}
+	}
+	return nil
+}
+
 func readRows(text string, comma rune) (rows []row, err error) {
+	if err := checkSize(text, comma); err != nil {
+		return nil, err
+	}
 	in := csv.NewReader(strings.NewReader(strings.NewReplacer("\u00a0", " ", "\u202f", " ").Replace(text)))
 	in.Comma, in.Comment, in.FieldsPerRecord, in.TrimLeadingSpace = comma, '#', -1, comma != '\t'
 	for {

@@ -19,6 +19,8 @@ import (
 
 const (
 	maxTraceBytes  = 64 << 20
+	maxTraceLines  = 2_000_000
+	maxTraceCells  = 16_000_000
 	maxTracePoints = 100_000
 	maxTraceValues = 32_000_000 // after gaps are filled
 	maxWarnings    = 10
