@@ -24,7 +24,8 @@ const (
 	// CommandPatience is how long a command that only reads waits for a broker while the others answer.
 	CommandPatience = 3 * time.Second
 
-	rollCallEvery = 500 * time.Millisecond
+	// The pause between two rounds is rollCallEvery, or pausePerBroker for each broker if that is longer.
+	rollCallEvery, pausePerBroker = 500 * time.Millisecond, 10 * time.Millisecond
 	// A starved broker can answer each of many requests just in time. Answers that take lateAnswer or more therefore use
 	// up CommandPatience, down to leastPatience. A longer patience was asked for, and holds for every request.
 	lateAnswer, leastPatience = 500 * time.Millisecond, time.Second
@@ -35,10 +36,10 @@ const (
 	readsAfter, lateRead = 2 * time.Second, time.Second
 )
 
-// RollCall keeps a starved or frozen broker from delaying a command. It sends every broker a trivial request twice a
-// second, and abandons for good a broker that takes too long while half of them answer. All reads that need that
-// broker, also through a redirect or a topic, then fail at once and name it. Slowness that brokers share, or that of a
-// large answer, abandons nobody. A nil RollCall abandons nobody either.
+// RollCall keeps a starved or frozen broker from delaying a command. It sends every broker a trivial request up to
+// twice a second, and abandons for good a broker that takes too long while half of them answer. All reads that need
+// that broker, also through a redirect or a topic, then fail at once and name it. Slowness that brokers share, or that
+// of a large answer, abandons nobody. A nil RollCall abandons nobody either.
 type RollCall struct {
 	patience time.Duration
 	spent    map[string]time.Duration // by id: on late answers; only round uses it
@@ -81,7 +82,7 @@ func (r *RollCall) Start(client *admin.Client) {
 				ids, _ = client.BrokerIDs(ctx) // an error fails the command too
 			}
 			r.round(ctx, client, ids)
-			if (cluster.SystemClock{}).Sleep(ctx, rollCallEvery) != nil {
+			if (cluster.SystemClock{}).Sleep(ctx, max(rollCallEvery, time.Duration(len(ids))*pausePerBroker)) != nil {
 				return
 			}
 		}
