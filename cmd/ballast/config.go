@@ -2,13 +2,11 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
-	"go.yaml.in/yaml/v3"
 
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/model/advise"
@@ -156,25 +154,4 @@ func (a *app) configTable(values []settings.Value, problems []settings.Problem) 
 		fmt.Fprintln(a.stdout, p)
 	}
 	return nil
-}
-
-// encode writes a value as JSON or YAML; YAML has the field names of JSON.
-func (a *app) encode(format string, v any) error {
-	b, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		return err
-	}
-	if format == "yaml" {
-		var plain any
-		if err := yaml.Unmarshal(b, &plain); err != nil { // JSON is YAML
-			return err
-		}
-		if b, err = yaml.Marshal(plain); err != nil {
-			return err
-		}
-		_, err = a.stdout.Write(b)
-		return err
-	}
-	_, err = fmt.Fprintln(a.stdout, string(b))
-	return err
 }

@@ -2,6 +2,7 @@
 package plaintext
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"unicode"
@@ -21,6 +22,23 @@ func Name(text string) string {
 		}
 		return r
 	}, text)
+}
+
+// Escaped replaces the characters beyond ASCII that Name would replace by \uXXXX. In JSON and in YAML's double quotes,
+// that keeps the meaning.
+func Escaped(text []byte) []byte {
+	var out []byte
+	for {
+		i := bytes.IndexFunc(text, func(r rune) bool { return r >= unicode.MaxASCII && acts(r) })
+		if i < 0 && out == nil {
+			return text
+		}
+		if i < 0 {
+			return append(out, text...)
+		}
+		r, size := utf8.DecodeRune(text[i:])
+		out, text = fmt.Appendf(out, `%s\u%04x`, text[:i], r), text[i+size:]
+	}
 }
 
 // Abridged is Name, shortened in the middle to at most 80 characters.
