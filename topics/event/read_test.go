@@ -7,8 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/ballast-lb/ballast/topics/event"
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // TestRefused decodes what is no document of the kind: the error names the field, the value and what would be right.
