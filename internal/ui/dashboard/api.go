@@ -21,6 +21,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
+	"github.com/ballast-lb/ballast/internal/ui/opstext"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
 )
@@ -339,7 +340,8 @@ type assumed struct{ Body Assumed }
 
 type projection struct {
 	whatif.Projection
-	Takes int64 `json:"takes,omitempty" doc:"estimated duration of the planned moves in ms"`
+	Answer string `json:"answer" doc:"whether the load fits, as ballast whatif says it"`
+	Takes  int64  `json:"takes,omitempty" doc:"estimated duration of the planned moves in ms"`
 }
 
 const planningKeys = "ballastStrategy, ballastRepairs, ballastBalance... or loadBalancer... keys"
@@ -390,6 +392,6 @@ func (a *api) project(ctx context.Context, in *assumed) (out projection, err err
 		return projection{}, huma.Error422UnprocessableEntity(fmt.Sprintf(
 			"the scenario takes longer than %v to plan: assume a smaller change, or run ballast whatif", projectionTime))
 	}
-	out.Takes = a.hub.takes(out.Plan.Decisions)
+	out.Answer, out.Takes = opstext.Fits(out.Projection), a.hub.takes(out.Plan.Decisions)
 	return out, nil
 }

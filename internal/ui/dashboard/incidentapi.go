@@ -35,7 +35,7 @@ type incidentsDocument struct {
 
 type incidentsQuery struct {
 	Broker  string `query:"broker" maxLength:"300"`
-	Kind    string `query:"kind" enum:"application,overload,delay,failing,lost,outage,taken-back"`
+	Kind    string `query:"kind" enum:"application,overload,delay,failing,lost,outage,taken-back,stuck"`
 	Ongoing bool   `query:"ongoing" doc:"only those that have not ended"`
 	From    int64  `query:"from" doc:"Unix ms; only those that had not ended by then"`
 	Offset  int    `query:"offset" minimum:"0"`

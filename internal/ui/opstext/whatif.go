@@ -20,7 +20,7 @@ func Whatif(w io.Writer, p whatif.Projection, placer string) {
 		fmt.Fprintf(w, "Right now, %s.\nBrokers serve less than clients send, so this projection may understate the load.\n",
 			p.Delay.Readable())
 	}
-	fmt.Fprintf(w, "%s\n\n", fits(p))
+	fmt.Fprintf(w, "%s\n\n", Fits(p))
 	printProjected(w, p)
 	fmt.Fprintln(w)
 	if p.Moved > 0 {
@@ -71,8 +71,8 @@ func gets(n int) string {
 	return units.Count(n, "bundle") + " get"
 }
 
-// fits is the answer.
-func fits(p whatif.Projection) string {
+// Fits says whether the load of a projection fits the brokers.
+func Fits(p whatif.Projection) string {
 	then := fmt.Sprintf("the most loaded broker would be at %s (now %s); the limit is %s.",
 		units.Percent(p.Then.Highest), units.Percent(p.Now.Highest), units.Percent(p.Then.Limit))
 	if r := p.Placements; r != nil {

@@ -17,7 +17,7 @@ const pages = {now, map, decisions, plan, brokers, bundles, incidents, topics}
 const found = {title: 'Search', open: search}
 
 let latest // the newest document
-let page // what is open: {update, close}
+let page // what is open: {update, reload, close}. update gets every document, and reload those with new load data
 
 function open() {
   const at = place(),
@@ -32,7 +32,9 @@ function open() {
     ),
   )
   page = module.open($('view'), at, {command, latest: () => latest, say})
-  if (latest) page?.update?.(latest)
+  if (!latest) return
+  page?.update?.(latest)
+  page?.reload?.(latest)
 }
 
 const modes = {observe: 'observing', advise: 'dry run', govern: 'balancing'}
@@ -42,7 +44,7 @@ const standby = n => n.mode === 'govern' && n.leader && n.leader !== n.instance
 function draw(n) {
   if (latest?.build && n.build !== latest.build) return location.reload() // the program behind this page is another one
   for (const b of n.brokers) b.id = b.name + (n.suffix || '')
-  n.revision = `${n.cycle} ${n.observed}` // pages reload their data when this changes
+  const renewed = !latest || n.cycle !== latest.cycle || n.observed !== latest.observed
   latest = n
   cut(n.suffix)
   document.body.classList.toggle('read-only', !!n.readOnly)
@@ -62,6 +64,7 @@ function draw(n) {
   $('pause').hidden = n.readOnly || (n.mode !== 'govern' && !n.leader && !n.pause)
   $('pause').textContent = n.pause ? 'Resume moves' : 'Pause moves'
   page?.update?.(n)
+  if (renewed) page?.reload?.(n)
 }
 
 const pause = () =>
@@ -90,11 +93,16 @@ $('search').onsubmit = e => {
 function search(view, at) {
   const list = el('ul.list', {})
   view.append(el('h1', {}, 'Search results: ', el('bdi', {}, at.query.get('q') || '')), list)
-  ask('search?' + new URLSearchParams({q: at.query.get('q') || ' '})).then(
+  const text = at.query.get('q') || ' '
+  const incident = ask(`incidents/${encodeURIComponent(text)}`).catch(() => null)
+  ask('search?' + new URLSearchParams({q: text})).then(
     async all => {
+      if ((await incident)?.id && list.isConnected) return location.replace(link('incidents', text))
+      const missing = (latest?.missing ?? []).filter(m => m.broker.toLowerCase().includes(text.toLowerCase()))
+      all.unshift(...missing.map(m => ({kind: 'broker', name: m.broker, about: 'missing broker'})))
       const only = all.length === 1 && all[0]
       const go = () => location.replace(link(only.kind + 's', only.name))
-      if (only.kind === 'broker' || only.name === at.query.get('q')) return go() // no need to read all topics
+      if (only.kind === 'broker' || only.name === text) return go() // no need to read all topics
       list.replaceChildren(
         ...all.map(f =>
           el(
@@ -106,10 +114,11 @@ function search(view, at) {
         ),
       )
       const waiting = list.appendChild(el('li.dim', {}, 'Searching topics…'))
-      const more = await topics.found(at.query.get('q') || ' ')
+      const more = await topics.found(text)
       if (!list.isConnected) return
-      if (only && !more.length) return go()
+      if (only && !more.length && only.name.includes(text)) return go()
       waiting.replaceWith(...more)
+      if (only && !more.length) list.before(el('p', {}, 'No loaded topic matches.'))
       if (!list.children.length) list.replaceWith(el('p', {}, 'No broker, bundle or topic matches.'))
     },
     err => list.replaceWith(el('p.warn', {}, err.message)),
@@ -128,9 +137,11 @@ addEventListener('keydown', e => {
 })
 
 addEventListener('hashchange', () => {
+  const zooming = document.activeElement.matches('canvas')
   say('')
   open()
-  $('view').focus({preventScroll: true})
+  const focused = (zooming && $('view').querySelector('canvas[tabindex]')) || $('view')
+  focused.focus({preventScroll: true})
   scrollTo(0, 0)
 })
 open()

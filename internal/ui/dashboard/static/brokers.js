@@ -22,6 +22,7 @@ import {gate} from './gate.js'
 import {chart} from './heat.js'
 import {limitPanel, observed} from './limit.js'
 import {rows} from './rows.js'
+import {show} from './show.js'
 
 export const title = 'Brokers'
 
@@ -96,7 +97,7 @@ function restart({latest, say}) {
       el('button', {type: 'button', onclick: copy, 'aria-label': `Copy ${code.textContent}`}, 'Copy'),
     )
   }
-  const show = () =>
+  const explain = () =>
     how.replaceChildren(
       el(
         'p',
@@ -108,14 +109,13 @@ function restart({latest, say}) {
       line(" --restart-with 'ssh {host} systemctl restart pulsar'"),
       el('p', {}, 'Both are dry runs until you add --execute.'),
     )
-  return el('details', {ontoggle: show}, el('summary', {}, 'Rolling restart'), how)
+  return el('details', {ontoggle: explain}, el('summary', {}, 'Rolling restart'), how)
 }
 
 export const open = (view, at, frame) => (at.id ? one(view, at.id, frame) : all(view, at, frame))
 
 function all(view, at, frame) {
   let by = at.query.get('sort') || 'broker',
-    cycle,
     last,
     columns = [],
     shown = []
@@ -132,7 +132,7 @@ function all(view, at, frame) {
 
   function draw() {
     columns = allColumns.filter(([key]) => key !== 'zone' || last.brokers.some(b => b.zone))
-    table.head.replaceChildren(
+    show(table.head,
       ...columns.map(([key, label, , figure]) =>
         el(
           'th' + classes(key, figure),
@@ -167,15 +167,11 @@ function all(view, at, frame) {
     table.draw(shown.length)
   }
   return {
-    update(n) {
-      if (cycle === n.revision) return
-      cycle = n.revision
+    reload() {
       ask('brokers').then(
         d => {
           last = d
-          const focused = table.head.contains(document.activeElement)
           draw()
-          if (focused) table.head.querySelector('[aria-sort] button')?.focus()
         },
         err => {
           total.textContent = err.message
@@ -208,7 +204,6 @@ function one(view, id, {command}) {
     past.element,
     el('div.columns', {}, el('div', {}, bundles, policies), story),
   )
-  let cycle, drained
 
   async function drain() {
     let text = el('p', {}, 'Its bundles move to other brokers. It receives none until you end the drain.')
@@ -233,51 +228,34 @@ function one(view, id, {command}) {
     if (act.isConnected) command('drain', {title: `Drain ${id}?`, label: 'Drain', text, broker: id})
   }
   return {
-    update(n) {
-      if (cycle === n.revision) return
-      cycle = n.revision
+    reload(n) {
       ask('brokers').then(
         d => {
           const b = d.brokers.find(b => b.broker === id)
           const left = n.missing?.find(m => m.broker === id), over = n.overloaded?.find(o => o.broker === id)
-          facts.textContent = !b
-            ? left ? `This broker left the cluster at ${clock(left.since)}.`
+          const load = !b
+            ? left ? `This broker has been missing since ${clock(left.since)}.`
               : 'This broker is not registered. It is down, or the name is wrong.'
             : b.error ? `${upper(b.error)}.`
             : `${b.utilization == null ? 'Utilization unknown' : `Utilization ${utilization(b)}`}, ` +
               `${rate(traffic(b))}, ${count(b.bundles ?? 0, 'bundle')} with ${count(b.topics ?? 0, 'topic')}.`
-          if (b?.zone) facts.append(' Zone: ', name(b.zone), '.')
-          if (b?.delay) facts.append(` Latest probe: ${number(b.delay.probeMillis)}ms.`)
+          const delayed = n.delayed?.find(x => x.broker === id), order = d.drains?.[id]
+          show(facts, el('span', {}, load, b?.zone && [' Zone: ', name(b.zone), '.'],
+            b?.delay && ` Latest probe: ${number(b.delay.probeMillis)}ms.`,
+            b?.delay?.text && [el('br'), b.delay.text],
+            delayed && [el('br'), el('strong.warn', {}, delayed.text)],
+            over && [el('br'), el('strong.warn', {}, over.text), ` ${upper(over.remedy.text)}.`]))
           limit.update(b?.observedLimit)
-          if (b?.delay?.text) facts.append(el('br'), b.delay.text)
-          const delayed = n.delayed?.find(x => x.broker === id)
-          if (delayed) facts.append(el('br'), el('strong.warn', {}, delayed.text))
-          if (over) facts.append(el('br'), el('strong.warn', {}, over.text), ` ${upper(over.remedy.text)}.`)
-          const order = d.drains?.[id]
-          if (drained !== (order?.since ?? 0)) {
-            // buttons stay while nothing changes
-            drained = order?.since ?? 0
-            act.replaceChildren(
-              ...(order
-                ? [
-                    `Drain started at ${clock(order.since)} by ${order.by || 'an operator'}: ` +
-                      `${order.reason || 'no reason given'}. `,
-                    el('button.changes', {type: 'button', onclick: () => command('undrain', {broker: id})},
-                      'End the drain'),
-                  ]
-                : b
-                  ? [
-                      el('button.changes', {type: 'button', onclick: drain}, 'Drain'),
-                      ' ',
-                      el('a', {href: link('decisions', '', {broker: id})}, 'Related decisions'),
-                      ' · ',
-                      el('a', {href: link('topics', '', {broker: id})}, 'Its topics'),
-                      ' · ',
-                      el('a', {href: link('map', id)}, 'Bundle history'),
-                    ]
-                  : []),
-            )
-          }
+          const button = (label, onclick) => el('button.changes', {type: 'button', 'data-key': label, onclick}, label)
+          show(act, el('span', {},
+            order
+              ? [`Drain started at ${clock(order.since)} by ${order.by || 'an operator'}: ` +
+                  `${order.reason || 'no reason given'}. `,
+                button('End the drain', () => command('undrain', {broker: id}))]
+              : b && button('Drain', drain),
+            ' ', el('a', {href: link('decisions', '', {broker: id})}, 'Related decisions'),
+            b && [' · ', el('a', {href: link('topics', '', {broker: id})}, 'Its topics'),
+              ' · ', el('a', {href: link('map', id)}, 'Bundle history')]))
         },
         err => {
           facts.textContent = err.message
@@ -285,7 +263,7 @@ function one(view, id, {command}) {
       )
       ask('bundles?' + query({broker: id, limit: 20})).then(
         d =>
-          bundles.replaceChildren(
+          show(bundles,
             el(
               'h2',
               {},
@@ -304,7 +282,7 @@ function one(view, id, {command}) {
       )
       ask('policies?' + query({broker: id})).then(
         all =>
-          policies.replaceChildren(
+          show(policies,
             el('h2', {}, 'Placement policies'),
             all.length
               ? el(
@@ -345,19 +323,18 @@ export const tell = (where, what) =>
         .slice(-50)
         .reverse()
         .map(told)
-      const open = where.querySelector('details')?.open
-      where.replaceChildren(
+      show(where,
         el('h2', {}, 'History'),
         el('ul.list.story', {}, lines.slice(0, newest)),
         lines.length > newest
           ? el(
               'details',
-              {open},
+              {},
               el('summary', {}, `${lines.length - newest} more`),
               el('ul.list.story', {}, lines.slice(newest)),
             )
           : '',
       )
     },
-    err => where.replaceChildren(el('p.warn', {}, err.message)),
+    err => show(where, el('p.warn', {}, err.message)),
   )

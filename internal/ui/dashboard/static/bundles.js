@@ -21,6 +21,7 @@ import {
 import {change} from './route.js'
 import {canReceive, tell} from './brokers.js'
 import {rows} from './rows.js'
+import {show} from './show.js'
 
 export const title = 'Bundles'
 
@@ -164,7 +165,6 @@ function all(view, at, frame) {
   let parts = new Map(),
     before = parts, // what is shown until there is something newer
     timer,
-    cycle,
     turn = 0
 
   function begin() {
@@ -197,13 +197,7 @@ function all(view, at, frame) {
   }
 
   table.draw()
-  return {
-    update(n) {
-      if (cycle && cycle !== n.revision && !table.box.contains(document.activeElement)) again()
-      cycle = n.revision
-    },
-    close: () => clearTimeout(timer),
-  }
+  return {reload: again, close: () => clearTimeout(timer)}
 }
 
 /**
@@ -234,13 +228,12 @@ function one(view, id, frame) {
       el('a', {href: link('topics', '', {bundle: id})}, 'Its topics')),
     story,
   )
-  let cycle, before
   const look = () => {
     ask('bundles?' + query({search: id, limit: 1})).then(
       async d => {
         const b = d.bundles.find(b => b.bundle === id)
         const parts = b ? [] : await partsOf(id)
-        facts.replaceChildren(
+        show(facts,
           el(
             'span',
             {},
@@ -259,10 +252,7 @@ function one(view, id, frame) {
                 : 'This bundle does not exist. It may have been split, or its namespace deleted.',
           ),
         )
-        const now = `${b?.owner} ${b?.topics}`
-        if (now === before) return // buttons stay while nothing changes
-        before = now
-        act.replaceChildren(...(b ? actions(b, frame, look).flat() : []))
+        show(act, ...(b ? actions(b, frame, look).flat() : []))
       },
       err => {
         facts.textContent = err.message
@@ -270,11 +260,5 @@ function one(view, id, frame) {
     )
     tell(story, id)
   }
-  return {
-    update(n) {
-      if (cycle === n.revision) return
-      cycle = n.revision
-      look()
-    },
-  }
+  return {reload: look}
 }

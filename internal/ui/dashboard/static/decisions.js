@@ -1,6 +1,7 @@
 // Decisions: what was decided and done, and why, from the decision log.
 import {ask, brokerLink, bundleLink, clock, count, el, head, link, name, query, rate, upper} from './lib.js'
 import {change} from './route.js'
+import {show} from './show.js'
 
 export const title = 'Decisions'
 
@@ -36,7 +37,7 @@ function passed(list, more) {
           {},
           el(
             'details',
-            {},
+            {'data-key': code},
             el('summary', {}, `${all[0].why.text || code}${all.length > 1 ? ` (and ${all.length - 1} more)` : ''}`),
             el(
               'ul',
@@ -128,10 +129,10 @@ export function detail(d) {
                     el('small', {}, upper(m.why.text || m.why.code)),
                     m.warnings?.map(w => el('small.warn', {}, upper(w.text || w.code))),
                   ),
-                  el('td', {}, m.source && brokerLink(m.source)),
+                  el('td', {'data-label': 'From'}, m.source && brokerLink(m.source)),
                   el(
                     'td',
-                    {},
+                    {'data-label': 'To'},
                     m.destination
                       ? brokerLink(m.destination)
                       : m.action === 'split'
@@ -139,8 +140,8 @@ export function detail(d) {
                         : 'chosen by Pulsar',
                   ),
                   el('td.n', {}, rate(m.throughput)),
-                  el('td.n', {}, m.topics),
-                  el('td', {}, m.canary && 'canary ', outcome(m)),
+                  el('td.n', {'data-label': 'Topics'}, m.topics),
+                  el('td', {}, m.canary && 'trial move, ', outcome(m)),
                 ),
               ),
             ),
@@ -192,47 +193,49 @@ export function open(view, at) {
     more,
   )
   const opened = new Set((at.query.get('open') || '').split(',').filter(Boolean))
+  const details = new Map() // by cycle: the answer about an entry, or its error
   let limit = 100,
-    cycle,
+    entries = [],
     closed
+
+  const read = cycle => ask(`decisions/${cycle}`).catch(err => err).then(d => details.set(String(cycle), d))
+
+  function inside(cycle) {
+    const d = details.get(String(cycle))
+    return el('div', {}, d instanceof Error ? el('p.warn', {}, d.message) : d && detail(d))
+  }
 
   function entry(e) {
     const when = el('time', {}, e.times > 1 ? `${clock(e.from)} to ${clock(e.to)}` : clock(e.to))
     const what = [upper(e.text), e.times > 1 && ` (${e.times} times)`, e.held && el('small.warn', {}, upper(e.held))]
     if (!e.cycle) return el('li.line', {}, when, el('div', {}, what))
-    const inside = el('div'),
-      box = el('details', {open: opened.has(String(e.cycle))}, el('summary', {}, what), inside)
-    const load = () => {
-      box.open ? opened.add(String(e.cycle)) : opened.delete(String(e.cycle))
+    const cycle = String(e.cycle)
+    async function ontoggle({currentTarget: {open}}) {
+      if (open === opened.has(cycle)) return
+      open ? opened.add(cycle) : opened.delete(cycle)
       change({open: [...opened].join(',')})
-      if (box.open && !inside.firstChild) show(inside, e.cycle)
+      if (open) await read(cycle).then(draw)
     }
-    if (box.open) show(inside, e.cycle)
-    box.addEventListener('toggle', load)
-    return el('li.line', {}, when, box)
+    return el('li.line', {}, when,
+      el('details', {'data-key': cycle, open: opened.has(cycle), ontoggle}, el('summary', {}, what), inside(cycle)))
   }
 
-  const show = (where, n) =>
-    ask(`decisions/${n}`).then(
-      d => where.replaceChildren(detail(d)),
-      err => where.replaceChildren(el('p.warn', {}, err.message)),
-    )
+  // lines has the entries, after the opened cycles that have none of their own.
+  const lines = () => [
+    ...[...opened].filter(cycle => !entries.some(e => String(e.cycle) === cycle))
+      .map(cycle => el('li.line', {'data-key': cycle}, el('time', {}, `cycle ${cycle}`), inside(cycle))),
+    ...entries.map(entry),
+  ]
+  const draw = () => show(list, ...lines())
 
   async function load() {
     try {
-      const d = await ask('decisions?' + query({...asked, from, until, limit}))
+      const page = ask('decisions?' + query({...asked, from, until, limit}))
+      const [d] = await Promise.all([page, ...[...opened].map(read)])
       if (closed) return
-      const lines = d.decisions.map(entry)
-      for (const n of opened) {
-        // a link to a cycle shows it, whatever was folded
-        if (!d.decisions.some(e => String(e.cycle) === n)) {
-          const inside = el('div')
-          show(inside, n)
-          lines.unshift(el('li.line', {}, el('time', {}, `cycle ${n}`), inside))
-        }
-      }
-      list.replaceChildren(...lines)
-      more.replaceChildren(
+      entries = d.decisions
+      draw()
+      show(more,
         d.more
           ? el(
               'button',
@@ -245,19 +248,20 @@ export function open(view, at) {
               },
               'Show older',
             )
-          : lines.length
+          : list.firstChild
             ? ''
             : 'No decisions match this filter.',
       )
     } catch (err) {
-      more.replaceChildren(el('span.warn', {}, err.message))
+      show(more, el('span.warn', {}, err.message))
     }
   }
 
   // save makes one file of what is shown, for whoever writes down what happened.
   async function save() {
     const style = await (await fetch('style.css')).text()
-    const copy = list.cloneNode(true)
+    for (const e of entries) if (e.cycle) await read(e.cycle)
+    const copy = el('ul.list', {}, lines())
     copy.querySelectorAll('a').forEach(a => a.replaceWith(...a.childNodes))
     const page = el(
       'html',
@@ -271,15 +275,7 @@ export function open(view, at) {
   }
 
   return {
-    update(n) {
-      if (
-        cycle === n.revision ||
-        (cycle && (list.contains(document.activeElement) || list.querySelector('details[open]')))
-      )
-        return // somebody reads
-      cycle = n.revision
-      load()
-    },
+    reload: load,
     close() {
       closed = true
     },

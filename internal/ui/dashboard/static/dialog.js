@@ -56,7 +56,8 @@ function consents(label, subject, {accept, harms}) {
 /**
  * Sends a command to the leader. With a title, it first asks for confirmation and a reason.
  * @param {string} what
- * @param {{title?: string, text?: Node | Node[], needed?: boolean, label?: string, choice?: () => object}} [options]
+ * @param {{title?: string, text?: Node | Node[], needed?: boolean, label?: string, choice?: () => object,
+ *   plan?: string}} [options]
  *   needed makes the reason mandatory, and choice returns what else was chosen. Other fields go into the command.
  * @returns {Promise<boolean>} Whether the server accepted the command.
  */

@@ -1,5 +1,6 @@
 // May the next broker be restarted? A lamp that says the same as `ballast restart-gate`.
 import {ask, el, name, short} from './lib.js'
+import {show} from './show.js'
 import {why} from './why.js'
 
 const every = 5000, // ms; what the lamp says must not outlive what it was made from
@@ -21,28 +22,24 @@ function obstacles(all) {
 // gate is the lamp. It asks for as long as it is on the page.
 export function gate() {
   const element = el('div.gate', {role: 'status'})
-  let said
-  function show(state, sign, ...text) {
-    const now = state + text.flat().map(t => t.textContent ?? t)
-    if (now === said) return // it is read aloud when it changes
-    said = now
+  function say(state, sign, ...text) {
     element.className = `gate ${state}`
-    element.replaceChildren(el('b', {'aria-hidden': 'true'}, sign), el('div', {}, ...text))
+    show(element, el('b', {'aria-hidden': 'true'}, sign), el('div', {}, ...text))
   }
   async function update() {
     let next = every
     try {
       const g = await ask('gate', undefined, AbortSignal.timeout(patience))
       const reasons = [...obstacles(g.why || []), ...(g.unexplained ? [`Caution: ${g.unexplained.text}.`] : [])]
-      if (g.open) show('open', '✓', g.text, why('gate', reasons))
-      else show('shut', '✕', el('strong', {}, g.text), why('gate', reasons))
+      if (g.open) say('open', '✓', g.text, why('gate', reasons))
+      else say('shut', '✕', el('strong', {}, g.text), why('gate', reasons))
     } catch (err) {
       next = again
-      show('shut', '?', 'Cannot tell whether a restart is safe: ', err.message)
+      say('shut', '?', 'Cannot tell whether a restart is safe: ', err.message)
     }
     if (element.isConnected) setTimeout(update, next)
   }
-  show('asks', '…', 'Checking whether it is safe to restart a broker.')
+  say('asks', '…', 'Checking whether it is safe to restart a broker.')
   update()
   return element
 }

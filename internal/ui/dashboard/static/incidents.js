@@ -1,6 +1,7 @@
 // The list of incidents, and the page of one.
 import {ask, clock, count, el, link, query} from './lib.js'
 import {article} from './incident.js'
+import {show} from './show.js'
 
 export const title = 'Incidents'
 
@@ -18,6 +19,7 @@ const kinds = {
   lost: 'Lost broker',
   outage: 'Outage',
   'taken-back': 'Move taken back',
+  stuck: 'Stuck topic',
   application: 'Application',
 }
 
@@ -44,10 +46,10 @@ function live(load, draw) {
       if (shown && document.hidden) return
       const data = await load()
       const text = JSON.stringify(data)
-      if (text !== shown) element.replaceChildren(...draw(data))
+      if (text !== shown) show(element, ...draw(data))
       shown = text
     } catch (err) {
-      if (!shown) element.replaceChildren(el('p.warn', {}, /** @type {Error} */ (err).message))
+      if (!shown) show(element, el('p.warn', {}, /** @type {Error} */ (err).message))
     } finally {
       setTimeout(() => element.isConnected && refresh(), refreshEvery)
     }

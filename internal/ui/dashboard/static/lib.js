@@ -9,7 +9,7 @@ export function el(what, attributes, ...children) {
   const e = document.createElement(tag || 'div')
   if (classes.length) e.className = classes.join(' ')
   for (const [name, value] of Object.entries(attributes || {})) {
-    if (name.startsWith('on')) e.addEventListener(name.slice(2), value)
+    if (name.startsWith('on')) e[name] = value
     else if (name === 'style') for (const [k, v] of Object.entries(value)) e.style.setProperty(k, v)
     else if (value === true) e.setAttribute(name, '')
     else if (value !== false && value != null) e.setAttribute(name, value)
@@ -56,14 +56,14 @@ export const sync = sent => {
   skew = sent - Date.now()
 }
 
-const day = ms => new Date(ms).toDateString()
+const day = ms => Math.floor(ms / 86400000)
 
-// clock is a time of today, and of other days with the day.
+// clock is a time of today, and of other days with the day. It is in UTC, like the times in the server's sentences.
 export const clock = ms =>
   (day(ms) === day(present())
     ? ''
-    : new Date(ms).toLocaleDateString('en-GB', {day: 'numeric', month: 'short'}) + ' ') +
-  new Date(ms).toLocaleTimeString('en-GB')
+    : new Date(ms).toLocaleDateString('en-GB', {day: 'numeric', month: 'short', timeZone: 'UTC'}) + ' ') +
+  new Date(ms).toLocaleTimeString('en-GB', {timeZone: 'UTC'})
 
 // long is a time in seconds as people say it.
 export const long = s => (s < 120 ? `${s}s` : s < 7200 ? `${Math.round(s / 60)}m` : `${Math.round(s / 3600)}h`)
@@ -114,7 +114,11 @@ export async function ask(path, body, signal) {
   return document
 }
 
-export const query = o => new URLSearchParams(Object.entries(o).filter(([, v]) => v != null && v !== '')).toString()
+// query leaves out what is empty. A broker may have the short name that the pages show.
+export function query(o) {
+  const broker = o.broker && !o.broker.includes(':') ? o.broker + suffix : o.broker
+  return new URLSearchParams(Object.entries({...o, broker}).filter(([, v]) => v != null && v !== '')).toString()
+}
 
 // ramp are the colours of a load, from nothing to full: one hue, in light and in dark.
 const light = [

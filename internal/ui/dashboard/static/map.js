@@ -3,6 +3,7 @@ import {ask, brokerLink, bundleLink, clock, count, el, head, link, name, query, 
 import {change} from './route.js'
 import {axis, figure, legendOf, mark, order, paint, read, span} from './heat.js'
 import {minLabelHeight, rowLabels} from './legend.js'
+import {show} from './show.js'
 
 export const title = 'Map'
 
@@ -11,8 +12,7 @@ export function open(view, at) {
   let measure = broker ? 'throughput' : at.query.get('measure') || 'usage',
     by = at.query.get('sort') || 'load',
     g,
-    rows = [],
-    cycle
+    rows = []
   const shown = () => ({measure: broker ? '' : measure, sort: by})
   const rowLink = broker ? bundleLink : brokerLink
   // inside opens the row where the cursor is: a broker's bundles over time, or the bundle.
@@ -124,11 +124,11 @@ export function open(view, at) {
     const least = rows.length <= 120 ? minLabelHeight : 1 // up to that many, every row has its own label
     const height = Math.min(28, Math.max(least, 620 / Math.max(1, rows.length))) * rows.length
     canvas.style.setProperty('height', `${height}px`)
-    names.replaceChildren(...rowLabels(rows.map(r => g.rows[r]), height, i => domain(rows[i])))
-    key.replaceChildren(rows.length ? legendOf(g) : '')
+    show(names, ...rowLabels(rows.map(r => g.rows[r]), height, i => domain(rows[i])))
+    show(key, rows.length ? legendOf(g) : '')
     paint(canvas, g, rows, from, until)
     mark(canvas, g, rows, from, until)
-    times.replaceChildren(axis(from, until))
+    show(times, axis(from, until))
     if (cursor.hidden)
       spot.textContent = rows.length
         ? broker
@@ -147,7 +147,7 @@ export function open(view, at) {
   // list is the table, which exists while it is open.
   function list() {
     if (!table.open) return
-    cells.replaceChildren(
+    show(cells,
       el(
         'table.grid',
         {},
@@ -193,7 +193,7 @@ export function open(view, at) {
     const v = g.cell(rows[y], x),
       id = g.rows[rows[y]]
     const done = g.marks.filter(m => m.at >= g.from[x] && m.at < g.until[x] && (!m.row || m.row === id))
-    spot.replaceChildren(
+    show(spot,
       el('strong', {}, broker ? bundleLink(id) : name(id)),
       domain(rows[y]),
       ` at ${clock(g.from[x])}: ` +
@@ -236,7 +236,7 @@ export function open(view, at) {
       const d = await ask('heaviest?' + query({broker: id, at})).catch(() => null)
       if (mine !== told || !d) return
       const then = d.at >= g.from[x] && d.at < g.until[x]
-      heavy.replaceChildren(
+      show(heavy,
         d.bundles.length ? `Busiest bundles ${then ? 'then' : 'now'}: ` : 'It owns none of the busiest bundles. ',
         ...d.bundles.map(b => [bundleLink(b.bundle), ` ${rate(b.throughput)} · `]).flat(),
         el('a', {href: link('map', id)}, 'bundle history'),
@@ -289,11 +289,7 @@ export function open(view, at) {
   const resized = new ResizeObserver(() => draw())
   resized.observe(view)
   return {
-    update(n) {
-      if (cycle === n.revision) return
-      cycle = n.revision
-      load()
-    },
+    reload: load,
     close() {
       clearTimeout(timer)
       resized.disconnect()

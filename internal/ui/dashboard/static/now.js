@@ -1,11 +1,13 @@
 // Now: is the cluster even, who is hot, what is done about it.
 import {bars, clock, count, el, link, name, origin, percent, planned, rate, short, takes, upper} from './lib.js'
+import {review} from './review.js'
 import {send} from './send.js'
 import {why} from './why.js'
 import {gate} from './gate.js'
 import {strip} from './heat.js'
 import {latest} from './incidents.js'
-import {advice, contributors} from './culprit.js'
+import {advice, contributors, topicLink} from './culprit.js'
+import {show} from './show.js'
 
 export const title = 'Overview'
 
@@ -52,6 +54,21 @@ export function line(e) {
   )
 }
 
+/**
+ * remedies are the buttons for the commands that the summary names.
+ * @param {{pause?: object, avoided?: object[], brokers: {id: string, name: string, draining?: boolean}[]}} n
+ * @param {(what: string, options?: object) => unknown} command
+ */
+function remedies(n, command) {
+  const button = (label, ...order) =>
+    [el('button', {type: 'button', 'data-key': label, onclick: () => command(...order)}, label), ' ']
+  const all = [
+    ...(n.pause ? button('Resume balancing', 'resume') : n.avoided ? button('Try again now', 'resume') : []),
+    ...n.brokers.filter(b => b.draining).flatMap(b => button(`End the drain of ${b.name}`, 'undrain', {broker: b.id})),
+  ]
+  return all.length ? el('p', {}, all) : ''
+}
+
 export function open(view, at, {command}) {
   const parts = Object.fromEntries(
     ['verdict', 'detail', 'more', 'act', 'cards', 'findings', 'stage', 'brokers', 'plan', 'spread', 'decisions']
@@ -74,52 +91,26 @@ export function open(view, at, {command}) {
   )
   parts.cards.className = 'cards'
   parts.act.className = parts.stage.className = 'changes'
-  let review, stage = 0
 
   function update(n) {
     if (past.element.hidden) past.draw()
     const alarm = n.overloaded || n.delayed || n.stuck || n.avoided || n.silent || n.state === 'outage'
     headline.className = alarm ? 'alarm' : ''
-    parts.verdict.replaceChildren(
+    show(parts.verdict,
       el('span', {}, n.verdict.split(' ').map((word, i) => [i ? ' ' : '', el('span.word', {}, word)])))
-    parts.detail.replaceChildren(el('span', {}, n.detail || ''))
+    show(parts.detail, el('span', {}, n.detail || ''))
     const culprit = (n.delayed ?? n.overloaded)?.[0].culprit
-    parts.more.replaceChildren(contributors(culprit), advice(culprit),
+    show(parts.more, contributors(culprit), advice(culprit),
+      n.stuck ? el('p', {}, 'Stuck: ', n.stuck.map((s, i) => [i > 0 && ', ', topicLink(s.topic)])) : '',
       n.also ? el('ul.also', {}, n.also.map(text => el('li', {}, text))) : '', why('verdict', n.why))
-    if (review !== n.review) {
-      // buttons stay where they are while nothing changes
-      review = n.review
-      const id = n.review
-      parts.act.replaceChildren(
-        id
-          ? el(
-              'p',
-              {},
-              el('button.main', {type: 'button', onclick: () => command('approve', {plan: id})}, 'Approve the plan'),
-              ' ',
-              el('button', {type: 'button', onclick: () => command('discard', {plan: id})}, 'Discard the plan'),
-            )
-          : '',
-      )
-    }
-    if (n.stage && stage !== n.stage.length) {
-      stage = n.stage.length
-      parts.stage.replaceChildren(
-        el(
-          'p.stage',
-          {},
-          'This cluster is simulated. Inject a fault: ',
-          n.stage.map(deed =>
-            el('button', {type: 'button', onclick: () => send(`stage/${encodeURIComponent(deed)}`, {})}, deed),
-          ),
-        ),
-      )
-    }
+    show(parts.act, review(n.review), remedies(n, command))
+    show(parts.stage, n.stage ? el('p.stage', {}, 'This cluster is simulated. Inject a fault: ', n.stage.map(deed =>
+      el('button', {type: 'button', onclick: () => send(`stage/${encodeURIComponent(deed)}`, {})}, deed))) : '')
     const brokers = n.brokers.toSorted((a, b) =>
       !a.overloaded - !b.overloaded || !a.trouble - !b.trouble ||
       Math.round(100 * (b.usage || 0)) - Math.round(100 * (a.usage || 0)))
     const hot = brokers.find(b => !b.trouble), busiest = n.brokers.find(b => !b.trouble)
-    parts.cards.replaceChildren(
+    show(parts.cards,
       ...(hot
         ? [
             card('Imbalance now', n.maxMean ? `${n.maxMean.toFixed(2)}x` : '-',
@@ -154,7 +145,7 @@ export function open(view, at, {command}) {
     )
     const inVerdict = [n.avoided?.[0].code, n.delayed?.[0].why.code]
     const findings = n.findings?.filter(f => !inVerdict.includes(f.code))
-    parts.findings.replaceChildren(
+    show(parts.findings,
       ...(findings?.length
         ? [
             el('h2', {}, 'Needs attention'),
@@ -177,7 +168,7 @@ export function open(view, at, {command}) {
     const others = n.others || [], limit = hot?.usage && n.limit
     const missing = (n.missing || []).map(m => ({id: m.broker, name: short(m.broker), load: 0, absent: 'missing',
       note: `left at ${clock(m.since)}`}))
-    parts.brokers.replaceChildren(
+    show(parts.brokers,
       el('h2', {}, 'Brokers ',
         el('small', {}, limit ? 'utilization; dashed line: overload threshold' : 'traffic',
           n.plan && '; mark: after the plan')),
@@ -193,13 +184,13 @@ export function open(view, at, {command}) {
         n.leader && ['Ballast leader: ', name(n.leader), '.'],
       ),
     )
-    parts.plan.replaceChildren(
+    show(parts.plan,
       el('h2', {}, n.state === 'moving' ? 'In flight' : 'Plan'),
       ...planned(n),
       el('p.dim', {}, takes(n.takes)),
     )
-    parts.spread.replaceChildren(...concentrations(n.concentrations))
-    parts.decisions.replaceChildren(
+    show(parts.spread, ...concentrations(n.concentrations))
+    show(parts.decisions,
       el('h2', {}, 'Decisions ', el('small', {}, el('a', {href: link('decisions')}, 'all'))),
       n.entries ? el('ul.list', {}, n.entries.map(line)) : el('p.dim', {}, 'None yet.'),
     )

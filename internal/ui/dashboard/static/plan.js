@@ -1,6 +1,8 @@
 // Plan: what is planned now, and what would be with other brokers, other traffic, other settings.
 import {ask, bars, count, el, moves, percent, planned, rate, short, takes, upper} from './lib.js'
+import {review} from './review.js'
 import {change} from './route.js'
+import {show} from './show.js'
 
 export const title = 'Plan'
 
@@ -21,11 +23,11 @@ function pairs(decisions) {
     .sort((a, b) => b.load - a.load)
 }
 
-export function open(view, at, {command}) {
+export function open(view, at) {
   const q = at.query,
     present = el('div'),
     would = el('div', {'aria-live': 'polite'}),
-    act = el('p')
+    act = el('div')
   const range = (key, label, min, max, step, value, unit) => {
     const shown = el('output', {}, unit(value)),
       input = el('input', {
@@ -69,8 +71,6 @@ export function open(view, at, {command}) {
   )
   let timer,
     running,
-    cycle,
-    review,
     brokers = ''
 
   /** @returns {string[]} the ids of the brokers that are lost, alone or with their zone */
@@ -95,13 +95,13 @@ export function open(view, at, {command}) {
       lose: lost.join(','),
       set: form.elements.set.value.trim(),
     })
-    copy.replaceChildren(
+    show(copy,
       ...(keys.length
         ? [el('small', {}, 'Command-line flags: '), el('code', {}, keys.map(([k, v]) => `--set ${k}=${v}`).join(' '))]
         : []),
     )
     running?.abort()
-    running = new AbortController()
+    const mine = (running = new AbortController())
     try {
       const p = await ask(
         'plan',
@@ -115,23 +115,18 @@ export function open(view, at, {command}) {
         delta.set(x.source, (delta.get(x.source) || 0) - x.throughput)
         delta.set(x.destination, (delta.get(x.destination) || 0) + x.throughput)
       }
-      would.replaceChildren(
+      show(would,
         el(
           'p',
           {},
           p.delay && el('strong.warn', {}, `Right now, ${p.delay.text}. This projection may understate the load. `),
-          el('strong', {}, d.length ? `${count(d.length, 'bundle')} would move.` : 'Nothing would move.'),
+          el('strong', {}, p.answer),
+          ` The mean would be ${percent(p.then.average)}. `,
+          d.length ? `${count(d.length, 'bundle')} would move.` : p.nowhere ? '' : 'Nothing would move.',
           splits > 0 && ` ${count(splits, 'bundle')} would be split.`,
           takes(p.takes),
-          ` The highest utilization would be ${percent(p.then.highest)} and the mean ${percent(p.then.average)}; ` +
-            `the limit is ${percent(p.then.limit)}.`,
-          p.placements
-            ? ` With random placement, it can be ${percent(p.placements.low)} to ${percent(p.placements.high)}.`
-            : '',
           p.rebalanced < p.then.highest ? ` After the moves, the highest would be ${percent(p.rebalanced)}.` : '',
-          p.splits ? ` With splits, it would be about ${percent(p.splits.highest)}.` : '',
           p.unexplained ? ` Caution: ${p.unexplained.text}.` : '',
-          p.before.some(b => b.silent) ? ' This omits brokers that are not reporting their load.' : '',
           p.moved ? ` ${count(p.moved, 'bundle')} of lost brokers would be reassigned first.` : '',
           p.recommended ? ` ${upper(p.recommended.why.text)}.` : '',
         ),
@@ -156,47 +151,24 @@ export function open(view, at, {command}) {
         d.length ? moves(pairs(d)) : el('p.dim', {}, upper(p.plan.outcome.text || '')),
       )
     } catch (err) {
-      if (err.name !== 'AbortError') would.replaceChildren(el('p.warn', {}, err.message))
+      if (err.name !== 'AbortError') show(would, el('p.warn', {}, err.message))
     }
+    if (running === mine) running = null
   }
 
   return {
     update(n) {
-      if (review !== (n.review || '')) {
-        review = n.review || ''
-        const id = review
-        act.replaceChildren(
-          ...(id
-            ? [
-                el(
-                  'button.main.changes',
-                  {type: 'button', onclick: () => command('approve', {plan: id})},
-                  'Approve the plan',
-                ),
-                ' ',
-                el(
-                  'button.changes',
-                  {
-                    type: 'button',
-                    onclick: () =>
-                      command('discard', {title: 'Discard the plan?', label: 'Discard', needed: false, plan: id}),
-                  },
-                  'Discard the plan',
-                ),
-              ]
-            : []),
-        )
-      }
-      present.replaceChildren(
+      show(act, review(n.review))
+      show(present,
         el('p', {}, el('strong', {}, n.verdict), ` ${[n.detail, ...(n.also || [])].join(' ')}`, takes(n.takes)),
         ...planned(n),
       )
-      if (cycle === n.revision) return
-      cycle = n.revision
+    },
+    reload() {
       ask('brokers').then(
         d => {
           const ids = d.brokers.map(b => b.broker)
-          if (ids.join() === brokers) return
+          if (ids.join() === brokers) return running || project()
           const chosen = brokers ? selected() : (q.get('lose') || '').split(',')
           brokers = ids.join()
           const zones = [...Map.groupBy(d.brokers.filter(b => b.zone), b => b.zone)].map(([zone, members]) =>
@@ -207,7 +179,7 @@ export function open(view, at, {command}) {
           )
           project()
         },
-        err => would.replaceChildren(el('p.warn', {}, err.message)),
+        err => show(would, el('p.warn', {}, err.message)),
       )
     },
     close() {

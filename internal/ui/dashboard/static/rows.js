@@ -1,5 +1,6 @@
 // A table of which only the rows in sight exist. Screen readers are told how many there are, and the focus stays.
 import {el} from './lib.js'
+import {show} from './show.js'
 
 const height = 30 // of a row in px; this and how many are in sight is as in the style sheet
 const sight = () => Math.ceil(Math.min(0.7 * innerHeight, 900) / height)
@@ -33,25 +34,16 @@ export function rows(label, cells) {
     count = n
     from = Math.max(0, Math.min(first(), n) - around)
     until = Math.min(Math.max(n, 1), from + sight() + 2 * around)
-    const next = new Map()
-    for (let i = from; i < until; i++) {
-      const row = known.get(i) || cells(i)
-      next.set(i, row instanceof Node ? row : row ? el('tr', {'aria-rowindex': i + 2}, row) : gap(1))
-    }
-    const held = body.contains(document.activeElement) && document.activeElement,
-      index = held && held.closest('tr').getAttribute('aria-rowindex') - 2
-    const same = where => [...where.querySelectorAll('a, button')].find(x => x.outerHTML === held.outerHTML)
+    const made = Array.from({length: until - from}, (_, k) => {
+      const row = known.get(from + k) || cells(from + k)
+      return row instanceof Node ? row : row ? el('tr', {'aria-rowindex': from + k + 2}, row) : gap(1)
+    })
+    const held = body.contains(document.activeElement)
     table.setAttribute('aria-rowcount', n + 1)
-    for (const [i, row] of there) if (next.get(i) !== row) row.remove()
-    let last = above
-    for (const row of next.values()) {
-      if (last.nextSibling !== row) last.after(row)
-      last = row
-    }
+    there = new Map(show(body, above, ...made, below).slice(1, -1).map((row, k) => [from + k, row]))
     fill(above, from)
     fill(below, Math.max(0, n - until))
-    there = next
-    if (held && !held.isConnected) (same(there.get(index) || body) || same(body) || box).focus({preventScroll: true})
+    if (held && !body.contains(document.activeElement)) box.focus({preventScroll: true})
   }
   return {box, head, draw}
 }

@@ -2,6 +2,7 @@
 import {ask, brokerLink, bundleLink, count, el, head, link, name, number, query, rate} from './lib.js'
 import {topicLink} from './culprit.js'
 import {change} from './route.js'
+import {show} from './show.js'
 
 export const title = 'Topics'
 
@@ -112,12 +113,12 @@ function all(view, wanted) {
       const rows = d.topics.map(t => [topicLink(t.topic), t.partitions ?? '-', ...loadCells(t),
         t.brokers.length > 1 ? count(t.brokers.length, 'broker') : brokerLink(t.brokers[0])])
       const sorted = 2 + Object.keys(columns).indexOf(asked.sort)
-      results.replaceChildren(...missing(d.missing),
+      show(results, ...missing(d.missing),
         table(title, ['Topic', '.Partitions', ...loadHeads, 'Broker'], rows, [sorted]))
     } catch (err) {
       if (mine !== turn) return
       status.textContent = ''
-      results.replaceChildren(failure(err))
+      show(results, failure(err))
     }
   }
   load()
@@ -179,11 +180,20 @@ function detail(d) {
  * @param {string} topic
  */
 function one(view, topic) {
+  const stuck = el('div', {})
   const body = el('div', {}, el('p', {role: 'status'}, 'Reading its clients…'))
-  view.append(el('p', {}, el('a', {href: link('topics')}, 'All topics')), el('h1', {}, name(topic)), body)
-  ask('topic?' + query({name: topic})).then(
-    d => body.replaceChildren(...detail(d)),
-    err => body.replaceChildren(failure(err)))
+  const load = () => ask('topic?' + query({name: topic})).then(
+    d => show(body, ...detail(d)),
+    err => show(body, failure(err)))
+  view.append(el('p', {}, el('a', {href: link('topics')}, 'All topics')), el('h1', {}, name(topic)), stuck, body,
+    el('p', {}, el('button', {type: 'button', onclick: load}, 'Refresh')))
+  load()
+  /** @param {{topic: string}} s */
+  const concerns = s => s.topic === topic || s.topic.replace(/-partition-\d+$/, '') === topic
+  return {
+    /** @param {{stuck?: {topic: string, text: string}[]}} n */
+    update: n => show(stuck, ...(n.stuck ?? []).filter(concerns).map(s => el('p.warn', {}, s.text))),
+  }
 }
 
 /**
