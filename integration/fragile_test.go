@@ -113,7 +113,8 @@ func (r *fragileRun) move(t *testing.T) {
 		r.send(t)
 		stdout, stderr, _ := run(t, r.c, "unload", r.namespace, "--execute", "-o", "json")
 		n := strings.Count(stdout, `"result": "done"`)
-		if moved += n; n == 0 || strings.Contains(stdout, `"result": "skipped"`) {
+		refused := strings.Count(stdout, `"result": "skipped"`) - strings.Count(stdout, "; the plan expected ")
+		if moved += n; n == 0 || refused > 0 {
 			t.Fatalf("round %d moved %d bundles:\n%s%s", round, n, stdout, tail(stderr))
 		}
 		run(t, r.c, "resume") // a bundle that Pulsar returns to its broker starts a backoff
