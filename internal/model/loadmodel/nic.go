@@ -99,7 +99,8 @@ func (s *step) sumNICs(p *prices) {
 		switch {
 		case s.first && s.distorted(i): // nothing has been measured yet, so the write quorum stands in
 			sums = nicSumsOf(Vector{}, s.accounts()[i].measured, interval)
-		case s.snap.Now-b.CatchUp.WaitedAt < 2*interval: // a delay never changes the price
+		case s.snap.Now-b.CatchUp.WaitedAt < 2*interval && b.CatchUp.WaitedAt != s.outageAt:
+			// A delay never changes the price. After an outage, new traffic can still outweigh the sums.
 		case sums.outweighedBy(x.nic) && x.traffic.Bytes() < mismatchFactor*s.accounts()[i].measured.Bytes():
 			sums = x.nic
 		case s.distorted(i):
