@@ -127,7 +127,7 @@ func TestEveryEngineInputIsRecorded(t *testing.T) {
 			t.Errorf("recordings drop %s: make it plain data, or add a rule to newCodec", field)
 		}
 	}
-	if n := reflect.TypeFor[policy.Set]().NumField(); n != 9 {
+	if n := reflect.TypeFor[policy.Set]().NumField(); n != 11 { // roles and policies only cache what the others imply
 		t.Errorf("policy.Set has %d fields now: carry the new ones in policy.Definition", n)
 	}
 }
