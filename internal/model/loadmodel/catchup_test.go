@@ -90,6 +90,13 @@ func TestLessTrafficCountsOnceItIsKnownNotToBeStuck(t *testing.T) {
 	}
 }
 
+func TestMoreThanAnyCatchUpIsDemand(t *testing.T) {
+	r := newNICRig(5)
+	r.tracker.NoteOutage(r.Now)
+	r.scale(10)
+	near(t, "MB/s", loadmodel.Of(r.probed(time.Minute, nil)).Bundle(0).BytesIn/1e6, 12.5)
+}
+
 func TestASampleShowsASurgeWhileClientsMayStillBeReconnecting(t *testing.T) {
 	r := newSurgeRig()
 	r.tracker.NoteOutage(r.Now)

@@ -171,7 +171,7 @@ func (s *step) accept(bundle int) (r Reading, plain bool) {
 	case now.At == 0:
 		return instead(loadstate.Rejected), false
 	case owner >= 0 && last.At != 0 && s.setsAside(b, was, owner, last, now):
-		if s.showsGrowth(b, owner) && now.Traffic.BytesIn > last.Traffic.BytesIn {
+		if s.showsGrowth(b, owner, last, now) {
 			last.Traffic, last.At = demandAt(now.Traffic, last), now.At
 		}
 		return instead(loadstate.CarriedOver), false
@@ -211,12 +211,24 @@ func (s *step) setsAside(b, was *balance.Bundle, owner int, last, now Reading) b
 	return s.mayBeStuck(b.Name, owner, last, now)
 }
 
-// showsGrowth reports whether more inbound traffic in a bundle's statistics is demand, and no sample shows it better:
-// its owner is outgrown or not probed. Those of a bundle that has just arrived cover only its first seconds.
-func (s *step) showsGrowth(b *balance.Bundle, owner int) bool {
-	_, sampled := s.past.Surges[b.Name]
-	return (s.outgrown(owner) || s.snap.Brokers[owner].Delay == balance.Delay{}) && !sampled &&
+// showsGrowth reports whether more inbound traffic in a bundle's statistics is demand, and no sample shows it better.
+// That is so if no catch-up can explain it, or if the owner is outgrown or not probed. Statistics of a bundle that has
+// just arrived cover only its first seconds.
+func (s *step) showsGrowth(b *balance.Bundle, owner int, last, now Reading) bool {
+	if _, sampled := s.past.Surges[b.Name]; sampled || now.Traffic.BytesIn <= last.Traffic.BytesIn {
+		return false
+	}
+	return s.exceedsDue(b, owner, last, now) || (s.outgrown(owner) || s.snap.Brokers[owner].Delay == balance.Delay{}) &&
 		s.snap.Now-b.OwnerSince >= SettlingTime(s.snap.Settings)
+}
+
+// exceedsDue reports whether producers have sent far more than all that has been due since a bundle's last reading.
+// That bounds the catch-up after an outage or a lost broker. A stall can be older than the reading, and has no bound.
+func (s *step) exceedsDue(b *balance.Bundle, owner int, last, now Reading) bool {
+	interval := Interval(s.snap.Settings)
+	due := last.Traffic.BytesIn * float64(now.At-last.At+interval+ReconnectTime)
+	sent := now.Traffic.BytesIn * float64(min(interval, now.At-b.OwnerSince))
+	return sent > mismatchFactor*due && s.brokers[owner].CatchUp.WaitedAt <= max(s.outageAt, s.h.OrphanedAt)
 }
 
 // omitted reports whether a bundle without statistics, or with blank ones, can still have the traffic of its last
@@ -225,7 +237,8 @@ func (s *step) omitted(b *balance.Bundle, owner int, last Reading) bool {
 	if owner < 0 || !s.latest[owner].ok || !b.Known && (last.At == 0 || last.Traffic.Bytes() == 0) {
 		return true
 	}
-	unmeasured := s.snap.Now-max(b.OwnerSince, s.brokers[owner].CatchUp.WaitedAt) < 2*Interval(s.snap.Settings)
+	c := s.brokers[owner].CatchUp
+	unmeasured := s.snap.Now < max(max(b.OwnerSince, c.WaitedAt)+2*Interval(s.snap.Settings), c.Until)
 	sum, had := s.tallies[owner].sum, last.Traffic.Bytes()
 	gap := s.latest[owner].traffic.Bytes() - sum
 	return gap > sum/10+systemAllowance.Bytes() ||
