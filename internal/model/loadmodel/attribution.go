@@ -67,14 +67,15 @@ func (s *step) measurable(broker int) bool {
 	return x.ok && x.measured[CPU] && !x.unitless && b.State == loadstate.Consistent
 }
 
-// attribute assigns the residuals that are due. What nearly all brokers have now, which is the lower quartile, belongs
-// to no bundle: it is their fixed cost, or a rise on their common host.
+// attribute assigns the residuals that are due. What most brokers have apart from their moves is their fixed cost.
+// What nearly all have now, which is the lower quartile of three or more, is a rise on their common host. Neither
+// belongs to a bundle.
 func (s *step) attribute(p *prices) {
 	residuals, overload := make([]float64, len(s.brokers)), false
 	for i := range s.brokers {
 		s.endDiscounts(i)
 	}
-	var shared, hosts []float64
+	var present, settled, hosts []float64
 	for i := range s.brokers {
 		b, x := &s.brokers[i], &s.latest[i]
 		traffic := x.traffic.Plus(Traffic{CPU: s.attributed(i)}) // a report has the traffic that its CPU belongs to
@@ -83,12 +84,18 @@ func (s *step) attribute(p *prices) {
 		}
 		residuals[i], overload = s.used(i)-p.Cost(traffic)[CPU]-b.Background, overload || s.overloadsCPU(i, s.used(i))
 		if s.cpu[i].anchored || x.ok && x.measured[CPU] {
-			shared, hosts = append(shared, residuals[i]), append(hosts, b.CPU.Host)
+			present, hosts = append(present, residuals[i]), append(hosts, b.CPU.Host)
+		}
+		if earlier := s.averaged(i); s.cpu[i].anchored && b.MovedAt == 0 && !s.known(i) {
+			settled = append(settled, residuals[i])
+		} else if x.ok && x.measured[CPU] {
+			settled = append(settled, earlier.usage[CPU]-p.Cost(earlier.traffic)[CPU])
 		}
 	}
-	slices.Sort(shared)
-	quartile, usualHost := median(shared[:(len(shared)+1)/2], 0), median(hosts, 0)
-	overhead := max(0, quartile, min(idleJVM, median(shared, 0))) // one cheap broker does not make a JVM free
+	overhead, usualHost := max(0, median(settled, 0)), median(hosts, 0)
+	if slices.Sort(present); len(present) > 2 {
+		overhead = max(overhead, median(present[:(len(present)+1)/2], 0))
+	}
 	var due []int
 	host := func(i int) float64 { return max(0, s.brokers[i].CPU.Host-usualHost) * boolean(s.cpu[i].anchored) }
 	vanished := 0.0 // from the destinations of the last moves
