@@ -29,6 +29,18 @@ type Set struct {
 	policies sync.Map // tenant/ns -> lookup
 }
 
+// KeepBrokers frees what the set has worked out about the brokers for which keep is false. The set can be nil.
+func (s *Set) KeepBrokers(keep func(broker string) bool) {
+	if s == nil {
+		return
+	}
+	for id := range s.roles.Range {
+		if !keep(id.(string)) {
+			s.roles.Delete(id)
+		}
+	}
+}
+
 // isolation is an Isolation with its patterns translated.
 type isolation struct {
 	Isolation

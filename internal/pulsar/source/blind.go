@@ -43,6 +43,7 @@ func (a *assessor) assess(ctx context.Context, look *cluster.Look, now time.Time
 	if a.Annotate != nil {
 		a.Annotate(ctx, snap)
 	}
+	snap.Policies.KeepBrokers(func(id string) bool { return snap.BrokerIndex(id) >= 0 })
 	a.markSlow(snap)
 	a.Clients.Observe(snap, now, a.Standby())
 	a.weighUnknown(look)
