@@ -82,8 +82,16 @@ type Subject struct {
 	Text string `json:"text"`
 	// Unhandled is set if Ballast cannot end the condition, and says what an operator can do.
 	Unhandled string `json:"unhandled,omitempty"`
+	Culprit   string `json:"culprit,omitempty"` // whose traffic has grown
+	Advice    string `json:"advice,omitempty"`  // what to do about that traffic, if no move can help
+}
 
-	Culprit *culprit.Finding `json:"-"`
+// blaming adds a finding, which can be nil.
+func (s Subject) blaming(f *culprit.Finding) Subject {
+	if s.Culprit = f.Headline(); s.Culprit != "" && f.Advice != nil {
+		s.Advice = f.Advice.Sentences()
+	}
+	return s
 }
 
 const (
@@ -218,14 +226,14 @@ func (n *Now) loadConditions() []Condition {
 		{Kind: KindClusterFull, Severity: Critical},
 		{Kind: KindDelayed, Severity: Critical, Subjects: subjects(n.Delayed, func(d Delayed) Subject {
 			name := when(d.Why.Code != delay.Shared.ID, "%s", d.Broker)
-			return Subject{Name: name, Code: d.Why.Code, Text: d.Text, Culprit: d.Culprit}
+			return Subject{Name: name, Code: d.Why.Code, Text: d.Text}.blaming(d.Culprit)
 		})},
 		{Kind: KindStuck, Severity: Critical, Subjects: subjects(n.Stuck, func(t StuckTopic) Subject {
 			return Subject{Name: t.Topic, Code: string(t.Kind), Text: t.Text, Unhandled: when(t.NeedsRestart, "%s", t.Text)}
 		})},
 		{Kind: KindOverloaded, Severity: Critical, Subjects: subjects(n.Overloaded, func(o Overload) Subject {
-			return Subject{Name: o.Broker, Code: o.Remedy.Code, Text: o.Text + " " + o.Sentence(), Culprit: o.Culprit,
-				Unhandled: when(!o.Handled, "%s is still overloaded. %s", n.short(o.Broker), o.Sentence())}
+			return Subject{Name: o.Broker, Code: o.Remedy.Code, Text: o.Text + " " + o.Sentence(),
+				Unhandled: when(!o.Handled, "%s is still overloaded. %s", n.short(o.Broker), o.Sentence())}.blaming(o.Culprit)
 		})},
 		{Kind: KindAvoided, Severity: Warning, Subjects: subjects(n.Avoided, func(f Finding) Subject {
 			return Subject{Name: f.About, Code: f.Code, Text: "A move harmed clients: " + f.Text + "."}

@@ -126,11 +126,11 @@ func alertsOf(now *status.Now) map[string]alert {
 				wait = overloadSettles
 			}
 			add(later(wait), s.Name, "unhandled", s.Unhandled)
-			if f := s.Culprit; f.Headline() != "" && !blamed[s.Name] { // it can be known later than the alert
+			if s.Culprit != "" && !blamed[s.Name] { // it can be known later than the alert
 				blamed[s.Name] = true
 				on := "On " + cmp.Or(brokername.Names{Suffix: now.Suffix}.Short(s.Name), "the slowest broker") + ": "
-				if add(later(0), s.Name, "culprit", on+f.Text); f.Advice != nil {
-					add(later(adviceAfter), s.Name, "remedy", on+f.Advice.Sentences())
+				if add(later(0), s.Name, "culprit", on+s.Culprit); s.Advice != "" {
+					add(later(adviceAfter), s.Name, "remedy", on+s.Advice)
 				}
 			}
 		}
