@@ -154,7 +154,9 @@ func (v *visited) says(path, want string) {
 // The lamp on the pages says what ballast restart-gate says, and that a broker is missing which was there.
 func TestRestartGateOnThePages(t *testing.T) {
 	t.Parallel()
-	c, environment := embeddedCluster(t, simulate.DemoCluster(1), simulate.EmbeddedOptions{SelfDriven: true})
+	config := simulate.DemoCluster(1)
+	config.Queues = &simulate.Queues{} // the gate reads them
+	c, environment := embeddedCluster(t, config, simulate.EmbeddedOptions{SelfDriven: true})
 	v := visit(t, environment)
 	v.says("gate", "It is safe to restart a broker: all 6 are registered, and no bundle is in flight.")
 	if out, stderr, code := ballast(t, environment, "restart-gate", "-o", "json"); code != exitOK {

@@ -16,6 +16,8 @@ const (
 	// onceLimit is how long a command probes at most, and onceProbeLimit how long it waits for a broker's first answer.
 	onceLimit      = 4 * time.Second
 	onceProbeLimit = time.Second
+	// thoroughLimit replaces onceLimit with Options.Thorough, which lists and reads more brokers.
+	thoroughLimit = 2 * onceLimit
 	// onceGap is the time between its two readings of a topic.
 	onceGap = 1500 * time.Millisecond
 	// onceLife is how long its readings serve further observations, and doubtLife how long if they leave a doubt.
@@ -43,7 +45,11 @@ func (p *Watcher) measureOnce(ctx context.Context, snap *balance.Snapshot) {
 		p.readDelays(ctx, snap)
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, onceLimit)
+	limit := onceLimit
+	if p.o.Thorough {
+		limit = thoroughLimit
+	}
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var watches []*watch
 	for i := range snap.Brokers {
