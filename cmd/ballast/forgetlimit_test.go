@@ -18,6 +18,11 @@ import (
 
 func TestAnOperatorForgetsALimit(t *testing.T) {
 	t.Parallel()
+	t.Run("unverified", func(t *testing.T) { forgetLimit(t, 15*time.Second, "Its clients waited at") })
+	t.Run("verified", func(t *testing.T) { forgetLimit(t, 90*time.Second, "It carried that much when") })
+}
+
+func forgetLimit(t *testing.T, after time.Duration, origin string) {
 	synctest.Test(t, func(t *testing.T) {
 		const broker = "pulsar-broker-4:8080"
 		d := newDemoRig(t, 1).start()
@@ -28,8 +33,8 @@ func TestAnOperatorForgetsALimit(t *testing.T) {
 			}
 		}
 		d.press("Fill the link of " + broker)
-		time.Sleep(90 * time.Second)
-		prints("Limit of "+broker+": Its clients waited at", "brokers")
+		time.Sleep(after)
+		prints("Limit of "+broker+": "+origin, "brokers")
 		prints("paused", "pause")
 		prints("--forget-limit is empty", "resume", "--forget-limit=")
 		prints("Forgot the observed limit of "+broker, "resume", "--forget-limit", "pulsar-broker-4")

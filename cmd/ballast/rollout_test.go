@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -206,7 +207,8 @@ func TestRolloutInBatches(t *testing.T) {
 	}
 	stdout, stderr, code := ballast(t, environ, append(args, "--execute")...)
 	cancel()
-	if err := obeying.Wait(); err != nil || code != exitOK || !strings.HasPrefix(stdout, "2 of 2: ") {
+	results := regexp.MustCompile(`(?m)^\[.* left\] .*\n`).ReplaceAllString(stdout, "") // without the progress
+	if err := obeying.Wait(); err != nil || code != exitOK || !strings.HasPrefix(results, "2 of 2: ") {
 		t.Fatalf("exit code %d, %v: %s%s", code, err, stdout, stderr)
 	}
 	if got := slices.Concat(restarted...); !slices.Equal(got, ids) {

@@ -124,15 +124,16 @@ func TestCooldownNeverLeavesHalfASwap(t *testing.T) {
 	}
 }
 
-// The backlog read starts at minute 15. Without a checkpoint, plan and the next leader would take it for lasting skew.
+// Backlog reads start at minutes 15 and 35. Without a checkpoint, plan and the next leader would take them for lasting
+// skew.
 func TestToleratedSkewIsCheckpointed(t *testing.T) {
 	stored, previous := 0, ""
 	_, err := drive.Shipped{Ended: func(cy *engine.Cycle) {
-		if code := cy.Plan.Outcome.Code; code == "MAY_BE_CHANCE" && code == previous && !cy.Unchanged {
+		if code := cy.Plan.Outcome.Code; code != "EVEN" && code == previous && !cy.Unchanged {
 			stored++
 		}
 		previous = cy.Plan.Outcome.Code
-	}}.Run(t.Context(), named("catch-up", 30*time.Minute))
+	}}.Run(t.Context(), named("catch-up", 45*time.Minute))
 	if err != nil || stored < 1 || stored > 8 {
 		t.Errorf("%d records while the outcome stayed the same, want one per change of the skew: %v", stored, err)
 	}
