@@ -12,6 +12,7 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -31,6 +32,16 @@ type Facts struct {
 	SourceFails bool
 	// Costs are the findings about the bundle: fresh ones, or else the last known and a balance.CostUnverified.
 	Costs []balance.MoveCost
+}
+
+// Fails returns Facts.SourceFails for a broker, by id.
+func Fails(snap *balance.Snapshot, broker string) bool {
+	i := snap.BrokerIndex(broker)
+	if i < 0 {
+		return false
+	}
+	b := &snap.Brokers[i]
+	return b.CurrentHealth().CheckError != "" || b.Delay.Stalled || b.Stale.Code == cluster.StaleNoAnswer.ID
 }
 
 func (f *Facts) allFail() bool { return !f.Outage.IsZero() && !f.SomeHealthy }

@@ -93,6 +93,23 @@ func TestReliefMovesUncheckedBundlesLast(t *testing.T) {
 	}
 }
 
+func TestAnUncheckedBundleHoldsUpOnlyTheDrainOfAHealthyBroker(t *testing.T) {
+	for unhealthy, want := range map[string]bool{"": false, "its health check has failed": true} {
+		r := newRig(t, script{})
+		source := r.shop.owner[names[0]]
+		look, _ := r.shop.Look(t.Context(), r.now) // it never fails
+		look.Snapshot.Brokers[look.Snapshot.BrokerIndex(source)].Unhealthy = unhealthy
+		look.Snapshot = look.Snapshot.WithCosts(balance.MoveCost{Kind: balance.CostUnverified, Scope: names[0],
+			At: r.now.UnixMilli()})
+		cy, _ := engine.Preview(engine.Options{Manager: script{}}, engine.Looked{Began: r.now, Look: look},
+			engine.State{Drains: map[string]engine.DrainOrder{source: {}}})
+		moves := slices.ContainsFunc(cy.Verdict.Run, func(d plan.Decision) bool { return d.Bundle == names[0] })
+		if moves != want {
+			t.Errorf("%q: the verdict is %+v", unhealthy, cy.Verdict)
+		}
+	}
+}
+
 func TestFastPartDoesNotClearItsSibling(t *testing.T) {
 	r := newRig(t, script{})
 	r.showOnce(balance.MoveCost{Kind: balance.CostSlowLoad, Scope: ns + "/0x00000000_0xc0000000", Broker: a})

@@ -131,7 +131,7 @@ func holdBackHarms(made *drain.Plan, snap *balance.Snapshot, order DrainOrder) (
 		costs := slices.DeleteFunc(snap.CostsOf(d.Bundle), func(c balance.MoveCost) bool {
 			return isHarm(c) && c.At < max(order.Since, order.Renewed)
 		})
-		refusing := admission.Refusing(d, admission.Facts{Costs: costs})
+		refusing := admission.Refusing(d, admission.Facts{Costs: costs, SourceFails: admission.Fails(snap, d.Source)})
 		if len(refusing) == 0 {
 			moves = append(moves, d)
 			continue

@@ -45,14 +45,7 @@ func (k *checks) sourceFails(broker string) bool {
 		return false
 	}
 	snap := k.clients.Last()
-	if snap == nil || snap.BrokerIndex(broker) < 0 {
-		return false
-	}
-	return isFailing(&snap.Brokers[snap.BrokerIndex(broker)])
-}
-
-func isFailing(b *balance.Broker) bool {
-	return b.CurrentHealth().CheckError != "" || b.Delay.Stalled || b.Stale.Code == cluster.StaleNoAnswer.ID
+	return snap != nil && admission.Fails(snap, broker)
 }
 
 // checkLosses finds the topics that the unload would delete.
