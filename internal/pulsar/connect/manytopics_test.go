@@ -9,9 +9,12 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/ballast-lb/ballast/balance/plan"
 )
 
 // crowded is a cluster of three brokers. The first has many topics in some namespaces, and the second has a namespace
@@ -233,19 +236,34 @@ func TestAFailedCheckHidesNoOtherTransactionsFromATakeOver(t *testing.T) {
 				busiest, last, around := m.large[0], m.large[3], m.around
 				busiest.rate++
 				m.marks, m.transacting["persistent://"+last.name+"/t0003"] = marks, true
+				var repaired atomic.Bool
 				m.around = func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
-					if !strings.HasSuffix(r.URL.Path, "transactionBufferStats/"+busiest.name+"/t0001") {
+					if repaired.Load() || !strings.HasSuffix(r.URL.Path, "transactionBufferStats/"+busiest.name+"/t0001") {
 						return around(r, next)
 					}
 					body := io.NopCloser(strings.NewReader(`{"state":"Close"}`))
 					return &http.Response{StatusCode: http.StatusOK, Request: r, Body: body}, nil
 				}
 				p := m.govern(t, "leader", "ballastMode=govern", "ballastTakeOver=true")
-				time.Sleep(time.Minute)
-				must(t, p.stop())
-				if _, pinned := p.latest.Snapshot.Pinned[last.name]; !pinned {
-					t.Errorf("pinned %v, but not %s", p.latest.Snapshot.Pinned, last.name)
+				pins := func() map[string]plan.Reason {
+					p.mu.Lock()
+					defer p.mu.Unlock()
+					return p.latest.Snapshot.Pinned
 				}
+				if time.Sleep(time.Minute); pins()[last.name].IsZero() || !pins()[busiest.name].IsZero() {
+					t.Errorf("pinned %v, want %s alone", pins(), last.name)
+				}
+				time.Sleep(5 * time.Minute)
+				for range 120 { // a fallback can come at any time
+					if time.Sleep(10 * time.Second); pins()[busiest.name].Code != "PINNED_NOT_CHECKED" {
+						t.Fatalf("pinned %v, but not %s, whose check keeps failing", pins(), busiest.name)
+					}
+				}
+				repaired.Store(true)
+				if time.Sleep(12 * time.Minute); !pins()[busiest.name].IsZero() {
+					t.Errorf("%s is still pinned", busiest.name)
+				}
+				must(t, p.stop())
 			})
 		})
 	}

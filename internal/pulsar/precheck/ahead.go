@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -40,6 +41,8 @@ type lookahead struct {
 
 	pass fetch.Value[struct{}]
 	due  map[string]time.Time // by bundle; only the pass in flight uses it
+	// failed has the time of each bundle's last check, if that has failed and is less than aheadEvery ago.
+	failed sync.Map
 }
 
 // checkAhead starts a pass over a snapshot's bundles when that is due. It does not wait.
@@ -57,14 +60,20 @@ func (p *commitProtector) checkAhead(snap *balance.Snapshot) {
 func (p *commitProtector) checkDue(ctx context.Context, snap *balance.Snapshot) {
 	now, due := p.clock.Now(), p.ahead.due
 	maps.DeleteFunc(due, func(_ string, at time.Time) bool { return !now.Before(at) })
+	for bundle, at := range p.ahead.failed.Range {
+		if now.Sub(at.(time.Time)) >= aheadEvery {
+			p.ahead.failed.Delete(bundle)
+		}
+	}
 	byBroker, traffic := map[string][]*balance.Bundle{}, map[string]float64{}
 	bytes := func(b *balance.Bundle) float64 { return loadmodel.TrafficOf(&b.Stats).Bytes() }
 	for i := range snap.Bundles {
 		b := &snap.Bundles[i]
 		traffic[b.Owner] += bytes(b)
 		_, pinned := snap.Pinned[b.Namespace]
+		_, failed := p.ahead.failed.Load(b.Name) // the failure may be the only reason for the pin
 		wanted := b.Stats.Topics > smallBundle || p.ahead.all() && b.Stats.Topics > 0
-		if wanted && !pinned && b.Owner != "" && due[b.Name].IsZero() && event.IsOrdinary(b.Name) {
+		if wanted && (!pinned || failed) && b.Owner != "" && due[b.Name].IsZero() && event.IsOrdinary(b.Name) {
 			byBroker[b.Owner] = append(byBroker[b.Owner], b)
 		}
 	}
@@ -132,9 +141,22 @@ func (p *commitProtector) checkBroker(ctx context.Context, broker string, bundle
 			return checked, failure
 		case err == nil:
 			checked = append(checked, b.Name)
+			p.ahead.failed.Delete(b.Name)
+		default:
+			p.noteFailure(b)
 		}
 	}
 	return checked, failure
+}
+
+// noteFailure pins the namespace of a bundle whose check has failed again, so that a fallback excludes it. A single
+// failure pins nothing, because a busy broker's would delay its relief.
+func (p *commitProtector) noteFailure(b *balance.Bundle) {
+	now := p.clock.Now()
+	if _, again := p.ahead.failed.Swap(b.Name, now); again && p.ahead.all() {
+		p.found.add([]balance.MoveCost{{Kind: balance.CostUnchecked, Scope: b.Namespace, At: now.UnixMilli(),
+			Until: now.Add(aheadRetry + 2*aheadPause).UnixMilli()}})
+	}
 }
 
 // checkBundle pins a bundle's namespace if one of its topics uses transactions. It stops when the leadership ends.
