@@ -205,13 +205,17 @@ func (a *app) rollout(ctx context.Context, p *rollout.Plan, o rolloutOptions, fl
 			return stuck.Check(ctx, func(doubt error) { r.Say("Waiting for the leader's next search, because %v.", doubt) })
 		},
 		Gate: func(ctx context.Context, next string) error {
-			q := o.gate
+			q, stopping := o.gate, emptied
 			q.Waiting = r.Waiting
 			q.Want, q.Next, q.Full, q.Wait = p.Want, cmp.Or(next, emptied), q.Full || next == "", o.Limit
 			q.Excused, q.OfRollout, emptied = r.Excused(), true, ""
-			return a.gateOpens(ctx, q, func(why plan.Reason) {
+			err := a.gateOpens(ctx, q, func(why plan.Reason) {
 				cautioned.Do(func() { r.Say("Caution: %s.", why.Readable()) })
 			})
+			if err != nil || stopping == "" {
+				return err
+			}
+			return shared.MayStop(ctx, stopping, drained[len(drained)-1])
 		},
 		Batch: func(ctx context.Context, left []string) ([]string, error) {
 			s, err := a.connect(ctx)

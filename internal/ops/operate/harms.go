@@ -87,6 +87,23 @@ func (o *Result) Err() error {
 	return Stop(someOf(slices.Compact(slices.Sorted(slices.Values(stay))))+" did not move", o.Harms)
 }
 
+// MayStop is for a broker that a rollout has drained and is about to restart. It returns an error if bundles are
+// waiting there for a shutdown that has become unsafe, because the broker is now Pulsar's leader.
+func (s *Session) MayStop(ctx context.Context, broker string, drained *Result) error {
+	if drained.LeftBehind(broker) == nil {
+		return nil
+	}
+	leader, err := s.Admin.Leader(ctx)
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot tell whether the restart of %s would lose commits: %w", broker, err)
+	case leader == broker, leader == "":
+		return fmt.Errorf("the restart of %s could lose commits, because Pulsar's leader has changed; run the rollout "+
+			"again to see what it needs", broker)
+	}
+	return nil
+}
+
 // LeftBehind is for a rollout's drain of a broker that will not stop after all. It returns an error if bundles are
 // waiting there for the shutdown.
 func (o *Result) LeftBehind(broker string) error {

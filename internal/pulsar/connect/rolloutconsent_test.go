@@ -3,8 +3,11 @@ package connect_test
 import (
 	"errors"
 	"fmt"
+	"io"
+	"net/http"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -99,5 +102,32 @@ func TestARolloutNamesTheTransactionsOnAWithdrawnBroker(t *testing.T) {
 			}
 		}
 		must(t, out.LeftBehind(m.brokers[2]))
+	})
+}
+
+func TestARolloutStopsIfItsDrainedBrokerBecomesPulsarsLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newTransactional()
+		var elected atomic.Bool
+		m.around = func(r *http.Request, next http.RoundTripper) (*http.Response, error) {
+			if !elected.Load() || !strings.HasSuffix(r.URL.Path, "/leaderBroker") {
+				return next.RoundTrip(r)
+			}
+			body := io.NopCloser(strings.NewReader(`{"brokerId":"` + m.brokers[0] + `"}`))
+			return &http.Response{StatusCode: http.StatusOK, Request: r, Body: body}, nil
+		}
+		p, stop := m.start(t, onlyOrders)
+		defer stop()
+		time.Sleep(10 * time.Second)
+		s := operate.On(p.conn)
+		out, err := s.Drain(t.Context(), operate.Drain{Broker: m.brokers[0], Owner: rollout.Owner, By: "test",
+			Wait: 15 * time.Second})
+		must(t, err)
+		must(t, s.MayStop(t.Context(), m.brokers[0], out))
+		elected.Store(true)
+		if err := s.MayStop(t.Context(), m.brokers[0], out); !strings.Contains(fmt.Sprint(err), "could lose commits") {
+			t.Errorf("the restart of the new leader: %v", err)
+		}
+		must(t, s.MayStop(t.Context(), m.brokers[0], &operate.Result{})) // nothing was left on it
 	})
 }
