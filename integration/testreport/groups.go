@@ -92,7 +92,8 @@ var measure = []group{
 		ClientsSurviveMovesOffALiveBroker ClientsSurviveForcedReleases Witnesses ACutOffOwnerIsNotForced`},
 	{name: "Crashes, Pulsar 4.0", version: "4.0.7", tests: `Crashes ClientsSurviveManyCrashes`},
 	{name: "Crashes, Pulsar 5.0", version: "5.0.1", tests: `Crashes ClientsSurviveManyCrashes`},
-	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle KubernetesRolloutCommand KubernetesBatchedRollout`},
+	{name: "Restarts", tests: `RollingRestart KubernetesLifecycle KubernetesRolloutCommand KubernetesBatchedRollout
+		RolloutBesideTheLastRelease`},
 	{name: "Upgrade guide", tests: `PulsarsUpgradeGuide`},
 	{name: "Long checks", tests: `OverloadDuringMaintenance GovernOnModular AnUnservedBundleReturns/Extensible
 		MovesKeepTopicsAndNameReaders LaggingReaderSurvivesAMove FragileClientsSurviveMaintenance
