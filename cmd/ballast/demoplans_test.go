@@ -2,7 +2,6 @@ package main
 
 import (
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -218,8 +217,8 @@ func (a *moveAudit) check(c *simulate.Cluster, m simulate.Move) {
 	served := alive && !(a.cutOff && m.From == demoNewcomer) // else its clients need another owner at any cost
 	known := c.Elapsed()-a.changedAt > measuring && !(a.slowLink && m.To == demoCongested)
 	limit := overloaded
-	if slices.Contains(slices.Collect(maps.Values(a.waited)), true) {
-		limit = brimful // a relief, and the moves that make room for it, come before preventing an overload
+	if a.waited[m.From] {
+		limit = brimful // to end waiting comes before preventing an overload
 	}
 	if served && known && to > limit && to > from+own {
 		a.Errorf("an arrival overloads its broker: %s", last)
