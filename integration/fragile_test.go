@@ -187,14 +187,14 @@ func (r *fragileRun) remedy(t *testing.T) {
 	})
 	topic := &readTopic{name: name, path: adminPathOf(name), java: r.java,
 		producer: newProducer(t, app, client.ProducerOptions{Topic: name})}
-	r.follow(t, topic)
-	r.send(t)
 	bundle := r.c.Bundles(t, path.Dir(strings.TrimPrefix(name, "persistent://")))[0]
 	owner, err := r.c.Owner(t.Context(), bundle)
 	if err != nil {
 		t.Fatal(err)
 	}
-	r.c.Broker(owner).Stick(t, name, harness.LostRead)
+	r.c.Broker(owner).Stick(t, name, harness.LostRead) // before the reader connects, which it would stall too
+	r.follow(t, topic)
+	r.send(t)
 	harness.Eventually(t, 5*time.Minute, "the subscription is remedied", func(context.Context) error {
 		topic.send(t, topic.sent+1)
 		time.Sleep(time.Second)
