@@ -67,7 +67,10 @@ func (c *Client) newLimitReader(broker, namespace string) *limitReader {
 // read decodes a policy. It leaves v unchanged if none is set, or topic policies are disabled.
 func (r *limitReader) read(ctx context.Context, path string, v any) error {
 	once, _ := r.answers.LoadOrStore(path, sharedRead(func() (a limitAnswer) {
-		a.err = r.client.readPaced(ctx, "client limits in "+r.namespace, r.broker, webclient.Get(path, optionalJSON(&a.body)))
+		request := webclient.Get(path, optionalJSON(&a.body))
+		a.err = webclient.AcrossMove(ctx, policiesPatience, awaitsPolicies, func() error {
+			return r.client.readPaced(ctx, "client limits in "+r.namespace, r.broker, request)
+		})
 		return a
 	}))
 	a := once.(func() limitAnswer)()

@@ -127,10 +127,10 @@ func (x *search) read(ctx context.Context, op string, r webclient.Request) error
 const policiesPatience = 10 * time.Second
 
 // awaitsPolicies reports whether a request failed because the broker is not ready for the namespace. That happens
-// while the bundle with the namespace's topic policies moves.
+// while the bundle with the namespace's topic policies moves, and when the broker unloads others of its bundles.
 func awaitsPolicies(err error) bool {
 	e, ok := errors.AsType[*webclient.Error](err)
-	return ok && e.Status >= 500 && strings.Contains(e.Reason, "topic policies service")
+	return ok && e.Status >= 500 && strings.Contains(strings.ToLower(e.Reason), "topic policies")
 }
 
 // stored returns the bundle's persistent topics as of now, whether they are loaded or not.

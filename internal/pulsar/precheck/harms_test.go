@@ -42,7 +42,9 @@ const (
 
 	elsewhere = "redirect"
 	// unready is given once, with the status 500, as Pulsar 4.2 does while the topic policies' bundle moves.
-	unready   = `{"reason": "Topic creation encountered an exception by initialize topic policies service."}`
+	unready = `{"reason": "Topic creation encountered an exception by initialize topic policies service."}`
+	// cleared is another such answer, which it gives while it unloads other bundles of the namespace.
+	cleared   = `{"reason": "Topic policies cache initialization for namespace t/n was aborted"}`
 	rivals    = `{"publishers": [{"accessMode": "Exclusive"}], "waitingPublishers": 1}`
 	exclusive = `{"publishers": [{"accessMode": "Exclusive"}]}`
 	holes     = `{"subscriptions": {"s": {"durable": true, "nonContiguousDeletedMessagesRanges": 501}}}`
@@ -75,8 +77,8 @@ func newBroker(t *testing.T, answers map[string]string) *broker {
 		b.asked = append(b.asked, r.URL.Path)
 		for end, answer := range b.answers {
 			if strings.HasSuffix(r.URL.Path, end) {
-				if answer == unready {
-					b.answers[end] = "{}"
+				if answer == unready || answer == cleared {
+					b.answers[end] = map[string]string{unready: "{}", cleared: "null"}[answer]
 					w.WriteHeader(http.StatusInternalServerError)
 				} else if answer == "" {
 					w.WriteHeader(http.StatusConflict)
@@ -167,6 +169,7 @@ func TestHarmsAreRefusedWithoutConsent(t *testing.T) {
 	}{
 		"nothing":             {answers{"/a/stats": pair}, "", ""},
 		"policies that move":  {answers{"/a/stats": unready}, "", ""},
+		"limits that reload":  {answers{"/a/stats": pair, "/a/maxConsumersPerSubscription": cleared}, "", ""},
 		"rival producers":     {answers{"/a/stats": rivals}, "EXCLUSIVE_PRODUCER_MOVES", plan.Fencing},
 		"holes":               {answers{"/a/stats": holes}, "ACK_HOLES_MOVE", plan.Redelivery},
 		"stored holes":        {answers{"/a/stats": strings.Replace(holes, "501", "500", 1)}, "", ""},
