@@ -59,8 +59,8 @@ type fragileRun struct {
 
 func startFragileRun(t *testing.T, c *harness.Cluster) *fragileRun {
 	r := &fragileRun{c: c, namespace: c.CreateNamespace(t, 20), transacting: c.CreateNamespace(t, 1), began: time.Now()}
-	home, followers := (&shutdownRig{c: c}).roles(t)
-	r.home, r.other = home, followers[0]
+	home, _ := (&shutdownRig{c: c}).roles(t)
+	r.home = home
 	conn := startJavaServer(t, c, harness.LogDir(t), "testdata/javaclient/ReadOnDemand.java")
 	t.Cleanup(func() { conn.Close() })
 	r.java = &applicationClients{conn: conn, answers: bufio.NewReader(conn)}
@@ -75,7 +75,7 @@ func startFragileRun(t *testing.T, c *harness.Cluster) *fragileRun {
 	}
 	r.fragile = map[string]fragileTopic{"fencing": rivalProducers(t, c, home), "lockout": overLimit(t, c, home),
 		"reader-skip": laggingGoReader(t, c, home)}
-	c.Place(t, r.transacting, r.other)
+	r.placeTransactions(t)
 	prefix := "persistent://" + r.transacting
 	r.transactions = startTransactor(t, c, [][2]string{{prefix + "/in", prefix + "/out"}})
 
@@ -87,6 +87,21 @@ func startFragileRun(t *testing.T, c *harness.Cluster) *fragileRun {
 		settings("ballastHttpListenAddress=", "ballastCapacityOverridesFile="+capacities))
 	r.lead(t)
 	return r
+}
+
+// placeTransactions gives their bundle another owner than Pulsar's leader. It names no destination, which would stay on
+// that leader and fail a lookup during the rollout.
+func (r *fragileRun) placeTransactions(t *testing.T) {
+	bundle := r.c.Bundles(t, r.transacting)[0]
+	harness.Eventually(t, 2*time.Minute, bundle+" has left Pulsar's leader", func(ctx context.Context) error {
+		owner, err := r.c.Owner(ctx, bundle)
+		if err == nil && owner == r.home.ID {
+			err = errors.Join(errors.New("it is still there"), r.c.Unload(ctx, bundle, nil))
+		} else if err == nil {
+			r.other = r.c.Broker(owner)
+		}
+		return err
+	})
 }
 
 // follow connects a topic's reader, which then stands still until the audit.
@@ -233,7 +248,7 @@ func (r *fragileRun) audit(t *testing.T) {
 			t.Errorf("%s: %v", harm, err)
 		}
 	}
-	if a := r.transactions.stop(t); a.harmed() {
+	if a := r.transactions.stop(t); a.harmed() || len(a.Dropped) > 0 {
 		t.Errorf("transactions: %+v", a)
 	}
 	harness.Eventually(t, 3*time.Minute, "every policy is restored", func(ctx context.Context) error {

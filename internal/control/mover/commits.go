@@ -23,9 +23,11 @@ func (m *Mover) transactional(d plan.Decision) bool {
 }
 
 // hint is the destination that an unload names. A hint that stays on the leader fails a coordinator's lookup once its
-// broker has left, and Pulsar takes that for a finished commit.
+// broker has left, and Pulsar takes that for a finished commit. It stays whenever the destination takes the bundle
+// before a client asks, and can outlast the time until the namespace's first transaction.
 func (c *claim) hint(d plan.Decision) string {
-	if c.racing || c.m.o.Hints != nil && c.m.transactional(d) {
+	mayTransact := c.m.o.GuardsCommits && event.IsOrdinary(d.Bundle) && !c.leftToClients()
+	if c.racing || c.m.o.Hints != nil && (c.m.transactional(d) || mayTransact) {
 		return ""
 	}
 	return d.Destination

@@ -46,6 +46,8 @@ type Options struct {
 	Prompt func(ctx context.Context, broker string) bool
 	// MixesListeners means that a lookup without a listener can misdirect a client's concurrent one.
 	MixesListeners bool
+	// GuardsCommits means that transactions are enabled and protected, so any bundle may come to use them.
+	GuardsCommits bool
 	// Channel moves the bundles of dead and failing brokers, and needs Liveness; nil = all moves use the admin API.
 	Channel  cluster.Channel
 	Liveness cluster.Liveness

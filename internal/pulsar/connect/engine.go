@@ -108,6 +108,7 @@ func (c *Cluster) moverOptions(on cluster.Cluster, views source.View) mover.Opti
 	}
 	if running, err := strategies.Running(c.Class); err == nil && running == modular.Name {
 		o.Hints, o.MixesListeners = c.Admin, advise.MixesListeners(c.Version, c.Runtime["advertisedListeners"])
+		o.GuardsCommits = c.LosesCommits() && c.Protection().Detected
 	}
 	return o
 }

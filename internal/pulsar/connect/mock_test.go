@@ -36,6 +36,7 @@ type object = map[string]any
 
 // mockNamespace has one bundle.
 type mockNamespace struct {
+	free          bool // it was unloaded without a destination, and goes to the first broker that is asked
 	name, group   string
 	owner         int     // index of a broker; -1 = none
 	reportedBy    int     // the owner at the last statistics pass
@@ -117,7 +118,15 @@ func (m *mockCluster) serve(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprintf(w, "# TYPE x summary\npulsar_broker_publish_latency{quantile=\"0.99\"} %d\n",
 			max(7, m.faults[broker]["latency"]))
 	case parts[0] == "lookup":
-		_ = json.NewEncoder(w).Encode(object{"httpUrl": "http://" + m.brokers[m.byName[parts[4]+"/"+parts[5]].owner]})
+		ns := m.byName[parts[4]+"/"+parts[5]]
+		if ns.free && r.FormValue("authoritative") != "true" {
+			http.Redirect(w, r, r.URL.Path+"?authoritative=true", http.StatusTemporaryRedirect)
+			return
+		}
+		if ns.free {
+			ns.owner, ns.free = broker, false
+		}
+		_ = json.NewEncoder(w).Encode(object{"httpUrl": "http://" + m.brokers[ns.owner]})
 	case len(parts) == 6 && parts[2] == "non-persistent" && strings.HasPrefix(kind, "0x"):
 		if owner := m.brokers[m.byName[parts[3]+"/"+parts[4]].owner]; owner != r.URL.Host {
 			http.Redirect(w, r, "http://"+owner+r.URL.Path, http.StatusTemporaryRedirect)
@@ -144,7 +153,10 @@ func (m *mockCluster) serveNamespace(w http.ResponseWriter, r *http.Request, ns 
 	case "bundles":
 		_, _ = io.WriteString(w, `{"boundaries":["0x00000000","0xffffffff"]}`)
 	case "unload":
-		ns.owner = slices.Index(m.brokers, r.URL.Query().Get("destinationBroker"))
+		to := slices.Index(m.brokers, r.URL.Query().Get("destinationBroker"))
+		if ns.free = to < 0; !ns.free {
+			ns.owner = to
+		}
 	}
 }
 

@@ -86,8 +86,11 @@ func (m *transactional) answer(r *http.Request) (status int, body any) {
 	case kind == "unload" && r.URL.Query().Has("destinationBroker"):
 		m.unloads = append(m.unloads, parts[3]+"/"+parts[4]+"+")
 	case kind == "unload":
-		m.unloads, m.byName[parts[3]+"/"+parts[4]].owner = append(m.unloads, parts[3]+"/"+parts[4]), 2
-		return 200, object{}
+		name := parts[3] + "/" + parts[4]
+		if m.unloads = append(m.unloads, name); m.used && m.index(name)%2 == 0 { // its clients are faster than Ballast
+			m.byName[name].owner = 2
+			return 200, object{}
+		}
 	case len(parts) > 3 && parts[2] == "transactions":
 		if m.checks++; m.unreadable {
 			return 403, object{"reason": "forbidden"}
@@ -264,6 +267,11 @@ func TestDrainWithoutConsentLeavesTransactions(t *testing.T) {
 			p.order(t, engine.CommandDrain, engine.DrainArgs{Broker: m.brokers[0], Owner: tc.owner})
 			time.Sleep(40 * time.Second)
 			stop()
+			if i := slices.IndexFunc(m.unloads, func(ns string) bool {
+				return ns != system+"+" && strings.HasSuffix(ns, "+")
+			}); i >= 0 {
+				t.Errorf("%+v: %s has left a destination on Pulsar's leader", tc, m.unloads[i])
+			}
 			// The coordinator's namespace counts as an even one.
 			if x := m.last.Drains[0]; m.moved() != [2]int{1, tc.odd} || !slices.Contains(m.unloads, system+"+") ||
 				len(x.Stuck) != tc.stuck || x.Empty() != (tc.stuck == 0) {
@@ -304,8 +312,7 @@ func TestDrainMovesCoordinatorsBeforeTransactions(t *testing.T) {
 			coordinator := slices.Index(m.unloads, system+"+")
 			for i, ns := range m.unloads {
 				transacts := m.index(ns)%2 == 0 && i != coordinator
-				unchecked := delay > 0 && !transacts // a check that takes too long counts as a finding
-				if transacts && i < coordinator || transacts == strings.HasSuffix(ns, "+") && !unchecked {
+				if transacts && i < coordinator || strings.HasSuffix(ns, "+") != (i == coordinator) {
 					t.Errorf("%s is out of order, or has the wrong procedure", ns)
 				}
 			}
