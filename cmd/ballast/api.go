@@ -16,7 +16,6 @@ import (
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/status"
-	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/apiclient"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -108,7 +107,7 @@ func (a *app) chooseAPI(cmd *cobra.Command) error {
 	if a.apiTransport != nil {
 		client.HTTP.Transport = a.apiTransport
 	}
-	a.api = &remote{Client: client, logger: a.logger(given.Ballast), raw: a.stdout}
+	a.api = &remote{Client: client, logger: a.logger(given.Ballast), raw: cmd.OutOrStdout()}
 	return nil
 }
 
@@ -126,18 +125,15 @@ func (r *remote) now(ctx context.Context) (now status.Now, err error) {
 }
 
 // brokersByAPI lists the brokers, and shortens their names in the output.
-func (a *app) brokersByAPI(ctx context.Context) (rows []loadreport.Broker, ids []string, err error) {
-	var d brokersDocument
-	if err := a.api.Get(ctx, &d, "brokers"); err != nil {
-		return nil, nil, err
-	}
+func (a *app) brokersByAPI(ctx context.Context) (d brokersDocument, ids []string, err error) {
+	err = a.api.Get(ctx, &d, "brokers")
 	for _, b := range d.Brokers {
 		ids = append(ids, b.ID)
 	}
-	if a.paper != nil {
+	if a.paper != nil && err == nil {
 		a.paper.Brokers(ids)
 	}
-	return d.Brokers, ids, nil
+	return d, ids, err
 }
 
 // idsByAPI returns the brokers' IDs, or none if they cannot be read: a command then reports its own failure.

@@ -123,7 +123,7 @@ func TestCommandsThroughTheAPI(t *testing.T) {
 		followed := make(chan string)
 		go func() { followed <- guest.says(following, "log -f --kind command", exitOK) }()
 		alice.says(ctx, "pause --for 2h --reason lunch", exitOK)
-		alice.says(ctx, move, exitOK, "moved to "+short)
+		alice.says(ctx, move, exitOK, "moved from ", " to "+short)
 		var drained operate.Result
 		alice.decode(drain+" --accept fencing --allow-topic-loss", &drained)
 		guest.says(ctx, "log --kind command -n 1 -o json", exitOK, `"accept":["fencing","topic-loss"]`)

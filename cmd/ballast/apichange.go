@@ -71,7 +71,7 @@ func apiCommand(cmd *cobra.Command, arg string) (dashboard.Command, error) {
 }
 
 func (a *app) apiChange(cmd *cobra.Command, arg string) error {
-	ctx, output := cmd.Context(), flagText(cmd, "output")
+	ctx := cmd.Context()
 	c, err := apiCommand(cmd, arg)
 	if err != nil {
 		return err
@@ -79,33 +79,28 @@ func (a *app) apiChange(cmd *cobra.Command, arg string) error {
 	if c.What == engine.CommandDrain && !flagIsSet(cmd, "detach") {
 		follow, _ := cmd.Flags().GetDuration("follow") // drain has it
 		d := operate.Drain{Broker: c.Broker, Follow: follow}
-		return a.apiDrain(ctx, c, d, strings.Replace(output, "wide", "table", 1))
+		return a.apiDrain(ctx, c, d)
 	}
 	var answer dashboard.Done
 	if err := a.api.Post(ctx, &answer, "commands", c); err != nil {
-		return a.withHarms(output, err)
+		return a.withHarms(err)
 	}
-	if output == "json" || output == "yaml" {
-		err = a.encode(output, answer)
-	} else {
-		_, err = fmt.Fprintln(a.stdout, answer.Text)
-	}
-	if err == nil && answer.InFlight {
+	if err = a.printResult(answer, answer.Text+"\n"); err == nil && answer.InFlight {
 		return errors.New("the outcome is not known yet: see ballast log --kind outcome")
 	}
 	return err
 }
 
 // withHarms returns an error, after it has printed the harms in it if the output is for programs.
-func (a *app) withHarms(output string, err error) error {
-	if stop, ok := errors.AsType[*operate.HarmError](err); ok && (output == "json" || output == "yaml") {
-		return errors.Join(err, a.encode(output, &operate.Result{Harms: stop.Harms}))
+func (a *app) withHarms(err error) error {
+	if stop, ok := errors.AsType[*operate.HarmError](err); ok && a.output != "table" {
+		return errors.Join(err, a.encode(&operate.Result{Harms: stop.Harms}))
 	}
 	return err
 }
 
 // apiDrain has the leader drain a broker, and follows that in the decision log as a direct drain does.
-func (a *app) apiDrain(ctx context.Context, c dashboard.Command, d operate.Drain, output string) error {
+func (a *app) apiDrain(ctx context.Context, c dashboard.Command, d operate.Drain) error {
 	now, err := a.api.now(ctx)
 	if err != nil {
 		return err
@@ -117,10 +112,10 @@ func (a *app) apiDrain(ctx context.Context, c dashboard.Command, d operate.Drain
 	}
 	var answer dashboard.Done
 	if err := a.api.Post(ctx, &answer, "commands", c); err != nil {
-		return a.withHarms(output, err)
+		return a.withHarms(err)
 	}
 	a.api.logger.Info(answer.Text)
-	return a.printDrain(d, output, func(d operate.Drain) (*operate.Result, error) {
+	return a.printDrain(d, func(d operate.Drain) (*operate.Result, error) {
 		return d.Observe(ctx, log.Next, a.api.logger)
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"io"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -24,57 +23,26 @@ import (
 // apiPage is the most rows that the API returns at once.
 const apiPage = 1000
 
-func (a *app) apiBrokers(ctx context.Context, output string) error {
-	now, err := a.api.now(ctx)
-	if err != nil {
-		return err
-	}
-	d := brokersDocument{Balance: now.Balance, Imbalance: now.MaxMean, Overloaded: now.Overloaded, Delayed: now.Delayed}
-	if d.Brokers, _, err = a.brokersByAPI(ctx); err != nil {
-		return err
-	}
-	if i := slices.IndexFunc(d.Brokers, func(b loadreport.Broker) bool { return b.Leads }); i >= 0 {
-		d.Leader = d.Brokers[i].ID
-	}
-	if output != "table" {
-		return a.encode(output, d)
-	}
-	for i := range d.Brokers {
-		// A new standby has no load data yet. The verdict says so; the short table would say "not responding".
-		if b := &d.Brokers[i]; !a.wide && b.Utilization == nil && b.Age == nil {
-			b.Error = ""
-		}
-	}
-	summary := status.Summary{Verdict: now.Verdict, Detail: now.Detail, Also: now.Also, Why: now.Why}
-	return a.brokerTable(d, strings.Join(summary.Lines(a.wide), "\n"))
-}
-
-func (a *app) apiBundles(ctx context.Context, f bundleFilter, output string) error {
+func (a *app) apiBundles(ctx context.Context, f bundleFilter) (d bundlesDocument, err error) {
 	if f.sort == "short" || f.sort == "long" {
-		return needsPulsar("ballast bundles --sort " + f.sort)
+		return d, needsPulsar("ballast bundles --sort " + f.sort)
 	}
-	if _, err := a.api.now(ctx); err != nil {
-		return err
+	_, err = a.api.now(ctx)
+	if ids := a.idsByAPI(ctx); err == nil && len(ids) > 0 {
+		err = inspect.Registered("--broker", f.broker, ids)
 	}
-	if ids := a.idsByAPI(ctx); f.broker != "" && len(ids) > 0 && !slices.Contains(ids, f.broker) {
-		return inspect.NotRegistered("--broker", f.broker, ids)
-	}
-	var rows []loadreport.Bundle
-	for {
+	for more := true; more && err == nil; {
 		var page bundlesDocument
-		if err := a.api.Get(ctx, &page, "bundles", "broker", f.broker, "search", f.namespace, "sort", "name",
-			"offset", strconv.Itoa(len(rows)), "limit", strconv.Itoa(apiPage)); err != nil {
-			return err
-		}
-		if rows = append(rows, page.Bundles...); len(page.Bundles) < apiPage {
-			rows = slices.CompactFunc(rows, func(x, y loadreport.Bundle) bool { return x.Name == y.Name }) // after a split
-			rows = slices.DeleteFunc(rows, func(b loadreport.Bundle) bool { return b.Owner == "" })
-			return a.printBundles(bundlesDocument{Bundles: rows}, f, output)
-		}
+		err = a.api.Get(ctx, &page, "bundles", "broker", f.broker, "search", f.namespace, "sort", "name",
+			"offset", strconv.Itoa(len(d.Bundles)), "limit", strconv.Itoa(apiPage))
+		d.Bundles, more = append(d.Bundles, page.Bundles...), len(page.Bundles) == apiPage
 	}
+	// A split between two pages repeats a row.
+	d.Bundles = slices.CompactFunc(d.Bundles, func(x, y loadreport.Bundle) bool { return x.Name == y.Name })
+	return d, err
 }
 
-func (a *app) apiTopics(ctx context.Context, q topicrank.Query, output string) error {
+func (a *app) apiTopics(ctx context.Context, q topicrank.Query) error {
 	a.idsByAPI(ctx)
 	if q.Topic != "" {
 		if q.Broker+q.Bundle+q.Namespace+q.Search != "" {
@@ -84,7 +52,7 @@ func (a *app) apiTopics(ctx context.Context, q topicrank.Query, output string) e
 		if err := a.api.Get(ctx, &detail, "topic", "name", q.Topic); err != nil {
 			return err
 		}
-		return a.printTopic(&detail, q, output)
+		return a.printTopic(&detail, q)
 	}
 	var list topicrank.List
 	if err := a.api.Get(ctx, &list, "topics", "broker", q.Broker, "bundle", q.Bundle, "namespace", q.Namespace,
@@ -95,11 +63,11 @@ func (a *app) apiTopics(ctx context.Context, q topicrank.Query, output string) e
 	if len(list.Topics) == apiPage && q.Limit != apiPage {
 		a.api.logger.Warn(fmt.Sprintf("the API lists at most %d topics: narrow the list with --namespace", apiPage))
 	}
-	return a.printTopics(&list, q, output)
+	return a.printTopics(&list, q)
 }
 
 // apiPlan prints the instance's latest plan. Only the server can lay it out, because that takes its snapshot.
-func (a *app) apiPlan(ctx context.Context, output string, details bool) error {
+func (a *app) apiPlan(ctx context.Context, details bool) error {
 	now, err := a.api.now(ctx)
 	if err != nil {
 		return err
@@ -108,8 +76,8 @@ func (a *app) apiPlan(ctx context.Context, output string, details bool) error {
 	if err := a.api.Get(ctx, &p, "plan"); err != nil {
 		return err
 	}
-	if output != "table" {
-		err = a.encode(output, p)
+	if a.output != "table" {
+		err = a.encode(p)
 	} else {
 		var page struct{ Text string }
 		if err = a.api.Get(ctx, &page, "plan/text", "details", strconv.FormatBool(details),
@@ -117,15 +85,8 @@ func (a *app) apiPlan(ctx context.Context, output string, details bool) error {
 			_, err = io.WriteString(a.api.raw, page.Text)
 		}
 	}
-	switch {
-	case err != nil:
-		return err
-	case p.Balance == status.Unknown, now.Silent != "", now.State == "outage":
-		return exitCode(exitError)
-	case len(status.Pending(&p.Cycle)) > 0, len(now.Missing) > 0:
-		return exitCode(exitPlanned)
-	}
-	return nil
+	return cmp.Or(err, exitIf(p.Balance == status.Unknown || now.Silent != "" || now.State == "outage", exitError),
+		exitIf(len(status.Pending(&p.Cycle))+len(now.Missing) > 0, exitPlanned))
 }
 
 func (a *app) apiLog(ctx context.Context, o logOptions) error {

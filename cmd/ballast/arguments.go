@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -56,6 +57,14 @@ func flagGiven(cmd *cobra.Command, name, what string) error {
 		if err := notBlank("--"+name, v, what); err != nil {
 			return err
 		}
+	}
+	return nil
+}
+
+// atLeastASecond refuses a shorter duration for a flag.
+func atLeastASecond(flag string, d time.Duration) error {
+	if d < time.Second {
+		return fmt.Errorf("--%s is %v: it must be 1s or more", flag, d)
 	}
 	return nil
 }

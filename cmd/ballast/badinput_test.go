@@ -143,9 +143,9 @@ func TestOtherLoadManagers(t *testing.T) {
 	for _, command := range []string{"plan", "run"} {
 		fails(t, nil, []string{command, "--admin-service-url", url}, class, "load manager")
 	}
-	// What shows brokers says which one does not answer, and goes on.
+	// What shows brokers says which one has no load report, and goes on.
 	stdout, stderr, code := ballast(t, nil, "monitor", "-n", "1", "--admin-service-url", url)
-	if code != exitOK || !strings.Contains(stdout, "is not responding") || !strings.Contains(stdout, "load report") {
+	if code != exitOK || !strings.Contains(stdout, "No load data for") || !strings.Contains(stdout, "load report") {
 		t.Errorf("exit code %d, %s%s", code, stdout, stderr)
 	}
 }

@@ -271,7 +271,7 @@ func TestOperatorInABrowser(t *testing.T) {
 	s.reads("Destination broker")
 	s.picture("move")
 	s.do("say why", chromedp.SendKeys(`#reason`, "it is hot"), chromedp.Click(`#ask-do`))
-	s.reads(hot + " moved to pulsar-broker-")
+	s.reads(hot + " moved from pulsar-broker-")
 	s.reads(" ago, from pulsar-broker-")
 	get(s, "find why a bundle is held", chromedp.Poll[bool](
 		`!!document.querySelector('.rows td[title*="its cooldown is "]')`, chromedp.WithPollingTimeout(patience)))

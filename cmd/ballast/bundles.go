@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,10 +10,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/loadtable"
-	"github.com/ballast-lb/ballast/internal/ui/opstext"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -21,11 +23,10 @@ type bundleFilter struct {
 	broker, namespace, sort string
 	limit                   int
 	all                     bool
+	wait                    time.Duration
 }
 
 func newBundles(a *app) *cobra.Command {
-	var output string
-	var wait time.Duration
 	var f bundleFilter
 	cmd := &cobra.Command{
 		Use:   "bundles",
@@ -34,28 +35,22 @@ func newBundles(a *app) *cobra.Command {
 running Ballast stores. Unknown values are blank. Heartbeat and SLA bundles are hidden unless you pass --all.`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) error {
-			return cmp.Or(f.check(), checkOutput(output), flagGiven(cmd, "broker", aBroker),
+			return cmp.Or(f.check(), flagGiven(cmd, "broker", aBroker),
 				flagGiven(cmd, "namespace", aNamespace))
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if output == "table" && !a.wide && !cmd.Flags().Changed("limit") {
+			if a.output == "table" && !a.wide && !cmd.Flags().Changed("limit") {
 				f.limit = shownBundles
 			}
+			read := a.readBundles
 			if a.api != nil {
-				return a.apiBundles(cmd.Context(), f, output)
+				read = a.apiBundles
 			}
-			p, h, err := a.lookOnce(cmd.Context(), wait, inspect.ReadHistory)
+			d, err := read(cmd.Context(), f)
 			if err != nil {
 				return err
 			}
-			if err := f.known(p); err != nil {
-				return err
-			}
-			err = a.printBundles(bundlesDocument{Bundles: p.BundleRows(h), Notes: p.Missing(h)}, f, output)
-			if err == nil && output == "table" {
-				opstext.Notes(a.stdout, p, h, a.wide)
-			}
-			return err
+			return a.printBundles(d, f)
 		},
 	}
 	cmd.Flags().StringVar(&f.broker, "broker", "", "only bundles that this broker owns, host:port")
@@ -63,25 +58,74 @@ running Ballast stores. Unknown values are blank. Heartbeat and SLA bundles are 
 	cmd.Flags().StringVar(&f.sort, "sort", "throughput", strings.Join(loadreport.SortKeys, ", "))
 	cmd.Flags().IntVar(&f.limit, "limit", 0, "maximum number of bundles; 0 = all (tables default to 20)")
 	cmd.Flags().BoolVar(&f.all, "all", false, "include heartbeat and SLA bundles")
-	lookFlags(cmd, &output, &wait)
+	outputFlag(cmd)
+	waitFlag(cmd, &f.wait)
 	return cmd
 }
 
-func (a *app) printBundles(d bundlesDocument, f bundleFilter, output string) error {
-	rows, all, err := f.apply(d.Bundles)
+// readBundles lists the bundles of one observation.
+func (a *app) readBundles(ctx context.Context, f bundleFilter) (d bundlesDocument, err error) {
+	a.impatient(f.wait)
+	s, err := a.connect(ctx)
 	if err != nil {
-		return err
+		return d, err
 	}
-	if len(rows) == 0 && f.namespace != "" {
-		fmt.Fprintln(a.stderr, f.none())
+	defer s.Close()
+	var averages inspect.Averages
+	if a.output != "table" || a.wide || f.sort == "short" || f.sort == "long" {
+		averages = inspect.ReadAverages(ctx, s.Cluster)
 	}
+	orders, _ := s.Ordered(ctx) // it fails only with ctx, as the observation then does
+	cy, err := inspect.Present(ctx, s.Cluster, inspect.PlanOptions{Estimate: true, Wait: f.wait, Orders: orders})
+	if cy.Snapshot == nil {
+		return d, err
+	}
+	for i := range cy.Snapshot.Bundles {
+		row := status.BundleRow(cy.Snapshot, i)
+		if b, stored := averages.Bundles[row.Name]; stored {
+			row.Short, row.Long = loadreport.AverageOf(&b.ShortTermData), loadreport.AverageOf(&b.LongTermData)
+		}
+		d.Bundles = append(d.Bundles, row)
+	}
+	unread := len(d.Bundles) == 0 // the ownership channel's owner may hang
+	for _, b := range cy.Snapshot.Brokers {
+		if !s.Extensible() || !f.all && !unread || b.Stale.Code == cluster.StaleNoAnswer.ID {
+			continue
+		}
+		names, _ := inspect.Served(ctx, s.Cluster, b.ID) // the notes name a broker that does not answer
+		for _, name := range names {
+			if cy.Snapshot.BundleIndex(name) < 0 { // as heartbeat bundles, which the channel never has
+				d.Bundles = append(d.Bundles, loadreport.Bundle{Name: name, Namespace: event.NamespaceOf(name), Owner: b.ID})
+			}
+		}
+	}
+	d.Notes = append(status.LoadOf(cy).Notes(), averages.Notes...)
+	return d, cmp.Or(ctx.Err(), inspect.Registered("--broker", f.broker, cy.Snapshot.BrokerIDs()))
+}
+
+func (a *app) printBundles(d bundlesDocument, f bundleFilter) (err error) {
+	d.Bundles = slices.DeleteFunc(d.Bundles, func(b loadreport.Bundle) bool {
+		unowned := b.Owner == "" && !slices.Contains([]string{"Assigning", "Releasing", "Splitting"}, b.State)
+		return unowned || f.broker != "" && b.Owner != f.broker || f.namespace != "" && b.Namespace != f.namespace ||
+			!f.all && f.namespace == "" && event.IsBrokerBound(b.Name)
+	})
+	_ = loadreport.SortBundles(d.Bundles, f.sort) // check has tried the key
+	all := len(d.Bundles)
+	if all == 0 && f.namespace != "" { // an empty table could be a misspelled name
+		fmt.Fprintf(a.stderr, "no bundle of namespace %s is known to be owned by %s\n", f.namespace,
+			cmp.Or(f.broker, "any broker"))
+	}
+	d.Bundles = d.Bundles[:min(all, cmp.Or(f.limit, all))]
 	switch {
-	case output != "table":
-		return a.encode(output, bundlesDocument{Bundles: rows, Notes: d.Notes})
+	case a.output != "table":
+		return a.encode(d)
 	case a.wide:
-		return loadtable.WriteBundles(a.stdout, rows)
+		err = loadtable.WriteBundles(a.stdout, d.Bundles)
+	default:
+		err = loadtable.ShortBundles(a.stdout, d.Bundles, all)
 	}
-	return loadtable.ShortBundles(a.stdout, rows, all)
+	a.printNotes(d.Notes)
+	return err
 }
 
 type bundlesDocument struct {
@@ -99,42 +143,5 @@ func (f *bundleFilter) check() error {
 	return nil
 }
 
-// known checks that the broker that was asked for is registered.
-func (f *bundleFilter) known(p *inspect.Load) error {
-	if f.broker == "" {
-		return nil
-	}
-	var ids []string
-	for i := range p.Brokers {
-		if p.Brokers[i].ID == f.broker {
-			return nil
-		}
-		ids = append(ids, p.Brokers[i].ID)
-	}
-	return inspect.NotRegistered("--broker", f.broker, ids)
-}
-
-// none says that nothing of the namespace is shown: an empty table could be a misspelt name.
-func (f *bundleFilter) none() string {
-	owner := cmp.Or(f.broker, "any broker")
-	return fmt.Sprintf("no bundle of namespace %s is known to be owned by %s", f.namespace, owner)
-}
-
 // shownBundles is how many bundles a table has if nobody says how many.
 const shownBundles = 20
-
-// apply chooses what is shown, and says how many there were.
-func (f *bundleFilter) apply(rows []loadreport.Bundle) (shown []loadreport.Bundle, all int, err error) {
-	rows = slices.DeleteFunc(rows, func(b loadreport.Bundle) bool {
-		return f.broker != "" && b.Owner != f.broker || f.namespace != "" && b.Namespace != f.namespace ||
-			!f.all && f.namespace == "" && event.IsBrokerBound(b.Name)
-	})
-	if err := loadreport.SortBundles(rows, f.sort); err != nil {
-		return nil, 0, err
-	}
-	all = len(rows)
-	if f.limit > 0 && all > f.limit {
-		rows = rows[:f.limit]
-	}
-	return rows, all, nil
-}

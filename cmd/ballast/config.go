@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -17,7 +18,6 @@ import (
 )
 
 func newConfig(a *app) *cobra.Command {
-	var output string
 	var all, changed, offline, strict bool
 	cmd := &cobra.Command{
 		Use:   "config",
@@ -27,8 +27,7 @@ warnings. The cluster's runtime configuration is read unless --offline. Secrets 
 
 Exit code: 1 if the settings cannot be read, otherwise 0. With --strict, also 1 if an error is listed, such as a
 broken ballastCapacityOverridesFile.`,
-		Args:    cobra.NoArgs,
-		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			l, err := a.layered(cmd.Context(), offline)
 			if err != nil {
@@ -42,19 +41,12 @@ broken ballastCapacityOverridesFile.`,
 			for _, failed := range backend.Check(l.Ballast) {
 				problems = append(problems, settings.Problem{Severity: settings.Error, Code: "HTTP_ACCESS", Text: failed.Error()})
 			}
-			if output == "table" {
-				err = a.configTable(values, problems)
-			} else {
-				err = a.encode(output, configDocument(values, problems))
-			}
-			isError := func(p settings.Problem) bool { return p.Severity == settings.Error }
-			if err == nil && strict && slices.ContainsFunc(problems, isError) {
-				return exitCode(exitError)
-			}
-			return err
+			broken := slices.ContainsFunc(problems, func(p settings.Problem) bool { return p.Severity == settings.Error })
+			return cmp.Or(a.print(configDocument(values, problems), func() { a.configTable(values, problems) }),
+				exitIf(strict && broken, exitError))
 		},
 	}
-	outputFlag(cmd.Flags(), &output)
+	outputFlag(cmd)
 	cmd.Flags().BoolVar(&all, "all", true, "include settings that have their default value")
 	cmd.Flags().BoolVar(&changed, "changed", false, "show only what differs from the defaults")
 	cmd.Flags().BoolVar(&offline, "offline", false, "do not connect to the cluster")
@@ -132,13 +124,12 @@ func configDocument(values []settings.Value, problems []settings.Problem) config
 	return out
 }
 
-func (a *app) configTable(values []settings.Value, problems []settings.Problem) error {
-	if len(values) == 0 {
-		fmt.Fprintln(a.stdout, "Every setting has its default.")
-	}
+func (a *app) configTable(values []settings.Value, problems []settings.Problem) {
 	w := terminal.NewTable(a.stdout)
 	if len(values) > 0 {
 		fmt.Fprintln(w, "KEY\tFROM\tVALUE")
+	} else {
+		fmt.Fprintln(a.stdout, "Every setting has its default.")
 	}
 	for _, v := range values {
 		from := string(v.Origin)
@@ -147,11 +138,8 @@ func (a *app) configTable(values []settings.Value, problems []settings.Problem) 
 		}
 		fmt.Fprintf(w, "%s\t%s\t%s\n", v.Key.Name, from, strings.TrimSpace(v.Text+" "+v.Key.Unit))
 	}
-	if err := w.Flush(); err != nil {
-		return err
-	}
+	w.Flush()
 	for _, p := range problems {
 		fmt.Fprintln(a.stdout, p)
 	}
-	return nil
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -21,13 +22,7 @@ Exit code: 0 if all match; 1 on any difference or unknown kind.`,
 		RunE: func(_ *cobra.Command, files []string) error {
 			report, err := conformance.RunFiles(files, pulsar)
 			fmt.Fprint(a.stdout, report)
-			if err != nil {
-				return err
-			}
-			if !report.OK() {
-				return exitCode(exitError)
-			}
-			return nil
+			return cmp.Or(err, exitIf(!report.OK(), exitError))
 		},
 	}
 	cmd.Flags().StringVar(&pulsar, "pulsar", conformance.Pulsar4,

@@ -245,8 +245,7 @@ func (d *demo) follow(ctx context.Context, h *dashboard.Hub) error {
 		if now.Cycle != told.Cycle {
 			if m := now.Moved; m.Bundles > told.Moved.Bundles {
 				movedAt = now.At
-				fmt.Fprintf(d.out, "%s moved with %s, the slowest in %.1f s\n", units.Count(m.Bundles, "bundle"),
-					units.Count(m.Topics, "topic"), float64(m.Slowest)/1000)
+				fmt.Fprintln(d.out, m)
 			}
 			told = now
 		}

@@ -73,14 +73,14 @@ func TestDemoFaultsOnASimulatedClock(t *testing.T) {
 			}
 		},
 		"unreachable broker": func(d *demoInstance) {
-			d.play("Add an unreachable broker", 45*time.Second, `A canary is testing.*clients cannot reach pulsar-broker-6`)
-			const takenBack = `canary \S+ was taken back.*\n(.*\n)*.*could not reach \S+ \(and \d+ more for that reason\)`
+			d.play("Add an unreachable broker", 45*time.Second, `A trial move is testing.*clients cannot reach pulsar-broker-6`)
+			const takenBack = `trial move of \S+ was taken back.*\n(.*\n)*.*could not reach \S+ \(and \d+ more for that reason\)`
 			_, decisions := d.request("", "GET", "/api/v1/decisions", "")
 			for text, want := range map[string]string{
-				string(decisions):                           `a canary was taken back from pulsar-broker-6`,
+				string(decisions):                           `a trial move was taken back from pulsar-broker-6`,
 				d.command("log"):                            takenBack,
-				d.command("log", "--details"):               `as a canary: .*its clients did not arrive`,
-				d.command("explain", demoNewcomer, "--all"): `as a canary`,
+				d.command("log", "--details"):               `as a trial move: .*its clients did not arrive`,
+				d.command("explain", demoNewcomer, "--all"): `as a trial move`,
 				d.command("explain", "BROKER_UNREACHABLE"):  `^BROKER_UNREACHABLE means: clients cannot reach`,
 			} {
 				if !regexp.MustCompile(want).MatchString(text) {

@@ -12,13 +12,15 @@ import (
 )
 
 // demoIncidents has, for each fault of the demo, parts of its incident's title, result and facts.
-var demoIncidents = []struct{ name, button, title, result, fact string }{
-	{"application", "Schedule messages", "An application in", "Ballast held still", "The broker is not the cause"},
-	{"taken-back", "Add an unreachable broker", "Clients could not reach pulsar-broker-6", "Ballast took the canary back",
-		"probation"},
-	{"lost", "Kill " + demoVictim, "pulsar-broker-2 was lost", "Ballast moved", "without a drain"},
-	{"hot", "Make a bundle hot", " up to ", "Ballast moved", "% utilization"},
-	{"delay", "Fill the link of " + demoCongested, "Clients of pulsar-broker-4", "Ballast moved", "link was full"},
+var demoIncidents = []struct{ name, button, title, result, end, fact string }{
+	{"application", "Schedule messages", "An application in", "Ballast moved nothing", "ended after",
+		"The broker is not the cause"},
+	{"taken-back", "Add an unreachable broker", "Clients could not reach pulsar-broker-6",
+		"Ballast took a trial move back", "ended after", "probation"},
+	{"lost", "Kill " + demoVictim, "pulsar-broker-2 was lost", "Ballast moved", "served again after", "without a drain"},
+	{"hot", "Make a bundle hot", " up to ", "Ballast moved", "ended after", "% utilization"},
+	{"delay", "Fill the link of " + demoCongested, "Clients of pulsar-broker-4", "Ballast moved", "ended after",
+		"link was full"},
 }
 
 func TestEachDemoFaultIsOneIncidentEverywhere(t *testing.T) {
@@ -38,7 +40,7 @@ func TestEachDemoFaultIsOneIncidentEverywhere(t *testing.T) {
 				}
 				x := list.Incidents[0]
 				if !strings.Contains(x.Title, want.title) || !strings.Contains(x.Result, want.result) ||
-					!strings.Contains(x.Result, "ended after") {
+					!strings.Contains(x.Result, want.end) {
 					t.Errorf("got %+v, want %+v", x, want)
 				}
 				story, summary := d.command("explain", x.ID), x.Title+" "+strings.TrimSuffix(x.Result, ".")
@@ -106,12 +108,12 @@ func TestDemoIncidentsInABrowser(t *testing.T) {
 		s.text(".incidents li + li") // the first is the overload that the demo begins with
 		s.fitsBothWidths("incidents-" + want.name)
 		s.click(fmt.Sprintf(`//li[following-sibling::li]//a[contains(., %q)]`, want.title))
-		for _, text := range []string{want.fact, "ended after", want.result, "Export as HTML"} {
+		for _, text := range []string{want.fact, want.end, want.result, "Export as HTML"} {
 			s.reads(text)
 		}
 		drawn := get(s, "count what is drawn", chromedp.Evaluate[[]int](
 			`['path.own[d*=L]', 'g.move'].map(x => document.querySelectorAll(x).length)`))
-		if still := strings.Contains(s.text(".result"), "held still"); drawn[0] != 2 || (drawn[1] == 0) != still {
+		if still := strings.Contains(s.text(".result"), "moved nothing"); drawn[0] != 2 || (drawn[1] == 0) != still {
 			t.Errorf("%s: %d plots have a line, with %d marks for moves", want.name, drawn[0], drawn[1])
 		}
 		s.fitsBothWidths("incident-" + want.name)

@@ -17,7 +17,6 @@ import (
 )
 
 func newDoctor(a *app) *cobra.Command {
-	var output string
 	var o inspect.DoctorOptions
 	cmd := &cobra.Command{
 		Use:   "doctor",
@@ -28,31 +27,20 @@ service unit state channel for stuck bundles, missing owners and foreign records
 See docs/reference/doctor.md.
 
 Exit code: 0 if there is no problem; 2 on warnings; 1 on errors, or if a check could not run.`,
-		Args:    cobra.NoArgs,
-		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			d, err := a.doctor(cmd.Context(), o)
-			if failed, ok := errors.AsType[*webclient.ContactError](err); ok && output != "table" {
+			if failed, ok := errors.AsType[*webclient.ContactError](err); ok && a.output != "table" {
 				d, err = noContact(failed), nil
 			}
 			if err != nil {
-				return a.standalone(err, output)
-			}
-			if output == "table" {
-				opstext.Diagnosis(a.stdout, d.Cluster, d.Version, d.Findings)
-			} else if err := a.encode(output, d); err != nil {
 				return err
 			}
-			switch d.Severity {
-			case doctor.Error:
-				return exitCode(exitError)
-			case doctor.Warning:
-				return exitCode(exitPlanned)
-			}
-			return nil
+			return cmp.Or(a.print(d, func() { opstext.Diagnosis(a.stdout, d.Cluster, d.Version, d.Findings) }),
+				exitIf(d.Severity == doctor.Error, exitError), exitIf(d.Severity == doctor.Warning, exitPlanned))
 		},
 	}
-	outputFlag(cmd.Flags(), &output)
+	outputFlag(cmd)
 	cmd.Flags().DurationVar(&o.Watch, "watch", 10*time.Second, "how long to watch the service unit state channel")
 	cmd.Flags().DurationVar(&o.Stuck, "stuck-after", 0,
 		"time in flight after which a bundle counts as stuck; 0 = the brokers' limit "+

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,23 +34,23 @@ Use --decommission for a broker that will not return. It lowers the expected bro
 broker leaves the cluster.
 ` + harmsNote + operationExit,
 		Args: one("BROKER", aBroker),
+		PreRunE: func(cmd *cobra.Command, _ []string) error {
+			return cmp.Or(flagGiven(cmd, "also", aBroker), atLeastASecond("wait", d.Wait))
+		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			switch {
-			case d.Wait < time.Second:
-				return fmt.Errorf("--wait is %v: it must be at least 1s", d.Wait)
-			case d.More < 0:
-				return fmt.Errorf("--more is %d: it must not be negative", d.More)
-			case detach && !o.Execute:
+			if detach && !o.Execute {
 				return errors.New("--detach needs --execute")
 			}
 			d.Broker, d.By, d.Reason, d.Accept = args[0], o.By, o.Reason, o.Accept
-			switch {
-			case !o.Execute:
+			if !o.Execute {
 				return a.drainPlan(cmd.Context(), o, d)
-			case detach:
-				return a.leaveDrain(cmd.Context(), d, o.output)
 			}
-			return a.drain(cmd.Context(), d, o.output)
+			return a.connected(func(ctx context.Context, s *session, _ []string) error {
+				if detach {
+					return a.leaveDrain(ctx, s, d)
+				}
+				return a.printDrain(d, func(d operate.Drain) (*operate.Result, error) { return s.Drain(ctx, d) })
+			})(cmd, args)
 		},
 	}
 	o.flags(cmd)
@@ -63,13 +64,6 @@ broker leaves the cluster.
 	cmd.Flags().BoolVar(&d.Decommission, "decommission", false,
 		"the broker will be removed: lower the expected broker count")
 	cmd.MarkFlagsMutuallyExclusive("follow", "detach")
-	check := cmd.PreRunE
-	cmd.PreRunE = func(cmd *cobra.Command, args []string) error {
-		if err := flagGiven(cmd, "also", aBroker); err != nil {
-			return err
-		}
-		return check(cmd, args)
-	}
 	return cmd
 }
 
@@ -111,7 +105,7 @@ func (a *app) drainPlan(ctx context.Context, o operation, d operate.Drain) error
 		for i := range p.Decisions {
 			p.Decisions[i].Why.Text += "; " + o.Why().String()
 		}
-		if o.output == "table" && len(p.Decisions) > 0 {
+		if a.output == "table" && len(p.Decisions) > 0 {
 			n := terminal.NamesOf(snap)
 			fmt.Fprintf(a.stdout, "%s would leave %s (%s).\n\n", units.Count(len(p.Decisions), "bundle"), n.Short(id),
 				terminal.Total(p.Decisions))
@@ -122,59 +116,35 @@ func (a *app) drainPlan(ctx context.Context, o operation, d operate.Drain) error
 		l.Warnings = slices.Concat(p.Advice(), l.Warnings)
 		return p.Decisions, slices.Concat(p.Stay, p.Waiting), nil
 	})
-	switch {
-	case err != nil:
-		return err
-	case slices.ContainsFunc(p.Stay, operate.Nowhere):
-		return exitCode(exitError)
-	case !p.Empty(): // nothing can be planned yet of what is left
-		return exitCode(exitPlanned)
-	}
-	return nil
-}
-
-// drain empties a broker, and prints what came of it.
-func (a *app) drain(ctx context.Context, d operate.Drain, output string) error {
-	s, err := a.connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer s.Close()
-	return a.printDrain(d, output, func(d operate.Drain) (*operate.Result, error) { return s.Drain(ctx, d) })
+	// What is left of a broker that is not empty cannot be planned yet.
+	return cmp.Or(err, exitIf(slices.ContainsFunc(p.Stay, operate.Nowhere), exitError), exitIf(!p.Empty(), exitPlanned))
 }
 
 // printDrain prints the progress and the result of a drain that run follows.
-func (a *app) printDrain(d operate.Drain, output string, run func(operate.Drain) (*operate.Result, error)) error {
+func (a *app) printDrain(d operate.Drain, run func(operate.Drain) (*operate.Result, error)) error {
 	id := operate.BrokerID(d.Broker)
-	if output == "table" {
+	if a.output == "table" {
 		d.Progress = func(p operate.DrainProgress) { fmt.Fprintf(a.stdout, "%s is draining: %s\n", id, p) }
 	}
 	out, err := run(d)
 	switch {
-	case output != "table":
-		err = errors.Join(err, a.encode(output, out))
+	case a.output != "table":
+		err = errors.Join(err, a.encode(out))
 	case err == nil || len(out.Outcomes) > 0:
 		opstext.Drained(a.stdout, id, out, err == nil || errors.Is(err, operate.ErrUnserved), a.wide)
 		if err == nil && d.Decommission {
 			fmt.Fprintln(a.stdout, "Unless it is paused, a running leader next rebalances the remaining brokers.")
 		}
 	}
-	if err = errors.Join(err, operate.Silenced(out)); err == nil && slices.ContainsFunc(out.LeftOut, operate.Nowhere) {
-		return exitCode(exitError)
-	}
-	return err
+	return cmp.Or(errors.Join(err, operate.Silenced(out)),
+		exitIf(slices.ContainsFunc(out.LeftOut, operate.Nowhere), exitError))
 }
 
 // leaveDrain leaves it to the leader to empty a broker.
-func (a *app) leaveDrain(ctx context.Context, d operate.Drain, output string) error {
-	s, err := a.connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer s.Close()
+func (a *app) leaveDrain(ctx context.Context, s *session, d operate.Drain) error {
 	r, out, err := d.Tell(ctx, s.Session)
-	if len(out.Harms) > 0 && output != "table" {
-		return errors.Join(err, a.encode(output, out))
+	if len(out.Harms) > 0 && a.output != "table" {
+		return errors.Join(err, a.encode(out))
 	}
 	if errors.Is(err, leader.ErrNoLeader) {
 		return errors.New("--detach leaves the drain to the leader, and this cluster has no Ballast leader")

@@ -140,7 +140,7 @@ func TestDemoFromASecondTerminal(t *testing.T) {
 		{"brokers", `pulsar-broker-5 .* \d`},
 		{"log", `moved from pulsar-broker-0:8080 to`},
 		{"explain pulsar-broker-0:8080", `^In total it shed \d\d bundles`},
-		{"explain pulsar-broker-0 --all", `Cycle 1: Hindsight planned to move .*x its fair share when this was planned`},
+		{"explain pulsar-broker-0 --all", `Cycle 1: Ballast planned to move .*x its fair share when this was planned`},
 		{"explain shop/orders/new", `^The (story|decision log)`},
 		{"drain pulsar-broker-1:8080", `bundles would leave pulsar-broker-1`},
 		{"pause", `All moves are paused until you resume`},

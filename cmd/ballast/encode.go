@@ -15,12 +15,12 @@ import (
 )
 
 // encode writes a value as JSON or YAML; YAML has the field names of JSON.
-func (a *app) encode(format string, v any) error {
+func (a *app) encode(v any) error {
 	text, err := json.MarshalIndent(v, "", "  ")
 	if err != nil {
 		return err
 	}
-	if text = plaintext.Escaped(text); format != "yaml" {
+	if text = plaintext.Escaped(text); a.output != "yaml" {
 		_, err = a.stdout.Write(append(text, '\n'))
 		return err
 	}

@@ -19,7 +19,7 @@ func TestOutputKeepsItsMeaningAndReversesNoText(t *testing.T) {
 		"none": []any{}}
 	for _, format := range []string{"json", "yaml"} {
 		var out bytes.Buffer
-		if err := (&app{stdout: &out}).encode(format, want); err != nil {
+		if err := (&app{stdout: &out, output: format}).encode(want); err != nil {
 			t.Fatal(err)
 		}
 		var got any

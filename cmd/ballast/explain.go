@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,17 +11,15 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
-	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/ops/inspect"
 	"github.com/ballast-lb/ballast/internal/ui/codetext"
 	"github.com/ballast-lb/ballast/internal/ui/logtext"
 	"github.com/ballast-lb/ballast/internal/util/units"
-	"github.com/ballast-lb/ballast/topics"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
 func newExplain(a *app) *cobra.Command {
-	var since, output string
+	var since string
 	var all bool
 	var filter logtext.Filter
 	cmd := &cobra.Command{
@@ -34,27 +32,21 @@ number. The ID of an incident, from ballast log --kind incident, shows its cause
 A reason code, such as BROKER_DELAYED, shows its meaning and what the manual says about it. That needs no cluster.`,
 		Args: one("BUNDLE|TOPIC|BROKER|CYCLE", aBundle+", a topic, a broker, or the number of a cycle"),
 		PreRunE: func(_ *cobra.Command, args []string) (err error) {
-			if err := checkOutput(output); err != nil {
-				return err
-			}
 			if topic, _ := event.Topic(args[0]); topic == "" {
 				if filter, err = logtext.ParseSubject(args[0]); err != nil {
 					return err
 				}
 			}
-			filter.Since, _, err = logOptions{since: since, output: "table"}.check(time.Now())
+			filter.Since, _, err = logOptions{since: since}.check(time.Now())
 			return err
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if codetext.IsCode(args[0]) {
-				return a.explainCode(args[0], output)
-			}
-			return a.explain(cmd.Context(), args[0], filter, output, all)
+			return a.explain(cmd.Context(), args[0], filter, all)
 		},
 	}
 	cmd.Flags().StringVar(&since, "since", "", "only records newer than "+aSince)
 	cmd.Flags().BoolVar(&all, "all", false, "show the full history of a broker or a namespace, not only the latest lines")
-	outputFlag(cmd.Flags(), &output)
+	outputFlag(cmd)
 	return cmd
 }
 
@@ -67,39 +59,26 @@ type explained struct {
 	Story   []string `json:"story"`
 }
 
-func (a *app) explainCode(code, output string) error {
-	lines, err := codetext.Explain(code)
-	if err != nil {
-		return err
-	}
-	if output != "table" {
-		return a.encode(output, explained{code, lines})
-	}
-	_, err = fmt.Fprintln(a.stdout, strings.Join(lines, "\n"))
-	return err
-}
-
-func (a *app) explain(ctx context.Context, subject string, f logtext.Filter, output string, whole bool) error {
+func (a *app) explain(ctx context.Context, subject string, f logtext.Filter, whole bool) error {
 	lines, err := a.story(ctx, subject, f)
 	if err != nil {
 		return err
 	}
-	if output != "table" {
-		return a.encode(output, explained{subject, lines})
-	}
+	document := explained{subject, lines}
 	const head = 2 // what it is about, and the sum
-	if older := len(lines) - head - newestLines; f.Broker+f.Namespace != "" && !whole && older > 0 {
+	long := f.Broker+f.Namespace != "" && !codetext.IsCode(subject)
+	if older := len(lines) - head - newestLines; long && !whole && older > 0 {
 		more := fmt.Sprintf("(%s before these: --all)", units.Count(older, "line"))
 		lines = slices.Concat(lines[:head], []string{more}, lines[head+older:])
 	}
-	for _, line := range lines {
-		fmt.Fprintln(a.stdout, line)
-	}
-	return nil
+	return a.printResult(document, strings.Join(lines, "\n")+"\n")
 }
 
 // story returns what the decision log says about a subject.
 func (a *app) story(ctx context.Context, subject string, f logtext.Filter) ([]string, error) {
+	if codetext.IsCode(subject) {
+		return codetext.Explain(subject)
+	}
 	if a.api != nil {
 		return a.apiExplain(ctx, subject, f.Since)
 	}
@@ -115,18 +94,11 @@ func (a *app) story(ctx context.Context, subject string, f logtext.Filter) ([]st
 			return nil, err
 		}
 	}
-	all, sub, err := leader.ReadLog(ctx, s.Topics)
-	switch {
-	case errors.Is(err, topics.ErrNoTopic):
-	case err != nil:
+	records, err := inspect.Records(ctx, s.Topics)
+	if err != nil {
 		return nil, err
-	default:
-		defer sub.Close()
 	}
-	var records []engine.Record
-	for _, r := range latestVersions(all) {
-		records = append(records, r.Record)
-	}
+	records = latestVersions(records, func(r *engine.Record) *engine.Record { return r })
 	lines := logtext.Explain(records, f)
 	if !slices.ContainsFunc(records, f.Always().Match) {
 		if err := a.exists(ctx, s, f, records); err != nil {
@@ -153,10 +125,7 @@ func (a *app) exists(ctx context.Context, s *session, f logtext.Filter, records 
 		return err
 	case f.Broker != "":
 		ids, err := s.Admin.BrokerIDs(ctx)
-		if err == nil && !slices.Contains(ids, f.Broker) {
-			err = inspect.NotRegistered("BROKER", f.Broker, ids)
-		}
-		return err
+		return cmp.Or(err, inspect.Registered("BROKER", f.Broker, ids))
 	case len(records) > 0:
 		return fmt.Errorf("CYCLE is %d: the decision log has those from %d to %d, except unchanged ones", f.Cycle,
 			records[0].Cycle,

@@ -185,7 +185,7 @@ func (in *incident) checkCommands(t *testing.T, name string) {
 		code    int
 		want    []string
 	}{
-		{"brokers", exitOK, []string{in.victim + " did not answer", healthy, `"utilization"`}},
+		{"brokers", exitOK, []string{in.victim + " is registered but not responding", healthy, `"utilization"`}},
 		{"bundles", exitOK, []string{healthy}},
 		{"plan", exitError, []string{in.victim + " is registered but not responding"}},
 		{"doctor", exitError, []string{in.victim + " did not answer"}},

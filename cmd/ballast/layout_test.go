@@ -42,7 +42,10 @@ func TestNoFigureIsCutOff(t *testing.T) {
 			s.open("#/" + page.address)
 			s.reads(page.says)
 			s.do("wait for the page's other parts", chromedp.Sleep(300*time.Millisecond))
-			s.picture(fmt.Sprint(page.name, "-", width))
+			for _, scheme := range []string{"dark", "light"} {
+				s.do("choose the colours", inScheme(scheme))
+				s.picture(fmt.Sprint(page.name, "-", width, "-", scheme))
+			}
 			if clipped := get(s, "measure", chromedp.Evaluate[[]string](string(script))); len(clipped) > 0 {
 				t.Errorf("%s at %d pixels cuts off %q", page.name, width, clipped)
 			}

@@ -67,3 +67,78 @@ func TestLivePagesKeepTheUsersPlace(t *testing.T) {
 	s.order("stage/Double the traffic of shop%2Forders", `{}`)
 	s.holds(`document.querySelector(".what strong").textContent !== before`)
 }
+
+// press goes to a control with the Tab key, and presses Enter.
+func (s *seat) press(text string) {
+	s.Helper()
+	s.reads(text)
+	for range 200 {
+		s.do("press Tab", chromedp.KeyEvent(kb.Tab))
+		if get(s, "read the focus", chromedp.Evaluate[bool](fmt.Sprintf(`document.activeElement.matches("a, button, summary")
+			&& document.activeElement.textContent.includes(%q)`, text))) {
+			s.do("press Enter", chromedp.KeyEvent(kb.Enter))
+			return
+		}
+	}
+	s.Fatalf("the Tab key does not reach %q", text)
+}
+
+// strokes types into whatever has the focus.
+func (s *seat) strokes(text string) {
+	s.Helper()
+	s.do("type "+text, chromedp.KeyEvent(text))
+}
+
+// An operator without a mouse follows changes through the pages, which agree on them.
+func TestTheLogTellsWhatWasDoneByKeyboard(t *testing.T) {
+	t.Parallel()
+	s := sit(t, "--set", "ballastReview=true")
+	s.open("")
+	s.press("Approve the plan")
+	s.reads("bundles moved with")
+	s.strokes("3")
+	s.holds(`/bundles moved with[^]*was approved/.test(document.body.innerText)`) // the newest is first
+	s.press("bundles moved with")
+	s.reads("brokers compared")
+	s.holds(`[...document.body.innerText.matchAll(/(pulsar-broker-\d)\S* had (\S+) its/g)].every(([, broker, had]) =>
+		[...document.querySelectorAll(".compared tr")].some(row =>
+			row.cells[0].innerText === broker && parseFloat(row.cells[1].innerText) === parseFloat(had)))`)
+	s.holds(`!/Hindsight|epoch|canary/.test(document.body.innerText)`)
+
+	s.strokes("/" + kb.Backspace + "pulsar-broker-4" + kb.Enter) // chromedp types even a prevented key
+	s.press("Drain")
+	s.reads("would go to")
+	s.strokes("a new disk" + kb.Enter)
+	s.reads("drain has finished")
+	s.holds(`!/Cycle \d/.test(document.body.innerText)`)
+	s.press("Related decisions")
+	s.reads("(a new disk)")
+	s.reads("has finished")
+	s.open("#/decisions?code=New+Disk")
+	s.reads("(a new disk)")
+	s.holds(`!document.body.innerText.includes("became leader")`)
+
+	s.open("#/topics?broker=pulsar-broker-1&namespace=shop/orders")
+	s.press("shop/orders/")
+	s.reads("Producers")
+	bundle := s.text(`.topics a[href^="#/bundles/"]`)
+	s.order("commands", fmt.Sprintf(`{"what": "move", "bundle": %q, "to": "pulsar-broker-3:8080", "reason": "a test"}`,
+		bundle))
+	s.holds(fmt.Sprintf(`[...document.querySelectorAll(".topics tr")].some(row =>
+		row.innerText.includes(%q) && row.cells[0].innerText === "pulsar-broker-3")`, bundle))
+	s.holds(`!/those of 0 of/.test(document.body.innerText)`)
+	s.strokes("3")
+	s.reads("to move " + bundle + " from pulsar-broker-1")
+
+	s.strokes("1p")
+	s.reads("Pause balancing?")
+	s.strokes("lunch" + kb.Enter)
+	s.press("Make a topic stuck")
+	s.press("is stuck on pulsar-broker-1")
+	s.reads("Statistics of ")
+	s.holds(`document.querySelector('article a[href^="#/topics/"]')`)
+	s.strokes("1")
+	s.press("Make a bundle hot")
+	s.reads("cannot start: balancing is paused")
+	s.holds(`!document.querySelector("main").innerText.includes("run ballast resume")`)
+}

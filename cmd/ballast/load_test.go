@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"log/slog"
 	"strings"
 	"testing"
@@ -32,7 +33,7 @@ func TestNoReport(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if b := p.Brokers[0]; !strings.Contains(b.Error, "403") || b.Document != nil {
+		if b := p.Brokers[0]; !strings.Contains(fmt.Sprint(b.Error), "403") || b.Document != nil {
 			t.Errorf("%v: %+v", kind, b)
 		}
 	}

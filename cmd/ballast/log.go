@@ -29,7 +29,6 @@ type logOptions struct {
 	follow  bool
 	details bool
 	last    int
-	output  string
 }
 
 func newLog(a *app) *cobra.Command {
@@ -38,8 +37,8 @@ func newLog(a *app) *cobra.Command {
 		Use:   "log",
 		Short: "Print the decision log",
 		Long: `Prints incidents, plans, moves, elections, pauses, reviews and commands, oldest first. With -o json it prints
-each record as stored; see docs/reference/decision-log.md. An incident appears once, in its latest version. Cycles
-that change nothing are not recorded individually.`,
+each record as stored, one a line; see docs/reference/decision-log.md. An incident appears once, in its latest
+version. Cycles that change nothing are not recorded individually.`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
 			if err := cmp.Or(flagGiven(cmd, "broker", aBroker), flagGiven(cmd, "bundle", aBundle)); err != nil {
@@ -59,8 +58,7 @@ that change nothing are not recorded individually.`,
 	f.IntVarP(&o.last, "last", "n", 0, "number of most recent records; 0 = all")
 	f.BoolVarP(&o.follow, "follow", "f", false, "keep printing new records")
 	f.BoolVar(&o.details, "details", false, "print repeated records too, and the full reason of each")
-	outputFlag(f, &o.output)
-	f.Lookup("output").Usage = "table, wide or json (one record a line)"
+	outputFlag(cmd, "table", "wide", "json")
 	return cmd
 }
 
@@ -74,9 +72,6 @@ func kindNames() string {
 
 // check reads the options that are texts.
 func (o logOptions) check(now time.Time) (since int64, kinds []engine.Kind, err error) {
-	if o.output != "table" && o.output != "json" {
-		return 0, nil, fmt.Errorf("--output is %q: it must be table or json", o.output)
-	}
 	for _, name := range o.kinds {
 		if !slices.Contains(engine.Kinds, engine.Kind(name)) {
 			return 0, nil, fmt.Errorf("--kind is %q: it must be one of %s", name, kindNames())
@@ -135,9 +130,10 @@ func (a *app) showLog(ctx context.Context, o logOptions) error {
 // printLog prints the matching records and, with --follow, those that next waits for.
 func (a *app) printLog(ctx context.Context, o logOptions, records []leader.Stored,
 	next func(context.Context) (leader.Stored, error)) error {
-	p := opstext.NewLog(a.stdout, o.output == "json")
+	p := opstext.NewLog(a.stdout, a.output == "json")
 	p.Details = o.details
-	records = slices.DeleteFunc(latestVersions(records), func(r leader.Stored) bool { return !o.filter.Match(r.Record) })
+	records = latestVersions(records, func(r *leader.Stored) *engine.Record { return &r.Record })
+	records = slices.DeleteFunc(records, func(r leader.Stored) bool { return !o.filter.Match(r.Record) })
 	if o.last > 0 && len(records) > o.last {
 		records = records[len(records)-o.last:]
 	}

@@ -2,9 +2,11 @@ package main
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
@@ -40,12 +42,18 @@ func TestBrokersAndBundles(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	m.reports[migrate.Modular] = strings.Replace(m.reports[migrate.Modular], fmt.Sprint(report.LastUpdate),
+		fmt.Sprint(time.Now().UnixMilli()), 1) // an outdated report does not count
+	m.extra["/admin/v2/tenants"] = "[]"
 	var brokers brokersDocument
 	stdout, stderr, code := ballast(t, nil, "brokers", "-o", "json", "--admin-service-url", url)
 	if err := json.Unmarshal([]byte(stdout), &brokers); err != nil || code != 0 || len(brokers.Brokers) != 1 {
 		t.Fatalf("exit %d, %v: %s%s", code, err, stdout, stderr)
 	}
 	b := brokers.Brokers[0]
+	if b.Bundles == nil {
+		t.Fatalf("no load: %s%s", stdout, stderr)
+	}
 	if !b.Leads || b.ID != id || b.Manager != "modular" || *b.Bundles != int64(report.NumBundles) ||
 		*b.Topics != report.NumTopics || b.Short != nil || len(brokers.Notes) == 0 {
 		t.Errorf("%s", stdout)

@@ -16,6 +16,8 @@ import (
 	"time"
 
 	_ "golang.org/x/crypto/x509roots/fallback" // an image from scratch has no authorities to trust
+
+	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 )
 
 // The exit codes.
@@ -80,11 +82,22 @@ type exitCode int
 
 func (e exitCode) Error() string { return fmt.Sprintf("exit code %d", int(e)) }
 
+// exitIf returns an exit code if a condition holds, and otherwise nil.
+func exitIf(holds bool, code exitCode) error {
+	if holds {
+		return code
+	}
+	return nil
+}
+
 // run is the whole program with everything that it depends on passed in.
 func run(ctx context.Context, args, environ []string, stdout, stderr io.Writer) int {
 	a := &app{environ: environ, stdout: stdout, stderr: stderr, installed: installedConfig}
 	return a.execute(ctx, args)
 }
+
+// answerStandalone are the commands for which a standalone broker is an answer, and no error.
+var answerStandalone = []string{"status", "brokers", "plan", "doctor", "whatif", "watchdog", "show"}
 
 func (a *app) execute(ctx context.Context, args []string) int {
 	stdout, stderr := a.stdout, a.stderr
@@ -95,6 +108,9 @@ func (a *app) execute(ctx context.Context, args []string) int {
 	cmd, err := root.ExecuteContextC(ctx)
 	if ctx.Err() != nil {
 		err = afterSignal(cmd, err)
+	}
+	if errors.Is(err, connect.ErrStandalone) && a.output == "table" && slices.Contains(answerStandalone, cmd.Name()) {
+		_, err = fmt.Fprintln(a.stdout, err)
 	}
 	if a.paper != nil {
 		err = errors.Join(err, a.paper.End())

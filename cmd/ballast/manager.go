@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -22,21 +24,14 @@ func newManager(a *app) *cobra.Command {
 }
 
 func newManagerShow(a *app) *cobra.Command {
-	var output string
 	cmd := &cobra.Command{
 		Use:   "show",
 		Short: "Show which load manager each broker runs",
 		Long: `Compares each broker's configured load manager with the one it runs, as identified by its load report.
 Warns if they differ, if brokers differ from each other, or if a dynamic value overrides broker.conf.`,
-		Args:    cobra.NoArgs,
-		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := a.connect(cmd.Context())
-			if err != nil {
-				return a.standalone(err, output)
-			}
-			defer s.Close()
-			c, err := inspect.Managers(cmd.Context(), s.Cluster)
+		Args: cobra.NoArgs,
+		RunE: a.connected(func(ctx context.Context, s *session, _ []string) error {
+			c, err := inspect.Managers(ctx, s.Cluster)
 			if err != nil {
 				return err
 			}
@@ -45,19 +40,17 @@ Warns if they differ, if brokers differ from each other, or if a dynamic value o
 			if class, ok := c.Dynamic[migrate.Key]; ok {
 				doc.Dynamic = &class
 			}
-			if output != "table" {
-				return a.encode(output, doc)
-			}
+			managers := opstext.Managers
 			if a.wide {
-				opstext.AllManagers(a.stdout, c)
-			} else {
-				opstext.Managers(a.stdout, c)
+				managers = opstext.AllManagers
 			}
-			opstext.Findings(a.stdout, doc.Findings)
-			return nil
-		},
+			return a.print(doc, func() {
+				managers(a.stdout, c)
+				opstext.Findings(a.stdout, doc.Findings)
+			})
+		}),
 	}
-	outputFlag(cmd.Flags(), &output)
+	outputFlag(cmd)
 	return cmd
 }
 
@@ -72,7 +65,6 @@ type managerDocument struct {
 }
 
 func newManagerCheck(a *app) *cobra.Command {
-	var output string
 	cmd := &cobra.Command{
 		Use:   "check NAME",
 		Short: "Check whether switching the load manager is safe (read-only)",
@@ -80,33 +72,17 @@ func newManagerCheck(a *app) *cobra.Command {
 configuration and strategies, and explains anything that prevents the switch.
 
 Exit code: 0 if the switch is safe or not needed; 2 if it would be refused; 1 on error.`,
-		Args:    oneName,
-		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := a.connect(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer s.Close()
-			c, err := inspect.ManagersAndBallast(cmd.Context(), s.Cluster)
+		Args: oneName,
+		RunE: a.connected(func(ctx context.Context, s *session, args []string) error {
+			c, err := inspect.ManagersAndBallast(ctx, s.Cluster)
 			if err != nil {
 				return err
 			}
 			check := migrate.CheckSwitch(c, args[0])
-			if output != "table" {
-				if err := a.encode(output, check); err != nil {
-					return err
-				}
-			} else {
-				opstext.SwitchCheck(a.stdout, check)
-			}
-			if check.Refused {
-				return exitCode(exitPlanned)
-			}
-			return nil
-		},
+			return cmp.Or(a.print(check, func() { opstext.SwitchCheck(a.stdout, check) }), exitIf(check.Refused, exitPlanned))
+		}),
 	}
-	outputFlag(cmd.Flags(), &output)
+	outputFlag(cmd)
 	return cmd
 }
 

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -22,7 +24,7 @@ func newMigrate(a *app) *cobra.Command {
 }
 
 func newMigratePlan(a *app) *cobra.Command {
-	var output, to string
+	var to string
 	cmd := &cobra.Command{
 		Use:   "plan",
 		Short: "Check the prerequisites and print the migration steps (read-only)",
@@ -37,34 +39,22 @@ Exit code: 0 if the cluster is ready or already migrated; 2 if a prerequisite is
 				return fmt.Errorf(
 					"--to is %q: it must be extensible; use ballast manager switch to change between simple and modular", to)
 			}
-			return checkOutput(output)
+			return nil
 		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := a.connect(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer s.Close()
-			facts, err := inspect.Migration(cmd.Context(), s.Cluster)
+		RunE: a.connected(func(ctx context.Context, s *session, _ []string) error {
+			facts, err := inspect.Migration(ctx, s.Cluster)
 			if err != nil {
 				return err
 			}
 			m := migrate.PlanMigration(facts)
-			if output != "table" {
-				if err := a.encode(output, m); err != nil {
-					return err
-				}
-			} else {
+			err = a.print(m, func() {
 				opstext.Managers(a.stdout, &facts.Cluster)
 				opstext.Migration(a.stdout, m, a.wide)
-			}
-			if !m.Ready {
-				return exitCode(exitPlanned)
-			}
-			return nil
-		},
+			})
+			return cmp.Or(err, exitIf(!m.Ready, exitPlanned))
+		}),
 	}
-	outputFlag(cmd.Flags(), &output)
+	outputFlag(cmd)
 	cmd.Flags().StringVar(&to, "to", "extensible", "target load manager")
 	return cmd
 }

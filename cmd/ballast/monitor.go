@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -21,25 +20,18 @@ func newMonitor(a *app) *cobra.Command {
 		Long: `Prints per-broker and overall load tables in the format of pulsar-perf monitor-brokers. It supports all
 three load managers, needs no ZooKeeper access, and corrects that tool's empty and misplaced cells. On Modular
 clusters, averages come from a running Ballast if available, otherwise from the reports read so far.`,
-		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			if every < time.Second {
-				return fmt.Errorf("--interval is %v: it must be 1s or more", every)
-			}
-			return a.monitor(cmd.Context(), every, count)
-		},
+		Args:    cobra.NoArgs,
+		PreRunE: func(*cobra.Command, []string) error { return atLeastASecond("interval", every) },
+		RunE: a.connected(func(ctx context.Context, s *session, _ []string) error {
+			return a.monitor(ctx, s, every, count)
+		}),
 	}
 	cmd.Flags().DurationVar(&every, "interval", 10*time.Second, "refresh interval")
 	cmd.Flags().IntVarP(&count, "count", "n", 0, "exit after this many refreshes; 0 = never")
 	return cmd
 }
 
-func (a *app) monitor(ctx context.Context, every time.Duration, count int) error {
-	s, err := a.connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer s.Close()
+func (a *app) monitor(ctx context.Context, s *session, every time.Duration, count int) error {
 	w := inspect.NewWatcher(s.Cluster)
 	defer w.Close()
 	m := &opstext.Monitor{}
@@ -54,11 +46,7 @@ func (a *app) monitor(ctx context.Context, every time.Duration, count int) error
 		if err != nil {
 			return err
 		}
-		h, err := s.kept(ctx, inspect.ReadHistory)
-		if err != nil {
-			return err
-		}
-		m.Print(a.stdout, p, h)
+		m.Print(a.stdout, p, inspect.ReadAverages(ctx, s.Cluster))
 	}
 	return nil
 }

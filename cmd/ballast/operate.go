@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -17,8 +18,7 @@ import (
 // operation is how an operator's command is carried out.
 type operation struct {
 	operate.Order
-	output string
-	needs  func(broker string) bool // whether to wait for a slow broker before executing; nil = for all
+	needs func(broker string) bool // whether to wait for a slow broker before executing; nil = for all
 }
 
 func (o *operation) flags(cmd *cobra.Command) {
@@ -29,8 +29,7 @@ func (o *operation) flags(cmd *cobra.Command) {
 	if cmd.Name() != "place" { // it only assigns bundles that have no owner
 		acceptFlags(f, &o.Accept)
 	}
-	outputFlag(f, &o.output)
-	cmd.PreRunE = func(*cobra.Command, []string) error { return checkOutput(o.output) }
+	outputFlag(cmd)
 }
 
 const operationExit = `
@@ -50,31 +49,22 @@ func (a *app) operate(ctx context.Context, o operation,
 	if !o.Execute {
 		o.needs = nil // a dry run should be complete rather than quick
 	}
-	l, end, err := a.live(ctx, o.needs)
+	s, err := a.connect(ctx)
 	if err != nil {
 		return err
 	}
-	defer end()
+	defer s.Close()
+	l, err := s.LiveFor(ctx, o.needs)
+	if err != nil {
+		return err
+	}
+	defer l.End()
 	out, err := l.Do(ctx, o.Order, build)
 	if out == nil {
 		return err
 	}
-	if o.output != "table" {
-		err = errors.Join(err, a.encode(o.output, out))
-	} else {
-		opstext.Operation(a.stdout, out, a.wide || l.Draining == "")
-	}
-	switch failed := slices.ContainsFunc(out.Outcomes, func(x engine.Outcome) bool { return x.Result != engine.Done }); {
-	case err != nil:
-		return err
-	case len(out.Harms) > 0:
-		return out.Err()
-	case operate.Silenced(out) != nil:
-		return operate.Silenced(out)
-	case len(out.Refused) > 0 || failed:
-		return exitCode(exitError)
-	case len(out.Plan) > 0 && !out.Executed:
-		return exitCode(exitPlanned)
-	}
-	return nil
+	err = errors.Join(err, a.print(out, func() { opstext.Operation(a.stdout, out, a.wide || l.Draining == "") }))
+	failed := slices.ContainsFunc(out.Outcomes, func(x engine.Outcome) bool { return x.Result != engine.Done })
+	return cmp.Or(err, out.Err(), operate.Silenced(out), exitIf(len(out.Refused) > 0 || failed, exitError),
+		exitIf(len(out.Plan) > 0 && !out.Executed, exitPlanned))
 }

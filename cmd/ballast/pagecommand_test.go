@@ -101,11 +101,12 @@ func TestBundlesAreMovedFromThePages(t *testing.T) {
 		{"move", map[string]string{"broker": b.Owner, "to": to, "bundle": "shop/orders/0x00000000_0x00000001"}, 409,
 			"does not exist"},
 		{"move", map[string]string{"broker": b.Owner, "to": to, "bundle": "<img src=x>"}, 409, "img src=x"},
-		{"move", map[string]string{"broker": b.Owner, "to": to}, 200, b.Bundle + " moved to " + to},
+		{"move", map[string]string{"broker": b.Owner, "to": to}, 200,
+			b.Bundle + " moved from " + b.Owner + " to " + to},
 		// a stale page
 		{"move", map[string]string{"broker": b.Owner, "to": "pulsar-broker-4:8080"}, 409, "the bundle is on " + to + " now"},
 		{"move", map[string]string{"to": to}, 409, "owns it already"},
-		{"unload", map[string]string{"broker": to}, 200, b.Bundle + " has left " + to},
+		{"unload", map[string]string{"broker": to}, 200, b.Bundle + " left " + to},
 		{"split", map[string]string{"bundle": other.Bundle, "broker": other.Owner}, 200, other.Bundle + " was split"},
 		// two operators at once
 		{"unload", map[string]string{"bundle": other.Bundle, "broker": other.Owner}, 409, "does not exist"},
@@ -131,7 +132,8 @@ func TestBundlesAreMovedFromThePages(t *testing.T) {
 		}
 		orders.Go(func() {
 			body := map[string]string{"what": "move", "bundle": b.Bundle, "to": to, "reason": "a test"}
-			if code, text := v.ask("POST", "commands", body); code != http.StatusOK || !strings.Contains(text, "moved to "+to) {
+			code, text := v.ask("POST", "commands", body)
+			if code != http.StatusOK || !strings.Contains(text, "moved from pulsar-broker-3:8080 to "+to) {
 				t.Errorf("%v: %d %s", body, code, text)
 			}
 		})

@@ -29,12 +29,7 @@ func (f *commandFlags) add(cmd *cobra.Command) {
 
 const reasonUsage = "reason to record in the decision log"
 
-func (f *commandFlags) check() error {
-	if f.wait < time.Second {
-		return fmt.Errorf("--wait is %v: it must be at least 1s", f.wait)
-	}
-	return nil
-}
+func (f *commandFlags) check() error { return atLeastASecond("wait", f.wait) }
 
 func newPause(a *app) *cobra.Command {
 	var flags commandFlags

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -23,37 +24,19 @@ that are not draining. Overloaded and slow brokers are a last resort. Each bundl
 transferred if the cluster chose another broker. Bundles that already have an owner stay where they are.
 ` + operationExit,
 		Args: one("NAMESPACE", aNamespace),
-		RunE: func(cmd *cobra.Command, args []string) error { return a.place(cmd.Context(), args[0], o) },
+		RunE: a.connected(func(ctx context.Context, s *session, args []string) error {
+			cy, err := s.Place(ctx, args[0], o.Order)
+			if cy == nil {
+				return err
+			}
+			out := &operate.Result{Plan: cy.Plan.Decisions, LeftOut: cy.LeftOut, Executed: o.Execute, Outcomes: cy.Outcomes}
+			err = errors.Join(err, a.print(cy, func() { opstext.Operation(a.stdout, out, true) }))
+			elsewhere := slices.ContainsFunc(cy.Outcomes, func(x engine.Outcome) bool { return x.Result == engine.Elsewhere })
+			return cmp.Or(err, exitIf(elsewhere || slices.ContainsFunc(cy.LeftOut, operate.Unplaced), exitError),
+				exitIf(len(out.Plan) > 0 && !o.Execute, exitPlanned))
+		}),
 	}
 	o.flags(cmd)
 	cmd.Flags().DurationVar(&o.Wait, "wait", 20*time.Second, "maximum time to wait for the cluster's state")
 	return cmd
-}
-
-func (a *app) place(ctx context.Context, namespace string, o operation) error {
-	s, err := a.connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer s.Close()
-	cy, err := s.Place(ctx, namespace, o.Order)
-	if cy == nil {
-		return err
-	}
-	if o.output == "table" {
-		opstext.Operation(a.stdout,
-			&operate.Result{Plan: cy.Plan.Decisions, LeftOut: cy.LeftOut, Executed: o.Execute, Outcomes: cy.Outcomes}, true)
-	} else {
-		err = errors.Join(err, a.encode(o.output, cy))
-	}
-	switch {
-	case err != nil:
-		return err
-	case slices.ContainsFunc(cy.LeftOut, operate.Unplaced),
-		slices.ContainsFunc(cy.Outcomes, func(x engine.Outcome) bool { return x.Result == engine.Elsewhere }):
-		return exitCode(exitError)
-	case len(cy.Plan.Decisions) > 0 && !o.Execute:
-		return exitCode(exitPlanned)
-	}
-	return nil
 }

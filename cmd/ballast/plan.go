@@ -1,8 +1,8 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -11,10 +11,10 @@ import (
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/topics"
 )
 
 func newPlan(a *app) *cobra.Command {
-	var output string
 	var estimate, details bool
 	var wait time.Duration
 	cmd := &cobra.Command{
@@ -33,12 +33,10 @@ expected; 1 if a broker is not reporting, load data cannot be trusted, in an out
 			if estimate && !cmd.Flags().Changed("wait") {
 				wait = 0
 			}
-			return a.standalone(a.plan(cmd.Context(), inspect.PlanOptions{Estimate: estimate, Wait: wait}, output, details),
-				output)
+			return a.plan(cmd.Context(), inspect.PlanOptions{Estimate: estimate, Wait: wait}, details)
 		},
-		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
 	}
-	outputFlag(cmd.Flags(), &output)
+	outputFlag(cmd)
 	cmd.Flags().BoolVar(&details, "details", false,
 		"list every planned and skipped move with its reason")
 	cmd.Flags().BoolVar(&estimate, "estimate", true, "estimate the load of brokers that have not reported yet")
@@ -47,17 +45,9 @@ expected; 1 if a broker is not reporting, load data cannot be trusted, in an out
 	return cmd
 }
 
-func checkOutput(output string) error {
-	switch output {
-	case "table", "json", "yaml":
-		return nil
-	}
-	return fmt.Errorf("--output is %q: it must be table, wide, json or yaml", output)
-}
-
-func (a *app) plan(ctx context.Context, o inspect.PlanOptions, output string, details bool) error {
+func (a *app) plan(ctx context.Context, o inspect.PlanOptions, details bool) error {
 	if a.api != nil {
-		return a.apiPlan(ctx, output, details)
+		return a.apiPlan(ctx, details)
 	}
 	a.impatient(o.Wait)
 	s, err := a.connect(ctx)
@@ -78,20 +68,26 @@ func (a *app) plan(ctx context.Context, o inspect.PlanOptions, output string, de
 	}
 	p := s.withLeader(ctx, status.LoadOf(cy)).Plan()
 	switch {
-	case output != "table":
-		err = a.encode(output, p)
+	case a.output != "table":
+		err = a.encode(p)
 	case details || a.wide:
 		terminal.PlanDetails(a.stdout, p)
 	default:
 		terminal.Plan(a.stdout, p, hits)
 	}
-	switch {
-	case err != nil:
-		return err
-	case p.Balance == status.Unknown, p.Load.Silent != "", !p.Load.Outage().IsZero():
-		return exitCode(exitError)
-	case len(cy.Verdict.Run) > 0, len(cy.Snapshot.Brokers) < o.Expected:
-		return exitCode(exitPlanned)
+	return cmp.Or(err, exitIf(p.Balance == status.Unknown || p.Load.Silent != "" || !p.Load.Outage().IsZero(), exitError),
+		exitIf(len(cy.Verdict.Run) > 0 || len(cy.Snapshot.Brokers) < o.Expected, exitPlanned))
+}
+
+// withLeader finds out whether a Ballast leader is running, and who the culprits are, if there is an overload or delay.
+func (s *session) withLeader(ctx context.Context, load *status.Load) *status.Load {
+	if load.Overloaded() || load.Delayed() {
+		leaders, err := s.Admin.Publishers(ctx, topics.Leader)
+		if err != nil {
+			s.Logger.Warn("cannot determine whether a leader is running", "error", err)
+		}
+		load.Led = leaders > 0
+		inspect.Attribute(ctx, s.Cluster, load)
 	}
-	return nil
+	return load
 }

@@ -20,10 +20,10 @@ import (
 )
 
 type replayOptions struct {
-	verify                 bool
-	strategy, html, output string
-	brokers                int
-	history                importOptions
+	verify         bool
+	strategy, html string
+	brokers        int
+	history        importOptions
 }
 
 func newReplay(a *app) *cobra.Command {
@@ -67,7 +67,7 @@ decisions are identical, and otherwise shows the first difference.`,
 			if _, err := os.Stat(filepath.Dir(o.html)); err != nil {
 				return fmt.Errorf("--html: %w", err)
 			}
-			return checkOutput(o.output)
+			return nil
 		},
 		RunE: func(cmd *cobra.Command, args []string) error { return unfinished(a.replay(cmd.Context(), args, &o)) },
 	}
@@ -78,7 +78,7 @@ decisions are identical, and otherwise shows the first difference.`,
 	cmd.Flags().StringVar(&o.html, "html", "", "also write a self-contained report with plots to this `file`")
 	o.history.addFlags(cmd)
 	cmd.Flags().StringVar(&a.recording.dir, "out", "", "keep the imported recording in this `directory`")
-	outputFlag(cmd.Flags(), &o.output)
+	outputFlag(cmd)
 	return cmd
 }
 
@@ -120,7 +120,7 @@ func (a *app) replay(ctx context.Context, args []string, o *replayOptions) error
 		return err
 	}
 	if o.verify {
-		return a.verifyRecording(ctx, rec, o.output)
+		return a.verifyRecording(ctx, rec)
 	}
 	progress, done := terminal.ProgressBar(a.stderr, "Replaying", isTerminal(a.stderr))
 	c, err := replay.Compare(ctx, rec,
@@ -129,7 +129,7 @@ func (a *app) replay(ctx context.Context, args []string, o *replayOptions) error
 		return err
 	}
 	report := replayreport.New(c)
-	if err := a.printResult(o.output, report, report.Text()); err != nil || o.html == "" {
+	if err := a.printResult(report, report.Text()); err != nil || o.html == "" {
 		return err
 	}
 	page, err := report.HTML()
@@ -157,23 +157,16 @@ func strategyNamed(name string) (scoreboard.Strategy, error) {
 	return all[0], nil
 }
 
-func (a *app) verifyRecording(ctx context.Context, rec *recording.Recording, output string) error {
+func (a *app) verifyRecording(ctx context.Context, rec *recording.Recording) error {
 	progress, done := terminal.ProgressBar(a.stderr, "Verifying", isTerminal(a.stderr))
 	v, err := replay.Verify(ctx, rec, progress)
 	if done(); err != nil {
 		return err
 	}
-	if err := a.printResult(output, v, replayreport.Verification(v, buildVersion())); err != nil || v.Identical {
-		return err
-	}
-	return exitCode(exitError)
+	return cmp.Or(a.printResult(v, replayreport.Verification(v, buildVersion())), exitIf(!v.Identical, exitError))
 }
 
 // printResult prints text for people, or the value as JSON or YAML.
-func (a *app) printResult(output string, value any, text string) error {
-	if output != "table" {
-		return a.encode(output, value)
-	}
-	_, err := fmt.Fprint(a.stdout, text)
-	return err
+func (a *app) printResult(value any, text string) error {
+	return a.print(value, func() { fmt.Fprint(a.stdout, text) })
 }

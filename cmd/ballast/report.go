@@ -1,7 +1,7 @@
 package main
 
 import (
-	"fmt"
+	"context"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -10,7 +10,6 @@ import (
 )
 
 func newReport(a *app) *cobra.Command {
-	var output string
 	var wait time.Duration
 	cmd := &cobra.Command{
 		Use:   "report BROKER",
@@ -20,27 +19,15 @@ Extensible brokers serve no load report, so Ballast rebuilds one in the Modular 
 topic statistics and the service unit state channel. The "rebuilt" field lists the sources and any estimated or
 missing values.`,
 		Args: one("BROKER", aBroker),
-		PreRunE: func(*cobra.Command, []string) error {
-			if output != "json" && output != "yaml" {
-				return fmt.Errorf("--output is %q: it must be json or yaml", output)
-			}
-			return checkOutput(output)
-		},
-		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := a.connect(cmd.Context())
+		RunE: a.connected(func(ctx context.Context, s *session, args []string) error {
+			document, err := inspect.Report(ctx, s.Cluster, args[0], wait)
 			if err != nil {
 				return err
 			}
-			defer s.Close()
-			document, err := inspect.Report(cmd.Context(), s.Cluster, args[0], wait)
-			if err != nil {
-				return err
-			}
-			return a.encode(output, document)
-		},
+			return a.encode(document)
+		}),
 	}
-	lookFlags(cmd, &output, &wait)
-	cmd.Flags().Lookup("output").DefValue, cmd.Flags().Lookup("output").Usage = "json", "json or yaml"
-	output = "json"
+	outputFlag(cmd, "json", "yaml")
+	waitFlag(cmd, &wait)
 	return cmd
 }

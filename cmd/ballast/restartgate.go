@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,7 +18,6 @@ import (
 )
 
 func newRestartGate(a *app) *cobra.Command {
-	var output string
 	var q inspect.Question
 	cmd := &cobra.Command{
 		Use:   "restart-gate",
@@ -32,26 +32,20 @@ Ballast leader has recorded, or --brokers.
 After a restart, pass --restarted BROKER: the old process would pass the gate if it has not stopped yet.
 
 Exit code: 0 if a restart is safe, 2 if it is not, 1 for an error.`,
-		Args:    cobra.NoArgs,
-		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			g, err := a.restartGate(cmd.Context(), q)
 			if err != nil {
 				return err
 			}
-			if output == "table" {
+			err = a.print(g, func() {
 				fmt.Fprintln(a.stdout, g)
 				terminal.Reasons(a.stdout, "Why", g.Why)
-			} else if err := a.encode(output, g); err != nil {
-				return err
-			}
-			if !g.Open {
-				return exitCode(exitPlanned)
-			}
-			return nil
+			})
+			return cmp.Or(err, exitIf(!g.Open, exitPlanned))
 		},
 	}
-	outputFlag(cmd.Flags(), &output)
+	outputFlag(cmd)
 	cmd.Flags().DurationVar(&q.Wait, "wait", 0, "maximum time to wait until a restart is safe")
 	cmd.Flags().DurationVar(&q.Calm, "calm", inspect.DefaultCalm, "how long all conditions must hold")
 	cmd.Flags().StringVar(&q.Restarted, "restarted", "", "broker that must have restarted since its drain began")

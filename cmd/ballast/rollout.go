@@ -41,9 +41,9 @@ const commandWait = 15 * time.Second
 
 type rolloutOptions struct {
 	rollout.Options
-	execute, unserved    bool
-	output, reason, sets string
-	gate                 inspect.Question
+	execute, unserved bool
+	reason, sets      string
+	gate              inspect.Question
 }
 
 func newRolloutRestart(a *app) *cobra.Command {
@@ -92,7 +92,7 @@ or would harm clients in a way that --accept does not name.`,
 	gateFlags(f, &o.gate)
 	f.DurationVar(&o.gate.Calm, "calm", 3*time.Second, "how long the cluster must be healthy before each step")
 	f.StringVar(&o.reason, "reason", "rollout restart", "reason to record in the decision log")
-	outputFlag(f, &o.output)
+	outputFlag(cmd)
 	return cmd
 }
 
@@ -111,7 +111,7 @@ func (o *rolloutOptions) check() error {
 	if o.Limit < time.Second {
 		return fmt.Errorf("--limit is %v: it must be at least 1s", o.Limit)
 	}
-	return checkOutput(o.output)
+	return nil
 }
 
 func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag.FlagSet) error {
@@ -139,20 +139,20 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 		return err
 	}
 	if len(p.Skipped) > 0 {
-		s.Logger.Warn("skipping brokers outside the selected StatefulSets: " + opstext.SomeOf(p.Skipped, 3))
+		s.Logger.Warn("skipping brokers outside the selected StatefulSets: " + units.SomeOf(p.Skipped, 3))
 	}
 	harmful := p.Refusal()
 	switch {
-	case !o.execute && o.output != "table":
-		err = a.encode(o.output, p)
+	case !o.execute && a.output != "table":
+		err = a.encode(p)
 	case !o.execute || p.Done():
 		opstext.Rollout(a.stdout, p, o.Command)
 	case p.Restarter == nil:
 		return rollout.ErrNoRestarter
 	case len(p.Obstacles()) > 0 && !o.unserved:
 		return errors.New("nothing was restarted: " + p.Obstacles()[0])
-	case harmful != nil && o.output != "table":
-		err = a.encode(o.output, p)
+	case harmful != nil && a.output != "table":
+		err = a.encode(p)
 	case harmful != nil:
 	default:
 		return a.rollout(ctx, p, o, flags)
@@ -274,7 +274,7 @@ func (a *app) gateOpens(ctx context.Context, q inspect.Question, unverified func
 	for _, l := range g.Why {
 		why = append(why, strings.TrimSpace(terminal.Subject(l)+" "+l.Why.Readable()))
 	}
-	text := opstext.SomeOf(why, 3)
+	text := units.SomeOf(why, 3)
 	if len(why) > 0 && slices.Contains([]string{drain.GateNoRoom.ID, drain.GateUnderstated.ID}, g.Why[0].Why.Code) {
 		text += ". If the earlier drains caused this, let ballast run rebalance first; --overload restarts anyway"
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -36,6 +37,7 @@ type app struct {
 	flags          *pflag.FlagSet
 	stage          *demo           // nil = the cluster is a real one
 	paper          *terminal.Paper // stdout of a command that prints for people
+	output         string          // table, json or yaml
 	wide           bool            // all columns, whole names
 	whole          bool            // names are not cut
 	warned         bool            // see warnUnbalanced
@@ -94,14 +96,10 @@ bundles do a dry run unless you pass --execute. "ballast run --mode govern" bala
 				a.installed = "" // its mode would turn a dry run into a second balancing instance
 			}
 			a.looks = cmd.Name() != "run" && cmd.Name() != "release" && (execute == nil || !execute.Changed)
-			if err := noNegatives(cmd.Flags()); err != nil {
-				return err
-			}
 			a.warnAboutFlags(cmd)
-			if err := a.chooseAPI(cmd); err != nil {
+			if err := cmp.Or(noNegatives(cmd.Flags()), a.present(cmd), a.chooseAPI(cmd)); err != nil {
 				return err
 			}
-			a.present(cmd)
 			if a.api != nil {
 				a.warnUnbalanced(cmd.Context(), a.api.unbalanced)
 			}

@@ -137,7 +137,7 @@ func (a *app) run(ctx context.Context) error {
 	registry.MustRegister(pods.Collector(name))
 	runs = append(runs, pods.Run)
 	options := dashboard.Options{Engine: shown, Access: guests, Version: buildVersion(), Connect: connection(s.Settings)}
-	topicSource := backend.NewTopics(s.Cluster)
+	topicSource := backend.NewTopics(s.Cluster, s.hub)
 	options.Topics, runs = topicSource, append(runs, topicSource.Run)
 	if a.stage != nil {
 		options.Stage = a.stage.hurts()

@@ -19,7 +19,7 @@ import (
 type scoreboardOptions struct {
 	scenarios, strategies []string
 	seeds                 int
-	output, trace         string
+	trace                 string
 	traceStep             time.Duration
 	traceStepGiven        bool
 	traceUtilization      float64 // percent
@@ -63,17 +63,14 @@ CSV export, the JSON of a Prometheus range query, or CSV with one topic per line
 				return fmt.Errorf("--stats-interval is %v: it must be whole seconds from 1s to 10m", d)
 			}
 			o.traceStepGiven = cmd.Flags().Changed("trace-step")
-			if o.output == "markdown" {
-				return nil
-			}
-			return checkOutput(o.output)
+			return nil
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error { return a.scoreboard(cmd.Context(), o) },
 	}
 	cmd.Flags().StringSliceVar(&o.scenarios, "scenario", nil, "scenarios to run, separated by commas (default: all)")
 	cmd.Flags().StringSliceVar(&o.strategies, "strategy", nil, "strategies to run, separated by commas (default: all)")
 	cmd.Flags().IntVar(&o.seeds, "seeds", 3, "runs of each, with other bundles each time; results are their means")
-	cmd.Flags().StringVarP(&o.output, "output", "o", "table", "table, json, yaml or markdown (a page without times)")
+	outputFlag(cmd, "table", "json", "yaml", "markdown")
 	cmd.Flags().StringVar(&o.trace, "trace", "",
 		"CSV or JSON `file` of per-topic traffic to run instead of the scenarios")
 	cmd.Flags().DurationVar(&o.traceStep, "trace-step", 5*time.Minute,
@@ -129,7 +126,7 @@ func (a *app) scoreboard(ctx context.Context, o scoreboardOptions) error {
 	if err != nil {
 		return err
 	}
-	if len(o.strategies) > 0 || o.output == "table" || o.output == "markdown" { // programs expect one "own" score
+	if len(o.strategies) > 0 || a.output == "table" || a.output == "markdown" { // programs expect one "own" score
 		known = append(known, scoreboard.BallastOnModular())
 	}
 	chosen, err := choose("strategy", o.strategies, known, func(s scoreboard.Strategy) string { return s.Name })
@@ -145,7 +142,7 @@ func (a *app) scoreboard(ctx context.Context, o scoreboardOptions) error {
 	began := time.Now()
 	options := scoreboard.Options{Scenarios: scenarios, Strategies: chosen, Seeds: o.seeds, Workers: runtime.GOMAXPROCS(0),
 		Stopwatch: func() time.Duration { return time.Since(began) }, StatsInterval: o.statsInterval}
-	if info, err := os.Stderr.Stat(); err == nil && info.Mode()&os.ModeCharDevice != 0 {
+	if isTerminal(a.stderr) {
 		options.Done = func(runs, of int) { fmt.Fprintf(a.stderr, "\r%d of %d runs ", runs, of) }
 		defer fmt.Fprintln(a.stderr)
 	}
@@ -153,13 +150,13 @@ func (a *app) scoreboard(ctx context.Context, o scoreboardOptions) error {
 	if err != nil {
 		return err
 	}
-	switch o.output {
+	switch a.output {
 	case "table":
 		_, err = fmt.Fprint(a.stdout, scoreboard.Text(scores))
 	case "markdown":
 		_, err = fmt.Fprint(a.stdout, scoreboard.Document(scores, o.seeds))
 	default:
-		err = a.encode(o.output, scores)
+		err = a.encode(scores)
 	}
 	return err
 }

@@ -30,10 +30,10 @@ func (s *session) service(views source.View, mode engine.Mode) (*leader.Service,
 	own := s.Settings.Ballast
 	service := s.Service(views, o)
 	service.Metrics = s.metrics
-	overloads, delays := overloadLog{}, delayLog{}
+	conditions := conditionLog{}
 	planned := service.Planned
 	service.Planned = func(cy *engine.Cycle) {
-		if s.logPlan(cy, overloads, delays); planned != nil {
+		if s.logPlan(cy, conditions); planned != nil {
 			planned(cy)
 		}
 	}
@@ -64,10 +64,9 @@ func (s *session) showSteps(service *leader.Service) {
 }
 
 // logPlan logs a cycle before its moves start. An unchanged cycle is logged at debug level.
-func (s *session) logPlan(cy *engine.Cycle, overloads overloadLog, delays delayLog) {
+func (s *session) logPlan(cy *engine.Cycle, conditions conditionLog) {
 	now, _ := s.hub.Latest()
-	overloads.log(s.Logger, &now, !cy.Unchanged)
-	delays.log(s.Logger, &now)
+	conditions.log(s.Logger, &now)
 	if cy.Observed != nil {
 		for _, m := range cy.Observed.Moves {
 			s.Logger.Info("the cluster moved", "bundle", m.Move.Bundle, "from", m.Move.Source, "to", m.Move.Destination,

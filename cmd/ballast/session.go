@@ -3,9 +3,9 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"time"
+
+	"github.com/spf13/cobra"
 
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/leader"
@@ -77,28 +77,14 @@ func (a *app) options() (o connect.Options, given *settings.Layered, err error) 
 	return o, given, nil
 }
 
-// standalone makes an answer of connect.ErrStandalone, for commands that only look.
-func (a *app) standalone(err error, output string) error {
-	if output != "table" || !errors.Is(err, connect.ErrStandalone) {
-		return err
+// connected makes a command's RunE of a function that needs a session.
+func (a *app) connected(run func(context.Context, *session, []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		s, err := a.connect(cmd.Context())
+		if err != nil {
+			return err
+		}
+		defer s.Close()
+		return run(cmd.Context(), s, args)
 	}
-	_, err = fmt.Fprintln(a.stdout, err)
-	return err
-}
-
-// live connects to the cluster and follows it until it can be looked at. end closes both. For needs see
-// operate.Session.LiveFor.
-func (a *app) live(ctx context.Context, needs func(broker string) bool) (l *operate.Live, end func(), err error) {
-	s, err := a.connect(ctx)
-	if err != nil {
-		return nil, nil, err
-	}
-	if l, err = s.LiveFor(ctx, needs); err != nil {
-		s.Close()
-		return nil, nil, err
-	}
-	return l, func() {
-		l.End()
-		s.Close()
-	}, nil
 }

@@ -260,7 +260,7 @@ func TestPlanOfManyBrokers(t *testing.T) {
 	flat := strings.Join(strings.Fields(out.String()), " ")
 	for _, text := range []string{"45 bundles would move (180 topics, 315 MB/s). Utilization of 100 brokers: highest " +
 		"88%, mean 27%.",
-		"pulsar-broker-0 88% ############# 42% ###### sheds 15 bundles", "93 others", "between 41 other pairs",
+		"pulsar-broker-0 88% ############# 42% ###### sheds 15 bundles", "93 others", "to other brokers: 41 bundles",
 		"105 MB/s have to leave", "end in .pulsar-broker.pulsar.svc.cluster.local:8080"} {
 		if !strings.Contains(flat, text) {
 			t.Errorf("%q is missing", text)

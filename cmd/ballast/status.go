@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -19,7 +20,6 @@ import (
 )
 
 func newStatus(a *app) *cobra.Command {
-	var output string
 	cmd := &cobra.Command{
 		Use:   "status",
 		Short: "Show who balances the cluster, what needs attention, and what to do next",
@@ -28,27 +28,20 @@ awaits approval, and the open incidents. It is read-only, and needs no running B
 broker or topic, and the evidence. -o json prints the document of /api/v1/now.
 
 Exit code: 0 if nothing needs attention; 2 if a condition is a warning; 3 if one is critical; 1 on error.`,
-		Args:    cobra.NoArgs,
-		PreRunE: func(*cobra.Command, []string) error { return checkOutput(output) },
+		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			now, err := a.status(cmd.Context())
-			if err == nil && output != "table" {
-				err = a.encode(output, now)
-			} else if err == nil {
-				opstext.Status(a.stdout, &now, a.wide)
+			if err != nil {
+				return err
 			}
-			code := map[status.Severity]exitCode{status.Warning: exitPlanned, status.Critical: exitCritical}[now.Severity]
-			if err != nil || code == exitOK {
-				return a.standalone(err, output)
-			}
-			return code
+			return cmp.Or(a.print(now, func() { opstext.Status(a.stdout, &now, a.wide) }),
+				exitIf(now.Severity == status.Critical, exitCritical), exitIf(now.Severity == status.Warning, exitPlanned))
 		},
 	}
-	outputFlag(cmd.Flags(), &output)
+	outputFlag(cmd)
 	return cmd
 }
 
-// status combines the leader's last cycle with an observation of its own, as a standby does.
 func (a *app) status(ctx context.Context) (now status.Now, err error) {
 	if a.api != nil {
 		return a.api.now(ctx)
@@ -59,31 +52,35 @@ func (a *app) status(ctx context.Context) (now status.Now, err error) {
 		return now, err
 	}
 	defer s.Close()
-	name, err := s.Admin.Name(ctx)
-	if err != nil {
+	hub, err := s.survey(ctx, 0)
+	if hub == nil {
 		return now, err
 	}
-	var records []engine.Record
-	var leaders, expected int
-	var unread, unasked error
+	now, _ = hub.Latest() // a failed observation is one of its conditions
+	return now, ctx.Err()
+}
+
+// survey combines the leader's last cycle with an observation of its own, as a standby does, so a command has the
+// answers of the API. There is a hub beside the error of a failed observation.
+func (s *session) survey(ctx context.Context, wait time.Duration) (*dashboard.Hub, error) {
+	name, err := s.Admin.Name(ctx)
+	if err != nil {
+		return nil, err
+	}
+	found := dashboard.Survey{Shedding: engine.BuiltInShedding(s.Runtime),
+		Attribute: func(l *status.Load) { inspect.Attribute(ctx, s.Cluster, l) }}
 	var reads sync.WaitGroup
-	reads.Go(func() { records, unread = inspect.Records(ctx, s.Topics) })
-	reads.Go(func() { leaders, unasked = s.Admin.Publishers(ctx, topics.Leader) })
-	reads.Go(func() { expected, _ = inspect.Wanted(ctx, s.Topics) }) // these fail as Records does
-	orders, _ := inspect.Orders(ctx, s.Topics)
-	own := inspect.PresentOrBlind(ctx, s.Cluster, inspect.PlanOptions{Estimate: true, Orders: orders})
+	reads.Go(func() { found.Records, found.Unread = inspect.Records(ctx, s.Topics) })
+	reads.Go(func() {
+		leaders, err := s.Admin.Publishers(ctx, topics.Leader)
+		found.Led = leaders > 0 || err != nil
+	})
+	reads.Go(func() { found.Expected, _ = inspect.Wanted(ctx, s.Topics) }) // these fail as Records does
+	found.Orders, _ = inspect.Orders(ctx, s.Topics)
+	found.Own, err = inspect.Present(ctx, s.Cluster,
+		inspect.PlanOptions{Estimate: true, Wait: wait, Orders: found.Orders})
 	reads.Wait()
-	now = dashboard.Once(s.about(name, engine.Advise), records, own, leaders > 0 || unasked != nil,
-		func(l *status.Load) { inspect.Attribute(ctx, s.Cluster, l) })
-	now.Expected, now.Sent = expected, time.Now().UnixMilli()
-	now.Unwatched = now.Leader == "" && leaders == 0 && unasked == nil && !engine.BuiltInShedding(s.Runtime)
-	if now.Leader != "" || !now.Unwatched && !engine.BuiltInShedding(s.Runtime) {
-		now.Mode = string(engine.Govern)
-	}
-	if unread != nil {
-		now.LogError = unread.Error()
-	}
-	return now.Assessed(time.Now()), ctx.Err()
+	return dashboard.Once(s.about(name, engine.Advise), found), err
 }
 
 // showsCluster are the commands that begin by saying that nobody balances it. status and doctor have that as a finding.

@@ -69,7 +69,11 @@ func (d *demoInstance) agree(want status.Kind, code int) {
 		d.Errorf("want %s: the API has %q, and the metrics %q", want, kindsOf(&served), exported)
 	}
 	answer := func(n *status.Now) string {
-		return fmt.Sprint(n.Balancer, n.Leader, n.Severity, n.Balance, n.Review, n.Incidents, kindsOf(n), wording(n))
+		incidents := slices.Clone(n.Incidents)
+		for i, x := range incidents { // the log has an open incident's peak as of its last record
+			incidents[i].Title = anyFigure.ReplaceAllString(x.Title, " N")
+		}
+		return fmt.Sprint(n.Balancer, n.Leader, n.Severity, n.Balance, n.Review, incidents, kindsOf(n), wording(n))
 	}
 	if answer(&direct) != answer(&served) || answer(&relayed) != answer(&served) {
 		d.Errorf("%s:\nAPI:     %s\ndirect:  %s\nrelayed: %s", want, answer(&served), answer(&direct), answer(&relayed))
@@ -80,9 +84,15 @@ func (d *demoInstance) agree(want status.Kind, code int) {
 	}
 	for i, b := range rows.Brokers {
 		usage, _ := strconv.ParseFloat(series[i][2], 64)
-		// The command measures a moment earlier.
-		if other := directRows.Brokers[i]; usage != *b.Utilization ||
-			math.Abs(*other.Utilization-usage) > 0.03 || *other.Owned != *b.Owned || other.Drained != b.Drained {
+		other := directRows.Brokers[i]
+		if (other.Delay == nil) != (b.Delay == nil) || other.Overloaded != b.Overloaded {
+			d.Errorf("%s:\nAPI:     %s\ncommand: %s", want, mustJSON(b), mustJSON(other))
+		}
+		// The command measures a moment earlier. It lacks the traffic that the leader samples on a delayed broker
+		// until that broker's statistics have caught up.
+		sampled := b.Delay != nil && math.Abs(*other.Traffic / *b.Traffic - 1) > 0.2
+		if usage != *b.Utilization ||
+			!sampled && math.Abs(*other.Utilization-usage) > 0.03 || *other.Owned != *b.Owned || other.Drained != b.Drained {
 			d.Errorf("%s: %s has %.3f in the metrics; %.3f and %d bundles in the API; %.3f and %d in the command", want, b.ID,
 				usage, *b.Utilization, *b.Owned, *other.Utilization, *other.Owned)
 		}
@@ -108,6 +118,33 @@ func TestEveryInterfaceGivesTheSameAnswers(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		d.agree(status.KindPaused, exitPlanned)
 	})
+}
+
+// The pause keeps each fault in place while the interfaces are asked.
+func TestEveryInterfaceSeesTheSameTrouble(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		button string
+		after  time.Duration
+		want   status.Kind
+		code   int
+	}{
+		{"Fill the link of " + demoCongested, 20 * time.Second, status.KindDelayed, exitCritical},
+		{"Fill the link of " + demoCongested, 3 * time.Minute, status.KindDelayed, exitCritical},
+		{"Make a bundle hot", time.Minute, status.KindOverloaded, exitCritical},
+		{"Make a topic stuck", 2 * time.Minute, status.KindStuck, exitCritical},
+	} {
+		t.Run(fmt.Sprint(c.want, " ", c.after), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newDemoRig(t, 1).start()
+				time.Sleep(3 * time.Minute)
+				d.command("pause", "--reason", "test")
+				d.press(c.button)
+				time.Sleep(c.after)
+				d.agree(c.want, c.code)
+			})
+		})
+	}
 }
 
 func TestCommandsSayFirstThatNobodyBalances(t *testing.T) {

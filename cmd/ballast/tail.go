@@ -25,12 +25,8 @@ with its error. A topic that does not exist is reported and skipped.`,
 			if err != nil {
 				return err
 			}
-			position := topics.Latest
-			switch from {
-			case "latest":
-			case "earliest":
-				position = topics.Earliest
-			default:
+			position, known := map[string]topics.Position{"latest": topics.Latest, "earliest": topics.Earliest}[from]
+			if !known {
 				return fmt.Errorf("--from is %q: it must be earliest or latest", from)
 			}
 			return a.tail(cmd, names, position, count)

@@ -19,7 +19,6 @@ import (
 const shownTopics = 20
 
 func newTopics(a *app) *cobra.Command {
-	var output string
 	var q topicrank.Query
 	cmd := &cobra.Command{
 		Use:   "topics [TOPIC]",
@@ -41,14 +40,14 @@ Exit code: 1 if a broker did not answer, in which case the others' topics are st
 			if err := q.Check(); err != nil {
 				return fmt.Errorf("--%w", err)
 			}
-			return cmp.Or(checkOutput(output), flagGiven(cmd, "broker", aBroker), flagGiven(cmd, "namespace", aNamespace),
+			return cmp.Or(flagGiven(cmd, "broker", aBroker), flagGiven(cmd, "namespace", aNamespace),
 				flagGiven(cmd, "bundle", "a bundle"))
 		},
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if output == "table" && !cmd.Flags().Changed("limit") {
+			if a.output == "table" && !cmd.Flags().Changed("limit") {
 				q.Limit = shownTopics
 			}
-			return a.topics(cmd.Context(), q, output)
+			return a.topics(cmd.Context(), q)
 		},
 	}
 	flags := cmd.Flags()
@@ -59,13 +58,13 @@ Exit code: 1 if a broker did not answer, in which case the others' topics are st
 	flags.StringVar(&q.Sort, "sort", "bytes", strings.Join(topicrank.SortKeys, ", "))
 	flags.IntVar(&q.Limit, "limit", 0, "maximum number of topics; 0 = all (tables default to 20 rows)")
 	flags.BoolVar(&q.System, "all", false, "include Pulsar's own namespaces")
-	outputFlag(flags, &output)
+	outputFlag(cmd)
 	return cmd
 }
 
-func (a *app) topics(ctx context.Context, q topicrank.Query, output string) error {
+func (a *app) topics(ctx context.Context, q topicrank.Query) error {
 	if a.api != nil {
-		return a.apiTopics(ctx, q, output)
+		return a.apiTopics(ctx, q)
 	}
 	a.impatient(0)
 	s, err := a.reach(ctx)
@@ -80,35 +79,21 @@ func (a *app) topics(ctx context.Context, q topicrank.Query, output string) erro
 		return err
 	}
 	if q.Topic == "" {
-		return a.printTopics(new(all.List(q)), q, output)
+		return a.printTopics(new(all.List(q)), q)
 	}
 	detail, err := all.Detail(ctx, s.Admin, q)
 	if err != nil {
 		return err
 	}
-	return a.printTopic(&detail, q, output)
+	return a.printTopic(&detail, q)
 }
 
-func (a *app) printTopics(list *topicrank.List, q topicrank.Query, output string) error {
-	if output != "table" {
-		return cmp.Or(a.encode(output, list), exitOnGaps(list.Missing))
-	}
+func (a *app) printTopics(list *topicrank.List, q topicrank.Query) error {
 	tables := loadtable.TopicTables{W: a.stdout, Wide: a.wide, Limit: q.Limit}
-	return cmp.Or(tables.List(list), exitOnGaps(list.Missing))
+	return cmp.Or(a.print(list, func() { tables.List(list) }), exitIf(len(list.Missing) > 0, exitError))
 }
 
-func (a *app) printTopic(detail *topicrank.Detail, q topicrank.Query, output string) error {
-	if output != "table" {
-		return cmp.Or(a.encode(output, detail), exitOnGaps(detail.Missing))
-	}
+func (a *app) printTopic(detail *topicrank.Detail, q topicrank.Query) error {
 	tables := loadtable.TopicTables{W: a.stdout, Wide: a.wide, Limit: q.Limit}
-	return cmp.Or(tables.Detail(detail), exitOnGaps(detail.Missing))
-}
-
-// exitOnGaps is the exit code of an answer that lacks some brokers' topics.
-func exitOnGaps(missing []topicrank.Gap) error {
-	if len(missing) > 0 {
-		return exitCode(exitError)
-	}
-	return nil
+	return cmp.Or(a.print(detail, func() { tables.Detail(detail) }), exitIf(len(detail.Missing) > 0, exitError))
 }

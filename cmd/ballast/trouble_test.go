@@ -89,7 +89,7 @@ func TestAnswersNameWhatIsWrong(t *testing.T) {
 		t.Fatal(err)
 	}
 	says("plan", exitError, "pulsar-broker-2 is registered but not responding. It owns")
-	says("brokers", exitOK, "pulsar-broker-2:8080 is not responding and may be down.")
+	says("brokers", exitOK, "pulsar-broker-2:8080 is registered but not responding")
 }
 
 // What Ballast keeps on topics is out of reach while the brokers are dead that serve them. Who only looks is answered

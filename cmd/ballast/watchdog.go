@@ -34,20 +34,13 @@ its exit code and ballastWebhookUrl. It never changes a setting that an operator
 
 Exit code: 0 if nothing is wrong, or shedding was restored; 2 if shedding has to stay disabled; 1 on error.`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.standalone(a.watchdog(cmd.Context(), after), "table")
-		},
+		RunE: a.connected(func(ctx context.Context, s *session, _ []string) error { return a.watchdog(ctx, s, after) }),
 	}
 	cmd.Flags().DurationVar(&after, "after", 3*time.Minute, "how long no instance must have led")
 	return cmd
 }
 
-func (a *app) watchdog(ctx context.Context, after time.Duration) error {
-	s, err := a.connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer s.Close()
+func (a *app) watchdog(ctx context.Context, s *session, after time.Duration) error {
 	shedding := engine.BuiltInShedding(s.Runtime)
 	if raised, err := s.Retention().Raised(ctx); shedding && len(raised) == 0 {
 		return err
@@ -76,6 +69,6 @@ func (a *app) watchdog(ctx context.Context, after time.Duration) error {
 		say(true, "No Ballast has led for "+units.Duration(time.Since(v.LastLed).Round(time.Second))+
 			", so Pulsar's shedding is enabled until an instance leads again.")
 	}
-	_, err = a.releaseRetention(ctx, s, false)
+	_, err := a.releaseRetention(ctx, s, false)
 	return err
 }

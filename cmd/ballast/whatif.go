@@ -1,6 +1,8 @@
 package main
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -18,7 +20,7 @@ import (
 )
 
 func newWhatif(a *app) *cobra.Command {
-	var output, traffic string
+	var traffic string
 	var s whatif.Scenario
 	var seed uint64
 	cmd := &cobra.Command{
@@ -32,24 +34,12 @@ one zone. Without flags it shows the current headroom.
 The command is read-only. Exit code: 0, or 1 for an error.`,
 		Args: cobra.NoArgs,
 		PreRunE: func(cmd *cobra.Command, _ []string) (err error) {
-			if err := flagGiven(cmd, "lose", aBroker); err != nil {
-				return err
-			}
-			if err := flagGiven(cmd, "lose-zone", "a zone, as ballast brokers shows it"); err != nil {
-				return err
-			}
-			if s.Traffic, err = parseFactor(traffic); err != nil {
-				return err
-			}
-			return checkOutput(output)
+			s.Traffic, err = parseFactor(traffic)
+			return cmp.Or(flagGiven(cmd, "lose", aBroker),
+				flagGiven(cmd, "lose-zone", "a zone, as ballast brokers shows it"), err)
 		},
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			session, err := a.connect(cmd.Context())
-			if err != nil {
-				return a.standalone(err, output)
-			}
-			defer session.Close()
-			l, cy, err := session.Present(cmd.Context())
+		RunE: a.connected(func(ctx context.Context, session *session, _ []string) error {
+			l, cy, err := session.Present(ctx)
 			if err != nil {
 				return err
 			}
@@ -84,11 +74,11 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			set := l.Settings.Settings
 			s.Goal = sizing.GoalOf(l.Settings.Ballast)
 			s.Goal.CPUUnknown = l.CPUUnknown()
-			snap := l.WithPartitions(cmd.Context(), l.Vetted(cmd.Context()))
+			snap := l.WithPartitions(ctx, l.Vetted(ctx))
 			for _, fault := range l.Warnings {
 				l.Logger.Warn("the projection allows for a faulty broker", "code", fault.Why.Code, "why", fault.Why.String())
 			}
-			p, incomplete := whatif.WithPins(cmd.Context(), snap, o.Protection, l.Checks().Preview(),
+			p, incomplete := whatif.WithPins(ctx, snap, o.Protection, l.Checks().Preview(),
 				func(snap *balance.Snapshot) whatif.Projection {
 					return whatif.Of(snap, s, o.Manager, float64(set.LoadBalancerBrokerOverloadedThresholdPercentage)/100,
 						engine.HitsAsked(set), rand.New(rand.NewPCG(seed, seed)))
@@ -96,22 +86,18 @@ The command is read-only. Exit code: 0, or 1 for an error.`,
 			for _, w := range incomplete {
 				l.Logger.Warn("the projection may be inaccurate", "code", w.Why.Code, "why", w.Why.String())
 			}
-			if output != "table" {
-				return a.encode(output, p)
-			}
 			if p.Reassigned {
 				choice.Placer = "Ballast"
 			}
-			opstext.Whatif(a.stdout, p, choice.Placer)
-			return nil
-		},
+			return a.print(p, func() { opstext.Whatif(a.stdout, p, choice.Placer) })
+		}),
 	}
 	cmd.Flags().StringSliceVar(&s.Lose, "lose", nil, "broker to remove, as host:port; repeatable")
 	cmd.Flags().StringSliceVar(&s.LoseZones, "lose-zone", nil, "zone whose brokers to remove; repeatable")
 	cmd.Flags().IntVar(&s.Add, "add", 0, fmt.Sprintf("number of empty brokers to add, at most %d", whatif.MaxAdd))
 	cmd.Flags().StringVar(&traffic, "traffic", "x1", "traffic multiplier, such as x1.5")
 	cmd.Flags().Uint64Var(&seed, "seed", 1, "random seed for placement")
-	outputFlag(cmd.Flags(), &output)
+	outputFlag(cmd)
 	return cmd
 }
 

@@ -17,7 +17,6 @@ import (
 type workloadOptions struct {
 	workload.Options
 	execute, cleanup bool
-	output           string
 }
 
 func newLoad(a *app) *cobra.Command {
@@ -46,7 +45,7 @@ A rate is messages per second and topic; a size is bytes. A workload can have up
 			if o.cleanup == (len(args) == 1) {
 				return errors.New("name either a recording, trace or workload file, or --cleanup")
 			}
-			return errors.Join(o.Check(), checkOutput(o.output))
+			return o.Check()
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.cleanup {
@@ -64,7 +63,7 @@ A rate is messages per second and topic; a size is bytes. A workload can have up
 	f.DurationVar(&o.TraceStep, "trace-step", 5*time.Minute, "time between two values of a trace without timestamps")
 	f.IntVar(&o.TopicsPerBundle, "topics-per-bundle", 4, "maximum topics that carry a recorded bundle's traffic")
 	f.BoolVar(&o.cleanup, "cleanup", false, "remove the namespaces of all runs in the tenant, killed or active")
-	outputFlag(f, &o.output)
+	outputFlag(cmd)
 	return cmd
 }
 
@@ -77,7 +76,7 @@ func (a *app) playWorkload(ctx context.Context, path string, o workloadOptions) 
 		return err
 	}
 	if !o.execute {
-		return a.printResult(o.output, w, "Dry run: would play "+describeWorkload(w)+"Add --execute to start.\n")
+		return a.printResult(w, "Dry run: would play "+describeWorkload(w)+"Add --execute to start.\n")
 	}
 	s, err := a.reach(ctx)
 	if err != nil {
@@ -95,7 +94,7 @@ func (a *app) playWorkload(ctx context.Context, path string, o workloadOptions) 
 	if done(); err != nil {
 		return err
 	}
-	return a.printResult(o.output, r, fmt.Sprintf("Published %d of %.0f planned messages; subscriptions received %d. "+
+	return a.printResult(r, fmt.Sprintf("Published %d of %.0f planned messages; subscriptions received %d. "+
 		"The namespaces were removed.\n", r.Published, r.Planned, r.Received))
 }
 
@@ -135,5 +134,5 @@ func (a *app) removeWorkloads(ctx context.Context, o workloadOptions) error {
 	if err != nil {
 		return err
 	}
-	return a.printResult(o.output, map[string]any{"namespaces": names, "executed": o.execute}, text)
+	return a.printResult(map[string]any{"namespaces": names, "executed": o.execute}, text)
 }

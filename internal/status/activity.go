@@ -61,9 +61,9 @@ func (n *Now) departureStatement(l *Load) statement {
 	}
 	first := l.names.Short(gone[0].Broker)
 	if len(gone) == 1 {
-		return statement{state: first + " has left the cluster."}
+		return statement{state: first + " is missing: it stopped without a drain."}
 	}
-	return statement{state: fmt.Sprintf("%d brokers have left the cluster, including %s.", len(gone), first)}
+	return statement{state: fmt.Sprintf("%d brokers are missing, including %s.", len(gone), first)}
 }
 
 // addActivity says what balancing does in the current State, or what holds it up.
@@ -105,7 +105,7 @@ func (n *Now) nextStep(l *Load) (next, why string) {
 	switch {
 	case slices.ContainsFunc(l.pending, isCanary):
 		canary := l.pending[slices.IndexFunc(l.pending, isCanary)]
-		return "A canary is testing whether clients reach " + l.names.Short(canary.Destination) + ".",
+		return "A trial move is testing whether clients reach " + l.names.Short(canary.Destination) + ".",
 			"A broker without clients first receives one small bundle, which goes back if its clients do not follow."
 	case l.moving() && len(n.Warnings) > 0:
 		return units.Count(len(l.pending), "bundle") + " in flight, with warnings.",
@@ -117,7 +117,7 @@ func (n *Now) nextStep(l *Load) (next, why string) {
 	case len(l.pending) > 0:
 		return Proposal(l.pending) + ".", "This instance is in dry-run mode and starts no moves of its own."
 	case len(blocked) > 0:
-		return fmt.Sprintf("%s blocked (%s).", units.Count(len(blocked), "move"), blocked[0].Why.Code),
+		return fmt.Sprintf("%s blocked: %s.", units.Count(len(blocked), "move"), l.short(blocked[0].Why)),
 			sentence(l.full(blocked[0].Why))
 	case l.Balance == Imbalanced && len(completed(l.cycle)) > 0:
 		return "Ballast is measuring the effect of its moves.", ""

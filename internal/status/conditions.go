@@ -88,7 +88,7 @@ type Subject struct {
 
 // blaming adds a finding, which can be nil.
 func (s Subject) blaming(f *culprit.Finding) Subject {
-	if s.Culprit = f.Headline(); s.Culprit != "" && f.Advice != nil {
+	if s.Culprit = blame(f); s.Culprit != "" && f.Advice != nil {
 		s.Advice = f.Advice.Sentences()
 	}
 	return s
@@ -240,8 +240,8 @@ func (n *Now) loadConditions() []Condition {
 		})},
 		{Kind: KindNoLeader, Severity: Critical, Text: when(n.Leaderless(), noLeader), Next: checkLogs},
 		{Kind: KindMissing, Severity: Warning, Subjects: subjects(n.lost(), func(d Departure) Subject {
-			return Subject{Name: d.Broker, Text: n.short(d.Broker) + " has left the cluster without a drain, and is " +
-				"missing. Restart or replace it, or run `ballast expect-brokers` if it was removed on purpose."}
+			return Subject{Name: d.Broker, Text: n.short(d.Broker) + " is missing: it stopped without a drain. " +
+				"Restart or replace it, or run `ballast expect-brokers` if it was removed on purpose."}
 		})},
 		{Kind: KindFrozen, Severity: Warning, Command: "ballast doctor"},
 		{Kind: KindSilent, Severity: Warning, Text: n.Silent},

@@ -198,7 +198,15 @@ func (l *Load) hasOtherLoad(broker int) bool {
 
 // blaming puts a finding into the statement about its broker: the answer first, and the rest with the evidence.
 func (s statement) blaming(f *culprit.Finding) statement {
-	s.next = strings.TrimSpace(f.Headline() + " " + s.next)
+	s.next = strings.TrimSpace(blame(f) + " " + s.next)
 	s.why = append(s.why, f.Details()...)
 	return s
+}
+
+// blame is the headline of a finding. That nothing grew blames nobody, and is left to the incident.
+func blame(f *culprit.Finding) string {
+	if f != nil && f.Pattern == culprit.PatternSteady && f.Culprit() == nil {
+		return ""
+	}
+	return f.Headline()
 }

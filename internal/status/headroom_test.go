@@ -9,7 +9,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel/loadtest"
 	"github.com/ballast-lb/ballast/internal/model/placement"
-	"github.com/ballast-lb/ballast/internal/status/loadreport"
 )
 
 func TestAnUnreachableBrokerAddsNoHeadroomAndIsMarked(t *testing.T) {
@@ -27,8 +26,8 @@ func TestAnUnreachableBrokerAddsNoHeadroomAndIsMarked(t *testing.T) {
 		cy := &engine.Cycle{Snapshot: loadtest.New(8, 8, 8, 8).Add("t/n", 0, 90, 4).Add("t/n", 1, 90, 4).
 			Add("t/n", 2, 90, 4).Snapshot()}
 		c.change(cy)
-		l, rows := LoadOf(cy), []loadreport.Broker{{ID: id}}
-		l.Annotate(rows)
+		l := LoadOf(cy)
+		rows := l.Rows()[3:]
 		if room := l.headroom(); room.Fail != c.fail || strings.Contains(rows[0].Barred, "cannot reach") != (c.fail == 1) {
 			t.Errorf("%s: %d brokers may fail, want %d; the mark is %q", name, room.Fail, c.fail, rows[0].Barred)
 		}

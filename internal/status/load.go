@@ -15,7 +15,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/model/evidence"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
-	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
 	"github.com/ballast-lb/ballast/internal/util/units"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -45,7 +44,7 @@ const (
 // tolerances explains the strategy outcomes that accept an imbalance, by reason code.
 var tolerances = map[string]string{
 	"AMPLE_HEADROOM": "headroom is ample",
-	"MAY_BE_CHANCE":  "this may be noise",
+	"MAY_BE_CHANCE":  "Ballast rebalances only if that lasts",
 	"EVEN":           "it is within tolerance over time",
 }
 
@@ -202,7 +201,7 @@ func (l *Load) brokers() []Broker {
 		out[i].Draining = slices.ContainsFunc(l.cycle.Drains, func(d engine.Drained) bool { return d.Broker == b.ID })
 	}
 	for i := range l.snap.Bundles {
-		if owner := m.Owner(i); owner >= 0 {
+		if owner := m.Owner(i); owner >= 0 && event.IsOrdinary(l.snap.Bundles[i].Name) {
 			out[owner].Bundles++
 		}
 	}
@@ -223,34 +222,6 @@ func (l *Load) Utilization() (highest, mean float64, brokers int) {
 var resourceNames = map[event.Resource]string{event.CPU: "CPU", event.Memory: "heap",
 	event.DirectMemory: "direct memory", event.BandwidthIn: "network in", event.BandwidthOut: "network out"}
 
-// Annotate adds zones to the rows, and the load model's values for the brokers it has data for.
-func (l *Load) Annotate(rows []loadreport.Broker) {
-	for k := range rows {
-		i := l.snap.BrokerIndex(rows[k].ID)
-		if i >= 0 {
-			rows[k].Zone, rows[k].Barred = l.Brokers[i].Zone, l.barred(i)
-			rows[k].Delay, rows[k].ObservedLimit = l.Brokers[i].Delay, l.Brokers[i].ObservedLimit
-		}
-		if i < 0 || !l.Brokers[i].Known {
-			continue
-		}
-		b, row := l.Brokers[i], &rows[k]
-		row.Traffic, row.Messages, row.Share, row.Owned = &b.Load, &b.Messages, b.Share, new(int64)
-		for _, owned := range l.snap.Brokers[i].Bundles {
-			if event.IsOrdinary(l.snap.Bundles[owned].Name) {
-				*row.Owned++
-			}
-		}
-		if len(l.snap.Bundles) == 0 && b.Load > 0 { // ownership could not be read
-			row.Owned = nil
-		}
-		if b.Measured {
-			row.Utilization, row.Bottleneck, row.Overloaded = &b.Usage, resourceNames[l.model.Observed(i).Resource], b.Overloaded
-			row.Source, row.SourceAge, row.Predicted = b.Source, l.age(i).Milliseconds(), b.Predicted
-		}
-	}
-}
-
 // age is how old the measurement behind a broker's utilization was in the cycle.
 func (l *Load) age(broker int) time.Duration {
 	return time.Duration(max(0, l.snap.Now-l.Brokers[broker].MeasuredAt)) * time.Millisecond
@@ -262,7 +233,7 @@ func Origin(source string, age time.Duration) string {
 	case loadmodel.FromProcess:
 		return "measured " + age.Round(time.Second).String() + " ago"
 	case loadmodel.Predicted:
-		return "predicted"
+		return "estimated after moves"
 	}
 	return ""
 }

@@ -71,7 +71,7 @@ func TestVerdict(t *testing.T) {
 		"a drained broker": {[]host{plain, plain, empty}, engine.Cycle{Drains: []engine.Drained{{Broker: "b3:8080"}}},
 			"even", 1, balanced},
 		"ample headroom": {[]host{plain, empty}, outcome("AMPLE_HEADROOM"),
-			"tolerated", 2, "No action needed: b1 is at 2.00x its fair share now, but headroom is ample."},
+			"tolerated", 2, "Tolerating an imbalance: b1 is at 2.00x its fair share now, but headroom is ample."},
 		"after an outage": {[]host{plain, plain}, outcome(engine.CatchingUp.ID),
 			"tolerated", 1, "Clients are catching up after an outage."},
 		"overloaded beside an empty broker": {[]host{{in: 90, nic: 100}, empty}, outcome("EVEN"),

@@ -2,12 +2,15 @@
 package status
 
 import (
+	"fmt"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/util/expiry"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // Now is the current status of a cluster, as served at /api/v1/now. Times are Unix ms and durations are ms.
@@ -64,6 +67,7 @@ type Now struct {
 	Sources   []Source  `json:"sources,omitempty"`  // their totals by source, which are exact when Plan is shortened
 	Splits    []Split   `json:"splits,omitempty"`   // splits that are planned or in flight
 	Warnings  []Finding `json:"warnings,omitempty"` // what they cost their clients beyond a reconnect
+	Blocked   int       `json:"blocked,omitempty"`  // planned moves that a pause or a safety rule keeps from starting
 	Takes     int64     `json:"takes,omitempty"`    // their estimated duration
 	Pause     *Pause    `json:"pause,omitempty"`
 	Review    string    `json:"review,omitempty"`    // ID of the plan that is awaiting approval
@@ -181,6 +185,18 @@ type Moved struct {
 	Bundles int   `json:"bundles"`
 	Topics  int   `json:"topics"`
 	Slowest int64 `json:"slowest,omitempty"` // ms
+}
+
+// Add counts an outcome, if it has brought a bundle to another broker.
+func (m *Moved) Add(o *engine.Outcome) {
+	if o.Moved() && o.Decision.Action != plan.Split {
+		m.Bundles, m.Topics, m.Slowest = m.Bundles+1, m.Topics+int(o.Decision.Topics), max(m.Slowest, o.Millis)
+	}
+}
+
+func (m Moved) String() string {
+	return fmt.Sprintf("%s moved with %s, the slowest in %.1fs", units.Count(m.Bundles, "bundle"),
+		units.Count(m.Topics, "topic"), float64(m.Slowest)/1000)
 }
 
 // Finding is something that a balancer cannot mend.

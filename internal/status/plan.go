@@ -2,9 +2,7 @@ package status
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -61,21 +59,27 @@ func completed(cy *engine.Cycle) (out []plan.Decision) {
 
 // Proposal describes what decisions would do, such as "2 bundles would move (8 topics, 20 MB/s)".
 func Proposal(decisions []plan.Decision) string {
-	var sum Group
+	sum := Sum(slices.DeleteFunc(slices.Clone(decisions), func(d plan.Decision) bool { return d.Action == plan.Split }))
+	moves := when(sum.Bundles > 0, "%s would move (%s)", units.Count(sum.Bundles, "bundle"), sum.Weight())
+	n := len(decisions) - sum.Bundles
+	return moves + when(n > 0 && sum.Bundles > 0, " and ") + when(n > 0, "%s would be split", units.Count(n, "bundle"))
+}
+
+// Sum adds up decisions.
+func Sum(decisions []plan.Decision) (sum Group) {
 	for _, d := range decisions {
-		if d.Action != plan.Split {
-			sum.Bundles, sum.Topics, sum.Load = sum.Bundles+1, sum.Topics+d.Topics, sum.Load+d.Throughput
-		}
+		sum.add(Group{Bundles: 1, Topics: d.Topics, Load: d.Throughput})
 	}
-	var parts []string
-	if sum.Bundles > 0 {
-		parts = append(parts, fmt.Sprintf("%s would move (%s, %s)", units.Count(sum.Bundles, "bundle"),
-			units.Count(int(sum.Topics), "topic"), units.Rate(sum.Load)))
-	}
-	if n := len(decisions) - sum.Bundles; n > 0 {
-		parts = append(parts, units.Count(n, "bundle")+" would be split")
-	}
-	return strings.Join(parts, " and ")
+	return sum
+}
+
+func (g *Group) add(other Group) {
+	g.Bundles, g.Topics, g.Load = g.Bundles+other.Bundles, g.Topics+other.Topics, g.Load+other.Load
+}
+
+// Weight says what a group carries, such as "8 topics, 20 MB/s".
+func (g Group) Weight() string {
+	return units.Count(int(g.Topics), "topic") + ", " + units.Rate(g.Load)
 }
 
 func splits(decisions []plan.Decision, names brokername.Names) (out []Split) {
@@ -118,9 +122,7 @@ func Groups(moves []plan.Decision, names brokername.Names) []Group {
 		if out[i].Why != why {
 			out[i].Why = ""
 		}
-		out[i].Bundles++
-		out[i].Topics += d.Topics
-		out[i].Load += d.Throughput
+		out[i].add(Sum([]plan.Decision{d}))
 	}
 	slices.SortStableFunc(out, func(a, b Group) int { return cmp.Compare(b.Load, a.Load) })
 	return out
@@ -128,36 +130,32 @@ func Groups(moves []plan.Decision, names brokername.Names) []Group {
 
 // sources sums up all groups by source, highest traffic first. Beyond maxGroups, the last entry covers the rest.
 func sources(all []Group) (out []Source) {
-	at := map[string]int{}
+	sums := map[string]*Group{}
+	var list []Group
 	for _, g := range all {
-		if _, known := at[g.From]; !known {
-			at[g.From], out = len(out), append(out, Source{From: g.From})
-		}
-		s := &out[at[g.From]]
-		s.Bundles, s.Topics, s.Load = s.Bundles+g.Bundles, s.Topics+g.Topics, s.Load+g.Load
+		sums[g.From] = cmp.Or(sums[g.From], &Group{From: g.From})
+		sums[g.From].add(g)
 	}
-	slices.SortFunc(out, func(a, b Source) int {
+	for _, g := range sums {
+		list = append(list, *g)
+	}
+	slices.SortFunc(list, func(a, b Group) int {
 		return cmp.Or(cmp.Compare(b.Load, a.Load), brokername.Natural(a.From, b.From))
 	})
-	if len(out) <= maxGroups {
-		return out
-	}
-	var rest Source
-	for _, s := range out[maxGroups-1:] {
-		rest.Bundles, rest.Topics, rest.Load = rest.Bundles+s.Bundles, rest.Topics+s.Topics, rest.Load+s.Load
-	}
-	return append(out[:maxGroups-1], rest)
-}
-
-// largest are the groups with most traffic, and what the others move together.
-func largest(all []Group) []Group {
-	if len(all) <= maxGroups {
-		return all
-	}
-	out := append(slices.Clone(all[:maxGroups-1]), Group{})
-	others := &out[maxGroups-1]
-	for _, g := range all[maxGroups-1:] {
-		others.Bundles, others.Topics, others.Load = others.Bundles+g.Bundles, others.Topics+g.Topics, others.Load+g.Load
+	for _, g := range Largest(list, maxGroups) {
+		out = append(out, Source{g.From, g.Bundles, g.Topics, g.Load})
 	}
 	return out
+}
+
+// Largest returns at most so many of some sorted groups. The last one then has all the others together.
+func Largest(all []Group, most int) []Group {
+	if len(all) <= most {
+		return all
+	}
+	var others Group
+	for _, g := range all[most-1:] {
+		others.add(g)
+	}
+	return append(slices.Clone(all[:most-1]), others)
 }

@@ -94,7 +94,7 @@ func (l *Load) balanceStatement() statement {
 	case l.Balance == Tolerated && l.afterOutage():
 		return statement{state: "Clients are catching up after an outage."}
 	case l.Balance == Tolerated:
-		return statement{state: "No action needed: " + share + ", but " + l.tolerance + "."}
+		return statement{state: "Tolerating an imbalance: " + share + ", but " + l.tolerance + "."}
 	case l.Balance == Imbalanced:
 		return statement{state: "Imbalanced: " + share + "."}
 	}

@@ -33,7 +33,7 @@ func TestSummaryOfSeveralConditions(t *testing.T) {
 		}},
 		{"Overloaded", func(cy *engine.Cycle, _ *Now) { cy.Snapshot.Brokers[1].Load.BandwidthIn.Limit /= 9 }},
 		{"clients cannot reach b3", func(cy *engine.Cycle, _ *Now) { advice(cy, placement.Unreachable, "b3:8080") }},
-		{"b9 has left", func(_ *engine.Cycle, n *Now) { n.Missing = []Departure{{Broker: "b9:8080"}} }},
+		{"b9 is missing", func(_ *engine.Cycle, n *Now) { n.Missing = []Departure{{Broker: "b9:8080"}} }},
 		{"b4 is registered but not responding", func(cy *engine.Cycle, _ *Now) {
 			cy.Snapshot.Brokers[3].Stale = cluster.StaleNoAnswer.Because(plan.S("broker", "b4:8080"))
 		}},

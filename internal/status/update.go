@@ -36,10 +36,10 @@ func (n *Now) Update(cy *engine.Cycle, l *Load) {
 		n.setBrokers(l)
 	}
 	groups := Groups(l.pending, l.names)
-	n.Plan, n.Sources, n.Splits = largest(groups), sources(groups), splits(l.pending, l.names)
+	n.Plan, n.Sources, n.Splits = Largest(groups, maxGroups), sources(groups), splits(l.pending, l.names)
 	n.Overloaded, n.Warnings = l.Overloads(), warnings(l.pending, l.names)
 	n.Delayed, n.Avoided, n.Unreleased = l.Delays(), l.Avoided(), l.unreleased()
-	n.State, n.Stuck = l.state(), l.stuckTopics()
+	n.State, n.Stuck, n.Blocked = l.state(), l.stuckTopics(), len(cy.Verdict.Refused)
 	n.said = map[Kind]statement{KindOutage: l.outageStatement(), KindRestart: l.unreleasedStatement(),
 		KindClusterFull: l.fullStatement(), KindDelayed: l.delayStatement(), KindStuck: l.stuckStatement(),
 		KindOverloaded: l.overloadStatement(), KindAvoided: l.avoidedStatement(), KindNoLeader: l.leaderStatement(),

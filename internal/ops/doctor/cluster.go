@@ -216,10 +216,7 @@ func (c *checker) differences() {
 // connections are settings of Ballast's that name what is not there. They count only when they are needed, which may be
 // late.
 func (c *checker) connections() {
-	var ids []string
-	for i := range c.Brokers {
-		ids = append(ids, c.Brokers[i].ID)
-	}
+	ids := c.BrokerIDs()
 	for _, id := range c.Addressed {
 		if len(ids) > 0 && !slices.Contains(ids, id) {
 			c.add(Configuration, Warning, "ballastBrokerAddresses", NoSuchBroker.Because(plan.S("broker", id),

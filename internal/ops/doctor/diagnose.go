@@ -179,28 +179,26 @@ func Check(f Facts) []Finding {
 		c.add(u.Area, Error, u.About, NotChecked.Because(plan.S("error", u.Error)),
 			"check connectivity and permissions, then run doctor again")
 	}
-	rank := map[Severity]int{Error: 0, Warning: 1, Info: 2, OK: 3}
 	slices.SortStableFunc(c.out, func(a, b Finding) int {
 		return cmp.Or(cmp.Compare(slices.Index(Areas, a.Area), slices.Index(Areas, b.Area)),
-			cmp.Compare(rank[a.Severity], rank[b.Severity]),
-			cmp.Compare(a.Why.Code, b.Why.Code), cmp.Compare(a.About, b.About))
+			BySeverity(a, b), cmp.Compare(a.Why.Code, b.Why.Code), cmp.Compare(a.About, b.About))
 	})
 	return c.out
 }
 
+// BySeverity orders findings, the worst first.
+func BySeverity(a, b Finding) int {
+	order := []Severity{Error, Warning, Info, OK}
+	return slices.Index(order, a.Severity) - slices.Index(order, b.Severity)
+}
+
 // Worst is the worst severity among findings.
 func Worst(list []Finding) Severity {
-	worst := OK
-	for _, f := range list {
-		switch {
-		case f.Severity == Error:
-			return Error
-		case f.Severity == Warning, f.Severity == Info && worst == OK:
-			worst = f.Severity
-		}
-	}
-	return worst
+	return slices.MinFunc(append(slices.Clip(list), Finding{Severity: OK}), BySeverity).Severity
 }
+
+// BrokerIDs returns those of the registry.
+func (f *Facts) BrokerIDs() []string { return (&balance.Snapshot{Brokers: f.Brokers}).BrokerIDs() }
 
 type checker struct {
 	Facts

@@ -79,10 +79,7 @@ func (c *checker) kubernetes() {
 
 // cpuLimits warns about brokers whose CPU capacity is set neither on their pod nor in the overrides.
 func (c *checker) cpuLimits() {
-	var ids []string
-	for _, b := range c.Brokers {
-		ids = append(ids, b.ID)
-	}
+	ids := c.BrokerIDs()
 	pods := c.Kubernetes.Sets.Unlimited(ids, c.Kubernetes.Capacities)
 	if len(pods) > 0 {
 		c.add(Load, Warning, "", KubeNoCPULimit.Because(plan.N("count", len(pods)), plan.N("brokers", len(c.Brokers)),

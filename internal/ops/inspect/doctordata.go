@@ -13,7 +13,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
 	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
-	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
@@ -34,13 +33,9 @@ func (e *examination) load(ctx context.Context) error {
 	e.facts.Overridden, e.facts.Capacities = slices.Sorted(maps.Keys(overrides)), overrides
 	e.PreparePlans(ctx)
 	cy, _, err := Plan(ctx, e.Cluster, PlanOptions{Estimate: true, Orders: e.orders})
-	if err != nil { // as with an unknown strategy, which is a finding of its own
-		if cy, err = e.unplanned(ctx); err != nil {
-			e.checkBrokers(ctx, nil)
-			return err
-		}
+	if e.checkBrokers(ctx, cy.Snapshot); cy.Snapshot == nil { // an unknown strategy is a finding of its own
+		return err
 	}
-	e.checkBrokers(ctx, cy.Snapshot)
 	e.facts.Blind = slices.Clone(cy.Blind)
 	channel := e.Extensible() && !source.InMetadataStore(e.Settings.Settings)
 	if len(cy.Blind) == 0 && !channel { // otherwise the ownership check reports these
@@ -76,18 +71,6 @@ func (e *examination) sweep(ctx context.Context, snap *balance.Snapshot) {
 			e.facts.SweepGaps = append(e.facts.SweepGaps, stuck.GapOf(id, x.Gap, time.Since(began).Milliseconds()))
 		}
 	}
-}
-
-// unplanned returns a cycle that only observes the cluster.
-func (e *examination) unplanned(ctx context.Context) (*engine.Cycle, error) {
-	seen, err := Observe(ctx, e.Cluster,
-		ObserveOptions{Orders: &e.orders, Following: connect.Following{Estimate: true, Delay: true}})
-	if err != nil {
-		return nil, err
-	}
-	defer seen.Stop()
-	look := seen.Look
-	return &engine.Cycle{Snapshot: look.Snapshot, Blind: look.Blind, Frozen: look.Frozen}, nil
 }
 
 // checkBrokers adds health and latency to the brokers' facts, and the load that these are judged by.

@@ -26,10 +26,7 @@ func addKubernetes(ctx context.Context, own *settings.Ballast, f *doctor.Facts) 
 	if !own.BallastKubeAutoDrain {
 		return nil
 	}
-	var ids []string
-	for _, b := range f.Brokers {
-		ids = append(ids, b.ID)
-	}
+	ids := f.BrokerIDs()
 	for _, set := range sets {
 		if f.Kubernetes.LosesDNS[set.Ref], err = client.LosesDNS(ctx, &set, ids); err != nil {
 			return err

@@ -13,7 +13,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
-	"github.com/ballast-lb/ballast/internal/status"
 )
 
 // PlanOptions configures Plan.
@@ -30,30 +29,30 @@ type PlanOptions struct {
 const costRounds = 4
 
 // Plan observes the cluster once and returns a dry run of one cycle. hits is the number of consecutive cycles that the
-// strategy needs before it acts.
+// strategy needs before it acts. Beside an error, the cycle has what was observed, or else says why nothing was.
 func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cycle, hits int, err error) {
 	end := time.Now().Add(o.Wait)
 	seen, err := Observe(ctx, c, ObserveOptions{Orders: &o.Orders, Wait: o.Wait,
 		Following: connect.Following{Estimate: o.Estimate, Delay: true, Reports: o.Orders.Reports}})
 	if err != nil {
-		return nil, 0, err
+		return unobserved(err), 0, err
 	}
 	defer seen.Stop()
 	views, look := seen.Views, seen.Look
 	if left := time.Until(end); left > 0 && !allReported(look) {
 		if look, err = source.Until(ctx, views, cluster.SystemClock{}, left, allReported); err != nil {
-			return nil, 0, err
+			return unobserved(err), 0, err
 		}
 		look = AsLeader(look, o.Orders)
 	}
 	look.Snapshot = spotChecked(ctx, c, views, look.Snapshot)
 	x := engine.Looked{Began: time.Now(), Look: look}
 	options, _, err := c.Engine(engine.Advise)
-	if err != nil {
-		return nil, 0, err
+	if err == nil {
+		x.Config, err = c.Admin.RuntimeConfig(ctx)
 	}
-	if x.Config, err = c.Admin.RuntimeConfig(ctx); err != nil {
-		return nil, 0, err
+	if err != nil { // as with an unknown strategy
+		return &engine.Cycle{At: look.Snapshot.Now, Snapshot: look.Snapshot, Blind: look.Blind, Frozen: look.Frozen}, 0, err
 	}
 	cy, hits = engine.Preview(options, x, o.Orders)
 	if !o.loadOnly && len(cy.Verdict.Run)+len(cy.TopicsWanted.Brokers) > 0 { // a leader would check destinations now
@@ -87,52 +86,20 @@ func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cy
 	return cy, hits, nil
 }
 
+func unobserved(err error) *engine.Cycle {
+	return &engine.Cycle{At: time.Now().UnixMilli(),
+		Blind: []plan.Reason{engine.NoLook.Because(plan.S("error", err.Error()))}}
+}
+
 // allReported says whether a look may be decided on and every broker told its load itself.
 func allReported(l *cluster.Look) bool {
 	return len(l.Frozen) == 0 && len(l.Missing) == 0 &&
 		!slices.ContainsFunc(l.Snapshot.Brokers, func(b balance.Broker) bool { return b.Estimated })
 }
 
-// Present returns the cycle from which Brokers takes its evaluation. The costs of its moves are not looked up.
+// Present is Plan for a command that shows the load. The costs of its moves are not looked up.
 func Present(ctx context.Context, c *connect.Cluster, o PlanOptions) (*engine.Cycle, error) {
 	o.loadOnly = true
 	cy, _, err := Plan(ctx, c, o)
 	return cy, err
-}
-
-// PresentOrBlind is Present, but returns a failure as a cycle that has seen nothing.
-func PresentOrBlind(ctx context.Context, c *connect.Cluster, o PlanOptions) *engine.Cycle {
-	cy, err := Present(ctx, c, o)
-	if err != nil {
-		return &engine.Cycle{At: time.Now().UnixMilli(),
-			Blind: []plan.Reason{engine.NoLook.Because(plan.S("error", err.Error()))}}
-	}
-	return cy
-}
-
-// Brokers returns the brokers' raw reports and the same evaluation of their load as Plan. If planning fails, the
-// reports are still returned and the balance is unknown.
-func Brokers(ctx context.Context, c *connect.Cluster, o PlanOptions) (*Load, *status.Load, error) {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	var cy *engine.Cycle
-	done := make(chan struct{})
-	go func() { // overlaps the requests for the reports; the last line waits for it
-		defer close(done)
-		cy = PresentOrBlind(ctx, c, o)
-	}()
-	planned := func() *engine.Cycle {
-		<-done
-		return cy
-	}
-	w := NewWatcher(c)
-	defer w.Close()
-	if c.Extensible() {
-		w.planned = planned
-	}
-	reports, err := w.Look(ctx, "", o.Wait)
-	if err != nil {
-		cancel()
-	}
-	return reports, status.LoadOf(planned()), err
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/ballast-lb/ballast/internal/ops/migrate"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 )
@@ -20,33 +19,26 @@ func Report(ctx context.Context, c *connect.Cluster, broker string, wait time.Du
 		return nil, err
 	}
 	b := &p.Brokers[0]
-	switch {
-	case b.Local != nil || b.Simple != nil:
-		return json.RawMessage(b.Document), nil
-	case b.Runs() != migrate.Extensible:
-		return nil, fmt.Errorf("cannot read the load report of %s: %s", broker, b.Error)
+	if b.Error != nil {
+		return nil, fmt.Errorf("cannot read the load report of %s: %w", broker, b.Error)
 	}
-	return rebuild(ctx, c, p, b)
-}
-
-// rebuild makes the report of an Extensible broker.
-func rebuild(ctx context.Context, c *connect.Cluster, p *Load, b *BrokerLoad) (json.Marshaler, error) {
-	config, err := c.Admin.RuntimeConfigOf(ctx, b.ID)
-	if err != nil {
+	if !b.Extensible {
+		return json.RawMessage(b.Document), nil
+	}
+	x := &b.Broker
+	src := loadreport.Sources{Broker: broker, Version: x.Version, Class: x.LoadManager, Now: p.snap.Now, Load: x.Load,
+		Heard: x.LoadHeard, Estimated: x.Estimated}
+	if at := p.snap.LoadIndex(broker); at >= 0 {
+		src.Top = p.snap.Load[at].TopBundles
+	}
+	for _, i := range x.Bundles {
+		src.Owned = append(src.Owned, p.snap.Bundles[i].Name)
+	}
+	if src.Config, err = c.Admin.RuntimeConfigOf(ctx, broker); err != nil {
 		return nil, err
 	}
-	src := loadreport.Sources{Broker: b.ID, Version: b.Version, Class: b.Configured, Config: config, Now: p.at.UnixMilli(),
-		Stats: b.stats, Top: b.top}
-	if b.statsRead {
-		src.StatsFrom = statsSource
-	}
-	if b.Load != nil {
-		src.Load, src.Heard, src.Estimated = b.Load.Load, b.Load.LoadHeard, b.Load.Estimated
-	}
-	for name, bundle := range p.states {
-		if bundle.Owner == b.ID {
-			src.Owned = append(src.Owned, name)
-		}
+	if src.Stats, err = c.Admin.BundleStats(ctx, broker); err == nil {
+		src.StatsFrom = "the statistics of its topics"
 	}
 	return loadreport.Rebuild(src), nil
 }

@@ -10,11 +10,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/topicrank"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/rollcall"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 const (
@@ -37,10 +39,10 @@ func ReadTopics(ctx context.Context, c *connect.Cluster, broker string, progress
 	if err != nil {
 		return nil, err
 	}
+	if err := Registered("--broker", broker, ids); err != nil {
+		return nil, err
+	}
 	if broker != "" {
-		if !slices.Contains(ids, broker) {
-			return nil, NotRegistered("--broker", broker, ids)
-		}
 		ids = []string{broker}
 	}
 	interval := time.Duration(loadmodel.Interval(c.Settings.Settings)) * time.Millisecond
@@ -121,6 +123,22 @@ func partitionsOf(listed []cluster.ProfiledTopic, broker string, now time.Time,
 		}
 		out[i] = listedPartition{topicrank.Partition{Name: s.Topic, Bundle: s.Bundle, Broker: broker, Load: l},
 			s.Profile.ConnectedAt}
+	}
+	return out
+}
+
+// Moved returns the topics with the owners that a later snapshot has for their bundles. Brokers list a topic that has
+// moved under its old owner until their next statistics update.
+func (t *Topics) Moved(snap *balance.Snapshot, q topicrank.Query) *Topics {
+	out := &Topics{partitions: topicrank.Partitions(t.partitions, q), missing: t.missing}
+	for i := range out.partitions {
+		p := &out.partitions[i]
+		if at := snap.BundleIndex(p.Bundle); at >= 0 && snap.Bundles[at].State == event.Owned {
+			p.Broker = snap.Bundles[at].Owner
+		}
+	}
+	if len(out.partitions) == 0 { // Detail has other ways to find it
+		return t
 	}
 	return out
 }

@@ -24,10 +24,7 @@ func (e *examination) zones(ctx context.Context) {
 	if z.Domains, err = e.Admin.FailureDomains(ctx, e.facts.Cluster); err != nil {
 		return
 	}
-	var ids []string
-	for _, b := range e.facts.Brokers {
-		ids = append(ids, b.ID)
-	}
+	ids := e.facts.BrokerIDs()
 	if z.Nodes, err = kube.NodeZones(ctx, own, ids); err != nil && e.facts.Kubernetes != nil {
 		z.NodesError = err.Error()
 	}

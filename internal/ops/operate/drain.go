@@ -95,10 +95,7 @@ func (d *Drain) tell(ctx context.Context, s *Session, what string) (engine.Recor
 			return engine.Record{}, err
 		}
 	}
-	k, err := command(what, d.By, d.Reason, d.Wait, args)
-	if err != nil {
-		return engine.Record{}, err
-	}
+	k := command(what, d.By, d.Reason, d.Wait, args)
 	r, err := s.Tell(ctx, k)
 	if err == nil && lowers && r.Answer.Expected == 0 {
 		err = fmt.Errorf("%s is draining, but the leader %s is too old for --decommission: upgrade it and retry",
@@ -110,10 +107,7 @@ func (d *Drain) tell(ctx context.Context, s *Session, what string) (engine.Recor
 // ExpectBrokers sets the expected broker count, also while no process is leading, and returns the leader's answer.
 func (s *Session) ExpectBrokers(ctx context.Context, count int, o Order) (text string, err error) {
 	err = s.led(ctx, nil, func(ctx context.Context, _ bool) error {
-		k, err := command(engine.CommandExpect, o.By, o.Reason, o.Wait, engine.ExpectArgs{Brokers: count})
-		if err != nil {
-			return err
-		}
+		k := command(engine.CommandExpect, o.By, o.Reason, o.Wait, engine.ExpectArgs{Brokers: count})
 		r, err := s.Tell(ctx, k)
 		if err == nil {
 			text = r.Answer.Text
@@ -194,7 +188,7 @@ func (s *Session) drain(ctx context.Context, d *Drain, out *Result) (ordered boo
 	if err := d.await(ctx, log); err != nil {
 		return true, err
 	}
-	for _, l := range s.elsewhere(ctx, id) {
+	for _, l := range s.BrokerBound(ctx, id) {
 		if !slices.ContainsFunc(out.LeftOut, func(known plan.LeftOut) bool { return known.Bundle == l.Bundle }) {
 			out.LeftOut = append(out.LeftOut, l)
 		}
@@ -246,8 +240,8 @@ func (d *Drain) await(ctx context.Context, log *drainLog) error {
 	return err
 }
 
-// elsewhere are the broker's own namespaces, which are on no ownership log and never leave it.
-func (s *Session) elsewhere(ctx context.Context, id string) (out []plan.LeftOut) {
+// BrokerBound returns the broker's own namespaces, which are on no ownership log and never leave it.
+func (s *Session) BrokerBound(ctx context.Context, id string) (out []plan.LeftOut) {
 	names, err := inspect.Served(ctx, s.Cluster, id)
 	if err != nil {
 		return nil // they are named for completeness

@@ -15,6 +15,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/util/plaintext"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // Harm is what an operation would do to clients without the operator's consent.
@@ -118,16 +119,6 @@ func (o *Result) LeftBehind(broker string) error {
 	}
 	return fmt.Errorf("%s still owns bundles that use transactions: %s. Stop it gracefully, or run: ballast drain %s "+
 		"--execute --accept %s", broker, someOf(stay), plaintext.ShellWord(broker), plan.CommitLoss)
-}
-
-// someOf lists the first of some names.
-func someOf(names []string) string {
-	const most = 10
-	list := strings.Join(names[:min(len(names), most)], ", ")
-	if more := len(names) - most; more > 0 {
-		list += fmt.Sprintf(" and %d more", more)
-	}
-	return list
 }
 
 // harmsOf returns the findings for which the admission would refuse a decision, and that an operator can accept.
@@ -245,3 +236,5 @@ func NeedsConsent(a *engine.Answer) error {
 	return Stop("the drain has not started", []Harm{{Accept: plan.Overload, Broker: a.Overload.Broker,
 		Why: a.Overload.Why}})
 }
+
+func someOf(names []string) string { return units.SomeOf(names, 10) }

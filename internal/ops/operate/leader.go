@@ -121,12 +121,11 @@ func (s *Session) send(ctx context.Context, c cluster.Cluster, k engine.Command)
 }
 
 // command is a command to the leader with its arguments.
-func command(what, by, reason string, wait time.Duration, args any) (engine.Command, error) {
+func command(what, by, reason string, wait time.Duration, args any) engine.Command {
 	k := engine.NewCommand(what, by, time.Now(), wait)
 	k.Reason = reason
-	var err error
-	k.Args, err = json.Marshal(args)
-	return k, err
+	k.Args, _ = json.Marshal(args) // the engine's structs of arguments: all encode
+	return k
 }
 
 // answerTime is how long the leader is waited for that carries out a move.
@@ -142,10 +141,7 @@ func (l *Live) carryOut(ctx context.Context, o Order, out *Result) (refused []gu
 			return fmt.Errorf("read %s: %w", topics.Decisions, err)
 		}
 		defer sub.Close()
-		k, err := command(commandFor(out.Plan), o.By, o.Reason, answerTime, engine.MoveArgs{Decisions: out.Plan})
-		if err != nil {
-			return err
-		}
+		k := command(commandFor(out.Plan), o.By, o.Reason, answerTime, engine.MoveArgs{Decisions: out.Plan})
 		answer, err := l.Tell(ctx, k)
 		continues, out.Executed = !alone, err == nil || errors.Is(err, leader.ErrNoAnswer) || ctx.Err() != nil
 		if err != nil {

@@ -53,10 +53,7 @@ func (s *Session) SwitchManager(ctx context.Context, name string, o Order) (*Swi
 	for _, kind := range before.Kinds() {
 		change.From = append(change.From, string(kind))
 	}
-	k, err := command(engine.CommandSwitchManager, o.By, o.Reason, o.Wait, change)
-	if err != nil {
-		return nil, err
-	}
+	k := command(engine.CommandSwitchManager, o.By, o.Reason, o.Wait, change)
 	begins := fmt.Sprintf("from %s to %s: %s becomes %s", strings.Join(change.From, ", "), change.To, migrate.Key,
 		change.Class)
 	err = leader.Change(ctx, s.Admin, s.Topics, s.Lock(), k, begins, func(ctx context.Context) (engine.Answer, error) {

@@ -89,9 +89,9 @@ func TestWorker(t *testing.T) {
 
 // brokersCommand does what cmd/ballast does for the verdict of "ballast brokers".
 func brokersCommand(ctx context.Context, c *connect.Cluster) (status.Balance, error) {
-	history, _ := inspect.ReadBrokerHistory(ctx, c.Topics) // the command goes on without it
-	_, load, err := inspect.Brokers(ctx, c, inspect.PlanOptions{Estimate: true, Orders: history.Orders})
-	return load.Balance, err
+	orders, _ := inspect.Orders(ctx, c.Topics) // the command goes on without them
+	cy, err := inspect.Present(ctx, c, inspect.PlanOptions{Estimate: true, Orders: orders})
+	return status.LoadOf(cy).Balance, err
 }
 
 // Go starts goroutines with the average stack of the last collection. Each request has a new one, which runs the

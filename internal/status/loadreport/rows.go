@@ -73,9 +73,9 @@ type Usage struct {
 }
 
 // UsageOf is the usage of five resources. A limit of 0 or less or a negative usage is unknown.
-func UsageOf(cpu, memory, direct, in, out event.ResourceUsage) *Usage {
-	u := &Usage{CPU: percent(cpu), Memory: percent(memory), DirectMemory: percent(direct), BandwidthIn: percent(in),
-		BandwidthOut: percent(out)}
+func UsageOf(r event.SystemResourceUsage) *Usage {
+	u := &Usage{CPU: percent(r.CPU), Memory: percent(r.Memory), DirectMemory: percent(r.DirectMemory),
+		BandwidthIn: percent(r.BandwidthIn), BandwidthOut: percent(r.BandwidthOut)}
 	for _, x := range []*jsonfloat.Float{u.CPU, u.DirectMemory, u.BandwidthIn, u.BandwidthOut} {
 		if x != nil && (u.Max == nil || *x > *u.Max) {
 			u.Max = x
@@ -121,8 +121,7 @@ type Broker struct {
 	Share       float64  `json:"share,omitempty"`       // load relative to fair share
 	Traffic     *float64 `json:"traffic,omitempty"`     // client bytes/s, in and out
 	Messages    *float64 `json:"messages,omitempty"`    // client messages/s, in and out
-	// Owned counts the bundles that it owns, without heartbeat, SLA and system bundles. Bundles counts those that it has
-	// statistics of.
+	// Owned counts the bundles that it owns, without heartbeat, SLA and system bundles. Bundles counts all that are known.
 	Owned *int64 `json:"ownedBundles,omitempty"`
 
 	// Source says where Utilization comes from: process, report or prediction. SourceAge is the age of that CPU reading,
@@ -155,65 +154,35 @@ type Bundle struct {
 // SortKeys are the names by which bundles can be sorted.
 var SortKeys = []string{"throughput", "rate", "topics", "short", "long", "name", "owner"}
 
-// SortBundles orders bundles: by name or by owner and then throughput upwards in the alphabet, by everything else the
-// greatest first. Bundles that the figure is not known of come last; equals are in the order of their names.
+// SortBundles orders bundles by one of SortKeys: by name or by owner and then throughput upwards in the alphabet, by
+// everything else the greatest first. Bundles that the figure is not known of come last; equals are in the order of
+// their names.
 func SortBundles(list []Bundle, key string) error {
-	figure := map[string]func(*Bundle) *float64{
-		"throughput": func(b *Bundle) *float64 { return total(b.Now, false) },
-		"rate":       func(b *Bundle) *float64 { return total(b.Now, true) },
-		"topics":     func(b *Bundle) *float64 { return number(b.Topics) },
-		"short":      func(b *Bundle) *float64 { return average(b.Short) },
-		"long":       func(b *Bundle) *float64 { return average(b.Long) },
-		"name":       func(*Bundle) *float64 { return nil },
-		"owner":      func(b *Bundle) *float64 { return total(b.Now, false) },
-	}[key]
-	if figure == nil {
+	if !slices.Contains(SortKeys, key) {
 		return fmt.Errorf("%q is not a sort key: it must be %s", key, strings.Join(SortKeys, ", "))
 	}
 	slices.SortFunc(list, func(a, b Bundle) int {
-		owners := 0
-		if key == "owner" {
-			owners = strings.Compare(a.Owner, b.Owner)
+		if key == "owner" && a.Owner != b.Owner {
+			return strings.Compare(a.Owner, b.Owner)
 		}
-		return cmp.Or(owners, greaterFirst(figure(&a), figure(&b)), strings.Compare(a.Name, b.Name))
+		return cmp.Or(cmp.Compare(b.figure(key), a.figure(key)), strings.Compare(a.Name, b.Name))
 	})
 	return nil
 }
 
-func greaterFirst(a, b *float64) int {
+// figure returns what a key sorts by, or -1 if that is unknown.
+func (b *Bundle) figure(key string) jsonfloat.Float {
 	switch {
-	case a == nil && b == nil:
-		return 0
-	case a == nil:
-		return 1
-	case b == nil:
-		return -1
+	case (key == "throughput" || key == "owner") && b.Now != nil:
+		return b.Now.MsgThroughputIn + b.Now.MsgThroughputOut
+	case key == "rate" && b.Now != nil:
+		return b.Now.MsgRateIn + b.Now.MsgRateOut
+	case key == "topics" && b.Topics != nil:
+		return jsonfloat.Float(*b.Topics)
+	case key == "short" && b.Short != nil:
+		return b.Short.MsgRateIn + b.Short.MsgRateOut
+	case key == "long" && b.Long != nil:
+		return b.Long.MsgRateIn + b.Long.MsgRateOut
 	}
-	return cmp.Compare(*b, *a)
-}
-
-func total(r *Rates, messages bool) *float64 {
-	if r == nil {
-		return nil
-	}
-	v := float64(r.MsgThroughputIn + r.MsgThroughputOut)
-	if messages {
-		v = float64(r.MsgRateIn + r.MsgRateOut)
-	}
-	return &v
-}
-
-func average(a *Average) *float64 {
-	if a == nil {
-		return nil
-	}
-	return total(&a.Rates, true)
-}
-
-func number[T ~int32 | ~int64](n *T) *float64 {
-	if n == nil {
-		return nil
-	}
-	v := float64(*n)
-	return &v
+	return -1
 }

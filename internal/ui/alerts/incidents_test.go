@@ -16,8 +16,8 @@ func TestClosedIncidentsAreReportedUnlessTheyAreAnApplications(t *testing.T) {
 			Kind: incident.Lost, Broker: "b-2:8080", Suffix: ":8080", Start: 1000, End: 9000, Moved: 20,
 			Outcome: incident.Relieved, Closed: true}}
 	}}
-	want := []string{"Pulsar cluster prod: Incident report: b-2 was lost. Ballast moved 20 bundles, and it ended after " +
-		"8s. See `ballast explain inc-20270102-031500`."}
+	want := []string{"Pulsar cluster prod: Incident report: b-2 was lost. Ballast moved 20 bundles, and " +
+		"its clients were served again after 8s. See `ballast explain inc-20270102-031500`."}
 	if got := w.incidentReports("prod"); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
@@ -65,7 +65,7 @@ func TestALostBrokerIsAnnouncedWhileItIsMissing(t *testing.T) {
 		now  status.Now
 		want string
 	}{
-		{status.Now{Missing: lost}, "b1 has left the cluster without a drain"},
+		{status.Now{Missing: lost}, "b1 is missing: it stopped without a drain"},
 		{status.Now{Missing: lost, Blind: refused}, ""},
 		{status.Now{Missing: lost, Blind: refused}, "all brokers may be down"},
 		{status.Now{Missing: lost}, ""},

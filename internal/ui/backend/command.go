@@ -3,7 +3,6 @@ package backend
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/operate"
 	"github.com/ballast-lb/ballast/internal/ui/dashboard"
+	"github.com/ballast-lb/ballast/internal/ui/logtext"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -39,11 +39,7 @@ func (e *Engine) Send(ctx context.Context, c dashboard.Command) (engine.Answer, 
 	k := engine.NewCommand(c.What, by, time.Now(), pageWait)
 	k.Reason, k.Plan, k.For = c.Reason, c.Plan, c.For
 	if c.Broker != "" {
-		args, err := json.Marshal(engine.DrainArgs{Broker: operate.BrokerID(c.Broker), Accept: c.Accept})
-		if err != nil {
-			return engine.Answer{}, err
-		}
-		k.Args = args
+		k = engine.With(k, engine.DrainArgs{Broker: operate.BrokerID(c.Broker), Accept: c.Accept})
 	}
 	r, err := leader.Send(ctx, e.Topics, e.Admin, k)
 	if err != nil {
@@ -99,5 +95,25 @@ func (e *Engine) order(ctx context.Context, c dashboard.Command, by string) (eng
 	case err != nil:
 		return engine.Answer{}, err
 	}
-	return done.Answer(), done.Err()
+	return answer(done), done.Err()
+}
+
+// answer says what came of an order for one bundle, in the words of the decision log.
+func answer(o *operate.Result) (a engine.Answer) {
+	switch {
+	case len(o.Refused) > 0:
+		a.Text = fmt.Sprintf("Refused: %s (%s).", o.Refused[0].Why.Readable(), o.Refused[0].Why.Code)
+	case len(o.Outcomes) > 0:
+		a.Done = o.Outcomes[0].Result == engine.Done
+		a.Text = logtext.Line(engine.Record{Kind: engine.KindOutcome, Outcome: &o.Outcomes[0]}) + "."
+	default:
+		a.Text = "Nothing was done."
+	}
+	for _, l := range o.LeftOut {
+		a.Text += " Note: " + l.Why.Readable() + "."
+	}
+	if o.Paused {
+		a.Text += " " + engine.AllTheSame
+	}
+	return a
 }

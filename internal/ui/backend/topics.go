@@ -24,6 +24,7 @@ const keptRankings = 32
 // use, and Run must be running.
 type Topics struct {
 	cluster *connect.Cluster
+	hub     *dashboard.Hub
 	reads   fetch.Group
 
 	mu     sync.Mutex // orders the start of a reading and its expiry
@@ -62,7 +63,7 @@ func (r *reading) list(ctx context.Context, q topicrank.Query) (topicrank.List, 
 var _ dashboard.TopicSource = (*Topics)(nil)
 
 // NewTopics returns the topics of a cluster.
-func NewTopics(c *connect.Cluster) *Topics { return &Topics{cluster: c} }
+func NewTopics(c *connect.Cluster, hub *dashboard.Hub) *Topics { return &Topics{cluster: c, hub: hub} }
 
 // Run frees each reading once it has expired. When ctx ends, it cancels the one in flight and waits for it.
 func (t *Topics) Run(ctx context.Context) error {
@@ -121,5 +122,8 @@ func (t *Topics) Detail(ctx context.Context, q topicrank.Query) (topicrank.Detai
 		return topicrank.Detail{}, err
 	}
 	ctx = cluster.WithClass(ctx, cluster.ClassMeasurement) // readers must not delay the evacuation of a failing broker
+	if cy := t.hub.Last(); cy != nil {
+		return all.Moved(cy.Snapshot, q).Detail(ctx, t.cluster.Admin, q)
+	}
 	return all.Detail(ctx, t.cluster.Admin, q)
 }

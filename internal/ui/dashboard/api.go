@@ -17,12 +17,9 @@ import (
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/status"
-	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/opstext"
-	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/brokername"
 )
 
@@ -46,23 +43,12 @@ type reply[T any] struct{ Body T }
 
 // get makes an operation that only reads.
 func get[I, T any](a *api, path, summary string, f func(context.Context, *I) (T, error)) {
-	operation := huma.Operation{
-		OperationID: "get" + strings.NewReplacer("/", "-", "{", "", "}", "").Replace(path),
-		Method:      http.MethodGet,
-		Path:        prefix + path,
-		Summary:     summary,
-	}
-	addOperation(a, operation, f)
+	id := "get" + strings.NewReplacer("/", "-", "{", "", "}", "").Replace(path)
+	addOperation(a, huma.Operation{OperationID: id, Method: http.MethodGet, Path: prefix + path, Summary: summary}, f)
 }
 
 func post[I, T any](a *api, path, id, summary string, f func(context.Context, *I) (T, error)) {
-	operation := huma.Operation{
-		OperationID: id,
-		Method:      http.MethodPost,
-		Path:        prefix + path,
-		Summary:     summary,
-	}
-	addOperation(a, operation, f)
+	addOperation(a, huma.Operation{OperationID: id, Method: http.MethodPost, Path: prefix + path, Summary: summary}, f)
 }
 
 // addOperation registers an operation. After a credential has expired only the status is served, which says so:
@@ -189,36 +175,14 @@ func (a *api) whole(names ...*string) error {
 	return nil
 }
 
-type brokersDocument struct {
-	Brokers []loadreport.Broker          `json:"brokers"`
-	Drains  map[string]engine.DrainOrder `json:"drains,omitempty"` // brokers that are kept empty, by id
-}
-
 type bundlesDocument struct {
 	Total   int      `json:"total"` // how many there are with what was asked for
 	Bundles []Listed `json:"bundles"`
 }
 
 func (a *api) tables() {
-	get(
-		a,
-		"/brokers",
-		"List brokers with their utilization and traffic",
-		func(context.Context, *nothing) (out brokersDocument, err error) {
-			cy := a.hub.Last()
-			if cy == nil {
-				return out, errNothing
-			}
-			out.Brokers = brokerRows(cy.Snapshot, observedAt(cy))
-			status.LoadOf(cy).Annotate(out.Brokers)
-			slices.SortStableFunc(out.Brokers, func(a, b loadreport.Broker) int { return terminal.Natural(a.ID, b.ID) })
-			_, out.Drains = a.hub.log.standing()
-			for i := range out.Brokers {
-				_, out.Brokers[i].Drained = out.Drains[out.Brokers[i].ID]
-			}
-			return out, nil
-		},
-	)
+	get(a, "/brokers", "List brokers with their utilization and traffic",
+		func(context.Context, *nothing) (BrokersDocument, error) { return a.hub.Brokers() })
 	type bundlesAsked struct {
 		Search string `query:"search" maxLength:"1000" doc:"part of a name, or a topic"`
 		Broker string `query:"broker" maxLength:"300" doc:"host:port of the owner"`
@@ -371,7 +335,7 @@ func (a *api) project(ctx context.Context, in *assumed) (out projection, err err
 			return out, err
 		}
 	}
-	_, drains := a.hub.log.standing()
+	drains := a.hub.log.state().Drains
 	s := whatif.Scenario{Lose: in.Body.Lose, Add: in.Body.Add, Traffic: in.Body.Traffic, Brief: true,
 		Drained: slices.Sorted(maps.Keys(drains)), Goal: a.hub.about.goal()}
 	now, _ := a.hub.Latest()

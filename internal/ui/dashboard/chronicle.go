@@ -7,7 +7,6 @@ import (
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
-	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/logtext"
 )
@@ -25,31 +24,28 @@ type chronicle struct {
 
 	mu      sync.Mutex
 	records []engine.Record
-	added   int         // how many there were in all
-	leader  string      // who led last; "" = nobody, or not known
-	epoch   int64       // highest seen
-	heard   int64       // Unix ms of its newest record
-	guard   guard.State // of the newest cycle
-	drains  map[string]engine.DrainOrder
-	scaled  *engine.Expected // broker count set by a scale-in
-	pause   *engine.Pause    // in force
-	review  *engine.Review   // waits
-	begun   []engine.Record  // intents that have no outcome yet
-	absent  engine.Absences
-	costs   engine.Record // the newest checkpoint, reduced to its load model
+	added   int    // how many there were in all
+	leader  string // who led last; "" = nobody, or not known
+	epoch   int64  // highest seen
+	heard   int64  // Unix ms of its newest record
+
+	orders   engine.State    // of the newest checkpoint, with what later records say of it
+	storedAt int64           // Unix ms of its load model
+	begun    []engine.Record // intents that have no outcome yet
 }
 
 func (c *chronicle) add(r engine.Record) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.absent = c.absent.After(&r)
+	c.orders.Absent = c.orders.Absent.After(&r)
 	if r.State != nil {
-		c.guard, c.drains, c.pause, c.review = r.State.Guard, r.State.Drains, r.State.Pause, r.State.Review
-		c.scaled, c.absent = r.State.Expected, r.State.Absent
-		if r.State.Model != nil {
-			c.costs = engine.Record{At: r.At, State: &engine.State{Model: r.State.Model}}
+		model := c.orders.Model
+		if c.orders = *r.State; c.orders.Model == nil {
+			c.orders.Model = model
+		} else {
+			c.storedAt = r.At
 		}
-		r.State = nil // nobody looks at the rest here
+		r.State = nil
 	}
 	if r.Kind == engine.KindPlan && r.Epoch > c.epoch { // the record of its election has expired
 		c.leader = r.Instance
@@ -76,16 +72,16 @@ func (c *chronicle) add(r engine.Record) {
 		c.heard = r.At
 	}
 	if r.Answer != nil && r.Answer.Expected > 0 {
-		c.scaled = &engine.Expected{Brokers: r.Answer.Expected, At: r.At}
+		c.orders.Expected = &engine.Expected{Brokers: r.Answer.Expected, At: r.At}
 	}
 	if p := r.Pause; p != nil {
-		if c.pause = nil; p.On {
-			c.pause = p
+		if c.orders.Pause = nil; p.On {
+			c.orders.Pause = p
 		}
 	}
 	if x := r.Review; x != nil {
-		if c.review = nil; x.State == engine.Waiting {
-			c.review = x
+		if c.orders.Review = nil; x.State == engine.Waiting {
+			c.orders.Review = x
 		}
 	}
 	if more := len(r.LeftOut) - keptLeftOut; more > 0 {
@@ -136,7 +132,7 @@ func (c *chronicle) all() []engine.Record {
 // explain is logtext.Explain. The records are kept without their checkpoints, so a bundle's cost is added here.
 func (c *chronicle) explain(records []engine.Record, f logtext.Filter) []string {
 	c.mu.Lock()
-	cost := logtext.Cost([]engine.Record{c.costs}, f.Bundle)
+	cost := logtext.Cost([]engine.Record{{At: c.storedAt, State: &c.orders}}, f.Bundle)
 	c.mu.Unlock()
 	recent := withRecentPlans(records, f)
 	lines := logtext.Explain(recent, f)
@@ -175,46 +171,36 @@ func withRecentPlans(records []engine.Record, f logtext.Filter) []engine.Record 
 	return records
 }
 
-// standing is who leads, "" where nobody does, and which brokers are drained.
-func (c *chronicle) standing() (leader string, drains map[string]engine.DrainOrder) {
+// leading returns who leads, or "" if nobody does.
+func (c *chronicle) leading() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Since(time.UnixMilli(c.heard)) > status.Still(c.interval) {
-		return "", c.drains
+		return ""
 	}
-	return c.leader, c.drains
+	return c.leader
+}
+
+// state returns the leader's state as far as the log tells it. Nobody changes what it refers to.
+func (c *chronicle) state() *engine.State {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return new(c.orders)
 }
 
 // expectedBrokers returns how many brokers must be registered after a recent scale-in, or 0 if there was none.
 func (c *chronicle) expectedBrokers(registered []string) int {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	orders := engine.State{Expected: c.scaled, Drains: c.drains}
+	orders := c.state()
 	if n := orders.ExpectedBrokers(time.Now().UnixMilli()); n > 0 {
 		return n + orders.Leaving(registered)
 	}
 	return 0
 }
 
-// absentClients are those that have not reconnected after a move.
-func (c *chronicle) absentClients() engine.Absences {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.absent
-}
-
-// memory is what the guard of who leads remembers.
-func (c *chronicle) memory() guard.State {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.guard
-}
-
 // stands puts into a cycle what operators have said since.
 func (c *chronicle) stands(cy *engine.Cycle) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	cy.Pause, cy.Review = c.pause, c.review
+	orders := c.state()
+	cy.Pause, cy.Review = orders.Pause, orders.Review
 }
 
 // recordOf is a cycle of a process that writes no log, as the log would have it. It holds on to nothing else of the

@@ -9,6 +9,7 @@ import (
 	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/status"
+	"github.com/ballast-lb/ballast/internal/ui/logtext"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
@@ -50,57 +51,64 @@ type Weighed struct {
 }
 
 // weighed are the brokers of a plan with the figures that its reasons name; none if they name no such figures. What was
-// held back, by bundle, changes no broker.
+// held back, by bundle, changes no broker. A move's figures assume the moves that were planned before it, which need
+// not be listed before it, so a broker starts from its most extreme figure.
 func weighed(moves []plan.Decision, held map[string]plan.Reason, left []plan.LeftOut) (out []Weighed) {
-	at := map[string]int{}
-	broker := func(id string, before float64) int {
-		i, known := at[id]
-		if !known {
-			i, at[id] = len(out), len(out)
-			out = append(out, Weighed{Broker: id, Before: before, After: before})
+	all, had := map[string]Weighed{}, map[string]float64{}
+	for _, d := range moves {
+		f := figures(d.Why)
+		if _, compared := f["otherAfter"]; !compared {
+			continue
 		}
-		return i
-	}
-	for i := range moves {
-		d := &moves[i]
-		f := map[string]float64{}
-		for _, n := range d.Why.Numbers {
-			f[n.Name] = n.Value
+		from := all[d.Source]
+		to, known := all[d.Destination]
+		if from.Before = max(from.Before, f["load"]); !known || f["other"] < to.Before {
+			to.Before = f["other"]
 		}
-		if _, ok := f["otherAfter"]; ok {
-			from, to := broker(d.Source, f["load"]), broker(d.Destination, f["other"])
-			if _, refused := held[d.Bundle]; refused {
-				continue
-			}
-			out[from].After, out[to].After = f["after"], f["otherAfter"]
-			out[from].Gives++
-			out[to].Takes++
+		if d.Why.Code == hindsight.Relieves.ID {
+			had[d.Source] = f["had"]
 		}
+		if _, refused := held[d.Bundle]; !refused { // After is the change so far
+			from.After, from.Gives = from.After+f["after"]-f["load"], from.Gives+1
+			to.After, to.Takes = to.After+f["otherAfter"]-f["other"], to.Takes+1
+		}
+		all[d.Source], all[d.Destination] = from, to
 	}
 	for _, l := range left {
-		if l.Why.Code == hindsight.TakesNone.ID && len(out) > 0 {
-			for _, n := range l.Why.Numbers {
-				if n.Name == "load" {
-					broker(l.Broker, n.Value)
-				}
-			}
+		if _, listed := all[l.Broker]; l.Why.Code == hindsight.TakesNone.ID && len(all) > 0 && !listed {
+			all[l.Broker] = Weighed{Before: figures(l.Why)["load"]}
 		}
 	}
-	slices.SortStableFunc(out, func(a, b Weighed) int { return cmp.Compare(b.Before, a.Before) })
+	for id, b := range all {
+		b.Broker, b.Before = id, cmp.Or(had[id], b.Before)
+		b.After += b.Before
+		out = append(out, b)
+	}
+	slices.SortFunc(out, func(a, b Weighed) int {
+		return cmp.Or(cmp.Compare(b.Before, a.Before), terminal.Natural(a.Broker, b.Broker))
+	})
 	return out
+}
+
+func figures(why plan.Reason) map[string]float64 {
+	f := map[string]float64{}
+	for _, n := range why.Numbers {
+		f[n.Name] = n.Value
+	}
+	return f
 }
 
 // decided is a cycle in full; false if the log does not hold it.
 func decided(records []engine.Record, names terminal.Names, n int64) (Decided, bool) {
-	all := cyclesOf(records)
-	at := slices.IndexFunc(all, func(t told) bool { return t.Kind == engine.KindPlan && t.Cycle == n })
+	all := logtext.Fold(records)
+	at := slices.IndexFunc(all, func(t logtext.Item) bool { return t.Kind == engine.KindPlan && t.Cycle == n })
 	if at < 0 {
 		return Decided{}, false
 	}
 	t := &all[at]
-	cy := t.cycle()
+	cy := t.AsCycle()
 	d := Decided{
-		Entry:    t.entry(names),
+		Entry:    t.Entry(names),
 		Strategy: cy.Plan.Strategy,
 		Why:      readable(cy.Plan.Outcome),
 		Each:     []Move{},
@@ -110,7 +118,7 @@ func decided(records []engine.Record, names terminal.Names, n int64) (Decided, b
 	for _, r := range cy.Verdict.Refused {
 		held[r.Decision.Bundle] = readable(r.Why)
 	}
-	for _, o := range t.outcomes {
+	for _, o := range t.Outcomes {
 		came[o.Decision.Bundle] = o
 	}
 	for _, x := range cy.Plan.Decisions {

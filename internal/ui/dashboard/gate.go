@@ -61,7 +61,7 @@ func (a *api) judgeGate(ctx context.Context) (out gateDocument, err error) {
 	want := a.hub.past.load.Most(time.Now().Add(-drain.Lately).UnixMilli())
 	a.hub.past.mu.Unlock()
 	want = cmp.Or(a.hub.log.expectedBrokers(a.hub.Last().Snapshot.BrokerIDs()), want)
-	_, drains := a.hub.log.standing()
+	drains := a.hub.log.state().Drains
 	o, err := a.o.Engine.Gate(ctx, a.hub.Last, want, drains)
 	if err != nil {
 		return out, huma.Error503ServiceUnavailable(err.Error())

@@ -91,7 +91,7 @@ func (h *Hub) Ended(cy *engine.Cycle) {
 		return
 	}
 	// Who governs writes a log, and Run reads that. Where nobody does, what this process would do is all there is.
-	if leader, _ := h.log.standing(); cy.Mode != engine.Govern && leader == "" {
+	if leader := h.log.leading(); cy.Mode != engine.Govern && leader == "" {
 		h.log.add(recordOf(cy, h.about.Instance))
 	}
 	if cy.Snapshot != nil {
@@ -183,9 +183,16 @@ const (
 func (h *Hub) recent(n *status.Now) {
 	records := h.log.all()
 	names := terminal.Names{Suffix: n.Suffix}
-	n.Moved = movedSince(records, time.Now().Add(-24*time.Hour).UnixMilli())
-	n.Failed = failedSince(records, time.Now().Add(-15*time.Minute).UnixMilli())
-	n.Absent = h.log.absentClients()
+	n.Moved, n.Failed = status.Moved{}, 0
+	for i := len(records) - 1; i >= 0 && time.Since(time.UnixMilli(records[i].At)) <= 24*time.Hour; i-- {
+		if o := records[i].Outcome; o != nil {
+			failed := o.Result == engine.Refused || o.Result == engine.Failed || o.Result == engine.TimedOut
+			if n.Moved.Add(o); failed && time.Since(time.UnixMilli(records[i].At)) <= 15*time.Minute {
+				n.Failed++
+			}
+		}
+	}
+	n.Absent = h.log.state().Absent
 	n.Entries, _ = entries(records[max(0, len(records)-recentRecords):], names, sought{}, keptEntries)
 	n.Entries, _ = h.roster.merge(n.Entries, false, sought{}, keptEntries)
 	for i := range n.Entries {
@@ -245,7 +252,7 @@ func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
 			kept := *cy // the engine keeps appending outcomes to its copy
 			h.cycle = &kept
 			ids := cy.Snapshot.BrokerIDs()
-			_, drains := h.log.standing()
+			drains := h.log.state().Drains
 			h.roster.see(observedAt(cy), ids, drains, h.log.expectedBrokers(ids))
 			n.Missing = h.roster.missing
 		}

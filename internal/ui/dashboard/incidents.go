@@ -34,7 +34,7 @@ func (h *Hub) TrackIncidents(
 	in := &h.incidents
 	in.recorder.Reported, in.own = reported, map[string]bool{}
 	return func(e *engine.Engine, now time.Time, event engine.Event, out engine.Effects) []engine.Record {
-		leader, _ := h.log.standing()
+		leader := h.log.leading()
 		in.mu.Lock()
 		defer in.mu.Unlock()
 		dryRun, records := h.about.Mode != engine.Govern, in.recorder.Stepped(e, now, event, out)

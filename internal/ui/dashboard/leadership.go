@@ -40,7 +40,7 @@ func (h *Hub) setRole(r role) (was role) {
 
 // leader returns the leading instance, or "" if there is none, and this instance's role.
 func (h *Hub) leader() (string, role) {
-	leader, _ := h.log.standing()
+	leader := h.log.leading()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	switch {

@@ -49,7 +49,7 @@ func TestDeadBrokerAndLostLeadershipShowWithoutTheLog(t *testing.T) {
 		smaller.Brokers = smaller.Brokers[1:]
 		e.view.Store(smaller.Index())
 		time.Sleep(2 * time.Second)
-		expect("", "has left the cluster.")
+		expect("", "is missing: it stopped without a drain.")
 		expect("", "Ballast has no leader.")
 
 		h.Stepped(engine.Elected{}, engine.Effects{})

@@ -5,6 +5,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 )
 
@@ -20,10 +21,10 @@ type Listed struct {
 // listed are the bundles at some places of a snapshot.
 func (h *Hub) listed(snap *balance.Snapshot, places []int32) []Listed {
 	out, at := make([]Listed, len(places)), make(map[string]*Listed, len(places))
-	resting := guard.Resting(snap, h.log.memory(), h.about.Limits)
+	resting := guard.Resting(snap, h.log.state().Guard, h.about.Limits)
 	for k, i := range places {
 		b := &snap.Bundles[i]
-		out[k].Bundle, at[b.Name] = bundleRow(b), &out[k]
+		out[k].Bundle, at[b.Name] = status.BundleRow(snap, int(i)), &out[k]
 		if why, until := resting(b); until > 0 {
 			out[k].Held, out[k].Why = until, why.Readable()
 		}
@@ -74,5 +75,5 @@ func (h *Hub) takes(moves []plan.Decision) int64 {
 	if n == 0 {
 		sum, n = usualMove, 1
 	}
-	return max(paced, most*sum/n, h.log.memory().Pace.Takes(len(moves), sum/n, h.about.Limits))
+	return max(paced, most*sum/n, h.log.state().Guard.Pace.Takes(len(moves), sum/n, h.about.Limits))
 }

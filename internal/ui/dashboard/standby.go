@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/delay"
 	"github.com/ballast-lb/ballast/internal/status"
+	"github.com/ballast-lb/ballast/internal/ui/logtext"
 )
 
 // electionTime is how long a new instance waits for an election before it reports that there is no leader.
@@ -52,31 +53,46 @@ func (h *Hub) mirror(ctx context.Context, e Engine) error {
 	}
 }
 
-// Once returns the status that a standby would show, for a command. own is its dry run of a cycle, and records are the
-// decision log. led says whether a process holds the leader lock, which the log does not tell after a crash.
-// attribute finds the culprits.
-func Once(a About, records []engine.Record, own *engine.Cycle, led bool,
-	attribute func(*status.Load)) status.Now {
+// Survey is what a command has read of a cluster.
+type Survey struct {
+	Records []engine.Record // the decision log
+	Unread  error           // why that is missing
+	Orders  engine.State    // what follows from it, also where its records lack that
+	Own     *engine.Cycle   // the command's dry run
+	// Led says that a process holds the leader lock, or may hold it. The log does not tell that after a crash.
+	Led       bool
+	Shedding  bool               // Pulsar's built-in shedding is enabled
+	Expected  int                // how many brokers there were lately
+	Attribute func(*status.Load) // finds the culprits
+}
+
+// Once returns the hub that a standby would have, for a command.
+func Once(a About, s Survey) *Hub {
 	h := NewHub(a)
-	h.attribute = attribute
-	for _, r := range records {
+	for _, r := range s.Records {
 		h.read(r)
 	}
-	if !led {
+	if h.log.orders.Drains = s.Orders.Drains; !s.Led {
 		h.log.leader = ""
 	}
-	cy := own
-	leader, _ := h.leader()
-	if last := lastCycle(h.log.all(), leader); last != nil && own.Snapshot != nil {
-		cy, last.Snapshot, last.Drains = last, withDelays(own.Snapshot, last.Plan.Advice), own.Drains
+	cy, leader := s.Own, h.log.leading()
+	if last := lastCycle(h.log.all(), leader); last != nil && cy.Snapshot != nil {
+		last.Snapshot, last.Drains = withDelays(cy.Snapshot, last.Plan.Advice), cy.Drains
+		cy = last
 	}
 	if h.log.stands(cy); cy.Pause != nil && cy.Pause.Until != 0 && cy.Pause.Until < time.Now().UnixMilli() {
 		cy.Pause = nil // no leader has ended it
 	}
+	h.attribute, h.now.Expected, h.now.Unwatched = s.Attribute, s.Expected, !s.Led && !s.Shedding
 	h.now.Instance = leader // the command has its load reports, so it waits for none
 	h.update(cy, true, leader)
-	h.now.Instance = ""
-	return h.now
+	if h.now.Instance = ""; leader != "" || s.Led && !s.Shedding {
+		h.now.Mode = string(engine.Govern)
+	}
+	if s.Unread != nil {
+		h.now.LogError = s.Unread.Error()
+	}
+	return h
 }
 
 // withDelays adds the delays that the leader has logged. A command measures for only two seconds, and can miss one.
@@ -98,9 +114,9 @@ func withDelays(snap *balance.Snapshot, advice []plan.LeftOut) *balance.Snapshot
 
 // lastCycle returns the last cycle that an instance logged, with its outcomes so far, or nil.
 func lastCycle(records []engine.Record, instance string) *engine.Cycle {
-	for _, t := range slices.Backward(cyclesOf(records)) {
+	for _, t := range slices.Backward(logtext.Fold(records)) {
 		if t.Kind == engine.KindPlan && t.Instance == instance {
-			return t.cycle()
+			return t.AsCycle()
 		}
 	}
 	return nil

@@ -92,7 +92,8 @@ func TestACommandShowsTheDelayThatTheLeaderLogged(t *testing.T) {
 	records := []engine.Record{{Kind: engine.KindPlan, Mode: engine.Govern, Instance: "leader", Epoch: 1, At: at,
 		Plan: &plan.Plan{Advice: []plan.LeftOut{{Broker: id, Why: why}}}}}
 	for _, led := range []bool{true, false} { // the log does not tell that its writer was killed
-		now := Once(About{Mode: engine.Advise}, records, &engine.Cycle{At: at, Snapshot: snap}, led, nil)
+		found := Survey{Records: records, Own: &engine.Cycle{At: at, Snapshot: snap}, Led: led}
+		now, _ := Once(About{Mode: engine.Advise}, found).Latest()
 		if (now.Leader == "leader") != led || (len(now.Delayed) == 1 && now.Delayed[0].Wait == 4200) != led {
 			t.Errorf("led %t: leader %q, delayed %+v", led, now.Leader, now.Delayed)
 		}

@@ -7,57 +7,39 @@ import (
 	"sync"
 
 	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// brokerRows are the brokers of a snapshot as `ballast brokers -o json` lists them.
-func brokerRows(snap *balance.Snapshot, now int64) []loadreport.Broker {
-	out := make([]loadreport.Broker, len(snap.Brokers))
-	sums := make([]event.NamespaceBundleStats, len(snap.Brokers))
-	bundles := make([]int64, len(snap.Brokers))
-	for i := range snap.Bundles {
-		b := &snap.Bundles[i]
-		if at := snap.BrokerIndex(b.Owner); at >= 0 {
-			bundles[at]++
-			add(&sums[at], &b.Stats)
-		}
-	}
-	for i := range snap.Brokers {
-		b := &snap.Brokers[i]
-		topics, producers, consumers := sums[i].Topics, int64(sums[i].ProducerCount), int64(sums[i].ConsumerCount)
-		row := loadreport.Broker{
-			ID:        b.ID,
-			Version:   b.Version,
-			Leads:     b.ID == snap.Leader,
-			Estimated: b.Estimated,
-			Bundles:   &bundles[i],
-			Topics:    &topics,
-			Producers: &producers,
-			Consumers: &consumers,
-			Now:       loadreport.Of(&sums[i]),
-		}
-		if d := b.Load; d != nil {
-			row.Usage = loadreport.UsageOf(d.CPU, d.Memory, d.DirectMemory, d.BandwidthIn, d.BandwidthOut)
-			age := max(0, now-b.LoadHeard)
-			row.Age = &age
-		}
-		if !b.Stale.IsZero() {
-			row.Error = b.Stale.Readable()
-		}
-		out[i] = row
-	}
-	return out
+// BrokersDocument is the answer of /api/v1/brokers and of ballast brokers.
+type BrokersDocument struct {
+	Balance    status.Balance      `json:"balance"`
+	Imbalance  float64             `json:"imbalance"`
+	Overloaded []status.Overload   `json:"overloaded,omitempty"`
+	Delayed    []status.Delayed    `json:"delayed,omitempty"`
+	Leader     string              `json:"leader,omitempty"` // the leader broker
+	Brokers    []loadreport.Broker `json:"brokers"`
+	Notes      []string            `json:"notes,omitempty"` // what is estimated or missing
+
+	Drains map[string]engine.DrainOrder `json:"drains,omitempty"` // brokers that are kept empty, by id
 }
 
-func add(sum, s *event.NamespaceBundleStats) {
-	sum.MsgRateIn += s.MsgRateIn
-	sum.MsgRateOut += s.MsgRateOut
-	sum.MsgThroughputIn += s.MsgThroughputIn
-	sum.MsgThroughputOut += s.MsgThroughputOut
-	sum.Topics += s.Topics
-	sum.ProducerCount += s.ProducerCount
-	sum.ConsumerCount += s.ConsumerCount
+// Brokers lists the brokers of the latest observation.
+func (h *Hub) Brokers() (BrokersDocument, error) {
+	cy := h.Last()
+	if cy == nil {
+		return BrokersDocument{}, errNothing
+	}
+	now, _ := h.Latest()
+	load := status.LoadOf(cy)
+	d := BrokersDocument{Balance: now.Balance, Imbalance: load.Imbalance, Overloaded: now.Overloaded, Delayed: now.Delayed,
+		Leader: cy.Snapshot.Leader, Brokers: load.Rows(), Notes: load.Notes(), Drains: h.log.state().Drains}
+	for i := range d.Brokers {
+		_, d.Brokers[i].Drained = d.Drains[d.Brokers[i].ID]
+	}
+	return d, nil
 }
 
 // wanted says which bundles are listed.
@@ -101,7 +83,7 @@ func bundleOrder(snap *balance.Snapshot, w wanted) []int32 {
 	}
 	list := make([]ranked, len(out)) // small and dense: there may be 100,000
 	for k, i := range out {
-		list[k] = ranked{figure(&snap.Bundles[i].Stats), i}
+		list[k] = ranked{figure(status.BundleStats(snap, int(i))), i}
 	}
 	slices.SortFunc(list, func(a, b ranked) int {
 		return cmp.Or(cmp.Compare(b.figure, a.figure), cmp.Compare(a.at, b.at)) // those of a snapshot are ordered by name
@@ -110,16 +92,6 @@ func bundleOrder(snap *balance.Snapshot, w wanted) []int32 {
 		out[k] = list[k].at
 	}
 	return out
-}
-
-// bundleRow is a bundle as `ballast bundles -o json` lists it.
-func bundleRow(b *balance.Bundle) loadreport.Bundle {
-	row := loadreport.Bundle{Name: b.Name, Namespace: b.Namespace, Owner: b.Owner, State: string(b.State)}
-	if b.Known {
-		row.Topics, row.Producers, row.Consumers, row.Now = &b.Stats.Topics, &b.Stats.ProducerCount,
-			&b.Stats.ConsumerCount, loadreport.Of(&b.Stats)
-	}
-	return row
 }
 
 // ordered remembers the last list that somebody asked for: who scrolls through it asks for one part after the other.

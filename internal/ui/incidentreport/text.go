@@ -97,6 +97,9 @@ func Result(x *incident.Incident) string {
 	case x.Outcome == incident.Passed && x.Moved > 0:
 		return action(x) + ", but it lasted " + lasted + "."
 	}
+	if x.Kind == incident.Lost { // the broker may still be down
+		return action(x) + ", and its clients were served again after " + lasted + "."
+	}
 	return action(x) + ", and it ended after " + lasted + "."
 }
 
@@ -107,7 +110,7 @@ func action(x *incident.Incident) string {
 	case x.Kind == incident.TakenBack && len(x.Moves) > 0:
 		what := units.Count(x.Failed, "bundle")
 		if x.Failed == 1 && x.Moves[0].Canary {
-			what = "the canary"
+			what = "a trial move"
 		}
 		if x.Moves[0].Owner == x.Broker {
 			return "Ballast tried to take " + what + " back"
@@ -132,7 +135,7 @@ func action(x *incident.Incident) string {
 	case x.End == 0:
 		return "Ballast has moved nothing"
 	}
-	return "Ballast held still"
+	return "Ballast moved nothing"
 }
 
 var causes = map[incident.Cause]string{
@@ -153,7 +156,7 @@ var causes = map[incident.Cause]string{
 
 var evidence = map[loadstate.Evidence]string{
 	loadstate.EvidenceStall:        "The threads that serve its clients reacted late.",
-	loadstate.EvidenceQueue:        "Probes queued on its link.",
+	loadstate.EvidenceQueue:        "Ballast's test requests queued on its network link.",
 	loadstate.EvidenceApplications: "Unrelated applications began to wait together.",
 	loadstate.EvidenceThroughput:   "Most of its traffic waited, and had grown or flowed well elsewhere.",
 }
@@ -279,7 +282,7 @@ func Timeline(x *incident.Incident) []Step {
 func describe(x *incident.Incident, m incident.Move) string {
 	bundle, took := fmt.Sprintf("%s (%s)", m.Bundle, units.Count(int(m.Topics), "topic")), duration(m.End-m.Start)
 	if m.Canary {
-		bundle = "the canary " + bundle
+		bundle += ", as a trial move,"
 	}
 	owner := cmp.Or(name(x, m.Owner), "a broker of Pulsar's choice")
 	switch {

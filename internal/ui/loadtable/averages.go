@@ -15,16 +15,12 @@ type Averages struct {
 	samples int
 }
 
-func (a *Averages) init() {
-	if a.bundles == nil {
-		a.bundles, a.last = map[string]*event.BundleData{}, map[string]event.LocalBrokerData{}
-	}
-}
-
 // Hear adds a broker's report and returns the sums of its bundles' averages (Pulsar: BundleData.update and
 // TimeAverageBrokerData.reset).
 func (a *Averages) Hear(broker string, d *event.LocalBrokerData) *event.TimeAverageBrokerData {
-	a.init()
+	if a.bundles == nil {
+		a.bundles, a.last = map[string]*event.BundleData{}, map[string]event.LocalBrokerData{}
+	}
 	before, heard := a.last[broker]
 	isNew := !heard || before.LastUpdate != d.LastUpdate || !slices.Equal(before.LastStats, d.LastStats)
 	if isNew {

@@ -14,8 +14,8 @@ func TestBrokersShowDelayAndObservedLimit(t *testing.T) {
 		{ID: "b", Delay: &loadreport.Delay{State: balance.DelayWaiting, Probe: 300, Wait: 4200},
 			ObservedLimit: &loadreport.ObservedLimit{Kind: loadstate.LimitMeasured, Value: 480e6}}}
 	var short, wide, calm strings.Builder
-	if ShortBrokers(&short, list, "") != nil || WriteBrokers(&wide, list) != nil ||
-		ShortBrokers(&calm, list[:1], "") != nil {
+	if ShortBrokers(&short, list) != nil || WriteBrokers(&wide, list) != nil ||
+		ShortBrokers(&calm, list[:1]) != nil {
 		t.Fatal("cannot write the tables")
 	}
 	for _, want := range []string{"DELAY", "probe 3ms", "4.2s waiting", "480 Mbit/s (measured)"} {

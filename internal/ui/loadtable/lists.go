@@ -3,10 +3,11 @@ package loadtable
 import (
 	"fmt"
 	"io"
+	"strings"
 	"text/tabwriter"
-	"time"
 
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
+	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 )
 
@@ -29,8 +30,8 @@ func WriteBrokers(w io.Writer, list []loadreport.Broker) error {
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", b.ID+zone(b), leads, b.Manager,
 			decimal(u.CPU), decimal(u.Memory), decimal(u.DirectMemory), decimal(u.BandwidthIn), decimal(u.BandwidthOut),
-			decimal(u.Max),
-			count(b.Bundles), count(b.Topics), four(b.Now), two(b.Short), two(b.Long), age(b)+delay(b))
+			decimal(u.Max), count(b.Bundles), count(b.Topics), four(b.Now), two(b.Short), two(b.Long),
+			strings.TrimSuffix(strings.TrimSuffix(terminal.Reported(b), " ago"), "-")+delay(b))
 	}
 	return t.Flush()
 }
@@ -89,14 +90,4 @@ func two(a *loadreport.Average) string {
 		return "\t"
 	}
 	return fmt.Sprintf("%.2f\t%.2f", float64(a.MsgRateIn+a.MsgRateOut), float64(a.MsgThroughputIn+a.MsgThroughputOut)/1024)
-}
-
-func age(b *loadreport.Broker) string {
-	switch {
-	case b.Estimated:
-		return "estimated"
-	case b.Age == nil:
-		return ""
-	}
-	return (time.Duration(*b.Age) * time.Millisecond).Round(time.Second).String()
 }

@@ -14,9 +14,11 @@ import (
 func TestBlankIsNotZero(t *testing.T) {
 	var b strings.Builder
 	if err := WriteBrokers(&b, []loadreport.Broker{{ID: "a:8080", Leads: true},
-		{ID: "b:8080", Usage: loadreport.UsageOf(event.ResourceUsage{Usage: 50, Limit: 200}, event.ResourceUsage{},
-			event.ResourceUsage{Usage: 1, Limit: 4}, event.ResourceUsage{Usage: 5, Limit: -1000},
-			event.ResourceUsage{Usage: -1, Limit: 10})}}); err != nil {
+		{ID: "b:8080", Usage: loadreport.UsageOf(event.SystemResourceUsage{
+			CPU:          event.ResourceUsage{Usage: 50, Limit: 200},
+			DirectMemory: event.ResourceUsage{Usage: 1, Limit: 4},
+			BandwidthIn:  event.ResourceUsage{Usage: 5, Limit: -1000},
+			BandwidthOut: event.ResourceUsage{Usage: -1, Limit: 10}})}}); err != nil {
 		t.Fatal(err)
 	}
 	lines := strings.Split(b.String(), "\n")

@@ -6,37 +6,45 @@ import (
 	"io"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
-// ShortBrokers writes the verdict and the load model's view of each broker. WriteBrokers has the raw values.
-func ShortBrokers(w io.Writer, list []loadreport.Broker, verdict string) error {
-	fmt.Fprintf(w, "%s%s\n\n", silent(list), verdict)
-	list = slices.Clone(list)
-	slices.SortStableFunc(list, func(a, b loadreport.Broker) int { return terminal.Natural(a.ID, b.ID) })
+// Brokers writes the brokers' table, and below it what delays applications and where observed limits came from.
+func Brokers(w io.Writer, list []loadreport.Broker, wide bool) error {
+	write := ShortBrokers
+	if wide {
+		write = WriteBrokers
+	}
+	err := write(w, list)
+	for _, b := range list {
+		if b.Delay != nil && b.Delay.Text != "" {
+			fmt.Fprintln(w, b.Delay.Text)
+		}
+	}
+	for _, line := range LimitOrigins(list) {
+		fmt.Fprintln(w, line)
+	}
+	return err
+}
+
+// ShortBrokers writes the load model's view of each broker. WriteBrokers has the raw values.
+func ShortBrokers(w io.Writer, list []loadreport.Broker) error {
 	t := terminal.NewTable(w)
 	header, zone := zoneColumn(list)
 	delayHeader, delay := delayColumns(list, false)
 	fmt.Fprintln(t, "BROKER"+header+"\tUTIL\tRESOURCE"+delayHeader+"\tTRAFFIC\tMESSAGES\tBUNDLES\tTOPICS\tREPORTED\t")
 	for i := range list {
 		b := &list[i]
-		utilization, throughput, rate, reported := "-", traffic(b.Now), messagesOf(b.Now), cmp.Or(age(b), "-")
-		if b.Utilization != nil {
-			sourceAge := time.Duration(b.SourceAge) * time.Millisecond
-			utilization = terminal.Utilization(*b.Utilization, b.Predicted, b.Source, sourceAge)
-		}
+		throughput, rate := traffic(b.Now), messagesOf(b.Now)
 		if b.Traffic != nil {
 			throughput, rate = units.Rate(*b.Traffic), units.Digits(*b.Messages)+"/s"
 		}
-		if b.Age != nil && !b.Estimated {
-			reported += " ago"
-		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", b.ID+zone(b), utilization, b.Bottleneck+delay(b),
-			throughput, rate, cmp.Or(count(b.Owned), count(b.Bundles), "-"), cmp.Or(count(b.Topics), "-"), reported, role(b))
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\t%s\n", b.ID+zone(b), terminal.Utilization(b),
+			b.Bottleneck+delay(b), throughput, rate, cmp.Or(count(b.Owned), "-"), cmp.Or(count(b.Topics), "-"),
+			terminal.Reported(b), role(b))
 	}
 	return t.Flush()
 }
@@ -51,7 +59,7 @@ func zoneColumn(list []loadreport.Broker) (header string, cell func(*loadreport.
 
 func role(b *loadreport.Broker) string {
 	if b.Error != "" {
-		return "not responding"
+		return "not reporting"
 	}
 	var roles []string
 	if b.Overloaded {
@@ -64,23 +72,6 @@ func role(b *loadreport.Broker) string {
 		roles = append(roles, "drain active")
 	}
 	return strings.Join(roles, ", ")
-}
-
-// silent names the brokers that do not answer, in a line.
-func silent(list []loadreport.Broker) string {
-	var ids []string
-	for i := range list {
-		if list[i].Error != "" {
-			ids = append(ids, list[i].ID)
-		}
-	}
-	switch len(ids) {
-	case 0:
-		return ""
-	case 1:
-		return ids[0] + " is not responding and may be down.\n"
-	}
-	return fmt.Sprintf("%d of %d brokers are not responding, including %s.\n", len(ids), len(list), ids[0])
 }
 
 // ShortBundles writes what matters of bundles: WriteBundles has all columns. of is how many there are in all.

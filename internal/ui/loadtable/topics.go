@@ -47,11 +47,11 @@ func (p TopicTables) name(text string) string {
 }
 
 // List prints a ranking, the brokers that it lacks, and the command that leads to the first topic's clients.
-func (p TopicTables) List(list *topicrank.List) error {
+func (p TopicTables) List(list *topicrank.List) {
 	if list.Total == 0 {
 		fmt.Fprintln(p.W, "No loaded topic matches. Brokers list a topic from their next statistics update.")
 		p.missing(list.Missing)
-		return nil
+		return
 	}
 	t := terminal.NewTable(p.W)
 	fmt.Fprintln(t, "TOPIC\tPARTITIONS\t"+loadColumns+"\tBROKER")
@@ -66,17 +66,14 @@ func (p TopicTables) List(list *topicrank.List) error {
 		}
 		fmt.Fprintf(t, "%s\t%s\t%s\t%s\n", p.name(x.Name), partitions, loadCells(&x.Load), plaintext.Name(brokers))
 	}
-	if err := t.Flush(); err != nil {
-		return err
-	}
+	t.Flush()
 	p.omitted(list.Total - len(list.Topics))
 	p.missing(list.Missing)
 	terminal.Command(p.W, "Clients of the first: ballast topics "+plaintext.ShellWord(list.Topics[0].Name))
-	return nil
 }
 
 // Detail prints a topic's load, its producers, its subscriptions with their consumers, and its partitions.
-func (p TopicTables) Detail(d *topicrank.Detail) error {
+func (p TopicTables) Detail(d *topicrank.Detail) {
 	x := &d.Topic
 	fmt.Fprintf(p.W, "%s receives %s from %s, and delivers %s to %s.\n", p.name(x.Name), units.Rate(x.BytesIn),
 		units.Count(x.Producers, "producer"), units.Rate(x.BytesOut), units.Count(x.Consumers, "consumer"))
@@ -103,28 +100,26 @@ func (p TopicTables) Detail(d *topicrank.Detail) error {
 			plaintext.Name(part.Broker), plaintext.Name(part.Bundle)))
 	}
 	noun := cluster.PartNoun(x.Name)
-	err := cmp.Or(p.table("PRODUCER\tADDRESS\tTRAFFIC\tMESSAGES\tVERSION", producers),
-		p.table("SUBSCRIPTION\tTYPE\tTRAFFIC\tMESSAGES\tBACKLOG ENTRIES\tCONSUMERS", subscriptions),
-		p.table("CONSUMER\tADDRESS\tTRAFFIC\tMESSAGES\tSUBSCRIPTION", consumers),
-		p.table(strings.ToUpper(noun)+"\t"+loadColumns+"\tBROKER\tBUNDLE", partitions))
+	p.table("PRODUCER\tADDRESS\tTRAFFIC\tMESSAGES\tVERSION", producers)
+	p.table("SUBSCRIPTION\tTYPE\tTRAFFIC\tMESSAGES\tBACKLOG ENTRIES\tCONSUMERS", subscriptions)
+	p.table("CONSUMER\tADDRESS\tTRAFFIC\tMESSAGES\tSUBSCRIPTION", consumers)
+	p.table(strings.ToUpper(noun)+"\t"+loadColumns+"\tBROKER\tBUNDLE", partitions)
 	if d.Inspected < len(d.Partitions) {
 		fmt.Fprintf(p.W, "The clients are those of %d of its %s.\n", d.Inspected, units.Count(len(d.Partitions), noun))
 	}
 	p.missing(d.Missing)
-	return err
 }
 
-func (p TopicTables) table(header string, rows []string) error {
+func (p TopicTables) table(header string, rows []string) {
 	if len(rows) == 0 {
-		return nil
+		return
 	}
 	shown := min(len(rows), cmp.Or(p.Limit, len(rows)))
 	fmt.Fprintln(p.W)
 	t := terminal.NewTable(p.W)
 	fmt.Fprintln(t, header+"\n"+strings.Join(rows[:shown], "\n"))
-	err := t.Flush()
+	t.Flush()
 	p.omitted(len(rows) - shown)
-	return err
 }
 
 func (p TopicTables) omitted(rows int) {

@@ -2,6 +2,7 @@ package logtext
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/status/brief"
@@ -12,7 +13,7 @@ func Brief(r engine.Record) string {
 	if o := r.Outcome; o != nil && o.Unreachable {
 		what := "bundle"
 		if engine.ClientCheckOf(o.Decision).Canary {
-			what = "canary"
+			what = "the trial move of"
 		}
 		return fmt.Sprintf("%s %s was taken back, because its clients could not reach %s", what, o.Decision.Bundle, o.Faulty)
 	}
@@ -33,7 +34,7 @@ func Gist(r engine.Record) string {
 	case len(r.Frozen) > 0:
 		return r.Frozen[0].Code
 	case r.Plan != nil && len(r.Plan.Decisions)+r.DecisionsMore == 0:
-		return r.Plan.Outcome.Code
+		return drained(r) + append(slices.Clip(r.Blind), r.Plan.Outcome)[0].Code
 	}
 	return ""
 }

@@ -9,7 +9,9 @@ import (
 	"strings"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/hindsight"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/incident"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -65,7 +67,7 @@ func Explain(records []engine.Record, f Filter) []string {
 	}
 	return []string{fmt.Sprintf("The decision log has no matching record (idle cycles are not stored). It starts at %s "+
 		"and has %s.", At(records[0].At),
-		count(len(records), "record"))}
+		units.Count(len(records), "record"))}
 }
 
 type teller struct {
@@ -137,7 +139,7 @@ func (t *teller) subject(records []engine.Record, f Filter, name string) {
 			explained[r.Cycle] = true
 		case engine.KindIntent:
 			if !answered[r.Key()] {
-				t.say(r.At, "%s: %s was about to %s; no outcome is recorded yet.", origin(r, *r.Decision), writer(r),
+				t.say(r.At, "%s: %s was about to %s; no outcome is recorded yet.", origin(r, *r.Decision), r.Instance,
 					action(*r.Decision))
 			}
 		case engine.KindOutcome:
@@ -182,14 +184,6 @@ func origin(r engine.Record, d plan.Decision) string {
 	return "Manual " + command + why
 }
 
-// writer is who wrote a record: leaders are known by their epoch.
-func writer(r engine.Record) string {
-	if r.Epoch == 0 {
-		return r.Instance
-	}
-	return fmt.Sprintf("epoch %d", r.Epoch)
-}
-
 // inPlan tells what a plan says about the subject.
 func (t *teller) inPlan(r engine.Record, f Filter) {
 	if r.Plan == nil {
@@ -213,9 +207,12 @@ func (t *teller) inPlan(r engine.Record, f Filter) {
 	}
 	t.sharedFate(r, fates)
 	for _, l := range r.LeftOut {
-		if alone.Match(engine.Record{LeftOut: []plan.LeftOut{l}}) {
+		if l.Why.Code != engine.DrainStands.ID && alone.Match(engine.Record{LeftOut: []plan.LeftOut{l}}) {
 			t.repeat(r, l.Why.Code+l.Bundle+l.Broker+l.Other, fmt.Sprintf("skipped%s: %s.", pair(l, f), l.Why.Readable()))
 		}
+	}
+	if slices.ContainsFunc(r.Drains, func(d engine.Drained) bool { return d.Broker == f.Broker && d.Empty() }) {
+		t.repeat(r, "drained", "its drain has finished.")
 	}
 	if f.Broker != "" && slices.Contains(r.Missing, f.Broker) {
 		t.repeat(r, "missing", "it was registered but had not reported its load.")
@@ -224,8 +221,10 @@ func (t *teller) inPlan(r engine.Record, f Filter) {
 
 // fateOf says what keeps a decision from running, or is "".
 func fateOf(r engine.Record, d plan.Decision) string {
-	if why, held := heldBack(r, d); held {
-		return "blocked: " + engine.DescribeRefusal(why)
+	for _, x := range cmp.Or(r.Verdict, new(guard.Verdict)).Refused {
+		if x.Decision.Bundle == d.Bundle && x.Decision.Action == d.Action {
+			return "blocked: " + engine.DescribeRefusal(x.Why)
+		}
 	}
 	if r.Review != nil {
 		return fmt.Sprintf("awaiting approval (plan %s)", r.Review.ID)
@@ -252,7 +251,7 @@ func planner(p *plan.Plan, d plan.Decision, ordered string) string {
 		return "a drain"
 	case d.Is(plan.Manual):
 		return cmp.Or(ordered, "an operator")
-	case d.Action == plan.Split:
+	case d.Action == plan.Split, p.Strategy == hindsight.Name:
 		return "Ballast"
 	}
 	return cmp.Or(p.Strategy, "Ballast")
@@ -273,7 +272,7 @@ func pair(l plan.LeftOut, f Filter) string {
 }
 
 func weight(d plan.Decision) string {
-	return fmt.Sprintf(" (%.3f MB/s, %.0f msg/s, %s)", d.Throughput/1e6, d.MsgRate, count(int(d.Topics), "topic"))
+	return fmt.Sprintf(" (%.3f MB/s, %.0f msg/s, %s)", d.Throughput/1e6, d.MsgRate, units.Count(int(d.Topics), "topic"))
 }
 
 func reason(why plan.Reason) string {
@@ -281,18 +280,6 @@ func reason(why plan.Reason) string {
 		return ""
 	}
 	return " Why: " + why.Readable() + "."
-}
-
-func heldBack(r engine.Record, d plan.Decision) (plan.Reason, bool) {
-	if r.Verdict == nil {
-		return plan.Reason{}, false
-	}
-	for _, x := range r.Verdict.Refused {
-		if x.Decision.Bundle == d.Bundle && x.Decision.Action == d.Action {
-			return x.Why, true
-		}
-	}
-	return plan.Reason{}, false
 }
 
 // balance sums up what a broker gave and took.
@@ -317,7 +304,7 @@ func (t *teller) balance(records []engine.Record, f Filter) {
 		}
 	}
 	t.lines = slices.Insert(t.lines, 1, fmt.Sprintf("In total it shed %s (%s) and received %d (%s); %d failed.",
-		count(gave, "bundle"), units.Rate(out), took, units.Rate(in), failed))
+		units.Count(gave, "bundle"), units.Rate(out), took, units.Rate(in), failed))
 }
 
 // cycle tells everything about one cycle.
@@ -328,7 +315,7 @@ func (t *teller) cycle(records []engine.Record, f Filter) {
 		}
 		switch r.Kind {
 		case engine.KindPlan:
-			t.say(r.At, "Cycle %d of %s (epoch %d, %s): %s.", r.Cycle, r.Instance, r.Epoch, r.Mode, planned(r))
+			t.say(r.At, "Cycle %d of %s (%s): %s.", r.Cycle, r.Instance, r.Mode, planned(r))
 			t.decisions(r)
 			t.leftOut(r)
 		case engine.KindIntent:
@@ -345,16 +332,13 @@ func (t *teller) decisions(r engine.Record) {
 		return
 	}
 	for _, d := range r.Plan.Decisions {
-		fate := "allowed"
-		if why, held := heldBack(r, d); held {
-			fate = "blocked: " + engine.DescribeRefusal(why)
-		}
+		fate := cmp.Or(fateOf(r, d), "allowed")
 		t.lines = append(t.lines, fmt.Sprintf("    %s%s.%s %s.", action(d), weight(d), reason(d.Why)+warnings(d),
 			fate))
 	}
 	if r.DecisionsMore > 0 {
 		t.lines = append(t.lines, fmt.Sprintf("    and %s that the record does not list.",
-			count(r.DecisionsMore, "decision")))
+			units.Count(r.DecisionsMore, "decision")))
 	}
 }
 
@@ -370,27 +354,13 @@ func (t *teller) leftOut(r engine.Record) {
 	}
 	for _, code := range codes {
 		l := example[code]
-		t.lines = append(t.lines, fmt.Sprintf("    skipped %s%s: %s.", times(n[code]), first(n[code], l), l.Why.Readable()))
+		others := ""
+		if n[code] > 1 {
+			others = fmt.Sprintf(" (and %d more for that reason)", n[code]-1)
+		}
+		t.lines = append(t.lines, fmt.Sprintf("    skipped%s: %s%s.", pair(l, Filter{}), l.Why.Readable(), others))
 	}
 	if r.LeftOutMore > 0 {
 		t.lines = append(t.lines, fmt.Sprintf("    and %d skipped that the record does not list.", r.LeftOutMore))
 	}
-}
-
-func times(n int) string {
-	if n == 1 {
-		return "once"
-	}
-	return fmt.Sprintf("%d times", n)
-}
-
-func first(n int, l plan.LeftOut) string {
-	name := strings.TrimPrefix(pair(l, Filter{}), " ")
-	switch {
-	case name == "":
-		return ""
-	case n == 1:
-		return ", " + name
-	}
-	return ", first " + name
 }

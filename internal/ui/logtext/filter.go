@@ -84,6 +84,11 @@ func about(r engine.Record, decision func(plan.Decision) bool, leftOut func(plan
 	switch {
 	case r.Incident != nil:
 		return involves(r.Incident, leftOut)
+	case r.Command != nil:
+		args := ordered(r.Command)
+		return slices.ContainsFunc(args.Decisions, decision) || leftOut(plan.LeftOut{Broker: args.Broker})
+	case slices.ContainsFunc(r.Drains, func(d engine.Drained) bool { return leftOut(plan.LeftOut{Broker: d.Broker}) }):
+		return true
 	case r.Decision != nil && decision(*r.Decision), r.Outcome != nil && decision(r.Outcome.Decision):
 		return true
 	case r.Plan != nil && slices.ContainsFunc(r.Plan.Decisions, decision), slices.ContainsFunc(r.LeftOut, leftOut):

@@ -4,12 +4,15 @@ package logtext
 
 import (
 	"cmp"
+	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/status"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // Line is a record in one sentence.
@@ -19,9 +22,9 @@ func Line(r engine.Record) string {
 		return leader(r)
 	case engine.KindPlan:
 		if r.Unchanged {
-			return "unchanged: " + planned(r)
+			return "unchanged: " + drained(r) + planned(r)
 		}
-		return planned(r)
+		return drained(r) + planned(r)
 	case engine.KindIntent:
 		if r.Decision != nil {
 			return "starting: " + action(*r.Decision)
@@ -46,7 +49,7 @@ func Line(r engine.Record) string {
 		if more := len(r.LeftOut) + r.LeftOutMore - 1; len(r.LeftOut) > 0 {
 			text := r.LeftOut[0].Bundle + " " + r.LeftOut[0].Why.Readable()
 			if more > 0 {
-				text += "; " + count(more, "more bundle") + " moved without Ballast"
+				text += "; " + units.Count(more, "more bundle") + " moved without Ballast"
 			}
 			return text
 		}
@@ -70,11 +73,25 @@ func leader(r engine.Record) string {
 	case l.What == engine.Leads && l.Memory != "":
 		return fmt.Sprintf("%s became leader without the previous leader's state: %s", r.Instance, l.Memory)
 	case l.What == engine.Leads:
-		return fmt.Sprintf("%s became leader (epoch %d)", r.Instance, r.Epoch)
+		return r.Instance + " became leader"
 	case l.What == engine.StepsDown:
 		return fmt.Sprintf("%s stepped down: %s", r.Instance, strings.ReplaceAll(l.Why, "\n", "; "))
 	}
 	return fmt.Sprintf("%s exited: %s", r.Instance, strings.ReplaceAll(l.Why, "\n", "; "))
+}
+
+// drained names the brokers whose drain has finished by a cycle, before a semicolon, or is "".
+func drained(r engine.Record) string {
+	var ids []string
+	for _, d := range r.Drains {
+		if d.Empty() {
+			ids = append(ids, d.Broker)
+		}
+	}
+	if len(ids) == 0 {
+		return ""
+	}
+	return "the drain of " + units.SomeOf(ids, 3) + " has finished; "
 }
 
 // planned is what a cycle planned in one sentence.
@@ -92,9 +109,9 @@ func planned(r engine.Record) string {
 	if total == 0 {
 		return "no moves: " + cmp.Or(r.Plan.Outcome.Readable(), "nothing to do")
 	}
-	text := fmt.Sprintf("planned %s", count(total, "decision"))
-	if r.Plan.Strategy != "" {
-		text += " by " + r.Plan.Strategy
+	text := fmt.Sprintf("planned %s", units.Count(total, "decision"))
+	if r.Mode == engine.Advise || r.Mode == engine.Observe {
+		text = cmp.Or(status.Proposal(r.Plan.Decisions), text)
 	}
 	if why := r.Plan.Outcome.Readable(); why != "" {
 		text += ": " + why
@@ -108,7 +125,7 @@ func planned(r engine.Record) string {
 	}
 	switch {
 	case r.Review != nil && r.Review.State == engine.Waiting:
-		text += fmt.Sprintf("; awaiting ballast approve %s", r.Review.ID)
+		text += fmt.Sprintf("; needs approval as plan %s", r.Review.ID)
 	case r.Pause != nil:
 		text += "; paused: " + r.Pause.Reason
 	}
@@ -129,7 +146,7 @@ func action(d plan.Decision) string {
 	case d.Destination == "":
 		return fmt.Sprintf("unload %s from %s", d.Bundle, d.Source)
 	case engine.ClientCheckOf(d).Canary:
-		return fmt.Sprintf("move %s from %s to %s as a canary", d.Bundle, d.Source, d.Destination)
+		return fmt.Sprintf("move %s from %s to %s as a trial move", d.Bundle, d.Source, d.Destination)
 	}
 	return fmt.Sprintf("move %s from %s to %s", d.Bundle, d.Source, d.Destination)
 }
@@ -138,7 +155,7 @@ func action(d plan.Decision) string {
 func outcome(o engine.Outcome) string {
 	text := ended(o)
 	if o.Moved() && engine.ClientCheckOf(o.Decision).Canary {
-		text += ", as a canary"
+		text += ", as a trial move"
 	}
 	if o.Attempts > 1 { // a cluster that takes destinations for hints is asked again
 		text += fmt.Sprintf(" (%d unloads)", o.Attempts)
@@ -206,7 +223,7 @@ func pause(p engine.Pause) string {
 }
 
 func review(r engine.Review) string {
-	what := count(len(r.Decisions), "decision")
+	what := units.Count(len(r.Decisions), "decision")
 	switch r.State {
 	case engine.Waiting:
 		return fmt.Sprintf("plan %s (%s) is awaiting approval", r.ID, what)
@@ -226,7 +243,27 @@ func command(c engine.Command, a engine.Answer) string {
 	case !a.Done:
 		verdict = "refused"
 	}
+	if ds := ordered(&c).Decisions; len(ds) > 0 {
+		c.What = "to " + action(ds[0])
+		if len(ds) > 1 {
+			c.What += " and " + units.Count(len(ds)-1, "other")
+		}
+		if a.Done { // its outcomes follow
+			return "command" + by(c.By) + " " + c.What + because(c.Reason)
+		}
+	}
 	return fmt.Sprintf("command %s%s%s: %s: %s", c.What, by(c.By), because(c.Reason), verdict, a.Text)
+}
+
+// arguments are what a command is about.
+type arguments struct {
+	engine.MoveArgs
+	Broker string `json:"broker"`
+}
+
+func ordered(c *engine.Command) (args arguments) {
+	_ = json.Unmarshal(c.Args, &args) // most commands have none
+	return args
 }
 
 func by(who string) string {
@@ -249,13 +286,6 @@ func texts(reasons []plan.Reason) string {
 		out = append(out, r.Readable())
 	}
 	return strings.Join(out, "; ")
-}
-
-func count(n int, what string) string {
-	if n == 1 {
-		return "1 " + what
-	}
-	return fmt.Sprintf("%d %ss", n, what)
 }
 
 // At is a time (Unix ms) as the stories write it.

@@ -11,7 +11,7 @@ import (
 
 func TestExplainCreditsDrainMovesToTheDrain(t *testing.T) {
 	const bundle = "t/n/0x00000000_0xffffffff"
-	for code, want := range map[string]string{drain.Leaves.ID: "a drain planned", "RELIEVES": "Hindsight planned"} {
+	for code, want := range map[string]string{drain.Leaves.ID: "a drain planned", "RELIEVES": "Ballast planned"} {
 		p := &plan.Plan{Strategy: "Hindsight", Decisions: []plan.Decision{{Bundle: bundle, Why: plan.Reason{Code: code}}}}
 		if code == drain.Leaves.ID {
 			p.Decisions[0].PulsarReason = plan.Admin

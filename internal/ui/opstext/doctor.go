@@ -32,9 +32,7 @@ func Diagnosis(w io.Writer, cluster, version string, findings []doctor.Finding) 
 	}
 	fmt.Fprintf(w, "%s.\n\n", answer)
 	list := slices.Clone(findings)
-	slices.SortStableFunc(list, func(a, b doctor.Finding) int {
-		return cmp.Compare(urgency(a.Severity), urgency(b.Severity))
-	})
+	slices.SortStableFunc(list, doctor.BySeverity)
 	t := terminal.NewTable(w)
 	for _, f := range list {
 		why := f.Why.Readable()
@@ -54,19 +52,8 @@ func Diagnosis(w io.Writer, cluster, version string, findings []doctor.Finding) 
 				ignored = ", ignored"
 			}
 			fmt.Fprintf(t, "\t\t%s %s v%d %s -> %s by %s (%s%s)\n", at, r.State, r.Version,
-				dash(r.Source), dash(r.Destination), dash(r.Producer), r.Rule, ignored)
+				cmp.Or(r.Source, "-"), cmp.Or(r.Destination, "-"), cmp.Or(r.Producer, "-"), r.Rule, ignored)
 		}
 	}
 	t.Flush()
-}
-
-func urgency(s doctor.Severity) int {
-	return slices.Index([]doctor.Severity{doctor.Error, doctor.Warning, doctor.Info, doctor.OK}, s)
-}
-
-func dash(text string) string {
-	if text == "" {
-		return "-"
-	}
-	return text
 }

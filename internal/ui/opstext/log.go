@@ -1,9 +1,10 @@
 package opstext
 
 import (
-	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/control/leader"
@@ -30,7 +31,9 @@ func NewLog(w io.Writer, asJSON bool) *Log { return &Log{out: w, json: asJSON} }
 // Print adds a record. Consecutive idle cycles share one row, and so do moves that were skipped for one reason.
 func (p *Log) Print(r leader.Stored) {
 	if p.json {
-		fmt.Fprintln(p.out, string(compactJSON(r.Payload)))
+		line := jsontext.Value(slices.Clone(r.Payload))
+		_ = line.Compact() // it has been decoded
+		fmt.Fprintln(p.out, line)
 		return
 	}
 	if gist := logtext.Gist(r.Record); p.times > 0 && !p.Details && gist != "" && gist == logtext.Gist(p.last.Record) {
@@ -75,18 +78,6 @@ func (p *Log) Flush() {
 	if p.table != nil {
 		p.table.Flush()
 	}
-}
-
-func compactJSON(b []byte) []byte {
-	var v json.RawMessage
-	if err := json.Unmarshal(b, &v); err != nil {
-		return b
-	}
-	out, err := json.Marshal(v) // on one line
-	if err != nil {
-		return b
-	}
-	return out
 }
 
 func orDash(n int64) string {

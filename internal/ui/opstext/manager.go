@@ -1,6 +1,7 @@
 package opstext
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
@@ -20,9 +21,9 @@ func Managers(w io.Writer, c *migrate.Cluster) {
 	}
 	var groups []group
 	for _, b := range c.Brokers {
-		what := fmt.Sprintf("the %s load manager, Pulsar %s", title(b.Runs()), dash(b.Version))
+		what := fmt.Sprintf("the %s load manager, Pulsar %s", title(b.Runs()), cmp.Or(b.Version, "-"))
 		if set := migrate.OfClass(b.Configured); set != b.Runs() {
-			what += fmt.Sprintf("; its configuration says %s (%s)", set, dash(b.Configured))
+			what += fmt.Sprintf("; its configuration says %s (%s)", set, cmp.Or(b.Configured, "-"))
 		}
 		if b.Runs() == migrate.Unknown {
 			what = "an unknown load manager: " + b.Error
@@ -38,7 +39,7 @@ func Managers(w io.Writer, c *migrate.Cluster) {
 		slices.SortFunc(g.ids, terminal.Natural)
 		fmt.Fprintf(w, "%s %s %s\n", units.Count(len(g.ids), "broker"), runs(len(g.ids)), g.what)
 		if len(groups) > 1 {
-			fmt.Fprintf(w, "  %s\n", SomeOf(g.ids, 6))
+			fmt.Fprintf(w, "  %s\n", units.SomeOf(g.ids, 6))
 		}
 	}
 	if c.Leader != "" {
@@ -56,14 +57,6 @@ func runs(n int) string {
 		return "runs"
 	}
 	return "run"
-}
-
-// SomeOf joins names. If two or more exceed the first most, they are counted instead.
-func SomeOf(names []string, most int) string {
-	if len(names) <= most+1 {
-		return strings.Join(names, ", ")
-	}
-	return fmt.Sprintf("%s and %s", strings.Join(names[:most], ", "), units.Count(len(names)-most, "other"))
 }
 
 // AllManagers prints the load manager of each broker.

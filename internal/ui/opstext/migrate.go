@@ -8,6 +8,7 @@ import (
 
 	"github.com/ballast-lb/ballast/internal/ops/migrate"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
+	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
 // Migration prints a migration plan. Identical restarts are collapsed unless all is set.
@@ -42,7 +43,7 @@ func Migration(w io.Writer, m migrate.Migration, all bool) {
 		}
 		if len(alike) > 0 {
 			slices.SortFunc(alike, terminal.Natural)
-			fmt.Fprintf(w, "\n   Repeat, one broker at a time, for %s\n", SomeOf(alike, 6))
+			fmt.Fprintf(w, "\n   Repeat, one broker at a time, for %s\n", units.SomeOf(alike, 6))
 		}
 	}
 }

@@ -15,37 +15,35 @@ type Monitor struct {
 }
 
 // Print prints what is known of each broker, then of all.
-func (m *Monitor) Print(w io.Writer, p *inspect.Load, h inspect.History) {
+func (m *Monitor) Print(w io.Writer, p *inspect.Load, h inspect.Averages) {
 	var rows []loadtable.Row
 	own := false
 	for i := range p.Brokers {
-		b := &p.Brokers[i]
+		b, id := &p.Brokers[i], p.Brokers[i].Broker.ID
 		switch {
-		case b.Another:
-			fmt.Fprintf(w, "No load data for broker %s: %s\n\n", b.ID, b.Error)
+		case b.Error != nil:
+			fmt.Fprintf(w, "No load data for broker %s: %s\n\n", id, b.Error)
 		case b.Local != nil:
-			avg := m.averages.Hear(b.ID, b.Local)
-			if kept, ok := h.Brokers[b.ID]; ok {
+			avg := m.averages.Hear(id, b.Local)
+			if kept, ok := h.Brokers[id]; ok {
 				avg = &kept
 			} else {
 				own = true
 			}
-			fmt.Fprintf(w, "%s\n\n", loadtable.Modular(b.ID, *b.Local, avg))
-			rows = append(rows, loadtable.ModularRow(b.ID, *b.Local, avg))
+			fmt.Fprintf(w, "%s\n\n", loadtable.Modular(id, *b.Local, avg))
+			rows = append(rows, loadtable.ModularRow(id, *b.Local, avg))
 		case b.Simple != nil:
-			fmt.Fprintf(w, "%s\n\n", loadtable.Simple(b.ID, *b.Simple))
-			rows = append(rows, loadtable.SimpleRow(b.ID, *b.Simple))
-		case b.Load != nil:
+			fmt.Fprintf(w, "%s\n\n", loadtable.Simple(id, *b.Simple))
+			rows = append(rows, loadtable.SimpleRow(id, *b.Simple))
+		case b.Broker.Load != nil:
 			note := ""
-			if b.Load.Estimated {
+			if b.Broker.Estimated {
 				note = "(estimated from its metrics)\n"
 			}
-			fmt.Fprintf(w, "%s\n%s\n", loadtable.Extensible(b.ID, *b.Load.Load), note)
-			rows = append(rows, loadtable.ExtensibleRow(b.ID, *b.Load.Load))
-		case b.Error != "":
-			fmt.Fprintf(w, "Broker %s is not responding: %s\n\n", b.ID, b.Error)
+			fmt.Fprintf(w, "%s\n%s\n", loadtable.Extensible(id, *b.Broker.Load), note)
+			rows = append(rows, loadtable.ExtensibleRow(id, *b.Broker.Load))
 		default:
-			fmt.Fprintf(w, "Broker %s is registered and has not reported yet.\n\n", b.ID)
+			fmt.Fprintf(w, "Broker %s is registered and has not reported yet.\n\n", id)
 		}
 	}
 	fmt.Fprintf(w, "%s\n\n", loadtable.Overall(rows))

@@ -46,8 +46,8 @@ func Operation(w io.Writer, o *operate.Result, all bool) {
 		if d.Action == plan.Split {
 			to = strings.Join(slices.Concat(d.Boundaries, d.Receivers), " ")
 		}
-		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%s\n", d.Action, d.Bundle, dash(d.Source), dash(to), units.Rate(d.Throughput),
-			d.Topics, what)
+		fmt.Fprintf(t, "%s\t%s\t%s\t%s\t%s\t%d\t%s\n", d.Action, d.Bundle, cmp.Or(d.Source, "-"), cmp.Or(to, "-"),
+			units.Rate(d.Throughput), d.Topics, what)
 	}
 	for i, d := range planned {
 		what := ""

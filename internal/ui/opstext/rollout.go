@@ -1,6 +1,7 @@
 package opstext
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -55,7 +56,7 @@ func Rollout(w io.Writer, p *rollout.Plan, command string) {
 		}
 	}
 	if len(p.Unfinished) > 0 {
-		terminal.Line(w, "Undrain", SomeOf(p.Unfinished, 3)+", left drained by an earlier rollout")
+		terminal.Line(w, "Undrain", units.SomeOf(p.Unfinished, 3)+", left drained by an earlier rollout")
 	}
 	if p.Current > 0 {
 		terminal.Line(w, "Current", current)
@@ -85,7 +86,7 @@ func printRestarts(w io.Writer, p *rollout.Plan, command string) {
 	for i, b := range p.Brokers {
 		step, note := fmt.Sprint(i+1), ""
 		if p.Batched {
-			step = fmt.Sprintf("%d\t%s", b.Batch, dash(b.Zone))
+			step = fmt.Sprintf("%d\t%s", b.Batch, cmp.Or(b.Zone, "-"))
 		}
 		if b.Leads && i == len(p.Brokers)-1 {
 			note = "Pulsar's leader goes last"

@@ -47,6 +47,9 @@ func Status(w io.Writer, now *status.Now, wide bool) {
 	if wide && len(now.Why) > 0 {
 		terminal.Line(w, "Why", strings.Join(now.Why, " "))
 	}
+	if now.Unwatched { // the other commands need a leader
+		next = []string{"ballast run --mode govern --take-over", status.NobodyBalances.Command}
+	}
 	if len(next) == 0 && now.Severity != status.Info {
 		next = []string{"ballast plan --details"}
 	}

@@ -39,7 +39,7 @@ func Whatif(w io.Writer, p whatif.Projection, placer string) {
 		terminal.Line(w, "Caution", p.Unexplained.Readable())
 	}
 	if names := slices.Sorted(maps.Keys(p.Pinned)); len(names) > 0 {
-		terminal.Line(w, "Pinned", fmt.Sprintf("balancing leaves %s in place: %s", SomeOf(names, 3),
+		terminal.Line(w, "Pinned", fmt.Sprintf("balancing leaves %s in place: %s", units.SomeOf(names, 3),
 			p.Pinned[names[0]].Readable()))
 	}
 	terminal.Line(w, "Growth", roomOf(p))

@@ -22,30 +22,23 @@ func (r Report) Text() string {
 	for _, x := range append([]row{{"MEASURE", "RECORDED", "SIMULATED"}}, r.rows()...) {
 		fmt.Fprintf(&b, "%-29s %10s %18s\n", x.Measure, x.Recorded, x.Simulated)
 	}
-	if summary := r.delaySummary(); summary != "" {
-		fmt.Fprintf(&b, "\nWaiting clients: %s\n", summary)
-	}
-	for _, e := range r.delayEpisodes() {
-		fmt.Fprintf(&b, "\n%s: %s\n  %s. %s\n", e.When, e.What, e.Label, e.Advice)
-		for _, cause := range e.Causes {
-			fmt.Fprintf(&b, "  %s\n", cause)
+	section := func(title, summary string, all []episode) {
+		if summary != "" {
+			fmt.Fprintf(&b, "\n%s: %s\n", title, summary)
+		}
+		for _, e := range all {
+			fmt.Fprintf(&b, "\n%s: %s\n  %s\n", e.When, e.What,
+				strings.Join(append([]string{e.Label + ". " + e.Advice}, e.Causes...), "\n  "))
 		}
 	}
-	if len(r.Episodes) > 0 {
-		fmt.Fprintf(&b, "\nWhat would have helped: %s\n", r.remedies())
-	}
-	for _, e := range r.episodes() {
-		fmt.Fprintf(&b, "\n%s: %s\n  Remedy: %s. %s\n", e.When, e.What, strings.ToLower(e.Label), e.Advice)
-		for _, cause := range e.Causes {
-			fmt.Fprintf(&b, "  %s\n", cause)
+	section("Waiting clients", r.delaySummary(), r.delayEpisodes())
+	if all := r.episodes(); len(all) > 0 {
+		for i := range all {
+			all[i].Label = "Remedy: " + strings.ToLower(all[i].Label)
 		}
+		section("What would have helped", r.remedies(), all)
 	}
-	if summary := r.latencySummary(); summary != "" {
-		fmt.Fprintf(&b, "\nPublish latency: %s\n", summary)
-	}
-	for _, e := range r.latencyEpisodes() {
-		fmt.Fprintf(&b, "\n%s: %s\n  %s. %s\n", e.When, e.What, e.Label, e.Advice)
-	}
+	section("Publish latency", r.latencySummary(), r.latencyEpisodes())
 	if rows := r.brokerRows(); len(rows) > 0 {
 		table := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
 		fmt.Fprintln(table, "\nBUSIEST BROKERS\tMEAN\tPEAK\tRESOURCE\tPEAK AT (UTC)\tOVERLOAD")

@@ -11,6 +11,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/status"
+	"github.com/ballast-lb/ballast/internal/status/loadreport"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
 
@@ -41,37 +42,39 @@ func PlanDetails(w io.Writer, cy *status.Plan) {
 	Reasons(w, "Advice", cy.Advice)
 }
 
-// Utilization formats a fraction for a table, with its status.Origin. predicted is status.Broker.Predicted.
-func Utilization(fraction, predicted float64, source string, age time.Duration) string {
-	if outdated := status.Outdated(predicted); outdated != "" {
-		return units.Percent(fraction) + " (" + outdated + ")"
+// Utilization is a broker's cell of that name, with its status.Origin.
+func Utilization(b *loadreport.Broker) string {
+	if b.Utilization == nil {
+		return "-"
 	}
-	if origin := status.Origin(source, age); origin != "" {
-		return units.Percent(fraction) + " (" + origin + ")"
+	age := time.Duration(b.SourceAge) * time.Millisecond
+	if note := cmp.Or(status.Outdated(b.Predicted), status.Origin(b.Source, age)); note != "" {
+		return units.Percent(*b.Utilization) + " (" + note + ")"
 	}
-	return units.Percent(fraction)
+	return units.Percent(*b.Utilization)
+}
+
+// Reported says when a broker last reported its load.
+func Reported(b *loadreport.Broker) string {
+	switch {
+	case b.Estimated:
+		return "estimated"
+	case b.Age == nil:
+		return "-"
+	}
+	return (time.Duration(*b.Age) * time.Millisecond).Round(time.Second).String() + " ago"
 }
 
 func printLoads(w io.Writer, cy *status.Plan) {
 	t := NewTable(w)
 	fmt.Fprintln(t, "BROKER\tUTILIZATION\tSHARE\tMB/S\tMSG/S\tBUNDLES\tREPORTED")
-	brokers := slices.Clone(cy.Load.Brokers)
-	slices.SortStableFunc(brokers, func(a, b status.Broker) int { return Natural(a.Name, b.Name) })
-	for _, b := range brokers {
-		if !b.Known {
-			fmt.Fprintf(t, "%s\t\t\t\t\t\tnever\n", b.Name)
+	for _, b := range cy.Load.Rows() {
+		if b.Traffic == nil {
+			fmt.Fprintf(t, "%s\t\t\t\t\t\tnever\n", b.ID)
 			continue
 		}
-		utilization, reported := "-", "estimated"
-		if b.Measured {
-			age := time.Duration(max(0, cy.At-b.MeasuredAt)) * time.Millisecond
-			utilization = Utilization(b.Usage, b.Predicted, b.Source, age)
-		}
-		if raw := &cy.Snapshot.Brokers[cy.Snapshot.BrokerIndex(b.Name)]; !raw.Estimated {
-			reported = fmt.Sprintf("%ds ago", max(0, cy.At-raw.LoadHeard)/1000)
-		}
-		fmt.Fprintf(t, "%s\t%s\t%.2fx\t%.3f\t%.0f\t%d\t%s\n", b.Name, utilization, b.Share, b.Load/1e6, b.Messages,
-			b.Bundles, reported)
+		fmt.Fprintf(t, "%s\t%s\t%.2fx\t%.3f\t%.0f\t%d\t%s\n", b.ID, Utilization(&b), b.Share, *b.Traffic/1e6, *b.Messages,
+			*cmp.Or(b.Owned, new(int64)), Reported(&b))
 	}
 	t.Flush()
 	fmt.Fprintln(w)

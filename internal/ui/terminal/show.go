@@ -31,92 +31,28 @@ func Natural(a, b string) int { return brokername.Natural(a, b) }
 
 // Line writes a text behind a label, in lines of Width.
 func Line(w io.Writer, label, text string) {
-	const indent = 9
 	if p, ok := w.(*Paper); ok {
 		text = p.names.In(text)
 	}
-	line := fmt.Sprintf("%-*s", indent, label)
-	empty := true
-	for word := range strings.FieldsSeq(strings.ReplaceAll(text, " %", "\x00%")) { // a figure keeps its sign
-		word = strings.ReplaceAll(word, "\x00", " ")
-		if !empty && len(line)+1+len(word) > Width {
-			fmt.Fprintln(w, strings.TrimRight(line, " "))
-			line, empty = strings.Repeat(" ", indent), true
-		}
-		if !empty {
-			line += " "
-		}
-		line, empty = line+word, false
-	}
-	fmt.Fprintln(w, strings.TrimRight(line, " "))
-}
-
-// Pair is what moves from one broker to another.
-type Pair struct {
-	From, To   string // broker ids; no To: the cluster chooses
-	Action     plan.Action
-	Bundles    int
-	Topics     int64
-	Throughput float64 // bytes/s
-}
-
-// Pairs are decisions by pair of brokers and action, those with most traffic first.
-func Pairs(decisions []plan.Decision) (out []Pair) {
-	for i := range decisions {
-		d := &decisions[i]
-		at := slices.IndexFunc(out, func(p Pair) bool {
-			return p.From == d.Source && p.To == d.Destination &&
-				p.Action == d.Action
-		})
-		if at < 0 {
-			at = len(out)
-			out = append(out, Pair{From: d.Source, To: d.Destination, Action: d.Action})
-		}
-		p := &out[at]
-		p.Bundles++
-		p.Topics += d.Topics
-		p.Throughput += d.Throughput
-	}
-	slices.SortStableFunc(out, func(a, b Pair) int {
-		return cmp.Or(cmp.Compare(b.Throughput, a.Throughput), Natural(a.From, b.From), Natural(a.To, b.To))
-	})
-	return out
+	label = fmt.Sprintf("%-9s", label)
+	line(w, "%s", hang(label+strings.Join(strings.Fields(text), " "), len(label), Width))
 }
 
 // Total is what moves in all.
-func Total(decisions []plan.Decision) string {
-	var p Pair
-	for i := range decisions {
-		p.Topics += decisions[i].Topics
-		p.Throughput += decisions[i].Throughput
-	}
-	return fmt.Sprintf("%s, %s", units.Count(int(p.Topics), "topic"), units.Rate(p.Throughput))
-}
+func Total(decisions []plan.Decision) string { return status.Sum(decisions).Weight() }
 
-// Moves writes what moves, a line for each pair of brokers, most lines at most.
+// Moves writes what moves, a line for each pair of brokers and most lines at most, and then what is split.
 func Moves(w io.Writer, n Names, decisions []plan.Decision, most int) {
-	pairs := Pairs(decisions)
-	for i, p := range pairs {
-		if i == most-1 && len(pairs) > most {
-			rest := 0
-			for _, p := range pairs[i:] {
-				rest += p.Bundles
-			}
-			fmt.Fprintf(w, "  and %s between %s\n", units.Count(rest, "bundle"), units.Count(len(pairs)-i, "other pair"))
-			return
+	for _, g := range status.Largest(status.Groups(decisions, n), most) {
+		between := g.From + " -> " + cmp.Or(g.To, "brokers chosen by Pulsar")
+		if g.From == "" {
+			between = "to " + cmp.Or(g.To, "other brokers")
 		}
-		what := fmt.Sprintf("%s (%s, %s)", units.Count(p.Bundles, "bundle"), units.Count(int(p.Topics), "topic"),
-			units.Rate(p.Throughput))
-		switch {
-		case p.Action == plan.Split:
-			fmt.Fprintf(w, "  %s: split %s\n", n.Short(p.From), what)
-		case p.To == "":
-			fmt.Fprintf(w, "  %s -> brokers chosen by Pulsar: %s\n", n.Short(p.From), what)
-		case p.From == "":
-			fmt.Fprintf(w, "  to %s: %s\n", n.Short(p.To), what)
-		default:
-			fmt.Fprintf(w, "  %s -> %s: %s\n", n.Short(p.From), n.Short(p.To), what)
-		}
+		fmt.Fprintf(w, "  %s: %s (%s)\n", between, units.Count(g.Bundles, "bundle"), g.Weight())
+	}
+	splits := slices.DeleteFunc(slices.Clone(decisions), func(d plan.Decision) bool { return d.Action != plan.Split })
+	for _, d := range splits[:min(len(splits), most)] {
+		fmt.Fprintf(w, "  %s: split %s (%s)\n", n.Short(d.Source), cmp.Or(d.Topic, d.Bundle), Total([]plan.Decision{d}))
 	}
 }
 

@@ -152,3 +152,11 @@ func replace(pattern *regexp.Regexp, text string, with func(string) string) stri
 }
 
 func letter(c byte) bool { return c|0x20 >= 'a' && c|0x20 <= 'z' || c >= '0' && c <= '9' }
+
+// SomeOf joins names. If two or more exceed the first most, they are counted instead.
+func SomeOf(names []string, most int) string {
+	if len(names) <= most+1 {
+		return strings.Join(names, ", ")
+	}
+	return strings.Join(names[:most], ", ") + " and " + Count(len(names)-most, "other")
+}

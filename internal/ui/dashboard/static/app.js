@@ -114,12 +114,13 @@ function search(view, at) {
         ),
       )
       const waiting = list.appendChild(el('li.dim', {}, 'Searching topics…'))
-      const more = await topics.found(text)
+      const more = (await Promise.all([topics.found(text), incidents.naming(text)])).flat()
       if (!list.isConnected) return
       if (only && !more.length && only.name.includes(text)) return go()
       waiting.replaceWith(...more)
       if (only && !more.length) list.before(el('p', {}, 'No loaded topic matches.'))
-      if (!list.children.length) list.replaceWith(el('p', {}, 'No broker, bundle or topic matches.'))
+      if (list.children.length) return
+      list.replaceWith(el('p', {}, 'No broker, bundle, topic or incident matches. To find a client, open its topic.'))
     },
     err => list.replaceWith(el('p.warn', {}, err.message)),
   )

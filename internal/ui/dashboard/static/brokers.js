@@ -56,7 +56,7 @@ const allColumns = [
   ['usage', 'Utilization', utilizationCell, b => b.utilization ?? -1],
   ['traffic', 'Traffic', b => (b.error ? '-' : rate(traffic(b))), traffic],
   ['messages', 'Messages/s', b => (b.rates && !b.error ? number(messages(b)) : '-'), b => (b.rates ? messages(b) : -1)],
-  ['bundles', 'Bundles', b => known(b, b.bundles), b => b.bundles ?? -1],
+  ['bundles', 'Bundles', b => known(b, b.ownedBundles), b => b.ownedBundles ?? -1],
   ['topics', 'Topics', b => known(b, b.topics), b => b.topics ?? -1],
 ]
 
@@ -157,7 +157,7 @@ function all(view, at, frame) {
     shown = figure ? last.brokers.toSorted((a, b) => figure(b) - figure(a)) : last.brokers
     if (by === 'zone') shown = shown.toSorted((a, b) => (a.zone || '').localeCompare(b.zone || ''))
     const missing = (frame.latest().missing || []).map(m =>
-      ({broker: m.broker, absent: 'missing', error: `left at ${clock(m.since)}`}))
+      ({broker: m.broker, absent: 'missing', error: `since ${clock(m.since)}`}))
     const counts = [[missing, 'missing'], [shown.filter(b => b.error), 'not reporting'],
       [shown.filter(waiting), 'delayed'],
       [shown.filter(b => b.overloaded), 'overloaded']].filter(([list]) => list.length)
@@ -238,7 +238,7 @@ function one(view, id, {command}) {
               : 'This broker is not registered. It is down, or the name is wrong.'
             : b.error ? `${upper(b.error)}.`
             : `${b.utilization == null ? 'Utilization unknown' : `Utilization ${utilization(b)}`}, ` +
-              `${rate(traffic(b))}, ${count(b.bundles ?? 0, 'bundle')} with ${count(b.topics ?? 0, 'topic')}.`
+              `${rate(traffic(b))}, ${count(b.ownedBundles ?? 0, 'bundle')} with ${count(b.topics ?? 0, 'topic')}.`
           const delayed = n.delayed?.find(x => x.broker === id), order = d.drains?.[id]
           show(facts, el('span', {}, load, b?.zone && [' Zone: ', name(b.zone), '.'],
             b?.delay && ` Latest probe: ${number(b.delay.probeMillis)}ms.`,
@@ -304,11 +304,13 @@ function one(view, id, {command}) {
 // told is a line of a story, with its time as clocks here show it.
 function told(line) {
   const [, date, time, text] = /^(\d{4}-\d\d-\d\d) (\d\d:\d\d:\d\d)\S*\s+(.*)$/s.exec(line) || []
+  const [, cycle, rest] = /^(?:Cycles? (?:\d+ to )?(\d+)(?: \(.*?\))?: )?(.*)$/s.exec(text || line)
   return el(
     'li.line',
     {},
     el('time', {}, date ? clock(Date.parse(`${date}T${time}Z`)) : ''),
-    el('div', {}, el('bdi', {}, text || line)),
+    el('div', {}, el('bdi', {}, upper(rest)), ' ',
+      cycle && el('a', {href: link('decisions', '', {open: cycle}), 'aria-label': `Decision ${cycle}`}, 'Decision')),
   )
 }
 

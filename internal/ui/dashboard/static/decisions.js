@@ -56,7 +56,7 @@ function passed(list, more) {
                   ),
                 ),
             ),
-            el('a', {href: link('decisions', '', {code})}, `All decisions with ${code}`),
+            el('a', {href: link('decisions', '', {code})}, 'All decisions with this reason'),
           ),
         ),
       ),
@@ -101,7 +101,7 @@ export function detail(d) {
   return el(
     'div.detail',
     {},
-    el('p', {}, el('strong', {}, 'Why: '), `${d.strategy}: ${d.why.text || d.why.code}`),
+    el('p', {}, el('strong', {}, 'Why: '), upper(d.why.text || d.why.code || 'an operator asked for it')),
     d.brokers ? compared(d.brokers) : '',
     d.each.length
       ? el(
@@ -169,7 +169,7 @@ export function open(view, at) {
     },
     field('broker', 'Broker', 'host:8080'),
     field('bundle', 'Bundle', 'tenant/namespace/0x…'),
-    field('code', 'Reason', 'GUARD_COOL_DOWN'),
+    field('code', 'Reason', 'any words, or a code'),
     el('button', {}, 'Filter'),
     el('button', {type: 'button', onclick: save}, 'Save as HTML'),
     el(
@@ -223,7 +223,7 @@ export function open(view, at) {
   // lines has the entries, after the opened cycles that have none of their own.
   const lines = () => [
     ...[...opened].filter(cycle => !entries.some(e => String(e.cycle) === cycle))
-      .map(cycle => el('li.line', {'data-key': cycle}, el('time', {}, `cycle ${cycle}`), inside(cycle))),
+      .map(cycle => el('li.line', {'data-key': cycle}, el('time', {}, `No. ${cycle}`), inside(cycle))),
     ...entries.map(entry),
   ]
   const draw = () => show(list, ...lines())

@@ -1,6 +1,6 @@
 // One incident. The server words it and lays out its plots, so it reads the same as its export.
-import {brokerLink, clock, el} from './lib.js'
-import {contributors} from './culprit.js'
+import {brokerLink, clock, el, name} from './lib.js'
+import {contributors, topicLink} from './culprit.js'
 
 /** @typedef {{at: number, text: string}} Mark */
 /**
@@ -22,6 +22,26 @@ function svg(tag, attributes, ...children) {
 
 /** @param {number} ms */
 const time = ms => el('time', {}, clock(ms))
+
+/** @typedef {{topic: string, stats?: string, internalStats?: string}} Stuck */
+
+/**
+ * Indents JSON. A broker's answer that was shortened stays as it is.
+ * @param {string} text
+ */
+function indented(text) {
+  try {
+    return JSON.stringify(JSON.parse(text), null, 2)
+  } catch {
+    return text
+  }
+}
+
+/** @param {Stuck} t */
+const statistics = t =>
+  t.stats && el('details', {'data-key': t.topic},
+    el('summary', {}, 'Statistics of ', name(t.topic), ' from before any remedy'),
+    [t.stats, t.internalStats ?? ''].map(text => el('pre', {}, indented(text))))
 
 /** @param {Plot} p */
 function plot(p) {
@@ -46,7 +66,7 @@ function plot(p) {
 /**
  * @param {{id: string, broker?: string, start: number, seen: number, end?: number, title: string, result: string,
  *   moves?: object[], facts: {label: string, text: string}[], timeline: Mark[], plots: Plot[],
- *   culprit?: import('./culprit.js').Finding}} x
+ *   culprit?: import('./culprit.js').Finding, stuck?: Stuck[]}} x
  * @returns {HTMLElement}
  */
 export function article(x) {
@@ -56,6 +76,7 @@ export function article(x) {
     el('h1', {}, x.title),
     el('p.result', {}, x.result, x.culprit?.text && ` ${x.culprit.text}`),
     contributors(x.culprit),
+    x.stuck && el('p', {}, 'Inspect: ', x.stuck.map((t, i) => [i > 0 && ', ', topicLink(t.topic)])),
     el('p.about', {}, x.id, ' · ',
       x.end ? [time(x.start), ' to ', time(x.end)] : ['since ', time(x.start), ', last seen ', time(x.seen)]),
     el('dl', {}, x.facts.map(f => [el('dt', {}, f.label), el('dd', {}, f.text)])),
@@ -66,5 +87,6 @@ export function article(x) {
       key('band', 'incident'),
       x.moves && key('move', 'start of a move')),
     el('h2', {}, 'Timeline'),
-    el('ol', {}, x.timeline.map(s => el('li', {}, time(s.at), el('span', {}, s.text)))))
+    el('ol', {}, x.timeline.map(s => el('li', {}, time(s.at), el('span', {}, s.text)))),
+    x.stuck?.map(statistics))
 }

@@ -118,3 +118,17 @@ function report(id) {
     live(() => ask(path), x => [article(x)]),
   ]
 }
+
+/**
+ * Returns the recent incidents that name a topic, a producer or a client address, as results of the search box.
+ * @param {string} text
+ * @returns {Promise<HTMLElement[]>}
+ */
+export async function naming(text) {
+  /** @type {{incidents: Incident[]}} */
+  const {incidents} = await ask('incidents').catch(() => ({incidents: []}))
+  /** @type {(x: unknown) => boolean} */
+  const names = x => typeof x === 'string' ? x.includes(text) : x instanceof Object && Object.values(x).some(names)
+  return incidents.filter(x => names(x.culprit)).map(x =>
+    el('li', {}, el('a', {href: link('incidents', x.id)}, x.title), el('small', {}, x.culprit?.text ?? 'incident')))
+}

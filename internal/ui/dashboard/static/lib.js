@@ -154,7 +154,7 @@ export const shade = part => `rgb(${ramp(0.15 + 0.85 * Math.min(1, part)).join('
 export function origin(source, age = 0, predicted = 0) {
   if (predicted) return `measured before moves; about ${percent(predicted)} now`
   const ago = `${Math.round(Math.max(0, age) / 1000)}s ago`
-  return {process: `measured ${ago}`, report: `reported ${ago}`, prediction: 'predicted'}[source] ?? ''
+  return {process: `measured ${ago}`, report: `reported ${ago}`, prediction: 'estimated after moves'}[source] ?? ''
 }
 
 // bars shows one bar per broker: its utilization against the limit or, without a limit, its traffic. A mark shows
@@ -228,11 +228,13 @@ export function moves(groups, sources = totals(groups)) {
 /**
  * Renders the planned moves and splits of a status document.
  * @param {{plan?: object[], sources?: object[], splits?: {bundle: string, broker: string, why: string}[],
- *   warnings?: {about: string, text: string, more?: number}[]}} now
+ *   warnings?: {about: string, text: string, more?: number}[], blocked?: number, pause?: object}} now
  * @returns {HTMLElement[]}
  */
-export function planned({plan, sources, splits, warnings}) {
-  if (!plan && !splits) return [el('p.dim', {}, 'No moves are planned.')]
+export function planned({plan, sources, splits, warnings, blocked, pause}) {
+  const held = blocked && `${count(blocked, 'planned move')} cannot start: ` +
+    (pause ? 'balancing is paused.' : 'a safety rule blocks them.')
+  if (!plan && !splits) return [el('p.dim', {}, held || 'No moves are planned.')]
   const items = splits?.map(s =>
     el('li', {}, el('strong', {}, 'Split ', bundleLink(s.bundle)), ' on ', name(s.broker),
       el('small', {}, upper(s.why))),
@@ -247,3 +249,9 @@ export function planned({plan, sources, splits, warnings}) {
 // head is the head of a column; one of figures begins with a point.
 export const head = text =>
   text[0] === '.' ? el('th.n', {scope: 'col'}, text.slice(1)) : el('th', {scope: 'col'}, text)
+
+/**
+ * Removes the commands from a sentence of the summary for which the overview has a button.
+ * @param {string} [text]
+ */
+export const buttoned = (text = '') => text.replace(/(?:;|, then) run ballast (?:resume|approve [\w-]+)(?=\.|$)/g, '')

@@ -3,9 +3,13 @@ import {el, number, upper} from './lib.js'
 
 /** @typedef {{kind: string, resource: string, value: number, from?: string, origin?: string}} ObservedLimit */
 
+/** @type {Record<string, string>} */
+const kinds = {degraded: 'capacity reduced to'}
+
 /** @param {{observedLimit?: ObservedLimit}} b */
 export const observed = ({observedLimit: l}) =>
-  l ? `${l.kind} limit ${l.resource === 'CPU' ? `${number(l.value)} cores` : `${number(l.value / 1e6)} Mbit/s`}` : ''
+  l ? `${kinds[l.kind] ?? l.kind + ' limit'} ` +
+    (l.resource === 'CPU' ? `${number(l.value)} cores` : `${number(l.value / 1e6)} Mbit/s`) : ''
 
 /**
  * limitPanel is hidden while the broker has no limit. Its button is never replaced, so it keeps the focus.

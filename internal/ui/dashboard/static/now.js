@@ -1,5 +1,7 @@
 // Now: is the cluster even, who is hot, what is done about it.
-import {bars, clock, count, el, link, name, origin, percent, planned, rate, short, takes, upper} from './lib.js'
+import {
+  bars, buttoned, clock, count, el, link, name, origin, percent, planned, rate, short, takes, upper,
+} from './lib.js'
 import {review} from './review.js'
 import {send} from './send.js'
 import {why} from './why.js'
@@ -98,11 +100,11 @@ export function open(view, at, {command}) {
     headline.className = alarm ? 'alarm' : ''
     show(parts.verdict,
       el('span', {}, n.verdict.split(' ').map((word, i) => [i ? ' ' : '', el('span.word', {}, word)])))
-    show(parts.detail, el('span', {}, n.detail || ''))
+    show(parts.detail, el('span', {}, buttoned(n.detail)))
     const culprit = (n.delayed ?? n.overloaded)?.[0].culprit
     show(parts.more, contributors(culprit), advice(culprit),
       n.stuck ? el('p', {}, 'Stuck: ', n.stuck.map((s, i) => [i > 0 && ', ', topicLink(s.topic)])) : '',
-      n.also ? el('ul.also', {}, n.also.map(text => el('li', {}, text))) : '', why('verdict', n.why))
+      n.also ? el('ul.also', {}, n.also.map(text => el('li', {}, text))) : '', why('verdict', n.why?.map(buttoned)))
     show(parts.act, review(n.review), remedies(n, command))
     show(parts.stage, n.stage ? el('p.stage', {}, 'This cluster is simulated. Inject a fault: ', n.stage.map(deed =>
       el('button', {type: 'button', onclick: () => send(`stage/${encodeURIComponent(deed)}`, {})}, deed))) : '')
@@ -137,7 +139,7 @@ export function open(view, at, {command}) {
               : card('Headroom', 'unknown', n.delayed ? 'while clients wait' : 'needs load data of every broker'),
             n.zoneLoss ? zoneCard(n.zoneLoss, n.limit) : '',
             n.recommended
-              ? card('Brokers needed', `${n.recommended.needed || n.recommended.brokers} (${n.count} running)`,
+              ? card('Recommended brokers', `${n.recommended.brokers} (${n.count} running)`,
                 n.recommended.brief, n.recommended.reason)
               : '',
           ]
@@ -167,7 +169,7 @@ export function open(view, at, {command}) {
     )
     const others = n.others || [], limit = hot?.usage && n.limit
     const missing = (n.missing || []).map(m => ({id: m.broker, name: short(m.broker), load: 0, absent: 'missing',
-      note: `left at ${clock(m.since)}`}))
+      note: `since ${clock(m.since)}`}))
     show(parts.brokers,
       el('h2', {}, 'Brokers ',
         el('small', {}, limit ? 'utilization; dashed line: overload threshold' : 'traffic',

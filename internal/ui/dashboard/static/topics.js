@@ -1,4 +1,4 @@
-// The heaviest topics, and one topic with its clients. Each answer reads every broker, so the pages do not poll.
+// The heaviest topics, and one topic with its clients. The list reads every broker, so it does not poll.
 import {ask, brokerLink, bundleLink, count, el, head, link, name, number, query, rate} from './lib.js'
 import {topicLink} from './culprit.js'
 import {change} from './route.js'
@@ -182,9 +182,13 @@ function detail(d) {
 function one(view, topic) {
   const stuck = el('div', {})
   const body = el('div', {}, el('p', {role: 'status'}, 'Reading its clients…'))
-  const load = () => ask('topic?' + query({name: topic})).then(
-    d => show(body, ...detail(d)),
-    err => show(body, failure(err)))
+  let reading = false
+  async function load() {
+    if (reading) return
+    reading = true
+    show(body, ...await ask('topic?' + query({name: topic})).then(detail, err => [failure(err)]))
+    reading = false
+  }
   view.append(el('p', {}, el('a', {href: link('topics')}, 'All topics')), el('h1', {}, name(topic)), stuck, body,
     el('p', {}, el('button', {type: 'button', onclick: load}, 'Refresh')))
   load()
@@ -193,6 +197,7 @@ function one(view, topic) {
   return {
     /** @param {{stuck?: {topic: string, text: string}[]}} n */
     update: n => show(stuck, ...(n.stuck ?? []).filter(concerns).map(s => el('p.warn', {}, s.text))),
+    reload: load,
   }
 }
 
