@@ -78,7 +78,7 @@ func parseOverrides(path, text string) (Overrides, error) {
 			return Overrides{}, fmt.Errorf("%s: %w", id, err)
 		}
 	}
-	out.Warnings = unitWarnings(out.Capacities)
+	out.Warnings = append(out.Warnings, unitWarnings(out.Capacities)...)
 	if brokers == nil {
 		out.Warnings = []string{"the file has no entries, so no broker has an override or a zone from it"}
 	}
@@ -86,7 +86,7 @@ func parseOverrides(path, text string) (Overrides, error) {
 }
 
 // add takes in the entry of one broker.
-func (o Overrides) add(id string, n yaml.Node) error {
+func (o *Overrides) add(id string, n yaml.Node) error {
 	fields, err := mapping(n)
 	if err != nil {
 		return err
@@ -94,6 +94,9 @@ func (o Overrides) add(id string, n yaml.Node) error {
 	named := false
 	for _, name := range slices.Sorted(maps.Keys(fields)) {
 		if !strings.EqualFold(name, "zone") {
+			if isNull(resolve(fields[name])) {
+				o.Warnings = append(o.Warnings, fmt.Sprintf("%s: %s has no value, so the reported limit applies", id, name))
+			}
 			continue
 		}
 		zone, err := zoneName(resolve(fields[name]))

@@ -35,3 +35,10 @@ func TestEmptyOverridesAreRefused(t *testing.T) {
 		}
 	}
 }
+
+func TestALimitWithoutAValueIsNamed(t *testing.T) {
+	o, err := parseOverrides("x.yaml", "b1:8080:\n  cpu:\n  memory: 4096\n")
+	if err != nil || len(o.Warnings) != 1 || o.Warnings[0] != "b1:8080: cpu has no value, so the reported limit applies" {
+		t.Errorf("got %q and %v", o.Warnings, err)
+	}
+}

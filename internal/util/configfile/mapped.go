@@ -127,8 +127,11 @@ func textOf(n yaml.Node, kind settings.Type) (string, error) {
 
 // scalarText writes 1e3 and 1_000 as 1000 for numeric settings. It never reads 010 as octal or changes a string.
 func scalarText(n yaml.Node, kind settings.Type) (string, error) {
-	if n.Kind != yaml.ScalarNode || isNull(n) {
+	if n.Kind != yaml.ScalarNode {
 		return "", errValue
+	}
+	if isNull(n) {
+		return "", errors.New("it has no value: give it one, or remove it")
 	}
 	if !strings.HasPrefix(n.ShortTag(), "!!") {
 		return "", errors.New("a value that starts with ! is a YAML tag: put it in quotes")
