@@ -73,7 +73,7 @@ func (a *app) readBrokers(ctx context.Context, wait time.Duration) (now status.N
 	}
 	defer s.Close()
 	averages := a.averages(ctx, s)
-	hub, err := s.survey(ctx, wait)
+	hub, err := s.survey(ctx, inspect.PlanOptions{Wait: wait, Sketch: true})
 	if hub == nil || hub.Last() == nil {
 		return now, d, err
 	}

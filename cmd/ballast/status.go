@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -52,7 +51,7 @@ func (a *app) status(ctx context.Context) (now status.Now, err error) {
 		return now, err
 	}
 	defer s.Close()
-	hub, err := s.survey(ctx, 0)
+	hub, err := s.survey(ctx, inspect.PlanOptions{})
 	if hub == nil {
 		return now, err
 	}
@@ -62,7 +61,7 @@ func (a *app) status(ctx context.Context) (now status.Now, err error) {
 
 // survey combines the leader's last cycle with an observation of its own, as a standby does, so a command has the
 // answers of the API. There is a hub beside the error of a failed observation.
-func (s *session) survey(ctx context.Context, wait time.Duration) (*dashboard.Hub, error) {
+func (s *session) survey(ctx context.Context, o inspect.PlanOptions) (*dashboard.Hub, error) {
 	name, err := s.Admin.Name(ctx)
 	if err != nil {
 		return nil, err
@@ -77,8 +76,8 @@ func (s *session) survey(ctx context.Context, wait time.Duration) (*dashboard.Hu
 	})
 	reads.Go(func() { found.Expected, _ = inspect.Wanted(ctx, s.Topics) }) // these fail as Records does
 	found.Orders, _ = inspect.Orders(ctx, s.Topics)
-	found.Own, err = inspect.Present(ctx, s.Cluster,
-		inspect.PlanOptions{Estimate: true, Wait: wait, Orders: found.Orders})
+	o.Estimate, o.Orders = true, found.Orders
+	found.Own, err = inspect.Present(ctx, s.Cluster, o)
 	reads.Wait()
 	return dashboard.Once(s.about(name, engine.Advise), found), err
 }

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance/policy"
+
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/strategies"
@@ -23,6 +25,8 @@ type examination struct {
 	*connect.Cluster
 	facts  doctor.Facts
 	orders engine.State // pause and drains in force
+
+	observed *policy.Set // with the load; nil = none was
 }
 
 // DoctorOptions say how long the ownership log is followed, and what counts as stuck there; 0 = what brokers let be.
@@ -75,6 +79,19 @@ func (e *examination) all(ctx context.Context) {
 		e.zones(ctx)
 		e.crash(ctx)
 	}
+	e.policies(ctx)
+}
+
+// policies reads them again only if the load's observation lacks some, because each namespace takes a request.
+func (e *examination) policies(ctx context.Context) {
+	set, err := e.observed, error(nil)
+	if set == nil || len(set.Frozen()) > 0 {
+		if set, err = e.Admin.Policies(ctx); err != nil {
+			e.unchecked(doctor.Configuration, "policies", err)
+			return
+		}
+	}
+	e.facts.Policies = engine.PolicyView(&balance.Snapshot{Brokers: e.facts.Brokers, Policies: set}).Faults()
 }
 
 func (e *examination) brokers(ctx context.Context) {
@@ -131,11 +148,6 @@ func (e *examination) configuration(ctx context.Context) {
 		e.unchecked(doctor.Configuration, "dynamic configuration", err)
 	}
 	e.facts.Dynamic = dynamic
-	if set, err := e.Admin.Policies(ctx); err != nil {
-		e.unchecked(doctor.Configuration, "policies", err)
-	} else {
-		e.facts.Policies = engine.PolicyView(&balance.Snapshot{Brokers: e.facts.Brokers, Policies: set}).Faults()
-	}
 	registry, err := strategies.Registry(nil)
 	if err != nil {
 		e.unchecked(doctor.Configuration, "strategies", err)

@@ -78,6 +78,7 @@ func (e *examination) checkBrokers(ctx context.Context, snap *balance.Snapshot) 
 	if snap == nil { // an outage can be why the load is unknown
 		snap = (&balance.Snapshot{Settings: e.Settings.Settings, Brokers: slices.Clone(e.facts.Brokers)}).Index()
 	}
+	e.observed = snap.Policies
 	snap = e.Checked(ctx, nil, snap, brokerwatch.Inquiry{Latency: true})
 	for i := range e.facts.Brokers {
 		b := &e.facts.Brokers[i]

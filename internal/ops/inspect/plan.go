@@ -10,6 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
+	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
@@ -21,6 +22,8 @@ type PlanOptions struct {
 	Wait     time.Duration // maximum time to wait for every broker to publish its load
 	Orders   engine.State  // pause and drains in force
 	Expected int           // expected number of brokers; 0 if unknown
+	// Sketch lets Present skip the anti-affinity groups of a cluster with many namespaces, unless they can matter.
+	Sketch bool
 
 	loadOnly bool // the moves are not shown
 }
@@ -33,7 +36,7 @@ const costRounds = 4
 func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cycle, hits int, err error) {
 	end := time.Now().Add(o.Wait)
 	seen, err := Observe(ctx, c, ObserveOptions{Orders: &o.Orders, Wait: o.Wait,
-		Following: connect.Following{Estimate: o.Estimate, Delay: true, Reports: o.Orders.Reports}})
+		Following: connect.Following{Estimate: o.Estimate, Delay: true, Reports: o.Orders.Reports, Sketch: o.Sketch}})
 	if err != nil {
 		return unobserved(err), 0, err
 	}
@@ -101,5 +104,13 @@ func allReported(l *cluster.Look) bool {
 func Present(ctx context.Context, c *connect.Cluster, o PlanOptions) (*engine.Cycle, error) {
 	o.loadOnly = true
 	cy, _, err := Plan(ctx, c, o)
+	if err == nil && o.Sketch && admin.Sketched(cy.Snapshot) {
+		// Groups only forbid destinations, so they change no more than moves and what the loss of a zone would do.
+		zoned := slices.ContainsFunc(cy.Snapshot.Brokers, func(b balance.Broker) bool { return b.Zone != "" })
+		if zoned || len(cy.Plan.Decisions) > 0 {
+			o.Sketch, o.Wait = false, 0
+			cy, _, err = Plan(ctx, c, o)
+		}
+	}
 	return cy, err
 }

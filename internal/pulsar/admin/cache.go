@@ -27,6 +27,8 @@ type CacheOptions struct {
 	Bundles bool
 	// Unserved makes it read all namespaces. Otherwise, on large clusters, it reads only those in use.
 	Unserved bool
+	// Sketch makes it read no namespace if more than smallCluster are in use. They then seem to have no group.
+	Sketch bool
 	// Standby reports whether this process is on standby. A standby reads each broker and namespace once, and the list of
 	// namespaces rarely. nil = never.
 	Standby func() bool

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/ballast-lb/ballast/balance"
+
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
@@ -75,7 +77,9 @@ func (c *Cache) refresh(inUse []string) (missing []fetch.Done) {
 	if !listing.Finished() {
 		missing = append(missing, listing.Running)
 	}
-	if c.o.Unserved || len(listing.Value) <= smallCluster {
+	if c.o.Sketch && len(inUse) > smallCluster {
+		inUse = nil
+	} else if c.o.Unserved || len(listing.Value) <= smallCluster {
 		inUse = slices.Concat(inUse, listing.Value)
 	}
 	c.catchUp(now, standby)
@@ -91,6 +95,15 @@ func (c *Cache) refresh(inUse []string) (missing []fetch.Done) {
 		missing = append(missing, running)
 	}
 	return missing
+}
+
+// Sketched reports whether a snapshot has so many namespaces that CacheOptions.Sketch may have left them unread.
+func Sketched(snap *balance.Snapshot) bool {
+	namespaces := map[string]bool{}
+	for i := range snap.Bundles {
+		namespaces[snap.Bundles[i].Namespace] = true
+	}
+	return len(namespaces) > smallCluster
 }
 
 // catchUp makes the namespaces due when a standby becomes the leader, because a standby does not refresh them.

@@ -47,6 +47,9 @@ type Following struct {
 	Thorough bool
 	// Unserved reads the policies and bundles of all namespaces, including those without a bundle on any broker.
 	Unserved bool
+	// Sketch leaves out the anti-affinity groups and the unserved bundles of a cluster with many namespaces, which take
+	// two requests each. No move may be shown or made from such an observation.
+	Sketch bool
 	// Needs reports whether an observation must wait for a slow broker; nil = for all.
 	Needs func(broker string) bool
 	// Reports are those of a running leader. A command that only displays the load need not wait for newer ones.

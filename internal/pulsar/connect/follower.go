@@ -53,7 +53,7 @@ func (c *Cluster) newFollower(o Following, reported bool) (*follower, error) {
 		f.partitions = &partitionFinder{read: c.partitioned}
 	}
 	f.cache = admin.NewCache(c.Admin, admin.CacheOptions{Continuous: o.Continuous, Bundles: reported,
-		Unserved: o.Unserved, Standby: f.standby, Needs: o.Needs})
+		Unserved: o.Unserved, Sketch: o.Sketch, Standby: f.standby, Needs: o.Needs})
 	f.process = source.Process{Continuous: o.Continuous, Standby: f.standby, BlindFraction: c.Limits.SilentFraction,
 		Tracker: loadmodel.NewTracker(own, overrides.Capacities), Annotate: f.annotate,
 		Clients: brokerwatch.NewHealthMonitor(c.Admin.Counters, c.clientMetricsInterval(), c.Logger)}
