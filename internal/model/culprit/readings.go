@@ -7,6 +7,7 @@
 package culprit
 
 import (
+	"cmp"
 	"hash/maphash"
 	"slices"
 	"time"
@@ -40,31 +41,37 @@ func (t traffic) by(m TrafficMeasure) float64 {
 	}
 }
 
-// Baseline is a broker's traffic at a calm time. It takes about 40 bytes per topic.
+// Baseline is a broker's traffic at a calm time. It takes 24 bytes per topic.
 type Baseline struct {
 	at      time.Time
-	topics  map[uint64]past // by the hash of the name
+	topics  []past // ordered by hash
 	bundles map[string][]event.Range
 }
 
 // past is a topic's traffic. Its entries are negative if its batch size was unknown.
-type past struct{ in, out, messages, entries float32 }
+type past struct {
+	hash                       uint64 // of its name
+	in, out, messages, entries float32
+}
 
-// seed only keys maps, so no result depends on it.
+func byHash(a, b past) int { return cmp.Compare(a.hash, b.hash) }
+
+// seed only orders lookups, so no result depends on it.
 var seed = maphash.MakeSeed()
 
 // NewBaseline keeps the rates of a list that was read at a time, from a broker with some bundles.
 func NewBaseline(listed []cluster.ActiveTopic, bundles []string, at time.Time) *Baseline {
-	b := &Baseline{at: at, topics: make(map[uint64]past, len(listed)), bundles: map[string][]event.Range{}}
+	b := &Baseline{at: at, topics: make([]past, len(listed)), bundles: map[string][]event.Range{}}
 	for i := range listed {
 		p := &listed[i].Profile
 		t := trafficOf(listed[i].Rates, p)
 		if p.Batch == 0 {
 			t.entries = -1
 		}
-		b.topics[maphash.String(seed, listed[i].Topic)] = past{float32(t.in), float32(t.out), float32(t.messages),
+		b.topics[i] = past{maphash.String(seed, listed[i].Topic), float32(t.in), float32(t.out), float32(t.messages),
 			float32(t.entries)}
 	}
+	slices.SortFunc(b.topics, byHash)
 	for _, name := range bundles {
 		if x, err := event.ParseBundle(name); err == nil {
 			namespace := event.NamespaceOf(name)
@@ -79,7 +86,8 @@ func (b *Baseline) of(t *cluster.ActiveTopic) (before traffic, known, arrived bo
 	if b == nil {
 		return traffic{}, false, false
 	}
-	if p, ok := b.topics[maphash.String(seed, t.Topic)]; ok {
+	if i, ok := slices.BinarySearchFunc(b.topics, past{hash: maphash.String(seed, t.Topic)}, byHash); ok {
+		p := b.topics[i]
 		before = traffic{float64(p.in), float64(p.out), float64(p.messages), float64(p.entries)}
 		if p.entries < 0 {
 			before.entries = t.Profile.Entries(before.messages)

@@ -14,7 +14,7 @@ import (
 
 // LiveTopics implements cluster.Cluster. It shares its list like Topics.
 func (c *Client) LiveTopics(ctx context.Context, broker string, maxAge time.Duration) ([]cluster.TopicClients, error) {
-	list, err := c.topicList(ctx, broker, maxAge)
+	list, err := c.topicList(ctx, broker, maxAge, false)
 	if err != nil {
 		return nil, err
 	}

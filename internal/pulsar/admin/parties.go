@@ -2,8 +2,6 @@ package admin
 
 import (
 	"context"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -16,13 +14,15 @@ var _ cluster.PartyReader = (*Client)(nil)
 // ProfiledTopics lists all topics that a broker serves, also the idle ones. It reuses a recent list of Topics, but
 // keeps none, so the topics of a whole cluster take only their caller's memory.
 func (c *Client) ProfiledTopics(ctx context.Context, broker string) (_ []cluster.ProfiledTopic, err error) {
-	list := c.lists.of(broker).State().Value
-	if time.Since(list.at) >= activeAge {
-		if list, err = c.readTopicList(ctx, broker); err != nil {
-			return nil, err
-		}
+	var topics []TopicStats
+	if last := c.lists.of(broker).State().Value; last != nil && time.Since(last.at) < activeAge {
+		topics, err = c.Topics(ctx, broker, activeAge)
+	} else {
+		topics, _, err = c.readTopicList(ctx, broker)
 	}
-	topics := list.topics
+	if err != nil {
+		return nil, err
+	}
 	all := make([]cluster.ProfiledTopic, len(topics))
 	for i := range topics {
 		s := &topics[i]
@@ -31,24 +31,17 @@ func (c *Client) ProfiledTopics(ctx context.Context, broker string) (_ []cluster
 	return all, nil
 }
 
+// profile leaves ConnectedAt to its caller.
 func (s *topicAnswer) profile() cluster.TopicProfile {
 	p := cluster.TopicProfile{Backlog: max(s.BacklogSize, 0),
 		Totals: cluster.Rates{s.BytesInCount, s.BytesOutCount, float64(s.MsgInCount) + s.MsgOutCount}}
 	var messages, entries float64
-	add := func(clients []listedClient) {
-		for _, c := range clients {
-			at, err := time.Parse(time.RFC3339, c.ConnectedSince)
-			if err == nil && (p.ConnectedAt == 0 || at.UnixMilli() < p.ConnectedAt) {
-				p.ConnectedAt = at.UnixMilli()
-			}
+	for _, name := range s.names {
+		for _, c := range s.Subscriptions[name].Consumers {
 			if c.AvgMessagesPerEntry > 0 {
 				messages, entries = messages+c.MsgRateOut, entries+c.MsgRateOut/c.AvgMessagesPerEntry
 			}
 		}
-	}
-	add(s.Publishers)
-	for _, name := range slices.Sorted(maps.Keys(s.Subscriptions)) {
-		add(s.Subscriptions[name].Consumers)
 	}
 	if entries > 0 {
 		p.Batch = messages / entries

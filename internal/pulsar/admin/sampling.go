@@ -65,6 +65,7 @@ func (c *Client) ProcessCPU(ctx context.Context, broker string) (time.Duration, 
 // ActiveTopics implements cluster.Sampled.
 func (c *Client) ActiveTopics(ctx context.Context, broker string) (active []cluster.ActiveTopic, err error) {
 	topics, err := c.Topics(ctx, broker, activeAge)
+	active = slices.Grow(active, len(topics))
 	for i := range topics {
 		s := &topics[i]
 		if t := s.active(); s.Producers > 0 || t.Rates[2] > 0 && (t.Clients > 0 || s.Replicated != nil) {

@@ -1,17 +1,10 @@
 package admin
 
 import (
-	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"io"
-	"slices"
-	"strings"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
-	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -35,6 +28,7 @@ type TopicStats struct {
 	Holes map[string]Holes
 
 	Profile cluster.TopicProfile
+	Joined  int64 // see cluster.Connections.Since
 
 	Connections []string           // see cluster.TopicClients
 	Polling     []cluster.Consumer // busy consumers that were waiting for a single message
@@ -55,94 +49,20 @@ type Holes struct {
 	Entries int64 // from the first unacknowledged entry to the read position
 }
 
-// readTopicStats reads namespace -> range -> domain -> topic -> statistics, one topic at a time.
-func readTopicStats(r io.Reader) (out []TopicStats, listed []stuck.Listed, err error) {
-	d := json.NewDecoder(r)
-	err = eachMember(d, func(namespace string) error {
-		return eachMember(d, func(hashRange string) error {
-			b, err := event.ParseBundle(namespace + "/" + hashRange)
-			if err != nil {
-				return webclient.AnswerError("%v", err)
-			}
-			bundle := b.String()
-			return eachMember(d, func(string) error {
-				return eachMember(d, func(topic string) error {
-					var s topicAnswer
-					if err := d.Decode(&s); err != nil {
-						return fmt.Errorf("topic %s: %w", topic, err)
-					}
-					out = append(out, s.stats(topic, bundle))
-					if swept(topic, bundle) {
-						listed = append(listed, s.listed(topic, bundle))
-					}
-					return nil
-				})
-			})
-		})
-	})
-	if err != nil {
-		return nil, nil, err
-	}
-	slices.SortFunc(out, func(a, b TopicStats) int {
-		return cmp.Or(strings.Compare(a.Bundle, b.Bundle), strings.Compare(a.Topic, b.Topic))
-	})
-	slices.SortFunc(listed, func(a, b stuck.Listed) int {
-		return cmp.Or(strings.Compare(a.Bundle, b.Bundle), strings.Compare(a.Topic, b.Topic))
-	})
-	return out, listed, nil
-}
-
-// eachMember calls f for the name of each member of the object that comes next; f reads its value.
-func eachMember(d *json.Decoder, f func(name string) error) error {
-	if err := delimiter(d, '{'); err != nil {
-		return err
-	}
-	for d.More() {
-		name, err := d.Token()
-		if err != nil {
-			return err
-		}
-		if err := f(fmt.Sprint(name)); err != nil {
-			if errors.Is(err, io.EOF) {
-				err = io.ErrUnexpectedEOF
-			}
-			return err
-		}
-	}
-	return delimiter(d, '}')
-}
-
-type topicAnswer struct {
-	MsgRateIn        float64
-	MsgThroughputIn  float64
-	MsgRateOut       float64
-	MsgThroughputOut float64
-	ProducerCount    int32
-	Subscriptions    map[string]struct {
-		Consumers  []listedClient
-		MsgBacklog int64
-		MsgRateOut float64
-		Holes      int64 `json:"totalNonContiguousDeletedMessagesRange"`
-		Entries    int64 `json:"numberOfEntriesSinceFirstNotAckedMessage"`
-	}
-	Replication map[string]Replicated // by remote cluster
-
-	BytesInCount, BytesOutCount, MsgOutCount, BacklogSize float64
-
-	MsgInCount, PendingAddEntriesCount int64
-	Publishers                         []listedClient
-}
-
-func (s *topicAnswer) stats(topic, bundle string) TopicStats {
+func (s *topicAnswer) stats() TopicStats {
 	out := TopicStats{
-		Topic: topic, Bundle: bundle, MsgRateIn: s.MsgRateIn, MsgThroughputIn: s.MsgThroughputIn,
+		MsgRateIn: s.MsgRateIn, MsgThroughputIn: s.MsgThroughputIn,
 		MsgRateOut: s.MsgRateOut, MsgThroughputOut: s.MsgThroughputOut, Producers: s.ProducerCount,
-		Profile: s.profile(),
+		Profile: s.profile(), Joined: firstConnected(s.Publishers),
 	}
 	for _, p := range s.Publishers {
 		out.Connections = withConnection(out.Connections, p.Address)
 	}
-	for name, sub := range s.Subscriptions {
+	out.Profile.ConnectedAt = out.Joined
+	for _, name := range s.names {
+		sub := s.Subscriptions[name]
+		since := firstConnected(sub.Consumers)
+		out.Joined, out.Profile.ConnectedAt = max(out.Joined, since), earlier(out.Profile.ConnectedAt, since)
 		out.Consumers += int32(len(sub.Consumers))
 		out.Subscriptions = append(out.Subscriptions, Subscription{Name: name, Consumers: len(sub.Consumers)})
 		for _, c := range sub.Consumers {
@@ -157,7 +77,6 @@ func (s *topicAnswer) stats(topic, bundle string) TopicStats {
 			out.Holes[name] = Holes{Count: sub.Holes, Entries: sub.Entries}
 		}
 	}
-	slices.SortFunc(out.Subscriptions, func(a, b Subscription) int { return strings.Compare(a.Name, b.Name) })
 	if len(s.Replication) > 0 {
 		out.Replicated = new(Replicated)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -18,17 +17,8 @@ import (
 
 // ListTopics implements stuck.Source. It shares its list like Topics.
 func (c *Client) ListTopics(ctx context.Context, broker string, maxAge time.Duration) ([]stuck.Listed, error) {
-	list, err := c.topicList(ctx, broker, maxAge)
+	list, err := c.topicList(ctx, broker, maxAge, true)
 	return list.listed, err
-}
-
-// listedClient is a producer or a consumer in broker-stats/topics.
-type listedClient struct {
-	Address, ConnectedSince, ConsumerName string
-	MsgRateIn, MsgRateOut, MessageAckRate float64
-	AvailablePermits                      int64
-	AvgMessagesPerEntry                   float64
-	BlockedConsumerOnUnackedMsgs          bool
 }
 
 // ready reports whether a consumer has permits, and is below its limit on unacknowledged messages.
@@ -46,23 +36,22 @@ func swept(topic, bundle string) bool {
 		!strings.HasSuffix(name, "__transaction_pending_ack")
 }
 
-func (s *topicAnswer) listed(topic, bundle string) stuck.Listed {
-	t := stuck.Listed{Topic: topic, Bundle: bundle, Received: s.MsgInCount, RateIn: s.MsgRateIn,
-		Pending: s.PendingAddEntriesCount, Producers: int(s.ProducerCount)}
+func (s *topicAnswer) listed() stuck.Listed {
+	t := stuck.Listed{Received: s.MsgInCount, RateIn: s.MsgRateIn,
+		Pending: s.PendingAddEntriesCount, Producers: int(s.ProducerCount), Connected: firstConnected(s.Publishers)}
 	for _, p := range s.Publishers {
 		t.Publishers = append(t.Publishers, p.connection(p.MsgRateIn))
-		t.Connected = earlier(t.Connected, p.ConnectedSince)
 	}
-	for _, name := range slices.Sorted(maps.Keys(s.Subscriptions)) {
+	for _, name := range s.names {
 		if strings.HasPrefix(name, "__") {
 			continue
 		}
 		sub := s.Subscriptions[name]
-		out := stuck.ListedSubscription{Name: name, Backlog: sub.MsgBacklog, RateOut: sub.MsgRateOut}
+		out := stuck.ListedSubscription{Name: name, Backlog: sub.MsgBacklog, RateOut: sub.MsgRateOut,
+			Connected: firstConnected(sub.Consumers)}
 		batch := 1.0
 		for _, x := range sub.Consumers {
 			out.Consumers = append(out.Consumers, x.connection(x.MessageAckRate))
-			out.Connected = earlier(out.Connected, x.ConnectedSince)
 			out.Ready = out.Ready || x.ready()
 			batch = max(batch, x.AvgMessagesPerEntry)
 		}

@@ -56,6 +56,7 @@ func (c *Client) UnstoredTopics(ctx context.Context, owner, bundle string) ([]st
 
 // KeptTopics returns the topic list that was last read from a broker, without asking it. ok is false if there is none.
 func (c *Client) KeptTopics(broker string) (topics []TopicStats, ok bool) {
-	list := c.lists.of(broker).State().Value
-	return list.topics, time.Since(list.at) < keptFor
+	kept := c.lists.of(broker).State().Value
+	list, ok := c.lists.use(kept, false)
+	return list.topics, ok && time.Since(kept.at) < keptFor
 }

@@ -157,11 +157,7 @@ func (w *watch) takeTopics(ctx context.Context, in input, troubled bool) {
 	}
 	isNew := !w.unusable && w.listed.After(w.seenList)
 	if at.IsZero() && !w.listed.IsZero() && (isNew || troubled && w.topics == nil) {
-		listed, at = make([]cluster.ActiveTopic, len(w.active)), w.listed
-		for i, t := range w.active {
-			listed[i] = t.ActiveTopic
-		}
-		w.seenList = w.listed
+		listed, at, w.seenList = w.activeTopics(), w.listed, w.listed
 	}
 	switch {
 	case at.IsZero():

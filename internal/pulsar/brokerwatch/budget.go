@@ -48,7 +48,7 @@ func readCost(topics ...*topic) (reads int) {
 }
 
 // relistCost is what a new list costs, judging by the last one.
-func (l *topicList) relistCost() int { return listCost + len(l.active)/listedPerRead }
+func (l *topicList) relistCost() int { return listCost + l.size()/listedPerRead }
 
 // bucket is an allowance that refills with time. The zero value is full.
 type bucket struct {

@@ -3,7 +3,6 @@ package brokerwatch
 import (
 	"context"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
@@ -67,9 +66,8 @@ func (w *watch) takeCPU(ctx context.Context, in input, limit time.Duration) {
 		kept += w.windows[first-1].Millis
 	}
 	w.windows = w.windows[first:]
-	batches := batchesOf(slices.Concat(w.active, w.candidates)) // only the latter have the bundles that have just arrived
 	w.cpus.Publish(ctx, w.id, &loadstate.CPUReadings{Version: loadstate.CPUReadingsVersion, At: w.cpu.at.UnixMilli(),
-		Windows: w.windows, Batches: batches})
+		Windows: w.windows, Batches: w.batches()})
 }
 
 // batchesOf returns the messages per entry of the bundles of some topics, which are ordered busiest first.

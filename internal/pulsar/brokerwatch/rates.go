@@ -25,6 +25,7 @@ func (w *watch) renewChosen(before map[*topic]float64) {
 // resize chooses n topics from the same list. The busiest one stays watched.
 func (w *watch) resize(n int) {
 	previous := w.chosen
+	w.unfold()
 	w.chosen = choose(w.active, n)
 	if w.busiest != nil && !w.busiest.chosen {
 		w.chosen, w.busiest.chosen = append(w.chosen, w.busiest), true

@@ -52,6 +52,7 @@ func (w *watch) sample(ctx context.Context, in input) {
 	if ctx.Err() != nil { // the topics that were not read would seem unchanged
 		return
 	}
+	w.unfold()
 	window := windowOf(w.active, rates)
 	addArrivals(&window, w.arrivals(), rates)
 	window.Millis, window.CPU = e.sample.At-from, w.cpu.rate
@@ -101,6 +102,7 @@ func (w *watch) measure(ctx context.Context, in input) (map[*topic]cluster.Rates
 
 // arrivals returns the followed topics of the bundles that the broker's statistics do not list yet.
 func (w *watch) arrivals() []*topic {
+	w.unfold()
 	return slices.DeleteFunc(slices.Clone(w.followed), func(t *topic) bool {
 		listed := func(other *topic) bool { return other.Bundle == t.Bundle }
 		return !t.answered || t.gone || w.hasLeft(t) || slices.ContainsFunc(w.active, listed)

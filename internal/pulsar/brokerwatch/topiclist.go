@@ -6,6 +6,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/ballast-lb/ballast/internal/util/packed"
+
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/topics/event"
@@ -18,6 +20,8 @@ const (
 	urgentRelist = 15 * time.Second
 	// sheddingPause is how long after losing a bundle a broker is expected to lose another.
 	sheddingPause = 10 * time.Second
+	// A new leader lists firstListsAtOnce calm brokers at a time, which bounds its memory. None waits over firstListWait.
+	firstListsAtOnce, firstListWait = 8, 10 * time.Second
 	// reconnectTime is how long clients can take to return to a topic, as after a move.
 	reconnectTime = 10 * time.Second
 )
@@ -75,11 +79,12 @@ type topicList struct {
 	movedAt    time.Time           // when they last changed
 	shedAt     time.Time           // when one last left
 	arrivedAt  time.Time           // when one last arrived, even before the watch began
-	active     []*topic            // in the last list, busiest first
+	active     []*topic            // in the last list, busiest first; nil while it is folded
+	folded     *foldedList
 	// candidates are the busiest of each bundle. Those of a bundle that has arrived since are from its last owner's list.
 	candidates []*topic
 
-	listing    largeRead[[]cluster.ActiveTopic]
+	listing    largeRead[packed.Slice[cluster.ActiveTopic]]
 	listed     time.Time // when the last list was requested
 	completeAt time.Time // from when a list has the bundles that have arrived
 	unusable   bool      // the last one failed, or lacks a topic to read
@@ -113,6 +118,7 @@ func (w *watch) followBundles(snap *balance.Snapshot, b *balance.Broker, in inpu
 		w.bundles[name], w.namespaces[namespace] = true, append(w.namespaces[namespace], name)
 	}
 	w.baselines.Keep(w.namespaces)
+	w.unfold()
 	for _, t := range slices.Concat(w.active, w.candidates, w.followed, w.chosen) {
 		t.Bundle = w.currentBundle(t.ActiveTopic)
 	}
@@ -180,13 +186,24 @@ func (w *watch) list(ctx context.Context, in input) {
 		return
 	}
 	w.window.listed = true
-	w.listing.start(ctx, w.shared, func(ctx context.Context) ([]cluster.ActiveTopic, error) {
-		if w.o.Counters == nil {
-			return w.o.Probes.ActiveTopics(ctx, w.id)
+	queues := w.listed.IsZero() && !in.suspected && !in.inRelief
+	w.listing.start(ctx, w.shared, func(ctx context.Context) (_ packed.Slice[cluster.ActiveTopic], err error) {
+		if queues {
+			select {
+			case w.firstLists <- struct{}{}:
+				defer func() { <-w.firstLists }()
+			case <-time.After(firstListWait):
+			case <-ctx.Done():
+			}
 		}
-		listed, err := w.o.Counters.ActiveTopics(ctx, w.id)
-		w.faults.note(ctx, readsList, w.id, err)
-		return listed, err
+		var listed []cluster.ActiveTopic
+		if w.o.Counters == nil {
+			listed, err = w.o.Probes.ActiveTopics(ctx, w.id)
+		} else {
+			listed, err = w.o.Counters.ActiveTopics(ctx, w.id)
+			w.faults.note(ctx, readsList, w.id, err)
+		}
+		return packed.Of(listed), err
 	})
 	limit := largeWait
 	if w.o.Once { // it has no later step
@@ -216,15 +233,16 @@ func (w *watch) takeList(ctx context.Context, in input, limit time.Duration) {
 			known[t.Topic] = t
 		}
 	}
-	w.active = make([]*topic, 0, len(result.Value))
-	for _, listed := range result.Value {
+	w.active, w.folded = make([]*topic, 0, result.Value.Len()), nil
+	defer w.fold()
+	for _, listed := range result.Value.Unpack() {
 		if listed.Bundle = w.currentBundle(listed); !w.bundles[listed.Bundle] {
 			continue
 		}
 		t := cmp.Or(known[listed.Topic], new(topic))
 		t.ActiveTopic = listed
 		if _, sampled := before[t]; !sampled || t.at.IsZero() {
-			t.signal = signal{before: bytes(t.Rates) - bytes(t.Replicated)}
+			t.signal = unreadSignal(listed)
 		}
 		w.active = append(w.active, t)
 	}

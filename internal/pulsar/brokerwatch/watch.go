@@ -67,6 +67,7 @@ func inputOf(snap *balance.Snapshot, b *balance.Broker) input {
 
 // step reads one window of the broker, and publishes each kind of reading as soon as it is complete.
 func (w *watch) step(ctx context.Context, in input) {
+	defer w.fold()
 	last := w.window
 	w.window = window{began: w.o.Now()}
 	if in.inRelief && !in.probes && w.sampling == nil && w.window.began.Sub(last.began) <= stepWait {

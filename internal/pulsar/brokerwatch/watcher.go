@@ -59,6 +59,8 @@ type shared struct {
 	catalog catalog
 	reads   fetch.Group
 
+	firstLists chan struct{} // has an element for each in flight
+
 	sweepFeed *writethrough.Feed[loadstate.Sweep] // nil without Options.Topics
 	sweeps    sweeps
 }
@@ -85,6 +87,7 @@ type Watcher struct {
 func New(o Options) *Watcher {
 	p := &Watcher{watches: map[string]*watch{}, shared: shared{o: o, reads: fetch.Group{Inline: o.Inline},
 		faults: faults{logger: o.Logger, metrics: o.Metrics, now: o.Now, warned: map[string]time.Time{}}}}
+	p.firstLists = make(chan struct{}, firstListsAtOnce)
 	if o.Probes != nil {
 		p.delays = newProbeFeed(o, topics.DelayProbes, DecodeDelay, delay.Life*time.Millisecond)
 	}

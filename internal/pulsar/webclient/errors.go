@@ -5,6 +5,8 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"io"
@@ -243,10 +245,13 @@ func kindOf(err error) (kind Kind, unsent bool) {
 	var syntax *json.SyntaxError
 	var mismatch *json.UnmarshalTypeError
 	var document *event.Error
+	var malformed *jsontext.SyntacticError
+	var misfit *jsonv2.SemanticError
 	switch {
 	case errors.As(err, &op) && op.Op == "dial", errors.As(err, &dns), badCertificate(err):
 		return Unreachable, true
 	case errors.As(err, &syntax), errors.As(err, &mismatch), errors.As(err, &document),
+		errors.As(err, &malformed), errors.As(err, &misfit),
 		errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, errAnswer):
 		return BadAnswer, false
 	case strings.Contains(err.Error(), "malformed HTTP"): // the HTTP client has no type for it

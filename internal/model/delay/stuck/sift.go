@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/ballast-lb/ballast/internal/util/packed"
 )
 
 // Durations in ms.
@@ -105,23 +107,29 @@ type Suspect struct {
 // Memory remembers the clients of a cluster's topics, so that it can miss them, also on a bundle's next owner. The zero
 // value is ready.
 type Memory struct {
-	bundles   map[string][]memo // ordered by topic
+	bundles   map[string]memos
 	expiredAt int64
+}
+
+// memos are those of one bundle.
+type memos struct {
+	topics packed.Slice[memo] // ordered by name
+	latest int64              // of their times
 }
 
 // memo is what the lists have shown of a topic with clients.
 type memo struct {
-	topic    string
-	seenAt   int64   // when it was last listed with clients and a subscription
-	activeAt int64   // when it was last listed with producers that published
-	rate     float64 // their messages/s then
-	consumed []attendance
+	Topic    string
+	SeenAt   int64   // when it was last listed with clients and a subscription
+	ActiveAt int64   // when it was last listed with producers that published
+	Rate     float64 // their messages/s then
+	Consumed []attendance
 }
 
 // attendance is the time in which a subscription is known to have had consumers.
 type attendance struct {
-	subscription string
-	from, to     int64
+	Subscription string
+	From, To     int64
 }
 
 // Expire forgets the bundles whose clients are too long ago to be missed, such as deleted ones. It does so at most once
@@ -131,14 +139,13 @@ func (m *Memory) Expire(now int64) {
 		return
 	}
 	m.expiredAt = now
-	recent := func(x memo) bool { return now-max(x.seenAt, x.activeAt) <= changeLife }
-	maps.DeleteFunc(m.bundles, func(_ string, topics []memo) bool { return !slices.ContainsFunc(topics, recent) })
+	maps.DeleteFunc(m.bundles, func(_ string, x memos) bool { return now-x.latest > changeLife })
 }
 
 // Sift takes in a list, and returns its suspects in the order of their bundles and names.
 func (m *Memory) Sift(l *List) (suspects []Suspect) {
 	if m.bundles == nil {
-		m.bundles = map[string][]memo{}
+		m.bundles = map[string]memos{}
 	}
 	for _, bundle := range slices.Sorted(maps.Keys(l.Held)) {
 		from, _ := slices.BinarySearchFunc(l.Topics, bundle, func(t Listed, b string) int {
@@ -157,12 +164,12 @@ func (m *Memory) siftBundle(l *List, bundle string, topics []Listed) (suspects [
 	arrived := l.arrival(bundle, topics)
 	// Until then the statistics lack topics, or are those of an earlier time that the broker owned the bundle.
 	settled := l.Since()-arrived >= SettleMargin
-	before, after := m.bundles[bundle], []memo(nil)
+	before, after := m.bundles[bundle].topics.Unpack(), make([]memo, 0, len(topics))
 	miss := func(x memo) {
 		// Reading a topic loads it. Without a subscription, Pulsar might then delete it as inactive.
-		if x.seenAt != 0 && l.At-x.seenAt <= changeLife {
+		if x.SeenAt != 0 && l.At-x.SeenAt <= changeLife {
 			after = append(after, x)
-			suspects = append(suspects, Suspect{Topic: x.topic, Bundle: bundle, Strong: true, Mark: x.seenAt,
+			suspects = append(suspects, Suspect{Topic: x.Topic, Bundle: bundle, Strong: true, Mark: x.SeenAt,
 				Vanished: true, NotBefore: arrived + returnTime})
 		}
 	}
@@ -170,14 +177,14 @@ func (m *Memory) siftBundle(l *List, bundle string, topics []Listed) (suspects [
 		t := &topics[i]
 		s := t.lateness(l)
 		if settled {
-			for ; len(before) > 0 && before[0].topic < t.Topic; before = before[1:] {
+			for ; len(before) > 0 && before[0].Topic < t.Topic; before = before[1:] {
 				miss(before[0])
 			}
-			x := memo{topic: t.Topic}
-			if len(before) > 0 && before[0].topic == t.Topic {
+			x := memo{Topic: t.Topic}
+			if len(before) > 0 && before[0].Topic == t.Topic {
 				x, before = before[0], before[1:]
 			}
-			if x = x.after(l, t, arrived, &s); l.At-max(x.seenAt, x.activeAt) <= changeLife {
+			if x = x.after(l, t, arrived, &s); l.At-max(x.SeenAt, x.ActiveAt) <= changeLife {
 				after = append(after, x)
 			}
 		}
@@ -189,7 +196,11 @@ func (m *Memory) siftBundle(l *List, bundle string, topics []Listed) (suspects [
 		for _, x := range before {
 			miss(x)
 		}
-		m.bundles[bundle] = after
+		kept := memos{topics: packed.Of(after)}
+		for _, x := range after {
+			kept.latest = max(kept.latest, x.SeenAt, x.ActiveAt)
+		}
+		m.bundles[bundle] = kept
 	}
 	return suspects
 }
@@ -225,40 +236,40 @@ func (x memo) after(l *List, t *Listed, arrived int64, s *Suspect) memo {
 		s.Strong, s.Faint, s.Mark, s.NotBefore = true, false, s.Mark+at, arrived+returnTime
 	}
 	if t.Pending > 0 && s.Mark != 0 {
-		s.stall("", l.stalled(t.RateIn, x.rate))
+		s.stall("", l.stalled(t.RateIn, x.Rate))
 	}
 	switch {
 	case t.Producers > 0 && t.RateIn > 0:
-		if s.Mark == 0 && x.rate >= busyRate && t.RateIn <= (1-leastDrop)*x.rate {
+		if s.Mark == 0 && x.Rate >= busyRate && t.RateIn <= (1-leastDrop)*x.Rate {
 			s.Faint, s.Mark = true, t.Received+1
 		}
-		x.activeAt, x.rate = l.At, t.RateIn
-	case l.At-x.activeAt > changeLife:
+		x.ActiveAt, x.Rate = l.At, t.RateIn
+	case l.At-x.ActiveAt > changeLife:
 	case t.Producers == 0:
 		s.LostProducers = true
-		lost(x.activeAt + 1)
-	case x.rate >= busyRate: // a topic that was closed for a transfer keeps its producers
-		lost(x.activeAt)
+		lost(x.ActiveAt + 1)
+	case x.Rate >= busyRate: // a topic that was closed for a transfer keeps its producers
+		lost(x.ActiveAt)
 	}
 	held, consumed, clients := l.Held[t.Bundle], []attendance(nil), t.Producers
 	for _, sub := range t.Subscriptions {
-		a := attendance{subscription: sub.Name, from: min(l.At, cmp.Or(sub.Connected, l.At))}
-		if i := slices.IndexFunc(x.consumed, func(b attendance) bool { return b.subscription == sub.Name }); i >= 0 {
-			a = x.consumed[i]
+		a := attendance{Subscription: sub.Name, From: min(l.At, cmp.Or(sub.Connected, l.At))}
+		if i := slices.IndexFunc(x.Consumed, func(b attendance) bool { return b.Subscription == sub.Name }); i >= 0 {
+			a = x.Consumed[i]
 		}
 		switch clients += len(sub.Consumers); {
 		case len(sub.Consumers) > 0:
-			a.to = l.At
-		case a.to-a.from < steadyAfter, a.to >= held, l.At-a.to > changeLife:
+			a.To = l.At
+		case a.To-a.From < steadyAfter, a.To >= held, l.At-a.To > changeLife:
 			continue
 		case sub.Backlog > 0:
 			s.Deserted = append(s.Deserted, sub.Name)
-			lost(a.to)
+			lost(a.To)
 		}
 		consumed = append(consumed, a)
 	}
-	if x.consumed = consumed; clients > 0 && len(t.Subscriptions) > 0 {
-		x.seenAt = l.At
+	if x.Consumed = consumed; clients > 0 && len(t.Subscriptions) > 0 {
+		x.SeenAt = l.At
 	}
 	return x
 }

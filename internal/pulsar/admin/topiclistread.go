@@ -1,0 +1,165 @@
+package admin
+
+import (
+	"bufio"
+	"cmp"
+	"encoding/json/jsontext"
+	"encoding/json/v2"
+	"io"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/ballast-lb/ballast/internal/model/delay/stuck"
+	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
+	"github.com/ballast-lb/ballast/topics/event"
+)
+
+// maxToken is the length in bytes of the longest name, string or number in a topic list.
+const maxToken = 8 << 20
+
+// readTopicStats reads broker-stats/topics, and orders the topics by bundle and name. It has the whole statistics of
+// only one topic in memory at a time.
+func readTopicStats(r io.Reader) (out []TopicStats, listed []stuck.Listed, err error) {
+	var all map[string]map[string]map[string]map[string]*topicDigest // by namespace, range, domain and name
+	in := &tokenLimit{Reader: bufio.NewReaderSize(r, 32<<10)}
+	in.decoder = jsontext.NewDecoder(in, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
+	if err := json.UnmarshalDecode(in.decoder, &all); err != nil && err != io.EOF {
+		return nil, nil, err
+	}
+	if all == nil {
+		return nil, nil, webclient.AnswerError("empty")
+	}
+	bundles, n := map[string]map[string]map[string]*topicDigest{}, 0
+	for namespace, ranges := range all {
+		for hashRange, domains := range ranges {
+			b, err := event.ParseBundle(namespace + "/" + hashRange)
+			if err != nil {
+				return nil, nil, webclient.AnswerError("%v", err)
+			}
+			bundles[b.String()] = domains
+			for _, topics := range domains {
+				n += len(topics)
+			}
+		}
+	}
+	out, listed = slices.Grow(out, n), slices.Grow(listed, n)
+	var names []string
+	for _, bundle := range slices.Sorted(maps.Keys(bundles)) {
+		names = names[:0]
+		for _, topics := range bundles[bundle] {
+			names = slices.AppendSeq(names, maps.Keys(topics))
+		}
+		slices.Sort(names)
+		for _, name := range slices.Compact(names) {
+			var d *topicDigest
+			for _, topics := range bundles[bundle] {
+				d = cmp.Or(d, topics[name])
+			}
+			if d == nil {
+				return nil, nil, webclient.AnswerError("topic %s has no statistics", webclient.OneLine(name))
+			}
+			d.stats.Topic, d.stats.Bundle, d.listed.Topic, d.listed.Bundle = name, bundle, name, bundle
+			if out = append(out, d.stats); swept(name, bundle) {
+				listed = append(listed, d.listed)
+			}
+		}
+	}
+	return out, listed, nil
+}
+
+// tokenLimit fails once its decoder holds more than maxToken bytes that it has not consumed.
+type tokenLimit struct {
+	io.Reader
+	decoder *jsontext.Decoder
+	read    int64
+}
+
+func (l *tokenLimit) Read(p []byte) (int, error) {
+	if l.read-l.decoder.InputOffset() > maxToken {
+		return 0, webclient.AnswerError("a value has more than %d bytes", maxToken)
+	}
+	n, err := l.Reader.Read(p)
+	l.read += int64(n)
+	return n, err
+}
+
+// topicDigest is what the readers of a list need of a topic.
+type topicDigest struct {
+	stats  TopicStats
+	listed stuck.Listed
+}
+
+var topicAnswers = sync.Pool{New: func() any { return new(topicAnswer) }}
+
+// UnmarshalJSONFrom implements json.UnmarshalerFrom.
+func (d *topicDigest) UnmarshalJSONFrom(in *jsontext.Decoder) error {
+	s := topicAnswers.Get().(*topicAnswer)
+	defer topicAnswers.Put(s)
+	clear(s.Subscriptions)
+	*s = topicAnswer{Subscriptions: s.Subscriptions, Publishers: s.Publishers[:0], names: s.names[:0]}
+	if err := json.UnmarshalDecode(in, s); err != nil {
+		return err
+	}
+	s.names = slices.AppendSeq(s.names, maps.Keys(s.Subscriptions))
+	slices.Sort(s.names)
+	d.stats, d.listed = s.stats(), s.listed()
+	return nil
+}
+
+// topicAnswer is a topic in broker-stats/topics.
+type topicAnswer struct {
+	MsgRateIn              float64 `json:"msgRateIn"`
+	MsgThroughputIn        float64 `json:"msgThroughputIn"`
+	MsgRateOut             float64 `json:"msgRateOut"`
+	MsgThroughputOut       float64 `json:"msgThroughputOut"`
+	ProducerCount          int32   `json:"producerCount"`
+	BytesInCount           float64 `json:"bytesInCount"`
+	BytesOutCount          float64 `json:"bytesOutCount"`
+	MsgInCount             int64   `json:"msgInCount"`
+	MsgOutCount            float64 `json:"msgOutCount"`
+	BacklogSize            float64 `json:"backlogSize"`
+	PendingAddEntriesCount int64   `json:"pendingAddEntriesCount"`
+
+	Publishers    []listedClient `json:"publishers"` // empty unless exposePublisherStats is true
+	Subscriptions map[string]struct {
+		Consumers  []listedClient `json:"consumers"`
+		MsgBacklog int64          `json:"msgBacklog"`
+		MsgRateOut float64        `json:"msgRateOut"`
+		Holes      int64          `json:"totalNonContiguousDeletedMessagesRange"`
+		Entries    int64          `json:"numberOfEntriesSinceFirstNotAckedMessage"`
+	} `json:"subscriptions"`
+	Replication map[string]struct { // by remote cluster
+		MsgRateOut       float64 `json:"msgRateOut"`
+		MsgThroughputOut float64 `json:"msgThroughputOut"`
+	} `json:"replication"`
+
+	names []string // of the subscriptions, sorted
+}
+
+// listedClient is a producer or a consumer in broker-stats/topics.
+type listedClient struct {
+	Address                      string  `json:"address"`
+	ConnectedSince               string  `json:"connectedSince"`
+	ConsumerName                 string  `json:"consumerName"`
+	MsgRateIn                    float64 `json:"msgRateIn"`
+	MsgRateOut                   float64 `json:"msgRateOut"`
+	MessageAckRate               float64 `json:"messageAckRate"`
+	AvailablePermits             int64   `json:"availablePermits"`
+	AvgMessagesPerEntry          float64 `json:"avgMessagesPerEntry"`
+	BlockedConsumerOnUnackedMsgs bool    `json:"blockedConsumerOnUnackedMsgs"`
+}
+
+// firstConnected returns the Unix ms of the oldest connection of some clients, or 0 if none is known.
+func firstConnected(clients []listedClient) (first int64) {
+	for i := range clients {
+		if at, err := time.Parse(time.RFC3339, clients[i].ConnectedSince); err == nil {
+			first = earlier(first, at.UnixMilli())
+		}
+	}
+	return first
+}
+
+// earlier returns the earlier of two times, of which 0 is unknown.
+func earlier(a, b int64) int64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
