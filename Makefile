@@ -2,7 +2,7 @@
 ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 .DEFAULT_GOAL := build
 .PHONY: build image dist compat compat-older demo test test-slow simulate race lint lint-js lint-sh docs \
-	integration verify measure pulsar-image bench bench-vs-pulsar clean
+	integration verify measure pulsar-image bench bench-cost bench-vs-pulsar clean
 # connect takes as long as all the others, so it starts first.
 RACE ?= -skip '^TestLeadersComeAndGo$$' ./internal/pulsar/connect ./tableview/... ./topics \
 	$(addprefix ./internal/,control/leader control/mover model/history ui/dashboard util/fetch) \
@@ -95,6 +95,16 @@ pulsar-image: ## the local image of Pulsar for the tests (VERSION=4.2.4, 4.0.7, 
 
 bench: ## benchmarks, with allocations
 	cd $(ROOT) && go test -run '^$$' -bench . -benchmem ./...
+
+BASE ?= 28f914ed
+SIZES ?= usual,large
+SHAPES ?= plain,namespaces,one-namespace,policies,clients
+bench-cost: build ## what commands, routes and the leader cost, beside release 1.4.0 (BASE); SIZES, SHAPES and CASES select
+	cd $(ROOT) && base=$$(mktemp -d) && trap 'rm -rf "$$base"' EXIT && git archive '$(BASE)' | tar -x -C "$$base" && \
+		go build -C "$$base" -ldflags '-s -w' -o $(ROOT)/bin/ballast-base ./cmd/ballast
+	cd $(ROOT) && go test -vet=off -c -o bin/cost.test ./internal/sim/cost
+	cd $(ROOT)/bin && ./cost.test -builds ./ballast-base,./ballast -sizes '$(SIZES)' -shapes '$(SHAPES)' \
+		-cases '$(value CASES)' $(ARGS)
 
 bench-vs-pulsar: ## beside Pulsar's own classes: a table of ratios; needs JDK 25 and Maven 3.10
 	cd $(ROOT) && go run ./internal/sim/bench $(ARGS)

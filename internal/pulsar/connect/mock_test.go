@@ -50,8 +50,6 @@ type mockCluster struct {
 	log     *topics.Memory
 	stalls  stalls
 	latency time.Duration
-	// listsAll makes the topic statistics list all topics of a namespace, instead of one with all its traffic.
-	listsAll bool
 	// around, if set, handles each request; next asks the mock.
 	around func(r *http.Request, next http.RoundTripper) (*http.Response, error)
 
@@ -205,22 +203,8 @@ func (m *mockCluster) document(kind string, broker int) any {
 }
 
 func (m *mockCluster) topicsOf(ns *mockNamespace) object {
-	n := 1
-	if m.listsAll {
-		n = ns.topics
-	}
-	each := ns.rate / float64(n)
-	stats := object{"producerCount": 1, "msgRateIn": each, "msgThroughputIn": 1000 * each}
-	if m.listsAll { // a sweep remembers their clients
-		address := "/" + ns.name + ":1"
-		stats["publishers"] = []object{{"address": address, "msgRateIn": each}}
-		stats["subscriptions"] = object{"s": object{"consumers": []object{{"address": address, "availablePermits": 1}}}}
-	}
-	all := object{"persistent://" + ns.name + "/t": stats}
-	for i := 1; i < n; i++ {
-		all[fmt.Sprint("persistent://", ns.name, "/t", i)] = stats
-	}
-	return all
+	return object{"persistent://" + ns.name + "/t": object{"producerCount": 1, "msgRateIn": ns.rate,
+		"msgThroughputIn": 1000 * ns.rate}}
 }
 
 func (m *mockCluster) report(broker int) object {
@@ -263,7 +247,6 @@ type process struct {
 	cycles    []time.Time    // those that were not frozen
 	firstPlan time.Time      // when the first plan with a move was made
 	latest    *engine.Cycle
-	planned   []time.Duration // see planTimes
 	output    strings.Builder
 }
 
@@ -409,7 +392,7 @@ func (m *mockCluster) govern(t testing.TB, name string, set ...string) *process 
 		planned(cy)
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		p.latest, p.planned = cy, append(p.planned, time.Since(time.UnixMilli(cy.At)))
+		p.latest = cy
 		if p.firstPlan.IsZero() && len(cy.Verdict.Run) > 0 {
 			p.firstPlan = time.Now()
 		}
