@@ -60,8 +60,8 @@ ballast:
   gracePeriod: 90
   resources:
     requests:
-      memory: 128Mi
-      cpu: 100m
+      memory: 256Mi
+      cpu: 150m
   probe:
     liveness:
       enabled: true
