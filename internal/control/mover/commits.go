@@ -26,7 +26,8 @@ func (m *Mover) transactional(d plan.Decision) bool {
 // broker has left, and Pulsar takes that for a finished commit. It stays whenever the destination takes the bundle
 // before a client asks, and can outlast the time until the namespace's first transaction.
 func (c *claim) hint(d plan.Decision) string {
-	mayTransact := c.m.o.GuardsCommits && event.IsOrdinary(d.Bundle) && !c.leftToClients()
+	guarded := c.m.o.GuardsCommits != nil && c.m.o.GuardsCommits()
+	mayTransact := guarded && event.IsOrdinary(d.Bundle) && !c.leftToClients()
 	if c.racing || c.m.o.Hints != nil && (c.m.transactional(d) || mayTransact) {
 		return ""
 	}

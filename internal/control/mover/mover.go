@@ -46,8 +46,9 @@ type Options struct {
 	Prompt func(ctx context.Context, broker string) bool
 	// MixesListeners means that a lookup without a listener can misdirect a client's concurrent one.
 	MixesListeners bool
-	// GuardsCommits means that transactions are enabled and protected, so any bundle may come to use them.
-	GuardsCommits bool
+	// GuardsCommits reports whether transactions are enabled and protected by now, so any bundle may come to use them.
+	// It may be nil.
+	GuardsCommits func() bool
 	// Channel moves the bundles of dead and failing brokers, and needs Liveness; nil = all moves use the admin API.
 	Channel  cluster.Channel
 	Liveness cluster.Liveness

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/settings"
@@ -70,6 +71,8 @@ type Cluster struct {
 
 	layers    []settings.Layer // of its settings
 	followers sync.Map         // source.View to *follower
+
+	transactions atomic.Bool // a leader's read has found them enabled, which can be later than Runtime
 
 	retentionOnce sync.Once
 	retention     *retention.Keeper

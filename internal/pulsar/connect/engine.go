@@ -108,7 +108,9 @@ func (c *Cluster) moverOptions(on cluster.Cluster, views source.View) mover.Opti
 	}
 	if running, err := strategies.Running(c.Class); err == nil && running == modular.Name {
 		o.Hints, o.MixesListeners = c.Admin, advise.MixesListeners(c.Version, c.Runtime["advertisedListeners"])
-		o.GuardsCommits = c.LosesCommits() && c.Protection().Detected
+		if atStart := c.LosesCommits(); c.Protection().Detected {
+			o.GuardsCommits = func() bool { return atStart || c.transactions.Load() }
+		}
 	}
 	return o
 }

@@ -128,7 +128,7 @@ func (c *Cluster) attach(views source.View, s *leader.Service) *leader.Service {
 		}
 		s.Cluster = f.cache
 		readers := precheck.Readers{Clock: s.Clock, Topics: c.Admin, Policies: f.cache,
-			Health: f.process.Clients.CheckWith(c.healthy)}
+			Health: f.process.Clients.CheckWith(c.healthy), Transactions: &c.transactions}
 		if s.Engine.Mode == engine.Govern {
 			readers.Destinations = c.healthy
 			c.ledgers.enabled.Store(true)

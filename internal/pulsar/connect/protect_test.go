@@ -247,6 +247,25 @@ func TestTransactionsAreNoticedWhenEnabledLater(t *testing.T) {
 	})
 }
 
+// Ballast outlives the restart of the brokers that enables transactions.
+func TestNoDestinationIsNamedOnceTransactionsAreEnabled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newTransactional()
+		m.enabled, m.used = false, false
+		p, stop := m.start(t, onlyOrders)
+		time.Sleep(10 * time.Second)
+		m.with(func() { m.enabled = true })
+		time.Sleep(3 * time.Minute)
+		p.order(t, engine.CommandDrain, engine.DrainArgs{Broker: m.brokers[0]})
+		time.Sleep(time.Minute)
+		stop()
+		hinted := func(ns string) bool { return ns != system+"+" && strings.HasSuffix(ns, "+") }
+		if !m.last.Drains[0].Empty() || slices.ContainsFunc(m.unloads, hinted) {
+			t.Errorf("unloaded %v, and the drain is %+v", m.unloads, m.last.Drains)
+		}
+	})
+}
+
 func TestDrainWithoutConsentLeavesTransactions(t *testing.T) {
 	for _, tc := range []struct {
 		owner      string

@@ -14,6 +14,7 @@ package precheck
 
 import (
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -51,6 +52,8 @@ type Readers struct {
 	// Ahead owns the checks of bundles ahead of their moves, which run while Leads returns true.
 	Ahead *fetch.Group
 	Leads func() bool
+	// Transactions is set once Policies shows that they are enabled.
+	Transactions *atomic.Bool
 }
 
 // Install makes a service check its moves.
@@ -65,7 +68,7 @@ func (c *Cluster) Install(s *leader.Service, r Readers) {
 		p.ahead.reads, p.ahead.leads = r.Ahead, r.Leads
 		p.ahead.all = func() bool { return s.TakeOver } // callers set it after Install
 		if r.Policies != nil {
-			s.Cluster = configWatch{r.Policies, p}
+			s.Cluster = configWatch{r.Policies, p, r.Transactions}
 		}
 	}
 	if k.harms != nil && r.Ahead != nil {

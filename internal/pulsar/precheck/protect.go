@@ -22,12 +22,18 @@ import (
 type configWatch struct {
 	*admin.Cache
 	protector *commitProtector
+	noticed   *atomic.Bool // may be nil
 }
 
 // RuntimeConfig implements cluster.Cluster.
 func (w configWatch) RuntimeConfig(ctx context.Context) (map[string]string, error) {
 	config, err := w.Cache.RuntimeConfig(ctx)
-	w.protector.enabled.CompareAndSwap(false, config[advise.TransactionsKey] == "true")
+	if config[advise.TransactionsKey] == "true" {
+		w.protector.enabled.Store(true)
+		if w.noticed != nil {
+			w.noticed.Store(true)
+		}
+	}
 	return config, err
 }
 
