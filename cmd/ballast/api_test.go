@@ -217,6 +217,25 @@ func TestAPIBrokersWithoutLoadDataAreNotCalledDown(t *testing.T) {
 	}
 }
 
+func TestAPIBrokersOfAnOlderInstanceKeepTheirVerdict(t *testing.T) {
+	t.Parallel()
+	answers := map[string]string{
+		"/api/v1/now":     `{"balance": "overloaded", "maxMean": 1.5, "overloaded": [{"broker": "b1:8080"}]}`,
+		"/api/v1/brokers": `{"brokers": [{"broker": "b1:8080", "leads": true}]}`}
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = w.Write([]byte(answers[r.URL.Path]))
+	}))
+	defer server.Close()
+	var out, errs bytes.Buffer
+	code := (&app{stdout: &out, stderr: &errs}).execute(t.Context(),
+		[]string{"brokers", "-o", "json", "--api-url", server.URL})
+	var d brokersDocument
+	if err := json.Unmarshal(out.Bytes(), &d); err != nil || code != exitOK || d.Balance != "overloaded" ||
+		d.Imbalance != 1.5 || len(d.Overloaded) != 1 || d.Leader != "b1:8080" {
+		t.Errorf("exit code %d, %v:\n%s%s", code, err, &out, &errs)
+	}
+}
+
 func TestAPIFlagsExist(t *testing.T) {
 	root := newRoot(&app{})
 	for name, flags := range apiFlags {

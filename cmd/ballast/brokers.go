@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -63,6 +64,12 @@ func (a *app) readBrokers(ctx context.Context, wait time.Duration) (now status.N
 	if a.api != nil {
 		if now, err = a.api.now(ctx); err == nil {
 			d, _, err = a.brokersByAPI(ctx)
+		}
+		if d.Balance == "" { // up to 1.4.0, an instance sends only the rows
+			d.Balance, d.Imbalance, d.Overloaded, d.Delayed = now.Balance, now.MaxMean, now.Overloaded, now.Delayed
+			if i := slices.IndexFunc(d.Brokers, func(b loadreport.Broker) bool { return b.Leads }); i >= 0 {
+				d.Leader = d.Brokers[i].ID
+			}
 		}
 		return now, d, err
 	}
