@@ -82,8 +82,8 @@ func Fits(p whatif.Projection) string {
 	}
 	silent := slices.IndexFunc(p.Before, func(b whatif.Broker) bool { return b.Silent })
 	switch {
-	case len(p.Nowhere) > 0:
-		return fmt.Sprintf("It does not fit: %s would have no broker; %s", units.Count(len(p.Nowhere), "bundle"), then)
+	case len(p.Nowhere) > 0: // the utilization lacks their load, so it would look reassuring
+		return fmt.Sprintf("It does not fit: %s would have no broker.", units.Count(len(p.Nowhere), "bundle"))
 	case silent >= 0:
 		return fmt.Sprintf("Cannot tell whether it fits: the load of %s is unknown. Without it, %s",
 			p.Before[silent].ID, then)

@@ -2,6 +2,7 @@ package opstext_test
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -54,5 +55,13 @@ func TestWhatifHeadlineHasTheRangeOfRandomPlacements(t *testing.T) {
 		if !strings.HasPrefix(out.String(), want) {
 			t.Errorf("want %q in:\n%s", want, &out)
 		}
+	}
+}
+
+func TestWhatifGivesNoUtilizationThatLacksUnplacedBundles(t *testing.T) {
+	var p whatif.Projection
+	p.Nowhere = slices.Grow(p.Nowhere, 2)[:2]
+	if got, want := opstext.Fits(p), "It does not fit: 2 bundles would have no broker."; got != want {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }
