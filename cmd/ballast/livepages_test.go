@@ -141,4 +141,64 @@ func TestTheLogTellsWhatWasDoneByKeyboard(t *testing.T) {
 	s.press("Make a bundle hot")
 	s.reads("cannot start: balancing is paused")
 	s.holds(`!document.querySelector("main").innerText.includes("run ballast resume")`)
+	s.holds(`/is stuck on[^]*Overloaded: [^]*Inspect: |^The clients of [^]*Inspect: /.test(
+		document.querySelector("main").innerText)`) // a culprit follows the condition that it explains
+}
+
+// Whichever page tells of a pause or a drain offers the button that ends it, and its figures agree.
+func TestPagesOfferButtonsInsteadOfCommands(t *testing.T) {
+	t.Parallel()
+	s := sit(t)
+	const namesNoCommand = `!/ballast (resume|undrain)/.test(document.body.innerText)`
+	s.open("")
+	s.reads("Balanced: ")
+	s.order("commands", `{"what": "pause", "reason": "lunch"}`)
+	s.reads("Paused: lunch")
+	s.button("Make a bundle hot")
+	s.reads("Nothing moves while balancing is paused")
+	s.holds(`fetch("api/v1/now").then(r => r.json()).then(n => { window.hot = n.overloaded?.[0].broker }) && window.hot`)
+	hot := get(s, "find the hot broker", chromedp.Evaluate[string](`window.hot`))
+
+	s.open("#/bundles?sort=throughput")
+	s.holds(`document.querySelector(".rows td:nth-child(2) a")?.textContent + ":8080" === hot`)
+
+	s.open("#/incidents")
+	s.click(`//main//a[starts-with(@href, "#/incidents/")]`)
+	s.reads("Nothing moves while balancing is paused")
+	s.holds(namesNoCommand)
+
+	s.open("#/plan")
+	s.reads("Nothing moves while balancing is paused")
+	s.reads("Resume balancing")
+	s.holds(namesNoCommand)
+
+	s.open("#/brokers/" + hot)
+	s.reads("Nothing moves while balancing is paused")
+	s.holds(namesNoCommand)
+	s.press("Resume balancing")
+	s.reads("Resumed; it was paused")
+
+	s.open("#/bundles?search=pulsar/system")
+	s.reads("pulsar/system/0x")
+	s.open("#/brokers/" + s.text(`.rows td:nth-child(2) a`) + ":8080")
+	s.holds(`(m => m && +m[1] + +m[2] === +m[3])(
+		/(\d+) bundles? and (\d+) system bundle[^]*Busiest bundles all (\d+)/.exec(document.body.innerText))`)
+	s.press("Drain")
+	s.reads("would go to")
+	s.strokes("a new disk" + kb.Enter)
+	s.reads("receives no bundles until the drain is ended")
+	s.reads("End the drain")
+	s.holds(namesNoCommand)
+	s.press("Related decisions")
+	s.reads("(a new disk)")
+	s.holds(namesNoCommand)
+
+	s.open("#/now")
+	s.button("Add an unreachable broker")
+	s.reads("Check its listeners")
+	s.open("#/brokers/pulsar-broker-6:8080")
+	s.reads("Clients cannot reach pulsar-broker-6")
+	s.reads("Try again now")
+	s.holds(`!document.querySelector("main p").innerText.includes("ballast resume")`)
+	s.holds(`/Peak: /.test(document.body.innerText) && !/ at 1 Jan 00:00:00/.test(document.body.innerText)`)
 }

@@ -3,6 +3,7 @@ import {
   ask,
   brokerLink,
   bundleLink,
+  buttoned,
   clock,
   count,
   el,
@@ -21,6 +22,7 @@ import {change} from './route.js'
 import {gate} from './gate.js'
 import {chart} from './heat.js'
 import {limitPanel, observed} from './limit.js'
+import {resume, review} from './review.js'
 import {rows} from './rows.js'
 import {show} from './show.js'
 
@@ -75,7 +77,7 @@ const state = (b, drains) =>
         b.delay?.waitMillis > 0 && el('strong.warn', {}, `${waiting(b)} `),
         b.overloaded && !waiting(b) && el('strong.warn', {}, 'overloaded '),
         b.delay?.text && el('span.badge', {title: b.delay.text}, 'application delayed'),
-        b.barred && el('span.badge.kept', {title: b.barred}, 'receives no bundles'),
+        b.barred && el('span.badge.kept', {title: buttoned(b.barred)}, 'receives no bundles'),
         b.observedLimit && el('span.badge.kept', {title: b.observedLimit.origin}, observed(b)),
         drains?.[b.broker] && el('span.badge', {}, 'drain active'),
       ]
@@ -188,8 +190,18 @@ function all(view, at, frame) {
  */
 export const canReceive = (b, drains) => !b.error && !b.barred && !drains?.[b.broker]
 
+/**
+ * Counts a broker's bundles. Its list of bundles includes Pulsar's own, which the table of brokers leaves out.
+ * @param {{ownedBundles?: number, bundles?: number | null}} b
+ */
+function owned({ownedBundles = 0, bundles}) {
+  const system = (bundles ?? 0) - ownedBundles
+  return count(ownedBundles, 'bundle') + (system > 0 ? ` and ${count(system, 'system bundle')}` : '')
+}
+
 function one(view, id, {command}) {
   const facts = el('p'),
+    held = el('div'),
     act = el('p'),
     bundles = el('div'),
     policies = el('div'),
@@ -199,6 +211,7 @@ function one(view, id, {command}) {
   view.append(
     el('h1', {}, name(id)),
     facts,
+    held,
     limit.element,
     act,
     past.element,
@@ -228,6 +241,11 @@ function one(view, id, {command}) {
     if (act.isConnected) command('drain', {title: `Drain ${id}?`, label: 'Drain', text, broker: id})
   }
   return {
+    /** @param {{review?: string, pause?: object, overloaded?: {broker: string}[], avoided?: {about: string}[]}} n */
+    update(n) {
+      const overloaded = n.overloaded?.some(o => o.broker === id), avoided = n.avoided?.some(a => a.about === id)
+      show(held, overloaded ? review(n.review) : '', avoided || (overloaded && n.pause) ? resume(n) : '')
+    },
     reload(n) {
       ask('brokers').then(
         d => {
@@ -238,13 +256,14 @@ function one(view, id, {command}) {
               : 'This broker is not registered. It is down, or the name is wrong.'
             : b.error ? `${upper(b.error)}.`
             : `${b.utilization == null ? 'Utilization unknown' : `Utilization ${utilization(b)}`}, ` +
-              `${rate(traffic(b))}, ${count(b.ownedBundles ?? 0, 'bundle')} with ${count(b.topics ?? 0, 'topic')}.`
+              `${rate(traffic(b))}, ${owned(b)} with ${count(b.topics ?? 0, 'topic')}.`
           const delayed = n.delayed?.find(x => x.broker === id), order = d.drains?.[id]
           show(facts, el('span', {}, load, b?.zone && [' Zone: ', name(b.zone), '.'],
             b?.delay && ` Latest probe: ${number(b.delay.probeMillis)}ms.`,
             b?.delay?.text && [el('br'), b.delay.text],
+            b?.barred && [el('br'), el('strong.warn', {}, `${upper(buttoned(b.barred))}.`)],
             delayed && [el('br'), el('strong.warn', {}, delayed.text)],
-            over && [el('br'), el('strong.warn', {}, over.text), ` ${upper(over.remedy.text)}.`]))
+            over && [el('br'), el('strong.warn', {}, over.text), ` ${upper(buttoned(over.remedy.text))}.`]))
           limit.update(b?.observedLimit)
           const button = (label, onclick) => el('button.changes', {type: 'button', 'data-key': label, onclick}, label)
           show(act, el('span', {},
@@ -309,7 +328,7 @@ function told(line) {
     'li.line',
     {},
     el('time', {}, date ? clock(Date.parse(`${date}T${time}Z`)) : ''),
-    el('div', {}, el('bdi', {}, upper(rest)), ' ',
+    el('div', {}, el('bdi', {}, upper(buttoned(rest))), ' ',
       cycle && el('a', {href: link('decisions', '', {open: cycle}), 'aria-label': `Decision ${cycle}`}, 'Decision')),
   )
 }

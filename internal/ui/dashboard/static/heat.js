@@ -208,7 +208,7 @@ export function chart(id) {
     canvas.setAttribute('aria-label', `Utilization over time, peak ${percent(most)}`)
     times.replaceChildren(
       axis(from, until),
-      el('p.dim', {}, `Utilization, 0 to 100%. Peak: ${percent(most)} at ${clock(when)}.`),
+      el('p.dim', {}, `Utilization, 0 to 100%. Peak: ${percent(most)}${when ? ` at ${clock(when)}` : ''}.`),
     )
   }
   return {element, update, close() {}}

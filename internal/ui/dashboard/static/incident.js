@@ -1,5 +1,5 @@
 // One incident. The server words it and lays out its plots, so it reads the same as its export.
-import {brokerLink, clock, el, name} from './lib.js'
+import {brokerLink, buttoned, clock, el, name} from './lib.js'
 import {contributors, topicLink} from './culprit.js'
 
 /** @typedef {{at: number, text: string}} Mark */
@@ -79,7 +79,7 @@ export function article(x) {
     x.stuck && el('p', {}, 'Inspect: ', x.stuck.map((t, i) => [i > 0 && ', ', topicLink(t.topic)])),
     el('p.about', {}, x.id, ' · ',
       x.end ? [time(x.start), ' to ', time(x.end)] : ['since ', time(x.start), ', last seen ', time(x.seen)]),
-    el('dl', {}, x.facts.map(f => [el('dt', {}, f.label), el('dd', {}, f.text)])),
+    el('dl', {}, x.facts.map(f => [el('dt', {}, f.label), el('dd', {}, buttoned(f.text))])),
     el('div.plots', {}, x.plots.map(plot)),
     el('p.key', {},
       x.broker && key('own', brokerLink(x.broker)),
@@ -87,6 +87,6 @@ export function article(x) {
       key('band', 'incident'),
       x.moves && key('move', 'start of a move')),
     el('h2', {}, 'Timeline'),
-    el('ol', {}, x.timeline.map(s => el('li', {}, time(s.at), el('span', {}, s.text)))),
+    el('ol', {}, x.timeline.map(s => el('li', {}, time(s.at), el('span', {}, buttoned(s.text))))),
     x.stuck?.map(statistics))
 }

@@ -251,7 +251,9 @@ export const head = text =>
   text[0] === '.' ? el('th.n', {scope: 'col'}, text.slice(1)) : el('th', {scope: 'col'}, text)
 
 /**
- * Removes the commands from a sentence of the summary for which the overview has a button.
+ * Removes the commands for which the pages have a button from a sentence of the server.
  * @param {string} [text]
  */
-export const buttoned = (text = '') => text.replace(/(?:;|, then) run ballast (?:resume|approve [\w-]+)(?=\.|$)/g, '')
+export const buttoned = (text = '') => text
+  .replace(/(?:;|, then) run ballast (?:resume|approve [\w-]+)(?=\.|$)/g, '')
+  .replace(/until ballast undrain \S*[^\s.]/g, 'until the drain is ended')

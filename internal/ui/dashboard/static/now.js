@@ -2,7 +2,7 @@
 import {
   bars, buttoned, clock, count, el, link, name, origin, percent, planned, rate, short, takes, upper,
 } from './lib.js'
-import {review} from './review.js'
+import {resume, review} from './review.js'
 import {send} from './send.js'
 import {why} from './why.js'
 import {gate} from './gate.js'
@@ -47,7 +47,8 @@ const concentrations = worst =>
 // line is one decision; its moves are a click away.
 export function line(e) {
   const when = el('time', {}, e.times > 1 ? `${clock(e.from)} to ${clock(e.to)}` : clock(e.to))
-  const text = e.cycle ? el('a', {href: link('decisions', '', {open: e.cycle})}, upper(e.text)) : upper(e.text)
+  const said = upper(buttoned(e.text))
+  const text = e.cycle ? el('a', {href: link('decisions', '', {open: e.cycle})}, said) : said
   return el(
     'li.line',
     {},
@@ -62,13 +63,11 @@ export function line(e) {
  * @param {(what: string, options?: object) => unknown} command
  */
 function remedies(n, command) {
-  const button = (label, ...order) =>
-    [el('button', {type: 'button', 'data-key': label, onclick: () => command(...order)}, label), ' ']
-  const all = [
-    ...(n.pause ? button('Resume balancing', 'resume') : n.avoided ? button('Try again now', 'resume') : []),
-    ...n.brokers.filter(b => b.draining).flatMap(b => button(`End the drain of ${b.name}`, 'undrain', {broker: b.id})),
-  ]
-  return all.length ? el('p', {}, all) : ''
+  const undrains = n.brokers.filter(b => b.draining).map(b =>
+    el('button', {type: 'button', 'data-key': b.id, onclick: () => command('undrain', {broker: b.id})},
+      `End the drain of ${b.name}`))
+  const all = [resume(n), ...undrains].filter(Boolean)
+  return all.length ? el('p', {}, all.map(button => [button, ' '])) : ''
 }
 
 export function open(view, at, {command}) {
@@ -102,9 +101,11 @@ export function open(view, at, {command}) {
       el('span', {}, n.verdict.split(' ').map((word, i) => [i ? ' ' : '', el('span.word', {}, word)])))
     show(parts.detail, el('span', {}, buttoned(n.detail)))
     const culprit = (n.delayed ?? n.overloaded)?.[0].culprit
-    show(parts.more, contributors(culprit), advice(culprit),
+    const blame = [contributors(culprit), advice(culprit)], leads = n.delayed || !n.stuck // else it follows its line
+    show(parts.more, ...(leads ? blame : []),
       n.stuck ? el('p', {}, 'Stuck: ', n.stuck.map((s, i) => [i > 0 && ', ', topicLink(s.topic)])) : '',
-      n.also ? el('ul.also', {}, n.also.map(text => el('li', {}, text))) : '', why('verdict', n.why?.map(buttoned)))
+      n.also ? el('ul.also', {}, n.also.map(text => el('li', {}, buttoned(text)))) : '',
+      ...(leads ? [] : blame), why('verdict', n.why?.map(buttoned)))
     show(parts.act, review(n.review), remedies(n, command))
     show(parts.stage, n.stage ? el('p.stage', {}, 'This cluster is simulated. Inject a fault: ', n.stage.map(deed =>
       el('button', {type: 'button', onclick: () => send(`stage/${encodeURIComponent(deed)}`, {})}, deed))) : '')

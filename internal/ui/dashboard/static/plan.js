@@ -1,6 +1,6 @@
 // Plan: what is planned now, and what would be with other brokers, other traffic, other settings.
-import {ask, bars, count, el, moves, percent, planned, rate, short, takes, upper} from './lib.js'
-import {review} from './review.js'
+import {ask, bars, buttoned, count, el, moves, percent, planned, rate, short, takes, upper} from './lib.js'
+import {resume, review} from './review.js'
 import {change} from './route.js'
 import {show} from './show.js'
 
@@ -121,7 +121,7 @@ export function open(view, at) {
           {},
           p.delay && el('strong.warn', {}, `Right now, ${p.delay.text}. This projection may understate the load. `),
           el('strong', {}, p.answer),
-          ` The mean would be ${percent(p.then.average)}. `,
+          p.nowhere ? ' ' : ` The mean would be ${percent(p.then.average)}. `,
           d.length ? `${count(d.length, 'bundle')} would move.` : p.nowhere ? '' : 'Nothing would move.',
           splits > 0 && ` ${count(splits, 'bundle')} would be split.`,
           takes(p.takes),
@@ -158,9 +158,10 @@ export function open(view, at) {
 
   return {
     update(n) {
-      show(act, review(n.review))
+      show(act, review(n.review), resume(n))
       show(present,
-        el('p', {}, el('strong', {}, n.verdict), ` ${[n.detail, ...(n.also || [])].join(' ')}`, takes(n.takes)),
+        el('p', {}, el('strong', {}, n.verdict), ` ${buttoned([n.detail, ...(n.also || [])].join(' '))}`,
+          takes(n.takes)),
         ...planned(n),
       )
     },

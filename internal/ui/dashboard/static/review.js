@@ -1,4 +1,4 @@
-// The buttons for a plan that waits for review.
+// The buttons for what holds up moves: a plan that waits for review, a pause, and what Ballast avoids.
 import {command} from './dialog.js'
 import {el} from './lib.js'
 
@@ -12,4 +12,15 @@ export function review(plan) {
   return el('p.changes', {'data-key': plan},
     el('button.main', {type: 'button', onclick: () => command('approve', {plan})}, 'Approve the plan'), ' ',
     el('button', {type: 'button', onclick: discard}, 'Discard the plan'))
+}
+
+/**
+ * Returns the button for ballast resume, if that would change anything.
+ * @param {{pause?: object, avoided?: object[]}} n The status document.
+ * @returns {HTMLElement | ''}
+ */
+export function resume({pause, avoided}) {
+  if (!pause && !avoided) return ''
+  const label = pause ? 'Resume balancing' : 'Try again now'
+  return el('button.changes', {type: 'button', 'data-key': label, onclick: () => command('resume')}, label)
 }

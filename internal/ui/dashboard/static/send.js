@@ -1,5 +1,5 @@
 // Sends commands to the server and shows the response.
-import {ask} from './lib.js'
+import {ask, buttoned} from './lib.js'
 
 /**
  * Shows a message in the status line.
@@ -38,7 +38,7 @@ export async function send(path, body, refused) {
   showResponses()
   if (isRepeat) return false
   const response = await ask(path, body).then(
-    answer => ({text: answer.text, accepted: true}),
+    answer => ({text: buttoned(answer.text), accepted: true}),
     err => {
       refused?.(err.problem)
       return {text: err.message, accepted: false}
