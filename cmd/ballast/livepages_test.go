@@ -202,3 +202,29 @@ func TestPagesOfferButtonsInsteadOfCommands(t *testing.T) {
 	s.holds(`!document.querySelector("main p").innerText.includes("ballast resume")`)
 	s.holds(`/Peak: /.test(document.body.innerText) && !/ at 1 Jan 00:00:00/.test(document.body.innerText)`)
 }
+
+// Search finds a client that no incident names, and does not claim that a mistyped topic exists.
+func TestSearchFindsClients(t *testing.T) {
+	t.Parallel()
+	s := sit(t)
+	s.open("#/topics?namespace=iot/sensors")
+	s.click(`//a[contains(., "iot/sensors/topic-")]`)
+	address, topic := s.text(`.topics .address`), s.text(`h1`)
+	s.open("#/search?q=" + address)
+	s.reads("topic with a matching client")
+	s.holds(fmt.Sprintf(`[...document.querySelectorAll("main li a")].some(a => %q.endsWith(a.innerText))`, topic))
+
+	for _, client := range []string{"Sensors-Writer-0", "sensors-reader"} {
+		s.open("#/search?q=" + client)
+		s.reads("Search results: " + client)
+		s.click(`//main//a[starts-with(., "All ")]`)
+		s.reads("iot/sensors/topic-")
+		s.holds(`document.querySelector("input[name=client]").value && !document.body.innerText.includes("shop/")`)
+	}
+
+	s.open("#/search?q=nobody-writer")
+	s.reads("No broker, bundle, topic, client or incident matches.")
+	s.open("#/search?q=shop/orders/topik-1")
+	s.reads("No loaded topic matches.")
+	s.reads("a topic of this name belongs here")
+}

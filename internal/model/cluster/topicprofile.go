@@ -42,6 +42,7 @@ type ProfiledTopic struct {
 	ActiveTopic
 	MessagesIn float64 // per second
 	Producers  int
+	Parties    string // the names and addresses of its clients, one a line
 }
 
 // TopicClient is a producer or a consumer, with its rates in the broker's last statistics update.

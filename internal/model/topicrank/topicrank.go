@@ -100,6 +100,7 @@ type Query struct {
 	Broker, Bundle, Namespace string
 	Topic                     string // the full name of a topic or of one partition
 	Search                    string // a part of the name, in any case
+	Client                    string // a part of a client's name or address; the caller selects by it, not Rank
 	System                    bool   // include Pulsar's own namespaces, even if they are not asked for by name
 	Sort                      string // one of SortKeys
 	Limit                     int    // 0 = all

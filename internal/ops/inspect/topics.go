@@ -30,6 +30,7 @@ const (
 type Topics struct {
 	partitions []topicrank.Partition
 	missing    []topicrank.Gap
+	parties    map[string]string // by partition: cluster.ProfiledTopic.Parties in lower case
 }
 
 // ReadTopics lists the topics of one broker, or with "" of all. It fails only if no broker answers. progress is told
@@ -50,7 +51,7 @@ func ReadTopics(ctx context.Context, c *connect.Cluster, broker string, progress
 	var mu sync.Mutex
 	var g errgroup.Group
 	g.SetLimit(topicReads)
-	done := 0
+	done, parties := 0, map[string]string{}
 	for i, id := range ids {
 		g.Go(func() error {
 			var listed []cluster.ProfiledTopic
@@ -58,6 +59,9 @@ func ReadTopics(ctx context.Context, c *connect.Cluster, broker string, progress
 			lists[i] = partitionsOf(listed, id, time.Now(), interval)
 			mu.Lock()
 			defer mu.Unlock()
+			for i := range listed { // after a move, two brokers list a topic
+				parties[listed[i].Topic] += strings.ToLower(listed[i].Parties) + "\n"
+			}
 			done++
 			progress(float64(done) / float64(len(ids)))
 			return nil
@@ -67,7 +71,7 @@ func ReadTopics(ctx context.Context, c *connect.Cluster, broker string, progress
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	t := &Topics{partitions: distinct(lists)}
+	t := &Topics{partitions: distinct(lists), parties: parties}
 	topicrank.MarkSealed(t.partitions)
 	for i, err := range errs {
 		if err != nil {
@@ -148,7 +152,13 @@ func (t *Topics) List(q topicrank.Query) topicrank.List {
 	missing := slices.DeleteFunc(slices.Clone(t.missing), func(g topicrank.Gap) bool {
 		return q.Broker != "" && g.Broker != q.Broker
 	})
-	return topicrank.List{Ranking: topicrank.Rank(t.partitions, q), Missing: missing}
+	selected := t.partitions
+	if client := strings.ToLower(q.Client); client != "" {
+		selected = slices.DeleteFunc(slices.Clone(selected), func(p topicrank.Partition) bool {
+			return !strings.Contains(t.parties[p.Name], client)
+		})
+	}
+	return topicrank.List{Ranking: topicrank.Rank(selected, q), Missing: missing}
 }
 
 // Detail reads the clients of the topic of a valid query. It asks only the brokers that have listed the topic, so it

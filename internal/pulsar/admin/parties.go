@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,9 +28,27 @@ func (c *Client) ProfiledTopics(ctx context.Context, broker string) (_ []cluster
 	all := make([]cluster.ProfiledTopic, len(topics))
 	for i := range topics {
 		s := &topics[i]
-		all[i] = cluster.ProfiledTopic{ActiveTopic: s.active(), MessagesIn: s.MsgRateIn, Producers: int(s.Producers)}
+		all[i] = cluster.ProfiledTopic{ActiveTopic: s.active(), MessagesIn: s.MsgRateIn, Producers: int(s.Producers),
+			Parties: s.Parties}
 	}
 	return all, nil
+}
+
+// parties returns cluster.ProfiledTopic.Parties. It is one string, because the lists of all brokers stay in memory.
+func (s *topicAnswer) parties() string {
+	var lines []string
+	add := func(clients []listedClient) {
+		for i := range clients {
+			c := &clients[i]
+			lines = append(lines, cmp.Or(c.ProducerName, c.ConsumerName), strings.TrimPrefix(c.Address, "/"))
+		}
+	}
+	add(s.Publishers)
+	for _, sub := range s.Subscriptions {
+		add(sub.Consumers)
+	}
+	slices.Sort(lines)
+	return strings.Join(slices.Compact(lines), "\n")
 }
 
 // profile leaves ConnectedAt to its caller.

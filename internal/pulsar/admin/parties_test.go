@@ -35,6 +35,9 @@ func TestTopicProfileOfARealList(t *testing.T) {
 	if all[i].Profile != want {
 		t.Errorf("got %+v, want %+v", all[i].Profile, want)
 	}
+	if want := "127.0.0.1:59740\nh2-0-8\nouojf"; all[i].Parties != want {
+		t.Errorf("its clients are %q, want %q", all[i].Parties, want)
+	}
 }
 
 func TestTopicParties(t *testing.T) {

@@ -28,7 +28,8 @@ type TopicStats struct {
 	Holes map[string]Holes
 
 	Profile cluster.TopicProfile
-	Joined  int64 // see cluster.Connections.Since
+	Joined  int64  // see cluster.Connections.Since
+	Parties string // see cluster.ProfiledTopic
 
 	Connections []string           // see cluster.TopicClients
 	Polling     []cluster.Consumer // busy consumers that were waiting for a single message
@@ -53,7 +54,7 @@ func (s *topicAnswer) stats() TopicStats {
 	out := TopicStats{
 		MsgRateIn: s.MsgRateIn, MsgThroughputIn: s.MsgThroughputIn,
 		MsgRateOut: s.MsgRateOut, MsgThroughputOut: s.MsgThroughputOut, Producers: s.ProducerCount,
-		Profile: s.profile(), Joined: firstConnected(s.Publishers),
+		Profile: s.profile(), Joined: firstConnected(s.Publishers), Parties: s.parties(),
 	}
 	for _, p := range s.Publishers {
 		out.Connections = withConnection(out.Connections, p.Address)

@@ -142,6 +142,7 @@ type topicAnswer struct {
 type listedClient struct {
 	Address                      string  `json:"address"`
 	ConnectedSince               string  `json:"connectedSince"`
+	ProducerName                 string  `json:"producerName"`
 	ConsumerName                 string  `json:"consumerName"`
 	MsgRateIn                    float64 `json:"msgRateIn"`
 	MsgRateOut                   float64 `json:"msgRateOut"`

@@ -72,7 +72,7 @@ func (s *subscriptionStatistics) throttled() int64 {
 // clientStatistics is a producer or a consumer. It has the rates of one direction.
 type clientStatistics struct {
 	listedClient
-	ProducerName, AccessMode, ClientVersion          string
+	AccessMode, ClientVersion                        string
 	MsgThroughputIn, MsgThroughputOut, MsgDropRate   float64
 	ByteRateIn, ByteRateOut                          float64 // a segment's names for the throughput
 	MsgOutCounter                                    int64

@@ -149,7 +149,8 @@ func search(snap *balance.Snapshot, text string) (out []Found) {
 	for i := range snap.Bundles {
 		switch b := &snap.Bundles[i]; {
 		case holds(b):
-			out = append(out, Found{Kind: "bundle", Name: b.Name, About: "has this topic; on " + cmp.Or(b.Owner, "no broker")})
+			out = append(out, Found{Kind: "bundle", Name: b.Name,
+				About: "a topic of this name belongs here; on " + cmp.Or(b.Owner, "no broker")})
 		case strings.Contains(strings.ToLower(b.Name), lower) && len(bundles) < maxFound:
 			bundles = append(bundles, Found{Kind: "bundle", Name: b.Name, About: "on " + cmp.Or(b.Owner, "no broker")})
 		}

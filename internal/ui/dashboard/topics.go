@@ -23,6 +23,7 @@ type topicsQuery struct {
 	Bundle    string `query:"bundle" maxLength:"1000"`
 	Namespace string `query:"namespace" maxLength:"1000"`
 	Search    string `query:"search" maxLength:"1000" doc:"part of the name"`
+	Client    string `query:"client" maxLength:"1000" doc:"part of the name or address of a producer or a consumer"`
 	All       bool   `query:"all" doc:"include Pulsar's own namespaces"`
 	Sort      string `query:"sort" enum:"bytes,messages,entries,backlog,clients,growth" default:"bytes"`
 	Limit     int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
@@ -39,7 +40,7 @@ func (a *api) topics() {
 
 func (a *api) listTopics(ctx context.Context, in *topicsQuery) (topicrank.List, error) {
 	q := topicrank.Query{Broker: in.Broker, Bundle: in.Bundle, Namespace: in.Namespace, Search: in.Search,
-		System: in.All, Sort: in.Sort, Limit: in.Limit}
+		Client: in.Client, System: in.All, Sort: in.Sort, Limit: in.Limit}
 	return askTopics(ctx, a, q, TopicSource.List)
 }
 

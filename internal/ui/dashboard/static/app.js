@@ -120,7 +120,7 @@ function search(view, at) {
       waiting.replaceWith(...more)
       if (only && !more.length) list.before(el('p', {}, 'No loaded topic matches.'))
       if (list.children.length) return
-      list.replaceWith(el('p', {}, 'No broker, bundle, topic or incident matches. To find a client, open its topic.'))
+      list.replaceWith(el('p', {}, 'No broker, bundle, topic, client or incident matches.'))
     },
     err => list.replaceWith(el('p.warn', {}, err.message)),
   )

@@ -93,7 +93,8 @@ function all(view, wanted) {
     },
   },
   field('Name', 'search', ''), field('Namespace', 'namespace', 'tenant/namespace'),
-  field('On broker', 'broker', 'host:8080'), wanted.get('bundle') && field('In bundle', 'bundle', ''),
+  field('On broker', 'broker', 'host:8080'), field('Client', 'client', 'name or address'),
+  wanted.get('bundle') && field('In bundle', 'bundle', ''),
   el('label', {}, 'Sort by', sort), el('button', {}, 'Refresh'))
   const status = el('p', {role: 'status'}, 'Reading the brokers’ topics…')
   const results = el('div', {})
@@ -202,22 +203,26 @@ function one(view, topic) {
 }
 
 /**
- * Returns the topics whose name contains a text, as results of the search box. It does not fail.
+ * Returns the topics whose name contains a text, and those with such a client, as results of the search box. It does
+ * not fail.
  * @param {string} text
  * @returns {Promise<HTMLElement[]>}
  */
 export async function found(text) {
   const limit = 20
-  try {
+  /** @type {(filter: Record<string, string>, about: string) => Promise<{items: HTMLElement[], gaps?: Gap[]}>} */
+  const matching = async (filter, about) => {
     /** @type {{total: number, topics: Topic[], missing?: Gap[]}} */
-    const d = await ask('topics?' + query({search: text, limit}))
-    return [
-      ...d.topics.map(t => el('li', {}, topicLink(t.topic), el('small', {}, `topic, ${columns.bytes.text(t)}`))),
-      ...(d.total > limit
-        ? [el('li', {}, el('a', {href: link('topics', '', {search: text})}, `All ${count(d.total, 'topic')}`))]
-        : []),
-      ...missing(d.missing).map(p => el('li', {}, p)),
-    ]
+    const d = await ask('topics?' + query({...filter, limit}))
+    const items = d.topics.map(t =>
+      el('li', {}, topicLink(t.topic), el('small', {}, `${about}, ${columns.bytes.text(t)}`)))
+    const all = el('li', {}, el('a', {href: link('topics', '', filter)}, `All ${count(d.total, 'topic')}`))
+    return {items: d.total > limit ? [...items, all] : items, gaps: d.missing}
+  }
+  try {
+    const named = await matching({search: text}, 'topic')
+    const used = await matching({client: text}, 'topic with a matching client')
+    return [...named.items, ...used.items, ...missing(named.gaps).map(p => el('li', {}, p))]
   } catch (err) {
     return [el('li', {}, 'Topics could not be searched.', failure(err))]
   }
