@@ -178,9 +178,10 @@ func (e *Engine) planRemedy(p *planning, f stuck.Finding) string {
 		return fmt.Sprintf("%s would harm clients (%s); to accept that, run %s", remedy, why.Readable(),
 			CommandFor(e.withConsent(p, d, harms), harms))
 	case failed:
-		return fmt.Sprintf("unloading it did not help, and a move is blocked (%s), so restart %s", blocked.Code, f.Broker)
+		return fmt.Sprintf("unloading it did not help, and a move is blocked (%s), so restart %s", blocked.Readable(),
+			f.Broker)
 	default:
-		return fmt.Sprintf("its remedy is blocked (%s), so %s", blocked.Code, f.Fix())
+		return fmt.Sprintf("its remedy is blocked (%s), so %s", blocked.Readable(), f.Fix())
 	}
 	p.Plan.Decisions = append(p.Plan.Decisions, d)
 	if p.snap = withMoves(p.snap, []plan.Decision{d}); moves {
