@@ -38,6 +38,16 @@ import (
 
 var release = flag.String("release", "", "record the current interface as testdata/released/`NAME`.txt")
 
+// removed has the names that the manual of 1.4.0 does not show, by subject. docs/upgrade.md has the step for each.
+var removed = surface{
+	"command ballast run":    {"--via:string"},
+	"command ballast demo":   {"--cycles:int", "--pause:duration"},
+	"command ballast drain":  {"--beside-leader:bool"},
+	"command ballast move":   {"--beside-leader:bool"},
+	"command ballast split":  {"--beside-leader:bool"},
+	"command ballast unload": {"--beside-leader:bool"},
+}
+
 // TestReleasedInterface fails if a name that users' scripts, files or dashboards rely on has disappeared. Each file in
 // testdata/released has lines of "subject<TAB>names". Add a file for each release; never edit one.
 func TestReleasedInterface(t *testing.T) {
@@ -67,7 +77,7 @@ func TestReleasedInterface(t *testing.T) {
 		for line := range strings.Lines(string(text)) {
 			subject, names, _ := strings.Cut(line, "\t")
 			for _, name := range strings.Fields(names) {
-				if !slices.Contains(s[subject], name) {
+				if !slices.Contains(s[subject], name) && !slices.Contains(removed[subject], name) {
 					t.Errorf("%s: %s no longer has %s", filepath.Base(file), subject, name)
 				}
 			}

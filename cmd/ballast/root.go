@@ -96,7 +96,6 @@ bundles do a dry run unless you pass --execute. "ballast run --mode govern" bala
 				a.installed = "" // its mode would turn a dry run into a second balancing instance
 			}
 			a.looks = cmd.Name() != "run" && cmd.Name() != "release" && (execute == nil || !execute.Changed)
-			a.warnAboutFlags(cmd)
 			if err := cmp.Or(noNegatives(cmd.Flags()), a.present(cmd), a.chooseAPI(cmd)); err != nil {
 				return err
 			}
@@ -129,7 +128,6 @@ bundles do a dry run unless you pass --execute. "ballast run --mode govern" bala
 	addAPIChanges(root, a)
 	addTimeouts(root)
 	addHelp(root)
-	addDeprecatedFlags(root)
 	acceptDays(root)
 	a.complete(root)
 	return root

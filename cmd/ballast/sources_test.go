@@ -8,16 +8,8 @@ import (
 	"testing"
 )
 
-func TestDeprecatedFlagsAndSettingsWarn(t *testing.T) {
+func TestDeprecatedSettingsWarn(t *testing.T) {
 	t.Parallel()
-	// An invalid setting stops each command before it connects or listens.
-	for _, line := range []string{"run --via=channel", "move t/n/a --to b:1 --beside-leader", "unload t/n --beside-leader",
-		"split HOT --beside-leader", "drain b:1 --beside-leader"} {
-		stdout, stderr, _ := ballast(t, []string{"BALLAST_MODE=invalid"}, strings.Fields(line)...)
-		if stdout != "" || !strings.Contains(stderr, "is deprecated") || !strings.Contains(stderr, "BALLAST_MODE") {
-			t.Errorf("%s: %q, %q", line, stdout, stderr)
-		}
-	}
 	args := []string{"brokers", "-o", "json"}
 	for _, s := range []string{"Via=channel", "Cure=true", "PrePlace=true", "ChannelConcurrent=5",
 		"BundleStatsInterval=1m"} {
