@@ -13,9 +13,12 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	client "github.com/apache/pulsar-client-go/pulsar"
 
 	"github.com/ballast-lb/ballast/integration/harness"
 	"github.com/ballast-lb/ballast/integration/traffic"
@@ -182,5 +185,55 @@ func rolloutBeginsWithTheUnhealthy(t *testing.T, c *harness.Cluster) {
 	order, err := os.ReadFile(file)
 	if code != 0 || !slices.Equal(strings.Fields(string(order)), []string{broken.ID, healthy.ID}) {
 		t.Errorf("exit code %d after restarting %q (%v): want %s and then %s", code, order, err, broken.ID, healthy.ID)
+	}
+}
+
+// A subscription stalls during the first of two restarts, and no remedy is allowed.
+func TestRolloutStopsAtAStuckTopic(t *testing.T) {
+	full(t)
+	options := evenModular()
+	options.Stuck = true
+	c := pool.Fresh(t, options)
+	brokers, ns := c.Brokers(), c.CreateNamespace(t, 4)
+	c.Place(t, ns, brokers[:2]...)
+	name := topicOn(t, c, brokers[2])
+	layout := traffic.MustLayout(t, traffic.Shape{Bundles: c.Bundles(t, ns), TopicsPerBundle: 1, Rate: 20})
+	load := traffic.Start(t, c.ServiceURL(), layout, traffic.Options{Size: 100})
+	defer requireNoLoss(t, load)
+	app := newGoApp(t, c, false)
+	app.consume(t, client.ConsumerOptions{Topic: name, Type: client.Shared}, func(client.Message) bool { return true })
+	producer := newProducer(t, app, client.ProducerOptions{Topic: name})
+	ctx, stop := context.WithCancel(t.Context())
+	var sending sync.WaitGroup
+	defer sending.Wait()
+	defer stop()
+	sending.Go(func() {
+		for tick := time.Tick(200 * time.Millisecond); ctx.Err() == nil; <-tick {
+			_, _ = producer.Send(ctx, &client.ProducerMessage{Payload: []byte("m")})
+		}
+	})
+	load.AwaitFlow(t)
+	leader := launch(t, nil, slices.Concat([]string{"run", "--mode", "govern", "--take-over"}, everywhere(c),
+		settings("ballastHttpListenAddress=", "ballastRemedyStuckTopics=false"))...)
+	defer leader.stop(t)
+	leader.says(t, "took over", 2*time.Minute)
+
+	begun := filepath.Join(t.TempDir(), "begun")
+	p := launch(t, nil, slices.Concat([]string{"rollout", "restart", brokers[0].ID, brokers[1].ID, "--execute",
+		"--limit", "90s", "--restart-with", "touch " + begun + "; " + restarts(t, c)}, everywhere(c))...)
+	harness.Eventually(t, 3*time.Minute, "the first restart", func(context.Context) error {
+		_, err := os.Stat(begun)
+		return err
+	})
+	brokers[2].Stick(t, name, harness.LostRead)
+	select {
+	case <-p.done:
+	case <-time.After(8 * time.Minute):
+	}
+	stdout, stderr := p.text()
+	t.Log(stdout, tail(stderr))
+	if p.wait(t) != 1 || !strings.Contains(stdout, "1 of 2: ") || strings.Contains(stdout, "2 of 2: ") ||
+		!strings.Contains(stdout+stderr, strings.TrimPrefix(name, "persistent://")) {
+		t.Error("want a rollout that stops after one restart, and names the topic")
 	}
 }

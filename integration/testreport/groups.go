@@ -43,7 +43,8 @@ var verify = []group{
 	{name: "Starved broker", tests: `StarvedBrokerIsEvacuated/Modular-true-Ballast/lock`},
 	{name: "Crashed broker", tests: `Crashes/^lock$`},
 	{name: "Unreachable brokers", tests: `ScaleOutSparesClients/Modular RolloutStopsAtAnUnreachableBroker/Extensible`},
-	{name: "Failing rollouts and moves", tests: `RolloutVerifiesEachRestart MovesAreChecked`},
+	{name: "Failing rollouts and moves", tests: `RolloutVerifiesEachRestart RolloutStopsAtAStuckTopic
+		MovesAreChecked`},
 	{name: "Commits", tests: `CommitsAreProtected/detected`},
 	{name: "Stuck topics", tests: `StuckTopics/short`},
 	// The simulation has the combinations of the Modular half, and "Starved broker" and "Outages" have its real faults.
