@@ -192,8 +192,14 @@ func TestPagesOfferButtonsInsteadOfCommands(t *testing.T) {
 	s.press("Related decisions")
 	s.reads("(a new disk)")
 	s.holds(namesNoCommand)
+}
 
-	s.open("#/now")
+// It needs a cluster of its own, because no canary is sent during a drain.
+func TestAnUnreachableBrokersPageOffersARetry(t *testing.T) {
+	t.Parallel()
+	s := sit(t)
+	s.open("")
+	s.reads("Balanced: ")
 	s.button("Add an unreachable broker")
 	s.reads("Check its listeners")
 	s.open("#/brokers/pulsar-broker-6:8080")

@@ -92,7 +92,7 @@ $('search').onsubmit = e => {
 
 function search(view, at) {
   const list = el('ul.list', {})
-  view.append(el('h1', {}, 'Search results: ', el('bdi', {}, at.query.get('q') || '')), list)
+  view.replaceChildren(el('h1', {}, 'Search results: ', el('bdi', {}, at.query.get('q') || '')), list)
   const text = at.query.get('q') || ' '
   const incident = ask(`incidents/${encodeURIComponent(text)}`).catch(() => null)
   ask('search?' + new URLSearchParams({q: text})).then(
@@ -122,7 +122,10 @@ function search(view, at) {
       if (list.children.length) return
       list.replaceWith(el('p', {}, 'No broker, bundle, topic, client or incident matches.'))
     },
-    err => list.replaceWith(el('p.warn', {}, err.message)),
+    err => {
+      list.replaceChildren(el('li.warn', {}, err.message))
+      if (err.status === 503) setTimeout(() => list.isConnected && search(view, at), 1000)
+    },
   )
 }
 
