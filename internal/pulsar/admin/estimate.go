@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -99,7 +100,16 @@ func sample(name string, m *dto.Metric) Sample {
 // policy. Estimates are as old as the brokers' statistics, a minute by default.
 func (c *Client) EstimateLoad(ctx context.Context, broker string) (event.BrokerLoadData, []event.BundleLoad, error) {
 	none := event.BrokerLoadData{}
-	samples, err := c.Metrics(ctx, broker, "pulsar_lb_")
+	var samples []Sample
+	// A broker fails to render its metrics if they change meanwhile, as when it gains a topic (4.2.4).
+	changed := func(err error) bool {
+		e, ok := errors.AsType[*webclient.Error](err)
+		return ok && e.Status == http.StatusInternalServerError
+	}
+	err := webclient.AcrossMove(ctx, time.Second, changed, func() (err error) {
+		samples, err = c.Metrics(ctx, broker, "pulsar_lb_")
+		return err
+	})
 	if err != nil {
 		return none, nil, err
 	}

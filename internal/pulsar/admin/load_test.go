@@ -6,6 +6,7 @@ import (
 	"math"
 	"net/http"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -167,5 +168,20 @@ func gzipped(file string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Encoding", "gzip")
 		http.ServeFile(w, r, file)
+	}
+}
+
+func TestEstimateLoadAsksAgainIfTheMetricsChangeMeanwhile(t *testing.T) {
+	var failed atomic.Bool
+	metrics := fake.Text(200, sample(t, "metrics.prom"))
+	f := broker(t).On("GET /metrics/", func(w http.ResponseWriter, r *http.Request) {
+		if failed.Swap(true) {
+			metrics(w, r)
+		} else {
+			w.WriteHeader(http.StatusInternalServerError)
+		}
+	}).On("GET /admin/v2/broker-stats/topics", fake.Text(200, sample(t, "topics.json")))
+	if d, _, err := newClient(t, webclient.Options{}, f.URL).EstimateLoad(t.Context(), f.ID()); d.CPU.Usage == 0 {
+		t.Errorf("%+v, %v", d, err)
 	}
 }
