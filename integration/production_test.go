@@ -125,7 +125,7 @@ func (w *production) awaitAgreement(t *testing.T, address string) {
 func (w *production) drain(t *testing.T, id string) {
 	t.Helper()
 	begun := time.Now()
-	command(t, w.c, 0, "drain", id, "--execute")
+	command(t, w.c, 0, "drain", id, "--execute", "--accept", "overload") // the brokers report the whole host's CPU
 	delete(w.nic, id)
 	owners := w.owners(t)
 	for _, topic := range w.layout {
