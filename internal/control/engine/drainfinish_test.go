@@ -28,13 +28,19 @@ func TestDrainIsNotEmptyBeforeItsLastOutcome(t *testing.T) {
 
 func TestOnlyASafeShutdownIsLeftBundles(t *testing.T) {
 	rollout := engine.DrainArgs{Broker: a, Owner: engine.RolloutOwner}
+	consenting := engine.DrainArgs{Broker: a, Owner: rollout.Owner, Accept: []plan.Waiver{plan.CommitLoss}}
+	pod := engine.DrainArgs{Broker: a, Owner: engine.PodOwner + "p"}
 	for name, tc := range map[string]struct {
 		args            engine.DrainArgs
 		leader, drained string
 		simple, want    bool
+		hints           bool
 	}{
 		"a rollout":             {args: rollout, leader: b, want: true},
-		"a terminating pod":     {args: engine.DrainArgs{Broker: a, Owner: engine.PodOwner + "p"}, leader: b, want: true},
+		"a terminating pod":     {args: pod, leader: b, want: true},
+		"stray hints":           {args: rollout, leader: b, hints: true},
+		"those, with consent":   {args: consenting, leader: b, hints: true, want: true},
+		"those, and a pod":      {args: pod, leader: b, hints: true, want: true},
 		"an operator's drain":   {args: engine.DrainArgs{Broker: a}, leader: b},
 		"Pulsar's leader":       {args: rollout, leader: a},
 		"without such a leader": {args: rollout},
@@ -44,6 +50,7 @@ func TestOnlyASafeShutdownIsLeftBundles(t *testing.T) {
 	} {
 		r := newRig(t, script{})
 		r.options.Protection.Detected, r.options.Protection.Simple = true, tc.simple
+		r.options.Protection.StrayHints = tc.hints
 		r.change = func(l *cluster.Look) { l.Snapshot.Leader = tc.leader }
 		r.failover()
 		if tc.drained != "" {

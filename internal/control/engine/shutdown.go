@@ -17,7 +17,10 @@ const RolloutOwner = "rollout"
 // the same answer. While that leader stops, and always on Simple, each broker answers by itself.
 func (e *Engine) stopsSafely(snap *balance.Snapshot, id string, made drain.Plan) bool {
 	order := e.state.Drains[id]
-	if p := e.o.Protection; !p.Detected || p.Simple || order.Owner != RolloutOwner && !order.Terminating(snap.Now) {
+	p := e.o.Protection
+	// A stray hint can still lose a commit. That takes consent, but is less likely than a race in a drain.
+	restarts := order.Owner == RolloutOwner && (!p.StrayHints || slices.Contains(order.Accept, plan.CommitLoss))
+	if !p.Detected || p.Simple || !restarts && !order.Terminating(snap.Now) {
 		return false
 	}
 	if slices.ContainsFunc(made.Stay, func(l plan.LeftOut) bool { return event.IsSystem(l.Bundle) }) {

@@ -45,6 +45,9 @@ type Protection struct {
 	// NoExclusions means that transactions are enabled, and that Pulsar's shedder cannot be kept off a namespace.
 	NoExclusions bool `json:",omitempty"`
 	Simple       bool `json:",omitempty"` // the load manager
+	// StrayHints means that a move of another bundle, or an earlier one, can have left a destination on Pulsar's leader
+	// that fails a coordinator's lookup during a shutdown.
+	StrayHints bool `json:",omitempty"`
 }
 
 // ProtectionOf interprets a valid value of ballastProtectTransactions.

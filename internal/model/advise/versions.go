@@ -23,6 +23,8 @@ var (
 		[]string{"4.0.11", "4.1.0"}, "Source: `" + ExclusionsKey + "`"}
 	SeparateListeners = Change{"Concurrent lookups [keep their listeners](#several-listeners-on-modular-and-simple)",
 		[]string{"4.0.13", "4.2.4"}, "Source: `NamespaceService`"}
+	HintsPerBundle = Change{"An unload's [destination](transactions.md#rollouts) applies to its own namespace only",
+		[]string{"4.2.4"}, "Source: `ModularLoadManagerWrapper`; 4.0.7 lacks it, and releases between are unchecked"}
 	CompletedWrites = Change{"Transfers [complete pending writes](#paused-connections)",
 		[]string{"4.0.14", "4.2.5"}, "Source: `PersistentTopic`; the fault was reproduced on 4.2.4"}
 	Defaults5 = Change{"AvgShedder and 32 bundles per namespace are the defaults",
@@ -31,7 +33,8 @@ var (
 		[]string{"5.0.1"}, "Source: `LoadManagerShared`"}
 
 	// Changes is the table in docs/compatibility.md.
-	Changes = []Change{QuietMissingNamespaces, Exclusions, SeparateListeners, CompletedWrites, Defaults5, PortPatterns}
+	Changes = []Change{QuietMissingNamespaces, Exclusions, SeparateListeners, HintsPerBundle, CompletedWrites, Defaults5,
+		PortPatterns}
 )
 
 // In reports whether a version is known to have the change. A vendor's build counts as the release that its number

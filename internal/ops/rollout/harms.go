@@ -14,7 +14,7 @@ import (
 // the shutdown of every broker, including those that receive them during the rollout.
 func (p *Plan) addHarms(ctx context.Context, c *connect.Cluster, o Options) {
 	accept := o.Accept
-	if p.stopsAlone() && !c.Protection().Simple {
+	if protection := c.Protection(); p.stopsAlone() && !protection.Simple && !protection.StrayHints {
 		if i := slices.IndexFunc(p.Brokers, func(b Broker) bool { return b.Leads }); i < 0 {
 			accept = append(slices.Clip(accept), plan.AtShutdown)
 		} else if len(p.Brokers) > 1 {

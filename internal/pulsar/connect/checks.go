@@ -26,6 +26,7 @@ func (c *Cluster) Protection() advise.Protection {
 	p := advise.ProtectionOf(c.Settings.Ballast.BallastProtectTransactions)
 	p.NoExclusions = c.LosesCommits() && !advise.CanExclude(c.Runtime)
 	p.Simple = strings.HasSuffix(c.Class, ".SimpleLoadManagerImpl")
+	p.StrayHints = !advise.HintsPerBundle.In(c.Version) // also true wherever advise.MixesListeners is
 	return p
 }
 

@@ -1,6 +1,7 @@
 package connect_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -26,6 +27,7 @@ func TestWhichRolloutsNeedConsentToLoseCommits(t *testing.T) {
 	for name, tc := range map[string]struct {
 		restart, drained      []int
 		batch                 int
+		version               string
 		simple, accept        bool
 		refused, blamesLeader bool
 	}{
@@ -37,12 +39,15 @@ func TestWhichRolloutsNeedConsentToLoseCommits(t *testing.T) {
 		"all":                           {batch: 1, refused: true, blamesLeader: true},
 		"a batch":                       {restart: []int{0, 2}, refused: true},
 		"Simple":                        {restart: []int{0}, batch: 1, simple: true, refused: true},
+		"Pulsar 4.0":                    {restart: []int{0}, batch: 1, version: "4.0.13", refused: true},
+		"Pulsar 4.0, with consent":      {restart: []int{0}, batch: 1, version: "4.0.13", accept: true},
+		"Pulsar 5":                      {restart: []int{0}, batch: 1, version: "5.0.1"},
 		"beside an operator's drain":    {restart: []int{0}, batch: 1, drained: []int{2}, refused: true},
 		"under an operator's drain":     {restart: []int{0}, batch: 1, drained: []int{0}, refused: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			m := newTransactional()
-			m.simple = tc.simple
+			m.simple, m.version = tc.simple, cmp.Or(tc.version, m.version)
 			p, stop := m.start(t, onlyOrders)
 			defer stop()
 			time.Sleep(10 * time.Second)
