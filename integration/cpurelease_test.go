@@ -5,9 +5,7 @@ package integration
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"testing"
 	"time"
 
@@ -29,10 +27,8 @@ func TestCPUSurgesBesideAnEarlierRelease(t *testing.T) {
 	time.Sleep(r.interval)
 	for i := range 2 * surgeCount(t, 3) {
 		name := order[i%len(order)]
-		cmd := exec.Command(programs[name], slices.Concat([]string{"run", "--mode", "govern", "--take-over", "--set",
-			"ballastHttpListenAddress=", "--record", filepath.Join(dir, fmt.Sprint("recording-", i+1))}, everywhere(r.c))...)
-		cmd.Env = environment()
-		leader := begin(t, cmd)
+		leader := launchOn(t, r.c, programs[name], "run", "--mode", "govern", "--take-over", "--set",
+			"ballastHttpListenAddress=", "--record", filepath.Join(dir, fmt.Sprint("recording-", i+1)))
 		r.warmUp(t)
 		moves := r.owners.Moves()
 		overload, _, peak, after := r.surge(t, i%len(r.c.Brokers()))

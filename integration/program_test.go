@@ -118,6 +118,14 @@ func launched(t *testing.T, env []string, attr *syscall.SysProcAttr, args ...str
 	return begin(t, cmd)
 }
 
+// launchOn starts a build of ballast, such as an earlier release, against a cluster.
+func launchOn(t *testing.T, c *harness.Cluster, path string, args ...string) *program {
+	t.Helper()
+	cmd := exec.Command(path, slices.Concat(args, everywhere(c))...)
+	cmd.Env = environment()
+	return begin(t, cmd)
+}
+
 // begin starts a process. It is killed when the test ends, if it still runs.
 func begin(t *testing.T, cmd *exec.Cmd) *program {
 	t.Helper()

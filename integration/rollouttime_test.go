@@ -5,9 +5,7 @@ package integration
 import (
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -37,12 +35,7 @@ func TestRolloutBesideTheLastRelease(t *testing.T) {
 // timeRollout restarts all brokers with a program, under a leader of its own. It returns how long that took apart from
 // the restarts themselves, and the longest time without output.
 func timeRollout(t *testing.T, c *harness.Cluster, path string) (overhead, silence time.Duration) {
-	start := func(args ...string) *program {
-		cmd := exec.Command(path, slices.Concat(args, everywhere(c))...)
-		cmd.Env = environment()
-		return begin(t, cmd)
-	}
-	leader := start("run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress=")
+	leader := launchOn(t, c, path, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress=")
 	defer leader.stop(t)
 	leader.says(t, "balance=balanced", 5*time.Minute)
 
@@ -55,7 +48,7 @@ func timeRollout(t *testing.T, c *harness.Cluster, path string) (overhead, silen
 		t.Fatal(err)
 	}
 	began := time.Now()
-	rollout := start("rollout", "restart", "--execute", "--restart-with", "sh "+script+" {host}")
+	rollout := launchOn(t, c, path, "rollout", "restart", "--execute", "--restart-with", "sh "+script+" {host}")
 	for printed, printedAt, running := 0, began, true; running; {
 		select {
 		case <-rollout.done:
@@ -64,12 +57,12 @@ func timeRollout(t *testing.T, c *harness.Cluster, path string) (overhead, silen
 		}
 		silence = max(silence, time.Since(printedAt))
 		if stdout, _ := rollout.text(); len(stdout) > printed {
+			t.Log(strings.TrimSpace(stdout[printed:]))
 			printed, printedAt = len(stdout), time.Now()
 		}
 	}
 	overhead = time.Since(began)
-	stdout, stderr := rollout.text()
-	t.Log(stdout)
+	_, stderr := rollout.text()
 	restarted, err := os.ReadFile(times)
 	if code := rollout.wait(t); code != 0 || err != nil {
 		t.Fatalf("the rollout ended with %d (%v): %s", code, err, tail(stderr))

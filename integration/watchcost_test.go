@@ -4,7 +4,6 @@ package integration
 
 import (
 	"fmt"
-	"os/exec"
 	"testing"
 	"time"
 
@@ -38,10 +37,7 @@ func TestCostOfWatchingBesideTheLastRelease(t *testing.T) {
 
 // costOfGoverning returns a broker's mean CPU under a program, in percent of a core.
 func costOfGoverning(t *testing.T, c *harness.Cluster, path string) (mean float64) {
-	args := []string{"run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress="}
-	cmd := exec.Command(path, append(args, everywhere(c)...)...)
-	cmd.Env = environment()
-	p := begin(t, cmd)
+	p := launchOn(t, c, path, "run", "--mode", "govern", "--take-over", "--set", "ballastHttpListenAddress=")
 	defer p.stop(t)
 	p.says(t, "msg=cycle", 3*time.Minute)
 	time.Sleep(10 * time.Second) // startup reads are not steady state
