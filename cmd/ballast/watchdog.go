@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -27,7 +28,7 @@ func newWatchdog(a *app) *cobra.Command {
 		Short: "Restore Pulsar's shedding if every Ballast instance is gone",
 		Long: `Checks once whether a take-over has outlived its leaders. If so, it enables Pulsar's shedder without the
 namespaces that use transactions, until an instance leads again. It also restores raised retention that is due. The
-chart and the Debian package run it every minute.
+chart and the Debian package run it every minute. It accepts the flags of "ballast run", and ignores them.
 
 During a pause, a drain or an outage, or if the decision log is unreadable, it changes nothing, and alerts through
 its exit code and ballastWebhookUrl. It never changes a setting that an operator has chosen.
@@ -37,6 +38,10 @@ Exit code: 0 if nothing is wrong, or shedding was restored; 2 if shedding has to
 		RunE: a.connected(func(ctx context.Context, s *session, _ []string) error { return a.watchdog(ctx, s, after) }),
 	}
 	cmd.Flags().DurationVar(&after, "after", 3*time.Minute, "how long no instance must have led")
+	newRun(new(app)).Flags().VisitAll(func(f *pflag.Flag) { // it can then be given an instance's arguments
+		f.Hidden = true
+		cmd.Flags().AddFlag(f)
+	})
 	return cmd
 }
 

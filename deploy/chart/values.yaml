@@ -46,6 +46,7 @@ ballast:
   configData:
     ballastMode: advise
   # Flags for ballast run, such as [--record, /recordings] with a writable volume mounted there.
+  # The watchdog gets them too.
   extraArgs: []
   # Group that owns mounted volumes; 65532 lets Ballast write to a persistent volume. 0 leaves it unset.
   fsGroup: 0

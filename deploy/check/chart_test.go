@@ -194,6 +194,7 @@ func TestWatchdogComesWithTheTakeOver(t *testing.T) {
 		}
 	}
 	o := render(t, "ballast", `{auth: {authentication: {enabled: true}}, ballast: {configData: {ballastTakeOver: true},
+  extraArgs: [--review, --listener-name, internal],
   extraVolumes: [{name: disk, persistentVolumeClaim: {claimName: x}}, {name: key, secret: {secretName: keys}}],
   extraVolumeMounts: [{name: disk, mountPath: /disk}, {name: key, mountPath: /key}]}}`)
 	mounted := func(pod corev1.PodSpec) (names string) {
@@ -206,6 +207,10 @@ func TestWatchdogComesWithTheTakeOver(t *testing.T) {
 	if mounted(dog.Spec) != "config=config token=token key=key " || len(dog.Spec.Volumes) != 3 ||
 		mounted(own.Spec) != "config=config token=token disk=disk key=key " {
 		t.Errorf("the watchdog mounts %s, and the instances %s", mounted(dog.Spec), mounted(own.Spec))
+	}
+	const args = "watchdog --after 3m --timeout 2m --review --listener-name internal"
+	if got := strings.Join(dog.Spec.Containers[0].Args, " "); got != args {
+		t.Errorf("the watchdog runs %q, want %q", got, args)
 	}
 	const component = "app.kubernetes.io/component"
 	if dog.Labels[component] == as[corev1.Service](t, o).Spec.Selector[component] {

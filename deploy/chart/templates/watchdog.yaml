@@ -29,6 +29,7 @@ spec:
           {{- include "ballast.pod" (dict "chart" . "claims" false) | trim | nindent 10 }}
           containers:
             - name: watchdog
-              args: [watchdog, --after, {{ dig "watchdog" "after" "3m" $b | quote }}]
+              args: [watchdog, --after, {{ dig "watchdog" "after" "3m" $b | quote }}, --timeout, 2m
+                {{- range get $b "extraArgs" | default list }}, {{ quote . }}{{ end }}]
               {{- include "ballast.container" (dict "chart" . "claims" false) | trim | nindent 14 }}
 {{- end }}
