@@ -40,7 +40,7 @@ func Fold(records []engine.Record) (out []Item) {
 		case r.Verdict != nil && len(r.Verdict.Refused) > 0:
 			blocked = r.Verdict.Refused
 		case r.Unchanged && r.RefusedMore > 0 && blocked != nil:
-			r = withBlocked(*r, blocked)
+			r = withBlocked(*r, blocked[:min(len(blocked), r.RefusedMore)])
 		}
 		if r.Kind == engine.KindPlan {
 			at[r.Cycle] = len(out)

@@ -171,6 +171,8 @@ func origin(r engine.Record, d plan.Decision) string {
 	}
 	command, why := string(d.Action), ""
 	switch {
+	case d.Is(plan.Reassignment): // of a system bundle, which cannot wait for the log
+		return "After a crash"
 	case d.Is(plan.Drain):
 		command = "drain"
 	case d.Action == plan.Transfer:
