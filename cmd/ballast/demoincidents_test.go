@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp"
+
+	"github.com/ballast-lb/ballast/internal/model/history"
 )
 
 // demoIncidents has, for each fault of the demo, parts of its incident's title, result and facts.
@@ -31,7 +33,10 @@ func TestEachDemoFaultIsOneIncidentEverywhere(t *testing.T) {
 				d.press(want.button)
 				time.Sleep(90 * time.Second)
 				var list struct {
-					Incidents []struct{ ID, Title, Result string }
+					Incidents []struct {
+						ID, Title, Result, Broker string
+						PeakUtilization           float64
+					}
 				}
 				d.get("", "incidents", &list)
 				log := d.command("log", "--kind", "incident")
@@ -42,6 +47,11 @@ func TestEachDemoFaultIsOneIncidentEverywhere(t *testing.T) {
 				if !strings.Contains(x.Title, want.title) || !strings.Contains(x.Result, want.result) ||
 					!strings.Contains(x.Result, want.end) {
 					t.Errorf("got %+v, want %+v", x, want)
+				}
+				if want.name == "hot" || want.name == "delay" {
+					if peak := d.peakOf(x.Broker); peak != min(x.PeakUtilization, 1.27) { // the most that a cell holds
+						t.Errorf("the broker's history peaks at %v, and its incident at %v", peak, x.PeakUtilization)
+					}
 				}
 				story, summary := d.command("explain", x.ID), x.Title+" "+strings.TrimSuffix(x.Result, ".")
 				if !strings.Contains(log, summary) || !strings.HasPrefix(story, summary) || !strings.Contains(story, want.fact) {
@@ -56,6 +66,14 @@ func TestEachDemoFaultIsOneIncidentEverywhere(t *testing.T) {
 			})
 		})
 	}
+}
+
+// peakOf returns the highest utilization in a broker's history.
+func (d *demoInstance) peakOf(broker string) float64 {
+	var g history.Grid
+	d.get("", "loads", &g)
+	row := g.Cells[slices.Index(g.Rows, broker)*len(g.From):][:len(g.From)]
+	return g.Values[slices.Max(slices.DeleteFunc(row, func(cell byte) bool { return cell == 255 }))]
 }
 
 func TestThreeFaultsAndAFailoverAreThreeIncidents(t *testing.T) {

@@ -10,12 +10,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/status"
+	"github.com/ballast-lb/ballast/internal/ui/dashboard"
 )
 
 // ask runs a command with -o json on the rig's Pulsar, and returns its exit code.
@@ -43,21 +45,24 @@ var (
 	utilizationSeries = regexp.MustCompile(`ballast_broker_utilization\{broker="(.*?)".*\} (.*)`)
 )
 
-// agree asks the command, the command through the API, the API and the metrics the same questions.
+// agree asks the command, the command through the API, the API and the metrics the same questions at one instant.
 func (d *demoInstance) agree(want status.Kind, code int) {
 	d.Helper()
 	var served, direct, relayed status.Now
 	var rows, directRows brokersDocument
-	if got := d.ask(&direct, "status"); got != code {
-		d.Errorf("%s: exit code %d, want %d", want, got, code)
-	}
-	d.ask(&directRows, "brokers")
+	var commands sync.WaitGroup
 	synctest.Wait()
+	commands.Go(func() {
+		if got := d.ask(&direct, "status"); got != code {
+			d.Errorf("%s: exit code %d, want %d", want, got, code)
+		}
+	})
+	commands.Go(func() { d.ask(&directRows, "brokers") })
 	d.get("", "now", &served)
 	d.get("", "brokers", &rows)
 	_, metrics := d.request("", http.MethodGet, "/metrics", "")
 	err := json.Unmarshal([]byte(colleague{d, ""}.says(d.Context(), "status -o json", code)), &relayed)
-	if err != nil {
+	if commands.Wait(); err != nil {
 		d.Fatal(err)
 	}
 	d.Logf("$ ballast status\n%s", d.command("status"))
@@ -69,14 +74,15 @@ func (d *demoInstance) agree(want status.Kind, code int) {
 		d.Errorf("want %s: the API has %q, and the metrics %q", want, kindsOf(&served), exported)
 	}
 	answer := func(n *status.Now) string {
-		incidents := slices.Clone(n.Incidents)
-		for i, x := range incidents { // the log has an open incident's peak as of its last record
-			incidents[i].Title = anyFigure.ReplaceAllString(x.Title, " N")
-		}
-		return fmt.Sprint(n.Balancer, n.Leader, n.Severity, n.Balance, n.Review, incidents, kindsOf(n), wording(n))
+		return fmt.Sprint(n.Balancer, n.Leader, n.Severity, n.Balance, n.Review, n.Incidents, kindsOf(n), wording(n))
 	}
 	if answer(&direct) != answer(&served) || answer(&relayed) != answer(&served) {
 		d.Errorf("%s:\nAPI:     %s\ndirect:  %s\nrelayed: %s", want, answer(&served), answer(&direct), answer(&relayed))
+	}
+	var loads struct{ Marks []dashboard.Mark }
+	d.get("", "loads", &loads)
+	if marks := fmt.Sprint(loads.Marks); served.Pause != nil && strings.Count(marks, "paused: ") != 1 {
+		d.Errorf("%s: the history has not one mark for the pause: %s", want, marks)
 	}
 	series := utilizationSeries.FindAllStringSubmatch(string(metrics), -1)
 	if len(series) != len(rows.Brokers) || len(directRows.Brokers) != len(rows.Brokers) {
@@ -88,11 +94,8 @@ func (d *demoInstance) agree(want status.Kind, code int) {
 		if (other.Delay == nil) != (b.Delay == nil) || other.Overloaded != b.Overloaded {
 			d.Errorf("%s:\nAPI:     %s\ncommand: %s", want, mustJSON(b), mustJSON(other))
 		}
-		// The command measures a moment earlier. It lacks the traffic that the leader samples on a delayed broker
-		// until that broker's statistics have caught up.
-		sampled := b.Delay != nil && math.Abs(*other.Traffic / *b.Traffic - 1) > 0.2
-		if usage != *b.Utilization ||
-			!sampled && math.Abs(*other.Utilization-usage) > 0.03 || *other.Owned != *b.Owned || other.Drained != b.Drained {
+		if usage != *b.Utilization || math.Abs(*other.Utilization-usage) > 0.03 || *other.Owned != *b.Owned ||
+			other.Drained != b.Drained {
 			d.Errorf("%s: %s has %.3f in the metrics; %.3f and %d bundles in the API; %.3f and %d in the command", want, b.ID,
 				usage, *b.Utilization, *b.Owned, *other.Utilization, *other.Owned)
 		}
@@ -226,6 +229,18 @@ func TestTheLossOfABrokerHasOneAnswer(t *testing.T) {
 				t.Errorf("paused %t: %.3f in the list of losses, %.3f (reassigned: %t) with --lose, %.3f (%t) in the API",
 					paused, loss.Highest, one.Then.Highest, one.Reassigned, page.Then.Highest, page.Reassigned)
 			}
+		}
+		rig.command("resume")
+		time.Sleep(10 * time.Second)
+		var predicted whatif.Projection
+		rig.ask(&predicted, "whatif", "--lose", demoVictim)
+		d.press("Kill " + demoVictim)
+		time.Sleep(15 * time.Second)
+		if peak, _, _ := rig.truth(); math.Abs(peak-predicted.Then.Highest) > 0.02 {
+			t.Errorf("the crash has left a broker at %.3f, and whatif said %.3f", peak, predicted.Then.Highest)
+		}
+		if story := rig.command("explain", demoVictim, "--all"); strings.Contains(story, "Manual") {
+			t.Errorf("nobody has moved a bundle by hand:\n%s", story)
 		}
 	})
 }

@@ -108,6 +108,15 @@ func LoadOf(cy *engine.Cycle, inFlight ...plan.Decision) *Load {
 	return l
 }
 
+// SetUsage replaces the utilization of a broker, by ID, with the fraction that the leader has measured.
+func (l *Load) SetUsage(broker string, usage float64) {
+	if i := l.snap.BrokerIndex(broker); i >= 0 && l.Brokers[i].Measured && l.Brokers[i].Trouble == "" {
+		l.Brokers[i].Usage, l.Brokers[i].Overloaded = usage, usage > l.model.Threshold
+		l.overloaded = l.findOverloaded()
+		l.Balance = l.classify(l.cycle)
+	}
+}
+
 func (l *Load) classify(cy *engine.Cycle) Balance {
 	acting := len(cy.Plan.Decisions) > len(cy.Outcomes) && len(cy.Drains) == 0
 	switch {

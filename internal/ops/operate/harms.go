@@ -14,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/admission"
 	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/util/plaintext"
 	"github.com/ballast-lb/ballast/internal/util/units"
 )
@@ -168,10 +169,15 @@ func (s *Session) DrainHarms(ctx context.Context, accept []plan.Waiver, brokers 
 	return harms, warnings
 }
 
+// Plan returns the moves of a drain beside those in force.
+func (d Drain) Plan(snap *balance.Snapshot, limits guard.Limits, drains map[string]engine.DrainOrder) drain.Plan {
+	return drain.Of(drain.Input{Snapshot: snap, Policies: engine.PolicyView(snap), Broker: d.Broker, Others: d.Also,
+		With: slices.Collect(maps.Keys(drains)), Points: limits.DrainPoints, NoSpread: limits.NoSpread})
+}
+
 // PlanDrain plans a drain on a snapshot, and notes the overloads that need consent for Do.
 func (l *Live) PlanDrain(snap *balance.Snapshot, d Drain) drain.Plan {
-	p := drain.Of(drain.Input{Snapshot: snap, Policies: engine.PolicyView(snap), Broker: d.Broker, Others: d.Also,
-		With: slices.Collect(maps.Keys(l.Orders.Drains)), Points: l.Limits.DrainPoints, NoSpread: l.Limits.NoSpread})
+	p := d.Plan(snap, l.Limits, l.Orders.Drains)
 	if len(p.Decisions) > 0 && !(engine.DrainOrder{Accept: d.Accept}).MayOverload(snap, d.Broker) {
 		for _, hot := range p.Hot {
 			l.overloads = append(l.overloads, Harm{Accept: plan.Overload, Broker: hot.Broker, Why: hot.Why})

@@ -48,7 +48,7 @@ func (t *Tracker) observeStuck(o Observation) {
 			x.Closed = o.Cycle.At-x.End >= stuckGap
 		case i < 0 || snap.Brokers[i].Sweep != nil && o.Load.Outage().IsZero():
 			x.Waiting, x.Served, x.End = false, snap.Now, snap.Now
-			x.concludeStuck()
+			x.conclude()
 		}
 	}
 }
@@ -71,16 +71,6 @@ func (x *tracked) takeStuck(f stuck.Finding, verdict string, now int64) {
 	if !slices.ContainsFunc(x.Verdicts, func(n incident.Note) bool { return n.Text == x.Response }) &&
 		len(x.Verdicts) < maxVerdicts {
 		x.Verdicts = append(slices.Clip(x.Verdicts), incident.Note{At: now, Code: stuck.Stuck.ID, Text: x.Response})
-	}
-}
-
-func (x *tracked) concludeStuck() {
-	switch {
-	case x.End == 0:
-	case x.MovedAt != 0 && x.End-x.MovedAt <= reliefTime:
-		x.Outcome = incident.Relieved
-	default:
-		x.Outcome = incident.Passed
 	}
 }
 
@@ -107,7 +97,7 @@ func (t *Tracker) remedied(out *engine.Outcome, m incident.Move) bool {
 		if x.stored = (version{}); len(x.Moves) < maxMoves {
 			x.Moves = append(slices.Clip(x.Moves), m)
 		}
-		x.concludeStuck()
+		x.conclude()
 	}
 	return d.Topic != "" && !d.SplitsSegment()
 }

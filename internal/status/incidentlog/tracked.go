@@ -69,11 +69,26 @@ type version struct {
 	onlyOverloaded  int
 	waiting, closed bool
 	culprit         string
+	peak            float64
+	utilization     int64 // in steps of utilizationStep
 }
 
 func (x *tracked) version() version {
 	return version{x.Kind, x.Cause, x.Outcome, x.Moved + x.Split + x.Failed + x.Arrived, len(x.Affected),
-		len(x.AlsoLost), x.Missing, len(x.OnlyOverloaded), x.Waiting, x.Closed, x.Culprit.Key()}
+		len(x.AlsoLost), x.Missing, len(x.OnlyOverloaded), x.Waiting, x.Closed, x.Culprit.Key(), x.PeakUtilization,
+		DelayedAt(&x.Incident) / utilizationStep}
+}
+
+// utilizationStep is how closely, in percent, the log follows the utilization of a broker whose clients wait.
+const utilizationStep = 3
+
+// DelayedAt returns the latest utilization of an incident's broker, in percent, while its clients wait. Otherwise it is
+// not positive. Only the leader samples their demand, so other processes show this figure instead of their own.
+func DelayedAt(x *incident.Incident) int64 {
+	if x.Kind != incident.Delay || !x.Waiting || len(x.Series) == 0 {
+		return 0
+	}
+	return x.Series[len(x.Series)-1][incident.OwnUtilization]
 }
 
 // isAbout reports whether a broker is the incident's own, or was lost with that.
@@ -305,7 +320,7 @@ func (x *tracked) conclude() {
 		x.Outcome = incident.Unresolved
 	case x.Kind == incident.TakenBack:
 		x.Outcome = incident.Restored
-	case x.Moved > 0 && x.End-x.MovedAt <= reliefTime:
+	case x.Moved+x.Unloaded > 0 && x.End-x.MovedAt <= reliefTime:
 		x.Outcome = incident.Relieved
 	default:
 		x.Outcome = incident.Passed

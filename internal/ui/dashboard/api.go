@@ -15,8 +15,10 @@ import (
 	"github.com/danielgtaylor/huma/v2/adapters/humago"
 	"github.com/danielgtaylor/huma/v2/sse"
 
-	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/ops/operate"
 	"github.com/ballast-lb/ballast/internal/ops/whatif"
 	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/opstext"
@@ -150,12 +152,15 @@ func (a *api) events(ctx context.Context, _ *nothing, send sse.Sender) {
 // errNothing is the answer while there is no snapshot of the cluster.
 var errNothing = huma.Error503ServiceUnavailable("No cluster data yet. Try again in a few seconds.")
 
-// snapshot is the newest one of the cluster.
-func (a *api) snapshot() (*balance.Snapshot, error) {
-	if cy := a.hub.Last(); cy != nil && cy.Snapshot != nil {
-		return cy.Snapshot, nil
-	}
-	return nil, errNothing
+// getObserved is get for a document about the newest cycle with a snapshot.
+func getObserved[I, T any](a *api, path, summary string, f func(*engine.Cycle, *I) (T, error)) {
+	get(a, path, summary, func(_ context.Context, in *I) (out T, err error) {
+		cy := a.hub.Last()
+		if cy == nil {
+			return out, errNothing
+		}
+		return f(cy, in)
+	})
 }
 
 // whole puts the ids of brokers where somebody typed them as tables show them.
@@ -190,57 +195,33 @@ func (a *api) tables() {
 		Offset int    `query:"offset" minimum:"0"`
 		Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 	}
-	get(
-		a,
-		"/bundles",
-		"List bundles, one page at a time",
-		func(_ context.Context, in *bundlesAsked) (out bundlesDocument, err error) {
-			snap, err := a.snapshot()
-			if err != nil {
-				return out, err
-			}
+	getObserved(a, "/bundles", "List bundles, one page at a time",
+		func(cy *engine.Cycle, in *bundlesAsked) (bundlesDocument, error) {
 			if err := a.whole(&in.Broker); err != nil {
-				return out, err
+				return bundlesDocument{}, err
 			}
-			rows := a.order.bundles(snap, wanted{Search: in.Search, Broker: in.Broker, Sort: in.Sort})
+			rows := a.order.bundles(cy.Snapshot, wanted{Search: in.Search, Broker: in.Broker, Sort: in.Sort})
 			part := rows[min(in.Offset, len(rows)):min(in.Offset+in.Limit, len(rows))]
-			out.Total, out.Bundles = len(rows), a.hub.listed(snap, part)
-			return out, nil
-		},
-	)
-	type one struct {
-		Broker string `query:"broker" required:"true" maxLength:"300" doc:"host:port"`
-	}
-	get(
-		a,
-		"/policies",
-		"Describe the placement policies that apply to a broker",
-		func(_ context.Context, in *one) ([]string, error) {
-			snap, err := a.snapshot()
-			if err == nil {
-				err = a.whole(&in.Broker)
-			}
-			if err != nil {
+			return bundlesDocument{len(rows), a.hub.listed(cy.Snapshot, part)}, nil
+		})
+	getObserved(a, "/policies", "Describe the placement policies that apply to a broker",
+		func(cy *engine.Cycle, in *one) ([]string, error) {
+			if err := a.whole(&in.Broker); err != nil {
 				return nil, err
 			}
-			return bound(snap, in.Broker), nil
-		},
-	)
+			return bound(cy.Snapshot, in.Broker), nil
+		})
 	type searched struct {
 		Text string `query:"q" minLength:"1" maxLength:"1000"`
 	}
-	get(
-		a,
-		"/search",
-		"Search brokers and bundles by substring, or find a topic's bundle",
-		func(_ context.Context, in *searched) ([]Found, error) {
-			snap, err := a.snapshot()
-			if err != nil {
-				return nil, err
-			}
-			return append([]Found{}, search(snap, in.Text)...), nil
-		},
-	)
+	getObserved(a, "/search", "Search brokers and bundles by substring, or find a topic's bundle",
+		func(cy *engine.Cycle, in *searched) ([]Found, error) {
+			return append([]Found{}, search(cy.Snapshot, in.Text)...), nil
+		})
+}
+
+type one struct {
+	Broker string `query:"broker" required:"true" maxLength:"300" doc:"host:port"`
 }
 
 // planned gives the response of /plan its released schema name.
@@ -261,41 +242,30 @@ func (a *api) plans() {
 		From    int64  `query:"from" doc:"Unix ms"`
 		Until   int64  `query:"until" doc:"Unix ms; 0 = now"`
 	}
-	get(
-		a,
-		"/loads",
-		"Get up to five weeks of broker load history, or the bundle history of one broker",
+	get(a, "/loads", "Get up to five weeks of broker load history, or the bundle history of one broker",
 		func(_ context.Context, in *period) (loadsDocument, error) {
 			return a.hub.loads(in.Measure, in.Broker, in.From, in.Until), nil
-		},
-	)
+		})
 	type carried struct {
 		Broker string `query:"broker" required:"true" maxLength:"300" doc:"host:port"`
 		At     int64  `query:"at" doc:"Unix ms; bundle history covers one hour"`
 		Limit  int    `query:"limit" minimum:"1" maximum:"100" default:"3"`
 	}
-	get(
-		a,
-		"/heaviest",
-		"List a broker's busiest bundles at a given time",
+	get(a, "/heaviest", "List a broker's busiest bundles at a given time",
 		func(_ context.Context, in *carried) (carriedDocument, error) {
 			return a.hub.carried(in.Broker, in.At, in.Limit)
-		},
-	)
-	get(
-		a,
-		"/plan",
-		"Get the latest plan (ballast plan)",
-		func(context.Context, *nothing) (planned, error) {
-			cy := a.hub.Last()
-			if cy == nil {
-				return planned{}, errNothing
+		})
+	getObserved(a, "/plan", "Get the latest plan (ballast plan)", func(cy *engine.Cycle, _ *nothing) (planned, error) {
+		return planned(*a.hub.plan(cy)), nil
+	})
+	getObserved(a, "/plan/text", "Get the latest plan as ballast plan prints it", a.planText)
+	getObserved(a, "/drain", "Plan the drain of a broker, as a dry run (ballast drain)",
+		func(cy *engine.Cycle, in *one) (drain.Plan, error) {
+			if err := a.whole(&in.Broker); err != nil {
+				return drain.Plan{}, err
 			}
-			now, _ := a.hub.Latest()
-			return planned(*a.hub.load(cy, now.Leader).Plan()), nil
-		},
-	)
-	get(a, "/plan/text", "Get the latest plan as ballast plan prints it", a.planText)
+			return operate.Drain{Broker: in.Broker}.Plan(cy.Snapshot, a.hub.about.Limits, a.hub.log.state().Drains), nil
+		})
 	post(a, "/plan", "project",
 		"Project load and moves for a scenario, as a dry run (ballast whatif)", a.project)
 }
@@ -317,9 +287,9 @@ func plansWith(key string) bool {
 }
 
 func (a *api) project(ctx context.Context, in *assumed) (out projection, err error) {
-	snap, err := a.snapshot()
-	if err != nil {
-		return out, err
+	cy := a.hub.Last()
+	if cy == nil {
+		return out, errNothing
 	}
 	for _, key := range slices.Sorted(maps.Keys(in.Body.Set)) {
 		if len(key)+len(in.Body.Set[key]) > maxSetting {
@@ -340,16 +310,16 @@ func (a *api) project(ctx context.Context, in *assumed) (out projection, err err
 		Drained: slices.Sorted(maps.Keys(drains)), Goal: a.hub.about.goal()}
 	now, _ := a.hub.Latest()
 	s.Reassigns = now.Balancer == "ballast" && now.Pause == nil
-	if cy := a.hub.Last(); cy.Plan.Strategy != "" && len(in.Body.Set) == 0 {
+	if cy.Plan.Strategy != "" && len(in.Body.Set) == 0 {
 		s.Present = &whatif.Planned{Plan: cy.Plan, LeftOut: cy.LeftOut}
 	}
-	if err := whatif.Check(snap, s); err != nil {
+	if err := whatif.Check(cy.Snapshot, s); err != nil {
 		return out, huma.Error422UnprocessableEntity(err.Error())
 	}
 	ctx, cancel := context.WithTimeout(ctx, projectionTime)
 	defer cancel()
 	s.Canceled = ctx.Done()
-	if out.Projection, err = a.o.Engine.Project(snap, s, in.Body.Set); err != nil {
+	if out.Projection, err = a.o.Engine.Project(cy.Snapshot, s, in.Body.Set); err != nil {
 		return out, huma.Error422UnprocessableEntity(err.Error())
 	}
 	if ctx.Err() != nil {

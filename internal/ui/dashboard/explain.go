@@ -33,10 +33,7 @@ func (a *api) decisions() {
 		Until  int64  `query:"until" doc:"Unix ms"`
 		Limit  int    `query:"limit" minimum:"1" maximum:"1000" default:"100"`
 	}
-	get(
-		a,
-		"/decisions",
-		"List decisions, newest first",
+	get(a, "/decisions", "List decisions, newest first",
 		func(_ context.Context, in *asked) (out decisionsDocument, err error) {
 			f := sought{logtext.Filter{Broker: in.Broker, Bundle: in.Bundle, Since: in.From}, in.Code, in.Until}
 			out.Decisions, out.More = entries(a.hub.log.all(), a.hub.names(), f, in.Limit)
@@ -45,15 +42,11 @@ func (a *api) decisions() {
 			a.hub.mu.Unlock()
 			out.Decisions = append([]status.Entry{}, out.Decisions...)
 			return out, nil
-		},
-	)
+		})
 	type cycle struct {
 		N int64 `path:"cycle"`
 	}
-	get(
-		a,
-		"/decisions/{cycle}",
-		"Get a cycle's moves and reasons, including blocked and skipped moves",
+	get(a, "/decisions/{cycle}", "Get a cycle's moves and reasons, including blocked and skipped moves",
 		func(_ context.Context, in *cycle) (Decided, error) {
 			d, ok := decided(a.hub.log.all(), a.hub.names(), in.N)
 			if !ok {
@@ -61,16 +54,12 @@ func (a *api) decisions() {
 					"This cycle is not in the decision log: it was idle, has expired, or has not run yet.")
 			}
 			return d, nil
-		},
-	)
+		})
 	type subject struct {
 		What string `query:"what" maxLength:"1000" doc:"a bundle (tenant/namespace/0x00000000_0x40000000), a topic, a broker (host:port), the number of a cycle, or a reason code"`
 		From int64  `query:"from" doc:"Unix ms"`
 	}
-	get(
-		a,
-		"/explain",
-		"Get the history of a bundle, broker, cycle or incident (ballast explain)",
+	get(a, "/explain", "Get the history of a bundle, broker, cycle or incident (ballast explain)",
 		func(_ context.Context, in *subject) (storyDocument, error) {
 			if codetext.IsCode(in.What) {
 				lines, err := codetext.Explain(in.What)
@@ -86,24 +75,19 @@ func (a *api) decisions() {
 			f.Since = in.From
 			records := a.hub.recordsFrom(0)
 			story := a.hub.log.explain(records, f)
-			if snap, err := a.snapshot(); err == nil && snap.BundleIndex(f.Bundle) >= 0 {
-				owner := snap.Bundles[snap.BundleIndex(f.Bundle)].Owner
-				story = append(logtext.Unmoved(records, f.Bundle, owner, nil, snap.Settings), story...)
+			if cy := a.hub.Last(); cy != nil && cy.Snapshot.BundleIndex(f.Bundle) >= 0 {
+				owner := cy.Snapshot.Bundles[cy.Snapshot.BundleIndex(f.Bundle)].Owner
+				story = append(logtext.Unmoved(records, f.Bundle, owner, nil, cy.Snapshot.Settings), story...)
 			}
 			return storyDocument{in.What, story}, nil
-		},
-	)
+		})
 	type period struct {
 		From int64 `query:"from" doc:"Unix ms"`
 	}
-	get(
-		a,
-		"/log",
-		"List the records of the decision log (ballast log)",
+	get(a, "/log", "List the records of the decision log (ballast log)",
 		func(_ context.Context, in *period) ([]engine.Record, error) {
 			return a.hub.recordsFrom(in.From), nil
-		},
-	)
+		})
 }
 
 // subject is logtext.ParseSubject, but takes a topic for its bundle.
@@ -111,11 +95,11 @@ func (a *api) subject(what string) (logtext.Filter, error) {
 	if topic, _ := event.Topic(what); topic == "" {
 		return logtext.ParseSubject(what)
 	}
-	if snap, err := a.snapshot(); err == nil {
+	if cy := a.hub.Last(); cy != nil {
 		holds := topicBundle(what)
-		for i := range snap.Bundles {
-			if holds(&snap.Bundles[i]) {
-				return logtext.Filter{Bundle: snap.Bundles[i].Name}, nil
+		for i := range cy.Snapshot.Bundles {
+			if b := &cy.Snapshot.Bundles[i]; holds(b) {
+				return logtext.Filter{Bundle: b.Name}, nil
 			}
 		}
 	}

@@ -10,9 +10,12 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/history"
 	"github.com/ballast-lb/ballast/internal/model/sizing"
 	"github.com/ballast-lb/ballast/internal/status"
+	"github.com/ballast-lb/ballast/internal/status/incidentlog"
+	"github.com/ballast-lb/ballast/internal/ui/logtext"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
@@ -82,7 +85,10 @@ func (h *Hub) Latest() (status.Now, <-chan struct{}) {
 }
 
 // Planned takes in a cycle that is about to be carried out.
-func (h *Hub) Planned(cy *engine.Cycle) { h.update(cy, false, h.about.Instance) }
+func (h *Hub) Planned(cy *engine.Cycle) {
+	h.past.see(cy)
+	h.update(cy, false, h.about.Instance)
+}
 
 // Ended takes in a cycle that has ended.
 func (h *Hub) Ended(cy *engine.Cycle) {
@@ -94,9 +100,7 @@ func (h *Hub) Ended(cy *engine.Cycle) {
 	if leader := h.log.leading(); cy.Mode != engine.Govern && leader == "" {
 		h.log.add(recordOf(cy, h.about.Instance))
 	}
-	if cy.Snapshot != nil {
-		h.past.see(cy)
-	}
+	h.past.see(cy)
 	h.update(cy, true, h.about.Instance)
 }
 
@@ -136,27 +140,23 @@ func (h *Hub) Run(ctx context.Context, e Engine) error {
 	return g.Wait()
 }
 
+var sleep = cluster.SystemClock{}.Sleep
+
 // telling is how often the pages hear at most of what the log says.
 const telling = 300 * time.Millisecond
 
 // tell puts what is new in the log into the document, until ctx ends.
 func (h *Hub) tell(ctx context.Context) error {
-	tick := time.NewTicker(telling)
-	defer tick.Stop()
-	for seen := 0; ; {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
-		if n := h.log.count(); n != seen {
+	for seen := 0; sleep(ctx, telling) == nil; {
+		if n := h.log.count() + int(h.incidents.read.Load()); n != seen {
 			seen = n
 			h.heard()
 		}
 	}
+	return ctx.Err()
 }
 
-// heard shows what the log says since the last cycle: what was moved, and what operators have said.
+// heard shows what the log says since the last cycle: moves, incidents, and what operators have said.
 func (h *Hub) heard() {
 	now, _ := h.Latest()
 	if cy := h.Last(); cy != nil && (cy.Mode == engine.Govern || now.Leader != "") {
@@ -171,7 +171,11 @@ func (h *Hub) heard() {
 			return
 		}
 	}
-	h.replace(h.recent)
+	open := h.incidents.open()
+	h.replace(func(n *status.Now) {
+		n.Incidents = open
+		h.recent(n)
+	})
 }
 
 const (
@@ -208,15 +212,20 @@ func (h *Hub) replace(change func(*status.Now)) {
 	h.changed = make(chan struct{})
 }
 
-// load evaluates a cycle together with the leader's moves that are still in flight.
+// load evaluates a cycle together with the leader's moves that are still in flight, and its figures for
+// delayed brokers.
 func (h *Hub) load(cy *engine.Cycle, leader string) *status.Load {
 	var inFlight []plan.Decision
 	if cy.Mode == engine.Govern && leader != "" {
 		inFlight = h.log.inFlight(cy.N)
 	}
 	load := status.LoadOf(cy, inFlight...)
-	if load.Led = leader != ""; h.attribute != nil {
-		h.attribute(load)
+	if load.Led = leader != ""; load.Led && leader != h.about.Instance {
+		for _, r := range h.incidents.matching(logtext.Filter{}) {
+			if percent := incidentlog.DelayedAt(r.Incident); percent > 0 {
+				load.SetUsage(r.Incident.Broker, float64(percent)/100)
+			}
+		}
 	}
 	return load
 }
@@ -233,6 +242,9 @@ func (h *Hub) update(cy *engine.Cycle, ended bool, by string) {
 		leader = by
 	}
 	load, takes := h.load(cy, leader), h.takes(status.Pending(cy))
+	if h.attribute != nil {
+		h.attribute(load)
+	}
 	recommended, exposure := h.sizer.Next(load, h.about.goal()), h.exposures.Next(load)
 	var findings []status.Finding
 	if ended && cy.Snapshot != nil {

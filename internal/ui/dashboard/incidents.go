@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/control/engine"
@@ -23,6 +24,7 @@ type incidents struct {
 	mu       sync.Mutex
 	recorder incidentlog.Recorder
 	list     incidentlog.List
+	read     atomic.Int64         // how many versions the log has had
 	own      map[string]bool      // IDs that a dry run has listed, and not yet closed
 	changed  []*incident.Incident // in this process, and not yet announced
 }
@@ -70,14 +72,7 @@ func (h *Hub) watchIncidents(cy *engine.Cycle, leader string) {
 
 // countClients reads the new owners of lost brokers' bundles for the tracker, one at a time, until ctx ends.
 func (in *incidents) countClients(ctx context.Context, e Engine) error {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
+	for sleep(ctx, time.Second) == nil {
 		in.mu.Lock()
 		brokers := in.recorder.Uncounted(time.Now().UnixMilli())
 		in.mu.Unlock()
@@ -88,6 +83,7 @@ func (in *incidents) countClients(ctx context.Context, e Engine) error {
 			in.mu.Unlock()
 		}
 	}
+	return ctx.Err()
 }
 
 // ChangedIncidents returns the latest version of each incident that has changed in this process since the last call.
@@ -105,6 +101,8 @@ func (h *Hub) read(r engine.Record) {
 	h.incidents.mu.Unlock()
 	if r.Incident == nil {
 		h.log.add(r)
+	} else {
+		h.incidents.read.Add(1)
 	}
 }
 

@@ -45,9 +45,13 @@ const (
 	keptBundles = 1500 // of a minute
 )
 
-// see takes in what a cycle saw.
+// see takes in what a cycle saw, once.
 func (p *past) see(cy *engine.Cycle) {
 	p.mu.Lock()
+	if cy.Snapshot == nil || cy.Snapshot == p.latest && cy.At == p.seen {
+		p.mu.Unlock()
+		return
+	}
 	changed := p.load.Add(cy.At, loadsOf(cy))
 	if p.latest != nil && p.seen/60_000 != cy.At/60_000 {
 		p.heaviest = append(p.heaviest, heaviest{p.seen, carriedBy(p.latest, "", keptBundles)})
@@ -121,7 +125,7 @@ func loadsOf(cy *engine.Cycle) []history.Load {
 			out[i].Messages = b.Messages
 		}
 		if b.Measured {
-			out[i].Usage = b.Usage
+			out[i].Usage = math.Round(100*b.Usage) / 100 // as shown elsewhere; a cell would be rounded twice
 		}
 		if b.Trouble != "" {
 			out[i].Throughput = -1
@@ -241,7 +245,7 @@ func marks(records []engine.Record, broker string, from, until int64) []Mark {
 			add(Mark{At: r.At, Row: r.Outcome.Owner, What: "took", Count: 1, Cycle: r.Cycle}, d.Bundle)
 		case r.Leader != nil && r.Leader.What == engine.Leads:
 			out = append(out, Mark{At: r.At, What: "leader", Text: r.Instance + " became leader"})
-		case r.Pause != nil && r.Pause.On:
+		case r.Kind == engine.KindPause && r.Pause.On: // every plan during a pause has it too
 			out = append(out, Mark{At: r.At, What: "pause", Text: "paused: " + r.Pause.Reason})
 		}
 	}

@@ -1,10 +1,11 @@
 package dashboard
 
 import (
-	"context"
 	"fmt"
 	"strings"
 
+	"github.com/ballast-lb/ballast/internal/control/engine"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
 
@@ -18,18 +19,19 @@ type textDocument struct {
 	Text string `json:"text"`
 }
 
+// plan returns the document of ballast plan for a cycle.
+func (h *Hub) plan(cy *engine.Cycle) *status.Plan {
+	now, _ := h.Latest()
+	return h.load(cy, now.Leader).Plan()
+}
+
 // planText lays out the latest plan as ballast plan prints it.
-func (a *api) planText(_ context.Context, in *planTextQuery) (textDocument, error) {
-	cy := a.hub.Last()
-	if cy == nil {
-		return textDocument{}, errNothing
-	}
+func (a *api) planText(cy *engine.Cycle, in *planTextQuery) (textDocument, error) {
 	if in.Columns > 0 {
 		in.Columns = max(in.Columns, 40)
 	}
 	var text strings.Builder
-	now, _ := a.hub.Latest()
-	p, paper := a.hub.load(cy, now.Leader).Plan(), terminal.NewPaper(&text, in.Columns, false)
+	p, paper := a.hub.plan(cy), terminal.NewPaper(&text, in.Columns, false)
 	if !in.Wide {
 		paper.Brokers(cy.Snapshot.BrokerIDs())
 	}

@@ -82,6 +82,7 @@ var routeCases = map[string]routeCase{
 	"GET /api/v1/loads":                 {audience: users},
 	"GET /api/v1/heaviest":              {audience: users, path: "/api/v1/heaviest?broker=b-0.pulsar:8080"},
 	"GET /api/v1/plan":                  {audience: users},
+	"GET /api/v1/drain":                 {audience: users, path: "/api/v1/drain?broker=b-0"},
 	"GET /api/v1/plan/text":             {audience: users},
 	"POST /api/v1/plan":                 {audience: users, body: `{"add":1}`},
 

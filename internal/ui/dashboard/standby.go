@@ -20,16 +20,9 @@ const electionTime = 30 * time.Second
 // combines the leader's last logged cycle with its own observation, once per interval and after every new record.
 // While there is no leader it shows its own observation alone.
 func (h *Hub) mirror(ctx context.Context, e Engine) error {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	var due time.Time
 	started, shown := time.Now(), ""
-	for seen := 0; ; {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
+	for seen := 0; sleep(ctx, time.Second) == nil; {
 		leader, _ := h.leader()
 		electing := leader == "" && h.Last() == nil && time.Since(started) < electionTime
 		if electing || leader == h.about.Instance || leader == shown && h.log.count() == seen && time.Now().Before(due) {
@@ -51,6 +44,7 @@ func (h *Hub) mirror(ctx context.Context, e Engine) error {
 		h.update(cy, true, leader)
 		h.watchIncidents(cy, leader)
 	}
+	return ctx.Err()
 }
 
 // Survey is what a command has read of a cluster.

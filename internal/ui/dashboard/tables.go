@@ -33,7 +33,7 @@ func (h *Hub) Brokers() (BrokersDocument, error) {
 		return BrokersDocument{}, errNothing
 	}
 	now, _ := h.Latest()
-	load := status.LoadOf(cy)
+	load := h.load(cy, now.Leader)
 	d := BrokersDocument{Balance: now.Balance, Imbalance: load.Imbalance, Overloaded: now.Overloaded, Delayed: now.Delayed,
 		Leader: cy.Snapshot.Leader, Brokers: load.Rows(), Notes: load.Notes(), Drains: h.log.state().Drains}
 	for i := range d.Brokers {

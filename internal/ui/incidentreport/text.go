@@ -18,7 +18,7 @@ import (
 // Summary says what happened, what came of it, and whose traffic it was.
 func Summary(x *incident.Incident) string { return Title(x) + " " + Lead(x) }
 
-// Title says what happened.
+// Title says what happened. It has no peak until the end, because the stored one can be below the present figure.
 func Title(x *incident.Incident) string {
 	broker, is := name(x, x.Broker), "was"
 	if x.End == 0 {
@@ -36,11 +36,17 @@ func Title(x *incident.Incident) string {
 	case incident.Application:
 		return fmt.Sprintf("An application in %s %s behind.", x.Namespace, is)
 	case incident.Overload:
-		if len(x.Affected) > 0 {
+		switch {
+		case x.End == 0:
+			return "Overload on " + brokers + "."
+		case others > 0:
 			return fmt.Sprintf("Overload on %s reached up to %s.", brokers, units.Percent(x.PeakUtilization))
 		}
-		return fmt.Sprintf("%s %s overloaded, at up to %s.", broker, is, units.Percent(x.PeakUtilization))
+		return fmt.Sprintf("%s was overloaded, at up to %s.", broker, units.Percent(x.PeakUtilization))
 	case incident.Delay:
+		if x.End == 0 {
+			return "Clients of " + brokers + " wait" + waitedFor[loadstate.Cause(x.Cause)] + "."
+		}
 		return fmt.Sprintf("Clients of %s waited up to %s%s.", brokers, duration(x.PeakWait),
 			waitedFor[loadstate.Cause(x.Cause)])
 	case incident.Failing:
