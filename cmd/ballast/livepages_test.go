@@ -98,8 +98,15 @@ func TestTheLogTellsWhatWasDoneByKeyboard(t *testing.T) {
 	s.reads("bundles moved with")
 	s.strokes("3")
 	s.holds(`/bundles moved with[^]*was approved/.test(document.body.innerText)`) // the newest is first
+	s.holds(`URL.createObjectURL = file => (file.text().then(t => { window.saved = t }), "#/decisions")`)
+	s.press("Save as HTML")
+	s.holds(`window.saved?.includes("brokers compared")`) // no entry is open
 	s.press("bundles moved with")
 	s.reads("brokers compared")
+	s.do("use a phone", chromedp.EmulateViewport(390, 800))
+	s.holds(`[...document.querySelectorAll(".detail .wide tbody tr:first-child td")]
+		.map(td => getComputedStyle(td, "::before").content).join().match(/From.*To.*Topics/)`)
+	s.do("use a laptop", chromedp.EmulateViewport(1280, 1000))
 	s.holds(`[...document.body.innerText.matchAll(/(pulsar-broker-\d)\S* had (\S+) its/g)].every(([, broker, had]) =>
 		[...document.querySelectorAll(".compared tr")].some(row =>
 			row.cells[0].innerText === broker && parseFloat(row.cells[1].innerText) === parseFloat(had)))`)

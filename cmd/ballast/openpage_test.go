@@ -2,9 +2,13 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -15,6 +19,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/ui/dashboard"
@@ -174,4 +179,111 @@ func TestTheMapUnderThePointer(t *testing.T) {
 	s.do("copy it", chromedp.Click(`details button[aria-label^="Copy ballast rollout restart -s"]`))
 	s.reads("Copied.")
 	s.picture("restart")
+}
+
+// unprompted keeps a browser from asking for a password, which nobody would answer.
+type unprompted struct{ http.ResponseWriter }
+
+func (w unprompted) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func (w unprompted) WriteHeader(status int) {
+	w.Header().Del("WWW-Authenticate")
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// serveHub shows a hub's pages in a browser, as a user with a token unless that is empty.
+func serveHub(t *testing.T, hub *dashboard.Hub, access dashboard.Access, token string) *seat {
+	s, pages := browse(t), dashboard.Handler(hub, dashboard.Options{Engine: still{}, Access: access})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if token != "" {
+			r.SetBasicAuth("", token)
+		}
+		pages.ServeHTTP(unprompted{w}, r)
+	}))
+	t.Cleanup(func() {
+		server.CloseClientConnections()
+		server.Close()
+	})
+	s.address = server.URL
+	return s
+}
+
+func TestARevokedTokensPageIsNoLongerLive(t *testing.T) {
+	t.Parallel()
+	file, kept := filepath.Join(t.TempDir(), "tokens"), "alice:alices-long-secret\n"
+	write := func(text string) {
+		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write(kept + "carol:carols-long-secret\n")
+	hub := dashboard.NewHub(dashboard.About{Mode: engine.Advise})
+	hub.Ended(&engine.Cycle{N: 1, At: time.Now().UnixMilli(), Mode: engine.Advise, Snapshot: crowd(3, 4)})
+	s := serveHub(t, hub, dashboard.Access{TokenFile: file}, "carols-long-secret")
+	s.open("#/now")
+	s.reads("x its fair share")
+	write(kept)
+	s.reads("not live: reload the page")
+	s.holds(`(window.fetch = () => { window.asked = true })`) // each refusal would prompt for a password
+	s.strokes("5")
+	s.holds(`document.querySelector("main").innerText.includes("Authentication required") && !window.asked`)
+}
+
+// A broker's page and the Move dialog offer what the brokers' states allow, to a user without a mouse.
+func TestButtonsFollowTheBrokers(t *testing.T) {
+	t.Parallel()
+	hub, n := dashboard.NewHub(dashboard.About{Mode: engine.Advise}), int64(0)
+	observe := func(snap *balance.Snapshot) {
+		n, snap.Now = n+1, time.Now().UnixMilli()
+		hub.Ended(&engine.Cycle{N: n, At: snap.Now, Mode: engine.Advise, Snapshot: snap})
+	}
+	s, all := serveHub(t, hub, dashboard.Access{}, ""), crowd(3, 4)
+	const hasDrain = `[...document.querySelectorAll("main button")].some(b => b.textContent === "Drain")`
+	observe(all)
+	s.open("#/brokers/" + all.Brokers[2].ID)
+	s.holds(hasDrain)
+	observe(crowd(2, 4))
+	s.reads("has been missing since")
+	s.holds("!" + hasDrain)
+
+	back := crowd(3, 4)
+	back.Brokers[2].Health.Probation = balance.Probation{Bundle: all.Bundles[8].Name, Failing: true,
+		Until: time.Now().Add(time.Hour).UnixMilli()}
+	back.Brokers[2].Load.CPU.Usage = 131
+	observe(back)
+	s.holds(hasDrain)
+	s.reads(`its restart or "Try again now"`)
+	s.holds(`[...document.querySelectorAll("main button")].some(b => b.textContent === "Try again now")`)
+	s.reads("Peak: 127% or more")
+
+	observe(crowd(3, 4))
+	s.open("#/bundles/" + url.PathEscape(all.Bundles[0].Name))
+	s.press("Move")
+	s.holds(`document.querySelector("#ask[open] #to:invalid")?.textContent.includes("no recent probe")`)
+	s.strokes(kb.Escape)
+	probed := crowd(3, 4)
+	probed.Brokers[2].Delay.Probe = 3 // it has the most traffic
+	observe(probed)
+	s.press("Move")
+	s.holds(fmt.Sprintf(`document.querySelector("#ask[open] #to")?.value === %q`, all.Brokers[2].ID))
+}
+
+func TestPagesRewordEveryCommandThatHasAButton(t *testing.T) {
+	t.Parallel()
+	s := serveHub(t, dashboard.NewHub(dashboard.About{Mode: engine.Advise}), dashboard.Access{}, "")
+	s.open("")
+	for text, want := range map[string]string{
+		"its remedy has to wait for ballast approve or discard": "its remedy has to wait for a review of the plan",
+		"to relieve it, run ballast approve 1-2.":               "to relieve it, approve the plan.",
+		"moves are paused (lunch): run ballast resume first":    "moves are paused (lunch)",
+		"since 10:00 by alice; ballast undrain ends it. Reason": "since 10:00 by alice. Reason",
+		"fix those clients, then run ballast resume; or wait":   "fix those clients; or wait",
+		"ballast rollout restart -s http://b:8080":              "ballast rollout restart -s http://b:8080",
+	} {
+		got := get(s, "show "+text, chromedp.Evaluate[string](
+			fmt.Sprintf(`import("./lib.js").then(lib => lib.el("p", {}, %q).textContent)`, text), chromedp.EvalAwaitPromise))
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
 }

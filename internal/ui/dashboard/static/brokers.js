@@ -3,7 +3,6 @@ import {
   ask,
   brokerLink,
   bundleLink,
-  buttoned,
   clock,
   count,
   el,
@@ -77,7 +76,7 @@ const state = (b, drains) =>
         b.delay?.waitMillis > 0 && el('strong.warn', {}, `${waiting(b)} `),
         b.overloaded && !waiting(b) && el('strong.warn', {}, 'overloaded '),
         b.delay?.text && el('span.badge', {title: b.delay.text}, 'application delayed'),
-        b.barred && el('span.badge.kept', {title: buttoned(b.barred)}, 'receives no bundles'),
+        b.barred && el('span.badge.kept', {title: b.barred}, 'receives no bundles'),
         b.observedLimit && el('span.badge.kept', {title: b.observedLimit.origin}, observed(b)),
         drains?.[b.broker] && el('span.badge', {}, 'drain active'),
       ]
@@ -199,7 +198,7 @@ function owned({ownedBundles = 0, bundles}) {
   return count(ownedBundles, 'bundle') + (system > 0 ? ` and ${count(system, 'system bundle')}` : '')
 }
 
-function one(view, id, {command}) {
+function one(view, id, {command, latest}) {
   const facts = el('p'),
     held = el('div'),
     act = el('p'),
@@ -221,18 +220,19 @@ function one(view, id, {command}) {
   async function drain() {
     let text = el('p', {}, 'Its bundles move to other brokers. It receives none until you end the drain.')
     try {
-      const [p, d] = await Promise.all([ask('plan', {lose: [id]}), ask('brokers')])
+      const [p, d] = await Promise.all([ask('drain?' + query({broker: id})), ask('brokers')])
       const others = d.brokers.filter(b => b.broker !== id && canReceive(b, d.drains))
+      const highest = Math.max(0, ...(p.after ?? []).map(b => b.after)), limit = latest()?.limit
+      const stay = p.stay?.find(s => !s.bundle?.startsWith('pulsar/system/'))
       text = el(
         'div',
         {},
-        el(
-          p.then.highest > p.then.limit ? 'p.warn' : 'p',
-          {},
-          `${count(p.moved, 'bundle')} would go to ${count(others.length, 'other broker')}. ` +
-            `The highest utilization would be ${percent(p.then.highest)}; the limit is ${percent(p.then.limit)}.`,
-        ),
-        p.nowhere ? el('p.warn', {}, `${count(p.nowhere.length, 'bundle')} cannot move to any other broker.`) : '',
+        el('p', {}, `${count(p.decisions?.length ?? 0, 'bundle')} would go to ${count(others.length, 'other broker')}.`,
+          highest > 0 && ` The highest utilization would be ${percent(highest)}`,
+          highest > 0 && (limit ? `; the limit is ${percent(limit)}.` : '.')),
+        p.hot && el('p.warn', {},
+          el('strong', {}, `This drain would overload ${count(p.hot.length, 'broker')}.`), ' It needs your consent.'),
+        stay && el('p.warn', {}, `Not every bundle can leave: ${stay.why.text}.`),
         el('p', {}, 'The broker receives no bundles until you end the drain.'),
       )
     } catch {
@@ -240,12 +240,16 @@ function one(view, id, {command}) {
     }
     if (act.isConnected) command('drain', {title: `Drain ${id}?`, label: 'Drain', text, broker: id})
   }
+  let onProbation = false
+  /** @param {{review?: string, pause?: object, overloaded?: {broker: string}[], avoided?: {about: string}[],
+   *   stuck?: {broker: string}[]}} n */
+  function update(n) {
+    const waits = [...(n.overloaded ?? []), ...(n.stuck ?? [])].some(x => x.broker === id)
+    const avoided = onProbation || n.avoided?.some(a => a.about === id)
+    show(held, waits ? review(n.review) : '', avoided || (waits && n.pause) ? resume({pause: n.pause, avoided}) : '')
+  }
   return {
-    /** @param {{review?: string, pause?: object, overloaded?: {broker: string}[], avoided?: {about: string}[]}} n */
-    update(n) {
-      const overloaded = n.overloaded?.some(o => o.broker === id), avoided = n.avoided?.some(a => a.about === id)
-      show(held, overloaded ? review(n.review) : '', avoided || (overloaded && n.pause) ? resume(n) : '')
-    },
+    update,
     reload(n) {
       ask('brokers').then(
         d => {
@@ -261,10 +265,12 @@ function one(view, id, {command}) {
           show(facts, el('span', {}, load, b?.zone && [' Zone: ', name(b.zone), '.'],
             b?.delay && ` Latest probe: ${number(b.delay.probeMillis)}ms.`,
             b?.delay?.text && [el('br'), b.delay.text],
-            b?.barred && [el('br'), el('strong.warn', {}, `${upper(buttoned(b.barred))}.`)],
+            b?.barred && [el('br'), el('strong.warn', {}, `${upper(b.barred)}.`)],
             delayed && [el('br'), el('strong.warn', {}, delayed.text)],
-            over && [el('br'), el('strong.warn', {}, over.text), ` ${upper(buttoned(over.remedy.text))}.`]))
+            over && [el('br'), el('strong.warn', {}, over.text), ` ${upper(over.remedy.text)}.`]))
           limit.update(b?.observedLimit)
+          onProbation = !!b?.barred?.includes('ballast resume')
+          update(latest())
           const button = (label, onclick) => el('button.changes', {type: 'button', 'data-key': label, onclick}, label)
           show(act, el('span', {},
             order
@@ -328,7 +334,7 @@ function told(line) {
     'li.line',
     {},
     el('time', {}, date ? clock(Date.parse(`${date}T${time}Z`)) : ''),
-    el('div', {}, el('bdi', {}, upper(buttoned(rest))), ' ',
+    el('div', {}, el('bdi', {}, upper(rest)), ' ',
       cycle && el('a', {href: link('decisions', '', {open: cycle}), 'aria-label': `Decision ${cycle}`}, 'Decision')),
   )
 }

@@ -36,6 +36,17 @@ const held = b => b.heldUntil > present() && clock(b.heldUntil)
 
 export const open = (view, at, frame) => (at.id ? one(view, at.id, frame) : all(view, at, frame))
 
+/**
+ * Says why a broker is not preselected as a destination, or is empty.
+ * @param {{delay?: {state?: string}, overloaded?: boolean, ownedBundles?: number}} b
+ */
+function doubt({delay, overloaded, ownedBundles}) {
+  if (!delay) return 'no recent probe'
+  if (delay.state) return 'slow'
+  if (overloaded) return 'overloaded'
+  return ownedBundles ? '' : 'no clients yet'
+}
+
 // actions are the buttons that do something to a bundle; done is called after one was carried out.
 function actions(b, frame, done) {
   if (!b.owner) return []
@@ -44,15 +55,14 @@ function actions(b, frame, done) {
   const reconnect = `Clients of its ${topics} reconnect once.`
   const start = {
     async Move() {
-      const to = el('select', {id: 'to'})
+      const to = el('select', {id: 'to', required: true})
       try {
         const d = await ask('brokers')
-        to.append(
-          ...d.brokers
-            .filter(x => x.broker !== b.owner && canReceive(x, d.drains))
-            .sort((x, y) => traffic(x) - traffic(y))
-            .map(x => el('option', {value: x.broker}, `${short(x.broker)}, ${rate(traffic(x))}`)),
-        )
+        const others = d.brokers.filter(x => x.broker !== b.owner && canReceive(x, d.drains))
+          .sort((x, y) => !!doubt(x) - !!doubt(y) || traffic(x) - traffic(y))
+        if (others.length && doubt(others[0])) to.append(el('option', {value: ''}, 'Choose a broker'))
+        to.append(...others.map(x =>
+          el('option', {value: x.broker}, [short(x.broker), rate(traffic(x)), doubt(x)].filter(Boolean).join(', '))))
       } catch (err) {
         return frame.say(err.message, true)
       }

@@ -1,5 +1,5 @@
 // Decisions: what was decided and done, and why, from the decision log.
-import {ask, brokerLink, bundleLink, buttoned, clock, count, el, head, link, name, query, rate, upper} from './lib.js'
+import {ask, brokerLink, bundleLink, clock, count, el, head, link, name, query, rate, upper} from './lib.js'
 import {change} from './route.js'
 import {show} from './show.js'
 
@@ -207,7 +207,7 @@ export function open(view, at) {
 
   function entry(e) {
     const when = el('time', {}, e.times > 1 ? `${clock(e.from)} to ${clock(e.to)}` : clock(e.to))
-    const what = [upper(buttoned(e.text)), e.times > 1 && ` (${e.times} times)`,
+    const what = [upper(e.text), e.times > 1 && ` (${e.times} times)`,
       e.held && el('small.warn', {}, upper(e.held))]
     if (!e.cycle) return el('li.line', {}, when, el('div', {}, what))
     const cycle = String(e.cycle)

@@ -17,8 +17,11 @@ import {
 } from './lib.js'
 import {legend, rowLabels} from './legend.js'
 
+const highestUsage = 1.27 // that a cell can hold
+
 export const figure = {
-  usage: percent,
+  /** @param {number} x */
+  usage: x => percent(x) + (x >= highestUsage ? ' or more' : ''),
   throughput: rate,
   messages: x => `${number(x)} msg/s`,
   latency: x => `${number(x / 1000)} ms`,
@@ -197,18 +200,18 @@ export function chart(id) {
     const c = canvas.getContext('2d'),
       x = t => ((t - from) / (until - from)) * w
     let most = 0,
-      when = 0
+      when = ''
     for (let i = 0; i < g.width; i++) {
       const v = g.cell(row, i)
       if (v === undefined) continue
-      if (v > most) [most, when] = [v, g.from[i]]
+      if (v > most) [most, when] = [v, `, between ${clock(g.from[i])} and ${clock(g.until[i])}`]
       c.fillStyle = `rgb(${ramp(0.15 + 0.85 * v).join(' ')})`
       c.fillRect(x(g.from[i]), h * (1 - Math.min(1, v)), Math.max(1, x(g.until[i]) - x(g.from[i])), h)
     }
-    canvas.setAttribute('aria-label', `Utilization over time, peak ${percent(most)}`)
+    canvas.setAttribute('aria-label', `Utilization over time, peak ${figure.usage(most)}`)
     times.replaceChildren(
       axis(from, until),
-      el('p.dim', {}, `Utilization, 0 to 100%. Peak: ${percent(most)}${when ? ` at ${clock(when)}` : ''}.`),
+      el('p.dim', {}, `Utilization, 0 to 100%. Peak: ${figure.usage(most)}${when}.`),
     )
   }
   return {element, update, close() {}}

@@ -1,5 +1,5 @@
 // One incident. The server words it and lays out its plots, so it reads the same as its export.
-import {brokerLink, buttoned, clock, el, name} from './lib.js'
+import {brokerLink, clock, el, link, name} from './lib.js'
 import {contributors, topicLink} from './culprit.js'
 
 /** @typedef {{at: number, text: string}} Mark */
@@ -66,7 +66,7 @@ function plot(p) {
 /**
  * @param {{id: string, broker?: string, start: number, seen: number, end?: number, title: string, result: string,
  *   moves?: object[], facts: {label: string, text: string}[], timeline: Mark[], plots: Plot[],
- *   culprit?: import('./culprit.js').Finding, stuck?: Stuck[]}} x
+ *   culprit?: import('./culprit.js').Finding, stuck?: Stuck[], mergedInto?: string}} x
  * @returns {HTMLElement}
  */
 export function article(x) {
@@ -75,11 +75,12 @@ export function article(x) {
   return el('article.incident', {},
     el('h1', {}, x.title),
     el('p.result', {}, x.result, x.culprit?.text && ` ${x.culprit.text}`),
+    x.mergedInto && el('p', {}, el('a', {href: link('incidents', x.mergedInto)}, 'Open the whole incident')),
     contributors(x.culprit),
     x.stuck && el('p', {}, 'Inspect: ', x.stuck.map((t, i) => [i > 0 && ', ', topicLink(t.topic)])),
     el('p.about', {}, x.id, ' · ',
       x.end ? [time(x.start), ' to ', time(x.end)] : ['since ', time(x.start), ', last seen ', time(x.seen)]),
-    el('dl', {}, x.facts.map(f => [el('dt', {}, f.label), el('dd', {}, buttoned(f.text))])),
+    el('dl', {}, x.facts.map(f => [el('dt', {}, f.label), el('dd', {}, f.text)])),
     el('div.plots', {}, x.plots.map(plot)),
     el('p.key', {},
       x.broker && key('own', brokerLink(x.broker)),
@@ -87,6 +88,6 @@ export function article(x) {
       key('band', 'incident'),
       x.moves && key('move', 'start of a move')),
     el('h2', {}, 'Timeline'),
-    el('ol', {}, x.timeline.map(s => el('li', {}, time(s.at), el('span', {}, buttoned(s.text))))),
+    el('ol', {}, x.timeline.map(s => el('li', {}, time(s.at), el('span', {}, s.text)))),
     x.stuck?.map(statistics))
 }

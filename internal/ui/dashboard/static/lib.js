@@ -3,6 +3,24 @@
 // plain shows characters that turn the text around them: a name could make a sentence say something else.
 const plain = text => String(text).replace(/[\u202a-\u202e\u2066-\u2069]/g, '\ufffd')
 
+/** @type {[RegExp, string][]} The commands for which the pages have a button, and what they say instead. */
+const commands = [
+  [/(?:[;:]|, then) run ballast (?:resume(?: first)?|approve [\w-]+)|; ballast undrain ends it/g, ''],
+  [/run ballast approve [\w-]+/g, 'approve the plan'],
+  [/ballast approve or discard/g, 'a review of the plan'],
+  [/until ballast undrain \S*[^\s.]/g, 'until the drain is ended'],
+  [/until ballast resume/g, 'until you resume'],
+  [/ballast resume/g, '"Try again now"'],
+  [/ballast pause/g, 'a pause'],
+]
+
+/**
+ * Rewords a sentence of the server, which is written for a terminal. el does so for every text and title.
+ * @param {string} [text]
+ */
+export const buttoned = (text = '') =>
+  text.includes('ballast ') ? commands.reduce((s, [command, words]) => s.replace(command, words), text) : text
+
 // el makes an element: el('a.name', {href}, 'text', child). What comes from the cluster is always text, never markup.
 export function el(what, attributes, ...children) {
   const [tag, ...classes] = what.split('.')
@@ -12,13 +30,13 @@ export function el(what, attributes, ...children) {
     if (name.startsWith('on')) e[name] = value
     else if (name === 'style') for (const [k, v] of Object.entries(value)) e.style.setProperty(k, v)
     else if (value === true) e.setAttribute(name, '')
-    else if (value !== false && value != null) e.setAttribute(name, value)
+    else if (value !== false && value != null) e.setAttribute(name, name === 'title' ? buttoned(`${value}`) : value)
   }
   e.append(
     ...children
       .flat(Infinity)
       .filter(c => c != null && c !== false)
-      .map(c => (c instanceof Node ? c : plain(c))),
+      .map(c => (c instanceof Node ? c : buttoned(plain(c)))),
   )
   return e
 }
@@ -48,12 +66,16 @@ export const short = id => (suffix && id.endsWith(suffix) ? id.slice(0, -suffix.
 export const traffic = b => b.traffic ?? (b.rates ? b.rates.msgThroughputIn + b.rates.msgThroughputOut : 0)
 export const messages = b => b.messages ?? (b.rates ? b.rates.msgRateIn + b.rates.msgRateOut : 0)
 
+/** @type {Error | undefined} The answer to a revoked login. Each further request would prompt for a password. */
+let loggedOut
+
 let skew = 0 // of the server's clock to ours, in ms
 
 // present is the time by the server's clock, which is that of all figures; sync is told what it showed just now.
 export const present = () => Date.now() + skew
 export const sync = sent => {
   skew = sent - Date.now()
+  loggedOut = undefined // the stream has been accepted
 }
 
 const day = ms => Math.floor(ms / 86400000)
@@ -88,6 +110,7 @@ export const bundleLink = id => el('a', {href: link('bundles', id)}, name(id))
 
 // ask gets a document, or sends one. An error says in words what was wrong.
 export async function ask(path, body, signal) {
+  if (loggedOut) throw loggedOut
   let response
   try {
     response = await fetch(
@@ -109,7 +132,9 @@ export async function ask(path, body, signal) {
   }
   if (!response.ok) {
     const said = [document.detail, ...(document.errors || []).map(e => e.message)].filter(Boolean).join(': ')
-    throw Object.assign(new Error(said || response.statusText), {status: response.status, problem: document})
+    const err = Object.assign(new Error(said || response.statusText), {status: response.status, problem: document})
+    if (response.status === 401) loggedOut = err
+    throw err
   }
   return document
 }
@@ -249,11 +274,3 @@ export function planned({plan, sources, splits, warnings, blocked, pause}) {
 // head is the head of a column; one of figures begins with a point.
 export const head = text =>
   text[0] === '.' ? el('th.n', {scope: 'col'}, text.slice(1)) : el('th', {scope: 'col'}, text)
-
-/**
- * Removes the commands for which the pages have a button from a sentence of the server.
- * @param {string} [text]
- */
-export const buttoned = (text = '') => text
-  .replace(/(?:;|, then) run ballast (?:resume|approve [\w-]+)(?=\.|$)/g, '')
-  .replace(/until ballast undrain \S*[^\s.]/g, 'until the drain is ended')

@@ -1,6 +1,6 @@
 // Now: is the cluster even, who is hot, what is done about it.
 import {
-  bars, buttoned, clock, count, el, link, name, origin, percent, planned, rate, short, takes, upper,
+  bars, clock, count, el, link, name, origin, percent, planned, rate, short, takes, upper,
 } from './lib.js'
 import {resume, review} from './review.js'
 import {send} from './send.js'
@@ -47,7 +47,7 @@ const concentrations = worst =>
 // line is one decision; its moves are a click away.
 export function line(e) {
   const when = el('time', {}, e.times > 1 ? `${clock(e.from)} to ${clock(e.to)}` : clock(e.to))
-  const said = upper(buttoned(e.text))
+  const said = upper(e.text)
   const text = e.cycle ? el('a', {href: link('decisions', '', {open: e.cycle})}, said) : said
   return el(
     'li.line',
@@ -99,13 +99,13 @@ export function open(view, at, {command}) {
     headline.className = alarm ? 'alarm' : ''
     show(parts.verdict,
       el('span', {}, n.verdict.split(' ').map((word, i) => [i ? ' ' : '', el('span.word', {}, word)])))
-    show(parts.detail, el('span', {}, buttoned(n.detail)))
+    show(parts.detail, el('span', {}, n.detail))
     const culprit = (n.delayed ?? n.overloaded)?.[0].culprit
     const blame = [contributors(culprit), advice(culprit)], leads = n.delayed || !n.stuck // else it follows its line
     show(parts.more, ...(leads ? blame : []),
       n.stuck ? el('p', {}, 'Stuck: ', n.stuck.map((s, i) => [i > 0 && ', ', topicLink(s.topic)])) : '',
-      n.also ? el('ul.also', {}, n.also.map(text => el('li', {}, buttoned(text)))) : '',
-      ...(leads ? [] : blame), why('verdict', n.why?.map(buttoned)))
+      n.also ? el('ul.also', {}, n.also.map(text => el('li', {}, text))) : '',
+      ...(leads ? [] : blame), why('verdict', n.why))
     show(parts.act, review(n.review), remedies(n, command))
     show(parts.stage, n.stage ? el('p.stage', {}, 'This cluster is simulated. Inject a fault: ', n.stage.map(deed =>
       el('button', {type: 'button', onclick: () => send(`stage/${encodeURIComponent(deed)}`, {})}, deed))) : '')

@@ -1,5 +1,5 @@
 // Plan: what is planned now, and what would be with other brokers, other traffic, other settings.
-import {ask, bars, buttoned, count, el, moves, percent, planned, rate, short, takes, upper} from './lib.js'
+import {ask, bars, count, el, moves, percent, planned, rate, short, takes, upper} from './lib.js'
 import {resume, review} from './review.js'
 import {change} from './route.js'
 import {show} from './show.js'
@@ -160,7 +160,7 @@ export function open(view, at) {
     update(n) {
       show(act, review(n.review), resume(n))
       show(present,
-        el('p', {}, el('strong', {}, n.verdict), ` ${buttoned([n.detail, ...(n.also || [])].join(' '))}`,
+        el('p', {}, el('strong', {}, n.verdict), ` ${[n.detail, ...(n.also || [])].join(' ')}`,
           takes(n.takes)),
         ...planned(n),
       )

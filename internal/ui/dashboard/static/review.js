@@ -16,7 +16,7 @@ export function review(plan) {
 
 /**
  * Returns the button for ballast resume, if that would change anything.
- * @param {{pause?: object, avoided?: object[]}} n The status document.
+ * @param {{pause?: object, avoided?: unknown}} n As in the status document.
  * @returns {HTMLElement | ''}
  */
 export function resume({pause, avoided}) {

@@ -8,7 +8,7 @@ import {ask, buttoned} from './lib.js'
  */
 export function say(text, isError) {
   const line = /** @type {HTMLElement} */ (document.getElementById('answer'))
-  line.textContent = text
+  line.textContent = buttoned(text)
   line.className = isError ? 'warn' : ''
 }
 
@@ -38,7 +38,7 @@ export async function send(path, body, refused) {
   showResponses()
   if (isRepeat) return false
   const response = await ask(path, body).then(
-    answer => ({text: buttoned(answer.text), accepted: true}),
+    answer => ({text: answer.text, accepted: true}),
     err => {
       refused?.(err.problem)
       return {text: err.message, accepted: false}
