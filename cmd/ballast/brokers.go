@@ -73,14 +73,12 @@ func (a *app) readBrokers(ctx context.Context, wait time.Duration) (now status.N
 		}
 		return now, d, err
 	}
-	a.impatient(wait)
-	s, err := a.connect(ctx)
-	if err != nil {
-		return now, d, err
-	}
-	defer s.Close()
-	averages := a.averages(ctx, s)
-	hub, err := s.survey(ctx, inspect.PlanOptions{Wait: wait, Sketch: true})
+	var averages inspect.Averages
+	hub, err := a.survey(ctx, inspect.PlanOptions{Wait: wait, Sketch: true}, func(s *session) {
+		if a.output != "table" || a.wide { // a short table has none
+			averages = inspect.ReadAverages(ctx, s.Cluster)
+		}
+	})
 	if hub == nil || hub.Last() == nil {
 		return now, d, err
 	}
@@ -112,12 +110,4 @@ func (a *app) printNotes(notes []string) {
 func waitFlag(cmd *cobra.Command, wait *time.Duration) {
 	cmd.Flags().DurationVar(wait, "wait", 0,
 		"maximum time to wait for Extensible brokers to publish their load before estimating it from metrics")
-}
-
-// averages reads the stored averages, unless the output is a short table, which has none.
-func (a *app) averages(ctx context.Context, s *session) (stored inspect.Averages) {
-	if a.output != "table" || a.wide {
-		stored = inspect.ReadAverages(ctx, s.Cluster)
-	}
-	return stored
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/control/leader"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/sim/simulate"
 	"github.com/ballast-lb/ballast/internal/sim/wire"
@@ -218,18 +219,12 @@ func listenNear(address string) (net.Listener, error) {
 
 // drive lets the cluster's time pass as ours does.
 func (d *demo) drive(ctx context.Context) error {
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
+	for (cluster.SystemClock{}).Sleep(ctx, 20*time.Millisecond) == nil {
 		if err := d.cluster.Advance(ctx, time.Since(d.cluster.Now())); err != nil {
 			return err
 		}
 	}
+	return ctx.Err()
 }
 
 // follow tells what is done, and in the end how even the cluster has become.

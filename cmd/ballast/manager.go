@@ -13,14 +13,8 @@ import (
 )
 
 func newManager(a *app) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "manager",
-		Short: "Show, check or switch the load manager of the cluster's brokers",
-		Args:  commandsOnly,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	cmd.AddCommand(newManagerShow(a), newManagerCheck(a), newManagerSwitch(a))
-	return cmd
+	return newGroup("manager", "Show, check or switch the load manager of the cluster's brokers",
+		newManagerShow(a), newManagerCheck(a), newManagerSwitch(a))
 }
 
 func newManagerShow(a *app) *cobra.Command {

@@ -13,14 +13,8 @@ import (
 )
 
 func newMigrate(a *app) *cobra.Command {
-	cmd := &cobra.Command{
-		Use:   "migrate",
-		Short: "Plan a migration to the Extensible load manager",
-		Args:  commandsOnly,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
-	}
-	cmd.AddCommand(newMigratePlan(a))
-	return cmd
+	return newGroup("migrate", "Plan a migration to the Extensible load manager",
+		newMigratePlan(a))
 }
 
 func newMigratePlan(a *app) *cobra.Command {

@@ -78,6 +78,14 @@ var flagKeys = []struct{ flag, short, key, usage string }{
 	{"log-level", "", "ballastLogLevel", "minimum log level"},
 }
 
+// newGroup makes a command that only has subcommands.
+func newGroup(use, short string, commands ...*cobra.Command) *cobra.Command {
+	cmd := &cobra.Command{Use: use, Short: short, Args: commandsOnly,
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() }}
+	cmd.AddCommand(commands...)
+	return cmd
+}
+
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "ballast",

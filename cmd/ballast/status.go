@@ -45,13 +45,7 @@ func (a *app) status(ctx context.Context) (now status.Now, err error) {
 	if a.api != nil {
 		return a.api.now(ctx)
 	}
-	a.impatient(0)
-	s, err := a.connect(ctx)
-	if err != nil {
-		return now, err
-	}
-	defer s.Close()
-	hub, err := s.survey(ctx, inspect.PlanOptions{})
+	hub, err := a.survey(ctx, inspect.PlanOptions{}, func(*session) {})
 	if hub == nil {
 		return now, err
 	}
@@ -60,8 +54,15 @@ func (a *app) status(ctx context.Context) (now status.Now, err error) {
 }
 
 // survey combines the leader's last cycle with an observation of its own, as a standby does, so a command has the
-// answers of the API. There is a hub beside the error of a failed observation.
-func (s *session) survey(ctx context.Context, o inspect.PlanOptions) (*dashboard.Hub, error) {
+// answers of the API. There is a hub beside the error of a failed observation. before reads what else is wanted.
+func (a *app) survey(ctx context.Context, o inspect.PlanOptions, before func(*session)) (*dashboard.Hub, error) {
+	a.impatient(o.Wait)
+	s, err := a.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer s.Close()
+	before(s)
 	name, err := s.Admin.Name(ctx)
 	if err != nil {
 		return nil, err

@@ -5,8 +5,10 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/settings"
+	"github.com/ballast-lb/ballast/modular"
 )
 
 // What is found about a change of the load manager at run time.
@@ -212,8 +214,8 @@ func (l *list) strategies(c *Cluster, to Kind) {
 
 func (l *list) modular(after *settings.Settings, version string) {
 	places, sheds := after.LoadBalancerLoadPlacementStrategy, after.LoadBalancerLoadSheddingStrategy
-	ok := l.strategy("loadBalancerLoadPlacementStrategy", places, placers())
-	ok = l.strategy("loadBalancerLoadSheddingStrategy", sheds, shedders()) && ok
+	ok := l.strategy("loadBalancerLoadPlacementStrategy", places, classesOf(modular.Placers(modular.Options{})))
+	ok = l.strategy("loadBalancerLoadSheddingStrategy", sheds, classesOf(modular.Shedders(modular.Options{}))) && ok
 	major, _, _ := parseVersion(version)
 	if strings.HasSuffix(places, ".AvgShedder") && places != sheds && major < 5 {
 		l.add(Refuse, "", AvgPair.Because(plan.S("shedder", sheds), plan.S("version", version)))
@@ -240,3 +242,13 @@ func (l *list) strategy(key, class string, classes []string) bool {
 }
 
 func short(class string) string { return class[strings.LastIndexByte(class, '.')+1:] }
+
+// classesOf returns those of the strategies that Pulsar has too.
+func classesOf[T any](strategies []balance.Entry[T]) (out []string) {
+	for _, e := range strategies {
+		if e.Class != "" {
+			out = append(out, e.Class)
+		}
+	}
+	return out
+}
