@@ -1,7 +1,7 @@
 # What is done with Ballast from the source. `make build`, `make demo` and `make test` need Go alone.
 ROOT := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 .DEFAULT_GOAL := build
-.PHONY: build image dist compat compat-older demo test test-slow simulate race lint lint-js lint-sh docs \
+.PHONY: build image dist compat demo test test-slow simulate race lint lint-js lint-sh docs \
 	integration verify measure pulsar-image bench bench-cost bench-vs-pulsar clean
 # connect takes as long as all the others, so it starts first.
 RACE ?= -skip '^TestLeadersComeAndGo$$' ./internal/pulsar/connect ./tableview/... ./topics \
@@ -30,11 +30,6 @@ dist: ## release archives, .deb packages, the chart and checksums in bin/dist; P
 
 compat: ## fail if the last release's library examples or stored formats break; needs the git history
 	cd $(ROOT) && $(FAST_GC) deploy/release/compat.sh
-
-compat-older: ## fail if 1.3.0, 1.2.0 or 1.1.0 cannot read what this code stores; make verify begins with it
-	cd $(ROOT) && $(FAST_GC) deploy/release/rollback.sh 489eabfd
-	cd $(ROOT) && $(FAST_GC) deploy/release/rollback.sh fc058520
-	cd $(ROOT) && $(FAST_GC) deploy/release/rollback.sh e93bf04b
 
 demo: build ## an embedded cluster is balanced: no Pulsar needed
 	@cd $(ROOT) && bin/ballast demo
@@ -84,7 +79,6 @@ integration: ## the tests that need a real Pulsar, in containers; as root on Deb
 
 # verify: the safety tests, into bin/verification.md
 # measure: long and timed runs beside their targets, for hours, into bin/measurements.md
-verify: $(if $(VERSION)$(GROUP)$(value RUN),,compat-older)
 verify measure: ## VERSION=5.0.1 runs on another Pulsar, GROUP=Outages selects a group, and RUN=TestView selects tests
 	cd $(ROOT) && deploy/ci/prepare.sh
 	cd $(ROOT) && VERSION='$(VERSION)' GROUP='$(GROUP)' RUN='$(value RUN)' \

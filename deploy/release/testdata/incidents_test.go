@@ -8,7 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/ui/incidentreport"
 )
 
-// rollback.sh adds this test to a release that has incidents. It must list and show those of TestOwnTopicsOpenWhole.
+// rollback.sh adds this test to the last release. It must list and show the incidents of TestOwnTopicsOpenWhole.
 func TestIncidentsOpen(t *testing.T) {
 	w := newTown(1, 6)
 	defer w.stop()
