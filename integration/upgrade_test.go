@@ -18,9 +18,8 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 )
 
-// releases are those that must run beside this code, newest first.
-var releases = []struct{ version, commit string }{{"1.3.0", "489eabfd"}, {"1.2.0", "fc058520"}, {"1.1.0", "e93bf04b"},
-	{"1.0.0", "e9ddb15a"}}
+// releases are those that must run beside this code.
+var releases = []struct{ version, commit string }{{"1.4.0", "28f914ed"}}
 
 // buildRelease builds the program of an earlier commit, which needs the git history.
 func buildRelease(t *testing.T, commit string) (path string) {
@@ -40,7 +39,7 @@ func buildRelease(t *testing.T, commit string) (path string) {
 
 // A standby and a leader are upgraded one at a time, and rolled back. Each leader keeps the pause and the drain of the
 // first one, each release's commands reach the other's leader, and Pulsar's shedder stays off until the last one stops.
-// The release refuses to unload a single topic, and reads a log in which this code has done so.
+// Both unload a single topic, and the release reads a log in which this code has done so.
 func TestUpgradeAndRollBack(t *testing.T) {
 	full(t)
 	current, err := binary()
@@ -131,9 +130,7 @@ func upgradeAndRollBack(t *testing.T, c *harness.Cluster, released, current stri
 
 	second = replace(second, current)
 	operate(current, "brokers")
-	if code := launchWith(current, unloadTopic(0)...).wait(t); code != 1 {
-		t.Errorf("under the release's leader, the unload of a topic exited with %d, want 1", code)
-	}
+	operate(current, unloadTopic(0)...)
 	first = replace(first, current)
 	inherits(second)
 	operate(current, unloadTopic(int(lead.Epoch+1)%2)...) // of a bundle that has not moved

@@ -34,7 +34,7 @@ var verify = []group{
 	{name: "Admin client and log", packages: onACluster},
 	{name: "Modular, balancing", tests: `AuditTellsLostFromUndelivered JavaClientReadsLoad LoopSplitsOnModular
 		UnhealthyBrokerReceivesNothing AbsentClientsAreReported/Modular AnUnservedBundleReturns/Modular
-		RollingRestart/Modular UpgradeAndRollBack/1.3.0/Modular`},
+		RollingRestart/Modular UpgradeAndRollBack/1.4.0/Modular`},
 	{name: "Extensible, balancing", tests: `OnlyOneActs TakeOverIsUndone ViewIsWhatBrokersPublish
 		FaultsWhileGoverning/isolation AdviseAndObserveChangeNothing LeadersAreKilledAndFrozen`},
 	{name: "Extensible, as shipped", tests: `GarbageOnLoadTopics OperatorsReachTheLeader`},
