@@ -27,9 +27,6 @@ var byVariable = func() map[string]string {
 			names[k.variable()] = k.Name
 		}
 	}
-	for name := range deprecated {
-		names[Key{Name: name}.variable()] = name
-	}
 	return names
 }()
 

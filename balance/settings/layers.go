@@ -160,10 +160,6 @@ func (l *Layered) set(origin Origin, k Key, e Entry) error {
 
 // foreign decides about a key that the layer's scope does not read.
 func (l *Layered) foreign(layer Layer, e Entry) error {
-	if instead, ok := deprecated[e.Key]; ok {
-		l.note("KEY_DEPRECATED", e.Key, e.Key+" is deprecated and has no effect: "+instead)
-		return nil
-	}
 	if layer.Scope != ScopeAll && !layer.Resembles(e.Key) {
 		return nil
 	}
@@ -179,7 +175,7 @@ func (s Scope) reads(k Key) bool {
 	return s != ScopeBroker || !k.own || strings.HasPrefix(k.Name, "ballast")
 }
 
-// Resembles reports whether an unknown key looks like a setting: misspelled, deprecated or newer than Ballast.
+// Resembles reports whether an unknown key looks like a setting: misspelled, removed or newer than Ballast.
 func (l Layer) Resembles(key string) bool {
 	if _, known := byName[key]; known {
 		return false

@@ -46,6 +46,7 @@ var removed = surface{
 	"command ballast move":   {"--beside-leader:bool"},
 	"command ballast split":  {"--beside-leader:bool"},
 	"command ballast unload": {"--beside-leader:bool"},
+	"codes K":                {"KEY_DEPRECATED"},
 }
 
 // TestReleasedInterface fails if a name that users' scripts, files or dashboards rely on has disappeared. Each file in

@@ -1,25 +1,11 @@
 package main
 
 import (
-	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 )
-
-func TestDeprecatedSettingsWarn(t *testing.T) {
-	t.Parallel()
-	args := []string{"brokers", "-o", "json"}
-	for _, s := range []string{"Via=channel", "Cure=true", "PrePlace=true", "ChannelConcurrent=5",
-		"BundleStatsInterval=1m"} {
-		args = append(args, "--set", "ballast"+s)
-	}
-	stdout, stderr, code := ballast(t, append(embedded(t), "BALLAST_ZOO_KEEPER=zk:2181"), args...)
-	if code != 0 || !json.Valid([]byte(stdout)) || strings.Count(stderr, "is deprecated") != 6 {
-		t.Errorf("exit code %d: %s", code, stderr)
-	}
-}
 
 func TestClusterIsChosenAsPulsarctlDoes(t *testing.T) {
 	t.Parallel()

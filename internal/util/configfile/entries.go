@@ -111,7 +111,7 @@ func unknownKey(layer *settings.Layer, e settings.Entry) error {
 	case bare != e.Key && meant != "":
 		return fmt.Errorf("the key %s is in quotes: remove them", bare)
 	case layer.Scope == settings.ScopeAll, layer.Resembles(e.Key):
-		layer.Entries = append(layer.Entries, e) // Resolve rejects it with a suggestion, or knows it as deprecated
+		layer.Entries = append(layer.Entries, e) // Resolve rejects it with a suggestion
 	case strings.HasPrefix(e.Key, "[") && strings.HasSuffix(e.Key+e.Text, "]"):
 		warn(layer, "KEY_IGNORED", settings.Entry{Where: e.Where}, "section headers are ignored: all keys below apply")
 	case !plainKey.MatchString(e.Key):

@@ -34,7 +34,7 @@ var variations = []struct{ name, text, want, message string }{
 	{"x.conf", "eyJ.hunter2\n" + review, review, "x.conf:1: the key on this line"},
 	{"x.conf", "ballastReview=false\n" + review, review, "set twice"},
 	{"x.conf", "ballastMode\n" + review, review, "has no value"},
-	{"x.conf", "ballastVia=channel\n" + review, review, "ballastVia is deprecated"},
+	{"x.conf", "ballastVia=channel\n" + review, "", `unknown key "ballastVia"`},
 	{"x.conf", "tlsTrustStorePath=a.jks\n" + review, review, "key stores are not read"},
 	{"x.conf", "clusterName=c\ntoken=hunter2\n" + review, review, "token is ignored"},
 	{"x.conf", "authParams=me:hunter2 #1", "authParams=***", "inline comment"},
