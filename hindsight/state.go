@@ -31,10 +31,6 @@ type State struct {
 	Surged int64 `json:"surged,omitempty"`
 	// Lost are the brokers that went within the last hour.
 	Lost map[string]loss `json:"lost,omitempty"`
-	// Price is ignored.
-	//
-	// Deprecated: the load model's calibration is in balance.Snapshot.History.
-	Price pricing `json:"price"`
 	// Volatility has one sample per minute, oldest first, of how much traffic changed the brokers' shares.
 	Volatility []byte `json:"volatility,omitempty"`
 	// Peaks are the traffic peaks of the last day.
@@ -73,20 +69,6 @@ type State struct {
 	returned   int                // brokers of zoneOutage that are back
 	zoneBack   bool               // and no more are awaited
 }
-
-// pricing and beside keep the shape of the deprecated State.Price.
-type (
-	pricing struct {
-		At     int64             `json:"at,omitempty"`
-		Along  float64           `json:"along"`
-		Apart  float64           `json:"apart"`
-		Beside map[string]beside `json:"beside"`
-	}
-	beside struct {
-		Since int64   `json:"since"`
-		CPU   float64 `json:"cpu"`
-	}
-)
 
 // UnmarshalJSON reads a state that this or an earlier version of the package wrote. Base is read into what it points
 // to.

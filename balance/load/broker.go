@@ -59,7 +59,10 @@ func WeightedMax(u event.SystemResourceUsage, w Weights) float64 {
 }
 
 // WeightedMaxOf is WeightedMax of the usage in a broker's load data, without any averaging.
-func WeightedMaxOf(d *event.BrokerLoadData, w Weights) float64 { return WeightedMax(resources(d), w) }
+func WeightedMaxOf(d *event.BrokerLoadData, w Weights) float64 {
+	return WeightedMax(event.SystemResourceUsage{CPU: d.CPU, Memory: d.Memory, DirectMemory: d.DirectMemory,
+		BandwidthIn: d.BandwidthIn, BandwidthOut: d.BandwidthOut}, w)
+}
 
 // What makes a broker's load data worth publishing, in the order in which it is looked at.
 const (
