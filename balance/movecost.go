@@ -312,7 +312,7 @@ func LevelOf(costs []MoveCost) CostLevel {
 	return level
 }
 
-// CostsOf returns the costs of moving a bundle, from Costs and Exclusive.
+// CostsOf returns the costs of moving a bundle, from Costs and from the Exclusive of an older recording.
 func (s *Snapshot) CostsOf(bundle string) []MoveCost {
 	costs, topic := s.Costs.Of(bundle), s.Exclusive[bundle]
 	listed := func(c MoveCost) bool { return c.Kind == CostExclusiveProducer && c.Topic == topic }
@@ -320,16 +320,6 @@ func (s *Snapshot) CostsOf(bundle string) []MoveCost {
 		costs = append(costs, MoveCost{Kind: CostExclusiveProducer, Scope: bundle, Topic: topic})
 	}
 	return costs
-}
-
-// TopicLoss returns the reason if unloading a bundle is known to delete a topic, and otherwise the zero reason.
-func (s *Snapshot) TopicLoss(bundle string) plan.Reason {
-	for _, c := range s.Costs[event.NamespaceOf(bundle)] {
-		if c.Kind == CostTopicLoss && c.Concerns(bundle) {
-			return c.Reason()
-		}
-	}
-	return plan.Reason{}
 }
 
 // CostLevels returns the level of every bundle that is above CostOrdinary, by its index in Bundles.
@@ -346,22 +336,12 @@ func (s *Snapshot) CostLevels() map[int]CostLevel {
 	return levels
 }
 
-// WithCosts returns a snapshot whose account also has the given findings, or s itself if there are none. It keeps
-// Exclusive filled for strategies that still read it.
+// WithCosts returns a snapshot whose account also has the given findings, or s itself if there are none.
 func (s *Snapshot) WithCosts(found ...MoveCost) *Snapshot {
 	if len(found) == 0 {
 		return s
 	}
 	out := *s
 	out.Costs, _ = s.Costs.With(found...)
-	out.Exclusive = maps.Clone(s.Exclusive)
-	for _, c := range found {
-		if c.Kind == CostExclusiveProducer && (c.Until == 0 || c.Until > max(c.At, s.Now)) {
-			if out.Exclusive == nil {
-				out.Exclusive = map[string]string{}
-			}
-			out.Exclusive[c.Scope] = c.Topic
-		}
-	}
 	return &out
 }

@@ -76,7 +76,7 @@ func TestCostLevels(t *testing.T) {
 	if diff := cmp.Diff(want, snap.CostLevels()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if got := snap.Exclusive[held]; got != "persistent://t/held/lock" || len(snap.CostsOf(held)) != 1 {
-		t.Errorf("Exclusive names %q, and the costs are %+v", got, snap.CostsOf(held))
+	if got := snap.CostsOf(held); len(got) != 1 || got[0].Topic != "persistent://t/held/lock" {
+		t.Errorf("the costs are %+v", got)
 	}
 }

@@ -57,7 +57,7 @@ var exceptions = map[string]exception{
 
 	"Snapshot.Costs":       except("only bundles that are about to move are searched; see connect's tests", allKinds...),
 	"Broker.Waits":         except("only topics that wait or are checked are listed; see prober's tests", allKinds...),
-	"Snapshot.Exclusive":   except("it repeats a part of Costs", allKinds...),
+	"Snapshot.Exclusive":   except("only older recordings have it", allKinds...),
 	"Bundle.NonPersistent": except("brokers do not tell which kinds of topics were looked up", allKinds...),
 
 	"Broker.Local":         except(ofOtherStrategies, simulate.Extensible),
