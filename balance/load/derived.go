@@ -1,13 +1,11 @@
 package load
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"math"
 	"slices"
 
-	"github.com/ballast-lb/ballast/internal/util/jsonfloat"
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
@@ -27,26 +25,16 @@ const anyBroker = "*"
 // DeriveRules say how Ballast averages load itself.
 type DeriveRules struct {
 	Weights Weights
-	// HalfLifeMillis is the time after which the past counts half. 0: History is used.
+	// HalfLifeMillis is the half-life of the averages. With 0, only the latest report counts.
 	HalfLifeMillis int64
-	// History is the weight that the past keeps over IntervalMillis, from 0 (the latest value counts alone) to 1 (nothing
-	// changes). Pulsar's loadBalancerHistoryResourcePercentage over its report interval.
-	History        float64
-	IntervalMillis int64
 	// Capacities override reported limits, by broker id or "*".
 	Capacities map[string]Capacity
 }
 
 // Validate says what is wrong with the rules.
 func (r *DeriveRules) Validate() error {
-	switch {
-	case r.HalfLifeMillis < 0:
-		return fmt.Errorf("derived load: half-life %d ms is negative; expected 0 (use the history weight) or more",
-			r.HalfLifeMillis)
-	case !(r.History >= 0 && r.History <= 1):
-		return fmt.Errorf("derived load: history weight %v is not between 0 and 1", r.History)
-	case r.HalfLifeMillis == 0 && r.IntervalMillis <= 0 && r.History > 0:
-		return fmt.Errorf("derived load: history weight %v needs an interval above 0 ms, got %d", r.History, r.IntervalMillis)
+	if r.HalfLifeMillis < 0 {
+		return fmt.Errorf("derived load: half-life %d ms is negative; expected 0 or more", r.HalfLifeMillis)
 	}
 	for _, broker := range slices.Sorted(maps.Keys(r.Capacities)) {
 		c := r.Capacities[broker]
@@ -73,10 +61,7 @@ func (r *DeriveRules) keep(elapsed int64) float64 {
 	if r.HalfLifeMillis > 0 {
 		return math.Exp2(-float64(elapsed) / float64(r.HalfLifeMillis))
 	}
-	if r.History <= 0 || r.IntervalMillis <= 0 {
-		return 0
-	}
-	return math.Pow(r.History, float64(elapsed)/float64(r.IntervalMillis))
+	return 0
 }
 
 // Derived is Ballast's own average of the brokers' loads, folded from the raw usage in their reports. Reports come when
@@ -89,13 +74,12 @@ type Derived struct {
 
 // derivedBroker is what is remembered of one broker.
 type derivedBroker struct {
-	Heard int64 `json:"heard"` // when the last report was heard
-	// weighted maximum usage in the last report (fraction); NaN = unknown
-	Usage      jsonfloat.Float    `json:"usage"`
-	Average    jsonfloat.Float    `json:"average"`    // average of the usage at Heard
-	Throughput jsonfloat.Float    `json:"throughput"` // bytes/s in the last report; NaN = unknown
-	Mean       jsonfloat.Float    `json:"mean"`       // average of the throughput at Heard
-	Limits     [5]jsonfloat.Float `json:"limits"`     // limits as reported, by event.Resource
+	Heard      int64      // when the last report was heard
+	Usage      float64    // weighted maximum usage in the last report (fraction); NaN = unknown
+	Average    float64    // average of the usage at Heard
+	Throughput float64    // bytes/s in the last report; NaN = unknown
+	Mean       float64    // average of the throughput at Heard
+	Limits     [5]float64 // limits as reported, by event.Resource
 }
 
 // NewDerived starts with no history.
@@ -144,40 +128,39 @@ func (d *Derived) Hear(broker string, data *event.BrokerLoadData, heard int64) [
 	b := d.brokers[broker]
 	if b == nil {
 		d.brokers[broker] = &derivedBroker{
-			Heard: heard, Usage: jsonfloat.Float(usage), Average: jsonfloat.Float(usage),
-			Throughput: jsonfloat.Float(throughput), Mean: jsonfloat.Float(throughput), Limits: limits,
+			Heard: heard, Usage: usage, Average: usage,
+			Throughput: throughput, Mean: throughput, Limits: limits,
 		}
 		return notes
 	}
 	notes = append(notes, changedLimits(b.Limits, limits)...)
 	b.Average, b.Mean = b.at(heard, &d.rules)
-	if math.IsNaN(float64(b.Average)) { // nothing was known so far
-		b.Average = jsonfloat.Float(usage)
+	if math.IsNaN(b.Average) { // nothing was known so far
+		b.Average = usage
 	}
-	if math.IsNaN(float64(b.Mean)) {
-		b.Mean = jsonfloat.Float(throughput)
+	if math.IsNaN(b.Mean) {
+		b.Mean = throughput
 	}
-	b.Heard, b.Usage, b.Throughput, b.Limits = max(b.Heard, heard), jsonfloat.Float(usage),
-		jsonfloat.Float(throughput), limits
+	b.Heard, b.Usage, b.Throughput, b.Limits = max(b.Heard, heard), usage, throughput, limits
 	return notes
 }
 
 // at is the averages of usage and throughput at a time not before the last report.
-func (b *derivedBroker) at(now int64, r *DeriveRules) (usage, throughput jsonfloat.Float) {
+func (b *derivedBroker) at(now int64, r *DeriveRules) (usage, throughput float64) {
 	keep := r.keep(now - b.Heard)
 	return blend(b.Average, b.Usage, keep), blend(b.Mean, b.Throughput, keep)
 }
 
 // blend is the average after a value held while the past kept its weight; an unknown value leaves the average as it
 // was.
-func blend(average, value jsonfloat.Float, keep float64) jsonfloat.Float {
+func blend(average, value float64, keep float64) float64 {
 	switch {
-	case math.IsNaN(float64(value)) || keep == 1:
+	case math.IsNaN(value) || keep == 1:
 		return average
 	case keep == 0:
 		return value
 	}
-	return value + jsonfloat.Float(float64(average-value)*keep)
+	return value + float64((average-value)*keep)
 }
 
 // usage is the largest weighted usage of the resources that can be judged, as a fraction; NaN if none can.
@@ -239,19 +222,19 @@ func (w *Weights) byResource() [5]float64 {
 		event.BandwidthIn: w.BandwidthIn, event.BandwidthOut: w.BandwidthOut}
 }
 
-func reportedLimits(data *event.BrokerLoadData) [5]jsonfloat.Float {
-	return [5]jsonfloat.Float{
-		event.CPU: jsonfloat.Float(data.CPU.Limit), event.Memory: jsonfloat.Float(data.Memory.Limit),
-		event.DirectMemory: jsonfloat.Float(data.DirectMemory.Limit),
-		event.BandwidthIn:  jsonfloat.Float(data.BandwidthIn.Limit),
-		event.BandwidthOut: jsonfloat.Float(data.BandwidthOut.Limit),
+func reportedLimits(data *event.BrokerLoadData) [5]float64 {
+	return [5]float64{
+		event.CPU: data.CPU.Limit, event.Memory: data.Memory.Limit,
+		event.DirectMemory: data.DirectMemory.Limit,
+		event.BandwidthIn:  data.BandwidthIn.Limit,
+		event.BandwidthOut: data.BandwidthOut.Limit,
 	}
 }
 
-func changedLimits(before, now [5]jsonfloat.Float) []Note {
+func changedLimits(before, now [5]float64) []Note {
 	var notes []Note
 	for res := range now {
-		b, n := float64(before[res]), float64(now[res])
+		b, n := before[res], now[res]
 		if b > 0 && n > 0 && (n >= 2*b || n <= b/2) {
 			notes = append(notes, Note{Kind: limitChanged, Resource: event.Resource(res), Limit: n, Before: b})
 		}
@@ -272,10 +255,10 @@ func (d *Derived) At(broker string, report *event.BrokerLoadData, now int64) (da
 		return event.BrokerLoadData{}, false
 	}
 	usage, throughput := b.at(now, &d.rules)
-	if math.IsNaN(float64(b.Usage)) {
+	if math.IsNaN(b.Usage) {
 		return event.BrokerLoadData{}, false
 	}
-	if math.IsNaN(float64(throughput)) {
+	if math.IsNaN(throughput) {
 		throughput = 0
 	}
 	data = *report
@@ -290,7 +273,7 @@ func (d *Derived) At(broker string, report *event.BrokerLoadData, now int64) (da
 	}
 	data.MsgThroughputIn, data.MsgThroughputOut = known(report.MsgThroughputIn), known(report.MsgThroughputOut)
 	data.MsgRateIn, data.MsgRateOut = known(report.MsgRateIn), known(report.MsgRateOut)
-	data.WeightedMaxEMA, data.MsgThroughputEMA = float64(usage), float64(throughput)
+	data.WeightedMaxEMA, data.MsgThroughputEMA = usage, throughput
 	data.UpdatedAt = b.Heard
 	return data, true
 }
@@ -301,36 +284,4 @@ func known(rate float64) float64 {
 		return 0
 	}
 	return rate
-}
-
-// derivedVersion is the version of the JSON form of Derived.
-const derivedVersion = 1
-
-type derivedJSON struct {
-	Version int                       `json:"version"`
-	Brokers map[string]*derivedBroker `json:"brokers"`
-}
-
-// MarshalJSON writes the history, so that a new leader goes on where the old one stopped; the rules are not part of it.
-func (d *Derived) MarshalJSON() ([]byte, error) {
-	return json.Marshal(derivedJSON{Version: derivedVersion, Brokers: d.brokers})
-}
-
-// UnmarshalJSON reads what MarshalJSON wrote into a Derived that has its rules.
-func (d *Derived) UnmarshalJSON(b []byte) error {
-	var in derivedJSON
-	if err := json.Unmarshal(b, &in); err != nil {
-		return fmt.Errorf("derived load: %w", err)
-	}
-	if in.Version != derivedVersion {
-		return fmt.Errorf("derived load: version %d of its history is unknown; this is version %d", in.Version,
-			derivedVersion)
-	}
-	d.brokers = make(map[string]*derivedBroker, len(in.Brokers))
-	for id, b := range in.Brokers {
-		if b != nil {
-			d.brokers[id] = b
-		}
-	}
-	return nil
 }

@@ -1,14 +1,14 @@
 package load
 
 import (
-	"encoding/json"
 	"math"
 	"strings"
 	"testing"
 
-	"github.com/ballast-lb/ballast/topics/event"
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
+
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 func derived(t testing.TB, r DeriveRules) *Derived {
@@ -52,7 +52,7 @@ func TestDerivedHalfLife(t *testing.T) {
 	}
 }
 
-// With history 0 only the latest report counts, at once.
+// Without a half-life, only the latest report counts, at once.
 func TestDerivedNoHistory(t *testing.T) {
 	d := derived(t, DeriveRules{Weights: Weights{CPU: 1}})
 	d.Hear("b:1", report(80), 0)
@@ -62,9 +62,9 @@ func TestDerivedNoHistory(t *testing.T) {
 	}
 }
 
-// The history weight is per interval: as much time gives as much weight, in however many reports.
+// As much time gives as much weight, in however many reports.
 func TestDerivedIrregular(t *testing.T) {
-	rules := DeriveRules{Weights: Weights{CPU: 1}, History: 0.9, IntervalMillis: 5000}
+	rules := DeriveRules{Weights: Weights{CPU: 1}, HalfLifeMillis: 5000}
 	often, seldom := derived(t, rules), derived(t, rules)
 	for _, d := range []*Derived{often, seldom} {
 		d.Hear("b:1", report(80), 0)
@@ -74,7 +74,7 @@ func TestDerivedIrregular(t *testing.T) {
 		often.Hear("b:1", report(20), now)
 	}
 	a, b := usageAt(t, often, report(20), 90_000), usageAt(t, seldom, report(20), 90_000)
-	want := 0.2 + 0.6*math.Pow(0.9, 6)
+	want := 0.2 + 0.6*math.Pow(0.5, 6)
 	if math.Abs(a-want) > 1e-12 || math.Abs(b-want) > 1e-12 {
 		t.Errorf("often %v, seldom %v, want %v", a, b, want)
 	}
@@ -187,38 +187,6 @@ func TestDerivedLimitChanged(t *testing.T) {
 	}
 }
 
-// A new leader that reads the history decides as the old one would have.
-func TestDerivedJSON(t *testing.T) {
-	rules := DeriveRules{Weights: Weights{CPU: 1}, HalfLifeMillis: 7000}
-	old := derived(t, rules)
-	old.Hear("b:1", report(80), 0)
-	old.Hear("b:1", report(33.3), 5000)
-	bad := report(math.NaN())
-	old.Hear("c:1", bad, 5000)
-	text, err := json.Marshal(old)
-	if err != nil {
-		t.Fatal(err)
-	}
-	next := derived(t, rules)
-	if err := json.Unmarshal(text, next); err != nil {
-		t.Fatal(err)
-	}
-	for _, d := range []*Derived{old, next} {
-		d.Hear("b:1", report(50), 9000)
-		d.Hear("c:1", report(50), 9000)
-	}
-	for _, b := range []string{"b:1", "c:1"} {
-		x, _ := old.At(b, report(50), 20_000)
-		y, ok := next.At(b, report(50), 20_000)
-		if !ok || x != y {
-			t.Errorf("%s: before %+v, after %+v", b, x, y)
-		}
-	}
-	if err := json.Unmarshal([]byte(`{"version":2}`), next); err == nil || !strings.Contains(err.Error(), "version 2") {
-		t.Errorf("another version: %v", err)
-	}
-}
-
 func TestDerivedForget(t *testing.T) {
 	d := derived(t, DeriveRules{Weights: Weights{CPU: 1}, HalfLifeMillis: 1000})
 	if _, ok := d.At("b:1", report(1), 0); ok {
@@ -238,9 +206,6 @@ func TestDeriveRulesValidate(t *testing.T) {
 		wrong string
 	}{
 		"half-life":         {DeriveRules{HalfLifeMillis: -1}, "half-life"},
-		"history above 1":   {DeriveRules{History: 1.1, IntervalMillis: 1}, "between 0 and 1"},
-		"history NaN":       {DeriveRules{History: math.NaN(), IntervalMillis: 1}, "between 0 and 1"},
-		"no interval":       {DeriveRules{History: 0.9}, "interval"},
 		"negative capacity": {DeriveRules{Capacities: map[string]Capacity{"b:1": {CPU: -1}}}, "cpu of b:1"},
 		"infinite capacity": {DeriveRules{Capacities: map[string]Capacity{"*": {BandwidthOut: math.Inf(1)}}},
 			"bandwidthOut of *"},
@@ -256,8 +221,6 @@ func TestDerivedProperty(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		d, err := NewDerived(DeriveRules{
 			Weights: Weights{CPU: 1}, HalfLifeMillis: rapid.Int64Range(0, 100_000).Draw(t, "half-life"),
-			History: rapid.Float64Range(0, 1).Draw(t, "history"), IntervalMillis: rapid.Int64Range(1,
-				100_000).Draw(t, "interval"),
 		})
 		if err != nil {
 			t.Fatal(err)
