@@ -88,6 +88,3 @@ func names[T any](list []Entry[T], manager string) []string {
 	}
 	return out
 }
-
-// ShedderNames are the shedding strategies that work with the load manager; none when it has shedding of its own.
-func (r *Registry) ShedderNames(manager string) []string { return names(r.Shedders, manager) }

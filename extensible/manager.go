@@ -14,10 +14,6 @@ type Manager struct {
 	Shedder balance.Shedder
 	Placer  balance.Placer
 	Options Options
-	// Filters say who may take an unowned bundle; nil = Pulsar's.
-	Filters []Filter
-	// Splits finds the bundles to split; nil = DefaultNamespaceBundleSplitStrategy with Options.
-	Splits *DefaultNamespaceBundleSplitStrategy
 }
 
 // New makes a manager. A nil shedder is TransferShedder, a nil placer LeastResourceUsageWithWeight, as in Pulsar.

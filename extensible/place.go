@@ -90,12 +90,8 @@ func (st *State) placed(d plan.Decision, broker, label string, why plan.Reason) 
 // next call with the state.
 func (m *Manager) candidates(snap *balance.Snapshot, bundle string, st *State, trace *plan.Trace) []int {
 	if st.selection == nil || st.selection.cycle.Snap != snap || trace != nil { // with a trace all is told once more
-		filters := m.Filters
-		if filters == nil {
-			filters = pipeline(m.Options)
-		}
 		left := func(_ string, i int, why plan.Reason) { trace.Skip(bundle, snap.Brokers[i].ID, "", why) }
-		st.selection = &selection{cycle: newCycle(snap, filters, m.Options, left)}
+		st.selection = &selection{cycle: newCycle(snap, pipeline(m.Options), m.Options, left)}
 	}
 	sel := st.selection
 	c := sel.cycle

@@ -29,10 +29,7 @@ func (m *Manager) Split(snap *balance.Snapshot, state balance.State, trace *plan
 		p.Outcome = splittingOff.Because(plan.S("key", key))
 		return p, st
 	}
-	strategy := m.Splits
-	if strategy == nil {
-		strategy = &DefaultNamespaceBundleSplitStrategy{Options: m.Options}
-	}
+	strategy := &DefaultNamespaceBundleSplitStrategy{Options: m.Options}
 	r := strategy.round(snap, st, trace)
 	bundles := 0
 	for i := range snap.Brokers {

@@ -199,9 +199,6 @@ func (h *History) behind(now time.Time) (topic string, ok bool) {
 // Bundle is the averages of a bundle, nil if there are none.
 func (h *History) Bundle(name string) *event.BundleData { return h.bundles.get(name) }
 
-// Averages are the averages of a broker, nil if there are none.
-func (h *History) Averages(broker string) *event.TimeAverageBrokerData { return h.averages.get(broker) }
-
 // take keeps what a snapshot's histories are now.
 func (h *History) take(snap *balance.Snapshot) {
 	for i := range snap.Bundles {

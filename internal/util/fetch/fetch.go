@@ -177,14 +177,6 @@ func (m *Map[T]) Of(key string) *Value[T] {
 	return (*m)[key]
 }
 
-// Clear drops all keys, and cancels their reads.
-func (m *Map[T]) Clear() {
-	for _, v := range *m {
-		v.Cancel()
-	}
-	*m = nil
-}
-
 // Keep drops all keys but the given ones.
 func (m *Map[T]) Keep(keys []string) {
 	kept := make(Map[T], len(*m))

@@ -30,21 +30,6 @@ func TestSlowReadIsPickedUpLater(t *testing.T) {
 	})
 }
 
-func TestClearCancelsTheReadsInFlight(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var g fetch.Group
-		defer g.Close()
-		var m fetch.Map[int]
-		done := m.Of("a").Refresh(&g, time.Now(), 0, func(ctx context.Context) (int, error) {
-			<-ctx.Done()
-			return 0, ctx.Err()
-		})
-		if m.Clear(); !fetch.Wait(t.Context(), time.Second, done) || len(m) > 0 {
-			t.Errorf("the read is still running, or %d keys are left", len(m))
-		}
-	})
-}
-
 func TestCancelEndsOnlyTheReadInFlight(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var g fetch.Group

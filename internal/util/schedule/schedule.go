@@ -161,12 +161,3 @@ func (ws Windows) Next(t time.Time) (time.Time, bool) {
 	}
 	return time.Time{}, false
 }
-
-// Texts are the windows as they were written.
-func (ws Windows) Texts() []string {
-	var out []string
-	for _, w := range ws {
-		out = append(out, w.text)
-	}
-	return out
-}
