@@ -12,7 +12,6 @@ import (
 // keep the order of the file, repeated keys included.
 func ParseProperties(name, text string) ([]Entry, error) {
 	var entries []Entry
-	text = strings.TrimPrefix(text, "\ufeff")
 	lines := strings.Split(strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(text), "\n")
 	for i := 0; i < len(lines); i++ {
 		line := strings.TrimLeft(lines[i], " \t\f")

@@ -22,7 +22,7 @@ func isQueryResult(path string) bool {
 		return false
 	}
 	start, _ := io.ReadAll(io.LimitReader(file, 4096)) // the file's reader reports any failure
-	text, _ := textfile.Decode(start)
+	text, _ := textfile.Decode(start)                  // likewise
 	return scoreboard.IsQueryResult(text)
 }
 

@@ -1,7 +1,6 @@
 package scoreboard
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -11,7 +10,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/ballast-lb/ballast/internal/util/textfile"
 	"github.com/ballast-lb/ballast/internal/util/units"
@@ -39,11 +37,9 @@ func ReadTrace(r io.Reader) (Trace, error) {
 	if len(data) > maxTraceBytes {
 		return Trace{}, errors.New("the trace is larger than 64 MiB: use fewer topics or a longer step")
 	}
-	text := strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n").Replace(string(data))
-	if !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0 {
-		if text, err = textfile.Decode(data); err != nil {
-			return Trace{}, err
-		}
+	text, err := textfile.Decode(data)
+	if err != nil {
+		return Trace{}, err
 	}
 	var b traceBuilder
 	if IsQueryResult(text) {

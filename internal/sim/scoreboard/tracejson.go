@@ -14,7 +14,7 @@ import (
 	"github.com/prometheus/common/model"
 )
 
-var queryResult = regexp.MustCompile(`(?s)^\x{feff}?\s*[\[{].*"(status|metric|values)"\s*:|"resultType"\s*:`)
+var queryResult = regexp.MustCompile(`(?s)^\s*[\[{].*"(status|metric|values)"\s*:|"resultType"\s*:`)
 
 // IsQueryResult reports whether a text looks like a JSON answer of Prometheus.
 func IsQueryResult(text string) bool { return queryResult.MatchString(text) }

@@ -25,6 +25,8 @@ var variations = []struct{ name, text, want, message string }{
 	{"x.conf", "\ufeff" + review + "\r\n", review, ""},
 	{"x.conf", "\xff\xfe" + strings.Join(strings.Split(review, ""), "\x00") + "\x00", review, ""},
 	{"x.conf", "\u00a0\u200bballastReview\u00a0=\u00a0true\u200b", review, ""},
+	{"x.conf", "# J\xfcrgen\n  ! \xbd\n" + review, review, ""},
+	{"x.conf", review + "\nclientId=J\xfcrgen", "", "line 2 has another text encoding"},
 	{"x.conf", "; note\n// ballastMode=govern\n" + review, review, ""},
 	{"x.env", "PULSAR_MEM=-Xmx1g\nPULSAR_PREFIX_" + review, review, ""},
 	{"x.conf", `listenerName=\ud83d\ude00`, "listenerName=😀", ""},

@@ -2,15 +2,13 @@
 package textfile
 
 import (
-	"bytes"
-	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
-	"unicode/utf16"
-	"unicode/utf8"
+
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 )
 
 // MaxSize is the size of the largest file that is read, in bytes.
@@ -37,47 +35,25 @@ func Read(path string) (string, error) {
 	return text, nil
 }
 
-var errEncoding = errors.New("unsupported text encoding or binary content: save the file as UTF-8")
-
 // Byte order marks also occur in the middle of concatenated files.
 var normalize = strings.NewReplacer("\ufeff", "", "\r\n", "\n", "\r", "\n")
 
-// Decode converts UTF-8, UTF-16 or ISO 8859-1 (the encoding of Java properties) to UTF-8 with \n line endings and no
-// byte order marks. Anything else is an error.
+// Decode converts UTF-8, or UTF-16 with a byte order mark, to UTF-8 with \n line endings and no byte order marks.
+// Anything else is an error, except in comment lines: an old broker.conf can have them in any code page. With an error,
+// the text has U+FFFD for what is unreadable.
 func Decode(raw []byte) (string, error) {
-	var runes []rune
-	if order := utf16Order(raw); order != nil {
-		if len(raw)%2 != 0 {
-			return "", errEncoding
+	decoded, _, err := transform.Bytes(unicode.BOMOverride(unicode.UTF8.NewDecoder()), raw)
+	if err != nil {
+		return "", fmt.Errorf("decode text: %w", err)
+	}
+	text := strings.TrimRight(normalize.Replace(string(decoded)), "\x1a") // the end-of-file mark of DOS
+	number := 0
+	for line := range strings.Lines(text) {
+		number++
+		comment := strings.IndexAny(strings.TrimSpace(line), "#!") == 0
+		if strings.Contains(line, "\x00") || !comment && strings.Contains(line, "\ufffd") {
+			return text, fmt.Errorf("line %d has another text encoding or binary content: save the file as UTF-8", number)
 		}
-		units := make([]uint16, len(raw)/2)
-		for i := range units {
-			units[i] = order.Uint16(raw[2*i:])
-		}
-		runes, raw = utf16.Decode(units), nil
 	}
-	for len(raw) > 0 {
-		r, size := utf8.DecodeRune(raw)
-		if size == 1 {
-			r = rune(raw[0])
-		}
-		runes, raw = append(runes, r), raw[size:]
-	}
-	text := string(runes)
-	if strings.ContainsRune(text, 0) {
-		return "", errEncoding
-	}
-	return strings.TrimRight(normalize.Replace(text), "\x1a"), nil // the end-of-file mark of DOS
-}
-
-// utf16Order recognizes UTF-16 by its byte order mark or a leading ASCII character. It is nil for other encodings.
-func utf16Order(raw []byte) binary.ByteOrder {
-	switch {
-	case len(raw) < 2:
-	case bytes.HasPrefix(raw, []byte{0xff, 0xfe}), raw[1] == 0:
-		return binary.LittleEndian
-	case bytes.HasPrefix(raw, []byte{0xfe, 0xff}), raw[0] == 0:
-		return binary.BigEndian
-	}
-	return nil
+	return text, nil
 }

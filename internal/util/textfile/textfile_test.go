@@ -9,12 +9,11 @@ import (
 )
 
 var encodings = map[string]string{
-	"UTF-8":               "a\né",
-	"byte order marks":    "\ufeffa\r\n\ufeffé",
-	"ISO 8859-1":          "a\r\xe9\x1a",
-	"UTF-16LE":            "\xff\xfea\x00\r\x00\n\x00\xe9\x00",
-	"UTF-16BE":            "\xfe\xff\x00a\x00\n\x00\xe9",
-	"UTF-16 without mark": "a\x00\n\x00\xe9\x00",
+	"UTF-8":              "a\né",
+	"byte order marks":   "\ufeffa\r\n\ufeffé",
+	"CR and end of file": "a\ré\x1a",
+	"UTF-16LE":           "\xff\xfea\x00\r\x00\n\x00\xe9\x00",
+	"UTF-16BE":           "\xfe\xff\x00a\x00\n\x00\xe9",
 }
 
 func TestDecode(t *testing.T) {
@@ -30,6 +29,8 @@ func TestReadRejects(t *testing.T) {
 		{"utf32", "\xff\xfe\x00\x00a\x00\x00\x00", "save the file as UTF-8"},
 		{"truncated", "\xff\xfea", "save the file as UTF-8"},
 		{"mixed", "a=1\nb\x00=\x002\x00", "save the file as UTF-8"},
+		{"unmarked", "a\x00\n\x00", "save the file as UTF-8"},
+		{"latin", "a=1\r\nb=caf\xe9\r\n", "line 2 has another text encoding"},
 		{"large", strings.Repeat("a", MaxSize+1), "limit of 4 MiB"},
 	} {
 		path := filepath.Join(t.TempDir(), c.name)
@@ -47,7 +48,8 @@ func FuzzDecode(f *testing.F) {
 		f.Add([]byte(raw))
 	}
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		if text, _ := Decode(raw); !utf8.ValidString(text) || strings.ContainsAny(text, "\ufeff\r\x00") {
+		text, err := Decode(raw)
+		if !utf8.ValidString(text) || strings.ContainsAny(text, "\ufeff\r") || err == nil && strings.Contains(text, "\x00") {
 			t.Fatalf("%q", text)
 		}
 	})
