@@ -39,7 +39,7 @@ func (e *Engine) forgetLimit(k *Command) (string, error) {
 	}
 	*k = With(*k, ForgetArgs{Broker: id})
 	e.model = loadmodel.WithoutLimit(e.model, id)
-	e.due = e.now // release 1.2.0 learns of it from the checkpoint of that cycle
+	e.due = e.now // so that the plan and the dashboard stop using the limit at once
 	if e.looking {
 		e.local.Forgotten = append(slices.Clip(e.local.Forgotten), id)
 	}

@@ -42,7 +42,7 @@ func TestAForgottenLimitStaysForgotten(t *testing.T) {
 	check("the next leader", r.replay.State.InheritedModel(r.now.UnixMilli()))
 	r.observe()
 	check("the next cycle", r.cycle.Snapshot.History)
-	check("the checkpoint that 1.2.0 reads", r.log[len(r.log)-1].State.Model)
+	check("the checkpoint", r.log[len(r.log)-1].State.Model)
 }
 
 func TestAnswersToForgettingALimit(t *testing.T) {

@@ -73,21 +73,3 @@ func TestReplayIgnoresALateCopyFromBeforeTheCheckpoint(t *testing.T) {
 		t.Errorf("a late %s record left the pause %+v", pause.Kind, r.replay.State.Pause)
 	}
 }
-
-// Release bab1f17 reads version 2, takes pauses and drains from the guard's memory too, and drops unknown fields.
-func TestCheckpointsSurviveAnEarlierRelease(t *testing.T) {
-	r := newRig(t, script{})
-	r.ask(true, engine.CommandPause, nil)
-	r.ask(true, engine.CommandExpect, engine.ExpectArgs{Brokers: 2})
-	r.ask(true, engine.CommandDrain, engine.DrainArgs{Broker: c, Owner: "pod"})
-	last := r.log[len(r.log)-1]
-	if g := last.State.Guard; last.Version != 2 || g.Paused == nil || g.Draining[c] == 0 {
-		t.Fatalf("the earlier release would miss the pause or the drain: %s", encode(t, last))
-	}
-	last.Epoch, last.State.Expected = 2, nil
-	last.State.Drains = map[string]engine.DrainOrder{c: {Since: last.State.Drains[c].Since, By: "operator"}}
-	r.store(last)
-	if s := r.replay.State; s.Pause == nil || s.Drains[c].Owner != "pod" || s.ExpectedBrokers(last.At) != 2 {
-		t.Errorf("state after its checkpoint: %s", encode(t, s))
-	}
-}

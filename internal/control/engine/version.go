@@ -58,17 +58,9 @@ func (s *State) applyV1(key string, r *Record, payload []byte, lim guard.Limits)
 	s.Drains = m.Orders.Drain
 }
 
-// restore replaces the state with a checkpoint. Earlier releases write checkpoints without drain owners, the
-// expected broker count and move costs, so these carry over from the records before it.
+// restore replaces the state with a checkpoint. Those of earlier releases lack the move costs, which then carry over
+// from the records before it.
 func (s *State) restore(checkpoint State) {
-	for id, order := range checkpoint.Drains {
-		known := s.Drains[id]
-		if order.Owner == "" && !order.Decommission && order.Since == known.Since && order.By == known.By {
-			order.Owner, order.Decommission = known.Owner, known.Decommission
-			checkpoint.Drains[id] = order
-		}
-	}
-	checkpoint.Expected = cmp.Or(checkpoint.Expected, s.Expected)
 	if checkpoint.Costs == nil {
 		checkpoint.Costs = s.Costs.Current(checkpoint.Planned)
 	}
