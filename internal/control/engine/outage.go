@@ -35,7 +35,7 @@ type Outage struct {
 	CatchingUp bool    `json:"catchingUp,omitempty"` // the traffic has not settled since
 	Traffic    float64 `json:"traffic,omitempty"`    // recent peak of the cluster's bytes/s before it
 
-	NIC loadmodel.NICPrices `json:"nic,omitzero"` // from before it; only release 1.2.0 reads it
+	NIC loadmodel.NICPrices `json:"nic,omitzero"` // no longer set; older recordings hold it
 
 	// CheckWorks means that a health check has passed at some time, so failing ones are believed without a trial.
 	CheckWorks bool `json:"checkWorks,omitempty"`
@@ -98,7 +98,7 @@ func (o *Outage) track(look *cluster.Look, failing bool, planned int64) {
 	raised := o.Traffic > 0 && traffic > catchUpFactor*o.Traffic
 	if o.CatchingUp = o.CatchingUp && (since < minCatchUp || raised && since < maxCatchUp); !o.CatchingUp {
 		faded := o.Traffic * math.Exp2(-float64(max(now-planned, 0))/float64(trafficHalfLife.Milliseconds()))
-		o.Traffic, o.NIC = math.Round(max(traffic, faded)), loadmodel.NewScale(look.Snapshot).NICPrices()
+		o.Traffic, o.NIC = math.Round(max(traffic, faded)), loadmodel.NICPrices{}
 	}
 }
 

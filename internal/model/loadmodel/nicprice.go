@@ -85,10 +85,3 @@ type NICPrices struct {
 	Bookies float64 `json:"bookies"`           // sent per byte that producers send
 	Traffic float64 `json:"traffic,omitempty"` // bytes/s of the mean broker when they were measured
 }
-
-// NICPrices returns the fitted price, to two decimals.
-func (s *Scale) NICPrices() NICPrices {
-	bytes := func(price float64) float64 { return math.Round(100*price/kbitPerByte) / 100 }
-	return NICPrices{bytes(s.inPerByte), bytes(s.outPerByte), bytes(s.outPerByteIn),
-		math.Round(meanTraffic(s.latest).Bytes())}
-}
