@@ -67,6 +67,7 @@ type Snapshot struct {
 
 	brokers map[string]int
 	bundles map[string]int
+	names   []string // of the bundles when their table was built; snapshots share both
 	load    map[string]int
 	//lint:ignore U1000 package annex reaches it through a promoted method
 	annexSlot
@@ -201,15 +202,18 @@ func (s *Snapshot) Explained() (known int, share float64) {
 	return known, bundles / brokers
 }
 
-// Index builds the look-up tables. Call it once after filling the slices and before handing the snapshot on.
+// Index builds the look-up tables. Call it once after filling the slices and before handing the snapshot on. The
+// table of bundles is kept if it still fits.
 func (s *Snapshot) Index() *Snapshot {
 	s.brokers = make(map[string]int, len(s.Brokers))
 	for i := range s.Brokers {
 		s.brokers[s.Brokers[i].ID] = i
 	}
-	s.bundles = make(map[string]int, len(s.Bundles))
-	for i := range s.Bundles {
-		s.bundles[s.Bundles[i].Name] = i
+	if !slices.EqualFunc(s.names, s.Bundles, func(name string, b Bundle) bool { return name == b.Name }) {
+		s.bundles, s.names = make(map[string]int, len(s.Bundles)), make([]string, len(s.Bundles))
+		for i := range s.Bundles {
+			s.bundles[s.Bundles[i].Name], s.names[i] = i, s.Bundles[i].Name
+		}
 	}
 	s.load = make(map[string]int, len(s.Load))
 	for i := range s.Load {
@@ -221,7 +225,7 @@ func (s *Snapshot) Index() *Snapshot {
 // SameBundles is Index for a snapshot that has the bundles of an earlier one, in the same order: it shares that one's
 // table.
 func (s *Snapshot) SameBundles(before *Snapshot) *Snapshot {
-	s.bundles = before.bundles
+	s.bundles, s.names = before.bundles, before.names
 	return s
 }
 

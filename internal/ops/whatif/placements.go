@@ -37,11 +37,22 @@ type placed struct {
 	reassigned bool // by Ballast
 }
 
+// failures projects losses in one snapshot.
+type failures struct {
+	world
+	snap, reported *balance.Snapshot
+}
+
+func (w world) failuresIn(snap *balance.Snapshot) failures {
+	return failures{w, snap, w.report(clone(snap))}
+}
+
 // fail is the only account of a loss. If Ballast reassigns, and can for these brokers, it places what it can, as a
 // leader does. The rest is Pulsar's, and the result is the median of several placements. They go by the brokers'
 // present load: their reports can lag it by minutes, and would send every bundle to a broker that has just been filled.
 // losses is how many such calls share placementWork.
-func (w world) fail(snap *balance.Snapshot, lost []string, reassigns bool, losses int) (out placed) {
+func (f failures) fail(lost []string, reassigns bool, losses int) (out placed) {
+	w, snap := f.world, f.snap
 	var made drain.Plan
 	out.reassigned = reassigns && !slices.Contains(lost, snap.Leader) && len(lost) <= reassign.MostDead(len(snap.Brokers))
 	if out.reassigned {
@@ -51,23 +62,28 @@ func (w world) fail(snap *balance.Snapshot, lost []string, reassigns bool, losse
 		seed    uint64
 		highest float64
 	}
-	snap = w.report(clone(w.transfer(snap, made.Decisions)))
-	place := func(seed uint64) (*balance.Snapshot, int, []plan.LeftOut) {
-		seeded := w
-		seeded.m, seeded.rnd = w.placer, rand.New(rand.NewPCG(seed, 0))
-		return seeded.lose(clone(snap), lost)
+	if snap = f.reported; len(made.Decisions) > 0 {
+		snap = w.report(w.transfer(f.snap, made.Decisions))
+	}
+	place := func(seed uint64) (random bool) {
+		source := rand.NewPCG(seed, 0)
+		w.m, w.rnd = w.placer, rand.New(source)
+		out.Snapshot, out.moved, out.nowhere = w.lose(snap, lost)
+		out.moved += len(made.Decisions)
+		return *source != *rand.NewPCG(seed, 0)
 	}
 	trials := make([]trial, min(placementTrials, 1+placementWork/(1+losses*len(snap.Brokers)*len(snap.Bundles))))
 	for i, seed := range w.seeds[:len(trials)] {
-		next, _, _ := place(seed)
-		top, _ := busiest(w.brokers(next))
+		if !place(seed) || len(trials) == 1 {
+			return out
+		}
+		top, _ := busiest(w.brokers(out.Snapshot))
 		trials[i] = trial{seed, top.Usage}
 	}
 	slices.SortStableFunc(trials, func(a, b trial) int { return cmp.Compare(a.highest, b.highest) })
 	if low, high := trials[0].highest, trials[len(trials)-1].highest; high-low >= 0.01 {
 		out.spread = &Placements{low, high, len(trials)}
 	}
-	out.Snapshot, out.moved, out.nowhere = place(trials[len(trials)/2].seed)
-	out.moved += len(made.Decisions)
+	place(trials[len(trials)/2].seed)
 	return out
 }

@@ -16,13 +16,16 @@ import (
 )
 
 // clone is a copy of a snapshot that may be changed.
-func clone(snap *balance.Snapshot) *balance.Snapshot {
+func clone(snap *balance.Snapshot) *balance.Snapshot { return reindex(unindexed(snap)) }
+
+// unindexed is clone for a caller that calls reindex after its changes.
+func unindexed(snap *balance.Snapshot) *balance.Snapshot {
 	next := *snap
 	next.Brokers, next.Bundles, next.Load = slices.Clone(snap.Brokers), slices.Clone(snap.Bundles), slices.Clone(snap.Load)
 	for i := range next.Load {
 		next.Load[i].TopBundles = slices.Clone(next.Load[i].TopBundles)
 	}
-	return reindex(&next)
+	return &next
 }
 
 // reindex makes brokers point to their own load data and bundles again.
@@ -177,11 +180,9 @@ func (w world) add(snap *balance.Snapshot, s Scenario) *balance.Snapshot {
 	return snap
 }
 
-// lose takes brokers away and gives their bundles to others by the strategy that is set.
+// lose takes brokers away and gives their bundles to others by the strategy that is set. It leaves snap unchanged.
 func (w world) lose(snap *balance.Snapshot, lost []string) (next *balance.Snapshot, moved int, nowhere []plan.LeftOut) {
-	if len(lost) == 0 {
-		return snap, 0, nil
-	}
+	snap = unindexed(snap)
 	snap.Brokers = slices.DeleteFunc(snap.Brokers, func(b balance.Broker) bool { return slices.Contains(lost, b.ID) })
 	snap.Load = slices.DeleteFunc(snap.Load, func(l balance.BrokerLoad) bool { return slices.Contains(lost, l.Broker) })
 	if slices.Contains(lost, snap.Leader) && len(snap.Brokers) > 0 {
@@ -228,7 +229,7 @@ func (w world) transfer(snap *balance.Snapshot, decisions []plan.Decision) *bala
 	if len(decisions) == 0 {
 		return snap
 	}
-	next := clone(snap)
+	next := unindexed(snap)
 	for _, d := range decisions {
 		i := next.BundleIndex(d.Bundle)
 		if i < 0 || d.Destination == "" {

@@ -177,7 +177,7 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 		w.report(next)
 	}
 	if len(s.Lose) > 0 {
-		x := w.fail(next, s.Lose, s.Reassigns && len(s.LoseZones) == 0, 1) // a lost zone closes no connections
+		x := w.failuresIn(next).fail(s.Lose, s.Reassigns && len(s.LoseZones) == 0, 1) // a lost zone closes no connections
 		p.Reassigned = x.reassigned
 		next, p.Moved, p.Nowhere, p.Placements = w.report(x.Snapshot), x.moved, x.nowhere, x.spread
 	}
@@ -208,7 +208,8 @@ func Of(snap *balance.Snapshot, s Scenario, m balance.Manager, limit float64, hi
 		next = w.report(rebalanced)
 	}
 	if !s.Brief {
-		p.Losses, p.ZoneLosses = w.losses(next, limit, s.Reassigns), w.zoneLosses(next, limit)
+		f := w.failuresIn(next)
+		p.Losses, p.ZoneLosses = f.losses(limit, s.Reassigns), f.zoneLosses(limit)
 	}
 	return p
 }
@@ -283,25 +284,16 @@ func (w world) plan(snap *balance.Snapshot, hits int) (plan.Plan, []plan.LeftOut
 }
 
 // losses are what the loss of each broker would do.
-func (w world) losses(snap *balance.Snapshot, limit float64, reassigns bool) []Loss {
-	heard := 0
-	for i := range snap.Brokers {
-		if !silent(&snap.Brokers[i]) {
-			heard++
-		}
-	}
-	if heard < 2 {
+func (f failures) losses(limit float64, reassigns bool) (out []Loss) {
+	heard := slices.DeleteFunc(slices.Clone(f.snap.Brokers), func(b balance.Broker) bool { return silent(&b) })
+	if len(heard) < 2 {
 		return nil
 	}
-	var out []Loss
-	for i := range snap.Brokers {
-		id := snap.Brokers[i].ID
-		if silent(&snap.Brokers[i]) {
-			continue
-		}
-		x := w.fail(snap, []string{id}, reassigns, len(snap.Brokers))
+	for i := range heard {
+		id := heard[i].ID
+		x := f.fail([]string{id}, reassigns, len(f.snap.Brokers))
 		l := Loss{Broker: id, Bundles: x.moved + len(x.nowhere), Stuck: len(x.nowhere)}
-		top, mean := busiest(w.brokers(x.Snapshot))
+		top, mean := busiest(f.brokers(x.Snapshot))
 		l.Highest, l.On, l.Average = top.Usage, top.ID, mean
 		l.OK = l.Stuck == 0 && l.Highest <= limit
 		out = append(out, l)

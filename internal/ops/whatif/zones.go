@@ -56,7 +56,8 @@ func (s Scenario) lost(snap *balance.Snapshot) []string {
 
 // zoneLosses returns what the loss of each zone would do, the worst first. It returns nil while a broker's load is
 // unknown, because the result would be too good.
-func (w world) zoneLosses(snap *balance.Snapshot, limit float64) (out []ZoneLoss) {
+func (f failures) zoneLosses(limit float64) (out []ZoneLoss) {
+	w, snap := f.world, f.snap
 	if slices.ContainsFunc(snap.Brokers, func(b balance.Broker) bool { return silent(&b) }) {
 		return nil
 	}
@@ -69,7 +70,7 @@ func (w world) zoneLosses(snap *balance.Snapshot, limit float64) (out []ZoneLoss
 			}
 			return []ZoneLoss{l}
 		}
-		x := w.fail(snap, z.Brokers, false, 1)
+		x := f.fail(z.Brokers, false, 1)
 		top, mean := busiest(w.brokers(x.Snapshot))
 		l.Bundles, l.Stuck, l.Average = x.moved+len(x.nowhere), len(x.nowhere), mean
 		l.Highest, l.On, l.Rebalanced = top.Usage, top.ID, top.Usage
