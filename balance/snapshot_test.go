@@ -29,3 +29,15 @@ func TestExplained(t *testing.T) {
 		}
 	}
 }
+
+func TestIndexFollowsChangedBundles(t *testing.T) {
+	before := (&Snapshot{Bundles: []Bundle{{Name: "a"}, {Name: "b"}}}).Index()
+	after := *before
+	after.Bundles[0].Name = "c" // in place
+	if after.Index(); after.BundleIndex("c") != 0 || after.BundleIndex("a") != -1 || before.BundleIndex("a") != 0 {
+		t.Error("a renamed bundle needs a table of its own")
+	}
+	if after.Bundles = nil; after.Index().BundleIndex("b") != -1 {
+		t.Error("a removed bundle is still indexed")
+	}
+}

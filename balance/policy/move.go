@@ -23,7 +23,7 @@ func (v *Verdict) Why(i int) plan.Reason {
 	case &notShared:
 		numbers = append(numbers, plan.S("namespace", v.Namespace))
 	case &kindNotServed:
-		numbers = append(numbers, plan.S("kind", b.kind))
+		numbers = append(numbers, plan.S("kind", map[bool]string{true: "persistent", false: "non-persistent"}[b.persistent]))
 	}
 	return b.code.Because(numbers...)
 }

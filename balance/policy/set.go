@@ -46,6 +46,7 @@ type isolation struct {
 	Isolation
 	namespaces, primary, secondary []pattern
 	broken                         string // why it cannot be told which brokers it names
+	first                          int    // the first policy with the same brokers and min_limit; it can be this one
 }
 
 // PortPatterns says what a primary or secondary pattern is matched against besides a broker's host.
@@ -91,9 +92,7 @@ func New(isolation []Isolation, antiAffinity map[string]string, domains []Domain
 	for _, o := range opts {
 		o(s)
 	}
-	for _, p := range isolation {
-		s.isolation = append(s.isolation, prepare(p))
-	}
+	s.isolation = prepare(isolation)
 	for ns, group := range antiAffinity {
 		if strings.TrimSpace(group) != "" {
 			s.groups[ns] = group
@@ -107,21 +106,24 @@ func New(isolation []Isolation, antiAffinity map[string]string, domains []Domain
 	return s
 }
 
-func prepare(p Isolation) isolation {
-	out := isolation{
-		Isolation:  p,
-		namespaces: compileAll(p.Namespaces),
-		primary:    compileAll(p.Primary),
-		secondary:  compileAll(p.Secondary),
-	}
-	for _, list := range [][]pattern{out.primary, out.secondary} {
-		for _, q := range list {
+// prepare translates the patterns. Many policies name the same pool of brokers, which is then evaluated once.
+func prepare(policies []Isolation) []isolation {
+	all, pools := make([]isolation, len(policies)), map[string]int{}
+	for i, p := range policies {
+		out, pool := &all[i], fmt.Sprintf("%q %q %d", p.Primary, p.Secondary, p.AutoFailover.MinLimit)
+		if first, ok := pools[pool]; ok && all[first].broken == "" {
+			*out = all[first]
+		} else {
+			out.primary, out.secondary, out.first, pools[pool] = compileAll(p.Primary), compileAll(p.Secondary), i, i
+		}
+		out.Isolation, out.namespaces = p, compileAll(p.Namespaces)
+		for _, q := range slices.Concat(out.primary, out.secondary) {
 			if q.err != nil && out.broken == "" {
 				out.broken = fmt.Sprintf("isolation policy %s: %v", p.Name, q.err)
 			}
 		}
 	}
-	return out
+	return all
 }
 
 func compileAll(java []string) []pattern {

@@ -2,6 +2,7 @@ package policy
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -137,6 +138,28 @@ func readPolicy(fields []string) Isolation {
 		}
 	}
 	return p
+}
+
+func TestPoliciesOfOnePoolAreJudgedAsIfAlone(t *testing.T) {
+	var all []Isolation
+	for i, primary := range []string{"a.*", "a.*", "a.*", "b.*", `(a)\1`, `(a)\1`} {
+		p := Isolation{Name: fmt.Sprint("p", i), Namespaces: []string{fmt.Sprint("t/", i)}, Primary: []string{primary},
+			Secondary: []string{"b.*"}}
+		p.AutoFailover.MinLimit = 1 + i/2
+		all = append(all, p)
+	}
+	brokers := []Broker{{ID: "a:1"}, {ID: "b:1"}, {ID: "c:1"}}
+	view, classes := New(all, nil, nil, nil).Over(brokers), map[int]bool{}
+	for _, p := range slices.Backward(all) {
+		got := view.Allowed(p.Namespaces[0], true)
+		want := New([]Isolation{p}, nil, nil, nil).Allowed(p.Namespaces[0], brokers, true)
+		if classes[got.Class], want.Class = true, got.Class; !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %+v, want %+v", p.Name, got, want)
+		}
+	}
+	if len(classes) != len(all) {
+		t.Errorf("%d classes for %d policies", len(classes), len(all))
+	}
 }
 
 func TestNilSet(t *testing.T) {

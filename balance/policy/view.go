@@ -46,8 +46,9 @@ type BrokerVerdict struct {
 	Broker  string // broker id
 	Role    Role
 	Allowed bool
-	code    *plan.Code // why not
-	kind    string
+
+	persistent bool
+	code       *plan.Code // why not
 }
 
 // View evaluates a Set over the registered brokers. It remembers what it worked out, so make one a cycle and do not use
@@ -153,11 +154,18 @@ func (v *View) verdict(policy int, persistent bool) *Verdict {
 	if persistent {
 		kind = 1
 	}
-	if v.verdicts[at][kind] == nil {
-		v.verdicts[at][kind] = v.judge(policy, persistent)
-		v.verdicts[at][kind].Class = 2*at + kind
+	out := v.verdicts[at][kind]
+	switch {
+	case out != nil:
+		return out
+	case policy >= 0 && v.set.isolation[policy].first < policy:
+		out = new(*v.verdict(v.set.isolation[policy].first, persistent))
+		out.Policy = v.set.isolation[policy].Name
+	default:
+		out = v.judge(policy, persistent)
 	}
-	return v.verdicts[at][kind]
+	out.Class, v.verdicts[at][kind] = 2*at+kind, out
+	return out
 }
 
 func (v *View) judge(policy int, persistent bool) *Verdict {
@@ -176,10 +184,7 @@ func (v *View) judge(policy int, persistent bool) *Verdict {
 		out.Failover = out.Primaries < out.MinLimit
 	}
 	for i := range v.brokers {
-		b := BrokerVerdict{Broker: v.brokers[i].ID, Role: roles[i], kind: "persistent"}
-		if !persistent {
-			b.kind = "non-persistent"
-		}
+		b := BrokerVerdict{Broker: v.brokers[i].ID, Role: roles[i], persistent: persistent}
 		switch {
 		case noHost(b.Broker):
 			b.code = &hostless
@@ -243,6 +248,10 @@ func (s *Set) rolesOf(id string) []Role {
 	roles := []Role{Shared}
 	for i := range s.isolation {
 		p := &s.isolation[i]
+		if p.first < i {
+			roles = append(roles, roles[1+p.first])
+			continue
+		}
 		role := p.role(id, s.ports)
 		if roles = append(roles, role); role == Primary {
 			roles[0] = Neither

@@ -205,15 +205,25 @@ func (p *packing) overflow(n int) int {
 	view := p.policies.Over(p.brokers[:n])
 	healthy := allowed(view, p.classes...)
 	_, sum := p.pack(n, healthy) // can be the worst case: one primary may fail over to several secondaries
+	room := make([]float64, n)
+	for b := range room {
+		room[b] = p.machines[b].Room(p.mix, p.target)
+	}
+	losses := map[int]int{} // by broker: of how many classes it is the largest
 	for k, c := range p.classes {
-		if len(healthy[k]) == 0 || c.pinned {
-			continue
+		if len(healthy[k]) > 0 && !c.pinned {
+			losses[slices.MaxFunc(healthy[k], func(a, b int) int { return cmp.Compare(room[a], room[b]) })]++
 		}
-		lost := slices.MaxFunc(healthy[k], func(a, b int) int {
-			return cmp.Compare(p.machines[a].Room(p.mix, p.target), p.machines[b].Room(p.mix, p.target))
-		})
-		_, left := p.pack(n, allowed(view.Without(p.brokers[lost].ID), p.classes...))
-		sum += left
+	}
+	for lost, classes := range losses {
+		without, remaining := view.Without(p.brokers[lost].ID), slices.Clone(healthy)
+		for k, c := range p.classes {
+			if slices.Contains(healthy[k], lost) {
+				remaining[k] = allowed(without, c)[0]
+			}
+		}
+		_, left := p.pack(n, remaining)
+		sum += classes * left
 	}
 	return sum
 }
