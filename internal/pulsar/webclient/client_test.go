@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -48,6 +49,30 @@ const unload = "/admin/v2/namespaces/t/ns/0x00000000_0xffffffff/unload"
 func (a asker) unload(ctx context.Context) error {
 	return a.Write(ctx, "unload t/ns", webclient.Request{Method: http.MethodPut, Path: unload,
 		Query: url.Values{"destinationBroker": {"b2:8080"}}, Body: []int{16, 4026531840}})
+}
+
+func TestConnectionsToManyBrokersAreReused(t *testing.T) {
+	const brokers = 150
+	var peers sync.Map
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		if first, _ := peers.LoadOrStore(r.Host, r.RemoteAddr); first != r.RemoteAddr {
+			t.Errorf("%s was dialed again", r.Host)
+		}
+	}))
+	defer server.Close()
+	addresses := map[string]string{}
+	for i := range brokers {
+		addresses[fmt.Sprintf("broker-%d:8080", i)] = server.Listener.Addr().String()
+	}
+	c := newClient(t, webclient.Options{Addresses: addresses}, server.URL)
+	for range 2 {
+		for host := range addresses {
+			at := &url.URL{Scheme: "http", Host: host}
+			if err := c.ReadAt(t.Context(), "ask", at, webclient.Request{Path: "/"}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
 }
 
 func TestRedirects(t *testing.T) {

@@ -20,7 +20,7 @@ func newTransport(o Options, p auth.Provider) (http.RoundTripper, *renewingTrans
 	}
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	t.TLSClientConfig = config
-	t.MaxIdleConnsPerHost = 8
+	t.MaxIdleConns, t.MaxIdleConnsPerHost = 0, 8 // with a total limit, a large cluster is dialed for every request
 	t.IdleConnTimeout = 30 * time.Second
 	dialer := &net.Dialer{Timeout: o.ConnectTimeout, KeepAlive: 15 * time.Second}
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
