@@ -1,10 +1,10 @@
 package source
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -16,9 +16,8 @@ import (
 type claim struct {
 	owner string
 	heard time.Time
-	stats event.NamespaceBundleStats
-	known bool
-	since time.Time // when the owner first reported the bundle
+	stats *event.NamespaceBundleStats // nil = unknown
+	since time.Time                   // when the owner first reported the bundle
 }
 
 // named are the bundles that registered brokers report, and those whose owner was asked for, as those are that a split
@@ -58,7 +57,7 @@ func (l *reportedLook) namespaces(yield func(string) bool) {
 // outranks both.
 func (l *reportedLook) addBundles() {
 	snap := l.snap
-	claims := map[string]claim{}
+	claims := make(map[string]claim, len(l.bundles.listed))
 	contested := map[string]bool{} // reported by another broker than the one that the cluster named
 	for i := range snap.Brokers {
 		e, ok := l.reports.Get(snap.Brokers[i].ID)
@@ -75,7 +74,7 @@ func (l *reportedLook) addBundles() {
 			}
 			since := l.loads[e.Key].bundles[s.Bundle]
 			if c, again := claims[s.Bundle]; !again || since.After(c.since) {
-				claims[s.Bundle] = claim{owner: e.Key, heard: e.Received, stats: s.Stats, known: true, since: since}
+				claims[s.Bundle] = claim{owner: e.Key, heard: e.Received, stats: &s.Stats, since: since}
 			}
 		}
 	}
@@ -96,19 +95,18 @@ func (l *reportedLook) addBundles() {
 		}
 	}
 	snap.Bundles = make([]balance.Bundle, 0, len(claims))
-	for name, c := range claims {
-		b := balance.Bundle{Name: name, Namespace: event.NamespaceOf(name), Owner: c.owner, State: event.Init, Stats: c.stats,
-			Known: c.known}
-		if c.known {
-			b.MeasuredAt, b.MeasuredOver = c.heard.UnixMilli(), statsPass(snap.Settings)
+	for _, name := range slices.Sorted(maps.Keys(claims)) {
+		c := claims[name]
+		b := balance.Bundle{Name: name, Namespace: event.NamespaceOf(name), Owner: c.owner, State: event.Init}
+		if c.stats != nil {
+			b.Stats, b.Known, b.MeasuredAt, b.MeasuredOver = *c.stats, true, c.heard.UnixMilli(), statsPass(snap.Settings)
 		}
 		if l.goOn(&b, c.since); b.Owner != "" {
 			b.State = event.Owned
 		}
 		snap.Bundles = append(snap.Bundles, b)
 	}
-	slices.SortFunc(snap.Bundles, func(a, b balance.Bundle) int { return strings.Compare(a.Name, b.Name) })
-	snap.Index()
+	snap.SameBundles(cmp.Or(l.last, snap)).Index() // which replaces a table that does not fit
 }
 
 // goOn keeps what was known of a bundle before, where the report tells nothing better: see measured.better. listed is
