@@ -68,9 +68,7 @@ func (c *Client) newLimitReader(broker, namespace string) *limitReader {
 func (r *limitReader) read(ctx context.Context, path string, v any) error {
 	once, _ := r.answers.LoadOrStore(path, sharedRead(func() (a limitAnswer) {
 		request := webclient.Get(path, optionalJSON(&a.body))
-		a.err = webclient.AcrossMove(ctx, policiesPatience, awaitsPolicies, func() error {
-			return r.client.readPaced(ctx, "client limits in "+r.namespace, r.broker, request)
-		})
+		a.err = r.client.readPaced(ctx, "client limits in "+r.namespace, r.broker, request)
 		return a
 	}))
 	a := once.(func() limitAnswer)()

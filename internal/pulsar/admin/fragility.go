@@ -107,13 +107,8 @@ type search struct {
 
 // read sends a request about a topic to its owner, within the rate limit. It follows no redirect.
 func (x *search) read(ctx context.Context, op string, r webclient.Request) error {
-	if err := x.pace(ctx, x.Broker); err != nil {
-		return webclient.Failure(ctx, op, err)
-	}
 	r.Timeout, r.SentOn = min(sampleTimeout+2*x.Contact(x.Broker).Delay, cluster.SlowLimit), new(url.URL)
-	err := webclient.AcrossMove(ctx, policiesPatience, awaitsPolicies, func() error {
-		return x.readAt(ctx, op, x.Broker, r)
-	})
+	err := x.readPaced(ctx, op, x.Broker, r)
 	switch {
 	case errors.Is(err, webclient.Precondition), err == nil && *r.SentOn != url.URL{}:
 		x.moved.Store(true)

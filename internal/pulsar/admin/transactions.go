@@ -82,12 +82,14 @@ func (c *Client) Coordinators(ctx context.Context) (loaded []Coordinator, err er
 
 func ofCoordinator(id int) url.Values { return url.Values{"coordinatorId": {strconv.Itoa(id)}} }
 
-// readPaced is readAt within the rate limit of bulk requests.
+// readPaced is readAt within the rate limit of bulk requests. It waits for a broker that awaits its topic policies.
 func (c *Client) readPaced(ctx context.Context, op, broker string, r webclient.Request) error {
-	if err := c.pace(ctx, broker); err != nil {
-		return webclient.Failure(ctx, op, err)
-	}
-	return c.readAt(ctx, op, broker, r)
+	return webclient.AcrossMove(ctx, policiesPatience, awaitsPolicies, func() error {
+		if err := c.pace(ctx, broker); err != nil {
+			return webclient.Failure(ctx, op, err)
+		}
+		return c.readAt(ctx, op, broker, r)
+	})
 }
 
 // TopicsInOpenTransactions returns the topics on which a coordinator's open transactions have produced or acknowledged.
