@@ -5,7 +5,6 @@ import (
 	"context"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
@@ -13,15 +12,10 @@ import (
 
 var _ cluster.PartyReader = (*Client)(nil)
 
-// ProfiledTopics lists all topics that a broker serves, also the idle ones. It reuses a recent list of Topics, but
-// keeps none, so the topics of a whole cluster take only their caller's memory.
-func (c *Client) ProfiledTopics(ctx context.Context, broker string) (_ []cluster.ProfiledTopic, err error) {
-	var topics []TopicStats
-	if last := c.lists.of(broker).State().Value; last != nil && time.Since(last.at) < activeAge {
-		topics, err = c.Topics(ctx, broker, activeAge)
-	} else {
-		topics, _, err = c.readTopicList(ctx, broker)
-	}
+// ProfiledTopics lists all topics that a broker serves, also the idle ones. It keeps no list, so the topics of a whole
+// cluster take only their caller's memory.
+func (c *Client) ProfiledTopics(ctx context.Context, broker string) ([]cluster.ProfiledTopic, error) {
+	topics, _, err := c.readTopicList(ctx, broker, readDigests[namedDigest])
 	if err != nil {
 		return nil, err
 	}
@@ -34,7 +28,7 @@ func (c *Client) ProfiledTopics(ctx context.Context, broker string) (_ []cluster
 	return all, nil
 }
 
-// parties returns cluster.ProfiledTopic.Parties. It is one string, because the lists of all brokers stay in memory.
+// parties returns cluster.ProfiledTopic.Parties. It is one string, because a search holds those of all topics.
 func (s *topicAnswer) parties() string {
 	var lines []string
 	add := func(clients []listedClient) {

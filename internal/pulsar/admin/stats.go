@@ -29,7 +29,7 @@ type TopicStats struct {
 
 	Profile cluster.TopicProfile
 	Joined  int64  // see cluster.Connections.Since
-	Parties string // see cluster.ProfiledTopic
+	Parties string // only for ProfiledTopics
 
 	Connections []string           // see cluster.TopicClients
 	Polling     []cluster.Consumer // busy consumers that were waiting for a single message
@@ -54,7 +54,7 @@ func (s *topicAnswer) stats() TopicStats {
 	out := TopicStats{
 		MsgRateIn: s.MsgRateIn, MsgThroughputIn: s.MsgThroughputIn,
 		MsgRateOut: s.MsgRateOut, MsgThroughputOut: s.MsgThroughputOut, Producers: s.ProducerCount,
-		Profile: s.profile(), Joined: firstConnected(s.Publishers), Parties: s.parties(),
+		Profile: s.profile(), Joined: firstConnected(s.Publishers),
 	}
 	for _, p := range s.Publishers {
 		out.Connections = withConnection(out.Connections, p.Address)

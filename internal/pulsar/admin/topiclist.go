@@ -99,7 +99,8 @@ func (c *Client) topicList(ctx context.Context, broker string, maxAge time.Durat
 		ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // it can carry a read timeout
 		defer cancel()
 		defer context.AfterFunc(open, cancel)()
-		topics, listed, err := c.readTopicList(cluster.WithClass(ctx, cluster.ClassUnload), broker) // a move may share it
+		// It has the class of a move, which may share it.
+		topics, listed, err := c.readTopicList(cluster.WithClass(ctx, cluster.ClassUnload), broker, readTopicStats)
 		return &keptList{at: time.Now(), usedAt: time.Now(), size: len(topics), open: newTopicList(topics, listed)}, err
 	})
 	if running := value.State().Running; running != nil {
@@ -120,14 +121,14 @@ func (c *Client) topicList(ctx context.Context, broker string, maxAge time.Durat
 	return list, nil
 }
 
-func (c *Client) readTopicList(ctx context.Context, broker string) (topics []TopicStats, listed []stuck.Listed,
-	err error) {
+func (c *Client) readTopicList(ctx context.Context, broker string,
+	read func(io.Reader) ([]TopicStats, []stuck.Listed, error)) (topics []TopicStats, listed []stuck.Listed, err error) {
 	if c.Contact(broker).Delay >= cluster.Lagging {
 		ctx = webclient.WithReadTimeout(ctx, cluster.SlowLimit)
 	}
 	err = c.readAt(ctx, "topics of "+broker, broker, webclient.Request{Path: "/admin/v2/broker-stats/topics",
 		MaxAnswer: maxStatistics, Accept: func(r io.Reader) (err error) {
-			topics, listed, err = readTopicStats(r)
+			topics, listed, err = read(r)
 			return err
 		}})
 	return topics, listed, err

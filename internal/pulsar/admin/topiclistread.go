@@ -19,10 +19,12 @@ import (
 // maxToken is the length in bytes of the longest name, string or number in a topic list.
 const maxToken = 8 << 20
 
-// readTopicStats reads broker-stats/topics, and orders the topics by bundle and name. It has the whole statistics of
+var readTopicStats = readDigests[topicDigest]
+
+// readDigests reads broker-stats/topics, and orders the topics by bundle and name. It has the whole statistics of
 // only one topic in memory at a time.
-func readTopicStats(r io.Reader) (out []TopicStats, listed []stuck.Listed, err error) {
-	var all map[string]map[string]map[string]map[string]*topicDigest // by namespace, range, domain and name
+func readDigests[D topicDigest | namedDigest](r io.Reader) (out []TopicStats, listed []stuck.Listed, err error) {
+	var all map[string]map[string]map[string]map[string]*D // by namespace, range, domain and name
 	in := &tokenLimit{Reader: bufio.NewReaderSize(r, 32<<10)}
 	in.decoder = jsontext.NewDecoder(in, jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	if err := json.UnmarshalDecode(in.decoder, &all); err != nil && err != io.EOF {
@@ -31,7 +33,7 @@ func readTopicStats(r io.Reader) (out []TopicStats, listed []stuck.Listed, err e
 	if all == nil {
 		return nil, nil, webclient.AnswerError("empty")
 	}
-	bundles, n := map[string]map[string]map[string]*topicDigest{}, 0
+	bundles, n := map[string]map[string]map[string]*D{}, 0
 	for namespace, ranges := range all {
 		for hashRange, domains := range ranges {
 			b, err := event.ParseBundle(namespace + "/" + hashRange)
@@ -53,13 +55,14 @@ func readTopicStats(r io.Reader) (out []TopicStats, listed []stuck.Listed, err e
 		}
 		slices.Sort(names)
 		for _, name := range slices.Compact(names) {
-			var d *topicDigest
+			var found *D
 			for _, topics := range bundles[bundle] {
-				d = cmp.Or(d, topics[name])
+				found = cmp.Or(found, topics[name])
 			}
-			if d == nil {
+			if found == nil {
 				return nil, nil, webclient.AnswerError("topic %s has no statistics", webclient.OneLine(name))
 			}
+			d := topicDigest(*found)
 			d.stats.Topic, d.stats.Bundle, d.listed.Topic, d.listed.Bundle = name, bundle, name, bundle
 			if out = append(out, d.stats); swept(name, bundle) {
 				listed = append(listed, d.listed)
@@ -91,10 +94,20 @@ type topicDigest struct {
 	listed stuck.Listed
 }
 
+// namedDigest also has the names of the topic's clients, which only a search needs.
+type namedDigest topicDigest
+
 var topicAnswers = sync.Pool{New: func() any { return new(topicAnswer) }}
 
 // UnmarshalJSONFrom implements json.UnmarshalerFrom.
-func (d *topicDigest) UnmarshalJSONFrom(in *jsontext.Decoder) error {
+func (d *topicDigest) UnmarshalJSONFrom(in *jsontext.Decoder) error { return d.read(in, false) }
+
+// UnmarshalJSONFrom implements json.UnmarshalerFrom.
+func (d *namedDigest) UnmarshalJSONFrom(in *jsontext.Decoder) error {
+	return (*topicDigest)(d).read(in, true)
+}
+
+func (d *topicDigest) read(in *jsontext.Decoder, named bool) error {
 	s := topicAnswers.Get().(*topicAnswer)
 	defer topicAnswers.Put(s)
 	clear(s.Subscriptions)
@@ -105,6 +118,9 @@ func (d *topicDigest) UnmarshalJSONFrom(in *jsontext.Decoder) error {
 	s.names = slices.AppendSeq(s.names, maps.Keys(s.Subscriptions))
 	slices.Sort(s.names)
 	d.stats, d.listed = s.stats(), s.listed()
+	if named {
+		d.stats.Parties = s.parties()
+	}
 	return nil
 }
 
