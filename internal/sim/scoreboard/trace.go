@@ -1,8 +1,10 @@
 package scoreboard
 
 import (
+	"cmp"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/ballast-lb/ballast/internal/sim/scenario"
@@ -47,11 +49,19 @@ func (t Trace) Scenario(name string, step time.Duration, utilization float64) (S
 	return Scenario{Name: name, Shows: fmt.Sprintf("a trace of %d topics", len(t.Names)), make: build}, nil
 }
 
-// distribute assigns every partition to a random bundle. throughput is the cluster's mean, in bytes/s.
+// distribute assigns every partition to a random bundle, in the order of their names rather than that of the file.
+// throughput is the cluster's mean, in bytes/s.
 func (t Trace) distribute(bundles []simulate.Bundle, throughput float64, step time.Duration, seed uint64) {
 	points, total, sums := len(t.Series[0]), 0.0, make([]float64, len(t.Series))
-	for i, series := range t.Series {
-		for _, v := range series {
+	order := make([]int, len(t.Series))
+	for i := range order {
+		order[i] = i
+	}
+	if t.Names != nil {
+		slices.SortStableFunc(order, func(a, b int) int { return cmp.Compare(t.Names[a], t.Names[b]) })
+	}
+	for _, i := range order {
+		for _, v := range t.Series[i] {
 			sums[i] += v
 		}
 		total += sums[i]
@@ -65,12 +75,12 @@ func (t Trace) distribute(bundles []simulate.Bundle, throughput float64, step ti
 		}
 	}
 	rnd := simulate.NewRand(seed, 30)
-	for i, series := range t.Series {
+	for _, i := range order {
 		partitions := max(1, math.Ceil(sums[i]/total/partitionShare))
 		for range int(partitions) {
 			b := rnd.IntN(len(bundles))
 			bundles[b].NumTopics++
-			for k, v := range series {
+			for k, v := range t.Series[i] {
 				shapes[b].values[k] += v / total * float64(points) / partitions
 			}
 		}

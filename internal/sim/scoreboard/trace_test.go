@@ -2,12 +2,15 @@ package scoreboard
 
 import (
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/ballast-lb/ballast/internal/sim/simulate"
 )
 
 func TestReadTraceAcceptsCommonForms(t *testing.T) {
@@ -71,6 +74,21 @@ func TestTraceIsScaledAndInterpolated(t *testing.T) {
 	}
 	if _, err := trace.Scenario("trace", 400*time.Hour, 0.4); err == nil {
 		t.Error("a trace of 33 days was accepted")
+	}
+}
+
+func TestOrderOfSeriesDoesNotMatter(t *testing.T) {
+	bundles := func(trace Trace) []simulate.Bundle {
+		s, err := trace.Scenario("trace", time.Minute, 0.4)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s.build(1).Config.Namespaces[0].Bundles
+	}
+	one := bundles(Trace{Names: []string{"a", "b"}, Series: [][]float64{{1, 5}, {2, 1}}})
+	other := bundles(Trace{Names: []string{"b", "a"}, Series: [][]float64{{2, 1}, {1, 5}}})
+	if !reflect.DeepEqual(one, other) {
+		t.Error("swapping two series changed the bundles")
 	}
 }
 
