@@ -92,7 +92,7 @@ bench: ## benchmarks, with allocations
 
 BASE ?= 28f914ed
 SIZES ?= usual,large
-SHAPES ?= plain,namespaces,one-namespace,policies,clients
+SHAPES ?= plain,namespaces,one-namespace,policies,clients,segments
 bench-cost: build ## what commands, routes and the leader cost, beside release 1.4.0 (BASE); SIZES, SHAPES and CASES select
 	cd $(ROOT) && base=$$(mktemp -d) && trap 'rm -rf "$$base"' EXIT && git archive '$(BASE)' | tar -x -C "$$base" && \
 		go build -C "$$base" -ldflags '-s -w' -o $(ROOT)/bin/ballast-base ./cmd/ballast

@@ -11,7 +11,9 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"os"
+	"regexp"
 	"runtime/debug"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -27,6 +29,7 @@ type layout struct {
 
 	Policies  int           // each isolates one namespace on all brokers
 	Consumers int           // of each topic in the first bundle
+	Segments  bool          // the topics are listed as the segments of one scalable topic per namespace
 	SurgeIn   time.Duration // from the start until the first broker is overloaded; 0 = never
 }
 
@@ -43,6 +46,7 @@ var shapes = map[string]func(*layout){
 	"one-namespace": func(l *layout) { l.Namespaces, l.Bundles = 1, 2*l.Brokers },
 	"policies":      func(l *layout) { l.Policies = 200 },
 	"clients":       func(l *layout) { l.Consumers = 2000 },
+	"segments":      func(l *layout) { l.Segments = true },
 }
 
 // history is how long a cluster has run before it is served.
@@ -172,6 +176,9 @@ func (l layout) keepingLists(cluster http.Handler) http.Handler {
 		w := httptest.NewRecorder()
 		cluster.ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://"+broker+path, nil))
 		renewed := list{time.Now(), w.Body.Bytes()}
+		if l.Segments {
+			renewed.body = asSegments(renewed.body)
+		}
 		lists.Store(broker, renewed)
 		return renewed
 	}
@@ -188,5 +195,16 @@ func (l layout) keepingLists(cluster http.Handler) http.Handler {
 			kept = renew(r.Host)
 		}
 		_, _ = w.Write(kept.(list).body)
+	})
+}
+
+var topicName = regexp.MustCompile(`persistent://([^"]+)/topic-(\d+)`)
+
+// asSegments renames the topics of a list. The cluster cannot serve the statistics of such a segment.
+func asSegments(list []byte) []byte {
+	return topicName.ReplaceAllFunc(list, func(name []byte) []byte {
+		m := topicName.FindSubmatch(name)
+		n, _ := strconv.Atoi(string(m[2])) // it has only digits
+		return fmt.Appendf(nil, "segment://%s/wide/%04x-%04x-%d", m[1], n%0x10000, n%0x10000, n)
 	})
 }

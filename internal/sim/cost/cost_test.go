@@ -25,7 +25,7 @@ import (
 var (
 	builds     = flag.String("builds", "", "the programs to measure, separated by commas; ratios are to the first")
 	sizeNames  = flag.String("sizes", "usual,large", "any of usual, large, dense and huge")
-	shapeNames = flag.String("shapes", "plain", "any of plain, namespaces, one-namespace, policies and clients")
+	shapeNames = flag.String("shapes", "plain", "any of plain, namespaces, one-namespace, policies, clients and segments")
 	cases      = flag.String("cases", "", "measure only the cases that match this regular expression")
 	window     = flag.Duration("window", time.Minute, "how long a leader warms up, and is then measured")
 	serving    = flag.String("serve", "", "serve the cluster of this layout, in JSON, instead of measuring")
