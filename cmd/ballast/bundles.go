@@ -75,8 +75,9 @@ func (a *app) readBundles(ctx context.Context, f bundleFilter) (d bundlesDocumen
 	if a.output != "table" || a.wide || f.sort == "short" || f.sort == "long" {
 		averages = inspect.ReadAverages(ctx, s.Cluster)
 	}
-	orders, _ := s.Ordered(ctx) // it fails only with ctx, as the observation then does
-	cy, err := inspect.Present(ctx, s.Cluster, inspect.PlanOptions{Estimate: true, Wait: f.wait, Orders: orders})
+	o := inspect.PlanOptions{Estimate: true, Wait: f.wait, TrafficOnly: true}
+	o.Orders, _ = s.Ordered(ctx) // it fails only with ctx, as the observation then does
+	cy, err := inspect.Present(ctx, s.Cluster, o)
 	if cy.Snapshot == nil {
 		return d, err
 	}

@@ -10,7 +10,6 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/engine"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/ops/doctor"
-	"github.com/ballast-lb/ballast/internal/pulsar/admin"
 	"github.com/ballast-lb/ballast/internal/pulsar/brokerwatch"
 	"github.com/ballast-lb/ballast/internal/pulsar/connect"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
@@ -24,6 +23,8 @@ type PlanOptions struct {
 	Expected int           // expected number of brokers; 0 if unknown
 	// Sketch lets Present skip the anti-affinity groups of a cluster with many namespaces, unless they can matter.
 	Sketch bool
+	// TrafficOnly lets it skip them in any case, because only the bundles' owners and traffic are shown.
+	TrafficOnly bool
 
 	loadOnly bool // the moves are not shown
 }
@@ -34,20 +35,32 @@ const costRounds = 4
 // Plan observes the cluster once and returns a dry run of one cycle. hits is the number of consecutive cycles that the
 // strategy needs before it acts. Beside an error, the cycle has what was observed, or else says why nothing was.
 func Plan(ctx context.Context, c *connect.Cluster, o PlanOptions) (cy *engine.Cycle, hits int, err error) {
-	end := time.Now().Add(o.Wait)
+	end, sketch := time.Now().Add(o.Wait), o.Sketch || o.TrafficOnly
 	seen, err := Observe(ctx, c, ObserveOptions{Orders: &o.Orders, Wait: o.Wait,
-		Following: connect.Following{Estimate: o.Estimate, Delay: true, Reports: o.Orders.Reports, Sketch: o.Sketch}})
+		Following: connect.Following{Estimate: o.Estimate, Delay: true, Reports: o.Orders.Reports, Sketch: sketch}})
 	if err != nil {
 		return unobserved(err), 0, err
 	}
 	defer seen.Stop()
-	views, look := seen.Views, seen.Look
-	if left := time.Until(end); left > 0 && !allReported(look) {
-		if look, err = source.Until(ctx, views, cluster.SystemClock{}, left, allReported); err != nil {
-			return unobserved(err), 0, err
+	for look, again := seen.Look, false; ; again = true {
+		if left := time.Until(end); again || left > 0 && !allReported(look) {
+			if look, err = source.Until(ctx, seen.Views, cluster.SystemClock{}, left, allReported); err != nil {
+				return unobserved(err), 0, err
+			}
+			look = AsLeader(look, o.Orders)
 		}
-		look = AsLeader(look, o.Orders)
+		cy, hits, err = preview(ctx, c, seen.Views, look, o)
+		// Groups only forbid destinations, so they change no more than moves and what the loss of a zone would do.
+		zoned := slices.ContainsFunc(look.Snapshot.Brokers, func(b balance.Broker) bool { return b.Zone != "" })
+		if err != nil || o.TrafficOnly || !zoned && len(cy.Plan.Decisions) == 0 || !c.Complete(seen.Views) {
+			return cy, hits, err
+		}
 	}
+}
+
+// preview is the dry run of Plan on one observation.
+func preview(ctx context.Context, c *connect.Cluster, views source.View, look *cluster.Look,
+	o PlanOptions) (cy *engine.Cycle, hits int, err error) {
 	look.Snapshot = spotChecked(ctx, c, views, look.Snapshot)
 	x := engine.Looked{Began: time.Now(), Look: look}
 	options, _, err := c.Engine(engine.Advise)
@@ -104,13 +117,5 @@ func allReported(l *cluster.Look) bool {
 func Present(ctx context.Context, c *connect.Cluster, o PlanOptions) (*engine.Cycle, error) {
 	o.loadOnly = true
 	cy, _, err := Plan(ctx, c, o)
-	if err == nil && o.Sketch && admin.Sketched(cy.Snapshot) {
-		// Groups only forbid destinations, so they change no more than moves and what the loss of a zone would do.
-		zoned := slices.ContainsFunc(cy.Snapshot.Brokers, func(b balance.Broker) bool { return b.Zone != "" })
-		if zoned || len(cy.Plan.Decisions) > 0 {
-			o.Sketch, o.Wait = false, 0
-			cy, _, err = Plan(ctx, c, o)
-		}
-	}
 	return cy, err
 }

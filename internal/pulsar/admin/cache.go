@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/time/rate"
@@ -48,6 +49,8 @@ type Cache struct {
 	listing fetch.Value[[]string] // all namespaces
 	batch   fetch.Value[struct{}] // the per-namespace reads in flight
 	budget  *rate.Limiter         // of routine per-namespace refreshes
+
+	completed, sketched atomic.Bool // Complete was called; CacheOptions.Sketch has left namespaces unread
 
 	mu         sync.Mutex
 	described  fetch.Map[description]

@@ -8,8 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance"
-
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/pulsar/webclient"
 	"github.com/ballast-lb/ballast/internal/util/fetch"
@@ -77,7 +75,8 @@ func (c *Cache) refresh(inUse []string) (missing []fetch.Done) {
 	if !listing.Finished() {
 		missing = append(missing, listing.Running)
 	}
-	if c.o.Sketch && len(inUse) > smallCluster {
+	if c.o.Sketch && !c.completed.Load() && len(inUse) > smallCluster {
+		c.sketched.Store(true)
 		inUse = nil
 	} else if c.o.Unserved || len(listing.Value) <= smallCluster {
 		inUse = slices.Concat(inUse, listing.Value)
@@ -97,14 +96,8 @@ func (c *Cache) refresh(inUse []string) (missing []fetch.Done) {
 	return missing
 }
 
-// Sketched reports whether a snapshot has so many namespaces that CacheOptions.Sketch may have left them unread.
-func Sketched(snap *balance.Snapshot) bool {
-	namespaces := map[string]bool{}
-	for i := range snap.Bundles {
-		namespaces[snap.Bundles[i].Namespace] = true
-	}
-	return len(namespaces) > smallCluster
-}
+// Complete ends CacheOptions.Sketch, and reports whether that has left namespaces unread.
+func (c *Cache) Complete() bool { return !c.completed.Swap(true) && c.sketched.Load() }
 
 // catchUp makes the namespaces due when a standby becomes the leader, because a standby does not refresh them.
 func (c *Cache) catchUp(now time.Time, standby bool) {

@@ -100,6 +100,13 @@ func (c *Cluster) FollowPublished(ctx context.Context, o Following) (views *sour
 	return views, stop, err
 }
 
+// Complete ends Following.Sketch for a view from Follow, and reports whether its next observation will show more.
+func (c *Cluster) Complete(views source.View) bool {
+	found, _ := c.followers.Load(views)
+	f, ok := found.(*follower)
+	return ok && f.cache.Complete()
+}
+
 // Feed opens views and feeds them until stop is called. What feeds them runs beside.
 func (c *Cluster) Feed(ctx context.Context, views source.View, feeds ...func(context.Context) error) (stop func(),
 	err error) {

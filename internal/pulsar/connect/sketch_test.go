@@ -27,7 +27,11 @@ func TestASketchReadsNamespacesOnlyIfItPlansMoves(t *testing.T) {
 				defer p.disconnect()
 				cy, err := inspect.Present(t.Context(), p.conn, inspect.PlanOptions{Sketch: true})
 				must(t, err)
-				if got := p.take(); got["antiAffinity"] != tc.reads || got["bundles"] != tc.reads {
+				got := p.take()
+				if got["load-report"] != 3 {
+					t.Errorf("got %v, want one load report of each broker", got)
+				}
+				if got["antiAffinity"] != tc.reads || got["bundles"] != tc.reads {
 					t.Errorf("got %v, want %d reads of groups and of bundles", got, tc.reads)
 				}
 				moves, grouped := len(cy.Plan.Decisions) > 0, cy.Snapshot.Policies.Group(m.namespaces[0].name) == "apart"
@@ -37,4 +41,19 @@ func TestASketchReadsNamespacesOnlyIfItPlansMoves(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestTrafficOfManyNamespacesNeedsNoGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := newMock(3, 300, 300)
+		m.multiplyTraffic(0, 7)
+		p, err := m.connect(t.Context())
+		must(t, err)
+		defer p.disconnect()
+		cy, err := inspect.Present(t.Context(), p.conn, inspect.PlanOptions{TrafficOnly: true})
+		must(t, err)
+		if got := p.take(); got["antiAffinity"]+got["bundles"] > 0 || len(cy.Snapshot.Bundles) != 300 {
+			t.Errorf("got %d bundles with %v, want 300 without a read of a namespace", len(cy.Snapshot.Bundles), got)
+		}
+	})
 }
