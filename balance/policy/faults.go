@@ -34,13 +34,8 @@ func (v *View) Faults() []plan.Reason {
 func (v *View) serves(policy int) bool {
 	for _, persistent := range []bool{true, false} {
 		verdict := v.verdict(policy, persistent)
-		if !verdict.Frozen.IsZero() {
+		if !verdict.Frozen.IsZero() || len(verdict.Candidates()) > 0 {
 			return true
-		}
-		for _, b := range verdict.Brokers {
-			if b.Allowed {
-				return true
-			}
 		}
 	}
 	return false

@@ -1,6 +1,8 @@
 package policy
 
 import (
+	"slices"
+
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/topics/event"
 )
@@ -42,12 +44,7 @@ func (v *Verdict) Candidates() []int {
 // Others says whether some broker other than the given one is allowed. A bundle that only its owner may take is not to
 // be unloaded: its clients would only come back to it.
 func (v *Verdict) Others(broker string) bool {
-	for i := range v.Brokers {
-		if v.Brokers[i].Allowed && v.Brokers[i].Broker != broker {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(v.Brokers, func(b BrokerVerdict) bool { return b.Allowed && b.Broker != broker })
 }
 
 // Placed is a bundle and the broker that has it.

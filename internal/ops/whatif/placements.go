@@ -58,10 +58,6 @@ func (f failures) fail(lost []string, reassigns bool, losses int) (out placed) {
 	if out.reassigned {
 		made = drain.Orphans(drain.Input{Snapshot: snap, Policies: engine.PolicyView(snap), Others: w.drained}, lost)
 	}
-	type trial struct {
-		seed    uint64
-		highest float64
-	}
 	if snap = f.reported; len(made.Decisions) > 0 {
 		snap = w.report(w.transfer(f.snap, made.Decisions))
 	}
@@ -72,18 +68,19 @@ func (f failures) fail(lost []string, reassigns bool, losses int) (out placed) {
 		out.moved += len(made.Decisions)
 		return *source != *rand.NewPCG(seed, 0)
 	}
-	trials := make([]trial, min(placementTrials, 1+placementWork/(1+losses*len(snap.Brokers)*len(snap.Bundles))))
-	for i, seed := range w.seeds[:len(trials)] {
-		if !place(seed) || len(trials) == 1 {
+	trials := min(placementTrials, 1+placementWork/(1+losses*len(snap.Brokers)*len(snap.Bundles)))
+	seeds, highest := slices.Clone(w.seeds[:trials]), map[uint64]float64{}
+	for _, seed := range seeds {
+		if !place(seed) || trials == 1 {
 			return out
 		}
 		top, _ := busiest(w.brokers(out.Snapshot))
-		trials[i] = trial{seed, top.Usage}
+		highest[seed] = top.Usage
 	}
-	slices.SortStableFunc(trials, func(a, b trial) int { return cmp.Compare(a.highest, b.highest) })
-	if low, high := trials[0].highest, trials[len(trials)-1].highest; high-low >= 0.01 {
-		out.spread = &Placements{low, high, len(trials)}
+	slices.SortStableFunc(seeds, func(a, b uint64) int { return cmp.Compare(highest[a], highest[b]) })
+	if low, high := highest[seeds[0]], highest[seeds[trials-1]]; high-low >= 0.01 {
+		out.spread = &Placements{low, high, trials}
 	}
-	place(trials[len(trials)/2].seed)
+	place(seeds[trials/2])
 	return out
 }

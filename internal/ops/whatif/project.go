@@ -48,9 +48,6 @@ func reindex(snap *balance.Snapshot) *balance.Snapshot {
 
 // scale multiplies client traffic.
 func (w world) scale(snap *balance.Snapshot, by float64) *balance.Snapshot {
-	if by == 0 || by == 1 {
-		return snap
-	}
 	for i := range snap.Bundles {
 		b := &snap.Bundles[i]
 		if !event.IsOrdinary(b.Name) {
@@ -163,6 +160,7 @@ func (w world) add(snap *balance.Snapshot, s Scenario) *balance.Snapshot {
 			b.ID, b.Bundles, b.Zone = id, nil, zones.Join(id)
 			b.PersistentTopics, b.NonPersistentTopics = like.PersistentTopics, like.NonPersistentTopics
 		}
+		b.LoadHeard = snap.Now
 		snap.Brokers = append(snap.Brokers, b)
 		d := event.BrokerLoadData{UpdatedAt: snap.Now, ReportedAt: snap.Now}
 		if b.Load != nil {
@@ -171,32 +169,25 @@ func (w world) add(snap *balance.Snapshot, s Scenario) *balance.Snapshot {
 		}
 		snap.Load = append(snap.Load, balance.BrokerLoad{Broker: id, Data: d, Heard: snap.Now, Estimated: true, HasTop: true})
 	}
-	if n > 0 {
-		reindex(snap)
-		for i := range snap.Brokers[len(snap.Brokers)-n:] {
-			snap.Brokers[len(snap.Brokers)-n+i].LoadHeard = snap.Now
-		}
-	}
-	return snap
+	return reindex(snap)
 }
 
-// lose takes brokers away and gives their bundles to others by the strategy that is set. It leaves snap unchanged.
-func (w world) lose(snap *balance.Snapshot, lost []string) (next *balance.Snapshot, moved int, nowhere []plan.LeftOut) {
-	snap = unindexed(snap)
+// lose takes brokers away and gives their bundles to others by the strategy that is set. It returns a copy.
+func (w world) lose(before *balance.Snapshot, lost []string) (_ *balance.Snapshot, moved int, nowhere []plan.LeftOut) {
+	snap := unindexed(before)
 	snap.Brokers = slices.DeleteFunc(snap.Brokers, func(b balance.Broker) bool { return slices.Contains(lost, b.ID) })
 	snap.Load = slices.DeleteFunc(snap.Load, func(l balance.BrokerLoad) bool { return slices.Contains(lost, l.Broker) })
 	if slices.Contains(lost, snap.Leader) && len(snap.Brokers) > 0 {
 		snap.Leader = snap.Brokers[0].ID
 	}
 	var orphans []int
-	from := map[int]string{}
 	for i := range snap.Bundles {
 		b := &snap.Bundles[i]
 		if !slices.Contains(lost, b.Owner) {
 			continue
 		}
 		if event.IsOrdinary(b.Namespace) {
-			orphans, from[i] = append(orphans, i), b.Owner
+			orphans = append(orphans, i)
 		}
 		b.Owner, b.State = "", event.Free
 	}
@@ -210,25 +201,21 @@ func (w world) lose(snap *balance.Snapshot, lost []string) (next *balance.Snapsh
 		var d plan.Decision
 		d, state = w.m.Place(open, snap.Bundles[i].Name, state, w.rnd, nil)
 		if to[n] = d.Destination; d.Destination == "" {
-			nowhere = append(nowhere, plan.LeftOut{Bundle: snap.Bundles[i].Name, Broker: from[i],
-				Why: Nowhere.Because(plan.S("broker", from[i]), plan.S("why", d.Why.String()))})
+			nowhere = append(nowhere, plan.LeftOut{Bundle: snap.Bundles[i].Name, Broker: before.Bundles[i].Owner,
+				Why: Nowhere.Because(plan.S("broker", before.Bundles[i].Owner), plan.S("why", d.Why.String()))})
 		}
 	}
 	for n, i := range orphans {
-		if to[n] == "" {
-			continue
+		if to[n] != "" {
+			moved++
+			give(snap, &snap.Bundles[i], to[n])
 		}
-		moved++
-		give(snap, &snap.Bundles[i], to[n])
 	}
 	return reindex(snap), moved, nowhere
 }
 
 // transfer returns the snapshot after the decisions that name a destination, and leaves snap unchanged.
 func (w world) transfer(snap *balance.Snapshot, decisions []plan.Decision) *balance.Snapshot {
-	if len(decisions) == 0 {
-		return snap
-	}
 	next := unindexed(snap)
 	for _, d := range decisions {
 		i := next.BundleIndex(d.Bundle)

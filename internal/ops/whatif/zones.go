@@ -57,21 +57,21 @@ func (s Scenario) lost(snap *balance.Snapshot) []string {
 // zoneLosses returns what the loss of each zone would do, the worst first. It returns nil while a broker's load is
 // unknown, because the result would be too good.
 func (f failures) zoneLosses(limit float64) (out []ZoneLoss) {
-	w, snap := f.world, f.snap
+	snap := f.snap
 	if slices.ContainsFunc(snap.Brokers, func(b balance.Broker) bool { return silent(&b) }) {
 		return nil
 	}
-	balanced := sizing.ZoneLosses(snap, w.drained)
+	balanced := sizing.ZoneLosses(snap, f.drained)
 	for _, z := range placement.ZonesOf(snap.Brokers) {
 		l := ZoneLoss{Zone: z.Name, Brokers: len(z.Brokers)}
 		if len(z.Brokers) == len(snap.Brokers) {
-			for _, b := range w.brokers(snap) {
+			for _, b := range f.brokers(snap) {
 				l.Bundles, l.Stuck = l.Bundles+b.Bundles, l.Stuck+b.Bundles
 			}
 			return []ZoneLoss{l}
 		}
 		x := f.fail(z.Brokers, false, 1)
-		top, mean := busiest(w.brokers(x.Snapshot))
+		top, mean := busiest(f.brokers(x.Snapshot))
 		l.Bundles, l.Stuck, l.Average = x.moved+len(x.nowhere), len(x.nowhere), mean
 		l.Highest, l.On, l.Rebalanced = top.Usage, top.ID, top.Usage
 		if i := slices.IndexFunc(balanced, func(b sizing.ZoneLoss) bool { return b.Zone == z.Name }); i >= 0 {

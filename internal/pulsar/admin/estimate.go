@@ -9,6 +9,7 @@ import (
 	"io"
 	"math"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -51,7 +52,7 @@ func readMetrics(r io.Reader, prefixes []string) ([]Sample, error) {
 	for lines.Scan() {
 		line := lines.Bytes()
 		any = any || bytes.HasPrefix(line, []byte("# TYPE "))
-		if !hasPrefix(line, prefixes) {
+		if !slices.ContainsFunc(prefixes, func(p string) bool { return bytes.HasPrefix(line, []byte(p)) }) {
 			continue
 		}
 		parser := expfmt.NewTextParser(model.UTF8Validation)
@@ -75,15 +76,6 @@ func readMetrics(r io.Reader, prefixes []string) ([]Sample, error) {
 		return nil, webclient.AnswerError("no metrics")
 	}
 	return out, nil
-}
-
-func hasPrefix(line []byte, prefixes []string) bool {
-	for _, p := range prefixes {
-		if bytes.HasPrefix(line, []byte(p)) {
-			return true
-		}
-	}
-	return false
 }
 
 func sample(name string, m *dto.Metric) Sample {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -131,15 +132,16 @@ type isolationData struct {
 
 // readIsolation reads a map of policies in the order in which it is written.
 func readIsolation(r io.Reader) (out []policy.Isolation, err error) {
-	d := json.NewDecoder(r)
-	if err := delimiter(d, '{'); err != nil {
+	var document json.RawMessage
+	if err := webclient.JSON(&document)(r); err != nil {
 		return nil, err
 	}
+	d := json.NewDecoder(bytes.NewReader(document))
+	if first, _ := d.Token(); first != json.Delim('{') { // the document is valid, so every token is
+		return nil, webclient.AnswerError("%v, want {", first)
+	}
 	for d.More() {
-		name, err := d.Token()
-		if err != nil {
-			return nil, err
-		}
+		name, _ := d.Token()
 		var answer *isolationData
 		if err := d.Decode(&answer); err != nil {
 			return nil, fmt.Errorf("isolation policy %v: %w", name, err)
@@ -150,24 +152,7 @@ func readIsolation(r io.Reader) (out []policy.Isolation, err error) {
 		}
 		out = append(out, p)
 	}
-	if err := delimiter(d, '}'); err != nil {
-		return nil, err
-	}
 	return out, nil
-}
-
-func delimiter(d *json.Decoder, want json.Delim) error {
-	token, err := d.Token()
-	if err != nil {
-		if errors.Is(err, io.EOF) {
-			return io.ErrUnexpectedEOF
-		}
-		return err
-	}
-	if token != want {
-		return webclient.AnswerError("%v, want %v", token, want)
-	}
-	return nil
 }
 
 // isolationOf reads one policy. What brokers could not use is an error: without it they would see no policy at all.
