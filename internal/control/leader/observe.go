@@ -72,6 +72,7 @@ func (d *driver) look(ctx context.Context, owned []string) {
 	}
 	topics, draining := d.engine.TopicsWanted(), d.track(owned)
 	yielded, expiring := d.shedding.yielded || d.shedding.unsure, d.expiring(d.engine.State())
+	costs := d.engine.State().Costs
 	d.beside(ctx, "", func(ctx context.Context) engine.Event {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()
@@ -97,7 +98,9 @@ func (d *driver) look(ctx context.Context, owned []string) {
 		}
 		for _, id := range slices.Sorted(maps.Keys(draining)) {
 			asking, cancel := context.WithTimeout(ctx, askLimit)
-			bundles, err := draining[id](asking, x.Look.Snapshot)
+			snap := *x.Look.Snapshot
+			snap.Costs = costs // they name the bundles that are left to the shutdown
+			bundles, err := draining[id](asking, &snap)
 			cancel()
 			x.Owned[id] = engine.Told{Bundles: bundles, Err: err}
 		}

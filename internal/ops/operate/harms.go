@@ -90,15 +90,19 @@ func (o *Result) Err() error {
 }
 
 // MayStop is for a broker that a rollout has drained and is about to restart. It returns an error if bundles are
-// waiting there for a shutdown that has become unsafe, because the broker is now Pulsar's leader.
+// waiting there for a shutdown that has become unsafe, because the broker is Pulsar's leader or has a coordinator.
 func (s *Session) MayStop(ctx context.Context, broker string, drained *Result) error {
 	if drained.LeftBehind(broker) == nil {
 		return nil
 	}
 	leader, err := s.Admin.Leader(ctx)
-	switch {
+	coordinators, unknown := s.Admin.CoordinatorOwners(ctx)
+	switch err := cmp.Or(err, unknown); {
 	case err != nil:
 		return fmt.Errorf("cannot tell whether the restart of %s would lose commits: %w", broker, err)
+	case slices.Contains(slices.Collect(maps.Values(coordinators)), broker):
+		return fmt.Errorf("the restart of %s could lose commits, because it still has a transaction coordinator; run "+
+			"the rollout again to move it", broker)
 	case leader == broker, leader == "":
 		return fmt.Errorf("the restart of %s could lose commits, because Pulsar's leader has changed; run the rollout "+
 			"again to see what it needs", broker)

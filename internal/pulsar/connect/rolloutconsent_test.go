@@ -110,7 +110,7 @@ func TestARolloutNamesTheTransactionsOnAWithdrawnBroker(t *testing.T) {
 	})
 }
 
-func TestARolloutStopsIfItsDrainedBrokerBecomesPulsarsLeader(t *testing.T) {
+func TestARolloutStopsIfItsDrainedBrokerGainsARole(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newTransactional()
 		var elected atomic.Bool
@@ -129,6 +129,16 @@ func TestARolloutStopsIfItsDrainedBrokerBecomesPulsarsLeader(t *testing.T) {
 			Wait: 15 * time.Second})
 		must(t, err)
 		must(t, s.MayStop(t.Context(), m.brokers[0], out))
+		coordinate := func(broker int) {
+			m.mu.Lock()
+			defer m.mu.Unlock()
+			m.byName[system].owner = broker
+		}
+		coordinate(0)
+		if err := s.MayStop(t.Context(), m.brokers[0], out); !strings.Contains(fmt.Sprint(err), "coordinator") {
+			t.Errorf("the restart of a coordinator's broker: %v", err)
+		}
+		coordinate(2)
 		elected.Store(true)
 		if err := s.MayStop(t.Context(), m.brokers[0], out); !strings.Contains(fmt.Sprint(err), "could lose commits") {
 			t.Errorf("the restart of the new leader: %v", err)

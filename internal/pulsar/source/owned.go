@@ -91,7 +91,7 @@ func (h Holdings) owned(ctx context.Context, snap *balance.Snapshot, broker stri
 	return owned, cmp.Or(ctx.Err(), recent.incomplete(found))
 }
 
-// anyMovable reports whether one of a draining broker's bundles can leave it.
+// anyMovable reports whether one of a draining broker's bundles can leave it before its shutdown.
 func anyMovable(snap *balance.Snapshot, broker string, bundles []string) bool {
 	var policies *policy.View
 	if snap.Policies != nil && len(bundles) > 0 {
@@ -103,7 +103,9 @@ func anyMovable(snap *balance.Snapshot, broker string, bundles []string) bool {
 				return false
 			}
 		}
-		return snap.Bound(b).IsZero()
+		return snap.Bound(b).IsZero() && !slices.ContainsFunc(snap.Costs.Of(b), func(c balance.MoveCost) bool {
+			return c.Kind == balance.CostAtShutdown && c.Broker == broker && c.Until > snap.Now
+		})
 	})
 }
 

@@ -39,8 +39,9 @@ func (u *unreported) search(ctx context.Context, c cluster.Cluster, snap *balanc
 		}
 		u.partial, u.unknown = !complete, complete
 	}
-	if snap.Now >= u.until {
-		u.pending, u.unknown = nil, false
+	if snap.Now >= u.until { // no report ever has a bundle that holds only a transaction coordinator
+		u.pending = slices.DeleteFunc(u.pending, func(bundle string) bool { return !event.IsSystem(bundle) })
+		u.unknown = false
 	}
 	found := u.check(ctx, c, broker)
 	if u.unknown && len(u.pending) == len(found) {

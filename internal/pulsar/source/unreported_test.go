@@ -68,6 +68,40 @@ func TestDrainWaitsForTheNextReportIfOwnersAreUnreadable(t *testing.T) {
 	}
 }
 
+func TestDrainOutwaitsNoCoordinator(t *testing.T) {
+	town, draining := loadtest.New(8, 8).Add("pulsar/system", 1, 0, 0), loadtest.ID(0)
+	coordinator := town.Bundles[0].Name
+	snap := town.Snapshot().WithOwners(map[string]string{coordinator: ""})
+	c := &actualOwners{err: context.DeadlineExceeded}
+	owned := source.Holdings{Cluster: c, Owners: c, Reported: true}.Track(draining)
+	for range 2 {
+		if _, err := owned(t.Context(), snap); err == nil {
+			t.Fatal("the broker counts as empty while a system bundle is unchecked")
+		}
+		snap.Now += 600_000
+	}
+	c.owners = map[string]string{coordinator: draining}
+	if got, err := owned(t.Context(), snap); err != nil || !slices.Equal(got, []string{coordinator}) {
+		t.Errorf("owned = %v, %v; want %s", got, err, coordinator)
+	}
+}
+
+func TestDrainSearchesOnceTheRestIsLeftToTheShutdown(t *testing.T) {
+	snap, draining := laggingReports(), loadtest.ID(0)
+	left, late := snap.Bundles[0].Name, snap.Bundles[1].Name
+	c := &actualOwners{owners: map[string]string{left: draining}}
+	owned := source.Holdings{Cluster: c, Owners: c, Reported: true}.Track(draining)
+	if got, err := owned(t.Context(), snap); err != nil || len(got) != 1 {
+		t.Fatalf("owned = %v, %v", got, err)
+	}
+	c.owners[late] = draining
+	snap.Costs, _ = snap.Costs.With(balance.MoveCost{Kind: balance.CostAtShutdown, Scope: left, Broker: draining,
+		At: snap.Now, Until: snap.Now + 60_000})
+	if got, err := owned(t.Context(), snap); err != nil || !slices.Contains(got, late) {
+		t.Errorf("owned = %v, %v; want also %s", got, err, late)
+	}
+}
+
 func TestDrainFindsBundlesThatArriveMeanwhile(t *testing.T) {
 	snap, draining, c := laggingReports(), loadtest.ID(0), new(actualOwners)
 	owned := source.Holdings{Cluster: c, Owners: c, Reported: true}.Track(draining)
