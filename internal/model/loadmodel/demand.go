@@ -76,6 +76,9 @@ func (s *step) correctDemands() {
 			since = max(since, s.snap.Brokers[due].Delay.Since)
 		}
 		x := s.sampleSince(i, since)
+		if due < 0 { // it can be a pause in bursty traffic, so it replaces no statistics
+			maps.DeleteFunc(x.served, func(name string, _ Traffic) bool { return s.h.Surges[name].At == 0 })
+		}
 		mayHold := b.Delay.Suspected() && (b.Delay.Wait >= delay.Noticeable || delay.LacksCPU(b.Delay))
 		if x.news && (clearly*x.sent > x.asked && due >= 0 || !mayHold && (bounded || x.sent < clearly*x.asked)) {
 			s.changeSurges(i, x.served, since, func(bundle *balance.Bundle, t Traffic) loadstate.Surge {

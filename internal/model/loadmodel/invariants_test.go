@@ -51,6 +51,14 @@ func TestStatisticsRefuteASampleBeforeTheyCoverIt(t *testing.T) {
 	near(t, "MB/s", loadmodel.Of(r.observe(30, 0)).Bundle(0).Bytes()/1e6, 30)
 }
 
+func TestASampleAfterADelayLowersOnlyWhatASampleHasRaised(t *testing.T) {
+	r := newNICRig(50)
+	r.waits(0, 2000, map[int]float64{0: 45})
+	snap := r.waits(0, 0, map[int]float64{0: 20, 1: 5}, func(b *balance.Broker) { b.Delay = balance.Delay{Probe: 1} })
+	near(t, "MB/s of the bundle that surged", loadmodel.Of(snap).Bundle(0).BytesIn/1e6, 20)
+	near(t, "MB/s of its neighbor", loadmodel.Of(snap).Bundle(1).BytesIn/1e6, 12.5)
+}
+
 func TestStuckTopicsKeepOnlyTheirOwnBundlesDemand(t *testing.T) {
 	r := newNICRig(50)
 	r.scale(0.5)

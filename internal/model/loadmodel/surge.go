@@ -99,10 +99,13 @@ func (s *step) applySample(p *prices, broker int) {
 	for r, weight := range (Vector{w.CPU, w.BandwidthIn, w.BandwidthOut}) {
 		u = max(u, weight*ratio(usage[r], s.capacity(broker)[r]))
 	}
-	if s.sampled[broker] = corrects || least*u > overloadThreshold(s.snap); s.sampled[broker] {
+	overloads := least*u > overloadThreshold(s.snap)
+	if s.sampled[broker] = corrects || overloads; s.sampled[broker] {
 		h.Capped, h.CPU, s.cpu[broker].anchored = math.Abs(u-1) <= 1-saturation, cpu, anchored
-	} else {
-		s.h.Surges, s.booked = kept, nil
+	}
+	if !overloads { // it can be a pause in bursty traffic, so it replaces no statistics
+		maps.DeleteFunc(s.h.Surges, func(name string, _ loadstate.Surge) bool { return kept[name].At == 0 })
+		s.booked = nil
 	}
 }
 

@@ -151,6 +151,21 @@ func TestASampleLastsUntilStatisticsCoverIt(t *testing.T) {
 	}
 }
 
+func TestAQuietSampleLowersOnlyWhatASampleHasRaised(t *testing.T) {
+	r := newSurgeRig()
+	r.Add("t/ns", 0, 40, 1).Bundles[3].MeasuredAt = r.Now
+	r.observe(40, 0, 220, 220, 220)
+	r.Now += 5000
+	snap := r.Snapshot()
+	quiet := loadstate.SampleWindow{Millis: 5000,
+		Bundles: map[string][3]float64{r.Bundles[0].Name: {50e6, 50e6, 1e5}, r.Bundles[3].Name: {5e6, 5e6, 1e4}}}
+	snap.Brokers[0].Sample = &loadstate.TrafficSample{Windows: []loadstate.SampleWindow{quiet, quiet, quiet}}
+	snap.Brokers[0].SampleHeard = r.Now
+	r.tracker.Observe(snap)
+	near(t, "MB/s of the bundle that surged", loadmodel.Of(snap).Bundle(0).Bytes()/1e6, 100)
+	near(t, "MB/s of its neighbor", loadmodel.Of(snap).Bundle(3).Bytes()/1e6, 40)
+}
+
 // A move just before the sample left the surge priced at twice a broker, and every destination looked full.
 func TestANewSurgeIsMeasuredDespiteAMove(t *testing.T) {
 	r := newSurgeRig()
