@@ -96,7 +96,8 @@ func owned(snap *balance.Snapshot, bundle string) bool {
 	return i >= 0 && snap.Bundles[i].Owner != ""
 }
 
-// overlay returns a snapshot in which the parts replace their parent.
+// overlay returns a snapshot in which the parts replace their parent. Each has its expected traffic, until statistics
+// cover only the time since the split.
 func (c *Cut) overlay(snap *balance.Snapshot) *balance.Snapshot {
 	owners := map[string]string{}
 	if owned(snap, c.Parent) {
@@ -105,8 +106,9 @@ func (c *Cut) overlay(snap *balance.Snapshot) *balance.Snapshot {
 	out := snap.WithOwners(owners)
 	for _, part := range [...]event.NamedBundleStats{c.Moves, c.Stays} {
 		if i := out.BundleIndex(part.Bundle); i >= 0 {
-			b := &out.Bundles[i]
-			b.Stats, b.Known, b.MeasuredAt = part.Stats, true, c.DoneAt
+			if b := &out.Bundles[i]; !b.Known || b.MeasuredAt-loadmodel.Interval(snap.Settings) < c.DoneAt {
+				b.Stats, b.Known, b.MeasuredAt = part.Stats, true, c.DoneAt
+			}
 		}
 	}
 	return out

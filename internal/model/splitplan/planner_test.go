@@ -87,6 +87,25 @@ func TestSplitsAtTheBalancingBoundaryAndMovesThePart(t *testing.T) {
 	}
 }
 
+func TestStatisticsReplaceTheExpectedTrafficOfAPart(t *testing.T) {
+	r := newRig()
+	r.run(t, 70, true)
+	r.split("0x00000380")
+	split, part := r.snap.Now, r.snap.BundleIndex(r.listed[0])
+	for _, c := range []struct {
+		after int64
+		mb    float64
+	}{{30_000, 70}, {65_000, 10}} {
+		r.snap.Now = split + c.after
+		b := &r.snap.Bundles[part]
+		b.Stats, b.Known, b.MeasuredAt = loadtest.New().Add("t/n", 0, 10, 3).Bundles[0].Stats, true, r.snap.Now
+		snap := r.Observe(r.snap, nil)
+		if got := loadmodel.TrafficOf(&snap.Bundles[snap.BundleIndex(b.Name)].Stats).Bytes() / 1e6; got != c.mb {
+			t.Errorf("with statistics of %d ms after the split, it has %v MB/s, want %v", c.after, got, c.mb)
+		}
+	}
+}
+
 func TestAPresumedLimitCausesNoSplit(t *testing.T) {
 	for kind, want := range map[loadstate.LimitKind]int{loadstate.LimitMeasured: 1, loadstate.LimitPresumed: 0} {
 		r := newRig()
