@@ -8,6 +8,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/leader"
 	"github.com/ballast-lb/ballast/internal/model/advise"
 	"github.com/ballast-lb/ballast/internal/pulsar/source"
+	"github.com/ballast-lb/ballast/internal/status"
 	"github.com/ballast-lb/ballast/internal/status/incidentlog"
 	"github.com/ballast-lb/ballast/internal/ui/terminal"
 )
@@ -30,10 +31,10 @@ func (s *session) service(views source.View, mode engine.Mode) (*leader.Service,
 	own := s.Settings.Ballast
 	service := s.Service(views, o)
 	service.Metrics = s.metrics
-	conditions := conditionLog{}
+	conditions, logged := conditionLog{}, status.Unknown
 	planned := service.Planned
 	service.Planned = func(cy *engine.Cycle) {
-		if s.logPlan(cy, conditions); planned != nil {
+		if s.logPlan(cy, conditions, &logged); planned != nil {
 			planned(cy)
 		}
 	}
@@ -63,8 +64,9 @@ func (s *session) showSteps(service *leader.Service) {
 	}
 }
 
-// logPlan logs a cycle before its moves start. An unchanged cycle is logged at debug level.
-func (s *session) logPlan(cy *engine.Cycle, conditions conditionLog) {
+// logPlan logs a cycle before its moves start. An unchanged cycle is logged at debug level, unless the balance differs
+// from the one that was logged last.
+func (s *session) logPlan(cy *engine.Cycle, conditions conditionLog, logged *status.Balance) {
 	now, _ := s.hub.Latest()
 	conditions.log(s.Logger, &now)
 	if cy.Observed != nil {
@@ -76,9 +78,10 @@ func (s *session) logPlan(cy *engine.Cycle, conditions conditionLog) {
 			cy.Agreement.Same+cy.Agreement.SameButWaiting, "missed", cy.Agreement.Missed)
 	}
 	info, warn := s.Logger.Info, s.Logger.Warn
-	if cy.Unchanged {
+	if cy.Unchanged && now.Balance == *logged {
 		info, warn = s.Logger.Debug, s.Logger.Debug
 	}
+	*logged = now.Balance
 	for _, why := range cy.Blind {
 		warn("load data is unreliable", "cycle", cy.N, "code", why.Code, "why", why.Readable())
 	}
