@@ -33,6 +33,12 @@ func (e *Engine) stopsSafely(snap *balance.Snapshot, id string, made drain.Plan)
 	return alone && snap.Leader != id && snap.Leader != ""
 }
 
+// Left reports whether a finding about the drained broker says that this order, since it was last repeated, has left a
+// bundle to the shutdown.
+func (o DrainOrder) Left(c balance.MoveCost) bool {
+	return c.Kind == balance.CostAtShutdown && c.At >= max(o.Since, o.Renewed)
+}
+
 // leaveToShutdown lets a drain's bundles stay if they use transactions. Each is first planned like any other, so that
 // it is checked for other harms and its readers are protected. The mover then reports that it has left it in place.
 func leaveToShutdown(made *drain.Plan, snap *balance.Snapshot, order DrainOrder) {
@@ -40,7 +46,7 @@ func leaveToShutdown(made *drain.Plan, snap *balance.Snapshot, order DrainOrder)
 	for _, d := range made.Decisions {
 		costs := snap.Costs.Of(d.Bundle)
 		i := slices.IndexFunc(costs, func(c balance.MoveCost) bool {
-			return c.Kind == balance.CostAtShutdown && c.Broker == d.Source && c.At >= max(order.Since, order.Renewed)
+			return c.Broker == d.Source && order.Left(c)
 		})
 		if i < 0 {
 			moves = append(moves, d.Waiving(plan.AtShutdown))

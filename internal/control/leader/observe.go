@@ -72,7 +72,10 @@ func (d *driver) look(ctx context.Context, owned []string) {
 	}
 	topics, draining := d.engine.TopicsWanted(), d.track(owned)
 	yielded, expiring := d.shedding.yielded || d.shedding.unsure, d.expiring(d.engine.State())
-	costs := d.engine.State().Costs
+	state := d.engine.State()
+	costs := state.Costs.Without(func(c balance.MoveCost) bool {
+		return c.Kind == balance.CostAtShutdown && !state.Drains[c.Broker].Left(c)
+	})
 	d.beside(ctx, "", func(ctx context.Context) engine.Event {
 		ctx, cancel := context.WithTimeout(ctx, limit)
 		defer cancel()

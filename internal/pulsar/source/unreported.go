@@ -39,8 +39,12 @@ func (u *unreported) search(ctx context.Context, c cluster.Cluster, snap *balanc
 		}
 		u.partial, u.unknown = !complete, complete
 	}
-	if snap.Now >= u.until { // no report ever has a bundle that holds only a transaction coordinator
-		u.pending = slices.DeleteFunc(u.pending, func(bundle string) bool { return !event.IsSystem(bundle) })
+	if snap.Now >= u.until {
+		// No report ever has a bundle that holds only a transaction coordinator.
+		transacts := slices.ContainsFunc(snap.Costs.All(), func(c balance.MoveCost) bool {
+			return c.Kind == balance.CostTransactions || c.Kind == balance.CostAtShutdown
+		})
+		u.pending = slices.DeleteFunc(u.pending, func(bundle string) bool { return !transacts || !event.IsSystem(bundle) })
 		u.unknown = false
 	}
 	found := u.check(ctx, c, broker)

@@ -74,7 +74,14 @@ func TestDrainOutwaitsNoCoordinator(t *testing.T) {
 	snap := town.Snapshot().WithOwners(map[string]string{coordinator: ""})
 	c := &actualOwners{err: context.DeadlineExceeded}
 	owned := source.Holdings{Cluster: c, Owners: c, Reported: true}.Track(draining)
-	for range 2 {
+	plain := source.Holdings{Cluster: c, Owners: c, Reported: true}.Track(draining)
+	transactions, _ := snap.Costs.With(balance.MoveCost{Kind: balance.CostTransactions, Scope: "t/n", At: snap.Now})
+	for _, caughtUp := range []bool{false, true} {
+		snap.Costs = nil
+		if _, err := plain(t.Context(), snap); (err == nil) != caughtUp {
+			t.Errorf("without transactions: %v; want an error until the reports have caught up", err)
+		}
+		snap.Costs = transactions
 		if _, err := owned(t.Context(), snap); err == nil {
 			t.Fatal("the broker counts as empty while a system bundle is unchecked")
 		}
