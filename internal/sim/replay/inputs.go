@@ -40,10 +40,10 @@ var strategyStates = []any{&hindsight.State{}, &extensible.State{}, &modular.Sta
 
 // omitted lists the fields that are not recorded.
 var omitted = map[reflect.Type][]string{
-	reflect.TypeFor[balance.Snapshot](): {"brokers", "bundles", "load", "annexSlot"}, // rebuilt from the other data
-	reflect.TypeFor[engine.Options]():   {"Manager", "Explain"},                      // rebuilt from the settings
-	reflect.TypeFor[engine.Engine]():    {"o", "out"},                                // recorded separately
-	reflect.TypeFor[extensible.State](): {"selection"},                               // a cache for one snapshot
+	reflect.TypeFor[balance.Snapshot](): {"brokers", "bundles", "names", "load", "annexSlot"}, // derived
+	reflect.TypeFor[engine.Options]():   {"Manager", "Explain"},                               // rebuilt from the settings
+	reflect.TypeFor[engine.Engine]():    {"o", "out"},                                         // recorded separately
+	reflect.TypeFor[extensible.State](): {"selection"},                                        // a cache for one snapshot
 }
 
 var codec = newCodec()

@@ -118,7 +118,7 @@ func TestEveryEngineInputIsRecorded(t *testing.T) {
 	for _, state := range strategyStates {
 		types = append(types, reflect.TypeOf(state))
 	}
-	handled := regexp.MustCompile(`^(balance.Snapshot.(brokers|bundles|load|annexSlot)|` +
+	handled := regexp.MustCompile(`^(balance.Snapshot.(brokers|bundles|names|load|annexSlot)|` +
 		`engine.Options.(Manager|Explain)|` +
 		`engine.Engine.(o|out|memory)|hindsight.State.Base|modular.State.Other|extensible.State.selection|` +
 		`engine.Replay.[a-z]\w*)$`)
