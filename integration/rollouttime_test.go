@@ -57,7 +57,7 @@ func timeRollout(t *testing.T, c *harness.Cluster, path string) (overhead, silen
 		}
 		silence = max(silence, time.Since(printedAt))
 		if stdout, _ := rollout.text(); len(stdout) > printed {
-			t.Log(strings.TrimSpace(stdout[printed:]))
+			t.Logf("%.0fs: %s", time.Since(began).Seconds(), strings.TrimSpace(stdout[printed:]))
 			printed, printedAt = len(stdout), time.Now()
 		}
 	}
@@ -72,6 +72,7 @@ func timeRollout(t *testing.T, c *harness.Cluster, path string) (overhead, silen
 		if err != nil {
 			t.Fatal(err)
 		}
+		t.Logf("a restart took %dms", millis)
 		overhead -= time.Duration(millis) * time.Millisecond
 	}
 	return overhead, silence
