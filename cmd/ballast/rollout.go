@@ -123,6 +123,11 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 		s.Logger.Warn("--statefulset, --kube-namespace and --kube-api have no effect with --restart-with: " +
 			"to restart only some brokers, name them")
 	}
+	planned := rollout.Repeat(ctx, rollout.ReportEvery, func(context.Context) {
+		if o.execute && a.output == "table" {
+			fmt.Fprintln(a.stdout, "Checking what the drains would do to clients.")
+		}
+	})
 	p, err := rollout.NewPlan(ctx, s.Cluster, o.Options)
 	if errors.Is(err, rollout.ErrUnhealthyOwner) && s.RescueTopics(ctx) {
 		p, err = rollout.NewPlan(ctx, s.Cluster, o.Options)
@@ -134,6 +139,7 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 	} else if !o.execute && !o.gate.Full && len(p.Brokers) > 0 {
 		p.CheckHeadroom(ctx, s.Cluster)
 	}
+	planned()
 	s.Close()
 	if err != nil {
 		return err

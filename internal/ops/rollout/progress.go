@@ -12,7 +12,8 @@ import (
 )
 
 const (
-	reportEvery = 10 * time.Second // between two reports of progress, and two checks for an outage
+	// ReportEvery is the time between two reports of progress, and two checks for an outage.
+	ReportEvery = 10 * time.Second
 
 	// AssumedRestart is how long an estimate allows a broker from its stop until it has registered again.
 	AssumedRestart = time.Minute
@@ -85,21 +86,30 @@ func (r *Rollout) report() {
 // follow reports the progress until stop is called. It looks for outages itself, because the step that waits cannot:
 // its reads of Ballast's topics hang, and the leader cannot write to the decision log.
 func (r *Rollout) follow(ctx context.Context) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var watchers sync.WaitGroup
-	watchers.Go(func() {
-		for (cluster.SystemClock{}).Sleep(ctx, reportEvery) == nil {
-			r.report()
-		}
-	})
-	watchers.Go(func() {
-		for r.Outage != nil && (cluster.SystemClock{}).Sleep(ctx, reportEvery-time.Second) == nil {
+	reports := Repeat(ctx, ReportEvery, func(context.Context) { r.report() })
+	outages := Repeat(ctx, ReportEvery-time.Second, func(ctx context.Context) {
+		if r.Outage != nil {
 			why := r.Outage(ctx)
 			r.set(func() { r.outage.Why = why })
 		}
 	})
 	return func() {
+		reports()
+		outages()
+	}
+}
+
+// Repeat calls do after each pause, until stop is called.
+func Repeat(ctx context.Context, pause time.Duration, do func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var repeating sync.WaitGroup
+	repeating.Go(func() {
+		for (cluster.SystemClock{}).Sleep(ctx, pause) == nil {
+			do(ctx)
+		}
+	})
+	return func() {
 		cancel()
-		watchers.Wait()
+		repeating.Wait()
 	}
 }
