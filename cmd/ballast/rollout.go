@@ -125,7 +125,7 @@ func (a *app) rolloutRestart(ctx context.Context, o rolloutOptions, flags *pflag
 	}
 	planned := rollout.Repeat(ctx, rollout.ReportEvery, func(context.Context) {
 		if o.execute && a.output == "table" {
-			fmt.Fprintln(a.stdout, "Checking what the drains would do to clients.")
+			fmt.Fprintln(a.stdout, "[all brokers left] checking what the drains would do to clients")
 		}
 	})
 	p, err := rollout.NewPlan(ctx, s.Cluster, o.Options)

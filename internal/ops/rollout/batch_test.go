@@ -221,7 +221,7 @@ func TestAWaitingRolloutPrintsTheCause(t *testing.T) {
 		}
 		r.Restarter = restarterFunc(func() { time.Sleep(10 * time.Second) })
 		r.Now, r.Takes = time.Now, 165_000
-		want := []string{"0s Restarting 1 broker, in about 3m.",
+		want := []string{"0s [1 broker and about 3m left] starting",
 			"10s [1 broker and about 3m left] draining a1 (ALL_BROKERS_UNHEALTHY): check BookKeeper",
 			"20s [1 broker and about 2m left] draining a1",
 			"30s [1 broker and about 2m left] draining a1 (GATE_BROKER_NOT_READY): a2: the broker is not ready: no",

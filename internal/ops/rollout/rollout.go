@@ -84,9 +84,10 @@ func (c *CannotServe) Unwrap() error { return c.Err }
 func (r *Rollout) Run(ctx context.Context) error {
 	began := r.Now()
 	r.forecast(began, len(r.Brokers))
-	r.Say("Restarting %s, in %s.", units.Count(len(r.Brokers), "broker"), About(time.Duration(r.Takes)*time.Millisecond))
 	defer r.follow(ctx)()
 	at := &Stopped{Left: r.ids(), Drained: slices.Clone(r.Unfinished)}
+	r.enter(at, "starting")
+	r.report()
 	if at.Err = r.resume(ctx, at); at.Err != nil {
 		return at
 	}
