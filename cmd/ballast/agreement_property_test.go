@@ -96,6 +96,7 @@ func disagreements(t *testing.T, v *visited, environment []string) error {
 		if code == exitError {
 			t.Fatalf("%s: %s%s", args, stdout, stderr)
 		}
+		t.Logf("%s: %s", args, stderr) // it names a broker that the command could not read
 		return stdout
 	}
 	type verdict struct {
@@ -147,6 +148,12 @@ func TestCommandsAPIAndLeaderAgreeOnRandomClusters(t *testing.T) {
 			t.Parallel()
 			config := randomCluster(seed, kind)
 			e, environment := embeddedCluster(t, config, simulate.EmbeddedOptions{SelfDriven: true})
+			// Its brokers renew no report while its time stands still, so a report must not be a minute old already.
+			if load == "reported" {
+				if err := e.Advance(t.Context(), time.Minute); err != nil {
+					t.Fatal(err)
+				}
+			}
 			// The cluster's clock jumps for published load. A CPU reading across that would be many times too high.
 			sampling := fmt.Sprint("ballastSurgeSampling=", load != "published")
 			v := visit(t, environment, "--mode", "govern", "--take-over", "--review", "--set", sampling)
