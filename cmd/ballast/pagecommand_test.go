@@ -6,10 +6,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/chromedp/chromedp"
@@ -153,33 +155,56 @@ func (v *visited) says(path, want string) {
 	v.Errorf("%s says %.2000s; want %s", path, text, want)
 }
 
-// The lamp on the pages says what ballast restart-gate says, and that a broker is missing which was there.
+// The lamp on the pages says what ballast restart-gate says, and that a broker is missing which was there. The gate
+// times the brokers' answers, so they run in simulated time: on a busy host they would really be slow.
 func TestRestartGateOnThePages(t *testing.T) {
 	t.Parallel()
-	config := simulate.DemoCluster(1)
-	config.Queues = &simulate.Queues{} // the gate reads them
-	c, environment := embeddedCluster(t, config, simulate.EmbeddedOptions{SelfDriven: true})
-	v := visit(t, environment)
-	v.says("gate", "It is safe to restart a broker: all 6 are registered, and no bundle is in flight.")
-	if out, stderr, code := ballast(t, environment, "restart-gate", "-o", "json"); code != exitOK {
-		t.Errorf("the command says %s%s", out, stderr)
-	}
-	err := c.With(t.Context(), func(c *simulate.Cluster) {
-		if err := c.Kill(simulate.DemoBroker(2)); err != nil {
-			t.Error(err)
-		}
-	})
-	if err != nil {
+	// The gate resolves the brokers' names, and the resolver's shared state must be made outside a bubble.
+	if _, err := net.LookupHost("localhost"); err != nil {
 		t.Fatal(err)
 	}
-	v.says("gate", "GATE_BROKER_SILENT")
-	out, stderr, code := ballast(t, environment, "restart-gate", "-o", "json")
-	if code != exitPlanned || !strings.Contains(out, "GATE_BROKER_SILENT") {
-		t.Errorf("the command says %s", out)
-	}
-	if !strings.Contains(stderr, "warning: a broker is stale") || strings.Contains(stderr, "level=") {
-		t.Errorf("its warnings are no sentences: %s", stderr)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		d := newDemoRig(t, 1).start()
+		lamp := func(want string) {
+			t.Helper()
+			for end := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
+				_, text := d.request("", http.MethodGet, "/api/v1/gate", "")
+				if strings.Contains(string(text), want) {
+					return
+				}
+				if time.Now().After(end) {
+					t.Fatalf("the lamp says %.2000s; want %s", text, want)
+				}
+			}
+		}
+		gate := func() (out, stderr *bytes.Buffer, code int) {
+			out, stderr = new(bytes.Buffer), new(bytes.Buffer)
+			a := d.app(out)
+			a.stderr = stderr
+			return out, stderr, a.execute(t.Context(), []string{"restart-gate", "-o", "json"})
+		}
+		lamp("It is safe to restart a broker: all 6 are registered, and no bundle is in flight.")
+		if out, stderr, code := gate(); code != exitOK {
+			t.Errorf("the command says %s%s", out, stderr)
+		}
+		err := d.cluster.With(t.Context(), func(c *simulate.Cluster) {
+			if err := c.Kill(simulate.DemoBroker(2)); err != nil {
+				t.Error(err)
+			}
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		lamp("GATE_BROKER_SILENT")
+		out, stderr, code := gate()
+		if code != exitPlanned || !strings.Contains(out.String(), "GATE_BROKER_SILENT") {
+			t.Errorf("the command says %s", out)
+		}
+		if text := stderr.String(); !strings.Contains(text, "warning: a broker is stale") ||
+			strings.Contains(text, "level=") {
+			t.Errorf("its warnings are no sentences: %s", text)
+		}
+	})
 }
 
 // The leader is paused, and resumed, from the page of a process that only advises; and so is the next one, while the
