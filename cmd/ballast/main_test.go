@@ -27,6 +27,8 @@ func TestMain(m *testing.M) {
 	if os.Getenv(asProgram) != "" {
 		main()
 	}
+	// The first lookup makes the resolver's shared state. Inside a synctest bubble, that would crash all later ones.
+	_, _ = net.LookupHost("localhost")
 	goleak.VerifyTestMain(m)
 }
 

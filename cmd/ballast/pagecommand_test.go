@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"strings"
 	"sync"
@@ -146,36 +145,33 @@ func TestBundlesAreMovedFromThePages(t *testing.T) {
 // says waits until a document has a text in it.
 func (v *visited) says(path, want string) {
 	v.Helper()
+	awaitText(v.T, path, want, func() string {
+		_, text := v.ask("GET", path, nil)
+		return text
+	})
+}
+
+// awaitText reads something until it has a text in it, for up to a minute.
+func awaitText(t *testing.T, what, want string, read func() string) {
+	t.Helper()
 	text := ""
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(200 * time.Millisecond) {
-		if _, text = v.ask("GET", path, nil); strings.Contains(text, want) {
+		if text = read(); strings.Contains(text, want) {
 			return
 		}
 	}
-	v.Errorf("%s says %.2000s; want %s", path, text, want)
+	t.Errorf("%s says %.2000s; want %s", what, text, want)
 }
 
 // The lamp on the pages says what ballast restart-gate says, and that a broker is missing which was there. The gate
 // times the brokers' answers, so they run in simulated time: on a busy host they would really be slow.
 func TestRestartGateOnThePages(t *testing.T) {
 	t.Parallel()
-	// The gate resolves the brokers' names, and the resolver's shared state must be made outside a bubble.
-	if _, err := net.LookupHost("localhost"); err != nil {
-		t.Fatal(err)
-	}
 	synctest.Test(t, func(t *testing.T) {
 		d := newDemoRig(t, 1).start()
-		lamp := func(want string) {
-			t.Helper()
-			for end := time.Now().Add(time.Minute); ; time.Sleep(200 * time.Millisecond) {
-				_, text := d.request("", http.MethodGet, "/api/v1/gate", "")
-				if strings.Contains(string(text), want) {
-					return
-				}
-				if time.Now().After(end) {
-					t.Fatalf("the lamp says %.2000s; want %s", text, want)
-				}
-			}
+		lamp := func() string {
+			_, text := d.request("", http.MethodGet, "/api/v1/gate", "")
+			return string(text)
 		}
 		gate := func() (out, stderr *bytes.Buffer, code int) {
 			out, stderr = new(bytes.Buffer), new(bytes.Buffer)
@@ -183,7 +179,7 @@ func TestRestartGateOnThePages(t *testing.T) {
 			a.stderr = stderr
 			return out, stderr, a.execute(t.Context(), []string{"restart-gate", "-o", "json"})
 		}
-		lamp("It is safe to restart a broker: all 6 are registered, and no bundle is in flight.")
+		awaitText(t, "the lamp", "It is safe to restart a broker: all 6 are registered, and no bundle is in flight.", lamp)
 		if out, stderr, code := gate(); code != exitOK {
 			t.Errorf("the command says %s%s", out, stderr)
 		}
@@ -195,7 +191,7 @@ func TestRestartGateOnThePages(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		lamp("GATE_BROKER_SILENT")
+		awaitText(t, "the lamp", "GATE_BROKER_SILENT", lamp)
 		out, stderr, code := gate()
 		if code != exitPlanned || !strings.Contains(out.String(), "GATE_BROKER_SILENT") {
 			t.Errorf("the command says %s", out)
