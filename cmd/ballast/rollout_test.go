@@ -52,8 +52,10 @@ func stage(t *testing.T, config simulate.Config) (e *simulate.Embedded, environ 
 }
 
 // Brokers are restarted once each, empty, by the operator's command, the one that leads last.
+//
+// It is not parallel, because it drains some 50 bundles one by one in real time. The tests in simulated time would
+// starve the goroutines of its cluster.
 func TestRolloutRestart(t *testing.T) {
-	t.Parallel()
 	e, environ, leader, other := staged(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	orders := filepath.Join(t.TempDir(), "orders")
