@@ -1,6 +1,7 @@
 package guard
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -129,4 +130,58 @@ func (c *check) undone(d *plan.Decision) bool {
 	}
 	last := trail[len(trail)-1]
 	return !slices.ContainsFunc(trail[:len(trail)-1], func(h Hop) bool { return h.To == last.To })
+}
+
+// orphanCooldown is how long, in ms, a dead broker's bundle stays on its new owner. Its clients have just been
+// interrupted, and its statistics include their catch-up.
+const orphanCooldown = 300_000
+
+// orphanRests returns why a reassigned bundle stays, and until when (Unix ms). Clients that are waiting again outrank
+// the cooldown, and so does an overload that outlasts the catch-up.
+func (c *check) orphanRests(d *plan.Decision) (why plan.Reason, until int64) {
+	at, reassigned := c.st.Reassigned[d.Bundle]
+	age, limit := c.snap.Now-at, min(orphanCooldown, c.lim.BundleCoolDown)
+	if !reassigned || age >= limit || mustLeave(*d) || d.Purpose().Urgency == plan.Delayed ||
+		age >= c.shortestCooldown() && c.relievesOverload(d) {
+		return plan.Reason{}, 0
+	}
+	return CoolDown.Because(plan.N("age", age), plan.N("limit", limit)), at + limit
+}
+
+// noteReassigned starts the cooldown of a reassigned bundle, and forgets those that have ended. A drain ends them all,
+// because they were placed for a set of brokers that an operator is changing.
+func (st *State) noteReassigned(o Outcome) {
+	if o.Decision.Is(plan.Drain) {
+		st.Reassigned = nil
+	} else if len(st.Reassigned) > 0 {
+		st.Reassigned = fresh(st.Reassigned, o.At-orphanCooldown)
+	}
+	if o.Moved && o.Decision.Is(plan.Reassignment) {
+		st.Reassigned = with(st.Reassigned, o.Decision.Bundle, o.At)
+	}
+}
+
+// forgetFailures copies the failures that still count. A single failure outlasts its cooldown and any backoff. Repeated
+// ones are kept for a day, so that a drain goes on reporting the bundle as stuck.
+func (st *State) forgetFailures(now int64, lim Limits) {
+	failed, failures := map[string]int64{}, map[string]int{}
+	for bundle, at := range st.Failed {
+		age := now - max(at, min(st.Pace.BackOffUntil, at+maxBackOff))
+		if n := st.Failures[bundle]; age < 2*max(lim.FailureCoolDown, firstBackOff) || n > 1 && age < maxPause {
+			failed[bundle], failures[bundle] = at, n
+		}
+	}
+	st.Failed, st.Failures, st.Unserved = failed, failures, maps.Clone(st.Unserved)
+	maps.DeleteFunc(st.Unserved, func(bundle string, _ int64) bool { return failures[bundle] == 0 })
+}
+
+// forgetVanished drops the failures of bundles that were split or deleted. A failed move can also leave its bundle out
+// of a snapshot, so the cooldown must be over.
+func (st *State) forgetVanished(snap *balance.Snapshot, lim Limits) {
+	for bundle, at := range st.Failed {
+		if snap.Now-at >= lim.FailureCoolDown && snap.BundleIndex(bundle) < 0 {
+			st.Failed, st.Failures = without(st.Failed, bundle), without(st.Failures, bundle)
+			st.Unserved = without(st.Unserved, bundle)
+		}
+	}
 }

@@ -17,6 +17,28 @@ var (
 		Template: "outside the maintenance windows; the next one opens {opens}"}
 )
 
+// Pause is an operator's pause.
+type Pause struct {
+	Reason string `json:"reason,omitempty"`
+	By     string `json:"by,omitempty"`
+	Since  int64  `json:"since"`           // Unix ms
+	Until  int64  `json:"until,omitempty"` // Unix ms; 0 = until it is resumed
+}
+
+// Stop returns the state in which nothing is moved for balance, until p ends. Orders of an operator still run.
+func Stop(st State, p Pause) State {
+	st.Paused = &p
+	return st
+}
+
+// paused is the pause that holds now.
+func (st *State) paused(now int64) *Pause {
+	if p := st.Paused; p != nil && (p.Until == 0 || now < p.Until) {
+		return p
+	}
+	return nil
+}
+
 // freeze is why nothing runs, and why nothing runs that no operator ordered.
 func (c *check) freeze() (frozen, stopped plan.Reason) {
 	frozen = c.manySilent()

@@ -2,7 +2,6 @@ package guard
 
 import (
 	"github.com/ballast-lb/ballast/balance/plan"
-	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // Moves that improve nothing.
@@ -94,32 +93,4 @@ func (c *check) receiver(d *plan.Decision) int {
 		}
 	}
 	return best
-}
-
-// swapGains reports whether the moves of a swap together lower the busier of its two brokers.
-func (c *check) swapGains(decisions []plan.Decision, moves []int) bool {
-	first := &decisions[moves[0]]
-	a, b := c.snap.BrokerIndex(first.Source), c.snap.BrokerIndex(first.Destination)
-	if c.lim.GainBy == NoFigure || a < 0 || b < 0 || !c.model().Known(a) || !c.model().Known(b) {
-		return true
-	}
-	var there, back loadmodel.Traffic
-	for _, i := range moves {
-		switch t, known := c.trafficOf(&decisions[i]); {
-		case !known:
-			return true
-		case decisions[i].Source == first.Source:
-			there = there.Plus(t)
-		default:
-			back = back.Plus(t)
-		}
-	}
-	x, y := c.carried(a), c.carried(b)
-	for _, by := range c.figures(a) {
-		after := max(c.value(by, a, x.Plus(back).Minus(there)), c.value(by, b, y.Plus(there).Minus(back)))
-		if after < max(c.value(by, a, x), c.value(by, b, y)) {
-			return true
-		}
-	}
-	return false
 }

@@ -4,6 +4,7 @@ import (
 	"maps"
 
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // Moves that are blocked with their group.
@@ -79,4 +80,116 @@ func (c *check) busiest(group []plan.Decision) (highest float64) {
 		highest = max(highest, c.value(c.lim.GainBy, from, c.carried(from)), c.value(c.lim.GainBy, to, c.carried(to)))
 	}
 	return highest
+}
+
+// pair is two brokers, the smaller id first.
+type pair struct{ a, b string }
+
+func pairOf(d *plan.Decision) pair {
+	switch {
+	case d.Action != plan.Transfer || d.Destination == "" || d.Source == d.Destination || d.Ordered() || d.Group != "":
+		return pair{}
+	case d.Source < d.Destination:
+		return pair{d.Source, d.Destination}
+	}
+	return pair{d.Destination, d.Source}
+}
+
+// swap is the moves between two brokers.
+type swap struct {
+	there, back bool
+	moves       []int // indexes of decisions
+	tried       bool
+	runs        []int // those that run together
+}
+
+func (s *swap) both() bool { return s.there && s.back }
+
+// swapsOf finds the moves between each two brokers.
+func swapsOf(decisions []plan.Decision) map[pair]*swap {
+	out := map[pair]*swap{}
+	for i := range decisions {
+		p := pairOf(&decisions[i])
+		if p == (pair{}) {
+			continue
+		}
+		s := out[p]
+		if s == nil {
+			s = new(swap)
+			out[p] = s
+		}
+		s.there, s.back = s.there || decisions[i].Source == p.a, s.back || decisions[i].Source == p.b
+		s.moves = append(s.moves, i)
+	}
+	return out
+}
+
+// mostSwapped is how many moves of a swap are tried together at most: after them, trying fewer takes too long.
+const mostSwapped = 32
+
+// swap counts, and returns, the most of the first moves of a swap that may run together.
+func (c *check) swap(decisions []plan.Decision, moves []int) []int {
+	moves = moves[:min(len(moves), mostSwapped)]
+	for n := len(moves); n > 1; n-- {
+		if c.together(decisions, moves[:n]) {
+			return moves[:n]
+		}
+	}
+	return nil
+}
+
+// together says whether moves between two brokers may all run, and counts them if so.
+func (c *check) together(decisions []plan.Decision, moves []int) bool {
+	a, b := c.snap.BrokerIndex(decisions[moves[0]].Source), c.snap.BrokerIndex(decisions[moves[0]].Destination)
+	counted, before, overs := 0, c.throughput, c.overs(a, b)
+	c.swapping = true
+	for _, i := range moves {
+		if _, refused := c.refuse(&decisions[i]); refused {
+			break
+		}
+		c.count(&decisions[i], 1)
+		counted++
+	}
+	ok := counted == len(moves) && c.swapGains(decisions, moves) && c.swapSpreads(overs, a, b)
+	if !ok {
+		for _, i := range moves[:counted] {
+			c.count(&decisions[i], -1)
+		}
+		c.throughput = before // sums of floats do not subtract exactly
+	}
+	c.swapping = false
+	if ok {
+		for _, i := range moves {
+			c.shift(&decisions[i])
+		}
+	}
+	return ok
+}
+
+// swapGains reports whether the moves of a swap together lower the busier of its two brokers.
+func (c *check) swapGains(decisions []plan.Decision, moves []int) bool {
+	first := &decisions[moves[0]]
+	a, b := c.snap.BrokerIndex(first.Source), c.snap.BrokerIndex(first.Destination)
+	if c.lim.GainBy == NoFigure || a < 0 || b < 0 || !c.model().Known(a) || !c.model().Known(b) {
+		return true
+	}
+	var there, back loadmodel.Traffic
+	for _, i := range moves {
+		switch t, known := c.trafficOf(&decisions[i]); {
+		case !known:
+			return true
+		case decisions[i].Source == first.Source:
+			there = there.Plus(t)
+		default:
+			back = back.Plus(t)
+		}
+	}
+	x, y := c.carried(a), c.carried(b)
+	for _, by := range c.figures(a) {
+		after := max(c.value(by, a, x.Plus(back).Minus(there)), c.value(by, b, y.Plus(there).Minus(back)))
+		if after < max(c.value(by, a, x), c.value(by, b, y)) {
+			return true
+		}
+	}
+	return false
 }

@@ -171,148 +171,47 @@ func (c *check) count(d *plan.Decision, sign int) {
 	}
 }
 
-// rule returns why it blocks a decision.
-type rule func(*check, *plan.Decision) (plan.Reason, bool)
-
-// unlessSplitForBalance exempts such a split, which disconnects no client, unless an attempt has just failed.
-func unlessSplitForBalance(r rule) rule {
-	return func(c *check, d *plan.Decision) (plan.Reason, bool) {
-		why, refused := r(c, d)
-		return why, refused && (!d.Is(plan.Preparation) || why.Code == FailedRecently.ID)
-	}
-}
-
-// rules are the checks in order of precedence: what is outdated, forbidden, useless, or has to wait.
-var rules = [...]struct {
-	refuses rule
-	scope   Scope
-}{
-	{(*check).namespace, ScopeBundle},
-	{(*check).pinned, ScopeBundle},
-	{(*check).harms, ScopeBundle},
-	{(*check).bundle, ScopeCycle},
-	{(*check).brokers, ScopeCycle},
-	{(*check).destination, ScopeCycle},
-	{(*check).policy, ScopeBundle},
-	{(*check).futile, ScopeBundle},
-	{(*check).slowToLoad, ScopeBundle},
-	{(*check).stuckTopic, ScopeBundle},
-	{(*check).largeBacklog, ScopeBundle},
-	{(*check).backlogsTogether, ScopeCycle},
-	{(*check).stop, ScopeCycle},
-	{unlessSplitForBalance((*check).bundleCooldown), ScopeBundle},
-	{(*check).brokerCooldown, ScopeCycle},
-	{(*check).absentClients, ScopeCycle},
-	{(*check).bundleFlapping, ScopeBundle},
-	{(*check).brokerFlapping, ScopeCycle},
-	{(*check).newcomer, ScopeCycle},
-	{(*check).refill, ScopeCycle},
-	{(*check).drainShare, ScopeCycle},
-	{(*check).hotterDestination, ScopeCycle},
-	{(*check).gain, ScopeBundle},
-	{(*check).budget, ScopeCycle},
-}
-
-// refuse returns the first objection to a decision.
-func (c *check) refuse(d *plan.Decision) (Refusal, bool) {
-	if !none(c.frozen) {
-		return Refusal{Decision: *d, Why: c.frozen}, true
-	}
-	if d.Topic != "" {
-		return c.refuseTopic(d)
-	}
-	for _, rule := range rules {
-		if why, refused := rule.refuses(c, d); refused {
-			return Refusal{Decision: *d, Why: why, Scope: rule.scope}, true
+// slowed is everything that the guard slows or lets rest now.
+func (c *check) slowed() []plan.LeftOut {
+	var out []plan.LeftOut
+	for _, why := range []plan.Reason{c.frozen, c.stopped} {
+		if !none(why) {
+			out = append(out, plan.LeftOut{Why: why})
 		}
 	}
-	return Refusal{}, false
-}
-
-func pass() (plan.Reason, bool) { return plan.Reason{}, false }
-
-func none(r plan.Reason) bool { return r.Code == "" }
-
-// pair is two brokers, the smaller id first.
-type pair struct{ a, b string }
-
-func pairOf(d *plan.Decision) pair {
-	switch {
-	case d.Action != plan.Transfer || d.Destination == "" || d.Source == d.Destination || d.Ordered() || d.Group != "":
-		return pair{}
-	case d.Source < d.Destination:
-		return pair{d.Source, d.Destination}
+	if p := c.st.Pace; c.lim.MovesAtOnce > 0 && p.At > 0 && p.AtOnce(c.lim) < c.lim.MovesAtOnce &&
+		c.snap.Now-p.At < shown {
+		out = append(out, plan.LeftOut{Why: Slower.Because(plan.N("width", p.AtOnce(c.lim)),
+			plan.N("limit", c.lim.MovesAtOnce), plan.S("why", p.Why))})
 	}
-	return pair{d.Destination, d.Source}
-}
-
-// swap is the moves between two brokers.
-type swap struct {
-	there, back bool
-	moves       []int // indexes of decisions
-	tried       bool
-	runs        []int // those that run together
-}
-
-func (s *swap) both() bool { return s.there && s.back }
-
-// swapsOf finds the moves between each two brokers.
-func swapsOf(decisions []plan.Decision) map[pair]*swap {
-	out := map[pair]*swap{}
-	for i := range decisions {
-		p := pairOf(&decisions[i])
-		if p == (pair{}) {
+	if !c.lim.watchesTurns() {
+		return out
+	}
+	// What rests need not be remembered in any other way.
+	bundles := slices.Sorted(maps.Keys(c.st.Trails))
+	brokers := slices.Sorted(maps.Keys(c.st.Swings))
+	for _, subject := range slices.Sorted(maps.Keys(c.st.Rests)) {
+		if _, ok := slices.BinarySearch(bundles, subject); ok {
 			continue
 		}
-		s := out[p]
-		if s == nil {
-			s = new(swap)
-			out[p] = s
+		if _, ok := slices.BinarySearch(brokers, subject); ok {
+			continue
 		}
-		s.there, s.back = s.there || decisions[i].Source == p.a, s.back || decisions[i].Source == p.b
-		s.moves = append(s.moves, i)
+		if c.snap.BrokerIndex(subject) >= 0 {
+			brokers = append(brokers, subject)
+		} else {
+			bundles = append(bundles, subject)
+		}
+	}
+	for _, b := range bundles {
+		if why, _ := c.bundleTurns(b); !none(why) {
+			out = append(out, plan.LeftOut{Bundle: b, Why: why})
+		}
+	}
+	for _, b := range brokers {
+		if why := c.brokerTurns(b); !none(why) {
+			out = append(out, plan.LeftOut{Broker: b, Why: why})
+		}
 	}
 	return out
-}
-
-// mostSwapped is how many moves of a swap are tried together at most: after them, trying fewer takes too long.
-const mostSwapped = 32
-
-// swap counts, and returns, the most of the first moves of a swap that may run together.
-func (c *check) swap(decisions []plan.Decision, moves []int) []int {
-	moves = moves[:min(len(moves), mostSwapped)]
-	for n := len(moves); n > 1; n-- {
-		if c.together(decisions, moves[:n]) {
-			return moves[:n]
-		}
-	}
-	return nil
-}
-
-// together says whether moves between two brokers may all run, and counts them if so.
-func (c *check) together(decisions []plan.Decision, moves []int) bool {
-	a, b := c.snap.BrokerIndex(decisions[moves[0]].Source), c.snap.BrokerIndex(decisions[moves[0]].Destination)
-	counted, before, overs := 0, c.throughput, c.overs(a, b)
-	c.swapping = true
-	for _, i := range moves {
-		if _, refused := c.refuse(&decisions[i]); refused {
-			break
-		}
-		c.count(&decisions[i], 1)
-		counted++
-	}
-	ok := counted == len(moves) && c.swapGains(decisions, moves) && c.swapSpreads(overs, a, b)
-	if !ok {
-		for _, i := range moves[:counted] {
-			c.count(&decisions[i], -1)
-		}
-		c.throughput = before // sums of floats do not subtract exactly
-	}
-	c.swapping = false
-	if ok {
-		for _, i := range moves {
-			c.shift(&decisions[i])
-		}
-	}
-	return ok
 }

@@ -1,6 +1,8 @@
 package guard
 
 import (
+	"math"
+
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
@@ -74,3 +76,12 @@ func (c *check) topicsOf(d *plan.Decision) int64 {
 	}
 	return clamp(n)
 }
+
+// mostLoad (bytes/s or msg/s) is far above what any cluster carries; sums of what is said to be more stay finite.
+const mostLoad = 1e18
+
+// measured says whether a figure can be one that was measured.
+func measured(x float64) bool { return x >= 0 && !math.IsInf(x, 1) }
+
+// clamp makes a number of a report one that can be added up, whatever the report says.
+func clamp(n int64) int64 { return min(max(n, 0), 1<<40) }

@@ -10,6 +10,108 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
+// rule returns why it blocks a decision.
+type rule func(*check, *plan.Decision) (plan.Reason, bool)
+
+// unlessSplitForBalance exempts such a split, which disconnects no client, unless an attempt has just failed.
+func unlessSplitForBalance(r rule) rule {
+	return func(c *check, d *plan.Decision) (plan.Reason, bool) {
+		why, refused := r(c, d)
+		return why, refused && (!d.Is(plan.Preparation) || why.Code == FailedRecently.ID)
+	}
+}
+
+// rules are the checks in order of precedence: what is outdated, forbidden, useless, or has to wait.
+var rules = [...]struct {
+	refuses rule
+	scope   Scope
+}{
+	{(*check).namespace, ScopeBundle},
+	{(*check).pinned, ScopeBundle},
+	{(*check).harms, ScopeBundle},
+	{(*check).bundle, ScopeCycle},
+	{(*check).brokers, ScopeCycle},
+	{(*check).destination, ScopeCycle},
+	{(*check).policy, ScopeBundle},
+	{(*check).futile, ScopeBundle},
+	{(*check).slowToLoad, ScopeBundle},
+	{(*check).stuckTopic, ScopeBundle},
+	{(*check).largeBacklog, ScopeBundle},
+	{(*check).backlogsTogether, ScopeCycle},
+	{(*check).stop, ScopeCycle},
+	{unlessSplitForBalance((*check).bundleCooldown), ScopeBundle},
+	{(*check).brokerCooldown, ScopeCycle},
+	{(*check).absentClients, ScopeCycle},
+	{(*check).bundleFlapping, ScopeBundle},
+	{(*check).brokerFlapping, ScopeCycle},
+	{(*check).newcomer, ScopeCycle},
+	{(*check).refill, ScopeCycle},
+	{(*check).drainShare, ScopeCycle},
+	{(*check).hotterDestination, ScopeCycle},
+	{(*check).gain, ScopeBundle},
+	{(*check).budget, ScopeCycle},
+}
+
+// refuse returns the first objection to a decision.
+func (c *check) refuse(d *plan.Decision) (Refusal, bool) {
+	if !none(c.frozen) {
+		return Refusal{Decision: *d, Why: c.frozen}, true
+	}
+	if d.Topic != "" {
+		return c.refuseTopic(d)
+	}
+	for _, rule := range rules {
+		if why, refused := rule.refuses(c, d); refused {
+			return Refusal{Decision: *d, Why: why, Scope: rule.scope}, true
+		}
+	}
+	return Refusal{}, false
+}
+
+// topicRules replace the rules for the unload of a single topic, which moves no load.
+var topicRules = [...]rule{(*check).namespace, (*check).pinned, (*check).harms, (*check).bundle,
+	(*check).brokers, (*check).stop}
+
+func (c *check) refuseTopic(d *plan.Decision) (Refusal, bool) {
+	for _, refuses := range topicRules {
+		if why, refused := refuses(c, d); refused {
+			return Refusal{Decision: *d, Why: why}, true
+		}
+	}
+	return Refusal{}, false
+}
+
+func pass() (plan.Reason, bool) { return plan.Reason{}, false }
+
+func none(r plan.Reason) bool { return r.Code == "" }
+
+// mustLeave reports whether a bundle has to leave its source, whatever the loads and its recent moves are.
+func mustLeave(d plan.Decision) bool {
+	return d.Ordered() || d.Evacuates() || d.Is(plan.Rescue, plan.Remedy)
+}
+
+// urgent reports whether a move relieves a broker that is or will be overloaded, or refills one that has just joined.
+// Flapping does not block such a move, and its bundle has the shortest cooldown. All safety limits still apply.
+func (c *check) urgent(d *plan.Decision) bool {
+	if _, joined := c.isNew(d.Destination); joined {
+		if load, average, ok := c.average(c.snap.BrokerIndex(d.Destination), Usage); ok && load < average {
+			return true
+		}
+	}
+	return c.relievesOverload(d)
+}
+
+// relievesOverload reports whether a move, or its group, relieves a broker that is or will be overloaded.
+func (c *check) relievesOverload(d *plan.Decision) bool {
+	declared := func(d plan.Decision) bool { return d.Purpose().Urgency != plan.Routine }
+	if declared(*d) || d.Is(plan.Canary) || slices.ContainsFunc(c.group, declared) {
+		return true
+	}
+	m, from, to := c.model(), c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)
+	overloaded := func(i int) bool { return i >= 0 && m.Known(i) && m.UtilizationAt(i, c.carried(i)) > m.Threshold }
+	return overloaded(from) && !overloaded(to)
+}
+
 // What is not as the plan thinks, or must never be.
 var (
 	Twice         = plan.Code{ID: "GUARD_TWICE", Template: "the plan names the bundle twice"}

@@ -1,7 +1,11 @@
 package guard
 
 import (
+	"cmp"
 	"maps"
+
+	"github.com/ballast-lb/ballast/balance"
+	"github.com/ballast-lb/ballast/balance/plan"
 )
 
 // State is what the guard remembers. It is plain data that goes in and comes out; what goes in is never changed. The
@@ -53,65 +57,100 @@ type Sighting struct {
 	Started int64 `json:"started,omitempty"` // Unix ms, as it says itself
 }
 
-// Hop is one move of a bundle.
-type Hop struct {
-	At   int64  `json:"at"` // Unix ms
-	From string `json:"from"`
-	To   string `json:"to"`
-}
-
-// Swing is what one round brought to a broker (above 0) or took from it.
-type Swing struct {
-	Round int64   `json:"round"` // Unix ms of the round's look
-	At    int64   `json:"at"`    // Unix ms of its last move
-	Net   float64 `json:"net"`   // bytes/s
-}
-
-// Rest is a time during which one bundle or broker is left alone.
-type Rest struct {
-	Since int64 `json:"since"` // Unix ms
-	Until int64 `json:"until"` // Unix ms
-	Level int   `json:"level"` // how many rests in a row: each is twice as long as the one before
-	Turns int   `json:"turns"` // what it is for
-}
-
-// Pause is an operator's pause.
-type Pause struct {
-	Reason string `json:"reason,omitempty"`
-	By     string `json:"by,omitempty"`
-	Since  int64  `json:"since"`           // Unix ms
-	Until  int64  `json:"until,omitempty"` // Unix ms; 0 = until it is resumed
-}
-
-// Stop returns the state in which nothing is moved for balance, until p ends. Orders of an operator still run.
-func Stop(st State, p Pause) State {
-	st.Paused = &p
-	return st
-}
-
-// Drain returns the state in which a broker receives nothing any more, whoever decides it.
-func Drain(st State, broker string, now int64) State {
-	st.dropAbandonedRollout(now)
-	if _, already := st.Draining[broker]; !already {
-		st.More = max(0, st.More-1)
+// Observe returns the state at the beginning of a cycle: who is there since when, and whether clients are hurt.
+// harm may be nil: then nothing is known of clients.
+func Observe(st State, snap *balance.Snapshot, harm *Harm, lim Limits) State {
+	first := st.Round == 0
+	st.noteLosses(snap)
+	st.Round, st.Recent = snap.Now, nil
+	seen := make(map[string]Sighting, len(snap.Brokers))
+	for i := range snap.Brokers {
+		b := &snap.Brokers[i]
+		s, ok := st.Seen[b.ID]
+		switch {
+		case !ok && !first, ok && s.Started != b.StartedAt:
+			s.Since = snap.Now
+		}
+		s.Started = b.StartedAt
+		seen[b.ID] = s
 	}
-	st.Draining = with(st.Draining, broker, now)
-	return st
-}
-
-// Follow returns the state in which so many more brokers are drained after those so far. Each further Drain counts one
-// of them.
-func Follow(st State, more int) State {
-	st.More = max(0, more)
-	return st
-}
-
-// paused is the pause that holds now.
-func (st *State) paused(now int64) *Pause {
-	if p := st.Paused; p != nil && (p.Until == 0 || now < p.Until) {
-		return p
+	st.Seen = seen
+	st.Back = maps.Clone(st.Back)
+	maps.DeleteFunc(st.Back, func(_ string, at int64) bool { return snap.Now-at >= backFor })
+	if p := st.Paused; p != nil && p.Until > 0 && snap.Now >= p.Until {
+		st.Paused = nil
 	}
-	return nil
+	st.suffer(withoutDelayed(harm, snap), lim) // asks for the movement that is then forgotten
+	st.Clients = maps.Clone(st.Clients)
+	maps.DeleteFunc(st.Clients, func(id string, _ Clients) bool { return snap.BrokerIndex(id) < 0 })
+	st.forgetTurns(snap.Now, lim)
+	st.forgetVanished(snap, lim)
+	return st
+}
+
+// Outcome is what came of a decision that was tried.
+type Outcome struct {
+	Decision plan.Decision
+	Moved    bool   // the source has given the bundle away, or the split was made
+	Owner    string // who has it now; "" = the decision's destination
+	Millis   int64  // from the request to the end; 0 = not known
+	At       int64  // Unix ms of the end
+	Unserved int64  // ms for which the bundle was not served
+	Absent   bool   // some clients did not reconnect
+}
+
+// Learn returns the state after a decision was tried. Entries that no rule asks for any more are dropped. The state
+// that goes in is not changed.
+func Learn(st State, o Outcome, lim Limits) State {
+	d, now := o.Decision, o.At
+	st.Moved, st.Brokers = fresh(st.Moved, now-lim.BundleCoolDown), fresh(st.Brokers, now-lim.BrokerCoolDown)
+	st.forgetFailures(now, lim)
+	st.noteReassigned(o)
+	// A bundle that keeps failing has its own cooldown and says nothing new about the cluster, nor does a failing source.
+	if lim.MovesAtOnce > 0 && !d.Evacuates() && (o.Moved || st.Failures[d.Bundle] == 0) {
+		st.Pace = o.pace(st.Pace, lim)
+	}
+	to := cmp.Or(o.Owner, d.Destination)
+	missed := !o.Moved || d.Destination != "" && to != d.Destination
+	if missed {
+		st.Failed[d.Bundle] = now
+		st.Failures[d.Bundle]++
+	} else {
+		delete(st.Failed, d.Bundle)
+		delete(st.Failures, d.Bundle)
+	}
+	if delete(st.Unserved, d.Bundle); missed && o.Unserved > 0 {
+		st.Unserved = with(st.Unserved, d.Bundle, o.Unserved)
+	}
+	if !o.Moved {
+		return st
+	}
+	if missed || d.Is(plan.Drain) || d.Evacuates() {
+		delete(st.Moved, d.Bundle) // nor does it rest after a move before
+	} else {
+		st.Moved[d.Bundle] = now
+	}
+	for _, id := range []string{d.Source, to} {
+		if id != "" && lim.BrokerCoolDown > 0 {
+			st.Brokers[id] = now
+		}
+	}
+	if d.Action == plan.Split {
+		return st
+	}
+	if !d.Is(plan.Drain) && !d.Evacuates() {
+		st.follow(d, to, now, lim)
+	}
+	return st
+}
+
+func fresh(m map[string]int64, after int64) map[string]int64 {
+	out := maps.Clone(m)
+	if out == nil {
+		out = map[string]int64{}
+	}
+	maps.DeleteFunc(out, func(_ string, at int64) bool { return at <= after })
+	return out
 }
 
 // with is the map with one entry more, or another; m itself is not changed.

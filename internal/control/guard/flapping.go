@@ -28,6 +28,33 @@ const (
 	minRestShare = 20     // a slowed rest is at least this part of the window
 )
 
+// Hop is one move of a bundle.
+type Hop struct {
+	At   int64  `json:"at"` // Unix ms
+	From string `json:"from"`
+	To   string `json:"to"`
+}
+
+// Swing is what one round brought to a broker (above 0) or took from it.
+type Swing struct {
+	Round int64   `json:"round"` // Unix ms of the round's look
+	At    int64   `json:"at"`    // Unix ms of its last move
+	Net   float64 `json:"net"`   // bytes/s
+}
+
+// Rest is a time during which one bundle or broker is left alone.
+type Rest struct {
+	Since int64 `json:"since"` // Unix ms
+	Until int64 `json:"until"` // Unix ms
+	Level int   `json:"level"` // how many rests in a row: each is twice as long as the one before
+	Turns int   `json:"turns"` // what it is for
+}
+
+// slowFrom is how many turns slow a bundle or a broker down.
+func (l Limits) slowFrom() int { return max(1, l.OscillationTurns/2) }
+
+func (l Limits) watchesTurns() bool { return l.OscillationWindow > 0 && l.OscillationTurns > 0 }
+
 // bundleFlapping lengthens the cooldown of a bundle that keeps returning.
 func (c *check) bundleFlapping(d *plan.Decision) (plan.Reason, bool) {
 	if !c.lim.watchesTurns() || d.Ordered() || d.Action == plan.Split {

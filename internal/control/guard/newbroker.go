@@ -2,8 +2,12 @@ package guard
 
 import (
 	"math"
+	"slices"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // What brokers that have just come are spared.
@@ -123,9 +127,6 @@ func (c *check) share() (bundles int, topics int64) {
 	return max(1, int(share*float64(c.sizes.bundles))), int64(share * float64(c.sizes.topics))
 }
 
-// clamp makes a number of a report one that can be added up, whatever the report says.
-func clamp(n int64) int64 { return min(max(n, 0), 1<<40) }
-
 // average returns a figure of one broker, and its mean over the known brokers at the start of the cycle.
 func (c *check) average(i int, by Figure) (load, average float64, ok bool) {
 	m := c.model()
@@ -139,4 +140,44 @@ func (c *check) average(i int, by Figure) (load, average float64, ok bool) {
 		c.averages[by] = sum / max(n, 1)
 	}
 	return c.value(by, i, c.carried(i)), c.averages[by], m.Known(i)
+}
+
+// refillStep is the time, in ms, in which a broker shows whether it bears what it has received.
+const refillStep = 30_000
+
+// refill lets a broker that was evacuated double its bundles at most once per refillStep. An empty broker can look well
+// although its fault persists.
+func (c *check) refill(d *plan.Decision) (plan.Reason, bool) {
+	to := c.snap.BrokerIndex(d.Destination)
+	if c.snap.Now >= c.st.Refills[d.Destination] || to < 0 || mustLeave(*d) || c.relievesOverload(d) {
+		return pass()
+	}
+	owned, received := 0, int64(0)
+	for _, i := range c.snap.Brokers[to].Bundles {
+		if b := &c.snap.Bundles[i]; event.IsOrdinary(b.Name) {
+			owned, received = owned+1, max(received, c.st.Moved[b.Name])
+		}
+	}
+	if age := c.snap.Now - received; age < refillStep {
+		return BrokerRests.Because(plan.S("broker", d.Destination), plan.N("age", age), plan.N("limit", refillStep)), true
+	}
+	if limit := max(1, owned); c.to[d.Destination] >= limit {
+		return TargetBudget.Because(plan.N("limit", limit), plan.S("destination", d.Destination)), true
+	}
+	return pass()
+}
+
+// WithStarts returns the snapshot with the remembered start time of each broker that has not restarted. Observe takes
+// any change for a restart, but each leader makes its own estimate, and it is unknown while a broker does not answer.
+// The snapshot itself is not changed.
+func WithStarts(st State, snap *balance.Snapshot) *balance.Snapshot {
+	out := *snap
+	out.Brokers = slices.Clone(snap.Brokers)
+	for i := range out.Brokers {
+		b := &out.Brokers[i]
+		if before := st.Seen[b.ID].Started; before > 0 && !cluster.Restarted(before, b.StartedAt) {
+			b.StartedAt = before
+		}
+	}
+	return &out
 }
