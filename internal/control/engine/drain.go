@@ -5,12 +5,15 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
 	"github.com/ballast-lb/ballast/internal/control/drain"
+	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // DrainOrder is a standing order to keep a broker empty, until it is ended.
@@ -152,3 +155,343 @@ func (e *Engine) stuck(made drain.Plan, harmed []string) (out []string) {
 }
 
 func clockTime(ms int64) string { return time.UnixMilli(ms).UTC().Format("2006-01-02 15:04:05 UTC") }
+
+// startDrain validates a drain against the latest observation and returns its answer.
+func (e *Engine) startDrain(k Command) (Answer, error) {
+	args, err := k.drain()
+	if err != nil {
+		return Answer{}, err
+	}
+	if err := e.mayDrain(args); err != nil {
+		return Answer{}, err
+	}
+	if err := e.checkHeadroom(e.observed, args); err != nil {
+		return Answer{}, err
+	}
+	a := Answer{Done: true, Text: fmt.Sprintf("%s is draining, and receives no bundles until ballast undrain %[1]s",
+		args.Broker)}
+	switch order, draining := e.state.Drains[args.Broker]; {
+	case args.Owner != "" && draining && order.Owner == "":
+		a.Text = args.Broker + " is already draining at an operator's request"
+	case args.Owner != "":
+		a.Text = args.Broker + " is draining"
+	case args.Decommission:
+		a.Expected = e.expectedWithout(args)
+		a.Text = fmt.Sprintf("%s is draining for removal; the expected broker count is %d", args.Broker, a.Expected)
+	}
+	if accepted := plan.JoinHarms(args.Accept); accepted != "" {
+		a.Text += "; accepted harms: " + accepted
+	}
+	a.Text += e.allTheSame()
+	if why := guard.BacksOff(e.state.Guard, e.now.UnixMilli(), e.o.Limits); !why.IsZero() &&
+		!strings.HasPrefix(args.Owner, PodOwner) {
+		a.Text += fmt.Sprintf(". But %s; %s", why, endsBackOff)
+	}
+	e.due, e.last = e.now, e.now // the next observation also asks the broker what it owns
+	return a, nil
+}
+
+// mayDrain checks that the brokers are known and that one remains to serve. A broker that left during or after its
+// drain can still be decommissioned.
+func (e *Engine) mayDrain(args DrainArgs) error {
+	_, draining := e.state.Drains[args.Broker]
+	_, awaited := e.state.Guard.Back[args.Broker]
+	for _, id := range append([]string{args.Broker}, args.Also...) {
+		removed := id == args.Broker && args.Decommission && (draining || awaited)
+		if !removed && !slices.Contains(e.local.Registered, id) {
+			return fmt.Errorf("broker is %q: it must be a registered broker, one of %s", id,
+				strings.Join(e.local.Registered, ", "))
+		}
+	}
+	remains := func(id string) bool { return id != args.Broker && !slices.Contains(args.Also, id) }
+	if !slices.ContainsFunc(e.serving(), remains) {
+		return fmt.Errorf("cannot drain %s: no other broker would remain to serve its bundles", args.Broker)
+	}
+	return nil
+}
+
+// serving returns the registered brokers that are not draining.
+func (e *Engine) serving() []string {
+	return slices.DeleteFunc(slices.Clone(e.local.Registered), func(id string) bool {
+		_, draining := e.state.Drains[id]
+		return draining
+	})
+}
+
+// undrain validates the end of a drain and returns its answer.
+func (e *Engine) undrain(k Command) (Answer, error) {
+	args, err := k.drain()
+	if err != nil {
+		return Answer{}, err
+	}
+	order, draining := e.state.Drains[args.Broker]
+	switch {
+	case !draining:
+		return Answer{}, fmt.Errorf("%s is not drained; drained brokers: %s", args.Broker,
+			cmp.Or(strings.Join(e.drained(), ", "), "none"))
+	case args.Owner != "" && args.Owner != order.Owner:
+		return Answer{}, fmt.Errorf("the drain of %s belongs to %s, so %s cannot end it", args.Broker,
+			cmp.Or(order.Owner, "an operator"), args.Owner)
+	}
+	e.due = e.now
+	if args.Decommission {
+		return Answer{Done: true, Text: args.Broker + " is decommissioned"}, nil
+	}
+	a := Answer{Done: true,
+		Text: fmt.Sprintf("%s can receive bundles again; its drain began at %s", args.Broker, clockTime(order.Since))}
+	if n := e.state.ExpectedBrokers(e.now.UnixMilli()); n > 0 && order.Decommission && order.Owner == "" {
+		a.Expected = max(n, min(n+1, len(e.local.Registered)))
+	}
+	return a, nil
+}
+
+// harmsAmong returns the harms among some waivers, each once. A sender cannot grant the engine's own waivers.
+func harmsAmong(waivers []plan.Waiver) (harms []plan.Waiver) {
+	for _, harm := range plan.Harms() {
+		if slices.Contains(waivers, harm) {
+			harms = append(harms, harm)
+		}
+	}
+	return harms
+}
+
+// applyDrain applies an accepted drain command at a time in Unix ms.
+func (s *State) applyDrain(k *Command, args DrainArgs, at int64) {
+	order := DrainOrder{Since: at, By: k.By, Reason: k.Reason, Also: args.Also, Owner: args.Owner,
+		Decommission: args.Decommission, Prefer: args.Prefer, AllowTopicLoss: args.AllowTopicLoss}
+	order.Accept = harmsAmong(args.Accept)
+	if before, draining := s.Drains[args.Broker]; draining {
+		if args.Owner != "" && before.Owner == "" { // the operator's order stays, and gains a rollout's consent
+			before.Accept = harmsAmong(slices.Concat(before.Accept, args.Accept))
+			if order.Terminating(at) {
+				before.TerminatingUntil = at + terminationLasts.Milliseconds()
+			}
+			s.Drains = maps.Clone(s.Drains)
+			s.Drains[args.Broker] = before
+			return
+		}
+		order.Since, order.Renewed = before.Since, at
+		order.Decommission = order.Decommission || before.Decommission && before.Owner == ""
+	}
+	drains := map[string]DrainOrder{}
+	maps.Copy(drains, s.Drains)
+	drains[args.Broker] = order
+	s.setGuard(guard.Drain(s.guard(), args.Broker, order.Since))
+	s.Drains = drains
+	if args.More > 0 {
+		s.Guard = guard.Follow(s.Guard, args.More)
+	}
+}
+
+// applyUndrain applies an accepted undrain command at a time in Unix ms.
+func (s *State) applyUndrain(args DrainArgs, at int64) {
+	s.setGuard(guard.Undrain(s.guard(), args.Broker, at))
+	if args.Decommission || s.Drains[args.Broker].Decommission {
+		s.Guard.Back = without(s.Guard.Back, args.Broker)
+	}
+	if args.Decommission { // it has left as planned, which the guard must not count as a crash
+		s.Guard.Seen = without(s.Guard.Seen, args.Broker)
+	}
+	s.Drains = without(s.Drains, args.Broker)
+}
+
+// without returns a copy of a map without one key.
+func without[V any](m map[string]V, key string) map[string]V {
+	m = maps.Clone(m)
+	delete(m, key)
+	return m
+}
+
+// PodOwner begins the Owner of a drain whose pod is terminating. It is stored, so it must not change.
+const PodOwner = "pod/"
+
+// terminationLasts is how long an operator's drain counts as that of a terminating pod, unless Kubernetes repeats it.
+// The order outlives the pod, and its successor's clients must be spared as before.
+const terminationLasts = 5 * time.Minute
+
+// Terminating reports whether the drain's pod stops soon either way, at a time in Unix ms.
+func (o DrainOrder) Terminating(now int64) bool {
+	return strings.HasPrefix(o.Owner, PodOwner) || now < o.TerminatingUntil
+}
+
+// hasDeadline reports whether a decision empties a broker that stops soon either way. No backoff applies to it.
+func (s *State) hasDeadline(d plan.Decision) bool {
+	return d.Is(plan.Drain) && s.Drains[d.Source].Terminating(s.Planned)
+}
+
+// checkWithDeadlines runs check, the guard, so that a backoff refuses only the decisions without a deadline.
+func (e *Engine) checkWithDeadlines(snap *balance.Snapshot, ds []plan.Decision, st guard.State,
+	check func(*balance.Snapshot, []plan.Decision, guard.State) guard.Verdict) guard.Verdict {
+	urgent := slices.DeleteFunc(slices.Clone(ds), func(d plan.Decision) bool { return !e.state.hasDeadline(d) })
+	if len(urgent) == 0 || guard.BacksOff(st, snap.Now, e.o.Limits).IsZero() {
+		return check(snap, ds, st)
+	}
+	v := check(snap, urgent, guard.EndBackOff(st))
+	others := check(snap, slices.DeleteFunc(slices.Clone(ds), e.state.hasDeadline), st)
+	v.Run, v.Refused = append(v.Run, others.Run...), append(v.Refused, others.Refused...)
+	return v
+}
+
+// overloadError refuses a drain that would overload a broker.
+type overloadError struct{ hot plan.LeftOut }
+
+func (e overloadError) Error() string {
+	return "the other brokers lack the headroom for this drain: " + e.hot.Why.Readable() + " (" + e.hot.Why.Code + ")"
+}
+
+// MayOverload reports whether a broker's drain proceeds although it overloads others. The clients of a broker that is
+// failing or about to stop have no better choice.
+func (o DrainOrder) MayOverload(snap *balance.Snapshot, broker string) bool {
+	i := snap.BrokerIndex(broker)
+	if i < 0 || o.Terminating(snap.Now) || slices.Contains(o.Accept, plan.Overload) {
+		return true
+	}
+	b := &snap.Brokers[i]
+	return !b.CurrentHealth().IsZero() || !b.Stale.IsZero() || slices.Contains(failing(snap), broker)
+}
+
+// checkHeadroom refuses a new drain that needs the consent to overload. snap is nil before the first observation.
+func (e *Engine) checkHeadroom(snap *balance.Snapshot, args DrainArgs) error {
+	order := DrainOrder{Owner: args.Owner, Accept: args.Accept, Also: args.Also, Prefer: args.Prefer}
+	before, draining := e.state.Drains[args.Broker]
+	if snap == nil || order.MayOverload(snap, args.Broker) || draining && args.Owner != "" && before.Owner == "" {
+		return nil
+	}
+	made := drain.Of(e.drainInput(e.projected(snap), snap, PolicyView(snap), args.Broker, order))
+	if len(made.Hot) > 0 && len(made.Decisions) > 0 {
+		return overloadError{made.Hot[0]}
+	}
+	return nil
+}
+
+// awaitHeadroom has all moves of a drain wait while it would overload a broker without consent.
+func awaitHeadroom(made *drain.Plan, snap *balance.Snapshot, broker string, order DrainOrder) {
+	if len(made.Hot) == 0 || order.MayOverload(snap, broker) {
+		return
+	}
+	for _, d := range made.Decisions {
+		made.Waiting = append(made.Waiting, plan.LeftOut{Bundle: d.Bundle, Broker: broker, Why: made.Hot[0].Why})
+	}
+	made.Decisions = nil
+}
+
+// SystemLast holds back the bundles of pulsar/system. Moving the lock's topic makes the leader step down.
+var SystemLast = plan.Code{ID: "DRAIN_SYSTEM_LAST",
+	Template: "it can hold Ballast's own topics, so it moves after the clients' bundles"}
+
+// awaitMoves makes the planned drains wait: for the outcome of every move that they have started, and with the bundles
+// of pulsar/system until the clients' bundles have moved, except that coordinators precede transactional bundles. A
+// bundle that has failed to move delays no other.
+func (e *Engine) awaitMoves(p *planning) {
+	wait := func(d plan.Decision, why plan.Reason, planned int) {
+		if i := slices.IndexFunc(p.Drains, func(x Drained) bool { return x.Broker == d.Source }); i >= 0 {
+			p.Drains[i].Wait, p.Drains[i].Leave = p.Drains[i].Wait+1, p.Drains[i].Leave-planned
+			p.LeftOut = append(p.LeftOut, plan.LeftOut{Bundle: d.Bundle, Broker: d.Source, Why: why})
+		}
+	}
+	pending := func(d plan.Decision) bool { return !event.IsSystem(d.Bundle) && e.state.Guard.Failures[d.Bundle] == 0 }
+	clients := slices.ContainsFunc(p.Plan.Decisions, pending)
+	for _, t := range e.state.Begun {
+		d := t.Decision
+		clients = clients || pending(d)
+		counted := slices.ContainsFunc(p.Plan.Decisions, func(x plan.Decision) bool { return x.Bundle == d.Bundle }) ||
+			slices.ContainsFunc(p.LeftOut, func(l plan.LeftOut) bool { return l.Bundle == d.Bundle && drain.Waits(l) })
+		if !counted && d.Action != plan.Split {
+			wait(d, drain.OnWay.Because(plan.S("state", "moving")), 0)
+		}
+	}
+	afterCoordinators := e.awaitsCoordinators(p)
+	p.Plan.Decisions = slices.DeleteFunc(p.Plan.Decisions, func(d plan.Decision) bool {
+		if afterCoordinators(d) {
+			wait(d, CoordinatorsFirst.Because(), 1)
+			return true
+		}
+		held := clients && event.IsSystem(d.Bundle) && d.Is(plan.Drain) && !e.movesCoordinator(d)
+		if held {
+			wait(d, SystemLast.Because(), 1)
+		}
+		return held
+	})
+}
+
+// CoordinatorsFirst holds back a drain's move of a bundle that takes part in transactions.
+var CoordinatorsFirst = plan.Code{ID: "DRAIN_COORDINATORS_FIRST",
+	Template: "it uses transactions, so it moves after the broker's transaction coordinators"}
+
+// movesCoordinator reports whether a decision moves a coordinator that a drain is waiting for. The check before a move
+// finds those, and enters their bundles into the account of costs.
+func (e *Engine) movesCoordinator(d plan.Decision) bool {
+	return e.o.Protection.Detected && event.IsSystem(d.Bundle) &&
+		slices.ContainsFunc(e.state.Costs.Of(d.Bundle), func(c balance.MoveCost) bool {
+			return c.Kind == balance.CostTransactions && c.Scope != event.NamespaceOf(d.Bundle)
+		})
+}
+
+// awaitsCoordinators returns a test for the planned moves that must follow those of their source's coordinators. A
+// coordinator that has failed to move twice delays nothing.
+func (e *Engine) awaitsCoordinators(p *planning) func(plan.Decision) bool {
+	hosts := map[string]bool{}
+	note := func(d plan.Decision) {
+		if e.movesCoordinator(d) && e.state.Guard.Failures[d.Bundle] < 2 {
+			hosts[d.Source] = true
+		}
+	}
+	for _, d := range p.Plan.Decisions {
+		note(d)
+	}
+	for _, t := range e.state.Begun {
+		note(t.Decision)
+	}
+	return func(d plan.Decision) bool {
+		return hosts[d.Source] && event.IsOrdinary(d.Bundle) &&
+			!e.o.Protection.Pins(e.state.Costs, event.NamespaceOf(d.Bundle)).IsZero()
+	}
+}
+
+// RolloutOwner is the Owner of a rollout's drains. It is stored, so it must not change.
+const RolloutOwner = "rollout"
+
+// stopsSafely reports whether a drained broker is about to stop, and no brokers will race for the bundles that
+// its shutdown releases. A broker leaves the registry first, and Modular's leader then gives every lookup of a bundle
+// the same answer. While that leader stops, and always on Simple, each broker answers by itself.
+func (e *Engine) stopsSafely(snap *balance.Snapshot, id string, made drain.Plan) bool {
+	order := e.state.Drains[id]
+	p := e.o.Protection
+	// A stray hint can still lose a commit. That takes consent, but is less likely than a race in a drain.
+	restarts := order.Owner == RolloutOwner && (!p.StrayHints || slices.Contains(order.Accept, plan.CommitLoss))
+	if !p.Detected || p.Simple || !restarts && !order.Terminating(snap.Now) {
+		return false
+	}
+	if slices.ContainsFunc(made.Stay, func(l plan.LeftOut) bool { return event.IsSystem(l.Bundle) }) {
+		return false // it may hold a coordinator
+	}
+	// Pulsar knows of no drain, and could assign the bundles to another broker that is about to stop.
+	alone := len(order.Also) == 0 && !slices.ContainsFunc(e.drained(), func(other string) bool {
+		return other != id && snap.BrokerIndex(other) >= 0
+	})
+	return alone && snap.Leader != id && snap.Leader != ""
+}
+
+// Left reports whether a finding about the drained broker says that this order, since it was last repeated, has left a
+// bundle to the shutdown.
+func (o DrainOrder) Left(c balance.MoveCost) bool {
+	return c.Kind == balance.CostAtShutdown && c.At >= max(o.Since, o.Renewed)
+}
+
+// leaveToShutdown lets a drain's bundles stay if they use transactions. Each is first planned like any other, so that
+// it is checked for other harms and its readers are protected. The mover then reports that it has left it in place.
+func leaveToShutdown(made *drain.Plan, snap *balance.Snapshot, order DrainOrder) {
+	var moves []plan.Decision
+	for _, d := range made.Decisions {
+		costs := snap.Costs.Of(d.Bundle)
+		i := slices.IndexFunc(costs, func(c balance.MoveCost) bool {
+			return c.Broker == d.Source && order.Left(c)
+		})
+		if i < 0 {
+			moves = append(moves, d.Waiving(plan.AtShutdown))
+		} else {
+			made.Stay = append(made.Stay, plan.LeftOut{Bundle: d.Bundle, Broker: d.Source, Why: costs[i].Reason()})
+		}
+	}
+	made.Decisions = moves
+}
