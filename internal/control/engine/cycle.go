@@ -12,7 +12,6 @@ import (
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/balance/policy"
-	"github.com/ballast-lb/ballast/balance/settings"
 	"github.com/ballast-lb/ballast/extensible"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
@@ -348,28 +347,4 @@ func PolicyView(snap *balance.Snapshot) *policy.View {
 		return nil
 	}
 	return snap.Policies.Over(snap.PolicyBrokers())
-}
-
-// HitsAsked is for how many cycles the condition of a strategy must have held before it acts, at most.
-func HitsAsked(s *settings.Settings) int {
-	return int(max(s.LoadBalancerSheddingConditionHitCountThreshold+1, s.LoadBalancerAvgShedderHitCountLowThreshold,
-		s.LoadBalancerAvgShedderHitCountHighThreshold, 1))
-}
-
-// Preview shows in a single cycle what would be planned if the state of the cluster lasted: it plans on one look until
-// there is a plan, since strategies act only when their condition has held for a number of cycles. It says how many
-// that took. Orders are what operators ordered.
-func Preview(o Options, x Looked, orders State) (*Cycle, int) {
-	e, most := New(o), HitsAsked(x.Look.Snapshot.Settings)
-	orders.Seed = e.state.Seed
-	e.state, e.local.Preview, e.local.Splits.Immediate = orders, true, true
-	e.recall()
-	for hits := 1; ; hits++ {
-		e.due = time.Time{}
-		cy := e.Step(x.Began, x).Planned[0]
-		if len(cy.Plan.Decisions) > 0 || hits >= most || len(cy.Frozen) > 0 || x.Err != nil {
-			cy.TopicsWanted = e.TopicsWanted()
-			return cy, hits
-		}
-	}
 }

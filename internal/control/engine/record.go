@@ -1,11 +1,17 @@
 package engine
 
 import (
+	"cmp"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/incident"
 	"github.com/ballast-lb/ballast/topics"
 )
@@ -213,4 +219,152 @@ func (r *Record) missing() string {
 		}
 	}
 	return ""
+}
+
+// IsNewer reports whether an error is about stored data that a newer release wrote. A process that finds such data must
+// not lead: it could miss a pause or a drain.
+func IsNewer(err error) bool { return errors.As(err, new(*cluster.NewerFormatError)) }
+
+// DecodeVersioned decodes a JSON record of a topic into v, whose field "version" is *version. An absent version is 1.
+// One above newest is a *cluster.NewerFormatError, whatever the other fields hold.
+func DecodeVersioned(topic string, b []byte, v any, version *int, newest int) error {
+	if err := json.Unmarshal(b, v); err != nil || *version > newest {
+		return cmp.Or(cluster.CheckFormat(topic, b, newest), err)
+	}
+	if *version = cmp.Or(*version, 1); *version < 1 {
+		return fmt.Errorf("version is %d, this program reads 1 to %d", *version, newest)
+	}
+	return nil
+}
+
+// topicSource precedes the source of a topic's unload wherever a leader could execute that from the log. A release that
+// does not know Decision.Topic would unload the whole bundle. It now finds that the source is not the owner, and skips.
+const topicSource = "topic@"
+
+// EncodeRecord returns a record as the decision log stores it. DecodeRecord reverses it.
+func EncodeRecord(r Record) ([]byte, error) {
+	return json.Marshal(r.withTopicSources(func(source string) string { return topicSource + source }))
+}
+
+func storedSource(source string) string { return strings.TrimPrefix(source, topicSource) }
+
+// withTopicSources returns the record with other sources in the unloads of topics that have not ended. It changes
+// nothing in place.
+func (r Record) withTopicSources(change func(string) string) Record {
+	one := func(d plan.Decision) plan.Decision {
+		if d.Topic != "" {
+			d.Source = change(d.Source)
+		}
+		return d
+	}
+	task := func(t Task) Task {
+		t.Decision = one(t.Decision)
+		return t
+	}
+	review := func(v *Review) *Review {
+		if v == nil {
+			return nil
+		}
+		out := *v
+		out.Decisions = mapped(v.Decisions, one)
+		return &out
+	}
+	if r.Review = review(r.Review); r.Decision != nil {
+		r.Decision = new(one(*r.Decision))
+	}
+	if r.Verdict != nil {
+		r.Verdict = new(*r.Verdict)
+		r.Verdict.Run = mapped(r.Verdict.Run, one)
+	}
+	if r.State != nil {
+		s := *r.State
+		s.Queue, s.Begun, s.Review = mapped(s.Queue, task), mapped(s.Begun, task), review(s.Review)
+		r.State = &s
+	}
+	return r
+}
+
+func mapped[T any](list []T, change func(T) T) []T {
+	out := slices.Clone(list)
+	for i := range out {
+		out[i] = change(out[i])
+	}
+	return out
+}
+
+// Bounds of a record. Brokers refuse messages above 5 MiB, and who starts reads the whole log. What is carried out
+// cannot be left out of a record, as the next leader goes on with it: so there is a limit to what one cycle carries
+// out.
+const (
+	maxLeftOut   = 1000      // entries of a record
+	maxDecisions = 1000      // decisions, and refusals, of a record; decisions that one cycle carries out
+	maxDecided   = 512 << 10 // bytes of each list of these
+	maxListed    = 64 << 10  // bytes of the left-out entries of a record, and of what is slowed
+	maxMemory    = 512 << 10 // bytes of what a strategy remembers
+	maxGuard     = 1 << 20   // bytes of what the guard remembers
+	maxCommand   = 512 << 10 // bytes of an operator's command, which its answer repeats
+)
+
+// CycleFull holds a decision back that the record of a cycle has no room for.
+var CycleFull = plan.Code{ID: "CYCLE_FULL",
+	Template: "deferred to the next cycle: a cycle executes at most {limit} decisions or {bytes} bytes of them"}
+
+// fit holds back what the record of a cycle has no room for.
+func fit(v *guard.Verdict) {
+	size := 0
+	for i, d := range v.Run {
+		size += sized(d)
+		if i < maxDecisions && (i == 0 || size <= maxDecided) {
+			continue
+		}
+		for d.Group != "" && i > 0 && v.Run[i-1].Group == d.Group {
+			i-- // a group is not cut
+		}
+		why := CycleFull.Because(plan.N("limit", maxDecisions), plan.N("bytes", maxDecided))
+		for _, d := range v.Run[i:] {
+			v.Refused = append(v.Refused, guard.Refusal{Decision: d, Why: why})
+		}
+		v.Run = v.Run[:i:i]
+		return
+	}
+}
+
+// sized is how many bytes a value takes in a record, with what separates it from the next.
+func sized(v any) int {
+	b, err := json.Marshal(v)
+	if err != nil {
+		return 0 // the record itself cannot be written either, and says why
+	}
+	return len(b) + 1
+}
+
+// bounded cuts the lists of a record to what is kept, and says how much is missing.
+func (r Record) bounded() Record {
+	if r.Unchanged {
+		return r // it has only counts
+	}
+	if r.Plan != nil {
+		p := *r.Plan
+		p.Decisions, r.DecisionsMore = cut(p.Decisions, maxDecisions, maxDecided)
+		r.Plan = &p
+	}
+	if r.Verdict != nil {
+		v := *r.Verdict
+		v.Refused, r.RefusedMore = cut(v.Refused, maxDecisions, maxDecided)
+		v.Slowed, r.SlowedMore = cut(v.Slowed, maxLeftOut, maxListed)
+		r.Verdict = &v
+	}
+	r.LeftOut, r.LeftOutMore = cut(r.LeftOut, maxLeftOut, maxListed)
+	return r
+}
+
+// cut is the first entries of a list, at most so many and of so many bytes, and how many more there are.
+func cut[T any](list []T, most, bytes int) ([]T, int) {
+	size := 0
+	for i := range list {
+		if size += sized(list[i]); i >= most || size > bytes {
+			return list[:i], len(list) - i
+		}
+	}
+	return list, 0
 }

@@ -1,10 +1,13 @@
 package engine
 
 import (
+	"encoding/json"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/ballast-lb/ballast/internal/control/guard"
+	"github.com/ballast-lb/ballast/internal/model/incident"
 )
 
 // Replay folds the decision log for a next leader, record by record in the order of the log.
@@ -128,4 +131,159 @@ func (p *Replay) remove(key string) {
 	delete(p.keys, key)
 	i := slices.IndexFunc(p.entries, func(e entry) bool { return e.key == key })
 	p.entries = slices.Delete(p.entries, i, i+1)
+}
+
+// recordV1 has the fields of a version 1 record that version 2 replaced.
+type recordV1 struct {
+	Memory *struct {
+		Strategy string
+		State    json.RawMessage
+		TooLarge int
+		Guard    guard.State
+		Seed     uint64 `json:",string"`
+		Draws    int64
+		Pause    *Pause
+		Review   *Review
+		Orders   struct{ Drain map[string]DrainOrder }
+	}
+}
+
+// applyV1 applies a version 1 record. Its memory is a checkpoint without the queue, which every plan replaces.
+func (s *State) applyV1(key string, r *Record, payload []byte, lim guard.Limits) {
+	if r.Kind == KindPlan {
+		s.Queue = nil
+	}
+	s.apply(key, r, lim)
+	var old recordV1
+	if json.Unmarshal(payload, &old) != nil || old.Memory == nil {
+		return
+	}
+	m := old.Memory
+	s.Strategy, s.Memory, s.TooLarge, s.Moved = m.Strategy, m.State, m.TooLarge, nil
+	s.Seed, s.Draws, s.Pause, s.Review = m.Seed, m.Draws, m.Pause, m.Review
+	s.setGuard(m.Guard)
+	s.Drains = m.Orders.Drain
+}
+
+// restore replaces the state with a checkpoint. Those of earlier releases lack the move costs, which then carry over
+// from the records before it.
+func (s *State) restore(checkpoint State) {
+	if checkpoint.Costs == nil {
+		checkpoint.Costs = s.Costs.Current(checkpoint.Planned)
+	}
+	*s = checkpoint
+	s.setGuard(s.Guard)
+}
+
+// openIncident is the latest version of an incident that is not closed, and the key of its record.
+type openIncident struct {
+	key string
+	incident.Incident
+}
+
+// noteIncident takes in the newest entry, which is a version of an incident. The version before it can be pruned, and
+// so can one that a deposed leader has written.
+func (p *Replay) noteIncident(key string, r *Record) {
+	id, obsolete := r.Incident.ID, key
+	if r.Epoch >= p.Epoch {
+		obsolete = p.incidents[id].key
+		if p.incidents[id] = (openIncident{key, *r.Incident}); r.Incident.Closed {
+			delete(p.incidents, id)
+		}
+	}
+	for i := len(p.entries) - 1; i >= 0 && obsolete != ""; i-- {
+		if p.entries[i].key == obsolete {
+			p.entries[i].class = classHeartbeat
+			return
+		}
+	}
+}
+
+// OpenIncidents returns the incidents that the next leader continues, in the order of their IDs.
+func (p *Replay) OpenIncidents() (open []incident.Incident) {
+	for _, id := range slices.Sorted(maps.Keys(p.incidents)) {
+		if x := p.incidents[id]; p.keys[x.key] {
+			open = append(open, x.Incident)
+		}
+	}
+	return open
+}
+
+// Retention bounds the decision log. A limit of 0 is no limit.
+type Retention struct {
+	Age     time.Duration
+	Records int
+	Bytes   int
+}
+
+// DefaultRetention bounds what a process that starts has to read.
+var DefaultRetention = Retention{Age: 7 * 24 * time.Hour, Records: 100_000, Bytes: 64 << 20}
+
+// incidentAge is how many times Retention.Age incidents are kept. By default, that is as long as the load history.
+const incidentAge = 5
+
+// class ranks records for pruning: the lowest goes first.
+type class int
+
+const (
+	classHeartbeat  class = iota // worthless once a checkpoint follows
+	classCheckpoint              // large; the outcomes repeat what was executed, and why
+	classIntent                  // its outcome repeats it
+	classHistory                 // outcomes, commands, pauses, reviews and elections
+	classIncident                // the latest version of each; earlier ones count as heartbeats
+	classes
+)
+
+func classOf(r *Record) class {
+	switch {
+	case r.Unchanged:
+		return classHeartbeat
+	case r.Kind == KindPlan || r.State != nil:
+		return classCheckpoint
+	case r.Kind == KindIntent:
+		return classIntent
+	case r.Kind == KindIncident:
+		return classIncident
+	}
+	return classHistory
+}
+
+// Excess returns the keys of at most so many records to remove: expired ones, then by class and age until the log fits.
+// Checkpoints and incidents each get a quarter of the bytes at most. The newest checkpoint and everything after it
+// always stay.
+func (p *Replay) Excess(now time.Time, r Retention, most int) (keys []string) {
+	var sizes [classes]int
+	records, size, superseded := len(p.entries), 0, 0
+	for i, e := range p.entries {
+		sizes[e.class] += e.size
+		if size += e.size; e.key == p.needed {
+			superseded = i
+		}
+	}
+	drop := func(wanted func(*entry) bool) {
+		for i := range superseded {
+			if e := &p.entries[i]; len(keys) < most && wanted(e) {
+				keys = append(keys, e.key)
+				records, size, sizes[e.class] = records-1, size-e.size, sizes[e.class]-e.size
+			}
+		}
+	}
+	expired := func(e *entry) bool {
+		age := r.Age.Milliseconds()
+		if e.class == classIncident {
+			age *= incidentAge
+		}
+		return e.class == classHeartbeat || r.Age > 0 && now.UnixMilli()-e.at > age
+	}
+	drop(expired)
+	for c := classCheckpoint; c < classes; c++ {
+		full := func() bool {
+			return r.Records > 0 && records > r.Records ||
+				r.Bytes > 0 && (size > r.Bytes || (c == classCheckpoint || c == classIncident) && sizes[c] > r.Bytes/4)
+		}
+		if full() {
+			drop(func(e *entry) bool { return e.class == c && !expired(e) && full() })
+		}
+	}
+	return keys
 }
