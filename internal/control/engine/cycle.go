@@ -2,11 +2,9 @@ package engine
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance"
@@ -16,6 +14,7 @@ import (
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/cluster"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/outcome"
 	"github.com/ballast-lb/ballast/internal/model/placement"
 	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
@@ -54,9 +53,6 @@ type Cycle struct {
 
 // NoLook is the outcome of a cycle that could not look at the cluster.
 var NoLook = plan.Code{ID: "NO_LOOK", Template: "cannot observe the cluster: {error}"}
-
-// ErrBuiltInShedding is returned when Ballast should govern while the cluster's own shedder is on.
-var ErrBuiltInShedding = errors.New("built-in shedding is enabled (loadBalancerSheddingEnabled=true)")
 
 // A leader that cannot look at the cluster gives another process the turn after so many looks in a row, or when so much
 // time has passed since the first of them began: as long as a broker takes to ask after a silent connection
@@ -105,31 +101,6 @@ func (e *Engine) looked(x Looked) {
 	e.trackRivals(x.Look.Snapshot)
 	e.local.Ended = nil
 }
-
-// shedderIsOn says whether the cluster's own shedder was on for a whole interval. Once is not enough to believe it:
-// brokers take over what was set dynamically one after the other.
-func (e *Engine) shedderIsOn(config map[string]string) bool {
-	if e.o.Mode != Govern || e.o.Manager == nil || config == nil {
-		return false
-	}
-	switch {
-	case !BuiltInShedding(config):
-		e.shedding = time.Time{}
-	case e.shedding.IsZero():
-		e.shedding = e.now
-	default:
-		return e.now.Sub(e.shedding) >= e.o.Interval
-	}
-	return false
-}
-
-// BuiltInShedding says whether the cluster's own shedder is on by its runtime configuration.
-func BuiltInShedding(config map[string]string) bool {
-	return isOn(config, "loadBalancerEnabled") && isOn(config, "loadBalancerSheddingEnabled")
-}
-
-// isOn says whether a switch of the cluster that is on by default is on.
-func isOn(config map[string]string, key string) bool { return !strings.EqualFold(config[key], "false") }
 
 // sawNothing ends a cycle that could not look at the cluster, and the leadership when this lasts.
 func (e *Engine) sawNothing(x Looked) {
@@ -347,4 +318,12 @@ func PolicyView(snap *balance.Snapshot) *policy.View {
 		return nil
 	}
 	return snap.Policies.Over(snap.PolicyBrokers())
+}
+
+// stateUnanswered keeps a cycle from calling a cluster balanced while a registered broker does not answer.
+func stateUnanswered(p *planning) {
+	class := outcome.ClassOf(p.Plan.Outcome)
+	if ids := cluster.Unanswered(p.Snapshot); len(ids) > 0 && (class == outcome.Balanced || class == outcome.Tolerated) {
+		p.Plan.Outcome = cluster.BlindBroker.Because(plan.S("broker", ids[0]), plan.S("why", "it is not answering"))
+	}
 }

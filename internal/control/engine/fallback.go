@@ -1,7 +1,9 @@
 package engine
 
 import (
+	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/ballast-lb/ballast/balance/plan"
@@ -77,3 +79,31 @@ func (e *Engine) planPartial(p *planning) {
 	p.snap = e.inMaintenance(p.snap)
 	e.rebalance(p)
 }
+
+// ErrBuiltInShedding is returned when Ballast should govern while the cluster's own shedder is on.
+var ErrBuiltInShedding = errors.New("built-in shedding is enabled (loadBalancerSheddingEnabled=true)")
+
+// shedderIsOn says whether the cluster's own shedder was on for a whole interval. Once is not enough to believe it:
+// brokers take over what was set dynamically one after the other.
+func (e *Engine) shedderIsOn(config map[string]string) bool {
+	if e.o.Mode != Govern || e.o.Manager == nil || config == nil {
+		return false
+	}
+	switch {
+	case !BuiltInShedding(config):
+		e.shedding = time.Time{}
+	case e.shedding.IsZero():
+		e.shedding = e.now
+	default:
+		return e.now.Sub(e.shedding) >= e.o.Interval
+	}
+	return false
+}
+
+// BuiltInShedding says whether the cluster's own shedder is on by its runtime configuration.
+func BuiltInShedding(config map[string]string) bool {
+	return isOn(config, "loadBalancerEnabled") && isOn(config, "loadBalancerSheddingEnabled")
+}
+
+// isOn says whether a switch of the cluster that is on by default is on.
+func isOn(config map[string]string, key string) bool { return !strings.EqualFold(config[key], "false") }

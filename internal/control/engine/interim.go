@@ -77,36 +77,6 @@ func (e *Engine) trackOverload(p *planning) {
 	}
 }
 
-// relieves reports whether the strategy declared a decision to be against overload.
-func relieves(d plan.Decision) bool { return d.Purpose().Urgency != plan.Routine }
-
-// urgent reports whether a strategy's task, or its group, relieves a broker that is or will be overloaded.
-func (e *Engine) urgent(t Task) bool {
-	helps := func(d plan.Decision) bool {
-		return relieves(d) || d.Action != plan.Split && slices.Contains(e.local.Overloaded, d.Source)
-	}
-	partner := func(o Task) bool { return t.grouped(o) && helps(o.Decision) }
-	return !t.Decision.Ordered() && (helps(t.Decision) || t.Decision.Group != "" &&
-		(slices.ContainsFunc(e.state.Queue, partner) || slices.ContainsFunc(e.state.Begun, partner)))
-}
-
-// optional reports whether a task serves balance alone.
-func (e *Engine) optional(t Task) bool {
-	return !t.Decision.Ordered() && !e.urgent(t) && !t.Decision.Is(plan.Remedy)
-}
-
-// replaceable reports whether a queued task gives way to relief or a drain. One that an operator approved does not.
-func (e *Engine) replaceable(t Task) bool { return e.optional(t) && !e.o.Review }
-
-// dropReplaceable skips the queued moves for balance to a broker, or with "" to any. They were planned for other loads.
-func (e *Engine) dropReplaceable(to, why string) {
-	for _, t := range slices.DeleteFunc(slices.Clone(e.state.Queue), func(t Task) bool { return !e.replaceable(t) }) {
-		if e.queued(t) && (to == "" || t.Decision.Destination == to) {
-			e.conclude(t, Outcome{Decision: t.Decision, Result: Skipped, Why: "not started: " + why})
-		}
-	}
-}
-
 // deferDrains leaves the planned moves of a drain for later while any drain has some in the queue, so that budgets and
 // order hold. A drain is not empty by an observation that may predate its order or one of its moves. A drain that can
 // begin replaces the queued moves for balance.

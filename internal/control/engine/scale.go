@@ -4,16 +4,10 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
-	"sync"
 	"time"
 
-	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/internal/control/drain"
-	"github.com/ballast-lb/ballast/internal/control/guard"
-	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 )
 
 // Expected is the broker count after a planned change of the cluster's size. It replaces the count from the load
@@ -103,48 +97,4 @@ func (e *Engine) trackRegistry(ids []string) {
 		a.Expected = e.state.ExpectedBrokers(now)
 		e.answer(k, a, err)
 	}
-}
-
-// leaving returns the brokers that balancing leaves out, in order: the drained ones, and those that a recent
-// decommission names as the next to go. Those would otherwise be filled, because the drain gives them nothing. One that
-// is overloaded stays in, so that it is relieved.
-func (e *Engine) leaving(snap *balance.Snapshot) []string {
-	ids, model := e.drained(), sync.OnceValue(func() *loadmodel.Model { return loadmodel.Of(snap) })
-	for _, order := range e.state.Drains {
-		if !order.Decommission || snap.Now-order.Since > drain.Lately.Milliseconds() {
-			continue
-		}
-		for _, id := range order.Also {
-			if i := snap.BrokerIndex(id); i >= 0 && !slices.Contains(ids, id) && !model().Overloaded(i) {
-				ids = append(ids, id)
-			}
-		}
-	}
-	ids = append(ids, failing(snap)...)
-	slices.Sort(ids)
-	return slices.Compact(ids)
-}
-
-// maintenance lists the brokers that balancing is waiting for. It does not wait for a broker that will not return.
-func (e *Engine) maintenance(snap *balance.Snapshot, progress []Drained) []string {
-	st := e.state.guard()
-	for id, order := range e.state.Drains {
-		if order.Decommission {
-			st.Draining, st.Back = without(st.Draining, id), without(st.Back, id)
-		}
-	}
-	if n := e.state.ExpectedBrokers(snap.Now); n > 0 && len(e.serving()) >= n {
-		st.Draining, st.Back = nil, maps.Clone(st.Back)
-		maps.DeleteFunc(st.Back, func(id string, _ int64) bool { return snap.BrokerIndex(id) < 0 })
-	}
-	away := guard.Away(st, snap)
-	for _, d := range progress {
-		if i := slices.IndexFunc(away, func(text string) bool { return strings.HasPrefix(text, d.Broker+" ") }); i >= 0 {
-			away[i] = d.phrase()
-		}
-	}
-	if e.state.Outage.CatchingUp {
-		away = append(away, "clients are catching up after an outage")
-	}
-	return away
 }

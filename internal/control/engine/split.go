@@ -2,9 +2,19 @@ package engine
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
+	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/balance/policy"
+	"github.com/ballast-lb/ballast/internal/model/cluster"
+	"github.com/ballast-lb/ballast/internal/model/culprit"
+	"github.com/ballast-lb/ballast/internal/model/loadmodel"
+	"github.com/ballast-lb/ballast/internal/model/placement"
+	"github.com/ballast-lb/ballast/internal/model/split"
+	"github.com/ballast-lb/ballast/internal/model/splitplan"
+	"github.com/ballast-lb/ballast/topics/event"
 )
 
 // Splitting is a value of ballastSplit.
@@ -71,4 +81,129 @@ func (e *Engine) split(p *planning) {
 		p.Plan.Decisions = append(p.Plan.Decisions, m)
 	}
 	p.Plan.Decisions = append(p.Plan.Decisions, splits...)
+}
+
+// SplitNotAllowed says which setting keeps Ballast from splitting for balance.
+var SplitNotAllowed = plan.Code{ID: "SPLIT_NOT_ALLOWED", Template: "no split is considered: {why}"}
+
+// TopicsWanted returns the statistics that the next observation should carry in Looked.Topics.
+func (e *Engine) TopicsWanted() splitplan.Request { return e.local.Splits.Wanted }
+
+// splitsForbidden returns why bundles must not be split for balance, or "". Splits cannot be undone, so by default they
+// need the cluster's own consent.
+func (e *Engine) splitsForbidden(p *planning) string {
+	switch config := p.looked.Config; {
+	case e.o.Split == SplitOff || e.o.Split == "":
+		return "ballastSplit is off"
+	case !slices.Contains(p.snap.Settings.SupportedNamespaceBundleSplitAlgorithms, string(split.SpecifiedPositions)):
+		return "supportedNamespaceBundleSplitAlgorithms lacks " + string(split.SpecifiedPositions)
+	case e.splitsRequested():
+		return ""
+	case config == nil:
+		return "the brokers' configuration cannot be read"
+	case !isOn(config, "loadBalancerEnabled") || !isOn(config, "loadBalancerAutoBundleSplitEnabled"):
+		return "automatic splitting is disabled on the cluster; set ballastSplit=on to split anyway"
+	}
+	return ""
+}
+
+// splitsRequested reports whether the operator has asked for splits even where the cluster makes none.
+func (e *Engine) splitsRequested() bool {
+	return e.o.Split == SplitOn || e.o.Split == SplitAuto && e.o.Reported
+}
+
+// What is done about a segment that would overload any broker.
+var (
+	splitsSegment = plan.Code{ID: "SPLITS_SEGMENT",
+		Template: "{segment} alone would take {utilization:%} of any broker, so no move can relieve {broker}"}
+	splitDidNotHelp = plan.Code{ID: "SEGMENT_SPLIT_DID_NOT_HELP",
+		Template: "{segment} is a part of a segment that Ballast has split, and would still overload any broker: one key " +
+			"may carry its traffic, so Ballast does not split it again; if it has many, run ballast split"}
+)
+
+// splitSegments plans the split of each segment that overloads its broker and would overload any other, if another
+// broker has headroom for a half.
+func (e *Engine) splitSegments(p *planning) {
+	if e.o.Manager == nil || e.o.Split == SplitOff || e.o.Split == "" || p.Review != nil {
+		return
+	}
+	for _, broker := range slices.Sorted(maps.Keys(p.looked.Segments)) {
+		e.splitSegment(p, broker, p.looked.Segments[broker])
+	}
+}
+
+func (e *Engine) splitSegment(p *planning, broker string, c culprit.Contributor) {
+	snap, m := p.seen, loadmodel.Of(p.seen)
+	source := snap.BrokerIndex(broker)
+	if source < 0 || !m.Overloaded(source) {
+		return
+	}
+	bundle := slices.IndexFunc(snap.Bundles, func(b balance.Bundle) bool {
+		if b.Owner != broker || b.Namespace != c.Namespace {
+			return false
+		}
+		name, err := event.ParseBundle(b.Name)
+		return err == nil && name.Range.Contains(event.TopicHash(c.Segment))
+	})
+	if bundle < 0 {
+		return
+	}
+	name := snap.Bundles[bundle].Name
+	traffic := func(fraction float64) loadmodel.Traffic {
+		fraction *= c.SegmentShare
+		return loadmodel.Traffic{BytesIn: fraction * c.BytesIn, BytesOut: fraction * c.BytesOut,
+			Messages: fraction * c.MessagesIn * (1 + c.BytesOut/max(c.BytesIn, 1))}
+	}
+	least, receivers := m.UtilizationAt(source, traffic(1)), e.state.Receivers(snap, name, broker)
+	for _, id := range receivers {
+		least = min(least, m.UtilizationAt(snap.BrokerIndex(id), traffic(1)))
+	}
+	sameBundle := func(d plan.Decision) bool { return d.Bundle == name }
+	switch t := e.state.Treatments[c.Segment]; {
+	case least <= m.Threshold, len(receivers) == 0, p.At < max(t.At+remedyWait, t.Retry):
+	case e.state.underWay(name), slices.ContainsFunc(p.Plan.Decisions, sameBundle),
+		slices.ContainsFunc(e.state.Queue, func(t Task) bool { return sameBundle(t.Decision) }):
+	case e.state.wasSplit(c.Segment, p.At):
+		p.Plan.Advice = append(p.Plan.Advice, plan.LeftOut{Bundle: name, Broker: broker,
+			Why: splitDidNotHelp.Because(plan.S("segment", c.Segment))})
+	case m.UtilizationWith(snap.BrokerIndex(receivers[0]), traffic(0.5)) < 1:
+		d := plan.Decision{Action: plan.Split, Bundle: name, Topic: c.Segment, Source: broker, Receivers: receivers,
+			Topics: 1, Intent: plan.Intent{Kind: plan.Relief, Urgency: plan.Urgent},
+			Why: splitsSegment.Because(plan.S("segment", c.Segment), plan.N("utilization", least), plan.S("broker", broker))}
+		p.Plan.Decisions, p.Plan.Outcome = append(p.Plan.Decisions, d), d.Why
+	}
+}
+
+// wasSplit reports whether a segment is a part of one that Ballast has split by itself within a day.
+func (s *State) wasSplit(name string, now int64) bool {
+	segment, _ := cluster.ParseSegment(name)
+	for treated, t := range s.Treatments {
+		if parent, ok := cluster.ParseSegment(treated); ok && segment.Within(parent) && t.Times > 0 && !t.Moved &&
+			now-t.At < treatmentLife {
+			return true
+		}
+	}
+	return false
+}
+
+// Receivers returns up to two other brokers for the halves of a segment in a bundle, the least utilized first.
+func (s *State) Receivers(snap *balance.Snapshot, bundle, source string) (ids []string) {
+	snap = s.WithProbations(snap)
+	m, view := loadmodel.Of(snap), PolicyView(snap)
+	conditions := placement.Assess(snap, m.Scale)
+	var allowed policy.Verdict
+	if view != nil {
+		allowed = view.Allowed(event.NamespaceOf(bundle), true)
+	}
+	for i, id := range snap.BrokerIDs() {
+		_, draining := s.Drains[id]
+		forbidden := !allowed.Frozen.IsZero() || allowed.Brokers != nil && !allowed.Brokers[i].Allowed
+		if id != source && !draining && !forbidden && !conditions.Of(i).Bars() && snap.Brokers[i].Stale.IsZero() {
+			ids = append(ids, id)
+		}
+	}
+	slices.SortStableFunc(ids, func(a, b string) int {
+		return cmp.Compare(m.Utilization(snap.BrokerIndex(a)), m.Utilization(snap.BrokerIndex(b)))
+	})
+	return ids[:min(len(ids), 2)]
 }

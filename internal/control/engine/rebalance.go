@@ -7,17 +7,50 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/ballast-lb/ballast/balance"
 	"github.com/ballast-lb/ballast/balance/plan"
+	"github.com/ballast-lb/ballast/internal/control/drain"
 	"github.com/ballast-lb/ballast/internal/control/guard"
 	"github.com/ballast-lb/ballast/internal/model/loadmodel"
 	"github.com/ballast-lb/ballast/internal/model/outcome"
+	"github.com/ballast-lb/ballast/internal/model/splitplan"
 )
 
-// PlannedWork is the outcome of a cycle in which nothing is balanced.
-var PlannedWork = plan.Code{ID: "PLANNED_WORK",
-	Template: "balancing is deferred during maintenance: {brokers}"}
+// rebalance plans one kind of step: the moves that complete a split or restore isolation, else the strategy's moves,
+// else splits.
+func (e *Engine) rebalance(p *planning) {
+	active := e.o.Manager != nil && p.Review == nil &&
+		(len(e.maintenance(p.Snapshot, p.Drains)) == 0 || e.overloadedInMaintenance(p))
+	p.snap = LeavingPinned(p.snap)
+	snap := p.snap.Undrained(e.drained())
+	moves := e.local.Splits.Moves(snap)
+	if active && len(moves) == 0 && e.o.Limits.StrategyDamps { // Pulsar's strategies do this as Pulsar does
+		moves = drain.Failback(p.snap, p.policies, e.drained(), len(e.maintenance(p.Snapshot, p.Drains)) > 0)
+	}
+	if active && len(moves) > 0 && len(e.check(p.seen, moves, p.policies).Run) > 0 {
+		_, p.Plan.Strategy, _ = strings.Cut(e.o.Strategy, "/")
+		p.Plan.Decisions, p.Plan.Outcome = append(p.Plan.Decisions, moves...), moves[0].Why
+		return
+	}
+	e.even(p)
+	if !active || len(p.Plan.Decisions)+len(e.state.Begun) > 0 || len(p.Blind) > 0 || snap.Settings == nil {
+		e.local.Splits.Interrupt()
+		return
+	}
+	stuck := outcome.ClassOf(p.Plan.Outcome) == outcome.Blocked ||
+		p.Plan.Outcome.Code == outcome.Overloaded.ID && splitplan.HoldsUpRelief(snap, obstacles)
+	if why := e.splitsForbidden(p); why != "" {
+		if e.local.Splits.Interrupt(); stuck {
+			p.trace.Skip("", "", "", SplitNotAllowed.Because(plan.S("why", why)))
+		}
+		return
+	}
+	if splits := e.local.Splits.Splits(snap, p.policies, obstacles, stuck, p.trace); len(splits) > 0 {
+		p.Plan.Decisions, p.Plan.Outcome = splits, splits[0].Why
+	}
+}
 
 // even has the strategy plan, unless a plan is awaiting review. During maintenance it only relieves overload: any other
 // move would have to be made again when the brokers return.
@@ -49,6 +82,54 @@ func (e *Engine) even(p *planning) {
 	made.Decisions = append(p.Plan.Decisions, made.Decisions...)
 	made.Advice = append(p.Plan.Advice, made.Advice...)
 	p.Plan = made
+}
+
+// PlannedWork is the outcome of a cycle in which nothing is balanced.
+var PlannedWork = plan.Code{ID: "PLANNED_WORK",
+	Template: "balancing is deferred during maintenance: {brokers}"}
+
+// maintenance lists the brokers that balancing is waiting for. It does not wait for a broker that will not return.
+func (e *Engine) maintenance(snap *balance.Snapshot, progress []Drained) []string {
+	st := e.state.guard()
+	for id, order := range e.state.Drains {
+		if order.Decommission {
+			st.Draining, st.Back = without(st.Draining, id), without(st.Back, id)
+		}
+	}
+	if n := e.state.ExpectedBrokers(snap.Now); n > 0 && len(e.serving()) >= n {
+		st.Draining, st.Back = nil, maps.Clone(st.Back)
+		maps.DeleteFunc(st.Back, func(id string, _ int64) bool { return snap.BrokerIndex(id) < 0 })
+	}
+	away := guard.Away(st, snap)
+	for _, d := range progress {
+		if i := slices.IndexFunc(away, func(text string) bool { return strings.HasPrefix(text, d.Broker+" ") }); i >= 0 {
+			away[i] = d.phrase()
+		}
+	}
+	if e.state.Outage.CatchingUp {
+		away = append(away, "clients are catching up after an outage")
+	}
+	return away
+}
+
+// leaving returns the brokers that balancing leaves out, in order: the drained ones, and those that a recent
+// decommission names as the next to go. Those would otherwise be filled, because the drain gives them nothing. One that
+// is overloaded stays in, so that it is relieved.
+func (e *Engine) leaving(snap *balance.Snapshot) []string {
+	ids, model := e.drained(), sync.OnceValue(func() *loadmodel.Model { return loadmodel.Of(snap) })
+	for _, order := range e.state.Drains {
+		if !order.Decommission || snap.Now-order.Since > drain.Lately.Milliseconds() {
+			continue
+		}
+		for _, id := range order.Also {
+			if i := snap.BrokerIndex(id); i >= 0 && !slices.Contains(ids, id) && !model().Overloaded(i) {
+				ids = append(ids, id)
+			}
+		}
+	}
+	ids = append(ids, failing(snap)...)
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // overloadedInMaintenance reports whether a serving broker is overloaded and the drains are out of the way: each has
@@ -181,4 +262,38 @@ func (e *Engine) keep() {
 	if s.Strategy, s.Memory, s.TooLarge = e.o.Strategy, b, 0; err != nil || len(b) > maxMemory {
 		s.Memory, s.TooLarge = nil, max(len(b), 1)
 	}
+}
+
+// OnReports makes a load manager plan for a cluster without the Extensible one: its plans name the brokers that are
+// stale.
+func OnReports(m balance.Manager) balance.Manager { return &onReports{m} }
+
+type onReports struct{ balance.Manager }
+
+// preparer is a manager that adjusts its input before it sheds.
+type preparer interface {
+	PrepareShed(*balance.Snapshot, balance.State, *plan.Trace) (*balance.Snapshot, balance.State)
+}
+
+// brokerMemory is a strategy's state that must be told which brokers remain.
+type brokerMemory interface{ BrokersChanged(registered []string) }
+
+// Shed implements balance.Manager.
+func (m *onReports) Shed(snap *balance.Snapshot, state balance.State, rnd balance.Rand, trace *plan.Trace) (plan.Plan,
+	balance.State) {
+	seen := snap
+	if own, ok := m.Manager.(preparer); ok {
+		seen, state = own.PrepareShed(snap, state, trace)
+	}
+	p, next := m.Manager.Shed(seen, state, rnd, trace)
+	for i := range snap.Brokers {
+		if b := &snap.Brokers[i]; !b.Stale.IsZero() {
+			trace.Skip("", b.ID, "", b.Stale)
+		}
+	}
+	// As its Update does, which runs in the views: what is remembered of brokers that are gone is forgotten.
+	if st, ok := next.(brokerMemory); ok && next != state {
+		st.BrokersChanged(snap.BrokerIDs())
+	}
+	return p, next
 }

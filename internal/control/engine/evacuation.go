@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"maps"
 	"slices"
 	"time"
 
@@ -109,15 +110,6 @@ func (e *Engine) takeWhatFits(p *planning, moves []plan.Decision) {
 	p.snap.Stays = stays
 }
 
-// skipMovesOn skips those queued moves to and from a broker that its condition has made obsolete.
-func (e *Engine) skipMovesOn(broker, condition string, obsolete func(Task) bool) {
-	for _, t := range slices.Clone(e.state.Queue) {
-		if d := t.Decision; (d.Source == broker || d.Destination == broker) && obsolete(t) && e.queued(t) {
-			e.conclude(t, Outcome{Decision: d, Result: Skipped, Why: "not started: " + broker + " " + condition})
-		}
-	}
-}
-
 // refills returns the brokers that have failed recently, for guard.State.Refills.
 func (s *State) refills() map[string]int64 {
 	var refills map[string]int64
@@ -131,4 +123,51 @@ func (s *State) refills() map[string]int64 {
 		refills[id] = f.until() + refillTime.Milliseconds()
 	}
 	return refills
+}
+
+// Unreleased is the advice about a failing broker that an evacuation cannot empty.
+var Unreleased = plan.Code{ID: "EVACUATION_STUCK",
+	Template: "{broker} is failing and has held on to its bundles or clients for {time:ms}: restart it"}
+
+// releaseTime is how long a failing broker has to release a bundle. A starved one can need half a minute.
+const releaseTime = time.Minute
+
+// vainMoves returns the bundles whose last move has failed or is overdue at now, and since when. Times are Unix ms.
+func (s *State) vainMoves(now int64) map[string]int64 {
+	vain := maps.Collect(maps.All(s.leadersVainMoves))
+	maps.Copy(vain, s.Guard.Failed)
+	for _, t := range s.Begun {
+		if due := t.At + releaseTime.Milliseconds(); due <= now {
+			vain[t.Decision.Bundle] = due
+		}
+	}
+	if len(vain) == 0 {
+		return nil
+	}
+	return vain
+}
+
+// unreleased returns advice for each failing broker that was asked for a bundle in vain, and has released none for
+// releaseTime. One that was not asked, as in a pause or for lack of room, may be well able to. A broker can also
+// release a bundle, and be too slow to tell its clients.
+func (s *State) unreleased(snap *balance.Snapshot) (advice []plan.LeftOut) {
+	for _, id := range failing(snap) {
+		h := delay.HistoryOf(snap, snap.BrokerIndex(id))
+		since := max(h.Episode.Began, h.ShedAt)
+		if snap.Now-since < releaseTime.Milliseconds() {
+			continue
+		}
+		holds := slices.ContainsFunc(s.Absent, func(a Absence) bool {
+			return snap.History.RelievedFrom[a.Bundle] == id && a.Since >= h.Episode.Began && a.Now == 0 && !a.Silent
+		})
+		for bundle, at := range s.vainMoves(snap.Now) {
+			i := snap.BundleIndex(bundle)
+			holds = holds || i >= 0 && snap.Bundles[i].Owner == id && at >= since
+		}
+		if holds {
+			why := Unreleased.Because(plan.S("broker", id), plan.N("time", snap.Now-since))
+			advice = append(advice, plan.LeftOut{Broker: id, Why: why})
+		}
+	}
+	return advice
 }
