@@ -17,13 +17,15 @@ func Pinnable(d plan.Decision) bool {
 	return !d.Ordered() && (d.Action != plan.Split || d.UnloadAfter || d.Is(plan.Preparation))
 }
 
-// pinned protects commits under every strategy. Overload is no exception.
+// pinned keeps the bundles of a pinned namespace in place, because an unload can lose a committed transaction or leave
+// topics that cannot be loaded. It applies under every strategy, and overload is no exception.
 func (c *check) pinned(d *plan.Decision) (plan.Reason, bool) {
 	why, pinned := c.snap.Pinned[event.NamespaceOf(d.Bundle)]
 	return why, pinned && Pinnable(*d)
 }
 
-// harms blocks a decision that the admission would refuse because of a known finding. A drain has considered those.
+// harms blocks a decision that package admission would refuse because of a known client impact. Drains are exempt,
+// because the engine has applied the same test when it planned them.
 func (c *check) harms(d *plan.Decision) (plan.Reason, bool) {
 	if len(c.snap.Costs) == 0 || d.Is(plan.Drain) {
 		return pass()
@@ -36,7 +38,8 @@ func (c *check) harms(d *plan.Decision) (plan.Reason, bool) {
 	return why, !why.IsZero()
 }
 
-// slowToLoad blocks a move for balance alone of a bundle that was slow to load on two brokers.
+// slowToLoad blocks a balancing move of a bundle with a severe move cost, such as having been slow to load on two
+// brokers. The bundle can still move to relieve an overload or to restore isolation.
 func (c *check) slowToLoad(d *plan.Decision) (plan.Reason, bool) {
 	if d.Ordered() || d.Is(plan.Failback) || d.Action == plan.Split && !d.UnloadAfter {
 		return pass()
@@ -48,8 +51,9 @@ func (c *check) slowToLoad(d *plan.Decision) (plan.Reason, bool) {
 	return outcome.Avoided(costs), true
 }
 
-// stuckTopic keeps balancing away from a bundle with a stuck topic, whose move can leave its other topics unserved for
-// a minute, and would destroy the evidence. A message that no broker could deliver keeps no bundle in place.
+// stuckTopic blocks balancing moves of a bundle with a stuck topic. The move can leave its other topics unserved for a
+// minute, and would destroy the evidence. A topic that is stuck on a message that no broker could deliver blocks
+// nothing.
 func (c *check) stuckTopic(d *plan.Decision) (plan.Reason, bool) {
 	if i := c.snap.BrokerIndex(d.Source); i >= 0 && !mustLeave(*d) {
 		for _, f := range stuck.On(&c.snap.Brokers[i]) {
@@ -62,8 +66,9 @@ func (c *check) stuckTopic(d *plan.Decision) (plan.Reason, bool) {
 	return pass()
 }
 
-// largeBacklog keeps a bundle in place whose backlog would only make the clients of another broker wait instead. A
-// relief cannot wait, so it also looks for other bundles if this cycle's backlogs are too large together.
+// largeBacklog blocks a move whose backlog would only make the destination's clients wait instead. Its scope is the
+// bundle, so the strategy looks for another one. Relief of overload cannot wait for a later cycle, so it gets that
+// scope also if only the sum of this cycle's backlogs is too large.
 func (c *check) largeBacklog(d *plan.Decision) (plan.Reason, bool) {
 	why, refused := c.backlogsTogether(d)
 	return why, refused && (c.relievesOverload(d) || !c.fitsWith(d, c.backlogOf(d)))
@@ -107,7 +112,8 @@ var ClientsAbsent = plan.Code{ID: "GUARD_CLIENTS_ABSENT",
 // absentHold (ms) is how long the traffic of absent clients is expected back.
 const absentHold = 15 * 60_000
 
-// absentClients keeps missing traffic from being taken for an imbalance.
+// absentClients blocks balancing moves to and from a broker with absent clients, whose missing traffic would be
+// mistaken for an imbalance.
 func (c *check) absentClients(d *plan.Decision) (plan.Reason, bool) {
 	if len(c.st.Absent) == 0 || mustLeave(*d) || d.Action == plan.Split || c.relievesOverload(d) {
 		return pass()

@@ -12,30 +12,33 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/loadstate"
 )
 
-// Slower: fewer moves at once than the limit allows.
+// Slower reports that concurrency is below its limit.
 var Slower = plan.Code{ID: "GUARD_FEWER_AT_ONCE",
 	Template: "concurrency is reduced to {width} of {limit} because {why}"}
 
-// Pace is how many moves may be in flight together. It grows by one for every move that ends well, and from the first
-// one on that does not for every full round of them; then it halves. TCP begins slowly and avoids congestion likewise.
+// Pace is the adaptive limit on concurrent moves. It works like TCP congestion control: Width starts at 1 and grows by
+// one with each successful move (slow start). A setback halves it: a failed or slow move, absent clients, or client
+// impact. After the first setback it grows by about one for every Width successful moves. At a width of 1, repeated
+// setbacks start a backoff.
 type Pace struct {
-	Width        float64 `json:"width,omitempty"`     // moves at once; 0 = 1, the beginning
-	Strikes      int     `json:"strikes,omitempty"`   // bad ends in a row at a width of 1
+	Width        float64 `json:"width,omitempty"`     // concurrent moves; 0 = 1, the initial value
+	Strikes      int     `json:"strikes,omitempty"`   // consecutive failures or client impacts at a width of 1
 	BackOffUntil int64   `json:"heldUntil,omitempty"` // Unix ms until which nothing moves
-	Why          string  `json:"why,omitempty"`       // the last bad end
-	At           int64   `json:"at,omitempty"`        // and when, Unix ms
-	Slow         int     `json:"slow,omitempty"`      // slow moves in a row at a width of 1
-	SlowUntil    int64   `json:"slowUntil,omitempty"` // Unix ms until which nothing moves for balance alone
+	Why          string  `json:"why,omitempty"`       // the last setback
+	At           int64   `json:"at,omitempty"`        // its time in Unix ms; 0 = none yet, so slow start applies
+	Slow         int     `json:"slow,omitempty"`      // consecutive slow moves at a width of 1
+	SlowUntil    int64   `json:"slowUntil,omitempty"` // Unix ms until which balancing moves are deferred
 }
 
 const (
-	patience     = 3       // strikes from which nothing moves for a while
+	patience     = 3       // strikes that start a backoff
 	firstBackOff = 60_000  // ms
 	maxBackOff   = 480_000 // ms
-	shown        = 600_000 // ms for which people are told of a slower pace
+	shown        = 600_000 // ms after a setback during which Verdict.Slowed reports it
 )
 
-// AtOnce is how many moves may be in flight together; 0 = one, and the pace is not watched.
+// AtOnce returns how many moves can be in flight together, or 0 if Limits.MovesAtOnce is not set. The engine then
+// allows one.
 func (p Pace) AtOnce(lim Limits) int {
 	if lim.MovesAtOnce <= 0 {
 		return 0
@@ -43,7 +46,7 @@ func (p Pace) AtOnce(lim Limits) int {
 	return int(min(max(p.Width, 1), float64(lim.MovesAtOnce)))
 }
 
-// good takes in a move that ended well.
+// good returns the pace after a successful move.
 func (p Pace) good(lim Limits) Pace {
 	w, more := math.Max(p.Width, 1), 1.0
 	if p.At > 0 {
@@ -53,7 +56,7 @@ func (p Pace) good(lim Limits) Pace {
 	return p
 }
 
-// Takes is how long (ms) so many moves take of which each takes as long and ends well.
+// Takes estimates the total time in ms of a number of moves, if all succeed and each takes the given ms.
 func (p Pace) Takes(moves int, each int64, lim Limits) (ms int64) {
 	for ; moves > 0; ms += each {
 		atOnce := max(1, p.AtOnce(lim))
@@ -65,9 +68,10 @@ func (p Pace) Takes(moves int, each int64, lim Limits) (ms int64) {
 	return ms
 }
 
-// bad takes in that something that began at a time did not end well. At a width of 1 there is nothing to halve: after
-// the third time in a row nothing moves for a minute, then for two, up to eight. What had begun before the
-// last bad end ran beside it: it says nothing new, and is no further step.
+// bad returns the pace after a setback of something that ran from begun to now (Unix ms). It halves the width. A width
+// of 1 cannot be halved, so the setback is a strike instead: the third in a row stops all moves for a minute, and each
+// further one doubles that, up to eight minutes. A move that began before the previous setback ran concurrently with
+// it and is no new evidence, so it is no strike.
 func (p Pace) bad(why string, begun, now int64) Pace {
 	switch {
 	case p.Width > 1:
@@ -83,14 +87,15 @@ func (p Pace) bad(why string, begun, now int64) Pace {
 	return p
 }
 
-// slow takes in a move that succeeded slowly. It is like bad, but its backoff applies only to moves for balance.
+// slow returns the pace after a move that succeeded slowly. It is like bad, but its backoff defers only balancing
+// moves.
 func (p Pace) slow(why string, begun, now int64) Pace {
 	q := Pace{Width: p.Width, At: p.At, Why: p.Why, Strikes: p.Slow, BackOffUntil: p.SlowUntil}.bad(why, begun, now)
 	p.Width, p.At, p.Why, p.Slow, p.SlowUntil, p.Strikes = q.Width, q.At, q.Why, q.Strikes, q.BackOffUntil, 0
 	return p
 }
 
-// DefersBalancing is why nothing moves for balance alone at a time (Unix ms) after slow moves; else the zero Reason.
+// DefersBalancing returns why slow moves defer balancing at now (Unix ms), or the zero reason.
 func DefersBalancing(st State, now int64) plan.Reason {
 	if now >= st.Pace.SlowUntil {
 		return plan.Reason{}
@@ -99,7 +104,7 @@ func DefersBalancing(st State, now int64) plan.Reason {
 		plan.S("why", st.Pace.Why+"; drains and the relief of overload continue"))
 }
 
-// BacksOff is why nothing moves at a time (Unix ms) after moves that ended badly; the zero Reason if it may.
+// BacksOff returns why a backoff stops all moves at now (Unix ms), or the zero reason.
 func BacksOff(st State, now int64, lim Limits) plan.Reason {
 	until := st.Pace.BackOffUntil
 	if st.Pace.At > 0 {
@@ -111,13 +116,13 @@ func BacksOff(st State, now int64, lim Limits) plan.Reason {
 	return BackingOff.Because(plan.S("until", moment(until)), plan.S("why", st.Pace.Why))
 }
 
-// EndBackOff ends that, and forgets what led to it.
+// EndBackOff ends both kinds of backoff and clears their strikes. Concurrency stays reduced.
 func EndBackOff(st State) State {
 	st.Pace.BackOffUntil, st.Pace.Strikes, st.Pace.SlowUntil, st.Pace.Slow = 0, 0, 0, 0
 	return st
 }
 
-// pace is the pace after an outcome.
+// pace returns the pace after an outcome.
 func (o *Outcome) pace(p Pace, lim Limits) Pace {
 	switch {
 	case !o.Moved:
@@ -126,7 +131,7 @@ func (o *Outcome) pace(p Pace, lim Limits) Pace {
 		return p.slow(fmt.Sprintf("the move of %s took %d ms, more than %d", o.Decision.Bundle, o.Millis, lim.SlowMove),
 			o.At-o.Millis, o.At)
 	case o.Absent && !o.Decision.Is(plan.Drain):
-		// It is no strike: clients can also leave by themselves, and a backoff would stop drains and relief.
+		// Absent clients only halve the width: they may have left by themselves, and a backoff would stop drains and relief.
 		p.Width, p.Why, p.At = math.Max(1, p.Width/2), "clients of "+o.Decision.Bundle+" did not reconnect", o.At
 		return p
 	}
@@ -140,17 +145,18 @@ type Harm = cluster.Harm
 type Clients = cluster.Clients
 
 const (
-	harmWindow = 5 * 60_000 // ms after a move during which it may be what hurts
-	harmFactor = 2.0        // how many times the usual counts as hurt
-	harmWeight = 0.2        // of a new reading in what is usual
+	harmWindow = 5 * 60_000 // ms after a move during which client impact is attributed to it
+	harmFactor = 2.0        // multiple of the baseline above which a reading counts as impact
+	harmWeight = 0.2        // weight of a new reading in the baseline's moving average
 )
 
+// suspect reports whether a broker took part in a move recently enough for that to explain client impact.
 func (st *State) suspect(id string, now int64) bool {
 	moved := st.lastMove(id)
 	return moved > 0 && now-moved < harmWindow
 }
 
-// lastMove is when a broker took part in a move last, Unix ms; 0 = never.
+// lastMove returns when a broker last took part in a move that Swings records, in Unix ms; 0 = none.
 func (st *State) lastMove(id string) int64 {
 	swings := st.Swings[id]
 	if len(swings) == 0 {
@@ -159,10 +165,12 @@ func (st *State) lastMove(id string) int64 {
 	return swings[len(swings)-1].At
 }
 
-// suffer slows down when clients of brokers that took part in a move of the last minutes see more than the limit, and
-// more than twice what they see when nothing moves. One reading slows once, however many brokers it is about; and what
-// was slowed down for is not counted again in the next readings, which are over minutes, until something has moved
-// since.
+// suffer reduces concurrency if moves have a client impact: a broker that recently took part in one reports more than
+// the configured limit, and more than harmFactor times its baseline. The readings of other brokers update their
+// baselines.
+//
+// One set of readings is at most one setback, however many brokers it concerns. Readings cover minutes and would
+// repeat the same impact, so a broker counts only if it has taken part in a move since the last setback.
 func (st *State) suffer(h *Harm, lim Limits) {
 	if h == nil {
 		return
@@ -219,7 +227,7 @@ func clientImpact(c, usual Clients, lim Limits) string {
 	return ""
 }
 
-// blend is what is usual after one reading more.
+// blend returns a baseline's exponential moving average after one more reading.
 func blend(usual, reading float64) float64 {
 	switch {
 	case !measured(reading):

@@ -20,15 +20,15 @@ var (
 		Template: "a move of the bundle failed {age:ms} ago; it can be retried after {limit:ms}"}
 )
 
-// failedRests (ms) is how long a bundle rests after a move of it failed, or ended at another broker than it should;
-// twice as long after each further failure.
+// failedRests is the cooldown, in ms, of a bundle whose move failed or ended on another broker than its destination.
+// It doubles with each further failure, up to Limits.FailureCoolDown.
 const failedRests = 10_000
 
-// recoveryFactor is how many times as long as a failed move left a bundle unserved its clients get to catch up, before
-// a strategy moves it again. A drain or an operator waits only as long as the bundle was unserved.
+// recoveryFactor lengthens the cooldown after a failed move, so that clients can catch up: a strategy waits this many
+// times as long as the bundle was unserved. A bundle that must leave waits only as long as it was unserved.
 const recoveryFactor = 4
 
-// bundleCooldown blocks a bundle that has just moved or failed to.
+// bundleCooldown blocks a bundle after a recent move, successful or not.
 func (c *check) bundleCooldown(d *plan.Decision) (plan.Reason, bool) {
 	why, _ := c.bundleRests(d)
 	return why, !none(why)
@@ -51,7 +51,7 @@ func (c *check) brokerCooldown(d *plan.Decision) (plan.Reason, bool) {
 	return pass()
 }
 
-// bundleRests is why a bundle rests, and until when (Unix ms).
+// bundleRests returns why a bundle is in cooldown and until when (Unix ms), or the zero reason.
 func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
 	if why, until := c.orphanRests(d); !none(why) {
 		return why, until
@@ -72,7 +72,7 @@ func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
 		if c.urgent(d) {
 			limit = min(limit, c.shortestCooldown())
 		}
-		if d.Is(plan.Relief) && d.Purpose().Urgency == plan.Delayed { // a sample has measured it there, and its clients wait
+		if d.Is(plan.Relief) && d.Purpose().Urgency == plan.Delayed { // a sample has measured it by then
 			limit = min(limit, delay.ReceiveTime)
 		}
 		if age := c.snap.Now - at; age < limit {
@@ -85,7 +85,8 @@ func (c *check) bundleRests(d *plan.Decision) (why plan.Reason, until int64) {
 // shortestCooldown is the time, in ms, until a bundle's new owner has measured it for a whole interval.
 func (c *check) shortestCooldown() int64 { return 2 * loadmodel.Interval(c.snap.Settings) }
 
-// coolDown returns how long a moved bundle must stay on a broker, in ms.
+// coolDown returns how long a moved bundle must stay on a broker, in ms. The further the broker's load is above the
+// median, the shorter that is, down to shortestCooldown.
 func (c *check) coolDown(broker string) int64 {
 	i, m := c.snap.BrokerIndex(broker), c.model()
 	if i < 0 || !m.Known(i) {
@@ -106,8 +107,8 @@ func (c *check) coolDown(broker string) int64 {
 	return min(max(int64(rest), c.shortestCooldown()), c.lim.BundleCoolDown)
 }
 
-// Resting says of bundles of a snapshot why no strategy may move them for now, whatever the plan, and until when (Unix
-// ms); the zero Reason if one may.
+// Resting returns a function that reports why a cooldown or a flapping hold keeps a bundle of the snapshot from
+// balancing moves, and until when (Unix ms). The reason is zero if neither does.
 func Resting(snap *balance.Snapshot, st State, lim Limits) func(*balance.Bundle) (why plan.Reason, until int64) {
 	c := &check{snap: snap, st: st, lim: lim}
 	return func(b *balance.Bundle) (why plan.Reason, until int64) {
@@ -121,8 +122,9 @@ func Resting(snap *balance.Snapshot, st State, lim Limits) func(*balance.Bundle)
 	}
 }
 
-// undone says whether somebody else has moved the bundle since the guard let it go where it should be. It need not rest
-// then, but for who does so again: that is a quarrel.
+// undone reports whether something else has moved a bundle away from where Ballast last put it. The bundle is then
+// exempt from its cooldown, unless Ballast had put it on that broker before: two balancers would keep reversing each
+// other's moves.
 func (c *check) undone(d *plan.Decision) bool {
 	trail := c.st.Trails[d.Bundle]
 	if len(trail) == 0 || trail[len(trail)-1].To == d.Source {
@@ -136,8 +138,8 @@ func (c *check) undone(d *plan.Decision) bool {
 // interrupted, and its statistics include their catch-up.
 const orphanCooldown = 300_000
 
-// orphanRests returns why a reassigned bundle stays, and until when (Unix ms). Clients that are waiting again outrank
-// the cooldown, and so does an overload that outlasts the catch-up.
+// orphanRests returns why a bundle that was reassigned from a dead broker is in cooldown, and until when (Unix ms).
+// The cooldown does not apply if its clients are waiting again, or if an overload outlasts their catch-up.
 func (c *check) orphanRests(d *plan.Decision) (why plan.Reason, until int64) {
 	at, reassigned := c.st.Reassigned[d.Bundle]
 	age, limit := c.snap.Now-at, min(orphanCooldown, c.lim.BundleCoolDown)
@@ -161,8 +163,9 @@ func (st *State) noteReassigned(o Outcome) {
 	}
 }
 
-// forgetFailures copies the failures that still count. A single failure outlasts its cooldown and any backoff. Repeated
-// ones are kept for a day, so that a drain goes on reporting the bundle as stuck.
+// forgetFailures replaces the maps of failures with copies that lack the expired entries. A single failure is kept
+// beyond its cooldown and any backoff. Repeated ones are kept for a day, so that a drain keeps reporting the bundle as
+// stuck.
 func (st *State) forgetFailures(now int64, lim Limits) {
 	failed, failures := map[string]int64{}, map[string]int{}
 	for bundle, at := range st.Failed {
@@ -175,8 +178,8 @@ func (st *State) forgetFailures(now int64, lim Limits) {
 	maps.DeleteFunc(st.Unserved, func(bundle string, _ int64) bool { return failures[bundle] == 0 })
 }
 
-// forgetVanished drops the failures of bundles that were split or deleted. A failed move can also leave its bundle out
-// of a snapshot, so the cooldown must be over.
+// forgetVanished drops the failures of bundles that were split or deleted. It waits for the end of the cooldown,
+// because a failed move can also leave its bundle out of a snapshot.
 func (st *State) forgetVanished(snap *balance.Snapshot, lim Limits) {
 	for bundle, at := range st.Failed {
 		if snap.Now-at >= lim.FailureCoolDown && snap.BundleIndex(bundle) < 0 {

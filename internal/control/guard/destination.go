@@ -13,9 +13,13 @@ import (
 var SlowDestination = plan.Code{ID: "GUARD_SLOW_DESTINATION",
 	Template: "destination {destination} is much slower than its peers: its publish latency is {latency} ms"}
 
-// destination blocks every move to an unhealthy broker, and balancing moves to one in any other bad condition. A drain
-// avoids the latter itself while it has a choice. Overload outranks flapping. It also blocks balancing moves from a
-// broker that cannot shed.
+// destination blocks moves because of a broker's condition (placement.Conditions):
+//
+//   - An unhealthy destination blocks every move, unless the decision waives its probation.
+//   - A lesser obstacle, such as being slow, blocks all but drains and manual operations. A drain avoids such a broker
+//     itself while it has a choice. A destination that is only flapping can still relieve an overload.
+//   - A source that cannot shed blocks all but drains and manual operations. It blocks an evacuation only in
+//     an outage.
 func (c *check) destination(d *plan.Decision) (plan.Reason, bool) {
 	to := c.snap.BrokerIndex(d.Destination)
 	if to < 0 {
@@ -44,7 +48,7 @@ func (c *check) destination(d *plan.Decision) (plan.Reason, bool) {
 	return c.conditions.Reason(to), true
 }
 
-// Loss is how often a broker has left the cluster without a drain.
+// Loss counts how often a broker has left the cluster or restarted without a drain.
 type Loss struct {
 	Times int   `json:"times"`
 	At    int64 `json:"at"` // Unix ms of the last time

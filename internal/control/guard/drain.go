@@ -12,12 +12,14 @@ import (
 )
 
 const (
-	// ms that a drain keeps the rest of the cluster as it is: a forgotten one does not do so for ever
+	// plannedWork is how long, in ms, a drain defers balancing. It is limited so that a forgotten drain does not defer it
+	// forever.
 	plannedWork = 60 * 60_000
-	backFor     = 10 * 60_000 // ms after the end of its drain in which a broker may still come back, and is no new one
+	// backFor is how long after an undrain, in ms, the broker is expected back. It does not count as new in that time.
+	backFor = 10 * 60_000
 )
 
-// Drain returns the state in which a broker receives nothing any more, whoever decides it.
+// Drain returns the state with a broker draining since now (Unix ms). No decision can then have it as its destination.
 func Drain(st State, broker string, now int64) State {
 	st.dropAbandonedRollout(now)
 	if _, already := st.Draining[broker]; !already {
@@ -27,16 +29,16 @@ func Drain(st State, broker string, now int64) State {
 	return st
 }
 
-// Follow returns the state in which so many more brokers are drained after those so far. Each further Drain counts one
-// of them.
+// Follow returns the state with a number of further drains announced, as in a rollout. Draining another broker
+// decrements that number.
 func Follow(st State, more int) State {
 	st.More = max(0, more)
 	return st
 }
 
-// Away says what planned work goes on, in order: which brokers are drained, and whose drain was ended before they are
-// registered again. Where there are none, but more follow, it says how many. Until there is nothing,
-// what a strategy would move now would have to be moved again.
+// Away describes the maintenance in progress, as sorted phrases: the brokers that are draining, and those whose drain
+// has ended but which are not registered yet. If there are neither, it gives the number of drains still announced.
+// Balancing should wait until the result is empty, because its moves would have to be made again.
 func Away(st State, snap *balance.Snapshot) []string {
 	var out []string
 	for id, since := range st.Draining {
@@ -62,8 +64,9 @@ func Away(st State, snap *balance.Snapshot) []string {
 	return out
 }
 
-// Undrain ends Drain at a time (Unix ms). The broker is no new one when it comes back, and what moved and went to and
-// fro meanwhile is forgotten: its cause was the work, and everything is to be evened out at once.
+// Undrain returns the state after a broker's drain has ended at now (Unix ms). The broker does not count as new when
+// it returns. The cooldowns of moved bundles and the flapping history are cleared for the whole cluster, so that it
+// can rebalance at once.
 func Undrain(st State, broker string, now int64) State {
 	st.dropAbandonedRollout(now)
 	st.Draining = maps.Clone(st.Draining)
@@ -80,20 +83,23 @@ func (st *State) dropAbandonedRollout(now int64) {
 	}
 }
 
-// planned says whether a broker has come back from planned work lately.
+// planned reports whether a broker's drain has ended within backFor.
 func (c *check) planned(id string) bool {
 	at, ok := c.st.Back[id]
 	return ok && c.snap.Now-at < backFor
 }
 
-// DrainShare: what is left of a cluster while brokers are drained stays spread.
+// DrainShare blocks a move that would concentrate topics on one broker during a drain.
 var DrainShare = plan.Code{ID: "GUARD_DRAIN_SHARE",
 	Template: "{destination} would have {after} of {all} {measure}; while {drained} is draining the limit is {limit}, " +
 		"an equal share among {serving} brokers plus {points} points"}
 
-// drainShare: while a broker is drained no other may get much more than an even part of all topics, whatever its load:
-// when the drained one is restarted, or the next one fails, that is how many clients come back at once. Orders are not
-// held up: a drain heeds the limit by itself, where it can (drain.Of). Nor is the relief of an overloaded broker.
+// drainShare keeps topics spread while a broker is draining, because a broker's topic count determines how many
+// clients reconnect at once when it restarts or fails. No destination can get much more than an equal share of all
+// topics, whatever its load.
+//
+// Relief of overload and bundles that must leave are exempt. A drain observes the limit itself where it can
+// (drain.Of), and a swap is checked as a whole by swapSpreads.
 func (c *check) drainShare(d *plan.Decision) (plan.Reason, bool) {
 	if c.swapping || d.Destination == "" || mustLeave(*d) || d.Action == plan.Split || !c.sharing() {
 		return pass()
@@ -108,7 +114,7 @@ func (c *check) drainShare(d *plan.Decision) (plan.Reason, bool) {
 		plan.N("points", c.lim.DrainPoints*100)), true
 }
 
-// sharing says whether the rule holds, and counts the topics if so, with what was let through so far.
+// sharing reports whether drainShare applies. If so, c.shares is set and includes the moves allowed so far.
 func (c *check) sharing() bool {
 	if !(c.lim.DrainPoints > 0) || len(c.st.Draining) == 0 {
 		return false
@@ -122,7 +128,7 @@ func (c *check) sharing() bool {
 	return true
 }
 
-// shareLimit is what a broker may have while others are drained.
+// shareLimit returns the limit on one broker's share while others are draining.
 func (c *check) shareLimit() shares.Limit {
 	lim := shares.Limit{Points: c.lim.DrainPoints}
 	for i := range c.snap.Brokers {
@@ -133,7 +139,7 @@ func (c *check) shareLimit() shares.Limit {
 	return lim
 }
 
-// overs is what each of two brokers, by index, has more than it may; the zero value for one that has not.
+// overs returns how each of two brokers, given by index, exceeds its share limit. An entry is zero if it does not.
 func (c *check) overs(a, b int) (out [2]shares.Over) {
 	if c.sharing() {
 		out[0], _ = c.shares.Has(a, c.shareLimit())
@@ -142,8 +148,8 @@ func (c *check) overs(a, b int) (out [2]shares.Over) {
 	return out
 }
 
-// swapSpreads says whether a swap that is counted leaves neither broker above the limit that was not as far above it
-// before.
+// swapSpreads reports whether a swap that has been counted pushes neither broker over its share limit, or further over
+// it. before is the result of overs without the swap.
 func (c *check) swapSpreads(before [2]shares.Over, a, b int) bool {
 	for k, over := range c.overs(a, b) {
 		if over.After > before[k].After || over.Measure != "" && over.Measure != before[k].Measure {

@@ -10,7 +10,8 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 )
 
-// Movement that cancels out.
+// Flapping: a bundle keeps returning to brokers that it has left, or a broker alternates between shedding and
+// receiving. A few such reversals lengthen the cooldown, and Limits.OscillationTurns of them start a hold.
 var (
 	Flapping = plan.Code{ID: "GUARD_BUNDLE_GOES_TO_AND_FRO",
 		Template: "the bundle is flapping (returns: {turns}) and moved {age:ms} ago; its cooldown is {limit:ms}"}
@@ -23,9 +24,9 @@ var (
 )
 
 const (
-	maxHistory   = 16     // moves that are remembered of a bundle, and rounds of a broker
-	maxTrails    = 10_000 // bundles that are remembered
-	minRestShare = 20     // a slowed rest is at least this part of the window
+	maxHistory   = 16     // moves remembered per bundle, and cycles per broker
+	maxTrails    = 10_000 // bundles whose moves are remembered
+	minRestShare = 20     // a lengthened cooldown is computed from at least 1/20 of the oscillation window
 )
 
 // Hop is one move of a bundle.
@@ -35,24 +36,25 @@ type Hop struct {
 	To   string `json:"to"`
 }
 
-// Swing is what one round brought to a broker (above 0) or took from it.
+// Swing is the net throughput that a broker received (positive) or shed (negative) in one cycle.
 type Swing struct {
-	Round int64   `json:"round"` // Unix ms of the round's look
+	Round int64   `json:"round"` // State.Round of that cycle
 	At    int64   `json:"at"`    // Unix ms of its last move
 	Net   float64 `json:"net"`   // bytes/s
 }
 
-// Rest is a time during which one bundle or broker is left alone.
+// Rest is a hold on a flapping bundle or broker.
 type Rest struct {
 	Since int64 `json:"since"` // Unix ms
 	Until int64 `json:"until"` // Unix ms
-	Level int   `json:"level"` // how many rests in a row: each is twice as long as the one before
-	Turns int   `json:"turns"` // what it is for
+	Level int   `json:"level"` // consecutive holds; each is twice as long as the one before, up to a day
+	Turns int   `json:"turns"` // the reversals that caused it
 }
 
-// slowFrom is how many turns slow a bundle or a broker down.
+// slowFrom returns the number of reversals from which a cooldown is lengthened.
 func (l Limits) slowFrom() int { return max(1, l.OscillationTurns/2) }
 
+// watchesTurns reports whether flapping detection is enabled.
 func (l Limits) watchesTurns() bool { return l.OscillationWindow > 0 && l.OscillationTurns > 0 }
 
 // bundleFlapping lengthens the cooldown of a bundle that keeps returning.
@@ -77,7 +79,7 @@ func (c *check) brokerFlapping(d *plan.Decision) (plan.Reason, bool) {
 	return pass()
 }
 
-// bundleTurns is why a bundle that was flapping stays, and until when (Unix ms).
+// bundleTurns returns why a flapping bundle is blocked and until when (Unix ms), or the zero reason.
 func (c *check) bundleTurns(bundle string) (why plan.Reason, until int64) {
 	if h, ok := c.st.Rests[bundle]; ok && c.snap.Now < h.Until {
 		return TurnedBundle.Because(plan.N("turns", h.Turns), plan.S("until", moment(h.Until)),
@@ -97,6 +99,7 @@ func (c *check) bundleTurns(bundle string) (why plan.Reason, until int64) {
 	return plan.Reason{}, 0
 }
 
+// brokerTurns returns why a flapping broker is blocked, or the zero reason.
 func (c *check) brokerTurns(id string) plan.Reason {
 	if h, ok := c.st.Rests[id]; ok && c.snap.Now < h.Until {
 		return TurnedBroker.Because(plan.S("broker", id), plan.N("turns", h.Turns), plan.S("until", moment(h.Until)),
@@ -114,14 +117,14 @@ func (c *check) brokerTurns(id string) plan.Reason {
 	return plan.Reason{}
 }
 
-// slowRest is how long something with so many turns rests: twice as long with each. It stays below the window, so that
-// the turn after it belongs to those before.
+// slowRest returns the cooldown, in ms, after a number of reversals. It doubles with each one. The increase stops
+// short of the oscillation window, so that the next reversal still counts together with the earlier ones.
 func (l Limits) slowRest(coolDown int64, turns int) int64 {
 	rest := longer(max(coolDown, l.OscillationWindow/minRestShare), turns-l.slowFrom()+1)
 	return min(rest, max(coolDown, l.OscillationWindow*3/4))
 }
 
-// returns is how often a bundle came to where it had been.
+// returns counts the moves that took a bundle back to a broker that it had left.
 func returns(trail []Hop) int {
 	n := 0
 	for i := range trail {
@@ -132,8 +135,8 @@ func returns(trail []Hop) int {
 	return n
 }
 
-// reversals is how often a broker turned from taking to giving or back. Trends are discounted: where less than half of
-// the movement cancels out there is none.
+// reversals counts a broker's changes between receiving and shedding. If less than half of the moved throughput
+// cancels out, the moves follow a trend and the result is 0.
 func reversals(swings []Swing) int {
 	n, sum, all, last := 0, 0.0, 0.0, 0.0
 	for _, s := range swings {
@@ -151,12 +154,12 @@ func reversals(swings []Swing) int {
 	return n
 }
 
-// follow adds a move to what is remembered of its bundle and brokers, and lets rest what turned too often.
+// follow adds a move to the histories of its bundle and brokers, and starts a hold on any of them that is flapping.
 func (st *State) follow(d plan.Decision, to string, now int64, lim Limits) {
 	if d.Source == to || !lim.watchesTurns() && lim.MovesAtOnce <= 0 {
 		return
 	}
-	amount := 1.0 // a move without figures counts, too
+	amount := 1.0 // a move without load data counts too
 	if measured(d.Throughput) {
 		amount = min(max(amount, d.Throughput), mostLoad)
 	}
@@ -175,7 +178,7 @@ func (st *State) follow(d plan.Decision, to string, now int64, lim Limits) {
 	st.rest(d.Bundle, returns(trail), now, lim)
 }
 
-// swing adds what a move brought to a broker, or took from it.
+// swing adds the throughput that a broker received (positive) or shed (negative) to its Swing of the current cycle.
 func (st *State) swing(id string, net float64, now int64, lim Limits) {
 	if id == "" {
 		return
@@ -196,12 +199,12 @@ func (st *State) swing(id string, net float64, now int64, lim Limits) {
 	}
 	swings = swings[max(0, len(swings)-maxHistory):]
 	st.Swings = with(st.Swings, id, swings)
-	// The round that goes on may still cancel out.
+	// The current cycle is included, although its later moves may still cancel this one out.
 	st.rest(id, reversals(swings), now, lim)
 }
 
-// rest leaves a bundle or a broker that turned too often alone for the window, and for twice as long as last time if
-// that was not long ago.
+// rest starts a hold on a bundle or broker with too many reversals, unless one is in force. The hold lasts one
+// oscillation window, or twice as long as the previous hold if that was recent.
 func (st *State) rest(subject string, turns int, now int64, lim Limits) {
 	h, again := st.Rests[subject]
 	if !lim.watchesTurns() || turns < lim.OscillationTurns || again && now < h.Until {
@@ -215,13 +218,13 @@ func (st *State) rest(subject string, turns int, now int64, lim Limits) {
 		Turns: turns})
 }
 
-// memory is for how long after its end a rest makes the next one longer: for as long again, and for as long as the
-// turns for the next one may take.
+// memory returns how long after its end, in ms, a hold still doubles the next one: its own duration, plus the time
+// that the reversals for another hold can take.
 func (r Rest) memory(lim Limits) int64 {
 	return r.Until - r.Since + min(lim.OscillationWindow, maxPause)*int64(lim.OscillationTurns)
 }
 
-// forgetTurns drops what no rule will ask for.
+// forgetTurns drops the expired move histories and holds, and the oldest trails beyond maxTrails.
 func (st *State) forgetTurns(now int64, lim Limits) {
 	st.Trails, st.Swings, st.Rests = maps.Clone(st.Trails), maps.Clone(st.Swings), maps.Clone(st.Rests)
 	maps.DeleteFunc(st.Trails, func(_ string, t []Hop) bool {

@@ -7,7 +7,7 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 )
 
-// Why nothing runs.
+// Reasons that block moves in the whole cluster.
 var (
 	ManySilent = plan.Code{ID: "GUARD_MANY_SILENT",
 		Template: "{silent} of {brokers} brokers are not reporting, including {broker}; the limit is {limit}"}
@@ -25,13 +25,13 @@ type Pause struct {
 	Until  int64  `json:"until,omitempty"` // Unix ms; 0 = until it is resumed
 }
 
-// Stop returns the state in which nothing is moved for balance, until p ends. Orders of an operator still run.
+// Stop returns the state with a pause. Until it ends, only drains and manual operations are allowed.
 func Stop(st State, p Pause) State {
 	st.Paused = &p
 	return st
 }
 
-// paused is the pause that holds now.
+// paused returns the pause in force at now (Unix ms), or nil.
 func (st *State) paused(now int64) *Pause {
 	if p := st.Paused; p != nil && (p.Until == 0 || now < p.Until) {
 		return p
@@ -39,7 +39,8 @@ func (st *State) paused(now int64) *Pause {
 	return nil
 }
 
-// freeze is why nothing runs, and why nothing runs that no operator ordered.
+// freeze returns the reasons that apply to the whole cluster, each zero if there is none. frozen blocks every
+// decision. stopped blocks all but drains and manual operations.
 func (c *check) freeze() (frozen, stopped plan.Reason) {
 	frozen = c.manySilent()
 	if none(frozen) {
@@ -64,7 +65,8 @@ func (c *check) freeze() (frozen, stopped plan.Reason) {
 	return frozen, Closed.Because(plan.S("opens", opens))
 }
 
-// manySilent: brokers that fall silent together mean that we do not hear, more than that they do not speak.
+// manySilent freezes the cluster if many brokers stop reporting together. The fault is then more likely in Ballast's
+// view of the cluster than in the brokers.
 func (c *check) manySilent() plan.Reason {
 	if !(c.lim.SilentFraction > 0) {
 		return plan.Reason{}
@@ -87,6 +89,7 @@ func (c *check) manySilent() plan.Reason {
 		plan.N("limit", limit))
 }
 
+// stop enforces a pause and the maintenance windows.
 func (c *check) stop(d *plan.Decision) (plan.Reason, bool) {
 	return c.stopped, !none(c.stopped) && !d.Ordered()
 }

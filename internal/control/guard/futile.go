@@ -7,7 +7,7 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// Moves that lead nowhere, or apart from what anti-affinity wants.
+// Moves that would have no effect, or would violate anti-affinity.
 var (
 	Futile = plan.Code{ID: "GUARD_FUTILE", Template: "only {source} itself would take the bundle back: {why}"}
 	Closer = plan.Code{ID: "GUARD_ANTI_AFFINITY",
@@ -16,8 +16,8 @@ var (
 		Template: "failure domain {to} would have {there} more of anti-affinity group {group}, {from} keeps {here}"}
 )
 
-// futile: something must come of it. A transfer must not bring members of an anti-affinity group together; an unload
-// without a destination must leave the load manager of the cluster another choice than its source.
+// futile blocks a move whose bundle would return to its source, or that would bring the members of an anti-affinity
+// group closer together.
 func (c *check) futile(d *plan.Decision) (plan.Reason, bool) {
 	switch {
 	case d.Action != plan.Transfer && d.Action != plan.Unload:
@@ -32,7 +32,8 @@ func (c *check) futile(d *plan.Decision) (plan.Reason, bool) {
 	return c.back(d)
 }
 
-// closer: the destination must not have more of the bundle's anti-affinity group than stays behind on the source.
+// closer blocks a move that would leave more of the bundle's anti-affinity group on the destination, or in its failure
+// domain, than stays behind on the source.
 // Pulsar: LoadManagerShared.shouldAntiAffinityNamespaceUnload.
 func (c *check) closer(d *plan.Decision) (plan.Reason, bool) {
 	m := placement.MemberOf(c.snap, event.NamespaceOf(d.Bundle))
@@ -53,7 +54,7 @@ func (c *check) closer(d *plan.Decision) (plan.Reason, bool) {
 	return pass()
 }
 
-// back: what the load manager filters candidates by must leave another broker than the source.
+// back blocks an unload without a destination if the load manager's filters leave no candidate but the source.
 // Pulsar: LoadManagerShared.filterAntiAffinityGroupOwnedBrokers and removeMostServicingBrokersForNamespace.
 func (c *check) back(d *plan.Decision) (plan.Reason, bool) {
 	candidates, why := c.mayTake(d), "no other broker may"
@@ -128,7 +129,7 @@ func (c *check) lift(d *plan.Decision) (restore func()) {
 	return func() { c.addToGroup(ns, owner, 1) }
 }
 
-// owner is who has a bundle once everything that was let through is done.
+// owner returns a bundle's owner after the moves allowed so far.
 func (c *check) owner(b *balance.Bundle) string {
 	if to, ok := c.owners[b.Name]; ok {
 		return to

@@ -14,15 +14,17 @@ var (
 )
 
 const (
-	// hotter is how far a destination's utilization may exceed the source's, whichever figure judges the gain.
+	// hotter is the margin of utilization at which a destination counts as busier than the source, whatever Limits.GainBy
+	// is.
 	hotter = 0.1
 	// leastGain is the fraction of the moved load by which the busier broker must fall. A move that turns 81 and 20.9
 	// into 21 and 80.9 improves nothing.
 	leastGain = 0.1
 )
 
-// judged returns the two brokers of a move that must bring a gain. A move is exempt if the load of the bundle or of
-// either broker is unknown.
+// judged returns the indexes of a move's source and destination, and whether the gain rules apply to it. They do not
+// if the bundle must leave, is a canary or is evaluated with a group or swap, or if its load or that of either broker
+// is unknown.
 func (c *check) judged(d *plan.Decision) (from, to int, ok bool) {
 	if c.lim.GainBy == NoFigure || c.swapping || c.group != nil || mustLeave(*d) || d.Is(plan.Canary) ||
 		d.Action != plan.Transfer && d.Action != plan.Unload {
@@ -43,7 +45,8 @@ func (c *check) hotterDestination(d *plan.Decision) (plan.Reason, bool) {
 		plan.N("from", c.model().Utilization(from)), plan.N("to", c.model().Utilization(to))), true
 }
 
-// gain requires the busier of the two brokers to fall, relative to capacity.
+// gain requires a move to lower the higher of its two brokers' loads, relative to capacity, by at least leastGain of
+// what the source sheds.
 func (c *check) gain(d *plan.Decision) (plan.Reason, bool) {
 	from, to, ok := c.judged(d)
 	if !ok {
@@ -65,8 +68,8 @@ func (c *check) gain(d *plan.Decision) (plan.Reason, bool) {
 		plan.N("fromAfter", xAfter), plan.N("toAfter", yAfter)), true
 }
 
-// figures are those of which a move must improve one. Traffic alone misjudges a source with unexplained CPU or
-// unusual batches.
+// figures returns the metrics of which a move must improve at least one. It adds usage for a source with background
+// CPU load or unusual batch sizes, which traffic alone misjudges.
 func (c *check) figures(source int) []Figure {
 	by := []Figure{c.lim.GainBy}
 	if c.lim.GainBy == Traffic {

@@ -26,7 +26,9 @@ func groupsOf(decisions []plan.Decision) map[string][]plan.Decision {
 	return groups
 }
 
-// judgeGroup adds the moves of a group to the verdict: all run, or all are refused.
+// judgeGroup adds the moves of a group to the verdict. All are allowed if each passes the rules and, where gain is
+// checked, together they lower the load of their busiest broker. Otherwise all are blocked and the totals are rolled
+// back.
 func (c *check) judgeGroup(group []plan.Decision, v *Verdict) {
 	if len(group) == 0 {
 		return
@@ -69,8 +71,8 @@ func (c *check) judgeGroup(group []plan.Decision, v *Verdict) {
 	}
 }
 
-// busiest returns the highest figure among a group's brokers after the moves allowed so far, or 0 if gain is not
-// judged.
+// busiest returns the highest load (by Limits.GainBy) among a group's brokers after the moves allowed so far, or 0 if
+// one of its moves is exempt from the gain rule.
 func (c *check) busiest(group []plan.Decision) (highest float64) {
 	for _, d := range group {
 		from, to, ok := c.judged(&d)
@@ -85,6 +87,7 @@ func (c *check) busiest(group []plan.Decision) (highest float64) {
 // pair is two brokers, the smaller id first.
 type pair struct{ a, b string }
 
+// pairOf returns the brokers of a move, or the zero pair if the move cannot be part of a swap.
 func pairOf(d *plan.Decision) pair {
 	switch {
 	case d.Action != plan.Transfer || d.Destination == "" || d.Source == d.Destination || d.Ordered() || d.Group != "":
@@ -95,17 +98,17 @@ func pairOf(d *plan.Decision) pair {
 	return pair{d.Destination, d.Source}
 }
 
-// swap is the moves between two brokers.
+// swap is the moves between two brokers. It is evaluated as a unit only if they go in both directions.
 type swap struct {
-	there, back bool
+	there, back bool  // some move goes from pair.a to pair.b, and from b to a
 	moves       []int // indexes of decisions
 	tried       bool
-	runs        []int // those that run together
+	runs        []int // the prefix of moves that is allowed as a unit
 }
 
 func (s *swap) both() bool { return s.there && s.back }
 
-// swapsOf finds the moves between each two brokers.
+// swapsOf collects the moves by pair of brokers.
 func swapsOf(decisions []plan.Decision) map[pair]*swap {
 	out := map[pair]*swap{}
 	for i := range decisions {
@@ -124,10 +127,10 @@ func swapsOf(decisions []plan.Decision) map[pair]*swap {
 	return out
 }
 
-// mostSwapped is how many moves of a swap are tried together at most: after them, trying fewer takes too long.
+// mostSwapped limits the moves that are evaluated as one swap, because trying every prefix takes quadratic time.
 const mostSwapped = 32
 
-// swap counts, and returns, the most of the first moves of a swap that may run together.
+// swap returns the longest prefix of at least two moves that is allowed as a unit, and counts it. nil is none.
 func (c *check) swap(decisions []plan.Decision, moves []int) []int {
 	moves = moves[:min(len(moves), mostSwapped)]
 	for n := len(moves); n > 1; n-- {
@@ -138,7 +141,7 @@ func (c *check) swap(decisions []plan.Decision, moves []int) []int {
 	return nil
 }
 
-// together says whether moves between two brokers may all run, and counts them if so.
+// together reports whether some moves between two brokers are allowed as a unit, and counts them if so.
 func (c *check) together(decisions []plan.Decision, moves []int) bool {
 	a, b := c.snap.BrokerIndex(decisions[moves[0]].Source), c.snap.BrokerIndex(decisions[moves[0]].Destination)
 	counted, before, overs := 0, c.throughput, c.overs(a, b)

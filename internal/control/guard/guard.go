@@ -1,7 +1,3 @@
-// Package guard stands between plan and action: it lets through what may run now and says why the rest may not. It is
-// pure: the snapshot, its own state and the limits go in, verdicts and the next state come out.
-//
-// A cycle is Observe (what has changed), Check (what may run), and Learn for everything that was tried.
 package guard
 
 import (
@@ -16,16 +12,19 @@ import (
 	"github.com/ballast-lb/ballast/internal/model/shares"
 )
 
-// Verdict is what may run, what may not, and what the guard slows or lets rest even if no decision of this cycle is
-// about it.
+// Verdict is the result of Check. Every decision that was checked is in exactly one of Run and Refused.
 type Verdict struct {
+	// Run has the allowed decisions in the order of the plan, except that the moves of a group are adjacent. It names
+	// each bundle at most once.
 	Run     []plan.Decision `json:"run"`
 	Refused []Refusal       `json:"refused,omitempty"`
-	Slowed  []plan.LeftOut  `json:"slowed,omitempty"` // a bundle, a broker, or neither: the whole cluster
-	AtOnce  int             `json:"atOnce,omitempty"` // how many of Run may be in flight together; 0 = no limit is set
+	// Slowed lists the freezes, the reduced concurrency and the flapping holds in force, even if they block no decision
+	// of this cycle. An entry without a bundle and a broker applies to the whole cluster.
+	Slowed []plan.LeftOut `json:"slowed,omitempty"`
+	AtOnce int            `json:"atOnce,omitempty"` // how many of Run may be in flight together; 0 = no limit is set
 }
 
-// Refusal is a decision that may not run now.
+// Refusal is a blocked decision, with the first reason found.
 type Refusal struct {
 	Decision plan.Decision `json:"decision"`
 	Why      plan.Reason   `json:"why"`
@@ -46,13 +45,14 @@ const (
 // AboutBundle reports whether another bundle could move instead.
 func (r *Refusal) AboutBundle() bool { return r.Scope == ScopeBundle }
 
-// Check lets through the decisions of a plan that may run now, in their order. policies is nil for a cluster without
-// any.
+// Check decides which decisions of a plan can run now. It evaluates them in order, and counts each allowed one towards
+// the budgets and the broker loads that the later ones see. policies is nil for a cluster without any.
 //
-// The moves of a group (plan.Decision.Group) run all or not at all.
+// Some moves help only together, so they are evaluated as a unit:
 //
-// Other moves in both directions between two brokers are a swap: as many of the first as may run, and together gain
-// something, are let through together; the others are judged alone.
+//   - The moves of a group (plan.Decision.Group) are all allowed or all blocked.
+//   - Other moves in both directions between two brokers form a swap. Its longest prefix that passes the rules and
+//     improves balance as a whole is allowed. The remaining moves are evaluated one by one.
 func Check(snap *balance.Snapshot, decisions []plan.Decision, policies *policy.View, st State, lim Limits) Verdict {
 	c := newCheck(snap, policies, st, lim)
 	c.unloads = slices.ContainsFunc(decisions, func(d plan.Decision) bool { return d.Destination == "" })
@@ -89,39 +89,40 @@ func Check(snap *balance.Snapshot, decisions []plan.Decision, policies *policy.V
 	return v
 }
 
-// check is one cycle: what it has let through so far counts for what comes next.
+// check is the working state of one call of Check. It never modifies snap or st.
 type check struct {
 	snap     *balance.Snapshot
 	policies *policy.View // without the draining brokers
 	draining []string
 	st       State
 	lim      Limits
-	frozen   plan.Reason // why nothing runs; zero = it may
-	stopped  plan.Reason // why nothing runs that no operator ordered; zero = it may
+	frozen   plan.Reason // why every decision is blocked; zero = no freeze
+	stopped  plan.Reason // why all but drains and manual operations are blocked: a pause or a closed window
 
-	group      []plan.Decision // that is being judged as a whole
-	swapping   bool            // a swap is judged as a whole
-	total      int
+	group    []plan.Decision // the group being evaluated; nil = none
+	swapping bool            // a swap is being evaluated, so its loads are not shifted yet
+	// The following fields describe the decisions allowed so far. count maintains them.
+	total      int // decisions
 	topics     int64
 	throughput float64
-	from, to   map[string]int
-	toTopics   map[string]int64
-	seen       map[string]bool
-	owners     map[string]string // bundle -> destination, of what was let through
+	from, to   map[string]int    // number of decisions by source and by destination
+	toTopics   map[string]int64  // topics by destination
+	seen       map[string]bool   // bundles
+	owners     map[string]string // bundle -> destination
 
-	modular    bool
+	modular    bool                    // the cluster runs the Modular load manager
 	unloads    bool                    // some decision has no destination
-	sizes      *sizes                  // see size
+	sizes      *sizes                  // see share
 	groups     *placement.Groups       // see grouped
 	conditions *placement.Conditions   // see destination
 	stopping   map[string]*policy.View // see policy
-	births     []int64                 // by index; see isNew
+	births     []int64                 // by broker index; see isNew
 	shares     *shares.Count           // see sharing
-	oldest     int64
+	oldest     int64                   // the earliest of births
 
 	load           *loadmodel.Model          // see model
-	shed, received map[int]loadmodel.Traffic // by broker, in this cycle
-	backlogs       map[int]loadmodel.Traffic // that come with what is received
+	shed, received map[int]loadmodel.Traffic // traffic of the allowed moves, by broker index
+	backlogs       map[int]loadmodel.Traffic // catch-up traffic of the received bundles, likewise
 	medianLoad     float64                   // see coolDown
 	averages       map[Figure]float64        // see average
 }
@@ -137,7 +138,8 @@ func newCheck(snap *balance.Snapshot, policies *policy.View, st State, lim Limit
 	return c
 }
 
-// count takes a decision that runs into account, or with sign -1 takes it back out.
+// count adds an allowed decision to the running totals, or with sign -1 removes it. Removing does not undo shift, so a
+// caller that rolls back must restore the loads itself.
 func (c *check) count(d *plan.Decision, sign int) {
 	c.total += sign
 	c.topics += int64(sign) * c.topicsOf(d)
@@ -171,7 +173,7 @@ func (c *check) count(d *plan.Decision, sign int) {
 	}
 }
 
-// slowed is everything that the guard slows or lets rest now.
+// slowed returns Verdict.Slowed.
 func (c *check) slowed() []plan.LeftOut {
 	var out []plan.LeftOut
 	for _, why := range []plan.Reason{c.frozen, c.stopped} {
@@ -187,7 +189,7 @@ func (c *check) slowed() []plan.LeftOut {
 	if !c.lim.watchesTurns() {
 		return out
 	}
-	// What rests need not be remembered in any other way.
+	// A hold can outlast the move history of its bundle or broker.
 	bundles := slices.Sorted(maps.Keys(c.st.Trails))
 	brokers := slices.Sorted(maps.Keys(c.st.Swings))
 	for _, subject := range slices.Sorted(maps.Keys(c.st.Rests)) {

@@ -11,10 +11,10 @@ import (
 	"github.com/ballast-lb/ballast/internal/util/schedule"
 )
 
-// Figure is what a move has to make more even.
+// Figure is the load metric that a move has to improve.
 type Figure string
 
-// The figures.
+// The load metrics.
 const (
 	NoFigure   Figure = ""           // the rule is off
 	Usage      Figure = "usage"      // of a broker's busiest resource, as a fraction
@@ -23,7 +23,7 @@ const (
 	Traffic    Figure = "traffic"    // messages or bytes, whichever falls
 )
 
-// inUnits is the figure as reasons name it.
+// inUnits returns the metric's name for the text of a reason.
 func (f Figure) inUnits() string {
 	switch f {
 	case Throughput:
@@ -34,59 +34,59 @@ func (f Figure) inUnits() string {
 	return string(f)
 }
 
-// Limits are the budgets, cool-downs and thresholds. A limit of 0 is no limit, so the zero value leaves the rules that
-// always hold: policies, the registry, who owns what, load data that is there.
+// Limits are the budgets, cooldowns and thresholds. A limit of 0 disables its rule, so the zero value leaves only the
+// rules that always apply, such as those on policies, registration, ownership and missing load data.
 type Limits struct {
-	// Budgets of a cycle. A bundle that alone is above TopicsPerCycle or ThroughputPerCycle may go as the first of a
-	// cycle.
-	BundlesPerCycle    int     // decisions let through per cycle
+	// Budgets of a cycle. Its first decision can exceed TopicsPerCycle and ThroughputPerCycle.
+	BundlesPerCycle    int     // decisions allowed per cycle
 	BundlesPerSource   int     // of these, from one broker
 	BundlesPerTarget   int     // of these, to one broker
 	TopicsPerCycle     int64   // topics that move with them
 	ThroughputPerCycle float64 // bytes/s in + out that move with them
-	TopicsPerSecond    float64 // pace: a bundle of n topics takes n / TopicsPerSecond seconds
+	TopicsPerSecond    float64 // rate limit: a bundle of n topics delays the next by n / TopicsPerSecond seconds
 
-	// Cool-downs, ms.
-	BundleCoolDown  int64 // during which a moved bundle is left alone
-	BrokerCoolDown  int64 // during which a broker that gave or took a bundle does neither
-	FailureCoolDown int64 // during which a bundle whose move failed is left alone
+	// Cooldowns, in ms.
+	BundleCoolDown  int64 // after a bundle has moved
+	BrokerCoolDown  int64 // after a broker has shed or received a bundle
+	FailureCoolDown int64 // the longest cooldown of a bundle after failed moves
 
-	// Freezes.
-	LoadDataTTL    int64   // ms after which load data that was heard is too old to act on
-	SilentFraction float64 // when more than this part of the brokers, and at least two, are silent, nothing moves
+	// Missing load data.
+	LoadDataTTL    int64   // ms after its receipt at which load data is stale
+	SilentFraction float64 // nothing moves if more than this fraction of the brokers, and at least two, do not report
 
-	// Moves must be worth it.
-	GainBy Figure // the figure of which the higher of two brokers must fall
+	// GainBy is the metric by which a move must lower the load of the busier of its two brokers.
+	GainBy Figure
 
-	// Brokers that are new.
-	NewBrokerTime  int64   // ms during which a broker is new
-	NewBrokerShare float64 // part of all bundles, and of all topics, that it receives at most in a cycle, from 0 to 1
+	// Brokers that have just joined.
+	NewBrokerTime  int64   // ms during which a broker counts as new
+	NewBrokerShare float64 // the most that it receives per cycle, as a fraction of all bundles and of all topics
 
-	// Topics while a broker is drained.
-	DrainPoints float64 // how much of all topics a broker may have beyond an even part, a fraction
-	NoRemedies  bool    // stuck topics are only reported
-	NoSpread    bool    // a drain does not spread namespaces and partitioned topics
+	// DrainPoints is how far a broker can exceed an equal share during a drain, as a fraction of all topics.
+	DrainPoints float64
+	NoRemedies  bool // stuck topics are only reported
+	NoSpread    bool // a drain does not spread namespaces and partitioned topics
 
-	// Movement that cancels out.
-	OscillationWindow int64 // ms: turns that are no further apart than this belong together
-	OscillationTurns  int   // turns after which something rests for the window; from half of them on it is slowed
+	// Flapping.
+	OscillationWindow int64 // ms without a move after which the count of reversals restarts
+	OscillationTurns  int   // reversals that start a hold; half as many lengthen the cooldown
 	// StrategyDamps is set for a strategy that weighs each move against its cost: only bundles can then be flapping.
 	StrategyDamps bool
 
-	// How many moves at once.
-	MovesAtOnce  int // most moves in flight together
+	// Concurrency.
+	MovesAtOnce  int // most moves in flight together; see Pace
 	ReliefAtOnce int // the same while a delayed broker is relieved; 0 = its moves run like any others
-	// EvacuateAtOnce is how many bundles leave failing brokers at once, in addition. Each takes as long as all of them.
+	// EvacuateAtOnce is how many bundles can leave failing brokers at once, in addition to the other moves. Moving many
+	// of them together takes no longer than moving one.
 	EvacuateAtOnce int
 	SlowMove       int64   // ms: a move that takes longer counts as slow
-	MaxLatency     float64 // ms: clients of a broker whose 99th percentile of publish latency is above are hurt
-	MaxReconnects  float64 // connections/s opened to a broker from which its clients count as hurt
+	MaxLatency     float64 // ms: a broker's 99th percentile of publish latency above this is client impact
+	MaxReconnects  float64 // new connections/s to a broker above this are client impact
 
 	// Windows say when moves are allowed.
 	Windows schedule.Windows
 }
 
-// maxPause (ms) is a day: beyond it a pace is as good as standing still, and far beyond it durations overflow.
+// maxPause caps waits at a day, in ms. A longer one amounts to a standstill, and a far longer one overflows.
 const maxPause = 24 * 60 * 60 * 1000
 
 // Pause is how long (ms) to wait after starting a decision so that topics move no faster than the budget allows.
@@ -97,7 +97,7 @@ func (l Limits) Pause(d plan.Decision) int64 {
 	return int64(min(float64(d.Topics)*1000/l.TopicsPerSecond, maxPause))
 }
 
-// longer is a rest of base ms, doubled times times, at most a day.
+// longer returns base, in ms, doubled a number of times and capped at maxPause.
 func longer(base int64, times int) int64 {
 	for range times {
 		if base >= maxPause/2 {
@@ -111,10 +111,12 @@ func longer(base int64, times int) int64 {
 // reliefAtOnce is the default of Limits.ReliefAtOnce and Limits.EvacuateAtOnce.
 const reliefAtOnce = 32
 
-// FromSettings are the limits that the settings give. planLife is how old a plan may become while it is carried out, 0
-// = any age: what would not be started in it at the pace of ballastMaxTopicsPerSecond is left to a later plan. locate
-// finds a time zone, as time.LoadLocation does; an error names the maintenance window of which it does not.
-// shedder is the short name of the shedding strategy in use.
+// FromSettings derives the limits from the settings. shedder is the short name of the shedding strategy in use.
+//
+// planLife is how long a plan stays valid while it is executed; 0 = no limit. It sets TopicsPerCycle, so that moves
+// that could not start in time at ballastMaxTopicsPerSecond are left to a later plan.
+//
+// locate finds a time zone, as time.LoadLocation does. If it fails, the error names the maintenance window.
 func FromSettings(own *settings.Ballast, pulsar *settings.Settings, shedder string, planLife time.Duration,
 	locate func(string) (*time.Location, error)) (Limits, error) {
 	windows, err := schedule.ParseAll(own.BallastMaintenanceWindows, locate)
@@ -142,7 +144,7 @@ func FromSettings(own *settings.Ballast, pulsar *settings.Settings, shedder stri
 	}, nil
 }
 
-// topicsWithin is how many topics move at a pace within a time, at least 1; 0 for no limit.
+// topicsWithin returns how many topics can move at a rate within d: at least 1, or 0 for no limit.
 func topicsWithin(perSecond float64, d time.Duration) int64 {
 	if !(perSecond > 0) || d <= 0 {
 		return 0

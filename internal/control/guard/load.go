@@ -28,7 +28,7 @@ func (c *check) carried(broker int) loadmodel.Traffic {
 	return c.model().AllTraffic(broker).Plus(c.received[broker]).Minus(c.shed[broker])
 }
 
-// shift books an allowed move.
+// shift transfers the traffic of an allowed move from its source to its destination, so that carried reflects it.
 func (c *check) shift(d *plan.Decision) {
 	t, _ := c.trafficOf(d)
 	from, to := c.snap.BrokerIndex(d.Source), c.snap.BrokerIndex(d.Destination)
@@ -36,7 +36,8 @@ func (c *check) shift(d *plan.Decision) {
 	c.backlogs[to] = c.backlogs[to].Plus(c.backlogOf(d))
 }
 
-// value is a figure of a broker with the given traffic. Rates are scaled to the capacity of the largest broker.
+// value returns a load metric of a broker with the given traffic. Rates are scaled to the capacity of the largest
+// broker.
 func (c *check) value(by Figure, broker int, t loadmodel.Traffic) float64 {
 	switch by {
 	case Throughput, Traffic:
@@ -77,11 +78,11 @@ func (c *check) topicsOf(d *plan.Decision) int64 {
 	return clamp(n)
 }
 
-// mostLoad (bytes/s or msg/s) is far above what any cluster carries; sums of what is said to be more stay finite.
+// mostLoad caps a stated load, in bytes/s or msg/s, so that sums stay finite. No real cluster comes near it.
 const mostLoad = 1e18
 
-// measured says whether a figure can be one that was measured.
+// measured reports whether x is a valid measurement: finite and not negative.
 func measured(x float64) bool { return x >= 0 && !math.IsInf(x, 1) }
 
-// clamp makes a number of a report one that can be added up, whatever the report says.
+// clamp bounds a reported count, so that an invalid report cannot make a sum negative or overflow it.
 func clamp(n int64) int64 { return min(max(n, 0), 1<<40) }

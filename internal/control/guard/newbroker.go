@@ -10,7 +10,7 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// What brokers that have just come are spared.
+// Limits on brokers that have just joined.
 var (
 	Herd = plan.Code{ID: "GUARD_NEW_BROKER",
 		Template: "{destination} joined {age:ms} ago: for {limit:ms} it receives at most {bundles} bundles " +
@@ -20,12 +20,12 @@ var (
 			"is not above the average of {average}"}
 )
 
-// startTogether (ms) is how far apart brokers may start and still count as started together: none of them is new to the
-// others.
+// startTogether is how long after the oldest broker, in ms, another one can start without counting as new.
 const startTogether = 60_000
 
-// newcomer: a broker that has just come receives a part of everything at a time, and gives nothing as long as it has
-// less than the others, by whatever figure.
+// newcomer limits the moves of a broker that has just joined. Per cycle it receives only a fraction of the cluster's
+// bundles and topics. Unless the move is urgent, it sheds nothing until its usage, throughput or message rate is above
+// the average.
 func (c *check) newcomer(d *plan.Decision) (plan.Reason, bool) {
 	if c.lim.NewBrokerTime <= 0 || mustLeave(*d) || d.Action == plan.Split {
 		return pass()
@@ -69,8 +69,8 @@ func (c *check) passesOn(d *plan.Decision) bool {
 	return m.LoadAt(to, m.Traffic(to)) < clearlyLess*m.LoadAt(from, m.Traffic(from))
 }
 
-// isNew says whether a broker has come within the time in which it is new, and later than the others; not from planned
-// work. age is in ms.
+// isNew reports whether a broker joined within Limits.NewBrokerTime, and clearly after the oldest one. A broker that
+// returns from maintenance is not new. age is in ms.
 func (c *check) isNew(id string) (age int64, is bool) {
 	i := c.snap.BrokerIndex(id)
 	if i < 0 || c.planned(id) {
@@ -88,8 +88,8 @@ func (c *check) isNew(id string) (age int64, is bool) {
 	return age, age < c.lim.NewBrokerTime && c.births[i]-c.oldest > startTogether
 }
 
-// born is since when a broker is there: since it was first seen or, if it was there from the beginning, since it says
-// it started. A start in the future, by a clock that is wrong, says nothing.
+// born returns when a broker joined, in Unix ms: when the guard saw it join or restart, or else the start time that it
+// reports. A start time in the future comes from a wrong clock and is ignored.
 func (c *check) born(i int) int64 {
 	b := &c.snap.Brokers[i]
 	if s, ok := c.st.Seen[b.ID]; ok && s.Since > 0 {
@@ -101,17 +101,18 @@ func (c *check) born(i int) int64 {
 	return b.StartedAt
 }
 
-// sizes are how much there is in all.
+// sizes are the totals of the cluster.
 type sizes struct {
 	bundles int
 	topics  int64
 }
 
-// share is how many bundles and topics a new broker may receive in a cycle, at least one bundle whatever its topics.
+// share returns how many bundles and topics a new broker can receive in a cycle. The first bundle is allowed however
+// many topics it has.
 func (c *check) share() (bundles int, topics int64) {
 	if c.sizes == nil {
 		c.sizes = &sizes{}
-		// Extensible brokers report the topics of their top bundles alone, and those of all in one number.
+		// Extensible brokers report topic counts only for their top bundles, and one total for all.
 		var known, reported, bundles int64
 		for i := range c.snap.Bundles {
 			known += clamp(c.snap.Bundles[i].Stats.Topics)
@@ -127,7 +128,8 @@ func (c *check) share() (bundles int, topics int64) {
 	return max(1, int(share*float64(c.sizes.bundles))), int64(share * float64(c.sizes.topics))
 }
 
-// average returns a figure of one broker, and its mean over the known brokers at the start of the cycle.
+// average returns one broker's load after the moves allowed so far, and the mean over the brokers with known load at
+// the start of the cycle. ok is false if that broker's load is unknown.
 func (c *check) average(i int, by Figure) (load, average float64, ok bool) {
 	m := c.model()
 	if _, cached := c.averages[by]; !cached {
@@ -142,11 +144,11 @@ func (c *check) average(i int, by Figure) (load, average float64, ok bool) {
 	return c.value(by, i, c.carried(i)), c.averages[by], m.Known(i)
 }
 
-// refillStep is the time, in ms, in which a broker shows whether it bears what it has received.
+// refillStep is the time, in ms, that a broker gets to show that it can serve what it has received.
 const refillStep = 30_000
 
-// refill lets a broker that was evacuated double its bundles at most once per refillStep. An empty broker can look well
-// although its fault persists.
+// refill lets a broker that was evacuated double its bundles at most once per refillStep, because an empty broker can
+// look healthy although its fault persists.
 func (c *check) refill(d *plan.Decision) (plan.Reason, bool) {
 	to := c.snap.BrokerIndex(d.Destination)
 	if c.snap.Now >= c.st.Refills[d.Destination] || to < 0 || mustLeave(*d) || c.relievesOverload(d) {
@@ -167,9 +169,9 @@ func (c *check) refill(d *plan.Decision) (plan.Reason, bool) {
 	return pass()
 }
 
-// WithStarts returns the snapshot with the remembered start time of each broker that has not restarted. Observe takes
-// any change for a restart, but each leader makes its own estimate, and it is unknown while a broker does not answer.
-// The snapshot itself is not changed.
+// WithStarts returns a copy of the snapshot in which each broker that has not restarted keeps its remembered start
+// time. Observe treats any change of that time as a restart, but it can change without one: each leader makes its own
+// estimate, and it is unknown while a broker does not answer.
 func WithStarts(st State, snap *balance.Snapshot) *balance.Snapshot {
 	out := *snap
 	out.Brokers = slices.Clone(snap.Brokers)

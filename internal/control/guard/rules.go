@@ -10,10 +10,11 @@ import (
 	"github.com/ballast-lb/ballast/topics/event"
 )
 
-// rule returns why it blocks a decision.
+// rule reports whether it blocks a decision, and why. The reason is meaningful only if it does.
 type rule func(*check, *plan.Decision) (plan.Reason, bool)
 
-// unlessSplitForBalance exempts such a split, which disconnects no client, unless an attempt has just failed.
+// unlessSplitForBalance exempts a split that prepares a move from a rule, because it disconnects no client. The
+// cooldown after a failed attempt still applies.
 func unlessSplitForBalance(r rule) rule {
 	return func(c *check, d *plan.Decision) (plan.Reason, bool) {
 		why, refused := r(c, d)
@@ -21,7 +22,8 @@ func unlessSplitForBalance(r rule) rule {
 	}
 }
 
-// rules are the checks in order of precedence: what is outdated, forbidden, useless, or has to wait.
+// rules are the checks for a decision about a whole bundle. The first one that blocks it supplies the reason and the
+// scope, so rules that forbid a move generally precede those that only defer it.
 var rules = [...]struct {
 	refuses rule
 	scope   Scope
@@ -52,7 +54,7 @@ var rules = [...]struct {
 	{(*check).budget, ScopeCycle},
 }
 
-// refuse returns the first objection to a decision.
+// refuse returns the first reason that blocks a decision.
 func (c *check) refuse(d *plan.Decision) (Refusal, bool) {
 	if !none(c.frozen) {
 		return Refusal{Decision: *d, Why: c.frozen}, true
@@ -68,7 +70,8 @@ func (c *check) refuse(d *plan.Decision) (Refusal, bool) {
 	return Refusal{}, false
 }
 
-// topicRules replace the rules for the unload of a single topic, which moves no load.
+// topicRules replace rules for the unload of a single topic or the split of a segment. The bundle stays on its broker,
+// so the rules about load, cooldowns and budgets do not apply.
 var topicRules = [...]rule{(*check).namespace, (*check).pinned, (*check).harms, (*check).bundle,
 	(*check).brokers, (*check).stop}
 
@@ -85,7 +88,8 @@ func pass() (plan.Reason, bool) { return plan.Reason{}, false }
 
 func none(r plan.Reason) bool { return r.Code == "" }
 
-// mustLeave reports whether a bundle has to leave its source, whatever the loads and its recent moves are.
+// mustLeave reports whether a bundle has to leave its source regardless of load: in a drain, a manual operation, an
+// evacuation, a rescue or a remedy. Most rules that only protect balance exempt such a decision.
 func mustLeave(d plan.Decision) bool {
 	return d.Ordered() || d.Evacuates() || d.Is(plan.Rescue, plan.Remedy)
 }
@@ -112,7 +116,7 @@ func (c *check) relievesOverload(d *plan.Decision) bool {
 	return overloaded(from) && !overloaded(to)
 }
 
-// What is not as the plan thinks, or must never be.
+// Decisions that no longer match the cluster, or involve a broker that cannot take part in a move.
 var (
 	Twice         = plan.Code{ID: "GUARD_TWICE", Template: "the plan names the bundle twice"}
 	InFlight      = plan.Code{ID: "GUARD_IN_FLIGHT", Template: "the bundle is {state}"}
@@ -137,7 +141,8 @@ var (
 		Template: "{throughput} bytes/s more would exceed the limit of {limit} bytes/s per cycle ({used} bytes/s used)"}
 )
 
-// namespace blocks bundles of system, broker-bound and excluded namespaces.
+// namespace blocks bundles of system, broker-bound and excluded namespaces. For drains and manual operations it blocks
+// only what Snapshot.Bound reports.
 func (c *check) namespace(d *plan.Decision) (plan.Reason, bool) {
 	var excluded []string
 	if c.snap.Settings != nil && !d.Ordered() && d.Action != plan.Split {
@@ -170,8 +175,8 @@ func (c *check) bundle(d *plan.Decision) (plan.Reason, bool) {
 	return pass()
 }
 
-// brokers: both ends are alive by the registry and their load data is fresh, and the destination takes anything at all.
-// An order may take bundles from a broker whose load is not known: it is often why the order was given.
+// brokers requires both brokers to be registered and to have fresh load data, and the destination not to be draining.
+// A bundle that must leave needs no load data from its source, whose failure is often the reason for the move.
 func (c *check) brokers(d *plan.Decision) (plan.Reason, bool) {
 	for _, id := range [...]string{d.Source, d.Destination} {
 		if id == "" {
@@ -191,7 +196,7 @@ func (c *check) brokers(d *plan.Decision) (plan.Reason, bool) {
 	return pass()
 }
 
-// silent is why a broker's load data may not be acted on; zero if it may.
+// silent returns why a broker's load data is unusable (missing or stale), or the zero reason.
 func (c *check) silent(b *balance.Broker) plan.Reason {
 	if b.Load == nil && b.Local == nil && b.Report == nil {
 		return Missing.Because(plan.S("brokers", b.ID))
@@ -202,8 +207,8 @@ func (c *check) silent(b *balance.Broker) plan.Reason {
 	return plan.Reason{}
 }
 
-// policy: an admin unload ignores isolation, so it is checked here for every move. Draining brokers count as stopped,
-// in a drain's dry run too.
+// policy enforces isolation policies for every move, because an unload through the admin API ignores them. Draining
+// brokers count as stopped, and so does the source in the dry run of a drain.
 func (c *check) policy(d *plan.Decision) (plan.Reason, bool) {
 	if c.policies == nil || d.Action == plan.Split {
 		return pass()
@@ -235,6 +240,8 @@ func (c *check) nonPersistent(d *plan.Decision) bool {
 	return i >= 0 && c.snap.Bundles[i].NonPersistent
 }
 
+// budget enforces the limits per cycle. The first decision is exempt from those on topics and throughput, or a bundle
+// that exceeds them alone could never move.
 func (c *check) budget(d *plan.Decision) (plan.Reason, bool) {
 	topics, throughput := c.topicsOf(d), c.throughputOf(d)
 	switch {
@@ -256,7 +263,7 @@ func (c *check) budget(d *plan.Decision) (plan.Reason, bool) {
 
 func over(used, limit int) bool { return limit > 0 && used >= limit }
 
-// mayTake are the indexes of the brokers that policies let take the bundle, in order.
+// mayTake returns the indexes of the brokers that the policies allow for the bundle, in order.
 func (c *check) mayTake(d *plan.Decision) []int {
 	if c.policies != nil {
 		verdict := c.policies.Allowed(event.NamespaceOf(d.Bundle), !c.nonPersistent(d))

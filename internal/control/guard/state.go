@@ -8,34 +8,40 @@ import (
 	"github.com/ballast-lb/ballast/balance/plan"
 )
 
-// State is what the guard remembers. It is plain data that goes in and comes out; what goes in is never changed. The
-// zero value is good to begin with.
+// State is the guard's memory between cycles. It is plain data, stored in the engine's checkpoints, and its zero value
+// is valid. Its maps and slices are copied on write, so a State that a caller holds never changes.
 type State struct {
-	Moved   map[string]int64 `json:"moved,omitempty"`   // bundle -> Unix ms
-	Failed  map[string]int64 `json:"failed,omitempty"`  // bundle -> Unix ms of the last move that failed
-	Brokers map[string]int64 `json:"brokers,omitempty"` // broker id -> Unix ms when it last gave or took a bundle
+	// Moved is when each bundle's cooldown began, in Unix ms. A drain, an evacuation or a move that misses its
+	// destination starts none, and removes the entry.
+	Moved map[string]int64 `json:"moved,omitempty"`
+	// Failed is when each bundle's last move failed or ended on another broker than its destination, in Unix ms. A
+	// successful move removes the bundle from Failed, Failures and Unserved.
+	Failed  map[string]int64 `json:"failed,omitempty"`
+	Brokers map[string]int64 `json:"brokers,omitempty"` // broker id -> Unix ms when it last shed or received a bundle
 
-	Failures map[string]int      `json:"failures,omitempty"` // bundle -> moves that failed in a row
+	Failures map[string]int      `json:"failures,omitempty"` // bundle -> consecutive failed moves; keys as in Failed
 	Unserved map[string]int64    `json:"unserved,omitempty"` // bundle -> ms unserved after its last failed move
-	Round    int64               `json:"round,omitempty"`    // Unix ms of the look that was last observed
-	Seen     map[string]Sighting `json:"seen,omitempty"`     // broker id -> since when it is there
-	Lost     map[string]Loss     `json:"lost,omitempty"`     // broker id -> its losses in the last hour
-	Trails   map[string][]Hop    `json:"trails,omitempty"`   // bundle -> where it was, oldest first
-	Swings   map[string][]Swing  `json:"swings,omitempty"`   // broker id -> what rounds brought and took, oldest first
-	Rests    map[string]Rest     `json:"holds,omitempty"`    // bundle or broker id -> left alone, as it was flapping
-	Draining map[string]int64    `json:"draining,omitempty"` // broker id -> Unix ms since when it receives nothing
-	Back     map[string]int64    `json:"back,omitempty"`     // broker id -> Unix ms when its drain was ended
-	More     int                 `json:"more,omitempty"`     // brokers that are drained after those so far
-	Paused   *Pause              `json:"paused,omitempty"`   // nothing is moved for balance
-	Pace     Pace                `json:"pace"`               // how many moves at once
-	Clients  map[string]Clients  `json:"clients,omitempty"`  // broker id -> what its clients see when nothing moves
+	Round    int64               `json:"round,omitempty"`    // Unix ms of the last Observe; 0 = none yet
+	Seen     map[string]Sighting `json:"seen,omitempty"`     // the brokers registered at Round, by id
+	Lost     map[string]Loss     `json:"lost,omitempty"`     // broker id -> its recent unplanned departures
+	// Trails (by bundle) and Swings (by broker id) are the move histories that reveal flapping. Each is ordered oldest
+	// first, has at most maxHistory entries, and omits drains, evacuations and splits.
+	Trails   map[string][]Hop   `json:"trails,omitempty"`
+	Swings   map[string][]Swing `json:"swings,omitempty"`
+	Rests    map[string]Rest    `json:"holds,omitempty"`    // bundle or broker id -> its latest flapping hold
+	Draining map[string]int64   `json:"draining,omitempty"` // broker id -> Unix ms when its drain began
+	Back     map[string]int64   `json:"back,omitempty"`     // broker id -> Unix ms when its drain was ended
+	More     int                `json:"more,omitempty"`     // drains announced but not begun; never negative
+	Paused   *Pause             `json:"paused,omitempty"`   // can have expired, so read it with paused
+	Pace     Pace               `json:"pace"`               // adaptive concurrency
+	Clients  map[string]Clients `json:"clients,omitempty"`  // broker id -> baseline of its client impact
 
 	// Reassigned is when a bundle was taken from a dead broker, in Unix ms.
 	Reassigned map[string]int64 `json:"reassigned,omitempty"`
 
-	// Absent is when clients last failed to reconnect to a broker, in Unix ms by broker id. The caller keeps it.
+	// Absent is when clients last failed to reconnect to a broker, in Unix ms by broker id. The caller supplies it.
 	Absent map[string]int64 `json:"-"`
-	// Refills is until when a broker that was evacuated is refilled in steps, likewise.
+	// Refills is until when an evacuated broker is refilled in steps, in Unix ms by broker id. The caller supplies it.
 	Refills map[string]int64 `json:"-"`
 
 	// Recent is read from the records of earlier releases and dropped in the next cycle.
@@ -51,14 +57,15 @@ type Move struct {
 	MsgRate     float64 `json:"msgRate,omitempty"`
 }
 
-// Sighting is when a broker was first seen, and with which start time.
+// Sighting is when the guard saw a broker join or restart, and the broker's own start time.
 type Sighting struct {
-	Since   int64 `json:"since,omitempty"`   // Unix ms; 0 = it was there when the guard began to look
-	Started int64 `json:"started,omitempty"` // Unix ms, as it says itself
+	Since   int64 `json:"since,omitempty"`   // Unix ms; 0 = it has been running since the first Observe
+	Started int64 `json:"started,omitempty"` // Unix ms, as in the snapshot
 }
 
-// Observe returns the state at the beginning of a cycle: who is there since when, and whether clients are hurt.
-// harm may be nil: then nothing is known of clients.
+// Observe returns the state at the start of a cycle. It records the brokers that have joined, left or restarted,
+// reduces concurrency if moves have had a client impact, and drops expired entries. harm is nil if there are no client
+// metrics.
 func Observe(st State, snap *balance.Snapshot, harm *Harm, lim Limits) State {
 	first := st.Round == 0
 	st.noteLosses(snap)
@@ -80,7 +87,7 @@ func Observe(st State, snap *balance.Snapshot, harm *Harm, lim Limits) State {
 	if p := st.Paused; p != nil && p.Until > 0 && snap.Now >= p.Until {
 		st.Paused = nil
 	}
-	st.suffer(withoutDelayed(harm, snap), lim) // asks for the movement that is then forgotten
+	st.suffer(withoutDelayed(harm, snap), lim) // reads Swings, so it precedes forgetTurns
 	st.Clients = maps.Clone(st.Clients)
 	maps.DeleteFunc(st.Clients, func(id string, _ Clients) bool { return snap.BrokerIndex(id) < 0 })
 	st.forgetTurns(snap.Now, lim)
@@ -88,25 +95,25 @@ func Observe(st State, snap *balance.Snapshot, harm *Harm, lim Limits) State {
 	return st
 }
 
-// Outcome is what came of a decision that was tried.
+// Outcome is the result of a decision that was attempted.
 type Outcome struct {
 	Decision plan.Decision
-	Moved    bool   // the source has given the bundle away, or the split was made
-	Owner    string // who has it now; "" = the decision's destination
+	Moved    bool   // the bundle has left its source, or was split
+	Owner    string // its owner now; "" = the decision's destination
 	Millis   int64  // from the request to the end; 0 = not known
 	At       int64  // Unix ms of the end
 	Unserved int64  // ms for which the bundle was not served
 	Absent   bool   // some clients did not reconnect
 }
 
-// Learn returns the state after a decision was tried. Entries that no rule asks for any more are dropped. The state
-// that goes in is not changed.
+// Learn returns the state after a decision was attempted: it updates the cooldowns, the concurrency and the flapping
+// history, and drops expired entries. st is not modified.
 func Learn(st State, o Outcome, lim Limits) State {
 	d, now := o.Decision, o.At
 	st.Moved, st.Brokers = fresh(st.Moved, now-lim.BundleCoolDown), fresh(st.Brokers, now-lim.BrokerCoolDown)
 	st.forgetFailures(now, lim)
 	st.noteReassigned(o)
-	// A bundle that keeps failing has its own cooldown and says nothing new about the cluster, nor does a failing source.
+	// A repeated failure of one bundle says nothing new about the cluster, nor does a move off a failing or dead broker.
 	if lim.MovesAtOnce > 0 && !d.Evacuates() && (o.Moved || st.Failures[d.Bundle] == 0) {
 		st.Pace = o.pace(st.Pace, lim)
 	}
@@ -126,7 +133,7 @@ func Learn(st State, o Outcome, lim Limits) State {
 		return st
 	}
 	if missed || d.Is(plan.Drain) || d.Evacuates() {
-		delete(st.Moved, d.Bundle) // nor does it rest after a move before
+		delete(st.Moved, d.Bundle) // the cooldown of an earlier move ends too
 	} else {
 		st.Moved[d.Bundle] = now
 	}
@@ -144,6 +151,7 @@ func Learn(st State, o Outcome, lim Limits) State {
 	return st
 }
 
+// fresh returns a copy of m, never nil, with only the times later than after.
 func fresh(m map[string]int64, after int64) map[string]int64 {
 	out := maps.Clone(m)
 	if out == nil {
@@ -153,7 +161,7 @@ func fresh(m map[string]int64, after int64) map[string]int64 {
 	return out
 }
 
-// with is the map with one entry more, or another; m itself is not changed.
+// with returns a copy of m in which key is set to v.
 func with[V any](m map[string]V, key string, v V) map[string]V {
 	out := make(map[string]V, len(m)+1)
 	maps.Copy(out, m)
@@ -161,7 +169,7 @@ func with[V any](m map[string]V, key string, v V) map[string]V {
 	return out
 }
 
-// without is the map with one entry less; m itself is not changed.
+// without returns a copy of m without key.
 func without[V any](m map[string]V, key string) map[string]V {
 	out := maps.Clone(m)
 	delete(out, key)
